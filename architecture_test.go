@@ -32,7 +32,8 @@ func TestFolderGraphShowsTheImports(t *testing.T) {
 // graph maps each top folder to the top folders that it imports.
 type graph map[string][]string
 
-// topFolder returns the folder that stands for a package in the graph: a folder of kv, or one of the root.
+// topFolder returns the folder that stands for a package in the graph: a folder of kv, or one of
+// the root.
 func topFolder(pkg string) string {
 	parts := strings.Split(pkg, "/")
 	if parts[0] == "kv" && len(parts) > 1 {
@@ -41,7 +42,8 @@ func topFolder(pkg string) string {
 	return parts[0]
 }
 
-// folderImports returns the imports between the top folders of the product, without the generated code of proto.
+// folderImports returns the imports between the top folders of the product, without the generated
+// code of proto.
 func folderImports(t *testing.T) graph {
 	t.Helper()
 	shown := func(folder string) bool {
@@ -80,15 +82,19 @@ func (g graph) depth(folder string) (n int) {
 	return n
 }
 
-// draw returns the graph as stairs, each folder above those that it imports. A line runs down from each folder, and branches
-// off to each of its imports that no other import implies. Lines of this shape never cross a name.
+// draw returns the graph as stairs, each folder above those that it imports. A line runs down from
+// each folder, and branches off to each of its imports that no other import implies. Lines of this
+// shape never cross a name.
 func (g graph) draw() string {
 	const stepX, stepY, boxWidth, boxHeight, margin = 19, 32, 132, 24, 12
-	folders := slices.SortedFunc(maps.Keys(g), func(a, b string) int { return cmp.Or(g.depth(b)-g.depth(a), cmp.Compare(a, b)) })
+	folders := slices.SortedFunc(maps.Keys(g), func(a, b string) int {
+		return cmp.Or(g.depth(b)-g.depth(a), cmp.Compare(a, b))
+	})
 	x := func(row int) int { return margin + row*stepX }
 	y := func(row int) int { return margin + row*stepY }
 	var b strings.Builder
-	width, height := x(len(folders)-1)+boxWidth+margin, y(len(folders)-1)+boxHeight+margin
+	width := x(len(folders)-1) + boxWidth + margin
+	height := y(len(folders)-1) + boxHeight + margin
 	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 %d %d" width="%d">
 <style>
 svg { --page: #fff; --text: #1b2430; --box: #e8f1fa; --accent: #1f6bb0; background: var(--page); font: 14px ui-monospace, Menlo, Consolas, monospace }
@@ -100,8 +106,10 @@ rect { fill: var(--box) } text { fill: var(--text) } circle { fill: var(--accent
 		fmt.Fprintf(&b, `<rect x="%d" y="%d" width="%d" height="%d" rx="5"/><text x="%d" y="%d">%s</text>`+"\n",
 			x(i), y(i), boxWidth, boxHeight, x(i)+7, y(i)+17, from)
 		for j, to := range folders {
-			if slices.Contains(g[from], to) && !slices.ContainsFunc(g[from], func(via string) bool { return g.reaches(via, to) }) {
-				fmt.Fprintf(&b, `<path d="M%[1]d %[2]dV%[3]dH%[4]dm-5-4l5 4l-5 4"/><circle cx="%[1]d" cy="%[3]d" r="3"/>`+"\n",
+			if slices.Contains(g[from], to) &&
+				!slices.ContainsFunc(g[from], func(via string) bool { return g.reaches(via, to) }) {
+				fmt.Fprintf(&b,
+					`<path d="M%[1]d %[2]dV%[3]dH%[4]dm-5-4l5 4l-5 4"/><circle cx="%[1]d" cy="%[3]d" r="3"/>`+"\n",
 					x(i)+6, y(i)+boxHeight, y(j)+boxHeight/2, x(j)-1)
 			}
 		}

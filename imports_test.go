@@ -20,11 +20,13 @@ import (
 	"golang.org/x/mod/modfile"
 )
 
-// directions says which of our packages a package may import, by its path below the module. A name that ends in "/..." stands for
-// the package and everything below it. A package that is listed with nothing imports nothing of ours.
+// directions says which of our packages a package may import, by its path below the module. A name
+// that ends in "/..." stands for the package and everything below it. A package that is listed with
+// nothing imports nothing of ours.
 //
-// Packages that decide (raft, engines, regions, timestamps) import nothing of ours. Packages with network and disk I/O import those
-// that decide. The main programs import everything that they connect.
+// Packages that decide (raft, engines, regions, timestamps) import nothing of ours. Packages with
+// network and disk I/O import those that decide. The main programs import everything that they
+// connect.
 var directions = map[string][]string{
 	"raft":          {},
 	"raft/rafttest": {"raft", "kv/sim/simkit"},
@@ -86,7 +88,10 @@ var directions = map[string][]string{
 	"kv/sim/isolation":          {},
 	"kv/txn/scripttest":         {"kv/engine", "kv/engine/mem", "kv/txn/mvcc", "kv/txn"},
 	"kv/client/percolator":      {"kv/txn/mvcc", "kv/txn"},
-	"kv/sim/txntest":            {"kv/client/percolator", "kv/engine", "kv/engine/mem", "kv/txn/mvcc", "kv/txn/lockwait", "kv/txn", "kv/sim/simkit"},
+	"kv/sim/txntest": {
+		"kv/client/percolator", "kv/engine", "kv/engine/mem", "kv/txn/mvcc", "kv/txn/lockwait", "kv/txn",
+		"kv/sim/simkit",
+	},
 
 	"kv/coprocessor/table": {"kv/txn/mvcc/memcomparable"},
 	"kv/coprocessor/expr":  {"kv/coprocessor/table", "proto/tipb"},
@@ -94,41 +99,95 @@ var directions = map[string][]string{
 
 	"kv/raftstore/raftlog":         {"kv/engine", "raft"},
 	"kv/raftstore/raftlog/segment": {"kv/engine", "kv/raftstore/raftlog", "raft"},
-	"kv/raftstore/snapshot":        {"kv/sys/atomicfile", "kv/engine", "kv/region", "kv/region/regionbin", "kv/raftstore/raftlog", "raft"},
-	"kv/raftstore/replica":         {"kv/engine", "kv/region", "kv/region/regionbin", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "raft"},
-	"kv/raftstore/store":           {"kv/engine", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "kv/raftstore/replica", "raft"},
-	"kv/sim": {"kv/client/percolator", "kv/client/routing", "kv/engine", "kv/engine/mem", "kv/txn/mvcc/...", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot",
-		"kv/raftstore/replica", "kv/raftstore/store", "kv/txn", "kv/sim/isolation", "kv/sim/simkit", "raft", "raft/rafttest", "scheduler/balance", "scheduler/cluster", "scheduler/tso"},
-	"kv/raftstore/store/storetest": {"kv/engine", "kv/engine/mem", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "kv/raftstore/replica", "kv/raftstore/store", "raft",
-		"raft/rafttest"},
-	"kv/raftstore/transport": {"kv/sys/dial", "kv/region", "kv/raftstore/replica", "kv/raftstore/snapshot", "raft", "proto/storepb"},
-	"kv/raftstore/recovery":  {"kv/raftstore/raftlog", "kv/region", "raft"},
-	"kv/raftstore":           {"kv/raftstore/recovery", "kv/raftstore/command", "kv/engine", "kv/region/...", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "kv/raftstore/replica", "kv/raftstore/store", "kv/raftstore/transport", "kv/sys/clock", "kv/sys/failpoint", "raft", "proto/..."},
-	"kv/node/standalone":     {"kv/engine", "kv/region/...", "proto/..."},
-	"kv/server":              {"kv/coprocessor", "kv/backup", "kv/engine", "kv/region/...", "kv/raw", "kv/txn/mvcc", "kv/txn/...", "kv/server/latch", "kv/server/codec", "proto/..."},
-	"kv/client/routing":      {"kv/region"},
-	"kv/client":              {"kv/sys/dial", "kv/client/percolator", "kv/client/routing", "kv/txn/mvcc/...", "kv/region/...", "kv/txn", "scheduler/client", "proto/..."},
-	"kv/tools/backup":        {"kv/backup", "kv/client", "kv/sys/atomicfile", "kv/sys/security", "kv/tools/admin", "kv/txn/mvcc", "scheduler/client", "scheduler/cluster"},
-	"kv/tools/admin":         {"kv/node/statusapi", "kv/raftstore/recovery", "kv/sys/failpoint", "kv/region", "kv/sys/security", "scheduler/client", "scheduler/cluster"},
-	"kv/tools/shell":         {"kv/node/statusapi", "kv/sys/failpoint", "kv/tools/admin", "kv/region", "kv/client", "kv/txn/mvcc/...", "kv/txn", "scheduler/client", "scheduler/cluster"},
-	"kv/node/statusapi":      {"kv/raftstore/recovery", "kv/sys/security"},
-	"kv/node": {"kv/client", "kv/engine/...", "kv/node/...", "kv/raftstore/...", "kv/region", "kv/server", "kv/sys/...", "kv/txn/...",
-		"raft", "proto", "proto/kvrpcpb", "proto/tikvpb", "scheduler/balance", "scheduler/client", "scheduler/cluster", "scheduler/node"},
-	"kv/tools/play":      {"kv/node/statusapi", "kv/sys/launcher", "kv/tools/admin", "kv/sys/listener", "scheduler/balance", "scheduler/client", "scheduler/node", "scheduler/server"},
-	"kv/tools/tidb":      {"kv/sys/launcher"},
-	"kv/tools/play/page": {"kv/node/statusapi", "doc/style", "kv/tools/admin", "kv/tools/play", "kv/region", "kv/tools/shell", "scheduler/client", "scheduler/server"},
-	"kv": {"kv/tools/backup", "kv/coprocessor", "kv/sys/listener", "kv/sys/launcher", "kv/tools/admin", "kv/client", "kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/tools/tidb", "kv/sys/security", "kv/tools/shell", "raft",
-		"kv/sys/atomicfile", "scheduler/node", "scheduler/server"},
+	"kv/raftstore/snapshot": {
+		"kv/sys/atomicfile", "kv/engine", "kv/region", "kv/region/regionbin", "kv/raftstore/raftlog", "raft",
+	},
+	"kv/raftstore/replica": {
+		"kv/engine", "kv/region", "kv/region/regionbin", "kv/raftstore/command", "kv/raftstore/raftlog",
+		"kv/raftstore/snapshot", "raft",
+	},
+	"kv/raftstore/store": {
+		"kv/engine", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot",
+		"kv/raftstore/replica", "raft",
+	},
+	"kv/sim": {
+		"kv/client/percolator", "kv/client/routing", "kv/engine", "kv/engine/mem", "kv/txn/mvcc/...", "kv/region",
+		"kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "kv/raftstore/replica",
+		"kv/raftstore/store", "kv/txn", "kv/sim/isolation", "kv/sim/simkit", "raft", "raft/rafttest",
+		"scheduler/balance", "scheduler/cluster", "scheduler/tso",
+	},
+	"kv/raftstore/store/storetest": {
+		"kv/engine", "kv/engine/mem", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog",
+		"kv/raftstore/snapshot", "kv/raftstore/replica", "kv/raftstore/store", "raft", "raft/rafttest",
+	},
+	"kv/raftstore/transport": {
+		"kv/sys/dial", "kv/region", "kv/raftstore/replica", "kv/raftstore/snapshot", "raft", "proto/storepb",
+	},
+	"kv/raftstore/recovery": {"kv/raftstore/raftlog", "kv/region", "raft"},
+	"kv/raftstore": {
+		"kv/raftstore/recovery", "kv/raftstore/command", "kv/engine", "kv/region/...", "kv/raftstore/raftlog",
+		"kv/raftstore/snapshot", "kv/raftstore/replica", "kv/raftstore/store", "kv/raftstore/transport", "kv/sys/clock",
+		"kv/sys/failpoint", "raft", "proto/...",
+	},
+	"kv/node/standalone": {"kv/engine", "kv/region/...", "proto/..."},
+	"kv/server": {
+		"kv/coprocessor", "kv/backup", "kv/engine", "kv/region/...", "kv/raw", "kv/txn/mvcc", "kv/txn/...",
+		"kv/server/latch", "kv/server/codec", "proto/...",
+	},
+	"kv/client/routing": {"kv/region"},
+	"kv/client": {
+		"kv/sys/dial", "kv/client/percolator", "kv/client/routing", "kv/txn/mvcc/...", "kv/region/...", "kv/txn",
+		"scheduler/client", "proto/...",
+	},
+	"kv/tools/backup": {
+		"kv/backup", "kv/client", "kv/sys/atomicfile", "kv/sys/security", "kv/tools/admin", "kv/txn/mvcc",
+		"scheduler/client", "scheduler/cluster",
+	},
+	"kv/tools/admin": {
+		"kv/node/statusapi", "kv/raftstore/recovery", "kv/sys/failpoint", "kv/region", "kv/sys/security",
+		"scheduler/client", "scheduler/cluster",
+	},
+	"kv/tools/shell": {
+		"kv/node/statusapi", "kv/sys/failpoint", "kv/tools/admin", "kv/region", "kv/client", "kv/txn/mvcc/...",
+		"kv/txn", "scheduler/client", "scheduler/cluster",
+	},
+	"kv/node/statusapi": {"kv/raftstore/recovery", "kv/sys/security"},
+	"kv/node": {
+		"kv/client", "kv/engine/...", "kv/node/...", "kv/raftstore/...", "kv/region", "kv/server", "kv/sys/...",
+		"kv/txn/...", "raft", "proto", "proto/kvrpcpb", "proto/tikvpb", "scheduler/balance", "scheduler/client",
+		"scheduler/cluster", "scheduler/node",
+	},
+	"kv/tools/play": {
+		"kv/node/statusapi", "kv/sys/launcher", "kv/tools/admin", "kv/sys/listener", "scheduler/balance",
+		"scheduler/client", "scheduler/node", "scheduler/server",
+	},
+	"kv/tools/tidb": {"kv/sys/launcher"},
+	"kv/tools/play/page": {
+		"kv/node/statusapi", "doc/style", "kv/tools/admin", "kv/tools/play", "kv/region", "kv/tools/shell",
+		"scheduler/client", "scheduler/server",
+	},
+	"kv": {
+		"kv/tools/backup", "kv/coprocessor", "kv/sys/listener", "kv/sys/launcher", "kv/tools/admin", "kv/client",
+		"kv/engine/open", "kv/node", "kv/tools/play", "kv/tools/play/page", "kv/tools/tidb", "kv/sys/security",
+		"kv/tools/shell", "raft", "kv/sys/atomicfile", "scheduler/node", "scheduler/server",
+	},
 
 	"scheduler/tso":                 {},
 	"scheduler/cluster":             {"kv/region"},
 	"scheduler/balance":             {"kv/region", "scheduler/cluster"},
 	"scheduler/balance/balancetest": {"kv/region", "scheduler/balance", "scheduler/cluster"},
 	"scheduler/sim":                 {"kv/region", "scheduler/balance/...", "scheduler/cluster"},
-	"scheduler/server":              {"kv/sys/dial", "scheduler/tso", "scheduler/cluster", "scheduler/balance", "kv/txn/mvcc/...", "kv/region/...", "proto/..."},
-	"scheduler/httpapi":             {"scheduler/balance", "scheduler/cluster", "scheduler/server", "kv/region", "proto/..."},
-	"scheduler/node":                {"scheduler/balance", "scheduler/cluster", "scheduler/httpapi", "scheduler/server", "kv/sys/atomicfile", "kv/sys/clock", "kv/sys/dial", "kv/sys/listener", "kv/sys/security"},
-	"scheduler/client":              {"kv/sys/dial", "scheduler/tso", "scheduler/cluster", "kv/region/...", "proto/..."},
+	"scheduler/server": {
+		"kv/sys/dial", "scheduler/tso", "scheduler/cluster", "scheduler/balance", "kv/txn/mvcc/...", "kv/region/...",
+		"proto/...",
+	},
+	"scheduler/httpapi": {"scheduler/balance", "scheduler/cluster",
+		"scheduler/server", "kv/region", "proto/..."},
+	"scheduler/node": {
+		"scheduler/balance", "scheduler/cluster", "scheduler/httpapi", "scheduler/server", "kv/sys/atomicfile",
+		"kv/sys/clock", "kv/sys/dial", "kv/sys/listener", "kv/sys/security",
+	},
+	"scheduler/client": {"kv/sys/dial", "scheduler/tso", "scheduler/cluster", "kv/region/...", "proto/..."},
 
 	"labs/...":           {"labs/...", "doc/style", "kv/sys/listener"},
 	"labs/scene":         {"doc/style"},
@@ -143,7 +202,10 @@ var directions = map[string][]string{
 }
 
 // standardOnly lists the packages that import nothing outside the standard library.
-var standardOnly = []string{"kv/sys/launcher", "raft", "raft/rafttest", "kv/sim/simkit", "kv/region", "scheduler/tso", "scheduler/cluster", "scheduler/balance"}
+var standardOnly = []string{
+	"kv/sys/launcher", "raft", "raft/rafttest", "kv/sim/simkit", "kv/region", "scheduler/tso", "scheduler/cluster",
+	"scheduler/balance",
+}
 
 //go:embed go.mod
 var goMod []byte
@@ -159,7 +221,8 @@ func TestDatabaseMayNotImportTheTools(t *testing.T) {
 		}
 		for tool := range directions {
 			if strings.HasPrefix(tool, "kv/tools/") {
-				assert.False(t, matches(allowed, tool), "the table lets %s import %s: move what they share down", pkg, tool)
+				assert.False(t, matches(allowed, tool),
+					"the table lets %s import %s: move what they share down", pkg, tool)
 			}
 		}
 	}
@@ -184,15 +247,23 @@ func TestImportsFollowTheDirections(t *testing.T) {
 	}
 }
 
-// A connection that is made in another way would obey HTTPS_PROXY, and such a server would obey any website.
+// A connection that is made in another way would obey HTTPS_PROXY, and such a server would obey any
+// website.
 func TestConnectionsAndServersAreMadeInOnePlace(t *testing.T) {
 	instead := map[string]string{
-		"grpc.NewClient(": "dial.GRPC", "http.DefaultClient": "TLS.Transport", "http.DefaultTransport": "TLS.Transport",
-		"http.Get(": "TLS.Transport", "http.Post(": "TLS.Transport", "http.Client{}": "TLS.Transport",
-		"http.Server{": "listener.NewHTTPServer", " http.Serve(": "listener.NewHTTPServer", "http.ListenAndServe": "listener.NewHTTPServer",
+		"grpc.NewClient(":       "dial.GRPC",
+		"http.DefaultClient":    "TLS.Transport",
+		"http.DefaultTransport": "TLS.Transport",
+		"http.Get(":             "TLS.Transport",
+		"http.Post(":            "TLS.Transport",
+		"http.Client{}":         "TLS.Transport",
+		"http.Server{":          "listener.NewHTTPServer",
+		" http.Serve(":          "listener.NewHTTPServer",
+		"http.ListenAndServe":   "listener.NewHTTPServer",
 	}
 	for _, f := range sourceFiles(t) {
-		if strings.HasPrefix(f, "kv/sys/") || strings.HasPrefix(f, "labs/study/") { // a study connects only to 127.0.0.1
+		if strings.HasPrefix(f, "kv/sys/") || strings.HasPrefix(f, "labs/study/") {
+			// a study connects only to 127.0.0.1
 			continue
 		}
 		text, err := os.ReadFile(f)
@@ -209,7 +280,8 @@ func TestVirtualTimeIsStartedInOnePlace(t *testing.T) {
 		if slices.Contains(importsOf(t, f), "testing/synctest") && path.Dir(f) != "kv/sys/virtualtime" {
 			text, err := os.ReadFile(f)
 			require.NoError(t, err)
-			assert.False(t, strings.Contains(string(text), "synctest.Test("), "%s has synctest.Test: use virtualtime.Test of kv/sys", f)
+			assert.False(t, strings.Contains(string(text), "synctest.Test("),
+				"%s has synctest.Test: use virtualtime.Test of kv/sys", f)
 		}
 	}
 }
@@ -296,7 +368,8 @@ func matches(allowed []string, pkg string) bool {
 	return false
 }
 
-// isLibrary reports whether an import is outside the standard library: the first element of its path has a dot.
+// isLibrary reports whether an import is outside the standard library: the first element of its
+// path has a dot.
 func isLibrary(imported string) bool {
 	first, _, _ := strings.Cut(imported, "/")
 	return strings.Contains(first, ".")

@@ -16,13 +16,15 @@ import (
 // link finds the target of a Markdown link, without its anchor.
 var link = regexp.MustCompile(`\]\(([^)#\s]+)[^)]*\)`)
 
-// readPages returns the text of each page of the guide and of the course, by its path. It leaves out
-// translations: one that is up to date has the links and commands of its English page (labs check),
-// and one that is out of date must not fail a test.
+// readPages returns the text of each page of the guide and of the course, by its path. It leaves
+// out translations: one that is up to date has the links and commands of its English page (labs
+// check), and one that is out of date must not fail a test.
 func readPages(t *testing.T) map[string]string {
 	t.Helper()
 	pages := map[string]string{}
-	for _, pattern := range []string{"*.md", "doc/*.md", "doc/*/*.md", "labs/handouts/*.md", "kv/*/*.md", "kv/*/*/*.md"} {
+	for _, pattern := range []string{
+		"*.md", "doc/*.md", "doc/*/*.md", "labs/handouts/*.md", "kv/*/*.md", "kv/*/*/*.md",
+	} {
 		paths, err := filepath.Glob(pattern)
 		require.NoError(t, err)
 		for _, path := range paths {

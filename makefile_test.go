@@ -84,7 +84,8 @@ func TestHandoutsUseOnlyMake(t *testing.T) {
 	for file, text := range readPages(t) {
 		if strings.HasPrefix(file, "labs/handouts/") || strings.HasPrefix(file, "labs/internal/workspace/template/") {
 			assert.Empty(t, labsCommand.FindString(text), "%s: use a verb of make", file)
-			assert.Empty(t, regexp.MustCompile(`go (run|build|test) \S+`).FindString(text), "%s: use a verb of make", file)
+			assert.Empty(t, regexp.MustCompile(`go (run|build|test) \S+`).FindString(text),
+				"%s: use a verb of make", file)
 		}
 	}
 }

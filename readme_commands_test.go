@@ -22,15 +22,18 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// commandLimit only catches a command that hangs. The first build on a busy machine takes many minutes.
+// commandLimit only catches a command that hangs. The first build on a busy machine takes many
+// minutes.
 const commandLimit = 20 * time.Minute
 
-// script returns a command that runs shell code in dir. Its process group is killed when the test ends.
+// script returns a command that runs shell code in dir. Its process group is killed when the test
+// ends.
 func script(t *testing.T, dir, code string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(t.Context(), commandLimit)
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, "sh", "-ec", code)
-	cmd.Dir, cmd.Env = dir, append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=")
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	return cmd
@@ -43,7 +46,8 @@ func newClone(t *testing.T) string {
 		t.Skip("builds and runs the programs: make readme")
 	}
 	dir := filepath.Join(t.TempDir(), "tinykv")
-	output, err := script(t, ".", fmt.Sprintf("mkdir %[1]q; git ls-files | tar -cT - | tar -xC %[1]q", dir)).CombinedOutput()
+	output, err := script(t, ".", fmt.Sprintf("mkdir %[1]q; git ls-files | tar -cT - | tar -xC %[1]q",
+		dir)).CombinedOutput()
 	require.NoError(t, err, "%s", output)
 	return dir
 }
@@ -90,7 +94,8 @@ func TestReadmeCommandsRun(t *testing.T) {
 		}
 		require.NoError(t, err, "%s", output)
 		if command == "make play" {
-			assert.True(t, strings.HasSuffix(string(output), printed.String()), "want at the end:\n%s\ngot:\n%s", &printed, output)
+			assert.True(t, strings.HasSuffix(string(output), printed.String()),
+				"want at the end:\n%s\ngot:\n%s", &printed, output)
 		}
 	}
 }
@@ -114,7 +119,8 @@ func run(ctx context.Context) error {
 func TestReadmeClientCodeWritesBothKeys(t *testing.T) {
 	dir := newClone(t)
 	serve := findAll(t, "`(go run ./kv serve[^`]*)`", readFile(t, "README.md"))[0][1]
-	server := script(t, dir, serve+" --addr 127.0.0.1:0 --scheduler-addr 127.0.0.1:0 --status-addr 127.0.0.1:0") // the usual ports may be taken
+	// The usual ports may be taken.
+	server := script(t, dir, serve+" --addr 127.0.0.1:0 --scheduler-addr 127.0.0.1:0 --status-addr 127.0.0.1:0")
 	server.Stderr = t.Output()
 	stdout, err := server.StdoutPipe()
 	require.NoError(t, err)
@@ -125,7 +131,8 @@ func TestReadmeClientCodeWritesBothKeys(t *testing.T) {
 	scheduler := findAll(t, `scheduler=(\S+)`, ready)[0][1]
 
 	code := strings.ReplaceAll(strings.Join(blocks(t, "go"), "\n"), "127.0.0.1:2379", scheduler)
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "main.go"), fmt.Appendf(nil, clientProgram, module+"kv/client", code), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "main.go"),
+		fmt.Appendf(nil, clientProgram, module+"kv/client", code), 0o644))
 	cmd := script(t, dir, "go run main.go; go run ./kv shell --scheduler "+scheduler)
 	cmd.Stdin = strings.NewReader("begin\nget name/ada\nget mail/ada@example.com\ncommit\n")
 	output, err := cmd.CombinedOutput()

@@ -36,7 +36,9 @@ func findAll(t *testing.T, pattern, text string) [][]string {
 
 func TestReadmeHasTheSizesOfFolders(t *testing.T) {
 	const tolerance = 0.1 // so that few changes of the code need a change of the README
-	files := slices.DeleteFunc(sourceFiles(t), func(file string) bool { return strings.HasSuffix(filepath.Dir(file), "test") })
+	files := slices.DeleteFunc(sourceFiles(t), func(file string) bool {
+		return strings.HasSuffix(filepath.Dir(file), "test")
+	})
 	for _, row := range findAll(t, "(?m)^\\| \\[`([a-z/]+)`\\].* \\| ([\\d,]+) \\|$", readFile(t, "README.md")) {
 		lines := 0
 		for _, file := range files {
@@ -46,16 +48,21 @@ func TestReadmeHasTheSizesOfFolders(t *testing.T) {
 		}
 		claimed, err := strconv.Atoi(strings.ReplaceAll(row[2], ",", ""))
 		require.NoError(t, err)
-		assert.InEpsilon(t, lines, claimed, tolerance, "%s has %d lines: put that, rounded to two digits, into README.md", row[1], lines)
+		assert.InEpsilon(t, lines, claimed, tolerance,
+			"%s has %d lines: put that, rounded to two digits, into README.md", row[1], lines)
 	}
 }
 
 func TestReadmeHasTheHoursOfTheHandouts(t *testing.T) {
-	numbers := []string{"zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine", "ten", "eleven", "twelve"}
+	numbers := []string{
+		"zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine", "ten", "eleven", "twelve",
+	}
 	hours := map[int][2]int{} // by project: least and most
 	for _, s := range course.Stages() {
-		estimate := strings.Fields(strings.ToLower(findAll(t, `\*\*Time\.\*\* (\w+(?: to \w+)?) hours`, readFile(t, s.Handout))[0][1]))
-		least, most := slices.Index(numbers, estimate[0]), slices.Index(numbers, estimate[len(estimate)-1])
+		estimate := strings.Fields(strings.ToLower(
+			findAll(t, `\*\*Time\.\*\* (\w+(?: to \w+)?) hours`, readFile(t, s.Handout))[0][1]))
+		least := slices.Index(numbers, estimate[0])
+		most := slices.Index(numbers, estimate[len(estimate)-1])
 		require.Positive(t, min(least, most), "%s: %v hours", s.Handout, estimate)
 		hours[s.Project] = [2]int{hours[s.Project][0] + least, hours[s.Project][1] + most}
 	}

@@ -17,8 +17,9 @@ import (
 	"tinykv/kv/tools/backup"
 )
 
-// jobMemoryBytes is the memory for each range in progress at which Go's collector begins to work harder: with large values, the
-// page of a scan takes 32 MiB, and as much again while it is decoded.
+// jobMemoryBytes is the memory for each range in progress at which Go's collector begins to work
+// harder: with large values, the page of a scan takes 32 MiB, and as much again while it is
+// decoded.
 const jobMemoryBytes = 96 << 20
 
 func newBackupCommand() *cobra.Command {
@@ -59,16 +60,24 @@ func newVerifyBackupCommand() *cobra.Command {
 }
 
 // withJob makes a command run a backup or a restore.
-func withJob(run func(backup.Job, context.Context) (*backup.Manifest, error), done string, cmd *cobra.Command) *cobra.Command {
+func withJob(
+	run func(backup.Job, context.Context) (*backup.Manifest, error), done string, cmd *cobra.Command,
+) *cobra.Command {
 	var job backup.Job
-	cmd.Args = cobra.MatchAll(cobra.ExactArgs(1), func(_ *cobra.Command, args []string) error { return atomicfile.CheckLocal(args[0]) })
-	cmd.Flags().IntVar(&job.Concurrency, "concurrency", backup.DefaultConcurrency, "number of regions in progress at once")
+	cmd.Args = cobra.MatchAll(cobra.ExactArgs(1), func(_ *cobra.Command, args []string) error {
+		return atomicfile.CheckLocal(args[0])
+	})
+	cmd.Flags().IntVar(&job.Concurrency, "concurrency", backup.DefaultConcurrency,
+		"number of regions in progress at once")
 	return withCluster(cmd, func(ctx context.Context, c *client.Client, tls *security.TLS, args []string) error {
 		if job.Concurrency < 1 || job.Concurrency > 1024 {
 			return fmt.Errorf("--concurrency %d: use 1 to 1024", job.Concurrency)
 		}
 		debug.SetMemoryLimit(int64(max(job.Concurrency, backup.DefaultConcurrency)) * jobMemoryBytes)
-		job.Client, job.TLS, job.Dir, job.Out = c, tls, args[0], cmd.ErrOrStderr()
+		job.Client = c
+		job.TLS = tls
+		job.Dir = args[0]
+		job.Out = cmd.ErrOrStderr()
 		begun := time.Now()
 		m, err := run(job, ctx)
 		if err != nil {
@@ -80,7 +89,8 @@ func withJob(run func(backup.Job, context.Context) (*backup.Manifest, error), do
 }
 
 func printManifest(out io.Writer, done string, m *backup.Manifest, begun time.Time) {
-	fmt.Fprintf(out, "%s cluster %d at timestamp %d in %v\n", done, m.ClusterID, m.TS, time.Since(begun).Round(time.Millisecond))
+	fmt.Fprintf(out, "%s cluster %d at timestamp %d in %v\n",
+		done, m.ClusterID, m.TS, time.Since(begun).Round(time.Millisecond))
 	for _, kind := range []backup.Kind{backup.Txn, backup.RawDefault, backup.RawLock, backup.RawWrite} {
 		if sum := m.Checksum(kind); sum.Pairs > 0 {
 			fmt.Fprintf(out, "%s: %d pairs, %d bytes, crc64xor %016x\n", kind, sum.Pairs, sum.Bytes, sum.XOR)

@@ -45,11 +45,13 @@ func TestBackupIsVerifiedWithoutACluster(t *testing.T) {
 func TestBackupFromTheFarFutureLeavesTheClusterEmpty(t *testing.T) {
 	t.Parallel()
 	_, addr := serveStandalone(t, program, t.TempDir(), "pebble")
-	dir, manifest := t.TempDir(), fmt.Sprintf(`{"format": 1, "timestamp": "%d", "complete": true}`, uint64(1)<<62)
+	dir := t.TempDir()
+	manifest := fmt.Sprintf(`{"format": 1, "timestamp": "%d", "complete": true}`, uint64(1)<<62)
 	sealed := fmt.Appendf(nil, `{"sha256": "%x", "backup": %s}`, sha256.Sum256([]byte(manifest)), manifest)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "backup.json"), sealed, 0o600))
 	restore := newCommand(t, "restore", dir, "--scheduler", addr)
 	assert.Error(t, restore.Run())
 	assert.Contains(t, restore.err.String(), "nothing was written")
-	assert.NoError(t, newCommand(t, "backup", t.TempDir(), "--scheduler", addr).Run(), "a cluster with the mark of a restore would refuse")
+	assert.NoError(t, newCommand(t, "backup", t.TempDir(), "--scheduler", addr).Run(),
+		"a cluster with the mark of a restore would refuse")
 }

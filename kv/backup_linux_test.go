@@ -49,7 +49,8 @@ func TestBackupOfABusyClusterIsRestoredIntoAnother(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seven stores: run make stress NAME=backup")
 	}
-	ctx, dir := t.Context(), filepath.Join(t.TempDir(), "backup")
+	ctx := t.Context()
+	dir := filepath.Join(t.TempDir(), "backup")
 	source := newCluster(t, slowTicks, fmt.Sprintf("--region-max-size=%dKiB", *backupMiB<<10/8))
 	kv := connectClient(t, source)
 	// Its clock is ahead of the next cluster's.
@@ -95,7 +96,8 @@ func TestBackupOfABusyClusterIsRestoredIntoAnother(t *testing.T) {
 	assertRefused(t, "the cluster is not empty", "restore", dir, "--scheduler", target.SchedulerAddr())
 
 	rate := func(d time.Duration) float64 { return float64(*backupMiB) / d.Seconds() }
-	t.Logf("%d MiB: loading %.1f MiB/s; backup %.1f MiB/s (%.2f times that); restore %.1f MiB/s (%.2f times)", *backupMiB,
+	t.Logf("%d MiB: loading %.1f MiB/s; backup %.1f MiB/s (%.2f times that); restore %.1f MiB/s (%.2f times)",
+		*backupMiB,
 		rate(loading), rate(saving), rate(saving)/rate(loading), rate(restoring), rate(restoring)/rate(loading))
 }
 
@@ -106,7 +108,8 @@ func connectClient(t *testing.T, c *play.Cluster) *client.Client {
 	return kv
 }
 
-// loadBulk writes the data, with the concurrency and the batches of a restore, and returns how long that took.
+// loadBulk writes the data, with the concurrency and the batches of a restore, and returns how long
+// that took.
 func loadBulk(t *testing.T, kv *client.Client) time.Duration {
 	const batch = 512
 	begun, batches := time.Now(), *backupMiB<<10/batch
@@ -114,7 +117,8 @@ func loadBulk(t *testing.T, kv *client.Client) time.Duration {
 	for worker := range backup.DefaultConcurrency {
 		g.Go(func() (err error) {
 			random := rand.New(rand.NewPCG(uint64(worker), 1))
-			for n := worker * batches / backup.DefaultConcurrency; n < (worker+1)*batches/backup.DefaultConcurrency && err == nil; n++ {
+			for n := worker * batches / backup.DefaultConcurrency; n < (worker+1)*batches/backup.DefaultConcurrency &&
+				err == nil; n++ {
 				err = kv.Run(step(t), func(txn *client.Txn) (err error) {
 					for i := n * batch; i < (n+1)*batch && err == nil; i++ {
 						err = txn.Set(bulkKey(i), randomBytes(random, 1<<10-len(bulkKey(i))))
@@ -133,12 +137,14 @@ func loadBulk(t *testing.T, kv *client.Client) time.Duration {
 		}
 		return err
 	}))
-	_, _, err := kv.Scheduler().SplitRegions(step(t), [][]byte{backupAccount(backupAccounts / 2)}) // small data may not have split yet
+	// small data may not have split yet
+	_, _, err := kv.Scheduler().SplitRegions(step(t), [][]byte{backupAccount(backupAccounts / 2)})
 	require.NoError(t, err)
 	return took
 }
 
-// transferAndSplit moves money and splits regions until ctx ends. Errors don't matter: the total must be right anyway.
+// transferAndSplit moves money and splits regions until ctx ends. Errors don't matter: the total
+// must be right anyway.
 func transferAndSplit(ctx context.Context, kv *client.Client, random *rand.Rand) {
 	for n := 0; ctx.Err() == nil; n++ {
 		if n%50 == 5 {
@@ -162,12 +168,16 @@ func transferAndSplit(ctx context.Context, kv *client.Client, random *rand.Rand)
 	}
 }
 
-// measure runs a command on a cluster, checks the memory of the command and all stores but one, and returns its time and output.
-func measure(t *testing.T, c *play.Cluster, except uint64, args []string, meanwhile func(*launcher.Process)) (time.Duration, string) {
+// measure runs a command on a cluster, checks the memory of the command and all stores but one, and
+// returns its time and output.
+func measure(
+	t *testing.T, c *play.Cluster, except uint64, args []string, meanwhile func(*launcher.Process),
+) (time.Duration, string) {
 	before := map[int]float64{}
 	for _, id := range c.Stores() {
 		if id != except {
-			require.NoError(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid(t, c, id)), []byte("5"), 0)) // forgets the peak
+			// forgets the peak
+			require.NoError(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid(t, c, id)), []byte("5"), 0))
 			before[pid(t, c, id)] = memory(t, pid(t, c, id), "VmRSS")
 		}
 	}

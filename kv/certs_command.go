@@ -24,7 +24,8 @@ after a year. The command prints the flags that schedulers, stores and the shell
 			}
 			f, err := security.Generate(args[0], args[1:]...)
 			if err == nil {
-				fmt.Fprintf(cmd.OutOrStdout(), "--ca-path %s --cert-path %s --key-path %s\n", f.CAPath, f.CertPath, f.KeyPath)
+				fmt.Fprintf(cmd.OutOrStdout(), "--ca-path %s --cert-path %s --key-path %s\n",
+					f.CAPath, f.CertPath, f.KeyPath)
 			}
 			return err
 		},

@@ -1,4 +1,5 @@
-// Fail points in the chaos test: stores crash, pause and fail at named points, and clients die between the phases of a commit.
+// Fail points in the chaos test: stores crash, pause and fail at named points, and clients die
+// between the phases of a commit.
 
 package main
 
@@ -46,7 +47,10 @@ func (f *failPoints) plan() {
 	for _, name := range node.FailPoints {
 		for _, task := range []string{"crash", "pause", "fail"} {
 			if name != "before-read" || task != "fail" { // that would fail a call, and all calls must succeed
-				f.next = append(f.next, func(t *testing.T) string { f.fire(t, name, task); return task + " at a fail point" })
+				f.next = append(f.next, func(t *testing.T) string {
+					f.fire(t, name, task)
+					return task + " at a fail point"
+				})
 			}
 		}
 	}
@@ -59,15 +63,19 @@ func (f *failPoints) plan() {
 	f.random.Shuffle(len(f.next), func(i, j int) { f.next[i], f.next[j] = f.next[j], f.next[i] })
 }
 
-// fire sets a point on one store after the other until it fires: only some stores get a snapshot soon. Then it ends the fault.
+// fire sets a point on one store after the other until it fires: only some stores get a snapshot
+// soon. Then it ends the fault.
 func (f *failPoints) fire(t *testing.T, name, task string) {
-	stores, before, limit := f.cluster.Stores(), f.fired(t, name), step(t)
+	stores := f.cluster.Stores()
+	before := f.fired(t, name)
+	limit := step(t)
 	f.random.Shuffle(len(stores), func(i, j int) { stores[i], stores[j] = stores[j], stores[i] })
 	set := 0
 	for ; f.fired(t, name) == before; time.Sleep(chaosFault) {
 		require.NoError(t, limit.Err(), "the fail point %s has not fired", name)
 		if set < len(stores) {
-			if err := f.Set(limit, stores[set], name, "1*"+task); task == "pause" { // otherwise the store may end before it answers
+			if err := f.Set(limit, stores[set], name, "1*"+task); task == "pause" {
+				// otherwise the store may end before it answers
 				require.NoError(t, err)
 			}
 			set++
@@ -75,7 +83,9 @@ func (f *failPoints) fire(t *testing.T, name, task string) {
 	}
 	if task == "crash" {
 		assert.Eventually(t, func() bool {
-			return slices.ContainsFunc(f.cluster.List(limit), func(s play.Store) bool { return strings.HasPrefix(s.State, "ended") })
+			return slices.ContainsFunc(f.cluster.List(limit), func(s play.Store) bool {
+				return strings.HasPrefix(s.State, "ended")
+			})
 		}, stepLimit, chaosPause, "no store has crashed at %s", name)
 	}
 	time.Sleep(faultDuration(f.random) - chaosFault)
@@ -88,7 +98,8 @@ func (f *failPoints) fire(t *testing.T, name, task string) {
 	}
 }
 
-// fired returns how often the stores have logged that a point fired. A store that has crashed can't be asked.
+// fired returns how often the stores have logged that a point fired. A store that has crashed can't
+// be asked.
 func (f *failPoints) fired(t *testing.T, name string) (n int) {
 	for i := range f.cluster.Stores() {
 		log, err := os.ReadFile(filepath.Join(f.dir, fmt.Sprintf("store%d.log", i+1)))

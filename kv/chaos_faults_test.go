@@ -83,7 +83,8 @@ func newRegionChanges(t *testing.T, c *play.Cluster) *regionChanges {
 	}
 }
 
-// runUntil changes regions until ctx ends. Many changes fail, because a store has failed or another change is in progress.
+// runUntil changes regions until ctx ends. Many changes fail, because a store has failed or another
+// change is in progress.
 func (c *regionChanges) runUntil(ctx context.Context) {
 	for ctx.Err() == nil {
 		limit, cancel := context.WithTimeout(ctx, changeTimeout)
@@ -135,8 +136,8 @@ func (c *regionChanges) change(ctx context.Context) (kind string, err error) {
 	return "moved", c.move(ctx, one)
 }
 
-// move moves a replica to a store that has none. If all stores have a replica, an earlier move has failed halfway, so move only
-// removes a replica.
+// move moves a replica to a store that has none. If all stores have a replica, an earlier move has
+// failed halfway, so move only removes a replica.
 func (c *regionChanges) move(ctx context.Context, one region.Region) error {
 	from := c.peer(one).StoreID
 	to := slices.IndexFunc(c.stores, func(id uint64) bool { _, has := one.PeerOn(id); return !has })

@@ -1,9 +1,11 @@
-// Clients share keys while stores are killed, paused and cut off, and while regions split, merge, and change their leaders and stores.
-// Every second fault is at a fail point. Raw calls must be linearizable, and transactions isolated. Other transactions move money, and the
-// total must stay the same. Every call must succeed: each region has a quorum again when a fault ends.
-// Only a write may have an unknown outcome instead.
+// Clients share keys while stores are killed, paused and cut off, and while regions split, merge,
+// and change their leaders and stores. Every second fault is at a fail point. Raw calls must be
+// linearizable, and transactions isolated. Other transactions move money, and the total must stay
+// the same. Every call must succeed: each region has a quorum again when a fault ends. Only a write
+// may have an unknown outcome instead.
 //
-// The simulations (make sim, make stress NAME=nodes) cover many more faults. This test covers what they can't: processes, sockets, and a real disk.
+// The simulations (make sim, make stress NAME=nodes) cover many more faults. This test covers what
+// they can't: processes, sockets, and a real disk.
 //
 //	make stress NAME=chaos ROUNDS=200
 
@@ -51,7 +53,12 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 	openAccounts(t, bank[0].Client)
 	var history workload.History
 	newClient := func(id int) *workload.Client {
-		return &workload.Client{History: &history, ID: id, KV: newBankClient(t, c, id).Client, Random: rand.New(rand.NewPCG(*seed, 100+uint64(id)))}
+		return &workload.Client{
+			History: &history,
+			ID:      id,
+			KV:      newBankClient(t, c, id).Client,
+			Random:  rand.New(rand.NewPCG(*seed, 100+uint64(id))),
+		}
 	}
 
 	ctx, end := context.WithCancel(t.Context())
@@ -72,8 +79,16 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 	changes := newRegionChanges(t, c)
 	clients.Go(func() { changes.runUntil(ctx) })
 
-	last, random, faults := newClient(rawClients+txnClients), rand.New(rand.NewPCG(*seed, 7)), map[string]int{}
-	points := &failPoints{FailPoints: admin.FailPoints{Scheduler: last.KV.Scheduler()}, cluster: c, dir: dir, client: last, random: random}
+	last := newClient(rawClients + txnClients)
+	random := rand.New(rand.NewPCG(*seed, 7))
+	faults := map[string]int{}
+	points := &failPoints{
+		FailPoints: admin.FailPoints{Scheduler: last.KV.Scheduler()},
+		cluster:    c,
+		dir:        dir,
+		client:     last,
+		random:     random,
+	}
 	woken := map[string]int{}
 	for round := range *rounds {
 		time.Sleep(chaosFault)
@@ -93,7 +108,8 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 	require.NoError(t, last.ReadAll(step(t))) // whatever was acknowledged is still there
 	t.Logf("faults %v; changes of regions %v; clients %v", faults, changes.done, history.Counts())
 	t.Logf("how often a store had woken requests that waited for locks: %v", woken)
-	assert.False(t, *rounds >= 50 && len(woken) < 3, "reads, prewrites and requests for locks must have waited in the stores")
+	assert.False(t, *rounds >= 50 && len(woken) < 3,
+		"reads, prewrites and requests for locks must have waited in the stores")
 	assert.GreaterOrEqual(t, history.Counts()["raw calls done"], 50**rounds, "too few calls to show anything")
 	assert.NoError(t, history.Check(dir), "go test -artifacts keeps the files; run it again with -seed %d", *seed)
 	for _, kv := range bank {
@@ -102,7 +118,8 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 	}
 }
 
-// countWoken counts the stores in which each kind of request has waited for a lock. A store forgets that when it is killed.
+// countWoken counts the stores in which each kind of request has waited for a lock. A store forgets
+// that when it is killed.
 func countWoken(t *testing.T, c *play.Cluster, woken map[string]int) {
 	web := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Second}
 	for _, s := range c.List(t.Context()) {
@@ -116,7 +133,8 @@ func countWoken(t *testing.T, c *play.Cluster, woken map[string]int) {
 	}
 }
 
-// repeat makes one call after the other until ctx ends. None may fail, but the outcome of some is unknown.
+// repeat makes one call after the other until ctx ends. None may fail, but the outcome of some is
+// unknown.
 func repeat(ctx context.Context, t *testing.T, call func(context.Context) error) {
 	for ; ctx.Err() == nil; time.Sleep(chaosPause) {
 		limit, cancel := context.WithTimeout(t.Context(), chaosTimeout)

@@ -14,8 +14,11 @@ import (
 	"tinykv/kv/sys/security"
 )
 
-// withCluster gives a command the flags that name a cluster, and makes it call run with a client. A signal ends the context of run.
-func withCluster(cmd *cobra.Command, run func(ctx context.Context, c *client.Client, tls *security.TLS, args []string) error) *cobra.Command {
+// withCluster gives a command the flags that name a cluster, and makes it call run with a client. A
+// signal ends the context of run.
+func withCluster(
+	cmd *cobra.Command, run func(ctx context.Context, c *client.Client, tls *security.TLS, args []string) error,
+) *cobra.Command {
 	var schedulers []string
 	var certificates security.Files
 	cmd.Flags().StringSliceVar(&schedulers, schedulerFlag, []string{"127.0.0.1:2379"}, "addresses of the scheduler")

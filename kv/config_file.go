@@ -23,7 +23,8 @@ import (
 // configFlag is the flag that names the file.
 const configFlag = "config"
 
-// applyConfig sets flags from the file at path, except flags that the command line has set. An error is one line.
+// applyConfig sets flags from the file at path, except flags that the command line has set. An
+// error is one line.
 func applyConfig(cmd *cobra.Command, path string) error {
 	data, err := os.ReadFile(path)
 	if err != nil {
@@ -40,7 +41,8 @@ func applyConfig(cmd *cobra.Command, path string) error {
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		flag := cmd.Flags().Lookup(name)
 		if flag == nil || name == configFlag || name == "help" {
-			return fmt.Errorf("%s: there is no setting %q: settings have the names of the flags, see %s --help", path, name,
+			return fmt.Errorf("%s: there is no setting %q: settings have the names of the flags, see %s --help",
+				path, name,
 				cmd.CommandPath())
 		}
 		if flag.Changed {

@@ -1,4 +1,5 @@
-// Tests with real processes. The program is this test binary: it runs as kv if an environment variable is set, which saves a build.
+// Tests with real processes. The program is this test binary: it runs as kv if an environment
+// variable is set, which saves a build.
 
 package main
 
@@ -21,7 +22,8 @@ import (
 const (
 	asProgram = "TINYKV_TEST_AS_PROGRAM"
 	anyPort   = "127.0.0.1:0"
-	// stepLimit bounds a step of a test, which takes less than a second on an idle machine. It only catches deadlocks.
+	// stepLimit bounds a step of a test, which takes less than a second on an idle machine. It only
+	// catches deadlocks.
 	stepLimit = 5 * time.Minute
 )
 
@@ -37,7 +39,8 @@ func TestMain(m *testing.M) {
 
 func step(t *testing.T) context.Context {
 	t.Helper()
-	ctx, cancel := context.WithTimeoutCause(t.Context(), stepLimit, fmt.Errorf("the step took longer than %v", stepLimit))
+	ctx, cancel := context.WithTimeoutCause(t.Context(), stepLimit,
+		fmt.Errorf("the step took longer than %v", stepLimit))
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -65,7 +68,9 @@ func serveArgs(dir, engine string) []string {
 }
 
 // serveStandalone starts a standalone store, and returns the address of its scheduler too.
-func serveStandalone(t *testing.T, p launcher.Program, dir, engine string) (process *launcher.Process, scheduler string) {
+func serveStandalone(
+	t *testing.T, p launcher.Program, dir, engine string,
+) (process *launcher.Process, scheduler string) {
 	t.Helper()
 	process = run(t, p, serveArgs(dir, engine)...)
 	fields, err := process.AwaitReady(step(t))
@@ -89,8 +94,8 @@ func assertRefused(t *testing.T, says string, args ...string) {
 	assert.Contains(t, p.Log(), says)
 }
 
-// slowTicks is a flag for tests whose writes must all succeed. With shorter ticks, a busy machine causes elections, after which
-// writes can be undetermined.
+// slowTicks is a flag for tests whose writes must all succeed. With shorter ticks, a busy machine
+// causes elections, after which writes can be undetermined.
 const slowTicks = "--tick=100ms"
 
 // newCluster runs a cluster of three stores until the test ends.
@@ -103,7 +108,8 @@ func newClusterIn(t *testing.T, dir string, flags ...string) *play.Cluster {
 	t.Helper()
 	c, err := play.Start(step(t), play.Config{
 		Dir: dir, Stores: 3, Program: program, TickInterval: 20 * time.Millisecond,
-		Flags: append([]string{"--region-split-qps", "0"}, flags...), // the regions must not depend on the speed of the machine
+		// The regions must not depend on the speed of the machine.
+		Flags: append([]string{"--region-split-qps", "0"}, flags...),
 	})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)

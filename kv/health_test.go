@@ -1,4 +1,5 @@
-// Real processes heal, or say why not. kv/node/health_test.go has many more faults, in virtual time.
+// Real processes heal, or say why not. kv/node/health_test.go has many more faults, in virtual
+// time.
 
 package main
 
@@ -81,12 +82,15 @@ func problemsAt(t require.TestingT, tls *security.TLS, addr string) (health sche
 	return health
 }
 
-// awaitRemedy waits for a problem whose remedy says something. The caller must then do that, and call awaitHealthy.
+// awaitRemedy waits for a problem whose remedy says something. The caller must then do that, and
+// call awaitHealthy.
 func awaitRemedy(t *testing.T, tls *security.TLS, addr, kind, says string) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		health := problemsAt(c, tls, addr)
-		matches := func(p scheduler.Problem) bool { return p.Kind.String() == kind && strings.Contains(p.String(), says) }
+		matches := func(p scheduler.Problem) bool {
+			return p.Kind.String() == kind && strings.Contains(p.String(), says)
+		}
 		assert.True(c, slices.ContainsFunc(health, matches), health)
 	}, stepLimit, 250*time.Millisecond)
 }
@@ -187,7 +191,8 @@ func TestClusterReplicatesOnASmallDisk(t *testing.T) {
 
 func TestDeletedRangeFreesTheDisk(t *testing.T) {
 	p := newPatient(t, "--region-max-size", "8MiB")
-	random, value := rand.NewChaCha8([32]byte{}), make([]byte, 64<<10)
+	random := rand.NewChaCha8([32]byte{})
+	value := make([]byte, 64<<10)
 	for i := range 500 {
 		_, _ = random.Read(value)
 		require.NoError(t, p.kv.Raw().Put(step(t), fmt.Append(nil, "key", i), value))
@@ -254,7 +259,9 @@ func TestStoreWhoseSyncHangsSaysSoAndLosesItsLeaders(t *testing.T) {
 	p.awaitPage(status.Status+"/healthz", "503 Service Unavailable\ncritical: store 1: it has waited")
 	p.awaitPage(p.SchedulerAddr()+"/pd/api/v1/store/1", `"state_name": "Stuck"`)
 	p.await(func(c *assert.CollectT) {
-		assert.False(c, slices.ContainsFunc(p.regions(c), func(r scheduler.RegionInfo) bool { return r.Leader.StoreID == 1 }))
+		assert.False(c, slices.ContainsFunc(p.regions(c), func(r scheduler.RegionInfo) bool {
+			return r.Leader.StoreID == 1
+		}))
 	})
 	require.NoError(t, points.Set(step(t), 1, "before-sync-log", "off"))
 	awaitHealthy(t, nil, p.SchedulerAddr())

@@ -1,7 +1,8 @@
 // kill -9 at any moment: every acknowledged write is there, and no write is partly applied.
 //
-// Each writer has keys of its own and numbers its writes. Write n is one batch, which puts n into three "latest" keys and into
-// slot n%16 of 16. After a restart the writer compares what it reads with what write n must have left:
+// Each writer has keys of its own and numbers its writes. Write n is one batch, which puts n into
+// three "latest" keys and into slot n%16 of 16. After a restart the writer compares what it reads
+// with what write n must have left:
 //
 //	the latest keys are equal                  batches are atomic
 //	n >= the last acknowledged write           no acknowledged write is lost
@@ -49,7 +50,8 @@ func TestKilledStoreKeepsAcknowledgedWrites(t *testing.T) {
 				t.Skip(badger.ErrNoCgo)
 			}
 			t.Parallel() // it mostly waits for the disk
-			dir, writers := filepath.Join(t.TempDir(), "data"), newWriters()
+			dir := filepath.Join(t.TempDir(), "data")
+			writers := newWriters()
 			random := rand.New(rand.NewPCG(*seed, uint64(len(engine))))
 			for range *kills {
 				if random.IntN(8) == 0 { // before the store serves, which takes about 100 ms
@@ -103,11 +105,13 @@ func newWriters() (all writers) {
 	return all
 }
 
-// writeUntil lets all writers write until the given number of writes are acknowledged, and kills the store during the next ones.
+// writeUntil lets all writers write until the given number of writes are acknowledged, and kills
+// the store during the next ones.
 func (all writers) writeUntil(t *testing.T, scheduler string, writes int, kill func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(step(t))
-	acknowledged, ended := make(chan struct{}, 1024), make(chan struct{})
+	acknowledged := make(chan struct{}, 1024)
+	ended := make(chan struct{})
 	var running sync.WaitGroup
 	for _, w := range all {
 		kv := connect(t, scheduler)
@@ -151,7 +155,8 @@ type writer struct {
 	sent         int // number of the last write that was sent
 }
 
-// write writes until ctx ends, or until the outcome of a write is unknown. A busy machine can cause that before the kill.
+// write writes until ctx ends, or until the outcome of a write is unknown. A busy machine can cause
+// that before the kill.
 func (w *writer) write(ctx context.Context, kv client.Raw, acknowledged chan<- struct{}) error {
 	for ctx.Err() == nil {
 		w.sent++

@@ -22,7 +22,8 @@ import (
 	"tinykv/kv/tools/play"
 )
 
-// The file size limit simulates a full disk. By default a process that exceeds it is killed by SIGXFSZ.
+// The file size limit simulates a full disk. By default a process that exceeds it is killed by
+// SIGXFSZ.
 func init() {
 	if os.Getenv(asProgram) != "" {
 		signal.Ignore(syscall.SIGXFSZ)
@@ -31,7 +32,10 @@ func init() {
 
 // limited returns the program, run under ulimit with the given arguments.
 func limited(limit string) launcher.Program {
-	return launcher.Program{Command: []string{"sh", "-c", "ulimit " + limit + `; exec "$0" "$@"`, os.Args[0]}, Env: program.Env}
+	return launcher.Program{
+		Command: []string{"sh", "-c", "ulimit " + limit + `; exec "$0" "$@"`, os.Args[0]},
+		Env:     program.Env,
+	}
 }
 
 func TestIdleConnectionsLeaveFileDescriptorsForWrites(t *testing.T) {
@@ -62,7 +66,8 @@ func TestStoreWithAFullDiskStopsAndTheOthersServe(t *testing.T) {
 	acknowledged := map[string]byte{}
 	for i := byte(0); isAlive(t, c, full); i++ {
 		require.Less(t, i, byte(200), "40 MiB fit into a file of 4 MiB")
-		key, value := fmt.Sprint("k", i%5), make([]byte, 200<<10)
+		key := fmt.Sprint("k", i%5)
+		value := make([]byte, 200<<10)
 		value[0] = i
 		switch err := kv.Put(step(t), []byte(key), value); {
 		case err == nil:

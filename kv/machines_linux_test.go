@@ -1,4 +1,5 @@
-// Several machines on this one: network namespaces on a bridge, and small disks. These tests need root.
+// Several machines on this one: network namespaces on a bridge, and small disks. These tests need
+// root.
 
 package main
 
@@ -65,7 +66,8 @@ func (l *lan) sh(format string, args ...any) {
 	require.NoError(l.t, err, string(out))
 }
 
-// boot connects a new machine. It has the hardware address of its predecessor, which neighbours remember.
+// boot connects a new machine. It has the hardware address of its predecessor, which neighbours
+// remember.
 func (l *lan) boot(n int) *machine {
 	l.created++
 	m := &machine{t: l.t, namespace: fmt.Sprint(l.name, "-", l.created), dir: l.t.TempDir()}
@@ -80,14 +82,17 @@ func (l *lan) boot(n int) *machine {
 	require.NoError(l.t, os.WriteFile(filepath.Join(m.dir, "hosts"), []byte(l.hosts), 0o600))
 
 	// All processes of the machine end with its first one.
-	bash := exec.CommandContext(l.t.Context(), "ip", "netns", "exec", m.namespace, "unshare", "--pid", "--mount", "--kill-child", "bash")
-	bash.Dir, bash.Env = m.dir, append(os.Environ(), asProgram+"=1")
+	bash := exec.CommandContext(l.t.Context(), "ip", "netns", "exec", m.namespace, "unshare", "--pid", "--mount",
+		"--kill-child", "bash")
+	bash.Dir = m.dir
+	bash.Env = append(os.Environ(), asProgram+"=1")
 	m.input, err = bash.StdinPipe()
 	require.NoError(l.t, err)
 	out, err := bash.StdoutPipe()
 	require.NoError(l.t, err)
 	require.NoError(l.t, bash.Start())
-	m.output, m.powerOff = bufio.NewScanner(out), func() { _ = bash.Process.Kill() }
+	m.output = bufio.NewScanner(out)
+	m.powerOff = func() { _ = bash.Process.Kill() }
 	l.t.Cleanup(func() { m.close(bash) })
 	m.run("exec 2>&1; trap 'failed=1' ERR; mount --bind hosts /etc/hosts")
 	l.machines[n] = m
@@ -104,7 +109,8 @@ func (m *machine) close(bash *exec.Cmd) {
 	}
 }
 
-// lose drops all packets of a machine, so that its neighbours get no refusal either. Its processes keep running.
+// lose drops all packets of a machine, so that its neighbours get no refusal either. Its processes
+// keep running.
 func (l *lan) lose(n int) {
 	l.sh(`ip netns exec %s nft 'table inet lost {
 		chain in { type filter hook input priority 0; policy drop; }
@@ -229,7 +235,9 @@ func TestMachinesWithFullDisksServeAndStartAgain(t *testing.T) {
 	}
 	t.Parallel()
 	c := newClusterIn(t, dir, slowTicks)
-	kv, random, value := connect(t, c.SchedulerAddr()), rand.NewChaCha8([32]byte{}), make([]byte, 64<<10)
+	kv := connect(t, c.SchedulerAddr())
+	random := rand.NewChaCha8([32]byte{})
+	value := make([]byte, 64<<10)
 	var err error
 	for i := 0; err == nil; i++ {
 		_, _ = random.Read(value)
@@ -254,7 +262,8 @@ func TestMachinesWithFullDisksServeAndStartAgain(t *testing.T) {
 	}, stepLimit, time.Second)
 }
 
-// fillAndRestart kills the stores, lets another program take the rest of their disks, and starts them.
+// fillAndRestart kills the stores, lets another program take the rest of their disks, and starts
+// them.
 func fillAndRestart(t *testing.T, c *play.Cluster, disks []string) {
 	for i, id := range c.Stores() {
 		require.NoError(t, c.Kill(id))

@@ -28,9 +28,11 @@ var largeReads = flag.Int("reads", 100, "number of concurrent gets in TestLargeR
 
 const (
 	largeValue = 6 << 20
-	// maxReadMiB leaves room for the engine's caches, and for garbage: Go's collector lets the heap double.
+	// maxReadMiB leaves room for the engine's caches, and for garbage: Go's collector lets the heap
+	// double.
 	maxReadMiB = 900
-	// largeReadLimit catches a request that never ends. A slow machine needs a long time to read all large values.
+	// largeReadLimit catches a request that never ends. A slow machine needs a long time to read
+	// all large values.
 	largeReadLimit = 5 * time.Minute
 )
 
@@ -41,8 +43,8 @@ func patiently(t *testing.T) context.Context {
 	return ctx
 }
 
-// putPatiently repeats a put while its outcome is unknown. On a busy machine, a large put can take longer than the client allows for
-// one attempt.
+// putPatiently repeats a put while its outcome is unknown. On a busy machine, a large put can take
+// longer than the client allows for one attempt.
 func putPatiently(t *testing.T, kv client.Raw, key, value []byte) {
 	t.Helper()
 	ctx := patiently(t)
@@ -72,7 +74,8 @@ func TestLargeReadsTakeBoundedMemory(t *testing.T) {
 	require.NoError(t, err)
 	store, err := c.Scheduler().Store(t.Context(), info.Leader.StoreID)
 	require.NoError(t, err)
-	conn, err := grpc.NewClient("passthrough:///"+store.Store.Address, grpc.WithTransportCredentials(insecure.NewCredentials()))
+	conn, err := grpc.NewClient("passthrough:///"+store.Store.Address,
+		grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
 	stream, err := tikvpb.NewTikvClient(conn).BatchCommands(t.Context())
@@ -80,7 +83,9 @@ func TestLargeReadsTakeBoundedMemory(t *testing.T) {
 	frame := &tikvpb.BatchCommandsRequest{}
 	for id := range uint64(100) {
 		get := &kvrpcpb.RawGetRequest{Key: fmt.Append(nil, "large", id%4), Context: &kvrpcpb.Context{
-			RegionId: info.Region.ID, RegionEpoch: regionpb.FromEpoch(info.Region.Epoch), Peer: regionpb.FromPeer(info.Leader),
+			RegionId:    info.Region.ID,
+			RegionEpoch: regionpb.FromEpoch(info.Region.Epoch),
+			Peer:        regionpb.FromPeer(info.Leader),
 		}}
 		frame.RequestIds = append(frame.RequestIds, id)
 		frame.Requests = append(frame.Requests,

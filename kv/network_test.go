@@ -1,4 +1,5 @@
-// What a process meets in the network of an office: a proxy, browsers, and certificates that are renewed.
+// What a process meets in the network of an office: a proxy, browsers, and certificates that are
+// renewed.
 
 package main
 
@@ -21,9 +22,11 @@ import (
 func TestProxyIsNotUsedInsideTheCluster(t *testing.T) {
 	t.Parallel()
 	proxied := program
-	proxied.Env = append(slices.Clone(program.Env), "HTTP_PROXY=http://127.0.0.1:1", "HTTPS_PROXY=http://127.0.0.1:1", "NO_PROXY=", "no_proxy=")
+	proxied.Env = append(slices.Clone(program.Env), "HTTP_PROXY=http://127.0.0.1:1",
+		"HTTPS_PROXY=http://127.0.0.1:1", "NO_PROXY=", "no_proxy=")
 	// Go uses a proxy for this name: only the spelling "localhost" is exempt.
-	ready, err := run(t, proxied, append(serveArgs(t.TempDir(), open.Default), "--advertise-host", "LocalHost")...).AwaitReady(step(t))
+	ready, err := run(t, proxied, append(serveArgs(t.TempDir(), open.Default), "--advertise-host", "LocalHost")...).
+		AwaitReady(step(t))
 	require.NoError(t, err)
 	for _, command := range [][]string{{"put", "a", "1"}, {"status"}} {
 		shell := run(t, proxied, append([]string{"shell", "--scheduler", ready["scheduler"]}, command...)...)
@@ -33,13 +36,15 @@ func TestProxyIsNotUsedInsideTheCluster(t *testing.T) {
 
 func TestWebsitesCannotReachAStoreOrAScheduler(t *testing.T) {
 	t.Parallel()
-	ready, err := run(t, program, append(serveArgs(t.TempDir(), open.Default), "--allowed-hosts", "kv.example")...).AwaitReady(step(t))
+	ready, err := run(t, program, append(serveArgs(t.TempDir(), open.Default), "--allowed-hosts", "kv.example")...).
+		AwaitReady(step(t))
 	require.NoError(t, err)
 	for _, url := range []string{ready["status"] + "/config", ready["scheduler"] + "/pd/api/v1/config"} {
 		refused := func(host, origin string) bool {
 			req, err := http.NewRequestWithContext(step(t), http.MethodPost, "http://"+url, nil)
 			require.NoError(t, err)
-			req.Host, req.Header["Origin"] = host, []string{"http://" + origin}
+			req.Host = host
+			req.Header["Origin"] = []string{"http://" + origin}
 			res, err := http.DefaultClient.Do(req)
 			require.NoError(t, err)
 			defer res.Body.Close()
@@ -75,7 +80,8 @@ func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 	}
 	awaitHealth := func(want string) {
 		for _, addr := range []string{ready["status"], ready["scheduler"]} {
-			require.EventuallyWithT(t, func(c *assert.CollectT) { assert.Regexp(c, want, get(addr+"/healthz")) }, stepLimit, 100*time.Millisecond)
+			require.EventuallyWithT(t, func(c *assert.CollectT) { assert.Regexp(c, want, get(addr+"/healthz")) },
+				stepLimit, 100*time.Millisecond)
 		}
 	}
 	assert.Contains(t, get(ready["status"]+"/metrics"), "tinykv_certificate_expiry_timestamp_seconds ")
@@ -85,7 +91,8 @@ func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 	awaitRemedy(t, tls, ready["scheduler"], "certificate", "renew the files")
 	_, err = security.Generate(dir, "127.0.0.1") // with another CA, so the old certificate is of no use
 	require.NoError(t, err)
-	shell := run(t, program, slices.Concat([]string{"shell", "--scheduler", ready["scheduler"]}, flags, []string{"put", "a", "1"})...)
+	shell := run(t, program, slices.Concat([]string{"shell", "--scheduler", ready["scheduler"]},
+		flags, []string{"put", "a", "1"})...)
 	assert.Zero(t, awaitExit(t, shell), shell.Log())
 	awaitHealth("^ok")
 	awaitHealthy(t, tls, ready["scheduler"])

@@ -21,8 +21,8 @@ var pageURL = regexp.MustCompile(`See it in a browser:\s+(http://\S+)`)
 
 var picture = flag.String("picture", "", "save the README's screenshot as `PREFIX`-light.png and PREFIX-dark.png")
 
-// playInBrowser starts kv play and a browser. open opens the page, and returns when it shows that many regions, each with a leader and
-// three replicas.
+// playInBrowser starts kv play and a browser. open opens the page, and returns when it shows that
+// many regions, each with a leader and three replicas.
 func playInBrowser(t *testing.T) (b *browser.Browser, open func(width, regions int)) {
 	b = browser.Start(t)
 	c := newCommand(t, "play")
@@ -31,7 +31,8 @@ func playInBrowser(t *testing.T) (b *browser.Browser, open func(width, regions i
 	require.NotNil(t, url, c.out.String())
 	return b, func(width, regions int) {
 		b.Open(url[1], width, 800)
-		b.Await(fmt.Sprintf(`state.regions.length === %d && state.regions.every((r) => r.leader && r.peers.length === 3)`, regions))
+		b.Await(fmt.Sprintf(
+			`state.regions.length === %d && state.regions.every((r) => r.leader && r.peers.length === 3)`, regions))
 	}
 }
 
@@ -65,7 +66,8 @@ func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 		b.Screenshot(fmt.Sprint("behind-", width))
 	}
 	var committed int
-	b.Eval(`Math.max(...state.regions.find((r) => r.id === selected.region).peers.map((p) => p.raft.committed))`, &committed)
+	b.Eval(`Math.max(...state.regions.find((r) => r.id === selected.region).peers.map((p) => p.raft.committed))`,
+		&committed)
 
 	b.Press("r")
 	b.Await(fmt.Sprintf(`%s.applied >= %d`, follower, committed))
@@ -128,7 +130,8 @@ func TestButtonsMoveReplicasAndMergeRegions(t *testing.T) {
 	for range 3 {
 		b.Press(kb.ArrowRight)
 	}
-	press("m", `state.regions[0].peers.length === 3 && state.regions[0].peers.some((p) => p.store === state.stores[3].id)`)
+	press("m",
+		`state.regions[0].peers.length === 3 && state.regions[0].peers.some((p) => p.store === state.stores[3].id)`)
 	press("l", `state.regions[0].leader === state.stores[3].id`)
 	press("s", `state.regions.length === 2`)
 	press("g", `state.regions.length === 1`)
@@ -147,7 +150,8 @@ func TestPageShowsAReaderFinishTheTransferOfADeadClient(t *testing.T) {
 		t.Helper()
 		b.Await(fmt.Sprintf(`document.querySelector(%q).ariaDisabled !== "true" && accounts[1].shown`, button))
 		b.Click(button)
-		b.Await(fmt.Sprintf(`accounts.map((a) => a.records.firstChild.textContent.split("\n")[0]).join(", ") === %q`, records))
+		b.Await(fmt.Sprintf(`accounts.map((a) => a.records.firstChild.textContent.split("\n")[0]).join(", ") === %q`,
+			records))
 	}
 	click(`[data-end="commit"]`, "put 90, put 110")
 	click(`[data-end$="primary"]`, "put 80, lock: put 120")

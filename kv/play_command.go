@@ -95,10 +95,14 @@ The shell takes commands from a pipe, too; then the exit status is 1 if one of t
 		},
 	}
 	cmd.Flags().StringVar(&f.engine, "engine", open.Default, "storage engine: "+strings.Join(open.Names, ", "))
-	cmd.Flags().IntVar(&f.stores, "stores", 3, "number of stores; 1 means a standalone store, the only one that can use badger")
-	cmd.Flags().StringVar(&f.with, "with", "", "optimizations that stores with replicas turn on: "+node.ExtraOptimizations())
-	cmd.Flags().StringVar(&f.without, "without", "", "optimizations that stores with replicas turn off: "+node.Optimizations())
-	cmd.Flags().StringVar(&f.addr, "prefer-addr", "", "address for the scheduler; if it is empty or in use, any free one")
+	cmd.Flags().IntVar(&f.stores, "stores", 3,
+		"number of stores; 1 means a standalone store, the only one that can use badger")
+	cmd.Flags().StringVar(&f.with, "with", "",
+		"optimizations that stores with replicas turn on: "+node.ExtraOptimizations())
+	cmd.Flags().StringVar(&f.without, "without", "",
+		"optimizations that stores with replicas turn off: "+node.Optimizations())
+	cmd.Flags().StringVar(&f.addr, "prefer-addr", "",
+		"address for the scheduler; if it is empty or in use, any free one")
 	cmd.Flags().BoolVar(&f.asJSON, "json", false, "print each result as a line of JSON")
 	return cmd
 }
@@ -121,21 +125,32 @@ func runPlay(ctx context.Context, f playFlags, t terminal) error {
 	})
 }
 
-// withPlayground runs a cluster while use runs, and removes its data. The stores get serveFlags after all others.
-func withPlayground(ctx context.Context, f playFlags, t terminal, serveFlags []string, use func(context.Context, playground) error) (err error) {
+// withPlayground runs a cluster while use runs, and removes its data. The stores get serveFlags
+// after all others.
+func withPlayground(
+	ctx context.Context, f playFlags, t terminal, serveFlags []string, use func(context.Context, playground) error,
+) (err error) {
 	if f.stores < 1 || f.stores > maxPlayStores {
 		return fmt.Errorf("--stores %d: use 1 to %d", f.stores, maxPlayStores)
 	}
-	// Catch the signals before creating the directory, so that it is removed after any of them. SIGHUP comes from a closed terminal.
+	// Catch the signals before creating the directory, so that it is removed after any of them.
+	// SIGHUP comes from a closed terminal.
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	dir, err := os.MkdirTemp("", "tinykv-play-")
 	if err != nil {
-		return fmt.Errorf("cannot make a temporary directory (%w): set TMPDIR to a directory with write permission", err)
+		return fmt.Errorf("cannot make a temporary directory (%w): set TMPDIR to a directory with write permission",
+			err)
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
-	cfg := play.Config{Dir: dir, Stores: f.stores, Standalone: f.stores == 1, Flags: []string{"--engine", f.engine}, PreferredAddr: f.addr}
+	cfg := play.Config{
+		Dir:           dir,
+		Stores:        f.stores,
+		Standalone:    f.stores == 1,
+		Flags:         []string{"--engine", f.engine},
+		PreferredAddr: f.addr,
+	}
 	if !cfg.Standalone {
 		cfg.Flags = append(cfg.Flags, "--log-entries", playLogEntries, "--with="+f.with, "--without="+f.without)
 	}
@@ -188,7 +203,8 @@ func servePage(ctx context.Context, cluster *play.Cluster, c *client.Client) (ur
 		return output.String(), err
 	}
 	health := admin.Regions{Scheduler: c.Scheduler()}.Health
-	server := listener.NewHTTPServer(page.New(page.Config{Cluster: cluster, Scheduler: c.Scheduler(), Health: health, Run: run}), nil)
+	server := listener.NewHTTPServer(
+		page.New(page.Config{Cluster: cluster, Scheduler: c.Scheduler(), Health: health, Run: run}), nil)
 	context.AfterFunc(ctx, func() { server.Close() })
 	go func() { _ = server.Serve(lis) }() // until Close
 	return "http://" + lis.Addr().String(), nil

@@ -120,7 +120,8 @@ func (c *command) await(pattern string) []string {
 			c.read += found[1]
 			return submatches
 		}
-		require.True(c.t, time.Now().Before(deadline), "no %s in %q after %v\n%s", pattern, text, stepLimit, c.err.String())
+		require.True(c.t, time.Now().Before(deadline), "no %s in %q after %v\n%s",
+			pattern, text, stepLimit, c.err.String())
 	}
 }
 
@@ -278,7 +279,8 @@ func TestPlayChangesRegionsThroughTheScheduler(t *testing.T) {
 		t.Helper()
 		return c.do(fmt.Sprintf(format, args...), `^(.*)\n`)[0]
 	}
-	// change runs a command, and checks the stores and the leader of region 1 when the command has returned.
+	// change runs a command, and checks the stores and the leader of region 1 when the command has
+	// returned.
 	change := func(line, stores, leader string) {
 		t.Helper()
 		require.Equal(t, "OK", do("%s", line), line)
@@ -326,11 +328,13 @@ func TestStoresEndWithAKilledPlay(t *testing.T) {
 	for _, m := range pids {
 		pid, err := strconv.Atoi(m[1])
 		require.NoError(t, err)
-		assert.Eventually(t, func() bool { return hasEnded(pid) }, stepLimit, 10*time.Millisecond, "process %d is alive", pid)
+		assert.Eventually(t, func() bool { return hasEnded(pid) }, stepLimit, 10*time.Millisecond,
+			"process %d is alive", pid)
 	}
 }
 
-// hasEnded reports whether a process has ended, even if its parent has not asked for the exit status.
+// hasEnded reports whether a process has ended, even if its parent has not asked for the exit
+// status.
 func hasEnded(pid int) bool {
 	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) || bytes.Contains(stat, []byte(") Z "))

@@ -27,7 +27,8 @@ func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 
 	require.NoError(t, c.Kill(followers[0]))
 	assertRefused(t, fmt.Sprintf("store %d has not failed", first), remove(both, "--yes")...)
-	require.NoError(t, kv.Put(step(t), []byte("a"), []byte("2"))) // the survivor has it, and may not know that it is committed
+	// The survivor has it, and may not know that it is committed.
+	require.NoError(t, kv.Put(step(t), []byte("a"), []byte("2")))
 	require.NoError(t, c.Kill(first))
 	assertRefused(t, fmt.Sprintf("store %d does not answer", followers[0]), remove(fmt.Sprint(first), "--yes")...)
 	assertRefused(t, "there is no store 99", remove(both+",99", "--yes")...)
@@ -38,7 +39,8 @@ func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 	question.SetIn(strings.NewReader("no\n"))
 	question.SetOut(&shown)
 	require.ErrorContains(t, question.Execute(), "no data was changed")
-	assert.Contains(t, shown.String(), fmt.Sprintf("on store %d: writes that had not reached it are lost", followers[1]))
+	assert.Contains(t, shown.String(),
+		fmt.Sprintf("on store %d: writes that had not reached it are lost", followers[1]))
 
 	p := run(t, loggingOutput(t), remove(both, "--yes")...)
 	require.Zero(t, awaitExit(t, p), p.Log())

@@ -1,4 +1,5 @@
-// Replicas follow the stores: a new store gets its share, a dead one is replaced, and a drained one is emptied. Clients don't notice.
+// Replicas follow the stores: a new store gets its share, a dead one is replaced, and a drained one
+// is emptied. Clients don't notice.
 
 package main
 
@@ -26,7 +27,8 @@ var regionCount = flag.Int("regions", 30, "number of regions in TestReplicasFoll
 
 var timed = flag.Bool("timed", false, "check latencies while stores join and die; it needs an idle machine")
 
-// placementLimit bounds the wait for replicas that move. 30 regions take a few seconds on an idle machine.
+// placementLimit bounds the wait for replicas that move. 30 regions take a few seconds on an idle
+// machine.
 const placementLimit = 5 * time.Minute
 
 func TestReplicasFollowTheStores(t *testing.T) {
@@ -67,7 +69,8 @@ func TestReplicasFollowTheStores(t *testing.T) {
 
 func TestWritesSucceedWhenAZoneFails(t *testing.T) {
 	cfg := play.Config{Dir: t.TempDir(), Program: program}
-	cfg.Balance.Replicas, cfg.Balance.LocationLabels = 5, []string{"zone"}
+	cfg.Balance.Replicas = 5
+	cfg.Balance.LocationLabels = []string{"zone"}
 	c, err := play.Launch(step(t), cfg)
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
@@ -106,7 +109,8 @@ func TestWritesSucceedWhenAZoneFails(t *testing.T) {
 
 func loadKey(i int) []byte { return fmt.Appendf(nil, "key%04d", i) }
 
-// load is clients that write and read in all regions. Every call must succeed, except that the outcome of a write can be unknown.
+// load is clients that write and read in all regions. Every call must succeed, except that the
+// outcome of a write can be unknown.
 type load struct {
 	scheduler *scheduler.Client
 	regions   int
@@ -168,7 +172,8 @@ func (l *load) call(t *testing.T, kv client.Raw, key, value []byte) {
 	}
 }
 
-// await waits until each region is as it should be and has no learner, and returns the number of replicas by store.
+// await waits until each region is as it should be and has no learner, and returns the number of
+// replicas by store.
 func (l *load) await(t *testing.T, what string, isDone func(r region.Region) bool) (replicas map[uint64]int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), placementLimit)
@@ -193,12 +198,14 @@ func (l *load) await(t *testing.T, what string, isDone func(r region.Region) boo
 	}
 }
 
-// awaitReplicas waits until each region has three replicas, all on these stores, and the stores have about the same number.
+// awaitReplicas waits until each region has three replicas, all on these stores, and the stores
+// have about the same number.
 func (l *load) awaitReplicas(t *testing.T, stores ...uint64) {
 	t.Helper()
 	for deadline := time.Now().Add(placementLimit); ; time.Sleep(100 * time.Millisecond) {
 		replicas := l.await(t, "three replicas", func(r region.Region) bool {
-			return len(r.Peers) == 3 && !slices.ContainsFunc(r.Peers, func(p region.Peer) bool { return !slices.Contains(stores, p.StoreID) })
+			return len(r.Peers) == 3 &&
+				!slices.ContainsFunc(r.Peers, func(p region.Peer) bool { return !slices.Contains(stores, p.StoreID) })
 		})
 		counts := slices.Sorted(maps.Values(replicas))
 		if len(counts) == len(stores) && 10*counts[len(counts)-1] <= 11*counts[0] {
@@ -209,7 +216,8 @@ func (l *load) awaitReplicas(t *testing.T, stores ...uint64) {
 	}
 }
 
-// report waits until the number of calls since the last report reaches the number of regions, and logs their latencies.
+// report waits until the number of calls since the last report reaches the number of regions, and
+// logs their latencies.
 func (l *load) report(t *testing.T, what string) (p99 time.Duration) {
 	t.Helper()
 	require.Eventually(t, func() bool {

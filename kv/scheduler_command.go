@@ -66,8 +66,9 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
 	flags.StringSliceVar(&f.Peers, "peers", nil, "peer addresses of all schedulers of the group, this one included")
 	flags.StringVar(&f.PeerAddr, "peer-addr", "",
 		"address to listen on for the other schedulers (default: port "+defaultPeerPort+" on the host of --addr)")
-	flags.Var(&f.API, apiFlag, "which clients a new cluster is for: txn (transactions and raw pairs, the default) or raw "+
-		"(raw pairs only, whose regions split at any key); it can't be changed later")
+	flags.Var(&f.API, apiFlag,
+		"which clients a new cluster is for: txn (transactions and raw pairs, the default) or raw "+
+			"(raw pairs only, whose regions split at any key); it can't be changed later")
 	flags.AddFlagSet(server.BalanceFlags(&f.Balance))
 	flags.Uint64Var(&f.recoverCluster, "recover-cluster", 0,
 		"`ID` of a cluster that has lost the majority of its schedulers, or their data; this one continues it")
@@ -90,7 +91,8 @@ func (f *schedulerFlags) complete(cmd *cobra.Command) (err error) {
 	case len(f.Peers) > 0 && f.PeerAddr == "":
 		f.PeerAddr = listener.WithPort(f.process.addr, defaultPeerPort)
 	}
-	f.DataDir, f.AllowedHosts = f.process.dataDir, append(f.process.allowedHosts, host)
+	f.DataDir = f.process.dataDir
+	f.AllowedHosts = append(f.process.allowedHosts, host)
 	if f.recoverCluster != 0 {
 		f.Recover = &server.Recovery{ClusterID: f.recoverCluster}
 	}
@@ -100,13 +102,15 @@ func (f *schedulerFlags) complete(cmd *cobra.Command) (err error) {
 // listen opens the port for clients, and sets the addresses that others dial.
 func (f *schedulerFlags) listen() (err error) {
 	if f.PeerAddr != "" {
-		// etcd listens later. A scheduler that can't must not join a group, whose majority may then need it.
+		// etcd listens later. A scheduler that can't must not join a group, whose majority may then
+		// need it.
 		peers, err := net.Listen("tcp", f.PeerAddr)
 		if err != nil {
 			return fmt.Errorf("cannot listen (%w): set --peer-addr to a free port of this machine", err)
 		}
 		peers.Close()
-		if f.AdvertisePeerAddr, err = listener.Advertised("peer-addr", f.PeerAddr, f.process.advertiseHost, peers.Addr()); err != nil {
+		f.AdvertisePeerAddr, err = listener.Advertised("peer-addr", f.PeerAddr, f.process.advertiseHost, peers.Addr())
+		if err != nil {
 			return err
 		}
 		f.PeerAddr = peers.Addr().String() // etcd resolves no names

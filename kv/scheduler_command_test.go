@@ -33,13 +33,18 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-var leaderKills = flag.Int("leader-kills", 0, "kill the leader of the schedulers this many times, and check how soon the next one serves")
+var leaderKills = flag.Int("leader-kills", 0,
+	"kill the leader of the schedulers this many times, and check how soon the next one serves")
 
-// launchScheduler starts a scheduler, with a proxy that doesn't exist. The end of the test kills it.
+// launchScheduler starts a scheduler, with a proxy that doesn't exist. The end of the test kills
+// it.
 func launchScheduler(t testing.TB, args ...string) *launcher.Process {
 	t.Helper()
-	env := []string{asProgram + "=1", "HTTP_PROXY=http://127.0.0.1:1", "HTTPS_PROXY=http://127.0.0.1:1", "NO_PROXY=", "no_proxy="}
-	p, err := launcher.Start(launcher.Program{Env: env}, filepath.Join(t.TempDir(), "log"), append([]string{"scheduler"}, args...)...)
+	env := []string{
+		asProgram + "=1", "HTTP_PROXY=http://127.0.0.1:1", "HTTPS_PROXY=http://127.0.0.1:1", "NO_PROXY=", "no_proxy=",
+	}
+	p, err := launcher.Start(launcher.Program{Env: env}, filepath.Join(t.TempDir(), "log"),
+		append([]string{"scheduler"}, args...)...)
 	require.NoError(t, err)
 	t.Cleanup(p.Kill)
 	return p
@@ -53,7 +58,8 @@ func awaitAddress(t testing.TB, p *launcher.Process) string {
 	return fields["scheduler"]
 }
 
-// gRPC waits two minutes for a client that has connected and sends nothing. The scheduler has one minute.
+// gRPC waits two minutes for a client that has connected and sends nothing. The scheduler has one
+// minute.
 func TestSilentConnectionDoesNotDelaySIGTERM(t *testing.T) {
 	p := launchScheduler(t, "--data-dir", t.TempDir(), "--addr", anyPort)
 	silent, err := net.Dial("tcp", awaitAddress(t, p))
@@ -91,7 +97,8 @@ func freeAddr(t *testing.T) string {
 	return addr.String()
 }
 
-// byName is a name of this machine. Go would use a proxy for it: only the spelling "localhost" is exempt.
+// byName is a name of this machine. Go would use a proxy for it: only the spelling "localhost" is
+// exempt.
 const byName = "LocalHost"
 
 // group is three schedulers of one cluster.
@@ -119,7 +126,9 @@ func launchGroup(t *testing.T) *group {
 // place gives a scheduler new addresses, and an empty directory.
 func (g *group) place(t *testing.T, i int) {
 	named := func() string { return strings.Replace(freeAddr(t), "127.0.0.1", byName, 1) }
-	g.addrs[i], g.peers[i], g.dirs[i] = named(), named(), t.TempDir()
+	g.addrs[i] = named()
+	g.peers[i] = named()
+	g.dirs[i] = t.TempDir()
 }
 
 func (g *group) launch(t *testing.T, i int) *launcher.Process {
@@ -165,7 +174,8 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 		mu.Lock()
 		defer mu.Unlock()
 		if ts.Uint64() <= before || ids[id] {
-			return fmt.Errorf("got timestamp %d after %d, and id %d; is the id a duplicate? %v", ts.Uint64(), before, id, ids[id])
+			return fmt.Errorf("got timestamp %d after %d, and id %d; is the id a duplicate? %v",
+				ts.Uint64(), before, id, ids[id])
 		}
 		last, ids[id] = max(last, ts.Uint64()), true
 		return nil
@@ -199,7 +209,8 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 	require.NoError(t, callers.Wait())
 	slices.Sort(outages)
 	median, longest := outages[len(outages)/2], slices.Max(outages)
-	t.Logf("%d kills, %d ids and timestamps: the next leader served after %v in the median, and %v at most", len(outages), len(ids), median, longest)
+	t.Logf("%d kills, %d ids and timestamps: the next leader served after %v in the median, and %v at most",
+		len(outages), len(ids), median, longest)
 	if *leaderKills > 0 {
 		assert.Less(t, median, 5*time.Second)
 		assert.Less(t, longest, 10*time.Second)
@@ -251,15 +262,17 @@ func TestAlarmOfEtcdCanBeClearedAfterARestart(t *testing.T) {
 	args := []string{"--data-dir", t.TempDir(), "--addr", addr}
 	p := launchScheduler(t, args...)
 	awaitAddress(t, p)
-	_, err := etcdserverpb.NewMaintenanceClient(connectToEtcd(t, addr).ActiveConnection()).Alarm(ctx, &etcdserverpb.AlarmRequest{
-		Action: etcdserverpb.AlarmRequest_ACTIVATE, MemberID: 1, Alarm: etcdserverpb.AlarmType_NOSPACE,
-	})
+	_, err := etcdserverpb.NewMaintenanceClient(connectToEtcd(t, addr).ActiveConnection()).Alarm(ctx,
+		&etcdserverpb.AlarmRequest{
+			Action: etcdserverpb.AlarmRequest_ACTIVATE, MemberID: 1, Alarm: etcdserverpb.AlarmType_NOSPACE,
+		})
 	require.NoError(t, err)
 	p.Kill()
 
 	p = launchScheduler(t, args...)
 	const remedy = "etcdctl alarm disarm"
-	require.Eventually(t, func() bool { return strings.Contains(p.Log(), remedy) }, time.Minute, 10*time.Millisecond, "the log has no remedy")
+	require.Eventually(t, func() bool { return strings.Contains(p.Log(), remedy) }, time.Minute, 10*time.Millisecond,
+		"the log has no remedy")
 	res, err := http.Get("http://" + addr + "/healthz")
 	require.NoError(t, err)
 	defer res.Body.Close()
@@ -312,7 +325,8 @@ func TestLostDirectoryIsRecovered(t *testing.T) {
 	require.NoError(t, err)
 	p.Kill()
 
-	advice, dir := fmt.Sprint("--recover-cluster ", pd.ClusterID()), t.TempDir()
+	advice := fmt.Sprint("--recover-cluster ", pd.ClusterID())
+	dir := t.TempDir()
 	p, addr = start("--data-dir", dir)
 	_, err = connect(addr, pd.ClusterID()).AllocID(t.Context())
 	require.ErrorIs(t, err, client.ErrOtherCluster)
@@ -361,7 +375,8 @@ func TestSchedulerRefusesWhatCannotWork(t *testing.T) {
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	defer lis.Close()
-	foreign, untouched := t.TempDir(), filepath.Join(t.TempDir(), "new")
+	foreign := t.TempDir()
+	untouched := filepath.Join(t.TempDir(), "new")
 	require.NoError(t, os.WriteFile(filepath.Join(foreign, "thesis.tex"), nil, 0o644))
 	peer := freeAddr(t)
 	inGroup := []string{"--data-dir", untouched, "--addr", anyPort, "--peer-addr", peer, "--peers"}
@@ -369,24 +384,28 @@ func TestSchedulerRefusesWhatCannotWork(t *testing.T) {
 		args []string
 		want string
 	}{
-		"no directory":        {nil, "--data-dir"},
-		"port in use":         {[]string{"--data-dir", untouched, "--addr", lis.Addr().String()}, "address already in use"},
-		"every interface":     {[]string{"--data-dir", untouched, "--addr", "0.0.0.0:0"}, "--advertise-host"},
-		"advertised loopback": {[]string{"--data-dir", untouched, "--addr", anyPort, "--advertise-host", "kv1"}, "can't reach kv1"},
-		"not a peer":          {append(inGroup, "127.0.0.1:1"), "--peers lacks this scheduler"},
-		"remote peers":        {append(inGroup, peer+",10.0.0.2:2380"), "use no loopback address"},
-		"peer as a URL":       {append(inGroup, "http://"+peer), "use HOST:PORT"},
-		"no peers":            {[]string{"--data-dir", untouched, "--peer-addr", peer}, "set --peers"},
-		"log format":          {[]string{"--data-dir", untouched, "--log-format", "xml"}, "use text or json"},
-		"bucket":              {[]string{"--data-dir", "s3://bucket/x", "--addr", anyPort}, "not a directory of this machine"},
-		"even number":         {[]string{"--data-dir", untouched, "--max-replicas", "4"}, "use an odd number"},
-		"impatient":           {[]string{"--data-dir", untouched, "--max-store-down-time", "5s"}, "use at least 20s"},
-		"foreign":             {[]string{"--data-dir", foreign, "--addr", anyPort}, "thesis.tex"},
-		"unknown flag":        {[]string{"--datadir", untouched}, "unknown flag"},
-		"an argument":         {[]string{"serve"}, "serve"},
-		"below a file":        {[]string{"--data-dir", filepath.Join(foreign, "thesis.tex", "x"), "--addr", anyPort}, "choose another"},
-		"no such address":     {[]string{"--data-dir", untouched, "--addr", "nonsense"}, "--addr"},
-		"port out of range":   {[]string{"--data-dir", untouched, "--addr", "127.0.0.1:99999"}, "--addr"},
+		"no directory": {nil, "--data-dir"},
+		"port in use": {[]string{"--data-dir", untouched, "--addr", lis.Addr().String()},
+			"address already in use"},
+		"every interface": {[]string{"--data-dir", untouched, "--addr", "0.0.0.0:0"}, "--advertise-host"},
+		"advertised loopback": {[]string{"--data-dir", untouched, "--addr", anyPort, "--advertise-host", "kv1"},
+			"can't reach kv1"},
+		"not a peer":    {append(inGroup, "127.0.0.1:1"), "--peers lacks this scheduler"},
+		"remote peers":  {append(inGroup, peer+",10.0.0.2:2380"), "use no loopback address"},
+		"peer as a URL": {append(inGroup, "http://"+peer), "use HOST:PORT"},
+		"no peers":      {[]string{"--data-dir", untouched, "--peer-addr", peer}, "set --peers"},
+		"log format":    {[]string{"--data-dir", untouched, "--log-format", "xml"}, "use text or json"},
+		"bucket": {[]string{"--data-dir", "s3://bucket/x", "--addr", anyPort},
+			"not a directory of this machine"},
+		"even number":  {[]string{"--data-dir", untouched, "--max-replicas", "4"}, "use an odd number"},
+		"impatient":    {[]string{"--data-dir", untouched, "--max-store-down-time", "5s"}, "use at least 20s"},
+		"foreign":      {[]string{"--data-dir", foreign, "--addr", anyPort}, "thesis.tex"},
+		"unknown flag": {[]string{"--datadir", untouched}, "unknown flag"},
+		"an argument":  {[]string{"serve"}, "serve"},
+		"below a file": {[]string{"--data-dir", filepath.Join(foreign, "thesis.tex", "x"), "--addr", anyPort},
+			"choose another"},
+		"no such address":   {[]string{"--data-dir", untouched, "--addr", "nonsense"}, "--addr"},
+		"port out of range": {[]string{"--data-dir", untouched, "--addr", "127.0.0.1:99999"}, "--addr"},
 	} {
 		p := launchScheduler(t, c.args...)
 		assert.Equal(t, 1, awaitExit(t, p), "%s\n%s", name, p.Log())
@@ -401,7 +420,8 @@ func TestSchedulerRefusesWhatCannotWork(t *testing.T) {
 
 func TestSchedulerHasTheFlagsOfAStore(t *testing.T) {
 	config := filepath.Join(t.TempDir(), "scheduler.toml")
-	text := fmt.Sprintf("data-dir = %q\naddr = \"0.0.0.0:0\"\nadvertise-host = \"kv1\"\nlog-format = \"json\"\n", t.TempDir())
+	text := fmt.Sprintf("data-dir = %q\naddr = \"0.0.0.0:0\"\nadvertise-host = \"kv1\"\nlog-format = \"json\"\n",
+		t.TempDir())
 	require.NoError(t, os.WriteFile(config, []byte(text), 0o600))
 	p := launchScheduler(t, "--config", config)
 	assert.Regexp(t, `^kv1:\d+$`, awaitAddress(t, p))
@@ -419,14 +439,16 @@ func TestNewVolumesAreEmpty(t *testing.T) {
 		return dir
 	}
 	addr := awaitAddress(t, launchScheduler(t, "--data-dir", volume(), "--addr", anyPort))
-	_, err := run(t, program, "serve", "--data-dir", volume(), "--scheduler", addr, "--addr", anyPort, "--status-addr", anyPort).AwaitReady(step(t))
+	_, err := run(t, program, "serve", "--data-dir", volume(), "--scheduler", addr, "--addr", anyPort,
+		"--status-addr", anyPort).AwaitReady(step(t))
 	require.NoError(t, err)
 	backup := run(t, program, "backup", volume(), "--scheduler", addr)
 	assert.Zero(t, awaitExit(t, backup), backup.Log())
 }
 
 func TestStoreOnLoopbackIsRefusedByAClusterOfSeveralMachines(t *testing.T) {
-	addr := awaitAddress(t, launchScheduler(t, "--data-dir", t.TempDir(), "--addr", "0.0.0.0:0", "--advertise-host", "kv1"))
+	addr := awaitAddress(t, launchScheduler(t, "--data-dir", t.TempDir(), "--addr", "0.0.0.0:0",
+		"--advertise-host", "kv1"))
 	assertRefused(t, "set --addr", "serve", "--data-dir", t.TempDir(), "--addr", anyPort, "--status-addr", anyPort,
 		"--scheduler", listener.WithPort(anyPort, strings.TrimPrefix(addr, "kv1:")))
 }

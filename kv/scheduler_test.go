@@ -70,7 +70,8 @@ func TestLostSchedulerIsRecovered(t *testing.T) {
 	for _, log := range []string{"scheduler.log", "store1.log", "store2.log", "store3.log"} {
 		require.Eventually(t, func() bool {
 			text, err := os.ReadFile(filepath.Join(dir, log))
-			return err == nil && strings.Contains(string(text), fmt.Sprint("--recover-cluster ", old.Scheduler().ClusterID()))
+			return err == nil &&
+				strings.Contains(string(text), fmt.Sprint("--recover-cluster ", old.Scheduler().ClusterID()))
 		}, stepLimit, 50*time.Millisecond, log)
 	}
 	require.NoError(t, c.StopScheduler())
@@ -101,8 +102,12 @@ func TestRemovedStoreEnds(t *testing.T) {
 	require.NoError(t, c.StartScheduler())
 	_, err = c.AddStore(step(t))
 	require.NoError(t, err)
-	args := []string{"serve", "--data-dir", t.TempDir(), "--scheduler", c.SchedulerAddr(), "--addr", anyPort, "--status-addr", anyPort}
-	idle := run(t, program, args...) // with two stores the region keeps one replica, because two replicas would survive no failure
+	args := []string{
+		"serve", "--data-dir", t.TempDir(), "--scheduler", c.SchedulerAddr(), "--addr", anyPort, "--status-addr",
+		anyPort,
+	}
+	// With two stores the region keeps one replica, because two replicas would survive no failure.
+	idle := run(t, program, args...)
 	fields, err := idle.AwaitReady(step(t))
 	require.NoError(t, err)
 	out := run(t, program, "shell", "--scheduler", c.SchedulerAddr(), "remove-store", fields["id"])

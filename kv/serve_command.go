@@ -22,7 +22,8 @@ import (
 	"tinykv/raft"
 )
 
-// stopLimit is how long requests in flight may take after SIGTERM. All acknowledged writes are durable already.
+// stopLimit is how long requests in flight may take after SIGTERM. All acknowledged writes are
+// durable already.
 const stopLimit = 15 * time.Second
 
 // Flags that this file names more than once.
@@ -34,8 +35,8 @@ const (
 
 // clusterFlags are the flags that have an effect only with --scheduler.
 var clusterFlags = []string{
-	"labels", "reads", "with", "without", "tick", "log-entries", "faults", "region-max-size", "region-max-keys", "region-split-size", "region-split-qps",
-	"grpc-compression-type",
+	"labels", "reads", "with", "without", "tick", "log-entries", "faults", "region-max-size", "region-max-keys",
+	"region-split-size", "region-split-qps", "grpc-compression-type",
 }
 
 // readModes are the values of --reads.
@@ -96,37 +97,50 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
 		"address for the scheduler of a standalone store (default: port 2379 on the host of --addr)")
 	flags.Var(&f.API, apiFlag, "which clients a new standalone store is for: txn (transactions and raw pairs, the "+
 		"default) or raw (raw pairs only); for a cluster it is a flag of the scheduler")
-	flags.DurationVar(&f.SweepInterval, "sweep-interval", 10*time.Minute, "time between two removals of expired pairs from the disk")
-	flags.DurationVar(&f.GCLifeTime, "gc-life-time", node.DefaultGCLifeTime, "how long old versions of transactions are kept; use the same on "+
-		"all stores. With TiDB, tidb_gc_life_time decides instead")
+	flags.DurationVar(&f.SweepInterval, "sweep-interval", 10*time.Minute,
+		"time between two removals of expired pairs from the disk")
+	flags.DurationVar(&f.GCLifeTime, "gc-life-time", node.DefaultGCLifeTime,
+		"how long old versions of transactions are kept; use the same on "+
+			"all stores. With TiDB, tidb_gc_life_time decides instead")
 
 	flags.StringSliceVar(&f.Schedulers, schedulerFlag, nil, "addresses of the cluster's scheduler")
-	flags.StringToStringVar(&f.Labels, "labels", nil, "where the store is, such as zone=eu1,host=h7: see --location-labels of the scheduler")
-	flags.StringVar(&f.reads, "reads", "lease", "how a leader makes sure that it still leads before it answers a read: "+
-		"lease (by the clock), index (by asking the other replicas)")
-	flags.DurationVar(&f.TickInterval, "tick", 100*time.Millisecond, "Raft's unit of time: heartbeats come every second tick, elections "+
-		"after 10 to 19 ticks without a leader")
+	flags.StringToStringVar(&f.Labels, "labels", nil,
+		"where the store is, such as zone=eu1,host=h7: see --location-labels of the scheduler")
+	flags.StringVar(&f.reads, "reads", "lease",
+		"how a leader makes sure that it still leads before it answers a read: "+
+			"lease (by the clock), index (by asking the other replicas)")
+	flags.DurationVar(&f.TickInterval, "tick", 100*time.Millisecond,
+		"Raft's unit of time: heartbeats come every second tick, elections "+
+			"after 10 to 19 ticks without a leader")
 	flags.Var((*byteSize)(&f.RegionMaxSize), "region-max-size", "a larger region splits")
 	flags.Uint64Var(&f.RegionMaxKeys, "region-max-keys", node.DefaultRegionMaxKeys, "a region with more keys splits")
-	flags.Var((*byteSize)(&f.RegionSplitSize), "region-split-size", "size of the parts (default 2/3 of --region-max-size)")
-	flags.Uint64Var(&f.RegionSplitQPS, "region-split-qps", node.DefaultRegionSplitQPS, "a region with this many requests per second, and "+
-		"many more than the others, splits; 0: never")
-	flags.Uint64Var(&f.LogEntries, "log-entries", 0, "entries that the log of a region may have before it is compacted (65536); a "+
-		"store that lacks four times as many gets a snapshot")
+	flags.Var((*byteSize)(&f.RegionSplitSize), "region-split-size",
+		"size of the parts (default 2/3 of --region-max-size)")
+	flags.Uint64Var(&f.RegionSplitQPS, "region-split-qps", node.DefaultRegionSplitQPS,
+		"a region with this many requests per second, and "+
+			"many more than the others, splits; 0: never")
+	flags.Uint64Var(&f.LogEntries, "log-entries", 0,
+		"entries that the log of a region may have before it is compacted (65536); a "+
+			"store that lacks four times as many gets a snapshot")
 	flags.StringSliceVar(&f.With, "with", nil, "optimizations to turn on: "+node.ExtraOptimizations())
-	flags.StringSliceVar(&f.Without, "without", nil, "optimizations to turn off, for measurements: "+node.Optimizations())
-	flags.StringVar(&f.Compression, "grpc-compression-type", "none", "compression of messages and snapshots to other stores: none, gzip")
-	flags.BoolVar(&f.Faults, "faults", false, "let the status address cut the connections to other stores, and set fail points")
+	flags.StringSliceVar(&f.Without, "without", nil,
+		"optimizations to turn off, for measurements: "+node.Optimizations())
+	flags.StringVar(&f.Compression, "grpc-compression-type", "none",
+		"compression of messages and snapshots to other stores: none, gzip")
+	flags.BoolVar(&f.Faults, "faults", false,
+		"let the status address cut the connections to other stores, and set fail points")
 	return cmd, f
 }
 
-// complete reads the configuration file, and derives the settings that flags don't set directly, such as the logger and TLS.
+// complete reads the configuration file, and derives the settings that flags don't set directly,
+// such as the logger and TLS.
 func (f *serveFlags) complete(cmd *cobra.Command) (err error) {
 	if f.Logger, f.TLS, err = f.process.load(cmd); err != nil {
 		return err
 	}
 	f.DataDir, f.Addr = f.process.dataDir, f.process.addr
-	f.AdvertiseHost, f.AllowedHosts = f.process.advertiseHost, f.process.allowedHosts
+	f.AdvertiseHost = f.process.advertiseHost
+	f.AllowedHosts = f.process.allowedHosts
 	mode, ok := readModes[f.reads]
 	if !ok {
 		return fmt.Errorf("--reads %q: use lease or index", f.reads)

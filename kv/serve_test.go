@@ -25,7 +25,8 @@ func TestWrongArgumentsAreRefused(t *testing.T) {
 		{"use debug, info", []string{"serve", "--data-dir", dir, "--log-level", "loud"}},
 		{"use text or json", []string{"serve", "--data-dir", dir, "--log-format", "xml"}},
 		{"use lease or index", []string{"serve", "--data-dir", dir, "--scheduler", "a:1", "--reads", "luck"}},
-		{"--scheduler-addr is for a standalone store", []string{"serve", "--data-dir", dir, "--scheduler", "a:1", "--scheduler-addr", "b:1"}},
+		{"--scheduler-addr is for a standalone store",
+			[]string{"serve", "--data-dir", dir, "--scheduler", "a:1", "--scheduler-addr", "b:1"}},
 		{"--api is for a standalone store", []string{"serve", "--data-dir", dir, "--scheduler", "a:1", "--api", "raw"}},
 		{"use txn or raw", []string{"serve", "--data-dir", dir, "--api", "sql"}},
 		{"--tick is for a store of a cluster", []string{"serve", "--data-dir", dir, "--tick", "1s"}},
@@ -50,7 +51,8 @@ func TestSIGTERMWhileAStoreWaitsForTheScheduler(t *testing.T) {
 	require.NoError(t, err)
 	defer lis.Close() // it accepts connections and never answers
 	dir := filepath.Join(t.TempDir(), "data")
-	p := run(t, program, "serve", "--data-dir", dir, "--scheduler", lis.Addr().String(), "--addr", anyPort, "--status-addr", anyPort)
+	p := run(t, program, "serve", "--data-dir", dir, "--scheduler", lis.Addr().String(), "--addr", anyPort,
+		"--status-addr", anyPort)
 	require.Eventually(t, func() bool { return len(p.Log()) > 0 }, stepLimit, 10*time.Millisecond)
 	p.Signal(syscall.SIGTERM)
 	assert.Zero(t, awaitExit(t, p), p.Log())

@@ -1,4 +1,5 @@
-// The memory that a large snapshot takes, in the store that sends it and in the one that receives it.
+// The memory that a large snapshot takes, in the store that sends it and in the one that receives
+// it.
 //
 //	make stress NAME=snapshot MIB=256
 
@@ -24,8 +25,8 @@ import (
 
 var snapshotMiB = flag.Int("mib", 0, "size of the snapshot of TestSnapshotMemory, in MiB; 0 skips it")
 
-// maxSnapshotMemory is for chunks, a batch, the caches and memory tables of the engines, and garbage. It doesn't depend on the
-// size of the snapshot.
+// maxSnapshotMemory is for chunks, a batch, the caches and memory tables of the engines, and
+// garbage. It doesn't depend on the size of the snapshot.
 const maxSnapshotMemory = 128 // MiB
 
 func TestSnapshotMemory(t *testing.T) {
@@ -33,7 +34,8 @@ func TestSnapshotMemory(t *testing.T) {
 		t.Skip("takes a minute: run make stress NAME=snapshot")
 	}
 	c := newCluster(t)
-	kv, random := connect(t, c.SchedulerAddr()), rand.New(rand.NewPCG(*seed, 5))
+	kv := connect(t, c.SchedulerAddr())
+	random := rand.New(rand.NewPCG(*seed, 5))
 	for i := range *snapshotMiB {
 		pairs := make([]client.Pair, 256)
 		for j := range pairs {
@@ -54,7 +56,8 @@ func TestSnapshotMemory(t *testing.T) {
 	defer pd.Close()
 	before := map[uint64]float64{}
 	for _, id := range []uint64{sender, receiver} {
-		require.NoError(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid(t, c, id)), []byte("5"), 0)) // forgets the peak
+		// forgets the peak
+		require.NoError(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid(t, c, id)), []byte("5"), 0))
 		before[id] = memory(t, pid(t, c, id), "VmRSS")
 	}
 	begun := time.Now()

@@ -87,7 +87,8 @@ func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
 		kv := connect(t, c.SchedulerAddr())
 		clients.Go(func() {
 			for n := 0; !ended.Load(); n++ {
-				key, value := fmt.Appendf(nil, "key%d-%d", id, n%10), fmt.Append(nil, n)
+				key := fmt.Appendf(nil, "key%d-%d", id, n%10)
+				value := fmt.Append(nil, n)
 				begun := time.Now()
 				if !assert.NoError(t, kv.Put(ctx, key, value)) {
 					return

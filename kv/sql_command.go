@@ -40,7 +40,8 @@ The prompt takes statements from a pipe, too; then the exit status is 1 if one o
   go run ./kv sql --tidb-server bin/tidb-server --servers 2 -- --region-max-size 1MiB`,
 		RunE: func(cmd *cobra.Command, serveFlags []string) error {
 			if _, err := exec.LookPath(program); err != nil {
-				return fmt.Errorf("--tidb-server %q is not a program: give the path of TiDB's server, or let make sql build it", program)
+				return fmt.Errorf("--tidb-server %q is not a program: give the path of TiDB's server, "+
+					"or let make sql build it", program)
 			}
 			if servers < 1 || servers > maxPlayStores {
 				return fmt.Errorf("--servers %d: use 1 to %d", servers, maxPlayStores)
@@ -49,9 +50,10 @@ The prompt takes statements from a pipe, too; then the exit status is 1 if one o
 				return errors.New("--stores 1: use more, because TiDB splits regions and a standalone store can't")
 			}
 			t := terminal{in: os.Stdin, out: cmd.OutOrStdout(), err: cmd.ErrOrStderr()}
-			return withPlayground(cmd.Context(), f, t, append(sqlStoreFlags, serveFlags...), func(ctx context.Context, p playground) error {
-				return runSQL(ctx, p, t, program, servers, coprocessor.BlacklistSQL())
-			})
+			return withPlayground(cmd.Context(), f, t, append(sqlStoreFlags, serveFlags...),
+				func(ctx context.Context, p playground) error {
+					return runSQL(ctx, p, t, program, servers, coprocessor.BlacklistSQL())
+				})
 		},
 	}
 	cmd.Flags().StringVar(&program, "tidb-server", "", "path of TiDB's server")
@@ -59,18 +61,22 @@ The prompt takes statements from a pipe, too; then the exit status is 1 if one o
 	cmd.Flags().IntVar(&f.stores, "stores", 3, "number of stores")
 	cmd.Flags().StringVar(&f.with, "with", "", "optimizations that the stores turn on: "+node.ExtraOptimizations())
 	cmd.Flags().StringVar(&f.without, "without", "", "optimizations that the stores turn off: "+node.Optimizations())
-	cmd.Flags().StringVar(&f.addr, "prefer-addr", "", "address for the scheduler; if it is empty or in use, any free one")
+	cmd.Flags().StringVar(&f.addr, "prefer-addr", "",
+		"address for the scheduler; if it is empty or in use, any free one")
 	return cmd
 }
 
-// runSQL runs TiDB, which begins with the statements of setup, and the prompt. Only results go to the standard output.
+// runSQL runs TiDB, which begins with the statements of setup, and the prompt. Only results go to
+// the standard output.
 func runSQL(ctx context.Context, p playground, t terminal, program string, servers int, setup string) error {
 	url, err := servePage(ctx, p.cluster, p.client)
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(t.err, "TinyKV runs until you leave, with its scheduler at %s. Then all data is deleted.\n", p.cluster.SchedulerAddr())
-	fmt.Fprintf(t.err, "See it in a browser:  %s\nLogs:  %s\nTiDB creates its own tables, which takes some seconds.\n", url, p.dir)
+	fmt.Fprintf(t.err, "TinyKV runs until you leave, with its scheduler at %s. Then all data is deleted.\n",
+		p.cluster.SchedulerAddr())
+	fmt.Fprintf(t.err, "See it in a browser:  %s\nLogs:  %s\nTiDB creates its own tables, which takes some seconds.\n",
+		url, p.dir)
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	starting, started := signal.NotifyContext(ctx, os.Interrupt)
@@ -94,7 +100,9 @@ func runSQL(ctx context.Context, p playground, t terminal, program string, serve
 	}
 	started()
 	if t.interactive() {
-		fmt.Fprint(t.err, "Try:  CREATE TABLE t (id INT PRIMARY KEY);    SPLIT TABLE t BY (100), (200);    SHOW TABLE t REGIONS\\G\n", tidb.Help)
+		fmt.Fprint(t.err,
+			"Try:  CREATE TABLE t (id INT PRIMARY KEY);    SPLIT TABLE t BY (100), (200);    SHOW TABLE t REGIONS\\G\n",
+			tidb.Help)
 	}
 	prompt := tidb.NewPrompt(t.out, databases...)
 	t.language = prompt

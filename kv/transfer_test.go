@@ -1,5 +1,5 @@
-// Transactions in a cluster of real processes: clients move money between accounts. The total never changes, and no transfer is lost or
-// happens twice.
+// Transactions in a cluster of real processes: clients move money between accounts. The total never
+// changes, and no transfer is lost or happens twice.
 
 package main
 
@@ -41,7 +41,8 @@ func openAccounts(t *testing.T, kv *client.Client) {
 		}
 		return nil
 	}))
-	_, done, err := kv.Scheduler().SplitRegions(step(t), [][]byte{memcomparable.Encode(account(3)), memcomparable.Encode(account(6))})
+	_, done, err := kv.Scheduler().SplitRegions(step(t),
+		[][]byte{memcomparable.Encode(account(3)), memcomparable.Encode(account(6))})
 	require.NoError(t, err)
 	require.Equal(t, 100, done)
 }
@@ -60,15 +61,22 @@ func newBankClient(t *testing.T, c *play.Cluster, id int) *bankClient {
 	kv, err := client.New(client.Options{Scheduler: []string{c.SchedulerAddr()}, Batch: id%2 == 1, Connections: 1})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = kv.Close() })
-	return &bankClient{Client: kv, random: rand.New(rand.NewPCG(*seed, 200+uint64(id))), counter: fmt.Appendf(nil, "transfers%d", id)}
+	return &bankClient{
+		Client:  kv,
+		random:  rand.New(rand.NewPCG(*seed, 200+uint64(id))),
+		counter: fmt.Appendf(nil, "transfers%d", id),
+	}
 }
 
 // transfer moves some money from one account to another, in a transaction of any kind.
 func (c *bankClient) transfer(ctx context.Context) error {
 	chosen := c.random.Perm(accounts)[:2]
 	slices.Sort(chosen) // all lock in the same order, so there is no deadlock
-	from, to, amount := account(chosen[0]), account(chosen[1]), 10-c.random.IntN(21)
-	mode, pessimistic := client.CommitMode(c.random.IntN(3)), c.random.IntN(2) == 0
+	from := account(chosen[0])
+	to := account(chosen[1])
+	amount := 10 - c.random.IntN(21)
+	mode := client.CommitMode(c.random.IntN(3))
+	pessimistic := c.random.IntN(2) == 0
 	err := c.Run(ctx, func(txn *client.Txn) error {
 		txn.Mode = mode
 		if pessimistic {
@@ -97,7 +105,8 @@ func add(ctx context.Context, txn *client.Txn, key []byte, n int) error {
 	return txn.Set(key, fmt.Append(nil, before+n))
 }
 
-// assertTotal asserts that the accounts have all the money. It returns an error if they can't be read.
+// assertTotal asserts that the accounts have all the money. It returns an error if they can't be
+// read.
 func (c *bankClient) assertTotal(ctx context.Context, t *testing.T) error {
 	txn, err := c.Begin(ctx)
 	if err != nil {
@@ -122,7 +131,8 @@ func (c *bankClient) assertTotal(ctx context.Context, t *testing.T) error {
 	return nil
 }
 
-// assertTransfers asserts that each committed transfer has happened exactly once, and that no failed transfer has happened.
+// assertTransfers asserts that each committed transfer has happened exactly once, and that no
+// failed transfer has happened.
 func (c *bankClient) assertTransfers(t *testing.T) {
 	t.Helper()
 	txn, err := c.Begin(step(t))
@@ -176,11 +186,13 @@ func TestTransfersKeepTheTotalWhileLeadersChange(t *testing.T) {
 	all.Wait()
 }
 
-// changeLeader gives a region another leader. After 9 calls each of three regions has been led by each store.
+// changeLeader gives a region another leader. After 9 calls each of three regions has been led by
+// each store.
 func changeLeader(t *testing.T, kv *client.Client, call int) {
 	regions, err := kv.Scheduler().ScanRegions(step(t), region.Range{}, 10)
 	if assert.NoError(t, err) && assert.Len(t, regions, 3) {
-		r, store := regions[call%3].Region, uint64(1+(call+call/3)%3)
+		r := regions[call%3].Region
+		store := uint64(1 + (call+call/3)%3)
 		assert.NoError(t, admin.Regions{Scheduler: kv.Scheduler()}.TransferLeader(step(t), r.ID, store))
 	}
 }

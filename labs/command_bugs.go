@@ -37,7 +37,9 @@ The exit status is 0 if all were found, except those for which the file says wha
 			if err != nil {
 				return err
 			}
-			bugs = slices.DeleteFunc(bugs, func(b mutant.Bug) bool { return only != nil && !slices.Contains(only, b.Name) })
+			bugs = slices.DeleteFunc(bugs, func(b mutant.Bug) bool {
+				return only != nil && !slices.Contains(only, b.Name)
+			})
 			if len(bugs) < max(1, len(only)) {
 				return errors.New("no such bug: run this in a clone of TinyKV, with names from labs/bugs")
 			}

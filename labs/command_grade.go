@@ -55,7 +55,8 @@ prevents, and when you need a container.`,
 				return err
 			}
 			if here.Learner {
-				return errors.New("this is a workspace, whose tests may have been edited: run labs grade in a clone of TinyKV")
+				return errors.New("this is a workspace, whose tests may have been edited: " +
+					"run labs grade in a clone of TinyKV")
 			}
 			stages, err := course.Select(words...)
 			if err != nil {
@@ -92,7 +93,8 @@ type gradeJob struct {
 	flags           runFlags
 }
 
-// gradeTree grades a temporary copy of the course with the learner's code. It writes to neither tree.
+// gradeTree grades a temporary copy of the course with the learner's code. It writes to neither
+// tree.
 func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report, err error) {
 	defer func() {
 		if r == nil {
@@ -123,12 +125,14 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	if err != nil {
 		return nil, err
 	}
-	progress := report.NewProgress(w, stages, nil, report.ProgressOptions{Live: canMoveCursor(w), Verbose: job.flags.verbose})
+	progress := report.NewProgress(w, stages,
+		nil, report.ProgressOptions{Live: canMoveCursor(w), Verbose: job.flags.verbose})
 	reference, learner, err := stageFiles(job, root)
 	if err != nil {
 		return nil, err
 	}
-	changes := map[string]overlay.Files{} // the reference's files that complete the learner's code, and the hidden tests
+	// The reference's files that complete the learner's code, and the hidden tests.
+	changes := map[string]overlay.Files{}
 	for _, s := range stages {
 		changes[s.ID] = hidden[s.ID].Over(starter.Complete(learner, reference, job.table, grade.AboutStage(s.ID)))
 	}
@@ -176,7 +180,8 @@ func stageFiles(job gradeJob, root string) (reference, learner overlay.Files, er
 
 // addPacks returns the stages of the course and of the hidden packs, and the packs' files by stage.
 func addPacks(job gradeJob) (stages []course.Stage, hidden map[string]overlay.Files, err error) {
-	stages, hidden = slices.Clone(job.stages), map[string]overlay.Files{}
+	stages = slices.Clone(job.stages)
+	hidden = map[string]overlay.Files{}
 	for _, dir := range job.packs {
 		pack, err := grade.LoadPack(dir, job.table)
 		if err != nil {

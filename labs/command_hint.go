@@ -121,7 +121,8 @@ func seenTiers(seen int) string {
 func showTiers(w io.Writer, root string, h hint.Hint, seen hint.Seen, tier int) error {
 	first, last := tier, tier
 	if tier == 0 {
-		first, last = 1, min(max(seen[h.ID()], 1), len(hint.Tiers))
+		first = 1
+		last = min(max(seen[h.ID()], 1), len(hint.Tiers))
 	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "## %s: %s\n\n", h.ID(), h.Question)

@@ -29,7 +29,8 @@ func init() { register(huntCommand()) }
 // huntFile is the record of a hunt, in its scratch copy.
 const huntFile = ".labs/hunt.json"
 
-// huntTries is how many mistakes are tried for one that a seeded test finds. The name of any other test says much about the mistake.
+// huntTries is how many mistakes are tried for one that a seeded test finds. The name of any other
+// test says much about the mistake.
 const huntTries = 5
 
 // huntLines is what a hunt prints beside the message of the failure.
@@ -71,7 +72,8 @@ test fails after your repair.`,
 			case err != nil:
 				return err
 			case answer && (h == nil || len(args) > 0):
-				return errors.New("only a hunt that has begun has an answer: run make hunt STAGE=... first, and then make hunt ANSWER=1")
+				return errors.New("only a hunt that has begun has an answer: run make hunt STAGE=... first, " +
+					"and then make hunt ANSWER=1")
 			case answer:
 				return h.printAnswer(out)
 			case h != nil && len(args) == 0:
@@ -117,7 +119,8 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 		return here.Learner && !given[s.ID] && !last.Finished[s.ID] && !last.Passed(s)
 	})
 	if len(finished) == 0 {
-		return fmt.Errorf("a hunt shows the reference's solution, so finish the stage first: make project%s", stages[0].ID)
+		return fmt.Errorf("a hunt shows the reference's solution, so finish the stage first: make project%s",
+			stages[0].ID)
 	}
 	random := rand.New(rand.NewPCG(seed, 0))
 	h := &hunt{stage: finished[random.IntN(len(finished))]}
@@ -131,7 +134,8 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 	}
 	random.Shuffle(len(mistakes), func(i, j int) { mistakes[i], mistakes[j] = mistakes[j], mistakes[i] })
 	mistakes = mistakes[:min(len(mistakes), huntTries)]
-	fmt.Fprintf(out, "Planting a mistake in stage %s (seed %d), and looking for a run that fails ...\n", h.stage.ID, seed)
+	fmt.Fprintf(out, "Planting a mistake in stage %s (seed %d), and looking for a run that fails ...\n",
+		h.stage.ID, seed)
 	if h.scratch, err = here.Scratch(h.stage); err != nil {
 		return err
 	}
@@ -150,8 +154,11 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 		if failed == nil {
 			continue
 		}
-		h.Stage, h.Test, h.Mistake = h.stage.ID, failed.Test, hashOf(e)
-		if err := cmp.Or(jsonfile.Write(filepath.Join(h.scratch.Root, huntFile), h), h.scratch.Commit(ctx)); err != nil {
+		h.Stage = h.stage.ID
+		h.Test = failed.Test
+		h.Mistake = hashOf(e)
+		if err := cmp.Or(jsonfile.Write(filepath.Join(h.scratch.Root, huntFile), h),
+			h.scratch.Commit(ctx)); err != nil {
 			return err
 		}
 		h.printRun(out, failed)
@@ -160,8 +167,8 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 	return fmt.Errorf("no test of stage %s fails for its mistakes: try another stage", h.stage.ID)
 }
 
-// huntOrder returns the tests that say least about a mistake first: runs of whole clusters, and then the other seeded tests. The rest
-// follow if all is set, or if there is no seeded test.
+// huntOrder returns the tests that say least about a mistake first: runs of whole clusters, and
+// then the other seeded tests. The rest follow if all is set, or if there is no seeded test.
 func huntOrder(s course.Stage, all bool) []course.Test {
 	var runs, generated, rest []course.Test
 	for _, t := range s.Tests {
@@ -180,7 +187,8 @@ func huntOrder(s course.Stage, all bool) []course.Test {
 	return slices.Concat(runs, generated, rest)
 }
 
-// firstFailure runs tests in the scratch copy until one fails, and returns its result. It returns nil if all pass.
+// firstFailure runs tests in the scratch copy until one fails, and returns its result. It returns
+// nil if all pass.
 func (h *hunt) firstFailure(ctx context.Context, order []course.Test) (*grade.TestResult, error) {
 	opts, err := withReference(h.scratch, []course.Stage{h.stage}, grade.Options{TraceDir: traceDir})
 	if err != nil {
@@ -211,11 +219,15 @@ func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
 	if len(failed.TestReplays) > 0 {
 		replay = failed.TestReplays[0] // it has the seed
 	}
-	if i := slices.IndexFunc(failed.Traces, func(name string) bool { return strings.HasSuffix(name, ".trace") }); i >= 0 {
+	i := slices.IndexFunc(failed.Traces, func(name string) bool { return strings.HasSuffix(name, ".trace") })
+	if i >= 0 {
 		replay = "make replay FILE=" + failed.Traces[i]
 	}
-	fmt.Fprintf(out, "\n%s %s: %s\n\n%s\n\nThe mistake is in %s of a scratch copy, which has the reference's code, not yours.\n\n", h.Stage, failed.Test, failed.Outcome,
-		report.Shorten(strings.TrimSpace(failed.Message), report.ScreenLines-huntLines), strings.Join(h.stage.Files(), " or "))
+	fmt.Fprintf(out,
+		"\n%s %s: %s\n\n%s\n\nThe mistake is in %s of a scratch copy, which has the reference's code, not yours.\n\n",
+		h.Stage, failed.Test, failed.Outcome,
+		report.Shorten(strings.TrimSpace(failed.Message), report.ScreenLines-huntLines),
+		strings.Join(h.stage.Files(), " or "))
 	fmt.Fprintf(out, "  go there first     cd %s    (the paths and commands above work there)\n", h.scratch.Root)
 	fmt.Fprintf(out, "  replay the run     %s\n", replay)
 	fmt.Fprintf(out, "  check your repair  make hunt\n")
@@ -223,7 +235,8 @@ func (h *hunt) printRun(out io.Writer, failed *grade.TestResult) {
 	fmt.Fprintf(out, "  give up            make hunt ANSWER=1\n")
 }
 
-// check runs the failing test again, and then all others: a repair must not only hide the mistake from one run.
+// check runs the failing test again, and then all others: a repair must not only hide the mistake
+// from one run.
 func (h *hunt) check(ctx context.Context, out io.Writer) error {
 	fmt.Fprintf(out, "Checking your repair of stage %s ...\n", h.Stage)
 	order := huntOrder(h.stage, true)
@@ -235,7 +248,9 @@ func (h *hunt) check(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	if failed == nil {
-		fmt.Fprintf(out, "Repaired: all tests of stage %s pass. For another hunt, run make hunt STAGE=%s in your workspace.\n\n", h.Stage, h.Stage)
+		fmt.Fprintf(out,
+			"Repaired: all tests of stage %s pass. For another hunt, run make hunt STAGE=%s in your workspace.\n\n",
+			h.Stage, h.Stage)
 		return h.printAnswer(out)
 	}
 	if failed.Test != h.Test {

@@ -49,11 +49,22 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 				return err
 			}
 			if here.Learner {
-				return fmt.Errorf("a workspace has no %s, because they contain solutions: run this in a clone of TinyKV",
+				return fmt.Errorf(
+					"a workspace has no %s, because they contain solutions: run this in a clone of TinyKV",
 					name)
 			}
-			run := corpusRun{cmd: cmd, root: here.Root, kind: kind, only: only, tests: tests, jobs: jobs, allTests: every, mechanical: mechanical,
-				survivors: survivors, killers: readKillers(here.Root)}
+			run := corpusRun{
+				cmd:        cmd,
+				root:       here.Root,
+				kind:       kind,
+				only:       only,
+				tests:      tests,
+				jobs:       jobs,
+				allTests:   every,
+				mechanical: mechanical,
+				survivors:  survivors,
+				killers:    readKillers(here.Root),
+			}
 			results, err := run.all(stages)
 			if err != nil {
 				return err
@@ -70,12 +81,15 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 		},
 	}
 	command.Flags().StringVar(&only, "name", "", "run only the entry with this `name`")
-	command.Flags().StringVar(&tests, "run", "", "run only the tests whose names begin with this `prefix`, such as TestGenerated")
+	command.Flags().StringVar(&tests, "run", "",
+		"run only the tests whose names begin with this `prefix`, such as TestGenerated")
 	command.Flags().BoolVar(&every, "all", false, "run all tests against each entry, and list those that fail for none")
 	if kind == mutant.Mutants {
 		command.Flags().BoolVar(&mechanical, "mechanical", false,
-			"instead of the corpus, run small mechanical changes of each function of the stage, or of the one that --name names")
-		command.Flags().BoolVar(&survivors, "survivors", false, "run only the mutants that are neither excused nor killed in their last run")
+			"instead of the corpus, run small mechanical changes of each function of the stage, "+
+				"or of the one that --name names")
+		command.Flags().BoolVar(&survivors, "survivors", false,
+			"run only the mutants that are neither excused nor killed in their last run")
 	}
 	command.Flags().IntVar(&jobs, "jobs", 2, "programs to build and test at a time")
 	command.Flags().StringVar(&jsonFile, "json", "", "write the results to this `file`")
@@ -115,24 +129,30 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 			}
 			// Each clause needs a direct test: a failed seed says little about the mistake.
 			s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool {
-				return c.tests == "" && (t.Seeded || strings.HasPrefix(t.Name, "TestRandom") || t.Name == "TestSmallWorlds")
+				return c.tests == "" &&
+					(t.Seeded || strings.HasPrefix(t.Name, "TestRandom") || t.Name == "TestSmallWorlds")
 			})
 		}
 		if err != nil {
 			return nil, err
 		}
-		s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool { return !strings.HasPrefix(t.Name, c.tests) })
+		s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool {
+			return !strings.HasPrefix(t.Name, c.tests)
+		})
 		if len(s.Tests) == 0 {
 			return nil, fmt.Errorf("stage %s has no test whose name begins with %q", s.ID, c.tests)
 		}
 		if c.only != "" {
 			entries = slices.DeleteFunc(entries, func(e mutant.Entry) bool {
-				return e.Name != c.only && !strings.HasPrefix(e.Name, c.only+":") // a mechanical mutant's name begins with its function
+				// A mechanical mutant's name begins with its function.
+				return e.Name != c.only && !strings.HasPrefix(e.Name, c.only+":")
 			})
 		}
 		found = found || len(entries) > 0
 		if c.survivors {
-			entries = slices.DeleteFunc(entries, func(e mutant.Entry) bool { return e.Survives != "" || c.killers.of(e) != "" })
+			entries = slices.DeleteFunc(entries, func(e mutant.Entry) bool {
+				return e.Survives != "" || c.killers.of(e) != ""
+			})
 		}
 		results, err := c.stage(s, entries)
 		if err != nil {
@@ -165,7 +185,8 @@ func (c corpusRun) stage(s course.Stage, entries []mutant.Entry) ([]mutant.Resul
 			defer mu.Unlock()
 			done++
 			c.killers.note(r)
-			c.progress(out, fmt.Sprintf("%s %d/%d  %s: %s %s", s.ID, done, len(entries), r.Entry.Name, r.Status, r.Test),
+			c.progress(out,
+				fmt.Sprintf("%s %d/%d  %s: %s %s", s.ID, done, len(entries), r.Entry.Name, r.Status, r.Test),
 				done == len(entries))
 		},
 	})
@@ -191,7 +212,8 @@ func writeCorpusJSON(file string, kind mutant.Kind, results []mutant.Result) err
 	return cmp.Or(mutant.JSON(out, kind, results), out.Close())
 }
 
-// killers records which test killed each mutant, so that this test runs first next time. Errors are ignored.
+// killers records which test killed each mutant, so that this test runs first next time. Errors are
+// ignored.
 type killers map[string]string
 
 const killersFile = ".labs/killers.json"

@@ -68,13 +68,15 @@ func addOutline(out io.Writer, root string, reference overlay.Files, s course.St
 	if len(outline.Added) == 0 {
 		fmt.Fprintf(out, "Nothing to add: you have the outline of stage %s.\n", s.ID)
 	} else {
-		fmt.Fprintln(out, "Your code is unchanged, and no test needs these helpers: write and call those that you want, and delete the others.")
+		fmt.Fprintln(out,
+			"Your code is unchanged, and no test needs these helpers: write and call those that you want, "+
+				"and delete the others.")
 	}
 	return nil
 }
 
-// printSizes prints for each stage the number of its stubs and helper functions, the lines of the reference's solution without comments
-// and blank lines, and the words of the stubs' contracts.
+// printSizes prints for each stage the number of its stubs and helper functions, the lines of the
+// reference's solution without comments and blank lines, and the words of the stubs' contracts.
 func printSizes(out io.Writer, reference overlay.Files, stages []course.Stage, withNames bool) error {
 	const row = "%-5s %5v %7v %5v %5v\n"
 	fmt.Fprintf(out, row, "stage", "stubs", "helpers", "lines", "words")
@@ -85,7 +87,9 @@ func printSizes(out io.Writer, reference overlay.Files, stages []course.Stage, w
 			return err
 		}
 		names := map[starter.Role][]string{}
-		helpers, lines, words := 0, 0, 0
+		helpers := 0
+		lines := 0
+		words := 0
 		for _, d := range declarations {
 			names[d.Role] = append(names[d.Role], d.Name)
 			switch {
@@ -104,7 +108,10 @@ func printSizes(out io.Writer, reference overlay.Files, stages []course.Stage, w
 		fmt.Fprintf(out, row, s.ID, len(s.Functions), helpers, lines, words)
 		all = [4]int{all[0] + len(s.Functions), all[1] + helpers, all[2] + lines, all[3] + words}
 		for role, title := range []string{
-			starter.Given: "given", starter.Entry: "entry points", starter.Uncalled: "stubs that only the stage calls", starter.Helper: "helpers",
+			starter.Given:    "given",
+			starter.Entry:    "entry points",
+			starter.Uncalled: "stubs that only the stage calls",
+			starter.Helper:   "helpers",
 		} {
 			if list := names[starter.Role(role)]; withNames && list != nil {
 				fmt.Fprintf(out, "  %s: %s\n", title, strings.Join(list, " "))

@@ -53,7 +53,8 @@ The file describes your code as it is now. Run the command again after changes.
 			return nil
 		},
 	}
-	command.Flags().BoolVar(&current, "current", false, "use the stage that you are working on, if any: the last one that is begun")
+	command.Flags().BoolVar(&current, "current", false,
+		"use the stage that you are working on, if any: the last one that is begun")
 	return command
 }
 

@@ -71,7 +71,8 @@ func tellScenes(dir, handout string) string {
 		if !ok {
 			return link
 		}
-		return fmt.Sprintf("**%s.** `make book` draws each step, and `make scenes STAGE=%s` runs them on your code.\n\n%s",
+		return fmt.Sprintf(
+			"**%s.** `make book` draws each step, and `make scenes STAGE=%s` runs them on your code.\n\n%s",
 			figure.Title, m[2], strings.Join(figure.Story(), "\n\n"))
 	})
 }
@@ -85,7 +86,9 @@ func page(cmd *cobra.Command, text string) error {
 	}
 	if path, err := exec.LookPath(words[0]); err == nil && isTerminal(out) {
 		pager := exec.CommandContext(cmd.Context(), path, words[1:]...)
-		pager.Stdin, pager.Stdout, pager.Stderr = strings.NewReader(text), out, cmd.ErrOrStderr()
+		pager.Stdin = strings.NewReader(text)
+		pager.Stdout = out
+		pager.Stderr = cmd.ErrOrStderr()
 		return pager.Run()
 	}
 	_, err := io.WriteString(out, text)

@@ -60,7 +60,8 @@ Without a FILE the command lists the stored runs.`,
 			}
 			err = kept.replay(cmd.Context(), cmd.OutOrStdout(), here)
 			if kept.visualization != "" {
-				fmt.Fprintf(cmd.OutOrStdout(), "visualization of the original run, for a browser: %s\n", kept.visualization)
+				fmt.Fprintf(cmd.OutOrStdout(), "visualization of the original run, for a browser: %s\n",
+					kept.visualization)
 			}
 			return err
 		},
@@ -261,7 +262,9 @@ func (k *failedRun) goTest(ctx context.Context, w io.Writer, here *workspace.Tre
 	pattern := "^" + strings.ReplaceAll(regexp.QuoteMeta(k.test), "/", "$/^") + "$"
 	cmd := exec.CommandContext(ctx, "go", "test", "-trimpath", mounted.Flag(), k.pkg, "-count=1", "-v", "-run", pattern,
 		"-replay="+k.trace)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = here.Root, w, w
+	cmd.Dir = here.Root
+	cmd.Stdout = w
+	cmd.Stderr = w
 	err = cmd.Run()
 	var failed *exec.ExitError
 	if errors.As(err, &failed) {

@@ -56,7 +56,8 @@ A FILE is a scene of your own, or a script of raft/rafttest/testdata.`,
 			name := strings.TrimSuffix(filepath.Base(args[0]), ".txt")
 			page := filepath.Join(filepath.Dir(program), "scenes-"+name+".html")
 			run := exec.CommandContext(cmd.Context(), program, append([]string{page}, scripts...)...)
-			run.Stdout, run.Stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
+			run.Stdout = cmd.OutOrStdout()
+			run.Stderr = cmd.ErrOrStderr()
 			if err = run.Run(); errors.As(err, new(*exec.ExitError)) {
 				return errSilent
 			}

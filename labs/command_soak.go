@@ -99,8 +99,8 @@ func (f *soakFlags) noTests() error {
 	return errors.New("these stages have no seeded tests")
 }
 
-// soakStages runs the stages with seeded tests one after the other. It returns an error if a stage fails or can't run. The
-// remaining stages share the time of a stage that can't run.
+// soakStages runs the stages with seeded tests one after the other. It returns an error if a stage
+// fails or can't run. The remaining stages share the time of a stage that can't run.
 func soakStages(ctx context.Context, w io.Writer, here *workspace.Tree, stages []course.Stage, f soakFlags) error {
 	seeded := map[string][]course.Test{}
 	for _, s := range stages {
@@ -185,7 +185,8 @@ func soakStage(ctx context.Context, w io.Writer, here *workspace.Tree, s course.
 	return result, keepErr
 }
 
-// soakScreen prints progress: a line that is updated on a terminal, otherwise a line every progressInterval.
+// soakScreen prints progress: a line that is updated on a terminal, otherwise a line every
+// progressInterval.
 type soakScreen struct {
 	w           io.Writer
 	live        bool

@@ -59,7 +59,8 @@ the reference" that the workspace begins with a later stage.`,
 	}
 }
 
-// printStubs lists the stubs of the first stage that has any, and counts the stubs of the other stages.
+// printStubs lists the stubs of the first stage that has any, and counts the stubs of the other
+// stages.
 func printStubs(out io.Writer, stages []course.Stage, stubs func(course.Stage) ([]course.Function, error)) error {
 	first := true
 	var later []string
@@ -88,7 +89,8 @@ func printStubs(out io.Writer, stages []course.Stage, stubs func(course.Stage) (
 	return nil
 }
 
-// givenStages returns the stages before the workspace's first, which the learner need not implement.
+// givenStages returns the stages before the workspace's first, which the learner need not
+// implement.
 func givenStages(here *workspace.Tree) map[string]bool {
 	given := map[string]bool{}
 	if here.Learner {
@@ -99,7 +101,8 @@ func givenStages(here *workspace.Tree) map[string]bool {
 	return given
 }
 
-// selectedStages returns the stages that the words select. Without words it returns all stages that the learner implements.
+// selectedStages returns the stages that the words select. Without words it returns all stages that
+// the learner implements.
 func selectedStages(here *workspace.Tree, words []string) ([]course.Stage, error) {
 	stages, err := course.Select(words...)
 	if err != nil || len(words) > 0 {

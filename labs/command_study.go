@@ -30,7 +30,8 @@ doc/optimizations has a page for each.
 
 The cluster runs in virtual time, so the figures are equal on every machine. Each experiment has a network, a disk and a number of
 clients that suit it; the flags replace them. In a workspace the cluster runs the stages that you have completed.`,
-		Example: "  labs study\n  labs study pipelining --network 40ms --disk 100us\n  labs study leases --clients 1 --svg leases.svg",
+		Example: "  labs study\n  labs study pipelining --network 40ms --disk 100us\n" +
+			"  labs study leases --clients 1 --svg leases.svg",
 		RunE: func(cmd *cobra.Command, names []string) error {
 			r.Names = names
 			if err := r.Check(cmd.Flags().Changed); err != nil {
@@ -41,8 +42,10 @@ clients that suit it; the flags replace them. In a workspace the cluster runs th
 				return err
 			}
 			run := exec.CommandContext(cmd.Context(), program, r.Encode())
-			run.Stdout, run.Stderr = cmd.OutOrStdout(), cmd.ErrOrStderr()
-			run.Cancel, run.WaitDelay = func() error { return run.Process.Signal(os.Interrupt) }, 10*time.Second
+			run.Stdout = cmd.OutOrStdout()
+			run.Stderr = cmd.ErrOrStderr()
+			run.Cancel = func() error { return run.Process.Signal(os.Interrupt) }
+			run.WaitDelay = 10 * time.Second
 			if err = run.Run(); errors.As(err, new(*exec.ExitError)) {
 				return errSilent
 			}
@@ -50,9 +53,11 @@ clients that suit it; the flags replace them. In a workspace the cluster runs th
 		},
 	}
 	flags := command.Flags()
-	flags.DurationVar(&r.Network, "network", 0, "time of a round trip: 200us in a rack, 1ms between zones, 10ms between cities")
+	flags.DurationVar(&r.Network, "network", 0,
+		"time of a round trip: 200us in a rack, 1ms between zones, 10ms between cities")
 	flags.DurationVar(&r.Disk, "disk", 0, "time of a sync: 100us on a local SSD, 1ms in a cloud, 10ms on a hard disk")
-	flags.IntVar(&r.Clients, "clients", 0, "number of concurrent clients, except in experiments about faults and idle regions")
+	flags.IntVar(&r.Clients, "clients", 0,
+		"number of concurrent clients, except in experiments about faults and idle regions")
 	flags.BoolVar(&r.Real, "real", false, "run three real stores on this machine, and report their processor time")
 	flags.BoolVar(&r.JSON, "json", false, "print JSON")
 	flags.BoolVar(&r.CSV, "csv", false, "print CSV")
@@ -62,7 +67,8 @@ clients that suit it; the flags replace them. In a workspace the cluster runs th
 	return command
 }
 
-// buildStudy builds the program that serves a request, and returns its path. For real processes it also builds r.Server.
+// buildStudy builds the program that serves a request, and returns its path. For real processes it
+// also builds r.Server.
 func buildStudy(cmd *cobra.Command, r *request.Request) (program string, err error) {
 	if !r.Real {
 		return buildProgram(cmd, "", "./labs/study/virtual", "study")
@@ -91,7 +97,8 @@ func buildProgram(cmd *cobra.Command, stage, pkg, name string) (string, error) {
 	}
 	defer mounted.Close()
 	program := filepath.Join(here.Root, "bin", name)
-	build := exec.CommandContext(cmd.Context(), "go", "build", "-trimpath", "-buildvcs=false", mounted.Flag(), "-o", program, pkg)
+	build := exec.CommandContext(cmd.Context(), "go", "build", "-trimpath",
+		"-buildvcs=false", mounted.Flag(), "-o", program, pkg)
 	build.Dir, build.Stderr = here.Root, cmd.ErrOrStderr()
 	if err := build.Run(); err != nil {
 		return "", fmt.Errorf("build %s: %w", pkg, err)

@@ -56,8 +56,8 @@ type watcher struct {
 	files  interface{ Watch(dirs []string) }
 }
 
-// run updates the watched directories, since imports may have changed, and grades the stages. It prints errors
-// and continues: the next save may fix them.
+// run updates the watched directories, since imports may have changed, and grades the stages. It
+// prints errors and continues: the next save may fix them.
 func (w watcher) run(ctx context.Context, changed []string) {
 	w.files.Watch(w.dirs())
 	if canMoveCursor(w.out) {

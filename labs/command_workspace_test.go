@@ -1,4 +1,5 @@
-// Runs start, solution, catchup, status and overlay in sequence in one workspace, as a learner would.
+// Runs start, solution, catchup, status and overlay in sequence in one workspace, as a learner
+// would.
 
 package main
 
@@ -35,7 +36,9 @@ func typed(t *testing.T, command *cobra.Command, answers string, words ...string
 
 func TestCommandsOfAWorkspace(t *testing.T) {
 	stages := course.Stages()
-	first, second, last := stages[0], stages[1], stages[len(stages)-1]
+	first := stages[0]
+	second := stages[1]
+	last := stages[len(stages)-1]
 	dir := filepath.Join(t.TempDir(), "my-tinykv")
 
 	for _, wrong := range [][]string{{}, {"--dir", dir, "--from", "9z"}, {"--dir", "."}, {"--dir", dir, "1a"}} {
@@ -49,7 +52,8 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	assert.Contains(t, out, first.Handout)
 	t.Chdir(dir)
 
-	file, function := first.Functions[0].File, first.Functions[0].Name
+	file := first.Functions[0].File
+	function := first.Functions[0].Name
 	out, err = typed(t, solutionCommand(), "", "--show", first.ID, function)
 	require.NoError(t, err)
 	assert.Contains(t, out, "// "+file)
@@ -81,7 +85,8 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	require.NoError(t, err, out)
 	assert.Contains(t, out, "Nothing to add")
 
-	// The first stage is complete, so catchup keeps the learner's code unless it is told to replace all stages.
+	// The first stage is complete, so catchup keeps the learner's code unless it is told to replace
+	// all stages.
 	mine := readFile(t, file) + "\n// mine\n"
 	require.NoError(t, os.WriteFile(file, []byte(mine), 0o644))
 	markComplete(t, first)
@@ -89,7 +94,8 @@ func TestCommandsOfAWorkspace(t *testing.T) {
 	require.NoError(t, err, out)
 	assert.Equal(t, mine, readFile(t, file))
 	assert.NotContains(t, readFile(t, second.Functions[0].File), course.PanicText(second.ID, second.Functions[0].Name))
-	assert.Contains(t, readFile(t, last.Functions[0].File), last.ID+": "+last.Functions[0].Name+" is", "it is still a stub")
+	assert.Contains(t, readFile(t, last.Functions[0].File), last.ID+": "+last.Functions[0].Name+" is",
+		"it is still a stub")
 	out, err = typed(t, catchupCommand(), "", last.ID)
 	require.NoError(t, err, out)
 	assert.Contains(t, out, "Nothing to do")
@@ -122,7 +128,8 @@ func makeIgnoresSettings(t *testing.T) {
 		return
 	}
 	command := exec.CommandContext(t.Context(), "make", "status")
-	command.Env = append(os.Environ(), "GO111MODULE=off", "GOFLAGS=-mod=vendor", "GOWORK=/nowhere/go.work", "MAKEFLAGS=", "MAKELEVEL=")
+	command.Env = append(os.Environ(), "GO111MODULE=off", "GOFLAGS=-mod=vendor",
+		"GOWORK=/nowhere/go.work", "MAKEFLAGS=", "MAKELEVEL=")
 	out, err := command.CombinedOutput()
 	assert.NoError(t, err, string(out))
 }

@@ -30,7 +30,11 @@ func sumJob(t *testing.T, submitted map[string]string) gradeJob {
 	stages := []course.Stage{sumStage}
 	return gradeJob{
 		course: sumTree(t, sumWrong).Root, learner: learner, table: stages, stages: stages,
-		flags: runFlags{jobs: 1, gradescope: filepath.Join(out, "results.json"), junit: filepath.Join(out, "junit.xml")},
+		flags: runFlags{
+			jobs:       1,
+			gradescope: filepath.Join(out, "results.json"),
+			junit:      filepath.Join(out, "junit.xml"),
+		},
 	}
 }
 

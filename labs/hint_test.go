@@ -15,8 +15,10 @@ import (
 func TestHintShowsOneTierAtATime(t *testing.T) {
 	stage := course.Stages()[0]
 	root := t.TempDir()
-	handout := fmt.Sprintf("# %s\n\n## Hints\n\n### Hint %s.1: Why?\n<details><summary>Nudge</summary>because</details>\n"+
-		"<details><summary>Idea</summary>think</details>\n<details><summary>Way</summary>write</details>\n", stage.Title,
+	handout := fmt.Sprintf(
+		"# %s\n\n## Hints\n\n### Hint %s.1: Why?\n<details><summary>Nudge</summary>because</details>\n"+
+			"<details><summary>Idea</summary>think</details>\n<details><summary>Way</summary>write</details>\n",
+		stage.Title,
 		stage.ID)
 	require.NoError(t, (overlay.Files{stage.Handout: []byte(handout)}).WriteTo(root))
 	show := func(word string, tier int) string {

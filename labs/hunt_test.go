@@ -56,7 +56,8 @@ func TestHuntFromFailingRunToRepair(t *testing.T) {
 	assert.Contains(t, run, "replay the run")
 	assert.Less(t, strings.Count(run, "\n"), report.ScreenLines)
 	assert.Empty(t, git(t, "status", "--porcelain"), "the workspace is not touched")
-	assert.Contains(t, readFile(t, workspace.ScratchDir+"/raft/ready.go"), "2ac: RawNode.Ready is not implemented", "later stages stay secret")
+	assert.Contains(t, readFile(t, workspace.ScratchDir+"/raft/ready.go"), "2ac: RawNode.Ready is not implemented",
+		"later stages stay secret")
 
 	t.Chdir(workspace.ScratchDir)
 	assert.Empty(t, git(t, "status", "--porcelain"), "git diff doesn't show the mistake")

@@ -1,8 +1,8 @@
-// Command labs is the command line of the course: workspaces, graded tests, hints, solutions. Run it with go run
-// ./labs, or through make.
+// Command labs is the command line of the course: workspaces, graded tests, hints, solutions. Run
+// it with go run ./labs, or through make.
 //
-// It does not import the packages in which learners work, because it must run when they do not compile. Each command is
-// in a file command_NAME.go, which registers it.
+// It does not import the packages in which learners work, because it must run when they do not
+// compile. Each command is in a file command_NAME.go, which registers it.
 package main
 
 import (
@@ -26,8 +26,8 @@ var root = &cobra.Command{
 // register adds a command to the program.
 func register(command *cobra.Command) { root.AddCommand(command) }
 
-// errSilent ends the program with status 1 without a message, because the command has printed its result. Other errors
-// end it with status 2.
+// errSilent ends the program with status 1 without a message, because the command has printed its
+// result. Other errors end it with status 2.
 var errSilent = errors.New("failed")
 
 // exitStatus is the help text about the exit status, for instructors.

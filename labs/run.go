@@ -109,7 +109,8 @@ func writeReport(file string, r *grade.Report, write func(io.Writer, *grade.Repo
 	return cmp.Or(write(out, r), out.Close())
 }
 
-// treeAndStages returns the tree around the working directory, and the stages that the words select.
+// treeAndStages returns the tree around the working directory, and the stages that the words
+// select.
 func treeAndStages(words []string) (*workspace.Tree, []course.Stage, error) {
 	stages, err := course.Select(words...)
 	if err != nil {
@@ -125,7 +126,8 @@ func isTerminal(w io.Writer) bool {
 	return ok && isatty.IsTerminal(f.Fd())
 }
 
-// canMoveCursor reports whether the output to w may move the cursor: w is a terminal, and NO_COLOR is not set.
+// canMoveCursor reports whether the output to w may move the cursor: w is a terminal, and NO_COLOR
+// is not set.
 func canMoveCursor(w io.Writer) bool {
 	return isTerminal(w) && os.Getenv("NO_COLOR") == "" && os.Getenv("TERM") != "dumb"
 }
@@ -157,7 +159,10 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 		First: opts.First, Live: canMoveCursor(w), Verbose: f.verbose,
 		Saved: func(stage, test string, t grade.TestResult) string { return saveOutput(root, stage, test, t.Output) },
 	})
-	opts.Only, opts.Jobs, opts.Race, opts.Observe = only, f.jobs, f.race, progress.Observe
+	opts.Only = only
+	opts.Jobs = f.jobs
+	opts.Race = f.race
+	opts.Observe = progress.Observe
 	if f.race {
 		opts.Replay = func(stage, test string) string {
 			return fmt.Sprintf("make project%s RUN=%s RACE=1", stage, test)
@@ -184,9 +189,10 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	return r, cmp.Or(report.Summary(w, r), last.Write(root), f.writeReports(r))
 }
 
-// ownCode returns a [grade.Options.Fallback] for a tree without stubs that panic, or nil. Such a tree may declare different types
-// than the reference, so that the two don't compile together; then all stages are tested with the learner's code. The overlays
-// then keep only hidden tests and the optimizations that the learner has not begun.
+// ownCode returns a [grade.Options.Fallback] for a tree without stubs that panic, or nil. Such a
+// tree may declare different types than the reference, so that the two don't compile together; then
+// all stages are tested with the learner's code. The overlays then keep only hidden tests and the
+// optimizations that the learner has not begun.
 func ownCode(root string, overlays map[string]overlay.Files) (func(stage string) overlay.Files, error) {
 	var own []string
 	for _, s := range course.Stages() {

@@ -29,7 +29,9 @@ import (
 var sumStage = course.Stage{
 	ID: "9a", Project: 9, Title: "A sum", TestDir: "labs/tests/9a", Handout: "labs/handouts/9a.md",
 	Functions: []course.Function{{File: "sum/sum.go", Name: "Of"}},
-	Tests:     []course.Test{{Name: "TestTwo", Points: 3}, {Name: "TestNone", Points: 2}, {Name: "TestSlow", Points: 1}},
+	Tests: []course.Test{
+		{Name: "TestTwo", Points: 3}, {Name: "TestNone", Points: 2}, {Name: "TestSlow", Points: 1},
+	},
 }
 
 const (
@@ -116,8 +118,8 @@ func TestRunStoresItsResults(t *testing.T) {
 	assert.ErrorIs(t, err, os.ErrNotExist)
 }
 
-// The reference's files may not compile with code that a learner has restructured. Then the learner's code is tested
-// alone.
+// The reference's files may not compile with code that a learner has restructured. Then the
+// learner's code is tested alone.
 func TestFallbackIsUsedIfTheOverlayDoesNotCompile(t *testing.T) {
 	stages := []course.Stage{sumStage}
 	odd := overlay.Files{"sum/reference_sum.go": []byte("package sum\n\nvar x = undefined\n")}
@@ -167,7 +169,8 @@ func TestRunWithASeedDoesNotChangeThePoints(t *testing.T) {
 	stages := []course.Stage{seededStage}
 	for seed, points := range map[uint64]int{16: 3, 17: 0} {
 		var out bytes.Buffer
-		r, err := runStages(t.Context(), &out, here, runFlags{jobs: 1, run: "TestClusters", seed: seed}, grade.Options{Stages: stages})
+		r, err := runStages(t.Context(), &out, here, runFlags{jobs: 1, run: "TestClusters", seed: seed},
+			grade.Options{Stages: stages})
 		require.NoError(t, err, out.String())
 		assert.Equal(t, points, r.Points())
 	}
@@ -199,7 +202,9 @@ func TestRunFlagSelectsByNameOrPattern(t *testing.T) {
 }
 
 func TestGradeWithAHiddenPack(t *testing.T) {
-	theCourse, learner, pack := sumTree(t, sumHole), sumTree(t, sumRight), t.TempDir()
+	theCourse := sumTree(t, sumHole)
+	learner := sumTree(t, sumRight)
+	pack := t.TempDir()
 	err := overlay.Files{
 		grade.PackFile: []byte("name = \"final\"\n[[test]]\nname = \"TestThree\"\npoints = 4\nstage = \"9a\"\n"),
 		"three_test.go": []byte("package final\n\nimport (\n\t\"testing\"\n\n\t\"example.com/tiny/sum\"\n)\n\n" +
@@ -213,8 +218,12 @@ func TestGradeWithAHiddenPack(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "results.json")
 	var out bytes.Buffer
 	r, err := gradeTree(t.Context(), &out, gradeJob{
-		course: theCourse.Root, learner: learner.Root, table: []course.Stage{sumStage}, stages: []course.Stage{sumStage},
-		packs: []string{pack}, flags: runFlags{jobs: 2, gradescope: file},
+		course:  theCourse.Root,
+		learner: learner.Root,
+		table:   []course.Stage{sumStage},
+		stages:  []course.Stage{sumStage},
+		packs:   []string{pack},
+		flags:   runFlags{jobs: 2, gradescope: file},
 	})
 	require.NoError(t, err)
 	assert.Equal(t, 10, r.Points())
@@ -236,14 +245,20 @@ func TestReportsWithoutAGradeHaveNoPoints(t *testing.T) {
 	needsC.NeedsC = true
 	stages := []course.Stage{needsC}
 	dir := t.TempDir()
-	f := runFlags{jobs: 1, json: filepath.Join(dir, "json"), gradescope: filepath.Join(dir, "gradescope"), junit: filepath.Join(dir, "junit")}
+	f := runFlags{
+		jobs:       1,
+		json:       filepath.Join(dir, "json"),
+		gradescope: filepath.Join(dir, "gradescope"),
+		junit:      filepath.Join(dir, "junit"),
+	}
 	for name, run := range map[string]func(io.Writer) (*grade.Report, error){
 		"labs test": func(out io.Writer) (*grade.Report, error) {
 			return runStages(t.Context(), out, sumTree(t, sumRight), f, grade.Options{Stages: stages})
 		},
 		"labs grade": func(out io.Writer) (*grade.Report, error) {
-			return gradeTree(t.Context(), out, gradeJob{course: sumTree(t, sumHole).Root, learner: sumTree(t, sumRight).Root,
-				table: stages, stages: stages, flags: f})
+			return gradeTree(t.Context(), out,
+				gradeJob{course: sumTree(t, sumHole).Root, learner: sumTree(t, sumRight).Root,
+					table: stages, stages: stages, flags: f})
 		},
 	} {
 		require.NoError(t, os.WriteFile(f.gradescope, []byte(`{"score": 6}`), 0o644)) // the result of an earlier run

@@ -1,7 +1,9 @@
-// Package proto holds the wire protocol: how clients, stores and the placement driver talk to each other.
+// Package proto holds the wire protocol: how clients, stores and the placement driver talk to each
+// other.
 //
-// Except for one file, it is a strict subset of the public protocol of TiKV and PD. Packages, services, messages, fields
-// and numbers are theirs, so a client that was written for TiKV works here unchanged. The comments are our own.
+// Except for one file, it is a strict subset of the public protocol of TiKV and PD. Packages,
+// services, messages, fields and numbers are theirs, so a client that was written for TiKV works
+// here unchanged. The comments are our own.
 //
 //	   ┌───────────────────────── pdpb.PD ─────────────────────────┐
 //	   │ where is this key? what time is it?                       │ I am here, I have these regions
@@ -11,12 +13,13 @@
 //	         errorpb: errors of regions ("I do not lead it")
 //	         metapb:  stores, regions, peers, epochs
 //
-// The exception is storepb, by which stores send each other raft messages and snapshots: that protocol is internal and
-// our own. Package coprocessor carries the plans of TiDB, which are in tipb.
+// The exception is storepb, by which stores send each other raft messages and snapshots: that
+// protocol is internal and our own. Package coprocessor carries the plans of TiDB, which are in
+// tipb.
 //
-// Where to begin reading: metapb.proto (a page), then the head of kvrpcpb.proto and its raw commands, then
-// errorpb.proto, then pdpb.proto; and storepb.proto, once you know raft. The generated Go package is in a directory of the same
-// name beside each .proto file. Never edit it:
+// Where to begin reading: metapb.proto (a page), then the head of kvrpcpb.proto and its raw
+// commands, then errorpb.proto, then pdpb.proto; and storepb.proto, once you know raft. The
+// generated Go package is in a directory of the same name beside each .proto file. Never edit it:
 //
 //	import "tinykv/proto/kvrpcpb"
 //
@@ -30,18 +33,22 @@
 //
 // # Invariants
 //
-//  1. Every message, field, enum value and method outside storepb and tipb exists in TiKV, with the same name, number
-//     and type. The module in kv/tests/interop compares them one by one with the original's descriptors.
-//  2. Every number that the original uses and we leave out is reserved, with its name in a comment, so it never gets
-//     another meaning.
+//  1. Every message, field, enum value and method outside storepb and tipb exists in TiKV, with the
+//     same name, number and type. The module in kv/tests/interop compares them one by one with the
+//     original's descriptors.
+//  2. Every number that the original uses and we leave out is reserved, with its name in a comment,
+//     so it never gets another meaning.
 //  3. Everything is explained in its .proto file; a test checks this.
-//  4. The generated code matches its source; a test regenerates it in memory. After a change run `make proto`.
-//  5. Only the edges import these packages: servers, clients, transports. All other code uses region.Region for a region.
-//  6. A server embeds the generated Unimplemented server. A method that is not written yet then answers
-//     codes.Unimplemented, which tells clients not to retry.
+//  4. The generated code matches its source; a test regenerates it in memory. After a change run
+//     `make proto`.
+//  5. Only the edges import these packages: servers, clients, transports. All other code uses
+//     region.Region for a region.
+//  6. A server embeds the generated Unimplemented server. A method that is not written yet then
+//     answers codes.Unimplemented, which tells clients not to retry.
 //
 // # What is left out
 //
-// Change feeds; flashback; tenants (keyspaces, limits of resource groups); execution details in responses; encryption at rest. TiKV's
-// protocol between stores is left out, too: our stores talk only to each other.
+// Change feeds; flashback; tenants (keyspaces, limits of resource groups); execution details in
+// responses; encryption at rest. TiKV's protocol between stores is left out, too: our stores talk
+// only to each other.
 package proto

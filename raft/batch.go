@@ -2,8 +2,8 @@ package raft
 
 import "fmt"
 
-// Batching (dissertation §10.2.2). No message leaves before the caller takes a Ready. So everything that happens between
-// two Readies can share messages, and no timer delays any of it.
+// Batching (dissertation §10.2.2). No message leaves before the caller takes a Ready. So everything
+// that happens between two Readies can share messages, and no timer delays any of it.
 
 // maybeSendProposal runs after the leader has appended a proposal to its log.
 //

@@ -5,7 +5,8 @@ import (
 	"fmt"
 )
 
-// A configuration change as a value and as the data of a log entry. membership.go implements its effect.
+// A configuration change as a value and as the data of a log entry. membership.go implements its
+// effect.
 
 // ConfChangeType says what happens to one node.
 type ConfChangeType uint8
@@ -42,16 +43,19 @@ type ConfChangeSingle struct {
 type ConfChangeTransition uint8
 
 const (
-	// ConfChangeAuto makes a simple change (dissertation §4.1) if at most one voter is added or removed. Otherwise it
-	// uses joint consensus, and the leader leaves the joint configuration automatically.
+	// ConfChangeAuto makes a simple change (dissertation §4.1) if at most one voter is added or
+	// removed. Otherwise it uses joint consensus, and the leader leaves the joint configuration
+	// automatically.
 	ConfChangeAuto ConfChangeTransition = iota
 	// ConfChangeJointImplicit enters a joint configuration that the leader leaves automatically.
 	ConfChangeJointImplicit
-	// ConfChangeJointExplicit enters a joint configuration that lasts until a client proposes an empty change.
+	// ConfChangeJointExplicit enters a joint configuration that lasts until a client proposes an
+	// empty change.
 	ConfChangeJointExplicit
 )
 
-// ConfChange is one step from a configuration to the next. Without Changes it leaves the joint configuration.
+// ConfChange is one step from a configuration to the next. Without Changes it leaves the joint
+// configuration.
 type ConfChange struct {
 	Transition ConfChangeTransition
 	Changes    []ConfChangeSingle

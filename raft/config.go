@@ -5,8 +5,9 @@ import (
 	"math/rand/v2"
 )
 
-// Config configures a node. With all switches false it behaves as production systems do. Each switch turns one
-// technique off, so that its benefit can be measured, or turns on an option that has a cost.
+// Config configures a node. With all switches false it behaves as production systems do. Each
+// switch turns one technique off, so that its benefit can be measured, or turns on an option that
+// has a cost.
 type Config struct {
 	// ID is this node's id: not None, unique in the cluster, and never reused with another log.
 	ID uint64
@@ -14,79 +15,89 @@ type Config struct {
 	// Storage provides the durable state.
 	Storage Storage
 
-	// Rand is the only source of randomness: for election timeouts and for the numbers of forwarded reads. Equal seeds
-	// and equal inputs give equal outputs. Seed it differently for every node and every start. Groups that run in one
-	// thread may share it.
+	// Rand is the only source of randomness: for election timeouts and for the numbers of forwarded
+	// reads. Equal seeds and equal inputs give equal outputs. Seed it differently for every node
+	// and every start. Groups that run in one thread may share it.
 	Rand *rand.Rand
 
-	// Applied is the last index that the application has applied, for a restart. Ready doesn't return entries up to it
-	// again. Zero, or an index before the snapshot, means the snapshot's index.
+	// Applied is the last index that the application has applied, for a restart. Ready doesn't
+	// return entries up to it again. Zero, or an index before the snapshot, means the snapshot's
+	// index.
 	Applied uint64
 
-	// ElectionTicks is the minimal election timeout. A follower that hears from no leader campaigns after a random
-	// number of ticks, from ElectionTicks to 2*ElectionTicks-1 (§5.2). It must exceed HeartbeatTicks, usually by a factor of ten, so
-	// that the loss of a heartbeat or two doesn't depose a leader. Default 10.
+	// ElectionTicks is the minimal election timeout. A follower that hears from no leader campaigns
+	// after a random number of ticks, from ElectionTicks to 2*ElectionTicks-1 (§5.2). It must
+	// exceed HeartbeatTicks, usually by a factor of ten, so that the loss of a heartbeat or two
+	// doesn't depose a leader. Default 10.
 	ElectionTicks int
 
-	// HeartbeatTicks is the interval between a leader's heartbeats. It should be at least a round trip. Default 1.
+	// HeartbeatTicks is the interval between a leader's heartbeats. It should be at least a round
+	// trip. Default 1.
 	HeartbeatTicks int
 
-	// MaxMessageBytes limits the entries of one append; a single entry may exceed it. Small appends keep heartbeats
-	// from waiting behind bulk data on a slow link. Default 1 MiB.
+	// MaxMessageBytes limits the entries of one append; a single entry may exceed it. Small appends
+	// keep heartbeats from waiting behind bulk data on a slow link. Default 1 MiB.
 	MaxMessageBytes uint64
 
-	// MaxInflightMessages and MaxInflightBytes limit the appends that are sent to a follower and not yet acknowledged
-	// (pipelining, dissertation §10.2.2). The pipeline hides the round trip; the limit keeps a slow follower from
-	// filling the memory of the leader's transport. A limit of one message turns pipelining off. Defaults 256 and 64 MiB.
+	// MaxInflightMessages and MaxInflightBytes limit the appends that are sent to a follower and
+	// not yet acknowledged (pipelining, dissertation §10.2.2). The pipeline hides the round trip;
+	// the limit keeps a slow follower from filling the memory of the leader's transport. A limit of
+	// one message turns pipelining off. Defaults 256 and 64 MiB.
 	MaxInflightMessages int
 	MaxInflightBytes    uint64
 
-	// MaxUncommittedBytes limits the uncommitted entries of a leader, whose log would otherwise grow without bound
-	// while it reaches no quorum. Further proposals fail with ErrProposalDropped; a single one is always accepted.
-	// Default 64 MiB.
+	// MaxUncommittedBytes limits the uncommitted entries of a leader, whose log would otherwise
+	// grow without bound while it reaches no quorum. Further proposals fail with
+	// ErrProposalDropped; a single one is always accepted. Default 64 MiB.
 	MaxUncommittedBytes uint64
 
-	// MaxApplyBytes limits the committed entries of one Ready; a single entry may exceed it. A node that has many
-	// entries to apply still ticks and responds in between. Default 16 MiB.
+	// MaxApplyBytes limits the committed entries of one Ready; a single entry may exceed it. A node
+	// that has many entries to apply still ticks and responds in between. Default 16 MiB.
 	MaxApplyBytes uint64
 
-	// ReadMode chooses how ReadIndex confirms that this node is still the leader. Default ReadQuorum.
+	// ReadMode chooses how ReadIndex confirms that this node is still the leader. Default
+	// ReadQuorum.
 	ReadMode ReadMode
 
-	// LeaseTicks is how long a leader's lease lasts, counted from the start of the round of heartbeats that a quorum
-	// answered. It must be less than ElectionTicks by a margin: one tick, because a tick may come just after that start, plus the
-	// drift of the clocks in that time. Default 8/10 of ElectionTicks.
+	// LeaseTicks is how long a leader's lease lasts, counted from the start of the round of
+	// heartbeats that a quorum answered. It must be less than ElectionTicks by a margin: one tick,
+	// because a tick may come just after that start, plus the drift of the clocks in that time.
+	// Default 8/10 of ElectionTicks.
 	LeaseTicks int
 
-	// DisablePreVote lets a node campaign without a pre-vote. After a partition the node then returns with a high term
-	// and deposes a healthy leader (dissertation §9.6).
+	// DisablePreVote lets a node campaign without a pre-vote. After a partition the node then
+	// returns with a high term and deposes a healthy leader (dissertation §9.6).
 	DisablePreVote bool
 
-	// DisableCheckQuorum lets a leader stay in office without hearing from a quorum, and lets followers vote while they
-	// hear from a leader (dissertation §6.2, §4.2.3). Lease reads need the check.
+	// DisableCheckQuorum lets a leader stay in office without hearing from a quorum, and lets
+	// followers vote while they hear from a leader (dissertation §6.2, §4.2.3). Lease reads need
+	// the check.
 	DisableCheckQuorum bool
 
-	// DisableForwarding makes followers reject proposals and reads instead of forwarding them to the leader.
+	// DisableForwarding makes followers reject proposals and reads instead of forwarding them to
+	// the leader.
 	DisableForwarding bool
 
-	// EagerCommit sends each advance of the commit index to all followers at once, in an empty append if necessary.
-	// Otherwise they learn it from the next append or heartbeat, which halves the messages and delays their apply.
+	// EagerCommit sends each advance of the commit index to all followers at once, in an empty
+	// append if necessary. Otherwise they learn it from the next append or heartbeat, which halves
+	// the messages and delays their apply.
 	EagerCommit bool
 
-	// EagerAppend sends an append to every follower for each call of Propose, instead of one append for all proposals
-	// since the last Ready.
+	// EagerAppend sends an append to every follower for each call of Propose, instead of one append
+	// for all proposals since the last Ready.
 	EagerAppend bool
 
-	// SequentialAppend makes Ready.Immediate empty: the leader sends its appends after its own log is durable, and not
-	// in parallel with the write (dissertation §10.2.1).
+	// SequentialAppend makes Ready.Immediate empty: the leader sends its appends after its own log
+	// is durable, and not in parallel with the write (dissertation §10.2.1).
 	SequentialAppend bool
 
-	// LinearBacktrack makes a leader step back one entry for each rejection, as in figure 2, instead of skipping whole
-	// terms (end of §5.3).
+	// LinearBacktrack makes a leader step back one entry for each rejection, as in figure 2,
+	// instead of skipping whole terms (end of §5.3).
 	LinearBacktrack bool
 
-	// AsyncStorage lets the caller take the next Ready before the last one is durable or applied. Advance then only
-	// accepts the Ready, and the caller reports with Persisted and Applied. See doc.go.
+	// AsyncStorage lets the caller take the next Ready before the last one is durable or applied.
+	// Advance then only accepts the Ready, and the caller reports with Persisted and Applied. See
+	// doc.go.
 	AsyncStorage bool
 }
 
@@ -94,10 +105,12 @@ type Config struct {
 type ReadMode uint8
 
 const (
-	// ReadQuorum asks a quorum in a round of heartbeats (dissertation §6.4). It is safe whatever the clocks do.
+	// ReadQuorum asks a quorum in a round of heartbeats (dissertation §6.4). It is safe whatever
+	// the clocks do.
 	ReadQuorum ReadMode = iota
-	// ReadLease relies on a lease: no other leader can be elected within LeaseTicks of a round that a quorum answered
-	// (dissertation §6.4.1). It needs no message, and is safe only while the voters' clocks drift less than the margin.
+	// ReadLease relies on a lease: no other leader can be elected within LeaseTicks of a round that
+	// a quorum answered (dissertation §6.4.1). It needs no message, and is safe only while the
+	// voters' clocks drift less than the margin.
 	ReadLease
 )
 
@@ -118,7 +131,8 @@ func setDefault[T int | uint64](field *T, value T) {
 	}
 }
 
-// withDefaults returns the config with the default for each number that is zero, or an error that wraps ErrBadConfig.
+// withDefaults returns the config with the default for each number that is zero, or an error that
+// wraps ErrBadConfig.
 func (c Config) withDefaults() (Config, error) {
 	setDefault(&c.ElectionTicks, defaultElectionTicks)
 	setDefault(&c.HeartbeatTicks, defaultHeartbeatTicks)
@@ -142,13 +156,15 @@ func (c *Config) check() error {
 	case c.HeartbeatTicks < 1:
 		return fmt.Errorf("%w: HeartbeatTicks is %d, but must be positive", ErrBadConfig, c.HeartbeatTicks)
 	case c.ElectionTicks <= c.HeartbeatTicks:
-		return fmt.Errorf("%w: ElectionTicks %d must exceed HeartbeatTicks %d", ErrBadConfig, c.ElectionTicks, c.HeartbeatTicks)
+		return fmt.Errorf("%w: ElectionTicks %d must exceed HeartbeatTicks %d",
+			ErrBadConfig, c.ElectionTicks, c.HeartbeatTicks)
 	case c.MaxInflightMessages < 1:
 		return fmt.Errorf("%w: MaxInflightMessages is %d, but must be positive", ErrBadConfig, c.MaxInflightMessages)
 	case c.ReadMode == ReadLease && c.DisableCheckQuorum:
 		return fmt.Errorf("%w: ReadLease needs the quorum check", ErrBadConfig)
 	case c.LeaseTicks < 0 || c.LeaseTicks >= c.ElectionTicks:
-		return fmt.Errorf("%w: LeaseTicks %d must be less than ElectionTicks %d", ErrBadConfig, c.LeaseTicks, c.ElectionTicks)
+		return fmt.Errorf("%w: LeaseTicks %d must be less than ElectionTicks %d",
+			ErrBadConfig, c.LeaseTicks, c.ElectionTicks)
 	}
 	return nil
 }

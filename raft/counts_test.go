@@ -11,8 +11,8 @@ import (
 	"tinykv/raft"
 )
 
-// The cost of an entry and of a read in messages and allocations. These numbers don't depend on the machine, so tests
-// can check them.
+// The cost of an entry and of a read in messages and allocations. These numbers don't depend on the
+// machine, so tests can check them.
 
 func (c *trio) propose(tb testing.TB, batch int, data []byte) {
 	for range batch {
@@ -109,8 +109,8 @@ func TestIdleGroup(t *testing.T) {
 	assert.Equal(t, 50*4, c.messages)
 }
 
-// Fail-over takes little more than one election timeout, because the priority among pre-candidates prevents most split
-// votes.
+// Fail-over takes little more than one election timeout, because the priority among pre-candidates
+// prevents most split votes.
 func TestFailOverTicks(t *testing.T) {
 	var ticks []int
 	for seed := range uint64(300) {
@@ -123,7 +123,8 @@ func TestFailOverTicks(t *testing.T) {
 	assert.LessOrEqual(t, p99, 25)
 }
 
-// failOver returns the number of ticks from the leader's failure to the next leader. Messages arrive within a tick.
+// failOver returns the number of ticks from the leader's failure to the next leader. Messages
+// arrive within a tick.
 func failOver(t *testing.T, seed uint64) int {
 	c := newTrio(t, seeded(seed))
 	for n := 1; n < 1000; n++ {

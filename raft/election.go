@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Elections (§5.2, §5.4.1), pre-votes (dissertation §9.6) and leader stickiness (§6 last paragraph; dissertation
-// §4.2.3).
+// Elections (§5.2, §5.4.1), pre-votes (dissertation §9.6) and leader stickiness (§6 last paragraph;
+// dissertation §4.2.3).
 //
 //	           timeout           pre-vote quorum           vote quorum
 //	follower ---------> pre-candidate ------> candidate ------------------> leader
@@ -31,19 +31,20 @@ func (r *raft) resetElectionTimer() {
 	r.electionTimeout = r.cfg.ElectionTicks + r.cfg.Rand.IntN(r.cfg.ElectionTicks)
 }
 
-// promotable reports whether this node may campaign. It must be a voter, or a removed voter that is still needed. It
-// must not have a committed configuration change to apply, because its configuration is outdated then, nor a snapshot
-// to install.
+// promotable reports whether this node may campaign. It must be a voter, or a removed voter that is
+// still needed. It must not have a committed configuration change to apply, because its
+// configuration is outdated then, nor a snapshot to install.
 func (r *raft) promotable() bool {
 	confPending := r.log.lastConfIndex > r.log.applied && r.log.applied < r.log.committed
 	return (r.members.isVoter(r.id) || r.neededAfterRemoval()) && !confPending && r.log.snapshot == nil
 }
 
-// neededAfterRemoval reports whether this node must campaign although it has lost its vote (dissertation §4.2.2). It
-// has applied the change that removed it. Other nodes may not know that the change is committed: they still need its
-// vote, and don't get it if their logs are shorter. Without this exception no leader might ever be elected. As a
-// candidate, this node doesn't count its own vote. As a leader, it replicates its log and transfers leadership. If a
-// quorum rejects it, it isn't needed.
+// neededAfterRemoval reports whether this node must campaign although it has lost its vote
+// (dissertation §4.2.2). It has applied the change that removed it. Other nodes may not know that
+// the change is committed: they still need its vote, and don't get it if their logs are shorter.
+// Without this exception no leader might ever be elected. As a candidate, this node doesn't count
+// its own vote. As a leader, it replicates its log and transfers leadership. If a quorum rejects
+// it, it isn't needed.
 func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.log.committed }
 
 // campaign begins a new election. The responses to an earlier campaign no longer count.
@@ -83,7 +84,8 @@ func (r *raft) becomePreCandidate() {
 	r.candidate = &candidate{}
 }
 
-// becomeCandidate makes this node a candidate of the next term, which votes for itself and has counted no votes yet.
+// becomeCandidate makes this node a candidate of the next term, which votes for itself and has
+// counted no votes yet.
 func (r *raft) becomeCandidate() {
 	r.enterTerm(r.term + 1)
 	r.role = StateCandidate
@@ -92,7 +94,8 @@ func (r *raft) becomeCandidate() {
 	r.candidate = &candidate{}
 }
 
-// requestVotes asks every other voter for a vote or a pre-vote (t) in the given term, and counts this node's own.
+// requestVotes asks every other voter for a vote or a pre-vote (t) in the given term, and counts
+// this node's own.
 func (r *raft) requestVotes(t MessageType, term uint64, force bool) {
 	for _, id := range r.members.members() {
 		if id == r.id || !r.members.isVoter(id) {
@@ -104,13 +107,14 @@ func (r *raft) requestVotes(t MessageType, term uint64, force bool) {
 	r.countVotes()
 }
 
-// heardFromLeader reports whether this node is the leader or has heard from one within the last ElectionTicks. After a restart it
-// may have to assume that it has.
+// heardFromLeader reports whether this node is the leader or has heard from one within the last
+// ElectionTicks. After a restart it may have to assume that it has.
 func (r *raft) heardFromLeader() bool { return r.role == StateLeader || r.now < r.noVoteBefore }
 
-// sticksToLeader reports whether this node ignores vote requests because a leader is alive. Otherwise a node that was
-// partitioned or removed could depose a working leader (dissertation §4.2.3). A leader ignores them too; the quorum
-// check makes it step down when its quorum is gone. Without that check stickiness could keep a dead leader in office, so
+// sticksToLeader reports whether this node ignores vote requests because a leader is alive.
+// Otherwise a node that was partitioned or removed could depose a working leader
+// (dissertation §4.2.3). A leader ignores them too; the quorum check makes it step down when its
+// quorum is gone. Without that check stickiness could keep a dead leader in office, so
 // DisableCheckQuorum turns stickiness off too.
 func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.heardFromLeader() }
 
@@ -161,18 +165,19 @@ func (r *raft) handleVote(m *Message) {
 	r.sendDeferred(Message{Type: MsgVoteResp, To: m.From, Reject: !grant})
 }
 
-// upToDate reports whether a log that ends with the given entry is at least as up to date as this one: the higher last
-// term wins, and with equal terms the longer log (§5.4.1).
+// upToDate reports whether a log that ends with the given entry is at least as up to date as this
+// one: the higher last term wins, and with equal terms the longer log (§5.4.1).
 func (l *raftLog) upToDate(lastIndex, lastTerm uint64) bool {
 	return lastTerm > l.lastTerm || lastTerm == l.lastTerm && lastIndex >= l.last()
 }
 
-// hasPriority reports whether this pre-candidate has priority over m's sender: both ask for the same
-// term with equal logs, and this node has the larger id. Otherwise both would win the pre-vote and split the vote.
+// hasPriority reports whether this pre-candidate has priority over m's sender: both ask for the
+// same term with equal logs, and this node has the larger id. Otherwise both would win the pre-vote
+// and split the vote.
 //
-// The priority ends HeartbeatTicks after the campaign began, which is time enough for a round trip. If it lasted, a
-// node that can't win would keep others from winning: in a network where some links are cut, the only electable node
-// may have the smallest id.
+// The priority ends HeartbeatTicks after the campaign began, which is time enough for a round trip.
+// If it lasted, a node that can't win would keep others from winning: in a network where some links
+// are cut, the only electable node may have the smallest id.
 func (r *raft) hasPriority(m *Message) bool {
 	return r.role == StatePreCandidate && r.electionElapsed <= r.cfg.HeartbeatTicks && m.Term == r.term+1 &&
 		r.id > m.From && m.Index == r.log.last() && m.LogTerm == r.log.lastTerm
@@ -236,7 +241,8 @@ func (r *raft) countVotes() {
 	}
 }
 
-// loseElection makes a candidate a follower that waits for its next timeout. A removed voter has learned that it isn't needed.
+// loseElection makes a candidate a follower that waits for its next timeout. A removed voter has
+// learned that it isn't needed.
 func (r *raft) loseElection() {
 	r.removed = false
 	r.becomeFollower(r.term, None)
@@ -286,7 +292,8 @@ const (
 	voteLost // a quorum can no longer be reached
 )
 
-// tally returns the result of an election. It is lost once the voters that have not rejected are no quorum.
+// tally returns the result of an election. It is lost once the voters that have not rejected are no
+// quorum.
 func (c *membership) tally(votes []ballot) voteResult {
 	granted := func(id uint64) bool {
 		i := findBallot(votes, id)
@@ -326,8 +333,9 @@ func (r *raft) becomeLeader() {
 	r.appendEntry(EntryNormal, nil)
 }
 
-// initLeader creates r.leader for a term whose first entry will be the next one of the log. The progress of each member is new,
-// because what an earlier leader knew may be wrong. Reads that waited for a leader are now this node's to serve.
+// initLeader creates r.leader for a term whose first entry will be the next one of the log. The
+// progress of each member is new, because what an earlier leader knew may be wrong. Reads that
+// waited for a leader are now this node's to serve.
 func (r *raft) initLeader() {
 	r.leader = &leader{
 		termStart:        r.log.last() + 1,
@@ -337,11 +345,12 @@ func (r *raft) initLeader() {
 	r.takeForwardedReads()
 }
 
-// newProgress returns the initial progress of a member. It assumes that the member has the whole log, which the first
-// append verifies.
+// newProgress returns the initial progress of a member. It assumes that the member has the whole
+// log, which the first append verifies.
 func (r *raft) newProgress(id uint64) progress {
 	p := progress{id: id, next: r.log.last() + 1, active: true, sendIfEmpty: true}
-	p.inflights.maxCount, p.inflights.maxBytes = r.cfg.MaxInflightMessages, r.cfg.MaxInflightBytes
+	p.inflights.maxCount = r.cfg.MaxInflightMessages
+	p.inflights.maxBytes = r.cfg.MaxInflightBytes
 	if id == r.id {
 		p.match = r.log.offset - 1
 		p.sendIfEmpty = false

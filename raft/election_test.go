@@ -29,7 +29,8 @@ func logOf(conf raft.ConfState, terms ...uint64) *raft.MemoryStorage {
 	return disk
 }
 
-// A leader without a quorum steps down after an election timeout, in the same term (dissertation §6.2).
+// A leader without a quorum steps down after an election timeout, in the same term
+// (dissertation §6.2).
 func TestCheckQuorum(t *testing.T) {
 	c := newCluster(t, 3)
 	p := c.elect(1)
@@ -44,7 +45,8 @@ func TestCheckQuorum(t *testing.T) {
 	assert.Equal(t, raft.StateLeader, p.role())
 }
 
-// Without pre-vote an isolated node returns with a higher term. The cluster then elects a leader of a new term.
+// Without pre-vote an isolated node returns with a higher term. The cluster then elects a leader of
+// a new term.
 func TestReturningNodeWithoutPreVote(t *testing.T) {
 	c := newCluster(t, 3, noPreVote)
 	c.elect(1)
@@ -61,7 +63,8 @@ func TestReturningNodeWithoutPreVote(t *testing.T) {
 	assert.Equal(t, 1, leaders)
 }
 
-// Of two nodes that request pre-votes at the same time, one has priority, so they don't split the vote.
+// Of two nodes that request pre-votes at the same time, one has priority, so they don't split the
+// vote.
 func TestSimultaneousPreCandidatesDoNotSplit(t *testing.T) {
 	c := newCluster(t, 3)
 	c.isolate(1)
@@ -72,8 +75,8 @@ func TestSimultaneousPreCandidatesDoNotSplit(t *testing.T) {
 	assert.Equal(t, uint64(1), c.peers[2].Term())
 }
 
-// Node 1 has the smallest id, and is the only one of four that reaches a quorum. Nodes 2 and 3 reject it at first,
-// because their own campaigns have priority, and grant its next request.
+// Node 1 has the smallest id, and is the only one of four that reaches a quorum. Nodes 2 and 3
+// reject it at first, because their own campaigns have priority, and grant its next request.
 func TestPriorityOfPreCandidateEnds(t *testing.T) {
 	c := newCluster(t, 4)
 	c.cut = func(m raft.Message) bool {

@@ -2,25 +2,29 @@ package raft
 
 import "errors"
 
-// The errors of this package. They are wrapped with the operation that failed: compare with errors.Is.
+// The errors of this package. They are wrapped with the operation that failed: compare with
+// errors.Is.
 var (
-	// ErrProposalDropped means that the proposal was not appended, because no leader is known, a leadership transfer is
-	// in progress, or too many entries are uncommitted. Retry after a short wait, possibly at another node.
+	// ErrProposalDropped means that the proposal was not appended, because no leader is known, a
+	// leadership transfer is in progress, or too many entries are uncommitted. Retry after a short
+	// wait, possibly at another node.
 	ErrProposalDropped = errors.New("raft: proposal dropped")
 
-	// ErrNoLeader means that the request needs a leader and none is known. Retry after the next election.
+	// ErrNoLeader means that the request needs a leader and none is known. Retry after the next
+	// election.
 	ErrNoLeader = errors.New("raft: no leader")
 
-	// ErrConfChangePending means that only one configuration change may be pending (§6). Retry once it has been
-	// applied.
+	// ErrConfChangePending means that only one configuration change may be pending (§6). Retry once
+	// it has been applied.
 	ErrConfChangePending = errors.New("raft: a configuration change is pending")
 
-	// ErrBadConfChange means that the current configuration doesn't permit the change: it would leave no voter, has an
-	// unknown type, names no node, or doesn't fit the joint state. A retry doesn't help.
+	// ErrBadConfChange means that the current configuration doesn't permit the change: it would
+	// leave no voter, has an unknown type, names no node, or doesn't fit the joint state. A retry
+	// doesn't help.
 	ErrBadConfChange = errors.New("raft: invalid configuration change")
 
-	// ErrNotPromotable means that this node may not campaign, because it is not a voter, has committed configuration changes to
-	// apply, or must respect the lease of a leader.
+	// ErrNotPromotable means that this node may not campaign, because it is not a voter, has
+	// committed configuration changes to apply, or must respect the lease of a leader.
 	ErrNotPromotable = errors.New("raft: this node may not campaign")
 
 	// ErrBadTransfer means that the target of the leadership transfer is not a voter.
@@ -32,27 +36,27 @@ var (
 	// ErrNotForUs means that the message is addressed to another node. It had no effect.
 	ErrNotForUs = errors.New("raft: message is addressed to another node")
 
-	// ErrUnknownPeer rejects a response, or a request to the leader, from a node outside the configuration. It had no
-	// effect. This package doesn't notify a removed node; the caller may.
+	// ErrUnknownPeer rejects a response, or a request to the leader, from a node outside the
+	// configuration. It had no effect. This package doesn't notify a removed node; the caller may.
 	ErrUnknownPeer = errors.New("raft: sender is not in the configuration")
 
-	// ErrCompacted means that Storage no longer has the entry, because it is before FirstIndex. A leader then sends a
-	// snapshot.
+	// ErrCompacted means that Storage no longer has the entry, because it is before FirstIndex. A
+	// leader then sends a snapshot.
 	ErrCompacted = errors.New("raft: entry is compacted")
 
 	// ErrUnavailable means that Storage doesn't have the entry, because it is after LastIndex.
 	ErrUnavailable = errors.New("raft: entry is not in the log yet")
 
-	// ErrSnapshotTemporarilyUnavailable means that Storage is still creating the snapshot. The leader asks again after
-	// a heartbeat.
+	// ErrSnapshotTemporarilyUnavailable means that Storage is still creating the snapshot. The
+	// leader asks again after a heartbeat.
 	ErrSnapshotTemporarilyUnavailable = errors.New("raft: snapshot is temporarily unavailable")
 
 	// ErrBadConfig means that NewRawNode got an invalid Config or an inconsistent durable state.
 	ErrBadConfig = errors.New("raft: invalid Config or durable state")
 )
 
-// The values of panics. It is a programming error to break the order of Ready and Advance; continuing would lose or
-// repeat effects.
+// The values of panics. It is a programming error to break the order of Ready and Advance;
+// continuing would lose or repeat effects.
 var (
 	// ErrReadyTwice means that Ready was called again before Advance.
 	ErrReadyTwice = errors.New("raft: Ready called again before Advance")
@@ -60,10 +64,11 @@ var (
 	// ErrAdvanceWithoutReady means that Advance was called without an outstanding Ready.
 	ErrAdvanceWithoutReady = errors.New("raft: Advance called without Ready")
 
-	// ErrAckOutOfRange means that Persisted or Applied acknowledged more than the node had returned.
+	// ErrAckOutOfRange means that Persisted or Applied acknowledged more than the node had
+	// returned.
 	ErrAckOutOfRange = errors.New("raft: Persisted or Applied acknowledges more than Ready has returned")
 
-	// ErrAckInSyncMode means that Persisted or Applied was called without Config.AsyncStorage, where Advance implies
-	// both.
+	// ErrAckInSyncMode means that Persisted or Applied was called without Config.AsyncStorage,
+	// where Advance implies both.
 	ErrAckInSyncMode = errors.New("raft: Persisted and Applied need AsyncStorage")
 )

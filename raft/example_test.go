@@ -7,8 +7,8 @@ import (
 	"tinykv/raft"
 )
 
-// A single node elects itself, commits a command and serves a read. A server runs the same loop with a disk instead of
-// MemoryStorage, and sends the messages.
+// A single node elects itself, commits a command and serves a read. A server runs the same loop
+// with a disk instead of MemoryStorage, and sends the messages.
 func Example() {
 	disk := raft.NewMemoryStorage()
 	disk.Bootstrap(raft.ConfState{Voters: []uint64{1}})
@@ -45,10 +45,12 @@ func Example() {
 	// read 7 may be served at 3
 }
 
-// Three nodes elect a leader and replicate a command. The loop keeps the order that the package's page requires.
+// Three nodes elect a leader and replicate a command. The loop keeps the order that the package's
+// page requires.
 func Example_group() {
 	ids := []uint64{1, 2, 3}
-	nodes, disks := map[uint64]*raft.RawNode{}, map[uint64]*raft.MemoryStorage{}
+	nodes := map[uint64]*raft.RawNode{}
+	disks := map[uint64]*raft.MemoryStorage{}
 	for _, id := range ids {
 		disks[id] = raft.NewMemoryStorage()
 		disks[id].Bootstrap(raft.ConfState{Voters: ids})

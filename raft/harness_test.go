@@ -11,8 +11,8 @@ import (
 	"tinykv/raft"
 )
 
-// peer is a node that a test drives step by step. It processes a Ready in the simplest order: write, apply, send,
-// Advance.
+// peer is a node that a test drives step by step. It processes a Ready in the simplest order:
+// write, apply, send, Advance.
 type peer struct {
 	*raft.RawNode
 	t     testing.TB

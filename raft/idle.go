@@ -1,12 +1,14 @@
 package raft
 
-// Idle groups: a caller with many groups doesn't tick those that have nothing to do. Messages and requests need no ticks.
-// Before the next message or request, SkipTicks tells the node how much time has passed.
+// Idle groups: a caller with many groups doesn't tick those that have nothing to do. Messages and
+// requests need no ticks. Before the next message or request, SkipTicks tells the node how much
+// time has passed.
 
-// SkipTicks advances the clock of a node by the ticks that it didn't get while its group was idle. A lease and the
-// promise not to vote (noVoteBefore) end as if the node had ticked. A leader checks its quorum after a whole election
-// timeout from now on. On a follower the skipped ticks count towards the election timeout, so it may campaign at the next tick. A
-// caller that knows when the leader was last alive passes only the ticks since then.
+// SkipTicks advances the clock of a node by the ticks that it didn't get while its group was idle.
+// A lease and the promise not to vote (noVoteBefore) end as if the node had ticked. A leader checks
+// its quorum after a whole election timeout from now on. On a follower the skipped ticks count
+// towards the election timeout, so it may campaign at the next tick. A caller that knows when the
+// leader was last alive passes only the ticks since then.
 func (rn *RawNode) SkipTicks(ticks int) { rn.r.skipTicks(ticks) }
 
 func (r *raft) skipTicks(ticks int) {

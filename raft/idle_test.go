@@ -9,7 +9,8 @@ import (
 	"tinykv/raft"
 )
 
-// An idle leader that got no ticks stays the leader, without its lease, and steps down if no quorum responds.
+// An idle leader that got no ticks stays the leader, without its lease, and steps down if no quorum
+// responds.
 func TestLeaderSkipsTicks(t *testing.T) {
 	c := newCluster(t, 3, leaseReads)
 	p := c.elect(1)
@@ -25,7 +26,8 @@ func TestLeaderSkipsTicks(t *testing.T) {
 	assert.Equal(t, raft.StateFollower, p.role())
 }
 
-// A follower that got no ticks keeps its promise not to vote for an election timeout, and no longer. Then it campaigns.
+// A follower that got no ticks keeps its promise not to vote for an election timeout, and no
+// longer. Then it campaigns.
 func TestFollowerSkipsTicks(t *testing.T) {
 	c := newCluster(t, 3)
 	c.elect(1)

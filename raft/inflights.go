@@ -1,9 +1,10 @@
 package raft
 
-// Pipelining (dissertation §10.2.2). The leader sends appends without waiting for the responses to earlier ones. A window
-// limits them, so that a slow follower doesn't fill the leader's memory.
+// Pipelining (dissertation §10.2.2). The leader sends appends without waiting for the responses to
+// earlier ones. A window limits them, so that a slow follower doesn't fill the leader's memory.
 
-// inflights holds the appends in flight to one follower, oldest first, in a ring buffer that grows up to its limit.
+// inflights holds the appends in flight to one follower, oldest first, in a ring buffer that grows
+// up to its limit.
 type inflights struct {
 	ring     []inflight
 	start    int    // position of the oldest append in ring
@@ -19,7 +20,11 @@ type inflight struct {
 	bytes uint64
 }
 
-func (w *inflights) reset() { w.start, w.count, w.bytes = 0, 0, 0 }
+func (w *inflights) reset() {
+	w.start = 0
+	w.count = 0
+	w.bytes = 0
+}
 
 // full reports whether the next append must wait. The window is full if w.count is at least
 // w.maxCount, or if w.bytes is at least w.maxBytes. An empty window is never full, so an entry that

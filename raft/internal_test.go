@@ -35,7 +35,8 @@ func TestQuorumValue(t *testing.T) {
 
 // The result of an election (§5.2; joint: §6).
 func TestTally(t *testing.T) {
-	yes, no := func(id uint64) ballot { return ballot{id, true} }, func(id uint64) ballot { return ballot{id, false} }
+	yes := func(id uint64) ballot { return ballot{id, true} }
+	no := func(id uint64) ballot { return ballot{id, false} }
 	tests := []struct {
 		name             string
 		voters, outgoing []uint64
@@ -49,7 +50,8 @@ func TestTally(t *testing.T) {
 		{"two rejections of three", []uint64{1, 2, 3}, nil, []ballot{no(2), no(3)}, voteLost},
 		{"a tie of four", []uint64{1, 2, 3, 4}, nil, []ballot{yes(1), yes(2), no(3), no(4)}, voteLost},
 		{"joint, one half", []uint64{1, 2, 3}, []uint64{4, 5, 6}, []ballot{yes(1), yes(2), yes(3)}, votePending},
-		{"joint, lost in one half", []uint64{1, 2, 3}, []uint64{4, 5, 6}, []ballot{yes(1), yes(2), no(4), no(5)}, voteLost},
+		{"joint, lost in one half", []uint64{1, 2, 3}, []uint64{4, 5, 6},
+			[]ballot{yes(1), yes(2), no(4), no(5)}, voteLost},
 		{"joint, both", []uint64{1, 2, 3}, []uint64{3, 4, 5}, []ballot{yes(1), yes(3), yes(4)}, voteWon},
 	}
 	for _, tt := range tests {
@@ -111,15 +113,25 @@ func TestProgress(t *testing.T) {
 		state       ProgressState
 	}{
 		{"response to a probe", fresh(ProgressProbe, 0, 5), func(p *progress) { p.acked(4) }, 4, 5, ProgressReplicate},
-		{"stale response to a probe", fresh(ProgressProbe, 3, 5), func(p *progress) { p.acked(2) }, 3, 5, ProgressProbe},
-		{"response in replicate", fresh(ProgressReplicate, 3, 9), func(p *progress) { p.acked(6) }, 6, 9, ProgressReplicate},
-		{"rejection in replicate", fresh(ProgressReplicate, 3, 9), func(p *progress) { p.rejected(6, 4) }, 3, 5, ProgressProbe},
+		{
+			"stale response to a probe", fresh(ProgressProbe, 3, 5), func(p *progress) { p.acked(2) }, 3, 5,
+			ProgressProbe,
+		},
+		{
+			"response in replicate", fresh(ProgressReplicate, 3, 9), func(p *progress) { p.acked(6) }, 6, 9,
+			ProgressReplicate,
+		},
+		{"rejection in replicate", fresh(ProgressReplicate, 3, 9), func(p *progress) { p.rejected(6, 4) },
+			3, 5, ProgressProbe},
 		{"stale rejection in replicate", fresh(ProgressReplicate, 6, 9), func(p *progress) { p.rejected(5, 2) }, 6, 9,
 			ProgressReplicate},
-		{"rejection of a probe", fresh(ProgressProbe, 0, 9), func(p *progress) { p.rejected(8, 3) }, 0, 4, ProgressProbe},
-		{"hint above the probe", fresh(ProgressProbe, 0, 9), func(p *progress) { p.rejected(8, 50) }, 0, 8, ProgressProbe},
+		{"rejection of a probe", fresh(ProgressProbe, 0, 9),
+			func(p *progress) { p.rejected(8, 3) }, 0, 4, ProgressProbe},
+		{"hint above the probe", fresh(ProgressProbe, 0, 9),
+			func(p *progress) { p.rejected(8, 50) }, 0, 8, ProgressProbe},
 		{"hint below match", fresh(ProgressProbe, 5, 9), func(p *progress) { p.rejected(8, 1) }, 5, 6, ProgressProbe},
-		{"rejection of another probe", fresh(ProgressProbe, 0, 9), func(p *progress) { p.rejected(5, 1) }, 0, 9, ProgressProbe},
+		{"rejection of another probe", fresh(ProgressProbe, 0, 9), func(p *progress) { p.rejected(5, 1) },
+			0, 9, ProgressProbe},
 		{"rejection at zero", fresh(ProgressProbe, 0, 1), func(p *progress) { p.rejected(0, 0) }, 0, 1, ProgressProbe},
 	}
 	for _, tt := range tests {

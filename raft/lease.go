@@ -1,6 +1,7 @@
 package raft
 
-// Lease reads (dissertation §6.4.1): while a leader holds a lease, it serves reads without a round of heartbeats.
+// Lease reads (dissertation §6.4.1): while a leader holds a lease, it serves reads without a round
+// of heartbeats.
 
 // inLease reports whether the leader is allowed to serve reads now without a round of heartbeats.
 //

@@ -21,8 +21,9 @@ type raftLog struct {
 	applyPaused bool   // see RawNode.PauseApply
 	lastTerm    uint64
 
-	// lastConfIndex is at least the index of the last configuration change in the log. After a truncation it may be too
-	// large, which only delays a campaign until that index has been applied.
+	// lastConfIndex is at least the index of the last configuration change in the log. After a
+	// truncation it may be too large, which only delays a campaign until that index has been
+	// applied.
 	lastConfIndex uint64
 }
 
@@ -35,8 +36,8 @@ func (l *raftLog) push(e Entry) {
 	}
 }
 
-// term returns the term of the entry at index; index 0 has term 0. It returns ErrCompacted or ErrUnavailable outside
-// the log, or an error of Storage.
+// term returns the term of the entry at index; index 0 has term 0. It returns ErrCompacted or
+// ErrUnavailable outside the log, or an error of Storage.
 func (l *raftLog) term(index uint64) (uint64, error) {
 	switch {
 	case index == l.last():
@@ -56,8 +57,9 @@ func (l *raftLog) term(index uint64) (uint64, error) {
 	return l.storage.Term(index)
 }
 
-// slice returns entries from lo up to but not including hi: at least one, and as many as fit into maxBytes. It may
-// return fewer, so that the result lies either in Storage or in unstable and needn't be copied.
+// slice returns entries from lo up to but not including hi: at least one, and as many as fit into
+// maxBytes. It may return fewer, so that the result lies either in Storage or in unstable and
+// needn't be copied.
 func (l *raftLog) slice(lo, hi, maxBytes uint64) ([]Entry, error) {
 	if lo >= hi {
 		return nil, nil

@@ -5,12 +5,12 @@ import (
 	"slices"
 )
 
-// Membership changes. A configuration is an immutable value. A change takes effect on a node when the node applies its
-// log entry, and so at the same index on every node.
+// Membership changes. A configuration is an immutable value. A change takes effect on a node when
+// the node applies its log entry, and so at the same index on every node.
 //
-// A simple change adds or removes one voter. Every majority of the old configuration then shares a node with every
-// majority of the new one, so a term can't have two leaders (dissertation §4.1). Larger changes use joint consensus: a
-// joint configuration needs both majorities (§6).
+// A simple change adds or removes one voter. Every majority of the old configuration then shares a
+// node with every majority of the new one, so a term can't have two leaders (dissertation §4.1).
+// Larger changes use joint consensus: a joint configuration needs both majorities (§6).
 
 // membership is a configuration.
 //
@@ -127,7 +127,8 @@ func (c *membership) members() []uint64 {
 func (c *membership) apply(cc ConfChange) (membership, error) {
 	switch {
 	case len(c.voters) == 0:
-		// M1: this node has joined and doesn't know the configuration yet. Guessing it could create a second cluster.
+		// M1: this node has joined and doesn't know the configuration yet. Guessing it could create
+		// a second cluster.
 		return *c, fmt.Errorf("%w: the current configuration is unknown", ErrBadConfChange)
 	case cc.leavesJoint():
 		return c.leaveJoint()
@@ -146,13 +147,15 @@ func (c *membership) apply(cc ConfChange) (membership, error) {
 	return next, next.check()
 }
 
-// applyOne gives one node its new role in the configuration under construction, or returns ErrBadConfChange.
+// applyOne gives one node its new role in the configuration under construction, or returns
+// ErrBadConfChange.
 func (c *membership) applyOne(change ConfChangeSingle) error {
 	id := change.NodeID
 	if id == None {
 		return fmt.Errorf("%w: %v without a node", ErrBadConfChange, change.Type)
 	}
-	voters, learners := remove(c.voters, id), remove(c.learners, id)
+	voters := remove(c.voters, id)
+	learners := remove(c.learners, id)
 	switch change.Type {
 	case ConfChangeAddNode:
 		voters = insertSorted(voters, id)
@@ -166,7 +169,8 @@ func (c *membership) applyOne(change ConfChangeSingle) error {
 	return nil
 }
 
-// enterJoint returns the joint configuration between this one and next, and an error if it is not valid.
+// enterJoint returns the joint configuration between this one and next, and an error if it is not
+// valid.
 func (c *membership) enterJoint(next membership, autoLeave bool) (membership, error) {
 	next.outgoing = c.voters
 	next.autoLeave = autoLeave
@@ -181,7 +185,8 @@ func (c *membership) enterJoint(next membership, autoLeave bool) (membership, er
 	return next, next.check()
 }
 
-// leaveJoint returns the configuration that follows a joint one, or ErrBadConfChange if this one is not joint.
+// leaveJoint returns the configuration that follows a joint one, or ErrBadConfChange if this one is
+// not joint.
 func (c *membership) leaveJoint() (membership, error) {
 	if !c.joint() {
 		return *c, fmt.Errorf("%w: the configuration is not joint", ErrBadConfChange)
@@ -241,8 +246,8 @@ func (r *raft) checkProposedConf(data []byte) error {
 	return err
 }
 
-// applyConfChange puts a committed change into effect (switchToConfig). If the change isn't possible, it returns the
-// reason and changes nothing.
+// applyConfChange puts a committed change into effect (switchToConfig). If the change isn't
+// possible, it returns the reason and changes nothing.
 func (r *raft) applyConfChange(cc ConfChange) error {
 	next, err := r.members.apply(cc)
 	if err != nil {
@@ -288,7 +293,8 @@ func (r *raft) switchToConfig(next membership) {
 	}
 }
 
-// noteRemoval updates removed: it is set when this node loses its vote, and reset when it becomes a voter again.
+// noteRemoval updates removed: it is set when this node loses its vote, and reset when it becomes a
+// voter again.
 func (r *raft) noteRemoval(next *membership) {
 	r.removed = !next.isVoter(r.id) && (r.removed || r.members.isVoter(r.id))
 }
@@ -310,7 +316,8 @@ func (r *raft) progressOf(members []uint64) []progress {
 	return list
 }
 
-// leaderAfterSwitch brings a leader's transfer, lease, commit index and reads in line with a new configuration.
+// leaderAfterSwitch brings a leader's transfer, lease, commit index and reads in line with a new
+// configuration.
 func (r *raft) leaderAfterSwitch() {
 	if !r.members.isVoter(r.leader.transferee) {
 		r.abortTransfer()

@@ -38,7 +38,8 @@ func TestConfChangeEncoding(t *testing.T) {
 	}
 }
 
-// A node with a committed configuration change to apply doesn't campaign, because its configuration is outdated.
+// A node with a committed configuration change to apply doesn't campaign, because its configuration
+// is outdated.
 func TestNoCampaignWithUnappliedChange(t *testing.T) {
 	p := newPeer(t, 1, voters(1, 2, 3))
 	cc := change(removal(1))
@@ -47,8 +48,9 @@ func TestNoCampaignWithUnappliedChange(t *testing.T) {
 	assert.ErrorIs(t, p.Campaign(), raft.ErrNotPromotable)
 }
 
-// A removed node with the longest log must campaign, because the others don't know of the removal and can't win without
-// its vote. It replicates its log and transfers leadership (dissertation §4.2.2, figure 4.6).
+// A removed node with the longest log must campaign, because the others don't know of the removal
+// and can't win without its vote. It replicates its log and transfers leadership
+// (dissertation §4.2.2, figure 4.6).
 func TestRemovedNodeCampaigns(t *testing.T) {
 	c := newCluster(t, 2)
 	p := c.elect(1)

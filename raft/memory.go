@@ -2,24 +2,27 @@ package raft
 
 import "fmt"
 
-// MemoryStorage is a Storage in memory for tests, examples and benchmarks. It is not safe for concurrent use.
+// MemoryStorage is a Storage in memory for tests, examples and benchmarks. It is not safe for
+// concurrent use.
 //
-// Layout: ents[0] is a dummy with the index and term of the last compacted entry. So ents[i] has the index
-// ents[0].Index+i, and Term works for the entry before the first.
+// Layout: ents[0] is a dummy with the index and term of the last compacted entry. So ents[i] has
+// the index ents[0].Index+i, and Term works for the entry before the first.
 type MemoryStorage struct {
 	hard HardState
 	snap Snapshot
 	ents []Entry
 }
 
-// NewMemoryStorage returns an empty log without a configuration. The node gets one from a snapshot or from Bootstrap.
+// NewMemoryStorage returns an empty log without a configuration. The node gets one from a snapshot
+// or from Bootstrap.
 func NewMemoryStorage() *MemoryStorage {
 	return &MemoryStorage{ents: make([]Entry, 1)}
 }
 
-// Bootstrap initializes a founding member of a cluster. Every founding member needs the same configuration before its
-// first start. It is stored in a snapshot at index 1 of term 1, before the first entry, so that nodes that join later
-// receive it too; the log alone doesn't contain it. (TiKV does the same with index 5 and term 5.)
+// Bootstrap initializes a founding member of a cluster. Every founding member needs the same
+// configuration before its first start. It is stored in a snapshot at index 1 of term 1, before the
+// first entry, so that nodes that join later receive it too; the log alone doesn't contain it.
+// (TiKV does the same with index 5 and term 5.)
 func (s *MemoryStorage) Bootstrap(c ConfState) {
 	s.snap = Snapshot{Metadata: SnapshotMetadata{Index: 1, Term: 1, ConfState: c.clone()}}
 	s.ents = []Entry{{Index: 1, Term: 1}}
@@ -79,8 +82,8 @@ func (s *MemoryStorage) Term(index uint64) (uint64, error) {
 // Snapshot implements Storage.
 func (s *MemoryStorage) Snapshot() (Snapshot, error) { return s.snap, nil }
 
-// Append stores the entries of a Ready. They begin at most one index after the last entry, and replace existing entries
-// from their first index on. Entries that the snapshot covers are skipped.
+// Append stores the entries of a Ready. They begin at most one index after the last entry, and
+// replace existing entries from their first index on. Entries that the snapshot covers are skipped.
 func (s *MemoryStorage) Append(entries []Entry) error {
 	base := s.ents[0].Index
 	for len(entries) > 0 && entries[0].Index <= base {
@@ -164,8 +167,8 @@ func (s *MemoryStorage) Compact(index uint64) error {
 	return nil
 }
 
-// firstBytes returns the longest prefix that fits into maxBytes, but at least one entry if there is any. Its capacity
-// is limited, so that an append to it can't overwrite the shared array.
+// firstBytes returns the longest prefix that fits into maxBytes, but at least one entry if there is
+// any. Its capacity is limited, so that an append to it can't overwrite the shared array.
 func firstBytes(entries []Entry, maxBytes uint64) []Entry {
 	var sum uint64
 	for i := range entries {

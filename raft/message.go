@@ -2,13 +2,14 @@ package raft
 
 import "fmt"
 
-// The messages between nodes. One struct serves all types: a flat value is cheap to copy, compare and print.
+// The messages between nodes. One struct serves all types: a flat value is cheap to copy, compare
+// and print.
 
 // MessageType is the type of a message.
 type MessageType uint8
 
-// The message types and the fields that each one uses. Any node may forward the three requests without a term to the
-// leader that it knows.
+// The message types and the fields that each one uses. Any node may forward the three requests
+// without a term to the leader that it knows.
 //
 //	MsgProp           Entries               propose these types and payloads                      no term
 //	MsgApp            Index LogTerm         append Entries after the entry (Index, LogTerm) (§5.3)
@@ -63,8 +64,8 @@ func (t MessageType) String() string {
 	return messageNames[t]
 }
 
-// Message travels from one node to another. The network may lose, delay, duplicate and reorder messages, but not alter
-// them.
+// Message travels from one node to another. The network may lose, delay, duplicate and reorder
+// messages, but not alter them.
 type Message struct {
 	Type   MessageType
 	Reject bool // a response: the request is rejected
@@ -108,8 +109,8 @@ func (t MessageType) isTermless() bool {
 	return t == MsgProp || t == MsgTransferLeader || t == MsgReadIndex
 }
 
-// check returns an error that wraps ErrBadMessage if the message is malformed, whatever the state of the receiver. A
-// malformed message has no effect; not even its term counts.
+// check returns an error that wraps ErrBadMessage if the message is malformed, whatever the state
+// of the receiver. A malformed message has no effect; not even its term counts.
 func (m *Message) check() error {
 	switch {
 	case m.Type == 0 || int(m.Type) >= len(messageNames):
@@ -130,7 +131,8 @@ func (m *Message) check() error {
 	return nil
 }
 
-// checkEntries requires contiguous indexes after Index, and terms that never fall and never exceed the message's.
+// checkEntries requires contiguous indexes after Index, and terms that never fall and never exceed
+// the message's.
 func (m *Message) checkEntries() error {
 	index, term := m.Index, m.LogTerm
 	if (index == 0) != (term == 0) {

@@ -1,7 +1,8 @@
 package raft
 
-// Sending in parallel with the write (dissertation §10.2.1). A leader's appends promise nothing about its own disk, so they
-// may leave before its write ends. In return the leader must know exactly which of its entries are durable.
+// Sending in parallel with the write (dissertation §10.2.1). A leader's appends promise nothing
+// about its own disk, so they may leave before its write ends. In return the leader must know
+// exactly which of its entries are durable.
 
 // send adds m to outbox.immediate. Messages in that list are allowed to leave before this node's
 // state is durable.

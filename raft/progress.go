@@ -12,11 +12,14 @@ import "slices"
 type ProgressState uint8
 
 const (
-	// ProgressProbe means that the leader doesn't know where the logs match. It sends one append and waits for a response.
+	// ProgressProbe means that the leader doesn't know where the logs match. It sends one append
+	// and waits for a response.
 	ProgressProbe ProgressState = iota
-	// ProgressReplicate means that the logs match. The leader sends appends without waiting, within limits.
+	// ProgressReplicate means that the logs match. The leader sends appends without waiting, within
+	// limits.
 	ProgressReplicate
-	// ProgressSnapshot means that a snapshot is pending. The leader sends no appends until it has arrived or failed.
+	// ProgressSnapshot means that a snapshot is pending. The leader sends no appends until it has
+	// arrived or failed.
 	ProgressSnapshot
 )
 
@@ -93,8 +96,8 @@ func totalBytes(entries []Entry) uint64 {
 	return sum
 }
 
-// findProgress returns the progress of a member, or nil. The list is short and sorted, so that its order is
-// deterministic.
+// findProgress returns the progress of a member, or nil. The list is short and sorted, so that its
+// order is deterministic.
 func findProgress(list []progress, id uint64) *progress {
 	for i := range list {
 		if list[i].id == id {

@@ -5,8 +5,9 @@ import (
 	"fmt"
 )
 
-// raft is the state machine of one node. This file holds its state and dispatches its two inputs, messages and ticks;
-// the other files implement the concepts. The output is collected in outbox, and ready.go moves it into a Ready.
+// raft is the state machine of one node. This file holds its state and dispatches its two inputs,
+// messages and ticks; the other files implement the concepts. The output is collected in outbox,
+// and ready.go moves it into a Ready.
 //
 // Invariants:
 //
@@ -28,19 +29,20 @@ type raft struct {
 
 	members membership
 
-	// removed means that this node has lost its vote, and may still have to campaign: see neededAfterRemoval.
+	// removed means that this node has lost its vote, and may still have to campaign: see
+	// neededAfterRemoval.
 	removed bool
 
-	// electionElapsed counts ticks: on a follower since it heard from a leader or granted a vote, on a candidate since
-	// its campaign began, on a leader since the last quorum check. heartbeatElapsed counts ticks since a leader's last
-	// heartbeats.
+	// electionElapsed counts ticks: on a follower since it heard from a leader or granted a vote,
+	// on a candidate since its campaign began, on a leader since the last quorum check.
+	// heartbeatElapsed counts ticks since a leader's last heartbeats.
 	electionElapsed  int
 	heartbeatElapsed int
 	electionTimeout  int    // randomized anew at each reset
 	now              uint64 // ticks since the start
 
-	// noVoteBefore is the tick before which this node grants no vote, because it has heard from a leader (election.go).
-	// A restarted node may have heard from one just before it crashed.
+	// noVoteBefore is the tick before which this node grants no vote, because it has heard from a
+	// leader (election.go). A restarted node may have heard from one just before it crashed.
 	noVoteBefore uint64
 
 	timeoutNowTerm uint64 // the term whose leader sent MsgTimeoutNow, or 0
@@ -54,17 +56,17 @@ type raft struct {
 	durableTerm uint64 // the term of the last durable hard state
 }
 
-// leader is the state that only a leader has. It is created when a node wins an election and dropped when it steps
-// down.
+// leader is the state that only a leader has. It is created when a node wins an election and
+// dropped when it steps down.
 type leader struct {
 	progress []progress // sorted by id, this node included
 
-	// termStart is the index of the no-op with which the leader's term began. Entries belong to this term if and only
-	// if their index is not below it (R3).
+	// termStart is the index of the no-op with which the leader's term began. Entries belong to
+	// this term if and only if their index is not below it (R3).
 	termStart uint64
 
-	// pendingConfIndex is an upper bound for the index of the last configuration change in the log. The next change may
-	// be appended when this index has been applied.
+	// pendingConfIndex is an upper bound for the index of the last configuration change in the log.
+	// The next change may be appended when this index has been applied.
 	pendingConfIndex uint64
 
 	uncommittedBytes uint64
@@ -106,8 +108,9 @@ func newRaft(cfg Config) (*raft, error) {
 	if cfg.ReadMode == ReadLease && hard.Term > 0 {
 		r.noVoteBefore = uint64(cfg.ElectionTicks)
 	}
-	// A crash may have lost the hard state that belongs to the last entries (doc.go, rule 1). This node sent no vote in
-	// that term, because votes are sent after their hard state is durable. So only the number of the term is missing.
+	// A crash may have lost the hard state that belongs to the last entries (doc.go, rule 1). This
+	// node sent no vote in that term, because votes are sent after their hard state is durable. So
+	// only the number of the term is missing.
 	r.term = max(hard.Term, log.lastTerm)
 	if r.term > hard.Term {
 		r.vote = None
@@ -117,8 +120,8 @@ func newRaft(cfg Config) (*raft, error) {
 	return r, nil
 }
 
-// becomeFollower makes this node a follower in the given term, which is not below the current one. lead is the leader
-// of that term, or None if it isn't known.
+// becomeFollower makes this node a follower in the given term, which is not below the current one.
+// lead is the leader of that term, or None if it isn't known.
 func (r *raft) becomeFollower(term, lead uint64) {
 	r.enterTerm(term)
 	r.keepReadsOfLeader()
@@ -127,7 +130,8 @@ func (r *raft) becomeFollower(term, lead uint64) {
 	r.lead = lead
 }
 
-// enterTerm enters a term that is not below the current one, and resets the timers. A new term begins without a vote.
+// enterTerm enters a term that is not below the current one, and resets the timers. A new term
+// begins without a vote.
 func (r *raft) enterTerm(term uint64) {
 	if term > r.term {
 		r.term = term
@@ -137,7 +141,8 @@ func (r *raft) enterTerm(term uint64) {
 	r.heartbeatElapsed = 0
 }
 
-// tick advances the clock by one unit. A follower or candidate whose election timeout has passed campaigns, if it may.
+// tick advances the clock by one unit. A follower or candidate whose election timeout has passed
+// campaigns, if it may.
 func (r *raft) tick() {
 	r.now++
 	r.electionElapsed++
@@ -155,8 +160,8 @@ func (r *raft) tick() {
 	}
 }
 
-// tickLeader sends heartbeats, aborts a leadership transfer that takes too long, and steps down if no quorum has
-// responded within an election timeout (dissertation §6.2).
+// tickLeader sends heartbeats, aborts a leadership transfer that takes too long, and steps down if
+// no quorum has responded within an election timeout (dissertation §6.2).
 func (r *raft) tickLeader() {
 	r.heartbeatElapsed++
 	r.tickTransfer()
@@ -175,20 +180,21 @@ func (r *raft) tickLeader() {
 	}
 }
 
-// maxTermJump limits by how much the term of a message may exceed the current one. An election raises the term by one,
-// so a higher term is corrupt. Accepting it would leave no terms for further elections.
+// maxTermJump limits by how much the term of a message may exceed the current one. An election
+// raises the term by one, so a higher term is corrupt. Accepting it would leave no terms for
+// further elections.
 const maxTermJump = 1 << 32
 
-// maxIndexJump limits by how much the index of a snapshot may exceed the end of the log. A higher index is corrupt. Accepting it
-// would leave no indexes for further entries.
+// maxIndexJump limits by how much the index of a snapshot may exceed the end of the log. A higher
+// index is corrupt. Accepting it would leave no indexes for further entries.
 const maxIndexJump = 1 << 48
 
 // step processes one message:
 //
 //  1. It rejects malformed and misdirected messages, without any effect.
-//  2. It compares the terms (§5.1). This node enters a higher term as a follower, except for pre-votes, which must not
-//     change any term, and for vote requests while its leader is alive (leader stickiness). It rejects requests of an
-//     earlier term with the current term.
+//  2. It compares the terms (§5.1). This node enters a higher term as a follower, except for
+//     pre-votes, which must not change any term, and for vote requests while its leader is alive
+//     (leader stickiness). It rejects requests of an earlier term with the current term.
 //  3. It passes a message of the current term to the handler of its type.
 func (r *raft) step(m *Message) error {
 	if err := r.validate(m); err != nil {
@@ -221,22 +227,26 @@ func (r *raft) validate(m *Message) error {
 		return fmt.Errorf("%w: %v from the node itself", ErrBadMessage, m.Type)
 	case m.Term > r.term && m.Term-r.term > maxTermJump:
 		return fmt.Errorf("%w: %v of term %d, but the current term is %d", ErrBadMessage, m.Type, m.Term, r.term)
-	case m.Type == MsgSnap && m.Snapshot.Metadata.Index > r.log.last() && m.Snapshot.Metadata.Index-r.log.last() > maxIndexJump:
-		return fmt.Errorf("%w: snapshot at %d, but the log ends at %d", ErrBadMessage, m.Snapshot.Metadata.Index, r.log.last())
+	case m.Type == MsgSnap && m.Snapshot.Metadata.Index > r.log.last() &&
+		m.Snapshot.Metadata.Index-r.log.last() > maxIndexJump:
+		return fmt.Errorf("%w: snapshot at %d, but the log ends at %d",
+			ErrBadMessage, m.Snapshot.Metadata.Index, r.log.last())
 	case m.Type == MsgHeartbeat && m.Term >= r.term && m.Commit > r.log.last():
-		// A heartbeat commits only what this node has acknowledged, so its disk has lost a synced write.
+		// A heartbeat commits only what this node has acknowledged, so its disk has lost a synced
+		// write.
 		return fmt.Errorf("%w: heartbeat commits %d, but the log ends at %d", ErrBadMessage, m.Commit, r.log.last())
 	case r.members.isMember(m.From):
 		return r.validateInTerm(m)
 	case m.Type.isResponse() || m.Type.isTermless():
 		return fmt.Errorf("%v from %d: %w", m.Type, m.From, ErrUnknownPeer)
 	}
-	// Serve requests of unknown candidates and leaders: their configuration may be newer than ours (§6).
+	// Serve requests of unknown candidates and leaders: their configuration may be newer than ours
+	// (§6).
 	return r.validateInTerm(m)
 }
 
-// validateInTerm rejects messages of a second leader in the current term, and acknowledgements of entries that don't
-// exist.
+// validateInTerm rejects messages of a second leader in the current term, and acknowledgements of
+// entries that don't exist.
 func (r *raft) validateInTerm(m *Message) error {
 	if m.Term != r.term {
 		return nil
@@ -270,8 +280,8 @@ func (r *raft) refuse(m *Message) {
 func (r *raft) stepInTerm(m *Message) error {
 	switch m.Type {
 	case MsgVote:
-		// A response may have taken this node to the candidate's term. Its promise to the leader of the last term, whose lease
-		// depends on it, still holds.
+		// A response may have taken this node to the candidate's term. Its promise to the leader of
+		// the last term, whose lease depends on it, still holds.
 		if m.Force || !r.sticksToLeader() {
 			r.handleVote(m)
 		}
@@ -295,8 +305,8 @@ func (r *raft) stepInTerm(m *Message) error {
 	return nil
 }
 
-// stepFromLeader processes a message from the leader of the term. A candidate that receives one has lost the election
-// and becomes its follower (§5.2).
+// stepFromLeader processes a message from the leader of the term. A candidate that receives one has
+// lost the election and becomes its follower (§5.2).
 func (r *raft) stepFromLeader(m *Message) error {
 	if r.role != StateFollower || r.lead != m.From {
 		r.becomeFollower(m.Term, m.From)
@@ -322,7 +332,8 @@ func (r *raft) dispatchFromLeader(m *Message) error {
 	return nil
 }
 
-// stepToLeader processes a follower's response. It ignores the response if this node is no longer the leader.
+// stepToLeader processes a follower's response. It ignores the response if this node is no longer
+// the leader.
 func (r *raft) stepToLeader(m *Message) error {
 	if r.role != StateLeader {
 		return nil
@@ -368,8 +379,8 @@ func (r *raft) stepTermless(m *Message) error {
 	}
 }
 
-// proposeForwarded proposes the entries that another node has forwarded, one by one, so that an invalid configuration
-// change doesn't affect the others.
+// proposeForwarded proposes the entries that another node has forwarded, one by one, so that an
+// invalid configuration change doesn't affect the others.
 func (r *raft) proposeForwarded(entries []Entry) error {
 	var errs error
 	for i := range entries {
@@ -380,7 +391,8 @@ func (r *raft) proposeForwarded(entries []Entry) error {
 	return errs
 }
 
-// sendDeferred queues a message that promises something: it is sent after the Ready that carries it is durable.
+// sendDeferred queues a message that promises something: it is sent after the Ready that carries it
+// is durable.
 func (r *raft) sendDeferred(m Message) {
 	m.From = r.id
 	if m.Term == 0 {

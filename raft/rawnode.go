@@ -1,10 +1,10 @@
 package raft
 
-// RawNode is one member of a Raft group. It is the API of this package. It has no goroutine, lock, clock or file, and
-// isn't safe for concurrent use.
+// RawNode is one member of a Raft group. It is the API of this package. It has no goroutine, lock,
+// clock or file, and isn't safe for concurrent use.
 //
-// Inputs are Tick, Step and the requests, which may come at any time, also between Ready and Advance. The output is
-// Ready.
+// Inputs are Tick, Step and the requests, which may come at any time, also between Ready and
+// Advance. The output is Ready.
 type RawNode struct {
 	r *raft
 
@@ -14,8 +14,8 @@ type RawNode struct {
 	lastSoft    SoftState
 }
 
-// NewRawNode starts or restarts a node from the state in Config.Storage. It returns an error that wraps ErrBadConfig,
-// or an error of Storage.
+// NewRawNode starts or restarts a node from the state in Config.Storage. It returns an error that
+// wraps ErrBadConfig, or an error of Storage.
 func NewRawNode(cfg Config) (*RawNode, error) {
 	r, err := newRaft(cfg)
 	if err != nil {
@@ -26,71 +26,79 @@ func NewRawNode(cfg Config) (*RawNode, error) {
 	return rn, err
 }
 
-// Tick advances the node's clock by one unit. The caller chooses its length, which should be the same on all nodes.
+// Tick advances the node's clock by one unit. The caller chooses its length, which should be the
+// same on all nodes.
 func (rn *RawNode) Tick() { rn.r.tick() }
 
-// Step processes a message from another node. It drops a message that is malformed or misdirected, without any effect,
-// and returns ErrBadMessage, ErrNotForUs or ErrUnknownPeer. For a forwarded request it returns the error of that
-// request. After an error of Storage the message counts as lost. The caller may log these errors and continue.
+// Step processes a message from another node. It drops a message that is malformed or misdirected,
+// without any effect, and returns ErrBadMessage, ErrNotForUs or ErrUnknownPeer. For a forwarded
+// request it returns the error of that request. After an error of Storage the message counts as
+// lost. The caller may log these errors and continue.
 func (rn *RawNode) Step(m Message) error { return rn.r.step(&m) }
 
-// Campaign starts an election now instead of at the next timeout. It returns ErrNotPromotable if this node may not
-// campaign. On a leader it does nothing.
+// Campaign starts an election now instead of at the next timeout. It returns ErrNotPromotable if
+// this node may not campaign. On a leader it does nothing.
 func (rn *RawNode) Campaign() error { return rn.r.campaignNow() }
 
-// Propose asks for data to be appended to the log, and takes ownership of it. If it returns nil, the leader has
-// appended the entry or this node has forwarded it to the leader. The entry may still get lost; it is committed when
-// CommittedEntries has it. On a leader the entry has the index LastIndex and the term Term right after the call. After
-// ErrProposalDropped nothing has happened.
+// Propose asks for data to be appended to the log, and takes ownership of it. If it returns nil,
+// the leader has appended the entry or this node has forwarded it to the leader. The entry may
+// still get lost; it is committed when CommittedEntries has it. On a leader the entry has the index
+// LastIndex and the term Term right after the call. After ErrProposalDropped nothing has happened.
 func (rn *RawNode) Propose(data []byte) error { return rn.r.propose(EntryNormal, data) }
 
-// ProposeConfChange proposes a configuration change, like Propose. It also returns ErrConfChangePending while another
-// change is pending, and ErrBadConfChange for a change that the current configuration doesn't permit.
+// ProposeConfChange proposes a configuration change, like Propose. It also returns
+// ErrConfChangePending while another change is pending, and ErrBadConfChange for a change that the
+// current configuration doesn't permit.
 func (rn *RawNode) ProposeConfChange(cc ConfChange) error {
 	return rn.r.propose(EntryConfChange, cc.Encode())
 }
 
-// ApplyConfChange puts a configuration change into effect. Call it while applying the committed entry that holds the
-// change (DecodeConfChange), before Advance. It returns the new configuration, which the application stores with the
-// applied index. With ErrBadConfChange the configuration is unchanged, here and on every other node. Apply the changes
-// that a Ready has returned before stepping a MsgSnap, or drop them if the node takes the snapshot: it has the snapshot's
+// ApplyConfChange puts a configuration change into effect. Call it while applying the committed
+// entry that holds the change (DecodeConfChange), before Advance. It returns the new configuration,
+// which the application stores with the applied index. With ErrBadConfChange the configuration is
+// unchanged, here and on every other node. Apply the changes that a Ready has returned before
+// stepping a MsgSnap, or drop them if the node takes the snapshot: it has the snapshot's
 // configuration at once.
 func (rn *RawNode) ApplyConfChange(cc ConfChange) (ConfState, error) {
 	err := rn.r.applyConfChange(cc)
 	return rn.r.members.confState(), err
 }
 
-// ReadIndex requests an index at which a read is linearizable. The response is a ReadState with this id. It may never
-// come, for example after a crash or without a leader, so the caller retries after a while. After ErrNoLeader nothing
-// has happened.
+// ReadIndex requests an index at which a read is linearizable. The response is a ReadState with
+// this id. It may never come, for example after a crash or without a leader, so the caller retries
+// after a while. After ErrNoLeader nothing has happened.
 func (rn *RawNode) ReadIndex(id uint64) error { return rn.r.readIndex(id) }
 
-// TransferLeader asks the leader, which may be this node, to transfer leadership to another voter. SoftState shows the
-// result. During the transfer, which lasts at most an election timeout, the leader drops proposals. It returns
-// ErrBadTransfer if the target is not a voter, and ErrNoLeader if no leader is known.
+// TransferLeader asks the leader, which may be this node, to transfer leadership to another voter.
+// SoftState shows the result. During the transfer, which lasts at most an election timeout, the
+// leader drops proposals. It returns ErrBadTransfer if the target is not a voter, and ErrNoLeader
+// if no leader is known.
 func (rn *RawNode) TransferLeader(to uint64) error { return rn.r.transferLeader(to) }
 
-// ReportUnreachable reports that messages to a node were lost, so that the leader stops pipelining to it.
+// ReportUnreachable reports that messages to a node were lost, so that the leader stops pipelining
+// to it.
 func (rn *RawNode) ReportUnreachable(id uint64) { rn.r.reportUnreachable(id) }
 
-// ReportSnapshot reports the outcome of a MsgSnap to a node. The caller must report every one: until then, or until the
-// node responds, the leader sends it nothing else.
+// ReportSnapshot reports the outcome of a MsgSnap to a node. The caller must report every one:
+// until then, or until the node responds, the leader sends it nothing else.
 func (rn *RawNode) ReportSnapshot(id uint64, status SnapshotStatus) { rn.r.reportSnapshot(id, status) }
 
-// PauseApply stops Ready from returning committed entries, or resumes it. It is for an application that is busy, for
-// example with installing a large snapshot in the background. Elections, replication and reads continue.
+// PauseApply stops Ready from returning committed entries, or resumes it. It is for an application
+// that is busy, for example with installing a large snapshot in the background. Elections,
+// replication and reads continue.
 func (rn *RawNode) PauseApply(pause bool) { rn.r.log.applyPaused = pause }
 
-// BroadcastCommit makes the leader send its commit index to all members with the next Ready. It is for a caller that is
-// about to stop ticking an idle group.
+// BroadcastCommit makes the leader send its commit index to all members with the next Ready. It is
+// for a caller that is about to stop ticking an idle group.
 func (rn *RawNode) BroadcastCommit() {
 	if rn.r.role == StateLeader {
 		rn.r.broadcastCommit()
 	}
 }
 
-// CommitTo tells this node that its entries up to index are committed, although no leader has told it. It is for an application that
-// learned it from another group. The entries must be in this node's log, and committed.
+// CommitTo tells this node that its entries up to index are committed, although no leader has told
+// it. It is for an application that learned it from another group. The entries must be in this
+// node's log, and committed.
 func (rn *RawNode) CommitTo(index uint64) { rn.r.log.commitTo(index) }
 
 func (r *raft) softState() SoftState { return SoftState{Lead: r.lead, State: r.role} }

@@ -2,21 +2,23 @@ package raft
 
 import "fmt"
 
-// Linearizable reads without a log entry (dissertation §6.4). A read is linearizable if the state includes every entry
-// that was committed when the read arrived. The leader's commit index covers them, but the leader must confirm that it
-// is still the leader. For that it starts a round of heartbeats after the request. If a quorum responds, no other
-// leader had been elected when the round began. One round confirms all requests that wait for it.
+// Linearizable reads without a log entry (dissertation §6.4). A read is linearizable if the state
+// includes every entry that was committed when the read arrived. The leader's commit index covers
+// them, but the leader must confirm that it is still the leader. For that it starts a round of
+// heartbeats after the request. If a quorum responds, no other leader had been elected when the
+// round began. One round confirms all requests that wait for it.
 //
-// The rounds of a leader are numbered. Heartbeats and appends carry the number of the newest round, and the responses
-// return it.
+// The rounds of a leader are numbered. Heartbeats and appends carry the number of the newest round,
+// and the responses return it.
 //
 //	ReadIndex ---> asked ---> (Ready: a new round begins) ---> waiting ---> (a quorum has responded) ---> ReadState
 //
-// With ReadLease, a confirmed round also grants a lease, counted from the tick at which it began. During the lease no
-// other leader can be elected, because a quorum sticks to this one (election.go), so reads need no round (dissertation
-// §6.4.1). Three cases need care. A leadership transfer overrides stickiness, so transfer.go revokes the lease. A
-// restarted voter doesn't remember its leader, so it grants no vote for ElectionTicks (raft.noVoteBefore). Clocks
-// drift, so LeaseTicks is less than ElectionTicks.
+// With ReadLease, a confirmed round also grants a lease, counted from the tick at which it began.
+// During the lease no other leader can be elected, because a quorum sticks to this one
+// (election.go), so reads need no round (dissertation §6.4.1). Three cases need care. A leadership
+// transfer overrides stickiness, so transfer.go revokes the lease. A restarted voter doesn't
+// remember its leader, so it grants no vote for ElectionTicks (raft.noVoteBefore). Clocks drift, so
+// LeaseTicks is less than ElectionTicks.
 
 // readRequest is a read that waits until the leader has confirmed its leadership.
 type readRequest struct {
@@ -57,8 +59,9 @@ func (r *raft) readIndex(id uint64) error {
 	return nil
 }
 
-// readsDue reports whether any pending request can be served or can start a round. Requests must wait until the leader has
-// committed an entry of its own term; before that it doesn't know which entries are committed (§8).
+// readsDue reports whether any pending request can be served or can start a round. Requests must
+// wait until the leader has committed an entry of its own term; before that it doesn't know which
+// entries are committed (§8).
 func (r *raft) readsDue() bool { return len(r.leader.reads.asked) > 0 && r.committedInTerm() }
 
 // serveReads handles all requests in r.leader.reads.asked, and empties that list. If readsDue
@@ -164,9 +167,10 @@ func (r *raft) answerRead(req readRequest) {
 	}
 }
 
-// forwardedReads is a follower's state for reads. It forwards requests to the leader in batches, one at a time:
-// requests that arrive while a batch is in flight form the next one. Reads survive a change of leader, because the batch is sent
-// again to the new one. The caller may still fail them, as the store does.
+// forwardedReads is a follower's state for reads. It forwards requests to the leader in batches,
+// one at a time: requests that arrive while a batch is in flight form the next one. Reads survive a
+// change of leader, because the batch is sent again to the new one. The caller may still fail them,
+// as the store does.
 type forwardedReads struct {
 	collected []uint64 // ids that aren't sent yet
 	sent      []uint64 // ids of the batch in flight
@@ -235,7 +239,8 @@ func (r *raft) handleReadIndexResp(m *Message) {
 	f.sent = f.sent[:0]
 }
 
-// takeForwardedReads moves the requests that waited for a leader to this node, which has become the leader.
+// takeForwardedReads moves the requests that waited for a leader to this node, which has become the
+// leader.
 func (r *raft) takeForwardedReads() {
 	f := &r.forwarded
 	for _, id := range f.sent {
@@ -247,8 +252,9 @@ func (r *raft) takeForwardedReads() {
 	f.sent, f.collected = f.sent[:0], f.collected[:0]
 }
 
-// keepReadsOfLeader runs when a leader steps down. It keeps this node's own requests for the next leader, unless
-// Config.DisableForwarding is set. It drops forwarded requests, because their senders resend them.
+// keepReadsOfLeader runs when a leader steps down. It keeps this node's own requests for the next
+// leader, unless Config.DisableForwarding is set. It drops forwarded requests, because their
+// senders resend them.
 func (r *raft) keepReadsOfLeader() {
 	if r.leader == nil || r.cfg.DisableForwarding {
 		return

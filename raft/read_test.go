@@ -19,7 +19,8 @@ func ids(reads []raft.ReadState) []uint64 {
 	return out
 }
 
-// The leader serves reads after a quorum has responded. One round serves all waiting reads (dissertation §6.4).
+// The leader serves reads after a quorum has responded. One round serves all waiting reads
+// (dissertation §6.4).
 func TestReadIndexAsksQuorum(t *testing.T) {
 	c := newCluster(t, 3)
 	p := c.elect(1)
@@ -128,7 +129,8 @@ func TestReadOfSingleNode(t *testing.T) {
 	assert.Equal(t, uint64(1), p.reads[0].Index)
 }
 
-// A restarted voter may have heard from a leader just before, so it grants no vote for an election timeout.
+// A restarted voter may have heard from a leader just before, so it grants no vote for an election
+// timeout.
 func TestRestartedVoterRespectsLease(t *testing.T) {
 	disk := logOf(voters(1, 2, 3), 1)
 	p := startPeer(t, 1, disk, leaseReads)
@@ -140,8 +142,8 @@ func TestRestartedVoterRespectsLease(t *testing.T) {
 	assert.False(t, one(t, p.step(vote), raft.MsgVoteResp).Reject, "the vote is rejected after an election timeout")
 }
 
-// A voter that has heard from a leader grants no vote for an election timeout, even if a response takes it to a later
-// term meanwhile.
+// A voter that has heard from a leader grants no vote for an election timeout, even if a response
+// takes it to a later term meanwhile.
 func TestVoterRespectsLeaseInLaterTerm(t *testing.T) {
 	c := newCluster(t, 3, leaseReads)
 	c.elect(1)

@@ -2,8 +2,8 @@ package raft
 
 import "fmt"
 
-// Ready is the output of a node: the work that its caller must do. Zero fields mean no work. doc.go lists the rules for
-// the order.
+// Ready is the output of a node: the work that its caller must do. Zero fields mean no work. doc.go
+// lists the rules for the order.
 //
 // A Ready belongs to the caller. This package never changes its slices.
 type Ready struct {
@@ -16,26 +16,28 @@ type Ready struct {
 	// HardState is set if it has changed. It belongs to the same atomic write as Entries.
 	HardState HardState
 
-	// Entries must be appended to the log in Storage. If they begin before its end, they replace its entries from the
-	// first one's index on.
+	// Entries must be appended to the log in Storage. If they begin before its end, they replace
+	// its entries from the first one's index on.
 	Entries []Entry
 
-	// Snapshot replaces the contents of Storage and the application's state, before Entries. This must be atomic: after
-	// a crash the old state exists, or the new one.
+	// Snapshot replaces the contents of Storage and the application's state, before Entries. This
+	// must be atomic: after a crash the old state exists, or the new one.
 	Snapshot *Snapshot
 
-	// MustSync means that the write must be synced. It is false if only HardState.Commit has changed.
+	// MustSync means that the write must be synced. It is false if only HardState.Commit has
+	// changed.
 	MustSync bool
 
-	// CommittedEntries must be applied in order, after Snapshot and Entries are written. For an entry of type
-	// EntryConfChange call ApplyConfChange.
+	// CommittedEntries must be applied in order, after Snapshot and Entries are written. For an
+	// entry of type EntryConfChange call ApplyConfChange.
 	CommittedEntries []Entry
 
 	// ReadStates are the responses to ReadIndex.
 	ReadStates []ReadState
 
-	// Messages must be sent once the write is durable, in any order; Immediate returns those that may be sent earlier.
-	// They may get lost. Report losses with ReportUnreachable and ReportSnapshot.
+	// Messages must be sent once the write is durable, in any order; Immediate returns those that
+	// may be sent earlier. They may get lost. Report losses with ReportUnreachable and
+	// ReportSnapshot.
 	Messages []Message
 
 	immediate int // this many messages at the start of Messages are immediate
@@ -137,9 +139,11 @@ func (r *raft) buildOutput() error {
 	return r.sendAppends()
 }
 
-// nextCommitted returns the next portion of entries to apply. It changes no state, so an error of Storage loses nothing.
+// nextCommitted returns the next portion of entries to apply. It changes no state, so an error of
+// Storage loses nothing.
 func (r *raft) nextCommitted() ([]Entry, error) {
-	lo, hi := r.log.applying+1, r.log.applyLimit(r.cfg.AsyncStorage)+1
+	lo := r.log.applying + 1
+	hi := r.log.applyLimit(r.cfg.AsyncStorage) + 1
 	entries, err := r.log.slice(lo, hi, r.cfg.MaxApplyBytes)
 	if err != nil {
 		return nil, fmt.Errorf("raft: committed entries [%d, %d): %w", lo, hi, err)
@@ -147,10 +151,11 @@ func (r *raft) nextCommitted() ([]Entry, error) {
 	return entries, nil
 }
 
-// applyLimit returns the index up to which committed entries may be applied. They must be durable by then. In a
-// synchronous Ready the write comes first, so the limit is the commit index. With async storage only entries before
-// unstable.offset are durable. The limit is applying while a snapshot is pending, since there is no state to apply
-// entries to, and while the application has paused (applyPaused).
+// applyLimit returns the index up to which committed entries may be applied. They must be durable
+// by then. In a synchronous Ready the write comes first, so the limit is the commit index. With
+// async storage only entries before unstable.offset are durable. The limit is applying while a
+// snapshot is pending, since there is no state to apply entries to, and while the application has
+// paused (applyPaused).
 func (l *raftLog) applyLimit(async bool) uint64 {
 	switch {
 	case l.snapshot != nil || l.applyPaused:
@@ -161,7 +166,8 @@ func (l *raftLog) applyLimit(async bool) uint64 {
 	return l.committed
 }
 
-// take moves the output of the state machine into a Ready, with these committed entries, and records its write. It can't fail.
+// take moves the output of the state machine into a Ready, with these committed entries, and
+// records its write. It can't fail.
 func (rn *RawNode) take(committed []Entry) Ready {
 	r := rn.r
 	rn.outstanding = true
@@ -195,7 +201,8 @@ func (rn *RawNode) take(committed []Entry) Ready {
 	return rd
 }
 
-// releaseUncommitted runs when a Ready returns committed entries. A leader's own no longer count as uncommitted bytes.
+// releaseUncommitted runs when a Ready returns committed entries. A leader's own no longer count as
+// uncommitted bytes.
 func (r *raft) releaseUncommitted(committed []Entry) {
 	if r.role != StateLeader {
 		return
@@ -207,8 +214,8 @@ func (r *raft) releaseUncommitted(committed []Entry) {
 	}
 }
 
-// take empties the outbox of messages. It returns the immediate ones followed by the deferred ones, and the number of the
-// former.
+// take empties the outbox of messages. It returns the immediate ones followed by the deferred ones,
+// and the number of the former.
 func (o *outbox) take() (messages []Message, immediate int) {
 	messages, immediate = o.deferred, len(o.immediate)
 	if immediate > 0 {
@@ -218,16 +225,17 @@ func (o *outbox) take() (messages []Message, immediate int) {
 	return messages, immediate
 }
 
-// takeEntries returns the entries after inProgress, if any, and moves inProgress to the last one. It doesn't copy them
-// (U3). The capacity of the result is limited to its length, so that neither side can overwrite the other's entries.
+// takeEntries returns the entries after inProgress, if any, and moves inProgress to the last one.
+// It doesn't copy them (U3). The capacity of the result is limited to its length, so that neither
+// side can overwrite the other's entries.
 func (u *unstable) takeEntries() []Entry {
 	entries := u.entries[u.inProgress+1-u.offset:]
 	u.inProgress = u.last()
 	return entries[:len(entries):len(entries)]
 }
 
-// takeSnapshot returns the received snapshot the first time, and nil afterwards. The snapshot stays in u.snapshot until
-// it is durable.
+// takeSnapshot returns the received snapshot the first time, and nil afterwards. The snapshot stays
+// in u.snapshot until it is durable.
 func (u *unstable) takeSnapshot() *Snapshot {
 	if u.snapshotInProgress {
 		return nil
@@ -261,7 +269,8 @@ func (rn *RawNode) Advance() {
 	}
 }
 
-// Persisted reports that the writes of all Readies up to the given number are durable. It is for AsyncStorage.
+// Persisted reports that the writes of all Readies up to the given number are durable. It is for
+// AsyncStorage.
 func (rn *RawNode) Persisted(number uint64) {
 	switch {
 	case !rn.r.cfg.AsyncStorage:
@@ -314,9 +323,9 @@ func (r *raft) persistedTo(number uint64) {
 	r.persisted()
 }
 
-// appliedTo raises the applied index; a lower index has no effect (L2). The leader may then leave a joint configuration
-// ([raft.maybeLeaveJoint]), and a transfer target that waited for a configuration change may campaign
-// ([raft.maybeCampaignForTransfer]).
+// appliedTo raises the applied index; a lower index has no effect (L2). The leader may then leave a
+// joint configuration ([raft.maybeLeaveJoint]), and a transfer target that waited for a
+// configuration change may campaign ([raft.maybeCampaignForTransfer]).
 func (r *raft) appliedTo(index uint64) {
 	r.log.applied = max(r.log.applied, index)
 	r.maybeLeaveJoint()

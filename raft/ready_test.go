@@ -75,7 +75,8 @@ func TestPauseApply(t *testing.T) {
 	assert.Equal(t, applied+1, p.Status().Applied)
 }
 
-// An entry is written, truncated, and appended again. The end of its first write doesn't make it durable.
+// An entry is written, truncated, and appended again. The end of its first write doesn't make it
+// durable.
 func TestAsyncStorageRewrittenEntry(t *testing.T) {
 	p := newPeer(t, 1, voters(1, 2, 3), func(c *raft.Config) { c.AsyncStorage = true })
 	take := func() raft.Ready {
@@ -123,7 +124,8 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 	assert.Len(t, p.done, 2)
 }
 
-// With AsyncStorage Readies overlap. An entry counts when its own write is durable, and is applied after that.
+// With AsyncStorage Readies overlap. An entry counts when its own write is durable, and is applied
+// after that.
 func TestAsyncStorage(t *testing.T) {
 	p := newPeer(t, 1, voters(1), func(c *raft.Config) { c.AsyncStorage = true })
 	p.must(p.Campaign())

@@ -5,11 +5,11 @@ import (
 	"fmt"
 )
 
-// Log replication (§5.3). Appends are built when the caller takes a Ready, not for each proposal: one for each
-// follower, with all entries since the last Ready.
+// Log replication (§5.3). Appends are built when the caller takes a Ready, not for each proposal:
+// one for each follower, with all entries since the last Ready.
 
-// propose appends an entry if this node is the leader, and otherwise forwards the proposal to the leader. After an
-// error nothing has happened.
+// propose appends an entry if this node is the leader, and otherwise forwards the proposal to the
+// leader. After an error nothing has happened.
 func (r *raft) propose(t EntryType, data []byte) error {
 	if r.role != StateLeader {
 		return r.forwardProposal(t, data)
@@ -32,9 +32,10 @@ func (r *raft) propose(t EntryType, data []byte) error {
 	return nil
 }
 
-// appendEntry appends an entry of the current term to the leader's log. Its size counts as uncommitted
-// (leader.uncommittedBytes), and a configuration change becomes the pending one (leader.pendingConfIndex). Ready sends
-// the entry. The leader counts itself towards a quorum when the entry is durable: see persisted.
+// appendEntry appends an entry of the current term to the leader's log. Its size counts as
+// uncommitted (leader.uncommittedBytes), and a configuration change becomes the pending one
+// (leader.pendingConfIndex). Ready sends the entry. The leader counts itself towards a quorum when
+// the entry is durable: see persisted.
 func (r *raft) appendEntry(t EntryType, data []byte) {
 	e := Entry{Term: r.term, Index: r.log.last() + 1, Type: t, Data: data}
 	r.log.push(e)
@@ -44,8 +45,8 @@ func (r *raft) appendEntry(t EntryType, data []byte) {
 	}
 }
 
-// sendAppends builds the appends that are due, at most one for each follower. After an error of Storage, the remaining
-// appends stay due.
+// sendAppends builds the appends that are due, at most one for each follower. After an error of
+// Storage, the remaining appends stay due.
 func (r *raft) sendAppends() error {
 	last := r.log.last()
 	for i := range r.leader.progress {
@@ -124,7 +125,8 @@ func (p *progress) sent(entries []Entry) {
 	}
 }
 
-// handleAppend is the follower's side of AppendEntries (figure 2). It answers m with one MsgAppResp.
+// handleAppend is the follower's side of AppendEntries (figure 2). It answers m with one
+// MsgAppResp.
 //
 // You may assume that m comes from the leader of r.term.
 //
@@ -171,7 +173,8 @@ func (r *raft) handleAppend(m *Message) error {
 	return nil
 }
 
-// rejectAppend responds that the entry before the append is missing, and says where the logs may match.
+// rejectAppend responds that the entry before the append is missing, and says where the logs may
+// match.
 func (r *raft) rejectAppend(m *Message) error {
 	hint, term, err := r.log.findConflictByTerm(m.Index, m.LogTerm)
 	if err != nil {
@@ -184,7 +187,8 @@ func (r *raft) rejectAppend(m *Message) error {
 
 // matches reports whether the log holds an entry with this index and term. Index 0 with term 0,
 // before the first entry, always matches. So does a compacted entry: it is committed, and every
-// leader has it. An index after the end of the log doesn't match. matches returns errors of Storage.
+// leader has it. An index after the end of the log doesn't match. matches returns errors of
+// Storage.
 func (l *raftLog) matches(index, term uint64) (bool, error) {
 	t, err := l.term(index)
 	if errors.Is(err, ErrUnavailable) {
@@ -196,8 +200,8 @@ func (l *raftLog) matches(index, term uint64) (bool, error) {
 	return t == term, err
 }
 
-// maybeAppend makes the log hold entries, which follow a matching entry (steps 3 and 4 of figure 2). It replaces the log from
-// the first conflict on, and without one removes nothing.
+// maybeAppend makes the log hold entries, which follow a matching entry (steps 3 and 4 of figure
+// 2). It replaces the log from the first conflict on, and without one removes nothing.
 func (l *raftLog) maybeAppend(entries []Entry) error {
 	n, err := l.countMatching(entries)
 	if err != nil || n == len(entries) {
@@ -221,9 +225,10 @@ func (l *raftLog) countMatching(entries []Entry) (int, error) {
 	return len(entries), nil
 }
 
-// findConflictByTerm returns the last entry whose index is at most from and whose term is at most term. Terms never fall along
-// a log, so one that holds the entry (from, term) can match this one only up to there. from may be after the end of this log. A
-// compacted entry ends the search, with term 0.
+// findConflictByTerm returns the last entry whose index is at most from and whose term is at most
+// term. Terms never fall along a log, so one that holds the entry (from, term) can match this one
+// only up to there. from may be after the end of this log. A compacted entry ends the search, with
+// term 0.
 func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64, err error) {
 	for index = min(from, l.last()); ; index-- {
 		termThere, err = l.term(index)
@@ -282,7 +287,8 @@ func (r *raft) handleAppendResp(p *progress, m *Message) error {
 	return nil
 }
 
-// acked records that the member has all entries up to index, and ends a probe or a snapshot that this answers.
+// acked records that the member has all entries up to index, and ends a probe or a snapshot that
+// this answers.
 func (p *progress) acked(index uint64) {
 	p.match = max(p.match, index)
 	p.next = max(p.next, p.match+1)
@@ -310,8 +316,8 @@ func (r *raft) handleRejection(p *progress, m *Message) error {
 	return nil
 }
 
-// rejected records that the member lacks the entry prev, and that the logs match at most up to hint. A stale rejection changes
-// nothing.
+// rejected records that the member lacks the entry prev, and that the logs match at most up to
+// hint. A stale rejection changes nothing.
 func (p *progress) rejected(prev, hint uint64) {
 	stale := prev <= p.match || p.state == ProgressProbe && prev != p.next-1 || p.state == ProgressSnapshot
 	if stale {
@@ -350,7 +356,8 @@ func (r *raft) handleHeartbeat(m *Message) {
 	r.sendDeferred(Message{Type: MsgHeartbeatResp, To: m.From, Context: m.Context})
 }
 
-// handleHeartbeatResp makes an append due if the follower's log is behind, because earlier appends may have been lost.
+// handleHeartbeatResp makes an append due if the follower's log is behind, because earlier appends
+// may have been lost.
 func (r *raft) handleHeartbeatResp(p *progress) {
 	p.probeSent = false
 	if p.state == ProgressReplicate && p.inflights.full() {

@@ -34,12 +34,13 @@ func newRaftLog(storage Storage, hard HardState, applied uint64) (raftLog, error
 	if err != nil {
 		return raftLog{}, fmt.Errorf("raft: term of the last entry %d: %w", last, err)
 	}
-	// The hard state's commit index may be older than the snapshot and the applied index, because it isn't always
-	// synced (Ready.MustSync).
+	// The hard state's commit index may be older than the snapshot and the applied index, because
+	// it isn't always synced (Ready.MustSync).
 	applied = max(applied, first-1)
 	committed := max(hard.Commit, applied)
 	if committed > last {
-		return raftLog{}, fmt.Errorf("%w: commit or applied index is %d, but the log ends at %d", ErrBadConfig, committed, last)
+		return raftLog{}, fmt.Errorf("%w: commit or applied index is %d, but the log ends at %d",
+			ErrBadConfig, committed, last)
 	}
 	return raftLog{
 		storage:       storage,

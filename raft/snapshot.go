@@ -46,8 +46,9 @@ func (r *raft) sendSnapshot(p *progress) error {
 	return nil
 }
 
-// checkSnapshot requires a snapshot with an index above 0, a term from 1 up to the message's term, and a valid
-// configuration (newMembership). Otherwise, and for a missing snapshot, it returns an error that wraps ErrBadMessage.
+// checkSnapshot requires a snapshot with an index above 0, a term from 1 up to the message's term,
+// and a valid configuration (newMembership). Otherwise, and for a missing snapshot, it returns an
+// error that wraps ErrBadMessage.
 func (m *Message) checkSnapshot() error {
 	s := m.Snapshot
 	if s == nil || s.Metadata.Index == 0 || s.Metadata.Term == 0 || s.Metadata.Term > m.Term {
@@ -142,8 +143,8 @@ func (r *raft) reportSnapshot(id uint64, status SnapshotStatus) {
 	p.probeAfterSnapshot(status == SnapshotFinish)
 }
 
-// probeAfterSnapshot changes the state to a probe that waits for a response. It follows the pending snapshot if that has
-// arrived.
+// probeAfterSnapshot changes the state to a probe that waits for a response. It follows the pending
+// snapshot if that has arrived.
 func (p *progress) probeAfterSnapshot(arrived bool) {
 	if arrived {
 		p.next = p.pendingSnapshot + 1

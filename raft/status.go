@@ -10,7 +10,8 @@ type Status struct {
 	LastTerm  uint64
 	ConfState ConfState
 
-	// Progress has one element for each member, sorted by id. It is empty unless the node is the leader.
+	// Progress has one element for each member, sorted by id. It is empty unless the node is the
+	// leader.
 	Progress []ProgressStatus
 	// Transferee is the target of the leadership transfer in progress, or None.
 	Transferee uint64
@@ -69,21 +70,22 @@ func (rn *RawNode) IsLeader() bool { return rn.r.role == StateLeader }
 // LastIndex returns the index of the last entry of the log, durable or not.
 func (rn *RawNode) LastIndex() uint64 { return rn.r.log.last() }
 
-// TermOf returns the term of the entry at index, durable or not. It returns ErrCompacted or ErrUnavailable outside the
-// log, or an error of Storage.
+// TermOf returns the term of the entry at index, durable or not. It returns ErrCompacted or
+// ErrUnavailable outside the log, or an error of Storage.
 func (rn *RawNode) TermOf(index uint64) (uint64, error) { return rn.r.log.term(index) }
 
-// InLease reports whether this node, as the leader, may serve a read at its commit index now without a round of
-// heartbeats.
+// InLease reports whether this node, as the leader, may serve a read at its commit index now
+// without a round of heartbeats.
 func (rn *RawNode) InLease() bool {
 	r := rn.r
 	return r.role == StateLeader && r.committedInTerm() && (r.inLease() || r.selfIsQuorum())
 }
 
-// LeaseTicks returns the number of ticks, including the current one, during which this node may serve reads at its commit index
-// without a round of heartbeats; 0 if it may not. It is for reads that bypass ReadIndex, such as those of other
-// threads. They must count from the time at which the current tick was due. If they counted from a late call of Tick,
-// they would trust the lease for longer than the quorum granted it.
+// LeaseTicks returns the number of ticks, including the current one, during which this node may
+// serve reads at its commit index without a round of heartbeats; 0 if it may not. It is for reads
+// that bypass ReadIndex, such as those of other threads. They must count from the time at which the
+// current tick was due. If they counted from a late call of Tick, they would trust the lease for
+// longer than the quorum granted it.
 func (rn *RawNode) LeaseTicks() int {
 	r := rn.r
 	switch {

@@ -1,29 +1,32 @@
 package raft
 
-// Storage provides the durable state to this package, which only reads it; Ready tells the caller what to write.
-// Storage must contain everything that Advance (or Persisted) has acknowledged. The returned slices are immutable (see
-// doc.go, "Ownership"). Errors not named here are returned to the caller of NewRawNode, Step or Ready, and
-// leave the node's state unchanged.
+// Storage provides the durable state to this package, which only reads it; Ready tells the caller
+// what to write. Storage must contain everything that Advance (or Persisted) has acknowledged. The
+// returned slices are immutable (see doc.go, "Ownership"). Errors not named here are returned to
+// the caller of NewRawNode, Step or Ready, and leave the node's state unchanged.
 type Storage interface {
-	// InitialState returns the hard state and the configuration at the applied index. If the application stores no configuration,
-	// InitialState returns the snapshot's configuration.
+	// InitialState returns the hard state and the configuration at the applied index. If the
+	// application stores no configuration, InitialState returns the snapshot's configuration.
 	InitialState() (HardState, ConfState, error)
 
-	// Entries returns entries from lo up to but not including hi: at least one, and as many as fit into maxBytes. It
-	// returns ErrCompacted if lo is before FirstIndex, and ErrUnavailable if hi is after LastIndex+1.
+	// Entries returns entries from lo up to but not including hi: at least one, and as many as fit
+	// into maxBytes. It returns ErrCompacted if lo is before FirstIndex, and ErrUnavailable if hi
+	// is after LastIndex+1.
 	Entries(lo, hi, maxBytes uint64) ([]Entry, error)
 
-	// Term returns the term of the entry at index, in the range [FirstIndex-1, LastIndex]; the snapshot knows the term
-	// of the entry before the first one. It returns ErrCompacted before and ErrUnavailable after that range.
+	// Term returns the term of the entry at index, in the range [FirstIndex-1, LastIndex]; the
+	// snapshot knows the term of the entry before the first one. It returns ErrCompacted before and
+	// ErrUnavailable after that range.
 	Term(index uint64) (uint64, error)
 
-	// FirstIndex returns the index of the first entry that Entries can return: the one after the snapshot's.
+	// FirstIndex returns the index of the first entry that Entries can return: the one after the
+	// snapshot's.
 	FirstIndex() (uint64, error)
 
 	// LastIndex returns the index of the last entry, or the snapshot's if there is none.
 	LastIndex() (uint64, error)
 
-	// Snapshot returns a snapshot for a follower. It covers at least FirstIndex-1, and only applied entries. It returns
-	// ErrSnapshotTemporarilyUnavailable if the snapshot must be created first.
+	// Snapshot returns a snapshot for a follower. It covers at least FirstIndex-1, and only applied
+	// entries. It returns ErrSnapshotTemporarilyUnavailable if the snapshot must be created first.
 	Snapshot() (Snapshot, error)
 }

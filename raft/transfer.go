@@ -2,8 +2,9 @@ package raft
 
 import "fmt"
 
-// Leadership transfer (dissertation §3.10). The leader stops accepting proposals, replicates its log to the target, and
-// tells it to campaign at once. If the target hasn't won after an election timeout, the leader aborts the transfer.
+// Leadership transfer (dissertation §3.10). The leader stops accepting proposals, replicates its
+// log to the target, and tells it to campaign at once. If the target hasn't won after an election
+// timeout, the leader aborts the transfer.
 
 // transferLeader handles a request to move the leadership to another node, the target. The argument
 // named "to" is the id of the target. While a transfer is in progress, the leader calls the target
@@ -52,8 +53,9 @@ func (r *raft) beginTransfer(to uint64) {
 	r.maybeSendTimeoutNow(p)
 }
 
-// transferring reports whether leadership is about to move: a transfer is in progress, or this leader has lost its vote
-// and waits for a successor. The leader then accepts no proposals; otherwise the target might never have the whole log.
+// transferring reports whether leadership is about to move: a transfer is in progress, or this
+// leader has lost its vote and waits for a successor. The leader then accepts no proposals;
+// otherwise the target might never have the whole log.
 func (r *raft) transferring() bool {
 	return r.leader.transferee != None || !r.members.isVoter(r.id)
 }
@@ -88,10 +90,11 @@ func (r *raft) tickTransfer() {
 	}
 }
 
-// maybeTransferAfterRemoval lets a leader without a vote transfer its leadership (dissertation §4.2.2). The others may
-// not know that the change that removed it is committed, and then might elect no leader. So it stays in office, without
-// counting itself, until an active voter has its whole log (match). The first such voter becomes the transferee. On a
-// leader with a vote, and while a transfer is in progress, it does nothing.
+// maybeTransferAfterRemoval lets a leader without a vote transfer its leadership
+// (dissertation §4.2.2). The others may not know that the change that removed it is committed, and
+// then might elect no leader. So it stays in office, without counting itself, until an active voter
+// has its whole log (match). The first such voter becomes the transferee. On a leader with a vote,
+// and while a transfer is in progress, it does nothing.
 func (r *raft) maybeTransferAfterRemoval() {
 	if r.members.isVoter(r.id) || r.leader.transferee != None {
 		return

@@ -1,20 +1,21 @@
 package raft
 
-// The values of the protocol. They are plain structs. Their slices are immutable once they have crossed the border of
-// this package (see doc.go, "Ownership").
+// The values of the protocol. They are plain structs. Their slices are immutable once they have
+// crossed the border of this package (see doc.go, "Ownership").
 
-// None is the node id that means "no node": no vote given, no leader known. No node may have this id.
+// None is the node id that means "no node": no vote given, no leader known. No node may have this
+// id.
 const None uint64 = 0
 
 // EntryType says how to interpret the data of an entry.
 type EntryType uint8
 
 const (
-	// EntryNormal carries a command of the application. With empty Data it is the no-op with which a leader begins its
-	// term (§8).
+	// EntryNormal carries a command of the application. With empty Data it is the no-op with which
+	// a leader begins its term (§8).
 	EntryNormal EntryType = iota
-	// EntryConfChange carries an encoded ConfChange. The caller passes it to RawNode.ApplyConfChange when it applies
-	// the entry.
+	// EntryConfChange carries an encoded ConfChange. The caller passes it to
+	// RawNode.ApplyConfChange when it applies the entry.
 	EntryConfChange
 )
 
@@ -29,8 +30,9 @@ func (t EntryType) String() string {
 	return "unknown"
 }
 
-// Entry is one record of the replicated log, identified by Index and Term. If two logs hold an entry with the same
-// index and term, they hold the same command there and are identical up to that index (Log Matching, §5.3).
+// Entry is one record of the replicated log, identified by Index and Term. If two logs hold an
+// entry with the same index and term, they hold the same command there and are identical up to that
+// index (Log Matching, §5.3).
 type Entry struct {
 	Term  uint64
 	Index uint64
@@ -38,15 +40,16 @@ type Entry struct {
 	Data  []byte
 }
 
-// size returns the size of an entry, as every limit in bytes counts it: its payload and a constant overhead. Because an empty
-// entry counts too, a limit in bytes also bounds the number of entries.
+// size returns the size of an entry, as every limit in bytes counts it: its payload and a constant
+// overhead. Because an empty entry counts too, a limit in bytes also bounds the number of entries.
 func (e *Entry) size() uint64 { return uint64(len(e.Data)) + entryOverheadBytes }
 
 // entryOverheadBytes approximates the encoded size of an entry's term, index, type and length.
 const entryOverheadBytes = 16
 
-// HardState must survive a crash, together with the log and the snapshot (figure 2, "persistent state"). Safety doesn't
-// depend on Commit; it lets a restarted node apply its log before it hears from a leader.
+// HardState must survive a crash, together with the log and the snapshot (figure 2, "persistent
+// state"). Safety doesn't depend on Commit; it lets a restarted node apply its log before it hears
+// from a leader.
 type HardState struct {
 	Term   uint64
 	Vote   uint64
@@ -56,7 +59,8 @@ type HardState struct {
 // IsEmpty reports whether h is the zero value, which means "unchanged" in a Ready.
 func (h HardState) IsEmpty() bool { return h == HardState{} }
 
-// SoftState is volatile state that is useful for logging and for routing requests. It needn't be stored.
+// SoftState is volatile state that is useful for logging and for routing requests. It needn't be
+// stored.
 type SoftState struct {
 	Lead  uint64 // the leader of the current term, or None if this node knows none
 	State StateType
@@ -91,7 +95,8 @@ func (s StateType) String() string {
 	return "unknown"
 }
 
-// ConfState is a configuration as snapshots and Storage keep it. The ids of each list are sorted and distinct.
+// ConfState is a configuration as snapshots and Storage keep it. The ids of each list are sorted
+// and distinct.
 //
 //	Voters          the voters; while VotersOutgoing is not empty, decisions need a majority of each list (§6)
 //	Learners        receive the log and count in no quorum (dissertation §4.2.1)
@@ -105,23 +110,24 @@ type ConfState struct {
 	AutoLeave      bool
 }
 
-// SnapshotMetadata identifies the prefix of the log that a snapshot replaces: all entries up to Index, whose last entry
-// has Term, and the configuration at that index (§7).
+// SnapshotMetadata identifies the prefix of the log that a snapshot replaces: all entries up to
+// Index, whose last entry has Term, and the configuration at that index (§7).
 type SnapshotMetadata struct {
 	Index     uint64
 	Term      uint64
 	ConfState ConfState
 }
 
-// Snapshot is the application's state after a prefix of the log. Data belongs to the application. This package only
-// carries it; for a large state it can be a reference to data that travels outside the Raft messages.
+// Snapshot is the application's state after a prefix of the log. Data belongs to the application.
+// This package only carries it; for a large state it can be a reference to data that travels
+// outside the Raft messages.
 type Snapshot struct {
 	Data     []byte
 	Metadata SnapshotMetadata
 }
 
-// ReadState answers a ReadIndex request. Once the state machine has applied all entries up to Index, a read from it is
-// linearizable (dissertation §6.4).
+// ReadState answers a ReadIndex request. Once the state machine has applied all entries up to
+// Index, a read from it is linearizable (dissertation §6.4).
 type ReadState struct {
 	RequestID uint64
 	Index     uint64
@@ -131,7 +137,8 @@ type ReadState struct {
 type SnapshotStatus uint8
 
 const (
-	// SnapshotFinish means that the snapshot was delivered. The follower's own response tells whether it was installed.
+	// SnapshotFinish means that the snapshot was delivered. The follower's own response tells
+	// whether it was installed.
 	SnapshotFinish SnapshotStatus = iota
 	// SnapshotFailure means that the snapshot was not delivered and must be sent again.
 	SnapshotFailure

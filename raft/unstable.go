@@ -1,7 +1,7 @@
 package raft
 
-// unstable is the part of the log that isn't known to be durable: a received snapshot, and the entries after those in
-// Storage.
+// unstable is the part of the log that isn't known to be durable: a received snapshot, and the
+// entries after those in Storage.
 //
 //	          Storage            |  unstable.entries
 //	1 2 3 ... stable             |  offset ... inProgress | ... last
@@ -21,8 +21,9 @@ type unstable struct {
 	offset     uint64
 	inProgress uint64
 
-	// writes are the Readies whose writes aren't known to be durable, oldest first. They are identified by number and
-	// not by their entries, because a truncated entry may return in a later write.
+	// writes are the Readies whose writes aren't known to be durable, oldest first. They are
+	// identified by number and not by their entries, because a truncated entry may return in a
+	// later write.
 	writes []write
 
 	chunk       int    // capacity of the next array
@@ -30,8 +31,8 @@ type unstable struct {
 }
 
 const (
-	// The first array is small, because most groups are idle. The capacity then doubles up to maxChunkEntries, where an
-	// allocation costs little for each entry.
+	// The first array is small, because most groups are idle. The capacity then doubles up to
+	// maxChunkEntries, where an allocation costs little for each entry.
 	minChunkEntries = 8
 	maxChunkEntries = 128
 	// maxPinnedBytes limits the durable payload that an array keeps in memory.
@@ -50,8 +51,8 @@ func (u *unstable) push(e Entry) {
 	u.pinnedBytes += e.size()
 }
 
-// grow moves the entries to a new array with spare capacity, so that an allocation serves many entries even if each one
-// is durable before the next arrives.
+// grow moves the entries to a new array with spare capacity, so that an allocation serves many
+// entries even if each one is durable before the next arrives.
 func (u *unstable) grow() {
 	u.chunk = min(max(2*u.chunk, minChunkEntries), maxChunkEntries)
 	entries := make([]Entry, len(u.entries), len(u.entries)+max(u.chunk, len(u.entries)))
@@ -60,7 +61,8 @@ func (u *unstable) grow() {
 	u.pinnedBytes = 0
 }
 
-// release frees the array if the log has no unstable entries, so that an idle group uses no memory for it.
+// release frees the array if the log has no unstable entries, so that an idle group uses no memory
+// for it.
 func (u *unstable) release() {
 	if len(u.entries) == 0 && u.entries != nil {
 		u.entries, u.pinnedBytes = nil, 0
@@ -68,8 +70,8 @@ func (u *unstable) release() {
 	}
 }
 
-// truncate removes the entries from index on, if there are any, including durable entries. Storage removes these when their
-// replacements are written.
+// truncate removes the entries from index on, if there are any, including durable entries. Storage
+// removes these when their replacements are written.
 func (u *unstable) truncate(index uint64) {
 	if index > u.last() {
 		return

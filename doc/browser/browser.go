@@ -1,5 +1,6 @@
-// Package browser opens our web pages in headless Chromium, for tests. A test clicks and types as people do, and reads what the
-// page then shows. A step that fails, or that takes longer than waitLimit, fails the test.
+// Package browser opens our web pages in headless Chromium, for tests. A test clicks and types as
+// people do, and reads what the page then shows. A step that fails, or that takes longer than
+// waitLimit, fails the test.
 //
 //	b := browser.Start(t)
 //	b.Open(server.URL, 390, 844)
@@ -33,8 +34,9 @@ type Browser struct {
 	tab context.Context
 }
 
-// Start starts Chromium, which ends with the test. With -short or without Chromium it skips the test. An error that a page
-// reports fails the test: an exception, console.error, or a missing resource.
+// Start starts Chromium, which ends with the test. With -short or without Chromium it skips the
+// test. An error that a page reports fails the test: an exception, console.error, or a missing
+// resource.
 func Start(t testing.TB) *Browser {
 	t.Helper()
 	if testing.Short() {
@@ -50,16 +52,19 @@ func Start(t testing.TB) *Browser {
 		}
 		call, _ := event.(*runtime.EventConsoleAPICalled)
 		added, _ := event.(*log.EventEntryAdded)
-		if _, thrown := event.(*runtime.EventExceptionThrown); thrown || call != nil && call.Type == "error" || added != nil && added.Entry.Level == "error" {
+		_, thrown := event.(*runtime.EventExceptionThrown)
+		if thrown || call != nil && call.Type == "error" || added != nil && added.Entry.Level == "error" {
 			text, _ := json.Marshal(event) // it was decoded from JSON
 			t.Errorf("the page reports an error: %s", text)
 		}
 	}
 	// chromedp turns the sandbox off only for root, whom Chromium refuses otherwise.
 	tab, cancel := chromedp.NewContext(context.Background(), chromedp.WithListener(failOnError),
-		chromedp.WithAllocatorOptions(chromedp.ExecPath(program), chromedp.DisableGPU, chromedp.Flag("hide-scrollbars", true)))
+		chromedp.WithAllocatorOptions(chromedp.ExecPath(program), chromedp.DisableGPU,
+			chromedp.Flag("hide-scrollbars", true)))
 	t.Cleanup(cancel)
-	require.NoError(t, chromedp.Do(tab)) // the first action starts Chromium, which lives as long as that action's context
+	// The first action starts Chromium, which lives as long as that action's context.
+	require.NoError(t, chromedp.Do(tab))
 	return &Browser{t, tab}
 }
 
@@ -113,7 +118,8 @@ func (b *Browser) Press(keys string) {
 	run(b, keys, chromedp.KeyEvent(keys))
 }
 
-// Screenshot saves the window as NAME-light.png and NAME-dark.png in the test's artifact directory, if the test runs with -artifacts.
+// Screenshot saves the window as NAME-light.png and NAME-dark.png in the test's artifact directory,
+// if the test runs with -artifacts.
 func (b *Browser) Screenshot(name string) {
 	b.t.Helper()
 	if flag.Lookup("test.artifacts").Value.String() == "true" {
@@ -126,10 +132,12 @@ func (b *Browser) Save(prefix string) {
 	b.t.Helper()
 	for _, scheme := range []string{"dark", "light"} {
 		run(b, scheme, func(ctx context.Context, _ *chromedp.Target) (any, error) {
-			return chromedp.Call(ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{
-				{Name: "prefers-color-scheme", Value: scheme}, {Name: "prefers-reduced-motion", Value: "reduce"},
-			}})
+			return chromedp.Call(ctx, emulation.SetEmulatedMedia,
+				emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{
+					{Name: "prefers-color-scheme", Value: scheme}, {Name: "prefers-reduced-motion", Value: "reduce"},
+				}})
 		})
-		require.NoError(b.t, os.WriteFile(prefix+"-"+scheme+".png", run(b, prefix, chromedp.CaptureScreenshot()), 0o644))
+		require.NoError(b.t,
+			os.WriteFile(prefix+"-"+scheme+".png", run(b, prefix, chromedp.CaptureScreenshot()), 0o644))
 	}
 }

@@ -35,8 +35,10 @@ func (g generator) scalar() any {
 	if g.IntN(4) > 0 {
 		return pick[any](g, int32(0), int32(1), int32(2), int64(1), 1.0, 2.5, int32(-1), "a", "ab", "B", "", nil, true)
 	}
-	return pick[any](g, int32(math.MaxInt32), int64(math.MaxInt64), int64(1<<53+1), float64(1<<53), math.NaN(), math.Inf(-1), "a\x00", false,
-		bson.DateTime(-5), bson.DateTime(7), bson.ObjectID{1}, bson.Binary{Data: []byte("zz")}, bson.Binary{Data: []byte("aaa")}, bson.Timestamp{T: 1})
+	return pick[any](g, int32(math.MaxInt32), int64(math.MaxInt64), int64(1<<53+1), float64(1<<53), math.NaN(),
+		math.Inf(-1), "a\x00", false,
+		bson.DateTime(-5), bson.DateTime(7), bson.ObjectID{1}, bson.Binary{Data: []byte("zz")},
+		bson.Binary{Data: []byte("aaa")}, bson.Timestamp{T: 1})
 }
 
 func (g generator) value(depth int) any {
@@ -70,7 +72,8 @@ func (g generator) id() any {
 		return int32(g.IntN(12))
 	}
 	// No fractions: for a duplicate one in a clustered collection, mongod 8 has an internal error.
-	return pick[any](g, 1.0, int64(2), "a", "ab", nil, true, document("a", int32(1)), bson.ObjectID{1}, bson.DateTime(7))
+	return pick[any](g, 1.0, int64(2), "a", "ab", nil, true, document("a", int32(1)),
+		bson.ObjectID{1}, bson.DateTime(7))
 }
 
 func (g generator) path() string {
@@ -78,7 +81,8 @@ func (g generator) path() string {
 }
 
 func (g generator) operators(operand func() any) bson.D {
-	switch op := pick(g, "$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$in", "$nin", "$all", "$exists", "$size", "$regex", "$not", "range"); op {
+	switch op := pick(g, "$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$in", "$nin", "$all", "$exists", "$size",
+		"$regex", "$not", "range"); op {
 	case "$in", "$nin", "$all":
 		return document(op, g.list(0, operand))
 	case "$exists":
@@ -117,12 +121,14 @@ func (g generator) update() bson.D {
 	if g.IntN(6) == 0 {
 		return g.document(2)
 	}
-	ops, update := []string{"$set", "$unset", "$inc", "$push", "$addToSet", "$setOnInsert"}, bson.D{}
+	ops := []string{"$set", "$unset", "$inc", "$push", "$addToSet", "$setOnInsert"}
+	update := bson.D{}
 	for _, i := range g.Perm(len(ops))[:1+g.IntN(2)] {
 		operand := g.value(1)
 		switch {
 		case ops[i] == "$inc":
-			operand = pick[any](g, int32(1), int32(-2), int64(1), 0.5, int32(0), int32(math.MaxInt32), int64(math.MaxInt64))
+			operand = pick[any](g, int32(1), int32(-2), int64(1), 0.5, int32(0), int32(math.MaxInt32),
+				int64(math.MaxInt64))
 		case (ops[i] == "$push" || ops[i] == "$addToSet") && g.IntN(3) == 0:
 			operand = document("$each", g.list(0, g.scalar))
 		}
@@ -132,20 +138,24 @@ func (g generator) update() bson.D {
 }
 
 func (g generator) order() bson.D {
-	return append(pick(g, bson.D{}, document(pick(g, "a", "b", "a.b", "b.a"), pick(g, 1, -1))), document("_id", pick(g, 1, -1))...)
+	return append(pick(g, bson.D{}, document(pick(g, "a", "b", "a.b", "b.a"), pick(g, 1, -1))),
+		document("_id", pick(g, 1, -1))...)
 }
 
 func (g generator) projection() bson.D {
-	return pick(g, bson.D{}, bson.D{}, document("a", 1), document("b", 0, "c", false), document("_id", 0), document("_id", 1),
+	return pick(g, bson.D{}, bson.D{}, document("a", 1), document("b", 0, "c", false), document("_id", 0),
+		document("_id", 1),
 		document("c", true, "_id", 0, "a", 1), document("_id", 1, "a", 0))
 }
 
-// target returns a filter for an update, and whether it upserts. An upsert names its _id, because new ones are random.
+// target returns a filter for an update, and whether it upserts. An upsert names its _id, because
+// new ones are random.
 func (g generator) target() (bson.D, bool) {
 	if g.IntN(4) > 0 {
 		return g.filter(1), false
 	}
-	return append(document("_id", g.id()), pick(g, bson.D{}, document(g.path(), g.value(1)), document("a", document("$gt", 0)))...), true
+	return append(document("_id", g.id()),
+		pick(g, bson.D{}, document(g.path(), g.value(1)), document("a", document("$gt", 0)))...), true
 }
 
 func (g generator) command() bson.D {
@@ -155,9 +165,11 @@ func (g generator) command() bson.D {
 		docs := g.list(1, func() any { return append(g.document(2), document("_id", g.id())...) })
 		return document("insert", "c", "documents", docs, "ordered", pick(g, true, false))
 	case kind < 8:
-		return document("update", "c", "updates", bson.A{document("q", filter, "u", g.update(), "upsert", upsert, "multi", g.IntN(4) == 0)})
+		return document("update", "c", "updates",
+			bson.A{document("q", filter, "u", g.update(), "upsert", upsert, "multi", g.IntN(4) == 0)})
 	case kind == 8:
-		return document("findAndModify", "c", "query", filter, "sort", g.order(), "update", g.update(), "upsert", upsert,
+		return document("findAndModify", "c", "query", filter, "sort", g.order(), "update",
+			g.update(), "upsert", upsert,
 			"new", pick(g, true, false), "fields", g.projection())
 	case kind == 9:
 		return pick(g, document("delete", "c", "deletes", bson.A{document("q", filter, "limit", pick(g, 0, 1, 1))}),
@@ -208,14 +220,16 @@ func result(ctx context.Context, db *mongo.Database, command bson.D) (lines []st
 
 func TestGeneratedCommandsGetTheResultsOfMongoDB(t *testing.T) {
 	const streamCount = 8
-	original := connect(t, testcluster.StartOriginal(t, "mongod", "--dbpath", "--bind_ip", "127.0.0.1", "--nounixsocket"))
+	original := connect(t, testcluster.StartOriginal(t, "mongod", "--dbpath", "--bind_ip", "127.0.0.1",
+		"--nounixsocket"))
 	front := connect(t, startFront(t, testcluster.Start(t, 1)))
 	var streams sync.WaitGroup
 	for stream := range uint64(streamCount) {
 		name := fmt.Sprint("db", stream)
 		streams.Go(func() {
 			t.Run(name, func(t *testing.T) {
-				compareStream(t, front.Database(name), original.Database(name), generator{rand.New(rand.NewPCG(*seed, stream))}, *commandCount/streamCount)
+				compareStream(t, front.Database(name), original.Database(name),
+					generator{rand.New(rand.NewPCG(*seed, stream))}, *commandCount/streamCount)
 			})
 		})
 	}
@@ -223,21 +237,27 @@ func TestGeneratedCommandsGetTheResultsOfMongoDB(t *testing.T) {
 }
 
 func compareStream(t *testing.T, ours, theirs *mongo.Database, g generator, commands int) {
-	ctx, findAll := t.Context(), document("find", "c", "sort", document("_id", 1))
-	// A clustered collection is stored in the order of _id, as ours. So both servers update the same "first" document.
-	require.Empty(t, result(ctx, theirs, document("create", "c", "clusteredIndex", document("key", document("_id", 1), "unique", true))))
+	ctx := t.Context()
+	findAll := document("find", "c", "sort", document("_id", 1))
+	// A clustered collection is stored in the order of _id, as ours. So both servers update the
+	// same "first" document.
+	require.Empty(t, result(ctx, theirs,
+		document("create", "c", "clusteredIndex", document("key", document("_id", 1), "unique", true))))
 	var docs []string
 	for i := range commands {
 		command := g.command()
 		story := fmt.Sprintf("command %d: %s\non:\n%s\nreplay: go test ./mongo -run '%s$' -commands %d -seed %d",
 			i, asJSON(command), strings.Join(docs, "\n"), t.Name(), *commandCount, *seed)
-		want, got := result(ctx, theirs, command), result(ctx, ours, command)
+		want := result(ctx, theirs, command)
+		got := result(ctx, ours, command)
 		require.Equal(t, want, got, story)
 		if name := command[0].Key; name == "find" || name == "count" {
 			continue
 		}
-		if strings.Contains(story, `"multi":true`) && slices.ContainsFunc(want, func(s string) bool { return strings.HasPrefix(s, "error") }) {
-			for _, db := range []*mongo.Database{ours, theirs} { // MongoDB keeps what it had updated before the error, and we don't
+		if strings.Contains(story, `"multi":true`) &&
+			slices.ContainsFunc(want, func(s string) bool { return strings.HasPrefix(s, "error") }) {
+			// MongoDB keeps what it had updated before the error, and we don't
+			for _, db := range []*mongo.Database{ours, theirs} {
 				_, err := db.Collection("c").DeleteMany(ctx, bson.D{})
 				require.NoError(t, err)
 			}

@@ -1,5 +1,5 @@
-// Filters. A filter is compiled before any document is read, so an operator that isn't implemented is refused even if the
-// collection is empty.
+// Filters. A filter is compiled before any document is read, so an operator that isn't implemented
+// is refused even if the collection is empty.
 
 package main
 
@@ -29,10 +29,12 @@ func arrayIndex(part string) (int, bool) {
 	return i, err == nil && i >= 0 && strconv.Itoa(i) == part
 }
 
-// indexed is an array that a path has reached by its index in another array. Conditions don't look at its elements.
+// indexed is an array that a path has reached by its index in another array. Conditions don't look
+// at its elements.
 type indexed struct{ bson.A }
 
-// valuesAt returns the values at a path. There may be several or none, because a path goes through all documents of an array.
+// valuesAt returns the values at a path. There may be several or none, because a path goes through
+// all documents of an array.
 func valuesAt(value any, path []string) (values []any) {
 	if len(path) == 0 {
 		return []any{value}
@@ -114,7 +116,9 @@ func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
 			return nil, err
 		}
 		if op == "$and" || op == "$or" && len(clauses) == 1 {
-			f.start, f.end, f.equalities = max(f.start, inner.start), min(f.end, inner.end), append(f.equalities, inner.equalities...)
+			f.start = max(f.start, inner.start)
+			f.end = min(f.end, inner.end)
+			f.equalities = append(f.equalities, inner.equalities...)
 		}
 		tests = append(tests, inner.matches)
 	}
@@ -193,7 +197,10 @@ func compileOperator(op string, operand any, siblings bson.D) (condition, error)
 	case op == "$size":
 		if n, whole := wholeNumber(operand); whole && n >= 0 {
 			return func(values []any) bool {
-				return slices.ContainsFunc(values, func(v any) bool { a, isArray := unwrap(v).(bson.A); return isArray && int64(len(a)) == n })
+				return slices.ContainsFunc(values, func(v any) bool {
+					a, isArray := unwrap(v).(bson.A)
+					return isArray && int64(len(a)) == n
+				})
 			}, nil
 		}
 	case op == "$regex":
@@ -226,12 +233,15 @@ func compileList(op string, operand any) (condition, error) {
 	return anyOf(tests), nil
 }
 
-// compileRegex accepts Go's regular expressions, which have neither look-around nor back-references.
+// compileRegex accepts Go's regular expressions, which have neither look-around nor
+// back-references.
 func compileRegex(operand, options any) (condition, error) {
 	pattern, valid := operand.(string)
 	flags, hasFlags := options.(string)
 	if re, isRegex := operand.(bson.Regex); isRegex {
-		pattern, flags, valid = re.Pattern, flags+re.Options, true
+		pattern = re.Pattern
+		flags += re.Options
+		valid = true
 	}
 	re, err := regexp.Compile("(?" + flags + ")" + pattern)
 	if !valid || err != nil || strings.Trim(flags, "ims") != "" || !hasFlags && options != (missing{}) {
@@ -243,7 +253,8 @@ func compileRegex(operand, options any) (condition, error) {
 	}), nil
 }
 
-// comparison compares only values of the operand's type. NaN is equal to itself, and neither less nor greater than a number.
+// comparison compares only values of the operand's type. NaN is equal to itself, and neither less
+// nor greater than a number.
 func comparison(op string, operand any) condition {
 	want, nan := sortKey(operand), sortKey(math.NaN())
 	return anyValue(func(v any) bool {

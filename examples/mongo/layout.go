@@ -39,7 +39,8 @@ const (
 	rankRegex
 )
 
-// sortKey returns bytes that are ordered as MongoDB orders values. 1 and 1.0 have the same key. All comparisons use it.
+// sortKey returns bytes that are ordered as MongoDB orders values. 1 and 1.0 have the same key. All
+// comparisons use it.
 func sortKey(value any) string {
 	key := func(rank rune, parts ...string) string { return string(rank) + strings.Join(parts, "") }
 	switch v := value.(type) {
@@ -127,7 +128,8 @@ func (c collection) encode(doc bson.D) (client.Pair, error) {
 	case err != nil:
 		return client.Pair{}, invalidBSON.errorf("%v", err)
 	case len(value) > maxDocumentBytes || len(key)-len(c) > maxIDBytes:
-		return client.Pair{}, objectTooLarge.errorf("the document has more than %d bytes, or its _id more than %d", maxDocumentBytes, maxIDBytes)
+		return client.Pair{}, objectTooLarge.errorf("the document has more than %d bytes, or its _id more than %d",
+			maxDocumentBytes, maxIDBytes)
 	}
 	return client.Pair{Key: key, Value: value}, checkDocument(value, maxDepth)
 }
@@ -138,33 +140,39 @@ type stored struct {
 	bytes int
 }
 
-// matching yields the documents that match a filter, in the order of their _id. It reads only the filter's range of ids.
+// matching yields the documents that match a filter, in the order of their _id. It reads only the
+// filter's range of ids.
 func (r *request) matching(c collection, f filter) iter.Seq2[stored, error] {
 	return func(yield func(stored, error) bool) {
 		if f.start >= f.end {
 			return
 		}
 		// A bound is cut to the longest id. That may only widen the range.
-		start, end := f.start[:min(len(f.start), maxIDBytes)], f.end
+		start := f.start[:min(len(f.start), maxIDBytes)]
+		end := f.end
 		if len(end) > maxIDBytes {
 			end = afterAll
 		}
-		for pair, err := range r.txn.Iterate(r.ctx, client.ScanOptions{Start: []byte(string(c) + start), End: []byte(string(c) + end)}) {
+		for pair, err := range r.txn.Iterate(r.ctx,
+			client.ScanOptions{Start: []byte(string(c) + start), End: []byte(string(c) + end)}) {
 			var doc bson.D
 			if err == nil {
 				doc, _, err = cutDocument(pair.Value)
 			}
-			if (err != nil || sortKey(idOf(doc)) >= f.start && f.matches(doc)) && !yield(stored{doc, len(pair.Value)}, err) {
+			if (err != nil || sortKey(idOf(doc)) >= f.start && f.matches(doc)) &&
+				!yield(stored{doc, len(pair.Value)}, err) {
 				return
 			}
 		}
 	}
 }
 
-// names returns the names that follow a prefix: the databases, or the collections of one. It reads one key of each.
+// names returns the names that follow a prefix: the databases, or the collections of one. It reads
+// one key of each.
 func (r *request) names(prefix string) (names []string, _ error) {
 	for start := prefix; ; {
-		pairs, err := r.txn.Scan(r.ctx, client.ScanOptions{Start: []byte(start), End: []byte(prefix + afterAll), KeyOnly: true}, 1)
+		pairs, err := r.txn.Scan(r.ctx,
+			client.ScanOptions{Start: []byte(start), End: []byte(prefix + afterAll), KeyOnly: true}, 1)
 		if len(pairs) == 0 {
 			return names, err
 		}

@@ -1,5 +1,6 @@
-// Mongo is a front that speaks MongoDB's protocol and keeps its documents in a TinyKV cluster. A command is one transaction, or
-// part of the transaction of its session. The guide has a page about it: doc/mongo.md.
+// Mongo is a front that speaks MongoDB's protocol and keeps its documents in a TinyKV cluster. A
+// command is one transaction, or part of the transaction of its session. The guide has a page about
+// it: doc/mongo.md.
 //
 //	wire.go       bytes ──► command documents, replies ──► bytes
 //	server.go     the table of commands
@@ -14,12 +15,13 @@
 //
 //  1. A field, operator or type that the front doesn't implement is refused. It is never ignored.
 //  2. A transaction is committed at most once, however often the driver asks.
-//  3. An error has the label TransientTransactionError only if the transaction has certainly had no effect.
+//  3. An error has the label TransientTransactionError only if the transaction has certainly had no
+//     effect.
 //
 // # What it leaves out
 //
-// Indexes beside _id, aggregation beyond counting, Decimal128, collations, change streams, snapshot sessions, and
-// authentication.
+// Indexes beside _id, aggregation beyond counting, Decimal128, collations, change streams, snapshot
+// sessions, and authentication.
 package main
 
 import (

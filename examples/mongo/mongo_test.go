@@ -54,7 +54,8 @@ func TestBankKeepsItsTotalWhenAStoreIsKilled(t *testing.T) {
 	const accountCount, tellers, opening = 10, 8, 100
 	cluster := testcluster.Start(t, 3)
 	c := connect(t, startFront(t, cluster))
-	accounts, journal := c.Database("bank").Collection("accounts"), c.Database("bank").Collection("journal")
+	accounts := c.Database("bank").Collection("accounts")
+	journal := c.Database("bank").Collection("journal")
 	for id := range accountCount {
 		_, err := accounts.InsertOne(t.Context(), document("_id", id, "balance", opening))
 		require.NoError(t, err)
@@ -84,15 +85,19 @@ func TestBankKeepsItsTotalWhenAStoreIsKilled(t *testing.T) {
 		random := rand.New(rand.NewPCG(*seed, teller))
 		transfer := func(ctx context.Context) (any, error) {
 			attempts.Add(1)
-			from, to, amount := random.IntN(accountCount), random.IntN(accountCount), 1+random.IntN(opening)
-			debit, err := accounts.UpdateOne(ctx, document("_id", from, "balance", document("$gte", amount)), document("$inc", document("balance", -amount)))
+			from := random.IntN(accountCount)
+			to := random.IntN(accountCount)
+			amount := 1 + random.IntN(opening)
+			debit, err := accounts.UpdateOne(ctx, document("_id", from, "balance", document("$gte", amount)),
+				document("$inc", document("balance", -amount)))
 			if err == nil && debit.MatchedCount == 1 {
 				_, err = accounts.UpdateByID(ctx, to, document("$inc", document("balance", amount)))
 			}
 			if err != nil {
 				return nil, err
 			}
-			return journal.InsertOne(ctx, document("from", from, "to", to, "amount", amount, "covered", debit.MatchedCount == 1))
+			return journal.InsertOne(ctx, document("from", from, "to", to, "amount", amount,
+				"covered", debit.MatchedCount == 1))
 		}
 		all.Go(func() {
 			for n := started.Add(1); n <= *transferCount; n = started.Add(1) {
@@ -127,7 +132,8 @@ func hasLabel(err error, label string) bool {
 
 // inTransaction returns a command as a driver sends it in the only transaction of a session.
 func inTransaction(session string, pairs ...any) bson.D {
-	return document(append(pairs, "$db", "test", "lsid", document("id", session), "txnNumber", int64(1), "autocommit", false)...)
+	return document(append(pairs, "$db", "test", "lsid", document("id", session), "txnNumber",
+		int64(1), "autocommit", false)...)
 }
 
 func startWithInsert(session string, id any) bson.D {
@@ -145,7 +151,9 @@ func assertError(t *testing.T, reply bson.D, want code, labels ...any) {
 
 func TestTransactionsMapOntoOurs(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
-	s, ctx, success := newServer(cluster.Client), t.Context(), document("ok", 1.0)
+	s := newServer(cluster.Client)
+	ctx := t.Context()
+	success := document("ok", 1.0)
 	exists := func(id string) bool {
 		return field(s.handle(ctx, document("count", "c", "query", document("_id", id), "$db", "test")), "n") == 1
 	}
@@ -209,7 +217,8 @@ func TestSnapshotIsReadOnlyInATransaction(t *testing.T) {
 }
 
 func TestCursorServesOnlyItsTransaction(t *testing.T) {
-	s, ctx := newServer(testcluster.Start(t, 1).Client), t.Context()
+	s := newServer(testcluster.Start(t, 1).Client)
+	ctx := t.Context()
 	for name, end := range map[string]func(id string){
 		"open":      func(string) {},
 		"aborted":   func(id string) { s.handle(ctx, inTransaction(id, "abortTransaction", 1)) },
@@ -333,7 +342,9 @@ func TestConnectionSurvivesAMalformedMessage(t *testing.T) {
 		return reply
 	}
 	ping := encodeReply(opMsg, 0, document("ping", 1))[headerBytes:]
-	for _, body := range [][]byte{ping[:4], ping[:len(ping)-1], slices.Concat(ping, []byte{7}), make([]byte, maxMessageBytes+9)} {
+	for _, body := range [][]byte{
+		ping[:4], ping[:len(ping)-1], slices.Concat(ping, []byte{7}), make([]byte, maxMessageBytes+9),
+	} {
 		assert.Equal(t, 0.0, field(send(body), "ok"), "%.40x", body)
 		assert.Equal(t, 1.0, field(send(ping), "ok"), "the next message")
 	}

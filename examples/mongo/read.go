@@ -22,8 +22,8 @@ const (
 	maxSortBytes   = 100 << 20
 )
 
-// cursor is what is left of a query. Without a sort it holds one batch, and the next one is read by the transaction of getMore.
-// So, as in MongoDB, only a cursor in a transaction sees one snapshot.
+// cursor is what is left of a query. Without a sort it holds one batch, and the next one is read by
+// the transaction of getMore. So, as in MongoDB, only a cursor in a transaction sees one snapshot.
 type cursor struct {
 	owner       *client.Txn // only this transaction may go on; nil: only commands outside of transactions
 	collection  collection
@@ -40,7 +40,8 @@ func find(r *request) (bson.D, error) {
 		collection: r.collection(r.name), filter: r.filter(optional(r.arguments, "filter", bson.D{})), order: r.order(),
 		project: r.projection("projection"), skip: r.count("skip", 0), limit: r.limit(), owner: r.owner,
 	}
-	size, single := r.count("batchSize", firstBatchSize), optional(r.arguments, "singleBatch", false)
+	size := r.count("batchSize", firstBatchSize)
+	single := optional(r.arguments, "singleBatch", false)
 	if err := r.check(); err != nil {
 		return nil, err
 	}
@@ -58,13 +59,16 @@ func (r *request) limit() int64 {
 }
 
 func getMore(r *request) (bson.D, error) {
-	id, in, size := r.count(r.name, 0), r.collection("collection"), r.count("batchSize", 0)
+	id := r.count(r.name, 0)
+	in := r.collection("collection")
+	size := r.count("batchSize", 0)
 	if err := r.check(); err != nil {
 		return nil, err
 	}
 	c := r.server.takeCursor(id)
 	if c == nil || c.collection != in || c.owner != r.owner {
-		return nil, cursorNotFound.errorf("cursor id %d not found: it may belong to another transaction, or have ended with it", id)
+		return nil, cursorNotFound.errorf(
+			"cursor id %d not found: it may belong to another transaction, or have ended with it", id)
 	}
 	if size == 0 {
 		size = math.MaxInt32
@@ -96,7 +100,8 @@ func (r *request) nextBatch(c *cursor, id int64, name string, size int64) (bson.
 	}
 	batch := bson.A{}
 	for bytes := 0; len(c.ready) > 0 && int64(len(batch)) < size && bytes < maxBatchBytes; c.ready = c.ready[1:] {
-		batch, bytes = append(batch, c.project(c.ready[0].doc)), bytes+c.ready[0].bytes
+		batch = append(batch, c.project(c.ready[0].doc))
+		bytes += c.ready[0].bytes
 	}
 	if len(c.ready) == 0 && c.limit == 0 {
 		return cursorReply(0, c.collection.namespace(), name, batch), nil
@@ -114,7 +119,8 @@ func cursorReply(id int64, namespace, name string, batch bson.A) bson.D {
 	return document("cursor", document(name, batch, "id", id, "ns", namespace))
 }
 
-// fill reads documents until size of them are ready, or all if they must be sorted. At the end of the query limit is 0.
+// fill reads documents until size of them are ready, or all if they must be sorted. At the end of
+// the query limit is 0.
 func (r *request) fill(c *cursor, size int64) error {
 	if c.limit == 0 {
 		return nil
@@ -135,7 +141,8 @@ func (r *request) fill(c *cursor, size int64) error {
 			c.filter.start = sortKey(idOf(found.doc))
 			return nil
 		}
-		c.ready, bytes = append(c.ready, found), bytes+found.bytes
+		c.ready = append(c.ready, found)
+		bytes += found.bytes
 		if c.limit--; c.limit == 0 {
 			break
 		}
@@ -144,7 +151,8 @@ func (r *request) fill(c *cursor, size int64) error {
 	return nil
 }
 
-// order returns the paths of the field sort, each with 1 or -1. It is empty for the order in which documents are stored.
+// order returns the paths of the field sort, each with 1 or -1. It is empty for the order in which
+// documents are stored.
 func (r *request) order() (order bson.D) {
 	for _, e := range optional(r.arguments, "sort", bson.D{}) {
 		n, whole := wholeNumber(e.Value)
@@ -176,7 +184,8 @@ func sorted(source iter.Seq2[stored, error], order bson.D) iter.Seq2[stored, err
 		for found, err := range source {
 			keys, keyErr := orderKeys(found.doc, order)
 			if bytes += found.bytes; bytes > maxSortBytes {
-				err = exceededMemoryLimit.errorf("a sort takes at most %d bytes of documents: narrow the filter", maxSortBytes)
+				err = exceededMemoryLimit.errorf("a sort takes at most %d bytes of documents: narrow the filter",
+					maxSortBytes)
 			}
 			if err = cmp.Or(err, keyErr); err != nil {
 				yield(stored{}, err)
@@ -195,7 +204,8 @@ func sorted(source iter.Seq2[stored, error], order bson.D) iter.Seq2[stored, err
 	}
 }
 
-// orderKeys returns a document's sort key for each path. An array counts as its first element in that order.
+// orderKeys returns a document's sort key for each path. An array counts as its first element in
+// that order.
 func orderKeys(doc bson.D, order bson.D) (result []string, _ error) {
 	arrays := 0
 	for _, e := range order {
@@ -238,12 +248,15 @@ func leafKeys(value any, path []string) (keys []string, inArray bool) {
 	return keys, true
 }
 
-// projection returns the function that keeps or removes the top-level fields which a field of the command lists.
+// projection returns the function that keeps or removes the top-level fields which a field of the
+// command lists.
 func (r *request) projection(name string) func(bson.D) bson.D {
-	keep, modes := map[string]bool{"_id": true}, map[bool]bool{}
+	keep := map[string]bool{"_id": true}
+	modes := map[bool]bool{}
 	spec := optional(r.arguments, name, bson.D{})
 	for _, e := range spec {
-		if rank := sortKey(e.Value)[0]; rank != rankNumber && rank != rankBool || e.Key == "" || strings.ContainsAny(e.Key, ".$") {
+		rank := sortKey(e.Value)[0]
+		if rank != rankNumber && rank != rankBool || e.Key == "" || strings.ContainsAny(e.Key, ".$") {
 			r.fail(notImplemented.errorf("a projection takes only top-level fields with 1 or 0: %.100s", e.Key))
 		}
 		if keep[e.Key] = isTrue(e.Value); e.Key != "_id" || len(spec) == 1 {
@@ -268,7 +281,9 @@ func count(r *request) (bson.D, error) {
 
 // countMatches takes the fields skip and limit, and counts.
 func (r *request) countMatches(c collection, spec bson.D) (n int, _ error) {
-	f, skip, limit := r.filter(spec), r.count("skip", 0), r.limit()
+	f := r.filter(spec)
+	skip := r.count("skip", 0)
+	limit := r.limit()
 	if err := r.check(); err != nil {
 		return 0, err
 	}
@@ -283,14 +298,16 @@ func (r *request) countMatches(c collection, spec bson.D) (n int, _ error) {
 
 // aggregate knows only the pipeline of the drivers' countDocuments.
 func aggregate(r *request) (bson.D, error) {
-	c, stages := r.collection(r.name), required[bson.A](r.arguments, "pipeline")
+	c := r.collection(r.name)
+	stages := required[bson.A](r.arguments, "pipeline")
 	r.ignore("cursor")
 	for _, name := range []string{"match", "skip", "limit", "group"} { // they become fields of the command
 		if len(stages) == 0 {
 			break
 		}
 		if stage, _ := stages[0].(bson.D); len(stage) == 1 && stage[0].Key == "$"+name {
-			r.left, stages = append(r.left, bson.E{Key: name, Value: stage[0].Value}), stages[1:]
+			r.left = append(r.left, bson.E{Key: name, Value: stage[0].Value})
+			stages = stages[1:]
 		}
 	}
 	if len(stages) > 0 || sortKey(r.take("group")) != sortKey(document("_id", 1.0, "n", document("$sum", 1.0))) {
@@ -310,7 +327,8 @@ func listCollections(r *request) (bson.D, error) {
 }
 
 func listDatabases(r *request) (bson.D, error) {
-	docs, err := r.listNames(keyPrefix, document("sizeOnDisk", int64(0), "empty", false)) // the cluster doesn't know sizes by prefix
+	// The cluster doesn't know sizes by prefix.
+	docs, err := r.listNames(keyPrefix, document("sizeOnDisk", int64(0), "empty", false))
 	return document("databases", docs), err
 }
 

@@ -52,23 +52,35 @@ var localCommands = map[string]handler{
 
 // dataCommands run in a transaction.
 var dataCommands = map[string]handler{
-	"find": find, "getMore": getMore, "count": count, "aggregate": aggregate,
-	"insert": insert, "update": updateCommand, "delete": deleteCommand, "findAndModify": findAndModify,
-	"create": create, "drop": drop, "dropDatabase": drop, "listCollections": listCollections, "listDatabases": listDatabases,
+	"find":            find,
+	"getMore":         getMore,
+	"count":           count,
+	"aggregate":       aggregate,
+	"insert":          insert,
+	"update":          updateCommand,
+	"delete":          deleteCommand,
+	"findAndModify":   findAndModify,
+	"create":          create,
+	"drop":            drop,
+	"dropDatabase":    drop,
+	"listCollections": listCollections,
+	"listDatabases":   listDatabases,
 }
 
 // generalFields may be part of any command. See checkGeneralFields.
 var generalFields = []string{
-	"$db", "lsid", "txnNumber", "autocommit", "startTransaction", "$clusterTime", "$readPreference", "readConcern", "writeConcern",
-	"maxTimeMS", "comment", "apiVersion", "apiStrict", "apiDeprecationErrors", "allowDiskUse", "bypassDocumentValidation",
+	"$db", "lsid", "txnNumber", "autocommit", "startTransaction", "$clusterTime", "$readPreference", "readConcern",
+	"writeConcern", "maxTimeMS", "comment", "apiVersion", "apiStrict", "apiDeprecationErrors", "allowDiskUse",
+	"bypassDocumentValidation",
 }
 
-// checkGeneralFields refuses the guarantees that the front doesn't give. It gives the others without
-// being asked: a read sees all earlier commits, a transaction sees one snapshot, and a commit is on
-// the disks of a majority.
+// checkGeneralFields refuses the guarantees that the front doesn't give. It gives the others
+// without being asked: a read sees all earlier commits, a transaction sees one snapshot, and a
+// commit is on the disks of a majority.
 func checkGeneralFields(command bson.D) error {
 	args := newArguments(command)
-	inTransaction, starts := args.take("txnNumber") != missing{}, args.take("startTransaction") != missing{}
+	inTransaction := args.take("txnNumber") != missing{}
+	starts := args.take("startTransaction") != missing{}
 	if !inTransaction && (starts || args.take("autocommit") != missing{}) {
 		args.fail(invalidOptions.errorf("startTransaction and autocommit need a txnNumber"))
 	}
@@ -155,9 +167,11 @@ func isName(name string) bool {
 	return name != "" && len(name) < 256 && utf8.ValidString(name) && !strings.ContainsAny(name, "\x00$")
 }
 
-// hello describes a single server. As a member of a replica set the front would have to support retryable writes.
+// hello describes a single server. As a member of a replica set the front would have to support
+// retryable writes.
 func hello(*request) (bson.D, error) {
-	return document("helloOk", true, "isWritablePrimary", true, "ismaster", true, "minWireVersion", 0, "maxWireVersion", 21,
+	return document("helloOk", true, "isWritablePrimary", true, "ismaster", true, "minWireVersion", 0,
+		"maxWireVersion", 21,
 		"maxBsonObjectSize", maxDocumentBytes, "maxMessageSizeBytes", maxMessageBytes, "maxWriteBatchSize", 100_000,
 		"logicalSessionTimeoutMinutes", int(sessionLifetime.Minutes()), "localTime", time.Now()), nil
 }
@@ -166,7 +180,8 @@ func buildInfo(*request) (bson.D, error) {
 	return document("version", "7.0.0", "versionArray", bson.A{7, 0, 0, 0}, "modules", bson.A{}), nil
 }
 
-// arguments are the fields of a command or a statement that haven't been read yet. The first invalid one sets err.
+// arguments are the fields of a command or a statement that haven't been read yet. The first
+// invalid one sets err.
 type arguments struct {
 	left bson.D
 	err  error

@@ -42,16 +42,21 @@ type session struct {
 
 var (
 	errAborted = noSuchTransaction.errorf("the transaction was aborted").withLabel(labelTransient)
-	// errForgotten has no label: before it restarted, this front may have committed the transaction.
-	errForgotten = noSuchTransaction.errorf("this front doesn't know the transaction; if this commit is a retry, its outcome is unknown")
+	// errForgotten has no label: before it restarted, this front may have committed the
+	// transaction.
+	errForgotten = noSuchTransaction.errorf(
+		"this front doesn't know the transaction; if this commit is a retry, its outcome is unknown")
 )
 
 // inSession runs a command that has a txnNumber.
 func (s *server) inSession(ctx context.Context, command bson.D, run func(*client.Txn) (bson.D, error)) error {
 	args := newArguments(command)
-	id, number, start := required[bson.D](args, "lsid"), required[int64](args, "txnNumber"), optional(args, "startTransaction", false)
+	id := required[bson.D](args, "lsid")
+	number := required[int64](args, "txnNumber")
+	start := optional(args, "startTransaction", false)
 	if optional(args, "autocommit", true) {
-		args.fail(illegalOperation.errorf("Transaction numbers are only allowed in transactions here: use retryWrites=false"))
+		args.fail(illegalOperation.errorf(
+			"Transaction numbers are only allowed in transactions here: use retryWrites=false"))
 	}
 	name := command[0].Key
 	if name == "commitTransaction" { // server.run checks the other commands
@@ -76,7 +81,9 @@ func (s *server) inSession(ctx context.Context, command bson.D, run func(*client
 		return transactionTooOld.errorf("the session has started transaction %d already", ses.number)
 	case start:
 		ses.abort()
-		ses.number, ses.began, ses.committed = number, time.Now(), false
+		ses.number = number
+		ses.began = time.Now()
+		ses.committed = false
 		if ses.txn, err = s.client.Begin(ctx); err != nil {
 			return err
 		}
@@ -138,7 +145,8 @@ func (s *server) session(id string) (*session, error) {
 	return ses, nil
 }
 
-// endSessions forgets sessions. Their open transactions need no rollback: before its commit a Txn has only memory.
+// endSessions forgets sessions. Their open transactions need no rollback: before its commit a Txn
+// has only memory.
 func endSessions(r *request) (bson.D, error) {
 	r.server.mu.Lock()
 	defer r.server.mu.Unlock()

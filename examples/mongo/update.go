@@ -36,8 +36,10 @@ func compileUpdate(spec bson.D) (update, error) {
 	var u update
 	for _, op := range spec {
 		fields, isDoc := op.Value.(bson.D)
-		if !isDoc || !slices.Contains([]string{"$set", "$setOnInsert", "$unset", "$inc", "$push", "$addToSet"}, op.Key) {
-			return update{}, failedToParse.errorf("unknown or unsupported update operator, or an invalid operand: %s", op.Key)
+		if !isDoc ||
+			!slices.Contains([]string{"$set", "$setOnInsert", "$unset", "$inc", "$push", "$addToSet"}, op.Key) {
+			return update{}, failedToParse.errorf("unknown or unsupported update operator, or an invalid operand: %s",
+				op.Key)
 		}
 		for _, e := range fields {
 			c, err := compileChange(op.Key, e.Key, e.Value)
@@ -47,7 +49,8 @@ func compileUpdate(spec bson.D) (update, error) {
 			u.changes = append(u.changes, c)
 		}
 	}
-	// MongoDB adds fields in the order of their names. In this order a path is also followed by those that it contains.
+	// MongoDB adds fields in the order of their names. In this order a path is also followed by
+	// those that it contains.
 	slices.SortFunc(u.changes, func(a, b change) int { return slices.Compare(a.path, b.path) })
 	for i := 1; i < len(u.changes); i++ {
 		if a, b := u.changes[i-1].path, u.changes[i].path; len(a) <= len(b) && slices.Equal(a, b[:len(a)]) {
@@ -63,7 +66,8 @@ func compileChange(op, path string, operand any) (change, error) {
 	case slices.Contains(c.path, ""):
 		return c, emptyFieldName.errorf("the path %q has an empty part", path)
 	case strings.Contains("."+path, ".$") || len(c.path) > maxDepth:
-		return c, notImplemented.errorf("positional operators and paths of more than %d parts are not supported: %.100s", maxDepth, path)
+		return c, notImplemented.errorf(
+			"positional operators and paths of more than %d parts are not supported: %.100s", maxDepth, path)
 	case op == "$inc" && sortKey(operand)[0] != rankNumber:
 		return c, typeMismatch.errorf("$inc needs a number for %s", path)
 	case op != "$push" && op != "$addToSet":
@@ -78,7 +82,8 @@ func compileChange(op, path string, operand any) (change, error) {
 	return c, nil
 }
 
-// apply returns the updated document. old is not changed. It is what the filter requires if the update inserts.
+// apply returns the updated document. old is not changed. It is what the filter requires if the
+// update inserts.
 func (u update) apply(old bson.D, inserts bool) (bson.D, error) {
 	id := field(old, "_id")
 	var value any = old
@@ -101,14 +106,16 @@ func (u update) apply(old bson.D, inserts bool) (bson.D, error) {
 	return withID(doc, missing{}), nil
 }
 
-// withID returns a document with _id as its first field. If it has none, it gets id; if that is missing, too, a new one.
+// withID returns a document with _id as its first field. If it has none, it gets id; if that is
+// missing, too, a new one.
 func withID(doc bson.D, id any) bson.D {
 	if own := field(doc, "_id"); own != (missing{}) {
 		id = own
 	} else if id == (missing{}) {
 		id = bson.NewObjectID()
 	}
-	return append(document("_id", id), slices.DeleteFunc(slices.Clone(doc), func(e bson.E) bool { return e.Key == "_id" })...)
+	return append(document("_id", id),
+		slices.DeleteFunc(slices.Clone(doc), func(e bson.E) bool { return e.Key == "_id" })...)
 }
 
 // upsert returns the document to insert if none matches a filter.
@@ -130,7 +137,8 @@ func (u update) upsert(f filter) (bson.D, error) {
 	return u.apply(doc.(bson.D), true)
 }
 
-// apply returns a copy of value with the change at a path. The result is missing if the value is to be removed.
+// apply returns a copy of value with the change at a path. The result is missing if the value is to
+// be removed.
 func (c change) apply(value any, path []string) (any, error) {
 	if len(path) == 0 {
 		return c.newValue(value)
@@ -188,13 +196,15 @@ func (c change) newValue(old any) (any, error) {
 		if !isArray && old != (missing{}) {
 			return nil, badValue.errorf("%s needs an array at %s", c.op, strings.Join(c.path, "."))
 		}
-		array, has := append(bson.A{}, array...), map[string]bool{}
+		array = append(bson.A{}, array...)
+		has := map[string]bool{}
 		for _, element := range array {
 			has[sortKey(element)] = true
 		}
 		for _, element := range c.operand.(bson.A) {
 			if c.op == "$push" || !has[sortKey(element)] {
-				array, has[sortKey(element)] = append(array, element), true
+				array = append(array, element)
+				has[sortKey(element)] = true
 			}
 		}
 		return array, nil

@@ -37,13 +37,16 @@ var (
 	errMalformed = invalidBSON.errorf("the message is malformed")
 )
 
-// ServeConn implements front.Server. It returns if a header is invalid, because the start of the next message is unknown then.
+// ServeConn implements front.Server. It returns if a header is invalid, because the start of the
+// next message is unknown then.
 func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 	for header := make([]byte, headerBytes); ; {
 		if _, err := io.ReadFull(conn, header); err != nil {
 			return
 		}
-		length, id, opcode := int64(int32(little.Uint32(header)))-headerBytes, little.Uint32(header[4:]), little.Uint32(header[12:])
+		length := int64(int32(little.Uint32(header))) - headerBytes
+		id := little.Uint32(header[4:])
+		opcode := little.Uint32(header[12:])
 		if length < 4 || opcode != opMsg && opcode != opQuery {
 			return
 		}
@@ -76,7 +79,9 @@ func encodeReply(opcode, requestID uint32, reply bson.D) []byte {
 	}
 	start := make([]byte, 5) // flags, and the kind of the section
 	if opcode == opQuery {
-		opcode, start = opReply, little.AppendUint32(make([]byte, 16), 1) // flags, cursor, offset, and the number of documents
+		// flags, cursor, offset, and the number of documents
+		opcode = opReply
+		start = little.AppendUint32(make([]byte, 16), 1)
 	}
 	var header []byte
 	for _, n := range []uint32{uint32(headerBytes + len(start) + len(doc)), 0, requestID, opcode} {
@@ -171,7 +176,8 @@ func checkDocument(raw bson.Raw, depth int) error {
 			if err := checkDocument(v.Value, depth-1); err != nil {
 				return err
 			}
-		case bson.TypeNull, bson.TypeInt32, bson.TypeInt64, bson.TypeDouble, bson.TypeString, bson.TypeBinary, bson.TypeObjectID,
+		case bson.TypeNull, bson.TypeInt32, bson.TypeInt64, bson.TypeDouble, bson.TypeString, bson.TypeBinary,
+			bson.TypeObjectID,
 			bson.TypeBoolean, bson.TypeDateTime, bson.TypeTimestamp, bson.TypeRegex:
 		default:
 			return notImplemented.errorf("values of type %v are not supported", v.Type)

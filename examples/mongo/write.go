@@ -1,4 +1,5 @@
-// Commands that write. A command is a list of statements. A statement that fails changes nothing, and is reported in writeErrors.
+// Commands that write. A command is a list of statements. A statement that fails changes nothing,
+// and is reported in writeErrors.
 
 package main
 
@@ -12,7 +13,8 @@ import (
 	"tinykv/kv/client"
 )
 
-// statements returns the documents in a field of the command. It must be the last field that the command reads.
+// statements returns the documents in a field of the command. It must be the last field that the
+// command reads.
 func (r *request) statements(name string) (docs []bson.D, ordered bool, _ error) {
 	for _, item := range required[bson.A](r.arguments, name) {
 		doc, isDoc := item.(bson.D)
@@ -24,8 +26,8 @@ func (r *request) statements(name string) (docs []bson.D, ordered bool, _ error)
 	return docs, optional(r.arguments, "ordered", true), r.check()
 }
 
-// runStatements calls run for n statements, and returns the field writeErrors if some have failed. An error of the cluster fails
-// the whole command.
+// runStatements calls run for n statements, and returns the field writeErrors if some have failed.
+// An error of the cluster fails the whole command.
 func runStatements(n int, ordered bool, run func(i int) error) (bson.D, error) {
 	var failures bson.A
 	for i := 0; i < n && (!ordered || failures == nil); i++ {
@@ -66,7 +68,8 @@ func insert(r *request) (bson.D, error) {
 	return append(document("n", n), failures...), err
 }
 
-// takenIDs returns those keys of documents that exist. If another transaction inserts one meanwhile, one of the two conflicts.
+// takenIDs returns those keys of documents that exist. If another transaction inserts one
+// meanwhile, one of the two conflicts.
 func (r *request) takenIDs(c collection, docs ...bson.D) (map[string]bool, error) {
 	var keys [][]byte
 	for _, doc := range docs {
@@ -88,7 +91,8 @@ func (r *request) insert(c collection, doc bson.D, taken map[string]bool) error 
 	case err != nil:
 		return err
 	case taken[string(pair.Key)]:
-		return duplicateKey.errorf("E11000 duplicate key error collection: %s index: _id_ dup key: %.200s", c.namespace(), doc[:1])
+		return duplicateKey.errorf("E11000 duplicate key error collection: %s index: _id_ dup key: %.200s",
+			c.namespace(), doc[:1])
 	}
 	taken[string(pair.Key)] = true
 	return r.txn.Set(pair.Key, pair.Value)
@@ -150,7 +154,8 @@ func (r *request) update(c collection, docs []stored, f filter, u update, upsert
 			return updated{}, err
 		}
 	}
-	result.matched, result.modified = len(docs), len(changed)
+	result.matched = len(docs)
+	result.modified = len(changed)
 	return result, nil
 }
 
@@ -166,11 +171,15 @@ func updateCommand(r *request) (bson.D, error) {
 	if err != nil {
 		return nil, err
 	}
-	matched, modified, upserted := 0, 0, bson.A{}
+	matched := 0
+	modified := 0
+	upserted := bson.A{}
 	failures, err := runStatements(len(statements), ordered, func(i int) error {
 		args := newArguments(statements[i])
-		f, u := args.filter(required[bson.D](args, "q")), args.update("u")
-		upsert, multi := optional(args, "upsert", false), optional(args, "multi", false)
+		f := args.filter(required[bson.D](args, "q"))
+		u := args.update("u")
+		upsert := optional(args, "upsert", false)
+		multi := optional(args, "multi", false)
 		if multi && u.replacement != nil {
 			args.fail(failedToParse.errorf("a replacement is for one document"))
 		}
@@ -206,7 +215,8 @@ func deleteCommand(r *request) (bson.D, error) {
 	n := 0
 	failures, err := runStatements(len(statements), ordered, func(i int) error {
 		args := newArguments(statements[i])
-		f, limit := args.filter(required[bson.D](args, "q")), args.count("limit", 2)
+		f := args.filter(required[bson.D](args, "q"))
+		limit := args.count("limit", 2)
 		if limit > 1 {
 			args.fail(failedToParse.errorf("the limit of a delete must be 0 or 1"))
 		}
@@ -233,8 +243,13 @@ func (r *request) delete(c collection, docs []stored) error {
 }
 
 func findAndModify(r *request) (bson.D, error) {
-	c, f, order, project := r.collection(r.name), r.filter(optional(r.arguments, "query", bson.D{})), r.order(), r.projection("fields")
-	remove, returnNew, upsert := optional(r.arguments, "remove", false), optional(r.arguments, "new", false), optional(r.arguments, "upsert", false)
+	c := r.collection(r.name)
+	f := r.filter(optional(r.arguments, "query", bson.D{}))
+	order := r.order()
+	project := r.projection("fields")
+	remove := optional(r.arguments, "remove", false)
+	returnNew := optional(r.arguments, "new", false)
+	upsert := optional(r.arguments, "upsert", false)
 	var u update
 	if !remove {
 		u = r.arguments.update("update")
@@ -282,7 +297,8 @@ func drop(r *request) (bson.D, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	for pair, err := range r.txn.Iterate(r.ctx, client.ScanOptions{Start: []byte(prefix), End: []byte(prefix + afterAll), KeyOnly: true}) {
+	for pair, err := range r.txn.Iterate(r.ctx,
+		client.ScanOptions{Start: []byte(prefix), End: []byte(prefix + afterAll), KeyOnly: true}) {
 		if err == nil {
 			err = r.txn.Delete(pair.Key)
 		}

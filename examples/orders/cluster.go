@@ -1,4 +1,5 @@
-// The design "cluster": all records in one replicated database. Placement, growth and failover are the database's work.
+// The design "cluster": all records in one replicated database. Placement, growth and failover are
+// the database's work.
 
 package main
 
@@ -20,7 +21,8 @@ func (c Cluster) run(ctx context.Context, f func(records) error) error {
 	return c.DB.Run(ctx, func(txn *client.Txn) error { return f(records{ctx, txn, c.Prefix}) })
 }
 
-// Create implements Service. A cart has one record that names its order, so a second attempt finds the order of the first.
+// Create implements Service. A cart has one record that names its order, so a second attempt finds
+// the order of the first.
 func (c Cluster) Create(ctx context.Context, cart Cart) (number string, err error) {
 	key := fmt.Sprintf("cart/%q/%s", cart.Merchant, cart.ID)
 	for range createAttempts {

@@ -27,7 +27,8 @@ const (
 
 // schedule has the phase of each second.
 var schedule = slices.Concat(
-	repeat(calm, 3), repeat(lostReplies, 3), repeat(calm, 1), repeat(hang, 6), repeat(calm, 3), repeat(crash, 5), repeat(calm, 3),
+	repeat(calm, 3), repeat(lostReplies, 3), repeat(calm, 1), repeat(hang, 6), repeat(calm, 3),
+	repeat(crash, 5), repeat(calm, 3),
 	repeat(proberCut, 2), repeat(growth, 2), repeat(coldMove, 2),
 )
 
@@ -46,9 +47,11 @@ type design struct {
 
 // comparison says how the load runs.
 type comparison struct {
-	rate     int           // buyers per second
-	timeout  time.Duration // bounds one call
-	lockstep bool          // ignore the clock: a second ends when its calls have. Then the counts don't depend on the machine's speed.
+	rate    int           // buyers per second
+	timeout time.Duration // bounds one call
+	// ignore the clock: a second ends when its calls have. Then the counts don't depend on the
+	// machine's speed.
+	lockstep bool
 	progress io.Writer
 }
 
@@ -68,7 +71,13 @@ func (c comparison) runDesign(ctx context.Context, d design, progress io.Writer)
 			return outcome{}, err
 		}
 	}
-	l := &load{service: d.service, timeout: c.timeout, rate: c.rate, numbers: map[int]string{}, seconds: make([]counts, len(schedule))}
+	l := &load{
+		service: d.service,
+		timeout: c.timeout,
+		rate:    c.rate,
+		numbers: map[int]string{},
+		seconds: make([]counts, len(schedule)),
+	}
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	end := noEnd
@@ -124,7 +133,8 @@ func (c comparison) runSecond(ctx context.Context, l *load, second int, calls *s
 	}
 }
 
-// persist repeats f until it succeeds, for up to a minute. It is for the steps before and after the load.
+// persist repeats f until it succeeds, for up to a minute. It is for the steps before and after the
+// load.
 func persist(ctx context.Context, f func() error) error {
 	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
 		if err := f(); err == nil || ctx.Err() != nil || time.Since(began) > time.Minute {

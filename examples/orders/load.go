@@ -33,7 +33,8 @@ type load struct {
 // counts are the calls that began in one second and failed.
 type counts struct{ creations, queries, payments, transfers, wrongSums int }
 
-// call calls the service, and reports whether that has succeeded. If lose is true, the first reply of a database is lost.
+// call calls the service, and reports whether that has succeeded. If lose is true, the first reply
+// of a database is lost.
 func (l *load) call(ctx context.Context, failures *int, lose bool, f func(context.Context) error) bool {
 	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
@@ -60,12 +61,16 @@ func cartOf(buyer int) Cart {
 	return Cart{ID: fmt.Sprint(buyer), Merchant: fmt.Sprint("shop", buyer%7), Cents: int64(100 + buyer)}
 }
 
-// step is what happens when a buyer arrives: it creates an order, the buyer of two seconds ago pays, and a merchant queries an older
-// order. With every fifth buyer there is a transfer. With lossy, every fourth creation and payment loses a reply.
+// step is what happens when a buyer arrives: it creates an order, the buyer of two seconds ago
+// pays, and a merchant queries an older order. With every fifth buyer there is a transfer. With
+// lossy, every fourth creation and payment loses a reply.
 func (l *load) step(ctx context.Context, buyer int, lossy bool) {
-	failed, random := &l.seconds[buyer/l.rate], rand.New(rand.NewPCG(1, uint64(buyer)))
+	failed := &l.seconds[buyer/l.rate]
+	random := rand.New(rand.NewPCG(1, uint64(buyer)))
 	lose, payer := lossy && buyer%4 == 0, buyer-2*l.rate
-	older, from, to := random.IntN(max(payer, 1)), random.IntN(accountCount), random.IntN(accountCount)
+	older := random.IntN(max(payer, 1))
+	from := random.IntN(accountCount)
+	to := random.IntN(accountCount)
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	calls.Go(func() {
@@ -80,7 +85,10 @@ func (l *load) step(ctx context.Context, buyer int, lossy bool) {
 	}
 	if number, found := l.number(older); found && payer > 0 {
 		calls.Go(func() {
-			l.call(ctx, &failed.queries, false, func(ctx context.Context) error { _, err := l.service.Query(ctx, number); return err })
+			l.call(ctx, &failed.queries, false, func(ctx context.Context) error {
+				_, err := l.service.Query(ctx, number)
+				return err
+			})
 		})
 	}
 	if buyer%5 == 0 {
@@ -131,7 +139,10 @@ func (l *load) outcome(ctx context.Context) (outcome, error) {
 	o := outcome{seconds: l.seconds}
 	for _, c := range l.seconds {
 		f := o.failed
-		o.failed = counts{f.creations + c.creations, f.queries + c.queries, f.payments + c.payments, f.transfers + c.transfers, f.wrongSums + c.wrongSums}
+		o.failed = counts{
+			f.creations + c.creations, f.queries + c.queries, f.payments + c.payments, f.transfers + c.transfers,
+			f.wrongSums + c.wrongSums,
+		}
 	}
 	orders, err := l.service.Orders(ctx)
 	if err != nil {
@@ -156,7 +167,8 @@ func (l *load) outcome(ctx context.Context) (outcome, error) {
 	return o, err
 }
 
-// lostReplyKey marks the context of a call that loses a reply. Its value says whether that has happened.
+// lostReplyKey marks the context of a call that loses a reply. Its value says whether that has
+// happened.
 type lostReplyKey struct{}
 
 // lossyDatabase loses the replies that contexts ask for.

@@ -1,5 +1,5 @@
-// The processes of the comparison, and the faults on them. Only this file uses more than the public client: it borrows the
-// cluster of "kv play".
+// The processes of the comparison, and the faults on them. Only this file uses more than the public
+// client: it borrows the cluster of "kv play".
 
 package main
 
@@ -36,7 +36,12 @@ func (m *machines) start(ctx context.Context, stores int) (db database, err erro
 	if err != nil {
 		return db, err
 	}
-	db.Cluster, err = play.Start(ctx, play.Config{Dir: dir, Stores: stores, Standalone: stores == 1, Program: launcher.Program{Command: []string{m.program}}})
+	db.Cluster, err = play.Start(ctx, play.Config{
+		Dir:        dir,
+		Stores:     stores,
+		Standalone: stores == 1,
+		Program:    launcher.Program{Command: []string{m.program}},
+	})
 	if err != nil {
 		return db, fmt.Errorf("start %s: %w", m.program, err)
 	}
@@ -66,7 +71,8 @@ func (db database) disturb(ctx context.Context, p phase, store uint64) (end func
 	return noEnd, nil
 }
 
-// unitsDesign returns the design on five databases: three units, one to grow by, and the cold storage. disturb is for unit 1.
+// unitsDesign returns the design on five databases: three units, one to grow by, and the cold
+// storage. disturb is for unit 1.
 func unitsDesign(dbs []Database, timeout time.Duration, disturb faults) design {
 	routes := &Routes{}
 	for _, db := range dbs[:machineCount] {

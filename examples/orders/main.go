@@ -1,21 +1,25 @@
-// Orders runs one order service in two designs under the same load and faults, and prints what each got wrong. The guide has a
-// page about it: doc/orders.md.
+// Orders runs one order service in two designs under the same load and faults, and prints what each
+// got wrong. The guide has a page about it: doc/orders.md.
 //
 //	service.go                  the service, and the records that both designs share
 //	cluster.go                  the design on one replicated database
-//	units.go, units_*.go        the design on isolated databases, after an article about WeChat Pay (InfoQ China, 2020-02-19)
+//	units.go, units_*.go        the design on isolated databases, after an article about WeChat Pay (InfoQ China,
+//	                            2020-02-19)
 //	load.go, compare.go         buyers, and the schedule of faults
 //	machines.go, report.go      processes; the table and the chart
 //
 // # Invariants
 //
-//  1. In both designs an order's number is unique, and of a payment and a closing that race one wins.
-//  2. In both designs no money is lost or made. With units the sum is right only when the outboxes are empty.
+//  1. In both designs an order's number is unique, and of a payment and a closing that race one
+//     wins.
+//  2. In both designs no money is lost or made. With units the sum is right only when the outboxes
+//     are empty.
 //  3. In the cluster a cart has at most one order. With units it may have several.
 //
 // # What it leaves out
 //
-// The standbys of a unit, data centers, the copy for complex queries, and the storage of the route table.
+// The standbys of a unit, data centers, the copy for complex queries, and the storage of the route
+// table.
 package main
 
 import (
@@ -44,9 +48,11 @@ func main() {
 	log.SetPrefix("orders: ")
 	var cfg config
 	flag.StringVar(&cfg.program, "kv", "bin/kv", "`path` of the server, which make orders builds")
-	flag.StringVar(&cfg.scheduler, "scheduler", "", "`address` of a cluster to use instead of a new one; its faults are then yours to make")
+	flag.StringVar(&cfg.scheduler, "scheduler", "",
+		"`address` of a cluster to use instead of a new one; its faults are then yours to make")
 	flag.IntVar(&cfg.rate, "rate", 40, "buyers per second")
-	flag.DurationVar(&cfg.timeout, "timeout", 900*time.Millisecond, "how long a caller waits; a unit gets a third of it")
+	flag.DurationVar(&cfg.timeout, "timeout", 900*time.Millisecond,
+		"how long a caller waits; a unit gets a third of it")
 	flag.Parse()
 	if flag.NArg() > 0 || cfg.rate < 1 || cfg.rate > 10_000 || cfg.timeout <= 0 {
 		log.Fatal("there are no arguments, -rate is from 1 to 10000, and -timeout is positive: see -help")

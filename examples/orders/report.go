@@ -58,7 +58,8 @@ func printReport(w io.Writer, rate int, outcomes [2]outcome) {
 	row("double payments", units.doublePayments, cluster.doublePayments)
 	row("audits that saw a wrong sum", units.failed.wrongSums, cluster.failed.wrongSums)
 	row(fmt.Sprint("sum of money, at first ", accountCount*openingBalance), units.cents, cluster.cents)
-	row(fmt.Sprintf("lines of code, beside %d shared", linesOfCode("service.go")), linesOfCode("units*.go"), linesOfCode("cluster.go"))
+	row(fmt.Sprintf("lines of code, beside %d shared", linesOfCode("service.go")), linesOfCode("units*.go"),
+		linesOfCode("cluster.go"))
 
 	const width = 10 // the width of a bar at which all calls of a second fail
 	bar := func(failed int) string {
@@ -72,13 +73,16 @@ func printReport(w io.Writer, rate int, outcomes [2]outcome) {
 		if p == calm {
 			p = ""
 		}
-		line := fmt.Sprintf("%3d  %s %s   %s %s  %s", second, bar(a.creations), bar(b.creations), bar(a.queries), bar(b.queries), p)
+		line := fmt.Sprintf("%3d  %s %s   %s %s  %s",
+			second, bar(a.creations), bar(b.creations), bar(a.queries), bar(b.queries), p)
 		fmt.Fprintln(w, strings.TrimRight(line, " "))
 	}
 	fmt.Fprint(w, lesson)
 	for second := 0; schedule[second] == calm; second++ {
 		if units.seconds[second].creations+cluster.seconds[second].creations > 0 {
-			fmt.Fprintln(w, "\nCalls failed before the first fault, so this machine is too busy for these figures. Run bin/orders with a lower -rate.")
+			fmt.Fprintln(w,
+				"\nCalls failed before the first fault, so this machine is too busy for these figures. "+
+					"Run bin/orders with a lower -rate.")
 			return
 		}
 	}

@@ -1,4 +1,5 @@
-// The service, and what both designs share: the records, and the rules by which they change within one database.
+// The service, and what both designs share: the records, and the rules by which they change within
+// one database.
 
 package main
 
@@ -11,7 +12,8 @@ import (
 	"tinykv/kv/client"
 )
 
-// Service is an order system. After an error other than those below, the call may or may not have taken effect.
+// Service is an order system. After an error other than those below, the call may or may not have
+// taken effect.
 type Service interface {
 	// Create returns the number of an order for a cart.
 	Create(ctx context.Context, cart Cart) (number string, err error)
@@ -40,7 +42,8 @@ var (
 // createAttempts is how often both designs try to create an order.
 const createAttempts = 3
 
-// Cart is what a buyer wants to pay. Its ID is chosen by the merchant, and should lead to one order.
+// Cart is what a buyer wants to pay. Its ID is chosen by the merchant, and should lead to one
+// order.
 type Cart struct {
 	ID, Merchant string
 	Cents        int64
@@ -131,8 +134,8 @@ func list[T any](r records, kind string) (values []T, _ error) {
 	return values, nil
 }
 
-// create writes a new order. Its number is a prefix and the start timestamp: a time and a sequence number, which this database
-// never repeats, even after a restart.
+// create writes a new order. Its number is a prefix and the start timestamp: a time and a sequence
+// number, which this database never repeats, even after a restart.
 func (r records) create(numberPrefix string, cart Cart) (number string, _ error) {
 	if cart.Cents <= 0 {
 		return "", ErrAmount

@@ -72,7 +72,8 @@ func TestRepeatedTransferMovesMoneyOnce(t *testing.T) {
 	inBothDesigns(t, func(t *testing.T, s Service) {
 		ctx := t.Context()
 		require.NoError(t, errors.Join(s.Open(ctx, 0, 100), s.Open(ctx, 1, 0)))
-		require.NoError(t, errors.Join(s.Transfer(ctx, Transfer{"a", 0, 1, 60}), s.Transfer(ctx, Transfer{"a", 0, 1, 60})))
+		require.NoError(t, errors.Join(s.Transfer(ctx, Transfer{"a", 0, 1, 60}),
+			s.Transfer(ctx, Transfer{"a", 0, 1, 60})))
 		assert.NoError(t, s.Transfer(ctx, Transfer{"rest", 0, 1, 40}))
 		assert.EqualValues(t, 100, sum(t, s))
 	})
@@ -81,7 +82,8 @@ func TestRepeatedTransferMovesMoneyOnce(t *testing.T) {
 // The callers are patient, and a unit that is down fails at once. So no count depends on time.
 func TestCountsOfTheComparison(t *testing.T) {
 	const rate, lossySeconds = 8, 3
-	f, cluster := newFixture(t, machineCount+2), testcluster.Start(t, machineCount)
+	f := newFixture(t, machineCount+2)
+	cluster := testcluster.Start(t, machineCount)
 	var dbs []Database
 	for _, link := range f.links {
 		dbs = append(dbs, link)
@@ -99,7 +101,8 @@ func TestCountsOfTheComparison(t *testing.T) {
 	assertInvariants(t, outcomes)
 
 	lostPayments := lossySeconds * rate / 4
-	assert.Equal(t, counts{payments: lostPayments}, outcomes[1].failed, "a patient caller of the cluster sees only the lost replies")
+	assert.Equal(t, counts{payments: lostPayments}, outcomes[1].failed,
+		"a patient caller of the cluster sees only the lost replies")
 	assert.Zero(t, outcomes[0].failed.creations, "units keep creating orders")
 	assert.Equal(t, lostPayments, outcomes[0].doublePayments)
 	assert.GreaterOrEqual(t, outcomes[0].duplicates, 2*lostPayments, "one for each lost reply")
@@ -116,7 +119,8 @@ func TestComparisonInRealTime(t *testing.T) {
 	if !*realTime {
 		t.Skip("it takes 40 seconds: -real-time runs it")
 	}
-	outcomes, err := run(t.Context(), config{program: testcluster.Program(t), rate: 20, timeout: 3 * time.Second}, io.Discard)
+	outcomes, err := run(t.Context(),
+		config{program: testcluster.Program(t), rate: 20, timeout: 3 * time.Second}, io.Discard)
 	require.NoError(t, err)
 	assertInvariants(t, outcomes)
 }

@@ -1,5 +1,6 @@
-// The design "units": isolated databases. An order's number names its unit, which is chosen when the order is created. So a
-// creation can use any unit that works, and everything else must wait for one.
+// The design "units": isolated databases. An order's number names its unit, which is chosen when
+// the order is created. So a creation can use any unit that works, and everything else must wait
+// for one.
 
 package main
 
@@ -25,14 +26,19 @@ type Units struct {
 // NewUnits returns the service. routes must have a unit.
 func NewUnits(routes *Routes, timeout time.Duration) *Units {
 	return &Units{
-		routes: routes, timeout: timeout, accountUnits: len(routes.Table().Units), condemned: map[int]bool{}, credits: map[int]int{},
+		routes:       routes,
+		timeout:      timeout,
+		accountUnits: len(routes.Table().Units),
+		condemned:    map[int]bool{},
+		credits:      map[int]int{},
 	}
 }
 
 // numberFormat begins an order's number: the version of the format, and the unit.
 const numberFormat = "1-%d-"
 
-// Create implements Service. After a failure it tries another unit. The failed unit may have the order, too.
+// Create implements Service. After a failure it tries another unit. The failed unit may have the
+// order, too.
 func (u *Units) Create(ctx context.Context, cart Cart) (number string, err error) {
 	err = fmt.Errorf("no unit takes new orders of merchant %q", cart.Merchant)
 	tried := map[int]bool{}

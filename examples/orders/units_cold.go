@@ -1,7 +1,8 @@
 // Transactions in a unit, and the move of a unit to cold storage.
 //
-// During and after a move, a service with an old route table still writes to the old database, and those writes would be lost. So
-// the old database gets a fence: every transaction reads a fence key, and conflicts with the transaction that sets it.
+// During and after a move, a service with an old route table still writes to the old database, and
+// those writes would be lost. So the old database gets a fence: every transaction reads a fence
+// key, and conflicts with the transaction that sets it.
 
 package main
 
@@ -16,7 +17,8 @@ import (
 )
 
 const (
-	// fenceKeys is how many copies of the fence a unit has. Transactions that lock the same copy conflict with each other.
+	// fenceKeys is how many copies of the fence a unit has. Transactions that lock the same copy
+	// conflict with each other.
 	fenceKeys = 251
 	// copyBatch is how many records a move writes in one transaction.
 	copyBatch = 1000
@@ -55,8 +57,8 @@ func (u *Units) write(ctx context.Context, unit int, f func(records) error) erro
 	})
 }
 
-// MoveToCold moves a unit's records to another database, which may hold other units, too. The orders keep their numbers, and can't
-// be reached during the copy. After an error, call it again.
+// MoveToCold moves a unit's records to another database, which may hold other units, too. The
+// orders keep their numbers, and can't be reached during the copy. After an error, call it again.
 func (u *Units) MoveToCold(ctx context.Context, unit int, cold Database) error {
 	hot := u.routes.Table().Units[unit-1].DB
 	if hot == cold {

@@ -20,10 +20,13 @@ func (u *Units) Open(ctx context.Context, account int, cents int64) error {
 
 // Transfer implements Service. When it returns, the money may still be on its way.
 func (u *Units) Transfer(ctx context.Context, t Transfer) error {
-	// Without this check a transfer to a missing account would have to be compensated. Accounts are never closed.
+	// Without this check a transfer to a missing account would have to be compensated. Accounts are
+	// never closed.
 	err := u.read(ctx, u.home(t.To), func(r records) error { return r.get(accountKey(t.To), new(int64)) })
 	if err == nil {
-		err = u.write(ctx, u.home(t.From), func(r records) error { return errors.Join(r.debit(t), r.put("outbox/"+t.ID, t)) })
+		err = u.write(ctx, u.home(t.From), func(r records) error {
+			return errors.Join(r.debit(t), r.put("outbox/"+t.ID, t))
+		})
 	}
 	if err == nil {
 		_ = u.deliver(ctx, t) // if it fails, Relay does it
@@ -35,10 +38,13 @@ func (u *Units) deliver(ctx context.Context, t Transfer) error {
 	if err := u.write(ctx, u.home(t.To), func(r records) error { return r.credit(t) }); err != nil {
 		return err
 	}
-	return u.write(ctx, u.home(t.From), func(r records) error { return r.txn.Delete([]byte(r.prefix + "outbox/" + t.ID)) })
+	return u.write(ctx, u.home(t.From), func(r records) error {
+		return r.txn.Delete([]byte(r.prefix + "outbox/" + t.ID))
+	})
 }
 
-// Relay delivers what crashes and failures have left in the outboxes. It must be called again and again.
+// Relay delivers what crashes and failures have left in the outboxes. It must be called again and
+// again.
 func (u *Units) Relay(ctx context.Context) error {
 	var pending []Transfer
 	errs := []error{u.inEachUnit(ctx, func(r records) error {

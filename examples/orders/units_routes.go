@@ -64,8 +64,9 @@ func (r *Routes) Assign(merchant, partition string) {
 
 func (r Route) takesOrders() bool { return r.Weight > 0 && !r.Blocked && !r.Full }
 
-// choose returns the unit for a new order, by smooth weighted round robin: each candidate gains its weight in credits, and the
-// richest pays for all. So even a short burst of one merchant is spread by weight.
+// choose returns the unit for a new order, by smooth weighted round robin: each candidate gains its
+// weight in credits, and the richest pays for all. So even a short burst of one merchant is spread
+// by weight.
 func (u *Units) choose(merchant string, tried map[int]bool) (unit int, found bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -100,7 +101,8 @@ func (u *Units) choose(merchant string, tried map[int]bool) (unit int, found boo
 // probeMerchant owns the orders of probes.
 const probeMerchant = "probe"
 
-// Probe places a real order in each unit. Until the next probe, new orders avoid the units that failed or were too slow.
+// Probe places a real order in each unit. Until the next probe, new orders avoid the units that
+// failed or were too slow.
 func (u *Units) Probe(ctx context.Context) {
 	var probes sync.WaitGroup
 	defer probes.Wait()

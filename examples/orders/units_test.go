@@ -46,8 +46,8 @@ func (l *link) Run(ctx context.Context, f func(*client.Txn) error) error {
 	})
 }
 
-// fixture is a service whose first three links are units. Units have their own prefixes, so their links share one store. Only the
-// fifth link, which is for cold storage, has its own.
+// fixture is a service whose first three links are units. Units have their own prefixes, so their
+// links share one store. Only the fifth link, which is for cold storage, has its own.
 type fixture struct {
 	*Units
 	store testcluster.Cluster
@@ -55,7 +55,8 @@ type fixture struct {
 }
 
 func newFixture(t *testing.T, links int) fixture {
-	f, routes := fixture{store: testcluster.Start(t, 1)}, &Routes{}
+	f := fixture{store: testcluster.Start(t, 1)}
+	routes := &Routes{}
 	for i := range links {
 		f.links = append(f.links, &link{db: f.store.Client})
 		if i < 3 {

@@ -1,4 +1,5 @@
-// The table of the guide: redis-benchmark against the front on three stores, and against redis-server.
+// The table of the guide: redis-benchmark against the front on three stores, and against
+// redis-server.
 
 package main
 
@@ -27,7 +28,8 @@ func TestBenchmarkTable(t *testing.T) {
 	original := testcluster.StartOriginal(t, "redis-server", "--dir", "--bind", "127.0.0.1", "--save", "",
 		"--appendonly", "yes", "--appendfsync", "always")
 	_, ours := startFrontProcess(t, testcluster.Start(t, 3))
-	fmt.Println("| command | keys | clients | TinyKV: per second | p99, ms | Redis: per second | p99, ms |\n|---|---|--:|--:|--:|--:|--:|")
+	fmt.Println("| command | keys | clients | TinyKV: per second | p99, ms | Redis: per second | p99, ms |\n" +
+		"|---|---|--:|--:|--:|--:|--:|")
 	for _, row := range []struct {
 		command, keys     string
 		clients, requests int
@@ -45,7 +47,9 @@ func TestBenchmarkTable(t *testing.T) {
 		line := fmt.Sprintf("| `%s` | %s | %d |", words[0], row.keys, row.clients)
 		for _, addr := range []string{ours, original} {
 			_, port, _ := net.SplitHostPort(addr)
-			args := []string{"--csv", "-p", port, "-r", "100000", "-c", strconv.Itoa(row.clients), "-n", strconv.Itoa(row.requests)}
+			args := []string{
+				"--csv", "-p", port, "-r", "100000", "-c", strconv.Itoa(row.clients), "-n", strconv.Itoa(row.requests),
+			}
 			output, err := exec.CommandContext(t.Context(), "redis-benchmark", append(args, words...)...).Output()
 			require.NoError(t, err, "%s", output)
 			records, err := csv.NewReader(bytes.NewReader(output)).ReadAll()

@@ -11,8 +11,9 @@ const (
 	errNoSuchKey  = "ERR no such key"
 )
 
-// call is one command in a transaction. Its first refusal becomes its reply, and from then on its writes do nothing. So a command
-// is written as if all went well. It only has to check its arguments in Redis's order, and before its first write.
+// call is one command in a transaction. Its first refusal becomes its reply, and from then on its
+// writes do nothing. So a command is written as if all went well. It only has to check its
+// arguments in Redis's order, and before its first write.
 type call struct {
 	t *transaction
 	*options
@@ -85,7 +86,8 @@ func (c *call) lookupString(key string) *object {
 	return o
 }
 
-// collection returns a key that must have a kind. A missing key is an empty collection, which its first element creates.
+// collection returns a key that must have a kind. A missing key is an empty collection, which its
+// first element creates.
 func (c *call) collection(key string, k kind) *object {
 	o := c.lookup(key)
 	switch {
@@ -150,7 +152,8 @@ func (c *call) allFields(o *object) map[string]string {
 	return found
 }
 
-// setField writes a field or member. known is the result of getFields for it, and is kept up to date.
+// setField writes a field or member. known is the result of getFields for it, and is kept up to
+// date.
 func (c *call) setField(o *object, known map[string]string, name, value string) {
 	if _, found := known[name]; !found {
 		o.count++

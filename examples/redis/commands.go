@@ -19,7 +19,8 @@ const (
 	writes
 )
 
-// keyPositions says which arguments are keys. Their latches are taken, and their meta pairs are read together.
+// keyPositions says which arguments are keys. Their latches are taken, and their meta pairs are
+// read together.
 type keyPositions struct{ count, step int }
 
 var (
@@ -176,7 +177,8 @@ type request struct {
 	args []string
 }
 
-// parseRequest looks a command up, and checks the number of its arguments. An error is the text of the reply.
+// parseRequest looks a command up, and checks the number of its arguments. An error is the text of
+// the reply.
 func parseRequest(words []string) (request, error) {
 	name := strings.ToLower(words[0])
 	cmd, known := commands[name]
@@ -190,7 +192,8 @@ func parseRequest(words []string) (request, error) {
 				quoted += "'" + arg[:min(len(arg), limit-len(quoted))] + "' "
 			}
 		}
-		return req, errors.New("ERR unknown command '" + words[0][:min(len(words[0]), limit)] + "', with args beginning with: " + quoted)
+		return req, errors.New("ERR unknown command '" + words[0][:min(len(words[0]), limit)] +
+			"', with args beginning with: " + quoted)
 	case len(words) < -cmd.arity, cmd.arity > 0 && len(words) != cmd.arity:
 		return req, errors.New(errArity(name))
 	}

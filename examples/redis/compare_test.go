@@ -26,8 +26,10 @@ var (
 	seed         = flag.Uint64("seed", 1, "of the generated commands")
 )
 
-// templates of commands. A word in capitals is drawn from choices, and may be several words or none.
-var templates = strings.Split(`del KEY MAYBEKEY; unlink KEY; exists KEY MAYBEKEY; type KEY; rename KEY KEY; renamenx KEY KEY
+// templates of commands. A word in capitals is drawn from choices, and may be several words or
+// none.
+var templates = strings.Split(
+	`del KEY MAYBEKEY; unlink KEY; exists KEY MAYBEKEY; type KEY; rename KEY KEY; renamenx KEY KEY
 expire KEY SECONDS WHEN WHEN; pexpire KEY MILLIS WHEN; expireat KEY ATSECONDS WHEN WHEN; pexpireat KEY ATMILLIS WHEN
 ttl KEY; pttl KEY; expiretime KEY; pexpiretime KEY; persist KEY; keys PATTERN; dbsize; scan 0 count 1000 SCANOPTION SCANOPTION
 ping; ping VALUE; echo VALUE; select BADDB; nosuchcommand VALUE VALUE; flushdb FLUSHMODE
@@ -56,27 +58,41 @@ zadd lex 7 NAME 7 NAME 7 NAME; zlexcount LEXSET LEX LEX; zrange LEXSET LEX LEX b
 zrangebylex LEXSET LEX LEX RANGEOPTION; zrevrangebylex LEXSET LEX LEX RANGEOPTION; zremrangebylex LEXSET LEX LEX
 hello PROTOCOL; hello PROTOCOL setname name; client getname; config get databases`, "\n")
 
-// choices for the words of templates, separated by "|". EMPTY is the empty string. No key expires during a run.
+// choices for the words of templates, separated by "|". EMPTY is the empty string. No key expires
+// during a run.
 var choices = map[string]string{
-	"STR": "s1|s2|s3|s1|s2|s3|KEY", "HASH": "h1|h2|h1|h2|h1|KEY", "SET": "t1|t2|t3|t1|t2|t3|KEY", "LIST": "l1|l2|l1|l2|l1|KEY",
-	"ZSET": "z1|z2|z1|z2|z1|KEY", "KEY": "s1|s2|s3|h1|h2|t1|t2|t3|l1|l2|z1|z2|EMPTY|\xff\x00", "MAYBEKEY": "|KEY",
-	"LEXSET": "lex|ZSET", "PROTOCOL": "2|3|3|4|x",
-	"NAME":  "a|b|c|d|ab|a\x00|\xff|EMPTY|1|10",
-	"VALUE": "a|hello|EMPTY|\r\n|1|-5|007|1.5",
-	"INT":   "1|2|-3|0|100|-7|9223372036854775807|-9223372036854775808|9223372036854775808|+1|-0",
-	"FLOAT": "1|0.5|-2.25|3e2|10|-1|.5|5.|0x10|inf|-Infinity|nan|1e5000|1e-5000|1_0|INEXACT",
-	"SCORE": "1|2|3|-1|0|2|0.1|1.5|-2.5|1e17|1e-7|123456789012345678|inf|-inf|+inf|nan|1e400|1e-400|5e-324|0x1p2",
-	"INDEX": "0|1|2|3|5|-1|-2|-3|-5|100|-100|0|-1|9223372036854775807|-9223372036854775808", "OFFSET": "0|1|3|9|-1|9223372036854775807",
-	"COUNT": "||||0|1|2|3|9|-1", "SIDE": "left|Right|right|up", "WHERE": "before|After|after|beside", "BADDB": "16|-1|x|4294967296",
+	"STR":         "s1|s2|s3|s1|s2|s3|KEY",
+	"HASH":        "h1|h2|h1|h2|h1|KEY",
+	"SET":         "t1|t2|t3|t1|t2|t3|KEY",
+	"LIST":        "l1|l2|l1|l2|l1|KEY",
+	"ZSET":        "z1|z2|z1|z2|z1|KEY",
+	"KEY":         "s1|s2|s3|h1|h2|t1|t2|t3|l1|l2|z1|z2|EMPTY|\xff\x00",
+	"MAYBEKEY":    "|KEY",
+	"LEXSET":      "lex|ZSET",
+	"PROTOCOL":    "2|3|3|4|x",
+	"NAME":        "a|b|c|d|ab|a\x00|\xff|EMPTY|1|10",
+	"VALUE":       "a|hello|EMPTY|\r\n|1|-5|007|1.5",
+	"INT":         "1|2|-3|0|100|-7|9223372036854775807|-9223372036854775808|9223372036854775808|+1|-0",
+	"FLOAT":       "1|0.5|-2.25|3e2|10|-1|.5|5.|0x10|inf|-Infinity|nan|1e5000|1e-5000|1_0|INEXACT",
+	"SCORE":       "1|2|3|-1|0|2|0.1|1.5|-2.5|1e17|1e-7|123456789012345678|inf|-inf|+inf|nan|1e400|1e-400|5e-324|0x1p2",
+	"INDEX":       "0|1|2|3|5|-1|-2|-3|-5|100|-100|0|-1|9223372036854775807|-9223372036854775808",
+	"OFFSET":      "0|1|3|9|-1|9223372036854775807",
+	"COUNT":       "||||0|1|2|3|9|-1",
+	"SIDE":        "left|Right|right|up",
+	"WHERE":       "before|After|after|beside",
+	"BADDB":       "16|-1|x|4294967296",
 	"BOUND":       "-inf|+inf|-inf|+inf|(inf|(-inf|0|(0|1|(1|2|(2|1.5|3|(|EMPTY|nan|1e400",
 	"LEX":         "-|+|-|+|[a|(a|[b|(c|[|(|[ab|(\xff|[\xff|a|+a",
 	"RANGEOPTION": "|||withscores|WithScores|rev|byscore|limit INDEX INDEX|limit 1 2|limit 1",
 	"ADDOPTION":   "|nx|Xx|gt|lt|ch|incr",
 	"SETOPTION":   "||||nx|Xx|get|keepttl|persist|ex SECONDS|px MILLIS|exat ATSECONDS|pxat ATMILLIS",
 	"SCANOPTION":  "|match PATTERN|match PATTERN|type string|type ZSet|type EMPTY|count 0|count x",
-	"FLUSHMODE":   "async|x|x|x|x|x|x|sync x", "WHEN": "|||nx|xx|Gt|lt",
-	"SECONDS": "LATER|LATER|LATER|LATER|0|-1|9223372036854775807|9223372036854775|-9223372036854775808", "MILLIS": "LATER|LATER|LATER|0|-1|9223372036854775807",
-	"ATSECONDS": "9000000000|9000000001|9100000000|9000000000|1|0|9223372036854776", "ATMILLIS": "9000000000000|9000000000499|9000000000500|1|-1",
+	"FLUSHMODE":   "async|x|x|x|x|x|x|sync x",
+	"WHEN":        "|||nx|xx|Gt|lt",
+	"SECONDS":     "LATER|LATER|LATER|LATER|0|-1|9223372036854775807|9223372036854775|-9223372036854775808",
+	"MILLIS":      "LATER|LATER|LATER|0|-1|9223372036854775807",
+	"ATSECONDS":   "9000000000|9000000001|9100000000|9000000000|1|0|9223372036854776",
+	"ATMILLIS":    "9000000000000|9000000000499|9000000000500|1|-1",
 }
 
 func init() {
@@ -168,7 +184,8 @@ func (c *comparison) run(words []string) (got, want any) {
 	return normalize(name, got, want)
 }
 
-// popTheSame removes the members that the front has popped from Redis's set. It returns got if Redis could have replied that.
+// popTheSame removes the members that the front has popped from Redis's set. It returns got if
+// Redis could have replied that.
 func (c *comparison) popTheSame(words []string, got any) any {
 	popped, counted := got.([]any)
 	if set, isSet := got.(container); isSet {
@@ -193,7 +210,8 @@ func (c *comparison) popTheSame(words []string, got any) any {
 	return got
 }
 
-// normalize sorts replies whose order is arbitrary, and allows for the time between the two servers.
+// normalize sorts replies whose order is arbitrary, and allows for the time between the two
+// servers.
 func normalize(name string, got, want any) (any, any) {
 	switch name {
 	case "keys", "hkeys", "hvals", "smembers", "sunion", "sinter", "sdiff", "scan", "sscan":
@@ -254,7 +272,8 @@ func TestGeneratedCommandsGetTheRepliesOfRedis(t *testing.T) {
 	for db := range databases { // each database has its own sequence of commands
 		streams.Go(func() {
 			t.Run(fmt.Sprint("db", db), func(t *testing.T) {
-				c, g := comparison{ours: dial(t, addr), theirs: dial(t, original)}, generator{rand.New(rand.NewPCG(*seed, uint64(db)))}
+				c := comparison{ours: dial(t, addr), theirs: dial(t, original)}
+				g := generator{rand.New(rand.NewPCG(*seed, uint64(db)))}
 				c.run([]string{"select", strconv.Itoa(db)})
 				var recent []string
 				for i := 0; i < *commandCount/databases; {
@@ -265,7 +284,8 @@ func TestGeneratedCommandsGetTheRepliesOfRedis(t *testing.T) {
 					i++
 					recent = append(recent[max(len(recent)-30, 0):], fmt.Sprintf("%q", words))
 					got, want := c.run(words)
-					require.Equal(t, want, got, "command %d, after\n%s\nreplay: go test ./redis -run '%s$' -commands %d -seed %d",
+					require.Equal(t, want, got,
+						"command %d, after\n%s\nreplay: go test ./redis -run '%s$' -commands %d -seed %d",
 						i, strings.Join(recent, "\n"), t.Name(), *commandCount, *seed)
 				}
 			})
@@ -297,7 +317,9 @@ func TestRangeByLexPassesSeveralScores(t *testing.T) {
 
 func TestEveryDataCommandIsGenerated(t *testing.T) {
 	missing := maps.Clone(commands)
-	maps.DeleteFunc(missing, func(name string, c command) bool { return c.access == noData || name == "flushall" || name == "memory" })
+	maps.DeleteFunc(missing, func(name string, c command) bool {
+		return c.access == noData || name == "flushall" || name == "memory"
+	})
 	for _, template := range allTemplates() {
 		delete(missing, strings.Fields(template)[0])
 	}

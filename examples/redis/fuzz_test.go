@@ -13,7 +13,9 @@ import (
 )
 
 func FuzzReadCommand(f *testing.F) {
-	for _, seed := range []string{"*2\r\n$3\r\nget\r\n$1\r\na\r\n", "set 'a b' \"c\\n\"\r\n", "*-1\r\n", "$3 abc\r\n", "*1\r\n$7000000\r\n"} {
+	for _, seed := range []string{
+		"*2\r\n$3\r\nget\r\n$1\r\na\r\n", "set 'a b' \"c\\n\"\r\n", "*-1\r\n", "$3 abc\r\n", "*1\r\n$7000000\r\n",
+	} {
 		f.Add(seed)
 	}
 	read := func(data string) ([]string, error) {
@@ -37,7 +39,8 @@ func FuzzPattern(f *testing.F) {
 		got := matches(pattern, name)
 		// Go's patterns are the same for plain text without classes.
 		special := func(r rune) bool { return r > '~' || r == '/' || r == '[' }
-		if want, err := path.Match(pattern, name); err == nil && name != "" && !strings.ContainsFunc(pattern+name, special) {
+		want, err := path.Match(pattern, name)
+		if err == nil && name != "" && !strings.ContainsFunc(pattern+name, special) {
 			require.Equal(t, want, got)
 		}
 	})
@@ -53,7 +56,8 @@ func FuzzNumbers(f *testing.F) {
 		if x, y := c.score(a), c.score(b); c.refusal == "" {
 			require.False(t, math.IsNaN(x))
 			require.Equal(t, x < y, encodeScore(x) < encodeScore(y), "the order of the index")
-			require.True(t, x == c.score(formatScore(decodeScore(encodeScore(x)))), "a score survives storage and printing")
+			require.True(t, x == c.score(formatScore(decodeScore(encodeScore(x)))),
+				"a score survives storage and printing")
 		}
 	})
 }

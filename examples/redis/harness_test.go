@@ -65,7 +65,8 @@ type container struct {
 	items []any
 }
 
-// do sends a command. A reply is a []any, a container, or a string that begins with its type: "+OK", "-ERR", ":1", "$text"; or "nil" or "nil array".
+// do sends a command. A reply is a []any, a container, or a string that begins with its type:
+// "+OK", "-ERR", ":1", "$text"; or "nil" or "nil array".
 func (c *connection) do(words ...string) any {
 	c.send(string(bulks(words)))
 	return c.receive()

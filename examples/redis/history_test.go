@@ -48,7 +48,8 @@ func (op operation) apply(pair [2]int64) (int64, [2]int64) {
 
 // send returns the value that the operation has found in its key.
 func (op operation) send(ctx context.Context, c *redis.Client) (seen int64, err error) {
-	key, other := fmt.Sprint(op.pair, "/", op.side), fmt.Sprint(op.pair, "/", 1-op.side)
+	key := fmt.Sprint(op.pair, "/", op.side)
+	other := fmt.Sprint(op.pair, "/", 1-op.side)
 	switch op.kind {
 	case "incr":
 		seen, err = c.Incr(ctx, key).Result()
@@ -89,7 +90,8 @@ func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 		all             sync.WaitGroup
 	)
 	for id := range clients {
-		c, random := connect(t, []string{victimAddr, survivorAddr}[id%2]), rand.New(rand.NewPCG(*seed, uint64(id)))
+		c := connect(t, []string{victimAddr, survivorAddr}[id%2])
+		random := rand.New(rand.NewPCG(*seed, uint64(id)))
 		all.Go(func() {
 			for n := started.Add(1); n <= *operationCount; n = started.Add(1) {
 				switch n {
@@ -98,7 +100,12 @@ func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 				case *operationCount * 2 / 3:
 					victim.Kill()
 				}
-				op := operation{[]string{"get", "incr", "getset", "multi"}[random.IntN(4)], random.IntN(pairs), random.IntN(2), n * 1e6}
+				op := operation{
+					[]string{"get", "incr", "getset", "multi"}[random.IntN(4)],
+					random.IntN(pairs),
+					random.IntN(2),
+					n * 1e6,
+				}
 				record := porcupine.Operation{ClientId: id, Input: op, Call: clock.Add(1)}
 				seen, err := op.send(t.Context(), c)
 				record.Output, record.Return = seen, clock.Add(1)
@@ -131,7 +138,8 @@ func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 		},
 	}
 	for pair, history := range histories {
-		assert.Equal(t, porcupine.Ok, porcupine.CheckOperationsTimeout(model, history, testcluster.Patience), "pair %d: %v", pair, history)
+		assert.Equal(t, porcupine.Ok, porcupine.CheckOperationsTimeout(model, history, testcluster.Patience),
+			"pair %d: %v", pair, history)
 	}
 }
 
@@ -143,7 +151,9 @@ func TestWatchLosesNoUpdateBetweenFronts(t *testing.T) {
 		c := connect(t, startFront(t, cluster))
 		increment := func(tx *redis.Tx) error {
 			n, _ := tx.Get(t.Context(), "n").Int()
-			_, err := tx.TxPipelined(t.Context(), func(p redis.Pipeliner) error { return p.Set(t.Context(), "n", n+1, 0).Err() })
+			_, err := tx.TxPipelined(t.Context(), func(p redis.Pipeliner) error {
+				return p.Set(t.Context(), "n", n+1, 0).Err()
+			})
 			return err
 		}
 		all.Go(func() {

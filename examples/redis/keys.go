@@ -91,12 +91,14 @@ func expire(f timeFormat) handler {
 		has := map[string]bool{}
 		for _, arg := range c.args[2:] {
 			option := strings.ToLower(arg)
-			c.refuseIf(option != "nx" && option != "xx" && option != "gt" && option != "lt", "ERR Unsupported option "+arg)
+			c.refuseIf(option != "nx" && option != "xx" && option != "gt" && option != "lt",
+				"ERR Unsupported option "+arg)
 			has[option] = true
 		}
 		c.refuseIf(has["nx"] && len(has) > 1, "ERR NX and XX, GT or LT options at the same time are not compatible")
 		c.refuseIf(has["gt"] && has["lt"], "ERR GT and LT options at the same time are not compatible")
-		at, o := c.time(c.args[1], f, math.MinInt64), c.lookup(c.args[0])
+		at := c.time(c.args[1], f, math.MinInt64)
+		o := c.lookup(c.args[0])
 		never := o.expiry == 0
 		if !o.exists() || has["nx"] && !never || has["xx"] && never ||
 			has["gt"] && (never || at <= o.expiry) || has["lt"] && !never && at >= o.expiry {

@@ -7,8 +7,9 @@
 //	g id                   → nothing: the elements of this collection are garbage
 //	x time meta-key        → nothing: the key expires then
 //
-// Elements belong to an id and not to a name. So DEL and RENAME take constant time: they change only meta pairs.
-// Keys and fields are ordered by their hash, as in Redis. So the cursor of a scan is a hash, and every front can continue it.
+// Elements belong to an id and not to a name. So DEL and RENAME take constant time: they change
+// only meta pairs. Keys and fields are ordered by their hash, as in Redis. So the cursor of a scan
+// is a hash, and every front can continue it.
 
 package main
 
@@ -23,7 +24,8 @@ const (
 	elementPrefix = "redis/e"
 	garbagePrefix = "redis/g"
 	expiryPrefix  = "redis/x"
-	// keyspaceKey has no value. Transactions that list keys lock it, since they can't lock keys that don't exist.
+	// keyspaceKey has no value. Transactions that list keys lock it, since they can't lock keys
+	// that don't exist.
 	keyspaceKey = "redis/k"
 )
 
@@ -84,7 +86,8 @@ func hashOf(name string) int64 {
 	return int64(binary.BigEndian.Uint64(sum[:])>>(64-hashBits)) | 1 // cursor 0 ends a scan
 }
 
-// table is the prefix of pairs that are ordered by the hash of a name: the keys of a database, or the fields of a collection.
+// table is the prefix of pairs that are ordered by the hash of a name: the keys of a database, or
+// the fields of a collection.
 type table string
 
 func keysOf(db byte) table { return table(metaPrefix + string([]byte{db})) }
@@ -128,7 +131,8 @@ func (t *transaction) load(metaKey string) *object {
 	return o
 }
 
-// store writes the meta pair of an object, and keeps the index of expiries in step. An empty collection is deleted.
+// store writes the meta pair of an object, and keeps the index of expiries in step. An empty
+// collection is deleted.
 func (t *transaction) store(o *object) {
 	if t.isPast(o.stored.expiry) {
 		t.discard(o.stored)

@@ -1,5 +1,5 @@
-// Lists. Their elements have consecutive positions, from the head on. So both ends and any index take constant time, and only
-// LINSERT and LREM rewrite the list.
+// Lists. Their elements have consecutive positions, from the head on. So both ends and any index
+// take constant time, and only LINSERT and LREM rewrite the list.
 
 package main
 
@@ -180,9 +180,11 @@ func linsert(c *call) reply {
 	return integer(o.count)
 }
 
-// lrem removes up to n equal elements: from the head if n is positive, from the tail if it is negative, and all if it is 0.
+// lrem removes up to n equal elements: from the head if n is positive, from the tail if it is
+// negative, and all if it is 0.
 func lrem(c *call) reply {
-	n, o := c.int(c.args[1]), c.collection(c.args[0], kindList)
+	n := c.int(c.args[1])
+	o := c.collection(c.args[0], kindList)
 	values, removed := c.elements(o, 0, o.count), int64(0)
 	if n < 0 {
 		slices.Reverse(values)

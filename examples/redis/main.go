@@ -1,5 +1,6 @@
-// Redis is a front that speaks the protocol of Redis 7.0 and keeps its data in a TinyKV cluster. Each command, and each MULTI
-// block, is one transaction. The guide has a page about it: doc/redis.md.
+// Redis is a front that speaks the protocol of Redis 7.0 and keeps its data in a TinyKV cluster.
+// Each command, and each MULTI block, is one transaction. The guide has a page about it:
+// doc/redis.md.
 //
 //	protocol.go      bytes ──► commands, replies ──► bytes
 //	session.go       one connection: MULTI, WATCH
@@ -8,15 +9,19 @@
 //	layout.go        Redis's keys ──► our pairs
 //	sweep.go         frees the space of deleted and expired keys
 //
-// The commands themselves are in keys.go, strings.go, hashes.go, sets.go, lists.go, sorted_sets.go, scan.go and server.go.
+// The commands themselves are in keys.go, strings.go, hashes.go, sets.go, lists.go, sorted_sets.go,
+// scan.go and server.go.
 //
 // # Invariants
 //
 //  1. A front has no data. Any number of fronts may serve one cluster.
-//  2. Every change of a key writes its meta pair, and a transaction that writes locks all meta pairs that it has read. So
-//     transactions are serializable, although the cluster gives only snapshot isolation.
-//  3. The time is that of the transaction's start timestamp, so all fronts agree on what has expired.
-//  4. A command that is answered with an error has changed nothing, unless the error is UNDETERMINED.
+//  2. Every change of a key writes its meta pair, and a transaction that writes locks all meta
+//     pairs that it has read. So transactions are serializable, although the cluster gives only
+//     snapshot isolation.
+//  3. The time is that of the transaction's start timestamp, so all fronts agree on what has
+//     expired.
+//  4. A command that is answered with an error has changed nothing, unless the error is
+//     UNDETERMINED.
 //
 // # What it leaves out
 //

@@ -42,8 +42,8 @@ func (c *call) add(a, b int64) int64 {
 	return a + b
 }
 
-// indexRange returns the first index and the number of elements from start to stop, both inclusive. Negative indexes count from
-// the end.
+// indexRange returns the first index and the number of elements from start to stop, both inclusive.
+// Negative indexes count from the end.
 func indexRange(start, stop, length int64) (first, count int64) {
 	if start < 0 {
 		start = max(start+length, 0)
@@ -57,10 +57,13 @@ func indexRange(start, stop, length int64) (first, count int64) {
 	return start, stop - start + 1
 }
 
-// floatSyntax is what C's strtod accepts, except for NaN. The groups are the digits of a decimal or of a hexadecimal number.
-var floatSyntax = regexp.MustCompile(`^[+-]?(?:inf|infinity|(\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|0x([\da-f]+\.?[\da-f]*|\.[\da-f]+)(?:p[+-]?\d+)?)$`)
+// floatSyntax is what C's strtod accepts, except for NaN. The groups are the digits of a decimal or
+// of a hexadecimal number.
+var floatSyntax = regexp.MustCompile(
+	`^[+-]?(?:inf|infinity|(\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|0x([\da-f]+\.?[\da-f]*|\.[\da-f]+)(?:p[+-]?\d+)?)$`)
 
-// goFloat translates a float from C's syntax to Go's. ordinary reports whether it is written as neither zero nor infinity.
+// goFloat translates a float from C's syntax to Go's. ordinary reports whether it is written as
+// neither zero nor infinity.
 func goFloat(text string) (translated string, ordinary, valid bool) {
 	text = strings.ToLower(text)
 	groups := floatSyntax.FindStringSubmatch(text)
@@ -88,7 +91,8 @@ func formatScore(f float64) string {
 	return strconv.FormatFloat(f, 'g', 17, 64)
 }
 
-// formatScannedScore prints large integers without an exponent, as ZSCAN does for a small sorted set.
+// formatScannedScore prints large integers without an exponent, as ZSCAN does for a small sorted
+// set.
 func formatScannedScore(f float64) string {
 	if f == math.Trunc(f) && math.Abs(f) <= 1<<62 {
 		return strconv.FormatInt(int64(f), 10)

@@ -1,5 +1,5 @@
-// RESP, Redis's protocol. Package redcon encodes replies and splits inline commands. Arrays are read here, because redcon's reader
-// has no limits, and panics on a length that overflows.
+// RESP, Redis's protocol. Package redcon encodes replies and splits inline commands. Arrays are
+// read here, because redcon's reader has no limits, and panics on a length that overflows.
 
 package main
 
@@ -23,14 +23,17 @@ const (
 )
 
 // errTooLarge means that a command was skipped. The connection can go on.
-var errTooLarge = fmt.Errorf("ERR an argument has more than %d bytes, or the command more than %d", maxValueBytes, maxCommandBytes)
+var errTooLarge = fmt.Errorf("ERR an argument has more than %d bytes, or the command more than %d",
+	maxValueBytes, maxCommandBytes)
 
-// protocolError means that the start of the next command is unknown, so the connection must be closed.
+// protocolError means that the start of the next command is unknown, so the connection must be
+// closed.
 type protocolError string
 
 func (e protocolError) Error() string { return "ERR Protocol error: " + string(e) }
 
-// readCommand returns the words of the next command, which may be none. The buffer of r must have maxLineBytes.
+// readCommand returns the words of the next command, which may be none. The buffer of r must have
+// maxLineBytes.
 // Errors: errTooLarge, protocolError, errors from r.
 func readCommand(r *bufio.Reader) ([]string, error) {
 	line, err := readLine(r)

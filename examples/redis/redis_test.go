@@ -21,14 +21,16 @@ import (
 
 func TestMirroredBlocksNeverBothSeeTheOldState(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
-	first, second := dial(t, startFront(t, cluster)), dial(t, startFront(t, cluster))
+	first := dial(t, startFront(t, cluster))
+	second := dial(t, startFront(t, cluster))
 	for _, block := range []string{"exists OTHER; set OWN 1", "hlen OTHER; hset OWN f 1", "dbsize; set OWN 1"} {
 		for range 30 {
 			first.doAll("flushall; multi; " + strings.NewReplacer("OWN", "x", "OTHER", "y").Replace(block))
 			second.doAll("multi; " + strings.NewReplacer("OWN", "y", "OTHER", "x").Replace(block))
 			first.send("exec\r\n")
 			second.send("exec\r\n")
-			require.ElementsMatch(t, []any{":0", ":1"}, []any{first.receive().([]any)[0], second.receive().([]any)[0]}, block)
+			require.ElementsMatch(t, []any{":0", ":1"},
+				[]any{first.receive().([]any)[0], second.receive().([]any)[0]}, block)
 		}
 	}
 }
@@ -54,8 +56,13 @@ func TestCommandsOnAHotKeyNeedOneAttemptEach(t *testing.T) {
 
 func TestWatchNoticesChangesThatLeaveNoTrace(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
-	watcher, other := dial(t, startFront(t, cluster)), dial(t, startFront(t, cluster))
-	for before, change := range map[string]string{"del k": "set k 1; del k", "set k 1": "set k 1", "del k; sadd k a": "sadd k b; srem k b"} {
+	watcher := dial(t, startFront(t, cluster))
+	other := dial(t, startFront(t, cluster))
+	for before, change := range map[string]string{
+		"del k":           "set k 1; del k",
+		"set k 1":         "set k 1",
+		"del k; sadd k a": "sadd k b; srem k b",
+	} {
 		watcher.doAll(before + "; watch k")
 		other.doAll(change)
 		assert.Equal(t, "nil array", watcher.doAll("multi; ping; exec"), "%s; then %s", before, change)
@@ -97,7 +104,8 @@ func TestSweeperFreesExpiredKeys(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	c := dial(t, startFront(t, cluster))
 	c.doAll("multi; set s 1 px 1; zadd z 1 a; pexpire z 1; rename z renamed; set kept 1 px 1; persist kept; exec")
-	assert.Eventually(t, func() bool { return len(storedPairs(t, cluster.Client, "redis/")) == 1 }, testcluster.Patience, 50*time.Millisecond)
+	assert.Eventually(t, func() bool { return len(storedPairs(t, cluster.Client, "redis/")) == 1 },
+		testcluster.Patience, 50*time.Millisecond)
 	assert.Equal(t, []any{"$kept"}, c.do("keys", "*"))
 }
 
@@ -109,7 +117,8 @@ func TestAnyFrontContinuesAScan(t *testing.T) {
 	var got []any
 	for i, cursor := 0, "0"; i == 0 || cursor != "0"; i++ {
 		page := fronts[i%2].do("sscan", "s", cursor, "count", "7").([]any)
-		cursor, got = page[0].(string)[1:], append(got, page[1].([]any)...)
+		cursor = page[0].(string)[1:]
+		got = append(got, page[1].([]any)...)
 		require.LessOrEqual(t, len(page[1].([]any)), 7)
 	}
 	assert.ElementsMatch(t, want, got)
@@ -118,7 +127,8 @@ func TestAnyFrontContinuesAScan(t *testing.T) {
 func TestOversizedCommandIsRefusedAndWritesNothing(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	c := dial(t, startFront(t, cluster))
-	long, huge := strings.Repeat("x", maxKeyBytes), strings.Repeat("x", maxValueBytes+1)
+	long := strings.Repeat("x", maxKeyBytes)
+	huge := strings.Repeat("x", maxValueBytes+1)
 	for _, words := range [][]string{
 		{"mset", "a", "1", "b", huge}, {"mset", "a", "1", long, "2"}, {"hset", "h", "a", "1", long, "2"},
 		{"setrange", "a", fmt.Sprint(maxValueBytes), "x"},

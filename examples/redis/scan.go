@@ -91,7 +91,8 @@ func (c *call) scanOptions(args []string) scanOptions {
 	return opts
 }
 
-// page returns the pairs of a table from a cursor on, and the next cursor: the hash of the first name that is left, or 0.
+// page returns the pairs of a table from a cursor on, and the next cursor: the hash of the first
+// name that is left, or 0.
 func (c *call) page(names table, cursor, count int64) (pairs []client.Pair, next reply) {
 	count = min(max(count, 1), math.MaxInt32)
 	pairs = c.t.scan(names.from(cursor), ascending, count+1)
@@ -102,7 +103,8 @@ func (c *call) page(names table, cursor, count int64) (pairs []client.Pair, next
 }
 
 func scanKeys(c *call) reply {
-	cursor, opts := c.cursor(c.args[0]), c.scanOptions(c.args[1:])
+	cursor := c.cursor(c.args[0])
+	opts := c.scanOptions(c.args[1:])
 	pairs, next := c.page(keysOf(c.db), cursor, opts.count)
 	var names []string
 	for _, o := range c.existing(pairs) {
@@ -117,7 +119,8 @@ func scanKeys(c *call) reply {
 // scanFields returns HSCAN, SSCAN or ZSCAN.
 func scanFields(k kind) handler {
 	return func(c *call) reply {
-		cursor, o := c.cursor(c.args[1]), c.collection(c.args[0], k)
+		cursor := c.cursor(c.args[1])
+		o := c.collection(c.args[0], k)
 		if !o.exists() {
 			return array(bulk("0"), array())
 		}
@@ -141,8 +144,8 @@ func scanFields(k kind) handler {
 
 func sortedNames(fields map[string]string) []string { return slices.Sorted(maps.Keys(fields)) }
 
-// matches reports whether a name matches a pattern with *, ?, [a-z], [^a-z] and \. After a mismatch it returns to the last star only,
-// so no pattern takes more than len(pattern) * len(name) steps.
+// matches reports whether a name matches a pattern with *, ?, [a-z], [^a-z] and \. After a mismatch
+// it returns to the last star only, so no pattern takes more than len(pattern) * len(name) steps.
 func matches(pattern, name string) bool {
 	if name == "" { // Redis's matcher needs at least one byte, and a lone star bypasses it
 		return pattern == "" || pattern == "*"
@@ -151,7 +154,10 @@ func matches(pattern, name string) bool {
 	starred := false
 	for name != "" {
 		if rest, found := strings.CutPrefix(pattern, "*"); found {
-			pattern, afterStar, retry, starred = rest, rest, name, true
+			pattern = rest
+			afterStar = rest
+			retry = name
+			starred = true
 		} else if rest, matched := matchByte(pattern, name[0]); matched {
 			pattern, name = rest, name[1:]
 		} else if starred {
@@ -176,13 +182,20 @@ func matchByte(pattern string, b byte) (rest string, matched bool) {
 	}
 	class, negated := strings.CutPrefix(pattern[1:], "^")
 	for class != "" && class[0] != ']' {
-		low, high, length := class[0], class[0], 1
+		low := class[0]
+		high := class[0]
+		length := 1
 		if class[0] == '\\' && len(class) > 1 {
-			low, high, length = class[1], class[1], 2
+			low = class[1]
+			high = class[1]
+			length = 2
 		} else if len(class) > 2 && class[1] == '-' {
-			low, high, length = min(class[0], class[2]), max(class[0], class[2]), 3
+			low = min(class[0], class[2])
+			high = max(class[0], class[2])
+			length = 3
 		}
-		class, matched = class[length:], matched || low <= b && b <= high
+		class = class[length:]
+		matched = matched || low <= b && b <= high
 	}
 	return strings.TrimPrefix(class, "]"), matched != negated
 }

@@ -1,4 +1,5 @@
-// Commands about the connection and the server, as far as clients, redis-benchmark and Redis's own tests need them.
+// Commands about the connection and the server, as far as clients, redis-benchmark and Redis's own
+// tests need them.
 
 package main
 
@@ -44,7 +45,8 @@ func hello(c *call) reply {
 		chosen.resp3 = version == 3
 	}
 	for i := 1; i < len(c.args); i += 2 {
-		c.refuseIf(strings.EqualFold(c.args[i], "auth"), "ERR there is no authentication here: connect without a password")
+		c.refuseIf(strings.EqualFold(c.args[i], "auth"),
+			"ERR there is no authentication here: connect without a password")
 		if !strings.EqualFold(c.args[i], "setname") || i+1 == len(c.args) {
 			return c.refuse(fmt.Sprintf("ERR Syntax error in HELLO option '%.128s'", c.args[i]))
 		}
@@ -74,7 +76,8 @@ func (c *call) refuseSubcommand() reply {
 }
 
 func info(c *call) reply {
-	return c.verbatim("# Server\r\nredis_version:" + redisVersion + "\r\nredis_mode:standalone\r\nserver_name:tinykv\r\n\r\n" +
+	return c.verbatim("# Server\r\nredis_version:" + redisVersion +
+		"\r\nredis_mode:standalone\r\nserver_name:tinykv\r\n\r\n" +
 		"# Persistence\r\nloading:0\r\n\r\n# Replication\r\nrole:master\r\n")
 }
 
@@ -96,8 +99,9 @@ func memory(c *call) reply {
 	return integer(size)
 }
 
-// alreadySo returns a command whose subcommands have nothing to do here: there are no functions to flush, the data is always read
-// from the cluster, and no reply depends on encodings or on the sweeper.
+// alreadySo returns a command whose subcommands have nothing to do here: there are no functions to
+// flush, the data is always read from the cluster, and no reply depends on encodings or on the
+// sweeper.
 func alreadySo(subcommands ...string) handler {
 	return func(c *call) reply {
 		if !slices.Contains(subcommands, strings.ToLower(c.args[0])) {
@@ -113,11 +117,21 @@ var fixedConfig = map[string]string{
 	"databases": strconv.Itoa(databases), "proto-max-bulk-len": strconv.Itoa(maxValueBytes),
 }
 
-// encodingConfig has Redis's defaults for how it packs small collections. They can be set, and have no effect.
+// encodingConfig has Redis's defaults for how it packs small collections. They can be set, and have
+// no effect.
 var encodingConfig = map[string]string{
-	"hash-max-listpack-entries": "128", "hash-max-listpack-value": "64", "hash-max-ziplist-entries": "128", "hash-max-ziplist-value": "64",
-	"zset-max-listpack-entries": "128", "zset-max-listpack-value": "64", "zset-max-ziplist-entries": "128", "zset-max-ziplist-value": "64",
-	"list-max-listpack-size": "-2", "list-max-ziplist-size": "-2", "list-compress-depth": "0", "set-max-intset-entries": "512",
+	"hash-max-listpack-entries": "128",
+	"hash-max-listpack-value":   "64",
+	"hash-max-ziplist-entries":  "128",
+	"hash-max-ziplist-value":    "64",
+	"zset-max-listpack-entries": "128",
+	"zset-max-listpack-value":   "64",
+	"zset-max-ziplist-entries":  "128",
+	"zset-max-ziplist-value":    "64",
+	"list-max-listpack-size":    "-2",
+	"list-max-ziplist-size":     "-2",
+	"list-compress-depth":       "0",
+	"set-max-intset-entries":    "512",
 }
 
 func config(c *call) reply {
@@ -130,7 +144,9 @@ func config(c *call) reply {
 			if value, changed := c.t.server.config.Load(name); changed {
 				all[name] = value.(string)
 			}
-			if slices.ContainsFunc(c.args[1:], func(pattern string) bool { return matches(strings.ToLower(pattern), name) }) {
+			if slices.ContainsFunc(c.args[1:], func(pattern string) bool {
+				return matches(strings.ToLower(pattern), name)
+			}) {
 				found = append(found, name, all[name])
 			}
 		}

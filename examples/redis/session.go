@@ -65,12 +65,14 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 	}
 }
 
-// isHTTP reports whether a line is part of an HTTP request. A web page can send one to this port, with commands in its body.
+// isHTTP reports whether a line is part of an HTTP request. A web page can send one to this port,
+// with commands in its body.
 func isHTTP(word string) bool {
 	return strings.EqualFold(word, "post") || strings.EqualFold(word, "host:")
 }
 
-// flushingReader sends the replies before it waits for more commands. So a pipeline is answered with few writes.
+// flushingReader sends the replies before it waits for more commands. So a pipeline is answered
+// with few writes.
 type flushingReader struct {
 	in  io.Reader
 	out *bufio.Writer
@@ -158,13 +160,15 @@ type watch struct {
 	expiry   int64  // as in meta
 }
 
-// placeholderLifetime is how long a missing key can be watched. After that EXEC fails as if the key had changed.
+// placeholderLifetime is how long a missing key can be watched. After that EXEC fails as if the key
+// had changed.
 const placeholderLifetime = 24 * time.Hour
 
 var errWatchedKeyChanged = errors.New("a watched key has changed")
 
-// watch remembers the commit timestamps of keys. A missing key has none, so EXEC couldn't tell that it was created and deleted in
-// between. Therefore WATCH gives a missing key a placeholder, which such writes remove.
+// watch remembers the commit timestamps of keys. A missing key has none, so EXEC couldn't tell that
+// it was created and deleted in between. Therefore WATCH gives a missing key a placeholder, which
+// such writes remove.
 func (s *session) watch(ctx context.Context, keys []string) reply {
 	found := map[string]watch{}
 	for again := true; again; {
@@ -173,7 +177,8 @@ func (s *session) watch(ctx context.Context, keys []string) reply {
 			for _, key := range keys {
 				o := c.lookup(key)
 				if !o.exists() && o.kind != kindPlaceholder {
-					o.meta, o.changed = meta{kind: kindPlaceholder, expiry: t.now + placeholderLifetime.Milliseconds()}, true
+					o.meta = meta{kind: kindPlaceholder, expiry: t.now + placeholderLifetime.Milliseconds()}
+					o.changed = true
 				}
 				found[o.metaKey] = watch{t.commitTS(o.metaKey), o.expiry}
 			}

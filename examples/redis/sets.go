@@ -53,7 +53,8 @@ func spop(c *call) reply {
 }
 
 func smove(c *call) reply {
-	from, member := c.collection(c.args[0], kindSet), c.args[2]
+	from := c.collection(c.args[0], kindSet)
+	member := c.args[2]
 	if !from.exists() {
 		return integer(0)
 	}

@@ -1,5 +1,6 @@
-// Sorted sets. Each member has two pairs: a field with its score, and an entry of an index that is ordered by score and member.
-// The index has no ranks, so finding a rank takes as long as the members before it.
+// Sorted sets. Each member has two pairs: a field with its score, and an entry of an index that is
+// ordered by score and member. The index has no ranks, so finding a rank takes as long as the
+// members before it.
 
 package main
 
@@ -65,7 +66,8 @@ func (c *call) membersReply(members []member, withScores, paired bool) reply {
 
 // zaddArguments returns the options of ZADD or ZINCRBY, and their scores and members.
 func (c *call) zaddArguments() (has map[string]bool, scores []float64, names []string) {
-	has, args := map[string]bool{"incr": c.name == "zincrby"}, c.args[1:]
+	has = map[string]bool{"incr": c.name == "zincrby"}
+	args := c.args[1:]
 	for len(args) > 0 && slices.Contains([]string{"nx", "xx", "gt", "lt", "ch", "incr"}, strings.ToLower(args[0])) {
 		has[strings.ToLower(args[0])], args = true, args[1:]
 	}
@@ -75,7 +77,8 @@ func (c *call) zaddArguments() (has map[string]bool, scores []float64, names []s
 		"ERR GT, LT, and/or NX options at the same time are not compatible")
 	c.refuseIf(has["incr"] && len(args) > 2, "ERR INCR option supports a single increment-element pair")
 	for i := 1; i < len(args); i += 2 {
-		scores, names = append(scores, c.score(args[i-1])), append(names, args[i])
+		scores = append(scores, c.score(args[i-1]))
+		names = append(names, args[i])
 	}
 	return has, scores, names
 }
@@ -149,7 +152,8 @@ func zscore(c *call) reply {
 
 func zrank(d direction) handler {
 	return func(c *call) reply {
-		o, name := c.collection(c.args[0], kindSortedSet), c.args[1]
+		o := c.collection(c.args[0], kindSortedSet)
+		name := c.args[1]
 		score, found := c.getFields(o, name)[name]
 		if !found {
 			return c.null()
@@ -225,7 +229,8 @@ func (c *call) lexBound(text string, upper bool) bound {
 	return bound{prefix: text[1:]}
 }
 
-// selectMembers returns the sorted set that the first argument names, and its members between the next two.
+// selectMembers returns the sorted set that the first argument names, and its members between the
+// next two.
 func (c *call) selectMembers(s selection) (*object, []member) {
 	from, to := c.args[1], c.args[2]
 	if s.direction == descending && s.by != byRank {
@@ -237,9 +242,11 @@ func (c *call) selectMembers(s selection) (*object, []member) {
 	case byRank:
 		start, stop = c.int(from), c.int(to)
 	case byScore:
-		low, high = c.scoreBound(from, false), c.scoreBound(to, true)
+		low = c.scoreBound(from, false)
+		high = c.scoreBound(to, true)
 	case byLex:
-		low, high = c.lexBound(from, false), c.lexBound(to, true)
+		low = c.lexBound(from, false)
+		high = c.lexBound(to, true)
 	}
 	o := c.collection(c.args[0], kindSortedSet)
 	base := o.scorePrefix()
@@ -253,7 +260,8 @@ func (c *call) selectMembers(s selection) (*object, []member) {
 		return o, nil
 	}
 	if s.by == byLex {
-		first, last := c.members(o, withPrefix(base), ascending, 1), c.members(o, withPrefix(base), descending, 1)
+		first := c.members(o, withPrefix(base), ascending, 1)
+		last := c.members(o, withPrefix(base), descending, 1)
 		if len(first) == 0 || len(last) == 0 { // the transaction has failed
 			return o, nil
 		}
@@ -288,16 +296,20 @@ func walkByLex(members []member, low, high bound, s selection) []member {
 	return members[:end]
 }
 
-// zrange returns ZRANGE or one of its older forms. Only ZRANGE takes its kind and direction from options.
+// zrange returns ZRANGE or one of its older forms. Only ZRANGE takes its kind and direction from
+// options.
 func zrange(by rangeKind, d direction) handler {
 	return func(c *call) reply {
-		s, withScores, modern := selection{by, d, 0, -1}, false, c.name == "zrange"
+		s := selection{by, d, 0, -1}
+		withScores := false
+		modern := c.name == "zrange"
 		for i := 3; i < len(c.args); i++ {
 			switch option := strings.ToLower(c.args[i]); {
 			case option == "withscores":
 				withScores = true
 			case option == "limit" && i+2 < len(c.args):
-				s.offset, s.limit = c.int(c.args[i+1]), c.int(c.args[i+2])
+				s.offset = c.int(c.args[i+1])
+				s.limit = c.int(c.args[i+2])
 				i += 2
 			case option == "rev" && modern && s.direction == ascending:
 				s.direction = descending
@@ -309,7 +321,8 @@ func zrange(by rangeKind, d direction) handler {
 				c.refuse(errSyntax)
 			}
 		}
-		c.refuseIf(s.limit != -1 && s.by == byRank, errSyntax+", LIMIT is only supported in combination with either BYSCORE or BYLEX")
+		c.refuseIf(s.limit != -1 && s.by == byRank,
+			errSyntax+", LIMIT is only supported in combination with either BYSCORE or BYLEX")
 		c.refuseIf(withScores && s.by == byLex, errSyntax+", WITHSCORES not supported in combination with BYLEX")
 		_, members := c.selectMembers(s)
 		return c.membersReply(members, withScores, c.resp3)

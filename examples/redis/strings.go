@@ -59,7 +59,8 @@ type setOptions struct {
 
 var expiryOptions = map[string]timeFormat{"ex": inSeconds, "px": inMillis, "exat": atSeconds, "pxat": atMillis}
 
-// setOptions parses options. Beside expiryOptions only the allowed ones are valid. An option may be repeated.
+// setOptions parses options. Beside expiryOptions only the allowed ones are valid. An option may be
+// repeated.
 func (c *call) setOptions(args []string, allowed ...string) (opts setOptions) {
 	choose := func(choice *string, option string) {
 		c.refuseIf(*choice != "" && *choice != option, errSyntax)

@@ -1,5 +1,5 @@
-// The sweeper frees the space of deleted and expired keys. No reply depends on it. Every front has one: its steps are ordinary
-// transactions, so two sweepers at worst conflict.
+// The sweeper frees the space of deleted and expired keys. No reply depends on it. Every front has
+// one: its steps are ordinary transactions, so two sweepers at worst conflict.
 
 package main
 
@@ -33,7 +33,8 @@ func (t *transaction) deleteExpired() (more bool) {
 	return len(metaKeys) == sweptKeys
 }
 
-// deleteGarbage deletes some elements of deleted collections, and reports whether there may be more.
+// deleteGarbage deletes some elements of deleted collections, and reports whether there may be
+// more.
 func (t *transaction) deleteGarbage() (more bool) {
 	left := int64(sweptElements)
 	garbage := t.scan(withPrefix(garbagePrefix), ascending, sweptKeys)

@@ -1,4 +1,5 @@
-// How commands become a transaction. Both lessons of this program are here: latches for hot keys, and locks against write skew.
+// How commands become a transaction. Both lessons of this program are here: latches for hot keys,
+// and locks against write skew.
 
 package main
 
@@ -18,7 +19,8 @@ const (
 	latchCount = 4096
 	// maxKeyBytes is the cluster's limit for a key.
 	maxKeyBytes = 8 << 10
-	// logicalBits is how many low bits of a timestamp are a counter. The others are Unix time in milliseconds.
+	// logicalBits is how many low bits of a timestamp are a counter. The others are Unix time in
+	// milliseconds.
 	logicalBits = 18
 )
 
@@ -39,8 +41,11 @@ func newServer(c *client.Client) *server {
 	return s
 }
 
-// execute runs commands atomically and returns their replies. Errors: any error from transact, errWatchedKeyChanged.
-func (s *session) execute(ctx context.Context, requests []request, watched map[string]watch) (replies []reply, err error) {
+// execute runs commands atomically and returns their replies. Errors: any error from transact,
+// errWatchedKeyChanged.
+func (s *session) execute(
+	ctx context.Context, requests []request, watched map[string]watch,
+) (replies []reply, err error) {
 	var latched []string
 	local := len(watched) == 0
 	for _, req := range requests {
@@ -66,10 +71,12 @@ func (s *session) execute(ctx context.Context, requests []request, watched map[s
 	return replies, nil
 }
 
-// transact runs f in a transaction, and again after a conflict. It holds the latches of the keys meanwhile.
+// transact runs f in a transaction, and again after a conflict. It holds the latches of the keys
+// meanwhile.
 //
-// Of n transactions that write one key at the same time, n-1 conflict and begin again. With the latch they take turns, and each
-// needs one attempt. The latch only saves work: transactions of other fronts don't see it, and conflict as usual.
+// Of n transactions that write one key at the same time, n-1 conflict and begin again. With the
+// latch they take turns, and each needs one attempt. The latch only saves work: transactions of
+// other fronts don't see it, and conflict as usual.
 func (s *server) transact(ctx context.Context, keys []string, f func(*transaction)) error {
 	ctx, cancel := context.WithTimeout(ctx, client.DefaultTimeout)
 	defer cancel()
@@ -87,13 +94,19 @@ func (s *server) transact(ctx context.Context, keys []string, f func(*transactio
 		}
 	}
 	return s.client.Run(ctx, func(txn *client.Txn) error {
-		t := &transaction{server: s, ctx: ctx, txn: txn, now: int64(txn.StartTS() >> logicalBits), metas: map[string][]byte{}}
+		t := &transaction{
+			server: s,
+			ctx:    ctx,
+			txn:    txn,
+			now:    int64(txn.StartTS() >> logicalBits),
+			metas:  map[string][]byte{},
+		}
 		f(t)
 		if t.err != nil || !t.wrote {
 			return t.err
 		}
-		// Snapshot isolation detects conflicts only between writes. Without these locks, "EXISTS x; SET y 1" and its mirror
-		// image could both see 0.
+		// Snapshot isolation detects conflicts only between writes. Without these locks, "EXISTS x;
+		// SET y 1" and its mirror image could both see 0.
 		return txn.LockAtCommit(t.read...)
 	})
 }
@@ -101,13 +114,14 @@ func (s *server) transact(ctx context.Context, keys []string, f func(*transactio
 // failure returns the reply for an error of transact.
 func failure(err error) reply {
 	if errors.Is(err, client.ErrUndetermined) {
-		return errorReply("UNDETERMINED the command may or may not have taken effect; read before you repeat it: " + err.Error())
+		return errorReply("UNDETERMINED the command may or may not have taken effect; read before you repeat it: " +
+			err.Error())
 	}
 	return errorReply("ERR nothing was written: " + err.Error())
 }
 
-// transaction is one attempt. After its first error all reads find nothing and all writes do nothing, so commands need not check
-// each of them.
+// transaction is one attempt. After its first error all reads find nothing and all writes do
+// nothing, so commands need not check each of them.
 type transaction struct {
 	server *server
 	ctx    context.Context

@@ -23,7 +23,8 @@ import (
 
 const (
 	magic = "tinykv backup 1\n"
-	// maxPairBytes is more than any store accepts. It bounds what a Reader allocates for a damaged length.
+	// maxPairBytes is more than any store accepts. It bounds what a Reader allocates for a damaged
+	// length.
 	maxPairBytes = 16 << 20
 	bufferBytes  = 64 << 10
 )
@@ -44,7 +45,8 @@ type Pair struct {
 	Deleted    bool   // the version is a delete, and has no value
 }
 
-// Checksum is the checksum of a set of pairs: TiKV's crc64xor, total_kvs and total_bytes. Only keys and values count.
+// Checksum is the checksum of a set of pairs: TiKV's crc64xor, total_kvs and total_bytes. Only keys
+// and values count.
 type Checksum struct {
 	XOR   uint64 `json:"crc64xor"` // XOR over the CRC-64 (ECMA) of each key followed by its value
 	Pairs uint64 `json:"total_kvs"`
@@ -53,7 +55,11 @@ type Checksum struct {
 
 // Add adds a pair to the set.
 func (c *Checksum) Add(key, value []byte) {
-	c.Merge(Checksum{XOR: crc64.Update(crc64.Checksum(key, ecma), ecma, value), Pairs: 1, Bytes: uint64(len(key) + len(value))})
+	c.Merge(Checksum{
+		XOR:   crc64.Update(crc64.Checksum(key, ecma), ecma, value),
+		Pairs: 1,
+		Bytes: uint64(len(key) + len(value)),
+	})
 }
 
 // Merge adds a set of other pairs.
@@ -125,7 +131,8 @@ func NewWriter(out io.Writer) *Writer {
 	return w
 }
 
-// Add appends a pair, and keeps none of its memory. It is an error if the key is not above the previous one.
+// Add appends a pair, and keeps none of its memory. It is an error if the key is not above the
+// previous one.
 func (w *Writer) Add(p Pair) error {
 	if p.Deleted {
 		p.Value = nil
@@ -166,14 +173,15 @@ func NewReader(in io.Reader) *Reader {
 	r.in = bufio.NewReaderSize(io.TeeReader(in, &r.tally), bufferBytes)
 	got := make([]byte, len(magic))
 	if r.err = r.read(got); r.err == nil && string(got) != magic {
-		// A client of the import service can name any file of the store's machine, so the error doesn't quote it.
+		// A client of the import service can name any file of the store's machine, so the error
+		// doesn't quote it.
 		r.err = fmt.Errorf("%w: the file doesn't begin with %q", ErrDamaged, magic)
 	}
 	return r
 }
 
-// Next returns the next pair, which belongs to the caller. Errors: io.EOF at the end of a complete file; ErrDamaged; any error from the
-// underlying reader.
+// Next returns the next pair, which belongs to the caller. Errors: io.EOF at the end of a complete
+// file; ErrDamaged; any error from the underlying reader.
 func (r *Reader) Next() (p Pair, _ error) {
 	if r.err == nil {
 		p, r.err = r.next()
@@ -181,7 +189,8 @@ func (r *Reader) Next() (p Pair, _ error) {
 	return p, r.err
 }
 
-// Summary describes the file, once Next has returned io.EOF. Compare it with the Writer's to detect a file that was replaced.
+// Summary describes the file, once Next has returned io.EOF. Compare it with the Writer's to detect
+// a file that was replaced.
 func (r *Reader) Summary() Summary { return r.tally.summary() }
 
 func (r *Reader) next() (Pair, error) {
@@ -209,7 +218,13 @@ func (r *Reader) next() (Pair, error) {
 	if err := r.read(b); err != nil {
 		return Pair{}, err
 	}
-	p := Pair{Key: b[:keySize:keySize], Value: b[keySize:size:size], CommitTS: header[2], ExpiresAt: header[3], Deleted: header[1] == 0}
+	p := Pair{
+		Key:       b[:keySize:keySize],
+		Value:     b[keySize:size:size],
+		CommitTS:  header[2],
+		ExpiresAt: header[3],
+		Deleted:   header[1] == 0,
+	}
 	r.record = appendRecord(r.record[:0], p)
 	if crc32.Checksum(r.record, castagnoli) != binary.BigEndian.Uint32(b[size:]) {
 		return Pair{}, r.damaged("a record has the wrong CRC")

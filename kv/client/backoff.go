@@ -1,4 +1,5 @@
-// Backoff between the attempts of a call. It is a pure function of a seed: sleeping is done elsewhere.
+// Backoff between the attempts of a call. It is a pure function of a seed: sleeping is done
+// elsewhere.
 
 package client
 
@@ -7,8 +8,8 @@ import (
 	"time"
 )
 
-// retryReason is why a request must be sent again. Each reason has its own range of delays: an election takes milliseconds, a
-// busy store needs a longer rest.
+// retryReason is why a request must be sent again. Each reason has its own range of delays: an
+// election takes milliseconds, a busy store needs a longer rest.
 type retryReason uint8
 
 const (
@@ -28,14 +29,15 @@ var backoffRanges = [numReasons]backoffRange{
 	// An election takes a second or two, and the next attempt should come soon after its end.
 	noLeader: {10 * time.Millisecond, 200 * time.Millisecond},
 	busy:     {100 * time.Millisecond, 3 * time.Second},
-	// Until the other stores detect that a leader has failed they still name it, so this is part of an election.
+	// Until the other stores detect that a leader has failed they still name it, so this is part of
+	// an election.
 	unreachable: {20 * time.Millisecond, 200 * time.Millisecond},
 	// A commit takes a few milliseconds; a dead client's locks live for seconds.
 	locked: {2 * time.Millisecond, 500 * time.Millisecond},
 }
 
-// backoff counts the attempts of one call. Delays double, and are drawn at random from the upper half of their range, so that
-// clients that failed together don't return together.
+// backoff counts the attempts of one call. Delays double, and are drawn at random from the upper
+// half of their range, so that clients that failed together don't return together.
 type backoff struct {
 	source   rand.PCG
 	attempts [numReasons]int

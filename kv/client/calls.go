@@ -1,4 +1,5 @@
-// The calls of the protocol: each as a unary call and, if the protocol has it, as a request of a BatchCommands frame.
+// The calls of the protocol: each as a unary call and, if the protocol has it, as a request of a
+// BatchCommands frame.
 
 package client
 
@@ -15,16 +16,19 @@ import (
 
 // request is a call that can be sent in both ways.
 type request struct {
-	name   string
-	slow   bool          // its time depends on the amount of data or on a queue, so only the caller's deadline bounds it
+	name string
+	// Its time depends on the amount of data or on a queue, so only the caller's deadline bounds
+	// it.
+	slow   bool
 	waited time.Duration // how long its call has taken before this attempt
 	unary  func(ctx context.Context, kv tikvpb.TikvClient, opts ...grpc.CallOption) (response, error)
 	frame  *frameRequest                         // nil: unary only
 	unwrap func(*frameResponse) (response, bool) // false: the response has another type
 }
 
-// timeout returns the time for one attempt. It grows with the time that the call has taken: a store that is merely slow would
-// otherwise serve only requests that their clients have given up, while the retries wait at the end of its line.
+// timeout returns the time for one attempt. It grows with the time that the call has taken: a store
+// that is merely slow would otherwise serve only requests that their clients have given up, while
+// the retries wait at the end of its line.
 func (r *request) timeout(ctx context.Context) time.Duration {
 	left := DefaultTimeout
 	if deadline, ok := ctx.Deadline(); ok {

@@ -59,7 +59,8 @@ func kvCheckSecondaryLocks(r *kvrpcpb.CheckSecondaryLocksRequest) request {
 
 func kvResolveLock(r *kvrpcpb.ResolveLockRequest) request {
 	return rpc("KvResolveLock", r, tikvpb.TikvClient.KvResolveLock,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_ResolveLock{ResolveLock: r}}, (*frameResponse).GetResolveLock)
+		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_ResolveLock{ResolveLock: r}},
+		(*frameResponse).GetResolveLock)
 }
 
 func kvPessimisticLock(r *kvrpcpb.PessimisticLockRequest) request {

@@ -22,16 +22,19 @@ import (
 const (
 	// DefaultTimeout bounds a call whose context has no deadline.
 	DefaultTimeout = 20 * time.Second
-	// DefaultConnections is the number of connections to each store, as in TiKV's client: gRPC handles one connection on one
-	// processor.
+	// DefaultConnections is the number of connections to each store, as in TiKV's client: gRPC
+	// handles one connection on one processor.
 	DefaultConnections = 4
-	// attemptTimeout bounds the first attempts of a short request, so that a hanging store doesn't use up the whole deadline.
+	// attemptTimeout bounds the first attempts of a short request, so that a hanging store doesn't
+	// use up the whole deadline.
 	attemptTimeout = 5 * time.Second
 	// refreshTimeout bounds a request to the scheduler if the client can go on without the answer.
 	refreshTimeout = 500 * time.Millisecond
-	// closeTimeout bounds how long Close waits for transactions that have committed and still have locks.
+	// closeTimeout bounds how long Close waits for transactions that have committed and still have
+	// locks.
 	closeTimeout = 2 * time.Second
-	// maxUnfinished is how many transactions may release their locks in the background. Beyond it, Commit waits.
+	// maxUnfinished is how many transactions may release their locks in the background. Beyond it,
+	// Commit waits.
 	maxUnfinished = 64
 )
 
@@ -39,13 +42,15 @@ const (
 type Options struct {
 	Scheduler []string // required: addresses of the scheduler, host:port
 
-	// Batch sends requests in frames, over one BatchCommands stream per connection, instead of as unary calls. That is cheaper
-	// for many concurrent callers, and a little slower for a single one.
+	// Batch sends requests in frames, over one BatchCommands stream per connection, instead of as
+	// unary calls. That is cheaper for many concurrent callers, and a little slower for a single
+	// one.
 	Batch       bool
 	Connections int // to each store; 0 means DefaultConnections
 
-	// FollowerReads sends gets and scans to followers. They see the same data as on the leader. It takes the work of reading off the
-	// leader, and costs a round trip between the stores, or two in a transaction.
+	// FollowerReads sends gets and scans to followers. They see the same data as on the leader. It
+	// takes the work of reading off the leader, and costs a round trip between the stores, or two
+	// in a transaction.
 	FollowerReads bool
 
 	Seed        uint64            // seeds the backoff; 0: random
@@ -56,19 +61,21 @@ type Options struct {
 var (
 	// ErrClosed means that the Client was closed.
 	ErrClosed = errors.New("client is closed")
-	// ErrUndetermined means that a write may or may not have happened, and may still happen: it got no response, or its leader
-	// lost it. Read the key, then decide.
+	// ErrUndetermined means that a write may or may not have happened, and may still happen: it got
+	// no response, or its leader lost it. Read the key, then decide.
 	ErrUndetermined = percolator.ErrUndetermined
 	// ErrRefused means that the request is invalid or the store has failed. A retry won't help.
 	ErrRefused = errors.New("the store refused the request")
-	// ErrTooLarge is an ErrRefused: the response would exceed the limit of a store. Request less. Scans and batch gets do that by
-	// themselves, so from them it means that a single pair is too large.
+	// ErrTooLarge is an ErrRefused: the response would exceed the limit of a store. Request less.
+	// Scans and batch gets do that by themselves, so from them it means that a single pair is too
+	// large.
 	ErrTooLarge = fmt.Errorf("%w: the response would be too large", ErrRefused)
 	// ErrTxnEnded means that the transaction was committed or rolled back before.
 	ErrTxnEnded = percolator.ErrEnded
 	// ErrTxnTooLarge means that a transaction writes more than percolator.MaxBytes. Divide it.
 	ErrTxnTooLarge = percolator.ErrTooLarge
-	// ErrDeadlock means that transactions wait for each other's locks. Roll this one back and begin it again.
+	// ErrDeadlock means that transactions wait for each other's locks. Roll this one back and begin
+	// it again.
 	ErrDeadlock = errors.New("deadlock")
 )
 
@@ -94,14 +101,15 @@ type Client struct {
 	failedAt  map[uint64]time.Time // by store: the last follower read without a response
 }
 
-// transport sends one request to the store at an address, until ctx ends. Network errors are gRPC statuses. An error
-// that is or wraps unsent means that the request was not sent.
+// transport sends one request to the store at an address, until ctx ends. Network errors are gRPC
+// statuses. An error that is or wraps unsent means that the request was not sent.
 type transport interface {
 	send(ctx context.Context, addr string, req request) (response, error)
 	close() error
 }
 
-// New returns a Client. It connects with the first call. Error: there is no valid scheduler address.
+// New returns a Client. It connects with the first call. Error: there is no valid scheduler
+// address.
 func New(opts Options) (*Client, error) {
 	pd, err := scheduler.New(scheduler.Options{Addrs: opts.Scheduler, DialOptions: opts.DialOptions})
 	if err != nil {
@@ -122,11 +130,13 @@ func New(opts Options) (*Client, error) {
 	return c, nil
 }
 
-// Scheduler returns the scheduler's client, for timestamps and the state of the cluster. Close closes it.
+// Scheduler returns the scheduler's client, for timestamps and the state of the cluster. Close
+// closes it.
 func (c *Client) Scheduler() *scheduler.Client { return c.scheduler }
 
-// Close cancels all calls and closes all connections. First it lets transactions that have ended release their locks, for at most
-// closeTimeout: other clients would have to wait for them. A second Close does nothing.
+// Close cancels all calls and closes all connections. First it lets transactions that have ended
+// release their locks, for at most closeTimeout: other clients would have to wait for them. A
+// second Close does nothing.
 func (c *Client) Close() error {
 	defer time.AfterFunc(closeTimeout, c.close).Stop()
 	_ = c.unfinished.Acquire(context.Background(), maxUnfinished) // they end when c.close cancels them
@@ -143,8 +153,8 @@ func withDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, DefaultTimeout)
 }
 
-// ended returns why a call must end: ErrClosed, the error of ctx, or nil. Close interrupts every wait: for a store, for the
-// scheduler, and in sleep.
+// ended returns why a call must end: ErrClosed, the error of ctx, or nil. Close interrupts every
+// wait: for a store, for the scheduler, and in sleep.
 func (c *Client) ended(ctx context.Context) error {
 	if c.ctx.Err() != nil {
 		return ErrClosed
@@ -161,13 +171,15 @@ func (c *Client) newBackoff() *backoff {
 // regionLocation is a region, and the peer to which requests for it go.
 type regionLocation = routing.Location
 
-// locate returns the region of a key, from the cache or the scheduler. It returns false if the scheduler has none at present.
+// locate returns the region of a key, from the cache or the scheduler. It returns false if the
+// scheduler has none at present.
 func (c *Client) locate(ctx context.Context, key []byte) (regionLocation, bool, error) {
 	return c.locateWith(ctx, func() (regionLocation, bool) { return c.cache.Find(key) },
 		func(ctx context.Context) (scheduler.RegionInfo, bool, error) { return c.scheduler.Region(ctx, key) })
 }
 
-// locateWith returns the cached region that find selects. If the region is missing or outdated, it asks the scheduler first.
+// locateWith returns the cached region that find selects. If the region is missing or outdated, it
+// asks the scheduler first.
 func (c *Client) locateWith(
 	ctx context.Context, find func() (regionLocation, bool),
 	ask func(ctx context.Context) (scheduler.RegionInfo, bool, error),
@@ -207,7 +219,8 @@ var maxKey = func() []byte {
 	return key
 }()
 
-// locateBefore returns the region of the keys right before end. An empty end is beyond the last key.
+// locateBefore returns the region of the keys right before end. An empty end is beyond the last
+// key.
 func (c *Client) locateBefore(ctx context.Context, end []byte) (regionLocation, bool, error) {
 	return c.locateWith(ctx, func() (regionLocation, bool) { return c.cache.FindBefore(end) },
 		func(ctx context.Context) (scheduler.RegionInfo, bool, error) {
@@ -223,8 +236,9 @@ func (c *Client) locateBefore(ctx context.Context, end []byte) (regionLocation, 
 		})
 }
 
-// storeAddress returns the address of a store. It asks the scheduler if the address is unknown, or if the store didn't respond
-// there: it may have moved. While the scheduler doesn't respond, the last known address is used.
+// storeAddress returns the address of a store. It asks the scheduler if the address is unknown, or
+// if the store didn't respond there: it may have moved. While the scheduler doesn't respond, the
+// last known address is used.
 func (c *Client) storeAddress(ctx context.Context, storeID uint64) (string, error) {
 	c.mu.Lock()
 	addr, known := c.addresses[storeID]

@@ -1,4 +1,5 @@
-// A test cluster in memory: a fake scheduler, and fake stores that keep pairs in a map and return errors on request.
+// A test cluster in memory: a fake scheduler, and fake stores that keep pairs in a map and return
+// errors on request.
 
 package client_test
 
@@ -48,7 +49,8 @@ type testCluster struct {
 	stop             map[string]func() // servers by address
 	lookups          int               // region requests to the scheduler
 
-	// fail, if set, is called before a store executes a request. If it returns an error, that is the response.
+	// fail, if set, is called before a store executes a request. If it returns an error, that is
+	// the response.
 	fail func(store uint64, call string, kv *kvrpcpb.Context) (*errorpb.Error, error)
 	// maxPairs, if set, limits the pairs of a response. A larger response fails as too large.
 	maxPairs int
@@ -60,8 +62,8 @@ type testCluster struct {
 	timestamps func(count uint32) *pdpb.Timestamp
 }
 
-// newTestCluster returns a cluster with stores 1 to 3 and regions that end at bounds. Each region has a peer on each store, and
-// store 1 leads.
+// newTestCluster returns a cluster with stores 1 to 3 and regions that end at bounds. Each region
+// has a peer on each store, and store 1 leads.
 func newTestCluster(t testingT, bounds ...string) *testCluster {
 	t.Helper()
 	cluster := &testCluster{
@@ -79,7 +81,9 @@ func newTestCluster(t testingT, bounds ...string) *testCluster {
 	}
 	cluster.serve(t, "pd:1", func(g *grpc.Server) { pdpb.RegisterPDServer(g, &fakePD{cluster: cluster}) })
 	for id := uint64(1); id <= 3; id++ {
-		cluster.serve(t, storeAddr(id), func(g *grpc.Server) { tikvpb.RegisterTikvServer(g, &fakeStore{cluster: cluster, id: id}) })
+		cluster.serve(t, storeAddr(id), func(g *grpc.Server) {
+			tikvpb.RegisterTikvServer(g, &fakeStore{cluster: cluster, id: id})
+		})
 	}
 	return cluster
 }
@@ -100,7 +104,8 @@ func (cluster *testCluster) serve(t testingT, addr string, register func(*grpc.S
 	register(g)
 	lis := bufconn.Listen(1 << 20)
 	cluster.mu.Lock()
-	cluster.listeners[addr], cluster.stop[addr] = lis, g.Stop
+	cluster.listeners[addr] = lis
+	cluster.stop[addr] = g.Stop
 	cluster.mu.Unlock()
 	go func() { _ = g.Serve(lis) }()
 	t.Cleanup(g.Stop)
@@ -134,7 +139,8 @@ func (cluster *testCluster) split(key string, newID uint64) {
 			continue
 		}
 		left, right := r, r
-		left.Range.End, right.Range.Start = []byte(key), []byte(key)
+		left.Range.End = []byte(key)
+		right.Range.Start = []byte(key)
 		left.Epoch.Version++
 		right.Epoch.Version++
 		right.ID, right.Peers = newID, nil
@@ -235,8 +241,8 @@ type fakeStore struct {
 	id      uint64
 }
 
-// check returns the error that the test has set, or a region error if the request has a wrong region, epoch, leader or key.
-// The caller holds mu.
+// check returns the error that the test has set, or a region error if the request has a wrong
+// region, epoch, leader or key. The caller holds mu.
 func (f *fakeStore) check(call string, kv *kvrpcpb.Context, keys ...[]byte) (*errorpb.Error, error) {
 	f.cluster.calls[call]++
 	if f.cluster.fail != nil {
@@ -363,7 +369,8 @@ func (f *fakeStore) RawBatchDelete(_ context.Context,
 	return &kvrpcpb.RawBatchDeleteResponse{}, nil
 }
 
-// inRange returns the keys of a range in order. A range beyond the region is an error, because the client must clip it.
+// inRange returns the keys of a range in order. A range beyond the region is an error, because the
+// client must clip it.
 func (f *fakeStore) inRange(call string, kv *kvrpcpb.Context, keys region.Range) ([]string, *errorpb.Error, error) {
 	if e, err := f.check(call, kv); e != nil || err != nil {
 		return nil, e, err

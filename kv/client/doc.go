@@ -1,5 +1,5 @@
-// Package client reads and writes a cluster. It finds the store that leads the region of a key, and keeps its cache of regions
-// up to date from the region errors of the stores.
+// Package client reads and writes a cluster. It finds the store that leads the region of a key, and
+// keeps its cache of regions up to date from the region errors of the stores.
 //
 //	Raw.Get, Put, Scan ...      Txn.Get, Set, Commit ...: package percolator decides what to send
 //	      │ one key, or many that are grouped by region
@@ -13,28 +13,37 @@
 //	      ▼
 //	   transport: unary calls, or frames of a BatchCommands stream
 //
-// A request carries the epoch of the cached region. If that is out of date, the store refuses the request and returns the change:
-// epoch_not_match has the current regions, not_leader has the leader. So a request usually takes one round trip, and the client
-// needs the scheduler only on a cache miss. While the scheduler doesn't respond, outdated regions and addresses are
-// used. The client leaves a leader that hangs within a second after the election of the next one (hanging_leader.go).
+// A request carries the epoch of the cached region. If that is out of date, the store refuses the
+// request and returns the change: epoch_not_match has the current regions, not_leader has the
+// leader. So a request usually takes one round trip, and the client needs the scheduler only on a
+// cache miss. While the scheduler doesn't respond, outdated regions and addresses are used. The
+// client leaves a leader that hangs within a second after the election of the next one
+// (hanging_leader.go).
 //
 // # Invariants
 //
-//  1. A call ends with its context, or after DefaultTimeout if that has no deadline. Until then transient errors are retried.
-//  2. A call on one key is atomic. A batch, a scan or a range is split by region, and is not: its parts run in parallel, a few at a
-//     time, other writes can come in between, and after an error a part may have been written.
-//  3. A write is retried only if the previous attempt has certainly had no effect. Otherwise the error is ErrUndetermined, since a
-//     second copy could overwrite what other clients wrote in between. After any other error the write has not happened.
-//  4. The cache, the classification of errors and the backoff are plain data, and randomness has a seed.
+//  1. A call ends with its context, or after DefaultTimeout if that has no deadline. Until then
+//     transient errors are retried.
+//  2. A call on one key is atomic. A batch, a scan or a range is split by region, and is not: its
+//     parts run in parallel, a few at a time, other writes can come in between, and after an error
+//     a part may have been written.
+//  3. A write is retried only if the previous attempt has certainly had no effect. Otherwise the
+//     error is ErrUndetermined, since a second copy could overwrite what other clients wrote in
+//     between. After any other error the write has not happened.
+//  4. The cache, the classification of errors and the backoff are plain data, and randomness has a
+//     seed.
 //  5. After Close every call fails, and no goroutine and no connection is left.
-//  6. A transaction is committed on all of its keys or on none, whichever process crashes. Its commands may be sent twice.
+//  6. A transaction is committed on all of its keys or on none, whichever process crashes. Its
+//     commands may be sent twice.
 //
 // # Where to start
 //
 // The examples of [New], [Raw] and [Client.Run] show a connection, raw pairs and a transaction.
-// Snapshot isolation allows write skew; Txn.LockAtCommit prevents it. For keys that many clients write, see RunOptions.
+// Snapshot isolation allows write skew; Txn.LockAtCommit prevents it. For keys that many clients
+// write, see RunOptions.
 //
 // # What it leaves out
 //
-// Stale reads, and a preference for nearby replicas: with Options.FollowerReads any follower may serve a read.
+// Stale reads, and a preference for nearby replicas: with Options.FollowerReads any follower may
+// serve a read.
 package client

@@ -170,8 +170,10 @@ func TestClientFailsOverFromADeadStore(t *testing.T) {
 				return nil, nil
 			}
 		})
-		// The first write was sent, so its result is undetermined. The next one goes to the new leader.
-		assert.ErrorIs(t, c.Raw().Put(t.Context(), []byte("a"), []byte("2")), client.ErrUndetermined, "frames=%v", batch)
+		// The first write was sent, so its result is undetermined. The next one goes to the new
+		// leader.
+		assert.ErrorIs(t, c.Raw().Put(t.Context(), []byte("a"), []byte("2")), client.ErrUndetermined,
+			"frames=%v", batch)
 		assert.NoError(t, c.Raw().Put(t.Context(), []byte("a"), []byte("3")), "frames=%v", batch)
 	}
 }
@@ -189,12 +191,14 @@ func TestUnsentWriteIsRetriedOnAnotherStore(t *testing.T) {
 		pairs := []client.Pair{{Key: []byte("b")}, {Key: []byte("c")}}
 		assert.NoError(t, cluster.client(t, client.Options{Batch: batch}).Raw().BatchPut(t.Context(), pairs),
 			"frames=%v, batch put", batch)
-		_, err := cluster.client(t, client.Options{Batch: batch}).Raw().CompareAndSwap(t.Context(), client.Swap{Key: []byte("d")})
+		_, err := cluster.client(t, client.Options{Batch: batch}).Raw().CompareAndSwap(t.Context(),
+			client.Swap{Key: []byte("d")})
 		assert.NoError(t, err, "frames=%v, compare-and-swap", batch)
 	}
 }
 
-// Each region that a dead store has led costs its clients one failed attempt. That must not cost a delay as well.
+// Each region that a dead store has led costs its clients one failed attempt. That must not cost a
+// delay as well.
 func TestFirstAttemptOnAnotherStoreHasNoDelay(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		cluster := newTestCluster(t)
@@ -343,7 +347,8 @@ func TestHangingStoreTimesOutAtTheDeadline(t *testing.T) {
 	})
 }
 
-// withHangingStore runs f in virtual time, by unary calls and in frames, with a store that never responds.
+// withHangingStore runs f in virtual time, by unary calls and in frames, with a store that never
+// responds.
 func withHangingStore(t *testing.T, f func(t *testing.T, c *client.Client)) {
 	for _, batch := range []bool{false, true} {
 		virtualtime.Test(t, func(t *testing.T) {

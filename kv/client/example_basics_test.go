@@ -11,7 +11,8 @@ import (
 	"tinykv/kv/client"
 )
 
-// A client needs only the address of the scheduler. This one is where "kv serve" listens by default.
+// A client needs only the address of the scheduler. This one is where "kv serve" listens by
+// default.
 func ExampleNew() {
 	c, err := client.New(client.Options{Scheduler: []string{"127.0.0.1:2379"}})
 	if err != nil {
@@ -24,7 +25,8 @@ func ExampleNew() {
 func ExampleRaw() {
 	t := &exampleT{}
 	defer t.stop()
-	ctx, kv := context.Background(), newTestCluster(t).client(t, client.Options{}).Raw()
+	ctx := context.Background()
+	kv := newTestCluster(t).client(t, client.Options{}).Raw()
 
 	check(kv.Put(ctx, []byte("b"), []byte("2")))
 	check(kv.Put(ctx, []byte("a"), []byte("1")))
@@ -41,8 +43,8 @@ func ExampleRaw() {
 	// b=2
 }
 
-// A book changes its owner. Both keys change or neither does, even if they are on different stores. After a conflict, Run calls the
-// function again.
+// A book changes its owner. Both keys change or neither does, even if they are on different stores.
+// After a conflict, Run calls the function again.
 func ExampleClient_Run() {
 	c, stop := connect("alice", "Moby-Dick")
 	defer stop()

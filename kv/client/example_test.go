@@ -12,8 +12,8 @@ import (
 	"tinykv/kv/client"
 )
 
-// Two doctors are on call, and each may leave if the other stays. They write different keys, so snapshot isolation alone would let
-// both leave.
+// Two doctors are on call, and each may leave if the other stays. They write different keys, so
+// snapshot isolation alone would let both leave.
 func ExampleTxn_LockAtCommit() {
 	c, stop := connect("alice", "on call", "bob", "on call")
 	defer stop()
@@ -30,7 +30,8 @@ func ExampleTxn_LockAtCommit() {
 		}
 		return txn
 	}
-	alice, bob := leave("alice", "bob"), leave("bob", "alice")
+	alice := leave("alice", "bob")
+	bob := leave("bob", "alice")
 	fmt.Println("alice conflicts:", client.IsConflict(alice.Commit(ctx)))
 	fmt.Println("bob conflicts:", client.IsConflict(bob.Commit(ctx)))
 	// Output:

@@ -1,5 +1,5 @@
-// Calls on many keys or on a range: the keys are grouped by region and size, a range is divided by region, the groups are sent
-// concurrently, and failed ones are grouped again.
+// Calls on many keys or on a range: the keys are grouped by region and size, a range is divided by
+// region, the groups are sent concurrently, and failed ones are grouped again.
 
 package client
 
@@ -36,15 +36,15 @@ type job[T any] struct {
 	blocksOthers bool
 	key          func(T) []byte
 	size         func(T) int
-	// clip returns the part of an item in the region that contains its key, and the rest, if there is one. nil: an item is a
-	// single key.
+	// clip returns the part of an item in the region that contains its key, and the rest, if there
+	// is one. nil: an item is a single key.
 	clip  func(item T, r region.Range) (part, rest T, more bool)
 	build func(items []T) builder
-	// done processes a response; calls are not concurrent. Its error ends the job, except ErrTooLarge: then the items are sent
-	// again in smaller groups.
+	// done processes a response; calls are not concurrent. Its error ends the job, except
+	// ErrTooLarge: then the items are sent again in smaller groups.
 	done func(items []T, res response) error
-	// unanswered, if not nil, gets the items of a request that may be repeated and got no response: it
-	// may still take effect. Calls are not concurrent.
+	// unanswered, if not nil, gets the items of a request that may be repeated and got no response:
+	// it may still take effect. Calls are not concurrent.
 	unanswered func(items []T)
 }
 
@@ -55,8 +55,9 @@ type group[T any] struct {
 	bytes int
 }
 
-// run executes a job in rounds: it groups the items, sends the groups concurrently, and repeats that for the failed ones, whose
-// regions may have changed. The keys of the items must be distinct, since the order of the groups is undefined.
+// run executes a job in rounds: it groups the items, sends the groups concurrently, and repeats
+// that for the failed ones, whose regions may have changed. The keys of the items must be distinct,
+// since the order of the groups is undefined.
 func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 	b, begun := c.newBackoff(), time.Now()
 	var last error
@@ -101,8 +102,9 @@ func (c *Client) timeoutOr(ctx context.Context, what string, last, err error) er
 	return fmt.Errorf("%s: %w", what, err)
 }
 
-// split groups items by region, with at most maxKeys items in each group. unlocated are the items whose region is unknown at
-// present. An ordered job gets only its first group, and later has the other items.
+// split groups items by region, with at most maxKeys items in each group. unlocated are the items
+// whose region is unknown at present. An ordered job gets only its first group, and later has the
+// other items.
 func split[T any](
 	ctx context.Context, c *Client, j job[T], items []T, maxKeys int,
 ) (groups []*group[T], unlocated, later []T, err error) {
@@ -155,7 +157,8 @@ type round[T any] struct {
 	slowest      outcome    // the outcome of the failed group with the longest backoff
 	permanent    error      // the first error that a retry can't fix
 	undetermined error      // the error of a request that may have taken effect
-	// tooLarge is the number of items of the largest group whose response would have been too large. They are also in failed.
+	// tooLarge is the number of items of the largest group whose response would have been too
+	// large. They are also in failed.
 	tooLarge int
 }
 

@@ -1,5 +1,5 @@
-// Follower reads (Options.FollowerReads). An attempt asks one follower, and then the leader if the follower hasn't served it. A follower
-// may lag, so its errors don't change the cache of regions.
+// Follower reads (Options.FollowerReads). An attempt asks one follower, and then the leader if the
+// follower hasn't served it. A follower may lag, so its errors don't change the cache of regions.
 
 package client
 
@@ -12,10 +12,11 @@ import (
 )
 
 const (
-	// followerTimeout bounds a read from a follower. The read also gets at most half of the call's remaining time: the rest is for
-	// the leader.
+	// followerTimeout bounds a read from a follower. The read also gets at most half of the call's
+	// remaining time: the rest is for the leader.
 	followerTimeout = 2 * time.Second
-	// followerPause is how long a store gets no follower reads after it has failed to respond to one.
+	// followerPause is how long a store gets no follower reads after it has failed to respond to
+	// one.
 	followerPause = 10 * time.Second
 )
 
@@ -33,7 +34,8 @@ func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build 
 		limit = min(limit, time.Until(deadline)/2)
 	}
 	rc := c.requestContext(at)
-	rc.ReplicaRead, rc.MaxExecutionDurationMs = true, uint64(max(1, limit.Milliseconds()))
+	rc.ReplicaRead = true
+	rc.MaxExecutionDurationMs = uint64(max(1, limit.Milliseconds()))
 	req := build(at, rc)
 	if !slices.Contains(followerCalls, req.name) {
 		return nil, false
@@ -48,7 +50,8 @@ func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build 
 	if err != nil && ctx.Err() == nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		c.failedAt[at.Peer.StoreID], c.moved[at.Peer.StoreID] = time.Now(), true
+		c.failedAt[at.Peer.StoreID] = time.Now()
+		c.moved[at.Peer.StoreID] = true
 	}
 	return res, err == nil && res.GetRegionError() == nil
 }

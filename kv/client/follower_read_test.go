@@ -23,9 +23,17 @@ func TestFollowerReads(t *testing.T) {
 		err               error
 		leader, followers int // requests
 	}{
-		"followers serve the reads":            {leader: 1, followers: 10},
-		"the leader serves what they refuse":   {regionErr: &errorpb.Error{Message: "behind"}, leader: 11, followers: 10},
-		"a failed follower is not asked again": {err: status.Error(codes.Unavailable, "down"), leader: 11, followers: 2},
+		"followers serve the reads": {leader: 1, followers: 10},
+		"the leader serves what they refuse": {
+			regionErr: &errorpb.Error{Message: "behind"},
+			leader:    11,
+			followers: 10,
+		},
+		"a failed follower is not asked again": {
+			err:       status.Error(codes.Unavailable, "down"),
+			leader:    11,
+			followers: 2,
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {

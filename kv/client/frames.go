@@ -23,12 +23,13 @@ import (
 const (
 	maxFrameRequests = 128  // requests in one frame, as in TiKV's client
 	queueSize        = 1024 // requests that can wait for the writer
-	// maxFrameBytes is the size at which a frame gets no more requests. A frame above a store's limit for a message would break the
-	// stream, with all requests on it.
+	// maxFrameBytes is the size at which a frame gets no more requests. A frame above a store's
+	// limit for a message would break the stream, with all requests on it.
 	maxFrameBytes = 1 << 20
 )
 
-// frames is the stream on one connection. It is opened by the first request, and again after it has failed.
+// frames is the stream on one connection. It is opened by the first request, and again after it has
+// failed.
 type frames struct {
 	kv         tikvpb.TikvClient
 	queue      chan *pending
@@ -109,8 +110,8 @@ func (f *frames) write() {
 			return
 		}
 		if last > 1 {
-			// The first caller has woken the writer; callers that are ready to run can join its frame. With 100 clients on two
-			// cores, that gives 20 % more gets.
+			// The first caller has woken the writer; callers that are ready to run can join its
+			// frame. With 100 clients on two cores, that gives 20 % more gets.
 			runtime.Gosched()
 		}
 		for more := true; more && len(frame.Requests) < maxFrameRequests && size < maxFrameBytes; {
@@ -135,7 +136,8 @@ func (f *frames) write() {
 	}
 }
 
-// add adds a request to the frame, unless its caller has given up. It returns the bytes that it has added.
+// add adds a request to the frame, unless its caller has given up. It returns the bytes that it has
+// added.
 func (f *frames) add(frame *tikvpb.BatchCommandsRequest, p *pending) int {
 	size := proto.Size(p.req.frame)
 	f.mu.Lock()
@@ -173,7 +175,8 @@ func (f *frames) currentStream() (*frameStream, error) {
 	return s, nil
 }
 
-// read receives the responses of one stream. When the stream ends, the requests in flight fail, because they get no response.
+// read receives the responses of one stream. When the stream ends, the requests in flight fail,
+// because they get no response.
 func (f *frames) read(s *frameStream) {
 	for {
 		frame, err := s.Recv()

@@ -27,7 +27,11 @@ func (s sentFrames) Send(frame *tikvpb.BatchCommandsRequest) error {
 func TestFramesOfLargeRequestsFitIntoAMessage(t *testing.T) {
 	const requests, storeLimit = 12, 64 << 20
 	sent := sentFrames{frames: make(chan *tikvpb.BatchCommandsRequest, requests)}
-	f := &frames{queue: make(chan *pending, requests), inFlight: map[uint64]*pending{}, stream: &frameStream{sent, func() {}}}
+	f := &frames{
+		queue:    make(chan *pending, requests),
+		inFlight: map[uint64]*pending{},
+		stream:   &frameStream{sent, func() {}},
+	}
 	f.ctx, f.cancel = context.WithCancel(t.Context())
 	defer f.close()
 	put := rawPut(&kvrpcpb.RawPutRequest{Key: []byte("k"), Value: make([]byte, raw.MaxValueSize)})

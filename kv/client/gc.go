@@ -19,9 +19,10 @@ const (
 	maxScannedLocks = 1024
 )
 
-// CollectGarbage lets the stores delete versions that were replaced at upTo or before, and returns the new safe point. The safe
-// point is below upTo if that is in the future, if an older transaction is still alive, or if a service such as a backup holds it back.
-// First it ends the transactions of dead clients.
+// CollectGarbage lets the stores delete versions that were replaced at upTo or before, and returns
+// the new safe point. The safe point is below upTo if that is in the future, if an older
+// transaction is still alive, or if a service such as a backup holds it back. First it ends the
+// transactions of dead clients.
 func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uint64, err error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -44,13 +45,20 @@ func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uin
 	return safePoint, c.scheduler.AdvanceSafePoint(ctx, safePoint)
 }
 
-// scanLocks returns the next locks of transactions that began at upTo or before, and where the scan continues if there is more.
+// scanLocks returns the next locks of transactions that began at upTo or before, and where the scan
+// continues if there is more.
 func (s txnStores) scanLocks(
 	ctx context.Context, scan ScanOptions, upTo uint64, limit int,
 ) (locks []*txn.KeyIsLockedError, next []byte, more bool, err error) {
-	res, at, err := s.c.call(ctx, "scan locks", reads, s.findScan(scan), func(_ regionLocation, kv *kvrpcpb.Context) request {
-		return kvScanLock(&kvrpcpb.ScanLockRequest{Context: kv, StartKey: scan.Start, MaxVersion: upTo, Limit: uint32(limit)})
-	})
+	res, at, err := s.c.call(ctx, "scan locks", reads, s.findScan(scan),
+		func(_ regionLocation, kv *kvrpcpb.Context) request {
+			return kvScanLock(&kvrpcpb.ScanLockRequest{
+				Context:    kv,
+				StartKey:   scan.Start,
+				MaxVersion: upTo,
+				Limit:      uint32(limit),
+			})
+		})
 	if err == nil {
 		err = toTxnError(upTo, keyErrors(res)...)
 	}

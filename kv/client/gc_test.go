@@ -21,7 +21,9 @@ func (f *fakePD) UpdateServiceGCSafePoint(
 	return &pdpb.UpdateServiceGCSafePointResponse{Header: header(), MinSafePoint: f.held}, nil
 }
 
-func (f *fakePD) UpdateGCSafePoint(_ context.Context, q *pdpb.UpdateGCSafePointRequest) (*pdpb.UpdateGCSafePointResponse, error) {
+func (f *fakePD) UpdateGCSafePoint(
+	_ context.Context, q *pdpb.UpdateGCSafePointRequest,
+) (*pdpb.UpdateGCSafePointResponse, error) {
 	return &pdpb.UpdateGCSafePointResponse{Header: header(), NewSafePoint: q.SafePoint}, nil
 }
 
@@ -50,7 +52,8 @@ func TestSafePointStaysBelowLiveTransactionsAndEndsDeadOnes(t *testing.T) {
 
 		safePoint, err = others.CollectGarbage(t.Context(), dead.StartTS())
 		require.NoError(t, err)
-		assert.Less(t, safePoint, live.StartTS(), "the scheduler remembers the first request, but this scan doesn't see the live lock")
+		assert.Less(t, safePoint, live.StartTS(),
+			"the scheduler remembers the first request, but this scan doesn't see the live lock")
 
 		live.Rollback()
 		time.Sleep(time.Second)

@@ -1,7 +1,8 @@
 // A leader that hangs: it neither responds nor closes its connections, and another peer is elected.
 //
-// A short timeout for each attempt would mistake a slow store for a hanging one. So while an attempt takes long, the client sends
-// empty scans to the region's peers. It gives the attempt up if its store doesn't respond, and another one responds as the leader.
+// A short timeout for each attempt would mistake a slow store for a hanging one. So while an
+// attempt takes long, the client sends empty scans to the region's peers. It gives the attempt up
+// if its store doesn't respond, and another one responds as the leader.
 
 package client
 
@@ -15,16 +16,19 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// probeInterval is how long an attempt takes before the first probe, how long a probe may take, and the time between two probes.
+// probeInterval is how long an attempt takes before the first probe, how long a probe may take, and
+// the time between two probes.
 const probeInterval = 500 * time.Millisecond
 
-// sendToLeader is transport.send, within the request's timeout and until the peer is replaced as the leader.
+// sendToLeader is transport.send, within the request's timeout and until the peer is replaced as
+// the leader.
 func (c *Client) sendToLeader(ctx context.Context, at regionLocation, addr string, req request) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, req.timeout(ctx))
 	defer cancel()
 	defer time.AfterFunc(probeInterval, func() {
 		for len(at.Region.Peers) > 1 && c.ended(ctx) == nil { // the attempts at one peer share their probes
-			if replaced, _, _ := c.probes.Do(fmt.Sprint(at.Peer), func() (any, error) { return c.replaced(at), nil }); replaced.(bool) {
+			replaced, _, _ := c.probes.Do(fmt.Sprint(at.Peer), func() (any, error) { return c.replaced(at), nil })
+			if replaced.(bool) {
 				cancel()
 			}
 		}
@@ -32,8 +36,8 @@ func (c *Client) sendToLeader(ctx context.Context, at regionLocation, addr strin
 	return c.stores.send(ctx, addr, req)
 }
 
-// replaced reports whether a peer doesn't respond and another one leads. Then it has corrected the cache. Otherwise it returns after
-// probeInterval or later.
+// replaced reports whether a peer doesn't respond and another one leads. Then it has corrected the
+// cache. Otherwise it returns after probeInterval or later.
 func (c *Client) replaced(at regionLocation) bool {
 	next := time.Now().Add(probeInterval)
 	if _, err := c.probe(at); err != nil {
@@ -42,7 +46,8 @@ func (c *Client) replaced(at regionLocation) bool {
 				continue
 			}
 			// A newer epoch means that the attempt would fail anyway.
-			if e, err := c.probe(regionLocation{Region: at.Region, Peer: peer}); err == nil && (e == nil || e.GetEpochNotMatch() != nil) {
+			e, err := c.probe(regionLocation{Region: at.Region, Peer: peer})
+			if err == nil && (e == nil || e.GetEpochNotMatch() != nil) {
 				c.updateCache(at, errorAction{cause: &region.NotLeaderError{RegionID: at.Region.ID, Leader: peer}})
 				return true
 			}
@@ -52,7 +57,8 @@ func (c *Client) replaced(at regionLocation) bool {
 	return false
 }
 
-// probe sends a peer a read that costs nothing, and returns the region error of the response, or nil. Errors come from the transport.
+// probe sends a peer a read that costs nothing, and returns the region error of the response, or
+// nil. Errors come from the transport.
 func (c *Client) probe(at regionLocation) (*errorpb.Error, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, probeInterval)
 	defer cancel()
@@ -60,7 +66,8 @@ func (c *Client) probe(at regionLocation) (*errorpb.Error, error) {
 	if err != nil {
 		return nil, err
 	}
-	res, err := c.stores.send(ctx, addr, rawScan(&kvrpcpb.RawScanRequest{Context: c.requestContext(at), StartKey: at.Region.Range.Start}))
+	res, err := c.stores.send(ctx,
+		addr, rawScan(&kvrpcpb.RawScanRequest{Context: c.requestContext(at), StartKey: at.Region.Range.Start}))
 	if err != nil {
 		return nil, err
 	}

@@ -16,10 +16,16 @@ import (
 
 func TestImpatientCallerLeavesAHangingLeader(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
-		hang := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker,
+		hang := func(
+			ctx context.Context,
+			method string,
+			req, reply any,
+			conn *grpc.ClientConn,
+			invoke grpc.UnaryInvoker,
 			opts ...grpc.CallOption,
 		) error {
-			if r, toStore := req.(interface{ GetContext() *kvrpcpb.Context }); toStore && r.GetContext().GetPeer().GetStoreId() == 1 {
+			r, toStore := req.(interface{ GetContext() *kvrpcpb.Context })
+			if toStore && r.GetContext().GetPeer().GetStoreId() == 1 {
 				<-ctx.Done()
 			}
 			return invoke(ctx, method, req, reply, conn, opts...)

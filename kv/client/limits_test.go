@@ -49,7 +49,8 @@ func TestCommitOfManyLongKeys(t *testing.T) {
 
 func TestLockKeysWithLargeValues(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
-		c, value := cluster.connect(&link{}), strings.Repeat("v", txn.MaxValueSize)
+		c := cluster.connect(&link{})
+		value := strings.Repeat("v", txn.MaxValueSize)
 		var keys [][]byte
 		for i := range 12 { // more than fits into one message
 			keys = append(keys, fmt.Append(nil, i))
@@ -62,7 +63,8 @@ func TestLockKeysWithLargeValues(t *testing.T) {
 	})
 }
 
-// This is TestLargeReadsTakeBoundedMemory of package kv in virtual time: the line of reads is much longer than the first attempt.
+// This is TestLargeReadsTakeBoundedMemory of package kv in virtual time: the line of reads is much
+// longer than the first attempt.
 func TestAllLargeReadsOfASlowStoreAreAnswered(t *testing.T) {
 	const gets, valueBytes = 200, 65 << 10
 	for _, batch := range []bool{false, true} {
@@ -97,8 +99,9 @@ func TestGarbageCollectionScansLargeLocksInParts(t *testing.T) {
 		for i := range 6 { // each is the primary of a live transaction
 			key := fmt.Append(nil, i)
 			var batch engine.Batch
-			mvcc.PutLock(&batch, mvcc.NewKey(key), mvcc.Lock{Kind: mvcc.KindDelete, Primary: key, StartTS: start + 6 - uint64(i),
-				TTL: 1 << 30, AsyncCommit: true, Secondaries: [][]byte{make([]byte, txn.MaxValueSize)}})
+			mvcc.PutLock(&batch, mvcc.NewKey(key),
+				mvcc.Lock{Kind: mvcc.KindDelete, Primary: key, StartTS: start + 6 - uint64(i),
+					TTL: 1 << 30, AsyncCommit: true, Secondaries: [][]byte{make([]byte, txn.MaxValueSize)}})
 			require.NoError(t, cluster.engine.Write(&batch, engine.Buffered))
 		}
 		safePoint, err := cluster.connect(&link{}).CollectGarbage(t.Context(), cluster.timestamp(10))

@@ -1,4 +1,5 @@
-// Calls on many regions run in parallel, within a limit. In virtual time each request takes a second.
+// Calls on many regions run in parallel, within a limit. In virtual time each request takes a
+// second.
 
 package client
 
@@ -57,7 +58,8 @@ func TestCallsOnManyRegionsRunInParallel(t *testing.T) {
 	var keys [][]byte
 	var pairs []Pair
 	for i := range byte(regions) {
-		keys, pairs = append(keys, []byte{'a' + i}), append(pairs, Pair{Key: []byte{'a' + i}})
+		keys = append(keys, []byte{'a' + i})
+		pairs = append(pairs, Pair{Key: []byte{'a' + i}})
 	}
 	for name, test := range map[string]struct {
 		call       func(ctx context.Context, kv Raw) error
@@ -72,7 +74,10 @@ func TestCallsOnManyRegionsRunInParallel(t *testing.T) {
 		"batch put":    {func(ctx context.Context, kv Raw) error { return kv.BatchPut(ctx, pairs) }, 3},
 		"batch delete": {func(ctx context.Context, kv Raw) error { return kv.BatchDelete(ctx, keys) }, 3},
 		"delete range": {func(ctx context.Context, kv Raw) error { return kv.DeleteRange(ctx, region.Range{}) }, 3},
-		"scan":         {func(ctx context.Context, kv Raw) error { _, err := kv.Scan(ctx, ScanOptions{}, 10); return err }, 5},
+		"scan": {func(ctx context.Context, kv Raw) error {
+			_, err := kv.Scan(ctx, ScanOptions{}, 10)
+			return err
+		}, 5},
 		"reverse scan": {func(ctx context.Context, kv Raw) error {
 			_, err := kv.Scan(ctx, ScanOptions{Reverse: true}, 10)
 			return err

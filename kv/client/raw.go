@@ -85,7 +85,8 @@ func (r Raw) Delete(ctx context.Context, key []byte) error {
 	return responseError(what, res.(*kvrpcpb.RawDeleteResponse).GetError())
 }
 
-// TTL returns the remaining time to live of key, or 0 if it never expires. found is false if the key has no value.
+// TTL returns the remaining time to live of key, or 0 if it never expires. found is false if the
+// key has no value.
 func (r Raw) TTL(ctx context.Context, key []byte) (ttl time.Duration, found bool, err error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -106,7 +107,8 @@ func (r Raw) TTL(ctx context.Context, key []byte) (ttl time.Duration, found bool
 // Swap is a write with a condition.
 type Swap struct {
 	Key []byte
-	// With ExpectAbsent the key must have no value, and Expected is ignored. Otherwise its value must equal Expected.
+	// With ExpectAbsent the key must have no value, and Expected is ignored. Otherwise its value
+	// must equal Expected.
 	ExpectAbsent bool
 	Expected     []byte
 	Value        []byte

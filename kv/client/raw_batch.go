@@ -9,8 +9,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// BatchGet returns the values of keys in their order. A key without a value gives nil; an empty value is not nil. Each region
-// is read at a different time.
+// BatchGet returns the values of keys in their order. A key without a value gives nil; an empty
+// value is not nil. Each region is read at a different time.
 func (r Raw) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -43,8 +43,8 @@ func (r Raw) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 	return values, nil
 }
 
-// BatchPut writes pairs. Of several pairs with the same key the last one counts. It sends requests of at most 512 pairs or 1
-// MiB to each region. Each request is atomic, the whole is not.
+// BatchPut writes pairs. Of several pairs with the same key the last one counts. It sends requests
+// of at most 512 pairs or 1 MiB to each region. Each request is atomic, the whole is not.
 func (r Raw) BatchPut(ctx context.Context, pairs []Pair) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()

@@ -57,13 +57,14 @@ func firstPairs(scan iter.Seq2[Pair, error], limit int) (pairs []Pair, _ error) 
 	return pairs, nil
 }
 
-// All yields all pairs of a range of any size, and ends after an error. Each page is read at a different time, within
-// DefaultTimeout if ctx has no deadline.
+// All yields all pairs of a range of any size, and ends after an error. Each page is read at a
+// different time, within DefaultTimeout if ctx has no deadline.
 func (r Raw) All(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, error] {
 	return r.c.all(ctx, r, opts, math.MaxInt)
 }
 
-// all yields the pairs of a scan, and ends after an error. The caller wants the first limit pairs: no page is requested beyond them.
+// all yields the pairs of a scan, and ends after an error. The caller wants the first limit pairs:
+// no page is requested beyond them.
 func (c *Client) all(ctx context.Context, r pageReader, opts ScanOptions, limit int) iter.Seq2[Pair, error] {
 	return func(yield func(Pair, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
@@ -181,7 +182,8 @@ func (o ScanOptions) nextRegion(r region.Range) (next []byte, more bool) {
 	return r.End, len(r.End) > 0 && (len(o.End) == 0 || bytes.Compare(r.End, o.End) < 0)
 }
 
-// DeleteRange removes all keys of a range. Each region deletes its part atomically, but at a different time.
+// DeleteRange removes all keys of a range. Each region deletes its part atomically, but at a
+// different time.
 func (r Raw) DeleteRange(ctx context.Context, keys region.Range) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -194,14 +196,16 @@ func (r Raw) DeleteRange(ctx context.Context, keys region.Range) error {
 	})
 }
 
-// Checksum is the checksum of a range. It doesn't depend on the order of the pairs or on region boundaries.
+// Checksum is the checksum of a range. It doesn't depend on the order of the pairs or on region
+// boundaries.
 type Checksum struct {
 	XOR   uint64 // the XOR of the CRC-64 (ECMA) of each key followed by its value
 	Pairs uint64
 	Bytes uint64 // the lengths of all keys and values together
 }
 
-// Checksum returns the checksum of a range in the column family "default": the protocol has no checksums of other column families.
+// Checksum returns the checksum of a range in the column family "default": the protocol has no
+// checksums of other column families.
 func (r Raw) Checksum(ctx context.Context, keys region.Range) (Checksum, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -224,8 +228,8 @@ func (r Raw) Checksum(ctx context.Context, keys region.Range) (Checksum, error) 
 	return sum, nil
 }
 
-// eachRegion sends a request to each region of a range, for the part of the range in that region. done processes a response;
-// calls are not concurrent.
+// eachRegion sends a request to each region of a range, for the part of the range in that region.
+// done processes a response; calls are not concurrent.
 func (r Raw) eachRegion(
 	ctx context.Context, what string, e effect, keys region.Range,
 	build func(part region.Range, kv *kvrpcpb.Context) request, done func(response) error,
@@ -240,7 +244,8 @@ func (r Raw) eachRegion(
 	}, []region.Range{keys})
 }
 
-// clip returns the part of a range in the region that contains its start, and the rest, if there is one.
+// clip returns the part of a range in the region that contains its start, and the rest, if there is
+// one.
 func clip(keys, r region.Range) (part, rest region.Range, more bool) {
 	upwards := ScanOptions{End: keys.End}
 	next, more := upwards.nextRegion(r)

@@ -37,13 +37,21 @@ func classify(e *errorpb.Error) errorAction {
 	switch {
 	case e.GetNotLeader() != nil:
 		leader := regionpb.ToPeer(e.GetNotLeader().GetLeader())
-		return errorAction{cause: &region.NotLeaderError{Leader: leader}, noBackoff: leader != region.Peer{}, reason: noLeader}
+		return errorAction{
+			cause:     &region.NotLeaderError{Leader: leader},
+			noBackoff: leader != region.Peer{},
+			reason:    noLeader,
+		}
 	case e.GetEpochNotMatch() != nil:
 		var current []region.Region
 		for _, r := range e.GetEpochNotMatch().GetCurrentRegions() {
 			current = append(current, regionpb.ToRegion(r))
 		}
-		return errorAction{cause: &region.EpochNotMatchError{Current: current}, noBackoff: len(current) > 0, reason: staleRegion}
+		return errorAction{
+			cause:     &region.EpochNotMatchError{Current: current},
+			noBackoff: len(current) > 0,
+			reason:    staleRegion,
+		}
 	case e.GetRegionNotFound() != nil, e.GetKeyNotInRegion() != nil, e.GetMismatchPeerId() != nil:
 		return errorAction{cause: errRegionMoved, reason: staleRegion}
 	case e.GetStoreNotMatch() != nil:

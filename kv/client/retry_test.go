@@ -19,7 +19,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// reg parses a region from "id start-end version", where "." means no bound. Its peers on stores 1 to 3 are id*10+1 to id*10+3.
+// reg parses a region from "id start-end version", where "." means no bound. Its peers on stores 1
+// to 3 are id*10+1 to id*10+3.
 func reg(text string) region.Region {
 	var bounds string
 	r := region.Region{Epoch: region.Epoch{ConfVer: 1}}
@@ -54,11 +55,14 @@ func TestEveryRegionErrorIsClassified(t *testing.T) {
 		err  *errorpb.Error
 		want errorAction
 	}{
-		{&errorpb.Error{NotLeader: &errorpb.NotLeader{}}, errorAction{cause: &region.NotLeaderError{}, reason: noLeader}},
+		{&errorpb.Error{NotLeader: &errorpb.NotLeader{}},
+			errorAction{cause: &region.NotLeaderError{}, reason: noLeader}},
 		{&errorpb.Error{EpochNotMatch: hint}, errorAction{cause: &region.EpochNotMatchError{}, reason: staleRegion}},
-		{&errorpb.Error{RegionNotFound: &errorpb.RegionNotFound{}}, errorAction{cause: errRegionMoved, reason: staleRegion}},
-		{&errorpb.Error{StoreNotMatch: &errorpb.StoreNotMatch{}}, errorAction{cause: errRegionMoved, invalidateStore: true,
-			reason: staleRegion}},
+		{&errorpb.Error{RegionNotFound: &errorpb.RegionNotFound{}},
+			errorAction{cause: errRegionMoved, reason: staleRegion}},
+		{&errorpb.Error{StoreNotMatch: &errorpb.StoreNotMatch{}},
+			errorAction{cause: errRegionMoved, invalidateStore: true,
+				reason: staleRegion}},
 		{&errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{BackoffMs: 1 << 60}}, errorAction{reason: busy,
 			backoffHint: maxBackoffHint}},
 		{&errorpb.Error{RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{}}, errorAction{permanent: true}},
@@ -158,7 +162,10 @@ func TestTimeoutErrorNamesTheLastFailure(t *testing.T) {
 		"batch put": func(ctx context.Context, kv Raw) error { return kv.BatchPut(ctx, []Pair{{Key: []byte("a")}}) },
 	} {
 		virtualtime.Test(t, func(t *testing.T) {
-			c, _ := newScriptedClient(t, &errorpb.Error{Message: "write stall", ServerIsBusy: &errorpb.ServerIsBusy{BackoffMs: 1 << 40}})
+			c, _ := newScriptedClient(t, &errorpb.Error{
+				Message:      "write stall",
+				ServerIsBusy: &errorpb.ServerIsBusy{BackoffMs: 1 << 40},
+			})
 			defer c.Close()
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			defer cancel()

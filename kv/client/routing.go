@@ -1,4 +1,5 @@
-// Routing: one attempt to send a request to a region, and the loop that retries until the region has answered.
+// Routing: one attempt to send a request to a region, and the loop that retries until the region
+// has answered.
 
 package client
 
@@ -21,15 +22,16 @@ type effect uint8
 
 const (
 	reads effect = iota // it may
-	// writes must not be sent again after a lost response: the first copy may still take effect, and the second one could
-	// overwrite what other clients wrote in between.
+	// writes must not be sent again after a lost response: the first copy may still take effect,
+	// and the second one could overwrite what other clients wrote in between.
 	writes
-	// repeatable writes may be sent twice, like the commands of transactions. After an error, an earlier copy may have taken
-	// effect, or may still do so.
+	// repeatable writes may be sent twice, like the commands of transactions. After an error, an
+	// earlier copy may have taken effect, or may still do so.
 	repeatable
 )
 
-// builder builds the request for a region. Each attempt calls it, since the region may have changed.
+// builder builds the request for a region. Each attempt calls it, since the region may have
+// changed.
 type builder func(at regionLocation, kv *kvrpcpb.Context) request
 
 // outcome is the result of one attempt: a response or an error.
@@ -46,7 +48,8 @@ type outcome struct {
 	diskFull    bool // see errorAction
 }
 
-// sendOnce sends a request to the cached leader once, and updates the cache from the response. begun is when the call began.
+// sendOnce sends a request to the cached leader once, and updates the cache from the response.
+// begun is when the call began.
 func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocation, build builder) outcome {
 	if c.followerReads {
 		if res, served := c.readFromFollower(ctx, at, build); served {
@@ -65,15 +68,20 @@ func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocatio
 	rc := c.requestContext(at)
 	req := build(at, rc)
 	req.waited = time.Since(begun)
-	// This limit stops the store from working for a client that has given up: the requests of a stream have no deadline of their own.
+	// This limit stops the store from working for a client that has given up: the requests of a
+	// stream have no deadline of their own.
 	rc.MaxExecutionDurationMs = uint64(max(1, req.timeout(ctx).Milliseconds()))
 	res, err := c.sendToLeader(ctx, at, addr, req)
 	if err != nil {
 		return c.sendFailed(ctx, at, addr, req, err)
 	}
 	if isUndetermined(res) { // its region error doesn't mean that the command had no effect
-		return outcome{err: fmt.Errorf("store %d at %s lost the command", at.Peer.StoreID, addr), retry: true, undetermined: true,
-			reason: noLeader}
+		return outcome{
+			err:          fmt.Errorf("store %d at %s lost the command", at.Peer.StoreID, addr),
+			retry:        true,
+			undetermined: true,
+			reason:       noLeader,
+		}
 	}
 	if e := res.GetRegionError(); e != nil {
 		action := classify(e)
@@ -111,8 +119,8 @@ func (c *Client) sendFailed(ctx context.Context, at regionLocation, addr string,
 		<-ctx.Done() // the store may cancel the call just before the timer of ctx fires
 	}
 	if err := c.ended(ctx); err != nil {
-		// The store may hang. Callers whose deadline is shorter than an attempt would otherwise never leave it. If it is only slow,
-		// the next store names it as the leader.
+		// The store may hang. Callers whose deadline is shorter than an attempt would otherwise
+		// never leave it. If it is only slow, the next store names it as the leader.
 		if errors.Is(err, context.DeadlineExceeded) {
 			c.markUnreachable(at)
 		}
@@ -152,7 +160,8 @@ func (c *Client) call(
 		if o.err == nil {
 			return o.res, at, nil
 		}
-		if o.err != ctx.Err() && (last == nil || !errors.Is(o.err, ctx.Err())) { // an earlier error explains more than a timeout
+		if o.err != ctx.Err() && (last == nil || !errors.Is(o.err, ctx.Err())) {
+			// an earlier error explains more than a timeout
 			last = o.err
 		}
 		switch {
@@ -168,7 +177,9 @@ func (c *Client) call(
 
 var errNoRegion = errors.New("the scheduler knows no region for the key at present (is a store running?)")
 
-func (c *Client) locateAndSend(ctx context.Context, begun time.Time, find locateFunc, build builder) (regionLocation, outcome) {
+func (c *Client) locateAndSend(
+	ctx context.Context, begun time.Time, find locateFunc, build builder,
+) (regionLocation, outcome) {
 	at, known, err := find(ctx)
 	switch {
 	case err != nil:

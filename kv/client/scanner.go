@@ -4,8 +4,9 @@
 //	page page page   page page        page             page
 //	└ being read ┘   └──── the first page of each is read ahead ────
 //
-// A scan starts without reading ahead. The more regions it has read, the more it reads ahead: a short scan sends no needless request,
-// and a long one doesn't wait for each region. Its pages grow for the same reason.
+// A scan starts without reading ahead. The more regions it has read, the more it reads ahead: a
+// short scan sends no needless request, and a long one doesn't wait for each region. Its pages grow
+// for the same reason.
 
 package client
 
@@ -15,18 +16,22 @@ import (
 	"tinykv/kv/region"
 )
 
-// The limit of a page doubles after each full page whose keys and values take at most smallPageBytes.
+// The limit of a page doubles after each full page whose keys and values take at most
+// smallPageBytes.
 const (
 	firstPagePairs = 1024
 	maxPagePairs   = 64 * 1024
 	smallPageBytes = 1 << 20
 )
 
-// pageReader reads pairs in pages: raw pairs, or those of a transaction. Its methods run concurrently.
+// pageReader reads pairs in pages: raw pairs, or those of a transaction. Its methods run
+// concurrently.
 type pageReader interface {
-	// firstRegion returns the range of the region in which a scan begins, or false if that is unknown.
+	// firstRegion returns the range of the region in which a scan begins, or false if that is
+	// unknown.
 	firstRegion(ctx context.Context, opts ScanOptions) (region.Range, bool)
-	// page returns up to limit pairs of one region, or fewer if they are large, and where the scan continues, if it does.
+	// page returns up to limit pairs of one region, or fewer if they are large, and where the scan
+	// continues, if it does.
 	page(ctx context.Context, opts ScanOptions, limit int) (pairs []Pair, next []byte, more bool, err error)
 }
 
@@ -62,7 +67,8 @@ func newScanner(c *Client, r pageReader, opts ScanOptions) *scanner {
 // more reports whether there may be another page.
 func (s *scanner) more() bool { return len(s.parts) > 0 || !s.done }
 
-// next returns the next page, which may be empty. limit is how many pairs the caller still wants; the page may hold more.
+// next returns the next page, which may be empty. limit is how many pairs the caller still wants;
+// the page may hold more.
 func (s *scanner) next(ctx context.Context, limit int) ([]Pair, error) {
 	for !s.done && len(s.parts) < s.window {
 		s.addPart(ctx)
@@ -97,8 +103,8 @@ func (s *scanner) growPages(last []Pair) {
 	}
 }
 
-// addPart divides the rest of the scan at the end of its first region. If the region is unknown, all of the rest becomes a part:
-// reading it waits for the region, or returns the error.
+// addPart divides the rest of the scan at the end of its first region. If the region is unknown,
+// all of the rest becomes a part: reading it waits for the region, or returns the error.
 func (s *scanner) addPart(ctx context.Context) {
 	part := s.rest
 	s.done = true
@@ -110,7 +116,8 @@ func (s *scanner) addPart(ctx context.Context) {
 	s.parts = append(s.parts, scanPart{opts: part})
 }
 
-// read requests a page. The region may have changed since addPart; the reader then reads the first region that is left.
+// read requests a page. The region may have changed since addPart; the reader then reads the first
+// region that is left.
 func (s *scanner) read(ctx context.Context, opts ScanOptions, limit int) <-chan page {
 	result := make(chan page, 1)
 	go func() {

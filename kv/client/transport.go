@@ -68,7 +68,8 @@ func (cs *connections) send(ctx context.Context, addr string, req request) (resp
 	if err != nil {
 		return nil, err
 	}
-	turn := s.next.Add(1) / maxFrameRequests // consecutive requests use the same connection, so that they can share a packet
+	// consecutive requests use the same connection, so that they can share a packet
+	turn := s.next.Add(1) / maxFrameRequests
 	conn := s.conns[turn%uint64(len(s.conns))]
 	if conn.frames != nil && req.frame != nil {
 		return conn.frames.send(ctx, req)

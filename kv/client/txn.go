@@ -31,8 +31,9 @@ const rollbackWait = 250 * time.Millisecond
 // optimisticAttempts is how often Run tries a transaction before it locks the keys first.
 const optimisticAttempts = 3
 
-// Txn is a transaction: it reads one snapshot of all keys, and its writes become visible together or not at all. Two transactions
-// that write the same key at the same time conflict, and one of them fails. One goroutine may use it at a time.
+// Txn is a transaction: it reads one snapshot of all keys, and its writes become visible together
+// or not at all. Two transactions that write the same key at the same time conflict, and one of
+// them fails. One goroutine may use it at a time.
 type Txn struct {
 	// Mode may be changed before Commit.
 	Mode CommitMode
@@ -63,17 +64,20 @@ func (c *Client) Begin(ctx context.Context) (*Txn, error) {
 
 // RunOptions say how RunWith deals with other transactions.
 type RunOptions struct {
-	// Pessimistic makes the transaction wait for others instead of conflicting with them, which suits keys that many clients
-	// write. Get and BatchGet call LockKeys first, as SQL's SELECT FOR UPDATE does, and Commit locks the keys that were only
-	// written. Scan, Iterate and GetCommitted lock nothing; after them, keys that were only written can still conflict.
+	// Pessimistic makes the transaction wait for others instead of conflicting with them, which
+	// suits keys that many clients write. Get and BatchGet call LockKeys first, as SQL's SELECT FOR
+	// UPDATE does, and Commit locks the keys that were only written. Scan, Iterate and GetCommitted
+	// lock nothing; after them, keys that were only written can still conflict.
 	Pessimistic bool
-	// Attempts is how often f runs at most; 0: until the context ends. After the last attempt the error is its conflict.
+	// Attempts is how often f runs at most; 0: until the context ends. After the last attempt the
+	// error is its conflict.
 	Attempts int
 }
 
-// Run runs f in a transaction and commits it. If that conflicts with another transaction, it begins again with a new one, until ctx
-// ends. So f may run several times, and should have no effect outside of the transaction. If f returns an error, the transaction is
-// rolled back; f must return the errors of the transaction, so that Run can begin again.
+// Run runs f in a transaction and commits it. If that conflicts with another transaction, it begins
+// again with a new one, until ctx ends. So f may run several times, and should have no effect
+// outside of the transaction. If f returns an error, the transaction is rolled back; f must return
+// the errors of the transaction, so that Run can begin again.
 //
 // A transaction that keeps losing conflicts doesn't starve. After three of them, Run locks the keys
 // that f has written before it calls f again. The snapshot is taken after these locks.
@@ -138,7 +142,8 @@ func (t *Txn) lockFirst(ctx context.Context, keys [][]byte) (err error) {
 // reader returns what the transaction sees now.
 func (t *Txn) reader() *percolator.Transaction { return t.core.AsOf(t.readTS) }
 
-// IsConflict reports whether a transaction has failed because of others, and may succeed when it begins again.
+// IsConflict reports whether a transaction has failed because of others, and may succeed when it
+// begins again.
 func IsConflict(err error) bool {
 	if errors.Is(err, ErrUndetermined) { // it might commit twice
 		return false
@@ -159,7 +164,8 @@ func (t *Txn) Get(ctx context.Context, key []byte) (value []byte, found bool, er
 	return value, found, err
 }
 
-// BatchGet returns the values of keys in their order. A key without a value gives nil; an empty value is not nil.
+// BatchGet returns the values of keys in their order. A key without a value gives nil; an empty
+// value is not nil.
 func (t *Txn) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -183,9 +189,10 @@ func (t *Txn) batchGet(ctx context.Context, keys [][]byte) (map[string][]byte, e
 	return t.reader().BatchGet(ctx, keys)
 }
 
-// GetCommitted returns the value of key in the snapshot, without the transaction's own writes, and the timestamp at which that value
-// was committed. The timestamp is 0 if the key has no value. Every Set changes it, even one of the same value, so it can serve as
-// the version in a compare-and-swap that spans two transactions.
+// GetCommitted returns the value of key in the snapshot, without the transaction's own writes, and
+// the timestamp at which that value was committed. The timestamp is 0 if the key has no value.
+// Every Set changes it, even one of the same value, so it can serve as the version in a
+// compare-and-swap that spans two transactions.
 func (t *Txn) GetCommitted(ctx context.Context, key []byte) (value []byte, commitTS uint64, err error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -193,19 +200,22 @@ func (t *Txn) GetCommitted(ctx context.Context, key []byte) (value []byte, commi
 	return t.reader().GetCommitted(ctx, key)
 }
 
-// Set gives key a value when the transaction commits. Error: the transaction writes too much, or has ended.
+// Set gives key a value when the transaction commits. Error: the transaction writes too much, or
+// has ended.
 func (t *Txn) Set(key, value []byte) error { return t.core.Set(key, value) }
 
 // Delete removes key when the transaction commits.
 func (t *Txn) Delete(key []byte) error { return t.core.Delete(key) }
 
-// LockAtCommit makes keys that the transaction has only read conflict as if it had written them: Commit fails if another
-// transaction has written or locked one of them since this one began. That prevents write skew. The call sends nothing and never
-// waits. It has no effect on a key of LockKeys, which must be read after that call. Errors come from Set.
+// LockAtCommit makes keys that the transaction has only read conflict as if it had written them:
+// Commit fails if another transaction has written or locked one of them since this one began. That
+// prevents write skew. The call sends nothing and never waits. It has no effect on a key of
+// LockKeys, which must be read after that call. Errors come from Set.
 func (t *Txn) LockAtCommit(keys ...[]byte) error { return t.core.LockAtCommit(keys...) }
 
-// LockKeys locks keys until the transaction ends. It waits for other transactions that have locked any of them. Then the
-// transaction sees the newest values of these keys, and can't conflict there. After an error, roll the transaction back.
+// LockKeys locks keys until the transaction ends. It waits for other transactions that have locked
+// any of them. Then the transaction sees the newest values of these keys, and can't conflict there.
+// After an error, roll the transaction back.
 //
 // One call locks its keys in their sort order. A transaction that locks only in that order never
 // gets ErrDeadlock: in a deadlock, another transaction gives way.
@@ -216,9 +226,9 @@ func (t *Txn) LockKeys(ctx context.Context, keys ...[]byte) error {
 	return t.core.LockKeys(ctx, keys...)
 }
 
-// Commit makes the writes visible, all at once. After an error nothing is written, except after ErrUndetermined: then the
-// transaction may be committed, on all keys or on none. Errors: txn.WriteConflictError, if another transaction has written a key
-// since this one began; see Run.
+// Commit makes the writes visible, all at once. After an error nothing is written, except after
+// ErrUndetermined: then the transaction may be committed, on all keys or on none. Errors:
+// txn.WriteConflictError, if another transaction has written a key since this one began; see Run.
 func (t *Txn) Commit(ctx context.Context) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()

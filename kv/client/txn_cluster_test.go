@@ -1,5 +1,5 @@
-// A cluster in memory for transactions, in virtual time: real servers over one engine, and a network with a latency, on which clients
-// die.
+// A cluster in memory for transactions, in virtual time: real servers over one engine, and a
+// network with a latency, on which clients die.
 
 package client_test
 
@@ -31,7 +31,8 @@ import (
 	"tinykv/proto/pdpb"
 )
 
-// latency of a request to a store. The scheduler answers at once. So the time of a call is the number of its round trips.
+// latency of a request to a store. The scheduler answers at once. So the time of a call is the
+// number of its round trips.
 const latency = 10 * time.Millisecond
 
 // txnCluster is a testCluster whose stores have transactions.
@@ -179,10 +180,12 @@ func (s storeStorage) region(rc *kvrpcpb.Context) (region.Region, error) {
 // link is the network between one client and the stores.
 type link struct {
 	sent atomic.Int64 // requests
-	// last is the number of the last request before the client dies, or 0. With lost, that request doesn't arrive either.
+	// last is the number of the last request before the client dies, or 0. With lost, that request
+	// doesn't arrive either.
 	last int64
 	lost bool
-	// arrives reports whether a request reaches its store before the client dies. nil: all requests do.
+	// arrives reports whether a request reaches its store before the client dies. nil: all requests
+	// do.
 	arrives func(req any) bool
 
 	// answer may change a response, or lose it by returning an error. nil: it does neither.
@@ -196,7 +199,12 @@ var errDead = status.Error(codes.Unavailable, "this client is dead")
 
 // intercept implements grpc.UnaryClientInterceptor.
 func (l *link) intercept(
-	ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption,
+	ctx context.Context,
+	method string,
+	req, reply any,
+	conn *grpc.ClientConn,
+	invoke grpc.UnaryInvoker,
+	opts ...grpc.CallOption,
 ) error {
 	if _, toStore := req.(interface{ GetContext() *kvrpcpb.Context }); !toStore {
 		return invoke(ctx, method, req, reply, conn, opts...)
@@ -224,7 +232,9 @@ func (l *link) intercept(
 // connect returns a client on a link of its own.
 func (cluster *txnCluster) connect(l *link) *client.Client {
 	cluster.t.Helper()
-	return cluster.client(cluster.t, client.Options{DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(l.intercept)}})
+	return cluster.client(cluster.t, client.Options{
+		DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(l.intercept)},
+	})
 }
 
 // put commits pairs of a key and a value.

@@ -1,4 +1,5 @@
-// A commit whose client dies halfway, for tests and for people who want to see what other clients do about its locks.
+// A commit whose client dies halfway, for tests and for people who want to see what other clients
+// do about its locks.
 
 package client
 
@@ -13,14 +14,17 @@ type CommitPhase uint8
 
 // The phases after which a client can die.
 const (
-	Prewrite      CommitPhase = iota + 1 // all keys are locked; other clients roll the transaction back when its locks have expired
-	CommitPrimary                        // the primary is committed, and so is the transaction; other clients commit the other keys
+	// All keys are locked; other clients roll the transaction back when its locks have expired.
+	Prewrite CommitPhase = iota + 1
+	// The primary is committed, and so is the transaction; other clients commit the other keys.
+	CommitPrimary
 )
 
 var errDied = fmt.Errorf("%w: the client has died", ErrUndetermined)
 
-// CommitAndDie commits in two phases, but sends nothing after the given one, as if the process had been killed there. It returns nil
-// if the commit got that far, and otherwise the errors of Commit. The transaction has ended in any case.
+// CommitAndDie commits in two phases, but sends nothing after the given one, as if the process had
+// been killed there. It returns nil if the commit got that far, and otherwise the errors of Commit.
+// The transaction has ended in any case.
 func (t *Txn) CommitAndDie(ctx context.Context, after CommitPhase) error {
 	t.Mode, t.stores.diesAfter = TwoPhase, after
 	if err := t.Commit(ctx); !errors.Is(err, errDied) {
@@ -35,8 +39,11 @@ type mortalStores struct {
 	diesAfter CommitPhase // 0: never
 }
 
-// CommitPrimary implements percolator.Cluster. After ErrUndetermined, a transaction leaves its locks as they are.
-func (s *mortalStores) CommitPrimary(ctx context.Context, keys [][]byte, startTS, commitTS uint64) (rest [][]byte, err error) {
+// CommitPrimary implements percolator.Cluster. After ErrUndetermined, a transaction leaves its
+// locks as they are.
+func (s *mortalStores) CommitPrimary(
+	ctx context.Context, keys [][]byte, startTS, commitTS uint64,
+) (rest [][]byte, err error) {
 	switch s.diesAfter {
 	case Prewrite:
 		return nil, errDied

@@ -1,4 +1,5 @@
-// Clients that die at each request of a transaction, while others use its keys. Regions that split and leaders that change in between.
+// Clients that die at each request of a transaction, while others use its keys. Regions that split
+// and leaders that change in between.
 
 package client_test
 
@@ -35,13 +36,17 @@ func readAll(t *testing.T, txn *client.Txn) string {
 	t.Helper()
 	value := get(t, txn, crashKeys[0])
 	for _, key := range crashKeys[1:] {
-		assert.Equal(t, value, get(t, txn, key), "the transaction is visible in part, on %s or on %s", key, crashKeys[0])
+		assert.Equal(t, value, get(t, txn, key), "the transaction is visible in part, on %s or on %s",
+			key, crashKeys[0])
 	}
 	return value
 }
 
-// eachRequest runs a test for request 1, 2, ... of a commit, until the commit no longer reaches that request.
-func eachRequest(t *testing.T, test func(t *testing.T, cluster *txnCluster, mode client.CommitMode, request int64) (reached bool)) {
+// eachRequest runs a test for request 1, 2, ... of a commit, until the commit no longer reaches
+// that request.
+func eachRequest(
+	t *testing.T, test func(t *testing.T, cluster *txnCluster, mode client.CommitMode, request int64) (reached bool),
+) {
 	for name, mode := range modes {
 		for request, reached := int64(1), true; reached; request++ {
 			inVirtualTime(t, []string{"g", "p"}, func(t *testing.T, cluster *txnCluster) {
@@ -115,9 +120,11 @@ func TestOutcomeDependsOnTheLastStepOfADeadClient(t *testing.T) {
 		arrives func(req any) bool
 		want    []string // what others read then, by kind of transaction
 	}{
-		{"the prewrite of the primary", func(req any) bool { return prewrites(req) && primary(req) }, []string{"old", "old", "old"}},
+		{"the prewrite of the primary", func(req any) bool { return prewrites(req) && primary(req) },
+			[]string{"old", "old", "old"}},
 		{"the prewrite of the secondary", prewrites, []string{"old", "new", "old"}},
-		{"the commit of the primary", func(req any) bool { return prewrites(req) || primary(req) }, []string{"new", "new", "new"}},
+		{"the commit of the primary", func(req any) bool { return prewrites(req) || primary(req) },
+			[]string{"new", "new", "new"}},
 	} {
 		for i, kind := range kinds {
 			t.Run(kind+" transaction, after "+dies.after, func(t *testing.T) {
@@ -156,7 +163,8 @@ func TestCommitSurvivesASplitAndANewLeaderAtEachRequest(t *testing.T) {
 		c := cluster.connect(l)
 		readAll(t, begin(t, c)) // so that the client knows the regions
 		before := l.sent.Load()
-		l.at, l.event = before+request, func() {
+		l.at = before + request
+		l.event = func() {
 			cluster.split(string(txnKey("aa")), 10)
 			cluster.split(string(txnKey("j")), 11)
 			cluster.transfer("b", 2)
@@ -248,7 +256,8 @@ func TestTransactionStaysAtomicIfARepeatedCommitFails(t *testing.T) {
 	})
 }
 
-// The store of x allows an async commit, 5 seconds from now. The store of the primary demands two phases.
+// The store of x allows an async commit, 5 seconds from now. The store of the primary demands two
+// phases.
 func TestFallbackToTwoPhasesCommitsAboveAReadOfTheFuture(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})

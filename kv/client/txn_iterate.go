@@ -14,8 +14,8 @@ import (
 	"tinykv/kv/txn"
 )
 
-// Iterate yields the pairs of a range of any size, and ends after an error. It doesn't see writes that the transaction makes
-// during the iteration.
+// Iterate yields the pairs of a range of any size, and ends after an error. It doesn't see writes
+// that the transaction makes during the iteration.
 func (t *Txn) Iterate(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, error] {
 	changes, err := t.beginScan(opts)
 	if err != nil {
@@ -24,14 +24,15 @@ func (t *Txn) Iterate(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, err
 	return merge(opts, changes, t.c.all(ctx, snapshotReader{t.c, t.reader().Snapshot}, opts, math.MaxInt))
 }
 
-// IterateAt yields the pairs of a range as of a timestamp of the scheduler, and ends after an error. The stores refuse it once the
-// safe point has passed the timestamp: see HoldSafePoint of the scheduler's client.
+// IterateAt yields the pairs of a range as of a timestamp of the scheduler, and ends after an
+// error. The stores refuse it once the safe point has passed the timestamp: see HoldSafePoint of
+// the scheduler's client.
 func (c *Client) IterateAt(ctx context.Context, ts uint64, opts ScanOptions) iter.Seq2[Pair, error] {
 	return c.all(ctx, snapshotReader{c, percolator.Snapshot{Cluster: txnStores{c}, TS: ts}}, opts, math.MaxInt)
 }
 
-// Scan returns the first pairs of a range, at most limit of them, and asks the stores for no more than it needs. A negative limit
-// is an error.
+// Scan returns the first pairs of a range, at most limit of them, and asks the stores for no more
+// than it needs. A negative limit is an error.
 func (t *Txn) Scan(ctx context.Context, opts ScanOptions, limit int) ([]Pair, error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -117,7 +118,9 @@ func (r snapshotReader) firstRegion(ctx context.Context, opts ScanOptions) (regi
 }
 
 // page implements pageReader.
-func (r snapshotReader) page(ctx context.Context, opts ScanOptions, limit int) (pairs []Pair, next []byte, more bool, err error) {
+func (r snapshotReader) page(
+	ctx context.Context, opts ScanOptions, limit int,
+) (pairs []Pair, next []byte, more bool, err error) {
 	page, err := r.snapshot.Scan(ctx, txn.ScanOptions{
 		Start: opts.Start, End: opts.End, Limit: uint32(limit), KeyOnly: opts.KeyOnly, Reverse: opts.Reverse,
 	})

@@ -13,7 +13,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// toTxnError returns the error of package txn for the first key error, or nil. startTS is the transaction that the request was about.
+// toTxnError returns the error of package txn for the first key error, or nil. startTS is the
+// transaction that the request was about.
 func toTxnError(startTS uint64, errs ...*kvrpcpb.KeyError) error {
 	if len(errs) == 0 {
 		return nil
@@ -31,7 +32,10 @@ func toTxnError(startTS uint64, errs ...*kvrpcpb.KeyError) error {
 	case e.GetCommitTsExpired() != nil:
 		c := e.GetCommitTsExpired()
 		return &txn.CommitTSExpiredError{
-			StartTS: c.GetStartTs(), CommitTS: c.GetAttemptedCommitTs(), MinCommitTS: c.GetMinCommitTs(), Key: c.GetKey(),
+			StartTS:     c.GetStartTs(),
+			CommitTS:    c.GetAttemptedCommitTs(),
+			MinCommitTS: c.GetMinCommitTs(),
+			Key:         c.GetKey(),
 		}
 	case e.GetTxnNotFound() != nil:
 		return &txn.TxnNotFoundError{StartTS: startTS, Primary: e.GetTxnNotFound().GetPrimaryKey()}
@@ -40,9 +44,11 @@ func toTxnError(startTS uint64, errs ...*kvrpcpb.KeyError) error {
 		return &txn.PrimaryMismatchError{Key: l.GetKey(), Lock: toLock(l)}
 	case e.GetDeadlock() != nil:
 		d := e.GetDeadlock()
-		return fmt.Errorf("%w: transaction %d has locked key %s and waits for this one", ErrDeadlock, d.GetLockTs(), quoteKey(d.GetLockKey()))
+		return fmt.Errorf("%w: transaction %d has locked key %s and waits for this one",
+			ErrDeadlock, d.GetLockTs(), quoteKey(d.GetLockKey()))
 	case e.GetRetryable() != "",
-		strings.HasPrefix(e.GetAbort(), "PessimisticLockNotFound"), strings.HasPrefix(e.GetAbort(), "PessimisticLockRolledBack"):
+		strings.HasPrefix(e.GetAbort(), "PessimisticLockNotFound"), strings.HasPrefix(e.GetAbort(),
+			"PessimisticLockRolledBack"):
 		return &txn.TxnLockNotFoundError{StartTS: startTS}
 	case strings.HasPrefix(e.GetAbort(), txn.ErrResultTooLarge.Error()):
 		return fmt.Errorf("%w: %s", ErrTooLarge, e.GetAbort())
@@ -76,7 +82,10 @@ func toTxnPairs(messages []*kvrpcpb.KvPair) []txn.Pair {
 }
 
 var operations = map[txn.Op]kvrpcpb.Op{
-	txn.OpPut: kvrpcpb.Op_Put, txn.OpDelete: kvrpcpb.Op_Del, txn.OpLock: kvrpcpb.Op_Lock, txn.OpInsert: kvrpcpb.Op_Insert,
+	txn.OpPut:            kvrpcpb.Op_Put,
+	txn.OpDelete:         kvrpcpb.Op_Del,
+	txn.OpLock:           kvrpcpb.Op_Lock,
+	txn.OpInsert:         kvrpcpb.Op_Insert,
 	txn.OpCheckNotExists: kvrpcpb.Op_CheckNotExists,
 }
 
@@ -88,13 +97,18 @@ func fromPrewrite(kv *kvrpcpb.Context, req txn.PrewriteRequest, part []txn.Mutat
 		TryOnePc: req.OnePC && len(part) == len(req.Mutations), MaxCommitTs: req.MaxCommitTS,
 	}
 	for i, mutation := range part {
-		m.Mutations = append(m.Mutations, &kvrpcpb.Mutation{Op: operations[mutation.Op], Key: mutation.Key, Value: mutation.Value})
+		m.Mutations = append(m.Mutations,
+			&kvrpcpb.Mutation{Op: operations[mutation.Op], Key: mutation.Key, Value: mutation.Value})
 		if req.ForUpdateTS > 0 {
-			m.PessimisticActions = append(m.PessimisticActions, kvrpcpb.PrewriteRequest_PessimisticAction(mutation.Check))
+			m.PessimisticActions = append(m.PessimisticActions,
+				kvrpcpb.PrewriteRequest_PessimisticAction(mutation.Check))
 		}
 		if mutation.ForUpdateTS > 0 {
 			m.ForUpdateTsConstraints = append(m.ForUpdateTsConstraints,
-				&kvrpcpb.PrewriteRequest_ForUpdateTSConstraint{Index: uint32(i), ExpectedForUpdateTs: mutation.ForUpdateTS})
+				&kvrpcpb.PrewriteRequest_ForUpdateTSConstraint{
+					Index:               uint32(i),
+					ExpectedForUpdateTs: mutation.ForUpdateTS,
+				})
 		}
 		if bytes.Equal(mutation.Key, req.Primary) {
 			m.Secondaries = req.Secondaries
@@ -103,13 +117,21 @@ func fromPrewrite(kv *kvrpcpb.Context, req txn.PrewriteRequest, part []txn.Mutat
 	return m
 }
 
-// fromLockRequest returns the message for a part of a request for pessimistic locks, which has Force. The store may keep it in its
-// queue for as long as it likes.
+// fromLockRequest returns the message for a part of a request for pessimistic locks, which has
+// Force. The store may keep it in its queue for as long as it likes.
 func fromLockRequest(kv *kvrpcpb.Context, req txn.LockRequest, part []txn.LockKey) *kvrpcpb.PessimisticLockRequest {
 	m := &kvrpcpb.PessimisticLockRequest{
-		Context: kv, PrimaryLock: req.Primary, StartVersion: req.StartTS, LockTtl: req.TTL, ForUpdateTs: req.ForUpdateTS,
-		MinCommitTs: req.MinCommitTS, ReturnValues: req.ReturnValues, LockOnlyIfExists: req.OnlyIfExists, IsFirstLock: req.First,
-		WakeUpMode: kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock, WaitTimeout: math.MaxInt64,
+		Context:          kv,
+		PrimaryLock:      req.Primary,
+		StartVersion:     req.StartTS,
+		LockTtl:          req.TTL,
+		ForUpdateTs:      req.ForUpdateTS,
+		MinCommitTs:      req.MinCommitTS,
+		ReturnValues:     req.ReturnValues,
+		LockOnlyIfExists: req.OnlyIfExists,
+		IsFirstLock:      req.First,
+		WakeUpMode:       kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock,
+		WaitTimeout:      math.MaxInt64,
 	}
 	for _, k := range part {
 		mutation := &kvrpcpb.Mutation{Op: kvrpcpb.Op_PessimisticLock, Key: k.Key}

@@ -1,4 +1,5 @@
-// What applications add to plain transactions: locks at the commit, commit timestamps, limits, and the options of RunWith.
+// What applications add to plain transactions: locks at the commit, commit timestamps, limits, and
+// the options of RunWith.
 
 package client_test
 
@@ -84,7 +85,8 @@ func TestCommitTimestampIsThatOfTheLastWrite(t *testing.T) {
 
 func TestScanReturnsTheFirstPairsOfIterate(t *testing.T) {
 	inVirtualTime(t, []string{"e", "k"}, func(t *testing.T, cluster *txnCluster) {
-		c, random := cluster.connect(&link{}), rand.New(rand.NewPCG(1, 2))
+		c := cluster.connect(&link{})
+		random := rand.New(rand.NewPCG(1, 2))
 		key := func() []byte { return []byte{byte('a' + random.IntN(16))} }
 		for range 100 {
 			txn := begin(t, c)
@@ -92,7 +94,8 @@ func TestScanReturnsTheFirstPairsOfIterate(t *testing.T) {
 				require.NoError(t, txn.Set(key(), key()))
 				require.NoError(t, txn.Delete(key()))
 			}
-			opts, limit := client.ScanOptions{Start: key(), Reverse: random.IntN(2) == 0}, random.IntN(6)
+			opts := client.ScanOptions{Start: key(), Reverse: random.IntN(2) == 0}
+			limit := random.IntN(6)
 			var want []client.Pair
 			for pair, err := range txn.Iterate(t.Context(), opts) {
 				require.NoError(t, err)
@@ -143,12 +146,13 @@ func TestPessimisticRunNeedsOneAttempt(t *testing.T) {
 		var all sync.WaitGroup
 		for range 8 {
 			all.Go(func() {
-				assert.NoError(t, c.RunWith(t.Context(), client.RunOptions{Pessimistic: true, Attempts: 1}, func(txn *client.Txn) error {
-					if err := increment(t, txn, "count"); err != nil {
-						return err
-					}
-					return set(txn, "written only", "1")
-				}))
+				assert.NoError(t, c.RunWith(t.Context(), client.RunOptions{Pessimistic: true, Attempts: 1},
+					func(txn *client.Txn) error {
+						if err := increment(t, txn, "count"); err != nil {
+							return err
+						}
+						return set(txn, "written only", "1")
+					}))
 			})
 		}
 		all.Wait()

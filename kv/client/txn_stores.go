@@ -1,4 +1,5 @@
-// The stores and the scheduler as a transaction uses them: each command goes to the regions of its keys.
+// The stores and the scheduler as a transaction uses them: each command goes to the regions of its
+// keys.
 
 package client
 
@@ -43,7 +44,11 @@ func txnKey(key []byte) []byte { return memcomparable.Encode(key) }
 
 // onKeys sends a repeatable command to the regions of the keys.
 func (s txnStores) onKeys(
-	ctx context.Context, what string, startTS uint64, keys [][]byte, build func(keys [][]byte, kv *kvrpcpb.Context) request,
+	ctx context.Context,
+	what string,
+	startTS uint64,
+	keys [][]byte,
+	build func(keys [][]byte, kv *kvrpcpb.Context) request,
 	done func(response) error,
 ) error {
 	return run(ctx, s.c, job[[]byte]{
@@ -64,13 +69,20 @@ func nothing(response) error { return nil }
 
 // BatchGet implements percolator.Cluster.
 func (s txnStores) BatchGet(ctx context.Context, keys [][]byte, read txn.Read) (pairs []txn.Pair, err error) {
-	err = s.onKeys(ctx, fmt.Sprintf("get %s", describeKeys(keys)), read.TS, keys, func(keys [][]byte, kv *kvrpcpb.Context) request {
-		kv.ResolvedLocks, kv.CommittedLocks = read.Resolved, read.Committed
-		return kvBatchGet(&kvrpcpb.BatchGetRequest{Context: kv, Keys: keys, Version: read.TS, NeedCommitTs: read.NeedCommitTS})
-	}, func(res response) error {
-		pairs = append(pairs, toTxnPairs(res.(*kvrpcpb.BatchGetResponse).GetPairs())...)
-		return nil
-	})
+	err = s.onKeys(ctx, fmt.Sprintf("get %s", describeKeys(keys)), read.TS, keys,
+		func(keys [][]byte, kv *kvrpcpb.Context) request {
+			kv.ResolvedLocks = read.Resolved
+			kv.CommittedLocks = read.Committed
+			return kvBatchGet(&kvrpcpb.BatchGetRequest{
+				Context:      kv,
+				Keys:         keys,
+				Version:      read.TS,
+				NeedCommitTs: read.NeedCommitTS,
+			})
+		}, func(res response) error {
+			pairs = append(pairs, toTxnPairs(res.(*kvrpcpb.BatchGetResponse).GetPairs())...)
+			return nil
+		})
 	return pairs, err
 }
 
@@ -103,7 +115,8 @@ func (s txnStores) scanRegion(ctx context.Context, options txn.ScanOptions, read
 	}
 	page := percolator.Page{Pairs: toTxnPairs(res.(*kvrpcpb.ScanResponse).GetPairs())}
 	if n := len(page.Pairs); n >= int(options.Limit) { // the region can have more
-		page.Next, page.More = opts.after(page.Pairs[n-1].Key), true
+		page.Next = opts.after(page.Pairs[n-1].Key)
+		page.More = true
 		return page, nil
 	}
 	keys, err := userRange(at.Region.Range)
@@ -143,7 +156,8 @@ func userBound(bound []byte) ([]byte, error) {
 	}
 	key, rest, err := memcomparable.Decode(bound)
 	if err != nil || len(rest) > 0 {
-		return nil, fmt.Errorf("%w: a scan of transactions can't pass the region that begins at the raw key %s", ErrRefused, quoteKey(bound))
+		return nil, fmt.Errorf("%w: a scan of transactions can't pass the region that begins at the raw key %s",
+			ErrRefused, quoteKey(bound))
 	}
 	return key, nil
 }
@@ -162,7 +176,8 @@ func (s txnStores) Prewrite(ctx context.Context, req txn.PrewriteRequest) (resul
 		done: func(part []txn.Mutation, res response) error {
 			got := res.(*kvrpcpb.PrewriteResponse)
 			p := percolator.Part{Mutations: part}
-			p.MinCommitTS, p.OnePCCommitTS = got.GetMinCommitTs(), got.GetOnePcCommitTs()
+			p.MinCommitTS = got.GetMinCommitTs()
+			p.OnePCCommitTS = got.GetOnePcCommitTs()
 			for _, e := range got.GetErrors() {
 				err := toTxnError(req.StartTS, e)
 				var locked *txn.KeyIsLockedError
@@ -185,7 +200,9 @@ func (s txnStores) Prewrite(ctx context.Context, req txn.PrewriteRequest) (resul
 }
 
 // CommitPrimary implements percolator.Cluster.
-func (s txnStores) CommitPrimary(ctx context.Context, keys [][]byte, startTS, commitTS uint64) (rest [][]byte, err error) {
+func (s txnStores) CommitPrimary(
+	ctx context.Context, keys [][]byte, startTS, commitTS uint64,
+) (rest [][]byte, err error) {
 	primary := txnKey(keys[0])
 	res, _, err := s.c.call(ctx, "commit the primary "+quoteKey(keys[0]), repeatable, s.c.atKey(primary),
 		func(at regionLocation, kv *kvrpcpb.Context) request {
@@ -199,7 +216,12 @@ func (s txnStores) CommitPrimary(ctx context.Context, keys [][]byte, startTS, co
 					rest = append(rest, key)
 				}
 			}
-			return kvCommit(&kvrpcpb.CommitRequest{Context: kv, StartVersion: startTS, Keys: here, CommitVersion: commitTS})
+			return kvCommit(&kvrpcpb.CommitRequest{
+				Context:       kv,
+				StartVersion:  startTS,
+				Keys:          here,
+				CommitVersion: commitTS,
+			})
 		})
 	if err == nil {
 		err = toTxnError(startTS, keyErrors(res)...)
@@ -216,9 +238,10 @@ func (s txnStores) Commit(ctx context.Context, keys [][]byte, startTS, commitTS 
 
 // Rollback implements percolator.Cluster.
 func (s txnStores) Rollback(ctx context.Context, keys [][]byte, startTS uint64) error {
-	return s.onKeys(ctx, "roll back "+describeKeys(keys), startTS, keys, func(keys [][]byte, kv *kvrpcpb.Context) request {
-		return kvBatchRollback(&kvrpcpb.BatchRollbackRequest{Context: kv, StartVersion: startTS, Keys: keys})
-	}, nothing)
+	return s.onKeys(ctx, "roll back "+describeKeys(keys), startTS, keys,
+		func(keys [][]byte, kv *kvrpcpb.Context) request {
+			return kvBatchRollback(&kvrpcpb.BatchRollbackRequest{Context: kv, StartVersion: startTS, Keys: keys})
+		}, nothing)
 }
 
 // Heartbeat implements percolator.Cluster.
@@ -236,9 +259,15 @@ func (s txnStores) CheckStatus(ctx context.Context, req txn.StatusRequest) (stat
 	err = s.onKeys(ctx, fmt.Sprintf("check transaction %d", req.StartTS), req.StartTS, [][]byte{req.Primary},
 		func(_ [][]byte, kv *kvrpcpb.Context) request {
 			return kvCheckTxnStatus(&kvrpcpb.CheckTxnStatusRequest{
-				Context: kv, PrimaryKey: req.Primary, LockTs: req.StartTS, CallerStartTs: req.CallerStartTS, CurrentTs: req.CurrentTS,
-				RollbackIfNotExist: req.RollbackIfNotExist, ForceSyncCommit: req.ForceSyncCommit,
-				ResolvingPessimisticLock: req.ResolvingPessimisticLock, VerifyIsPrimary: req.VerifyIsPrimary,
+				Context:                  kv,
+				PrimaryKey:               req.Primary,
+				LockTs:                   req.StartTS,
+				CallerStartTs:            req.CallerStartTS,
+				CurrentTs:                req.CurrentTS,
+				RollbackIfNotExist:       req.RollbackIfNotExist,
+				ForceSyncCommit:          req.ForceSyncCommit,
+				ResolvingPessimisticLock: req.ResolvingPessimisticLock,
+				VerifyIsPrimary:          req.VerifyIsPrimary,
 			})
 		}, func(res response) error {
 			got := res.(*kvrpcpb.CheckTxnStatusResponse)
@@ -253,10 +282,16 @@ func (s txnStores) CheckStatus(ctx context.Context, req txn.StatusRequest) (stat
 }
 
 // CheckSecondaryLocks implements percolator.Cluster.
-func (s txnStores) CheckSecondaryLocks(ctx context.Context, keys [][]byte, startTS uint64) (status txn.SecondaryStatus, err error) {
+func (s txnStores) CheckSecondaryLocks(
+	ctx context.Context, keys [][]byte, startTS uint64,
+) (status txn.SecondaryStatus, err error) {
 	err = s.onKeys(ctx, fmt.Sprintf("check transaction %d", startTS), startTS, keys,
 		func(keys [][]byte, kv *kvrpcpb.Context) request {
-			return kvCheckSecondaryLocks(&kvrpcpb.CheckSecondaryLocksRequest{Context: kv, StartVersion: startTS, Keys: keys})
+			return kvCheckSecondaryLocks(&kvrpcpb.CheckSecondaryLocksRequest{
+				Context:      kv,
+				StartVersion: startTS,
+				Keys:         keys,
+			})
 		}, func(res response) error {
 			got := res.(*kvrpcpb.CheckSecondaryLocksResponse)
 			status.CommitTS = max(status.CommitTS, got.GetCommitTs())
@@ -272,7 +307,12 @@ func (s txnStores) CheckSecondaryLocks(ctx context.Context, keys [][]byte, start
 func (s txnStores) Resolve(ctx context.Context, keys [][]byte, startTS, commitTS uint64) error {
 	return s.onKeys(ctx, fmt.Sprintf("end transaction %d", startTS), startTS, keys,
 		func(keys [][]byte, kv *kvrpcpb.Context) request {
-			return kvResolveLock(&kvrpcpb.ResolveLockRequest{Context: kv, StartVersion: startTS, CommitVersion: commitTS, Keys: keys})
+			return kvResolveLock(&kvrpcpb.ResolveLockRequest{
+				Context:       kv,
+				StartVersion:  startTS,
+				CommitVersion: commitTS,
+				Keys:          keys,
+			})
 		}, nothing)
 }
 

@@ -19,7 +19,11 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-var modes = map[string]client.CommitMode{"one phase": client.OnePhase, "async commit": client.AsyncCommit, "two phases": client.TwoPhase}
+var modes = map[string]client.CommitMode{
+	"one phase":    client.OnePhase,
+	"async commit": client.AsyncCommit,
+	"two phases":   client.TwoPhase,
+}
 
 func TestTransactionIsVisibleAtOnceInAllRegions(t *testing.T) {
 	for name, mode := range modes {
@@ -66,7 +70,9 @@ func TestRunRepeatsConflictingTransactions(t *testing.T) {
 		for range clients {
 			all.Go(func() {
 				for range each {
-					assert.NoError(t, c.Run(t.Context(), func(txn *client.Txn) error { return increment(t, txn, "count") }))
+					assert.NoError(t, c.Run(t.Context(), func(txn *client.Txn) error {
+						return increment(t, txn, "count")
+					}))
 				}
 			})
 		}
@@ -101,10 +107,12 @@ func TestRunReturnsTheErrorOfItsFunctionAndWritesNothing(t *testing.T) {
 	})
 }
 
-// The costs of a transaction that only writes: round trips that its client waits for, requests to stores (background requests
-// included), timestamps, and log entries.
+// The costs of a transaction that only writes: round trips that its client waits for, requests to
+// stores (background requests included), timestamps, and log entries.
 func TestCostsOfATransaction(t *testing.T) {
-	oneKey, oneRegion, twoRegions := []string{"a"}, []string{"a", "b", "c", "d"}, []string{"a", "b", "x", "y"}
+	oneKey := []string{"a"}
+	oneRegion := []string{"a", "b", "c", "d"}
+	twoRegions := []string{"a", "b", "x", "y"}
 	type costs struct{ roundTrips, requests, timestamps, entries int }
 	for _, c := range []struct {
 		name string
@@ -140,7 +148,10 @@ func TestCostsOfATransaction(t *testing.T) {
 				got := costs{roundTrips: int(time.Since(start) / latency)}
 				time.Sleep(time.Second)
 				got.requests = int(l.sent.Load() - before)
-				cluster.set(func() { got.timestamps, got.entries = cluster.allTS, cluster.entries })
+				cluster.set(func() {
+					got.timestamps = cluster.allTS
+					got.entries = cluster.entries
+				})
 				assert.Equal(t, c.want, got)
 			})
 		})
@@ -269,7 +280,9 @@ func TestCloseWhileTransactionsCommit(t *testing.T) {
 			all.Go(func() {
 				var err error
 				for err == nil {
-					err = c.Run(t.Context(), func(txn *client.Txn) error { return set(txn, fmt.Sprint("a", id), "", fmt.Sprint("x", id), "") })
+					err = c.Run(t.Context(), func(txn *client.Txn) error {
+						return set(txn, fmt.Sprint("a", id), "", fmt.Sprint("x", id), "")
+					})
 				}
 				assert.ErrorIs(t, err, client.ErrClosed)
 			})
@@ -277,7 +290,8 @@ func TestCloseWhileTransactionsCommit(t *testing.T) {
 		time.Sleep(5 * latency)
 		start := time.Now()
 		require.NoError(t, c.Close())
-		assert.Less(t, time.Since(start), 10*latency, "it waits for the transactions that have committed, not for new ones")
+		assert.Less(t, time.Since(start), 10*latency,
+			"it waits for the transactions that have committed, not for new ones")
 		all.Wait()
 	})
 }

@@ -34,8 +34,15 @@ func (c *Client) Records(ctx context.Context, key []byte) (KeyRecords, error) {
 	var records KeyRecords
 	if l := got.GetInfo().GetLock(); l != nil {
 		records.Lock = &mvcc.Lock{
-			Kind: kinds[l.GetType()], Primary: l.GetPrimary(), StartTS: l.GetStartTs(), TTL: l.GetTtl(), ShortValue: l.GetShortValue(),
-			ForUpdateTS: l.GetForUpdateTs(), TxnSize: l.GetTxnSize(), AsyncCommit: l.GetUseAsyncCommit(), Secondaries: l.GetSecondaries(),
+			Kind:        kinds[l.GetType()],
+			Primary:     l.GetPrimary(),
+			StartTS:     l.GetStartTs(),
+			TTL:         l.GetTtl(),
+			ShortValue:  l.GetShortValue(),
+			ForUpdateTS: l.GetForUpdateTs(),
+			TxnSize:     l.GetTxnSize(),
+			AsyncCommit: l.GetUseAsyncCommit(),
+			Secondaries: l.GetSecondaries(),
 		}
 	}
 	long := map[uint64][]byte{}
@@ -48,7 +55,10 @@ func (c *Client) Records(ctx context.Context, key []byte) (KeyRecords, error) {
 			value = v
 		}
 		records.Versions = append(records.Versions, mvcc.Version{CommitTS: w.GetCommitTs(), Write: mvcc.Write{
-			Kind: kinds[w.GetType()], StartTS: w.GetStartTs(), ShortValue: value, OverlappedRollback: w.GetHasOverlappedRollback(),
+			Kind:               kinds[w.GetType()],
+			StartTS:            w.GetStartTs(),
+			ShortValue:         value,
+			OverlappedRollback: w.GetHasOverlappedRollback(),
 		}})
 	}
 	return records, nil

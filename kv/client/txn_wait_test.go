@@ -17,7 +17,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// Each transaction keeps the lock for a round trip, so the last one waits for longer than a store waits for one holder.
+// Each transaction keeps the lock for a round trip, so the last one waits for longer than a store
+// waits for one holder.
 func TestLockIsGrantedByAgeWithOneRequest(t *testing.T) {
 	const waiters = 200
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
@@ -70,9 +71,12 @@ func TestLockThatWasLongAwaitedHasItsFullTimeToLive(t *testing.T) {
 	})
 }
 
-// meetLock lets f send a request that meets the lock of an older transaction on the key a. That one commits when the request has
-// been in the store for the time held. It returns how many requests f has sent.
-func meetLock(t *testing.T, cluster *txnCluster, mode client.CommitMode, held time.Duration, f func(*client.Txn)) int64 {
+// meetLock lets f send a request that meets the lock of an older transaction on the key a. That one
+// commits when the request has been in the store for the time held. It returns how many requests f
+// has sent.
+func meetLock(
+	t *testing.T, cluster *txnCluster, mode client.CommitMode, held time.Duration, f func(*client.Txn),
+) int64 {
 	commits := make(chan struct{})
 	hold := sync.OnceFunc(func() { close(commits); time.Sleep(held) })
 	writer := begin(t, cluster.connect(&link{arrives: func(req any) bool {
@@ -122,7 +126,9 @@ func TestRequestThatMeetsAShortLockNeedsOneRoundTrip(t *testing.T) {
 
 func TestReadThatMeetsALongLockAsksThePrimary(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
-		sent := meetLock(t, cluster, client.AsyncCommit, 305*time.Millisecond, func(txn *client.Txn) { assert.Equal(t, "new", get(t, txn, "a")) })
+		sent := meetLock(t, cluster, client.AsyncCommit, 305*time.Millisecond, func(txn *client.Txn) {
+			assert.Equal(t, "new", get(t, txn, "a"))
+		})
 		assert.EqualValues(t, 4, sent, "read, check the status, resolve the lock, read")
 	})
 }

@@ -1,7 +1,8 @@
 // Aggregation: a hash table from the values of GROUP BY to the partial results of the functions.
 //
-// Groups are told apart by their bytes. If a collation says that 'a' and 'A' are equal, we return two groups and TiDB merges them.
-// They leave in the order of their first rows. So sorted input gives sorted output, and this executor serves as StreamAgg, too.
+// Groups are told apart by their bytes. If a collation says that 'a' and 'A' are equal, we return
+// two groups and TiDB merges them. They leave in the order of their first rows. So sorted input
+// gives sorted output, and this executor serves as StreamAgg, too.
 
 package coprocessor
 
@@ -13,7 +14,8 @@ import (
 	"tinykv/proto/tipb"
 )
 
-// partialBytes is about the size of an expr.Partial with a decimal, and of an entry in the hash table.
+// partialBytes is about the size of an expr.Partial with a decimal, and of an entry in the hash
+// table.
 const partialBytes = 128
 
 type aggregation struct {
@@ -40,7 +42,8 @@ func newAggregation(input *stage, env *expr.Env, plan *tipb.Aggregation) (*stage
 		if err != nil {
 			return nil, err
 		}
-		a.functions, results = append(a.functions, f), f.AppendResult(results, expr.Partial{})
+		a.functions = append(a.functions, f)
+		results = f.AppendResult(results, expr.Partial{})
 	}
 	return &stage{executor: a, width: len(results) + len(groupBy)}, nil
 }
@@ -73,7 +76,8 @@ func (a *aggregation) fill() error {
 		if values, err = expr.EvalAll(values[:0], a.groupBy, row); err != nil {
 			return err
 		}
-		key, args = key[:0], slices.Grow(args[:0], len(a.functions))[:len(a.functions)]
+		key = key[:0]
+		args = slices.Grow(args[:0], len(a.functions))[:len(a.functions)]
 		for _, d := range values {
 			key = d.Append(key)
 		}

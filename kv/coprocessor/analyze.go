@@ -1,6 +1,8 @@
-// Analyze: the statistics from which TiDB's optimizer estimates how many rows a condition selects. TiDB merges the regions' results.
+// Analyze: the statistics from which TiDB's optimizer estimates how many rows a condition selects.
+// TiDB merges the regions' results.
 //
-// They decide which plan runs, never what it returns. So it is acceptable that we count strings as different if their bytes are.
+// They decide which plan runs, never what it returns. So it is acceptable that we count strings as
+// different if their bytes are.
 
 package coprocessor
 
@@ -108,13 +110,15 @@ func sampleRows(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*ti
 	return &tipb.AnalyzeColumnsResp{RowCollector: collector}, err
 }
 
-// sampleColumns is for statistics of version 1. An integer handle gets a histogram, and each other column samples and sketches.
+// sampleColumns is for statistics of version 1. An integer handle gets a histogram, and each other
+// column samples and sketches.
 func sampleColumns(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*tipb.AnalyzeColumnsResp, error) {
 	infos, first := plan.GetColumnsInfo(), 0
 	if len(infos) > 0 && infos[0].GetPkHandle() {
 		first = 1
 	}
-	counters, samplers := make([]counter, len(infos)), make([]sampler, len(infos))
+	counters := make([]counter, len(infos))
+	samplers := make([]sampler, len(infos))
 	sketches, err := newCountMins(len(infos), plan.GetCmsketchDepth(), plan.GetCmsketchWidth())
 	if err != nil {
 		return nil, err
@@ -160,7 +164,8 @@ func handleInKey(key []byte, column *tipb.ColumnInfo) []byte {
 	return datum
 }
 
-// analyzeKeys makes a histogram of the datums that follow a prefix in the keys: of an index, or of a common handle.
+// analyzeKeys makes a histogram of the datums that follow a prefix in the keys: of an index, or of
+// a common handle.
 func analyzeKeys(c *cursor, plan *tipb.AnalyzeIndexReq, prefixSize int) (*tipb.AnalyzeIndexResp, error) {
 	sketches, err := newCountMins(1, plan.GetCmsketchDepth(), plan.GetCmsketchWidth())
 	if err != nil {

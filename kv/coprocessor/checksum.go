@@ -1,4 +1,5 @@
-// Checksum: a fingerprint of a table that doesn't depend on where its regions end, because XOR can be taken in any order.
+// Checksum: a fingerprint of a table that doesn't depend on where its regions end, because XOR can
+// be taken in any order.
 
 package coprocessor
 
@@ -18,7 +19,8 @@ func runChecksum(c *cursor, req Request) (*tipb.ChecksumResponse, error) {
 	if err := decodePlan(req.Plan, &plan); err != nil {
 		return nil, err
 	}
-	oldPrefix, newPrefix := plan.Rule.GetOldPrefix(), plan.Rule.GetNewPrefix()
+	oldPrefix := plan.Rule.GetOldPrefix()
+	newPrefix := plan.Rule.GetNewPrefix()
 	ofPrefix := crc64.Checksum(oldPrefix, ecma)
 	sum := &tipb.ChecksumResponse{}
 	return sum, c.each(func(key, value []byte) error {

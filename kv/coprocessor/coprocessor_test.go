@@ -87,7 +87,11 @@ func column(i int64) *tipb.Expr {
 }
 
 func function(sig int32, a *tipb.Expr, b int64) *tipb.Expr {
-	return &tipb.Expr{Tp: tipb.ExprType_ScalarFunc, Sig: sig, Children: []*tipb.Expr{a, {Tp: tipb.ExprType_Int64, Val: sortable(b)}}}
+	return &tipb.Expr{
+		Tp:       tipb.ExprType_ScalarFunc,
+		Sig:      sig,
+		Children: []*tipb.Expr{a, {Tp: tipb.ExprType_Int64, Val: sortable(b)}},
+	}
 }
 
 const greater, plus = 120, 203 // signatures for integers
@@ -97,7 +101,10 @@ func scanStep(descending bool) *tipb.Executor {
 }
 
 func where(condition *tipb.Expr) *tipb.Executor {
-	return &tipb.Executor{Tp: tipb.ExecType_TypeSelection, Selection: &tipb.Selection{Conditions: []*tipb.Expr{condition}}}
+	return &tipb.Executor{
+		Tp:        tipb.ExecType_TypeSelection,
+		Selection: &tipb.Selection{Conditions: []*tipb.Expr{condition}},
+	}
 }
 
 func first(n int) *tipb.Executor {
@@ -105,7 +112,10 @@ func first(n int) *tipb.Executor {
 }
 
 func largest(n int, by *tipb.Expr) *tipb.Executor {
-	return &tipb.Executor{Tp: tipb.ExecType_TypeTopN, TopN: &tipb.TopN{Limit: uint64(n), OrderBy: []*tipb.ByItem{{Expr: by, Desc: true}}}}
+	return &tipb.Executor{
+		Tp:   tipb.ExecType_TypeTopN,
+		TopN: &tipb.TopN{Limit: uint64(n), OrderBy: []*tipb.ByItem{{Expr: by, Desc: true}}},
+	}
 }
 
 func grouped(f tipb.ExprType, of *tipb.Expr, by ...*tipb.Expr) *tipb.Executor {
@@ -122,7 +132,11 @@ func request(t testing.TB, kind int64, plan proto.Message) Request {
 
 // selecting returns a request for the first columns of a plan.
 func selecting(t testing.TB, width int, steps ...*tipb.Executor) Request {
-	return request(t, Select, &tipb.DAGRequest{Executors: steps, OutputOffsets: []uint32{0, 1, 2}[:width], CollectExecutionSummaries: true})
+	return request(t, Select, &tipb.DAGRequest{
+		Executors:                 steps,
+		OutputOffsets:             []uint32{0, 1, 2}[:width],
+		CollectExecutionSummaries: true,
+	})
 }
 
 func run(t *testing.T, snap engine.Snapshot, req Request, resp proto.Message) Result {
@@ -133,7 +147,8 @@ func run(t *testing.T, snap engine.Snapshot, req Request, resp proto.Message) Re
 	return result
 }
 
-// pages asks for the rest until there is none, as TiDB does. It returns the numbers in all rows, and the size of each response.
+// pages asks for the rest until there is none, as TiDB does. It returns the numbers in all rows,
+// and the size of each response.
 func pages(t *testing.T, snap engine.Snapshot, req Request, width int) (rows [][]int64, sizes []int) {
 	t.Helper()
 	for {
@@ -155,7 +170,8 @@ func pages(t *testing.T, snap engine.Snapshot, req Request, width int) (rows [][
 		if result.Rest == nil {
 			return rows, sizes
 		}
-		rest, ranges := region.Range{Start: result.Rest}, req.Ranges
+		rest := region.Range{Start: result.Rest}
+		ranges := req.Ranges
 		if result.Descending {
 			rest = region.Range{End: result.Rest}
 		}
@@ -176,7 +192,9 @@ func TestPagesOfGeneratedPlansAddUpToTheResult(t *testing.T) {
 	}
 	snap := snapshotOf(t, records)
 	for i := range 1000 {
-		descending, least, n := random.IntN(2) == 0, random.Int64N(8)-1, random.IntN(20)
+		descending := random.IntN(2) == 0
+		least := random.Int64N(8) - 1
+		n := random.IntN(20)
 		var ranges []region.Range
 		var want [][]int64
 		for start := random.Int64N(20); start < 120; start += random.Int64N(10) {
@@ -207,12 +225,15 @@ func TestPagesOfGeneratedPlansAddUpToTheResult(t *testing.T) {
 		case 3:
 			steps = append(steps, grouped(tipb.ExprType_Max, column(0), column(1)))
 			finish = func(rows [][]int64) [][]int64 {
-				slices.SortFunc(rows, func(a, b []int64) int { return cmp.Or(cmp.Compare(a[1], b[1]), cmp.Compare(b[0], a[0])) })
+				slices.SortFunc(rows, func(a, b []int64) int {
+					return cmp.Or(cmp.Compare(a[1], b[1]), cmp.Compare(b[0], a[0]))
+				})
 				return slices.CompactFunc(rows, func(a, b []int64) bool { return a[1] == b[1] })
 			}
 		}
 		req := selecting(t, 2, steps...)
-		req.Ranges, req.PageRows = ranges, uint64(random.IntN(12))
+		req.Ranges = ranges
+		req.PageRows = uint64(random.IntN(12))
 		got, sizes := pages(t, snap, req, 2)
 		if len(sizes) == 1 {
 			require.Len(t, got, len(finish(slices.Clone(want))), "plan %d returns more than it has to", i)
@@ -233,7 +254,8 @@ func TestCountReturnsOneRowHoweverSmallThePage(t *testing.T) {
 
 func TestSummariesCountTheRowsOfEachExecutor(t *testing.T) {
 	var resp tipb.SelectResponse
-	run(t, snapshotOf(t, sequence(100, 0)), selecting(t, 1, scanStep(false), where(function(greater, column(1), 7)), first(3)), &resp)
+	run(t, snapshotOf(t, sequence(100, 0)),
+		selecting(t, 1, scanStep(false), where(function(greater, column(1), 7)), first(3)), &resp)
 	var rows []uint64
 	for _, s := range resp.ExecutionSummaries {
 		rows = append(rows, s.GetNumProducedRows())
@@ -334,7 +356,10 @@ func TestLockBlocksAScanInAnyRowOfAnyRange(t *testing.T) {
 		})
 		for _, descending := range []bool{false, true} {
 			req := selecting(t, 1, scanStep(descending))
-			req.Ranges = []region.Range{{Start: keyOf(0), End: keyOf(rows / 2)}, {Start: keyOf(rows / 2), End: keyOf(rows)}}
+			req.Ranges = []region.Range{
+				{Start: keyOf(0), End: keyOf(rows / 2)},
+				{Start: keyOf(rows / 2), End: keyOf(rows)},
+			}
 			_, err := Run(snap, req)
 			assert.ErrorAs(t, err, new(*txn.KeyIsLockedError), "a lock on row %d, descending: %v", id, descending)
 		}
@@ -353,14 +378,16 @@ func TestMaxInAnUnknownCollationLeavesTheChoiceToTiDB(t *testing.T) {
 
 func TestOverflowIsAnErrorOfSQLWithoutRows(t *testing.T) {
 	var resp tipb.SelectResponse
-	run(t, snapshotOf(t, sequence(10, 0)), selecting(t, 1, scanStep(false), where(function(plus, column(0), 1<<63-5))), &resp)
+	run(t, snapshotOf(t, sequence(10, 0)),
+		selecting(t, 1, scanStep(false), where(function(plus, column(0), 1<<63-5))), &resp)
 	assert.EqualValues(t, 1690, resp.Error.GetCode())
 	assert.Empty(t, resp.Chunks)
 }
 
 func TestRangesInAnyOrderAreReadWithoutPages(t *testing.T) {
 	req := selecting(t, 1, scanStep(false))
-	req.PageRows, req.Ranges = 1, []region.Range{{Start: keyOf(5), End: keyOf(7)}, {Start: keyOf(9), End: keyOf(3)}, {End: keyOf(1)}}
+	req.PageRows = 1
+	req.Ranges = []region.Range{{Start: keyOf(5), End: keyOf(7)}, {Start: keyOf(9), End: keyOf(3)}, {End: keyOf(1)}}
 	rows, sizes := pages(t, snapshotOf(t, sequence(10, 0)), req, 1)
 	assert.Equal(t, [][]int64{{5}, {6}, {0}}, rows)
 	assert.Len(t, sizes, 1)
@@ -399,7 +426,9 @@ func TestChecksumHashesKeysWithTheirOldPrefix(t *testing.T) {
 // TiDB stops reading at the first response without data.
 func TestEmptyRegionHasAResponseWithData(t *testing.T) {
 	for _, req := range []Request{
-		request(t, Checksum, &tipb.ChecksumRequest{}), analyzing(t, tipb.AnalyzeType_TypeIndex, 1, 1), analyzing(t, tipb.AnalyzeType_TypeFullSampling, 1, 1),
+		request(t, Checksum, &tipb.ChecksumRequest{}),
+		analyzing(t, tipb.AnalyzeType_TypeIndex, 1, 1),
+		analyzing(t, tipb.AnalyzeType_TypeFullSampling, 1, 1),
 	} {
 		result, err := Run(snapshotOf(t, nil), req)
 		require.NoError(t, err)
@@ -420,7 +449,10 @@ func analyzing(t testing.TB, tp tipb.AnalyzeType, size int64, rate float64) Requ
 func TestAnalyzeSamplesEvenlyAndEstimatesDistinctValues(t *testing.T) {
 	const rows = 4000
 	snap := snapshotOf(t, sequence(rows, 0))
-	for _, req := range []Request{analyzing(t, tipb.AnalyzeType_TypeFullSampling, 400, 0), analyzing(t, tipb.AnalyzeType_TypeFullSampling, 0, 0.1)} {
+	for _, req := range []Request{
+		analyzing(t, tipb.AnalyzeType_TypeFullSampling, 400, 0),
+		analyzing(t, tipb.AnalyzeType_TypeFullSampling, 0, 0.1),
+	} {
 		var resp tipb.AnalyzeColumnsResp
 		run(t, snap, req, &resp)
 		got := resp.RowCollector
@@ -444,7 +476,8 @@ func TestAnalyzeSamplesEvenlyAndEstimatesDistinctValues(t *testing.T) {
 func TestHistogramCountsTheValuesUpToEachBound(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	for range 200 {
-		values, size := make([]byte, 1+random.IntN(500)), 2+random.IntN(20)
+		values := make([]byte, 1+random.IntN(500))
+		size := 2 + random.IntN(20)
 		for i := range values {
 			values[i] = byte(random.IntN(1 + random.IntN(256)))
 		}
@@ -466,11 +499,16 @@ func TestHistogramCountsTheValuesUpToEachBound(t *testing.T) {
 
 // Any plan on any row gives a result or an error of ours.
 func FuzzRun(f *testing.F) {
-	project := &tipb.Executor{Tp: tipb.ExecType_TypeProjection, Projection: &tipb.Projection{Exprs: []*tipb.Expr{function(plus, column(1), 1)}}}
+	project := &tipb.Executor{
+		Tp:         tipb.ExecType_TypeProjection,
+		Projection: &tipb.Projection{Exprs: []*tipb.Expr{function(plus, column(1), 1)}},
+	}
 	for _, req := range []Request{
 		selecting(f, 2, scanStep(false), where(function(greater, column(1), 0)), largest(1, column(2))),
-		selecting(f, 2, scanStep(true), grouped(tipb.ExprType_Avg, column(2), column(1))), selecting(f, 1, scanStep(true), project, first(2)),
-		analyzing(f, tipb.AnalyzeType_TypeFullSampling, 1, 0), analyzing(f, tipb.AnalyzeType_TypeMixed, 1, 0),
+		selecting(f, 2, scanStep(true), grouped(tipb.ExprType_Avg, column(2), column(1))),
+		selecting(f, 1, scanStep(true), project, first(2)),
+		analyzing(f, tipb.AnalyzeType_TypeFullSampling, 1, 0),
+		analyzing(f, tipb.AnalyzeType_TypeMixed, 1, 0),
 		request(f, Checksum, &tipb.ChecksumRequest{Rule: &tipb.ChecksumRewriteRule{NewPrefix: []byte("t")}}),
 	} {
 		f.Add(byte(req.Kind-Select), req.Plan, keyOf(9), record{9, 9, []byte("1e3")}.value())
@@ -481,9 +519,15 @@ func FuzzRun(f *testing.F) {
 			mvcc.PutValue(b, stored, 12, value)
 			mvcc.PutWrite(b, stored, 13, mvcc.Write{Kind: mvcc.KindPut, StartTS: 12})
 		})
-		_, err := Run(snap, Request{Kind: Select + int64(kind%3), Plan: plan, Ranges: []region.Range{{}}, Read: txn.Read{TS: readTS}})
+		_, err := Run(snap, Request{
+			Kind:   Select + int64(kind%3),
+			Plan:   plan,
+			Ranges: []region.Range{{}},
+			Read:   txn.Read{TS: readTS},
+		})
 		if err != nil {
-			require.Regexp(t, fmt.Sprintf("%v|%v|%v", expr.ErrInvalid, expr.ErrUnsupported, table.ErrMalformed), err.Error())
+			require.Regexp(t, fmt.Sprintf("%v|%v|%v", expr.ErrInvalid, expr.ErrUnsupported, table.ErrMalformed),
+				err.Error())
 		}
 	})
 }

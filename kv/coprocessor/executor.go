@@ -12,7 +12,8 @@ import (
 
 // An executor is an iterator over rows.
 type executor interface {
-	// next returns the next row, which is valid until the next call. ok is false after an error, and from the end on.
+	// next returns the next row, which is valid until the next call. ok is false after an error,
+	// and from the end on.
 	next() (row table.Row, ok bool, err error)
 }
 
@@ -31,13 +32,15 @@ func newScan(s *scan, step *tipb.Executor) (*stage, error) {
 		plan := step.GetTblScan()
 		columns, err := columnsOf(plan.GetColumns())
 		decoder := &table.RowDecoder{Columns: columns, PrimaryKey: plan.GetPrimaryColumnIds()}
-		s.decode, s.cursor.descending = decoder.Decode, plan.GetDesc()
+		s.decode = decoder.Decode
+		s.cursor.descending = plan.GetDesc()
 		return &stage{executor: s, width: len(columns)}, err
 	case tipb.ExecType_TypeIndexScan:
 		plan := step.GetIdxScan()
 		columns, err := columnsOf(plan.GetColumns())
 		decoder := &table.IndexDecoder{Columns: columns}
-		s.decode, s.cursor.descending = decoder.Decode, plan.GetDesc()
+		s.decode = decoder.Decode
+		s.cursor.descending = plan.GetDesc()
 		return &stage{executor: s, width: len(columns)}, err
 	}
 	return nil, fmt.Errorf("%w plans that begin with the executor %v", expr.ErrUnsupported, step.GetTp())
@@ -58,7 +61,9 @@ func (s *scan) next() (table.Row, bool, error) {
 func columnsOf(infos []*tipb.ColumnInfo) (columns []table.Column, err error) {
 	for _, info := range infos {
 		c := table.Column{ID: info.GetColumnId(), Handle: info.GetPkHandle(), Type: table.Type{
-			Code: info.GetTp(), Unsigned: info.GetFlag()&table.UnsignedFlag != 0, Collation: table.Collation(info.GetCollation()),
+			Code:      info.GetTp(),
+			Unsigned:  info.GetFlag()&table.UnsignedFlag != 0,
+			Collation: table.Collation(info.GetCollation()),
 		}}
 		if len(info.GetDefaultVal()) > 0 {
 			if c.Default, _, err = table.Decode(info.GetDefaultVal()); err != nil {

@@ -57,15 +57,15 @@ type Request struct {
 type Result struct {
 	Data []byte
 
-	// Rest is nil if Data is complete. Otherwise the page was full, and the keys from Rest on were not read. With
-	// Descending, those are the keys before Rest.
+	// Rest is nil if Data is complete. Otherwise the page was full, and the keys from Rest on were
+	// not read. With Descending, those are the keys before Rest.
 	Rest       []byte
 	Descending bool
 }
 
 // Run computes a request. An error of SQL, such as an overflow, is a part of the result.
-// Errors: txn.KeyIsLockedError for the first lock in the way; ErrTooLarge, expr.ErrUnsupported, expr.ErrInvalid,
-// table.ErrMalformed; any error from the snapshot.
+// Errors: txn.KeyIsLockedError for the first lock in the way; ErrTooLarge, expr.ErrUnsupported,
+// expr.ErrInvalid, table.ErrMalformed; any error from the snapshot.
 func Run(snap engine.Snapshot, req Request) (Result, error) {
 	if !ascend(req.Ranges) || req.Kind != Select {
 		req.PageRows = 0 // one key couldn't say what is done, or TiDB wouldn't ask for the rest
@@ -92,8 +92,9 @@ func Run(snap engine.Snapshot, req Request) (Result, error) {
 	}
 	data, err := proto.Marshal(resp)
 	if len(data) == 0 {
-		// TiDB takes a response without data for the end of all responses, and would miss the other regions. So the checksum of an
-		// empty region, whose fields are all 0, gets a field that TiDB skips.
+		// TiDB takes a response without data for the end of all responses, and would miss the other
+		// regions. So the checksum of an empty region, whose fields are all 0, gets a field that
+		// TiDB skips.
 		data = protowire.AppendVarint(protowire.AppendTag(data, protowire.MaxValidNumber, protowire.VarintType), 0)
 	}
 	return Result{Data: data, Rest: c.rest, Descending: c.descending}, err
@@ -116,16 +117,18 @@ func decodePlan(data []byte, plan proto.Message) error {
 	return nil
 }
 
-// BlacklistSQL returns the statements, one on each line, that make TiDB evaluate all that we don't. They replace what an earlier
-// call has inserted.
+// BlacklistSQL returns the statements, one on each line, that make TiDB evaluate all that we don't.
+// They replace what an earlier call has inserted.
 func BlacklistSQL() string {
 	const reason = "TinyKV does not evaluate it"
 	var rows []string
 	for _, name := range expr.Blacklist() {
-		// Only for the store type tikv: a function that no kind of store evaluates can't select the range of an index either.
+		// Only for the store type tikv: a function that no kind of store evaluates can't select the
+		// range of an index either.
 		rows = append(rows, fmt.Sprintf("('%s', 'tikv', '%s')", name, reason))
 	}
 	return "DELETE FROM mysql.expr_pushdown_blacklist WHERE reason = '" + reason + "';\n" +
-		"INSERT INTO mysql.expr_pushdown_blacklist (name, store_type, reason) VALUES " + strings.Join(rows, ", ") + ";\n" +
+		"INSERT INTO mysql.expr_pushdown_blacklist (name, store_type, reason) VALUES " +
+		strings.Join(rows, ", ") + ";\n" +
 		"ADMIN RELOAD expr_pushdown_blacklist;\n"
 }

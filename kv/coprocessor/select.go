@@ -1,4 +1,5 @@
-// Select: build the chain of executors, and pull rows from its top until the data ends or the response is full.
+// Select: build the chain of executors, and pull rows from its top until the data ends or the
+// response is full.
 
 package coprocessor
 
@@ -18,7 +19,8 @@ import (
 	"tinykv/proto/tipb"
 )
 
-// maxExecutors bounds the chain, and with it the memory of a request. TiDB's plans have at most five.
+// maxExecutors bounds the chain, and with it the memory of a request. TiDB's plans have at most
+// five.
 const maxExecutors = 16
 
 // maxOverrun bounds the bytes that follow when a response is full: the rest of a row, and what the
@@ -67,8 +69,9 @@ func runSelect(c *cursor, req Request) (*tipb.SelectResponse, error) {
 	return resp, err
 }
 
-// pull returns some columns of all rows of top, encoded. When the response is full it stops the cursor, not itself: the executors
-// may hold rows of keys that the cursor has passed, and those belong to this response.
+// pull returns some columns of all rows of top, encoded. When the response is full it stops the
+// cursor, not itself: the executors may hold rows of keys that the cursor has passed, and those
+// belong to this response.
 func pull(top *stage, columns []uint32, c *cursor, limits responseLimits) (data []byte, err error) {
 	if len(columns) > 0 && uint64(slices.Max(columns)) >= uint64(top.width) {
 		return nil, fmt.Errorf("%w: output column %d of %d", expr.ErrInvalid, slices.Max(columns), top.width)
@@ -138,7 +141,8 @@ func build(c *cursor, env *expr.Env, steps []*tipb.Executor, work int) ([]*stage
 	return chain, err
 }
 
-// isPartial reports whether a step may leave work to TiDB (invariant 2). A later step must not filter or count its rows.
+// isPartial reports whether a step may leave work to TiDB (invariant 2). A later step must not
+// filter or count its rows.
 func isPartial(step *tipb.Executor) bool {
 	return step.GetAggregation() != nil || step.GetTopN() != nil || len(step.GetLimit().GetPartitionBy()) > 0
 }
@@ -149,14 +153,19 @@ func summaries(chain []*stage, elapsed func() time.Duration) (all []*tipb.Execut
 		nanos = uint64(elapsed())
 	}
 	for _, s := range chain {
-		all = append(all, &tipb.ExecutorExecutionSummary{TimeProcessedNs: &nanos, NumProducedRows: &s.rows, NumIterations: proto.Uint64(1)})
+		all = append(all, &tipb.ExecutorExecutionSummary{
+			TimeProcessedNs: &nanos,
+			NumProducedRows: &s.rows,
+			NumIterations:   proto.Uint64(1),
+		})
 	}
 	return all
 }
 
 func errorToWire(e *expr.Error) *tipb.Error { return &tipb.Error{Code: e.Code, Msg: []byte(e.Message)} }
 
-// zones has the named time zones that were used, because loading one takes longer than a small request.
+// zones has the named time zones that were used, because loading one takes longer than a small
+// request.
 var zones sync.Map
 
 // zoneOf returns the time zone of a plan's session.

@@ -1,4 +1,5 @@
-// Summaries of many values in little memory: a sample, the number of distinct values, their frequencies, and a histogram.
+// Summaries of many values in little memory: a sample, the number of distinct values, their
+// frequencies, and a histogram.
 
 package coprocessor
 
@@ -17,15 +18,17 @@ import (
 	"tinykv/proto/tipb"
 )
 
-// Bounds on what a plan may ask for. TiDB's defaults are 10,000 hashes, 256 buckets, and 10,240 counters for each column.
+// Bounds on what a plan may ask for. TiDB's defaults are 10,000 hashes, 256 buckets, and 10,240
+// counters for each column.
 const (
 	maxHashes   = 1 << 14
 	maxBuckets  = 1 << 10
 	maxCounters = 4 << 20
 )
 
-// sampler takes each row with the probability rate. With a size, it keeps that many of all rows instead, each with the same
-// probability (Vitter, "Random sampling with a reservoir", 1985, algorithm R).
+// sampler takes each row with the probability rate. With a size, it keeps that many of all rows
+// instead, each with the same probability (Vitter, "Random sampling with a reservoir", 1985,
+// algorithm R).
 type sampler struct {
 	size    int64
 	rate    float64
@@ -56,8 +59,9 @@ func (s *sampler) offer(row [][]byte) {
 	s.samples[i] = sample
 }
 
-// counter counts encoded values. For the distinct ones it keeps the hashes that end in some zero bits, and asks for one more
-// bit whenever they become too many (Flajolet, "On adaptive sampling", 1990).
+// counter counts encoded values. For the distinct ones it keeps the hashes that end in some zero
+// bits, and asks for one more bit whenever they become too many (Flajolet, "On adaptive sampling",
+// 1990).
 type counter struct {
 	nulls, values, bytes int64
 	mask                 uint64
@@ -93,8 +97,9 @@ func (c *counter) collector() *tipb.SampleCollector {
 	return &tipb.SampleCollector{NullCount: c.nulls, Count: c.values, TotalSize: c.bytes, FmSketch: c.distinct()}
 }
 
-// countMin counts each value once in each row, at a place that a hash chooses (Cormode and Muthukrishnan, "An improved data stream
-// summary", 2005). TiDB looks values up in it, so the hash has to be TiDB's.
+// countMin counts each value once in each row, at a place that a hash chooses (Cormode and
+// Muthukrishnan, "An improved data stream summary", 2005). TiDB looks values up in it, so the hash
+// has to be TiDB's.
 type countMin struct{ *tipb.CMSketch }
 
 // newCountMins returns n sketches. Without a size they are nil, and count nothing.
@@ -104,7 +109,8 @@ func newCountMins(n int, depth, width int32) ([]countMin, error) {
 		return sketches, nil
 	}
 	if int64(depth)*int64(max(width, 64)) > maxCounters/int64(max(n, 1)) {
-		return nil, fmt.Errorf("%w %d sketches of %d by %d counters: analyze fewer columns", expr.ErrUnsupported, n, depth, width)
+		return nil, fmt.Errorf("%w %d sketches of %d by %d counters: analyze fewer columns",
+			expr.ErrUnsupported, n, depth, width)
 	}
 	for i := range sketches {
 		sketches[i].CMSketch = &tipb.CMSketch{}
@@ -122,8 +128,9 @@ func (s countMin) add(value []byte) {
 	}
 }
 
-// histogram has buckets with about equally many of the values, which must arrive sorted. We don't know how many there will be. So
-// when the buckets run out, neighbours are merged, and buckets may be twice as deep from then on.
+// histogram has buckets with about equally many of the values, which must arrive sorted. We don't
+// know how many there will be. So when the buckets run out, neighbours are merged, and buckets may
+// be twice as deep from then on.
 type histogram struct {
 	*tipb.Histogram
 	size  int   // the most buckets
@@ -145,7 +152,11 @@ func (h *histogram) add(value []byte) {
 		h.mergeNeighbours()
 	}
 	if n == 0 || h.lastIsFull() {
-		h.Buckets = append(h.Buckets, &tipb.Bucket{LowerBound: value, Count: h.countBefore(len(h.Buckets)), Ndv: new(int64)})
+		h.Buckets = append(h.Buckets, &tipb.Bucket{
+			LowerBound: value,
+			Count:      h.countBefore(len(h.Buckets)),
+			Ndv:        new(int64),
+		})
 	}
 	last := h.Buckets[len(h.Buckets)-1]
 	last.UpperBound, last.Repeats = value, 1

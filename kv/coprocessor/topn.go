@@ -1,5 +1,6 @@
-// TopN: ORDER BY with LIMIT n, without sorting everything. It gathers up to 2n rows, sorts them and keeps the better half. A later
-// row must sort before the last row that was kept. This takes as many comparisons as a heap, and equal rows keep their order.
+// TopN: ORDER BY with LIMIT n, without sorting everything. It gathers up to 2n rows, sorts them and
+// keeps the better half. A later row must sort before the last row that was kept. This takes as
+// many comparisons as a heap, and equal rows keep their order.
 
 package coprocessor
 
@@ -70,7 +71,8 @@ func (t *topN) fill() error {
 		}
 		values = append(values, row...)
 		kept, keptSize := values.Clone()
-		t.best, size = append(t.best, candidate{kept, keptSize}), size+keptSize
+		t.best = append(t.best, candidate{kept, keptSize})
+		size += keptSize
 		if uint64(len(t.best))/2 >= t.n {
 			size = t.trim()
 			bar = t.best[t.n-1].row

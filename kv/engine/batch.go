@@ -13,9 +13,10 @@ type OpKind uint8
 
 // The kinds of operations.
 const (
-	OpPut         OpKind = iota + 1 // set Key to Value
-	OpDelete                        // remove Key, if it has a value
-	OpDeleteRange                   // remove every key in [Key, Value); with an empty Value, up to and including the last key
+	OpPut    OpKind = iota + 1 // set Key to Value
+	OpDelete                   // remove Key, if it has a value
+	// remove every key in [Key, Value); with an empty Value, up to and including the last key
+	OpDeleteRange
 )
 
 // Op is an operation. For OpDeleteRange, Key is the start and Value the end of the range.
@@ -25,8 +26,8 @@ type Op struct {
 	Key, Value []byte
 }
 
-// Batch collects operations. It needs no engine, so a function without I/O can return one as its result. The zero value is an
-// empty batch. It must not be used by several goroutines at once.
+// Batch collects operations. It needs no engine, so a function without I/O can return one as its
+// result. The zero value is an empty batch. It must not be used by several goroutines at once.
 type Batch struct {
 	ops  []Op
 	size int
@@ -42,13 +43,14 @@ func (b *Batch) Delete(cf CF, key []byte) {
 	b.add(Op{OpDelete, cf, clone(key), nil})
 }
 
-// DeleteRange removes every key of cf in [start, end). With an empty end, it removes up to and including the last key. An
-// inverted range is empty.
+// DeleteRange removes every key of cf in [start, end). With an empty end, it removes up to and
+// including the last key. An inverted range is empty.
 func (b *Batch) DeleteRange(cf CF, start, end []byte) {
 	b.add(Op{OpDeleteRange, cf, clone(start), clone(end)})
 }
 
-// Append adds the operations of other after those of b. The batches share the memory of keys and values.
+// Append adds the operations of other after those of b. The batches share the memory of keys and
+// values.
 func (b *Batch) Append(other *Batch) {
 	b.ops = append(b.ops, other.ops...)
 	b.size += other.size
@@ -57,10 +59,12 @@ func (b *Batch) Append(other *Batch) {
 // Len returns the number of operations.
 func (b *Batch) Len() int { return len(b.ops) }
 
-// Size returns the length of all keys and values in bytes, plus OpOverhead for each operation. The limit is MaxBatchSize.
+// Size returns the length of all keys and values in bytes, plus OpOverhead for each operation. The
+// limit is MaxBatchSize.
 func (b *Batch) Size() int { return b.size }
 
-// Check returns the error with which every engine rejects the batch: ErrEmptyKey, ErrTooLarge, ErrUnknownCF, or nil.
+// Check returns the error with which every engine rejects the batch: ErrEmptyKey, ErrTooLarge,
+// ErrUnknownCF, or nil.
 func (b *Batch) Check() error {
 	if b.size > MaxBatchSize {
 		return fmt.Errorf("%w: batch of %d bytes, the limit is %d", ErrTooLarge, b.size, MaxBatchSize)

@@ -1,5 +1,5 @@
-// Package engine is the contract of a storage engine: ordered pairs of bytes in column families, written in atomic batches and
-// read from snapshots.
+// Package engine is the contract of a storage engine: ordered pairs of bytes in column families,
+// written in atomic batches and read from snapshots.
 //
 //	         *Batch ──► Write ─┐                            ┌─► Get
 //	Put, Delete, DeleteRange   ▼                            │
@@ -12,10 +12,11 @@
 //
 //  1. A batch is atomic: every snapshot, also after a crash, shows all of it or nothing.
 //  2. A snapshot shows what was written before it was taken, and never changes.
-//  3. A Synced batch survives any crash, and so do all earlier ones. A crash may lose the newest of the other batches: if a batch
-//     survives, all earlier batches do.
+//  3. A Synced batch survives any crash, and so do all earlier ones. A crash may lose the newest of
+//     the other batches: if a batch survives, all earlier batches do.
 //  4. After an error of the disk the engine accepts no write: see doc/fault-model.md.
-//  5. Damaged data is ErrCorrupt, when the engine is opened or when the data is read. A read never returns a wrong value.
+//  5. Damaged data is ErrCorrupt, when the engine is opened or when the data is read. A read never
+//     returns a wrong value.
 //  6. Column families are independent.
 //
 // Example:
@@ -35,5 +36,6 @@
 //	}
 //	err = it.Err()
 //
-// What it leaves out: transactions that read, versions (both are built on top of it), merges, expiration, and backups.
+// What it leaves out: transactions that read, versions (both are built on top of it), merges,
+// expiration, and backups.
 package engine

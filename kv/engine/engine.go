@@ -7,10 +7,12 @@ import (
 	"fmt"
 )
 
-// CF is a column family: an independent key space of an engine. A batch over several of them is atomic.
+// CF is a column family: an independent key space of an engine. A batch over several of them is
+// atomic.
 type CF uint8
 
-// The column families. Raw pairs and transactions use separate ones, so neither API can read, scan or delete the other's data.
+// The column families. Raw pairs and transactions use separate ones, so neither API can read, scan
+// or delete the other's data.
 const (
 	Default  CF = iota // long values of transactions
 	Lock               // locks of transactions in flight
@@ -28,7 +30,8 @@ func (cf CF) Valid() bool { return cf < numCFs }
 // CFs lists all column families.
 var CFs = []CF{Default, Lock, Write, Raw, RawLock, RawWrite, Meta}
 
-// ClientCFs lists the column families that belong to a region: their keys are replicated, split and moved with it.
+// ClientCFs lists the column families that belong to a region: their keys are replicated, split and
+// moved with it.
 var ClientCFs = CFs[:Meta]
 
 var names = [...]string{"default", "lock", "write", "raw default", "raw lock", "raw write", "meta"}
@@ -41,8 +44,9 @@ func (cf CF) String() string {
 	return names[cf]
 }
 
-// ParseCF returns the column family that a raw request names: default, lock or write. The empty name is "default", as in TiKV.
-// For other names it returns ErrUnknownCF, which is an error of the client.
+// ParseCF returns the column family that a raw request names: default, lock or write. The empty
+// name is "default", as in TiKV. For other names it returns ErrUnknownCF, which is an error of the
+// client.
 func ParseCF(name string) (CF, error) {
 	switch name {
 	case "", "default":
@@ -63,14 +67,14 @@ var (
 	ErrClosed = errors.New("engine: closed")
 	// ErrCorrupt: data on disk is damaged. Replace the store by a replica or a backup.
 	ErrCorrupt = errors.New("engine: corrupt data")
-	// ErrFailed: an earlier write met an error of the simulated disk. That write may or may not survive a restart. Real
-	// engines end the process instead.
+	// ErrFailed: an earlier write met an error of the simulated disk. That write may or may not
+	// survive a restart. Real engines end the process instead.
 	ErrFailed = errors.New("engine: stopped after a failed write")
 	// ErrUnknownCF: there is no column family of this name.
 	ErrUnknownCF = errors.New("engine: unknown column family")
-	// ErrTooLarge: a key, a value or the batch exceeds MaxKeySize, MaxValueSize or MaxBatchSize. Badger also returns it for a
-	// range whose keys together exceed MaxBatchSize, because it deletes each individually. Nothing was written: split the batch
-	// or the range.
+	// ErrTooLarge: a key, a value or the batch exceeds MaxKeySize, MaxValueSize or MaxBatchSize.
+	// Badger also returns it for a range whose keys together exceed MaxBatchSize, because it
+	// deletes each individually. Nothing was written: split the batch or the range.
 	ErrTooLarge = errors.New("engine: key, value or batch too large")
 	// ErrInUse: the directory is open already, in this process or another one.
 	ErrInUse = errors.New("engine: directory is in use")
@@ -96,73 +100,83 @@ const (
 	Synced
 )
 
-// Engine stores pairs of bytes in column families, ordered by key. Its methods may be called from any goroutine.
+// Engine stores pairs of bytes in column families, ordered by key. Its methods may be called from
+// any goroutine.
 type Engine interface {
-	// Snapshot returns a view of everything that was written before the call. The caller must Close it. Error: ErrClosed.
+	// Snapshot returns a view of everything that was written before the call. The caller must Close
+	// it. Error: ErrClosed.
 	Snapshot() (Snapshot, error)
 
-	// Write applies the operations of b, in order and atomically. The engine does not keep b, so the caller may change, reset and
-	// write it again. An empty batch with Synced makes earlier writes durable. Errors: ErrClosed, ErrTooLarge, ErrEmptyKey,
-	// ErrUnknownCF; then nothing was written. An error of the disk ends the process. The simulated disk returns its error instead,
+	// Write applies the operations of b, in order and atomically. The engine does not keep b, so
+	// the caller may change, reset and write it again. An empty batch with Synced makes earlier
+	// writes durable. Errors: ErrClosed, ErrTooLarge, ErrEmptyKey, ErrUnknownCF; then nothing was
+	// written. An error of the disk ends the process. The simulated disk returns its error instead,
 	// and ErrFailed for every later Write.
 	Write(b *Batch, d Durability) error
 
-	// ApproximateSize estimates the size in bytes of the pairs of cf in [start, end), precisely enough to decide whether to split.
-	// An empty end means that the range includes the last key; an inverted range has size 0. Errors: ErrClosed, ErrUnknownCF.
+	// ApproximateSize estimates the size in bytes of the pairs of cf in [start, end), precisely
+	// enough to decide whether to split. An empty end means that the range includes the last key;
+	// an inverted range has size 0. Errors: ErrClosed, ErrUnknownCF.
 	ApproximateSize(cf CF, start, end []byte) (uint64, error)
 
-	// Close waits until all snapshots are closed, makes all writes durable, and closes the files. Once Close is called, Snapshot
-	// and Write return ErrClosed. A second Close returns ErrClosed.
+	// Close waits until all snapshots are closed, makes all writes durable, and closes the files.
+	// Once Close is called, Snapshot and Write return ErrClosed. A second Close returns ErrClosed.
 	Close() error
 }
 
-// Snapshot is an immutable view of an engine. Its methods may be called from any goroutine. Each of its iterators belongs to one
-// goroutine.
+// Snapshot is an immutable view of an engine. Its methods may be called from any goroutine. Each of
+// its iterators belongs to one goroutine.
 type Snapshot interface {
-	// Get returns a copy of the value of key, which belongs to the caller. An empty value is []byte{}, not nil. Errors:
-	// ErrNotFound, also for the empty key; ErrClosed; ErrUnknownCF; ErrCorrupt.
+	// Get returns a copy of the value of key, which belongs to the caller. An empty value is
+	// []byte{}, not nil. Errors: ErrNotFound, also for the empty key; ErrClosed; ErrUnknownCF;
+	// ErrCorrupt.
 	Get(cf CF, key []byte) ([]byte, error)
 
-	// Iterator returns an iterator over the pairs of cf whose keys are in [opts.Lower, opts.Upper). It is unpositioned: call
-	// First, Last, SeekGE or SeekLT. The caller must Close it. Close of the snapshot closes iterators that are still open;
-	// they are then no longer valid, and their Err is ErrClosed. Errors: ErrClosed, ErrUnknownCF.
+	// Iterator returns an iterator over the pairs of cf whose keys are in [opts.Lower, opts.Upper).
+	// It is unpositioned: call First, Last, SeekGE or SeekLT. The caller must Close it. Close of
+	// the snapshot closes iterators that are still open; they are then no longer valid, and their
+	// Err is ErrClosed. Errors: ErrClosed, ErrUnknownCF.
 	Iterator(cf CF, opts IterOptions) (Iterator, error)
 
-	// Close releases the view. Every later call, also a second Close, returns ErrClosed. Get and Iterator may run at the same
-	// time, but no iterator may move.
+	// Close releases the view. Every later call, also a second Close, returns ErrClosed. Get and
+	// Iterator may run at the same time, but no iterator may move.
 	Close() error
 }
 
-// IterOptions are the bounds of an iterator. An empty bound means "no bound". An inverted range has no pairs. The engine copies
-// the bounds.
+// IterOptions are the bounds of an iterator. An empty bound means "no bound". An inverted range has
+// no pairs. The engine copies the bounds.
 type IterOptions struct {
 	Lower []byte // inclusive
 	Upper []byte // exclusive
 }
 
-// Iterator moves over pairs, ordered by bytes.Compare of their keys. Each move reports whether the iterator is on a pair. If not,
-// Err is nil at the end of the range, or else the error that stopped the iterator.
+// Iterator moves over pairs, ordered by bytes.Compare of their keys. Each move reports whether the
+// iterator is on a pair. If not, Err is nil at the end of the range, or else the error that stopped
+// the iterator.
 type Iterator interface {
 	// First moves to the first pair of the range, or past the high end if there is none.
 	First() bool
 	// Last moves to the last pair of the range, or past the low end if there is none.
 	Last() bool
-	// SeekGE moves to the first pair whose key is >= key, or past the high end. A key below Lower counts as Lower.
+	// SeekGE moves to the first pair whose key is >= key, or past the high end. A key below Lower
+	// counts as Lower.
 	SeekGE(key []byte) bool
-	// SeekLT moves to the last pair whose key is < key, or past the low end. A key above Upper counts as Upper.
+	// SeekLT moves to the last pair whose key is < key, or past the low end. A key above Upper
+	// counts as Upper.
 	SeekLT(key []byte) bool
-	// Next moves to the next pair. Past the low end it moves to the first pair, past the high end it stays. On an unpositioned
-	// iterator it is First.
+	// Next moves to the next pair. Past the low end it moves to the first pair, past the high end
+	// it stays. On an unpositioned iterator it is First.
 	Next() bool
-	// Prev moves to the previous pair. Past the high end it moves to the last pair, past the low end it stays. On an
-	// unpositioned iterator it is Last.
+	// Prev moves to the previous pair. Past the high end it moves to the last pair, past the low
+	// end it stays. On an unpositioned iterator it is Last.
 	Prev() bool
 	// Valid reports whether the iterator is on a pair.
 	Valid() bool
-	// Key returns the key of the current pair, or nil if there is none. The slice is valid until the iterator moves or is
-	// closed.
+	// Key returns the key of the current pair, or nil if there is none. The slice is valid until
+	// the iterator moves or is closed.
 	Key() []byte
-	// Value returns the value of the current pair, or nil if there is none. The slice is valid as long as the result of Key.
+	// Value returns the value of the current pair, or nil if there is none. The slice is valid as
+	// long as the result of Key.
 	Value() []byte
 	// Err returns the error that stopped the iterator, such as ErrCorrupt, or nil.
 	Err() error

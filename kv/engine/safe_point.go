@@ -2,9 +2,10 @@
 //
 //	meta    "safe point" │ ^safe point (8 bytes, big-endian)    no value
 //
-// A collection writes this record in the batch that deletes versions, so whatever has the deletions has the record: each replica,
-// each snapshot of the engine, and the engine after a crash. The number is in the key, because then a put can only raise the safe
-// point, in whatever order regions apply their logs. The price is one small key for each safe point.
+// A collection writes this record in the batch that deletes versions, so whatever has the deletions
+// has the record: each replica, each snapshot of the engine, and the engine after a crash. The
+// number is in the key, because then a put can only raise the safe point, in whatever order regions
+// apply their logs. The price is one small key for each safe point.
 
 package engine
 
@@ -27,13 +28,15 @@ var safePointKeys = IterOptions{Lower: safePointKey(math.MaxUint64), Upper: safe
 // RaiseSafePoint adds an operation after which SafePoint returns at least at.
 func (b *Batch) RaiseSafePoint(at uint64) { b.add(Op{OpPut, Meta, safePointKey(at), []byte{}}) }
 
-// RaisesSafePoint reports whether Batch.RaiseSafePoint has added the operation. It belongs to no range of keys, and is the only
-// operation on Meta that a region's log may contain.
+// RaisesSafePoint reports whether Batch.RaiseSafePoint has added the operation. It belongs to no
+// range of keys, and is the only operation on Meta that a region's log may contain.
 func (op Op) RaisesSafePoint() bool {
-	return op.CF == Meta && op.Kind == OpPut && len(op.Key) == len(safePointKeys.Lower) && bytes.HasPrefix(op.Key, []byte(safePointPrefix))
+	return op.CF == Meta && op.Kind == OpPut && len(op.Key) == len(safePointKeys.Lower) &&
+		bytes.HasPrefix(op.Key, []byte(safePointPrefix))
 }
 
-// SafePoint returns the highest safe point that was written to an engine, or 0. Errors: any error from the snapshot, ErrCorrupt.
+// SafePoint returns the highest safe point that was written to an engine, or 0. Errors: any error
+// from the snapshot, ErrCorrupt.
 func SafePoint(snap Snapshot) (uint64, error) {
 	it, err := snap.Iterator(Meta, safePointKeys)
 	if err != nil {

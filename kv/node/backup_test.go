@@ -49,7 +49,8 @@ func withBackupCluster(t *testing.T, seed uint64, test func(c *backupCluster)) {
 		c := &backupCluster{virtualCluster: v, random: v.newRandom()}
 		c.kv, _ = v.connect("10.0.2.1", client.Options{})
 		c.job = backup.Job{Dir: dir, FileBytes: 2 << 10, Out: io.Discard}
-		c.job.Client, _ = v.connect("10.0.2.2", client.Options{DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(c.count)}})
+		c.job.Client, _ = v.connect("10.0.2.2",
+			client.Options{DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(c.count)}})
 		_, _, err := c.kv.Scheduler().SplitRegions(v.ctx, [][]byte{c.randomKey(), c.randomKey(), c.randomKey()})
 		require.NoError(v.t, err)
 		c.write()
@@ -58,9 +59,15 @@ func withBackupCluster(t *testing.T, seed uint64, test func(c *backupCluster)) {
 }
 
 func (c *backupCluster) count(
-	ctx context.Context, method string, req, res any, conn *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption,
+	ctx context.Context,
+	method string,
+	req, res any,
+	conn *grpc.ClientConn,
+	send grpc.UnaryInvoker,
+	opts ...grpc.CallOption,
 ) error {
-	if strings.HasSuffix(method, "Put") || strings.HasSuffix(method, "Prewrite") || strings.HasSuffix(method, "SplitRegions") {
+	if strings.HasSuffix(method, "Put") || strings.HasSuffix(method, "Prewrite") ||
+		strings.HasSuffix(method, "SplitRegions") {
 		c.writes.Add(1)
 	}
 	if strings.HasPrefix(method, "/tikvpb.") && c.callsLeft.Add(-1) == 0 {
@@ -81,7 +88,11 @@ func (c *backupCluster) write() {
 	pairs := func() (pairs []client.Pair) {
 		for range 60 {
 			value := bytes.Repeat([]byte{byte(c.random.Int())}, oneOf(c.random, 0, 5, 300))
-			pairs = append(pairs, client.Pair{Key: c.randomKey(), Value: value, TTL: oneOf(c.random, 0, 0, 0, 2*time.Hour)})
+			pairs = append(pairs, client.Pair{
+				Key:   c.randomKey(),
+				Value: value,
+				TTL:   oneOf(c.random, 0, 0, 0, 2*time.Hour),
+			})
 		}
 		return pairs
 	}
@@ -100,7 +111,8 @@ func (c *backupCluster) setAll(pairs []client.Pair) {
 	}))
 }
 
-// content returns all pairs by kind. The times to live are read one by one, and shown as the ten minutes in which they end.
+// content returns all pairs by kind. The times to live are read one by one, and shown as the ten
+// minutes in which they end.
 func (c *backupCluster) content() map[string][]client.Pair {
 	all := map[string][]client.Pair{}
 	require.NoError(c.t, c.kv.Run(c.ctx, func(t *client.Txn) (err error) {
@@ -169,7 +181,11 @@ func TestInterruptedBackupAndRestoreContinue(t *testing.T) {
 				require.ErrorIs(c.t, c.interrupted(2+c.random.IntN(12), c.job.Backup), context.Canceled)
 				c.assertRestoreIsRefused("incomplete")
 
-				c.setAll([]client.Pair{{Key: want["txn"][0].Key}, {Key: want["txn"][len(want["txn"])-1].Key}, {Key: c.randomKey()}})
+				c.setAll([]client.Pair{
+					{Key: want["txn"][0].Key},
+					{Key: want["txn"][len(want["txn"])-1].Key},
+					{Key: c.randomKey()},
+				})
 				_, err := c.kv.CollectGarbage(c.ctx, 1<<62)
 				require.NoError(c.t, err)
 				time.Sleep(20 * time.Second) // the store collects
@@ -182,7 +198,8 @@ func TestInterruptedBackupAndRestoreContinue(t *testing.T) {
 				calls := 1
 				for ; c.interrupted(calls, c.job.Restore) != nil; calls += 1 + c.random.IntN(40) {
 					require.Less(c.t, calls, 1000)
-					if _, marked, _ := c.kv.Raw().CF("lock").Get(c.ctx, []byte("\xff\xffunfinished restore")); !marked && len(c.content()["txn"]) > 0 {
+					_, marked, _ := c.kv.Raw().CF("lock").Get(c.ctx, []byte("\xff\xffunfinished restore"))
+					if !marked && len(c.content()["txn"]) > 0 {
 						break // only the last answer was lost
 					}
 				}
@@ -284,7 +301,9 @@ func TestRestoreThatMeetsAForeignKeySaysToDeleteIt(t *testing.T) {
 		for calls := 1; !c.health().Has(cluster.UnfinishedRestore); calls += 5 {
 			require.Error(c.t, c.interrupted(calls, c.job.Restore))
 		}
-		file := m.Files[slices.IndexFunc(m.Files, func(f backup.File) bool { return f.Kind == backup.RawDefault && f.Pairs > 1 })]
+		file := m.Files[slices.IndexFunc(m.Files, func(f backup.File) bool {
+			return f.Kind == backup.RawDefault && f.Pairs > 1
+		})]
 		foreign := append(file.First, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0)
 		require.NoError(c.t, c.kv.Raw().Put(c.ctx, foreign, nil))
 		_, err := c.job.Restore(c.ctx)

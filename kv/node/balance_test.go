@@ -35,7 +35,8 @@ func startBalanced(t *testing.T, opts balance.Options, regions int) *balancedClu
 	t.Helper()
 	server, addr := startSchedulerWith(t, opts)
 	c := &balancedCluster{t: t, cfg: config(t), server: server, pd: schedulerClient(t, addr)}
-	c.cfg.Schedulers, c.cfg.TickInterval = []string{addr}, 50*time.Millisecond
+	c.cfg.Schedulers = []string{addr}
+	c.cfg.TickInterval = 50 * time.Millisecond
 	c.addStore()
 	var keys [][]byte
 	for i := 1; i < regions; i++ {
@@ -68,9 +69,12 @@ func TestSmallRegionsOfTwoStoresMerge(t *testing.T) {
 	c.addStore()
 	kv := connect(t, c.cfg.Schedulers[0])
 	for i := range 4 {
-		require.Eventually(t, func() bool { return kv.Put(step(t), keyOfRegion(i), []byte("v")) == nil }, stepLimit, time.Millisecond)
+		require.Eventually(t, func() bool { return kv.Put(step(t), keyOfRegion(i), []byte("v")) == nil },
+			stepLimit, time.Millisecond)
 	}
-	c.await("one region", func(regions []client.RegionInfo) bool { return regions[0].Region.Range.Equal(region.Range{}) })
+	c.await("one region", func(regions []client.RegionInfo) bool {
+		return regions[0].Region.Range.Equal(region.Range{})
+	})
 	for i := range 4 {
 		value, _, err := kv.Get(step(t), keyOfRegion(i))
 		require.NoError(t, err)
@@ -83,12 +87,17 @@ func TestLeadersFollowThePolicyOfAStore(t *testing.T) {
 	c.addStore()
 	id := c.addStore()
 	require.NoError(t, c.server.SetLeaderPolicy(id, cluster.GrantLeaders))
-	c.await("granted", func(r []client.RegionInfo) bool { return r[0].Leader.StoreID == id && r[1].Leader.StoreID == id })
+	c.await("granted", func(r []client.RegionInfo) bool {
+		return r[0].Leader.StoreID == id && r[1].Leader.StoreID == id
+	})
 	require.NoError(t, c.server.SetLeaderPolicy(id, cluster.EvictLeaders))
-	c.await("evicted", func(r []client.RegionInfo) bool { return r[0].Leader.StoreID != id && r[1].Leader.StoreID != id })
+	c.await("evicted", func(r []client.RegionInfo) bool {
+		return r[0].Leader.StoreID != id && r[1].Leader.StoreID != id
+	})
 }
 
-// Two regions are too few for a move that evens out bytes or leaders. So only their load can make the balancer separate them.
+// Two regions are too few for a move that evens out bytes or leaders. So only their load can make
+// the balancer separate them.
 func TestHotRegionsMoveApart(t *testing.T) {
 	if !*hotFlag {
 		t.Skip("takes a minute: make stress NAME=placement")
@@ -96,7 +105,8 @@ func TestHotRegionsMoveApart(t *testing.T) {
 	for name, replicas := range map[string]int{"reads": 3, "writes": 1} {
 		t.Run(name, func(t *testing.T) {
 			c := startBalanced(t, balance.Options{Replicas: replicas}, 2)
-			kv, value := connect(t, c.cfg.Schedulers[0]), make([]byte, 32<<10)
+			kv := connect(t, c.cfg.Schedulers[0])
+			value := make([]byte, 32<<10)
 			for i := range 2 {
 				require.NoError(t, kv.Put(step(t), keyOfRegion(i), value))
 			}

@@ -41,7 +41,8 @@ func startStores(t *testing.T, scheduler string, stores int) (nodes []*Node) {
 // transferLeader makes a node the leader of the first region.
 func transferLeader(t *testing.T, to *Node) {
 	t.Helper()
-	require.NoError(t, admin.Regions{Scheduler: schedulerClient(t, to.SchedulerAddr())}.TransferLeader(step(t), 1, to.StoreID()))
+	require.NoError(t,
+		admin.Regions{Scheduler: schedulerClient(t, to.SchedulerAddr())}.TransferLeader(step(t), 1, to.StoreID()))
 }
 
 func TestLostStoreIsReplaced(t *testing.T) {
@@ -125,19 +126,29 @@ func TestMessagesThatNoPeerSentAreRefused(t *testing.T) {
 		name, counter string
 		change        func(*storepb.Hello, *storepb.Message)
 	}{
-		{"another cluster", `tinykv_transport_streams_total{what="refused_cluster"}`, func(h *storepb.Hello, _ *storepb.Message) {
-			h.ClusterId++
-		}},
-		{"an unknown region", `tinykv_store_refused_total{reason="unknown_region"}`, func(_ *storepb.Hello, m *storepb.Message) {
-			m.RegionId, m.Type = 77, storepb.MessageType_APPEND_RESPONSE
-		}},
-		{"in the name of the leader", `tinykv_store_refused_total{reason="bad_message"}`, func(_ *storepb.Hello, m *storepb.Message) {
-			m.Term += 1000
-		}},
+		{"another cluster", `tinykv_transport_streams_total{what="refused_cluster"}`,
+			func(h *storepb.Hello, _ *storepb.Message) {
+				h.ClusterId++
+			}},
+		{"an unknown region", `tinykv_store_refused_total{reason="unknown_region"}`,
+			func(_ *storepb.Hello, m *storepb.Message) {
+				m.RegionId = 77
+				m.Type = storepb.MessageType_APPEND_RESPONSE
+			}},
+		{"in the name of the leader", `tinykv_store_refused_total{reason="bad_message"}`,
+			func(_ *storepb.Hello, m *storepb.Message) {
+				m.Term += 1000
+			}},
 	} {
 		hello := &storepb.Hello{ClusterId: n.ClusterID(), FromStore: 9, ToStore: n.StoreID(), Version: 2}
 		message := &storepb.Message{
-			RegionId: 1, FromPeer: 1, ToPeer: before.Peer, ConfVer: 3, Version: 1, Type: storepb.MessageType_HEARTBEAT, Term: before.Term,
+			RegionId: 1,
+			FromPeer: 1,
+			ToPeer:   before.Peer,
+			ConfVer:  3,
+			Version:  1,
+			Type:     storepb.MessageType_HEARTBEAT,
+			Term:     before.Term,
 		}
 		c.change(hello, message)
 		count := counter(t, n, c.counter)
@@ -145,7 +156,8 @@ func TestMessagesThatNoPeerSentAreRefused(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, stream.Send(&storepb.Frame{Hello: hello, Messages: []*storepb.Message{message}}))
 		_, _ = stream.CloseAndRecv()
-		assert.Eventually(t, func() bool { return counter(t, n, c.counter) > count }, stepLimit, 20*time.Millisecond, c.name)
+		assert.Eventually(t, func() bool { return counter(t, n, c.counter) > count }, stepLimit,
+			20*time.Millisecond, c.name)
 		assert.Less(t, statusOf(t, n).Regions[0].Term, before.Term+1000, c.name) // an election may have come in between
 	}
 }

@@ -33,7 +33,8 @@ func measureTraffic(t *testing.T, compression string) (sent traffic) {
 			for i := range 200 {
 				var value []byte
 				for len(value) < 1000 {
-					value = fmt.Appendf(value, `{"item":%d,"quantity":%d,"state":"shipped"},`, random.IntN(1e6), random.IntN(10))
+					value = fmt.Appendf(value, `{"item":%d,"quantity":%d,"state":"shipped"},`,
+						random.IntN(1e6), random.IntN(10))
 				}
 				require.NoError(t, kv.Raw().Put(c.ctx, fmt.Append(nil, "order", i), value))
 			}
@@ -45,7 +46,8 @@ func measureTraffic(t *testing.T, compression string) (sent traffic) {
 }
 
 func TestCompressionShrinksMessagesAndSnapshots(t *testing.T) {
-	plain, compressed := measureTraffic(t, "none"), measureTraffic(t, "gzip")
+	plain := measureTraffic(t, "none")
+	compressed := measureTraffic(t, "gzip")
 	t.Logf("bytes without compression %+v, with gzip %+v", plain, compressed)
 	assert.Less(t, compressed.puts, plain.puts*2/3)
 	assert.Less(t, compressed.snapshot, plain.snapshot/2)

@@ -25,23 +25,27 @@ type Config struct {
 	DataDir string // is made if it is missing
 	Engine  string // one of open.Names; "" means open.Default
 
-	// Addr, StatusAddr and SchedulerAddr are the addresses to listen on, host:port. Port 0 means any free port.
-	// The defaults of the last two are the ports 20180 and 2379 on the host of Addr.
+	// Addr, StatusAddr and SchedulerAddr are the addresses to listen on, host:port. Port 0 means
+	// any free port. The defaults of the last two are the ports 20180 and 2379 on the host of Addr.
 	Addr       string
 	StatusAddr string
 
-	// AdvertiseHost is the host that clients and other stores dial. "" means the hosts of the addresses.
+	// AdvertiseHost is the host that clients and other stores dial. "" means the hosts of the
+	// addresses.
 	AdvertiseHost string
 	// AllowedHosts are further names by which HTTP clients reach the node.
 	AllowedHosts []string
 
 	TLS *security.TLS // secures all connections; nil: plain ones
 
-	// Schedulers are the addresses of the cluster's scheduler. Without any, the node is a standalone store: a cluster of its
-	// own, without replicas, whose scheduler listens on SchedulerAddr.
+	// Schedulers are the addresses of the cluster's scheduler. Without any, the node is a
+	// standalone store: a cluster of its own, without replicas, whose scheduler listens on
+	// SchedulerAddr.
 	Schedulers    []string
 	SchedulerAddr string
-	API           client.API // which clients a new standalone store serves; "": client.TxnAPI. In a cluster, the scheduler decides
+	// which clients a new standalone store serves; "": client.TxnAPI. In a cluster, the scheduler
+	// decides
+	API client.API
 
 	SweepInterval time.Duration // between two removals of expired pairs from the disk; 0: none
 	GCLifeTime    time.Duration // how long old versions are kept, unless the cluster has TiDB; 0: DefaultGCLifeTime
@@ -50,19 +54,22 @@ type Config struct {
 
 	// The rest is for a store of a cluster.
 
-	Labels       map[string]string // where the store is, such as zone: eu1
-	TickInterval time.Duration     // Raft's tick: a heartbeat per tick, an election after 10 to 19 ticks without one; 0: 100 ms
-	ReadMode     raft.ReadMode     // how the leader makes sure that it still leads before it answers a read
-	LogEntries   uint64            // entries that a region's log may have before it is compacted; 0: 65536
-	With         []string          // optimizations that are turned on: see ExtraOptimizations
-	Without      []string          // optimizations that are turned off: see Optimizations
-	Compression  string            // compresses messages and snapshots to other stores: "gzip"; "none" or "" for off
-	Faults       bool              // let the status page cut the connections to other stores, and set fail points
+	Labels map[string]string // where the store is, such as zone: eu1
+	// Raft's tick: a heartbeat per tick, an election after 10 to 19 ticks without one; 0: 100 ms
+	TickInterval time.Duration
+	ReadMode     raft.ReadMode // how the leader makes sure that it still leads before it answers a read
+	LogEntries   uint64        // entries that a region's log may have before it is compacted; 0: 65536
+	With         []string      // optimizations that are turned on: see ExtraOptimizations
+	Without      []string      // optimizations that are turned off: see Optimizations
+	Compression  string        // compresses messages and snapshots to other stores: "gzip"; "none" or "" for off
+	Faults       bool          // let the status page cut the connections to other stores, and set fail points
 
-	// A region with more than RegionMaxSize bytes or RegionMaxKeys keys splits into parts of about RegionSplitSize bytes, or a
-	// proportional number of keys. For 0 the defaults are 144 MiB, 1,440,000, and two thirds of RegionMaxSize, as in TiKV.
+	// A region with more than RegionMaxSize bytes or RegionMaxKeys keys splits into parts of about
+	// RegionSplitSize bytes, or a proportional number of keys. For 0 the defaults are 144 MiB,
+	// 1,440,000, and two thirds of RegionMaxSize, as in TiKV.
 	RegionMaxSize, RegionMaxKeys, RegionSplitSize uint64
-	// A region with RegionSplitQPS requests per second, and many more than other regions, splits in two. 0: no region splits by load.
+	// A region with RegionSplitQPS requests per second, and many more than other regions, splits in
+	// two. 0: no region splits by load.
 	RegionSplitQPS uint64
 
 	system system // tests replace it
@@ -129,17 +136,20 @@ func (c *Config) check() error {
 	}
 	switch {
 	case c.Engine != open.Default && !c.standalone():
-		return fmt.Errorf("--engine %s: only a standalone store can use it; stores of a cluster use %s", c.Engine, open.Default)
+		return fmt.Errorf("--engine %s: only a standalone store can use it; stores of a cluster use %s",
+			c.Engine, open.Default)
 	case c.SweepInterval < 0:
 		return fmt.Errorf("--sweep-interval %v: use a time such as 10m, or 0 for none", c.SweepInterval)
 	case c.GCLifeTime < time.Second:
-		return fmt.Errorf("--gc-life-time %v: use at least 1s, and more than the longest transaction takes", c.GCLifeTime)
+		return fmt.Errorf("--gc-life-time %v: use at least 1s, and more than the longest transaction takes",
+			c.GCLifeTime)
 	case c.TickInterval < minTick || c.TickInterval > maxTick:
 		return fmt.Errorf("--tick %v: use %v to %v", c.TickInterval, minTick, maxTick)
 	case !slices.Contains([]string{"", "none", gzip.Name}, c.Compression):
 		return fmt.Errorf("--grpc-compression-type %s: use none or gzip", c.Compression)
 	case c.RegionSplitSize > c.RegionMaxSize:
-		return fmt.Errorf("--region-split-size %d: use at most --region-max-size, %d", c.RegionSplitSize, c.RegionMaxSize)
+		return fmt.Errorf("--region-split-size %d: use at most --region-max-size, %d",
+			c.RegionSplitSize, c.RegionMaxSize)
 	}
 	return c.checkAddresses()
 }
@@ -156,7 +166,8 @@ func (c *Config) checkAddresses() error {
 	}
 	for _, l := range listens {
 		if _, _, err := net.SplitHostPort(l.addr); err != nil {
-			return fmt.Errorf("--%s %q: use HOST:PORT, such as 127.0.0.1:20160; port 0 is any free port", l.flag, l.addr)
+			return fmt.Errorf("--%s %q: use HOST:PORT, such as 127.0.0.1:20160; port 0 is any free port",
+				l.flag, l.addr)
 		}
 	}
 	return nil

@@ -24,7 +24,9 @@ func TestConfigThatCannotWorkIsRefused(t *testing.T) {
 		{"badger in a cluster", "use pebble", func(c *Config) { c.Engine, c.Schedulers = "badger", []string{"a:1"} }},
 		{"negative interval", "--sweep-interval", func(c *Config) { c.SweepInterval = -time.Minute }},
 		{"short tick", "use 1ms to 10s", func(c *Config) { c.TickInterval = 1 }},
-		{"parts larger than regions", "--region-split-size", func(c *Config) { c.RegionMaxSize, c.RegionSplitSize = 10, 11 }},
+		{"parts larger than regions", "--region-split-size", func(c *Config) {
+			c.RegionMaxSize, c.RegionSplitSize = 10, 11
+		}},
 		{"address without port", "--addr \"localhost\": use HOST:PORT", func(c *Config) { c.Addr = "localhost" }},
 		{"all interfaces", "--addr 0.0.0.0:20160: clients can't dial 0.0.0.0; set --advertise-host",
 			func(c *Config) { c.Addr = "0.0.0.0:20160" }},
@@ -33,13 +35,21 @@ func TestConfigThatCannotWorkIsRefused(t *testing.T) {
 		{"advertised port", "--advertise-host me:80", func(c *Config) { c.AdvertiseHost = "me:80" }},
 		{"advertised address of all interfaces", "clients can't dial ::", func(c *Config) { c.AdvertiseHost = "::" }},
 		{"advertised loopback", "other machines can't reach kv1:", func(c *Config) { c.AdvertiseHost = "kv1" }},
-		{"status on loopback", "--status-addr 127.0.0.1:0 listens on", func(c *Config) { c.Addr, c.AdvertiseHost = "0.0.0.0:0", "kv1" }},
-		{"scheduler on another machine", "can't reach this store at 127.0.0.1", func(c *Config) { c.Schedulers = []string{"10.0.0.1:2379"} }},
-		{"directory in a bucket", "not a directory of this machine", func(c *Config) { c.DataDir = "s3://bucket/data" }},
+		{"status on loopback", "--status-addr 127.0.0.1:0 listens on", func(c *Config) {
+			c.Addr, c.AdvertiseHost = "0.0.0.0:0", "kv1"
+		}},
+		{"scheduler on another machine", "can't reach this store at 127.0.0.1", func(c *Config) {
+			c.Schedulers = []string{"10.0.0.1:2379"}
+		}},
+		{"directory in a bucket", "not a directory of this machine", func(c *Config) {
+			c.DataDir = "s3://bucket/data"
+		}},
 		{"scheduler without port", "use HOST:PORT", func(c *Config) { c.Schedulers = []string{"nonsense"} }},
 		{"scheduler with a named port", `port "http"`, func(c *Config) { c.Schedulers = []string{"a:http"} }},
 		{"scheduler with port 0", `port "0"`, func(c *Config) { c.Schedulers = []string{"a:0"} }},
-		{"scheduler on all interfaces", "clients can't dial 0.0.0.0", func(c *Config) { c.Schedulers = []string{"a:1", "0.0.0.0:1"} }},
+		{"scheduler on all interfaces", "clients can't dial 0.0.0.0", func(c *Config) {
+			c.Schedulers = []string{"a:1", "0.0.0.0:1"}
+		}},
 		{"scheduler as a URL", "is not a", func(c *Config) { c.Schedulers = []string{"http://a:1"} }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -83,8 +93,9 @@ func TestFullDiskAtTheStartSaysWhatToDo(t *testing.T) {
 		err  error
 		want string
 	}{
-		{fmt.Errorf("open data/raft: %w", full), "open data/raft: write data/raft/x: no space left on device: see to the disk, " +
-			"make room on it, and start again"},
+		{fmt.Errorf("open data/raft: %w", full),
+			"open data/raft: write data/raft/x: no space left on device: see to the disk, " +
+				"make room on it, and start again"},
 		{fmt.Errorf("%w; see to the disk", full), "write data/raft/x: no space left on device; see to the disk"},
 		{errors.New("a port is taken"), "a port is taken"},
 	} {

@@ -1,4 +1,5 @@
-// What transactions on hot keys cost, counted in virtual time. doc/optimizations/brief-lock-waits.md has the figures.
+// What transactions on hot keys cost, counted in virtual time.
+// doc/optimizations/brief-lock-waits.md has the figures.
 
 package node
 
@@ -28,7 +29,8 @@ func TestBriefWaitsSaveRequests(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: ten seconds of processor time")
 	}
-	off, on := updateHotKeys(t, briefLockWaits), updateHotKeys(t)
+	off := updateHotKeys(t, briefLockWaits)
+	on := updateHotKeys(t)
 	for _, what := range slices.Sorted(maps.Keys(off)) {
 		t.Logf("%-16s for each commit: %5.2f without, %5.2f with", what, off[what], on[what])
 	}
@@ -36,8 +38,9 @@ func TestBriefWaitsSaveRequests(t *testing.T) {
 	assert.Less(t, on["requests"], off["requests"], "requests")
 }
 
-// updateHotKeys lets 64 clients update four zipfian keys in two regions, as BenchmarkTransactions does. It returns the requests by
-// method, the aborts, the log entries and the milliseconds, each divided by the number of commits.
+// updateHotKeys lets 64 clients update four zipfian keys in two regions, as BenchmarkTransactions
+// does. It returns the requests by method, the aborts, the log entries and the milliseconds, each
+// divided by the number of commits.
 func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
 	var mu sync.Mutex
 	counts := map[string]float64{}
@@ -46,7 +49,14 @@ func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
 		defer mu.Unlock()
 		counts[what] += float64(n)
 	}
-	countRequest := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	countRequest := func(
+		ctx context.Context,
+		method string,
+		req, reply any,
+		conn *grpc.ClientConn,
+		invoke grpc.UnaryInvoker,
+		opts ...grpc.CallOption,
+	) error {
 		if _, toStore := req.(interface{ GetContext() *kvrpcpb.Context }); toStore {
 			count(path.Base(method), 1)
 			count("requests", 1)
@@ -56,7 +66,9 @@ func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		c.network.maxDelay = 4 * time.Millisecond
 		c.start(3, Config{Without: without}, balance.Options{})
-		kv, _ := c.connect("10.0.2.1", client.Options{DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(countRequest)}})
+		kv, _ := c.connect("10.0.2.1", client.Options{
+			DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(countRequest)},
+		})
 		created, _, err := kv.Scheduler().SplitRegions(c.ctx, [][]byte{mvcc.NewKey([]byte("b"))})
 		require.NoError(c.t, err)
 		require.Len(c.t, created, 1)
@@ -67,7 +79,9 @@ func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
 			return n
 		}
 		time.Sleep(5 * time.Second)
-		require.NoError(c.t, kv.Run(c.ctx, func(x *client.Txn) error { return cmp.Or(x.Set([]byte("a"), nil), x.Set([]byte("b"), nil)) }))
+		require.NoError(c.t, kv.Run(c.ctx, func(x *client.Txn) error {
+			return cmp.Or(x.Set([]byte("a"), nil), x.Set([]byte("b"), nil))
+		}))
 		before, begun := entries(), time.Now()
 		var clients sync.WaitGroup
 		for range 64 {

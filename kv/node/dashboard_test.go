@@ -17,13 +17,15 @@ import (
 )
 
 var (
-	// selector matches a metric in a query, and its label matchers. The name of a function is followed by a parenthesis.
+	// selector matches a metric in a query, and its label matchers. The name of a function is
+	// followed by a parenthesis.
 	selector     = regexp.MustCompile(`\b([a-z]+_\w+)(\{.*?\}|[^\w(]|$)`)
 	labelMatcher = regexp.MustCompile(`(\w+)=~?"(.*?)"`)
 	legendLabel  = regexp.MustCompile(`\{\{(\w+)\}\}`)
 )
 
-// clusterMetrics returns the lines of /metrics of a scheduler and of three stores that have served a write.
+// clusterMetrics returns the lines of /metrics of a scheduler and of three stores that have served
+// a write.
 func clusterMetrics(t *testing.T) []string {
 	lis, err := net.Listen("tcp", anyPort)
 	require.NoError(t, err)
@@ -69,7 +71,8 @@ func TestDashboardShowsMetricsThatExist(t *testing.T) {
 						series = matching(series, `\b`+label[1]+`="`)
 					}
 				}
-				assert.NotEmpty(t, series, "%s: no process has %s with the labels of %q", panel.Title, metric[0], query.LegendFormat)
+				assert.NotEmpty(t, series, "%s: no process has %s with the labels of %q",
+					panel.Title, metric[0], query.LegendFormat)
 			}
 		}
 	}

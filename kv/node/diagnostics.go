@@ -1,11 +1,13 @@
 // Diagnostics of a store of a cluster, on its status address. Package admin sends these requests.
 //
-//	POST /check?region=7         start a consistency check of region 7, which this store leads; /status has the checksums
+//	POST /check?region=7         start a consistency check of region 7, which this store leads; /status has the
+//	                             checksums
 //	POST /faults/cut?store=2     with Config.Faults: cut the connection to store 2
 //	POST /faults/heal?store=2    with Config.Faults: restore it
 //	GET /fail, PUT /fail/NAME    with Config.Faults: list the fail points, give one an action (package failpoint)
 //
-// No request here changes a region, its members or its leader: only the scheduler's orders do (replicas.go).
+// No request here changes a region, its members or its leader: only the scheduler's orders do
+// (replicas.go).
 
 package node
 
@@ -24,8 +26,10 @@ func (s *replicatedStore) registerDiagnostics(page *http.ServeMux) {
 	page.HandleFunc("POST /check", withID("region", s.CheckConsistency))
 	if s.failPoints != nil {
 		s.failPoints.Register(page)
-		page.HandleFunc("POST /faults/cut", withID("store", func(_ context.Context, id uint64) error { s.transport.Cut(id); return nil }))
-		page.HandleFunc("POST /faults/heal", withID("store", func(_ context.Context, id uint64) error { s.transport.Heal(id); return nil }))
+		page.HandleFunc("POST /faults/cut",
+			withID("store", func(_ context.Context, id uint64) error { s.transport.Cut(id); return nil }))
+		page.HandleFunc("POST /faults/heal",
+			withID("store", func(_ context.Context, id uint64) error { s.transport.Heal(id); return nil }))
 	}
 }
 
@@ -57,7 +61,8 @@ func httpStatus(err error) int {
 	return http.StatusConflict
 }
 
-// checksum returns the result of a region's last consistency check; the zero value if there is none.
+// checksum returns the result of a region's last consistency check; the zero value if there is
+// none.
 func (s *replicatedStore) checksum(regionID uint64) statusapi.Checksum {
 	switch c := s.Checksum(regionID); {
 	case c == nil:

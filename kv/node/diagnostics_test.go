@@ -38,10 +38,12 @@ func TestStatusAddressTakesOnlyDiagnostics(t *testing.T) {
 	}
 }
 
-// A list of paths can't know a new one. So this test reads the package, and finds every function that can start a change.
+// A list of paths can't know a new one. So this test reads the package, and finds every function
+// that can start a change.
 func TestOnlyOrdersOfTheSchedulerChangeRegions(t *testing.T) {
 	want := map[string][]string{ // the functions that may use a method
-		"ChangePeer": {"executeOnce"}, "ReplaceVoter": {"executeOnce"}, "TransferLeader": {"executeOnce"}, "MergeRegion": {"executeOnce"},
+		"ChangePeer": {"executeOnce"}, "ReplaceVoter": {"executeOnce"}, "TransferLeader": {"executeOnce"},
+		"MergeRegion": {"executeOnce"},
 		"executeOnce": {"execute"},
 		"execute":     {"sendRegionHeartbeats"},
 		"SplitRegion": {"SplitRegion", "splitByLoad", "splitIfLarge"}, // the first one serves gRPC
@@ -49,7 +51,9 @@ func TestOnlyOrdersOfTheSchedulerChangeRegions(t *testing.T) {
 	files, err := filepath.Glob("*.go")
 	require.NoError(t, err)
 	got := map[string][]string{}
-	for _, name := range slices.DeleteFunc(files, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+	for _, name := range slices.DeleteFunc(files, func(name string) bool {
+		return strings.HasSuffix(name, "_test.go")
+	}) {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
 		require.NoError(t, err)
 		for _, decl := range file.Decls {

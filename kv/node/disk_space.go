@@ -76,7 +76,8 @@ func (n *Node) checkSpace(bytes int) error {
 // the other disks that have room don't make a majority. Otherwise a leader with a large disk would
 // end its followers.
 func (n *Node) checkPut(regionID uint64, bytes int) error {
-	own, full := n.checkSpace(bytes), n.space.fullStores.Load()
+	own := n.checkSpace(bytes)
+	full := n.space.fullStores.Load()
 	if own == nil && full == nil {
 		return nil
 	}
@@ -129,8 +130,8 @@ func (n *Node) noteFullStores(response client.Health) (own client.Health) {
 	return own
 }
 
-// releaseSpare deletes the spare file, because the store may need its space to start. keepSpare makes
-// a new one, so a file that a crash has left without its space doesn't stay.
+// releaseSpare deletes the spare file, because the store may need its space to start. keepSpare
+// makes a new one, so a file that a crash has left without its space doesn't stay.
 func (n *Node) releaseSpare() {
 	var disk client.StoreStats
 	disk.Capacity, disk.Available = n.cfg.system.diskSpace(n.cfg.DataDir)

@@ -17,7 +17,12 @@ func Example() {
 	check(err)
 	defer os.RemoveAll(dir)
 
-	n, err := node.Start(ctx, node.Config{DataDir: dir, Addr: "127.0.0.1:0", SchedulerAddr: "127.0.0.1:0", StatusAddr: "127.0.0.1:0"})
+	n, err := node.Start(ctx, node.Config{
+		DataDir:       dir,
+		Addr:          "127.0.0.1:0",
+		SchedulerAddr: "127.0.0.1:0",
+		StatusAddr:    "127.0.0.1:0",
+	})
 	check(err)
 	defer n.Close(ctx)
 	c, err := client.New(client.Options{Scheduler: []string{n.SchedulerAddr()}})

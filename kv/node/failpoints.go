@@ -1,4 +1,5 @@
-// The fail points of a store: those of its replicas, and two in the path of a request. doc/fail-points.md describes them.
+// The fail points of a store: those of its replicas, and two in the path of a request.
+// doc/fail-points.md describes them.
 
 package node
 

@@ -1,8 +1,10 @@
-// Garbage collection of old versions. The store that leads the first region advances the safe point. All stores ask the scheduler
-// for the safe point. They refuse to read below it, and delete the versions that only such reads need.
+// Garbage collection of old versions. The store that leads the first region advances the safe
+// point. All stores ask the scheduler for the safe point. They refuse to read below it, and delete
+// the versions that only such reads need.
 //
-// Once TiDB has started on a cluster, it alone advances the safe point: only it knows its life time and its open transactions. That
-// holds while TiDB is down, too, or its restart would lose the history that it was told to keep.
+// Once TiDB has started on a cluster, it alone advances the safe point: only it knows its life time
+// and its open transactions. That holds while TiDB is down, too, or its restart would lose the
+// history that it was told to keep.
 
 package node
 
@@ -20,25 +22,28 @@ import (
 )
 
 const (
-	// DefaultGCLifeTime is how long old versions are kept, and maxGCInterval bounds the time between two collections. TiDB has the
-	// same defaults.
+	// DefaultGCLifeTime is how long old versions are kept, and maxGCInterval bounds the time
+	// between two collections. TiDB has the same defaults.
 	DefaultGCLifeTime = 10 * time.Minute
 	maxGCInterval     = 10 * time.Minute
 	// gcLimit bounds how long one collection looks for old locks.
 	gcLimit = 5 * time.Minute
 	// safePointInterval is the time between two requests for the safe point.
 	safePointInterval = 2 * time.Second
-	// safePointDelay is the time between two checks for a safe point to which the store has not collected yet.
+	// safePointDelay is the time between two checks for a safe point to which the store has not
+	// collected yet.
 	safePointDelay = 5 * safePointInterval
 )
 
-// advanceSafePoint lets the stores delete versions that are older than Config.GCLifeTime, until ctx ends.
+// advanceSafePoint lets the stores delete versions that are older than Config.GCLifeTime, until ctx
+// ends.
 func (n *Node) advanceSafePoint(ctx context.Context, s storage) {
 	warnings := &repeatedWarning{log: n.cfg.Logger}
 	for every(ctx, min(n.cfg.GCLifeTime, maxGCInterval)) {
 		leadsFirst := func(v replica.View) bool { return v.Leads() && len(v.Region.Range.Start) == 0 }
 		if slices.ContainsFunc(s.Views(), leadsFirst) {
-			warnings.warn(ctx, "cannot advance the safe point of garbage collection, will try again", n.advanceSafePointOnce(ctx))
+			warnings.warn(ctx, "cannot advance the safe point of garbage collection, will try again",
+				n.advanceSafePointOnce(ctx))
 		}
 	}
 }
@@ -75,8 +80,8 @@ func (n *Node) updateSafePoint(ctx context.Context, service *server.Server, late
 	}
 }
 
-// collectGarbage deletes old versions in the regions that this store leads, until ctx ends. The other replicas need not know the
-// safe point: the deletions carry it.
+// collectGarbage deletes old versions in the regions that this store leads, until ctx ends. The
+// other replicas need not know the safe point: the deletions carry it.
 func (n *Node) collectGarbage(ctx context.Context, service *server.Server, regions func() []*kvrpcpb.Context) {
 	var latest atomic.Uint64
 	var updates sync.WaitGroup

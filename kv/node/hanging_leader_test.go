@@ -1,4 +1,5 @@
-// How long clients need to leave a leader that hangs. To its clients and peers, a paused process is one whose packets don't arrive.
+// How long clients need to leave a leader that hangs. To its clients and peers, a paused process is
+// one whose packets don't arrive.
 
 package node
 
@@ -29,7 +30,9 @@ func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 	}
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		c.start(3, Config{}, balance.Options{})
-		pause, succeeded, clients := time.Now().Add(5*time.Second), make(chan time.Time), 0
+		pause := time.Now().Add(5 * time.Second)
+		succeeded := make(chan time.Time)
+		clients := 0
 		for name, call := range calls {
 			for _, deadline := range []time.Duration{time.Second, 20 * time.Second} {
 				for _, batch := range []bool{false, true} {
@@ -43,7 +46,8 @@ func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 							err = call(ctx, kv)
 							cancel()
 						}
-						c.t.Logf("%s, deadline %v, batch %t: the first success comes %v after the pause", name, deadline, batch, time.Since(pause))
+						c.t.Logf("%s, deadline %v, batch %t: the first success comes %v after the pause",
+							name, deadline, batch, time.Since(pause))
 						succeeded <- time.Now()
 					}()
 				}
@@ -61,7 +65,8 @@ func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 		elected := time.Now()
 		c.t.Logf("the election ends %v after the pause", elected.Sub(pause))
 		for range clients {
-			assert.Less(c.t, (<-succeeded).Sub(elected), 3*time.Second/2, "from the election to a client's first success")
+			assert.Less(c.t, (<-succeeded).Sub(elected), 3*time.Second/2,
+				"from the election to a client's first success")
 		}
 	})
 }

@@ -1,5 +1,6 @@
-// Health: the problems that a store finds in itself. Its heartbeats carry them to the scheduler, which has the view of the whole
-// cluster, and responds with the problems of this store. /healthz shows both.
+// Health: the problems that a store finds in itself. Its heartbeats carry them to the scheduler,
+// which has the view of the whole cluster, and responds with the problems of this store. /healthz
+// shows both.
 
 package node
 
@@ -29,17 +30,19 @@ const (
 	checkInterval = time.Second
 	// probeInterval is the time between two probes of the disk.
 	probeInterval = 5 * time.Second
-	// stuckAfter is how long an operation of the disk may take. A flush on a busy disk takes a few seconds.
+	// stuckAfter is how long an operation of the disk may take. A flush on a busy disk takes a few
+	// seconds.
 	stuckAfter = 10 * time.Second
-	// A disk is slow when slowProbes probes in a row have found a sync that took slowSync, and it stays
-	// slow until as many have found none. A spinning disk takes about 10 ms.
+	// A disk is slow when slowProbes probes in a row have found a sync that took slowSync, and it
+	// stays slow until as many have found none. A spinning disk takes about 10 ms.
 	slowSync   = 200 * time.Millisecond
 	slowProbes = 3
 	// eventMemory is how long an event, such as a refused connection, counts as a problem.
 	eventMemory = 15 * time.Second
 )
 
-// check returns the problem that the store has at present, or nil. It must not wait, not even for the disk.
+// check returns the problem that the store has at present, or nil. It must not wait, not even for
+// the disk.
 type check func() *client.Problem
 
 // selfHealth is what a store knows of its own health.
@@ -73,7 +76,8 @@ func (p *diskProbe) noteSync(took time.Duration) {
 	}
 }
 
-// addCheck adds a check that runs every second. Its problems appear in the view of health, the log and the metrics.
+// addCheck adds a check that runs every second. Its problems appear in the view of health, the log
+// and the metrics.
 func (n *Node) addCheck(c check) {
 	n.self.update(func(h *selfHealth) { h.checks = append(h.checks, c) })
 }
@@ -95,10 +99,16 @@ func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 	n.addCheck(func() *client.Problem { return n.checkDisk(s) })
 	n.addCheck(n.checkDamage)
 	n.addCheck(func() *client.Problem { return checkRetired(s.Views()) })
-	n.addCheck(whileCounting(n.limit.Refused, client.Problem{Kind: cluster.TooManyConnections,
-		What: "it refuses connections, to keep file descriptors for its files", Remedy: "close connections, or raise the limit (ulimit -n)"}))
-	n.addCheck(whileCounting(requests.Overloads, client.Problem{Kind: cluster.Overloaded,
-		What: "it refuses requests: too many are in progress, or their responses are too large", Remedy: "clients retry; add stores if it lasts"}))
+	n.addCheck(whileCounting(n.limit.Refused, client.Problem{
+		Kind:   cluster.TooManyConnections,
+		What:   "it refuses connections, to keep file descriptors for its files",
+		Remedy: "close connections, or raise the limit (ulimit -n)",
+	}))
+	n.addCheck(whileCounting(requests.Overloads, client.Problem{
+		Kind:   cluster.Overloaded,
+		What:   "it refuses requests: too many are in progress, or their responses are too large",
+		Remedy: "clients retry; add stores if it lasts",
+	}))
 	n.addCheck(n.self.certificate.Load)
 	n.measureData() // for the first heartbeat
 	n.measureSpace()
@@ -150,7 +160,8 @@ func whileCounting(count func() uint64, p client.Problem) check {
 	}
 }
 
-// probeDisk writes and syncs a file, because an idle store would not notice that its disk hangs. TiKV does the same.
+// probeDisk writes and syncs a file, because an idle store would not notice that its disk hangs.
+// TiKV does the same.
 func (n *Node) probeDisk(s storage) {
 	begun := time.Now()
 	n.self.update(func(h *selfHealth) { h.disk.begun = begun })
@@ -194,15 +205,25 @@ func (n *Node) checkDisk(s storage) *client.Problem {
 	}
 	switch {
 	case waited >= stuckAfter:
-		return &client.Problem{Kind: cluster.StuckDisk, Critical: true, What: fmt.Sprintf("it has waited %v for its disk", waited.Round(time.Second)),
-			Remedy: "repair the disk; until then other stores lead its regions"}
+		return &client.Problem{
+			Kind:     cluster.StuckDisk,
+			Critical: true,
+			What:     fmt.Sprintf("it has waited %v for its disk", waited.Round(time.Second)),
+			Remedy:   "repair the disk; until then other stores lead its regions",
+		}
 	case disk.err != nil:
-		return &client.Problem{Kind: cluster.DiskError, Critical: true, What: fmt.Sprint("it can't write a file: ", disk.err),
-			Remedy: "make room on the disk, raise the limit of open files (ulimit -n), or repair the disk"}
+		return &client.Problem{
+			Kind:     cluster.DiskError,
+			Critical: true,
+			What:     fmt.Sprint("it can't write a file: ", disk.err),
+			Remedy:   "make room on the disk, raise the limit of open files (ulimit -n), or repair the disk",
+		}
 	case disk.slowSync > 0:
 		return &client.Problem{
-			Kind: cluster.SlowDisk, What: fmt.Sprintf("its disk takes %v for a sync", disk.slowSync.Round(time.Millisecond)),
-			Remedy: "repair the disk, or stop other programs that use it; until then stores with better disks lead its regions",
+			Kind: cluster.SlowDisk, What: fmt.Sprintf("its disk takes %v for a sync",
+				disk.slowSync.Round(time.Millisecond)),
+			Remedy: "repair the disk, or stop other programs that use it; " +
+				"until then stores with better disks lead its regions",
 		}
 	}
 	return nil
@@ -229,7 +250,8 @@ func (n *Node) hasOtherReplicas(regionID uint64) bool {
 	return v != nil && len(v.Region.Peers)-len(v.Learners) > 1
 }
 
-// maxRetiredReported keeps a heartbeat small. Other retired replicas follow when these are replaced.
+// maxRetiredReported keeps a heartbeat small. Other retired replicas follow when these are
+// replaced.
 const maxRetiredReported = 64
 
 // retiredReplicas returns the first replicas that have contradicted their leader.
@@ -251,7 +273,8 @@ func checkRetired(views []replica.View) *client.Problem {
 		Kind: cluster.RetiredPeer, Critical: true,
 		What: fmt.Sprintf("its replica of region %d contradicts the leader, and has retired: %v",
 			retired[0].Region.ID, retired[0].Retired),
-		Remedy: "the scheduler replaces such replicas. A disk has lost a synced write, or a directory is an old copy: " +
+		Remedy: "the scheduler replaces such replicas. A disk has lost a synced write, " +
+			"or a directory is an old copy: " +
 			"check the disks of the region",
 	}
 }

@@ -1,4 +1,5 @@
-// What a cluster does about faults by itself. Whole nodes run in virtual time. remedies_test.go has what people do.
+// What a cluster does about faults by itself. Whole nodes run in virtual time. remedies_test.go has
+// what people do.
 
 package node
 
@@ -60,7 +61,9 @@ func inScene(t *testing.T, stores int, cfg Config, balancing balance.Options, te
 		c.awaitHealth()
 		leader, others := c.roles()
 		others = slices.DeleteFunc(others, func(m *machine) bool { return len(m.store().Views()) == 0 })
-		s.leader, s.follower, s.other = leader, others[0], others[1]
+		s.leader = leader
+		s.follower = others[0]
+		s.other = others[1]
 		test(s)
 	})
 }
@@ -71,7 +74,8 @@ func (s *scene) put(key string) error {
 	return s.kv.Raw().Put(ctx, []byte(key), []byte("v"))
 }
 
-// awaitProblem returns a problem of this kind, which the view of health must have soon. It is on the store of m, unless that is nil.
+// awaitProblem returns a problem of this kind, which the view of health must have soon. It is on
+// the store of m, unless that is nil.
 func (c *virtualCluster) awaitProblem(kind cluster.Kind, m *machine) (found cluster.Problem) {
 	c.t.Helper()
 	c.await(noticeLimit, func() error {
@@ -89,7 +93,8 @@ func (m *machine) setFree(mib uint64) {
 	m.space.Store(&vfs.DiskUsage{TotalBytes: 100 << 30, AvailBytes: mib << 20})
 }
 
-// freeze makes the disk hang for d, as fsfreeze does. The raft log is synced under a mutex, so fail points stand in for the disk there.
+// freeze makes the disk hang for d, as fsfreeze does. The raft log is synced under a mutex, so fail
+// points stand in for the disk there.
 func (m *machine) freeze(d time.Duration) {
 	end := time.Now().Add(d)
 	m.setOnDisk(func(_ *process, op errorfs.Op) error {
@@ -115,7 +120,8 @@ func (m *machine) pause(point string, d time.Duration) {
 func (m *machine) failWrites(pattern string, err error) {
 	end := time.Now().Add(faultTime)
 	m.setOnDisk(func(_ *process, op errorfs.Op) error {
-		if matches, _ := filepath.Match(pattern, filepath.Base(op.Path)); matches && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && time.Now().Before(end) {
+		matches, _ := filepath.Match(pattern, filepath.Base(op.Path))
+		if matches && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && time.Now().Before(end) {
 			return err
 		}
 		return nil
@@ -199,7 +205,8 @@ func (s *scene) moveTo(from, to *machine) {
 	require.NoError(s.t, err)
 }
 
-// awaitStores waits until the voters of the first region are on these machines, and it has no learner.
+// awaitStores waits until the voters of the first region are on these machines, and it has no
+// learner.
 func (s *scene) awaitStores(limit time.Duration, machines ...*machine) {
 	s.t.Helper()
 	s.await(limit, func() error {
@@ -279,7 +286,8 @@ func TestMoveToAFailedStoreEndsAndAnotherIsChosen(t *testing.T) {
 	}
 }
 
-// The old copy of the store's directory has no peer of the region, and the leader's messages can't create one.
+// The old copy of the store's directory has no peer of the region, and the leader's messages can't
+// create one.
 func TestReplicaThatStaysDownOnALiveStoreIsReplaced(t *testing.T) {
 	skipIfShort(t)
 	inScene(t, 3, Config{}, balance.Options{DownAfter: time.Minute}, func(s *scene) {
@@ -439,30 +447,35 @@ func TestHibernatingLeaderThatIsCutOffStepsDown(t *testing.T) {
 	})
 }
 
-// The scheduler repeats an order less and less often. If each one only woke the leader, the step would never be done.
+// The scheduler repeats an order less and less often. If each one only woke the leader, the step
+// would never be done.
 func TestOneOrderChangesTheVotersOfAHibernatingRegion(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		r := s.regions()[0].Region
 		peer, _ := r.PeerOn(s.follower.id())
-		assert.NoError(s.t, s.leader.store().execute(s.ctx, pd.Order{RegionID: r.ID, Epoch: r.Epoch, Kind: pd.Remove, Peer: peer}))
+		assert.NoError(s.t,
+			s.leader.store().execute(s.ctx, pd.Order{RegionID: r.ID, Epoch: r.Epoch, Kind: pd.Remove, Peer: peer}))
 	})
 }
 
 func TestRegionsDoNotMergeIfTheyWouldSplitAgain(t *testing.T) {
 	skipIfShort(t)
-	inScene(t, 3, Config{RegionMaxKeys: 30}, balance.Options{MaxMergeMiB: 20, SplitMergeInterval: 5 * time.Second}, func(s *scene) {
-		for i := range 100 {
-			require.NoError(s.t, s.kv.Run(s.ctx, func(x *client.Txn) error { return x.Set(fmt.Append(nil, i), []byte("v")) }))
-		}
-		versions := func() (all []uint64) {
-			time.Sleep(90 * time.Second)
-			for _, r := range s.regions() {
-				all = append(all, r.Region.Epoch.Version)
+	inScene(t, 3, Config{RegionMaxKeys: 30}, balance.Options{MaxMergeMiB: 20, SplitMergeInterval: 5 * time.Second},
+		func(s *scene) {
+			for i := range 100 {
+				require.NoError(s.t, s.kv.Run(s.ctx, func(x *client.Txn) error {
+					return x.Set(fmt.Append(nil, i), []byte("v"))
+				}))
 			}
-			return all
-		}
-		assert.Equal(s.t, versions(), versions())
-	})
+			versions := func() (all []uint64) {
+				time.Sleep(90 * time.Second)
+				for _, r := range s.regions() {
+					all = append(all, r.Region.Epoch.Version)
+				}
+				return all
+			}
+			assert.Equal(s.t, versions(), versions())
+		})
 }
 
 func TestSpaceAndSizesFollowDeletions(t *testing.T) {
@@ -481,42 +494,49 @@ func TestSpaceAndSizesFollowDeletions(t *testing.T) {
 		name string
 		txn  bool
 		left int // pairs
-	}{{"a range", false, 0}, {"half of a range", false, pairs / 2}, {"transactions", true, 0}, {"half by transactions", true, pairs / 2}} {
+	}{
+		{"a range", false, 0},
+		{"half of a range", false, pairs / 2},
+		{"transactions", true, 0},
+		{"half by transactions", true, pairs / 2},
+	} {
 		t.Run(c.name, func(t *testing.T) {
-			inScene(t, 3, Config{}, balance.Options{MaxMergeMiB: 1, SplitMergeInterval: 20 * time.Second}, func(s *scene) {
-				random := rand.NewChaCha8([32]byte{})
-				value := func() []byte { v := make([]byte, valueBytes); _, _ = random.Read(v); return v }
-				for i := 0; i < pairs && c.txn; i += 100 {
-					inTxn(s, i, i+100, func(x *client.Txn, key []byte) error { return x.Set(key, value()) })
-				}
-				for i := 0; i < pairs && !c.txn; i++ {
-					require.NoError(s.t, s.kv.Raw().Put(s.ctx, key(i), value()))
-				}
-				s.splitAt(string(key(pairs * 3 / 4)))
-				time.Sleep(noticeLimit)
-				require.Len(s.t, s.regions(), 2)
+			inScene(t, 3, Config{}, balance.Options{MaxMergeMiB: 1, SplitMergeInterval: 20 * time.Second},
+				func(s *scene) {
+					random := rand.NewChaCha8([32]byte{})
+					value := func() []byte { v := make([]byte, valueBytes); _, _ = random.Read(v); return v }
+					for i := 0; i < pairs && c.txn; i += 100 {
+						inTxn(s, i, i+100, func(x *client.Txn, key []byte) error { return x.Set(key, value()) })
+					}
+					for i := 0; i < pairs && !c.txn; i++ {
+						require.NoError(s.t, s.kv.Raw().Put(s.ctx, key(i), value()))
+					}
+					s.splitAt(string(key(pairs * 3 / 4)))
+					time.Sleep(noticeLimit)
+					require.Len(s.t, s.regions(), 2)
 
-				if c.txn {
-					inTxn(s, c.left, pairs, (*client.Txn).Delete)
-					time.Sleep(time.Second)
-					now, err := s.kv.Begin(s.ctx)
-					require.NoError(s.t, err)
-					_, err = s.kv.CollectGarbage(s.ctx, now.StartTS())
-					require.NoError(s.t, err)
-				} else {
-					require.NoError(s.t, s.kv.Raw().DeleteRange(s.ctx, region.Range{Start: key(c.left)}))
-				}
-				s.await(time.Minute, func() error { return s.checkSizes(uint64(c.left*valueBytes) + 1<<20) })
-				if c.left == 0 {
-					time.Sleep(time.Minute)
-					assert.Len(s.t, s.regions(), 1, "empty regions merge")
-				}
-			})
+					if c.txn {
+						inTxn(s, c.left, pairs, (*client.Txn).Delete)
+						time.Sleep(time.Second)
+						now, err := s.kv.Begin(s.ctx)
+						require.NoError(s.t, err)
+						_, err = s.kv.CollectGarbage(s.ctx, now.StartTS())
+						require.NoError(s.t, err)
+					} else {
+						require.NoError(s.t, s.kv.Raw().DeleteRange(s.ctx, region.Range{Start: key(c.left)}))
+					}
+					s.await(time.Minute, func() error { return s.checkSizes(uint64(c.left*valueBytes) + 1<<20) })
+					if c.left == 0 {
+						time.Sleep(time.Minute)
+						assert.Len(s.t, s.regions(), 1, "empty regions merge")
+					}
+				})
 		})
 	}
 }
 
-// checkSizes returns an error if all regions together, or the files of an engine, are larger than limit.
+// checkSizes returns an error if all regions together, or the files of an engine, are larger than
+// limit.
 func (s *scene) checkSizes(limit uint64) error {
 	sizes := []uint64{0}
 	for _, r := range s.regions() {

@@ -17,7 +17,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// heartbeatInterval is the time between two heartbeats of the store, and of a region that hasn't changed.
+// heartbeatInterval is the time between two heartbeats of the store, and of a region that hasn't
+// changed.
 const heartbeatInterval = 10 * time.Second
 
 // heartbeats remembers what the scheduler knows of the regions.
@@ -42,8 +43,9 @@ type regionHeartbeat struct {
 	sent    time.Time
 }
 
-// sendStoreHeartbeats reports the store every heartbeatInterval, and within a second if its problems, its free space or the number
-// of its peers change, until ctx ends. It never waits for the disk. It returns an error if the store was removed from the cluster.
+// sendStoreHeartbeats reports the store every heartbeatInterval, and within a second if its
+// problems, its free space or the number of its peers change, until ctx ends. It never waits for
+// the disk. It returns an error if the store was removed from the cluster.
 func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 	var (
 		m        = n.registration
@@ -62,7 +64,9 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 		if time.Since(sent) < heartbeatInterval && failures == m.failures.Load() && !hasNews(&stats, &last) {
 			continue
 		}
-		last, sent, failures = stats, time.Now(), m.failures.Load()
+		last = stats
+		sent = time.Now()
+		failures = m.failures.Load()
 		health, err := m.sendStore(ctx, stats)
 		if err == nil {
 			health = n.noteFullStores(health)
@@ -72,8 +76,11 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 		}
 		if err != nil && ctx.Err() == nil {
 			m.failures.Add(1)
-			health = client.Health{{Kind: cluster.NoScheduler, Store: stats.StoreID, What: m.adviseRecovery(err).Error(),
-				Remedy: "start the schedulers, or check the network; the store goes on serving clients that know it"}}
+			health = client.Health{
+				{Kind: cluster.NoScheduler, Store: stats.StoreID, What: m.adviseRecovery(err).Error(),
+					Remedy: "start the schedulers, or check the network; " +
+						"the store goes on serving clients that know it"},
+			}
 			if lastErr == nil || errors.Is(err, client.ErrOtherCluster) && !errors.Is(lastErr, client.ErrOtherCluster) {
 				m.log.Warn("cannot send heartbeats to the scheduler, will keep trying", "err", m.adviseRecovery(err))
 			}
@@ -107,17 +114,26 @@ func (n *Node) storeStats(s storage) client.StoreStats {
 		retired = append(retired, v.Peer.ID)
 	}
 	stats := client.StoreStats{
-		StoreID: n.StoreID(), RegionCount: uint32(len(views)), Capacity: disk.Capacity, Available: disk.Available, UsedSize: disk.UsedSize,
+		StoreID:     n.StoreID(),
+		RegionCount: uint32(len(views)),
+		Capacity:    disk.Capacity,
+		Available:   disk.Available,
+		UsedSize:    disk.UsedSize,
 		StoreReport: client.StoreReport{
-			Problems: problems, ClockMillis: time.Now().UnixMilli(), MaxRegionBytes: n.cfg.RegionMaxSize, MaxRegionKeys: n.cfg.RegionMaxKeys,
-			Retired: retired, HighestID: max(n.StoreID(), highestID(views)),
+			Problems:       problems,
+			ClockMillis:    time.Now().UnixMilli(),
+			MaxRegionBytes: n.cfg.RegionMaxSize,
+			MaxRegionKeys:  n.cfg.RegionMaxKeys,
+			Retired:        retired,
+			HighestID:      max(n.StoreID(), highestID(views)),
 		},
 	}
 	stats.Busy = stats.DiskTrouble() == cluster.DiskFails
 	return stats
 }
 
-// sendStore reports the store. A scheduler that does not know the store has lost its data: then the store registers again.
+// sendStore reports the store. A scheduler that does not know the store has lost its data: then the
+// store registers again.
 func (m *registration) sendStore(ctx context.Context, stats client.StoreStats) (client.Health, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
@@ -133,8 +149,8 @@ func (m *registration) sendStore(ctx context.Context, stats client.StoreStats) (
 	return m.scheduler.StoreHeartbeat(ctx, stats)
 }
 
-// sendRegionHeartbeats reports each change of a region at once, and all regions every heartbeatInterval, until ctx ends. It carries
-// out the orders that the scheduler responds with.
+// sendRegionHeartbeats reports each change of a region at once, and all regions every
+// heartbeatInterval, until ctx ends. It carries out the orders that the scheduler responds with.
 func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage) {
 	var orders sync.WaitGroup
 	defer orders.Wait()
@@ -145,7 +161,8 @@ func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage) {
 			defer cancel()
 			if err := s.execute(ctx, o); err != nil && time.Since(time.Unix(logged.Load(), 0)) >= waitingInterval {
 				logged.Store(time.Now().Unix())
-				m.log.Info("cannot execute an order now, the scheduler will repeat it", "region", o.RegionID, "err", err)
+				m.log.Info("cannot execute an order now, the scheduler will repeat it", "region",
+					o.RegionID, "err", err)
 			}
 		})
 	}
@@ -155,7 +172,9 @@ func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage) {
 	defer ticker.Stop()
 	for failures := m.failures.Load(); ; {
 		if now := m.failures.Load(); now != failures {
-			failures, h.regions, h.loaded = now, nil, time.Time{}
+			failures = now
+			h.regions = nil
+			h.loaded = time.Time{}
 		}
 		changed := s.Changed()
 		if h.send(ctx, s.Views()) != nil {
@@ -177,7 +196,9 @@ func (h *heartbeats) send(ctx context.Context, views []replica.View) error {
 	if time.Since(h.loaded) >= heartbeatInterval {
 		h.loaded, h.stores = time.Now(), map[uint64]bool{}
 	}
-	if h.noteStores(views) { // followers don't talk to each other until their leader fails, and then the scheduler may be down, too
+	if h.noteStores(views) {
+		// followers don't talk to each other until their leader fails, and then the scheduler may
+		// be down, too
 		if err := h.loadAddresses(ctx); err != nil {
 			return err
 		}
@@ -208,11 +229,17 @@ func (h *heartbeats) noteStores(views []replica.View) bool {
 	return len(h.stores) > before
 }
 
-// sendRegion reports a region, unless the last heartbeat is recent and nothing has changed. It returns the last heartbeat of the
-// region.
+// sendRegion reports a region, unless the last heartbeat is recent and nothing has changed. It
+// returns the last heartbeat of the region.
 func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) (regionHeartbeat, error) {
 	last := h.regions[v.Region.ID]
-	next := regionHeartbeat{term: v.Term, epoch: v.Region.Epoch, pending: len(v.Pending), down: len(v.Down), sent: last.sent}
+	next := regionHeartbeat{
+		term:    v.Term,
+		epoch:   v.Region.Epoch,
+		pending: len(v.Pending),
+		down:    len(v.Down),
+		sent:    last.sent,
+	}
 	if !v.Reports() || next == last && time.Since(last.sent) < heartbeatInterval {
 		return last, nil
 	}

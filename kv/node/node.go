@@ -65,15 +65,22 @@ type Node struct {
 	stops   []func(ctx context.Context) error // in the order of the starts
 }
 
-// Start starts a node and returns when it serves. A store of a cluster waits for the scheduler until ctx ends; ctx has no
-// influence after Start. An error is one line that says what to do, or ErrRestart.
+// Start starts a node and returns when it serves. A store of a cluster waits for the scheduler
+// until ctx ends; ctx has no influence after Start. An error is one line that says what to do, or
+// ErrRestart.
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.check(); err != nil {
 		return nil, err
 	}
 	limit := listener.NewLimit(listener.MaxConnections(), cfg.Logger)
-	n := &Node{cfg: cfg, limit: limit, registry: newRegistry(limit), health: health.NewServer(), err: make(chan error, 1)}
+	n := &Node{
+		cfg:      cfg,
+		limit:    limit,
+		registry: newRegistry(limit),
+		health:   health.NewServer(),
+		err:      make(chan error, 1),
+	}
 	defer func() {
 		if err != nil {
 			limit, cancel := context.WithTimeout(context.Background(), abortLimit)
@@ -125,11 +132,13 @@ type storage interface {
 	Views() []replica.View
 	// View returns what the store knows of its peer of one region, or nil.
 	View(regionID uint64) *replica.View
-	// Changed returns a channel that is closed when a leader, an epoch or the list of regions changes.
+	// Changed returns a channel that is closed when a leader, an epoch or the list of regions
+	// changes.
 	Changed() <-chan struct{}
 	// DiskWait returns for how long the store's oldest write or sync has been running.
 	DiskWait() time.Duration
-	// TakeSyncTime returns how long the last sync of its log took; 0 if none ended since the last call.
+	// TakeSyncTime returns how long the last sync of its log took; 0 if none ended since the last
+	// call.
 	TakeSyncTime() time.Duration
 	// regionSize returns the approximate size of a region that the store leads.
 	regionSize(r region.Region) (regionSize, error)
@@ -139,7 +148,8 @@ type storage interface {
 	execute(ctx context.Context, o client.Order) error
 	// register adds the gRPC services and status pages that are specific to this kind of store.
 	register(g *grpc.Server, page *http.ServeMux)
-	// stop hands over leadership, answers all requests that wait, and ends streams from other stores.
+	// stop hands over leadership, answers all requests that wait, and ends streams from other
+	// stores.
 	stop() error
 }
 
@@ -158,8 +168,9 @@ func (n *Node) ClusterID() uint64 { return n.dir.Identity().ClusterID }
 // StoreID returns the id of this store in the cluster.
 func (n *Node) StoreID() uint64 { return n.dir.Identity().StoreID }
 
-// Err returns a channel with the first error after which the node can't serve: a disk or a listener has failed. The program
-// should end then. All acknowledged writes are durable. The exception is ErrRestart.
+// Err returns a channel with the first error after which the node can't serve: a disk or a listener
+// has failed. The program should end then. All acknowledged writes are durable. The exception is
+// ErrRestart.
 func (n *Node) Err() <-chan error { return n.err }
 
 func (n *Node) fail(err error) {
@@ -169,8 +180,8 @@ func (n *Node) fail(err error) {
 	}
 }
 
-// Close stops the node. Requests in flight may take until ctx ends. It returns the errors of stopping. If the disk hangs, Close
-// returns an error that says so, and the program should end.
+// Close stops the node. Requests in flight may take until ctx ends. It returns the errors of
+// stopping. If the disk hangs, Close returns an error that says so, and the program should end.
 func (n *Node) Close(ctx context.Context) error {
 	n.closing.Do(func() {
 		done := make(chan error, 1)
@@ -249,7 +260,8 @@ func (n *Node) listenOn(flag, addr string) (net.Listener, string, error) {
 		return nil, "", err
 	}
 	if n.addr != "" && listener.IsLoopback(advertised) != listener.IsLoopback(n.addr) {
-		return nil, "", fmt.Errorf("other machines can reach only one of --addr %s and --%s %s: use the same host", n.cfg.Addr, flag, addr)
+		return nil, "", fmt.Errorf("other machines can reach only one of --addr %s and --%s %s: use the same host",
+			n.cfg.Addr, flag, addr)
 	}
 	host, _, _ := net.SplitHostPort(advertised)
 	return lis, advertised, n.cfg.TLS.CheckHost(host)
@@ -260,13 +272,15 @@ func (n *Node) listenOn(flag, addr string) (net.Listener, string, error) {
 func checkReachable(store string, schedulers []string) error {
 	remote := slices.IndexFunc(schedulers, func(addr string) bool { return !listener.IsLoopback(addr) })
 	if remote >= 0 && listener.IsLoopback(store) {
-		return fmt.Errorf("the scheduler is at %s, and other machines can't reach this store at %s: set --addr to an address of this machine",
+		return fmt.Errorf("the scheduler is at %s, and other machines can't reach this store at %s: "+
+			"set --addr to an address of this machine",
 			schedulers[remote], store)
 	}
 	return nil
 }
 
-// openDirectory opens the data directory. If Start fails before the scheduler knows the store, a new directory is removed.
+// openDirectory opens the data directory. If Start fails before the scheduler knows the store, a
+// new directory is removed.
 func (n *Node) openDirectory() error {
 	files, path := n.cfg.system.fs, n.cfg.DataDir
 	entries, missing := atomicfile.List(files, path)
@@ -310,8 +324,11 @@ func (n *Node) openEngine(path string, options open.Options) (engine.Engine, err
 	return db, nil
 }
 
-// warnWithoutDetector returns a detect that warns when it fails: until it works again, deadlocks across stores end by timeouts.
-func (n *Node) warnWithoutDetector(detect func(context.Context, lockwait.Wait) error) func(context.Context, lockwait.Wait) error {
+// warnWithoutDetector returns a detect that warns when it fails: until it works again, deadlocks
+// across stores end by timeouts.
+func (n *Node) warnWithoutDetector(
+	detect func(context.Context, lockwait.Wait) error,
+) func(context.Context, lockwait.Wait) error {
 	var mu sync.Mutex // guards warnings
 	warnings := &repeatedWarning{log: n.cfg.Logger}
 	return func(ctx context.Context, w lockwait.Wait) error {
@@ -344,11 +361,17 @@ func (n *Node) serve(s storage, p ports) {
 	n.registry.MustRegister(metrics)
 	n.watchHealth(s, metrics)
 	options := server.Options{
-		Logger: n.cfg.Logger, Metrics: metrics, Timestamp: n.registration.timestamp, ExpectedTimestamp: n.registration.expectedTimestamp,
-		RawOnly:   n.registration.api == client.RawAPI,
-		ImportDir: n.cfg.DataDir, CheckSpace: func() error { return n.checkSpace(measureBytes) },
-		CheckPut: n.checkPut, HasOtherReplicas: n.hasOtherReplicas,
-		StoreID: n.registration.dir.Identity().StoreID, NoBriefWaits: slices.Contains(n.cfg.Without, briefLockWaits),
+		Logger:            n.cfg.Logger,
+		Metrics:           metrics,
+		Timestamp:         n.registration.timestamp,
+		ExpectedTimestamp: n.registration.expectedTimestamp,
+		RawOnly:           n.registration.api == client.RawAPI,
+		ImportDir:         n.cfg.DataDir,
+		CheckSpace:        func() error { return n.checkSpace(measureBytes) },
+		CheckPut:          n.checkPut,
+		HasOtherReplicas:  n.hasOtherReplicas,
+		StoreID:           n.registration.dir.Identity().StoreID,
+		NoBriefWaits:      slices.Contains(n.cfg.Without, briefLockWaits),
 	}
 	if !n.cfg.standalone() {
 		deadlocks := deadlock.NewClient(n.registration.deadlockDetector, n.cfg.dialOptions()...)
@@ -380,7 +403,8 @@ func (n *Node) serve(s storage, p ports) {
 			n.fail(fmt.Errorf("serve the store on %s: %w", p.store.Addr(), err))
 		}
 	}()
-	// Other stores must be reachable while requests end, and their streams end only with the transport.
+	// Other stores must be reachable while requests end, and their streams end only with the
+	// transport.
 	n.onClose(func(ctx context.Context) error {
 		n.health.Shutdown()
 		service.Stop()
@@ -417,7 +441,8 @@ func (n *Node) serveStatus(lis net.Listener, handler http.Handler) {
 	n.onClose(func(context.Context) error { return page.Close() })
 }
 
-// adviseFullDisk says what to do about a full disk, if that is why the node did not start and err does not say it yet.
+// adviseFullDisk says what to do about a full disk, if that is why the node did not start and err
+// does not say it yet.
 func adviseFullDisk(err error) error {
 	if !errors.Is(err, syscall.ENOSPC) || strings.Contains(err.Error(), "see to the disk") {
 		return err

@@ -80,10 +80,14 @@ func startSchedulerWith(t *testing.T, opts balance.Options) (*scheduler.Server, 
 	t.Helper()
 	lis, err := net.Listen("tcp", anyPort)
 	require.NoError(t, err)
-	s, err := scheduler.New(step(t), scheduler.Options{Member: scheduler.NewMemory("http://" + lis.Addr().String()), Balance: opts})
+	s, err := scheduler.New(step(t), scheduler.Options{
+		Member:  scheduler.NewMemory("http://" + lis.Addr().String()),
+		Balance: opts,
+	})
 	require.NoError(t, err)
 	port := cmux.New(lis)
-	forGRPC, forHTTP := port.Match(cmux.HTTP2()), port.Match(cmux.Any())
+	forGRPC := port.Match(cmux.HTTP2())
+	forHTTP := port.Match(cmux.Any())
 	go func() { _ = port.Serve() }()
 	go func() { _ = s.Serve(forGRPC) }()
 	go func() { _ = http.Serve(forHTTP, httpapi.New(s, http.DefaultTransport)) }()
@@ -99,7 +103,8 @@ func connect(t *testing.T, scheduler string) client.Raw {
 	return c.Raw()
 }
 
-// put writes a pair. It repeats a write whose outcome is unknown, because a busy machine causes elections.
+// put writes a pair. It repeats a write whose outcome is unknown, because a busy machine causes
+// elections.
 func put(t *testing.T, kv client.Raw, key, value string) {
 	t.Helper()
 	ctx := step(t)
@@ -159,7 +164,15 @@ func TestStatusPageOfAStandaloneStore(t *testing.T) {
 	require.Len(t, regions, 1)
 	assert.NotZero(t, regions[0].Size)
 	regions[0].Size = 0
-	assert.Equal(t, statusapi.RegionStatus{ID: 1, Peer: 1, Stores: []uint64{1}, LeaderStore: 1, Term: 1, Role: "leader", Keys: 1}, regions[0])
+	assert.Equal(t, statusapi.RegionStatus{
+		ID:          1,
+		Peer:        1,
+		Stores:      []uint64{1},
+		LeaderStore: 1,
+		Term:        1,
+		Role:        "leader",
+		Keys:        1,
+	}, regions[0])
 	assert.Contains(t, get(t, n, "/config"), `"api-version":1`)
 	assert.Equal(t, "ok\n", get(t, n, "/healthz"))
 	get(t, n, "/debug/pprof/")
@@ -181,7 +194,8 @@ func TestStoreKeepsItsIDAndDataAtAnotherAddress(t *testing.T) {
 	assert.Equal(t, "v", string(value))
 }
 
-// awaitReplicas waits until each node has a replica of the first region with all data, and knows its leader.
+// awaitReplicas waits until each node has a replica of the first region with all data, and knows
+// its leader.
 func awaitReplicas(t *testing.T, nodes ...*Node) {
 	t.Helper()
 	var stores []uint64
@@ -192,7 +206,8 @@ func awaitReplicas(t *testing.T, nodes ...*Node) {
 	for _, n := range nodes {
 		require.Eventually(t, func() bool {
 			regions := statusOf(t, n).Regions
-			return len(regions) == 1 && assert.ObjectsAreEqual(stores, slices.Sorted(slices.Values(regions[0].Stores))) &&
+			return len(regions) == 1 &&
+				assert.ObjectsAreEqual(stores, slices.Sorted(slices.Values(regions[0].Stores))) &&
 				regions[0].LeaderStore != 0 && !regions[0].Installing
 		}, stepLimit, 20*time.Millisecond)
 	}
@@ -242,7 +257,8 @@ func TestStoreThatHasLostItsDataIsRefused(t *testing.T) {
 	_, err := Start(step(t), cfg)
 	assert.ErrorContains(t, err, "has lost its data")
 
-	// The address belongs to the lost store, so a new store can't have it. Nothing is left of the attempt.
+	// The address belongs to the lost store, so a new store can't have it. Nothing is left of the
+	// attempt.
 	cfg.DataDir, cfg.Addr = t.TempDir(), addr
 	_, err = Start(step(t), cfg)
 	assert.ErrorContains(t, err, "store 1 has address "+addr)
@@ -299,7 +315,8 @@ func (rawCodec) Marshal(v any) ([]byte, error)   { return v.([]byte), nil }
 func (rawCodec) Unmarshal(_ []byte, _ any) error { return nil }
 func (rawCodec) Name() string                    { return "proto" }
 
-// Each pair of the request takes two bytes on the wire, and a hundred times as much memory when decoded.
+// Each pair of the request takes two bytes on the wire, and a hundred times as much memory when
+// decoded.
 func TestRequestsOfTooManyPartsAreRefused(t *testing.T) {
 	n := start(t, config(t))
 	conn, err := grpc.NewClient(n.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()))

@@ -1,4 +1,5 @@
-// Optimizations that a store can run with or without, so that their benefit can be measured: see doc/optimizations.
+// Optimizations that a store can run with or without, so that their benefit can be measured: see
+// doc/optimizations.
 
 package node
 
@@ -36,7 +37,8 @@ var switches = map[string]func(*tuning){
 	"key-value-separation": func(t *tuning) { t.valuesInTables = true },
 	"hibernation":          func(t *tuning) { t.hibernateTicks = 0 },
 	"coalesced-heartbeats": func(t *tuning) { t.frameBytes = 1 }, // a frame always has at least one message
-	briefLockWaits:         func(*tuning) {},                     // an option of the server, which a standalone store has, too
+	// An option of the server, which a standalone store has, too.
+	briefLockWaits: func(*tuning) {},
 }
 
 const briefLockWaits = "brief-lock-waits"

@@ -15,14 +15,16 @@ import (
 	"tinykv/scheduler/client"
 )
 
-// otherStores has a connection to each store that was needed. Its methods may be called from any goroutine.
+// otherStores has a connection to each store that was needed. Its methods may be called from any
+// goroutine.
 type otherStores struct {
 	scheduler *client.Client
 	dial      []grpc.DialOption
 	conns     sync.Map // store id -> *grpc.ClientConn
 }
 
-// connect returns a client of a store. After a failure it asks the scheduler again, because the store may have another address.
+// connect returns a client of a store. After a failure it asks the scheduler again, because the
+// store may have another address.
 func (o *otherStores) connect(ctx context.Context, storeID uint64) (tikvpb.TikvClient, error) {
 	if known, ok := o.conns.Load(storeID); ok {
 		conn := known.(*grpc.ClientConn)

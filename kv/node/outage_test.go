@@ -48,7 +48,8 @@ func TestFollowersElectALeaderWithoutTheScheduler(t *testing.T) {
 	})
 }
 
-// outlivedReader returns a transaction that sees a version of k, after all stores have deleted that version.
+// outlivedReader returns a transaction that sees a version of k, after all stores have deleted that
+// version.
 func (c *virtualCluster) outlivedReader() *client.Txn {
 	kv, _ := c.connect("10.0.2.1", client.Options{})
 	set := func(value string) {

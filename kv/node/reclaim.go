@@ -1,6 +1,7 @@
-// Deleted data. To an LSM tree a deletion is one more write: the old pairs stay on the disk, and in the engine's estimates, until a
-// compaction meets both. An idle store never compacts. So the store watches the deletions that it applies, and compacts where they
-// are many, as TiKV's check for tombstones does.
+// Deleted data. To an LSM tree a deletion is one more write: the old pairs stay on the disk, and in
+// the engine's estimates, until a compaction meets both. An idle store never compacts. So the store
+// watches the deletions that it applies, and compacts where they are many, as TiKV's check for
+// tombstones does.
 
 package node
 
@@ -18,9 +19,11 @@ import (
 )
 
 const (
-	// reclaimInterval is the time between two rounds of compactions. Each may flush the memory table.
+	// reclaimInterval is the time between two rounds of compactions. Each may flush the memory
+	// table.
 	reclaimInterval = 15 * time.Second
-	// A region is compacted when 1/deletedShare of its keys are deleted. So a deletion pays for rewriting only a few other pairs.
+	// A region is compacted when 1/deletedShare of its keys are deleted. So a deletion pays for
+	// rewriting only a few other pairs.
 	deletedShare = 4
 	// minReclaimBytes is the size of the smallest range that is worth a compaction.
 	minReclaimBytes = 1 << 20
@@ -56,9 +59,11 @@ func (e *watchedEngine) Write(b *engine.Batch, d engine.Durability) error {
 	for op := range b.Ops() {
 		switch {
 		case op.Kind == engine.OpDeleteRange:
-			r := e.measure(op.CF, region.Range{Start: bytes.Clone(op.Key), End: bytes.Clone(op.Value)}) // before a snapshot fills it again
+			// before a snapshot fills it again
+			r := e.measure(op.CF, region.Range{Start: bytes.Clone(op.Key), End: bytes.Clone(op.Value)})
 			e.note(func(all *deletions) { all.ranges = append(all.ranges, r) })
-		case op.Kind == engine.OpDelete && op.CF != engine.Lock && op.CF != engine.Meta: // most locks never reach the disk
+		case op.Kind == engine.OpDelete && op.CF != engine.Lock && op.CF != engine.Meta:
+			// most locks never reach the disk
 			e.note(func(all *deletions) { all.addKey(op.Key) })
 		}
 	}
@@ -104,9 +109,11 @@ type tombstones struct {
 	limit uint64 // at this count the region's size is estimated again
 }
 
-// reclaimSpace compacts the ranges in which much is deleted, until ctx ends. Then it calls resized for each region there,
-// and says whether it was compacted.
-func (n *Node) reclaimSpace(ctx context.Context, e *watchedEngine, views func() []replica.View, resized func(v *replica.View, compacted bool)) {
+// reclaimSpace compacts the ranges in which much is deleted, until ctx ends. Then it calls resized
+// for each region there, and says whether it was compacted.
+func (n *Node) reclaimSpace(
+	ctx context.Context, e *watchedEngine, views func() []replica.View, resized func(v *replica.View, compacted bool),
+) {
 	warnings := &repeatedWarning{log: n.cfg.Logger}
 	for counts := map[uint64]tombstones{}; every(ctx, reclaimInterval); {
 		var d deletions
@@ -121,7 +128,8 @@ func (n *Node) reclaimSpace(ctx context.Context, e *watchedEngine, views func() 
 			touched, compacted := false, false
 			for _, r := range d.ranges {
 				if r.keys.Overlaps(v.Region.Range) {
-					touched, compacted = true, compacted || r.bytes >= minReclaimBytes
+					touched = true
+					compacted = compacted || r.bytes >= minReclaimBytes
 				}
 			}
 			if touched {
@@ -131,7 +139,8 @@ func (n *Node) reclaimSpace(ctx context.Context, e *watchedEngine, views func() 
 	}
 }
 
-// measureAgain replaces the size of a region after deletions. A scan is exact, and costs less than the compaction before it.
+// measureAgain replaces the size of a region after deletions. A scan is exact, and costs less than
+// the compaction before it.
 func (s *replicatedStore) measureAgain(ctx context.Context, v *replica.View, compacted bool, limits splitLimits) {
 	s.sizes.forget(v.Region.ID)
 	if compacted && v.Leads() {
@@ -141,8 +150,11 @@ func (s *replicatedStore) measureAgain(ctx context.Context, v *replica.View, com
 	}
 }
 
-// addSparseRegions adds the regions that have lost many single keys to d.ranges. It returns the counts of the other regions.
-func (e *watchedEngine) addSparseRegions(d *deletions, views []replica.View, before map[uint64]tombstones) map[uint64]tombstones {
+// addSparseRegions adds the regions that have lost many single keys to d.ranges. It returns the
+// counts of the other regions.
+func (e *watchedEngine) addSparseRegions(
+	d *deletions, views []replica.View, before map[uint64]tombstones,
+) map[uint64]tombstones {
 	slices.SortFunc(d.keys, bytes.Compare)
 	counts := map[uint64]tombstones{}
 	for i := range views {

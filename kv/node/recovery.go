@@ -1,11 +1,12 @@
-// A store's part in the recovery from the loss of a majority (package recovery). Package admin sends these requests.
+// A store's part in the recovery from the loss of a majority (package recovery). Package admin
+// sends these requests.
 //
 //	GET  /recovery          lists its replicas. While the store runs, that is only a preview
 //	POST /recovery/stop     saves the file RECOVERY, and restarts as a stopped store
 //	POST /recovery/resume   adds the plan to that file, and restarts
 //
-// A start that finds a plan in the file carries it out, and then removes the file. So a stopped store stays stopped
-// after a crash, and a store that has begun a plan finishes it.
+// A start that finds a plan in the file carries it out, and then removes the file. So a stopped
+// store stays stopped after a crash, and a store that has begun a plan finishes it.
 
 package node
 
@@ -31,7 +32,8 @@ import (
 	"tinykv/scheduler/client"
 )
 
-// ErrRestart is the error of Start, or of Node.Err, when a recovery needs the node to start again. Close it, and call Start.
+// ErrRestart is the error of Start, or of Node.Err, when a recovery needs the node to start again.
+// Close it, and call Start.
 var ErrRestart = errors.New("the store must start again, for the removal of failed stores")
 
 const stoppedAdvice = "the store is stopped until the removal of failed stores ends: if that was interrupted, run " +
@@ -42,7 +44,11 @@ func (n *Node) registerRecovery(page *http.ServeMux, s storage) {
 	page.HandleFunc("GET /recovery", func(w http.ResponseWriter, _ *http.Request) {
 		state := statusapi.RecoveryState{ClusterID: n.ClusterID(), StoreID: n.StoreID()}
 		for _, v := range s.Views() {
-			r := recovery.Replica{Peer: v.Peer, Region: v.Region, Last: raftlog.Position{Index: v.Last, Term: v.Applied.Term}}
+			r := recovery.Replica{
+				Peer:   v.Peer,
+				Region: v.Region,
+				Last:   raftlog.Position{Index: v.Last, Term: v.Applied.Term},
+			}
 			r.Changing = v.Joint != nil || v.Retired != nil
 			for _, p := range v.Region.Peers {
 				if !slices.Contains(v.Learners, p.ID) {
@@ -96,8 +102,8 @@ func (n *Node) saveRecovery(state statusapi.RecoveryState) error {
 	return atomicfile.Write(n.cfg.system.fs, n.dir.Recovery(), data)
 }
 
-// awaitRecovery returns nil unless the store is stopped and has no plan yet. Then it answers requests until it has one,
-// and returns ErrRestart.
+// awaitRecovery returns nil unless the store is stopped and has no plan yet. Then it answers
+// requests until it has one, and returns ErrRestart.
 func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p ports) error {
 	f, err := n.cfg.system.fs.Open(n.dir.Recovery())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -109,7 +115,8 @@ func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p por
 	s := &stoppedStore{n: n}
 	data, err := io.ReadAll(f)
 	if err = errors.Join(err, f.Close(), json.Unmarshal(data, &s.state)); err != nil {
-		return fmt.Errorf("%s is damaged (%w): add this store to those of kv remove-failed-stores", n.dir.Recovery(), err)
+		return fmt.Errorf("%s is damaged (%w): add this store to those of kv remove-failed-stores",
+			n.dir.Recovery(), err)
 	}
 	if s.state.Plan != nil {
 		return n.rebuild(disks, s.state.Plan)

@@ -1,5 +1,5 @@
-// The loss of a majority, on whole nodes: five stores lose three while regions split, merge and move. The recovery is interrupted,
-// and stores lose power during it.
+// The loss of a majority, on whole nodes: five stores lose three while regions split, merge and
+// move. The recovery is interrupted, and stores lose power during it.
 //
 //	make stress NAME=recovery RUNS=100
 
@@ -51,9 +51,16 @@ const forGood = 24 * time.Hour
 
 func TestLossOfAMajority(t *testing.T) {
 	cases := []string{
-		"ALL ITS DATA IS LOST", "which is behind", "a fourth store fails", "which was removed from the cluster",
-		"saved a write that was only in a log", "survivors disagree about a range", "a survivor has a split or merge that is not applied",
-		"a frozen source survives", "a learner survives", "the scheduler has lost its data, too",
+		"ALL ITS DATA IS LOST",
+		"which is behind",
+		"a fourth store fails",
+		"which was removed from the cluster",
+		"saved a write that was only in a log",
+		"survivors disagree about a range",
+		"a survivor has a split or merge that is not applied",
+		"a frozen source survives",
+		"a learner survives",
+		"the scheduler has lost its data, too",
 	}
 	happened := map[string]int{}
 	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
@@ -65,7 +72,8 @@ func TestLossOfAMajority(t *testing.T) {
 		})
 		if !passed {
 			t.Fatalf("seed %d failed. It chooses the faults, but not the order of goroutines, so repeat it:\n"+
-				"    go test ./kv/node -run '^TestLossOfAMajority$' -regions %d -seed %[1]d -runs 1 -count 20 -failfast", seed, *lossRegions)
+				"    go test ./kv/node -run '^TestLossOfAMajority$' -regions %d -seed %[1]d -runs 1 -count "+
+				"20 -failfast", seed, *lossRegions)
 		}
 	}
 	t.Logf("of %d runs: %v", *runs, happened)
@@ -74,7 +82,8 @@ func TestLossOfAMajority(t *testing.T) {
 	}
 }
 
-// An administrator may well start the new stores before typing yes. A plan without them would give their keys a second region.
+// An administrator may well start the new stores before typing yes. A plan without them would give
+// their keys a second region.
 func TestRecoveryIncludesStoresThatJoinWhileItAsks(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes a second: make stress NAME=recovery")
@@ -126,7 +135,13 @@ func parsePut(key, value []byte) rawPut {
 }
 
 func newLoss(c *virtualCluster) *loss {
-	l := &loss{simulation: &simulation{virtualCluster: c}, random: c.newRandom(), sent: map[rawPut]int{}, acked: map[rawPut]bool{}, last: map[string]int{}}
+	l := &loss{
+		simulation: &simulation{virtualCluster: c},
+		random:     c.newRandom(),
+		sent:       map[rawPut]int{},
+		acked:      map[rawPut]bool{},
+		last:       map[string]int{},
+	}
 	for i := range 2 * *lossRegions {
 		l.keys = append(l.keys, fmt.Sprintf("k%03d", i))
 	}
@@ -136,7 +151,9 @@ func newLoss(c *virtualCluster) *loss {
 func (l *loss) run() {
 	cfg := Config{LogEntries: oneOf[uint64](l.random, 8, 0), With: someOf(l.random, extras, 0.3)}
 	l.start(5, cfg, balance.Options{})
-	l.kv, _ = l.connect("10.0.2.1", client.Options{DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(l.countPuts)}})
+	l.kv, _ = l.connect("10.0.2.1", client.Options{
+		DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(l.countPuts)},
+	})
 	l.split()
 	failed := l.loseThreeStores()
 
@@ -158,7 +175,8 @@ func (l *loss) run() {
 	}
 }
 
-// startOnce starts a store from a copy of a machine's disk, with the old addresses but without the faults of its network.
+// startOnce starts a store from a copy of a machine's disk, with the old addresses but without the
+// faults of its network.
 func startOnce(m *machine) (*Node, error) {
 	ctx, cancel := context.WithTimeout(m.c.ctx, time.Minute)
 	defer cancel()
@@ -179,7 +197,12 @@ func (m *machine) syncedDisk() *vfs.MemFS {
 }
 
 func (l *loss) countPuts(
-	ctx context.Context, method string, req, res any, conn *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption,
+	ctx context.Context,
+	method string,
+	req, res any,
+	conn *grpc.ClientConn,
+	send grpc.UnaryInvoker,
+	opts ...grpc.CallOption,
 ) error {
 	err := send(ctx, method, req, res, conn, opts...)
 	if r, ok := req.(*kvrpcpb.RawPutRequest); ok {
@@ -204,8 +227,8 @@ func (l *loss) split() {
 	require.Len(l.t, l.regions(), *lossRegions)
 }
 
-// loseThreeStores writes and changes regions until three stores have failed, and returns their machines. One of them may only be
-// cut off: it reaches the other stores again after the recovery.
+// loseThreeStores writes and changes regions until three stores have failed, and returns their
+// machines. One of them may only be cut off: it reaches the other stores again after the recovery.
 func (l *loss) loseThreeStores() []*machine {
 	l.network.mu.Lock()
 	l.network.maxDelay = oneOf(l.random, time.Millisecond, 10*time.Millisecond, 30*time.Millisecond)
@@ -218,7 +241,8 @@ func (l *loss) loseThreeStores() []*machine {
 			for value := 1; every(ctx, randomTime(random, 2*time.Second)); value++ {
 				err := l.kv.Raw().Put(ctx, []byte(key), fmt.Append(nil, value))
 				l.mu.Lock()
-				l.last[key], l.acked[rawPut{key, value}] = value, err == nil
+				l.last[key] = value
+				l.acked[rawPut{key, value}] = err == nil
 				l.mu.Unlock()
 			}
 		})
@@ -267,13 +291,16 @@ func (l *loss) loseThreeStores() []*machine {
 	return machines[:3]
 }
 
-// changeAllRegions asks the leaders for splits and merges all at once, so that the failures meet them at every step.
+// changeAllRegions asks the leaders for splits and merges all at once, so that the failures meet
+// them at every step.
 func (l *loss) changeAllRegions(ctx context.Context, actors *sync.WaitGroup) {
 	for _, m := range l.machines {
 		s := m.store()
 		views := s.Views()
 		for _, v := range views {
-			next := slices.IndexFunc(views, func(o replica.View) bool { return bytes.Equal(o.Region.Range.Start, v.Region.Range.End) })
+			next := slices.IndexFunc(views, func(o replica.View) bool {
+				return bytes.Equal(o.Region.Range.Start, v.Region.Range.End)
+			})
 			at := slices.IndexFunc(l.keys, func(key string) bool { return key > string(v.Region.Range.Start) })
 			if !v.Leads() || next < 0 || at < 0 {
 				continue
@@ -287,15 +314,16 @@ func (l *loss) changeAllRegions(ctx context.Context, actors *sync.WaitGroup) {
 	}
 }
 
-// recover runs the recovery until it succeeds. Some of its requests end it, or are followed by a power failure or by the loss
-// of a fourth store.
+// recover runs the recovery until it succeeds. Some of its requests end it, or are followed by a
+// power failure or by the loss of a fourth store.
 func (l *loss) recover(failed []*machine) {
 	var ids []uint64
 	for _, m := range failed {
 		ids = append(ids, m.id())
 	}
 	kv, network := l.connectAdministrator()
-	faults, faultsLeft := newNemesis(l.simulation, nil), oneOf(l.random, 0, 2, 4)
+	faults := newNemesis(l.simulation, nil)
+	faultsLeft := oneOf(l.random, 0, 2, 4)
 	untilFourthFails := 1 + l.random.IntN(20) // requests that change a store; most runs have fewer
 	limit, cancel := context.WithTimeout(l.ctx, settleLimit)
 	defer cancel()
@@ -345,12 +373,16 @@ func (l *loss) recover(failed []*machine) {
 	require.NoError(l.t, err)
 }
 
-// connectAdministrator returns a client, and a transport to the HTTP servers of the stores and the scheduler.
+// connectAdministrator returns a client, and a transport to the HTTP servers of the stores and the
+// scheduler.
 func (c *virtualCluster) connectAdministrator() (*client.Client, http.RoundTripper) {
 	kv, sockets := c.connect("10.0.3.1", client.Options{})
-	network := &http.Transport{DisableKeepAlives: true, DialContext: func(_ context.Context, _, addr string) (net.Conn, error) {
-		return sockets.dial(c.ctx, addr)
-	}}
+	network := &http.Transport{
+		DisableKeepAlives: true,
+		DialContext: func(_ context.Context, _, addr string) (net.Conn, error) {
+			return sockets.dial(c.ctx, addr)
+		},
+	}
 	return kv, roundTripper(func(req *http.Request) (*http.Response, error) {
 		if req.URL.Host != schedulerAddr {
 			return network.RoundTrip(req)
@@ -365,8 +397,8 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(req *http.Request) (*http.Response, error) { return f(req) }
 
-// survivingWrites returns the greatest value of each key that each survivor has: in its data, or in its log and acknowledged. Of regions
-// it knows only which ones have left a store.
+// survivingWrites returns the greatest value of each key that each survivor has: in its data, or in
+// its log and acknowledged. Of regions it knows only which ones have left a store.
 func (l *loss) survivingWrites() map[*machine]map[string]int {
 	survived := map[*machine]map[string]int{}
 	var regions []region.Region
@@ -418,8 +450,9 @@ func (l *loss) survivingWrites() map[*machine]map[string]int {
 	return survived
 }
 
-// removedRanges returns the ranges of the peers that have applied their own removal. Such a peer keeps voting for a few election
-// timeouts, and then deletes its data, perhaps before the recovery has stopped its store.
+// removedRanges returns the ranges of the peers that have applied their own removal. Such a peer
+// keeps voting for a few election timeouts, and then deletes its data, perhaps before the recovery
+// has stopped its store.
 func (l *loss) removedRanges(data engine.Snapshot) (ranges []region.Range) {
 	ids, err := replica.RecordedRegions(data)
 	require.NoError(l.t, err)
@@ -433,8 +466,9 @@ func (l *loss) removedRanges(data engine.Snapshot) (ranges []region.Range) {
 	return ranges
 }
 
-// noteEntry adds the acknowledged puts of an entry to greatest, unless it is applied: their region may have left the store since. A put
-// that was sent twice doesn't count: this entry may be the request that failed.
+// noteEntry adds the acknowledged puts of an entry to greatest, unless it is applied: their region
+// may have left the store since. A put that was sent twice doesn't count: this entry may be the
+// request that failed.
 func (l *loss) noteEntry(e *raft.Entry, applied uint64, greatest map[string]int) {
 	if e.Type != raft.EntryNormal || len(e.Data) == 0 {
 		return
@@ -444,7 +478,8 @@ func (l *loss) noteEntry(e *raft.Entry, applied uint64, greatest map[string]int)
 	switch c := c.(type) {
 	case command.Write:
 		for op := range c.Batch.Ops() {
-			if p := parsePut(op.Key, bytes.TrimRight(op.Value, "\x00")); e.Index > applied && l.acked[p] && l.sent[p] == 1 {
+			p := parsePut(op.Key, bytes.TrimRight(op.Value, "\x00"))
+			if e.Index > applied && l.acked[p] && l.sent[p] == 1 {
 				greatest[p.key] = max(greatest[p.key], p.value)
 			}
 		}
@@ -457,8 +492,8 @@ func (l *loss) noteEntry(e *raft.Entry, applied uint64, greatest map[string]int)
 	}
 }
 
-// checkData checks that each key has at least the value that has survived, and can be written. The client has the old regions in
-// its cache.
+// checkData checks that each key has at least the value that has survived, and can be written. The
+// client has the old regions in its cache.
 func (l *loss) checkData() {
 	ctx, cancel := context.WithTimeout(l.ctx, settleLimit)
 	defer cancel()

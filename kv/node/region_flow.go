@@ -18,7 +18,8 @@ import (
 const (
 	// windowTicks is the time over which flows are measured: five seconds by default.
 	windowTicks = 50
-	// busyFactor is the factor by which a busy region's requests exceed the average of the other regions.
+	// busyFactor is the factor by which a busy region's requests exceed the average of the other
+	// regions.
 	busyFactor = 4
 )
 
@@ -39,8 +40,14 @@ func (w window) next(v *replica.View, total raftstore.Traffic, length time.Durat
 	rate := func(after, before uint64) uint64 { return uint64(float64(after-before) / length.Seconds()) }
 	next.qps = rate(total.Requests, w.total.Requests)
 	next.flow = client.Flow{
-		Read:     client.Rate{Bytes: rate(total.ReadBytes, w.total.ReadBytes), Keys: rate(total.ReadKeys, w.total.ReadKeys)},
-		Written:  client.Rate{Bytes: rate(total.WrittenBytes, w.total.WrittenBytes), Keys: rate(total.WrittenKeys, w.total.WrittenKeys)},
+		Read: client.Rate{
+			Bytes: rate(total.ReadBytes, w.total.ReadBytes),
+			Keys:  rate(total.ReadKeys, w.total.ReadKeys),
+		},
+		Written: client.Rate{
+			Bytes: rate(total.WrittenBytes, w.total.WrittenBytes),
+			Keys:  rate(total.WrittenKeys, w.total.WrittenKeys),
+		},
 		Measured: true,
 	}
 	return next
@@ -53,8 +60,8 @@ func (w window) describes(v *replica.View) bool {
 // windows has the last window of each region that this store leads.
 type windows map[uint64]window
 
-// busy returns the regions that have at least minQPS requests per second, and many more than the others. If all have the same load, more
-// regions would not help. With a minQPS of 0, none is busy.
+// busy returns the regions that have at least minQPS requests per second, and many more than the
+// others. If all have the same load, more regions would not help. With a minQPS of 0, none is busy.
 func (all windows) busy(minQPS uint64) map[uint64]bool {
 	var total uint64
 	for _, w := range all {
@@ -92,7 +99,8 @@ func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, 
 		clear(sampling)
 		for i := range views {
 			if id := views[i].Region.ID; busy[id] {
-				warnings.warn(ctx, "cannot split a busy region, will try again", s.splitByLoad(ctx, &views[i], samples[id]), "region", id)
+				warnings.warn(ctx, "cannot split a busy region, will try again",
+					s.splitByLoad(ctx, &views[i], samples[id]), "region", id)
 				sampling[id] = s.SampleKeys(id)
 			}
 		}

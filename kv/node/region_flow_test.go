@@ -20,7 +20,11 @@ func TestFlowIsMeasuredWithinOneTerm(t *testing.T) {
 	first := window{}.next(&replica.View{Term: 1}, raftstore.Traffic{ReadBytes: 100}, time.Second)
 	assert.Zero(t, first.flow)
 	total := raftstore.Traffic{ReadBytes: 180, ReadKeys: 6, WrittenBytes: 40, WrittenKeys: 2}
-	assert.Equal(t, client.Flow{Read: client.Rate{Bytes: 40, Keys: 3}, Written: client.Rate{Bytes: 20, Keys: 1}, Measured: true},
+	assert.Equal(t, client.Flow{
+		Read:     client.Rate{Bytes: 40, Keys: 3},
+		Written:  client.Rate{Bytes: 20, Keys: 1},
+		Measured: true,
+	},
 		first.next(&replica.View{Term: 1}, total, 2*time.Second).flow)
 	assert.Zero(t, first.next(&replica.View{Term: 3}, total, time.Second).flow)
 }
@@ -50,14 +54,18 @@ func TestLoadIsDividedInTheMiddle(t *testing.T) {
 func TestSplitByLoadKeepsVersionsTogether(t *testing.T) {
 	var accesses []pair
 	for i, key := range []byte("aaabaaab") {
-		accesses = append(accesses, pair{cf: engine.Write, key: mvcc.Key(memcomparable.Encode([]byte{key})).At(uint64(i % 4))})
+		accesses = append(accesses, pair{
+			cf:  engine.Write,
+			key: mvcc.Key(memcomparable.Encode([]byte{key})).At(uint64(i % 4)),
+		})
 	}
 	assert.Equal(t, memcomparable.Encode([]byte("b")), divideLoad(client.TxnAPI, accesses))
 }
 
 func TestBusyRegionSplits(t *testing.T) {
 	cfg := config(t)
-	cfg.Schedulers, cfg.RegionSplitQPS = []string{startScheduler(t)}, 1
+	cfg.Schedulers = []string{startScheduler(t)}
+	cfg.RegionSplitQPS = 1
 	n := start(t, cfg)
 	kv := connect(t, n.SchedulerAddr())
 	require.Eventually(t, func() bool {

@@ -1,4 +1,5 @@
-// Sizes of regions: heartbeats report them, and they determine which regions are scanned for a split.
+// Sizes of regions: heartbeats report them, and they determine which regions are scanned for a
+// split.
 
 package node
 
@@ -21,8 +22,8 @@ import (
 //
 //	estimate, when the store becomes the leader ──► plus what is written ──► scan, near the limit ──► plus what is written
 //
-// Writes count as new pairs, even if they replace or delete a pair. The next scan corrects that, or a new estimate after many
-// deletions (reclaim.go).
+// Writes count as new pairs, even if they replace or delete a pair. The next scan corrects that, or
+// a new estimate after many deletions (reclaim.go).
 type regionSizes struct {
 	traffic func(regionID uint64) raftstore.Traffic
 	data    engine.Engine
@@ -77,8 +78,9 @@ func (s *regionSizes) set(r region.Region, m measuredSize) {
 	s.regions[r.ID] = m
 }
 
-// reviseEstimates syncs the engine and repeats each estimate that was made without a sync. The engine can only guess which ranges the
-// pairs in its memory tables belong to, so it may miss most of a region that was just written.
+// reviseEstimates syncs the engine and repeats each estimate that was made without a sync. The
+// engine can only guess which ranges the pairs in its memory tables belong to, so it may miss most
+// of a region that was just written.
 func (s *regionSizes) reviseEstimates(views []replica.View) error {
 	var regions []region.Region
 	var written []regionSize
@@ -113,8 +115,8 @@ func (s *regionSizes) forget(regionID uint64) {
 	delete(s.regions, regionID)
 }
 
-// forgetOthers forgets the regions that another store leads: this store doesn't count their writes. The parts of a split have no
-// leader at first, and are kept.
+// forgetOthers forgets the regions that another store leads: this store doesn't count their writes.
+// The parts of a split have no leader at first, and are kept.
 func (s *regionSizes) forgetOthers(views []replica.View) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -168,7 +170,8 @@ type pairIterator struct {
 	cf engine.CF
 }
 
-// allPairs yields the pairs of a range, in the order of keys. At the end it sets err if it could not read all.
+// allPairs yields the pairs of a range, in the order of keys. At the end it sets err if it could
+// not read all.
 func allPairs(ctx context.Context, snap engine.Snapshot, keys region.Range, err *error) iter.Seq[pair] {
 	return func(yield func(pair) bool) {
 		var open []pairIterator // all on a pair

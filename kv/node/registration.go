@@ -2,8 +2,9 @@
 //
 //	Members ──► AllocID ──► saved in the data directory ──► Bootstrap, or PutStore ──► heartbeats
 //
-// The first store creates the cluster: its Bootstrap names a region that covers all keys, with one replica on that store. For
-// other stores Bootstrap has no effect, and PutStore tells the scheduler their address. They get replicas later (replicas.go).
+// The first store creates the cluster: its Bootstrap names a region that covers all keys, with one
+// replica on that store. For other stores Bootstrap has no effect, and PutStore tells the scheduler
+// their address. They get replicas later (replicas.go).
 
 package node
 
@@ -35,7 +36,8 @@ const (
 	waitingInterval   = 10 * time.Second // between two log lines about the same trouble
 )
 
-// The kinds of stores, as the scheduler shows them: in their versions, after the part that TiDB's tools compare.
+// The kinds of stores, as the scheduler shows them: in their versions, after the part that TiDB's
+// tools compare.
 const (
 	standaloneKind = proto.Version + "+standalone"
 	replicatedKind = proto.Version + "+replicated"
@@ -58,7 +60,8 @@ type registration struct {
 	api        client.API // the API of the cluster
 	registered bool       // the scheduler may know the store
 
-	// failures counts the heartbeats that have failed. After one, the scheduler may have lost everything, so all is reported again.
+	// failures counts the heartbeats that have failed. After one, the scheduler may have lost
+	// everything, so all is reported again.
 	failures atomic.Uint64
 	last     atomic.Pointer[lastTimestamp] // nil until the first one
 
@@ -68,7 +71,11 @@ type registration struct {
 }
 
 func (n *Node) newRegistration(kind string, data engine.Engine) (*registration, error) {
-	pd, err := client.New(client.Options{Addrs: n.schedulers, ClusterID: n.dir.Identity().ClusterID, DialOptions: n.cfg.dialOptions()})
+	pd, err := client.New(client.Options{
+		Addrs:       n.schedulers,
+		ClusterID:   n.dir.Identity().ClusterID,
+		DialOptions: n.cfg.dialOptions(),
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -84,14 +91,16 @@ func (n *Node) newRegistration(kind string, data engine.Engine) (*registration, 
 	return m, nil
 }
 
-// join makes the store a member. It reports whether this store created the cluster and the first region has not changed since. If
-// so, the store must have that region, and creates it if a crash prevented that earlier.
+// join makes the store a member. It reports whether this store created the cluster and the first
+// region has not changed since. If so, the store must have that region, and creates it if a crash
+// prevented that earlier.
 func (m *registration) join(ctx context.Context) (created bool, err error) {
 	members, err := m.awaitScheduler(ctx)
 	if err != nil {
 		return false, err
 	}
-	_, leader, _ := strings.Cut(members.Leader.URLs[0], "://") // it may differ from the address that this store has dialed
+	// It may differ from the address that this store has dialed.
+	_, leader, _ := strings.Cut(members.Leader.URLs[0], "://")
 	if err := checkReachable(m.self.Address, []string{leader}); err != nil {
 		return false, err
 	}
@@ -121,8 +130,8 @@ func (m *registration) join(ctx context.Context) (created bool, err error) {
 	return created, m.loadAddresses(ctx) // before the first message of a store that was removed
 }
 
-// checkUnique returns an error if another process runs as this store. To the scheduler, such a duplicate looks like a store that
-// has changed its address.
+// checkUnique returns an error if another process runs as this store. To the scheduler, such a
+// duplicate looks like a store that has changed its address.
 func (m *registration) checkUnique(ctx context.Context) error {
 	self := m.store()
 	old, err := m.scheduler.Store(ctx, self.ID)
@@ -133,13 +142,14 @@ func (m *registration) checkUnique(ctx context.Context) error {
 	defer cancel()
 	other, err := statusapi.Get(ctx, m.tls, old.Store.StatusAddress)
 	if err == nil && other.StoreID == self.ID && other.ClusterID == m.dir.Identity().ClusterID {
-		return fmt.Errorf("store %d already runs at %s, and this directory is a copy: use an empty --data-dir", self.ID, other.Store)
+		return fmt.Errorf("store %d already runs at %s, and this directory is a copy: use an empty --data-dir",
+			self.ID, other.Store)
 	}
 	return nil
 }
 
-// awaitScheduler waits until the scheduler answers, and returns its members. It is an error if the store belongs to
-// another cluster.
+// awaitScheduler waits until the scheduler answers, and returns its members. It is an error if the
+// store belongs to another cluster.
 func (m *registration) awaitScheduler(ctx context.Context) (client.Members, error) {
 	var logged time.Time
 	for {
@@ -168,7 +178,8 @@ func (m *registration) adviseRecovery(err error) error {
 		"--recover-cluster %d", err, m.dir.Identity().ClusterID)
 }
 
-// checkCluster returns an error if the cluster belongs to a standalone store, and so accepts no other stores.
+// checkCluster returns an error if the cluster belongs to a standalone store, and so accepts no
+// other stores.
 func (m *registration) checkCluster(ctx context.Context) error {
 	stores, err := m.scheduler.Stores(ctx)
 	if errors.Is(err, client.ErrNotBootstrapped) {
@@ -176,8 +187,10 @@ func (m *registration) checkCluster(ctx context.Context) error {
 	}
 	for _, s := range stores {
 		if s.Store.Version == standaloneKind {
-			return fmt.Errorf("the scheduler belongs to the standalone store at %s, which has no replicas: start a scheduler for the "+
-				"cluster (kv scheduler)", s.Store.Address)
+			return fmt.Errorf(
+				"the scheduler belongs to the standalone store at %s, which has no replicas: "+
+					"start a scheduler for the "+
+					"cluster (kv scheduler)", s.Store.Address)
 		}
 	}
 	return err
@@ -190,8 +203,9 @@ func (m *registration) store() client.Store {
 	return s
 }
 
-// firstRegion is the region with which this store creates a cluster. The region and its peer have the store's id. No other region
-// or peer has that id, because the scheduler allocates all ids from one sequence.
+// firstRegion is the region with which this store creates a cluster. The region and its peer have
+// the store's id. No other region or peer has that id, because the scheduler allocates all ids from
+// one sequence.
 func (m *registration) firstRegion() region.Region {
 	id := m.dir.Identity().StoreID
 	return region.Region{ID: id, Epoch: firstEpoch, Peers: []region.Peer{{ID: id, StoreID: id}}}
@@ -225,7 +239,8 @@ func (m *registration) timestamp(ctx context.Context) (uint64, error) {
 	return ts.Uint64(), err
 }
 
-// deadlockDetector returns the address of the store that leads the first region. All stores use its deadlock detector.
+// deadlockDetector returns the address of the store that leads the first region. All stores use its
+// deadlock detector.
 func (m *registration) deadlockDetector(ctx context.Context) (string, error) {
 	first, _, err := m.scheduler.Region(ctx, nil)
 	if err != nil {
@@ -255,7 +270,8 @@ func (m *registration) isRemoved(storeID uint64) bool {
 	return m.removed[storeID]
 }
 
-// Address implements transport.Resolver. While the scheduler does not answer, it returns the last known address.
+// Address implements transport.Resolver. While the scheduler does not answer, it returns the last
+// known address.
 func (m *registration) Address(ctx context.Context, storeID uint64) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()

@@ -151,10 +151,15 @@ func (p *patient) setReplicas(n int) {
 var faults = slices.Concat(diskFaults, storeFaults, regionFaults, clusterFaults)
 
 var diskFaults = []fault{
-	{name: "the disk of an idle store hangs", kind: cluster.StuckDisk, says: "repair the disk", cause: func(p *patient) func() {
-		p.faulty.freeze(faultTime)
-		return p.endsInTime
-	}},
+	{
+		name: "the disk of an idle store hangs",
+		kind: cluster.StuckDisk,
+		says: "repair the disk",
+		cause: func(p *patient) func() {
+			p.faulty.freeze(faultTime)
+			return p.endsInTime
+		},
+	},
 	{name: "one write hangs", kind: cluster.StuckDisk, says: "repair the disk", cause: func(p *patient) func() {
 		p.faulty.pause("before-write-data", faultTime)
 		p.running.Go(func() { _ = p.put("k") })
@@ -181,12 +186,17 @@ var diskFaults = []fault{
 		p.faulty.failWrites("PROBE", syscall.EMFILE)
 		return p.endsInTime
 	}},
-	{name: "a file of the engine is damaged", kind: cluster.DamagedFile, says: "start a new store", cause: func(p *patient) func() {
-		p.damage(p.faulty)
-		_, err := p.faulty.replicas() // only a read finds it
-		require.ErrorIs(p.t, err, engine.ErrCorrupt)
-		return p.replace
-	}},
+	{
+		name: "a file of the engine is damaged",
+		kind: cluster.DamagedFile,
+		says: "start a new store",
+		cause: func(p *patient) func() {
+			p.damage(p.faulty)
+			_, err := p.faulty.replicas() // only a read finds it
+			require.ErrorIs(p.t, err, engine.ErrCorrupt)
+			return p.replace
+		},
+	},
 	{name: "a disk fills", kind: cluster.LowSpace, says: "make room", cause: func(p *patient) func() {
 		p.faulty.setFree(100)
 		return func() { p.faulty.setFree(500) }
@@ -195,15 +205,21 @@ var diskFaults = []fault{
 		p.faulty.setFree(25)
 		return func() { p.faulty.setFree(500) }
 	}},
-	{name: "a disk forgets", kind: cluster.RetiredPeer, says: "the scheduler replaces", isBrief: true, cause: func(p *patient) func() {
-		p.faulty.cutOff(10*time.Second, p.others...)
-		time.Sleep(5 * time.Second)
-		require.NoError(p.t, p.put("acknowledged"))
-		old := p.faulty.copyDisk()
-		p.awaitConvergence()
-		p.faulty.restartWith(func(*vfs.MemFS) { p.faulty.disk = old })
-		return p.wait
-	}},
+	{
+		name:    "a disk forgets",
+		kind:    cluster.RetiredPeer,
+		says:    "the scheduler replaces",
+		isBrief: true,
+		cause: func(p *patient) func() {
+			p.faulty.cutOff(10*time.Second, p.others...)
+			time.Sleep(5 * time.Second)
+			require.NoError(p.t, p.put("acknowledged"))
+			old := p.faulty.copyDisk()
+			p.awaitConvergence()
+			p.faulty.restartWith(func(*vfs.MemFS) { p.faulty.disk = old })
+			return p.wait
+		},
+	},
 }
 
 var storeFaults = []fault{
@@ -228,78 +244,144 @@ var storeFaults = []fault{
 		_ = p.put("k") // it may be undetermined
 		return p.endsInTime
 	}},
-	{name: "a store doesn't reach the scheduler", kind: cluster.Disconnected, says: "its network", cause: func(p *patient) func() {
-		p.network.cut(p.faulty.ip, schedulerIP, faultTime)
-		return p.endsInTime
-	}},
+	{
+		name: "a store doesn't reach the scheduler",
+		kind: cluster.Disconnected,
+		says: "its network",
+		cause: func(p *patient) func() {
+			p.network.cut(p.faulty.ip, schedulerIP, faultTime)
+			return p.endsInTime
+		},
+	},
 	{name: "the log is damaged", kind: cluster.Disconnected, says: "look at its log", cause: func(p *patient) func() {
 		require.NoError(p.t, p.put("last"))
 		p.awaitConvergence()
 		p.faulty.restartWith(func(disk *vfs.MemFS) { flipBit(p.t, disk, "/data/raft", "last") })
 		return p.replaceAsItsStartSays
 	}},
-	{name: "a store has lost its data", kind: cluster.Disconnected, says: "look at its log", cause: func(p *patient) func() {
-		p.faulty.restartWith(func(disk *vfs.MemFS) {
-			dir, err := disk.OpenDir("/data")
-			require.NoError(p.t, err)
-			require.NoError(p.t, errors.Join(disk.RemoveAll("/data/engine"), dir.Sync(), dir.Close()))
-		})
-		return p.replaceAsItsStartSays
-	}},
-	{name: "a machine is lost", kind: cluster.Disconnected, says: "if its data is lost", cause: func(p *patient) func() {
-		p.faulty.takeDown(forGood, (*process).kill)
-		return p.replace
-	}},
-	{name: "a machine is lost for long", kind: cluster.Down, says: "if its data is lost", cause: func(p *patient) func() {
-		p.discard(p.faulty)
-		time.Sleep(30 * time.Minute)
-		return p.replace
-	}},
-	{name: "a lost store is not needed", kind: cluster.Down, says: "when its replicas have moved", cause: func(p *patient) func() {
-		require.NoError(p.t, p.currentScheduler().Configure(scheduler.Settings{"max-store-down-time": "20s"}))
-		p.discard(p.faulty)
-		p.addSpare()
-		return func() {
-			p.await(noticeLimit, func() error { return p.shell(p.fromRemedy(`(remove-store \d+)`)) })
-		}
-	}},
-	{name: "a clock jumps ahead", kind: cluster.ClockOffset, says: "set both clocks", subject: wholeCluster, cause: func(p *patient) func() {
-		return p.jump(5 * time.Minute)
-	}},
-	{name: "a clock jumps back", kind: cluster.ClockOffset, says: "set both clocks", subject: wholeCluster, cause: func(p *patient) func() {
-		return p.jump(-time.Hour)
-	}},
+	{
+		name: "a store has lost its data",
+		kind: cluster.Disconnected,
+		says: "look at its log",
+		cause: func(p *patient) func() {
+			p.faulty.restartWith(func(disk *vfs.MemFS) {
+				dir, err := disk.OpenDir("/data")
+				require.NoError(p.t, err)
+				require.NoError(p.t, errors.Join(disk.RemoveAll("/data/engine"), dir.Sync(), dir.Close()))
+			})
+			return p.replaceAsItsStartSays
+		},
+	},
+	{
+		name: "a machine is lost",
+		kind: cluster.Disconnected,
+		says: "if its data is lost",
+		cause: func(p *patient) func() {
+			p.faulty.takeDown(forGood, (*process).kill)
+			return p.replace
+		},
+	},
+	{
+		name: "a machine is lost for long",
+		kind: cluster.Down,
+		says: "if its data is lost",
+		cause: func(p *patient) func() {
+			p.discard(p.faulty)
+			time.Sleep(30 * time.Minute)
+			return p.replace
+		},
+	},
+	{
+		name: "a lost store is not needed",
+		kind: cluster.Down,
+		says: "when its replicas have moved",
+		cause: func(p *patient) func() {
+			require.NoError(p.t, p.currentScheduler().Configure(scheduler.Settings{"max-store-down-time": "20s"}))
+			p.discard(p.faulty)
+			p.addSpare()
+			return func() {
+				p.await(noticeLimit, func() error { return p.shell(p.fromRemedy(`(remove-store \d+)`)) })
+			}
+		},
+	},
+	{
+		name:    "a clock jumps ahead",
+		kind:    cluster.ClockOffset,
+		says:    "set both clocks",
+		subject: wholeCluster,
+		cause: func(p *patient) func() {
+			return p.jump(5 * time.Minute)
+		},
+	},
+	{
+		name:    "a clock jumps back",
+		kind:    cluster.ClockOffset,
+		says:    "set both clocks",
+		subject: wholeCluster,
+		cause: func(p *patient) func() {
+			return p.jump(-time.Hour)
+		},
+	},
 }
 
 var regionFaults = []fault{
-	{name: "two stores are killed", kind: cluster.NoMajority, says: "start these stores", subject: itsRegions, cause: func(p *patient) func() {
-		p.others[0].takeDown(faultTime, (*process).kill)
-		p.others[1].takeDown(faultTime, (*process).kill)
-		return p.endsInTime
-	}},
-	{name: "two stores are lost", kind: cluster.NoMajority, says: "lost for good", subject: itsRegions, cause: func(p *patient) func() {
-		p.discard(p.others[0])
-		p.discard(p.others[1])
-		return func() {
-			failed := make([]uint64, 2)
-			_, err := fmt.Sscanf(p.fromRemedy(`kv remove-failed-stores (\S+)`), "%d,%d", &failed[0], &failed[1])
-			require.NoError(p.t, err)
-			kv, network := p.connectAdministrator()
-			r := admin.Recovery{Scheduler: kv.Scheduler(), Transport: network, Out: io.Discard, Confirm: func() error { return nil }}
-			require.NoError(p.t, r.RemoveFailedStores(p.ctx, failed))
-			p.addMachine(4, p.faulty.cfg) // as the last line of that command says
-			p.addMachine(5, p.faulty.cfg)
-		}
-	}},
-	{name: "all lose power", kind: cluster.NoMajority, says: "start these stores", subject: wholeCluster, cause: func(p *patient) func() {
-		p.killAll()
-		return p.endsInTime
-	}},
-	{name: "no store reaches another", kind: cluster.NoLeader, says: "check the network", subject: wholeCluster, cause: func(p *patient) func() {
-		p.faulty.cutOff(faultTime, p.others...)
-		p.others[0].cutOff(faultTime, p.others[1])
-		return p.endsInTime
-	}},
+	{
+		name:    "two stores are killed",
+		kind:    cluster.NoMajority,
+		says:    "start these stores",
+		subject: itsRegions,
+		cause: func(p *patient) func() {
+			p.others[0].takeDown(faultTime, (*process).kill)
+			p.others[1].takeDown(faultTime, (*process).kill)
+			return p.endsInTime
+		},
+	},
+	{
+		name:    "two stores are lost",
+		kind:    cluster.NoMajority,
+		says:    "lost for good",
+		subject: itsRegions,
+		cause: func(p *patient) func() {
+			p.discard(p.others[0])
+			p.discard(p.others[1])
+			return func() {
+				failed := make([]uint64, 2)
+				_, err := fmt.Sscanf(p.fromRemedy(`kv remove-failed-stores (\S+)`), "%d,%d", &failed[0], &failed[1])
+				require.NoError(p.t, err)
+				kv, network := p.connectAdministrator()
+				r := admin.Recovery{
+					Scheduler: kv.Scheduler(),
+					Transport: network,
+					Out:       io.Discard,
+					Confirm:   func() error { return nil },
+				}
+				require.NoError(p.t, r.RemoveFailedStores(p.ctx, failed))
+				p.addMachine(4, p.faulty.cfg) // as the last line of that command says
+				p.addMachine(5, p.faulty.cfg)
+			}
+		},
+	},
+	{
+		name:    "all lose power",
+		kind:    cluster.NoMajority,
+		says:    "start these stores",
+		subject: wholeCluster,
+		cause: func(p *patient) func() {
+			p.killAll()
+			return p.endsInTime
+		},
+	},
+	{
+		name:    "no store reaches another",
+		kind:    cluster.NoLeader,
+		says:    "check the network",
+		subject: wholeCluster,
+		cause: func(p *patient) func() {
+			p.faulty.cutOff(faultTime, p.others...)
+			p.others[0].cutOff(faultTime, p.others[1])
+			return p.endsInTime
+		},
+	},
 	{name: "a store is cut off", kind: cluster.DownPeer, says: "its network", cause: func(p *patient) func() {
 		p.faulty.cutOff(faultTime, p.others...)
 		return p.endsInTime
@@ -310,87 +392,160 @@ var regionFaults = []fault{
 		}
 		return p.endsInTime
 	}},
-	{name: "a replica falls behind", kind: cluster.PendingPeer, says: "sends it a snapshot", cause: func(p *patient) func() {
-		p.faulty.takeDown(10*time.Second, (*process).terminate)
-		time.Sleep(5 * time.Second)
-		for range 200 {
-			require.NoError(p.t, p.put("k"))
-		}
-		for _, other := range p.others {
-			other.pause("before-stream", 15*time.Second)
-		}
-		return p.wait
-	}},
+	{
+		name: "a replica falls behind",
+		kind: cluster.PendingPeer,
+		says: "sends it a snapshot",
+		cause: func(p *patient) func() {
+			p.faulty.takeDown(10*time.Second, (*process).terminate)
+			time.Sleep(5 * time.Second)
+			for range 200 {
+				require.NoError(p.t, p.put("k"))
+			}
+			for _, other := range p.others {
+				other.pause("before-stream", 15*time.Second)
+			}
+			return p.wait
+		},
+	},
 	{name: "a store is drained", kind: cluster.OfflinePeer, says: "add a store", cause: func(p *patient) func() {
 		require.NoError(p.t, p.currentScheduler().DrainStore(p.faulty.id()))
 		return func() { p.addSpare() }
 	}},
-	{name: "stores are missing", kind: cluster.MissPeer, says: "add stores", subject: wholeCluster, cause: func(p *patient) func() {
-		p.setReplicas(5)
-		return func() { p.addStore(); p.addStore() }
-	}},
-	{name: "too many replicas are wanted", kind: cluster.MissPeer, says: "lower max-replicas", subject: wholeCluster, cause: func(p *patient) func() {
-		p.setReplicas(5)
-		return func() { p.setReplicas(3) }
-	}},
-	{name: "a replica is added by hand", kind: cluster.ExtraPeer, says: "removes one", subject: wholeCluster, cause: func(p *patient) func() {
-		id, spare := p.regions()[0].Region.ID, p.awaitStart(p.addSpare())
-		_, err := p.currentScheduler().Schedule(func(state scheduler.State) ([]balance.Operator, error) {
-			return state.Balancer.MoveReplica(state.Cluster, id, 0, spare.id(), state.Now)
-		})
-		require.NoError(p.t, err)
-		return p.wait
-	}},
-	{name: "a snapshot is slow", kind: cluster.SlowOperator, says: "the scheduler repeats it", subject: itsRegions, cause: func(p *patient) func() {
-		p.leader.pause("before-stream", faultTime)
-		p.moveTo(p.faulty, p.awaitStart(p.addSpare()))
-		return p.wait
-	}},
+	{
+		name:    "stores are missing",
+		kind:    cluster.MissPeer,
+		says:    "add stores",
+		subject: wholeCluster,
+		cause: func(p *patient) func() {
+			p.setReplicas(5)
+			return func() { p.addStore(); p.addStore() }
+		},
+	},
+	{
+		name:    "too many replicas are wanted",
+		kind:    cluster.MissPeer,
+		says:    "lower max-replicas",
+		subject: wholeCluster,
+		cause: func(p *patient) func() {
+			p.setReplicas(5)
+			return func() { p.setReplicas(3) }
+		},
+	},
+	{
+		name:    "a replica is added by hand",
+		kind:    cluster.ExtraPeer,
+		says:    "removes one",
+		subject: wholeCluster,
+		cause: func(p *patient) func() {
+			id := p.regions()[0].Region.ID
+			spare := p.awaitStart(p.addSpare())
+			_, err := p.currentScheduler().Schedule(func(state scheduler.State) ([]balance.Operator, error) {
+				return state.Balancer.MoveReplica(state.Cluster, id, 0, spare.id(), state.Now)
+			})
+			require.NoError(p.t, err)
+			return p.wait
+		},
+	},
+	{
+		name:    "a snapshot is slow",
+		kind:    cluster.SlowOperator,
+		says:    "the scheduler repeats it",
+		subject: itsRegions,
+		cause: func(p *patient) func() {
+			p.leader.pause("before-stream", faultTime)
+			p.moveTo(p.faulty, p.awaitStart(p.addSpare()))
+			return p.wait
+		},
+	},
 }
 
 var clusterFaults = []fault{
-	{name: "the scheduler stops", kind: cluster.NoScheduler, says: "start the schedulers", isBrief: true, cause: func(p *patient) func() {
-		p.stopScheduler()
-		return p.startScheduler
-	}},
-	{name: "the scheduler restarts", kind: cluster.Unreported, says: "wait", subject: wholeCluster, isBrief: true, cause: func(p *patient) func() {
-		p.restartScheduler(nil)
-		return p.wait
-	}},
-	{name: "no store reports regions", kind: cluster.NoRegion, says: "start all stores", subject: wholeCluster, cause: func(p *patient) func() {
-		p.killAll()
-		p.recoverScheduler()
-		return p.endsInTime
-	}},
-	{name: "the scheduler loses its data", kind: cluster.Recovering, says: "start a majority", subject: itsRegions, cause: func(p *patient) func() {
-		p.others[0].takeDown(faultTime, (*process).kill)
-		p.others[1].takeDown(faultTime, (*process).kill)
-		p.recoverScheduler()
-		return p.endsInTime
-	}},
-	{name: "the scheduler's clock is behind", kind: cluster.TimestampsAhead, says: "set that clock", subject: wholeCluster, cause: func(p *patient) func() {
-		return p.jump(-time.Hour)
-	}},
-	{name: "a restore is interrupted", kind: cluster.UnfinishedRestore, says: "run it again", subject: wholeCluster, cause: func(p *patient) func() {
-		job := backup.Job{Client: p.kv, Dir: p.t.TempDir(), Out: io.Discard}
-		_, err := job.Backup(p.ctx)
-		require.NoError(p.t, errors.Join(err, p.kv.Raw().DeleteRange(p.ctx, region.Range{})))
-		ctx, interrupt := context.WithCancel(p.ctx)
-		first := job
-		first.Client, _ = p.connect("10.0.2.2", client.Options{DialOptions: []grpc.DialOption{interruptAt("RawBatchPut", interrupt)}})
-		_, err = first.Restore(ctx)
-		require.ErrorContains(p.t, err, "run the command again")
-		return func() {
-			_, err := job.Restore(p.ctx)
-			require.NoError(p.t, err)
-		}
-	}},
+	{
+		name:    "the scheduler stops",
+		kind:    cluster.NoScheduler,
+		says:    "start the schedulers",
+		isBrief: true,
+		cause: func(p *patient) func() {
+			p.stopScheduler()
+			return p.startScheduler
+		},
+	},
+	{
+		name:    "the scheduler restarts",
+		kind:    cluster.Unreported,
+		says:    "wait",
+		subject: wholeCluster,
+		isBrief: true,
+		cause: func(p *patient) func() {
+			p.restartScheduler(nil)
+			return p.wait
+		},
+	},
+	{
+		name:    "no store reports regions",
+		kind:    cluster.NoRegion,
+		says:    "start all stores",
+		subject: wholeCluster,
+		cause: func(p *patient) func() {
+			p.killAll()
+			p.recoverScheduler()
+			return p.endsInTime
+		},
+	},
+	{
+		name:    "the scheduler loses its data",
+		kind:    cluster.Recovering,
+		says:    "start a majority",
+		subject: itsRegions,
+		cause: func(p *patient) func() {
+			p.others[0].takeDown(faultTime, (*process).kill)
+			p.others[1].takeDown(faultTime, (*process).kill)
+			p.recoverScheduler()
+			return p.endsInTime
+		},
+	},
+	{
+		name:    "the scheduler's clock is behind",
+		kind:    cluster.TimestampsAhead,
+		says:    "set that clock",
+		subject: wholeCluster,
+		cause: func(p *patient) func() {
+			return p.jump(-time.Hour)
+		},
+	},
+	{
+		name:    "a restore is interrupted",
+		kind:    cluster.UnfinishedRestore,
+		says:    "run it again",
+		subject: wholeCluster,
+		cause: func(p *patient) func() {
+			job := backup.Job{Client: p.kv, Dir: p.t.TempDir(), Out: io.Discard}
+			_, err := job.Backup(p.ctx)
+			require.NoError(p.t, errors.Join(err, p.kv.Raw().DeleteRange(p.ctx, region.Range{})))
+			ctx, interrupt := context.WithCancel(p.ctx)
+			first := job
+			first.Client, _ = p.connect("10.0.2.2",
+				client.Options{DialOptions: []grpc.DialOption{interruptAt("RawBatchPut", interrupt)}})
+			_, err = first.Restore(ctx)
+			require.ErrorContains(p.t, err, "run the command again")
+			return func() {
+				_, err := job.Restore(p.ctx)
+				require.NoError(p.t, err)
+			}
+		},
+	},
 }
 
 // interruptAt makes a client call interrupt before it sends a request with this name.
 func interruptAt(name string, interrupt func()) grpc.DialOption {
 	return grpc.WithChainUnaryInterceptor(func(
-		ctx context.Context, method string, req, res any, conn *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption,
+		ctx context.Context,
+		method string,
+		req, res any,
+		conn *grpc.ClientConn,
+		send grpc.UnaryInvoker,
+		opts ...grpc.CallOption,
 	) error {
 		if strings.HasSuffix(method, name) {
 			interrupt()
@@ -411,7 +566,12 @@ func TestRemediesWork(t *testing.T) {
 					skipIfShort(t)
 				}
 				log := inScene(t, 3, Config{LogEntries: 32}, balance.Options{}, func(s *scene) {
-					p := &patient{scene: s, faulty: s.leader, others: []*machine{s.follower, s.other}, begun: time.Now()}
+					p := &patient{
+						scene:  s,
+						faulty: s.leader,
+						others: []*machine{s.follower, s.other},
+						begun:  time.Now(),
+					}
 					if role == "follower" {
 						p.faulty, p.others[0] = s.follower, s.leader
 					}
@@ -435,7 +595,8 @@ func (p *patient) cure(f fault) {
 	p.remedy = p.awaitProblem(f.kind, named).Remedy
 	require.Contains(p.t, p.remedy, f.says)
 	time.Sleep(2 * time.Second) // for the log, and for the transfer of a leader
-	if info, err := p.kv.Scheduler().Store(p.ctx, p.faulty.id()); err == nil && info.Stats.DiskTrouble() != cluster.DiskWorks {
+	if info, err := p.kv.Scheduler().Store(p.ctx, p.faulty.id()); err == nil &&
+		info.Stats.DiskTrouble() != cluster.DiskWorks {
 		p.await(5*time.Second, func() error { return p.checkLeadsNothing(p.faulty) })
 	}
 

@@ -1,7 +1,8 @@
-// Replicas: the scheduler decides which stores have them, and the leader of a region changes them. Other stores notice that their
-// replica was removed.
+// Replicas: the scheduler decides which stores have them, and the leader of a region changes them.
+// Other stores notice that their replica was removed.
 //
-// A new replica is a learner, without a vote, until it has the data. So it doesn't count towards the quorum meanwhile.
+// A new replica is a learner, without a vote, until it has the data. So it doesn't count towards
+// the quorum meanwhile.
 
 package node
 
@@ -19,17 +20,19 @@ import (
 )
 
 const (
-	// silentInterval is the time between two requests to the scheduler about peers without a leader.
+	// silentInterval is the time between two requests to the scheduler about peers without a
+	// leader.
 	silentInterval = 3 * time.Second
 	// An order that finds no quorum is tried wakeAttempts times, with wakePause in between.
 	wakeAttempts = 10
 	wakePause    = 100 * time.Millisecond
 )
 
-// execute implements storage. Nothing else in this package changes members or leaders, or merges regions. The scheduler repeats
-// an order until it sees the result.
+// execute implements storage. Nothing else in this package changes members or leaders, or merges
+// regions. The scheduler repeats an order until it sees the result.
 func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
-	// A leader that the order wakes must first hear from its followers. It may hibernate again before the scheduler repeats the order.
+	// A leader that the order wakes must first hear from its followers. It may hibernate again
+	// before the scheduler repeats the order.
 	for attempts := 1; ; attempts++ {
 		err := s.executeOnce(ctx, o)
 		if !errors.Is(err, replica.ErrNoQuorum) || attempts == wakeAttempts || !every(ctx, wakePause) {

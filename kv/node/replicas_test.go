@@ -43,7 +43,8 @@ func TestOnlyReplicaMoves(t *testing.T) {
 	cfg := first.cfg
 	cfg.DataDir = t.TempDir()
 	second := start(t, cfg)
-	require.NoError(t, admin.Regions{Scheduler: schedulerClient(t, first.SchedulerAddr())}.Move(step(t), 1, 1, second.StoreID()))
+	require.NoError(t, admin.Regions{Scheduler: schedulerClient(t, first.SchedulerAddr())}.Move(step(t), 1,
+		1, second.StoreID()))
 	assert.Equal(t, []uint64{second.StoreID()}, statusOf(t, second).Regions[0].Stores)
 	value, _, err := kv.Get(step(t), []byte("k"))
 	require.NoError(t, err)
@@ -84,7 +85,11 @@ func TestReplicaRead(t *testing.T) {
 			require.NoError(c, err)
 			follower, err := stores.connect(step(t), 1+info.Leader.StoreID%3)
 			require.NoError(c, err)
-			test(c, leader, follower, &kvrpcpb.Context{RegionId: 1, RegionEpoch: regionpb.FromEpoch(info.Region.Epoch), ReplicaRead: true})
+			test(c, leader, follower, &kvrpcpb.Context{
+				RegionId:    1,
+				RegionEpoch: regionpb.FromEpoch(info.Region.Epoch),
+				ReplicaRead: true,
+			})
 		}, stepLimit, 20*time.Millisecond, name)
 	}
 	check("a follower serves a get", func(c *assert.CollectT, _, follower tikvpb.TikvClient, rc *kvrpcpb.Context) {
@@ -92,29 +97,33 @@ func TestReplicaRead(t *testing.T) {
 		require.NoError(c, err)
 		assert.Equal(c, "v", string(got.GetValue()))
 	})
-	check("a follower evaluates no write", func(c *assert.CollectT, _, follower tikvpb.TikvClient, rc *kvrpcpb.Context) {
-		got, err := follower.RawCompareAndSwap(step(t), &kvrpcpb.RawCASRequest{Context: rc, Key: key, PreviousNotExist: true})
-		require.NoError(c, err)
-		assert.NotNil(c, got.GetRegionError().GetNotLeader())
-	})
-	check("a fast commit is above a follower's read", func(c *assert.CollectT, leader, follower tikvpb.TikvClient, rc *kvrpcpb.Context) {
-		now := func() uint64 {
-			ts, err := nodes[0].registration.timestamp(step(t))
+	check("a follower evaluates no write",
+		func(c *assert.CollectT, _, follower tikvpb.TikvClient, rc *kvrpcpb.Context) {
+			got, err := follower.RawCompareAndSwap(step(t),
+				&kvrpcpb.RawCASRequest{Context: rc, Key: key, PreviousNotExist: true})
 			require.NoError(c, err)
-			return ts
-		}
-		commit := func(startTS uint64) uint64 {
-			own := fmt.Append(nil, startTS)
-			written, err := leader.KvPrewrite(step(t), &kvrpcpb.PrewriteRequest{Context: rc, PrimaryLock: own, StartVersion: startTS,
-				Mutations: []*kvrpcpb.Mutation{{Key: own, Value: own}}, TryOnePc: true})
+			assert.NotNil(c, got.GetRegionError().GetNotLeader())
+		})
+	check("a fast commit is above a follower's read",
+		func(c *assert.CollectT, leader, follower tikvpb.TikvClient, rc *kvrpcpb.Context) {
+			now := func() uint64 {
+				ts, err := nodes[0].registration.timestamp(step(t))
+				require.NoError(c, err)
+				return ts
+			}
+			commit := func(startTS uint64) uint64 {
+				own := fmt.Append(nil, startTS)
+				written, err := leader.KvPrewrite(step(t),
+					&kvrpcpb.PrewriteRequest{Context: rc, PrimaryLock: own, StartVersion: startTS,
+						Mutations: []*kvrpcpb.Mutation{{Key: own, Value: own}}, TryOnePc: true})
+				require.NoError(c, err)
+				return written.GetOnePcCommitTs()
+			}
+			require.NotZero(c, commit(now())) // a leader's first fast commit is above all reads anyway
+			startTS, readTS := now(), now()   // the leader can know the second only from the follower
+			got, err := follower.KvGet(step(t), &kvrpcpb.GetRequest{Context: rc, Key: key, Version: readTS})
 			require.NoError(c, err)
-			return written.GetOnePcCommitTs()
-		}
-		require.NotZero(c, commit(now())) // a leader's first fast commit is above all reads anyway
-		startTS, readTS := now(), now()   // the leader can know the second only from the follower
-		got, err := follower.KvGet(step(t), &kvrpcpb.GetRequest{Context: rc, Key: key, Version: readTS})
-		require.NoError(c, err)
-		require.True(c, got.GetNotFound(), "%v", got)
-		assert.Greater(c, commit(startTS), readTS)
-	})
+			require.True(c, got.GetNotFound(), "%v", got)
+			assert.Greater(c, commit(startTS), readTS)
+		})
 }

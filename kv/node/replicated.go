@@ -28,12 +28,14 @@ import (
 	"tinykv/kv/sys/failpoint"
 )
 
-// ReplaceAdvice says what to do about a store that has lost data. It must not start again under its id, empty or with an old
-// copy: it would have forgotten its votes, and entries that it has acknowledged.
+// ReplaceAdvice says what to do about a store that has lost data. It must not start again under its
+// id, empty or with an old copy: it would have forgotten its votes, and entries that it has
+// acknowledged.
 const ReplaceAdvice = "the other replicas have its data: drain this store (kv shell drain ID), and start a " +
 	"new store with an empty --data-dir; see doc/when-something-breaks.md"
 
-// hibernateTicks is how many ticks without a request pass before a region hibernates: about three election timeouts.
+// hibernateTicks is how many ticks without a request pass before a region hibernates: about three
+// election timeouts.
 const hibernateTicks = 30
 
 // replicatedStore is a raftstore.RaftStore and its transport as a storage.
@@ -53,7 +55,10 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	tuning, _ := n.cfg.tuning() // check has accepted it
 	// The raft log is the redo log of the data, so the engine needs no write-ahead log.
 	data, err := n.openEngine(n.dir.Engine(), open.Options{
-		Unlogged: true, WriteBuffer: !tuning.noWriteBuffer, SeparateValues: !tuning.valuesInTables, Advice: ReplaceAdvice,
+		Unlogged:       true,
+		WriteBuffer:    !tuning.noWriteBuffer,
+		SeparateValues: !tuning.valuesInTables,
+		Advice:         ReplaceAdvice,
 	})
 	if err != nil {
 		return nil, err
@@ -77,7 +82,13 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	if err != nil {
 		return nil, err
 	}
-	opened := raftstore.Options{ClusterID: n.ClusterID(), StoreID: n.StoreID(), Log: log, Data: data, Snapshots: snapshots}
+	opened := raftstore.Options{
+		ClusterID: n.ClusterID(),
+		StoreID:   n.StoreID(),
+		Log:       log,
+		Data:      data,
+		Snapshots: snapshots,
+	}
 	if err := n.awaitRecovery(ctx, opened, p); err != nil {
 		return nil, err
 	}
@@ -89,7 +100,8 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	if !tuning.asyncLogWrites {
 		syncLog = nil
 	}
-	metrics, watched := raftstore.NewMetrics(), &watchedEngine{Engine: data}
+	metrics := raftstore.NewMetrics()
+	watched := &watchedEngine{Engine: data}
 	s.RaftStore, err = raftstore.Open(raftstore.Options{
 		ClusterID: n.ClusterID(), StoreID: n.StoreID(), Log: log, Data: watched, Snapshots: snapshots,
 		TickInterval: n.cfg.TickInterval, Raft: tuning.raft, OneEventPerTurn: tuning.oneEventPerTurn,
@@ -99,8 +111,13 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 		Failed: func(err error) { n.fail(fmt.Errorf("the disk has failed: %w", err)) },
 		Connect: func(r *raftstore.RaftStore) raftstore.Transport {
 			s.transport = transport.New(transport.Options{
-				ClusterID: n.ClusterID(), StoreID: n.StoreID(), Resolver: n.registration, Log: n.cfg.Logger, FrameBytes: tuning.frameBytes,
-				Removed: n.registration.isRemoved, Network: transport.GRPC(n.cfg.transportOptions()...),
+				ClusterID:  n.ClusterID(),
+				StoreID:    n.StoreID(),
+				Resolver:   n.registration,
+				Log:        n.cfg.Logger,
+				FrameBytes: tuning.frameBytes,
+				Removed:    n.registration.isRemoved,
+				Network:    transport.GRPC(n.cfg.transportOptions()...),
 			}, diskSpaceGuard{r, n.checkSpace})
 			return s.transport
 		},
@@ -113,17 +130,23 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	n.registry.MustRegister(metrics, transportMetrics{s.transport}, disks)
 	n.goUntilClosed(s.removeForgottenPeers)
 	n.goUntilClosed(func(ctx context.Context) {
-		n.reclaimSpace(ctx, watched, s.Views, func(v *replica.View, compacted bool) { s.measureAgain(ctx, v, compacted, n.cfg.splitLimits()) })
+		n.reclaimSpace(ctx, watched, s.Views, func(v *replica.View, compacted bool) {
+			s.measureAgain(ctx, v, compacted, n.cfg.splitLimits())
+		})
 	})
 	n.goUntilClosed(func(ctx context.Context) { s.splitLargeRegions(ctx, n.cfg.splitLimits()) })
-	n.goUntilClosed(func(ctx context.Context) { s.watchFlows(ctx, windowTicks*n.cfg.TickInterval, n.cfg.RegionSplitQPS) })
+	n.goUntilClosed(func(ctx context.Context) {
+		s.watchFlows(ctx, windowTicks*n.cfg.TickInterval, n.cfg.RegionSplitQPS)
+	})
 	n.goUntilClosed(func(ctx context.Context) { n.logLeaders(ctx, s.RaftStore) })
 	return s, nil
 }
 
-// openLog opens the raft log, and adds its files to the metrics. It also returns a function that syncs the log from any goroutine.
+// openLog opens the raft log, and adds its files to the metrics. It also returns a function that
+// syncs the log from any goroutine.
 func (n *Node) openLog(disks *diskMetrics) (raftlog.Log, func() error, error) {
-	dir, options := n.dir.Raft(), open.Options{ShortLived: true, Advice: ReplaceAdvice}
+	dir := n.dir.Raft()
+	options := open.Options{ShortLived: true, Advice: ReplaceAdvice}
 	if !n.dir.Identity().LogInEngine {
 		log, err := segment.Open(dir, segment.Options{FS: pebble.FileSystem(dir, n.cfg.engineOptions(options))})
 		if err != nil {
@@ -145,7 +168,8 @@ func (n *Node) openLog(disks *diskMetrics) (raftlog.Log, func() error, error) {
 	return log, func() error { return e.Write(new(engine.Batch), engine.Synced) }, nil
 }
 
-// checkDataPresent returns an error if the store was a member before, and has lost a directory since.
+// checkDataPresent returns an error if the store was a member before, and has lost a directory
+// since.
 func (n *Node) checkDataPresent() error {
 	if !n.dir.Identity().Joined() {
 		return nil
@@ -183,8 +207,8 @@ func (s *replicatedStore) stop() error {
 }
 
 const (
-	// maxLeadersLogged bounds the leader changes logged in one round, and logPause is the minimum time between rounds: after a
-	// restart, thousands of regions can elect leaders.
+	// maxLeadersLogged bounds the leader changes logged in one round, and logPause is the minimum
+	// time between rounds: after a restart, thousands of regions can elect leaders.
 	maxLeadersLogged = 10
 	logPause         = time.Second
 )
@@ -200,7 +224,8 @@ func (n *Node) logLeaders(ctx context.Context, s *raftstore.RaftStore) {
 			}
 			leaders[v.Region.ID] = v.Leader.StoreID
 			if more++; more <= maxLeadersLogged {
-				n.cfg.Logger.Info("region leader changed", "region", v.Region.ID, "leader_store", v.Leader.StoreID, "term", v.Term)
+				n.cfg.Logger.Info("region leader changed", "region", v.Region.ID, "leader_store",
+					v.Leader.StoreID, "term", v.Term)
 			}
 		}
 		if more > maxLeadersLogged {

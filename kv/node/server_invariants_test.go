@@ -1,5 +1,5 @@
-// Invariants of the server that need no luck. A client sees a broken one only if another request hits
-// the same key in a short window. These checks fail as soon as a server takes the unsafe step.
+// Invariants of the server that need no luck. A client sees a broken one only if another request
+// hits the same key in a short window. These checks fail as soon as a server takes the unsafe step.
 //
 //	read-term    a command's write is bound to the term of the snapshot that it has read
 //	fast-commit  no fast commit lands at or below a read that has missed it
@@ -34,7 +34,12 @@ const (
 
 // describeRequests is the clients' interceptor for serverInvariants.
 func describeRequests(
-	ctx context.Context, method string, req, res any, conn *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption,
+	ctx context.Context,
+	method string,
+	req, res any,
+	conn *grpc.ClientConn,
+	send grpc.UnaryInvoker,
+	opts ...grpc.CallOption,
 ) error {
 	read := func(ts uint64, keys ...[]byte) {
 		ctx = metadata.AppendToOutgoingContext(ctx, readTSKey, strconv.FormatUint(ts, 10))
@@ -88,7 +93,8 @@ func newServerInvariants(t *testing.T) *serverInvariants {
 func (v *serverInvariants) reads(ctx context.Context, rc *kvrpcpb.Context) func(engine.Snapshot) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	highestRead, writing := v.highest[rc.GetRegionId()], slices.Clone(v.writing)
+	highestRead := v.highest[rc.GetRegionId()]
+	writing := slices.Clone(v.writing)
 	return func(snap engine.Snapshot) {
 		term := snap.(interface{ Term() uint64 }).Term()
 		v.mu.Lock()
@@ -102,7 +108,8 @@ func (v *serverInvariants) reads(ctx context.Context, rc *kvrpcpb.Context) func(
 			for _, c := range writing {
 				overtakes := c.regionID == rc.GetRegionId() && c.term == term && c.commitTS <= ts &&
 					slices.Contains(metadata.ValueFromIncomingContext(ctx, readKeysKey), c.key)
-				assert.False(v.t, overtakes, "fast-commit: a read at %d doesn't wait for the commit at %d", ts, c.commitTS)
+				assert.False(v.t, overtakes, "fast-commit: a read at %d doesn't wait for the commit at %d",
+					ts, c.commitTS)
 			}
 		}
 	}
@@ -132,7 +139,8 @@ func (v *serverInvariants) writes(ctx context.Context, rc *kvrpcpb.Context, batc
 	}
 }
 
-// fastCommits returns the keys that the batch of a prewrite commits in one phase, or locks for an async commit.
+// fastCommits returns the keys that the batch of a prewrite commits in one phase, or locks for an
+// async commit.
 func (v *serverInvariants) fastCommits(rc *kvrpcpb.Context, batch *engine.Batch) (commits []*fastCommit) {
 	written, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 1)), mem.Options{}))
 	assert.NoError(v.t, err)
@@ -147,7 +155,8 @@ func (v *serverInvariants) fastCommits(rc *kvrpcpb.Context, batch *engine.Batch)
 		case op.Kind != engine.OpPut:
 		case op.CF == engine.Write:
 			end := len(op.Key) - 8
-			c.key, c.commitTS = string(op.Key[:end]), ^binary.BigEndian.Uint64(op.Key[end:])
+			c.key = string(op.Key[:end])
+			c.commitTS = ^binary.BigEndian.Uint64(op.Key[end:])
 		case op.CF == engine.Lock:
 			if lock, _ := mvcc.NewReader(snap).Lock(op.Key); lock != nil && lock.AsyncCommit {
 				c.commitTS = lock.MinCommitTS

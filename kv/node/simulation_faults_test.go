@@ -1,5 +1,6 @@
-// The faults of the simulation of whole nodes, and its changes of regions. Each run has a random subset of them (swarm testing:
-// Groce et al., 2012), because one kind of fault often hides another.
+// The faults of the simulation of whole nodes, and its changes of regions. Each run has a random
+// subset of them (swarm testing: Groce et al., 2012), because one kind of fault often hides
+// another.
 
 package node
 
@@ -31,7 +32,8 @@ import (
 	scheduler "tinykv/scheduler/server"
 )
 
-// nemesis does one thing after the other to a cluster. Faults overlap: it doesn't wait for their end.
+// nemesis does one thing after the other to a cluster. Faults overlap: it doesn't wait for their
+// end.
 type nemesis struct {
 	*simulation
 	kinds    []string
@@ -63,9 +65,11 @@ var faultKinds = map[string]action{
 	"fail point crashes":       func(n *nemesis, m *machine, d time.Duration) { n.failPoint(m, d, "crash") },
 	"fail point fails":         func(n *nemesis, m *machine, d time.Duration) { n.failPoint(m, d, "30%fail") },
 	"fail point pauses":        func(n *nemesis, m *machine, d time.Duration) { n.failPoint(m, d, "50%2*pause") },
-	"slow store": func(n *nemesis, m *machine, d time.Duration) { // it widens the windows in which goroutines can overtake each other
+	// It widens the windows in which goroutines can overtake each other.
+	"slow store": func(n *nemesis, m *machine, d time.Duration) {
 		for _, name := range FailPoints {
-			n.enable(m, d, name, fmt.Sprintf("%d%%sleep(%d)", oneOf(n.random, 0, 10, 50), randomTime(n.random, time.Second).Milliseconds()))
+			n.enable(m, d, name, fmt.Sprintf("%d%%sleep(%d)",
+				oneOf(n.random, 0, 10, 50), randomTime(n.random, time.Second).Milliseconds()))
 		}
 	},
 	"reads fail": func(n *nemesis, _ *machine, d time.Duration) {
@@ -134,10 +138,12 @@ var changeKinds = map[string]action{
 		})
 	},
 	"move": func(n *nemesis, m *machine, _ time.Duration) {
-		victim, other := m.id(), oneOf(n.random, n.machines...).id()
+		victim := m.id()
+		other := oneOf(n.random, n.machines...).id()
 		n.schedule(func(s scheduler.State, r, _ *cluster.RegionInfo) ([]balance.Operator, error) {
 			if _, has := r.Region.PeerOn(victim); !has {
-				return s.Balancer.MoveReplica(s.Cluster, r.Region.ID, oneOf(n.random, r.Region.Peers...).StoreID, victim, s.Now)
+				return s.Balancer.MoveReplica(s.Cluster, r.Region.ID,
+					oneOf(n.random, r.Region.Peers...).StoreID, victim, s.Now)
 			}
 			if _, has := r.Region.PeerOn(other); has {
 				other = 0 // the scheduler adds a replica again, perhaps on the same store
@@ -176,7 +182,9 @@ func (n *nemesis) run(ctx context.Context, actions map[string]action, maxPause t
 		if n.random.IntN(2) == 0 { // hit the calls of the next burst
 			time.Sleep(untilBurst() + randomTime(n.random, 20*(minDelay+n.network.maxDelay)))
 		}
-		kind, m, d := oneOf(n.random, n.kinds...), oneOf(n.random, n.machines...), randomTime(n.random, n.maxFault)
+		kind := oneOf(n.random, n.kinds...)
+		m := oneOf(n.random, n.machines...)
+		d := randomTime(n.random, n.maxFault)
 		if n.favorite != nil && n.random.IntN(4) > 0 {
 			m = n.favorite
 		}
@@ -197,8 +205,8 @@ func (n *nemesis) anyIP() string {
 	return oneOf(n.random, oneOf(n.random, n.machines...).ip, oneOf(n.random, n.clients...).ip)
 }
 
-// onNthWrite calls f before one of the next operations that change a machine's disk, if that comes within d. The operation may be
-// part of a start.
+// onNthWrite calls f before one of the next operations that change a machine's disk, if that comes
+// within d. The operation may be part of a start.
 func (n *nemesis) onNthWrite(m *machine, d time.Duration, counts func(errorfs.Op) bool, f func(*process) error) {
 	var left atomic.Int64
 	left.Store(1 + n.random.Int64N(oneOf[int64](n.random, 5, 50)))
@@ -219,10 +227,12 @@ func (n *nemesis) losePowerDuringIO(m *machine, d time.Duration) {
 	}
 }
 
-// failDisk makes an operation on a table, a segment of the raft log or a snapshot fail. After errors in its other files pebble
-// relies on the end of the process, and would panic here.
+// failDisk makes an operation on a table, a segment of the raft log or a snapshot fail. After
+// errors in its other files pebble relies on the end of the process, and would panic here.
 func (n *nemesis) failDisk(m *machine, d time.Duration) {
-	n.onNthWrite(m, d, func(op errorfs.Op) bool { return isTableOrSnapshot(op.Path) || filepath.Ext(op.Path) == ".raftlog" },
+	n.onNthWrite(m, d, func(op errorfs.Op) bool {
+		return isTableOrSnapshot(op.Path) || filepath.Ext(op.Path) == ".raftlog"
+	},
 		func(*process) error { return errDisk })
 }
 
@@ -230,17 +240,19 @@ func isTableOrSnapshot(path string) bool {
 	return filepath.Ext(path) == ".sst" || strings.Contains(path, "/snapshots/")
 }
 
-// slowDisk delays the syncs of tables and snapshots, so that other things happen during a flush. The raft log is synced under a
-// mutex, so a fail point delays it.
+// slowDisk delays the syncs of tables and snapshots, so that other things happen during a flush.
+// The raft log is synced under a mutex, so a fail point delays it.
 func (n *nemesis) slowDisk(m *machine, d time.Duration) {
-	end, delay := time.Now().Add(d), randomTime(n.random, 3*time.Second)
+	end := time.Now().Add(d)
+	delay := randomTime(n.random, 3*time.Second)
 	m.setOnDisk(func(_ *process, op errorfs.Op) error {
 		if (op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData) && isTableOrSnapshot(op.Path) {
 			time.Sleep(min(delay, time.Until(end)))
 		}
 		return nil
 	})
-	n.enable(m, d, oneOf(n.random, "before-write-log", "before-sync-log"), fmt.Sprintf("sleep(%d)", delay.Milliseconds()/10))
+	n.enable(m, d, oneOf(n.random, "before-write-log", "before-sync-log"),
+		fmt.Sprintf("sleep(%d)", delay.Milliseconds()/10))
 }
 
 // failPoint gives a random fail point an action.
@@ -257,7 +269,8 @@ func (n *nemesis) enable(m *machine, d time.Duration, name, action string) {
 	}
 }
 
-// schedule asks the balancer for an operator on a random region. It refuses many, because they are not safe at present.
+// schedule asks the balancer for an operator on a random region. It refuses many, because they are
+// not safe at present.
 func (n *nemesis) schedule(decide func(s scheduler.State, r, next *cluster.RegionInfo) ([]balance.Operator, error)) {
 	regions := n.regions()
 	if len(regions) == 0 {
@@ -280,8 +293,8 @@ func (n *nemesis) inBackground(success string, change func(context.Context) bool
 	})
 }
 
-// collectGarbage advances the safe point. Then it asks the leaders to collect at once, as TiKV's clients may: by themselves they do it
-// only every ten seconds.
+// collectGarbage advances the safe point. Then it asks the leaders to collect at once, as TiKV's
+// clients may: by themselves they do it only every ten seconds.
 func (n *nemesis) collectGarbage(ctx context.Context, upTo uint64) error {
 	safePoint, err := n.kv.CollectGarbage(ctx, upTo)
 	for _, m := range n.machines {
@@ -289,32 +302,44 @@ func (n *nemesis) collectGarbage(ctx context.Context, upTo uint64) error {
 		if err != nil || s == nil {
 			continue
 		}
-		conn, err := grpc.NewClient("passthrough:///"+m.cfg.Addr, append(n.sockets.dialOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
+		conn, err := grpc.NewClient("passthrough:///"+m.cfg.Addr,
+			append(n.sockets.dialOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
 		if err != nil {
 			return err
 		}
 		defer conn.Close()
 		for _, rc := range s.Contexts() {
-			_, _ = tikvpb.NewTikvClient(conn).KvGC(ctx, &kvrpcpb.GCRequest{Context: rc, SafePoint: safePoint}) // it may no longer lead
+			// It may no longer lead.
+			_, _ = tikvpb.NewTikvClient(conn).KvGC(ctx, &kvrpcpb.GCRequest{Context: rc, SafePoint: safePoint})
 		}
 	}
 	return err
 }
 
-// loseCalls makes some unary calls to stores fail as if their connection had broken. The store has executed such a request already,
-// or it does so up to five seconds later, when the client has long sent other requests. Faults come in clusters, so the next
-// read of that store often fails, too.
+// loseCalls makes some unary calls to stores fail as if their connection had broken. The store has
+// executed such a request already, or it does so up to five seconds later, when the client has long
+// sent other requests. Faults come in clusters, so the next read of that store often fails, too.
 func (s *simulation) loseCalls(percent int) grpc.UnaryClientInterceptor {
 	random := s.newRandom()
-	return func(ctx context.Context, method string, req, res any, conn *grpc.ClientConn, send grpc.UnaryInvoker, opts ...grpc.CallOption) error {
+	return func(
+		ctx context.Context,
+		method string,
+		req, res any,
+		conn *grpc.ClientConn,
+		send grpc.UnaryInvoker,
+		opts ...grpc.CallOption,
+	) error {
 		s.mu.Lock()
-		lost, late, delay := random.IntN(100) < percent, random.IntN(3) == 0, randomTime(random, 5*time.Second)
+		lost := random.IntN(100) < percent
+		late := random.IntN(3) == 0
+		delay := randomTime(random, 5*time.Second)
 		readFails := random.IntN(3) == 0
 		s.mu.Unlock()
 		if !lost || !strings.HasPrefix(method, "/tikvpb.") {
 			return send(ctx, method, req, res, conn, opts...)
 		}
-		req, res = proto.Clone(req.(proto.Message)), proto.Clone(res.(proto.Message))
+		req = proto.Clone(req.(proto.Message))
+		res = proto.Clone(res.(proto.Message))
 		if late {
 			time.AfterFunc(delay, func() { _ = send(s.ctx, method, req, res, conn) })
 		} else {

@@ -1,5 +1,6 @@
-// The simulation of whole nodes: real clients use a virtual cluster while it suffers random faults. Then the cluster must recover,
-// and what the clients saw must be linearizable and isolated. doc/whole-nodes.md says what is simulated and what replays.
+// The simulation of whole nodes: real clients use a virtual cluster while it suffers random faults.
+// Then the cluster must recover, and what the clients saw must be linearizable and isolated.
+// doc/whole-nodes.md says what is simulated and what replays.
 //
 //	make stress NAME=nodes RUNS=1000
 
@@ -45,9 +46,9 @@ const coverageRuns = 100
 // mustHappen has lines of the log and outcomes of clients without which the runs show too little.
 var mustHappen = []string{
 	"snapshot installed", "store failed", "fail point fired", "regions split", "regions merged", "safe point advanced",
-	"raw calls done", "raw calls unknown", "transactions done", "transactions unknown", "old reads done", "old reads failed",
-	"woken read", "woken prewrite", "woken lock",
-	"a store stays down", "retired-peer", "the recovery has ended",
+	"raw calls done", "raw calls unknown", "transactions done", "transactions unknown", "old reads done",
+	"old reads failed", "woken read", "woken prewrite", "woken lock", "a store stays down", "retired-peer",
+	"the recovery has ended",
 }
 
 func TestWholeNodes(t *testing.T) {
@@ -55,7 +56,9 @@ func TestWholeNodes(t *testing.T) {
 	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
 		passed := t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			var history workload.History
-			log := inVirtualTime(t, seed, func(c *virtualCluster) { (&simulation{virtualCluster: c, history: &history}).run() })
+			log := inVirtualTime(t, seed, func(c *virtualCluster) {
+				(&simulation{virtualCluster: c, history: &history}).run()
+			})
 			assert.NoError(t, history.Check(traceDir(t))) // in real time, which bounds the checker
 			for _, what := range mustHappen {
 				happened[what] += strings.Count(log, what) + history.Counts()[what]
@@ -77,7 +80,8 @@ type simulation struct {
 	*virtualCluster
 	history *workload.History
 	clients []*simulatedClient
-	// maxFault is the longest duration of a fault. In long runs it is above gRPC's keepalive, and the time until a store is down.
+	// maxFault is the longest duration of a fault. In long runs it is above gRPC's keepalive, and
+	// the time until a store is down.
 	maxFault time.Duration
 }
 
@@ -91,9 +95,11 @@ func (s *simulation) run() {
 	defer cancel()
 	var actors sync.WaitGroup
 	s.startClients(ctx, random, &actors)
-	faults, changes := newNemesis(s, someOf(random, faultKinds, 0.4)), newNemesis(s, someOf(random, changeKinds, 0.8))
+	faults := newNemesis(s, someOf(random, faultKinds, 0.4))
+	changes := newNemesis(s, someOf(random, changeKinds, 0.8))
 	changes.kv, changes.sockets = s.connect("10.0.3.1", client.Options{})
-	faultPause, changePause := oneOf(random, 1500*time.Millisecond, 4*time.Second), oneOf(random, time.Second/2, 2*time.Second)
+	faultPause := oneOf(random, 1500*time.Millisecond, 4*time.Second)
+	changePause := oneOf(random, time.Second/2, 2*time.Second)
 	actors.Go(func() { faults.run(ctx, faultKinds, faultPause) })
 	actors.Go(func() { changes.run(ctx, changeKinds, changePause) })
 	actors.Wait()
@@ -138,8 +144,8 @@ func (s *simulation) checkMajorityIsEnough(random *rand.Rand) {
 	time.Sleep(time.Until(back))
 }
 
-// isNeeded reports whether some region has no majority without a machine, as far as the newest of its
-// other replicas knows. A key without any other replica needs the machine, too.
+// isNeeded reports whether some region has no majority without a machine, as far as the newest of
+// its other replicas knows. A key without any other replica needs the machine, too.
 func (s *simulation) isNeeded(down *machine) bool {
 	newest := map[uint64]replica.View{}
 	for _, m := range s.machines {
@@ -164,7 +170,8 @@ func (s *simulation) isNeeded(down *machine) bool {
 				voters = append(voters, p.ID)
 			}
 		}
-		if !hasMajority(v, voters) || v.Joint != nil && !(hasMajority(v, v.Joint.Voters) && hasMajority(v, v.Joint.VotersOutgoing)) {
+		if !hasMajority(v, voters) ||
+			v.Joint != nil && !(hasMajority(v, v.Joint.Voters) && hasMajority(v, v.Joint.VotersOutgoing)) {
 			return true
 		}
 	}
@@ -173,9 +180,9 @@ func (s *simulation) isNeeded(down *machine) bool {
 	})
 }
 
-// forgetWrites makes the disk of a store forget what it has synced for some seconds. That is outside
-// the fault model, so all other stores have every write by then. Often the store was cut off before,
-// so that the forgotten entries had replaced others.
+// forgetWrites makes the disk of a store forget what it has synced for some seconds. That is
+// outside the fault model, so all other stores have every write by then. Often the store was cut
+// off before, so that the forgotten entries had replaced others.
 func (s *simulation) forgetWrites(random *rand.Rand) {
 	s.log.Info("a disk forgets")
 	// A replica that the disk forgets altogether is replaced like a dead one, after this time.
@@ -204,12 +211,14 @@ func (s *simulation) forgetWrites(random *rand.Rand) {
 	time.Sleep(5 * time.Second)
 }
 
-// logWaits logs which kinds of requests have waited for a lock and were woken, in the stores that run now.
+// logWaits logs which kinds of requests have waited for a lock and were woken, in the stores that
+// run now.
 func (s *simulation) logWaits() {
 	for _, m := range s.machines {
 		if n := m.node(); n != nil {
 			metrics := httptest.NewRecorder()
-			promhttp.HandlerFor(n.registry, promhttp.HandlerOpts{}).ServeHTTP(metrics, httptest.NewRequest("GET", "/metrics", nil))
+			promhttp.HandlerFor(n.registry, promhttp.HandlerOpts{}).ServeHTTP(metrics,
+				httptest.NewRequest("GET", "/metrics", nil))
 			for _, kind := range workload.WokenRequests(metrics.Body.String()) {
 				s.log.Info("woken "+kind, "process", m.ip)
 			}
@@ -219,7 +228,8 @@ func (s *simulation) logWaits() {
 
 // startRandomCluster starts a cluster whose limits are so small that a short run reaches them.
 func (s *simulation) startRandomCluster(random *rand.Rand) {
-	stores, balancing := oneOf(random, 3, 4, 4, 5), balance.Options{DownAfter: oneOf(random, 0, 15*time.Second)}
+	stores := oneOf(random, 3, 4, 4, 5)
+	balancing := balance.Options{DownAfter: oneOf(random, 0, 15*time.Second)}
 	cfg := Config{
 		ReadMode:      oneOf(random, raft.ReadLease, raft.ReadQuorum),
 		LogEntries:    oneOf[uint64](random, 8, 32, 128, 0),
@@ -227,15 +237,17 @@ func (s *simulation) startRandomCluster(random *rand.Rand) {
 		With:          someOf(random, extras, 0.3), Without: someOf(random, switches, 0.15),
 	}
 	if random.IntN(3) == 0 {
-		balancing.MaxMergeMiB, balancing.SplitMergeInterval = 20, 5*time.Second
+		balancing.MaxMergeMiB = 20
+		balancing.SplitMergeInterval = 5 * time.Second
 	}
 	s.network.maxDelay = oneOf(random, 0, time.Millisecond, 10*time.Millisecond, 40*time.Millisecond)
-	s.log.Info("cluster", "stores", stores, "config", fmt.Sprintf("%+v", cfg), "balance", balancing, "max_delay", s.network.maxDelay)
+	s.log.Info("cluster", "stores", stores, "config", fmt.Sprintf("%+v", cfg), "balance", balancing, "max_delay",
+		s.network.maxDelay)
 	s.start(stores, cfg, balancing)
 }
 
-// checkRecovery checks that the cluster serves all keys again, that no lock stays for ever, that the replicas converge, and that
-// the view of health is clean then.
+// checkRecovery checks that the cluster serves all keys again, that no lock stays for ever, that
+// the replicas converge, and that the view of health is clean then.
 func (s *simulation) checkRecovery(random *rand.Rand) {
 	s.awaitRecovery()
 	kv, _ := s.connect("10.0.3.2", client.Options{})
@@ -250,7 +262,8 @@ func (s *simulation) checkRecovery(random *rand.Rand) {
 	s.awaitHealth()
 }
 
-// checkTimestampsAdvance checks that locks expire and garbage ages, whatever the scheduler's clock has done.
+// checkTimestampsAdvance checks that locks expire and garbage ages, whatever the scheduler's clock
+// has done.
 func (s *simulation) checkTimestampsAdvance(ctx context.Context, kv *client.Client) {
 	before, err := kv.Scheduler().Timestamp(ctx)
 	require.NoError(s.t, err)
@@ -260,8 +273,8 @@ func (s *simulation) checkTimestampsAdvance(ctx context.Context, kv *client.Clie
 	require.GreaterOrEqual(s.t, after.Physical-before.Physical, int64(950), "milliseconds of timestamps in a second")
 }
 
-// awaitRecovery waits until the cluster has converged. Until then, the view of health must not be clean for long. The balancer's own moves
-// are no problem.
+// awaitRecovery waits until the cluster has converged. Until then, the view of health must not be
+// clean for long. The balancer's own moves are no problem.
 func (s *simulation) awaitRecovery() {
 	quiet := time.Now()
 	s.await(settleLimit, func() error {
@@ -301,7 +314,9 @@ func (s *simulation) startClients(ctx context.Context, random *rand.Rand, actors
 	}
 	readOld := func(ctx context.Context, c *workload.Client) error { return c.ReadOld(ctx, time.Second) }
 	lossPercent := oneOf(random, 0, 0, 2, 15)
-	for id, work := range []func(context.Context, *workload.Client) error{call, call, transact, transact, transact, readOld, readOld} {
+	for id, work := range []func(context.Context, *workload.Client) error{
+		call, call, transact, transact, transact, readOld, readOld,
+	} {
 		m := &simulatedClient{ip: fmt.Sprint("10.0.2.", id+1)}
 		s.clients = append(s.clients, m)
 		opts := client.Options{Batch: random.IntN(3) == 0, FollowerReads: random.IntN(4) == 0, Seed: random.Uint64()}
@@ -315,9 +330,14 @@ func (s *simulation) startClients(ctx context.Context, random *rand.Rand, actors
 	}
 }
 
-// runClient runs a client until it is killed or ctx ends. It works in bursts, so that its calls meet those of others.
+// runClient runs a client until it is killed or ctx ends. It works in bursts, so that its calls
+// meet those of others.
 func (s *simulation) runClient(
-	ctx context.Context, m *simulatedClient, opts client.Options, c *workload.Client, work func(context.Context, *workload.Client) error,
+	ctx context.Context,
+	m *simulatedClient,
+	opts client.Options,
+	c *workload.Client,
+	work func(context.Context, *workload.Client) error,
 ) {
 	ctx, kill := context.WithCancel(ctx)
 	defer kill()
@@ -329,7 +349,8 @@ func (s *simulation) runClient(
 	m.kill.Store(&kill)
 	for every(ctx, untilBurst()) {
 		for range 1 + c.Random.IntN(3) {
-			limit, cancel := context.WithTimeout(ctx, oneOf(c.Random, time.Second, 5*time.Second, 30*time.Second, 30*time.Second))
+			limit, cancel := context.WithTimeout(ctx,
+				oneOf(c.Random, time.Second, 5*time.Second, 30*time.Second, 30*time.Second))
 			if err := work(limit, c); err != nil {
 				s.log.Info("call failed", "process", m.ip, "err", err)
 			}
@@ -349,7 +370,9 @@ func oneOf[T any](random *rand.Rand, choices ...T) T { return choices[random.Int
 
 // someOf returns each name with a probability.
 func someOf[T any](random *rand.Rand, named map[string]T, probability float64) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(named)), func(string) bool { return random.Float64() >= probability })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(named)), func(string) bool {
+		return random.Float64() >= probability
+	})
 }
 
 // randomTime returns a time up to limit. Short times are more likely than long ones.

@@ -1,6 +1,7 @@
 // Split keys: where a region splits. Pure functions.
 //
-// In a cluster for transactions, regions begin at encoded keys only. The pairs of both kinds lie in one order:
+// In a cluster for transactions, regions begin at encoded keys only. The pairs of both kinds lie in
+// one order:
 //
 //	raw pairs     a   b                     usertable:1  usertable:2   v
 //	versions              c@20  c@10  d@30
@@ -26,8 +27,9 @@ import (
 func checkSplitKeys(api client.API, keys [][]byte) error {
 	for _, key := range keys {
 		if first := memcomparable.Ceil(key); api == client.TxnAPI && !bytes.Equal(first, key) {
-			return fmt.Errorf("no region can begin at key %q in a cluster for transactions, whose regions begin at encoded keys: "+
-				"the next one is %q", key, first)
+			return fmt.Errorf(
+				"no region can begin at key %q in a cluster for transactions, whose regions begin at encoded keys: "+
+					"the next one is %q", key, first)
 		}
 	}
 	return nil
@@ -40,7 +42,8 @@ type pair struct {
 	size int    // the size of key and value, in bytes
 }
 
-// withStartKeys yields, for each pair, the last valid region start key at or before the pair, and the size of the pair.
+// withStartKeys yields, for each pair, the last valid region start key at or before the pair, and
+// the size of the pair.
 func withStartKeys(api client.API, pairs iter.Seq[pair]) iter.Seq2[[]byte, int] {
 	return func(yield func([]byte, int) bool) {
 		var start, previous []byte
@@ -101,9 +104,10 @@ type regionPart struct {
 	size  regionSize
 }
 
-// divide divides a region, given the start key and the size of each of its pairs, in order (see withStartKeys). A region
-// within limits stays in one part. Pairs with the same key, of several column families or several versions, stay together. So there is
-// always a pair on both sides of a boundary.
+// divide divides a region, given the start key and the size of each of its pairs, in order (see
+// withStartKeys). A region within limits stays in one part. Pairs with the same key, of several
+// column families or several versions, stay together. So there is always a pair on both sides of a
+// boundary.
 func divide(pairs iter.Seq2[[]byte, int], limits splitLimits) []regionPart {
 	var total regionSize
 	var previous []byte
@@ -116,7 +120,8 @@ func divide(pairs iter.Seq2[[]byte, int], limits splitLimits) []regionPart {
 			last = &parts[len(parts)-1]
 		}
 		pair := regionSize{uint64(size), 1}
-		last.size, total = last.size.plus(pair), total.plus(pair)
+		last.size = last.size.plus(pair)
+		total = total.plus(pair)
 		previous = append(previous[:0], key...)
 	}
 	if !total.exceeds(limits.max) {
@@ -125,7 +130,8 @@ func divide(pairs iter.Seq2[[]byte, int], limits splitLimits) []regionPart {
 	return joinSmallRest(parts, limits)
 }
 
-// joinSmallRest joins the last two parts if the last is at most half of limits.part, and both together are within limits.
+// joinSmallRest joins the last two parts if the last is at most half of limits.part, and both
+// together are within limits.
 func joinSmallRest(parts []regionPart, limits splitLimits) []regionPart {
 	n := len(parts)
 	if n < 2 {
@@ -139,10 +145,12 @@ func joinSmallRest(parts []regionPart, limits splitLimits) []regionPart {
 	return parts[:n-1]
 }
 
-// divideLoad returns the key that divides a sample of accesses, oldest first, most evenly. Each side must get more than a fifth of the earlier
-// accesses and of the later ones. Otherwise it returns nil: a split helps neither with a single hot key, nor with keys that keep ascending.
+// divideLoad returns the key that divides a sample of accesses, oldest first, most evenly. Each
+// side must get more than a fifth of the earlier accesses and of the later ones. Otherwise it
+// returns nil: a split helps neither with a single hot key, nor with keys that keep ascending.
 func divideLoad(api client.API, accesses []pair) (best []byte) {
-	earlier, later := accesses[:len(accesses)/2], accesses[len(accesses)/2:]
+	earlier := accesses[:len(accesses)/2]
+	later := accesses[len(accesses)/2:]
 	sorted := slices.SortedFunc(slices.Values(accesses), func(a, b pair) int { return bytes.Compare(a.key, b.key) })
 	most := len(later) / 5
 	for key := range withStartKeys(api, slices.Values(sorted)) {

@@ -81,7 +81,8 @@ func TestRegionsBeginWhereTheirClientsCanDecodeIt(t *testing.T) {
 	encoded := func(key string) string { return string(mvcc.NewKey([]byte(key))) }
 	assert.Equal(t, []string{encoded("a"), encoded("d"), encoded("d"), encoded("usertabl")}, startKeys(client.TxnAPI))
 
-	b, c := mvcc.NewKey([]byte("b")), mvcc.NewKey([]byte("c"))
+	b := mvcc.NewKey([]byte("b"))
+	c := mvcc.NewKey([]byte("c"))
 	mvcc.PutLock(&versions, b, mvcc.Lock{Kind: mvcc.KindPut})
 	mvcc.PutWrite(&versions, b, 20, mvcc.Write{Kind: mvcc.KindPut, StartTS: 15})
 	mvcc.PutWrite(&versions, b, 10, mvcc.Write{Kind: mvcc.KindPut, StartTS: 5})

@@ -15,22 +15,28 @@ import (
 const (
 	splitInterval = time.Second     // between two checks of the sizes of all regions
 	splitLimit    = 5 * time.Minute // for scanning and splitting one region
-	// reviseChecks is the number of checks between two revisions of the estimates, each of which may flush a memory table.
+	// reviseChecks is the number of checks between two revisions of the estimates, each of which
+	// may flush a memory table.
 	reviseChecks = 5
-	// rescanShare : a region is scanned again only when it has grown by 1/rescanShare of its limit. Overwrites count as growth, so
-	// each write can cost rescanShare reads. A scan also splits a region that is within 1/rescanShare of its limit, because the
-	// region could exceed the limit before the next scan.
+	// rescanShare : a region is scanned again only when it has grown by 1/rescanShare of its limit.
+	// Overwrites count as growth, so each write can cost rescanShare reads. A scan also splits a
+	// region that is within 1/rescanShare of its limit, because the region could exceed the limit
+	// before the next scan.
 	rescanShare = 16
-	// estimateShare : the engine's estimate of a region may be too low by 1/estimateShare of the limit.
+	// estimateShare : the engine's estimate of a region may be too low by 1/estimateShare of the
+	// limit.
 	estimateShare = 4
 )
 
 // SplitRegion implements server.Splitter.
-func (s *replicatedStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, keys [][]byte) ([]region.Region, error) {
+func (s *replicatedStore) SplitRegion(
+	ctx context.Context, rc *kvrpcpb.Context, keys [][]byte,
+) ([]region.Region, error) {
 	if err := checkSplitKeys(s.registration.api, keys); err != nil {
 		return nil, err
 	}
-	// The ids belong to the region's present peers. If those change before the split, it is refused.
+	// The ids belong to the region's present peers. If those change before the split, it is
+	// refused.
 	old, err := s.Region(ctx, rc)
 	if err != nil {
 		return nil, err
@@ -55,7 +61,8 @@ func (s *replicatedStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, 
 	return parts, nil
 }
 
-// splitLargeRegions splits regions that exceed the limits and are led by this store, until ctx ends.
+// splitLargeRegions splits regions that exceed the limits and are led by this store, until ctx
+// ends.
 func (s *replicatedStore) splitLargeRegions(ctx context.Context, limits splitLimits) {
 	warnings := &repeatedWarning{log: s.registration.log}
 	ticker := time.NewTicker(splitInterval)
@@ -116,7 +123,8 @@ func (s *replicatedStore) splitIfLarge(ctx context.Context, v *replica.View, lim
 	return nil
 }
 
-// needsScan reports whether a region that has grown since this measurement may exceed its limit, and is due for a scan.
+// needsScan reports whether a region that has grown since this measurement may exceed its limit,
+// and is due for a scan.
 func (m *measuredSize) needsScan(grown, limit regionSize) bool {
 	most := m.size.plus(m.missed).plus(grown)
 	if m.estimated {

@@ -38,7 +38,8 @@ func TestLargeRegionSplits(t *testing.T) {
 	cfg.Schedulers = []string{startScheduler(t)}
 	cfg.RegionMaxSize = 96 << 10 // into parts of 64 KiB
 	n := start(t, cfg)
-	kv, pd := connect(t, n.SchedulerAddr()), schedulerClient(t, n.SchedulerAddr())
+	kv := connect(t, n.SchedulerAddr())
+	pd := schedulerClient(t, n.SchedulerAddr())
 	var pairs []client.Pair
 	for i := range 512 {
 		pairs = append(pairs, client.Pair{Key: fmt.Appendf(nil, "%04d", i), Value: bytes.Repeat([]byte{'v'}, 1<<10)})
@@ -146,7 +147,9 @@ func TestImpossibleSplitsAreRefused(t *testing.T) {
 		info, _, err := pd.Region(step(t), nil)
 		require.NoError(t, err)
 		req := &kvrpcpb.SplitRegionRequest{Context: &kvrpcpb.Context{
-			RegionId: info.Region.ID, RegionEpoch: regionpb.FromEpoch(info.Region.Epoch), Peer: regionpb.FromPeer(info.Leader),
+			RegionId:    info.Region.ID,
+			RegionEpoch: regionpb.FromEpoch(info.Region.Epoch),
+			Peer:        regionpb.FromPeer(info.Leader),
 		}}
 		for _, k := range keys {
 			req.SplitKeys = append(req.SplitKeys, []byte(k))

@@ -52,27 +52,44 @@ func (n *Node) openStandalone(ctx context.Context, lis net.Listener) (storage, e
 		return nil, err
 	}
 	if !created {
-		return nil, errors.New("another store has joined the scheduler of this standalone store: start a scheduler for the cluster " +
-			"(kv scheduler), and this store with another --data-dir")
+		return nil, errors.New(
+			"another store has joined the scheduler of this standalone store: start a scheduler for the cluster " +
+				"(kv scheduler), and this store with another --data-dir")
 	}
 	first := n.registration.firstRegion()
 	metrics := newWriteMetrics()
 	n.registry.MustRegister(metrics.collectors()...)
-	n.registry.MustRegister(diskMetrics{system: n.cfg.system, dir: n.dir.Engine(), engines: map[string]engine.Engine{"kv": db}})
+	n.registry.MustRegister(diskMetrics{
+		system:  n.cfg.system,
+		dir:     n.dir.Engine(),
+		engines: map[string]engine.Engine{"kv": db},
+	})
 	watched := &watchedEngine{Engine: db}
-	s := standalone.New(watched, standalone.Options{ClusterID: n.ClusterID(), Peer: first.Peers[0], Region: first, Wrote: metrics.wrote})
+	s := standalone.New(watched, standalone.Options{
+		ClusterID: n.ClusterID(),
+		Peer:      first.Peers[0],
+		Region:    first,
+		Wrote:     metrics.wrote,
+	})
 	view := replica.View{Region: first, Peer: first.Peers[0], Leader: first.Peers[0], Term: 1, State: raft.StateLeader}
 	store := &standaloneStore{Storage: s, data: db, view: view}
-	n.goUntilClosed(func(ctx context.Context) { n.reclaimSpace(ctx, watched, store.Views, func(*replica.View, bool) {}) })
+	n.goUntilClosed(func(ctx context.Context) {
+		n.reclaimSpace(ctx, watched, store.Views, func(*replica.View, bool) {})
+	})
 	return store, nil
 }
 
 // startScheduler starts the scheduler in this process.
 func (n *Node) startScheduler(ctx context.Context, lis net.Listener) error {
 	s, err := scheduler.Start(ctx, scheduler.Config{
-		Listener: lis, DataDir: n.dir.Scheduler(), AdvertiseClientURLs: []url.URL{{Scheme: n.cfg.TLS.Scheme(), Host: n.SchedulerAddr()}},
-		TLS: n.cfg.TLS, API: n.cfg.API, Logger: n.cfg.Logger, AllowedHosts: n.cfg.hosts(n.cfg.SchedulerAddr),
-		Balance: balance.Options{Replicas: 1},
+		Listener:            lis,
+		DataDir:             n.dir.Scheduler(),
+		AdvertiseClientURLs: []url.URL{{Scheme: n.cfg.TLS.Scheme(), Host: n.SchedulerAddr()}},
+		TLS:                 n.cfg.TLS,
+		API:                 n.cfg.API,
+		Logger:              n.cfg.Logger,
+		AllowedHosts:        n.cfg.hosts(n.cfg.SchedulerAddr),
+		Balance:             balance.Options{Replicas: 1},
 	})
 	if err != nil {
 		return err
@@ -88,16 +105,19 @@ func (n *Node) startScheduler(ctx context.Context, lis net.Listener) error {
 	return nil
 }
 
-// checkSchedulerData returns an error if the store has joined a cluster that the scheduler doesn't know.
+// checkSchedulerData returns an error if the store has joined a cluster that the scheduler doesn't
+// know.
 func (n *Node) checkSchedulerData() error {
 	hasData, err := scheduler.CheckDir(n.dir.Scheduler())
 	if err == nil && !hasData && n.dir.Identity().Joined() {
-		return fmt.Errorf("%s is empty, but the store has data: start a store with an empty --data-dir, and load a backup with kv restore", n.dir.Scheduler())
+		return fmt.Errorf("%s is empty, but the store has data: start a store with an empty --data-dir, "+
+			"and load a backup with kv restore", n.dir.Scheduler())
 	}
 	return err
 }
 
-// execute implements storage. It does nothing: with one store, the scheduler has no peer or leader to move.
+// execute implements storage. It does nothing: with one store, the scheduler has no peer or leader
+// to move.
 func (*standaloneStore) execute(context.Context, client.Order) error { return nil }
 
 // Views implements storage: there is one region, and it never changes.
@@ -119,7 +139,8 @@ func (s *standaloneStore) regionSize(r region.Region) (regionSize, error) {
 	return estimateSize(s.data, r.Range)
 }
 
-// regionFlow implements storage. The region can neither split nor move, so its flow is not measured.
+// regionFlow implements storage. The region can neither split nor move, so its flow is not
+// measured.
 func (*standaloneStore) regionFlow(*replica.View) client.Flow { return client.Flow{} }
 
 func (*standaloneStore) register(*grpc.Server, *http.ServeMux) {}

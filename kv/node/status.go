@@ -27,13 +27,27 @@ import (
 
 func (n *Node) status(s storage) (statusapi.Status, error) {
 	status := statusapi.Status{
-		Version: n.cfg.Version, Engine: n.cfg.Engine, DataDir: n.cfg.DataDir,
-		ClusterID: n.ClusterID(), StoreID: n.StoreID(), Store: n.addr, Scheduler: n.SchedulerAddr(), Status: n.statusAddr,
+		Version:   n.cfg.Version,
+		Engine:    n.cfg.Engine,
+		DataDir:   n.cfg.DataDir,
+		ClusterID: n.ClusterID(),
+		StoreID:   n.StoreID(),
+		Store:     n.addr,
+		Scheduler: n.SchedulerAddr(),
+		Status:    n.statusAddr,
 	}
 	for _, v := range s.Views() {
 		r := statusapi.RegionStatus{
-			ID: v.Region.ID, Peer: v.Peer.ID, LeaderStore: v.Leader.StoreID, Term: v.Term, Applied: v.Applied.Index,
-			Truncated: v.Truncated.Index, Last: v.Last, Installing: v.Installing, Role: v.State.String(), Committed: v.Committed,
+			ID:          v.Region.ID,
+			Peer:        v.Peer.ID,
+			LeaderStore: v.Leader.StoreID,
+			Term:        v.Term,
+			Applied:     v.Applied.Index,
+			Truncated:   v.Truncated.Index,
+			Last:        v.Last,
+			Installing:  v.Installing,
+			Role:        v.State.String(),
+			Committed:   v.Committed,
 		}
 		for _, p := range v.Region.Peers {
 			if slices.Contains(v.Learners, p.ID) {
@@ -95,10 +109,13 @@ type tikvConfig struct {
 }
 
 func (n *Node) storageConfig() (c tikvConfig) {
-	c.Storage.APIVersion, c.Storage.EnableTTL, c.Storage.Engine = 1, true, n.cfg.Engine
+	c.Storage.APIVersion = 1
+	c.Storage.EnableTTL = true
+	c.Storage.Engine = n.cfg.Engine
 	c.Import.Threads = 1
 	part := n.cfg.splitLimits().part
-	c.Coprocessor.RegionSplitSize, c.Coprocessor.RegionSplitKeys = fmt.Sprint(part.bytes, "B"), part.keys
+	c.Coprocessor.RegionSplitSize = fmt.Sprint(part.bytes, "B")
+	c.Coprocessor.RegionSplitKeys = part.keys
 	return c
 }
 
@@ -115,7 +132,8 @@ func newRegistry(l *listener.Limit) *prometheus.Registry {
 			Name: "tinykv_open_connections", Help: "Open connections from clients, other stores and monitors.",
 		}, func() float64 { return float64(l.Open()) }),
 		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "tinykv_refused_connections_total", Help: "Connections that were refused to save file descriptors for the engines.",
+			Name: "tinykv_refused_connections_total",
+			Help: "Connections that were refused to save file descriptors for the engines.",
 		}, func() float64 { return float64(l.Refused()) }))
 	return r
 }

@@ -1,4 +1,5 @@
-// What a node takes from the operating system. The simulation of whole nodes replaces all of it: see simulation_test.go.
+// What a node takes from the operating system. The simulation of whole nodes replaces all of it:
+// see simulation_test.go.
 
 package node
 
@@ -18,8 +19,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// system is the files, the network, the clock and the process of a node. Badger and the scheduler of a standalone store always use
-// the real ones.
+// system is the files, the network, the clock and the process of a node. Badger and the scheduler
+// of a standalone store always use the real ones.
 type system struct {
 	fs      vfs.FS
 	listen  func(network, addr string) (net.Listener, error)
@@ -30,7 +31,8 @@ type system struct {
 	watcher storageWatcher       // nil: none
 }
 
-// storageWatcher sees what the server asks of a replicated store, so that a simulation can check it.
+// storageWatcher sees what the server asks of a replicated store, so that a simulation can check
+// it.
 type storageWatcher interface {
 	// reads is called before a snapshot is taken, and its result is called with that snapshot.
 	reads(ctx context.Context, rc *kvrpcpb.Context) (taken func(engine.Snapshot))
@@ -45,7 +47,8 @@ var realSystem = system{fs: vfs.Default, listen: net.Listen, crash: func() {
 	os.Exit(1)
 }}
 
-// diskSpace returns the size of the disk that holds path, and its free space, in bytes; zeros if they are unknown.
+// diskSpace returns the size of the disk that holds path, and its free space, in bytes; zeros if
+// they are unknown.
 func (s system) diskSpace(path string) (capacity, available uint64) {
 	usage, _ := s.fs.GetDiskUsage(path)
 	return usage.TotalBytes, usage.AvailBytes
@@ -56,8 +59,8 @@ func (c *Config) dialOptions() []grpc.DialOption {
 	return slices.Concat(c.TLS.DialOptions(), c.system.dial)
 }
 
-// transportOptions returns the options of the connections that carry raft messages and snapshots. Every store decompresses what it
-// receives, so the stores of a cluster need not agree.
+// transportOptions returns the options of the connections that carry raft messages and snapshots.
+// Every store decompresses what it receives, so the stores of a cluster need not agree.
 func (c *Config) transportOptions() []grpc.DialOption {
 	if c.Compression != gzip.Name {
 		return c.dialOptions()
@@ -67,6 +70,8 @@ func (c *Config) transportOptions() []grpc.DialOption {
 
 // engineOptions adds what all engines of the node have in common.
 func (c *Config) engineOptions(o open.Options) open.Options {
-	o.FS, o.Fatal, o.Logger = c.system.fs, c.system.fatal, c.Logger
+	o.FS = c.system.fs
+	o.Fatal = c.system.fatal
+	o.Logger = c.Logger
 	return o
 }

@@ -17,12 +17,15 @@ var (
 	trafficBytesDesc = prometheus.NewDesc("tinykv_transport_bytes_total",
 		"Bytes of raft messages and snapshots to and from other stores.", []string{"what"}, nil)
 	streamsDesc = prometheus.NewDesc("tinykv_transport_streams_total",
-		"Streams to other stores: opened, lost, refused_by_peers. Streams from other stores: refused, by reason, and superseded "+
+		"Streams to other stores: opened, lost, refused_by_peers. Streams from other stores: refused, by reason, "+
+			"and superseded "+
 			"by another stream of the same store.", []string{"what"}, nil)
 	transfersDesc = prometheus.NewDesc("tinykv_transport_snapshots_total",
-		"Snapshots to and from other stores, by direction and outcome: done, failed, busy (too many at once).", []string{"direction", "outcome"}, nil)
+		"Snapshots to and from other stores, by direction and outcome: done, failed, busy (too many at once).",
+		[]string{"direction", "outcome"}, nil)
 	openDesc    = prometheus.NewDesc("tinykv_transport_open_streams", "Open streams from other stores.", nil, nil)
-	waitingDesc = prometheus.NewDesc("tinykv_transport_waiting_messages", "Messages in the queues to other stores.", nil, nil)
+	waitingDesc = prometheus.NewDesc("tinykv_transport_waiting_messages",
+		"Messages in the queues to other stores.", nil, nil)
 )
 
 // Describe implements prometheus.Collector.
@@ -53,14 +56,21 @@ func (m transportMetrics) Collect(c chan<- prometheus.Metric) {
 		"snapshots_received": s.SnapshotsReceived.Bytes,
 	})
 	counts(streamsDesc, map[string]uint64{
-		"opened": s.Connected, "lost": s.Lost, "refused_by_peers": s.RefusedByPeers,
-		"refused_cluster": s.Refused.Cluster, "refused_store": s.Refused.Store, "refused_version": s.Refused.Version,
-		"refused_malformed": s.Refused.Malformed, "refused_silent": s.Refused.HelloTimeout, "refused_too_many": s.Refused.TooMany,
-		"superseded": s.Refused.Superseded,
+		"opened":            s.Connected,
+		"lost":              s.Lost,
+		"refused_by_peers":  s.RefusedByPeers,
+		"refused_cluster":   s.Refused.Cluster,
+		"refused_store":     s.Refused.Store,
+		"refused_version":   s.Refused.Version,
+		"refused_malformed": s.Refused.Malformed,
+		"refused_silent":    s.Refused.HelloTimeout,
+		"refused_too_many":  s.Refused.TooMany,
+		"superseded":        s.Refused.Superseded,
 	})
 	for direction, n := range map[string]transport.Transfers{"sent": s.SnapshotsSent, "received": s.SnapshotsReceived} {
 		for outcome, count := range map[string]uint64{"done": n.Done, "failed": n.Failed, "busy": n.Busy} {
-			c <- prometheus.MustNewConstMetric(transfersDesc, prometheus.CounterValue, float64(count), direction, outcome)
+			c <- prometheus.MustNewConstMetric(transfersDesc, prometheus.CounterValue, float64(count),
+				direction, outcome)
 		}
 	}
 	c <- prometheus.MustNewConstMetric(openDesc, prometheus.GaugeValue, float64(s.OpenStreams))

@@ -1,5 +1,6 @@
-// Clusters of whole nodes in virtual time (testing/synctest). Each node gets a system that is simulated: sockets in memory, and a
-// file system that knows what was synced. A minute of such a cluster takes a fraction of a second.
+// Clusters of whole nodes in virtual time (testing/synctest). Each node gets a system that is
+// simulated: sockets in memory, and a file system that knows what was synced. A minute of such a
+// cluster takes a fraction of a second.
 //
 //	inVirtualTime(t, 1, func(c *virtualCluster) {
 //		c.start(3, Config{}, balance.Options{})
@@ -8,11 +9,12 @@
 //		...
 //	})
 //
-// Go can't kill goroutines. So a crash takes the sockets from a process, and gives the next process a copy of its disk. The old node
-// is then closed, and nothing that it does can be observed.
+// Go can't kill goroutines. So a crash takes the sockets from a process, and gives the next process
+// a copy of its disk. The old node is then closed, and nothing that it does can be observed.
 //
-// Virtual time advances only while all goroutines wait, and a wait for a mutex doesn't count. So a run hangs if a goroutine sleeps or
-// waits for the network while it holds a mutex that another one wants.
+// Virtual time advances only while all goroutines wait, and a wait for a mutex doesn't count. So a
+// run hangs if a goroutine sleeps or waits for the network while it holds a mutex that another one
+// wants.
 
 package node
 
@@ -54,7 +56,8 @@ import (
 const (
 	schedulerIP   = "10.0.0.1"
 	schedulerAddr = schedulerIP + ":2379"
-	// settleLimit bounds how long a cluster without faults may take to repair itself, in virtual time.
+	// settleLimit bounds how long a cluster without faults may take to repair itself, in virtual
+	// time.
 	settleLimit = 3 * time.Minute
 	// noticeLimit bounds how long the view of health may be wrong.
 	noticeLimit = 30 * time.Second
@@ -82,7 +85,8 @@ type virtualCluster struct {
 	schedulerSockets *sockets
 }
 
-// inVirtualTime runs a test with an empty cluster, and returns the log. If the test fails, the log is saved, too.
+// inVirtualTime runs a test with an empty cluster, and returns the log. If the test fails, the log
+// is saved, too.
 func inVirtualTime(t *testing.T, seed uint64, test func(c *virtualCluster)) (log string) {
 	t.Cleanup(func() {
 		if file := filepath.Join(traceDir(t), "log"); t.Failed() {
@@ -117,8 +121,8 @@ func (c *virtualCluster) newRandom() *rand.Rand {
 	return rand.New(rand.NewPCG(c.seed, c.streams.Add(1)))
 }
 
-// start starts the scheduler and the stores, and waits until the first region has its replicas. It sets the directory and the
-// addresses in cfg.
+// start starts the scheduler and the stores, and waits until the first region has its replicas. It
+// sets the directory and the addresses in cfg.
 func (c *virtualCluster) start(stores int, cfg Config, balancing balance.Options) {
 	c.schedulerOptions = scheduler.Options{Member: scheduler.NewMemory("http://" + schedulerAddr), Balance: balancing}
 	c.startScheduler()
@@ -131,8 +135,11 @@ func (c *virtualCluster) start(stores int, cfg Config, balancing balance.Options
 // addMachine starts a store on a new machine with this number.
 func (c *virtualCluster) addMachine(number int, cfg Config) *machine {
 	m := &machine{c: c, ip: fmt.Sprint("10.0.1.", number), random: c.newRandom(), disk: vfs.NewCrashableMem()}
-	cfg.DataDir, cfg.Addr, cfg.StatusAddr = "/data", m.ip+":20160", m.ip+":20180"
-	cfg.Schedulers, cfg.Faults = []string{schedulerAddr}, true
+	cfg.DataDir = "/data"
+	cfg.Addr = m.ip + ":20160"
+	cfg.StatusAddr = m.ip + ":20180"
+	cfg.Schedulers = []string{schedulerAddr}
+	cfg.Faults = true
 	m.cfg = cfg
 	c.machines = append(c.machines, m)
 	c.running.Go(m.supervise)
@@ -140,8 +147,10 @@ func (c *virtualCluster) addMachine(number int, cfg Config) *machine {
 }
 
 func (c *virtualCluster) startScheduler() {
-	sockets, opts := c.network.newSockets(schedulerIP), c.schedulerOptions
-	opts.Logger, opts.DialOptions = c.log.With("process", "scheduler"), sockets.dialOptions()
+	sockets := c.network.newSockets(schedulerIP)
+	opts := c.schedulerOptions
+	opts.Logger = c.log.With("process", "scheduler")
+	opts.DialOptions = sockets.dialOptions()
 	if opts.Now == nil {
 		opts.Now = func() time.Time { return time.Now().Add(time.Duration(c.clockError.Load())) }
 	}
@@ -152,7 +161,9 @@ func (c *virtualCluster) startScheduler() {
 	go func() { _ = s.Serve(lis) }()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.scheduler, c.schedulerSockets, c.schedulerOptions.Recover = s, sockets, nil
+	c.scheduler = s
+	c.schedulerSockets = sockets
+	c.schedulerOptions.Recover = nil
 }
 
 func (c *virtualCluster) stopScheduler() {
@@ -162,7 +173,8 @@ func (c *virtualCluster) stopScheduler() {
 	}
 }
 
-// loseSchedulerRecords stops the scheduler. The next one starts without records, as with --recover-cluster.
+// loseSchedulerRecords stops the scheduler. The next one starts without records, as with
+// --recover-cluster.
 func (c *virtualCluster) loseSchedulerRecords() {
 	c.stopScheduler()
 	c.schedulerOptions.Member = scheduler.NewMemory("http://" + schedulerAddr)
@@ -178,7 +190,8 @@ func (c *virtualCluster) currentScheduler() *scheduler.Server {
 // connect returns a client on a machine, and its sockets. The end of the test closes it.
 func (c *virtualCluster) connect(ip string, opts client.Options) (*client.Client, *sockets) {
 	sockets := c.network.newSockets(ip)
-	opts.Scheduler, opts.Connections, opts.DialOptions = []string{schedulerAddr}, 1, append(sockets.dialOptions(), opts.DialOptions...)
+	opts.Scheduler, opts.Connections, opts.DialOptions = []string{schedulerAddr}, 1, append(sockets.dialOptions(),
+		opts.DialOptions...)
 	kv, err := client.New(opts)
 	require.NoError(c.t, err)
 	c.running.Go(func() {
@@ -202,7 +215,8 @@ type machine struct {
 	downtime time.Duration // between the end of a process and the start of the next one
 	storeID  uint64        // 0: it has never started
 	lastErr  error         // the error of the last Start
-	// onDisk is called before each operation of the disk, unless it is nil. It may wait, crash the process, or return an error.
+	// onDisk is called before each operation of the disk, unless it is nil. It may wait, crash the
+	// process, or return an error.
 	onDisk func(p *process, op errorfs.Op) error
 }
 
@@ -286,7 +300,8 @@ func (d sizedDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return *cmp.Or(d.machine.space.Load(), &vfs.DiskUsage{}), nil
 }
 
-// recordStart checks that a machine always has the same store. Start may fail, for example without a scheduler, but not for ever.
+// recordStart checks that a machine always has the same store. Start may fail, for example without
+// a scheduler, but not for ever.
 func (p *process) recordStart(n *Node, err error) {
 	p.c.log.Info("store started", "process", p.ip, "err", err)
 	p.mu.Lock()
@@ -348,7 +363,8 @@ func (m *machine) setOnDisk(hook func(p *process, op errorfs.Op) error) {
 	m.onDisk = hook
 }
 
-// takeDown calls end with the process, if there is one, and keeps the machine down for d afterwards.
+// takeDown calls end with the process, if there is one, and keeps the machine down for d
+// afterwards.
 func (m *machine) takeDown(d time.Duration, end func(*process)) {
 	m.mu.Lock()
 	p := m.process
@@ -435,7 +451,8 @@ func (c *virtualCluster) awaitHealth() {
 	})
 }
 
-// curable returns the view of health without the warning that timestamps are ahead: they never go back.
+// curable returns the view of health without the warning that timestamps are ahead: they never go
+// back.
 func (c *virtualCluster) curable() cluster.Health {
 	return slices.DeleteFunc(c.health(), func(p cluster.Problem) bool { return p.Kind == cluster.TimestampsAhead })
 }
@@ -455,19 +472,22 @@ func (c *virtualCluster) awaitConvergence() {
 	c.await(settleLimit, c.checkConverged)
 }
 
-// checkConverged returns an error unless all of this holds. All stores run. The scheduler's regions cover all keys, and each has a
-// leader and the right number of voters. The replicas of a region are equal. No store has another replica, or data outside its
-// replicas.
+// checkConverged returns an error unless all of this holds. All stores run. The scheduler's regions
+// cover all keys, and each has a leader and the right number of voters. The replicas of a region
+// are equal. No store has another replica, or data outside its replicas.
 func (c *virtualCluster) checkConverged() error {
 	synctest.Wait()
-	regions, replicas := c.regions(), map[uint64][]replicaState{}
+	regions := c.regions()
+	replicas := map[uint64][]replicaState{}
 	for _, m := range c.machines {
 		states, err := m.replicas()
 		if err != nil {
 			return fmt.Errorf("machine %s: %w", m.ip, err)
 		}
 		for _, s := range states {
-			if !slices.ContainsFunc(regions, func(r cluster.RegionInfo) bool { return slices.Contains(r.Region.Peers, s.Peer) }) {
+			if !slices.ContainsFunc(regions, func(r cluster.RegionInfo) bool {
+				return slices.Contains(r.Region.Peers, s.Peer)
+			}) {
 				return fmt.Errorf("machine %s has a peer that the scheduler doesn't know: %+v", m.ip, s.View)
 			}
 			replicas[s.Region.ID] = append(replicas[s.Region.ID], s)
@@ -511,7 +531,8 @@ type replicaState struct {
 	checksum uint64
 }
 
-// replicas returns the replicas of the machine's store. It is an error if the store doesn't run, or has data outside of them.
+// replicas returns the replicas of the machine's store. It is an error if the store doesn't run, or
+// has data outside of them.
 func (m *machine) replicas() (states []replicaState, err error) {
 	s := m.store()
 	if s == nil {

@@ -1,5 +1,6 @@
-// The network of a virtual cluster. It behaves as TCP does: a connection delivers its bytes in order, however late, or it breaks.
-// So a partition holds bytes back, and messages are lost only with their connection.
+// The network of a virtual cluster. It behaves as TCP does: a connection delivers its bytes in
+// order, however late, or it breaks. So a partition holds bytes back, and messages are lost only
+// with their connection.
 
 package node
 
@@ -39,7 +40,12 @@ type link struct{ from, to string }
 const anyMachine = "*"
 
 func newNetwork(random *rand.Rand) *network {
-	return &network{random: random, cutUntil: map[link]time.Time{}, listeners: map[string]*virtualListener{}, sent: map[link]int{}}
+	return &network{
+		random:    random,
+		cutUntil:  map[link]time.Time{},
+		listeners: map[string]*virtualListener{},
+		sent:      map[link]int{},
+	}
 }
 
 // cut holds back what is sent on a link from now on, for d.
@@ -55,7 +61,8 @@ func (n *network) isolate(machine string, d time.Duration) {
 	n.cut(anyMachine, machine, d)
 }
 
-// bytesBetween returns how much the machines whose addresses begin with prefix have sent to each other.
+// bytesBetween returns how much the machines whose addresses begin with prefix have sent to each
+// other.
 func (n *network) bytesBetween(prefix string) (total int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -140,7 +147,8 @@ func (s *sockets) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if l == nil || s.closed {
 		return nil, syscall.ECONNREFUSED
 	}
-	near, far := &virtualConn{owner: s, wake: make(chan struct{}, 1)}, &virtualConn{owner: l.owner, wake: make(chan struct{}, 1)}
+	near := &virtualConn{owner: s, wake: make(chan struct{}, 1)}
+	far := &virtualConn{owner: l.owner, wake: make(chan struct{}, 1)}
 	near.peer, far.peer = far, near
 	select {
 	case l.backlog <- far:
@@ -254,7 +262,8 @@ func (c *virtualConn) Read(p []byte) (int, error) {
 	}
 }
 
-// tryRead reads what has arrived. If that is nothing, it returns the time of the next attempt, which is zero if there is no such time.
+// tryRead reads what has arrived. If that is nothing, it returns the time of the next attempt,
+// which is zero if there is no such time.
 func (c *virtualConn) tryRead(p []byte) (n int, next time.Time, err error) {
 	c.owner.mu.Lock()
 	defer c.owner.mu.Unlock()

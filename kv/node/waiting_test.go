@@ -1,5 +1,5 @@
-// A stall is a fault: while nothing fails, no transaction waits for a timeout. These tests run whole
-// nodes and the real client in virtual time.
+// A stall is a fault: while nothing fails, no transaction waits for a timeout. These tests run
+// whole nodes and the real client in virtual time.
 //
 //	make stress NAME=waits RUNS=300
 
@@ -119,7 +119,8 @@ func (c *virtualCluster) lockWaits() map[string]int {
 				continue
 			}
 			for _, metric := range family.GetMetric() {
-				outcome, request := metric.GetLabel()[0], metric.GetLabel()[1]
+				outcome := metric.GetLabel()[0]
+				request := metric.GetLabel()[1]
 				waits[request.GetValue()+" "+outcome.GetValue()] += int(metric.GetCounter().GetValue())
 			}
 		}
@@ -211,7 +212,8 @@ func (b bank) run(c *virtualCluster) (rate float64, slowest time.Duration) {
 				if b.sorted {
 					slices.Sort(pair)
 				}
-				from, to := []byte(accounts[pair[0]]), []byte(accounts[pair[1]])
+				from := []byte(accounts[pair[0]])
+				to := []byte(accounts[pair[1]])
 				begun := time.Now()
 				err := kv.RunWith(c.ctx, client.RunOptions{Pessimistic: i < b.pessimistic}, func(x *client.Txn) error {
 					_, _, fromErr := x.Get(c.ctx, from)
@@ -279,7 +281,9 @@ func TestDeadlockIsFoundSoonAfterAChange(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			inVirtualTime(t, 1, func(c *virtualCluster) {
 				kv := c.startRegions("a", "m")
-				h, v, w := c.begin(kv), c.begin(kv), c.begin(kv)
+				h := c.begin(kv)
+				v := c.begin(kv)
+				w := c.begin(kv)
 				require.NoError(c.t, cmp.Or(h.LockKeys(c.ctx, a), w.LockKeys(c.ctx, z)))
 				vLocked, wLocked := make(chan error), make(chan error)
 				go func() { vLocked <- v.LockKeys(c.ctx, a) }()
@@ -319,7 +323,8 @@ func TestCommitGivesWayToAPessimisticTransaction(t *testing.T) {
 	})
 }
 
-// The oldest transaction wants a and b, which are in one region. Younger ones want one of them each.
+// The oldest transaction wants a and b, which are in one region. Younger ones want one of them
+// each.
 func TestOldestTransactionGetsTwoHotKeys(t *testing.T) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		kv := c.startRegions()
@@ -354,7 +359,9 @@ func TestFirstKeysStayLockedWhileACallWaitsForTheLast(t *testing.T) {
 	a, z := []byte("a"), []byte("z")
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		kv := c.startRegions("m")
-		holder, waiter, rival := c.begin(kv), c.begin(kv), c.begin(kv)
+		holder := c.begin(kv)
+		waiter := c.begin(kv)
+		rival := c.begin(kv)
 		require.NoError(c.t, holder.LockKeys(c.ctx, z))
 		time.AfterFunc(3*lockTTL, holder.Rollback)
 		var others sync.WaitGroup

@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// repeatedWarning logs the failures of a loop, at most one every waitingInterval. One goroutine uses it.
+// repeatedWarning logs the failures of a loop, at most one every waitingInterval. One goroutine
+// uses it.
 type repeatedWarning struct {
 	log    *slog.Logger
 	logged time.Time

@@ -14,7 +14,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// runAsyncCluster runs a test on three stores that apply entries and sync their logs in the background.
+// runAsyncCluster runs a test on three stores that apply entries and sync their logs in the
+// background.
 func runAsyncCluster(t *testing.T, test func(c *cluster)) {
 	runCluster(t, nil, func(c *cluster) {
 		c.options = func(o *Options) {

@@ -1,5 +1,5 @@
-// Background work: syncs, asynchronous apply, and snapshots. It takes long, and must not delay the loop. Each job reports its end to the
-// loop as an event.
+// Background work: syncs, asynchronous apply, and snapshots. It takes long, and must not delay the
+// loop. Each job reports its end to the loop as an event.
 
 package raftstore
 
@@ -89,7 +89,8 @@ func (s *RaftStore) sendSnapshot(e store.Stream) {
 	defer e.Source.Close()
 	log := s.log.With("region", e.Header.RegionID, "to_store", e.Header.To.StoreID, "index", e.Header.Position.Index)
 	err := s.between(beforeStream, func() error {
-		return s.transport.SendSnapshot(s.background.ctx, e.Header.To.StoreID, snapshot.NewSource(e.Source, e.Header, 0))
+		return s.transport.SendSnapshot(s.background.ctx, e.Header.To.StoreID,
+			snapshot.NewSource(e.Source, e.Header, 0))
 	}, afterStream)
 	if err != nil {
 		s.metrics.snapshots.WithLabelValues("send_failed").Inc()
@@ -101,7 +102,8 @@ func (s *RaftStore) sendSnapshot(e store.Stream) {
 	s.report(store.StreamEnded{ID: e.ID, OK: err == nil})
 }
 
-// installSnapshot replaces the data of a region. If the store stops meanwhile, the next start repeats the installation.
+// installSnapshot replaces the data of a region. If the store stops meanwhile, the next start
+// repeats the installation.
 func (s *RaftStore) installSnapshot(e store.Install) {
 	err := s.between(beforeInstall, func() error { return s.writeSnapshot(e) }, afterInstall)
 	if s.background.ctx.Err() != nil {
@@ -116,7 +118,8 @@ func (s *RaftStore) installSnapshot(e store.Install) {
 	s.report(store.InstallEnded{RegionID: e.RegionID, File: e.File, Err: err})
 }
 
-// installFlushBytes is how much of a snapshot may wait in the engine's memory tables, which also take the writes of clients.
+// installFlushBytes is how much of a snapshot may wait in the engine's memory tables, which also
+// take the writes of clients.
 const installFlushBytes = 8 << 20
 
 // writeSnapshot writes the content of a received snapshot to the data, and makes it durable.
@@ -151,9 +154,11 @@ func (s *RaftStore) writeSnapshot(e store.Install) (err error) {
 	return s.background.ctx.Err()
 }
 
-// saveSnapshot saves the chunks of a snapshot, and returns its header and the name of its file. After an error no file remains.
+// saveSnapshot saves the chunks of a snapshot, and returns its header and the name of its file.
+// After an error no file remains.
 func (s *RaftStore) saveSnapshot(next func() (snapshot.Chunk, error)) (header snapshot.Header, file string, err error) {
-	receiver := snapshot.NewReceiver(s.opts.Snapshots, snapshot.Expected{ClusterID: s.opts.ClusterID, StoreID: s.opts.StoreID})
+	receiver := snapshot.NewReceiver(s.opts.Snapshots,
+		snapshot.Expected{ClusterID: s.opts.ClusterID, StoreID: s.opts.StoreID})
 	defer func() { err = errors.Join(err, receiver.Close()) }()
 	complete := false
 	for {
@@ -185,7 +190,8 @@ func (s *RaftStore) removeSnapshot(file string) {
 	}
 }
 
-// removeUnused removes the files of all received snapshots except those in use. A crash leaves such files.
+// removeUnused removes the files of all received snapshots except those in use. A crash leaves such
+// files.
 func removeUnused(snapshots snapshot.Storage, used []string) error {
 	files, err := snapshots.List()
 	if err != nil {

@@ -9,7 +9,8 @@ import (
 	"tinykv/kv/region"
 )
 
-// caller waits for the answer to one request. Either the loop answers it or the caller leaves: the first to change state decides.
+// caller waits for the answer to one request. Either the loop answers it or the caller leaves: the
+// first to change state decides.
 type caller struct {
 	reads bool // the answer has a snapshot
 	state atomic.Uint32
@@ -37,7 +38,8 @@ func (c *caller) answer(a func() answer) {
 	}
 }
 
-// leave stops waiting. It returns false if that is too late, because an answer is already on its way.
+// leave stops waiting. It returns false if that is too late, because an answer is already on its
+// way.
 func (c *caller) leave() bool { return c.state.CompareAndSwap(waiting, left) }
 
 // sharedSnapshot is an engine snapshot that several readers share. The last reader closes it.
@@ -80,10 +82,12 @@ type regionSnapshot struct {
 	meter  *meter // RaftStore.Snapshot sets it; nil: reads are not counted
 }
 
-// Term returns the term in which this peer led when it took the snapshot. A write that depends on the snapshot must carry this term.
+// Term returns the term in which this peer led when it took the snapshot. A write that depends on
+// the snapshot must carry this term.
 func (s *regionSnapshot) Term() uint64 { return s.term }
 
-// Get implements engine.Snapshot. A key outside the region is an error, because this store may have an old value or none.
+// Get implements engine.Snapshot. A key outside the region is an error, because this store may have
+// an old value or none.
 func (s *regionSnapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	if !s.region.Range.Contains(key) {
 		return nil, &region.KeyNotInRegionError{Key: key, RegionID: s.region.ID, Range: s.region.Range}
@@ -95,7 +99,8 @@ func (s *regionSnapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	return value, err
 }
 
-// Iterator implements engine.Snapshot. It returns only keys of the region, and the store's own records: see engine.SafePoint.
+// Iterator implements engine.Snapshot. It returns only keys of the region, and the store's own
+// records: see engine.SafePoint.
 func (s *regionSnapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterator, error) {
 	if cf == engine.Meta {
 		return s.Snapshot.Iterator(cf, opts)

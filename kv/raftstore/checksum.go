@@ -1,4 +1,5 @@
-// The driver's part of a consistency check: it computes checksums, and keeps the last one of each region.
+// The driver's part of a consistency check: it computes checksums, and keeps the last one of each
+// region.
 
 package raftstore
 
@@ -24,13 +25,18 @@ type checksumJob struct {
 	result atomic.Pointer[Checksum] // nil while it runs
 }
 
-// CheckConsistency makes all replicas of a region that this store leads compute a checksum at the same index. It returns nil when
-// the local replica has started. Errors: any error from package region, the error of ctx.
+// CheckConsistency makes all replicas of a region that this store leads compute a checksum at the
+// same index. It returns nil when the local replica has started. Errors: any error from package
+// region, the error of ctx.
 func (s *RaftStore) CheckConsistency(ctx context.Context, regionID uint64) error {
-	return s.propose(ctx, store.CheckConsistency{ID: s.nextID.Add(1), RequestContext: store.RequestContext{RegionID: regionID}}, 0)
+	return s.propose(ctx, store.CheckConsistency{
+		ID:             s.nextID.Add(1),
+		RequestContext: store.RequestContext{RegionID: regionID},
+	}, 0)
 }
 
-// Checksum returns the result of a region's last consistency check; nil if there was none since the start, or if it still runs.
+// Checksum returns the result of a region's last consistency check; nil if there was none since the
+// start, or if it still runs.
 func (s *RaftStore) Checksum(regionID uint64) *Checksum {
 	if job, ok := s.checksums.Load(regionID); ok {
 		return job.(*checksumJob).result.Load()
@@ -38,7 +44,8 @@ func (s *RaftStore) Checksum(regionID uint64) *Checksum {
 	return nil
 }
 
-// startChecksum takes an engine snapshot and computes its checksum in the background. It cancels the previous job of the region.
+// startChecksum takes an engine snapshot and computes its checksum in the background. It cancels
+// the previous job of the region.
 func (l *loop) startChecksum(e store.Checksum) error {
 	data, err := l.opts.Data.Snapshot()
 	if err != nil {

@@ -1,5 +1,6 @@
-// What a put costs: syncs, messages and entries of all three stores. Time is virtual, so the figures don't depend on the machine: a
-// sync takes about a millisecond, and a client needs a tenth of that between two puts.
+// What a put costs: syncs, messages and entries of all three stores. Time is virtual, so the
+// figures don't depend on the machine: a sync takes about a millisecond, and a client needs a tenth
+// of that between two puts.
 
 package raftstore
 
@@ -20,7 +21,8 @@ import (
 	"tinykv/raft"
 )
 
-// traffic counts appends with their responses, the entries in them, and heartbeats with their responses.
+// traffic counts appends with their responses, the entries in them, and heartbeats with their
+// responses.
 type traffic struct {
 	mu                            sync.Mutex
 	messages, entries, heartbeats int
@@ -144,12 +146,16 @@ func TestHeartbeatsOfARegion(t *testing.T) {
 		synctest.Wait()
 		sent.mu.Lock()
 		defer sent.mu.Unlock()
-		assert.Equal(c, 50*2*2, sent.heartbeats-before, "every second tick, each follower gets a heartbeat and answers it")
+		assert.Equal(c, 50*2*2, sent.heartbeats-before,
+			"every second tick, each follower gets a heartbeat and answers it")
 	})
 }
 
 func TestPutsShareNoSyncWithOneEventPerTurn(t *testing.T) {
-	options := func(o *Options) { o.Log, o.OneEventPerTurn = slowLog{o.Log, rand.New(rand.NewPCG(o.StoreID, 8))}, true }
+	options := func(o *Options) {
+		o.Log = slowLog{o.Log, rand.New(rand.NewPCG(o.StoreID, 8))}
+		o.OneEventPerTurn = true
+	}
 	runCluster(t, options, func(c *cluster) {
 		leader := c.leader(1, 2, 3)
 		putAll(leader, 16, 4)

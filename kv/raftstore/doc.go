@@ -1,5 +1,5 @@
-// Package raftstore runs the replicas of a store: it drives the state machine of kv/raftstore/store with goroutines, a clock, disks and a
-// network.
+// Package raftstore runs the replicas of a store: it drives the state machine of kv/raftstore/store
+// with goroutines, a clock, disks and a network.
 //
 //	kv/server ──► Snapshot, Write ──► ┌───────┐                       ┌──► transport: messages, by store
 //	transport ──► Receive ──────────► │ queue │ ──► loop, 1 goroutine ┼──► raft log: one write, one sync
@@ -7,10 +7,12 @@
 //	                                                                  ├──► callers: one answer each
 //	              Snapshot ◄── views, with leases ◄───────────────────┴──► background: snapshots, syncs
 //
-// Each turn of the loop takes all queued events, and carries out the effects that kv/raftstore/store returns. During the sync of the raft log
-// the next events arrive. So the slower the disk is, the more events share a sync.
+// Each turn of the loop takes all queued events, and carries out the effects that
+// kv/raftstore/store returns. During the sync of the raft log the next events arrive. So the slower
+// the disk is, the more events share a sync.
 //
-// Inspect and Rebuild work on the disks of a store that doesn't run, after the loss of a majority: see package recovery.
+// Inspect and Rebuild work on the disks of a store that doesn't run, after the loss of a majority:
+// see package recovery.
 //
 // # Invariants
 //

@@ -1,4 +1,5 @@
-// Fail points: where a store can be told to crash, pause or fail. They are named after the effects of kv/raftstore/store.
+// Fail points: where a store can be told to crash, pause or fail. They are named after the effects
+// of kv/raftstore/store.
 
 package raftstore
 
@@ -22,8 +23,8 @@ const (
 
 // FailPoints are the names that Options.FailPoints must know.
 var FailPoints = []string{
-	beforeWriteLog, afterWriteLog, beforeSyncLog, afterSyncLog, beforeWriteData, afterWriteData, beforeSyncData, afterSyncData,
-	beforeStream, afterStream, beforeInstall, duringInstall, afterInstall, beforeEngineSnapshot,
+	beforeWriteLog, afterWriteLog, beforeSyncLog, afterSyncLog, beforeWriteData, afterWriteData, beforeSyncData,
+	afterSyncData, beforeStream, afterStream, beforeInstall, duringInstall, afterInstall, beforeEngineSnapshot,
 }
 
 // between calls do between two fail points, and returns the first error.

@@ -18,7 +18,9 @@ func TestFollowerIsDownAndPendingUntilItCatchesUp(t *testing.T) {
 		}
 		await := func(ids ...uint64) {
 			c.Helper()
-			require.Eventually(c, func() bool { return slices.Equal(ids, n.view().Down) && slices.Equal(ids, n.view().Pending) }, 2*stepLimit, tick)
+			require.Eventually(c, func() bool {
+				return slices.Equal(ids, n.view().Down) && slices.Equal(ids, n.view().Pending)
+			}, 2*stepLimit, tick)
 		}
 		await(away.ID)
 		c.heal(away.StoreID)

@@ -1,4 +1,5 @@
-// The test cluster: stores in one process, with a network in memory, simulated disks, and virtual time.
+// The test cluster: stores in one process, with a network in memory, simulated disks, and virtual
+// time.
 
 package raftstore
 
@@ -174,7 +175,10 @@ func (n *node) rc() *kvrpcpb.Context {
 	r := firstRegion(3)
 	peer, _ := r.PeerOn(n.id)
 	return &kvrpcpb.Context{
-		ClusterId: clusterID, RegionId: regionID, RegionEpoch: regionpb.FromEpoch(r.Epoch), Peer: regionpb.FromPeer(peer),
+		ClusterId:   clusterID,
+		RegionId:    regionID,
+		RegionEpoch: regionpb.FromEpoch(r.Epoch),
+		Peer:        regionpb.FromPeer(peer),
 	}
 }
 

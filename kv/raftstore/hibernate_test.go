@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Reads by lease don't go through the loop. The region must not hibernate meanwhile, because it would lose its lease.
+// Reads by lease don't go through the loop. The region must not hibernate meanwhile, because it
+// would lose its lease.
 func TestRegionInUseKeepsItsLease(t *testing.T) {
 	runCluster(t, func(o *Options) { o.HibernateTicks = 30 }, func(c *cluster) {
 		leader := c.leader(1, 2, 3)

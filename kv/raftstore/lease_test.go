@@ -15,7 +15,8 @@ import (
 	"tinykv/raft"
 )
 
-// slowReader delays one call of Snapshot until a range has been deleted. Then the loop is slower than that reader.
+// slowReader delays one call of Snapshot until a range has been deleted. Then the loop is slower
+// than that reader.
 type slowReader struct {
 	engine.Engine
 	armed   atomic.Bool

@@ -183,8 +183,8 @@ func (s *RaftStore) writeData(b *engine.Batch) error {
 	return nil
 }
 
-// answer answers callers. All successful reads share one engine snapshot, which is taken now. If taking it fails, no caller
-// is answered.
+// answer answers callers. All successful reads share one engine snapshot, which is taken now. If
+// taking it fails, no caller is answered.
 func (l *loop) answer(answers []replica.Answer) error {
 	shared, err := l.snapshotFor(answers)
 	if err != nil {

@@ -169,7 +169,9 @@ func TestConfirmedReadsShareASnapshot(t *testing.T) {
 				answers = append(answers, replica.Answer{ID: id, Read: true, Term: 7})
 			}
 			return [][]store.Effect{
-				{store.Publish{Views: []replica.View{{Region: firstRegion(3)}}}}, {store.Answer{Answers: answers}}, {store.Stopped{}},
+				{store.Publish{Views: []replica.View{{Region: firstRegion(3)}}}},
+				{store.Answer{Answers: answers}},
+				{store.Stopped{}},
 			}
 		}
 		return nil

@@ -36,20 +36,23 @@ type Metrics struct {
 func NewMetrics() *Metrics {
 	duration := prometheus.ExponentialBuckets(20e-6, 2, 18) // 20 microseconds to 2.6 seconds
 	m := &Metrics{
-		turns:        counter("turns_total", "Turns of the loop that had effects."),
-		logSyncs:     counter("log_syncs_total", "Syncs of the raft log, one for all regions of a turn."),
-		dataWrites:   counter("data_writes_total", "Batches written to the data, without a sync."),
-		dataBytes:    counter("data_written_bytes_total", "Bytes of the batches written to the data."),
-		dataSyncs:    counter("data_syncs_total", "Syncs of the data. After them, the raft log can be compacted."),
-		sent:         counter("messages_sent_total", "Messages sent to other stores."),
-		received:     counter("messages_received_total", "Messages received from other stores."),
-		taken:        histogram(prefix+"events_per_turn", "Events that share a turn of the loop.", prometheus.ExponentialBuckets(1, 2, 14)),
-		logDuration:  histogram("tikv_raftstore_append_log_duration_seconds", "Duration of a write to the raft log with its sync.", duration),
+		turns:      counter("turns_total", "Turns of the loop that had effects."),
+		logSyncs:   counter("log_syncs_total", "Syncs of the raft log, one for all regions of a turn."),
+		dataWrites: counter("data_writes_total", "Batches written to the data, without a sync."),
+		dataBytes:  counter("data_written_bytes_total", "Bytes of the batches written to the data."),
+		dataSyncs:  counter("data_syncs_total", "Syncs of the data. After them, the raft log can be compacted."),
+		sent:       counter("messages_sent_total", "Messages sent to other stores."),
+		received:   counter("messages_received_total", "Messages received from other stores."),
+		taken: histogram(prefix+"events_per_turn",
+			"Events that share a turn of the loop.", prometheus.ExponentialBuckets(1, 2, 14)),
+		logDuration: histogram("tikv_raftstore_append_log_duration_seconds",
+			"Duration of a write to the raft log with its sync.", duration),
 		dataDuration: histogram(prefix+"data_write_duration_seconds", "Duration of a write to the data.", duration),
 		reads: vector("reads_total", "Reads, by the way in which the leader confirmed its leadership: lease, index.",
 			"way"),
 		answers: vector("answers_total",
-			"Answers of the loop, by outcome: ok, not_leader, stale, undetermined, busy, epoch_not_match, bad_split, bad_merge, "+
+			"Answers of the loop, by outcome: ok, not_leader, stale, undetermined, busy, epoch_not_match, "+
+				"bad_split, bad_merge, "+
 				"bad_change, no_quorum, other.", "outcome"),
 		snapshots: vector("snapshots_total", "Snapshots: sent, send_failed, received, installed.", "what"),
 	}
@@ -74,7 +77,8 @@ func vector(name, help, label string) *prometheus.CounterVec {
 }
 
 var (
-	regionsDesc = prometheus.NewDesc("tikv_raftstore_region_count", "Peers on this store: region (all), leader.", []string{"type"}, nil)
+	regionsDesc = prometheus.NewDesc("tikv_raftstore_region_count",
+		"Peers on this store: region (all), leader.", []string{"type"}, nil)
 	termDesc    = prometheus.NewDesc(prefix+"region_term", "Raft term of a peer.", []string{"region"}, nil)
 	appliedDesc = prometheus.NewDesc(prefix+"region_applied_index",
 		"Index of the last applied log entry of a peer.", []string{"region"}, nil)
@@ -82,7 +86,8 @@ var (
 		[]string{"region"}, nil)
 	leadsDesc = prometheus.NewDesc(prefix+"region_leader", "1 if this store leads the region.",
 		[]string{"region"}, nil)
-	refusedDesc = prometheus.NewDesc(prefix+"refused_total", "Refused messages and snapshots from other stores, by reason.",
+	refusedDesc = prometheus.NewDesc(prefix+"refused_total",
+		"Refused messages and snapshots from other stores, by reason.",
 		[]string{"reason"}, nil)
 	coreDesc = prometheus.NewDesc(prefix+"core_total",
 		"Work of the store: events, proposals, reads, peer_ticks, snapshots_begun, snapshots_taken.",
@@ -99,7 +104,9 @@ func (m *Metrics) Describe(c chan<- *prometheus.Desc) {
 	for _, each := range m.collectors() {
 		each.Describe(c)
 	}
-	for _, d := range []*prometheus.Desc{regionsDesc, termDesc, appliedDesc, lastDesc, leadsDesc, refusedDesc, coreDesc} {
+	for _, d := range []*prometheus.Desc{
+		regionsDesc, termDesc, appliedDesc, lastDesc, leadsDesc, refusedDesc, coreDesc,
+	} {
 		c <- d
 	}
 }
@@ -119,7 +126,8 @@ func (m *Metrics) Collect(c chan<- prometheus.Metric) {
 
 func collectStats(c chan<- prometheus.Metric, stats *store.Stats) {
 	for reason, n := range stats.Refused {
-		c <- prometheus.MustNewConstMetric(refusedDesc, prometheus.CounterValue, float64(n), replica.Reason(reason).String())
+		c <- prometheus.MustNewConstMetric(refusedDesc, prometheus.CounterValue, float64(n),
+			replica.Reason(reason).String())
 	}
 	for what, n := range map[string]uint64{
 		"events": stats.Events, "proposals": stats.Proposals, "reads": stats.Reads, "peer_ticks": stats.PeerTicks,

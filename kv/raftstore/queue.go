@@ -4,7 +4,8 @@
 //	messages   from other stores     above the limit: their stream waits
 //	results    of our own work       always accepted; their number is bounded by the work
 //
-// Each kind has its own limit. So messages can't displace requests, and requests can't displace the leader's heartbeats.
+// Each kind has its own limit. So messages can't displace requests, and requests can't displace the
+// leader's heartbeats.
 
 package raftstore
 
@@ -55,8 +56,10 @@ func newQueue(requestBytes, messageBytes int) *queue {
 	return q
 }
 
-// add queues events of one kind, all or none, so that the next turn has them together. An empty queue accepts events of any size.
-// Errors: region.BusyError above the limit; stoppedError for a request to a closed queue, which ignores all other events.
+// add queues events of one kind, all or none, so that the next turn has them together. An empty
+// queue accepts events of any size.
+// Errors: region.BusyError above the limit; stoppedError for a request to a closed queue, which
+// ignores all other events.
 func (q *queue) add(events ...queued) error {
 	kind, bytes := events[0].kind, 0
 	for i := range events {
@@ -108,7 +111,8 @@ func (q *queue) awaitSpace() <-chan struct{} {
 	return q.space
 }
 
-// take returns all events in the order of arrival, and empties the queue. The queue reuses the memory of processed.
+// take returns all events in the order of arrival, and empties the queue. The queue reuses the
+// memory of processed.
 func (q *queue) take(processed []queued) []queued {
 	clear(processed)
 	q.mu.Lock()

@@ -1,7 +1,9 @@
-// One store's part in the recovery from the loss of a majority (package recovery): it inspects and changes its disks while it doesn't run.
+// One store's part in the recovery from the loss of a majority (package recovery): it inspects and
+// changes its disks while it doesn't run.
 //
-// A follower often has acknowledged writes at the end of its log, without knowing that they are committed. So Rebuild
-// applies more than Raft would. It only raises commit indexes, and the store's own code applies the entries (replay.go).
+// A follower often has acknowledged writes at the end of its log, without knowing that they are
+// committed. So Rebuild applies more than Raft would. It only raises commit indexes, and the
+// store's own code applies the entries (replay.go).
 
 package raftstore
 
@@ -23,8 +25,9 @@ import (
 // tailBytes bounds the entries of a log that are in memory at once.
 const tailBytes = 4 << 20
 
-// Inspect applies the committed entries of a store that is not open, and returns its replicas. It does only what the store would do
-// after a restart. Of the options, only the ids, Log, Data and Snapshots count.
+// Inspect applies the committed entries of a store that is not open, and returns its replicas. It
+// does only what the store would do after a restart. Of the options, only the ids, Log, Data and
+// Snapshots count.
 func Inspect(disks Options) (replicas []recovery.Replica, err error) {
 	peers, err := applyLogs(disks, nil)
 	for _, p := range peers {
@@ -87,15 +90,21 @@ func ownRegions(plan recovery.Plan, storeID uint64) (own []ownRegion) {
 		own = append(own, ownRegion{NewRegion: r, version: plan.Version, start: replica.InitialPosition})
 	}
 	for _, s := range plan.Spares {
-		own = append(own, ownRegion{NewRegion: s.NewRegion, version: s.Version, start: s.Last, spareUntil: plan.Version})
+		own = append(own, ownRegion{
+			NewRegion:  s.NewRegion,
+			version:    s.Version,
+			start:      s.Last,
+			spareUntil: plan.Version,
+		})
 	}
 	own = slices.DeleteFunc(own, func(r ownRegion) bool { return r.StoreID != storeID })
 	slices.SortFunc(own, func(a, b ownRegion) int { return bytes.Compare(a.Range.Start, b.Range.Start) })
 	return own
 }
 
-// completeSources applies the whole logs of the replicas from which new regions get their data. If a new region has a log already,
-// an interrupted Rebuild has done that, and has left the store in a state that can't be replayed.
+// completeSources applies the whole logs of the replicas from which new regions get their data. If
+// a new region has a log already, an interrupted Rebuild has done that, and has left the store in a
+// state that can't be replayed.
 func completeSources(disks Options, own []ownRegion) error {
 	sources := map[uint64]bool{}
 	for _, r := range own {
@@ -111,8 +120,8 @@ func completeSources(disks Options, own []ownRegion) error {
 	return err
 }
 
-// tombstoneBatch returns the batch that makes a peer a tombstone, and deletes its keys, unless a new region of the store takes them
-// over. The store removes the log when it runs again.
+// tombstoneBatch returns the batch that makes a peer a tombstone, and deletes its keys, unless a
+// new region of the store takes them over. The store removes the log when it runs again.
 func tombstoneBatch(rec replica.Record, own []ownRegion) *engine.Batch {
 	b := new(engine.Batch)
 	rec.Tombstone = true
@@ -144,14 +153,20 @@ func recordsBatch(r ownRegion) *engine.Batch {
 	b := new(engine.Batch)
 	replica.PutRecord(b, &replica.Record{
 		Peer: peer, ConfState: raft.ConfState{Voters: []uint64{peer.ID}}, SpareUntil: r.spareUntil,
-		Region: region.Region{ID: r.ID, Range: r.Range, Epoch: region.Epoch{ConfVer: 1, Version: r.version}, Peers: []region.Peer{peer}},
+		Region: region.Region{
+			ID:    r.ID,
+			Range: r.Range,
+			Epoch: region.Epoch{ConfVer: 1, Version: r.version},
+			Peers: []region.Peer{peer},
+		},
 	})
 	replica.PutApplied(b, r.ID, r.start)
 	return b
 }
 
-// applyLogs applies the committed entries of all peers, and also the other entries of the sources, and returns the peers. That takes
-// several rounds, because the target of a merge waits for its source.
+// applyLogs applies the committed entries of all peers, and also the other entries of the sources,
+// and returns the peers. That takes several rounds, because the target of a merge waits for its
+// source.
 func applyLogs(disks Options, sources map[uint64]bool) ([]storedPeer, error) {
 	var before map[uint64]uint64
 	for {
@@ -196,10 +211,12 @@ type storedPeer struct {
 	confChange  bool         // there is a membership change
 }
 
-// commitIndex returns up to which index the peer applies its log next, if its data goes into a new region.
+// commitIndex returns up to which index the peer applies its log next, if its data goes into a new
+// region.
 //
-// It stops before a split or a merge that would take effect, since the plan has decided about the ranges. That loses no data: later
-// writes at the old version have no effect, and a write at the new version would have come with a commit index that covers the change.
+// It stops before a split or a merge that would take effect, since the plan has decided about the
+// ranges. That loses no data: later writes at the old version have no effect, and a write at the
+// new version would have come with a commit index that covers the change.
 func (p *storedPeer) commitIndex() uint64 {
 	switch {
 	case p.rangeChange == 0:

@@ -24,7 +24,8 @@ func TestRefusedChangesAreCountedByReason(t *testing.T) {
 		stale.RegionEpoch.ConfVer++
 		alive, _ := before.Region.PeerOn(others[1])
 		for reason, err := range map[string]error{
-			"bad_split":       n.store.SplitRegion(ctx, n.rc(), []command.NewRegion{{ID: 9, PeerIDs: []uint64{91, 92, 93}}}),
+			"bad_split": n.store.SplitRegion(ctx, n.rc(),
+				[]command.NewRegion{{ID: 9, PeerIDs: []uint64{91, 92, 93}}}),
 			"bad_merge":       n.store.MergeRegion(ctx, before.Region.ID, 9),
 			"bad_change":      n.store.ChangePeer(ctx, n.rc(), raft.ConfChangeRemoveNode, before.Peer),
 			"no_quorum":       n.store.ChangePeer(ctx, n.rc(), raft.ConfChangeRemoveNode, alive),

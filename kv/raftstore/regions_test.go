@@ -21,7 +21,11 @@ const rightID = 20
 // split splits the first region at "g", and waits until this store leads both parts.
 func (n *node) split() {
 	n.c.Helper()
-	right := command.NewRegion{ID: rightID, Start: []byte("g"), PeerIDs: []uint64{rightID + 1, rightID + 2, rightID + 3}}
+	right := command.NewRegion{
+		ID:      rightID,
+		Start:   []byte("g"),
+		PeerIDs: []uint64{rightID + 1, rightID + 2, rightID + 3},
+	}
 	require.NoError(n.c, n.store.SplitRegion(n.c.Context(), n.rc(), []command.NewRegion{right}))
 	require.Eventually(n.c, func() bool { return len(n.store.Contexts()) == 2 }, stepLimit, tick)
 }
@@ -39,7 +43,8 @@ func (d hookedData) Snapshot() (engine.Snapshot, error) {
 	return d.Engine.Snapshot()
 }
 
-// A reader pauses after it has checked the lease. Meanwhile the region splits, and the new region leaves the store.
+// A reader pauses after it has checked the lease. Meanwhile the region splits, and the new region
+// leaves the store.
 func TestLeaseReadNoticesASplit(t *testing.T) {
 	var before atomic.Pointer[func()]
 	runCluster(t, func(o *Options) { o.Data = hookedData{o.Data, &before} }, func(c *cluster) {
@@ -55,9 +60,11 @@ func TestLeaseReadNoticesASplit(t *testing.T) {
 			}, stepLimit, tick)
 			peer := region.Peer{ID: rightID + n.id, StoreID: n.id}
 			require.Eventually(c, func() bool {
-				return next.store.ChangePeer(c.Context(), next.store.Contexts()[0], raft.ConfChangeRemoveNode, peer) == nil
+				return next.store.ChangePeer(c.Context(), next.store.Contexts()[0],
+					raft.ConfChangeRemoveNode, peer) == nil
 			}, stepLimit, tick)
-			n.store.ReportRegion(next.store.views.of(rightID).Region) // the peer may miss its removal, and this cluster has no scheduler
+			// The peer may miss its removal, and this cluster has no scheduler.
+			n.store.ReportRegion(next.store.views.of(rightID).Region)
 			require.Eventually(c, func() bool { return n.dump() == "" }, stepLimit, tick)
 		}))
 		value, err := n.read("m")
@@ -79,7 +86,8 @@ func TestCloseTransfersLeadershipsToVoters(t *testing.T) {
 		for _, id := range others {
 			change(raft.ConfChangeRemoveNode, region.Peer{ID: regionID + id, StoreID: id})
 		}
-		change(raft.ConfChangeAddLearner, region.Peer{ID: 30, StoreID: others[0]}) // the first region has no other voter
+		// The first region has no other voter.
+		change(raft.ConfChangeAddLearner, region.Peer{ID: 30, StoreID: others[0]})
 		n.stop()
 		synctest.Wait()
 		assert.Equal(c, 1, len(c.nodes[others[0]].store.Contexts())+len(c.nodes[others[1]].store.Contexts()),

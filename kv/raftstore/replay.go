@@ -1,4 +1,5 @@
-// Replay: the loop without a network and without time, for the recovery from the loss of a majority.
+// Replay: the loop without a network and without time, for the recovery from the loss of a
+// majority.
 
 package raftstore
 
@@ -13,15 +14,26 @@ import (
 	"tinykv/kv/raftstore/transport"
 )
 
-// replay does what a store does by itself after a restart: it installs the snapshots that it has accepted, and applies the entries
-// that it knows to be committed. It returns when nothing is left to do and the data is durable.
+// replay does what a store does by itself after a restart: it installs the snapshots that it has
+// accepted, and applies the entries that it knows to be committed. It returns when nothing is left
+// to do and the data is durable.
 func replay(disks Options) (err error) {
 	o := Options{
-		ClusterID: disks.ClusterID, StoreID: disks.StoreID, Log: disks.Log, Data: disks.Data, Snapshots: disks.Snapshots,
-		Clock: func() time.Duration { return 0 }, Failed: func(cause error) { err = cause },
+		ClusterID: disks.ClusterID,
+		StoreID:   disks.StoreID,
+		Log:       disks.Log,
+		Data:      disks.Data,
+		Snapshots: disks.Snapshots,
+		Clock:     func() time.Duration { return 0 },
+		Failed:    func(cause error) { err = cause },
 	}.withDefaults()
 	c, err := store.Open(store.Config{
-		ClusterID: o.ClusterID, StoreID: o.StoreID, Log: o.Log, Data: o.Data, Raft: o.Raft, Rand: rand.New(rand.NewPCG(o.Seed, 0)),
+		ClusterID: o.ClusterID,
+		StoreID:   o.StoreID,
+		Log:       o.Log,
+		Data:      o.Data,
+		Raft:      o.Raft,
+		Rand:      rand.New(rand.NewPCG(o.Seed, 0)),
 	})
 	if err != nil {
 		return err

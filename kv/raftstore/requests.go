@@ -16,9 +16,10 @@ import (
 	"tinykv/raft"
 )
 
-// Snapshot returns a snapshot of the region that contains every write acknowledged before the call. A leader with a lease takes it
-// at once; otherwise the loop confirms first that this peer still leads. The snapshot has the method Term, which returns the term of
-// the leader. With replica_read a follower serves it, too, and Term returns 0. The caller must Close it.
+// Snapshot returns a snapshot of the region that contains every write acknowledged before the call.
+// A leader with a lease takes it at once; otherwise the loop confirms first that this peer still
+// leads. The snapshot has the method Term, which returns the term of the leader. With replica_read
+// a follower serves it, too, and Term returns 0. The caller must Close it.
 // Errors: store.ClusterError, errors from package region, the error of ctx.
 func (s *RaftStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
 	if err := ctx.Err(); err != nil {
@@ -104,12 +105,14 @@ func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
 	return &regionSnapshot{Snapshot: snap, region: view.Region, term: view.Term}, true
 }
 
-// Write replicates a batch. It returns nil when the batch is durable on a quorum and applied here. The caller must not change the
-// batch until then, and not at all after an error. After region.UndeterminedError the batch may take effect or not. It never
-// takes effect after store.ClusterError, another error of package region, or an error of engine.Batch.Check or ctx.
+// Write replicates a batch. It returns nil when the batch is durable on a quorum and applied here.
+// The caller must not change the batch until then, and not at all after an error. After
+// region.UndeterminedError the batch may take effect or not. It never takes effect after
+// store.ClusterError, another error of package region, or an error of engine.Batch.Check or ctx.
 //
-// When ctx ends, Write still waits until the outcome is known, or until this peer has lost its leadership. So while the caller holds
-// a latch for the write, the write can't take effect behind its back.
+// When ctx ends, Write still waits until the outcome is known, or until this peer has lost its
+// leadership. So while the caller holds a latch for the write, the write can't take effect behind
+// its back.
 func (s *RaftStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -118,36 +121,51 @@ func (s *RaftStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engin
 		return err
 	}
 	id := s.nextID.Add(1)
-	err := s.propose(ctx, store.Write{ID: id, RequestContext: contextOf(rc), Term: rc.GetTerm(), Batch: batch}, batch.Size())
+	err := s.propose(ctx, store.Write{ID: id, RequestContext: contextOf(rc), Term: rc.GetTerm(), Batch: batch},
+		batch.Size())
 	if err == nil {
 		s.views.meter(rc.GetRegionId()).wrote(batch)
 	}
 	return err
 }
 
-// TransferLeader starts the transfer of a region's leadership from this store to another peer. Errors: any error from package region,
-// raft.ErrBadTransfer, the error of ctx.
+// TransferLeader starts the transfer of a region's leadership from this store to another peer.
+// Errors: any error from package region, raft.ErrBadTransfer, the error of ctx.
 func (s *RaftStore) TransferLeader(ctx context.Context, regionID, to uint64) error {
 	id := s.nextID.Add(1)
-	return s.propose(ctx, store.TransferLeader{ID: id, RequestContext: store.RequestContext{RegionID: regionID}, To: to}, 0)
+	return s.propose(ctx, store.TransferLeader{
+		ID:             id,
+		RequestContext: store.RequestContext{RegionID: regionID},
+		To:             to,
+	}, 0)
 }
 
-// ChangePeer adds or removes a peer of a region that this store leads. It returns nil when the change is applied here. A new peer
-// has no data yet: the leader sends it a snapshot. Errors: any error from package region, with EpochNotMatchError if the region has
-// changed since the caller saw it; raft.ErrConfChangePending, store.ErrNoQuorum: try again later; raft.ErrBadConfChange; the error of ctx.
-func (s *RaftStore) ChangePeer(ctx context.Context, rc *kvrpcpb.Context, kind raft.ConfChangeType, peer region.Peer) error {
+// ChangePeer adds or removes a peer of a region that this store leads. It returns nil when the
+// change is applied here. A new peer has no data yet: the leader sends it a snapshot. Errors: any
+// error from package region, with EpochNotMatchError if the region has changed since the caller saw
+// it; raft.ErrConfChangePending, store.ErrNoQuorum: try again later; raft.ErrBadConfChange; the
+// error of ctx.
+func (s *RaftStore) ChangePeer(
+	ctx context.Context, rc *kvrpcpb.Context, kind raft.ConfChangeType, peer region.Peer,
+) error {
 	id := s.nextID.Add(1)
 	return s.propose(ctx, store.ChangePeer{ID: id, RequestContext: contextOf(rc), Type: kind, Peer: peer}, 0)
 }
 
-// ReplaceVoter promotes a learner and demotes a voter in one joint change. It returns nil when the joint configuration is applied here.
-// Errors come from ChangePeer.
+// ReplaceVoter promotes a learner and demotes a voter in one joint change. It returns nil when the
+// joint configuration is applied here. Errors come from ChangePeer.
 func (s *RaftStore) ReplaceVoter(ctx context.Context, rc *kvrpcpb.Context, voter, learner region.Peer) error {
-	return s.propose(ctx, store.ReplaceVoter{ID: s.nextID.Add(1), RequestContext: contextOf(rc), Voter: voter, Learner: learner}, 0)
+	return s.propose(ctx, store.ReplaceVoter{
+		ID:             s.nextID.Add(1),
+		RequestContext: contextOf(rc),
+		Voter:          voter,
+		Learner:        learner,
+	}, 0)
 }
 
-// SplitRegion splits a region that this store leads. It returns nil when the split is applied here. The new regions elect their
-// leaders a little later. Errors: any error from package region; store.ErrBadSplit; the error of ctx.
+// SplitRegion splits a region that this store leads. It returns nil when the split is applied here.
+// The new regions elect their leaders a little later. Errors: any error from package region;
+// store.ErrBadSplit; the error of ctx.
 func (s *RaftStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, regions []command.NewRegion) error {
 	if err := regionpb.CheckContext(rc); err != nil {
 		return err
@@ -156,25 +174,31 @@ func (s *RaftStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, region
 	return s.propose(ctx, store.SplitRegion{ID: id, RequestContext: contextOf(rc), Regions: regions}, 0)
 }
 
-// MergeRegion merges a region that this store leads into a neighbour, the target, whose peers must be on the same stores. It returns nil
-// when the target has taken over the region here. Until then, the region serves nothing. Errors: any error from package region, with
-// EpochNotMatchError if the target has changed; store.ErrBadMerge; the error of ctx.
+// MergeRegion merges a region that this store leads into a neighbour, the target, whose peers must
+// be on the same stores. It returns nil when the target has taken over the region here. Until then,
+// the region serves nothing. Errors: any error from package region, with EpochNotMatchError if the
+// target has changed; store.ErrBadMerge; the error of ctx.
 func (s *RaftStore) MergeRegion(ctx context.Context, regionID, target uint64) error {
 	id := s.nextID.Add(1)
-	return s.propose(ctx, store.MergeRegion{ID: id, RequestContext: store.RequestContext{RegionID: regionID}, Target: target}, 0)
+	return s.propose(ctx, store.MergeRegion{
+		ID:             id,
+		RequestContext: store.RequestContext{RegionID: regionID},
+		Target:         target,
+	}, 0)
 }
 
-// ReportRegion passes on the newest state of a region that the scheduler knows. If this store's peer was removed from the region, the
-// store destroys it. The views of such peers are Leaderless.
+// ReportRegion passes on the newest state of a region that the scheduler knows. If this store's
+// peer was removed from the region, the store destroys it. The views of such peers are Leaderless.
 func (s *RaftStore) ReportRegion(r region.Region) { s.report(store.CurrentRegion{Region: r}) }
 
-// ReportUnknownRegion reports that the scheduler doesn't know a region. holders are the regions that have its keys now, in key
-// order. If the region was merged, the store destroys its peer.
+// ReportUnknownRegion reports that the scheduler doesn't know a region. holders are the regions
+// that have its keys now, in key order. If the region was merged, the store destroys its peer.
 func (s *RaftStore) ReportUnknownRegion(regionID uint64, holders []region.Region) {
 	s.report(store.UnknownRegion{RegionID: regionID, Holders: holders})
 }
 
-// propose queues a request and waits for its answer. When ctx ends it cancels the request, and waits for the outcome.
+// propose queues a request and waits for its answer. When ctx ends it cancels the request, and
+// waits for the outcome.
 func (s *RaftStore) propose(ctx context.Context, e store.Event, bytes int) error {
 	c := newCaller(false)
 	if err := s.queue.add(queued{event: e, caller: c, kind: request, bytes: bytes}); err != nil {
@@ -200,7 +224,8 @@ func contextOf(rc *kvrpcpb.Context) store.RequestContext {
 	}
 }
 
-// Contexts returns a request context for each region that this store leads, for requests that the process itself issues.
+// Contexts returns a request context for each region that this store leads, for requests that the
+// process itself issues.
 func (s *RaftStore) Contexts() []*kvrpcpb.Context {
 	var contexts []*kvrpcpb.Context
 	for _, v := range s.Views() {

@@ -1,4 +1,5 @@
-// Stalls: how long the store has waited for its disk. A disk that hangs returns no error, so only another goroutine can notice it.
+// Stalls: how long the store has waited for its disk. A disk that hangs returns no error, so only
+// another goroutine can notice it.
 
 package raftstore
 

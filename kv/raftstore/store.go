@@ -24,10 +24,12 @@ import (
 
 // Transport sends to other stores.
 type Transport interface {
-	// Send sends the messages of a turn, each to the store of its receiver, without waiting. The network may lose them. Send must
-	// not keep the slice or a pointer into it: the store reuses it.
+	// Send sends the messages of a turn, each to the store of its receiver, without waiting. The
+	// network may lose them. Send must not keep the slice or a pointer into it: the store reuses
+	// it.
 	Send(messages []replica.Message)
-	// SendSnapshot returns nil when the other store has the whole snapshot. It does not close source.
+	// SendSnapshot returns nil when the other store has the whole snapshot. It does not close
+	// source.
 	SendSnapshot(ctx context.Context, to uint64, source transport.Source) error
 }
 
@@ -44,14 +46,15 @@ type Options struct {
 	TickInterval time.Duration // 0: 100 ms
 	Raft         raft.Config   // HeartbeatTicks 0: 2
 	Limits       replica.Limits
-	// HibernateTicks is the number of ticks without a request after which a region hibernates; 0: never. See store.Config.
+	// HibernateTicks is the number of ticks without a request after which a region hibernates; 0:
+	// never. See store.Config.
 	HibernateTicks int
 	// OneEventPerTurn turns batching off, so that its benefit can be measured.
 	OneEventPerTurn bool
 	// AsyncApply applies the writes of clients in a background goroutine. See store.Config.
 	AsyncApply bool
-	// SyncLog turns asynchronous log writes on, unless it is nil. It must make all finished writes to Log durable. Another goroutine
-	// calls it while the loop reads and writes Log.
+	// SyncLog turns asynchronous log writes on, unless it is nil. It must make all finished writes
+	// to Log durable. Another goroutine calls it while the loop reads and writes Log.
 	SyncLog func() error
 
 	RequestBytes int // limit of the queued requests; 0: 64 MiB
@@ -68,8 +71,9 @@ type Options struct {
 
 const (
 	defaultQueueBytes = 64 << 20
-	// defaultHeartbeatTicks is a fifth of the shortest election timeout, as in TiKV. Each region costs its stores four messages per
-	// heartbeat, even without requests. A leader keeps its leadership even if three heartbeats in a row are lost.
+	// defaultHeartbeatTicks is a fifth of the shortest election timeout, as in TiKV. Each region
+	// costs its stores four messages per heartbeat, even without requests. A leader keeps its
+	// leadership even if three heartbeats in a row are lost.
 	defaultHeartbeatTicks = 2
 	// transferLimit bounds how long Close waits for other stores to take over its leaderships.
 	transferLimit = 500 * time.Millisecond
@@ -109,7 +113,8 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// RaftStore is a store whose regions are replicated by Raft. Its methods may be called from any goroutine.
+// RaftStore is a store whose regions are replicated by Raft. Its methods may be called from any
+// goroutine.
 type RaftStore struct {
 	opts      Options
 	transport Transport
@@ -128,14 +133,17 @@ type RaftStore struct {
 	closing    sync.Once
 }
 
-// Open opens the replicas that are on disk, and starts the store. An error is one line that says what to do.
+// Open opens the replicas that are on disk, and starts the store. An error is one line that says
+// what to do.
 func Open(o Options) (*RaftStore, error) {
 	o = o.withDefaults()
 	c, err := store.Open(store.Config{
 		ClusterID: o.ClusterID, StoreID: o.StoreID, Log: o.Log, Data: o.Data,
 		Rand: rand.New(rand.NewPCG(o.Seed, o.StoreID)), TickInterval: o.TickInterval, Raft: o.Raft, Limits: o.Limits,
-		HibernateTicks: o.HibernateTicks, CheckFollowerStores: true, AsyncApply: o.AsyncApply, AsyncLogWrites: o.SyncLog != nil,
-		StoreHeartbeatTicks: 2 * o.Raft.HeartbeatTicks, // they renew no lease, and they are most of what an idle store does
+		HibernateTicks: o.HibernateTicks, CheckFollowerStores: true, AsyncApply: o.AsyncApply,
+		AsyncLogWrites: o.SyncLog != nil,
+		// They renew no lease, and they are most of what an idle store does.
+		StoreHeartbeatTicks: 2 * o.Raft.HeartbeatTicks,
 	})
 	if err != nil {
 		return nil, err
@@ -195,18 +203,19 @@ func (s *RaftStore) Unreachable(_ context.Context, storeID uint64) {
 // report queues an event that is not a request. A store that has stopped ignores it.
 func (s *RaftStore) report(e store.Event) { _ = s.queue.add(queued{event: e}) }
 
-// Views returns the newest view of each region, in the order of the region ids. The caller must not change them.
+// Views returns the newest view of each region, in the order of the region ids. The caller must not
+// change them.
 func (s *RaftStore) Views() []replica.View { return s.views.all() }
 
 // View returns the newest view of one region, or nil. The caller must not change it.
 func (s *RaftStore) View(regionID uint64) *replica.View { return s.views.of(regionID) }
 
-// Changed returns a channel that is closed when the list of regions changes, or a region's leader, epoch, or number of
-// learners, pending peers or down peers.
+// Changed returns a channel that is closed when the list of regions changes, or a region's leader,
+// epoch, or number of learners, pending peers or down peers.
 func (s *RaftStore) Changed() <-chan struct{} { return *s.views.changed.Load() }
 
-// Close transfers the leaderships of this store to other stores, if they accept them soon. Then it answers all requests, and
-// returns when everything has stopped.
+// Close transfers the leaderships of this store to other stores, if they accept them soon. Then it
+// answers all requests, and returns when everything has stopped.
 func (s *RaftStore) Close() {
 	s.closing.Do(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), transferLimit)
@@ -218,7 +227,8 @@ func (s *RaftStore) Close() {
 	})
 }
 
-// transferLeaders transfers all leaderships, and waits until the other stores have them. It skips a region that refuses.
+// transferLeaders transfers all leaderships, and waits until the other stores have them. It skips a
+// region that refuses.
 func (s *RaftStore) transferLeaders(ctx context.Context) {
 	for {
 		changed, leads := s.Changed(), false

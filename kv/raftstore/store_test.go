@@ -140,8 +140,10 @@ func TestRequestsWithAWrongContextAreRefused(t *testing.T) {
 			{func(rc *kvrpcpb.Context) { rc.Peer.Id = 99 }, &region.PeerNotMatchError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.Version++ }, &region.EpochNotMatchError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch = nil }, &region.MissingEpochError{}},
-			// The loop doesn't compare the epoch 0/0. Such a request would not notice a merge, and commit fast below the source's reads.
-			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.ConfVer, rc.RegionEpoch.Version = 0, 0 }, &region.MissingEpochError{}},
+			// The loop doesn't compare the epoch 0/0. Such a request would not notice a merge, and
+			// commit fast below the source's reads.
+			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.ConfVer, rc.RegionEpoch.Version = 0, 0 },
+				&region.MissingEpochError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.Version = 0 }, &region.EpochNotMatchError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionId++ }, &region.NotFoundError{}},
 			{func(rc *kvrpcpb.Context) { rc.ApiVersion = kvrpcpb.APIVersion_V2 }, &region.APIVersionError{}},
@@ -186,7 +188,8 @@ func TestCloseAnswersAllRequestsAndTransfersLeadership(t *testing.T) {
 			} {
 				requests.Go(func() {
 					err := request()
-					assert.True(c, err == nil || isNotLeader(err) || isUndetermined(err) || isBusy(err) || isStale(err), "%v", err)
+					assert.True(c, err == nil || isNotLeader(err) || isUndetermined(err) || isBusy(err) || isStale(err),
+						"%v", err)
 				})
 			}
 		}
@@ -223,7 +226,8 @@ func TestFullQueueRefusesRequests(t *testing.T) {
 
 func TestMessagesWaitForSpaceInTheQueue(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		q, large := newQueue(0, 1000), queued{kind: message, bytes: 900}
+		q := newQueue(0, 1000)
+		large := queued{kind: message, bytes: 900}
 		require.NoError(t, q.addWaiting(t.Context(), large))
 		done := make(chan error, 1)
 		go func() { done <- q.addWaiting(t.Context(), large) }()
@@ -302,7 +306,10 @@ func TestRegionSnapshotHidesOtherRegions(t *testing.T) {
 		inner, err := leader.engines[1].Snapshot()
 		require.NoError(c, err)
 		defer inner.Close()
-		snap := &regionSnapshot{Snapshot: inner, region: region.Region{ID: 7, Range: region.Range{Start: []byte("b"), End: []byte("n")}}}
+		snap := &regionSnapshot{
+			Snapshot: inner,
+			region:   region.Region{ID: 7, Range: region.Range{Start: []byte("b"), End: []byte("n")}},
+		}
 		var outside *region.KeyNotInRegionError
 		_, err = snap.Get(engine.Default, []byte("z"))
 		if assert.ErrorAs(c, err, &outside) {
@@ -345,6 +352,7 @@ func TestSplitRegionServesBothParts(t *testing.T) {
 			}
 			require.NoError(t, snap.Close())
 		}
-		assert.ErrorIs(t, n.store.SplitRegion(c.Context(), n.store.Contexts()[0], []command.NewRegion{created}), store.ErrBadSplit)
+		assert.ErrorIs(t, n.store.SplitRegion(c.Context(), n.store.Contexts()[0], []command.NewRegion{created}),
+			store.ErrBadSplit)
 	})
 }

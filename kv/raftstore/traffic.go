@@ -1,5 +1,5 @@
-// Traffic: how much clients read and write in each region, and at which keys. A request costs a few atomic additions. Keys are sampled only on
-// demand.
+// Traffic: how much clients read and write in each region, and at which keys. A request costs a few
+// atomic additions. Keys are sampled only on demand.
 
 package raftstore
 
@@ -17,7 +17,8 @@ import (
 // sampleSize is how many keys a sample has at most.
 const sampleSize = 128
 
-// Traffic is what clients have done in a region through this store. The numbers grow as long as the store has a peer of the region.
+// Traffic is what clients have done in a region through this store. The numbers grow as long as the
+// store has a peer of the region.
 type Traffic struct {
 	Requests                  uint64 // snapshots and writes
 	ReadBytes, ReadKeys       uint64
@@ -27,7 +28,9 @@ type Traffic struct {
 // Traffic returns the traffic of a region; zero if this store has no peer of it.
 func (s *RaftStore) Traffic(regionID uint64) Traffic {
 	m := s.views.meter(regionID)
-	return Traffic{m.requests.Load(), m.readBytes.Load(), m.readKeys.Load(), m.writtenBytes.Load(), m.writtenKeys.Load()}
+	return Traffic{
+		m.requests.Load(), m.readBytes.Load(), m.readKeys.Load(), m.writtenBytes.Load(), m.writtenKeys.Load(),
+	}
 }
 
 // Access is a key that a request has read or written.
@@ -37,8 +40,8 @@ type Access struct {
 	number uint64 // in the order of time
 }
 
-// SampleKeys starts to sample the accesses to a region. The returned function stops sampling and returns the sample, oldest
-// first. A region has one sample at a time.
+// SampleKeys starts to sample the accesses to a region. The returned function stops sampling and
+// returns the sample, oldest first. A region has one sample at a time.
 func (s *RaftStore) SampleKeys(regionID uint64) (stop func() []Access) {
 	m, r := s.views.meter(regionID), &reservoir{}
 	m.sample.Store(r)
@@ -46,7 +49,9 @@ func (s *RaftStore) SampleKeys(regionID uint64) (stop func() []Access) {
 		m.sample.CompareAndSwap(r, nil)
 		r.mu.Lock()
 		defer r.mu.Unlock()
-		return slices.SortedFunc(slices.Values(r.kept), func(a, b Access) int { return cmp.Compare(a.number, b.number) })
+		return slices.SortedFunc(slices.Values(r.kept), func(a, b Access) int {
+			return cmp.Compare(a.number, b.number)
+		})
 	}
 }
 
@@ -118,8 +123,8 @@ func (s *RaftStore) metered(snap engine.Snapshot) engine.Snapshot {
 	return snap
 }
 
-// meteredIterator counts the pairs whose values are read. Only the first pair can be sampled, so in a sample a long scan counts
-// as one get.
+// meteredIterator counts the pairs whose values are read. Only the first pair can be sampled, so in
+// a sample a long scan counts as one get.
 type meteredIterator struct {
 	engine.Iterator
 	meter       *meter

@@ -26,7 +26,8 @@ func TestTrafficCountsWritesGetsAndScans(t *testing.T) {
 			it.Value()
 		}
 		require.NoError(c, it.Close())
-		assert.Equal(c, Traffic{Requests: before + 4, ReadBytes: 8, ReadKeys: 3, WrittenBytes: 6, WrittenKeys: 2}, n.store.Traffic(regionID))
+		assert.Equal(c, Traffic{Requests: before + 4, ReadBytes: 8, ReadKeys: 3, WrittenBytes: 6, WrittenKeys: 2},
+			n.store.Traffic(regionID))
 	})
 }
 

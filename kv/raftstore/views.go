@@ -71,7 +71,8 @@ func newViews() *views {
 	return v
 }
 
-// of returns the newest view of a region, or nil if this store has no peer of it. Views are immutable.
+// of returns the newest view of a region, or nil if this store has no peer of it. Views are
+// immutable.
 func (v *views) of(regionID uint64) *replica.View {
 	if c := v.cell(regionID); c != nil {
 		return c.view.Load()
@@ -114,7 +115,8 @@ func (v *views) publish(published []replica.View) {
 			continue
 		}
 		changed = changed ||
-			len(old.Learners) != len(view.Learners) || len(old.Pending) != len(view.Pending) || len(old.Down) != len(view.Down)
+			len(old.Learners) != len(view.Learners) || len(old.Pending) != len(view.Pending) ||
+			len(old.Down) != len(view.Down)
 	}
 	v.version.Add(1) // first, so that the callers woken below get the new views from views.all
 	if changed {
@@ -122,7 +124,8 @@ func (v *views) publish(published []replica.View) {
 	}
 }
 
-// all returns the newest views in the order of the region ids. Callers share them and must not change them.
+// all returns the newest views in the order of the region ids. Callers share them and must not
+// change them.
 func (v *views) all() []replica.View {
 	version := v.version.Load()
 	if last := v.sorted.Load(); last != nil && last.version == version {

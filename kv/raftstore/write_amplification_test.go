@@ -1,6 +1,7 @@
 //go:build !race
 
-// Write amplification: the bytes that a store writes to its disks for each byte that its clients write.
+// Write amplification: the bytes that a store writes to its disks for each byte that its clients
+// write.
 //
 //	raft log   segments: each entry once, and the zeros with which new files grow
 //	data       tables, when the memory table is full, and again with each compaction
@@ -72,10 +73,12 @@ func (f *countingFile) WriteAt(p []byte, at int64) (int, error) {
 // SyncData does nothing, because only the bytes matter here.
 func (f *countingFile) SyncData() error { return nil }
 
-// singleStore runs a store whose region has no other replica. It writes as many bytes as each store of a replicated region would.
+// singleStore runs a store whose region has no other replica. It writes as many bytes as each store
+// of a replicated region would.
 func singleStore(t *testing.T, logFS, dataFS vfs.FS) *RaftStore {
 	t.Helper()
-	data, err := pebble.Open(t.TempDir(), pebble.Options{FS: dataFS, Unlogged: true, WriteBuffer: true, SeparateValues: true})
+	data, err := pebble.Open(t.TempDir(),
+		pebble.Options{FS: dataFS, Unlogged: true, WriteBuffer: true, SeparateValues: true})
 	require.NoError(t, err)
 	log, err := segment.Open(t.TempDir(), segment.Options{FS: logFS})
 	require.NoError(t, err)
@@ -83,10 +86,19 @@ func singleStore(t *testing.T, logFS, dataFS vfs.FS) *RaftStore {
 	var network transport.Memory
 	var connection *transport.Transport
 	s, err := Open(Options{
-		ClusterID: clusterID, StoreID: 1, Log: log, Data: data, Snapshots: snapshot.NewMemory(rand.New(rand.NewPCG(1, 1))),
+		ClusterID:    clusterID,
+		StoreID:      1,
+		Log:          log,
+		Data:         data,
+		Snapshots:    snapshot.NewMemory(rand.New(rand.NewPCG(1, 1))),
 		TickInterval: tick / 10,
 		Connect: func(s *RaftStore) Transport {
-			connection = transport.New(transport.Options{ClusterID: clusterID, StoreID: 1, Network: &network, Resolver: &network}, s)
+			connection = transport.New(transport.Options{
+				ClusterID: clusterID,
+				StoreID:   1,
+				Network:   &network,
+				Resolver:  &network,
+			}, s)
 			return connection
 		},
 	})
@@ -104,7 +116,8 @@ func singleStore(t *testing.T, logFS, dataFS vfs.FS) *RaftStore {
 	return s
 }
 
-// putRandomKeys lets clients put random bytes to random keys, and returns how many bytes of keys and values they wrote.
+// putRandomKeys lets clients put random bytes to random keys, and returns how many bytes of keys
+// and values they wrote.
 func putRandomKeys(t *testing.T, s *RaftStore, bytes int64) int64 {
 	t.Helper()
 	const clients, valueBytes = 100, 256
@@ -132,17 +145,24 @@ func putRandomKeys(t *testing.T, s *RaftStore, bytes int64) int64 {
 	return written.Load()
 }
 
-// Random new keys are the worst case: no version is ever dropped, and each table overlaps all others.
+// Random new keys are the worst case: no version is ever dropped, and each table overlaps all
+// others.
 func TestWriteAmplification(t *testing.T) {
 	if testing.Short() {
 		t.Skip("writes many megabytes: make race")
 	}
-	log, data := &countingFS{FS: vfs.Default}, &countingFS{FS: vfs.Default}
+	log := &countingFS{FS: vfs.Default}
+	data := &countingFS{FS: vfs.Default}
 	var clientBytes float64
-	// The end of the subtest closes the store, so the count includes the last flush and the running compactions.
-	t.Run("load", func(t *testing.T) { clientBytes = float64(putRandomKeys(t, singleStore(t, log, data), *mebibytes<<20)) })
-	ofLog, ofData := float64(log.bytes.Load())/clientBytes, float64(data.bytes.Load())/clientBytes
-	t.Logf("%.2f bytes for each byte of the clients: %.2f of the raft log, %.2f of the data", ofLog+ofData, ofLog, ofData)
+	// The end of the subtest closes the store, so the count includes the last flush and the running
+	// compactions.
+	t.Run("load", func(t *testing.T) {
+		clientBytes = float64(putRandomKeys(t, singleStore(t, log, data), *mebibytes<<20))
+	})
+	ofLog := float64(log.bytes.Load()) / clientBytes
+	ofData := float64(data.bytes.Load()) / clientBytes
+	t.Logf("%.2f bytes for each byte of the clients: %.2f of the raft log, %.2f of the data",
+		ofLog+ofData, ofLog, ofData)
 	assert.LessOrEqual(t, ofLog+ofData, 4.0)
 	assert.Greater(t, min(ofLog, ofData), 0.9, "both must hold every byte")
 	assert.Less(t, data.wal.Load(), int64(1<<10), "the data has no write-ahead log")

@@ -18,8 +18,8 @@ type Checksum struct {
 
 var ecma = crc64.MakeTable(crc64.ECMA)
 
-// ChecksumOf adds up all live pairs of the ranges. Expiry times don't count. The ranges must not overlap: a pair that counts
-// twice cancels itself in XOR.
+// ChecksumOf adds up all live pairs of the ranges. Expiry times don't count. The ranges must not
+// overlap: a pair that counts twice cancels itself in XOR.
 // Errors: ErrInvertedRange, ErrKeyTooLarge for any of the ranges; errors from the snapshot.
 func ChecksumOf(snap engine.Snapshot, cf engine.CF, ranges []region.Range, now uint64) (Checksum, error) {
 	var sum Checksum

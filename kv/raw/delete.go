@@ -23,8 +23,8 @@ func BatchDelete(cf engine.CF, keys [][]byte) (*engine.Batch, error) {
 	return batch, nil
 }
 
-// DeleteRange returns the batch that removes every key k with start <= k < end. An empty start is the first key, an empty end
-// is beyond the last. start == end removes nothing.
+// DeleteRange returns the batch that removes every key k with start <= k < end. An empty start is
+// the first key, an empty end is beyond the last. start == end removes nothing.
 // Errors: ErrInvertedRange, ErrKeyTooLarge.
 func DeleteRange(cf engine.CF, start, end []byte) (*engine.Batch, error) {
 	if err := checkRange(start, end); err != nil {

@@ -1,7 +1,9 @@
-// Package raw implements the raw commands: plain keys and values, without transactions and versions.
+// Package raw implements the raw commands: plain keys and values, without transactions and
+// versions.
 //
-// A command is a pure function. A read takes a snapshot and returns a result, a write returns a batch, and compare-and-swap does
-// both. Package server does the rest: requests, latches, the storage, the clock.
+// A command is a pure function. A read takes a snapshot and returns a result, a write returns a
+// batch, and compare-and-swap does both. Package server does the rest: requests, latches, the
+// storage, the clock.
 //
 //	request ──► server ──► Snapshot ──► raw.Get, raw.Scan … ──► response
 //	               │
@@ -12,14 +14,17 @@
 //  1. A command reads one snapshot.
 //  2. A command writes one batch, so its pairs become visible and durable together, or not at all.
 //  3. An empty value is a value. Only a key without a live pair is "not found".
-//  4. A pair with a time to live is live while now is before its expiry. Reads skip expired pairs, even while they are on disk.
+//  4. A pair with a time to live is live while now is before its expiry. Reads skip expired pairs,
+//     even while they are on disk.
 //  5. Results belong to the caller: they don't point into iterators or snapshots.
 //  6. Invalid input is an error, changes nothing, and never causes a panic.
-//  7. A result is complete. If it would be too large, the command fails: clients mistake a short result for the end of the data.
+//  7. A result is complete. If it would be too large, the command fails: clients mistake a short
+//     result for the end of the data.
 //
 // # Time
 //
-// now is in seconds since 1970, UTC. Times to live are in seconds. The server reads its clock once per request.
+// now is in seconds since 1970, UTC. Times to live are in seconds. The server reads its clock once
+// per request.
 //
 // # Example
 //
@@ -29,6 +34,7 @@
 //
 // # What it leaves out
 //
-// The functions don't exclude each other: see CompareAndSwap and DeleteExpired. Raw pairs and transactions don't see each
-// other, but their keys are ordered differently: a cluster whose regions begin at raw keys can't serve transactional clients.
+// The functions don't exclude each other: see CompareAndSwap and DeleteExpired. Raw pairs and
+// transactions don't see each other, but their keys are ordered differently: a cluster whose
+// regions begin at raw keys can't serve transactional clients.
 package raw

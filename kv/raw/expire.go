@@ -1,5 +1,5 @@
-// Removal of expired pairs. Reads never return them, so a sweep can remove them slowly: each step finds some without latches,
-// then latches their keys, reads them again and deletes them.
+// Removal of expired pairs. Reads never return them, so a sweep can remove them slowly: each step
+// finds some without latches, then latches their keys, reads them again and deletes them.
 
 package raw
 
@@ -10,9 +10,9 @@ import (
 	"tinykv/kv/engine"
 )
 
-// FindExpired reads at most limit pairs from start on and returns the keys of the expired ones. next is where to continue, or
-// nil at the end of the column family. The pairs may be written again before the caller deletes them: see DeleteExpired.
-// Errors come from the snapshot.
+// FindExpired reads at most limit pairs from start on and returns the keys of the expired ones.
+// next is where to continue, or nil at the end of the column family. The pairs may be written again
+// before the caller deletes them: see DeleteExpired. Errors come from the snapshot.
 func FindExpired(snap engine.Snapshot, cf engine.CF, start []byte, limit int, now uint64,
 ) (keys [][]byte, next []byte, err error) {
 	it, err := snap.Iterator(cf, engine.IterOptions{Lower: start})
@@ -40,8 +40,9 @@ func FindExpired(snap engine.Snapshot, cf engine.CF, start []byte, limit int, no
 	return keys, nil, nil
 }
 
-// DeleteExpired returns the batch that deletes those keys that have no live pair in this snapshot. The caller must keep other
-// writers away from the keys from before it takes the snapshot until it has written the batch.
+// DeleteExpired returns the batch that deletes those keys that have no live pair in this snapshot.
+// The caller must keep other writers away from the keys from before it takes the snapshot until it
+// has written the batch.
 // Errors: ErrEmptyKey, ErrKeyTooLarge; errors from the snapshot.
 func DeleteExpired(snap engine.Snapshot, cf engine.CF, keys [][]byte, now uint64) (*engine.Batch, error) {
 	batch := &engine.Batch{}

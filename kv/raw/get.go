@@ -14,8 +14,8 @@ type Pair struct {
 	Key, Value []byte
 }
 
-// Get returns the value of key, and whether there is one: an expired pair is not found. An empty value is found, and is
-// []byte{}. The value belongs to the caller.
+// Get returns the value of key, and whether there is one: an expired pair is not found. An empty
+// value is found, and is []byte{}. The value belongs to the caller.
 // Errors: ErrEmptyKey, ErrKeyTooLarge; errors from the snapshot.
 func Get(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (value []byte, found bool, err error) {
 	value, _, found, err = lookup(snap, cf, key, now)

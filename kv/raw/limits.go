@@ -15,33 +15,38 @@ import (
 const (
 	// MaxKeySize is the length of the longest key, in bytes. It is TiKV's default.
 	MaxKeySize = 8 << 10
-	// MaxBoundSize is the length of the longest bound of a range, in bytes. Clients use region boundaries as bounds, and those
-	// can be longer than any raw key: in a cluster for transactions they are encoded.
+	// MaxBoundSize is the length of the longest bound of a range, in bytes. Clients use region
+	// boundaries as bounds, and those can be longer than any raw key: in a cluster for transactions
+	// they are encoded.
 	MaxBoundSize = engine.MaxKeySize
-	// MaxValueSize is the length of the longest value, in bytes. It is below TiKV's default limit of 8 MiB for a raft entry, and
-	// low enough for several values in a batch and in a gRPC message.
+	// MaxValueSize is the length of the longest value, in bytes. It is below TiKV's default limit
+	// of 8 MiB for a raft entry, and low enough for several values in a batch and in a gRPC
+	// message.
 	MaxValueSize = 6 << 20
 	// MaxScanLimit is the largest limit of a scan, in pairs. TiKV's clients keep to the same limit.
 	MaxScanLimit = 10240
 	// MaxResultSize bounds the keys and values that one request returns, in bytes.
 	MaxResultSize = 32 << 20
-	// MaxTTL is the longest time to live, in seconds: 136 years. A larger number is a negative one that has wrapped around, or is in
-	// the wrong unit.
+	// MaxTTL is the longest time to live, in seconds: 136 years. A larger number is a negative one
+	// that has wrapped around, or is in the wrong unit.
 	MaxTTL = math.MaxUint32
 )
 
 // NoTTL is the time to live of a pair that never expires.
 const NoTTL = 0
 
-// Errors of invalid requests. Their texts name the key or number. Return them to the client: a retry can't succeed.
+// Errors of invalid requests. Their texts name the key or number. Return them to the client: a
+// retry can't succeed.
 var (
-	// ErrEmptyKey: the key of a pair is empty. As a bound of a range the empty key is valid, and means "no bound".
+	// ErrEmptyKey: the key of a pair is empty. As a bound of a range the empty key is valid, and
+	// means "no bound".
 	ErrEmptyKey = errors.New("the key is empty")
 	// ErrKeyTooLarge: a key has more than MaxKeySize bytes, or a bound more than MaxBoundSize.
 	ErrKeyTooLarge = errors.New("the key is too large")
 	// ErrValueTooLarge: a value has more than MaxValueSize bytes.
 	ErrValueTooLarge = errors.New("the value is too large")
-	// ErrBadTTL: a time to live is above MaxTTL, or the number of TTLs in a batch is not 0, 1, or the number of pairs.
+	// ErrBadTTL: a time to live is above MaxTTL, or the number of TTLs in a batch is not 0, 1, or
+	// the number of pairs.
 	ErrBadTTL = errors.New("bad time to live")
 	// ErrBadLimit: the limit of a scan is above MaxScanLimit.
 	ErrBadLimit = errors.New("the limit is too large")
@@ -73,8 +78,8 @@ func checkPair(key, value []byte) error {
 	return nil
 }
 
-// checkRange returns an error for bounds that are too long or inverted. An empty bound is no bound. A range with lower == upper
-// is valid and empty.
+// checkRange returns an error for bounds that are too long or inverted. An empty bound is no bound.
+// A range with lower == upper is valid and empty.
 func checkRange(lower, upper []byte) error {
 	for _, bound := range [][]byte{lower, upper} {
 		if len(bound) > MaxBoundSize {

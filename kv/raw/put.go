@@ -8,8 +8,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Put returns the batch that sets key to value, which may be empty. The pair expires ttl seconds after now, or never if ttl is
-// NoTTL.
+// Put returns the batch that sets key to value, which may be empty. The pair expires ttl seconds
+// after now, or never if ttl is NoTTL.
 // Errors: ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge, ErrBadTTL.
 func Put(cf engine.CF, key, value []byte, ttl, now uint64) (*engine.Batch, error) {
 	batch := &engine.Batch{}

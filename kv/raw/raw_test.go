@@ -81,20 +81,24 @@ func TestEmptyValueIsAValue(t *testing.T) {
 
 func TestKeyAndValueSizeLimits(t *testing.T) {
 	s := newStore(t)
-	long, huge := bytes.Repeat([]byte("k"), raw.MaxKeySize), make([]byte, raw.MaxValueSize)
-	s.write(raw.Put(engine.Default, long, huge, math.MaxUint32, now)) // the largest of everything is legal, on every engine
+	long := bytes.Repeat([]byte("k"), raw.MaxKeySize)
+	huge := make([]byte, raw.MaxValueSize)
+	// The largest of everything is legal, on every engine.
+	s.write(raw.Put(engine.Default, long, huge, math.MaxUint32, now))
 	snap := s.snapshot()
 	for name, c := range map[string]struct {
 		err, want error
 	}{
-		"get without key":              {third(raw.Get(snap, engine.Default, nil, now)), raw.ErrEmptyKey},
-		"get with a long key":          {third(raw.Get(snap, engine.Default, append(long, 'k'), now)), raw.ErrKeyTooLarge},
-		"put without key":              {second(raw.Put(engine.Default, nil, nil, 0, now)), raw.ErrEmptyKey},
-		"put of a large value":         {second(raw.Put(engine.Default, long, append(huge, 0), 0, now)), raw.ErrValueTooLarge},
-		"negative time to live":        {second(raw.Put(engine.Default, long, nil, math.MaxUint64, now)), raw.ErrBadTTL},
-		"delete without key":           {second(raw.Delete(engine.Default, nil)), raw.ErrEmptyKey},
-		"inverted range":               {second(raw.DeleteRange(engine.Default, []byte("b"), []byte("a"))), raw.ErrInvertedRange},
-		"long bound":                   {second(raw.DeleteRange(engine.Default, nil, make([]byte, raw.MaxBoundSize+1))), raw.ErrKeyTooLarge},
+		"get without key":       {third(raw.Get(snap, engine.Default, nil, now)), raw.ErrEmptyKey},
+		"get with a long key":   {third(raw.Get(snap, engine.Default, append(long, 'k'), now)), raw.ErrKeyTooLarge},
+		"put without key":       {second(raw.Put(engine.Default, nil, nil, 0, now)), raw.ErrEmptyKey},
+		"put of a large value":  {second(raw.Put(engine.Default, long, append(huge, 0), 0, now)), raw.ErrValueTooLarge},
+		"negative time to live": {second(raw.Put(engine.Default, long, nil, math.MaxUint64, now)), raw.ErrBadTTL},
+		"delete without key":    {second(raw.Delete(engine.Default, nil)), raw.ErrEmptyKey},
+		"inverted range": {second(raw.DeleteRange(engine.Default, []byte("b"), []byte("a"))),
+			raw.ErrInvertedRange},
+		"long bound": {second(raw.DeleteRange(engine.Default, nil, make([]byte, raw.MaxBoundSize+1))),
+			raw.ErrKeyTooLarge},
 		"bound behind the longest key": {second(raw.DeleteRange(engine.Default, nil, append(long, 0))), nil},
 		"two times to live for three": {second(raw.BatchPut(engine.Default, make([]raw.Pair, 3), []uint64{1, 2}, now)),
 			raw.ErrBadTTL},
@@ -221,7 +225,8 @@ func TestSweepDeletesExpiredPairsOnly(t *testing.T) {
 	s.put("k01", "fresh", raw.NoTTL) // rewritten between FindExpired and DeleteExpired
 	batch, err := raw.DeleteExpired(s.snapshot(), engine.Default, expired, later)
 	s.write(batch, err)
-	pairs, err := raw.Scan(s.snapshot(), engine.Default, raw.ScanOptions{Limit: 100}, now) // at now, no pair has expired yet
+	// at now, no pair has expired yet
+	pairs, err := raw.Scan(s.snapshot(), engine.Default, raw.ScanOptions{Limit: 100}, now)
 	require.NoError(t, err)
 	assert.Len(t, pairs, 11)
 	assert.Contains(t, text(pairs), "k01=fresh")
@@ -247,7 +252,8 @@ func TestCompareAndSwap(t *testing.T) {
 			if c.present != nil {
 				s.put("k", *c.present, raw.NoTTL)
 			}
-			c.swap.Key, c.swap.Value = []byte("k"), []byte("swapped")
+			c.swap.Key = []byte("k")
+			c.swap.Value = []byte("swapped")
 			got, batch, err := raw.CompareAndSwap(s.snapshot(), engine.Default, c.swap, now)
 			require.NoError(t, err)
 			require.Equal(t, c.succeed, got.Succeed)
@@ -280,7 +286,8 @@ func TestChecksum(t *testing.T) {
 	table := crc64.MakeTable(crc64.ECMA)
 	var want raw.Checksum
 	for i := range 10 {
-		key, value := fmt.Sprintf("key%d", i), strings.Repeat("v", i)
+		key := fmt.Sprintf("key%d", i)
+		value := strings.Repeat("v", i)
 		s.put(key, value, uint64(i%2)*1000) // the stored expiry doesn't count
 		want.XOR ^= crc64.Checksum([]byte(key+value), table)
 		want.Pairs++
@@ -348,7 +355,8 @@ func TestRandomOperationsMatchModel(t *testing.T) {
 
 func checkScan(t *testing.T, s *store, model map[string]string, seed uint64, step int, random *rand.Rand) {
 	t.Helper()
-	lower, upper := []byte{'a' + byte(random.IntN(3))}, []byte{'c' + byte(random.IntN(4))}
+	lower := []byte{'a' + byte(random.IntN(3))}
+	upper := []byte{'c' + byte(random.IntN(4))}
 	options := raw.ScanOptions{Start: lower, End: upper, Limit: uint32(random.IntN(12)), Reverse: random.IntN(2) == 0}
 	var want []string
 	for k, v := range model {
@@ -364,5 +372,6 @@ func checkScan(t *testing.T, s *store, model map[string]string, seed uint64, ste
 	want = want[:min(len(want), int(options.Limit))]
 	got, err := raw.Scan(s.snapshot(), engine.Default, options, now)
 	require.NoError(t, err, "seed %d, step %d, scan %+v, want %q", seed, step, options, want)
-	require.Equal(t, strings.Join(want, " "), text(got), "seed %d, step %d, scan %+v, want %q", seed, step, options, want)
+	require.Equal(t, strings.Join(want, " "), text(got), "seed %d, step %d, scan %+v, want %q",
+		seed, step, options, want)
 }

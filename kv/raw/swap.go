@@ -12,8 +12,8 @@ import (
 type Swap struct {
 	Key []byte
 
-	// The condition. With ExpectAbsent the key must have no live pair, and Expected is ignored. Otherwise the key must have a
-	// pair whose value equals Expected. An empty value is a value.
+	// The condition. With ExpectAbsent the key must have no live pair, and Expected is ignored.
+	// Otherwise the key must have a pair whose value equals Expected. An empty value is a value.
 	ExpectAbsent bool
 	Expected     []byte
 
@@ -22,8 +22,8 @@ type Swap struct {
 	TTL   uint64 // seconds, or NoTTL
 }
 
-// Swapped is the outcome of a Swap. It has the previous value in any case, so that a caller whose condition failed can retry
-// without another read.
+// Swapped is the outcome of a Swap. It has the previous value in any case, so that a caller whose
+// condition failed can retry without another read.
 type Swapped struct {
 	Succeed  bool
 	Existed  bool   // the key had a pair

@@ -5,7 +5,8 @@
 //	│               │ only if flags has bit 0      │ 1 byte │
 //	└───────────────┴──────────────────────────────┴────────┘
 //
-// The flags are at the end, so that the value is a prefix and needs no copy. The other bits of the flags are reserved.
+// The flags are at the end, so that the value is a prefix and needs no copy. The other bits of the
+// flags are reserved.
 
 package raw
 
@@ -25,7 +26,8 @@ const (
 // noExpiry is the expiry of a pair that never expires.
 const noExpiry = 0
 
-// expiry returns the second at which a pair with this time to live expires, or noExpiry for NoTTL. Error: ErrBadTTL.
+// expiry returns the second at which a pair with this time to live expires, or noExpiry for NoTTL.
+// Error: ErrBadTTL.
 func expiry(ttl, now uint64) (uint64, error) {
 	if ttl == NoTTL {
 		return noExpiry, nil
@@ -50,8 +52,8 @@ func encodeValue(value []byte, expiresAt uint64) []byte {
 	return append(binary.BigEndian.AppendUint64(stored, expiresAt), flagExpires)
 }
 
-// decodeValue returns the value and the expiry of a stored form. The value is a part of stored, not a copy. Error:
-// engine.ErrCorrupt.
+// decodeValue returns the value and the expiry of a stored form. The value is a part of stored, not
+// a copy. Error: engine.ErrCorrupt.
 func decodeValue(stored []byte) (value []byte, expiresAt uint64, err error) {
 	end := len(stored) - flagsSize
 	if end < 0 {

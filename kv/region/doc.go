@@ -1,7 +1,8 @@
-// Package region describes regions as values: range, epoch and peers. A changed region is a new value.
+// Package region describes regions as values: range, epoch and peers. A changed region is a new
+// value.
 //
-// The key space is divided into regions. Each is replicated by its own Raft group, whose members are its peers, at most one per
-// store:
+// The key space is divided into regions. Each is replicated by its own Raft group, whose members
+// are its peers, at most one per store:
 //
 //	keys    ""            "g"            "p"             end
 //	         [  region 1  )[  region 2   )[   region 3   )
@@ -9,8 +10,8 @@
 //	store 2     peer 12                       peer 32
 //	store 3     peer 13        peer 23        peer 33
 //
-// Regions are split and merged, and their peers move between stores. The epoch counts these changes, so that a client with a
-// cached region notices when the region has changed.
+// Regions are split and merged, and their peers move between stores. The epoch counts these
+// changes, so that a client with a cached region notices when the region has changed.
 //
 // Invariants:
 //

@@ -13,14 +13,15 @@ type Epoch struct {
 	Version uint64 // grows with each split or merge
 }
 
-// OlderThan reports whether one of e's numbers is smaller than o's. Information about a region with an older epoch is stale. For
-// two epochs of one region, it never holds in both directions (R1).
+// OlderThan reports whether one of e's numbers is smaller than o's. Information about a region with
+// an older epoch is stale. For two epochs of one region, it never holds in both directions (R1).
 func (e Epoch) OlderThan(o Epoch) bool { return e.ConfVer < o.ConfVer || e.Version < o.Version }
 
 // String returns "2/5" for ConfVer 2 and Version 5.
 func (e Epoch) String() string { return fmt.Sprintf("%d/%d", e.ConfVer, e.Version) }
 
-// Peer is one replica of a region. Its id is never reused, even if the same store gets a peer of the region again.
+// Peer is one replica of a region. Its id is never reused, even if the same store gets a peer of
+// the region again.
 type Peer struct {
 	ID      uint64
 	StoreID uint64
@@ -68,14 +69,16 @@ func (r Range) String() string {
 	return fmt.Sprintf("[%q, %q)", r.Start, r.End)
 }
 
-// Region is a contiguous range of keys and the peers that hold it. Copies share its slices: treat them as immutable.
+// Region is a contiguous range of keys and the peers that hold it. Copies share its slices: treat
+// them as immutable.
 type Region struct {
 	ID    uint64
 	Range Range
 	Epoch Epoch
 	Peers []Peer
 
-	// Merged are the ids of the regions most recently merged into this one, oldest first. Stores need it; others may ignore it.
+	// Merged are the ids of the regions most recently merged into this one, oldest first. Stores
+	// need it; others may ignore it.
 	Merged []uint64
 }
 

@@ -33,7 +33,8 @@ func TestRangeContainsItsStartAndNotItsEnd(t *testing.T) {
 	}
 }
 
-// For every pair of ranges over a few bounds, Overlaps and Intersect agree with Contains for each key.
+// For every pair of ranges over a few bounds, Overlaps and Intersect agree with Contains for each
+// key.
 func TestOverlapAndIntersectionAgreeWithContains(t *testing.T) {
 	bounds := []string{"", "a", "b", "c"}
 	keys := []string{"", "0", "a", "aa", "b", "bb", "c", "cc"}

@@ -22,7 +22,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// brErrorLimit is how many errors of one store BR tolerates in a round (RunLoop in its package backup).
+// brErrorLimit is how many errors of one store BR tolerates in a round (RunLoop in its package
+// backup).
 const brErrorLimit = 10
 
 var errRateLimit = errors.New("rate limits are not supported: leave out --ratelimit")
@@ -56,9 +57,13 @@ func (b backupService) Backup(req *brpb.BackupRequest, stream grpc.ServerStreami
 		if err != nil {
 			continue // BR asks again for what is missing
 		}
-		rc.ResolvedLocks, rc.CommittedLocks = req.GetContext().GetResolvedLocks(), req.GetContext().GetCommittedLocks()
+		rc.ResolvedLocks = req.GetContext().GetResolvedLocks()
+		rc.CommittedLocks = req.GetContext().GetCommittedLocks()
 		for _, w := range wanted {
-			keys := r.Range.Intersect(region.Range{Start: mvcc.NewBound(w.GetStartKey()), End: mvcc.NewBound(w.GetEndKey())})
+			keys := r.Range.Intersect(region.Range{
+				Start: mvcc.NewBound(w.GetStartKey()),
+				End:   mvcc.NewBound(w.GetEndKey()),
+			})
 			if keys.IsEmpty() {
 				continue
 			}
@@ -74,8 +79,9 @@ func (b backupService) Backup(req *brpb.BackupRequest, stream grpc.ServerStreami
 	return nil
 }
 
-// fail ends a backup with an error that a repetition won't cure. BR starts round after round, unless a store reports errors
-// more than brErrorLimit times in one of them. It doesn't show their text, so the store logs it.
+// fail ends a backup with an error that a repetition won't cure. BR starts round after round,
+// unless a store reports errors more than brErrorLimit times in one of them. It doesn't show their
+// text, so the store logs it.
 func (b backupService) fail(stream grpc.ServerStreamingServer[brpb.BackupResponse], e *brpb.Error) error {
 	b.server.log.Warn("a backup of BR has failed", "err", e.GetMsg())
 	for range brErrorLimit + 1 {
@@ -90,7 +96,8 @@ func (b backupService) fail(stream grpc.ServerStreamingServer[brpb.BackupRespons
 func backupDir(backend *brpb.StorageBackend) (string, error) {
 	dir := backend.GetLocal().GetPath()
 	if !filepath.IsAbs(dir) {
-		return "", errors.New("only a directory that BR and all stores share is supported: use --storage local:///an/absolute/path")
+		return "", errors.New("only a directory that BR and all stores share is supported: " +
+			"use --storage local:///an/absolute/path")
 	}
 	return dir, nil
 }
@@ -110,7 +117,9 @@ func checkBackup(req *brpb.BackupRequest) error {
 }
 
 // save writes the pairs at ts of a range of encoded keys into a file in dir.
-func (b backupService) save(ctx context.Context, rc *kvrpcpb.Context, keys region.Range, ts uint64, dir string) *brpb.BackupResponse {
+func (b backupService) save(
+	ctx context.Context, rc *kvrpcpb.Context, keys region.Range, ts uint64, dir string,
+) *brpb.BackupResponse {
 	res := &brpb.BackupResponse{}
 	read := readOptions(rc, ts)
 	err := b.server.query(ctx, rc, txn.Reading(ts), span{}, func(snap engine.Snapshot) (err error) {
@@ -120,13 +129,25 @@ func (b backupService) save(ctx context.Context, rc *kvrpcpb.Context, keys regio
 		if res.EndKey, err = userBound(keys.End); err != nil {
 			return err
 		}
-		// Only the same pairs get the same name, so a repeated request may replace the file. BR looks for "write" in the name.
-		name := fmt.Sprintf("%d_%.12x_%d_write.data", rc.GetRegionId(), sha256.Sum256(fmt.Appendf(nil, "%x-%x", keys.Start, keys.End)), ts)
-		sum, err := writeDataFile(dir, name, func(w *backup.Writer) error { return export(snap, res.StartKey, res.EndKey, read, w) })
+		// Only the same pairs get the same name, so a repeated request may replace the file. BR
+		// looks for "write" in the name.
+		name := fmt.Sprintf("%d_%.12x_%d_write.data",
+			rc.GetRegionId(), sha256.Sum256(fmt.Appendf(nil, "%x-%x", keys.Start, keys.End)), ts)
+		sum, err := writeDataFile(dir, name, func(w *backup.Writer) error {
+			return export(snap, res.StartKey, res.EndKey, read, w)
+		})
 		if err == nil && sum.Pairs > 0 {
 			res.Files = []*brpb.File{{
-				Name: name, Sha256: sum.SHA256, Size: sum.Size, Cf: "write", StartKey: res.StartKey, EndKey: res.EndKey, EndVersion: ts,
-				Crc64Xor: sum.XOR, TotalKvs: sum.Pairs, TotalBytes: sum.Bytes,
+				Name:       name,
+				Sha256:     sum.SHA256,
+				Size:       sum.Size,
+				Cf:         "write",
+				StartKey:   res.StartKey,
+				EndKey:     res.EndKey,
+				EndVersion: ts,
+				Crc64Xor:   sum.XOR,
+				TotalKvs:   sum.Pairs,
+				TotalBytes: sum.Bytes,
 			}}
 		}
 		return err
@@ -150,8 +171,8 @@ func userBound(bound mvcc.Key) ([]byte, error) {
 	return bound.User()
 }
 
-// export writes the pairs that a read finds in a range. They count as committed at its timestamp. Errors: txn.KeyIsLockedError, or an
-// error from the snapshot or w.
+// export writes the pairs that a read finds in a range. They count as committed at its timestamp.
+// Errors: txn.KeyIsLockedError, or an error from the snapshot or w.
 func export(snap engine.Snapshot, start, end []byte, read txn.Read, w *backup.Writer) (err error) {
 	it, err := txn.NewIterator(snap, txn.ScanOptions{Start: start, End: end}, read)
 	if err != nil {
@@ -169,7 +190,8 @@ func export(snap engine.Snapshot, start, end []byte, read txn.Read, w *backup.Wr
 	return nil
 }
 
-// writeDataFile makes a file durable under its name once it is complete. It keeps no file without pairs.
+// writeDataFile makes a file durable under its name once it is complete. It keeps no file without
+// pairs.
 func writeDataFile(dir, name string, fill func(*backup.Writer) error) (sum backup.Summary, err error) {
 	file, err := os.CreateTemp(dir, name+".*.tmp")
 	if err != nil {

@@ -4,8 +4,9 @@
 //	                       │            (at most streamRequests)            │
 //	                       └── takes no frame while that many run           └── all that are ready go into one frame
 //
-// The client needs no limit of its own. While streamRequests are in progress the loop waits, then the receiver, then gRPC's flow
-// control, and then the client. If the client reads no responses, the sender waits, then the requests, and then the loop.
+// The client needs no limit of its own. While streamRequests are in progress the loop waits, then
+// the receiver, then gRPC's flow control, and then the client. If the client reads no responses,
+// the sender waits, then the requests, and then the loop.
 
 package server
 
@@ -28,7 +29,8 @@ import (
 const (
 	// streamRequests bounds the requests of one stream that run at once.
 	streamRequests = 1024
-	// frameResponses bounds the responses in a frame: as many as a client puts into a frame of requests.
+	// frameResponses bounds the responses in a frame: as many as a client puts into a frame of
+	// requests.
 	frameResponses = 128
 	// frameBytes is the size at which a frame is sent without more responses.
 	frameBytes = 1 << 20
@@ -39,9 +41,10 @@ type (
 	batchFrame  = tikvpb.BatchCommandsRequest
 )
 
-// BatchCommands sends one response for each request of each frame, with the request's id, as soon as it is ready and in any
-// order. It returns nil after the client has closed its side and has all responses; Unavailable when the store stops, after it
-// has sent the responses to all received requests; InvalidArgument for a frame without an id for each request.
+// BatchCommands sends one response for each request of each frame, with the request's id, as soon
+// as it is ready and in any order. It returns nil after the client has closed its side and has all
+// responses; Unavailable when the store stops, after it has sent the responses to all received
+// requests; InvalidArgument for a frame without an id for each request.
 func (s *Server) BatchCommands(stream batchStream) error {
 	b := &batchSession{
 		server:    s,
@@ -108,9 +111,11 @@ func (b *batchSession) receive() error {
 	}
 }
 
-// frames receives in a goroutine, because only the end of the stream interrupts Recv. The stream ends when BatchCommands returns.
+// frames receives in a goroutine, because only the end of the stream interrupts Recv. The stream
+// ends when BatchCommands returns.
 func (b *batchSession) frames() (<-chan *batchFrame, <-chan error) {
-	frames, failed := make(chan *batchFrame), make(chan error, 1)
+	frames := make(chan *batchFrame)
+	failed := make(chan error, 1)
 	go func() {
 		for {
 			frame, err := b.stream.Recv()
@@ -129,7 +134,8 @@ func (b *batchSession) frames() (<-chan *batchFrame, <-chan error) {
 	return frames, failed
 }
 
-// start runs each request of the frame in its own worker, so that a slow request doesn't delay the others.
+// start runs each request of the frame in its own worker, so that a slow request doesn't delay the
+// others.
 func (b *batchSession) start(frame *batchFrame) error {
 	if len(frame.GetRequests()) != len(frame.GetRequestIds()) {
 		return status.Errorf(codes.InvalidArgument, "a frame of %d requests has %d ids",
@@ -154,8 +160,8 @@ func (b *batchSession) start(frame *batchFrame) error {
 	return nil
 }
 
-// assign gives a request to an idle worker, or to a new one. The first callWorkers workers stay until the stream ends, because
-// the stack of a new goroutine must grow first.
+// assign gives a request to an idle worker, or to a new one. The first callWorkers workers stay
+// until the stream ends, because the stack of a new goroutine must grow first.
 func (b *batchSession) assign(p pendingRequest) {
 	select {
 	case b.requests <- p:
@@ -182,8 +188,9 @@ func (b *batchSession) run(p pendingRequest) {
 	b.responses <- pendingResponse{p.id, resp, held}
 }
 
-// sharedLimit is one timer for consecutive requests of a frame that have the same execution limit. Usually that is the whole frame.
-// In a profile of puts, a timer and a growing stack (see assign) for each request were a tenth of the leader's work.
+// sharedLimit is one timer for consecutive requests of a frame that have the same execution limit.
+// Usually that is the whole frame. In a profile of puts, a timer and a growing stack (see assign)
+// for each request were a tenth of the leader's work.
 type sharedLimit struct {
 	millis uint64
 	ctx    context.Context
@@ -210,12 +217,14 @@ func (l *sharedLimit) release() {
 	}
 }
 
-// send sends responses until there are no more. When the stream is broken it discards them, so that no request waits for it.
+// send sends responses until there are no more. When the stream is broken it discards them, so that
+// no request waits for it.
 func (b *batchSession) send() {
 	broken := false
 	for first := range b.responses {
 		if len(b.inFlight) > 1 {
-			// Requests that end at the same time should share a frame. With 100 clients on two cores, that gives 25 % more gets.
+			// Requests that end at the same time should share a frame. With 100 clients on two
+			// cores, that gives 25 % more gets.
 			runtime.Gosched()
 		}
 		frame, held := b.gather(first)
@@ -231,8 +240,8 @@ func (b *batchSession) send() {
 	}
 }
 
-// gather builds a frame from first and all other responses that are ready. It never waits: while a frame is being sent, the responses
-// for the next one gather by themselves.
+// gather builds a frame from first and all other responses that are ready. It never waits: while a
+// frame is being sent, the responses for the next one gather by themselves.
 func (b *batchSession) gather(first pendingResponse) (frame *tikvpb.BatchCommandsResponse, held []*reservation) {
 	frame = &tikvpb.BatchCommandsResponse{}
 	size := 0

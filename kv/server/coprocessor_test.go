@@ -1,4 +1,5 @@
-// The coprocessor's call: how pages, locks and errors reach the client. Package coprocessor tests what it computes.
+// The coprocessor's call: how pages, locks and errors reach the client. Package coprocessor tests
+// what it computes.
 
 package server
 
@@ -28,7 +29,8 @@ func storageWithRows(t *testing.T) engineStorage {
 	storage, _ := newEngineStorage(t)
 	var b engine.Batch
 	for id := range byte(100) {
-		mvcc.PutWrite(&b, mvcc.NewKey(rowKey(id)), 11, mvcc.Write{Kind: mvcc.KindPut, StartTS: 10, ShortValue: []byte{0}})
+		mvcc.PutWrite(&b, mvcc.NewKey(rowKey(id)),
+			11, mvcc.Write{Kind: mvcc.KindPut, StartTS: 10, ShortValue: []byte{0}})
 	}
 	mvcc.PutLock(&b, mvcc.NewKey(rowKey(100)), mvcc.Lock{Kind: mvcc.KindDelete, Primary: rowKey(100), StartTS: 30})
 	require.NoError(t, storage.Engine.Write(&b, engine.Synced))
@@ -42,7 +44,10 @@ func scanOfRows(t *testing.T, datum []byte, descending bool) *coprocessorpb.Requ
 	}})
 	require.NoError(t, err)
 	return &coprocessorpb.Request{
-		Tp: coprocessor.Select, Data: plan, StartTs: 20, Ranges: []*coprocessorpb.KeyRange{{Start: rowKey(0), End: rowKey(200)}},
+		Tp:      coprocessor.Select,
+		Data:    plan,
+		StartTs: 20,
+		Ranges:  []*coprocessorpb.KeyRange{{Start: rowKey(0), End: rowKey(200)}},
 	}
 }
 
@@ -90,7 +95,8 @@ func TestCoprocessorReportsLocksAndErrorsInTheirFields(t *testing.T) {
 
 func TestCoprocessorReturnsALargeResultAtOnceWithoutPages(t *testing.T) {
 	mebibyte := append([]byte{2, 0x80, 0x80, 0x80, 1}, make([]byte, 1<<20)...) // a string with its length
-	req, srv := scanOfRows(t, mebibyte, false), newTestServer(t, storageWithRows(t), Options{})
+	req := scanOfRows(t, mebibyte, false)
+	srv := newTestServer(t, storageWithRows(t), Options{})
 	req.Ranges[0].End = rowKey(maxMessageSize>>20 + 1)
 	resp, err := srv.kv.Coprocessor(srv.ctx(), req, grpc.MaxCallRecvMsgSize(maxSendSize))
 	require.NoError(t, err)

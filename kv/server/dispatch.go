@@ -21,8 +21,8 @@ type (
 	batchResponse = tikvpb.BatchCommandsResponse_Response
 )
 
-// dispatch runs one request of a frame. The response has the type that belongs to the request. The reservation is that of
-// serve. The error of a failed request is in the response.
+// dispatch runs one request of a frame. The response has the type that belongs to the request. The
+// reservation is that of serve. The error of a failed request is in the response.
 func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, *reservation) {
 	resp := &batchResponse{}
 	if c.field == nil {
@@ -47,9 +47,10 @@ var leftOut = map[protowire.Number]string{
 	37: "Flush (pipelined transactions)", 38: "BufferBatchGet (pipelined transactions)", 40: "BroadcastTxnStatus",
 }
 
-// refuseUnknown returns the response to a command that tikvpb doesn't have. TiKV's client would retry after an empty response as
-// after a network fault. But a response has the field number of its request, and begins with a region error. So it gets the one
-// region error that no client retries.
+// refuseUnknown returns the response to a command that tikvpb doesn't have. TiKV's client would
+// retry after an empty response as after a network fault. But a response has the field number of
+// its request, and begins with a region error. So it gets the one region error that no client
+// retries.
 func refuseUnknown(req *batchRequest) *batchResponse {
 	resp := &batchResponse{}
 	number, _, n := protowire.ConsumeTag(req.ProtoReflect().GetUnknown())
@@ -57,8 +58,11 @@ func refuseUnknown(req *batchRequest) *batchResponse {
 		return resp
 	}
 	text := fmt.Sprintf("this store doesn't implement the command %s", cmp.Or(leftOut[number], fmt.Sprint(number)))
-	refusal, _ := proto.Marshal(&kvrpcpb.GetResponse{RegionError: &errorpb.Error{Message: text, RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{}}})
-	resp.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), refusal))
+	refusal, _ := proto.Marshal(&kvrpcpb.GetResponse{
+		RegionError: &errorpb.Error{Message: text, RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{}},
+	})
+	resp.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType),
+		refusal))
 	return resp
 }
 
@@ -67,7 +71,8 @@ var (
 	responseFields = (&batchResponse{}).ProtoReflect().Descriptor().Fields()
 )
 
-// frameCommand is a request of a frame, with the field that it has set and the value of that field. Both are nil for an unknown command.
+// frameCommand is a request of a frame, with the field that it has set and the value of that field.
+// Both are nil for an unknown command.
 type frameCommand struct {
 	request *batchRequest
 	field   protoreflect.FieldDescriptor
@@ -83,7 +88,8 @@ func commandOf(req *batchRequest) frameCommand {
 	return frameCommand{req, field, m.Get(field).Message().Interface()}
 }
 
-// route calls the handler of the request's command. Errors: errUnimplemented, errors from the handler.
+// route calls the handler of the request's command. Errors: errUnimplemented, errors from the
+// handler.
 func (s *Server) route(ctx context.Context, req *batchRequest) (proto.Message, error) {
 	switch cmd := req.GetCmd().(type) {
 	case *tikvpb.BatchCommandsRequest_Request_RawGet:

@@ -1,34 +1,41 @@
-// Package server speaks TiKV's protocol: it takes requests over gRPC, reads or writes a Storage, and answers. Packages raw and
-// txn decide what the commands do.
+// Package server speaks TiKV's protocol: it takes requests over gRPC, reads or writes a Storage,
+// and answers. Packages raw and txn decide what the commands do.
 //
 //	unary call ─────────────────────┐
-//	                                ├─► serve ─► handler ─► read ─────────────► Storage.Snapshot ─► raw.Get, Scan … ─► response
+//	                                ├─► serve ─► handler ─► read ─────────────► Storage.Snapshot ─► raw.Get, Scan … ─►
+//	                                response
 //	BatchCommands ─► request of a ──┘  (limits,          ├► write ────────────► raw.Put … ─► latches ─► Storage.Write ─► response
 //	  (a stream)     frame              errors)          ├► readModifyWrite ──► latches ─► Snapshot ─► raw.CompareAndSwap ─► Write
-//	                                                     ├► query ────────────► fast commits ─► Snapshot ─► txn.Scan … ─► response
-//	                                                     └► execute ──────────► latches ─► Snapshot ─► txn.Prewrite … ─────► Write
+//	                                                     ├► query ────────────► fast commits ─► Snapshot ─► txn.Scan …
+//	                                                     ─► response └► execute ──────────► latches ─► Snapshot ─►
+//	                                                     txn.Prewrite … ─────► Write
 //
-// A handler is a method with the name of its call in tikvpb.Tikv. Begin reading with raw_read.go, then execute.go.
-// For transactions, txn_execute.go has the steps of every write and of every read.
-// import.go and backup.go have two more services, for TiDB's tools. Their calls write or read many batches, and translate their own errors.
+// A handler is a method with the name of its call in tikvpb.Tikv. Begin reading with raw_read.go,
+// then execute.go. For transactions, txn_execute.go has the steps of every write and of every read.
+// import.go and backup.go have two more services, for TiDB's tools. Their calls write or read many
+// batches, and translate their own errors.
 //
 // # Invariants
 //
-//  1. An acknowledged write is durable. A write that failed has not happened, unless its error says that it is undetermined.
+//  1. An acknowledged write is durable. A write that failed has not happened, unless its error says
+//     that it is undetermined.
 //  2. A request reads one snapshot and writes one batch.
-//  3. No other request writes the keys of a compare-and-swap or of a transaction's command between its read and its write:
-//     latches exclude requests to this process, and the term of the snapshot excludes requests to other leaders.
-//  4. Each request of a BatchCommands frame is answered once, under its id, by a response of its own type, unless the stream
-//     ends.
+//  3. No other request writes the keys of a compare-and-swap or of a transaction's command between
+//     its read and its write: latches exclude requests to this process, and the term of the
+//     snapshot excludes requests to other leaders.
+//  4. Each request of a BatchCommands frame is answered once, under its id, by a response of its
+//     own type, unless the stream ends.
 //  5. All errors are translated in errors.go.
 //  6. No request makes a handler panic. A panic is a broken invariant: it ends the process.
-//  7. Requests in progress, messages, and the memory for responses are bounded. Only large reads wait for memory, and
-//     they don't run twice.
+//  7. Requests in progress, messages, and the memory for responses are bounded. Only large reads
+//     wait for memory, and they don't run twice.
 //  8. A request that waits for the lock of a transaction holds no latch, and its wait is bounded.
 //
 // # What it leaves out
 //
-// Pipelined transactions and shared locks, which are refused by name, and sampling scans. Only leaders serve stale reads.
+// Pipelined transactions and shared locks, which are refused by name, and sampling scans. Only
+// leaders serve stale reads.
 //
-// Users and permissions. With TLS (package security), every client with a valid certificate may do everything.
+// Users and permissions. With TLS (package security), every client with a valid certificate may do
+// everything.
 package server

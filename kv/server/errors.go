@@ -9,8 +9,8 @@
 //	all others                                   error, a text                    reports it: the request is invalid, or the disk failed
 //	a gRPC status, the end of the context        no response but a gRPC status    has left already, or reports it
 //
-// Inside a BatchCommands frame a status would end the stream and the other requests with it, so there the error is returned as
-// text, too.
+// Inside a BatchCommands frame a status would end the stream and the other requests with it, so
+// there the error is returned as text, too.
 
 package server
 
@@ -33,13 +33,15 @@ import (
 )
 
 var (
-	// errDeadlineExceeded ends a request that took longer than its client allows. TiKV's client recognizes this text.
+	// errDeadlineExceeded ends a request that took longer than its client allows. TiKV's client
+	// recognizes this text.
 	errDeadlineExceeded = &region.BusyError{Reason: "deadline is exceeded"}
 	// errTooManyRequests refuses a request because of Options.MaxRequests.
 	errTooManyRequests = &region.BusyError{Reason: "too many requests in progress"}
 	// errRawOnly refuses transactions because of Options.RawOnly.
-	errRawOnly = errors.New(`this cluster has no transactions: it was created with "--api raw", and its regions begin at keys that ` +
-		"transactional clients can't decode; create a cluster without that flag")
+	errRawOnly = errors.New(
+		`this cluster has no transactions: it was created with "--api raw", and its regions begin at keys that ` +
+			"transactional clients can't decode; create a cluster without that flag")
 	// errUnimplemented is the error of a command that this server doesn't implement.
 	errUnimplemented = status.Error(codes.Unimplemented, "this store does not know this call yet: Unimplemented")
 )
@@ -55,7 +57,8 @@ func toStatus(err error) error {
 	return nil
 }
 
-// regionError returns the region error for err, or nil if it is of another kind. req is the request that failed.
+// regionError returns the region error for err, or nil if it is of another kind. req is the request
+// that failed.
 func regionError(err error, req any) *errorpb.Error {
 	e := &errorpb.Error{Message: err.Error()}
 	var (
@@ -118,7 +121,8 @@ func sizeOf(req any) uint64 {
 	return uint64(proto.Size(m))
 }
 
-// setError puts an error into an empty response. Each type of response has its own fields for errors.
+// setError puts an error into an empty response. Each type of response has its own fields for
+// errors.
 func setError(resp protoreflect.Message, err error, req any) {
 	addTxnError(resp, err, req)
 	if e := regionError(err, req); e != nil && setRegionError(resp, e) {
@@ -145,8 +149,9 @@ func setError(resp protoreflect.Message, err error, req any) {
 	inField = setText(resp, "errors", text, key) || inField
 	addPairError(resp, key)
 	if !inField {
-		// The response consists of pairs. TiKV's Go client doesn't look for errors in pairs and would return an empty pair. So
-		// the text is also in the one region error that no client retries.
+		// The response consists of pairs. TiKV's Go client doesn't look for errors in pairs and
+		// would return an empty pair. So the text is also in the one region error that no client
+		// retries.
 		e := &errorpb.Error{Message: text, RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{}}
 		if errors.Is(err, raw.ErrResultTooLarge) {
 			e.RaftEntryTooLarge.EntrySize = raw.MaxResultSize // our client then requests fewer pairs
@@ -164,7 +169,8 @@ func setRegionError(resp protoreflect.Message, e *errorpb.Error) bool {
 	return true
 }
 
-// setText puts an error into the field of this name: as text, as a key error, or as a list of these.
+// setText puts an error into the field of this name: as text, as a key error, or as a list of
+// these.
 func setText(resp protoreflect.Message, name protoreflect.Name, text string, key *kvrpcpb.KeyError) bool {
 	field := resp.Descriptor().Fields().ByName(name)
 	if field == nil {

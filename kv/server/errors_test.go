@@ -22,7 +22,11 @@ import (
 )
 
 func TestRegionErrors(t *testing.T) {
-	current := region.Region{ID: 4, Epoch: region.Epoch{ConfVer: 1, Version: 2}, Peers: []region.Peer{{ID: 5, StoreID: 1}}}
+	current := region.Region{
+		ID:    4,
+		Epoch: region.Epoch{ConfVer: 1, Version: 2},
+		Peers: []region.Peer{{ID: 5, StoreID: 1}},
+	}
 	for _, c := range []struct {
 		err  error
 		want *errorpb.Error
@@ -33,7 +37,9 @@ func TestRegionErrors(t *testing.T) {
 			&errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 9, Leader: &metapb.Peer{Id: 3, StoreId: 2}}}},
 		{&region.EpochNotMatchError{Current: []region.Region{current}},
 			&errorpb.Error{EpochNotMatch: &errorpb.EpochNotMatch{CurrentRegions: []*metapb.Region{{
-				Id: 4, RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 2}, Peers: []*metapb.Peer{{Id: 5, StoreId: 1}},
+				Id:          4,
+				RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 2},
+				Peers:       []*metapb.Peer{{Id: 5, StoreId: 1}},
 			}}}}},
 		{&region.MissingEpochError{RegionID: 9}, &errorpb.Error{}},
 		{&region.StoreNotMatchError{Requested: 1, Actual: 2},
@@ -41,7 +47,9 @@ func TestRegionErrors(t *testing.T) {
 		{&region.PeerNotMatchError{Requested: 1, Actual: 2},
 			&errorpb.Error{MismatchPeerId: &errorpb.MismatchPeerId{RequestPeerId: 1, StorePeerId: 2}}},
 		{&region.KeyNotInRegionError{Key: []byte("k"), RegionID: 7, Range: region.Range{End: []byte("e")}},
-			&errorpb.Error{KeyNotInRegion: &errorpb.KeyNotInRegion{Key: []byte("k"), RegionId: 7, EndKey: []byte("e")}}},
+			&errorpb.Error{
+				KeyNotInRegion: &errorpb.KeyNotInRegion{Key: []byte("k"), RegionId: 7, EndKey: []byte("e")},
+			}},
 		{&region.BusyError{Reason: "r", Backoff: time.Second},
 			&errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{Reason: "r", BackoffMs: 1000}}},
 		{&region.StaleCommandError{}, &errorpb.Error{StaleCommand: &errorpb.StaleCommand{}}},
@@ -54,7 +62,8 @@ func TestRegionErrors(t *testing.T) {
 		assert.Equal(t, c.want.String(), got.String())
 	}
 	for _, err := range []error{
-		raw.ErrEmptyKey, engine.ErrUnknownCF, engine.ErrFailed, engine.ErrCorrupt, &region.UndeterminedError{}, &region.APIVersionError{},
+		raw.ErrEmptyKey, engine.ErrUnknownCF, engine.ErrFailed, engine.ErrCorrupt, &region.UndeterminedError{},
+		&region.APIVersionError{},
 	} {
 		assert.Nil(t, regionError(err, nil), "%v", err)
 	}
@@ -173,7 +182,8 @@ func TestBatchTooLargeIsRaftEntryTooLarge(t *testing.T) {
 func TestDeleteRangeTooLargeIsAnErrorText(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, limitedStorage{storage, 0}, Options{})
-	got, err := srv.kv.RawDeleteRange(srv.ctx(), &kvrpcpb.RawDeleteRangeRequest{StartKey: []byte("a"), EndKey: []byte("b")})
+	got, err := srv.kv.RawDeleteRange(srv.ctx(),
+		&kvrpcpb.RawDeleteRangeRequest{StartKey: []byte("a"), EndKey: []byte("b")})
 	require.NoError(t, err)
 	assert.Nil(t, got.GetRegionError())
 	assert.Contains(t, got.GetError(), "the limit is 0")

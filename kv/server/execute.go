@@ -17,7 +17,8 @@ type reader func(snap engine.Snapshot, cf engine.CF) error
 // A writer returns what to write.
 type writer func(cf engine.CF) (*engine.Batch, error)
 
-// An evaluator reads from a snapshot and returns the batch to write. A nil or empty batch writes nothing.
+// An evaluator reads from a snapshot and returns the batch to write. A nil or empty batch writes
+// nothing.
 type evaluator func(snap engine.Snapshot, cf engine.CF) (*engine.Batch, error)
 
 // read calls f on one snapshot of s.storage. f also gets the column family that cfName names
@@ -78,7 +79,9 @@ func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, 
 //
 // readModifyWrite returns engine.ErrUnknownCF for an unknown cfName, and any error of f, of ctx or
 // of the storage.
-func (s *Server) readModifyWrite(ctx context.Context, rc *kvrpcpb.Context, cfName string, keys [][]byte, f evaluator) error {
+func (s *Server) readModifyWrite(
+	ctx context.Context, rc *kvrpcpb.Context, cfName string, keys [][]byte, f evaluator,
+) error {
 	cf, err := engine.ParseCF(cfName)
 	if err != nil {
 		return err
@@ -95,8 +98,9 @@ func (s *Server) readModifyWrite(ctx context.Context, rc *kvrpcpb.Context, cfNam
 	return s.storage.Write(ctx, rc, batch)
 }
 
-// evaluate runs f on a snapshot and closes it. The context that it returns is rc, bound to the term of the snapshot: latches are
-// in the memory of this process, so the result of f is valid only while this peer leads.
+// evaluate runs f on a snapshot and closes it. The context that it returns is rc, bound to the term
+// of the snapshot: latches are in the memory of this process, so the result of f is valid only
+// while this peer leads.
 func (s *Server) evaluate(
 	ctx context.Context, rc *kvrpcpb.Context, cf engine.CF, f evaluator,
 ) (*engine.Batch, *kvrpcpb.Context, error) {

@@ -40,7 +40,11 @@ func TestScanWaitsOnlyForFastCommitsInItsRange(t *testing.T) {
 				begun := time.Now()
 				_, err := s.KvScan(context.Background(), &kvrpcpb.ScanRequest{
 					Context:  &kvrpcpb.Context{RegionId: test.region},
-					StartKey: []byte(test.start), EndKey: []byte(test.end), Reverse: test.reverse, Version: 10, Limit: 1,
+					StartKey: []byte(test.start),
+					EndKey:   []byte(test.end),
+					Reverse:  test.reverse,
+					Version:  10,
+					Limit:    1,
 				})
 				require.NoError(t, err)
 				assert.Equal(t, test.waits, time.Since(begun) > 0, "the scan waits for the commit of m")
@@ -51,6 +55,7 @@ func TestScanWaitsOnlyForFastCommitsInItsRange(t *testing.T) {
 
 func TestSpanOfRangesContainsThemAll(t *testing.T) {
 	between := func(start, end string) region.Range { return region.Range{Start: []byte(start), End: []byte(end)} }
-	assert.Equal(t, between("a", "g"), spanOf([]region.Range{between("c", "d"), between("f", "g"), between("a", "b")}).bounds)
+	assert.Equal(t, between("a", "g"),
+		spanOf([]region.Range{between("c", "d"), between("f", "g"), between("a", "b")}).bounds)
 	assert.Equal(t, between("a", ""), spanOf([]region.Range{between("c", ""), between("a", "b")}).bounds)
 }

@@ -11,15 +11,18 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// gcPause is the time between two batches of a collection. It leaves most of a processor to requests.
+// gcPause is the time between two batches of a collection. It leaves most of a processor to
+// requests.
 const gcPause = 10 * time.Millisecond
 
-// SetSafePoint tells the server that versions replaced at or before a timestamp may be deleted. From then on it refuses reads below
-// it, and transactions that began at or below it can't lock keys. A lower safe point than before has no effect.
+// SetSafePoint tells the server that versions replaced at or before a timestamp may be deleted.
+// From then on it refuses reads below it, and transactions that began at or below it can't lock
+// keys. A lower safe point than before has no effect.
 func (s *Server) SetSafePoint(at uint64) { s.timestamps.SetSafePoint(at) }
 
-// KvGC removes the versions of a region that no reader at or above the safe point sees. All locks up to there must have been
-// resolved. A safe point of the future is refused: it would stay in the data, and no transaction could begin below it.
+// KvGC removes the versions of a region that no reader at or above the safe point sees. All locks
+// up to there must have been resolved. A safe point of the future is refused: it would stay in the
+// data, and no transaction could begin below it.
 func (s *Server) KvGC(ctx context.Context, req *kvrpcpb.GCRequest) (*kvrpcpb.GCResponse, error) {
 	if err := s.checkAllocated(ctx, req.GetSafePoint()); err != nil {
 		return nil, err

@@ -27,7 +27,8 @@ func (srv *testServer) get(ts uint64, key string) *kvrpcpb.GetResponse {
 	return resp
 }
 
-// twoVersions returns a server on which key a was committed at 15 by transaction 10, and at 25 by transaction 20.
+// twoVersions returns a server on which key a was committed at 15 by transaction 10, and at 25 by
+// transaction 20.
 func twoVersions(t *testing.T) (*testServer, engineStorage) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -55,7 +56,8 @@ func TestSafePointNeverGoesBack(t *testing.T) {
 	assert.Contains(t, srv.get(29, "a").GetError().GetAbort(), tooOld)
 }
 
-// The second server is this store after a restart, or another replica. The scheduler has told it nothing.
+// The second server is this store after a restart, or another replica. The scheduler has told it
+// nothing.
 func TestServerFindsTheSafePointInCollectedData(t *testing.T) {
 	first, storage := twoVersions(t)
 	first.collect(30)
@@ -70,7 +72,8 @@ func TestServerFindsTheSafePointInCollectedData(t *testing.T) {
 	assert.Equal(t, "v", string(srv.get(30, "a").GetValue()))
 }
 
-// The safe point in the data never goes back, and snapshots spread it. Such a request would end all transactions for good.
+// The safe point in the data never goes back, and snapshots spread it. Such a request would end all
+// transactions for good.
 func TestSafePointOfTheFutureIsRefused(t *testing.T) {
 	_, storage := twoVersions(t)
 	srv, _ := fastServer(t, storage)
@@ -85,11 +88,15 @@ func TestSafePointOfTheFutureIsRefused(t *testing.T) {
 func TestTransactionAtTheSafePointCannotLock(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
-	_, err := srv.kv.KvBatchRollback(srv.ctx(), &kvrpcpb.BatchRollbackRequest{StartVersion: 10, Keys: [][]byte{[]byte("a")}})
+	_, err := srv.kv.KvBatchRollback(srv.ctx(),
+		&kvrpcpb.BatchRollbackRequest{StartVersion: 10, Keys: [][]byte{[]byte("a")}})
 	require.NoError(t, err)
 	srv.server.SetSafePoint(10)
 	srv.collect(10)
-	for _, errs := range [][]*kvrpcpb.KeyError{srv.prewrite(10, "a").GetErrors(), (<-srv.lock(srv.ctx(), 10, "a", -1)).GetErrors()} {
+	for _, errs := range [][]*kvrpcpb.KeyError{
+		srv.prewrite(10, "a").GetErrors(),
+		(<-srv.lock(srv.ctx(), 10, "a", -1)).GetErrors(),
+	} {
 		require.Len(t, errs, 1)
 		assert.Contains(t, errs[0].GetAbort(), tooOld)
 	}

@@ -21,7 +21,8 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// testTimeout limits every wait of a test. It only ends deadlocks: a busy machine must not fail a test.
+// testTimeout limits every wait of a test. It only ends deadlocks: a busy machine must not fail a
+// test.
 const testTimeout = 2 * time.Minute
 
 // engineStorage is a Storage without replication.

@@ -1,11 +1,13 @@
 // The import service, for Lightning, IMPORT INTO, ADD INDEX and the restore of BR.
 //
 //	Write     pairs ──► a file without a name, on the leader ──┐
-//	                                                           ├─► staged, by uuid ──► MultiIngest ──► txn.Import ──► Storage.Write
+//	                                                           ├─► staged, by uuid ──► MultiIngest ──► txn.Import ──►
+//	                                                           Storage.Write
 //	Download  a file of a backup, checked and left in place ───┘                                       (1 MiB at a time)
 //
-// TiKV stages a file on each replica and links it into the engine. We write through the log, so only the leader needs the pairs, and an
-// import is not atomic. That is safe because it can be repeated: after any error, clients stage all pairs again, with the same timestamps.
+// TiKV stages a file on each replica and links it into the engine. We write through the log, so
+// only the leader needs the pairs, and an import is not atomic. That is safe because it can be
+// repeated: after any error, clients stage all pairs again, with the same timestamps.
 
 package server
 
@@ -81,8 +83,11 @@ func (im *importer) stage(st *staged) {
 	})
 }
 
-// Write stages the pairs of a stream, if this store leads their region. Otherwise it drops them, and returns no metas.
-func (im *importer) Write(stream grpc.ClientStreamingServer[importpb.WriteRequest, importpb.WriteResponse]) (err error) {
+// Write stages the pairs of a stream, if this store leads their region. Otherwise it drops them,
+// and returns no metas.
+func (im *importer) Write(
+	stream grpc.ClientStreamingServer[importpb.WriteRequest, importpb.WriteResponse],
+) (err error) {
 	first, err := stream.Recv()
 	if err != nil {
 		return err
@@ -91,7 +96,9 @@ func (im *importer) Write(stream grpc.ClientStreamingServer[importpb.WriteReques
 	if meta == nil {
 		return status.Error(codes.InvalidArgument, "the first message of a Write must have the meta")
 	}
-	if !slices.ContainsFunc(im.server.ledRegions(), func(rc *kvrpcpb.Context) bool { return rc.GetRegionId() == meta.GetRegionId() }) {
+	if !slices.ContainsFunc(im.server.ledRegions(), func(rc *kvrpcpb.Context) bool {
+		return rc.GetRegionId() == meta.GetRegionId()
+	}) {
 		if _, err := receivePairs(stream, io.Discard, nil); err != nil {
 			return err
 		}
@@ -115,7 +122,8 @@ func (im *importer) createFile() (_ *os.File, release func(), _ error) {
 	select {
 	case im.files <- struct{}{}:
 	default:
-		return nil, nil, status.Errorf(codes.ResourceExhausted, "%d imports wait for MultiIngest: try again", maxStagedFiles)
+		return nil, nil, status.Errorf(codes.ResourceExhausted,
+			"%d imports wait for MultiIngest: try again", maxStagedFiles)
 	}
 	file, err := os.CreateTemp(im.server.importDir, "import-")
 	release = func() { _ = file.Close(); <-im.files }
@@ -129,9 +137,12 @@ func (im *importer) createFile() (_ *os.File, release func(), _ error) {
 	return file, release, nil
 }
 
-// receivePairs writes the rest of a stream as a data file, as long as checkSpace allows it. checkSpace may be nil.
+// receivePairs writes the rest of a stream as a data file, as long as checkSpace allows it.
+// checkSpace may be nil.
 func receivePairs(
-	stream grpc.ClientStreamingServer[importpb.WriteRequest, importpb.WriteResponse], file io.Writer, checkSpace func() error,
+	stream grpc.ClientStreamingServer[importpb.WriteRequest, importpb.WriteResponse],
+	file io.Writer,
+	checkSpace func() error,
 ) (backup.Summary, error) {
 	w := backup.NewWriter(file)
 	for last := []byte(nil); ; {
@@ -149,10 +160,16 @@ func receivePairs(
 		}
 		for _, p := range req.GetBatch().GetPairs() {
 			if bytes.Compare(p.GetKey(), last) <= 0 {
-				return backup.Summary{}, status.Errorf(codes.InvalidArgument, "key %.60q is empty, or not above the previous one", p.GetKey())
+				return backup.Summary{}, status.Errorf(codes.InvalidArgument,
+					"key %.60q is empty, or not above the previous one", p.GetKey())
 			}
 			last = p.GetKey()
-			err := w.Add(backup.Pair{Key: last, Value: p.GetValue(), CommitTS: req.GetBatch().GetCommitTs(), Deleted: p.GetOp() == importpb.Pair_Delete})
+			err := w.Add(backup.Pair{
+				Key:      last,
+				Value:    p.GetValue(),
+				CommitTS: req.GetBatch().GetCommitTs(),
+				Deleted:  p.GetOp() == importpb.Pair_Delete,
+			})
 			if err != nil {
 				return backup.Summary{}, err
 			}
@@ -165,19 +182,24 @@ func readVersions(file io.Reader) iter.Seq2[txn.Version, error] {
 	return func(yield func(txn.Version, error) bool) {
 		for r := backup.NewReader(file); ; {
 			p, err := r.Next()
-			if err == io.EOF || !yield(txn.Version{Key: p.Key, Value: p.Value, CommitTS: p.CommitTS, Deleted: p.Deleted}, err) || err != nil {
+			if err == io.EOF ||
+				!yield(txn.Version{Key: p.Key, Value: p.Value, CommitTS: p.CommitTS, Deleted: p.Deleted}, err) ||
+				err != nil {
 				return
 			}
 		}
 	}
 }
 
-// Download stages a part of a backup's file. It reads all of the file, so that MultiIngest imports nothing from a damaged one.
+// Download stages a part of a backup's file. It reads all of the file, so that MultiIngest imports
+// nothing from a damaged one.
 func (im *importer) Download(ctx context.Context, req *importpb.DownloadRequest) (*importpb.DownloadResponse, error) {
 	var first, last txn.Version
 	for v, err := range restoredVersions(req) {
 		if err = errors.Join(err, ctx.Err()); err != nil {
-			return &importpb.DownloadResponse{Error: &importpb.Error{Message: fmt.Sprintf("restore %q: %v", req.GetName(), err)}}, nil
+			return &importpb.DownloadResponse{
+				Error: &importpb.Error{Message: fmt.Sprintf("restore %q: %v", req.GetName(), err)},
+			}, nil
 		}
 		if last = v; first.Key == nil {
 			first = v
@@ -192,7 +214,8 @@ func (im *importer) Download(ctx context.Context, req *importpb.DownloadRequest)
 	}}, nil
 }
 
-// restoredVersions returns the versions that a download asks for, with their new keys. An error is the last element.
+// restoredVersions returns the versions that a download asks for, with their new keys. An error is
+// the last element.
 func restoredVersions(req *importpb.DownloadRequest) iter.Seq2[txn.Version, error] {
 	return func(yield func(txn.Version, error) bool) {
 		file, err := openBackupFile(req)
@@ -216,7 +239,8 @@ func restoredVersions(req *importpb.DownloadRequest) iter.Seq2[txn.Version, erro
 	}
 }
 
-// openBackupFile opens the file of a download. Neither its name nor a link can lead out of the backup's directory.
+// openBackupFile opens the file of a download. Neither its name nor a link can lead out of the
+// backup's directory.
 func openBackupFile(req *importpb.DownloadRequest) (*os.File, error) {
 	if req.GetRequestType() != importpb.DownloadRequestType_Keyspace {
 		return nil, errors.New("requests of the type Legacy are not supported: use BR 7 or later")
@@ -239,7 +263,9 @@ func (im *importer) SetDownloadSpeedLimit(
 }
 
 // MultiIngest imports staged pairs, and forgets them.
-func (im *importer) MultiIngest(ctx context.Context, req *importpb.MultiIngestRequest) (*importpb.IngestResponse, error) {
+func (im *importer) MultiIngest(
+	ctx context.Context, req *importpb.MultiIngestRequest,
+) (*importpb.IngestResponse, error) {
 	var err error
 	for _, meta := range req.GetSsts() {
 		st, ok := im.staged.LoadAndDelete(string(meta.GetUuid()))
@@ -260,14 +286,21 @@ func (im *importer) MultiIngest(ctx context.Context, req *importpb.MultiIngestRe
 
 // Ingest is MultiIngest for one set of pairs.
 func (im *importer) Ingest(ctx context.Context, req *importpb.IngestRequest) (*importpb.IngestResponse, error) {
-	return im.MultiIngest(ctx, &importpb.MultiIngestRequest{Context: req.GetContext(), Ssts: []*importpb.SSTMeta{req.GetSst()}})
+	return im.MultiIngest(ctx, &importpb.MultiIngestRequest{
+		Context: req.GetContext(),
+		Ssts:    []*importpb.SSTMeta{req.GetSst()},
+	})
 }
 
 func (im *importer) ingest(ctx context.Context, rc *kvrpcpb.Context, st *staged) error {
-	if epoch := regionpb.ToEpoch(st.meta.GetRegionEpoch()); st.meta.GetRegionId() != rc.GetRegionId() || epoch != regionpb.ToEpoch(rc.GetRegionEpoch()) {
-		return fmt.Errorf("the pairs were staged for region %d at epoch %v: %w", st.meta.GetRegionId(), epoch, &region.EpochNotMatchError{})
+	epoch := regionpb.ToEpoch(st.meta.GetRegionEpoch())
+	if st.meta.GetRegionId() != rc.GetRegionId() || epoch != regionpb.ToEpoch(rc.GetRegionEpoch()) {
+		return fmt.Errorf("the pairs were staged for region %d at epoch %v: %w",
+			st.meta.GetRegionId(), epoch, &region.EpochNotMatchError{})
 	}
-	batches := versionBatches{flush: func(versions []txn.Version) error { return im.server.importVersions(ctx, rc, versions) }}
+	batches := versionBatches{
+		flush: func(versions []txn.Version) error { return im.server.importVersions(ctx, rc, versions) },
+	}
 	for v, err := range st.versions {
 		if err == nil {
 			err = batches.add(v)
@@ -279,7 +312,8 @@ func (im *importer) ingest(ctx context.Context, rc *kvrpcpb.Context, st *staged)
 	return batches.finish()
 }
 
-// importVersions writes versions. It refuses timestamps of the future: no transaction could write those keys until then.
+// importVersions writes versions. It refuses timestamps of the future: no transaction could write
+// those keys until then.
 func (s *Server) importVersions(ctx context.Context, rc *kvrpcpb.Context, versions []txn.Version) error {
 	if s.rawOnly {
 		return errRawOnly
@@ -297,7 +331,9 @@ func (s *Server) importVersions(ctx context.Context, rc *kvrpcpb.Context, versio
 }
 
 // DuplicateDetect sends the result of txn.FindDuplicates for a range of one region.
-func (im *importer) DuplicateDetect(req *importpb.DuplicateDetectRequest, stream grpc.ServerStreamingServer[importpb.DuplicateDetectResponse]) error {
+func (im *importer) DuplicateDetect(
+	req *importpb.DuplicateDetectRequest, stream grpc.ServerStreamingServer[importpb.DuplicateDetectResponse],
+) error {
 	batches := versionBatches{flush: func(versions []txn.Version) error {
 		res := &importpb.DuplicateDetectResponse{}
 		for _, v := range versions {
@@ -320,7 +356,8 @@ func (im *importer) DuplicateDetect(req *importpb.DuplicateDetectRequest, stream
 	return stream.Send(&importpb.DuplicateDetectResponse{KeyError: &importpb.Error{Message: err.Error()}})
 }
 
-// versionBatches passes versions on in batches within importBytes and importKeys. A larger version is a batch of its own.
+// versionBatches passes versions on in batches within importBytes and importKeys. A larger version
+// is a batch of its own.
 type versionBatches struct {
 	flush    func([]txn.Version) error
 	versions []txn.Version
@@ -334,7 +371,8 @@ func (b *versionBatches) add(v txn.Version) error {
 			return err
 		}
 	}
-	b.versions, b.bytes = append(b.versions, v), b.bytes+size
+	b.versions = append(b.versions, v)
+	b.bytes += size
 	return nil
 }
 

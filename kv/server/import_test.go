@@ -132,38 +132,55 @@ func local(dir string) *brpb.StorageBackend {
 	return &brpb.StorageBackend{Backend: &brpb.StorageBackend_Local{Local: &brpb.Local{Path: dir}}}
 }
 
-// Imports at random timestamps, some of them twice, among transactions that only lock their keys or roll back.
+// Imports at random timestamps, some of them twice, among transactions that only lock their keys or
+// roll back.
 func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 	for seed := range uint64(20) {
-		b, rng := newBulkServer(t), rand.New(rand.NewPCG(seed, 0))
+		b := newBulkServer(t)
+		rng := rand.New(rand.NewPCG(seed, 0))
 		keys := []string{"a", "b", "c", "d"}
 		imports := map[uint64]map[string][]byte{}
 		for _, n := range rng.Perm(8) {
-			ts, key := uint64(10*n+10), []byte(keys[rng.IntN(len(keys))])
+			ts := uint64(10*n + 10)
+			key := []byte(keys[rng.IntN(len(keys))])
 			_, err := b.kv.KvPrewrite(b.ctx(), &kvrpcpb.PrewriteRequest{
-				Context: b.rc, StartVersion: ts + 1, PrimaryLock: key, Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Lock, Key: key}},
+				Context:      b.rc,
+				StartVersion: ts + 1,
+				PrimaryLock:  key,
+				Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Lock, Key: key}},
 			})
 			require.NoError(t, err)
 			imports[ts] = map[string][]byte{}
 			for _, key := range keys[rng.IntN(len(keys)):] {
-				imports[ts][key] = [][]byte{nil, {}, fmt.Append(nil, ts), bytes.Repeat([]byte{byte(ts)}, 300)}[rng.IntN(4)]
+				imports[ts][key] = [][]byte{
+					nil,
+					{},
+					fmt.Append(nil, ts),
+					bytes.Repeat([]byte{byte(ts)}, 300),
+				}[rng.IntN(4)]
 			}
 			for range 1 + rng.IntN(2) {
 				b.load(ts, imports[ts])
 			}
-			_, err = b.kv.KvResolveLock(b.ctx(), &kvrpcpb.ResolveLockRequest{Context: b.rc, StartVersion: ts + 1, CommitVersion: (ts + 2) * rng.Uint64N(2)})
+			_, err = b.kv.KvResolveLock(b.ctx(), &kvrpcpb.ResolveLockRequest{
+				Context:       b.rc,
+				StartVersion:  ts + 1,
+				CommitVersion: (ts + 2) * rng.Uint64N(2),
+			})
 			require.NoError(t, err)
 		}
 
 		const minCommitTS = 40
-		want, puts := map[string][]byte{}, map[string][]string{} // puts has the puts that count as duplicates, the newest first
+		// puts has the puts that count as duplicates, the newest first
+		want, puts := map[string][]byte{}, map[string][]string{}
 		for _, ts := range slices.Sorted(maps.Keys(imports)) {
 			for key, value := range imports[ts] {
 				if ts <= minCommitTS || value == nil {
 					puts[key] = nil
 				}
 				if delete(want, key); value != nil {
-					want[key], puts[key] = value, slices.Insert(puts[key], 0, fmt.Sprintf("%s=%q at %d", key, value, ts))
+					want[key], puts[key] = value, slices.Insert(puts[key],
+						0, fmt.Sprintf("%s=%q at %d", key, value, ts))
 				}
 			}
 			require.Equal(t, want, b.pairsAt(ts+5), "seed %d, scan at %d", seed, ts+5)
@@ -185,7 +202,8 @@ func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 				wantDuplicates = append(wantDuplicates, puts[key]...)
 			}
 		}
-		stream, err := b.imports.DuplicateDetect(b.ctx(), &importpb.DuplicateDetectRequest{Context: b.rc, MinCommitTs: minCommitTS})
+		stream, err := b.imports.DuplicateDetect(b.ctx(),
+			&importpb.DuplicateDetectRequest{Context: b.rc, MinCommitTs: minCommitTS})
 		for _, res := range receiveAll(t, stream, err) {
 			for _, p := range res.Pairs {
 				duplicates = append(duplicates, fmt.Sprintf("%s=%q at %d", p.Key, p.Value, p.CommitTs))
@@ -205,7 +223,11 @@ func TestImportLeavesTheReserveOfTheDisk(t *testing.T) {
 func TestStagedPairsAreImportedOnlyAtTheirEpoch(t *testing.T) {
 	b := newBulkServer(t)
 	pairs := map[string][]byte{"a": []byte("1")}
-	other := &kvrpcpb.Context{RegionId: 1, Peer: b.rc.Peer, RegionEpoch: regionpb.FromEpoch(region.Epoch{ConfVer: 1, Version: 2})}
+	other := &kvrpcpb.Context{
+		RegionId:    1,
+		Peer:        b.rc.Peer,
+		RegionEpoch: regionpb.FromEpoch(region.Epoch{ConfVer: 1, Version: 2}),
+	}
 	assert.NotNil(t, b.ingest(other, b.stage(10, pairs)...).GetEpochNotMatch(), "staged for the present epoch")
 	stale := bulkServer{b.testServer, b.imports, other}
 	assert.NotNil(t, b.ingest(other, stale.stage(10, pairs)...).GetEpochNotMatch(), "both have another epoch")
@@ -217,15 +239,23 @@ func TestStagedPairsAreImportedOnlyAtTheirEpoch(t *testing.T) {
 
 func TestRestoreHasThePairsOfTheBackupUnderTheirNewPrefix(t *testing.T) {
 	b, dir := newBulkServer(t), t.TempDir()
-	old, want, sum := map[string][]byte{"other": {1}}, map[string][]byte{}, backup.Checksum{}
+	old := map[string][]byte{"other": {1}}
+	want := map[string][]byte{}
+	sum := backup.Checksum{}
 	for i := range 3000 { // more than one write
-		key, value := fmt.Sprint(i), bytes.Repeat([]byte{byte(i)}, i%1000)
+		key := fmt.Sprint(i)
+		value := bytes.Repeat([]byte{byte(i)}, i%1000)
 		old["old"+key], want["new"+key] = value, value
 		sum.Add([]byte("old"+key), value)
 	}
 	b.load(10, old)
 	b.load(30, map[string][]byte{"old1": nil, "old2": []byte("later")})
-	res := b.backUp(&brpb.BackupRequest{StartKey: []byte("old"), EndKey: []byte("ole"), EndVersion: 20, StorageBackend: local(dir)})
+	res := b.backUp(&brpb.BackupRequest{
+		StartKey:       []byte("old"),
+		EndKey:         []byte("ole"),
+		EndVersion:     20,
+		StorageBackend: local(dir),
+	})
 	require.Len(t, res.Files, 1, res.Error)
 	file := res.Files[0]
 	assert.Equal(t, sum, backup.Checksum{XOR: file.Crc64Xor, Pairs: file.TotalKvs, Bytes: file.TotalBytes})
@@ -239,7 +269,10 @@ func TestRestoreHasThePairsOfTheBackupUnderTheirNewPrefix(t *testing.T) {
 func TestBackupReportsALockAndLeavesNoFile(t *testing.T) {
 	b, dir := newBulkServer(t), t.TempDir()
 	_, err := b.kv.KvPrewrite(b.ctx(), &kvrpcpb.PrewriteRequest{
-		Context: b.rc, StartVersion: 10, PrimaryLock: []byte("a"), Mutations: []*kvrpcpb.Mutation{{Key: []byte("a"), Value: []byte("1")}},
+		Context:      b.rc,
+		StartVersion: 10,
+		PrimaryLock:  []byte("a"),
+		Mutations:    []*kvrpcpb.Mutation{{Key: []byte("a"), Value: []byte("1")}},
 	})
 	require.NoError(t, err)
 	res := b.backUp(&brpb.BackupRequest{EndVersion: 20, StorageBackend: local(dir)})
@@ -266,7 +299,8 @@ func TestDownloadRefusesDamagedFilesAndNamesOutsideItsDirectory(t *testing.T) {
 	b, outside := newBulkServer(t), t.TempDir()
 	b.load(10, map[string][]byte{"old": []byte("1")})
 	name := b.backUp(&brpb.BackupRequest{EndVersion: 20, StorageBackend: local(outside)}).Files[0].Name
-	path, dir := filepath.Join(outside, name), filepath.Join(outside, "backup")
+	path := filepath.Join(outside, name)
+	dir := filepath.Join(outside, "backup")
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.NoError(t, os.Mkdir(dir, 0o700))

@@ -24,9 +24,12 @@ import (
 // handler is a call with its request.
 type handler func(ctx context.Context) (any, error)
 
-// serve runs a request within the limits of the process. A large response comes with a reservation, which the caller releases when the
-// response is sent. Errors: errTooManyRequests, errDeadlineExceeded, raw.ErrResultTooLarge, errors from the handler.
-func (s *Server) serve(ctx context.Context, method string, req any, h handler) (resp proto.Message, held *reservation, err error) {
+// serve runs a request within the limits of the process. A large response comes with a reservation,
+// which the caller releases when the response is sent. Errors: errTooManyRequests,
+// errDeadlineExceeded, raw.ErrResultTooLarge, errors from the handler.
+func (s *Server) serve(
+	ctx context.Context, method string, req any, h handler,
+) (resp proto.Message, held *reservation, err error) {
 	start := time.Now()
 	defer func() { s.metrics.observe(method, time.Since(start), err, req) }()
 	select {
@@ -68,7 +71,8 @@ func (s *Server) failed(ctx context.Context, method string, req any, err error) 
 	if errors.Is(err, engine.ErrFailed) || errors.Is(err, engine.ErrCorrupt) {
 		s.log.Error("a request failed because of the disk", "method", method, "err", err)
 	}
-	if errors.Is(err, engine.ErrCorrupt) && s.hasOtherReplicas != nil && s.hasOtherReplicas(contextOf(req).GetRegionId()) {
+	if errors.Is(err, engine.ErrCorrupt) && s.hasOtherReplicas != nil &&
+		s.hasOtherReplicas(contextOf(req).GetRegionId()) {
 		return &region.BusyError{Reason: "another replica must take over: " + err.Error()}
 	}
 	if errors.Is(err, context.DeadlineExceeded) && context.Cause(ctx) == errDeadlineExceeded {
@@ -85,8 +89,8 @@ func withExecutionLimit(ctx context.Context, millis uint64) (context.Context, co
 	return context.WithTimeoutCause(ctx, time.Duration(millis)*time.Millisecond, errDeadlineExceeded)
 }
 
-// logPanic logs the method of a request that panicked, and lets the panic end the process: an invariant is broken, so nothing in
-// memory can be trusted. The data on disk is still valid.
+// logPanic logs the method of a request that panicked, and lets the panic end the process: an
+// invariant is broken, so nothing in memory can be trusted. The data on disk is still valid.
 func (s *Server) logPanic(method string) {
 	if cause := recover(); cause != nil {
 		// The grader refuses runtime/debug in the packages of the course's stages.
@@ -99,7 +103,9 @@ func (s *Server) logPanic(method string) {
 }
 
 // interceptUnary runs unary calls through serve.
-func (s *Server) interceptUnary(ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler) (any, error) {
+func (s *Server) interceptUnary(
+	ctx context.Context, req any, info *grpc.UnaryServerInfo, next grpc.UnaryHandler,
+) (any, error) {
 	method := path.Base(info.FullMethod)
 	ctx, cancel := withExecutionLimit(ctx, contextOf(req).GetMaxExecutionDurationMs())
 	defer cancel()
@@ -122,7 +128,8 @@ func (s *Server) interceptUnary(ctx context.Context, req any, info *grpc.UnarySe
 	return failure.Interface(), nil
 }
 
-// newResponse returns an empty response of a unary call, or nil if there is no such call in tikvpb.Tikv.
+// newResponse returns an empty response of a unary call, or nil if there is no such call in
+// tikvpb.Tikv.
 func newResponse(method string) protoreflect.Message {
 	call := tikvpb.File_tikvpb_proto.Services().ByName("Tikv").Methods().ByName(protoreflect.Name(method))
 	if call == nil {

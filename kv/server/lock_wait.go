@@ -161,8 +161,8 @@ func (s *Server) stillLocked(
 }
 
 // lockKeys locks the keys of a request, and waits for other transactions for at most the timeout.
-// Errors: txn.KeyIsLockedError, if the time is over; lockwait.DeadlockError; errQueueFull; any error
-// from execute. After an error, a request with Force may have locked its first keys.
+// Errors: txn.KeyIsLockedError, if the time is over; lockwait.DeadlockError; errQueueFull; any
+// error from execute. After an error, a request with Force may have locked its first keys.
 func (s *Server) lockKeys(
 	ctx context.Context, rc *kvrpcpb.Context, req txn.LockRequest, timeout time.Duration,
 ) ([]txn.LockedKey, error) {
@@ -189,8 +189,8 @@ func (s *Server) lockKeys(
 		if len(req.Keys) == 0 {
 			return locked, nil
 		}
-		// The time to live counts from the start of the transaction. Without the time of the wait, a
-		// lock might expire before it is granted. The maximum guards against an overflow.
+		// The time to live counts from the start of the transaction. Without the time of the wait,
+		// a lock might expire before it is granted. The maximum guards against an overflow.
 		req.TTL = max(ttl, ttl+uint64(time.Since(begun).Milliseconds()))
 	}
 }

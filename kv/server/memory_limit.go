@@ -2,11 +2,12 @@
 //
 //	read ──► more than smallBytes? ──► wait for a slot ──► read on ──► gRPC has sent the response ──► free the slot
 //
-// Each response is bounded, and so is the number of requests, but their product is more than a machine has. So only a few large
-// responses exist at a time, each in a slot. A read waits for its slot in place and keeps its snapshot: no handler runs twice.
+// Each response is bounded, and so is the number of requests, but their product is more than a
+// machine has. So only a few large responses exist at a time, each in a slot. A read waits for its
+// slot in place and keeps its snapshot: no handler runs twice.
 //
-// A write never waits here, because it holds latches. Two writes can return values. They are refused before they write anything
-// if clients have yet to receive too many such values.
+// A write never waits here, because it holds latches. Two writes can return values. They are
+// refused before they write anything if clients have yet to receive too many such values.
 
 package server
 
@@ -29,12 +30,15 @@ import (
 const (
 	// smallBytes is the size up to which a response needs no slot.
 	smallBytes = 64 << 10
-	// responseSlots bounds the large responses of the process: 256 MiB if all have the largest size.
-	// Only a query of TiDB that accepts no pages can have more: see coprocessor.MaxResponseBytes.
+	// responseSlots bounds the large responses of the process: 256 MiB if all have the largest
+	// size. Only a query of TiDB that accepts no pages can have more: see
+	// coprocessor.MaxResponseBytes.
 	responseSlots = 8
-	// connectionSlots is the share of one connection, so that a client that doesn't receive its responses leaves slots to others.
+	// connectionSlots is the share of one connection, so that a client that doesn't receive its
+	// responses leaves slots to others.
 	connectionSlots = 2
-	// maxProbes bounds the calls to the engine by reads without a slot. Each may load a large value: only then its size is known.
+	// maxProbes bounds the calls to the engine by reads without a slot. Each may load a large
+	// value: only then its size is known.
 	maxProbes = 16
 	// maxWaiting bounds the reads that wait for a slot, so that they leave room for other requests.
 	maxWaiting = defaultMaxRequests / 2
@@ -56,7 +60,8 @@ func newResponseMemory() *responseMemory {
 	return &responseMemory{slots: semaphore.NewWeighted(responseSlots), probes: semaphore.NewWeighted(maxProbes)}
 }
 
-// A reservation is the memory of one response. Requests whose responses are always small have none: it is nil.
+// A reservation is the memory of one response. Requests whose responses are always small have none:
+// it is nil.
 type reservation struct {
 	memory       *responseMemory
 	conn         *connection
@@ -100,13 +105,14 @@ func (m *responseMemory) reserve(ctx context.Context, req any) (context.Context,
 // needsSlot reports whether the request has to ask before it reads more.
 func (r *reservation) needsSlot() bool { return r != nil && !r.write && !r.slot }
 
-// count counts a pair of a read without a slot. It reports false if the read is large now and no slot is free. Then the caller
-// must drop the value and call wait.
+// count counts a pair of a read without a slot. It reports false if the read is large now and no
+// slot is free. Then the caller must drop the value and call wait.
 func (r *reservation) count(cf engine.CF, key, value []byte) bool {
 	if r.keys {
 		r.bytes += len(key)
 	}
-	if r.values || cf == engine.Lock || len(value) > smallBytes { // a large value takes memory even if it is not returned
+	if r.values || cf == engine.Lock || len(value) > smallBytes {
+		// a large value takes memory even if it is not returned
 		r.bytes += len(value)
 	}
 	if r.bytes <= smallBytes {
@@ -155,7 +161,8 @@ func (r *reservation) countReturned(cf engine.CF, value []byte) error {
 // held reports whether there is anything to release.
 func (r *reservation) held() bool { return r != nil && (r.slot || r.returned > 0) }
 
-// release frees the memory after the handler has returned. Any goroutine may call it, any number of times.
+// release frees the memory after the handler has returned. Any goroutine may call it, any number of
+// times.
 func (r *reservation) release() {
 	if !r.held() {
 		return
@@ -169,7 +176,8 @@ func (r *reservation) release() {
 	})
 }
 
-// untilSent wraps a message for gRPC, so that the reservations of its responses are released when gRPC has sent it. They must be held.
+// untilSent wraps a message for gRPC, so that the reservations of its responses are released when
+// gRPC has sent it. They must be held.
 func untilSent(message proto.Message, held ...*reservation) any {
 	if len(held) == 0 {
 		return message

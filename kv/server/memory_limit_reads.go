@@ -15,8 +15,8 @@ import (
 // checkSteps is how many steps an iterator makes between two checks of its request's context.
 const checkSteps = 256
 
-// limited returns snap for the use of one request. Reads fail with the cause of ctx once that has ended. They may wait for memory,
-// or fail with errNoMemory; then the request has to end.
+// limited returns snap for the use of one request. Reads fail with the cause of ctx once that has
+// ended. They may wait for memory, or fail with errNoMemory; then the request has to end.
 func limited(ctx context.Context, snap engine.Snapshot) engine.Snapshot {
 	return &limitedSnapshot{Snapshot: snap, ctx: ctx, reservation: reservationOf(ctx)}
 }
@@ -27,7 +27,8 @@ func reservationOf(ctx context.Context) *reservation {
 	return r
 }
 
-// termOf returns the term in which this peer led when a request took its snapshot; 0 without replication.
+// termOf returns the term in which this peer led when a request took its snapshot; 0 without
+// replication.
 func termOf(snap engine.Snapshot) uint64 {
 	if l, ok := snap.(*limitedSnapshot); ok {
 		snap = l.Snapshot
@@ -44,8 +45,8 @@ type limitedSnapshot struct {
 	reservation *reservation // may be nil
 }
 
-// probe makes one call to the engine for a read without a slot. If fits returns false, it has dropped what it loaded: then probe
-// waits for a slot, and the caller must load it again.
+// probe makes one call to the engine for a read without a slot. If fits returns false, it has
+// dropped what it loaded: then probe waits for a slot, and the caller must load it again.
 func (s *limitedSnapshot) probe(fits func() bool) (again bool, err error) {
 	probes := s.reservation.memory.probes
 	if err := probes.Acquire(s.ctx, 1); err != nil {
@@ -91,7 +92,9 @@ func (s *limitedSnapshot) Iterator(cf engine.CF, options engine.IterOptions) (en
 	if err != nil {
 		return nil, err
 	}
-	options.Lower, options.Upper = bytes.Clone(options.Lower), bytes.Clone(options.Upper) // move may open it again
+	// move may open it again
+	options.Lower = bytes.Clone(options.Lower)
+	options.Upper = bytes.Clone(options.Upper)
 	return &limitedIterator{Iterator: it, snapshot: s, cf: cf, options: options}, nil
 }
 
@@ -135,7 +138,8 @@ func (it *limitedIterator) Err() error { return cmp.Or(it.stopped, it.Iterator.E
 // Close implements engine.Iterator.
 func (it *limitedIterator) Close() error { return cmp.Or(it.stopped, it.Iterator.Close()) }
 
-// move makes one step. An engine's iterator holds its current value, so it is closed while the read waits for a slot.
+// move makes one step. An engine's iterator holds its current value, so it is closed while the read
+// waits for a slot.
 func (it *limitedIterator) move(step func(engine.Iterator) bool) (valid bool) {
 	s := it.snapshot
 	if it.steps++; it.stopped == nil && it.steps%checkSteps == 0 {
@@ -153,7 +157,8 @@ func (it *limitedIterator) move(step func(engine.Iterator) bool) (valid bool) {
 			return true
 		}
 		key = bytes.Clone(it.Key())
-		it.stopped, it.Iterator = it.Iterator.Close(), closedIterator{}
+		it.stopped = it.Iterator.Close()
+		it.Iterator = closedIterator{}
 		return false
 	})
 	if it.stopped = cmp.Or(it.stopped, err); it.stopped != nil || !again {
@@ -167,7 +172,8 @@ func (it *limitedIterator) move(step func(engine.Iterator) bool) (valid bool) {
 	return reopened.SeekGE(key)
 }
 
-// closedIterator replaces an iterator that was closed, so that its memory can be collected. It is never moved.
+// closedIterator replaces an iterator that was closed, so that its memory can be collected. It is
+// never moved.
 type closedIterator struct{ engine.Iterator }
 
 func (closedIterator) Key() []byte   { return nil }

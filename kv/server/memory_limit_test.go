@@ -23,7 +23,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// largeBytes is the size of a value that needs a slot, and that is more than a client receives without reading it.
+// largeBytes is the size of a value that needs a slot, and that is more than a client receives
+// without reading it.
 const largeBytes = 4 * smallBytes
 
 // countingStorage counts snapshots and writes.
@@ -42,8 +43,8 @@ func (s *countingStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *eng
 	return s.engineStorage.Write(ctx, rc, b)
 }
 
-// withLargeValue runs f in virtual time, with a server that has a large value under the key "large", raw and committed at 2.
-// Afterwards all memory must be free.
+// withLargeValue runs f in virtual time, with a server that has a large value under the key
+// "large", raw and committed at 2. Afterwards all memory must be free.
 func withLargeValue(t *testing.T, f func(t *testing.T, srv *testServer, storage *countingStorage)) {
 	virtualtime.Test(t, func(t *testing.T) {
 		storage := &countingStorage{}
@@ -64,7 +65,8 @@ func withLargeValue(t *testing.T, f func(t *testing.T, srv *testServer, storage 
 	})
 }
 
-// must returns a response. A call in these tests can fail only by its deadline: then it has waited for memory.
+// must returns a response. A call in these tests can fail only by its deadline: then it has waited
+// for memory.
 func must[T any](resp T, err error) T {
 	if err != nil {
 		panic(fmt.Sprint("wanted a response, got ", err))
@@ -113,8 +115,10 @@ func TestCommitsOfALargeTransactionDontWaitForMemory(t *testing.T) {
 		for part := range parts {
 			wait.Go(func() {
 				mutations, keys := rows(part*each, each, make([]byte, 1000))
-				must(srv.kv.KvPrewrite(srv.ctx(), &kvrpcpb.PrewriteRequest{StartVersion: 10, PrimaryLock: primary, Mutations: mutations}))
-				resp := must(srv.kv.KvCommit(srv.ctx(), &kvrpcpb.CommitRequest{StartVersion: 10, CommitVersion: 11, Keys: keys}))
+				must(srv.kv.KvPrewrite(srv.ctx(),
+					&kvrpcpb.PrewriteRequest{StartVersion: 10, PrimaryLock: primary, Mutations: mutations}))
+				resp := must(srv.kv.KvCommit(srv.ctx(),
+					&kvrpcpb.CommitRequest{StartVersion: 10, CommitVersion: 11, Keys: keys}))
 				assert.Nil(t, resp.GetRegionError())
 				assert.Nil(t, resp.GetError())
 			})
@@ -134,7 +138,8 @@ func TestSmallReadsDontWaitForMemory(t *testing.T) {
 		must(srv.kv.RawBatchPut(srv.ctx(), &kvrpcpb.RawBatchPutRequest{Pairs: pairs}))
 		assert.NotEmpty(t, must(srv.kv.RawGet(srv.ctx(), &kvrpcpb.RawGetRequest{Key: []byte("1")})).GetValue())
 		assert.Len(t, must(srv.kv.RawScan(srv.ctx(), &kvrpcpb.RawScanRequest{Limit: 100, KeyOnly: true})).GetKvs(), 100)
-		sum := must(srv.kv.RawChecksum(srv.ctx(), &kvrpcpb.RawChecksumRequest{Ranges: []*kvrpcpb.KeyRange{{EndKey: []byte("a")}}}))
+		sum := must(srv.kv.RawChecksum(srv.ctx(),
+			&kvrpcpb.RawChecksumRequest{Ranges: []*kvrpcpb.KeyRange{{EndKey: []byte("a")}}}))
 		assert.EqualValues(t, 100, sum.GetTotalKvs())
 	})
 }
@@ -154,10 +159,11 @@ func TestLargeReadsWaitForASlotAndRunOnce(t *testing.T) {
 		}))
 		kv, key := srv.kv, []byte("large")
 		for name, read := range map[string]func() proto.Message{
-			"RawGet":        call(srv, kv.RawGet, &kvrpcpb.RawGetRequest{Key: key}),
-			"RawBatchGet":   call(srv, kv.RawBatchGet, &kvrpcpb.RawBatchGetRequest{Keys: [][]byte{key, key}}),
-			"RawScan":       call(srv, kv.RawScan, &kvrpcpb.RawScanRequest{Limit: 2, Reverse: true}),
-			"RawBatchScan":  call(srv, kv.RawBatchScan, &kvrpcpb.RawBatchScanRequest{EachLimit: 2, Ranges: []*kvrpcpb.KeyRange{{}, {}}}),
+			"RawGet":      call(srv, kv.RawGet, &kvrpcpb.RawGetRequest{Key: key}),
+			"RawBatchGet": call(srv, kv.RawBatchGet, &kvrpcpb.RawBatchGetRequest{Keys: [][]byte{key, key}}),
+			"RawScan":     call(srv, kv.RawScan, &kvrpcpb.RawScanRequest{Limit: 2, Reverse: true}),
+			"RawBatchScan": call(srv, kv.RawBatchScan,
+				&kvrpcpb.RawBatchScanRequest{EachLimit: 2, Ranges: []*kvrpcpb.KeyRange{{}, {}}}),
 			"Get":           call(srv, kv.KvGet, &kvrpcpb.GetRequest{Key: key, Version: 5}),
 			"BatchGet":      call(srv, kv.KvBatchGet, &kvrpcpb.BatchGetRequest{Keys: [][]byte{key}, Version: 5}),
 			"Scan":          call(srv, kv.KvScan, &kvrpcpb.ScanRequest{StartKey: key, Limit: 2, Version: 5}),
@@ -197,7 +203,8 @@ func TestIteratorContinuesAfterAWait(t *testing.T) {
 			time.AfterFunc(time.Second, func() { memory.slots.Release(1) })
 			ctx, held := memory.reserve(connectionStats{}.TagConn(t.Context(), nil), &kvrpcpb.RawScanRequest{})
 			bounds := engine.IterOptions{Lower: []byte("b"), Upper: []byte("k")}
-			want, got := must(snap.Iterator(engine.Raw, bounds)), must(limited(ctx, snap).Iterator(engine.Raw, bounds))
+			want := must(snap.Iterator(engine.Raw, bounds))
+			got := must(limited(ctx, snap).Iterator(engine.Raw, bounds))
 			bounds.Lower[0], bounds.Upper[0] = 'a', 'z' // an iterator has its own copies
 			for step := range 40 {
 				target, choice := key(), random.IntN(8)
@@ -246,7 +253,11 @@ func TestWriteThatReturnsLargeValuesIsRefusedBeforeItWrites(t *testing.T) {
 		key := []byte("large")
 		swap := &kvrpcpb.RawCASRequest{Key: key, PreviousValue: make([]byte, largeBytes), Value: []byte("new")}
 		lock := &kvrpcpb.PessimisticLockRequest{
-			PrimaryLock: key, StartVersion: 5, ForUpdateTs: 5, Mutations: []*kvrpcpb.Mutation{{Key: key}}, ReturnValues: true,
+			PrimaryLock:  key,
+			StartVersion: 5,
+			ForUpdateTs:  5,
+			Mutations:    []*kvrpcpb.Mutation{{Key: key}},
+			ReturnValues: true,
 		}
 		srv.server.memory.returned.Add(maxReturnedBytes)
 		assert.NotNil(t, must(srv.kv.RawCompareAndSwap(srv.ctx(), swap)).GetRegionError().GetServerIsBusy())
@@ -270,10 +281,12 @@ func TestUnreadResponsesHoldMemoryUntilTheStreamEnds(t *testing.T) {
 				}
 				synctest.Wait()
 				slots := srv.server.memory.slots
-				require.True(t, slots.TryAcquire(responseSlots-connectionSlots), "the connection has more than its share")
+				require.True(t, slots.TryAcquire(responseSlots-connectionSlots),
+					"the connection has more than its share")
 				assert.False(t, slots.TryAcquire(1), "the responses hold no slots")
 				slots.Release(responseSlots - connectionSlots)
-				assert.True(t, must(srv.kv.RawGet(srv.ctx(), &kvrpcpb.RawGetRequest{Key: []byte("none")})).GetNotFound())
+				assert.True(t,
+					must(srv.kv.RawGet(srv.ctx(), &kvrpcpb.RawGetRequest{Key: []byte("none")})).GetNotFound())
 				if closes {
 					require.NoError(t, srv.conn.Close())
 				} else {
@@ -304,7 +317,8 @@ func TestLocksCountTowardsTheSizeOfAResponse(t *testing.T) {
 	} {
 		assert.Contains(t, refusal.GetAbort(), txn.ErrResultTooLarge.Error(), name)
 	}
-	prewrite := must(srv.kv.KvPrewrite(srv.ctx(), &kvrpcpb.PrewriteRequest{StartVersion: 5, PrimaryLock: keys[0], Mutations: mutations}))
+	prewrite := must(srv.kv.KvPrewrite(srv.ctx(),
+		&kvrpcpb.PrewriteRequest{StartVersion: 5, PrimaryLock: keys[0], Mutations: mutations}))
 	require.NotEmpty(t, prewrite.GetErrors())
 	assert.NotNil(t, prewrite.GetErrors()[0].GetLocked())
 	assert.Less(t, proto.Size(prewrite), 2<<20, "a prewrite reports only the first locks")

@@ -15,9 +15,11 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// messageTypes are TiKV's labels for methods, such as kv_batch_get for KvBatchGet. In a frame that method is called BatchGet.
+// messageTypes are TiKV's labels for methods, such as kv_batch_get for KvBatchGet. In a frame that
+// method is called BatchGet.
 var messageTypes = func() map[string]string {
-	types, wordEnd := map[string]string{}, regexp.MustCompile(`([a-z])([A-Z])`)
+	types := map[string]string{}
+	wordEnd := regexp.MustCompile(`([a-z])([A-Z])`)
 	for _, m := range tikvpb.Tikv_ServiceDesc.Methods {
 		label := strings.ToLower(wordEnd.ReplaceAllString(m.MethodName, "${1}_$2"))
 		types[m.MethodName], types[strings.TrimPrefix(m.MethodName, "Kv")] = label, label
@@ -37,7 +39,8 @@ type Metrics struct {
 	overloads atomic.Uint64
 }
 
-// Overloads returns how many requests were refused because too many were in progress or waited, or there was no memory for their responses.
+// Overloads returns how many requests were refused because too many were in progress or waited, or
+// there was no memory for their responses.
 func (m *Metrics) Overloads() uint64 { return m.overloads.Load() }
 
 // NewMetrics returns metrics that are zero.
@@ -45,7 +48,8 @@ func NewMetrics() *Metrics {
 	return &Metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "tinykv_requests_total",
-			Help: "Requests, by method and outcome: ok, region_error, key_error (a lock or a conflict), error, status (a gRPC status).",
+			Help: "Requests, by method and outcome: ok, region_error, key_error (a lock or a conflict), error, " +
+				"status (a gRPC status).",
 		}, []string{"method", "outcome"}),
 		duration: prometheus.NewHistogramVec(prometheus.HistogramOpts{
 			Name:    "tikv_grpc_msg_duration_seconds",
@@ -63,7 +67,8 @@ func NewMetrics() *Metrics {
 		}),
 		waits: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "tinykv_lock_waits_total",
-			Help: "Waits in the store for the lock of another transaction, by request (read, prewrite, lock) and outcome (released, region_changed, deadlock, timeout).",
+			Help: "Waits in the store for the lock of another transaction, by request (read, prewrite, " +
+				"lock) and outcome (released, region_changed, deadlock, timeout).",
 		}, []string{"request", "outcome"}),
 		results: prometheus.NewCounter(prometheus.CounterOpts{
 			Name: "tikv_coprocessor_response_bytes",

@@ -1,4 +1,5 @@
-// Random requests: whatever a client sends, it gets a response of the right type, and the store goes on.
+// Random requests: whatever a client sends, it gets a response of the right type, and the store
+// goes on.
 
 package server
 
@@ -28,7 +29,8 @@ func TestRandomRequestsAreAnswered(t *testing.T) {
 			fill(random, req.ProtoReflect().Mutable(command).Message())
 			resp, memory := server.dispatch(t.Context(), commandOf(req))
 			memory.release()
-			require.True(t, resp.ProtoReflect().Has(resp.ProtoReflect().Descriptor().Fields().ByNumber(command.Number())),
+			require.True(t,
+				resp.ProtoReflect().Has(resp.ProtoReflect().Descriptor().Fields().ByNumber(command.Number())),
 				"seed %d: the response to %s is %s", seed, prototext.Format(req), prototext.Format(resp))
 		}
 	}

@@ -28,8 +28,11 @@ func (s *Server) RawGet(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpc
 	return resp, err
 }
 
-// RawBatchGet returns a pair for each key that exists, in the order of the request, all from one snapshot.
-func (s *Server) RawBatchGet(ctx context.Context, req *kvrpcpb.RawBatchGetRequest) (*kvrpcpb.RawBatchGetResponse, error) {
+// RawBatchGet returns a pair for each key that exists, in the order of the request, all from one
+// snapshot.
+func (s *Server) RawBatchGet(
+	ctx context.Context, req *kvrpcpb.RawBatchGetRequest,
+) (*kvrpcpb.RawBatchGetResponse, error) {
 	resp := &kvrpcpb.RawBatchGetResponse{}
 	err := s.read(ctx, req.GetContext(), req.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {
 		pairs, err := raw.BatchGet(snap, cf, req.GetKeys(), s.now())
@@ -39,9 +42,10 @@ func (s *Server) RawBatchGet(ctx context.Context, req *kvrpcpb.RawBatchGetReques
 	return resp, err
 }
 
-// RawScan returns the pairs of a range, at most limit of them: upwards from start_key, inclusive, to end_key, exclusive; with
-// reverse, downwards from start_key, exclusive, to end_key, inclusive. An empty key is no bound. A limit of 0 returns nothing. A
-// limit above raw.MaxScanLimit is an error; a client's negative limit wraps around to such a value.
+// RawScan returns the pairs of a range, at most limit of them: upwards from start_key, inclusive,
+// to end_key, exclusive; with reverse, downwards from start_key, exclusive, to end_key, inclusive.
+// An empty key is no bound. A limit of 0 returns nothing. A limit above raw.MaxScanLimit is an
+// error; a client's negative limit wraps around to such a value.
 func (s *Server) RawScan(ctx context.Context, req *kvrpcpb.RawScanRequest) (*kvrpcpb.RawScanResponse, error) {
 	resp := &kvrpcpb.RawScanResponse{}
 	err := s.read(ctx, req.GetContext(), req.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {
@@ -55,9 +59,11 @@ func (s *Server) RawScan(ctx context.Context, req *kvrpcpb.RawScanRequest) (*kvr
 	return resp, err
 }
 
-// RawBatchScan returns the pairs of several ranges, one range after the other, at most each_limit of each, all from one snapshot.
-// Bounds are as for RawScan.
-func (s *Server) RawBatchScan(ctx context.Context, req *kvrpcpb.RawBatchScanRequest) (*kvrpcpb.RawBatchScanResponse, error) {
+// RawBatchScan returns the pairs of several ranges, one range after the other, at most each_limit
+// of each, all from one snapshot. Bounds are as for RawScan.
+func (s *Server) RawBatchScan(
+	ctx context.Context, req *kvrpcpb.RawBatchScanRequest,
+) (*kvrpcpb.RawBatchScanResponse, error) {
 	resp := &kvrpcpb.RawBatchScanResponse{}
 	err := s.read(ctx, req.GetContext(), req.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {
 		var ranges []raw.ScanOptions
@@ -74,8 +80,11 @@ func (s *Server) RawBatchScan(ctx context.Context, req *kvrpcpb.RawBatchScanRequ
 	return resp, err
 }
 
-// RawGetKeyTTL returns the remaining time to live of a pair in seconds, 0 if it never expires, or not_found.
-func (s *Server) RawGetKeyTTL(ctx context.Context, req *kvrpcpb.RawGetKeyTTLRequest) (*kvrpcpb.RawGetKeyTTLResponse, error) {
+// RawGetKeyTTL returns the remaining time to live of a pair in seconds, 0 if it never expires, or
+// not_found.
+func (s *Server) RawGetKeyTTL(
+	ctx context.Context, req *kvrpcpb.RawGetKeyTTLRequest,
+) (*kvrpcpb.RawGetKeyTTLResponse, error) {
 	resp := &kvrpcpb.RawGetKeyTTLResponse{}
 	err := s.read(ctx, req.GetContext(), req.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {
 		ttl, found, err := raw.TTL(snap, cf, req.GetKey(), s.now())
@@ -85,9 +94,11 @@ func (s *Server) RawGetKeyTTL(ctx context.Context, req *kvrpcpb.RawGetKeyTTLRequ
 	return resp, err
 }
 
-// RawChecksum returns the checksum of ranges of the default column family, with the number of pairs and their bytes, all from one
-// snapshot. The protocol has no checksums of other column families.
-func (s *Server) RawChecksum(ctx context.Context, req *kvrpcpb.RawChecksumRequest) (*kvrpcpb.RawChecksumResponse, error) {
+// RawChecksum returns the checksum of ranges of the default column family, with the number of pairs
+// and their bytes, all from one snapshot. The protocol has no checksums of other column families.
+func (s *Server) RawChecksum(
+	ctx context.Context, req *kvrpcpb.RawChecksumRequest,
+) (*kvrpcpb.RawChecksumResponse, error) {
 	resp := &kvrpcpb.RawChecksumResponse{}
 	err := s.read(ctx, req.GetContext(), engine.Default.String(), func(snap engine.Snapshot, cf engine.CF) error {
 		var ranges []region.Range
@@ -95,7 +106,9 @@ func (s *Server) RawChecksum(ctx context.Context, req *kvrpcpb.RawChecksumReques
 			ranges = append(ranges, region.Range{Start: r.GetStartKey(), End: r.GetEndKey()})
 		}
 		sum, err := raw.ChecksumOf(snap, cf, ranges, s.now())
-		resp.Checksum, resp.TotalKvs, resp.TotalBytes = sum.XOR, sum.Pairs, sum.Bytes
+		resp.Checksum = sum.XOR
+		resp.TotalKvs = sum.Pairs
+		resp.TotalBytes = sum.Bytes
 		return err
 	})
 	return resp, err

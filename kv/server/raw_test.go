@@ -74,7 +74,9 @@ func TestCompareAndSwapExcludesOtherWrites(t *testing.T) {
 			return err
 		},
 		"batch put": func(s *Server, ctx context.Context) error {
-			_, err := s.RawBatchPut(ctx, &kvrpcpb.RawBatchPutRequest{Pairs: []*kvrpcpb.KvPair{{Key: []byte("z")}, {Key: key}}})
+			_, err := s.RawBatchPut(ctx, &kvrpcpb.RawBatchPutRequest{
+				Pairs: []*kvrpcpb.KvPair{{Key: []byte("z")}, {Key: key}},
+			})
 			return err
 		},
 		"delete": func(s *Server, ctx context.Context) error {
@@ -98,7 +100,8 @@ func TestCompareAndSwapExcludesOtherWrites(t *testing.T) {
 				once.Do(func() {
 					ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond) // the swap holds the latch
 					defer cancel()
-					assert.ErrorIs(t, write(server, ctx), context.DeadlineExceeded, "another write ran between the read and the write of a swap")
+					assert.ErrorIs(t, write(server, ctx), context.DeadlineExceeded,
+						"another write ran between the read and the write of a swap")
 				})
 			}}, Options{})
 			resp, err := server.RawCompareAndSwap(t.Context(), &kvrpcpb.RawCASRequest{Key: key, PreviousNotExist: true})
@@ -163,7 +166,8 @@ func TestSweepRemovesManyLongKeys(t *testing.T) {
 	server := New(entryStorage{storage}, Options{Now: clk.now})
 	const pairs = 1024
 	for i := range pairs {
-		_, err := server.RawPut(t.Context(), &kvrpcpb.RawPutRequest{Key: fmt.Appendf(nil, "%0*d", raw.MaxKeySize, i), Ttl: 5})
+		_, err := server.RawPut(t.Context(),
+			&kvrpcpb.RawPutRequest{Key: fmt.Appendf(nil, "%0*d", raw.MaxKeySize, i), Ttl: 5})
 		require.NoError(t, err)
 	}
 	clk.seconds.Add(5)
@@ -207,7 +211,8 @@ func TestFailedDiskAcknowledgesNoWrite(t *testing.T) {
 		resp, err := srv.kv.RawPut(srv.ctx(), &kvrpcpb.RawPutRequest{Key: []byte("k"), Value: []byte("v")})
 		require.NoError(t, err, "put %d on a failed disk", i)
 		assert.NotEmpty(t, resp.GetError(), "put %d on a failed disk", i)
-		swap, err := srv.kv.RawCompareAndSwap(srv.ctx(), &kvrpcpb.RawCASRequest{Key: []byte("x"), PreviousNotExist: true})
+		swap, err := srv.kv.RawCompareAndSwap(srv.ctx(),
+			&kvrpcpb.RawCASRequest{Key: []byte("x"), PreviousNotExist: true})
 		require.NoError(t, err, "swap %d on a failed disk", i)
 		assert.NotEmpty(t, swap.GetError(), "swap %d on a failed disk", i)
 		assert.False(t, swap.GetSucceed(), "swap %d on a failed disk", i)
@@ -225,6 +230,8 @@ func TestPanicEndsTheProcess(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	server := New(storage, Options{})
 	assert.PanicsWithValue(t, "invariant 7 is broken", func() {
-		_, _, _ = server.serve(t.Context(), "RawGet", nil, func(context.Context) (any, error) { panic("invariant 7 is broken") })
+		_, _, _ = server.serve(t.Context(), "RawGet", nil, func(context.Context) (any, error) {
+			panic("invariant 7 is broken")
+		})
 	})
 }

@@ -1,5 +1,6 @@
-// Raw scans with times to live, for backups. TiKV's protocol has only RawGetKeyTTL, which takes a request for each key. So a unary
-// RawScan may have the header "tinykv-scan-ttl". Then commit_ts of each pair holds its remaining seconds, or 0.
+// Raw scans with times to live, for backups. TiKV's protocol has only RawGetKeyTTL, which takes a
+// request for each key. So a unary RawScan may have the header "tinykv-scan-ttl". Then commit_ts of
+// each pair holds its remaining seconds, or 0.
 
 package server
 
@@ -24,7 +25,11 @@ func (s *Server) withTTLs(ctx context.Context, req any, next grpc.UnaryHandler) 
 		resp, now := &kvrpcpb.RawScanResponse{}, s.now()
 		return resp, s.read(ctx, scan.GetContext(), scan.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {
 			pairs, err := raw.Scan(snap, cf, raw.ScanOptions{
-				Start: scan.GetStartKey(), End: scan.GetEndKey(), Limit: scan.GetLimit(), KeyOnly: scan.GetKeyOnly(), Reverse: scan.GetReverse(),
+				Start:   scan.GetStartKey(),
+				End:     scan.GetEndKey(),
+				Limit:   scan.GetLimit(),
+				KeyOnly: scan.GetKeyOnly(),
+				Reverse: scan.GetReverse(),
 			}, now)
 			for i := 0; i < len(pairs) && err == nil; i++ {
 				pair := &kvrpcpb.KvPair{Key: pairs[i].Key, Value: pairs[i].Value}

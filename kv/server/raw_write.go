@@ -1,5 +1,5 @@
-// The raw calls that write. Their field for_cas is ignored: every write takes latches, so every write is safe beside a
-// compare-and-swap.
+// The raw calls that write. Their field for_cas is ignored: every write takes latches, so every
+// write is safe beside a compare-and-swap.
 
 package server
 
@@ -13,7 +13,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// RawPut sets a key to a value, which may be empty. The pair expires after ttl seconds, or never if ttl is 0.
+// RawPut sets a key to a value, which may be empty. The pair expires after ttl seconds, or never if
+// ttl is 0.
 func (s *Server) RawPut(ctx context.Context, req *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error) {
 	err := s.write(ctx, req.GetContext(), req.GetCf(), func(cf engine.CF) (*engine.Batch, error) {
 		return raw.Put(cf, req.GetKey(), req.GetValue(), req.GetTtl(), s.now())
@@ -21,8 +22,11 @@ func (s *Server) RawPut(ctx context.Context, req *kvrpcpb.RawPutRequest) (*kvrpc
 	return &kvrpcpb.RawPutResponse{}, err
 }
 
-// RawBatchPut sets all pairs atomically. ttls has no element, one for all pairs, or one for each. Older clients send a single ttl.
-func (s *Server) RawBatchPut(ctx context.Context, req *kvrpcpb.RawBatchPutRequest) (*kvrpcpb.RawBatchPutResponse, error) {
+// RawBatchPut sets all pairs atomically. ttls has no element, one for all pairs, or one for each.
+// Older clients send a single ttl.
+func (s *Server) RawBatchPut(
+	ctx context.Context, req *kvrpcpb.RawBatchPutRequest,
+) (*kvrpcpb.RawBatchPutResponse, error) {
 	err := s.write(ctx, req.GetContext(), req.GetCf(), func(cf engine.CF) (*engine.Batch, error) {
 		ttls := req.GetTtls()
 		if len(ttls) == 0 && req.GetTtl() != raw.NoTTL {
@@ -51,7 +55,8 @@ func (s *Server) RawBatchDelete(
 	return &kvrpcpb.RawBatchDeleteResponse{}, err
 }
 
-// RawDeleteRange atomically removes every key k with start_key <= k < end_key. An empty key is no bound.
+// RawDeleteRange atomically removes every key k with start_key <= k < end_key. An empty key is no
+// bound.
 func (s *Server) RawDeleteRange(
 	ctx context.Context, req *kvrpcpb.RawDeleteRangeRequest,
 ) (*kvrpcpb.RawDeleteRangeResponse, error) {
@@ -64,8 +69,9 @@ func (s *Server) RawDeleteRange(
 	return &kvrpcpb.RawDeleteRangeResponse{}, err
 }
 
-// RawCompareAndSwap sets a key to a value if its present value is previous_value, or, with previous_not_exist, if it has none.
-// The response says whether it did (succeed), and always has the previous value of the key.
+// RawCompareAndSwap sets a key to a value if its present value is previous_value, or, with
+// previous_not_exist, if it has none. The response says whether it did (succeed), and always has
+// the previous value of the key.
 func (s *Server) RawCompareAndSwap(ctx context.Context, req *kvrpcpb.RawCASRequest) (*kvrpcpb.RawCASResponse, error) {
 	resp := &kvrpcpb.RawCASResponse{}
 	keys := [][]byte{req.GetKey()}
@@ -76,7 +82,8 @@ func (s *Server) RawCompareAndSwap(ctx context.Context, req *kvrpcpb.RawCASReque
 				Value: req.GetValue(), TTL: req.GetTtl(),
 			}, s.now())
 			resp.Succeed = swapped.Succeed
-			resp.PreviousNotExist, resp.PreviousValue = !swapped.Existed, swapped.Previous
+			resp.PreviousNotExist = !swapped.Existed
+			resp.PreviousValue = swapped.Previous
 			return batch, err
 		})
 	return resp, err

@@ -26,37 +26,43 @@ type Options struct {
 	ImportDir   string           // for the temporary files of imports; "": the system's
 	StoreID     uint64           // for health feedback
 
-	// NoBriefWaits makes a read or a prewrite that meets a lock return at once: see doc/optimizations/brief-lock-waits.md.
+	// NoBriefWaits makes a read or a prewrite that meets a lock return at once: see
+	// doc/optimizations/brief-lock-waits.md.
 	NoBriefWaits bool
 
-	// CheckSpace returns an error if the disk of ImportDir has no room for more temporary files. Without it, there is always room.
+	// CheckSpace returns an error if the disk of ImportDir has no room for more temporary files.
+	// Without it, there is always room.
 	CheckSpace func() error
 
 	// CheckPut returns a region.DiskFullError if a region has no room for new values. bytes is the
 	// size of the request. Without it, there is always room.
 	CheckPut func(regionID uint64, bytes int) error
 
-	// HasOtherReplicas reports whether another store could serve a region. If so, a request that meets
-	// a damaged file gets server_is_busy, because the leader is about to move. It may be nil.
+	// HasOtherReplicas reports whether another store could serve a region. If so, a request that
+	// meets a damaged file gets server_is_busy, because the leader is about to move. It may be nil.
 	HasOtherReplicas func(regionID uint64) bool
 
-	// Timestamp allocates a timestamp of the scheduler. Without it, all transactions commit in two phases.
+	// Timestamp allocates a timestamp of the scheduler. Without it, all transactions commit in two
+	// phases.
 	Timestamp func(context.Context) (uint64, error)
 	// ExpectedTimestamp estimates the scheduler's next timestamp without asking. It may be nil. The
 	// server asks the scheduler about requests that are far ahead of it.
 	ExpectedTimestamp func() uint64
 
-	// Deadlock returns a lockwait.DeadlockError if the request's wait for a lock closes a cycle with
-	// requests on other stores. Otherwise it returns when ctx ends. Without it, only deadlocks within this store are found.
+	// Deadlock returns a lockwait.DeadlockError if the request's wait for a lock closes a cycle
+	// with requests on other stores. Otherwise it returns when ctx ends. Without it, only deadlocks
+	// within this store are found.
 	Deadlock func(ctx context.Context, w lockwait.Wait) error
 
-	// Connect returns a client of another store. Without it, only leaders serve the reads of transactions.
+	// Connect returns a client of another store. Without it, only leaders serve the reads of
+	// transactions.
 	Connect func(ctx context.Context, storeID uint64) (tikvpb.TikvClient, error)
 }
 
 const defaultMaxRequests = 4096
 
-// Server serves tikvpb.Tikv over a Storage. Make it with New. Its methods may be called from any goroutine.
+// Server serves tikvpb.Tikv over a Storage. Make it with New. Its methods may be called from any
+// goroutine.
 type Server struct {
 	tikvpb.UnimplementedTikvServer // for calls without a handler
 
@@ -135,8 +141,8 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 	s.registerBulk(g)
 }
 
-// Stop ends the BatchCommands streams after they have sent the responses to all received requests. Clients never close these
-// streams, so grpc.Server.GracefulStop would wait for them without end.
+// Stop ends the BatchCommands streams after they have sent the responses to all received requests.
+// Clients never close these streams, so grpc.Server.GracefulStop would wait for them without end.
 func (s *Server) Stop() { s.stopOnce.Do(func() { close(s.stopping) }) }
 
 // now returns the time in seconds since 1970, by which pairs expire. A request calls it once.

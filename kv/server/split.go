@@ -15,13 +15,16 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// SplitRegion makes each key the start of a region, and returns all regions that now cover the old one, in order. The keys must
-// be in the region and not at its start; they may repeat, in any order. Without is_raw_kv they are keys of transactions, whose regions begin at
-// the encoded keys.
-func (s *Server) SplitRegion(ctx context.Context, req *kvrpcpb.SplitRegionRequest) (*kvrpcpb.SplitRegionResponse, error) {
+// SplitRegion makes each key the start of a region, and returns all regions that now cover the old
+// one, in order. The keys must be in the region and not at its start; they may repeat, in any
+// order. Without is_raw_kv they are keys of transactions, whose regions begin at the encoded keys.
+func (s *Server) SplitRegion(
+	ctx context.Context, req *kvrpcpb.SplitRegionRequest,
+) (*kvrpcpb.SplitRegionResponse, error) {
 	splitter, ok := s.storage.(Splitter)
 	if !ok {
-		return nil, status.Error(codes.Unimplemented, "this store has a single region, which can't split: it is a standalone store")
+		return nil, status.Error(codes.Unimplemented,
+			"this store has a single region, which can't split: it is a standalone store")
 	}
 	keys := req.GetSplitKeys()
 	if len(keys) == 0 {

@@ -10,26 +10,32 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// Storage holds the data of the regions on this store: raftstore.RaftStore, or standalone.Storage. Its methods may be called from
-// any goroutine.
+// Storage holds the data of the regions on this store: raftstore.RaftStore, or standalone.Storage.
+// Its methods may be called from any goroutine.
 //
-// Each call has the context of the client's request: the region that the client has cached, with its epoch, peer and store. If
-// that is out of date, the call returns an error of package region, and the client uses it to correct its cache.
+// Each call has the context of the client's request: the region that the client has cached, with
+// its epoch, peer and store. If that is out of date, the call returns an error of package region,
+// and the client uses it to correct its cache.
 type Storage interface {
-	// Snapshot returns a view of the region that contains every write acknowledged before the call. The caller must Close it.
-	// Errors: any error from package region; region.BusyError while the store stops; engine.ErrClosed; the error of ctx.
+	// Snapshot returns a view of the region that contains every write acknowledged before the call.
+	// The caller must Close it.
+	// Errors: any error from package region; region.BusyError while the store stops;
+	// engine.ErrClosed; the error of ctx.
 	Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error)
 
-	// Write returns nil when the whole batch is durable and visible. The write is atomic. The caller must not change the batch, not
-	// even after an error. An empty batch is only checked. If rc has a term, the batch is written in that term of the region's
-	// leader or fails with region.StaleCommandError.
-	// Errors: region.UndeterminedError: the batch may take effect, now or later. After any other error (from package region, ctx or
-	// engine.Engine's Write) the batch has no effect and never will. A replicated storage accepts smaller batches than an engine,
-	// and returns engine.ErrTooLarge for a larger one.
+	// Write returns nil when the whole batch is durable and visible. The write is atomic. The
+	// caller must not change the batch, not even after an error. An empty batch is only checked. If
+	// rc has a term, the batch is written in that term of the region's leader or fails with
+	// region.StaleCommandError.
+	// Errors: region.UndeterminedError: the batch may take effect, now or later. After any other
+	// error (from package region, ctx or engine.Engine's Write) the batch has no effect and never
+	// will. A replicated storage accepts smaller batches than an engine, and returns
+	// engine.ErrTooLarge for a larger one.
 	Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error
 }
 
-// termSnapshot is a Snapshot of a replicated storage. Term is the term in which this peer led when the snapshot was taken.
+// termSnapshot is a Snapshot of a replicated storage. Term is the term in which this peer led when
+// the snapshot was taken.
 type termSnapshot interface {
 	engine.Snapshot
 	Term() uint64
@@ -51,7 +57,8 @@ type Leader interface {
 
 // Splitter is a Storage whose regions can be split.
 type Splitter interface {
-	// SplitRegion splits the region of a request, so that each key starts a new region, and returns all regions that cover the old
-	// one, in order. Errors: any error from package region; others say why the region can't split like this.
+	// SplitRegion splits the region of a request, so that each key starts a new region, and returns
+	// all regions that cover the old one, in order. Errors: any error from package region; others
+	// say why the region can't split like this.
 	SplitRegion(ctx context.Context, rc *kvrpcpb.Context, keys [][]byte) ([]region.Region, error)
 }

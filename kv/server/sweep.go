@@ -12,14 +12,15 @@ import (
 )
 
 const (
-	// sweepPairs is how many pairs one step reads: some milliseconds of work. The deletion of that many keys of raw.MaxKeySize must
-	// fit into one log entry.
+	// sweepPairs is how many pairs one step reads: some milliseconds of work. The deletion of that
+	// many keys of raw.MaxKeySize must fit into one log entry.
 	sweepPairs = 512
 	// sweepPause is the time between two steps. It leaves most of a processor to requests.
 	sweepPause = 20 * time.Millisecond
 )
 
-// SweepEvery sweeps regions at an interval until ctx ends. Each sweep gets its regions from contexts, since leaders change.
+// SweepEvery sweeps regions at an interval until ctx ends. Each sweep gets its regions from
+// contexts, since leaders change.
 func (s *Server) SweepEvery(ctx context.Context, interval time.Duration, contexts func() []*kvrpcpb.Context) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()
@@ -32,7 +33,8 @@ func (s *Server) SweepEvery(ctx context.Context, interval time.Duration, context
 		for _, rc := range contexts() {
 			removed, err := s.SweepExpired(ctx, rc)
 			if err != nil && ctx.Err() == nil {
-				s.log.Warn("the sweep of expired pairs failed", "region", rc.GetRegionId(), "err", err, "removed", removed)
+				s.log.Warn("the sweep of expired pairs failed", "region", rc.GetRegionId(),
+					"err", err, "removed", removed)
 			} else if removed > 0 {
 				s.log.Info("removed expired pairs", "region", rc.GetRegionId(), "removed", removed)
 			}
@@ -40,8 +42,9 @@ func (s *Server) SweepEvery(ctx context.Context, interval time.Duration, context
 	}
 }
 
-// SweepExpired removes the expired raw pairs of the region in rc, and returns how many it removed. It reads each pair again under
-// its latch, so it never removes one that was written since. An error doesn't undo what was removed before.
+// SweepExpired removes the expired raw pairs of the region in rc, and returns how many it removed.
+// It reads each pair again under its latch, so it never removes one that was written since. An
+// error doesn't undo what was removed before.
 // Errors: any error from the storage, engine.ErrCorrupt, the error of ctx.
 func (s *Server) SweepExpired(ctx context.Context, rc *kvrpcpb.Context) (removed int, err error) {
 	for _, cfName := range []string{"default", "lock", "write"} {
@@ -72,7 +75,8 @@ func (s *Server) sweepCF(ctx context.Context, rc *kvrpcpb.Context, cfName string
 	}
 }
 
-// sweepStep reads the next pairs from start on, and removes the expired ones. next is where to continue, or nil at the end.
+// sweepStep reads the next pairs from start on, and removes the expired ones. next is where to
+// continue, or nil at the end.
 func (s *Server) sweepStep(
 	ctx context.Context, rc *kvrpcpb.Context, cfName string, start []byte,
 ) (removed int, next []byte, err error) {

@@ -116,5 +116,6 @@ func TestUndeterminedWriteIsReportedAsUndetermined(t *testing.T) {
 	stream := srv.stream()
 	send(t, stream, 1, putRequest("k", "v"))
 	answers, _ := receive(t, stream, 1)
-	assert.True(t, regionpb.IsUndetermined(answers[1].GetRawPut().GetError()), "the response in a frame is %v", answers[1])
+	assert.True(t, regionpb.IsUndetermined(answers[1].GetRawPut().GetError()),
+		"the response in a frame is %v", answers[1])
 }

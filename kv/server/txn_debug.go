@@ -14,7 +14,9 @@ import (
 )
 
 // MvccGetByKey returns the lock and all versions of a key, the newest first.
-func (s *Server) MvccGetByKey(ctx context.Context, req *kvrpcpb.MvccGetByKeyRequest) (*kvrpcpb.MvccGetByKeyResponse, error) {
+func (s *Server) MvccGetByKey(
+	ctx context.Context, req *kvrpcpb.MvccGetByKeyRequest,
+) (*kvrpcpb.MvccGetByKeyResponse, error) {
 	resp := &kvrpcpb.MvccGetByKeyResponse{}
 	err := s.readSnapshot(ctx, req.GetContext(), func(snap engine.Snapshot) (err error) {
 		resp.Info, err = recordsOf(snap, mvcc.NewKey(req.GetKey()))
@@ -23,7 +25,8 @@ func (s *Server) MvccGetByKey(ctx context.Context, req *kvrpcpb.MvccGetByKeyRequ
 	return resp, err
 }
 
-// MvccGetByStartTs returns the first key of the region on which a transaction has a lock or a write record, with its lock and all versions.
+// MvccGetByStartTs returns the first key of the region on which a transaction has a lock or a write
+// record, with its lock and all versions.
 func (s *Server) MvccGetByStartTs(
 	ctx context.Context, req *kvrpcpb.MvccGetByStartTsRequest,
 ) (*kvrpcpb.MvccGetByStartTsResponse, error) {
@@ -68,14 +71,22 @@ func recordsOf(snap engine.Snapshot, key mvcc.Key) (*kvrpcpb.MvccInfo, error) {
 	}
 	if lock != nil {
 		info.Lock = &kvrpcpb.MvccLock{
-			Type: recordTypes[lock.Kind], StartTs: lock.StartTS, Primary: lock.Primary, ShortValue: lock.ShortValue, Ttl: lock.TTL,
-			ForUpdateTs: lock.ForUpdateTS, TxnSize: lock.TxnSize, UseAsyncCommit: lock.AsyncCommit, Secondaries: lock.Secondaries,
+			Type:           recordTypes[lock.Kind],
+			StartTs:        lock.StartTS,
+			Primary:        lock.Primary,
+			ShortValue:     lock.ShortValue,
+			Ttl:            lock.TTL,
+			ForUpdateTs:    lock.ForUpdateTS,
+			TxnSize:        lock.TxnSize,
+			UseAsyncCommit: lock.AsyncCommit,
+			Secondaries:    lock.Secondaries,
 		}
 	}
 	size := 0
 	return info, mvcc.WalkVersions(snap, key, key.At(0), func(_ mvcc.Key, v mvcc.Version) (bool, error) {
 		if size += len(v.ShortValue); size > txn.MaxResultSize {
-			return false, fmt.Errorf("%w: the versions of the key have more than %d MiB", txn.ErrResultTooLarge, txn.MaxResultSize>>20)
+			return false, fmt.Errorf("%w: the versions of the key have more than %d MiB",
+				txn.ErrResultTooLarge, txn.MaxResultSize>>20)
 		}
 		info.Writes = append(info.Writes, &kvrpcpb.MvccWrite{
 			Type: recordTypes[v.Kind], StartTs: v.StartTS, CommitTs: v.CommitTS, ShortValue: v.ShortValue,

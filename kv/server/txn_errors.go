@@ -17,7 +17,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// keyError returns the key error for err. An error that the protocol has no field for aborts the transaction, with its text.
+// keyError returns the key error for err. An error that the protocol has no field for aborts the
+// transaction, with its text.
 func keyError(err error) *kvrpcpb.KeyError {
 	var (
 		locked      *txn.KeyIsLockedError
@@ -35,21 +36,32 @@ func keyError(err error) *kvrpcpb.KeyError {
 		return &kvrpcpb.KeyError{Locked: lockToWire(locked.Key, &locked.Lock)}
 	case errors.As(err, &conflict):
 		return &kvrpcpb.KeyError{Conflict: &kvrpcpb.WriteConflict{
-			StartTs: conflict.StartTS, ConflictTs: conflict.ConflictStartTS, ConflictCommitTs: conflict.ConflictCommitTS,
-			Key: conflict.Key, Primary: conflict.Primary, Reason: kvrpcpb.WriteConflict_Reason(conflict.Reason),
+			StartTs:          conflict.StartTS,
+			ConflictTs:       conflict.ConflictStartTS,
+			ConflictCommitTs: conflict.ConflictCommitTS,
+			Key:              conflict.Key,
+			Primary:          conflict.Primary,
+			Reason:           kvrpcpb.WriteConflict_Reason(conflict.Reason),
 		}}
 	case errors.As(err, &exists):
 		return &kvrpcpb.KeyError{AlreadyExist: &kvrpcpb.AlreadyExist{Key: exists.Key}}
 	case errors.As(err, &noLock):
 		return &kvrpcpb.KeyError{Retryable: err.Error()}
 	case errors.As(err, &notFound):
-		return &kvrpcpb.KeyError{TxnNotFound: &kvrpcpb.TxnNotFound{StartTs: notFound.StartTS, PrimaryKey: notFound.Primary}}
+		return &kvrpcpb.KeyError{
+			TxnNotFound: &kvrpcpb.TxnNotFound{StartTs: notFound.StartTS, PrimaryKey: notFound.Primary},
+		}
 	case errors.As(err, &expired):
 		return &kvrpcpb.KeyError{CommitTsExpired: &kvrpcpb.CommitTsExpired{
-			StartTs: expired.StartTS, AttemptedCommitTs: expired.CommitTS, Key: expired.Key, MinCommitTs: expired.MinCommitTS,
+			StartTs:           expired.StartTS,
+			AttemptedCommitTs: expired.CommitTS,
+			Key:               expired.Key,
+			MinCommitTs:       expired.MinCommitTS,
 		}}
 	case errors.As(err, &mismatch):
-		return &kvrpcpb.KeyError{PrimaryMismatch: &kvrpcpb.PrimaryMismatch{LockInfo: lockToWire(mismatch.Key, &mismatch.Lock)}}
+		return &kvrpcpb.KeyError{
+			PrimaryMismatch: &kvrpcpb.PrimaryMismatch{LockInfo: lockToWire(mismatch.Key, &mismatch.Lock)},
+		}
 	case errors.As(err, &assertion):
 		return &kvrpcpb.KeyError{AssertionFailed: &kvrpcpb.AssertionFailed{
 			StartTs: assertion.StartTS, Key: assertion.Key, Assertion: kvrpcpb.Assertion(assertion.Assertion),
@@ -57,10 +69,14 @@ func keyError(err error) *kvrpcpb.KeyError {
 		}}
 	case errors.As(err, &inADeadlock) && len(inADeadlock.Cycle) > 0:
 		chain := waitsToWire(inADeadlock.Cycle)
-		refused, closing := chain[len(chain)-1], chain[max(0, len(chain)-2)]
+		refused := chain[len(chain)-1]
+		closing := chain[max(0, len(chain)-2)]
 		return &kvrpcpb.KeyError{Deadlock: &kvrpcpb.Deadlock{
-			LockTs: refused.GetWaitForTxn(), LockKey: refused.GetKey(), DeadlockKey: closing.GetKey(), DeadlockKeyHash: closing.GetKeyHash(),
-			WaitChain: chain,
+			LockTs:          refused.GetWaitForTxn(),
+			LockKey:         refused.GetKey(),
+			DeadlockKey:     closing.GetKey(),
+			DeadlockKeyHash: closing.GetKeyHash(),
+			WaitChain:       chain,
 		}}
 	}
 	return &kvrpcpb.KeyError{Abort: err.Error()}
@@ -72,16 +88,19 @@ func addTxnError(resp protoreflect.Message, err error, req any) {
 	case *kvrpcpb.PrewriteResponse, *kvrpcpb.CommitResponse, *kvrpcpb.BatchRollbackResponse, *kvrpcpb.CleanupResponse,
 		*kvrpcpb.CheckTxnStatusResponse, *kvrpcpb.CheckSecondaryLocksResponse, *kvrpcpb.ResolveLockResponse,
 		*kvrpcpb.TxnHeartBeatResponse, *kvrpcpb.PessimisticLockResponse, *kvrpcpb.PessimisticRollbackResponse:
-		// After a key error alone, the client would report a failure for a transaction that may commit. A region error makes it
-		// repeat the command, and so learn the outcome.
+		// After a key error alone, the client would report a failure for a transaction that may
+		// commit. A region error makes it repeat the command, and so learn the outcome.
 		if errors.As(err, new(*region.UndeterminedError)) {
 			setRegionError(resp, &errorpb.Error{Message: err.Error(), StaleCommand: &errorpb.StaleCommand{}})
 		}
 	}
 	switch resp := resp.Interface().(type) {
 	case *kvrpcpb.PessimisticLockResponse: // a forced lock always has a result
-		if req, _ := req.(*kvrpcpb.PessimisticLockRequest); req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock {
-			resp.Results = []*kvrpcpb.PessimisticLockKeyResult{{Type: kvrpcpb.PessimisticLockKeyResultType_LockResultFailed}}
+		req, _ := req.(*kvrpcpb.PessimisticLockRequest)
+		if req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock {
+			resp.Results = []*kvrpcpb.PessimisticLockKeyResult{
+				{Type: kvrpcpb.PessimisticLockKeyResultType_LockResultFailed},
+			}
 		}
 	case *kvrpcpb.UnsafeDestroyRangeResponse: // the client ignores its region error
 		resp.Error = err.Error()
@@ -92,7 +111,11 @@ func addTxnError(resp protoreflect.Message, err error, req any) {
 func waitsToWire(waits []lockwait.Wait) (entries []*deadlock.WaitForEntry) {
 	for _, w := range waits {
 		entries = append(entries, &deadlock.WaitForEntry{
-			Txn: w.StartTS, WaitForTxn: w.LockedBy, Key: w.Key, KeyHash: farm.Fingerprint64(w.Key), ResourceGroupTag: w.Tag,
+			Txn:              w.StartTS,
+			WaitForTxn:       w.LockedBy,
+			Key:              w.Key,
+			KeyHash:          farm.Fingerprint64(w.Key),
+			ResourceGroupTag: w.Tag,
 		})
 	}
 	return entries
@@ -106,7 +129,15 @@ var recordTypes = map[mvcc.Kind]kvrpcpb.Op{
 // lockToWire returns the message for the lock of a key. They share the bytes.
 func lockToWire(key []byte, l *mvcc.Lock) *kvrpcpb.LockInfo {
 	return &kvrpcpb.LockInfo{
-		Key: key, PrimaryLock: l.Primary, LockVersion: l.StartTS, LockTtl: l.TTL, TxnSize: l.TxnSize, LockType: recordTypes[l.Kind],
-		LockForUpdateTs: l.ForUpdateTS, MinCommitTs: l.MinCommitTS, UseAsyncCommit: l.AsyncCommit, Secondaries: l.Secondaries,
+		Key:             key,
+		PrimaryLock:     l.Primary,
+		LockVersion:     l.StartTS,
+		LockTtl:         l.TTL,
+		TxnSize:         l.TxnSize,
+		LockType:        recordTypes[l.Kind],
+		LockForUpdateTs: l.ForUpdateTS,
+		MinCommitTs:     l.MinCommitTS,
+		UseAsyncCommit:  l.AsyncCommit,
+		Secondaries:     l.Secondaries,
 	}
 }

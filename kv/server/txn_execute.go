@@ -107,14 +107,18 @@ func (s *Server) readSnapshot(ctx context.Context, rc *kvrpcpb.Context, f func(e
 	return s.read(ctx, rc, "", func(snap engine.Snapshot, _ engine.CF) error { return f(snap) })
 }
 
-// A finder returns the first keys from start on that a command is about, and where to continue, or nil at the end of the region.
+// A finder returns the first keys from start on that a command is about, and where to continue, or
+// nil at the end of the region.
 type finder func(snap engine.Snapshot, start []byte) (keys [][]byte, next []byte, err error)
 
-// A keysCommand returns what to write to some keys. With more, it must be called again for the rest.
+// A keysCommand returns what to write to some keys. With more, it must be called again for the
+// rest.
 type keysCommand func(snap engine.Snapshot, keys [][]byte) (batch *engine.Batch, more bool, err error)
 
 // executeOnRegion runs a command on all keys of a region that find returns, a few at a time.
-func (s *Server) executeOnRegion(ctx context.Context, rc *kvrpcpb.Context, access txn.Access, find finder, f keysCommand) error {
+func (s *Server) executeOnRegion(
+	ctx context.Context, rc *kvrpcpb.Context, access txn.Access, find finder, f keysCommand,
+) error {
 	for start := []byte(nil); ; {
 		var keys, next = [][]byte(nil), []byte(nil)
 		err := s.readSnapshot(ctx, rc, func(snap engine.Snapshot) (err error) {

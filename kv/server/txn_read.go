@@ -25,7 +25,8 @@ func (s *Server) KvGet(ctx context.Context, req *kvrpcpb.GetRequest) (*kvrpcpb.G
 	return &kvrpcpb.GetResponse{Value: pairs[0].Value, CommitTs: pairs[0].CommitTS}, cmp.Or(err, pairs[0].Err)
 }
 
-// KvBatchGet returns the pairs of those keys that have a value or a lock, in the order of the request.
+// KvBatchGet returns the pairs of those keys that have a value or a lock, in the order of the
+// request.
 func (s *Server) KvBatchGet(ctx context.Context, req *kvrpcpb.BatchGetRequest) (*kvrpcpb.BatchGetResponse, error) {
 	read := readOptions(req.GetContext(), req.GetVersion())
 	read.NeedCommitTS = req.GetNeedCommitTs()
@@ -33,7 +34,8 @@ func (s *Server) KvBatchGet(ctx context.Context, req *kvrpcpb.BatchGetRequest) (
 	return &kvrpcpb.BatchGetResponse{Pairs: versionsToWire(pairs)}, unlessLocked(err)
 }
 
-// batchGet reads keys. If the error is a txn.KeyIsLockedError, the pairs are valid, and have it too.
+// batchGet reads keys. If the error is a txn.KeyIsLockedError, the pairs are valid, and have it
+// too.
 func (s *Server) batchGet(
 	ctx context.Context, rc *kvrpcpb.Context, keys [][]byte, read txn.Read,
 ) (pairs []txn.Pair, err error) {
@@ -47,7 +49,8 @@ func (s *Server) batchGet(
 	return pairs, err
 }
 
-// KvScan returns the pairs of a range, at most limit of them. A locked key counts as a pair. Bounds are as for RawScan.
+// KvScan returns the pairs of a range, at most limit of them. A locked key counts as a pair. Bounds
+// are as for RawScan.
 func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb.ScanResponse, error) {
 	read := readOptions(req.GetContext(), req.GetVersion())
 	options := txn.ScanOptions{
@@ -68,8 +71,8 @@ func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb
 	return &kvrpcpb.ScanResponse{Pairs: versionsToWire(pairs)}, unlessLocked(err)
 }
 
-// KvScanLock returns the locks of transactions that began at or below max_version. No other transaction commits at or below it
-// afterwards.
+// KvScanLock returns the locks of transactions that began at or below max_version. No other
+// transaction commits at or below it afterwards.
 func (s *Server) KvScanLock(ctx context.Context, req *kvrpcpb.ScanLockRequest) (*kvrpcpb.ScanLockResponse, error) {
 	resp := &kvrpcpb.ScanLockResponse{}
 	maxTS := req.GetMaxVersion()
@@ -89,9 +92,11 @@ func (s *Server) GetStoreSafeTS(context.Context, *kvrpcpb.StoreSafeTSRequest) (*
 	return &kvrpcpb.StoreSafeTSResponse{}, nil
 }
 
-// GetHealthFeedback says that this store is not slow: it makes no such estimate. Sequence numbers are times, so that they go on
-// after a restart.
-func (s *Server) GetHealthFeedback(context.Context, *kvrpcpb.GetHealthFeedbackRequest) (*kvrpcpb.GetHealthFeedbackResponse, error) {
+// GetHealthFeedback says that this store is not slow: it makes no such estimate. Sequence numbers
+// are times, so that they go on after a restart.
+func (s *Server) GetHealthFeedback(
+	context.Context, *kvrpcpb.GetHealthFeedbackRequest,
+) (*kvrpcpb.GetHealthFeedbackResponse, error) {
 	feedback := &kvrpcpb.HealthFeedback{StoreId: s.storeID, FeedbackSeqNo: uint64(s.clock().UnixNano()), SlowScore: 1}
 	return &kvrpcpb.GetHealthFeedbackResponse{HealthFeedback: feedback}, nil
 }

@@ -104,7 +104,8 @@ func TestKeyErrors(t *testing.T) {
 	require.Len(t, conflicts, 1)
 	assert.Equal(t, uint64(25), conflicts[0].GetConflict().GetConflictCommitTs())
 
-	status, err := srv.kv.KvCheckTxnStatus(srv.ctx(), &kvrpcpb.CheckTxnStatusRequest{PrimaryKey: []byte("a"), LockTs: 7})
+	status, err := srv.kv.KvCheckTxnStatus(srv.ctx(),
+		&kvrpcpb.CheckTxnStatusRequest{PrimaryKey: []byte("a"), LockTs: 7})
 	require.NoError(t, err)
 	assert.Equal(t, uint64(7), status.GetError().GetTxnNotFound().GetStartTs())
 }
@@ -115,8 +116,12 @@ func TestTransactionInABatchFrame(t *testing.T) {
 	srv.prewrite(10, "a")
 	stream := srv.stream()
 	send(t, stream, 1,
-		&batchRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_Get{Get: &kvrpcpb.GetRequest{Key: []byte("a"), Version: 20}}},
-		&batchRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_ScanLock{ScanLock: &kvrpcpb.ScanLockRequest{MaxVersion: 20}}})
+		&batchRequest{
+			Cmd: &tikvpb.BatchCommandsRequest_Request_Get{Get: &kvrpcpb.GetRequest{Key: []byte("a"), Version: 20}},
+		},
+		&batchRequest{
+			Cmd: &tikvpb.BatchCommandsRequest_Request_ScanLock{ScanLock: &kvrpcpb.ScanLockRequest{MaxVersion: 20}},
+		})
 	answers, _ := receive(t, stream, 2)
 	assert.Equal(t, uint64(10), answers[1].GetGet().GetError().GetLocked().GetLockVersion())
 	assert.Len(t, answers[2].GetScanLock().GetLocks(), 1)
@@ -158,13 +163,19 @@ func TestGarbageCollectionOfARegion(t *testing.T) {
 }
 
 // lock sends a request for a pessimistic lock and returns its response when there is one.
-func (srv *testServer) lock(ctx context.Context, startTS uint64, key string, wait int64) <-chan *kvrpcpb.PessimisticLockResponse {
+func (srv *testServer) lock(
+	ctx context.Context, startTS uint64, key string, wait int64,
+) <-chan *kvrpcpb.PessimisticLockResponse {
 	answer := make(chan *kvrpcpb.PessimisticLockResponse, 1)
 	go func() {
 		resp, _ := srv.kv.KvPessimisticLock(ctx, &kvrpcpb.PessimisticLockRequest{
-			Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: []byte(key)}}, PrimaryLock: []byte(key),
-			StartVersion: startTS, ForUpdateTs: startTS, LockTtl: 10000, WaitTimeout: wait,
-			Context: &kvrpcpb.Context{ResourceGroupTag: []byte("tag of " + key)},
+			Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: []byte(key)}},
+			PrimaryLock:  []byte(key),
+			StartVersion: startTS,
+			ForUpdateTs:  startTS,
+			LockTtl:      10000,
+			WaitTimeout:  wait,
+			Context:      &kvrpcpb.Context{ResourceGroupTag: []byte("tag of " + key)},
 		})
 		answer <- resp
 	}()
@@ -191,19 +202,22 @@ func TestRequestWaitsForALock(t *testing.T) {
 	srv.waiting(1)
 	older := srv.lock(srv.ctx(), 20, "a", 0)
 	srv.waiting(2)
-	_, err := srv.kv.KVPessimisticRollback(srv.ctx(), &kvrpcpb.PessimisticRollbackRequest{StartVersion: 10, ForUpdateTs: 10})
+	_, err := srv.kv.KVPessimisticRollback(srv.ctx(),
+		&kvrpcpb.PessimisticRollbackRequest{StartVersion: 10, ForUpdateTs: 10})
 	require.NoError(t, err)
 	require.Empty(t, (<-older).GetErrors())
 	srv.waiting(1)
 
-	rollback, err := srv.kv.KvBatchRollback(srv.ctx(), &kvrpcpb.BatchRollbackRequest{StartVersion: 20, Keys: [][]byte{[]byte("a")}})
+	rollback, err := srv.kv.KvBatchRollback(srv.ctx(),
+		&kvrpcpb.BatchRollbackRequest{StartVersion: 20, Keys: [][]byte{[]byte("a")}})
 	require.NoError(t, err)
 	require.Nil(t, rollback.GetError())
 	require.Empty(t, (<-younger).GetErrors())
 	srv.waiting(0)
 }
 
-// A stream runs only so many requests at once. Waiting requests must leave room for the one that ends their wait.
+// A stream runs only so many requests at once. Waiting requests must leave room for the one that
+// ends their wait.
 func TestWaitingRequestsCannotBlockTheirStream(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -213,7 +227,10 @@ func TestWaitingRequestsCannotBlockTheirStream(t *testing.T) {
 	for i := range uint64(streamRequests) {
 		requests = append(requests, &batchRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_PessimisticLock{
 			PessimisticLock: &kvrpcpb.PessimisticLockRequest{
-				PrimaryLock: []byte("a"), StartVersion: 20 + i, ForUpdateTs: 20 + i, Mutations: []*kvrpcpb.Mutation{{Key: []byte("a")}},
+				PrimaryLock:  []byte("a"),
+				StartVersion: 20 + i,
+				ForUpdateTs:  20 + i,
+				Mutations:    []*kvrpcpb.Mutation{{Key: []byte("a")}},
 			},
 		}})
 	}
@@ -260,7 +277,8 @@ func TestDeadlockIsReported(t *testing.T) {
 	assert.Equal(t, farm.Fingerprint64([]byte("b")), deadlock.GetDeadlockKeyHash())
 	var chain []string
 	for _, w := range deadlock.GetWaitChain() {
-		chain = append(chain, fmt.Sprintf("%d waits for %d on %s, %s", w.GetTxn(), w.GetWaitForTxn(), w.GetKey(), w.GetResourceGroupTag()))
+		chain = append(chain, fmt.Sprintf("%d waits for %d on %s, %s",
+			w.GetTxn(), w.GetWaitForTxn(), w.GetKey(), w.GetResourceGroupTag()))
 	}
 	assert.Equal(t, []string{"10 waits for 20 on b, tag of b", "20 waits for 10 on a, tag of a"}, chain)
 	leave()
@@ -279,7 +297,10 @@ func fastServer(t *testing.T, storage Storage) (srv *testServer, allocated *atom
 
 func onePhase(startTS uint64, key string) *kvrpcpb.PrewriteRequest {
 	return &kvrpcpb.PrewriteRequest{
-		Mutations: []*kvrpcpb.Mutation{{Key: []byte(key), Value: []byte("v")}}, PrimaryLock: []byte(key), StartVersion: startTS, TryOnePc: true,
+		Mutations:    []*kvrpcpb.Mutation{{Key: []byte(key), Value: []byte("v")}},
+		PrimaryLock:  []byte(key),
+		StartVersion: startTS,
+		TryOnePc:     true,
 	}
 }
 
@@ -317,7 +338,9 @@ func TestRepeatedFastCommitKeepsItsTimestampWithoutTheScheduler(t *testing.T) {
 	require.Equal(t, uint64(1002), prewrite(first, onePhase(10, "a")).GetOnePcCommitTs())
 	require.Equal(t, uint64(1002), prewrite(first, async).GetMinCommitTs())
 
-	next := newTestServer(t, storage, Options{Timestamp: func(context.Context) (uint64, error) { return 0, assert.AnError }})
+	next := newTestServer(t, storage, Options{
+		Timestamp: func(context.Context) (uint64, error) { return 0, assert.AnError },
+	})
 	assert.Equal(t, uint64(1002), prewrite(next, onePhase(10, "a")).GetOnePcCommitTs())
 	assert.Equal(t, uint64(1002), prewrite(next, async).GetMinCommitTs())
 	assert.Zero(t, prewrite(next, onePhase(30, "c")).GetOnePcCommitTs(), "a new transaction needs two phases")
@@ -327,15 +350,16 @@ func TestRepeatedFastCommitKeepsItsTimestampWithoutTheScheduler(t *testing.T) {
 func TestFastCommitsAreAboveReadersThatCheckedTheirStatus(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv, _ := fastServer(t, storage)
-	_, err := srv.kv.KvCheckTxnStatus(srv.ctx(), &kvrpcpb.CheckTxnStatusRequest{PrimaryKey: []byte("a"), LockTs: 10, CallerStartTs: 2000})
+	_, err := srv.kv.KvCheckTxnStatus(srv.ctx(),
+		&kvrpcpb.CheckTxnStatusRequest{PrimaryKey: []byte("a"), LockTs: 10, CallerStartTs: 2000})
 	require.NoError(t, err)
 	resp, err := srv.kv.KvPrewrite(srv.ctx(), onePhase(10, "a"))
 	require.NoError(t, err)
 	assert.Equal(t, uint64(2001), resp.GetOnePcCommitTs())
 }
 
-// unlockedKey returns the prewrite of transaction 10, which has locked "row", and writes "k" without a lock. Meanwhile transaction
-// 20 has committed "k" in one phase, at 1002.
+// unlockedKey returns the prewrite of transaction 10, which has locked "row", and writes "k"
+// without a lock. Meanwhile transaction 20 has committed "k" in one phase, at 1002.
 func unlockedKey(t *testing.T) (srv *testServer, allocated *atomic.Uint64, req *kvrpcpb.PrewriteRequest) {
 	storage, _ := newEngineStorage(t)
 	srv, allocated = fastServer(t, storage)
@@ -344,7 +368,8 @@ func unlockedKey(t *testing.T) (srv *testServer, allocated *atomic.Uint64, req *
 	require.NoError(t, err)
 	require.Equal(t, uint64(1002), other.GetOnePcCommitTs())
 	req = onePhase(10, "row")
-	req.ForUpdateTs, req.Mutations = 10, append(req.Mutations, &kvrpcpb.Mutation{Key: []byte("k"), Value: []byte("w")})
+	req.ForUpdateTs = 10
+	req.Mutations = append(req.Mutations, &kvrpcpb.Mutation{Key: []byte("k"), Value: []byte("w")})
 	req.PessimisticActions = []kvrpcpb.PrewriteRequest_PessimisticAction{
 		kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK, kvrpcpb.PrewriteRequest_SKIP_PESSIMISTIC_CHECK,
 	}
@@ -381,14 +406,18 @@ func TestRepeatedPrewriteOfAnUnlockedKeyFindsANewerCommit(t *testing.T) {
 func TestCommittedTransactionCannotLockAgain(t *testing.T) {
 	srv, _ := twoVersions(t)
 	resp, err := srv.kv.KvPessimisticLock(srv.ctx(), &kvrpcpb.PessimisticLockRequest{
-		Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: []byte("a")}}, PrimaryLock: []byte("a"), StartVersion: 20, ForUpdateTs: 30,
+		Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: []byte("a")}},
+		PrimaryLock:  []byte("a"),
+		StartVersion: 20,
+		ForUpdateTs:  30,
 	})
 	require.NoError(t, err)
 	require.Len(t, resp.GetErrors(), 1)
 	assert.NotNil(t, resp.GetErrors()[0].GetConflict())
 }
 
-// A commit above the scheduler's timestamps would be acknowledged, and yet be invisible to the next transaction.
+// A commit above the scheduler's timestamps would be acknowledged, and yet be invisible to the next
+// transaction.
 func TestFastCommitsAreNotInTheFuture(t *testing.T) {
 	const second = 1000 << 18
 	storage, _ := newEngineStorage(t)
@@ -451,7 +480,8 @@ func TestRecordsOfAKey(t *testing.T) {
 	srv := newTestServer(t, storage, Options{})
 	srv.prewrite(10, "a")
 	srv.commit(10, 15, "a")
-	_, err := srv.kv.KvBatchRollback(srv.ctx(), &kvrpcpb.BatchRollbackRequest{StartVersion: 20, Keys: [][]byte{[]byte("a")}})
+	_, err := srv.kv.KvBatchRollback(srv.ctx(),
+		&kvrpcpb.BatchRollbackRequest{StartVersion: 20, Keys: [][]byte{[]byte("a")}})
 	require.NoError(t, err)
 	srv.prewrite(30, "a")
 	resp, err := srv.kv.MvccGetByKey(srv.ctx(), &kvrpcpb.MvccGetByKeyRequest{Key: []byte("a")})
@@ -497,7 +527,8 @@ func TestUnsafeDestroyRangeReachesAllRegions(t *testing.T) {
 	srv := newTestServer(t, twoRegions{storage}, Options{})
 	srv.prewrite(10, "a", "b", "x", "y")
 	srv.commit(10, 15, "a", "b", "x", "y")
-	_, err := srv.kv.UnsafeDestroyRange(srv.ctx(), &kvrpcpb.UnsafeDestroyRangeRequest{StartKey: []byte("b"), EndKey: []byte("y")})
+	_, err := srv.kv.UnsafeDestroyRange(srv.ctx(),
+		&kvrpcpb.UnsafeDestroyRangeRequest{StartKey: []byte("b"), EndKey: []byte("y")})
 	require.NoError(t, err)
 	scan, err := srv.kv.KvScan(srv.ctx(), &kvrpcpb.ScanRequest{Limit: 10, Version: 30})
 	require.NoError(t, err)
@@ -554,7 +585,8 @@ func TestReadsReturnCommitTimestampsOnRequest(t *testing.T) {
 func TestResolveOfNamedKeysStopsALatePrewrite(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
-	_, err := srv.kv.KvResolveLock(srv.ctx(), &kvrpcpb.ResolveLockRequest{StartVersion: 10, Keys: [][]byte{[]byte("a")}})
+	_, err := srv.kv.KvResolveLock(srv.ctx(),
+		&kvrpcpb.ResolveLockRequest{StartVersion: 10, Keys: [][]byte{[]byte("a")}})
 	require.NoError(t, err)
 	errs := srv.prewrite(10, "a").GetErrors()
 	require.Len(t, errs, 1)
@@ -566,11 +598,13 @@ func TestReadsThatCheckTheirTimestampFindNewerVersions(t *testing.T) {
 	srv := newTestServer(t, storage, Options{})
 	srv.prewrite(10, "a")
 	srv.commit(10, 15, "a")
-	rc, a := &kvrpcpb.Context{IsolationLevel: kvrpcpb.IsolationLevel_RCCheckTS}, []byte("a")
+	rc := &kvrpcpb.Context{IsolationLevel: kvrpcpb.IsolationLevel_RCCheckTS}
+	a := []byte("a")
 	for ts, want := range map[uint64]kvrpcpb.WriteConflict_Reason{14: kvrpcpb.WriteConflict_RcCheckTs, 15: 0} {
 		get, err := srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Context: rc, Key: a, Version: ts})
 		require.NoError(t, err)
-		batch, err := srv.kv.KvBatchGet(srv.ctx(), &kvrpcpb.BatchGetRequest{Context: rc, Keys: [][]byte{a}, Version: ts})
+		batch, err := srv.kv.KvBatchGet(srv.ctx(),
+			&kvrpcpb.BatchGetRequest{Context: rc, Keys: [][]byte{a}, Version: ts})
 		require.NoError(t, err)
 		scan, err := srv.kv.KvScan(srv.ctx(), &kvrpcpb.ScanRequest{Context: rc, Limit: 10, Version: ts})
 		require.NoError(t, err)
@@ -582,9 +616,13 @@ func TestReadsThatCheckTheirTimestampFindNewerVersions(t *testing.T) {
 
 func TestSharedLocksAreRefusedByName(t *testing.T) {
 	storage, _ := newEngineStorage(t)
-	srv, a := newTestServer(t, storage, Options{}), []byte("a")
+	srv := newTestServer(t, storage, Options{})
+	a := []byte("a")
 	lock, err := srv.kv.KvPessimisticLock(srv.ctx(), &kvrpcpb.PessimisticLockRequest{
-		Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_SharedPessimisticLock, Key: a}}, PrimaryLock: a, StartVersion: 10, ForUpdateTs: 10,
+		Mutations:    []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_SharedPessimisticLock, Key: a}},
+		PrimaryLock:  a,
+		StartVersion: 10,
+		ForUpdateTs:  10,
 	})
 	require.NoError(t, err)
 	assert.Contains(t, fmt.Sprint(lock.GetErrors()), "implement the operation SharedPessimisticLock")

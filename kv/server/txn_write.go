@@ -20,18 +20,27 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// KvPrewrite locks keys with their new values. With use_async_commit or try_one_pc, the response has the commit timestamp. If
-// it is 0, the client must commit in two phases. It waits briefly for the locks of older transactions.
+// KvPrewrite locks keys with their new values. With use_async_commit or try_one_pc, the response
+// has the commit timestamp. If it is 0, the client must commit in two phases. It waits briefly for
+// the locks of older transactions.
 func (s *Server) KvPrewrite(ctx context.Context, req *kvrpcpb.PrewriteRequest) (*kvrpcpb.PrewriteResponse, error) {
 	if err := checkOperations(req.GetMutations()); err != nil {
 		return nil, err
 	}
 	prewrite := txn.PrewriteRequest{
-		Primary: req.GetPrimaryLock(), StartTS: req.GetStartVersion(), TTL: req.GetLockTtl(), TxnSize: req.GetTxnSize(),
-		MinCommitTS: req.GetMinCommitTs(), ForUpdateTS: req.GetForUpdateTs(), Retry: req.GetContext().GetIsRetryRequest(),
+		Primary:        req.GetPrimaryLock(),
+		StartTS:        req.GetStartVersion(),
+		TTL:            req.GetLockTtl(),
+		TxnSize:        req.GetTxnSize(),
+		MinCommitTS:    req.GetMinCommitTs(),
+		ForUpdateTS:    req.GetForUpdateTs(),
+		Retry:          req.GetContext().GetIsRetryRequest(),
 		FastAssertions: req.GetAssertionLevel() == kvrpcpb.AssertionLevel_Fast,
 		FastCommit: txn.FastCommit{
-			AsyncCommit: req.GetUseAsyncCommit(), Secondaries: req.GetSecondaries(), OnePC: req.GetTryOnePc(), MaxCommitTS: req.GetMaxCommitTs(),
+			AsyncCommit: req.GetUseAsyncCommit(),
+			Secondaries: req.GetSecondaries(),
+			OnePC:       req.GetTryOnePc(),
+			MaxCommitTS: req.GetMaxCommitTs(),
 		},
 	}
 	var keys [][]byte
@@ -93,33 +102,41 @@ func checkOperations(mutations []*kvrpcpb.Mutation) error {
 
 // operations are those that a client may send. Others become 0, which is an invalid mutation.
 var operations = map[kvrpcpb.Op]txn.Op{
-	kvrpcpb.Op_Put: txn.OpPut, kvrpcpb.Op_Del: txn.OpDelete, kvrpcpb.Op_Lock: txn.OpLock, kvrpcpb.Op_Insert: txn.OpInsert,
+	kvrpcpb.Op_Put:            txn.OpPut,
+	kvrpcpb.Op_Del:            txn.OpDelete,
+	kvrpcpb.Op_Lock:           txn.OpLock,
+	kvrpcpb.Op_Insert:         txn.OpInsert,
 	kvrpcpb.Op_CheckNotExists: txn.OpCheckNotExists,
 }
 
 // KvCommit turns the locks on keys into versions.
 func (s *Server) KvCommit(ctx context.Context, req *kvrpcpb.CommitRequest) (*kvrpcpb.CommitResponse, error) {
-	err := s.execute(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), req.GetKeys(), func(snap engine.Snapshot) (*engine.Batch, error) {
-		return txn.Commit(snap, req.GetKeys(), req.GetStartVersion(), req.GetCommitVersion())
-	})
+	err := s.execute(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), req.GetKeys(),
+		func(snap engine.Snapshot) (*engine.Batch, error) {
+			return txn.Commit(snap, req.GetKeys(), req.GetStartVersion(), req.GetCommitVersion())
+		})
 	return &kvrpcpb.CommitResponse{CommitVersion: req.GetCommitVersion()}, err
 }
 
 // KvBatchRollback rolls a transaction back on keys.
-func (s *Server) KvBatchRollback(ctx context.Context, req *kvrpcpb.BatchRollbackRequest) (*kvrpcpb.BatchRollbackResponse, error) {
-	err := s.execute(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), req.GetKeys(), func(snap engine.Snapshot) (*engine.Batch, error) {
-		return txn.Rollback(snap, req.GetKeys(), req.GetStartVersion())
-	})
+func (s *Server) KvBatchRollback(
+	ctx context.Context, req *kvrpcpb.BatchRollbackRequest,
+) (*kvrpcpb.BatchRollbackResponse, error) {
+	err := s.execute(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), req.GetKeys(),
+		func(snap engine.Snapshot) (*engine.Batch, error) {
+			return txn.Rollback(snap, req.GetKeys(), req.GetStartVersion())
+		})
 	return &kvrpcpb.BatchRollbackResponse{}, err
 }
 
-// KvCleanup rolls a transaction back on one key if its lock has expired. If it is committed, the response has the commit
-// timestamp.
+// KvCleanup rolls a transaction back on one key if its lock has expired. If it is committed, the
+// response has the commit timestamp.
 func (s *Server) KvCleanup(ctx context.Context, req *kvrpcpb.CleanupRequest) (*kvrpcpb.CleanupResponse, error) {
 	keys := [][]byte{req.GetKey()}
-	err := s.execute(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), keys, func(snap engine.Snapshot) (*engine.Batch, error) {
-		return txn.Cleanup(snap, req.GetKey(), req.GetStartVersion(), req.GetCurrentTs())
-	})
+	err := s.execute(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), keys,
+		func(snap engine.Snapshot) (*engine.Batch, error) {
+			return txn.Cleanup(snap, req.GetKey(), req.GetStartVersion(), req.GetCurrentTs())
+		})
 	var committed *txn.CommittedError
 	if errors.As(err, &committed) {
 		return &kvrpcpb.CleanupResponse{CommitVersion: committed.CommitTS}, nil
@@ -128,7 +145,9 @@ func (s *Server) KvCleanup(ctx context.Context, req *kvrpcpb.CleanupRequest) (*k
 }
 
 // KvCheckTxnStatus returns the status of a transaction, as its primary shows it.
-func (s *Server) KvCheckTxnStatus(ctx context.Context, req *kvrpcpb.CheckTxnStatusRequest) (*kvrpcpb.CheckTxnStatusResponse, error) {
+func (s *Server) KvCheckTxnStatus(
+	ctx context.Context, req *kvrpcpb.CheckTxnStatusRequest,
+) (*kvrpcpb.CheckTxnStatusResponse, error) {
 	resp := &kvrpcpb.CheckTxnStatusResponse{}
 	check := txn.StatusRequest{
 		Primary: req.GetPrimaryKey(), StartTS: req.GetLockTs(),
@@ -136,14 +155,16 @@ func (s *Server) KvCheckTxnStatus(ctx context.Context, req *kvrpcpb.CheckTxnStat
 		RollbackIfNotExist: req.GetRollbackIfNotExist(), ForceSyncCommit: req.GetForceSyncCommit(),
 		ResolvingPessimisticLock: req.GetResolvingPessimisticLock(), VerifyIsPrimary: req.GetVerifyIsPrimary(),
 	}
-	err := s.execute(ctx, req.GetContext(), check.Access(), [][]byte{check.Primary}, func(snap engine.Snapshot) (*engine.Batch, error) {
-		status, batch, err := txn.CheckStatus(snap, check)
-		resp.Action, resp.CommitVersion = kvrpcpb.Action(status.Action), status.CommitTS
-		if status.Lock != nil {
-			resp.LockTtl, resp.LockInfo = status.Lock.TTL, lockToWire(req.GetPrimaryKey(), status.Lock)
-		}
-		return batch, err
-	})
+	err := s.execute(ctx, req.GetContext(), check.Access(), [][]byte{check.Primary},
+		func(snap engine.Snapshot) (*engine.Batch, error) {
+			status, batch, err := txn.CheckStatus(snap, check)
+			resp.Action = kvrpcpb.Action(status.Action)
+			resp.CommitVersion = status.CommitTS
+			if status.Lock != nil {
+				resp.LockTtl, resp.LockInfo = status.Lock.TTL, lockToWire(req.GetPrimaryKey(), status.Lock)
+			}
+			return batch, err
+		})
 	return resp, err
 }
 
@@ -152,19 +173,23 @@ func (s *Server) KvCheckSecondaryLocks(
 	ctx context.Context, req *kvrpcpb.CheckSecondaryLocksRequest,
 ) (*kvrpcpb.CheckSecondaryLocksResponse, error) {
 	resp := &kvrpcpb.CheckSecondaryLocksResponse{}
-	err := s.execute(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), req.GetKeys(), func(snap engine.Snapshot) (*engine.Batch, error) {
-		status, batch, err := txn.CheckSecondaryLocks(snap, req.GetKeys(), req.GetStartVersion())
-		resp.CommitTs = status.CommitTS
-		for _, l := range status.Locks {
-			resp.Locks = append(resp.Locks, lockToWire(l.Key, &l.Lock))
-		}
-		return batch, err
-	})
+	err := s.execute(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), req.GetKeys(),
+		func(snap engine.Snapshot) (*engine.Batch, error) {
+			status, batch, err := txn.CheckSecondaryLocks(snap, req.GetKeys(), req.GetStartVersion())
+			resp.CommitTs = status.CommitTS
+			for _, l := range status.Locks {
+				resp.Locks = append(resp.Locks, lockToWire(l.Key, &l.Lock))
+			}
+			return batch, err
+		})
 	return resp, err
 }
 
-// KvResolveLock ends transactions on the keys that they have locked: those of the request, or all keys of the region.
-func (s *Server) KvResolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest) (*kvrpcpb.ResolveLockResponse, error) {
+// KvResolveLock ends transactions on the keys that they have locked: those of the request, or all
+// keys of the region.
+func (s *Server) KvResolveLock(
+	ctx context.Context, req *kvrpcpb.ResolveLockRequest,
+) (*kvrpcpb.ResolveLockResponse, error) {
 	start, keys := req.GetStartVersion(), req.GetKeys()
 	if len(keys) > 0 && len(req.GetTxnInfos()) == 0 {
 		return &kvrpcpb.ResolveLockResponse{}, s.execute(ctx, req.GetContext(), txn.Ending(start), keys,
@@ -193,18 +218,22 @@ func (s *Server) KvResolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequ
 }
 
 // KvTxnHeartBeat prolongs the primary lock of a transaction.
-func (s *Server) KvTxnHeartBeat(ctx context.Context, req *kvrpcpb.TxnHeartBeatRequest) (*kvrpcpb.TxnHeartBeatResponse, error) {
+func (s *Server) KvTxnHeartBeat(
+	ctx context.Context, req *kvrpcpb.TxnHeartBeatRequest,
+) (*kvrpcpb.TxnHeartBeatResponse, error) {
 	resp := &kvrpcpb.TxnHeartBeatResponse{}
-	primary, start := req.GetPrimaryLock(), req.GetStartVersion()
-	err := s.execute(ctx, req.GetContext(), txn.Ending(start), [][]byte{primary}, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
-		resp.LockTtl, batch, err = txn.Heartbeat(snap, primary, start, req.GetAdviseLockTtl())
-		return batch, err
-	})
+	primary := req.GetPrimaryLock()
+	start := req.GetStartVersion()
+	err := s.execute(ctx, req.GetContext(), txn.Ending(start), [][]byte{primary},
+		func(snap engine.Snapshot) (batch *engine.Batch, err error) {
+			resp.LockTtl, batch, err = txn.Heartbeat(snap, primary, start, req.GetAdviseLockTtl())
+			return batch, err
+		})
 	return resp, err
 }
 
-// KvPessimisticLock locks keys before their transaction commits. It waits for the locks of others (lockKeys), and blocks no other
-// request meanwhile.
+// KvPessimisticLock locks keys before their transaction commits. It waits for the locks of others
+// (lockKeys), and blocks no other request meanwhile.
 func (s *Server) KvPessimisticLock(
 	ctx context.Context, req *kvrpcpb.PessimisticLockRequest,
 ) (*kvrpcpb.PessimisticLockResponse, error) {
@@ -212,13 +241,21 @@ func (s *Server) KvPessimisticLock(
 		return nil, err
 	}
 	lock := txn.LockRequest{
-		Primary: req.GetPrimaryLock(), StartTS: req.GetStartVersion(), ForUpdateTS: req.GetForUpdateTs(),
-		TTL: req.GetLockTtl(), MinCommitTS: req.GetMinCommitTs(),
-		ReturnValues: req.GetReturnValues(), OnlyIfExists: req.GetLockOnlyIfExists(),
-		First: req.GetIsFirstLock(), Force: req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock,
+		Primary:      req.GetPrimaryLock(),
+		StartTS:      req.GetStartVersion(),
+		ForUpdateTS:  req.GetForUpdateTs(),
+		TTL:          req.GetLockTtl(),
+		MinCommitTS:  req.GetMinCommitTs(),
+		ReturnValues: req.GetReturnValues(),
+		OnlyIfExists: req.GetLockOnlyIfExists(),
+		First:        req.GetIsFirstLock(),
+		Force:        req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock,
 	}
 	for _, m := range req.GetMutations() {
-		lock.Keys = append(lock.Keys, txn.LockKey{Key: m.GetKey(), NotExists: m.GetAssertion() == kvrpcpb.Assertion_NotExist})
+		lock.Keys = append(lock.Keys, txn.LockKey{
+			Key:       m.GetKey(),
+			NotExists: m.GetAssertion() == kvrpcpb.Assertion_NotExist,
+		})
 	}
 	locked, err := s.lockKeys(ctx, req.GetContext(), lock, s.lockWaits.timeout(req.GetWaitTimeout()))
 	return lockResponse(req, locked), err
@@ -231,7 +268,8 @@ func checkLockedValues(locked []txn.LockedKey) error {
 		size += len(l.Value)
 	}
 	if size > txn.MaxResultSize {
-		return fmt.Errorf("%w: more than %d MiB of values, lock fewer keys at once", txn.ErrResultTooLarge, txn.MaxResultSize>>20)
+		return fmt.Errorf("%w: more than %d MiB of values, lock fewer keys at once",
+			txn.ErrResultTooLarge, txn.MaxResultSize>>20)
 	}
 	return nil
 }
@@ -240,7 +278,11 @@ func lockResponse(req *kvrpcpb.PessimisticLockRequest, locked []txn.LockedKey) *
 	resp := &kvrpcpb.PessimisticLockResponse{}
 	for _, l := range locked {
 		if req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock {
-			result := &kvrpcpb.PessimisticLockKeyResult{Value: l.Value, Existence: l.Found, LockedWithConflictTs: l.ConflictTS}
+			result := &kvrpcpb.PessimisticLockKeyResult{
+				Value:                l.Value,
+				Existence:            l.Found,
+				LockedWithConflictTs: l.ConflictTS,
+			}
 			if l.ConflictTS > 0 {
 				result.Type = kvrpcpb.PessimisticLockKeyResultType_LockResultLockedWithConflict
 			}
@@ -257,7 +299,8 @@ func lockResponse(req *kvrpcpb.PessimisticLockRequest, locked []txn.LockedKey) *
 	return resp
 }
 
-// KVPessimisticRollback releases pessimistic locks: those on the keys of the request, or all that the transaction has in the region.
+// KVPessimisticRollback releases pessimistic locks: those on the keys of the request, or all that
+// the transaction has in the region.
 func (s *Server) KVPessimisticRollback(
 	ctx context.Context, req *kvrpcpb.PessimisticRollbackRequest,
 ) (*kvrpcpb.PessimisticRollbackResponse, error) {
@@ -272,11 +315,15 @@ func (s *Server) KVPessimisticRollback(
 	if keys := req.GetKeys(); len(keys) > 0 {
 		find = func(engine.Snapshot, []byte) ([][]byte, []byte, error) { return keys, nil, nil }
 	}
-	return &kvrpcpb.PessimisticRollbackResponse{}, s.executeOnRegion(ctx, req.GetContext(), txn.Ending(start), find, unlock)
+	return &kvrpcpb.PessimisticRollbackResponse{}, s.executeOnRegion(ctx, req.GetContext(),
+		txn.Ending(start), find, unlock)
 }
 
-// KvDeleteRange atomically removes all versions and locks of a range. No transaction may use the range meanwhile.
-func (s *Server) KvDeleteRange(ctx context.Context, req *kvrpcpb.DeleteRangeRequest) (*kvrpcpb.DeleteRangeResponse, error) {
+// KvDeleteRange atomically removes all versions and locks of a range. No transaction may use the
+// range meanwhile.
+func (s *Server) KvDeleteRange(
+	ctx context.Context, req *kvrpcpb.DeleteRangeRequest,
+) (*kvrpcpb.DeleteRangeResponse, error) {
 	if req.GetNotifyOnly() {
 		return &kvrpcpb.DeleteRangeResponse{}, nil
 	}
@@ -290,9 +337,11 @@ func (s *Server) KvDeleteRange(ctx context.Context, req *kvrpcpb.DeleteRangeRequ
 // errOpenRange keeps an empty request from erasing the cluster.
 var errOpenRange = status.Error(codes.InvalidArgument, "UnsafeDestroyRange needs a start key and an end key")
 
-// UnsafeDestroyRange removes all versions and locks of a range in the regions that this store leads. The client calls it on every store. No
-// transaction may use the range ever again. TiKV bypasses the log; we don't, so the other replicas of a region do the same.
-// A region that has no leader during the call keeps its data. An error of one region doesn't stop the others. Both bounds are required.
+// UnsafeDestroyRange removes all versions and locks of a range in the regions that this store
+// leads. The client calls it on every store. No transaction may use the range ever again. TiKV
+// bypasses the log; we don't, so the other replicas of a region do the same. A region that has no
+// leader during the call keeps its data. An error of one region doesn't stop the others. Both
+// bounds are required.
 func (s *Server) UnsafeDestroyRange(
 	ctx context.Context, req *kvrpcpb.UnsafeDestroyRangeRequest,
 ) (*kvrpcpb.UnsafeDestroyRangeResponse, error) {
@@ -318,7 +367,8 @@ func (s *Server) UnsafeDestroyRange(
 	return &kvrpcpb.UnsafeDestroyRangeResponse{}, first
 }
 
-// deleteVersions returns the batch that removes all transactional records in a range of encoded keys.
+// deleteVersions returns the batch that removes all transactional records in a range of encoded
+// keys.
 func deleteVersions(keys region.Range) *engine.Batch {
 	batch := &engine.Batch{}
 	for _, cf := range []engine.CF{engine.Default, engine.Lock, engine.Write} {

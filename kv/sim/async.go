@@ -1,5 +1,6 @@
-// The background jobs of asynchronous apply and asynchronous log writes. Time passes before each write, and again before the store
-// learns of it. So a crash may find the disk with or without a write that the store still waits for.
+// The background jobs of asynchronous apply and asynchronous log writes. Time passes before each
+// write, and again before the store learns of it. So a crash may find the disk with or without a
+// write that the store still waits for.
 
 package sim
 

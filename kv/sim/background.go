@@ -1,5 +1,5 @@
-// Background jobs of a store: sending, receiving and installing snapshots, and syncs of the data. Each job runs in steps, so
-// everything else, including a crash, can happen between two of them.
+// Background jobs of a store: sending, receiving and installing snapshots, and syncs of the data.
+// Each job runs in steps, so everything else, including a crash, can happen between two of them.
 
 package sim
 
@@ -80,7 +80,8 @@ func (s *stream) delay() time.Duration { return s.c.network.latency(s.chance()) 
 
 // step sends the next chunk.
 func (s *stream) step() {
-	if s.ended || s.from.postpone(s, s.to.heldFor(holdStream, s.effect.Header.RegionID)) || s.from.reachesCrashPoint("Chunk") {
+	if s.ended || s.from.postpone(s, s.to.heldFor(holdStream, s.effect.Header.RegionID)) ||
+		s.from.reachesCrashPoint("Chunk") {
 		return
 	}
 	chunk, err := s.source.Next()
@@ -181,7 +182,8 @@ func (s *stream) end(ok bool) {
 	}
 }
 
-// breakStreams breaks all streams from and to a process that ends. The process receives no events about them.
+// breakStreams breaks all streams from and to a process that ends. The process receives no events
+// about them.
 func (p *process) breakStreams() {
 	core := p.core
 	p.core = nil
@@ -192,7 +194,8 @@ func (p *process) breakStreams() {
 	p.core = core
 }
 
-// snapshotsInUse returns how many snapshots of the engine the process needs: one for each snapshot that it sends.
+// snapshotsInUse returns how many snapshots of the engine the process needs: one for each snapshot
+// that it sends.
 func (p *process) snapshotsInUse() (n int) {
 	for _, s := range p.streams {
 		if s.from == p {
@@ -223,7 +226,9 @@ func (p *process) install(e store.Install) {
 		r.fail("snapshot", "installs a snapshot at %d, but has applied %d", at, r.applied)
 	}
 	r.checkInstallsAlone(&e.Header.Region)
-	r.installing, r.dataRange, r.compactable = true, e.Header.Region.Range, 0
+	r.installing = true
+	r.dataRange = e.Header.Region.Range
+	r.compactable = 0
 	r.checkViewWithdrawn()
 	p.checkData([]*replicaState{r})
 	j := &installJob{p: p, effect: e}
@@ -297,7 +302,8 @@ func (j *installJob) end() {
 // discard removes a snapshot file, now or later.
 func (p *process) discard(e store.Discard) {
 	p.discards++
-	if chance := p.c.draw(drawDiscard, p.id, uint64(p.incarnation), p.discards); p.preempted && !p.c.livenessPhase && chance%2 == 0 {
+	chance := p.c.draw(drawDiscard, p.id, uint64(p.incarnation), p.discards)
+	if p.preempted && !p.c.livenessPhase && chance%2 == 0 {
 		p.discarding++
 		p.later(time.Duration(chance>>8%uint64(20*tick)), &discardJob{p, e.File})
 		return
@@ -315,7 +321,8 @@ func (j *discardJob) step() {
 	_ = j.p.snapshotFiles.Remove(j.file)
 }
 
-// syncJob is a sync of the data. It takes effect at its end, and only for what was written before its start.
+// syncJob is a sync of the data. It takes effect at its end, and only for what was written before
+// its start.
 type syncJob struct {
 	p       *process
 	token   uint64

@@ -35,9 +35,10 @@ type (
 var injectedBugs = slices.Concat(storeBugs, regionBugs)
 
 var storeBugs = []injectedBug{
-	{"promises are sent before the log is written", Options{}, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
-		return moveBehind[store.WriteLog, store.Send](effects)
-	}}, []string{"persist-before-send"}},
+	{"promises are sent before the log is written", Options{},
+		faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
+			return moveBehind[store.WriteLog, store.Send](effects)
+		}}, []string{"persist-before-send"}},
 
 	{"the log is not synced", Options{}, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
 		return replace(effects, func(l store.WriteLog) store.Effect {
@@ -49,16 +50,18 @@ var storeBugs = []injectedBug{
 		return moveBehind[store.WriteData, store.Answer](effects)
 	}}, []string{"acknowledged-applied"}},
 
-	{"answers are lost", Options{NoFaults: true}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		if f.every(50) {
-			return replaceAnswers(effects, func(answerList) answerList { return nil })
-		}
-		return effects
-	}}, []string{"one-answer", "converge"}},
+	{"answers are lost", Options{NoFaults: true},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			if f.every(50) {
+				return replaceAnswers(effects, func(answerList) answerList { return nil })
+			}
+			return effects
+		}}, []string{"one-answer", "converge"}},
 
-	{"requests are answered twice", Options{NoFaults: true}, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
-		return replaceAnswers(effects, func(as answerList) answerList { return append(as, as[0]) })
-	}}, []string{"one-answer"}},
+	{"requests are answered twice", Options{NoFaults: true},
+		faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
+			return replaceAnswers(effects, func(as answerList) answerList { return append(as, as[0]) })
+		}}, []string{"one-answer"}},
 
 	{"undocumented error", Options{}, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
 		return replaceAnswers(effects, func(as answerList) answerList {
@@ -88,21 +91,23 @@ var storeBugs = []injectedBug{
 			return eventList{e}
 		}, turn: hideOwnAnswers}, []string{"applied-once"}},
 
-	{"data is not written", Options{NoFaults: true}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		if f.every(31) {
-			return without[store.WriteData](effects)
-		}
-		return effects
-	}}, []string{"acknowledged-applied", "published-applied"}},
-
-	{"data contains an extra pair", Options{NoFaults: true}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		return replace(effects, func(d store.WriteData) store.Effect {
+	{"data is not written", Options{NoFaults: true},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
 			if f.every(31) {
-				d.Batch.Put(engine.Raw, []byte("key01"), value(1))
+				return without[store.WriteData](effects)
 			}
-			return d
-		})
-	}}, []string{"replicas-equal"}},
+			return effects
+		}}, []string{"acknowledged-applied", "published-applied"}},
+
+	{"data contains an extra pair", Options{NoFaults: true},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			return replace(effects, func(d store.WriteData) store.Effect {
+				if f.every(31) {
+					d.Batch.Put(engine.Raw, []byte("key01"), value(1))
+				}
+				return d
+			})
+		}}, []string{"replicas-equal"}},
 
 	{"batches are applied partly", Options{}, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
 		return replace(effects, func(d store.WriteData) store.Effect {
@@ -118,7 +123,8 @@ var storeBugs = []injectedBug{
 
 	{"reads without a quorum", Options{Bias: BiasLeaderFaults, Ticks: 800}, faultyStore{
 		event: func(f *faultyStore, e store.Event) eventList {
-			if r, ok := e.(store.Read); ok && f.p.replica(r.RegionID).view.Leads() && f.p.waiting[r.ID].call.kind == callGet {
+			r, ok := e.(store.Read)
+			if ok && f.p.replica(r.RegionID).view.Leads() && f.p.waiting[r.ID].call.kind == callGet {
 				f.extra = append(f.extra, store.Answer{Answers: answerList{{ID: r.ID, Read: true}}})
 				return nil
 			}
@@ -150,21 +156,23 @@ var storeBugs = []injectedBug{
 			})
 		}}, []string{"fresh", "linearizable", "one-lease"}},
 
-	{"the log is compacted too early", Options{}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		return replace(effects, func(l store.WriteLog) store.Effect {
-			if applied := f.p.replica(1).view.Applied; f.every(11) && applied.Index > 0 {
-				l.Batch.Compact(1, applied)
-			}
-			return l
-		})
-	}}, []string{"log-kept", "panic"}},
+	{"the log is compacted too early", Options{},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			return replace(effects, func(l store.WriteLog) store.Effect {
+				if applied := f.p.replica(1).view.Applied; f.every(11) && applied.Index > 0 {
+					l.Batch.Compact(1, applied)
+				}
+				return l
+			})
+		}}, []string{"log-kept", "panic"}},
 
-	{"syncs after a failure", Options{Bias: BiasDiskFailures}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		if f.failed {
-			return append(effectList{store.SyncData{}}, effects...)
-		}
-		return effects
-	}}, []string{"fail-stop"}},
+	{"syncs after a failure", Options{Bias: BiasDiskFailures},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			if f.failed {
+				return append(effectList{store.SyncData{}}, effects...)
+			}
+			return effects
+		}}, []string{"fail-stop"}},
 
 	{"acknowledgements after a failure", Options{Bias: BiasDiskFailures}, faultyStore{
 		turn: func(f *faultyStore, effects effectList) effectList {
@@ -176,67 +184,75 @@ var storeBugs = []injectedBug{
 			})
 		}}, []string{"fail-stop", "acknowledged-applied"}},
 
-	{"message to an unknown store", Options{NoFaults: true}, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
-		return replace(effects, func(s store.Send) store.Effect {
-			s.Messages[0].To.StoreID = 9
-			return s
-		})
-	}}, []string{"address"}},
+	{"message to an unknown store", Options{NoFaults: true},
+		faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
+			return replace(effects, func(s store.Send) store.Effect {
+				s.Messages[0].To.StoreID = 9
+				return s
+			})
+		}}, []string{"address"}},
 
-	{"the clock stands still", Options{NoFaults: true}, faultyStore{clock: func(time.Duration) time.Duration { return 0 }},
+	{"the clock stands still", Options{NoFaults: true},
+		faultyStore{clock: func(time.Duration) time.Duration { return 0 }},
 		[]string{"ticks"}},
 
-	{"no store votes", Options{NoFaults: true, Ticks: 50}, faultyStore{event: func(_ *faultyStore, e store.Event) eventList {
-		if m, ok := e.(store.Receive); ok && m.Raft.Type == raft.MsgVote {
-			return nil
-		}
-		return eventList{e}
-	}}, []string{"liveness"}},
-
-	{"engine snapshots stay open", Options{NoFaults: true}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		if f.every(50) {
-			_, _ = f.p.engine.Snapshot()
-		}
-		return effects
-	}}, []string{"snapshots-closed"}},
-
-	{"views are ahead of the data", Options{NoFaults: true}, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
-		return replace(effects, func(p store.Publish) store.Effect {
-			p.Views[0].Applied.Index++
-			return p
-		})
-	}}, []string{"published-applied"}},
-
-	{"the applied position decreases", Options{NoFaults: true}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		return replace(effects, func(d store.WriteData) store.Effect {
-			if at := f.p.replica(1).applied; f.every(31) && at > 20 {
-				replica.PutApplied(d.Batch, 1, raftlog.Position{Index: at - 5, Term: 6})
+	{"no store votes", Options{NoFaults: true, Ticks: 50},
+		faultyStore{event: func(_ *faultyStore, e store.Event) eventList {
+			if m, ok := e.(store.Receive); ok && m.Raft.Type == raft.MsgVote {
+				return nil
 			}
-			return d
-		})
-	}}, []string{"apply-order"}},
-
-	{"a follower replaces an entry", Options{NoFaults: true}, faultyStore{event: func(f *faultyStore, e store.Event) eventList {
-		m, ok := e.(store.Receive)
-		if !ok || m.RegionID != 1 || len(m.Raft.Entries) == 0 || len(m.Raft.Entries[0].Data) == 0 || f.turns < 50 {
 			return eventList{e}
-		}
-		other := new(engine.Batch)
-		other.Put(engine.Raw, []byte("key01"), value(1))
-		entry := m.Raft.Entries[0]
-		entry.Data, _ = command.Encode(command.Write{Epoch: f.p.replica(1).view.Region.Epoch, Batch: other})
-		m.Raft.Entries = append([]raft.Entry{entry}, m.Raft.Entries[1:]...)
-		return eventList{m}
-	}}, []string{"state-machine-safety"}},
+		}}, []string{"liveness"}},
 
-	{"followers claim to lead", Options{NoFaults: true}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		return replace(effects, func(p store.Publish) store.Effect {
-			if f.turns > 50 && p.Views[0].Leader.ID != raft.None {
-				p.Views[0].Leader = p.Views[0].Peer
+	{"engine snapshots stay open", Options{NoFaults: true},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			if f.every(50) {
+				_, _ = f.p.engine.Snapshot()
 			}
-			return p
-		})
-	}}, []string{"election-safety"}},
+			return effects
+		}}, []string{"snapshots-closed"}},
+
+	{"views are ahead of the data", Options{NoFaults: true},
+		faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
+			return replace(effects, func(p store.Publish) store.Effect {
+				p.Views[0].Applied.Index++
+				return p
+			})
+		}}, []string{"published-applied"}},
+
+	{"the applied position decreases", Options{NoFaults: true},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			return replace(effects, func(d store.WriteData) store.Effect {
+				if at := f.p.replica(1).applied; f.every(31) && at > 20 {
+					replica.PutApplied(d.Batch, 1, raftlog.Position{Index: at - 5, Term: 6})
+				}
+				return d
+			})
+		}}, []string{"apply-order"}},
+
+	{"a follower replaces an entry", Options{NoFaults: true},
+		faultyStore{event: func(f *faultyStore, e store.Event) eventList {
+			m, ok := e.(store.Receive)
+			if !ok || m.RegionID != 1 || len(m.Raft.Entries) == 0 || len(m.Raft.Entries[0].Data) == 0 || f.turns < 50 {
+				return eventList{e}
+			}
+			other := new(engine.Batch)
+			other.Put(engine.Raw, []byte("key01"), value(1))
+			entry := m.Raft.Entries[0]
+			entry.Data, _ = command.Encode(command.Write{Epoch: f.p.replica(1).view.Region.Epoch, Batch: other})
+			m.Raft.Entries = append([]raft.Entry{entry}, m.Raft.Entries[1:]...)
+			return eventList{m}
+		}}, []string{"state-machine-safety"}},
+
+	{"followers claim to lead", Options{NoFaults: true},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			return replace(effects, func(p store.Publish) store.Effect {
+				if f.turns > 50 && p.Views[0].Leader.ID != raft.None {
+					p.Views[0].Leader = p.Views[0].Peer
+				}
+				return p
+			})
+		}}, []string{"election-safety"}},
 
 	{"rejected votes count", Options{Bias: BiasLeaderFaults, Ticks: 800}, faultyStore{
 		event: func(_ *faultyStore, e store.Event) eventList {
@@ -247,22 +263,24 @@ var storeBugs = []injectedBug{
 			return eventList{e}
 		}}, []string{"election-quorum", "election-safety"}},
 
-	{"one vote counts for two", Options{Stores: 5, Bias: BiasLeaderFaults, Raft: raft.Config{DisablePreVote: true}}, faultyStore{
-		event: func(_ *faultyStore, e store.Event) eventList {
+	{"one vote counts for two", Options{Stores: 5, Bias: BiasLeaderFaults, Raft: raft.Config{DisablePreVote: true}},
+		faultyStore{
+			event: func(_ *faultyStore, e store.Event) eventList {
+				m, ok := e.(store.Receive)
+				if !ok || m.Raft.Type != raft.MsgVoteResp || m.Raft.Reject {
+					return eventList{e}
+				}
+				return eventList{m, fromNextStore(m)}
+			}}, []string{"election-quorum"}},
+
+	{"one acknowledgement counts for two", Options{Stores: 5},
+		faultyStore{event: func(_ *faultyStore, e store.Event) eventList {
 			m, ok := e.(store.Receive)
-			if !ok || m.Raft.Type != raft.MsgVoteResp || m.Raft.Reject {
+			if !ok || m.Raft.Type != raft.MsgAppResp || m.Raft.Reject {
 				return eventList{e}
 			}
 			return eventList{m, fromNextStore(m)}
-		}}, []string{"election-quorum"}},
-
-	{"one acknowledgement counts for two", Options{Stores: 5}, faultyStore{event: func(_ *faultyStore, e store.Event) eventList {
-		m, ok := e.(store.Receive)
-		if !ok || m.Raft.Type != raft.MsgAppResp || m.Raft.Reject {
-			return eventList{e}
-		}
-		return eventList{m, fromNextStore(m)}
-	}}, []string{"durable-quorum"}},
+		}}, []string{"durable-quorum"}},
 
 	{"the log forgets a term", Options{}, faultyStore{event: func(f *faultyStore, e store.Event) eventList {
 		hard := f.p.replica(1).durable.hard
@@ -275,23 +293,25 @@ var storeBugs = []injectedBug{
 		return eventList{e}
 	}}, []string{"durable"}},
 
-	{"the published term decreases", Options{NoFaults: true}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		return replace(effects, func(p store.Publish) store.Effect {
-			if f.every(30) {
-				p.Views[0].Term--
-			}
-			return p
-		})
-	}}, []string{"monotone"}},
+	{"the published term decreases", Options{NoFaults: true},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			return replace(effects, func(p store.Publish) store.Effect {
+				if f.every(30) {
+					p.Views[0].Term--
+				}
+				return p
+			})
+		}}, []string{"monotone"}},
 
-	{"a peer deletes its neighbour's data", Options{NoFaults: true}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		return replace(effects, func(d store.WriteData) store.Effect {
-			if f.every(31) {
-				d.Batch.DeleteRange(engine.Raw, nil, nil)
-			}
-			return d
-		})
-	}}, []string{"replicas-equal"}},
+	{"a peer deletes its neighbour's data", Options{NoFaults: true},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			return replace(effects, func(d store.WriteData) store.Effect {
+				if f.every(31) {
+					d.Batch.DeleteRange(engine.Raw, nil, nil)
+				}
+				return d
+			})
+		}}, []string{"replicas-equal"}},
 
 	{"a removed peer comes back", Options{Bias: BiasRegions, SpareStores: 2}, faultyStore{
 		turn: func(f *faultyStore, effects effectList) effectList {
@@ -302,34 +322,44 @@ var storeBugs = []injectedBug{
 			return effects
 		}}, []string{"data-removed"}},
 
-	{"installations omit their records", Options{Bias: BiasSnapshots}, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
-		return replace(effects, func(in store.Install) store.Effect {
-			in.Records = new(engine.Batch)
-			return in
-		})
-	}}, []string{"snapshot"}},
+	{"installations omit their records", Options{Bias: BiasSnapshots},
+		faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
+			return replace(effects, func(in store.Install) store.Effect {
+				in.Records = new(engine.Batch)
+				return in
+			})
+		}}, []string{"snapshot"}},
 
-	{"the store is always busy", Options{NoFaults: true}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		f.extra = effectList{store.Publish{}}
-		return effects
-	}}, []string{"rest"}},
+	{"the store is always busy", Options{NoFaults: true},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			f.extra = effectList{store.Publish{}}
+			return effects
+		}}, []string{"rest"}},
 
-	{"messages are sent again and again", Options{NoFaults: true}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		if i := slices.IndexFunc(effects, func(e store.Effect) bool { _, ok := e.(store.Send); return ok }); i >= 0 {
-			f.extra = effectList{store.Send{Messages: slices.Clone(effects[i].(store.Send).Messages)}}
-		}
-		return effects
-	}}, []string{"flood"}},
+	{"messages are sent again and again", Options{NoFaults: true},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			i := slices.IndexFunc(effects, func(e store.Effect) bool { _, ok := e.(store.Send); return ok })
+			if i >= 0 {
+				f.extra = effectList{store.Send{Messages: slices.Clone(effects[i].(store.Send).Messages)}}
+			}
+			return effects
+		}}, []string{"flood"}},
 
-	{"snapshot files are not removed", Options{Bias: BiasSnapshots}, faultyStore{
-		turn: func(_ *faultyStore, effects effectList) effectList { return without[store.Discard](effects) }}, []string{"bounded"}},
+	{
+		"snapshot files are not removed",
+		Options{Bias: BiasSnapshots},
+		faultyStore{
+			turn: func(_ *faultyStore, effects effectList) effectList { return without[store.Discard](effects) }},
+		[]string{"bounded"},
+	},
 
-	{"the store stops by itself", Options{NoFaults: true, Clients: 1}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		if f.every(50) && len(f.p.waiting) == 0 {
-			return append(effects, store.Stopped{Err: errors.New("no reason")})
-		}
-		return effects
-	}}, []string{"stop"}},
+	{"the store stops by itself", Options{NoFaults: true, Clients: 1},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			if f.every(50) && len(f.p.waiting) == 0 {
+				return append(effects, store.Stopped{Err: errors.New("no reason")})
+			}
+			return effects
+		}}, []string{"stop"}},
 
 	{"the log is removed at the end", Options{}, faultyStore{event: func(f *faultyStore, e store.Event) eventList {
 		if _, ok := e.(store.Stop); ok {
@@ -340,20 +370,23 @@ var storeBugs = []injectedBug{
 		return eventList{e}
 	}}, []string{"restart"}},
 
-	{"a store ignores entries", Options{NoFaults: true}, faultyStore{event: func(f *faultyStore, e store.Event) eventList {
-		m, ok := e.(store.Receive)
-		if leader := f.p.c.leader(1); ok && m.RegionID == 1 && len(m.Raft.Entries) > 0 && leader != nil && f.p.id == 1+leader.p.id%3 {
-			return nil
-		}
-		return eventList{e}
-	}}, []string{"converge"}},
+	{"a store ignores entries", Options{NoFaults: true},
+		faultyStore{event: func(f *faultyStore, e store.Event) eventList {
+			m, ok := e.(store.Receive)
+			leader := f.p.c.leader(1)
+			if ok && m.RegionID == 1 && len(m.Raft.Entries) > 0 && leader != nil && f.p.id == 1+leader.p.id%3 {
+				return nil
+			}
+			return eventList{e}
+		}}, []string{"converge"}},
 
-	{"half of a pair is lost", Options{NoFaults: true}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		if f.every(20) {
-			f.p.remove(engine.RawWrite, "pair")
-		}
-		return effects
-	}}, []string{"atomic-batch"}},
+	{"half of a pair is lost", Options{NoFaults: true},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			if f.every(20) {
+				f.p.remove(engine.RawWrite, "pair")
+			}
+			return effects
+		}}, []string{"atomic-batch"}},
 
 	{"a key is invisible for a moment", Options{NoFaults: true, Regions: 1, Keys: 1}, faultyStore{
 		turn: func(f *faultyStore, effects effectList) effectList {
@@ -370,34 +403,51 @@ var storeBugs = []injectedBug{
 			f.deleted = nil
 		}}, []string{"linearizable"}},
 
-	{"a value that no client has put", Options{NoFaults: true}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		if f.every(40) {
-			f.p.put(engine.Raw, "key01", []byte("unknown"))
-		}
-		return effects
-	}}, []string{"disk"}},
+	{"a value that no client has put", Options{NoFaults: true},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			if f.every(40) {
+				f.p.put(engine.Raw, "key01", []byte("unknown"))
+			}
+			return effects
+		}}, []string{"disk"}},
 
-	{"conflicts of transactions are ignored", transactionBugs, faultyStore{client: &faultyClient{request: ignoreConflicts,
-		anomalies: []string{"lost update", "forked list"}}}, []string{"isolation"}},
+	{"conflicts of transactions are ignored", transactionBugs,
+		faultyStore{client: &faultyClient{request: ignoreConflicts,
+			anomalies: []string{"lost update", "forked list"}}}, []string{"isolation"}},
 
-	{"transactions ignore locks", transactionBugs, faultyStore{client: &faultyClient{read: func(r *txn.Read) { r.IgnoreLocks = true },
-		anomalies: []string{"fractured read", "read skew", "stale read", "lost update", "unrepeatable read"}}}, []string{"isolation"}},
+	{
+		"transactions ignore locks",
+		transactionBugs,
+		faultyStore{client: &faultyClient{read: func(r *txn.Read) { r.IgnoreLocks = true },
+			anomalies: []string{"fractured read", "read skew", "stale read", "lost update", "unrepeatable read"}}},
+		[]string{"isolation"},
+	},
 
-	{"the snapshot of a transaction is old", transactionBugs, faultyStore{client: &faultyClient{read: func(r *txn.Read) { r.TS -= second },
-		anomalies: []string{"stale read", "unrepeatable read"}}}, []string{"isolation"}},
+	{"the snapshot of a transaction is old", transactionBugs,
+		faultyStore{client: &faultyClient{read: func(r *txn.Read) { r.TS -= second },
+			anomalies: []string{"stale read", "unrepeatable read"}}}, []string{"isolation"}},
 
-	{"each read of a transaction has its own snapshot", transactionBugs, faultyStore{client: &faultyClient{
-		read:      func(r *txn.Read) { r.TS = txn.Latest }, // it also passes the lock of a primary, and so can miss an update
-		anomalies: []string{"fractured read", "read skew", "unrepeatable read", "lost update"}}}, []string{"isolation"}},
+	{
+		"each read of a transaction has its own snapshot",
+		transactionBugs,
+		faultyStore{client: &faultyClient{
+			// It also passes the lock of a primary, and so can miss an update.
+			read:      func(r *txn.Read) { r.TS = txn.Latest },
+			anomalies: []string{"fractured read", "read skew", "unrepeatable read", "lost update"}}},
+		[]string{"isolation"},
+	},
 
 	{"transactions read locked values", transactionBugs, faultyStore{client: &faultyClient{pairs: readLocked,
-		anomalies: []string{"aborted read", "unrepeatable read", "fractured read", "circular information flow", "read skew"}}},
+		anomalies: []string{
+			"aborted read", "unrepeatable read", "fractured read", "circular information flow", "read skew",
+		}}},
 		[]string{"isolation"}},
 
 	{"a commit is not sent", transactionBugs, faultyStore{client: &faultyClient{commits: true,
 		anomalies: []string{"lost write", "lost update", "stale read"}}}, []string{"isolation"}},
 
-	{"the locks of dead clients stay", Options{Transactors: 4, Clients: 1}, faultyStore{client: &faultyClient{keeps: true}}, []string{"locks"}},
+	{"the locks of dead clients stay", Options{Transactors: 4, Clients: 1},
+		faultyStore{client: &faultyClient{keeps: true}}, []string{"locks"}},
 
 	{"the safe point is not written", Options{Transactors: 2, CollectGarbage: true, Clients: 1, NoFaults: true},
 		faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {

@@ -20,7 +20,8 @@ func (c *Cluster) fail(invariant, format string, args ...any) {
 	panic(simkit.Failure{Invariant: invariant, Text: fmt.Sprintf(format, args...)})
 }
 
-// checkTimePasses detects a store that always has something to do. Turns take no time, so virtual time would stand still.
+// checkTimePasses detects a store that always has something to do. Turns take no time, so virtual
+// time would stand still.
 func (c *Cluster) checkTimePasses() {
 	const limit = 100_000 // a busy cluster has a few hundred steps at once
 	if c.stepsAtOnce > limit {
@@ -55,7 +56,8 @@ func (p *process) checkSent(m *replica.Message) {
 	case hard.Term < msg.Term,
 		promise && msg.Type == raft.MsgVoteResp && hard.Vote != msg.To,
 		promise && msg.Type == raft.MsgAppResp && r.durable.last.Index < msg.Index:
-		r.fail("persist-before-send", "sends %s, but durable are %+v and the log up to %v", p.c.describeMessage(m), hard, r.durable.last)
+		r.fail("persist-before-send", "sends %s, but durable are %+v and the log up to %v",
+			p.c.describeMessage(m), hard, r.durable.last)
 	}
 }
 
@@ -105,7 +107,8 @@ func (r *replicaState) checkWriteAnswer(a *attempt, err error) {
 		r.model().checkLeases()
 	case errors.As(err, &undetermined):
 	case w.at.index != 0:
-		r.fail("refused-applied", "answers that %s will never take effect (%v), but it was applied at %d", c.describeCall(a), err,
+		r.fail("refused-applied", "answers that %s will never take effect (%v), but it was applied at %d",
+			c.describeCall(a), err,
 			w.at.index)
 	default:
 		w.refused = true
@@ -137,8 +140,10 @@ func (p *process) publish(views []replica.View) {
 func (r *replicaState) publish(v *replica.View) {
 	c, last := r.p.c, &r.view
 	samePeer := last.Peer == v.Peer
-	if back := v.Installs == last.Installs && v.Applied.Index < last.Applied.Index; samePeer && !v.Removed && (v.Term < last.Term || back) {
-		r.fail("monotone", "published term %d and applied %v, and now term %d and applied %v", last.Term, last.Applied, v.Term, v.Applied)
+	back := v.Installs == last.Installs && v.Applied.Index < last.Applied.Index
+	if samePeer && !v.Removed && (v.Term < last.Term || back) {
+		r.fail("monotone", "published term %d and applied %v, and now term %d and applied %v",
+			last.Term, last.Applied, v.Term, v.Applied)
 	}
 	if samePeer && v.Region.Epoch.OlderThan(last.Region.Epoch) {
 		r.fail("epoch", "published epoch %v, and now %v", last.Region.Epoch, v.Region.Epoch)
@@ -147,13 +152,15 @@ func (r *replicaState) publish(v *replica.View) {
 		r.fail("durable", "retires although its disk has lost nothing: %v", v.Retired)
 	}
 	if !r.hasApplied(v.Applied.Index) && !v.Installing {
-		r.fail("published-applied", "publishes that it has applied %d, but it has applied %d", v.Applied.Index, r.applied)
+		r.fail("published-applied", "publishes that it has applied %d, but it has applied %d",
+			v.Applied.Index, r.applied)
 	}
 	if v.Peer.ID != 0 && v.Peer.ID <= r.tombstone && !v.Removed {
 		r.fail("data-removed", "has peer %d, but has destroyed peer %d before", v.Peer.ID, r.tombstone)
 	}
 	elected := v.Leads() && !(samePeer && last.Leads() && last.Term == v.Term)
-	changed := elected || v.Region.Epoch != last.Region.Epoch || len(v.Pending) != len(last.Pending) || v.Reports() != last.Reports()
+	changed := elected || v.Region.Epoch != last.Region.Epoch || len(v.Pending) != len(last.Pending) ||
+		v.Reports() != last.Reports()
 	if r.view = *v; v.LeaseUntil > 0 {
 		r.leased = *v
 	}
@@ -185,51 +192,58 @@ func (r *replicaState) checkLease() {
 	}
 	for _, p := range r.p.c.processes {
 		if other := p.replica(r.id); other != r && other.holdsLease() {
-			r.fail("one-lease", "the lease of term %d overlaps that of store %d in term %d", r.view.Term, p.id, other.view.Term)
+			r.fail("one-lease", "the lease of term %d overlaps that of store %d in term %d",
+				r.view.Term, p.id, other.view.Term)
 		}
 	}
 }
 
-// checkLeases checks every store that has a lease of the region, because readers may read there now.
+// checkLeases checks every store that has a lease of the region, because readers may read there
+// now.
 func (g *regionModel) checkLeases() {
 	for _, p := range g.c.processes {
 		p.replica(g.id).checkLeaseFresh()
 	}
 }
 
-// checkLeaseFresh checks that a store with a lease has applied every acknowledged write, and that the region still has all keys
-// of the store's view: after a split or merge, another store may change them.
+// checkLeaseFresh checks that a store with a lease has applied every acknowledged write, and that
+// the region still has all keys of the store's view: after a split or merge, another store may
+// change them.
 func (r *replicaState) checkLeaseFresh() {
 	if !r.holdsLease() || r.p.paused() {
 		return
 	}
 	g, view := r.model(), &r.view
 	if r.applied < g.acked {
-		r.fail("fresh", "holds a lease in term %d and has applied %d, but %d is acknowledged", view.Term, r.applied, g.acked)
+		r.fail("fresh", "holds a lease in term %d and has applied %d, but %d is acknowledged",
+			view.Term, r.applied, g.acked)
 	}
 	keys, now := view.Region.Range, g.state()
 	if now.merging != nil || !now.region.Range.Intersect(keys).Equal(keys) {
-		r.fail("fresh", "holds a lease in term %d for the keys %v, but the region has %v and is being merged: %v", view.Term, keys,
+		r.fail("fresh", "holds a lease in term %d for the keys %v, but the region has %v and is being merged: %v",
+			view.Term, keys,
 			now.region.Range, now.merging != nil)
 	}
 }
 
-// checkFresh checks that a read sees every write that was acknowledged before the read arrived. The store must have applied these
-// writes in the regions that had the keys at that time.
+// checkFresh checks that a read sees every write that was acknowledged before the read arrived. The
+// store must have applied these writes in the regions that had the keys at that time.
 func (p *process) checkFresh(a *attempt) {
 	for _, acked := range a.ackedBefore {
 		if r := p.replica(acked.region); !r.hasApplied(acked.index) || r.installing {
-			r.fail("fresh", "serves %s at %d, but %d was acknowledged before", p.c.describeCall(a), r.applied, acked.index)
+			r.fail("fresh", "serves %s at %d, but %d was acknowledged before",
+				p.c.describeCall(a), r.applied, acked.index)
 		}
 	}
-	if r := p.replica(a.region); a.anyReplica() && a.term == 0 { // later reads must see what a follower read has returned
+	if r := p.replica(a.region); a.anyReplica() && a.term == 0 {
+		// later reads must see what a follower read has returned
 		r.model().acked = max(r.model().acked, r.applied)
 		r.model().checkLeases()
 	}
 }
 
-// checkIdle checks the requests that wait when a store has nothing to do. A cancelled request may only wait if it is a write
-// and the store still leads, because its outcome will be known soon.
+// checkIdle checks the requests that wait when a store has nothing to do. A cancelled request may
+// only wait if it is a write and the store still leads, because its outcome will be known soon.
 func (p *process) checkIdle() {
 	for _, id := range p.cancelled {
 		a := p.waiting[id]
@@ -237,7 +251,8 @@ func (p *process) checkIdle() {
 			continue
 		}
 		view := &p.replica(a.region).view
-		if leads := view.Leads() || view.Removed; a.reads || !leads { // a removed peer may lead until a successor is elected
+		if leads := view.Leads() || view.Removed; a.reads || !leads {
+			// a removed peer may lead until a successor is elected
 			p.c.fail("one-answer", "store %d has nothing to do, but the cancelled request %d still waits", p.id, id)
 		}
 	}
@@ -267,7 +282,8 @@ func (r *replicaState) checkWaiting() {
 	}
 }
 
-// checkLogEngine checks that the log's engine contains the entries of the logs and two records for each region.
+// checkLogEngine checks that the log's engine contains the entries of the logs and two records for
+// each region.
 func (p *process) checkLogEngine() {
 	if p.otherLog != nil {
 		return
@@ -294,14 +310,16 @@ func (p *process) checkLogEngine() {
 	}
 }
 
-// checkStreams checks the limit of snapshots that are sent. Each keeps old data of the engine alive.
+// checkStreams checks the limit of snapshots that are sent. Each keeps old data of the engine
+// alive.
 func (p *process) checkStreams() {
 	if n, limit := p.snapshotsInUse(), p.c.limits.MaxSnapshots; n > limit {
 		p.c.fail("bounded", "store %d sends %d snapshots at once, the limit is %d", p.id, n, limit)
 	}
 }
 
-// documented reports whether the contract of the store contains an error, so that clients can handle it.
+// documented reports whether the contract of the store contains an error, so that clients can
+// handle it.
 func documented(err error) bool {
 	var (
 		notLeader    *region.NotLeaderError
@@ -319,6 +337,7 @@ func documented(err error) bool {
 		errors.As(err, &otherStore) || errors.As(err, &otherPeer) || errors.As(err, &outside) ||
 		errors.As(err, &busy) || errors.As(err, &stale) || errors.As(err, &undetermined) ||
 		errors.As(err, &otherCluster) || errors.Is(err, store.ErrCancelled) ||
-		errors.Is(err, raft.ErrConfChangePending) || errors.Is(err, raft.ErrBadConfChange) || errors.Is(err, store.ErrNoQuorum) ||
+		errors.Is(err, raft.ErrConfChangePending) || errors.Is(err, raft.ErrBadConfChange) ||
+		errors.Is(err, store.ErrNoQuorum) ||
 		errors.Is(err, raft.ErrBadTransfer) || errors.Is(err, store.ErrBadSplit) || errors.Is(err, store.ErrBadMerge)
 }

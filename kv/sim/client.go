@@ -39,7 +39,11 @@ type client struct {
 }
 
 func newClient(c *Cluster, number int) client {
-	return client{number: number, rnd: rand.New(rand.NewPCG(c.seed, 0xc11e47+uint64(number))), followerReads: number < c.opts.FollowerReaders}
+	return client{
+		number:        number,
+		rnd:           rand.New(rand.NewPCG(c.seed, 0xc11e47+uint64(number))),
+		followerReads: number < c.opts.FollowerReaders,
+	}
 }
 
 // route returns the region of a call's first key (locate).
@@ -47,7 +51,8 @@ func (c *Cluster) route(call *call) (routing.Location, bool) {
 	return c.locate(call.client, c.keyspace.name(call.keys[0]))
 }
 
-// locate returns the region of a key's name. If the client has none, or an outdated one, it asks the scheduler, which may know none either.
+// locate returns the region of a key's name. If the client has none, or an outdated one, it asks
+// the scheduler, which may know none either.
 func (c *Cluster) locate(cl *client, name []byte) (routing.Location, bool) {
 	if at, ok := cl.cache.Find(name); ok && !at.Outdated {
 		return at, true
@@ -58,14 +63,16 @@ func (c *Cluster) locate(cl *client, name []byte) (routing.Location, bool) {
 	return cl.cache.Find(name)
 }
 
-// via returns a location with its peer on a store. Clients now and then try another store than the leader's, to test its answer.
+// via returns a location with its peer on a store. Clients now and then try another store than the
+// leader's, to test its answer.
 func via(at routing.Location, storeID uint64) routing.Location {
 	at.Peer, _ = at.Region.PeerOn(storeID)
 	at.Peer.StoreID = storeID
 	return at
 }
 
-// call reads or writes some keys of one region atomically. It is repeated until it has a result or reaches its deadline.
+// call reads or writes some keys of one region atomically. It is repeated until it has a result or
+// reaches its deadline.
 type call struct {
 	id      uint64
 	client  *client
@@ -178,7 +185,8 @@ func (c *Cluster) chooseKeys(cl *client) []int {
 		return []int{pairKey}
 	case 2:
 		second := 1 + cl.rnd.IntN(n)
-		if first, ok := cl.cache.Find(c.keyspace.name(key)); ok && second != key && first.Region.Range.Contains(c.keyspace.name(second)) {
+		first, ok := cl.cache.Find(c.keyspace.name(key))
+		if ok && second != key && first.Region.Range.Contains(c.keyspace.name(second)) {
 			return []int{key, second}
 		}
 	}
@@ -187,8 +195,13 @@ func (c *Cluster) chooseKeys(cl *client) []int {
 
 // startCall performs a decision about a call.
 func (c *Cluster) startCall(d *Decision) *call {
-	call := &call{id: d.Value, client: &c.clients[d.Client], kind: callKind(slices.Index(callNames[:], d.What)), keys: d.Keys,
-		start: c.now}
+	call := &call{
+		id:     d.Value,
+		client: &c.clients[d.Client],
+		kind:   callKind(slices.Index(callNames[:], d.What)),
+		keys:   d.Keys,
+		start:  c.now,
+	}
 	c.lastCall = max(c.lastCall, call.id)
 	c.openCalls = append(c.openCalls, call)
 	c.sendRequest(call, d.Store)
@@ -324,7 +337,8 @@ func (c *Cluster) timeOut(call *call) {
 	c.completeCall(call, never)
 }
 
-// completeCall adds a call to the history and ends it. A read without a result is not part of the history.
+// completeCall adds a call to the history and ends it. A read without a result is not part of the
+// history.
 func (c *Cluster) completeCall(call *call, end time.Duration) {
 	if end == never {
 		call.unknown = call.kind != callGet
@@ -332,8 +346,15 @@ func (c *Cluster) completeCall(call *call, end time.Duration) {
 	}
 	a := call.attempt
 	for i, key := range call.keys {
-		op := operation{key: key, client: call.client.number, kind: call.kind, value: a.value, start: call.start, end: end,
-			store: a.process.id}
+		op := operation{
+			key:    key,
+			client: call.client.number,
+			kind:   call.kind,
+			value:  a.value,
+			start:  call.start,
+			end:    end,
+			store:  a.process.id,
+		}
 		switch {
 		case call.kind == callGet && end == never:
 			continue

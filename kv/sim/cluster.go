@@ -94,8 +94,8 @@ const (
 	drawScheduler
 )
 
-// draw returns a random number that depends only on the seed and the arguments. So removing a decision from a trace doesn't
-// change any other draw.
+// draw returns a random number that depends only on the seed and the arguments. So removing a
+// decision from a trace doesn't change any other draw.
 func (c *Cluster) draw(purpose uint64, place ...uint64) uint64 {
 	h := c.seed*0x9e3779b97f4a7c15 + purpose
 	for _, v := range place {
@@ -171,7 +171,8 @@ func (c *Cluster) initialRegions() []region.Region {
 	regions := make([]region.Region, c.opts.Regions)
 	for i := range regions {
 		r := &regions[i]
-		r.ID, r.Epoch = uint64(i+1), region.Epoch{ConfVer: 1, Version: 1}
+		r.ID = uint64(i + 1)
+		r.Epoch = region.Epoch{ConfVer: 1, Version: 1}
 		for store := range uint64(c.opts.Stores) {
 			r.Peers = append(r.Peers, region.Peer{ID: initialPeer(r.ID, store+1), StoreID: store + 1})
 		}
@@ -183,8 +184,8 @@ func (c *Cluster) initialRegions() []region.Region {
 	return regions
 }
 
-// initialPeer returns the id of a region's peer on a store at the start. It differs from all store ids, so that a mix-up is
-// noticed.
+// initialPeer returns the id of a region's peer on a store at the start. It differs from all store
+// ids, so that a mix-up is noticed.
 func initialPeer(regionID, storeID uint64) uint64 { return 100*regionID + storeID }
 
 // process returns the process of a store, or nil.
@@ -199,8 +200,19 @@ func (c *Cluster) at(when time.Duration, e event) { c.queue.Push(int64(when), e)
 
 func (c *Cluster) result(err error) Result {
 	c.recordLog()
-	res := Result{Seed: c.seed, Err: err, Hash: c.hash, Events: c.events, Now: c.now, Counts: c.counts, Coverage: c.coverage,
-		EventLog: c.eventLog, Causes: c.causes, Decisions: c.decisions, HistoryPage: c.historyPage}
+	res := Result{
+		Seed:        c.seed,
+		Err:         err,
+		Hash:        c.hash,
+		Events:      c.events,
+		Now:         c.now,
+		Counts:      c.counts,
+		Coverage:    c.coverage,
+		EventLog:    c.eventLog,
+		Causes:      c.causes,
+		Decisions:   c.decisions,
+		HistoryPage: c.historyPage,
+	}
 	if err != nil {
 		res.State = c.describe()
 	}
@@ -223,7 +235,8 @@ func (c *Cluster) runFaultPhase() {
 	c.startClients()
 	if c.faults {
 		c.at(tick, event{kind: evNemesis})
-		c.at(tick+tick/3, event{kind: evPatrol}) // between the other periodic events, so that a replay has the same order
+		// between the other periodic events, so that a replay has the same order
+		c.at(tick+tick/3, event{kind: evPatrol})
 	}
 	c.at(tick*time.Duration(c.opts.Ticks), event{kind: evLiveness})
 	for !c.livenessPhase {
@@ -251,8 +264,8 @@ func (c *Cluster) step() {
 	}
 }
 
-// resumeDelay returns how long an event of a paused process waits after the process continues. The threads of readers may be
-// scheduled late.
+// resumeDelay returns how long an event of a paused process waits after the process continues. The
+// threads of readers may be scheduled late.
 func (c *Cluster) resumeDelay(e *event) time.Duration {
 	if e.kind == evLeaseRead {
 		return time.Duration(c.draw(drawLeaseRead, e.attempt.id, 2) % uint64(20*tick))

@@ -1,4 +1,5 @@
-// Commands of transactions: how a client sends them to the regions of its keys, and how a server executes them.
+// Commands of transactions: how a client sends them to the regions of its keys, and how a server
+// executes them.
 
 package sim
 
@@ -40,10 +41,13 @@ type commandResult struct {
 // errNoAnswer means that the client has given up.
 var errNoAnswer = errors.New("no answer to a command in time")
 
-// send sends a command to the regions of the keys, and retries until each region has answered. build returns the command for the
-// keys of one region, and done gets the results. Errors: errNoAnswer, or the first error that a command returns. unanswered
-// reports that an attempt with an unknown outcome may still take effect.
-func (t *transactor) send(keys [][]byte, build func(keys [][]byte, r region.Region) *txnCommand, done func(keys [][]byte, value any)) (
+// send sends a command to the regions of the keys, and retries until each region has answered.
+// build returns the command for the keys of one region, and done gets the results. Errors:
+// errNoAnswer, or the first error that a command returns. unanswered reports that an attempt with
+// an unknown outcome may still take effect.
+func (t *transactor) send(
+	keys [][]byte, build func(keys [][]byte, r region.Region) *txnCommand, done func(keys [][]byte, value any),
+) (
 	unanswered bool, err error,
 ) {
 	for len(keys) > 0 {
@@ -78,8 +82,11 @@ func (t *transactor) send(keys [][]byte, build func(keys [][]byte, r region.Regi
 	return unanswered, nil
 }
 
-// sendRound sends commands to the regions that the client knows. It returns the keys whose region it doesn't know.
-func (t *transactor) sendRound(keys [][]byte, build func([][]byte, region.Region) *txnCommand) (sent []*txnCommand, rest [][]byte) {
+// sendRound sends commands to the regions that the client knows. It returns the keys whose region
+// it doesn't know.
+func (t *transactor) sendRound(
+	keys [][]byte, build func([][]byte, region.Region) *txnCommand,
+) (sent []*txnCommand, rest [][]byte) {
 	r := &round{by: t}
 	for len(keys) > 0 {
 		known, ok := t.c.locate(&t.client, txnName(keys[0]))
@@ -112,7 +119,13 @@ func (t *transactor) sendCommand(cmd *txnCommand, known routing.Location) {
 		to = 1 + t.rnd.Uint64N(uint64(len(c.processes)))
 	}
 	call := &call{id: c.requests, client: &t.client, kind: callCommand, command: cmd, start: c.now}
-	call.attempt = &attempt{call: call, id: c.requests, region: known.Region.ID, route: via(known, to), process: c.process(to)}
+	call.attempt = &attempt{
+		call:    call,
+		id:      c.requests,
+		region:  known.Region.ID,
+		route:   via(known, to),
+		process: c.process(to),
+	}
 	c.openCalls = append(c.openCalls, call)
 	if c.opts.LogEvents {
 		c.logf(nil, "client %d calls store %d: %s", t.number, to, c.describeCall(call.attempt))
@@ -147,8 +160,8 @@ func (c *Cluster) endCommand(call *call, answer reply) {
 	}
 }
 
-// latchCommand is latch for the commands of transactions. A read at ts must not come between the choice of a commit timestamp and the commit:
-// see kv/server/fast_commit.go.
+// latchCommand is latch for the commands of transactions. A read at ts must not come between the
+// choice of a commit timestamp and the commit: see kv/server/fast_commit.go.
 func (p *process) latchCommand(a *attempt) bool {
 	cmd := a.call.command
 	p.timestamps.Observe(cmd.access)
@@ -233,34 +246,48 @@ func ignore([][]byte, any) {}
 // BatchGet implements percolator.Cluster.
 func (t *transactor) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (pairs []txn.Pair, err error) {
 	_, err = t.send(keys, func(keys [][]byte, _ region.Region) *txnCommand {
-		return &txnCommand{what: "get", access: txn.Reading(read.TS), reads: true, run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
-			found, err := txn.BatchGet(snap, keys, read)
-			return found, nil, err
-		}}
+		return &txnCommand{
+			what:   "get",
+			access: txn.Reading(read.TS),
+			reads:  true,
+			run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
+				found, err := txn.BatchGet(snap, keys, read)
+				return found, nil, err
+			},
+		}
 	}, func(_ [][]byte, found any) { pairs = append(pairs, found.([]txn.Pair)...) })
 	return pairs, err
 }
 
 // Scan implements percolator.Cluster. It reads the rest of a region.
 func (t *transactor) Scan(_ context.Context, options txn.ScanOptions, read txn.Read) (page percolator.Page, err error) {
-	keys := slices.DeleteFunc(t.c.keyspace.allTxnKeys(), func(key []byte) bool { return bytes.Compare(key, options.Start) < 0 })
+	keys := slices.DeleteFunc(t.c.keyspace.allTxnKeys(), func(key []byte) bool {
+		return bytes.Compare(key, options.Start) < 0
+	})
 	if len(keys) == 0 {
 		return page, nil
 	}
 	_, err = t.send(keys[:1], func(_ [][]byte, r region.Region) *txnCommand {
-		return &txnCommand{what: "scan", access: txn.Reading(read.TS), reads: true, scans: true, run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
-			rest := slices.IndexFunc(keys, func(key []byte) bool { return !r.Range.Contains(txnName(key)) })
-			options := options
-			if options.End = nil; rest >= 0 {
-				options.End = keys[rest]
-			}
-			found, err := txn.Scan(snap, options, read)
-			page := percolator.Page{Pairs: found, Next: options.End, More: rest >= 0}
-			if len(found) == int(options.Limit) {
-				page.Next, page.More = append(bytes.Clone(found[len(found)-1].Key), 0), true
-			}
-			return page, nil, err
-		}}
+		return &txnCommand{
+			what:   "scan",
+			access: txn.Reading(read.TS),
+			reads:  true,
+			scans:  true,
+			run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
+				rest := slices.IndexFunc(keys, func(key []byte) bool { return !r.Range.Contains(txnName(key)) })
+				options := options
+				if options.End = nil; rest >= 0 {
+					options.End = keys[rest]
+				}
+				found, err := txn.Scan(snap, options, read)
+				page := percolator.Page{Pairs: found, Next: options.End, More: rest >= 0}
+				if len(found) == int(options.Limit) {
+					page.Next = append(bytes.Clone(found[len(found)-1].Key), 0)
+					page.More = true
+				}
+				return page, nil, err
+			},
+		}
 	}, func(_ [][]byte, found any) { page = found.(percolator.Page) })
 	return page, err
 }
@@ -307,18 +334,26 @@ func unpack[T any](value T, batch *engine.Batch, err error) (any, *engine.Batch,
 }
 
 // write sends a command without a result.
-func (t *transactor) write(what string, keys [][]byte, startTS uint64, f func(engine.Snapshot, [][]byte) (*engine.Batch, error)) error {
+func (t *transactor) write(
+	what string, keys [][]byte, startTS uint64, f func(engine.Snapshot, [][]byte) (*engine.Batch, error),
+) error {
 	_, err := t.send(keys, func(keys [][]byte, _ region.Region) *txnCommand {
-		return &txnCommand{what: what, access: txn.Ending(startTS), run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
-			batch, err := f(snap, keys)
-			return nil, batch, err
-		}}
+		return &txnCommand{
+			what:   what,
+			access: txn.Ending(startTS),
+			run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
+				batch, err := f(snap, keys)
+				return nil, batch, err
+			},
+		}
 	}, ignore)
 	return err
 }
 
 // CommitPrimary implements percolator.Cluster.
-func (t *transactor) CommitPrimary(ctx context.Context, keys [][]byte, startTS, commitTS uint64) (rest [][]byte, err error) {
+func (t *transactor) CommitPrimary(
+	ctx context.Context, keys [][]byte, startTS, commitTS uint64,
+) (rest [][]byte, err error) {
 	return keys[1:], t.Commit(ctx, keys[:1], startTS, commitTS)
 }
 
@@ -336,29 +371,41 @@ func (t *transactor) Rollback(_ context.Context, keys [][]byte, startTS uint64) 
 	})
 }
 
-// Heartbeat implements percolator.Cluster. Simulated clients send no heartbeats, so other clients may end a slow transaction.
+// Heartbeat implements percolator.Cluster. Simulated clients send no heartbeats, so other clients
+// may end a slow transaction.
 func (t *transactor) Heartbeat(context.Context, []byte, uint64, uint64) error { return nil }
 
 // CheckStatus implements percolator.Cluster.
 func (t *transactor) CheckStatus(_ context.Context, req txn.StatusRequest) (status txn.Status, err error) {
 	_, err = t.send([][]byte{req.Primary}, func([][]byte, region.Region) *txnCommand {
-		return &txnCommand{what: "check the status at", access: req.Access(), run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
-			return unpack(txn.CheckStatus(snap, req))
-		}}
+		return &txnCommand{
+			what:   "check the status at",
+			access: req.Access(),
+			run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
+				return unpack(txn.CheckStatus(snap, req))
+			},
+		}
 	}, func(_ [][]byte, found any) { status = found.(txn.Status) })
 	return status, err
 }
 
 // CheckSecondaryLocks implements percolator.Cluster.
-func (t *transactor) CheckSecondaryLocks(_ context.Context, keys [][]byte, startTS uint64) (status txn.SecondaryStatus, err error) {
+func (t *transactor) CheckSecondaryLocks(
+	_ context.Context, keys [][]byte, startTS uint64,
+) (status txn.SecondaryStatus, err error) {
 	t.c.cover("async commit of a dead client")
 	_, err = t.send(keys, func(keys [][]byte, _ region.Region) *txnCommand {
-		return &txnCommand{what: "check the locks of", access: txn.Ending(startTS), run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
-			return unpack(txn.CheckSecondaryLocks(snap, keys, startTS))
-		}}
+		return &txnCommand{
+			what:   "check the locks of",
+			access: txn.Ending(startTS),
+			run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
+				return unpack(txn.CheckSecondaryLocks(snap, keys, startTS))
+			},
+		}
 	}, func(_ [][]byte, found any) {
 		part := found.(txn.SecondaryStatus)
-		status.Locks, status.CommitTS = append(status.Locks, part.Locks...), max(status.CommitTS, part.CommitTS)
+		status.Locks = append(status.Locks, part.Locks...)
+		status.CommitTS = max(status.CommitTS, part.CommitTS)
 	})
 	return status, err
 }
@@ -373,9 +420,13 @@ func (t *transactor) Resolve(_ context.Context, keys [][]byte, startTS, commitTS
 // LockKeys implements percolator.Cluster. The transactions lock one key at a time.
 func (t *transactor) LockKeys(_ context.Context, req txn.LockRequest) (locked []txn.LockedKey, err error) {
 	_, err = t.send([][]byte{req.Keys[0].Key}, func([][]byte, region.Region) *txnCommand {
-		return &txnCommand{what: "lock", access: req.Access(), run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
-			return unpack(txn.LockKeys(snap, req))
-		}}
+		return &txnCommand{
+			what:   "lock",
+			access: req.Access(),
+			run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
+				return unpack(txn.LockKeys(snap, req))
+			},
+		}
 	}, func(_ [][]byte, found any) { locked = found.([]txn.LockedKey) })
 	return locked, err
 }

@@ -1,5 +1,6 @@
-// Decisions: what the nemesis and the clients decide, or a trace that is replayed. Everything else, such as latencies and what
-// a crash loses, is derived from the seed and from where it occurs (Cluster.draw), so it stays the same if decisions are removed.
+// Decisions: what the nemesis and the clients decide, or a trace that is replayed. Everything else,
+// such as latencies and what a crash loses, is derived from the seed and from where it occurs
+// (Cluster.draw), so it stays the same if decisions are removed.
 
 package sim
 
@@ -17,33 +18,38 @@ type Verb uint8
 
 // The kinds of decisions, with the fields of Decision that they use.
 const (
-	VerbStart          Verb = iota + 1 // start Store from its disks
-	VerbCrash                          // crash Store: at once, or before or within (Where) the Count-th effect named What
-	VerbStop                           // ask Store to stop
-	VerbPause                          // pause the process of Store For a time; its clock continues
-	VerbStall                          // stall the loop of Store For a time: now, or before its next effect What
-	VerbJump                           // set the clock of Store forward by For
-	VerbDrift                          // make the clock of Store as "slow" or "fast" (What) as possible
-	VerbCall                           // client Client starts call Value: What with Keys, at Store, with the timeout For
-	VerbCut                            // cut the link from Store to To
-	VerbDelay                          // delay messages from Store to To by For
-	VerbHeal                           // restore all links
-	VerbNetwork                        // set how many of 1000 messages are lost, duplicated and delayed: Keys
-	VerbDisk                           // set the state of disk What of Store ("log" or "data") to Where
-	VerbFlip                           // flip a bit on disk What of Store
-	VerbTransferLeader                 // ask Store to transfer the leadership of Region to the peer on store To
-	VerbChangePeer                     // ask Store to "add", "remove" or make a "learner" (What) of peer Value on store To, in Region
-	VerbReplaceVoter                   // ask Store to replace the voter of Region on store Value by the learner on store To
-	VerbCheck                          // ask Store for a consistency check of Region
-	VerbSplit                          // ask Store to split Region at Keys; the new ids start at Value
-	VerbMerge                          // ask Store to merge Region into region Value
-	VerbForge                          // deliver the last message to Store again, with a wrong What
-	VerbHold                           // hold What on Store For a time: for example "syncs", or the "messages" of Region
-	VerbLiveness                       // end all faults; the stores in Keys stay down until progress was made
+	VerbStart Verb = iota + 1 // start Store from its disks
+	// crash Store: at once, or before or within (Where) the Count-th effect named What
+	VerbCrash
+	VerbStop           // ask Store to stop
+	VerbPause          // pause the process of Store For a time; its clock continues
+	VerbStall          // stall the loop of Store For a time: now, or before its next effect What
+	VerbJump           // set the clock of Store forward by For
+	VerbDrift          // make the clock of Store as "slow" or "fast" (What) as possible
+	VerbCall           // client Client starts call Value: What with Keys, at Store, with the timeout For
+	VerbCut            // cut the link from Store to To
+	VerbDelay          // delay messages from Store to To by For
+	VerbHeal           // restore all links
+	VerbNetwork        // set how many of 1000 messages are lost, duplicated and delayed: Keys
+	VerbDisk           // set the state of disk What of Store ("log" or "data") to Where
+	VerbFlip           // flip a bit on disk What of Store
+	VerbTransferLeader // ask Store to transfer the leadership of Region to the peer on store To
+	// ask Store to "add", "remove" or make a "learner" (What) of peer Value on store To, in Region
+	VerbChangePeer
+	VerbReplaceVoter // ask Store to replace the voter of Region on store Value by the learner on store To
+	VerbCheck        // ask Store for a consistency check of Region
+	VerbSplit        // ask Store to split Region at Keys; the new ids start at Value
+	VerbMerge        // ask Store to merge Region into region Value
+	VerbForge        // deliver the last message to Store again, with a wrong What
+	// hold What on Store For a time: for example "syncs", or the "messages" of Region
+	VerbHold
+	VerbLiveness // end all faults; the stores in Keys stay down until progress was made
 )
 
-var verbNames = [...]string{"", "start", "crash", "stop", "pause", "stall", "jump", "drift", "call", "cut", "delay", "heal",
-	"network", "disk", "flip", "transfer", "change", "replace", "check", "split", "merge", "forge", "hold", "liveness"}
+var verbNames = [...]string{
+	"", "start", "crash", "stop", "pause", "stall", "jump", "drift", "call", "cut", "delay", "heal", "network", "disk",
+	"flip", "transfer", "change", "replace", "check", "split", "merge", "forge", "hold", "liveness",
+}
 
 // Decision is one decision at a virtual time.
 type Decision struct {
@@ -63,7 +69,8 @@ type Decision struct {
 	Log []string // what happened until the next decision
 }
 
-// do performs a decision. It returns false if the decision doesn't apply: a trace may stop a store that is down.
+// do performs a decision. It returns false if the decision doesn't apply: a trace may stop a store
+// that is down.
 func (c *Cluster) do(d Decision) bool {
 	d.At = c.now
 	if !c.applicable(&d) {
@@ -109,7 +116,8 @@ func (c *Cluster) applicable(d *Decision) bool {
 		return false
 	case d.Verb == VerbStart:
 		return p.core == nil && !p.lost
-	case d.Verb == VerbCut, d.Verb == VerbDelay, d.Verb == VerbCall, d.Verb == VerbDisk, d.Verb == VerbFlip, d.Verb == VerbHold:
+	case d.Verb == VerbCut, d.Verb == VerbDelay, d.Verb == VerbCall, d.Verb == VerbDisk, d.Verb == VerbFlip,
+		d.Verb == VerbHold:
 		return true
 	}
 	return p.core != nil
@@ -156,8 +164,8 @@ func (c *Cluster) decideForStore(p *process, d *Decision) {
 // adminTimeout is how long operators wait for an answer.
 const adminTimeout = 50 * tick
 
-// adminRequest sends a request of an operator to a store, which may refuse it. A change of the region contains the epoch that the
-// operator knows.
+// adminRequest sends a request of an operator to a store, which may refuse it. A change of the
+// region contains the epoch that the operator knows.
 func (c *Cluster) adminRequest(p *process, d *Decision) {
 	rc := store.RequestContext{ClusterID: clusterID, RegionID: d.Region}
 	c.requests++
@@ -172,7 +180,12 @@ func (c *Cluster) adminRequest(p *process, d *Decision) {
 	case VerbChangePeer:
 		c.cover("membership change requested")
 		rc.Epoch = known.Epoch
-		p.receive(store.ChangePeer{ID: id, RequestContext: rc, Type: changeTypes[d.What], Peer: region.Peer{ID: d.Value, StoreID: d.To}})
+		p.receive(store.ChangePeer{
+			ID:             id,
+			RequestContext: rc,
+			Type:           changeTypes[d.What],
+			Peer:           region.Peer{ID: d.Value, StoreID: d.To},
+		})
 	case VerbReplaceVoter:
 		rc.Epoch = known.Epoch
 		voter, _ := known.PeerOn(d.Value)

@@ -29,12 +29,14 @@ func newDisk(c *Cluster, storeID uint64, name string) disk {
 	seed := c.draw(drawDisk, place)
 	var source rand.Source = rand.NewPCG(seed, place)
 	if name == "data" && c.opts.Bias == BiasOneStore {
-		source = oftenLowest{source} // a crash usually loses all unsynced data, as with an engine that has no log of its own
+		// A crash usually loses all unsynced data, as with an engine that has no log of its own.
+		source = oftenLowest{source}
 	}
 	return disk{c: c, place: place, mem: mem.NewDisk(rand.New(source), mem.Options{})}
 }
 
-// open opens an engine, and syncs it: what survived a crash may still be lost in the next one, but the store treats it as durable.
+// open opens an engine, and syncs it: what survived a crash may still be lost in the next one, but
+// the store treats it as durable.
 func (d *disk) open() (*mem.Engine, error) {
 	e, err := mem.Open(d.mem)
 	if err != nil {
@@ -59,8 +61,9 @@ func (d *disk) setState(how string) {
 	}
 }
 
-// latency returns how long the next write takes. A sync usually takes less time than a message, and a write without a
-// sync takes none. On a slow disk both take up to a tick, and now and then seconds.
+// latency returns how long the next write takes. A sync usually takes less time than a message, and
+// a write without a sync takes none. On a slow disk both take up to a tick, and now and then
+// seconds.
 func (d *disk) latency(how engine.Durability) time.Duration {
 	d.writes++
 	chance := d.c.draw(drawSync, d.place, d.writes)

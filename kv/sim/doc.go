@@ -1,5 +1,5 @@
-// Package sim runs a cluster of stores in one thread, in virtual time and with one seed. It injects faults, and checks after
-// every step that the replicated store keeps its promises.
+// Package sim runs a cluster of stores in one thread, in virtual time and with one seed. It injects
+// faults, and checks after every step that the replicated store keeps its promises.
 //
 //	seed ───► decisions: crashes, pauses, partitions, full disks, membership changes, splits, merges, calls of clients
 //	            │
@@ -12,9 +12,10 @@
 //	            ▼
 //	after every step: the invariants; at the end: liveness, equal replicas, linearizable histories
 //
-// The key space is divided into regions, each with a Raft group of its own. Regions are split and merged, and their peers move between
-// stores.
-// For each region there is a model (model.go), which applies every entry once. Every replica is compared with it.
+// The key space is divided into regions, each with a Raft group of its own. Regions are split and
+// merged, and their peers move between stores.
+// For each region there is a model (model.go), which applies every entry once. Every replica is
+// compared with it.
 //
 // The seeds, flags, traces and coverage points come from package simkit:
 //
@@ -34,16 +35,20 @@
 //	election-safety       a region has at most one leader in a term, and a peer one vote (§5.2)
 //	election-quorum       a leader has the votes of a majority of its region's voters
 //	epoch                 epochs never decrease; a change of the peers increases ConfVer; peer ids are never reused
-//	joint                 a change of several voters goes through a joint configuration, which needs both majorities (§6)
+//	joint                 a change of several voters goes through a joint configuration, which needs both majorities
+//	                      (§6)
 //	checksum              a consistency check gives the same checksum on all replicas
 //	replicas-equal        the data and the region on a store are those of the model at its applied position
-//	coverage              the regions partition the key space, also while they are split and merged; on one store they never overlap
+//	coverage              the regions partition the key space, also while they are split and merged; on one store they
+//	                      never overlap
 //	range                 a store has no data outside the ranges of its peers
 //	swap-atomic           no write comes between the read and the write of a swap
 //	atomic-batch          a batch is visible completely or not at all
-//	fresh                 a lease, and every read, covers all writes that were acknowledged or read on a follower; no lease outlives a split or merge
+//	fresh                 a lease, and every read, covers all writes that were acknowledged or read on a follower; no
+//	                      lease outlives a split or merge
 //	isolation             transactions see snapshots and lose no updates: see package isolation
-//	safe-point            a store has the safe point of every collection in its data, also after a snapshot, split, merge or restart
+//	safe-point            a store has the safe point of every collection in its data, also after a snapshot, split,
+//	                      merge or restart
 //	locks                 the locks of dead clients can be ended
 //	linearizable          the calls on each key are linearizable (porcupine)
 //	history-undecided     the checker has reached its time limit: make the run shorter
@@ -57,7 +62,8 @@
 //	fail-stop             after a disk has failed, nothing is written, sent or acknowledged
 //	data-removed          a destroyed peer leaves no data, and doesn't come back
 //	removed-peer          a peer whose log was removed never has a live record or sends a message, also after a restart
-//	install-alone         no installation runs while another peer of the store has keys of its range, or would have them after a crash
+//	install-alone         no installation runs while another peer of the store has keys of its range, or would have them
+//	                      after a crash
 //	view-withdrawn        a store deletes or replaces keys only when no reader can rely on a lease for them
 //	snapshot              valid snapshots are accepted and installed, invalid ones are refused
 //	snapshots-closed      no engine snapshot stays open
@@ -69,39 +75,49 @@
 //	stop                  a store only stops when it is asked to, or when a disk fails
 //	restart               a store with intact disks starts
 //	flood                 no request repeats without end (rafttest.Flood)
-//	liveness              after the faults each region serves within a time limit, while all stores stay down that its majority can spare
-//	converge              then all replicas reach the same state, all requests are answered, and destroyed peers leave no log
+//	liveness              after the faults each region serves within a time limit, while all stores stay down that its
+//	                      majority can spare
+//	converge              then all replicas reach the same state, all requests are answered, and destroyed peers leave
+//	                      no log
 //
-// A peer counts towards a quorum only if the configuration names it. It still counts after it was destroyed, with what it had made
-// durable, because a slow leader may act on that much later. This is safe only together with removed-peer.
+// A peer counts towards a quorum only if the configuration names it. It still counts after it was
+// destroyed, with what it had made durable, because a slow leader may act on that much later. This
+// is safe only together with removed-peer.
 //
 // # Faults
 //
-// Most biases spread their faults over all stores. BiasOneStore aims them at one store: it holds the messages of single regions, holds
-// syncs, installations, streams and more, crashes the store, and moves peers off it and back, while regions split and merge. Each seed
-// chooses which of these faults occur, and how small the limits are (swarm.go). make bugs shows that this finds the bugs we had.
+// Most biases spread their faults over all stores. BiasOneStore aims them at one store: it holds
+// the messages of single regions, holds syncs, installations, streams and more, crashes the store,
+// and moves peers off it and back, while regions split and merge. Each seed chooses which of these
+// faults occur, and how small the limits are (swarm.go). make bugs shows that this finds the bugs
+// we had.
 //
 // # What is the product's code
 //
-// The simulator has no copy of a decision. Besides the store it calls the checks of a lease read (replica.View), the check for stale peers
-// (store.StaleCheck), the client's cache of regions (package routing), the scheduler's view and its balancer, which orders every step
-// of a move. This package's tests give half of the seeds the segmented log (Options.OtherLog).
+// The simulator has no copy of a decision. Besides the store it calls the checks of a lease read
+// (replica.View), the check for stale peers (store.StaleCheck), the client's cache of regions
+// (package routing), the scheduler's view and its balancer, which orders every step of a move. This
+// package's tests give half of the seeds the segmented log (Options.OtherLog).
 //
 // # How realistic it is
 //
-// Time: a turn of a store's loop takes no time, a sync takes some, and events wait in the inbox meanwhile. The loop may be
-// preempted between two effects. Then messages that were sent arrive before the store continues, and readers use the views that
-// were published. Clocks drift within the limits of leases, and jump if there are no leases. Processes may pause.
+// Time: a turn of a store's loop takes no time, a sync takes some, and events wait in the inbox
+// meanwhile. The loop may be preempted between two effects. Then messages that were sent arrive
+// before the store continues, and readers use the views that were published. Clocks drift within
+// the limits of leases, and jump if there are no leases. Processes may pause.
 //
-// Disks: a crash loses any suffix of the writes that were not synced, and may tear the last one. A sync of the data takes effect at
-// its end, and only for what was written before its start. A crash during the sync may lose all of that.
+// Disks: a crash loses any suffix of the writes that were not synced, and may tear the last one. A
+// sync of the data takes effect at its end, and only for what was written before its start. A crash
+// during the sync may lose all of that.
 //
-// Clients: a write that reaches its deadline has an unknown outcome. Values are unique, so every read identifies its write.
-// Transactional clients run the real client code, package percolator, and die now and then. One of them collects garbage
-// up to the present. Package txntest has more kinds of transactions and of their faults, without Raft.
+// Clients: a write that reaches its deadline has an unknown outcome. Values are unique, so every
+// read identifies its write. Transactional clients run the real client code, package percolator,
+// and die now and then. One of them collects garbage up to the present. Package txntest has more
+// kinds of transactions and of their faults, without Raft.
 //
-// Scheduler: it gets the reports of leaders late or never. So clients and stores get outdated answers.
+// Scheduler: it gets the reports of leaders late or never. So clients and stores get outdated
+// answers.
 //
-// The simulation has no goroutines, sockets, encodings of messages or real engines. The simulation of whole nodes has them: see
-// doc/whole-nodes.md.
+// The simulation has no goroutines, sockets, encodings of messages or real engines. The simulation
+// of whole nodes has them: see doc/whole-nodes.md.
 package sim

@@ -23,7 +23,8 @@ type crashPoint struct {
 // effectName returns the name of an effect in crash points and event logs.
 func effectName(e store.Effect) string { return strings.TrimPrefix(fmt.Sprintf("%T", e), "store.") }
 
-// reachesCrashPoint reports whether the process crashes at the effect or background step with this name, which comes next.
+// reachesCrashPoint reports whether the process crashes at the effect or background step with this
+// name, which comes next.
 func (p *process) reachesCrashPoint(name string) bool {
 	if p.crashPoint.count == 0 || p.crashPoint.name != "" && p.crashPoint.name != name {
 		return false
@@ -42,7 +43,8 @@ func (p *process) reachesCrashPoint(name string) bool {
 	return true
 }
 
-// writeUnsynced leaves the next write on the disk without a sync, as a crash in the middle of it does.
+// writeUnsynced leaves the next write on the disk without a sync, as a crash in the middle of it
+// does.
 func (p *process) writeUnsynced() {
 	if p.next >= len(p.effects) {
 		return
@@ -93,8 +95,8 @@ func (p *process) executeEffects() {
 	p.busy = false
 }
 
-// delayEffect reports whether time must pass before an effect, or, if e is nil, before the end of the turn. It schedules
-// resumeEffects.
+// delayEffect reports whether time must pass before an effect, or, if e is nil, before the end of
+// the turn. It schedules resumeEffects.
 func (p *process) delayEffect(e store.Effect) bool {
 	if p.waited {
 		p.waited = false
@@ -128,8 +130,8 @@ func (p *process) effectDuration(e store.Effect) time.Duration {
 	return p.preemption()
 }
 
-// preemption returns how long the machine runs other processes. Messages that were sent arrive meanwhile, and readers use the
-// views that were published.
+// preemption returns how long the machine runs other processes. Messages that were sent arrive
+// meanwhile, and readers use the views that were published.
 func (p *process) preemption() time.Duration {
 	if !p.preempted || p.c.livenessPhase {
 		return 0
@@ -338,7 +340,8 @@ func (p *process) checkSnapshotsClosed() {
 	}
 }
 
-// inInbox reports whether a request is still in the inbox. If the store stops, the server answers such a request.
+// inInbox reports whether a request is still in the inbox. If the store stops, the server answers
+// such a request.
 func (p *process) inInbox(id uint64) bool {
 	for _, e := range p.inbox {
 		if request, _, _ := store.RequestOf(e); request == id {

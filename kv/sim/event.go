@@ -35,7 +35,8 @@ const (
 	evReplayed                         // a trace was replayed to its end
 )
 
-// event happens to a process, a call or a client. An event of an earlier incarnation of a process is ignored.
+// event happens to a process, a call or a client. An event of an earlier incarnation of a process
+// is ignored.
 type event struct {
 	kind        eventKind
 	client      int // evNextCall

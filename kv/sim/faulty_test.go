@@ -149,7 +149,8 @@ func hideOwnAnswers(_ *faultyStore, effects []store.Effect) []store.Effect {
 	})
 }
 
-// detect runs seeds until the bug breaks one of its invariants. The bug may break another invariant first.
+// detect runs seeds until the bug breaks one of its invariants. The bug may break another invariant
+// first.
 func (b *injectedBug) detect(t *testing.T) Result {
 	t.Helper()
 	const seeds = 100
@@ -189,8 +190,8 @@ func brokenInvariant(res Result) string {
 	return f.Invariant
 }
 
-// TestInjectedBugsAreDetected checks that each bug breaks the right invariant within a few seeds, and that the trace reproduces
-// the failure exactly. Every invariant must be broken by some bug.
+// TestInjectedBugsAreDetected checks that each bug breaks the right invariant within a few seeds,
+// and that the trace reproduces the failure exactly. Every invariant must be broken by some bug.
 func TestInjectedBugsAreDetected(t *testing.T) {
 	if testing.Short() {
 		t.Skip("searches for each bug: make sim")
@@ -239,7 +240,8 @@ func invariants(t *testing.T) (names []string) {
 	_, list, _ := strings.Cut(string(text), "// # Invariants\n")
 	list, _, _ = strings.Cut(list, "// # ")
 	for line := range strings.Lines(list) {
-		if words := strings.Fields(strings.TrimPrefix(line, "//\t")); strings.HasPrefix(line, "//\t") && len(words) > 1 {
+		words := strings.Fields(strings.TrimPrefix(line, "//\t"))
+		if strings.HasPrefix(line, "//\t") && len(words) > 1 {
 			names = append(names, words[0])
 		}
 	}

@@ -1,4 +1,5 @@
-// Garbage collection: a client that collects up to a very recent safe point, and the check that replicas know of it.
+// Garbage collection: a client that collects up to a very recent safe point, and the check that
+// replicas know of it.
 
 package sim
 
@@ -19,12 +20,13 @@ import (
 // collectTicks is the longest time between two collections.
 const collectTicks = 60
 
-// runCollector collects garbage until the clients have to finish. The safe point overtakes running transactions, and some stores
-// never hear of it from the scheduler.
+// runCollector collects garbage until the clients have to finish. The safe point overtakes running
+// transactions, and some stores never hear of it from the scheduler.
 func (t *transactor) runCollector() {
 	ctx := context.Background()
 	for !t.stopped && !t.c.finishing {
-		t.dead, t.deadline = false, t.c.now+collectTicks*tick+txnTime
+		t.dead = false
+		t.deadline = t.c.now + collectTicks*tick + txnTime
 		upTo, err := t.Timestamp(ctx)
 		t.wait(1 + time.Duration(t.rnd.Int64N(int64(2*tick))))
 		if err == nil {
@@ -42,16 +44,22 @@ func (t *transactor) collect(safePoint uint64) {
 			p.timestamps.SetSafePoint(safePoint)
 		}
 	}
-	_, _ = t.send(t.c.keyspace.allTxnKeys(), func(keys [][]byte, _ region.Region) *txnCommand { // the next collection does the rest
-		return &txnCommand{what: "collect the garbage of", run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
-			batch, _, err := txn.CollectGarbage(snap, keys, safePoint)
-			return nil, batch, err
-		}}
+	// The next collection does the rest.
+	_, _ = t.send(t.c.keyspace.allTxnKeys(), func(keys [][]byte, _ region.Region) *txnCommand {
+		return &txnCommand{
+			what: "collect the garbage of",
+			run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
+				batch, _, err := txn.CollectGarbage(snap, keys, safePoint)
+				return nil, batch, err
+			},
+		}
 	}, ignore)
 }
 
 // scanLocks is a percolator.LockScanner that returns all locks at once.
-func (t *transactor) scanLocks(_ context.Context, _ []byte, maxTS uint64) (locks []*txn.KeyIsLockedError, next []byte, more bool, err error) {
+func (t *transactor) scanLocks(
+	_ context.Context, _ []byte, maxTS uint64,
+) (locks []*txn.KeyIsLockedError, next []byte, more bool, err error) {
 	_, err = t.send(t.c.keyspace.allTxnKeys(), func(keys [][]byte, _ region.Region) *txnCommand {
 		return &txnCommand{what: "find locks of", access: txn.ScanningLocks(maxTS), reads: true,
 			run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
@@ -95,7 +103,8 @@ func (m *model) safePointIn(keys region.Range) (safePoint uint64) {
 	return safePoint
 }
 
-// checkSafePoint checks that the store knows of every collection in the replica's data, however it has got that data.
+// checkSafePoint checks that the store knows of every collection in the replica's data, however it
+// has got that data.
 func (r *replicaState) checkSafePoint(want uint64) {
 	if want == 0 {
 		return
@@ -106,6 +115,7 @@ func (r *replicaState) checkSafePoint(want uint64) {
 	}
 	defer snap.Close()
 	if got, err := engine.SafePoint(snap); err != nil || got < want {
-		r.fail("safe-point", "its data is collected up to %d, but the store has the safe point %d (error: %v)", want, got, err)
+		r.fail("safe-point", "its data is collected up to %d, but the store has the safe point %d (error: %v)",
+			want, got, err)
 	}
 }

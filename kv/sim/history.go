@@ -11,7 +11,8 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// operation is a call on one key, as the client saw it. A call with several keys is an operation on each.
+// operation is a call on one key, as the client saw it. A call with several keys is an operation on
+// each.
 type operation struct {
 	key    int
 	client int
@@ -37,7 +38,8 @@ func (op *operation) valueRead() (value uint32, reads bool) {
 // never is the end of an operation with an unknown outcome. It may take effect at any time.
 const never = time.Duration(1<<62 - 1)
 
-// history contains the calls of a run. Calls without any effect and reads without a result are left out.
+// history contains the calls of a run. Calls without any effect and reads without a result are left
+// out.
 type history struct {
 	operations []operation
 	notes      []porcupine.Annotation // elections and phases, for the history page
@@ -45,8 +47,9 @@ type history struct {
 
 func (h *history) add(op operation) { h.operations = append(h.operations, op) }
 
-// of returns the operations on a key. It omits a put or swap with an unknown outcome if no operation has read its value:
-// values are unique, so it doesn't matter when the put took effect, and the swap may have had no effect.
+// of returns the operations on a key. It omits a put or swap with an unknown outcome if no
+// operation has read its value: values are unique, so it doesn't matter when the put took effect,
+// and the swap may have had no effect.
 func (h *history) of(key int) []operation {
 	read := map[uint32]bool{}
 	for i := range h.operations {
@@ -76,7 +79,8 @@ func (h *history) keys() []int {
 	return keys
 }
 
-// checkLimit is the wall-clock time limit for one key, thousands of times what the checker usually needs.
+// checkLimit is the wall-clock time limit for one key, thousands of times what the checker usually
+// needs.
 const checkLimit = 20 * time.Second
 
 // check returns a key whose history is not linearizable.

@@ -37,7 +37,8 @@ func TestLinearizabilityOfHistories(t *testing.T) {
 		{"read after a delete", []operation{put(1, 0, 1), remove(2, 3), get(1, 4, 5)}, porcupine.Illegal},
 		{"swap", []operation{put(1, 0, 1), swap(1, 2, 2, 3), get(2, 4, 5)}, porcupine.Ok},
 		{"lost update", []operation{put(1, 0, 1), swap(1, 2, 2, 9), swap(1, 3, 2, 9)}, porcupine.Illegal},
-		{"unknown swap that was not read", []operation{swap(5, 1, 0, unknown), put(2, 1, 2), get(2, 3, 4)}, porcupine.Ok},
+		{"unknown swap that was not read",
+			[]operation{swap(5, 1, 0, unknown), put(2, 1, 2), get(2, 3, 4)}, porcupine.Ok},
 		{"unknown swap that was read", []operation{put(5, 0, 1), put(6, 2, 3), swap(5, 7, 4, unknown), get(7, 5, 6)},
 			porcupine.Illegal},
 	} {

@@ -11,8 +11,8 @@ import (
 	"tinykv/kv/region"
 )
 
-// keyspace numbers the keys of all column families from 1. Number 0 is a pair of keys in two column families that are only
-// written and read together, so a batch that is applied partly is noticed.
+// keyspace numbers the keys of all column families from 1. Number 0 is a pair of keys in two column
+// families that are only written and read together, so a batch that is applied partly is noticed.
 type keyspace struct{ singles []place }
 
 // place is a key in a column family.
@@ -52,8 +52,8 @@ func (k *keyspace) places(key int) []place {
 // name returns the bytes that determine which region a key belongs to.
 func (k *keyspace) name(key int) []byte { return k.places(key)[0].key }
 
-// boundary returns the start of the i-th of n regions (i > 0), which is one of the keys. All regions have keys if n is at
-// most size.
+// boundary returns the start of the i-th of n regions (i > 0), which is one of the keys. All
+// regions have keys if n is at most size.
 func (k *keyspace) boundary(i, n int) []byte {
 	at := i * (k.size() + 1) / n
 	if at == k.size() {

@@ -1,5 +1,6 @@
-// Three invariants about the life of a peer that need no luck. Each fails as soon as a store takes a step that is unsafe, whether or not
-// the crash or the slow reader follows that would make it harmful.
+// Three invariants about the life of a peer that need no luck. Each fails as soon as a store takes
+// a step that is unsafe, whether or not the crash or the slow reader follows that would make it
+// harmful.
 
 package sim
 
@@ -15,7 +16,8 @@ type removedPeer struct {
 	durable durable
 }
 
-// logRemoved records that the region has no log. If it had a durable one, its peer is gone for good.
+// logRemoved records that the region has no log. If it had a durable one, its peer is gone for
+// good.
 func (r *replicaState) logRemoved() {
 	if r.durable == (durable{}) {
 		return
@@ -33,35 +35,40 @@ func (r *replicaState) lastRemoved() uint64 {
 	return r.removed[len(r.removed)-1].id
 }
 
-// checkNotRemoved checks that a peer which does something still has its log, and with it all its promises.
+// checkNotRemoved checks that a peer which does something still has its log, and with it all its
+// promises.
 func (r *replicaState) checkNotRemoved(peerID uint64, does string) {
 	if peerID <= r.lastRemoved() {
 		r.fail("removed-peer", "peer %d %s, but the log of peer %d was removed", peerID, does, r.lastRemoved())
 	}
 }
 
-// released is a range that a region had on a store until a write to the data. A crash may undo the write.
+// released is a range that a region had on a store until a write to the data. A crash may undo the
+// write.
 type released struct {
 	by    *replicaState
 	keys  region.Range
 	write int // its number
 }
 
-// checkInstallsAlone checks, when an installation starts, that no other peer of the store has keys of its range, and that no crash can
-// give them back to one. The sources of the region's merges are exempt from the second part: a restart destroys them again.
+// checkInstallsAlone checks, when an installation starts, that no other peer of the store has keys
+// of its range, and that no crash can give them back to one. The sources of the region's merges are
+// exempt from the second part: a restart destroys them again.
 func (r *replicaState) checkInstallsAlone(installed *region.Region) {
 	if o := r.p.overlapping(r, installed.Range); o != nil {
 		r.fail("install-alone", "installs the keys %v, but region %d has %v", installed.Range, o.id, o.dataRange)
 	}
 	for _, k := range r.p.released {
 		if k.by != r && k.keys.Overlaps(installed.Range) && !slices.Contains(installed.Merged, k.by.id) {
-			r.fail("install-alone", "installs the keys %v, but after a crash region %d may have %v again", installed.Range, k.by.id, k.keys)
+			r.fail("install-alone", "installs the keys %v, but after a crash region %d may have %v again",
+				installed.Range, k.by.id, k.keys)
 		}
 	}
 }
 
-// checkViewWithdrawn checks, when a peer has given up keys or begins to replace them, that no reader can rely on a lease for keys that
-// are gone. A reader may have checked the lease at any time before.
+// checkViewWithdrawn checks, when a peer has given up keys or begins to replace them, that no
+// reader can rely on a lease for keys that are gone. A reader may have checked the lease at any
+// time before.
 func (r *replicaState) checkViewWithdrawn() {
 	if r.leased.LeaseUntil == 0 || !r.leased.Unchanged(r.published()) {
 		return
@@ -69,8 +76,11 @@ func (r *replicaState) checkViewWithdrawn() {
 	keyspace := &r.p.c.keyspace
 	for _, key := range keyspace.in(r.leased.Region.Range) {
 		name := keyspace.name(key)
-		if !slices.ContainsFunc(r.p.replicas, func(o *replicaState) bool { return o.exists && !o.installing && o.dataRange.Contains(name) }) {
-			r.fail("view-withdrawn", "the key %q is gone, but a reader with the lease of term %d would not notice", name, r.leased.Term)
+		if !slices.ContainsFunc(r.p.replicas, func(o *replicaState) bool {
+			return o.exists && !o.installing && o.dataRange.Contains(name)
+		}) {
+			r.fail("view-withdrawn", "the key %q is gone, but a reader with the lease of term %d would not notice",
+				name, r.leased.Term)
 		}
 	}
 }

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// A run allocates much and keeps little, so garbage collection may wait. That saves a third of the time.
+// A run allocates much and keeps little, so garbage collection may wait. That saves a third of the
+// time.
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400)
 	os.Exit(m.Run())

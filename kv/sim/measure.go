@@ -1,4 +1,5 @@
-// Measurements: runs in which the caller chooses the delays and the faults. The invariants of each step are checked as in any run.
+// Measurements: runs in which the caller chooses the delays and the faults. The invariants of each
+// step are checked as in any run.
 
 package sim
 
@@ -15,8 +16,8 @@ import (
 )
 
 const (
-	// measureFrom is when clients start. Leaders are in place by then, and the scheduler knows them. It lies between two ticks, so a
-	// short measurement counts no heartbeats.
+	// measureFrom is when clients start. Leaders are in place by then, and the scheduler knows
+	// them. It lies between two ticks, so a short measurement counts no heartbeats.
 	measureFrom = 72*tick + tick/2
 
 	measuredKeys    = 64
@@ -33,16 +34,24 @@ type meter struct {
 	running int // clients, and their background work
 }
 
-// Measure runs a workload. Equal workloads give equal results on every machine. The error is a broken invariant.
+// Measure runs a workload. Equal workloads give equal results on every machine. The error is a
+// broken invariant.
 func Measure(w Workload) (Measurement, error) {
-	c := newCluster(1, Options{Regions: w.Regions, Clients: w.Clients, Keys: measuredKeys, Raft: w.Raft, NoFaults: true})
+	c := newCluster(1, Options{
+		Regions:  w.Regions,
+		Clients:  w.Clients,
+		Keys:     measuredKeys,
+		Raft:     w.Raft,
+		NoFaults: true,
+	})
 	m := &meter{Workload: w, c: c}
 	c.meter, c.replaying = m, true // as in a replay, a crashed store stays down until a decision starts it
 	res := c.catch(func() {
 		m.prepare()
 		m.run()
 	})
-	m.result.Counts, m.result.EventLog = res.Counts, res.EventLog
+	m.result.Counts = res.Counts
+	m.result.EventLog = res.EventLog
 	slices.Sort(m.result.Latencies)
 	return m.result, res.Err
 }
@@ -62,7 +71,9 @@ func (m *meter) prepare() {
 		}
 	}
 	c.runUntil(measureFrom)
-	c.counts, m.result, c.opts.LogEvents = Counts{}, Measurement{}, m.LogEvents
+	c.counts = Counts{}
+	m.result = Measurement{}
+	c.opts.LogEvents = m.LogEvents
 	if m.LogEvents {
 		c.states = map[*replicaState]string{}
 		for _, p := range c.processes {
@@ -129,7 +140,8 @@ func (m *meter) runClient(t *transactor, i int) {
 // keyIn returns a key of the i-th region, counted from 0.
 func (m *meter) keyIn(i int) int { return i*(measuredKeys+1)/m.Regions + 1 }
 
-// call puts or gets a key for the i-th client. After a timeout it tries the next store, until it succeeds.
+// call puts or gets a key for the i-th client. After a timeout it tries the next store, until it
+// succeeds.
 func (m *meter) call(t *transactor, i int) {
 	c := m.c
 	d := Decision{Verb: VerbCall, Client: i, What: "get", Keys: []int{m.keyIn(i % m.Regions)}, For: maxPause}
@@ -142,7 +154,8 @@ func (m *meter) call(t *transactor, i int) {
 	known, _ := c.locate(&c.clients[i], c.keyspace.name(d.Keys[0]))
 	d.Store = max(1, known.Peer.StoreID)
 	if m.FollowerReads && m.Operation == OpGet {
-		c.clients[i].followerReads, d.Store = true, (d.Store+uint64(i%2))%3+1
+		c.clients[i].followerReads = true
+		d.Store = (d.Store+uint64(i%2))%3 + 1
 	}
 	for ; !t.stopped; d.Store = d.Store%3 + 1 {
 		d.Value = c.lastCall + 1
@@ -153,7 +166,8 @@ func (m *meter) call(t *transactor, i int) {
 	}
 }
 
-// transact commits a transaction. As in a real client, the remaining locks are released in the background.
+// transact commits a transaction. As in a real client, the remaining locks are released in the
+// background.
 func (m *meter) transact(t *transactor) {
 	check := func(err error) {
 		if err != nil {

@@ -11,7 +11,12 @@ import (
 )
 
 func onePut() sim.Workload {
-	return sim.Workload{Costs: sim.Costs{RoundTrip: 10 * time.Millisecond, Sync: time.Millisecond}, Regions: 1, Clients: 1, Operations: 1}
+	return sim.Workload{
+		Costs:      sim.Costs{RoundTrip: 10 * time.Millisecond, Sync: time.Millisecond},
+		Regions:    1,
+		Clients:    1,
+		Operations: 1,
+	}
 }
 
 func TestMeasuredPutTakesTwoRoundTripsAndOneSync(t *testing.T) {
@@ -25,7 +30,8 @@ func TestMeasuredPutTakesTwoRoundTripsAndOneSync(t *testing.T) {
 func TestMeasurementWithoutAQuorumFails(t *testing.T) {
 	for _, op := range []sim.Operation{sim.OpPut, sim.OpTransaction} {
 		w := onePut()
-		w.Operation, w.Faults = op, []sim.Decision{{Verb: sim.VerbCrash, Store: 2}, {Verb: sim.VerbCrash, Store: 3}}
+		w.Operation = op
+		w.Faults = []sim.Decision{{Verb: sim.VerbCrash, Store: 2}, {Verb: sim.VerbCrash, Store: 3}}
 		_, err := sim.Measure(w)
 		assert.ErrorContains(t, err, "no operation has succeeded")
 	}

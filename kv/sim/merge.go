@@ -1,4 +1,5 @@
-// Merges: which ones the nemesis requests, and what the model expects. kv/raftstore/replica/merge.go has the protocol.
+// Merges: which ones the nemesis requests, and what the model expects.
+// kv/raftstore/replica/merge.go has the protocol.
 
 package sim
 
@@ -12,8 +13,8 @@ import (
 	"tinykv/kv/region"
 )
 
-// mergeRegions merges a region into a neighbour with peers on the same stores. Often the target changes at the same time, so the merge
-// may have to be rolled back, or a store crashes.
+// mergeRegions merges a region into a neighbour with peers on the same stores. Often the target
+// changes at the same time, so the merge may have to be rolled back, or a store crashes.
 func (c *Cluster) mergeRegions() {
 	var pairs [][2]uint64
 	for i, right := range c.model.ordered[1:] {
@@ -48,7 +49,8 @@ func sameStores(a, b region.Region) bool {
 		!slices.ContainsFunc(a.Peers, func(p region.Peer) bool { _, has := b.PeerOn(p.StoreID); return !has })
 }
 
-// prepareMerge returns the state of a region that serves nothing until the merge is committed or rolled back.
+// prepareMerge returns the state of a region that serves nothing until the merge is committed or
+// rolled back.
 func (g *regionModel) prepareMerge(cmd *command.PrepareMerge, at raftlog.Position) *regionState {
 	g.c.cover("merge prepared")
 	g.c.annotate("region %d is to be merged into region %d", g.id, cmd.Target)
@@ -59,13 +61,18 @@ func (g *regionModel) prepareMerge(cmd *command.PrepareMerge, at raftlog.Positio
 	return &frozen
 }
 
-// commitMerge returns the state of a region that takes over its neighbour with the entry at index. The neighbour must be prepared for
-// exactly this merge.
+// commitMerge returns the state of a region that takes over its neighbour with the entry at index.
+// The neighbour must be prepared for exactly this merge.
 func (g *regionModel) commitMerge(cmd *command.CommitMerge, index uint64) *regionState {
 	source := g.regions[cmd.Source]
-	want := replica.Merging{Target: g.id, TargetEpoch: cmd.Epoch, Prepared: raftlog.Position{Index: cmd.Index, Term: cmd.Term}}
+	want := replica.Merging{
+		Target:      g.id,
+		TargetEpoch: cmd.Epoch,
+		Prepared:    raftlog.Position{Index: cmd.Index, Term: cmd.Term},
+	}
 	if m := source.state().merging; m == nil || *m != want || source.isMerged() {
-		g.c.fail("coverage", "region %d takes over region %d, which is not prepared for that: %+v", g.id, cmd.Source, source.state())
+		g.c.fail("coverage", "region %d takes over region %d, which is not prepared for that: %+v",
+			g.id, cmd.Source, source.state())
 	}
 	g.c.cover("merge committed")
 	g.c.annotate("region %d is merged into region %d", source.id, g.id)
@@ -81,7 +88,8 @@ func (g *regionModel) commitMerge(cmd *command.CommitMerge, index uint64) *regio
 	return &union
 }
 
-// rollbackMerge returns the state of a region after a rollback. The region serves again only if cmd names its pending merge.
+// rollbackMerge returns the state of a region after a rollback. The region serves again only if cmd
+// names its pending merge.
 func (g *regionModel) rollbackMerge(cmd *command.RollbackMerge) *regionState {
 	frozen := g.state()
 	if m := frozen.merging; m == nil || m.Prepared != (raftlog.Position{Index: cmd.Index, Term: cmd.Term}) {
@@ -101,8 +109,8 @@ func (g *regionModel) rollbackMerge(cmd *command.RollbackMerge) *regionState {
 // isMerged reports whether the region is part of another one.
 func (g *regionModel) isMerged() bool { return g.merged != (position{}) }
 
-// hasApplied reports whether the data of the store includes an entry of the region. If the region was merged, the target's data
-// includes all its entries once the target has applied the merge.
+// hasApplied reports whether the data of the store includes an entry of the region. If the region
+// was merged, the target's data includes all its entries once the target has applied the merge.
 func (r *replicaState) hasApplied(index uint64) bool {
 	if r.applied >= index {
 		return true

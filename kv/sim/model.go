@@ -1,5 +1,6 @@
-// The model of the cluster: what each region's log, range, peers and data must be. The first store that applies an entry defines
-// it; the model checks the entry, applies it, and is compared with every other store.
+// The model of the cluster: what each region's log, range, peers and data must be. The first store
+// that applies an entry defines it; the model checks the entry, applies it, and is compared with
+// every other store.
 
 package sim
 
@@ -39,7 +40,8 @@ type regionModel struct {
 	merged  position             // the entry that has merged it into another region
 }
 
-// modelEntry is an applied entry and the state after it. The first one stands for the beginning of the region.
+// modelEntry is an applied entry and the state after it. The first one stands for the beginning of
+// the region.
 type modelEntry struct {
 	term      uint64
 	hash      uint64
@@ -92,7 +94,13 @@ func newModel(c *Cluster, initial []region.Region) *model {
 // create adds a region with the data that the model has in its range.
 func (m *model) create(state *regionState) *regionModel {
 	first := replica.InitialPosition
-	g := &regionModel{model: m, id: state.region.ID, acked: first.Index, leaders: map[uint64]uint64{}, votes: map[[2]uint64]uint64{}}
+	g := &regionModel{
+		model:   m,
+		id:      state.region.ID,
+		acked:   first.Index,
+		leaders: map[uint64]uint64{},
+		votes:   map[[2]uint64]uint64{},
+	}
 	g.entries = []modelEntry{{term: first.Term, checksum: m.data.in(state.region.Range).checksum(), state: state,
 		safePoint: m.safePointIn(state.region.Range)}}
 	if m.regions[g.id] != nil {
@@ -105,7 +113,9 @@ func (m *model) create(state *regionState) *regionModel {
 
 // owner returns the region that has a key now.
 func (m *model) owner(key []byte) *regionModel {
-	return m.ordered[slices.IndexFunc(m.ordered, func(g *regionModel) bool { return g.state().region.Range.Contains(key) })]
+	return m.ordered[slices.IndexFunc(m.ordered, func(g *regionModel) bool {
+		return g.state().region.Range.Contains(key)
+	})]
 }
 
 // state returns the state after the last entry.
@@ -139,7 +149,8 @@ func (g *regionModel) at(index uint64) *modelEntry {
 	return nil
 }
 
-// apply checks an entry that a store has applied. state is the region's state on the store after its write.
+// apply checks an entry that a store has applied. state is the region's state on the store after
+// its write.
 func (g *regionModel) apply(r *replicaState, e *raft.Entry, state *regionState) {
 	h := hashBytes(mix(mix(fnvOffset, e.Term), uint64(e.Type)), e.Data)
 	if known := g.at(e.Index); known != nil {
@@ -202,7 +213,9 @@ func (g *regionModel) applyCommand(r *replicaState, e *raft.Entry, next *modelEn
 	case command.CompactLog:
 		next.compactTo = d.Index
 	}
-	if !g.isMerged() { // otherwise the keys belong to another region now, and this one keeps its old data until it is destroyed
+	if !g.isMerged() {
+		// otherwise the keys belong to another region now, and this one keeps its old data until it
+		// is destroyed
 		next.checksum = g.data.in(next.state.region.Range).checksum()
 		next.safePoint = g.safePointIn(next.state.region.Range)
 	}
@@ -227,7 +240,8 @@ func (g *regionModel) applyWrite(r *replicaState, at position, w *command.Write)
 func (m *model) recordApplied(r *replicaState, n uint32, at position) {
 	w := m.writes[n]
 	if w.refused {
-		r.fail("refused-applied", "%s is applied at %d, but its client was told that it never will be", valueName(n), at.index)
+		r.fail("refused-applied", "%s is applied at %d, but its client was told that it never will be",
+			valueName(n), at.index)
 	}
 	if w.at != (position{}) && w.at != at {
 		r.fail("applied-once", "%s is applied at %v and at %v", valueName(n), w.at, at)
@@ -243,7 +257,8 @@ func (g *regionModel) checkSwap(r *replicaState, n uint32, op *engine.Op, at pos
 		return
 	}
 	if current := g.data.valueAt(op.CF, op.Key); current != a.old {
-		r.fail("swap-atomic", "%s: it has read %s, but at %d it replaces %s", g.c.describeCall(a), valueName(a.old), at.index,
+		r.fail("swap-atomic", "%s: it has read %s, but at %d it replaces %s",
+			g.c.describeCall(a), valueName(a.old), at.index,
 			valueName(current))
 	}
 }
@@ -259,7 +274,11 @@ func (g *regionModel) split(cmd *command.Split) *regionState {
 	place := 1 + slices.Index(g.ordered, g)
 	for i := range cmd.Regions {
 		n := &cmd.Regions[i]
-		created := region.Region{ID: n.ID, Epoch: remaining.region.Epoch, Range: region.Range{Start: n.Start, End: old.region.Range.End}}
+		created := region.Region{
+			ID:    n.ID,
+			Epoch: remaining.region.Epoch,
+			Range: region.Range{Start: n.Start, End: old.region.Range.End},
+		}
 		if i+1 < len(cmd.Regions) {
 			created.Range.End = cmd.Regions[i+1].Start
 		}
@@ -302,7 +321,8 @@ func (m *model) checkCoverage() {
 func (g *regionModel) checkPeers(from, to *regionState) {
 	if from != nil {
 		was, is := from.region, to.region
-		if is.Epoch.ConfVer != was.Epoch.ConfVer+1 || is.Epoch.Version != was.Epoch.Version || !is.Range.Equal(was.Range) {
+		if is.Epoch.ConfVer != was.Epoch.ConfVer+1 || is.Epoch.Version != was.Epoch.Version ||
+			!is.Range.Equal(was.Range) {
 			g.c.fail("epoch", "a change of the members turns %+v into %+v", was, is)
 		}
 	}
@@ -312,7 +332,8 @@ func (g *regionModel) checkPeers(from, to *regionState) {
 		ids = append(ids, p.ID)
 		isNew := from == nil || !slices.Contains(from.region.Peers, p)
 		if stores[p.StoreID] || isNew && g.peers[p.ID] {
-			g.c.fail("epoch", "region %d has peers %v, but a store has one peer, and ids are never reused", g.id, to.region.Peers)
+			g.c.fail("epoch", "region %d has peers %v, but a store has one peer, and ids are never reused",
+				g.id, to.region.Peers)
 		}
 		stores[p.StoreID], g.peers[p.ID] = true, true
 	}
@@ -320,11 +341,13 @@ func (g *regionModel) checkPeers(from, to *regionState) {
 	slices.Sort(ids)
 	slices.Sort(members)
 	if !slices.Equal(ids, slices.Compact(members)) {
-		g.c.fail("epoch", "region %d has peers %v, but its Raft group has the configuration %+v", g.id, to.region.Peers, to.conf)
+		g.c.fail("epoch", "region %d has peers %v, but its Raft group has the configuration %+v",
+			g.id, to.region.Peers, to.conf)
 	}
 }
 
-// quorum reports whether more than half of the voters, in both configurations of a joint one, satisfy a condition.
+// quorum reports whether more than half of the voters, in both configurations of a joint one,
+// satisfy a condition.
 func (s *regionState) quorum(condition func(region.Peer) bool) bool {
 	for _, voters := range [][]uint64{s.conf.Voters, s.conf.VotersOutgoing} {
 		n := 0

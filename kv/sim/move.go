@@ -1,4 +1,5 @@
-// Moves of peers: the real balancer decides about their steps. And what the model expects of joint configurations.
+// Moves of peers: the real balancer decides about their steps. And what the model expects of joint
+// configurations.
 
 package sim
 
@@ -9,13 +10,18 @@ import (
 	"tinykv/scheduler/balance"
 )
 
-// orderMove asks the balancer to move a peer of a region to another store, as an administrator does. The balancer may refuse.
+// orderMove asks the balancer to move a peer of a region to another store, as an administrator
+// does. The balancer may refuse.
 func (c *Cluster) orderMove(regionID uint64) {
 	s := &c.scheduler
 	known, ok := s.RegionByID(regionID)
-	free := slices.DeleteFunc(slices.Clone(c.processes), func(p *process) bool { _, has := known.Region.PeerOn(p.id); return has })
+	free := slices.DeleteFunc(slices.Clone(c.processes), func(p *process) bool {
+		_, has := known.Region.PeerOn(p.id)
+		return has
+	})
 	if ok && len(free) > 0 {
-		_, _ = s.balancer.MoveReplica(s.Cluster, regionID, choose(c, known.Region.Peers...).StoreID, choose(c, free...).id, s.balancerMillis())
+		_, _ = s.balancer.MoveReplica(s.Cluster, regionID, choose(c, known.Region.Peers...).StoreID,
+			choose(c, free...).id, s.balancerMillis())
 		c.sendOrder(regionID)
 	}
 }
@@ -38,7 +44,8 @@ func (c *Cluster) patrol() {
 	c.at(c.now+3*tick, event{kind: evPatrol})
 }
 
-// sendOrder turns the next step of a region's operator into a decision. So a replay needs no balancer, and a trace shows each step.
+// sendOrder turns the next step of a region's operator into a decision. So a replay needs no
+// balancer, and a trace shows each step.
 func (c *Cluster) sendOrder(regionID uint64) {
 	s := &c.scheduler
 	if !c.faults || c.replaying {
@@ -74,7 +81,8 @@ func (c *Cluster) sendOrder(regionID uint64) {
 	}
 }
 
-// replaceVoter requests the joint change of a move. A joint configuration is short, so a crash is often aimed at it.
+// replaceVoter requests the joint change of a move. A joint configuration is short, so a crash is
+// often aimed at it.
 func (c *Cluster) replaceVoter(leader *replicaState, from, to uint64) {
 	switch c.rnd.IntN(4) {
 	case 0:
@@ -94,7 +102,8 @@ func (s *regionState) leaveJoint() *regionState {
 	return &regionState{region: s.region, conf: raft.ConfState{Voters: s.conf.Voters, Learners: learners}, previous: s}
 }
 
-// checkJoint checks that every majority after a change shares a voter with every majority before it.
+// checkJoint checks that every majority after a change shares a voter with every majority before
+// it.
 func (g *regionModel) checkJoint(from, to *regionState) {
 	changed := slices.DeleteFunc(slices.Concat(from.conf.Voters, to.conf.Voters), func(id uint64) bool {
 		return slices.Contains(from.conf.Voters, id) == slices.Contains(to.conf.Voters, id)

@@ -16,7 +16,8 @@ type nemesisState struct {
 	swarm   swarm
 }
 
-// drawLimits chooses the limits of all stores. They are usually small, so compactions and snapshots are frequent.
+// drawLimits chooses the limits of all stores. They are usually small, so compactions and snapshots
+// are frequent.
 func (c *Cluster) drawLimits() replica.Limits {
 	l := c.opts.Limits
 	if c.opts.NoFaults || l.CompactEntries != 0 {
@@ -30,8 +31,8 @@ func (c *Cluster) drawLimits() replica.Limits {
 	return l
 }
 
-// maxDrift returns how fast or slow a clock may run, in millionths. Leases of 8 out of 10 ticks, with a granularity of one
-// tick, tolerate 5 %.
+// maxDrift returns how fast or slow a clock may run, in millionths. Leases of 8 out of 10 ticks,
+// with a granularity of one tick, tolerate 5 %.
 func (c *Cluster) maxDrift() int64 {
 	switch {
 	case c.meter != nil:
@@ -50,7 +51,8 @@ func (c *Cluster) initialDrift(p *process) int64 {
 	return int64(c.draw(drawDrift, p.id, uint64(p.incarnation))%uint64(2*most+1)) - most
 }
 
-// cacheBytes returns the size of a store's entry cache. It is often so small that entries are read from the disk.
+// cacheBytes returns the size of a store's entry cache. It is often so small that entries are read
+// from the disk.
 func (c *Cluster) cacheBytes(p *process) uint64 {
 	if c.opts.NoFaults {
 		return 0
@@ -113,9 +115,12 @@ func (c *Cluster) nemesis() {
 }
 
 // mixedBiases are the biases that BiasAll chooses from.
-var mixedBiases = []Bias{BiasNone, BiasLeaderFaults, BiasSnapshots, BiasSlowDisks, BiasClocks, BiasRegions, BiasRegions, BiasRegions}
+var mixedBiases = []Bias{
+	BiasNone, BiasLeaderFaults, BiasSnapshots, BiasSlowDisks, BiasClocks, BiasRegions, BiasRegions, BiasRegions,
+}
 
-// operate does what a busy scheduler does between two faults: a move, a split or merge, and a consistency check.
+// operate does what a busy scheduler does between two faults: a move, a split or merge, and a
+// consistency check.
 func (c *Cluster) operate() {
 	c.orderMove(c.randomRegion())
 	c.changeRegions(c.randomRegion())
@@ -196,12 +201,21 @@ func (c *Cluster) powerFailure() {
 
 // crashAt crashes a store at one of the next effects with a name.
 func (c *Cluster) crashAt(p *process, name string) {
-	c.do(Decision{Verb: VerbCrash, Store: p.id, What: name, Where: c.either("before", "within"), Count: 1 + c.rnd.IntN(4)})
+	c.do(Decision{
+		Verb:  VerbCrash,
+		Store: p.id,
+		What:  name,
+		Where: c.either("before", "within"),
+		Count: 1 + c.rnd.IntN(4),
+	})
 }
 
 func (c *Cluster) changeNetworkFaults() {
-	c.do(Decision{Verb: VerbNetwork, Keys: []int{[]int{0, 10, 100, 300}[c.rnd.IntN(4)], []int{0, 20, 100}[c.rnd.IntN(3)],
-		[]int{0, 10, 100}[c.rnd.IntN(3)]}})
+	c.do(Decision{
+		Verb: VerbNetwork,
+		Keys: []int{[]int{0, 10, 100, 300}[c.rnd.IntN(4)], []int{0, 20, 100}[c.rnd.IntN(3)],
+			[]int{0, 10, 100}[c.rnd.IntN(3)]},
+	})
 }
 
 // partition divides the stores into two groups that can't communicate.
@@ -227,14 +241,16 @@ func (c *Cluster) cut(from, to *process) {
 func (c *Cluster) leader(regionID uint64) *replicaState {
 	var leader *replicaState
 	for _, p := range c.processes {
-		if r := p.replica(regionID); p.core != nil && r.view.Leads() && (leader == nil || r.view.Term > leader.view.Term) {
+		r := p.replica(regionID)
+		if p.core != nil && r.view.Leads() && (leader == nil || r.view.Term > leader.view.Term) {
 			leader = r
 		}
 	}
 	return leader
 }
 
-// disruptLeader crashes, pauses, delays or isolates the leader, which often has entries that few others have.
+// disruptLeader crashes, pauses, delays or isolates the leader, which often has entries that few
+// others have.
 func (c *Cluster) disruptLeader(regionID uint64) {
 	c.do(Decision{Verb: VerbHeal})
 	leader := c.leader(regionID)
@@ -264,8 +280,9 @@ func (c *Cluster) disruptLeader(regionID uint64) {
 	}
 }
 
-// delayMessagesTo delays all messages to a leader, and soon afterwards isolateDelayed cuts its outgoing links. While the other
-// stores elect a new leader, the old leader still receives responses to what it sent before.
+// delayMessagesTo delays all messages to a leader, and soon afterwards isolateDelayed cuts its
+// outgoing links. While the other stores elect a new leader, the old leader still receives
+// responses to what it sent before.
 func (c *Cluster) delayMessagesTo(leader *process) {
 	c.cover("messages to leader delayed")
 	c.delayed = leader
@@ -284,7 +301,8 @@ func (c *Cluster) isolateDelayed() {
 	c.delayed = nil
 }
 
-// snapshotFault makes stores lag, and interrupts the snapshots that they need. It returns how long the fault must last.
+// snapshotFault makes stores lag, and interrupts the snapshots that they need. It returns how long
+// the fault must last.
 func (c *Cluster) snapshotFault(p *process, regionID uint64) (least time.Duration) {
 	c.do(Decision{Verb: VerbHeal})
 	if q := c.installing(regionID); q != nil && c.rnd.IntN(2) == 0 {
@@ -331,7 +349,8 @@ func (c *Cluster) transferToInstalling(regionID uint64, p *process) {
 	}
 }
 
-// clockFault pauses processes, and lets clocks jump if there are no leases. It returns how long the fault must last.
+// clockFault pauses processes, and lets clocks jump if there are no leases. It returns how long the
+// fault must last.
 func (c *Cluster) clockFault(p *process, regionID uint64) (least time.Duration) {
 	switch leader := c.leader(regionID); {
 	case leader != nil && c.rnd.IntN(4) == 0:
@@ -349,8 +368,9 @@ func (c *Cluster) clockFault(p *process, regionID uint64) (least time.Duration) 
 	return 0
 }
 
-// isolateLeader isolates a leader whose clock is slow from stores whose clocks are fast, so a new leader is elected as early as
-// possible. The old leader's loop may stall, so it can't revoke its lease.
+// isolateLeader isolates a leader whose clock is slow from stores whose clocks are fast, so a new
+// leader is elected as early as possible. The old leader's loop may stall, so it can't revoke its
+// lease.
 func (c *Cluster) isolateLeader(leader *process) {
 	c.cover("leader isolated")
 	c.do(Decision{Verb: VerbHeal})
@@ -364,7 +384,8 @@ func (c *Cluster) isolateLeader(leader *process) {
 	}
 }
 
-// transferAndIsolate transfers leadership, and cuts all links to the old leader. The old leader must revoke its lease by itself.
+// transferAndIsolate transfers leadership, and cuts all links to the old leader. The old leader
+// must revoke its lease by itself.
 func (c *Cluster) transferAndIsolate(leader *replicaState) {
 	c.cover("transfer and isolate")
 	p := leader.p
@@ -373,7 +394,12 @@ func (c *Cluster) transferAndIsolate(leader *replicaState) {
 		c.do(Decision{Verb: VerbDisk, Store: p.id, What: c.eitherDisk(), Where: c.either("slow", "slow", "healthy")})
 	}
 	if c.rnd.IntN(2) == 0 {
-		c.do(Decision{Verb: VerbStall, Store: p.id, What: c.either("Publish", "Send", "WriteLog"), For: c.randomTime(6 * tick)})
+		c.do(Decision{
+			Verb:  VerbStall,
+			Store: p.id,
+			What:  c.either("Publish", "Send", "WriteLog"),
+			For:   c.randomTime(6 * tick),
+		})
 	}
 	to := c.randomStore()
 	if c.do(Decision{Verb: VerbTransferLeader, Region: leader.id, Store: p.id, To: to.id}); to == p {
@@ -392,8 +418,8 @@ func (c *Cluster) transferTo(regionID uint64, to *process) {
 	}
 }
 
-// changeMembers moves a peer, or makes one change of the peer on a store: add, remove, promote or demote it. Without spare
-// stores the members stay.
+// changeMembers moves a peer, or makes one change of the peer on a store: add, remove, promote or
+// demote it. Without spare stores the members stay.
 func (c *Cluster) changeMembers(p *process, regionID uint64) {
 	if c.opts.SpareStores == 0 {
 		return
@@ -436,7 +462,8 @@ func (c *Cluster) changeRegions(regionID uint64) {
 	}
 }
 
-// splitRegion splits a region at up to four keys, as long as there are fewer than Options.MaxRegions. A store may crash meanwhile.
+// splitRegion splits a region at up to four keys, as long as there are fewer than
+// Options.MaxRegions. A store may crash meanwhile.
 func (c *Cluster) splitRegion(regionID uint64) {
 	leader := c.leader(regionID)
 	if leader == nil || len(c.model.ordered) >= c.opts.MaxRegions {
@@ -451,7 +478,13 @@ func (c *Cluster) splitRegion(regionID uint64) {
 	if c.rnd.IntN(2) == 0 {
 		c.crashDuringChange()
 	}
-	c.do(Decision{Verb: VerbSplit, Region: regionID, Store: leader.p.id, Keys: keys, Value: c.scheduler.newIDs(len(keys) * idsPerRegion)})
+	c.do(Decision{
+		Verb:   VerbSplit,
+		Region: regionID,
+		Store:  leader.p.id,
+		Keys:   keys,
+		Value:  c.scheduler.newIDs(len(keys) * idsPerRegion),
+	})
 }
 
 // crashDuringChange lets a store crash soon.
@@ -460,7 +493,14 @@ func (c *Cluster) crashDuringChange() {
 }
 
 func (c *Cluster) changePeer(leader *replicaState, what string, peer region.Peer) {
-	c.do(Decision{Verb: VerbChangePeer, Region: leader.id, Store: leader.p.id, What: what, Value: peer.ID, To: peer.StoreID})
+	c.do(Decision{
+		Verb:   VerbChangePeer,
+		Region: leader.id,
+		Store:  leader.p.id,
+		What:   what,
+		Value:  peer.ID,
+		To:     peer.StoreID,
+	})
 }
 
 // diskFault damages or heals disks. Only a minority of the stores may lose a disk permanently.

@@ -53,14 +53,18 @@ func (w *network) change(d *Decision) {
 			w.links[i].cut, w.links[i].delay = false, 0
 		}
 	case VerbNetwork:
-		w.lossPerMille, w.duplicatePerMille, w.delayPerMille = d.Keys[0], d.Keys[1], d.Keys[2]
+		w.lossPerMille = d.Keys[0]
+		w.duplicatePerMille = d.Keys[1]
+		w.delayPerMille = d.Keys[2]
 	}
 }
 
 // heal ends all faults.
 func (w *network) heal() {
 	w.change(&Decision{Verb: VerbHeal})
-	w.lossPerMille, w.duplicatePerMille, w.delayPerMille = 0, 0, 0
+	w.lossPerMille = 0
+	w.duplicatePerMille = 0
+	w.delayPerMille = 0
 }
 
 // transmit sends a message to another store.
@@ -96,7 +100,8 @@ func (w *network) transmit(p *process, m *replica.Message) {
 	}
 }
 
-// latency returns how long a message takes: a fraction of a tick, or for some messages up to 300 ticks.
+// latency returns how long a message takes: a fraction of a tick, or for some messages up to 300
+// ticks.
 func (w *network) latency(chance uint64) time.Duration {
 	if m := w.c.meter; m != nil {
 		return m.RoundTrip / 2
@@ -135,13 +140,15 @@ func (w *network) toClient(id uint64) (delay time.Duration, lost bool) {
 	return w.clientLink(drawReply, id)
 }
 
-// clientLink loses fewer messages than the links between stores do, because a lost reply leaves less to check.
+// clientLink loses fewer messages than the links between stores do, because a lost reply leaves
+// less to check.
 func (w *network) clientLink(purpose uint64, id uint64) (time.Duration, bool) {
 	chance := w.c.draw(purpose, id)
 	return w.latency(chance), int(chance%1000)*8 < w.lossPerMille
 }
 
-// forgeMessage delivers a changed copy of the last message, which no correct store would send. It must have no effect.
+// forgeMessage delivers a changed copy of the last message, which no correct store would send. It
+// must have no effect.
 func (c *Cluster) forgeMessage(p *process, what string) {
 	if name, ok := strings.CutPrefix(what, "snapshot-"); ok {
 		p.forgeSnapshot(name)
@@ -163,7 +170,9 @@ func (c *Cluster) forgeMessage(p *process, what string) {
 	case "term":
 		m.Raft.Term += 1 << 40
 	case "index":
-		m.Raft.Type, m.Raft.Index, m.Raft.Entries = raft.MsgAppResp, m.Raft.Index+1<<40, nil
+		m.Raft.Type = raft.MsgAppResp
+		m.Raft.Index += 1 << 40
+		m.Raft.Entries = nil
 	case "addressee":
 		m.To.ID, m.Raft.To = m.To.ID+1000, m.Raft.To+1000
 		m.Raft.Type = raft.MsgAppResp
@@ -175,7 +184,8 @@ func (c *Cluster) forgeMessage(p *process, what string) {
 // forgedName is the prefix of the files of forged snapshots.
 const forgedName = "forged"
 
-// forgeSnapshot delivers a snapshot that seems to be newer than the store's data, but is invalid. The store must discard it.
+// forgeSnapshot delivers a snapshot that seems to be newer than the store's data, but is invalid.
+// The store must discard it.
 func (p *process) forgeSnapshot(what string) {
 	if p.lastHeader.RegionID == 0 {
 		return

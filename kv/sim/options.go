@@ -12,12 +12,15 @@ import (
 	"tinykv/raft"
 )
 
-// Options configure a run. The zero value of each is a good default; everything else depends on the seed.
+// Options configure a run. The zero value of each is a good default; everything else depends on the
+// seed.
 type Options struct {
-	Stores      int   // with a peer of each region at the start; default 3
-	SpareStores int   // without peers at the start. If there are any, peers are added, removed and moved
-	Regions     int   // that cover the key space at the start; default 2
-	MaxRegions  int   // regions are split until there are this many, and merged; default: Regions, which stay as they are
+	Stores      int // with a peer of each region at the start; default 3
+	SpareStores int // without peers at the start. If there are any, peers are added, removed and moved
+	Regions     int // that cover the key space at the start; default 2
+	// regions are split until there are this many, and merged; default: Regions, which stay as they
+	// are
+	MaxRegions  int
 	Clients     int   // that work concurrently; default 4
 	Transactors int   // more clients, which run transactions on keys of their own
 	Keys        int   // shared by the clients; default 4, and a pair of keys that is written and read together
@@ -31,7 +34,8 @@ type Options struct {
 
 	AsyncApply, AsyncLogWrites Switch // see store.Config
 
-	// OtherLog returns an empty disk with another implementation of the raft log. Half of the seeds use it; nil: none does.
+	// OtherLog returns an empty disk with another implementation of the raft log. Half of the seeds
+	// use it; nil: none does.
 	OtherLog func() LogDisk
 
 	NoFaults  bool // messages are delayed, but nothing fails
@@ -56,38 +60,44 @@ const (
 	BiasNone Bias = iota
 	// BiasLeaderFaults crashes, isolates and pauses leaders.
 	BiasLeaderFaults
-	// BiasSnapshots keeps logs so short that a store needs a snapshot after a short absence, and interrupts snapshots.
+	// BiasSnapshots keeps logs so short that a store needs a snapshot after a short absence, and
+	// interrupts snapshots.
 	BiasSnapshots
 	// BiasSlowDisks delays syncs, some of them by seconds.
 	BiasSlowDisks
-	// BiasClocks lets clocks drift as far as leases allow, pauses processes, and, without leases, lets clocks jump.
+	// BiasClocks lets clocks drift as far as leases allow, pauses processes, and, without leases,
+	// lets clocks jump.
 	BiasClocks
 	// BiasRegions splits regions and moves their peers. It needs MaxRegions and SpareStores.
 	BiasRegions
-	// BiasDiskFailures has full disks, failing syncs and flipped bits. A minority of the stores may be lost.
+	// BiasDiskFailures has full disks, failing syncs and flipped bits. A minority of the stores may
+	// be lost.
 	BiasDiskFailures
-	// BiasAll alternates between the other biases, while peers move all the time and replicas compare checksums. It leaves out flipped
-	// bits, because a region whose members change may not survive the loss of a store.
+	// BiasAll alternates between the other biases, while peers move all the time and replicas
+	// compare checksums. It leaves out flipped bits, because a region whose members change may not
+	// survive the loss of a store.
 	BiasAll
-	// BiasOneStore aims all faults at one store, while regions split and merge. Each seed chooses its faults, and the fields of Raft and
-	// Limits that are zero (swarm.go). It needs MaxRegions and SpareStores.
+	// BiasOneStore aims all faults at one store, while regions split and merge. Each seed chooses
+	// its faults, and the fields of Raft and Limits that are zero (swarm.go). It needs MaxRegions
+	// and SpareStores.
 	BiasOneStore
 )
 
 // Result describes a run.
 type Result struct {
-	Seed        uint64
-	Err         error  // nil, or a simkit.Failure that names the broken invariant (doc.go)
-	Hash        uint64 // a hash of all events
-	Events      int
-	Now         time.Duration // the virtual time at the end
-	Counts      Counts
-	Coverage    []simkit.CoveragePoint // in the order of their first occurrence
-	Causes      []string               // if Options.LogEvents and Record: the faults and calls, each a time and a sentence
-	EventLog    []string               // if Options.LogEvents
-	Decisions   []Decision             // if Options.Record
-	State       string                 // a description of every store, if Err is not nil
-	HistoryPage []byte                 // an HTML page with the history that is not linearizable, if Options.Record
+	Seed     uint64
+	Err      error  // nil, or a simkit.Failure that names the broken invariant (doc.go)
+	Hash     uint64 // a hash of all events
+	Events   int
+	Now      time.Duration // the virtual time at the end
+	Counts   Counts
+	Coverage []simkit.CoveragePoint // in the order of their first occurrence
+	// If Options.LogEvents and Record: the faults and calls, each a time and a sentence.
+	Causes      []string
+	EventLog    []string   // if Options.LogEvents
+	Decisions   []Decision // if Options.Record
+	State       string     // a description of every store, if Err is not nil
+	HistoryPage []byte     // an HTML page with the history that is not linearizable, if Options.Record
 }
 
 // Counts are totals of all stores.

@@ -84,7 +84,9 @@ func (g *regionModel) lastChange() uint64 {
 
 // beginLiveness ends all faults, except that some stores stay down.
 func (c *Cluster) beginLiveness(d *Decision) {
-	c.faults, c.livenessPhase, c.atLiveness = false, true, c.counts
+	c.faults = false
+	c.livenessPhase = true
+	c.atLiveness = c.counts
 	c.network.heal()
 	c.holds = nil
 	c.annotate("faults end")
@@ -113,13 +115,16 @@ func (c *Cluster) restore(p *process) {
 		p.start()
 		return
 	}
-	p.pausedUntil, p.stalledUntil, p.stallBefore = 0, 0, ""
+	p.pausedUntil = 0
+	p.stalledUntil = 0
+	p.stallBefore = ""
 	p.turn()
 }
 
 // unavailable returns why the cluster has not recovered since the faults ended, or "".
 func (c *Cluster) unavailable() string {
-	writes, reads := c.counts.Writes-c.atLiveness.Writes, c.counts.Reads-c.atLiveness.Reads
+	writes := c.counts.Writes - c.atLiveness.Writes
+	reads := c.counts.Reads - c.atLiveness.Reads
 	if writes < 5 || reads < 5 {
 		return fmt.Sprintf("only %d writes and %d reads", writes, reads)
 	}
@@ -161,8 +166,8 @@ func (c *Cluster) checkLiveness() {
 	}
 }
 
-// converge starts all stores and stops the clients. All replicas must reach the same state, and all requests must be answered.
-// Then each key is read once more, and the histories are checked.
+// converge starts all stores and stops the clients. All replicas must reach the same state, and all
+// requests must be answered. Then each key is read once more, and the histories are checked.
 func (c *Cluster) converge() {
 	c.finishing = true
 	for _, p := range c.processes {
@@ -230,7 +235,8 @@ func (p *process) unconverged() string {
 		return "is busy"
 	}
 	for _, r := range p.replicas {
-		if r.model() != nil && r.model().isMerged() && (r.exists || r.published() != nil || r.logState().last != (raftlog.Position{})) {
+		if r.model() != nil && r.model().isMerged() &&
+			(r.exists || r.published() != nil || r.logState().last != (raftlog.Position{})) {
 			return fmt.Sprintf("still has region %d, which was merged into region %d", r.id, r.model().merged.region)
 		}
 	}
@@ -261,10 +267,12 @@ func (r *replicaState) unconverged(leader *replicaState) string {
 	return ""
 }
 
-// compactSlack is the number of entries by which an idle leader's log may exceed its limit: each compaction is an entry itself.
+// compactSlack is the number of entries by which an idle leader's log may exceed its limit: each
+// compaction is an entry itself.
 const compactSlack = 5
 
-// maxLogLength returns the maximum length of a leader's log. A lost store delays compactions up to a limit.
+// maxLogLength returns the maximum length of a leader's log. A lost store delays compactions up to
+// a limit.
 func (r *replicaState) maxLogLength() uint64 {
 	limits := &r.p.c.limits
 	if slices.ContainsFunc(r.p.c.processes, func(p *process) bool { return p.lost }) {
@@ -274,13 +282,22 @@ func (r *replicaState) maxLogLength() uint64 {
 }
 
 func (r *replicaState) caughtUp(leader *replicaState) bool {
-	return r.exists && !r.view.Installing && r.applied == leader.applied && r.view.Region.Epoch == leader.view.Region.Epoch &&
+	return r.exists && !r.view.Installing && r.applied == leader.applied &&
+		r.view.Region.Epoch == leader.view.Region.Epoch &&
 		leader.view.Last == leader.applied
 }
 
-// finalRead reads a key through the leader when the cluster is idle. It must see every acknowledged write.
+// finalRead reads a key through the leader when the cluster is idle. It must see every acknowledged
+// write.
 func (c *Cluster) finalRead(key int) {
-	call := c.startCall(&Decision{Verb: VerbCall, What: "get", Value: c.lastCall + 1, Keys: []int{key}, Store: 1, For: 100 * tick})
+	call := c.startCall(&Decision{
+		Verb:  VerbCall,
+		What:  "get",
+		Value: c.lastCall + 1,
+		Keys:  []int{key},
+		Store: 1,
+		For:   100 * tick,
+	})
 	c.await("converge", func() string {
 		if call.done {
 			return ""
@@ -315,10 +332,12 @@ func (c *Cluster) checkEnd() {
 		c.historyPage = c.history.page(key)
 	}
 	if result == porcupine.Unknown {
-		c.fail("history-undecided", "the checker could not decide in %v whether the history of %s is linearizable", checkLimit,
+		c.fail("history-undecided", "the checker could not decide in %v whether the history of %s is linearizable",
+			checkLimit,
 			c.keyName(key))
 	}
-	c.fail("linearizable", "no order of the calls on %s explains their results; the history page shows the longest prefix",
+	c.fail("linearizable",
+		"no order of the calls on %s explains their results; the history page shows the longest prefix",
 		c.keyName(key))
 }
 

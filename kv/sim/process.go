@@ -101,7 +101,8 @@ func newProcess(c *Cluster, id uint64) *process {
 	p.log = newDisk(c, id, "log")
 	p.data = newDisk(c, id, "data")
 	p.snapshotFiles = newSnapshotFiles(c, id)
-	if c.opts.OtherLog != nil && (c.seed^c.seed>>2)&1 == 1 { // eight consecutive seeds have all combinations with the switches
+	if c.opts.OtherLog != nil && (c.seed^c.seed>>2)&1 == 1 {
+		// eight consecutive seeds have all combinations with the switches
 		p.otherLog = c.opts.OtherLog()
 	}
 	return p
@@ -118,9 +119,24 @@ func (p *process) disk(name string) *disk {
 func (p *process) start() {
 	c := p.c
 	p.incarnation++
-	*p = process{c: c, id: p.id, log: p.log, data: p.data, otherLog: p.otherLog, snapshotFiles: p.snapshotFiles, bootstrapped: p.bootstrapped,
-		corrupted: p.corrupted, logFailed: p.logFailed, keptDown: p.keptDown, incarnation: p.incarnation, replicas: p.replicas,
-		waiting: map[uint64]*attempt{}, timestamps: &txn.Timestamps{}, clockSetAt: c.now, drift: c.initialDrift(p)}
+	*p = process{
+		c:             c,
+		id:            p.id,
+		log:           p.log,
+		data:          p.data,
+		otherLog:      p.otherLog,
+		snapshotFiles: p.snapshotFiles,
+		bootstrapped:  p.bootstrapped,
+		corrupted:     p.corrupted,
+		logFailed:     p.logFailed,
+		keptDown:      p.keptDown,
+		incarnation:   p.incarnation,
+		replicas:      p.replicas,
+		waiting:       map[uint64]*attempt{},
+		timestamps:    &txn.Timestamps{},
+		clockSetAt:    c.now,
+		drift:         c.initialDrift(p),
+	}
 	for _, r := range p.replicas {
 		r.restart(p)
 	}
@@ -160,9 +176,20 @@ func (p *process) open() (core, error) {
 		return nil, err
 	}
 	asyncApply, asyncLogWrites := p.c.switches()
-	opened, err := store.Open(store.Config{ClusterID: clusterID, StoreID: p.id, Log: p.raftLog, Data: p.engine,
-		Rand: rand.New(p.coreSource()), TickInterval: tick, Raft: p.c.opts.Raft, Limits: p.c.limits,
-		HibernateTicks: p.c.hibernateTicks(), CheckFollowerStores: true, AsyncApply: asyncApply, AsyncLogWrites: asyncLogWrites})
+	opened, err := store.Open(store.Config{
+		ClusterID:           clusterID,
+		StoreID:             p.id,
+		Log:                 p.raftLog,
+		Data:                p.engine,
+		Rand:                rand.New(p.coreSource()),
+		TickInterval:        tick,
+		Raft:                p.c.opts.Raft,
+		Limits:              p.c.limits,
+		HibernateTicks:      p.c.hibernateTicks(),
+		CheckFollowerStores: true,
+		AsyncApply:          asyncApply,
+		AsyncLogWrites:      asyncLogWrites,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -272,7 +299,8 @@ func (p *process) startFailed(err error) {
 	p.crashDisks()
 }
 
-// clock returns the time on the process's clock. It runs slightly fast or slow, and may have jumped.
+// clock returns the time on the process's clock. It runs slightly fast or slow, and may have
+// jumped.
 func (p *process) clock() time.Duration {
 	d := p.c.now - p.clockSetAt
 	return p.clockBase + d + d*time.Duration(p.drift)/million
@@ -282,7 +310,8 @@ const million = 1_000_000
 
 // clusterTime returns the first virtual time at which the process's clock shows local.
 func (p *process) clusterTime(local time.Duration) time.Duration {
-	return p.clockSetAt + ((local-p.clockBase)*million+million+time.Duration(p.drift)-1)/time.Duration(million+p.drift) + 1
+	return p.clockSetAt +
+		((local-p.clockBase)*million+million+time.Duration(p.drift)-1)/time.Duration(million+p.drift) + 1
 }
 
 // receive adds an event to the inbox. If the loop is idle, it runs at once.
@@ -374,7 +403,8 @@ func (p *process) resume() {
 	}
 }
 
-// crash ends an incarnation. Data that was not synced may be lost, and a write in progress may be written partly.
+// crash ends an incarnation. Data that was not synced may be lost, and a write in progress may be
+// written partly.
 func (p *process) crash() {
 	c := p.c
 	if p.writing && c.draw(drawDisk, p.id, uint64(p.incarnation))%2 == 0 {
@@ -401,8 +431,12 @@ func (p *process) end() {
 	for _, id := range slices.Sorted(maps.Keys(p.waiting)) {
 		p.c.sendReply(p.waiting[id], reply{lost: true})
 	}
-	p.waiting, p.inbox, p.effects = nil, nil, nil
-	p.busy, p.writing, p.waited = false, false, false
+	p.waiting = nil
+	p.inbox = nil
+	p.effects = nil
+	p.busy = false
+	p.writing = false
+	p.waited = false
 }
 
 // restartLater schedules the next start of a process. In a replay the trace decides.

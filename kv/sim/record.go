@@ -54,9 +54,10 @@ type Replayed struct {
 // quietTicks is the time after the last decision after which a replay is complete.
 const quietTicks = 100
 
-// Replay performs decisions in a new cluster with the same seed. If the code has not changed, it is the same run.
-// Decisions that no longer apply are skipped. If the decisions include VerbLiveness, clients make more calls when those
-// of the trace are over; otherwise only the invariants up to the end of the trace are checked.
+// Replay performs decisions in a new cluster with the same seed. If the code has not changed, it is
+// the same run. Decisions that no longer apply are skipped. If the decisions include VerbLiveness,
+// clients make more calls when those of the trace are over; otherwise only the invariants up to the
+// end of the trace are checked.
 func Replay(seed uint64, decisions []Decision, opts Options) Replayed {
 	opts.Record = opts.Record || opts.LogEvents
 	return newCluster(seed, opts).replay(decisions)

@@ -52,30 +52,37 @@ var regionBugs = []injectedBug{
 		turn: func(f *faultyStore, effects effectList) effectList {
 			for _, r := range f.p.replicas {
 				if id := r.lastRemoved(); id != 0 {
-					m := replica.Message{RegionID: r.id, From: region.Peer{ID: id, StoreID: f.p.id}, Raft: raft.Message{Type: raft.MsgPreVote}}
+					m := replica.Message{
+						RegionID: r.id,
+						From:     region.Peer{ID: id, StoreID: f.p.id},
+						Raft:     raft.Message{Type: raft.MsgPreVote},
+					}
 					return append(effects, store.Send{Messages: []replica.Message{m}})
 				}
 			}
 			return effects
 		}}, []string{"removed-peer"}},
 
-	{"a sync of the data is reported at its start", swarmed, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		return replace(effects, func(s store.SyncData) store.Effect {
-			f.p.inbox = append(f.p.inbox, store.DataSynced(s))
-			return s
-		})
-	}}, []string{"install-alone"}},
+	{"a sync of the data is reported at its start", swarmed,
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			return replace(effects, func(s store.SyncData) store.Effect {
+				f.p.inbox = append(f.p.inbox, store.DataSynced(s))
+				return s
+			})
+		}}, []string{"install-alone"}},
 
-	{"readers don't notice that keys are deleted", swarmed, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		return replace(effects, func(p store.Publish) store.Effect {
-			for i := range p.Views {
-				p.Views[i].Installs = 0
-			}
-			return p
-		})
-	}}, []string{"view-withdrawn"}},
+	{"readers don't notice that keys are deleted", swarmed,
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			return replace(effects, func(p store.Publish) store.Effect {
+				for i := range p.Views {
+					p.Views[i].Installs = 0
+				}
+				return p
+			})
+		}}, []string{"view-withdrawn"}},
 
-	{"the log of a destroyed peer remains", Options{Bias: BiasRegions, SpareStores: 2, Ticks: 100, Limits: replica.Limits{CompactEntries: 1 << 20}},
+	{"the log of a destroyed peer remains",
+		Options{Bias: BiasRegions, SpareStores: 2, Ticks: 100, Limits: replica.Limits{CompactEntries: 1 << 20}},
 		faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
 			return without[store.SyncData](effects) // without compaction, only destroyed peers wait for it
 		}}, []string{"converge"}},
@@ -120,9 +127,10 @@ var regionBugs = []injectedBug{
 			})
 		}}, []string{"joint"}},
 
-	{"a checksum includes later entries", Options{Bias: BiasAll}, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
-		return moveBehind[store.Checksum, store.WriteData](effects)
-	}}, []string{"checksum"}},
+	{"a checksum includes later entries", Options{Bias: BiasAll},
+		faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
+			return moveBehind[store.Checksum, store.WriteData](effects)
+		}}, []string{"checksum"}},
 
 	{"followers serve reads without a read index", Options{NoFaults: true, FollowerReaders: 2}, faultyStore{
 		event: func(f *faultyStore, e store.Event) eventList {
@@ -133,12 +141,13 @@ var regionBugs = []injectedBug{
 			return eventList{e}
 		}}, []string{"fresh"}},
 
-	{"data without a peer", Options{NoFaults: true, SpareStores: 1}, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		if f.p.id == 4 && f.every(10) {
-			f.p.put(engine.Raw, "key01", value(1))
-		}
-		return effects
-	}}, []string{"range"}},
+	{"data without a peer", Options{NoFaults: true, SpareStores: 1},
+		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			if f.p.id == 4 && f.every(10) {
+				f.p.put(engine.Raw, "key01", value(1))
+			}
+			return effects
+		}}, []string{"range"}},
 
 	{"regions overlap after a split", splits, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
 		return changeCreated(effects, func(b *engine.Batch, created replica.Record) {
@@ -154,34 +163,43 @@ var regionBugs = []injectedBug{
 		})
 	}}, []string{"coverage"}},
 
-	{"a write is applied on the wrong side of a split", splits, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
-		return changeCreated(effects, func(b *engine.Batch, created replica.Record) {
-			b.Put(engine.Raw, created.Region.Range.Start, value(1))
-		})
-	}}, []string{"replicas-equal"}},
-
-	{"a merge deletes the data of the source", merges, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		return changeMerges(f, effects, func(b *engine.Batch, source, _ *replicaState) {
-			deleteAll(b, source.dataRange)
-		})
-	}}, []string{"replicas-equal"}},
-
-	{"a merge leaves the keys of the source without a region", merges, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-		return changeMerges(f, effects, func(b *engine.Batch, _, target *replicaState) {
-			replica.PutRecord(b, &replica.Record{Peer: target.view.Peer, Region: target.state.region, ConfState: target.state.conf})
-		})
-	}}, []string{"coverage"}},
-
-	{"a lease outlives a split", Options{MaxRegions: 12, Bias: BiasRegions, Raft: raft.Config{ReadMode: raft.ReadLease}}, faultyStore{
-		turn: func(f *faultyStore, effects effectList) effectList {
-			return replace(effects, func(p store.Publish) store.Effect {
-				p.Views = slices.DeleteFunc(slices.Clone(p.Views), func(v replica.View) bool {
-					last := &f.p.replica(v.Region.ID).view
-					return v.Leads() && v.LeaseUntil == 0 && last.LeaseUntil > 0 && last.Region.Epoch == v.Region.Epoch
-				})
-				return p
+	{"a write is applied on the wrong side of a split", splits,
+		faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
+			return changeCreated(effects, func(b *engine.Batch, created replica.Record) {
+				b.Put(engine.Raw, created.Region.Range.Start, value(1))
 			})
-		}}, []string{"fresh"}},
+		}}, []string{"replicas-equal"}},
+
+	{"a merge deletes the data of the source",
+		merges, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			return changeMerges(f, effects, func(b *engine.Batch, source, _ *replicaState) {
+				deleteAll(b, source.dataRange)
+			})
+		}}, []string{"replicas-equal"}},
+
+	{"a merge leaves the keys of the source without a region",
+		merges, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
+			return changeMerges(f, effects, func(b *engine.Batch, _, target *replicaState) {
+				replica.PutRecord(b, &replica.Record{
+					Peer:      target.view.Peer,
+					Region:    target.state.region,
+					ConfState: target.state.conf,
+				})
+			})
+		}}, []string{"coverage"}},
+
+	{"a lease outlives a split",
+		Options{MaxRegions: 12, Bias: BiasRegions, Raft: raft.Config{ReadMode: raft.ReadLease}}, faultyStore{
+			turn: func(f *faultyStore, effects effectList) effectList {
+				return replace(effects, func(p store.Publish) store.Effect {
+					p.Views = slices.DeleteFunc(slices.Clone(p.Views), func(v replica.View) bool {
+						last := &f.p.replica(v.Region.ID).view
+						return v.Leads() && v.LeaseUntil == 0 && last.LeaseUntil > 0 &&
+							last.Region.Epoch == v.Region.Epoch
+					})
+					return p
+				})
+			}}, []string{"fresh"}},
 
 	{"a lease outlives a merge", merges, faultyStore{
 		event: func(f *faultyStore, e store.Event) eventList {
@@ -191,7 +209,9 @@ var regionBugs = []injectedBug{
 			return eventList{e}
 		}, turn: func(f *faultyStore, effects effectList) effectList {
 			return replace(effects, func(p store.Publish) store.Effect {
-				p.Views = slices.DeleteFunc(slices.Clone(p.Views), func(v replica.View) bool { return v.Region.ID == f.merged })
+				p.Views = slices.DeleteFunc(slices.Clone(p.Views), func(v replica.View) bool {
+					return v.Region.ID == f.merged
+				})
 				return p
 			})
 		}}, []string{"fresh"}},
@@ -200,7 +220,11 @@ var regionBugs = []injectedBug{
 		for _, r := range f.p.replicas {
 			if r.exists && r.state.merging != nil {
 				b := new(engine.Batch)
-				replica.PutRecord(b, &replica.Record{Peer: r.view.Peer, Region: r.state.region, ConfState: r.state.conf})
+				replica.PutRecord(b, &replica.Record{
+					Peer:      r.view.Peer,
+					Region:    r.state.region,
+					ConfState: r.state.conf,
+				})
 				_ = f.p.engine.Write(b, engine.Buffered)
 			}
 		}
@@ -221,9 +245,16 @@ func (f *faultyStore) lastRemoved(regionID uint64) (region.Peer, bool) {
 
 // splits and merges are options with many of these. swarmed has both, and no log is compacted.
 var (
-	swarmed = Options{Bias: BiasOneStore, SpareStores: 1, Regions: 3, MaxRegions: 7, Clients: 1, Limits: replica.Limits{CompactEntries: 1000}}
-	splits  = Options{MaxRegions: 12, Bias: BiasRegions}
-	merges  = Options{Regions: 8, MaxRegions: 9, Bias: BiasRegions, Raft: raft.Config{ReadMode: raft.ReadLease}}
+	swarmed = Options{
+		Bias:        BiasOneStore,
+		SpareStores: 1,
+		Regions:     3,
+		MaxRegions:  7,
+		Clients:     1,
+		Limits:      replica.Limits{CompactEntries: 1000},
+	}
+	splits = Options{MaxRegions: 12, Bias: BiasRegions}
+	merges = Options{Regions: 8, MaxRegions: 9, Bias: BiasRegions, Raft: raft.Config{ReadMode: raft.ReadLease}}
 )
 
 // changeCreated lets change add to a write that creates regions, for each new one.
@@ -249,7 +280,9 @@ func changeCreated(effects effectList, change func(b *engine.Batch, created repl
 }
 
 // changeMerges lets change add to a write that merges a region into another one.
-func changeMerges(f *faultyStore, effects effectList, change func(b *engine.Batch, source, target *replicaState)) effectList {
+func changeMerges(
+	f *faultyStore, effects effectList, change func(b *engine.Batch, source, target *replicaState),
+) effectList {
 	var data *engine.Batch
 	for _, e := range effects {
 		switch e := e.(type) {

@@ -14,7 +14,8 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// describeMessage formats a message in the notation of rafttest, with stores instead of peers and decoded commands.
+// describeMessage formats a message in the notation of rafttest, with stores instead of peers and
+// decoded commands.
 func (c *Cluster) describeMessage(m *replica.Message) string {
 	r := m.Raft
 	r.From, r.To = m.From.StoreID, m.To.StoreID
@@ -67,7 +68,8 @@ func (c *Cluster) describeCall(a *attempt) string {
 		return fmt.Sprintf("the operator's request %d", a.id)
 	}
 	if a.call.command != nil {
-		return fmt.Sprintf("request %d: %s %q at %d", a.id, a.call.command.what, a.call.command.keys, a.call.command.access.StartTS)
+		return fmt.Sprintf("request %d: %s %q at %d",
+			a.id, a.call.command.what, a.call.command.keys, a.call.command.access.StartTS)
 	}
 	s := fmt.Sprintf("call %d, request %d: %v %s", a.call.id, a.id, a.call.kind, c.keyNames(a.call.keys))
 	if a.call.kind == callPut || a.call.kind == callSwap {
@@ -86,7 +88,8 @@ func (c *Cluster) describeCall(a *attempt) string {
 }
 
 func describeView(v *replica.View) string {
-	s := fmt.Sprintf("t%d, applied %d, log %d to %d, leader on store %d", v.Term, v.Applied.Index, v.Truncated.Index+1, v.Last,
+	s := fmt.Sprintf("t%d, applied %d, log %d to %d, leader on store %d",
+		v.Term, v.Applied.Index, v.Truncated.Index+1, v.Last,
 		v.Leader.StoreID)
 	if v.LeaseUntil > 0 {
 		s += fmt.Sprintf(", lease to %.2f", ticks(v.LeaseUntil))
@@ -148,6 +151,7 @@ func (c *Cluster) annotate(format string, args ...any) {
 	if !c.opts.Record {
 		return
 	}
-	c.history.notes = append(c.history.notes, porcupine.Annotation{Tag: "stores", Start: int64(c.now), End: int64(c.now),
-		Description: fmt.Sprintf(format, args...)})
+	c.history.notes = append(c.history.notes,
+		porcupine.Annotation{Tag: "stores", Start: int64(c.now), End: int64(c.now),
+			Description: fmt.Sprintf(format, args...)})
 }

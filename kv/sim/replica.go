@@ -1,4 +1,5 @@
-// What the simulator knows about a region on a store: the state on its disks and the last view. Checks of logs and data.
+// What the simulator knows about a region on a store: the state on its disks and the last view.
+// Checks of logs and data.
 
 package sim
 
@@ -62,7 +63,9 @@ type logState struct {
 
 // replica returns the state of a region on this store.
 func (p *process) replica(regionID uint64) *replicaState {
-	i, ok := slices.BinarySearchFunc(p.replicas, regionID, func(r *replicaState, id uint64) int { return cmp.Compare(r.id, id) })
+	i, ok := slices.BinarySearchFunc(p.replicas, regionID, func(r *replicaState, id uint64) int {
+		return cmp.Compare(r.id, id)
+	})
 	if !ok {
 		r := &replicaState{p: p, id: regionID, written: []logState{{}}}
 		if p.logFailed {
@@ -73,8 +76,8 @@ func (p *process) replica(regionID uint64) *replicaState {
 	return p.replicas[i]
 }
 
-// restart resets all fields that don't describe the disks. It also resets the tombstone, which a crash may have lost; read loads
-// it again.
+// restart resets all fields that don't describe the disks. It also resets the tombstone, which a
+// crash may have lost; read loads it again.
 func (r *replicaState) restart(p *process) {
 	*r = replicaState{p: p, id: r.id, peer: r.peer, durable: r.durable, written: r.written, removed: r.removed,
 		everApplied: r.everApplied}
@@ -119,9 +122,12 @@ func (r *replicaState) read(s engine.Snapshot) {
 		r.checkNotRemoved(rec.Peer.ID, "has a live record")
 		r.peer = rec.Peer.ID
 	}
-	r.exists, r.member, r.applied = exists, exists && known && !rec.Tombstone, applied.Index
+	r.exists = exists
+	r.member = exists && known && !rec.Tombstone
+	r.applied = applied.Index
 	r.everApplied = max(r.everApplied, r.applied)
-	r.state, r.dataRange = regionState{region: rec.Region, conf: rec.ConfState, merging: rec.Merging}, rec.Region.Range
+	r.state = regionState{region: rec.Region, conf: rec.ConfState, merging: rec.Merging}
+	r.dataRange = rec.Region.Range
 }
 
 // findNewLogs adds the regions whose first write to the log has failed, but reached the disk.
@@ -142,7 +148,8 @@ func (r *replicaState) checkStart() {
 	found := r.logState()
 	switch known := slices.Contains(r.written, found); {
 	case r.written != nil && !known && !r.p.corrupted:
-		r.fail("durable", "the log is %+v after a restart; the last written one was %+v", found, r.written[len(r.written)-1])
+		r.fail("durable", "the log is %+v after a restart; the last written one was %+v",
+			found, r.written[len(r.written)-1])
 	case known && !found.exists:
 		r.logRemoved()
 	case r.written == nil && !found.exists && r.tombstone != 0 && r.tombstone >= r.peer:
@@ -180,11 +187,13 @@ func (r *replicaState) checkLog(how engine.Durability) {
 	// A leader's entry or a snapshot may replace entries, but nothing else removes them.
 	if was := r.durable.last; found.last == found.truncated && found.last.Index < was.Index && 0 < found.last.Index &&
 		found.truncated.Index <= r.truncated && !found.installing && !r.p.corrupted {
-		r.fail("durable", "a write empties the log, which had durable entries up to %d/%d: the leader may have counted on them",
+		r.fail("durable",
+			"a write empties the log, which had durable entries up to %d/%d: the leader may have counted on them",
 			was.Index, was.Term)
 	}
 	if found.truncated.Index > max(r.durable.applied, replica.InitialPosition.Index) && !found.installing && r.member {
-		r.fail("log-kept", "the log is compacted up to %d, but the data is only durable up to %d", found.truncated.Index,
+		r.fail("log-kept", "the log is compacted up to %d, but the data is only durable up to %d",
+			found.truncated.Index,
 			r.durable.applied)
 	}
 	if found.truncated.Index > r.truncated {
@@ -198,7 +207,8 @@ func (r *replicaState) checkLog(how engine.Durability) {
 	}
 }
 
-// loadData reads all data of the store: after a start, after an installation and at the end of a run.
+// loadData reads all data of the store: after a start, after an installation and at the end of a
+// run.
 func (p *process) loadData() {
 	s, err := p.engine.Snapshot()
 	if err != nil {
@@ -235,8 +245,9 @@ func (p *process) loadData() {
 	p.checkData(p.replicas)
 }
 
-// resumeInstall finds out whether the store will install a snapshot again. It won't if the snapshot was for a peer that is destroyed. If it
-// has no record of the region, but another region has its keys, that one is the source of a merge, and must be destroyed again first.
+// resumeInstall finds out whether the store will install a snapshot again. It won't if the snapshot
+// was for a peer that is destroyed. If it has no record of the region, but another region has its
+// keys, that one is the source of a merge, and must be destroyed again first.
 func (r *replicaState) resumeInstall() {
 	if !r.accepted() {
 		return
@@ -273,8 +284,8 @@ func (p *process) overlapping(r *replicaState, keys region.Range) *replicaState 
 	return nil
 }
 
-// checkWrite checks what a store has written to its data: for each region the entries up to the applied position, in order,
-// and nothing else.
+// checkWrite checks what a store has written to its data: for each region the entries up to the
+// applied position, in order, and nothing else.
 func (p *process) checkWrite(b *engine.Batch) {
 	var changed []*replicaState
 	for op := range b.Ops() {
@@ -308,7 +319,9 @@ func (p *process) checkWrite(b *engine.Batch) {
 
 // checkApplied checks the entries that a write has applied.
 func (r *replicaState) checkApplied(s engine.Snapshot) {
-	before, existed, keys := r.applied, r.exists, r.dataRange
+	before := r.applied
+	existed := r.exists
+	keys := r.dataRange
 	r.read(s)
 	if existed && !(r.exists && r.dataRange.Intersect(keys).Equal(keys)) {
 		r.p.released = append(r.p.released, released{r, keys, r.p.c.counts.DataWrites})
@@ -345,8 +358,8 @@ func (r *replicaState) checkApplied(s engine.Snapshot) {
 	r.p.c.hashEvent(r.p, "applied", r.id, r.applied)
 }
 
-// checkData compares the regions that have changed with the model. All pairs of the store must be in the range of one region, and
-// no other region may have changed.
+// checkData compares the regions that have changed with the model. All pairs of the store must be
+// in the range of one region, and no other region may have changed.
 func (p *process) checkData(changed []*replicaState) {
 	if p.corrupted {
 		return
@@ -383,7 +396,8 @@ func (r *replicaState) compare() {
 		r.fail("apply-order", "applied %d, which no store has applied before", r.applied)
 	}
 	switch want := r.model().at(r.applied); {
-	case !slices.Contains(want.state.region.Peers, region.Peer{ID: r.peer, StoreID: r.p.id}): // a removed peer takes part in no merge
+	case !slices.Contains(want.state.region.Peers, region.Peer{ID: r.peer, StoreID: r.p.id}):
+		// a removed peer takes part in no merge
 	case !want.state.region.Range.Equal(r.dataRange):
 		r.fail("coverage", "has the keys %v at %d, want %v", r.dataRange, r.applied, want.state.region.Range)
 	case want.checksum != r.checksum:
@@ -417,8 +431,8 @@ func (r *replicaState) logLength() uint64 {
 	return state.Last.Index - state.Truncated.Index
 }
 
-// checkDurableQuorum checks, before an entry is applied for the first time, that a majority has it durably. The leader may not
-// have applied the last change of the members yet.
+// checkDurableQuorum checks, before an entry is applied for the first time, that a majority has it
+// durably. The leader may not have applied the last change of the members yet.
 func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionState) {
 	hasEntry := func(q *replicaState, removed *durable) bool {
 		if removed != nil {
@@ -434,11 +448,13 @@ func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionState) {
 		return errors.Is(err, raft.ErrCompacted) || err != nil && q.p.corrupted || err == nil && term == e.Term
 	}
 	if !r.hasQuorum(state, hasEntry) {
-		r.fail("durable-quorum", "applied entry %d of term %d, which no majority of %v has", e.Index, e.Term, state.region.Peers)
+		r.fail("durable-quorum", "applied entry %d of term %d, which no majority of %v has",
+			e.Index, e.Term, state.region.Peers)
 	}
 }
 
-// checkVotes checks that a majority has voted for a new leader, or has gone on to a later term since.
+// checkVotes checks that a majority has voted for a new leader, or has gone on to a later term
+// since.
 func (r *replicaState) checkVotes(term uint64) {
 	entry := r.model().at(max(r.applied, r.truncated))
 	if entry == nil || r.model().isMerged() {
@@ -454,11 +470,13 @@ func (r *replicaState) checkVotes(term uint64) {
 	}
 }
 
-// hasQuorum reports whether a majority satisfies a condition, in the given configuration or in the one before the last
-// change. Only the peers that the configuration names count, and no later or earlier peer on the same store.
+// hasQuorum reports whether a majority satisfies a condition, in the given configuration or in the
+// one before the last change. Only the peers that the configuration names count, and no later or
+// earlier peer on the same store.
 //
-// If a peer's log was removed, the condition gets what the peer had made durable until then: a slow leader may act on its votes and
-// acknowledgements much later. That is safe only because such a peer never takes part in another quorum (checkNotRemoved).
+// If a peer's log was removed, the condition gets what the peer had made durable until then: a slow
+// leader may act on its votes and acknowledgements much later. That is safe only because such a
+// peer never takes part in another quorum (checkNotRemoved).
 func (r *replicaState) hasQuorum(state *regionState, condition func(q *replicaState, removed *durable) bool) bool {
 	named := func(peer region.Peer) bool {
 		q := r.p.c.process(peer.StoreID).replica(r.id)

@@ -1,7 +1,9 @@
-// The simulated scheduler: the real view of the cluster and the real balancer, fed by reports of leaders that may be late or lost.
-// Clients ask it for the region of a key, and stores ask it whether a peer is still a member.
+// The simulated scheduler: the real view of the cluster and the real balancer, fed by reports of
+// leaders that may be late or lost. Clients ask it for the region of a key, and stores ask it
+// whether a peer is still a member.
 //
-// A run is too short for the scheduler's intervals, so a tick stands for one of its seconds. Only timestamps use the true time.
+// A run is too short for the scheduler's intervals, so a tick stands for one of its seconds. Only
+// timestamps use the true time.
 
 package sim
 
@@ -56,11 +58,18 @@ func newScheduler(c *Cluster) scheduler {
 	if o.MaxRegions > o.Regions && (o.Bias == BiasAll || o.Bias == BiasOneStore) {
 		options.MaxMergeMiB = 2 * keyMiB
 	}
-	return scheduler{Cluster: view, c: c, lastID: firstNewID, oracle: tso.New(0, tso.Options{}), balancer: balance.New(options, began),
-		patrols: true}
+	return scheduler{
+		Cluster:  view,
+		c:        c,
+		lastID:   firstNewID,
+		oracle:   tso.New(0, tso.Options{}),
+		balancer: balance.New(options, began),
+		patrols:  true,
+	}
 }
 
-// keyMiB is the size that leaders report for each key of a region. The balancer ignores small differences.
+// keyMiB is the size that leaders report for each key of a region. The balancer ignores small
+// differences.
 const keyMiB = 64
 
 // balancerMillis returns the time on the balancer's clock.
@@ -121,7 +130,8 @@ func (c *Cluster) report() {
 		if p.core == nil || p.paused() {
 			continue
 		}
-		_ = s.StoreHeartbeat(cluster.StoreStats{StoreID: p.id, Capacity: 1 << 40, Available: 1 << 39}, s.balancerMillis())
+		_ = s.StoreHeartbeat(cluster.StoreStats{StoreID: p.id, Capacity: 1 << 40, Available: 1 << 39},
+			s.balancerMillis())
 		for _, r := range p.replicas {
 			r.report()
 		}
@@ -137,8 +147,15 @@ func (r *replicaState) report() {
 	}
 	c.scheduler.reports++
 	if delay, lost := c.network.clientLink(drawReport, c.scheduler.reports); !lost {
-		info := cluster.RegionInfo{Region: v.Region, Leader: v.Leader, Term: v.Term, Learners: v.Learners, Pending: v.Pending, Down: v.Down,
-			ApproximateSize: uint64(len(c.keyspace.in(v.Region.Range))) * keyMiB << 20}
+		info := cluster.RegionInfo{
+			Region:          v.Region,
+			Leader:          v.Leader,
+			Term:            v.Term,
+			Learners:        v.Learners,
+			Pending:         v.Pending,
+			Down:            v.Down,
+			ApproximateSize: uint64(len(c.keyspace.in(v.Region.Range))) * keyMiB << 20,
+		}
 		c.at(c.now+delay, event{kind: evReport, report: &info})
 	}
 }

@@ -17,9 +17,10 @@ type Scenario struct {
 	Rules     map[string]string // by invariant (doc.go): the first line of a failure, for example a rule of a handout
 }
 
-// RunSeeds runs seeds in a scenario and ends the test at the first that breaks an invariant. The failure contains the
-// invariant, the end of the event log and a command that repeats the run. The whole trace, and the history page if a
-// history is not linearizable, are written to files. The flags of simkit apply: -seed, -seeds, -replay.
+// RunSeeds runs seeds in a scenario and ends the test at the first that breaks an invariant. The
+// failure contains the invariant, the end of the event log and a command that repeats the run. The
+// whole trace, and the history page if a history is not linearizable, are written to files. The
+// flags of simkit apply: -seed, -seeds, -replay.
 func RunSeeds(t testing.TB, w Scenario) {
 	t.Helper()
 	simkit.RunSimulation(t, simkit.Simulation{Scenario: w.Name, Seeds: w.Seeds, MustCover: w.MustCover, Rules: w.Rules,
@@ -41,7 +42,8 @@ func (w *Scenario) replay(text string) (simkit.Outcome, error) {
 	opts.LogEvents = true
 	p := Replay(trace.Seed, trace.Decisions, opts)
 	out := outcome(p.Result)
-	out.Decisions, out.Skipped = len(trace.Decisions), p.Skipped
+	out.Decisions = len(trace.Decisions)
+	out.Skipped = p.Skipped
 	return out, nil
 }
 
@@ -51,16 +53,26 @@ func (w *Scenario) shrink(text string, stop func() bool) simkit.Shrunk {
 }
 
 func outcome(res Result) simkit.Outcome {
-	out := simkit.Outcome{Seed: res.Seed, Err: res.Err, Hash: res.Hash, Events: res.Events, Coverage: res.Coverage, EventLog: res.EventLog,
-		Causes: res.Causes, State: res.State, Trace: func(test, scenario string) string {
+	out := simkit.Outcome{
+		Seed:     res.Seed,
+		Err:      res.Err,
+		Hash:     res.Hash,
+		Events:   res.Events,
+		Coverage: res.Coverage,
+		EventLog: res.EventLog,
+		Causes:   res.Causes,
+		State:    res.State,
+		Trace: func(test, scenario string) string {
 			trace := Trace{Test: test, Scenario: scenario, Seed: res.Seed, Decisions: res.Decisions}
 			if res.Err != nil {
 				trace.Failure = res.Err.Error() + "\n" + res.State
 			}
 			return trace.Format()
-		}}
+		},
+	}
 	if len(res.HistoryPage) > 0 {
-		out.Attachments = append(out.Attachments, simkit.Attachment{Name: "picture", Extension: ".html", Content: res.HistoryPage})
+		out.Attachments = append(out.Attachments,
+			simkit.Attachment{Name: "picture", Extension: ".html", Content: res.HistoryPage})
 	}
 	return out
 }

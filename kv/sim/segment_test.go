@@ -1,4 +1,5 @@
-// The segmented log, on a file system in memory. Only this package's tests link it, so the graded tests build faster.
+// The segmented log, on a file system in memory. Only this package's tests link it, so the graded
+// tests build faster.
 
 package sim_test
 

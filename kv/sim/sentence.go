@@ -10,7 +10,8 @@ import (
 
 // sentence returns what a decision does. Decision.String is the notation of traces.
 func (c *Cluster) sentence(d *Decision) string {
-	store, ticks := fmt.Sprint("store ", d.Store), fmt.Sprintf("%.3g ticks", ticks(d.For))
+	store := fmt.Sprint("store ", d.Store)
+	ticks := fmt.Sprintf("%.3g ticks", ticks(d.For))
 	asks := "an operator asks " + store + " to "
 	switch d.Verb {
 	case VerbStart:
@@ -19,7 +20,8 @@ func (c *Cluster) sentence(d *Decision) string {
 		if d.Count == 0 {
 			return store + " is killed"
 		}
-		return fmt.Sprintf("%s will crash %s effect %d of the kind %s from now on", store, d.Where, d.Count, cmp.Or(d.What, "any"))
+		return fmt.Sprintf("%s will crash %s effect %d of the kind %s from now on",
+			store, d.Where, d.Count, cmp.Or(d.What, "any"))
 	case VerbStop:
 		return asks + "stop"
 	case VerbPause:
@@ -42,7 +44,8 @@ func (c *Cluster) sentence(d *Decision) string {
 	case VerbHeal:
 		return "the network restores all links"
 	case VerbNetwork:
-		return fmt.Sprintf("the network loses %d, duplicates %d and delays %d of 1000 messages", d.Keys[0], d.Keys[1], d.Keys[2])
+		return fmt.Sprintf("the network loses %d, duplicates %d and delays %d of 1000 messages",
+			d.Keys[0], d.Keys[1], d.Keys[2])
 	case VerbDisk:
 		return fmt.Sprintf("the %s disk of %s is %s", d.What, store, d.Where)
 	case VerbFlip:
@@ -53,7 +56,8 @@ func (c *Cluster) sentence(d *Decision) string {
 		what := map[string]string{"add": "add voter", "learner": "add learner", "remove": "remove peer"}[d.What]
 		return fmt.Sprintf("%s%s %d of region %d on store %d", asks, what, d.Value, d.Region, d.To)
 	case VerbReplaceVoter:
-		return fmt.Sprintf("%sreplace region %d's voter on store %d by the learner on store %d", asks, d.Region, d.Value, d.To)
+		return fmt.Sprintf("%sreplace region %d's voter on store %d by the learner on store %d",
+			asks, d.Region, d.Value, d.To)
 	case VerbCheck:
 		return fmt.Sprintf("%scompare the replicas of region %d", asks, d.Region)
 	case VerbSplit:

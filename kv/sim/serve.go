@@ -1,4 +1,5 @@
-// The server between clients and a store's loop: latches, lease reads, and the two halves of a swap.
+// The server between clients and a store's loop: latches, lease reads, and the two halves of a
+// swap.
 
 package sim
 
@@ -58,8 +59,8 @@ func (p *process) write(a *attempt) {
 	p.receive(store.Write{ID: a.id, RequestContext: a.context(), Term: a.term, Batch: p.c.batch(a)})
 }
 
-// latch locks the keys of a write: while a swap is in progress, this server accepts no other write of its keys. It reports
-// whether the keys were free.
+// latch locks the keys of a write: while a swap is in progress, this server accepts no other write
+// of its keys. It reports whether the keys were free.
 func (p *process) latch(a *attempt) bool {
 	if a.call.kind == callGet {
 		return true
@@ -69,7 +70,8 @@ func (p *process) latch(a *attempt) bool {
 	}
 	for _, other := range p.latched {
 		swap := a.call.kind == callSwap || other.call.kind == callSwap
-		if swap && slices.ContainsFunc(a.call.keys, func(key int) bool { return slices.Contains(other.call.keys, key) }) {
+		if swap &&
+			slices.ContainsFunc(a.call.keys, func(key int) bool { return slices.Contains(other.call.keys, key) }) {
 			p.c.cover("latched key")
 			return false
 		}
@@ -78,14 +80,20 @@ func (p *process) latch(a *attempt) bool {
 	return true
 }
 
-// unlatch releases the keys when the outcome of the write is known, or when this store can't learn it.
+// unlatch releases the keys when the outcome of the write is known, or when this store can't learn
+// it.
 func (p *process) unlatch(a *attempt) {
 	p.latched = slices.DeleteFunc(p.latched, func(other *attempt) bool { return other == a })
 }
 
 // context returns what a request says about the region.
 func (a *attempt) context() store.RequestContext {
-	return store.RequestContext{ClusterID: clusterID, StoreID: a.process.id, RegionID: a.region, Epoch: a.route.Region.Epoch}
+	return store.RequestContext{
+		ClusterID: clusterID,
+		StoreID:   a.process.id,
+		RegionID:  a.region,
+		Epoch:     a.route.Region.Epoch,
+	}
 }
 
 // anyReplica reports whether a follower may serve the request.
@@ -142,15 +150,16 @@ func (p *process) read(a *attempt) {
 // leaseReadDelays are the maximum times between the check of the lease and the read.
 var leaseReadDelays = [16]time.Duration{tick, tick, 40 * tick}
 
-// mayServeLeaseRead reports whether the published view allows a read without the store's loop. Some readers use the loop
-// nevertheless.
+// mayServeLeaseRead reports whether the published view allows a read without the store's loop. Some
+// readers use the loop nevertheless.
 func (p *process) mayServeLeaseRead(a *attempt) bool {
 	v := p.replica(a.region).published()
 	return v != nil && v.Serves(a.context(), clusterID, 0, p.clock()) && !p.paused() &&
 		(p.c.meter != nil || p.c.draw(drawLeaseRead, a.id, 1)%4 > 0)
 }
 
-// leaseRead takes the engine snapshot of a lease read, perhaps some time after the lease was checked.
+// leaseRead takes the engine snapshot of a lease read, perhaps some time after the lease was
+// checked.
 func (p *process) leaseRead(a *attempt) {
 	if p.waiting[a.id] != a {
 		return
@@ -160,7 +169,8 @@ func (p *process) leaseRead(a *attempt) {
 	if err != nil {
 		p.c.fail("disk", "store %d: %v", p.id, err)
 	}
-	// The snapshot is closed before the store gets a turn: it may stop, and must then have none open.
+	// The snapshot is closed before the store gets a turn: it may stop, and must then have none
+	// open.
 	if !a.leaseView.Unchanged(p.replica(a.region).published()) {
 		snap.Close()
 		p.receive(store.Read{ID: a.id, RequestContext: a.context(), AnyReplica: a.anyReplica()})
@@ -202,8 +212,8 @@ func (p *process) afterRead(a *attempt, r reply) {
 	p.c.at(p.c.now+delay, event{kind: evSwapWrite, process: p, incarnation: p.incarnation, attempt: a})
 }
 
-// swapWrite writes for a swap or a command some time after its read. Another store may have become leader since. The server
-// stops if the client has given up.
+// swapWrite writes for a swap or a command some time after its read. Another store may have become
+// leader since. The server stops if the client has given up.
 func (p *process) swapWrite(a *attempt) {
 	switch {
 	case p.waiting[a.id] != a:
@@ -217,7 +227,8 @@ func (p *process) swapWrite(a *attempt) {
 	p.write(a)
 }
 
-// serve reads the keys of a call from an engine snapshot. If a flipped bit prevents that, the store will fail.
+// serve reads the keys of a call from an engine snapshot. If a flipped bit prevents that, the store
+// will fail.
 func (p *process) serve(snap engine.Snapshot, a *attempt) reply {
 	if a.call.kind == callCommand {
 		return p.runCommand(snap, a)
@@ -228,7 +239,8 @@ func (p *process) serve(snap engine.Snapshot, a *attempt) reply {
 		if key == pairKey && err == nil {
 			var second uint32
 			if second, err = p.get(snap, key, 1); second != n && err == nil {
-				p.c.fail("atomic-batch", "store %d: the two keys of the pair contain %s and %s, but they are always written together",
+				p.c.fail("atomic-batch",
+					"store %d: the two keys of the pair contain %s and %s, but they are always written together",
 					p.id, valueName(n), valueName(second))
 			}
 		}

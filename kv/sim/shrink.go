@@ -23,12 +23,14 @@ type shrinker struct {
 	invariant string
 	seed      uint64 // with which the shortest list fails
 
-	// A race often disappears with an unrelated decision, because later messages get other delays. Another seed may bring it back.
+	// A race often disappears with an unrelated decision, because later messages get other delays.
+	// Another seed may bring it back.
 	otherSeeds int // to try for each list
 	lastSeed   uint64
 }
 
-// Other seeds are tried while a trace has more than fewCauses, and at most maxOtherSeeds for each list.
+// Other seeds are tried while a trace has more than fewCauses, and at most maxOtherSeeds for each
+// list.
 const (
 	fewCauses     = 10
 	maxOtherSeeds = 256
@@ -36,7 +38,8 @@ const (
 
 // shrink shrinks the trace of a failure. The result may have another seed.
 func shrink(trace *Trace, cluster func(seed uint64) *Cluster, stop func() bool) simkit.Shrunk {
-	s, list := &shrinker{cluster: cluster, stop: stop, seed: trace.Seed}, trace.Decisions
+	s := &shrinker{cluster: cluster, stop: stop, seed: trace.Seed}
+	list := trace.Decisions
 	s.invariant = simkit.Invariant(s.replay(s.seed, list).Err)
 	search := simkit.Shrinker[Decision]{Fails: s.fails, Stop: stop, Groups: []func(Decision) bool{
 		func(d Decision) bool { return d.Verb != VerbLiveness && (d.Verb != VerbStart || d.At > 0) },
@@ -49,7 +52,9 @@ func shrink(trace *Trace, cluster func(seed uint64) *Cluster, stop func() bool) 
 	}
 
 	c := cluster(s.seed)
-	c.opts.LogEvents, c.recording, c.states = true, true, map[*replicaState]string{}
+	c.opts.LogEvents = true
+	c.recording = true
+	c.states = map[*replicaState]string{}
 	res := c.replay(list).Result
 	res.Decisions = list
 	shrunk := simkit.Shrunk{Outcome: outcome(res), Before: countCauses(trace.Decisions)}
@@ -63,7 +68,8 @@ func (s *shrinker) replay(seed uint64, list []Decision) Result {
 	return c.replay(list).Result
 }
 
-// fails implements simkit.Shrinker.Fails. The list that it returns is never longer, so the search always continues with it.
+// fails implements simkit.Shrinker.Fails. The list that it returns is never longer, so the search
+// always continues with it.
 func (s *shrinker) fails(list []Decision) ([]Decision, bool) {
 	for seed, tried := s.seed, 0; tried <= s.otherSeeds && !s.stop(); tried++ {
 		if used, ok := s.failsWith(seed, list); ok {
@@ -86,7 +92,8 @@ func (s *shrinker) failsWith(seed uint64, list []Decision) ([]Decision, bool) {
 	case len(res.Decisions) < len(list) && simkit.Invariant(s.replay(seed, res.Decisions).Err) == s.invariant:
 		return res.Decisions, true
 	}
-	// After the end of a trace, clients make new calls to check liveness. These must not take the place of calls that were removed.
+	// After the end of a trace, clients make new calls to check liveness. These must not take the
+	// place of calls that were removed.
 	return list, len(res.Decisions) <= len(list)
 }
 
@@ -120,7 +127,8 @@ func (p *process) logStates() {
 	}
 }
 
-// describeState returns the state of a replica; "" if the store has never had it. The log of a store that is down is not shown.
+// describeState returns the state of a replica; "" if the store has never had it. The log of a
+// store that is down is not shown.
 func (r *replicaState) describeState() string {
 	role := "down"
 	if r.p.core != nil {
@@ -129,7 +137,8 @@ func (r *replicaState) describeState() string {
 			if role = "non-leader"; r.view.Leads() && r.view.Term == log.Hard.Term {
 				role = "leader"
 			}
-			return rafttest.FormatState(role, log.Hard.Term, max(log.Hard.Commit, r.applied), log.Truncated.Index+1, log.Last.Index,
+			return rafttest.FormatState(role, log.Hard.Term, max(log.Hard.Commit, r.applied),
+				log.Truncated.Index+1, log.Last.Index,
 				func(index uint64) (uint64, error) { return r.p.raftLog.Term(r.id, index) })
 		}
 	}

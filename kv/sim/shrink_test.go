@@ -9,7 +9,9 @@ import (
 )
 
 func TestShrunkTraceFailsOnlyWithTheBug(t *testing.T) {
-	bug := &injectedBugs[slices.IndexFunc(injectedBugs, func(b injectedBug) bool { return b.name == "answers precede the data" })]
+	bug := &injectedBugs[slices.IndexFunc(injectedBugs, func(b injectedBug) bool {
+		return b.name == "answers precede the data"
+	})]
 	res := bug.detect(t)
 	shrunk := shrink(&Trace{Seed: res.Seed, Decisions: res.Decisions}, bug.cluster, func() bool { return false })
 	assert.Less(t, len(shrunk.Causes), shrunk.Before)

@@ -14,8 +14,8 @@ import (
 	"tinykv/raft"
 )
 
-// BenchmarkSimulator measures the virtual time that one core simulates in a second of its own time, including all checks. 50
-// seconds are the minimum for thousands of seeds in a few minutes.
+// BenchmarkSimulator measures the virtual time that one core simulates in a second of its own time,
+// including all checks. 50 seconds are the minimum for thousands of seeds in a few minutes.
 //
 //	go test ./kv/sim -run '^$' -bench Simulator
 func BenchmarkSimulator(b *testing.B) {

@@ -1,8 +1,10 @@
 // Swarm testing, aimed at one store (BiasOneStore).
 //
-// Faults that are spread evenly heal each other: a store rarely lags long enough to meet several changes of its regions at once. So this
-// nemesis has one victim, and the other stores keep the regions going. It also leaves out a third of its faults in each seed, and
-// prefers others, because a bug often needs much of one fault and none of another (Groce et al., "Swarm Testing", ISSTA 2012).
+// Faults that are spread evenly heal each other: a store rarely lags long enough to meet several
+// changes of its regions at once. So this nemesis has one victim, and the other stores keep the
+// regions going. It also leaves out a third of its faults in each seed, and prefers others, because
+// a bug often needs much of one fault and none of another (Groce et al., "Swarm Testing", ISSTA
+// 2012).
 
 package sim
 
@@ -47,8 +49,12 @@ func choose[T any](c *Cluster, choices ...T) T { return choices[c.rnd.IntN(len(c
 // drawSwarm chooses the victim, the faults, and how small the limits are that Options leaves open.
 func (c *Cluster) drawSwarm() {
 	o := &c.opts
-	s := swarm{victim: choose(c, uint64(o.Stores), uint64(o.Stores+o.SpareStores)), pause: choose(c, 3*tick, 6*tick, 12*tick),
-		longest: choose(c, 50*tick, 200*tick, 200*tick), slowAdds: c.rnd.IntN(4)}
+	s := swarm{
+		victim:   choose(c, uint64(o.Stores), uint64(o.Stores+o.SpareStores)),
+		pause:    choose(c, 3*tick, 6*tick, 12*tick),
+		longest:  choose(c, 50*tick, 200*tick, 200*tick),
+		slowAdds: c.rnd.IntN(4),
+	}
 	for len(s.faults) == 0 {
 		for _, fault := range aimedFaults {
 			for range choose(c, 0, 1, 3) {
@@ -69,7 +75,8 @@ func (c *Cluster) drawSwarm() {
 	r.ReadMode = cmp.Or(r.ReadMode, choose(c, raft.ReadQuorum, raft.ReadLease, raft.ReadLease))
 }
 
-// aimedFault changes a region, and now and then causes one of the seed's faults. Partitions end soon, so that the regions make progress.
+// aimedFault changes a region, and now and then causes one of the seed's faults. Partitions end
+// soon, so that the regions make progress.
 func (c *Cluster) aimedFault() {
 	p := c.process(c.swarm.victim)
 	switch c.rnd.IntN(6) {
@@ -89,7 +96,8 @@ func (c *Cluster) aimedFault() {
 	}
 }
 
-// laggingRegion returns a random region, and prefers those that the victim has not got yet. A change is most interesting there.
+// laggingRegion returns a random region, and prefers those that the victim has not got yet. A
+// change is most interesting there.
 func (c *Cluster) laggingRegion() (id uint64) {
 	for range 3 {
 		id = c.randomRegion()
@@ -113,14 +121,16 @@ func (c *Cluster) splitOnce() {
 	}
 }
 
-// mergeNeighbours merges two neighbours if there are many regions. If their stores differ, it removes one difference instead.
+// mergeNeighbours merges two neighbours if there are many regions. If their stores differ, it
+// removes one difference instead.
 func (c *Cluster) mergeNeighbours() {
 	n := len(c.model.ordered)
 	if n < 2 || c.rnd.IntN(c.opts.MaxRegions) >= n {
 		return
 	}
 	i, side := c.rnd.IntN(n-1), c.rnd.IntN(2)
-	source, target := c.leader(c.model.ordered[i+side].id), c.model.ordered[i+1-side].state().region
+	source := c.leader(c.model.ordered[i+side].id)
+	target := c.model.ordered[i+1-side].state().region
 	if source == nil {
 		return
 	}
@@ -159,7 +169,8 @@ func (c *Cluster) moveOffOrBack(p *process) {
 	}
 }
 
-// togglePeer removes a region's peer on a store, or adds one. Unlike the scheduler, it doesn't wait until that is wise.
+// togglePeer removes a region's peer on a store, or adds one. Unlike the scheduler, it doesn't wait
+// until that is wise.
 func (c *Cluster) togglePeer(leader *replicaState, p *process) {
 	v := &leader.view
 	switch peer, member := v.Region.PeerOn(p.id); {
@@ -210,8 +221,8 @@ func (p *process) heldFor(what string, regionID uint64) (d time.Duration) {
 	return d
 }
 
-// postpone schedules a job of this process again, and reports true, if the job is held for d. It looks again soon, because the end of
-// the faults ends all holds.
+// postpone schedules a job of this process again, and reports true, if the job is held for d. It
+// looks again soon, because the end of the faults ends all holds.
 func (p *process) postpone(j job, d time.Duration) bool {
 	if d > 0 {
 		p.later(min(d, 10*tick), j)

@@ -21,8 +21,9 @@
 //	40.000 liveness without 3
 //	# failure: one-answer: ...
 //
-// Times are in ticks. Lines may be removed, moved and added; a replay skips decisions that don't apply. The seed determines
-// everything else: how long messages and syncs take, which messages are lost, what a crash loses.
+// Times are in ticks. Lines may be removed, moved and added; a replay skips decisions that don't
+// apply. The seed determines everything else: how long messages and syncs take, which messages are
+// lost, what a crash loses.
 
 package sim
 
@@ -265,7 +266,8 @@ func (p *traceParser) aboutRegion(d *Decision) {
 		p.expect("to")
 		d.To = p.number()
 	case VerbChangePeer:
-		d.What, d.Value = p.oneOf("add", "learner", "remove"), p.number()
+		d.What = p.oneOf("add", "learner", "remove")
+		d.Value = p.number()
 		p.expect("on")
 		d.To = p.number()
 	case VerbSplit:
@@ -290,7 +292,9 @@ func (p *traceParser) aboutStore(d *Decision) {
 	switch d.Verb {
 	case VerbCrash:
 		if len(p.words) > 0 {
-			d.Where, d.What, d.Count = p.oneOf("before", "within"), p.word(), int(p.number())
+			d.Where = p.oneOf("before", "within")
+			d.What = p.word()
+			d.Count = int(p.number())
 			if d.What == "any" {
 				d.What = ""
 			}
@@ -309,7 +313,8 @@ func (p *traceParser) aboutStore(d *Decision) {
 		}
 		d.For = p.duration()
 	case VerbDisk:
-		d.What, d.Where = p.oneOf("log", "data"), p.oneOf("healthy", "slow", "full", "failing")
+		d.What = p.oneOf("log", "data")
+		d.Where = p.oneOf("healthy", "slow", "full", "failing")
 	case VerbFlip:
 		d.What = p.oneOf("log", "data")
 	case VerbDrift:

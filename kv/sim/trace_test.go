@@ -94,9 +94,11 @@ func TestParseTrace(t *testing.T) {
 	require.NoError(t, err)
 	again.Decisions[4].Log = trace.Decisions[4].Log
 	assert.Equal(t, trace, again)
-	for _, line := range []string{"tick 1", "start", "start x", "start 1 2", "cut 1", "crash 1 after Send 1", "12.0",
-		"call 1 of 0 put 0 at 1", "call 1 of 0 put a at 1 for 2.0", "liveness with 1", "network loss 1", "pause 1", "disk 1 log wet",
-		"transfer 1 to 2"} {
+	for _, line := range []string{
+		"tick 1", "start", "start x", "start 1 2", "cut 1", "crash 1 after Send 1", "12.0", "call 1 of 0 put 0 at 1",
+		"call 1 of 0 put a at 1 for 2.0", "liveness with 1", "network loss 1", "pause 1", "disk 1 log wet",
+		"transfer 1 to 2",
+	} {
 		_, err := sim.ParseTrace("# trace of sim, version 1\n" + line)
 		assert.ErrorContains(t, err, "line 2", line)
 	}

@@ -1,5 +1,5 @@
-// Transactions: clients that read and write several keys at once. They run the code of real clients, package percolator. Now and then one
-// dies and leaves its locks to the others.
+// Transactions: clients that read and write several keys at once. They run the code of real
+// clients, package percolator. Now and then one dies and leaves its locks to the others.
 
 package sim
 
@@ -25,7 +25,8 @@ const (
 	commandTime = 20 * tick  // how long a client waits before it sends a command again
 )
 
-// txnKey returns the i-th key: a register, or a list to which transactions append. They are spread over the key space.
+// txnKey returns the i-th key: a register, or a list to which transactions append. They are spread
+// over the key space.
 func (k *keyspace) txnKey(i int) []byte {
 	return fmt.Appendf(nil, "%s %s", k.name(1+i*k.size()/txnKeys), []string{"list", "register"}[i%2])
 }
@@ -40,12 +41,14 @@ func (k *keyspace) allTxnKeys() (keys [][]byte) {
 
 func isList(key string) bool { return strings.HasSuffix(key, "list") }
 
-// transactor is a client that runs one transaction after the other. It is a coroutine, which stops while it waits.
+// transactor is a client that runs one transaction after the other. It is a coroutine, which stops
+// while it waits.
 type transactor struct {
 	client
 	c       *Cluster
-	cluster percolator.Cluster                        // the transactor itself, or a test's wrapper around it
-	next    func() (wait time.Duration, running bool) // runs the coroutine until it waits; a wait of 0 is for a round of commands
+	cluster percolator.Cluster // the transactor itself, or a test's wrapper around it
+	// runs the coroutine until it waits; a wait of 0 is for a round of commands
+	next    func() (wait time.Duration, running bool)
 	stop    func()
 	yield   func(wait time.Duration) bool
 	stopped bool // the run is over
@@ -109,8 +112,11 @@ func (t *transactor) runTransactions() {
 	}
 }
 
-// runTransaction runs a transaction and adds it to the history. It reports whether the transaction is committed.
-func (t *transactor) runTransaction(ops func(context.Context, *percolator.Transaction, *isolation.Transaction) error) bool {
+// runTransaction runs a transaction and adds it to the history. It reports whether the transaction
+// is committed.
+func (t *transactor) runTransaction(
+	ops func(context.Context, *percolator.Transaction, *isolation.Transaction) error,
+) bool {
 	ctx := context.Background() // the deadline is in virtual time
 	t.dead, t.deadline = false, t.c.now+txnTime
 	record := isolation.Transaction{Begin: int64(t.c.now), Outcome: isolation.Aborted}
@@ -179,7 +185,8 @@ func (t *transactor) randomOps(ctx context.Context, core *percolator.Transaction
 		op := isolation.Op{Kind: isolation.Write, Key: string(key), Values: []int{int(t.c.values)}}
 		after := op.Values
 		if isList(string(key)) {
-			op.Kind, after = isolation.Append, append(slices.Clone(before), after...)
+			op.Kind = isolation.Append
+			after = append(slices.Clone(before), after...)
 		}
 		record.Ops = append(record.Ops, op)
 		if err := core.Set(key, fmt.Append(nil, after)); err != nil {
@@ -217,7 +224,8 @@ func (t *transactor) readAll(ctx context.Context, core *percolator.Transaction, 
 	return nil
 }
 
-// endTransactions ends all locks after the clients have stopped, reads all keys once more, and checks the history.
+// endTransactions ends all locks after the clients have stopped, reads all keys once more, and
+// checks the history.
 func (c *Cluster) endTransactions() {
 	if len(c.transactors) == 0 {
 		return
@@ -259,7 +267,8 @@ func (t *transactor) endLocks() {
 		}
 		if err == nil {
 			t.c.cover("locks left behind")
-			_, _ = percolator.EndDead(context.Background(), t.cluster, locks) // the next attempt shows whether it has succeeded
+			// The next attempt shows whether it has succeeded.
+			_, _ = percolator.EndDead(context.Background(), t.cluster, locks)
 		}
 		t.wait(tick)
 	}

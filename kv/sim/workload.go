@@ -10,7 +10,8 @@ import (
 	"tinykv/raft"
 )
 
-// Workload describes a measurement on three stores. At its start, store 1 leads region 1, store 2 leads region 2, and so on in turn.
+// Workload describes a measurement on three stores. At its start, store 1 leads region 1, store 2
+// leads region 2, and so on in turn.
 type Workload struct {
 	Costs
 
@@ -38,7 +39,8 @@ type Workload struct {
 	LogEvents  bool                        // fill Measurement.EventLog
 }
 
-// Costs say how long things take. All but RoundTrip block the loop of a store, or its background job. Everything else takes no time.
+// Costs say how long things take. All but RoundTrip block the loop of a store, or its background
+// job. Everything else takes no time.
 type Costs struct {
 	RoundTrip time.Duration // between any two of the clients, the stores and the scheduler; at least 2 ns
 	Sync      time.Duration // a write to the raft log with a sync
@@ -59,7 +61,8 @@ const (
 	OpTransaction // begins, writes one new key in each region, and commits
 )
 
-// Measurement is the result of a workload. Its counts are totals of all stores, and include the work that they finish after the last answer.
+// Measurement is the result of a workload. Its counts are totals of all stores, and include the
+// work that they finish after the last answer.
 type Measurement struct {
 	Counts
 	Frames, Bytes int // between stores

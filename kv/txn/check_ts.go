@@ -1,5 +1,6 @@
-// Reads at the isolation level RCCheckTS. Under "read committed" each statement needs a new timestamp. A client can save that round
-// trip by using its last one, if the store says when that makes a difference.
+// Reads at the isolation level RCCheckTS. Under "read committed" each statement needs a new
+// timestamp. A client can save that round trip by using its last one, if the store says when that
+// makes a difference.
 
 package txn
 
@@ -38,9 +39,10 @@ func (read Read) CheckScan(snap engine.Snapshot, options ScanOptions, pairs []Pa
 	return read.CheckRange(snap, start, end)
 }
 
-// CheckRange returns a WriteConflictError with RCCheckTS if the read has CheckTS, and a later timestamp might see something else
-// from start, inclusive, to end, exclusive: a key has a record above TS, or a lock that changes its value and that the client has not
-// resolved. An empty key is no bound. Other errors come from the snapshot.
+// CheckRange returns a WriteConflictError with RCCheckTS if the read has CheckTS, and a later
+// timestamp might see something else from start, inclusive, to end, exclusive: a key has a record
+// above TS, or a lock that changes its value and that the client has not resolved. An empty key is
+// no bound. Other errors come from the snapshot.
 func (read Read) CheckRange(snap engine.Snapshot, start, end []byte) error {
 	if !read.CheckTS {
 		return nil

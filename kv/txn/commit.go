@@ -9,15 +9,16 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Commit returns the batch that turns the transaction's locks on the keys into versions at commitTS. Readers at or above
-// commitTS see them from then on. The client commits the primary first: that is the instant at which the transaction commits.
-// The other keys follow in any order, and other clients may commit them if this client dies.
+// Commit returns the batch that turns the transaction's locks on the keys into versions at
+// commitTS. Readers at or above commitTS see them from then on. The client commits the primary
+// first: that is the instant at which the transaction commits. The other keys follow in any order,
+// and other clients may commit them if this client dies.
 //
 // It may arrive again: keys on which the transaction is committed stay as they are.
 //
-// Errors, which leave no batch: TxnLockNotFoundError; CommitTSExpiredError; ErrBadTimestamp, unless 0 < startTS < commitTS <= MaxTimestamp,
-// or if another transaction has committed a key at commitTS;
-// ErrEmptyKey, ErrKeyTooLarge; errors from the snapshot.
+// Errors, which leave no batch: TxnLockNotFoundError; CommitTSExpiredError; ErrBadTimestamp, unless
+// 0 < startTS < commitTS <= MaxTimestamp, or if another transaction has committed a key at
+// commitTS; ErrEmptyKey, ErrKeyTooLarge; errors from the snapshot.
 func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
 		return nil, err
@@ -97,7 +98,8 @@ func extendCommit(reader *mvcc.Reader, key mvcc.Key, lock *mvcc.Lock, commitTS u
 		return err
 	}
 	if other.Kind != mvcc.KindRollback {
-		return fmt.Errorf("%w: transaction %d can't commit at %d, where transaction %d has committed: get a new timestamp",
+		return fmt.Errorf(
+			"%w: transaction %d can't commit at %d, where transaction %d has committed: get a new timestamp",
 			ErrBadTimestamp, lock.StartTS, commitTS, other.StartTS)
 	}
 	write.OverlappedRollback = true

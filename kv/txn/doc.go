@@ -1,13 +1,14 @@
-// Package txn implements the commands of distributed transactions, as Percolator and TiKV do: snapshot isolation over many
-// regions, without a coordinator. The client drives its transaction. If it dies, the next client that meets its locks finishes
-// its work.
+// Package txn implements the commands of distributed transactions, as Percolator and TiKV do:
+// snapshot isolation over many regions, without a coordinator. The client drives its transaction.
+// If it dies, the next client that meets its locks finishes its work.
 //
-// A command is a pure function from a snapshot and a request to a result and a batch. The server takes latches on the keys, and
-// writes the batch before other commands read the keys.
+// A command is a pure function from a snapshot and a request to a result and a batch. The server
+// takes latches on the keys, and writes the batch before other commands read the keys.
 //
 //	request ──► server: latches ──► Snapshot ──► txn.Prewrite, Commit … ──► *engine.Batch ──► Write ──► response
 //
-// A transaction reads at its start timestamp and writes at its commit timestamp. One of its keys is the primary:
+// A transaction reads at its start timestamp and writes at its commit timestamp. One of its keys is
+// the primary:
 //
 //	client                     store 1: key a, the primary        store 2: key b
 //	start = 10
@@ -23,21 +24,27 @@
 //
 // # Invariants
 //
-//  1. A read at ts sees each transaction that committed at or below ts in full, and nothing of the others.
+//  1. A read at ts sees each transaction that committed at or below ts in full, and nothing of the
+//     others.
 //  2. Of two transactions that write the same key and overlap in time, at most one commits.
-//  3. A transaction is committed if and only if its primary is. (An async commit: if all of its keys are locked.)
+//  3. A transaction is committed if and only if its primary is. (An async commit: if all of its
+//     keys are locked.)
 //  4. Committed stays committed, and rolled back stays rolled back.
-//  5. Every command may arrive twice, late, or after its opposite. A repeated command changes nothing.
+//  5. Every command may arrive twice, late, or after its opposite. A repeated command changes
+//     nothing.
 //  6. A command writes one batch or nothing. Invalid input is an error and never causes a panic.
-//  7. A command that needs a record that was collected fails, on every store that has applied the collection.
+//  7. A command that needs a record that was collected fails, on every store that has applied the
+//     collection.
 //
-// The caller guarantees that no other command writes the keys between the snapshot and the end of the write, that timestamps
-// are unique and increase, and that a commit timestamp is allocated after the last prewrite has succeeded.
+// The caller guarantees that no other command writes the keys between the snapshot and the end of
+// the write, that timestamps are unique and increase, and that a commit timestamp is allocated
+// after the last prewrite has succeeded.
 //
 // # Reading order
 //
-// get.go, prewrite.go, commit.go: a transaction that succeeds. rollback.go, status.go, resolve.go: what other clients do with its
-// locks. Then scan.go, gc.go, pessimistic.go, fast_commit.go, prewrite_extensions.go, timestamps.go and check_ts.go.
+// get.go, prewrite.go, commit.go: a transaction that succeeds. rollback.go, status.go, resolve.go:
+// what other clients do with its locks. Then scan.go, gc.go, pessimistic.go, fast_commit.go,
+// prewrite_extensions.go, timestamps.go and check_ts.go.
 //
 // # Example
 //

@@ -1,4 +1,5 @@
-// Errors: why a command has no effect. They have TiKV's names, and carry the details that the client needs to act on them.
+// Errors: why a command has no effect. They have TiKV's names, and carry the details that the
+// client needs to act on them.
 
 package txn
 
@@ -9,25 +10,29 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// KeyIsLockedError : another transaction is about to commit the key. Wait until it ends, or end it: see CheckStatus and Resolve.
+// KeyIsLockedError : another transaction is about to commit the key. Wait until it ends, or end it:
+// see CheckStatus and Resolve.
 type KeyIsLockedError struct {
 	Key  []byte
 	Lock mvcc.Lock
 }
 
 func (e *KeyIsLockedError) Error() string {
-	return fmt.Sprintf("key %s is locked by transaction %d with primary %s", quote(e.Key), e.Lock.StartTS, quote(e.Lock.Primary))
+	return fmt.Sprintf("key %s is locked by transaction %d with primary %s",
+		quote(e.Key), e.Lock.StartTS, quote(e.Lock.Primary))
 }
 
-// ConflictReason says which rule a transaction would have broken. The protocol has the same numbers.
+// ConflictReason says which rule a transaction would have broken. The protocol has the same
+// numbers.
 type ConflictReason uint8
 
 // The reasons of a WriteConflictError.
 const (
-	Optimistic          ConflictReason = 1 // the key was written since the transaction began
-	PessimisticRetry    ConflictReason = 2 // the key was written since ForUpdateTS: lock it again with a new one
-	SelfRolledBack      ConflictReason = 3 // the transaction itself was rolled back
-	RCCheckTS           ConflictReason = 4 // a read with CheckTS has met a newer record or a lock: read again with a new timestamp
+	Optimistic       ConflictReason = 1 // the key was written since the transaction began
+	PessimisticRetry ConflictReason = 2 // the key was written since ForUpdateTS: lock it again with a new one
+	SelfRolledBack   ConflictReason = 3 // the transaction itself was rolled back
+	// A read with CheckTS has met a newer record or a lock: read again with a new timestamp.
+	RCCheckTS           ConflictReason = 4
 	LazyUniquenessCheck ConflictReason = 5 // as Optimistic, for a key that a pessimistic transaction did not lock
 )
 
@@ -45,7 +50,8 @@ func (e *WriteConflictError) Error() string {
 		return fmt.Sprintf("transaction %d was rolled back on key %s", e.StartTS, quote(e.Key))
 	}
 	if e.ConflictCommitTS == 0 {
-		return fmt.Sprintf("write conflict on key %s: transaction %d began before transaction %d, which has locked the key",
+		return fmt.Sprintf(
+			"write conflict on key %s: transaction %d began before transaction %d, which has locked the key",
 			quote(e.Key), e.StartTS, e.ConflictStartTS)
 	}
 	return fmt.Sprintf("write conflict on key %s: transaction %d began before transaction %d committed at %d",
@@ -57,17 +63,20 @@ type AlreadyExistError struct{ Key []byte }
 
 func (e *AlreadyExistError) Error() string { return fmt.Sprintf("key %s already exists", quote(e.Key)) }
 
-// TxnLockNotFoundError : the transaction can't commit the key because it has no lock on it. Usually it was rolled back.
+// TxnLockNotFoundError : the transaction can't commit the key because it has no lock on it. Usually
+// it was rolled back.
 type TxnLockNotFoundError struct {
 	StartTS uint64
 	Key     []byte
 }
 
 func (e *TxnLockNotFoundError) Error() string {
-	return fmt.Sprintf("transaction %d has no lock on key %s: it was rolled back, or never prewrote the key", e.StartTS, quote(e.Key))
+	return fmt.Sprintf("transaction %d has no lock on key %s: it was rolled back, or never prewrote the key",
+		e.StartTS, quote(e.Key))
 }
 
-// TxnNotFoundError : the primary has neither a lock nor a record of the transaction. It may still be about to prewrite.
+// TxnNotFoundError : the primary has neither a lock nor a record of the transaction. It may still
+// be about to prewrite.
 type TxnNotFoundError struct {
 	StartTS uint64
 	Primary []byte
@@ -77,8 +86,8 @@ func (e *TxnNotFoundError) Error() string {
 	return fmt.Sprintf("transaction %d is unknown at its primary %s", e.StartTS, quote(e.Primary))
 }
 
-// CommitTSExpiredError : a read at or above CommitTS has already seen the key without the transaction's value. Commit again,
-// with a new timestamp.
+// CommitTSExpiredError : a read at or above CommitTS has already seen the key without the
+// transaction's value. Commit again, with a new timestamp.
 type CommitTSExpiredError struct {
 	StartTS, CommitTS, MinCommitTS uint64
 	Key                            []byte
@@ -89,7 +98,8 @@ func (e *CommitTSExpiredError) Error() string {
 		e.StartTS, quote(e.Key), e.CommitTS, e.MinCommitTS)
 }
 
-// AssertionFailedError : the client was sure that the key exists, or that it doesn't, and is wrong. That is a bug, in the client or here.
+// AssertionFailedError : the client was sure that the key exists, or that it doesn't, and is wrong.
+// That is a bug, in the client or here.
 type AssertionFailedError struct {
 	StartTS                           uint64
 	Key                               []byte
@@ -115,55 +125,64 @@ func (e *CommittedError) Error() string {
 	return fmt.Sprintf("transaction %d is committed at %d on key %s", e.StartTS, e.CommitTS, quote(e.Key))
 }
 
-// PessimisticLockNotFoundError : a pessimistic transaction has lost its lock on the key, and another one may have written it.
-// Start it again. The protocol has no field for this error and the next one, so clients find their names in the text.
+// PessimisticLockNotFoundError : a pessimistic transaction has lost its lock on the key, and
+// another one may have written it. Start it again. The protocol has no field for this error and the
+// next one, so clients find their names in the text.
 type PessimisticLockNotFoundError struct {
 	StartTS uint64
 	Key     []byte
 }
 
 func (e *PessimisticLockNotFoundError) Error() string {
-	return fmt.Sprintf("PessimisticLockNotFound: transaction %d has lost its pessimistic lock on key %s", e.StartTS, quote(e.Key))
+	return fmt.Sprintf("PessimisticLockNotFound: transaction %d has lost its pessimistic lock on key %s",
+		e.StartTS, quote(e.Key))
 }
 
-// PessimisticLockRolledBackError : the transaction was rolled back and can't lock the key. Start it again.
+// PessimisticLockRolledBackError : the transaction was rolled back and can't lock the key. Start it
+// again.
 type PessimisticLockRolledBackError struct {
 	StartTS uint64
 	Key     []byte
 }
 
 func (e *PessimisticLockRolledBackError) Error() string {
-	return fmt.Sprintf("PessimisticLockRolledBack: transaction %d was rolled back and can't lock key %s", e.StartTS, quote(e.Key))
+	return fmt.Sprintf("PessimisticLockRolledBack: transaction %d was rolled back and can't lock key %s",
+		e.StartTS, quote(e.Key))
 }
 
-// TooOldError : garbage collection has reached the start of the transaction, so it may miss data, conflicts, and its own outcome.
-// Start it again, unless an earlier commit request got no answer.
+// TooOldError : garbage collection has reached the start of the transaction, so it may miss data,
+// conflicts, and its own outcome. Start it again, unless an earlier commit request got no answer.
 type TooOldError struct{ StartTS, SafePoint uint64 }
 
 func (e *TooOldError) Error() string {
-	return fmt.Sprintf("GC life time is shorter than transaction duration: transaction %d is not above the safe point %d",
+	return fmt.Sprintf(
+		"GC life time is shorter than transaction duration: transaction %d is not above the safe point %d",
 		e.StartTS, e.SafePoint)
 }
 
-// PrimaryMismatchError : the caller has named a key as the primary, but the key is locked as a secondary. Ask the primary of Lock.
+// PrimaryMismatchError : the caller has named a key as the primary, but the key is locked as a
+// secondary. Ask the primary of Lock.
 type PrimaryMismatchError struct {
 	Key  []byte
 	Lock mvcc.Lock
 }
 
 func (e *PrimaryMismatchError) Error() string {
-	return fmt.Sprintf("key %s is not the primary of transaction %d: that is %s", quote(e.Key), e.Lock.StartTS, quote(e.Lock.Primary))
+	return fmt.Sprintf("key %s is not the primary of transaction %d: that is %s",
+		quote(e.Key), e.Lock.StartTS, quote(e.Lock.Primary))
 }
 
 // Errors of invalid requests. Return them to the client: a retry can't succeed.
 var (
-	// ErrEmptyKey: the key of a pair is empty. As a bound of a range the empty key is valid, and means "no bound".
+	// ErrEmptyKey: the key of a pair is empty. As a bound of a range the empty key is valid, and
+	// means "no bound".
 	ErrEmptyKey = errors.New("the key is empty")
 	// ErrKeyTooLarge: a key has more than MaxKeySize bytes.
 	ErrKeyTooLarge = errors.New("the key is too large")
 	// ErrValueTooLarge: a value has more than MaxValueSize bytes.
 	ErrValueTooLarge = errors.New("the value is too large")
-	// ErrBadTimestamp: a timestamp is 0, above MaxTimestamp or in the future, or a commit timestamp is not above the start timestamp.
+	// ErrBadTimestamp: a timestamp is 0, above MaxTimestamp or in the future, or a commit timestamp
+	// is not above the start timestamp.
 	ErrBadTimestamp = errors.New("bad timestamp")
 	// ErrBadMutation: a mutation can't be part of this kind of transaction.
 	ErrBadMutation = errors.New("bad mutation")

@@ -1,12 +1,13 @@
 // Commits that save a round trip.
 //
-// Two phases need two round trips and a timestamp in between, because the commit timestamp must be above all reads that have
-// missed the transaction. A store knows the reads that it has served. So when it locks a key, it can say at which timestamps
-// the transaction may commit.
+// Two phases need two round trips and a timestamp in between, because the commit timestamp must be
+// above all reads that have missed the transaction. A store knows the reads that it has served. So
+// when it locks a key, it can say at which timestamps the transaction may commit.
 //
-//	async commit   The transaction is committed as soon as all of its keys are locked, at the greatest of the timestamps that the
-//	               stores have returned. The client answers at once and sends Commit in the background. If it dies, others find the
-//	               same timestamp with CheckSecondaryLocks, since the primary lists all other keys.
+//	async commit   The transaction is committed as soon as all of its keys are locked, at the greatest of the timestamps
+//	               that the stores have returned. The client answers at once and sends Commit in the background. If it
+//	               dies, others find the same timestamp with CheckSecondaryLocks, since the primary lists all other
+//	               keys.
 //	one-phase      All keys are in one region. Prewrite writes versions instead of locks.
 
 package txn
@@ -17,20 +18,22 @@ type FastCommit struct {
 	Secondaries [][]byte // all keys but the primary; in the request that contains the primary
 	OnePC       bool     // the request contains the whole transaction
 
-	// MaxReadTS is at least the timestamp of every read that this store has served, and the start timestamp of every
-	// transaction that it has rolled back. If a read arrives after the prewrite's snapshot and is below the resulting timestamp, it
-	// must wait until the batch is written. Timestamps.Prewrite sets it.
+	// MaxReadTS is at least the timestamp of every read that this store has served, and the start
+	// timestamp of every transaction that it has rolled back. If a read arrives after the
+	// prewrite's snapshot and is below the resulting timestamp, it must wait until the batch is
+	// written. Timestamps.Prewrite sets it.
 	MaxReadTS uint64
 
-	// MaxCommitTS is the highest timestamp at which the client can commit. Above it, the transaction needs two phases. 0 is no
-	// limit.
+	// MaxCommitTS is the highest timestamp at which the client can commit. Above it, the
+	// transaction needs two phases. 0 is no limit.
 	MaxCommitTS uint64
 }
 
-// commitTimestamps returns the result of a prewrite that locks the targets. Both timestamps are 0 if the transaction needs two
-// phases: if the client wants that; if the timestamp would be above MaxCommitTS; if a part of the transaction was prewritten
-// for two phases; if the request locks some keys and only checks others. A check leaves no record, so its repetition may fail
-// although the first request has committed the transaction.
+// commitTimestamps returns the result of a prewrite that locks the targets. Both timestamps are 0
+// if the transaction needs two phases: if the client wants that; if the timestamp would be above
+// MaxCommitTS; if a part of the transaction was prewritten for two phases; if the request locks
+// some keys and only checks others. A check leaves no record, so its repetition may fail although
+// the first request has committed the transaction.
 //
 // Keys that were prewritten before keep their timestamp: others may have acted on it.
 func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
@@ -38,10 +41,13 @@ func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 		return Prewritten{}
 	}
 	ts := req.StartTS + 1
-	repeated, added, checks := false, false, false
+	repeated := false
+	added := false
+	checks := false
 	for _, t := range targets {
 		switch {
-		case t.Op == OpCheckNotExists: // it leaves no lock, and other clients compute the commit timestamp from the locks
+		case t.Op == OpCheckNotExists:
+			// it leaves no lock, and other clients compute the commit timestamp from the locks
 			checks = true
 		case t.existing == nil:
 			added = true

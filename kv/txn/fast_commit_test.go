@@ -20,13 +20,15 @@ func TestAsyncCommit(t *testing.T) {
 		"a part was prewritten for two phases": `
 			prewrite 10 a=1       -> ok
 			prewrite 10 a=1 b=1 --async -> ok`,
-		// The repetition fails. If the first request had been an async commit, readers would commit the transaction nevertheless.
+		// The repetition fails. If the first request had been an async commit, readers would commit
+		// the transaction nevertheless.
 		"a key that is only checked needs two phases": `
 			prewrite 10 a=1 !b --async --max-read=30 -> ok
 			prewrite 20 b=2 --one-pc --max-read=30 -> committed at 31
 			prewrite 10 a=1 !b --async --max-read=40 -> WriteConflict(Optimistic, 31)
 			status 10 a --now=99s -> rolled back TTLExpireRollback`,
-		// No lock would tell others about the two phases, and they would commit at another timestamp than the client.
+		// No lock would tell others about the two phases, and they would commit at another
+		// timestamp than the client.
 		"a request that adds no lock keeps the async commit": `
 			prewrite 10 a=1 --async --max-read=30 -> ok, commits at 31
 			prewrite 10 a=1 !b --async --max-read=40 -> ok, commits at 31
@@ -76,7 +78,8 @@ func TestOnePhaseCommit(t *testing.T) {
 			prewrite 10 a=1 --async -> ok, commits at 11
 			prewrite 10 a=1 b=1 --one-pc -> ok
 			records b             -> locked:put@10`,
-		// Two regions have merged, and the client repeats both parts in one request. The locks have committed the transaction.
+		// Two regions have merged, and the client repeats both parts in one request. The locks have
+		// committed the transaction.
 		"all parts were prewritten before": `
 			prewrite 10 a=1 --async --max-read=30 -> ok, commits at 31
 			prewrite 10 b=1 --async --primary=a --max-read=40 -> ok, commits at 41
@@ -88,7 +91,8 @@ func TestOnePhaseCommit(t *testing.T) {
 			lock 10 20 a          -> none
 			prewrite 10 a?=1 --one-pc --for-update=20 -> committed at 21
 			records a             -> 21:put@10`,
-		// After a split, the repetition would reach b alone, and find no record of the commit there.
+		// After a split, the repetition would reach b alone, and find no record of the commit
+		// there.
 		"a key that is only checked needs two phases": `
 			prewrite 10 a=1 !b --one-pc -> ok
 			records a             -> locked:put@10`,

@@ -10,16 +10,19 @@ import (
 )
 
 const (
-	// maxReadRecords is how many records FindGarbage reads before it stops at the next key: some milliseconds of work.
+	// maxReadRecords is how many records FindGarbage reads before it stops at the next key: some
+	// milliseconds of work.
 	maxReadRecords = 16 << 10
 	// maxRemovedRecords is how many records CollectGarbage removes at once.
 	maxRemovedRecords = 1024
-	// maxRemovedBytes is the size at which its batch is full, too: that many long keys would not fit into a log entry.
+	// maxRemovedBytes is the size at which its batch is full, too: that many long keys would not
+	// fit into a log entry.
 	maxRemovedBytes = 1 << 20
 )
 
-// FindGarbage returns the first keys from start on that have records for CollectGarbage, and where to continue, or nil at the
-// end of the range. An empty start is the first key. Errors come from the snapshot.
+// FindGarbage returns the first keys from start on that have records for CollectGarbage, and where
+// to continue, or nil at the end of the range. An empty start is the first key. Errors come from
+// the snapshot.
 func FindGarbage(snap engine.Snapshot, start []byte, safePoint uint64) (keys [][]byte, next []byte, err error) {
 	var found keyList
 	var g garbage
@@ -46,14 +49,16 @@ func FindGarbage(snap engine.Snapshot, start []byte, safePoint uint64) (keys [][
 	return found.keys, next, nil
 }
 
-// CollectGarbage returns the batch that removes what no reader at or above safePoint sees: of each key, all versions below the
-// newest one at or below safePoint, that version as well if it is a delete, and all lock and rollback records at or below
-// safePoint. Only a put directly below an imported put stays: see FindDuplicates. Every lock of a transaction that began at or
-// below safePoint must have been resolved before: see ScanLocks.
-// A batch that removes something also raises the safe point of each store that applies it: see Timestamps.Run.
+// CollectGarbage returns the batch that removes what no reader at or above safePoint sees: of each
+// key, all versions below the newest one at or below safePoint, that version as well if it is a
+// delete, and all lock and rollback records at or below safePoint. Only a put directly below an
+// imported put stays: see FindDuplicates. Every lock of a transaction that began at or below
+// safePoint must have been resolved before: see ScanLocks.
+// A batch that removes something also raises the safe point of each store that applies it: see
+// Timestamps.Run.
 //
-// more says that the batch would have been too large: write it, and call CollectGarbage again. Reads between two batches return
-// the same results as before.
+// more says that the batch would have been too large: write it, and call CollectGarbage again.
+// Reads between two batches return the same results as before.
 // Errors, which leave no batch: errors from the snapshot.
 func CollectGarbage(snap engine.Snapshot, keys [][]byte, safePoint uint64) (batch *engine.Batch, more bool, err error) {
 	batch = &engine.Batch{}
@@ -112,7 +117,8 @@ func (g *garbage) next(v mvcc.Version) bool {
 		return false
 	}
 	isGarbage := g.covered || v.Kind != mvcc.KindPut
-	// An imported put may have hidden a duplicate, which FindDuplicates must still find at the end of a long import.
+	// An imported put may have hidden a duplicate, which FindDuplicates must still find at the end
+	// of a long import.
 	if imported := v.StartTS == v.CommitTS; v.Kind == mvcc.KindPut && !imported || v.Kind == mvcc.KindDelete {
 		g.covered = true
 	}

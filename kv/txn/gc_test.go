@@ -44,7 +44,8 @@ func TestGarbageCollection(t *testing.T) {
 	})
 }
 
-// A key with many versions takes several batches. Reads between two batches return the same results as before.
+// A key with many versions takes several batches. Reads between two batches return the same results
+// as before.
 func TestGarbageCollectionInBatches(t *testing.T) {
 	s := scripttest.New(t)
 	s.Quick = true
@@ -77,7 +78,8 @@ func TestGarbageOfALongKeyFitsIntoALogEntry(t *testing.T) {
 	key := bytes.Repeat([]byte("k"), txn.MaxKeySize)
 	var versions engine.Batch
 	for ts := uint64(10); ts < 10_000; ts += 10 {
-		mvcc.PutWrite(&versions, mvcc.NewKey(key), ts+5, mvcc.Write{Kind: mvcc.KindPut, StartTS: ts, ShortValue: []byte("v")})
+		mvcc.PutWrite(&versions, mvcc.NewKey(key),
+			ts+5, mvcc.Write{Kind: mvcc.KindPut, StartTS: ts, ShortValue: []byte("v")})
 		require.NoError(t, s.Engine.Write(&versions, engine.Buffered))
 		versions.Reset()
 	}

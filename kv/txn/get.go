@@ -14,25 +14,28 @@ import (
 type Read struct {
 	TS uint64 // or Latest
 
-	// What the client has learned about locks from CheckStatus: start timestamps of transactions that are rolled back or will
-	// commit above TS, and of those that are committed at or below it.
+	// What the client has learned about locks from CheckStatus: start timestamps of transactions
+	// that are rolled back or will commit above TS, and of those that are committed at or below it.
 	Resolved, Committed []uint64
 
-	// With IgnoreLocks a read never fails because of a lock. It may miss a transaction that commits below TS (isolation level
-	// "read committed").
+	// With IgnoreLocks a read never fails because of a lock. It may miss a transaction that commits
+	// below TS (isolation level "read committed").
 	IgnoreLocks bool
 
-	// CheckTS says that the client wants the newest versions, and hopes that TS still sees them: see CheckKeys and CheckRange.
+	// CheckTS says that the client wants the newest versions, and hopes that TS still sees them:
+	// see CheckKeys and CheckRange.
 	CheckTS bool
 
-	// With NeedCommitTS, BatchGet sets Pair.CommitTS. It ignores Committed then: a lock doesn't say when it was committed.
+	// With NeedCommitTS, BatchGet sets Pair.CommitTS. It ignores Committed then: a lock doesn't say
+	// when it was committed.
 	NeedCommitTS bool
 }
 
-// Get returns the value of key, and whether there is one. An empty value is found, and is []byte{}. The value belongs to the
-// caller.
+// Get returns the value of key, and whether there is one. An empty value is found, and is []byte{}.
+// The value belongs to the caller.
 //
-// If the key has a lock that may still be committed at or below read.TS, the value is not known yet: KeyIsLockedError.
+// If the key has a lock that may still be committed at or below read.TS, the value is not known
+// yet: KeyIsLockedError.
 // Errors: also ErrEmptyKey, ErrKeyTooLarge; errors from the snapshot.
 func Get(snap engine.Snapshot, key []byte, read Read) (value []byte, found bool, err error) {
 	reader := mvcc.NewReader(snap)
@@ -92,12 +95,13 @@ func (read Read) exempts(key []byte, lock *mvcc.Lock) bool {
 	if read.IgnoreLocks || lock.Kind == mvcc.KindPessimistic { // a pessimistic lock has no value yet
 		return true
 	}
-	// A locked primary shows that the transaction was not committed when the read began. An async commit may be.
+	// A locked primary shows that the transaction was not committed when the read began. An async
+	// commit may be.
 	return read.TS == Latest && !lock.AsyncCommit && bytes.Equal(key, lock.Primary)
 }
 
-// valueOfLock returns the value that a lock is about to commit, if the client knows that the lock's transaction is committed.
-// Otherwise the error is KeyIsLockedError.
+// valueOfLock returns the value that a lock is about to commit, if the client knows that the lock's
+// transaction is committed. Otherwise the error is KeyIsLockedError.
 func valueOfLock(reader *mvcc.Reader, key []byte, lock *mvcc.Lock, read Read) (value []byte, found bool, err error) {
 	switch {
 	case !slices.Contains(read.Committed, lock.StartTS):
@@ -118,9 +122,9 @@ type Pair struct {
 	CommitTS   uint64 // the value's commit timestamp if the read has NeedCommitTS; otherwise 0
 }
 
-// BatchGet returns the pairs of those keys that have a value, in the order of keys. A locked key doesn't hide the others: it
-// has a pair with a KeyIsLockedError. Errors, which leave no result: ErrEmptyKey, ErrKeyTooLarge, ErrResultTooLarge; errors from
-// the snapshot.
+// BatchGet returns the pairs of those keys that have a value, in the order of keys. A locked key
+// doesn't hide the others: it has a pair with a KeyIsLockedError. Errors, which leave no result:
+// ErrEmptyKey, ErrKeyTooLarge, ErrResultTooLarge; errors from the snapshot.
 func BatchGet(snap engine.Snapshot, keys [][]byte, read Read) ([]Pair, error) {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()

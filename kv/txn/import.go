@@ -1,4 +1,5 @@
-// Bulk import: versions that no transaction has written, and the search for keys that were imported twice.
+// Bulk import: versions that no transaction has written, and the search for keys that were imported
+// twice.
 
 package txn
 
@@ -17,10 +18,12 @@ type Version struct {
 	Deleted    bool
 }
 
-// Import returns the batch that adds versions, whose keys must ascend. It neither waits for locks nor looks for conflicts, and reads
-// above their timestamps change: the caller must know that no transaction depends on these keys. Importing a version again changes
-// nothing. The caller must not change the values afterwards.
-// Errors, which leave no batch: ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge, ErrBadTimestamp, or an error from the snapshot.
+// Import returns the batch that adds versions, whose keys must ascend. It neither waits for locks
+// nor looks for conflicts, and reads above their timestamps change: the caller must know that no
+// transaction depends on these keys. Importing a version again changes nothing. The caller must not
+// change the values afterwards.
+// Errors, which leave no batch: ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge, ErrBadTimestamp, or
+// an error from the snapshot.
 func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
 	batch := &engine.Batch{}
 	if len(versions) == 0 {
@@ -31,7 +34,8 @@ func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
 		if err := checkKeys([][]byte{v.Key}, v.CommitTS); err != nil {
 			return nil, err
 		}
-		key, w := mvcc.NewKey(v.Key), mvcc.Write{Kind: mvcc.KindPut, StartTS: v.CommitTS}
+		key := mvcc.NewKey(v.Key)
+		w := mvcc.Write{Kind: mvcc.KindPut, StartTS: v.CommitTS}
 		switch {
 		case v.Deleted:
 			w.Kind = mvcc.KindDelete
@@ -46,9 +50,11 @@ func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
 		imported[string(key)] = v.CommitTS
 	}
 
-	// Locks and rollbacks point to the last change below them. A read that follows such a pointer would skip the new version.
+	// Locks and rollbacks point to the last change below them. A read that follows such a pointer
+	// would skip the new version.
 	skips := func(key mvcc.Key, c mvcc.LastChange) bool { return c.Records > 0 && c.CommitTS < imported[string(key)] }
-	lower, upper := mvcc.NewKey(versions[0].Key), mvcc.NewKey(versions[len(versions)-1].Key).At(0)
+	lower := mvcc.NewKey(versions[0].Key)
+	upper := mvcc.NewKey(versions[len(versions)-1].Key).At(0)
 	err := mvcc.WalkLocks(snap, lower, upper, func(key mvcc.Key, l *mvcc.Lock) (bool, error) {
 		if skips(key, l.LastChange) {
 			l.LastChange = mvcc.LastChange{}
@@ -72,9 +78,10 @@ func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
 	return batch, nil
 }
 
-// FindDuplicates finds the keys in [start, end) where a put above minCommitTS has overwritten another put. For each such key it calls
-// visit with the puts above minCommitTS, newest first, and then with the put below them, if any. A delete ends the search in a key.
-// An empty bound is no bound. Errors come from visit and the snapshot.
+// FindDuplicates finds the keys in [start, end) where a put above minCommitTS has overwritten
+// another put. For each such key it calls visit with the puts above minCommitTS, newest first, and
+// then with the put below them, if any. A delete ends the search in a key. An empty bound is no
+// bound. Errors come from visit and the snapshot.
 func FindDuplicates(snap engine.Snapshot, start, end []byte, minCommitTS uint64, visit func(Version) error) error {
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
@@ -95,23 +102,26 @@ func FindDuplicates(snap engine.Snapshot, start, end []byte, minCommitTS uint64,
 		}
 		return visit(Version{Key: user, Value: value, CommitTS: v.CommitTS})
 	}
-	return mvcc.WalkVersions(snap, mvcc.NewBound(start), mvcc.NewBound(end), func(key mvcc.Key, v mvcc.Version) (bool, error) {
-		if !bytes.Equal(key, current) {
-			current, puts, done = append(current[:0], key...), 0, false
-		}
-		if done = done || v.Kind == mvcc.KindDelete; done || v.Kind != mvcc.KindPut {
-			return true, nil
-		}
-		done = v.CommitTS <= minCommitTS
-		switch puts++; puts {
-		case 1:
-			newest = v
-			return true, nil
-		case 2:
-			if err := report(newest); err != nil {
-				return false, err
+	return mvcc.WalkVersions(snap, mvcc.NewBound(start), mvcc.NewBound(end),
+		func(key mvcc.Key, v mvcc.Version) (bool, error) {
+			if !bytes.Equal(key, current) {
+				current = append(current[:0], key...)
+				puts = 0
+				done = false
 			}
-		}
-		return true, report(v)
-	})
+			if done = done || v.Kind == mvcc.KindDelete; done || v.Kind != mvcc.KindPut {
+				return true, nil
+			}
+			done = v.CommitTS <= minCommitTS
+			switch puts++; puts {
+			case 1:
+				newest = v
+				return true, nil
+			case 2:
+				if err := report(newest); err != nil {
+					return false, err
+				}
+			}
+			return true, report(v)
+		})
 }

@@ -13,10 +13,11 @@ const (
 	MaxKeySize = 8 << 10
 	// MaxValueSize is the length of the longest value, in bytes, as for raw pairs.
 	MaxValueSize = 6 << 20
-	// MaxResultSize bounds the keys, values and locks that one request returns, in bytes. A lock counts with its primary and its
-	// secondaries.
+	// MaxResultSize bounds the keys, values and locks that one request returns, in bytes. A lock
+	// counts with its primary and its secondaries.
 	MaxResultSize = 32 << 20
-	// maxLockedBytes is the size at which a prewrite reports no more locks. The client learns the others when it tries again.
+	// maxLockedBytes is the size at which a prewrite reports no more locks. The client learns the
+	// others when it tries again.
 	maxLockedBytes = 1 << 20
 	// lockBytes is what the timestamps and other numbers of a lock count.
 	lockBytes = 64

@@ -1,7 +1,9 @@
-// Pessimistic transactions: they lock keys before they know what to write, so that they don't fail at the end.
+// Pessimistic transactions: they lock keys before they know what to write, so that they don't fail
+// at the end.
 //
-// The client reads and locks a key at a for-update timestamp, which it renews whenever the key turns out to have a newer
-// version. The lock holds only the right to write the key. Prewrite replaces it by a lock with a value.
+// The client reads and locks a key at a for-update timestamp, which it renews whenever the key
+// turns out to have a newer version. The lock holds only the right to write the key. Prewrite
+// replaces it by a lock with a value.
 
 package txn
 
@@ -12,7 +14,8 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Check says how Prewrite treats a key of a pessimistic transaction. The protocol has the same numbers.
+// Check says how Prewrite treats a key of a pessimistic transaction. The protocol has the same
+// numbers.
 type Check uint8
 
 // The checks.
@@ -35,8 +38,9 @@ type LockRequest struct {
 	ReturnValues bool // return the values of the keys
 	OnlyIfExists bool // don't lock keys without a value
 
-	// Force locks keys that have a version above ForUpdateTS, too. Their locks and results are as of that version. The version
-	// remains a conflict if NotExists or OnlyIfExists forbids the lock.
+	// Force locks keys that have a version above ForUpdateTS, too. Their locks and results are as
+	// of that version. The version remains a conflict if NotExists or OnlyIfExists forbids the
+	// lock.
 	Force bool
 }
 
@@ -46,28 +50,31 @@ type LockKey struct {
 	NotExists bool // the key must not have a value
 }
 
-// LockedKey is the newest value of a locked key at ForUpdateTS, or at ConflictTS. Value is nil unless ReturnValues or ConflictTS
-// is set.
+// LockedKey is the newest value of a locked key at ForUpdateTS, or at ConflictTS. Value is nil
+// unless ReturnValues or ConflictTS is set.
 type LockedKey struct {
 	Found      bool
 	Value      []byte
 	ConflictTS uint64 // 0, or with Force the commit timestamp of a version above ForUpdateTS
 }
 
-// LockKeys locks all keys for a pessimistic transaction, or none of them. The results have the order of the keys.
+// LockKeys locks all keys for a pessimistic transaction, or none of them. The results have the
+// order of the keys.
 //
-// The request may arrive again. A later request with a greater ForUpdateTS renews the locks. A request may also arrive after the
-// transaction has ended: then it fails.
+// The request may arrive again. A later request with a greater ForUpdateTS renews the locks. A
+// request may also arrive after the transaction has ended: then it fails.
 //
-// Errors, which leave no batch: KeyIsLockedError: wait for that transaction, and try again; WriteConflictError with
-// PessimisticRetry: use a new ForUpdateTS; AlreadyExistError; PessimisticLockRolledBackError; ErrBadMutation if the transaction
-// has prewritten a key; errors from invalid requests; errors from the snapshot.
+// Errors, which leave no batch: KeyIsLockedError: wait for that transaction, and try again;
+// WriteConflictError with PessimisticRetry: use a new ForUpdateTS; AlreadyExistError;
+// PessimisticLockRolledBackError; ErrBadMutation if the transaction has prewritten a key; errors
+// from invalid requests; errors from the snapshot.
 func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch, error) {
 	if err := checkKeys([][]byte{req.Primary}, req.StartTS); err != nil {
 		return nil, nil, err
 	}
 	if req.ForUpdateTS > MaxTimestamp {
-		return nil, nil, fmt.Errorf("%w: transaction %d can't lock keys as of %d", ErrBadTimestamp, req.StartTS, req.ForUpdateTS)
+		return nil, nil, fmt.Errorf("%w: transaction %d can't lock keys as of %d",
+			ErrBadTimestamp, req.StartTS, req.ForUpdateTS)
 	}
 	reader := mvcc.NewReader(snap)
 	defer reader.Close()
@@ -114,7 +121,8 @@ func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, userKey
 	case held.StartTS != req.StartTS:
 		err = &KeyIsLockedError{Key: userKey, Lock: *held}
 	case held.Kind != mvcc.KindPessimistic:
-		err = fmt.Errorf("%w: transaction %d can't lock key %s: it has prewritten it", ErrBadMutation, req.StartTS, quote(userKey))
+		err = fmt.Errorf("%w: transaction %d can't lock key %s: it has prewritten it",
+			ErrBadMutation, req.StartTS, quote(userKey))
 	}
 	if err != nil {
 		return LockedKey{}, err
@@ -156,15 +164,16 @@ func read(reader *mvcc.Reader, key mvcc.Key, forUpdateTS uint64, withValue bool)
 	return LockedKey{Found: true, Value: value}, err
 }
 
-// lock returns the lock that the request puts on a key. It never lowers the TTL or MinCommitTS of a previous lock, because other
-// requests may have raised them.
+// lock returns the lock that the request puts on a key. It never lowers the TTL or MinCommitTS of a
+// previous lock, because other requests may have raised them.
 func (req *LockRequest) lock(previous *mvcc.Lock) mvcc.Lock {
 	lock := mvcc.Lock{
 		Kind: mvcc.KindPessimistic, Primary: req.Primary, StartTS: req.StartTS, TTL: req.TTL,
 		ForUpdateTS: req.ForUpdateTS, MinCommitTS: req.MinCommitTS,
 	}
 	if previous != nil {
-		lock.TTL, lock.MinCommitTS = max(lock.TTL, previous.TTL), max(lock.MinCommitTS, previous.MinCommitTS)
+		lock.TTL = max(lock.TTL, previous.TTL)
+		lock.MinCommitTS = max(lock.MinCommitTS, previous.MinCommitTS)
 	}
 	return lock
 }
@@ -192,14 +201,16 @@ func UnlockKeys(snap engine.Snapshot, keys [][]byte, startTS, forUpdateTS uint64
 		if err != nil {
 			return nil, err
 		}
-		if lock != nil && lock.StartTS == startTS && lock.Kind == mvcc.KindPessimistic && lock.ForUpdateTS <= forUpdateTS {
+		if lock != nil && lock.StartTS == startTS && lock.Kind == mvcc.KindPessimistic &&
+			lock.ForUpdateTS <= forUpdateTS {
 			mvcc.DeleteLock(batch, key)
 		}
 	}
 	return batch, nil
 }
 
-// conflict returns the error that tells the client to lock a key again, with a new ForUpdateTS. newest is the key's newest write record.
+// conflict returns the error that tells the client to lock a key again, with a new ForUpdateTS.
+// newest is the key's newest write record.
 func (req *LockRequest) conflict(key []byte, newest mvcc.Version) error {
 	return &WriteConflictError{StartTS: req.StartTS, Key: key, Primary: req.Primary, Reason: PessimisticRetry,
 		ConflictStartTS: newest.StartTS, ConflictCommitTS: newest.CommitTS}
@@ -216,11 +227,14 @@ func lockWithOptions(reader *mvcc.Reader, batch *engine.Batch, req LockRequest, 
 	}
 	var conflictTS uint64
 	if forcedTS > req.ForUpdateTS {
-		conflictTS, req.ForUpdateTS, req.ReturnValues = forcedTS, forcedTS, true
+		conflictTS = forcedTS
+		req.ForUpdateTS = forcedTS
+		req.ReturnValues = true
 	}
 	var lock engine.Batch
 	result, err := lockKey(reader, &lock, &req, k.Key)
-	exists, missing := result.Found && k.NotExists, !result.Found && req.OnlyIfExists
+	exists := result.Found && k.NotExists
+	missing := !result.Found && req.OnlyIfExists
 	switch {
 	case err != nil:
 		return LockedKey{}, err
@@ -235,8 +249,9 @@ func lockWithOptions(reader *mvcc.Reader, batch *engine.Batch, req LockRequest, 
 	return result, nil
 }
 
-// forcedTS returns the ForUpdateTS that a request with Force needs for a key, and 0 for other requests. If the key is locked, it is the lock's
-// ForUpdateTS. Otherwise it is the timestamp of the key's newest record, which is returned, too.
+// forcedTS returns the ForUpdateTS that a request with Force needs for a key, and 0 for other
+// requests. If the key is locked, it is the lock's ForUpdateTS. Otherwise it is the timestamp of
+// the key's newest record, which is returned, too.
 func (req *LockRequest) forcedTS(reader *mvcc.Reader, key mvcc.Key) (ts uint64, newest *mvcc.Version, err error) {
 	if !req.Force {
 		return 0, nil, nil

@@ -22,7 +22,8 @@ const (
 	OpCheckNotExists               // demands that the key has no value, and writes nothing
 )
 
-// Assertion is a client's claim that a key exists or doesn't exist. The protocol has the same numbers.
+// Assertion is a client's claim that a key exists or doesn't exist. The protocol has the same
+// numbers.
 type Assertion uint8
 
 // The assertions.
@@ -62,11 +63,14 @@ type PrewriteRequest struct {
 
 // Prewritten is the result of Prewrite.
 type Prewritten struct {
-	// Locked are the keys that other transactions have locked. If there are any, nothing is written: wait for the others or
-	// resolve their locks, and prewrite again. Locks beyond the first MiB are left out.
+	// Locked are the keys that other transactions have locked. If there are any, nothing is
+	// written: wait for the others or resolve their locks, and prewrite again. Locks beyond the
+	// first MiB are left out.
 	Locked []*KeyIsLockedError
 
-	MinCommitTS   uint64 // with AsyncCommit: the lowest possible commit timestamp, or 0 if the transaction needs two phases
+	// With AsyncCommit: the lowest possible commit timestamp, or 0 if the transaction needs two
+	// phases.
+	MinCommitTS   uint64
 	OnePCCommitTS uint64 // with OnePC: the transaction is committed at this timestamp, or 0 if it needs two phases
 
 	aboveUnseen bool // a key has a record above the timestamps of the request: see Timestamps.Prewrite
@@ -158,7 +162,8 @@ func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Ba
 	return req.putLocks(batch, targets)
 }
 
-// prewriteKey returns the target of a mutation with its new lock, or the verdict that refuses the key. It adds a long value to the batch.
+// prewriteKey returns the target of a mutation with its new lock, or the verdict that refuses the
+// key. It adds a long value to the batch.
 func prewriteKey(reader *mvcc.Reader, batch *engine.Batch, req *PrewriteRequest, m Mutation) (target, error) {
 	t := target{Mutation: m, key: mvcc.NewKey(m.Key)}
 	held, err := reader.Lock(t.key)
@@ -174,7 +179,12 @@ func prewriteKey(reader *mvcc.Reader, batch *engine.Batch, req *PrewriteRequest,
 		return t, err
 	}
 	t.lock = mvcc.Lock{
-		Kind: mvcc.KindPut, Primary: req.Primary, StartTS: req.StartTS, TTL: req.TTL, TxnSize: req.TxnSize, MinCommitTS: req.MinCommitTS,
+		Kind:        mvcc.KindPut,
+		Primary:     req.Primary,
+		StartTS:     req.StartTS,
+		TTL:         req.TTL,
+		TxnSize:     req.TxnSize,
+		MinCommitTS: req.MinCommitTS,
 	}
 	switch {
 	case m.Op == OpDelete:
@@ -215,8 +225,8 @@ func checkHistory(reader *mvcc.Reader, req *PrewriteRequest, t target) error {
 	return err
 }
 
-// unlessEnded returns the verdict on a late request if the transaction has ended on the key, and otherwise err, which may be
-// nil.
+// unlessEnded returns the verdict on a late request if the transaction has ended on the key, and
+// otherwise err, which may be nil.
 func (req *PrewriteRequest) unlessEnded(reader *mvcc.Reader, t target, err error) error {
 	outcome, commitTS, readErr := reader.Outcome(t.key, req.StartTS)
 	switch {
@@ -237,7 +247,8 @@ func (req *PrewriteRequest) check() error {
 		return err
 	}
 	if req.MinCommitTS > MaxTimestamp || req.ForUpdateTS > MaxTimestamp {
-		return fmt.Errorf("%w: transaction %d has %d or %d", ErrBadTimestamp, req.StartTS, req.MinCommitTS, req.ForUpdateTS)
+		return fmt.Errorf("%w: transaction %d has %d or %d",
+			ErrBadTimestamp, req.StartTS, req.MinCommitTS, req.ForUpdateTS)
 	}
 	if err := checkKey(req.Primary); err != nil {
 		return fmt.Errorf("the primary: %w", err)
@@ -247,7 +258,8 @@ func (req *PrewriteRequest) check() error {
 			return err
 		}
 		if len(m.Value) > MaxValueSize {
-			return fmt.Errorf("%w: %d bytes, at most %d, of key %s", ErrValueTooLarge, len(m.Value), MaxValueSize, quote(m.Key))
+			return fmt.Errorf("%w: %d bytes, at most %d, of key %s",
+				ErrValueTooLarge, len(m.Value), MaxValueSize, quote(m.Key))
 		}
 		if m.Assertion > AssertNotExists {
 			return fmt.Errorf("%w: assertion %d on key %s", ErrBadMutation, m.Assertion, quote(m.Key))

@@ -1,5 +1,5 @@
-// What TiKV adds to Percolator's prewrite: pessimistic transactions, assertions, and the commits of fast_commit.go. Prewrite follows the
-// paper, and hands its decisions to this file at two points:
+// What TiKV adds to Percolator's prewrite: pessimistic transactions, assertions, and the commits of
+// fast_commit.go. Prewrite follows the paper, and hands its decisions to this file at two points:
 //
 //	each key      the paper's verdict ──► review ──► the final verdict
 //	all keys      the paper's locks ────► putLocks ──► the batch
@@ -22,16 +22,18 @@ type target struct {
 	lock mvcc.Lock // the key's new lock; zero if it gets none
 
 	// review sets these:
-	existing   *mvcc.Lock      // the transaction has prewritten the key before: its lock and its value stay as they are
-	replaced   *mvcc.Lock      // the pessimistic lock that the new one replaces, or nil
-	above      uint64          // the key may have a record up to here that is no conflict: the commit must land above it
+	existing *mvcc.Lock // the transaction has prewritten the key before: its lock and its value stay as they are
+	replaced *mvcc.Lock // the pessimistic lock that the new one replaces, or nil
+	// The key may have a record up to here that is no conflict: the commit must land above it.
+	above      uint64
 	lastChange mvcc.LastChange // for OpLock
 	assertion  error           // the result of checkAssertion
 }
 
-// review returns the final verdict on a target whose Mutation and key are set. held is the lock that the key has, or nil. verdict is nil,
-// or why an optimistic transaction couldn't lock the key. A pessimistic one may be refused for other reasons, or not at all. Other errors
-// are returned as they are.
+// review returns the final verdict on a target whose Mutation and key are set. held is the lock
+// that the key has, or nil. verdict is nil, or why an optimistic transaction couldn't lock the key.
+// A pessimistic one may be refused for other reasons, or not at all. Other errors are returned as
+// they are.
 func (req *PrewriteRequest) review(reader *mvcc.Reader, t *target, held *mvcc.Lock, verdict error) (err error) {
 	if verdict != nil && req.ForUpdateTS > 0 {
 		verdict = req.pessimisticVerdict(t.Mutation, verdict)
@@ -46,7 +48,8 @@ func (req *PrewriteRequest) review(reader *mvcc.Reader, t *target, held *mvcc.Lo
 	case held.Kind != mvcc.KindPessimistic:
 		t.existing = held
 		return nil
-	case t.ForUpdateTS > 0 && held.ForUpdateTS != t.ForUpdateTS: // another request took this lock; others may have written in between
+	case t.ForUpdateTS > 0 && held.ForUpdateTS != t.ForUpdateTS:
+		// another request took this lock; others may have written in between
 		return &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: t.Key}
 	default:
 		t.replaced, t.above = held, held.ForUpdateTS
@@ -71,7 +74,8 @@ func PrewriteMayWait(startTS uint64, lock mvcc.Lock) bool {
 	return lock.StartTS < startTS && lock.Kind != mvcc.KindPessimistic && lock.MinCommitTS <= startTS
 }
 
-// pessimisticVerdict returns what the refusal of a key means for a pessimistic transaction that has no lock on it.
+// pessimisticVerdict returns what the refusal of a key means for a pessimistic transaction that has
+// no lock on it.
 func (req *PrewriteRequest) pessimisticVerdict(m Mutation, refusal error) error {
 	locked, isLocked := errors.AsType[*KeyIsLockedError](refusal)
 	conflict, isConflict := errors.AsType[*WriteConflictError](refusal)
@@ -80,7 +84,8 @@ func (req *PrewriteRequest) pessimisticVerdict(m Mutation, refusal error) error 
 	case m.Check == CheckLock && (isLocked || isNewer): // it has lost its lock, and another transaction has used that
 		return &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: m.Key}
 	case m.Check == CheckNothing && isLocked:
-		// Another lock protects the key, so the other transaction can't be about to commit. This tells the client to end it at once.
+		// Another lock protects the key, so the other transaction can't be about to commit. This
+		// tells the client to end it at once.
 		locked.Lock.TTL = 0
 	case m.Check == CheckNothing && isNewer:
 		return nil
@@ -92,10 +97,11 @@ func (req *PrewriteRequest) pessimisticVerdict(m Mutation, refusal error) error 
 	return refusal
 }
 
-// checkUnlocked returns the timestamp of the newest record of a key that a pessimistic transaction writes with CheckNothing, or 0.
+// checkUnlocked returns the timestamp of the newest record of a key that a pessimistic transaction
+// writes with CheckNothing, or 0.
 //
-// A commit above ForUpdateTS shows that the other lock has not protected the key. As in TiKV, that is an error only for a
-// repeated request: PessimisticLockNotFoundError.
+// A commit above ForUpdateTS shows that the other lock has not protected the key. As in TiKV, that
+// is an error only for a repeated request: PessimisticLockNotFoundError.
 func checkUnlocked(reader *mvcc.Reader, req *PrewriteRequest, t target) (newest uint64, err error) {
 	if req.ForUpdateTS == 0 || t.Check != CheckNothing {
 		return 0, nil
@@ -111,10 +117,12 @@ func checkUnlocked(reader *mvcc.Reader, req *PrewriteRequest, t target) (newest 
 	return newest, err
 }
 
-// asserts reports whether Prewrite checks the assertion of a key. With FastAssertions it does so only where TiKV reads the key's
-// history anyway. That is not the case under the transaction's pessimistic lock, nor in the first request for an unchecked key.
+// asserts reports whether Prewrite checks the assertion of a key. With FastAssertions it does so
+// only where TiKV reads the key's history anyway. That is not the case under the transaction's
+// pessimistic lock, nor in the first request for an unchecked key.
 func (req *PrewriteRequest) asserts(t target) bool {
-	unread := req.ForUpdateTS > 0 && (t.Check == CheckLock && t.replaced != nil || t.Check == CheckNothing && !req.Retry)
+	unread := req.ForUpdateTS > 0 &&
+		(t.Check == CheckLock && t.replaced != nil || t.Check == CheckNothing && !req.Retry)
 	return t.Assertion != AssertNothing && !(req.FastAssertions && unread)
 }
 
@@ -129,9 +137,9 @@ func checkAssertion(reader *mvcc.Reader, startTS uint64, t target) error {
 		ExistingStartTS: change.StartTS, ExistingCommitTS: change.CommitTS}
 }
 
-// putLocks adds the locks of all targets of a request to the batch, and returns what Prewrite returns. In a one-phase commit it adds
-// their versions instead. It fails if an assertion has failed: assertions are reported last, because a conflict on another key may be
-// the cause.
+// putLocks adds the locks of all targets of a request to the batch, and returns what Prewrite
+// returns. In a one-phase commit it adds their versions instead. It fails if an assertion has
+// failed: assertions are reported last, because a conflict on another key may be the cause.
 func (req *PrewriteRequest) putLocks(batch *engine.Batch, targets []target) (Prewritten, *engine.Batch, error) {
 	result := req.commitTimestamps(targets)
 	for _, t := range targets {
@@ -158,13 +166,15 @@ func (req *PrewriteRequest) putLocks(batch *engine.Batch, targets []target) (Pre
 // extendLock returns the lock of a target with the fields that Percolator doesn't have.
 func (req *PrewriteRequest) extendLock(t target, result Prewritten) mvcc.Lock {
 	lock := t.lock
-	lock.ForUpdateTS, lock.LastChange = req.ForUpdateTS, t.lastChange
+	lock.ForUpdateTS = req.ForUpdateTS
+	lock.LastChange = t.lastChange
 	if t.replaced != nil { // other requests may have raised TTL and MinCommitTS
 		lock.TTL = max(lock.TTL, t.replaced.TTL)
 		lock.MinCommitTS = max(lock.MinCommitTS, t.replaced.MinCommitTS)
 	}
 	if result.MinCommitTS > 0 {
-		lock.AsyncCommit, lock.MinCommitTS = true, result.MinCommitTS
+		lock.AsyncCommit = true
+		lock.MinCommitTS = result.MinCommitTS
 		if bytes.Equal(t.Key, req.Primary) {
 			lock.Secondaries = req.Secondaries
 		}

@@ -1,7 +1,8 @@
 // Locks of a range: finding them, and committing or rolling them back.
 //
-// Resolve and CollectGarbage work in two steps. The first one reads a part of the range without latches and returns keys. The
-// second one reads these keys again, with latches, and returns a batch.
+// Resolve and CollectGarbage work in two steps. The first one reads a part of the range without
+// latches and returns keys. The second one reads these keys again, with latches, and returns a
+// batch.
 
 package txn
 
@@ -13,28 +14,31 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// ScanLocks returns the locks of transactions that began at or below maxTS, on keys from start, inclusive, to end, exclusive,
-// at most limit of them; 0 is no limit. An empty key is no bound. Errors: any error from the snapshot; ErrResultTooLarge, because
-// fewer locks than limit would tell the client that there are no more.
+// ScanLocks returns the locks of transactions that began at or below maxTS, on keys from start,
+// inclusive, to end, exclusive, at most limit of them; 0 is no limit. An empty key is no bound.
+// Errors: any error from the snapshot; ErrResultTooLarge, because fewer locks than limit would tell
+// the client that there are no more.
 func ScanLocks(snap engine.Snapshot, start, end []byte, maxTS uint64, limit uint32) ([]*KeyIsLockedError, error) {
 	var found []*KeyIsLockedError
 	var size resultSize
-	err := mvcc.WalkLocks(snap, mvcc.NewBound(start), mvcc.NewBound(end), func(key mvcc.Key, lock *mvcc.Lock) (bool, error) {
-		if lock.StartTS > maxTS {
-			return true, nil
-		}
-		user, err := key.User()
-		locked := &KeyIsLockedError{Key: user, Lock: *lock}
-		found = append(found, locked)
-		return limit == 0 || len(found) < int(limit), cmp.Or(err, size.add(locked.size()))
-	})
+	err := mvcc.WalkLocks(snap, mvcc.NewBound(start), mvcc.NewBound(end),
+		func(key mvcc.Key, lock *mvcc.Lock) (bool, error) {
+			if lock.StartTS > maxTS {
+				return true, nil
+			}
+			user, err := key.User()
+			locked := &KeyIsLockedError{Key: user, Lock: *lock}
+			found = append(found, locked)
+			return limit == 0 || len(found) < int(limit), cmp.Or(err, size.add(locked.size()))
+		})
 	if err != nil {
 		return nil, err
 	}
 	return found, nil
 }
 
-// Limits of the keys that FindLocks and FindGarbage return at once, so that the batch for them is small.
+// Limits of the keys that FindLocks and FindGarbage return at once, so that the batch for them is
+// small.
 const (
 	maxFoundKeys  = 256
 	maxFoundBytes = 64 << 10
@@ -49,8 +53,9 @@ type keyList struct {
 func (l *keyList) add(key []byte) { l.keys, l.bytes = append(l.keys, key), l.bytes+len(key) }
 func (l *keyList) full() bool     { return len(l.keys) >= maxFoundKeys || l.bytes >= maxFoundBytes }
 
-// FindLocks returns the first keys from start on that are locked by transactions in ended, and where to continue, or nil at the
-// end of the range. An empty start is the first key. Errors come from the snapshot.
+// FindLocks returns the first keys from start on that are locked by transactions in ended, and
+// where to continue, or nil at the end of the range. An empty start is the first key. Errors come
+// from the snapshot.
 func FindLocks(snap engine.Snapshot, start []byte, ended map[uint64]uint64) (keys [][]byte, next []byte, err error) {
 	var found keyList
 	err = mvcc.WalkLocks(snap, mvcc.NewBound(start), nil, func(key mvcc.Key, lock *mvcc.Lock) (bool, error) {
@@ -110,22 +115,25 @@ func Resolve(snap engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*eng
 	return batch, nil
 }
 
-// commitResolved adds the commit of a key's lock to the batch, for a client that doesn't own the lock.
+// commitResolved adds the commit of a key's lock to the batch, for a client that doesn't own the
+// lock.
 // Errors: ErrBadTimestamp, or an error from commitKey.
 func commitResolved(reader *mvcc.Reader, batch *engine.Batch, key []byte, lock *mvcc.Lock, commitTS uint64) error {
 	switch {
 	case commitTS <= lock.StartTS || commitTS > MaxTimestamp:
 		return fmt.Errorf("%w: transaction %d can't commit at %d", ErrBadTimestamp, lock.StartTS, commitTS)
 	case lock.Kind == mvcc.KindPessimistic:
-		// The key was no part of the commit, so another transaction may have a version at that very timestamp.
+		// The key was no part of the commit, so another transaction may have a version at that very
+		// timestamp.
 		mvcc.DeleteLock(batch, mvcc.NewKey(key))
 		return nil
 	}
 	return commitKey(reader, batch, key, lock.StartTS, commitTS)
 }
 
-// ResolveKeys ends one transaction on keys that the client has named. A commitTS of 0 rolls it back, as Rollback does: also on keys
-// without its lock, where a late prewrite then fails. Errors come from Resolve and Rollback.
+// ResolveKeys ends one transaction on keys that the client has named. A commitTS of 0 rolls it
+// back, as Rollback does: also on keys without its lock, where a late prewrite then fails. Errors
+// come from Resolve and Rollback.
 func ResolveKeys(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*engine.Batch, error) {
 	if commitTS == 0 {
 		return Rollback(snap, keys, startTS)

@@ -7,11 +7,11 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Rollback returns the batch that rolls the transaction back on the keys. From then on it can't lock or commit them, whatever
-// arrives late.
+// Rollback returns the batch that rolls the transaction back on the keys. From then on it can't
+// lock or commit them, whatever arrives late.
 //
-// It may arrive again, and before the prewrite. Errors, which leave no batch: CommittedError; ErrEmptyKey, ErrKeyTooLarge,
-// ErrBadTimestamp; errors from the snapshot.
+// It may arrive again, and before the prewrite. Errors, which leave no batch: CommittedError;
+// ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp; errors from the snapshot.
 func Rollback(snap engine.Snapshot, keys [][]byte, startTS uint64) (*engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {
 		return nil, err
@@ -27,8 +27,9 @@ func Rollback(snap engine.Snapshot, keys [][]byte, startTS uint64) (*engine.Batc
 	return batch, nil
 }
 
-// Cleanup is Rollback for one key, if the transaction's lock on it has expired at currentTS. With currentTS == 0 it always
-// rolls back. Errors: KeyIsLockedError, if the lock has not expired; errors from Rollback.
+// Cleanup is Rollback for one key, if the transaction's lock on it has expired at currentTS. With
+// currentTS == 0 it always rolls back. Errors: KeyIsLockedError, if the lock has not expired;
+// errors from Rollback.
 func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engine.Batch, error) {
 	if err := checkKeys([][]byte{key}, startTS); err != nil {
 		return nil, err
@@ -92,8 +93,9 @@ func removeLock(batch *engine.Batch, key mvcc.Key, lock *mvcc.Lock) {
 	}
 }
 
-// recordRollback adds the rollback record of a transaction to the batch. lockedByOther says that another transaction has a lock on
-// the key. That transaction may still commit below startTS, so the record's LastChange stays unknown. Errors come from the reader.
+// recordRollback adds the rollback record of a transaction to the batch. lockedByOther says that
+// another transaction has a lock on the key. That transaction may still commit below startTS, so
+// the record's LastChange stays unknown. Errors come from the reader.
 //
 // A fast commit may have a version at startTS. Then that record stays, and gets OverlappedRollback.
 func recordRollback(reader *mvcc.Reader, batch *engine.Batch, key mvcc.Key, startTS uint64, lockedByOther bool) error {
@@ -118,7 +120,8 @@ func recordRollback(reader *mvcc.Reader, batch *engine.Batch, key mvcc.Key, star
 
 // expired reports whether others may remove the lock at currentTS.
 func expired(lock *mvcc.Lock, currentTS uint64) bool {
-	began, now := physical(lock.StartTS), physical(currentTS)
+	began := physical(lock.StartTS)
+	now := physical(currentTS)
 	return now > began && now-began > lock.TTL
 }
 

@@ -34,7 +34,8 @@ type Iterator struct {
 // The iterator reads the values at the timestamp read.TS, and ignores options.Limit. The caller
 // must close the iterator first, and snap afterwards. Errors come from the snapshot.
 func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterator, error) {
-	lower, upper := mvcc.NewBound(options.Start), mvcc.NewBound(options.End)
+	lower := mvcc.NewBound(options.Start)
+	upper := mvcc.NewBound(options.End)
 	if options.Reverse {
 		lower, upper = upper, lower
 	}
@@ -114,8 +115,8 @@ func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, e
 	return found.pairs, nil
 }
 
-// pairOf returns what Get would return for the key of an entry, as a pair with the user's key. visible says whether the scan
-// returns the pair: it does if the pair has a value or an error.
+// pairOf returns what Get would return for the key of an entry, as a pair with the user's key.
+// visible says whether the scan returns the pair: it does if the pair has a value or an error.
 func (read Read) pairOf(reader *mvcc.Reader, entry mvcc.Entry) (pair Pair, visible bool) {
 	key, err := entry.Key.User()
 	if err != nil {
@@ -134,8 +135,8 @@ type result struct {
 	size  resultSize
 }
 
-// add appends a pair. An error in the pair fails the whole request, unless it is a KeyIsLockedError. Errors: pair.Err,
-// ErrResultTooLarge.
+// add appends a pair. An error in the pair fails the whole request, unless it is a
+// KeyIsLockedError. Errors: pair.Err, ErrResultTooLarge.
 func (r *result) add(pair Pair) error {
 	var locked *KeyIsLockedError
 	if pair.Err != nil && !errors.As(pair.Err, &locked) {

@@ -15,12 +15,14 @@ type Action uint8
 
 // The actions.
 const (
-	NoAction                     Action = iota
-	TTLExpireRollback                   // the lock had expired: the transaction is rolled back
-	LockNotExistRollback                // there was no trace of the transaction: it is rolled back, and a late prewrite will fail
-	MinCommitTSPushed                   // the transaction will commit above CallerStartTS, so the caller may read past its locks
-	TTLExpirePessimisticRollback        // the pessimistic lock had expired and is gone; the transaction may still go on
-	LockNotExistDoNothing               // there was no trace of the transaction, and nothing to protect
+	NoAction          Action = iota
+	TTLExpireRollback        // the lock had expired: the transaction is rolled back
+	// There was no trace of the transaction: it is rolled back, and a late prewrite will fail.
+	LockNotExistRollback
+	// The transaction will commit above CallerStartTS, so the caller may read past its locks.
+	MinCommitTSPushed
+	TTLExpirePessimisticRollback // the pessimistic lock had expired and is gone; the transaction may still go on
+	LockNotExistDoNothing        // there was no trace of the transaction, and nothing to protect
 )
 
 // StatusRequest asks for the status of the transaction StartTS.
@@ -31,15 +33,17 @@ type StatusRequest struct {
 	CallerStartTS uint64 // the start of a read that has met the lock and wants to see past it; 0 for a write
 	CurrentTS     uint64 // for the time to live of the lock
 
-	RollbackIfNotExist       bool // roll the transaction back if there is no trace of it, rather than return TxnNotFoundError
-	ForceSyncCommit          bool // treat an async commit as a commit in two phases, since some key was prewritten for that
+	// roll the transaction back if there is no trace of it, rather than return TxnNotFoundError
+	RollbackIfNotExist bool
+	// treat an async commit as a commit in two phases, since some key was prewritten for that
+	ForceSyncCommit          bool
 	ResolvingPessimisticLock bool // the lock that the caller has met is pessimistic
 	VerifyIsPrimary          bool // return PrimaryMismatchError if the key is locked as a secondary
 }
 
-// Status is the status of a transaction. If it has neither a lock nor a commit timestamp, it is rolled back. The exceptions are
-// TTLExpirePessimisticRollback and LockNotExistDoNothing: after those, the caller may remove only the pessimistic lock that it
-// has met.
+// Status is the status of a transaction. If it has neither a lock nor a commit timestamp, it is
+// rolled back. The exceptions are TTLExpirePessimisticRollback and LockNotExistDoNothing: after
+// those, the caller may remove only the pessimistic lock that it has met.
 type Status struct {
 	Action   Action
 	Lock     *mvcc.Lock // the transaction is undecided, and this is the lock of its primary
@@ -49,11 +53,14 @@ type Status struct {
 // CheckStatus returns the status of a transaction, and the batch that changes it, if any:
 //
 //   - It rolls the transaction back if the lock of the primary has expired.
-//   - It raises MinCommitTS of the lock above CallerStartTS, so that the caller doesn't have to wait for the commit. This is
-//     for locks that have a MinCommitTS: their clients can handle a raised value.
-//   - It never does either to an async commit. Its secondaries decide the outcome: see CheckSecondaryLocks.
+//   - It raises MinCommitTS of the lock above CallerStartTS, so that the caller doesn't have to
+//     wait for the commit. This is for locks that have a MinCommitTS: their clients can handle a
+//     raised value.
+//   - It never does either to an async commit. Its secondaries decide the outcome: see
+//     CheckSecondaryLocks.
 //
-// Errors: TxnNotFoundError, PrimaryMismatchError; ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp; errors from the snapshot.
+// Errors: TxnNotFoundError, PrimaryMismatchError; ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp;
+// errors from the snapshot.
 func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch, error) {
 	if err := checkKeys([][]byte{req.Primary}, req.StartTS); err != nil {
 		return Status{}, nil, err
@@ -138,10 +145,12 @@ func statusWithoutLock(reader *mvcc.Reader, batch *engine.Batch, req StatusReque
 	return Status{Action: LockNotExistRollback}, rollbackKey(reader, batch, req.Primary, req.StartTS)
 }
 
-// extendedStatus decides the cases that Percolator doesn't have, and leaves the others to primaryStatus.
+// extendedStatus decides the cases that Percolator doesn't have, and leaves the others to
+// primaryStatus.
 func extendedStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {
 	switch {
-	case lock == nil && req.RollbackIfNotExist && req.ResolvingPessimisticLock: // the caller's lock has no value that a record must stop
+	case lock == nil && req.RollbackIfNotExist && req.ResolvingPessimisticLock:
+		// the caller's lock has no value that a record must stop
 		req.RollbackIfNotExist = false
 		status, err := primaryStatus(reader, batch, req, nil)
 		if errors.As(err, new(*TxnNotFoundError)) {
@@ -156,22 +165,25 @@ func extendedStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest,
 	case expired(lock, req.CurrentTS) && req.ResolvingPessimisticLock && lock.Kind == mvcc.KindPessimistic:
 		mvcc.DeleteLock(batch, mvcc.NewKey(req.Primary))
 		return Status{Action: TTLExpirePessimisticRollback}, nil
-	case req.CallerStartTS > MaxTimestamp && !expired(lock, req.CurrentTS): // this read passes a primary that is not committed yet
+	case req.CallerStartTS > MaxTimestamp && !expired(lock, req.CurrentTS):
+		// this read passes a primary that is not committed yet
 		return Status{Action: MinCommitTSPushed, Lock: lock}, nil
 	}
 	return primaryStatus(reader, batch, req, lock)
 }
 
-// outdates reports whether the transaction's lock on req.Primary counts as none. A pessimistic transaction may change its primary
-// until it prewrites. So if a prewritten lock and a pessimistic one name different primaries, the prewritten one is right.
+// outdates reports whether the transaction's lock on req.Primary counts as none. A pessimistic
+// transaction may change its primary until it prewrites. So if a prewritten lock and a pessimistic
+// one name different primaries, the prewritten one is right.
 func (req StatusRequest) outdates(lock *mvcc.Lock) bool {
 	return req.VerifyIsPrimary && !req.ResolvingPessimisticLock &&
 		lock.Kind == mvcc.KindPessimistic && !bytes.Equal(lock.Primary, req.Primary)
 }
 
-// Heartbeat raises the time to live of a transaction's primary lock to ttl milliseconds, and returns the resulting time to live.
-// Errors: TxnNotFoundError, if the primary is not locked by the transaction; ErrEmptyKey, ErrKeyTooLarge, ErrBadTimestamp; those
-// of the snapshot.
+// Heartbeat raises the time to live of a transaction's primary lock to ttl milliseconds, and
+// returns the resulting time to live.
+// Errors: TxnNotFoundError, if the primary is not locked by the transaction; ErrEmptyKey,
+// ErrKeyTooLarge, ErrBadTimestamp; those of the snapshot.
 func Heartbeat(snap engine.Snapshot, primary []byte, startTS, ttl uint64) (uint64, *engine.Batch, error) {
 	if err := checkKeys([][]byte{primary}, startTS); err != nil {
 		return 0, nil, err
@@ -194,16 +206,17 @@ func Heartbeat(snap engine.Snapshot, primary []byte, startTS, ttl uint64) (uint6
 	return lock.TTL, batch, nil
 }
 
-// SecondaryStatus is the status of an async commit, as some of its secondaries show it. If there is neither a lock nor a commit
-// timestamp, it is rolled back.
+// SecondaryStatus is the status of an async commit, as some of its secondaries show it. If there is
+// neither a lock nor a commit timestamp, it is rolled back.
 type SecondaryStatus struct {
 	Locks    []*KeyIsLockedError // all keys are locked by the transaction
 	CommitTS uint64              // the transaction is committed
 }
 
-// CheckSecondaryLocks returns what the secondaries of an async commit say about it. If all secondaries and the primary are
-// locked, the transaction is committed at the greatest MinCommitTS of these locks. If one of them is missing, or is only
-// pessimistic, the transaction can't have been committed, and the batch makes sure that it never will be. Errors: ErrEmptyKey,
+// CheckSecondaryLocks returns what the secondaries of an async commit say about it. If all
+// secondaries and the primary are locked, the transaction is committed at the greatest MinCommitTS
+// of these locks. If one of them is missing, or is only pessimistic, the transaction can't have
+// been committed, and the batch makes sure that it never will be. Errors: ErrEmptyKey,
 // ErrKeyTooLarge, ErrBadTimestamp, ErrResultTooLarge; errors from the snapshot.
 func CheckSecondaryLocks(snap engine.Snapshot, keys [][]byte, startTS uint64) (SecondaryStatus, *engine.Batch, error) {
 	if err := checkKeys(keys, startTS); err != nil {

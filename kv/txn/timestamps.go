@@ -19,10 +19,11 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Access says how a command depends on timestamps. The zero value is for a command that belongs to no transaction.
+// Access says how a command depends on timestamps. The zero value is for a command that belongs to
+// no transaction.
 type Access struct {
-	// StartTS is the transaction that the command is about, or the timestamp of a read. Fast commits must land above it: a command
-	// may leave a rollback record there.
+	// StartTS is the transaction that the command is about, or the timestamp of a read. Fast
+	// commits must land above it: a command may leave a rollback record there.
 	StartTS uint64
 	// Fast says that the command may be a fast commit: reads of its keys must wait for its write.
 	Fast bool
@@ -37,18 +38,20 @@ type history uint8
 const (
 	noHistory history = iota
 	versions          // that a read at StartTS sees: the safe point may be StartTS
-	records           // all from StartTS on, including the transaction's own rollback: the safe point must be below StartTS
+	// All from StartTS on, including the transaction's own rollback: the safe point must be below
+	// StartTS.
+	records
 )
 
 // Reading is the access of Get, BatchGet and Scan at ts.
 func Reading(ts uint64) Access { return Access{StartTS: ts, needs: versions} }
 
-// ScanningLocks is the access of ScanLocks. The caller concludes that no other transaction will commit at or below maxTS, as a
-// reader does.
+// ScanningLocks is the access of ScanLocks. The caller concludes that no other transaction will
+// commit at or below maxTS, as a reader does.
 func ScanningLocks(maxTS uint64) Access { return Access{StartTS: maxTS} }
 
-// Ending is the access of the commands that commit, roll back, unlock or prolong a transaction. They work below the safe point,
-// too, because locks must be resolved at any age.
+// Ending is the access of the commands that commit, roll back, unlock or prolong a transaction.
+// They work below the safe point, too, because locks must be resolved at any age.
 func Ending(startTS uint64) Access { return Access{StartTS: startTS} }
 
 // Access returns the access of Prewrite.
@@ -66,8 +69,8 @@ func (req StatusRequest) Access() Access {
 	return Access{StartTS: req.StartTS, readTS: req.CallerStartTS}
 }
 
-// Timestamps is what a store remembers of timestamps until it stops. The zero value is ready. Its methods may be called from any
-// goroutine.
+// Timestamps is what a store remembers of timestamps until it stops. The zero value is ready. Its
+// methods may be called from any goroutine.
 type Timestamps struct {
 	maxReadTS atomic.Uint64 // see FastCommit
 	safePoint atomic.Uint64 // see SetSafePoint
@@ -90,9 +93,9 @@ func raise(v *atomic.Uint64, ts uint64) {
 const maxFutureMillis = 60_000
 
 // Admit calls Observe, unless the command is far in the future: the store could then make no fast
-// commit until that time. expected is an estimate of the scheduler's timestamp, or 0. If the command
-// is far ahead of that, Admit gets a timestamp from allocate. If allocate is nil, there is no
-// scheduler, and every command is admitted.
+// commit until that time. expected is an estimate of the scheduler's timestamp, or 0. If the
+// command is far ahead of that, Admit gets a timestamp from allocate. If allocate is nil, there is
+// no scheduler, and every command is admitted.
 // Errors: ErrBadTimestamp; any error of allocate.
 func (t *Timestamps) Admit(a Access, expected uint64, allocate func() (uint64, error)) error {
 	const margin = maxFutureMillis << 18
@@ -110,7 +113,8 @@ func (t *Timestamps) Admit(a Access, expected uint64, allocate func() (uint64, e
 	return nil
 }
 
-// Observe keeps later fast commits above a command. Call it before the command takes its snapshot. A read at Latest has no effect.
+// Observe keeps later fast commits above a command. Call it before the command takes its snapshot.
+// A read at Latest has no effect.
 func (t *Timestamps) Observe(a Access) { raise(&t.maxReadTS, a.highest()) }
 
 // highest returns the highest timestamp of a command. Latest doesn't count.
@@ -123,19 +127,24 @@ func (a Access) highest() (highest uint64) {
 	return highest
 }
 
-// SetSafePoint passes on the scheduler's safe point, so that old transactions fail whether or not their keys had garbage. Safety
-// doesn't depend on it: Run finds the safe point of each collection in the data.
+// SetSafePoint passes on the scheduler's safe point, so that old transactions fail whether or not
+// their keys had garbage. Safety doesn't depend on it: Run finds the safe point of each collection
+// in the data.
 func (t *Timestamps) SetSafePoint(at uint64) { raise(&t.safePoint, at) }
 
-// Run runs a command on snap and returns its batch, unless garbage collection may have removed records that the command needs.
+// Run runs a command on snap and returns its batch, unless garbage collection may have removed
+// records that the command needs.
 // Errors: TooOldError; errors from the command and of the snapshot.
-func (t *Timestamps) Run(snap engine.Snapshot, a Access, command func(engine.Snapshot) (*engine.Batch, error)) (*engine.Batch, error) {
+func (t *Timestamps) Run(
+	snap engine.Snapshot, a Access, command func(engine.Snapshot) (*engine.Batch, error),
+) (*engine.Batch, error) {
 	if err := t.CheckSafePoint(snap, a); err != nil {
 		return nil, err
 	}
 	batch, err := command(snap)
 	if err != nil && errors.As(err, new(*TxnLockNotFoundError)) {
-		// The client takes this error as the proof of a rollback. It is none if the commit record may have been collected.
+		// The client takes this error as the proof of a rollback. It is none if the commit record
+		// may have been collected.
 		if tooOld := t.CheckSafePoint(snap, Access{StartTS: a.StartTS, needs: records}); tooOld != nil {
 			return nil, tooOld
 		}
@@ -160,8 +169,9 @@ func (t *Timestamps) CheckSafePoint(snap engine.Snapshot, a Access) error {
 	return nil
 }
 
-// uncheckedMillis is how far above its request's own timestamps a fast commit may land before the store asks the scheduler. At 0, most
-// fast commits of a busy store would need that round trip. A read of the future can hide a commit for this long.
+// uncheckedMillis is how far above its request's own timestamps a fast commit may land before the
+// store asks the scheduler. At 0, most fast commits of a busy store would need that round trip. A
+// read of the future can hide a commit for this long.
 const uncheckedMillis = 10
 
 // twoPhases is a MaxCommitTS below every commit timestamp.
@@ -197,8 +207,8 @@ func (t *Timestamps) Prewrite(
 		result, batch, err = prewrite(snap, req)
 	}
 	if err == nil && result.aboveUnseen && scheduler.Allocate != nil {
-		// That record may be of a fast commit, at the very timestamp that the scheduler allocates next. Use that timestamp up, or
-		// this transaction could commit there, too.
+		// That record may be of a fast commit, at the very timestamp that the scheduler allocates
+		// next. Use that timestamp up, or this transaction could commit there, too.
 		if _, err := scheduler.Allocate(); err != nil {
 			return Prewritten{}, nil, fmt.Errorf("allocate a timestamp for transaction %d: %w", req.StartTS, err)
 		}
@@ -206,8 +216,9 @@ func (t *Timestamps) Prewrite(
 	return result, batch, err
 }
 
-// inFuture reports whether a fast commit at ts may be above the start of the next transaction, which would miss it. That happens
-// after a client has read at a timestamp that the scheduler has not allocated.
+// inFuture reports whether a fast commit at ts may be above the start of the next transaction,
+// which would miss it. That happens after a client has read at a timestamp that the scheduler has
+// not allocated.
 func (t *Timestamps) inFuture(req *PrewriteRequest, ts uint64, allocate func() (uint64, error)) bool {
 	if ts <= max(req.StartTS, req.ForUpdateTS, req.MinCommitTS, t.allocated.Load())+uncheckedMillis<<18 {
 		return false
@@ -215,8 +226,8 @@ func (t *Timestamps) inFuture(req *PrewriteRequest, ts uint64, allocate func() (
 	return allocate == nil || t.CheckAllocated(ts-1, allocate) != nil
 }
 
-// CheckAllocated returns ErrBadTimestamp if the scheduler has not reached ts. It calls allocate unless an earlier call has settled
-// that. Errors: also the error of allocate.
+// CheckAllocated returns ErrBadTimestamp if the scheduler has not reached ts. It calls allocate
+// unless an earlier call has settled that. Errors: also the error of allocate.
 func (t *Timestamps) CheckAllocated(ts uint64, allocate func() (uint64, error)) error {
 	if ts <= t.allocated.Load() {
 		return nil
@@ -232,8 +243,9 @@ func (t *Timestamps) CheckAllocated(ts uint64, allocate func() (uint64, error)) 
 	return nil
 }
 
-// coverEarlierLeaders reports whether maxReadTS covers the reads that earlier leaders of a region have served. The scheduler
-// allocated their timestamps before this peer was elected, so one new timestamp covers them all.
+// coverEarlierLeaders reports whether maxReadTS covers the reads that earlier leaders of a region
+// have served. The scheduler allocated their timestamps before this peer was elected, so one new
+// timestamp covers them all.
 func (t *Timestamps) coverEarlierLeaders(l Leadership, allocate func() (uint64, error)) bool {
 	if covered, _ := t.covered.Load(l.RegionID); covered == l {
 		return true

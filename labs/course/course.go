@@ -11,24 +11,29 @@ import (
 
 // Stage is an exercise of two to four hours with at most three new ideas.
 type Stage struct {
-	ID        string     // "1a": unique, and its first character is the project
-	Project   int        // 1 for 1a and 1b
-	Title     string     // a few words
-	Handout   string     // "labs/handouts/1a.md"
-	Functions []Function // the entry points; package starter computes their helpers. Project 1 lists those too: it begins with its outline
-	TestDir   string     // "labs/tests/1a": the package of the graded tests
-	Tests     []Test     // in the order in which a learner makes them pass
-	NeedsC    bool       // the tests need a C compiler
-	Stepwise  bool       // Tests[i] passes as soon as Functions[0] to Functions[i] are written
+	ID      string // "1a": unique, and its first character is the project
+	Project int    // 1 for 1a and 1b
+	Title   string // a few words
+	Handout string // "labs/handouts/1a.md"
+	// The entry points; package starter computes their helpers. Project 1 lists those too: it
+	// begins with its outline.
+	Functions []Function
+	TestDir   string // "labs/tests/1a": the package of the graded tests
+	Tests     []Test // in the order in which a learner makes them pass
+	NeedsC    bool   // the tests need a C compiler
+	Stepwise  bool   // Tests[i] passes as soon as Functions[0] to Functions[i] are written
 
-	// Slow maps function names to the correct but slow bodies that a learner starts from. It is nil if the stubs panic.
+	// Slow maps function names to the correct but slow bodies that a learner starts from. It is nil
+	// if the stubs panic.
 	Slow map[string]string
 }
 
-// IsOptimization reports whether the learner makes correct functions faster, instead of writing them.
+// IsOptimization reports whether the learner makes correct functions faster, instead of writing
+// them.
 func (s Stage) IsOptimization() bool { return s.Slow != nil }
 
-// InDatabase reports whether the database runs the stage's code. Project 6 writes programs of its own.
+// InDatabase reports whether the database runs the stage's code. Project 6 writes programs of its
+// own.
 func (s Stage) InDatabase() bool { return s.Project != 6 }
 
 // Function is a function of which the learner gets a stub.
@@ -58,8 +63,9 @@ type Test struct {
 	Seeded         bool   // it runs seeds: it has the flags -seed, -seeds and -replay, and labs soak runs it
 	Budget         bool   // it measures a cost, and the slow version of an optimization fails it
 
-	// Repeats is the id of an earlier stage. The grader generates this test from that stage's tests: see Repeated. Except
-	// lists the tests to skip because they need the optimization, separated by spaces.
+	// Repeats is the id of an earlier stage. The grader generates this test from that stage's
+	// tests: see Repeated. Except lists the tests to skip because they need the optimization,
+	// separated by spaces.
 	Repeats, Except string
 }
 
@@ -76,11 +82,12 @@ func (t Test) Repeated(table []Stage) (earlier Stage, ok bool) {
 	return earlier, true
 }
 
-// DefaultTestTimeout is the time limit of a test; a seeded test gets three times as long. Tests take at most a tenth of their
-// limit; the rest is for slow machines.
+// DefaultTestTimeout is the time limit of a test; a seeded test gets three times as long. Tests
+// take at most a tenth of their limit; the rest is for slow machines.
 const DefaultTestTimeout = 10 * time.Second
 
-// Timeout returns the time limit of the test. The time in which it waits for a processor or the disk does not count.
+// Timeout returns the time limit of the test. The time in which it waits for a processor or the
+// disk does not count.
 func (t Test) Timeout() time.Duration {
 	switch {
 	case t.TimeoutSeconds > 0:
@@ -113,8 +120,9 @@ func ByID(id string) (Stage, bool) {
 	return Stage{}, false
 }
 
-// Select returns the stages whose ids begin with one of the words, in order: "1" selects project 1, "2a" selects 2aa,
-// 2ab and 2ac. Without words it returns all stages. It is an error if a word selects none.
+// Select returns the stages whose ids begin with one of the words, in order: "1" selects project 1,
+// "2a" selects 2aa, 2ab and 2ac. Without words it returns all stages. It is an error if a word
+// selects none.
 func Select(words ...string) ([]Stage, error) { return SelectFrom(stages, words...) }
 
 // SelectFrom is like Select with another table.

@@ -50,8 +50,13 @@ func TestSelectAcceptsIDsAndPrefixes(t *testing.T) {
 
 func TestBeforeFromAndAfter(t *testing.T) {
 	table := stagesNamed("1a", "1b", "2aa")
-	for id, want := range map[string][2]string{"1a": {"", "1a 1b 2aa"}, "1b": {"1a", "1b 2aa"}, "9": {"1a 1b 2aa", ""}} {
-		before, from := strings.Join(ids(Before(table, id)), " "), strings.Join(ids(From(table, id)), " ")
+	for id, want := range map[string][2]string{
+		"1a": {"", "1a 1b 2aa"},
+		"1b": {"1a", "1b 2aa"},
+		"9":  {"1a 1b 2aa", ""},
+	} {
+		before := strings.Join(ids(Before(table, id)), " ")
+		from := strings.Join(ids(From(table, id)), " ")
 		require.Equal(t, want[0], before, id)
 		assert.Equal(t, want[1], from, id)
 		_, later, _ := strings.Cut(want[1]+" ", " ")
@@ -74,7 +79,10 @@ func TestCheckReportsEachMistake(t *testing.T) {
 		"negative":        func(s []Stage) { s[0].Tests[0].TimeoutSeconds = -1 },
 		"no slow version": func(s []Stage) { s[0].Slow = map[string]string{} },
 		"instead of half": func(s []Stage) { s[0].Slow = map[string]string{"F1a": ""} },
-		"no earlier":      func(s []Stage) { s[0].Slow, s[0].Tests[0].Repeats = map[string]string{}, "1b" },
+		"no earlier": func(s []Stage) {
+			s[0].Slow = map[string]string{}
+			s[0].Tests[0].Repeats = "1b"
+		},
 		"lacks a title":   func(s []Stage) { s[0].Title = "" },
 		"in the table tw": func(s []Stage) { s[0].Tests = append(s[0].Tests, s[0].Tests[0]) },
 	} {

@@ -1,15 +1,16 @@
-// Package course is the table of the course: its stages, the functions that learners implement, and the points of the
-// tests.
+// Package course is the table of the course: its stages, the functions that learners implement, and
+// the points of the tests.
 //
-// The rest of labs reads this table. The product's code contains no markers for the course. A stage is added once it is
-// complete: functions, handout, tests, mutants and variants.
+// The rest of labs reads this table. The product's code contains no markers for the course. A stage
+// is added once it is complete: functions, handout, tests, mutants and variants.
 //
 // Invariants, see Check:
 //
 //  1. Stage ids are unique and in the order in which a learner takes the stages.
 //  2. A file belongs to one stage at most.
 //  3. Each test has at least one point, and its name is unique in its stage.
-//  4. In an optimization each function has a slow version, and budgets are worth half of the points.
+//  4. In an optimization each function has a slow version, and budgets are worth half of the
+//     points.
 //
 // Example:
 //

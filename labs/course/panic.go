@@ -1,4 +1,5 @@
-// The panic of a stub. Package starter generates it; the grader looks for it in the output of a test.
+// The panic of a stub. Package starter generates it; the grader looks for it in the output of a
+// test.
 
 package course
 

@@ -1,4 +1,5 @@
-// The table of stages, with one row per exercise; a row is added with its handout, tests, mutants and variants.
+// The table of stages, with one row per exercise; a row is added with its handout, tests, mutants
+// and variants.
 
 package course
 

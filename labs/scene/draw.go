@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// Sizes in pixels. A panel fits a phone. Notation has a font of fixed width, so that its length is known.
+// Sizes in pixels. A panel fits a phone. Notation has a font of fixed width, so that its length is
+// known.
 const (
 	panelWidth  = 360.0
 	charWidth   = 6.35
@@ -103,7 +104,8 @@ func newLayout(f Figure) *layout {
 				l.left = max(l.left, 111)
 			}
 			for _, b := range r.Boxes {
-				l.first, l.last = min(l.first, b.From), max(l.last, b.To)
+				l.first = min(l.first, b.From)
+				l.last = max(l.last, b.To)
 				l.boxHeight = max(l.boxHeight, 7+lineHeight*float64(len(b.Lines)))
 			}
 		}
@@ -188,7 +190,8 @@ func (l *layout) drawRow(c *canvas, r, old Row, top float64) float64 {
 			y += l.boxHeight + 5
 		}
 		end = b.To
-		x, width := l.x(float64(b.From)), l.x(float64(b.To))-l.x(float64(b.From))-4
+		x := l.x(float64(b.From))
+		width := l.x(float64(b.To)) - l.x(float64(b.From)) - 4
 		class := fmt.Sprint(b.Look, " colour", b.Colour%colours)
 		c.mark(!slices.ContainsFunc(old.Boxes, b.equal), x, y, width, l.boxHeight)
 		c.rect(class, x, y, width, l.boxHeight)
@@ -273,13 +276,15 @@ func (l *layout) messages(c *canvas, i int, height float64) {
 	}
 }
 
-// drawArrow draws a message. One that doesn't arrive ends early: at a cross, or at a circle if it is delayed.
+// drawArrow draws a message. One that doesn't arrive ends early: at a cross, or at a circle if it
+// is delayed.
 func drawArrow(c *canvas, from, to, y float64, fate string) {
 	sign := float64(cmp.Compare(to, from))
 	if fate != "" {
 		to -= 20 * sign
 	}
-	c.add(`<g class="arrow %v"><circle cx="%v" cy="%v" r="2.5"/><path d="M%v %vH%v"/>`, fate, from, y, from, y, to-2*sign)
+	c.add(`<g class="arrow %v"><circle cx="%v" cy="%v" r="2.5"/><path d="M%v %vH%v"/>`,
+		fate, from, y, from, y, to-2*sign)
 	switch fate {
 	case "":
 		c.add(`<path class="tip" d="M%v %vl%v -4v8z"/>`, to-sign, y, -8*sign)

@@ -141,8 +141,11 @@ func (f Figure) Compare(run []Step) (Figure, string) {
 			f.Steps = append(f.Steps, got)
 			continue
 		}
-		got.Program, got.Wrong, got.against = "Your code. The marks show what differs from the reference", true, &want.State
-		want.Program, want.against = "The reference. The marks show what differs from your code", &got.State
+		got.Program = "Your code. The marks show what differs from the reference"
+		got.Wrong = true
+		got.against = &want.State
+		want.Program = "The reference. The marks show what differs from your code"
+		want.against = &got.State
 		f.Steps, f.First = append(f.Steps, got, want), i
 		return f, fmt.Sprintf("step %d: %s\n%s", got.Number, got.Sentence, difference)
 	}

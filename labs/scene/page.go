@@ -98,8 +98,8 @@ func (f Figure) Story() (lines []string) {
 	return lines
 }
 
-// SVG returns a still picture: the last step with messages, and the story. The picture also contains
-// the whole figure as data, for Read.
+// SVG returns a still picture: the last step with messages, and the story. The picture also
+// contains the whole figure as data, for Read.
 func (f Figure) SVG() []byte {
 	const margin, width = 18.0, 2*panelWidth + 3*18
 	shown := 0

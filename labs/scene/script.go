@@ -36,8 +36,8 @@ type scriptStep struct {
 	commands []string
 }
 
-// Parse parses a scene. The script of a test is a scene too: it has no title, and each of its commands
-// is a step. Parse skips the indented lines with the expected output.
+// Parse parses a scene. The script of a test is a scene too: it has no title, and each of its
+// commands is a step. Parse skips the indented lines with the expected output.
 func Parse(text string) (Script, error) {
 	s := Script{Player: "raft", steps: []scriptStep{{}}}
 	next := scriptStep{hide: regexp.MustCompile(`Heartbeat|^Ready`)}
@@ -81,8 +81,8 @@ func Parse(text string) (Script, error) {
 	return s, nil
 }
 
-// Play runs the common steps, and then those of the branch "wrong" or "right". If the player panics,
-// that step is the last one.
+// Play runs the common steps, and then those of the branch "wrong" or "right". If the player
+// panics, that step is the last one.
 func (s Script) Play(p Player, branch string) (steps []Step) {
 	var step Step
 	defer func() {
@@ -123,7 +123,8 @@ func (s Script) Fork(wrong, right []Step) []Step {
 	}
 	steps := append([]Step{}, right[:common]...)
 	for _, step := range wrong[common:] {
-		step.Program, step.Wrong = "A wrong program: "+s.Mistake, true
+		step.Program = "A wrong program: " + s.Mistake
+		step.Wrong = true
 		steps = append(steps, step)
 	}
 	for _, step := range right[common:] {

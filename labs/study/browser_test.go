@@ -20,11 +20,13 @@ import (
 func TestBrowserDrawsAPut(t *testing.T) {
 	b := browser.Start(t)
 	file := filepath.Join(t.TempDir(), "put.html")
-	require.NoError(t, Virtual.run(t.Context(), io.Discard, &request.Request{Names: []string{"parallel-append"}, HTML: file}))
+	require.NoError(t, Virtual.run(t.Context(), io.Discard,
+		&request.Request{Names: []string{"parallel-append"}, HTML: file}))
 	for _, width := range []int{390, 1280} {
 		b.Open("file://"+file, width, 844)
 		var page struct{ Arrows, Width int }
-		b.Eval(`({ arrows: document.querySelectorAll(".arrow").length, width: document.documentElement.scrollWidth })`, &page)
+		b.Eval(`({ arrows: document.querySelectorAll(".arrow").length, width: document.documentElement.scrollWidth })`,
+			&page)
 		assert.Equal(t, 6, page.Arrows, "the request, two appends, two acknowledgements and the reply")
 		assert.Equal(t, width, page.Width)
 		b.Click(".row.send")
@@ -36,11 +38,14 @@ func TestBrowserDrawsAPut(t *testing.T) {
 func TestBrowserDrawsEveryRole(t *testing.T) {
 	b := browser.Start(t)
 	var page simkit.Timeline
-	for _, role := range []raft.StateType{raft.StateFollower, raft.StatePreCandidate, raft.StateCandidate, raft.StateLeader} {
+	for _, role := range []raft.StateType{
+		raft.StateFollower, raft.StatePreCandidate, raft.StateCandidate, raft.StateLeader,
+	} {
 		page.EventLog = append(page.EventLog, "1.0 n1 "+rafttest.FormatState(role.String(), 1, 0, 1, 0, nil))
 	}
 	file := filepath.Join(t.TempDir(), "roles.html")
 	require.NoError(t, os.WriteFile(file, page.HTML(), 0o644))
 	b.Open("file://"+file, 390, 844)
-	b.Await(`document.querySelectorAll(".row.state").length === 4 && document.querySelectorAll("[stroke-width='11']").length === 1`)
+	b.Await(
+		`document.querySelectorAll(".row.state").length === 4 && document.querySelectorAll("[stroke-width='11']").length === 1`)
 }

@@ -49,7 +49,8 @@ type Row struct {
 // Workloads returns the workloads without and with the optimization.
 func (e *Experiment) Workloads(s request.Setting) (off, on sim.Workload) {
 	w := e.Workload
-	w.RoundTrip, w.Sync = cmp.Or(s.Network, w.RoundTrip), cmp.Or(s.Disk, w.Sync)
+	w.RoundTrip = cmp.Or(s.Network, w.RoundTrip)
+	w.Sync = cmp.Or(s.Disk, w.Sync)
 	w.Think = cmp.Or(w.Think, w.RoundTrip) // otherwise all clients would call at the same instant, again and again
 	w.FrameBytes = transport.FrameBytes
 	if w.Duration == 0 { // workloads with a duration are about faults and idle regions, not about load
@@ -58,7 +59,8 @@ func (e *Experiment) Workloads(s request.Setting) (off, on sim.Workload) {
 	}
 	off, on = w, w
 	e.Off(&off)
-	off.Jitter, on.Jitter = off.Sync/2, on.Sync/2 // with equal syncs the loops run in lockstep, and microseconds decide the result
+	// With equal syncs the loops run in lockstep, and microseconds decide the result.
+	off.Jitter, on.Jitter = off.Sync/2, on.Sync/2
 	return off, on
 }
 
@@ -73,8 +75,14 @@ func (e *Experiment) Simulate(s request.Setting) (Comparison, error) {
 		}
 		figures[i] = Timings(m.Latencies, m.Elapsed)
 		figures[i][LongestPause] = millis(m.LongestPause)
-		for metric, total := range map[Metric]int{Messages: m.Messages, Frames: m.Frames, Bytes: m.Bytes, Syncs: m.LogSyncs,
-			Entries: m.Entries, DataWrites: m.DataWrites} {
+		for metric, total := range map[Metric]int{
+			Messages:   m.Messages,
+			Frames:     m.Frames,
+			Bytes:      m.Bytes,
+			Syncs:      m.LogSyncs,
+			Entries:    m.Entries,
+			DataWrites: m.DataWrites,
+		} {
 			figures[i][metric] = float64(total) / float64(len(m.Latencies))
 		}
 	}
@@ -92,17 +100,24 @@ func (e *Experiment) draw(r *request.Request) error {
 	if r.Off {
 		w, title = off, "One operation without "+e.Name
 	}
-	w.Clients, w.Operations, w.Think, w.Jitter, w.Faults, w.LogEvents = 1, 1, 0, 0, nil, true
+	w.Clients = 1
+	w.Operations = 1
+	w.Think = 0
+	w.Jitter = 0
+	w.Faults = nil
+	w.LogEvents = true
 	m, err := sim.Measure(w)
 	if err != nil {
 		return err
 	}
 	page := simkit.Timeline{Title: title, Unit: "ms", EventLog: m.EventLog,
-		Summary: fmt.Sprintf("A round trip takes %v and a sync %v. The client waits for %v.", w.RoundTrip, w.Sync, m.Latencies[0])}
+		Summary: fmt.Sprintf("A round trip takes %v and a sync %v. The client waits for %v.",
+			w.RoundTrip, w.Sync, m.Latencies[0])}
 	return os.WriteFile(r.HTML, page.HTML(), 0o644)
 }
 
-// Add adds a row for each metric that has no row yet. figures[0] is without the optimization, figures[1] with it.
+// Add adds a row for each metric that has no row yet. figures[0] is without the optimization,
+// figures[1] with it.
 func (c *Comparison) Add(figures [2]map[Metric]float64, metrics ...Metric) {
 	for _, m := range metrics {
 		if !slices.ContainsFunc(c.Rows, func(r Row) bool { return r.Metric == m }) {
@@ -111,10 +126,15 @@ func (c *Comparison) Add(figures [2]map[Metric]float64, metrics ...Metric) {
 	}
 }
 
-// Timings returns Throughput, P50 and P99. The latencies must be ascending, and there must be at least one.
+// Timings returns Throughput, P50 and P99. The latencies must be ascending, and there must be at
+// least one.
 func Timings(latencies []time.Duration, elapsed time.Duration) map[Metric]float64 {
 	n := len(latencies)
-	return map[Metric]float64{Throughput: float64(n) / elapsed.Seconds(), P50: millis(latencies[n/2]), P99: millis(latencies[(n-1)*99/100])}
+	return map[Metric]float64{
+		Throughput: float64(n) / elapsed.Seconds(),
+		P50:        millis(latencies[n/2]),
+		P99:        millis(latencies[(n-1)*99/100]),
+	}
 }
 
 func millis(d time.Duration) float64 { return float64(d) / float64(time.Millisecond) }

@@ -1,15 +1,18 @@
-// Package study measures what each optimization gains and costs. It runs one workload twice, without the optimization and with it.
+// Package study measures what each optimization gains and costs. It runs one workload twice,
+// without the optimization and with it.
 //
 //	                ┌─► virtual: kv/sim with chosen delays ─┐
 //	Experiments ────┤                                       ├─► Comparison ──► table, JSON, CSV, SVG
 //	                └─► real: three processes of kv serve ──┘
 //
-// "labs study" builds and runs one of the two programs in the subdirectories. It can't import this package, because labs must run when a
-// learner's code doesn't compile.
+// "labs study" builds and runs one of the two programs in the subdirectories. It can't import this
+// package, because labs must run when a learner's code doesn't compile.
 //
 // # Invariants
 //
 //  1. Results in virtual time are equal on every machine.
-//  2. Each experiment predicts which figures get better and which get worse. A test checks the prediction.
-//  3. The tables and charts in doc/optimizations are the results of the current code. A test checks them; make pictures writes them.
+//  2. Each experiment predicts which figures get better and which get worse. A test checks the
+//     prediction.
+//  3. The tables and charts in doc/optimizations are the results of the current code. A test checks
+//     them; make pictures writes them.
 package study

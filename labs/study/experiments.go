@@ -10,7 +10,8 @@ import (
 	"tinykv/raft"
 )
 
-// Experiment compares a workload without and with an optimization. Its page is doc/optimizations/NAME.md.
+// Experiment compares a workload without and with an optimization. Its page is
+// doc/optimizations/NAME.md.
 type Experiment struct {
 	Name string
 	What string // describes what the clients do, and what happens meanwhile
@@ -31,8 +32,13 @@ const (
 // workload returns a workload in one region, on stores that are configured as in kv serve.
 func workload(op sim.Operation, clients int, roundTrip time.Duration, changes ...func(*sim.Workload)) sim.Workload {
 	w := sim.Workload{
-		Costs: sim.Costs{RoundTrip: roundTrip, Sync: time.Millisecond, Apply: 20 * time.Microsecond, Frame: 10 * time.Microsecond,
-			Message: 2 * time.Microsecond},
+		Costs: sim.Costs{
+			RoundTrip: roundTrip,
+			Sync:      time.Millisecond,
+			Apply:     20 * time.Microsecond,
+			Frame:     10 * time.Microsecond,
+			Message:   2 * time.Microsecond,
+		},
 		Operation: op, Clients: clients, Regions: 1,
 		Raft: raft.Config{HeartbeatTicks: 2, ReadMode: raft.ReadLease},
 	}
@@ -53,11 +59,19 @@ func oneEventPerTurn(w *sim.Workload) { w.OneEventPerTurn = true }
 func readIndex(w *sim.Workload) { w.Raft.ReadMode = raft.ReadQuorum }
 
 // quiet makes clients call rarely, for two seconds, in one of 50 regions.
-func quiet(w *sim.Workload) { w.Regions, w.Think, w.Duration = 50, 200*time.Millisecond, 2*time.Second }
+func quiet(w *sim.Workload) {
+	w.Regions = 50
+	w.Think = 200 * time.Millisecond
+	w.Duration = 2 * time.Second
+}
 
 // faults makes a workload last six seconds, with these faults. Store 1 leads at first.
 func faults(list ...sim.Decision) func(*sim.Workload) {
-	return func(w *sim.Workload) { w.Faults, w.Think, w.Duration = list, 20*time.Millisecond, 6*time.Second }
+	return func(w *sim.Workload) {
+		w.Faults = list
+		w.Think = 20 * time.Millisecond
+		w.Duration = 6 * time.Second
+	}
 }
 
 // cut cuts one direction of a link after half a second.
@@ -120,16 +134,20 @@ var Experiments = []Experiment{
 	{
 		Name: "async-apply", What: "puts (a simulated engine takes 1ms for a batch)",
 		Workload: workload(sim.OpPut, 64, zones, func(w *sim.Workload) {
-			w.AsyncApply, w.Apply, w.Sync = true, time.Millisecond, 100*time.Microsecond
+			w.AsyncApply = true
+			w.Apply = time.Millisecond
+			w.Sync = 100 * time.Microsecond
 		}),
 		Off:    func(w *sim.Workload) { w.AsyncApply = false },
 		Better: []Metric{Throughput, P50}, Worse: []Metric{Messages, Syncs},
 	},
 	{
 		Name: "async-log-writes", What: "puts",
-		Workload: workload(sim.OpPut, 64, zones, func(w *sim.Workload) { w.AsyncLogWrites, w.Sync = true, 5*time.Millisecond }),
-		Off:      func(w *sim.Workload) { w.AsyncLogWrites = false },
-		Better:   []Metric{Throughput, P50, P99}, Worse: []Metric{Messages},
+		Workload: workload(sim.OpPut, 64, zones, func(w *sim.Workload) {
+			w.AsyncLogWrites, w.Sync = true, 5*time.Millisecond
+		}),
+		Off:    func(w *sim.Workload) { w.AsyncLogWrites = false },
+		Better: []Metric{Throughput, P50, P99}, Worse: []Metric{Messages},
 	},
 	{
 		Name: "batched-read-index", What: "gets without leases",
@@ -144,11 +162,14 @@ var Experiments = []Experiment{
 		Better:   []Metric{Throughput, P50, Messages},
 	},
 	{
-		// Without leases the leader's reads also pass through its loop, which is where the model charges their time.
+		// Without leases the leader's reads also pass through its loop, which is where the model
+		// charges their time.
 		Name: "follower-reads", What: "gets without leases, which keep a store busy",
-		Workload: workload(sim.OpGet, 64, rack, readIndex, func(w *sim.Workload) { w.FollowerReads, w.Read = true, 200*time.Microsecond }),
-		Off:      func(w *sim.Workload) { w.FollowerReads = false },
-		Better:   []Metric{Throughput, P50}, Worse: []Metric{Messages},
+		Workload: workload(sim.OpGet, 64, rack, readIndex, func(w *sim.Workload) {
+			w.FollowerReads, w.Read = true, 200*time.Microsecond
+		}),
+		Off:    func(w *sim.Workload) { w.FollowerReads = false },
+		Better: []Metric{Throughput, P50}, Worse: []Metric{Messages},
 	},
 	{
 		Name: "pre-vote", What: "puts, while a follower is cut off for 4s and returns",

@@ -45,7 +45,9 @@ func writeCSV(w io.Writer, list []Comparison) error {
 	records := [][]string{{"name", "setting", "metric", "off", "on"}}
 	for _, c := range list {
 		for _, r := range c.Rows {
-			records = append(records, []string{c.Name, c.Setting, string(r.Metric), fmt.Sprint(r.Off), fmt.Sprint(r.On)})
+			records = append(records, []string{
+				c.Name, c.Setting, string(r.Metric), fmt.Sprint(r.Off), fmt.Sprint(r.On),
+			})
 		}
 	}
 	return csv.NewWriter(w).WriteAll(records)
@@ -62,7 +64,8 @@ const (
 // darkChart has the colours of package style for readers who prefer dark pages.
 const darkChart = `<style>@media (prefers-color-scheme: dark) { text { fill: #e0e6ee } [rx] { fill: #12161d } }</style>`
 
-// chart returns an SVG picture with two bars for each row. Each pair starts at zero and has its own scale.
+// chart returns an SVG picture with two bars for each row. Each pair starts at zero and has its own
+// scale.
 func chart(list ...Comparison) string {
 	var b strings.Builder
 	y := 0
@@ -76,7 +79,8 @@ func chart(list ...Comparison) string {
 				if value > 0 {
 					width = max(1, int(value/max(r.Off, r.On)*longestBar))
 				}
-				fmt.Fprintf(&b, `<rect x="%d" y="%d" width="%d" height="%d" fill="%s"/><text x="%d" y="%d">%s %s</text>`+"\n",
+				fmt.Fprintf(&b,
+					`<rect x="%d" y="%d" width="%d" height="%d" fill="%s"/><text x="%d" y="%d">%s %s</text>`+"\n",
 					barsLeft, y, width, barHeight-2, colour, barsLeft+width+6, y+barHeight-4, number(value), side)
 				y += barHeight
 			}
@@ -85,7 +89,9 @@ func chart(list ...Comparison) string {
 			y += 10
 		}
 	}
-	return fmt.Sprintf(`<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" `+
-		`font-family="sans-serif" font-size="12" fill="#1c2330">`+"\n"+`<rect width="%[1]d" height="%[2]d" rx="6" fill="#fff"/>`+"\n"+darkChart+"\n%s</svg>\n",
+	return fmt.Sprintf(
+		`<svg xmlns="http://www.w3.org/2000/svg" width="%[1]d" height="%[2]d" viewBox="0 0 %[1]d %[2]d" `+
+			`font-family="sans-serif" font-size="12" fill="#1c2330">`+"\n"+
+			`<rect width="%[1]d" height="%[2]d" rx="6" fill="#fff"/>`+"\n"+darkChart+"\n%s</svg>\n",
 		chartWidth, y, b.String())
 }

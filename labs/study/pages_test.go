@@ -28,11 +28,14 @@ func TestExperiments(t *testing.T) {
 			c, err := e.Simulate(request.Setting{})
 			require.NoError(t, err)
 			t.Run("result is as predicted", func(t *testing.T) { checkPrediction(t, &e, &c) })
-			t.Run("line fits a terminal", func(t *testing.T) { assert.LessOrEqual(t, len([]rune(terminal{}.line(&e, &c))), 80) })
+			t.Run("line fits a terminal", func(t *testing.T) {
+				assert.LessOrEqual(t, len([]rune(terminal{}.line(&e, &c))), 80)
+			})
 			t.Run("page shows the result", func(t *testing.T) {
 				checkFile(t, "charts/"+e.Name+".svg", chart(c))
-				checkGenerated(t, e.Name+".md", fmt.Sprintf("%s\n\n`make study NAME=%s`: %s.\n\n%s\n![The table as bars](charts/%[2]s.svg)\n",
-					prediction(&e), e.Name, c.Setting, markdown(c.cells())))
+				checkGenerated(t, e.Name+".md",
+					fmt.Sprintf("%s\n\n`make study NAME=%s`: %s.\n\n%s\n![The table as bars](charts/%[2]s.svg)\n",
+						prediction(&e), e.Name, c.Setting, markdown(c.cells())))
 				assert.Contains(t, readPage(t, "README.md"), "]("+e.Name+".md)")
 			})
 		})
@@ -70,11 +73,13 @@ func TestGuideShowsTheCostsOfOperations(t *testing.T) {
 	measured := func(what, how string, op sim.Operation, changes ...func(*sim.Workload)) []string {
 		w := workload(op, 1, 0, changes...)
 		// A round trip takes 1 ms and a sync 1 µs, so the latency shows the number of each.
-		w.Costs, w.Operations = sim.Costs{RoundTrip: time.Millisecond, Sync: time.Microsecond}, 1
+		w.Costs = sim.Costs{RoundTrip: time.Millisecond, Sync: time.Microsecond}
+		w.Operations = 1
 		m, err := sim.Measure(w)
 		require.NoError(t, err)
 		took := m.Latencies[0].Microseconds()
-		return append([]string{what, "TinyKV" + how}, strings.Fields(fmt.Sprint(took/1000, took%1000, m.LogSyncs, m.Messages))...)
+		return append([]string{what, "TinyKV" + how},
+			strings.Fields(fmt.Sprint(took/1000, took%1000, m.LogSyncs, m.Messages))...)
 	}
 	checkGenerated(t, "README.md", markdown([][]string{
 		{"operation", "system", "round trips", "syncs in a row", "syncs in all", "messages"},
@@ -89,7 +94,8 @@ func TestGuideShowsTheCostsOfOperations(t *testing.T) {
 		measured("", ", one phase", sim.OpTransaction, commit(percolator.OnePhase)),
 		{"", "etcd", "2", "1", "3", "8"},
 		{"", "limit", "2", "1", "2", "2"},
-		measured("transaction in two regions", ", two phases", sim.OpTransaction, regions(2), commit(percolator.TwoPhase)),
+		measured("transaction in two regions", ", two phases", sim.OpTransaction, regions(2),
+			commit(percolator.TwoPhase)),
 		measured("", ", async commit", sim.OpTransaction, regions(2), commit(percolator.AsyncCommit)),
 		{"", "limit, if the regions share no sync", "2", "1", "4", "4"},
 	}))
@@ -119,7 +125,8 @@ func checkFile(t *testing.T, name, want string) {
 	if *update {
 		require.NoError(t, os.WriteFile(filepath.Join(pages, name), []byte(want), 0o644))
 	}
-	assert.Equal(t, want, readPage(t, name), "%s is out of date: run go test ./labs/study -update, and check the text of the page", name)
+	assert.Equal(t, want, readPage(t, name),
+		"%s is out of date: run go test ./labs/study -update, and check the text of the page", name)
 }
 
 func readPage(t *testing.T, name string) string {

@@ -103,7 +103,8 @@ func (m Mode) choose(names []string) (chosen []Experiment, err error) {
 	for _, name := range names {
 		i := slices.Index(known, name)
 		if i < 0 {
-			return nil, fmt.Errorf("there is no experiment %q in this mode (see --real): use one of\n  %s", name, strings.Join(known, "\n  "))
+			return nil, fmt.Errorf("there is no experiment %q in this mode (see --real): use one of\n  %s",
+				name, strings.Join(known, "\n  "))
 		}
 		chosen = append(chosen, m.Experiments[i])
 	}

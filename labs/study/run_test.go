@@ -19,7 +19,8 @@ import (
 
 // studyLeases returns the output for one client and a round trip of 40 ms.
 func studyLeases(t *testing.T, r request.Request) string {
-	r.Names, r.Setting = []string{"leases"}, request.Setting{Network: 40 * time.Millisecond, Disk: 3 * time.Millisecond, Clients: 1}
+	r.Names = []string{"leases"}
+	r.Setting = request.Setting{Network: 40 * time.Millisecond, Disk: 3 * time.Millisecond, Clients: 1}
 	r, err := request.Decode([]string{r.Encode()})
 	require.NoError(t, err)
 	var out strings.Builder
@@ -39,7 +40,11 @@ func TestWithoutANameEachOptimizationGetsOneLine(t *testing.T) {
 		"nothing": {{Throughput, 100, 105}, {Messages, 0, 0}},
 		"harm":    {{Throughput, 100, 50}, {P50, 10, 1}},
 	}
-	mode := Mode{[]Experiment{{Name: "trade", Better: []Metric{P50}}, {Name: "nothing"}, {Name: "harm", Better: []Metric{Throughput}}},
+	mode := Mode{[]Experiment{
+		{Name: "trade", Better: []Metric{P50}},
+		{Name: "nothing"},
+		{Name: "harm", Better: []Metric{Throughput}},
+	},
 		func(_ context.Context, e *Experiment, _ *request.Request) (Comparison, error) {
 			return Comparison{Name: e.Name, Rows: rows[e.Name]}, nil
 		}}

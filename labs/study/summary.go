@@ -16,7 +16,8 @@ import (
 // clearly is the factor by which a figure must change to count as better or worse.
 const clearly = 1.1
 
-// gain returns the factor by which the optimization improves the figure. It is below 1 if the figure gets worse.
+// gain returns the factor by which the optimization improves the figure. It is below 1 if the
+// figure gets worse.
 func (r Row) gain() float64 {
 	switch {
 	case r.Off == r.On:
@@ -33,7 +34,13 @@ func (r Row) worse() bool  { return r.gain() < 1/clearly }
 // change describes a figure that has changed: "syncs -98%", "messages +35%" or "throughput ×9.1".
 func (r Row) change() string {
 	name := strings.TrimSuffix(strings.TrimSuffix(string(r.Metric), "/op"), " ms")
-	name = cmp.Or(map[Metric]string{Throughput: "throughput", P50: "latency", LongestPause: "pause", Entries: "entries"}[r.Metric], name)
+	name = cmp.Or(
+		map[Metric]string{
+			Throughput:   "throughput",
+			P50:          "latency",
+			LongestPause: "pause",
+			Entries:      "entries",
+		}[r.Metric], name)
 	switch factor := r.On / r.Off; {
 	case r.Off == 0:
 		return name + " from 0"
@@ -48,7 +55,8 @@ func (r Row) change() string {
 	}
 }
 
-// terminal formats comparisons. Better is blue and worse is orange, as on our web pages; the words say the same without colours.
+// terminal formats comparisons. Better is blue and worse is orange, as on our web pages; the words
+// say the same without colours.
 type terminal struct{ colours bool }
 
 func terminalOf(f *os.File) terminal {
@@ -88,14 +96,16 @@ func (t terminal) columns(name, gains, costs string) string {
 	return fmt.Sprintf("%-21s %s %s", name, t.paint(blue, fmt.Sprintf("%-36s", gains)), t.paint(orange, costs))
 }
 
-// line returns the two main gains of an optimization and its main cost, as measured. Figures that the experiment is about come
-// first, then the largest changes.
+// line returns the two main gains of an optimization and its main cost, as measured. Figures that
+// the experiment is about come first, then the largest changes.
 func (t terminal) line(e *Experiment, c *Comparison) string {
 	main := func(n int, counts func(Row) bool, predicted []Metric) string {
 		rows := slices.DeleteFunc(slices.Clone(c.Rows), func(r Row) bool { return !counts(r) })
 		rank := func(r Row) uint { return uint(slices.Index(predicted, r.Metric)) } // the index -1 comes last
 		size := func(r Row) float64 { return math.Abs(math.Log(r.gain())) }
-		slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(size(b), size(a))) })
+		slices.SortStableFunc(rows, func(a, b Row) int {
+			return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(size(b), size(a)))
+		})
 		var changes []string
 		for _, r := range rows[:min(n, len(rows))] {
 			changes = append(changes, r.change())
@@ -105,7 +115,8 @@ func (t terminal) line(e *Experiment, c *Comparison) string {
 	return t.columns(c.Name, main(2, Row.better, e.Better), main(1, Row.worse, e.Worse))
 }
 
-// conclusion returns what follows the lines: the largest gain in each figure that a client notices, and how to see more.
+// conclusion returns what follows the lines: the largest gain in each figure that a client notices,
+// and how to see more.
 func conclusion(list []Comparison) string {
 	var b strings.Builder
 	b.WriteString("\nWhat clients notice most:\n")

@@ -1,4 +1,5 @@
-// The generated code is committed, so it goes stale when a .proto file changes. This test detects that.
+// The generated code is committed, so it goes stale when a .proto file changes. This test detects
+// that.
 
 package main
 

@@ -1,5 +1,5 @@
-// How descriptors become Go code: the same exchange that protoc has with its plugins, a CodeGeneratorRequest on the
-// standard input and a CodeGeneratorResponse on the standard output.
+// How descriptors become Go code: the same exchange that protoc has with its plugins, a
+// CodeGeneratorRequest on the standard input and a CodeGeneratorResponse on the standard output.
 
 package main
 
@@ -25,13 +25,15 @@ import (
 // plugins are the tools of go.mod that write code, in the order in which they run.
 var plugins = []string{"protoc-gen-go", "protoc-gen-go-grpc"}
 
-// A generatedFile is one file as it should be on disk; its path is relative to the module's root, with slashes.
+// A generatedFile is one file as it should be on disk; its path is relative to the module's root,
+// with slashes.
 type generatedFile struct {
 	path    string
 	content string
 }
 
-// generate compiles proto/*.proto below root and returns the files that the plugins generate, ordered by path.
+// generate compiles proto/*.proto below root and returns the files that the plugins generate,
+// ordered by path.
 func generate(ctx context.Context, root string) ([]generatedFile, error) {
 	request, err := compile(ctx, filepath.Join(root, "proto"))
 	if err != nil {
@@ -41,7 +43,8 @@ func generate(ctx context.Context, root string) ([]generatedFile, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the module's path: %w", err)
 	}
-	// Every go_package option begins with the module's path. The plugins cut it off, so that files are named from the module's root.
+	// Every go_package option begins with the module's path. The plugins cut it off, so that files
+	// are named from the module's root.
 	module := modfile.ModulePath(goMod)
 	request.Parameter = proto.String("module=" + module)
 	files, err := packagePages(request, module)
@@ -59,7 +62,8 @@ func generate(ctx context.Context, root string) ([]generatedFile, error) {
 	return files, nil
 }
 
-// compile parses and links every .proto file of dir. Comments are kept: they become the doc comments of the Go code.
+// compile parses and links every .proto file of dir. Comments are kept: they become the doc
+// comments of the Go code.
 func compile(ctx context.Context, dir string) (*pluginpb.CodeGeneratorRequest, error) {
 	paths, err := filepath.Glob(filepath.Join(dir, "*.proto"))
 	if err != nil {
@@ -90,7 +94,8 @@ func compile(ctx context.Context, dir string) (*pluginpb.CodeGeneratorRequest, e
 	return request, nil
 }
 
-// appendWithImports adds a file after everything that it imports, which is the order that plugins rely on.
+// appendWithImports adds a file after everything that it imports, which is the order that plugins
+// rely on.
 func appendWithImports(
 	files []*descriptorpb.FileDescriptorProto, file protoreflect.FileDescriptor, seen map[string]bool,
 ) []*descriptorpb.FileDescriptorProto {

@@ -1,10 +1,12 @@
-// Command generate turns the .proto files of proto/ into the Go packages beside them. It needs no protoc.
+// Command generate turns the .proto files of proto/ into the Go packages beside them. It needs no
+// protoc.
 //
 //	go run ./proto/generate          (from the root of the module; `make proto` does the same)
 //
-// Two programs do the work, both pinned as tools in go.mod and run by `go tool`: protoc-gen-go writes the messages,
-// protoc-gen-go-grpc the services. In place of protoc, protocompile parses and links the sources into descriptors. The generated
-// files are committed, so that a build needs none of this; a test beside this file fails when they no longer match their source.
+// Two programs do the work, both pinned as tools in go.mod and run by `go tool`: protoc-gen-go
+// writes the messages, protoc-gen-go-grpc the services. In place of protoc, protocompile parses and
+// links the sources into descriptors. The generated files are committed, so that a build needs none
+// of this; a test beside this file fails when they no longer match their source.
 package main
 
 import (
@@ -24,7 +26,8 @@ func main() {
 	}
 }
 
-// run writes every generated file below root. Nothing is written unless all of them could be generated.
+// run writes every generated file below root. Nothing is written unless all of them could be
+// generated.
 func run(ctx context.Context, root string) error {
 	files, err := generate(ctx, root)
 	if err != nil {

@@ -1,5 +1,6 @@
-// The package comment of each generated package. The plugins copy the comment above a source's package line, but detach it from
-// the package clause, so `go doc` would not show it; here it becomes a doc.go.
+// The package comment of each generated package. The plugins copy the comment above a source's
+// package line, but detach it from the package clause, so `go doc` would not show it; here it
+// becomes a doc.go.
 
 package main
 
@@ -13,7 +14,8 @@ import (
 	"google.golang.org/protobuf/types/pluginpb"
 )
 
-// packageField is the field number of the package line in a file's descriptor. It locates the line's comment.
+// packageField is the field number of the package line in a file's descriptor. It locates the
+// line's comment.
 const packageField = 2
 
 // packagePages writes a doc.go for every source that is to be generated.

@@ -127,8 +127,17 @@ func newTheirs() *theirs {
 		check(g.disks[i].ApplySnapshot(pb.Snapshot{Metadata: pb.SnapshotMetadata{Index: 1, Term: 1,
 			ConfState: pb.ConfState{Voters: []uint64{1, 2, 3}}}}))
 		check(g.disks[i].SetHardState(pb.HardState{Term: 1, Commit: 1}))
-		rn, err := etcd.NewRawNode(&etcd.Config{ID: uint64(i + 1), ElectionTick: 10, HeartbeatTick: 1,
-			Storage: g.disks[i], Applied: 1, MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 256, PreVote: true, CheckQuorum: true})
+		rn, err := etcd.NewRawNode(&etcd.Config{
+			ID:              uint64(i + 1),
+			ElectionTick:    10,
+			HeartbeatTick:   1,
+			Storage:         g.disks[i],
+			Applied:         1,
+			MaxSizePerMsg:   1 << 20,
+			MaxInflightMsgs: 256,
+			PreVote:         true,
+			CheckQuorum:     true,
+		})
 		check(err)
 		g.nodes[i] = rn
 	}
@@ -276,8 +285,8 @@ type entry struct {
 	data        []byte
 }
 
-// BenchmarkFloor measures the cost that no library can avoid: the client allocates a payload, and three logs keep an
-// entry for it until they are compacted.
+// BenchmarkFloor measures the cost that no library can avoid: the client allocates a payload, and
+// three logs keep an entry for it until they are compacted.
 func BenchmarkFloor(b *testing.B) {
 	for _, size := range []int{16, 256, 4096} {
 		data := make([]byte, size)

@@ -1,10 +1,10 @@
-// Package bench compares package raft with go.etcd.io/raft/v3. It is a separate module, so that users of this project
-// don't depend on etcd's module.
+// Package bench compares package raft with go.etcd.io/raft/v3. It is a separate module, so that
+// users of this project don't depend on etcd's module.
 //
 //	cd raft/bench && go test -bench . -count 5
 //
-// The same loop drives both libraries: three nodes in one goroutine, with storage in memory. The results include the
-// cost of the library and its storage on all three nodes.
+// The same loop drives both libraries: three nodes in one goroutine, with storage in memory. The
+// results include the cost of the library and its storage on all three nodes.
 //
 // # What is compared
 //
@@ -16,10 +16,11 @@
 //
 // # The minimal cost
 //
-// Neither library copies payloads, so their size matters only for the allocator. BenchmarkFloor allocates a payload and
-// keeps an entry for it in three slices, without any protocol. With 4 KiB that alone takes longer (0.75 us) than a
-// whole entry of 16 B takes in package raft on three nodes (0.72 us). So the advantage at one-allocated/4096B is
-// smaller. Package raft itself allocates for each entry, on three nodes together,
+// Neither library copies payloads, so their size matters only for the allocator. BenchmarkFloor
+// allocates a payload and keeps an entry for it in three slices, without any protocol. With 4 KiB
+// that alone takes longer (0.75 us) than a whole entry of 16 B takes in package raft on three nodes
+// (0.72 us). So the advantage at one-allocated/4096B is smaller. Package raft itself allocates for
+// each entry, on three nodes together,
 //
 //	144 B   for the entry in three unstable logs,
 //	144 B   for the entry in three storages, and

@@ -42,7 +42,8 @@ func hashEntry(e *raft.Entry) uint64 {
 // extendChain returns the hash chain after one more applied entry.
 func (c *Cluster) extendChain(chain uint64, e *raft.Entry) uint64 { return mix(chain, hashEntry(e)) }
 
-// registerEntries checks log-matching: an entry has the same content and the same predecessor in every log.
+// registerEntries checks log-matching: an entry has the same content and the same predecessor in
+// every log.
 func (c *Cluster) registerEntries(n *node, entries []raft.Entry) {
 	for i := range entries {
 		e := &entries[i]
@@ -103,8 +104,8 @@ func (c *Cluster) checkNode(n *node) {
 	n.wasLeader = lead
 }
 
-// noteCommit records that the leader of a term has committed up to index. The leader's commit index always rises before any
-// follower's.
+// noteCommit records that the leader of a term has committed up to index. The leader's commit index
+// always rises before any follower's.
 func (c *Cluster) noteCommit(term, index uint64) {
 	known := min(index+1, uint64(len(c.commits)))
 	for i := known; i > 0 && c.commits[i-1] > term; i-- {
@@ -115,9 +116,10 @@ func (c *Cluster) noteCommit(term, index uint64) {
 	}
 }
 
-// checkLeaderComplete checks leader-completeness for the last entry that was committed in an earlier term; log-matching
-// covers the entries before it. The entry's own term doesn't matter: a later leader may commit an entry of an earlier
-// term, and a leader of a term in between, elected late, needn't have it.
+// checkLeaderComplete checks leader-completeness for the last entry that was committed in an
+// earlier term; log-matching covers the entries before it. The entry's own term doesn't matter: a
+// later leader may commit an entry of an earlier term, and a leader of a term in between, elected
+// late, needn't have it.
 func (c *Cluster) checkLeaderComplete(n *node) {
 	last := min(len(c.terms), len(c.commits)) - 1
 	for last > 0 && c.commits[last] >= n.rn.Term() {
@@ -169,33 +171,38 @@ func (c *Cluster) checkDeferred(n *node, m *raft.Message) {
 	last, _ := n.disk.durable.LastIndex()
 	switch {
 	case m.Type == raft.MsgVoteResp && !m.Reject && (hard.Term < m.Term || hard.Term == m.Term && hard.Vote != m.To):
-		c.fail("persist-before-send", "node %d votes for %d in term %d, but its durable hard state is %+v", n.id, m.To, m.Term, hard)
+		c.fail("persist-before-send", "node %d votes for %d in term %d, but its durable hard state is %+v",
+			n.id, m.To, m.Term, hard)
 	case m.Type == raft.MsgVote && hard.Term < m.Term:
-		c.fail("persist-before-send", "node %d campaigns in term %d, but its durable hard state is %+v", n.id, m.Term, hard)
+		c.fail("persist-before-send", "node %d campaigns in term %d, but its durable hard state is %+v",
+			n.id, m.Term, hard)
 	case m.Type == raft.MsgAppResp && !m.Reject && last < m.Index && hard.Term == m.Term:
 		c.fail("persist-before-send", "node %d acknowledges %d, but its durable log ends at %d", n.id, m.Index, last)
 	}
 }
 
-// checkSent checks that the term of a message is durable on its sender. Pre-votes carry terms that don't exist yet.
+// checkSent checks that the term of a message is durable on its sender. Pre-votes carry terms that
+// don't exist yet.
 func (c *Cluster) checkSent(n *node, m *raft.Message) {
 	if m.Type == raft.MsgPreVote || m.Type == raft.MsgPreVoteResp {
 		return
 	}
 	if hard, _, _ := n.disk.durable.InitialState(); hard.Term < m.Term {
-		c.fail("persist-before-send", "node %d sends %v of term %d, but its durable hard state is %+v", n.id, m.Type, m.Term, hard)
+		c.fail("persist-before-send", "node %d sends %v of term %d, but its durable hard state is %+v",
+			n.id, m.Type, m.Term, hard)
 	}
 }
 
-// checkRead checks linearizable-read: the state includes all writes that were acknowledged, or read, before the request
-// began.
+// checkRead checks linearizable-read: the state includes all writes that were acknowledged, or
+// read, before the request began.
 func (c *Cluster) checkRead(n *node, id uint64) {
 	atStart := c.reads[id]
 	if atStart == ^uint64(0) {
 		c.fail("one-answer", "node %d answered read %d twice", n.id, id)
 	}
 	if n.app.applied < atStart {
-		c.fail("linearizable-read", "node %d serves a read at index %d, although %d was acknowledged before the read began",
+		c.fail("linearizable-read",
+			"node %d serves a read at index %d, although %d was acknowledged before the read began",
 			n.id, n.app.applied, atStart)
 	}
 	c.reads[id] = ^uint64(0)

@@ -19,8 +19,9 @@ type Options struct {
 	Config raft.Config // Raft options, the same for all nodes
 
 	NoFaults bool // messages are delayed, but nothing fails
-	// PartialNetwork cuts random links, each direction independently, in the phase after the faults. Clients must then
-	// make progress while some node can be elected. It needs a fixed configuration (Spares 0).
+	// PartialNetwork cuts random links, each direction independently, in the phase after the
+	// faults. Clients must then make progress while some node can be elected. It needs a fixed
+	// configuration (Spares 0).
 	PartialNetwork bool
 	Bias           Bias // a kind of fault that occurs much more often
 	Trace          bool // fill Result.EventLog
@@ -31,7 +32,8 @@ type Options struct {
 	logStates bool // the event log includes requests and the states of the nodes
 }
 
-// Bias makes one kind of fault more frequent. Some bugs need the same fault several times within one lease.
+// Bias makes one kind of fault more frequent. Some bugs need the same fault several times within
+// one lease.
 type Bias uint8
 
 const (
@@ -41,14 +43,16 @@ const (
 	BiasTransfers
 	// BiasRestarts crashes nodes, which restart within a few ticks.
 	BiasRestarts
-	// BiasLeaderFaults crashes and isolates leaders before their entries are replicated. The logs diverge for many
-	// terms, as in figures 7 and 8 of the paper, especially with one entry per message.
+	// BiasLeaderFaults crashes and isolates leaders before their entries are replicated. The logs
+	// diverge for many terms, as in figures 7 and 8 of the paper, especially with one entry per
+	// message.
 	BiasLeaderFaults
-	// BiasLeases tests leases: a follower doesn't hear from the leader for a long time, then the leader is isolated while
-	// other nodes restart.
+	// BiasLeases tests leases: a follower doesn't hear from the leader for a long time, then the
+	// leader is isolated while other nodes restart.
 	BiasLeases
-	// BiasChanges changes the configuration all the time. The faults end as soon as one follower has
-	// applied a change: the leader then stays down, and its last messages are lost. It needs Spares.
+	// BiasChanges changes the configuration all the time. The faults end as soon as one follower
+	// has applied a change: the leader then stays down, and its last messages are lost. It needs
+	// Spares.
 	BiasChanges
 )
 
@@ -142,7 +146,8 @@ func emptyCluster(seed uint64, opts Options) *Cluster {
 		opts.LivenessTicks = 400
 	}
 	c := &Cluster{opts: opts, seed: seed, rnd: rand.New(rand.NewPCG(seed, 0x5eed)), hash: fnvOffset}
-	c.leaders, c.entries = map[uint64]uint64{}, map[entryID]uint64{}
+	c.leaders = map[uint64]uint64{}
+	c.entries = map[entryID]uint64{}
 	var conf raft.ConfState
 	for id := range uint64(opts.Nodes) {
 		conf.Voters = append(conf.Voters, id+1)
@@ -166,8 +171,18 @@ func (c *Cluster) result(err error) Result {
 	if err != nil {
 		state = c.describe()
 	}
-	return Result{Seed: c.seed, Err: err, State: state, Hash: c.hash, Events: c.events, Acks: c.acks, Reads: c.readsDone,
-		Coverage: c.coverage, EventLog: c.eventLog, Decisions: c.decisions}
+	return Result{
+		Seed:      c.seed,
+		Err:       err,
+		State:     state,
+		Hash:      c.hash,
+		Events:    c.events,
+		Acks:      c.acks,
+		Reads:     c.readsDone,
+		Coverage:  c.coverage,
+		EventLog:  c.eventLog,
+		Decisions: c.decisions,
+	}
 }
 
 func (c *Cluster) cover(what string) {
@@ -227,10 +242,12 @@ func numbers(values []uint64) string {
 	return b.String()
 }
 
-// period returns the time between the ticks of a node: up to 2 % fast or slow, and different after each restart.
+// period returns the time between the ticks of a node: up to 2 % fast or slow, and different after
+// each restart.
 func (c *Cluster) period(uint64) int64 { return tickMicros - 200 + c.rnd.Int64N(401) }
 
-// syncDelay returns the duration of a sync: usually shorter than a message delay, sometimes many ticks.
+// syncDelay returns the duration of a sync: usually shorter than a message delay, sometimes many
+// ticks.
 func (c *Cluster) syncDelay() int64 {
 	if c.rnd.IntN(50) == 0 {
 		return c.rnd.Int64N(8 * tickMicros)
@@ -238,7 +255,8 @@ func (c *Cluster) syncDelay() int64 {
 	return 50 + c.rnd.Int64N(1000)
 }
 
-// schedule queues an event. A replay doesn't schedule events, because its decisions come from a list.
+// schedule queues an event. A replay doesn't schedule events, because its decisions come from a
+// list.
 func (c *Cluster) schedule(e event) {
 	if !c.replaying {
 		c.q.push(e)
@@ -300,7 +318,8 @@ func (c *Cluster) scheduleClients() {
 	c.q.push(event{at: c.now + tickMicros, kind: evRead})
 }
 
-// livenessPhase ends the faults. A random minority of nodes stays down. The clients must make progress.
+// livenessPhase ends the faults. A random minority of nodes stays down. The clients must make
+// progress.
 func (c *Cluster) livenessPhase() {
 	c.do(&Decision{At: c.now, Verb: VerbRecover})
 	if c.opts.PartialNetwork {
@@ -320,8 +339,8 @@ func (c *Cluster) livenessPhase() {
 	c.runUntilProgress()
 }
 
-// runUntilProgress runs until the clients have made progress since the recovery began. It fails if some node has been
-// electable for Options.LivenessTicks without that progress.
+// runUntilProgress runs until the clients have made progress since the recovery began. It fails if
+// some node has been electable for Options.LivenessTicks without that progress.
 func (c *Cluster) runUntilProgress() {
 	limit := c.opts.LivenessTicks * tickMicros
 	begin, electableSince := c.now, c.now
@@ -346,8 +365,8 @@ func (c *Cluster) runUntilProgress() {
 	}
 }
 
-// electable reports whether some node can be elected: it reaches, in both directions, a quorum whose logs aren't ahead
-// of its own (§5.4.1).
+// electable reports whether some node can be elected: it reaches, in both directions, a quorum
+// whose logs aren't ahead of its own (§5.4.1).
 func (c *Cluster) electable() bool {
 	return slices.ContainsFunc(c.nodes, func(n *node) bool {
 		votes := 0
@@ -373,8 +392,8 @@ func (c *Cluster) choosePermanentlyDown() []bool {
 	return down
 }
 
-// restoreMajorities starts nodes until the configuration of each running node has a running majority.
-// Nodes disagree about the configuration while it changes.
+// restoreMajorities starts nodes until the configuration of each running node has a running
+// majority. Nodes disagree about the configuration while it changes.
 func (c *Cluster) restoreMajorities() {
 	hasMajority := func(voters []uint64) bool {
 		running := 0

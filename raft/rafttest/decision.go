@@ -6,7 +6,8 @@ import (
 	"tinykv/raft"
 )
 
-// A run is a list of decisions, which come from a seed or from a trace. They determine everything that happens.
+// A run is a list of decisions, which come from a seed or from a trace. They determine everything
+// that happens.
 
 // Verb is the kind of a decision.
 type Verb uint8
@@ -36,8 +37,8 @@ const (
 var verbNames = [...]string{"", "start", "tick", "deliver", "drop", "duplicate", "synced", "apply", "crash", "propose",
 	"read", "transfer", "change", "flush", "report", "unreachable", "cut", "heal", "recover"}
 
-// Decision is one step of a run. A trace must survive changes of the code, so a decision identifies a message not by
-// its content but by its place: the Nth newest of its type on its link.
+// Decision is one step of a run. A trace must survive changes of the code, so a decision identifies
+// a message not by its content but by its place: the Nth newest of its type on its link.
 type Decision struct {
 	At     int64 // in microseconds, for the reader
 	Verb   Verb
@@ -62,8 +63,8 @@ type Crash struct {
 	Torn   bool // the next write survives without its hard state
 }
 
-// do carries out a decision and checks the node that it concerns. It reports whether the decision applies; for example,
-// a node that is down can't tick.
+// do carries out a decision and checks the node that it concerns. It reports whether the decision
+// applies; for example, a node that is down can't tick.
 func (c *Cluster) do(d *Decision) bool {
 	c.current, c.effects = d, 0
 	if d.Verb == VerbDeliver && !c.pickMessage(d) {
@@ -141,7 +142,9 @@ func (c *Cluster) perform(n *node, d *Decision) bool {
 	case VerbCrash:
 		n.crash(d.Crash)
 	case VerbReport:
-		c.unreported = slices.DeleteFunc(c.unreported, func(m *raft.Message) bool { return m.From == d.Node && m.To == d.To })
+		c.unreported = slices.DeleteFunc(c.unreported, func(m *raft.Message) bool {
+			return m.From == d.Node && m.To == d.To
+		})
 		n.rn.ReportSnapshot(d.To, raft.SnapshotStatus(d.Value))
 	case VerbUnreachable:
 		n.rn.ReportUnreachable(d.To)
@@ -185,9 +188,12 @@ func (c *Cluster) request(n *node, d *Decision) {
 
 // beginRecovery ends the faults.
 func (c *Cluster) beginRecovery() {
-	c.faults, c.recovering, c.leasePhase = false, true, 0
+	c.faults = false
+	c.recovering = true
+	c.leasePhase = 0
 	c.net.heal()
-	c.acksAtRecovery, c.readsAtRecovery = c.acks, c.readsDone
+	c.acksAtRecovery = c.acks
+	c.readsAtRecovery = c.readsDone
 }
 
 // progressed reports whether clients have made progress since the recovery began.

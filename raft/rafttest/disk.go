@@ -2,8 +2,8 @@ package rafttest
 
 import "tinykv/raft"
 
-// Disk is the durable state of one node. Writes are ordered, as package raft demands. A crash may lose any suffix of
-// the unsynced writes, and also the hard state of the last surviving write.
+// Disk is the durable state of one node. Writes are ordered, as package raft demands. A crash may
+// lose any suffix of the unsynced writes, and also the hard state of the last surviving write.
 //
 //	live     what the running node reads: all writes
 //	durable  what survives any crash: synced writes
@@ -32,7 +32,8 @@ func newDisk(conf raft.ConfState) *Disk {
 	return d
 }
 
-// InitialState implements raft.Storage. It returns the configuration that the application had at its last flush.
+// InitialState implements raft.Storage. It returns the configuration that the application had at
+// its last flush.
 func (d *Disk) InitialState() (raft.HardState, raft.ConfState, error) {
 	hard, conf, err := d.live.InitialState()
 	if d.app.applied > 0 {
@@ -79,7 +80,8 @@ func writeTo(s *raft.MemoryStorage, rd *raft.Ready) error {
 	return s.Append(rd.Entries)
 }
 
-// sync makes the n oldest writes durable. The application's state is replaced together with a received snapshot.
+// sync makes the n oldest writes durable. The application's state is replaced together with a
+// received snapshot.
 func (d *Disk) sync(n int) error {
 	for i := range d.unsynced[:n] {
 		if err := writeTo(d.durable, &d.unsynced[i]); err != nil {
@@ -110,16 +112,17 @@ func (d *Disk) crash(crash *Crash) (lost int, err error) {
 	return lost, nil
 }
 
-// tear keeps the oldest lost write without its hard state. A store that can't write atomically writes the snapshot, the
-// entries and the hard state in this order, and package raft tolerates losing the last parts.
+// tear keeps the oldest lost write without its hard state. A store that can't write atomically
+// writes the snapshot, the entries and the hard state in this order, and package raft tolerates
+// losing the last parts.
 func (d *Disk) tear() error {
 	half := raft.Ready{Snapshot: d.unsynced[0].Snapshot, Entries: d.unsynced[0].Entries}
 	d.unsynced[0] = half
 	return d.sync(1)
 }
 
-// flushApp makes the application's state durable, creates a snapshot of it, and compacts the log. It keeps some entries
-// for followers that lag a little.
+// flushApp makes the application's state durable, creates a snapshot of it, and compacts the log.
+// It keeps some entries for followers that lag a little.
 func (d *Disk) flushApp(a app, keep uint64) error {
 	d.app = a
 	for _, s := range []*raft.MemoryStorage{d.live, d.durable} {

@@ -1,5 +1,5 @@
-// Package rafttest simulates whole Raft clusters in one thread and virtual time. A seed determines all randomness.
-// After every step the simulator checks the invariants of Raft.
+// Package rafttest simulates whole Raft clusters in one thread and virtual time. A seed determines
+// all randomness. After every step the simulator checks the invariants of Raft.
 //
 //	seed ----> decisions: which node ticks, which messages are delayed, lost or duplicated, which links are cut,
 //	           which writes a crash loses, which effects it interrupts, what clients propose and read
@@ -10,8 +10,8 @@
 //	                v
 //	   after every step: the invariants; at the end: a phase without faults, which must make progress
 //
-// The same seed gives the same run, event by event; Result.Hash covers all events. A failure names the invariant and
-// prints the command that replays it.
+// The same seed gives the same run, event by event; Result.Hash covers all events. A failure names
+// the invariant and prints the command that replays it.
 //
 // # Invariants
 //
@@ -28,11 +28,14 @@
 //
 // # Traces
 //
-// A run is a list of decisions (decision.go): node 2 ticks, the newest append from 1 to 3 arrives, node 3 crashes while
-// it handles that message. A trace is this list as text (trace.go), which you can shorten and edit. It also replays on
-// changed code, as far as its decisions still apply. When a seed fails, RunSeeds writes the trace to a file.
+// A run is a list of decisions (decision.go): node 2 ticks, the newest append from 1 to 3 arrives,
+// node 3 crashes while it handles that message. A trace is this list as text (trace.go), which you
+// can shorten and edit. It also replays on changed code, as far as its decisions still apply. When
+// a seed fails, RunSeeds writes the trace to a file.
 //
-// A replay that fails shrinks the trace (shrink.go) and draws the result as a page (package simkit).
+// A replay that fails shrinks the trace (shrink.go) and draws the result as a page (package
+// simkit).
 //
-// Scripts (script.go) are short tests in the protocol's notation, with the expected output next to the commands.
+// Scripts (script.go) are short tests in the protocol's notation, with the expected output next to
+// the commands.
 package rafttest

@@ -38,8 +38,8 @@ func (c *Cluster) nemesis() {
 	c.q.push(event{at: c.now + c.rnd.Int64N(pause), kind: evNemesis})
 }
 
-// disruptLeader crashes or isolates the leader. An isolated leader appends entries that few nodes have, and rejoins after another
-// leader is elected. disruptLeader first heals all links.
+// disruptLeader crashes or isolates the leader. An isolated leader appends entries that few nodes
+// have, and rejoins after another leader is elected. disruptLeader first heals all links.
 func (c *Cluster) disruptLeader() {
 	c.healLinks()
 	for _, n := range c.nodes {
@@ -62,9 +62,9 @@ func (c *Cluster) disruptLeader() {
 	}
 }
 
-// stressLease has three phases. First a follower can't hear the leader, and so wants to campaign. Then the leader is
-// isolated from all nodes, and some of them restart, so that they forget the leader. Then all links heal. It returns
-// the time until the next phase.
+// stressLease has three phases. First a follower can't hear the leader, and so wants to campaign.
+// Then the leader is isolated from all nodes, and some of them restart, so that they forget the
+// leader. Then all links heal. It returns the time until the next phase.
 func (c *Cluster) stressLease() int64 {
 	leader := slices.IndexFunc(c.nodes, func(n *node) bool { return n.rn != nil && n.rn.IsLeader() })
 	if leader < 0 || c.leasePhase == 2 {
@@ -158,15 +158,16 @@ func (c *Cluster) changeConf(n *node) {
 	c.do(&Decision{At: c.now, Verb: VerbChange, Node: n.id, Change: cc})
 }
 
-// changeRole asks the leader to promote a node if that is a learner, and otherwise to make it one. A
-// write follows before the change is committed. Each node gets a horizon, so that the logs and the
-// commit indexes end at different points around the change.
+// changeRole asks the leader to promote a node if that is a learner, and otherwise to make it one.
+// A write follows before the change is committed. Each node gets a horizon, so that the logs and
+// the commit indexes end at different points around the change.
 func (c *Cluster) changeRole(n *node) {
 	at := slices.IndexFunc(c.nodes, func(n *node) bool { return n.rn != nil && n.rn.IsLeader() })
 	if at < 0 || c.nodes[at] == n {
 		return
 	}
-	leader, change := c.nodes[at], raft.ConfChangeSingle{Type: raft.ConfChangeAddLearner, NodeID: n.id}
+	leader := c.nodes[at]
+	change := raft.ConfChangeSingle{Type: raft.ConfChangeAddLearner, NodeID: n.id}
 	if slices.Contains(leader.app.conf.Learners, n.id) {
 		change.Type = raft.ConfChangeAddNode
 	}
@@ -197,7 +198,8 @@ func (c *Cluster) beyondHorizon(m *raft.Message) bool {
 	return m.Commit > h.commit || m.Index+uint64(len(m.Entries)) > h.entries
 }
 
-// command returns the data of the n-th proposal: readable, unique, and as large as a small real command.
+// command returns the data of the n-th proposal: readable, unique, and as large as a small real
+// command.
 func command(n uint64) []byte {
 	text := []byte("w0000000")
 	for i := len(text) - 1; i > 0; i-- {

@@ -6,7 +6,8 @@ import (
 	"tinykv/raft"
 )
 
-// network delays, loses, duplicates and reorders messages. Each direction of a link can be cut on its own.
+// network delays, loses, duplicates and reorders messages. Each direction of a link can be cut on
+// its own.
 type network struct {
 	n                 int
 	cut               []bool // from*n+to
@@ -25,7 +26,9 @@ func (w *network) drawFaults(rnd *rand.Rand) {
 }
 
 func (w *network) heal() {
-	w.lossPerMille, w.duplicatePerMille, w.delayPerMille = 0, 0, 0
+	w.lossPerMille = 0
+	w.duplicatePerMille = 0
+	w.delayPerMille = 0
 	w.healLinks()
 }
 
@@ -38,7 +41,8 @@ func (w *network) healLinks() {
 // linked reports whether messages pass between two nodes in both directions.
 func (w *network) linked(a, b int) bool { return !w.cut[a*w.n+b] && !w.cut[b*w.n+a] }
 
-// cutRandomLinks cuts each link with a probability that is drawn too, most often in both directions.
+// cutRandomLinks cuts each link with a probability that is drawn too, most often in both
+// directions.
 func (c *Cluster) cutRandomLinks() {
 	percent := 10 + c.rnd.IntN(70)
 	for a := range c.net.n {
@@ -104,7 +108,13 @@ func (c *Cluster) transmit(n *node, m raft.Message) {
 	if m.Type == raft.MsgSnap {
 		c.cover("snapshot sent")
 		report := raft.Message{To: m.To, Reject: lost}
-		c.schedule(event{at: c.now + c.latency(), kind: evSnapReport, node: n.index(), incarnation: n.incarnation, msg: &report})
+		c.schedule(event{
+			at:          c.now + c.latency(),
+			kind:        evSnapReport,
+			node:        n.index(),
+			incarnation: n.incarnation,
+			msg:         &report,
+		})
 	}
 	if lost {
 		c.cover("message lost")

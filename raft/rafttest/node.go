@@ -7,8 +7,8 @@ import (
 	"tinykv/raft"
 )
 
-// node is one process. It follows the rules of package raft for its caller, one effect at a time, so that it can crash
-// between any two.
+// node is one process. It follows the rules of package raft for its caller, one effect at a time,
+// so that it can crash between any two.
 type node struct {
 	c           *Cluster
 	id          uint64
@@ -53,8 +53,8 @@ func decodeChain(b []byte) uint64 {
 	return binary.LittleEndian.Uint64(b)
 }
 
-// start starts or restarts the node from its disk. The seed determines the node's own randomness, such as election
-// timeouts.
+// start starts or restarts the node from its disk. The seed determines the node's own randomness,
+// such as election timeouts.
 func (n *node) start(seed uint64) {
 	n.incarnation++
 	cfg := n.c.opts.Config
@@ -66,9 +66,22 @@ func (n *node) start(seed uint64) {
 	if err != nil {
 		n.c.fail("restart", "node %d does not start: %v", n.id, err)
 	}
-	*n = node{c: n.c, id: n.id, rn: rn, disk: n.disk, incarnation: n.incarnation, app: n.disk.app, period: n.c.period(n.id)}
+	*n = node{
+		c:           n.c,
+		id:          n.id,
+		rn:          rn,
+		disk:        n.disk,
+		incarnation: n.incarnation,
+		app:         n.disk.app,
+		period:      n.c.period(n.id),
+	}
 	n.c.hashEvent(n, "start", n.app.applied)
-	n.c.schedule(event{at: n.c.now + n.c.rnd.Int64N(n.period), kind: evTick, node: n.index(), incarnation: n.incarnation})
+	n.c.schedule(event{
+		at:          n.c.now + n.c.rnd.Int64N(n.period),
+		kind:        evTick,
+		node:        n.index(),
+		incarnation: n.incarnation,
+	})
 }
 
 func (n *node) index() int { return int(n.id - 1) }
@@ -102,7 +115,12 @@ func (n *node) mayCrash() bool {
 	}
 	if crash := n.c.crashHere(n); crash != nil {
 		n.crash(crash)
-		n.c.schedule(event{at: n.c.now + n.c.rnd.Int64N(400_000), kind: evRestart, node: n.index(), incarnation: n.incarnation})
+		n.c.schedule(event{
+			at:          n.c.now + n.c.rnd.Int64N(400_000),
+			kind:        evRestart,
+			node:        n.index(),
+			incarnation: n.incarnation,
+		})
 	}
 	return n.rn == nil
 }
@@ -171,8 +189,8 @@ func (n *node) beginReady(rd raft.Ready) {
 	n.c.schedule(event{at: n.c.now + delay, kind: evSynced, node: n.index(), incarnation: n.incarnation})
 }
 
-// finishReady completes the oldest write, if there is one: it syncs the disk, sends the deferred messages and applies
-// the committed entries.
+// finishReady completes the oldest write, if there is one: it syncs the disk, sends the deferred
+// messages and applies the committed entries.
 func (n *node) finishReady() bool {
 	if len(n.writes) == 0 {
 		return false
@@ -204,7 +222,12 @@ func (n *node) finishReady() bool {
 		n.rn.Persisted(w.rd.Number)
 		if len(w.rd.CommittedEntries) > 0 {
 			n.applies = append(n.applies, w.rd)
-			n.c.schedule(event{at: n.c.now + n.c.syncDelay(), kind: evApply, node: n.index(), incarnation: n.incarnation})
+			n.c.schedule(event{
+				at:          n.c.now + n.c.syncDelay(),
+				kind:        evApply,
+				node:        n.index(),
+				incarnation: n.incarnation,
+			})
 		}
 		return true
 	}
@@ -215,7 +238,8 @@ func (n *node) finishReady() bool {
 	return true
 }
 
-// applyNext applies the oldest batch of committed entries, with AsyncStorage. It reports whether there was one.
+// applyNext applies the oldest batch of committed entries, with AsyncStorage. It reports whether
+// there was one.
 func (n *node) applyNext() bool {
 	if len(n.applies) == 0 {
 		return false
@@ -273,8 +297,8 @@ func (n *node) applyConf(e *raft.Entry) {
 	n.c.hashEvent(n, "conf", uint64(len(conf.Voters)), uint64(len(conf.VotersOutgoing)))
 }
 
-// addProposal records a proposal. It forgets earlier proposals with the same or a higher index, which were overwritten and get no
-// response.
+// addProposal records a proposal. It forgets earlier proposals with the same or a higher index,
+// which were overwritten and get no response.
 func (n *node) addProposal(p proposal) {
 	for len(n.proposed) > 0 && n.proposed[len(n.proposed)-1].index >= p.index {
 		n.proposed = n.proposed[:len(n.proposed)-1]

@@ -7,15 +7,19 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// A leader is elected and serves clients as long as some node has two-way links to a quorum whose logs aren't ahead of its own.
+// A leader is elected and serves clients as long as some node has two-way links to a quorum whose
+// logs aren't ahead of its own.
 func TestPartialNetworks(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: make sim")
 	}
 	for nodes := 3; nodes <= 7; nodes++ {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
-			rafttest.RunSeeds(t, rafttest.Scenario{Seeds: 100, MustCover: []string{"progress in a partial network", "no electable node"},
-				Options: rafttest.Options{Nodes: nodes, Ticks: 100, PartialNetwork: true}})
+			rafttest.RunSeeds(t, rafttest.Scenario{
+				Seeds:     100,
+				MustCover: []string{"progress in a partial network", "no electable node"},
+				Options:   rafttest.Options{Nodes: nodes, Ticks: 100, PartialNetwork: true},
+			})
 		})
 	}
 }

@@ -32,7 +32,8 @@ func (c *Cluster) record(d *Decision) {
 	c.decisions = append(c.decisions, r)
 }
 
-// recordNetworkDecisions appends the network's decisions about messages after the decision that caused them.
+// recordNetworkDecisions appends the network's decisions about messages after the decision that
+// caused them.
 func (c *Cluster) recordNetworkDecisions() {
 	c.recordLog()
 	for _, d := range c.networkDecisions {
@@ -67,9 +68,9 @@ func (c *Cluster) messageDecision(verb Verb, m *raft.Message) Decision {
 	return Decision{At: c.now, Verb: verb, Node: m.From, To: m.To, Type: m.Type, msg: m}
 }
 
-// takeMessage removes from inTransit the message that the decision concerns. If d.msg is set, that is the message, and
-// takeMessage sets Nth. Otherwise it is the Nth newest of its type on its link, or the oldest if there are fewer. It
-// returns nil if there is none.
+// takeMessage removes from inTransit the message that the decision concerns. If d.msg is set, that
+// is the message, and takeMessage sets Nth. Otherwise it is the Nth newest of its type on its link,
+// or the oldest if there are fewer. It returns nil if there is none.
 func (d *Decision) takeMessage(waiting *[]*raft.Message) *raft.Message {
 	at, nth := -1, -1
 	for i := len(*waiting) - 1; i >= 0; i-- {
@@ -99,7 +100,8 @@ func (c *Cluster) pickMessage(d *Decision) bool {
 	return d.msg != nil
 }
 
-// dropOrDuplicate carries out a decision about a message during a replay. In a seeded run transmit has done so.
+// dropOrDuplicate carries out a decision about a message during a replay. In a seeded run transmit
+// has done so.
 func (c *Cluster) dropOrDuplicate(d *Decision) bool {
 	if !c.replaying {
 		c.logNetworkDecision(d, d.msg)
@@ -132,9 +134,10 @@ type Replayed struct {
 	down         uint64 // a bit for each node that is down at the end
 }
 
-// Replay carries out a list of decisions in a new cluster. On unchanged code this is the same run. On changed code,
-// decisions that no longer apply are skipped. If the list ends after the faults and before clients have made progress,
-// the run continues with a seeded schedule, to find out whether they do.
+// Replay carries out a list of decisions in a new cluster. On unchanged code this is the same run.
+// On changed code, decisions that no longer apply are skipped. If the list ends after the faults
+// and before clients have made progress, the run continues with a seeded schedule, to find out
+// whether they do.
 func Replay(decisions []Decision, opts Options) (p Replayed) {
 	opts.Record = false
 	c := emptyCluster(1, opts)
@@ -171,9 +174,12 @@ func Replay(decisions []Decision, opts Options) (p Replayed) {
 	return p
 }
 
-// missesTick reports whether the next tick of a running node is overdue by more than clock drift can explain.
+// missesTick reports whether the next tick of a running node is overdue by more than clock drift
+// can explain.
 func (c *Cluster) missesTick() bool {
-	return slices.ContainsFunc(c.nodes, func(n *node) bool { return n.rn != nil && c.now-n.tickedAt > tickMicros*11/10 })
+	return slices.ContainsFunc(c.nodes, func(n *node) bool {
+		return n.rn != nil && c.now-n.tickedAt > tickMicros*11/10
+	})
 }
 
 // resume continues with a seeded schedule after the end of a list of decisions.
@@ -185,7 +191,13 @@ func (c *Cluster) resume() {
 	c.inTransit = nil
 	for _, m := range c.unreported {
 		n := c.nodes[m.From-1]
-		c.schedule(event{at: c.now + c.latency(), kind: evSnapReport, node: n.index(), incarnation: n.incarnation, msg: m})
+		c.schedule(event{
+			at:          c.now + c.latency(),
+			kind:        evSnapReport,
+			node:        n.index(),
+			incarnation: n.incarnation,
+			msg:         m,
+		})
 	}
 	for _, n := range c.nodes {
 		if n.rn != nil {

@@ -46,8 +46,8 @@ func formatChange(cc raft.ConfChange) string {
 	return strings.Join(parts, " ")
 }
 
-// longList is the number of entries that are shown in full. Longer lists are shown by their first entries and the last
-// one.
+// longList is the number of entries that are shown in full. Longer lists are shown by their first
+// entries and the last one.
 const longList = 12
 
 func formatEntries(ents []raft.Entry) string {
@@ -178,7 +178,8 @@ func (n *node) logState() {
 	role := "down"
 	if n.rn != nil {
 		status := n.rn.Status()
-		role, hard = status.SoftState.State.String(), status.HardState
+		role = status.SoftState.State.String()
+		hard = status.HardState
 	}
 	first, _ := n.disk.FirstIndex()
 	last, _ := n.disk.LastIndex()
@@ -188,13 +189,14 @@ func (n *node) logState() {
 	}
 }
 
-// FormatState returns the event with the state of a node. The page draws the log, and marks the entries up to committed.
+// FormatState returns the event with the state of a node. The page draws the log, and marks the
+// entries up to committed.
 func FormatState(role string, term, committed, first, last uint64, termOf func(index uint64) (uint64, error)) string {
 	return fmt.Sprintf("is %s t%d commit %d log %s", role, term, committed, formatTerms(first, last, termOf))
 }
 
-// formatLog returns the terms of a log on disk in short form: "from 12: t3*10 t4*2" means ten entries of term 3, then
-// two of term 4.
+// formatLog returns the terms of a log on disk in short form: "from 12: t3*10 t4*2" means ten
+// entries of term 3, then two of term 4.
 func formatLog(s raft.Storage) string {
 	first, _ := s.FirstIndex()
 	last, _ := s.LastIndex()

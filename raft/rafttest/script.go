@@ -18,16 +18,17 @@ import (
 //	1->2 PreVote t1 log ends 0/0
 //	...
 //
-// A line that begins with > is a command, and its output follows; -rewrite updates the output. After each command all
-// nodes process their Readies, whose work is part of the output. The messages wait in the network until a command
-// delivers them.
+// A line that begins with > is a command, and its output follows; -rewrite updates the output.
+// After each command all nodes process their Readies, whose work is part of the output. The
+// messages wait in the network until a command delivers them.
 //
 //	cluster N [switch ...]       start voters 1 to N; switches: no-prevote no-checkquorum eager-commit lease linear
 //	                             window=N apply-bytes=N message-bytes=N
 //	join ID                      start a node with an empty log and no configuration
 //	log ID TERM ...              restart a node whose log has entries of these terms
 //	campaign ID | tick ID|all N | propose ID TEXT ... | read ID REQUEST | transfer ID TO
-//	change ID [explicit] [+N ~N -N ...]        add a voter, add a learner, remove; no change: leave the joint configuration
+//	change ID [explicit] [+N ~N -N ...]        add a voter, add a learner, remove; no change: leave the joint
+//	                                           configuration
 //	settle                       deliver messages until none is left
 //	deliver [FROM->TO] [TYPE]    deliver the matching messages that wait now
 //	drop [FROM->TO] [TYPE]       lose them
@@ -169,7 +170,9 @@ func (s *Script) startCluster(n uint64, switches []string) {
 // startNode starts a node from its disk. The application's state survives.
 func (s *Script) startNode(n *scriptNode) {
 	cfg := s.opts
-	cfg.ID, cfg.Storage, cfg.Applied = n.id, scriptDisk{n.disk, n}, n.app.applied
+	cfg.ID = n.id
+	cfg.Storage = scriptDisk{n.disk, n}
+	cfg.Applied = n.app.applied
 	cfg.Rand = rand.New(rand.NewPCG(n.id, 42))
 	rn, err := raft.NewRawNode(cfg)
 	if err != nil {

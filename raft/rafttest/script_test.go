@@ -37,7 +37,8 @@ func TestScripts(t *testing.T) {
 }
 
 func firstDifference(want, got string) string {
-	w, g := strings.Split(want, "\n"), strings.Split(got, "\n")
+	w := strings.Split(want, "\n")
+	g := strings.Split(got, "\n")
 	for i := range min(len(w), len(g)) {
 		if w[i] != g[i] {
 			return "\n  want " + w[i] + "\n  got  " + g[i]

@@ -20,7 +20,8 @@ var scenarios = []struct {
 		"read served by a follower", "transfer requested"}},
 	{"five", rafttest.Options{Nodes: 5}, []string{"crash", "log truncated", "snapshot installed"}},
 	{"calm", rafttest.Options{NoFaults: true}, []string{"read served"}},
-	{"async", rafttest.Options{Config: raft.Config{AsyncStorage: true}}, []string{"log truncated", "snapshot installed"}},
+	{"async", rafttest.Options{Config: raft.Config{AsyncStorage: true}},
+		[]string{"log truncated", "snapshot installed"}},
 	{"lease", rafttest.Options{Config: raft.Config{ReadMode: raft.ReadLease}}, []string{"read served"}},
 	{"lease transfers", rafttest.Options{Config: raft.Config{ReadMode: raft.ReadLease}, Ticks: 600,
 		Bias: rafttest.BiasTransfers}, []string{"transfer requested"}},
@@ -65,7 +66,8 @@ func TestSeeds(t *testing.T) {
 func TestRunsAreDeterministic(t *testing.T) {
 	for _, w := range scenarios {
 		for seed := uint64(1); seed <= 2; seed++ {
-			a, b := rafttest.Run(seed, w.opts), rafttest.Run(seed, w.opts)
+			a := rafttest.Run(seed, w.opts)
+			b := rafttest.Run(seed, w.opts)
 			assert.Equal(t, b.Hash, a.Hash, "%s, seed %d", w.name, seed)
 			assert.Equal(t, b.Events, a.Events, "%s, seed %d", w.name, seed)
 			assert.NotEqual(t, a.Hash, rafttest.Run(seed+100, w.opts).Hash,

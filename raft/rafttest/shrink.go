@@ -7,10 +7,12 @@ import (
 	"tinykv/raft"
 )
 
-// isCause reports whether a decision is a fault or a client's call. A message that is never delivered needs no decision.
+// isCause reports whether a decision is a fault or a client's call. A message that is never
+// delivered needs no decision.
 func isCause(d Decision) bool {
-	return d.Crash != nil || !slices.Contains([]Verb{VerbStart, VerbTick, VerbDeliver, VerbSynced, VerbApply, VerbReport, VerbHeal,
-		VerbRecover}, d.Verb)
+	return d.Crash != nil ||
+		!slices.Contains([]Verb{VerbStart, VerbTick, VerbDeliver, VerbSynced, VerbApply, VerbReport, VerbHeal,
+			VerbRecover}, d.Verb)
 }
 
 // shrink implements simkit.Simulation.Shrink.
@@ -19,8 +21,8 @@ func (w *Scenario) shrink(text string, stop func() bool) simkit.Shrunk {
 	opts := w.Options
 	original := Replay(trace.Decisions, opts)
 	invariant := simkit.Invariant(original.Err)
-	// Correct code must pass the shrunk trace. So the trace must keep the invariant's assumptions: running clocks for leases, and
-	// the same running nodes for liveness.
+	// Correct code must pass the shrunk trace. So the trace must keep the invariant's assumptions:
+	// running clocks for leases, and the same running nodes for liveness.
 	needsClocks := invariant == "linearizable-read" && opts.Config.ReadMode == raft.ReadLease
 	list := simkit.Shrinker[Decision]{
 		Fails: func(list []Decision) ([]Decision, bool) {

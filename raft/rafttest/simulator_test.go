@@ -6,7 +6,8 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// BenchmarkSimulator measures the events per second on one core. With half a million, ten thousand seeds take minutes.
+// BenchmarkSimulator measures the events per second on one core. With half a million, ten thousand
+// seeds take minutes.
 //
 //	go test ./raft/rafttest -run '^$' -bench Simulator -cpu 1
 func BenchmarkSimulator(b *testing.B) {

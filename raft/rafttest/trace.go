@@ -22,8 +22,8 @@ import (
 //	10.6031 synced 2 ! crash at 3 keep 1 torn          node 2 crashes at the third point between two effects
 //	# failure: election-safety: nodes 1 and 2 are leaders of term 4
 //
-// The time at the start of a line is optional. Lines may be removed, moved and added: decisions that don't apply are
-// skipped.
+// The time at the start of a line is optional. Lines may be removed, moved and added: decisions
+// that don't apply are skipped.
 const traceHeader = "# trace of rafttest, version 1"
 
 // Trace is the content of a trace file.
@@ -223,8 +223,8 @@ func (d *Decision) parseCrash(words []string) int {
 	return 1
 }
 
-// parseWord parses a word that has a meaning by itself: a message type, a position, or a part of a configuration
-// change.
+// parseWord parses a word that has a meaning by itself: a message type, a position, or a part of a
+// configuration change.
 func (d *Decision) parseWord(word string) {
 	for i, name := range transitionNames {
 		if word == name {

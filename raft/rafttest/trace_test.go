@@ -26,7 +26,8 @@ func TestTraceReplaysTheRun(t *testing.T) {
 		assert.Equal(t, run.Reads, again.Reads, w.name)
 		for i := range min(len(run.EventLog), len(again.EventLog)) {
 			require.Equal(t, again.EventLog[i], run.EventLog[i],
-				"%s: seed %d: line %d of the story was\n%s\nand is\n%s", w.name, seed, i, run.EventLog[i], again.EventLog[i])
+				"%s: seed %d: line %d of the story was\n%s\nand is\n%s",
+				w.name, seed, i, run.EventLog[i], again.EventLog[i])
 		}
 		assert.Equal(t, run.Hash, again.Hash, w.name)
 		assert.Equal(t, len(again.EventLog), len(run.EventLog), w.name)
@@ -103,7 +104,9 @@ func TestReplayContinuesToLiveness(t *testing.T) {
 	for _, w := range scenarios {
 		w.opts.Record = true
 		run := rafttest.Run(3, w.opts)
-		calm := slices.IndexFunc(run.Decisions, func(d rafttest.Decision) bool { return d.Verb == rafttest.VerbRecover })
+		calm := slices.IndexFunc(run.Decisions, func(d rafttest.Decision) bool {
+			return d.Verb == rafttest.VerbRecover
+		})
 		upTo := rafttest.Replay(run.Decisions[:calm], w.opts)
 		after := run.Decisions[:calm+1]
 		for id := range uint64(8) { // all nodes are back

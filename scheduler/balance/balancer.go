@@ -13,12 +13,14 @@ import (
 )
 
 const (
-	// disconnectedAfter is how long a store may be silent before it gets no replicas and no leaders: two heartbeats, as in PD.
+	// disconnectedAfter is how long a store may be silent before it gets no replicas and no
+	// leaders: two heartbeats, as in PD.
 	disconnectedAfter = 20 * time.Second
 	// patrolRegions is how many regions one patrol looks at.
 	patrolRegions = 1000
-	// handsOff is how long a region is left alone after a change that no patrol has chosen. An administrator's change is meant to last.
-	// After an election, the store of the old leader may be dead, and not yet count as disconnected.
+	// handsOff is how long a region is left alone after a change that no patrol has chosen. An
+	// administrator's change is meant to last. After an election, the store of the old leader may
+	// be dead, and not yet count as disconnected.
 	handsOff = time.Minute
 	// firstRepeat is the time after which an order without a result is first sent again.
 	firstRepeat = 100 * time.Millisecond
@@ -26,13 +28,16 @@ const (
 
 // Options of a Balancer, with PD's names in parentheses.
 type Options struct {
-	Replicas       int           // for each region, an odd number (max-replicas); 0: 3
-	LocationLabels []string      // keys of the labels that locate a store, from the largest failure domain to the smallest (location-labels)
+	Replicas int // for each region, an odd number (max-replicas); 0: 3
+	// keys of the labels that locate a store, from the largest failure domain to the smallest
+	// (location-labels)
+	LocationLabels []string
 	DownAfter      time.Duration // a store that is silent for this long is lost (max-store-down-time); 0: 30 minutes
 	AddLimit       int           // replicas that a store receives at a time (max-snapshot-count); 0: 2
 
-	MaxMergeMiB        uint64        // two neighbours below this size merge (max-merge-region-size); 0: no merges
-	SplitMergeInterval time.Duration // how long after its split a region does not merge (split-merge-interval); 0: an hour
+	MaxMergeMiB uint64 // two neighbours below this size merge (max-merge-region-size); 0: no merges
+	// how long after its split a region does not merge (split-merge-interval); 0: an hour
+	SplitMergeInterval time.Duration
 }
 
 // Balancer has the running operators. It is not safe for concurrent use.
@@ -56,8 +61,8 @@ type Balancer struct {
 	pausedUntil int64
 }
 
-// seen is what a balancer remembers of a region, to notice the elections that it has not ordered. Members change only by its orders,
-// although the result may arrive after the operator has ended.
+// seen is what a balancer remembers of a region, to notice the elections that it has not ordered.
+// Members change only by its orders, although the result may arrive after the operator has ended.
 type seen struct {
 	term       uint64
 	transferee uint64 // the store that should lead after this term, by the last order; 0: none
@@ -106,8 +111,8 @@ func (b *Balancer) Operator(regionID uint64) (Operator, bool) {
 	return Operator{}, false
 }
 
-// Patrol looks at the next regions, and starts an operator for each that should change. It returns the new operators. Call it
-// several times a second.
+// Patrol looks at the next regions, and starts an operator for each that should change. It returns
+// the new operators. Call it several times a second.
 func (b *Balancer) Patrol(c *cluster.Cluster, now int64) (started []Operator) {
 	if now-b.patrol >= disconnectedAfter.Milliseconds() { // the scheduler was suspended, and could not hear the stores
 		b.started = now
@@ -135,7 +140,8 @@ func (b *Balancer) Patrol(c *cluster.Cluster, now int64) (started []Operator) {
 	return append(started, b.resumeMerges(c, all, now)...)
 }
 
-// nextRegions returns the regions for a patrol. At the end of the key space it forgets the regions that were merged.
+// nextRegions returns the regions for a patrol. At the end of the key space it forgets the regions
+// that were merged.
 func (b *Balancer) nextRegions(c *cluster.Cluster) []cluster.RegionInfo {
 	regions := c.ScanRegions(region.Range{Start: b.next}, patrolRegions)
 	b.next = nil
@@ -198,14 +204,16 @@ func (b *Balancer) isSettled(r *cluster.RegionInfo, now int64) bool {
 		if s.version == 0 || !r.Region.Range.Intersect(s.keys).Equal(s.keys) {
 			s.split = now
 		}
-		s.term, s.version, s.keys = r.Term, r.Region.Epoch.Version, r.Region.Range
+		s.term = r.Term
+		s.version = r.Region.Epoch.Version
+		s.keys = r.Region.Range
 		b.seen[r.Region.ID] = s
 	}
 	return !b.IsPaused(now) && (s.changed == 0 || now-s.changed >= handsOff.Milliseconds())
 }
 
-// Order returns what the leader of a region has to do now, or false. Call it after each heartbeat of the region, and for the regions
-// of Overdue. The order is for the epoch of the last heartbeat.
+// Order returns what the leader of a region has to do now, or false. Call it after each heartbeat
+// of the region, and for the regions of Overdue. The order is for the epoch of the last heartbeat.
 func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, bool) {
 	o := b.running[regionID]
 	if o == nil {
@@ -237,9 +245,10 @@ func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, 
 	return step, true
 }
 
-// Overdue returns the regions whose last order should have had a result by now, ascending. The order may be lost, or the leader could
-// not execute it yet, and the next heartbeat may be ten seconds away. The pause doubles with each repetition, because a transfer to a
-// dead store stops the region's writes for an election timeout.
+// Overdue returns the regions whose last order should have had a result by now, ascending. The
+// order may be lost, or the leader could not execute it yet, and the next heartbeat may be ten
+// seconds away. The pause doubles with each repetition, because a transfer to a dead store stops
+// the region's writes for an election timeout.
 func (b *Balancer) Overdue(now int64) (regions []uint64) {
 	for id, o := range b.running {
 		if o.repeat != 0 && now >= o.repeat {
@@ -250,14 +259,15 @@ func (b *Balancer) Overdue(now int64) (regions []uint64) {
 	return regions
 }
 
-// isSafe reports whether the voters that respond and have the data are a majority after the step (B1), and whether the next voter or
-// leader is one of them. A merge needs all replicas.
+// isSafe reports whether the voters that respond and have the data are a majority after the step
+// (B1), and whether the next voter or leader is one of them. A merge needs all replicas.
 func (b *Balancer) isSafe(c *cluster.Cluster, r *cluster.RegionInfo, step Step, now int64) bool {
 	voters, healthy := 0, 0
 	for _, p := range r.Region.Peers {
 		concerned := p.StoreID == step.Store || step.Kind == Merge
 		info, err := c.Store(p.StoreID)
-		isHealthy := err == nil && b.responds(&info, now) && !info.Stats.IsStuck() && !slices.Contains(r.Down, p.ID) && !slices.Contains(r.Pending, p.ID)
+		isHealthy := err == nil && b.responds(&info, now) && !info.Stats.IsStuck() && !slices.Contains(r.Down, p.ID) &&
+			!slices.Contains(r.Pending, p.ID)
 		switch {
 		case concerned && step.Kind == Remove:
 		case concerned && !isHealthy:

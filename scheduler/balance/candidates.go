@@ -1,8 +1,10 @@
-// Candidates: of a thousand stores, only a few dozen can be the best target for any replica. A patrol compares only those.
+// Candidates: of a thousand stores, only a few dozen can be the best target for any replica. A
+// patrol compares only those.
 //
-// The best target is the emptiest of the stores that share the least of their location with the region's replicas. Rank the zones
-// by their emptiest store, and likewise the racks of each zone and the stores of each rack. A store can only be the best if the
-// region has a replica in each zone, rack and store that ranks before its own. So the sum of its ranks is at most the number of
+// The best target is the emptiest of the stores that share the least of their location with the
+// region's replicas. Rank the zones by their emptiest store, and likewise the racks of each zone
+// and the stores of each rack. A store can only be the best if the region has a replica in each
+// zone, rack and store that ranks before its own. So the sum of its ranks is at most the number of
 // replicas.
 
 package balance
@@ -25,7 +27,8 @@ type domain struct {
 	parts  map[string]*domain
 }
 
-// rankNext ranks the next store, in order of rising load, and returns the sum of its ranks. It stops counting above limit.
+// rankNext ranks the next store, in order of rising load, and returns the sum of its ranks. It
+// stops counting above limit.
 func (d *domain) rankNext(location []string, limit int) int {
 	if len(location) > 0 && d.parts[location[0]] != nil {
 		return d.parts[location[0]].rankNext(location[1:], limit)
@@ -49,9 +52,12 @@ func (all *stores) checkCandidates(r *cluster.RegionInfo, settled bool) *Operato
 	}
 	few, peers := *all, all.peersOf(r)
 	few.accepting = all.candidates
-	if !slices.ContainsFunc(peers, func(s *store) bool { return s.lost || shared(s, s, peers) > 0 }) { // only an emptier store is better
+	if !slices.ContainsFunc(peers, func(s *store) bool { return s.lost || shared(s, s, peers) > 0 }) {
+		// only an emptier store is better
 		few.accepting = few.accepting[:sort.Search(len(few.accepting), func(i int) bool {
-			return !slices.ContainsFunc(peers, func(s *store) bool { return s.load() > few.accepting[i].load()*(1+tolerance) })
+			return !slices.ContainsFunc(peers, func(s *store) bool {
+				return s.load() > few.accepting[i].load()*(1+tolerance)
+			})
 		})]
 	}
 	return few.check(r, settled)
@@ -61,7 +67,9 @@ func (all *stores) findCandidates() {
 	if all.byLoad == nil {
 		all.byLoad = slices.Clone(all.accepting)
 	}
-	slices.SortFunc(all.byLoad, func(a, b *store) int { return cmp.Or(cmp.Compare(a.load(), b.load()), cmp.Compare(a.id, b.id)) })
+	slices.SortFunc(all.byLoad, func(a, b *store) int {
+		return cmp.Or(cmp.Compare(a.load(), b.load()), cmp.Compare(a.id, b.id))
+	})
 	root := domain{parts: map[string]*domain{}}
 	all.candidates = []*store{}
 	for _, s := range all.byLoad {

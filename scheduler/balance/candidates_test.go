@@ -14,10 +14,14 @@ import (
 func TestBestTargetIsAmongTheCandidates(t *testing.T) {
 	for seed := range uint64(100) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		all, domains := &stores{replicas: 3, addLimit: 4, byID: map[uint64]*store{}}, 1+random.IntN(5)
+		all := &stores{replicas: 3, addLimit: 4, byID: map[uint64]*store{}}
+		domains := 1 + random.IntN(5)
 		for id := range uint64(60) {
 			s := all.get(id)
-			s.bytes, s.adding, s.responds, s.lost = 1<<39+random.Int64N(1<<35), random.IntN(5), true, id < 3
+			s.bytes = 1<<39 + random.Int64N(1<<35)
+			s.adding = random.IntN(5)
+			s.responds = true
+			s.lost = id < 3
 			for range seed % 3 {
 				s.location = append(s.location, fmt.Sprint(random.IntN(domains)))
 			}

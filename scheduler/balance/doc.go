@@ -1,7 +1,9 @@
-// Package balance decides where the replicas and the leaders of regions belong, from the scheduler's view of the cluster.
+// Package balance decides where the replicas and the leaders of regions belong, from the
+// scheduler's view of the cluster.
 //
-// A patrol looks at regions in turn. If the placement of a region can be better, the region gets an operator: a few steps, which its leader
-// executes one by one. The scheduler sends a step in response to a heartbeat of the region, and repeats it until it has a result:
+// A patrol looks at regions in turn. If the placement of a region can be better, the region gets an
+// operator: a few steps, which its leader executes one by one. The scheduler sends a step in
+// response to a heartbeat of the region, and repeats it until it has a result:
 //
 //	            Patrol                        Order, at each heartbeat
 //	cluster ─────────────► operator ─────────────────────────────────────► leader of the region
@@ -13,36 +15,45 @@
 //
 // What is better? Placements are compared by four numbers, in this order:
 //
-//  1. the replicas that are missing, or on lost stores: those that are offline, or down for DownAfter
+//  1. the replicas that are missing, or on lost stores: those that are offline, or down for
+//     DownAfter
 //  2. the pairs of replicas that share a failure domain, by the labels of their stores
-//  3. the sum, over all stores, of heat², which is smallest when hot regions are spread evenly; writes count before reads (hot.go)
-//  4. the sum, over all stores, of bytes² / capacity, which is smallest when all disks are equally full
+//  3. the sum, over all stores, of heat², which is smallest when hot regions are spread evenly;
+//     writes count before reads (hot.go)
+//  4. the sum, over all stores, of bytes² / capacity, which is smallest when all disks are equally
+//     full
 //
-// Each move lowers one number and raises none before it. So while no store or region changes, no sequence of moves leads back to an earlier
-// placement, and the moves come to an end. Leaders are balanced in the same way, by their number, unless an administrator evicts them from a
-// store or grants them to one (leaders.go). A store whose disk is in trouble leads nothing while another store can.
-// Small neighbours move to the same stores and merge (merge.go).
+// Each move lowers one number and raises none before it. So while no store or region changes, no
+// sequence of moves leads back to an earlier placement, and the moves come to an end. Leaders are
+// balanced in the same way, by their number, unless an administrator evicts them from a store or
+// grants them to one (leaders.go). A store whose disk is in trouble leads nothing while another
+// store can. Small neighbours move to the same stores and merge (merge.go).
 //
 // Invariants:
 //
 //	B1  a step leaves a region with a majority of voters that respond and have the data
-//	B2  a region has at most one operator. It ends when the region is changed by anyone else, when a step takes too long,
-//	    or when the store that should get a replica or the leadership fails
+//	B2  a region has at most one operator. It ends when the region is changed by anyone else, when a step takes too
+//	    long, or when the store that should get a replica or the leadership fails
 //	B3  a store receives at most AddLimit replicas at a time
-//	B4  a replica is added before another one is removed, unless it replaces one on the same store that two leaders couldn't reach
+//	B4  a replica is added before another one is removed, unless it replaces one on the same store that two leaders
+//	    couldn't reach
 //	B5  the same events lead to the same decisions
 //
-// A learner that remains when an operator ends, as after a restart of the scheduler, is promoted; then the region has a replica too many, and
-// the worst one is removed. So operators need not be durable.
+// A learner that remains when an operator ends, as after a restart of the scheduler, is promoted;
+// then the region has a replica too many, and the worst one is removed. So operators need not be
+// durable.
 //
-// A single replica is treated as if its store were lost if that store is out of space, if it has not responded to its leader for
-// DownAfter, or if it is a learner that can't catch up (repair.go). [Balancer.Health] says what is wrong with the cluster, and what the
-// balancer does about it.
+// A single replica is treated as if its store were lost if that store is out of space, if it has
+// not responded to its leader for DownAfter, or if it is a learner that can't catch up (repair.go).
+// [Balancer.Health] says what is wrong with the cluster, and what the balancer does about it.
 //
-// People move replicas and leaders by operators, too (manual.go); stores take orders from nowhere else. For a minute after such a
-// change, the region only gets replicas that it lacks. Otherwise the next patrol could undo the change.
+// People move replicas and leaders by operators, too (manual.go); stores take orders from nowhere
+// else. For a minute after such a change, the region only gets replicas that it lacks. Otherwise
+// the next patrol could undo the change.
 //
-// Clients can ask to scatter a group of regions. The balancer then spreads that group evenly over the stores.
+// Clients can ask to scatter a group of regions. The balancer then spreads that group evenly over
+// the stores.
 //
-// The package has no clock, lock, randomness or I/O. Times are milliseconds since 1970. Command scheduler/sim runs it with a thousand stores.
+// The package has no clock, lock, randomness or I/O. Times are milliseconds since 1970. Command
+// scheduler/sim runs it with a thousand stores.
 package balance

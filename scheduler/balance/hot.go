@@ -1,4 +1,5 @@
-// Hot regions: writes are work for all replicas, so replicas move. Reads are work for the leader, so a transfer is often enough.
+// Hot regions: writes are work for all replicas, so replicas move. Reads are work for the leader,
+// so a transfer is often enough.
 
 package balance
 
@@ -9,14 +10,16 @@ import (
 )
 
 const (
-	// hotTolerance is the difference in heat that is left alone. Flows vary much more than sizes do.
+	// hotTolerance is the difference in heat that is left alone. Flows vary much more than sizes
+	// do.
 	hotTolerance = 0.2
 	// patrolHotRegions is how many hot regions one patrol looks at.
 	patrolHotRegions = 20
 )
 
-// relieves reports whether the target's heat after a move (to+moved) is clearly below the source's heat before it (from). A region
-// that alone makes its store hot stays: it would make any other store as hot.
+// relieves reports whether the target's heat after a move (to+moved) is clearly below the source's
+// heat before it (from). A region that alone makes its store hot stays: it would make any other
+// store as hot.
 func relieves(from, to, moved int64) bool {
 	return moved > 0 && float64(to+moved)*(1+hotTolerance) < float64(from)
 }
@@ -41,7 +44,8 @@ func (all *stores) spreadWrites(r *cluster.RegionInfo) *Operator {
 	peers, heat := all.peersOf(r), all.heat[r.Region.ID]
 	for _, f := range peers {
 		for _, t := range all.accepting {
-			if relieves(f.heat.Write, t.heat.Write, heat.Write) && (to == nil || f.heat.Write-t.heat.Write > from.heat.Write-to.heat.Write) &&
+			if relieves(f.heat.Write, t.heat.Write, heat.Write) &&
+				(to == nil || f.heat.Write-t.heat.Write > from.heat.Write-to.heat.Write) &&
 				f.policy != cluster.GrantLeaders && all.canReplace(f, t, peers) {
 				from, to = f, t
 			}
@@ -53,11 +57,14 @@ func (all *stores) spreadWrites(r *cluster.RegionInfo) *Operator {
 	return all.operator(r, "spread hot writes", from, to)
 }
 
-// spreadReads transfers the leadership to the follower with the fewest reads. If no follower is cool enough, the leader moves to another store.
+// spreadReads transfers the leadership to the follower with the fewest reads. If no follower is
+// cool enough, the leader moves to another store.
 func (all *stores) spreadReads(r *cluster.RegionInfo) *Operator {
 	const reason = "spread hot reads"
 	var to *store
-	from, peers, heat := all.get(r.Leader.StoreID), all.peersOf(r), all.heat[r.Region.ID]
+	from := all.get(r.Leader.StoreID)
+	peers := all.peersOf(r)
+	heat := all.heat[r.Region.ID]
 	isBest := func(t *store) bool {
 		return relieves(from.heat.Read, t.heat.Read, heat.Read) && (to == nil || t.heat.Read < to.heat.Read)
 	}
@@ -70,7 +77,8 @@ func (all *stores) spreadReads(r *cluster.RegionInfo) *Operator {
 		return transfer(r, reason, to)
 	}
 	for _, t := range all.accepting {
-		if isBest(t) && t.policy >= from.policy && !overheats(from.heat.Write, t.heat.Write, heat.Write) && all.canReplace(from, t, peers) {
+		if isBest(t) && t.policy >= from.policy && !overheats(from.heat.Write, t.heat.Write, heat.Write) &&
+			all.canReplace(from, t, peers) {
 			to = t
 		}
 	}
@@ -81,7 +89,9 @@ func (all *stores) spreadReads(r *cluster.RegionInfo) *Operator {
 	return &Operator{RegionID: r.Region.ID, Reason: reason, Steps: steps}
 }
 
-// canReplace reports whether a replica can move to a store now, and would be at least as far from the other replicas as before.
+// canReplace reports whether a replica can move to a store now, and would be at least as far from
+// the other replicas as before.
 func (all *stores) canReplace(from, to *store, peers []*store) bool {
-	return to.adding < all.addLimit && !slices.Contains(peers, to) && shared(to, from, peers) <= shared(from, from, peers)
+	return to.adding < all.addLimit && !slices.Contains(peers, to) &&
+		shared(to, from, peers) <= shared(from, from, peers)
 }

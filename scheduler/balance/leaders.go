@@ -11,7 +11,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// evictedLeaders is added to the leader count of a store that should have no leaders, so that this store is always the last choice.
+// evictedLeaders is added to the leader count of a store that should have no leaders, so that this
+// store is always the last choice.
 const evictedLeaders = 1 << 30
 
 // leaderPolicy returns the policy that the balancer follows for a store. A store whose disk is in
@@ -54,7 +55,8 @@ func (all *stores) followPolicy(r *cluster.RegionInfo) *Operator {
 	}
 }
 
-// successors returns the stores that can take over the leadership of a region now, without a violation of a leader policy.
+// successors returns the stores that can take over the leadership of a region now, without a
+// violation of a leader policy.
 func (all *stores) successors(r *cluster.RegionInfo) (found []*store) {
 	leader := all.get(r.Leader.StoreID)
 	if r.Term == 0 || !leader.responds {
@@ -70,18 +72,22 @@ func (all *stores) successors(r *cluster.RegionInfo) (found []*store) {
 
 func (all *stores) isHealthyVoter(r *cluster.RegionInfo, p region.Peer) bool {
 	s := all.get(p.StoreID)
-	return s.responds && !s.lost && !slices.Contains(r.Learners, p.ID) && !slices.Contains(r.Pending, p.ID) && !slices.Contains(r.Down, p.ID)
+	return s.responds && !s.lost && !slices.Contains(r.Learners, p.ID) && !slices.Contains(r.Pending, p.ID) &&
+		!slices.Contains(r.Down, p.ID)
 }
 
 func transfer(r *cluster.RegionInfo, reason string, to *store) *Operator {
 	return &Operator{RegionID: r.Region.ID, Reason: reason, Steps: []Step{{TransferLeader, to.id}}}
 }
 
-// ScatterLeaders spreads the leaders of the regions in a range evenly over the stores of their replicas, and returns the new operators. It
-// copies no data. Regions that have an operator are skipped. The others count as changed by hand, so the balancer uses regions
-// outside the range to even out the stores' leader counts.
+// ScatterLeaders spreads the leaders of the regions in a range evenly over the stores of their
+// replicas, and returns the new operators. It copies no data. Regions that have an operator are
+// skipped. The others count as changed by hand, so the balancer uses regions outside the range to
+// even out the stores' leader counts.
 func (b *Balancer) ScatterLeaders(c *cluster.Cluster, keys region.Range, now int64) (started []Operator) {
-	all, regions, leaders := b.survey(c, now), c.ScanRegions(keys, math.MaxInt), map[uint64]int{}
+	all := b.survey(c, now)
+	regions := c.ScanRegions(keys, math.MaxInt)
+	leaders := map[uint64]int{}
 	for i := range regions {
 		leaders[regions[i].Leader.StoreID]++
 	}

@@ -1,5 +1,6 @@
-// What administrators order: single operators, and pauses. These operators take only safe steps, as all others do (B1). A method that
-// starts one returns it, or changes nothing and returns an error: ErrNotNow, or cluster.ErrInvalid if a retry is pointless.
+// What administrators order: single operators, and pauses. These operators take only safe steps, as
+// all others do (B1). A method that starts one returns it, or changes nothing and returns an error:
+// ErrNotNow, or cluster.ErrInvalid if a retry is pointless.
 
 package balance
 
@@ -15,10 +16,12 @@ import (
 
 const manualReason = "ordered by an administrator"
 
-// ErrNotNow : the region is changing, or a replica or store is not healthy. The same request may succeed later.
+// ErrNotNow : the region is changing, or a replica or store is not healthy. The same request may
+// succeed later.
 var ErrNotNow = errors.New("not possible now")
 
-// MoveLeader transfers the leadership of a region to a store. It starts no operator if that store leads already.
+// MoveLeader transfers the leadership of a region to a store. It starts no operator if that store
+// leads already.
 func (b *Balancer) MoveLeader(c *cluster.Cluster, regionID, to uint64, now int64) ([]Operator, error) {
 	r, err := b.idleRegion(c, regionID)
 	if err != nil || r.Leader.StoreID == to {
@@ -29,15 +32,17 @@ func (b *Balancer) MoveLeader(c *cluster.Cluster, regionID, to uint64, now int64
 	case !slices.Contains(all.peersOf(r), target):
 		return nil, noReplica(regionID, to)
 	case target.lost || target.policy < all.get(r.Leader.StoreID).policy:
-		return nil, invalid("store %d can't lead region %d: use a store that is up, and that no leader policy excludes", to, regionID)
+		return nil, invalid("store %d can't lead region %d: use a store that is up, and that no leader policy excludes",
+			to, regionID)
 	case !slices.Contains(all.successors(r), target):
-		return nil, notNow("store %d can't lead region %d: it needs a healthy voter, and a leader that responds", to, regionID)
+		return nil, notNow("store %d can't lead region %d: it needs a healthy voter, and a leader that responds",
+			to, regionID)
 	}
 	return b.startManual(c, all, r, transfer(r, manualReason, all.get(to)), now)
 }
 
-// MoveReplica adds a replica on the store to, and then removes the replica on the store from. One of the two may be 0, for none.
-// If the store to has a learner already, the operator promotes that.
+// MoveReplica adds a replica on the store to, and then removes the replica on the store from. One
+// of the two may be 0, for none. If the store to has a learner already, the operator promotes that.
 func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, now int64) ([]Operator, error) {
 	r, err := b.idleRegion(c, regionID)
 	if err != nil {
@@ -61,13 +66,16 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 		_, unknown := c.Store(to)
 		switch target = all.get(to); {
 		case unknown != nil || target.lost || has && !slices.Contains(r.Learners, added.ID):
-			return nil, invalid("store %d can't take a replica of region %d: use a store that is up, and has none yet", to, regionID)
+			return nil, invalid("store %d can't take a replica of region %d: use a store that is up, and has none yet",
+				to, regionID)
 		case !target.accepts:
-			return nil, notNow("store %d can't take a replica: it is disconnected, stuck or low on space, or a learner has just failed there", to)
+			return nil, notNow("store %d can't take a replica: it is disconnected, stuck or low on space, "+
+				"or a learner has just failed there", to)
 		}
 	}
 	if from == r.Leader.StoreID && slices.ContainsFunc(r.Learners, func(id uint64) bool { return id != added.ID }) {
-		return nil, notNow("region %d has a learner, which can't be the next leader: transfer the leadership first", regionID)
+		return nil, notNow("region %d has a learner, which can't be the next leader: transfer the leadership first",
+			regionID)
 	}
 	return b.startManual(c, all, r, all.operator(r, manualReason, source, target), now)
 }
@@ -80,22 +88,26 @@ func (b *Balancer) MergeInto(c *cluster.Cluster, sourceID, targetID uint64, now 
 		return nil, err
 	}
 	if !precedes(r, target) && !precedes(target, r) {
-		return nil, invalid("regions %d and %d are not neighbours: use regions with a common boundary", sourceID, targetID)
+		return nil, invalid("regions %d and %d are not neighbours: use regions with a common boundary",
+			sourceID, targetID)
 	}
 	all := b.survey(c, now)
 	steps := all.mergeSteps(r, target)
 	if steps == nil || b.isBusy(targetID) || !all.isHealthy(r) || !all.isHealthy(target) {
-		return nil, notNow("regions %d and %d each need %d healthy replicas, and the stores of the second must accept more",
+		return nil, notNow(
+			"regions %d and %d each need %d healthy replicas, and the stores of the second must accept more",
 			sourceID, targetID, all.replicas)
 	}
-	return b.startManual(c, all, r, &Operator{RegionID: sourceID, Reason: manualReason, Steps: steps, Target: target.Region}, now)
+	return b.startManual(c, all, r,
+		&Operator{RegionID: sourceID, Reason: manualReason, Steps: steps, Target: target.Region}, now)
 }
 
 func precedes(left, right *cluster.RegionInfo) bool {
 	return len(left.Region.Range.End) > 0 && bytes.Equal(left.Region.Range.End, right.Region.Range.Start)
 }
 
-// Cancel ends the operator of a region, and reports whether there was one. Steps that are done are not undone.
+// Cancel ends the operator of a region, and reports whether there was one. Steps that are done are
+// not undone.
 func (b *Balancer) Cancel(regionID uint64, now int64) bool {
 	if b.running[regionID] == nil {
 		return false
@@ -105,14 +117,16 @@ func (b *Balancer) Cancel(regionID uint64, now int64) bool {
 	return true
 }
 
-// PauseUntil stops balancing and merging until a time. Regions still get the replicas that they lack, and follow leader policies.
+// PauseUntil stops balancing and merging until a time. Regions still get the replicas that they
+// lack, and follow leader policies.
 func (b *Balancer) PauseUntil(end int64) { b.pausedUntil = end }
 
 // IsPaused reports whether a pause lasts.
 func (b *Balancer) IsPaused(now int64) bool { return now < b.pausedUntil }
 
-// idleRegion returns a region that can get an administrator's operator. That replaces a running operator only while this waits for a
-// learner, which takes minutes if the learner's store is dead. Other steps end soon.
+// idleRegion returns a region that can get an administrator's operator. That replaces a running
+// operator only while this waits for a learner, which takes minutes if the learner's store is dead.
+// Other steps end soon.
 func (b *Balancer) idleRegion(c *cluster.Cluster, id uint64) (*cluster.RegionInfo, error) {
 	r, known := c.RegionByID(id)
 	switch o := b.running[id]; {
@@ -126,7 +140,9 @@ func (b *Balancer) idleRegion(c *cluster.Cluster, id uint64) (*cluster.RegionInf
 	return &r, nil
 }
 
-func (b *Balancer) startManual(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, o *Operator, now int64) ([]Operator, error) {
+func (b *Balancer) startManual(
+	c *cluster.Cluster, all *stores, r *cluster.RegionInfo, o *Operator, now int64,
+) ([]Operator, error) {
 	// The steps after a new replica depend on it. Order checks them when their turn comes.
 	isSafe := func(s Step) bool { return s.changed(r) || b.isSafe(c, r, s, now) }
 	if o == nil || !isSafe(o.Steps[0]) || o.Steps[0].Kind != AddLearner && !isSafe(o.Steps[len(o.Steps)-1]) {

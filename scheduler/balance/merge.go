@@ -15,7 +15,8 @@ const (
 	mergeLimit = 8
 )
 
-// checkMerge returns an operator that merges a region into a neighbour, or nil. Of two neighbours it takes the one that needs fewer steps.
+// checkMerge returns an operator that merges a region into a neighbour, or nil. Of two neighbours
+// it takes the one that needs fewer steps.
 func (b *Balancer) checkMerge(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, now int64) (best *Operator) {
 	if !b.mayMerge(all, r, now) {
 		return nil
@@ -45,8 +46,8 @@ func (b *Balancer) checkMerge(c *cluster.Cluster, all *stores, r *cluster.Region
 	return best
 }
 
-// wouldSplit reports whether a merged region would be so large that its store might split it again. Sizes are estimates, so a
-// third of the store's limit stays free.
+// wouldSplit reports whether a merged region would be so large that its store might split it again.
+// Sizes are estimates, so a third of the store's limit stays free.
 func wouldSplit(c *cluster.Cluster, r, target *cluster.RegionInfo) bool {
 	info, _ := c.Store(target.Leader.StoreID)
 	exceeds := func(size, limit uint64) bool { return limit > 0 && size > limit/3*2 }
@@ -54,8 +55,9 @@ func wouldSplit(c *cluster.Cluster, r, target *cluster.RegionInfo) bool {
 		exceeds(r.ApproximateKeys+target.ApproximateKeys, info.Stats.MaxRegionKeys)
 }
 
-// resumeMerges starts the merges that had to wait for others. The empty regions of a deleted table lie side by side. Without
-// resumeMerges, only a few of them would merge each time the patrol passes by.
+// resumeMerges starts the merges that had to wait for others. The empty regions of a deleted table
+// lie side by side. Without resumeMerges, only a few of them would merge each time the patrol
+// passes by.
 func (b *Balancer) resumeMerges(c *cluster.Cluster, all *stores, now int64) (started []Operator) {
 	for ; len(b.small) > 0 && len(b.targets) < mergeLimit; b.small = b.small[1:] {
 		if r, known := c.RegionByID(b.small[0]); known {
@@ -65,15 +67,18 @@ func (b *Balancer) resumeMerges(c *cluster.Cluster, all *stores, now int64) (sta
 	return started
 }
 
-// mayMerge reports whether a region is small, and there is no reason to keep it. A fresh split may be meant for data that has yet to come, and a
-// hot region may have split because of its load.
+// mayMerge reports whether a region is small, and there is no reason to keep it. A fresh split may
+// be meant for data that has yet to come, and a hot region may have split because of its load.
 func (b *Balancer) mayMerge(all *stores, r *cluster.RegionInfo, now int64) bool {
 	id, limit := r.Region.ID, b.opts.MaxMergeMiB
-	return r.ApproximateSize>>20 < limit && r.ApproximateKeys/mergeKeysPerMiB < limit && all.heat[id] == cluster.Heat{} &&
-		!b.isBusy(id) && b.isSettled(r, now) && now-b.seen[id].split >= b.opts.SplitMergeInterval.Milliseconds() && all.isHealthy(r)
+	return r.ApproximateSize>>20 < limit && r.ApproximateKeys/mergeKeysPerMiB < limit &&
+		all.heat[id] == cluster.Heat{} &&
+		!b.isBusy(id) && b.isSettled(r, now) &&
+		now-b.seen[id].split >= b.opts.SplitMergeInterval.Milliseconds() && all.isHealthy(r)
 }
 
-// mergeSteps returns the steps that move a region to the stores of the target, and merge it. It returns nil if that is impossible at present.
+// mergeSteps returns the steps that move a region to the stores of the target, and merge it. It
+// returns nil if that is impossible at present.
 func (all *stores) mergeSteps(r, target *cluster.RegionInfo) (steps []Step) {
 	has, wants := all.peersOf(r), all.peersOf(target)
 	if len(has) != len(wants) {

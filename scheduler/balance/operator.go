@@ -23,7 +23,8 @@ const (
 	Merge                          // merge the region into the operator's target; it names no store
 )
 
-// Step is an order to the leader of a region. A region has at most one replica on a store, so the store identifies it.
+// Step is an order to the leader of a region. A region has at most one replica on a store, so the
+// store identifies it.
 type Step struct {
 	Kind  StepKind
 	Store uint64
@@ -34,8 +35,9 @@ func (s Step) String() string {
 	if s.Kind == Merge {
 		return "merge into the neighbour"
 	}
-	return fmt.Sprintf([]string{"add a learner on store %d", "promote the learner on store %d", "transfer the leadership to store %d",
-		"remove the replica on store %d"}[s.Kind], s.Store)
+	return fmt.Sprintf(
+		[]string{"add a learner on store %d", "promote the learner on store %d", "transfer the leadership to store %d",
+			"remove the replica on store %d"}[s.Kind], s.Store)
 }
 
 // Operator is a change of a region, in steps.
@@ -53,8 +55,8 @@ type Operator struct {
 	repeat   int64  // when to order it again; 0: only after a heartbeat
 }
 
-// limit is the time for a step. A learner may wait for a large snapshot. A transfer succeeds at once, unless its target doesn't
-// respond.
+// limit is the time for a step. A learner may wait for a large snapshot. A transfer succeeds at
+// once, unless its target doesn't respond.
 func (s Step) limit() time.Duration {
 	switch s.Kind {
 	case AddLearner:
@@ -93,25 +95,29 @@ func (s Step) done(r *cluster.RegionInfo) bool {
 	}
 }
 
-// advance drops the steps that are done, and starts the next one. It returns false if no step is left, or if the next step would
-// remove the leader. That happens if the leadership has moved meanwhile; the next operator then transfers it.
+// advance drops the steps that are done, and starts the next one. It returns false if no step is
+// left, or if the next step would remove the leader. That happens if the leadership has moved
+// meanwhile; the next operator then transfers it.
 func (o *Operator) advance(r *cluster.RegionInfo, now int64) bool {
 	started := len(o.Steps)
 	for len(o.Steps) > 0 && o.Steps[0].done(r) {
 		o.Steps = o.Steps[1:]
 	}
 	if len(o.Steps) > 0 && (len(o.Steps) < started || o.deadline == 0) {
-		o.version, o.confVer = r.Region.Epoch.Version, r.Region.Epoch.ConfVer
+		o.version = r.Region.Epoch.Version
+		o.confVer = r.Region.Epoch.ConfVer
 		o.demoting = o.Demotes(r)
 		if o.Steps[0].changed(r) {
 			o.confVer--
 		}
-		o.deadline, o.ordered = now+o.Steps[0].limit().Milliseconds(), 0
+		o.deadline = now + o.Steps[0].limit().Milliseconds()
+		o.ordered = 0
 	}
 	return len(o.Steps) > 0 && (o.Steps[0].Kind != Remove || o.Steps[0].Store != r.Leader.StoreID)
 }
 
-// isVoid reports whether the region was changed by anyone else, or the step takes too long. A merge ends in this way, too: it changes the epoch.
+// isVoid reports whether the region was changed by anyone else, or the step takes too long. A merge
+// ends in this way, too: it changes the epoch.
 func (o *Operator) isVoid(r *cluster.RegionInfo, now int64) bool {
 	step, confVer := o.Steps[0], o.confVer
 	if step.changed(r) {
@@ -123,8 +129,9 @@ func (o *Operator) isVoid(r *cluster.RegionInfo, now int64) bool {
 	return r.Region.Epoch.Version != o.version || r.Region.Epoch.ConfVer != confVer || now > o.deadline
 }
 
-// Replaced returns the voter that loses its vote in the first step, or false. If that step promotes a learner and a later one removes a
-// voter, both change their roles in one joint change. So a move never changes the number of voters.
+// Replaced returns the voter that loses its vote in the first step, or false. If that step promotes
+// a learner and a later one removes a voter, both change their roles in one joint change. So a move
+// never changes the number of voters.
 func (o *Operator) Replaced(r *cluster.RegionInfo) (region.Peer, bool) {
 	for _, step := range o.Steps {
 		peer, has := r.Region.PeerOn(step.Store)

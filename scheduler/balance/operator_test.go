@@ -14,8 +14,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// moving returns a cluster whose only region is moving a replica from store 3 to a new store 4. The balancer has just ordered the
-// learner to be added.
+// moving returns a cluster whose only region is moving a replica from store 3 to a new store 4. The
+// balancer has just ordered the learner to be added.
 func moving(t *testing.T) *balancetest.Simulation {
 	t.Helper()
 	s := balancetest.New(test{t}, 1, balance.Options{}, "", "", "")
@@ -32,7 +32,8 @@ func TestSuspendedSchedulerTakesNoStoreForLost(t *testing.T) {
 	s.AddRegions(4, 3)
 	s.Settle()
 	s.Now += time.Hour.Milliseconds()
-	require.NoError(t, s.View.StoreHeartbeat(cluster.StoreStats{StoreID: 1}, s.Now)) // the other stores have not reported yet
+	// The other stores have not reported yet.
+	require.NoError(t, s.View.StoreHeartbeat(cluster.StoreStats{StoreID: 1}, s.Now))
 	assert.Empty(t, s.Balancer.Patrol(s.View, s.Now))
 }
 
@@ -47,14 +48,15 @@ func TestOperatorEndsWhenTheRegionSplits(t *testing.T) {
 	assert.Empty(t, s.Balancer.Operators())
 }
 
-// A heartbeat may bring the result of an order together with a split, which ends the operator. A region that waited a minute after
-// that would keep a replica too many, and could not be scattered.
+// A heartbeat may bring the result of an order together with a split, which ends the operator. A
+// region that waited a minute after that would keep a replica too many, and could not be scattered.
 func TestMoveThatASplitInterruptsIsCompletedAtOnce(t *testing.T) {
 	for seed := range uint64(50) {
 		s := balancetest.New(test{t}, seed, balance.Options{}, "", "", "")
 		s.AddRegions(1, 3)
 		s.Step()
-		id, from := s.Regions()[0].Region.ID, 1+s.Random.Uint64N(3)
+		id := s.Regions()[0].Region.ID
+		from := 1 + s.Random.Uint64N(3)
 		s.Join("", 1<<40)
 		s.Drain(from)
 		for range 20 {
@@ -66,7 +68,8 @@ func TestMoveThatASplitInterruptsIsCompletedAtOnce(t *testing.T) {
 		}
 		r, _ := s.View.RegionByID(id)
 		_, stays := r.Region.PeerOn(from)
-		require.False(t, stays, "seed %d: after 20 seconds store %d still has a replica: %v", seed, from, r.Region.Peers)
+		require.False(t, stays, "seed %d: after 20 seconds store %d still has a replica: %v",
+			seed, from, r.Region.Peers)
 	}
 }
 
@@ -166,7 +169,8 @@ func TestAdministratorRemovesALearnerThatDoesNotCatchUp(t *testing.T) {
 	assert.Len(t, s.Regions()[0].Region.Peers, 3)
 }
 
-// Random requests arrive between the steps of other operators. The simulation checks each order, and that the cluster comes to rest.
+// Random requests arrive between the steps of other operators. The simulation checks each order,
+// and that the cluster comes to rest.
 func TestRequestsOfAdministratorsAreSafeAtAnyTime(t *testing.T) {
 	accepted := map[int]int{}
 	for seed := range uint64(30) {
@@ -174,7 +178,8 @@ func TestRequestsOfAdministratorsAreSafeAtAnyTime(t *testing.T) {
 		s.AddRegions(6, 3)
 		for range 150 {
 			regions := s.Regions()
-			id, other := regions[s.Random.IntN(len(regions))].Region.ID, regions[s.Random.IntN(len(regions))].Region.ID
+			id := regions[s.Random.IntN(len(regions))].Region.ID
+			other := regions[s.Random.IntN(len(regions))].Region.ID
 			from, to := s.Random.Uint64N(7), s.Random.Uint64N(7) // 0 is no store, and 6 an unknown one
 			before, kind := s.Balancer.Operators(), s.Random.IntN(3)
 			var err error
@@ -189,7 +194,8 @@ func TestRequestsOfAdministratorsAreSafeAtAnyTime(t *testing.T) {
 			if err == nil {
 				accepted[kind]++
 			} else {
-				require.Equal(t, before, s.Balancer.Operators(), "seed %d: a refused request has no effect: %v", seed, err)
+				require.Equal(t, before, s.Balancer.Operators(),
+					"seed %d: a refused request has no effect: %v", seed, err)
 			}
 			s.Step()
 		}

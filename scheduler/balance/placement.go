@@ -1,4 +1,5 @@
-// Placement: what is wrong with the replicas and the leader of a region, and which change is the best.
+// Placement: what is wrong with the replicas and the leader of a region, and which change is the
+// best.
 
 package balance
 
@@ -9,8 +10,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// tolerance is the relative difference between two stores, in load or in leaders, that is left alone. Without it, replicas would
-// follow each small change of their sizes.
+// tolerance is the relative difference between two stores, in load or in leaders, that is left
+// alone. Without it, replicas would follow each small change of their sizes.
 const tolerance = 0.02
 
 // check looks for something to repair or to improve in the region r. It returns the operator that r
@@ -82,15 +83,16 @@ func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 	if !settled {
 		return nil
 	}
-	leader, to := all.get(r.Leader.StoreID), all.nextLeader(r, nil)
+	leader := all.get(r.Leader.StoreID)
+	to := all.nextLeader(r, nil)
 	if to != nil && float64(leader.leaders-1) > float64(to.leaders+1)*(1+tolerance) {
 		return &Operator{RegionID: r.Region.ID, Reason: "balance leaders", Steps: []Step{{TransferLeader, to.id}}}
 	}
 	return nil
 }
 
-// lacksReplica reports whether a region should get another replica. It avoids even numbers: four replicas tolerate only one
-// failure, just as three do, and two tolerate none.
+// lacksReplica reports whether a region should get another replica. It avoids even numbers: four
+// replicas tolerate only one failure, just as three do, and two tolerate none.
 func (all *stores) lacksReplica(peers []*store) bool {
 	possible := len(peers)
 	for _, s := range all.accepting {
@@ -139,13 +141,15 @@ func (all *stores) operator(r *cluster.RegionInfo, reason string, from, to *stor
 	return o
 }
 
-// nextLeader returns the store with the fewest leaders among those that can take over the leadership of a region, or nil. The
-// region has no learners. added is nil, or a store that is about to get a voter.
+// nextLeader returns the store with the fewest leaders among those that can take over the
+// leadership of a region, or nil. The region has no learners. added is nil, or a store that is
+// about to get a voter.
 func (all *stores) nextLeader(r *cluster.RegionInfo, added *store) *store {
 	next := added
 	for _, p := range r.Region.Peers {
 		s := all.get(p.StoreID)
-		canLead := p != r.Leader && s.responds && !s.lost && !slices.Contains(r.Pending, p.ID) && !slices.Contains(r.Down, p.ID)
+		canLead := p != r.Leader && s.responds && !s.lost && !slices.Contains(r.Pending, p.ID) &&
+			!slices.Contains(r.Down, p.ID)
 		if canLead && (next == nil || s.leaders < next.leaders) {
 			next = s
 		}
@@ -162,11 +166,13 @@ type gain struct {
 
 // compare returns a positive number if g is the greater gain.
 func (g gain) compare(o gain) int {
-	return cmp.Or(cmp.Compare(g.rescued, o.rescued), cmp.Compare(g.isolated, o.isolated), cmp.Compare(g.balanced, o.balanced))
+	return cmp.Or(cmp.Compare(g.rescued, o.rescued), cmp.Compare(g.isolated, o.isolated),
+		cmp.Compare(g.balanced, o.balanced))
 }
 
-// bestMove returns the move to a better place with the greatest gain, and a reason for the log. to is nil if there is none. peers
-// are the stores of the region's replicas. Each replica may move to each possible target, not only to the best one.
+// bestMove returns the move to a better place with the greatest gain, and a reason for the log. to
+// is nil if there is none. peers are the stores of the region's replicas. Each replica may move to
+// each possible target, not only to the best one.
 func (all *stores) bestMove(r *cluster.RegionInfo, peers []*store) (from, to *store, reason string) {
 	var best gain
 	for _, f := range peers {
@@ -185,35 +191,42 @@ func (all *stores) bestMove(r *cluster.RegionInfo, peers []*store) (from, to *st
 				continue
 			}
 			if to == nil || g.compare(best) > 0 {
-				from, to, reason, best = f, t, why, g
+				from = f
+				to = t
+				reason = why
+				best = g
 			}
 		}
 	}
 	return from, to, reason
 }
 
-// staysFuller reports whether the store from still has a greater load than the store to after a replica has moved between them.
-// cost is the region's [cost]. Then the move makes the sum of bytes² / capacity smaller.
+// staysFuller reports whether the store from still has a greater load than the store to after a
+// replica has moved between them. cost is the region's [cost]. Then the move makes the sum of
+// bytes² / capacity smaller.
 func staysFuller(from, to *store, cost int64) bool {
 	return float64(from.bytes-cost)/float64(from.capacity) > float64(to.bytes+cost)/float64(to.capacity)*(1+tolerance)
 }
 
-// bestTarget returns the best store for another replica, or nil. A possible target accepts replicas, is not among peers, and is
-// receiving fewer than addLimit replicas. The best one shares the least of its location with peers; the lower load breaks a tie.
+// bestTarget returns the best store for another replica, or nil. A possible target accepts
+// replicas, is not among peers, and is receiving fewer than addLimit replicas. The best one shares
+// the least of its location with peers; the lower load breaks a tie.
 func (all *stores) bestTarget(peers []*store) (best *store) {
 	for _, s := range all.accepting {
 		if s.adding >= all.addLimit || slices.Contains(peers, s) {
 			continue
 		}
-		if best == nil || cmp.Or(cmp.Compare(shared(s, nil, peers), shared(best, nil, peers)), cmp.Compare(s.load(), best.load())) < 0 {
+		if best == nil ||
+			cmp.Or(cmp.Compare(shared(s, nil, peers), shared(best, nil, peers)),
+				cmp.Compare(s.load(), best.load())) < 0 {
 			best = s
 		}
 	}
 	return best
 }
 
-// worst returns the replica that a region needs least: one on a lost store, or else the one that shares most of its location with the others, or
-// else the one on the fullest store.
+// worst returns the replica that a region needs least: one on a lost store, or else the one that
+// shares most of its location with the others, or else the one on the fullest store.
 func (all *stores) worst(peers []*store) *store {
 	badness := func(s *store) gain {
 		g := gain{isolated: shared(s, s, peers), balanced: s.load()}
@@ -225,8 +238,8 @@ func (all *stores) worst(peers []*store) *store {
 	return slices.MaxFunc(peers, func(a, b *store) int { return badness(a).compare(badness(b)) })
 }
 
-// shared says how much of its location a store has in common with the peers, except for one peer and lost stores. A common zone counts more
-// than any number of common racks.
+// shared says how much of its location a store has in common with the peers, except for one peer
+// and lost stores. A common zone counts more than any number of common racks.
 func shared(s, except *store, peers []*store) (total int) {
 	if len(s.location) == 0 {
 		return 0

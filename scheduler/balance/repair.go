@@ -1,4 +1,5 @@
-// Repairs: replicas that must leave although their store is not lost, and operators that can't succeed.
+// Repairs: replicas that must leave although their store is not lost, and operators that can't
+// succeed.
 
 package balance
 
@@ -11,8 +12,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// failureMemory is how long a failure has consequences. A store on which a learner has failed gets no replicas for that time, so that
-// another store is chosen.
+// failureMemory is how long a failure has consequences. A store on which a learner has failed gets
+// no replicas for that time, so that another store is chosen.
 const failureMemory = time.Minute
 
 // timeout is an operator whose first step has taken too long.
@@ -21,14 +22,15 @@ type timeout struct {
 	at   int64
 }
 
-// doubt is a peer that has not responded to one leader for DownAfter. Perhaps only the link between their stores is broken.
+// doubt is a peer that has not responded to one leader for DownAfter. Perhaps only the link between
+// their stores is broken.
 type doubt struct {
 	leader uint64
 	at     int64
 }
 
-// isFailing reports whether a step can't rely on a store: it is silent, stuck or removed. Silence counts only from the
-// start of this balancer.
+// isFailing reports whether a step can't rely on a store: it is silent, stuck or removed. Silence
+// counts only from the start of this balancer.
 func (b *Balancer) isFailing(c *cluster.Cluster, storeID uint64, now int64) bool {
 	info, _ := c.Store(storeID) // an unknown store has been silent since the start
 	return b.silence(&info, now) >= disconnectedAfter || info.Stats.IsStuck() || info.Store.State == cluster.Tombstone
@@ -42,7 +44,8 @@ func downFor(r *cluster.RegionInfo, p region.Peer, now int64) time.Duration {
 	return time.Duration(now-r.DownSince) * time.Millisecond
 }
 
-// isHopeless reports whether a region's replica on a store, which may not exist yet, won't get the data or a vote soon.
+// isHopeless reports whether a region's replica on a store, which may not exist yet, won't get the
+// data or a vote soon.
 func (b *Balancer) isHopeless(c *cluster.Cluster, r *cluster.RegionInfo, storeID uint64, now int64) bool {
 	info, _ := c.Store(storeID)
 	peer, _ := r.Region.PeerOn(storeID)
@@ -60,7 +63,8 @@ func (b *Balancer) hasEnded(c *cluster.Cluster, o *Operator, now int64) bool {
 		b.timeouts[o.RegionID] = timeout{o.Steps[0], now}
 	}
 	return o.isVoid(&r, now) || o.hasLostTarget(c) || slices.ContainsFunc(o.Steps, func(s Step) bool {
-		return s.Kind == Promote && b.isHopeless(c, &r, s.Store, now) || s.Kind == TransferLeader && b.isFailing(c, s.Store, now)
+		return s.Kind == Promote && b.isHopeless(c, &r, s.Store, now) ||
+			s.Kind == TransferLeader && b.isFailing(c, s.Store, now)
 	})
 }
 
@@ -71,10 +75,12 @@ func (b *Balancer) forgetFailures(now int64) {
 	maps.DeleteFunc(b.avoided, func(_ uint64, at int64) bool { return at <= before })
 }
 
-// repair returns the operator for a region with a replica that must leave, or nil. That replica is treated as if its store were lost.
+// repair returns the operator for a region with a replica that must leave, or nil. That replica is
+// treated as if its store were lost.
 func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, settled bool, now int64) *Operator {
 	for _, p := range r.Region.Peers {
-		s, reason := all.get(p.StoreID), b.whyLeave(c, all, r, p, now)
+		s := all.get(p.StoreID)
+		reason := b.whyLeave(c, all, r, p, now)
 		if reason == "" || s.lost || r.Term == 0 || !all.get(r.Leader.StoreID).responds {
 			continue
 		}
@@ -91,9 +97,11 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 			return o
 		case s.accepts && !all.hasSpare(r) && len(r.Learners) == 0 && b.isSafe(c, r, Step{Remove, s.id}, now):
 			if b.failsSecondLeader(r, p) || isRetired(c, p) {
-				return all.operator(r, reason, s, nil) // an exception to B4: the new replica can only be on the same store
+				// An exception to B4: the new replica can only be on the same store.
+				return all.operator(r, reason, s, nil)
 			}
-			// If only a link is broken, the replica is good, and the region needs it as soon as this leader fails.
+			// If only a link is broken, the replica is good, and the region needs it as soon as
+			// this leader fails.
 			if others := all.successors(r); len(others) > 0 {
 				b.doubts[p.ID] = doubt{r.Leader.StoreID, now}
 				return transfer(r, "try a replica that doesn't respond with another leader", others[0])
@@ -103,7 +111,8 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 	return nil
 }
 
-// failsSecondLeader reports whether a peer that an earlier leader has given up doesn't respond to the present one either.
+// failsSecondLeader reports whether a peer that an earlier leader has given up doesn't respond to
+// the present one either.
 func (b *Balancer) failsSecondLeader(r *cluster.RegionInfo, p region.Peer) bool {
 	d, doubted := b.doubts[p.ID]
 	return doubted && d.leader != r.Leader.StoreID && slices.Contains(r.Down, p.ID)

@@ -1,5 +1,5 @@
-// Scattering: the regions of a group, such as a table, are spread evenly over the stores. Then all stores share the work on that
-// table, although it may be a small part of their data.
+// Scattering: the regions of a group, such as a table, are spread evenly over the stores. Then all
+// stores share the work on that table, although it may be a small part of their data.
 
 package balance
 
@@ -9,13 +9,16 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// scatterReason is the operator name that TiKV's clients expect. They wait as long as a region has such an operator.
+// scatterReason is the operator name that TiKV's clients expect. They wait as long as a region has
+// such an operator.
 const scatterReason = "scatter-region"
 
-// Scatter adds regions to the group and spreads them over the stores. It returns the new operators, and the regions that can't be
-// scattered at present: they have no leader, lack replicas, or are changing, or their target store has reached its limit of
-// incoming replicas.
-func (b *Balancer) Scatter(c *cluster.Cluster, group string, ids []uint64, now int64) (started []Operator, left []uint64) {
+// Scatter adds regions to the group and spreads them over the stores. It returns the new operators,
+// and the regions that can't be scattered at present: they have no leader, lack replicas, or are
+// changing, or their target store has reached its limit of incoming replicas.
+func (b *Balancer) Scatter(
+	c *cluster.Cluster, group string, ids []uint64, now int64,
+) (started []Operator, left []uint64) {
 	if b.groups[group] == nil {
 		b.groups[group] = map[uint64]bool{}
 	}
@@ -48,10 +51,11 @@ func (b *Balancer) Scatter(c *cluster.Cluster, group string, ids []uint64, now i
 	return started, left
 }
 
-// scatter returns the steps that move a region away from stores that have many regions of its group. It returns false if that is impossible at
-// present.
+// scatter returns the steps that move a region away from stores that have many regions of its
+// group. It returns false if that is impossible at present.
 func (all *stores) scatter(r *cluster.RegionInfo, g *groupLoad) (steps []Step, ok bool) {
-	peers, leader := all.peersOf(r), all.get(r.Leader.StoreID)
+	peers := all.peersOf(r)
+	leader := all.get(r.Leader.StoreID)
 	if r.Term == 0 || !leader.responds || len(r.Learners) > 0 || len(peers) > all.replicas || all.lacksReplica(peers) {
 		return nil, false
 	}
@@ -59,7 +63,8 @@ func (all *stores) scatter(r *cluster.RegionInfo, g *groupLoad) (steps []Step, o
 	for i, from := range peers {
 		var to *store
 		for _, s := range all.accepting {
-			_, has := r.Region.PeerOn(s.id) // also true for a store that an earlier move leaves: its replica is removed at the end
+			// also true for a store that an earlier move leaves: its replica is removed at the end
+			_, has := r.Region.PeerOn(s.id)
 			if !has && !slices.Contains(peers, s) && shared(s, from, peers) <= shared(from, from, peers) &&
 				(to == nil || g.replicas[s.id] < g.replicas[to.id]) {
 				to = s
@@ -72,7 +77,8 @@ func (all *stores) scatter(r *cluster.RegionInfo, g *groupLoad) (steps []Step, o
 			return nil, false
 		}
 		peers[i] = to
-		steps, removals = append(steps, Step{AddLearner, to.id}, Step{Promote, to.id}), append(removals, Step{Remove, from.id})
+		steps = append(steps, Step{AddLearner, to.id}, Step{Promote, to.id})
+		removals = append(removals, Step{Remove, from.id})
 	}
 	g.leaders[leader.id]--
 	defer func() { g.leaders[leader.id]++ }()

@@ -44,7 +44,8 @@ func TestScatteredRegionsAreOnAllStores(t *testing.T) {
 
 func TestScatteredRegionKeepsItsNumberOfReplicas(t *testing.T) {
 	s := balancetest.New(test{t}, 1, balance.Options{}, "", "", "", "", "")
-	// Stores 1, 2 and 3 have 2, 4 and 6 regions of the group. So each of them is a better place for the replica on the next one.
+	// Stores 1, 2 and 3 have 2, 4 and 6 regions of the group. So each of them is a better place for
+	// the replica on the next one.
 	var ids []uint64
 	for i, stores := range [][]uint64{{1, 2, 3}, {1, 2, 3}, {2, 3, 5}, {2, 3, 5}, {3, 5}, {3, 5}} {
 		r := region.Region{ID: s.NewID(), Epoch: region.Epoch{ConfVer: 1, Version: 1}}

@@ -1,4 +1,5 @@
-// Leader policies, hot regions and merges. Settle fails if one scheduler keeps undoing the work of another.
+// Leader policies, hot regions and merges. Settle fails if one scheduler keeps undoing the work of
+// another.
 
 package balance_test
 
@@ -185,7 +186,10 @@ func TestSmallRegionsThatDoNotMerge(t *testing.T) {
 		"hot":            func(r *cluster.RegionInfo) { r.Flow = reads },
 		"many keys":      func(r *cluster.RegionInfo) { r.ApproximateKeys = 200_000 },
 		"a peer is down": func(r *cluster.RegionInfo) { r.Down = []uint64{r.Region.Peers[0].ID} },
-		"just split":     func(r *cluster.RegionInfo) { r.Region.Range.Start, r.Region.Epoch.Version = []byte("0"), 2 },
+		"just split": func(r *cluster.RegionInfo) {
+			r.Region.Range.Start = []byte("0")
+			r.Region.Epoch.Version = 2
+		},
 	} {
 		s := settled(t, 1, balance.Options{MaxMergeMiB: 20, SplitMergeInterval: 5 * time.Minute}, "", "", "")
 		s.Pass(5 * time.Minute)
@@ -211,7 +215,8 @@ func TestMergeEndsWhenItsTargetChanges(t *testing.T) {
 
 func TestAllSchedulersTogetherComeToRest(t *testing.T) {
 	for seed := range uint64(40) {
-		s := settled(t, seed, balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}, "a", "a", "b", "b", "c", "c", "d")
+		s := settled(t, seed, balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}, "a", "a",
+			"b", "b", "c", "c", "d")
 		rate := func() cluster.Rate { return cluster.Rate{Keys: s.Random.Uint64N(2) * s.Random.Uint64N(9000)} }
 		for _, r := range s.Regions() {
 			if s.Random.IntN(3) == 0 {
@@ -228,7 +233,9 @@ func TestAllSchedulersTogetherComeToRest(t *testing.T) {
 }
 
 func TestMergesContinueWhileThePatrolIsElsewhere(t *testing.T) {
-	s := simulation{balancetest.New(test{t}, 1, balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}, "", "", "")}
+	s := simulation{
+		balancetest.New(test{t}, 1, balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}, "", "", ""),
+	}
 	s.AddRegions(3000, 3) // three patrols
 	s.shrink(s.Regions()[:100]...)
 	for range 6 {

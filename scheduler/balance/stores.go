@@ -10,7 +10,8 @@ import (
 )
 
 const (
-	// replicaCost is added to the size of each replica. An empty one also takes memory and heartbeats.
+	// replicaCost is added to the size of each replica. An empty one also takes memory and
+	// heartbeats.
 	replicaCost = 1 << 20
 	// unknownCapacity is the assumed capacity, in bytes, of a store that reports none.
 	unknownCapacity = 1 << 40
@@ -74,7 +75,8 @@ func (b *Balancer) survey(c *cluster.Cluster, now int64) *stores {
 		all.hasPolicy = all.hasPolicy || s.policy != cluster.BalanceLeaders
 		all.byID[s.id] = s
 		s.outOfSpace = s.responds && info.Stats.IsOutOfSpace()
-		if s.accepts = isUp && s.responds && !info.Stats.IsLowOnSpace() && !info.Stats.Busy && b.avoided[s.id] == 0; s.accepts {
+		s.accepts = isUp && s.responds && !info.Stats.IsLowOnSpace() && !info.Stats.Busy && b.avoided[s.id] == 0
+		if s.accepts {
 			all.accepting = append(all.accepting, s)
 		}
 	}
@@ -110,7 +112,8 @@ func (all *stores) peersOf(r *cluster.RegionInfo) []*store {
 	return peers
 }
 
-// isHealthy reports whether a region has the right number of replicas, and all are voters that respond and have the data.
+// isHealthy reports whether a region has the right number of replicas, and all are voters that
+// respond and have the data.
 func (all *stores) isHealthy(r *cluster.RegionInfo) bool {
 	for _, p := range r.Region.Peers {
 		if !all.isHealthyVoter(r, p) {
@@ -121,7 +124,8 @@ func (all *stores) isHealthy(r *cluster.RegionInfo) bool {
 	return n == all.replicas || n < all.replicas && !all.lacksReplica(all.peersOf(r))
 }
 
-// get returns a store. A store that is not a member, as after the scheduler has lost its data, keeps its replicas.
+// get returns a store. A store that is not a member, as after the scheduler has lost its data,
+// keeps its replicas.
 func (all *stores) get(id uint64) *store {
 	s := all.byID[id]
 	if s == nil {
@@ -131,10 +135,11 @@ func (all *stores) get(id uint64) *store {
 	return s
 }
 
-// fullestFirst sorts regions by the load of the fullest store that has a replica. If they are checked in this order, no store gives away more
-// than its share.
+// fullestFirst sorts regions by the load of the fullest store that has a replica. If they are
+// checked in this order, no store gives away more than its share.
 func (all *stores) fullestFirst(regions []cluster.RegionInfo) []*cluster.RegionInfo {
-	order, loads := make([]int, len(regions)), make([]float64, len(regions))
+	order := make([]int, len(regions))
+	loads := make([]float64, len(regions))
 	for i := range regions {
 		order[i] = i
 		for _, p := range regions[i].Region.Peers {
@@ -151,7 +156,8 @@ func (all *stores) fullestFirst(regions []cluster.RegionInfo) []*cluster.RegionI
 
 // plan changes the load of the stores as the steps will.
 func (all *stores) plan(r *cluster.RegionInfo, steps []Step) {
-	leader, heat := all.get(r.Leader.StoreID), all.heat[r.Region.ID]
+	leader := all.get(r.Leader.StoreID)
+	heat := all.heat[r.Region.ID]
 	for _, step := range steps {
 		if step.Kind == AddLearner || step.Kind == Remove {
 			all.candidates = nil

@@ -8,11 +8,13 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// isWasteful reports whether an operator that check returned should not start, for one of two reasons:
+// isWasteful reports whether an operator that check returned should not start, for one of two
+// reasons:
 //
-//   - Its replica would soon move on to a better store, which is at its limit of incoming replicas now. A repair waits for a
-//     better location, but not for an emptier disk.
-//   - It only evens out bytes or leaders, at the cost of something more important: even heat, or a leader policy.
+//   - Its replica would soon move on to a better store, which is at its limit of incoming replicas
+//     now. A repair waits for a better location, but not for an emptier disk.
+//   - It only evens out bytes or leaders, at the cost of something more important: even heat, or a
+//     leader policy.
 func (all *stores) isWasteful(r *cluster.RegionInfo, o *Operator) bool {
 	var byKind [Merge + 1]*store
 	for _, step := range o.Steps {
@@ -20,16 +22,22 @@ func (all *stores) isWasteful(r *cluster.RegionInfo, o *Operator) bool {
 			byKind[step.Kind] = all.get(step.Store)
 		}
 	}
-	from, to, next := byKind[Remove], byKind[AddLearner], byKind[TransferLeader]
-	leader, peers, heat := all.get(r.Leader.StoreID), all.peersOf(r), all.heat[r.Region.ID]
-	misplacesLeader := next != nil && (next.policy < leader.policy || overheats(leader.heat.Read, next.heat.Read, heat.Read))
+	from := byKind[Remove]
+	to := byKind[AddLearner]
+	next := byKind[TransferLeader]
+	leader := all.get(r.Leader.StoreID)
+	peers := all.peersOf(r)
+	heat := all.heat[r.Region.ID]
+	misplacesLeader := next != nil &&
+		(next.policy < leader.policy || overheats(leader.heat.Read, next.heat.Read, heat.Read))
 	if to == nil {
 		return from == nil && misplacesLeader
 	}
 	crowding := shared(to, from, peers)
 	repairs := from == nil || from.lost || crowding < shared(from, from, peers)
 	for _, s := range all.saturated {
-		if c := shared(s, from, peers); !slices.Contains(peers, s) && (c < crowding || c == crowding && !repairs && staysFuller(to, s, 0)) {
+		c := shared(s, from, peers)
+		if !slices.Contains(peers, s) && (c < crowding || c == crowding && !repairs && staysFuller(to, s, 0)) {
 			return true
 		}
 	}

@@ -12,8 +12,8 @@ import (
 // regionsAtOnce is how many regions one call of AllRegions asks for.
 const regionsAtOnce = 1024
 
-// AllRegions returns the regions that the scheduler knows, in key order. They are read in pages, so they may overlap if they change
-// meanwhile.
+// AllRegions returns the regions that the scheduler knows, in key order. They are read in pages, so
+// they may overlap if they change meanwhile.
 func (c *Client) AllRegions(ctx context.Context) (all []RegionInfo, err error) {
 	for keys := (region.Range{}); ; {
 		page, err := c.ScanRegions(ctx, keys, regionsAtOnce)
@@ -26,7 +26,8 @@ func (c *Client) AllRegions(ctx context.Context) (all []RegionInfo, err error) {
 	}
 }
 
-// ScatterRegions starts to spread regions evenly over the stores. It returns an error if it can't move any of them at present.
+// ScatterRegions starts to spread regions evenly over the stores. It returns an error if it can't
+// move any of them at present.
 func (c *Client) ScatterRegions(ctx context.Context, ids []uint64) error {
 	return c.call(ctx, "scatter regions", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		res, err := pd.ScatterRegion(ctx, &pdpb.ScatterRegionRequest{Header: h, RegionsId: ids})

@@ -83,9 +83,9 @@ func (c *Client) IsBootstrapped(ctx context.Context) (yes bool, err error) {
 	return yes, err
 }
 
-// Bootstrap creates the cluster with a store and a region that covers all keys. It returns false if the cluster exists
-// already: another store, or an earlier attempt whose response was lost, has created it. Then look up the region and join
-// with PutStore.
+// Bootstrap creates the cluster with a store and a region that covers all keys. It returns false if
+// the cluster exists already: another store, or an earlier attempt whose response was lost, has
+// created it. Then look up the region and join with PutStore.
 func (c *Client) Bootstrap(ctx context.Context, s Store, first region.Region) (created bool, err error) {
 	err = c.call(ctx, "bootstrap the cluster", func(ctx context.Context, pd pdpb.PDClient,
 		h *pdpb.RequestHeader) error {
@@ -100,18 +100,21 @@ func (c *Client) Bootstrap(ctx context.Context, s Store, first region.Region) (c
 	return created && err == nil, err
 }
 
-// PutStore adds a store or updates its address. Errors: ErrNotBootstrapped, ErrTombstone, ErrInvalid.
+// PutStore adds a store or updates its address. Errors: ErrNotBootstrapped, ErrTombstone,
+// ErrInvalid.
 func (c *Client) PutStore(ctx context.Context, s Store) error {
 	return c.putStore(ctx, "register", s)
 }
 
-// RemoveStore removes a store permanently: it can't join again, and another store may have its address. Errors:
-// ErrNotBootstrapped, ErrUnknownStore; ErrInvalid while a region has a replica on the store.
+// RemoveStore removes a store permanently: it can't join again, and another store may have its
+// address. Errors: ErrNotBootstrapped, ErrUnknownStore; ErrInvalid while a region has a replica on
+// the store.
 func (c *Client) RemoveStore(ctx context.Context, id uint64) error {
 	return c.putStore(ctx, "remove", Store{ID: id, State: Tombstone})
 }
 
-// DrainStore moves all replicas away from a store, in the background. Errors: ErrNotBootstrapped, ErrUnknownStore, ErrTombstone.
+// DrainStore moves all replicas away from a store, in the background. Errors: ErrNotBootstrapped,
+// ErrUnknownStore, ErrTombstone.
 func (c *Client) DrainStore(ctx context.Context, id uint64) error {
 	return c.putStore(ctx, "drain", Store{ID: id, State: Offline})
 }
@@ -124,11 +127,12 @@ func (c *Client) putStore(ctx context.Context, verb string, s Store) error {
 		})
 }
 
-// StoreHeartbeat reports the statistics of a store, and returns the problems of that store which only the scheduler sees. Errors:
-// ErrNotBootstrapped, ErrUnknownStore, ErrTombstone.
+// StoreHeartbeat reports the statistics of a store, and returns the problems of that store which
+// only the scheduler sees. Errors: ErrNotBootstrapped, ErrUnknownStore, ErrTombstone.
 func (c *Client) StoreHeartbeat(ctx context.Context, stats StoreStats) (health Health, err error) {
 	report, _ := json.Marshal(stats.StoreReport) // it has only strings and numbers
-	err = c.call(metadata.AppendToOutgoingContext(ctx, cluster.HealthKey, string(report)), fmt.Sprintf("report on store %d", stats.StoreID),
+	err = c.call(metadata.AppendToOutgoingContext(ctx, cluster.HealthKey, string(report)),
+		fmt.Sprintf("report on store %d", stats.StoreID),
 		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 			var trailer metadata.MD
 			res, err := pd.StoreHeartbeat(ctx, &pdpb.StoreHeartbeatRequest{Header: h, Stats: &pdpb.StoreStats{
@@ -172,8 +176,8 @@ func (c *Client) stores(ctx context.Context, noTombstones bool) (stores []StoreI
 	return stores, err
 }
 
-// Region returns the region that contains key, and false if it is unknown, as after a restart of the scheduler: retry
-// later. Error: ErrNotBootstrapped.
+// Region returns the region that contains key, and false if it is unknown, as after a restart of
+// the scheduler: retry later. Error: ErrNotBootstrapped.
 func (c *Client) Region(ctx context.Context, key []byte) (RegionInfo, bool, error) {
 	return c.lookup(ctx, fmt.Sprintf("look up the region of key %s", quoteKey(key)),
 		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) (*pdpb.GetRegionResponse, error) {
@@ -181,7 +185,8 @@ func (c *Client) Region(ctx context.Context, key []byte) (RegionInfo, bool, erro
 		})
 }
 
-// PrevRegion returns the region before the one that contains key. It returns false at the start of the key space, too.
+// PrevRegion returns the region before the one that contains key. It returns false at the start of
+// the key space, too.
 func (c *Client) PrevRegion(ctx context.Context, key []byte) (RegionInfo, bool, error) {
 	return c.lookup(ctx, fmt.Sprintf("look up the region before that of key %s", quoteKey(key)),
 		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) (*pdpb.GetRegionResponse, error) {
@@ -220,8 +225,8 @@ func toRegionInfo(r *metapb.Region, leader *metapb.Peer) RegionInfo {
 	return info
 }
 
-// ScanRegions returns the regions that overlap keys, in key order, at most limit. If limit is not positive, the scheduler
-// chooses.
+// ScanRegions returns the regions that overlap keys, in key order, at most limit. If limit is not
+// positive, the scheduler chooses.
 func (c *Client) ScanRegions(ctx context.Context, keys region.Range, limit int) (infos []RegionInfo, err error) {
 	err = c.call(ctx, fmt.Sprintf("list the regions of %v", keys),
 		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
@@ -237,8 +242,9 @@ func (c *Client) ScanRegions(ctx context.Context, keys region.Range, limit int) 
 	return infos, err
 }
 
-// AskBatchSplit returns ids for a split of a region into count more regions. r is the region as its leader knows it. Errors:
-// ErrNotBootstrapped; ErrInvalid; others if the scheduler knows a newer epoch.
+// AskBatchSplit returns ids for a split of a region into count more regions. r is the region as its
+// leader knows it. Errors: ErrNotBootstrapped; ErrInvalid; others if the scheduler knows a newer
+// epoch.
 func (c *Client) AskBatchSplit(ctx context.Context, r region.Region, count int) (ids []SplitIDs, err error) {
 	err = c.call(ctx, fmt.Sprintf("get ids for a split of region %d", r.ID),
 		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
@@ -265,18 +271,21 @@ func (c *Client) ReportBatchSplit(ctx context.Context, parts []region.Region) er
 	})
 }
 
-// SplitRegions makes each key the start of a region, and returns the ids of the new regions. done is the percentage of the keys
-// that are region boundaries. It returns an error if no key is a boundary.
+// SplitRegions makes each key the start of a region, and returns the ids of the new regions. done
+// is the percentage of the keys that are region boundaries. It returns an error if no key is a
+// boundary.
 func (c *Client) SplitRegions(ctx context.Context, keys [][]byte) (created []uint64, done int, err error) {
 	err = c.call(ctx, "split regions", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		res, err := pd.SplitRegions(ctx, &pdpb.SplitRegionsRequest{Header: h, SplitKeys: keys})
-		created, done = append(created, res.GetRegionsId()...), int(res.GetFinishedPercentage())
+		created = append(created, res.GetRegionsId()...)
+		done = int(res.GetFinishedPercentage())
 		return callError(err, res.GetHeader())
 	})
 	return created, done, err
 }
 
-// SafePoint returns the safe point of garbage collection: versions that were replaced before it may be deleted.
+// SafePoint returns the safe point of garbage collection: versions that were replaced before it may
+// be deleted.
 func (c *Client) SafePoint(ctx context.Context) (at uint64, err error) {
 	err = c.call(ctx, "get the safe point", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		res, err := pd.GetGCSafePoint(ctx, &pdpb.GetGCSafePointRequest{Header: h})
@@ -286,18 +295,22 @@ func (c *Client) SafePoint(ctx context.Context) (at uint64, err error) {
 	return at, err
 }
 
-// AdvanceSafePoint advances the safe point. All locks of transactions that began at or below it must have been resolved, and no service may
-// hold it back: see HoldSafePoint.
+// AdvanceSafePoint advances the safe point. All locks of transactions that began at or below it
+// must have been resolved, and no service may hold it back: see HoldSafePoint.
 func (c *Client) AdvanceSafePoint(ctx context.Context, to uint64) error {
-	return c.call(ctx, "advance the safe point", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
-		res, err := pd.UpdateGCSafePoint(ctx, &pdpb.UpdateGCSafePointRequest{Header: h, SafePoint: to})
-		return callError(err, res.GetHeader())
-	})
+	return c.call(ctx, "advance the safe point",
+		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
+			res, err := pd.UpdateGCSafePoint(ctx, &pdpb.UpdateGCSafePointRequest{Header: h, SafePoint: to})
+			return callError(err, res.GetHeader())
+		})
 }
 
-// HoldSafePoint holds the safe point back for a service that reads at timestamps from at on, for some seconds. It returns the earliest
-// timestamp at which any service reads. If that is above at, versions that the service needs may be deleted already.
-func (c *Client) HoldSafePoint(ctx context.Context, service string, at uint64, seconds int64) (least uint64, err error) {
+// HoldSafePoint holds the safe point back for a service that reads at timestamps from at on, for
+// some seconds. It returns the earliest timestamp at which any service reads. If that is above at,
+// versions that the service needs may be deleted already.
+func (c *Client) HoldSafePoint(
+	ctx context.Context, service string, at uint64, seconds int64,
+) (least uint64, err error) {
 	err = c.call(ctx, "hold the safe point", func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
 		res, err := pd.UpdateServiceGCSafePoint(ctx, &pdpb.UpdateServiceGCSafePointRequest{
 			Header: h, ServiceId: []byte(service), SafePoint: at, TTL: seconds,

@@ -24,24 +24,28 @@ import (
 )
 
 const (
-	// DefaultTimeout limits a call whose context has no deadline. For Timestamp it begins when the first attempt has failed.
+	// DefaultTimeout limits a call whose context has no deadline. For Timestamp it begins when the
+	// first attempt has failed.
 	DefaultTimeout = 10 * time.Second
-	// attemptTimeout limits one attempt, so that a scheduler that hangs doesn't use up the deadline.
+	// attemptTimeout limits one attempt, so that a scheduler that hangs doesn't use up the
+	// deadline.
 	attemptTimeout = 3 * time.Second
-	// hedgeDelay is how long the search for the leader waits for one address before it also asks the next.
+	// hedgeDelay is how long the search for the leader waits for one address before it also asks
+	// the next.
 	hedgeDelay = 100 * time.Millisecond
 	// The pause between attempts doubles from minBackoff to maxBackoff.
 	minBackoff = 10 * time.Millisecond
 	maxBackoff = time.Second
-	// A scheduler that is silent for pingInterval gets a ping. The connection closes if it doesn't respond within attemptTimeout.
+	// A scheduler that is silent for pingInterval gets a ping. The connection closes if it doesn't
+	// respond within attemptTimeout.
 	pingInterval = 10 * time.Second
 )
 
 var (
 	// ErrClosed: the Client was closed.
 	ErrClosed = errors.New("scheduler client is closed")
-	// ErrOtherCluster: the scheduler doesn't belong to the Client's cluster. The address is wrong, or the scheduler has lost its
-	// data and has begun a new cluster.
+	// ErrOtherCluster: the scheduler doesn't belong to the Client's cluster. The address is wrong,
+	// or the scheduler has lost its data and has begun a new cluster.
 	ErrOtherCluster = errors.New("the scheduler belongs to another cluster")
 )
 
@@ -68,7 +72,8 @@ type Client struct {
 	clusterID uint64   // 0: unknown yet
 }
 
-// New returns a Client. The first call connects it. It is an error to pass no address or an invalid one.
+// New returns a Client. The first call connects it. It is an error to pass no address or an invalid
+// one.
 func New(opts Options) (*Client, error) {
 	if len(opts.Addrs) == 0 {
 		return nil, errors.New("no scheduler address: use one such as 127.0.0.1:2379")
@@ -159,7 +164,8 @@ func (c *Client) tryOnce(ctx context.Context, try attempt) error {
 	return err
 }
 
-// leaderClient returns a client of the leader, and its address. It looks for the leader if it is unknown.
+// leaderClient returns a client of the leader, and its address. It looks for the leader if it is
+// unknown.
 func (c *Client) leaderClient(ctx context.Context) (pdpb.PDClient, *pdpb.RequestHeader, string, error) {
 	c.mu.Lock()
 	leader, id := c.leader, c.clusterID
@@ -179,8 +185,9 @@ func (c *Client) leaderClient(ctx context.Context) (pdpb.PDClient, *pdpb.Request
 	return pdpb.NewPDClient(conn), &pdpb.RequestHeader{ClusterId: id}, leader, nil
 }
 
-// discover asks the known addresses for the members and the leader, until one responds. It asks the next one when an address has
-// failed or has been silent for hedgeDelay. The address that has responded is the first next time.
+// discover asks the known addresses for the members and the leader, until one responds. It asks the
+// next one when an address has failed or has been silent for hedgeDelay. The address that has
+// responded is the first next time.
 func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error) {
 	c.mu.Lock()
 	addrs := slices.Clone(c.addrs)
@@ -213,7 +220,8 @@ func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error)
 			if a.err == nil {
 				return a.res, nil
 			}
-			// Another cluster may have taken the address of a former member. That is final only if nothing else has responded.
+			// Another cluster may have taken the address of a former member. That is final only if
+			// nothing else has responded.
 			if failed++; !errors.Is(last, ErrOtherCluster) {
 				last = moreTelling(last, a.err)
 			}
@@ -236,7 +244,8 @@ func (c *Client) membersAt(ctx context.Context, addr string) (*pdpb.GetMembersRe
 		return nil, err
 	}
 	if len(res.GetLeader().GetClientUrls()) == 0 {
-		return nil, status.Errorf(codes.Unavailable, "%v: the scheduler at %s knows no leader: try again", cluster.ErrNoScheduler, addr)
+		return nil, status.Errorf(codes.Unavailable, "%v: the scheduler at %s knows no leader: try again",
+			cluster.ErrNoScheduler, addr)
 	}
 	return res, nil
 }
@@ -279,11 +288,18 @@ func (c *Client) connect(addr string) (*grpc.ClientConn, error) {
 	opts := append([]grpc.DialOption{
 		// Without fixed windows, gRPC answers each timestamp with a ping to measure the bandwidth.
 		grpc.WithStaticStreamWindowSize(1 << 20), grpc.WithStaticConnWindowSize(1 << 20),
-		// Only pings end a stream of heartbeats to a scheduler that hangs or is cut off, because heartbeats need no response.
+		// Only pings end a stream of heartbeats to a scheduler that hangs or is cut off, because
+		// heartbeats need no response.
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval, Timeout: attemptTimeout}),
-		// By default gRPC waits up to two minutes between two attempts to connect. The pauses of this package suffice.
+		// By default gRPC waits up to two minutes between two attempts to connect. The pauses of
+		// this package suffice.
 		grpc.WithConnectParams(grpc.ConnectParams{
-			Backoff:           backoff.Config{BaseDelay: minBackoff, Multiplier: 1.6, Jitter: 0.2, MaxDelay: maxBackoff},
+			Backoff: backoff.Config{
+				BaseDelay:  minBackoff,
+				Multiplier: 1.6,
+				Jitter:     0.2,
+				MaxDelay:   maxBackoff,
+			},
 			MinConnectTimeout: attemptTimeout,
 		}),
 	}, c.opts.DialOptions...)

@@ -120,7 +120,9 @@ func TestAnotherClusterAtOneAddressIsSkipped(t *testing.T) {
 	ours, err := n.client(t, addr).Members(t.Context())
 	require.NoError(t, err)
 	c, err := client.New(client.Options{
-		Addrs: []string{"former:2379", addr}, ClusterID: ours.ClusterID, DialOptions: []grpc.DialOption{grpc.WithContextDialer(n.dial)},
+		Addrs:       []string{"former:2379", addr},
+		ClusterID:   ours.ClusterID,
+		DialOptions: []grpc.DialOption{grpc.WithContextDialer(n.dial)},
 	})
 	require.NoError(t, err)
 	defer c.Close()
@@ -178,9 +180,11 @@ func TestRegionHeartbeatsUpdateLookups(t *testing.T) {
 	hb := c.Heartbeats(nil, nil)
 	defer hb.Close()
 	left, right := firstRegion(), firstRegion()
-	left.Range.End, right.Range.Start = []byte("m"), []byte("m")
+	left.Range.End = []byte("m")
+	right.Range.Start = []byte("m")
 	left.Epoch.Version, right.Epoch.Version = 2, 2
-	right.ID, right.Peers = 4, []region.Peer{{ID: 5, StoreID: 1}}
+	right.ID = 4
+	right.Peers = []region.Peer{{ID: 5, StoreID: 1}}
 	for _, r := range []region.Region{left, right} {
 		require.NoError(t, hb.Send(ctx, client.RegionInfo{Region: r, Leader: r.Peers[0]}))
 	}

@@ -1,8 +1,8 @@
-// Package client calls the scheduler: for timestamps and ids, to find stores and the regions of keys, and to report
-// heartbeats.
+// Package client calls the scheduler: for timestamps and ids, to find stores and the regions of
+// keys, and to report heartbeats.
 //
-// A Client starts with a few addresses. It asks them for the leader, sends its calls there, and looks for the leader
-// again when a call fails:
+// A Client starts with a few addresses. It asks them for the leader, sends its calls there, and
+// looks for the leader again when a call fails:
 //
 //	call ──► leader known? ──no──► GetMembers at each address ──► leader
 //	             │ yes                                              │
@@ -12,11 +12,12 @@
 //	             ▼
 //	         response, or a permanent error
 //
-// It also asks for the members every few seconds, so all schedulers can be replaced while it runs. While an attempt takes long,
-// it asks twice a second, and leaves a leader that hangs as soon as the others have elected a new one.
+// It also asks for the members every few seconds, so all schedulers can be replaced while it runs.
+// While an attempt takes long, it asks twice a second, and leaves a leader that hangs as soon as
+// the others have elected a new one.
 //
-// Timestamps are requested in batches: callers that wait during a request share the next one, on one stream. So their
-// rate is not limited by the round trip time.
+// Timestamps are requested in batches: callers that wait during a request share the next one, on
+// one stream. So their rate is not limited by the round trip time.
 //
 // Invariants:
 //

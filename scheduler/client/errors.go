@@ -90,7 +90,8 @@ func isTimeout(err error) bool {
 // isExplanation reports whether a scheduler has responded, and has said why it doesn't serve.
 func isExplanation(err error) bool {
 	text := err.Error()
-	return strings.Contains(text, cluster.ErrRecovering.Error()) || strings.Contains(text, cluster.ErrNoScheduler.Error())
+	return strings.Contains(text, cluster.ErrRecovering.Error()) ||
+		strings.Contains(text, cluster.ErrNoScheduler.Error())
 }
 
 // moreTelling returns the error that tells more about why a call fails, or else the later one.
@@ -105,8 +106,8 @@ func moreTelling(earlier, later error) error {
 	return later
 }
 
-// blameAfter is how long a scheduler must have been silent before an error says that it doesn't respond.
-// A call that had less time may only be the last of several that shared a deadline.
+// blameAfter is how long a scheduler must have been silent before an error says that it doesn't
+// respond. A call that had less time may only be the last of several that shared a deadline.
 const blameAfter = 500 * time.Millisecond
 
 // timeoutError returns the error of a call whose context ended before an attempt succeeded.
@@ -131,5 +132,8 @@ func (c *Client) timeoutError(what string, ctx context.Context, begun time.Time,
 	if strings.Contains(text, "tls: ") || strings.Contains(text, "server preface") {
 		advice += " If one side uses TLS, both need --ca-path, --cert-path and --key-path of the same CA"
 	}
-	return serverError{fmt.Sprintf("%s: no response from a scheduler at %s (%s): %s", what, addrs, text, advice), ctx.Err()}
+	return serverError{
+		fmt.Sprintf("%s: no response from a scheduler at %s (%s): %s", what, addrs, text, advice),
+		ctx.Err(),
+	}
 }

@@ -15,7 +15,8 @@ import (
 	"tinykv/scheduler/client"
 )
 
-// member is one of two schedulers. pd1 leads until it hangs. pd2 goes on naming it, until it is elected itself.
+// member is one of two schedulers. pd1 leads until it hangs. pd2 goes on naming it, until it is
+// elected itself.
 type member struct {
 	pdpb.UnimplementedPDServer
 	url            string
@@ -46,7 +47,10 @@ func (m member) Tso(stream pdpb.PD_TsoServer) error {
 		if m.hang(stream.Context()); err != nil || stream.Context().Err() != nil {
 			return err
 		}
-		if err := stream.Send(&pdpb.TsoResponse{Count: req.GetCount(), Timestamp: &pdpb.Timestamp{Physical: 1, Logical: 1000}}); err != nil {
+		if err := stream.Send(&pdpb.TsoResponse{
+			Count:     req.GetCount(),
+			Timestamp: &pdpb.Timestamp{Physical: 1, Logical: 1000},
+		}); err != nil {
 			return err
 		}
 	}
@@ -73,7 +77,8 @@ func TestClientLeavesAHangingScheduler(t *testing.T) {
 							err = call(ctx, c)
 							cancel()
 						}
-						assert.WithinRange(t, time.Now(), hangs.Add(election), hangs.Add(election+time.Second), "the first success")
+						assert.WithinRange(t, time.Now(), hangs.Add(election), hangs.Add(election+time.Second),
+							"the first success")
 					})
 				})
 			}

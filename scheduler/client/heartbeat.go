@@ -17,7 +17,8 @@ import (
 	"tinykv/proto/pdpb"
 )
 
-// Heartbeats is the stream of a store's region heartbeats. Its methods may be called from any goroutine.
+// Heartbeats is the stream of a store's region heartbeats. Its methods may be called from any
+// goroutine.
 type Heartbeats struct {
 	client  *Client
 	log     *slog.Logger
@@ -30,8 +31,9 @@ type Heartbeats struct {
 	done   chan struct{} // closed when the stream's receiver has ended
 }
 
-// Heartbeats returns a stream; the first Send opens it. Errors that the scheduler reports are logged to log, which may be
-// nil. execute gets the scheduler's orders, and must not block. The same order may come again.
+// Heartbeats returns a stream; the first Send opens it. Errors that the scheduler reports are
+// logged to log, which may be nil. execute gets the scheduler's orders, and must not block. The
+// same order may come again.
 func (c *Client) Heartbeats(log *slog.Logger, execute func(Order)) *Heartbeats {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
@@ -39,8 +41,9 @@ func (c *Client) Heartbeats(log *slog.Logger, execute func(Order)) *Heartbeats {
 	return &Heartbeats{client: c, log: log, execute: execute}
 }
 
-// Send sends a heartbeat. It doesn't wait for the scheduler to process it. After an error, the next Send opens a new
-// stream; no other action is needed, because heartbeats are sent every few seconds.
+// Send sends a heartbeat. It doesn't wait for the scheduler to process it. After an error, the next
+// Send opens a new stream; no other action is needed, because heartbeats are sent every few
+// seconds.
 func (h *Heartbeats) Send(ctx context.Context, report RegionInfo) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -57,7 +60,10 @@ func (h *Heartbeats) Send(ctx context.Context, report RegionInfo) error {
 	if f := report.Flow; f.Measured { // send each rate as the total of a one-second interval
 		now := uint64(time.Now().Unix())
 		req.Interval = &pdpb.TimeInterval{StartTimestamp: now - 1, EndTimestamp: now}
-		req.BytesRead, req.KeysRead, req.BytesWritten, req.KeysWritten = f.Read.Bytes, f.Read.Keys, f.Written.Bytes, f.Written.Keys
+		req.BytesRead = f.Read.Bytes
+		req.KeysRead = f.Read.Keys
+		req.BytesWritten = f.Written.Bytes
+		req.KeysWritten = f.Written.Keys
 	}
 	for _, p := range req.Region.Peers {
 		if slices.Contains(report.Learners, p.Id) {
@@ -87,7 +93,10 @@ func (h *Heartbeats) open(attempt context.Context, pd pdpb.PDClient, header *pdp
 		cancel()
 		return err
 	}
-	h.stream, h.header, h.cancel, h.done = stream, header, cancel, make(chan struct{})
+	h.stream = stream
+	h.header = header
+	h.cancel = cancel
+	h.done = make(chan struct{})
 	go h.receive(stream, h.done)
 	return nil
 }
@@ -114,7 +123,8 @@ func (h *Heartbeats) receive(
 func toOrder(res *pdpb.RegionHeartbeatResponse) (Order, bool) {
 	order := Order{RegionID: res.GetRegionId(), Epoch: regionpb.ToEpoch(res.GetRegionEpoch())}
 	if t := res.GetTransferLeader(); t != nil {
-		order.Kind, order.Peer = TransferLeader, regionpb.ToPeer(t.GetPeer())
+		order.Kind = TransferLeader
+		order.Peer = regionpb.ToPeer(t.GetPeer())
 		return order, true
 	}
 	if m := res.GetMerge(); m != nil {
@@ -122,7 +132,9 @@ func toOrder(res *pdpb.RegionHeartbeatResponse) (Order, bool) {
 		return order, true
 	}
 	if joint := res.GetChangePeerV2().GetChanges(); len(joint) == 2 {
-		order.Kind, order.Peer, order.Demote = Promote, regionpb.ToPeer(joint[0].GetPeer()), regionpb.ToPeer(joint[1].GetPeer())
+		order.Kind = Promote
+		order.Peer = regionpb.ToPeer(joint[0].GetPeer())
+		order.Demote = regionpb.ToPeer(joint[1].GetPeer())
 		return order, joint[0].GetChangeType() == eraftpb.ConfChangeType_AddNode &&
 			joint[1].GetChangeType() == eraftpb.ConfChangeType_AddLearnerNode
 	}

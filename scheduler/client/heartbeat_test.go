@@ -17,7 +17,8 @@ import (
 	"tinykv/scheduler/client"
 )
 
-// lossyConn stays open but delivers nothing while cut is true, as a connection to a machine that has lost power does.
+// lossyConn stays open but delivers nothing while cut is true, as a connection to a machine that
+// has lost power does.
 type lossyConn struct {
 	net.Conn
 	cut *atomic.Bool

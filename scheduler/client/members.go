@@ -11,12 +11,12 @@ import (
 	"tinykv/proto/pdpb"
 )
 
-// membersInterval is shorter than the five seconds that etcd demands between the start of a member and the next change. So a client
-// knows each new member before the next old one is removed.
+// membersInterval is shorter than the five seconds that etcd demands between the start of a member
+// and the next change. So a client knows each new member before the next old one is removed.
 const membersInterval = 3 * time.Second
 
-// followMembers asks the leader for the members until the Client closes. Without it, a client would ask only after its leader has
-// failed, when no address that it knows may be left.
+// followMembers asks the leader for the members until the Client closes. Without it, a client would
+// ask only after its leader has failed, when no address that it knows may be left.
 func (c *Client) followMembers() {
 	for sleep(c.ctx, membersInterval) {
 		if c.ClusterID() == 0 {
@@ -28,11 +28,13 @@ func (c *Client) followMembers() {
 	}
 }
 
-// checkInterval is how long an attempt takes before the client checks which member leads, and the time between two checks.
+// checkInterval is how long an attempt takes before the client checks which member leads, and the
+// time between two checks.
 const checkInterval = 500 * time.Millisecond
 
-// watch calls giveUp when the members name another leader, or after attemptTimeout, unless stop is called first. So an attempt at a
-// scheduler that hangs ends soon after the election, and an attempt at a slow one has its full time.
+// watch calls giveUp when the members name another leader, or after attemptTimeout, unless stop is
+// called first. So an attempt at a scheduler that hangs ends soon after the election, and an
+// attempt at a slow one has its full time.
 func (c *Client) watch(leader string, giveUp func()) (stop func()) {
 	var stopped atomic.Bool
 	deadline := time.Now().Add(attemptTimeout)
@@ -53,15 +55,17 @@ func (c *Client) replaced(leader string) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, checkInterval)
 	defer cancel()
 	res, err := c.discover(ctx)
-	if err == nil && !slices.ContainsFunc(res.GetLeader().GetClientUrls(), func(url string) bool { return hostPort(url) == leader }) {
+	if err == nil && !slices.ContainsFunc(res.GetLeader().GetClientUrls(), func(url string) bool {
+		return hostPort(url) == leader
+	}) {
 		return true
 	}
 	<-ctx.Done()
 	return false
 }
 
-// setMembers replaces the addresses of former members. Those from Options stay: they may be other names of members. The addresses
-// that remain keep their order. It needs mu.
+// setMembers replaces the addresses of former members. Those from Options stay: they may be other
+// names of members. The addresses that remain keep their order. It needs mu.
 func (c *Client) setMembers(members []*pdpb.Member) {
 	var current []string
 	for _, a := range c.opts.Addrs {

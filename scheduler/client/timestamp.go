@@ -23,8 +23,8 @@ const (
 
 // Timestamp returns a timestamp that is greater than all timestamps received before this call.
 func (c *Client) Timestamp(ctx context.Context) (Timestamp, error) {
-	// The first attempt derives no context, because that would cost several times as much as the timestamp. attemptTimeout bounds
-	// each batch.
+	// The first attempt derives no context, because that would cost several times as much as the
+	// timestamp. attemptTimeout bounds each batch.
 	begun := time.Now()
 	ts, err := c.timestamps.get(ctx)
 	if err == nil {
@@ -53,8 +53,8 @@ func (c *Client) Timestamp(ctx context.Context) (Timestamp, error) {
 	return ts, nil
 }
 
-// batcher collects requests. One goroutine owns the stream: while it waits for a response, callers queue, and all of them
-// share the next request.
+// batcher collects requests. One goroutine owns the stream: while it waits for a response, callers
+// queue, and all of them share the next request.
 type batcher struct {
 	client   *Client
 	requests chan timestampRequest
@@ -128,7 +128,8 @@ func (b *batcher) run() {
 	}
 }
 
-// nextBatch waits for a request and returns it with all other queued ones. It returns none after the Client was closed.
+// nextBatch waits for a request and returns it with all other queued ones. It returns none after
+// the Client was closed.
 func (b *batcher) nextBatch() []timestampRequest {
 	var batch []timestampRequest
 	for {
@@ -201,7 +202,10 @@ func (s *tsoStream) open(c *Client) error {
 		cancel()
 		return streamError(err)
 	}
-	s.tso, s.header, s.leader, s.cancel = tso, header, leader, cancel
+	s.tso = tso
+	s.header = header
+	s.leader = leader
+	s.cancel = cancel
 	return nil
 }
 

@@ -16,8 +16,8 @@ type Meta struct {
 	Stores       []Store // ascending by id
 }
 
-// Change is a decision that must become durable. The caller does, in this order: IDs.Skip(LastID); save Regions if there
-// are any; save Meta; Commit.
+// Change is a decision that must become durable. The caller does, in this order: IDs.Skip(LastID);
+// save Regions if there are any; save Meta; Commit.
 type Change struct {
 	Meta    Meta
 	Regions []region.Region // the first region of a cluster; otherwise empty
@@ -32,8 +32,9 @@ type Cluster struct {
 	hot     map[uint64]recentHeat // by region; only regions with recent heat
 }
 
-// New restores the cluster from saved state. Saved regions that contradict each other are resolved like heartbeats; later
-// heartbeats correct the rest. Error: ErrInvalid if meta can't have been saved by this program.
+// New restores the cluster from saved state. Saved regions that contradict each other are resolved
+// like heartbeats; later heartbeats correct the rest. Error: ErrInvalid if meta can't have been
+// saved by this program.
 func New(meta Meta, saved []region.Region) (*Cluster, error) {
 	if meta.ClusterID == 0 {
 		return nil, fmt.Errorf("%w: cluster id 0", ErrInvalid)
@@ -65,9 +66,9 @@ func (c *Cluster) ID() uint64 { return c.meta.ClusterID }
 // Bootstrapped reports whether the cluster has its first store and region.
 func (c *Cluster) Bootstrapped() bool { return c.meta.Bootstrapped }
 
-// Bootstrap creates the cluster with its first store and its first region, which covers all keys and has a peer on that
-// store. The other peers may be on stores that join later: all of them propose the same region, and the first one
-// succeeds. Errors: ErrBootstrapped, ErrInvalid.
+// Bootstrap creates the cluster with its first store and its first region, which covers all keys
+// and has a peer on that store. The other peers may be on stores that join later: all of them
+// propose the same region, and the first one succeeds. Errors: ErrBootstrapped, ErrInvalid.
 func (c *Cluster) Bootstrap(s Store, first region.Region) (Change, error) {
 	if c.meta.Bootstrapped {
 		return Change{}, ErrBootstrapped
@@ -93,7 +94,8 @@ func (c *Cluster) Bootstrap(s Store, first region.Region) (Change, error) {
 	return Change{Meta: meta, Regions: []region.Region{first}, LastID: last}, nil
 }
 
-// Commit applies a durable change. No other change may be decided between a decision and its Commit.
+// Commit applies a durable change. No other change may be decided between a decision and its
+// Commit.
 func (c *Cluster) Commit(change Change) {
 	c.meta = change.Meta
 	for _, s := range change.Meta.Stores {

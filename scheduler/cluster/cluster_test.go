@@ -108,7 +108,8 @@ func TestPutStore(t *testing.T) {
 	assert.ErrorIs(t, err, cluster.ErrUnknownStore, "an unknown store")
 	assert.ErrorContains(t, err, "invalid store ID")
 	assert.ErrorContains(t, err, "not found")
-	assert.ErrorIs(t, c.StoreHeartbeat(cluster.StoreStats{StoreID: 9}, 1), cluster.ErrUnknownStore, "an unknown store's report")
+	assert.ErrorIs(t, c.StoreHeartbeat(cluster.StoreStats{StoreID: 9}, 1), cluster.ErrUnknownStore,
+		"an unknown store's report")
 }
 
 func TestTombstoneStaysAndFreesAddress(t *testing.T) {

@@ -1,17 +1,19 @@
-// Package cluster is the scheduler's view of the cluster: its stores, its regions and their leaders. It decides which
-// region heartbeats are newer than the view, and finds the region of a key.
+// Package cluster is the scheduler's view of the cluster: its stores, its regions and their
+// leaders. It decides which region heartbeats are newer than the view, and finds the region of a
+// key.
 //
-// The stores decide about regions: a region changes when its Raft group applies an entry. The scheduler learns of it from
-// the heartbeats of region leaders, which arrive late, twice or out of order. The region's epoch tells which one is
-// newer:
+// The stores decide about regions: a region changes when its Raft group applies an entry. The
+// scheduler learns of it from the heartbeats of region leaders, which arrive late, twice or out of
+// order. The region's epoch tells which one is newer:
 //
 //	            version 1                     version 2                              version 3
 //	key space   [       region 1        ]   [ region 1  ][   region 2    ]      [ region 1  ][ region 2 ][ region 3 ]
 //	                                    split                                 split
 //
-// For each key, the versions of the regions that contained it strictly increase: a split gives both parts the old version
-// plus one, a merge gives the result the greater of both versions plus one. So if two different regions claim the same
-// key, the one with the smaller version is outdated. This gives the rule for heartbeats:
+// For each key, the versions of the regions that contained it strictly increase: a split gives both
+// parts the old version plus one, a merge gives the result the greater of both versions plus one.
+// So if two different regions claim the same key, the one with the smaller version is outdated.
+// This gives the rule for heartbeats:
 //
 //	A heartbeat is stale if the view has a newer epoch of that region (in either number), the same epoch with a greater term, or another region that overlaps it and has the same or a greater version. Otherwise it replaces the region, and all regions that it overlaps.
 //
@@ -25,18 +27,20 @@
 //	C6  an id is allocated once, also across restarts (type IDs), and never if a store has brought it along
 //	C7  the load of a store is the sum of the regions that have a peer on it
 //
-// Cluster is plain data without a clock, a lock or a disk. Changes that must be durable first are returned as a Change:
+// Cluster is plain data without a clock, a lock or a disk. Changes that must be durable first are
+// returned as a Change:
 //
 //	change, err := c.PutStore(store)  // decides, but changes nothing yet
 //	ids.Skip(change.LastID)           // the ids in the change are not allocated again
 //	save(change)                      // the caller makes it durable
 //	c.Commit(change)                  // now the view contains it
 //
-// Regions are a cache of what the stores know. A heartbeat takes effect at once and may be saved later; if it is lost,
-// the leader sends another one.
+// Regions are a cache of what the stores know. A heartbeat takes effect at once and may be saved
+// later; if it is lost, the leader sends another one.
 //
-// Cost: a lookup is a binary search. A heartbeat that doesn't change the range updates one record. A split moves the tail
-// of a slice of pointers, which takes 40 microseconds with 100,000 regions.
+// Cost: a lookup is a binary search. A heartbeat that doesn't change the range updates one record.
+// A split moves the tail of a slice of pointers, which takes 40 microseconds with 100,000 regions.
 //
-// Each heartbeat also updates the loads of the stores and the set of hot regions (flow.go). The package decides nothing about placement.
+// Each heartbeat also updates the loads of the stores and the set of hot regions (flow.go). The
+// package decides nothing about placement.
 package cluster

@@ -23,7 +23,8 @@ type Flow struct {
 	Measured      bool // false: the leader is too new to know
 }
 
-// Heat is the work that a hot region causes, in bytes per second. Reads are work for the leader, writes for all replicas.
+// Heat is the work that a hot region causes, in bytes per second. Reads are work for the leader,
+// writes for all replicas.
 type Heat struct{ Read, Write int64 }
 
 // HotRegion is a region whose Heat is not zero.
@@ -32,7 +33,8 @@ type HotRegion struct {
 	Heat
 }
 
-// heat returns 0 for a rate that is not worth a move. The upper limits keep sums of forged rates from overflowing.
+// heat returns 0 for a rate that is not worth a move. The upper limits keep sums of forged rates
+// from overflowing.
 func (r Rate) heat() int64 {
 	if h := int64(min(r.Bytes, 1<<40) + keyCost*min(r.Keys, 1<<32)); h >= minHeat {
 		return h
@@ -49,8 +51,9 @@ func (h recentHeat) median() Heat {
 	return Heat{median(h[0].Read, h[1].Read, h[2].Read), median(h[0].Write, h[1].Write, h[2].Write)}
 }
 
-// updateWithFlow updates the regions and their heat. A region keeps its flow until a new leader has measured it: otherwise a hot region would
-// look idle after each transfer. After a split or a merge the flow is unknown.
+// updateWithFlow updates the regions and their heat. A region keeps its flow until a new leader has
+// measured it: otherwise a hot region would look idle after each transfer. After a split or a merge
+// the flow is unknown.
 func (c *Cluster) updateWithFlow(info RegionInfo) (HeartbeatResult, error) {
 	id, reported := info.Region.ID, info.Flow
 	var recent recentHeat
@@ -78,7 +81,8 @@ func (c *Cluster) updateWithFlow(info RegionInfo) (HeartbeatResult, error) {
 	return result, nil
 }
 
-// HotRegions returns the regions that were hot in two of their last three heartbeats, the hottest first.
+// HotRegions returns the regions that were hot in two of their last three heartbeats, the hottest
+// first.
 func (c *Cluster) HotRegions() (hot []HotRegion) {
 	for id, recent := range c.hot {
 		if h := recent.median(); h != (Heat{}) {

@@ -10,9 +10,19 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// Each letter is a heartbeat: hot, cold, unmeasured, after a split, or of a neighbour after a merge.
+// Each letter is a heartbeat: hot, cold, unmeasured, after a split, or of a neighbour after a
+// merge.
 func TestRegionIsHotInTwoOfThreeHeartbeats(t *testing.T) {
-	for heartbeats, want := range map[string]int{"h": 0, "hh": 1, "hhc": 1, "hhcc": 0, "huu": 0, "hhuuu": 1, "hhs": 0, "hhm": 0} {
+	for heartbeats, want := range map[string]int{
+		"h":     0,
+		"hh":    1,
+		"hhc":   1,
+		"hhcc":  0,
+		"huu":   0,
+		"hhuuu": 1,
+		"hhs":   0,
+		"hhm":   0,
+	} {
 		c := threeRegions(t)
 		r, _ := c.RegionByKey(nil)
 		for _, letter := range heartbeats {
@@ -23,7 +33,9 @@ func TestRegionIsHotInTwoOfThreeHeartbeats(t *testing.T) {
 			case 's':
 				r.Region.Epoch.Version++
 			case 'm':
-				r.Region.ID, r.Region.Epoch.Version, r.Region.Range = 99, 99, region.Range{}
+				r.Region.ID = 99
+				r.Region.Epoch.Version = 99
+				r.Region.Range = region.Range{}
 			}
 			_, err := c.RegionHeartbeat(r)
 			require.NoError(t, err)

@@ -7,18 +7,20 @@ import (
 	"math"
 )
 
-// DefaultIDStep is how many ids one disk write makes available. A restart skips the unused ones; there are 2^64.
+// DefaultIDStep is how many ids one disk write makes available. A restart skips the unused ones;
+// there are 2^64.
 const DefaultIDStep = 1000
 
-// IDs allocates ids below a durable bound, as package tso allocates timestamps. The first id of a cluster is 1.
+// IDs allocates ids below a durable bound, as package tso allocates timestamps. The first id of a
+// cluster is 1.
 type IDs struct {
 	next  uint64 // the next id
 	bound uint64 // durable; all allocated ids are less than it
 	step  uint64
 }
 
-// NewIDs continues after the ids that were allocated before a restart. saved is the greatest bound that may be durable,
-// or 0 if there is none. A step of 0 means DefaultIDStep.
+// NewIDs continues after the ids that were allocated before a restart. saved is the greatest bound
+// that may be durable, or 0 if there is none. A step of 0 means DefaultIDStep.
 func NewIDs(saved, step uint64) *IDs {
 	if step == 0 {
 		step = DefaultIDStep
@@ -27,8 +29,9 @@ func NewIDs(saved, step uint64) *IDs {
 	return &IDs{next: saved, bound: saved, step: step}
 }
 
-// Need returns the bound that must be durable before count more ids can be taken, and whether it must still be saved. The
-// caller saves it and calls Saved. Error: ErrInvalid for a count of zero, or one that is too large.
+// Need returns the bound that must be durable before count more ids can be taken, and whether it
+// must still be saved. The caller saves it and calls Saved. Error: ErrInvalid for a count of zero,
+// or one that is too large.
 func (a *IDs) Need(count uint64) (bound uint64, save bool, err error) {
 	if count == 0 || count > math.MaxUint64-a.next-a.step {
 		return 0, false, fmt.Errorf("%w: request for %d ids", ErrInvalid, count)
@@ -52,8 +55,8 @@ func (a *IDs) Take(count uint64) (first uint64) {
 	return first
 }
 
-// NeedSkip returns the bound that must be durable before Skip(last), and whether it must still be saved. Error:
-// ErrInvalid for an id so large that too few ids would remain.
+// NeedSkip returns the bound that must be durable before Skip(last), and whether it must still be
+// saved. Error: ErrInvalid for an id so large that too few ids would remain.
 func (a *IDs) NeedSkip(last uint64) (bound uint64, save bool, err error) {
 	if last >= math.MaxUint64/2 {
 		return 0, false, fmt.Errorf("%w: id %d is too large, choose a smaller one", ErrInvalid, last)
@@ -64,8 +67,8 @@ func (a *IDs) NeedSkip(last uint64) (bound uint64, save bool, err error) {
 	return last + a.step, true, nil
 }
 
-// Skip prevents the allocation of ids up to last, which others have chosen, as the first stores of a cluster do. First call
-// NeedSkip and save its bound.
+// Skip prevents the allocation of ids up to last, which others have chosen, as the first stores of
+// a cluster do. First call NeedSkip and save its bound.
 func (a *IDs) Skip(last uint64) {
 	if last >= a.bound {
 		panic("cluster: C6: ids skipped beyond the durable bound")

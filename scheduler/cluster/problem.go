@@ -1,4 +1,5 @@
-// Problems: what is not as it should be. Stores and schedulers find their own, and package balance finds the others.
+// Problems: what is not as it should be. Stores and schedulers find their own, and package balance
+// finds the others.
 
 package cluster
 
@@ -12,10 +13,12 @@ import (
 	"time"
 )
 
-// Problem is one line of the view of health. It concerns a scheduler, a store, some regions, or the replicas of some regions on a store.
+// Problem is one line of the view of health. It concerns a scheduler, a store, some regions, or the
+// replicas of some regions on a store.
 type Problem struct {
 	Kind Kind `json:"kind"`
-	// Critical means that a process or a replica doesn't work, or that keys are not served. Other problems are warnings.
+	// Critical means that a process or a replica doesn't work, or that keys are not served. Other
+	// problems are warnings.
 	Critical bool `json:"critical"`
 
 	Scheduler string   `json:"scheduler,omitempty"` // its name
@@ -23,7 +26,8 @@ type Problem struct {
 	Regions   []uint64 `json:"regions,omitempty"`
 
 	What string `json:"what"` // is wrong
-	// Remedy is what the scheduler does about it, or what a person must do. It has no figures that change while the problem lasts.
+	// Remedy is what the scheduler does about it, or what a person must do. It has no figures that
+	// change while the problem lasts.
 	Remedy string `json:"remedy"`
 }
 
@@ -64,9 +68,11 @@ func (p Problem) String() string {
 	return fmt.Sprintf("%s: %s: %s; %s", p.Severity(), p.Subject(), p.What, p.Remedy)
 }
 
-// Continues reports whether p and an earlier problem are the same, although their figures or regions may differ.
+// Continues reports whether p and an earlier problem are the same, although their figures or
+// regions may differ.
 func (p Problem) Continues(earlier Problem) bool {
-	return p.Kind == earlier.Kind && p.Scheduler == earlier.Scheduler && p.Store == earlier.Store && p.Remedy == earlier.Remedy
+	return p.Kind == earlier.Kind && p.Scheduler == earlier.Scheduler && p.Store == earlier.Store &&
+		p.Remedy == earlier.Remedy
 }
 
 // Health is a list of problems. It is empty if all is well.
@@ -84,7 +90,9 @@ func (h Health) Has(kind Kind) bool {
 
 // Sorted returns a copy with the critical problems first. The order is otherwise the same.
 func (h Health) Sorted() Health {
-	return slices.SortedStableFunc(slices.Values(h), func(a, b Problem) int { return cmp.Compare(a.Severity(), b.Severity()) })
+	return slices.SortedStableFunc(slices.Values(h), func(a, b Problem) int {
+		return cmp.Compare(a.Severity(), b.Severity())
+	})
 }
 
 // String returns a line for each problem, or "ok".
@@ -117,7 +125,8 @@ type StoreReport struct {
 	// A region with more bytes or keys splits; 0: unknown.
 	MaxRegionBytes, MaxRegionKeys uint64
 
-	// Retired has the ids of some of its peers that have contradicted their leader, and must be replaced.
+	// Retired has the ids of some of its peers that have contradicted their leader, and must be
+	// replaced.
 	Retired []uint64 `json:",omitempty"`
 	// HighestID is the highest id of a store, a region or a peer that it knows.
 	HighestID uint64
@@ -130,7 +139,8 @@ type StoreReport struct {
 var ErrNoScheduler = errors.New("no scheduler leads")
 
 // ErrRecovering is why a scheduler that has lost its records grants no timestamp or id yet.
-var ErrRecovering = errors.New("the scheduler has lost its records, and waits for the reports of the stores: start them")
+var ErrRecovering = errors.New(
+	"the scheduler has lost its records, and waits for the reports of the stores: start them")
 
 // MaxAdvance is how far ahead of the clock timestamps may be moved: ten years. Timestamps never go
 // back, so a later one is taken for a mistake.
@@ -139,8 +149,9 @@ const MaxAdvance = 10 * 365 * 24 * time.Hour
 // IsStuck reports whether the disk of the store hangs.
 func (r *StoreReport) IsStuck() bool { return r.Problems.Has(StuckDisk) }
 
-// HealthKey is the key of gRPC metadata, in JSON. The header of a store's heartbeat has a StoreReport, and the trailer of the
-// response has the Health of that store, and the problem OutOfSpace of other stores.
+// HealthKey is the key of gRPC metadata, in JSON. The header of a store's heartbeat has a
+// StoreReport, and the trailer of the response has the Health of that store, and the problem
+// OutOfSpace of other stores.
 const HealthKey = "tinykv-health-bin"
 
 // Reserve returns how many bytes a store must keep free, for its raft log and for compactions. That

@@ -41,8 +41,8 @@ type HeartbeatResult struct {
 	Removed []uint64 // ids of the outdated regions that this one has replaced
 }
 
-// RegionHeartbeat updates the view from the heartbeat of a region's leader. Errors: ErrNotBootstrapped; ErrStale, which
-// is normal after a split or a change of leader; ErrInvalid.
+// RegionHeartbeat updates the view from the heartbeat of a region's leader. Errors:
+// ErrNotBootstrapped; ErrStale, which is normal after a split or a change of leader; ErrInvalid.
 func (c *Cluster) RegionHeartbeat(info RegionInfo) (HeartbeatResult, error) {
 	if !c.meta.Bootstrapped {
 		return HeartbeatResult{}, ErrNotBootstrapped
@@ -65,8 +65,8 @@ func (c *Cluster) RegionHeartbeat(info RegionInfo) (HeartbeatResult, error) {
 // RegionByKey returns the region that contains key, or false if it is unknown.
 func (c *Cluster) RegionByKey(key []byte) (RegionInfo, bool) { return c.regions.byKey(key) }
 
-// PreviousRegion returns the region before the one that contains key. It returns false at the start of the key space, and
-// if either region is unknown.
+// PreviousRegion returns the region before the one that contains key. It returns false at the start
+// of the key space, and if either region is unknown.
 func (c *Cluster) PreviousRegion(key []byte) (RegionInfo, bool) { return c.regions.previous(key) }
 
 // RegionByID returns the region with this id, or false.
@@ -74,8 +74,8 @@ func (c *Cluster) RegionByID(id uint64) (RegionInfo, bool) {
 	return found(c.regions.byID[id])
 }
 
-// ScanRegions returns the regions that overlap keys, in key order, at most limit. It returns none if limit is not
-// positive. Unknown regions leave gaps.
+// ScanRegions returns the regions that overlap keys, in key order, at most limit. It returns none
+// if limit is not positive. Unknown regions leave gaps.
 func (c *Cluster) ScanRegions(keys region.Range, limit int) []RegionInfo {
 	return c.regions.scan(keys, limit)
 }

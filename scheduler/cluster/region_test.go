@@ -16,8 +16,8 @@ import (
 
 const clusterID = 7
 
-// report parses "id start-end confVer/version peer,peer leader term", such as "2 g-p 1/3 21,22 21 5". "." is an open end
-// of the key space. The last digit of a peer's id is its store.
+// report parses "id start-end confVer/version peer,peer leader term", such as "2 g-p 1/3 21,22 21
+// 5". "." is an open end of the key space. The last digit of a peer's id is its store.
 func report(t *testing.T, text string) cluster.RegionInfo {
 	t.Helper()
 	var bounds, peers string

@@ -11,8 +11,8 @@ import (
 	"tinykv/kv/region"
 )
 
-// regions indexes the regions by id and by key range. They never overlap (C1), so the order of their start keys is also
-// the order of their end keys.
+// regions indexes the regions by id and by key range. They never overlap (C1), so the order of
+// their start keys is also the order of their end keys.
 type regions struct {
 	byID    map[uint64]*RegionInfo
 	ordered []*RegionInfo
@@ -67,7 +67,8 @@ func (rs *regions) update(info RegionInfo) (HeartbeatResult, error) {
 	return result, nil
 }
 
-// checkStale compares a heartbeat with the known state of the same region, and returns ErrStale, ErrInvalid or nil.
+// checkStale compares a heartbeat with the known state of the same region, and returns ErrStale,
+// ErrInvalid or nil.
 func checkStale(info, old RegionInfo) error {
 	r, o := info.Region, old.Region
 	switch {
@@ -91,8 +92,8 @@ func samePeers(a, b []region.Peer) bool {
 	return len(a) == len(b) && !slices.ContainsFunc(a, func(p region.Peer) bool { return !slices.Contains(b, p) })
 }
 
-// overlaps returns the ids of the other regions that r replaces, in key order. If one of them has the same or a greater version, the heartbeat
-// is the outdated one, and the error is ErrStale.
+// overlaps returns the ids of the other regions that r replaces, in key order. If one of them has
+// the same or a greater version, the heartbeat is the outdated one, and the error is ErrStale.
 func (rs *regions) overlaps(r region.Region) (ids []uint64, err error) {
 	from, to := rs.overlapping(r.Range)
 	for _, other := range rs.ordered[from:to] {
@@ -100,7 +101,8 @@ func (rs *regions) overlaps(r region.Region) (ids []uint64, err error) {
 		switch {
 		case o.ID == r.ID:
 		case o.Epoch.Version >= r.Epoch.Version:
-			return nil, fmt.Errorf("heartbeat of region %d %v with epoch %v: %w: it overlaps region %d %v with epoch %v",
+			return nil, fmt.Errorf(
+				"heartbeat of region %d %v with epoch %v: %w: it overlaps region %d %v with epoch %v",
 				r.ID, r.Range, r.Epoch, ErrStale, o.ID, o.Range, o.Epoch)
 		default:
 			ids = append(ids, o.ID)
@@ -109,8 +111,9 @@ func (rs *regions) overlaps(r region.Region) (ids []uint64, err error) {
 	return ids, nil
 }
 
-// put stores info in ordered, byID and loads. It replaces old, which is the previous record of the same region or nil, and all
-// regions that info overlaps. Most heartbeats don't change the range, and should not move the elements of ordered.
+// put stores info in ordered, byID and loads. It replaces old, which is the previous record of the
+// same region or nil, and all regions that info overlaps. Most heartbeats don't change the range,
+// and should not move the elements of ordered.
 func (rs *regions) put(info RegionInfo, old *RegionInfo) {
 	rs.addLoad(&info, 1)
 	if old != nil {
@@ -133,8 +136,8 @@ func (rs *regions) put(info RegionInfo, old *RegionInfo) {
 	rs.byID[info.Region.ID] = &info
 }
 
-// addLoad adds a region to the load of each store that has a peer of it, learners included. sign is 1, or -1 to subtract the
-// region.
+// addLoad adds a region to the load of each store that has a peer of it, learners included. sign is
+// 1, or -1 to subtract the region.
 func (rs *regions) addLoad(info *RegionInfo, sign int) {
 	for _, p := range info.Region.Peers {
 		l := rs.loads[p.StoreID]
@@ -147,8 +150,8 @@ func (rs *regions) addLoad(info *RegionInfo, sign int) {
 	}
 }
 
-// overlapping returns bounds such that ordered[from:to] are the regions that overlap r. If there are none, both are the index at
-// which a region with this range belongs.
+// overlapping returns bounds such that ordered[from:to] are the regions that overlap r. If there
+// are none, both are the index at which a region with this range belongs.
 func (rs *regions) overlapping(r region.Range) (from, to int) {
 	from = rs.firstEndingAfter(r.Start)
 	to = from
@@ -205,8 +208,8 @@ func (rs *regions) position(key []byte) (int, bool) {
 	return i, i < len(rs.ordered) && rs.ordered[i].Region.Range.Contains(key)
 }
 
-// firstEndingAfter returns the index, in ordered, of the first region that ends after key, or the number of regions. An empty end is after every
-// key. It takes a binary search.
+// firstEndingAfter returns the index, in ordered, of the first region that ends after key, or the
+// number of regions. An empty end is after every key. It takes a binary search.
 func (rs *regions) firstEndingAfter(key []byte) int {
 	return sort.Search(len(rs.ordered), func(i int) bool {
 		end := rs.ordered[i].Region.Range.End

@@ -1,4 +1,5 @@
-// The safe point of garbage collection: no transaction reads at an earlier timestamp, so older versions may be deleted.
+// The safe point of garbage collection: no transaction reads at an earlier timestamp, so older
+// versions may be deleted.
 
 package cluster
 
@@ -7,12 +8,12 @@ import (
 	"math"
 )
 
-// GCWorker is the service that collects garbage. It always holds the safe point back, initially at 0, so nothing may be deleted
-// until it advances.
+// GCWorker is the service that collects garbage. It always holds the safe point back, initially at
+// 0, so nothing may be deleted until it advances.
 const GCWorker = "gc_worker"
 
-// RestoreService holds the safe point back from the first write of "kv restore" until its end, without
-// a time limit. So the scheduler knows that the cluster has only a part of a backup.
+// RestoreService holds the safe point back from the first write of "kv restore" until its end,
+// without a time limit. So the scheduler knows that the cluster has only a part of a backup.
 const RestoreService = "restore"
 
 // SafePoints are the safe point, and what holds it back. Both only advance.
@@ -33,7 +34,8 @@ type ServiceSafePoint struct {
 
 // Least returns the service that holds the safe point back the furthest.
 func (p SafePoints) Least(now int64) (service string, least ServiceSafePoint) {
-	service, least = GCWorker, ServiceSafePoint{At: p.Services[GCWorker].At, Expires: math.MaxInt64}
+	service = GCWorker
+	least = ServiceSafePoint{At: p.Services[GCWorker].At, Expires: math.MaxInt64}
 	for name, s := range p.Services {
 		if name != GCWorker && s.Expires > now && s.At < least.At {
 			service, least = name, s
@@ -42,8 +44,9 @@ func (p SafePoints) Least(now int64) (service string, least ServiceSafePoint) {
 	return service, least
 }
 
-// Hold returns the safe points after a service has asked to read at timestamps from at on, for ttl seconds. A ttl of 0 or less ends an
-// earlier request. It changes nothing if some of these versions may be deleted already, because at is below Least.
+// Hold returns the safe points after a service has asked to read at timestamps from at on, for ttl
+// seconds. A ttl of 0 or less ends an earlier request. It changes nothing if some of these versions
+// may be deleted already, because at is below Least.
 func (p SafePoints) Hold(service string, at uint64, ttl, now int64) SafePoints {
 	p = p.WithoutExpired(now)
 	if ttl <= 0 {
@@ -65,6 +68,8 @@ func (p SafePoints) Hold(service string, at uint64, ttl, now int64) SafePoints {
 // WithoutExpired returns a copy without the services whose time has ended.
 func (p SafePoints) WithoutExpired(now int64) SafePoints {
 	p.Services = maps.Clone(p.Services)
-	maps.DeleteFunc(p.Services, func(name string, s ServiceSafePoint) bool { return name != GCWorker && s.Expires <= now })
+	maps.DeleteFunc(p.Services, func(name string, s ServiceSafePoint) bool {
+		return name != GCWorker && s.Expires <= now
+	})
 	return p
 }

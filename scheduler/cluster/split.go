@@ -1,4 +1,5 @@
-// Splits: which ones may happen, what they change, and which regions must split to get given boundaries.
+// Splits: which ones may happen, what they change, and which regions must split to get given
+// boundaries.
 
 package cluster
 
@@ -14,8 +15,9 @@ import (
 // MaxNewRegions is how many regions one split may create. A split is one entry of the region's log.
 const MaxNewRegions = 256
 
-// CheckSplit returns an error if r, as its leader describes it, can't be split into count more regions. Errors:
-// ErrNotBootstrapped; ErrStale if the view has a newer epoch of the region; ErrInvalid.
+// CheckSplit returns an error if r, as its leader describes it, can't be split into count more
+// regions. Errors: ErrNotBootstrapped; ErrStale if the view has a newer epoch of the region;
+// ErrInvalid.
 func (c *Cluster) CheckSplit(r region.Region, count int) error {
 	if !c.meta.Bootstrapped {
 		return ErrNotBootstrapped
@@ -24,17 +26,19 @@ func (c *Cluster) CheckSplit(r region.Region, count int) error {
 		return err
 	}
 	if count < 1 || count > MaxNewRegions {
-		return fmt.Errorf("%w: a split of region %d into %d more regions: use 1 to %d", ErrInvalid, r.ID, count, MaxNewRegions)
+		return fmt.Errorf("%w: a split of region %d into %d more regions: use 1 to %d",
+			ErrInvalid, r.ID, count, MaxNewRegions)
 	}
 	if known := c.regions.byID[r.ID]; known != nil && r.Epoch.OlderThan(known.Region.Epoch) {
-		return fmt.Errorf("split of region %d: %w: its epoch is %v, %v is known", r.ID, ErrStale, r.Epoch, known.Region.Epoch)
+		return fmt.Errorf("split of region %d: %w: its epoch is %v, %v is known",
+			r.ID, ErrStale, r.Epoch, known.Region.Epoch)
 	}
 	return nil
 }
 
-// ReportSplit updates the view with all regions that a split has left, in key order. It reports whether the view has changed.
-// The new regions are probably led by the store that led the old one; their heartbeats correct this. Errors:
-// ErrNotBootstrapped, ErrInvalid.
+// ReportSplit updates the view with all regions that a split has left, in key order. It reports
+// whether the view has changed. The new regions are probably led by the store that led the old one;
+// their heartbeats correct this. Errors: ErrNotBootstrapped, ErrInvalid.
 func (c *Cluster) ReportSplit(parts []region.Region) (changed bool, err error) {
 	var before RegionInfo // the region that was split
 	for _, r := range parts {
@@ -65,8 +69,9 @@ type Split struct {
 	Keys [][]byte
 }
 
-// SplitsAt returns splits after which each key is the start of a region, except for the keys in left: their region is unknown,
-// or must split more than once. A key that already starts a region appears in neither result.
+// SplitsAt returns splits after which each key is the start of a region, except for the keys in
+// left: their region is unknown, or must split more than once. A key that already starts a region
+// appears in neither result.
 func (c *Cluster) SplitsAt(keys [][]byte) (splits []Split, left [][]byte) {
 	keys = slices.CompactFunc(slices.SortedFunc(slices.Values(keys), bytes.Compare), bytes.Equal)
 	for _, key := range keys {

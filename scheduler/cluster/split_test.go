@@ -29,7 +29,8 @@ func TestSplitOfAnOutdatedRegionIsRefused(t *testing.T) {
 		{"2 g-p 1/3 21 21 5", cluster.MaxNewRegions + 1, "invalid"},
 		{"2 g-p 1/0 21 21 5", 1, "invalid"},
 	} {
-		assert.Equal(t, q.want, errorKind(c.CheckSplit(report(t, q.text).Region, q.count)), "%s into %d", q.text, q.count)
+		assert.Equal(t, q.want, errorKind(c.CheckSplit(report(t, q.text).Region, q.count)),
+			"%s into %d", q.text, q.count)
 	}
 }
 

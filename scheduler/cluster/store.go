@@ -19,7 +19,8 @@ const (
 	Tombstone                   // removed permanently
 )
 
-// LeaderPolicy says whether a store should lead regions. Among a region's stores, a store with the greatest policy value leads.
+// LeaderPolicy says whether a store should lead regions. Among a region's stores, a store with the
+// greatest policy value leads.
 type LeaderPolicy int8
 
 // The policies, with the names of PD's schedulers.
@@ -29,7 +30,8 @@ const (
 	GrantLeaders                           // as many as possible (grant-leader-scheduler)
 )
 
-// Label describes the location of a store, such as zone=eu1. Replicas are placed on stores with different labels.
+// Label describes the location of a store, such as zone=eu1. Replicas are placed on stores with
+// different labels.
 type Label struct {
 	Key, Value string
 }
@@ -71,8 +73,9 @@ type StoreInfo struct {
 	LastMillis int64 // time of the last heartbeat by the scheduler's clock, milliseconds since 1970; 0: none
 }
 
-// PutStore adds a store, or updates its address, labels and version. Errors: ErrNotBootstrapped; ErrTombstone; ErrInvalid
-// for an id of zero, an invalid address, and an address that another store has, unless that store is drained.
+// PutStore adds a store, or updates its address, labels and version. Errors: ErrNotBootstrapped;
+// ErrTombstone; ErrInvalid for an id of zero, an invalid address, and an address that another store
+// has, unless that store is drained.
 func (c *Cluster) PutStore(s Store) (Change, error) {
 	if !c.meta.Bootstrapped {
 		return Change{}, ErrNotBootstrapped
@@ -86,16 +89,18 @@ func (c *Cluster) PutStore(s Store) (Change, error) {
 	return c.changeStore(s), nil
 }
 
-// RemoveStore makes a store a tombstone: it can't join again, and another store may have its address. Errors:
-// ErrNotBootstrapped; ErrUnknownStore; ErrInvalid while a region has a replica on the store, or may have one.
+// RemoveStore makes a store a tombstone: it can't join again, and another store may have its
+// address. Errors: ErrNotBootstrapped; ErrUnknownStore; ErrInvalid while a region has a replica on
+// the store, or may have one.
 func (c *Cluster) RemoveStore(id uint64) (Change, error) {
 	info, err := c.Store(id)
 	if err != nil {
 		return Change{}, err
 	}
 	if !c.regions.coverAllKeys() {
-		return Change{}, fmt.Errorf("%w: not all regions are known, and one may have a replica on the store: start all stores, and "+
-			"try again", ErrInvalid)
+		return Change{}, fmt.Errorf(
+			"%w: not all regions are known, and one may have a replica on the store: start all stores, and "+
+				"try again", ErrInvalid)
 	}
 	if n := info.Load.Replicas; n > 0 {
 		return Change{}, fmt.Errorf("%w: replicas on the store: %d: move them first", ErrInvalid, n)
@@ -104,8 +109,9 @@ func (c *Cluster) RemoveStore(id uint64) (Change, error) {
 	return c.changeStore(info.Store), nil
 }
 
-// RemoveFailedStore makes a store a tombstone, although regions may have replicas on it. The store may be unknown, as after the
-// scheduler has lost its data. Errors: ErrNotBootstrapped; ErrInvalid for an id of zero.
+// RemoveFailedStore makes a store a tombstone, although regions may have replicas on it. The store
+// may be unknown, as after the scheduler has lost its data. Errors: ErrNotBootstrapped; ErrInvalid
+// for an id of zero.
 func (c *Cluster) RemoveFailedStore(id uint64) (Change, error) {
 	switch {
 	case !c.meta.Bootstrapped:
@@ -118,13 +124,14 @@ func (c *Cluster) RemoveFailedStore(id uint64) (Change, error) {
 	return c.changeStore(s), nil
 }
 
-// DrainStore makes a store offline: its replicas have to move to other stores. Errors: ErrNotBootstrapped; ErrUnknownStore; ErrTombstone.
+// DrainStore makes a store offline: its replicas have to move to other stores. Errors:
+// ErrNotBootstrapped; ErrUnknownStore; ErrTombstone.
 func (c *Cluster) DrainStore(id uint64) (Change, error) {
 	return c.editStore(id, func(s *Store) { s.State = Offline })
 }
 
-// UndrainStore makes an offline store up again. Errors: any error from DrainStore; ErrInvalid if another
-// store has taken its address.
+// UndrainStore makes an offline store up again. Errors: any error from DrainStore; ErrInvalid if
+// another store has taken its address.
 func (c *Cluster) UndrainStore(id uint64) (Change, error) {
 	change, err := c.editStore(id, func(s *Store) { s.State = Up })
 	if err == nil && c.checkStore(c.stores[id].Store) != nil {
@@ -158,8 +165,8 @@ func (c *Cluster) changeStore(s Store) Change {
 	return Change{Meta: meta, LastID: s.ID}
 }
 
-// StoreHeartbeat records the statistics of a store. now is in milliseconds since 1970. Errors: ErrNotBootstrapped,
-// ErrUnknownStore, ErrTombstone.
+// StoreHeartbeat records the statistics of a store. now is in milliseconds since 1970. Errors:
+// ErrNotBootstrapped, ErrUnknownStore, ErrTombstone.
 func (c *Cluster) StoreHeartbeat(stats StoreStats, now int64) error {
 	if !c.meta.Bootstrapped {
 		return ErrNotBootstrapped
@@ -218,7 +225,8 @@ func (c *Cluster) checkStore(s Store) error {
 			return fmt.Errorf("store %d: %w", s.ID, ErrTombstone)
 		case o.Store.ID != s.ID && o.Store.State == Up && o.Store.Address == s.Address:
 			return fmt.Errorf("%w: store %d has address %s: check --data-dir and --addr; "+
-				"to replace that store, run kv shell drain %[2]d, and start this one again", ErrInvalid, o.Store.ID, s.Address)
+				"to replace that store, run kv shell drain %[2]d, and start this one again",
+				ErrInvalid, o.Store.ID, s.Address)
 		}
 	}
 	return nil

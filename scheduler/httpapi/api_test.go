@@ -65,7 +65,9 @@ func TestKeyInThePathIsEscapedAsInAQuery(t *testing.T) {
 func TestHotWritesCountForAllReplicas(t *testing.T) {
 	h := newHarness(t)
 	for range 3 {
-		h.heartbeat(20, cluster.RegionInfo{Flow: cluster.Flow{Written: cluster.Rate{Bytes: 1 << 20, Keys: 9}, Measured: true}})
+		h.heartbeat(20, cluster.RegionInfo{
+			Flow: cluster.Flow{Written: cluster.Rate{Bytes: 1 << 20, Keys: 9}, Measured: true},
+		})
 	}
 	hot := get[map[string]hotStores](h, "/hotspot/regions/write")
 	assert.Equal(t, hotStores{1: {1 << 20, 9, 1, []hotPeerJSON{{1, 20, true, 1 << 20, 9}}}}, hot["as_leader"])
@@ -75,10 +77,11 @@ func TestHotWritesCountForAllReplicas(t *testing.T) {
 
 func TestOperatorsStartOnRequest(t *testing.T) {
 	for request, want := range map[string]string{
-		`"transfer-leader", "to_store_id": 2`:                            "transfer the leadership to store 2",
-		`"add-peer", "store_id": 4`:                                      "add a learner on store 4, promote the learner on store 4",
-		`"remove-peer", "store_id": 1`:                                   "transfer the leadership to store 2, remove the replica on store 1",
-		`"transfer-peer", "from_store_id": 3, "to_store_id": 4`:          "promote the learner on store 4, remove the replica on store 3",
+		`"transfer-leader", "to_store_id": 2`: "transfer the leadership to store 2",
+		`"add-peer", "store_id": 4`:           "add a learner on store 4, promote the learner on store 4",
+		`"remove-peer", "store_id": 1`:        "transfer the leadership to store 2, remove the replica on store 1",
+		`"transfer-peer", "from_store_id": 3, "to_store_id": 4`: "promote the learner on store 4, " +
+			"remove the replica on store 3",
 		`"merge-region", "source_region_id": 10, "target_region_id": 20`: "merge into the neighbour",
 	} {
 		h := newHarness(t)
@@ -109,7 +112,8 @@ func TestLeaderPoliciesAreSchedulers(t *testing.T) {
 	h.ok(`POST /schedulers {"name": "evict-leader-scheduler", "store_id": 1}`)
 	h.ok(`POST /scheduler-config/evict-leader-scheduler/config {"store_id": 2}`)
 	h.ok("DELETE /scheduler-config/evict-leader-scheduler/delete/1")
-	assert.JSONEq(t, `{"store-id-ranges": {"2": [{"start-key": "", "end-key": ""}]}}`, h.ok("GET /scheduler-config/evict-leader-scheduler/list"))
+	assert.JSONEq(t, `{"store-id-ranges": {"2": [{"start-key": "", "end-key": ""}]}}`,
+		h.ok("GET /scheduler-config/evict-leader-scheduler/list"))
 	assert.Contains(t, get[[]string](h, "/schedulers"), "evict-leader-scheduler")
 	h.ok("DELETE /schedulers/evict-leader-scheduler")
 	assert.Equal(t, builtIn, get[[]string](h, "/schedulers"))
@@ -118,7 +122,8 @@ func TestLeaderPoliciesAreSchedulers(t *testing.T) {
 func TestLeadersOfARangeAreScattered(t *testing.T) {
 	h := newHarness(t)
 	h.ok(`POST /schedulers {"name": "scatter-range-scheduler", "start_key": "g"}`)
-	assert.Equal(t, []string{"region 20: scatter leaders (transfer the leadership to store 2)"}, get[[]string](h, "/operators"))
+	assert.Equal(t, []string{"region 20: scatter leaders (transfer the leadership to store 2)"},
+		get[[]string](h, "/operators"))
 }
 
 func TestPauseStopsBalancing(t *testing.T) {
@@ -184,7 +189,8 @@ func TestBadRequestsSayWhatToDoAndChangeNothing(t *testing.T) {
 		{`POST /operators {"name": "remove-peer", "region_id": 20, "store_id": 1}`, "503 .*no majority"},
 		{`POST /operators {"name": "transfer-peer", "region_id": 10, "from_store_id": 2}`, "400 .*to_store_id"},
 		{`POST /operators {"name": "transfer-leader", "region_id": 20, "to_store_id": 2}`, "503 .*healthy voter"},
-		{`POST /operators {"name": "merge-region", "source_region_id": 30, "target_region_id": 10}`, "400 .*not neighbours"},
+		{`POST /operators {"name": "merge-region", "source_region_id": 30, "target_region_id": 10}`,
+			"400 .*not neighbours"},
 		{`POST /operators {"name": "split-region", "region_id": 10, "keys": ["7A"]}`, "400 .*outside region 10"},
 		{`POST /schedulers {"name": "evict-leader-scheduler", "store_id": 9}`, "404 .*invalid store ID"},
 		{"DELETE /schedulers/balance-leader-scheduler", "400 .*pause all"},

@@ -39,7 +39,8 @@ func replicationConfig(s server.State, _ *http.Request) (any, error) {
 	return sections(s)["replication"], nil
 }
 
-// configure changes settings. A name may begin with its section. With ttlSecond, the change ends after that time.
+// configure changes settings. A name may begin with its section. With ttlSecond, the change ends
+// after that time.
 func (a *api) configure(r *http.Request) (any, error) {
 	ttl, err := number(r, "ttlSecond", 0)
 	if err != nil {
@@ -54,7 +55,8 @@ func (a *api) configure(r *http.Request) (any, error) {
 		changes[strings.TrimPrefix(strings.TrimPrefix(name, "schedule."), "replication.")] = fmt.Sprint(value)
 	}
 	if r.URL.Query().Has("ttlSecond") {
-		return fmt.Sprintf("the settings hold for %d seconds", ttl), a.server.ConfigureFor(changes, time.Duration(ttl)*time.Second)
+		return fmt.Sprintf("the settings hold for %d seconds",
+			ttl), a.server.ConfigureFor(changes, time.Duration(ttl)*time.Second)
 	}
 	return "the settings are saved", a.server.Configure(changes)
 }

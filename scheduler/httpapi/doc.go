@@ -1,4 +1,5 @@
-// Package httpapi is what a scheduler serves over HTTP: the part of PD's API that pd-ctl uses most, and metrics.
+// Package httpapi is what a scheduler serves over HTTP: the part of PD's API that pd-ctl uses most,
+// and metrics.
 //
 //	/pd/api/v1/members, leader, ping            members.go      every scheduler responds
 //	/pd/api/v1/health                           health.go       the same
@@ -9,15 +10,19 @@
 //	/pd/api/v1/schedulers, scheduler-config     schedulers.go   │
 //	/pd/api/v1/config, cluster                  config.go       ┘
 //	/pd/api/v1/status, stats, admin, and more   tidb.go         what TiDB and its tools use
-//	/metrics                                    metrics.go      every scheduler responds, the leader also about the cluster
+//	/metrics                                    metrics.go      every scheduler responds, the leader also about the
+//	                                                            cluster
 //
-// The package only translates: package server has the state, and packages cluster and balance decide. Paths and JSON fields have PD's
-// names. Fields that TinyKV has no value for are left out. doc/pd-api.md lists the requests.
+// The package only translates: package server has the state, and packages cluster and balance
+// decide. Paths and JSON fields have PD's names. Fields that TinyKV has no value for are left out.
+// doc/pd-api.md lists the requests.
 //
 // # Invariants
 //
-//  1. A request that gets status 400 or 404 has no effect, and the response is one line that says what to do.
-//  2. A response is written after the leader's state is unlocked, so a slow client delays no heartbeat.
+//  1. A request that gets status 400 or 404 has no effect, and the response is one line that says
+//     what to do.
+//  2. A response is written after the leader's state is unlocked, so a slow client delays no
+//     heartbeat.
 //
 // # Example
 //

@@ -35,7 +35,8 @@ type api struct {
 // endpoint returns the response to a request, as a value for package json.
 type endpoint func(*http.Request) (any, error)
 
-// New returns the handler of a scheduler. It asks the other schedulers for their health through transport.
+// New returns the handler of a scheduler. It asks the other schedulers for their health through
+// transport.
 func New(s *server.Server, transport http.RoundTripper) http.Handler {
 	a := &api{server: s, others: &http.Client{Transport: transport, Timeout: pingLimit}}
 	mux := http.NewServeMux()
@@ -97,7 +98,8 @@ func New(s *server.Server, transport http.RoundTripper) http.Handler {
 }
 
 func unknownRoute(r *http.Request) (any, error) {
-	return nil, fmt.Errorf("%s %s: %w: TinyKV has a part of PD's API, see doc/pd-api.md", r.Method, r.URL.EscapedPath(), errNotFound)
+	return nil, fmt.Errorf("%s %s: %w: TinyKV has a part of PD's API, see doc/pd-api.md",
+		r.Method, r.URL.EscapedPath(), errNotFound)
 }
 
 // inspect returns an endpoint that reads the leader's state.
@@ -125,7 +127,8 @@ func (a *api) serve(e endpoint) http.HandlerFunc {
 		if errors.Is(err, server.ErrNotLeader) {
 			if leader, known := a.otherLeader(r); known {
 				w.Header().Set("Location", leader+r.URL.RequestURI())
-				code, result = http.StatusTemporaryRedirect, "not leader: ask "+leader
+				code = http.StatusTemporaryRedirect
+				result = "not leader: ask " + leader
 			}
 		}
 		w.Header().Set("Content-Type", "application/json")
@@ -147,7 +150,8 @@ func statusCode(err error) int {
 	case errors.Is(err, cluster.ErrTombstone):
 		return http.StatusGone
 	}
-	return http.StatusServiceUnavailable // balance.ErrNotNow, or no leader, no etcd or no store yet: the client may try again
+	// balance.ErrNotNow, or no leader, no etcd or no store yet: the client may try again
+	return http.StatusServiceUnavailable
 }
 
 func invalid(format string, args ...any) error {

@@ -21,8 +21,8 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// harness is a scheduler with the stores 1 to 4, and the regions 10, 20 and 30 on the first three. They begin at "", "g" and "p q".
-// Balancing is paused, and the clock stands still.
+// harness is a scheduler with the stores 1 to 4, and the regions 10, 20 and 30 on the first three.
+// They begin at "", "g" and "p q". Balancing is paused, and the clock stands still.
 type harness struct {
 	*testing.T
 	member  server.Member
@@ -34,12 +34,18 @@ func newHarness(t *testing.T) *harness {
 	h := &harness{T: t, member: server.NewMemory("http://127.0.0.1:1")}
 	h.start()
 	header := &pdpb.RequestHeader{ClusterId: 42}
-	_, err := h.server.Bootstrap(t.Context(), &pdpb.BootstrapRequest{Header: header, Store: &metapb.Store{Id: 1, Address: "kv:1"},
-		Region: &metapb.Region{Id: 10, RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1}, Peers: []*metapb.Peer{{Id: 11, StoreId: 1}}}})
+	_, err := h.server.Bootstrap(t.Context(),
+		&pdpb.BootstrapRequest{Header: header, Store: &metapb.Store{Id: 1, Address: "kv:1"},
+			Region: &metapb.Region{
+				Id:          10,
+				RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1},
+				Peers:       []*metapb.Peer{{Id: 11, StoreId: 1}},
+			}})
 	require.NoError(t, err)
 	h.ok(`POST /schedulers/all {"delay": 86400}`)
 	for id := uint64(1); id <= 4; id++ {
-		_, err = h.server.PutStore(t.Context(), &pdpb.PutStoreRequest{Header: header, Store: &metapb.Store{Id: id, Address: fmt.Sprint("kv:", id)}})
+		_, err = h.server.PutStore(t.Context(),
+			&pdpb.PutStoreRequest{Header: header, Store: &metapb.Store{Id: id, Address: fmt.Sprint("kv:", id)}})
 		require.NoError(t, err)
 		_, err = h.server.StoreHeartbeat(t.Context(), &pdpb.StoreHeartbeatRequest{Header: header,
 			Stats: &pdpb.StoreStats{StoreId: id, Capacity: 1 << 40, Available: 3 << 29}})
@@ -64,7 +70,9 @@ func (h *harness) start() {
 func (h *harness) heartbeat(id uint64, info cluster.RegionInfo) {
 	bounds := [][]byte{nil, []byte("g"), []byte("p q"), nil}
 	info.Region = region.Region{
-		ID: id, Range: region.Range{Start: bounds[id/10-1], End: bounds[id/10]}, Epoch: region.Epoch{ConfVer: 5, Version: 3},
+		ID:    id,
+		Range: region.Range{Start: bounds[id/10-1], End: bounds[id/10]},
+		Epoch: region.Epoch{ConfVer: 5, Version: 3},
 		Peers: []region.Peer{{ID: id + 1, StoreID: 1}, {ID: id + 2, StoreID: 2}, {ID: id + 3, StoreID: 3}},
 	}
 	info.Leader, info.Term = info.Region.Peers[0], 1

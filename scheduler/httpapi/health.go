@@ -31,15 +31,18 @@ func (a *api) view(r *http.Request) (cluster.Health, error) {
 	}
 	remedy := "start a majority of the schedulers, and look at their logs"
 	if _, err := a.getMembers(r); err != nil {
-		remedy = strings.TrimPrefix(err.Error(), cluster.ErrNoScheduler.Error()+": ") // it ends with what to do, for example about an alarm of etcd
+		// It ends with what to do, for example about an alarm of etcd.
+		remedy = strings.TrimPrefix(err.Error(), cluster.ErrNoScheduler.Error()+": ")
 	}
-	return slices.Insert(health, 0, cluster.Problem{Kind: cluster.NoScheduler, Critical: true, What: "no scheduler leads", Remedy: remedy}), nil
+	return slices.Insert(health, 0,
+		cluster.Problem{Kind: cluster.NoScheduler, Critical: true, What: "no scheduler leads", Remedy: remedy}), nil
 }
 
 func (a *api) problems(r *http.Request) (any, error) { return a.view(r) }
 
-// healthz responds with the problems of this scheduler as text. The status is 503 if one is critical.
-// It leaves out the problems of other processes, because a probe that fails gets this one restarted.
+// healthz responds with the problems of this scheduler as text. The status is 503 if one is
+// critical. It leaves out the problems of other processes, because a probe that fails gets this one
+// restarted.
 func (a *api) healthz(w http.ResponseWriter, r *http.Request) {
 	health, err := a.view(r)
 	if err != nil {
@@ -79,7 +82,8 @@ func (a *api) health(r *http.Request) (any, error) {
 	return all, nil
 }
 
-// CheckOthers returns a check that asks all schedulers of a group for their own problems, except the one with the name self.
+// CheckOthers returns a check that asks all schedulers of a group for their own problems, except
+// the one with the name self.
 func CheckOthers(m server.Member, self string, transport http.RoundTripper) server.Check {
 	client := &http.Client{Transport: transport, Timeout: pingLimit}
 	return func(ctx context.Context) cluster.Health {
@@ -100,8 +104,10 @@ func CheckOthers(m server.Member, self string, transport http.RoundTripper) serv
 func askScheduler(ctx context.Context, client *http.Client, name string, urls []string) cluster.Health {
 	health, err := getLocalProblems(ctx, client, urls)
 	if err != nil {
-		return cluster.Health{{Kind: cluster.SchedulerDown, Critical: true, Scheduler: name, What: "it doesn't respond: " + err.Error(),
-			Remedy: "start it; if its data is lost, start it with an empty --data-dir"}}
+		return cluster.Health{
+			{Kind: cluster.SchedulerDown, Critical: true, Scheduler: name, What: "it doesn't respond: " + err.Error(),
+				Remedy: "start it; if its data is lost, start it with an empty --data-dir"},
+		}
 	}
 	return slices.DeleteFunc(health, func(p cluster.Problem) bool { return p.Scheduler != name })
 }

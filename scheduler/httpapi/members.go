@@ -33,8 +33,8 @@ func (a *api) leader(r *http.Request) (any, error) {
 	return res.GetLeader(), err
 }
 
-// otherLeader returns the URL of the leader. It returns false if there is none, or if the request was already sent to that URL.
-// That happens while a new leader loads its records.
+// otherLeader returns the URL of the leader. It returns false if there is none, or if the request
+// was already sent to that URL. That happens while a new leader loads its records.
 func (a *api) otherLeader(r *http.Request) (string, bool) {
 	res, _ := a.getMembers(r) // nil after an error
 	urls := res.GetLeader().GetClientUrls()

@@ -1,4 +1,5 @@
-// The state of the cluster as metrics, with PD's names. Only the leader has them, so sums over all schedulers are right.
+// The state of the cluster as metrics, with PD's names. Only the leader has them, so sums over all
+// schedulers are right.
 
 package httpapi
 
@@ -20,13 +21,15 @@ var (
 	clusterDesc = prometheus.NewDesc("pd_cluster_status",
 		"Stores by state, replicas (region_count), leaders, and bytes of all disks.", []string{"type"}, nil)
 	storeDesc = prometheus.NewDesc("pd_scheduler_store_status",
-		"Replicas of a store, their size in MiB, its leaders, and bytes of its disk.", []string{"address", "store", "type"}, nil)
+		"Replicas of a store, their size in MiB, its leaders, and bytes of its disk.",
+		[]string{"address", "store", "type"}, nil)
 	regionsDesc  = prometheus.NewDesc("pd_regions_status", "Regions with a problem.", []string{"type"}, nil)
 	problemsDesc = prometheus.NewDesc("tinykv_problems",
 		"Schedulers, stores or regions with a problem in the view of health.", []string{"kind", "severity"}, nil)
 )
 
-// metricsHandler also serves the default registry, which has the metrics of etcd and of the Go runtime.
+// metricsHandler also serves the default registry, which has the metrics of etcd and of the Go
+// runtime.
 func metricsHandler(s *server.Server) http.Handler {
 	registry := prometheus.NewRegistry()
 	registry.MustRegister(append(s.Metrics(), stateMetrics{s})...)
@@ -58,7 +61,8 @@ func (m stateMetrics) Collect(c chan<- prometheus.Metric) {
 }
 
 func collectStores(c chan<- prometheus.Metric, s server.State) {
-	states, totals := map[balance.StoreStatus]uint64{}, map[string]uint64{}
+	states := map[balance.StoreStatus]uint64{}
+	totals := map[string]uint64{}
 	for _, info := range s.Cluster.Stores() {
 		states[s.Balancer.StoreStatus(&info, s.Now)]++
 		if info.Store.State == cluster.Tombstone {
@@ -69,13 +73,19 @@ func collectStores(c chan<- prometheus.Metric, s server.State) {
 		totals["storage_size"] += info.Stats.UsedSize
 		totals["storage_capacity"] += info.Stats.Capacity
 		for kind, value := range map[string]uint64{
-			"region_count": uint64(info.Load.Replicas), "region_size": uint64(info.Load.Bytes >> 20), "leader_count": uint64(info.Load.Leaders),
-			"store_capacity": info.Stats.Capacity, "store_available": info.Stats.Available, "store_used": info.Stats.UsedSize,
+			"region_count":    uint64(info.Load.Replicas),
+			"region_size":     uint64(info.Load.Bytes >> 20),
+			"leader_count":    uint64(info.Load.Leaders),
+			"store_capacity":  info.Stats.Capacity,
+			"store_available": info.Stats.Available,
+			"store_used":      info.Stats.UsedSize,
 		} {
 			c <- gauge(storeDesc, value, info.Store.Address, strconv.FormatUint(info.Store.ID, 10), kind)
 		}
 	}
-	for _, state := range []balance.StoreStatus{balance.Up, balance.Disconnected, balance.Down, balance.Stuck, balance.Offline, balance.Tombstone} {
+	for _, state := range []balance.StoreStatus{
+		balance.Up, balance.Disconnected, balance.Down, balance.Stuck, balance.Offline, balance.Tombstone,
+	} {
 		c <- gauge(clusterDesc, states[state], "store_"+strings.ToLower(string(state))+"_count")
 	}
 	for kind, value := range totals {

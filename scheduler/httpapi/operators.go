@@ -52,7 +52,8 @@ func operatorOfRegion(s server.State, r *http.Request) (any, error) {
 }
 
 func noOperator(regionID uint64) error {
-	return fmt.Errorf("operator of region %d: %w: %s/operators/records lists earlier ones", regionID, errNotFound, prefix)
+	return fmt.Errorf("operator of region %d: %w: %s/operators/records lists earlier ones",
+		regionID, errNotFound, prefix)
 }
 
 func (a *api) cancelOperator(r *http.Request) (any, error) {
@@ -112,11 +113,13 @@ func (req *operatorRequest) start(s server.State) ([]balance.Operator, error) {
 	case "scatter-region":
 		started, left := s.Balancer.Scatter(s.Cluster, req.Group, []uint64{req.Region}, s.Now)
 		if len(left) > 0 {
-			return nil, invalid("region %d is unknown, lacks a leader or replicas, or is changing: check it, and try again", req.Region)
+			return nil, invalid(
+				"region %d is unknown, lacks a leader or replicas, or is changing: check it, and try again", req.Region)
 		}
 		return started, nil
 	}
-	return nil, invalid("operator %q: use transfer-leader, add-peer, remove-peer, transfer-peer, merge-region, split-region or scatter-region",
+	return nil, invalid("operator %q: use transfer-leader, add-peer, remove-peer, transfer-peer, merge-region, "+
+		"split-region or scatter-region",
 		req.Name)
 }
 
@@ -146,5 +149,6 @@ func (a *api) split(r *http.Request, req *operatorRequest) (any, error) {
 	if e := res.GetHeader().GetError(); e != nil {
 		err = errors.New(e.GetMessage())
 	}
-	return fmt.Sprintf("split at %d%% of the keys; new regions: %v", res.GetFinishedPercentage(), res.GetRegionsId()), err
+	return fmt.Sprintf("split at %d%% of the keys; new regions: %v",
+		res.GetFinishedPercentage(), res.GetRegionsId()), err
 }

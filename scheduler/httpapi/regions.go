@@ -1,4 +1,5 @@
-// Regions: by id, key, store, problem, size and flow. Keys are as the stores keep them: encoded, in a cluster for transactions.
+// Regions: by id, key, store, problem, size and flow. Keys are as the stores keep them: encoded, in
+// a cluster for transactions.
 
 package httpapi
 
@@ -20,7 +21,8 @@ import (
 const (
 	// defaultLimit is PD's number of regions for a request without a limit.
 	defaultLimit = 16
-	// flowSeconds turns a rate into the amount that PD shows: the total over one heartbeat interval of TiKV.
+	// flowSeconds turns a rate into the amount that PD shows: the total over one heartbeat interval
+	// of TiKV.
 	flowSeconds = 60
 )
 
@@ -112,7 +114,8 @@ func regionByID(s server.State, r *http.Request) (any, error) {
 
 func regionByKey(s server.State, r *http.Request) (any, error) {
 	// PD's clients escape the key as in a query, where + is a space.
-	text, _ := url.QueryUnescape(strings.TrimPrefix(r.URL.EscapedPath(), prefix+"/region/key/")) // an escaped path is valid
+	// An escaped path is valid.
+	text, _ := url.QueryUnescape(strings.TrimPrefix(r.URL.EscapedPath(), prefix+"/region/key/"))
 	key, err := toKey(text, r.URL.Query().Get("format"))
 	if err != nil {
 		return nil, err
@@ -168,13 +171,14 @@ func regionsOnStore(s server.State, r *http.Request) (any, error) {
 
 // checks are the names of PD's checks of regions. Most are kinds of problems in the view of health.
 var checks = []string{
-	"down-peer", "empty-region", "extra-peer", "learner-peer", "miss-peer", "no-leader", "no-majority", "offline-peer", "pending-peer",
-	"slow-operator",
+	"down-peer", "empty-region", "extra-peer", "learner-peer", "miss-peer", "no-leader", "no-majority", "offline-peer",
+	"pending-peer", "slow-operator",
 }
 
 // failedChecks returns the regions that each check finds, in key order.
 func failedChecks(s server.State, health cluster.Health) map[string][]cluster.RegionInfo {
-	kinds, found := map[uint64][]string{}, map[string][]cluster.RegionInfo{}
+	kinds := map[uint64][]string{}
+	found := map[string][]cluster.RegionInfo{}
 	for _, p := range health {
 		for _, id := range p.Regions {
 			kinds[id] = append(kinds[id], p.Kind.String())
@@ -246,7 +250,8 @@ type hotPeerJSON struct {
 
 func (h hotStores) add(r *cluster.RegionInfo, rate cluster.Rate, peers ...region.Peer) {
 	for _, p := range peers {
-		s, peer := h[p.StoreID], hotPeerJSON{p.StoreID, r.Region.ID, p == r.Leader, rate.Bytes, rate.Keys}
+		s := h[p.StoreID]
+		peer := hotPeerJSON{p.StoreID, r.Region.ID, p == r.Leader, rate.Bytes, rate.Keys}
 		h[p.StoreID] = hotStoreJSON{s.Bytes + rate.Bytes, s.Keys + rate.Keys, s.Count + 1, append(s.Peers, peer)}
 	}
 }

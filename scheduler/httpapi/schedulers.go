@@ -1,5 +1,5 @@
-// What PD calls schedulers: the goals of the balancer. Three always run. The evict-leader and grant-leader schedulers exist only
-// while a store has that leader policy.
+// What PD calls schedulers: the goals of the balancer. Three always run. The evict-leader and
+// grant-leader schedulers exist only while a store has that leader policy.
 
 package httpapi
 
@@ -21,7 +21,10 @@ import (
 
 var (
 	builtIn  = []string{"balance-hot-region-scheduler", "balance-leader-scheduler", "balance-region-scheduler"}
-	policies = map[string]cluster.LeaderPolicy{"evict-leader-scheduler": cluster.EvictLeaders, "grant-leader-scheduler": cluster.GrantLeaders}
+	policies = map[string]cluster.LeaderPolicy{
+		"evict-leader-scheduler": cluster.EvictLeaders,
+		"grant-leader-scheduler": cluster.GrantLeaders,
+	}
 )
 
 // storesOf returns the stores that have the policy of a scheduler, or an error if there are none.
@@ -87,7 +90,8 @@ func (a *api) addScheduler(r *http.Request) (any, error) {
 	case name == "scatter-range-scheduler", name == "scatter-range":
 		return a.scatterLeaders(&req)
 	}
-	return nil, invalid("scheduler %q can't be added or configured: use evict-leader-scheduler, grant-leader-scheduler or scatter-range-scheduler",
+	return nil, invalid("scheduler %q can't be added or configured: use evict-leader-scheduler, "+
+		"grant-leader-scheduler or scatter-range-scheduler",
 		name)
 }
 
@@ -105,7 +109,8 @@ func (a *api) scatterLeaders(req *schedulerRequest) (any, error) {
 func (a *api) removeScheduler(r *http.Request) (any, error) {
 	name := r.PathValue("name")
 	var ids []uint64
-	if err := a.server.Inspect(func(s server.State) (err error) { ids, err = storesOf(s, name); return err }); err != nil {
+	err := a.server.Inspect(func(s server.State) (err error) { ids, err = storesOf(s, name); return err })
+	if err != nil {
 		return nil, err
 	}
 	if r.PathValue("id") != "" {
@@ -139,10 +144,12 @@ func (a *api) pause(r *http.Request) (any, error) {
 	if name != "all" && !slices.Contains(builtIn, name) || req.Seconds == nil {
 		return nil, invalid("schedulers pause together: use the name all, and a delay in seconds")
 	}
-	return fmt.Sprintf("this pause of all balancing ends in %d seconds", *req.Seconds), a.pauseFor(name, time.Duration(*req.Seconds)*time.Second)
+	return fmt.Sprintf("this pause of all balancing ends in %d seconds",
+		*req.Seconds), a.pauseFor(name, time.Duration(*req.Seconds)*time.Second)
 }
 
-// pauses are the requests to pause the balancer. Each has a name, so that the end of one import doesn't end the pause of another.
+// pauses are the requests to pause the balancer. Each has a name, so that the end of one import
+// doesn't end the pause of another.
 type pauses struct {
 	sync.Mutex
 	ends map[string]int64 // in milliseconds since 1970

@@ -46,15 +46,23 @@ type storeStatusJSON struct {
 
 func fromStore(s server.State, info *cluster.StoreInfo) storeJSON {
 	meta := storeMetaJSON{
-		ID: info.Store.ID, Address: info.Store.Address, StatusAddress: info.Store.StatusAddress, Version: info.Store.Version,
-		State: info.Store.State, StateName: s.Balancer.StoreStatus(info, s.Now),
+		ID:            info.Store.ID,
+		Address:       info.Store.Address,
+		StatusAddress: info.Store.StatusAddress,
+		Version:       info.Store.Version,
+		State:         info.Store.State,
+		StateName:     s.Balancer.StoreStatus(info, s.Now),
 	}
 	for _, l := range info.Store.Labels {
 		meta.Labels = append(meta.Labels, labelJSON(l))
 	}
 	status := storeStatusJSON{
-		Capacity: byteSize(info.Stats.Capacity), Available: byteSize(info.Stats.Available), UsedSize: byteSize(info.Stats.UsedSize),
-		LeaderCount: info.Load.Leaders, RegionCount: info.Load.Replicas, RegionMiB: info.Load.Bytes >> 20,
+		Capacity:    byteSize(info.Stats.Capacity),
+		Available:   byteSize(info.Stats.Available),
+		UsedSize:    byteSize(info.Stats.UsedSize),
+		LeaderCount: info.Load.Leaders,
+		RegionCount: info.Load.Replicas,
+		RegionMiB:   info.Load.Bytes >> 20,
 	}
 	if info.LastMillis != 0 {
 		status.LastHeartbeat = time.UnixMilli(info.LastMillis).UTC()
@@ -64,14 +72,16 @@ func fromStore(s server.State, info *cluster.StoreInfo) storeJSON {
 
 // byteSize returns a size such as 1.5GiB.
 func byteSize(bytes uint64) string {
-	size, units := float64(bytes), []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}
+	size := float64(bytes)
+	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}
 	for size >= 1024 {
 		size, units = size/1024, units[1:]
 	}
 	return fmt.Sprintf("%.4g%s", size, units[0])
 }
 
-// stores lists the stores whose state has one of the numbers in the query; by default all but tombstones.
+// stores lists the stores whose state has one of the numbers in the query; by default all but
+// tombstones.
 func stores(s server.State, r *http.Request) (any, error) {
 	states := r.URL.Query()["state"]
 	if len(states) == 0 {
@@ -120,7 +130,8 @@ func (a *api) setState(r *http.Request) (any, error) {
 		return a.drain(r)
 	case "tombstone":
 		if !r.URL.Query().Has("force") {
-			return nil, invalid("state %q: use Up or Offline; after the loss of a majority, use kv remove-failed-stores", state)
+			return nil, invalid(
+				"state %q: use Up or Offline; after the loss of a majority, use kv remove-failed-stores", state)
 		}
 		return "the store is removed", a.server.RemoveFailedStore(id)
 	default:

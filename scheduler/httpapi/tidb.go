@@ -1,5 +1,5 @@
-// The paths that TiDB, Lightning and BR use. There are no placement rules and no labels on regions: a request that reads or removes
-// them finds none, and a request that adds one is refused.
+// The paths that TiDB, Lightning and BR use. There are no placement rules and no labels on regions:
+// a request that reads or removes them finds none, and a request that adds one is refused.
 
 package httpapi
 
@@ -21,13 +21,18 @@ import (
 func (a *api) tidbRoutes() map[string]endpoint {
 	none := constant([]any{})
 	return map[string]endpoint{
-		"GET /status":                 constant(map[string]any{"version": "v" + proto.Version, "git_hash": "", "start_timestamp": time.Now().Unix()}),
+		"GET /status": constant(map[string]any{
+			"version":         "v" + proto.Version,
+			"git_hash":        "",
+			"start_timestamp": time.Now().Unix(),
+		}),
 		"GET /version":                constant(map[string]any{"version": "v" + proto.Version}),
 		"GET /config/cluster-version": constant(proto.Version),
-		"GET /min-resolved-ts":        constant(map[string]any{"is_real_time": false}), // PD's way to say that it isn't tracked
-		"GET /stats/region":           a.inspect(rangeStats),
-		"GET /regions/replicated":     a.inspect(rangeReplicated),
-		"POST /admin/reset-ts":        a.resetTimestamps,
+		// PD's way to say that it isn't tracked
+		"GET /min-resolved-ts":    constant(map[string]any{"is_real_time": false}),
+		"GET /stats/region":       a.inspect(rangeStats),
+		"GET /regions/replicated": a.inspect(rangeReplicated),
+		"POST /admin/reset-ts":    a.resetTimestamps,
 
 		"GET /config/region-label/rules":     none,
 		"GET /config/region-label/rules/ids": none,
@@ -38,7 +43,8 @@ func (a *api) tidbRoutes() map[string]endpoint {
 		"GET /config/rules/group/{group}": none,
 		"POST /config/placement-rule":     removePlacementRules,
 		"POST /config/rules/batch":        removePlacementRules,
-		// TiDB tries without end to create the group for the rules of its column store, unless it finds it.
+		// TiDB tries without end to create the group for the rules of its column store, unless it
+		// finds it.
 		"GET /config/rule_group/tiflash": constant(map[string]any{"id": "tiflash", "index": 120}),
 	}
 }
@@ -50,7 +56,8 @@ func rangeStats(s server.State, r *http.Request) (any, error) {
 	infos := s.Cluster.ScanRegions(keys, math.MaxInt)
 	var bytes, pairs uint64
 	for _, info := range infos {
-		bytes, pairs = bytes+info.ApproximateSize, pairs+info.ApproximateKeys
+		bytes += info.ApproximateSize
+		pairs += info.ApproximateKeys
 	}
 	return map[string]any{"count": len(infos), "storage_size": bytes >> 20, "storage_keys": pairs}, nil
 }
@@ -89,7 +96,8 @@ type labelRule struct {
 
 const noLabels = "TinyKV has no attributes of tables or labels on regions, except schedule=deny with a ttl"
 
-// addLabelRule accepts the label by which an import asks that its regions stay where they are. It pauses all balancing.
+// addLabelRule accepts the label by which an import asks that its regions stay where they are. It
+// pauses all balancing.
 func (a *api) addLabelRule(r *http.Request) (any, error) {
 	rule, err := decode[labelRule](r)
 	if err != nil {
@@ -119,7 +127,8 @@ func (a *api) patchLabelRules(r *http.Request) (any, error) {
 	return "the rules are removed", err
 }
 
-// removePlacementRules accepts groups without rules, and deletions of single rules. TiDB sends both for each table that it has dropped.
+// removePlacementRules accepts groups without rules, and deletions of single rules. TiDB sends both
+// for each table that it has dropped.
 func removePlacementRules(r *http.Request) (any, error) {
 	changes, err := decode[[]struct {
 		Rules  []json.RawMessage

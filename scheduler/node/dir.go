@@ -23,12 +23,13 @@ const (
 	formatName = "FORMAT"
 	memberName = "member"
 
-	// format changes with the names and the content of the records. There are no migrations before the first release.
+	// format changes with the names and the content of the records. There are no migrations before
+	// the first release.
 	format = "tinykv scheduler, format 2\n"
 )
 
-// CheckDir reports whether a scheduler has data in dir. It changes nothing. A directory that is missing or empty has none. The
-// directory of another program is an error.
+// CheckDir reports whether a scheduler has data in dir. It changes nothing. A directory that is
+// missing or empty has none. The directory of another program is an error.
 func CheckDir(dir string) (hasData bool, err error) {
 	entries, err := atomicfile.List(vfs.Default, dir)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -40,8 +41,10 @@ func CheckDir(dir string) (hasData bool, err error) {
 	found, err := os.ReadFile(filepath.Join(dir, formatName))
 	hasFormat := err == nil
 	if hasFormat && string(found) != format {
-		return false, fmt.Errorf("the scheduler's directory %s has another format: run the version of TinyKV that wrote it, or choose another "+
-			"directory", dir)
+		return false, fmt.Errorf(
+			"the scheduler's directory %s has another format: run the version of TinyKV that wrote it, "+
+				"or choose another "+
+				"directory", dir)
 	}
 	for _, name := range entries {
 		switch {
@@ -49,7 +52,8 @@ func CheckDir(dir string) (hasData bool, err error) {
 			hasData = hasData || name == memberName
 		case name == lockName, name == formatName+atomicfile.TempSuffix:
 		default:
-			return false, fmt.Errorf("%s is not a scheduler's directory, it contains %s: choose another one, or an empty one", dir, name)
+			return false, fmt.Errorf(
+				"%s is not a scheduler's directory, it contains %s: choose another one, or an empty one", dir, name)
 		}
 	}
 	return hasData, nil

@@ -1,4 +1,5 @@
-// Package node is a scheduler as a library: a member of an etcd cluster, with the scheduler's service beside etcd's on one port.
+// Package node is a scheduler as a library: a member of an etcd cluster, with the scheduler's
+// service beside etcd's on one port.
 //
 //	 clients, stores                    clients of etcd
 //	        │                                  │
@@ -13,16 +14,19 @@
 //
 // The same port answers HTTP, with package httpapi (serve.go).
 //
-// A standalone scheduler is a cluster of one member. It opens no port for other members. group.go says how a scheduler
-// founds a group, joins it, or continues alone after the loss of the others.
+// A standalone scheduler is a cluster of one member. It opens no port for other members. group.go
+// says how a scheduler founds a group, joins it, or continues alone after the loss of the others.
 //
-// The leader holds a key in etcd that is bound to a lease. When it crashes, the lease expires, etcd deletes the key, and another
-// member writes its own. etcd's own leader is independent of the scheduler's leader, and may be another member.
+// The leader holds a key in etcd that is bound to a lease. When it crashes, the lease expires, etcd
+// deletes the key, and another member writes its own. etcd's own leader is independent of the
+// scheduler's leader, and may be another member.
 //
 // Invariants:
 //
-//  1. At most one member leads: a member writes the key only if it has not changed since the member read it.
-//  2. Every write of the leader is one etcd transaction with the condition that the key is still the one that it has written.
+//  1. At most one member leads: a member writes the key only if it has not changed since the member
+//     read it.
+//  2. Every write of the leader is one etcd transaction with the condition that the key is still
+//     the one that it has written.
 //  3. A leader stops serving before its lease expires in etcd.
 //  4. One process uses a data directory.
 //

@@ -22,22 +22,25 @@ import (
 )
 
 const (
-	// electionMillis is half of etcd's default. When the scheduler that leads fails, it may also have led etcd, so its successor
-	// waits for two elections.
+	// electionMillis is half of etcd's default. When the scheduler that leads fails, it may also
+	// have led etcd, so its successor waits for two elections.
 	electionMillis = 500
-	// A standalone member has no competitor, so the election timeout only delays its start. Shorter ticks take more processor time.
+	// A standalone member has no competitor, so the election timeout only delays its start. Shorter
+	// ticks take more processor time.
 	aloneTickMillis, aloneElectionMillis = 20, 100
 	// slowRequest is how long a request may take before etcd logs it.
 	slowRequest = time.Second
-	// maxRequestBytes is enough for server.MaxSaveBytes and the names of the records. etcd's default is 1.5 MB.
+	// maxRequestBytes is enough for server.MaxSaveBytes and the names of the records. etcd's
+	// default is 1.5 MB.
 	maxRequestBytes = 4 << 20
-	// transferLimit is how long a member that stops may take to transfer the leadership of etcd. Without a limit, etcd tries for six
-	// seconds, even if the other members have just stopped.
+	// transferLimit is how long a member that stops may take to transfer the leadership of etcd.
+	// Without a limit, etcd tries for six seconds, even if the other members have just stopped.
 	transferLimit = time.Second
 	// history is how long etcd keeps overwritten values.
 	history = "1h"
 	// damagedAdvice is what to do with damaged files.
-	damagedAdvice = "start with an empty --data-dir, and add --recover-cluster unless a majority of the schedulers runs: see doc/recovery.md"
+	damagedAdvice = "start with an empty --data-dir, and add --recover-cluster unless a majority of the schedulers " +
+		"runs: see doc/recovery.md"
 )
 
 var errStopped = errors.New("etcd has stopped: its disk has failed, or the other schedulers have replaced this one; " +
@@ -65,7 +68,8 @@ func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 	case !hasData && !cfg.alone():
 		var members []string
 		if members, err = cfg.join(ctx); members != nil {
-			c.InitialCluster, c.ClusterState = initialCluster(cfg, members), embed.ClusterStateFlagExisting
+			c.InitialCluster = initialCluster(cfg, members)
+			c.ClusterState = embed.ClusterStateFlagExisting
 		} else {
 			c.InitialCluster = initialCluster(cfg, cfg.Peers)
 		}
@@ -114,7 +118,8 @@ func initialCluster(cfg *Config, peers []string) string {
 func etcdConfig(cfg *Config) *embed.Config {
 	c := embed.NewConfig()
 	c.Dir, c.Name = cfg.DataDir, cfg.name()
-	c.ListenClientUrls, c.AdvertiseClientUrls = nil, cfg.AdvertiseClientURLs
+	c.ListenClientUrls = nil
+	c.AdvertiseClientUrls = cfg.AdvertiseClientURLs
 	c.ListenPeerUrls = nil
 	if !cfg.alone() {
 		c.ListenPeerUrls = []url.URL{*cfg.peerURL(cfg.PeerAddr)}
@@ -122,16 +127,22 @@ func etcdConfig(cfg *Config) *embed.Config {
 	}
 	if cfg.TLS != nil {
 		files, peer := cfg.TLS.Files(), &c.PeerTLSInfo
-		peer.TrustedCAFile, peer.CertFile, peer.KeyFile, peer.ClientCertAuth = files.CAPath, files.CertPath, files.KeyPath, true
+		peer.TrustedCAFile = files.CAPath
+		peer.CertFile = files.CertPath
+		peer.KeyFile = files.KeyPath
+		peer.ClientCertAuth = true
 	}
 	c.InitialCluster = c.InitialClusterFromName(c.Name)
 	c.ElectionMs = electionMillis
 	if cfg.alone() {
-		c.TickMs, c.ElectionMs = aloneTickMillis, aloneElectionMillis
+		c.TickMs = aloneTickMillis
+		c.ElectionMs = aloneElectionMillis
 	}
-	c.AutoCompactionMode, c.AutoCompactionRetention = embed.CompactorModePeriodic, history
+	c.AutoCompactionMode = embed.CompactorModePeriodic
+	c.AutoCompactionRetention = history
 	c.MaxRequestBytes = maxRequestBytes
-	c.WarningApplyDuration, c.WarningUnaryRequestDuration = slowRequest, slowRequest
+	c.WarningApplyDuration = slowRequest
+	c.WarningUnaryRequestDuration = slowRequest
 	return c
 }
 
@@ -174,7 +185,8 @@ func (e *etcd) others() (addrs []string) {
 // updatePeerAddr tells the group where this member listens, if that has changed. A scheduler that
 // began without peers has no usable address, and no other could join it.
 func (e *etcd) updatePeerAddr(ctx context.Context, cfg *Config) error {
-	self, want := e.Server.Cluster().Member(e.Server.MemberID()), []string{cfg.peerURL(cfg.AdvertisePeerAddr).String()}
+	self := e.Server.Cluster().Member(e.Server.MemberID())
+	want := []string{cfg.peerURL(cfg.AdvertisePeerAddr).String()}
 	if cfg.alone() || self == nil || slices.Equal(self.PeerURLs, want) {
 		return nil
 	}
@@ -192,8 +204,9 @@ func (e *etcd) stop() {
 	e.Close()
 }
 
-// etcdLog passes etcd's warnings and errors to the scheduler's log. It passes nothing until etcd has started: those warnings are
-// about defaults, and startEtcd returns any error that prevents the start.
+// etcdLog passes etcd's warnings and errors to the scheduler's log. It passes nothing until etcd
+// has started: those warnings are about defaults, and startEtcd returns any error that prevents the
+// start.
 type etcdLog struct {
 	to    *slog.Logger
 	dir   string
@@ -210,8 +223,8 @@ func (l *etcdLog) zap() *zap.Logger {
 	return zap.New(zapcore.NewCore(format, out, l.level), zap.WithFatalHook(l), zap.WithPanicHook(l))
 }
 
-// OnWrite implements zapcore.CheckWriteHook. It gets the entries with which etcd ends the process, because a disk has failed or files are
-// damaged.
+// OnWrite implements zapcore.CheckWriteHook. It gets the entries with which etcd ends the process,
+// because a disk has failed or files are damaged.
 func (l *etcdLog) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
 	cause := entry.Message
 	for _, f := range fields {
@@ -219,7 +232,9 @@ func (l *etcdLog) OnWrite(entry *zapcore.CheckedEntry, fields []zapcore.Field) {
 			cause += fmt.Sprint(": ", f.Interface)
 		}
 	}
-	l.to.Error("the disk failed, the scheduler stops: repair the disk or make room on it, then start again; if files are damaged, "+damagedAdvice,
+	l.to.Error(
+		"the disk failed, the scheduler stops: repair the disk or make room on it, then start again; "+
+			"if files are damaged, "+damagedAdvice,
 		"dir", l.dir, "err", cause)
 	os.Exit(1)
 }

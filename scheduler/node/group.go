@@ -113,14 +113,15 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 				return members, nil
 			}
 		}
-		// Silence doesn't prove that there is no group. As a founder, a replacement would take the id
-		// of the old member without its votes and its log.
+		// Silence doesn't prove that there is no group. As a founder, a replacement would take the
+		// id of the old member without its votes and its log.
 		if !hasGroup && 2*(len(answers)+1) > len(c.Peers) {
 			return nil, ctx.Err()
 		}
 		if time.Since(warned) >= joinWarningInterval {
 			warned = time.Now()
-			c.Logger.Warn("cannot join the other schedulers yet: a majority of them must run; kv shell status says what to do", "err", err)
+			c.Logger.Warn("cannot join the other schedulers yet: a majority of them must run; "+
+				"kv shell status says what to do", "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -135,7 +136,8 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 func (c *Config) answerAsEmpty() (stop func(), err error) {
 	lis, err := net.Listen("tcp", c.PeerAddr)
 	if err != nil {
-		return nil, fmt.Errorf("cannot listen on %s: %w; stop the process that has the port, or change --peer-addr", c.PeerAddr, err)
+		return nil, fmt.Errorf("cannot listen on %s: %w; stop the process that has the port, or change --peer-addr",
+			c.PeerAddr, err)
 	}
 	answer := func(w http.ResponseWriter, req *http.Request) {
 		if req.URL.Path != "/members" {
@@ -161,7 +163,8 @@ func (c *Config) answerAsEmpty() (stop func(), err error) {
 func (c *Config) joinThrough(ctx context.Context, addr string, known []groupMember) (members []string, err error) {
 	at := slices.IndexFunc(known, func(m groupMember) bool { return m.addr() == addr && m.hasServed() })
 	if at < 0 {
-		return nil, fmt.Errorf("the scheduler at %s doesn't serve under that address: give all schedulers the same --peers", addr)
+		return nil, fmt.Errorf(
+			"the scheduler at %s doesn't serve under that address: give all schedulers the same --peers", addr)
 	}
 	conn, err := dial.GRPC(hostOf(known[at].ClientURLs[0]), c.TLS.DialOptions()...)
 	if err != nil {
@@ -206,7 +209,8 @@ func (c *Config) replaces(ctx context.Context, m groupMember) bool {
 // allocate the same ids.
 func (c *Config) checkLost(ctx context.Context, others []string) error {
 	for addr := range c.askPeers(ctx, others) {
-		return fmt.Errorf("the scheduler at %s runs: leave out --recover-cluster, or stop all other schedulers first", addr)
+		return fmt.Errorf("the scheduler at %s runs: leave out --recover-cluster, or stop all other schedulers first",
+			addr)
 	}
 	return nil
 }

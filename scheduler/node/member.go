@@ -31,12 +31,14 @@ const (
 	leaderKey    = "/tinykv/scheduler/leader"
 	recordPrefix = "/tinykv/scheduler/record/"
 
-	// leaseSeconds is how long a leader that has crashed blocks the next election. etcd has no shorter leases.
+	// leaseSeconds is how long a leader that has crashed blocks the next election. etcd has no
+	// shorter leases.
 	leaseSeconds = 2
-	// aloneLeaseSeconds lets a standalone scheduler stay leader when its machine is very busy. It blocks no election: a member
-	// replaces its own key.
+	// aloneLeaseSeconds lets a standalone scheduler stay leader when its machine is very busy. It
+	// blocks no election: a member replaces its own key.
 	aloneLeaseSeconds = 60
-	// A lease is renewed when a third of it has passed, and after a failure every renewPause until it has expired.
+	// A lease is renewed when a third of it has passed, and after a failure every renewPause until
+	// it has expired.
 	renewPause = 100 * time.Millisecond
 	// resignLimit bounds a resignation. If it fails, the lease expires.
 	resignLimit = time.Second
@@ -52,7 +54,8 @@ type member struct {
 	leadership atomic.Pointer[leadership] // the last one
 }
 
-// newMember returns the member of a scheduler. The schedulers are the members of etcd, and have their ids.
+// newMember returns the member of a scheduler. The schedulers are the members of etcd, and have
+// their ids.
 func newMember(etcd *etcdserver.EtcdServer, client *clientv3.Client, alone bool) *member {
 	name := memberID(uint64(etcd.MemberID()))
 	m := &member{etcd: etcd, client: client, name: name, ttlSeconds: leaseSeconds, now: clock.Now}
@@ -62,7 +65,8 @@ func newMember(etcd *etcdserver.EtcdServer, client *clientv3.Client, alone bool)
 	return m
 }
 
-// ttl is how long a lease lasts, and the limit for each request to etcd. A request may get no answer if etcd's leader changes.
+// ttl is how long a lease lasts, and the limit for each request to etcd. A request may get no
+// answer if etcd's leader changes.
 func (m *member) ttl() time.Duration { return time.Duration(m.ttlSeconds) * time.Second }
 
 func (m *member) get(ctx context.Context, key string, options ...clientv3.OpOption) (*clientv3.GetResponse, error) {
@@ -94,7 +98,8 @@ func (m *member) noMajority() error {
 		m.etcd.Cfg.Name, strings.Join(all, ", "), recoveryAdvice(m.etcd))
 }
 
-// recoveryAdvice returns the end of a message about missing schedulers, or "" if there is no cluster yet.
+// recoveryAdvice returns the end of a message about missing schedulers, or "" if there is no
+// cluster yet.
 func recoveryAdvice(etcd *etcdserver.EtcdServer) string {
 	id := localMeta(etcd).ClusterID
 	if id == 0 {
@@ -112,7 +117,8 @@ func localMeta(etcd *etcdserver.EtcdServer) (meta cluster.Meta) {
 	return meta
 }
 
-// hasTiDB implements server.Options.HasTiDB. TiDB writes this key at its first start, and never removes it.
+// hasTiDB implements server.Options.HasTiDB. TiDB writes this key at its first start, and never
+// removes it.
 func (m *member) hasTiDB(ctx context.Context) (bool, error) {
 	res, err := m.get(ctx, "/tidb/ddl/global_schema_version")
 	return err == nil && res.Count > 0, err
@@ -123,9 +129,11 @@ func etcdError(what string, err error) error {
 	remedy := "check that a majority of its members runs"
 	switch {
 	case errors.Is(err, rpctypes.ErrNoSpace):
-		remedy = "delete the keys that fill it, then run etcdctl compact, etcdctl defrag and etcdctl alarm disarm at this scheduler's address"
+		remedy = "delete the keys that fill it, then run etcdctl compact, " +
+			"etcdctl defrag and etcdctl alarm disarm at this scheduler's address"
 	case errors.Is(err, rpctypes.ErrCorrupt):
-		remedy = "replace the member that etcdctl alarm list names, then run etcdctl alarm disarm at this scheduler's address"
+		remedy = "replace the member that etcdctl alarm list names, " +
+			"then run etcdctl alarm disarm at this scheduler's address"
 	}
 	return fmt.Errorf("%s (%w): %s", what, err, remedy)
 }
@@ -146,7 +154,8 @@ func (m *member) Load(ctx context.Context, prefix string) (map[string][]byte, er
 	return records, nil
 }
 
-// Members implements server.Member. A member without a majority returns an error, so that clients ask another one.
+// Members implements server.Member. A member without a majority returns an error, so that clients
+// ask another one.
 func (m *member) Members(ctx context.Context) (all []server.MemberInfo, leader *server.MemberInfo, err error) {
 	if m.etcd.Leader() == 0 {
 		return nil, nil, m.noMajority() // at once, so that the client hears it before its deadline
@@ -197,15 +206,16 @@ func (m *member) Campaign(ctx context.Context) (server.Leadership, error) {
 	}
 }
 
-// awaitDeletion returns when the key of the leader is deleted at or after a revision, and at the latest after the duration of a
-// lease: the watch may be on a member of etcd that is cut off.
+// awaitDeletion returns when the key of the leader is deleted at or after a revision, and at the
+// latest after the duration of a lease: the watch may be on a member of etcd that is cut off.
 func (m *member) awaitDeletion(ctx context.Context, from int64) {
 	ctx, cancel := context.WithTimeout(ctx, m.ttl())
 	defer cancel()
 	<-m.client.Watch(ctx, leaderKey, clientv3.WithRev(from), clientv3.WithFilterPut())
 }
 
-// lead writes the leader key if the key still has the given revision, where 0 means no key. Otherwise it returns nil.
+// lead writes the leader key if the key still has the given revision, where 0 means no key.
+// Otherwise it returns nil.
 func (m *member) lead(ctx context.Context, revision int64) (server.Leadership, error) {
 	ctx, cancel := context.WithTimeout(ctx, m.ttl())
 	defer cancel()
@@ -236,9 +246,10 @@ func (m *member) lead(ctx context.Context, revision int64) (server.Leadership, e
 //
 // Invariants:
 //
-//  1. The lease expires in this member before it expires in etcd: the member counts from before it sent the renewal, and
-//     also while its machine sleeps.
-//  2. A write succeeds only while the key of the leader is the one that this leadership has written.
+//  1. The lease expires in this member before it expires in etcd: the member counts from before it
+//     sent the renewal, and also while its machine sleeps.
+//  2. A write succeeds only while the key of the leader is the one that this leadership has
+//     written.
 type leadership struct {
 	client   *clientv3.Client
 	lease    clientv3.LeaseID
@@ -294,8 +305,8 @@ func (l *leadership) renew() {
 	}
 }
 
-// Save implements server.Leadership. If the outcome is unknown, the leadership ends: the write may still take effect, and must
-// not overwrite a later write.
+// Save implements server.Leadership. If the outcome is unknown, the leadership ends: the write may
+// still take effect, and must not overwrite a later write.
 func (l *leadership) Save(records map[string][]byte) error {
 	var writes []clientv3.Op
 	for name, value := range records {
@@ -307,7 +318,9 @@ func (l *leadership) Save(records map[string][]byte) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), l.ttl)
 	defer cancel()
-	res, err := l.client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(leaderKey), "=", l.revision)).Then(writes...).Commit()
+	res, err := l.client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(leaderKey), "=", l.revision)).Then(
+		writes...).
+		Commit()
 	if err != nil {
 		l.stop()
 		return etcdError("write to etcd", err)

@@ -111,7 +111,8 @@ func TestLeadershipLastsWhileItsLeaseIsRenewed(t *testing.T) {
 	assert.False(t, l.Valid())
 }
 
-// Go's clock doesn't count the sleep. Meanwhile another member may have been elected, and may have allocated higher timestamps.
+// Go's clock doesn't count the sleep. Meanwhile another member may have been elected, and may have
+// allocated higher timestamps.
 func TestLeadershipEndsWhileTheMachineSleeps(t *testing.T) {
 	m := newTestMember(t)
 	var slept atomic.Int64

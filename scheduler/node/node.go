@@ -71,12 +71,14 @@ func (c *Config) checkAddresses() error {
 		case slices.Contains(c.Peers[:i], addr):
 			return fmt.Errorf("--peers has %s twice: name each scheduler once", addr)
 		case listener.IsLoopback(addr) != listener.IsLoopback(c.AdvertiseClientURLs[0].Host):
-			return fmt.Errorf("other machines can reach only one of %s and %s: use no loopback address in --addr and --peers",
+			return fmt.Errorf(
+				"other machines can reach only one of %s and %s: use no loopback address in --addr and --peers",
 				c.AdvertiseClientURLs[0].Host, addr)
 		}
 	}
 	if !c.alone() && !slices.Contains(c.Peers, c.AdvertisePeerAddr) {
-		return fmt.Errorf("--peers lacks this scheduler, %s: add it, or correct --addr, --peer-addr or --advertise-host", c.AdvertisePeerAddr)
+		return fmt.Errorf("--peers lacks this scheduler, %s: add it, or correct --addr, "+
+			"--peer-addr or --advertise-host", c.AdvertisePeerAddr)
 	}
 	return nil
 }
@@ -87,10 +89,13 @@ func (c *Config) checkCertificate(context.Context) cluster.Health {
 	if what == "" {
 		return nil
 	}
-	return cluster.Health{{Kind: cluster.Certificate, Critical: critical, Scheduler: c.name(), What: what, Remedy: remedy}}
+	return cluster.Health{
+		{Kind: cluster.Certificate, Critical: critical, Scheduler: c.name(), What: what, Remedy: remedy},
+	}
 }
 
-// Node is a scheduler that serves. Make it with Start. Its methods may be called from any goroutine.
+// Node is a scheduler that serves. Make it with Start. Its methods may be called from any
+// goroutine.
 type Node struct {
 	lock   *os.File
 	etcd   *etcd
@@ -102,8 +107,9 @@ type Node struct {
 	closing sync.Once
 }
 
-// Start starts a scheduler, and returns when it serves and a scheduler leads. With several members, that takes until a majority of
-// them runs, or ctx ends; ctx has no influence after Start. An error is one line that says what to do.
+// Start starts a scheduler, and returns when it serves and a scheduler leads. With several members,
+// that takes until a majority of them runs, or ctx ends; ctx has no influence after Start. An error
+// is one line that says what to do.
 func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	cfg.Logger = cmp.Or(cfg.Logger, slog.New(slog.DiscardHandler))
 	n := &Node{err: make(chan error, 1)}
@@ -119,7 +125,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		return nil, err
 	}
 	m := newMember(n.etcd.Server, n.client, cfg.alone())
-	// g has etcd's services, and gets the scheduler's below. Real clients expect both at one address.
+	// g has etcd's services, and gets the scheduler's below. Real clients expect both at one
+	// address.
 	options := append(server.GRPCOptions(), grpc.ConnectionTimeout(listener.HandshakeTimeout))
 	g := v3rpc.Server(n.etcd.Server, nil, nil, options...)
 	reflection.Register(g)
@@ -128,7 +135,8 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 		Balance: cfg.Balance, DialOptions: cfg.TLS.DialOptions(), HasTiDB: m.hasTiDB,
 		Checks: []server.Check{httpapi.CheckOthers(m, cfg.name(), cfg.TLS.Transport()), cfg.checkCertificate},
 	})
-	// It serves first. While no scheduler leads, this port tells why, and an administrator clears etcd's alarms there.
+	// It serves first. While no scheduler leads, this port tells why, and an administrator clears
+	// etcd's alarms there.
 	n.serve(&cfg)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -172,7 +180,8 @@ func (n *Node) fail(err error) {
 // ClusterID returns the id of the cluster, which is never 0.
 func (n *Node) ClusterID() uint64 { return n.server.ClusterID() }
 
-// Operators returns the last operators that this scheduler has started, the oldest first. It returns none unless this scheduler leads.
+// Operators returns the last operators that this scheduler has started, the oldest first. It
+// returns none unless this scheduler leads.
 func (n *Node) Operators() (started []server.StartedOperator) {
 	_ = n.server.Inspect(func(s server.State) error {
 		started = slices.Clone(s.History)
@@ -181,11 +190,12 @@ func (n *Node) Operators() (started []server.StartedOperator) {
 	return started
 }
 
-// Err returns a channel with the first error after which the scheduler can't serve. The program should end then.
+// Err returns a channel with the first error after which the scheduler can't serve. The program
+// should end then.
 func (n *Node) Err() <-chan error { return n.err }
 
-// Close stops the scheduler. If it leads, another one is elected at once. Calls in flight may take until ctx ends. A second Close does
-// nothing.
+// Close stops the scheduler. If it leads, another one is elected at once. Calls in flight may take
+// until ctx ends. A second Close does nothing.
 func (n *Node) Close(ctx context.Context) (err error) {
 	n.closing.Do(func() {
 		if n.server != nil {

@@ -34,13 +34,18 @@ func step(t *testing.T) context.Context {
 	return ctx
 }
 
-// config returns the configuration of a standalone scheduler. Its listener can be used for only one start.
+// config returns the configuration of a standalone scheduler. Its listener can be used for only one
+// start.
 func config(t *testing.T, dir string) Config {
 	t.Helper()
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { lis.Close() })
-	return Config{Listener: lis, DataDir: dir, AdvertiseClientURLs: []url.URL{{Scheme: "http", Host: lis.Addr().String()}}}
+	return Config{
+		Listener:            lis,
+		DataDir:             dir,
+		AdvertiseClientURLs: []url.URL{{Scheme: "http", Host: lis.Addr().String()}},
+	}
 }
 
 func start(t *testing.T, cfg Config) *Node {
@@ -100,14 +105,21 @@ func TestReflectionListsTheServicesOfEtcdAndOfPD(t *testing.T) {
 }
 
 func TestRestartContinuesTheCluster(t *testing.T) {
-	dir, id, last, cluster := t.TempDir(), uint64(0), uint64(0), uint64(0)
+	dir := t.TempDir()
+	id := uint64(0)
+	last := uint64(0)
+	cluster := uint64(0)
 	for round := range 3 {
 		cfg := config(t, dir)
 		n := start(t, cfg)
 		pd := connect(t, cfg)
 		if round == 0 {
 			cluster = n.ClusterID()
-			first := region.Region{ID: 2, Epoch: region.Epoch{ConfVer: 1, Version: 1}, Peers: []region.Peer{{ID: 3, StoreID: 1}}}
+			first := region.Region{
+				ID:    2,
+				Epoch: region.Epoch{ConfVer: 1, Version: 1},
+				Peers: []region.Peer{{ID: 3, StoreID: 1}},
+			}
 			created, err := pd.Bootstrap(step(t), client.Store{ID: 1, Address: "kv:1"}, first)
 			require.NoError(t, err)
 			require.True(t, created)
@@ -121,7 +133,8 @@ func TestRestartContinuesTheCluster(t *testing.T) {
 	}
 }
 
-// assertContinues asserts that ids and timestamps are greater than the last ones, and returns the new ones.
+// assertContinues asserts that ids and timestamps are greater than the last ones, and returns the
+// new ones.
 func assertContinues(t *testing.T, pd *client.Client, id, last uint64) (uint64, uint64) {
 	t.Helper()
 	next, err := pd.AllocID(step(t))
@@ -153,7 +166,9 @@ func group(t *testing.T) (configs []Config) {
 }
 
 func inGroup(cfg Config, addr string, peers ...string) Config {
-	cfg.PeerAddr, cfg.AdvertisePeerAddr, cfg.Peers = addr, addr, peers
+	cfg.PeerAddr = addr
+	cfg.AdvertisePeerAddr = addr
+	cfg.Peers = peers
 	return cfg
 }
 
@@ -228,7 +243,8 @@ func TestLeaderWithoutAMajorityOfEtcdStopsServing(t *testing.T) {
 		return err == nil
 	}
 	leader := -1
-	require.Eventually(t, func() bool { leader = slices.IndexFunc(nodes, leads); return leader >= 0 }, stepLimit, 50*time.Millisecond)
+	require.Eventually(t, func() bool { leader = slices.IndexFunc(nodes, leads); return leader >= 0 }, stepLimit,
+		50*time.Millisecond)
 	require.NoError(t, nodes[(leader+1)%3].Close(step(t)))
 	require.NoError(t, nodes[(leader+2)%3].Close(step(t)))
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -263,7 +279,8 @@ func TestEmptySchedulerWhosePeersAreSilentFoundsNoGroup(t *testing.T) {
 
 func TestSingleSchedulerGrowsIntoAGroup(t *testing.T) {
 	t.Parallel() // it mostly waits
-	dir, peers := t.TempDir(), []string{peerAddr(t), peerAddr(t)}
+	dir := t.TempDir()
+	peers := []string{peerAddr(t), peerAddr(t)}
 	single := start(t, config(t, dir))
 	require.NoError(t, single.Close(step(t)))
 	start(t, inGroup(config(t, dir), peers[0], peers...))
@@ -276,7 +293,11 @@ func TestSurvivorOfThreeContinuesFromItsOwnDirectory(t *testing.T) {
 	configs := group(t)
 	nodes := startAll(t, configs)
 	pd := connect(t, configs...)
-	first := region.Region{ID: 2, Epoch: region.Epoch{ConfVer: 1, Version: 1}, Peers: []region.Peer{{ID: 3, StoreID: 1}}}
+	first := region.Region{
+		ID:    2,
+		Epoch: region.Epoch{ConfVer: 1, Version: 1},
+		Peers: []region.Peer{{ID: 3, StoreID: 1}},
+	}
 	_, err := pd.Bootstrap(step(t), client.Store{ID: 1, Address: "kv:1"}, first)
 	require.NoError(t, err)
 	_, err = nodes[0].client.Get(step(t), "k") // its copy has all records then
@@ -294,7 +315,8 @@ func TestSurvivorOfThreeContinuesFromItsOwnDirectory(t *testing.T) {
 		_ = n.Close(step(t)) // if the last one leads, it has no majority for its last write
 	}
 	_, err = Start(step(t), config(t, configs[0].DataDir))
-	require.ErrorContains(t, err, fmt.Sprint("--recover-cluster ", pd.ClusterID()), "without peers it would wait for ever")
+	require.ErrorContains(t, err, fmt.Sprint("--recover-cluster ", pd.ClusterID()),
+		"without peers it would wait for ever")
 	_, err = Start(step(t), survivor(&server.Recovery{ClusterID: 7}, configs[0].Peers...))
 	require.ErrorContains(t, err, "correct the id")
 

@@ -13,22 +13,26 @@ import (
 	"tinykv/scheduler/httpapi"
 )
 
-// httpTimeout bounds the transfer of a request, the transfer of a response, and the time between requests.
+// httpTimeout bounds the transfer of a request, the transfer of a response, and the time between
+// requests.
 const httpTimeout = time.Minute
 
-// serve gives each connection to the gRPC server if it begins with HTTP/2, and to the HTTP server if it begins with HTTP/1. gRPC could also
-// run inside the HTTP server, but it is slower there.
+// serve gives each connection to the gRPC server if it begins with HTTP/2, and to the HTTP server
+// if it begins with HTTP/1. gRPC could also run inside the HTTP server, but it is slower there.
 func (n *Node) serve(cfg *Config) {
 	port := cmux.New(cfg.TLS.Listener(cfg.Listener))
 	port.SetReadTimeout(listener.HandshakeTimeout)
-	forGRPC, forHTTP := port.Match(cmux.HTTP2()), port.Match(cmux.HTTP1Fast(http.MethodPatch))
+	forGRPC := port.Match(cmux.HTTP2())
+	forHTTP := port.Match(cmux.HTTP1Fast(http.MethodPatch))
 	hosts := slices.Clone(cfg.AllowedHosts)
 	for _, u := range cfg.AdvertiseClientURLs {
 		hosts = append(hosts, u.Hostname())
 	}
 	n.http = listener.NewHTTPServer(httpapi.New(n.server, cfg.TLS.Transport()), cfg.Logger, hosts...)
-	n.http.ReadTimeout, n.http.WriteTimeout = httpTimeout, httpTimeout
-	// All three end when the listener fails or is closed. The gRPC server knows which of the two has happened.
+	n.http.ReadTimeout = httpTimeout
+	n.http.WriteTimeout = httpTimeout
+	// All three end when the listener fails or is closed. The gRPC server knows which of the two
+	// has happened.
 	go func() { _ = port.Serve() }()
 	go func() { _ = n.http.Serve(forHTTP) }()
 	go func() { n.fail(n.server.Serve(forGRPC)) }()

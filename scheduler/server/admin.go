@@ -1,4 +1,5 @@
-// What administrators ask of the scheduler. Each method returns ErrNotLeader if this server does not lead.
+// What administrators ask of the scheduler. Each method returns ErrNotLeader if this server does
+// not lead.
 
 package server
 
@@ -10,7 +11,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// State is the leader's state. It is valid only during the call that gets it, and heartbeats wait for that call.
+// State is the leader's state. It is valid only during the call that gets it, and heartbeats wait
+// for that call.
 type State struct {
 	Cluster  *cluster.Cluster
 	Balancer *balance.Balancer
@@ -37,7 +39,8 @@ func (s *Server) Inspect(read func(State) error) error {
 	return read(l.state())
 }
 
-// Schedule calls decide, which may change the balancer, and returns its results. It sends the first orders of the new operators.
+// Schedule calls decide, which may change the balancer, and returns its results. It sends the first
+// orders of the new operators.
 func (s *Server) Schedule(decide func(State) ([]balance.Operator, error)) (started []balance.Operator, err error) {
 	l, err := s.leading()
 	if err != nil {
@@ -49,8 +52,9 @@ func (s *Server) Schedule(decide func(State) ([]balance.Operator, error)) (start
 	return decide(l.state())
 }
 
-// SetLeaderPolicy evicts all leaders from a store, grants it the leaders of all its regions, or ends either. The policy is durable, and
-// cluster.Store.Leaders shows it. Errors come from cluster.Cluster.SetLeaderPolicy.
+// SetLeaderPolicy evicts all leaders from a store, grants it the leaders of all its regions, or
+// ends either. The policy is durable, and cluster.Store.Leaders shows it. Errors come from
+// cluster.Cluster.SetLeaderPolicy.
 func (s *Server) SetLeaderPolicy(storeID uint64, policy cluster.LeaderPolicy) error {
 	l, err := s.leading()
 	if err != nil {
@@ -68,7 +72,8 @@ func (s *Server) DrainStore(storeID uint64) error {
 	return l.updateMeta(func() (cluster.Change, error) { return l.cluster.DrainStore(storeID) })
 }
 
-// UndrainStore ends a drain: the store is up again, and gets its share of replicas. Errors come from cluster.Cluster.UndrainStore.
+// UndrainStore ends a drain: the store is up again, and gets its share of replicas. Errors come
+// from cluster.Cluster.UndrainStore.
 func (s *Server) UndrainStore(storeID uint64) error {
 	l, err := s.leading()
 	if err != nil {
@@ -77,7 +82,8 @@ func (s *Server) UndrainStore(storeID uint64) error {
 	return l.updateMeta(func() (cluster.Change, error) { return l.cluster.UndrainStore(storeID) })
 }
 
-// ScatterLeaders spreads the leaders of the regions in a range evenly, once. It returns the operators that it has started.
+// ScatterLeaders spreads the leaders of the regions in a range evenly, once. It returns the
+// operators that it has started.
 func (s *Server) ScatterLeaders(keys region.Range) ([]balance.Operator, error) {
 	return s.Schedule(func(s State) ([]balance.Operator, error) {
 		return s.Balancer.ScatterLeaders(s.Cluster, keys, s.Now), nil

@@ -11,7 +11,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// LoadGlobalConfig returns settings of the cluster: "api" is a cluster.API, and "tidb" is true or false, see Options.HasTiDB.
+// LoadGlobalConfig returns settings of the cluster: "api" is a cluster.API, and "tidb" is true or
+// false, see Options.HasTiDB.
 func (s *Server) LoadGlobalConfig(
 	ctx context.Context, req *pdpb.LoadGlobalConfigRequest,
 ) (*pdpb.LoadGlobalConfigResponse, error) {
@@ -32,18 +33,24 @@ func (s *Server) LoadGlobalConfig(
 			}
 			item.Payload = strconv.AppendBool(nil, has)
 		default:
-			item.Error = &pdpb.Error{Type: pdpb.ErrorType_GLOBAL_CONFIG_NOT_FOUND, Message: fmt.Sprintf("there is no setting %q", name)}
+			item.Error = &pdpb.Error{
+				Type:    pdpb.ErrorType_GLOBAL_CONFIG_NOT_FOUND,
+				Message: fmt.Sprintf("there is no setting %q", name),
+			}
 		}
 		res.Items = append(res.Items, item)
 	}
 	return res, nil
 }
 
-// checkAPI returns an error if an existing cluster has an API other than wanted. An empty wanted accepts any API.
+// checkAPI returns an error if an existing cluster has an API other than wanted. An empty wanted
+// accepts any API.
 func checkAPI(meta cluster.Meta, wanted cluster.API) error {
 	if wanted != "" && wanted != meta.API {
-		return invalidRecords{fmt.Errorf("the cluster has the API %s, which was chosen when it was created: remove --api %s, or create "+
-			"another cluster in an empty directory", meta.API, wanted)}
+		return invalidRecords{
+			fmt.Errorf("the cluster has the API %s, which was chosen when it was created: remove --api %s, or create "+
+				"another cluster in an empty directory", meta.API, wanted),
+		}
 	}
 	return nil
 }

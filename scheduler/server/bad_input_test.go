@@ -1,4 +1,5 @@
-// Stores with unknown labels, values that can't be saved, and heartbeats that no store of the cluster has sent.
+// Stores with unknown labels, values that can't be saved, and heartbeats that no store of the
+// cluster has sent.
 
 package server_test
 
@@ -60,8 +61,17 @@ func TestHeartbeatFromOutsideTheClusterChangesNothing(t *testing.T) {
 	require.NoError(t, err)
 	for store, want := range map[uint64]pdpb.ErrorType{7: pdpb.ErrorType_STORE_TOMBSTONE, 8: pdpb.ErrorType_UNKNOWN} {
 		leader := &metapb.Peer{Id: 9, StoreId: store}
-		forged := &metapb.Region{Id: 2, RegionEpoch: &metapb.RegionEpoch{ConfVer: 9, Version: 9}, Peers: []*metapb.Peer{leader}}
-		require.NoError(t, stream.Send(&pdpb.RegionHeartbeatRequest{Header: header(), Region: forged, Leader: leader, Term: 9}))
+		forged := &metapb.Region{
+			Id:          2,
+			RegionEpoch: &metapb.RegionEpoch{ConfVer: 9, Version: 9},
+			Peers:       []*metapb.Peer{leader},
+		}
+		require.NoError(t, stream.Send(&pdpb.RegionHeartbeatRequest{
+			Header: header(),
+			Region: forged,
+			Leader: leader,
+			Term:   9,
+		}))
 		res, err := stream.Recv()
 		require.NoError(t, err)
 		assert.Equal(t, want, res.GetHeader().GetError().GetType())
@@ -94,18 +104,24 @@ func TestServiceIDThatCannotBeSavedIsRefused(t *testing.T) {
 
 func TestSettingsThatAreTooLargeForEtcdAreRefused(t *testing.T) {
 	r := run(t, newMember())
-	assert.ErrorIs(t, r.server.Configure(server.Settings{"location-labels": strings.Repeat("a", 4<<20)}), cluster.ErrInvalid)
+	assert.ErrorIs(t, r.server.Configure(server.Settings{"location-labels": strings.Repeat("a", 4<<20)}),
+		cluster.ErrInvalid)
 }
 
 func TestRegionThatNoStoreCanHaveIsRefused(t *testing.T) {
 	r := run(t, newMember())
 	bootstrap(t, r)
 	report := func(keyBytes int, peers uint64) *pdpb.Error {
-		part := &metapb.Region{Id: 9, EndKey: make([]byte, keyBytes), RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 2}}
+		part := &metapb.Region{
+			Id:          9,
+			EndKey:      make([]byte, keyBytes),
+			RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 2},
+		}
 		for i := range peers {
 			part.Peers = append(part.Peers, &metapb.Peer{Id: 10 + i, StoreId: 1 + i})
 		}
-		res, err := r.ReportBatchSplit(t.Context(), &pdpb.ReportBatchSplitRequest{Header: header(), Regions: []*metapb.Region{part}})
+		res, err := r.ReportBatchSplit(t.Context(),
+			&pdpb.ReportBatchSplitRequest{Header: header(), Regions: []*metapb.Region{part}})
 		require.NoError(t, err)
 		return res.GetHeader().GetError()
 	}

@@ -35,13 +35,16 @@ func (s *Server) checkCluster(h *pdpb.RequestHeader) error {
 	return nil
 }
 
-// logOtherCluster logs the first request for another cluster. That cluster's scheduler may have run at this address and lost its data.
+// logOtherCluster logs the first request for another cluster. That cluster's scheduler may have run
+// at this address and lost its data.
 func (s *Server) logOtherCluster(id uint64) {
 	if id == 0 || s.ClusterID() == 0 || id == s.ClusterID() || s.otherCluster.Swap(id) == id {
 		return
 	}
-	s.log.Warn(fmt.Sprintf("a store or client of cluster %d has called the scheduler of cluster %d: correct its address; or, if "+
-		"the scheduler of cluster %d has lost its data, restart it with --recover-cluster %d", id, s.ClusterID(), id, id))
+	s.log.Warn(fmt.Sprintf(
+		"a store or client of cluster %d has called the scheduler of cluster %d: correct its address; or, if "+
+			"the scheduler of cluster %d has lost its data, restart it with --recover-cluster %d",
+		id, s.ClusterID(), id, id))
 }
 
 // reply returns a header for an error about the cluster, and a gRPC status for any other error.
@@ -84,7 +87,8 @@ func toStatus(err error) error {
 	case errors.Is(err, tso.ErrExhausted):
 		return status.Error(codes.OutOfRange, err.Error())
 	}
-	// Another leader, a failed disk or too many requests: the client should look for the leader and retry.
+	// Another leader, a failed disk or too many requests: the client should look for the leader and
+	// retry.
 	return status.Error(codes.Unavailable, err.Error())
 }
 

@@ -15,14 +15,15 @@ import (
 )
 
 const (
-	// healthInterval is the time between two rounds of checks, and between two looks at the cluster for the log.
+	// healthInterval is the time between two rounds of checks, and between two looks at the cluster
+	// for the log.
 	healthInterval = 2 * time.Second
 	// checkLimit bounds a Check.
 	checkLimit = 5 * time.Second
 )
 
-// Check returns problems that the state of the cluster doesn't show, such as a certificate that expires. It should set their field
-// Scheduler.
+// Check returns problems that the state of the cluster doesn't show, such as a certificate that
+// expires. It should set their field Scheduler.
 type Check func(ctx context.Context) cluster.Health
 
 // watchHealth runs the checks, and logs what begins and ends, until the server closes.
@@ -45,8 +46,8 @@ func (s *Server) watchHealth() {
 	}
 }
 
-// Health returns the view of health, with the critical problems first. If this server doesn't lead, it has only the results of
-// Options.Checks, and the error is ErrNotLeader.
+// Health returns the view of health, with the critical problems first. If this server doesn't lead,
+// it has only the results of Options.Checks, and the error is ErrNotLeader.
 func (s *Server) Health() (cluster.Health, error) {
 	health := slices.Clone(*s.checked.Load())
 	if l, err := s.leading(); err == nil {
@@ -75,7 +76,8 @@ var restoreProblem = cluster.Problem{
 // Name returns Options.Name.
 func (s *Server) Name() string { return s.opts.Name }
 
-// storeReport returns the report that came with the heartbeat of a store. A store of TiKV sends none.
+// storeReport returns the report that came with the heartbeat of a store. A store of TiKV sends
+// none.
 func storeReport(ctx context.Context) (report cluster.StoreReport) {
 	for _, value := range metadata.ValueFromIncomingContext(ctx, cluster.HealthKey) {
 		_ = json.Unmarshal([]byte(value), &report) // the rest of the heartbeat is still good
@@ -83,16 +85,21 @@ func storeReport(ctx context.Context) (report cluster.StoreReport) {
 	return report
 }
 
-// sendHealth adds the recent problems of a store to the response to its heartbeat. It leaves out what this heartbeat may have ended:
-// the store's silence, and the problems of its previous report. With mustReport it adds the problem that makes the store
-// report its highest timestamp. It also names the other stores that are out of space.
-func (s *Server) sendHealth(ctx context.Context, stores []cluster.StoreInfo, previous *cluster.StoreInfo, mustReport bool) {
+// sendHealth adds the recent problems of a store to the response to its heartbeat. It leaves out
+// what this heartbeat may have ended: the store's silence, and the problems of its previous report.
+// With mustReport it adds the problem that makes the store report its highest timestamp. It also
+// names the other stores that are out of space.
+func (s *Server) sendHealth(
+	ctx context.Context, stores []cluster.StoreInfo, previous *cluster.StoreInfo, mustReport bool,
+) {
 	health := slices.DeleteFunc(slices.Clone(*s.health.Load()), func(p cluster.Problem) bool {
-		return p.Store != previous.Store.ID || p.Kind == cluster.Disconnected || p.Kind == cluster.Down || previous.Stats.Problems.Has(p.Kind)
+		return p.Store != previous.Store.ID || p.Kind == cluster.Disconnected || p.Kind == cluster.Down ||
+			previous.Stats.Problems.Has(p.Kind)
 	})
 	for i, p := range health {
 		if len(p.Regions) > 0 { // the list may be too long for metadata
-			health[i].What, health[i].Regions = p.Subject()+": "+p.What, nil
+			health[i].What = p.Subject() + ": " + p.What
+			health[i].Regions = nil
 		}
 	}
 	for _, other := range stores {
@@ -104,5 +111,6 @@ func (s *Server) sendHealth(ctx context.Context, stores []cluster.StoreInfo, pre
 		health = append(health, recoveryProblem)
 	}
 	data, _ := json.Marshal(health)
-	_ = grpc.SetTrailer(ctx, metadata.Pairs(cluster.HealthKey, string(data))) // an error means that this is no gRPC call
+	// An error means that this is no gRPC call.
+	_ = grpc.SetTrailer(ctx, metadata.Pairs(cluster.HealthKey, string(data)))
 }

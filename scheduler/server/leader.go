@@ -56,7 +56,8 @@ type leader struct {
 	background     sync.WaitGroup
 }
 
-// newLeader loads the records, and creates those of a new cluster. The error is invalidRecords if another attempt doesn't help.
+// newLeader loads the records, and creates those of a new cluster. The error is invalidRecords if
+// another attempt doesn't help.
 func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*leader, error) {
 	found, err := loadRecords(ctx, opts.Member)
 	if err != nil {
@@ -81,7 +82,9 @@ func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*l
 	}
 	balancing, err := found.settings.apply(opts.Balance)
 	if err != nil {
-		return nil, invalidRecords{fmt.Errorf("another version has written the scheduler's record %q: %w", recordSettings, err)}
+		return nil, invalidRecords{
+			fmt.Errorf("another version has written the scheduler's record %q: %w", recordSettings, err),
+		}
 	}
 	if len(found.settings) > 0 {
 		opts.Logger.Info("saved settings have priority over flags", "settings", found.settings)
@@ -92,12 +95,23 @@ func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*l
 		return nil, err
 	}
 	s := &leader{
-		Leadership: l, clusterID: c.ID(), api: found.meta.API, log: opts.Logger, clock: newSteadyClock(opts.Now), metrics: m, settings: found.settings,
-		dial:       opts.DialOptions,
-		timestamps: newTimestamps(l, opts, int64(found.timestamp.Bound)), safePoints: &safePoints{records: l, SafePoints: found.safePoints},
-		cluster: c, balancer: balance.New(balancing, opts.Now().UnixMilli()), stores: map[uint64]responses{},
+		Leadership:     l,
+		clusterID:      c.ID(),
+		api:            found.meta.API,
+		log:            opts.Logger,
+		clock:          newSteadyClock(opts.Now),
+		metrics:        m,
+		settings:       found.settings,
+		dial:           opts.DialOptions,
+		timestamps:     newTimestamps(l, opts, int64(found.timestamp.Bound)),
+		safePoints:     &safePoints{records: l, SafePoints: found.safePoints},
+		cluster:        c,
+		balancer:       balance.New(balancing, opts.Now().UnixMilli()),
+		stores:         map[uint64]responses{},
 		ids:            cluster.NewIDs(found.ids.Bound, 0),
-		regionsChanged: make(chan struct{}, 1), savedRegions: map[uint64]region.Epoch{}, stopping: make(chan struct{}),
+		regionsChanged: make(chan struct{}, 1),
+		savedRegions:   map[uint64]region.Epoch{},
+		stopping:       make(chan struct{}),
 	}
 	s.reported = map[uint64]bool{}
 	s.recovering.Store(found.recovering)
@@ -126,7 +140,8 @@ func (l *leader) stop() error {
 	return l.saveRegions()
 }
 
-// leaderOf returns the leader's state if this server leads and the request is for its cluster. Otherwise it returns a gRPC status.
+// leaderOf returns the leader's state if this server leads and the request is for its cluster.
+// Otherwise it returns a gRPC status.
 func (s *Server) leaderOf(h *pdpb.RequestHeader) (*leader, error) {
 	if err := s.checkCluster(h); err != nil {
 		return nil, err

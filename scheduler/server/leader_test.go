@@ -17,7 +17,8 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// candidate is a member that leads when the test sends it a term. All members of a group share one Memory.
+// candidate is a member that leads when the test sends it a term. All members of a group share one
+// Memory.
 type candidate struct {
 	*server.Memory
 	elected chan *term
@@ -128,7 +129,8 @@ func TestNextLeaderContinues(t *testing.T) {
 	bootstrap(t, g.servers[0])
 	id, last := allocID(t, g.servers[0]), int64(0)
 	for next := range 4 {
-		deposed, leader := g.servers[next%2], g.servers[(next+1)%2]
+		deposed := g.servers[next%2]
+		leader := g.servers[(next+1)%2]
 		at, err := timestamp(t, deposed)
 		require.NoError(t, err)
 		assert.Greater(t, at, last)

@@ -1,4 +1,5 @@
-// What a Server needs from the group of schedulers that it belongs to: an elected leader, and records that only the leader writes.
+// What a Server needs from the group of schedulers that it belongs to: an elected leader, and
+// records that only the leader writes.
 
 package server
 
@@ -7,22 +8,26 @@ import (
 	"errors"
 )
 
-// ErrNotLeader: another scheduler leads, or may lead. TiKV's clients recognise the text, and look for the leader.
+// ErrNotLeader: another scheduler leads, or may lead. TiKV's clients recognise the text, and look
+// for the leader.
 var ErrNotLeader = errors.New("not leader: another scheduler leads, or none does at present")
 
 // The limits of one Save. A larger one would fail, and that ends the leadership.
 const (
-	// MaxRecords is how many records it may write. That many regions fit in MaxSaveBytes, even with the longest keys.
+	// MaxRecords is how many records it may write. That many regions fit in MaxSaveBytes, even with
+	// the longest keys.
 	MaxRecords = 64
 	// MaxSaveBytes is the size of all their values.
 	MaxSaveBytes = 4<<20 - 64<<10
 )
 
-// Member is one scheduler of a group, which has one leader at a time. Package node implements it on etcd; Memory is a group of one.
+// Member is one scheduler of a group, which has one leader at a time. Package node implements it on
+// etcd; Memory is a group of one.
 type Member interface {
 	// Load returns the records whose names begin with prefix, as of the last acknowledged Save.
 	Load(ctx context.Context, prefix string) (map[string][]byte, error)
-	// Members describes all schedulers of the group, and which one leads: nil if this one knows no leader.
+	// Members describes all schedulers of the group, and which one leads: nil if this one knows no
+	// leader.
 	Members(ctx context.Context) (all []MemberInfo, leader *MemberInfo, err error)
 	// Campaign returns when this member leads.
 	Campaign(ctx context.Context) (Leadership, error)
@@ -37,8 +42,9 @@ type MemberInfo struct {
 
 // Leadership is the time in which one member leads.
 type Leadership interface {
-	// Save writes at most MaxRecords records, all or none of them. A nil value deletes a record. It returns ErrNotLeader, and writes
-	// nothing, if this leadership has ended. After another error the outcome is unknown until the next leadership begins.
+	// Save writes at most MaxRecords records, all or none of them. A nil value deletes a record. It
+	// returns ErrNotLeader, and writes nothing, if this leadership has ended. After another error
+	// the outcome is unknown until the next leadership begins.
 	Save(records map[string][]byte) error
 	// Valid reports whether this member leads. While it returns true, no other member is elected.
 	Valid() bool

@@ -31,7 +31,8 @@ type Recovery struct {
 // Check returns an error if the recovery would overwrite another cluster, which has this record.
 func (r *Recovery) Check(found cluster.Meta) error {
 	if found.ClusterID != r.ClusterID && len(found.Stores) > 0 {
-		return fmt.Errorf("cannot recover cluster %d in the directory of cluster %d, which has stores: correct the id, or use an empty directory",
+		return fmt.Errorf("cannot recover cluster %d in the directory of cluster %d, which has stores: "+
+			"correct the id, or use an empty directory",
 			r.ClusterID, found.ClusterID)
 	}
 	return nil

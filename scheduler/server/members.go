@@ -12,8 +12,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// GetMembers lists the schedulers, and says which one leads, if this one knows it. Clients learn the cluster id from it, so it
-// accepts requests with any cluster id.
+// GetMembers lists the schedulers, and says which one leads, if this one knows it. Clients learn
+// the cluster id from it, so it accepts requests with any cluster id.
 func (s *Server) GetMembers(ctx context.Context, req *pdpb.GetMembersRequest) (*pdpb.GetMembersResponse, error) {
 	s.logOtherCluster(req.GetHeader().GetClusterId())
 	members, leader, err := s.opts.Member.Members(ctx)

@@ -9,15 +9,16 @@ import (
 	"sync"
 )
 
-// Memory is a Member that always leads and keeps its records in memory, for tests and simulations. The records remain when its
-// server closes, so that the next server continues with them.
+// Memory is a Member that always leads and keeps its records in memory, for tests and simulations.
+// The records remain when its server closes, so that the next server continues with them.
 type Memory struct {
 	info    MemberInfo
 	mu      sync.Mutex
 	records map[string][]byte
 }
 
-// NewMemory returns a member without records. url is where clients reach its server, http://host:port.
+// NewMemory returns a member without records. url is where clients reach its server,
+// http://host:port.
 func NewMemory(url string) *Memory {
 	return &Memory{info: MemberInfo{ID: 1, Name: "scheduler", ClientURLs: []string{url}}, records: map[string][]byte{}}
 }

@@ -1,4 +1,5 @@
-// Operators: the balancer decides, and the streams of region heartbeats carry its orders to the leaders of the regions.
+// Operators: the balancer decides, and the streams of region heartbeats carry its orders to the
+// leaders of the regions.
 
 package server
 
@@ -19,8 +20,8 @@ import (
 const (
 	// patrolInterval is the time between two patrols of the balancer.
 	patrolInterval = 100 * time.Millisecond
-	// maxResponses is how many responses may wait for a store that is slow to receive them. Others are dropped: orders are
-	// repeated.
+	// maxResponses is how many responses may wait for a store that is slow to receive them. Others
+	// are dropped: orders are repeated.
 	maxResponses = 1024
 	// maxHistory is how many started operators the leader remembers.
 	maxHistory = 1000
@@ -69,7 +70,8 @@ func (l *leader) startOperators(started []balance.Operator) {
 	}
 }
 
-// sendOrder sends the next step of a region's operator, if there is one, to the store that leads the region.
+// sendOrder sends the next step of a region's operator, if there is one, to the store that leads
+// the region.
 func (l *leader) sendOrder(regionID uint64) {
 	l.mu.Lock()
 	step, ok := l.balancer.Order(l.cluster, regionID, l.now().UnixMilli())
@@ -120,9 +122,11 @@ func toOrder(r *cluster.RegionInfo, o *balance.Operator, peer *metapb.Peer) *pdp
 	return res
 }
 
-// ScatterRegion spreads regions over the stores. Regions that can't be scattered at present are tried again. It is an error if no
-// region can be scattered.
-func (s *Server) ScatterRegion(ctx context.Context, req *pdpb.ScatterRegionRequest) (*pdpb.ScatterRegionResponse, error) {
+// ScatterRegion spreads regions over the stores. Regions that can't be scattered at present are
+// tried again. It is an error if no region can be scattered.
+func (s *Server) ScatterRegion(
+	ctx context.Context, req *pdpb.ScatterRegionRequest,
+) (*pdpb.ScatterRegionResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {
 		return nil, err
@@ -132,7 +136,8 @@ func (s *Server) ScatterRegion(ctx context.Context, req *pdpb.ScatterRegionReque
 		ids = []uint64{req.GetRegionId()}
 	}
 	left := ids
-	for pause, retries := firstSplitPause, cmp.Or(req.GetRetryLimit(), defaultSplitRetries); ; pause, retries = 2*pause, retries-1 {
+	for pause, retries := firstSplitPause, cmp.Or(req.GetRetryLimit(),
+		defaultSplitRetries); ; pause, retries = 2*pause, retries-1 {
 		l.mu.Lock()
 		started, rest := l.balancer.Scatter(l.cluster, req.GetGroup(), left, l.now().UnixMilli())
 		l.mu.Unlock()
@@ -142,10 +147,16 @@ func (s *Server) ScatterRegion(ctx context.Context, req *pdpb.ScatterRegionReque
 			break
 		}
 	}
-	res := &pdpb.ScatterRegionResponse{Header: s.header(), FinishedPercentage: uint64(100 * (len(ids) - len(left)) / len(ids))}
+	res := &pdpb.ScatterRegionResponse{
+		Header:             s.header(),
+		FinishedPercentage: uint64(100 * (len(ids) - len(left)) / len(ids)),
+	}
 	if len(left) == len(ids) {
-		res.Header.Error = &pdpb.Error{Type: pdpb.ErrorType_UNKNOWN, Message: fmt.Sprintf("can't scatter regions %v at present: they are "+
-			"unknown, or lack a leader or replicas, or are changing", left)}
+		res.Header.Error = &pdpb.Error{
+			Type: pdpb.ErrorType_UNKNOWN,
+			Message: fmt.Sprintf("can't scatter regions %v at present: they are "+
+				"unknown, or lack a leader or replicas, or are changing", left),
+		}
 	}
 	return res, nil
 }
@@ -161,7 +172,8 @@ func (s *Server) GetOperator(_ context.Context, req *pdpb.GetOperatorRequest) (*
 	l.mu.RUnlock()
 	res := &pdpb.GetOperatorResponse{Header: s.header(), RegionId: req.GetRegionId()}
 	if running {
-		res.Status, res.Desc = pdpb.OperatorStatus_RUNNING, []byte(o.Reason)
+		res.Status = pdpb.OperatorStatus_RUNNING
+		res.Desc = []byte(o.Reason)
 	}
 	return res, nil
 }

@@ -22,16 +22,24 @@ func TestLeaderOfARegionIsOrderedToAddAReplica(t *testing.T) {
 	r := run(t, newMember())
 	bootstrap(t, r)
 	for id := uint64(1); id <= 3; id++ {
-		_, err := r.PutStore(t.Context(), &pdpb.PutStoreRequest{Header: header(), Store: &metapb.Store{Id: id, Address: fmt.Sprint("kv:", id)}})
+		_, err := r.PutStore(t.Context(),
+			&pdpb.PutStoreRequest{Header: header(), Store: &metapb.Store{Id: id, Address: fmt.Sprint("kv:", id)}})
 		require.NoError(t, err)
-		_, err = r.StoreHeartbeat(t.Context(), &pdpb.StoreHeartbeatRequest{Header: header(), Stats: &pdpb.StoreStats{StoreId: id}})
+		_, err = r.StoreHeartbeat(t.Context(),
+			&pdpb.StoreHeartbeatRequest{Header: header(), Stats: &pdpb.StoreStats{StoreId: id}})
 		require.NoError(t, err)
 	}
 	stream, err := r.RegionHeartbeat(t.Context())
 	require.NoError(t, err)
-	leader, epoch := &metapb.Peer{Id: 3, StoreId: 1}, &metapb.RegionEpoch{ConfVer: 1, Version: 1}
+	leader := &metapb.Peer{Id: 3, StoreId: 1}
+	epoch := &metapb.RegionEpoch{ConfVer: 1, Version: 1}
 	region := &metapb.Region{Id: 2, RegionEpoch: epoch, Peers: []*metapb.Peer{leader}}
-	require.NoError(t, stream.Send(&pdpb.RegionHeartbeatRequest{Header: header(), Region: region, Leader: leader, Term: 5}))
+	require.NoError(t, stream.Send(&pdpb.RegionHeartbeatRequest{
+		Header: header(),
+		Region: region,
+		Leader: leader,
+		Term:   5,
+	}))
 
 	order, err := stream.Recv()
 	require.NoError(t, err)
@@ -62,5 +70,6 @@ func TestStoreThatIsAboutToGetAReplicaIsNotRemoved(t *testing.T) {
 		return s.Balancer.MoveReplica(s.Cluster, 2, 1, 7, s.Now)
 	})
 	require.NoError(t, err)
-	assert.Contains(t, putStore(t, r, &metapb.Store{Id: 7, State: metapb.StoreState_Tombstone}).GetMessage(), "region 2 is moving")
+	assert.Contains(t, putStore(t, r, &metapb.Store{Id: 7, State: metapb.StoreState_Tombstone}).GetMessage(),
+		"region 2 is moving")
 }

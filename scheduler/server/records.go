@@ -48,7 +48,11 @@ func loadRecords(ctx context.Context, m Member) (*records, error) {
 	}
 	r := &records{}
 	fixed := map[string]any{
-		RecordCluster: &r.meta, recordTimestamp: &r.timestamp, recordIDs: &r.ids, recordSafePoint: &r.safePoints, recordSettings: &r.settings,
+		RecordCluster:    &r.meta,
+		recordTimestamp:  &r.timestamp,
+		recordIDs:        &r.ids,
+		recordSafePoint:  &r.safePoints,
+		recordSettings:   &r.settings,
 		recordRecovering: &r.recovering,
 	}
 	for name, value := range values {
@@ -61,8 +65,10 @@ func loadRecords(ctx context.Context, m Member) (*records, error) {
 			continue // other programs may use the same etcd
 		}
 		if err := json.Unmarshal(value, into); err != nil {
-			return nil, invalidRecords{fmt.Errorf("the scheduler's record %q can't be decoded (%v): another program or version wrote it",
-				name, err)}
+			return nil, invalidRecords{
+				fmt.Errorf("the scheduler's record %q can't be decoded (%v): another program or version wrote it",
+					name, err),
+			}
 		}
 	}
 	return r, nil
@@ -92,7 +98,8 @@ func save(l Leadership, values map[string]any) error {
 		size += len(data)
 	}
 	if size > MaxSaveBytes {
-		return fmt.Errorf("%w: the scheduler would have to save %d bytes at once, the limit is %d: use fewer or shorter values",
+		return fmt.Errorf(
+			"%w: the scheduler would have to save %d bytes at once, the limit is %d: use fewer or shorter values",
 			cluster.ErrInvalid, size, MaxSaveBytes)
 	}
 	return l.Save(encoded)

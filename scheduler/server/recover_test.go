@@ -29,8 +29,10 @@ func TestStoresJoinARecoveredCluster(t *testing.T) {
 	r := runWith(t, server.Options{Member: newMember(), Recover: lost})
 	assertWaitsForStores(t, r)
 
-	// A store registers when the scheduler doesn't know it. It must not create a region of all keys.
-	heartbeat, err := r.StoreHeartbeat(t.Context(), &pdpb.StoreHeartbeatRequest{Header: header(), Stats: &pdpb.StoreStats{StoreId: 1}})
+	// A store registers when the scheduler doesn't know it. It must not create a region of all
+	// keys.
+	heartbeat, err := r.StoreHeartbeat(t.Context(),
+		&pdpb.StoreHeartbeatRequest{Header: header(), Stats: &pdpb.StoreStats{StoreId: 1}})
 	require.NoError(t, err)
 	assert.Contains(t, heartbeat.GetHeader().GetError().GetMessage(), "not found")
 	store := &metapb.Store{Id: 1, Address: "kv:1"}
@@ -41,7 +43,8 @@ func TestStoresJoinARecoveredCluster(t *testing.T) {
 	require.NoError(t, err)
 	assert.Nil(t, put.GetHeader().GetError())
 
-	_, err = r.StoreHeartbeat(t.Context(), &pdpb.StoreHeartbeatRequest{Header: header(), Stats: &pdpb.StoreStats{StoreId: 1}})
+	_, err = r.StoreHeartbeat(t.Context(),
+		&pdpb.StoreHeartbeatRequest{Header: header(), Stats: &pdpb.StoreStats{StoreId: 1}})
 	require.NoError(t, err)
 	id, err := r.AllocID(t.Context(), &pdpb.AllocIDRequest{Header: header()})
 	require.NoError(t, err)
@@ -65,7 +68,10 @@ func TestRecoveryReplacesOnlyAClusterWithoutStores(t *testing.T) {
 	mistake.ClusterID = 43
 	require.NoError(t, runWith(t, server.Options{Member: member, Recover: mistake}).server.Close(t.Context()))
 	r := runWith(t, server.Options{Member: member, Recover: recovery()})
-	put, err := r.PutStore(t.Context(), &pdpb.PutStoreRequest{Header: header(), Store: &metapb.Store{Id: 1, Address: "kv:1"}})
+	put, err := r.PutStore(t.Context(), &pdpb.PutStoreRequest{
+		Header: header(),
+		Store:  &metapb.Store{Id: 1, Address: "kv:1"},
+	})
 	require.NoError(t, err)
 	require.Nil(t, put.GetHeader().GetError())
 	require.NoError(t, r.server.Close(t.Context()))

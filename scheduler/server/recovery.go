@@ -9,8 +9,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// RemoveFailedStore makes a store a tombstone, whatever replicas it has. Errors: balance.ErrNotNow while it sends heartbeats; any error
-// from cluster.Cluster.RemoveFailedStore.
+// RemoveFailedStore makes a store a tombstone, whatever replicas it has. Errors: balance.ErrNotNow
+// while it sends heartbeats; any error from cluster.Cluster.RemoveFailedStore.
 func (s *Server) RemoveFailedStore(storeID uint64) error {
 	l, err := s.leading()
 	if err != nil {
@@ -19,8 +19,10 @@ func (s *Server) RemoveFailedStore(storeID uint64) error {
 	return l.updateMeta(func() (cluster.Change, error) {
 		if info, err := l.cluster.Store(storeID); err == nil && info.Store.State != cluster.Tombstone {
 			info.Store.State = cluster.Up // the status of an offline store doesn't tell whether it is silent
-			if status := l.balancer.StoreStatus(&info, l.now().UnixMilli()); status != balance.Disconnected && status != balance.Down {
-				return cluster.Change{}, fmt.Errorf("%w: store %d has sent a heartbeat recently", balance.ErrNotNow, storeID)
+			status := l.balancer.StoreStatus(&info, l.now().UnixMilli())
+			if status != balance.Disconnected && status != balance.Down {
+				return cluster.Change{}, fmt.Errorf("%w: store %d has sent a heartbeat recently",
+					balance.ErrNotNow, storeID)
 			}
 		}
 		return l.cluster.RemoveFailedStore(storeID)

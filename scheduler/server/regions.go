@@ -20,15 +20,17 @@ import (
 )
 
 const (
-	// defaultScanLimit applies to a ScanRegions without a limit. maxScanLimit limits the response to about 10 MB.
+	// defaultScanLimit applies to a ScanRegions without a limit. maxScanLimit limits the response
+	// to about 10 MB.
 	defaultScanLimit = 128
 	maxScanLimit     = 65536
-	// regionSaveInterval is the minimum time between two writes of the regions. A burst of splits costs one write.
+	// regionSaveInterval is the minimum time between two writes of the regions. A burst of splits
+	// costs one write.
 	regionSaveInterval = time.Second
 )
 
-// RegionHeartbeat receives the heartbeats of a store's regions. It responds to invalid ones, and when the leader of a region has
-// something to do.
+// RegionHeartbeat receives the heartbeats of a store's regions. It responds to invalid ones, and
+// when the leader of a region has something to do.
 func (s *Server) RegionHeartbeat(
 	stream grpc.BidiStreamingServer[pdpb.RegionHeartbeatRequest, pdpb.RegionHeartbeatResponse],
 ) error {
@@ -114,7 +116,8 @@ func (l *leader) checkSender(storeID uint64) error {
 
 // toFlow returns the flow in a heartbeat. Without an interval it is not measured.
 func toFlow(req *pdpb.RegionHeartbeatRequest) cluster.Flow {
-	start, end := req.GetInterval().GetStartTimestamp(), req.GetInterval().GetEndTimestamp()
+	start := req.GetInterval().GetStartTimestamp()
+	end := req.GetInterval().GetEndTimestamp()
 	if end <= start {
 		return cluster.Flow{}
 	}
@@ -153,13 +156,14 @@ func (l *leader) flushRegions() {
 	}
 }
 
-// saveRegions writes the regions whose epoch differs from their record, and deletes the records of regions that no longer exist.
-// Only one call may run at a time.
+// saveRegions writes the regions whose epoch differs from their record, and deletes the records of
+// regions that no longer exist. Only one call may run at a time.
 func (l *leader) saveRegions() error {
 	l.mu.RLock()
 	regions := l.cluster.Regions()
 	l.mu.RUnlock()
-	current, changed := make(map[uint64]region.Epoch, len(regions)), map[string]any{}
+	current := make(map[uint64]region.Epoch, len(regions))
+	changed := map[string]any{}
 	for _, r := range regions {
 		current[r.ID] = r.Epoch
 		if l.savedRegions[r.ID] != r.Epoch {
@@ -189,7 +193,8 @@ func (l *leader) saveRegions() error {
 	return nil
 }
 
-// GetRegion returns the region that contains a key. The response is empty if it is unknown: retry later.
+// GetRegion returns the region that contains a key. The response is empty if it is unknown: retry
+// later.
 func (s *Server) GetRegion(_ context.Context, req *pdpb.GetRegionRequest) (*pdpb.GetRegionResponse, error) {
 	return s.lookup(req.GetHeader(), func(c *cluster.Cluster) (cluster.RegionInfo, bool) {
 		return c.RegionByKey(req.GetRegionKey())
@@ -227,7 +232,8 @@ func (s *Server) lookup(
 	}
 	res := &pdpb.GetRegionResponse{Header: s.header()}
 	if ok {
-		res.Region, res.Leader = fromRegion(&info), regionpb.FromPeer(info.Leader)
+		res.Region = fromRegion(&info)
+		res.Leader = regionpb.FromPeer(info.Leader)
 	}
 	return res, nil
 }
@@ -251,8 +257,8 @@ func (s *Server) ScanRegions(_ context.Context, req *pdpb.ScanRegionsRequest) (*
 	return res, nil
 }
 
-// BatchScanRegions returns the regions that overlap several ranges. The ranges must be in key order; each region is
-// returned once.
+// BatchScanRegions returns the regions that overlap several ranges. The ranges must be in key
+// order; each region is returned once.
 func (s *Server) BatchScanRegions(
 	_ context.Context, req *pdpb.BatchScanRegionsRequest,
 ) (*pdpb.BatchScanRegionsResponse, error) {

@@ -15,7 +15,8 @@ import (
 func TestBatchScanWithALimitSkipsNoRegion(t *testing.T) {
 	r := run(t, newMember())
 	bootstrap(t, r)
-	split, bounds := &pdpb.ReportBatchSplitRequest{Header: header()}, []string{"", "c", "e", "g", ""}
+	split := &pdpb.ReportBatchSplitRequest{Header: header()}
+	bounds := []string{"", "c", "e", "g", ""}
 	for i := range uint64(4) {
 		split.Regions = append(split.Regions, &metapb.Region{
 			Id: 10 + i, StartKey: []byte(bounds[i]), EndKey: []byte(bounds[i+1]),
@@ -25,9 +26,11 @@ func TestBatchScanWithALimitSkipsNoRegion(t *testing.T) {
 	_, err := r.ReportBatchSplit(t.Context(), split)
 	require.NoError(t, err)
 
-	res, err := r.BatchScanRegions(t.Context(), &pdpb.BatchScanRegionsRequest{Header: header(), Limit: 3, Ranges: []*pdpb.KeyRange{
-		{EndKey: []byte("a")}, {StartKey: []byte("b"), EndKey: []byte("f")}, {StartKey: []byte("h")}, // two begin in region 10
-	}})
+	res, err := r.BatchScanRegions(t.Context(),
+		&pdpb.BatchScanRegionsRequest{Header: header(), Limit: 3, Ranges: []*pdpb.KeyRange{
+			// Two begin in region 10.
+			{EndKey: []byte("a")}, {StartKey: []byte("b"), EndKey: []byte("f")}, {StartKey: []byte("h")},
+		}})
 	require.NoError(t, err)
 	var ids []uint64
 	for _, found := range res.GetRegions() {

@@ -16,8 +16,8 @@ import (
 // maxServiceIDBytes limits the id of a service. All services are in one record.
 const maxServiceIDBytes = 256
 
-// safePoints holds the GC safe points. A change is durable before a store or client learns about it, because a store can't
-// restore deleted versions.
+// safePoints holds the GC safe points. A change is durable before a store or client learns about
+// it, because a store can't restore deleted versions.
 type safePoints struct {
 	records Leadership
 	mu      sync.Mutex // also held while writing; calls are rare
@@ -80,8 +80,9 @@ func (s *Server) UpdateGCSafePoint(
 	return &pdpb.UpdateGCSafePointResponse{Header: s.header(), NewSafePoint: after.Bound}, nil
 }
 
-// UpdateServiceGCSafePoint holds the safe point back for a service that reads old versions, such as a backup. If MinSafePoint
-// in the response is above the requested safe point, the request had no effect: those versions may be deleted already.
+// UpdateServiceGCSafePoint holds the safe point back for a service that reads old versions, such as
+// a backup. If MinSafePoint in the response is above the requested safe point, the request had no
+// effect: those versions may be deleted already.
 func (s *Server) UpdateServiceGCSafePoint(
 	_ context.Context, req *pdpb.UpdateServiceGCSafePointRequest,
 ) (*pdpb.UpdateServiceGCSafePointResponse, error) {
@@ -89,8 +90,10 @@ func (s *Server) UpdateServiceGCSafePoint(
 	if err != nil {
 		return nil, err
 	}
-	if id := req.GetServiceId(); len(id) > maxServiceIDBytes || !utf8.Valid(id) { // JSON would change an id that is not UTF-8
-		h, err := s.reply(fmt.Errorf("%w: service id %.40q: use at most %d bytes of UTF-8", cluster.ErrInvalid, id, maxServiceIDBytes))
+	if id := req.GetServiceId(); len(id) > maxServiceIDBytes || !utf8.Valid(id) {
+		// JSON would change an id that is not UTF-8
+		h, err := s.reply(fmt.Errorf("%w: service id %.40q: use at most %d bytes of UTF-8",
+			cluster.ErrInvalid, id, maxServiceIDBytes))
 		return &pdpb.UpdateServiceGCSafePointResponse{Header: h}, err
 	}
 	now := l.now().Unix()

@@ -26,20 +26,27 @@ import (
 )
 
 const (
-	// campaignPause is the time between two attempts to lead, if one fails, and between two checks for another leader at startup.
+	// campaignPause is the time between two attempts to lead, if one fails, and between two checks
+	// for another leader at startup.
 	campaignPause = 50 * time.Millisecond
 	// warningInterval is the time between two log lines about failed campaigns.
 	warningInterval = 10 * time.Second
-	// drainLimit bounds how long Close waits for calls in flight. Some, such as etcd's watches, never end by themselves.
+	// drainLimit bounds how long Close waits for calls in flight. Some, such as etcd's watches,
+	// never end by themselves.
 	drainLimit = time.Second
 )
 
 // GRPCOptions returns the options that the gRPC server of a scheduler needs.
 func GRPCOptions() []grpc.ServerOption {
 	return []grpc.ServerOption{
-		// TiKV's clients ping an idle connection every 10 seconds. By default gRPC closes such connections.
-		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: 5 * time.Second, PermitWithoutStream: true}),
-		// Without fixed windows, gRPC answers each request for a timestamp with a ping to measure the bandwidth.
+		// TiKV's clients ping an idle connection every 10 seconds. By default gRPC closes such
+		// connections.
+		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{
+			MinTime:             5 * time.Second,
+			PermitWithoutStream: true,
+		}),
+		// Without fixed windows, gRPC answers each request for a timestamp with a ping to measure
+		// the bandwidth.
 		grpc.StaticStreamWindowSize(1 << 20), grpc.StaticConnWindowSize(2 << 20),
 	}
 }
@@ -54,8 +61,9 @@ type Options struct {
 	ClusterID   uint64            // the id of a new cluster; 0: random
 	Recover     *Recovery         // nil: continue with the records as they are
 	Balance     balance.Options
-	API         cluster.API // the API of a new cluster; "": cluster.TxnAPI. If it is set, an existing cluster must have it
-	Checks      []Check     // run every two seconds, also while no scheduler leads
+	// The API of a new cluster; "": cluster.TxnAPI. If it is set, an existing cluster must have it.
+	API    cluster.API
+	Checks []Check // run every two seconds, also while no scheduler leads
 
 	// Name is what the view of health calls this scheduler.
 	Name string
@@ -64,7 +72,8 @@ type Options struct {
 	HasTiDB func(context.Context) (bool, error)
 }
 
-// Server is a scheduler. It answers questions about the cluster while it leads, and otherwise says which scheduler does.
+// Server is a scheduler. It answers questions about the cluster while it leads, and otherwise says
+// which scheduler does.
 type Server struct {
 	pdpb.UnimplementedPDServer
 
@@ -90,7 +99,8 @@ type Server struct {
 	stopped    error         // the error from stopping the last leadership; read it after campaigner is done
 }
 
-// New returns a server that doesn't listen yet, as soon as it leads or knows the leader. Errors come from AwaitLeader.
+// New returns a server that doesn't listen yet, as soon as it leads or knows the leader. Errors
+// come from AwaitLeader.
 func New(ctx context.Context, opts Options) (*Server, error) {
 	s := Start(opts)
 	if err := s.AwaitLeader(ctx); err != nil {
@@ -100,10 +110,15 @@ func New(ctx context.Context, opts Options) (*Server, error) {
 	return s, nil
 }
 
-// Start returns a server that campaigns, and doesn't listen yet. It refuses its own calls until it leads or AwaitLeader has
-// returned. The other services of Options.GRPC need no leader.
+// Start returns a server that campaigns, and doesn't listen yet. It refuses its own calls until it
+// leads or AwaitLeader has returned. The other services of Options.GRPC need no leader.
 func Start(opts Options) *Server {
-	s := &Server{opts: opts.withDefaults(), metrics: newMetrics(), led: make(chan struct{}), failed: make(chan struct{})}
+	s := &Server{
+		opts:    opts.withDefaults(),
+		metrics: newMetrics(),
+		led:     make(chan struct{}),
+		failed:  make(chan struct{}),
+	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.log, s.grpc = s.opts.Logger, s.opts.GRPC
 	if s.grpc == nil {
@@ -137,8 +152,9 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// AwaitLeader learns the id of the cluster, from the records of whichever scheduler leads. For a recovery, it waits until this
-// server leads. It fails if a record is damaged or ctx ends. The error is one line with the remedy.
+// AwaitLeader learns the id of the cluster, from the records of whichever scheduler leads. For a
+// recovery, it waits until this server leads. It fails if a record is damaged or ctx ends. The
+// error is one line with the remedy.
 func (s *Server) AwaitLeader(ctx context.Context) error {
 	for {
 		select {
@@ -163,7 +179,8 @@ func (s *Server) AwaitLeader(ctx context.Context) error {
 	}
 }
 
-// noLeader returns an error that says why no scheduler leads. If no campaign has failed, that is the given cause.
+// noLeader returns an error that says why no scheduler leads. If no campaign has failed, that is
+// the given cause.
 func (s *Server) noLeader(cause error) error {
 	if last := s.noElection.Load(); last != nil {
 		cause = *last
@@ -225,20 +242,24 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// CheckURL returns an error for a URL that clients can't use. The error is one line with the remedy.
+// CheckURL returns an error for a URL that clients can't use. The error is one line with the
+// remedy.
 func CheckURL(text string) error {
 	u, err := url.Parse(text)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" || u.Port() == "" || u.Port() == "0" {
+	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" ||
+		u.Port() == "" || u.Port() == "0" {
 		return fmt.Errorf("%q cannot be advertised to clients: use http://host:port", text)
 	}
 	if ip := net.ParseIP(u.Hostname()); ip != nil && ip.IsUnspecified() {
-		return fmt.Errorf("%q cannot be advertised to clients, they can't connect to %s: use an address of this machine",
+		return fmt.Errorf(
+			"%q cannot be advertised to clients, they can't connect to %s: use an address of this machine",
 			text, ip)
 	}
 	return nil
 }
 
-// Serve serves lis, which it owns, until Close. Then it returns nil. It also ends if this server is elected but can't lead.
+// Serve serves lis, which it owns, until Close. Then it returns nil. It also ends if this server is
+// elected but can't lead.
 func (s *Server) Serve(lis net.Listener) error {
 	served := make(chan error, 1)
 	go func() { served <- s.grpc.Serve(lis) }()
@@ -255,8 +276,8 @@ func (s *Server) Serve(lis net.Listener) error {
 	}
 }
 
-// Close resigns, ends all streams, waits a second for calls in flight, or less if ctx ends, and saves the regions. A second Close
-// does nothing.
+// Close resigns, ends all streams, waits a second for calls in flight, or less if ctx ends, and
+// saves the regions. A second Close does nothing.
 func (s *Server) Close(ctx context.Context) error {
 	var err error
 	s.closeOnce.Do(func() {

@@ -268,7 +268,9 @@ func TestRestartKeepsAcknowledgedChanges(t *testing.T) {
 			require.NoError(t, err, "safe point %d", after.GetNewSafePoint())
 			assert.Equal(t, safePoint+100, after.NewSafePoint, "safe point %d", after.GetNewSafePoint())
 		}
-		id, timestamp, safePoint = next.Id, ts.Timestamp.Physical<<18+ts.Timestamp.Logical, safePoint+100
+		id = next.Id
+		timestamp = ts.Timestamp.Physical<<18 + ts.Timestamp.Logical
+		safePoint += 100
 		assert.NoError(t, r.server.Close(t.Context()))
 	}
 }
@@ -314,8 +316,12 @@ func TestFailedSaveChangesNothing(t *testing.T) {
 	disk.err = nil
 	bootstrap(t, r)
 
-	disk.err, disk.only = errors.New("no space left"), "cluster"
-	_, err = r.PutStore(t.Context(), &pdpb.PutStoreRequest{Header: header(), Store: &metapb.Store{Id: 5, Address: "kv:5"}})
+	disk.err = errors.New("no space left")
+	disk.only = "cluster"
+	_, err = r.PutStore(t.Context(), &pdpb.PutStoreRequest{
+		Header: header(),
+		Store:  &metapb.Store{Id: 5, Address: "kv:5"},
+	})
 	assert.Equal(t, codes.Unavailable, status.Code(err))
 	store, err := r.GetStore(t.Context(), &pdpb.GetStoreRequest{Header: header(), StoreId: 5})
 	require.NoError(t, err)
@@ -348,8 +354,8 @@ func TestCloseEndsStreams(t *testing.T) {
 func TestURLsThatClientsCannotUseAreRefused(t *testing.T) {
 	require.NoError(t, server.CheckURL(url))
 	for _, u := range []string{
-		"", "127.0.0.1:2379", "http://127.0.0.1", "http://127.0.0.1:0", "http://:2379", "http://0.0.0.0:2379", "http://[::]:2379",
-		"ftp://127.0.0.1:2379",
+		"", "127.0.0.1:2379", "http://127.0.0.1", "http://127.0.0.1:0", "http://:2379", "http://0.0.0.0:2379",
+		"http://[::]:2379", "ftp://127.0.0.1:2379",
 	} {
 		assert.ErrorContains(t, server.CheckURL(u), "advertise", u)
 	}

@@ -1,4 +1,5 @@
-// The options of the balancer by PD's names: as flags, and as settings that change while the scheduler runs.
+// The options of the balancer by PD's names: as flags, and as settings that change while the
+// scheduler runs.
 
 package server
 
@@ -16,14 +17,22 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// minStoreDownTime is two heartbeats of a store. With a shorter time, the balancer would replace the replicas of a healthy store.
+// minStoreDownTime is two heartbeats of a store. With a shorter time, the balancer would replace
+// the replicas of a healthy store.
 const minStoreDownTime = 20 * time.Second
 
 var labelKey = regexp.MustCompile(`^[\w./-]+$`)
 
-// DefaultBalance returns PD's defaults, except for AddLimit. PD allows more snapshots at a time, but also limits their rate.
+// DefaultBalance returns PD's defaults, except for AddLimit. PD allows more snapshots at a time,
+// but also limits their rate.
 func DefaultBalance() balance.Options {
-	return balance.Options{Replicas: 3, DownAfter: 30 * time.Minute, AddLimit: 2, MaxMergeMiB: 20, SplitMergeInterval: time.Hour}
+	return balance.Options{
+		Replicas:           3,
+		DownAfter:          30 * time.Minute,
+		AddLimit:           2,
+		MaxMergeMiB:        20,
+		SplitMergeInterval: time.Hour,
+	}
 }
 
 // BalanceFlags returns flags that change o. Its present values are their defaults.
@@ -32,10 +41,14 @@ func BalanceFlags(o *balance.Options) *pflag.FlagSet {
 	flags.IntVar(&o.Replicas, "max-replicas", o.Replicas, "replicas of each region, an odd number")
 	flags.StringSliceVar(&o.LocationLabels, "location-labels", o.LocationLabels,
 		"`KEYS` of the labels that say where a store is, such as zone,host: replicas are kept apart")
-	flags.DurationVar(&o.DownAfter, "max-store-down-time", o.DownAfter, "how long a store may be silent before its replicas are replaced")
-	flags.IntVar(&o.AddLimit, "max-snapshot-count", o.AddLimit, "replicas that a store receives at a time; more move faster, and slow clients down")
-	flags.Uint64Var(&o.MaxMergeMiB, "max-merge-region-size", o.MaxMergeMiB, "neighbours that both have fewer `MiB` merge; 0: none do")
-	flags.DurationVar(&o.SplitMergeInterval, "split-merge-interval", o.SplitMergeInterval, "how long after its split a region does not merge")
+	flags.DurationVar(&o.DownAfter, "max-store-down-time", o.DownAfter,
+		"how long a store may be silent before its replicas are replaced")
+	flags.IntVar(&o.AddLimit, "max-snapshot-count", o.AddLimit,
+		"replicas that a store receives at a time; more move faster, and slow clients down")
+	flags.Uint64Var(&o.MaxMergeMiB, "max-merge-region-size", o.MaxMergeMiB,
+		"neighbours that both have fewer `MiB` merge; 0: none do")
+	flags.DurationVar(&o.SplitMergeInterval, "split-merge-interval", o.SplitMergeInterval,
+		"how long after its split a region does not merge")
 	return flags
 }
 
@@ -43,7 +56,8 @@ func BalanceFlags(o *balance.Options) *pflag.FlagSet {
 func CheckBalance(o balance.Options) error {
 	switch {
 	case o.Replicas < 1 || o.Replicas%2 == 0:
-		return fmt.Errorf("--max-replicas %d: use an odd number; one more replica than that survives no more failures", o.Replicas)
+		return fmt.Errorf("--max-replicas %d: use an odd number; one more replica than that survives no more failures",
+			o.Replicas)
 	case o.DownAfter < minStoreDownTime:
 		return fmt.Errorf("--max-store-down-time %v: use at least %v", o.DownAfter, minStoreDownTime)
 	case o.AddLimit < 1:
@@ -56,7 +70,8 @@ func CheckBalance(o balance.Options) error {
 	return nil
 }
 
-// Settings are values of BalanceFlags, by name. They are durable, and have priority over Options.Balance.
+// Settings are values of BalanceFlags, by name. They are durable, and have priority over
+// Options.Balance.
 type Settings map[string]string
 
 func (s Settings) apply(o balance.Options) (balance.Options, error) {
@@ -110,8 +125,8 @@ func (s *Server) Configure(changes Settings) error {
 	return nil
 }
 
-// ConfigureFor changes settings for a time, as BR does during a restore. They are not saved, and the next change of any setting ends
-// them early. Errors: ErrNotLeader, cluster.ErrInvalid.
+// ConfigureFor changes settings for a time, as BR does during a restore. They are not saved, and
+// the next change of any setting ends them early. Errors: ErrNotLeader, cluster.ErrInvalid.
 func (s *Server) ConfigureFor(changes Settings, ttl time.Duration) error {
 	l, err := s.leading()
 	if err != nil {
@@ -128,7 +143,8 @@ func (s *Server) ConfigureFor(changes Settings, ttl time.Duration) error {
 	}
 	if ttl > 0 {
 		options, _ = changes.apply(options)
-		l.settingsExpiry = time.AfterFunc(ttl, func() { _ = s.ConfigureFor(nil, 0) }) // an error means that this server no longer leads
+		// An error means that this server no longer leads.
+		l.settingsExpiry = time.AfterFunc(ttl, func() { _ = s.ConfigureFor(nil, 0) })
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -24,15 +24,16 @@ import (
 )
 
 const (
-	// defaultSplitRetries applies to a SplitRegions without a limit. The pause before a retry doubles from firstSplitPause.
+	// defaultSplitRetries applies to a SplitRegions without a limit. The pause before a retry
+	// doubles from firstSplitPause.
 	defaultSplitRetries = 5
 	firstSplitPause     = 50 * time.Millisecond
 	// storeTimeout bounds a call to a store.
 	storeTimeout = 2 * time.Second
 )
 
-// AskBatchSplit allocates ids for the regions of a split, and for their peers in the order of the region's peers. The store
-// that leads the region calls it before it proposes the split.
+// AskBatchSplit allocates ids for the regions of a split, and for their peers in the order of the
+// region's peers. The store that leads the region calls it before it proposes the split.
 func (s *Server) AskBatchSplit(
 	_ context.Context, req *pdpb.AskBatchSplitRequest,
 ) (*pdpb.AskBatchSplitResponse, error) {
@@ -95,9 +96,11 @@ func (s *Server) ReportBatchSplit(
 	return &pdpb.ReportBatchSplitResponse{Header: h}, nil
 }
 
-// SplitRegions makes each key the start of a region. Raw clients ask for plain keys: in a cluster for transactions, the region begins at the
-// next encoded key. SplitRegions asks the stores that lead the regions, and tries failed splits again. The response has the ids of the new
-// regions, and the percentage of the keys that are boundaries. If no key is a boundary, it has the error of the last attempt.
+// SplitRegions makes each key the start of a region. Raw clients ask for plain keys: in a cluster
+// for transactions, the region begins at the next encoded key. SplitRegions asks the stores that
+// lead the regions, and tries failed splits again. The response has the ids of the new regions, and
+// the percentage of the keys that are boundaries. If no key is a boundary, it has the error of the
+// last attempt.
 func (s *Server) SplitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest) (*pdpb.SplitRegionsResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {
@@ -111,7 +114,8 @@ func (s *Server) SplitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest
 		}
 	}
 	total := len(left)
-	pause, retries := firstSplitPause, cmp.Or(req.GetRetryLimit(), defaultSplitRetries)
+	pause := firstSplitPause
+	retries := cmp.Or(req.GetRetryLimit(), defaultSplitRetries)
 	var last error
 	for before := total; len(left) > 0; before = len(left) {
 		var created []uint64
@@ -134,8 +138,8 @@ func (s *Server) SplitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest
 	return res, nil
 }
 
-// splitAt tries once to make each key the start of a region. It returns the ids of the new regions, the keys that are not
-// boundaries yet, and why.
+// splitAt tries once to make each key the start of a region. It returns the ids of the new regions,
+// the keys that are not boundaries yet, and why.
 func (l *leader) splitAt(ctx context.Context, keys [][]byte) (created []uint64, left [][]byte, last error) {
 	l.mu.RLock()
 	splits, left := l.cluster.SplitsAt(keys)
@@ -154,7 +158,8 @@ func (l *leader) splitAt(ctx context.Context, keys [][]byte) (created []uint64, 
 	return created, left, last
 }
 
-// splitRegion asks the store that leads a region to split it, and returns the ids of the new regions.
+// splitRegion asks the store that leads a region to split it, and returns the ids of the new
+// regions.
 func (l *leader) splitRegion(ctx context.Context, split cluster.Split) ([]uint64, error) {
 	r := split.Region
 	l.mu.RLock()
@@ -172,7 +177,10 @@ func (l *leader) splitRegion(ctx context.Context, split cluster.Split) ([]uint64
 	defer conn.Close()
 	res, err := tikvpb.NewTikvClient(conn).SplitRegion(ctx, &kvrpcpb.SplitRegionRequest{
 		Context: &kvrpcpb.Context{
-			ClusterId: l.clusterID, RegionId: r.ID, RegionEpoch: regionpb.FromEpoch(r.Epoch), Peer: regionpb.FromPeer(split.Leader),
+			ClusterId:   l.clusterID,
+			RegionId:    r.ID,
+			RegionEpoch: regionpb.FromEpoch(r.Epoch),
+			Peer:        regionpb.FromPeer(split.Leader),
 		},
 		SplitKeys: split.Keys, IsRawKv: true, // as they are stored
 	})

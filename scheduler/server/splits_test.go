@@ -41,7 +41,11 @@ func TestSplitIDsAreNew(t *testing.T) {
 
 // firstRegion is the region that bootstrap creates.
 func firstRegion() *metapb.Region {
-	return &metapb.Region{Id: 2, RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1}, Peers: []*metapb.Peer{{Id: 3, StoreId: 1}}}
+	return &metapb.Region{
+		Id:          2,
+		RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1},
+		Peers:       []*metapb.Peer{{Id: 3, StoreId: 1}},
+	}
 }
 
 // splittingStore leads region 2 and splits it. It refuses the first request.
@@ -51,14 +55,18 @@ type splittingStore struct {
 	requests  int
 }
 
-func (s *splittingStore) SplitRegion(ctx context.Context, req *kvrpcpb.SplitRegionRequest) (*kvrpcpb.SplitRegionResponse, error) {
+func (s *splittingStore) SplitRegion(
+	ctx context.Context, req *kvrpcpb.SplitRegionRequest,
+) (*kvrpcpb.SplitRegionResponse, error) {
 	if s.requests++; s.requests == 1 {
 		return &kvrpcpb.SplitRegionResponse{RegionError: &errorpb.Error{Message: "busy"}}, nil
 	}
 	parts := []*metapb.Region{firstRegion()}
 	for i, key := range req.SplitKeys {
 		next := firstRegion()
-		next.Id, next.Peers[0].Id, next.StartKey = uint64(100+i), uint64(200+i), key
+		next.Id = uint64(100 + i)
+		next.Peers[0].Id = uint64(200 + i)
+		next.StartKey = key
 		parts[i].EndKey = key
 		parts = append(parts, next)
 	}
@@ -79,7 +87,10 @@ func TestSplitRegionsAsksTheLeadersStore(t *testing.T) {
 	tikvpb.RegisterTikvServer(g, store)
 	go func() { _ = g.Serve(lis) }()
 	defer g.Stop()
-	_, err = r.PutStore(t.Context(), &pdpb.PutStoreRequest{Header: header(), Store: &metapb.Store{Id: 1, Address: lis.Addr().String()}})
+	_, err = r.PutStore(t.Context(), &pdpb.PutStoreRequest{
+		Header: header(),
+		Store:  &metapb.Store{Id: 1, Address: lis.Addr().String()},
+	})
 	require.NoError(t, err)
 
 	split := func(keys ...string) *pdpb.SplitRegionsResponse {
@@ -97,7 +108,12 @@ func TestSplitRegionsAsksTheLeadersStore(t *testing.T) {
 
 	hb, err := r.RegionHeartbeat(t.Context())
 	require.NoError(t, err)
-	require.NoError(t, hb.Send(&pdpb.RegionHeartbeatRequest{Header: header(), Region: firstRegion(), Leader: firstRegion().Peers[0], Term: 1}))
+	require.NoError(t, hb.Send(&pdpb.RegionHeartbeatRequest{
+		Header: header(),
+		Region: firstRegion(),
+		Leader: firstRegion().Peers[0],
+		Term:   1,
+	}))
 	_ = hb.Send(&pdpb.RegionHeartbeatRequest{Header: header()}) // its answer shows that the first one was processed
 	_, err = hb.Recv()
 	require.NoError(t, err)

@@ -16,10 +16,12 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// maxStoreBytes limits a store in JSON. All stores are in one record, and one store must not use up the room of the others.
+// maxStoreBytes limits a store in JSON. All stores are in one record, and one store must not use up
+// the room of the others.
 const maxStoreBytes = 2 << 10
 
-// AllocID allocates an id for a store, a region or a peer. Each id is unique in the life of the cluster.
+// AllocID allocates an id for a store, a region or a peer. Each id is unique in the life of the
+// cluster.
 func (s *Server) AllocID(_ context.Context, req *pdpb.AllocIDRequest) (*pdpb.AllocIDResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {
@@ -86,14 +88,15 @@ func (s *Server) IsBootstrapped(
 	}, nil
 }
 
-// Bootstrap creates the cluster with its first store and a region that covers all keys. The region may have peers on
-// stores that join later. AllocID never returns the ids that it uses.
+// Bootstrap creates the cluster with its first store and a region that covers all keys. The region
+// may have peers on stores that join later. AllocID never returns the ids that it uses.
 func (s *Server) Bootstrap(_ context.Context, req *pdpb.BootstrapRequest) (*pdpb.BootstrapResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {
 		return nil, err
 	}
-	store, first := toStore(req.GetStore()), regionpb.ToRegion(req.GetRegion())
+	store := toStore(req.GetStore())
+	first := regionpb.ToRegion(req.GetRegion())
 	h, err := s.reply(l.updateMeta(func() (cluster.Change, error) {
 		if err := cmp.Or(checkSize(store), l.checkLabels(store)); err != nil {
 			return cluster.Change{}, err
@@ -109,8 +112,8 @@ func (s *Server) Bootstrap(_ context.Context, req *pdpb.BootstrapRequest) (*pdpb
 	return &pdpb.BootstrapResponse{Header: h}, nil
 }
 
-// PutStore adds a store or updates its address. With the state Offline it drains the store, and with Tombstone it removes it
-// permanently; PD has HTTP commands for that.
+// PutStore adds a store or updates its address. With the state Offline it drains the store, and
+// with Tombstone it removes it permanently; PD has HTTP commands for that.
 func (s *Server) PutStore(_ context.Context, req *pdpb.PutStoreRequest) (*pdpb.PutStoreResponse, error) {
 	l, err := s.leaderOf(req.GetHeader())
 	if err != nil {
@@ -129,7 +132,8 @@ func (s *Server) PutStore(_ context.Context, req *pdpb.PutStoreRequest) (*pdpb.P
 			}
 			return l.cluster.PutStore(store)
 		default:
-			return cluster.Change{}, fmt.Errorf("%w: state %d of store %d: use Up, Offline or Tombstone", cluster.ErrInvalid, state, store.ID)
+			return cluster.Change{}, fmt.Errorf("%w: state %d of store %d: use Up, Offline or Tombstone",
+				cluster.ErrInvalid, state, store.ID)
 		}
 	}))
 	if err != nil {
@@ -138,11 +142,13 @@ func (s *Server) PutStore(_ context.Context, req *pdpb.PutStoreRequest) (*pdpb.P
 	return &pdpb.PutStoreResponse{Header: h}, nil
 }
 
-// removeStore refuses to remove a store that is about to get a replica. No heartbeat shows that replica yet. The caller holds mu.
+// removeStore refuses to remove a store that is about to get a replica. No heartbeat shows that
+// replica yet. The caller holds mu.
 func (l *leader) removeStore(id uint64) (cluster.Change, error) {
 	for _, o := range l.balancer.Operators() {
 		if slices.Contains(o.Steps, balance.Step{Kind: balance.AddLearner, Store: id}) {
-			return cluster.Change{}, fmt.Errorf("%w: region %d is moving to store %d: drain the store first", cluster.ErrInvalid, o.RegionID, id)
+			return cluster.Change{}, fmt.Errorf("%w: region %d is moving to store %d: drain the store first",
+				cluster.ErrInvalid, o.RegionID, id)
 		}
 	}
 	return l.cluster.RemoveStore(id)
@@ -151,20 +157,23 @@ func (l *leader) removeStore(id uint64) (cluster.Change, error) {
 func checkSize(s cluster.Store) error {
 	data, err := json.Marshal(s)
 	if len(data) > maxStoreBytes {
-		return fmt.Errorf("%w: the addresses, version and labels of store %d take %d bytes, the limit is %d: use shorter ones",
+		return fmt.Errorf(
+			"%w: the addresses, version and labels of store %d take %d bytes, the limit is %d: use shorter ones",
 			cluster.ErrInvalid, s.ID, len(data), maxStoreBytes)
 	}
 	return err
 }
 
-// checkLabels refuses a label that is not one of the location labels, if there are any. With a misspelt key, the store would seem to be in a
-// zone of its own. A store may keep the labels that it has. The caller holds mu.
+// checkLabels refuses a label that is not one of the location labels, if there are any. With a
+// misspelt key, the store would seem to be in a zone of its own. A store may keep the labels that
+// it has. The caller holds mu.
 func (l *leader) checkLabels(s cluster.Store) error {
 	keys := l.balancer.Options().LocationLabels
 	old, _ := l.cluster.Store(s.ID) // without labels if the store is new
 	for _, label := range s.Labels {
 		if len(keys) > 0 && !slices.Contains(keys, label.Key) && !slices.Contains(old.Store.Labels, label) {
-			return fmt.Errorf("%w: label %q is not one of the scheduler's location labels %v: correct --labels", cluster.ErrInvalid, label.Key, keys)
+			return fmt.Errorf("%w: label %q is not one of the scheduler's location labels %v: correct --labels",
+				cluster.ErrInvalid, label.Key, keys)
 		}
 	}
 	return nil
@@ -222,7 +231,8 @@ func (s *Server) GetAllStores(_ context.Context, req *pdpb.GetAllStoresRequest) 
 		return nil, err
 	}
 	l.mu.RLock()
-	stores, bootstrapped := l.cluster.Stores(), l.cluster.Bootstrapped()
+	stores := l.cluster.Stores()
+	bootstrapped := l.cluster.Bootstrapped()
 	l.mu.RUnlock()
 	if !bootstrapped {
 		h, err := s.reply(cluster.ErrNotBootstrapped)

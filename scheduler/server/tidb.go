@@ -1,5 +1,6 @@
-// What TiDB and its tools ask of the scheduler besides regions and timestamps. There is one resource group, which has no limit. The
-// calls that would make others are not in the protocol, so gRPC refuses them by name.
+// What TiDB and its tools ask of the scheduler besides regions and timestamps. There is one
+// resource group, which has no limit. The calls that would make others are not in the protocol, so
+// gRPC refuses them by name.
 
 package server
 
@@ -23,10 +24,13 @@ import (
 // defaultGroup has the settings with which PD starts.
 var defaultGroup = &rmpb.ResourceGroup{
 	Name: "default", Mode: rmpb.GroupMode_RUMode, Priority: 8,
-	RUSettings: &rmpb.GroupRequestUnitSettings{RU: &rmpb.TokenBucket{Settings: &rmpb.TokenLimitSettings{FillRate: 1<<31 - 1, BurstLimit: -1}}},
+	RUSettings: &rmpb.GroupRequestUnitSettings{
+		RU: &rmpb.TokenBucket{Settings: &rmpb.TokenLimitSettings{FillRate: 1<<31 - 1, BurstLimit: -1}},
+	},
 }
 
-// resourceGroups serves the groups and their settings. They never change, so every scheduler answers.
+// resourceGroups serves the groups and their settings. They never change, so every scheduler
+// answers.
 type resourceGroups struct {
 	rmpb.UnimplementedResourceManagerServer
 	meta_storagepb.UnimplementedMetaStorageServer
@@ -39,24 +43,32 @@ func (s *Server) registerResourceGroups() {
 }
 
 // ListResourceGroups returns the default group.
-func (*resourceGroups) ListResourceGroups(context.Context, *rmpb.ListResourceGroupsRequest) (*rmpb.ListResourceGroupsResponse, error) {
+func (*resourceGroups) ListResourceGroups(
+	context.Context, *rmpb.ListResourceGroupsRequest,
+) (*rmpb.ListResourceGroupsResponse, error) {
 	return &rmpb.ListResourceGroupsResponse{Groups: []*rmpb.ResourceGroup{defaultGroup}}, nil
 }
 
 // GetResourceGroup returns the default group, and an error for any other.
-func (*resourceGroups) GetResourceGroup(_ context.Context, req *rmpb.GetResourceGroupRequest) (*rmpb.GetResourceGroupResponse, error) {
+func (*resourceGroups) GetResourceGroup(
+	_ context.Context, req *rmpb.GetResourceGroupRequest,
+) (*rmpb.GetResourceGroupResponse, error) {
 	if name := req.GetResourceGroupName(); name != defaultGroup.Name {
-		return nil, status.Errorf(codes.NotFound, "resource group %q does not exist: TinyKV has only %q", name, defaultGroup.Name)
+		return nil, status.Errorf(codes.NotFound, "resource group %q does not exist: TinyKV has only %q",
+			name, defaultGroup.Name)
 	}
 	return &rmpb.GetResourceGroupResponse{Group: defaultGroup}, nil
 }
 
 // AcquireTokenBuckets acknowledges each report.
-func (g *resourceGroups) AcquireTokenBuckets(stream grpc.BidiStreamingServer[rmpb.TokenBucketsRequest, rmpb.TokenBucketsResponse]) error {
+func (g *resourceGroups) AcquireTokenBuckets(
+	stream grpc.BidiStreamingServer[rmpb.TokenBucketsRequest, rmpb.TokenBucketsResponse],
+) error {
 	return handleStream(g.server.ctx, stream, func(req *rmpb.TokenBucketsRequest) error {
 		res := &rmpb.TokenBucketsResponse{}
 		for _, report := range req.GetRequests() {
-			res.Responses = append(res.Responses, &rmpb.TokenBucketResponse{ResourceGroupName: report.GetResourceGroupName()})
+			res.Responses = append(res.Responses,
+				&rmpb.TokenBucketResponse{ResourceGroupName: report.GetResourceGroupName()})
 		}
 		return stream.Send(res)
 	})
@@ -64,11 +76,15 @@ func (g *resourceGroups) AcquireTokenBuckets(stream grpc.BidiStreamingServer[rmp
 
 // Get finds no saved settings, so TiDB uses its defaults.
 func (g *resourceGroups) Get(_ context.Context, req *meta_storagepb.GetRequest) (*meta_storagepb.GetResponse, error) {
-	return &meta_storagepb.GetResponse{Header: &meta_storagepb.ResponseHeader{ClusterId: g.server.ClusterID()}}, checkGroupKey(req.GetKey())
+	return &meta_storagepb.GetResponse{
+		Header: &meta_storagepb.ResponseHeader{ClusterId: g.server.ClusterID()},
+	}, checkGroupKey(req.GetKey())
 }
 
 // Watch sends nothing until the client or the server leaves.
-func (g *resourceGroups) Watch(req *meta_storagepb.WatchRequest, stream grpc.ServerStreamingServer[meta_storagepb.WatchResponse]) error {
+func (g *resourceGroups) Watch(
+	req *meta_storagepb.WatchRequest, stream grpc.ServerStreamingServer[meta_storagepb.WatchResponse],
+) error {
 	if err := checkGroupKey(req.GetKey()); err != nil {
 		return err
 	}
@@ -81,19 +97,23 @@ func (g *resourceGroups) Watch(req *meta_storagepb.WatchRequest, stream grpc.Ser
 
 func checkGroupKey(key []byte) error {
 	if !bytes.HasPrefix(key, []byte("resource_group/")) {
-		return status.Errorf(codes.Unimplemented, "MetaStorage has only the settings of resource groups: ask etcd, at this address, for %q", key)
+		return status.Errorf(codes.Unimplemented,
+			"MetaStorage has only the settings of resource groups: ask etcd, at this address, for %q", key)
 	}
 	return nil
 }
 
 // GetExternalTimestamp returns 0: no other cluster copies its data into this one.
-func (s *Server) GetExternalTimestamp(_ context.Context, req *pdpb.GetExternalTimestampRequest) (*pdpb.GetExternalTimestampResponse, error) {
+func (s *Server) GetExternalTimestamp(
+	_ context.Context, req *pdpb.GetExternalTimestampRequest,
+) (*pdpb.GetExternalTimestampResponse, error) {
 	_, err := s.leaderOf(req.GetHeader())
 	return &pdpb.GetExternalTimestampResponse{Header: s.header()}, err
 }
 
-// AdvanceTimestamps makes all later timestamps greater than ts, durably. A restore needs that: its versions have the timestamps of
-// another cluster. Errors: ErrNotLeader, cluster.ErrInvalid, or an error from package tso.
+// AdvanceTimestamps makes all later timestamps greater than ts, durably. A restore needs that: its
+// versions have the timestamps of another cluster. Errors: ErrNotLeader, cluster.ErrInvalid, or an
+// error from package tso.
 func (s *Server) AdvanceTimestamps(ctx context.Context, ts uint64) error {
 	l, err := s.leading()
 	if err != nil {
@@ -101,7 +121,8 @@ func (s *Server) AdvanceTimestamps(ctx context.Context, ts uint64) error {
 	}
 	millis := int64(ts / tso.MaxCount)
 	if millis > l.now().Add(cluster.MaxAdvance).UnixMilli() {
-		return fmt.Errorf("%w: timestamp %d is of %s, more than ten years ahead: correct it, or the clock of the scheduler",
+		return fmt.Errorf(
+			"%w: timestamp %d is of %s, more than ten years ahead: correct it, or the clock of the scheduler",
 			cluster.ErrInvalid, ts, time.UnixMilli(millis).UTC().Format(time.DateTime))
 	}
 	return l.timestamps.skip(ctx, millis)

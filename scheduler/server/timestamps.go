@@ -29,8 +29,13 @@ type timestamps struct {
 }
 
 func newTimestamps(records Leadership, opts *Options, saved int64) *timestamps {
-	t := &timestamps{records: records, opts: opts, clock: newSteadyClock(opts.Now), oracle: tso.New(saved, tso.Options{}),
-		waiting: map[uint64]chan<- tso.Effect{}}
+	t := &timestamps{
+		records: records,
+		opts:    opts,
+		clock:   newSteadyClock(opts.Now),
+		oracle:  tso.New(saved, tso.Options{}),
+		waiting: map[uint64]chan<- tso.Effect{},
+	}
 	t.clock.advance(saved)
 	return t
 }
@@ -155,8 +160,9 @@ func (s *Server) Tso(stream grpc.BidiStreamingServer[pdpb.TsoRequest, pdpb.TsoRe
 	})
 }
 
-// handleStream calls handle for every message of a stream, until the client ends it, handle fails, or ctx, the server's, ends.
-// Otherwise a stream could delay the shutdown of the server indefinitely.
+// handleStream calls handle for every message of a stream, until the client ends it, handle fails,
+// or ctx, the server's, ends. Otherwise a stream could delay the shutdown of the server
+// indefinitely.
 func handleStream[Req, Res any](
 	ctx context.Context, stream grpc.BidiStreamingServer[Req, Res], handle func(*Req) error,
 ) error {

@@ -1,16 +1,20 @@
-// Command sim runs the scheduler's cluster view and balancer against simulated stores, in virtual time, and draws what happens.
+// Command sim runs the scheduler's cluster view and balancer against simulated stores, in virtual
+// time, and draws what happens.
 //
 //	go run ./scheduler/sim --svg mine.svg    24 stores, 480 regions, four hours
 //	go run ./scheduler/sim --full            1,000 stores, 100,000 regions, two days
 //
-// The stores are in racks of four zones. Sizes and flows of regions vary all the time. One event follows the other: regions get hot, a store dies,
-// a tenth more join, a rack fails, a store is drained, and a table is deleted. The command fails unless all of this holds:
+// The stores are in racks of four zones. Sizes and flows of regions vary all the time. One event
+// follows the other: regions get hot, a store dies, a tenth more join, a rack fails, a store is
+// drained, and a table is deleted. The command fails unless all of this holds:
 //
 //	S1  each order can be executed, and leaves a live majority (package balancetest)
 //	S2  after each event the cluster comes to rest, and each region has three live replicas in three zones
 //	S3  then each store has between 0.9 and 1.1 times the average of bytes
-//	S4  the changes of the stores together take at most 1.2 times the minimal number of moves; at full size, so does each one
+//	S4  the changes of the stores together take at most 1.2 times the minimal number of moves; at full size, so does
+//	    each one
 //
-// The same seed gives the same run. To save processor time, patrols are rarer than in a real scheduler, and so are the heartbeats of idle regions.
-// A copy of a region takes a few seconds, whatever its size. Raft and the network are left out: package kv/sim has them.
+// The same seed gives the same run. To save processor time, patrols are rarer than in a real
+// scheduler, and so are the heartbeats of idle regions. A copy of a region takes a few seconds,
+// whatever its size. Raft and the network are left out: package kv/sim has them.
 package main

@@ -48,7 +48,8 @@ func (exitOnFailure) Must(operation string, err error) {
 	}
 }
 
-// printCosts measures the live heap, which includes the simulation's own records, a heartbeat of each region in random order, and patrols.
+// printCosts measures the live heap, which includes the simulation's own records, a heartbeat of
+// each region in random order, and patrols.
 func (r *run) printCosts(out io.Writer) {
 	var memory runtime.MemStats
 	runtime.GC()
@@ -66,6 +67,7 @@ func (r *run) printCosts(out io.Writer) {
 	for range patrols {
 		r.Balancer.Patrol(r.View, r.Now)
 	}
-	fmt.Fprintf(out, "\n%d bytes per region, %v per heartbeat, %v per patrol\n", memory.HeapAlloc/uint64(len(regions)), heartbeat,
+	fmt.Fprintf(out, "\n%d bytes per region, %v per heartbeat, %v per patrol\n",
+		memory.HeapAlloc/uint64(len(regions)), heartbeat,
 		(time.Since(begun) / patrols).Round(10*time.Microsecond))
 }

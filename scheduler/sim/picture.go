@@ -27,27 +27,35 @@ type chart struct {
 }
 
 var charts = []chart{
-	{"GiB per store", []curve{{"fullest", func(s sample) float64 { return s.fullest }}, {"emptiest", func(s sample) float64 { return s.emptiest }}}},
+	{"GiB per store", []curve{
+		{"fullest", func(s sample) float64 { return s.fullest }},
+		{"emptiest", func(s sample) float64 { return s.emptiest }},
+	}},
 	{"Replicas on dead or drained stores", []curve{{"", func(s sample) float64 { return s.stranded }}}},
 	{"MiB/s of the hottest store", []curve{
 		{"reads", func(s sample) float64 { return s.reads }}, {"writes", func(s sample) float64 { return s.writes }},
 	}},
 	{"Work so far", []curve{
-		{"replicas moved", func(s sample) float64 { return s.moves }}, {"leaders transferred", func(s sample) float64 { return s.transfers }},
+		{"replicas moved", func(s sample) float64 { return s.moves }},
+		{"leaders transferred", func(s sample) float64 { return s.transfers }},
 	}},
 }
 
 func (r *run) draw() []byte {
 	var b bytes.Buffer
-	bottom, title := top+(len(charts)-1)*chartSpace+height, fmt.Sprintf("%d stores and %d regions", r.stores, r.regions)
-	fmt.Fprintf(&b, `<svg xmlns="http://www.w3.org/2000/svg" width="800" viewBox="0 0 800 %d" font-family="sans-serif" font-size="12" fill="#333">
+	bottom := top + (len(charts)-1)*chartSpace + height
+	title := fmt.Sprintf("%d stores and %d regions", r.stores, r.regions)
+	fmt.Fprintf(&b,
+		`<svg xmlns="http://www.w3.org/2000/svg" width="800" viewBox="0 0 800 %d" font-family="sans-serif" font-size="12" fill="#333">
 <title>%s</title>
 <rect width="800" height="%[1]d" fill="#fff"/><text x="%[3]d" y="22" font-size="15" font-weight="bold">%[2]s</text>
 `, bottom+35, title, left)
 	for i, e := range events {
-		x, minutes := left+i*width/len(events), i*int(r.phase.Minutes())
+		x := left + i*width/len(events)
+		minutes := i * int(r.phase.Minutes())
 		if i%2 == 0 {
-			fmt.Fprintf(&b, `<rect x="%d" y="34" width="%d" height="%d" fill="#f3f3f3"/>`, x, width/len(events), bottom-34)
+			fmt.Fprintf(&b, `<rect x="%d" y="34" width="%d" height="%d" fill="#f3f3f3"/>`,
+				x, width/len(events), bottom-34)
 		}
 		fmt.Fprintf(&b, `<text x="%d" y="50">%s</text><text x="%d" y="%d" text-anchor="middle">%d:%02d h</text>`+"\n",
 			x+4, e.name, x, bottom+20, minutes/60, minutes%60)
@@ -79,7 +87,8 @@ func (r *run) drawChart(b *bytes.Buffer, c chart, y int) {
 	for i, curve := range c.curves {
 		fmt.Fprintf(b, `<polyline fill="none" stroke="%s" stroke-width="2" points="`, colors[i])
 		for _, s := range r.samples {
-			fmt.Fprintf(b, "%.1f,%.1f ", left+width*s.hours/r.elapsed().Hours(), float64(y+height)-height*curve.value(s)/limit)
+			fmt.Fprintf(b, "%.1f,%.1f ", left+width*s.hours/r.elapsed().Hours(),
+				float64(y+height)-height*curve.value(s)/limit)
 		}
 		b.WriteString("\"/>\n")
 	}

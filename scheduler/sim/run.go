@@ -16,8 +16,8 @@ import (
 
 const (
 	samplesPerPhase = 120
-	// maxMoves is the limit of moves, relative to the minimum (S4), and maxDeviation limits how far a store's bytes may differ from
-	// the average (S3).
+	// maxMoves is the limit of moves, relative to the minimum (S4), and maxDeviation limits how far
+	// a store's bytes may differ from the average (S3).
 	maxMoves, maxDeviation = 1.2, 0.1
 )
 
@@ -47,48 +47,64 @@ func newRun(t balancetest.Test, size size, seed uint64) *run {
 	r.addStores(size.stores)
 	r.addRegions()
 	r.Settle()
-	r.begun, r.Moves, r.Transfers = r.Now, 0, 0
+	r.begun = r.Now
+	r.Moves = 0
+	r.Transfers = 0
 	return r
 }
 
 func (r *run) elapsed() time.Duration { return time.Duration(r.Now-r.begun) * time.Millisecond }
 
-// play runs all events, and prints a table of their outcomes. It returns the violations of S2 to S4.
+// play runs all events, and prints a table of their outcomes. It returns the violations of S2 to
+// S4.
 func (r *run) play(out io.Writer) (violations error) {
 	const row = "%-18s %7v %7v %6v %9v %8v %14v\n"
 	fmt.Fprintf(out, row, "event", "moves", "minimal", "ratio", "transfers", "regions", "GiB per store")
 	var made, needed int // moves for changes of the stores
 	for i, e := range events {
-		moves, transfers, end := r.Moves, r.Transfers, time.Duration(i+1)*r.phase
+		moves := r.Moves
+		transfers := r.Transfers
+		end := time.Duration(i+1) * r.phase
 		minimal := e.apply(r)
 		r.passUntil(end - r.phase/10)
 		early := r.Moves + r.Transfers
 		r.passUntil(end)
 		moves, transfers = r.Moves-moves, r.Transfers-transfers
-		s, least, ratio := r.sample(), "-", "-"
+		s := r.sample()
+		least := "-"
+		ratio := "-"
 		if minimal > 0 {
 			made, needed = made+moves, needed+minimal
-			least, ratio = fmt.Sprint(minimal), fmt.Sprintf("%.2f", float64(moves)/float64(minimal))
+			least = fmt.Sprint(minimal)
+			ratio = fmt.Sprintf("%.2f", float64(moves)/float64(minimal))
 		}
-		fmt.Fprintf(out, row, e.name, moves, least, ratio, transfers, r.View.RegionCount(), fmt.Sprintf("%.1f to %.1f", s.emptiest, s.fullest))
+		fmt.Fprintf(out, row, e.name, moves, least, ratio, transfers, r.View.RegionCount(),
+			fmt.Sprintf("%.1f to %.1f", s.emptiest, s.fullest))
 		check := func(ok bool, format string, args ...any) {
 			if !ok {
 				violations = errors.Join(violations, fmt.Errorf("after %s: %s", e.name, fmt.Sprintf(format, args...)))
 			}
 		}
-		late, misplaced := r.Moves+r.Transfers-early, r.misplaced()
-		check(late <= 2+r.stores/100, "%d moves and transfers in the last tenth of the time (S2)", late) // sizes keep changing
-		check(misplaced == 0 && s.stranded == 0, "%d regions are not in three zones, and %v replicas are on lost stores (S2)", misplaced, s.stranded)
-		check(max(s.fullest-s.average, s.average-s.emptiest) <= maxDeviation*s.average, "the stores are not equally full (S3)")
-		check(minimal == 0 || r.size != full || float64(moves) <= maxMoves*float64(minimal), "%s times the minimal number of moves (S4)", ratio)
+		late := r.Moves + r.Transfers - early
+		misplaced := r.misplaced()
+		// sizes keep changing
+		check(late <= 2+r.stores/100, "%d moves and transfers in the last tenth of the time (S2)", late)
+		check(misplaced == 0 && s.stranded == 0,
+			"%d regions are not in three zones, and %v replicas are on lost stores (S2)", misplaced, s.stranded)
+		check(max(s.fullest-s.average, s.average-s.emptiest) <= maxDeviation*s.average,
+			"the stores are not equally full (S3)")
+		check(minimal == 0 || r.size != full || float64(moves) <= maxMoves*float64(minimal),
+			"%s times the minimal number of moves (S4)", ratio)
 	}
 	if float64(made) > maxMoves*float64(needed) {
-		return errors.Join(violations, fmt.Errorf("the changes of the stores took %d moves, and need %d (S4)", made, needed))
+		return errors.Join(violations,
+			fmt.Errorf("the changes of the stores took %d moves, and need %d (S4)", made, needed))
 	}
 	return violations
 }
 
-// passUntil lets time pass. There is a patrol every ten seconds, and every second while operators run.
+// passUntil lets time pass. There is a patrol every ten seconds, and every second while operators
+// run.
 func (r *run) passUntil(end time.Duration) {
 	for r.elapsed() < end {
 		r.reportLoad()
@@ -104,8 +120,14 @@ func (r *run) passUntil(end time.Duration) {
 }
 
 func (r *run) sample() sample {
-	s := sample{hours: r.elapsed().Hours(), emptiest: math.Inf(1), moves: float64(r.Moves), transfers: float64(r.Transfers)}
-	reads, writes := map[uint64]float64{}, map[uint64]float64{}
+	s := sample{
+		hours:     r.elapsed().Hours(),
+		emptiest:  math.Inf(1),
+		moves:     float64(r.Moves),
+		transfers: float64(r.Transfers),
+	}
+	reads := map[uint64]float64{}
+	writes := map[uint64]float64{}
 	for _, h := range r.View.HotRegions() {
 		info, _ := r.View.RegionByID(h.ID)
 		reads[info.Leader.StoreID] += float64(h.Read) / (1 << 20)
@@ -115,26 +137,32 @@ func (r *run) sample() sample {
 	}
 	var total, serving float64
 	for _, info := range r.View.Stores() {
-		id, gib := info.Store.ID, float64(info.Load.Bytes)/(1<<30)
+		id := info.Store.ID
+		gib := float64(info.Load.Bytes) / (1 << 30)
 		if r.Dead[id] || info.Store.State != cluster.Up {
 			s.stranded += float64(info.Load.Replicas)
 			continue
 		}
-		s.emptiest, s.fullest, s.reads, s.writes = min(s.emptiest, gib), max(s.fullest, gib), max(s.reads, reads[id]), max(s.writes, writes[id])
+		s.emptiest = min(s.emptiest, gib)
+		s.fullest = max(s.fullest, gib)
+		s.reads = max(s.reads, reads[id])
+		s.writes = max(s.writes, writes[id])
 		total, serving = total+gib, serving+1
 	}
 	s.average = total / serving
 	return s
 }
 
-// misplaced counts the regions that are in too few zones, or have too many replicas and no operator.
+// misplaced counts the regions that are in too few zones, or have too many replicas and no
+// operator.
 func (r *run) misplaced() (count int) {
 	for _, info := range r.Regions() {
 		used := map[int]bool{}
 		for _, p := range info.Region.Peers {
 			used[r.zone[p.StoreID]] = true
 		}
-		if _, moving := r.Balancer.Operator(info.Region.ID); len(used) < replicas || len(info.Region.Peers) > replicas && !moving {
+		_, moving := r.Balancer.Operator(info.Region.ID)
+		if len(used) < replicas || len(info.Region.Peers) > replicas && !moving {
 			count++
 		}
 	}

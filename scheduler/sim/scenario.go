@@ -27,7 +27,8 @@ var (
 	full  = size{stores: 1000, storesPerRack: 25, regions: 100_000, phase: 8 * time.Hour}
 )
 
-// event changes the cluster. It returns the minimal number of moves that the change needs, or 0 if that is unknown.
+// event changes the cluster. It returns the minimal number of moves that the change needs, or 0 if
+// that is unknown.
 type event struct {
 	name  string
 	apply func(r *run) (minimal int)
@@ -56,7 +57,11 @@ func (r *run) addRegions() {
 	var next [zones][]int // the stores of each zone that have not had their turn
 	var start []byte
 	for i := range r.regions {
-		created := region.Region{ID: r.NewID(), Epoch: region.Epoch{ConfVer: 1, Version: 1}, Range: region.Range{Start: start}}
+		created := region.Region{
+			ID:    r.NewID(),
+			Epoch: region.Epoch{ConfVer: 1, Version: 1},
+			Range: region.Range{Start: start},
+		}
 		if i < r.regions-1 {
 			created.Range.End = fmt.Appendf(nil, "table-0001-row-%012d", i)
 		}
@@ -65,10 +70,16 @@ func (r *run) addRegions() {
 			if len(next[zone]) == 0 {
 				next[zone] = r.Random.Perm(r.stores / zones)
 			}
-			created.Peers = append(created.Peers, region.Peer{ID: r.NewID(), StoreID: uint64(1 + zone + zones*next[zone][0])})
+			created.Peers = append(created.Peers,
+				region.Peer{ID: r.NewID(), StoreID: uint64(1 + zone + zones*next[zone][0])})
 			next[zone] = next[zone][1:]
 		}
-		r.Report(cluster.RegionInfo{Region: created, Leader: created.Peers[0], Term: 1, ApproximateSize: 64<<20 + r.Random.Uint64N(64<<20)})
+		r.Report(cluster.RegionInfo{
+			Region:          created,
+			Leader:          created.Peers[0],
+			Term:            1,
+			ApproximateSize: 64<<20 + r.Random.Uint64N(64<<20),
+		})
 		start = slices.Clone(created.Range.End)
 	}
 }
@@ -83,8 +94,9 @@ func (r *run) heatStore() int {
 	return 0
 }
 
-// reportLoad sends the heartbeats that are due in a period of ten seconds. Hot regions are read or written, more by day than by
-// night. Each region reports once an hour, with a size that has changed by up to a percent.
+// reportLoad sends the heartbeats that are due in a period of ten seconds. Hot regions are read or
+// written, more by day than by night. Each region reports once an hour, with a size that has
+// changed by up to a percent.
 func (r *run) reportLoad() {
 	daily := 1 + math.Sin(2*math.Pi*r.elapsed().Hours()/24)/2
 	for i, id := range r.hot {

@@ -6,7 +6,8 @@ import (
 	"tinykv/scheduler/tso"
 )
 
-// BenchmarkOracle measures requests with a disk that responds at once and a clock that advances every 1000 requests.
+// BenchmarkOracle measures requests with a disk that responds at once and a clock that advances
+// every 1000 requests.
 func BenchmarkOracle(b *testing.B) {
 	o := tso.New(0, tso.Options{})
 	now := int64(1_700_000_000_000)

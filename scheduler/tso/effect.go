@@ -7,13 +7,14 @@ import "errors"
 // Effect is Persist, Grant or Reject.
 type Effect interface{ effect() }
 
-// Persist asks the caller to make UpTo durable, as the bound below which timestamps are allocated. The caller answers
-// with Persisted or PersistFailed. There is no other Persist until then.
+// Persist asks the caller to make UpTo durable, as the bound below which timestamps are allocated.
+// The caller answers with Persisted or PersistFailed. There is no other Persist until then.
 type Persist struct {
 	UpTo int64 // milliseconds since 1970
 }
 
-// Grant answers a request: the requester owns the Count timestamps that end with Last. They have the same physical part.
+// Grant answers a request: the requester owns the Count timestamps that end with Last. They have
+// the same physical part.
 type Grant struct {
 	ID    uint64
 	Count uint32
@@ -41,12 +42,13 @@ var (
 	ErrCount = errors.New("the count of timestamps must be 1 to 262144")
 	// ErrBusy: too many requests wait for the disk. Retry later.
 	ErrBusy = errors.New("too many requests wait for timestamps, retry later")
-	// ErrStorage: the bound could not be made durable. Retry; if the error persists, check the scheduler's disk.
+	// ErrStorage: the bound could not be made durable. Retry; if the error persists, check the
+	// scheduler's disk.
 	ErrStorage = errors.New("the timestamp bound could not be saved")
-	// ErrStopped: this scheduler no longer allocates timestamps. Use the leader. TiKV's clients recognise the text "not
-	// leader".
+	// ErrStopped: this scheduler no longer allocates timestamps. Use the leader. TiKV's clients
+	// recognise the text "not leader".
 	ErrStopped = errors.New("not leader: this scheduler no longer allocates timestamps")
-	// ErrExhausted: the physical part has reached MaxPhysical, so the clock or the saved bound is wrong by a thousand
-	// years.
+	// ErrExhausted: the physical part has reached MaxPhysical, so the clock or the saved bound is
+	// wrong by a thousand years.
 	ErrExhausted = errors.New("no timestamps left: the clock or the saved bound is in the year 3084")
 )

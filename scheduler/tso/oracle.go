@@ -10,11 +10,12 @@ import (
 const (
 	// MaxCount is the maximum count of one request. A grant never spans two milliseconds.
 	MaxCount = MaxLogical + 1
-	// DefaultWindowMillis is how far ahead the bound is saved: under load, one write every 1.5 seconds; after a restart,
-	// physical time jumps ahead by at most 3 seconds. PD uses the same value.
+	// DefaultWindowMillis is how far ahead the bound is saved: under load, one write every 1.5
+	// seconds; after a restart, physical time jumps ahead by at most 3 seconds. PD uses the same
+	// value.
 	DefaultWindowMillis = 3000
-	// maxWaiting limits the requests that wait for the disk. Clients batch requests, so a healthy scheduler doesn't reach
-	// it.
+	// maxWaiting limits the requests that wait for the disk. Clients batch requests, so a healthy
+	// scheduler doesn't reach it.
 	maxWaiting = 1 << 16
 )
 
@@ -27,8 +28,8 @@ type Options struct {
 type Oracle struct {
 	window int64
 
-	// The position: the next timestamp is at or after (physical, logical). It only advances (T1). logical may be
-	// MaxLogical+1: then this millisecond is used up.
+	// The position: the next timestamp is at or after (physical, logical). It only advances (T1).
+	// logical may be MaxLogical+1: then this millisecond is used up.
 	physical int64
 	logical  int64
 
@@ -44,8 +45,9 @@ type request struct {
 	count uint32
 }
 
-// New returns an Oracle that continues after earlier ones. saved is the greatest bound that one of their Persist effects
-// may have made durable, or 0 if there was none. The Oracle grants nothing before it has saved a bound of its own.
+// New returns an Oracle that continues after earlier ones. saved is the greatest bound that one of
+// their Persist effects may have made durable, or 0 if there was none. The Oracle grants nothing
+// before it has saved a bound of its own.
 func New(saved int64, opts Options) *Oracle {
 	if opts.WindowMillis <= 0 {
 		opts.WindowMillis = DefaultWindowMillis
@@ -54,8 +56,8 @@ func New(saved int64, opts Options) *Oracle {
 	return &Oracle{window: opts.WindowMillis, physical: saved, saved: saved}
 }
 
-// Request asks for count timestamps. now is in milliseconds since 1970. The answer, Grant or Reject, contains id; this
-// call or a later one returns it.
+// Request asks for count timestamps. now is in milliseconds since 1970. The answer, Grant or
+// Reject, contains id; this call or a later one returns it.
 func (o *Oracle) Request(now int64, id uint64, count uint32) []Effect {
 	switch {
 	case o.stopped:
@@ -70,7 +72,8 @@ func (o *Oracle) Request(now int64, id uint64, count uint32) []Effect {
 	return o.serve()
 }
 
-// Persisted reports that the bound of the last Persist is durable. Without a Persist in flight it does nothing.
+// Persisted reports that the bound of the last Persist is durable. Without a Persist in flight it
+// does nothing.
 func (o *Oracle) Persisted(now int64) []Effect {
 	if o.saving == 0 || o.stopped {
 		return nil
@@ -80,27 +83,30 @@ func (o *Oracle) Persisted(now int64) []Effect {
 	return o.serve()
 }
 
-// PersistFailed reports that the bound of the last Persist may not be durable. Waiting requests are rejected with
-// ErrStorage; the next request tries again.
+// PersistFailed reports that the bound of the last Persist may not be durable. Waiting requests are
+// rejected with ErrStorage; the next request tries again.
 func (o *Oracle) PersistFailed(err error) []Effect {
 	if o.saving == 0 || o.stopped {
 		return nil
 	}
-	// The disk may contain the old bound or the new one. Both are above all grants, so a restart may load either.
+	// The disk may contain the old bound or the new one. Both are above all grants, so a restart
+	// may load either.
 	o.saving = 0
 	return o.rejectWaiting(fmt.Errorf("%w: %w", ErrStorage, err))
 }
 
-// Stop rejects all waiting and all future requests with ErrStopped. Call it when another scheduler becomes the leader, or
-// at shutdown. To continue later, load the saved bound and create a new Oracle.
+// Stop rejects all waiting and all future requests with ErrStopped. Call it when another scheduler
+// becomes the leader, or at shutdown. To continue later, load the saved bound and create a new
+// Oracle.
 func (o *Oracle) Stop() []Effect {
 	o.stopped = true
 	return o.rejectWaiting(ErrStopped)
 }
 
-// followClock advances the position to the wall clock. It ignores a clock that is behind the position or after
-// MaxPhysical. While a bound is being saved, the position stays below it: otherwise, with a disk slower than the window,
-// every bound would be outdated when it is saved, and requests would wait forever (T5).
+// followClock advances the position to the wall clock. It ignores a clock that is behind the
+// position or after MaxPhysical. While a bound is being saved, the position stays below it:
+// otherwise, with a disk slower than the window, every bound would be outdated when it is saved,
+// and requests would wait forever (T5).
 func (o *Oracle) followClock(now int64) {
 	if now > MaxPhysical {
 		return
@@ -113,8 +119,8 @@ func (o *Oracle) followClock(now int64) {
 	}
 }
 
-// serve grants the requests that fit below the durable bound, in order of arrival, and extends the bound if the window is
-// short.
+// serve grants the requests that fit below the durable bound, in order of arrival, and extends the
+// bound if the window is short.
 func (o *Oracle) serve() []Effect {
 	var effects []Effect
 	served := 0
@@ -136,7 +142,8 @@ func (o *Oracle) serve() []Effect {
 	return append(effects, o.extend()...)
 }
 
-// allocate returns the first timestamp of a grant: in this millisecond, or in the next one if this one has too few left.
+// allocate returns the first timestamp of a grant: in this millisecond, or in the next one if this
+// one has too few left.
 func (o *Oracle) allocate(count uint32) (physical, logical int64) {
 	if o.logical+int64(count) > MaxCount {
 		return o.physical + 1, 0
@@ -149,7 +156,8 @@ func (o *Oracle) extend() []Effect {
 	if o.saving != 0 || len(o.waiting) == 0 && o.physical+o.window/2 < o.saved {
 		return nil
 	}
-	// At least 2 ahead, so that the next millisecond is below the bound even with the smallest window.
+	// At least 2 ahead, so that the next millisecond is below the bound even with the smallest
+	// window.
 	upTo := min(o.physical+max(o.window, 2), MaxPhysical+1)
 	if upTo <= o.saved {
 		return nil // only near MaxPhysical

@@ -1,5 +1,5 @@
-// Random faults: clocks that jump, a disk that is slow or fails, crashes and stops. The invariants are checked after
-// every step.
+// Random faults: clocks that jump, a disk that is slow or fails, crashes and stops. The invariants
+// are checked after every step.
 
 package tso_test
 
@@ -82,7 +82,9 @@ func newTestRun(seed uint64, reached *[numEvents]int) *testRun {
 func (w *testRun) restart() {
 	window := []int64{0, 1, 2, 10, 3000}[w.rng.IntN(5)]
 	w.oracle = tso.New(w.durable, tso.Options{WindowMillis: window})
-	w.open, w.inFlight, w.lastUpTo = map[uint64]uint32{}, 0, 0
+	w.open = map[uint64]uint32{}
+	w.inFlight = 0
+	w.lastUpTo = 0
 }
 
 // step performs a random event and checks its effects.

@@ -10,8 +10,8 @@ const LogicalBits = 18
 const (
 	// MaxLogical is the greatest logical part.
 	MaxLogical = 1<<LogicalBits - 1
-	// MaxPhysical is the greatest physical part, in milliseconds since 1970: the year 3084. Timestamps up to it are
-	// positive as signed 64-bit integers.
+	// MaxPhysical is the greatest physical part, in milliseconds since 1970: the year 3084.
+	// Timestamps up to it are positive as signed 64-bit integers.
 	MaxPhysical = 1<<45 - 1
 )
 

@@ -1,6 +1,8 @@
-// Package front is what the Redis and MongoDB fronts share: their flags, their connection to a cluster, and their listener.
+// Package front is what the Redis and MongoDB fronts share: their flags, their connection to a
+// cluster, and their listener.
 //
-// A front is a server without data of its own. It translates another system's protocol into transactions.
+// A front is a server without data of its own. It translates another system's protocol into
+// transactions.
 package front
 
 import (
@@ -34,7 +36,8 @@ type Server interface {
 	Sweep(ctx context.Context) (more bool, err error)
 }
 
-// Main runs a front until it is interrupted. port is its default port. try is a command for users, with %s for the port.
+// Main runs a front until it is interrupted. port is its default port. try is a command for users,
+// with %s for the port.
 func Main(name, port, try string, newServer func(*client.Client) Server) {
 	log.SetFlags(0)
 	log.SetPrefix(name + ": ")
@@ -73,14 +76,16 @@ func Connect(ctx context.Context, scheduler string) (*client.Client, error) {
 	txn, err := c.Begin(ctx)
 	if err != nil {
 		_ = c.Close()
-		return nil, fmt.Errorf("no cluster answers at %s: run `make play` in another terminal, or name a scheduler with "+
-			"-scheduler, or with SCHEDULER= for make (%w)", scheduler, err)
+		return nil, fmt.Errorf(
+			"no cluster answers at %s: run `make play` in another terminal, or name a scheduler with "+
+				"-scheduler, or with SCHEDULER= for make (%w)", scheduler, err)
 	}
 	txn.Rollback()
 	return c, nil
 }
 
-// Serve accepts connections and sweeps until ctx ends. Then it closes the listener and all connections.
+// Serve accepts connections and sweeps until ctx ends. Then it closes the listener and all
+// connections.
 func Serve(ctx context.Context, listener net.Listener, s Server) {
 	var running sync.WaitGroup
 	defer running.Wait()

@@ -1,5 +1,5 @@
-// Package testcluster starts what the tests of the examples need: clusters of real processes, fronts, and the servers that the
-// fronts are compared with.
+// Package testcluster starts what the tests of the examples need: clusters of real processes,
+// fronts, and the servers that the fronts are compared with.
 package testcluster
 
 import (
@@ -49,7 +49,12 @@ type Cluster struct {
 
 // Start starts a cluster. With one store it is a standalone store.
 func Start(t testing.TB, stores int) Cluster {
-	cfg := play.Config{Dir: t.TempDir(), Stores: stores, Standalone: stores == 1, Program: launcher.Program{Command: []string{Program(t)}}}
+	cfg := play.Config{
+		Dir:        t.TempDir(),
+		Stores:     stores,
+		Standalone: stores == 1,
+		Program:    launcher.Program{Command: []string{Program(t)}},
+	}
 	ctx, cancel := context.WithTimeout(t.Context(), Patience)
 	defer cancel()
 	cluster, err := play.Start(ctx, cfg)
@@ -70,7 +75,8 @@ func (c Cluster) KillLeader(ctx context.Context) error {
 	return c.Kill(info.Leader.StoreID)
 }
 
-// LosingClient returns a client whose commits take effect, but whose replies are lost. It calls lost after each of them.
+// LosingClient returns a client whose commits take effect, but whose replies are lost. It calls
+// lost after each of them.
 func (c Cluster) LosingClient(t testing.TB, lost func()) *client.Client {
 	lose := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker,
 		opts ...grpc.CallOption,
@@ -100,8 +106,8 @@ func Serve(t testing.TB, s front.Server) string {
 	return listener.Addr().String()
 }
 
-// StartOriginal runs redis-server or mongod until the test ends, and returns its address. The test is skipped if the program isn't
-// installed. dirFlag is the program's flag for its data directory.
+// StartOriginal runs redis-server or mongod until the test ends, and returns its address. The test
+// is skipped if the program isn't installed. dirFlag is the program's flag for its data directory.
 func StartOriginal(t testing.TB, program, dirFlag string, args ...string) string {
 	if _, err := exec.LookPath(program); err != nil {
 		t.Skipf("this test needs %s in the PATH", program)

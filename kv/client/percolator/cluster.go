@@ -10,17 +10,20 @@ import (
 	"tinykv/kv/txn"
 )
 
-// Cluster executes the commands of package txn on keys of any region. It divides the keys by region, sends the parts
-// concurrently, and sends a part again after a region error or a lost response, which is harmless: every command is idempotent.
+// Cluster executes the commands of package txn on keys of any region. It divides the keys by
+// region, sends the parts concurrently, and sends a part again after a region error or a lost
+// response, which is harmless: every command is idempotent.
 //
-// Errors come from the command in package txn. All others mean that there was no answer in time, that the request is invalid, or
-// that a store has failed. An error is that of the last attempt: an earlier one may have succeeded.
+// Errors come from the command in package txn. All others mean that there was no answer in time,
+// that the request is invalid, or that a store has failed. An error is that of the last attempt: an
+// earlier one may have succeeded.
 type Cluster interface {
 	// Timestamp allocates a timestamp.
 	Timestamp(ctx context.Context) (uint64, error)
 	// Now returns the time, to measure how long a transaction takes.
 	Now() time.Time
-	// Wait waits before the client looks at a lock again, longer with each attempt. It fails only if ctx ends.
+	// Wait waits before the client looks at a lock again, longer with each attempt. It fails only
+	// if ctx ends.
 	Wait(ctx context.Context, attempt int) error
 
 	// BatchGet returns the pairs of those keys that have a value or a lock, in any order.
@@ -28,11 +31,13 @@ type Cluster interface {
 	// Scan returns the next pairs of a range.
 	Scan(ctx context.Context, options txn.ScanOptions, read txn.Read) (Page, error)
 
-	// Prewrite locks the keys of all mutations. The request's Secondaries are for the part with the primary, and OnePC is ignored
-	// if there are several parts. The result is valid after an error, too: other parts may have locked their keys.
+	// Prewrite locks the keys of all mutations. The request's Secondaries are for the part with the
+	// primary, and OnePC is ignored if there are several parts. The result is valid after an error,
+	// too: other parts may have locked their keys.
 	Prewrite(ctx context.Context, req txn.PrewriteRequest) (Prewritten, error)
-	// CommitPrimary takes all keys of a transaction, the primary first. It sends one request, which commits the primary and
-	// other keys of the primary's region. It returns the keys that are left.
+	// CommitPrimary takes all keys of a transaction, the primary first. It sends one request, which
+	// commits the primary and other keys of the primary's region. It returns the keys that are
+	// left.
 	CommitPrimary(ctx context.Context, keys [][]byte, startTS, commitTS uint64) (rest [][]byte, err error)
 	Commit(ctx context.Context, keys [][]byte, startTS, commitTS uint64) error
 	Rollback(ctx context.Context, keys [][]byte, startTS uint64) error
@@ -40,9 +45,11 @@ type Cluster interface {
 
 	// CheckStatus returns the status of another transaction.
 	CheckStatus(ctx context.Context, req txn.StatusRequest) (txn.Status, error)
-	// CheckSecondaryLocks returns all locks that the stores have found, and the commit timestamp if any store has found it.
+	// CheckSecondaryLocks returns all locks that the stores have found, and the commit timestamp if
+	// any store has found it.
 	CheckSecondaryLocks(ctx context.Context, keys [][]byte, startTS uint64) (txn.SecondaryStatus, error)
-	// Resolve ends a transaction on those of the keys that it has locked. A commitTS of 0 rolls it back.
+	// Resolve ends a transaction on those of the keys that it has locked. A commitTS of 0 rolls it
+	// back.
 	Resolve(ctx context.Context, keys [][]byte, startTS, commitTS uint64) error
 
 	// LockKeys locks keys in the order of the request, and returns their values in that order. It
@@ -61,13 +68,15 @@ type Page struct {
 // Prewritten is the result of a prewrite.
 type Prewritten struct {
 	Parts []Part
-	// Unanswered says that a request got no response and was sent again. The first copy may still arrive.
+	// Unanswered says that a request got no response and was sent again. The first copy may still
+	// arrive.
 	Unanswered bool
 	// UnansweredKeys are the keys of those requests, if the cluster can tell them.
 	UnansweredKeys [][]byte
 }
 
-// Part is the part of a prewrite that one store has executed atomically. If Locked is not empty, it has locked none of its keys.
+// Part is the part of a prewrite that one store has executed atomically. If Locked is not empty, it
+// has locked none of its keys.
 type Part struct {
 	Mutations []txn.Mutation
 	txn.Prewritten
@@ -75,8 +84,8 @@ type Part struct {
 
 // Errors beyond the errors of package txn and of the Cluster.
 var (
-	// ErrUndetermined means that a write may or may not have happened, and may still happen: it got no response, or its leader
-	// lost it. Read the key, then decide.
+	// ErrUndetermined means that a write may or may not have happened, and may still happen: it got
+	// no response, or its leader lost it. Read the key, then decide.
 	ErrUndetermined = errors.New("the write is undetermined: it may or may not have happened")
 	// ErrEnded means that the transaction was committed or rolled back before.
 	ErrEnded = errors.New("the transaction has ended")

@@ -19,7 +19,8 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Mode says which commits a transaction may use. If the stores refuse a fast commit, the transaction commits in two phases.
+// Mode says which commits a transaction may use. If the stores refuse a fast commit, the
+// transaction commits in two phases.
 type Mode uint8
 
 // The modes, from the fastest one.
@@ -60,11 +61,13 @@ const (
 	rolledBack
 )
 
-// Commit commits the transaction and returns its commit timestamp, or 0 if it has changed nothing. Then call Finish.
+// Commit commits the transaction and returns its commit timestamp, or 0 if it has changed nothing.
+// Then call Finish.
 //
-// Errors: WriteConflictError, if another transaction has written or locked one of the keys since this one began: begin again.
-// TxnLockNotFoundError, if another client has rolled it back because it took too long. KeyIsLockedError, if another transaction
-// had locked a key until the end of ctx. ErrUndetermined. ErrEnded.
+// Errors: WriteConflictError, if another transaction has written or locked one of the keys since
+// this one began: begin again. TxnLockNotFoundError, if another client has rolled it back because
+// it took too long. KeyIsLockedError, if another transaction had locked a key until the end of ctx.
+// ErrUndetermined. ErrEnded.
 func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, err error) {
 	if t.failed != nil {
 		return 0, t.failed
@@ -104,7 +107,8 @@ func (t *Transaction) newCommit(mode Mode) *commit {
 		}
 		switch {
 		case change.locked:
-			// If the lock was lost, a late copy of its request may have taken it again, after a version that we have not read.
+			// If the lock was lost, a late copy of its request may have taken it again, after a
+			// version that we have not read.
 			m.Check, m.ForUpdateTS = txn.CheckLock, change.lockedAt
 		case t.forUpdateTS > 0:
 			m.Check = txn.CheckConflict
@@ -211,16 +215,19 @@ func (c *commit) run(ctx context.Context) error {
 	return c.commitPrimary(ctx)
 }
 
-// isRefusal reports whether a store has refused a prewrite for a reason that will not go away, so that a copy fails, too. A
-// lost pessimistic lock is no such reason: the other transaction may release the key unchanged.
+// isRefusal reports whether a store has refused a prewrite for a reason that will not go away, so
+// that a copy fails, too. A lost pessimistic lock is no such reason: the other transaction may
+// release the key unchanged.
 func isRefusal(err error) bool { return errors.As(err, new(*txn.WriteConflictError)) }
 
-// prewrite locks all keys with their new values. Even after an error, rest has the keys that it has locked, and unanswered says
-// whether any request was Unanswered. After a success, commitTS is set if a store has committed the transaction in one phase, and
-// async is still true if the transaction is committed at minCommitTS. Otherwise it needs the second phase.
+// prewrite locks all keys with their new values. Even after an error, rest has the keys that it has
+// locked, and unanswered says whether any request was Unanswered. After a success, commitTS is set
+// if a store has committed the transaction in one phase, and async is still true if the transaction
+// is committed at minCommitTS. Otherwise it needs the second phase.
 func (c *commit) prewrite(ctx context.Context) error {
 	if c.async || c.onePhase {
-		// The stores choose the commit timestamp. It must be above the commit timestamps of all transactions so far.
+		// The stores choose the commit timestamp. It must be above the commit timestamps of all
+		// transactions so far.
 		ts, err := c.Cluster.Timestamp(ctx)
 		if err != nil {
 			return err
@@ -273,15 +280,19 @@ func (c *commit) checkWait(ctx context.Context, attempt int, locks []*txn.KeyIsL
 	}
 	locked := locks[at]
 	if c.unanswered && (c.async || c.onePhase) {
-		// A copy of the prewrite could still commit the transaction. This check either finds that the
-		// copy has locked the key, or leaves a rollback record that stops the copy.
+		// A copy of the prewrite could still commit the transaction. This check either finds that
+		// the copy has locked the key, or leaves a rollback record that stops the copy.
 		status, err := c.Cluster.CheckSecondaryLocks(ctx, [][]byte{locked.Key}, c.TS)
 		if err != nil || len(status.Locks) > 0 || status.CommitTS > 0 {
 			return err
 		}
 	}
 	return &txn.WriteConflictError{
-		StartTS: c.TS, Key: locked.Key, Primary: c.primary, ConflictStartTS: locked.Lock.StartTS, Reason: txn.Optimistic,
+		StartTS:         c.TS,
+		Key:             locked.Key,
+		Primary:         c.primary,
+		ConflictStartTS: locked.Lock.StartTS,
+		Reason:          txn.Optimistic,
 	}
 }
 
@@ -291,15 +302,16 @@ func (c *commit) request(mutations []txn.Mutation) txn.PrewriteRequest {
 		Mutations: mutations, Primary: c.primary, StartTS: c.TS, TTL: c.ttl(lockTTL), TxnSize: uint64(len(c.mutations)),
 		MinCommitTS: c.minCommitTS, ForUpdateTS: c.forUpdateTS,
 	}
-	req.AsyncCommit, req.OnePC = c.async, c.onePhase && len(mutations) == len(c.mutations)
+	req.AsyncCommit = c.async
+	req.OnePC = c.onePhase && len(mutations) == len(c.mutations)
 	if c.async {
 		req.Secondaries = c.keys()[1:]
 	}
 	return req
 }
 
-// commitPrimary commits the primary, after all keys are prewritten. This is the instant at which the transaction commits.
-// Afterwards outcome, commitTS and rest are set as in run.
+// commitPrimary commits the primary, after all keys are prewritten. This is the instant at which
+// the transaction commits. Afterwards outcome, commitTS and rest are set as in run.
 func (c *commit) commitPrimary(ctx context.Context) error {
 	for {
 		commitTS, err := c.commitTimestamp(ctx)
@@ -311,7 +323,9 @@ func (c *commit) commitPrimary(ctx context.Context) error {
 		var expired *txn.CommitTSExpiredError
 		switch {
 		case err == nil:
-			c.outcome, c.commitTS, c.rest = committed, commitTS, rest
+			c.outcome = committed
+			c.commitTS = commitTS
+			c.rest = rest
 			return nil
 		case errors.As(err, &expired):
 			c.minCommitTS = max(c.minCommitTS, expired.MinCommitTS)
@@ -324,9 +338,10 @@ func (c *commit) commitPrimary(ctx context.Context) error {
 	}
 }
 
-// commitTimestamp allocates a timestamp of at least minCommitTS, above all versions of locked keys. The first one is high enough,
-// unless a client has read at a timestamp of the future. Then it waits: a lock that was prewritten for an async commit can't be
-// committed any lower. Errors come from the cluster.
+// commitTimestamp allocates a timestamp of at least minCommitTS, above all versions of locked keys.
+// The first one is high enough, unless a client has read at a timestamp of the future. Then it
+// waits: a lock that was prewritten for an async commit can't be committed any lower. Errors come
+// from the cluster.
 func (c *commit) commitTimestamp(ctx context.Context) (uint64, error) {
 	for attempt := 0; ; attempt++ {
 		ts, err := c.Cluster.Timestamp(ctx)
@@ -353,8 +368,8 @@ func (t *Transaction) Unfinished() bool {
 	return t.end != nil && len(t.end.rest) > 0 && t.end.outcome != unknown
 }
 
-// Finish releases the locks that Commit or Rollback has left. It may run in the background. If it never does, the next clients that
-// meet the locks do its work.
+// Finish releases the locks that Commit or Rollback has left. It may run in the background. If it
+// never does, the next clients that meet the locks do its work.
 func (t *Transaction) Finish(ctx context.Context) error {
 	switch c := t.end; {
 	case !t.Unfinished():
@@ -366,8 +381,8 @@ func (t *Transaction) Finish(ctx context.Context) error {
 	}
 }
 
-// rollBack rolls back the keys that may be locked. The primary goes first, because it decides: if it can't be rolled back, neither
-// may any other key.
+// rollBack rolls back the keys that may be locked. The primary goes first, because it decides: if
+// it can't be rolled back, neither may any other key.
 func (c *commit) rollBack(ctx context.Context) error {
 	others := slices.DeleteFunc(slices.Clone(c.rest), func(key []byte) bool { return bytes.Equal(key, c.primary) })
 	if len(others) < len(c.rest) {

@@ -8,8 +8,8 @@ import (
 	"tinykv/kv/txn"
 )
 
-// GetCommitted returns the value of key in the snapshot and its commit timestamp, which is 0 if there is no value. Errors: those
-// of BatchGet.
+// GetCommitted returns the value of key in the snapshot and its commit timestamp, which is 0 if
+// there is no value. Errors: those of BatchGet.
 func (t *Transaction) GetCommitted(ctx context.Context, key []byte) (value []byte, commitTS uint64, err error) {
 	if t.failed != nil {
 		return nil, 0, t.failed

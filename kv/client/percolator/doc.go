@@ -1,5 +1,5 @@
-// Package percolator is the client's side of distributed transactions: two-phase commit, and what a client does about the locks
-// of others (Percolator §2.2). Package txn is the stores' side.
+// Package percolator is the client's side of distributed transactions: two-phase commit, and what a
+// client does about the locks of others (Percolator §2.2). Package txn is the stores' side.
 //
 //	Transaction                               Cluster
 //	Set, Delete ───► writes, in memory
@@ -10,20 +10,24 @@
 //	              └───────────────────► CommitPrimary: committed               │   passes it, or waits
 //	Finish      ──────────────────────► Commit the other keys ◄────────────────┘
 //
-// The package has no goroutines, no clock and no connections: a [Cluster] has them. Package client implements Cluster on the real
-// stores. Package txntest implements it on a simulated store, with lost messages and clients that die at any call.
+// The package has no goroutines, no clock and no connections: a [Cluster] has them. Package client
+// implements Cluster on the real stores. Package txntest implements it on a simulated store, with
+// lost messages and clients that die at any call.
 //
 // # Invariants
 //
-//  1. All reads are at the start timestamp. Exceptions: the transaction sees its own writes, and for a key that it has locked it
-//     sees the value at the time of locking.
-//  2. The primary is committed after all keys are prewritten, and before any other key is committed. It is also rolled back
-//     first.
-//  3. Commit returns nil only if the transaction is committed. It returns [ErrUndetermined] only if the outcome is unknown. After
-//     any other error the transaction is not committed and never will be.
-//  4. The keys of a transaction whose outcome is unknown are left alone: the next client that meets its locks decides.
+//  1. All reads are at the start timestamp. Exceptions: the transaction sees its own writes, and
+//     for a key that it has locked it sees the value at the time of locking.
+//  2. The primary is committed after all keys are prewritten, and before any other key is
+//     committed. It is also rolled back first.
+//  3. Commit returns nil only if the transaction is committed. It returns [ErrUndetermined] only if
+//     the outcome is unknown. After any other error the transaction is not committed and never will
+//     be.
+//  4. The keys of a transaction whose outcome is unknown are left alone: the next client that meets
+//     its locks decides.
 //
 // # Reading order
 //
-// cluster.go, transaction.go, commit.go, resolve.go, lock.go, doubt.go. The tests in labs/tests/4d list the messages of each case.
+// cluster.go, transaction.go, commit.go, resolve.go, lock.go, doubt.go. The tests in labs/tests/4d
+// list the messages of each case.
 package percolator

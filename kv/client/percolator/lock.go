@@ -1,4 +1,5 @@
-// Pessimistic locks: they keep other transactions away from a key before the commit, so that the commit can't conflict.
+// Pessimistic locks: they keep other transactions away from a key before the commit, so that the
+// commit can't conflict.
 
 package percolator
 
@@ -15,23 +16,28 @@ import (
 )
 
 const (
-	// lockTTL is how long a transaction keeps its locks without a heartbeat. After that, others assume that its client is dead.
+	// lockTTL is how long a transaction keeps its locks without a heartbeat. After that, others
+	// assume that its client is dead.
 	lockTTL = 3 * time.Second
-	// HeartbeatInterval is how often a client has to call Heartbeat while its transaction has locks.
+	// HeartbeatInterval is how often a client has to call Heartbeat while its transaction has
+	// locks.
 	HeartbeatInterval = time.Second
 	// heartbeatTTL is how long the locks live after a heartbeat: longer than an election.
 	heartbeatTTL = 10 * time.Second
 )
 
-// LockKeys locks keys until the transaction ends. It waits for other transactions that have locked any of them. From then on the
-// transaction sees the newest value of the key, and no other transaction can change it.
+// LockKeys locks keys until the transaction ends. It waits for other transactions that have locked
+// any of them. From then on the transaction sees the newest value of the key, and no other
+// transaction can change it.
 //
 // The keys are locked in their sort order, so two calls never wait for each other.
 //
-// The request has Force. Otherwise the commit that ends its wait would be a conflict, and it would lose its turn.
+// The request has Force. Otherwise the commit that ends its wait would be a conflict, and it would
+// lose its turn.
 //
-// After an error the transaction can only be rolled back. Errors: KeyIsLockedError, if ctx ends during the wait; errors of the
-// cluster, such as a deadlock; ErrTooLarge, because the values of locked keys count towards the transaction's size.
+// After an error the transaction can only be rolled back. Errors: KeyIsLockedError, if ctx ends
+// during the wait; errors of the cluster, such as a deadlock; ErrTooLarge, because the values of
+// locked keys count towards the transaction's size.
 func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 	if t.failed != nil {
 		return t.failed
@@ -52,7 +58,8 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 	if len(req.Keys) == 0 {
 		return nil
 	}
-	req.Primary, req.First = t.choosePrimary(req.Keys[0].Key), t.forUpdateTS == 0 && len(req.Keys) == 1
+	req.Primary = t.choosePrimary(req.Keys[0].Key)
+	req.First = t.forUpdateTS == 0 && len(req.Keys) == 1
 	values, err := t.lockKeys(ctx, req)
 	if err != nil {
 		t.failed = fmt.Errorf("transaction %d can't lock its keys: %w", t.TS, err)
@@ -72,7 +79,8 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 	return t.failed
 }
 
-// lockKeys repeats a request until it succeeds, with a new timestamp each time. In between it ends the transactions of dead clients.
+// lockKeys repeats a request until it succeeds, with a new timestamp each time. In between it ends
+// the transactions of dead clients.
 func (t *Transaction) lockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
 	for {
 		ts, err := t.Cluster.Timestamp(ctx)
@@ -113,7 +121,8 @@ func (t *Transaction) choosePrimary(key []byte) []byte {
 	return *t.primary.Load()
 }
 
-// Heartbeat prolongs the life of the transaction's locks, if it has any. Error: TxnNotFoundError, if others have removed them.
+// Heartbeat prolongs the life of the transaction's locks, if it has any. Error: TxnNotFoundError,
+// if others have removed them.
 func (t *Transaction) Heartbeat(ctx context.Context) error {
 	primary := t.primary.Load()
 	if primary == nil {
@@ -122,8 +131,8 @@ func (t *Transaction) Heartbeat(ctx context.Context) error {
 	return t.Cluster.Heartbeat(ctx, *primary, t.TS, t.ttl(heartbeatTTL))
 }
 
-// ttl returns the TTL, in milliseconds, of a lock that expires fromNow after the current time. A TTL counts from the start of the
-// transaction.
+// ttl returns the TTL, in milliseconds, of a lock that expires fromNow after the current time. A
+// TTL counts from the start of the transaction.
 func (t *Transaction) ttl(fromNow time.Duration) uint64 {
 	return uint64((t.Cluster.Now().Sub(t.began) + fromNow).Milliseconds())
 }

@@ -1,4 +1,5 @@
-// Locks of other transactions: a client that meets one finds out whether its transaction has committed.
+// Locks of other transactions: a client that meets one finds out whether its transaction has
+// committed.
 //
 //	status of the primary            what the client does
 //	committed or rolled back         does the same to the locked keys
@@ -66,15 +67,17 @@ func resolve(ctx context.Context, cluster Cluster, attempt int, read *txn.Read, 
 	return nil
 }
 
-// LockScanner returns the next locks from start on of transactions that began at or below maxTS, and where the scan continues if
-// there is more. An empty start is the first key.
-type LockScanner func(ctx context.Context, start []byte, maxTS uint64) (locks []*txn.KeyIsLockedError, next []byte, more bool, err error)
+// LockScanner returns the next locks from start on of transactions that began at or below maxTS,
+// and where the scan continues if there is more. An empty start is the first key.
+type LockScanner func(
+	ctx context.Context, start []byte, maxTS uint64,
+) (locks []*txn.KeyIsLockedError, next []byte, more bool, err error)
 
-// SafePoint prepares a garbage collection, and returns up to where it may go: upTo, or less if an older transaction is alive. The
-// scheduler must have reached upTo.
+// SafePoint prepares a garbage collection, and returns up to where it may go: upTo, or less if an
+// older transaction is alive. The scheduler must have reached upTo.
 //
-// It ends the transactions of dead clients. Their outcome is recorded in a version of the primary key, and the collection may
-// delete that version. Errors come from scan and of the cluster.
+// It ends the transactions of dead clients. Their outcome is recorded in a version of the primary
+// key, and the collection may delete that version. Errors come from scan and of the cluster.
 func SafePoint(ctx context.Context, cluster Cluster, scan LockScanner, upTo uint64) (uint64, error) {
 	for start := []byte(nil); ; {
 		locks, next, more, err := scan(ctx, start, upTo)
@@ -92,8 +95,9 @@ func SafePoint(ctx context.Context, cluster Cluster, scan LockScanner, upTo uint
 	}
 }
 
-// EndDead ends the transactions of locks if they are decided, or if their clients seem to be dead. It returns the start of the oldest
-// transaction that is alive, or txn.MaxTimestamp. Errors come from the cluster.
+// EndDead ends the transactions of locks if they are decided, or if their clients seem to be dead.
+// It returns the start of the oldest transaction that is alive, or txn.MaxTimestamp. Errors come
+// from the cluster.
 func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError) (oldest uint64, err error) {
 	oldest = txn.MaxTimestamp
 	if len(locks) == 0 {
@@ -159,13 +163,14 @@ func byTransaction(locks []*txn.KeyIsLockedError) (groups [][]*txn.KeyIsLockedEr
 	return groups
 }
 
-// endOther ends another transaction on the keys of its locks, which are of one kind. Pessimistic locks hold no values: they are only
-// removed. A commitTS of 0 says that it is rolled back.
+// endOther ends another transaction on the keys of its locks, which are of one kind. Pessimistic
+// locks hold no values: they are only removed. A commitTS of 0 says that it is rolled back.
 func endOther(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError, commitTS uint64) error {
 	var keys [][]byte
 	var forUpdateTS uint64
 	for _, l := range locks {
-		keys, forUpdateTS = append(keys, l.Key), max(forUpdateTS, l.Lock.ForUpdateTS)
+		keys = append(keys, l.Key)
+		forUpdateTS = max(forUpdateTS, l.Lock.ForUpdateTS)
 	}
 	lock := locks[0].Lock
 	if lock.Kind == mvcc.KindPessimistic {
@@ -174,12 +179,18 @@ func endOther(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedErro
 	return cluster.Resolve(ctx, keys, lock.StartTS, commitTS)
 }
 
-// statusOf returns the status of the transaction that has left a lock. If the lock of the primary has expired, the transaction is
-// decided afterwards. callerTS is the timestamp of a read that has met the lock, or 0.
+// statusOf returns the status of the transaction that has left a lock. If the lock of the primary
+// has expired, the transaction is decided afterwards. callerTS is the timestamp of a read that has
+// met the lock, or 0.
 func statusOf(ctx context.Context, cluster Cluster, lock mvcc.Lock, callerTS, now uint64) (txn.Status, error) {
 	status, err := cluster.CheckStatus(ctx, txn.StatusRequest{
-		Primary: lock.Primary, StartTS: lock.StartTS, CallerStartTS: callerTS, CurrentTS: now,
-		RollbackIfNotExist: expired(lock, now), ResolvingPessimisticLock: lock.Kind == mvcc.KindPessimistic, VerifyIsPrimary: true,
+		Primary:                  lock.Primary,
+		StartTS:                  lock.StartTS,
+		CallerStartTS:            callerTS,
+		CurrentTS:                now,
+		RollbackIfNotExist:       expired(lock, now),
+		ResolvingPessimisticLock: lock.Kind == mvcc.KindPessimistic,
+		VerifyIsPrimary:          true,
 	})
 	if errors.As(err, new(*txn.PrimaryMismatchError)) && lock.Kind == mvcc.KindPessimistic {
 		return txn.Status{}, nil // the transaction has another primary now, and has forgotten this lock
@@ -190,9 +201,10 @@ func statusOf(ctx context.Context, cluster Cluster, lock mvcc.Lock, callerTS, no
 	return endAsyncCommit(ctx, cluster, *status.Lock, now)
 }
 
-// endAsyncCommit decides an async commit whose client seems to be dead, and ends it on the primary, where other clients find the
-// outcome. The transaction is committed if all keys are locked, at the greatest MinCommitTS of the locks. If a lock is missing,
-// the store has made sure that a late prewrite can't create it.
+// endAsyncCommit decides an async commit whose client seems to be dead, and ends it on the primary,
+// where other clients find the outcome. The transaction is committed if all keys are locked, at the
+// greatest MinCommitTS of the locks. If a lock is missing, the store has made sure that a late
+// prewrite can't create it.
 func endAsyncCommit(ctx context.Context, cluster Cluster, primary mvcc.Lock, now uint64) (txn.Status, error) {
 	secondaries, err := cluster.CheckSecondaryLocks(ctx, primary.Secondaries, primary.StartTS)
 	if err != nil {
@@ -200,7 +212,8 @@ func endAsyncCommit(ctx context.Context, cluster Cluster, primary mvcc.Lock, now
 	}
 	commitTS := primary.MinCommitTS
 	for _, l := range secondaries.Locks {
-		if !l.Lock.AsyncCommit && secondaries.CommitTS == 0 { // a store has refused the async commit: the primary decides
+		if !l.Lock.AsyncCommit && secondaries.CommitTS == 0 {
+			// a store has refused the async commit: the primary decides
 			return cluster.CheckStatus(ctx, txn.StatusRequest{
 				Primary: primary.Primary, StartTS: primary.StartTS, CurrentTS: now, ForceSyncCommit: true,
 			})

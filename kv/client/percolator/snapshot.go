@@ -1,4 +1,5 @@
-// Snapshot: reads at one timestamp, and how they pass the locks of transactions that are about to commit.
+// Snapshot: reads at one timestamp, and how they pass the locks of transactions that are about to
+// commit.
 
 package percolator
 
@@ -9,7 +10,8 @@ import (
 	"tinykv/kv/txn"
 )
 
-// Snapshot is all keys as they were at a timestamp. It is a value: its methods may run concurrently.
+// Snapshot is all keys as they were at a timestamp. It is a value: its methods may run
+// concurrently.
 type Snapshot struct {
 	Cluster Cluster
 	TS      uint64
@@ -40,7 +42,8 @@ func (s Snapshot) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byt
 			var locked *txn.KeyIsLockedError
 			switch {
 			case errors.As(pair.Err, &locked):
-				keys, locks = append(keys, pair.Key), append(locks, locked)
+				keys = append(keys, pair.Key)
+				locks = append(locks, locked)
 			case pair.Err != nil:
 				return nil, pair.Err
 			default:

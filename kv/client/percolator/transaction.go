@@ -17,7 +17,8 @@ import (
 // MaxBytes bounds the keys and values that a transaction writes or locks, and so its memory.
 const MaxBytes = 100 << 20
 
-// Transaction is a client's transaction. One goroutine may use it at a time; Heartbeat may run beside it.
+// Transaction is a client's transaction. One goroutine may use it at a time; Heartbeat may run
+// beside it.
 type Transaction struct {
 	Snapshot // at the start timestamp, which identifies the transaction
 	began    time.Time
@@ -26,9 +27,10 @@ type Transaction struct {
 	bytes   int               // the size of their keys and values
 	checked map[string]bool   // the keys of LockAtCommit
 
-	primary     atomic.Pointer[[]byte] // chosen with the first lock; nil: there is none yet. Heartbeat reads it concurrently.
-	forUpdateTS uint64                 // the timestamp of the last LockKeys; 0: there was none
-	newestLock  uint64                 // the greatest lockedAt of its changes
+	// chosen with the first lock; nil: there is none yet. Heartbeat reads it concurrently.
+	primary     atomic.Pointer[[]byte]
+	forUpdateTS uint64 // the timestamp of the last LockKeys; 0: there was none
+	newestLock  uint64 // the greatest lockedAt of its changes
 
 	failed error   // why the transaction can't continue
 	end    *commit // nil: it has not ended, or had no locks
@@ -50,7 +52,12 @@ func Begin(ctx context.Context, cluster Cluster) (*Transaction, error) {
 	if err != nil {
 		return nil, fmt.Errorf("begin a transaction: %w", err)
 	}
-	return &Transaction{Snapshot: Snapshot{cluster, startTS}, began: began, changes: map[string]Change{}, checked: map[string]bool{}}, nil
+	return &Transaction{
+		Snapshot: Snapshot{cluster, startTS},
+		began:    began,
+		changes:  map[string]Change{},
+		checked:  map[string]bool{},
+	}, nil
 }
 
 // BatchGet returns the values of keys as this transaction sees them. A key without a value is not
@@ -81,8 +88,9 @@ func (t *Transaction) BatchGet(ctx context.Context, keys [][]byte) (map[string][
 	return values, err
 }
 
-// Changes returns the changes to the keys from lower, inclusive, to upper, exclusive, in order. An empty key is no bound. To scan
-// the transaction, scan its Snapshot and apply these changes. Error: ErrEnded.
+// Changes returns the changes to the keys from lower, inclusive, to upper, exclusive, in order. An
+// empty key is no bound. To scan the transaction, scan its Snapshot and apply these changes. Error:
+// ErrEnded.
 func (t *Transaction) Changes(lower, upper []byte) ([]Change, error) {
 	var changes []Change
 	for key, c := range t.changes {
@@ -104,8 +112,8 @@ func (t *Transaction) Delete(key []byte) error {
 	return t.change(Change{Key: bytes.Clone(key), op: txn.OpDelete})
 }
 
-// LockAtCommit makes Commit lock keys as if the transaction had written them, and leave their values as they are. Errors: those
-// of Set.
+// LockAtCommit makes Commit lock keys as if the transaction had written them, and leave their
+// values as they are. Errors: those of Set.
 func (t *Transaction) LockAtCommit(keys ...[]byte) error {
 	if t.failed != nil {
 		return t.failed

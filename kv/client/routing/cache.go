@@ -15,8 +15,9 @@ import (
 type Location struct {
 	Region region.Region
 	Peer   region.Peer
-	// Outdated is set if the region may have changed. Then the client asks the scheduler. While the scheduler doesn't respond, the
-	// client still uses the region, since the stores correct the client.
+	// Outdated is set if the region may have changed. Then the client asks the scheduler. While the
+	// scheduler doesn't respond, the client still uses the region, since the stores correct the
+	// client.
 	Outdated bool
 }
 
@@ -26,8 +27,8 @@ type entry struct {
 	failures int // consecutive attempts without a response
 }
 
-// Cache holds regions that don't overlap, in the order of their keys. It may have gaps. The zero value is empty. It is not
-// safe for concurrent use.
+// Cache holds regions that don't overlap, in the order of their keys. It may have gaps. The zero
+// value is empty. It is not safe for concurrent use.
 type Cache struct {
 	entries []*entry
 }
@@ -41,8 +42,8 @@ func (c *Cache) Find(key []byte) (Location, bool) {
 	return Location{}, false
 }
 
-// FindBefore returns the region that contains the keys right before end, for reverse scans. An empty end is beyond the last
-// key.
+// FindBefore returns the region that contains the keys right before end, for reverse scans. An
+// empty end is beyond the last key.
 func (c *Cache) FindBefore(end []byte) (Location, bool) {
 	if i := c.firstReaching(end); i < len(c.entries) && HoldsBefore(c.entries[i].Region.Range, end) {
 		return c.entries[i].Location, true
@@ -58,8 +59,8 @@ func HoldsBefore(r region.Range, end []byte) bool {
 	return bytes.Compare(r.Start, end) < 0 && (len(r.End) == 0 || bytes.Compare(end, r.End) <= 0)
 }
 
-// Insert adds a region and removes those that overlap with it. If one of those is newer, it changes nothing and returns false:
-// after a split, the scheduler can return outdated regions for a moment.
+// Insert adds a region and removes those that overlap with it. If one of those is newer, it changes
+// nothing and returns false: after a split, the scheduler can return outdated regions for a moment.
 func (c *Cache) Insert(r region.Region, leader region.Peer) bool {
 	if len(r.Peers) == 0 || r.Range.IsEmpty() {
 		return false
@@ -102,8 +103,8 @@ func (c *Cache) SetLeader(r region.Region, peer region.Peer) {
 	c.entries[i].Peer, c.entries[i].failures = peer, 0
 }
 
-// MarkUnreachable records that a peer didn't respond, and selects the next one, which may return the leader. Once every peer has
-// failed, the region is outdated.
+// MarkUnreachable records that a peer didn't respond, and selects the next one, which may return
+// the leader. Once every peer has failed, the region is outdated.
 func (c *Cache) MarkUnreachable(at Location) {
 	i, ok := c.index(at.Region)
 	if !ok || c.entries[i].Peer != at.Peer {
@@ -118,8 +119,8 @@ func (c *Cache) MarkUnreachable(at Location) {
 	e.Peer = at.Region.Peers[next%len(at.Region.Peers)]
 }
 
-// Correct updates the cache from the response of at.Peer, which is an error of package region, or nil. Errors that say nothing about
-// the region only show that the peer responds.
+// Correct updates the cache from the response of at.Peer, which is an error of package region, or
+// nil. Errors that say nothing about the region only show that the peer responds.
 func (c *Cache) Correct(at Location, err error) {
 	if i, ok := c.index(at.Region); ok && c.entries[i].Peer == at.Peer {
 		c.entries[i].failures = 0
@@ -136,7 +137,8 @@ func (c *Cache) Correct(at Location, err error) {
 			leader, _ := r.PeerOn(at.Peer.StoreID) // it probably leads, since it led the region before
 			c.Insert(r, leader)
 		}
-	} else if is[*region.NotFoundError](err) || is[*region.KeyNotInRegionError](err) || is[*region.PeerNotMatchError](err) ||
+	} else if is[*region.NotFoundError](err) || is[*region.KeyNotInRegionError](err) ||
+		is[*region.PeerNotMatchError](err) ||
 		is[*region.StoreNotMatchError](err) {
 		c.SetOutdated(at.Region, true)
 	}

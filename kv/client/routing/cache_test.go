@@ -10,7 +10,8 @@ import (
 	"tinykv/kv/region"
 )
 
-// reg parses a region from "id start-end version", where "." means no bound. Its peers on stores 1 to 3 are id*10+1 to id*10+3.
+// reg parses a region from "id start-end version", where "." means no bound. Its peers on stores 1
+// to 3 are id*10+1 to id*10+3.
 func reg(text string) region.Region {
 	var bounds string
 	r := region.Region{Epoch: region.Epoch{ConfVer: 1}}

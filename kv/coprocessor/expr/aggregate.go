@@ -1,5 +1,5 @@
-// Aggregate functions. A store computes their partial results, and TiDB merges the results of all regions: it adds the counts and the
-// sums, and divides at the end for AVG.
+// Aggregate functions. A store computes their partial results, and TiDB merges the results of all
+// regions: it adds the counts and the sums, and divides at the end for AVG.
 
 package expr
 
@@ -38,7 +38,8 @@ func (env *Env) CompileAggregate(node *tipb.Expr, width int) (Aggregate, error) 
 		a.arg = Expr{env: env, Eval: nullIfAnyIs(args)}
 		return a, err
 	case node.GetHasDistinct() || len(node.GetChildren()) != 1:
-		return a, fmt.Errorf("%w %s with DISTINCT or with %d arguments", ErrUnsupported, f.name, len(node.GetChildren()))
+		return a, fmt.Errorf("%w %s with DISTINCT or with %d arguments",
+			ErrUnsupported, f.name, len(node.GetChildren()))
 	}
 	arg, err := env.Compile(node.GetChildren()[0], width)
 	switch {
@@ -68,7 +69,8 @@ func nullIfAnyIs(args []Expr) evaluator {
 // Argument returns the function's argument for a row. Errors come from Expr.Eval.
 func (a *Aggregate) Argument(row table.Row) (table.Datum, error) { return a.arg.Eval(row) }
 
-// Merges reports whether Add accepts different arguments for one Partial. MIN and MAX don't if we don't know the order.
+// Merges reports whether Add accepts different arguments for one Partial. MIN and MAX don't if we
+// don't know the order.
 func (a *Aggregate) Merges() bool {
 	return a.kind != tipb.ExprType_Min && a.kind != tipb.ExprType_Max || a.arg.Ordered()
 }

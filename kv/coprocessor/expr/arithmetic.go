@@ -1,4 +1,5 @@
-// Arithmetic. A result that doesn't fit its type is an error, and a division by zero is NULL with a warning.
+// Arithmetic. A result that doesn't fit its type is an error, and a division by zero is NULL with a
+// warning.
 
 package expr
 
@@ -89,7 +90,8 @@ func realOperator(operator string) func(*call) evaluator {
 	})
 }
 
-// exact has room for every result, so it never rounds unless it is asked to. Then it cuts digits off.
+// exact has room for every result, so it never rounds unless it is asked to. Then it cuts digits
+// off.
 var exact = apd.Context{
 	Precision: 4 * table.MaxWords * table.WordDigits, Rounding: apd.RoundDown,
 	MaxExponent: apd.MaxExponent, MinExponent: apd.MinExponent, Traps: apd.DefaultTraps,
@@ -126,12 +128,14 @@ func fitDecimal(result *apd.Decimal, a datum, operator string, b datum) (datum, 
 	return table.NewDecimal(result), nil
 }
 
-// multiplyDecimals is exact while the product has room in TiDB's nine words. Beyond that, TiDB drops the last words of the
-// factors, half from each. It keeps at most four words after the point.
+// multiplyDecimals is exact while the product has room in TiDB's nine words. Beyond that, TiDB
+// drops the last words of the factors, half from each. It keeps at most four words after the point.
 func multiplyDecimals(_ *call, a, b datum) (datum, error) {
 	const maxScale = 4 * table.WordDigits
 	x, y := a.Decimal, b.Decimal
-	whole, xWords, yWords := table.Words(int(a.Bits+b.Bits)), table.Words(scale(x)), table.Words(scale(y))
+	whole := table.Words(int(a.Bits + b.Bits))
+	xWords := table.Words(scale(x))
+	yWords := table.Words(scale(y))
 	if whole > table.MaxWords {
 		return null, overflow("DECIMAL", a, "*", b)
 	}
@@ -140,7 +144,8 @@ func multiplyDecimals(_ *call, a, b datum) (datum, error) {
 		if xWords > yWords {
 			x, y, xWords, yWords = y, x, yWords, xWords
 		}
-		x, y = rescale(x, (xWords-excess/2)*table.WordDigits), rescale(y, (yWords-(excess+1)/2)*table.WordDigits)
+		x = rescale(x, (xWords-excess/2)*table.WordDigits)
+		y = rescale(y, (yWords-(excess+1)/2)*table.WordDigits)
 	}
 	product := new(apd.Decimal)
 	if _, err := exact.Mul(product, x, y); err != nil {

@@ -35,7 +35,8 @@ func compare(a, b datum) int {
 // Ordered reports whether Compare knows the order of e's values.
 func (e *Expr) Ordered() bool {
 	switch e.typ.Code {
-	case table.TypeEnum, table.TypeSet, table.TypeJSON, table.TypeVector: // an ENUM sorts by number, but its MIN is by name
+	case table.TypeEnum, table.TypeSet, table.TypeJSON, table.TypeVector:
+		// an ENUM sorts by number, but its MIN is by name
 		return false
 	}
 	return e.typ.Kind() != table.String || e.typ.Collation.Known()
@@ -50,7 +51,8 @@ func (e *Expr) Compare(a, b table.Datum) int {
 	return compare(e.local(a), e.local(b))
 }
 
-// comparison makes an operator that is true if the first argument is less than, equal to or greater than the second, as chosen.
+// comparison makes an operator that is true if the first argument is less than, equal to or greater
+// than the second, as chosen.
 func comparison(less, equal, greater bool) func(*call) evaluator {
 	outcomes := [...]datum{boolean(less), boolean(equal), boolean(greater)}
 	return binary(func(_ *call, a, b datum) (datum, error) { return outcomes[compare(a, b)+1], nil })
@@ -106,7 +108,8 @@ func in(c *call) evaluator {
 	}
 }
 
-// connective makes AND or OR. One argument with the decisive value decides the result, even if the other is NULL.
+// connective makes AND or OR. One argument with the decisive value decides the result, even if the
+// other is NULL.
 func connective(decisive bool) func(*call) evaluator {
 	return func(c *call) evaluator {
 		return func(row table.Row) (datum, error) {
@@ -128,7 +131,8 @@ func connective(decisive bool) func(*call) evaluator {
 
 func xor(_ *call, a, b datum) (datum, error) { return boolean((a.Bits != 0) != (b.Bits != 0)), nil }
 
-// is makes IS TRUE, IS FALSE and NOT. They differ in the truth value that they want, and in their result for NULL.
+// is makes IS TRUE, IS FALSE and NOT. They differ in the truth value that they want, and in their
+// result for NULL.
 func is(want bool, ifNull datum) func(*call) evaluator {
 	return func(c *call) evaluator {
 		return func(row table.Row) (datum, error) {
@@ -168,7 +172,8 @@ func like(c *call) evaluator {
 
 // match reports whether s matches a pattern, in which _ is any character and % any characters.
 //
-// After a mismatch only the last % has to take one more character, so the time is at most the product of the lengths.
+// After a mismatch only the last % has to take one more character, so the time is at most the
+// product of the lengths.
 func (c *call) match(s, pattern []byte, escape rune) bool {
 	next := utf8.DecodeRune
 	if c.typ.Collation == table.Bytewise {

@@ -1,5 +1,6 @@
-// Conversions. TiDB puts most of them into the plan as casts. It leaves some to the store: ENUM and BIT are numbers or strings as
-// the function needs them, a TIMESTAMP is compared in the session's zone, and anything can be a condition or be summed.
+// Conversions. TiDB puts most of them into the plan as casts. It leaves some to the store: ENUM and
+// BIT are numbers or strings as the function needs them, a TIMESTAMP is compared in the session's
+// zone, and anything can be a condition or be summed.
 
 package expr
 
@@ -100,7 +101,8 @@ func (e *Expr) convert(d datum, c class) (datum, error) {
 		}
 		return table.NewString(b), nil
 	}
-	return null, fmt.Errorf("%w: a value of type %d is an argument of a function for another type", ErrInvalid, e.typ.Code)
+	return null, fmt.Errorf("%w: a value of type %d is an argument of a function for another type",
+		ErrInvalid, e.typ.Code)
 }
 
 // isBinaryLiteral reports whether e is like 0x41 or b'101': a string that is also a number. TiDB
@@ -111,7 +113,8 @@ func (e *Expr) isBinaryLiteral() bool {
 		(e.typ.Collation == table.Bytewise || e.typ.Collation == -table.Bytewise)
 }
 
-// literalNumber returns the number of a binary literal, or the largest one if it has too many bytes.
+// literalNumber returns the number of a binary literal, or the largest one if it has too many
+// bytes.
 func (env *Env) literalNumber(b []byte) (datum, error) {
 	if b = bytes.TrimLeft(b, "\x00"); len(b) > 8 {
 		message := fmt.Sprintf("Truncated incorrect BINARY value: '0x%.64x'", b)
@@ -135,7 +138,8 @@ func setInteger(z *apd.BigInt, d datum) *apd.BigInt {
 	return z.SetInt64(d.Int())
 }
 
-// toFloat returns a value of e as a number. The date 2024-02-29 is 20240229, and the time 12:30:00 is 123000.
+// toFloat returns a value of e as a number. The date 2024-02-29 is 20240229, and the time 12:30:00
+// is 123000.
 func (e *Expr) toFloat(d datum) (float64, error) {
 	switch code := e.typ.Code; {
 	case d.Kind == table.Float:
@@ -148,7 +152,10 @@ func (e *Expr) toFloat(d datum) (float64, error) {
 		if scalar, _ := d.JSONScalar(); scalar.Kind != table.Null {
 			return (&Expr{env: e.env}).toFloat(scalar)
 		}
-		return 0, e.env.truncated(&Error{codeTruncatedValue, "Truncated incorrect FLOAT value: JSON that is not a number"})
+		return 0, e.env.truncated(&Error{
+			codeTruncatedValue,
+			"Truncated incorrect FLOAT value: JSON that is not a number",
+		})
 	case d.Kind == table.Vector:
 		return 0, fmt.Errorf("%w vectors as numbers", ErrUnsupported)
 	case code == table.TypeDate:
@@ -160,7 +167,8 @@ func (e *Expr) toFloat(d datum) (float64, error) {
 			t.Year, t.Month, t.Day, t.Hour, t.Minute, t.Second, t.Microsecond), 64)
 	case code == table.TypeDuration:
 		t := time.Duration(d.Int()).Abs()
-		f, err := strconv.ParseFloat(fmt.Sprintf("%d%02d%02d.%09d", t/time.Hour, t/time.Minute%60, t/time.Second%60, t%time.Second), 64)
+		f, err := strconv.ParseFloat(fmt.Sprintf("%d%02d%02d.%09d",
+			t/time.Hour, t/time.Minute%60, t/time.Second%60, t%time.Second), 64)
 		return math.Copysign(f, float64(d.Int())), err
 	case d.Kind == table.Uint:
 		return float64(d.Bits), nil
@@ -170,7 +178,8 @@ func (e *Expr) toFloat(d datum) (float64, error) {
 
 var numericPrefix = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?`)
 
-// parseFloat returns the number with which a string begins, or 0. If the string has more, that is a truncation.
+// parseFloat returns the number with which a string begins, or 0. If the string has more, that is a
+// truncation.
 func (env *Env) parseFloat(s []byte) (float64, error) {
 	s = bytes.TrimSpace(s)
 	prefix := numericPrefix.Find(s)
@@ -185,9 +194,11 @@ func (env *Env) parseFloat(s []byte) (float64, error) {
 	return f, env.truncated(&Error{codeTruncatedValue, fmt.Sprintf("Truncated incorrect DOUBLE value: '%.128s'", s)})
 }
 
-// AllHold reports whether all conditions are true for a row: neither NULL nor zero. Errors come from Eval.
+// AllHold reports whether all conditions are true for a row: neither NULL nor zero. Errors come
+// from Eval.
 //
-// After a false condition the rest are skipped, with their errors and warnings. As in TiDB, they are not skipped after a NULL integer.
+// After a false condition the rest are skipped, with their errors and warnings. As in TiDB, they
+// are not skipped after a NULL integer.
 func AllHold(conditions []Expr, row table.Row) (bool, error) {
 	all := true
 	for i := range conditions {
@@ -225,10 +236,12 @@ func (env *Env) truth(d datum) (bool, error) {
 	return d.Bits != 0, nil
 }
 
-// castToReal is CAST(a AS DOUBLE) of an integer or a decimal. The class of its argument has done the work.
+// castToReal is CAST(a AS DOUBLE) of an integer or a decimal. The class of its argument has done
+// the work.
 func castToReal(_ *call, a datum) (datum, error) { return a, nil }
 
-// castStringToReal is CAST(a AS DOUBLE) and CAST(a AS FLOAT). Unlike other conversions, it accepts the empty string.
+// castStringToReal is CAST(a AS DOUBLE) and CAST(a AS FLOAT). Unlike other conversions, it accepts
+// the empty string.
 func castStringToReal(c *call, a datum) (datum, error) {
 	if len(bytes.TrimSpace(a.Bytes)) == 0 {
 		return table.NewFloat(0), nil
@@ -240,10 +253,12 @@ func castStringToReal(c *call, a datum) (datum, error) {
 	return table.NewFloat(f), err
 }
 
-// castIntToDecimal is CAST(a AS DECIMAL(precision, scale)). A number with too many digits becomes the largest one that fits.
+// castIntToDecimal is CAST(a AS DECIMAL(precision, scale)). A number with too many digits becomes
+// the largest one that fits.
 func castIntToDecimal(c *call, a datum) (_ datum, err error) {
 	const maxPrecision = 65
-	precision, scale := c.field.GetFlen(), c.field.GetDecimal()
+	precision := c.field.GetFlen()
+	scale := c.field.GetDecimal()
 	if precision < 0 || scale < 0 {
 		return a, nil
 	}

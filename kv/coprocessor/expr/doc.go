@@ -1,7 +1,8 @@
 // Package expr evaluates TiDB's expressions on rows.
 //
-// An expression arrives as a tree, in which TiDB has resolved all types: `price < 10` is the signature LTDecimal with a column and
-// a decimal constant. Compile turns each node into a closure, once for a request.
+// An expression arrives as a tree, in which TiDB has resolved all types: `price < 10` is the
+// signature LTDecimal with a column and a decimal constant. Compile turns each node into a closure,
+// once for a request.
 //
 //	tipb.Expr ──► Env.Compile ──► Expr.Eval(row) ──► a datum, or an *Error; warnings gather in the Env
 //	                   │
@@ -11,8 +12,8 @@
 //
 // # Invariants
 //
-//  1. A result is what TiDB would compute, including NULL, overflow, warnings and time zones. Where TiDB differs from MySQL, we
-//     follow TiDB: it must not matter where an expression runs.
+//  1. A result is what TiDB would compute, including NULL, overflow, warnings and time zones. Where
+//     TiDB differs from MySQL, we follow TiDB: it must not matter where an expression runs.
 //  2. A function that is not in the table is in the blacklist, and gets an error that names it.
 //  3. No tree and no row makes it panic.
 //

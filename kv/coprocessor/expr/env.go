@@ -65,7 +65,8 @@ type Env struct {
 	Work int
 }
 
-// report makes e a warning if the statement has the flag, and otherwise returns it. A strict UPDATE fails where a SELECT warns.
+// report makes e a warning if the statement has the flag, and otherwise returns it. A strict UPDATE
+// fails where a SELECT warns.
 func (env *Env) report(e *Error, isWarning uint64) error {
 	if env.Flags&isWarning == 0 {
 		return e

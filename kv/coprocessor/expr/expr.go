@@ -27,7 +27,8 @@ type Expr struct {
 	constant bool // Eval ignores the row
 }
 
-// Compile compiles an expression for rows of width columns. Errors: ErrUnsupported, ErrInvalid, table.ErrMalformed.
+// Compile compiles an expression for rows of width columns. Errors: ErrUnsupported, ErrInvalid,
+// table.ErrMalformed.
 func (env *Env) Compile(node *tipb.Expr, width int) (Expr, error) {
 	e := env.typed(node)
 	var err error
@@ -87,9 +88,15 @@ func (env *Env) column(encoded []byte, width int) (evaluator, error) {
 }
 
 var constantFlags = map[tipb.ExprType]table.Flag{
-	tipb.ExprType_Null: table.FlagNull, tipb.ExprType_Int64: table.FlagInt, tipb.ExprType_Uint64: table.FlagUint,
-	tipb.ExprType_Float32: table.FlagFloat, tipb.ExprType_Float64: table.FlagFloat, tipb.ExprType_MysqlDecimal: table.FlagDecimal,
-	tipb.ExprType_MysqlDuration: table.FlagInt, tipb.ExprType_MysqlTime: table.FlagUint, tipb.ExprType_MysqlEnum: table.FlagUint,
+	tipb.ExprType_Null:              table.FlagNull,
+	tipb.ExprType_Int64:             table.FlagInt,
+	tipb.ExprType_Uint64:            table.FlagUint,
+	tipb.ExprType_Float32:           table.FlagFloat,
+	tipb.ExprType_Float64:           table.FlagFloat,
+	tipb.ExprType_MysqlDecimal:      table.FlagDecimal,
+	tipb.ExprType_MysqlDuration:     table.FlagInt,
+	tipb.ExprType_MysqlTime:         table.FlagUint,
+	tipb.ExprType_MysqlEnum:         table.FlagUint,
 	tipb.ExprType_TiDBVectorFloat32: table.FlagVector,
 }
 
@@ -151,7 +158,8 @@ func unary(f func(c *call, a datum) (datum, error)) func(*call) evaluator {
 	}
 }
 
-// binary makes a function that is NULL if one of its two arguments is. It evaluates both, as TiDB does: each may fail or warn.
+// binary makes a function that is NULL if one of its two arguments is. It evaluates both, as TiDB
+// does: each may fail or warn.
 func binary(f func(c *call, a, b datum) (datum, error)) func(*call) evaluator {
 	return func(c *call) evaluator {
 		return func(row table.Row) (datum, error) {

@@ -58,7 +58,8 @@ func apply(node *tipb.Expr, args []value) (*tipb.Expr, table.Row) {
 	for i, arg := range args {
 		row = append(row, arg.datum)
 		position := bin.BigEndian.AppendUint64(nil, uint64(i)|1<<63)
-		node.Children = append(node.Children, &tipb.Expr{Tp: tipb.ExprType_ColumnRef, Val: position, FieldType: arg.field})
+		node.Children = append(node.Children,
+			&tipb.Expr{Tp: tipb.ExprType_ColumnRef, Val: position, FieldType: arg.field})
 	}
 	return node, row
 }
@@ -96,7 +97,8 @@ func outcome(env *Env, d datum, err error) string {
 func TestFunctionsAtTheirEdges(t *testing.T) {
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	require.NoError(t, err)
-	padded, bytewise := &tipb.FieldType{Collate: -46}, &tipb.FieldType{Collate: -63}
+	padded := &tipb.FieldType{Collate: -46}
+	bytewise := &tipb.FieldType{Collate: -63}
 	nines := strings.Repeat("9", 45)
 	for _, test := range []struct {
 		name   string
@@ -158,7 +160,11 @@ func TestFunctionsAtTheirEdges(t *testing.T) {
 }
 
 func TestFlagsOfTheStatementChooseErrorWarningOrSilence(t *testing.T) {
-	for flags, want := range map[uint64]string{0: "error 1292", truncationIsWarning: "1, warning 1292", ignoreTruncation: "1"} {
+	for flags, want := range map[uint64]string{
+		0:                   "error 1292",
+		truncationIsWarning: "1, warning 1292",
+		ignoreTruncation:    "1",
+	} {
 		env := &Env{Flags: flags}
 		d, err := evaluate(env, numberOf("CastStringAsReal"), nil, str("1x"))
 		assert.Equal(t, want, outcome(env, d, err), "flags %d", flags)
@@ -196,13 +202,15 @@ func TestLikeAgreesWithARegularExpression(t *testing.T) {
 			for range random.IntN(6) {
 				s += []string{"a", "a", "é", "%", `\`}[random.IntN(5)]
 			}
-			require.Equal(t, want.MatchString(s), like.match([]byte(s), []byte(pattern), '\\'), "%q LIKE %q", s, pattern)
+			require.Equal(t, want.MatchString(s), like.match([]byte(s), []byte(pattern), '\\'),
+				"%q LIKE %q", s, pattern)
 		}
 	}
 }
 
 func TestWhatWeRefuseIsNamedAndInTheBlacklist(t *testing.T) {
-	caseless, blacklist := &tipb.FieldType{Collate: -45}, Blacklist()
+	caseless := &tipb.FieldType{Collate: -45}
+	blacklist := Blacklist()
 	for _, s := range signatures {
 		args := slices.Repeat([]value{none}, max(s.arity, 1))
 		_, err := evaluate(&Env{}, s.number, caseless, args...)
@@ -289,7 +297,8 @@ func aggregateOf(t *testing.T, node *tipb.Expr, rows ...table.Row) datum {
 
 func TestCountOfSeveralArgumentsCountsRowsWithoutNull(t *testing.T) {
 	node, full := apply(&tipb.Expr{Tp: tipb.ExprType_Count}, []value{signed(1), signed(0)})
-	assert.Equal(t, table.NewInt(2), aggregateOf(t, node, full, table.Row{full[0], null}, table.Row{null, full[1]}, full))
+	assert.Equal(t, table.NewInt(2),
+		aggregateOf(t, node, full, table.Row{full[0], null}, table.Row{null, full[1]}, full))
 }
 
 func TestBinaryLiteralIsSummedAsANumber(t *testing.T) {
@@ -302,13 +311,26 @@ func TestBinaryLiteralIsSummedAsANumber(t *testing.T) {
 	}
 }
 
-// A plan may give any function arguments of any type, and a row may have other values than its types say.
+// A plan may give any function arguments of any type, and a row may have other values than its
+// types say.
 func TestNoArgumentsMakeAFunctionPanic(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	values := []value{
-		none, signed(0), signed(math.MinInt64), unsigned(math.MaxUint64), double(math.NaN()), double(1e308), str(""), str("%\xff\\"), enum(9),
-		decimal("0"), decimal(strings.Repeat("9", 81)), decimal("0." + strings.Repeat("1", 81)), decimal("-1." + strings.Repeat("1", 40)),
-		in2024(table.TypeTimestamp, 0, 31), {table.NewUint(3), &tipb.FieldType{Tp: table.TypeBit, Flen: math.MinInt32}},
+		none,
+		signed(0),
+		signed(math.MinInt64),
+		unsigned(math.MaxUint64),
+		double(math.NaN()),
+		double(1e308),
+		str(""),
+		str("%\xff\\"),
+		enum(9),
+		decimal("0"),
+		decimal(strings.Repeat("9", 81)),
+		decimal("0." + strings.Repeat("1", 81)),
+		decimal("-1." + strings.Repeat("1", 40)),
+		in2024(table.TypeTimestamp, 0, 31),
+		{table.NewUint(3), &tipb.FieldType{Tp: table.TypeBit, Flen: math.MinInt32}},
 		{datum{Kind: table.JSON, Bytes: []byte{4, 0}}, &tipb.FieldType{Tp: table.TypeJSON}},
 		{datum{Kind: table.Vector, Bytes: make([]byte, 4)}, &tipb.FieldType{Tp: table.TypeVector}},
 	}
@@ -323,7 +345,11 @@ func TestNoArgumentsMakeAFunctionPanic(t *testing.T) {
 	for _, s := range signatures {
 		for range 200 {
 			args := []value{pick(), pick(), pick()}[:max(s.arity, 1)]
-			result := &tipb.FieldType{Flen: random.Int32N(70) - 1, Decimal: random.Int32N(70) - 1, Flag: pick().field.Flag}
+			result := &tipb.FieldType{
+				Flen:    random.Int32N(70) - 1,
+				Decimal: random.Int32N(70) - 1,
+				Flag:    pick().field.Flag,
+			}
 			if d, err := evaluate(env, s.number, result, args...); err == nil {
 				_, _, err := table.Decode(d.Append(nil))
 				require.NoError(t, err, "the result of %s %v", s.name, args)

@@ -135,7 +135,8 @@ func lazyWeights(name string) func() *weights {
 		lines := bufio.NewScanner(must(gzip.NewReader(must(weightFiles.Open("weights/" + name + ".txt.gz")))))
 		for lines.Scan() {
 			fields := strings.Split(lines.Text(), " ")
-			first, step := must(strconv.ParseInt(fields[0], 16, 32)), must(strconv.ParseUint(fields[1], 16, 8))
+			first := must(strconv.ParseInt(fields[0], 16, 32))
+			step := must(strconv.ParseUint(fields[1], 16, 8))
 			w.runs = append(w.runs, run{rune(first), byte(step), must(hex.DecodeString(fields[2]))})
 		}
 		for r := range w.ascii {

@@ -66,7 +66,8 @@ type Column struct {
 	Default Datum // for rows that are older than the column
 }
 
-// fit gives a datum the kind and the precision of its column. A handle is stored signed even if its column is unsigned.
+// fit gives a datum the kind and the precision of its column. A handle is stored signed even if its
+// column is unsigned.
 func (c *Column) fit(d Datum) Datum {
 	switch kind := c.Kind(); {
 	case (d.Kind == Int || d.Kind == Uint) && (kind == Int || kind == Uint):

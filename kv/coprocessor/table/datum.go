@@ -11,7 +11,8 @@
 //	10    JSON (json.go)
 //	20    a vector: its length in 4 bytes little-endian, and 4 bytes for each element
 //
-// Where there are two forms, keys use the first, because it sorts like the values. We read both and write the second.
+// Where there are two forms, keys use the first, because it sorts like the values. We read both and
+// write the second.
 
 package table
 
@@ -97,7 +98,8 @@ func (d Datum) Int() int64 { return int64(d.Bits) }
 // Float returns the value of a Float.
 func (d Datum) Float() float64 { return math.Float64frombits(d.Bits) }
 
-// Clone returns a copy that doesn't keep the memory of a whole row alive, and about how many bytes the copy takes.
+// Clone returns a copy that doesn't keep the memory of a whole row alive, and about how many bytes
+// the copy takes.
 func (r Row) Clone() (clone Row, size int) {
 	const datumBytes = 96 // with a decimal
 	clone = make(Row, len(r))
@@ -159,7 +161,8 @@ func DecodeBody(flag Flag, b []byte) (d Datum, rest []byte, err error) {
 		}
 	case FlagInt, FlagDuration, FlagUint, FlagFloat:
 		if len(b) >= 8 {
-			d, size = decodeFixed(flag, binary.BigEndian.Uint64(b)), 8
+			d = decodeFixed(flag, binary.BigEndian.Uint64(b))
+			size = 8
 		}
 	case FlagVarint:
 		if i, n := binary.Varint(b); n > 0 {

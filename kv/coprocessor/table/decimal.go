@@ -3,8 +3,9 @@
 //	precision │ scale │ leftover digits │ words of nine digits … │ words of nine digits … │ leftover digits
 //	 1 byte    1 byte  └──────── before the point ──────────────┘└──────────── after the point ────────────┘
 //
-// Each group of digits is a big-endian number in as few bytes as it can need. A negative decimal has all these bytes inverted.
-// Then the top bit is flipped, so that decimals of one type sort like their values.
+// Each group of digits is a big-endian number in as few bytes as it can need. A negative decimal
+// has all these bytes inverted. Then the top bit is flipped, so that decimals of one type sort like
+// their values.
 
 package table
 
@@ -17,7 +18,8 @@ import (
 const (
 	// WordDigits is the number of digits in a word.
 	WordDigits = 9
-	// MaxWords is the size of TiDB's decimals. The digits before and after the point don't share a word.
+	// MaxWords is the size of TiDB's decimals. The digits before and after the point don't share a
+	// word.
 	MaxWords = 9
 )
 
@@ -37,7 +39,8 @@ func WholeDigits(d *apd.Decimal) int {
 	return max(0, int(d.NumDigits())+int(d.Exponent))
 }
 
-// NewDecimal returns a computed decimal, whose exponent must not be positive. Like TiDB's, it has room for whole words.
+// NewDecimal returns a computed decimal, whose exponent must not be positive. Like TiDB's, it has
+// room for whole words.
 func NewDecimal(d *apd.Decimal) Datum {
 	return Datum{Kind: Decimal, Decimal: d, Bits: uint64(max(1, Words(WholeDigits(d))) * WordDigits)}
 }
@@ -56,7 +59,8 @@ func groups(sizes []int, whole, scale int) []int {
 	return sizes
 }
 
-// decodeDecimal returns the decimal at the beginning of b and its size, or a negative size. The datum keeps its encoding in Bytes.
+// decodeDecimal returns the decimal at the beginning of b and its size, or a negative size. The
+// datum keeps its encoding in Bytes.
 func decodeDecimal(b []byte) (d Datum, size int) {
 	if len(b) < 3 || b[0] == 0 || b[0] < b[1] || b[0] > MaxWords*WordDigits {
 		return Datum{}, -1
@@ -95,7 +99,8 @@ func appendDecimal(b []byte, d Datum) []byte {
 	if d.Bytes != nil {
 		return append(b, d.Bytes...)
 	}
-	scale, text := int(-d.Decimal.Exponent), d.Decimal.Coeff.String()
+	scale := int(-d.Decimal.Exponent)
+	text := d.Decimal.Coeff.String()
 	text = strings.Repeat("0", max(0, scale-len(text))) + text
 	b = append(b, byte(len(text)), byte(scale))
 	first := len(b)

@@ -1,15 +1,18 @@
-// Index entries. The key has the indexed columns. It also has the handle, unless the entry is unique without it.
+// Index entries. The key has the indexed columns. It also has the handle, unless the entry is
+// unique without it.
 //
-// A value of up to 9 bytes is "0", or an integer handle (8 bytes big-endian). A longer one has these parts:
+// A value of up to 9 bytes is "0", or an integer handle (8 bytes big-endian). A longer one has
+// these parts:
 //
 //	size of the tail │ 125, 1 │ 127, size (2 bytes), common handle │ 126, partition │ restored data │ tail
 //	                  └─────────────────────────── each is optional ───────────────────────────────┘
 //
-// A tail of 8 bytes or more begins with the integer handle. 125 marks the indexes of tables with a common handle, and 126 global
-// indexes, which cover all partitions.
+// A tail of 8 bytes or more begins with the integer handle. 125 marks the indexes of tables with a
+// common handle, and 126 global indexes, which cover all partitions.
 //
-// A key has the sort key of a string: 'a' and 'A ' may be the same there. The restored data is a row of format 2 with the real
-// strings. So we read indexes in any collation without knowing its weights.
+// A key has the sort key of a string: 'a' and 'A ' may be the same there. The restored data is a
+// row of format 2 with the real strings. So we read indexes in any collation without knowing its
+// weights.
 
 package table
 
@@ -85,7 +88,8 @@ func (x *IndexDecoder) Decode(key, value []byte) (Row, error) {
 type indexValue struct {
 	intHandle, commonHandle, partition []byte
 	restored                           storedRow
-	countsSpaces                       bool // for the binary collations, the restored data has only the number of trailing spaces
+	// For the binary collations, the restored data has only the number of trailing spaces.
+	countsSpaces bool
 }
 
 func parseIndexValue(value []byte) (v indexValue, err error) {

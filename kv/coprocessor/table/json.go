@@ -1,4 +1,5 @@
-// JSON, as far as we need it: a type byte and a body, whose size we must know to find the next datum. Numbers are little-endian.
+// JSON, as far as we need it: a type byte and a body, whose size we must know to find the next
+// datum. Numbers are little-endian.
 
 package table
 
@@ -43,8 +44,8 @@ func jsonSize(b []byte) int64 {
 	return 0
 }
 
-// JSONScalar returns the number or the string in a decoded JSON datum, and otherwise NULL. With literal, the value was true or
-// false, and the result is 1 or 0.
+// JSONScalar returns the number or the string in a decoded JSON datum, and otherwise NULL. With
+// literal, the value was true or false, and the result is 1 or 0.
 func (d Datum) JSONScalar() (scalar Datum, literal bool) {
 	switch tp, body := d.Bytes[0], d.Bytes[1:]; {
 	case tp == jsonInt, tp == jsonUint, tp == jsonFloat:

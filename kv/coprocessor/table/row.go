@@ -1,11 +1,11 @@
-// Rows. The value of a row has one of two formats. Format 1 is datums: a column's id, its value, and so on. Format 2 finds a
-// column without decoding the others:
+// Rows. The value of a row has one of two formats. Format 1 is datums: a column's id, its value,
+// and so on. Format 2 finds a column without decoding the others:
 //
 //	128 │ flags │ values │ NULLs │ ids of the values │ ids of the NULLs │ where each value ends │ the values
 //	              2 bytes 2 bytes  1 byte each                            2 bytes each
 //
-// With the flag "large", ids and offsets have 4 bytes. Numbers are little-endian. An integer has 1, 2, 4 or 8 bytes, a string is
-// bare, and any other value is the body of its datum.
+// With the flag "large", ids and offsets have 4 bytes. Numbers are little-endian. An integer has 1,
+// 2, 4 or 8 bytes, a string is bare, and any other value is the body of its datum.
 
 package table
 
@@ -61,7 +61,8 @@ func (r *RowDecoder) Decode(key, value []byte) (Row, error) {
 	return r.row, nil
 }
 
-// absent returns a column that is not in the value of the row: it is in the key, or it was added after the row was written.
+// absent returns a column that is not in the value of the row: it is in the key, or it was added
+// after the row was written.
 func (r *RowDecoder) absent(c *Column, key []byte) (d Datum, err error) {
 	switch position := slices.Index(r.PrimaryKey, c.ID); {
 	case c.ID == PartitionColumn:
@@ -106,7 +107,9 @@ func parseRow(b []byte) (storedRow, error) {
 	if len(b) < data {
 		return storedRow{}, malformed("row", b)
 	}
-	r.ids, r.offsets, r.data = b[headerSize:offsets], b[offsets:data], b[data:]
+	r.ids = b[headerSize:offsets]
+	r.offsets = b[offsets:data]
+	r.data = b[data:]
 	return r, nil
 }
 
@@ -124,7 +127,8 @@ func (r *storedRow) find(id int64, kind Kind) (d Datum, found bool, err error) {
 		if i >= r.values {
 			return Datum{}, true, nil
 		}
-		start, end := uint64(0), element(r.offsets, i, r.offsetSize)
+		start := uint64(0)
+		end := element(r.offsets, i, r.offsetSize)
 		if i > 0 {
 			start = element(r.offsets, i-1, r.offsetSize)
 		}

@@ -1,4 +1,5 @@
-// The formats, on bytes that are written out by hand, and on arbitrary ones. kv/tests/tidb has the real TiDB write them.
+// The formats, on bytes that are written out by hand, and on arbitrary ones. kv/tests/tidb has the
+// real TiDB write them.
 
 package table
 
@@ -67,7 +68,10 @@ func TestDatumsDecodeAndEncode(t *testing.T) {
 
 // The bytes are the example in the comment of MySQL's decimal2bin.
 func TestDecimalsHaveTheFormatOfMySQL(t *testing.T) {
-	for text, encoded := range map[string]string{"1234567890.1234": "06 0e04 810dfb38d204d2", "-1234567890.1234": "06 0e04 7ef204c72dfb2d"} {
+	for text, encoded := range map[string]string{
+		"1234567890.1234":  "06 0e04 810dfb38d204d2",
+		"-1234567890.1234": "06 0e04 7ef204c72dfb2d",
+	} {
 		d, _, err := Decode(unhex(t, encoded))
 		require.NoError(t, err)
 		assert.Equal(t, text, d.Decimal.Text('f'))
@@ -103,8 +107,12 @@ func TestTimestampsMoveToAZone(t *testing.T) {
 }
 
 var rowColumns = []Column{
-	{ID: 1, Type: unsigned, Handle: true}, {ID: 2, Type: bigint}, {ID: 3, Type: varchar},
-	{ID: 4, Type: bigint, Default: NewInt(9)}, {ID: 5, Type: bigint, Default: NewInt(9)}, {ID: PartitionColumn, Type: bigint},
+	{ID: 1, Type: unsigned, Handle: true},
+	{ID: 2, Type: bigint},
+	{ID: 3, Type: varchar},
+	{ID: 4, Type: bigint, Default: NewInt(9)},
+	{ID: 5, Type: bigint, Default: NewInt(9)},
+	{ID: PartitionColumn, Type: bigint},
 }
 
 // rowValues has -2, "ab" and NULL in the columns 2, 3 and 4.
@@ -136,14 +144,15 @@ var indexEntries = map[string]struct {
 	want       string
 	partition  int64
 }{
-	"not unique":             {varchar, keyAB + "03 8000000000000005", "30", "ab", 7},
-	"unique":                 {varchar, keyAB, "0000000000000005", "ab", 7},
-	"restored":               {caseless, keyAB, "08 80 00 0100 0000 02 0200 4142 0000000000000005", "AB", 7},
-	"global":                 {varchar, keyAB, "08 7e 8000000000000009 0000000000000005", "ab", 9},
-	"common handle":          {varchar, keyAB + "03 8000000000000005", "00 7d01", "ab", 7},
-	"common handle, unique":  {varchar, keyAB, "00 7d01 7f 0009 038000000000000005", "ab", 7},
-	"common handle, spaces":  {varchar, keyAB + "03 8000000000000005", "00 7d01 80 00 0100 0000 02 0100 02", "ab  ", 7},
-	"common handle, weights": {caseless, keyAB + "03 8000000000000005", "00 7d01 80 00 0100 0000 02 0200 4142", "AB", 7},
+	"not unique":            {varchar, keyAB + "03 8000000000000005", "30", "ab", 7},
+	"unique":                {varchar, keyAB, "0000000000000005", "ab", 7},
+	"restored":              {caseless, keyAB, "08 80 00 0100 0000 02 0200 4142 0000000000000005", "AB", 7},
+	"global":                {varchar, keyAB, "08 7e 8000000000000009 0000000000000005", "ab", 9},
+	"common handle":         {varchar, keyAB + "03 8000000000000005", "00 7d01", "ab", 7},
+	"common handle, unique": {varchar, keyAB, "00 7d01 7f 0009 038000000000000005", "ab", 7},
+	"common handle, spaces": {varchar, keyAB + "03 8000000000000005", "00 7d01 80 00 0100 0000 02 0100 02", "ab  ", 7},
+	"common handle, weights": {caseless, keyAB + "03 8000000000000005",
+		"00 7d01 80 00 0100 0000 02 0200 4142", "AB", 7},
 }
 
 func indexColumns(first Type) []Column {

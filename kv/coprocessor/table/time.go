@@ -3,7 +3,8 @@
 //	year × 13 + month │ day │ hour │ minute │ second │ microsecond
 //	                    5     5      6        6        24 bits
 //
-// Months and days may be 0, so these are not always valid times. A TIMESTAMP is in UTC in rows, keys, plans and responses.
+// Months and days may be 0, so these are not always valid times. A TIMESTAMP is in UTC in rows,
+// keys, plans and responses.
 
 package table
 
@@ -25,11 +26,14 @@ func (t Time) Datum() Datum {
 	return NewUint(uint64(seconds<<24 | int64(t.Microsecond)))
 }
 
-// In returns what a clock in zone shows at the time t in UTC. The zero time is the same in all zones.
+// In returns what a clock in zone shows at the time t in UTC. The zero time is the same in all
+// zones.
 func (t Time) In(zone *time.Location) Time {
 	if t == (Time{}) {
 		return t
 	}
 	local := time.Date(t.Year, time.Month(t.Month), t.Day, t.Hour, t.Minute, t.Second, 0, time.UTC).In(zone)
-	return Time{local.Year(), int(local.Month()), local.Day(), local.Hour(), local.Minute(), local.Second(), t.Microsecond}
+	return Time{
+		local.Year(), int(local.Month()), local.Day(), local.Hour(), local.Minute(), local.Second(), t.Microsecond,
+	}
 }

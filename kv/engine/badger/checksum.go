@@ -21,7 +21,8 @@ const checksumBytes = 4
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// encodeValue returns what badger stores for a value under an encoded key. The result is a new slice.
+// encodeValue returns what badger stores for a value under an encoded key. The result is a new
+// slice.
 func encodeValue(encodedKey, value []byte) []byte {
 	stored := make([]byte, checksumBytes, checksumBytes+len(value))
 	binary.LittleEndian.PutUint32(stored, valueChecksum(encodedKey, value))
@@ -30,7 +31,8 @@ func encodeValue(encodedKey, value []byte) []byte {
 
 // decodeValue undoes encodeValue. The result is a subslice of stored. Error: engine.ErrCorrupt.
 func decodeValue(encodedKey, stored []byte) ([]byte, error) {
-	if len(stored) >= checksumBytes && binary.LittleEndian.Uint32(stored) == valueChecksum(encodedKey, stored[checksumBytes:]) {
+	if len(stored) >= checksumBytes &&
+		binary.LittleEndian.Uint32(stored) == valueChecksum(encodedKey, stored[checksumBytes:]) {
 		return stored[checksumBytes:], nil
 	}
 	return nil, fmt.Errorf("%w: the value of key %q fails its checksum", engine.ErrCorrupt, encodedKey)

@@ -1,8 +1,8 @@
 //go:build cgo
 
-// The commit. Badger's Commit returns nil even if the write or the sync of its log failed, but then the entries can't be
-// read. So each transaction also writes the next sequence number under an extra key, and commit reads it back before it
-// acknowledges the write.
+// The commit. Badger's Commit returns nil even if the write or the sync of its log failed, but then
+// the entries can't be read. So each transaction also writes the next sequence number under an
+// extra key, and commit reads it back before it acknowledges the write.
 
 package badger
 
@@ -17,13 +17,14 @@ import (
 	"tinykv/kv/engine"
 )
 
-// sequenceKey is after all column families, so badger stores it after everything else of its transaction.
+// sequenceKey is after all column families, so badger stores it after everything else of its
+// transaction.
 var sequenceKey = []byte{0xff}
 
 var errLostCommit = errors.New("badger could not write or sync its log")
 
-// commit writes batches as one transaction and returns when it is durable. One goroutine at a time may call it. After an
-// error nothing was written.
+// commit writes batches as one transaction and returns when it is durable. One goroutine at a time
+// may call it. After an error nothing was written.
 func (e *Engine) commit(batches []*engine.Batch) error {
 	txn := e.beginWrite()
 	if err := e.stage(txn, batches); err != nil {

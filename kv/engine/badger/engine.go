@@ -29,8 +29,8 @@ type Engine struct {
 
 var _ engine.Engine = (*Engine)(nil)
 
-// Write implements engine.Engine. Concurrent writes share a transaction and its sync. Buffered writes are synced too:
-// a crash can tear an unsynced badger transaction.
+// Write implements engine.Engine. Concurrent writes share a transaction and its sync. Buffered
+// writes are synced too: a crash can tear an unsynced badger transaction.
 func (e *Engine) Write(b *engine.Batch, _ engine.Durability) error {
 	if err := e.gate.Enter(); err != nil {
 		return err

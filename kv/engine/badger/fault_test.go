@@ -61,8 +61,8 @@ func TestFailedWriteIsNotAcknowledged(t *testing.T) {
 	assert.ErrorIs(t, fatalError(t, e, 10), errLostCommit)
 }
 
-// TestFailedFlushEndsTheProcess creates directories with the names of the next tables. Badger would stop flushing, and later
-// writes would hang.
+// TestFailedFlushEndsTheProcess creates directories with the names of the next tables. Badger would
+// stop flushing, and later writes would hang.
 func TestFailedFlushEndsTheProcess(t *testing.T) {
 	skipIfNeverClosed(t)
 	end := make(chan error, 1)
@@ -79,7 +79,8 @@ func TestFailedFlushEndsTheProcess(t *testing.T) {
 	assert.ErrorContains(t, <-end, "opening file")
 }
 
-// TestOldSnapshotFindsItsKeys: badger's own point read misses keys of an old snapshot, and ours must not.
+// TestOldSnapshotFindsItsKeys: badger's own point read misses keys of an old snapshot, and ours
+// must not.
 func TestOldSnapshotFindsItsKeys(t *testing.T) {
 	e := openForTest(t)
 	const keys, rounds = 400, 16
@@ -104,7 +105,8 @@ func TestOldSnapshotFindsItsKeys(t *testing.T) {
 	}
 	missed := 0
 	for i := range keys {
-		if _, err := s.(*snapshot).txn.raw.Get(EncodeKey(engine.Default, key(i))); errors.Is(err, badger.ErrKeyNotFound) {
+		if _, err := s.(*snapshot).txn.raw.Get(EncodeKey(engine.Default, key(i))); errors.Is(err,
+			badger.ErrKeyNotFound) {
 			missed++
 		}
 		got, err := s.Get(engine.Default, key(i))
@@ -168,8 +170,8 @@ func openToFail(t *testing.T) *Engine {
 	return e
 }
 
-// skipIfNeverClosed skips a test that leaves its engine open, under the race detector: badger's Open writes a global variable that
-// the goroutines of every open engine read.
+// skipIfNeverClosed skips a test that leaves its engine open, under the race detector: badger's
+// Open writes a global variable that the goroutines of every open engine read.
 func skipIfNeverClosed(t *testing.T) {
 	if raceDetector {
 		t.Skip("badger's logger is a global variable, so an open engine races with the next Open")

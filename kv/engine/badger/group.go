@@ -7,7 +7,8 @@
 //	writer 3      │ waits                  (by writer 2)
 //	writer 4      │ waits
 //
-// At most one transaction is in flight, as commit.go requires. One writer commits for the others, so there is no background goroutine.
+// At most one transaction is in flight, as commit.go requires. One writer commits for the others,
+// so there is no background goroutine.
 
 package badger
 
@@ -17,7 +18,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// groupBytes bounds the batches of one commit: one sync serves hundreds of writers, and none waits long for the others.
+// groupBytes bounds the batches of one commit: one sync serves hundreds of writers, and none waits
+// long for the others.
 const groupBytes = 2 << 20
 
 // group queues batches. The zero value is ready.
@@ -59,8 +61,8 @@ func (g *group) do(b *engine.Batch, commit func([]*engine.Batch) error) error {
 	return err
 }
 
-// take removes the next group from the queue. A batch with a range delete is a group of its own, because it may be too large,
-// and the error is for its writer alone.
+// take removes the next group from the queue. A batch with a range delete is a group of its own,
+// because it may be too large, and the error is for its writer alone.
 func (g *group) take() (members []*waiter, batches []*engine.Batch) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -70,7 +72,8 @@ func (g *group) take() (members []*waiter, batches []*engine.Batch) {
 		if len(members) > 0 && (alone || size+w.batch.Size() > groupBytes) {
 			break
 		}
-		members, batches = append(members, w), append(batches, w.batch)
+		members = append(members, w)
+		batches = append(batches, w.batch)
 		if size += w.batch.Size(); alone {
 			break
 		}

@@ -15,7 +15,8 @@ import (
 	"tinykv/kv/sys/virtualtime"
 )
 
-// TestGroupShares starts nine writers during a commit. They share the next commit, except the one with a range delete.
+// TestGroupShares starts nine writers during a commit. They share the next commit, except the one
+// with a range delete.
 func TestGroupShares(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var g group
@@ -41,7 +42,8 @@ func TestGroupShares(t *testing.T) {
 	})
 }
 
-// TestGroupErrorReachesEveryMember checks that an error reaches all writers of its group and no others.
+// TestGroupErrorReachesEveryMember checks that an error reaches all writers of its group and no
+// others.
 func TestGroupErrorReachesEveryMember(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var g group

@@ -34,7 +34,8 @@ func EncodeKey(cf engine.CF, key []byte) []byte {
 	return append(append(encoded, cfPrefix[cf]), key...)
 }
 
-// decodeKey returns the user's key from an encoded one. The result is a part of encoded, not a copy.
+// decodeKey returns the user's key from an encoded one. The result is a part of encoded, not a
+// copy.
 func decodeKey(encoded []byte) []byte { return encoded[1:] }
 
 // EncodeRange returns the bounds in badger of the range [start, end) of cf. An empty end means that

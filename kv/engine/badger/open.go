@@ -25,8 +25,9 @@ const (
 	cacheBytes    = 16 << 20 // for the blocks of tables
 	valueLogBytes = 16 << 20 // preallocated: most of what a fresh store takes on disk
 
-	// When this buffer is full, badger writes it out and ignores any error. So the buffer must hold a whole transaction, including
-	// the sequence key and up to 30 bytes of overhead per entry, which engine.OpOverhead covers.
+	// When this buffer is full, badger writes it out and ignores any error. So the buffer must hold
+	// a whole transaction, including the sequence key and up to 30 bytes of overhead per entry,
+	// which engine.OpOverhead covers.
 	logBufferBytes = engine.MaxBatchSize + 1<<20
 )
 
@@ -53,8 +54,9 @@ func badgerOptions(dir string, opts Options) badger.Options {
 	return o
 }
 
-// Open opens the store in dir. It creates the directory if it is missing; its parent must exist. Errors, each of one line
-// that names dir: engine.ErrInUse, engine.ErrCorrupt, or an error of the file system.
+// Open opens the store in dir. It creates the directory if it is missing; its parent must exist.
+// Errors, each of one line that names dir: engine.ErrInUse, engine.ErrCorrupt, or an error of the
+// file system.
 func Open(dir string, opts Options) (*Engine, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
@@ -89,8 +91,8 @@ func openBadger(dir string, opts Options) (db *badger.DB, err error) {
 	return db, err
 }
 
-// messages receives what badger logs. Errors of its background work appear nowhere else: badger stops flushing after the first
-// error, and later writes would wait forever.
+// messages receives what badger logs. Errors of its background work appear nowhere else: badger
+// stops flushing after the first error, and later writes would wait forever.
 type messages struct{ fatal func(error) }
 
 func (m messages) Write(text []byte) (int, error) {

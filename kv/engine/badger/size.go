@@ -15,8 +15,9 @@ import (
 // sizeWalkBytes is where ApproximateSize stops: far above the size of a region.
 const sizeWalkBytes = 1 << 30
 
-// ApproximateSize implements engine.Engine. Badger has no estimate that is safe during compactions, so this adds up keys and
-// stored values, some millions of pairs a second. The result is at most sizeWalkBytes.
+// ApproximateSize implements engine.Engine. Badger has no estimate that is safe during compactions,
+// so this adds up keys and stored values, some millions of pairs a second. The result is at most
+// sizeWalkBytes.
 func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error) {
 	if err := e.gate.Enter(); err != nil {
 		return 0, err

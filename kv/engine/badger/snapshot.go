@@ -14,8 +14,9 @@ import (
 type snapshot struct {
 	e *Engine
 
-	// Get and Iterator hold mu for reading, and Close holds mu for writing. So no goroutine uses txn
-	// after discard. Iterators move without mu: the caller doesn't close a snapshot during a move.
+	// Get and Iterator hold mu for reading, and Close holds mu for writing. So no goroutine uses
+	// txn after discard. Iterators move without mu: the caller doesn't close a snapshot during a
+	// move.
 	mu  sync.RWMutex
 	txn *transaction // nil once closed
 

@@ -21,14 +21,17 @@ var batchCases = []Case{
 		h.write(engine.Buffered, del("a"), put("a", "5"), del("a"), put("a", "6"))
 		h.wantPairs(engine.Default, "a=6")
 	}},
-	{"batch_order_with_ranges",
-		"a range delete in a batch removes what the batch put before it and not what it puts after it", func(h *harness) {
+	{
+		"batch_order_with_ranges",
+		"a range delete in a batch removes what the batch put before it and not what it puts after it",
+		func(h *harness) {
 			h.write(engine.Buffered, put("a", "1"), put("c", "1"), put("e", "1"))
 			h.write(engine.Buffered, put("b", "2"), put("c", "2"), delRange("a", "d"), put("c", "3"))
 			h.wantPairs(engine.Default, "c=3", "e=1")
 			h.write(engine.Buffered, delRange("", ""), put("z", "9"), delRange("x", "y"))
 			h.wantPairs(engine.Default, "z=9")
-		}},
+		},
+	},
 	{"batch_across_families", "a batch over several column families is atomic", func(h *harness) {
 		h.write(engine.Synced, putIn(engine.Lock, "k", "l"), putIn(engine.Default, "k", "d"))
 		h.write(engine.Synced, engine.Op{Kind: engine.OpDelete, CF: engine.Lock, Key: []byte("k")},
@@ -127,7 +130,8 @@ var batchCases = []Case{
 	{"many_writers", "all methods may be called from any goroutine, and no write is lost", manyWriters},
 }
 
-// atomicToReaders writes batches that give all keys the same value, and checks that no snapshot shows two values.
+// atomicToReaders writes batches that give all keys the same value, and checks that no snapshot
+// shows two values.
 func atomicToReaders(h *harness) {
 	const keys, rounds, readers = 40, 60, 3
 	key := func(i int) []byte { return []byte("k" + strconv.Itoa(i)) }

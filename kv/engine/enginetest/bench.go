@@ -21,8 +21,8 @@ const (
 	benchKeys       = 100_000
 )
 
-// Benchmark measures writes by CLIENTSxBATCH (concurrent writers, pairs in a batch), gets and scans. It also reports pairs/s
-// and cpu-µs/op, the processor time of the process for a pair.
+// Benchmark measures writes by CLIENTSxBATCH (concurrent writers, pairs in a batch), gets and
+// scans. It also reports pairs/s and cpu-µs/op, the processor time of the process for a pair.
 // Keys are 16 bytes, values 256.
 //
 //	go test ./kv/engine/pebble -run '^$' -bench . -benchtime 2s

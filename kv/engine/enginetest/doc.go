@@ -1,5 +1,5 @@
-// Package enginetest tests an engine against the contract of kv/engine: a table of cases, a fuzz test against a model, and
-// benchmarks.
+// Package enginetest tests an engine against the contract of kv/engine: a table of cases, a fuzz
+// test against a model, and benchmarks.
 //
 //	func TestConformance(t *testing.T)     { enginetest.Run(t, fresh) }
 //	func FuzzEngine(f *testing.F)          { enginetest.Fuzz(f, "./kv/engine/mine", fresh) }
@@ -10,7 +10,8 @@
 //		return func() (engine.Engine, error) { return mine.Open(dir) }
 //	}
 //
-// Each case tests one sentence of the contract (Case.Says). A failure shows the calls, the expected result, and the actual one.
+// Each case tests one sentence of the contract (Case.Says). A failure shows the calls, the expected
+// result, and the actual one.
 //
 // What it leaves out: crashes and damaged files. Each engine has its own tests for those.
 package enginetest

@@ -15,8 +15,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Fuzz runs programs that it reads from the fuzzer's bytes. The test must be called FuzzEngine, and pkg is the argument of go test
-// for its package. Without -fuzz it runs some seeds.
+// Fuzz runs programs that it reads from the fuzzer's bytes. The test must be called FuzzEngine, and
+// pkg is the argument of go test for its package. Without -fuzz it runs some seeds.
 func Fuzz(f *testing.F, pkg string, fresh Factory) {
 	const seeds, programBytes = 40, 600
 	for seed := range uint64(seeds) {
@@ -104,7 +104,8 @@ func (m *machine) number(n int) int {
 	return int(b) % n
 }
 
-// key returns a key from a small set, so that keys repeat. A key has one to three bytes, with values that engines often mishandle.
+// key returns a key from a small set, so that keys repeat. A key has one to three bytes, with
+// values that engines often mishandle.
 func (m *machine) key() []byte {
 	key := make([]byte, 1+m.number(3))
 	for i := range key {
@@ -130,7 +131,9 @@ func (m *machine) write() {
 		pairs := m.now[op.CF]
 		switch m.number(8) {
 		case 0:
-			op.Kind, op.Key, op.Value = engine.OpDeleteRange, m.bound(), m.bound()
+			op.Kind = engine.OpDeleteRange
+			op.Key = m.bound()
+			op.Value = m.bound()
 			for key := range pairs {
 				if key >= string(op.Key) && (len(op.Value) == 0 || key < string(op.Value)) {
 					delete(pairs, key)
@@ -140,7 +143,8 @@ func (m *machine) write() {
 			op.Kind = engine.OpDelete
 			delete(pairs, string(op.Key))
 		default:
-			op.Kind, op.Value = engine.OpPut, []byte(strings.Repeat("v", m.number(3))+fmt.Sprint(len(m.steps)))
+			op.Kind = engine.OpPut
+			op.Value = []byte(strings.Repeat("v", m.number(3)) + fmt.Sprint(len(m.steps)))
 			if m.number(6) == 0 {
 				op.Value = nil
 			}
@@ -188,7 +192,9 @@ func (m *machine) pick() *modelled {
 }
 
 func (m *machine) get() {
-	s, cf, key := m.pick(), m.cf(), m.key()
+	s := m.pick()
+	cf := m.cf()
+	key := m.key()
 	got, err := s.Get(cf, key)
 	want, ok := s.want[cf][string(key)]
 	m.did("Get(%v, %q)", cf, key)
@@ -200,8 +206,8 @@ func (m *machine) get() {
 	}
 }
 
-// walk applies the same moves to an iterator and to an index into the sorted keys: -1 is past the low end, len(keys) past the
-// high end.
+// walk applies the same moves to an iterator and to an index into the sorted keys: -1 is past the
+// low end, len(keys) past the high end.
 func (m *machine) walk() {
 	s, cf := m.pick(), m.cf()
 	opts := engine.IterOptions{Lower: m.bound(), Upper: m.bound()}

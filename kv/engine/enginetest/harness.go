@@ -316,7 +316,8 @@ func showOps(ops []engine.Op) string {
 		if op.CF != engine.Default {
 			family = op.CF.String() + " "
 		}
-		key, value := show(string(op.Key)), show(string(op.Value))
+		key := show(string(op.Key))
+		value := show(string(op.Value))
 		switch op.Kind {
 		case engine.OpPut:
 			shown = append(shown, "Put "+family+key+" = "+value)

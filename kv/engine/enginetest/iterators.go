@@ -167,7 +167,8 @@ var iteratorCases = []Case{
 	{"iterate_two_at_once", "iterators of one snapshot are independent", func(h *harness) {
 		h.write(engine.Buffered, put("a", ""), put("b", ""), put("c", ""), putIn(engine.Lock, "l", ""))
 		s := h.snapshot()
-		one, two := s.iterator(engine.Default, engine.IterOptions{}), s.iterator(engine.Default, bounds("b", ""))
+		one := s.iterator(engine.Default, engine.IterOptions{})
+		two := s.iterator(engine.Default, bounds("b", ""))
 		three := s.iterator(engine.Lock, engine.IterOptions{})
 		h.walk(one, "next", "a")
 		h.walk(two, "prev", "c")
@@ -226,7 +227,8 @@ func (h *harness) wantAt(it engine.Iterator, move string, moved bool, want strin
 	}
 }
 
-// walk moves an iterator and checks the key after each move, "-" for none. Moves are first, last, next, prev, ge:KEY and lt:KEY.
+// walk moves an iterator and checks the key after each move, "-" for none. Moves are first, last,
+// next, prev, ge:KEY and lt:KEY.
 func (h *harness) walk(it engine.Iterator, moves, stops string) {
 	h.t.Helper()
 	stop := strings.Fields(stops)

@@ -85,8 +85,10 @@ var pairCases = []Case{
 		h.wantPairs(engine.Lock)
 		h.wantPairs(engine.Write, "a=w", "b=w2")
 	}},
-	{"families_do_not_touch",
-		"an iterator returns no key of another column family, not even before the first or after the last key", func(h *harness) {
+	{
+		"families_do_not_touch",
+		"an iterator returns no key of another column family, not even before the first or after the last key",
+		func(h *harness) {
 			for _, cf := range engine.CFs {
 				h.write(engine.Buffered, putIn(cf, "\x00", cf.String()), putIn(cf, "\xff\xff\xff", cf.String()))
 			}
@@ -105,7 +107,8 @@ var pairCases = []Case{
 					h.fail("false: no pair is before the first one", show(string(it.Key())))
 				}
 			}
-		}},
+		},
+	},
 	{"unknown_family", "ErrUnknownCF: there is no such column family", func(h *harness) {
 		const none = engine.CF(99)
 		h.wantErr(h.tryWrite(engine.Synced, put("a", "1"), putIn(none, "b", "1")), engine.ErrUnknownCF)

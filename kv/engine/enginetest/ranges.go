@@ -22,17 +22,18 @@ var rangeCases = []Case{
 		h.wantPairs(engine.Default, "a=1", "b=2", "d=1")
 		before.wantPairs(engine.Default, engine.IterOptions{}, "a=1", "b=1", "bb=1", "c=1", "d=1")
 	}},
-	{"delete_range_open_ends", "an empty start means from the first key, and an empty end means to the last key", func(h *harness) {
-		all := []engine.Op{put("\x00", "1"), put("a", "1"), put("b", "1"), put("\xff\xff", "1")}
-		h.write(engine.Buffered, all...)
-		h.write(engine.Buffered, delRange("b", ""))
-		h.wantPairs(engine.Default, "\x00=1", "a=1")
-		h.write(engine.Buffered, all...)
-		h.write(engine.Buffered, delRange("", "b"))
-		h.wantPairs(engine.Default, "b=1", "\xff\xff=1")
-		h.write(engine.Buffered, delRange("", ""))
-		h.wantPairs(engine.Default)
-	}},
+	{"delete_range_open_ends", "an empty start means from the first key, and an empty end means to the last key",
+		func(h *harness) {
+			all := []engine.Op{put("\x00", "1"), put("a", "1"), put("b", "1"), put("\xff\xff", "1")}
+			h.write(engine.Buffered, all...)
+			h.write(engine.Buffered, delRange("b", ""))
+			h.wantPairs(engine.Default, "\x00=1", "a=1")
+			h.write(engine.Buffered, all...)
+			h.write(engine.Buffered, delRange("", "b"))
+			h.wantPairs(engine.Default, "b=1", "\xff\xff=1")
+			h.write(engine.Buffered, delRange("", ""))
+			h.wantPairs(engine.Default)
+		}},
 	{"delete_range_of_nothing", "an inverted or empty range deletes nothing", func(h *harness) {
 		h.write(engine.Buffered, put("a", "1"), put("b", "1"), put("c", "1"))
 		h.write(engine.Buffered, delRange("c", "a"), delRange("b", "b"), delRange("x", "y"), delRange("d", ""))

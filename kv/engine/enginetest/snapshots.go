@@ -43,7 +43,8 @@ var snapshotCases = []Case{
 	{"old_snapshot_survives_a_flood", "compactions don't change a snapshot", oldSnapshot},
 }
 
-// oldSnapshot overwrites and deletes much more than an engine keeps in memory, so that it compacts tables.
+// oldSnapshot overwrites and deletes much more than an engine keeps in memory, so that it compacts
+// tables.
 func oldSnapshot(h *harness) {
 	const keys, rounds, valueSize = 400, 24, 2 << 10
 	rng := rand.New(rand.NewPCG(1, 2))

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// MemoryDir returns a directory that is removed after the test. It is in memory if there is space: most of the time of a test
-// on disk goes into syncs.
+// MemoryDir returns a directory that is removed after the test. It is in memory if there is space:
+// most of the time of a test on disk goes into syncs.
 func MemoryDir(t testing.TB) string {
 	t.Helper()
 	const shm, room = "/dev/shm", 1 << 30

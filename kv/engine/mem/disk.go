@@ -12,7 +12,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// ErrDiskFull is the error of a write beyond Options.Capacity. Later writes of the engine return engine.ErrFailed.
+// ErrDiskFull is the error of a write beyond Options.Capacity. Later writes of the engine return
+// engine.ErrFailed.
 var ErrDiskFull = errors.New("mem: no space left on the simulated disk")
 
 // Options of a disk. The zero value is an infinite disk that takes no time.
@@ -31,10 +32,11 @@ type Stats struct {
 	Busy          time.Duration // virtual time of all operations; a driver advances its clock by the difference
 }
 
-// Disk is a disk that survives crashes of the process. At most one engine is open on it. Its methods may be called from any
-// goroutine.
+// Disk is a disk that survives crashes of the process. At most one engine is open on it. Its
+// methods may be called from any goroutine.
 type Disk struct {
-	// mu guards the disk and the tree of the engine that is open on it, whose values point into the records.
+	// mu guards the disk and the tree of the engine that is open on it, whose values point into the
+	// records.
 	mu      sync.RWMutex
 	rng     *rand.Rand
 	opts    Options
@@ -66,7 +68,8 @@ func (d *Disk) SetOptions(opts Options) {
 	d.opts = opts
 }
 
-// append writes a record, which is not durable yet. If the disk gets full, the record is torn. Needs mu.
+// append writes a record, which is not durable yet. If the disk gets full, the record is torn.
+// Needs mu.
 func (d *Disk) append(rec []byte) error {
 	d.stats.Writes++
 	if free := d.opts.Capacity - d.stats.BytesUsed; d.opts.Capacity > 0 && int64(len(rec)) > free {
@@ -102,7 +105,8 @@ func (d *Disk) syncUpTo(n int) error {
 	return nil
 }
 
-// replace replaces all records by one, which is durable, as the rename of a synced file does. Needs mu.
+// replace replaces all records by one, which is durable, as the rename of a synced file does. Needs
+// mu.
 func (d *Disk) replace(rec []byte) {
 	d.stats.Writes++
 	d.checkpoints++

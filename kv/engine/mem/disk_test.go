@@ -60,7 +60,8 @@ func must(t *testing.T, err error) {
 	require.NoError(t, err)
 }
 
-// TestCrash causes many crashes. Synced batches and a prefix of the others survive, each whole, and every outcome occurs.
+// TestCrash causes many crashes. Synced batches and a prefix of the others survive, each whole, and
+// every outcome occurs.
 func TestCrash(t *testing.T) {
 	const synced, buffered = 3, 4
 	seen := map[string]int{}
@@ -197,7 +198,8 @@ func TestFlippedBit(t *testing.T) {
 	}
 }
 
-// TestFlippedBitIsFoundByReads flips bits while an engine is open. A read returns the right value or ErrCorrupt.
+// TestFlippedBitIsFoundByReads flips bits while an engine is open. A read returns the right value
+// or ErrCorrupt.
 func TestFlippedBitIsFoundByReads(t *testing.T) {
 	found := 0
 	for seed := range uint64(50) {

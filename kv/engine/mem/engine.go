@@ -26,8 +26,9 @@ type Engine struct {
 
 var _ engine.Engine = (*Engine)(nil)
 
-// Open opens an engine from the records on the disk, and drops a torn record at the end. Errors: engine.ErrInUse if another engine is
-// open on the disk; engine.ErrCorrupt if a durable record is damaged, and then the disk is unchanged.
+// Open opens an engine from the records on the disk, and drops a torn record at the end. Errors:
+// engine.ErrInUse if another engine is open on the disk; engine.ErrCorrupt if a durable record is
+// damaged, and then the disk is unchanged.
 func Open(disk *Disk) (*Engine, error) {
 	disk.mu.Lock()
 	defer disk.mu.Unlock()
@@ -49,7 +50,8 @@ func Open(disk *Disk) (*Engine, error) {
 	return e, nil
 }
 
-// Write implements engine.Engine. After a failed write or sync, every Write returns engine.ErrFailed.
+// Write implements engine.Engine. After a failed write or sync, every Write returns
+// engine.ErrFailed.
 func (e *Engine) Write(b *engine.Batch, d engine.Durability) error {
 	if err := e.gate.Enter(); err != nil {
 		return err
@@ -73,8 +75,9 @@ func (e *Engine) Write(b *engine.Batch, d engine.Durability) error {
 	return nil
 }
 
-// StartSync begins a sync of everything written so far. It takes effect when finish is called: a crash before that may lose those
-// writes, and later writes are not covered. The errors of finish are those of Write.
+// StartSync begins a sync of everything written so far. It takes effect when finish is called: a
+// crash before that may lose those writes, and later writes are not covered. The errors of finish
+// are those of Write.
 func (e *Engine) StartSync() (finish func() error) {
 	d := e.disk
 	d.mu.RLock()
@@ -137,7 +140,8 @@ func (e *Engine) oldest() uint64 {
 // checkpointBytes is the size from which the log may be rewritten. Small tests stay below it.
 const checkpointBytes = 1 << 20
 
-// checkpoint rewrites the log as one record of the live pairs when most of it is garbage, which bounds the disk of a long run.
+// checkpoint rewrites the log as one record of the live pairs when most of it is garbage, which
+// bounds the disk of a long run.
 func (e *Engine) checkpoint() {
 	if e.disk.stats.BytesUsed < max(checkpointBytes, 4*e.versions.live) {
 		return
@@ -176,7 +180,8 @@ func (e *Engine) pairs() iter.Seq[*version] {
 	}
 }
 
-// ApproximateSize implements engine.Engine. It is exact: keys, values, and their headers in a record.
+// ApproximateSize implements engine.Engine. It is exact: keys, values, and their headers in a
+// record.
 func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error) {
 	if err := e.gate.Enter(); err != nil {
 		return 0, err

@@ -2,9 +2,10 @@
 
 package mem
 
-// Crash simulates the end of the process or a power failure. A random prefix of the unsynced records survives. The next record
-// may be torn: cut off at a random byte, or with a hole of zeros. All methods of the open engine, its snapshots and its iterators
-// return engine.ErrClosed from then on.
+// Crash simulates the end of the process or a power failure. A random prefix of the unsynced
+// records survives. The next record may be torn: cut off at a random byte, or with a hole of zeros.
+// All methods of the open engine, its snapshots and its iterators return engine.ErrClosed from then
+// on.
 func (d *Disk) Crash() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -21,16 +22,17 @@ func (d *Disk) Crash() {
 	}
 }
 
-// FailSync makes the next sync fail with err. Its records don't become durable. On a real disk, a later sync that succeeds
-// would not make them durable either, so the engine must not try.
+// FailSync makes the next sync fail with err. Its records don't become durable. On a real disk, a
+// later sync that succeeds would not make them durable either, so the engine must not try.
 func (d *Disk) FailSync(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.syncErr = err
 }
 
-// FlipBit flips a random bit on the disk, and reports whether the disk had a bit to flip. Get and iterators detect the damage in
-// a value that they read, and the next Open detects it in any durable record.
+// FlipBit flips a random bit on the disk, and reports whether the disk had a bit to flip. Get and
+// iterators detect the damage in a value that they read, and the next Open detects it in any
+// durable record.
 func (d *Disk) FlipBit() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()

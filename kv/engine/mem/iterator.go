@@ -1,4 +1,5 @@
-// Iterators: each move is a search in the tree, because the tree may have changed since the last one.
+// Iterators: each move is a search in the tree, because the tree may have changed since the last
+// one.
 
 package mem
 
@@ -99,7 +100,9 @@ func (it *iterator) land(off position, search func(*versions) *version) bool {
 		it.at, it.err = stopped, err
 		return false
 	}
-	it.at, it.key, it.value = onPair, bytes.Clone(v.key), value
+	it.at = onPair
+	it.key = bytes.Clone(v.key)
+	it.value = value
 	return true
 }
 
@@ -110,6 +113,9 @@ func (it *iterator) Err() error    { return it.err }
 
 func (it *iterator) Close() error {
 	err := it.err
-	it.at, it.key, it.value, it.err = stopped, nil, nil, nil
+	it.at = stopped
+	it.key = nil
+	it.value = nil
+	it.err = nil
 	return err
 }

@@ -52,7 +52,8 @@ func recordOps(rec []byte) iter.Seq[engine.Op] {
 			op := engine.Op{Kind: engine.OpKind(p[0]), CF: engine.CF(p[1])}
 			keyEnd := opHeader + int(binary.LittleEndian.Uint32(p[2:]))
 			valueEnd := keyEnd + int(binary.LittleEndian.Uint32(p[6:]))
-			op.Key, op.Value = p[opHeader:keyEnd:keyEnd], p[keyEnd:valueEnd:valueEnd]
+			op.Key = p[opHeader:keyEnd:keyEnd]
+			op.Value = p[keyEnd:valueEnd:valueEnd]
 			if p = p[valueEnd:]; !yield(op) {
 				return
 			}

@@ -12,7 +12,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// version is the value of a key after a batch. The tree orders by column family, by key, and the newest first.
+// version is the value of a key after a batch. The tree orders by column family, by key, and the
+// newest first.
 type version struct {
 	cf      engine.CF
 	key     []byte
@@ -106,7 +107,8 @@ func (t *versions) collect(oldest uint64) {
 	}
 }
 
-// newest returns the version of key that a snapshot numbered seq sees, even if it is a deletion, or nil.
+// newest returns the version of key that a snapshot numbered seq sees, even if it is a deletion, or
+// nil.
 func (t *versions) newest(cf engine.CF, key []byte, seq uint64) (found *version) {
 	t.tree.AscendGreaterOrEqual(&version{cf: cf, key: key, seq: seq}, func(i llrb.Item) bool {
 		if v := i.(*version); v.cf == cf && bytes.Equal(v.key, key) {
@@ -137,8 +139,8 @@ func (t *versions) atOrAfter(cf engine.CF, key []byte, seq uint64) (found *versi
 	return found
 }
 
-// before returns the last pair before key that a snapshot numbered seq sees, or nil. If end is set, it ignores key and returns
-// the last such pair of cf.
+// before returns the last pair before key that a snapshot numbered seq sees, or nil. If end is set,
+// it ignores key and returns the last such pair of cf.
 func (t *versions) before(cf engine.CF, key []byte, end bool, seq uint64) *version {
 	pivot := &version{cf: cf, key: key, seq: math.MaxUint64} // sorts before every version of key
 	if end {

@@ -21,8 +21,8 @@ const Default = "pebble"
 // Names lists the engines.
 var Names = []string{"pebble", "badger"}
 
-// Check returns an error if this program can't open the named engine at all: an unknown name, or badger.ErrNoCgo. It does not
-// use the disk.
+// Check returns an error if this program can't open the named engine at all: an unknown name, or
+// badger.ErrNoCgo. It does not use the disk.
 func Check(name string) error {
 	switch {
 	case !slices.Contains(Names, name):
@@ -36,8 +36,9 @@ func Check(name string) error {
 // Options of an engine. Badger ignores Unlogged, WriteBuffer, ShortLived and SeparateValues.
 type Options = pebble.Options
 
-// Open opens the engine called name in dir. It creates the directory if it is missing; its parent must exist. Errors, each of
-// one line: errors from Check, engine.ErrInUse, engine.ErrCorrupt, or an error of the file system.
+// Open opens the engine called name in dir. It creates the directory if it is missing; its parent
+// must exist. Errors, each of one line: errors from Check, engine.ErrInUse, engine.ErrCorrupt, or
+// an error of the file system.
 func Open(name, dir string, opts Options) (engine.Engine, error) {
 	if err := Check(name); err != nil {
 		return nil, err

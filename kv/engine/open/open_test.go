@@ -20,7 +20,8 @@ import (
 	"tinykv/kv/engine/open"
 )
 
-// If these variables are set, the test binary opens a store, reports it, and keeps it open until its input ends.
+// If these variables are set, the test binary opens a store, reports it, and keeps it open until
+// its input ends.
 const (
 	childDir    = "TINYKV_TEST_DIR"
 	childEngine = "TINYKV_TEST_ENGINE"

@@ -2,5 +2,6 @@
 
 package open_test
 
-// raceDetector is true if the program runs with the race detector, which multiplies its memory and time.
+// raceDetector is true if the program runs with the race detector, which multiplies its memory and
+// time.
 const raceDetector = true

@@ -1,7 +1,8 @@
 // The write buffer: small writes gather in it, and go into the memory table as one sorted batch.
 //
-// Each insert into the memory table searches a skip list, and most steps of that search miss the processor's cache. In a sorted batch
-// the search starts at the previous key, so the more keys a batch has, the less each one costs.
+// Each insert into the memory table searches a skip list, and most steps of that search miss the
+// processor's cache. In a sorted batch the search starts at the previous key, so the more keys a
+// batch has, the less each one costs.
 
 package pebble
 
@@ -13,12 +14,12 @@ import (
 	"tinykv/kv/engine"
 )
 
-// bufferBytes is the size at which the buffer is drained. A reader may have to wait for that, so it should take only a few
-// milliseconds.
+// bufferBytes is the size at which the buffer is drained. A reader may have to wait for that, so it
+// should take only a few milliseconds.
 const bufferBytes = 1 << 20
 
-// writeBuffer has the Buffered writes that pebble has not seen yet. Every read and every sync drains it first, so callers can't tell
-// that it exists.
+// writeBuffer has the Buffered writes that pebble has not seen yet. Every read and every sync
+// drains it first, so callers can't tell that it exists.
 type writeBuffer struct {
 	mu    sync.Mutex // guards batch; is held until a drained batch is visible
 	batch engine.Batch

@@ -27,5 +27,6 @@ func TestBlocksStayInTheCacheBesideMemoryTablesOfFullSize(t *testing.T) {
 		_, err := snap.Get(engine.Default, []byte{0, byte(i)})
 		require.NoError(t, err)
 	}
-	assert.GreaterOrEqual(t, e.db.Metrics().BlockCache.Size, int64(100*64<<10), "bytes in the cache after 100 reads of 64 KiB")
+	assert.GreaterOrEqual(t, e.db.Metrics().BlockCache.Size, int64(100*64<<10),
+		"bytes in the cache after 100 reads of 64 KiB")
 }

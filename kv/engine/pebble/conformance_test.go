@@ -22,7 +22,8 @@ func in(dir string) enginetest.Open {
 
 func TestConformance(t *testing.T) { enginetest.Run(t, fresh) }
 
-// With the options of a replica the contract is the same: a synced write flushes the memory table, and a read drains the write buffer.
+// With the options of a replica the contract is the same: a synced write flushes the memory table,
+// and a read drains the write buffer.
 func TestConformanceUnlogged(t *testing.T) {
 	enginetest.Run(t, func(t testing.TB) enginetest.Open {
 		dir := enginetest.MemoryDir(t)

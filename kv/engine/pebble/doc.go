@@ -1,15 +1,17 @@
-// Package pebble stores engine data in github.com/cockroachdb/pebble, a log-structured merge tree. It is the engine of
-// servers.
+// Package pebble stores engine data in github.com/cockroachdb/pebble, a log-structured merge tree.
+// It is the engine of servers.
 //
 //	Write ─► batch ─► pebble: log ─► memory table ─► tables, compacted in levels    keys: family byte, user key
 //	                    │
 //	                   fs.go ─► file system: an error of the disk ends the process
 //
-// Concurrent writes share a sync, and writes without one can gather in a buffer (buffer.go). A range delete is one entry, however
-// many keys it covers. Open checks the manifest, because pebble mistakes damage there for a torn write (manifest.go).
+// Concurrent writes share a sync, and writes without one can gather in a buffer (buffer.go). A
+// range delete is one entry, however many keys it covers. Open checks the manifest, because pebble
+// mistakes damage there for a torn write (manifest.go).
 //
-// A fresh store takes some KiB of disk. Memory is bounded by the cache and the memory tables (options.go).
+// A fresh store takes some KiB of disk. Memory is bounded by the cache and the memory tables
+// (options.go).
 //
-// What it leaves out: ingestion of tables, and checkpoints. Damage in the last 32 KiB of the log can't be told from a torn
-// write, and is dropped like one.
+// What it leaves out: ingestion of tables, and checkpoints. Damage in the last 32 KiB of the log
+// can't be told from a torn write, and is dropped like one.
 package pebble

@@ -36,8 +36,9 @@ type Engine struct {
 
 var _ engine.Engine = (*Engine)(nil)
 
-// Open opens the store in dir. It creates the directory if it is missing; its parent must exist. Errors, each of one line
-// that names dir: engine.ErrInUse, engine.ErrCorrupt, or an error of the file system.
+// Open opens the store in dir. It creates the directory if it is missing; its parent must exist.
+// Errors, each of one line that names dir: engine.ErrInUse, engine.ErrCorrupt, or an error of the
+// file system.
 func Open(dir string, opts Options) (*Engine, error) {
 	opts = opts.withDefaults(dir)
 	if err := opts.FS.MkdirAll(dir, 0o755); err != nil {
@@ -121,8 +122,9 @@ func (e *Engine) commit(b *engine.Batch, wo *pebble.WriteOptions) error {
 	return pb.Close()
 }
 
-// sortedOps yields the operations of a batch in the order of their keys, because the memory table starts the search for each key
-// at the previous key. Of several operations on a key it yields only the last. A batch that deletes a range stays as it is.
+// sortedOps yields the operations of a batch in the order of their keys, because the memory table
+// starts the search for each key at the previous key. Of several operations on a key it yields only
+// the last. A batch that deletes a range stays as it is.
 func sortedOps(b *engine.Batch) iter.Seq[engine.Op] {
 	ops := slices.AppendSeq(make([]engine.Op, 0, b.Len()), b.Ops())
 	if slices.ContainsFunc(ops, func(op engine.Op) bool { return op.Kind == engine.OpDeleteRange }) {
@@ -138,7 +140,8 @@ func sortedOps(b *engine.Batch) iter.Seq[engine.Op] {
 	for i := range order {
 		order[i] = i
 	}
-	slices.SortFunc(order, func(i, j int) int { return cmp.Or(compareKeys(i, j), j-i) }) // the last operation on a key comes first
+	// The last operation on a key comes first.
+	slices.SortFunc(order, func(i, j int) int { return cmp.Or(compareKeys(i, j), j-i) })
 	order = slices.CompactFunc(order, func(i, j int) bool { return compareKeys(i, j) == 0 })
 	return func(yield func(engine.Op) bool) {
 		for _, i := range order {

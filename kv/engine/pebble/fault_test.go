@@ -73,7 +73,8 @@ func isTable(path string) bool { return strings.HasSuffix(path, ".sst") }
 
 func isManifest(path string) bool { return strings.Contains(path, "MANIFEST") }
 
-// TestDiskErrorEndsTheProcess makes one kind of operation fail while an engine writes logs, tables and manifests.
+// TestDiskErrorEndsTheProcess makes one kind of operation fail while an engine writes logs, tables
+// and manifests.
 func TestDiskErrorEndsTheProcess(t *testing.T) {
 	for name, match := range map[string]func(errorfs.Op) bool{
 		"log_sync":       func(op errorfs.Op) bool { return isLog(op.Path) && isSync(op.Kind) },
@@ -116,9 +117,11 @@ func TestDiskErrorEndsTheProcess(t *testing.T) {
 	}
 }
 
-// Each start writes a new manifest. The power fails before each sync of a start, and any of the unsynced names may survive.
+// Each start writes a new manifest. The power fails before each sync of a start, and any of the
+// unsynced names may survive.
 func TestPowerFailureDuringAStartLosesNothing(t *testing.T) {
-	disk, rng := vfs.NewCrashableMem(), rand.New(rand.NewPCG(1, 1))
+	disk := vfs.NewCrashableMem()
+	rng := rand.New(rand.NewPCG(1, 1))
 	e, err := pebble.Open("store", pebble.Options{FS: disk})
 	require.NoError(t, err)
 	require.NoError(t, write(e, 0, 1<<10))
@@ -144,7 +147,8 @@ func TestPowerFailureDuringAStartLosesNothing(t *testing.T) {
 	}
 }
 
-// TestWritesWaitForFileDescriptors makes each open of a file fail a few times with "too many open files".
+// TestWritesWaitForFileDescriptors makes each open of a file fail a few times with "too many open
+// files".
 func TestWritesWaitForFileDescriptors(t *testing.T) {
 	var opens atomic.Int64
 	f := &faults{err: syscall.EMFILE, match: func(op errorfs.Op) bool {

@@ -1,8 +1,10 @@
-// The file system as pebble sees it: an error of the disk ends the process here, at its source. Pebble can't report such an
-// error to a writer: it repeats a failed flush without a pause, and panics with a lock held when it can't write its log.
+// The file system as pebble sees it: an error of the disk ends the process here, at its source.
+// Pebble can't report such an error to a writer: it repeats a failed flush without a pause, and
+// panics with a lock held when it can't write its log.
 //
-// One error does not come from the disk. Files and connections share the process's limit of file descriptors. When it is reached,
-// opening a file waits until there is a descriptor again, and the write that needs the file waits too.
+// One error does not come from the disk. Files and connections share the process's limit of file
+// descriptors. When it is reached, opening a file waits until there is a descriptor again, and the
+// write that needs the file waits too.
 
 package pebble
 
@@ -34,15 +36,16 @@ type disk struct {
 	damage atomic.Pointer[error] // the last that was found
 }
 
-// FileSystem returns the file system that an engine in dir would use. It serves other files of a store, which need the same handling
-// of errors.
+// FileSystem returns the file system that an engine in dir would use. It serves other files of a
+// store, which need the same handling of errors.
 func FileSystem(dir string, opts Options) vfs.FS { return opts.withDefaults(dir).FS }
 
 func (d *disk) Unwrap() vfs.FS { return d.FS }
 
 func (d *disk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	// Pebble makes a new manifest current by creating a marker, and syncs the directory only after both. A power failure may keep the
-	// marker and lose the manifest, and then the store never starts again.
+	// Pebble makes a new manifest current by creating a marker, and syncs the directory only after
+	// both. A power failure may keep the marker and lose the manifest, and then the store never
+	// starts again.
 	if strings.HasPrefix(d.PathBase(name), "marker.manifest.") {
 		if err := d.syncDir(d.PathDir(name)); err != nil {
 			return nil, err
@@ -93,7 +96,8 @@ func (d *disk) open(name string, open func() (vfs.File, error)) (vfs.File, error
 		}
 		if time.Since(warned) >= openWarningInterval {
 			warned = time.Now()
-			d.log.Warn("waiting for a file descriptor: close connections, or raise the limit (ulimit -n)", "file", name, "err", err)
+			d.log.Warn("waiting for a file descriptor: close connections, or raise the limit (ulimit -n)",
+				"file", name, "err", err)
 		}
 		time.Sleep(openRetryInterval)
 	}

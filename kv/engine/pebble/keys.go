@@ -26,8 +26,8 @@ func encodeKey(cf engine.CF, key []byte) []byte {
 	return append([]byte{cfPrefix[cf]}, key...)
 }
 
-// encodeRange returns the encoded bounds of the range [start, end) of cf. An empty end means that the range includes the last key
-// of cf. ok is false if the range is empty.
+// encodeRange returns the encoded bounds of the range [start, end) of cf. An empty end means that
+// the range includes the last key of cf. ok is false if the range is empty.
 func encodeRange(cf engine.CF, start, end []byte) (lower, upper []byte, ok bool) {
 	lower = encodeKey(cf, start)
 	if len(end) == 0 {

@@ -1,8 +1,9 @@
 // The check of the manifest, pebble's list of live tables.
 //
-// The manifest is a log of edits. Pebble ends its replay at the first bad record, which is right for the last one: a crash
-// may have torn it. But it also ends there if a bit has flipped in the middle, and then deletes the tables that the later
-// records added. Each record is synced before the next one is written, so a valid record after a bad one means corruption.
+// The manifest is a log of edits. Pebble ends its replay at the first bad record, which is right
+// for the last one: a crash may have torn it. But it also ends there if a bit has flipped in the
+// middle, and then deletes the tables that the later records added. Each record is synced before
+// the next one is written, so a valid record after a bad one means corruption.
 //
 //	file    blocks of 32 KiB; no chunk crosses the end of a block
 //	chunk   ┌──────────┬──────────┬─────────┬─────────┐    numbers are little-endian; the checksum covers kind and payload
@@ -27,7 +28,8 @@ const (
 	chunkHeaderBytes = 7
 )
 
-// checkManifest returns an error if the manifest in dir is damaged. A directory without one has no store yet.
+// checkManifest returns an error if the manifest in dir is damaged. A directory without one has no
+// store yet.
 func checkManifest(fs vfs.FS, dir string) error {
 	desc, err := pebble.Peek(dir, fs)
 	if err != nil || !desc.Exists {
@@ -57,7 +59,8 @@ func checkManifest(fs vfs.FS, dir string) error {
 	return nil
 }
 
-// parseChunk returns the kind and the end offset of the chunk at offset at. If no valid chunk begins there, end is 0.
+// parseChunk returns the kind and the end offset of the chunk at offset at. If no valid chunk
+// begins there, end is 0.
 func parseChunk(content []byte, at int) (kind byte, end int) {
 	if left := blockBytes - at%blockBytes; left < chunkHeaderBytes {
 		at += left // the rest of a block that is too short for a header is unused

@@ -20,28 +20,30 @@ type Options struct {
 	Logger *slog.Logger // messages of pebble and of this package; nil: errors to the standard error
 	FS     vfs.FS       // nil: the real file system. Tests use one that crashes or fails.
 
-	// Unlogged leaves out the write-ahead log, for data that can be written again from elsewhere, such as a replica's data from its
-	// raft log. Then a Buffered write uses only memory until the memory table is full, and a Synced write flushes all memory tables,
-	// which is slow.
+	// Unlogged leaves out the write-ahead log, for data that can be written again from elsewhere,
+	// such as a replica's data from its raft log. Then a Buffered write uses only memory until the
+	// memory table is full, and a Synced write flushes all memory tables, which is slow.
 	Unlogged bool
 
-	// WriteBuffer gathers Buffered writes until the next read or sync, or until they are many. Then they cost less processor time
-	// (buffer.go).
+	// WriteBuffer gathers Buffered writes until the next read or sync, or until they are many. Then
+	// they cost less processor time (buffer.go).
 	WriteBuffer bool
 
-	// ShortLived is for data that is soon deleted again, oldest first, such as a raft log. It gets larger memory tables, so
-	// that most of it never becomes a table on disk.
+	// ShortLived is for data that is soon deleted again, oldest first, such as a raft log. It gets
+	// larger memory tables, so that most of it never becomes a table on disk.
 	ShortLived bool
 
-	// SeparateValues keeps values of 256 bytes or more in blob files, so that most compactions rewrite only their keys
-	// (doc/optimizations/key-value-separation.md). It may change from one Open to the next.
+	// SeparateValues keeps values of 256 bytes or more in blob files, so that most compactions
+	// rewrite only their keys (doc/optimizations/key-value-separation.md). It may change from one
+	// Open to the next.
 	SeparateValues bool
 
-	// Advice is appended to each error about damaged files, and tells the operator what to do. Empty: restore a backup.
+	// Advice is appended to each error about damaged files, and tells the operator what to do.
+	// Empty: restore a backup.
 	Advice string
 
-	// Fatal is called when the disk reports an error, or when pebble can't go on. It must not return. Nil: log the error
-	// and end the process. Tests use their own.
+	// Fatal is called when the disk reports an error, or when pebble can't go on. It must not
+	// return. Nil: log the error and end the process. Tests use their own.
 	Fatal func(error)
 }
 
@@ -66,8 +68,8 @@ const (
 	bloomBitsPerKey  = 10       // 1 % false positives
 )
 
-// shape controls when memory tables are flushed and when tables are compacted. Larger numbers write fewer bytes in all, and use
-// more memory and more files.
+// shape controls when memory tables are flushed and when tables are compacted. Larger numbers write
+// fewer bytes in all, and use more memory and more files.
 type shape struct {
 	memTableBytes uint64 // also the size of a log file
 	memTables     int    // writers wait while this many are full
@@ -75,24 +77,28 @@ type shape struct {
 	l0Tables      int    // L0 tables in all; 0: pebble's default of 500
 }
 
-// shape returns the shape for these options. kv/raftstore/write_amplification_test.go has the measurements.
+// shape returns the shape for these options. kv/raftstore/write_amplification_test.go has the
+// measurements.
 func (o *Options) shape() shape {
 	switch {
 	case o.ShortLived:
-		// The memory table is twice as large as the raft log that a region keeps (replica.Limits.CompactBytes), so most
-		// entries are deleted before it is written. Tables of a raft log hardly overlap, so only the limit on their number bounds the
-		// disk space of deleted entries. With 33 MiB of live entries, the directory stays below 500 MiB, of which 320 MiB are log files
-		// that pebble reuses.
+		// The memory table is twice as large as the raft log that a region keeps
+		// (replica.Limits.CompactBytes), so most entries are deleted before it is written. Tables
+		// of a raft log hardly overlap, so only the limit on their number bounds the disk space of
+		// deleted entries. With 33 MiB of live entries, the directory stays below 500 MiB, of which
+		// 320 MiB are log files that pebble reuses.
 		return shape{memTableBytes: 64 << 20, memTables: 3, overlapping: 8, l0Tables: 20}
 	case o.Unlogged:
-		// The memory table is flushed whenever the raft log is compacted, so there are many small tables.
+		// The memory table is flushed whenever the raft log is compacted, so there are many small
+		// tables.
 		return shape{memTableBytes: 32 << 20, memTables: 3, overlapping: 8}
 	}
 	return shape{memTableBytes: 8 << 20, memTables: 4, overlapping: 2}
 }
 
-// cacheSize returns the size of the block cache in bytes. Pebble charges its memory tables to the cache: the current one, and one that
-// it keeps for reuse. The size must include both, or no block stays in the cache.
+// cacheSize returns the size of the block cache in bytes. Pebble charges its memory tables to the
+// cache: the current one, and one that it keeps for reuse. The size must include both, or no block
+// stays in the cache.
 func (o *Options) cacheSize() int64 {
 	if o.ShortLived {
 		return cacheBytes // a raft log has its own cache
@@ -131,8 +137,10 @@ func pebbleOptions(opts Options, lock *pebble.Lock, stalls *stalls) *pebble.Opti
 	o.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
 		return pebble.ValueSeparationPolicy{
 			Enabled: opts.SeparateValues, MinimumSize: minSeparateBytes,
-			MaxBlobReferenceDepth: 10,                                       // blob files that a scan reads side by side; above that, a compaction merges them
-			TargetGarbageRatio:    0.2, RewriteMinimumAge: 10 * time.Second, // short, so that the space of deleted values returns soon
+			// blob files that a scan reads side by side; above that, a compaction merges them
+			MaxBlobReferenceDepth: 10,
+			// short, so that the space of deleted values returns soon
+			TargetGarbageRatio: 0.2, RewriteMinimumAge: 10 * time.Second,
 		}
 	}
 	for i := range o.Levels {

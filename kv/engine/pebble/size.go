@@ -1,4 +1,5 @@
-// The size of a range: tables on disk, and a share of the memory tables. Deleted pairs count until they are compacted.
+// The size of a range: tables on disk, and a share of the memory tables. Deleted pairs count until
+// they are compacted.
 
 package pebble
 
@@ -11,8 +12,9 @@ import (
 	"tinykv/kv/engine"
 )
 
-// ApproximateSize implements engine.Engine. It assumes that the pairs in memory tables are distributed like those on disk, and
-// that the pairs of a table have about the same size. While there is no table on disk, it reads the pairs of the range.
+// ApproximateSize implements engine.Engine. It assumes that the pairs in memory tables are
+// distributed like those on disk, and that the pairs of a table have about the same size. While
+// there is no table on disk, it reads the pairs of the range.
 func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error) {
 	if err := e.gate.Enter(); err != nil {
 		return 0, err
@@ -52,7 +54,8 @@ func (e *Engine) approximateSize(lower, upper []byte) (uint64, error) {
 	return max(inTables, onDisk) + uint64(float64(inMemory)*float64(onDisk)/float64(total)), err
 }
 
-// Compact rewrites the tables of a range without their deleted pairs, and returns when that is done. Pairs that a snapshot can read stay.
+// Compact rewrites the tables of a range without their deleted pairs, and returns when that is
+// done. Pairs that a snapshot can read stay.
 func (e *Engine) Compact(ctx context.Context, cf engine.CF, start, end []byte) error {
 	if err := e.gate.Enter(); err != nil {
 		return err
@@ -65,8 +68,8 @@ func (e *Engine) Compact(ctx context.Context, cf engine.CF, start, end []byte) e
 	return e.db.Compact(ctx, lower, upper, false)
 }
 
-// pairBytes returns the size of a range's keys and values on disk before compression. Pebble loads table statistics shortly after
-// it opens; until then a table counts as empty.
+// pairBytes returns the size of a range's keys and values on disk before compression. Pebble loads
+// table statistics shortly after it opens; until then a table counts as empty.
 func (e *Engine) pairBytes(lower, upper []byte) (size uint64, err error) {
 	levels, err := e.db.SSTables(pebble.WithKeyRangeFilter(lower, upper), pebble.WithApproximateSpanBytes())
 	for _, tables := range levels {

@@ -14,8 +14,8 @@ import (
 	"tinykv/kv/engine/pebble"
 )
 
-// TestDeletedEntriesOfALogFreeTheDisk writes as a raft log does: keys in order, deleted from the front. The tables hardly
-// overlap, so only their number makes pebble compact them.
+// TestDeletedEntriesOfALogFreeTheDisk writes as a raft log does: keys in order, deleted from the
+// front. The tables hardly overlap, so only their number makes pebble compact them.
 func TestDeletedEntriesOfALogFreeTheDisk(t *testing.T) {
 	const (
 		writes     = 300

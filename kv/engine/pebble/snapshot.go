@@ -15,7 +15,8 @@ import (
 type snapshot struct {
 	e *Engine
 
-	// mu is held for reading while snap is used, and for writing by Close: pebble panics if a closed snapshot is used.
+	// mu is held for reading while snap is used, and for writing by Close: pebble panics if a
+	// closed snapshot is used.
 	mu        sync.RWMutex
 	snap      *pebble.Snapshot // nil once closed
 	iterators map[*iterator]struct{}
@@ -104,7 +105,8 @@ func (s *snapshot) forget(it *iterator) {
 	delete(s.iterators, it)
 }
 
-// readError returns the error of a failed read. It is always engine.ErrCorrupt, because a disk error would have ended the process.
+// readError returns the error of a failed read. It is always engine.ErrCorrupt, because a disk
+// error would have ended the process.
 func (e *Engine) readError(err error) error {
 	e.disk.damage.Store(&err)
 	return fmt.Errorf("%w: %v", engine.ErrCorrupt, err)

@@ -71,7 +71,8 @@ func (s *stalls) begin() {
 func (s *stalls) end() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.ended, s.since = s.ended+time.Since(s.since), time.Time{}
+	s.ended += time.Since(s.since)
+	s.since = time.Time{}
 }
 
 // total includes the present stall, so that a long one is visible before it ends.

@@ -21,8 +21,8 @@ import (
 	"tinykv/kv/engine/pebble"
 )
 
-// diskCounter records the files that are written and synced. It leaves out directories, which pebble also syncs when it
-// removes old files in the background.
+// diskCounter records the files that are written and synced. It leaves out directories, which
+// pebble also syncs when it removes old files in the background.
 type diskCounter struct {
 	mu            sync.Mutex
 	syncs, writes []string // paths
@@ -94,7 +94,8 @@ func TestUnloggedBufferedWriteCostsNoDisk(t *testing.T) {
 	must(t, e.Close())
 }
 
-// TestUnloggedCrashKeepsAPrefix writes far more than the memory tables hold, with some syncs, before a power failure.
+// TestUnloggedCrashKeepsAPrefix writes far more than the memory tables hold, with some syncs,
+// before a power failure.
 func TestUnloggedCrashKeepsAPrefix(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -186,7 +187,8 @@ func writeSized(e engine.Engine, i, size int, d engine.Durability) error {
 	return e.Write(&b, d)
 }
 
-// wantPrefix checks that the surviving writes of pairs 0 to n-1 are a prefix and complete, and returns their number.
+// wantPrefix checks that the surviving writes of pairs 0 to n-1 are a prefix and complete, and
+// returns their number.
 func wantPrefix(t *testing.T, e engine.Engine, n int) (kept int) {
 	t.Helper()
 	s, err := e.Snapshot()

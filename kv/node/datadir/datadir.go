@@ -37,9 +37,9 @@ type Wanted struct {
 	LogInEngine bool
 }
 
-// Open opens the data directory at path. A directory that is missing or empty becomes a new data directory. It is an error
-// if the directory has another format, belongs to another store, or holds other files. Each error is one line that says
-// what to do, and leaves the directory unchanged.
+// Open opens the data directory at path. A directory that is missing or empty becomes a new data
+// directory. It is an error if the directory has another format, belongs to another store, or holds
+// other files. Each error is one line that says what to do, and leaves the directory unchanged.
 func Open(files vfs.FS, path string, want Wanted) (*Dir, error) {
 	d := &Dir{fs: files, path: path}
 	data, err := d.read(identityName)
@@ -58,7 +58,8 @@ func Open(files vfs.FS, path string, want Wanted) (*Dir, error) {
 	return d, nil
 }
 
-// check compares the identity with what the caller wants. Its errors complete the sentence "the data directory ...".
+// check compares the identity with what the caller wants. Its errors complete the sentence "the
+// data directory ...".
 func (id Identity) check(want Wanted) error {
 	switch {
 	case !id.Replicated && want.Replicated:
@@ -83,14 +84,19 @@ func (d *Dir) create(want Wanted) (*Dir, error) {
 	}
 	for _, name := range entries {
 		if name != identityName+atomicfile.TempSuffix {
-			return nil, fmt.Errorf("%s is not a data directory: it has no %s, but holds %s; choose another one, or an empty one",
+			return nil, fmt.Errorf(
+				"%s is not a data directory: it has no %s, but holds %s; choose another one, or an empty one",
 				d.path, identityName, name)
 		}
 	}
 	if err := atomicfile.MakeDir(d.fs, d.path, 0o755); err != nil {
 		return nil, fmt.Errorf("cannot make the data directory: %w; choose another one", err)
 	}
-	if err := d.save(Identity{Replicated: want.Replicated, Engine: want.Engine, LogInEngine: want.LogInEngine}); err != nil {
+	if err := d.save(Identity{
+		Replicated:  want.Replicated,
+		Engine:      want.Engine,
+		LogInEngine: want.LogInEngine,
+	}); err != nil {
 		if len(entries) == 0 {
 			_ = d.fs.Remove(d.path)
 		}
@@ -102,7 +108,8 @@ func (d *Dir) create(want Wanted) (*Dir, error) {
 // Identity returns what IDENTITY says.
 func (d *Dir) Identity() Identity { return d.identity }
 
-// Engine returns the directory of the data. It may not exist yet, and neither may the directories below.
+// Engine returns the directory of the data. It may not exist yet, and neither may the directories
+// below.
 func (d *Dir) Engine() string { return d.file(engineName) }
 
 // Scheduler returns the directory of the scheduler that runs in the process of a standalone store.
@@ -120,7 +127,8 @@ func (d *Dir) Probe() string { return d.file("PROBE") }
 // Spare returns the file that holds disk space for a start on a full disk.
 func (d *Dir) Spare() string { return d.file("SPARE") }
 
-// Recovery returns the file that exists while a replicated store is stopped for the removal of failed stores.
+// Recovery returns the file that exists while a replicated store is stopped for the removal of
+// failed stores.
 func (d *Dir) Recovery() string { return d.file(recoveryName) }
 
 // Join saves the ids of the store. Call it before the store uses them: see invariant 3.

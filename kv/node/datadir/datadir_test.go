@@ -85,14 +85,17 @@ func TestRefusedDirectoryIsUnchanged(t *testing.T) {
 		{"later format", identityName, "format = 99\nshape = \"round\"\n", standalone, "has format 99"},
 		{"earlier format", identityName, "format = 1\n", standalone, "has format 1"},
 		{"other engine", identityName, alone, Wanted{Engine: "badger"}, "--engine pebble"},
-		{"log in segments", identityName, member, Wanted{Replicated: true, Engine: "pebble", LogInEngine: true}, "remove segmented-log"},
-		{"log in an engine", identityName, string(Identity{Replicated: true, Engine: "pebble", LogInEngine: true}.encode()), replicated,
+		{"log in segments", identityName, member, Wanted{Replicated: true, Engine: "pebble", LogInEngine: true},
+			"remove segmented-log"},
+		{"log in an engine", identityName,
+			string(Identity{Replicated: true, Engine: "pebble", LogInEngine: true}.encode()), replicated,
 			"--without segmented-log"},
 		{"standalone", identityName, alone, replicated, "without --scheduler"},
 		{"replicated", identityName, member, standalone, "store 2 of a cluster"},
 		{"empty identity", identityName, "", standalone, "IDENTITY is damaged"},
 		{"identity cut off", identityName, alone[:len(alone)-20], standalone, "IDENTITY is damaged"},
-		{"identity changed", identityName, strings.Replace(alone, `store_id = "1"`, `store_id = "7"`, 1), standalone, "IDENTITY is damaged"},
+		{"identity changed", identityName, strings.Replace(alone, `store_id = "1"`, `store_id = "7"`, 1), standalone,
+			"IDENTITY is damaged"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			path := t.TempDir()

@@ -10,8 +10,8 @@
 //	  snapshots/   replicated store: snapshots that it receives or installs
 //	  RECOVERY     replicated store: only during the removal of failed stores
 //
-// A store that opens the directory of another store would vote twice, or serve another cluster's data. IDENTITY prevents
-// that: Open compares it with what the caller wants.
+// A store that opens the directory of another store would vote twice, or serve another cluster's
+// data. IDENTITY prevents that: Open compares it with what the caller wants.
 //
 // Invariants:
 //

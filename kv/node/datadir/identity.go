@@ -9,7 +9,8 @@
 //	store_id = "1"
 //	checksum = "1f0c3a77"
 //
-// The checksum is the CRC-32C of everything above its line. Ids are strings because an integer of TOML has 63 bits.
+// The checksum is the CRC-32C of everything above its line. Ids are strings because an integer of
+// TOML has 63 bits.
 
 package datadir
 
@@ -23,8 +24,9 @@ import (
 	"github.com/BurntSushi/toml"
 )
 
-// format is the version of everything in a data directory: this file, the keys and values in the engines, the raft log,
-// and received snapshots. A change of any of them takes the next number. There are no migrations before the first release.
+// format is the version of everything in a data directory: this file, the keys and values in the
+// engines, the raft log, and received snapshots. A change of any of them takes the next number.
+// There are no migrations before the first release.
 const format = 6
 
 // IDs are the numbers that a store gets when it joins its cluster.
@@ -48,13 +50,15 @@ func (id Identity) Joined() bool { return id.ClusterID != 0 }
 func (id Identity) encode() []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "# TinyKV data directory. Made by the server; do not edit.\n")
-	fmt.Fprintf(&b, "format = %d\nreplicated = %v\nengine = %q\nlog_in_engine = %v\n", format, id.Replicated, id.Engine, id.LogInEngine)
+	fmt.Fprintf(&b, "format = %d\nreplicated = %v\nengine = %q\nlog_in_engine = %v\n",
+		format, id.Replicated, id.Engine, id.LogInEngine)
 	fmt.Fprintf(&b, "cluster_id = \"%d\"\nstore_id = \"%d\"\n", id.ClusterID, id.StoreID)
 	fmt.Fprintf(&b, "checksum = %q\n", checksum(b.Bytes()))
 	return b.Bytes()
 }
 
-var errDamaged = errors.New("is damaged: choose another directory; a new store gets the data from other replicas, or from kv restore")
+var errDamaged = errors.New("is damaged: choose another directory; a new store gets the data from other replicas, " +
+	"or from kv restore")
 
 // decodeIdentity reads the content of IDENTITY. Its errors complete the sentence "the file ...".
 func decodeIdentity(data []byte) (Identity, error) {
@@ -63,8 +67,9 @@ func decodeIdentity(data []byte) (Identity, error) {
 		return Identity{}, errDamaged
 	}
 	if version.Format != format {
-		return Identity{}, fmt.Errorf("has format %d, this version of TinyKV reads format %d: run the version that wrote it, or "+
-			"choose another directory", version.Format, format)
+		return Identity{}, fmt.Errorf(
+			"has format %d, this version of TinyKV reads format %d: run the version that wrote it, or "+
+				"choose another directory", version.Format, format)
 	}
 	var file struct {
 		Engine, Checksum string

@@ -10,7 +10,8 @@
 //  1. A request with a wrong cluster, store, region, epoch, peer or key has no effect.
 //  2. Write returns nil only after a sync that includes the whole batch.
 //  3. If Write returns the error of its context, the batch is never written.
-//  4. A snapshot contains only what is durable, so a crash takes back nothing that a client has read.
+//  4. A snapshot contains only what is durable, so a crash takes back nothing that a client has
+//     read.
 //
 // # Example
 //

@@ -39,8 +39,8 @@ func New(e engine.Engine, opts Options) *Storage {
 	return &Storage{opts: opts, engine: e}
 }
 
-// Snapshot returns a snapshot that contains every write acknowledged before the call. The caller must Close it. Errors:
-// ClusterError, errors from package region, ctx.Err(), engine.ErrClosed.
+// Snapshot returns a snapshot that contains every write acknowledged before the call. The caller
+// must Close it. Errors: ClusterError, errors from package region, ctx.Err(), engine.ErrClosed.
 func (s *Storage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
 	if err := ctx.Err(); err != nil {
 		return nil, err
@@ -59,8 +59,9 @@ func (s *Storage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Sna
 	return snap, nil
 }
 
-// Write writes a batch atomically and durably. The caller must not change the batch until Write returns. After ClusterError, an
-// error of package region or ctx.Err(), the batch is never written. Other errors come from engine.Engine.Write.
+// Write writes a batch atomically and durably. The caller must not change the batch until Write
+// returns. After ClusterError, an error of package region or ctx.Err(), the batch is never written.
+// Other errors come from engine.Engine.Write.
 func (s *Storage) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error {
 	if err := s.check(rc); err != nil {
 		return err
@@ -93,7 +94,8 @@ func (e *ClusterError) Error() string {
 	return fmt.Sprintf("the request is for cluster %d, this store belongs to cluster %d", e.Requested, e.Actual)
 }
 
-// check compares the context of a request with the region. A cluster, store or peer id of 0 is not checked.
+// check compares the context of a request with the region. A cluster, store or peer id of 0 is not
+// checked.
 func (s *Storage) check(rc *kvrpcpb.Context) error {
 	if err := regionpb.CheckContext(rc); err != nil {
 		return err
@@ -133,7 +135,8 @@ func (s *Storage) checkKeys(batch *engine.Batch) error {
 	return nil
 }
 
-// Contexts returns the correct request context for the region, for requests that the process itself makes.
+// Contexts returns the correct request context for the region, for requests that the process itself
+// makes.
 func (s *Storage) Contexts() []*kvrpcpb.Context {
 	return []*kvrpcpb.Context{{
 		ClusterId:   s.opts.ClusterID,

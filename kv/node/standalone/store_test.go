@@ -60,16 +60,19 @@ func TestRequestsWithAWrongContextAreRefused(t *testing.T) {
 		{"no cluster, as old clients send", func(rc *kvrpcpb.Context) { rc.ClusterId = 0 }, nil},
 		{"no peer, as simple clients send", func(rc *kvrpcpb.Context) { rc.Peer = nil }, nil},
 		{"other cluster", func(rc *kvrpcpb.Context) { rc.ClusterId = 8 }, &ClusterError{8, 7}},
-		{"other store", func(rc *kvrpcpb.Context) { rc.Peer.StoreId = 9 }, &region.StoreNotMatchError{Requested: 9, Actual: 1}},
+		{"other store", func(rc *kvrpcpb.Context) { rc.Peer.StoreId = 9 },
+			&region.StoreNotMatchError{Requested: 9, Actual: 1}},
 		{"other region", func(rc *kvrpcpb.Context) { rc.RegionId = 5 }, &region.NotFoundError{RegionID: 5}},
 		{"no region", func(rc *kvrpcpb.Context) { rc.RegionId = 0 }, &region.NotFoundError{}},
-		{"other peer", func(rc *kvrpcpb.Context) { rc.Peer.Id = 4 }, &region.PeerNotMatchError{Requested: 4, Actual: 3}},
+		{"other peer", func(rc *kvrpcpb.Context) { rc.Peer.Id = 4 },
+			&region.PeerNotMatchError{Requested: 4, Actual: 3}},
 		{"older", func(rc *kvrpcpb.Context) { rc.RegionEpoch.Version = 3 },
 			&region.EpochNotMatchError{Current: []region.Region{held}}},
 		{"newer", func(rc *kvrpcpb.Context) { rc.RegionEpoch.Version = 5 },
 			&region.EpochNotMatchError{Current: []region.Region{held}}},
 		{"no epoch", func(rc *kvrpcpb.Context) { rc.RegionEpoch = nil }, &region.MissingEpochError{RegionID: 2}},
-		{"API V2", func(rc *kvrpcpb.Context) { rc.ApiVersion = kvrpcpb.APIVersion_V2 }, &region.APIVersionError{Requested: "V2"}},
+		{"API V2", func(rc *kvrpcpb.Context) { rc.ApiVersion = kvrpcpb.APIVersion_V2 },
+			&region.APIVersionError{Requested: "V2"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			rc := requestContext(c.change)

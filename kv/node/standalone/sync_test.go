@@ -19,7 +19,8 @@ import (
 	"tinykv/kv/sys/virtualtime"
 )
 
-// withSlowSync runs f with a storage whose syncs wait until f calls resume. It returns the number of syncs.
+// withSlowSync runs f with a storage whose syncs wait until f calls resume. It returns the number
+// of syncs.
 func withSlowSync(t *testing.T, f func(t *testing.T, s *Storage, resume func())) int64 {
 	var syncs atomic.Int64
 	virtualtime.Test(t, func(t *testing.T) {

@@ -12,61 +12,63 @@ import (
 // Command is what one log entry asks every replica to do.
 type Command interface{ command() }
 
-// Write applies a batch. Epoch is the region's epoch when the write was proposed. The region may have been split since, so
-// replicas compare it when they apply the command.
+// Write applies a batch. Epoch is the region's epoch when the write was proposed. The region may
+// have been split since, so replicas compare it when they apply the command.
 type Write struct {
 	Epoch region.Epoch
 	Batch *engine.Batch
 }
 
-// CompactLog allows every replica to truncate its log up to Index, an entry of Term. Each replica first makes its applied data
-// durable.
+// CompactLog allows every replica to truncate its log up to Index, an entry of Term. Each replica
+// first makes its applied data durable.
 type CompactLog struct {
 	Index, Term uint64
 }
 
-// Split splits a region at one or more keys. The region keeps its first part, up to the Start of the first new region. Each new
-// region covers the keys from its Start to the next region's Start; the last region ends where the old region ended.
+// Split splits a region at one or more keys. The region keeps its first part, up to the Start of
+// the first new region. Each new region covers the keys from its Start to the next region's Start;
+// the last region ends where the old region ended.
 //
-// Epoch is the region's epoch when the split was proposed. If the epoch has changed when the split is applied, nothing
-// changes: PeerIDs may no longer fit.
+// Epoch is the region's epoch when the split was proposed. If the epoch has changed when the split
+// is applied, nothing changes: PeerIDs may no longer fit.
 type Split struct {
 	Epoch   region.Epoch
 	Regions []NewRegion // ascending by Start, at least one
 }
 
-// NewRegion is a region that a Split creates. Its peers are on the same stores and have the same roles as those of the region
-// that is split.
+// NewRegion is a region that a Split creates. Its peers are on the same stores and have the same
+// roles as those of the region that is split.
 type NewRegion struct {
 	ID      uint64
 	Start   []byte   // its first key
 	PeerIDs []uint64 // one for each of the region's Peers, in their order; never used before
 }
 
-// PrepareMerge freezes the region, the source of a merge, until the merge is committed or rolled back. If the region's epoch
-// differs from Epoch when the command is applied, nothing changes. When it was proposed, all peers had the whole log before this
-// entry.
+// PrepareMerge freezes the region, the source of a merge, until the merge is committed or rolled
+// back. If the region's epoch differs from Epoch when the command is applied, nothing changes. When
+// it was proposed, all peers had the whole log before this entry.
 type PrepareMerge struct {
 	Epoch       region.Epoch // the epoch of the source
 	Target      uint64       // the neighbour that takes over the source
 	TargetEpoch region.Epoch // the epoch that the target must have for that
 }
 
-// CommitMerge merges a source into the region whose log has this command, the target. If the target's epoch differs from Epoch
-// when the command is applied, nothing changes.
+// CommitMerge merges a source into the region whose log has this command, the target. If the
+// target's epoch differs from Epoch when the command is applied, nothing changes.
 type CommitMerge struct {
 	Epoch       region.Epoch // the epoch of the target
 	Source      uint64
 	Index, Term uint64 // the PrepareMerge in the source's log, which must be applied up to the entry before it
 }
 
-// RollbackMerge ends the merge that the PrepareMerge at Index of Term has begun: the source serves again.
+// RollbackMerge ends the merge that the PrepareMerge at Index of Term has begun: the source serves
+// again.
 type RollbackMerge struct {
 	Index, Term uint64
 }
 
-// ComputeChecksum makes every replica compute the checksum of the region's data at this entry, unless the region's epoch differs
-// from Epoch by then.
+// ComputeChecksum makes every replica compute the checksum of the region's data at this entry,
+// unless the region's epoch differs from Epoch by then.
 type ComputeChecksum struct {
 	Epoch region.Epoch
 }
@@ -79,8 +81,9 @@ func (CommitMerge) command()     {}
 func (RollbackMerge) command()   {}
 func (ComputeChecksum) command() {}
 
-// MaxSize bounds an encoded command, in bytes. A command is one log entry, and an entry is one value of the engine that stores
-// the log. So the limit for a replicated batch is lower than for a batch that is written directly to the engine.
+// MaxSize bounds an encoded command, in bytes. A command is one log entry, and an entry is one
+// value of the engine that stores the log. So the limit for a replicated batch is lower than for a
+// batch that is written directly to the engine.
 const MaxSize = engine.MaxValueSize - 1<<10
 
 // Errors of this package. Their text says what is wrong with the bytes.

@@ -55,7 +55,8 @@ func encode(t testing.TB, c Command) []byte {
 	return data
 }
 
-// opsOf makes commands comparable: batches are compared by their operations, not by their internal buffers.
+// opsOf makes commands comparable: batches are compared by their operations, not by their internal
+// buffers.
 func opsOf(c Command) (Command, []engine.Op) {
 	w, ok := c.(Write)
 	if !ok {

@@ -3,7 +3,8 @@
 //	proposer:  Command ──► Encode ──► raft entry
 //	replica:   raft entry ──► Decode ──► Command ──► applied in log order, on every replica
 //
-// Applying a command depends only on the command and the state before it. So all replicas reach the same state.
+// Applying a command depends only on the command and the state before it. So all replicas reach the
+// same state.
 //
 // Invariants:
 //
@@ -11,6 +12,6 @@
 //	C2  every later version reads what this version writes
 //	C3  a decoded batch shares the entry's memory, which nothing changes (package raft, "Ownership")
 //
-// Membership changes are not commands: raft interprets them, so they are entries of their own type. An entry without data is
-// the no-op by which a leader opens its term.
+// Membership changes are not commands: raft interprets them, so they are entries of their own type.
+// An entry without data is the no-op by which a leader opens its term.
 package command

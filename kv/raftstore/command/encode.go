@@ -13,11 +13,12 @@
 //	 RollbackMerge 6      index, term: uvarint
 //	 ComputeChecksum 7    conf version, version: uvarint
 //
-// A command carries the format version that introduced its kind: 1 for a Write or CompactLog, 2 for a Split, 3 for the merges, 4 for
-// ComputeChecksum. So an older program reports a command that it doesn't know as ErrNewer.
+// A command carries the format version that introduced its kind: 1 for a Write or CompactLog, 2 for
+// a Split, 3 for the merges, 4 for ComputeChecksum. So an older program reports a command that it
+// doesn't know as ErrNewer.
 //
-// The checksum is little endian and covers everything before it. It stays with the command on its way from the proposer to
-// every replica that applies it.
+// The checksum is little endian and covers everything before it. It stays with the command on its
+// way from the proposer to every replica that applies it.
 
 package command
 
@@ -136,8 +137,8 @@ func numberBytes(n uint64) int {
 	return size
 }
 
-// Decode decodes a command. Its keys and values are slices of data, which must not change afterwards. A decoded batch passes
-// engine.Batch.Check. Errors: ErrCorrupt, ErrNewer.
+// Decode decodes a command. Its keys and values are slices of data, which must not change
+// afterwards. A decoded batch passes engine.Batch.Check. Errors: ErrCorrupt, ErrNewer.
 func Decode(data []byte) (Command, error) {
 	kind, d, err := open(data)
 	if err != nil {
@@ -149,7 +150,11 @@ func Decode(data []byte) (Command, error) {
 	case kindCompactLog:
 		return CompactLog{Index: a, Term: b}, d.end()
 	case kindPrepareMerge:
-		c := PrepareMerge{Epoch: epoch, Target: d.number(), TargetEpoch: region.Epoch{ConfVer: d.number(), Version: d.number()}}
+		c := PrepareMerge{
+			Epoch:       epoch,
+			Target:      d.number(),
+			TargetEpoch: region.Epoch{ConfVer: d.number(), Version: d.number()},
+		}
 		return c, d.end()
 	case kindCommitMerge:
 		c := CommitMerge{Epoch: epoch, Source: d.number(), Index: d.number(), Term: d.number()}
@@ -179,7 +184,8 @@ func Decode(data []byte) (Command, error) {
 	return w, nil
 }
 
-// Check verifies checksum, version and kind of a command without decoding it. Errors: ErrCorrupt, ErrNewer.
+// Check verifies checksum, version and kind of a command without decoding it. Errors: ErrCorrupt,
+// ErrNewer.
 func Check(data []byte) error {
 	_, _, err := open(data)
 	return err
@@ -199,7 +205,8 @@ func open(data []byte) (kind byte, d decoder, err error) {
 	case data[0] > version:
 		return 0, d, fmt.Errorf("%w: %d, this program supports %d", ErrNewer, data[0], version)
 	}
-	body, sum := data[:len(data)-sumBytes], binary.LittleEndian.Uint32(data[len(data)-sumBytes:])
+	body := data[:len(data)-sumBytes]
+	sum := binary.LittleEndian.Uint32(data[len(data)-sumBytes:])
 	if crc32.Checksum(body, castagnoli) != sum {
 		return 0, d, fmt.Errorf("%w: wrong checksum", ErrCorrupt)
 	}

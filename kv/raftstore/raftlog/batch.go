@@ -4,8 +4,8 @@ package raftlog
 
 import "tinykv/raft"
 
-// Batch collects changes to the logs of many regions. The zero value is an empty batch. It doesn't copy entries: they are
-// immutable (raft, "Ownership").
+// Batch collects changes to the logs of many regions. The zero value is an empty batch. It doesn't
+// copy entries: they are immutable (raft, "Ownership").
 type Batch struct{ updates []update }
 
 // update is one change of one region's log. The kind says which of the other fields are set.
@@ -32,8 +32,9 @@ const (
 	remove
 )
 
-// Append adds consecutive entries. The first one must follow Truncated or an entry of the log. The entries replace the
-// log from its index on: later entries are deleted even if there are fewer new ones.
+// Append adds consecutive entries. The first one must follow Truncated or an entry of the log. The
+// entries replace the log from its index on: later entries are deleted even if there are fewer new
+// ones.
 func (b *Batch) Append(region uint64, entries []raft.Entry) {
 	if len(entries) > 0 {
 		b.updates = append(b.updates, update{region: region, kind: appendEntries, entries: entries})
@@ -50,14 +51,14 @@ func (b *Batch) SetOwner(region, peer uint64) {
 	b.updates = append(b.updates, update{region: region, kind: setOwner, owner: peer})
 }
 
-// Compact deletes the entries up to and including upTo, which must be an entry of the log. A position that is not after
-// Truncated changes nothing.
+// Compact deletes the entries up to and including upTo, which must be an entry of the log. A
+// position that is not after Truncated changes nothing.
 func (b *Batch) Compact(region uint64, upTo Position) {
 	b.updates = append(b.updates, update{region: region, kind: compact, at: upTo})
 }
 
-// Install replaces the whole log by a snapshot: no entry remains, and Truncated and Last are the snapshot's position. The log
-// keeps the description (in) until Installed is called.
+// Install replaces the whole log by a snapshot: no entry remains, and Truncated and Last are the
+// snapshot's position. The log keeps the description (in) until Installed is called.
 func (b *Batch) Install(region uint64, at Position, in Install) {
 	b.updates = append(b.updates, update{region: region, kind: beginInstall, at: at, install: in})
 }
@@ -67,7 +68,8 @@ func (b *Batch) Installed(region uint64) {
 	b.updates = append(b.updates, update{region: region, kind: endInstall})
 }
 
-// Create starts an empty log that begins after the position at. It replaces an existing log of the region.
+// Create starts an empty log that begins after the position at. It replaces an existing log of the
+// region.
 func (b *Batch) Create(region uint64, at Position, h raft.HardState) {
 	b.updates = append(b.updates, update{region: region, kind: create, at: at, hard: h})
 }
@@ -86,7 +88,8 @@ func (b *Batch) Reset() {
 	b.updates = b.updates[:0]
 }
 
-// Writer receives the changes of a batch. Each method has the same meaning as the Batch method of that name.
+// Writer receives the changes of a batch. Each method has the same meaning as the Batch method of
+// that name.
 type Writer interface {
 	Append(region uint64, entries []raft.Entry)
 	SetHard(region uint64, h raft.HardState)

@@ -1,5 +1,5 @@
-// The entry cache holds the newest entries of each region. The leader sends these entries and replicas apply them, so a
-// healthy cluster reads no entry from disk.
+// The entry cache holds the newest entries of each region. The leader sends these entries and
+// replicas apply them, so a healthy cluster reads no entry from disk.
 
 package raftlog
 
@@ -15,8 +15,8 @@ type regionLog struct {
 	state State
 	bytes uint64 // estimated size of the entries
 
-	// cache holds the last entries, up to state.Last. Slices of it were returned to callers, so its elements are never
-	// overwritten; it only grows by append (G4).
+	// cache holds the last entries, up to state.Last. Slices of it were returned to callers, so its
+	// elements are never overwritten; it only grows by append (G4).
 	cache      []raft.Entry
 	cacheBytes uint64
 
@@ -25,7 +25,8 @@ type regionLog struct {
 	stored  bool  // its state is on disk or in that batch
 }
 
-// cacheFrom returns the index of the first cached entry, or the index after the last entry if the cache is empty.
+// cacheFrom returns the index of the first cached entry, or the index after the last entry if the
+// cache is empty.
 func (r *regionLog) cacheFrom() uint64 { return r.state.Last.Index + 1 - uint64(len(r.cache)) }
 
 // cacheAppend updates r.cache after entries have been written. lastBefore is the index of the log's
@@ -61,7 +62,8 @@ func (l *engineLog) cacheAppend(r *regionLog, lastBefore uint64, entries []raft.
 	}
 }
 
-// cacheCount adds the size of an entry to r.cacheBytes and l.cacheBytes, or subtracts it if sign is negative.
+// cacheCount adds the size of an entry to r.cacheBytes and l.cacheBytes, or subtracts it if sign is
+// negative.
 func (l *engineLog) cacheCount(r *regionLog, e *raft.Entry, sign int) {
 	if sign < 0 {
 		r.cacheBytes -= sizeOf(e)
@@ -78,7 +80,8 @@ func (l *engineLog) cacheDrop(r *regionLog) {
 	r.cache, r.cacheBytes = nil, 0
 }
 
-// cacheTruncate drops the first n entries. The rest moves to a new array; the old one would keep all of them in memory.
+// cacheTruncate drops the first n entries. The rest moves to a new array; the old one would keep
+// all of them in memory.
 func (l *engineLog) cacheTruncate(r *regionLog, n int) {
 	for i := range r.cache[:n] {
 		l.cacheCount(r, &r.cache[i], -1)
@@ -86,8 +89,9 @@ func (l *engineLog) cacheTruncate(r *regionLog, n int) {
 	r.cache = slices.Clone(r.cache[n:])
 }
 
-// cacheShrink enforces the limit: while the cache is too large, the region with the largest cache drops the older half of its
-// cached entries. So a busy region can't evict the newest entries of the others.
+// cacheShrink enforces the limit: while the cache is too large, the region with the largest cache
+// drops the older half of its cached entries. So a busy region can't evict the newest entries of
+// the others.
 func (l *engineLog) cacheShrink() {
 	for l.cacheBytes > l.cacheLimit {
 		most := l.ordered[0]

@@ -23,8 +23,9 @@ func (l *engineLog) stageCompact(r *regionLog, upTo Position) {
 	r.staged.Truncated = upTo
 }
 
-// applyCompact makes a written compaction visible in memory: it sets Truncated, and drops the deleted entries from the cache
-// (cacheTruncate). A position that is not after Truncated changes nothing.
+// applyCompact makes a written compaction visible in memory: it sets Truncated, and drops the
+// deleted entries from the cache (cacheTruncate). A position that is not after Truncated changes
+// nothing.
 func (l *engineLog) applyCompact(r *regionLog, upTo Position) {
 	if upTo.Index <= r.state.Truncated.Index {
 		return

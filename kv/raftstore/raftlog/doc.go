@@ -1,14 +1,15 @@
-// Package raftlog stores the Raft logs of all regions of a store: their entries, their hard states, and the snapshots
-// that are being installed. What was written with engine.Synced survives every crash, so other stores may rely on it.
+// Package raftlog stores the Raft logs of all regions of a store: their entries, their hard states,
+// and the snapshots that are being installed. What was written with engine.Synced survives every
+// crash, so other stores may rely on it.
 //
 //	replicas ──► Batch: Append, SetHard, Compact, … of many regions ──► Write ──► one engine batch, one sync
 //	                                                                     │
 //	raft, through Entries and Term ◄── entry cache (newest entries) ◄────┘
 //	                               ◄── engine (older ones)
 //
-// Log is the interface; Open returns the implementation on an engine, which the exercises and the simulator use. Package
-// segment has a faster one, the default of real stores. A store writes the changes of all regions in one turn of its loop as
-// one Batch, so they share one sync.
+// Log is the interface; Open returns the implementation on an engine, which the exercises and the
+// simulator use. Package segment has a faster one, the default of real stores. A store writes the
+// changes of all regions in one turn of its loop as one Batch, so they share one sync.
 //
 // Invariants of each region:
 //

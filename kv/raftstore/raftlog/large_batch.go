@@ -1,19 +1,21 @@
-// Batches that are larger than engine.MaxBatchSize are written in parts. A crash may keep any prefix of the parts:
+// Batches that are larger than engine.MaxBatchSize are written in parts. A crash may keep any
+// prefix of the parts:
 //
 //	updates    append 1   hard 1   append 2              hard 2   append 3   hard 3
 //	parts      [..........................] [.....................] [..............]
 //	written    Buffered                     Buffered                as requested
 //
-// Every prefix of the updates is a valid state, because a hard state follows the entries that it commits (package raft,
-// "What must be durable before what is sent", rule 1). Nothing is promised to other stores before the last part is
-// durable.
+// Every prefix of the updates is a valid state, because a hard state follows the entries that it
+// commits (package raft, "What must be durable before what is sent", rule 1). Nothing is promised
+// to other stores before the last part is durable.
 
 package raftlog
 
 import "tinykv/kv/engine"
 
 const (
-	// maxPartBytes leaves room for the states of regions; a batch may count several versions of a state.
+	// maxPartBytes leaves room for the states of regions; a batch may count several versions of a
+	// state.
 	maxPartBytes = engine.MaxBatchSize - 1<<10
 
 	// maxRunBytes is the approximate size of the pieces into which a large append is divided.
@@ -23,8 +25,8 @@ const (
 	updateDiskBytes = 4*(engine.OpOverhead+2*entryKeySize) + 2*1<<6 // the size of an update without its entries
 )
 
-// splitUpdates divides updates so that each part fits into one engine batch. Usually there is one part. An append may be
-// divided between two entries.
+// splitUpdates divides updates so that each part fits into one engine batch. Usually there is one
+// part. An append may be divided between two entries.
 func splitUpdates(updates []update) [][]update {
 	total := 0
 	for i := range updates {
@@ -40,7 +42,9 @@ func splitUpdates(updates []update) [][]update {
 		for _, piece := range u.pieces() {
 			size := piece.diskBytes()
 			if size > room && len(part) > 0 {
-				all, part, room = append(all, part), nil, maxPartBytes
+				all = append(all, part)
+				part = nil
+				room = maxPartBytes
 			}
 			part = append(part, piece)
 			room -= size

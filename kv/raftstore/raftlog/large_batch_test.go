@@ -52,7 +52,8 @@ func TestLargeBatchIsDivided(t *testing.T) {
 	before := disk.Stats()
 	write(t, l, engine.Synced, largeBatch)
 	after := disk.Stats()
-	writes, syncs := after.Writes-before.Writes, after.Syncs-before.Syncs
+	writes := after.Writes - before.Writes
+	syncs := after.Syncs - before.Syncs
 	assert.Equal(t, 3, writes)
 	assert.Equal(t, 1, syncs)
 	disk.Crash()

@@ -9,8 +9,8 @@ import (
 	"tinykv/raft"
 )
 
-// Position identifies an entry: two logs that both contain it are equal up to it (Log Matching, Raft §5.3). The zero
-// Position is before the first entry.
+// Position identifies an entry: two logs that both contain it are equal up to it (Log Matching,
+// Raft §5.3). The zero Position is before the first entry.
 type Position struct{ Index, Term uint64 }
 
 // State is the state of one region's log without its entries.
@@ -22,15 +22,15 @@ type State struct {
 	Owner     uint64   // the peer without data whose term and vote Hard has; 0 after Create and Install
 }
 
-// Install describes a snapshot that replaced the log. It must be installed before the region applies another entry, also
-// after a restart.
+// Install describes a snapshot that replaced the log. It must be installed before the region
+// applies another entry, also after a restart.
 type Install struct {
 	File   string // its name in snapshot.Storage
 	Header []byte // encoded by package snapshot
 }
 
-// Log stores the Raft logs of all regions of a store. It may be used by one goroutine at a time. Errors that are not
-// listed here come from the engine.
+// Log stores the Raft logs of all regions of a store. It may be used by one goroutine at a time.
+// Errors that are not listed here come from the engine.
 type Log interface {
 	// Regions returns the ids of all regions with a log, in ascending order.
 	Regions() ([]uint64, error)
@@ -38,36 +38,41 @@ type Log interface {
 	// State returns the state of a region's log, and false if it has none.
 	State(region uint64) (State, bool, error)
 
-	// Entries returns the entries of a region in [lo, hi): at least the first one, and as many more as fit into maxBytes.
-	// lo must be less than hi. The slice is immutable. Errors: raft.ErrCompacted if lo is not after Truncated;
-	// raft.ErrUnavailable if hi is after Last.Index+1; ErrCorrupt.
+	// Entries returns the entries of a region in [lo, hi): at least the first one, and as many more
+	// as fit into maxBytes. lo must be less than hi. The slice is immutable. Errors:
+	// raft.ErrCompacted if lo is not after Truncated; raft.ErrUnavailable if hi is after
+	// Last.Index+1; ErrCorrupt.
 	Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error)
 
-	// Term returns the term of the entry at index, which may be Truncated.Index. Errors come from Entries.
+	// Term returns the term of the entry at index, which may be Truncated.Index. Errors come from
+	// Entries.
 	Term(region, index uint64) (uint64, error)
 
 	// Bytes returns the approximate size of a region's entries, or 0 for an unknown region.
 	Bytes(region uint64) uint64
 
-	// Write applies the batch in order and atomically. With engine.Synced, it and all earlier writes are durable when
-	// Write returns nil. The log keeps the entries of the batch, but not the batch.
+	// Write applies the batch in order and atomically. With engine.Synced, it and all earlier
+	// writes are durable when Write returns nil. The log keeps the entries of the batch, but not
+	// the batch.
 	//
-	// A batch that is larger than engine.MaxBatchSize is written in several parts, and a crash may keep only the first
-	// ones. So a region's entries must precede its hard state.
+	// A batch that is larger than engine.MaxBatchSize is written in several parts, and a crash may
+	// keep only the first ones. So a region's entries must precede its hard state.
 	//
-	// An entry may have up to MaxEntryBytes of data; a larger one may fail with engine.ErrTooLarge. After any error the
-	// log accepts no more writes.
+	// An entry may have up to MaxEntryBytes of data; a larger one may fail with engine.ErrTooLarge.
+	// After any error the log accepts no more writes.
 	Write(b *Batch, d engine.Durability) error
 
 	// Close closes the log and its engine.
 	Close() error
 }
 
-// ErrCorrupt reports that a record on disk is damaged or missing. The text names the region and the entry. The store must
-// not continue: replace it by a new store with a new id, which gets the data from the other replicas.
+// ErrCorrupt reports that a record on disk is damaged or missing. The text names the region and the
+// entry. The store must not continue: replace it by a new store with a new id, which gets the data
+// from the other replicas.
 var ErrCorrupt = errors.New("raftlog: corrupt")
 
-// MaxEntryBytes limits the data of an entry: an entry is one value of the engine, with its type, term and checksum.
+// MaxEntryBytes limits the data of an entry: an entry is one value of the engine, with its type,
+// term and checksum.
 const MaxEntryBytes = engine.MaxValueSize - 16
 
 // entryOverheadBytes is added to the data of an entry when sizes are compared with limits.

@@ -120,7 +120,9 @@ func TestBytesOfLog(t *testing.T) {
 	want("compacted completely", 0)
 	write(t, l, engine.Synced, func(b *raftlog.Batch) { b.Append(1, list[9:]) })
 	want("one more entry", each)
-	write(t, l, engine.Synced, func(b *raftlog.Batch) { b.Install(1, raftlog.Position{Index: 20, Term: 2}, raftlog.Install{}) })
+	write(t, l, engine.Synced, func(b *raftlog.Batch) {
+		b.Install(1, raftlog.Position{Index: 20, Term: 2}, raftlog.Install{})
+	})
 	want("replaced by a snapshot", 0)
 }
 

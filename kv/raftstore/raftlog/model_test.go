@@ -62,7 +62,10 @@ func (w logModel) step(rng *rand.Rand, b *raftlog.Batch) {
 		k.entries = slices.Clone(k.entries[upTo.Index-s.Truncated.Index:])
 		s.Truncated = raftlog.Position{Index: upTo.Index, Term: upTo.Term}
 	case n == 17:
-		at := raftlog.Position{Index: max(s.Truncated.Index, s.Hard.Commit) + rng.Uint64N(20) + 1, Term: s.Last.Term + 1}
+		at := raftlog.Position{
+			Index: max(s.Truncated.Index, s.Hard.Commit) + rng.Uint64N(20) + 1,
+			Term:  s.Last.Term + 1,
+		}
 		in := raftlog.Install{File: fmt.Sprint("file", at.Index), Header: []byte{byte(at.Index)}}
 		b.Install(id, at, in)
 		k = regionModel{state: raftlog.State{Hard: s.Hard, Truncated: at, Install: &in}}
@@ -100,15 +103,16 @@ func (w logModel) diff(t *testing.T, l raftlog.Log) string {
 		if err != nil || !ok || !reflect.DeepEqual(got, want.state) {
 			return fmt.Sprintf("region %d: state %+v, %v; want %+v (%v)", id, got, err, want.state, ok)
 		}
-		if es := readAll(t, l, id); len(es) != len(want.entries) || len(es) > 0 && !reflect.DeepEqual(es, want.entries) {
+		es := readAll(t, l, id)
+		if len(es) != len(want.entries) || len(es) > 0 && !reflect.DeepEqual(es, want.entries) {
 			return fmt.Sprintf("region %d: entries %v, want %v", id, es, want.entries)
 		}
 	}
 	return ""
 }
 
-// TestRandomChangesAndCrashes writes random batches, some of them with engine.Synced. A crash may undo only the batches after the
-// last synced batch.
+// TestRandomChangesAndCrashes writes random batches, some of them with engine.Synced. A crash may
+// undo only the batches after the last synced batch.
 func TestRandomChangesAndCrashes(t *testing.T) {
 	for seed := range uint64(25) {
 		rng := rand.New(rand.NewPCG(seed, 1))
@@ -153,15 +157,16 @@ func recovered(t *testing.T, l raftlog.Log, possible []logModel, when string) lo
 	return possible[i].clone()
 }
 
-// TestSegmentsWithRandomChangesAndCrashes crashes between any two operations of the file system, also during a purge and during
-// recovery. Segments are so small that most writes fill one.
+// TestSegmentsWithRandomChangesAndCrashes crashes between any two operations of the file system,
+// also during a purge and during recovery. Segments are so small that most writes fill one.
 func TestSegmentsWithRandomChangesAndCrashes(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		var disk *vfs.MemFS
 		afterCrash := vfs.NewCrashableMem()
 		mayCrash := errorfs.InjectorFunc(func(op errorfs.Op) error {
-			if afterCrash == nil && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose && rng.IntN(60) == 0 {
+			if afterCrash == nil && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose &&
+				rng.IntN(60) == 0 {
 				afterCrash = disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100 * rng.IntN(2), RNG: rng})
 			}
 			return nil
@@ -174,7 +179,8 @@ func TestSegmentsWithRandomChangesAndCrashes(t *testing.T) {
 			for afterCrash != nil {
 				disk, afterCrash = afterCrash, nil
 				var err error
-				l, err = segment.Open("/raft", segment.Options{FS: errorfs.Wrap(disk, mayCrash), SegmentBytes: 20 + 10*int(seed)})
+				l, err = segment.Open("/raft",
+					segment.Options{FS: errorfs.Wrap(disk, mayCrash), SegmentBytes: 20 + 10*int(seed)})
 				require.NoError(t, err, when)
 				now = recovered(t, l, possible, when)
 				possible = []logModel{now.clone()}

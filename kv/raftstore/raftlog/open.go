@@ -33,9 +33,9 @@ type engineLog struct {
 
 var _ Log = (*engineLog)(nil)
 
-// Open opens the log in e and takes ownership of the engine. It reads every entry once, so a damaged log is found before
-// the store starts. Raft treats everything in the log as durable, so Open syncs what it finds. Errors: ErrCorrupt, those
-// of the engine.
+// Open opens the log in e and takes ownership of the engine. It reads every entry once, so a
+// damaged log is found before the store starts. Raft treats everything in the log as durable, so
+// Open syncs what it finds. Errors: ErrCorrupt, those of the engine.
 func Open(e engine.Engine, opts Options) (Log, error) {
 	if opts.CacheBytes == 0 {
 		opts.CacheBytes = defaultCacheBytes
@@ -56,7 +56,8 @@ func Open(e engine.Engine, opts Options) (Log, error) {
 }
 
 func (l *engineLog) load(snap engine.Snapshot) error {
-	it, err := snap.Iterator(engine.Default, engine.IterOptions{Lower: []byte{statePrefix}, Upper: []byte{statePrefix + 1}})
+	it, err := snap.Iterator(engine.Default,
+		engine.IterOptions{Lower: []byte{statePrefix}, Upper: []byte{statePrefix + 1}})
 	if err != nil {
 		return err
 	}
@@ -96,7 +97,8 @@ func (l *engineLog) loadRegion(snap engine.Snapshot, key, value []byte) error {
 		return err
 	}
 	if commit, last := r.state.Hard.Commit, r.state.Last.Index; commit > last {
-		return fmt.Errorf("%w: region %d has committed entry %d, but its log ends at %d: entries were lost", ErrCorrupt, r.id, commit,
+		return fmt.Errorf("%w: region %d has committed entry %d, but its log ends at %d: entries were lost",
+			ErrCorrupt, r.id, commit,
 			last)
 	}
 	return nil
@@ -129,7 +131,8 @@ func (r *regionLog) loadEntries(snap engine.Snapshot) error {
 
 // checkOrphans reports entries of regions that have no state.
 func (l *engineLog) checkOrphans(snap engine.Snapshot) error {
-	it, err := snap.Iterator(engine.Default, engine.IterOptions{Lower: []byte{entryPrefix}, Upper: []byte{entryPrefix + 1}})
+	it, err := snap.Iterator(engine.Default,
+		engine.IterOptions{Lower: []byte{entryPrefix}, Upper: []byte{entryPrefix + 1}})
 	if err != nil {
 		return err
 	}

@@ -71,8 +71,9 @@ func (l *engineLog) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, erro
 	return entries, nil
 }
 
-// regionWith returns the log of a region that has all entries in [lo, hi). Errors: raft.ErrUnavailable if the region is
-// unknown or hi is after Last.Index+1; raft.ErrCompacted if lo is not after Truncated, whatever hi is.
+// regionWith returns the log of a region that has all entries in [lo, hi). Errors:
+// raft.ErrUnavailable if the region is unknown or hi is after Last.Index+1; raft.ErrCompacted if lo
+// is not after Truncated, whatever hi is.
 func (l *engineLog) regionWith(region, lo, hi uint64) (*regionLog, error) {
 	r, ok := l.regions[region]
 	switch {
@@ -86,8 +87,9 @@ func (l *engineLog) regionWith(region, lo, hi uint64) (*regionLog, error) {
 	return r, nil
 }
 
-// limitSize returns the first entry, whatever its size, and the entries after it as long as the total is at most
-// maxBytes, as measured by sizeOf. The capacity of the result is its length, so an append to it copies.
+// limitSize returns the first entry, whatever its size, and the entries after it as long as the
+// total is at most maxBytes, as measured by sizeOf. The capacity of the result is its length, so an
+// append to it copies.
 func limitSize(entries []raft.Entry, maxBytes uint64) []raft.Entry {
 	n, size := 0, uint64(0)
 	for n < len(entries) {
@@ -99,7 +101,8 @@ func limitSize(entries []raft.Entry, maxBytes uint64) []raft.Entry {
 	return entries[:n:n]
 }
 
-// readEntries returns entries from lo on as the engine holds them, within hi and maxBytes, and their total size.
+// readEntries returns entries from lo on as the engine holds them, within hi and maxBytes, and
+// their total size.
 func (l *engineLog) readEntries(region, lo, hi, maxBytes uint64) (entries []raft.Entry, size uint64, err error) {
 	snap, err := l.engine.Snapshot()
 	if err != nil {
@@ -138,8 +141,8 @@ func (l *engineLog) readEntries(region, lo, hi, maxBytes uint64) (entries []raft
 	return entries, size, nil
 }
 
-// Term implements Log. The terms of Truncated (whose entry is deleted) and Last come from the region's state.
-// Only an entry that is not cached is read from the engine (readEntry).
+// Term implements Log. The terms of Truncated (whose entry is deleted) and Last come from the
+// region's state. Only an entry that is not cached is read from the engine (readEntry).
 // Errors come from regionWith and readEntry.
 func (l *engineLog) Term(region, index uint64) (uint64, error) {
 	if r, ok := l.regions[region]; ok {

@@ -1,11 +1,13 @@
-// The format of logs in the engine. All records are in the default column family. Integers in keys are big endian, so
-// keys are sorted by region and index.
+// The format of logs in the engine. All records are in the default column family. Integers in keys
+// are big endian, so keys are sorted by region and index.
 //
-//	's' region u64               state: version u8; term, vote, commit, truncated index, truncated term, owner unless 0: uvarint; crc32c u32
+//	's' region u64               state: version u8; term, vote, commit, truncated index, truncated term, owner unless 0:
+//	                             uvarint; crc32c u32
 //	'i' region u64               install: version u8; length of file name uvarint, file name, header; crc32c u32
 //	'e' region u64 index u64     entry: type u8; term uvarint; data; crc32c u32
 //
-// The checksum is little endian and covers the key and the value, so it detects a record under a wrong key.
+// The checksum is little endian and covers the key and the value, so it detects a record under a
+// wrong key.
 
 package raftlog
 
@@ -50,7 +52,8 @@ func verifyChecksum(key, value []byte) ([]byte, bool) {
 	if len(value) < sumBytes {
 		return nil, false
 	}
-	body, sum := value[:len(value)-sumBytes], binary.LittleEndian.Uint32(value[len(value)-sumBytes:])
+	body := value[:len(value)-sumBytes]
+	sum := binary.LittleEndian.Uint32(value[len(value)-sumBytes:])
 	return body, crc32.Update(crc32.Checksum(key, castagnoli), castagnoli, body) == sum
 }
 
@@ -71,7 +74,8 @@ func decodeState(key, value []byte) (s State, err error) {
 		return s, fmt.Errorf("%w: the state of region %d", ErrCorrupt, regionOf(key))
 	}
 	if body[0] > recordVersion {
-		return s, fmt.Errorf("the state of region %d has format %d of a newer version: start that version", regionOf(key), body[0])
+		return s, fmt.Errorf("the state of region %d has format %d of a newer version: start that version",
+			regionOf(key), body[0])
 	}
 	body = body[1:]
 	for _, n := range []*uint64{&s.Hard.Term, &s.Hard.Vote, &s.Hard.Commit, &s.Truncated.Index, &s.Truncated.Term} {
@@ -107,7 +111,8 @@ func encodeEntry(key []byte, e *raft.Entry) []byte {
 	return appendChecksum(key, append(value, e.Data...))
 }
 
-// decodeEntry returns the entry under a key. It shares the memory of value. Data is nil if the entry has none.
+// decodeEntry returns the entry under a key. It shares the memory of value. Data is nil if the
+// entry has none.
 func decodeEntry(key, value []byte) (raft.Entry, error) {
 	index := binary.BigEndian.Uint64(key[regionKeySize:])
 	body, ok := verifyChecksum(key, value)

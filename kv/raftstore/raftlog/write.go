@@ -22,7 +22,8 @@ func (l *engineLog) Write(b *Batch, d engine.Durability) error {
 	return l.writePart(all[last], d)
 }
 
-// writePart writes updates that fit into one batch of the engine. Memory changes after the engine has accepted the batch.
+// writePart writes updates that fit into one batch of the engine. Memory changes after the engine
+// has accepted the batch.
 func (l *engineLog) writePart(updates []update, d engine.Durability) error {
 	l.batch.Reset()
 	touched := l.stage(updates)
@@ -40,8 +41,8 @@ func (l *engineLog) writePart(updates []update, d engine.Durability) error {
 	return nil
 }
 
-// stage adds the updates to l.batch and returns the regions that they change. The state of a region is written once, and
-// only if it differs from the one on disk: most turns only append entries.
+// stage adds the updates to l.batch and returns the regions that they change. The state of a region
+// is written once, and only if it differs from the one on disk: most turns only append entries.
 func (l *engineLog) stage(updates []update) (touched []*regionLog) {
 	touched = l.touched[:0]
 	for i := range updates {
@@ -68,7 +69,8 @@ func (l *engineLog) isRemoved(r *regionLog) bool { return r.staged.Last == remov
 // removedLast marks a removed region while its batch is staged.
 var removedLast = Position{Index: ^uint64(0)}
 
-// stageUpdate stages one change. If the batch has removed the region before, the change starts from an empty log.
+// stageUpdate stages one change. If the batch has removed the region before, the change starts from
+// an empty log.
 func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 	if l.isRemoved(r) {
 		r.staged = State{}
@@ -117,7 +119,8 @@ func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 // The text of the panic has the region's id, entries[0].Index, and the first and the last index of
 // the log.
 func (l *engineLog) stageAppend(r *regionLog, entries []raft.Entry) {
-	first, last := entries[0].Index, &entries[len(entries)-1]
+	first := entries[0].Index
+	last := &entries[len(entries)-1]
 	if first <= r.staged.Truncated.Index || first > r.staged.Last.Index+1 {
 		panic(fmt.Sprintf("raftlog: append of entry %d to the log of region %d, which goes from %d to %d", first, r.id,
 			r.staged.Truncated.Index+1, r.staged.Last.Index))
@@ -132,10 +135,13 @@ func (l *engineLog) stageAppend(r *regionLog, entries []raft.Entry) {
 	r.staged.Last = Position{Index: last.Index, Term: last.Term}
 }
 
-// stageInstall replaces the log by the snapshot's position and writes the description of the snapshot.
+// stageInstall replaces the log by the snapshot's position and writes the description of the
+// snapshot.
 func (l *engineLog) stageInstall(r *regionLog, at Position, in *Install) {
 	l.deleteEntries(r.id, r.staged.Truncated.Index+1, r.staged.Last.Index)
-	r.staged.Truncated, r.staged.Last, r.staged.Owner = at, at, 0
+	r.staged.Truncated = at
+	r.staged.Last = at
+	r.staged.Owner = 0
 	r.staged.Install = &Install{File: in.File, Header: in.Header}
 	key := regionKey(installPrefix, r.id)
 	l.put(key, encodeInstall(key, in))
@@ -153,7 +159,8 @@ func (l *engineLog) deleteEntries(region, first, last uint64) {
 }
 
 func (l *engineLog) stageState(r *regionLog) {
-	if r.stored && r.staged.Hard == r.state.Hard && r.staged.Truncated == r.state.Truncated && r.staged.Owner == r.state.Owner {
+	if r.stored && r.staged.Hard == r.state.Hard && r.staged.Truncated == r.state.Truncated &&
+		r.staged.Owner == r.state.Owner {
 		return
 	}
 	r.stored = true
@@ -185,7 +192,10 @@ func (l *engineLog) apply(u *update) {
 		r.bytes = proportion(r.bytes, s.Last.Index-s.Truncated.Index, whole)
 	case beginInstall:
 		l.cacheDrop(r)
-		s.Truncated, s.Last, s.Owner, r.bytes = u.at, u.at, 0, 0
+		s.Truncated = u.at
+		s.Last = u.at
+		s.Owner = 0
+		r.bytes = 0
 		s.Install = &Install{File: u.install.File, Header: u.install.Header}
 	case endInstall:
 		s.Install = nil

@@ -12,7 +12,8 @@ import (
 	"tinykv/raft"
 )
 
-// versionMargin lifts the version of new regions above any version that only the failed stores and their clients have seen.
+// versionMargin lifts the version of new regions above any version that only the failed stores and
+// their clients have seen.
 const versionMargin = 1 << 16
 
 // Replica is a surviving replica that has data. The replicas of one store don't overlap.
@@ -21,8 +22,9 @@ type Replica struct {
 	Region region.Region // as applied
 	Conf   raft.ConfState
 	Last   raftlog.Position // the last entry of its log
-	// Changing says that the replica is frozen for a merge, or has a split, a merge or a membership change that is not applied.
-	// A replica that has retired counts as changing, too: its region can't go on with it.
+	// Changing says that the replica is frozen for a merge, or has a split, a merge or a membership
+	// change that is not applied. A replica that has retired counts as changing, too: its region
+	// can't go on with it.
 	Changing bool
 }
 
@@ -49,12 +51,15 @@ type NewRegion struct {
 	ID      uint64 // identifies both the region and its peer; the caller of NewPlan sets it
 	Range   region.Range
 	StoreID uint64
-	From    uint64 // the region whose replica on that store has the data; 0 if no replica has survived, and the region is empty
-	Behind  bool   // the scheduler knows that the region has changed since that replica last heard of it
+	// The region whose replica on that store has the data; 0 if no replica has survived, and the
+	// region is empty.
+	From   uint64
+	Behind bool // the scheduler knows that the region has changed since that replica last heard of it
 }
 
-// NewPlan returns the plan for the replicas of all surviving stores, of which there is at least one. known are the regions as the
-// scheduler knows them; they may be outdated or missing. The order of the replicas doesn't matter.
+// NewPlan returns the plan for the replicas of all surviving stores, of which there is at least
+// one. known are the regions as the scheduler knows them; they may be outdated or missing. The
+// order of the replicas doesn't matter.
 func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
 	var plan Plan
 	byRegion := map[uint64][]*Replica{}
@@ -78,15 +83,17 @@ func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
 				return r.Range.Overlaps(p.keys) && (r.Epoch.Version > best.Region.Epoch.Version ||
 					r.ID == best.Region.ID && r.Epoch.ConfVer > best.Region.Epoch.ConfVer)
 			})
-			plan.Rebuild = append(plan.Rebuild, NewRegion{Range: p.keys, StoreID: best.Peer.StoreID, From: best.Region.ID, Behind: behind})
+			plan.Rebuild = append(plan.Rebuild,
+				NewRegion{Range: p.keys, StoreID: best.Peer.StoreID, From: best.Region.ID, Behind: behind})
 			plan.Spares = append(plan.Spares, spares(p, replicas)...)
 		}
 	}
 	return plan
 }
 
-// superseded reports whether the scheduler knows a newer region for some keys of r. A store that has
-// failed since may have created it for an earlier plan. The scheduler would never accept r again.
+// superseded reports whether the scheduler knows a newer region for some keys of r. A store that
+// has failed since may have created it for an earlier plan. The scheduler would never accept r
+// again.
 func superseded(r *region.Region, known []region.Region) bool {
 	return slices.ContainsFunc(known, func(o region.Region) bool {
 		return o.Epoch.Version > r.Epoch.Version && o.Range.Overlaps(r.Range)
@@ -186,10 +193,13 @@ func compare(a, b *Replica) int {
 	)
 }
 
-// intact reports whether a region can go on with these replicas: they have one range, none is changing, and a majority has the newest
-// configuration. Then the failed stores can't have committed a later change, because a survivor would have it in its log.
+// intact reports whether a region can go on with these replicas: they have one range, none is
+// changing, and a majority has the newest configuration. Then the failed stores can't have
+// committed a later change, because a survivor would have it in its log.
 func intact(replicas []*Replica) bool {
-	newest := slices.MaxFunc(replicas, func(a, b *Replica) int { return cmp.Compare(a.Region.Epoch.ConfVer, b.Region.Epoch.ConfVer) })
+	newest := slices.MaxFunc(replicas, func(a, b *Replica) int {
+		return cmp.Compare(a.Region.Epoch.ConfVer, b.Region.Epoch.ConfVer)
+	})
 	votes := 0
 	for _, r := range replicas {
 		if r.Changing || r.Region.Epoch.Version != newest.Region.Epoch.Version || len(r.Conf.VotersOutgoing) > 0 {

@@ -20,11 +20,14 @@ func keys(start, end string) region.Range {
 	return region.Range{Start: bound(start), End: bound(end)}
 }
 
-// on returns a replica of a region with voters on the stores 1, 2 and 3. Peers have the ids of their stores.
+// on returns a replica of a region with voters on the stores 1, 2 and 3. Peers have the ids of
+// their stores.
 func on(store, id, version uint64, r region.Range) recovery.Replica {
 	return recovery.Replica{
-		Peer: region.Peer{ID: store, StoreID: store}, Conf: raft.ConfState{Voters: []uint64{1, 2, 3}},
-		Region: region.Region{ID: id, Range: r, Epoch: region.Epoch{ConfVer: 5, Version: version}}, Last: raftlog.Position{Index: 10, Term: 7},
+		Peer:   region.Peer{ID: store, StoreID: store},
+		Conf:   raft.ConfState{Voters: []uint64{1, 2, 3}},
+		Region: region.Region{ID: id, Range: r, Epoch: region.Epoch{ConfVer: 5, Version: version}},
+		Last:   raftlog.Position{Index: 10, Term: 7},
 	}
 }
 
@@ -33,7 +36,10 @@ func TestRegionStaysOnlyIfItNeedsNothingFromTheFailedStores(t *testing.T) {
 		"":                           func(*recovery.Replica) {},
 		"one has no vote":            func(r *recovery.Replica) { r.Peer.ID = 4 },
 		"one has an unapplied split": func(r *recovery.Replica) { r.Changing = true },
-		"one has missed a merge":     func(r *recovery.Replica) { r.Region.Epoch.Version--; r.Region.Range = keys("", "m") },
+		"one has missed a merge": func(r *recovery.Replica) {
+			r.Region.Epoch.Version--
+			r.Region.Range = keys("", "m")
+		},
 		"one has missed a new peer":  func(r *recovery.Replica) { r.Region.Epoch.ConfVer-- },
 		"the configuration is joint": func(r *recovery.Replica) { r.Conf.VotersOutgoing = []uint64{2, 3, 4} },
 	} {
@@ -49,7 +55,8 @@ func TestRegionStaysOnlyIfItNeedsNothingFromTheFailedStores(t *testing.T) {
 }
 
 func TestLaterTermBeatsLongerLog(t *testing.T) {
-	deposed, learner := on(1, 7, 3, keys("", "")), on(4, 7, 3, keys("", ""))
+	deposed := on(1, 7, 3, keys("", ""))
+	learner := on(4, 7, 3, keys("", ""))
 	deposed.Last = raftlog.Position{Index: 50, Term: 6}
 	plan := recovery.NewPlan([]uint64{1, 4}, []recovery.Replica{deposed, learner}, nil)
 	assert.Equal(t, []recovery.NewRegion{{StoreID: 4, From: 7}}, plan.Rebuild)
@@ -57,7 +64,8 @@ func TestLaterTermBeatsLongerLog(t *testing.T) {
 
 func TestReplicaThatMissedASplitKeepsTheKeysThatNoNewerOneHas(t *testing.T) {
 	known := []region.Region{on(1, 7, 4, keys("", "g")).Region}
-	plan := recovery.NewPlan([]uint64{1, 2}, []recovery.Replica{on(1, 7, 3, keys("", "t")), on(2, 9, 4, keys("g", "m"))}, known)
+	plan := recovery.NewPlan([]uint64{1, 2},
+		[]recovery.Replica{on(1, 7, 3, keys("", "t")), on(2, 9, 4, keys("g", "m"))}, known)
 	assert.Equal(t, []recovery.NewRegion{
 		{Range: keys("", "g"), StoreID: 1, From: 7, Behind: true},
 		{Range: keys("g", "m"), StoreID: 2, From: 9},
@@ -66,11 +74,13 @@ func TestReplicaThatMissedASplitKeepsTheKeysThatNoNewerOneHas(t *testing.T) {
 	}, plan.Rebuild)
 }
 
-// generatedSurvivors splits and merges regions of the keys 1 to 9 at random. Three stores get replicas of random moments.
+// generatedSurvivors splits and merges regions of the keys 1 to 9 at random. Three stores get
+// replicas of random moments.
 func generatedSurvivors(random *rand.Rand) (replicas []recovery.Replica) {
 	regions := []region.Region{{ID: 1, Epoch: region.Epoch{Version: 1}}}
 	for id := uint64(2); id < 20; id++ {
-		at, key := random.IntN(len(regions)), []byte{byte(1 + random.IntN(9))}
+		at := random.IntN(len(regions))
+		key := []byte{byte(1 + random.IntN(9))}
 		switch r := &regions[at]; {
 		case r.Range.Contains(key) && !bytes.Equal(key, r.Range.Start):
 			r.Epoch.Version++
@@ -78,7 +88,8 @@ func generatedSurvivors(random *rand.Rand) (replicas []recovery.Replica) {
 			r.Range.End = key
 			regions = slices.Insert(regions, at+1, right)
 		case at+1 < len(regions) && random.IntN(3) == 0:
-			r.Range.End, r.Epoch.Version = regions[at+1].Range.End, max(r.Epoch.Version, regions[at+1].Epoch.Version)+1
+			r.Range.End = regions[at+1].Range.End
+			r.Epoch.Version = max(r.Epoch.Version, regions[at+1].Epoch.Version) + 1
 			regions = slices.Delete(regions, at+1, at+2)
 		}
 		for range 3 {
@@ -103,22 +114,30 @@ func TestEachKeyGetsOneRegionWithItsNewestCopy(t *testing.T) {
 		require.Equal(t, plan, recovery.NewPlan(stores, replicas, nil), "seed %d, in another order", seed)
 		for k := range byte(10) {
 			key := []byte{k}
-			copies := slices.DeleteFunc(slices.Clone(replicas), func(r recovery.Replica) bool { return !r.Region.Range.Contains(key) })
-			owners := slices.DeleteFunc(slices.Clone(plan.Rebuild), func(n recovery.NewRegion) bool { return !n.Range.Contains(key) })
+			copies := slices.DeleteFunc(slices.Clone(replicas), func(r recovery.Replica) bool {
+				return !r.Region.Range.Contains(key)
+			})
+			owners := slices.DeleteFunc(slices.Clone(plan.Rebuild), func(n recovery.NewRegion) bool {
+				return !n.Range.Contains(key)
+			})
 			kept := slices.DeleteFunc(slices.Clone(plan.Keep), func(id uint64) bool {
 				return !slices.ContainsFunc(copies, func(r recovery.Replica) bool { return r.Region.ID == id })
 			})
 			require.Equal(t, 1, len(owners)+len(kept), "seed %d, key %d: %+v", seed, k, plan)
 			chosen := slices.IndexFunc(copies, func(r recovery.Replica) bool {
-				return slices.Contains(kept, r.Region.ID) || len(owners) == 1 && r.Region.ID == owners[0].From && r.Peer.StoreID == owners[0].StoreID
+				return slices.Contains(kept, r.Region.ID) ||
+					len(owners) == 1 && r.Region.ID == owners[0].From && r.Peer.StoreID == owners[0].StoreID
 			})
 			require.Equal(t, len(copies) > 0, chosen >= 0, "seed %d, key %d has a copy", seed, k)
 			for _, other := range copies {
-				best, version := copies[chosen], other.Region.Epoch.Version
+				best := copies[chosen]
+				version := other.Region.Epoch.Version
 				require.Greater(t, plan.Version, version, "seed %d", seed)
 				require.GreaterOrEqual(t, best.Region.Epoch.Version, version, "seed %d, key %d", seed, k)
-				newerLog := other.Last.Term > best.Last.Term || other.Last.Term == best.Last.Term && other.Last.Index > best.Last.Index
-				require.False(t, len(owners) == 1 && version == best.Region.Epoch.Version && newerLog, "seed %d, key %d", seed, k)
+				newerLog := other.Last.Term > best.Last.Term ||
+					other.Last.Term == best.Last.Term && other.Last.Index > best.Last.Index
+				require.False(t, len(owners) == 1 && version == best.Region.Epoch.Version && newerLog,
+					"seed %d, key %d", seed, k)
 			}
 		}
 	}

@@ -16,7 +16,11 @@ func TestPlanKeepsNoRegionThatTheSchedulerHasReplaced(t *testing.T) {
 	old := region.Region{ID: 1, Epoch: region.Epoch{ConfVer: 3, Version: 7}, Peers: peers}
 	var replicas []recovery.Replica
 	for _, p := range peers[1:] {
-		replicas = append(replicas, recovery.Replica{Peer: p, Region: old, Conf: raft.ConfState{Voters: []uint64{13, 14, 15}}})
+		replicas = append(replicas, recovery.Replica{
+			Peer:   p,
+			Region: old,
+			Conf:   raft.ConfState{Voters: []uint64{13, 14, 15}},
+		})
 	}
 	rebuilt := region.Region{ID: 100, Epoch: region.Epoch{ConfVer: 1, Version: 70_000}}
 

@@ -1,4 +1,5 @@
-// Checks of requests: does the client know the right peer and epoch, does this peer lead, does the batch fit?
+// Checks of requests: does the client know the right peer and epoch, does this peer lead, does the
+// batch fit?
 
 package replica
 
@@ -9,8 +10,8 @@ import (
 	"tinykv/kv/region"
 )
 
-// RequestContext says which peer and epoch of a region a client wants to reach. Only RegionID is required; a zero field is not
-// checked.
+// RequestContext says which peer and epoch of a region a client wants to reach. Only RegionID is
+// required; a zero field is not checked.
 type RequestContext struct {
 	ClusterID uint64
 	StoreID   uint64
@@ -27,8 +28,8 @@ type RequestContext struct {
 //   - BusyError: a snapshot is being installed;
 //   - NotLeaderError, which names no leader: the peer has retired.
 //
-// A zero PeerID or Epoch matches everything. An Epoch is zero only if both of its numbers are. The caller has checked cluster and
-// store.
+// A zero PeerID or Epoch matches everything. An Epoch is zero only if both of its numbers are. The
+// caller has checked cluster and store.
 func (r *Replica) check(rc *RequestContext) error {
 	switch {
 	case !r.Initialized() || r.removed != nil:
@@ -45,8 +46,8 @@ func (r *Replica) check(rc *RequestContext) error {
 	return nil
 }
 
-// CheckLeader returns the first reason to refuse a request that only the leader can serve: the errors of check, then those of
-// checkLeader.
+// CheckLeader returns the first reason to refuse a request that only the leader can serve: the
+// errors of check, then those of checkLeader.
 func (r *Replica) CheckLeader(rc *RequestContext) error {
 	if err := r.check(rc); err != nil {
 		return err
@@ -62,22 +63,25 @@ func (r *Replica) checkLeader() error {
 	return r.notLeader()
 }
 
-// notLeader returns a NotLeaderError that names the leader and its store, so that the client can go there. Leader is the zero
-// Peer if this peer does not know the leader.
+// notLeader returns a NotLeaderError that names the leader and its store, so that the client can go
+// there. Leader is the zero Peer if this peer does not know the leader.
 func (r *Replica) notLeader() error {
 	return &region.NotLeaderError{RegionID: r.id, Leader: r.peers.get(r.node.Lead())}
 }
 
 // checkBatch returns an error unless every replica can apply the batch:
 //
-//   - engine.ErrTooLarge: the batch exceeds engine.MaxBatchSize minus recordReserveBytes, the room for the store's own records;
+//   - engine.ErrTooLarge: the batch exceeds engine.MaxBatchSize minus recordReserveBytes, the room
+//     for the store's own records;
 //   - the error of Batch.Check: some engine would refuse a key or value;
 //   - engine.ErrUnknownCF: the batch touches engine.Meta, which belongs to the store;
-//   - KeyNotInRegionError: an operation touches a key outside the region (see opInRange). The error has the operation's Key.
+//   - KeyNotInRegionError: an operation touches a key outside the region (see opInRange). The error
+//     has the operation's Key.
 //
 // The last two don't apply to an operation that raises the safe point (Op.RaisesSafePoint).
 //
-// The result depends on the batch and the region only. A write is checked when it is proposed and again when it is applied.
+// The result depends on the batch and the region only. A write is checked when it is proposed and
+// again when it is applied.
 func checkBatch(batch *engine.Batch, reg *region.Region) error {
 	if batch.Size() > engine.MaxBatchSize-recordReserveBytes {
 		return fmt.Errorf("%w: batch of %d bytes, the limit is %d", engine.ErrTooLarge, batch.Size(),
@@ -100,8 +104,9 @@ func checkBatch(batch *engine.Batch, reg *region.Region) error {
 	return nil
 }
 
-// opInRange reports whether every key that an operation touches is in a range. An OpDeleteRange touches the keys from Key up to,
-// not including, Value; an empty Value means no upper bound. An empty range touches no key.
+// opInRange reports whether every key that an operation touches is in a range. An OpDeleteRange
+// touches the keys from Key up to, not including, Value; an empty Value means no upper bound. An
+// empty range touches no key.
 func opInRange(op *engine.Op, held *region.Range) bool {
 	if op.Kind != engine.OpDeleteRange {
 		return held.Contains(op.Key)

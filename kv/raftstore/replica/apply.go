@@ -1,4 +1,5 @@
-// Applying committed entries: batches for the data store, each with the applied position, and answers for the proposers.
+// Applying committed entries: batches for the data store, each with the applied position, and
+// answers for the proposers.
 
 package replica
 
@@ -96,7 +97,8 @@ func (a *applier) applyEntry(e *raft.Entry) (result, err error) {
 	return a.applyAdmin(c, e)
 }
 
-// applyAdmin applies a command that is not a write. result is the answer for the proposer, and err stops the store.
+// applyAdmin applies a command that is not a write. result is the answer for the proposer, and err
+// stops the store.
 func (a *applier) applyAdmin(c command.Command, e *raft.Entry) (result, err error) {
 	switch c := c.(type) {
 	case command.Split:
@@ -115,7 +117,8 @@ func (a *applier) applyAdmin(c command.Command, e *raft.Entry) (result, err erro
 	return nil, nil
 }
 
-// applyWrite adds the operations of a write to the current batch, or returns why the write no longer fits the region.
+// applyWrite adds the operations of a write to the current batch, or returns why the write no
+// longer fits the region.
 func (a *applier) applyWrite(c *command.Write) error {
 	if c.Epoch.Version != a.region.Epoch.Version {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
@@ -127,8 +130,9 @@ func (a *applier) applyWrite(c *command.Write) error {
 	return nil
 }
 
-// batchFor returns the batch that has room for operations of this size (dataBatches.batchFor). It stores the result in a.batch.
-// If that replaces another batch, the old batch ends with the position of the last entry that it holds (finishBatch).
+// batchFor returns the batch that has room for operations of this size (dataBatches.batchFor). It
+// stores the result in a.batch. If that replaces another batch, the old batch ends with the
+// position of the last entry that it holds (finishBatch).
 func (a *applier) batchFor(size int) *engine.Batch {
 	b := a.w.Data.batchFor(size)
 	if a.batch != nil && a.batch != b {

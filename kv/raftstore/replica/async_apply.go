@@ -1,14 +1,16 @@
-// Asynchronous apply (Config.AsyncApply): another thread decodes the writes of clients and writes them to the data store.
+// Asynchronous apply (Config.AsyncApply): another thread decodes the writes of clients and writes
+// them to the data store.
 //
 //	raft ──► queue ──┬─► writes: StartApply ──► ApplyTask, in the background ──► finishApply ──┬─► applied position, answers
 //	                 └─► other entries: applyQueued ──► Replica.apply, in the loop ────────────┘
 //
 // Two rules keep the rest of the replica as it is without this optimization:
 //
-//   - The applied position includes the entries of a task only after the data store has them. Reads, leases, views and log compaction
-//     all depend on that position, so they wait for the task.
-//   - The loop applies every entry that may change the region, and only while the peer has no task. So the region doesn't change
-//     during a task, and the task needs no more than a copy of it.
+//   - The applied position includes the entries of a task only after the data store has them.
+//     Reads, leases, views and log compaction all depend on that position, so they wait for the
+//     task.
+//   - The loop applies every entry that may change the region, and only while the peer has no task.
+//     So the region doesn't change during a task, and the task needs no more than a copy of it.
 
 package replica
 
@@ -53,7 +55,8 @@ func (q *applyQueue) pop(n int) []raft.Entry {
 // isWrite reports whether an entry holds a command.Write.
 func isWrite(e *raft.Entry) bool { return e.Type == raft.EntryNormal && command.IsWrite(e.Data) }
 
-// ApplyTask is consecutive writes of one region. Between StartApply and End it belongs to the background thread.
+// ApplyTask is consecutive writes of one region. Between StartApply and End it belongs to the
+// background thread.
 type ApplyTask struct {
 	region  region.Region
 	applied raftlog.Position // before the first entry
@@ -66,8 +69,8 @@ type ApplyTask struct {
 // End reports that the data store has the writes of the task. The peer's next turn acts on that.
 func (t *ApplyTask) End() { t.ended = true }
 
-// Applying reports whether the background thread may still write data of this peer: it has a task that has not ended. The
-// store doesn't destroy such a peer.
+// Applying reports whether the background thread may still write data of this peer: it has a task
+// that has not ended. The store doesn't destroy such a peer.
 func (r *Replica) Applying() bool { return r.queue.task != nil && !r.queue.task.ended }
 
 // countForTask returns how many entries at the beginning of r.queue.entries can go into a new task
@@ -92,8 +95,8 @@ func (r *Replica) countForTask() int {
 	return len(r.queue.entries)
 }
 
-// nextIsForLoop reports whether the loop must apply the entry at the head of the queue now: it is its turn, and no task may take
-// it.
+// nextIsForLoop reports whether the loop must apply the entry at the head of the queue now: it is
+// its turn, and no task may take it.
 func (r *Replica) nextIsForLoop() bool {
 	return len(r.queue.entries) > 0 && r.queue.task == nil && r.merge.postponed == nil && r.countForTask() == 0
 }
@@ -101,7 +104,8 @@ func (r *Replica) nextIsForLoop() bool {
 // CanStartApply reports whether StartApply would return a task.
 func (r *Replica) CanStartApply() bool { return r.countForTask() > 0 }
 
-// StartApply returns a new task with the entries that a task may take now, or nil if there are none.
+// StartApply returns a new task with the entries that a task may take now, or nil if there are
+// none.
 func (r *Replica) StartApply() *ApplyTask {
 	n := r.countForTask()
 	if n == 0 {
@@ -135,8 +139,9 @@ func (r *Replica) finishApply(w *Work) {
 	r.queue.task = nil
 }
 
-// applyQueued applies the queued entries that are for the loop. It also bounds the queue: while the queue is full, committed
-// entries wait in the log, and a leader soon refuses proposals (raft.Config.MaxUncommittedBytes).
+// applyQueued applies the queued entries that are for the loop. It also bounds the queue: while the
+// queue is full, committed entries wait in the log, and a leader soon refuses proposals
+// (raft.Config.MaxUncommittedBytes).
 func (r *Replica) applyQueued(w *Work) error {
 	if !r.cfg.AsyncApply {
 		return nil
@@ -159,13 +164,16 @@ type ApplyJob struct {
 	work  Work // only Data is used; it keeps its memory for the next job
 }
 
-// Batches decodes and checks the entries, and returns the batches for the data store. They are valid until the next call. It uses
-// nothing of a Replica, so it may run in another goroutine. Error: ErrCorrupt.
+// Batches decodes and checks the entries, and returns the batches for the data store. They are
+// valid until the next call. It uses nothing of a Replica, so it may run in another goroutine.
+// Error: ErrCorrupt.
 func (j *ApplyJob) Batches() ([]*engine.Batch, error) {
 	j.work.Data.reset()
 	var state Replica // a write depends only on the region and the applied position
 	for _, t := range j.Tasks {
-		state.id, state.region, state.applied = t.region.ID, t.region, t.applied
+		state.id = t.region.ID
+		state.region = t.region
+		state.applied = t.applied
 		a := applier{Replica: &state, w: &j.work}
 		t.results = make([]error, len(t.entries))
 		for i := range t.entries {
@@ -174,7 +182,8 @@ func (j *ApplyJob) Batches() ([]*engine.Batch, error) {
 			if err != nil {
 				return nil, fmt.Errorf("region %d: applying entry %d of term %d: %w", a.id, e.Index, e.Term, err)
 			}
-			t.results[i], a.applied = result, raftlog.Position{Index: e.Index, Term: e.Term}
+			t.results[i] = result
+			a.applied = raftlog.Position{Index: e.Index, Term: e.Term}
 		}
 		a.finishBatch(a.batchFor(0))
 	}

@@ -1,12 +1,13 @@
-// The consistency check. Replicas that have applied the same entries must have the same data. Raft can't notice if they don't, after a
-// bug or a damaged disk.
+// The consistency check. Replicas that have applied the same entries must have the same data. Raft
+// can't notice if they don't, after a bug or a damaged disk.
 //
 //	leader         proposes command.ComputeChecksum
 //	each replica   applies it: the batch for the data store ends here
 //	each driver    takes an engine snapshot right after that batch, and computes the checksum in the background
 //	package admin  collects the checksums and compares them
 //
-// The region serves requests meanwhile. A replica that gets a snapshot instead of the entry has no checksum.
+// The region serves requests meanwhile. A replica that gets a snapshot instead of the entry has no
+// checksum.
 
 package replica
 
@@ -29,8 +30,9 @@ type Checksum struct {
 	After    *engine.Batch // a batch of Work.Data: the engine snapshot must be taken between this batch and the next
 }
 
-// CheckConsistency proposes that all replicas compute a checksum. If it returns nil, the request with this id is answered when the entry
-// is applied here. An error is the answer: errors from CheckLeader and propose.
+// CheckConsistency proposes that all replicas compute a checksum. If it returns nil, the request
+// with this id is answered when the entry is applied here. An error is the answer: errors from
+// CheckLeader and propose.
 func (r *Replica) CheckConsistency(id uint64, rc *RequestContext) error {
 	if err := r.CheckLeader(rc); err != nil {
 		return err
@@ -42,21 +44,22 @@ func (r *Replica) CheckConsistency(id uint64, rc *RequestContext) error {
 	return r.propose(id, r.node.Propose(data))
 }
 
-// applyComputeChecksum requests the checksum at index, unless the region's epoch has changed since the proposal
-// (EpochNotMatchError) or this peer was removed.
+// applyComputeChecksum requests the checksum at index, unless the region's epoch has changed since
+// the proposal (EpochNotMatchError) or this peer was removed.
 func (a *applier) applyComputeChecksum(c *command.ComputeChecksum, index uint64) error {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
 	}
 	if a.isMember() {
-		a.w.Checksums = append(a.w.Checksums, Checksum{RegionID: a.id, Index: index, Range: a.region.Range, After: a.batchFor(0)})
+		a.w.Checksums = append(a.w.Checksums,
+			Checksum{RegionID: a.id, Index: index, Range: a.region.Range, After: a.batchFor(0)})
 		a.w.Data.endBatch()
 	}
 	return nil
 }
 
-// ChecksumOf returns the CRC-64 of all client key-value pairs in a range, with their column families and lengths. Errors: those
-// of the engine, and ctx.Err().
+// ChecksumOf returns the CRC-64 of all client key-value pairs in a range, with their column
+// families and lengths. Errors: those of the engine, and ctx.Err().
 func ChecksumOf(ctx context.Context, data engine.Snapshot, keys region.Range) (uint64, error) {
 	sum := crc64.New(crc64.MakeTable(crc64.ECMA))
 	var head []byte

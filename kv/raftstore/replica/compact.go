@@ -1,12 +1,14 @@
-// Log compaction: the leader decides how much of the log may go, each replica truncates its own log when its data is durable.
+// Log compaction: the leader decides how much of the log may go, each replica truncates its own log
+// when its data is durable.
 //
 //	leader    the log is too long ──► proposes CompactLog{Index, Term}
 //	each      applies it: target = Index                     (the log stays as it is)
 //	replica   asks for a sync of the data store: durable = applied   (SyncData, DataSynced)
 //	          truncates the log up to min(target, durable)
 //
-// The log is the redo log of the data store, which does not sync its writes. An entry must stay until its effect is durable in
-// the data store (R6): otherwise a crash could lose the effect and the entry.
+// The log is the redo log of the data store, which does not sync its writes. An entry must stay
+// until its effect is durable in the data store (R6): otherwise a crash could lose the effect and
+// the entry.
 
 package replica
 
@@ -47,19 +49,22 @@ func (c *compaction) appended(entries []raft.Entry) {
 	}
 }
 
-// enterTerm resets floor and proposed when this peer leads in a new term: earlier proposals may be lost.
+// enterTerm resets floor and proposed when this peer leads in a new term: earlier proposals may be
+// lost.
 func (c *compaction) enterTerm(term uint64) {
 	if c.term != term {
-		c.term, c.floor, c.proposed = term, c.target, 0
+		c.term = term
+		c.floor = c.target
+		c.proposed = 0
 	}
 }
 
-// RequestCompaction makes the leader compact the entries that it has applied, even if its log is within the limits. As always, it waits
-// for followers that lack them.
+// RequestCompaction makes the leader compact the entries that it has applied, even if its log is
+// within the limits. As always, it waits for followers that lack them.
 func (r *Replica) RequestCompaction() { r.compact.requested = r.applied.Index }
 
-// CompactableBytes returns the estimated size of the log after target. It is 0 if RequestCompaction would not help: this peer doesn't
-// lead, or the last request is still pending.
+// CompactableBytes returns the estimated size of the log after target. It is 0 if RequestCompaction
+// would not help: this peer doesn't lead, or the last request is still pending.
 func (r *Replica) CompactableBytes() uint64 {
 	if !r.node.IsLeader() || r.compact.target < r.compact.requested {
 		return 0
@@ -135,8 +140,9 @@ func (r *Replica) tickCompaction() {
 	}
 }
 
-// logTooLong reports whether the log after target exceeds a limit: more than CompactEntries applied entries, or more than
-// CompactBytes in all. The log is also too long until target has reached requested ([Replica.RequestCompaction]).
+// logTooLong reports whether the log after target exceeds a limit: more than CompactEntries applied
+// entries, or more than CompactBytes in all. The log is also too long until target has reached
+// requested ([Replica.RequestCompaction]).
 func (r *Replica) logTooLong() bool {
 	if r.compact.target < r.compact.requested {
 		return true
@@ -182,23 +188,25 @@ func (r *Replica) compactionIndex() uint64 {
 	return upTo
 }
 
-// lagsTooFar reports whether a member that lacks this many entries at the end of the log is too far behind to wait for: it lacks
-// more than MaxLagEntries, or more than MaxLagBytes. Each entry counts with the average size of the entries after target. There
-// may be no entries after target.
+// lagsTooFar reports whether a member that lacks this many entries at the end of the log is too far
+// behind to wait for: it lacks more than MaxLagEntries, or more than MaxLagBytes. Each entry counts
+// with the average size of the entries after target. There may be no entries after target.
 func (r *Replica) lagsTooFar(entries uint64) bool {
 	after := max(1, r.node.LastIndex()-r.compact.target)
 	return entries > r.cfg.Limits.MaxLagEntries ||
 		float64(r.compact.bytes)*float64(entries)/float64(after) > float64(r.cfg.Limits.MaxLagBytes)
 }
 
-// NeedsDataSync reports whether a sync of the data store would let the log be truncated further: target is after both durable and
-// truncated. It also returns the applied index, which becomes durable if such a sync starts after this turn's writes.
+// NeedsDataSync reports whether a sync of the data store would let the log be truncated further:
+// target is after both durable and truncated. It also returns the applied index, which becomes
+// durable if such a sync starts after this turn's writes.
 func (r *Replica) NeedsDataSync() (applied uint64, wants bool) {
 	c := &r.compact
 	return r.applied.Index, c.target > max(c.durable, c.truncated.Index)
 }
 
-// DataSynced reports that everything applied up to an index is durable in the data store. durable never decreases.
+// DataSynced reports that everything applied up to an index is durable in the data store. durable
+// never decreases.
 func (r *Replica) DataSynced(applied uint64) {
 	r.compact.durable = max(r.compact.durable, applied)
 }

@@ -26,23 +26,25 @@ type Config struct {
 	// TickInterval is the time between two calls of Tick. It converts lease ticks to time.
 	TickInterval time.Duration
 
-	// Raft configures all raft groups: timeouts in ticks, limits, options. The replica sets ID, Storage, Rand, Applied,
-	// AsyncStorage and DisableForwarding.
+	// Raft configures all raft groups: timeouts in ticks, limits, options. The replica sets ID,
+	// Storage, Rand, Applied, AsyncStorage and DisableForwarding.
 	Raft raft.Config
 
 	Limits Limits
 
-	// HibernateTicks is the number of ticks without a request after which a region hibernates; 0: never.
+	// HibernateTicks is the number of ticks without a request after which a region hibernates; 0:
+	// never.
 	HibernateTicks int
 
 	// AsyncApply leaves the writes of clients to tasks in the background: see async_apply.go.
 	AsyncApply bool
 
-	// Peer returns this store's peer of a region; nil if there is none. The target of a merge needs the source's peer.
+	// Peer returns this store's peer of a region; nil if there is none. The target of a merge needs
+	// the source's peer.
 	Peer func(regionID uint64) *Replica
 
-	// Superseded reports whether a split must not create a peer on this store, because the store has already removed that peer, or
-	// has got its data from a snapshot.
+	// Superseded reports whether a split must not create a peer on this store, because the store
+	// has already removed that peer, or has got its data from a snapshot.
 	Superseded func(regionID, peerID uint64) bool
 
 	// Outgoing bounds the snapshots that the store sends at the same time.
@@ -51,37 +53,42 @@ type Config struct {
 
 // Limits bound the resources of a store. Zero means the default.
 type Limits struct {
-	// CompactEntries and CompactBytes are the length of a log that triggers compaction. Defaults: 65536 and 32 MiB. That is
-	// enough for a follower that was down for a short time, and a restart replays no more than that.
+	// CompactEntries and CompactBytes are the length of a log that triggers compaction. Defaults:
+	// 65536 and 32 MiB. That is enough for a follower that was down for a short time, and a restart
+	// replays no more than that.
 	CompactEntries, CompactBytes uint64
 
-	// StoreCompactBytes is the total size of the logs that a store leads at which it compacts them, also if each is within the
-	// limits above. A store also has the logs that other stores lead. Default: 48 MiB.
+	// StoreCompactBytes is the total size of the logs that a store leads at which it compacts them,
+	// also if each is within the limits above. A store also has the logs that other stores lead.
+	// Default: 48 MiB.
 	StoreCompactBytes uint64
 
-	// MaxLagEntries and MaxLagBytes bound how far a follower may lag before compaction ignores it. It gets a snapshot then.
+	// MaxLagEntries and MaxLagBytes bound how far a follower may lag before compaction ignores it.
+	// It gets a snapshot then.
 	// Defaults: four times CompactEntries and CompactBytes.
 	MaxLagEntries, MaxLagBytes uint64
 
-	// MaxSnapshots bounds the snapshots that a store sends at the same time. Each keeps old data in the engine. Default: 4.
+	// MaxSnapshots bounds the snapshots that a store sends at the same time. Each keeps old data in
+	// the engine. Default: 4.
 	MaxSnapshots int
 
-	// MaxReads bounds the pending reads of a peer. Further ones get region.BusyError. Default: 65536.
+	// MaxReads bounds the pending reads of a peer. Further ones get region.BusyError.
+	// Default: 65536.
 	MaxReads int
 
-	// MaxWrites bounds the pending proposals of a peer. Further ones get region.BusyError. Raft bounds their bytes
-	// (MaxUncommittedBytes). Default: 65536.
+	// MaxWrites bounds the pending proposals of a peer. Further ones get region.BusyError. Raft
+	// bounds their bytes (MaxUncommittedBytes). Default: 65536.
 	MaxWrites int
 
-	// MaxApplyQueueBytes bounds the committed entries that a peer keeps in memory for asynchronous apply. The entries of one Ready
-	// may exceed it. Default: 4 MiB.
+	// MaxApplyQueueBytes bounds the committed entries that a peer keeps in memory for asynchronous
+	// apply. The entries of one Ready may exceed it. Default: 4 MiB.
 	MaxApplyQueueBytes uint64
 
 	// MaxPeers bounds the peers of a store: messages create no more. Default: 65536.
 	MaxPeers int
 
-	// MaxUninitialized bounds the peers that wait for their first snapshot. A single message for an unknown region creates such
-	// a peer. Default: 1024.
+	// MaxUninitialized bounds the peers that wait for their first snapshot. A single message for an
+	// unknown region creates such a peer. Default: 1024.
 	MaxUninitialized int
 }
 

@@ -1,5 +1,6 @@
-// Follower reads (Raft dissertation §6.4). A follower or learner asks its leader for the read index, and serves the read when it has
-// applied that index. The queues are those of read.go, and raft forwards the request.
+// Follower reads (Raft dissertation §6.4). A follower or learner asks its leader for the read
+// index, and serves the read when it has applied that index. The queues are those of read.go, and
+// raft forwards the request.
 //
 // A follower may apply an entry before its leader does, and show it to a client:
 //
@@ -7,8 +8,9 @@
 //	follower            └─► applies 8 ──► a client reads the new value
 //	                                            └─► and then the old one, from the leader's lease
 //
-// So from the first follower read of its term on, a leader lets readers use its lease only while it has applied everything that it has
-// committed. The next leader doesn't know of the request, so pending follower reads end with the term.
+// So from the first follower read of its term on, a leader lets readers use its lease only while it
+// has applied everything that it has committed. The next leader doesn't know of the request, so
+// pending follower reads end with the term.
 
 package replica
 
@@ -44,7 +46,8 @@ func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	switch err := r.check(rc); {
 	case err != nil:
 		return err
-	case r.node.Lead() == raft.None, r.reads.waits() && !r.servesFollowerReads(): // reads of an earlier term must fail first
+	case r.node.Lead() == raft.None, r.reads.waits() && !r.servesFollowerReads():
+		// reads of an earlier term must fail first
 		return r.notLeader()
 	case r.reads.count >= r.cfg.Limits.MaxReads:
 		return &region.BusyError{Reason: "too many reads are pending"}
@@ -67,8 +70,8 @@ func (r *Replica) servesFollowerReads() bool {
 	return r.followerReads.asFollower == r.node.Term() && r.node.Lead() != raft.None
 }
 
-// failFollowerReads fails all pending follower reads if this peer may lose their keys: it has accepted a snapshot or was removed.
-// Every turn calls it before it answers reads.
+// failFollowerReads fails all pending follower reads if this peer may lose their keys: it has
+// accepted a snapshot or was removed. Every turn calls it before it answers reads.
 func (r *Replica) failFollowerReads(w *Work) {
 	if !r.reads.waits() || !r.servesFollowerReads() {
 		return
@@ -91,8 +94,9 @@ func (r *Replica) followersMayShow(index uint64) bool {
 	return r.followerReads.asLeader == r.node.Term() && r.node.HardState().Commit > index
 }
 
-// suspendLease revokes the lease (RevokeLease) if followers may show entries that readers of the published view (r.published) don't see
-// yet. The messages of this turn leave before its data is written. The view at the end of the turn restores the lease.
+// suspendLease revokes the lease (RevokeLease) if followers may show entries that readers of the
+// published view (r.published) don't see yet. The messages of this turn leave before its data is
+// written. The view at the end of the turn restores the lease.
 func (r *Replica) suspendLease(w *Work) {
 	if r.followersMayShow(r.published.Applied.Index) {
 		r.RevokeLease(w)

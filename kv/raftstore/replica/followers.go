@@ -1,8 +1,9 @@
-// Followers that are down or pending. The scheduler must not count on them when it removes a replica or chooses a leader.
+// Followers that are down or pending. The scheduler must not count on them when it removes a
+// replica or chooses a leader.
 //
-// A learner is pending until it has caught up, which the leader sees in raft's progress. Replication is measured in rounds of one
-// election timeout. The learner has caught up when it has all entries that were committed at the start of the current round
-// (dissertation §4.2.1).
+// A learner is pending until it has caught up, which the leader sees in raft's progress.
+// Replication is measured in rounds of one election timeout. The learner has caught up when it has
+// all entries that were committed at the start of the current round (dissertation §4.2.1).
 
 package replica
 
@@ -12,10 +13,12 @@ import (
 	"tinykv/raft"
 )
 
-// downElections is the number of election timeouts without a message after which a follower is down.
+// downElections is the number of election timeouts without a message after which a follower is
+// down.
 const downElections = 5
 
-// followers is what a leader knows about the other peers, by their ids. Views share down and pending, so these are replaced, never changed.
+// followers is what a leader knows about the other peers, by their ids. Views share down and
+// pending, so these are replaced, never changed.
 type followers struct {
 	ticks         int      // since this peer became the leader
 	responded     []uint64 // since down was last computed
@@ -72,8 +75,8 @@ func (f *followers) update(progress []raft.ProgressStatus, truncated uint64) {
 	f.pending, f.caughtUp = pending, caughtUp
 }
 
-// pendingPeers returns followers.pending, and the learners that no tick has examined yet. Without these, the scheduler would promote a
-// new learner at once.
+// pendingPeers returns followers.pending, and the learners that no tick has examined yet. Without
+// these, the scheduler would promote a new learner at once.
 func (r *Replica) pendingPeers() []uint64 {
 	pending := r.followers.pending
 	for _, id := range r.conf.Learners {
@@ -84,20 +87,24 @@ func (r *Replica) pendingPeers() []uint64 {
 	return pending
 }
 
-// withholdAcks drops the acknowledgements in messages[from:] if this peer is a learner that installs a snapshot. No quorum needs them,
-// and the leader must not take the learner for ready: it might get the leadership next, and could serve nothing. The leader keeps
-// probing, so it gets an acknowledgement soon after the installation.
+// withholdAcks drops the acknowledgements in messages[from:] if this peer is a learner that
+// installs a snapshot. No quorum needs them, and the leader must not take the learner for ready: it
+// might get the leadership next, and could serve nothing. The leader keeps probing, so it gets an
+// acknowledgement soon after the installation.
 func (r *Replica) withholdAcks(messages []Message, from int) []Message {
 	if !r.installing() || !slices.Contains(r.conf.Learners, r.peer.ID) {
 		return messages
 	}
-	kept := slices.DeleteFunc(messages[from:], func(m Message) bool { return m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject })
+	kept := slices.DeleteFunc(messages[from:], func(m Message) bool {
+		return m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject
+	})
 	return messages[:from+len(kept)]
 }
 
-// leaderStatus returns raft's status, but a learner that is probed counts as getting a Snapshot that ends where the probe begins. Raft
-// forgets a snapshot that has arrived. Yet the learner acknowledges nothing while it installs that (withholdAcks), and needs the
-// following entries afterwards.
+// leaderStatus returns raft's status, but a learner that is probed counts as getting a Snapshot
+// that ends where the probe begins. Raft forgets a snapshot that has arrived. Yet the learner
+// acknowledges nothing while it installs that (withholdAcks), and needs the following entries
+// afterwards.
 func (r *Replica) leaderStatus() raft.Status {
 	status := r.node.Status()
 	for i := range status.Progress {

@@ -1,12 +1,14 @@
-// Hibernation: the peers of an idle region get no ticks, so they send no heartbeats and take no time. Package store decides when.
+// Hibernation: the peers of an idle region get no ticks, so they send no heartbeats and take no
+// time. Package store decides when.
 //
 //	leader     no request for HibernateTicks, and every member has the whole log
 //	             ──► Hibernate: a last append, with the incarnation of the leader's store
 //	follower   has the same log, and has applied all of it (CanFollow)
 //	each       a request, or another message ──► Wake
 //
-// A lost append does no harm. A follower that goes on ticking misses the leader's heartbeats and asks for votes. That wakes the
-// others, and the leader's next heartbeat answers it. A learner can't ask for votes, so it wakes them explicitly (wakeMembers).
+// A lost append does no harm. A follower that goes on ticking misses the leader's heartbeats and
+// asks for votes. That wakes the others, and the leader's next heartbeat answers it. A learner
+// can't ask for votes, so it wakes them explicitly (wakeMembers).
 
 package replica
 
@@ -31,8 +33,9 @@ func (r *Replica) tickIdleness() {
 	}
 }
 
-// wakeMembers makes a learner that misses its leader's heartbeats wake the region, once per election timeout. The message rejects an
-// append that would follow the learner's log, as if an entry had been lost.
+// wakeMembers makes a learner that misses its leader's heartbeats wake the region, once per
+// election timeout. The message rejects an append that would follow the learner's log, as if an
+// entry had been lost.
 func (r *Replica) wakeMembers(w *Work) {
 	if r.cfg.HibernateTicks == 0 || !r.silence.timeout || !slices.Contains(r.conf.Learners, r.peer.ID) {
 		return
@@ -42,8 +45,16 @@ func (r *Replica) wakeMembers(w *Work) {
 	var messages []raft.Message
 	for _, p := range r.region.Peers {
 		if p != r.peer {
-			messages = append(messages, raft.Message{Type: raft.MsgAppResp, From: r.peer.ID, To: p.ID, Term: status.HardState.Term,
-				Reject: true, Index: status.LastIndex + 1, Hint: status.LastIndex, LogTerm: status.LastTerm})
+			messages = append(messages, raft.Message{
+				Type:    raft.MsgAppResp,
+				From:    r.peer.ID,
+				To:      p.ID,
+				Term:    status.HardState.Term,
+				Reject:  true,
+				Index:   status.LastIndex + 1,
+				Hint:    status.LastIndex,
+				LogTerm: status.LastTerm,
+			})
 		}
 	}
 	w.Deferred = r.buildMessages(w.Deferred, messages, w)
@@ -86,12 +97,13 @@ func (r *Replica) CanHibernate() bool {
 
 // isSettled reports whether this peer has applied its whole log and has nothing else to do.
 func (r *Replica) isSettled() bool {
-	return r.Initialized() && r.removed == nil && !r.installing() && r.merge.source == nil && len(r.conf.VotersOutgoing) == 0 &&
+	return r.Initialized() && r.removed == nil && !r.installing() && r.merge.source == nil &&
+		len(r.conf.VotersOutgoing) == 0 &&
 		r.applied.Index == r.node.LastIndex() && r.proposals.len() == 0 && !r.reads.waits()
 }
 
-// Hibernate makes the leader send its last append to all members in the next turn. Then it gets no ticks until Wake. incarnation
-// is the incarnation of the leader's store.
+// Hibernate makes the leader send its last append to all members in the next turn. Then it gets no
+// ticks until Wake. incarnation is the incarnation of the leader's store.
 func (r *Replica) Hibernate(incarnation uint64) {
 	r.idle.incarnation = incarnation
 	r.node.BroadcastCommit()
@@ -120,7 +132,8 @@ func (r *Replica) addIncarnation(messages []Message) {
 //   - The peer's log ends at m.Raft.Index. No further message will bring entries.
 //   - The peer has no work left (isSettled).
 func (r *Replica) CanFollow(m *Message) bool {
-	return m.Incarnation != 0 && m.Raft.Type == raft.MsgApp && m.Raft.Term == r.node.Term() && r.node.Lead() == m.From.ID &&
+	return m.Incarnation != 0 && m.Raft.Type == raft.MsgApp && m.Raft.Term == r.node.Term() &&
+		r.node.Lead() == m.From.ID &&
 		m.Raft.Index == r.node.LastIndex() && r.isSettled()
 }
 

@@ -1,15 +1,18 @@
-// Receiving snapshots: how a snapshot replaces a region's log and data so that a crash never leaves half of it.
+// Receiving snapshots: how a snapshot replaces a region's log and data so that a crash never leaves
+// half of it.
 //
 //	received    the file is complete and durable; raft is asked whether it wants the snapshot (MsgSnap)
 //	   │          if not, the file is deleted
 //	accepted    one synced write drops the log and records the file to install, with the new hard state
 //	   │          from here on there is no way back; a restart installs the file again
-//	installing  the data is replaced in the background; the peer votes and accepts entries, but applies and serves nothing
+//	installing  the data is replaced in the background; the peer votes and accepts entries, but applies and serves
+//	            nothing
 //	   │
 //	installed   the data and the applied position are durable; the install record is cleared and the file deleted
 //
-// The last batch of an installation holds the applied position, so the position in the data store tells whether a snapshot is
-// installed. Therefore the install record is cleared without a sync: a restart finds the position and clears it again.
+// The last batch of an installation holds the applied position, so the position in the data store
+// tells whether a snapshot is installed. Therefore the install record is cleared without a sync: a
+// restart finds the position and clears it again.
 
 package replica
 
@@ -38,7 +41,8 @@ type installation struct {
 // installing reports whether a snapshot is being installed.
 func (r *Replica) installing() bool { return r.install.current != nil }
 
-// appliedOrInstalling returns the applied index that raft is told: during an installation, the snapshot's index.
+// appliedOrInstalling returns the applied index that raft is told: during an installation, the
+// snapshot's index.
 func (r *Replica) appliedOrInstalling() uint64 {
 	if r.installing() {
 		return r.install.current.Header.Position.Index
@@ -46,9 +50,10 @@ func (r *Replica) appliedOrInstalling() uint64 {
 	return r.applied.Index
 }
 
-// ReceiveSnapshot offers a received snapshot, whose file is complete and durable, to raft. If it returns nil, the file belongs to
-// the replica and ends up in Work.Installs or Work.Discards. If it returns a RefusedError, nothing has changed and the caller
-// deletes the file. Other errors are those of the log.
+// ReceiveSnapshot offers a received snapshot, whose file is complete and durable, to raft. If it
+// returns nil, the file belongs to the replica and ends up in Work.Installs or Work.Discards. If it
+// returns a RefusedError, nothing has changed and the caller deletes the file. Other errors are
+// those of the log.
 //
 // A snapshot is refused, in this order,
 //
@@ -59,8 +64,9 @@ func (r *Replica) appliedOrInstalling() uint64 {
 //   - if its header contradicts itself (checkHeader; BadSnapshot);
 //   - if raft refuses it (convertStepError).
 //
-// Raft gets a MsgSnap with the header's From, To, Term and metadata, and the file name as Data. The peer cache knows the sender
-// by then (peerCache.insert). Until the next Ready says which snapshot raft took, if any, install.received holds this snapshot.
+// Raft gets a MsgSnap with the header's From, To, Term and metadata, and the file name as Data. The
+// peer cache knows the sender by then (peerCache.insert). Until the next Ready says which snapshot
+// raft took, if any, install.received holds this snapshot.
 func (r *Replica) ReceiveSnapshot(header *snapshot.Header, file string) error {
 	switch {
 	case header.To.ID != r.peer.ID || r.removed != nil:
@@ -89,7 +95,8 @@ func metadata(header *snapshot.Header) raft.SnapshotMetadata {
 	return raft.SnapshotMetadata{Index: header.Position.Index, Term: header.Position.Term, ConfState: header.ConfState}
 }
 
-// Overlaps reports whether the peer holds keys of a range, or has received a snapshot with such keys.
+// Overlaps reports whether the peer holds keys of a range, or has received a snapshot with such
+// keys.
 func (r *Replica) Overlaps(keys region.Range) bool {
 	if r.Initialized() && r.region.Range.Overlaps(keys) {
 		return true
@@ -98,11 +105,14 @@ func (r *Replica) Overlaps(keys region.Range) bool {
 	if old := &r.install.replaced; len(old.Peers) > 0 && old.Range.Overlaps(keys) {
 		return true
 	}
-	return slices.ContainsFunc(r.install.received, func(in Install) bool { return in.Header.Region.Range.Overlaps(keys) })
+	return slices.ContainsFunc(r.install.received, func(in Install) bool {
+		return in.Header.Region.Range.Overlaps(keys)
+	})
 }
 
-// checkHeader returns an error if a snapshot's header contradicts itself: it names two regions, the receiver is not a peer of the
-// region, the range is empty, or a member of the configuration is not a peer of the region.
+// checkHeader returns an error if a snapshot's header contradicts itself: it names two regions, the
+// receiver is not a peer of the region, the range is empty, or a member of the configuration is not
+// a peer of the region.
 func checkHeader(header *snapshot.Header) error {
 	reg, conf := &header.Region, &header.ConfState
 	switch {
@@ -163,9 +173,9 @@ func (r *Replica) acceptSnapshot(taken *raft.Snapshot, w *Work) error {
 	return nil
 }
 
-// adopt makes a snapshot current and takes over its region and configuration. Log compaction starts anew at the snapshot's
-// position. The snapshot may cover a split or a merge, so adopt keeps the old region for clearReplaced, and resets the merge
-// state.
+// adopt makes a snapshot current and takes over its region and configuration. Log compaction starts
+// anew at the snapshot's position. The snapshot may cover a split or a merge, so adopt keeps the
+// old region for clearReplaced, and resets the merge state.
 func (r *Replica) adopt(in *Install) {
 	header := &in.Header
 	r.install.current, r.install.replaced = in, r.region
@@ -220,9 +230,10 @@ func (r *Replica) Installed(file string) bool {
 	return true
 }
 
-// clearInstalled cleans up after a finished installation, once: it clears the install record (Batch.Installed) and deletes the
-// file (Work.Discards). It asks for no sync: if a crash restores the record, resumeInstall finds the snapshot installed. The
-// file may be gone by then. Without an installed snapshot, clearInstalled does nothing.
+// clearInstalled cleans up after a finished installation, once: it clears the install record
+// (Batch.Installed) and deletes the file (Work.Discards). It asks for no sync: if a crash restores
+// the record, resumeInstall finds the snapshot installed. The file may be gone by then. Without an
+// installed snapshot, clearInstalled does nothing.
 func (r *Replica) clearInstalled(w *Work) {
 	if r.install.installed == "" {
 		return
@@ -264,11 +275,11 @@ func (r *Replica) resumeInstall(recorded *raftlog.Install) error {
 	return nil
 }
 
-// clearReplaced deletes the keys that this peer held before it accepted a snapshot, and that the region no longer has. The region
-// was split, and the snapshot covers the split's log entry.
+// clearReplaced deletes the keys that this peer held before it accepted a snapshot, and that the
+// region no longer has. The region was split, and the snapshot covers the split's log entry.
 //
-// The same batch records the new region. So a restart, which accepts the snapshot again, doesn't delete these keys once more:
-// another region of this store may hold them by then.
+// The same batch records the new region. So a restart, which accepts the snapshot again, doesn't
+// delete these keys once more: another region of this store may hold them by then.
 func (r *Replica) clearReplaced(w *Work) {
 	old := r.install.replaced
 	r.install.replaced = region.Region{}
@@ -276,10 +287,12 @@ func (r *Replica) clearReplaced(w *Work) {
 		return
 	}
 	batch := w.Data.batchFor(0)
-	if before := old.Range.Intersect(region.Range{End: r.region.Range.Start}); len(r.region.Range.Start) > 0 && !before.IsEmpty() {
+	before := old.Range.Intersect(region.Range{End: r.region.Range.Start})
+	if len(r.region.Range.Start) > 0 && !before.IsEmpty() {
 		r.deleteRange(w, batch, before)
 	}
-	if after := old.Range.Intersect(region.Range{Start: r.region.Range.End}); len(r.region.Range.End) > 0 && !after.IsEmpty() {
+	after := old.Range.Intersect(region.Range{Start: r.region.Range.End})
+	if len(r.region.Range.End) > 0 && !after.IsEmpty() {
 		r.deleteRange(w, batch, after)
 	}
 	PutRecord(batch, &Record{Peer: r.peer, Region: r.region, ConfState: r.conf})
@@ -296,7 +309,8 @@ func (r *Replica) discardSnapshots(w *Work) {
 	r.install.received, r.install.installed = nil, ""
 }
 
-// HasSnapshot reports whether the peer has received a snapshot since its last turn, or is installing one.
+// HasSnapshot reports whether the peer has received a snapshot since its last turn, or is
+// installing one.
 func (r *Replica) HasSnapshot() bool { return len(r.install.received) > 0 || r.installing() }
 
 // SnapshotFile returns the name of the file that the peer is installing; empty if there is none.

@@ -1,6 +1,7 @@
 // Joint membership changes (Raft §6), and the quorum that every change must leave.
 //
-// To move a replica from store 3 to store 4, one entry promotes the learner on store 4 and demotes the voter on store 3:
+// To move a replica from store 3 to store 4, one entry promotes the learner on store 4 and demotes
+// the voter on store 3:
 //
 //	                     store 1   store 2   store 3          store 4
 //	add a learner        Voter     Voter     Voter            Learner
@@ -8,11 +9,13 @@
 //	raft's own entry     Voter     Voter     Learner          Voter
 //	remove the learner   Voter     Voter                      Voter
 //
-// With two simple changes the region would have four voters in between, and need three for a quorum. If stores 3 and 4 are in one
-// zone, and that zone fails, such a region stops. The joint configuration still has both of its majorities.
+// With two simple changes the region would have four voters in between, and need three for a
+// quorum. If stores 3 and 4 are in one zone, and that zone fails, such a region stops. The joint
+// configuration still has both of its majorities.
 //
-// The leader leaves the joint configuration as soon as it has applied it, so no region depends on the scheduler for that. Raft's entry
-// adds and removes no peer, and ConfVer stays. A split copies the roles, and each new region leaves the joint configuration by itself.
+// The leader leaves the joint configuration as soon as it has applied it, so no region depends on
+// the scheduler for that. Raft's entry adds and removes no peer, and ConfVer stays. A split copies
+// the roles, and each new region leaves the joint configuration by itself.
 
 package replica
 
@@ -26,8 +29,9 @@ import (
 	"tinykv/raft"
 )
 
-// ErrNoQuorum : after the membership change, the voters that respond would not be a majority. Try again when their stores are back. A
-// leader that has hibernated needs a round of heartbeats to find out which voters respond.
+// ErrNoQuorum : after the membership change, the voters that respond would not be a majority. Try
+// again when their stores are back. A leader that has hibernated needs a round of heartbeats to
+// find out which voters respond.
 var ErrNoQuorum = errors.New("the change would leave no majority of voters that respond")
 
 // Role says in which majorities a peer counts.
@@ -65,11 +69,13 @@ func (r *Replica) joint() *raft.ConfState {
 	return &conf
 }
 
-// ReplaceVoter proposes a joint change that promotes a learner and demotes a voter. If it returns nil, the request with this id is
-// answered when this peer has entered the joint configuration. An error is the answer, and nothing was proposed: errors from CheckLeader,
-// raft.ErrBadConfChange if the peers have other roles, and errors from proposeChange.
+// ReplaceVoter proposes a joint change that promotes a learner and demotes a voter. If it returns
+// nil, the request with this id is answered when this peer has entered the joint configuration. An
+// error is the answer, and nothing was proposed: errors from CheckLeader, raft.ErrBadConfChange if
+// the peers have other roles, and errors from proposeChange.
 //
-// The voter may be this leader. It stays a member, and transfers leadership when it has lost its vote.
+// The voter may be this leader. It stays a member, and transfers leadership when it has lost its
+// vote.
 func (r *Replica) ReplaceVoter(id uint64, rc *RequestContext, voter, learner region.Peer) error {
 	switch err := r.CheckLeader(rc); {
 	case err != nil:
@@ -83,8 +89,8 @@ func (r *Replica) ReplaceVoter(id uint64, rc *RequestContext, voter, learner reg
 		raft.ConfChangeSingle{Type: raft.ConfChangeAddLearner, NodeID: voter.ID})
 }
 
-// proposeChange proposes changes; the first change concerns peer. Errors: raft.ErrBadConfChange if peer has the id of a removed
-// peer; ErrNoQuorum; errors from propose.
+// proposeChange proposes changes; the first change concerns peer. Errors: raft.ErrBadConfChange if
+// peer has the id of a removed peer; ErrNoQuorum; errors from propose.
 func (r *Replica) proposeChange(id uint64, peer region.Peer, changes ...raft.ConfChangeSingle) error {
 	if r.wasRemoved(peer.ID) {
 		return fmt.Errorf("%w: peer %d was removed; ask the scheduler for a new id", raft.ErrBadConfChange, peer.ID)
@@ -104,14 +110,15 @@ func (r *Replica) recordUsedIDs() {
 	}
 }
 
-// wasRemoved reports whether this peer has seen the removal of a member with this id. It misses removals from before this peer
-// started. The tombstone on the member's store covers those.
+// wasRemoved reports whether this peer has seen the removal of a member with this id. It misses
+// removals from before this peer started. The tombstone on the member's store covers those.
 func (r *Replica) wasRemoved(peerID uint64) bool {
-	return slices.Contains(r.usedIDs, peerID) && !slices.ContainsFunc(r.region.Peers, func(p region.Peer) bool { return p.ID == peerID })
+	return slices.Contains(r.usedIDs, peerID) &&
+		!slices.ContainsFunc(r.region.Peers, func(p region.Peer) bool { return p.ID == peerID })
 }
 
-// checkLiveQuorum returns ErrNoQuorum if the changes alter the voters, and no majority of the new voters responds. Such a region
-// could not even commit the change that repairs it.
+// checkLiveQuorum returns ErrNoQuorum if the changes alter the voters, and no majority of the new
+// voters responds. Such a region could not even commit the change that repairs it.
 func (r *Replica) checkLiveQuorum(changes []raft.ConfChangeSingle) error {
 	voters := slices.Clone(r.conf.Voters)
 	for _, c := range changes {
@@ -142,9 +149,11 @@ func (r *Replica) recordContact(from region.Peer) {
 	}
 }
 
-// responds reports whether a peer is this one, or has sent a message within the last election timeout.
+// responds reports whether a peer is this one, or has sent a message within the last election
+// timeout.
 func (r *Replica) responds(peerID uint64) bool {
-	return peerID == r.peer.ID || slices.ContainsFunc(r.contacts, func(c contact) bool { return c.peerID == peerID && !r.isOld(c) })
+	return peerID == r.peer.ID ||
+		slices.ContainsFunc(r.contacts, func(c contact) bool { return c.peerID == peerID && !r.isOld(c) })
 }
 
 func (r *Replica) isOld(c contact) bool {

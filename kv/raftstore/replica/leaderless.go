@@ -1,11 +1,13 @@
-// Peers without a leader. A peer that was removed from its region does not always learn it: it was offline, or the snapshot that it
-// installs is older than its removal. Its only sign is that it has no leader.
+// Peers without a leader. A peer that was removed from its region does not always learn it: it was
+// offline, or the snapshot that it installs is older than its removal. Its only sign is that it has
+// no leader.
 //
 //	no leader for leaderlessElections election timeouts ──► View.Leaderless
 //	    ──► the driver asks the scheduler for the region, and reports it (event CurrentRegion of package store)
 //	    ──► RemovedFrom: the store destroys the peer
 //
-// If its region was merged into another one meanwhile, the scheduler knows only the target, or the regions split from it (ReplacedBy).
+// If its region was merged into another one meanwhile, the scheduler knows only the target, or the
+// regions split from it (ReplacedBy).
 
 package replica
 
@@ -17,8 +19,8 @@ import (
 	"tinykv/raft"
 )
 
-// leaderlessElections is the number of election timeouts without a leader after which a peer doubts that it is still a member. A region
-// that has a quorum elects a leader much earlier.
+// leaderlessElections is the number of election timeouts without a leader after which a peer doubts
+// that it is still a member. A region that has a quorum elects a leader much earlier.
 const leaderlessElections = 10
 
 // silence is what a peer knows about its leader.
@@ -76,11 +78,13 @@ func (r *Replica) RemovedFrom(current region.Region) bool {
 		!slices.Contains(current.Peers, r.peer)
 }
 
-// ReplacedBy reports whether this peer's region was merged into another one while this store was away: the peer has long had no
-// leader, and holders, sorted by key, are other regions with newer versions that cover its whole range. A peer that has long been
-// frozen counts, too: if the target has left several stores before they applied the merge, their peers still elect leaders.
+// ReplacedBy reports whether this peer's region was merged into another one while this store was
+// away: the peer has long had no leader, and holders, sorted by key, are other regions with newer
+// versions that cover its whole range. A peer that has long been frozen counts, too: if the target
+// has left several stores before they applied the merge, their peers still elect leaders.
 //
-// The region may still exist with other keys. Then this peer lags far behind, and destroying it costs one replica, like a lost disk.
+// The region may still exist with other keys. Then this peer lags far behind, and destroying it
+// costs one replica, like a lost disk.
 func (r *Replica) ReplacedBy(holders []region.Region) bool {
 	longFrozen := r.removed == nil && r.silence.frozen > leaderlessElections*r.cfg.Raft.ElectionTicks
 	if !r.Leaderless() && !longFrozen || !r.Initialized() {

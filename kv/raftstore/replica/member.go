@@ -1,5 +1,5 @@
-// Membership changes. A change is an entry of the log; every replica changes the region's peers and epoch when it applies that
-// entry.
+// Membership changes. A change is an entry of the log; every replica changes the region's peers and
+// epoch when it applies that entry.
 
 package replica
 
@@ -13,7 +13,8 @@ import (
 	"tinykv/raft"
 )
 
-// memberChange is the part of a configuration change that raft doesn't interpret (ConfChange.Context).
+// memberChange is the part of a configuration change that raft doesn't interpret
+// (ConfChange.Context).
 type memberChange struct {
 	epoch region.Epoch // the region's epoch when the change was proposed
 	peer  region.Peer  // the peer that is added, removed, promoted or demoted
@@ -33,8 +34,8 @@ func decodeMemberChange(b []byte) (memberChange, error) {
 	return c, checkComplete(d)
 }
 
-// decodeConfChange decodes an entry of type EntryConfChange: the raft.ConfChange and the memberChange in its Context. The
-// memberChange is zero if the ConfChange names no member.
+// decodeConfChange decodes an entry of type EntryConfChange: the raft.ConfChange and the
+// memberChange in its Context. The memberChange is zero if the ConfChange names no member.
 func decodeConfChange(data []byte) (raft.ConfChange, memberChange, error) {
 	cc, err := raft.DecodeConfChange(data)
 	switch {
@@ -50,12 +51,13 @@ func decodeConfChange(data []byte) (raft.ConfChange, memberChange, error) {
 	return cc, change, err
 }
 
-// ChangePeer proposes a membership change. If it returns nil, the request with this id is answered when the change is applied
-// here. An error is the answer, and nothing was proposed: errors from check and checkLeader, raft.ErrBadConfChange if the change
-// is impossible (checkChange), and errors from proposeChange.
+// ChangePeer proposes a membership change. If it returns nil, the request with this id is answered
+// when the change is applied here. An error is the answer, and nothing was proposed: errors from
+// check and checkLeader, raft.ErrBadConfChange if the change is impossible (checkChange), and
+// errors from proposeChange.
 //
-// A leader can't remove or demote itself: it must transfer leadership first. Otherwise the remaining members might not know
-// that it may leave.
+// A leader can't remove or demote itself: it must transfer leadership first. Otherwise the
+// remaining members might not know that it may leave.
 func (r *Replica) ChangePeer(id uint64, rc *RequestContext, kind raft.ConfChangeType, peer region.Peer) error {
 	if err := r.CheckLeader(rc); err != nil {
 		return err
@@ -71,9 +73,11 @@ func (r *Replica) ChangePeer(id uint64, rc *RequestContext, kind raft.ConfChange
 //   - the peer's store is 0 (raft refuses the id 0);
 //   - it is this peer, which leads: it must transfer leadership first;
 //   - the peer to remove is not a member;
-//   - a store would get a second peer of the region, or the peer's id belongs to a peer on another store.
+//   - a store would get a second peer of the region, or the peer's id belongs to a peer on another
+//     store.
 //
-// Any other change is possible: to add a peer or a learner, to promote or demote one, or to remove it.
+// Any other change is possible: to add a peer or a learner, to promote or demote one, or to remove
+// it.
 func (r *Replica) checkChange(kind raft.ConfChangeType, peer region.Peer) error {
 	there, taken := r.region.PeerOn(peer.StoreID)
 	known := slices.ContainsFunc(r.region.Peers, func(p region.Peer) bool { return p.ID == peer.ID })
@@ -92,7 +96,8 @@ func (r *Replica) checkChange(kind raft.ConfChangeType, peer region.Peer) error 
 	return nil
 }
 
-// TransferLeader starts to transfer leadership to another peer. Views show whether the transfer succeeds.
+// TransferLeader starts to transfer leadership to another peer. Views show whether the transfer
+// succeeds.
 func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 	if err := r.CheckLeader(rc); err != nil {
 		return err
@@ -146,8 +151,9 @@ func (a *applier) applyConfChange(e *raft.Entry) (result, err error) {
 	return nil, nil
 }
 
-// changedPeers returns the region's peers after a change: they lack the peer if it is removed, and otherwise contain it exactly
-// once. The given slice stays as it is, because copies of the region share it.
+// changedPeers returns the region's peers after a change: they lack the peer if it is removed, and
+// otherwise contain it exactly once. The given slice stays as it is, because copies of the region
+// share it.
 func changedPeers(peers []region.Peer, kind raft.ConfChangeType, peer region.Peer) []region.Peer {
 	rest := slices.DeleteFunc(slices.Clone(peers), func(p region.Peer) bool { return p.ID == peer.ID })
 	if kind == raft.ConfChangeRemoveNode {
@@ -172,8 +178,9 @@ func (r *Replica) syncCommittedChange(commit uint64, w *Work, immediate int) {
 	r.commit = commit
 }
 
-// removal is the state of a peer that was removed from its region. It serves no requests, but stays in the raft group for a
-// while: if it was the leader, the others may need its vote to elect a new one (Raft dissertation §4.2.2).
+// removal is the state of a peer that was removed from its region. It serves no requests, but stays
+// in the raft group for a while: if it was the leader, the others may need its vote to elect a new
+// one (Raft dissertation §4.2.2).
 type removal struct {
 	ticks int // since its removal, or since it last led
 }
@@ -185,8 +192,9 @@ func (r *Replica) detectRemoval() {
 	}
 }
 
-// isMember reports whether the region has this peer at the applied position. The effect of an entry may depend on this, but never on
-// r.removed: a peer may learn of its removal from outside the log, and after a crash at another point of the log.
+// isMember reports whether the region has this peer at the applied position. The effect of an entry
+// may depend on this, but never on r.removed: a peer may learn of its removal from outside the log,
+// and after a crash at another point of the log.
 func (r *Replica) isMember() bool { return slices.Contains(r.region.Peers, r.peer) }
 
 // tickRemoval counts the ticks since the removal.
@@ -213,7 +221,8 @@ func (r *Replica) ReadyToDestroy() bool {
 	return r.removed != nil && r.removed.ticks > removalElections*r.cfg.Raft.ElectionTicks && !r.installing()
 }
 
-// MarkRemoved tells the peer that it was removed, so that it can be destroyed at once. Another store has proved the removal.
+// MarkRemoved tells the peer that it was removed, so that it can be destroyed at once. Another
+// store has proved the removal.
 func (r *Replica) MarkRemoved() {
 	r.removed = &removal{ticks: removalElections*r.cfg.Raft.ElectionTicks + 1}
 }
@@ -248,8 +257,9 @@ func (r *Replica) Destroy(w *Work) {
 	w.Views = append(w.Views, View{Region: r.region, Peer: r.peer, Removed: true})
 }
 
-// deleteRange adds to a batch of w the deletion of keys that this store gives up. The store's own records stay. Readers notice before the
-// keys are gone (withdrawView), and the store learns that the keys are free (Work.Released).
+// deleteRange adds to a batch of w the deletion of keys that this store gives up. The store's own
+// records stay. Readers notice before the keys are gone (withdrawView), and the store learns that
+// the keys are free (Work.Released).
 func (r *Replica) deleteRange(w *Work, b *engine.Batch, keys region.Range) {
 	r.withdrawView(w)
 	w.Released = append(w.Released, keys)

@@ -1,4 +1,5 @@
-// Region merges. A region, the source, is merged into a neighbour, the target. Both have a peer on the same stores.
+// Region merges. A region, the source, is merged into a neighbour, the target. Both have a peer on
+// the same stores.
 //
 //	source   ──► PrepareMerge ──► frozen: no reads, writes, splits, changes ──────────┬──► gone
 //	                                 │                                                │
@@ -6,27 +7,35 @@
 //	                                 │
 //	                                 └─► the target has changed ──► RollbackMerge ──► the source serves again
 //
-// The target's log decides. CommitMerge names the target's epoch at which the merge was prepared, so it is applied at this epoch or
-// never. On each store, the target waits until the source's peer has applied its log before PrepareMerge, and then takes over its
-// data in one batch. No data is copied or sent.
+// The target's log decides. CommitMerge names the target's epoch at which the merge was prepared,
+// so it is applied at this epoch or never. On each store, the target waits until the source's peer
+// has applied its log before PrepareMerge, and then takes over its data in one batch. No data is
+// copied or sent.
 //
 // # What can go wrong
 //
-//   - The source serves a key that the target has changed. So the source gives up its lease before it sends PrepareMerge, and fails
-//     pending reads when it applies it. The target can't have the keys before that.
-//   - A store lacks entries of the source when the target needs its data, and the other stores have deleted the source's log by then.
-//     So PrepareMerge is proposed only if all peers have the leader's whole log. They may never get PrepareMerge itself.
-//   - The store of the target's leader never learns of the merge, because the source's leader has compacted PrepareMerge, and a
-//     snapshot can't carry the merge state. So a frozen region proposes no compaction.
-//   - The source is rolled back although the target has merged it, or will. A store that got a snapshot of the target sees a
-//     newer epoch, but not what changed it. So each region names the regions most recently merged into it (region.Region.Merged).
-//     If the source is not among them, and the epoch is newer, then CommitMerge can never be applied.
-//   - The store has destroyed the source before the target's peer could apply the merge. That peer asks for a snapshot.
-//   - Two neighbours merge into each other. PrepareMerge changes the epoch, so neither can be committed, and both are rolled back.
-//   - A snapshot of the target replaces CommitMerge. The snapshot includes the source's data, and the store destroys its peer of
-//     the source.
+//   - The source serves a key that the target has changed. So the source gives up its lease before
+//     it sends PrepareMerge, and fails pending reads when it applies it. The target can't have the
+//     keys before that.
+//   - A store lacks entries of the source when the target needs its data, and the other stores have
+//     deleted the source's log by then. So PrepareMerge is proposed only if all peers have the
+//     leader's whole log. They may never get PrepareMerge itself.
+//   - The store of the target's leader never learns of the merge, because the source's leader has
+//     compacted PrepareMerge, and a snapshot can't carry the merge state. So a frozen region
+//     proposes no compaction.
+//   - The source is rolled back although the target has merged it, or will. A store that got a
+//     snapshot of the target sees a newer epoch, but not what changed it. So each region names the
+//     regions most recently merged into it (region.Region.Merged). If the source is not among them,
+//     and the epoch is newer, then CommitMerge can never be applied.
+//   - The store has destroyed the source before the target's peer could apply the merge. That peer
+//     asks for a snapshot.
+//   - Two neighbours merge into each other. PrepareMerge changes the epoch, so neither can be
+//     committed, and both are rolled back.
+//   - A snapshot of the target replaces CommitMerge. The snapshot includes the source's data, and
+//     the store destroys its peer of the source.
 //
-// TiKV's protocol has the same steps. It also merges while a peer lacks entries: CommitMerge carries them.
+// TiKV's protocol has the same steps. It also merges while a peer lacks entries: CommitMerge
+// carries them.
 
 package replica
 
@@ -96,7 +105,11 @@ func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if !r.allHaveLog() {
 		return &region.BusyError{Reason: "a peer of the region lacks entries of the log"}
 	}
-	data, err := command.Encode(command.PrepareMerge{Epoch: r.region.Epoch, Target: target.ID, TargetEpoch: target.Epoch})
+	data, err := command.Encode(command.PrepareMerge{
+		Epoch:       r.region.Epoch,
+		Target:      target.ID,
+		TargetEpoch: target.Epoch,
+	})
 	if err != nil {
 		return err
 	}
@@ -107,8 +120,8 @@ func (r *Replica) Merge(id uint64, target *region.Region) error {
 	return nil
 }
 
-// checkMerge returns ErrBadMerge unless the regions are neighbours with peers on the same stores. The source may be on either side of
-// the target, and the order of the peers doesn't matter.
+// checkMerge returns ErrBadMerge unless the regions are neighbours with peers on the same stores.
+// The source may be on either side of the target, and the order of the peers doesn't matter.
 func checkMerge(source, target *region.Region) error {
 	left, right := source.Range, target.Range
 	if bytes.Compare(left.Start, right.Start) > 0 {
@@ -116,11 +129,13 @@ func checkMerge(source, target *region.Region) error {
 	}
 	switch {
 	case len(left.End) == 0 || !bytes.Equal(left.End, right.Start):
-		return fmt.Errorf("%w: region %d %v and region %d %v are not neighbours", ErrBadMerge, source.ID, source.Range, target.ID,
+		return fmt.Errorf("%w: region %d %v and region %d %v are not neighbours",
+			ErrBadMerge, source.ID, source.Range, target.ID,
 			target.Range)
 	case len(source.Peers) != len(target.Peers) ||
 		slices.ContainsFunc(source.Peers, func(p region.Peer) bool { _, has := target.PeerOn(p.StoreID); return !has }):
-		return fmt.Errorf("%w: region %d has peers %v, region %d has %v; they must be on the same stores", ErrBadMerge, source.ID,
+		return fmt.Errorf("%w: region %d has peers %v, region %d has %v; they must be on the same stores",
+			ErrBadMerge, source.ID,
 			source.Peers, target.ID, target.Peers)
 	}
 	return nil
@@ -129,7 +144,9 @@ func checkMerge(source, target *region.Region) error {
 // allHaveLog reports whether every peer has this leader's whole log, durably.
 func (r *Replica) allHaveLog() bool {
 	status := r.node.Status()
-	return !slices.ContainsFunc(status.Progress, func(p raft.ProgressStatus) bool { return p.Match != status.LastIndex })
+	return !slices.ContainsFunc(status.Progress, func(p raft.ProgressStatus) bool {
+		return p.Match != status.LastIndex
+	})
 }
 
 // applyPrepareMerge applies the PrepareMerge c in the source. The argument at is the position of
@@ -160,7 +177,8 @@ func (a *applier) applyPrepareMerge(c *command.PrepareMerge, at raftlog.Position
 	return nil
 }
 
-// CheckMerging returns BusyError while the region is being merged into another one: it serves nothing.
+// CheckMerging returns BusyError while the region is being merged into another one: it serves
+// nothing.
 func (r *Replica) CheckMerging() error {
 	if r.merge.source == nil {
 		return nil
@@ -237,8 +255,8 @@ func (r *Replica) readyToMerge(index uint64) bool {
 	return r.applied.Index >= index-1
 }
 
-// freeze gives the region the epoch after PrepareMerge at index, if this peer has not applied it. Error: ErrCorrupt if the merge was
-// rolled back.
+// freeze gives the region the epoch after PrepareMerge at index, if this peer has not applied it.
+// Error: ErrCorrupt if the merge was rolled back.
 func (r *Replica) freeze(index uint64) error {
 	switch {
 	case r.merge.source != nil && r.merge.source.Prepared.Index == index:
@@ -250,13 +268,14 @@ func (r *Replica) freeze(index uint64) error {
 	return nil
 }
 
-// frozenEpoch returns a region's epoch after PrepareMerge. Both numbers grow, so that no command that was proposed earlier has an
-// effect.
+// frozenEpoch returns a region's epoch after PrepareMerge. Both numbers grow, so that no command
+// that was proposed earlier has an effect.
 func frozenEpoch(e region.Epoch) region.Epoch {
 	return region.Epoch{ConfVer: e.ConfVer + 1, Version: e.Version + 1}
 }
 
-// mergedRegion returns the target after it has taken over a frozen source, its neighbour on either side.
+// mergedRegion returns the target after it has taken over a frozen source, its neighbour on either
+// side.
 func mergedRegion(target, source region.Region) region.Region {
 	if bytes.Compare(source.Range.Start, target.Range.Start) < 0 {
 		target.Range.Start = source.Range.Start
@@ -269,8 +288,8 @@ func mergedRegion(target, source region.Region) region.Region {
 	return target
 }
 
-// endMerged ends this peer, whose region is part of another one now. Entries after PrepareMerge never have an effect, so clients
-// can retry pending writes in the target.
+// endMerged ends this peer, whose region is part of another one now. Entries after PrepareMerge
+// never have an effect, so clients can retry pending writes in the target.
 func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *Work) {
 	r.merge.ended = true
 	r.merge.requests.add(r.proposals.take(prepared))
@@ -283,7 +302,8 @@ func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *W
 	w.Views = append(w.Views, View{Region: r.region, Peer: r.peer, Removed: true})
 }
 
-// Ended reports whether the region was merged into its target, which has this peer's data and has written this peer's tombstone.
+// Ended reports whether the region was merged into its target, which has this peer's data and has
+// written this peer's tombstone.
 func (r *Replica) Ended() bool { return r.merge.ended }
 
 // applyRollbackMerge applies the RollbackMerge c in the source.
@@ -310,24 +330,31 @@ func (a *applier) applyRollbackMerge(c *command.RollbackMerge) {
 // Merging returns the merge of which this region is the source; nil if there is none.
 func (r *Replica) Merging() *Merging { return r.merge.source }
 
-// CommitMerge proposes to take over a source that is prepared for this region and its epoch, if this peer leads and has not proposed it
-// in this term. If the proposal fails, a later tick tries again.
+// CommitMerge proposes to take over a source that is prepared for this region and its epoch, if
+// this peer leads and has not proposed it in this term. If the proposal fails, a later tick tries
+// again.
 func (r *Replica) CommitMerge(source *Replica) {
 	m := source.merge.source
 	if r.merge.source != nil || r.installing() {
 		return
 	}
-	r.proposeOnce(command.CommitMerge{Epoch: m.TargetEpoch, Source: source.id, Index: m.Prepared.Index, Term: m.Prepared.Term})
+	r.proposeOnce(command.CommitMerge{
+		Epoch:  m.TargetEpoch,
+		Source: source.id,
+		Index:  m.Prepared.Index,
+		Term:   m.Prepared.Term,
+	})
 }
 
-// RollbackMerge proposes to end a merge that can no longer be committed, if this peer, the source, leads and has not proposed it in
-// this term.
+// RollbackMerge proposes to end a merge that can no longer be committed, if this peer, the source,
+// leads and has not proposed it in this term.
 func (r *Replica) RollbackMerge() {
 	at := r.merge.source.Prepared
 	r.proposeOnce(command.RollbackMerge{Index: at.Index, Term: at.Term})
 }
 
-// PassLeadership transfers leadership to another voter, if this peer leads. If that fails, a later call chooses again.
+// PassLeadership transfers leadership to another voter, if this peer leads. If that fails, a later
+// call chooses again.
 func (r *Replica) PassLeadership() {
 	status := r.node.Status()
 	others := slices.DeleteFunc(status.ConfState.Voters, func(id uint64) bool { return id == r.peer.ID })
@@ -346,8 +373,8 @@ func (r *Replica) proposeOnce(c command.Command) {
 	}
 }
 
-// postponeMerges returns the committed entries before the first CommitMerge. The CommitMerge and all later entries wait for
-// applyPostponed, and raft returns no more entries meanwhile.
+// postponeMerges returns the committed entries before the first CommitMerge. The CommitMerge and
+// all later entries wait for applyPostponed, and raft returns no more entries meanwhile.
 func (r *Replica) postponeMerges(entries []raft.Entry) []raft.Entry {
 	n := countBeforeMerge(entries)
 	if n < len(entries) {
@@ -365,7 +392,8 @@ func countBeforeMerge(entries []raft.Entry) int {
 	return len(entries)
 }
 
-// applyPostponed applies the postponed entries up to the first CommitMerge whose source is not ready.
+// applyPostponed applies the postponed entries up to the first CommitMerge whose source is not
+// ready.
 func (r *Replica) applyPostponed(w *Work) error {
 	if r.merge.postponed == nil {
 		if r.merge.source == nil {
@@ -390,8 +418,8 @@ func (r *Replica) applyPostponed(w *Work) error {
 	return nil
 }
 
-// waitsForSource reports whether a CommitMerge can't be applied yet, because the source's peer here has not applied its log before
-// PrepareMerge. A CommitMerge without an effect doesn't wait.
+// waitsForSource reports whether a CommitMerge can't be applied yet, because the source's peer here
+// has not applied its log before PrepareMerge. A CommitMerge without an effect doesn't wait.
 func (r *Replica) waitsForSource(e *raft.Entry) bool {
 	decoded, err := command.Decode(e.Data)
 	c, ok := decoded.(command.CommitMerge)
@@ -405,7 +433,8 @@ func (r *Replica) waitsForSource(e *raft.Entry) bool {
 	return true
 }
 
-// AwaitedSource returns the region whose peer on this store must apply its log before this peer can take it over; 0 if there is none.
+// AwaitedSource returns the region whose peer on this store must apply its log before this peer can
+// take it over; 0 if there is none.
 func (r *Replica) AwaitedSource() uint64 { return r.merge.awaited }
 
 // RequestSnapshot says whether this peer needs a snapshot, because this store no longer has the

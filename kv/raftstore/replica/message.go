@@ -9,41 +9,44 @@ import (
 	"tinykv/raft"
 )
 
-// Message is a raft message between two peers of a region, with the fields that a store needs to find the receiver and to detect
-// stale senders.
+// Message is a raft message between two peers of a region, with the fields that a store needs to
+// find the receiver and to detect stale senders.
 //
-// There is no Message of type MsgSnap: a snapshot is sent as a Stream. A heartbeat between two stores has no region and no peers
-// (IsStoreHeartbeat).
+// There is no Message of type MsgSnap: a snapshot is sent as a Stream. A heartbeat between two
+// stores has no region and no peers (IsStoreHeartbeat).
 type Message struct {
 	RegionID uint64
 	From, To region.Peer
 	Epoch    region.Epoch // the region's epoch that the sender has applied
-	// Range is the region's range that the sender has applied, in messages that can create their receiver: vote requests, and
-	// heartbeats of a leader that has not heard from the receiver in its term. Otherwise it is nil.
+	// Range is the region's range that the sender has applied, in messages that can create their
+	// receiver: vote requests, and heartbeats of a leader that has not heard from the receiver in
+	// its term. Otherwise it is nil.
 	Range *region.Range
-	// Incarnation is the number that the sender's store has chosen at its start, in a leader's last append before its region
-	// hibernates, and in heartbeats of stores. Otherwise it is 0.
+	// Incarnation is the number that the sender's store has chosen at its start, in a leader's last
+	// append before its region hibernates, and in heartbeats of stores. Otherwise it is 0.
 	Incarnation uint64
 	Raft        raft.Message // its From and To are the ids of the peers above
 }
 
-// IsStoreHeartbeat reports whether the message is a store's heartbeat, which stands for all hibernating regions that the store leads,
-// or the answer to one.
+// IsStoreHeartbeat reports whether the message is a store's heartbeat, which stands for all
+// hibernating regions that the store leads, or the answer to one.
 func (m *Message) IsStoreHeartbeat() bool { return m.RegionID == 0 && m.Incarnation != 0 }
 
 // addRange adds Range to those messages of this peer that can create their receiver.
 func (r *Replica) addRange(messages []Message) {
 	for i := range messages {
 		switch m := &messages[i]; {
-		case m.Raft.Type == raft.MsgVote, m.Raft.Type == raft.MsgPreVote, m.Raft.Type == raft.MsgHeartbeat && m.Raft.Commit == 0:
+		case m.Raft.Type == raft.MsgVote, m.Raft.Type == raft.MsgPreVote, m.Raft.Type == raft.MsgHeartbeat &&
+			m.Raft.Commit == 0:
 			keys := r.region.Range
 			m.Range = &keys
 		}
 	}
 }
 
-// maxCachedPeers bounds the cached peers that are not members of the region as it is applied here. A follower lags behind by a few
-// membership changes at most, because the leader waits for each change.
+// maxCachedPeers bounds the cached peers that are not members of the region as it is applied here.
+// A follower lags behind by a few membership changes at most, because the leader waits for each
+// change.
 const maxCachedPeers = 8
 
 // peerCache finds the store of a peer by the peer's id, which is all that raft knows.

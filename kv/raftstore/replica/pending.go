@@ -9,8 +9,8 @@ import (
 	"tinykv/kv/region"
 )
 
-// proposal is a proposed entry whose caller waits for the outcome. This peer proposed it as the leader of term. Index and term
-// identify the entry everywhere (Log Matching, Raft §5.3).
+// proposal is a proposed entry whose caller waits for the outcome. This peer proposed it as the
+// leader of term. Index and term identify the entry everywhere (Log Matching, Raft §5.3).
 type proposal struct {
 	id        uint64
 	index     uint64
@@ -18,9 +18,9 @@ type proposal struct {
 	cancelled bool // its caller has given up; see expireCancelled
 }
 
-// proposalQueue holds the pending proposals in the order in which they were made: terms never decrease, and indexes increase
-// within a term. Two proposals of different terms may have the same index. Which of them survives is known when an entry at
-// that index is applied.
+// proposalQueue holds the pending proposals in the order in which they were made: terms never
+// decrease, and indexes increase within a term. Two proposals of different terms may have the same
+// index. Which of them survives is known when an entry at that index is applied.
 type proposalQueue struct {
 	queue     []proposal
 	cancelled int // an upper bound of the cancelled proposals in the queue
@@ -151,8 +151,8 @@ func (q *proposalQueue) expireCancelled(leadTerm uint64, w *Work) {
 	q.queue = kept
 }
 
-// failAll answers all proposals with UndeterminedError: this peer will not learn their outcome. It must be cheap for an empty
-// queue, because each turn of each peer calls it.
+// failAll answers all proposals with UndeterminedError: this peer will not learn their outcome. It
+// must be cheap for an empty queue, because each turn of each peer calls it.
 func (q *proposalQueue) failAll(reason string, w *Work) {
 	if q.len() > 0 {
 		q.answerAll(&region.UndeterminedError{Reason: reason}, w)

@@ -80,7 +80,8 @@ func TestSnapshotDecidesProposals(t *testing.T) {
 }
 
 func TestCancelledProposalsExpire(t *testing.T) {
-	q, w := queueOf(position{7, 2}, position{8, 2}, position{9, 4}), new(Work)
+	q := queueOf(position{7, 2}, position{8, 2}, position{9, 4})
+	w := new(Work)
 	assert.True(t, q.cancel(0))
 	assert.True(t, q.cancel(2))
 	assert.False(t, q.cancel(9))

@@ -42,10 +42,12 @@ func (r *Replica) persist(rd *raft.Ready, w *Work) error {
 	return nil
 }
 
-// ensureLogExists creates the region in the log. That must come before any other write for the region.
+// ensureLogExists creates the region in the log. That must come before any other write for the
+// region.
 //
-// A peer without data has no record, so it names itself in the log. Otherwise an older peer could take over the log after a restart,
-// and this peer's vote would be removed with that peer. CockroachDB writes RaftReplicaID for the same reason.
+// A peer without data has no record, so it names itself in the log. Otherwise an older peer could
+// take over the log after a restart, and this peer's vote would be removed with that peer.
+// CockroachDB writes RaftReplicaID for the same reason.
 func (r *Replica) ensureLogExists(w *Work) {
 	if !r.logged {
 		r.logged = true
@@ -57,8 +59,9 @@ func (r *Replica) ensureLogExists(w *Work) {
 	}
 }
 
-// claimLog makes a peer without data the owner of a log that an older peer has left. It must do so before its first promise: it has
-// inherited that peer's term and vote, so raft may have nothing to write.
+// claimLog makes a peer without data the owner of a log that an older peer has left. It must do so
+// before its first promise: it has inherited that peer's term and vote, so raft may have nothing to
+// write.
 func (r *Replica) claimLog(w *Work) {
 	if r.logged && !r.Initialized() && r.owner != r.peer.ID {
 		r.ensureLogExists(w)
@@ -75,8 +78,9 @@ func (r *Replica) appendEntries(entries []raft.Entry, w *Work) {
 	r.compact.appended(entries)
 }
 
-// buildMessages appends the raft messages to out and returns it. Each Message names the region, its applied epoch, this peer and
-// the receiver ([peerCache.get]). A message to an unknown receiver is dropped; raft allows messages to be lost.
+// buildMessages appends the raft messages to out and returns it. Each Message names the region, its
+// applied epoch, this peer and the receiver ([peerCache.get]). A message to an unknown receiver is
+// dropped; raft allows messages to be lost.
 //
 // A MsgSnap goes to [Replica.stream] instead, even if its receiver is unknown.
 func (r *Replica) buildMessages(out []Message, messages []raft.Message, w *Work) []Message {

@@ -39,8 +39,8 @@ func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *eng
 //
 //   - the request names another peer or epoch (check);
 //   - this peer is not the leader (checkLeader);
-//   - the request requires a term (term != 0) and this peer leads in another one: StaleCommandError. What the caller has read
-//     may be overwritten;
+//   - the request requires a term (term != 0) and this peer leads in another one:
+//     StaleCommandError. What the caller has read may be overwritten;
 //   - the batch doesn't fit the region (checkBatch);
 //   - Limits.MaxWrites proposals are pending: BusyError.
 func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batch) error {
@@ -87,9 +87,9 @@ func (r *Replica) propose(id uint64, err error) error {
 	return nil
 }
 
-// Cancel tells the peer that the caller of a request has given up. A pending read is removed: Cancel returns true, and the
-// answer is ErrCancelled. A pending write is marked; see proposalQueue.expireCancelled. A pending merge is marked too, and the
-// next turn answers it.
+// Cancel tells the peer that the caller of a request has given up. A pending read is removed:
+// Cancel returns true, and the answer is ErrCancelled. A pending write is marked; see
+// proposalQueue.expireCancelled. A pending merge is marked too, and the next turn answers it.
 func (r *Replica) Cancel(id uint64) (answered bool) {
 	return !r.proposals.cancel(id) && !r.merge.requests.cancel(id) && r.reads.cancel(id)
 }

@@ -1,5 +1,6 @@
-// Linearizable reads without a log entry (ReadIndex; Raft dissertation §6.4). A read needs an index that was committed when it
-// arrived, a quorum that confirms the leader after that, and a replica that has applied the index.
+// Linearizable reads without a log entry (ReadIndex; Raft dissertation §6.4). A read needs an index
+// that was committed when it arrived, a quorum that confirms the leader after that, and a replica
+// that has applied the index.
 
 package replica
 
@@ -31,9 +32,10 @@ type pendingReads struct {
 // waits reports whether any read is pending.
 func (q *pendingReads) waits() bool { return len(q.queued)+len(q.requested)+len(q.confirmed) > 0 }
 
-// Read requests to read the newest state of the region. If it returns nil, the request with this id is queued, counted in
-// reads.count, and answered by the Work of a later turn. An error is the answer: errors from [Replica.check] and
-// [Replica.checkLeader], in this order, and region.BusyError if Limits.MaxReads reads are pending.
+// Read requests to read the newest state of the region. If it returns nil, the request with this id
+// is queued, counted in reads.count, and answered by the Work of a later turn. An error is the
+// answer: errors from [Replica.check] and [Replica.checkLeader], in this order, and
+// region.BusyError if Limits.MaxReads reads are pending.
 func (r *Replica) Read(id uint64, rc *RequestContext) error {
 	if err := r.check(rc); err != nil {
 		return err
@@ -118,8 +120,8 @@ func (r *Replica) answerReads(w *Work) {
 	q.confirmed = slices.Delete(q.confirmed, 0, n)
 }
 
-// failAll answers all pending reads with an error and empties the queues. number stays: raft may still confirm an old batch,
-// which must not be mistaken for a new batch.
+// failAll answers all pending reads with an error and empties the queues. number stays: raft may
+// still confirm an old batch, which must not be mistaken for a new batch.
 func (q *pendingReads) failAll(err error, w *Work) {
 	for _, list := range [][]readBatch{q.confirmed, q.requested, {{ids: q.queued}}} {
 		for _, batch := range list {
@@ -131,7 +133,8 @@ func (q *pendingReads) failAll(err error, w *Work) {
 	*q = pendingReads{number: q.number}
 }
 
-// cancel removes one read from its queue and reports whether it was pending. The other reads of its batch stay.
+// cancel removes one read from its queue and reports whether it was pending. The other reads of its
+// batch stay.
 func (q *pendingReads) cancel(id uint64) bool {
 	found := false
 	forget := func(ids []uint64) []uint64 {

@@ -7,8 +7,9 @@ import "fmt"
 // HasReady reports whether raft has work for a turn.
 func (r *Replica) HasReady() bool { return r.node.HasReady() }
 
-// Ready adds the work of one turn to w. After an error the store must stop and w is invalid. Otherwise the caller carries out
-// the work and calls Done before it calls Ready again. Errors are those of the log and the data store, and ErrCorrupt.
+// Ready adds the work of one turn to w. After an error the store must stop and w is invalid.
+// Otherwise the caller carries out the work and calls Done before it calls Ready again. Errors are
+// those of the log and the data store, and ErrCorrupt.
 //
 // A turn has four phases, and each needs the result of the one before:
 //
@@ -27,9 +28,10 @@ func (r *Replica) Ready(w *Work) error {
 	return nil
 }
 
-// beginTurn settles what has ended since the last turn: a task of asynchronous apply, the leadership, an installation. Results come
-// before the change of role, so that a cancelled write gets its result if there is one. The read index is requested last, only for
-// reads that are still pending, and the Ready of this turn has the request.
+// beginTurn settles what has ended since the last turn: a task of asynchronous apply, the
+// leadership, an installation. Results come before the change of role, so that a cancelled write
+// gets its result if there is one. The read index is requested last, only for reads that are still
+// pending, and the Ready of this turn has the request.
 func (r *Replica) beginTurn(w *Work) {
 	r.recordUsedIDs()
 	r.finishApply(w)
@@ -39,8 +41,9 @@ func (r *Replica) beginTurn(w *Work) {
 	r.requestReadIndex()
 }
 
-// advance changes the log and the data. Entries are applied in log order: a postponed CommitMerge before the entries that were queued
-// after it. The cleanup comes last, because it depends on the accepted snapshot and on the applied CompactLog.
+// advance changes the log and the data. Entries are applied in log order: a postponed CommitMerge
+// before the entries that were queued after it. The cleanup comes last, because it depends on the
+// accepted snapshot and on the applied CompactLog.
 func (r *Replica) advance(w *Work) error {
 	if err := r.processReady(w); err != nil {
 		return err
@@ -55,8 +58,9 @@ func (r *Replica) advance(w *Work) error {
 	return r.truncateLog(w)
 }
 
-// completeMessages corrects the messages of this peer for what raft doesn't know. They begin at the given indexes of Work.Immediate
-// and Work.Deferred. The list is settled first, and then each message gets its fields.
+// completeMessages corrects the messages of this peer for what raft doesn't know. They begin at the
+// given indexes of Work.Immediate and Work.Deferred. The list is settled first, and then each
+// message gets its fields.
 func (r *Replica) completeMessages(w *Work, immediate, deferred int) {
 	r.wakeMembers(w)
 	if len(w.Deferred) > deferred {
@@ -70,7 +74,8 @@ func (r *Replica) completeMessages(w *Work, immediate, deferred int) {
 	}
 }
 
-// endTurn shows the new state. It first stops the reads that this state makes unsafe, and then answers the others.
+// endTurn shows the new state. It first stops the reads that this state makes unsafe, and then
+// answers the others.
 func (r *Replica) endTurn(w *Work) {
 	r.failFollowerReads(w)
 	r.suspendLease(w)
@@ -78,7 +83,8 @@ func (r *Replica) endTurn(w *Work) {
 	r.publish(w)
 }
 
-// processReady processes the raft Ready, if there is one. Received snapshots that raft has not taken by now are not wanted.
+// processReady processes the raft Ready, if there is one. Received snapshots that raft has not
+// taken by now are not wanted.
 func (r *Replica) processReady(w *Work) error {
 	if !r.node.HasReady() {
 		return r.acceptSnapshot(nil, w)
@@ -103,9 +109,10 @@ func (r *Replica) processReady(w *Work) error {
 	return r.apply(rd.CommittedEntries, w)
 }
 
-// Done reports that the Work of the last Ready was carried out. Raft then knows which Ready is persisted (Persisted) and up to
-// which index entries are applied (Applied), as inProgress says; 0 means that there is nothing to report. Each is reported once.
-// Readers now have the view of this turn, so r.published equals r.next afterwards.
+// Done reports that the Work of the last Ready was carried out. Raft then knows which Ready is
+// persisted (Persisted) and up to which index entries are applied (Applied), as inProgress says; 0
+// means that there is nothing to report. Each is reported once. Readers now have the view of this
+// turn, so r.published equals r.next afterwards.
 func (r *Replica) Done() {
 	if r.inProgress.number > 0 {
 		r.node.Persisted(r.inProgress.number)
@@ -117,9 +124,10 @@ func (r *Replica) Done() {
 	r.published = r.next
 }
 
-// handleRoleChange compares leadTerm, the term in which this peer led in the last turn, with the present one (0 if it does not
-// lead). If it doesn't lead, or leads in another term than before, pending reads fail with NotLeaderError. Reads that arrived
-// in the same turn as the election are kept, and so are follower reads of this term.
+// handleRoleChange compares leadTerm, the term in which this peer led in the last turn, with the
+// present one (0 if it does not lead). If it doesn't lead, or leads in another term than before,
+// pending reads fail with NotLeaderError. Reads that arrived in the same turn as the election are
+// kept, and so are follower reads of this term.
 //
 // Proposals keep waiting, because the next leader may commit them (R3). Only cancelled ones expire.
 func (r *Replica) handleRoleChange(w *Work) {

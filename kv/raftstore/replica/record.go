@@ -3,8 +3,9 @@
 //	'a' region id (8 bytes)   the position up to which the data store has applied the region's log
 //	'r' region id (8 bytes)   this store's peer, the region, the configuration, and whether the peer was removed
 //
-// A value consists of: version (1 byte); numbers as uvarints, keys as length and bytes; CRC-32C (4 bytes, little endian). The
-// checksum is there because not every engine has its own. Region ids in keys are big endian, which keeps them in order.
+// A value consists of: version (1 byte); numbers as uvarints, keys as length and bytes; CRC-32C (4
+// bytes, little endian). The checksum is there because not every engine has its own. Region ids in
+// keys are big endian, which keeps them in order.
 
 package replica
 
@@ -28,8 +29,8 @@ type Record struct {
 	ConfState raft.ConfState
 	Tombstone bool     // the peer was removed and must not be created again
 	Merging   *Merging // set while the region is being merged into another one
-	// SpareUntil is not 0 if the peer is a spare copy that a recovery has left (retire.go). It is the
-	// Version of the regions that the recovery has created.
+	// SpareUntil is not 0 if the peer is a spare copy that a recovery has left (retire.go). It is
+	// the Version of the regions that the recovery has created.
 	SpareUntil uint64
 }
 
@@ -61,7 +62,8 @@ func PutRecord(b *engine.Batch, rec *Record) {
 	b.Take(engine.Op{Kind: engine.OpPut, CF: engine.Meta, Key: regionKey(rec.Region.ID), Value: rec.encode()})
 }
 
-// ReadApplied returns the applied position of a region; false if there is none. Errors: ErrCorrupt, errors from the engine.
+// ReadApplied returns the applied position of a region; false if there is none. Errors: ErrCorrupt,
+// errors from the engine.
 func ReadApplied(s engine.Snapshot, id uint64) (raftlog.Position, bool, error) {
 	value, err := s.Get(engine.Meta, appliedKey(id))
 	if errors.Is(err, engine.ErrNotFound) {
@@ -78,7 +80,8 @@ func ReadApplied(s engine.Snapshot, id uint64) (raftlog.Position, bool, error) {
 	return p, true, nil
 }
 
-// ReadRecord returns the record of a region's peer; false if there is none. Errors: ErrCorrupt, errors from the engine.
+// ReadRecord returns the record of a region's peer; false if there is none. Errors: ErrCorrupt,
+// errors from the engine.
 func ReadRecord(s engine.Snapshot, id uint64) (Record, bool, error) {
 	value, err := s.Get(engine.Meta, regionKey(id))
 	if errors.Is(err, engine.ErrNotFound) {
@@ -97,7 +100,8 @@ func ReadRecord(s engine.Snapshot, id uint64) (Record, bool, error) {
 	return rec, true, nil
 }
 
-// RecordedRegions returns the ids of all regions that have a record, ascending. Errors: ErrCorrupt, errors from the engine.
+// RecordedRegions returns the ids of all regions that have a record, ascending. Errors: ErrCorrupt,
+// errors from the engine.
 func RecordedRegions(s engine.Snapshot) ([]uint64, error) {
 	it, err := s.Iterator(engine.Meta, engine.IterOptions{Lower: []byte{regionPrefix}, Upper: []byte{regionPrefix + 1}})
 	if err != nil {
@@ -127,7 +131,8 @@ func (rec *Record) encode() []byte {
 	b := regionbin.AppendNumbers([]byte{recordVersion}, state, rec.Peer.ID, rec.Peer.StoreID)
 	b = regionbin.Append(b, rec.Region, rec.ConfState)
 	if m := rec.Merging; state == stateMerging {
-		b = regionbin.AppendNumbers(b, m.Target, m.TargetEpoch.ConfVer, m.TargetEpoch.Version, m.Prepared.Index, m.Prepared.Term)
+		b = regionbin.AppendNumbers(b, m.Target, m.TargetEpoch.ConfVer, m.TargetEpoch.Version,
+			m.Prepared.Index, m.Prepared.Term)
 	}
 	if state == stateSpare {
 		b = regionbin.AppendNumbers(b, rec.SpareUntil)
@@ -172,7 +177,8 @@ func unseal(b []byte) (*regionbin.Decoder, error) {
 	if len(b) < 5 {
 		return regionbin.NewDecoder(nil), fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
 	}
-	body, sum := b[:len(b)-4], binary.LittleEndian.Uint32(b[len(b)-4:])
+	body := b[:len(b)-4]
+	sum := binary.LittleEndian.Uint32(b[len(b)-4:])
 	if crc32.Checksum(body, castagnoli) != sum {
 		return regionbin.NewDecoder(nil), fmt.Errorf("%w: wrong checksum", ErrCorrupt)
 	}

@@ -13,9 +13,18 @@ import (
 func TestDamagedRecordIsCorrupt(t *testing.T) {
 	rec := Record{
 		Peer: region.Peer{ID: 11, StoreID: 1},
-		Region: region.Region{ID: 9, Range: region.Range{Start: []byte("a"), End: []byte("b")},
-			Epoch: region.Epoch{ConfVer: 3, Version: 4}, Peers: []region.Peer{{ID: 11, StoreID: 1}, {ID: 12, StoreID: 2}}},
-		ConfState: raft.ConfState{Voters: []uint64{11}, VotersOutgoing: []uint64{12}, Learners: []uint64{13}, AutoLeave: true},
+		Region: region.Region{
+			ID:    9,
+			Range: region.Range{Start: []byte("a"), End: []byte("b")},
+			Epoch: region.Epoch{ConfVer: 3, Version: 4},
+			Peers: []region.Peer{{ID: 11, StoreID: 1}, {ID: 12, StoreID: 2}},
+		},
+		ConfState: raft.ConfState{
+			Voters:         []uint64{11},
+			VotersOutgoing: []uint64{12},
+			Learners:       []uint64{13},
+			AutoLeave:      true,
+		},
 		Tombstone: true,
 	}
 	encoded := rec.encode()

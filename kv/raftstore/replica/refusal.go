@@ -22,7 +22,8 @@ const (
 	StalePeer
 	// StaleEpoch : its epoch is older than the region's, and the sender is no longer a member.
 	StaleEpoch
-	// BadMessage : no correct peer sends this. This includes messages that fail raft's checks of terms and indexes.
+	// BadMessage : no correct peer sends this. This includes messages that fail raft's checks of
+	// terms and indexes.
 	BadMessage
 	// BadEntry : an entry with a wrong checksum, or larger than any command.
 	BadEntry
@@ -38,8 +39,8 @@ const (
 	BadSnapshot
 	// Overlap : another region of this store holds keys of the snapshot.
 	Overlap
-	// SplitPending : another region of this store holds keys of the message's region. The message probably comes from a new region
-	// whose split is not applied here yet, or not durable.
+	// SplitPending : another region of this store holds keys of the message's region. The message
+	// probably comes from a new region whose split is not applied here yet, or not durable.
 	SplitPending
 	// TooMany : the store has Limits.MaxPeers peers, or Limits.MaxUninitialized peers without data.
 	TooMany

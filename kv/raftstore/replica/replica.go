@@ -22,8 +22,8 @@ var (
 	ErrCancelled = errors.New("replica: cancelled")
 )
 
-// Replica is one peer of one region. It reads the log and the data store, and returns its writes and messages in a Work. Its
-// methods must be called from one goroutine.
+// Replica is one peer of one region. It reads the log and the data store, and returns its writes
+// and messages in a Work. Its methods must be called from one goroutine.
 type Replica struct {
 	cfg   *Config
 	id    uint64 // the id of the region
@@ -31,8 +31,8 @@ type Replica struct {
 	node  *raft.RawNode
 	peers peerCache
 
-	// The applied state. Between Ready and Done it is ahead of the data store. While a snapshot is being installed, region and
-	// conf are the snapshot's, and applied is still the old position.
+	// The applied state. Between Ready and Done it is ahead of the data store. While a snapshot is
+	// being installed, region and conf are the snapshot's, and applied is still the old position.
 	region  region.Region
 	conf    raft.ConfState
 	applied raftlog.Position
@@ -70,8 +70,8 @@ type Replica struct {
 	next      View // the view after this turn
 }
 
-// New creates a peer without data, which waits for its first snapshot. If the log has a hard state of the region, from an
-// earlier peer of this store, it is kept: keeping an old vote is safe.
+// New creates a peer without data, which waits for its first snapshot. If the log has a hard state
+// of the region, from an earlier peer of this store, it is kept: keeping an old vote is safe.
 func New(cfg *Config, regionID uint64, peer region.Peer) (*Replica, error) {
 	r := &Replica{cfg: cfg, id: regionID, peer: peer, region: region.Region{ID: regionID}}
 	state, logged, err := cfg.Log.State(regionID)
@@ -83,14 +83,22 @@ func New(cfg *Config, regionID uint64, peer region.Peer) (*Replica, error) {
 }
 
 // Open opens a peer that exists on disk. rec and applied must come from the same engine snapshot.
-// If the log records a snapshot to install, the installation starts again. Errors: ErrCorrupt, errors from the log.
+// If the log records a snapshot to install, the installation starts again. Errors: ErrCorrupt,
+// errors from the log.
 func Open(cfg *Config, rec Record, applied raftlog.Position) (*Replica, error) {
 	state, _, err := cfg.Log.State(rec.Region.ID)
 	if err != nil {
 		return nil, err
 	}
-	r := &Replica{cfg: cfg, id: rec.Region.ID, peer: rec.Peer, region: rec.Region, conf: rec.ConfState, applied: applied,
-		logged: true}
+	r := &Replica{
+		cfg:     cfg,
+		id:      rec.Region.ID,
+		peer:    rec.Peer,
+		region:  rec.Region,
+		conf:    rec.ConfState,
+		applied: applied,
+		logged:  true,
+	}
 	r.merge.source = rec.Merging
 	if r.spareUntil = rec.SpareUntil; r.spareUntil != 0 {
 		r.retired = ErrSpare
@@ -98,7 +106,8 @@ func Open(cfg *Config, rec Record, applied raftlog.Position) (*Replica, error) {
 	return r, r.start(state)
 }
 
-// OpenInstalling opens a peer that has no record yet because its first snapshot was accepted but not installed.
+// OpenInstalling opens a peer that has no record yet because its first snapshot was accepted but
+// not installed.
 func OpenInstalling(cfg *Config, regionID uint64, state raftlog.State) (*Replica, error) {
 	header, err := snapshot.DecodeHeader(state.Install.Header)
 	if err != nil {
@@ -116,7 +125,8 @@ func (r *Replica) start(state raftlog.State) error {
 		return err
 	}
 	r.compact.bytes = r.cfg.Log.Bytes(r.id)
-	r.replayTo, r.commit = state.Hard.Commit, state.Hard.Commit
+	r.replayTo = state.Hard.Commit
+	r.commit = state.Hard.Commit
 	if err := r.checkOpened(&state); err != nil {
 		return err
 	}
@@ -137,8 +147,8 @@ func (r *Replica) start(state raftlog.State) error {
 	return nil
 }
 
-// checkOpened returns ErrCorrupt unless log and data fit together: the log has every entry that the data store must still
-// apply, and every applied entry was in the log.
+// checkOpened returns ErrCorrupt unless log and data fit together: the log has every entry that the
+// data store must still apply, and every applied entry was in the log.
 func (r *Replica) checkOpened(state *raftlog.State) error {
 	older := ""
 	switch applied := r.appliedOrInstalling(); {
@@ -165,7 +175,8 @@ func (r *Replica) IsOnlyVoter() bool {
 // Peer returns this peer's id and store.
 func (r *Replica) Peer() region.Peer { return r.peer }
 
-// Region returns the region as it is applied here. It has no peers until the first snapshot is accepted.
+// Region returns the region as it is applied here. It has no peers until the first snapshot is
+// accepted.
 func (r *Replica) Region() region.Region { return r.region }
 
 // Initialized reports whether the peer knows its region, from its record or a snapshot.

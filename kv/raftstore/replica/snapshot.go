@@ -1,4 +1,5 @@
-// Sending snapshots. An engine snapshot is kept open from the moment raft asks for it until its stream has ended.
+// Sending snapshots. An engine snapshot is kept open from the moment raft asks for it until its
+// stream has ended.
 //
 //	raft: a follower needs an entry that the log no longer has
 //	  ──► Storage.Snapshot: opens an engine snapshot; raft gets position, configuration and the id of the outgoing snapshot
@@ -18,8 +19,8 @@ import (
 	"tinykv/raft"
 )
 
-// OutgoingSnapshots are the engine snapshots that a store keeps open to send them. Their number is bounded, because each keeps
-// old data in the engine.
+// OutgoingSnapshots are the engine snapshots that a store keeps open to send them. Their number is
+// bounded, because each keeps old data in the engine.
 type OutgoingSnapshots struct {
 	limit int
 	last  uint64
@@ -55,7 +56,8 @@ func (t *OutgoingSnapshots) find(number uint64) *outgoingSnapshot {
 	return nil
 }
 
-// End removes a snapshot whose stream has ended. It returns its region and receiver; false if the id is unknown.
+// End removes a snapshot whose stream has ended. It returns its region and receiver; false if the
+// id is unknown.
 func (t *OutgoingSnapshots) End(number uint64) (regionID, to uint64, ok bool) {
 	for i := range t.live {
 		if held := t.live[i]; held.id == number {
@@ -114,8 +116,9 @@ func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
 	}, nil
 }
 
-// readState reads the applied position and the record of a region, both of which must exist. While the region is being merged into
-// another one, it returns raft.ErrSnapshotTemporarilyUnavailable: a snapshot can't carry the merge state.
+// readState reads the applied position and the record of a region, both of which must exist. While
+// the region is being merged into another one, it returns raft.ErrSnapshotTemporarilyUnavailable: a
+// snapshot can't carry the merge state.
 func readState(s engine.Snapshot, id uint64) (raftlog.Position, Record, error) {
 	applied, ok, err := ReadApplied(s, id)
 	if err != nil {
@@ -131,14 +134,15 @@ func readState(s engine.Snapshot, id uint64) (raftlog.Position, Record, error) {
 	return applied, rec, err
 }
 
-// stream adds the outgoing snapshot that raft's MsgSnap names to Work.Streams; its id is in Snapshot.Data (8 bytes, big endian).
-// The header has everything that a message would have: cluster, sender, receiver, term, position and configuration, and the
-// region as recorded in the engine snapshot. From then on the driver closes the engine snapshot, and the outgoing snapshot knows
-// its receiver (to), which SnapshotSent will be told.
+// stream adds the outgoing snapshot that raft's MsgSnap names to Work.Streams; its id is in
+// Snapshot.Data (8 bytes, big endian). The header has everything that a message would have:
+// cluster, sender, receiver, term, position and configuration, and the region as recorded in the
+// engine snapshot. From then on the driver closes the engine snapshot, and the outgoing snapshot
+// knows its receiver (to), which SnapshotSent will be told.
 //
-// The parameter to is the zero Peer if the receiver's store is unknown. Then nothing is streamed: the engine snapshot is closed,
-// its entry removed (OutgoingSnapshots.End), and the failure reported to raft (ReportSnapshot). A message with an unknown id is
-// dropped.
+// The parameter to is the zero Peer if the receiver's store is unknown. Then nothing is streamed:
+// the engine snapshot is closed, its entry removed (OutgoingSnapshots.End), and the failure
+// reported to raft (ReportSnapshot). A message with an unknown id is dropped.
 func (r *Replica) stream(m *raft.Message, to region.Peer, w *Work) {
 	t := r.cfg.Outgoing.find(binary.BigEndian.Uint64(m.Snapshot.Data))
 	if t == nil {
@@ -158,9 +162,10 @@ func (r *Replica) stream(m *raft.Message, to region.Peer, w *Work) {
 	}})
 }
 
-// SnapshotSent reports the end of a stream to a peer; ok if the whole snapshot has arrived. Raft sends nothing else to that
-// peer until it is told (ReportSnapshot): raft.SnapshotFinish if ok, otherwise raft.SnapshotFailure, after which it sends
-// another snapshot. The receiver itself reports when the snapshot is installed.
+// SnapshotSent reports the end of a stream to a peer; ok if the whole snapshot has arrived. Raft
+// sends nothing else to that peer until it is told (ReportSnapshot): raft.SnapshotFinish if ok,
+// otherwise raft.SnapshotFailure, after which it sends another snapshot. The receiver itself
+// reports when the snapshot is installed.
 func (r *Replica) SnapshotSent(to uint64, ok bool) {
 	status := raft.SnapshotFinish
 	if !ok {

@@ -1,10 +1,12 @@
-// Region splits. One log entry divides a region at one or more keys, and every replica applies it at the same index:
+// Region splits. One log entry divides a region at one or more keys, and every replica applies it
+// at the same index:
 //
 //	before                     [ region 1                              )
 //	Split at g: 2, at p: 3     [ region 1   )[ region 2   )[ region 3  )
 //
-// No data is copied. Region 1 keeps its Raft group. Each new region gets a group of its own, with a peer on the same stores, and
-// its log starts after InitialPosition. Package store writes these logs and runs the peers.
+// No data is copied. Region 1 keeps its Raft group. Each new region gets a group of its own, with a
+// peer on the same stores, and its log starts after InitialPosition. Package store writes these
+// logs and runs the peers.
 
 package replica
 
@@ -27,8 +29,9 @@ var ErrBadSplit = errors.New("bad split")
 // maxNewRegions bounds the regions that one split creates. Their records must fit into one batch.
 const maxNewRegions = 256
 
-// InitialPosition is where the log of a bootstrapped or split-off region starts. It is not 0, so that a peer without
-// data can't apply the log from its beginning: it needs a snapshot, which tells it the region.
+// InitialPosition is where the log of a bootstrapped or split-off region starts. It is not 0, so
+// that a peer without data can't apply the log from its beginning: it needs a snapshot, which tells
+// it the region.
 var InitialPosition = raftlog.Position{Index: 5, Term: 5}
 
 // NewRegion is a region that a split creates on this store.
@@ -67,20 +70,23 @@ func (r *Replica) Split(id uint64, regions []command.NewRegion) error {
 	return nil
 }
 
-// splitPending reports whether this peer leads and has proposed a split or merge in its term that is not applied yet. r.split is
-// the position of the newest such entry. Readers have no lease meanwhile.
+// splitPending reports whether this peer leads and has proposed a split or merge in its term that
+// is not applied yet. r.split is the position of the newest such entry. Readers have no lease
+// meanwhile.
 func (r *Replica) splitPending() bool {
 	return r.node.IsLeader() && r.split.Term == r.node.Term() && r.split.Index > r.applied.Index
 }
 
-// checkSplit returns ErrBadSplit unless the keys are inside the region and ascending, each new region has as many peers as the old
-// one, and all ids are new. The result depends only on the arguments, so it is the same on every replica.
+// checkSplit returns ErrBadSplit unless the keys are inside the region and ascending, each new
+// region has as many peers as the old one, and all ids are new. The result depends only on the
+// arguments, so it is the same on every replica.
 func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 	if len(regions) == 0 || len(regions) > maxNewRegions {
 		return fmt.Errorf("%w: %d new regions, 1 to %d are possible", ErrBadSplit, len(regions), maxNewRegions)
 	}
 	previous := reg.Range.Start
-	regionIDs, peerIDs := map[uint64]bool{0: true, reg.ID: true}, map[uint64]bool{0: true}
+	regionIDs := map[uint64]bool{0: true, reg.ID: true}
+	peerIDs := map[uint64]bool{0: true}
 	for _, p := range reg.Peers {
 		peerIDs[p.ID] = true
 	}
@@ -96,7 +102,8 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 		case regionIDs[n.ID]:
 			return fmt.Errorf("%w: region id %d is 0 or used already", ErrBadSplit, n.ID)
 		case len(n.PeerIDs) != len(reg.Peers):
-			return fmt.Errorf("%w: %d peers for region %d, but region %d has %d", ErrBadSplit, len(n.PeerIDs), n.ID, reg.ID,
+			return fmt.Errorf("%w: %d peers for region %d, but region %d has %d",
+				ErrBadSplit, len(n.PeerIDs), n.ID, reg.ID,
 				len(reg.Peers))
 		}
 		previous, regionIDs[n.ID] = n.Start, true
@@ -216,14 +223,20 @@ func renameMembers(conf raft.ConfState, from, to []region.Peer) raft.ConfState {
 		slices.Sort(renamed)
 		return renamed
 	}
-	return raft.ConfState{Voters: rename(conf.Voters), VotersOutgoing: rename(conf.VotersOutgoing), Learners: rename(conf.Learners),
-		LearnersNext: rename(conf.LearnersNext), AutoLeave: conf.AutoLeave}
+	return raft.ConfState{
+		Voters:         rename(conf.Voters),
+		VotersOutgoing: rename(conf.VotersOutgoing),
+		Learners:       rename(conf.Learners),
+		LearnersNext:   rename(conf.LearnersNext),
+		AutoLeave:      conf.AutoLeave,
+	}
 }
 
 // HardState returns the term and vote of this peer, which may not be durable yet.
 func (r *Replica) HardState() raft.HardState { return r.node.HardState() }
 
-// Replaying reports whether this peer has to apply entries that were committed when it was opened. It needs no other peer for that.
+// Replaying reports whether this peer has to apply entries that were committed when it was opened.
+// It needs no other peer for that.
 func (r *Replica) Replaying() bool { return r.applied.Index < r.replayTo }
 
 // Campaign starts an election at once, if this peer may vote.

@@ -12,8 +12,9 @@ import (
 	"tinykv/raft"
 )
 
-// Step processes a message from another peer of the region, addressed to this store. A RefusedError means that the message had
-// no effect. After any other error, which is the log's, the store must stop.
+// Step processes a message from another peer of the region, addressed to this store. A RefusedError
+// means that the message had no effect. After any other error, which is the log's, the store must
+// stop.
 func (r *Replica) Step(m *Message) error {
 	if err := r.checkMessage(m); err != nil {
 		return err
@@ -34,10 +35,13 @@ func (r *Replica) Step(m *Message) error {
 //   - a message addressed to another peer (StalePeer);
 //   - any message to a peer that has retired (Retired);
 //   - a message whose region, sender or receiver differs from its raft message (BadMessage);
-//   - a message from a member that doesn't come from that member's store (comesFromItsStore; BadMessage);
+//   - a message from a member that doesn't come from that member's store (comesFromItsStore;
+//     BadMessage);
 //   - a type that peers don't send to each other (isPeerMessage; BadMessage);
-//   - a sender that is not a member and whose epoch is older than ours: it was removed (StaleEpoch);
-//   - an append that starts at the beginning of the log, to a peer without data: it can't apply the entries (Uninitialized);
+//   - a sender that is not a member and whose epoch is older than ours: it was removed
+//     (StaleEpoch);
+//   - an append that starts at the beginning of the log, to a peer without data: it can't apply the
+//     entries (Uninitialized);
 //   - an entry that no replica could apply (checkEntries).
 func (r *Replica) checkMessage(m *Message) error {
 	switch {
@@ -61,8 +65,9 @@ func (r *Replica) checkMessage(m *Message) error {
 	return checkEntries(m.Raft.Entries)
 }
 
-// comesFromItsStore reports whether a message from a member comes from the member's store. A peer never moves, so any other
-// store must not vote or acknowledge in its name. Senders that are not members pass.
+// comesFromItsStore reports whether a message from a member comes from the member's store. A peer
+// never moves, so any other store must not vote or acknowledge in its name. Senders that are not
+// members pass.
 func (r *Replica) comesFromItsStore(from region.Peer) bool {
 	for _, p := range r.region.Peers {
 		if p.ID == from.ID {
@@ -72,8 +77,9 @@ func (r *Replica) comesFromItsStore(from region.Peer) bool {
 	return true
 }
 
-// isPeerMessage reports whether peers send messages of this type to each other. Snapshots are sent as streams, and only reads are
-// forwarded to the leader: for other requests the client gets a NotLeaderError.
+// isPeerMessage reports whether peers send messages of this type to each other. Snapshots are sent
+// as streams, and only reads are forwarded to the leader: for other requests the client gets a
+// NotLeaderError.
 func isPeerMessage(t raft.MessageType) bool {
 	switch t {
 	case raft.MsgSnap, raft.MsgProp, raft.MsgTransferLeader:
@@ -82,7 +88,8 @@ func isPeerMessage(t raft.MessageType) bool {
 	return true
 }
 
-// checkEntries checks the commands of an append, so that this peer acknowledges no entry that it can't apply.
+// checkEntries checks the commands of an append, so that this peer acknowledges no entry that it
+// can't apply.
 func checkEntries(entries []raft.Entry) error {
 	for i := range entries {
 		e := &entries[i]
@@ -111,7 +118,8 @@ func entryReason(err error) Reason {
 	return BadEntry
 }
 
-// convertStepError turns the errors by which raft refuses a message into RefusedErrors, and adds the region's id to errors of the log.
+// convertStepError turns the errors by which raft refuses a message into RefusedErrors, and adds
+// the region's id to errors of the log.
 func (r *Replica) convertStepError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, raft.ErrNoLeader), errors.Is(err, raft.ErrBadTransfer):

@@ -7,8 +7,8 @@ import (
 	"tinykv/raft"
 )
 
-// storage implements raft.Storage for one region. It keeps only the configuration with which the peer was opened; the log has
-// the rest, and the replica makes the snapshots.
+// storage implements raft.Storage for one region. It keeps only the configuration with which the
+// peer was opened; the log has the rest, and the replica makes the snapshots.
 //
 // A region that the log does not know has an empty log that starts at index 1.
 type storage struct {

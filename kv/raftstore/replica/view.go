@@ -31,7 +31,8 @@ func (r *Replica) publish(w *Work) {
 	}
 }
 
-// RevokeLease adds a copy of r.published without its lease to Work.Revoked. If there is no lease, it does nothing.
+// RevokeLease adds a copy of r.published without its lease to Work.Revoked. If there is no lease,
+// it does nothing.
 func (r *Replica) RevokeLease(w *Work) {
 	if r.published.LeaseUntil > 0 {
 		v := r.published
@@ -40,14 +41,16 @@ func (r *Replica) RevokeLease(w *Work) {
 	}
 }
 
-// withdrawView stops all reads that rely on the published view, before this turn writes data. To revoke the lease is not enough: a
-// reader may have checked it long ago, and take its engine snapshot only now. It notices the new Installs.
+// withdrawView stops all reads that rely on the published view, before this turn writes data. To
+// revoke the lease is not enough: a reader may have checked it long ago, and take its engine
+// snapshot only now. It notices the new Installs.
 func (r *Replica) withdrawView(w *Work) {
 	if r.published.Peer.ID == raft.None || r.published.Installs != r.next.Installs {
 		return // there is no view, or this turn has withdrawn it
 	}
 	r.install.started = max(r.install.started, r.published.Installs+1)
-	r.published.Installs, r.published.LeaseUntil = r.install.started, 0
+	r.published.Installs = r.install.started
+	r.published.LeaseUntil = 0
 	w.Revoked = append(w.Revoked, r.published)
 }
 
@@ -58,11 +61,25 @@ func (r *Replica) view() View {
 		lease = 0
 	}
 	return View{
-		Region: r.region, Peer: r.peer, Leader: r.peers.get(r.node.Lead()), Term: r.node.Term(), State: r.node.State(),
-		LeaseUntil: lease, Applied: r.applied, Truncated: r.compact.truncated, Last: r.node.LastIndex(), Committed: r.node.HardState().Commit,
-		Installs: r.install.started, Installing: r.installing(), Removed: r.removed != nil,
-		Down: r.followers.down, Pending: r.pendingPeers(),
-		Leaderless: r.Leaderless(), Retired: r.retired, Learners: r.conf.Learners, Joint: r.joint(),
+		Region:     r.region,
+		Peer:       r.peer,
+		Leader:     r.peers.get(r.node.Lead()),
+		Term:       r.node.Term(),
+		State:      r.node.State(),
+		LeaseUntil: lease,
+		Applied:    r.applied,
+		Truncated:  r.compact.truncated,
+		Last:       r.node.LastIndex(),
+		Committed:  r.node.HardState().Commit,
+		Installs:   r.install.started,
+		Installing: r.installing(),
+		Removed:    r.removed != nil,
+		Down:       r.followers.down,
+		Pending:    r.pendingPeers(),
+		Leaderless: r.Leaderless(),
+		Retired:    r.retired,
+		Learners:   r.conf.Learners,
+		Joint:      r.joint(),
 	}
 }
 
@@ -88,10 +105,11 @@ func (r *Replica) leaseUntil() time.Duration {
 	return r.tickedAt + time.Duration(ticks)*r.cfg.TickInterval
 }
 
-// Serves reports whether a reader may rely on the lease of this view at the time now, on a store of the cluster clusterID:
+// Serves reports whether a reader may rely on the lease of this view at the time now, on a store of
+// the cluster clusterID:
 //
-//   - the request matches in cluster, store, peer and epoch. A zero field matches everything. The epoch is zero only if both of its
-//     numbers are;
+//   - the request matches in cluster, store, peer and epoch. A zero field matches everything. The
+//     epoch is zero only if both of its numbers are;
 //   - term is 0 or the view's term;
 //   - the peer leads, does not install a snapshot, and its lease (LeaseUntil) has not ended.
 func (v *View) Serves(rc RequestContext, clusterID, term uint64, now time.Duration) bool {
@@ -103,16 +121,19 @@ func (v *View) Serves(rc RequestContext, clusterID, term uint64, now time.Durati
 		v.Leads() && !v.Installing && now < v.LeaseUntil
 }
 
-// Unchanged reports whether an engine snapshot that was taken between this view and the newest one has the data of this view's range.
-// newest is nil if the region has left the store. Otherwise it must have the same Installs and the same epoch: keys may have been
-// replaced or deleted meanwhile, or a split may have given them to another region. The lease may have ended.
+// Unchanged reports whether an engine snapshot that was taken between this view and the newest one
+// has the data of this view's range. newest is nil if the region has left the store. Otherwise it
+// must have the same Installs and the same epoch: keys may have been replaced or deleted meanwhile,
+// or a split may have given them to another region. The lease may have ended.
 func (v *View) Unchanged(newest *View) bool {
 	return newest != nil && newest.Installs == v.Installs && newest.Region.Epoch == v.Region.Epoch
 }
 
-// sameView reports whether two views are equal, except for Last and Committed. Regions with equal epochs are equal.
+// sameView reports whether two views are equal, except for Last and Committed. Regions with equal
+// epochs are equal.
 func sameView(a, b *View) bool {
-	return a.Region.Epoch == b.Region.Epoch && a.Peer == b.Peer && a.Leader == b.Leader && a.Term == b.Term && a.State == b.State &&
+	return a.Region.Epoch == b.Region.Epoch && a.Peer == b.Peer && a.Leader == b.Leader && a.Term == b.Term &&
+		a.State == b.State &&
 		a.LeaseUntil == b.LeaseUntil && a.Applied == b.Applied && a.Truncated == b.Truncated &&
 		a.Installs == b.Installs && a.Installing == b.Installing && a.Removed == b.Removed &&
 		a.Leaderless == b.Leaderless && a.Retired == b.Retired &&

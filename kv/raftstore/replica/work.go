@@ -12,38 +12,42 @@ import (
 	"tinykv/raft"
 )
 
-// Work is what one turn does for all replicas of a store. The fields must be carried out in their order. A crash may happen
-// between any two of them, and within each list.
+// Work is what one turn does for all replicas of a store. The fields must be carried out in their
+// order. A crash may happen between any two of them, and within each list.
 //
-// Log, Data, Immediate, Deferred and Views are reused by the next turn and must not be kept. The other slices belong to the receiver.
+// Log, Data, Immediate, Deferred and Views are reused by the next turn and must not be kept. The
+// other slices belong to the receiver.
 type Work struct {
-	// Revoked are views of peers that gave up a lease, or are about to lose keys (withdrawView). They are published before anything
-	// is sent, because a message may let another peer lead before the lease would have ended (leadership transfer).
+	// Revoked are views of peers that gave up a lease, or are about to lose keys (withdrawView).
+	// They are published before anything is sent, because a message may let another peer lead
+	// before the lease would have ended (leadership transfer).
 	Revoked []View
 
 	// Immediate are messages that promise nothing about this store's disk.
 	Immediate []Message
 
-	// Log is one atomic write to the raft log for all replicas. It is synced if Durability says so, that is, if any part of it is
-	// a promise. If it is empty, nothing is written.
+	// Log is one atomic write to the raft log for all replicas. It is synced if Durability says so,
+	// that is, if any part of it is a promise. If it is empty, nothing is written.
 	Log        raftlog.Batch
 	Durability engine.Durability
-	// CommitsChange says that Log may have the commit of a membership change. All later effects rely
-	// on its sync, so that sync must not run in the background.
+	// CommitsChange says that Log may have the commit of a membership change. All later effects
+	// rely on its sync, so that sync must not run in the background.
 	CommitsChange bool
 
-	// Deferred are promises: votes and acknowledgements. They are sent once Log is written with its Durability.
+	// Deferred are promises: votes and acknowledgements. They are sent once Log is written with its
+	// Durability.
 	Deferred []Message
 
-	// Data are the batches for the data store, written in this order and not synced. Each holds the applied position of every
-	// region that it changes.
+	// Data are the batches for the data store, written in this order and not synced. Each holds the
+	// applied position of every region that it changes.
 	Data dataBatches
 
-	// Checksums are the consistency checks that were applied. Package store starts each one between two batches of Data.
+	// Checksums are the consistency checks that were applied. Package store starts each one between
+	// two batches of Data.
 	Checksums []Checksum
 
-	// Created are the regions that splits create on this store. Their records are in Data. Package store adds their logs to Log, and
-	// runs their peers after this turn.
+	// Created are the regions that splits create on this store. Their records are in Data. Package
+	// store adds their logs to Log, and runs their peers after this turn.
 	Created []NewRegion
 
 	// Released are the ranges that Data deletes because this store gives them up.
@@ -66,14 +70,16 @@ type Answer struct {
 	ID   uint64
 	Read bool // the request is a read
 	Err  error
-	// Term is the term in which this peer led when the write was applied or the read confirmed; 0 with an error. A client that
-	// writes depending on what it has read can require the same term (Write.Term).
+	// Term is the term in which this peer led when the write was applied or the read confirmed; 0
+	// with an error. A client that writes depending on what it has read can require the same term
+	// (Write.Term).
 	Term uint64
 	// RegionID is the region that has served a successful read. Package store sets it.
 	RegionID uint64
 }
 
-// View is the state of a peer for readers and reporters that don't go through the loop. It is a value; its slices are immutable.
+// View is the state of a peer for readers and reporters that don't go through the loop. It is a
+// value; its slices are immutable.
 //
 // A reader may serve a read without asking the peer if it follows these steps:
 //
@@ -81,7 +87,8 @@ type Answer struct {
 //  2. take an engine snapshot;
 //  3. the newest view is Unchanged.
 //
-// The lease may end after step 1: the engine snapshot still holds every write that was acknowledged before the read began.
+// The lease may end after step 1: the engine snapshot still holds every write that was acknowledged
+// before the read began.
 type View struct {
 	Region region.Region
 	Peer   region.Peer
@@ -91,13 +98,14 @@ type View struct {
 
 	// Learners are the ids of the region's peers without a vote.
 	Learners []uint64
-	// Down has the ids of the peers that don't respond to this leader. Pending has the ids of the peers that need a snapshot, and of
-	// the learners that have not caught up.
+	// Down has the ids of the peers that don't respond to this leader. Pending has the ids of the
+	// peers that need a snapshot, and of the learners that have not caught up.
 	Down, Pending []uint64
 	// Joint is the configuration while it is joint, and otherwise nil. See Role.
 	Joint *raft.ConfState
 
-	// LeaseUntil is the time, on the clock of store.Store.Handle, until which no other peer can lead; 0 if there is no lease.
+	// LeaseUntil is the time, on the clock of store.Store.Handle, until which no other peer can
+	// lead; 0 if there is no lease.
 	LeaseUntil time.Duration
 
 	Applied   raftlog.Position // the applied position of the data store
@@ -108,8 +116,8 @@ type View struct {
 
 	// Installing : a snapshot is replacing the data. The peer serves nothing.
 	Installing bool
-	// Leaderless: the peer has been without a leader for a long time. It may have been removed: ask the scheduler, and report the
-	// region's newest state (event CurrentRegion of package store).
+	// Leaderless: the peer has been without a leader for a long time. It may have been removed: ask
+	// the scheduler, and report the region's newest state (event CurrentRegion of package store).
 	Leaderless bool
 	// Retired says why the peer has stopped working and must be replaced, or is nil.
 	Retired error
@@ -120,20 +128,21 @@ type View struct {
 // Leads reports whether the peer led when the view was made.
 func (v *View) Leads() bool { return v.Leader != region.Peer{} && v.Leader == v.Peer }
 
-// Reports reports whether the peer is to tell the scheduler about its region. A joint change ends by itself, and until then the region
-// could execute no order. That includes the time until a leader that has lost its vote has a successor.
+// Reports reports whether the peer is to tell the scheduler about its region. A joint change ends
+// by itself, and until then the region could execute no order. That includes the time until a
+// leader that has lost its vote has a successor.
 func (v *View) Reports() bool { return v.Leads() && v.Joint == nil && v.Role(v.Peer.ID) != Learner }
 
-// Stream requests to send a snapshot: read Source through a snapshot.Source, send it to the store of Header.To, close Source, and
-// report the result to SnapshotSent, also after a failure.
+// Stream requests to send a snapshot: read Source through a snapshot.Source, send it to the store
+// of Header.To, close Source, and report the result to SnapshotSent, also after a failure.
 type Stream struct {
 	ID     uint64
 	Header snapshot.Header
 	Source engine.Snapshot
 }
 
-// Install requests to install a received snapshot: a snapshot.Installer turns the file and Records into batches for the data
-// store. The last one must be durable before Installed is called.
+// Install requests to install a received snapshot: a snapshot.Installer turns the file and Records
+// into batches for the data store. The last one must be durable before Installed is called.
 type Install struct {
 	RegionID uint64
 	File     string
@@ -148,10 +157,12 @@ type dataBatches struct {
 	ended   int // this many batches get no more operations
 }
 
-// recordReserveBytes is kept free in each batch for records: a position, and a region with two keys and its peers.
+// recordReserveBytes is kept free in each batch for records: a position, and a region with two keys
+// and its peers.
 const recordReserveBytes = 64 << 10
 
-// batchFor returns the current batch, or a new one if size more bytes and the records might not fit.
+// batchFor returns the current batch, or a new one if size more bytes and the records might not
+// fit.
 func (d *dataBatches) batchFor(size int) *engine.Batch {
 	if d.used == d.ended || d.batches[d.used-1].Size()+size+recordReserveBytes > engine.MaxBatchSize {
 		if d.used == len(d.batches) {
@@ -186,15 +197,23 @@ func (w *Work) answerRead(id uint64, err error, term uint64) {
 	w.Answers = append(w.Answers, Answer{ID: id, Read: true, Err: err, Term: term})
 }
 
-// Reset empties the work for the next turn. The fields that grow with the number of busy regions keep their memory.
+// Reset empties the work for the next turn. The fields that grow with the number of busy regions
+// keep their memory.
 func (w *Work) Reset() {
 	log, data := w.Log, w.Data
 	log.Reset()
 	data.reset()
-	*w = Work{Log: log, Data: data, Immediate: emptied(w.Immediate), Deferred: emptied(w.Deferred), Views: emptied(w.Views)}
+	*w = Work{
+		Log:       log,
+		Data:      data,
+		Immediate: emptied(w.Immediate),
+		Deferred:  emptied(w.Deferred),
+		Views:     emptied(w.Views),
+	}
 }
 
-// emptied zeroes the elements of list, so that it keeps no references, and returns it with length 0 for reuse.
+// emptied zeroes the elements of list, so that it keeps no references, and returns it with length 0
+// for reuse.
 func emptied[E any](list []E) []E {
 	clear(list)
 	return list[:0]

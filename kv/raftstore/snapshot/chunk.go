@@ -6,15 +6,17 @@
 //	                     1 header 0                         an encoded Header
 //	                     2 pairs  1, 2, ...                 column family u8, then pairs in ascending order of keys:
 //	                                                        key length, value length: uvarint; key, value
-//	                     3 end    the last                  pairs u64, bytes u64, crc64 u64; safe point u64, unless it is 0
+//	                     3 end    the last                  pairs u64, bytes u64, crc64 u64; safe point u64, unless it
+//	                                                        is 0
 //
-// Integers of fixed width are little endian. length is the length of the body; crc32c covers everything before it. The
-// column families come in the order of snapshotCFs; a chunk contains at least one pair, all of the same column
-// family.
+// Integers of fixed width are little endian. length is the length of the body; crc32c covers
+// everything before it. The column families come in the order of snapshotCFs; a chunk contains at
+// least one pair, all of the same column family.
 //
-// The end contains totals of all chunks before it: the number of pairs, the number of bytes, and a CRC-64 (ECMA). It is
-// not a CRC-32C, because the CRC-32C of data that ends with its own CRC-32C depends only on the length. The safe point
-// is the sender's (engine.SafePoint): the pairs lack the versions that were collected up to there.
+// The end contains totals of all chunks before it: the number of pairs, the number of bytes, and a
+// CRC-64 (ECMA). It is not a CRC-32C, because the CRC-32C of data that ends with its own CRC-32C
+// depends only on the length. The safe point is the sender's (engine.SafePoint): the pairs lack the
+// versions that were collected up to there.
 //
 // Chunks contain their length, so a snapshot file is a concatenation of chunks.
 
@@ -31,14 +33,16 @@ import (
 	"tinykv/kv/region/regionbin"
 )
 
-// Chunk is a part of a snapshot stream, with its own checksum. It is immutable, and belongs to its receiver.
+// Chunk is a part of a snapshot stream, with its own checksum. It is immutable, and belongs to its
+// receiver.
 type Chunk []byte
 
 const (
-	// DefaultChunkBytes is the usual size of chunks: small compared with a store's memory, large compared with the cost
-	// of a message.
+	// DefaultChunkBytes is the usual size of chunks: small compared with a store's memory, large
+	// compared with the cost of a message.
 	DefaultChunkBytes = 256 << 10
-	// MaxChunkBytes limits the size of a chunk. It has room for the largest pair; transports must support it.
+	// MaxChunkBytes limits the size of a chunk. It has room for the largest pair; transports must
+	// support it.
 	MaxChunkBytes = engine.MaxKeySize + engine.MaxValueSize + 64
 )
 
@@ -57,8 +61,8 @@ const (
 
 type kind uint8
 
-// snapshotCFs are the column families of a region's data, in the order of the stream. engine.Meta, which belongs to the store, is
-// not part of a snapshot.
+// snapshotCFs are the column families of a region's data, in the order of the stream. engine.Meta,
+// which belongs to the store, is not part of a snapshot.
 var snapshotCFs = engine.ClientCFs
 
 var ecma = crc64.MakeTable(crc64.ECMA)
@@ -103,8 +107,8 @@ func finishChunk(b []byte) []byte {
 	return appendChecksum(b)
 }
 
-// open checks the version, length and checksum of a chunk and returns its content. Errors: ErrCorrupt, ErrVersion,
-// ErrTooLarge.
+// open checks the version, length and checksum of a chunk and returns its content. Errors:
+// ErrCorrupt, ErrVersion, ErrTooLarge.
 func (c Chunk) open() (k kind, number uint32, body []byte, err error) {
 	if len(c) > MaxChunkBytes {
 		return 0, 0, nil, fmt.Errorf("%w: a chunk of %d bytes, the limit is %d", ErrTooLarge, len(c), MaxChunkBytes)
@@ -129,8 +133,8 @@ func (c Chunk) open() (k kind, number uint32, body []byte, err error) {
 // length returns the length of the body according to the chunk's prefix.
 func (c Chunk) length() int { return int(binary.LittleEndian.Uint32(c[lengthAt:])) }
 
-// readChunk reads the next chunk of a snapshot file without checking it. Errors: io.EOF after the last one, ErrCorrupt,
-// errors from r.
+// readChunk reads the next chunk of a snapshot file without checking it. Errors: io.EOF after the
+// last one, ErrCorrupt, errors from r.
 func readChunk(r io.Reader) (Chunk, error) {
 	var header [prefixBytes]byte
 	if _, err := io.ReadFull(r, header[:]); err != nil {

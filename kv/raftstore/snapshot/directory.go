@@ -7,8 +7,8 @@
 //
 //	write name.tmp ─► fsync name.tmp ─► rename to name ─► fsync the directory ─► Commit returns
 //
-// A crash before the rename leaves name.tmp, which the next OpenDirectory removes. After the rename, a crash leaves
-// either name, with its whole content, or name.tmp.
+// A crash before the rename leaves name.tmp, which the next OpenDirectory removes. After the
+// rename, a crash leaves either name, with its whole content, or name.tmp.
 
 package snapshot
 
@@ -31,8 +31,8 @@ import (
 // tempSuffix marks files that are not committed.
 const tempSuffix = ".tmp"
 
-// flushBytes is how much may be written to a file before it is synced. A single sync of a large snapshot at the end would
-// delay the syncs of the raft log.
+// flushBytes is how much may be written to a file before it is synced. A single sync of a large
+// snapshot at the end would delay the syncs of the raft log.
 const flushBytes = 8 << 20
 
 // Directory is a Storage in a directory of its own.
@@ -44,8 +44,9 @@ type Directory struct {
 	writers map[string]bool
 }
 
-// OpenDirectory opens the storage in a directory that no other process uses. It creates the directory, whose
-// parent must exist, and removes files that were not committed. Errors come from the file system.
+// OpenDirectory opens the storage in a directory that no other process uses. It creates the
+// directory, whose parent must exist, and removes files that were not committed. Errors come from
+// the file system.
 func OpenDirectory(files vfs.FS, path string) (*Directory, error) {
 	d := &Directory{path: path, files: files, writers: map[string]bool{}}
 	if err := d.prepare(); err != nil {
@@ -115,7 +116,8 @@ func (d *Directory) Open(name string) (io.ReadCloser, error) {
 	return d.files.Open(d.file(name))
 }
 
-// Remove implements Storage. It doesn't sync the directory: if a crash brings the file back, the next start removes it.
+// Remove implements Storage. It doesn't sync the directory: if a crash brings the file back, the
+// next start removes it.
 func (d *Directory) Remove(name string) error {
 	if err := checkName(name); err != nil {
 		return err

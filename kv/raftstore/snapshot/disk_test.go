@@ -18,7 +18,8 @@ import (
 
 var errDisk = errors.New("disk failure")
 
-// faultyFiles is a file system in memory that knows what was synced. It counts write operations, and can make one fail.
+// faultyFiles is a file system in memory that knows what was synced. It counts write operations,
+// and can make one fail.
 type faultyFiles struct {
 	*vfs.MemFS
 	counts map[string]int
@@ -176,14 +177,17 @@ func TestFailedOperationLeavesNoFile(t *testing.T) {
 	}
 }
 
-// TestCrashLeavesCompleteFileOrNone crashes at each operation. The disk keeps any part of what was not synced.
+// TestCrashLeavesCompleteFileOrNone crashes at each operation. The disk keeps any part of what was
+// not synced.
 func TestCrashLeavesCompleteFileOrNone(t *testing.T) {
 	h, chunks := smallStream(t)
 	outcomes := map[string]int{}
 	for seed := range uint64(30) {
 		for failAt, ended := 1, false; !ended; failAt++ {
 			f := newFaultyFiles()
-			f.failAt, f.stays, f.short = failAt, true, true
+			f.failAt = failAt
+			f.stays = true
+			f.short = true
 			_, complete, _ := receiveInto(f, chunks)
 			ended = f.ops < failAt
 			rng := rand.New(rand.NewPCG(seed, uint64(failAt)))
@@ -193,7 +197,8 @@ func TestCrashLeavesCompleteFileOrNone(t *testing.T) {
 			require.NoError(t, err)
 			names, err := d.List()
 			require.NoError(t, err)
-			require.Len(t, listFiles(t, after), len(names), "temporary files are left; seed %d, operation %d", seed, failAt)
+			require.Len(t, listFiles(t, after), len(names),
+				"temporary files are left; seed %d, operation %d", seed, failAt)
 			if complete {
 				require.Len(t, names, 1, "seed %d, operation %d", seed, failAt)
 			}

@@ -1,12 +1,13 @@
-// Package snapshot transfers the whole state of a region to another store, for a new replica or one that is too far
-// behind for the log. It divides a snapshot of the engine into chunks, stores received chunks in a file, and installs it.
+// Package snapshot transfers the whole state of a region to another store, for a new replica or one
+// that is too far behind for the log. It divides a snapshot of the engine into chunks, stores
+// received chunks in a file, and installs it.
 //
 //	engine.Snapshot ─► Source ─► chunks ═══ network ═══► Receiver ─► Storage ─► Installer ─► batches ─► engine
 //	   of the leader     checksums, numbers, totals        verifies      a file    verifies    the last one contains
 //	                                                                                           the applied position
 //
-// The package has no goroutines, clocks or sockets: its caller moves the chunks and writes the batches. Storage has two
-// implementations: Directory on a disk, and Memory for simulations.
+// The package has no goroutines, clocks or sockets: its caller moves the chunks and writes the
+// batches. Storage has two implementations: Directory on a disk, and Memory for simulations.
 //
 // Invariants:
 //
@@ -14,8 +15,8 @@
 //	    and nothing else: no key of another region, no record of the store (engine.Meta) but its safe point
 //	S2  damaged, truncated, repeated, missing and misordered chunks are detected, by the Receiver and by the Installer
 //	S3  a file gets its name when it is complete and durable; the next start removes what a crash leaves before that
-//	S4  the last batch of an installation writes the applied position. After an earlier crash the installation starts again
-//	    and leads to the same state
+//	S4  the last batch of an installation writes the applied position. After an earlier crash the installation starts
+//	    again and leads to the same state
 //	S5  sending and receiving need the memory of a chunk, installing that of a batch, whatever the size of the region
 //
 // Sending:
@@ -50,5 +51,6 @@
 //	}
 //	e.Write(&engine.Batch{}, engine.Synced)
 //
-// The package has no compression, doesn't ingest files of the engine, and can't resume a broken stream.
+// The package has no compression, doesn't ingest files of the engine, and can't resume a broken
+// stream.
 package snapshot

@@ -6,8 +6,8 @@
 //	index, term; term of the message                     uvarints
 //	CRC-32C (4 bytes)
 //
-// The checksum is little endian and covers everything before it. Each integer has exactly one valid encoding, so equal
-// headers have equal bytes.
+// The checksum is little endian and covers everything before it. Each integer has exactly one valid
+// encoding, so equal headers have equal bytes.
 
 package snapshot
 
@@ -22,8 +22,8 @@ import (
 	"tinykv/raft"
 )
 
-// Header describes a snapshot and its destination. It is the first chunk of a stream, and the only part of a snapshot
-// that raft and its log store. Copies share slices: treat them as immutable.
+// Header describes a snapshot and its destination. It is the first chunk of a stream, and the only
+// part of a snapshot that raft and its log store. Copies share slices: treat them as immutable.
 type Header struct {
 	ClusterID uint64
 	RegionID  uint64
@@ -46,17 +46,19 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // EncodeHeader returns the encoding of a Header in new memory. Error: ErrTooLarge.
 func EncodeHeader(h Header) ([]byte, error) {
-	b := regionbin.AppendNumbers([]byte{headerVersion}, h.ClusterID, h.RegionID, h.From.ID, h.From.StoreID, h.To.ID, h.To.StoreID)
+	b := regionbin.AppendNumbers([]byte{headerVersion}, h.ClusterID, h.RegionID, h.From.ID, h.From.StoreID,
+		h.To.ID, h.To.StoreID)
 	b = regionbin.Append(b, h.Region, h.ConfState)
 	b = regionbin.AppendNumbers(b, h.Position.Index, h.Position.Term, h.Term)
 	if len(b)+sumBytes > maxHeaderBytes {
-		return nil, fmt.Errorf("%w: a header of %d bytes, the limit is %d", ErrTooLarge, len(b)+sumBytes, maxHeaderBytes)
+		return nil, fmt.Errorf("%w: a header of %d bytes, the limit is %d",
+			ErrTooLarge, len(b)+sumBytes, maxHeaderBytes)
 	}
 	return appendChecksum(b), nil
 }
 
-// DecodeHeader decodes a Header. The result shares no memory with b; empty keys and lists are nil. Errors: ErrCorrupt,
-// ErrVersion, ErrTooLarge.
+// DecodeHeader decodes a Header. The result shares no memory with b; empty keys and lists are nil.
+// Errors: ErrCorrupt, ErrVersion, ErrTooLarge.
 func DecodeHeader(b []byte) (Header, error) {
 	h, err := decodeHeader(b)
 	if err != nil {
@@ -113,7 +115,8 @@ func verifyChecksum(b []byte) ([]byte, error) {
 	if len(b) < sumBytes {
 		return nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
 	}
-	body, sum := b[:len(b)-sumBytes], binary.LittleEndian.Uint32(b[len(b)-sumBytes:])
+	body := b[:len(b)-sumBytes]
+	sum := binary.LittleEndian.Uint32(b[len(b)-sumBytes:])
 	if crc32.Checksum(body, castagnoli) != sum {
 		return nil, fmt.Errorf("%w: the checksum does not match", ErrCorrupt)
 	}

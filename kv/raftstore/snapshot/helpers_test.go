@@ -28,7 +28,8 @@ const (
 
 // testHeader returns the header of a snapshot of region 5, which has the given range.
 func testHeader(keys region.Range) Header {
-	from, to := region.Peer{ID: 11, StoreID: 1}, region.Peer{ID: peerID, StoreID: storeID}
+	from := region.Peer{ID: 11, StoreID: 1}
+	to := region.Peer{ID: peerID, StoreID: storeID}
 	return Header{
 		ClusterID: clusterID, RegionID: 5, From: from, To: to,
 		Region: region.Region{ID: 5, Range: keys, Epoch: region.Epoch{ConfVer: 3, Version: 4},

@@ -2,8 +2,8 @@
 //
 //	old data ──► delete the range, pairs ──► pairs ──► pairs, records
 //	             │                                     │
-//	             a crash from here on ...              ... until here: the data store still has the old applied position,
-//	                                                   so the installation starts again
+//	             a crash from here on ...              ... until here: the data store still has the old applied
+//	                                                   position, so the installation starts again
 
 package snapshot
 
@@ -16,11 +16,12 @@ import (
 	"tinykv/kv/engine"
 )
 
-// DefaultBatchBytes is the usual size of an Installer's batches. It limits the memory of an installation, and how long
-// other writes wait.
+// DefaultBatchBytes is the usual size of an Installer's batches. It limits the memory of an
+// installation, and how long other writes wait.
 const DefaultBatchBytes = 1 << 20
 
-// Installer converts a snapshot file into batches for the data store. It may be used by one goroutine.
+// Installer converts a snapshot file into batches for the data store. It may be used by one
+// goroutine.
 type Installer struct {
 	file     *bufio.Reader
 	header   Header
@@ -33,9 +34,10 @@ type Installer struct {
 	batch engine.Batch // the last one that Next returned
 }
 
-// NewInstaller returns an Installer for the snapshot that was accepted with header h, and reads its content from file. The
-// operations in records make the snapshot the applied state. Batches have at most batchBytes bytes (engine.Batch.Size),
-// unless a single pair or the records need more; 0 means DefaultBatchBytes. The caller closes the file after the installation.
+// NewInstaller returns an Installer for the snapshot that was accepted with header h, and reads its
+// content from file. The operations in records make the snapshot the applied state. Batches have at
+// most batchBytes bytes (engine.Batch.Size), unless a single pair or the records need more; 0 means
+// DefaultBatchBytes. The caller closes the file after the installation.
 func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes int) *Installer {
 	if batchBytes <= 0 {
 		batchBytes = DefaultBatchBytes
@@ -112,14 +114,15 @@ func (in *Installer) begin() error {
 	}
 	want, err := EncodeHeader(in.header)
 	if err == nil && !bytes.Equal(body, want) {
-		err = fmt.Errorf("%w: the file is of region %d for peer %d at index %d", ErrMismatch, in.verifier.header.RegionID,
+		err = fmt.Errorf("%w: the file is of region %d for peer %d at index %d",
+			ErrMismatch, in.verifier.header.RegionID,
 			in.verifier.header.To.ID, in.verifier.header.Position.Index)
 	}
 	return err
 }
 
-// read returns the next chunk of the file after verifying it. It must not be called after the end, at which it adds the
-// sender's safe point to in.records.
+// read returns the next chunk of the file after verifying it. It must not be called after the end,
+// at which it adds the sender's safe point to in.records.
 func (in *Installer) read() (kind, []byte, error) {
 	chunk, err := readChunk(in.file)
 	if err == io.EOF {
@@ -156,8 +159,8 @@ func (in *Installer) expectEOF() error {
 	}
 }
 
-// fillBatch moves pairs of the current chunk to the batch. It returns false when the batch is full, and true when the chunk
-// has no more pairs.
+// fillBatch moves pairs of the current chunk to the batch. It returns false when the batch is full,
+// and true when the chunk has no more pairs.
 func (in *Installer) fillBatch() bool {
 	for in.rest.more() {
 		before := in.rest

@@ -1,4 +1,5 @@
-// Memory: the snapshot files of a simulated store. They survive a crash of the store, and operations can be made to fail.
+// Memory: the snapshot files of a simulated store. They survive a crash of the store, and
+// operations can be made to fail.
 
 package snapshot
 
@@ -29,11 +30,16 @@ type Memory struct {
 
 // NewMemory returns an empty storage. It owns rng, which decides what a crash restores.
 func NewMemory(rng *rand.Rand) *Memory {
-	return &Memory{rng: rng, complete: map[string][]byte{}, removed: map[string][]byte{}, writers: map[string]*memoryWriter{}}
+	return &Memory{
+		rng:      rng,
+		complete: map[string][]byte{},
+		removed:  map[string][]byte{},
+		writers:  map[string]*memoryWriter{},
+	}
 }
 
-// Crash simulates the end of the process. Uncommitted files are lost. Removed files may come back, because Remove isn't
-// durable. Open writers and readers return ErrCrashed.
+// Crash simulates the end of the process. Uncommitted files are lost. Removed files may come back,
+// because Remove isn't durable. Open writers and readers return ErrCrashed.
 func (m *Memory) Crash() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -8,11 +8,12 @@ import (
 	"io/fs"
 )
 
-// DefaultMaxBytes is the default of Expected.MaxBytes: many times the size of a region, but less than a disk.
+// DefaultMaxBytes is the default of Expected.MaxBytes: many times the size of a region, but less
+// than a disk.
 const DefaultMaxBytes = 16 << 30
 
-// maxDuplicates limits how many copies of the same snapshot may be stored. A sender repeats a snapshot if it lost the
-// answer.
+// maxDuplicates limits how many copies of the same snapshot may be stored. A sender repeats a
+// snapshot if it lost the answer.
 const maxDuplicates = 100
 
 // Expected says which snapshots a Receiver accepts.
@@ -46,17 +47,19 @@ func NewReceiver(s Storage, w Expected) *Receiver {
 // Header returns the snapshot's header, after the first chunk was accepted.
 func (r *Receiver) Header() Header { return r.verifier.header }
 
-// Name returns the name of the file, after the first chunk was accepted. The file exists only after Accept has returned
-// true.
+// Name returns the name of the file, after the first chunk was accepted. The file exists only after
+// Accept has returned true.
 func (r *Receiver) Name() string { return r.name }
 
-// Accept verifies and stores the next chunk. The first one is a header that fits Expected; the others must follow each
-// other (verifier.verify), and the stream must not exceed Expected.MaxBytes. After the last chunk the file is complete
-// and durable, it belongs to the caller, and Accept returns true.
+// Accept verifies and stores the next chunk. The first one is a header that fits Expected; the
+// others must follow each other (verifier.verify), and the stream must not exceed
+// Expected.MaxBytes. After the last chunk the file is complete and durable, it belongs to the
+// caller, and Accept returns true.
 //
-// After an error the Receiver discards the file, and returns the same error for every further chunk. Errors: ErrCorrupt,
-// ErrVersion, ErrOutOfOrder, ErrMismatch, ErrKeyNotInRange, ErrTooLarge, or the error of the storage. A chunk after the last
-// one is ErrOutOfOrder; it doesn't affect the complete file.
+// After an error the Receiver discards the file, and returns the same error for every further
+// chunk. Errors: ErrCorrupt, ErrVersion, ErrOutOfOrder, ErrMismatch, ErrKeyNotInRange, ErrTooLarge,
+// or the error of the storage. A chunk after the last one is ErrOutOfOrder; it doesn't affect the
+// complete file.
 func (r *Receiver) Accept(chunk Chunk) (complete bool, err error) {
 	if r.err == nil {
 		complete, r.err = r.accept(chunk)
@@ -67,11 +70,13 @@ func (r *Receiver) Accept(chunk Chunk) (complete bool, err error) {
 	return complete, nil
 }
 
-// accept verifies one chunk (verifier.verify) and appends it to the file, which the header creates (Receiver.begin). If the chunk
-// and those before it (verifier.totals) exceed Expected.MaxBytes, the error is ErrTooLarge, even if the chunk is also invalid.
+// accept verifies one chunk (verifier.verify) and appends it to the file, which the header creates
+// (Receiver.begin). If the chunk and those before it (verifier.totals) exceed Expected.MaxBytes,
+// the error is ErrTooLarge, even if the chunk is also invalid.
 //
-// The end of the stream commits the file. accept returns true if that succeeds. Even if the commit fails, the Receiver no
-// longer owns the file (r.writer is nil). After any other error, Accept discards it.
+// The end of the stream commits the file. accept returns true if that succeeds. Even if the commit
+// fails, the Receiver no longer owns the file (r.writer is nil). After any other error, Accept
+// discards it.
 func (r *Receiver) accept(chunk Chunk) (complete bool, err error) {
 	if size := r.verifier.totals.bytes + uint64(len(chunk)); size > r.expected.MaxBytes {
 		return false, fmt.Errorf("receive a snapshot: %w: more than %d bytes", ErrTooLarge, r.expected.MaxBytes)
@@ -94,8 +99,8 @@ func (r *Receiver) accept(chunk Chunk) (complete bool, err error) {
 	return true, writer.Commit()
 }
 
-// begin checks the header and creates the file. A repeated snapshot gets a name of its own, because the first one may be
-// about to be installed.
+// begin checks the header and creates the file. A repeated snapshot gets a name of its own, because
+// the first one may be about to be installed.
 func (r *Receiver) begin() error {
 	h := &r.verifier.header
 	if err := r.expected.check(h); err != nil {
@@ -129,8 +134,8 @@ func (w *Expected) check(h *Header) error {
 	return nil
 }
 
-// Close discards a file that is not complete. A second Close does nothing. Errors are those of the storage; the next
-// start removes what is left.
+// Close discards a file that is not complete. A second Close does nothing. Errors are those of the
+// storage; the next start removes what is left.
 func (r *Receiver) Close() error {
 	if r.err == nil {
 		r.err = errors.New("receive a snapshot: the receiver is closed")

@@ -9,8 +9,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Source produces the chunks of a snapshot. It may be used by one goroutine. The caller closes the engine snapshot when
-// the Source is no longer used.
+// Source produces the chunks of a snapshot. It may be used by one goroutine. The caller closes the
+// engine snapshot when the Source is no longer used.
 type Source struct {
 	snap       engine.Snapshot
 	header     Header
@@ -23,8 +23,9 @@ type Source struct {
 	chunk  []byte // the chunk under construction
 }
 
-// NewSource returns a Source for the region in h. snap must contain the state that h describes, and must stay open while
-// the Source is used. Chunks have at most chunkBytes bytes, unless a single pair needs more; 0 means DefaultChunkBytes.
+// NewSource returns a Source for the region in h. snap must contain the state that h describes, and
+// must stay open while the Source is used. Chunks have at most chunkBytes bytes, unless a single
+// pair needs more; 0 means DefaultChunkBytes.
 func NewSource(snap engine.Snapshot, h Header, chunkBytes int) *Source {
 	if chunkBytes <= 0 {
 		chunkBytes = DefaultChunkBytes
@@ -35,12 +36,13 @@ func NewSource(snap engine.Snapshot, h Header, chunkBytes int) *Source {
 // Header returns the header of the snapshot.
 func (s *Source) Header() Header { return s.header }
 
-// Next returns the next chunk, which the caller owns, and io.EOF after the last one. The first chunk is the header. The
-// pairs of the region's range follow, by column family (snapshotCFs) and key; each chunk contains as many pairs
-// as fit, and at least one. The last chunk is the end, with the totals of all chunks before it and the safe point.
+// Next returns the next chunk, which the caller owns, and io.EOF after the last one. The first
+// chunk is the header. The pairs of the region's range follow, by column family (snapshotCFs) and
+// key; each chunk contains as many pairs as fit, and at least one. The last chunk is the end, with
+// the totals of all chunks before it and the safe point.
 //
-// Other errors: ErrTooLarge for a header beyond its limit, and errors from the engine. After an error the stream can't
-// continue.
+// Other errors: ErrTooLarge for a header beyond its limit, and errors from the engine. After an
+// error the stream can't continue.
 func (s *Source) Next() (Chunk, error) {
 	if s.totals.chunks == 0 {
 		return s.first()

@@ -52,7 +52,9 @@ func assertList(t *testing.T, s Storage, want ...string) {
 
 func TestCommitMakesFileVisible(t *testing.T) {
 	eachStorage(t, func(t *testing.T, s Storage) {
-		b, a, discarded := create(t, s, "b", "2"), create(t, s, "a", "1"), create(t, s, "c", "3")
+		b := create(t, s, "b", "2")
+		a := create(t, s, "a", "1")
+		discarded := create(t, s, "c", "3")
 		assertList(t, s)
 		_, err := s.Open("a")
 		assert.ErrorIs(t, err, fs.ErrNotExist)
@@ -83,7 +85,9 @@ func TestNamesAreUnique(t *testing.T) {
 }
 
 func TestInvalidNamesAreRefused(t *testing.T) {
-	names := []string{"", ".", "..", "../x", "a/b", "/x", `a\b`, "x.tmp", "X", "ä", "a b", "a\x00", strings.Repeat("x", 129)}
+	names := []string{
+		"", ".", "..", "../x", "a/b", "/x", `a\b`, "x.tmp", "X", "ä", "a b", "a\x00", strings.Repeat("x", 129),
+	}
 	eachStorage(t, func(t *testing.T, s Storage) {
 		for _, name := range names {
 			_, err := s.Create(name)
@@ -98,7 +102,11 @@ func TestInvalidNamesAreRefused(t *testing.T) {
 func TestReceiverLimitsDuplicates(t *testing.T) {
 	h := testHeader(keyRange("", ""))
 	const most = math.MaxUint64 // the longest name
-	h.RegionID, h.Region.ID, h.To.ID, h.Term, h.Position.Index = most, most, most, most, most
+	h.RegionID = most
+	h.Region.ID = most
+	h.To.ID = most
+	h.Term = most
+	h.Position.Index = most
 	encoded, err := EncodeHeader(h)
 	require.NoError(t, err)
 	storage := NewMemory(random(1))

@@ -1,5 +1,5 @@
-// Streams of faulty senders, large pairs, and memory. What every Source, Receiver and Installer must do is tested in
-// labs/tests/2cc.
+// Streams of faulty senders, large pairs, and memory. What every Source, Receiver and Installer
+// must do is tested in labs/tests/2cc.
 
 package snapshot
 
@@ -55,8 +55,10 @@ func TestInvalidStreamsAreRefused(t *testing.T) {
 		{"empty key", ErrOutOfOrder, pairs(engine.Lock, "", "")},
 		{"descending keys", ErrOutOfOrder, pairs(engine.Lock, "d", "", "c", "")},
 		{"repeated key", ErrOutOfOrder, pairs(engine.Lock, "d", "", "d", "")},
-		{"descending keys in two chunks", ErrOutOfOrder, next(pairs(engine.Lock, "d", ""), pairsBody(engine.Lock, "c", ""))},
-		{"descending column families", ErrOutOfOrder, next(pairs(engine.Lock, "d", ""), pairsBody(engine.Default, "e", ""))},
+		{"descending keys in two chunks",
+			ErrOutOfOrder, next(pairs(engine.Lock, "d", ""), pairsBody(engine.Lock, "c", ""))},
+		{"descending column families", ErrOutOfOrder,
+			next(pairs(engine.Lock, "d", ""), pairsBody(engine.Default, "e", ""))},
 		{"no pairs", ErrCorrupt, second(kindPairs, []byte{0})},
 		{"empty body", ErrCorrupt, second(kindPairs, nil)},
 		{"half a pair", ErrCorrupt, second(kindPairs, pairsBody(engine.Lock, "c", "value")[:5])},
@@ -78,7 +80,8 @@ func TestInvalidStreamsAreRefused(t *testing.T) {
 }
 
 func TestLargestPairIsTransferred(t *testing.T) {
-	key, value := bytes.Repeat([]byte{'k'}, engine.MaxKeySize), make([]byte, engine.MaxValueSize)
+	key := bytes.Repeat([]byte{'k'}, engine.MaxKeySize)
+	value := make([]byte, engine.MaxValueSize)
 	var b engine.Batch
 	b.Put(engine.Write, key, value)
 	h := testHeader(keyRange("", ""))
@@ -92,8 +95,8 @@ func TestLargestPairIsTransferred(t *testing.T) {
 	assert.True(t, bytes.Equal(value, got))
 }
 
-// FuzzStream receives streams with arbitrary chunks after a valid header. Every stream that a Receiver accepts can be
-// installed, and changes only the region.
+// FuzzStream receives streams with arbitrary chunks after a valid header. Every stream that a
+// Receiver accepts can be installed, and changes only the region.
 func FuzzStream(f *testing.F) {
 	h, chunks := smallStream(f)
 	var seed []byte
@@ -114,7 +117,8 @@ func FuzzStream(f *testing.F) {
 				complete, err = r.Accept(newChunk(kindEnd, number, r.verifier.totals.appendEnd(nil, 0)))
 				continue
 			}
-			k, n := kind(script[0]), min(int(script[1]), len(script)-2)
+			k := kind(script[0])
+			n := min(int(script[1]), len(script)-2)
 			complete, err = r.Accept(newChunk(k, number, script[2:2+n]))
 			script = script[2+n:]
 		}
@@ -136,7 +140,8 @@ func FuzzStream(f *testing.F) {
 	})
 }
 
-// generated is an engine snapshot whose pairs are generated while they are read. All of them are in the column family write.
+// generated is an engine snapshot whose pairs are generated while they are read. All of them are in
+// the column family write.
 type generated struct {
 	pairs uint64
 	value []byte
@@ -204,7 +209,9 @@ func TestMemoryIsBounded(t *testing.T) {
 			writer.CloseWithError(err)
 		}()
 		in := NewInstaller(reader, h, records(), 0)
-		before, most, batches := liveBytes(), int64(0), 0
+		before := liveBytes()
+		most := int64(0)
+		batches := 0
 		for _, err := in.Next(); err != io.EOF; _, err = in.Next() {
 			require.NoError(t, err)
 			if batches++; batches%8 == 0 {

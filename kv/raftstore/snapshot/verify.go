@@ -26,16 +26,18 @@ type verifier struct {
 	last   []byte // the last key of that column family; empty if there was none
 }
 
-// verify checks the next chunk and returns its kind and its body, which shares the chunk's memory. A chunk is valid if
+// verify checks the next chunk and returns its kind and its body, which shares the chunk's memory.
+// A chunk is valid if
 //
 //   - its version, length and checksum are right (Chunk.open);
 //   - it may follow the chunks before it (verifier.inOrder);
-//   - its body is valid: a header (verifier.begin), pairs (verifier.pairs, which returns their number), or an end whose totals
-//     match all chunks before it (verifier.end). Another kind is ErrCorrupt.
+//   - its body is valid: a header (verifier.begin), pairs (verifier.pairs, which returns their
+//     number), or an end whose totals match all chunks before it (verifier.end). Another kind is
+//     ErrCorrupt.
 //
-// A valid chunk, whatever its kind, is added to the totals (totals.add). Errors contain the chunk's position in the stream
-// (totals.chunks); after an error the verifier must not be used. Errors: ErrCorrupt, ErrVersion, ErrOutOfOrder,
-// ErrKeyNotInRange, ErrTooLarge.
+// A valid chunk, whatever its kind, is added to the totals (totals.add). Errors contain the chunk's
+// position in the stream (totals.chunks); after an error the verifier must not be used. Errors:
+// ErrCorrupt, ErrVersion, ErrOutOfOrder, ErrKeyNotInRange, ErrTooLarge.
 func (v *verifier) verify(c Chunk) (kind, []byte, error) {
 	k, number, body, err := c.open()
 	if err == nil {
@@ -121,7 +123,8 @@ func (v *verifier) nextCF(cf engine.CF) error {
 	return nil
 }
 
-// pair checks one pair; last is the key before it. An engine accepts every pair that passes this check.
+// pair checks one pair; last is the key before it. An engine accepts every pair that passes this
+// check.
 func (v *verifier) pair(last, key, value []byte) error {
 	switch {
 	case len(key) > engine.MaxKeySize || len(value) > engine.MaxValueSize:

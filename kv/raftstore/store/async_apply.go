@@ -1,11 +1,14 @@
-// The store's part of asynchronous apply (Config.AsyncApply). The file of this name in package replica has the rules.
+// The store's part of asynchronous apply (Config.AsyncApply). The file of this name in package
+// replica has the rules.
 //
 //	waiting ──► turn: Apply, with a task of each peer ──► running ──► Applied: the next turn of each peer answers its clients
 //
-// One job runs at a time. Entries that are committed meanwhile share the next job, so batches grow with the load.
+// One job runs at a time. Entries that are committed meanwhile share the next job, so batches grow
+// with the load.
 //
-// Nothing may delete or replace data that the job may still write. So a peer is not destroyed during its task (Replica.Applying), and
-// received snapshots wait for the end of the job (delaySnapshot).
+// Nothing may delete or replace data that the job may still write. So a peer is not destroyed
+// during its task (Replica.Applying), and received snapshots wait for the end of the job
+// (delaySnapshot).
 
 package store
 
@@ -93,8 +96,9 @@ func (s *Store) applied() {
 	q.snapshots = nil
 }
 
-// dropDelayedSnapshot deletes a region's snapshot that waits for the running job, because the next one has come. The leader sends one
-// after another as long as none is accepted, so a slow job would otherwise fill the disk.
+// dropDelayedSnapshot deletes a region's snapshot that waits for the running job, because the next
+// one has come. The leader sends one after another as long as none is accepted, so a slow job would
+// otherwise fill the disk.
 func (s *Store) dropDelayedSnapshot(regionID uint64) {
 	q := &s.applying
 	at := slices.IndexFunc(q.snapshots, func(e SnapshotReceived) bool { return e.Header.RegionID == regionID })

@@ -1,9 +1,11 @@
-// Asynchronous log writes (Config.AsyncLogWrites): the loop writes the log without a sync, and another thread syncs it.
+// Asynchronous log writes (Config.AsyncLogWrites): the loop writes the log without a sync, and
+// another thread syncs it.
 //
 //	turn: WriteLog, not synced ──► next ──► SyncLog ──► covered ──► LogSynced: raft learns it, and the next turn sends the promises
 //
-// One sync runs at a time, and covers only what was written before it started. Raft applies no entry before it is durable here, so
-// the data store is never ahead of the durable log. The log may still sync in the loop for its own reasons, such as a full segment.
+// One sync runs at a time, and covers only what was written before it started. Raft applies no
+// entry before it is durable here, so the data store is never ahead of the durable log. The log may
+// still sync in the loop for its own reasons, such as a full segment.
 
 package store
 
@@ -36,8 +38,9 @@ type peerReady struct {
 	number uint64
 }
 
-// delayPromises moves a turn's sync to the background, and holds back everything that depends on it. If a turn needs no sync of
-// its own, its promises wait for the pending sync of earlier turns, because they may acknowledge the entries of those turns again.
+// delayPromises moves a turn's sync to the background, and holds back everything that depends on
+// it. If a turn needs no sync of its own, its promises wait for the pending sync of earlier turns,
+// because they may acknowledge the entries of those turns again.
 func (s *Store) delayPromises(w *replica.Work) {
 	if !s.cfg.AsyncLogWrites {
 		return
@@ -59,7 +62,8 @@ func (s *Store) delayPromises(w *replica.Work) {
 	if after == nil {
 		return
 	}
-	after.promises, w.Deferred = append(after.promises, w.Deferred...), nil
+	after.promises = append(after.promises, w.Deferred...)
+	w.Deferred = nil
 	for _, p := range s.turn.processed {
 		if number := p.DelayPersisted(); number > 0 {
 			after.readies = append(after.readies, peerReady{p, number})
@@ -69,8 +73,8 @@ func (s *Store) delayPromises(w *replica.Work) {
 
 // mustSyncInLoop reports whether a turn must wait for its sync. That is rare:
 //
-//   - Effects other than promises depend on the sync: the records of new regions, the installation of a snapshot, a view with a
-//     new term, or the commit of a membership change.
+//   - Effects other than promises depend on the sync: the records of new regions, the installation
+//     of a snapshot, a view with a new term, or the commit of a membership change.
 //   - The running sync hangs. Then the loop must hang, too, or writes would pile up in memory.
 func (s *Store) mustSyncInLoop(w *replica.Work) bool {
 	return len(w.Created) > 0 || len(w.Installs) > 0 || w.CommitsChange ||
@@ -79,17 +83,20 @@ func (s *Store) mustSyncInLoop(w *replica.Work) bool {
 
 // syncHangs reports whether the running sync has taken an election timeout.
 func (s *Store) syncHangs() bool {
-	return s.logSync.covered != nil && s.nextTick-s.logSync.started >= time.Duration(s.cfg.Raft.ElectionTicks)*s.cfg.TickInterval
+	return s.logSync.covered != nil &&
+		s.nextTick-s.logSync.started >= time.Duration(s.cfg.Raft.ElectionTicks)*s.cfg.TickInterval
 }
 
-// startLogSync adds a SyncLog to the effects of a turn if one is needed and none is running. It follows the turn's WriteLog, or comes
-// first if there is none.
+// startLogSync adds a SyncLog to the effects of a turn if one is needed and none is running. It
+// follows the turn's WriteLog, or comes first if there is none.
 func (s *Store) startLogSync(list []Effect) []Effect {
 	q := &s.logSync
 	if q.covered != nil || q.next == nil {
 		return list
 	}
-	q.covered, q.next, q.started = q.next, nil, s.nextTick
+	q.covered = q.next
+	q.next = nil
+	q.started = s.nextTick
 	s.stats.LogSyncs++
 	return slices.Insert(list, 1+slices.IndexFunc(list, is[WriteLog]), Effect(SyncLog{}))
 }
@@ -104,7 +111,8 @@ func (s *Store) logSynced() {
 	q.released, q.covered = q.covered.promises, nil
 }
 
-// releasePromises adds the promises that have become durable to a turn, except those of destroyed peers: their logs may be gone.
+// releasePromises adds the promises that have become durable to a turn, except those of destroyed
+// peers: their logs may be gone.
 func (s *Store) releasePromises(w *replica.Work) {
 	for _, m := range s.logSync.released {
 		if p := s.peer(m.RegionID); p != nil && p.Peer() == m.From {

@@ -13,7 +13,8 @@ import (
 	"tinykv/raft"
 )
 
-// holdLogSyncs returns the leader of two stores, and the store with the given id, whose syncs in the background wait for the test.
+// holdLogSyncs returns the leader of two stores, and the store with the given id, whose syncs in
+// the background wait for the test.
 func holdLogSyncs(t *testing.T, id uint64) (c *storetest.Cluster, leader, slow *storetest.Store) {
 	c = storetest.New(t, storetest.Options{Stores: 2, Config: func(cfg *store.Config) { cfg.AsyncLogWrites = true }})
 	leader, slow = c.Elect(1), c.Store(id)

@@ -12,8 +12,9 @@ import (
 	"tinykv/raft"
 )
 
-// Bootstrap writes the first state of this store's peer of r: an empty log that starts after replica.InitialPosition, and the peers of
-// r as voters. Every store that has a peer in r must be bootstrapped with the same r, before Open.
+// Bootstrap writes the first state of this store's peer of r: an empty log that starts after
+// replica.InitialPosition, and the peers of r as voters. Every store that has a peer in r must be
+// bootstrapped with the same r, before Open.
 //
 // Existing state is kept, so Bootstrap can be repeated, also after a crash.
 func Bootstrap(log raftlog.Log, data engine.Engine, r region.Region, storeID uint64) error {

@@ -26,7 +26,9 @@ func checkConsistency(leader *storetest.Store) map[uint64]uint64 {
 			require.NoError(t, err)
 		}
 	}
-	leader.Request("check", func(id uint64) store.Event { return store.CheckConsistency{ID: id, RequestContext: leader.Context()} })
+	leader.Request("check", func(id uint64) store.Event {
+		return store.CheckConsistency{ID: id, RequestContext: leader.Context()}
+	})
 	return sums
 }
 

@@ -1,15 +1,19 @@
-// A limit for all logs together. Each region limits its own log, but a thousand logs within their limits would take 32 GiB, and a
-// restart reads them all. TiKV has such a limit, too (raft-engine.purge-threshold).
+// A limit for all logs together. Each region limits its own log, but a thousand logs within their
+// limits would take 32 GiB, and a restart reads them all. TiKV has such a limit, too
+// (raft-engine.purge-threshold).
 
 package store
 
-// logChecks is how often the logs are added up while they grow by their limit. Idle stores never add them up.
+// logChecks is how often the logs are added up while they grow by their limit. Idle stores never
+// add them up.
 const logChecks = 8
 
-// limitLogs is called after each write with its size. If the logs that this store leads exceed Limits.StoreCompactBytes together, it
-// requests their compaction. It does that for all logs at once, so that they share the sync of the data, which flushes a memory table.
+// limitLogs is called after each write with its size. If the logs that this store leads exceed
+// Limits.StoreCompactBytes together, it requests their compaction. It does that for all logs at
+// once, so that they share the sync of the data, which flushes a memory table.
 //
-// It skips logs of less than half the average size: they free little, and their regions may hibernate.
+// It skips logs of less than half the average size: they free little, and their regions may
+// hibernate.
 func (s *Store) limitLogs(written int) {
 	limit := s.shared.Limits.StoreCompactBytes
 	s.written += uint64(written)

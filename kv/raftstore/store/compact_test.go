@@ -92,5 +92,6 @@ func TestStoreLimitKeepsEntriesThatFollowerLacks(t *testing.T) {
 	c.Tick(20)
 	assert.Zero(t, leader.Core.Stats().SnapshotsSent)
 	assert.Equal(t, leader.Pairs(), late.Pairs())
-	assert.LessOrEqual(t, logKiB(leader, 1, limitedRegions), storeLogKiB*5/4, "KiB in the logs after store 3 has caught up")
+	assert.LessOrEqual(t, logKiB(leader, 1, limitedRegions), storeLogKiB*5/4,
+		"KiB in the logs after store 3 has caught up")
 }

@@ -32,7 +32,8 @@ func putTogether(leader *storetest.Store, n int) {
 	leader.Cluster.MustSucceed(requests...)
 }
 
-// The leader's Handle, Turn and Done, without engines and network. raft/counts_test.go measures raft's share.
+// The leader's Handle, Turn and Done, without engines and network. raft/counts_test.go measures
+// raft's share.
 func TestAllocationsOfPut(t *testing.T) {
 	for _, tt := range []struct {
 		together int
@@ -43,7 +44,8 @@ func TestAllocationsOfPut(t *testing.T) {
 			putTogether(leader, tt.together) // allocates memory that later turns reuse
 			var count uint64
 			leader.Call = func(f func()) { count += allocations(f) }
-			syncs, rounds := leader.Core.Stats().LogSyncs, 2000/tt.together
+			syncs := leader.Core.Stats().LogSyncs
+			rounds := 2000 / tt.together
 			for range rounds {
 				putTogether(leader, tt.together)
 			}
@@ -76,7 +78,9 @@ func TestSyncsAndMessagesOfPut(t *testing.T) {
 	total := func() (logSyncs, messages, dataSyncs int) {
 		for _, s := range c.Stores {
 			stats := s.Core.Stats()
-			logSyncs, messages, dataSyncs = logSyncs+int(stats.LogSyncs), messages+int(stats.MessagesSent), dataSyncs+int(stats.DataSyncs)
+			logSyncs += int(stats.LogSyncs)
+			messages += int(stats.MessagesSent)
+			dataSyncs += int(stats.DataSyncs)
 		}
 		return logSyncs, messages, dataSyncs
 	}
@@ -90,7 +94,8 @@ func TestSyncsAndMessagesOfPut(t *testing.T) {
 	assert.Zero(t, dataSyncs)
 }
 
-// putEverywhere puts a key into each region. The leader of all regions handles the puts in one turn.
+// putEverywhere puts a key into each region. The leader of all regions handles the puts in one
+// turn.
 func putEverywhere(leader *storetest.Store) {
 	var requests []*storetest.Request
 	for _, r := range leader.Cluster.Regions() {
@@ -107,7 +112,8 @@ func TestCostsOfPutsInManyRegions(t *testing.T) {
 	total := func() (syncs, messages int) {
 		for _, s := range c.Stores {
 			stats := s.Core.Stats()
-			syncs, messages = syncs+int(stats.LogSyncs), messages+int(stats.MessagesSent)
+			syncs += int(stats.LogSyncs)
+			messages += int(stats.MessagesSent)
 		}
 		return syncs, messages
 	}

@@ -1,5 +1,5 @@
-// Package store implements all replicas of one process and the loop that drives them, as a state machine: events go in, and each
-// turn returns the effects to carry out, for all regions together.
+// Package store implements all replicas of one process and the loop that drives them, as a state
+// machine: events go in, and each turn returns the effects to carry out, for all regions together.
 //
 //	requests  messages  snapshots  results of background work
 //	     │        │         │         │
@@ -16,8 +16,8 @@
 //	                      SyncData Stream Install Discard   (in the background; an event reports the end)
 //	   Done(now)
 //
-// Two drivers run it: kv/raftstore with goroutines, files and sockets, and kv/sim with simulated ones. A driver is this loop and
-// decides nothing:
+// Two drivers run it: kv/raftstore with goroutines, files and sockets, and kv/sim with simulated
+// ones. A driver is this loop and decides nothing:
 //
 //	s, err := store.Open(cfg)               // delete all snapshot files except s.SnapshotFiles()
 //	for {
@@ -32,24 +32,27 @@
 // # Invariants
 //
 //  1. A turn writes to the log at most once, with at most one sync, for all regions together.
-//  2. A message, an answer or a published view depends only on effects that come before it (package replica, "Order of
-//     effects"). So the process may crash between any two effects.
-//  3. Every request gets exactly one answer, also if its peer is removed, the store stops, or a disk fails.
-//  4. Messages from other stores are checked. A refused one has no effect except on a counter (Stats.Refused).
-//  5. A failed write stops the store: it writes, sends and acknowledges nothing more. It answers pending requests with errors and
-//     returns Stopped.
+//  2. A message, an answer or a published view depends only on effects that come before it (package
+//     replica, "Order of effects"). So the process may crash between any two effects.
+//  3. Every request gets exactly one answer, also if its peer is removed, the store stops, or a
+//     disk fails.
+//  4. Messages from other stores are checked. A refused one has no effect except on a counter
+//     (Stats.Refused).
+//  5. A failed write stops the store: it writes, sends and acknowledges nothing more. It answers
+//     pending requests with errors and returns Stopped.
 //  6. Equal seeds and equal calls give equal effects. Map order never influences a decision.
 //
 // # The life of a peer
 //
-// Each region has one state on a store. state.go has the states, what each leaves on disk, and the rules by which a restart arrives at
-// the same state again.
+// Each region has one state on a store. state.go has the states, what each leaves on disk, and the
+// rules by which a restart arrives at the same state again.
 //
 // # Time
 //
-// now is the time since Open on a monotonic clock. Ticks are due at multiples of TickInterval and are processed when the store is
-// called next. Leases start when a tick was due, not when it was processed, so a late loop never extends a lease. After a long
-// pause the store processes only as many ticks as all timeouts need.
+// now is the time since Open on a monotonic clock. Ticks are due at multiples of TickInterval and
+// are processed when the store is called next. Leases start when a tick was due, not when it was
+// processed, so a late loop never extends a lease. After a long pause the store processes only as
+// many ticks as all timeouts need.
 //
 // # Splits
 //
@@ -58,12 +61,12 @@
 //	leader         Replica.Split: revokes the lease, proposes command.Split
 //	each store     applier.applySplit: the region shrinks; one batch has the records of all regions
 //	               createLog: the logs of the new regions
-//	               runPeer: their peers run. On the leader's store they campaign; elsewhere they handle the vote requests that came
-//	               too early (keepEarlyVote)
+//	               runPeer: their peers run. On the leader's store they campaign; elsewhere they handle the vote
+//	               requests that came too early (keepEarlyVote)
 //	client         EpochNotMatchError names all new regions (nameNeighbours)
 //
-// A store that lags behind refuses messages of the new regions until it has applied the split (SplitPending). So their leaders
-// send it no snapshots.
+// A store that lags behind refuses messages of the new regions until it has applied the split
+// (SplitPending). So their leaders send it no snapshots.
 //
 // # Merges
 //
@@ -75,30 +78,39 @@
 //	each store        applyCommitMerge: the target takes over range and data, without a copy
 //	                  removeMerged: the source's peer ends
 //
-// If the target has changed meanwhile, the source's leader proposes command.RollbackMerge, and the source serves again. merge.go, and
-// the file of that name in package replica, say what can go wrong.
+// If the target has changed meanwhile, the source's leader proposes command.RollbackMerge, and the
+// source serves again. merge.go, and the file of that name in package replica, say what can go
+// wrong.
 //
 // # Idle regions
 //
-// A region without requests hibernates: its peers get no ticks, so it costs neither time nor messages. The next request or message
-// wakes a peer. Two stores exchange one heartbeat for all regions that hibernate (hibernate.go). What holds:
+// A region without requests hibernates: its peers get no ticks, so it costs neither time nor
+// messages. The next request or message wakes a peer. Two stores exchange one heartbeat for all
+// regions that hibernate (hibernate.go). What holds:
 //
-//   - A region hibernates only if all its members respond and have the whole log. A member that can't be reached keeps it awake.
-//   - Raft is safe without ticks: ticks only decide when a peer campaigns or steps down. The lease is the exception. It ends by
-//     the clock, also for a leader that hibernates, and the first read afterwards asks a quorum.
-//   - A follower treats heartbeats from its leader's store as the leader's own. If they stop, it campaigns as early as if it had
-//     ticked all the time. If the leader's store has restarted, the follower doesn't wait.
-//   - A peer that wakes up alone deposes no leader: it asks for pre-votes first, and the others know that the leader's store is up.
-//   - Log compaction and syncs of the data need no ticks once they have begun. A region with a large log wakes up for a compaction when
-//     the logs of its leader's store are too large together (compact.go).
+//   - A region hibernates only if all its members respond and have the whole log. A member that
+//     can't be reached keeps it awake.
+//   - Raft is safe without ticks: ticks only decide when a peer campaigns or steps down. The lease
+//     is the exception. It ends by the clock, also for a leader that hibernates, and the first read
+//     afterwards asks a quorum.
+//   - A follower treats heartbeats from its leader's store as the leader's own. If they stop, it
+//     campaigns as early as if it had ticked all the time. If the leader's store has restarted, the
+//     follower doesn't wait.
+//   - A peer that wakes up alone deposes no leader: it asks for pre-votes first, and the others
+//     know that the leader's store is up.
+//   - Log compaction and syncs of the data need no ticks once they have begun. A region with a
+//     large log wakes up for a compaction when the logs of its leader's store are too large
+//     together (compact.go).
 //
 // # Writes in the background
 //
-// Two switches let the loop continue while a disk works. With Config.AsyncApply another thread applies the writes of clients
-// (async_apply.go). With Config.AsyncLogWrites another thread syncs the log (async_log.go). Answers and promises that depend on
-// such work are released by a later turn, once the work has finished.
+// Two switches let the loop continue while a disk works. With Config.AsyncApply another thread
+// applies the writes of clients (async_apply.go). With Config.AsyncLogWrites another thread syncs
+// the log (async_log.go). Answers and promises that depend on such work are released by a later
+// turn, once the work has finished.
 //
 // # What it leaves to the driver
 //
-// The driver decides how many events it handles before each turn: more events share one sync, but wait for each other.
+// The driver decides how many events it handles before each turn: more events share one sync, but
+// wait for each other.
 package store

@@ -8,9 +8,9 @@ import (
 	"tinykv/kv/raftstore/replica"
 )
 
-// Effect is one thing for the driver to do. The effects of a turn are carried out in order; a crash may happen between any two.
-// If a write fails, the remaining effects are skipped, and Fail is called instead of Done. Messages may be lost without a
-// failure.
+// Effect is one thing for the driver to do. The effects of a turn are carried out in order; a crash
+// may happen between any two. If a write fails, the remaining effects are skipped, and Fail is
+// called instead of Done. Messages may be lost without a failure.
 //
 // A turn has these effects, in this order. Empty ones are left out.
 //
@@ -24,7 +24,8 @@ import (
 //	SyncData, Stream, Install, Discard    start work in the background
 //	Stopped     the last effect of a store
 //
-// Config.AsyncApply adds Apply, and Config.AsyncLogWrites adds SyncLog. Both come as early in the turn as they can.
+// Config.AsyncApply adds Apply, and Config.AsyncLogWrites adds SyncLog. Both come as early in the
+// turn as they can.
 type Effect interface{ effect() }
 
 // is reports whether an effect is of kind E.
@@ -33,16 +34,17 @@ func is[E Effect](e Effect) bool {
 	return ok
 }
 
-// Publish makes views visible to local readers and reporters. Each replaces the last one of its region. After a view with Removed
-// the region can be forgotten. The store reuses the slice after Done.
+// Publish makes views visible to local readers and reporters. Each replaces the last one of its
+// region. After a view with Removed the region can be forgotten. The store reuses the slice after
+// Done.
 type Publish struct{ Views []replica.View }
 
-// Send hands messages to the network without waiting. The network may lose messages; if it notices, it reports Unreachable. The
-// store reuses the slice after Done.
+// Send hands messages to the network without waiting. The network may lose messages; if it notices,
+// it reports Unreachable. The store reuses the slice after Done.
 type Send struct{ Messages []replica.Message }
 
-// WriteLog writes a batch to the raft log atomically. With Synced it must be durable before the next effect. The store reuses the
-// batch after Done.
+// WriteLog writes a batch to the raft log atomically. With Synced it must be durable before the
+// next effect. The store reuses the batch after Done.
 type WriteLog struct {
 	Batch      *raftlog.Batch
 	Durability engine.Durability
@@ -51,37 +53,40 @@ type WriteLog struct {
 // WriteData writes a batch to the data store, Buffered. The store reuses the batch after Done.
 type WriteData struct{ Batch *engine.Batch }
 
-// Checksum computes the checksum of a region (replica.ChecksumOf). The driver takes the engine snapshot while it carries out this
-// effect, and keeps the result.
+// Checksum computes the checksum of a region (replica.ChecksumOf). The driver takes the engine
+// snapshot while it carries out this effect, and keeps the result.
 type Checksum replica.Checksum
 
-// Answer answers requests. For a successful Read, the driver takes the engine snapshot while it carries out this effect; one
-// snapshot serves all reads.
+// Answer answers requests. For a successful Read, the driver takes the engine snapshot while it
+// carries out this effect; one snapshot serves all reads.
 type Answer struct{ Answers []replica.Answer }
 
-// SyncData syncs everything that earlier effects wrote to the data store, and ends with the event DataSynced. At most one
-// runs at a time.
+// SyncData syncs everything that earlier effects wrote to the data store, and ends with the event
+// DataSynced. At most one runs at a time.
 type SyncData struct{ Token uint64 }
 
-// Apply applies committed writes in the background: the driver calls ApplyJob.Batches and writes the batches to the data store, in order
-// and Buffered. It ends with the event Applied, or with a call of Fail between two turns. At most one runs at a time.
+// Apply applies committed writes in the background: the driver calls ApplyJob.Batches and writes
+// the batches to the data store, in order and Buffered. It ends with the event Applied, or with a
+// call of Fail between two turns. At most one runs at a time.
 type Apply struct{ Job *replica.ApplyJob }
 
-// SyncLog syncs everything that earlier effects wrote to the log, in the background. It ends with the event LogSynced, or with
-// a call of Fail between two turns. At most one runs at a time.
+// SyncLog syncs everything that earlier effects wrote to the log, in the background. It ends with
+// the event LogSynced, or with a call of Fail between two turns. At most one runs at a time.
 type SyncLog struct{}
 
-// Stream sends a snapshot to another store and ends with the event StreamEnded. The driver must close Source in any case.
+// Stream sends a snapshot to another store and ends with the event StreamEnded. The driver must
+// close Source in any case.
 type Stream replica.Stream
 
-// Install installs a received snapshot and ends with the event InstallEnded. At most one runs at a time for each region. After a
-// restart, the same file may be installed again, from the beginning.
+// Install installs a received snapshot and ends with the event InstallEnded. At most one runs at a
+// time for each region. After a restart, the same file may be installed again, from the beginning.
 type Install replica.Install
 
 // Discard deletes the file of a received snapshot. The file may be gone already.
 type Discard struct{ File string }
 
-// Stopped is the last effect of a store. Err is why it failed; nil if it was asked to stop. All requests have been answered.
+// Stopped is the last effect of a store. Err is why it failed; nil if it was asked to stop. All
+// requests have been answered.
 type Stopped struct{ Err error }
 
 func (Publish) effect()   {}

@@ -1,6 +1,7 @@
-// The stores of followers (Config.CheckFollowerStores). A leader that hibernates doesn't check its quorum, so its store does: the other
-// stores answer its heartbeats. If one is silent for an election timeout, the leaders with a follower there wake up. Then they do what
-// they would have done all along: report the follower as down, and step down without a majority.
+// The stores of followers (Config.CheckFollowerStores). A leader that hibernates doesn't check its
+// quorum, so its store does: the other stores answer its heartbeats. If one is silent for an
+// election timeout, the leaders with a follower there wake up. Then they do what they would have
+// done all along: report the follower as down, and step down without a majority.
 
 package store
 
@@ -20,8 +21,8 @@ func (s *Store) receiveStoreMessage(msg *replica.Message) {
 	s.remote(msg.From.StoreID).asks = true
 }
 
-// checkFollowerStores answers heartbeats, and wakes the leaders whose followers are on a silent store. Late ticks count as one, because
-// answers may be waiting in the queue.
+// checkFollowerStores answers heartbeats, and wakes the leaders whose followers are on a silent
+// store. Late ticks count as one, because answers may be waiting in the queue.
 func (s *Store) checkFollowerStores(w *replica.Work) {
 	if !s.cfg.CheckFollowerStores {
 		return
@@ -34,7 +35,8 @@ func (s *Store) checkFollowerStores(w *replica.Work) {
 			n.asks = false
 			w.Immediate = append(w.Immediate, replica.Message{
 				From: region.Peer{StoreID: s.cfg.StoreID}, To: region.Peer{StoreID: n.storeID},
-				Incarnation: s.incarnation | 1, Raft: raft.Message{Type: raft.MsgHeartbeatResp}, // a store that never hibernates has none
+				// A store that never hibernates has none.
+				Incarnation: s.incarnation | 1, Raft: raft.Message{Type: raft.MsgHeartbeatResp},
 			})
 		}
 		if n.followers == 0 {

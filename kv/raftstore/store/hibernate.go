@@ -1,12 +1,15 @@
-// Hibernation of idle regions: only awake peers get ticks. A store sends one heartbeat for all its leaders that hibernate.
+// Hibernation of idle regions: only awake peers get ticks. A store sends one heartbeat for all its
+// leaders that hibernate.
 //
 //	store of the leaders  ── heartbeats (StoreHeartbeatTicks) ──►  store of followers
-//	                                                               silent for ElectionTicks, or restarted: its followers wake up,
-//	                                                               and elect leaders as if they had ticked all the time
+//	                                                               silent for ElectionTicks, or restarted: its followers
+//	                                                               wake up, and elect leaders as if they had ticked all
+//	                                                               the time
 //
-// A follower assumes that its leader still leads while the leader's store sends heartbeats. That is wrong if the leader has changed,
-// and all messages about it were lost. A member of the region that is awake finds out, because it ticks, and wakes the others. No
-// member wakes a peer that was removed meanwhile, so the driver asks the scheduler now and then (StaleCheck).
+// A follower assumes that its leader still leads while the leader's store sends heartbeats. That is
+// wrong if the leader has changed, and all messages about it were lost. A member of the region that
+// is awake finds out, because it ticks, and wakes the others. No member wakes a peer that was
+// removed meanwhile, so the driver asks the scheduler now and then (StaleCheck).
 
 package store
 
@@ -34,7 +37,9 @@ type remoteStore struct {
 
 // remote returns the remote store with this id, which it adds if necessary.
 func (s *Store) remote(storeID uint64) *remoteStore {
-	i, found := slices.BinarySearchFunc(s.remotes, storeID, func(n remoteStore, id uint64) int { return cmp.Compare(n.storeID, id) })
+	i, found := slices.BinarySearchFunc(s.remotes, storeID, func(n remoteStore, id uint64) int {
+		return cmp.Compare(n.storeID, id)
+	})
 	if !found {
 		s.remotes = slices.Insert(s.remotes, i, remoteStore{storeID: storeID})
 	}
@@ -57,8 +62,8 @@ func (s *Store) setAwake(p *peer, awake bool) {
 	p.awake = awake
 }
 
-// hibernateLeader makes the leader of an idle region hibernate. Its next Ready tells the followers, whose stores get heartbeats
-// from now on.
+// hibernateLeader makes the leader of an idle region hibernate. Its next Ready tells the followers,
+// whose stores get heartbeats from now on.
 func (s *Store) hibernateLeader(p *peer) {
 	p.Hibernate(s.incarnation)
 	p.leaderStore = s.cfg.StoreID
@@ -66,8 +71,8 @@ func (s *Store) hibernateLeader(p *peer) {
 	s.setAwake(p, false)
 }
 
-// countFollowers adds n to remoteStore.followers for each other store of p's region. The peers of a region don't change while it
-// hibernates.
+// countFollowers adds n to remoteStore.followers for each other store of p's region. The peers of a
+// region don't change while it hibernates.
 func (s *Store) countFollowers(p *peer, n int) {
 	for _, other := range p.Region().Peers {
 		if other.StoreID != s.cfg.StoreID {
@@ -76,8 +81,8 @@ func (s *Store) countFollowers(p *peer, n int) {
 	}
 }
 
-// hibernateFollower makes a follower hibernate after msg, the last append of its leader. That message is also a sign of life of the
-// leader's store, and may show that it has restarted.
+// hibernateFollower makes a follower hibernate after msg, the last append of its leader. That
+// message is also a sign of life of the leader's store, and may show that it has restarted.
 func (s *Store) hibernateFollower(p *peer, msg *replica.Message) {
 	s.heardFrom(msg)
 	n := s.remote(msg.From.StoreID)
@@ -87,8 +92,8 @@ func (s *Store) hibernateFollower(p *peer, msg *replica.Message) {
 	s.setAwake(p, false)
 }
 
-// wake marks a peer as in use, before it gets a request or a message. A peer that hibernates gets ticks again, and learns how much
-// time has passed.
+// wake marks a peer as in use, before it gets a request or a message. A peer that hibernates gets
+// ticks again, and learns how much time has passed.
 func (s *Store) wake(p *peer) {
 	p.Touch()
 	if p.awake {

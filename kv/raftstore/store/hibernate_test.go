@@ -1,4 +1,5 @@
-// Hibernation: what an idle region costs, what wakes it up, and what happens if its leader's store is gone.
+// Hibernation: what an idle region costs, what wakes it up, and what happens if its leader's store
+// is gone.
 
 package store_test
 
@@ -43,7 +44,8 @@ func idleCluster(t *testing.T, options storetest.Options) (*storetest.Cluster, *
 func cost(c *storetest.Cluster) (messages, ticks uint64) {
 	for _, s := range c.Stores {
 		stats := s.Core.Stats()
-		messages, ticks = messages+stats.MessagesSent, ticks+stats.PeerTicks
+		messages += stats.MessagesSent
+		ticks += stats.PeerTicks
 	}
 	return messages, ticks
 }
@@ -64,7 +66,10 @@ func TestIdleRegionsCostOneHeartbeatPerStore(t *testing.T) {
 }
 
 func TestRarerStoreHeartbeatsTolerateOneLoss(t *testing.T) {
-	c, leader := idleCluster(t, storetest.Options{Stores: 2, Config: func(cfg *store.Config) { cfg.StoreHeartbeatTicks = 4 }})
+	c, leader := idleCluster(t, storetest.Options{
+		Stores: 2,
+		Config: func(cfg *store.Config) { cfg.StoreHeartbeatTicks = 4 },
+	})
 	messages, ticks := cost(c)
 	c.Isolate(leader)
 	c.Tick(4)
@@ -77,7 +82,10 @@ func TestRarerStoreHeartbeatsTolerateOneLoss(t *testing.T) {
 
 func TestRequestsWakeRegion(t *testing.T) {
 	for _, mode := range []raft.ReadMode{raft.ReadQuorum, raft.ReadLease} {
-		c, leader := idleCluster(t, storetest.Options{Regions: 3, Config: func(cfg *store.Config) { cfg.Raft.ReadMode = mode }})
+		c, leader := idleCluster(t, storetest.Options{
+			Regions: 3,
+			Config:  func(cfg *store.Config) { cfg.Raft.ReadMode = mode },
+		})
 		term := leader.View(2).Term
 		leader.MustPut("b", "1")
 		assert.Equal(t, 1, leader.Core.Stats().AwakePeers, "the other regions go on hibernating")
@@ -107,7 +115,8 @@ func TestRequestToHibernatingFollower(t *testing.T) {
 	assert.Zero(t, leader.Core.Stats().AwakePeers+c.Store(2).Core.Stats().AwakePeers)
 }
 
-// The lease of a leader that hibernates ends with time, although it gets no ticks. Meanwhile others may have elected a leader.
+// The lease of a leader that hibernates ends with time, although it gets no ticks. Meanwhile others
+// may have elected a leader.
 func TestHibernatingLeaderHasNoLease(t *testing.T) {
 	c, old := idleCluster(t, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
 	assert.Less(t, old.View().LeaseUntil, old.Clock())
@@ -123,8 +132,10 @@ func TestHibernatingLeaderHasNoLease(t *testing.T) {
 
 func TestRegionsElectLeadersWhenStoreOfLeadersIsGone(t *testing.T) {
 	for name, fail := range map[string]func(c *storetest.Cluster, s *storetest.Store){
-		"it crashes":                   func(_ *storetest.Cluster, s *storetest.Store) { s.Crash(storetest.LoseUnsynced) },
-		"nothing from it arrives":      func(c *storetest.Cluster, s *storetest.Store) { c.Network = lossyLinks(s.ID, 0) },
+		"it crashes": func(_ *storetest.Cluster, s *storetest.Store) { s.Crash(storetest.LoseUnsynced) },
+		"nothing from it arrives": func(c *storetest.Cluster, s *storetest.Store) {
+			c.Network = lossyLinks(s.ID, 0)
+		},
 		"nothing from or to it passes": func(c *storetest.Cluster, s *storetest.Store) { c.Isolate(s) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -148,7 +159,8 @@ func lossyLinks(from, to uint64) func(m *replica.Message) storetest.Delivery {
 	}
 }
 
-// One store no longer hears from the leaders, but the other store does. The leaders are not deposed.
+// One store no longer hears from the leaders, but the other store does. The leaders are not
+// deposed.
 func TestLeaderStaysWhenOneLinkIsCut(t *testing.T) {
 	c, leader := idleCluster(t, storetest.Options{Regions: 3})
 	term := leader.View().Term
@@ -177,8 +189,8 @@ func TestRestartWakesRegions(t *testing.T) {
 	}
 }
 
-// A store that has restarted goes on sending heartbeats, for other regions. They don't count for the regions that it led before
-// the restart.
+// A store that has restarted goes on sending heartbeats, for other regions. They don't count for
+// the regions that it led before the restart.
 func TestHeartbeatOfRestartedStoreWakesItsFollowers(t *testing.T) {
 	c, _ := idleCluster(t, storetest.Options{Regions: 3})
 	follower := c.Store(2)
@@ -188,7 +200,8 @@ func TestHeartbeatOfRestartedStoreWakesItsFollowers(t *testing.T) {
 	assert.Equal(t, 3, follower.Core.Stats().AwakePeers)
 }
 
-// The last append may be lost, or a follower may still be busy. It asks for votes, and its leader answers with a heartbeat.
+// The last append may be lost, or a follower may still be busy. It asks for votes, and its leader
+// answers with a heartbeat.
 func TestFollowerThatMissesLastAppendDeposesNoLeader(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: hibernates})
 	leader := c.Elect(1)
@@ -207,8 +220,8 @@ func TestFollowerThatMissesLastAppendDeposesNoLeader(t *testing.T) {
 	assert.Zero(t, c.Store(3).Core.Stats().AwakePeers)
 }
 
-// If a new leader hibernated at once, the followers would get its last append before they have applied its first entry, and go on
-// ticking.
+// If a new leader hibernated at once, the followers would get its last append before they have
+// applied its first entry, and go on ticking.
 func TestNewLeaderHeartbeatsBeforeItHibernates(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: hibernates})
 	c.Network = storetest.DropAll
@@ -226,7 +239,8 @@ func TestNewLeaderHeartbeatsBeforeItHibernates(t *testing.T) {
 	assert.Equal(t, 1, leader.Core.Stats().AwakePeers)
 }
 
-// A learner that has restarted can't ask for votes. Its last entries may not be committed, as far as it knows.
+// A learner that has restarted can't ask for votes. Its last entries may not be committed, as far
+// as it knows.
 func TestRestartedLearnerWakesItsRegion(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: hibernates})
 	leader, learner := c.Elect(1), c.Store(3)
@@ -251,7 +265,8 @@ func TestRegionWithUnreachableMemberStaysAwake(t *testing.T) {
 	assert.Zero(t, leader.Core.Stats().AwakePeers)
 }
 
-// The removed peer hibernates and hears nothing: the driver asks the scheduler for such regions now and then.
+// The removed peer hibernates and hears nothing: the driver asks the scheduler for such regions now
+// and then.
 func TestHibernatingPeerIsRemoved(t *testing.T) {
 	c, leader := idleCluster(t, storetest.Options{})
 	gone := c.Store(3)
@@ -292,7 +307,8 @@ func TestHibernatingRegionTruncatesLog(t *testing.T) {
 func TestLongLogIsCompactedBeforeRegionHibernates(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) {
 		hibernates(cfg)
-		cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = 10, 1000
+		cfg.Limits.CompactEntries = 10
+		cfg.Limits.MaxLagEntries = 1000
 	}})
 	leader := c.Elect(1)
 	c.Isolate(c.Store(3))

@@ -14,7 +14,8 @@ import (
 	"tinykv/raft"
 )
 
-// withLearner returns a cluster with voters on stores 1 to 3 and a learner on store 4. Store 1 leads.
+// withLearner returns a cluster with voters on stores 1 to 3 and a learner on store 4. Store 1
+// leads.
 func withLearner(t *testing.T) (*storetest.Cluster, *storetest.Store) {
 	c := storetest.New(t, storetest.Options{Spares: 1})
 	leader := c.Elect(1)
@@ -25,7 +26,8 @@ func withLearner(t *testing.T) (*storetest.Cluster, *storetest.Store) {
 
 func TestLearnerIsPendingUntilItHasInstalledTheSnapshotAndCaughtUp(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Spares: 1})
-	leader, learner := c.Elect(1), []uint64{storetest.Peer(1, 4).ID}
+	leader := c.Elect(1)
+	learner := []uint64{storetest.Peer(1, 4).ID}
 	c.Store(4).HoldJobs = storetest.Is[store.Install]
 	change(leader, raft.ConfChangeAddLearner, storetest.Peer(1, 4))
 	require.Equal(t, learner, leader.View().Learners)
@@ -67,7 +69,8 @@ var (
 	afterMove  = [4]replica.Role{replica.Voter, replica.Voter, replica.Learner, replica.Voter}
 )
 
-// enterJoint moves the vote of store 3 to store 4, and isolates some stores as soon as the leader is in the joint configuration.
+// enterJoint moves the vote of store 3 to store 4, and isolates some stores as soon as the leader
+// is in the joint configuration.
 func enterJoint(c *storetest.Cluster, isolated ...*storetest.Store) {
 	c.After = func(s *storetest.Store, _ store.Effect) {
 		if s.View().Joint != nil {
@@ -186,7 +189,8 @@ func TestIDOfRemovedPeerIsRefused(t *testing.T) {
 	assert.Equal(t, last, leader.LogState().Last)
 }
 
-// The learner acknowledges nothing during the installation. If the leader forgot it, a busy region would send snapshots for ever.
+// The learner acknowledges nothing during the installation. If the leader forgot it, a busy region
+// would send snapshots for ever.
 func TestLogIsKeptForALearnerThatInstallsASnapshot(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Spares: 1, Config: tinyLogs})
 	leader, learner := c.Elect(1), c.Store(4)

@@ -1,8 +1,9 @@
-// The life of a peer on this store: a message from another store creates it, and it is destroyed after its removal from the
-// region. state.go has the states.
+// The life of a peer on this store: a message from another store creates it, and it is destroyed
+// after its removal from the region. state.go has the states.
 //
-// The log goes last. Until the tombstone is durable in the data store, a crash may restore the peer, and it needs its log then.
-// Splits create peers, too (split.go), and merges end them (merge.go).
+// The log goes last. Until the tombstone is durable in the data store, a crash may restore the
+// peer, and it needs its log then. Splits create peers, too (split.go), and merges end them
+// (merge.go).
 
 package store
 
@@ -53,7 +54,8 @@ func (s *Store) targetPeer(msg *replica.Message) (*peer, error) {
 	return s.createPeer(msg)
 }
 
-// checkAddress refuses a message that is for another store, or whose epoch is impossibly far ahead of ours.
+// checkAddress refuses a message that is for another store, or whose epoch is impossibly far ahead
+// of ours.
 func (s *Store) checkAddress(msg *replica.Message) error {
 	if msg.To.StoreID != s.cfg.StoreID {
 		return refusal(replica.OtherStore, fmt.Errorf("it is for store %d", msg.To.StoreID))
@@ -65,16 +67,19 @@ func (s *Store) checkAddress(msg *replica.Message) error {
 	return nil
 }
 
-// maxEpochJump bounds how far a message's epoch may be ahead of ours. Each step of an epoch is a log entry, so a correct peer is
-// never that far ahead, and accepting such an epoch could cost a peer its data.
+// maxEpochJump bounds how far a message's epoch may be ahead of ours. Each step of an epoch is a
+// log entry, so a correct peer is never that far ahead, and accepting such an epoch could cost a
+// peer its data.
 const maxEpochJump = 1 << 32
 
 func epochTooFarAhead(remote, local region.Epoch) bool {
-	return local != (region.Epoch{}) && (remote.ConfVer > local.ConfVer+maxEpochJump || remote.Version > local.Version+maxEpochJump)
+	return local != (region.Epoch{}) &&
+		(remote.ConfVer > local.ConfVer+maxEpochJump || remote.Version > local.Version+maxEpochJump)
 }
 
-// isStalePeer reports whether a message proves that a peer of this store was replaced. Peer ids are never reused, and a region has
-// at most one peer on a store. So a message for a higher id proves it, unless the message is older than the peer's own state.
+// isStalePeer reports whether a message proves that a peer of this store was replaced. Peer ids are
+// never reused, and a region has at most one peer on a store. So a message for a higher id proves
+// it, unless the message is older than the peer's own state.
 func (s *Store) isStalePeer(p *peer, msg *replica.Message) bool {
 	if msg.To.ID <= p.Peer().ID || !isInitialMessage(msg) {
 		return false
@@ -90,7 +95,8 @@ func (s *Store) createPeer(msg *replica.Message) (*peer, error) {
 	case msg.To.ID <= sl.removed:
 		return nil, refusal(replica.StalePeer, fmt.Errorf("peer %v was removed", msg.To))
 	case !isInitialMessage(msg):
-		return nil, refusal(replica.UnknownRegion, fmt.Errorf("%v for region %d, which has no peer here", msg.Raft.Type, msg.RegionID))
+		return nil, refusal(replica.UnknownRegion,
+			fmt.Errorf("%v for region %d, which has no peer here", msg.Raft.Type, msg.RegionID))
 	}
 	if err := s.checkRoom(msg); err != nil {
 		return nil, err
@@ -102,8 +108,8 @@ func (s *Store) createPeer(msg *replica.Message) (*peer, error) {
 	return s.add(r), nil
 }
 
-// checkRoom refuses a message whose peer doesn't fit on this store now: a limit is reached (TooMany), or a split will create the peer
-// or must free its keys (SplitPending).
+// checkRoom refuses a message whose peer doesn't fit on this store now: a limit is reached
+// (TooMany), or a split will create the peer or must free its keys (SplitPending).
 func (s *Store) checkRoom(msg *replica.Message) error {
 	switch {
 	case len(s.peers) >= s.shared.Limits.MaxPeers:
@@ -117,10 +123,11 @@ func (s *Store) checkRoom(msg *replica.Message) error {
 // occupied reports whether a peer runs, or has been destroyed and still has its log.
 func (sl *slot) occupied() bool { return sl.peer != nil || sl.state >= destroyed }
 
-// isInitialMessage reports whether a message can be the first one for a new peer: it comes from a leader or a candidate, and has
-// the range of the region.
+// isInitialMessage reports whether a message can be the first one for a new peer: it comes from a
+// leader or a candidate, and has the range of the region.
 func isInitialMessage(msg *replica.Message) bool {
-	if msg.Range == nil || msg.RegionID == 0 || msg.To.ID == raft.None || msg.From.ID == raft.None || msg.From.StoreID == 0 {
+	if msg.Range == nil || msg.RegionID == 0 || msg.To.ID == raft.None || msg.From.ID == raft.None ||
+		msg.From.StoreID == 0 {
 		return false
 	}
 	switch msg.Raft.Type {
@@ -132,11 +139,13 @@ func isInitialMessage(msg *replica.Message) bool {
 
 // endPeer ends a peer if its time has come, and reports whether it did.
 //
-// A removed peer is destroyed, unless replay may need its log (P2), or a task of asynchronous apply writes its data.
+// A removed peer is destroyed, unless replay may need its log (P2), or a task of asynchronous apply
+// writes its data.
 //
-// A peer without data is dropped if it has long had no leader and the scheduler doesn't know its region: the region may be gone, and
-// then nothing would ever prove a removal. It leaves no tombstone, because the region may also be too new for the scheduler. As
-// after a restart, its vote stays in the log, and the next message creates it again.
+// A peer without data is dropped if it has long had no leader and the scheduler doesn't know its
+// region: the region may be gone, and then nothing would ever prove a removal. It leaves no
+// tombstone, because the region may also be too new for the scheduler. As after a restart, its vote
+// stays in the log, and the next message creates it again.
 func (s *Store) endPeer(p *peer, w *replica.Work) bool {
 	switch {
 	case p.ReadyToDestroy() && s.count(waiting) == 0 && !p.Applying():
@@ -170,7 +179,8 @@ func (s *Store) gcLogs(w *replica.Work) {
 	}
 }
 
-// forgetDestroyed ends a turn: the regions whose logs it has removed become absent. They may get new peers from now on.
+// forgetDestroyed ends a turn: the regions whose logs it has removed become absent. They may get
+// new peers from now on.
 func (s *Store) forgetDestroyed() {
 	for _, sl := range s.inState(logRemoved) {
 		s.setState(sl, absent)
@@ -182,8 +192,8 @@ func refusal(reason replica.Reason, err error) error {
 	return &replica.RefusedError{Reason: reason, Err: err}
 }
 
-// currentRegion compares a peer with the newest state of its region, and destroys the peer in the next turn if it is no longer a
-// member.
+// currentRegion compares a peer with the newest state of its region, and destroys the peer in the
+// next turn if it is no longer a member.
 func (s *Store) currentRegion(current *region.Region) {
 	p := s.peer(current.ID)
 	if p == nil {
@@ -222,7 +232,8 @@ func (s *Store) removeReplaced(newer *region.Region) {
 	}
 }
 
-// removeStale makes the next turn destroy a peer that another store or the scheduler has proved to be removed.
+// removeStale makes the next turn destroy a peer that another store or the scheduler has proved to
+// be removed.
 func (s *Store) removeStale(p *peer) {
 	s.wake(p)
 	p.MarkRemoved()

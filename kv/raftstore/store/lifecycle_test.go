@@ -142,7 +142,8 @@ func TestRemovedPeerIsNotCreatedAgain(t *testing.T) {
 	c.Tick(60)
 	require.True(t, s.View().Removed)
 	for range 2 {
-		assert.Equal(t, replica.StalePeer, refused(t, s, storetest.Message(1, 3, raft.Message{Type: raft.MsgHeartbeat, Term: 6})))
+		assert.Equal(t, replica.StalePeer,
+			refused(t, s, storetest.Message(1, 3, raft.Message{Type: raft.MsgHeartbeat, Term: 6})))
 		assert.Zero(t, s.Core.Stats().Peers)
 		s.Restart(storetest.LoseUnsynced)
 	}
@@ -197,18 +198,24 @@ func TestOnlyCredibleMessagesReplacePeer(t *testing.T) {
 	}{
 		"a response to a leader":    {raft.MsgAppResp, next, replica.StalePeer},
 		"a response to a candidate": {raft.MsgVoteResp, next, replica.StalePeer},
-		"a ConfVer far ahead":       {raft.MsgHeartbeat, region.Epoch{ConfVer: 1 << 60, Version: 1}, replica.BadMessage},
-		"a Version far ahead":       {raft.MsgHeartbeat, region.Epoch{ConfVer: 3, Version: 1 << 60}, replica.BadMessage},
+		"a ConfVer far ahead": {raft.MsgHeartbeat, region.Epoch{ConfVer: 1 << 60, Version: 1},
+			replica.BadMessage},
+		"a Version far ahead": {raft.MsgHeartbeat, region.Epoch{ConfVer: 3, Version: 1 << 60}, replica.BadMessage},
 	} {
 		m := storetest.Message(1, 3, raft.Message{Type: tt.kind, Term: 9})
-		m.To.ID, m.Raft.To, m.Epoch = 1000, 1000, tt.epoch
+		m.To.ID = 1000
+		m.Raft.To = 1000
+		m.Epoch = tt.epoch
 		assert.Equal(t, tt.want, refused(t, s, m), name)
 	}
 	assert.Equal(t, "v", s.Get("k"))
 }
 
 func TestUnknownRegions(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Spares: 1, Config: func(cfg *store.Config) { cfg.Limits.MaxUninitialized = 3 }})
+	c := storetest.New(t, storetest.Options{
+		Spares: 1,
+		Config: func(cfg *store.Config) { cfg.Limits.MaxUninitialized = 3 },
+	})
 	s := c.Store(4)
 	message := func(regionID uint64, kind raft.MessageType) replica.Message {
 		m := storetest.Message(2, s.ID, raft.Message{Type: kind, Term: 9})
@@ -251,7 +258,8 @@ func TestCrashWhileDestroyingPeer(t *testing.T) {
 		change(leader, removeNode, storetest.Peer(1, 3))
 		c.Tick(2)
 		c.Before = func(o *storetest.Store, e store.Effect) {
-			if o != s || !storetest.Is[store.WriteData](e) && !storetest.Is[store.SyncData](e) && !storetest.Is[store.WriteLog](e) {
+			if o != s || !storetest.Is[store.WriteData](e) && !storetest.Is[store.SyncData](e) &&
+				!storetest.Is[store.WriteLog](e) {
 				return
 			}
 			if write == 0 {
@@ -271,7 +279,8 @@ func TestCrashWhileDestroyingPeer(t *testing.T) {
 	}
 }
 
-// A sync of the data that started before the peer was destroyed does not cover the deletion of its data.
+// A sync of the data that started before the peer was destroyed does not cover the deletion of its
+// data.
 func TestLogOfDestroyedPeerWaitsForDataSync(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader, s := c.Elect(1), c.Store(3)
@@ -289,8 +298,8 @@ func TestLogOfDestroyedPeerWaitsForDataSync(t *testing.T) {
 	assert.Empty(t, logs(s))
 }
 
-// A crash may restore the install record of a snapshot after its peer was destroyed. The snapshot is installed only if it is for
-// a newer peer.
+// A crash may restore the install record of a snapshot after its peer was destroyed. The snapshot
+// is installed only if it is for a newer peer.
 func TestSnapshotOfDestroyedPeerIsNotInstalled(t *testing.T) {
 	for _, later := range []int{0, 1} {
 		c := storetest.New(t, storetest.Options{Spares: 1})
@@ -299,8 +308,15 @@ func TestSnapshotOfDestroyedPeerIsNotInstalled(t *testing.T) {
 		receiver := region.Peer{ID: destroyed.ID + uint64(later), StoreID: 4}
 		r := c.Region(1)
 		r.Peers = append(r.Peers, receiver)
-		header := snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 1, From: storetest.Peer(1, 1), To: receiver, Region: r,
-			Position: raftlog.Position{Index: 9, Term: 6}, Term: 6}
+		header := snapshot.Header{
+			ClusterID: storetest.ClusterID,
+			RegionID:  1,
+			From:      storetest.Peer(1, 1),
+			To:        receiver,
+			Region:    r,
+			Position:  raftlog.Position{Index: 9, Term: 6},
+			Term:      6,
+		}
 		encoded, err := snapshot.EncodeHeader(header)
 		require.NoError(t, err)
 		var log raftlog.Batch
@@ -377,7 +393,8 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 	}
 }
 
-// A leader that doesn't check its quorum (raft.Config.DisableCheckQuorum) leads forever if it misses its removal.
+// A leader that doesn't check its quorum (raft.Config.DisableCheckQuorum) leads forever if it
+// misses its removal.
 func TestRemovedLeaderLearnsOfItsRemoval(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.DisableCheckQuorum = true }})
 	old := c.Elect(1)

@@ -30,8 +30,9 @@ func TestCommitOfAMembershipChangeSurvivesAPowerFailure(t *testing.T) {
 		"two of the three voters run; store 1 believes in %v", s1.View().Region.Peers)
 }
 
-// As in etcd's issue 12359. Store 3 knows that the learner on store 4 is promoted, and needs its vote.
-// The learner has a longer log, and doesn't know. Store 2 is behind. Then the leader fails for good.
+// As in etcd's issue 12359. Store 3 knows that the learner on store 4 is promoted, and needs its
+// vote. The learner has a longer log, and doesn't know. Store 2 is behind. Then the leader fails
+// for good.
 func TestRegionElectsALeaderIfANewVoterDoesNotKnowOfItsPromotion(t *testing.T) {
 	for _, change := range []string{"a move", "a promotion"} {
 		t.Run(change, func(t *testing.T) {

@@ -1,24 +1,28 @@
-// The store's part of a region merge. kv/raftstore/replica/merge.go has the protocol, and what can go wrong.
+// The store's part of a region merge. kv/raftstore/replica/merge.go has the protocol, and what can
+// go wrong.
 //
 //	MergeRegion ──► source: PrepareMerge applied, on every store
 //	                   │
 //	                   │ advanceMerge, on every store, after each turn of the source's peer
 //	                   ├──► the target's peer here leads: it proposes CommitMerge
-//	                   └──► the target has passed the epoch without this source: the source's leader proposes RollbackMerge
+//	                   └──► the target has passed the epoch without this source: the source's leader proposes
+//	                   RollbackMerge
 //
 //	target: CommitMerge applied ──► removeMerged: the source's peer ends
 //	                                  └─► sync of the data ──► gcLogs: its log is removed
 //
-// The leaders of source and target may be on different stores: the source's peer on the store of the target's leader makes sure
-// that the merge is committed.
+// The leaders of source and target may be on different stores: the source's peer on the store of
+// the target's leader makes sure that the merge is committed.
 //
-// Until the merge is durable in the data store, a crash may bring the source back, with its log. The target then applies
-// CommitMerge again, so its log must still have that entry: the target accepts no snapshot until the merge is durable
-// (checkDurable), and compacts its log only below what is durable.
+// Until the merge is durable in the data store, a crash may bring the source back, with its log.
+// The target then applies CommitMerge again, so its log must still have that entry: the target
+// accepts no snapshot until the merge is durable (checkDurable), and compacts its log only below
+// what is durable.
 //
-// A store that was away during the merge may get a snapshot of the target instead of CommitMerge. In the turn that accepts it, the
-// source's peer is destroyed. A crash may undo the destruction, but not the accepted snapshot, whose region names the source
-// (Region.Merged). So the peer is destroyed again after the restart, before the snapshot is installed.
+// A store that was away during the merge may get a snapshot of the target instead of CommitMerge.
+// In the turn that accepts it, the source's peer is destroyed. A crash may undo the destruction,
+// but not the accepted snapshot, whose region names the source (Region.Merged). So the peer is
+// destroyed again after the restart, before the snapshot is installed.
 
 package store
 
@@ -31,7 +35,8 @@ import (
 	"tinykv/kv/region"
 )
 
-// merge proposes to merge a region into its neighbour, using the neighbour's state as applied on this store.
+// merge proposes to merge a region into its neighbour, using the neighbour's state as applied on
+// this store.
 func (s *Store) merge(p *peer, e *MergeRegion) error {
 	if err := p.CheckLeader(&e.RequestContext); err != nil {
 		return err
@@ -47,7 +52,8 @@ func (s *Store) merge(p *peer, e *MergeRegion) error {
 	return p.Merge(e.ID, &into)
 }
 
-// advanceMerges takes the next step of all merges whose peers had work in this turn. Ticks give them work.
+// advanceMerges takes the next step of all merges whose peers had work in this turn. Ticks give
+// them work.
 func (s *Store) advanceMerges() {
 	for _, p := range s.turn.processed {
 		s.resumeMerge(p)
@@ -113,10 +119,11 @@ func (s *Store) advanceMerge(p *peer) error {
 	return nil
 }
 
-// resumeMerge queues the source for which the target p waits, and then p. If the source has nothing to do yet, a later tick tries
-// again.
+// resumeMerge queues the source for which the target p waits, and then p. If the source has nothing
+// to do yet, a later tick tries again.
 //
-// If this store no longer has a source that can get ready, p can never apply the merge, and asks for a snapshot.
+// If this store no longer has a source that can get ready, p can never apply the merge, and asks
+// for a snapshot.
 func (s *Store) resumeMerge(p *peer) {
 	id := p.AwaitedSource()
 	if id == 0 {
@@ -134,8 +141,8 @@ func (s *Store) resumeMerge(p *peer) {
 	}
 }
 
-// lastRegion returns a region as this store knew it last: by its peer, or by the tombstone of its peer. It is the zero Region if the
-// store never had one.
+// lastRegion returns a region as this store knew it last: by its peer, or by the tombstone of its
+// peer. It is the zero Region if the store never had one.
 func (s *Store) lastRegion(id uint64) (region.Region, error) {
 	if p := s.peer(id); p != nil {
 		return p.Region(), nil
@@ -149,7 +156,8 @@ func (s *Store) lastRegion(id uint64) (region.Region, error) {
 	return rec.Region, err
 }
 
-// removeMerged ends the peers of the regions that were merged into the region of p, after p's Ready.
+// removeMerged ends the peers of the regions that were merged into the region of p, after p's
+// Ready.
 func (s *Store) removeMerged(p *peer, w *replica.Work) {
 	version := p.Region().Epoch.Version
 	if version == p.mergedSeen {
@@ -188,8 +196,8 @@ func (s *Store) replacedBySnapshot(r region.Region) []uint64 {
 	return ids
 }
 
-// checkMerged returns a RefusedError if a snapshot can't replace the regions that were merged into its region, because one of them has
-// a snapshot of its own.
+// checkMerged returns a RefusedError if a snapshot can't replace the regions that were merged into
+// its region, because one of them has a snapshot of its own.
 func (s *Store) checkMerged(header *snapshot.Header) error {
 	for _, id := range header.Region.Merged {
 		if source := s.peer(id); source != nil && source.HasSnapshot() {

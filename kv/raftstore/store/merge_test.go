@@ -14,8 +14,8 @@ import (
 	"tinykv/kv/region"
 )
 
-// newMergeCluster returns a cluster of regions 1 ["", "b") and 2 ["b", end), with one pair each, led by store 1. If options asks
-// for more regions, they divide the keys from "b" on.
+// newMergeCluster returns a cluster of regions 1 ["", "b") and 2 ["b", end), with one pair each,
+// led by store 1. If options asks for more regions, they divide the keys from "b" on.
 func newMergeCluster(t *testing.T, options storetest.Options) (*storetest.Cluster, *storetest.Store) {
 	options.Regions = max(options.Regions, 2)
 	c := storetest.New(t, options)
@@ -34,10 +34,12 @@ func dropTarget(m *replica.Message) storetest.Delivery {
 	return storetest.Deliver
 }
 
-// Only the source's peer on the store of the target's leader can get the merge committed, and no snapshot can tell it so.
+// Only the source's peer on the store of the target's leader can get the merge committed, and no
+// snapshot can tell it so.
 func TestFrozenRegionKeepsItsLog(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{Config: func(cfg *store.Config) {
-		cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = 2, 1
+		cfg.Limits.CompactEntries = 2
+		cfg.Limits.MaxLagEntries = 1
 	}})
 	c.MustSucceed(leader.TransferLeader(c.Store(3), 2))
 	c.Tick(1)

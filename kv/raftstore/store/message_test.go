@@ -1,4 +1,5 @@
-// Messages that no correct store sends: each is refused with a reason, changes nothing, and never stops the store.
+// Messages that no correct store sends: each is refused with a reason, changes nothing, and never
+// stops the store.
 
 package store_test
 
@@ -26,32 +27,42 @@ func TestWrongMessagesAreRefused(t *testing.T) {
 		return raft.Message{Type: raft.MsgApp, Term: 90, Index: 5, LogTerm: 5, Entries: []raft.Entry{e}}
 	}
 	addUnnamed := raft.ConfChange{Changes: []raft.ConfChangeSingle{{Type: raft.ConfChangeAddNode, NodeID: 5}}}
-	unknown := func(m *replica.Message) { m.From, m.Raft.From = region.Peer{ID: 99, StoreID: 9}, 99 }
+	unknown := func(m *replica.Message) {
+		m.From = region.Peer{ID: 99, StoreID: 9}
+		m.Raft.From = 99
+	}
 	for _, tt := range []struct {
 		name    string
 		message raft.Message
 		change  func(m *replica.Message)
 		want    replica.Reason
 	}{
-		{"to another store", raft.Message{Type: raft.MsgHeartbeat}, func(m *replica.Message) { m.To.StoreID = 2 }, replica.OtherStore},
-		{"to an earlier peer", raft.Message{Type: raft.MsgHeartbeat}, func(m *replica.Message) { m.To.ID = 3 }, replica.StalePeer},
+		{"to another store", raft.Message{Type: raft.MsgHeartbeat}, func(m *replica.Message) { m.To.StoreID = 2 },
+			replica.OtherStore},
+		{"to an earlier peer", raft.Message{Type: raft.MsgHeartbeat}, func(m *replica.Message) { m.To.ID = 3 },
+			replica.StalePeer},
 		{"with another sender inside", raft.Message{Type: raft.MsgHeartbeat},
 			func(m *replica.Message) { m.From = storetest.Peer(1, 3) }, replica.BadMessage},
 		{"of a member, from another store", raft.Message{Type: raft.MsgHeartbeat, Term: 90},
 			func(m *replica.Message) { m.From.StoreID = 9 }, replica.BadMessage},
 		{"of a removed peer", raft.Message{Type: raft.MsgPreVote, Term: 90},
 			func(m *replica.Message) { unknown(m); m.Epoch.ConfVer = 0 }, replica.StaleEpoch},
-		{"a response of an unknown peer", raft.Message{Type: raft.MsgAppResp, Term: term}, unknown, replica.UnknownSender},
-		{"a snapshot", raft.Message{Type: raft.MsgSnap, Term: 90, Snapshot: new(raft.Snapshot)}, nil, replica.BadMessage},
+		{"a response of an unknown peer", raft.Message{Type: raft.MsgAppResp, Term: term},
+			unknown, replica.UnknownSender},
+		{"a snapshot", raft.Message{Type: raft.MsgSnap, Term: 90, Snapshot: new(raft.Snapshot)},
+			nil, replica.BadMessage},
 		{"a forwarded proposal", raft.Message{Type: raft.MsgProp, Entries: []raft.Entry{{}}}, nil, replica.BadMessage},
 		{"a forwarded transfer", raft.Message{Type: raft.MsgTransferLeader, Context: 12}, nil, replica.BadMessage},
-		{"with a term far ahead", raft.Message{Type: raft.MsgApp, Term: 1 << 40, Index: 5, LogTerm: 5}, nil, replica.BadMessage},
-		{"an acknowledgement of entries that don't exist", raft.Message{Type: raft.MsgAppResp, Term: term, Index: 1 << 40}, nil,
+		{"with a term far ahead", raft.Message{Type: raft.MsgApp, Term: 1 << 40, Index: 5, LogTerm: 5}, nil,
+			replica.BadMessage},
+		{"an acknowledgement of entries that don't exist",
+			raft.Message{Type: raft.MsgAppResp, Term: term, Index: 1 << 40}, nil,
 			replica.BadMessage},
 		{"of a second leader in the term", raft.Message{Type: raft.MsgHeartbeat, Term: term}, nil, replica.BadMessage},
 		{"with an oversized entry", appendOf(raft.Entry{Data: make([]byte, command.MaxSize+1)}), nil, replica.BadEntry},
 		{"with a damaged entry", appendOf(raft.Entry{Data: []byte{1}}), nil, replica.BadEntry},
-		{"with a membership change that names no peer", appendOf(raft.Entry{Type: raft.EntryConfChange, Data: addUnnamed.Encode()}), nil,
+		{"with a membership change that names no peer",
+			appendOf(raft.Entry{Type: raft.EntryConfChange, Data: addUnnamed.Encode()}), nil,
 			replica.BadEntry},
 	} {
 		m := storetest.Message(2, 1, tt.message)
@@ -71,8 +82,14 @@ func TestWrongMessagesAreRefused(t *testing.T) {
 // A peer without data could apply a log that starts at index 1, but doesn't know its region.
 func TestUninitializedPeerAcceptsNoEntries(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 1, Spares: 1})
-	assert.Equal(t, replica.NumReasons, refused(t, c.Store(2), storetest.Message(1, 2, raft.Message{Type: raft.MsgHeartbeat, Term: 3})))
-	m := storetest.Message(1, 2, raft.Message{Type: raft.MsgApp, Term: 3, Entries: []raft.Entry{{Index: 1, Term: 3}}, Commit: 1})
+	assert.Equal(t, replica.NumReasons,
+		refused(t, c.Store(2), storetest.Message(1, 2, raft.Message{Type: raft.MsgHeartbeat, Term: 3})))
+	m := storetest.Message(1, 2, raft.Message{
+		Type:    raft.MsgApp,
+		Term:    3,
+		Entries: []raft.Entry{{Index: 1, Term: 3}},
+		Commit:  1,
+	})
 	assert.Equal(t, replica.Uninitialized, refused(t, c.Store(2), m))
 	assert.Zero(t, c.Store(2).LogState().Last.Index)
 }
@@ -117,9 +134,18 @@ func (r random) entry(index, term uint64) raft.Entry {
 
 func (r random) message() replica.Message {
 	state := r.s.LogState()
-	m := storetest.Message(1+r.Uint64N(3), r.s.ID, raft.Message{Type: raft.MessageType(r.IntN(16)), Reject: r.IntN(2) == 0,
-		Force: r.IntN(3) == 0, Term: r.number(state.Hard.Term), LogTerm: r.number(state.Last.Term), Index: r.number(state.Last.Index),
-		Commit: r.number(state.Hard.Commit), Hint: r.number(state.Last.Index), Context: r.number(3)})
+	m := storetest.Message(1+r.Uint64N(3),
+		r.s.ID, raft.Message{
+			Type:    raft.MessageType(r.IntN(16)),
+			Reject:  r.IntN(2) == 0,
+			Force:   r.IntN(3) == 0,
+			Term:    r.number(state.Hard.Term),
+			LogTerm: r.number(state.Last.Term),
+			Index:   r.number(state.Last.Index),
+			Commit:  r.number(state.Hard.Commit),
+			Hint:    r.number(state.Last.Index),
+			Context: r.number(3),
+		})
 	m.Epoch = r.epoch()
 	if r.IntN(10) == 0 {
 		m.RegionID = r.number(1)
@@ -134,14 +160,23 @@ func (r random) message() replica.Message {
 
 func (r random) snapshot() snapshot.Header {
 	v := r.s.View()
-	h := snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 1, From: storetest.Peer(1, 1+r.Uint64N(3)), To: v.Peer,
-		Region: v.Region, Term: r.number(v.Term), ConfState: raft.ConfState{Voters: []uint64{11, 12, r.number(13)}}}
-	h.Position.Index, h.Position.Term = r.number(v.Applied.Index), r.number(v.Term)
+	h := snapshot.Header{
+		ClusterID: storetest.ClusterID,
+		RegionID:  1,
+		From:      storetest.Peer(1, 1+r.Uint64N(3)),
+		To:        v.Peer,
+		Region:    v.Region,
+		Term:      r.number(v.Term),
+		ConfState: raft.ConfState{Voters: []uint64{11, 12, r.number(13)}},
+	}
+	h.Position.Index = r.number(v.Applied.Index)
+	h.Position.Term = r.number(v.Term)
 	h.Region.Epoch = r.epoch()
 	return h
 }
 
-// The store may end up with wrong data, because it trusts its leader. But it keeps running, and opens again.
+// The store may end up with wrong data, because it trusts its leader. But it keeps running, and
+// opens again.
 func TestRandomMessagesDoNotStopStore(t *testing.T) {
 	for seed := range uint64(100) {
 		c := storetest.New(t, storetest.Options{Config: shortLogs})

@@ -13,9 +13,10 @@ import (
 	"tinykv/kv/raftstore/snapshot"
 )
 
-// Open opens a store from its disks, without writing. Everything that was acknowledged is there: entries that the data store
-// lacks are applied again, and accepted snapshots are installed. Errors: ErrCorrupt, replica.ErrCorrupt, raftlog.ErrCorrupt,
-// errors from the engine. The text names the region.
+// Open opens a store from its disks, without writing. Everything that was acknowledged is there:
+// entries that the data store lacks are applied again, and accepted snapshots are installed.
+// Errors: ErrCorrupt, replica.ErrCorrupt, raftlog.ErrCorrupt, errors from the engine. The text
+// names the region.
 func Open(cfg Config) (*Store, error) {
 	if cfg.TickInterval == 0 {
 		cfg.TickInterval = 100 * time.Millisecond
@@ -35,8 +36,17 @@ func Open(cfg Config) (*Store, error) {
 	}
 	limits := cfg.Limits.WithDefaults()
 	s.shared = replica.Config{
-		ClusterID: cfg.ClusterID, StoreID: cfg.StoreID, Log: cfg.Log, Data: cfg.Data, Rand: cfg.Rand, AsyncApply: cfg.AsyncApply,
-		TickInterval: cfg.TickInterval, Raft: cfg.Raft, Limits: limits, HibernateTicks: cfg.HibernateTicks, Outgoing: replica.NewOutgoingSnapshots(limits.MaxSnapshots),
+		ClusterID:      cfg.ClusterID,
+		StoreID:        cfg.StoreID,
+		Log:            cfg.Log,
+		Data:           cfg.Data,
+		Rand:           cfg.Rand,
+		AsyncApply:     cfg.AsyncApply,
+		TickInterval:   cfg.TickInterval,
+		Raft:           cfg.Raft,
+		Limits:         limits,
+		HibernateTicks: cfg.HibernateTicks,
+		Outgoing:       replica.NewOutgoingSnapshots(limits.MaxSnapshots),
 	}
 	s.shared.Superseded = s.superseded
 	s.shared.Peer = func(id uint64) *replica.Replica {
@@ -76,14 +86,16 @@ func (s *Store) openRegions() error {
 	return s.checkWaiting()
 }
 
-// openRegion opens one region. Its state follows from the record in the data store and from the log:
+// openRegion opens one region. Its state follows from the record in the data store and from the
+// log:
 //
 //	record             log                             state
 //	live               some                            normal
 //	live               none                            corrupt: the log is lost
 //	none or tombstone  a snapshot for a later peer     normal: its first installation starts again
 //	none or tombstone  none, or only a term and vote   absent: the next message creates the peer again (targetPeer)
-//	none               any other                       waiting. If no split can come, corrupt: the data is lost (checkWaiting)
+//	none               any other                       waiting. If no split can come, corrupt: the data is lost
+//	                                                   (checkWaiting)
 //	tombstone          any other                       destroyed
 func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
 	state, logged, err := s.cfg.Log.State(id)
@@ -120,8 +132,9 @@ func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
 	return nil
 }
 
-// installs reports whether the log has a snapshot to install. A snapshot for a peer that has since been removed does not count: a
-// crash may have undone the clearing of the install record and the removal of the log.
+// installs reports whether the log has a snapshot to install. A snapshot for a peer that has since
+// been removed does not count: a crash may have undone the clearing of the install record and the
+// removal of the log.
 func installs(state *raftlog.State, rec *replica.Record) (bool, error) {
 	if state.Install == nil || !rec.Tombstone {
 		return state.Install != nil, nil
@@ -156,8 +169,8 @@ func (s *Store) opened(r *replica.Replica, err error) error {
 	return nil
 }
 
-// SnapshotFiles returns the files of accepted snapshots that are not installed yet. All other snapshot files found at the start
-// are left over from a crash; the driver deletes them.
+// SnapshotFiles returns the files of accepted snapshots that are not installed yet. All other
+// snapshot files found at the start are left over from a crash; the driver deletes them.
 func (s *Store) SnapshotFiles() []string {
 	var names []string
 	for _, p := range s.peers {

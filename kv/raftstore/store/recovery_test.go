@@ -1,4 +1,5 @@
-// The life of a peer across crashes: replay must arrive at the state from before the crash. doc/bugs-we-had.md tells the stories.
+// The life of a peer across crashes: replay must arrive at the state from before the crash.
+// doc/bugs-we-had.md tells the stories.
 
 package store_test
 
@@ -19,11 +20,16 @@ import (
 	"tinykv/raft"
 )
 
-func tinyLogs(cfg *store.Config) { cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = 8, 16 }
+func tinyLogs(cfg *store.Config) {
+	cfg.Limits.CompactEntries = 8
+	cfg.Limits.MaxLagEntries = 16
+}
 
 func TestSplitDoesNotReviveDestroyedPeerAfterCrash(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Spares: 2})
-	s1, s2, s4 := c.Elect(1), c.Store(2), c.Store(4)
+	s1 := c.Elect(1)
+	s2 := c.Store(2)
+	s4 := c.Store(4)
 	do := func(r *storetest.Request) { c.MustSucceed(r); c.Tick(10) }
 	move := func(from, to uint64) {
 		do(s1.ReplaceVoter(from, to, 2))
@@ -134,8 +140,14 @@ func TestKeysThatAnAcceptedSnapshotFreesAreNotFreeRightAfterARestart(t *testing.
 
 	s3.Start()
 	s3.ReceiveSnapshot(snapshot.Header{
-		ClusterID: storetest.ClusterID, RegionID: 2, From: storetest.Peer(2, 1), To: storetest.Peer(2, 3), Region: c.Region(2),
-		Position: raftlog.Position{Index: 50, Term: 9}, Term: 9, ConfState: raft.ConfState{Voters: []uint64{21, 22, 23}},
+		ClusterID: storetest.ClusterID,
+		RegionID:  2,
+		From:      storetest.Peer(2, 1),
+		To:        storetest.Peer(2, 3),
+		Region:    c.Region(2),
+		Position:  raftlog.Position{Index: 50, Term: 9},
+		Term:      9,
+		ConfState: raft.ConfState{Voters: []uint64{21, 22, 23}},
 	}, &engine.Batch{})
 	s3.Turn()
 	assert.EqualValues(t, 1, s3.Core.Stats().Refused[replica.Overlap])
@@ -177,19 +189,24 @@ func TestFrozenSourceIsDestroyedAlthoughItsTargetNeverGotData(t *testing.T) {
 	do(s1.ChangePeer(raft.ConfChangeAddLearner, region.Peer{ID: 99, StoreID: 3}, 3))
 	for range 5 { // the scheduler's answers
 		c.Tick(100)
-		s3.Deliver(store.UnknownRegion{RegionID: 1, Holders: c.Regions()}, store.UnknownRegion{RegionID: 2, Holders: c.Regions()})
+		s3.Deliver(store.UnknownRegion{RegionID: 1, Holders: c.Regions()},
+			store.UnknownRegion{RegionID: 2, Holders: c.Regions()})
 	}
 	assert.True(t, s3.View(1).Removed, "the source is destroyed")
 	assert.NotZero(t, s3.Applied(3).Index, "the new replica gets its data")
 }
 
-// askForVote delivers a vote request of term 9 for a peer of region 2 ["g", end) on a store, and reports whether the peer grants it.
+// askForVote delivers a vote request of term 9 for a peer of region 2 ["g", end) on a store, and
+// reports whether the peer grants it.
 func askForVote(s *storetest.Store, candidate, peerID, confVer uint64) bool {
 	c := s.Cluster
 	m := storetest.Message(candidate, s.ID, raft.Message{Type: raft.MsgVote, Term: 9, Index: 9, LogTerm: 8})
-	m.RegionID, m.From, m.To = 2, storetest.Peer(2, candidate), region.Peer{ID: peerID, StoreID: s.ID}
+	m.RegionID = 2
+	m.From = storetest.Peer(2, candidate)
+	m.To = region.Peer{ID: peerID, StoreID: s.ID}
 	m.Raft.From, m.Raft.To = m.From.ID, peerID
-	m.Epoch, m.Range = region.Epoch{ConfVer: confVer, Version: 2}, &region.Range{Start: []byte("g")}
+	m.Epoch = region.Epoch{ConfVer: confVer, Version: 2}
+	m.Range = &region.Range{Start: []byte("g")}
 	before := len(c.SentBy(s, raft.MsgVoteResp))
 	for range 2 { // the first request may only make room for the peer
 		c.Deliver(m)
@@ -199,7 +216,8 @@ func askForVote(s *storetest.Store, candidate, peerID, confVer uint64) bool {
 	return len(answers) > 0 && !answers[0].Raft.Reject
 }
 
-// Peer 99 has no data, so only the log knows of it. Its predecessor must not take over that log, which would be removed with it.
+// Peer 99 has no data, so only the log knows of it. Its predecessor must not take over that log,
+// which would be removed with it.
 func TestPeerWithoutDataKeepsItsVoteWhenAnOlderPeerIsAddressed(t *testing.T) {
 	s := storetest.New(t, storetest.Options{Spares: 1}).Store(4)
 	require.True(t, askForVote(s, 1, 99, 3))
@@ -238,7 +256,8 @@ func TestSplitDoesNotReplaceALaterPeerWithoutData(t *testing.T) {
 	}
 }
 
-// The new region has merged and split since, so its snapshot has none of the keys that the old split gives it.
+// The new region has merged and split since, so its snapshot has none of the keys that the old
+// split gives it.
 func TestSplitDoesNotReplaceAPeerThatAcceptsASnapshotInTheSameTurn(t *testing.T) {
 	t.Run("the snapshot arrives first", func(t *testing.T) { splitAndSnapshotInOneTurn(t, true) })
 	t.Run("the split is committed first", func(t *testing.T) { splitAndSnapshotInOneTurn(t, false) })
@@ -261,9 +280,18 @@ func splitAndSnapshotInOneTurn(t *testing.T, snapshotFirst bool) {
 	}
 	c.MustSucceed(leader.Split(1, "g"))
 	c.Tick(2)
-	h := snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 3, From: storetest.Peer(3, 1), To: storetest.Peer(3, 4),
-		Region: c.Region(3), Position: raftlog.Position{Index: 50, Term: 9}, Term: 9, ConfState: raft.ConfState{Voters: []uint64{31, 32, 33, 34}}}
-	h.Region.Range, h.Region.Epoch.Version = region.Range{Start: []byte("u")}, 9
+	h := snapshot.Header{
+		ClusterID: storetest.ClusterID,
+		RegionID:  3,
+		From:      storetest.Peer(3, 1),
+		To:        storetest.Peer(3, 4),
+		Region:    c.Region(3),
+		Position:  raftlog.Position{Index: 50, Term: 9},
+		Term:      9,
+		ConfState: raft.ConfState{Voters: []uint64{31, 32, 33, 34}},
+	}
+	h.Region.Range = region.Range{Start: []byte("u")}
+	h.Region.Epoch.Version = 9
 	require.Equal(t, "t", string(s.View().Region.Range.End))
 	pairs := &engine.Batch{}
 	pairs.Put(engine.Default, []byte("v"), []byte("1"))
@@ -278,7 +306,8 @@ func splitAndSnapshotInOneTurn(t *testing.T, snapshotFirst bool) {
 	assert.Equal(t, "1", s.Get("v"))
 }
 
-// Store 3 has applied only the PrepareMerge of each region. Both were rolled back, and later merged into region 3.
+// Store 3 has applied only the PrepareMerge of each region. Both were rolled back, and later merged
+// into region 3.
 func TestSourcesThatNameEachOtherAreDestroyed(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	s1, s3 := c.Elect(1), c.Store(3)
@@ -290,15 +319,20 @@ func TestSourcesThatNameEachOtherAreDestroyed(t *testing.T) {
 	for id := uint64(1); id <= 2; id++ {
 		r := s3.View(id).Region
 		r.Epoch = region.Epoch{ConfVer: 2, Version: 2}
-		replica.PutRecord(&b, &replica.Record{Peer: storetest.Peer(id, 3), Region: r, ConfState: raft.ConfState{Voters: []uint64{10*id + 1}},
-			Merging: &replica.Merging{Target: 3 - id, TargetEpoch: region.Epoch{ConfVer: 1, Version: 1}}})
+		replica.PutRecord(&b, &replica.Record{
+			Peer:      storetest.Peer(id, 3),
+			Region:    r,
+			ConfState: raft.ConfState{Voters: []uint64{10*id + 1}},
+			Merging:   &replica.Merging{Target: 3 - id, TargetEpoch: region.Epoch{ConfVer: 1, Version: 1}},
+		})
 	}
 	require.NoError(t, s3.Data.Write(&b, engine.Synced))
 	s3.Restart(storetest.KeepAll)
 	holders := []region.Region{{ID: 3, Epoch: region.Epoch{ConfVer: 2, Version: 9}}}
 	for range 2 {
 		c.Tick(110)
-		s3.Deliver(store.UnknownRegion{RegionID: 1, Holders: holders}, store.UnknownRegion{RegionID: 2, Holders: holders})
+		s3.Deliver(store.UnknownRegion{RegionID: 1, Holders: holders},
+			store.UnknownRegion{RegionID: 2, Holders: holders})
 	}
 	c.Run()
 	assert.Zero(t, s3.Core.Stats().Peers)
@@ -309,18 +343,26 @@ func TestFrozenSourceEndsAlthoughItHasALeader(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 1})
 	s := c.Elect(1)
 	var b engine.Batch
-	replica.PutRecord(&b, &replica.Record{Peer: storetest.Peer(1, 1), Region: s.View(1).Region, ConfState: raft.ConfState{Voters: []uint64{11}},
-		Merging: &replica.Merging{Target: 2, TargetEpoch: region.Epoch{ConfVer: 1, Version: 1}}})
+	replica.PutRecord(&b, &replica.Record{
+		Peer:      storetest.Peer(1, 1),
+		Region:    s.View(1).Region,
+		ConfState: raft.ConfState{Voters: []uint64{11}},
+		Merging:   &replica.Merging{Target: 2, TargetEpoch: region.Epoch{ConfVer: 1, Version: 1}},
+	})
 	require.NoError(t, s.Data.Write(&b, engine.Synced))
 	s.Restart(storetest.KeepAll)
 	c.Tick(110)
 	require.False(t, s.View(1).Leaderless)
-	s.Deliver(store.UnknownRegion{RegionID: 1, Holders: []region.Region{{ID: 2, Epoch: region.Epoch{ConfVer: 2, Version: 9}}}})
+	s.Deliver(store.UnknownRegion{
+		RegionID: 1,
+		Holders:  []region.Region{{ID: 2, Epoch: region.Epoch{ConfVer: 2, Version: 9}}},
+	})
 	c.Run()
 	assert.Zero(t, s.Core.Stats().Peers)
 }
 
-// The peer of region 1 has missed a split and its own merge. The peer of region 2 can get no snapshot while the other has its keys.
+// The peer of region 1 has missed a split and its own merge. The peer of region 2 can get no
+// snapshot while the other has its keys.
 func TestPeerWithoutDataDoesNotKeepAMergedRegionAlive(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Spares: 1})
 	leader, s := c.Elect(1), c.Store(4)
@@ -330,21 +372,35 @@ func TestPeerWithoutDataDoesNotKeepAMergedRegionAlive(t *testing.T) {
 	c.Isolate(s)
 	c.Tick(110)
 	newer := region.Epoch{ConfVer: 2, Version: 9}
-	right := region.Region{ID: 2, Epoch: newer, Range: region.Range{Start: []byte("g")}, Peers: []region.Peer{storetest.Peer(2, 4)}}
-	unknown := store.UnknownRegion{RegionID: 1, Holders: []region.Region{{ID: 3, Epoch: newer, Range: region.Range{End: []byte("g")}}, right}}
+	right := region.Region{
+		ID:    2,
+		Epoch: newer,
+		Range: region.Range{Start: []byte("g")},
+		Peers: []region.Peer{storetest.Peer(2, 4)},
+	}
+	unknown := store.UnknownRegion{
+		RegionID: 1,
+		Holders:  []region.Region{{ID: 3, Epoch: newer, Range: region.Range{End: []byte("g")}}, right},
+	}
 	s.Deliver(unknown)
 	c.Run()
 	assert.False(t, s.View(1).Removed, "region 2 may get a snapshot from before it has taken over region 1")
 
-	s.Deliver(store.SnapshotReceived{File: "right", Header: snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 2, Region: right}}, unknown)
+	s.Deliver(store.SnapshotReceived{
+		File:   "right",
+		Header: snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 2, Region: right},
+	}, unknown)
 	c.Run()
 	assert.True(t, s.View(1).Removed)
 }
 
-// A reader may have checked the lease long before. It must find another view once the keys are gone, however they go.
+// A reader may have checked the lease long before. It must find another view once the keys are
+// gone, however they go.
 func TestViewIsWithdrawnBeforeItsKeysAreDeleted(t *testing.T) {
 	for _, bySnapshot := range []bool{false, true} {
-		c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) { tinyLogs(cfg); cfg.Raft.ReadMode = raft.ReadLease }})
+		c := storetest.New(t, storetest.Options{
+			Config: func(cfg *store.Config) { tinyLogs(cfg); cfg.Raft.ReadMode = raft.ReadLease },
+		})
 		old := c.Elect(3)
 		old.MustPut("h", "1")
 		c.Tick(2)
@@ -361,8 +417,16 @@ func TestViewIsWithdrawnBeforeItsKeysAreDeleted(t *testing.T) {
 		if bySnapshot { // the left part comes by a snapshot, before the old leader has had another turn
 			left := leased.Region
 			left.Epoch.Version, left.Range.End = 2, []byte("g")
-			header := snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 1, From: storetest.Peer(1, 1), To: leased.Peer, Region: left,
-				Term: 20, Position: raftlog.Position{Index: 50, Term: 20}, ConfState: raft.ConfState{Voters: []uint64{11, 12, 13}}}
+			header := snapshot.Header{
+				ClusterID: storetest.ClusterID,
+				RegionID:  1,
+				From:      storetest.Peer(1, 1),
+				To:        leased.Peer,
+				Region:    left,
+				Term:      20,
+				Position:  raftlog.Position{Index: 50, Term: 20},
+				ConfState: raft.ConfState{Voters: []uint64{11, 12, 13}},
+			}
 			old.HoldJobs = storetest.Is[store.Install]
 			old.Deliver(store.SnapshotReceived{Header: header, File: "left"})
 		} else {

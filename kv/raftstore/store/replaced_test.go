@@ -151,7 +151,8 @@ func TestSpareStaysUntilItsStoreAcceptsASnapshot(t *testing.T) {
 	s1, s2 := c.Elect(1), c.Store(2)
 	s1.MustPut("a", "new")
 	forgetMerges(t, s1, 1, 10)
-	peer, start := region.Peer{ID: 900, StoreID: 2}, replica.InitialPosition
+	peer := region.Peer{ID: 900, StoreID: 2}
+	start := replica.InitialPosition
 	var logs raftlog.Batch
 	logs.Create(900, start, raft.HardState{Term: start.Term, Commit: start.Index})
 	require.NoError(t, s2.Log.Write(&logs, engine.Synced))

@@ -1,5 +1,5 @@
-// Followers whose disk has lost its last synced write: the disk lies, or a power failure has damaged
-// the last block.
+// Followers whose disk has lost its last synced write: the disk lies, or a power failure has
+// damaged the last block.
 
 package store_test
 
@@ -18,9 +18,11 @@ import (
 	"tinykv/raft"
 )
 
-// rememberLog returns a function that crashes the store, with the region's log as it is now. The term and the vote stay.
+// rememberLog returns a function that crashes the store, with the region's log as it is now. The
+// term and the vote stay.
 func rememberLog(t *testing.T, s *storetest.Store, regionID uint64) (crash func()) {
-	old, entries := s.LogState(regionID), s.Entries(regionID)
+	old := s.LogState(regionID)
+	entries := s.Entries(regionID)
 	return func() {
 		hard := s.LogState(regionID).Hard
 		hard.Commit = old.Hard.Commit
@@ -32,7 +34,8 @@ func rememberLog(t *testing.T, s *storetest.Store, regionID uint64) (crash func(
 	}
 }
 
-// The lost write had replaced the tail of a deposed leader. So the log is not shorter, and the heartbeat commits the old tail.
+// The lost write had replaced the tail of a deposed leader. So the log is not shorter, and the
+// heartbeat commits the old tail.
 func TestForgetfulFollowerDoesNotApplyEntriesThatWereNeverCommitted(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	s1, s2 := c.Elect(1), c.Store(2)
@@ -68,7 +71,9 @@ func TestForgetfulFollowerDoesNotApplyEntriesThatWereNeverCommitted(t *testing.T
 // crashed. Store 1 has a stale tail of this many entries.
 func lostWrite(t *testing.T, stale int) (c *storetest.Cluster) {
 	c = storetest.New(t, storetest.Options{})
-	s1, s2, s3 := c.Elect(1), c.Store(2), c.Store(3)
+	s1 := c.Elect(1)
+	s2 := c.Store(2)
+	s3 := c.Store(3)
 	c.Isolate(s1)
 	for i := range stale {
 		s1.Put(fmt.Sprint("stale", i), "v")
@@ -79,7 +84,8 @@ func lostWrite(t *testing.T, stale int) (c *storetest.Cluster) {
 	s2.MustPut("x", "acknowledged")
 	forget()
 	s3.Start()
-	c.Network, c.Sent = storetest.DropTypes(raft.MsgApp), nil
+	c.Network = storetest.DropTypes(raft.MsgApp)
+	c.Sent = nil
 	c.Tick(1, s2)
 	require.ErrorContains(t, s3.View().Retired, "its log ends at")
 	s2.Crash(storetest.KeepAll)
@@ -104,10 +110,13 @@ func TestFollowerThatKnowsOfItsLossVotesForNoStaleLog(t *testing.T) {
 	assertWriteSurvives(t, lostWrite(t, 2))
 }
 
-// A write can be lost if an election comes before the first heartbeat. The old leader has applied it.
+// A write can be lost if an election comes before the first heartbeat. The old leader has applied
+// it.
 func TestReplicaThatHasAppliedALostWriteRetiresAndKeepsItsData(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
-	s1, s2, s3 := c.Elect(1), c.Store(2), c.Store(3)
+	s1 := c.Elect(1)
+	s2 := c.Store(2)
+	s3 := c.Store(3)
 	c.Isolate(s2)
 	forget := rememberLog(t, s3, 1)
 	s1.MustPut("x", "1")

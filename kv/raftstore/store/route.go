@@ -44,11 +44,17 @@ func (s *Store) route(e Event) {
 	case TransferLeader:
 		s.transferLeader(&e)
 	case ChangePeer:
-		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return p.ChangePeer(e.ID, &e.RequestContext, e.Type, e.Peer) })
+		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error {
+			return p.ChangePeer(e.ID, &e.RequestContext, e.Type, e.Peer)
+		})
 	case ReplaceVoter:
-		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return p.ReplaceVoter(e.ID, &e.RequestContext, e.Voter, e.Learner) })
+		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error {
+			return p.ReplaceVoter(e.ID, &e.RequestContext, e.Voter, e.Learner)
+		})
 	case CheckConsistency:
-		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return p.CheckConsistency(e.ID, &e.RequestContext) })
+		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error {
+			return p.CheckConsistency(e.ID, &e.RequestContext)
+		})
 	case SplitRegion:
 		s.proposeAdmin(e.ID, &e.RequestContext, func(p *peer) error { return s.split(p, &e) })
 	case Used:
@@ -66,10 +72,10 @@ func (s *Store) route(e Event) {
 	}
 }
 
-// find returns the peer that a request is for. Errors: ClusterError if the request names another cluster,
-// region.StoreNotMatchError if it names another store, region.NotFoundError if this store has no peer of the region,
-// region.NotLeaderError if that peer does not run yet (slot.pending), and region.BusyError if the region is being merged into
-// another one.
+// find returns the peer that a request is for. Errors: ClusterError if the request names another
+// cluster, region.StoreNotMatchError if it names another store, region.NotFoundError if this store
+// has no peer of the region, region.NotLeaderError if that peer does not run yet (slot.pending),
+// and region.BusyError if the region is being merged into another one.
 func (s *Store) find(rc *RequestContext) (*peer, error) {
 	switch p := s.peer(rc.RegionID); {
 	case rc.ClusterID != 0 && rc.ClusterID != s.cfg.ClusterID:
@@ -114,7 +120,11 @@ func (s *Store) read(e *Read) {
 		err = p.Read(e.ID, &e.RequestContext)
 	}
 	if err != nil {
-		s.answers = append(s.answers, replica.Answer{ID: e.ID, Read: true, Err: s.nameNeighbours(err, e.Epoch.Version+1)})
+		s.answers = append(s.answers, replica.Answer{
+			ID:   e.ID,
+			Read: true,
+			Err:  s.nameNeighbours(err, e.Epoch.Version+1),
+		})
 		return
 	}
 	s.stats.Reads++
@@ -130,7 +140,8 @@ func (s *Store) transferLeader(e *TransferLeader) {
 	s.answer(e.ID, s.nameNeighbours(err, e.Epoch.Version+1))
 }
 
-// proposeAdmin lets the peer that a request is for propose an admin command, and answers the request if that fails.
+// proposeAdmin lets the peer that a request is for propose an admin command, and answers the
+// request if that fails.
 func (s *Store) proposeAdmin(id uint64, rc *RequestContext, propose func(p *peer) error) {
 	p, err := s.find(rc)
 	if err == nil {
@@ -180,8 +191,8 @@ func (s *Store) receive(msg *replica.Message) {
 	}
 }
 
-// countRefusal counts a RefusedError by its reason and returns true. Any other error means that the store can't read its own
-// disk, and stops it.
+// countRefusal counts a RefusedError by its reason and returns true. Any other error means that the
+// store can't read its own disk, and stops it.
 func (s *Store) countRefusal(err error) (refused bool) {
 	var refusal *replica.RefusedError
 	if errors.As(err, &refusal) {
@@ -194,7 +205,8 @@ func (s *Store) countRefusal(err error) (refused bool) {
 	return err != nil
 }
 
-// receiveSnapshot passes a snapshot to its peer, which it may create. The file of a refused snapshot is deleted.
+// receiveSnapshot passes a snapshot to its peer, which it may create. The file of a refused
+// snapshot is deleted.
 func (s *Store) receiveSnapshot(e *SnapshotReceived) {
 	if s.countRefusal(s.offerSnapshot(&e.Header, e.File)) {
 		s.turn.discard(e.File)
@@ -226,8 +238,9 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 	return p.ReceiveSnapshot(header, file)
 }
 
-// checkDurable returns a RefusedError with the reason SplitPending if replay could need the log that a snapshot replaces (P2), or touch
-// the keys that it brings (P3). A later snapshot will be accepted.
+// checkDurable returns a RefusedError with the reason SplitPending if replay could need the log
+// that a snapshot replaces (P2), or touch the keys that it brings (P3). A later snapshot will be
+// accepted.
 func (s *Store) checkDurable(header *snapshot.Header) error {
 	if s.count(waiting) > 0 {
 		return refusal(replica.SplitPending, errors.New("splits must be applied again first"))
@@ -268,7 +281,11 @@ func (s *Store) installEnded(e *InstallEnded) {
 func (s *Store) rejectEvent(e Event) {
 	if id, _, ok := RequestOf(e); ok {
 		_, read := e.(Read)
-		s.answers = append(s.answers, replica.Answer{ID: id, Read: read, Err: &region.BusyError{Reason: "it is stopping"}})
+		s.answers = append(s.answers, replica.Answer{
+			ID:   id,
+			Read: read,
+			Err:  &region.BusyError{Reason: "it is stopping"},
+		})
 	}
 	switch e.(type) {
 	case Receive, SnapshotReceived:

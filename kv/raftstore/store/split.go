@@ -4,13 +4,15 @@
 //	                     ──► WriteData: the records of all regions, not synced
 //	                     ──► Done: the new peers run, and campaign on the store that led the old region
 //
-// A store may lag behind, and get messages for a new region before it has applied the split. It refuses them (SplitPending), so the
-// new region's leader sends no snapshot. It keeps the vote requests and handles them after the split, so the new region elects its
-// leader without waiting for an election timeout.
+// A store may lag behind, and get messages for a new region before it has applied the split. It
+// refuses them (SplitPending), so the new region's leader sends no snapshot. It keeps the vote
+// requests and handles them after the split, so the new region elects its leader without waiting
+// for an election timeout.
 //
-// A crash may lose the record of a new region, but not its log, which may have votes and entries by then. The log of the old region
-// still has the split, because it is compacted only below what is durable. So the new region is in the state waiting until the old one
-// has applied the split again, and continues with its log. Meanwhile nothing may replace that part of the old region's log: this
+// A crash may lose the record of a new region, but not its log, which may have votes and entries by
+// then. The log of the old region still has the split, because it is compacted only below what is
+// durable. So the new region is in the state waiting until the old one has applied the split again,
+// and continues with its log. Meanwhile nothing may replace that part of the old region's log: this
 // store accepts no snapshot and destroys no peer.
 
 package store
@@ -28,7 +30,8 @@ import (
 	"tinykv/raft"
 )
 
-// split proposes to split a region. It returns ErrBadSplit if this store knows a region with the id of a new one.
+// split proposes to split a region. It returns ErrBadSplit if this store knows a region with the id
+// of a new one.
 func (s *Store) split(p *peer, e *SplitRegion) error {
 	if err := p.CheckLeader(&e.RequestContext); err != nil {
 		return err
@@ -45,8 +48,9 @@ func (s *Store) split(p *peer, e *SplitRegion) error {
 // pending reports whether the region has a peer on this store that does not run yet.
 func (sl *slot) pending() bool { return sl.state == creating || sl.state == waiting }
 
-// addCreated adds the logs of the regions that this turn's splits create (Work.Created) to the turn's write (createLog), and publishes
-// the regions (Work.Views). They are in the state creating afterwards. Errors: ErrCorrupt if one of them exists; errors from createLog.
+// addCreated adds the logs of the regions that this turn's splits create (Work.Created) to the
+// turn's write (createLog), and publishes the regions (Work.Views). They are in the state creating
+// afterwards. Errors: ErrCorrupt if one of them exists; errors from createLog.
 func (s *Store) addCreated(w *replica.Work) error {
 	s.turn.created = w.Created
 	for i := range w.Created {
@@ -155,10 +159,12 @@ func (s *Store) runPeer(c *replica.NewRegion) error {
 	return nil
 }
 
-// checkWaiting returns ErrCorrupt if regions wait for their splits although no peer has to apply entries again: the data was lost.
+// checkWaiting returns ErrCorrupt if regions wait for their splits although no peer has to apply
+// entries again: the data was lost.
 func (s *Store) checkWaiting() error {
 	if s.count(waiting) > 0 && !slices.ContainsFunc(s.peers, (*peer).Replaying) {
-		return fmt.Errorf("%w: region %d has a log but no data: the data directory was lost or belongs to another store",
+		return fmt.Errorf(
+			"%w: region %d has a log but no data: the data directory was lost or belongs to another store",
 			ErrCorrupt, s.inState(waiting)[0].regionID)
 	}
 	return nil
@@ -185,7 +191,8 @@ func (s *Store) keepEarlyVote(msg *replica.Message) {
 	s.earlyVotes = append(s.earlyVotes, *msg)
 }
 
-// stepEarlyVotes passes the vote requests that were kept for a region to its peer, and forgets them.
+// stepEarlyVotes passes the vote requests that were kept for a region to its peer, and forgets
+// them.
 func (s *Store) stepEarlyVotes(p *peer) {
 	others := s.earlyVotes[:0]
 	for _, msg := range s.earlyVotes {
@@ -198,9 +205,10 @@ func (s *Store) stepEarlyVotes(p *peer) {
 	s.earlyVotes = others
 }
 
-// checkSplitPending returns a RefusedError with the reason SplitPending if this store can't create the peer that a message is for: the
-// peer exists but does not run yet, or another region holds keys of its region, or would hold them again after a crash. Otherwise
-// there would be a peer without data, whose leader sends it snapshots that this store has to refuse.
+// checkSplitPending returns a RefusedError with the reason SplitPending if this store can't create
+// the peer that a message is for: the peer exists but does not run yet, or another region holds
+// keys of its region, or would hold them again after a crash. Otherwise there would be a peer
+// without data, whose leader sends it snapshots that this store has to refuse.
 //
 // A peer that may be stale is no obstacle. Only the leader of the new region can prove it stale to
 // the scheduler, and that leader may need the vote of this store.
@@ -220,7 +228,8 @@ func (s *Store) checkSplitPending(msg *replica.Message) error {
 // maybeStale reports whether the region of the peer may be gone.
 func (p *peer) maybeStale() bool { return p.replaced || p.Leaderless() || p.Retired() }
 
-// overlappingRegion returns another region whose running peer holds keys of a range, except for merged ones.
+// overlappingRegion returns another region whose running peer holds keys of a range, except for
+// merged ones.
 func (s *Store) overlappingRegion(regionID uint64, keys region.Range, merged ...uint64) (other uint64, found bool) {
 	for _, p := range s.peers {
 		if p.RegionID() != regionID && !slices.Contains(merged, p.RegionID()) && p.Overlaps(keys) {
@@ -233,12 +242,14 @@ func (s *Store) overlappingRegion(regionID uint64, keys region.Range, merged ...
 // maxCurrent bounds the regions that an EpochNotMatchError names.
 const maxCurrent = 16
 
-// nameNeighbours extends an EpochNotMatchError that names only the remainder of a split region: it adds the regions that were
-// split off. So the client needs no scheduler to route its request again.
+// nameNeighbours extends an EpochNotMatchError that names only the remainder of a split region: it
+// adds the regions that were split off. So the client needs no scheduler to route its request
+// again.
 //
-// A split gives all its regions the same Version, and a Version never decreases. So it adds the regions of this store that follow
-// the named region without a gap, as long as their Version is at least version. version is the first Version that the client
-// didn't know; 0 means the Version of the named region. Other errors are returned unchanged.
+// A split gives all its regions the same Version, and a Version never decreases. So it adds the
+// regions of this store that follow the named region without a gap, as long as their Version is at
+// least version. version is the first Version that the client didn't know; 0 means the Version of
+// the named region. Other errors are returned unchanged.
 func (s *Store) nameNeighbours(err error, version uint64) error {
 	if err == nil {
 		return nil
@@ -266,8 +277,8 @@ func (s *Store) nameNeighbours(err error, version uint64) error {
 	return &region.EpochNotMatchError{Current: current}
 }
 
-// regionsFrom returns the regions of this store that start at a key or after it and whose Version is at least version, in the
-// order of their keys.
+// regionsFrom returns the regions of this store that start at a key or after it and whose Version
+// is at least version, in the order of their keys.
 func (s *Store) regionsFrom(key []byte, version uint64) []region.Region {
 	var found []region.Region
 	add := func(r region.Region) {

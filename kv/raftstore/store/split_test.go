@@ -1,4 +1,5 @@
-// Region splits: what all stores agree on, what a crash may interrupt, and what may happen between the stores meanwhile.
+// Region splits: what all stores agree on, what a crash may interrupt, and what may happen between
+// the stores meanwhile.
 
 package store_test
 
@@ -110,7 +111,8 @@ func TestSplitNeedsLeader(t *testing.T) {
 func TestSecondOfTwoSplitsFails(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader := c.Elect(1)
-	first, second := leader.Split(1, "g"), leader.Split(1, "p")
+	first := leader.Split(1, "g")
+	second := leader.Split(1, "p")
 	c.Run()
 	assert.True(t, first.OK())
 	assert.ErrorAs(t, second.Err(), new(*region.EpochNotMatchError))
@@ -121,7 +123,8 @@ func TestSecondOfTwoSplitsFails(t *testing.T) {
 func TestSplitAfterMembershipChangeFails(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Spares: 1})
 	leader := c.Elect(1)
-	added, split := leader.ChangePeer(addLearner, storetest.Peer(1, 4)), leader.Split(1, "g")
+	added := leader.ChangePeer(addLearner, storetest.Peer(1, 4))
+	split := leader.Split(1, "g")
 	c.Run()
 	assert.True(t, added.OK())
 	assert.ErrorAs(t, split.Err(), new(*region.EpochNotMatchError))
@@ -170,7 +173,8 @@ func TestNewRegionsElectLeadersWithoutTimeout(t *testing.T) {
 	}
 }
 
-// The followers get the vote requests of the new region before they know that the split is committed. No time passes afterwards.
+// The followers get the vote requests of the new region before they know that the split is
+// committed. No time passes afterwards.
 func TestEarlyVoteRequestsAreAnsweredAfterSplit(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader, follower := c.Elect(1), c.Store(2)
@@ -212,7 +216,8 @@ func TestNewRegionKeepsItsLogWhenDataIsLost(t *testing.T) {
 	assert.Equal(t, "2", leader.Get("h"))
 }
 
-// A snapshot would replace the log entry with the split, while a crash can still lose the new region's record.
+// A snapshot would replace the log entry with the split, while a crash can still lose the new
+// region's record.
 func TestSnapshotWaitsUntilSplitIsDurable(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader, late := c.Elect(1), c.Store(3)
@@ -247,7 +252,9 @@ func TestStoppingStoreStartsNoSync(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	s := c.Elect(1)
 	c.MustSucceed(s.Split(1, "g"))
-	s.Core.Handle(s.Clock(), store.SnapshotReceived{Header: snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 1}})
+	s.Core.Handle(s.Clock(), store.SnapshotReceived{
+		Header: snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 1},
+	})
 	s.Core.Handle(s.Clock(), store.Stop{})
 	for _, e := range s.Core.Turn(s.Clock()) {
 		assert.False(t, storetest.Is[store.SyncData](e))
@@ -258,7 +265,9 @@ func TestStoppingStoreStartsNoSync(t *testing.T) {
 func TestWritesBehindSplitFail(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader := c.Elect(1)
-	split, left, right := leader.Split(1, "g"), leader.Put("a", "1"), leader.Put("h", "1")
+	split := leader.Split(1, "g")
+	left := leader.Put("a", "1")
+	right := leader.Put("h", "1")
 	c.Run()
 	assert.True(t, split.OK())
 	for _, put := range []*storetest.Request{left, right} {
@@ -304,7 +313,8 @@ func TestPendingReadsFailAtSplit(t *testing.T) {
 	assert.ErrorAs(t, read.Err(), new(*region.EpochNotMatchError))
 }
 
-// Other stores may apply the split as soon as they have it. Then a new region may have another leader.
+// Other stores may apply the split as soon as they have it. Then a new region may have another
+// leader.
 func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
 	leader := c.Elect(1)
@@ -345,7 +355,8 @@ func TestCrashDuringSplit(t *testing.T) {
 	}
 }
 
-// requireWhole requires that the regions cover all keys on each store, and that each can be written and reaches all stores.
+// requireWhole requires that the regions cover all keys on each store, and that each can be written
+// and reaches all stores.
 func requireWhole(t *testing.T, c *storetest.Cluster) {
 	t.Helper()
 	require.Equal(t, ranges(c.Store(1)), ranges(c.Store(2)))
@@ -366,7 +377,8 @@ func requireWhole(t *testing.T, c *storetest.Cluster) {
 	}
 }
 
-// The log is due for compaction after the split, but a crash must never lose both the applied split and its log entry.
+// The log is due for compaction after the split, but a crash must never lose both the applied split
+// and its log entry.
 func TestLogKeepsSplitUntilItIsDurable(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader := c.Elect(1)
@@ -386,7 +398,8 @@ func TestLogKeepsSplitUntilItIsDurable(t *testing.T) {
 	requireWhole(t, c)
 }
 
-// Store 3 has not applied the split. The new region's leader must not send it a snapshot: the split creates the peer.
+// Store 3 has not applied the split. The new region's leader must not send it a snapshot: the split
+// creates the peer.
 func TestNewRegionWaitsForSplitOnLaggingStore(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader, late := c.Elect(1), c.Store(3)
@@ -411,8 +424,8 @@ func TestNewRegionWaitsForSplitOnLaggingStore(t *testing.T) {
 	assert.Zero(t, leader.Core.Stats().SnapshotsSent)
 }
 
-// The leader reads a snapshot for store 3, and splits the region before the snapshot arrives. Its header has the old range, because
-// its data does. Store 3 then applies the split.
+// The leader reads a snapshot for store 3, and splits the region before the snapshot arrives. Its
+// header has the old range, because its data does. Store 3 then applies the split.
 func TestSnapshotFromBeforeSplitHasOldRange(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader := lagging(c)
@@ -451,7 +464,8 @@ func TestSnapshotReplacesSplit(t *testing.T) {
 	}
 }
 
-// The new regions remove their peers on store 3 before it has applied the split. Store 3 must keep none of their data.
+// The new regions remove their peers on store 3 before it has applied the split. Store 3 must keep
+// none of their data.
 func TestSnapshotAfterSplitDeletesKeysOutside(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader, late := c.Elect(1), c.Store(3)
@@ -459,7 +473,8 @@ func TestSnapshotAfterSplitDeletesKeysOutside(t *testing.T) {
 	c.Tick(2)
 	c.Isolate(late)
 	c.MustSucceed(leader.Split(1, "g", "p"))
-	c.MustSucceed(leader.ChangePeer(removeNode, storetest.Peer(2, 3), 2), leader.ChangePeer(removeNode, storetest.Peer(3, 3), 3))
+	c.MustSucceed(leader.ChangePeer(removeNode, storetest.Peer(2, 3), 2),
+		leader.ChangePeer(removeNode, storetest.Peer(3, 3), 3))
 	for range 60 {
 		leader.MustPut("a", "2")
 	}
@@ -468,7 +483,8 @@ func TestSnapshotAfterSplitDeletesKeysOutside(t *testing.T) {
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if w, ok := e.(store.WriteData); ok && s == late {
 			for op := range w.Batch.Ops() {
-				assert.False(t, op.Kind == engine.OpDeleteRange && s.View().Installs == 0, "readers don't notice that keys are deleted")
+				assert.False(t, op.Kind == engine.OpDeleteRange && s.View().Installs == 0,
+					"readers don't notice that keys are deleted")
 			}
 		}
 	}
@@ -476,13 +492,16 @@ func TestSnapshotAfterSplitDeletesKeysOutside(t *testing.T) {
 	assert.Equal(t, "default: a=2 b=1 c=1 d=1 e=1 f=1", late.Pairs())
 }
 
-// A message of region 2 creates a peer without data on store 4. Later, store 4 gets region 1 and applies the split.
+// A message of region 2 creates a peer without data on store 4. Later, store 4 gets region 1 and
+// applies the split.
 func TestSplitKeepsVoteOfUninitializedPeer(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Spares: 1})
 	leader, s := c.Elect(1), c.Store(4)
 	vote := func(candidate uint64) replica.Message {
 		m := storetest.Message(candidate, s.ID, raft.Message{Type: raft.MsgVote, Term: 9, Index: 9, LogTerm: 8})
-		m.RegionID, m.From, m.To = 2, storetest.Peer(2, candidate), storetest.Peer(2, s.ID)
+		m.RegionID = 2
+		m.From = storetest.Peer(2, candidate)
+		m.To = storetest.Peer(2, s.ID)
 		m.Raft.From, m.Raft.To = m.From.ID, m.To.ID
 		m.Range = &region.Range{Start: []byte("g")}
 		return m

@@ -1,4 +1,5 @@
-// The check for stale peers. A peer may have been removed, or its region merged, while its store was away. Only the scheduler can tell.
+// The check for stale peers. A peer may have been removed, or its region merged, while its store
+// was away. Only the scheduler can tell.
 
 package store
 
@@ -17,20 +18,23 @@ type Scheduler interface {
 	Regions(keys region.Range) ([]region.Region, error)
 }
 
-// Reporter is the driver of a store. It turns the scheduler's answers into the events CurrentRegion and UnknownRegion.
+// Reporter is the driver of a store. It turns the scheduler's answers into the events CurrentRegion
+// and UnknownRegion.
 type Reporter interface {
 	ReportRegion(current region.Region)
 	ReportUnknownRegion(regionID uint64, holders []region.Region)
 }
 
-// StaleCheck decides about which regions a store asks the scheduler. The zero value is ready to use.
+// StaleCheck decides about which regions a store asks the scheduler. The zero value is ready to
+// use.
 type StaleCheck struct {
 	last uint64 // the region whose turn it was in the last round
 }
 
-// Round asks about every peer that is Leaderless, and about one more, in rotation: a removed peer may hibernate, or lead without
-// checking its quorum. views are the store's newest views, ascending by region. The driver calls Round every few seconds, outside the
-// loop. The first error of the scheduler ends the round.
+// Round asks about every peer that is Leaderless, and about one more, in rotation: a removed peer
+// may hibernate, or lead without checking its quorum. views are the store's newest views, ascending
+// by region. The driver calls Round every few seconds, outside the loop. The first error of the
+// scheduler ends the round.
 func (c *StaleCheck) Round(views []replica.View, scheduler Scheduler, to Reporter) error {
 	next := max(0, slices.IndexFunc(views, func(v replica.View) bool { return v.Region.ID > c.last }))
 	for i := range views {

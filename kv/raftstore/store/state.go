@@ -1,4 +1,5 @@
-// The state of a region's peer on this store, as TiKV's PeerState has it: one value for each region, and one table of its changes.
+// The state of a region's peer on this store, as TiKV's PeerState has it: one value for each
+// region, and one table of its changes.
 //
 //	            ┌── message ──► uninitialized ── snapshot ──┐
 //	            │                     │ split               ▼
@@ -7,16 +8,16 @@
 //	   │        └── Open ──────────► waiting                                                ▼
 //	   └──────────────────────── Done ─────────────────── logRemoved ◄──── gcLogs ───── tombstone
 //
-// A peer lives in two places. The log is synced whenever it has a promise. The data store has the record, and a crash may undo any
-// suffix of its writes. So after a crash the record may be several states behind the log, and three rules make replay arrive at the
-// same state again:
+// A peer lives in two places. The log is synced whenever it has a promise. The data store has the
+// record, and a crash may undo any suffix of its writes. So after a crash the record may be several
+// states behind the log, and three rules make replay arrive at the same state again:
 //
-//	P1  A log entry has the same effect whenever it is applied. What the store has learned from outside the log, such as a removal,
-//	    only decides when a peer is destroyed. A split decides once whether it creates a peer (superseded).
-//	P2  The log gives up nothing that replay may need: not the log of a destroyed peer before its tombstone is durable, and no log at
-//	    all while a region is waiting.
-//	P3  Keys get a new owner from outside the log, by a snapshot, only when every earlier change of their owner is durable
-//	    (checkDurable). So replay never touches the keys of an accepted snapshot.
+//	P1  A log entry has the same effect whenever it is applied. What the store has learned from outside the log, such as
+//	    a removal, only decides when a peer is destroyed. A split decides once whether it creates a peer (superseded).
+//	P2  The log gives up nothing that replay may need: not the log of a destroyed peer before its tombstone is durable,
+//	    and no log at all while a region is waiting.
+//	P3  Keys get a new owner from outside the log, by a snapshot, only when every earlier change of their owner is
+//	    durable (checkDurable). So replay never touches the keys of an accepted snapshot.
 
 package store
 
@@ -30,17 +31,21 @@ import (
 // peerState says what this store has of a region.
 type peerState uint8
 
-// The states, with what each has on disk. "As before" is no record, or the tombstone of an earlier peer.
+// The states, with what each has on disk. "As before" is no record, or the tombstone of an earlier
+// peer.
 const (
 	//                               runs  record in the data store                log
-	absent        peerState = iota // no    as before                               none, or only a term and a vote
-	uninitialized                  // yes   as before                               the same; it names its owner once it is written
-	creating                       // no    written by this turn                    created by this turn, and synced before the record
-	waiting                        // no    none: a crash has undone the split      as the peer has left it
-	normal                         // yes   live, or as before during the first installation   entries, or a snapshot to install
-	destroyed                      // no    a tombstone that a crash may undo       as the peer has left it
-	tombstone                      // no    a durable tombstone                     as the peer has left it
-	logRemoved                     // no    a durable tombstone                     removed by this turn
+	absent peerState = iota // no    as before                               none, or only a term and a vote
+	// yes   as before                               the same; it names its owner once it is written
+	uninitialized
+	// No written by this turn created by this turn, and synced before the record.
+	creating
+	waiting // no    none: a crash has undone the split      as the peer has left it
+	// yes   live, or as before during the first installation   entries, or a snapshot to install
+	normal
+	destroyed  // no    a tombstone that a crash may undo       as the peer has left it
+	tombstone  // no    a durable tombstone                     as the peer has left it
+	logRemoved // no    a durable tombstone                     removed by this turn
 	numStates
 )
 
@@ -57,13 +62,16 @@ var transitions = [numStates][]peerState{
 }
 
 func (st peerState) String() string {
-	return [numStates]string{"absent", "uninitialized", "creating", "waiting", "normal", "destroyed", "tombstone", "logRemoved"}[st]
+	return [numStates]string{
+		"absent", "uninitialized", "creating", "waiting", "normal", "destroyed", "tombstone", "logRemoved",
+	}[st]
 }
 
 // transient reports whether the store moves a region out of this state by itself.
 func (st peerState) transient() bool { return st != absent && st != normal }
 
-// slot is the place of a region on this store. Successive peers of the region occupy it, in the order of their ids.
+// slot is the place of a region on this store. Successive peers of the region occupy it, in the
+// order of their ids.
 type slot struct {
 	regionID uint64
 	state    peerState
@@ -94,14 +102,16 @@ func (s *Store) peer(regionID uint64) *peer {
 	return nil
 }
 
-// inState returns the slots in a transient state, oldest first. The caller may change their states while it iterates.
+// inState returns the slots in a transient state, oldest first. The caller may change their states
+// while it iterates.
 func (s *Store) inState(st peerState) []*slot { return slices.Clone(s.slots.byState[st]) }
 
 // count returns the number of slots in a transient state.
 func (s *Store) count(st peerState) int { return len(s.slots.byState[st]) }
 
-// setState changes the state of a slot, and panics if transitions forbids that. If peers don't run in the new state, the slot's peer
-// leaves the loop. The state destroyed requests the sync of the data that ends it.
+// setState changes the state of a slot, and panics if transitions forbids that. If peers don't run
+// in the new state, the slot's peer leaves the loop. The state destroyed requests the sync of the
+// data that ends it.
 func (s *Store) setState(sl *slot, to peerState) {
 	if !slices.Contains(transitions[sl.state], to) {
 		panic(fmt.Sprintf("store: region %d can't go from state %v to %v", sl.regionID, sl.state, to))
@@ -122,9 +132,10 @@ func (s *Store) setState(sl *slot, to peerState) {
 	}
 }
 
-// superseded reports whether a split must not create a peer, because the region is past that peer's beginning on this store: the
-// peer was removed, or has got a snapshot. Otherwise the peer would come back with an empty log and without its votes. The answer
-// for a waiting region is always no: its log shows that the split has created the peer before the crash (P1).
+// superseded reports whether a split must not create a peer, because the region is past that peer's
+// beginning on this store: the peer was removed, or has got a snapshot. Otherwise the peer would
+// come back with an empty log and without its votes. The answer for a waiting region is always no:
+// its log shows that the split has created the peer before the crash (P1).
 func (s *Store) superseded(regionID, peerID uint64) bool {
 	switch sl := s.slot(regionID); {
 	case sl.state == waiting:
@@ -136,7 +147,8 @@ func (s *Store) superseded(regionID, peerID uint64) bool {
 	}
 }
 
-// rangeChange says that keys have got another owner on this store, or none, and that a crash may still undo it.
+// rangeChange says that keys have got another owner on this store, or none, and that a crash may
+// still undo it.
 type rangeChange struct {
 	keys  region.Range
 	token uint64 // names the last sync of the data that started before the change; the next one makes it durable
@@ -147,7 +159,8 @@ func (s *Store) rangeChanged(keys region.Range) {
 	s.unsynced = append(s.unsynced, rangeChange{keys, s.syncing.token})
 }
 
-// changesSynced handles the end of the sync of the data with this token: all changes before its start are durable.
+// changesSynced handles the end of the sync of the data with this token: all changes before its
+// start are durable.
 func (s *Store) changesSynced(token uint64) {
 	if token != s.syncing.token {
 		return
@@ -160,7 +173,8 @@ func (s *Store) changesSynced(token uint64) {
 	}
 }
 
-// isDurable reports whether a crash can't undo any change of the owners of a range. If it can, a sync of the data starts.
+// isDurable reports whether a crash can't undo any change of the owners of a range. If it can, a
+// sync of the data starts.
 func (s *Store) isDurable(keys region.Range) bool {
 	for _, c := range slices.Backward(s.unsynced) {
 		if c.keys.Overlaps(keys) {

@@ -21,38 +21,40 @@ type Config struct {
 	ClusterID uint64
 	StoreID   uint64
 
-	// Log is the raft log of all regions, Data the engine of their data. The store only reads them, from the goroutine that calls
-	// it. Effects write them.
+	// Log is the raft log of all regions, Data the engine of their data. The store only reads them,
+	// from the goroutine that calls it. Effects write them.
 	Log  raftlog.Log
 	Data engine.Engine
 
-	// Rand is the only source of randomness: equal seeds and equal calls give equal effects. Use another seed on every store
-	// and at every start.
+	// Rand is the only source of randomness: equal seeds and equal calls give equal effects. Use
+	// another seed on every store and at every start.
 	Rand *rand.Rand
 
 	// TickInterval is the time between two ticks of the raft groups. Default: 100 ms.
 	TickInterval time.Duration
 
-	// Raft configures all raft groups: timeouts in ticks, how reads are confirmed, limits, options. The store sets ID, Storage,
-	// Rand, Applied, AsyncStorage and DisableForwarding.
+	// Raft configures all raft groups: timeouts in ticks, how reads are confirmed, limits, options.
+	// The store sets ID, Storage, Rand, Applied, AsyncStorage and DisableForwarding.
 	Raft raft.Config
 
 	// Limits bound the store's resources. Zero fields mean the defaults.
 	Limits replica.Limits
 
-	// HibernateTicks is the number of ticks without a request after which a region hibernates; 0: never. It should be several
-	// election timeouts, because the first request afterwards has to wait for a quorum.
+	// HibernateTicks is the number of ticks without a request after which a region hibernates; 0:
+	// never. It should be several election timeouts, because the first request afterwards has to
+	// wait for a quorum.
 	HibernateTicks int
 
-	// StoreHeartbeatTicks is the time between two heartbeats that stand in for all hibernating regions. It should be less than half of
-	// ElectionTicks, so that one may be lost. Default: as for the heartbeats of a region.
+	// StoreHeartbeatTicks is the time between two heartbeats that stand in for all hibernating
+	// regions. It should be less than half of ElectionTicks, so that one may be lost. Default: as
+	// for the heartbeats of a region.
 	StoreHeartbeatTicks int
-	// CheckFollowerStores makes stores answer these heartbeats, so that a leader that hibernates notices a lost follower (followers.go).
-	// All stores of a cluster need the same value.
+	// CheckFollowerStores makes stores answer these heartbeats, so that a leader that hibernates
+	// notices a lost follower (followers.go). All stores of a cluster need the same value.
 	CheckFollowerStores bool
 
-	// AsyncApply applies the writes of clients in the background (effect Apply), and AsyncLogWrites syncs the log in the background
-	// (effect SyncLog). The loop continues meanwhile.
+	// AsyncApply applies the writes of clients in the background (effect Apply), and AsyncLogWrites
+	// syncs the log in the background (effect SyncLog). The loop continues meanwhile.
 	AsyncApply, AsyncLogWrites bool
 }
 
@@ -62,7 +64,8 @@ var (
 	ErrCorrupt = errors.New("store: corrupt")
 	// ErrCancelled : the request was cancelled and had no effect.
 	ErrCancelled = replica.ErrCancelled
-	// ErrNoQuorum : after the membership change, the voters that respond would be no majority. Try again later.
+	// ErrNoQuorum : after the membership change, the voters that respond would be no majority. Try
+	// again later.
 	ErrNoQuorum = replica.ErrNoQuorum
 	// ErrBadMerge : the regions can't be merged like this. The text says why.
 	ErrBadMerge = replica.ErrBadMerge
@@ -70,7 +73,8 @@ var (
 	ErrBadSplit = replica.ErrBadSplit
 )
 
-// ClusterError is the answer to a request for another cluster. The client has the address of a wrong store.
+// ClusterError is the answer to a request for another cluster. The client has the address of a
+// wrong store.
 type ClusterError struct {
 	Requested, Actual uint64
 }
@@ -79,7 +83,8 @@ func (e *ClusterError) Error() string {
 	return fmt.Sprintf("the request is for cluster %d, this store belongs to cluster %d", e.Requested, e.Actual)
 }
 
-// Store is all peers of one process. Its methods must be called from one goroutine, in the loop that the package page shows.
+// Store is all peers of one process. Its methods must be called from one goroutine, in the loop
+// that the package page shows.
 type Store struct {
 	cfg    Config
 	shared replica.Config
@@ -156,8 +161,8 @@ func (s *Store) enqueueAll() {
 	}
 }
 
-// add runs a replica. Its region becomes normal or uninitialized. A store has one peer of a region at a time, so all peers with
-// lower ids were removed.
+// add runs a replica. Its region becomes normal or uninitialized. A store has one peer of a region
+// at a time, so all peers with lower ids were removed.
 func (s *Store) add(r *replica.Replica) *peer {
 	sl, state := s.slot(r.RegionID()), uninitialized
 	if r.Initialized() {
@@ -175,7 +180,8 @@ func (s *Store) add(r *replica.Replica) *peer {
 	return p
 }
 
-// remove takes a peer out of the loop, also if its Ready is in the current turn. Only setState calls it.
+// remove takes a peer out of the loop, also if its Ready is in the current turn. Only setState
+// calls it.
 func (s *Store) remove(p *peer) {
 	s.wake(p)
 	s.setAwake(p, false)
@@ -185,9 +191,11 @@ func (s *Store) remove(p *peer) {
 	s.turn.processed = slices.DeleteFunc(s.turn.processed, is)
 }
 
-// Handle processes an event. Its consequences are effects of the next Turn. Handle may be called between Turn and Done.
+// Handle processes an event. Its consequences are effects of the next Turn. Handle may be called
+// between Turn and Done.
 //
-// now is the time since Open on a monotonic clock. Ticks that are due by now are processed before the event.
+// now is the time since Open on a monotonic clock. Ticks that are due by now are processed before
+// the event.
 func (s *Store) Handle(now time.Duration, e Event) {
 	s.tick(now)
 	s.stats.Events++
@@ -198,8 +206,9 @@ func (s *Store) Handle(now time.Duration, e Event) {
 	s.route(e)
 }
 
-// Fail reports that an effect of the current turn failed: a write to the log or the data store. The driver must not carry out
-// the remaining effects, and calls Fail instead of Done. The next Turn answers all pending requests and ends with Stopped.
+// Fail reports that an effect of the current turn failed: a write to the log or the data store. The
+// driver must not carry out the remaining effects, and calls Fail instead of Done. The next Turn
+// answers all pending requests and ends with Stopped.
 func (s *Store) Fail(err error) {
 	s.fail(err)
 	if s.turn.running {
@@ -207,7 +216,8 @@ func (s *Store) Fail(err error) {
 	}
 }
 
-// fail records the first error that stops the store. The effects of the current turn are still carried out.
+// fail records the first error that stops the store. The effects of the current turn are still
+// carried out.
 func (s *Store) fail(err error) {
 	if s.err == nil {
 		s.err = err
@@ -219,6 +229,7 @@ func (s *Store) ended() bool { return s.err != nil || s.stopping }
 
 // Stats returns the counters since Open.
 func (s *Store) Stats() Stats {
-	s.stats.Peers, s.stats.AwakePeers = len(s.peers), len(s.awake)
+	s.stats.Peers = len(s.peers)
+	s.stats.AwakePeers = len(s.awake)
 	return s.stats
 }

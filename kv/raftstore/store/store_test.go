@@ -1,4 +1,5 @@
-// The loop: order of effects, requests that this store can't serve, failures, and the end of a store.
+// The loop: order of effects, requests that this store can't serve, failures, and the end of a
+// store.
 
 package store_test
 
@@ -94,7 +95,8 @@ func TestFailedDataWritePublishesNothing(t *testing.T) {
 	assert.Zero(t, leader.View().LeaseUntil)
 }
 
-// The driver never starts a stream that follows a failed write, so the store closes its engine snapshot.
+// The driver never starts a stream that follows a failed write, so the store closes its engine
+// snapshot.
 func TestFailedTurnClosesSnapshots(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader := lagging(c)
@@ -215,7 +217,8 @@ func describe(e store.Effect) string {
 
 // shortLogs makes the leader compact its log after ten entries.
 func shortLogs(cfg *store.Config) {
-	cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = 10, 20
+	cfg.Limits.CompactEntries = 10
+	cfg.Limits.MaxLagEntries = 20
 }
 
 // putMany puts the keys k000, k001, ...

@@ -1,4 +1,5 @@
-// Syncs of the data store. Peers request a sync so that they can truncate their logs; one sync serves all of them.
+// Syncs of the data store. Peers request a sync so that they can truncate their logs; one sync
+// serves all of them.
 
 package store
 
@@ -21,8 +22,9 @@ type coveredPeer struct {
 	applied uint64
 }
 
-// requestDataSync makes a peer wait for the next sync if that would let it truncate its log (NeedsDataSync). syncWanted says that
-// a peer is waiting already, or is covered by the running sync; such a peer is not added again.
+// requestDataSync makes a peer wait for the next sync if that would let it truncate its log
+// (NeedsDataSync). syncWanted says that a peer is waiting already, or is covered by the running
+// sync; such a peer is not added again.
 func (s *Store) requestDataSync(p *peer) {
 	if _, wants := p.NeedsDataSync(); wants && !p.syncWanted {
 		p.syncWanted = true
@@ -63,7 +65,8 @@ func (s *Store) startDataSync(list []Effect) []Effect {
 // wantSyncAfter makes sure that another sync follows the one with this token.
 func (s *Store) wantSyncAfter(token uint64) { s.syncing.wanted = max(s.syncing.wanted, token+1) }
 
-// changesNeedSync reports whether a sync must start for a destroyed peer, or for a change of a range that delays a snapshot.
+// changesNeedSync reports whether a sync must start for a destroyed peer, or for a change of a
+// range that delays a snapshot.
 func (s *Store) changesNeedSync() bool { return s.syncing.wanted > s.syncing.token }
 
 // dataSynced handles the end of the sync with this token. If token is not the token of the running

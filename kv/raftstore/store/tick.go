@@ -8,7 +8,8 @@ import (
 	"tinykv/raft"
 )
 
-// NextTick returns the time, on the clock of Handle and Turn, by which the driver must call Handle or Turn.
+// NextTick returns the time, on the clock of Handle and Turn, by which the driver must call Handle
+// or Turn.
 func (s *Store) NextTick() time.Duration { return s.nextTick }
 
 // tick gives every awake peer all ticks with a due time <= now, where now is the present time.

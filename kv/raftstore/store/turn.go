@@ -26,8 +26,9 @@ type turn struct {
 
 func (t *turn) discard(file string) { t.refused = append(t.refused, file) }
 
-// Turn takes the work of all queued peers and returns it as effects, to be carried out in order; nil if there is nothing to do.
-// If there are effects, Done or Fail must be called before the next Turn, which panics otherwise.
+// Turn takes the work of all queued peers and returns it as effects, to be carried out in order;
+// nil if there is nothing to do. If there are effects, Done or Fail must be called before the next
+// Turn, which panics otherwise.
 func (s *Store) Turn(now time.Duration) []Effect {
 	if s.turn.running {
 		panic(errTurnTwice)
@@ -54,10 +55,12 @@ func (s *Store) Turn(now time.Duration) []Effect {
 	panic("store: the turn never ends: a peer has no effects, and stays in turn.processed or in the queue")
 }
 
-// maxRoundsWithoutEffects is far more than a turn needs: a Ready without effects leads to few others.
+// maxRoundsWithoutEffects is far more than a turn needs: a Ready without effects leads to few
+// others.
 const maxRoundsWithoutEffects = 10_000
 
-// Done reports that all effects of the last Turn are carried out, and that those in the background are started.
+// Done reports that all effects of the last Turn are carried out, and that those in the background
+// are started.
 func (s *Store) Done(now time.Duration) {
 	s.turn.running = false
 	s.advanceMerges()
@@ -90,12 +93,15 @@ func (s *Store) finishTurn() {
 // gather collects the work of one turn, and returns its effects. It has five phases:
 //
 //  1. takePending: what has come up since the last turn, and needs no peer.
-//  2. endPeers, before any Ready: a split must know which peers are gone, and a peer that ends must promise nothing more.
+//  2. endPeers, before any Ready: a split must know which peers are gone, and a peer that ends must
+//     promise nothing more.
 //  3. takeReadies: each queued peer persists and applies.
-//  4. updateRegions, after all Readys: a new region takes over the vote that its peer without data may just have cast.
+//  4. updateRegions, after all Readys: a new region takes over the vote that its peer without data
+//     may just have cast.
 //  5. checkAnswers: only now is it known which regions exist after this turn.
 //
-// Whether promises wait for a sync in the background depends on all of the work, so the effects come last.
+// Whether promises wait for a sync in the background depends on all of the work, so the effects
+// come last.
 func (s *Store) gather() []Effect {
 	if s.ended() {
 		return nil
@@ -120,8 +126,8 @@ func (s *Store) gather() []Effect {
 	return s.startApply(s.startLogSync(insertChecksums(s.effects(w), w.Checksums)))
 }
 
-// takePending adds the answers to refused requests, the files of refused snapshots, the store's heartbeats, and the promises that have
-// become durable.
+// takePending adds the answers to refused requests, the files of refused snapshots, the store's
+// heartbeats, and the promises that have become durable.
 func (s *Store) takePending(w *replica.Work) {
 	w.Answers, s.answers = s.answers, nil
 	w.Discards, s.turn.refused = s.turn.refused, nil
@@ -135,8 +141,9 @@ func (s *Store) endPeers(queue []*peer, w *replica.Work) []*peer {
 	return slices.DeleteFunc(queue, func(p *peer) bool { return s.peer(p.RegionID()) != p || s.endPeer(p, w) })
 }
 
-// takeReadies takes the Ready of each peer. Peers with a snapshot come first: the snapshot was checked against the ranges before this
-// turn, and the peers that it replaces must not change them any more.
+// takeReadies takes the Ready of each peer. Peers with a snapshot come first: the snapshot was
+// checked against the ranges before this turn, and the peers that it replaces must not change them
+// any more.
 func (s *Store) takeReadies(queue []*peer, w *replica.Work) error {
 	first := 0
 	for i, p := range queue {
@@ -156,8 +163,9 @@ func (s *Store) takeReadies(queue []*peer, w *replica.Work) error {
 	return nil
 }
 
-// takeReady takes the Ready of a peer. The decision to hibernate comes before it, because the Ready has the last append. The source
-// of a merge ends right after it, because the source must have no Ready once its data belongs to the target.
+// takeReady takes the Ready of a peer. The decision to hibernate comes before it, because the Ready
+// has the last append. The source of a merge ends right after it, because the source must have no
+// Ready once its data belongs to the target.
 func (s *Store) takeReady(p *peer, w *replica.Work) error {
 	p.queued = false
 	if p.awake && p.CanHibernate() {
@@ -177,8 +185,9 @@ func (s *Store) takeReady(p *peer, w *replica.Work) error {
 	return nil
 }
 
-// updateRegions records how the Readys have changed the regions of this store, and creates and removes logs. Keys that the store has
-// given up are synced at once, because another region usually waits for them.
+// updateRegions records how the Readys have changed the regions of this store, and creates and
+// removes logs. Keys that the store has given up are synced at once, because another region usually
+// waits for them.
 func (s *Store) updateRegions(w *replica.Work) error {
 	for _, in := range w.Installs {
 		if sl := s.slot(in.RegionID); sl.state == uninitialized {
@@ -198,8 +207,10 @@ func (s *Store) checkAnswers(answers []replica.Answer) {
 	for i := range answers {
 		a := &answers[i]
 		a.Err = s.nameNeighbours(a.Err, 0)
-		if a.Read && a.Err == nil && s.peer(a.RegionID) == nil { // a merge changes or deletes the keys before the answer
-			a.Err, a.Term = &region.NotFoundError{RegionID: a.RegionID}, 0
+		if a.Read && a.Err == nil && s.peer(a.RegionID) == nil {
+			// a merge changes or deletes the keys before the answer
+			a.Err = &region.NotFoundError{RegionID: a.RegionID}
+			a.Term = 0
 		}
 	}
 }
@@ -267,7 +278,8 @@ func (s *Store) countLogWrite(d engine.Durability) {
 	}
 }
 
-// background appends the effects that run in the background and end with an event. A store that has ended starts nothing.
+// background appends the effects that run in the background and end with an event. A store that has
+// ended starts nothing.
 func (s *Store) background(list []Effect, w *replica.Work) []Effect {
 	if s.ended() {
 		return list
@@ -287,9 +299,9 @@ func (s *Store) background(list []Effect, w *replica.Work) []Effect {
 	return list
 }
 
-// abortTurn drops the effects of a turn that will not be carried out completely, and keeps its answers for the next turn.
-// Answers that report success become unknownOutcome: the driver may not have written the data. Snapshots of streams that were
-// not started are closed.
+// abortTurn drops the effects of a turn that will not be carried out completely, and keeps its
+// answers for the next turn. Answers that report success become unknownOutcome: the driver may not
+// have written the data. Snapshots of streams that were not started are closed.
 func (s *Store) abortTurn() {
 	for i := range s.turn.work.Streams {
 		_ = s.turn.work.Streams[i].Source.Close()
@@ -321,8 +333,9 @@ func (s *Store) reason() string {
 	return "the store is stopping"
 }
 
-// finalEffects returns the effects of a store that has ended: it revokes all leases, answers all pending requests, and returns
-// Stopped, once. After that it only answers requests that arrived too late.
+// finalEffects returns the effects of a store that has ended: it revokes all leases, answers all
+// pending requests, and returns Stopped, once. After that it only answers requests that arrived too
+// late.
 func (s *Store) finalEffects() []Effect {
 	w := &s.turn.work
 	w.Reset()
@@ -331,7 +344,10 @@ func (s *Store) finalEffects() []Effect {
 		p.RevokeLease(w)
 	}
 	s.shared.Outgoing.Release()
-	s.peers, s.queue, s.slots, s.turn.created = nil, nil, slots{}, nil
+	s.peers = nil
+	s.queue = nil
+	s.slots = slots{}
+	s.turn.created = nil
 	w.Answers = append(s.answers, w.Answers...)
 	s.answers = nil
 	list := s.effects(w)

@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// backoff doubles the delay with each failure, from min to max. Each delay is drawn at random between half of that value and all
-// of it, so that stores that lost the same peer at the same time don't reconnect at the same time.
+// backoff doubles the delay with each failure, from min to max. Each delay is drawn at random
+// between half of that value and all of it, so that stores that lost the same peer at the same time
+// don't reconnect at the same time.
 type backoff struct {
 	min, max time.Duration
 	current  time.Duration // without jitter; 0: no failure yet

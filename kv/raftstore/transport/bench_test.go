@@ -37,8 +37,8 @@ func (c *counter) ReceiveSnapshot(_ context.Context, _ uint64, next func() (snap
 
 func (c *counter) Unreachable(context.Context, uint64) {}
 
-// BenchmarkMessages sends appends with an entry of 256 bytes through a real stream. Each call of Send gets
-// turn messages, and at most window messages are in flight.
+// BenchmarkMessages sends appends with an entry of 256 bytes through a real stream. Each call of
+// Send gets turn messages, and at most window messages are in flight.
 func BenchmarkMessages(b *testing.B) {
 	for _, load := range []struct{ turn, window int }{{1, 1}, {1, 4096}, {16, 4096}, {256, 4096}} {
 		b.Run(fmt.Sprintf("turn=%d/window=%d", load.turn, load.window), func(b *testing.B) {
@@ -82,7 +82,8 @@ func BenchmarkMessages(b *testing.B) {
 	}
 }
 
-// BenchmarkConversion measures the conversion to and from protobuf messages, without encoding and network.
+// BenchmarkConversion measures the conversion to and from protobuf messages, without encoding and
+// network.
 func BenchmarkConversion(b *testing.B) {
 	messages := make([]replica.Message, 64)
 	for i := range messages {

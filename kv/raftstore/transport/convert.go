@@ -1,7 +1,8 @@
 // Conversion between messages and frames of the wire.
 //
-// Only structs are copied. The data of raft entries is immutable, and the data of a decoded frame has no other owner. Each
-// entry's data has its own memory, so an entry doesn't keep its whole frame alive.
+// Only structs are copied. The data of raft entries is immutable, and the data of a decoded frame
+// has no other owner. Each entry's data has its own memory, so an entry doesn't keep its whole
+// frame alive.
 
 package transport
 
@@ -18,7 +19,8 @@ import (
 	"tinykv/raft"
 )
 
-// toWireType is the number of each type on the wire; 0: not sent as a message. The numbers never change.
+// toWireType is the number of each type on the wire; 0: not sent as a message. The numbers never
+// change.
 var toWireType = [...]storepb.MessageType{
 	raft.MsgProp:           storepb.MessageType_PROPOSE,
 	raft.MsgApp:            storepb.MessageType_APPEND,
@@ -48,17 +50,20 @@ var fromWireType = func() (types [len(toWireType)]raft.MessageType) {
 // toFrame makes a frame of valid messages (checkSendable). It shares the data of their entries.
 func toFrame(messages []replica.Message) *storepb.Frame { return new(frameArena).build(messages) }
 
-// FrameBytes returns the size of the encoded frame with these messages, without the headers of gRPC.
+// FrameBytes returns the size of the encoded frame with these messages, without the headers of
+// gRPC.
 func FrameBytes(messages []replica.Message) int { return proto.Size(toFrame(messages)) }
 
-// frameArena is the memory for the messages and entries of a frame. A stream uses one arena for all its frames.
+// frameArena is the memory for the messages and entries of a frame. A stream uses one arena for all
+// its frames.
 type frameArena struct {
 	messages []storepb.Message
 	entries  []storepb.Entry
 	pointers []*storepb.Entry
 }
 
-// build is like toFrame, but uses the memory of the arena, which must be empty. The frame is valid until reset.
+// build is like toFrame, but uses the memory of the arena, which must be empty. The frame is valid
+// until reset.
 func (w *frameArena) build(messages []replica.Message) *storepb.Frame {
 	entries := 0
 	for i := range messages {
@@ -77,18 +82,28 @@ func (w *frameArena) build(messages []replica.Message) *storepb.Frame {
 func (w *frameArena) reset() {
 	clear(w.messages)
 	clear(w.entries)
-	w.messages, w.entries, w.pointers = w.messages[:0], w.entries[:0], w.pointers[:0]
+	w.messages = w.messages[:0]
+	w.entries = w.entries[:0]
+	w.pointers = w.pointers[:0]
 }
 
 func (w *frameArena) addMessage(i int, m *replica.Message) *storepb.Message {
 	to, r := &w.messages[i], &m.Raft
 	to.RegionId = m.RegionID
 	to.FromPeer, to.ToPeer = m.From.ID, m.To.ID
-	to.ConfVer, to.Version = m.Epoch.ConfVer, m.Epoch.Version
-	to.Type, to.Reject, to.Force = toWireType[r.Type], r.Reject, r.Force
-	to.Term, to.Index, to.LogTerm = r.Term, r.Index, r.LogTerm
-	to.Commit, to.Hint, to.Context = r.Commit, r.Hint, r.Context
-	to.Entries, to.Incarnation = w.addEntries(r.Entries), m.Incarnation
+	to.ConfVer = m.Epoch.ConfVer
+	to.Version = m.Epoch.Version
+	to.Type = toWireType[r.Type]
+	to.Reject = r.Reject
+	to.Force = r.Force
+	to.Term = r.Term
+	to.Index = r.Index
+	to.LogTerm = r.LogTerm
+	to.Commit = r.Commit
+	to.Hint = r.Hint
+	to.Context = r.Context
+	to.Entries = w.addEntries(r.Entries)
+	to.Incarnation = m.Incarnation
 	if m.Range != nil {
 		to.Range = &storepb.KeyRange{Start: m.Range.Start, End: m.Range.End}
 	}
@@ -100,14 +115,20 @@ func (w *frameArena) addEntries(entries []raft.Entry) []*storepb.Entry {
 		return nil
 	}
 	for _, e := range entries {
-		w.entries = append(w.entries, storepb.Entry{Type: storepb.EntryType(e.Type), Term: e.Term, Index: e.Index, Data: e.Data})
+		w.entries = append(w.entries, storepb.Entry{
+			Type:  storepb.EntryType(e.Type),
+			Term:  e.Term,
+			Index: e.Index,
+			Data:  e.Data,
+		})
 		w.pointers = append(w.pointers, &w.entries[len(w.entries)-1])
 	}
 	return slices.Clip(w.pointers[len(w.pointers)-len(entries):])
 }
 
-// toMessages returns the messages of a frame from one store to another. It shares the data of the entries. Raft checks the
-// content of its messages later. If any other field is invalid, the error names it, and the frame must not be used.
+// toMessages returns the messages of a frame from one store to another. It shares the data of the
+// entries. Raft checks the content of its messages later. If any other field is invalid, the error
+// names it, and the frame must not be used.
 func toMessages(frame *storepb.Frame, from, to uint64) ([]replica.Message, error) {
 	if n := len(frame.GetMessages()); n > maxFrameMessages {
 		return nil, fmt.Errorf("messages: %d in a frame, at most %d", n, maxFrameMessages)

@@ -58,8 +58,12 @@ func TestConversionRoundTripsEveryMessageType(t *testing.T) {
 	messages[0].Range = &region.Range{Start: []byte("a"), End: []byte("b")}
 	messages[1].Range = &region.Range{}
 	messages[2].Incarnation = 11
-	messages = append(messages, replica.Message{From: region.Peer{StoreID: 1}, To: region.Peer{StoreID: 2}, Incarnation: 11,
-		Raft: raft.Message{Type: raft.MsgHeartbeat}}) // a store heartbeat
+	messages = append(messages, replica.Message{
+		From:        region.Peer{StoreID: 1},
+		To:          region.Peer{StoreID: 2},
+		Incarnation: 11,
+		Raft:        raft.Message{Type: raft.MsgHeartbeat},
+	}) // a store heartbeat
 	for i := range messages {
 		assert.NoError(t, checkSendable(&messages[i], 1), "%v can't be sent", messages[i].Raft.Type)
 	}
@@ -82,7 +86,8 @@ func TestConversionCoversEveryField(t *testing.T) {
 		for _, field := range reflect.VisibleFields(reflect.TypeOf(test.value)) {
 			names = append(names, field.Name)
 		}
-		assert.Equal(t, test.known, strings.Join(names, " "), "%T has new fields: convert them, then update this test", test.value)
+		assert.Equal(t, test.known, strings.Join(names, " "),
+			"%T has new fields: convert them, then update this test", test.value)
 	}
 }
 
@@ -112,9 +117,13 @@ func TestConversionAllocatesPerFrame(t *testing.T) {
 
 func TestBytesOnTheWire(t *testing.T) {
 	beat := heartbeat(1, 2, 1)
-	beat.RegionID, beat.Raft.Term, beat.Raft.Commit = 1000, 10, 100_000
+	beat.RegionID = 1000
+	beat.Raft.Term = 10
+	beat.Raft.Commit = 100_000
 	put := heartbeat(1, 2, 0)
-	put.Raft.Type, put.Raft.Index, put.Raft.LogTerm = raft.MsgApp, 100_000, 10
+	put.Raft.Type = raft.MsgApp
+	put.Raft.Index = 100_000
+	put.Raft.LogTerm = 10
 	put.Raft.Entries = []raft.Entry{{Term: 10, Index: 100_001, Data: make([]byte, 256)}}
 	for _, test := range []struct {
 		name string
@@ -139,9 +148,11 @@ func TestConversionSharesEntryData(t *testing.T) {
 		"the data of an entry was copied on its way out of a frame")
 }
 
-// The entries of all messages share one array. Appending to one message's entries must not overwrite the next one's.
+// The entries of all messages share one array. Appending to one message's entries must not
+// overwrite the next one's.
 func TestAppendToEntriesDoesNotOverwriteTheNextMessage(t *testing.T) {
-	one, two := raft.Entry{Term: 1, Index: 1}, raft.Entry{Term: 1, Index: 2}
+	one := raft.Entry{Term: 1, Index: 1}
+	two := raft.Entry{Term: 1, Index: 2}
 	got := overTheWire(t, []replica.Message{messageOf(raft.MsgApp, one), messageOf(raft.MsgApp, two)})
 	_ = append(got[0].Raft.Entries, raft.Entry{Term: 9, Index: 9})
 	assert.Equal(t, uint64(2), got[1].Raft.Entries[0].Index)
@@ -157,7 +168,8 @@ func TestMalformedFrameErrorsNameTheField(t *testing.T) {
 		{"no_sender", func(f *storepb.Frame) { f.Messages[1].FromPeer = 0 }, "messages[1]: from_peer: 0"},
 		{"no_receiver", func(f *storepb.Frame) { f.Messages[0].ToPeer = 0 }, "messages[0]: to_peer: 0"},
 		{"no_type", func(f *storepb.Frame) { f.Messages[0].Type = 0 }, "messages[0]: type: unknown, 0"},
-		{"type_of_a_later_version", func(f *storepb.Frame) { f.Messages[0].Type = 99 }, "messages[0]: type: unknown, 99"},
+		{"type_of_a_later_version", func(f *storepb.Frame) { f.Messages[0].Type = 99 },
+			"messages[0]: type: unknown, 99"},
 		{"negative_type", func(f *storepb.Frame) { f.Messages[0].Type = -1 }, "messages[0]: type: unknown, -1"},
 		{"snapshot_as_a_message", func(f *storepb.Frame) { f.Messages[0].Type = 10 }, "messages[0]: type: unknown, 10"},
 		{"nil_message", func(f *storepb.Frame) { f.Messages[1] = nil }, "messages[1]: missing"},
@@ -166,7 +178,9 @@ func TestMalformedFrameErrorsNameTheField(t *testing.T) {
 			"messages[0]: entries[1]: type: unknown, 2"},
 		{"negative_entry", func(f *storepb.Frame) { f.Messages[0].Entries[1].Type = -1 },
 			"messages[0]: entries[1]: type: unknown, -1"},
-		{"absurdly_many_entries", func(f *storepb.Frame) { f.Messages[0].Entries = make([]*storepb.Entry, maxEntries+1) },
+		{"absurdly_many_entries", func(f *storepb.Frame) {
+			f.Messages[0].Entries = make([]*storepb.Entry, maxEntries+1)
+		},
 			"messages[0]: entries: 65537 of them, at most 65536"},
 		{"absurdly_many_messages", func(f *storepb.Frame) { f.Messages = make([]*storepb.Message, maxFrameMessages+1) },
 			"messages: 65537 in a frame, at most 65536"},
@@ -197,7 +211,8 @@ func TestInvalidMessageErrorsNameTheField(t *testing.T) {
 		{"two_senders", func(m *replica.Message) { m.Raft.From = 99 }, "raft from: 99, but the peer is 11"},
 		{"two_receivers", func(m *replica.Message) { m.Raft.To = 99 }, "raft to: 99, but the peer is 12"},
 		{"no_region", func(m *replica.Message) { m.RegionID = 0 }, "region 0, from peer 11, to peer 12: none may be 0"},
-		{"snapshot", func(m *replica.Message) { m.Raft.Type = raft.MsgSnap }, "raft snapshot: snapshots travel by SendSnapshot"},
+		{"snapshot", func(m *replica.Message) { m.Raft.Type = raft.MsgSnap },
+			"raft snapshot: snapshots travel by SendSnapshot"},
 		{"with_a_snapshot", func(m *replica.Message) { m.Raft.Snapshot = new(raft.Snapshot) },
 			"raft snapshot: snapshots travel by SendSnapshot"},
 		{"no_type", func(m *replica.Message) { m.Raft.Type = 0 }, "raft type: unknown, 0"},

@@ -5,25 +5,26 @@
 //
 //	SendSnapshot ─► Source.Next ─► rate limit ═══ a connection per snapshot ═══► Handler.ReceiveSnapshot
 //
-// Raft tolerates a network that loses messages. So a message that can't be sent is dropped, counted and reported as Unreachable;
-// raft repeats what it still needs. A transport must never block its owner, must use little memory whatever other stores do, and
-// must cost little per message. Messages are batched without a delay: while one frame is being sent, they queue for the next one.
+// Raft tolerates a network that loses messages. So a message that can't be sent is dropped, counted
+// and reported as Unreachable; raft repeats what it still needs. A transport must never block its
+// owner, must use little memory whatever other stores do, and must cost little per message.
+// Messages are batched without a delay: while one frame is being sent, they queue for the next one.
 //
-// The protocol is proto/storepb. There are two networks: gRPC, and Memory for several stores in one process. Both share the
-// queues, backoffs, hellos, limits and Cut.
+// The protocol is proto/storepb. There are two networks: gRPC, and Memory for several stores in one
+// process. Both share the queues, backoffs, hellos, limits and Cut.
 //
-// Begin reading with transport.go, then peer.go (sending), session.go (receiving) and snapshot.go. The networks are grpc.go,
-// service.go and memory.go.
+// Begin reading with transport.go, then peer.go (sending), session.go (receiving) and snapshot.go.
+// The networks are grpc.go, service.go and memory.go.
 //
 // # Invariants
 //
 //	T1  Send, Cut, Heal and Stats never wait for the network or for a Handler.
-//	T2  Messages from one store to another are delivered in order, each at most once, in one call of Receive at a time, also
-//	    across a reconnect.
-//	T3  The queue for each store, the snapshots in progress and the streams from other stores are bounded. A slow store uses up
-//	    only its own share.
-//	T4  Messages from another cluster, from another version, or for another store are never delivered. An invalid frame or chunk
-//	    ends its stream, and nothing of it is delivered.
+//	T2  Messages from one store to another are delivered in order, each at most once, in one call of Receive at a time,
+//	    also across a reconnect.
+//	T3  The queue for each store, the snapshots in progress and the streams from other stores are bounded. A slow store
+//	    uses up only its own share.
+//	T4  Messages from another cluster, from another version, or for another store are never delivered. An invalid frame
+//	    or chunk ends its stream, and nothing of it is delivered.
 //	T5  Each message given to Send is counted once: as sent, as dropped for a reason, or as waiting.
 //	T6  SendSnapshot returns nil only if the other store has confirmed that the whole snapshot is durable.
 //	T7  When Close returns, no goroutine and no call of the Handler is left.
@@ -38,7 +39,7 @@
 //
 // # What it leaves out
 //
-// Authentication and encryption, which kv/sys/security adds. Without it, a process that reaches a store's port and knows the
-// cluster's id is trusted to be the store that it names in its hello. Compression. Several streams between two stores. Resuming a
-// snapshot.
+// Authentication and encryption, which kv/sys/security adds. Without it, a process that reaches a
+// store's port and knows the cluster's id is trusted to be the store that it names in its hello.
+// Compression. Several streams between two stores. Resuming a snapshot.
 package transport

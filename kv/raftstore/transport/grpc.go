@@ -20,23 +20,25 @@ import (
 )
 
 const (
-	// pingInterval is how long a connection may be silent before a ping; gRPC allows no less than 10 s. pingTimeout is how long
-	// the response may take. A stopped process is detected after both.
+	// pingInterval is how long a connection may be silent before a ping; gRPC allows no less than
+	// 10 s. pingTimeout is how long the response may take. A stopped process is detected after
+	// both.
 	pingInterval = 10 * time.Second
 	pingTimeout  = 3 * time.Second
 )
 
 type grpcNetwork struct{ options []grpc.DialOption }
 
-// GRPC is the network between processes. Each stream and each snapshot has its own connection. To receive, Register the
-// transport with a grpc.Server that uses kv/server/codec, accepts messages of 33 MiB, and allows a ping every 10 s.
+// GRPC is the network between processes. Each stream and each snapshot has its own connection. To
+// receive, Register the transport with a grpc.Server that uses kv/server/codec, accepts messages of
+// 33 MiB, and allows a ping every 10 s.
 func GRPC(options ...grpc.DialOption) Network { return &grpcNetwork{options} }
 
 func (n *grpcNetwork) join(*Transport)  {}
 func (n *grpcNetwork) leave(*Transport) {}
 
-// dial prepares a connection; the first call on it connects. A connection that fails is not used again, because the address of
-// the store may have changed. So gRPC's own backoff never applies.
+// dial prepares a connection; the first call on it connects. A connection that fails is not used
+// again, because the address of the store may have changed. So gRPC's own backoff never applies.
 func (n *grpcNetwork) dial(addr string) (*grpc.ClientConn, error) {
 	options := append([]grpc.DialOption{
 		grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: pingInterval, Timeout: pingTimeout}),
@@ -93,7 +95,9 @@ func (s *grpcStream) watch() {
 
 func (s *grpcStream) send(messages []replica.Message) error {
 	err := s.stream.Send(s.arena.build(messages))
-	s.arena.reset()    // Send has encoded the frame, and these connections have no stats handler that would read it later
+	// Send has encoded the frame, and these connections have no stats handler that would read it
+	// later
+	s.arena.reset()
 	if err == io.EOF { // RecvMsg has the reason
 		<-s.done
 		return s.cause
@@ -109,7 +113,8 @@ func (s *grpcStream) close() {
 	<-s.done
 }
 
-// refusal returns a RefusedError for the status with which a store refuses a stream, and any other error unchanged.
+// refusal returns a RefusedError for the status with which a store refuses a stream, and any other
+// error unchanged.
 func refusal(store uint64, err error) error {
 	if s := status.Convert(err); s.Code() == codes.FailedPrecondition {
 		return &RefusedError{Store: store, Reason: s.Message()}

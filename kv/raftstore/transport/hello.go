@@ -1,4 +1,5 @@
-// The hello is the first message of a stream. It names the cluster, the sending store and the receiving store.
+// The hello is the first message of a stream. It names the cluster, the sending store and the
+// receiving store.
 
 package transport
 
@@ -34,8 +35,8 @@ var (
 	errOtherVersion = errors.New("another version")
 )
 
-// check returns an error if a store must refuse the hello. The other store logs the text, so it must say how to correct the
-// configuration.
+// check returns an error if a store must refuse the hello. The other store logs the text, so it
+// must say how to correct the configuration.
 func (h hello) check(cluster, store uint64) error {
 	switch {
 	case h.version != protocolVersion:

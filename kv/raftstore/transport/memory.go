@@ -13,8 +13,9 @@ import (
 	"tinykv/kv/raftstore/snapshot"
 )
 
-// Memory connects transports of one process without sockets and clocks. The sender's goroutine delivers each frame, so a slow
-// receiver blocks its senders at once. Addresses are ignored. The zero value is ready to use.
+// Memory connects transports of one process without sockets and clocks. The sender's goroutine
+// delivers each frame, so a slow receiver blocks its senders at once. Addresses are ignored. The
+// zero value is ready to use.
 type Memory struct {
 	mu     sync.Mutex
 	stores map[uint64]*Transport

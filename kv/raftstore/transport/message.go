@@ -10,15 +10,17 @@ import (
 )
 
 const (
-	// The approximate sizes of a message, an entry and a range on the wire, without the data of entries and without keys.
+	// The approximate sizes of a message, an entry and a range on the wire, without the data of
+	// entries and without keys.
 	messageBytes = 64
 	entryBytes   = 24
 	rangeBytes   = 8
 
-	// maxMessageBytes bounds one message. It is far above what raft sends, and below the limit of a store's gRPC server.
+	// maxMessageBytes bounds one message. It is far above what raft sends, and below the limit of a
+	// store's gRPC server.
 	maxMessageBytes = 32 << 20
-	// maxEntries bounds the entries of a message, maxFrameMessages the messages of a frame. Senders respect both, so a receiver
-	// rejects more.
+	// maxEntries bounds the entries of a message, maxFrameMessages the messages of a frame. Senders
+	// respect both, so a receiver rejects more.
 	maxEntries       = 1 << 16
 	maxFrameMessages = 1 << 16
 )
@@ -35,8 +37,8 @@ func sizeOf(m *replica.Message) int {
 	return size
 }
 
-// checkSendable returns an error if the store from can't send a message. The error names the invalid field, and means a bug in
-// this process.
+// checkSendable returns an error if the store from can't send a message. The error names the
+// invalid field, and means a bug in this process.
 func checkSendable(m *replica.Message, from uint64) error {
 	switch {
 	case m.From.StoreID != from:

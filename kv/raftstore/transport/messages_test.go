@@ -15,7 +15,9 @@ import (
 
 func TestMessagesArriveInOrder(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
-		one, two, three := cluster.start(1), cluster.start(2), cluster.start(3)
+		one := cluster.start(1)
+		two := cluster.start(2)
+		three := cluster.start(3)
 		one.connectTo(t, two)
 		one.connectTo(t, three)
 		const n = 2000
@@ -35,7 +37,9 @@ func TestMessagesArriveInOrder(t *testing.T) {
 // A store sends the messages of all its regions together, in the order of the regions.
 func TestMessagesOfATurnShareAFrame(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
-		one, two, three := cluster.start(1), cluster.start(2), cluster.start(3)
+		one := cluster.start(1)
+		two := cluster.start(2)
+		three := cluster.start(3)
 		one.connectTo(t, two)
 		one.connectTo(t, three)
 		await(t, "end of sending", func() bool { return one.Stats().WaitingMessages == 0 })
@@ -97,7 +101,8 @@ func TestReconnectsToANewAddress(t *testing.T) {
 	})
 }
 
-// An inbound stream shows that the store is reachable again, so the sender reconnects without waiting.
+// An inbound stream shows that the store is reachable again, so the sender reconnects without
+// waiting.
 func TestInboundStreamEndsTheBackoff(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		o := cluster.options(1)
@@ -115,7 +120,9 @@ func TestInboundStreamEndsTheBackoff(t *testing.T) {
 
 func TestCutAndHeal(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
-		one, two, three := cluster.start(1), cluster.start(2), cluster.start(3)
+		one := cluster.start(1)
+		two := cluster.start(2)
+		three := cluster.start(3)
 		one.connectTo(t, two)
 		two.connectTo(t, one)
 		one.connectTo(t, three)
@@ -168,7 +175,9 @@ func TestSlowReceiverDoesNotBlockOthers(t *testing.T) {
 		const n = 1000
 		for i := range uint64(n) {
 			one.sendOne(3, i)
-			if i%50 == 0 { // its own queue has 100 places, and a message may keep its place for a moment after it has arrived
+			if i%50 == 0 {
+				// its own queue has 100 places, and a message may keep its place for a moment after
+				// it has arrived
 				await(t, "room in the queue", func() bool { return one.waiting(3) == 0 })
 			}
 			one.sendOne(2, i)
@@ -237,7 +246,8 @@ func TestCloseDuringABlockedSend(t *testing.T) {
 	}
 }
 
-// A restarted store may connect before its old stream has timed out. The new stream replaces the old one.
+// A restarted store may connect before its old stream has timed out. The new stream replaces the
+// old one.
 func TestNewStreamSupersedesTheOldOne(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		log := new(logBuffer)
@@ -267,7 +277,8 @@ func TestIdleStreamIsClosedAndReopened(t *testing.T) {
 		o := cluster.options(1)
 		o.IdleTimeout = 20 * time.Millisecond
 		one, two := cluster.startWith(o), cluster.start(2)
-		// The stream may close as idle before a slow receiver has read a message, so each one is repeated.
+		// The stream may close as idle before a slow receiver has read a message, so each one is
+		// repeated.
 		deliver := func(number uint64) {
 			await(t, "message", func() bool {
 				one.sendOne(2, number)

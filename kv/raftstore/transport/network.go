@@ -10,7 +10,8 @@ import (
 
 // Network is GRPC() or a Memory.
 type Network interface {
-	// open opens a stream of raft messages, which ends with ctx. If the store refuses the hello, a later call may return the error.
+	// open opens a stream of raft messages, which ends with ctx. If the store refuses the hello, a
+	// later call may return the error.
 	open(ctx context.Context, h hello, addr string) (outboundStream, error)
 	// openSnapshot starts to send a snapshot, which is cancelled when ctx ends.
 	openSnapshot(ctx context.Context, h hello, addr string) (outboundSnapshot, error)
@@ -22,9 +23,11 @@ type Network interface {
 
 // outboundSnapshot is a snapshot that is being sent.
 type outboundSnapshot interface {
-	// send sends a chunk, and waits while the receiver is slow. io.EOF means that the receiver has already responded.
+	// send sends a chunk, and waits while the receiver is slow. io.EOF means that the receiver has
+	// already responded.
 	send(chunk snapshot.Chunk) error
-	// finish ends the snapshot and returns the receiver's response: nil if it has the whole snapshot, or a RefusedError.
+	// finish ends the snapshot and returns the receiver's response: nil if it has the whole
+	// snapshot, or a RefusedError.
 	finish() error
 	// close releases everything, in any state.
 	close()

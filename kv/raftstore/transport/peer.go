@@ -12,7 +12,8 @@ import (
 	"tinykv/kv/raftstore/replica"
 )
 
-// peer sends to one store. Each frame has all messages that were queued while the previous one was being sent.
+// peer sends to one store. Each frame has all messages that were queued while the previous one was
+// being sent.
 type peer struct {
 	t     *Transport
 	store uint64
@@ -43,8 +44,8 @@ type outboundStream interface {
 	close()
 }
 
-// RefusedError means that another store refused a stream or a snapshot. If Busy is set, retry later. Otherwise an operator must
-// correct the configuration first, as Reason describes.
+// RefusedError means that another store refused a stream or a snapshot. If Busy is set, retry
+// later. Otherwise an operator must correct the configuration first, as Reason describes.
 type RefusedError struct {
 	Store  uint64
 	Busy   bool
@@ -86,7 +87,8 @@ func (p *peer) streamEnded() <-chan struct{} {
 	return p.stream.ended()
 }
 
-// queueEmpty reports whether the queue is empty: its messages may have been dropped since the signal.
+// queueEmpty reports whether the queue is empty: its messages may have been dropped since the
+// signal.
 func (p *peer) queueEmpty() bool {
 	p.t.mu.Lock()
 	defer p.t.mu.Unlock()
@@ -166,7 +168,9 @@ func (p *peer) connect() error {
 	case err != nil:
 		return fmt.Errorf("connect to store %d: no answer within %v: %w", p.store, p.t.options.ConnectTimeout, err)
 	}
-	p.stream, p.opened, p.warned = stream, time.Now(), false
+	p.stream = stream
+	p.opened = time.Now()
+	p.warned = false
 	if !timer.Stop() {
 		return fmt.Errorf("connect to store %d: no answer within %v", p.store, p.t.options.ConnectTimeout)
 	}
@@ -212,8 +216,8 @@ func (p *peer) closeStream() {
 	}
 }
 
-// fail drops the queued messages, notifies the handler, and waits for the backoff. The messages would be outdated when the store
-// is back, and raft repeats what it still needs.
+// fail drops the queued messages, notifies the handler, and waits for the backoff. The messages
+// would be outdated when the store is back, and raft repeats what it still needs.
 func (p *peer) fail(cause error) {
 	wasOpen := p.stream != nil
 	p.closeStream()

@@ -4,8 +4,8 @@ package transport
 
 import "tinykv/kv/raftstore/replica"
 
-// queue is filled by Send and emptied by the peer's goroutine. Messages that are being sent count against its limits. The
-// transport's lock guards it.
+// queue is filled by Send and emptied by the peer's goroutine. Messages that are being sent count
+// against its limits. The transport's lock guards it.
 type queue struct {
 	maxMessages, maxBytes int
 
@@ -14,7 +14,8 @@ type queue struct {
 	messages, bytes int               // waiting and being sent
 }
 
-// add appends a message and returns true, or returns false if the queue is full. An empty queue accepts any message.
+// add appends a message and returns true, or returns false if the queue is full. An empty queue
+// accepts any message.
 func (q *queue) add(m *replica.Message) bool {
 	size := sizeOf(m)
 	if q.messages > 0 && (q.messages >= q.maxMessages || q.bytes+size > q.maxBytes) {

@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// runRandomTraffic sends messages between two stores with random cuts, restarts and slow receivers, in virtual time.
+// runRandomTraffic sends messages between two stores with random cuts, restarts and slow receivers,
+// in virtual time.
 func runRandomTraffic(t *testing.T, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	cluster := newTestCluster(t, new(Memory))

@@ -1,7 +1,8 @@
 // The gRPC network, from the side of the receiver.
 //
-// A call can wait for the network, for the handler, or for the end of an earlier session. Only the return of the call
-// interrupts a wait for the network. So the work is done in a second goroutine, and the call waits for it or for its context.
+// A call can wait for the network, for the handler, or for the end of an earlier session. Only the
+// return of the call interrupts a wait for the network. So the work is done in a second goroutine,
+// and the call waits for it or for its context.
 
 package transport
 
@@ -67,8 +68,8 @@ func (s *service) Snapshot(stream snapshotStream) error {
 	return toStatus(err)
 }
 
-// serve runs the work of a call in its own goroutine. It returns the error of the work, or context.Cause if the context ends
-// first. Close waits for work that is still running.
+// serve runs the work of a call in its own goroutine. It returns the error of the work, or
+// context.Cause if the context ends first. Close waits for work that is still running.
 func (t *Transport) serve(
 	ctx context.Context, work func(ctx context.Context, cancel context.CancelCauseFunc) error,
 ) error {
@@ -91,7 +92,8 @@ func (t *Transport) serve(
 	}
 }
 
-// receiveFrames passes frames to the handler until the stream ends, and returns the number of messages.
+// receiveFrames passes frames to the handler until the stream ends, and returns the number of
+// messages.
 func (t *Transport) receiveFrames(
 	ctx context.Context, cancel context.CancelCauseFunc, stream raftStream,
 ) (messages uint64, err error) {
@@ -190,7 +192,8 @@ func (t *Transport) malformed(what string) error {
 	return fmt.Errorf("%w: %s", errMalformed, what)
 }
 
-// receiveError returns the error of a Recv. gRPC itself rejects bytes that don't decode, and messages that are too large.
+// receiveError returns the error of a Recv. gRPC itself rejects bytes that don't decode, and
+// messages that are too large.
 func (t *Transport) receiveError(err error) error {
 	if s := status.Convert(err); s.Code() == codes.Internal || s.Code() == codes.ResourceExhausted {
 		return t.malformed(s.Message())
@@ -198,7 +201,8 @@ func (t *Transport) receiveError(err error) error {
 	return err
 }
 
-// toAnswer returns the response to a snapshot, or nil if err concerns the call and not the snapshot.
+// toAnswer returns the response to a snapshot, or nil if err concerns the call and not the
+// snapshot.
 func toAnswer(err error) *storepb.SnapshotDone {
 	switch {
 	case err == nil:

@@ -232,8 +232,8 @@ func (rawCodec) Unmarshal(b []byte, v any) error {
 }
 func (rawCodec) Name() string { return "proto" }
 
-// A small frame can contain very many empty messages, whose decoding would take a hundred times the memory. The store
-// rejects it before decoding, even without a hello.
+// A small frame can contain very many empty messages, whose decoding would take a hundred times the
+// memory. The store rejects it before decoding, even without a hello.
 func TestOversizedFrameIsRejectedBeforeDecoding(t *testing.T) {
 	messages := func(n int) []byte { return bytes.Repeat([]byte{2<<3 | 2, 0}, n) }
 	for name, c := range map[string]struct {
@@ -248,7 +248,8 @@ func TestOversizedFrameIsRejectedBeforeDecoding(t *testing.T) {
 			cluster := newTestCluster(t, nil)
 			two := cluster.start(2)
 			conn, _ := dialStore(t, two.addr)
-			stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true}, storepb.Store_Raft_FullMethodName,
+			stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true},
+				storepb.Store_Raft_FullMethodName,
 				grpc.ForceCodec(rawCodec{}))
 			require.NoError(t, err)
 			var before, after runtime.MemStats
@@ -277,7 +278,8 @@ func TestLargestFramesAreAccepted(t *testing.T) {
 		small[i] = heartbeat(1, 2, 1)
 	}
 	long := heartbeat(1, 2, 1)
-	long.Raft.Type, long.Raft.Entries = raft.MsgApp, make([]raft.Entry, maxEntries)
+	long.Raft.Type = raft.MsgApp
+	long.Raft.Entries = make([]raft.Entry, maxEntries)
 	for name, messages := range map[string][]replica.Message{"messages": small, "entries": {long, long}} {
 		encoded, err := proto.Marshal(toFrame(messages))
 		require.NoError(t, err)
@@ -288,7 +290,8 @@ func TestLargestFramesAreAccepted(t *testing.T) {
 func TestStreamWithoutHelloTimesOut(t *testing.T) {
 	cluster := newTestCluster(t, nil)
 	o := cluster.options(2)
-	o.HelloTimeout, o.SnapshotStallTimeout = 20*time.Millisecond, 20*time.Millisecond
+	o.HelloTimeout = 20 * time.Millisecond
+	o.SnapshotStallTimeout = 20 * time.Millisecond
 	two := cluster.startWith(o)
 	_, client := dialStore(t, two.addr)
 	frames, err := client.Raft(t.Context())

@@ -10,7 +10,8 @@ import (
 	"tinykv/kv/raftstore/replica"
 )
 
-// errSuperseded ends a stream whose store has opened a new one, because it has restarted or the old stream is broken.
+// errSuperseded ends a stream whose store has opened a new one, because it has restarted or the old
+// stream is broken.
 var errSuperseded = errors.New("a newer stream of the same store takes the place of this one")
 
 // session passes the messages of one stream to the handler. Each store has at most one.
@@ -22,9 +23,9 @@ type session struct {
 	done   chan struct{} // closed when this session and all earlier ones have made their last call of Receive
 }
 
-// acceptSession checks a hello and starts a session; the caller must end it. ctx and cancel belong to the stream. An earlier
-// session of the store is cancelled, and acceptSession waits until its last call of Receive has returned, so that old messages
-// never come after new ones.
+// acceptSession checks a hello and starts a session; the caller must end it. ctx and cancel belong
+// to the stream. An earlier session of the store is cancelled, and acceptSession waits until its
+// last call of Receive has returned, so that old messages never come after new ones.
 func (t *Transport) acceptSession(ctx context.Context, cancel context.CancelCauseFunc, h hello) (*session, error) {
 	if err := t.checkHello(h); err != nil {
 		return nil, err
@@ -35,8 +36,10 @@ func (t *Transport) acceptSession(ctx context.Context, cancel context.CancelCaus
 		return nil, err
 	}
 	if before != nil {
-		t.warnings.warn("a store has opened a second stream, so the first one was closed; if this repeats, two processes run as this "+
-			"store: stop one of them", s.from, nil)
+		t.warnings.warn(
+			"a store has opened a second stream, so the first one was closed; if this repeats, "+
+				"two processes run as this "+
+				"store: stop one of them", s.from, nil)
 		<-before.done
 	}
 	return s, nil
@@ -64,7 +67,8 @@ func (t *Transport) registerSession(s *session) (before *session, err error) {
 func (t *Transport) checkHello(h hello) error {
 	err := h.check(t.options.ClusterID, t.options.StoreID)
 	if err == nil && t.options.Removed != nil && t.options.Removed(h.from) {
-		err = fmt.Errorf("%w: you are store %d, which was removed from the cluster; start a new store with an empty directory", errOtherStore, h.from)
+		err = fmt.Errorf("%w: you are store %d, which was removed from the cluster; "+
+			"start a new store with an empty directory", errOtherStore, h.from)
 	}
 	if err == nil {
 		return nil

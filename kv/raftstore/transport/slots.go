@@ -7,7 +7,8 @@ import (
 	"sync"
 )
 
-// slots are acquired by store. No store gets more than half of them, so that a slow store leaves some to others.
+// slots are acquired by store. No store gets more than half of them, so that a slow store leaves
+// some to others.
 type slots struct {
 	limit, storeLimit int
 

@@ -44,8 +44,8 @@ type transfer struct {
 
 func (x *transfer) cancelWith(cause error) { x.cancel(cause) }
 
-// beginTransfer registers a transfer, so that Cut and a stall cancel it. cancel must cancel ctx. The caller must call
-// endTransfer.
+// beginTransfer registers a transfer, so that Cut and a stall cancel it. cancel must cancel ctx.
+// The caller must call endTransfer.
 func (t *Transport) beginTransfer(
 	ctx context.Context, cancel context.CancelCauseFunc, store uint64,
 ) (*transfer, error) {
@@ -103,10 +103,12 @@ func (x *transfer) count(to *Transfers, err error) {
 	}
 }
 
-// SendSnapshot sends all chunks of source to a store, on its own connection, and returns nil when the snapshot is durable
-// there. It waits for a free slot (Options.SnapshotSends), for a backoff if the store refused the last snapshot, and for the
-// shared rate limit. After an error the store keeps nothing. The caller closes source.
-// Errors: ErrCut, ErrClosed, ErrSnapshotStalled, RefusedError, errors from ctx, of source and of the network.
+// SendSnapshot sends all chunks of source to a store, on its own connection, and returns nil when
+// the snapshot is durable there. It waits for a free slot (Options.SnapshotSends), for a backoff if
+// the store refused the last snapshot, and for the shared rate limit. After an error the store
+// keeps nothing. The caller closes source.
+// Errors: ErrCut, ErrClosed, ErrSnapshotStalled, RefusedError, errors from ctx, of source and of
+// the network.
 func (t *Transport) SendSnapshot(ctx context.Context, to uint64, source Source) error {
 	if err := t.sendSnapshot(ctx, to, source); err != nil {
 		return fmt.Errorf("send a snapshot to store %d: %w", to, err)
@@ -136,8 +138,8 @@ func (t *Transport) sendSnapshot(ctx context.Context, to uint64, source Source) 
 	return err
 }
 
-// snapshotBackoff delays the next snapshot to a store that refused the last one: a snapshot is expensive to read and to send,
-// and the region's leader sends another one at once.
+// snapshotBackoff delays the next snapshot to a store that refused the last one: a snapshot is
+// expensive to read and to send, and the region's leader sends another one at once.
 type snapshotBackoff struct {
 	backoff backoff
 	until   time.Time
@@ -173,8 +175,11 @@ func (t *Transport) updateSnapshotBackoff(store uint64, err error) {
 	case errors.Is(err, ErrCut) || r == nil && len(t.snapshotBackoffs) >= maxPeers:
 		return
 	case r == nil:
-		first, most := t.options.SnapshotMinBackoff, t.options.SnapshotMaxBackoff
-		r = &snapshotBackoff{backoff: backoff{min: first, max: most, rand: rand.New(rand.NewPCG(t.options.Seed, store))}}
+		first := t.options.SnapshotMinBackoff
+		most := t.options.SnapshotMaxBackoff
+		r = &snapshotBackoff{
+			backoff: backoff{min: first, max: most, rand: rand.New(rand.NewPCG(t.options.Seed, store))},
+		}
 		t.snapshotBackoffs[store] = r
 	}
 	r.until = time.Now().Add(r.backoff.next())
@@ -222,8 +227,9 @@ func (t *Transport) sendChunk(x *transfer, out outboundSnapshot, chunk snapshot.
 	return nil
 }
 
-// receiveSnapshot passes a snapshot to the handler. next returns the chunks, and fails when ctx ends. cancel must cancel ctx.
-// The error is for the sender: errBusy, or why the snapshot was refused.
+// receiveSnapshot passes a snapshot to the handler. next returns the chunks, and fails when ctx
+// ends. cancel must cancel ctx. The error is for the sender: errBusy, or why the snapshot was
+// refused.
 func (t *Transport) receiveSnapshot(
 	ctx context.Context, cancel context.CancelCauseFunc, from uint64, next func() (snapshot.Chunk, error),
 ) error {

@@ -72,7 +72,9 @@ func readAll(into *bytes.Buffer) func(context.Context, uint64, func() (snapshot.
 }
 
 // receiveInto returns a function for onSnapshot that stores the snapshot, as a store does.
-func receiveInto(storage snapshot.Storage, id uint64) func(context.Context, uint64, func() (snapshot.Chunk, error)) error {
+func receiveInto(
+	storage snapshot.Storage, id uint64,
+) func(context.Context, uint64, func() (snapshot.Chunk, error)) error {
 	return func(_ context.Context, _ uint64, next func() (snapshot.Chunk, error)) error {
 		r := snapshot.NewReceiver(storage, snapshot.Expected{ClusterID: 7, StoreID: id})
 		defer r.Close()
@@ -107,7 +109,8 @@ func regionOf(t *testing.T, size int) *snapshot.Source {
 	snap, err := e.Snapshot()
 	require.NoError(t, err)
 	t.Cleanup(func() { snap.Close() })
-	from, to := region.Peer{ID: 11, StoreID: 1}, region.Peer{ID: 12, StoreID: 2}
+	from := region.Peer{ID: 11, StoreID: 1}
+	to := region.Peer{ID: 12, StoreID: 2}
 	return snapshot.NewSource(snap, snapshot.Header{
 		ClusterID: 7, RegionID: 1, From: from, To: to, Term: 3,
 		Region:    region.Region{ID: 1, Epoch: region.Epoch{ConfVer: 2, Version: 1}, Peers: []region.Peer{from, to}},
@@ -134,7 +137,8 @@ func TestSnapshotArrivesUnchanged(t *testing.T) {
 		if assert.NoError(t, err, "%d bytes arrived of %d", len(got), sent.Len()) {
 			assert.Equal(t, sent.Bytes(), got, "%d bytes arrived of %d", len(got), sent.Len())
 		}
-		out, in := one.Stats().SnapshotsSent, two.Stats().SnapshotsReceived
+		out := one.Stats().SnapshotsSent
+		in := two.Stats().SnapshotsReceived
 		assert.Equal(t, uint64(1), out.Done)
 		assert.Equal(t, in, out)
 		assert.Equal(t, uint64(sent.Len()), out.Bytes)
@@ -177,7 +181,8 @@ func TestFailedSnapshotLeavesNothing(t *testing.T) {
 			l.chunks[5][100] ^= 1
 			return l
 		}, "refused: receive a snapshot"},
-		{"by_a_chunk_too_many", func(t *testing.T) Source { return chunksOf("garbage") }, "refused: receive a snapshot"},
+		{"by_a_chunk_too_many", func(t *testing.T) Source { return chunksOf("garbage") },
+			"refused: receive a snapshot"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			eachNetwork(t, func(t *testing.T, cluster *testCluster) {
@@ -255,7 +260,9 @@ func TestConcurrentSnapshotsAreLimited(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		eager, o := cluster.options(1), cluster.options(2)
 		eager.SnapshotSends, o.SnapshotReceives = 8, 4
-		one, two, three := cluster.startWith(eager), cluster.startWith(o), cluster.start(3)
+		one := cluster.startWith(eager)
+		two := cluster.startWith(o)
+		three := cluster.start(3)
 		hold, begun := make(chan bool), make(chan bool, 10)
 		two.onSnapshot(func(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error {
 			begun <- true
@@ -308,7 +315,8 @@ func TestSnapshotSendWaitsForASlot(t *testing.T) {
 		<-begun
 		ctx, cancel := context.WithCancel(t.Context())
 		cancel()
-		assert.ErrorIs(t, one.SendSnapshot(ctx, 2, chunksOf("b")), context.Canceled, "the second snapshot, whose caller cancels it")
+		assert.ErrorIs(t, one.SendSnapshot(ctx, 2, chunksOf("b")), context.Canceled,
+			"the second snapshot, whose caller cancels it")
 		close(hold)
 		assert.NoError(t, <-first)
 	})
@@ -318,7 +326,9 @@ func TestSlowSnapshotReceiverDoesNotBlockOthers(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		o := cluster.options(1)
 		o.SnapshotSends = 2
-		one, two, three := cluster.startWith(o), cluster.start(2), cluster.start(3)
+		one := cluster.startWith(o)
+		two := cluster.start(2)
+		three := cluster.start(3)
 		hold, begun := make(chan bool), make(chan bool, 10)
 		two.onSnapshot(func(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error {
 			begun <- true
@@ -347,7 +357,8 @@ func TestStalledSnapshotIsCancelled(t *testing.T) {
 		t.Run(slow, func(t *testing.T) {
 			eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 				var err error
-				// The short timeout also limits the wait for the hello. If that ends first, no snapshot has begun.
+				// The short timeout also limits the wait for the hello. If that ends first, no
+				// snapshot has begun.
 				await(t, "hello in time", func() (inTime bool) {
 					inTime, err = sendStalledSnapshot(t, cluster, slow)
 					return inTime
@@ -358,7 +369,8 @@ func TestStalledSnapshotIsCancelled(t *testing.T) {
 	}
 }
 
-// sendStalledSnapshot sends a snapshot between two new stores, of which the "sender" or the "receiver" stalls.
+// sendStalledSnapshot sends a snapshot between two new stores, of which the "sender" or the
+// "receiver" stalls.
 func sendStalledSnapshot(t *testing.T, cluster *testCluster, slow string) (helloInTime bool, err error) {
 	normal, short := cluster.options(1), cluster.options(2)
 	if slow == "receiver" {

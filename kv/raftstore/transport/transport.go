@@ -26,29 +26,34 @@ var (
 	ErrCut = errors.New("the store is cut off")
 )
 
-// Handler receives what other stores send. Its methods are called from many goroutines. The context ends with the stream, and
-// when the transport closes; then the method must return.
+// Handler receives what other stores send. Its methods are called from many goroutines. The context
+// ends with the stream, and when the transport closes; then the method must return.
 type Handler interface {
-	// Receive gets messages of a store in the order in which they were sent. There is one call at a time for each store. If it
-	// blocks, only that store's stream waits. The handler owns the slice.
+	// Receive gets messages of a store in the order in which they were sent. There is one call at a
+	// time for each store. If it blocks, only that store's stream waits. The handler owns the
+	// slice.
 	Receive(ctx context.Context, from uint64, messages []replica.Message)
 
-	// ReceiveSnapshot reads the chunks of a snapshot and returns nil when all of it is durable. next returns the next chunk, which
-	// the handler owns, and io.EOF after the last one. If next fails, or the snapshot is not wanted, ReceiveSnapshot must delete the
-	// chunks that it has stored and return an error, whose text goes to the sender.
+	// ReceiveSnapshot reads the chunks of a snapshot and returns nil when all of it is durable.
+	// next returns the next chunk, which the handler owns, and io.EOF after the last one. If next
+	// fails, or the snapshot is not wanted, ReceiveSnapshot must delete the chunks that it has
+	// stored and return an error, whose text goes to the sender.
 	ReceiveSnapshot(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error
 
-	// Unreachable reports that messages to a store were lost. It is called at most once per backoff.
+	// Unreachable reports that messages to a store were lost. It is called at most once per
+	// backoff.
 	Unreachable(ctx context.Context, store uint64)
 }
 
-// Resolver returns the addresses of stores. It is called before each attempt to connect, since an address may change.
+// Resolver returns the addresses of stores. It is called before each attempt to connect, since an
+// address may change.
 type Resolver interface {
 	// Address returns host:port.
 	Address(ctx context.Context, store uint64) (string, error)
 }
 
-// Options of a Transport. ClusterID, StoreID and Resolver are required. Zero means the default for the others.
+// Options of a Transport. ClusterID, StoreID and Resolver are required. Zero means the default for
+// the others.
 type Options struct {
 	ClusterID, StoreID uint64
 	Resolver           Resolver
@@ -76,14 +81,16 @@ type Options struct {
 }
 
 const (
-	// maxPeers bounds the stores to which the transport sends at once, so that wrong store ids can't exhaust the memory.
+	// maxPeers bounds the stores to which the transport sends at once, so that wrong store ids
+	// can't exhaust the memory.
 	maxPeers = 1024
-	// maxInbound bounds the streams from other stores, including those without a hello: one for messages and one for a snapshot
-	// for each of maxPeers stores.
+	// maxInbound bounds the streams from other stores, including those without a hello: one for
+	// messages and one for a snapshot for each of maxPeers stores.
 	maxInbound = 2 * maxPeers
 )
 
-// Transport exchanges messages and snapshots with other stores. Make it with New. Its methods may be called from any goroutine.
+// Transport exchanges messages and snapshots with other stores. Make it with New. Its methods may
+// be called from any goroutine.
 type Transport struct {
 	options   Options
 	handler   Handler
@@ -163,9 +170,10 @@ func (o *Options) setDefaults() {
 // Register adds the service for other stores to g, which must use kv/server/codec.
 func (t *Transport) Register(g grpc.ServiceRegistrar) { registerService(g, t) }
 
-// Send queues messages, each for the store of its receiver, and returns at once. Messages to one store arrive in order or not at all,
-// and share frames. Lost messages are counted by reason and reported by Handler.Unreachable, except those to a store that is cut off.
-// Send copies the messages, but shares what they point to, which must never change.
+// Send queues messages, each for the store of its receiver, and returns at once. Messages to one
+// store arrive in order or not at all, and share frames. Lost messages are counted by reason and
+// reported by Handler.Unreachable, except those to a store that is cut off. Send copies the
+// messages, but shares what they point to, which must never change.
 func (t *Transport) Send(messages []replica.Message) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -208,7 +216,8 @@ func (t *Transport) enqueue(m *replica.Message) {
 	notify(p.ready)
 }
 
-// peer returns the peer of a store, which it starts if necessary, or nil if there are too many. The caller holds the lock.
+// peer returns the peer of a store, which it starts if necessary, or nil if there are too many. The
+// caller holds the lock.
 func (t *Transport) peer(store uint64) *peer {
 	if p := t.peers[store]; p != nil {
 		return p
@@ -232,8 +241,8 @@ func (t *Transport) peer(store uint64) *peer {
 	return p
 }
 
-// Cut simulates a broken network link to another store: messages in both directions are dropped silently, and snapshots are
-// cancelled. For tests and demonstrations.
+// Cut simulates a broken network link to another store: messages in both directions are dropped
+// silently, and snapshots are cancelled. For tests and demonstrations.
 func (t *Transport) Cut(store uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -285,8 +294,8 @@ func (t *Transport) count(change func(*Stats)) {
 	change(&t.stats)
 }
 
-// Close ends all streams and snapshots and drops the queues. When it returns, no goroutine of the transport and no call of the
-// Handler is left. A second Close does nothing.
+// Close ends all streams and snapshots and drops the queues. When it returns, no goroutine of the
+// transport and no call of the Handler is left. A second Close does nothing.
 func (t *Transport) Close() error {
 	t.mu.Lock()
 	t.closed = true
@@ -297,7 +306,8 @@ func (t *Transport) Close() error {
 	return nil
 }
 
-// beginInbound counts a stream of another store until done is called. Errors: ErrClosed, errTooMany.
+// beginInbound counts a stream of another store until done is called. Errors: ErrClosed,
+// errTooMany.
 func (t *Transport) beginInbound() (done func(), err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -320,14 +330,16 @@ func (t *Transport) endInbound() {
 	t.running.Done()
 }
 
-// joinContext returns a context that ends with ctx, with the transport, or by cancel, which the caller must call.
+// joinContext returns a context that ends with ctx, with the transport, or by cancel, which the
+// caller must call.
 func (t *Transport) joinContext(ctx context.Context) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(t.ctx, func() { cancel(ErrClosed) })
 	return ctx, func(cause error) { stop(); cancel(cause) }
 }
 
-// reportDropped reports a store whose queue is full, at most once per backoff. The caller holds the lock.
+// reportDropped reports a store whose queue is full, at most once per backoff. The caller holds the
+// lock.
 func (t *Transport) reportDropped(p *peer) {
 	if !time.Now().Before(p.nextReport) {
 		t.reportUnreachable(p)
@@ -343,7 +355,8 @@ func (t *Transport) reportUnreachable(p *peer) {
 	notify(t.reporter)
 }
 
-// reportLoop calls Handler.Unreachable. It has its own goroutine, so that neither Send nor a peer waits for the handler.
+// reportLoop calls Handler.Unreachable. It has its own goroutine, so that neither Send nor a peer
+// waits for the handler.
 func (t *Transport) reportLoop() {
 	for {
 		select {

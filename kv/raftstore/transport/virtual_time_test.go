@@ -78,7 +78,9 @@ func TestFullQueueIsReportedOncePerBackoff(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		cluster := newTestCluster(t, new(Memory))
 		o := cluster.options(1)
-		o.QueueMessages, o.MinBackoff, o.MaxBackoff = 10, 50*time.Millisecond, time.Second
+		o.QueueMessages = 10
+		o.MinBackoff = 50 * time.Millisecond
+		o.MaxBackoff = time.Second
 		one, two := cluster.startWith(o), cluster.start(2)
 		unblock := two.block()
 		for range 1000 { // one second
@@ -100,7 +102,11 @@ func TestConnectTimeout(t *testing.T) {
 		in := &inbox{}
 		in.changed = sync.NewCond(&in.mu)
 		tr := New(Options{
-			ClusterID: 7, StoreID: 1, Resolver: hangingResolver{}, Network: new(Memory), ConnectTimeout: 3 * time.Second,
+			ClusterID:      7,
+			StoreID:        1,
+			Resolver:       hangingResolver{},
+			Network:        new(Memory),
+			ConnectTimeout: 3 * time.Second,
 		}, in)
 		begin := time.Now()
 		tr.Send([]replica.Message{heartbeat(1, 2, 1)})
@@ -175,7 +181,8 @@ func TestRefusedSnapshotsBackOff(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		cluster := newTestCluster(t, new(Memory))
 		o := cluster.options(1)
-		o.SnapshotMinBackoff, o.SnapshotMaxBackoff = 200*time.Millisecond, 10*time.Second
+		o.SnapshotMinBackoff = 200 * time.Millisecond
+		o.SnapshotMaxBackoff = 10 * time.Second
 		one, two := cluster.startWith(o), cluster.start(2)
 		attempts := 0
 		two.onSnapshot(func(context.Context, uint64, func() (snapshot.Chunk, error)) error {

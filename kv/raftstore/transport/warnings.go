@@ -17,8 +17,8 @@ const (
 	maxWarnings = 256
 )
 
-// rateLimitedLog logs the first of several equal warnings at level Warn and the others at Debug: a refused store retries every
-// second.
+// rateLimitedLog logs the first of several equal warnings at level Warn and the others at Debug: a
+// refused store retries every second.
 type rateLimitedLog struct {
 	log *slog.Logger
 

@@ -1,5 +1,5 @@
-// Package regionbin is the binary encoding of a region with its peers and its Raft configuration. The records of a store and the
-// headers of snapshots contain it.
+// Package regionbin is the binary encoding of a region with its peers and its Raft configuration.
+// The records of a store and the headers of snapshots contain it.
 //
 //	region id, conf version, version
 //	start key, end key             length and bytes
@@ -62,7 +62,8 @@ func AppendNumbers(b []byte, numbers ...uint64) []byte {
 
 func appendBytes(b, p []byte) []byte { return append(AppendNumbers(b, uint64(len(p))), p...) }
 
-// Decoder decodes what the functions of this package append. After its first failure it returns zero values.
+// Decoder decodes what the functions of this package append. After its first failure it returns
+// zero values.
 type Decoder struct {
 	rest   []byte
 	failed bool
@@ -71,7 +72,8 @@ type Decoder struct {
 // NewDecoder returns a decoder of b.
 func NewDecoder(b []byte) *Decoder { return &Decoder{rest: b} }
 
-// Region decodes a region and its configuration. They share no memory with the input; empty keys and lists are nil.
+// Region decodes a region and its configuration. They share no memory with the input; empty keys
+// and lists are nil.
 func (d *Decoder) Region() (r region.Region, c raft.ConfState) {
 	r.ID = d.Number()
 	r.Epoch = region.Epoch{ConfVer: d.Number(), Version: d.Number()}
@@ -131,7 +133,8 @@ func (d *Decoder) Failed() bool { return d.failed }
 // Complete reports whether the whole input was decoded without a failure.
 func (d *Decoder) Complete() bool { return !d.failed && len(d.rest) == 0 }
 
-// count decodes the length of a list. Each element takes at least one byte, which bounds the memory for them.
+// count decodes the length of a list. Each element takes at least one byte, which bounds the memory
+// for them.
 func (d *Decoder) count() int {
 	n := d.Number()
 	if n > uint64(len(d.rest)) {

@@ -11,10 +11,19 @@ import (
 
 var (
 	someRegion = region.Region{
-		ID: 1 << 40, Epoch: region.Epoch{ConfVer: 2, Version: 300}, Range: region.Range{Start: []byte("a"), End: []byte("m")},
-		Peers: []region.Peer{{ID: 5, StoreID: 1}, {ID: 6, StoreID: 2}}, Merged: []uint64{8, 9},
+		ID:     1 << 40,
+		Epoch:  region.Epoch{ConfVer: 2, Version: 300},
+		Range:  region.Range{Start: []byte("a"), End: []byte("m")},
+		Peers:  []region.Peer{{ID: 5, StoreID: 1}, {ID: 6, StoreID: 2}},
+		Merged: []uint64{8, 9},
 	}
-	someConf = raft.ConfState{Voters: []uint64{5}, VotersOutgoing: []uint64{7}, Learners: []uint64{6}, LearnersNext: []uint64{7}, AutoLeave: true}
+	someConf = raft.ConfState{
+		Voters:         []uint64{5},
+		VotersOutgoing: []uint64{7},
+		Learners:       []uint64{6},
+		LearnersNext:   []uint64{7},
+		AutoLeave:      true,
+	}
 )
 
 func TestDecodeReturnsWhatWasEncoded(t *testing.T) {

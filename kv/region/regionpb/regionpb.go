@@ -1,5 +1,5 @@
-// Package regionpb converts between the values of package region and protobuf messages. Servers and clients use it at the network
-// boundary. All other code works with the values.
+// Package regionpb converts between the values of package region and protobuf messages. Servers and
+// clients use it at the network boundary. All other code works with the values.
 //
 // It doesn't convert the roles of peers, because region.Peer has no role.
 package regionpb
@@ -24,8 +24,8 @@ func FromRegion(r region.Region) *metapb.Region {
 	return m
 }
 
-// ToRegion converts a message to a region. It shares the bytes of the keys with m. A nil message gives the zero value; nothing is
-// validated.
+// ToRegion converts a message to a region. It shares the bytes of the keys with m. A nil message
+// gives the zero value; nothing is validated.
 func ToRegion(m *metapb.Region) region.Region {
 	r := region.Region{
 		ID:    m.GetId(),
@@ -48,7 +48,8 @@ func ToEpoch(m *metapb.RegionEpoch) region.Epoch {
 	return region.Epoch{ConfVer: m.GetConfVer(), Version: m.GetVersion()}
 }
 
-// FromPeer converts a peer to a message. The zero Peer gives nil, which means "no leader" on the wire.
+// FromPeer converts a peer to a message. The zero Peer gives nil, which means "no leader" on the
+// wire.
 func FromPeer(p region.Peer) *metapb.Peer {
 	if p == (region.Peer{}) {
 		return nil
@@ -61,8 +62,9 @@ func ToPeer(m *metapb.Peer) region.Peer {
 	return region.Peer{ID: m.GetId(), StoreID: m.GetStoreId()}
 }
 
-// CheckContext returns the errors of a request's context that don't depend on the state of the region: region.APIVersionError,
-// region.NotFoundError without a region, region.MissingEpochError. All storages call it, so that they refuse the same requests.
+// CheckContext returns the errors of a request's context that don't depend on the state of the
+// region: region.APIVersionError, region.NotFoundError without a region, region.MissingEpochError.
+// All storages call it, so that they refuse the same requests.
 func CheckContext(rc *kvrpcpb.Context) error {
 	switch {
 	case rc.GetApiVersion() == kvrpcpb.APIVersion_V2:
@@ -75,9 +77,9 @@ func CheckContext(rc *kvrpcpb.Context) error {
 	return nil
 }
 
-// undeterminedMark begins the error string of a write whose outcome is unknown. The public protocol has no error type for that.
-// An untyped region error would make TiKV's client send the write again. An error string makes the client give up and return the
-// error to its user, as it should.
+// undeterminedMark begins the error string of a write whose outcome is unknown. The public protocol
+// has no error type for that. An untyped region error would make TiKV's client send the write
+// again. An error string makes the client give up and return the error to its user, as it should.
 const undeterminedMark = "undetermined: "
 
 // FromUndetermined returns the error string of a write that may or may not take effect.

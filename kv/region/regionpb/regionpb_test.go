@@ -43,7 +43,8 @@ func TestCheckContext(t *testing.T) {
 	}{
 		{&kvrpcpb.Context{RegionId: 2, RegionEpoch: epoch}, nil},
 		{&kvrpcpb.Context{RegionId: 2, RegionEpoch: epoch, ApiVersion: kvrpcpb.APIVersion_V1TTL}, nil},
-		{&kvrpcpb.Context{RegionId: 2, RegionEpoch: epoch, ApiVersion: kvrpcpb.APIVersion_V2}, &region.APIVersionError{Requested: "V2"}},
+		{&kvrpcpb.Context{RegionId: 2, RegionEpoch: epoch, ApiVersion: kvrpcpb.APIVersion_V2},
+			&region.APIVersionError{Requested: "V2"}},
 		{nil, &region.NotFoundError{}},
 		{&kvrpcpb.Context{RegionId: 2}, &region.MissingEpochError{RegionID: 2}},
 		{&kvrpcpb.Context{RegionId: 2, RegionEpoch: &metapb.RegionEpoch{}}, &region.MissingEpochError{RegionID: 2}},

@@ -1,13 +1,15 @@
-// Package codec encodes and decodes the messages of a store's gRPC server. It is gRPC's own codec with two additions, both
-// about memory.
+// Package codec encodes and decodes the messages of a store's gRPC server. It is gRPC's own codec
+// with two additions, both about memory.
 //
 //	received bytes ──► 64 KiB or more? ──► count the parts ──► decode, or reject
 //	Response ──► encode ──► sent to the client, or cancelled ──► Response.Release
 //
-// Decoding: a limit on the size of a message does not bound the memory of the decoded message. Two bytes on the wire are an empty
-// embedded message, which takes a hundred bytes or more in memory: 16 MiB of them take 1.7 GiB.
+// Decoding: a limit on the size of a message does not bound the memory of the decoded message. Two
+// bytes on the wire are an empty embedded message, which takes a hundred bytes or more in memory:
+// 16 MiB of them take 1.7 GiB.
 //
-// Encoding: gRPC keeps an encoded response until the client has received it, which can be long after the call has ended.
+// Encoding: gRPC keeps an encoded response until the client has received it, which can be long
+// after the call has ended.
 //
 // # Invariants
 //
@@ -33,9 +35,11 @@ import (
 )
 
 const (
-	// minCheckedBytes is the size of the smallest message that is checked: a smaller one can't take much memory.
+	// minCheckedBytes is the size of the smallest message that is checked: a smaller one can't take
+	// much memory.
 	minCheckedBytes = 64 << 10
-	// messageParts is how many parts an embedded message counts as. A string or byte string counts as 1.
+	// messageParts is how many parts an embedded message counts as. A string or byte string counts
+	// as 1.
 	messageParts = 4
 	// maxParts bounds a message: a million embedded messages, or a write of 700,000 pairs.
 	maxParts = 4 << 20
@@ -46,8 +50,8 @@ func ServerOption() grpc.ServerOption {
 	return grpc.ForceServerCodecV2(codec{encoding.GetCodecV2(protocodec.Name)})
 }
 
-// Response is a message to send, with a function that is called when gRPC has sent its encoding or has given it up. If the
-// connection breaks, the function may never be called.
+// Response is a message to send, with a function that is called when gRPC has sent its encoding or
+// has given it up. If the connection breaks, the function may never be called.
 type Response struct {
 	Message proto.Message
 	Release func()
@@ -62,7 +66,8 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 		return c.CodecV2.Marshal(v)
 	}
 	encoded, err := proto.Marshal(r.Message)
-	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(encoded)) { // gRPC doesn't report when it frees a small buffer
+	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(encoded)) {
+		// gRPC doesn't report when it frees a small buffer
 		r.Release()
 		return mem.BufferSlice{mem.SliceBuffer(encoded)}, err
 	}
@@ -95,10 +100,12 @@ func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
 	return proto.Unmarshal(whole.ReadOnlyData(), m)
 }
 
-// ErrTooManyParts means that a message has more parts than any correct client or store sends. Send less at once.
+// ErrTooManyParts means that a message has more parts than any correct client or store sends. Send
+// less at once.
 var ErrTooManyParts = errors.New("too many parts in a message: send less at once")
 
-// Check counts the parts of an encoded message. Errors: ErrTooManyParts; an error for a truncated message.
+// Check counts the parts of an encoded message. Errors: ErrTooManyParts; an error for a truncated
+// message.
 func Check(encoded []byte, kind protoreflect.MessageDescriptor) error {
 	c := partCounter{}
 	if err := c.countMessage(encoded, kind); err != nil {
@@ -110,8 +117,8 @@ func Check(encoded []byte, kind protoreflect.MessageDescriptor) error {
 // partCounter counts the parts of a message, weighted by the memory that they take.
 type partCounter struct{ parts int }
 
-// countMessage counts all parts of a message. The recursion is as deep as the definition of the message: none of ours contains
-// itself.
+// countMessage counts all parts of a message. The recursion is as deep as the definition of the
+// message: none of ours contains itself.
 func (c *partCounter) countMessage(b []byte, kind protoreflect.MessageDescriptor) error {
 	fields := kind.Fields()
 	for len(b) > 0 {

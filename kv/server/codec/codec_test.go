@@ -39,13 +39,14 @@ func TestMessageWithTooManyPartsIsRejectedBeforeDecoding(t *testing.T) {
 		bytes []byte
 		into  proto.Message
 	}{
-		"messages of a frame":      {bytes.Repeat(field(2, nil), n), new(storepb.Frame)},
-		"entries":                  {field(2, bytes.Repeat(field(11, nil), n)), new(storepb.Frame)},
-		"entries of many messages": {bytes.Repeat(field(2, bytes.Repeat(field(11, nil), 100)), n/100), new(storepb.Frame)},
-		"pairs":                    {bytes.Repeat(field(2, nil), n), new(kvrpcpb.RawBatchPutRequest)},
-		"keys":                     {bytes.Repeat(field(2, nil), n), new(kvrpcpb.RawBatchGetRequest)},
-		"requests":                 {bytes.Repeat(field(1, nil), n), new(tikvpb.BatchCommandsRequest)},
-		"unknown fields":           {bytes.Repeat(field(999, nil), n), new(kvrpcpb.RawGetRequest)},
+		"messages of a frame": {bytes.Repeat(field(2, nil), n), new(storepb.Frame)},
+		"entries":             {field(2, bytes.Repeat(field(11, nil), n)), new(storepb.Frame)},
+		"entries of many messages": {bytes.Repeat(field(2, bytes.Repeat(field(11, nil), 100)), n/100),
+			new(storepb.Frame)},
+		"pairs":          {bytes.Repeat(field(2, nil), n), new(kvrpcpb.RawBatchPutRequest)},
+		"keys":           {bytes.Repeat(field(2, nil), n), new(kvrpcpb.RawBatchGetRequest)},
+		"requests":       {bytes.Repeat(field(1, nil), n), new(tikvpb.BatchCommandsRequest)},
+		"unknown fields": {bytes.Repeat(field(999, nil), n), new(kvrpcpb.RawGetRequest)},
 	} {
 		allocated, err := read(c.bytes, c.into)
 		assert.ErrorIs(t, err, ErrTooManyParts, name)
@@ -74,8 +75,12 @@ func TestLargeValidMessagesAreDecoded(t *testing.T) {
 	for range 600_000 { // 16 MiB in pairs of 28 bytes
 		write.Pairs = append(write.Pairs, &kvrpcpb.KvPair{Key: make([]byte, 16), Value: make([]byte, 12)})
 	}
-	for _, m := range []proto.Message{frame, write, &kvrpcpb.RawPutRequest{Key: []byte("k"), Value: make([]byte, 6<<20)},
-		&kvrpcpb.RawGetRequest{Key: []byte("k")}} {
+	for _, m := range []proto.Message{
+		frame,
+		write,
+		&kvrpcpb.RawPutRequest{Key: []byte("k"), Value: make([]byte, 6<<20)},
+		&kvrpcpb.RawGetRequest{Key: []byte("k")},
+	} {
 		encoded, err := proto.Marshal(m)
 		require.NoError(t, err)
 		got := m.ProtoReflect().New().Interface()

@@ -1,17 +1,22 @@
-// Package latch lets a request read keys and write values that depend on them, without other writes in between.
+// Package latch lets a request read keys and write values that depend on them, without other writes
+// in between.
 //
-// A request holds its latches from before it reads until its write is done. Latches live in memory, for milliseconds, and
-// are not the locks of transactions, which are stored with the data.
+// A request holds its latches from before it reads until its write is done. Latches live in memory,
+// for milliseconds, and are not the locks of transactions, which are stored with the data.
 //
-//	shared      writes that read nothing: put, delete, delete-range. They don't exclude each other, so they can share a sync.
+//	shared      writes that read nothing: put, delete, delete-range. They don't exclude each other, so they can share a
+//	            sync.
 //	exclusive   writes that depend on a read: compare-and-swap
 //
-// A request waits for every earlier request whose keys overlap with its own, unless both are shared.
+// A request waits for every earlier request whose keys overlap with its own, unless both are
+// shared.
 //
 // # Invariants
 //
-//  1. While a request holds a key exclusively, no other request holds that key or a range that contains it.
-//  2. There is no deadlock: a request takes all of its latches at once, and waits only for earlier requests.
+//  1. While a request holds a key exclusively, no other request holds that key or a range that
+//     contains it.
+//  2. There is no deadlock: a request takes all of its latches at once, and waits only for earlier
+//     requests.
 //  3. There is no starvation: a later request never overtakes one that waits.
 //
 // # What it leaves out
@@ -45,14 +50,15 @@ type request struct {
 // New returns an empty table.
 func New() *Table { return &Table{keys: map[string][]*request{}} }
 
-// Shared latches keys against exclusive holders. The caller must not change the keys before it calls release, once, when
-// its write is done or given up. Error: the error of ctx, if it ends first; then nothing is latched.
+// Shared latches keys against exclusive holders. The caller must not change the keys before it
+// calls release, once, when its write is done or given up. Error: the error of ctx, if it ends
+// first; then nothing is latched.
 func (t *Table) Shared(ctx context.Context, keys ...[]byte) (release func(), err error) {
 	return t.acquire(ctx, &request{keys: keys})
 }
 
-// SharedRange latches the keys from start to end, exclusive, against exclusive holders. An empty end is beyond the last key.
-// The rest is as for Shared.
+// SharedRange latches the keys from start to end, exclusive, against exclusive holders. An empty
+// end is beyond the last key. The rest is as for Shared.
 func (t *Table) SharedRange(ctx context.Context, start, end []byte) (release func(), err error) {
 	return t.acquire(ctx, &request{isRange: true, start: start, end: end})
 }
@@ -74,7 +80,8 @@ func (t *Table) acquire(ctx context.Context, r *request) (release func(), err er
 	return func() { t.remove(r) }, nil
 }
 
-// insert adds a request to the table and returns a channel for each earlier one that it must wait for.
+// insert adds a request to the table and returns a channel for each earlier one that it must wait
+// for.
 func (t *Table) insert(r *request) (earlier []chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

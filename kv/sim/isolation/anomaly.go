@@ -30,8 +30,8 @@ func (a Anomaly) String() string {
 	return text.String()
 }
 
-// Check returns the anomalies of a history: those that a single key or transaction shows, or else the shortest cycle. It returns
-// an allowed anomaly only if there is no other.
+// Check returns the anomalies of a history: those that a single key or transaction shows, or else
+// the shortest cycle. It returns an allowed anomaly only if there is no other.
 //
 // It panics if two writes of a key have the same value.
 func Check(history []Transaction) []Anomaly {
@@ -113,7 +113,8 @@ func (c *checker) name(cycle []link) (name, explanation string) {
 	}
 	switch {
 	case skew:
-		return "write skew", "each read what another one then changed, and all were committed; snapshot isolation allows it"
+		return "write skew", "each read what another one then changed, and all were committed; " +
+			"snapshot isolation allows it"
 	case count[rt] > 0 && count[rw] == 0:
 		return "reversed order", "a transaction comes before another one that had been committed when it began"
 	case count[rt] > 0 && c.isLost(cycle):
@@ -136,7 +137,8 @@ func (c *checker) name(cycle []link) (name, explanation string) {
 // isLost reports whether a transaction of the cycle misses a write that no transaction has read.
 func (c *checker) isLost(cycle []link) bool {
 	return slices.ContainsFunc(cycle, func(l link) bool {
-		return l.kind == rw && !slices.ContainsFunc(c.keys[l.key].reads, func(r read) bool { return slices.Contains(r.values, l.value) })
+		return l.kind == rw &&
+			!slices.ContainsFunc(c.keys[l.key].reads, func(r read) bool { return slices.Contains(r.values, l.value) })
 	})
 }
 

@@ -31,9 +31,9 @@ type link struct {
 // noWriter is the writer of the state without any values.
 const noWriter = -1
 
-// graph holds the dependencies, indexed by the transaction that comes first. The nodes after the transactions are moments: each
-// commit leads to the next moment, and each moment to the next one and to the transactions that began after it. So the real-time
-// order needs few links.
+// graph holds the dependencies, indexed by the transaction that comes first. The nodes after the
+// transactions are moments: each commit leads to the next moment, and each moment to the next one
+// and to the transactions that began after it. So the real-time order needs few links.
 type graph struct {
 	links [][]link
 }
@@ -112,8 +112,8 @@ func (g *graph) shortestCycle(f filter) []link {
 	return shortest
 }
 
-// withPredecessors returns the places that remain when those without a predecessor are removed again and again (Kahn's algorithm): none
-// if there is no cycle.
+// withPredecessors returns the places that remain when those without a predecessor are removed
+// again and again (Kahn's algorithm): none if there is no cycle.
 func (g *graph) withPredecessors(f filter) []place {
 	predecessors := map[place]int{}
 	var all, free []place
@@ -140,7 +140,8 @@ func (g *graph) withPredecessors(f filter) []place {
 	return slices.DeleteFunc(all, func(p place) bool { return predecessors[p] == 0 })
 }
 
-// cycleThrough returns the shortest cycle through a place with less than limit links, or nil. 0: no limit.
+// cycleThrough returns the shortest cycle through a place with less than limit links, or nil. 0: no
+// limit.
 func (g *graph) cycleThrough(start place, f filter, limit int) []link {
 	type arrival struct {
 		by   link

@@ -15,8 +15,9 @@ import (
 
 // database keeps snapshot isolation, unless one of its first four fields is set.
 type database struct {
-	visible         func(reader *Transaction, r record) bool // replaces inSnapshot
-	timestamp       func(r record) int64                     // orders the versions of a key; replaces the time of the commit
+	visible func(reader *Transaction, r record) bool // replaces inSnapshot
+	// orders the versions of a key; replaces the time of the commit
+	timestamp       func(r record) int64
 	ignoreConflicts bool
 	flipBits        int // so many bits of each stored value are flipped
 
@@ -48,7 +49,8 @@ var bugs = []struct {
 	database
 }{
 	{"lost update", "commits don't check for conflicts", database{ignoreConflicts: true}},
-	{"dirty write", "writes take no locks", database{ignoreConflicts: true, timestamp: func(r record) int64 { return r.at }}},
+	{"dirty write", "writes take no locks",
+		database{ignoreConflicts: true, timestamp: func(r record) int64 { return r.at }}},
 	{"forked list", "concurrent writes are merged in the order of their start timestamps",
 		database{ignoreConflicts: true, timestamp: func(r record) int64 { return r.txn.Begin }}},
 	{"reversed order", "commit timestamps come from two clocks",
@@ -57,33 +59,40 @@ var bugs = []struct {
 	{"aborted read", "a rollback leaves the values", database{visible: func(reader *Transaction, r record) bool {
 		return r.txn.Outcome != Unknown && r.txn.End < reader.Begin
 	}}},
-	{"intermediate read", "a commit stores only the first write of a key", database{visible: func(reader *Transaction, r record) bool {
-		return inSnapshot(reader, r) && !r.again
-	}}},
-	{"circular information flow", "reads return uncommitted values", database{visible: func(_ *Transaction, r record) bool {
-		return r.txn.Outcome != Aborted
-	}}},
+	{"intermediate read", "a commit stores only the first write of a key",
+		database{visible: func(reader *Transaction, r record) bool {
+			return inSnapshot(reader, r) && !r.again
+		}}},
+	{"circular information flow", "reads return uncommitted values",
+		database{visible: func(_ *Transaction, r record) bool {
+			return r.txn.Outcome != Aborted
+		}}},
 	{"unrepeatable read", "each read has its own snapshot", database{visible: func(_ *Transaction, r record) bool {
 		return r.txn.Outcome == Committed
 	}}},
-	{"read skew", "snapshots are ordered by start timestamps", database{visible: func(reader *Transaction, r record) bool {
-		return r.txn.Outcome == Committed && r.txn.Begin < reader.Begin
-	}}},
-	{"fractured read", "reads ignore the locks of secondary keys", database{visible: func(reader *Transaction, r record) bool {
-		return r.committedBefore(reader.Begin-lag) || inSnapshot(reader, r) && r.Key == r.txn.Ops[0].Key
-	}}},
-	{"long fork", "two servers replicate to each other asynchronously", database{visible: func(reader *Transaction, r record) bool {
-		return r.committedBefore(reader.Begin-lag) || inSnapshot(reader, r) && site(reader) == site(r.txn)
-	}}},
+	{"read skew", "snapshots are ordered by start timestamps",
+		database{visible: func(reader *Transaction, r record) bool {
+			return r.txn.Outcome == Committed && r.txn.Begin < reader.Begin
+		}}},
+	{"fractured read", "reads ignore the locks of secondary keys",
+		database{visible: func(reader *Transaction, r record) bool {
+			return r.committedBefore(reader.Begin-lag) || inSnapshot(reader, r) && r.Key == r.txn.Ops[0].Key
+		}}},
+	{"long fork", "two servers replicate to each other asynchronously",
+		database{visible: func(reader *Transaction, r record) bool {
+			return r.committedBefore(reader.Begin-lag) || inSnapshot(reader, r) && site(reader) == site(r.txn)
+		}}},
 	{"stale read", "a lagging follower serves the reads", database{visible: func(reader *Transaction, r record) bool {
 		return r.committedBefore(reader.Begin - lag)
 	}}},
-	{"lost write", "one server acknowledges commits without storing them", database{visible: func(reader *Transaction, r record) bool {
-		return inSnapshot(reader, r) && site(r.txn) == 0
-	}}},
+	{"lost write", "one server acknowledges commits without storing them",
+		database{visible: func(reader *Transaction, r record) bool {
+			return inSnapshot(reader, r) && site(r.txn) == 0
+		}}},
 }
 
-// A bug can cause several anomalies. The histories are short, so that one anomaly doesn't always hide another.
+// A bug can cause several anomalies. The histories are short, so that one anomaly doesn't always
+// hide another.
 func TestEachAnomalyIsFoundInADatabaseWithABug(t *testing.T) {
 	for _, b := range bugs {
 		t.Run(b.anomaly, func(t *testing.T) {
@@ -109,7 +118,8 @@ func TestSnapshotIsolationHasNoForbiddenAnomaly(t *testing.T) {
 	assert.NotZero(t, skews, "histories with a write skew")
 }
 
-// run runs concurrent transactions on two registers and two lists, on a copy of the database, and returns their history.
+// run runs concurrent transactions on two registers and two lists, on a copy of the database, and
+// returns their history.
 func (d database) run(seed uint64, steps int64) (history []Transaction) {
 	random := rand.New(rand.NewPCG(seed, 0))
 	var running []*Transaction
@@ -119,11 +129,13 @@ func (d database) run(seed uint64, steps int64) (history []Transaction) {
 			continue
 		}
 		i := random.IntN(len(running))
-		txn, key := running[i], []string{"r1", "r2", "l1", "l2"}[random.IntN(4)]
+		txn := running[i]
+		key := []string{"r1", "r2", "l1", "l2"}[random.IntN(4)]
 		switch {
 		case len(txn.Ops) == 4:
 			d.commit(txn, now)
-			history, running = append(history, *txn), slices.Delete(running, i, i+1)
+			history = append(history, *txn)
+			running = slices.Delete(running, i, i+1)
 		case random.IntN(2) == 0:
 			d.read(txn, key)
 		default:

@@ -20,7 +20,9 @@ type Outcome uint8
 
 // Outcomes.
 const (
-	Unknown Outcome = iota // for example after a timeout. It counts as committed if another transaction has read one of its writes
+	// For example after a timeout. It counts as committed if another transaction has read one of
+	// its writes.
+	Unknown Outcome = iota
 	Committed
 	Aborted
 )
@@ -29,8 +31,8 @@ const (
 type Op struct {
 	Kind Kind
 	Key  string
-	// Values is what was read, the one value that was written, or the one that was appended. No two writes of a key have the same
-	// value. A read of a key without a value has no Values.
+	// Values is what was read, the one value that was written, or the one that was appended. No two
+	// writes of a key have the same value. A read of a key without a value has no Values.
 	Values []int
 }
 

@@ -11,8 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// script returns the history of a text with one transaction in each line: its name; optionally "@begin-end"; its operations, as they are
-// printed; and "aborted" or "unknown" if it isn't committed. Without times all are concurrent.
+// script returns the history of a text with one transaction in each line: its name; optionally
+// "@begin-end"; its operations, as they are printed; and "aborted" or "unknown" if it isn't
+// committed. Without times all are concurrent.
 func script(t *testing.T, text string) []Transaction {
 	t.Helper()
 	operation := regexp.MustCompile(`^([rwa])\((\w+)\)=([\d,]+|none)$`)
@@ -30,7 +31,8 @@ func script(t *testing.T, text string) []Transaction {
 				continue
 			}
 			if begin, end, timed := strings.Cut(strings.TrimPrefix(word, "@"), "-"); timed {
-				txn.Begin, txn.End = int64(number(t, begin)), int64(number(t, end))
+				txn.Begin = int64(number(t, begin))
+				txn.End = int64(number(t, end))
 				continue
 			}
 			parts := operation.FindStringSubmatch(word)

@@ -1,4 +1,5 @@
-// Versions: which transaction wrote what another one read, and in which order the versions of a key came.
+// Versions: which transaction wrote what another one read, and in which order the versions of a key
+// came.
 
 package isolation
 
@@ -19,7 +20,8 @@ type checker struct {
 	anomalies []Anomaly
 }
 
-// keyVersions is what all transactions say about a key. A version is the value that its write has added; 0 is the state without any.
+// keyVersions is what all transactions say about a key. A version is the value that its write has
+// added; 0 is the state without any.
 type keyVersions struct {
 	list   bool
 	writes map[int]write // by value
@@ -73,8 +75,8 @@ func (c *checker) indexWrites() {
 	}
 }
 
-// collectReads collects the reads of committed transactions. A transaction with an unknown outcome is committed if a committed
-// transaction has read one of its writes.
+// collectReads collects the reads of committed transactions. A transaction with an unknown outcome
+// is committed if a committed transaction has read one of its writes.
 func (c *checker) collectReads() {
 	var next []int
 	for i, t := range c.txns {
@@ -96,14 +98,16 @@ func (c *checker) collectReads() {
 				case !known:
 					c.report("unknown value", fmt.Sprintf("%s=%d was never written", key, value), i)
 				case c.txns[w.txn].Outcome == Aborted:
-					c.report("aborted read", fmt.Sprintf("%s=%d was written by a transaction that was rolled back", key, value), w.txn, i)
+					c.report("aborted read",
+						fmt.Sprintf("%s=%d was written by a transaction that was rolled back", key, value), w.txn, i)
 				case !c.committed[w.txn]:
 					c.committed[w.txn] = true
 					next = append(next, w.txn)
 				}
 			}
 			if w := k.writes[r.version()]; r.version() != 0 && !w.last && w.txn != i {
-				c.report("intermediate read", fmt.Sprintf("%s=%d was overwritten by the transaction that wrote it", key, r.version()), w.txn, i)
+				c.report("intermediate read",
+					fmt.Sprintf("%s=%d was overwritten by the transaction that wrote it", key, r.version()), w.txn, i)
 			}
 		}
 	}
@@ -123,7 +127,8 @@ func (c *checker) readsOf(txn int) map[string]read {
 			others, seesOwn := cutSuffix(o.Values, own[o.Key])
 			before, again := reads[o.Key]
 			if !seesOwn || again && (list || len(own[o.Key]) == 0) && !slices.Equal(before.values, others) {
-				c.report("unrepeatable read", fmt.Sprintf("%v doesn't fit what the transaction has read and written before", o), txn)
+				c.report("unrepeatable read",
+					fmt.Sprintf("%v doesn't fit what the transaction has read and written before", o), txn)
 			}
 			if !again && (list || len(own[o.Key]) == 0) {
 				reads[o.Key] = read{txn: txn, values: others}
@@ -182,7 +187,8 @@ func (c *checker) connect(key string, k *keyVersions) {
 	}
 }
 
-// findLostUpdates finds transactions that have read the same version and replaced it: the second one to commit didn't see the first.
+// findLostUpdates finds transactions that have read the same version and replaced it: the second
+// one to commit didn't see the first.
 func (c *checker) findLostUpdates(key string, readers map[int][]read) {
 	for _, version := range slices.Sorted(maps.Keys(readers)) {
 		var writers []int
@@ -202,8 +208,8 @@ func (c *checker) findLostUpdates(key string, readers map[int][]read) {
 	}
 }
 
-// nextInList returns a function that maps a version of a list to its possible successors. The longest read gives the order.
-// Versions that it doesn't contain came later or were lost.
+// nextInList returns a function that maps a version of a list to its possible successors. The
+// longest read gives the order. Versions that it doesn't contain came later or were lost.
 func (c *checker) nextInList(key string, k *keyVersions, writes []int) func(version int) []int {
 	var longest read
 	for _, r := range k.reads {
@@ -214,7 +220,8 @@ func (c *checker) nextInList(key string, k *keyVersions, writes []int) func(vers
 	order := append([]int{0}, longest.values...)
 	for _, r := range k.reads {
 		if !slices.Equal(r.values, longest.values[:len(r.values)]) {
-			c.report("forked list", fmt.Sprintf("the two reads of %s disagree about its beginning", key), r.txn, longest.txn)
+			c.report("forked list", fmt.Sprintf("the two reads of %s disagree about its beginning", key),
+				r.txn, longest.txn)
 			break
 		}
 	}
@@ -226,8 +233,9 @@ func (c *checker) nextInList(key string, k *keyVersions, writes []int) func(vers
 	return func(version int) []int { return next[version] }
 }
 
-// nextInRegister returns a function that maps a version of a register to its possible successors: the write of a transaction that
-// has read the version, or else the writes of the first transactions that began after the version was committed.
+// nextInRegister returns a function that maps a version of a register to its possible successors:
+// the write of a transaction that has read the version, or else the writes of the first
+// transactions that began after the version was committed.
 func (c *checker) nextInRegister(k *keyVersions, writes []int, readers map[int][]read) func(version int) []int {
 	written := map[int]int{} // values by transaction
 	for _, value := range writes {

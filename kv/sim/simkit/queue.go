@@ -1,6 +1,7 @@
 package simkit
 
-// Virtual time: a queue of events, ordered by time. Events at the same time keep the order in which they were queued.
+// Virtual time: a queue of events, ordered by time. Events at the same time keep the order in which
+// they were queued.
 
 // Queue is a binary heap of events of type E. The zero value is empty.
 type Queue[E any] struct {

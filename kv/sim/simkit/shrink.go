@@ -1,12 +1,13 @@
 package simkit
 
-// Shrinking: removing decisions from a failed run as long as it fails in the same way. This is delta debugging: Zeller and
-// Hildebrandt, "Simplifying and Isolating Failure-Inducing Input" (2002).
+// Shrinking: removing decisions from a failed run as long as it fails in the same way. This is
+// delta debugging: Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input"
+// (2002).
 
 // Shrinker shrinks lists of decisions of type D, for this simulator or another one.
 type Shrinker[D any] struct {
-	// Fails replays decisions, and reports whether they give the failure. If so, it returns the list to continue with. That list may
-	// omit decisions that had no effect.
+	// Fails replays decisions, and reports whether they give the failure. If so, it returns the
+	// list to continue with. That list may omit decisions that had no effect.
 	Fails func([]D) ([]D, bool)
 	// Groups select decisions that may be removed. They are tried in this order.
 	Groups []func(D) bool
@@ -14,11 +15,13 @@ type Shrinker[D any] struct {
 	Stop func() bool
 }
 
-// phases limits the first pass: Shrink divides every group into at most this many parts before it divides any group further.
+// phases limits the first pass: Shrink divides every group into at most this many parts before it
+// divides any group further.
 const phases = 16
 
-// Shrink returns a part of a failing list that fails too. It first removes whole phases of the run, then smaller and smaller
-// parts of each group. Unless it is stopped, no single decision of a group can be removed from the result.
+// Shrink returns a part of a failing list that fails too. It first removes whole phases of the run,
+// then smaller and smaller parts of each group. Unless it is stopped, no single decision of a group
+// can be removed from the result.
 func (s Shrinker[D]) Shrink(list []D) []D {
 	for before := len(list) + 1; len(list) < before; {
 		before = len(list)
@@ -32,7 +35,8 @@ func (s Shrinker[D]) Shrink(list []D) []D {
 	return list
 }
 
-// remove tries to remove all decisions of a group, then halves, quarters and so on, down to a division into maxParts.
+// remove tries to remove all decisions of a group, then halves, quarters and so on, down to a
+// division into maxParts.
 func (s Shrinker[D]) remove(list []D, group func(D) bool, maxParts int) []D {
 	total := count(list, group)
 	for size := total; size > 0 && size*maxParts >= total; size /= 2 {
@@ -67,7 +71,8 @@ func count[D any](list []D, group func(D) bool) (n int) {
 	return n
 }
 
-// Shrunk is a failed run after shrinking. Its event log includes the states of the nodes, for a Timeline.
+// Shrunk is a failed run after shrinking. Its event log includes the states of the nodes, for a
+// Timeline.
 type Shrunk struct {
 	Outcome
 	Before int // how many causes there were

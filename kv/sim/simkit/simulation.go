@@ -22,15 +22,18 @@ import (
 
 // Simulation configures how a test uses a simulator.
 type Simulation struct {
-	Scenario  string            // distinguishes several scenarios of one test in the output; may be empty
-	Seeds     int               // number of seeds that the test runs by default; 0 means 40
-	MustCover []string          // coverage points that some seed must reach; more seeds run if need be, and then the test fails
-	Rules     map[string]string // by invariant: the first line of a failure; the key "" is for all other rules of safety
-	Unit      string            // the unit of the times in the event log; default "ticks"
+	Scenario string // distinguishes several scenarios of one test in the output; may be empty
+	Seeds    int    // number of seeds that the test runs by default; 0 means 40
+	// coverage points that some seed must reach; more seeds run if need be, and then the test fails
+	MustCover []string
+	// by invariant: the first line of a failure; the key "" is for all other rules of safety
+	Rules map[string]string
+	Unit  string // the unit of the times in the event log; default "ticks"
 
 	// Run runs a seed. EventLog and Trace of the outcome are needed only if withLog is true.
 	Run func(seed uint64, withLog bool) Outcome
-	// Replay replays a trace that Outcome.Trace returned, possibly edited. It returns an error if the text is invalid.
+	// Replay replays a trace that Outcome.Trace returned, possibly edited. It returns an error if
+	// the text is invalid.
 	Replay func(trace string) (Outcome, error)
 	// Shrink shrinks a trace whose replay fails, until stop reports true. It may be nil.
 	Shrink func(trace string, stop func() bool) Shrunk
@@ -44,12 +47,15 @@ type Outcome struct {
 	Events   int
 	Coverage []CoveragePoint
 
-	EventLog    []string                           // one line for each event
-	Causes      []string                           // the faults and client calls: each a time and a sentence
-	Story       []string                           // the events that explain Err, if the simulator knows them; they replace Causes and the last events
-	State       string                             // the state of all nodes, if Err is not nil
-	Trace       func(test, scenario string) string // returns the run as a file, whose second line is "# test: " and the test
-	Attachments []Attachment                       // further files about the failure
+	EventLog []string // one line for each event
+	Causes   []string // the faults and client calls: each a time and a sentence
+	// The events that explain Err, if the simulator knows them; they replace Causes and the last
+	// events.
+	Story []string
+	State string // the state of all nodes, if Err is not nil
+	// returns the run as a file, whose second line is "# test: " and the test
+	Trace       func(test, scenario string) string
+	Attachments []Attachment // further files about the failure
 
 	Decisions, Skipped int // in a replay: the number of decisions, and how many of them no longer apply
 }
@@ -67,12 +73,14 @@ type Attachment struct {
 	Content   []byte
 }
 
-// coverageTries is how many times its number of seeds a test runs at most, to reach all of MustCover. Correct code with another
-// timing has other runs, and must not fail because a rare event happens a few seeds later.
+// coverageTries is how many times its number of seeds a test runs at most, to reach all of
+// MustCover. Correct code with another timing has other runs, and must not fail because a rare
+// event happens a few seeds later.
 const coverageTries = 5
 
-// RunSimulation runs seeds until one violates an invariant, and then fails the test. The failure shows the invariant,
-// the story of the run, and the command that replays the seed. The whole run is saved as a trace.
+// RunSimulation runs seeds until one violates an invariant, and then fails the test. The failure
+// shows the invariant, the story of the run, and the command that replays the seed. The whole run
+// is saved as a trace.
 func RunSimulation(t testing.TB, s Simulation) {
 	t.Helper()
 	if file := flagValue("replay"); file != "" {
@@ -80,7 +88,9 @@ func RunSimulation(t testing.TB, s Simulation) {
 		return
 	}
 	first, count := s.flags()
-	covered, begin, events := map[string]int{}, time.Now(), 0
+	covered := map[string]int{}
+	begin := time.Now()
+	events := 0
 	reported, limit := begin, count
 	if count >= s.defaultSeeds() {
 		limit = max(count, coverageTries*s.defaultSeeds())
@@ -115,10 +125,11 @@ func RunSimulation(t testing.TB, s Simulation) {
 	s.logSummary(t, count, events, time.Since(begin), covered)
 }
 
-// logSummary logs the number of seeds and the coverage. It doesn't call t.Helper, so that the summary shows this file's name,
-// while a failure shows the test's file.
+// logSummary logs the number of seeds and the coverage. It doesn't call t.Helper, so that the
+// summary shows this file's name, while a failure shows the test's file.
 func (s *Simulation) logSummary(t testing.TB, seeds uint64, events int, took time.Duration, covered map[string]int) {
-	t.Logf("%s: %d seeds, %d events, %.0f events/s, coverage %v", s.title(t), seeds, events, float64(events)/took.Seconds(), covered)
+	t.Logf("%s: %d seeds, %d events, %.0f events/s, coverage %v",
+		s.title(t), seeds, events, float64(events)/took.Seconds(), covered)
 }
 
 func (s *Simulation) defaultSeeds() uint64 {
@@ -153,15 +164,17 @@ func (s *Simulation) reportFailure(t testing.TB, out Outcome) {
 	t.Helper()
 	rerun := s.Run(out.Seed, true)
 	if rerun.Hash != out.Hash {
-		t.Fatalf("seed %d gave two different runs: %v, then %v. The code must not depend on map order, clocks or global "+
-			"randomness", out.Seed, out.Err, rerun.Err)
+		t.Fatalf(
+			"seed %d gave two different runs: %v, then %v. The code must not depend on map order, clocks or global "+
+				"randomness", out.Seed, out.Err, rerun.Err)
 	}
-	t.Fatal(s.failureText(rerun, fmt.Sprintf("seed %d, after %d events", rerun.Seed, rerun.Events)) + s.saveRun(t, rerun) +
+	t.Fatal(s.failureText(rerun, fmt.Sprintf("seed %d, after %d events", rerun.Seed, rerun.Events)) +
+		s.saveRun(t, rerun) +
 		"    replay:   " + replayCommand(packagePath(), t.Name(), out.Seed))
 }
 
-// replayCommand returns the command that runs a seed again. The graded tests of the course need the course's own
-// command, which completes the learner's code.
+// replayCommand returns the command that runs a seed again. The graded tests of the course need the
+// course's own command, which completes the learner's code.
 func replayCommand(path, test string, seed uint64) string {
 	if stage, ok := strings.CutPrefix(path, "./labs/tests/"); ok {
 		top, _, _ := strings.Cut(test, "/")
@@ -170,8 +183,8 @@ func replayCommand(path, test string, seed uint64) string {
 	return fmt.Sprintf("go test %s -count=1 -run '%s' -seed=%d", path, runPattern(test), seed)
 }
 
-// saveRun saves the files of a run, whose names depend only on the test and the seed. It returns their names for the
-// report.
+// saveRun saves the files of a run, whose names depend only on the test and the seed. It returns
+// their names for the report.
 func (s *Simulation) saveRun(t testing.TB, out Outcome) string {
 	name := strings.NewReplacer("/", "-", " ", "_", ".", "").Replace(packagePath() + "-" + t.Name() + "-" + s.Scenario)
 	name = filepath.Join(traceDir(), fmt.Sprintf("%s-seed%d", strings.Trim(name, "-"), out.Seed))
@@ -187,16 +200,25 @@ func (s *Simulation) saveRun(t testing.TB, out Outcome) string {
 
 func traceDir() string { return filepath.Join(os.TempDir(), "tinykv-traces") }
 
-// shrinkTime limits the shrinking of a trace. The result is the shortest failing run found in that time.
+// shrinkTime limits the shrinking of a trace. The result is the shortest failing run found in that
+// time.
 const shrinkTime = 20 * time.Second
 
-// reportShrunk shrinks the failing trace from a file, saves the result as a trace and as a page, and returns the report about it.
+// reportShrunk shrinks the failing trace from a file, saves the result as a trace and as a page,
+// and returns the report about it.
 func (s *Simulation) reportShrunk(t testing.TB, file, trace, when string) string {
 	began := time.Now()
 	shrunk := s.Shrink(trace, func() bool { return time.Since(began) > shrinkTime })
-	summary := fmt.Sprintf("from %d to %d faults and client calls, in a run of %d decisions", shrunk.Before, len(shrunk.Causes), shrunk.Decisions)
-	page := Timeline{Title: s.title(t), Summary: "Shrunk " + summary + ".", Unit: "ticks", Causes: shrunk.Causes, EventLog: shrunk.EventLog,
-		Failure: strings.TrimSpace(fmt.Sprintf("%s\n%v", s.headline(Invariant(shrunk.Err)), shrunk.Err))}
+	summary := fmt.Sprintf("from %d to %d faults and client calls, in a run of %d decisions",
+		shrunk.Before, len(shrunk.Causes), shrunk.Decisions)
+	page := Timeline{
+		Title:    s.title(t),
+		Summary:  "Shrunk " + summary + ".",
+		Unit:     "ticks",
+		Causes:   shrunk.Causes,
+		EventLog: shrunk.EventLog,
+		Failure:  strings.TrimSpace(fmt.Sprintf("%s\n%v", s.headline(Invariant(shrunk.Err)), shrunk.Err)),
+	}
 	name := strings.TrimSuffix(strings.TrimSuffix(filepath.Base(file), ".trace"), "-shrunk")
 	name = filepath.Join(traceDir(), name+"-shrunk")
 	return s.failureText(shrunk.Outcome, when) + "    shrunk:   " + summary + "\n" +
@@ -270,8 +292,8 @@ func runPattern(name string) string {
 	return "^" + strings.ReplaceAll(name, "/", "$/^") + "$"
 }
 
-// packagePath returns the path of the package under test, as go test needs it. A test runs in the directory of its
-// package.
+// packagePath returns the path of the package under test, as go test needs it. A test runs in the
+// directory of its package.
 func packagePath() string {
 	dir, err := os.Getwd()
 	if err != nil {

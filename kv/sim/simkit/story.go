@@ -102,13 +102,16 @@ func tell(causes []string, rows []row, region string, room int) []string {
 	add := func(at, text string) {
 		l := line{text: text}
 		l.at, _ = strconv.ParseFloat(at, 64)
-		if m := regionID.FindStringSubmatch(text); m != nil && region != "" && !strings.Contains(text+" ", "region "+region+" ") &&
+		m := regionID.FindStringSubmatch(text)
+		if m != nil && region != "" && !strings.Contains(text+" ", "region "+region+" ") &&
 			!strings.Contains(text, " split region") {
 			l.rank = 2
 		} else if strings.Contains(text, "client ") {
 			l.rank = 1
 		}
-		if !slices.ContainsFunc(lines, func(o line) bool { return o == l || o.text == text && strings.Contains(text, " leads ") }) {
+		if !slices.ContainsFunc(lines, func(o line) bool {
+			return o == l || o.text == text && strings.Contains(text, " leads ")
+		}) {
 			lines = append(lines, l)
 		}
 	}
@@ -154,7 +157,8 @@ func lastEvents(log []string, region, store string, n int) (events []string) {
 		if m := eventLine.FindStringSubmatch(line); m != nil && i < len(log)-1 {
 			id := regionID.FindStringSubmatch(m[3])
 			otherRegion := id != nil && region != "" && id[1] != region
-			otherStore := store != "" && (strings.HasPrefix(m[3], "client ") || m[2] != "" && "store "+m[2][1:] != store)
+			otherStore := store != "" &&
+				(strings.HasPrefix(m[3], "client ") || m[2] != "" && "store "+m[2][1:] != store)
 			if otherRegion || otherStore || repeated.MatchString(m[3]) {
 				continue
 			}
@@ -174,7 +178,8 @@ func lastEvents(log []string, region, store string, n int) (events []string) {
 	return events[max(len(events)-n, 0):]
 }
 
-// statesOf returns the lines of a state. If the failure names a region, a store's line has only that region.
+// statesOf returns the lines of a state. If the failure names a region, a store's line has only
+// that region.
 func statesOf(state, region string) (lines []string) {
 	for line := range strings.Lines(state) {
 		line = strings.TrimRight(line, "\n")

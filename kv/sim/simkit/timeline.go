@@ -10,8 +10,8 @@ import (
 	"tinykv/doc/style"
 )
 
-// A run as one HTML page that needs no network. This file turns the event log of this simulator or of kv/sim into rows, and the
-// script in timeline.html draws them.
+// A run as one HTML page that needs no network. This file turns the event log of this simulator or
+// of kv/sim into rows, and the script in timeline.html draws them.
 
 //go:embed timeline.html
 var timelinePage string
@@ -41,14 +41,17 @@ const (
 	maxRows    = 50_000 // about 6 MB; the page folds most of them
 )
 
-// HTML returns the page. For a long run the page shows only the last events, and the faults and the states of the nodes before them.
+// HTML returns the page. For a long run the page shows only the last events, and the faults and the
+// states of the nodes before them.
 func (t *Timeline) HTML() []byte {
 	rows := parseEvents(t.EventLog)
 	omitted := max(0, len(rows)-maxRows)
 	var states []row
 	for _, r := range rows[:omitted] {
 		if r.Kind == "state" {
-			states = append(slices.DeleteFunc(states, func(s row) bool { return s.Lane == r.Lane && s.Region == r.Region }), r)
+			states = append(slices.DeleteFunc(states, func(s row) bool {
+				return s.Lane == r.Lane && s.Region == r.Region
+			}), r)
 		} else if r.Kind == "fault" {
 			states = append(states, r)
 		}
@@ -65,7 +68,8 @@ var (
 	eventLine = regexp.MustCompile(`(?s)^\s*(\S+)\s+(?:([ns]\d+) )?\s*(.*)$`)
 	regionID  = regexp.MustCompile(`\bregion (\d+)`)
 
-	// eventKinds are tried in this order. A message is identified by its channel and by the pattern's group.
+	// eventKinds are tried in this order. A message is identified by its channel and by the
+	// pattern's group.
 	eventKinds = []struct {
 		kind, channel string
 		pattern       *regexp.Regexp
@@ -77,7 +81,12 @@ var (
 		{"receive", "request", regexp.MustCompile(`^request \[(\d+)`)},
 		{"send", "reply", regexp.MustCompile(`^(?:answers|serves) .*?request (\d+)`)},
 		{"receive", "reply", regexp.MustCompile(`^client \d+ gets the reply to request (\d+)`)},
-		{"fault", "", regexp.MustCompile(`^(?:! |crash|stop|drop|duplicate|cut|delay|pause|stall|jump|drift|disk|flip|forge|network)`)},
+		{
+			"fault",
+			"",
+			regexp.MustCompile(
+				`^(?:! |crash|stop|drop|duplicate|cut|delay|pause|stall|jump|drift|disk|flip|forge|network)`),
+		},
 		{"", "", regexp.MustCompile(``)},
 	}
 
@@ -85,7 +94,8 @@ var (
 	repeated = regexp.MustCompile(`^(?:(?:answer|applied|log|start|crash) \[|publishes |lead \d|start \d+$)`)
 )
 
-// parseEvents turns an event log into rows. An event that begins with "! " is a fault. If equal messages were sent, it links a receive to the newest send.
+// parseEvents turns an event log into rows. An event that begins with "! " is a fault. If equal
+// messages were sent, it links a receive to the newest send.
 func parseEvents(log []string) []row {
 	var rows []row
 	links := map[string]int{}

@@ -153,7 +153,9 @@ var bugs = []struct {
 	}, []string{"acknowledged", "atomic"}},
 
 	{"missing secondaries are not rolled back", func(c *Commands) {
-		c.CheckSecondaryLocks = func(snap engine.Snapshot, keys [][]byte, startTS uint64) (txn.SecondaryStatus, *engine.Batch, error) {
+		c.CheckSecondaryLocks = func(
+			snap engine.Snapshot, keys [][]byte, startTS uint64,
+		) (txn.SecondaryStatus, *engine.Batch, error) {
 			status, _, err := txn.CheckSecondaryLocks(snap, keys, startTS)
 			return status, nil, err
 		}

@@ -1,4 +1,5 @@
-// The clients: coroutines that run the transactions of package percolator, and stop while they wait.
+// The clients: coroutines that run the transactions of package percolator, and stop while they
+// wait.
 
 package txntest
 
@@ -82,7 +83,8 @@ func (c *client) runTransaction() {
 		t.acknowledged = committed
 		c.cover("commit")
 		if t.commitTS > c.lastTS+1 && (!c.readsAhead || t.commitTS > c.lastTS+maxHiddenMillis*millisecond) {
-			c.history.fail("acknowledged", "transaction %d is committed at %d, but the next one begins at %d", t.startTS, t.commitTS, c.lastTS+1)
+			c.history.fail("acknowledged", "transaction %d is committed at %d, but the next one begins at %d",
+				t.startTS, t.commitTS, c.lastTS+1)
 		}
 	case errors.Is(err, percolator.ErrUndetermined):
 		c.cover("unknown outcome")
@@ -109,9 +111,11 @@ func (c *client) begin() *transaction {
 
 // operate does everything before the commit, and reports whether it has succeeded.
 func (c *client) operate(t *transaction) bool {
-	pessimistic, insert := c.chance(c.pessimistic), c.chance(c.insert)
+	pessimistic := c.chance(c.pessimistic)
+	insert := c.chance(c.insert)
 	unchecked := pessimistic && c.chance(c.unchecked)
-	keys, n := c.random.Perm(c.Keys), 1+c.random.IntN(min(c.Keys, 4))
+	keys := c.random.Perm(c.Keys)
+	n := 1 + c.random.IntN(min(c.Keys, 4))
 	if n < c.Keys && !pessimistic && c.chance(c.checkOnly) {
 		t.checks = key(keys[n])
 	}
@@ -161,7 +165,8 @@ func (c *client) read(key []byte, ts uint64) bool {
 	values, err := c.core.BatchGet(context.Background(), [][]byte{key})
 	if err == nil {
 		value, found := values[string(key)]
-		c.history.reads = append(c.history.reads, observation{key: string(key), ts: ts, value: string(value), found: found})
+		c.history.reads = append(c.history.reads,
+			observation{key: string(key), ts: ts, value: string(value), found: found})
 	}
 	return err == nil
 }

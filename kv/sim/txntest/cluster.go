@@ -18,9 +18,12 @@ import (
 // maxAttempts is how often a client sends a request, or looks at a lock, before it gives up.
 const maxAttempts = 5
 
-// send sends a command to the regions of the keys, all at once, and again to those that don't respond in time or have changed. build
-// returns the command for the keys of one region, and done gets its result. The error is the first one of a command, or errLost.
-func send[T any](c *client, keys [][]byte, build func(keys [][]byte, retry bool) command, done func([][]byte, T)) (unanswered [][]byte, err error) {
+// send sends a command to the regions of the keys, all at once, and again to those that don't
+// respond in time or have changed. build returns the command for the keys of one region, and done
+// gets its result. The error is the first one of a command, or errLost.
+func send[T any](
+	c *client, keys [][]byte, build func(keys [][]byte, retry bool) command, done func([][]byte, T),
+) (unanswered [][]byte, err error) {
 	for attempt := 0; len(keys) > 0 && err == nil; attempt++ {
 		if c.stopped || attempt == maxAttempts {
 			return unanswered, errLost
@@ -60,7 +63,10 @@ func (c *client) round(keys [][]byte, build func([][]byte) command) (parts []*pa
 		c.next()
 	}
 	for _, r := range c.regions {
-		p := &part{keys: slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool { return c.regionOf(key) != r }), err: errLost}
+		p := &part{
+			keys: slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool { return c.regionOf(key) != r }),
+			err:  errLost,
+		}
 		if len(p.keys) == 0 {
 			continue
 		}
@@ -92,7 +98,11 @@ func (c *client) request(to *region, cmd command, respond func(any, error)) *req
 
 // call is send for a command that is the same in all regions and attempts. It returns all results.
 func call[T any](
-	c *client, text string, access txn.Access, keys [][]byte, run func(engine.Snapshot, [][]byte) (T, *engine.Batch, error),
+	c *client,
+	text string,
+	access txn.Access,
+	keys [][]byte,
+	run func(engine.Snapshot, [][]byte) (T, *engine.Batch, error),
 ) (results []T, err error) {
 	_, err = send(c, keys, func(keys [][]byte, _ bool) command {
 		return command{text: fmt.Sprintf("%s %s", text, keys), access: access,
@@ -102,7 +112,9 @@ func call[T any](
 }
 
 // write is call for a command without a result.
-func (c *client) write(text string, access txn.Access, keys [][]byte, run func(engine.Snapshot, [][]byte) (*engine.Batch, error)) error {
+func (c *client) write(
+	text string, access txn.Access, keys [][]byte, run func(engine.Snapshot, [][]byte) (*engine.Batch, error),
+) error {
 	_, err := call(c, text, access, keys, func(snap engine.Snapshot, keys [][]byte) (any, *engine.Batch, error) {
 		batch, err := run(snap, keys)
 		return nil, batch, err
@@ -111,11 +123,14 @@ func (c *client) write(text string, access txn.Access, keys [][]byte, run func(e
 }
 
 // readAt is call for a read.
-func (c *client) readAt(text string, ts uint64, keys [][]byte, run func(engine.Snapshot, [][]byte) ([]txn.Pair, error)) ([]txn.Pair, error) {
+func (c *client) readAt(
+	text string, ts uint64, keys [][]byte, run func(engine.Snapshot, [][]byte) ([]txn.Pair, error),
+) ([]txn.Pair, error) {
 	parts, err := call(c, fmt.Sprintf("%s at %d", text, ts), txn.Reading(ts), keys,
 		func(snap engine.Snapshot, keys [][]byte) ([]txn.Pair, *engine.Batch, error) {
 			if ts < c.collected {
-				c.history.fail("too old", "a store reads %s at %d, but garbage was collected up to %d", keys, ts, c.collected)
+				c.history.fail("too old", "a store reads %s at %d, but garbage was collected up to %d",
+					keys, ts, c.collected)
 			}
 			pairs, err := run(snap, keys)
 			return pairs, nil, err
@@ -184,7 +199,9 @@ func (c *client) Scan(_ context.Context, options txn.ScanOptions, read txn.Read)
 }
 
 // scanLocks is a percolator.LockScanner that returns all locks at once.
-func (c *client) scanLocks(_ context.Context, _ []byte, maxTS uint64) (_ []*txn.KeyIsLockedError, next []byte, more bool, _ error) {
+func (c *client) scanLocks(
+	_ context.Context, _ []byte, maxTS uint64,
+) (_ []*txn.KeyIsLockedError, next []byte, more bool, _ error) {
 	parts, err := call(c, fmt.Sprintf("scan locks up to %d on", maxTS), txn.ScanningLocks(maxTS), c.allKeys(),
 		func(snap engine.Snapshot, keys [][]byte) ([]*txn.KeyIsLockedError, *engine.Batch, error) {
 			start, end := bounds(keys)
@@ -201,7 +218,9 @@ func (c *client) Prewrite(_ context.Context, req txn.PrewriteRequest) (result pe
 		keys = append(keys, m.Key)
 	}
 	mutations := func(keys [][]byte) []txn.Mutation {
-		return slices.DeleteFunc(slices.Clone(req.Mutations), func(m txn.Mutation) bool { return !contains(keys, m.Key) })
+		return slices.DeleteFunc(slices.Clone(req.Mutations), func(m txn.Mutation) bool {
+			return !contains(keys, m.Key)
+		})
 	}
 	result.UnansweredKeys, err = send(c, keys, func(keys [][]byte, retry bool) command {
 		part := req
@@ -259,11 +278,14 @@ func (c *client) CommitPrimary(_ context.Context, keys [][]byte, startTS, commit
 		isHere := func(key []byte) bool { return c.regionOf(key) == c.regionOf(keys[0]) }
 		here := slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool { return !isHere(key) })
 		rest = slices.DeleteFunc(slices.Clone(keys), isHere)
-		return command{text: fmt.Sprintf("commit %d at %d on the primary %s", startTS, commitTS, here), access: txn.Ending(startTS),
+		return command{
+			text:   fmt.Sprintf("commit %d at %d on the primary %s", startTS, commitTS, here),
+			access: txn.Ending(startTS),
 			run: func(snap engine.Snapshot, _ *region) (any, *engine.Batch, error) {
 				batch, err := c.Commands.Commit(snap, here, startTS, commitTS)
 				return nil, batch, err
-			}}
+			},
+		}
 	}, func([][]byte, any) {})
 	if errors.As(err, new(*txn.CommitTSExpiredError)) {
 		c.cover("commit timestamp expired")
@@ -289,12 +311,14 @@ func (c *client) Rollback(_ context.Context, keys [][]byte, startTS uint64) erro
 		})
 }
 
-// Heartbeat implements percolator.Cluster. It runs beside the coroutine, and doesn't wait for the response.
+// Heartbeat implements percolator.Cluster. It runs beside the coroutine, and doesn't wait for the
+// response.
 func (c *client) Heartbeat(_ context.Context, primary []byte, startTS, ttl uint64) error {
-	c.post(c.request(c.regionOf(primary), command{text: fmt.Sprintf("heartbeat of %d", startTS), access: txn.Ending(startTS),
-		run: func(snap engine.Snapshot, _ *region) (any, *engine.Batch, error) {
-			return txn.Heartbeat(snap, primary, startTS, ttl)
-		}}, func(any, error) {}))
+	c.post(c.request(c.regionOf(primary),
+		command{text: fmt.Sprintf("heartbeat of %d", startTS), access: txn.Ending(startTS),
+			run: func(snap engine.Snapshot, _ *region) (any, *engine.Batch, error) {
+				return txn.Heartbeat(snap, primary, startTS, ttl)
+			}}, func(any, error) {}))
 	return nil
 }
 
@@ -311,19 +335,23 @@ func (c *client) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.Stat
 }
 
 // CheckSecondaryLocks implements percolator.Cluster.
-func (c *client) CheckSecondaryLocks(_ context.Context, keys [][]byte, startTS uint64) (status txn.SecondaryStatus, err error) {
+func (c *client) CheckSecondaryLocks(
+	_ context.Context, keys [][]byte, startTS uint64,
+) (status txn.SecondaryStatus, err error) {
 	c.cover("async commit resolved")
 	parts, err := call(c, fmt.Sprintf("check secondary locks of %d at", startTS), txn.Ending(startTS), keys,
 		func(snap engine.Snapshot, keys [][]byte) (txn.SecondaryStatus, *engine.Batch, error) {
 			return c.Commands.CheckSecondaryLocks(snap, keys, startTS)
 		})
 	for _, part := range parts {
-		status.Locks, status.CommitTS = append(status.Locks, part.Locks...), max(status.CommitTS, part.CommitTS)
+		status.Locks = append(status.Locks, part.Locks...)
+		status.CommitTS = max(status.CommitTS, part.CommitTS)
 	}
 	return status, err
 }
 
-// Resolve implements percolator.Cluster. Sometimes it ends the transaction on all keys, as TiKV's client does for large ones.
+// Resolve implements percolator.Cluster. Sometimes it ends the transaction on all keys, as TiKV's
+// client does for large ones.
 func (c *client) Resolve(_ context.Context, keys [][]byte, startTS, commitTS uint64) error {
 	named := !c.chance(50)
 	if !named {
@@ -338,9 +366,11 @@ func (c *client) Resolve(_ context.Context, keys [][]byte, startTS, commitTS uin
 		})
 }
 
-// LockKeys implements percolator.Cluster. The transactions lock one key at a time. Some requests lack Force, as with TiKV's client.
+// LockKeys implements percolator.Cluster. The transactions lock one key at a time. Some requests
+// lack Force, as with TiKV's client.
 func (c *client) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
-	if c.transaction.lockRequests++; c.transaction.lockRequests > 2*maxAttempts { // no detector finds deadlocks over several stores
+	if c.transaction.lockRequests++; c.transaction.lockRequests > 2*maxAttempts {
+		// no detector finds deadlocks over several stores
 		return nil, context.DeadlineExceeded
 	}
 	req.Force = req.Force && !c.chance(c.unforced)

@@ -7,7 +7,8 @@ import (
 	"tinykv/kv/txn"
 )
 
-// Commands are the functions of package txn that a simulation calls. A test replaces some of them by wrong ones.
+// Commands are the functions of package txn that a simulation calls. A test replaces some of them
+// by wrong ones.
 type Commands struct {
 	Get                 func(engine.Snapshot, []byte, txn.Read) ([]byte, bool, error)
 	Scan                func(engine.Snapshot, txn.ScanOptions, txn.Read) ([]txn.Pair, error)
@@ -15,18 +16,28 @@ type Commands struct {
 	Commit              func(_ engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*engine.Batch, error)
 	Rollback            func(_ engine.Snapshot, keys [][]byte, startTS uint64) (*engine.Batch, error)
 	CheckStatus         func(engine.Snapshot, txn.StatusRequest) (txn.Status, *engine.Batch, error)
-	CheckSecondaryLocks func(_ engine.Snapshot, keys [][]byte, startTS uint64) (txn.SecondaryStatus, *engine.Batch, error)
-	LockKeys            func(engine.Snapshot, txn.LockRequest) ([]txn.LockedKey, *engine.Batch, error)
-	Resolve             func(_ engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*engine.Batch, error)
-	ResolveKeys         func(_ engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*engine.Batch, error)
-	CollectGarbage      func(_ engine.Snapshot, keys [][]byte, safePoint uint64) (_ *engine.Batch, more bool, _ error)
+	CheckSecondaryLocks func(
+		_ engine.Snapshot, keys [][]byte, startTS uint64,
+	) (txn.SecondaryStatus, *engine.Batch, error)
+	LockKeys       func(engine.Snapshot, txn.LockRequest) ([]txn.LockedKey, *engine.Batch, error)
+	Resolve        func(_ engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*engine.Batch, error)
+	ResolveKeys    func(_ engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*engine.Batch, error)
+	CollectGarbage func(_ engine.Snapshot, keys [][]byte, safePoint uint64) (_ *engine.Batch, more bool, _ error)
 }
 
 // Reference returns the functions of package txn.
 func Reference() Commands {
 	return Commands{
-		Get: txn.Get, Scan: txn.Scan, Prewrite: txn.Prewrite, Commit: txn.Commit, Rollback: txn.Rollback, CheckStatus: txn.CheckStatus,
-		CheckSecondaryLocks: txn.CheckSecondaryLocks, LockKeys: txn.LockKeys, Resolve: txn.Resolve, ResolveKeys: txn.ResolveKeys,
-		CollectGarbage: txn.CollectGarbage,
+		Get:                 txn.Get,
+		Scan:                txn.Scan,
+		Prewrite:            txn.Prewrite,
+		Commit:              txn.Commit,
+		Rollback:            txn.Rollback,
+		CheckStatus:         txn.CheckStatus,
+		CheckSecondaryLocks: txn.CheckSecondaryLocks,
+		LockKeys:            txn.LockKeys,
+		Resolve:             txn.Resolve,
+		ResolveKeys:         txn.ResolveKeys,
+		CollectGarbage:      txn.CollectGarbage,
 	}
 }

@@ -1,20 +1,21 @@
-// Package txntest runs the real transaction client against the real commands, in one thread and from one seed, and checks snapshot
-// isolation. It has no Raft, so a seed takes milliseconds.
+// Package txntest runs the real transaction client against the real commands, in one thread and
+// from one seed, and checks snapshot isolation. It has no Raft, so a seed takes milliseconds.
 //
 //	clients: percolator      network                   leaders of regions                one engine for all
 //	transactions ──────────► requests are lost, late, ──► txn.Timestamps ──► package txn ──► batch
 //	the collector ◄───────── repeated, or fail;                                               │
 //	crashes, pauses          responses are lost                                   history ◄───┘
 //
-// Each client is a coroutine. Regions split and merge, leaders change, and stores restart and forget their timestamps. A collector
-// ends old locks and collects garbage, mostly at a safe point next to the start or the commit of some transaction. Some stores are not
-// told of it.
+// Each client is a coroutine. Regions split and merge, leaders change, and stores restart and
+// forget their timestamps. A collector ends old locks and collects garbage, mostly at a safe point
+// next to the start or the commit of some transaction. Some stores are not told of it.
 //
-// Clients also send what only TiKV's client sends: inserts, keys that are only checked, unlocked keys in pessimistic transactions,
-// locks without Force, and fast commits without a new timestamp. Requests that meet locks wait in the stores (package lockwait).
+// Clients also send what only TiKV's client sends: inserts, keys that are only checked, unlocked
+// keys in pessimistic transactions, locks without Force, and fast commits without a new timestamp.
+// Requests that meet locks wait in the stores (package lockwait).
 //
-// Each seed turns on some of these faults and features, at rates of its own (swarm.go). A bug that needs three of them often hides
-// behind a fourth (Groce et al., "Swarm Testing", 2012).
+// Each seed turns on some of these faults and features, at rates of its own (swarm.go). A bug that
+// needs three of them often hides behind a fourth (Groce et al., "Swarm Testing", 2012).
 //
 // # Invariants that are checked
 //
@@ -29,13 +30,14 @@
 //
 //	snapshot       a read at ts returns the newest value that was committed at or below ts
 //	atomic         a transaction is committed on all of its keys at one timestamp, or on none
-//	lost update    between a transaction's read of a key that it writes and its commit, no other transaction commits the key
+//	lost update    between a transaction's read of a key that it writes and its commit, no other transaction commits the
+//	               key
 //	acknowledged   what a client was told about its transaction is true, and transactions that begin afterwards see it
 //	locks          all locks that are left can be resolved
 //
 // # What it leaves out
 //
-// Commands run one at a time, so there are no latches. Only deadlocks within a store are found. All stores share their data: package sim has the
-// replicas. A key that is only checked always travels with the primary, because no store can make the other case safe
-// (doc/bugs-we-had.md).
+// Commands run one at a time, so there are no latches. Only deadlocks within a store are found. All
+// stores share their data: package sim has the replicas. A key that is only checked always travels
+// with the primary, because no store can make the other case safe (doc/bugs-we-had.md).
 package txntest

@@ -40,8 +40,8 @@ type transaction struct {
 	skipsTimestamp bool // the next timestamp is not from the scheduler: see swarm.causal
 }
 
-// write is a key that a transaction writes. readTS is when it saw the key last: no other transaction may commit the key between
-// readTS and this transaction's commit.
+// write is a key that a transaction writes. readTS is when it saw the key last: no other
+// transaction may commit the key between readTS and this transaction's commit.
 type write struct {
 	key    []byte
 	op     txn.Op
@@ -82,19 +82,29 @@ func (t *transaction) writeOf(key []byte) write {
 func (h *history) fail(invariant, format string, values ...any) {
 	if h.err == nil {
 		text := fmt.Sprintf(format, values...)
-		h.err, h.named = simkit.Failure{Invariant: invariant, Text: readable(text)}, timestamps.FindAllString(text, -1)
+		h.err = simkit.Failure{Invariant: invariant, Text: readable(text)}
+		h.named = timestamps.FindAllString(text, -1)
 	}
 }
 
 // checkError fails the run if the error of a command isn't a documented one.
 func (h *history) checkError(command string, err error) {
-	if err == nil || errors.Is(err, errFailed) || errors.Is(err, txn.ErrBadMutation) { // the last one is for a late pessimistic lock
+	if err == nil || errors.Is(err, errFailed) || errors.Is(err, txn.ErrBadMutation) {
+		// the last one is for a late pessimistic lock
 		return
 	}
 	for _, documented := range []any{
-		new(*txn.KeyIsLockedError), new(*txn.WriteConflictError), new(*txn.AlreadyExistError), new(*txn.TxnLockNotFoundError),
-		new(*txn.TxnNotFoundError), new(*txn.CommitTSExpiredError), new(*txn.CommittedError), new(*txn.PessimisticLockNotFoundError),
-		new(*txn.PessimisticLockRolledBackError), new(*txn.PrimaryMismatchError), new(*txn.TooOldError),
+		new(*txn.KeyIsLockedError),
+		new(*txn.WriteConflictError),
+		new(*txn.AlreadyExistError),
+		new(*txn.TxnLockNotFoundError),
+		new(*txn.TxnNotFoundError),
+		new(*txn.CommitTSExpiredError),
+		new(*txn.CommittedError),
+		new(*txn.PessimisticLockNotFoundError),
+		new(*txn.PessimisticLockRolledBackError),
+		new(*txn.PrimaryMismatchError),
+		new(*txn.TooOldError),
 	} {
 		if errors.As(err, documented) {
 			return
@@ -103,7 +113,8 @@ func (h *history) checkError(command string, err error) {
 	h.fail("errors", "%s: %v", command, err)
 }
 
-// recordCommits adds the write records of a batch to the history, after the batch was written. Errors come from the engine.
+// recordCommits adds the write records of a batch to the history, after the batch was written.
+// Errors come from the engine.
 func (s *simulation) recordCommits(batch *engine.Batch) error {
 	snap, err := s.engine.Snapshot()
 	if err != nil {
@@ -133,14 +144,17 @@ func (s *simulation) recordCommits(batch *engine.Batch) error {
 func (s *simulation) recordCommit(key, stored string, v mvcc.Version) {
 	h := &s.history
 	before, known := h.records[stored]
-	if known && before != v.StartTS && (v.Kind != mvcc.KindRollback || v.CommitTS > s.collected) { // otherwise the record was garbage
-		h.fail("overwritten", "transaction %d was committed on %s at %d, and transaction %d replaces the record", before, key, v.CommitTS, v.StartTS)
+	if known && before != v.StartTS && (v.Kind != mvcc.KindRollback || v.CommitTS > s.collected) {
+		// otherwise the record was garbage
+		h.fail("overwritten", "transaction %d was committed on %s at %d, and transaction %d replaces the record",
+			before, key, v.CommitTS, v.StartTS)
 	}
 	if known || v.Kind == mvcc.KindRollback {
 		return
 	}
 	if v.CommitTS <= s.safePoint {
-		h.fail("safe point", "transaction %d commits %s at %d, but the safe point is %d", v.StartTS, key, v.CommitTS, s.safePoint)
+		h.fail("safe point", "transaction %d commits %s at %d, but the safe point is %d",
+			v.StartTS, key, v.CommitTS, s.safePoint)
 	}
 	if h.committed[v.StartTS] == nil {
 		h.committed[v.StartTS] = map[string]uint64{}
@@ -148,7 +162,8 @@ func (s *simulation) recordCommit(key, stored string, v mvcc.Version) {
 	if at := h.committed[v.StartTS][key]; at > 0 {
 		h.fail("atomic", "transaction %d is committed on %s at %d and at %d", v.StartTS, key, at, v.CommitTS)
 	}
-	h.records[stored], h.committed[v.StartTS][key] = v.StartTS, v.CommitTS
+	h.records[stored] = v.StartTS
+	h.committed[v.StartTS][key] = v.CommitTS
 }
 
 // version is a committed change of a key.
@@ -185,21 +200,26 @@ func (h *history) check() {
 	}
 }
 
-// checkOutcome checks that a transaction is committed on all keys or none, and that its client was told the truth.
+// checkOutcome checks that a transaction is committed on all keys or none, and that its client was
+// told the truth.
 func (h *history) checkOutcome(t *transaction) {
 	keys := h.committed[t.startTS]
 	for _, w := range t.writes {
 		commitTS := keys[string(w.key)]
 		if commitTS != keys[string(t.writes[0].key)] {
-			h.fail("atomic", "transaction %d is committed at %d on %s and at %d on %s (0: not at all)", t.startTS, commitTS, w.key,
+			h.fail("atomic", "transaction %d is committed at %d on %s and at %d on %s (0: not at all)",
+				t.startTS, commitTS, w.key,
 				keys[string(t.writes[0].key)], t.writes[0].key)
 		}
 		if t.acknowledged == committed && commitTS != t.commitTS {
-			h.fail("acknowledged", "the client was told that transaction %d is committed at %d; on %s it is committed at %d (0: not at all)",
+			h.fail("acknowledged",
+				"the client was told that transaction %d is committed at %d; "+
+					"on %s it is committed at %d (0: not at all)",
 				t.startTS, t.commitTS, w.key, commitTS)
 		}
 		if t.acknowledged == rolledBack && commitTS > 0 {
-			h.fail("acknowledged", "the client was told that transaction %d is rolled back, but it is committed at %d on %s", t.startTS,
+			h.fail("acknowledged",
+				"the client was told that transaction %d is rolled back, but it is committed at %d on %s", t.startTS,
 				commitTS, w.key)
 		}
 	}
@@ -210,15 +230,18 @@ func (h *history) checkLostUpdates(versions []version) {
 	slices.SortFunc(versions, func(a, b version) int { return cmp.Compare(a.commitTS, b.commitTS) })
 	for i := 1; i < len(versions); i++ {
 		if before, after := versions[i-1], versions[i]; after.readTS < before.commitTS {
-			h.fail("lost update", "transaction %d has committed %s at %d; transaction %d has read it at %d and committed it at %d",
+			h.fail("lost update",
+				"transaction %d has committed %s at %d; transaction %d has read it at %d and committed it at %d",
 				before.by.startTS, before.key, before.commitTS, after.by.startTS, after.readTS, after.commitTS)
 		}
 	}
 }
 
-// checkRead checks that a read returned the newest version at its timestamp. The versions are sorted.
+// checkRead checks that a read returned the newest version at its timestamp. The versions are
+// sorted.
 func (h *history) checkRead(o observation, versions []version) {
-	want, wanted := observation{key: o.key, ts: o.ts}, "no value"
+	want := observation{key: o.key, ts: o.ts}
+	wanted := "no value"
 	for _, v := range versions {
 		if v.commitTS > o.ts || v.op == txn.OpLock {
 			continue

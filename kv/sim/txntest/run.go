@@ -34,7 +34,8 @@ const (
 	fastMillis = 300  // the longest usual delay
 	slowMillis = 8000 // the longest delay of a slow request or client
 
-	maxHiddenMillis = 50   // how long reads of the future may hide a fast commit: 10 ms for each attempt of its prewrite
+	// how long reads of the future may hide a fast commit: 10 ms for each attempt of its prewrite
+	maxHiddenMillis = 50
 	faultMillis     = 3000 // the longest time between two faults
 
 	// finishSteps is how long the last client may take to end all locks.
@@ -72,14 +73,24 @@ type event struct {
 
 // Run runs one seed and checks all invariants. The same seed and options give the same run.
 func Run(seed uint64, options Options) simkit.Outcome {
-	options.Clients, options.Keys, options.Steps = cmp.Or(options.Clients, 4), cmp.Or(options.Keys, 4), cmp.Or(options.Steps, 1000)
+	options.Clients = cmp.Or(options.Clients, 4)
+	options.Keys = cmp.Or(options.Keys, 4)
+	options.Steps = cmp.Or(options.Steps, 1000)
 	random := rand.New(rand.NewPCG(seed, 0))
 	e, err := mem.Open(mem.NewDisk(random, mem.Options{}))
 	if err != nil {
 		panic(err) // a new simulated disk always opens
 	}
-	s := &simulation{Options: options, swarm: newSwarm(random), random: random, engine: e, millis: 10_000, coverage: map[string]int{}}
-	s.history.committed, s.history.records = map[uint64]map[string]uint64{}, map[string]uint64{}
+	s := &simulation{
+		Options:  options,
+		swarm:    newSwarm(random),
+		random:   random,
+		engine:   e,
+		millis:   10_000,
+		coverage: map[string]int{},
+	}
+	s.history.committed = map[uint64]map[string]uint64{}
+	s.history.records = map[string]uint64{}
 	s.createRegions()
 	for range options.Clients {
 		s.startClient((*client).runTransaction)
@@ -97,11 +108,14 @@ func Run(seed uint64, options Options) simkit.Outcome {
 
 // after schedules f. Events of the same time run in the order in which they were scheduled.
 func (s *simulation) after(millis int64, f func()) {
-	at, _ := slices.BinarySearchFunc(s.events, s.millis+millis+1, func(e event, millis int64) int { return cmp.Compare(e.millis, millis) })
+	at, _ := slices.BinarySearchFunc(s.events, s.millis+millis+1, func(e event, millis int64) int {
+		return cmp.Compare(e.millis, millis)
+	})
 	s.events = slices.Insert(s.events, at, event{s.millis + millis, f})
 }
 
-// step runs the next event, and reports whether there was one. Nothing runs after an invariant is broken.
+// step runs the next event, and reports whether there was one. Nothing runs after an invariant is
+// broken.
 func (s *simulation) step() bool {
 	if len(s.events) == 0 || s.history.err != nil {
 		return false
@@ -153,7 +167,8 @@ func (s *simulation) crashClient() {
 	s.startClient(c.work)
 }
 
-// finish ends the faults and the clients, lets the last requests arrive, ends all locks, and checks the history.
+// finish ends the faults and the clients, lets the last requests arrive, ends all locks, and checks
+// the history.
 func (s *simulation) finish() {
 	s.swarm = swarm{clockStepMillis: 1, readsAhead: s.readsAhead}
 	for _, c := range s.clients {
@@ -214,7 +229,8 @@ func (s *simulation) story() (lines []string) {
 	return lines
 }
 
-// subjectOf returns an event without its response, which may name any transaction that holds a lock.
+// subjectOf returns an event without its response, which may name any transaction that holds a
+// lock.
 func subjectOf(event string) string {
 	subject, _, _ := strings.Cut(event, " -> ")
 	return subject

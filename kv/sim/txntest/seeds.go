@@ -20,7 +20,8 @@ type Scenario struct {
 	Rules     map[string]string // by invariant (doc.go): the first line of a failure
 }
 
-// RunSeeds runs seeds in a scenario, and ends the test at the first that breaks an invariant. The flags of simkit apply.
+// RunSeeds runs seeds in a scenario, and ends the test at the first that breaks an invariant. The
+// flags of simkit apply.
 func RunSeeds(t testing.TB, s Scenario) {
 	t.Helper()
 	run := func(seed uint64, withLog bool) simkit.Outcome {

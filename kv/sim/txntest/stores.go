@@ -62,7 +62,8 @@ func (s *simulation) regionOf(key []byte) *region {
 	return s.regions[slices.IndexFunc(s.regions, func(r *region) bool { return key[0] <= r.keys[len(r.keys)-1][0] })]
 }
 
-// splitOrMerge begins a region at a random key, or merges the region that begins there into its left neighbour.
+// splitOrMerge begins a region at a random key, or merges the region that begins there into its
+// left neighbour.
 func (s *simulation) splitOrMerge() {
 	if s.Keys == 1 {
 		return
@@ -75,14 +76,16 @@ func (s *simulation) splitOrMerge() {
 		s.event("a region begins at %s", start)
 		s.cover("split")
 		id := uint64(s.coverage["split"])
-		s.regions = slices.Insert(s.regions, at+1, &region{Leadership: txn.Leadership{RegionID: id}, keys: r.keys[n:], store: r.store})
+		s.regions = slices.Insert(s.regions,
+			at+1, &region{Leadership: txn.Leadership{RegionID: id}, keys: r.keys[n:], store: r.store})
 		r.keys = r.keys[:n]
 		return
 	}
 	s.event("the region that begins at %s is merged", start)
 	s.cover("merge")
 	left := s.regions[at-1]
-	left.keys, left.Version = slices.Concat(left.keys, r.keys), left.Version+1
+	left.keys = slices.Concat(left.keys, r.keys)
+	left.Version++
 	s.regions = slices.Delete(s.regions, at, at+1)
 }
 
@@ -107,7 +110,8 @@ func (s *simulation) restartStore() {
 // readAhead reads a key at a timestamp that the scheduler has not allocated yet.
 func (s *simulation) readAhead() {
 	ahead := []uint64{10, slowMillis}[s.random.IntN(2)] // stores notice only the second kind
-	r, ts := s.regions[s.random.IntN(len(s.regions))], s.lastTS+s.random.Uint64N(ahead*millisecond)
+	r := s.regions[s.random.IntN(len(s.regions))]
+	ts := s.lastTS + s.random.Uint64N(ahead*millisecond)
 	s.event("a client reads %s at %d", r.keys, ts)
 	s.stores[r.store].Observe(txn.Reading(ts))
 }
@@ -144,8 +148,8 @@ func (s *simulation) post(m *request) {
 	})
 }
 
-// serve executes a copy of a request, again whenever it is woken, and responds. A request waits for a random time, and sometimes not
-// at all: no limit of the real stores may matter for safety.
+// serve executes a copy of a request, again whenever it is woken, and responds. A request waits for
+// a random time, and sometimes not at all: no limit of the real stores may matter for safety.
 func (s *simulation) serve(m *request) {
 	store, patient, waiting := s.stores[m.to.store], !s.chance(s.impatient), false
 	r := &lockwait.Request{StartTS: m.access.StartTS}
@@ -184,8 +188,8 @@ func (s *simulation) serve(m *request) {
 	}
 }
 
-// execute runs a command on the leader of its region and writes its batch, as one step. If the request is patient, it may wait
-// in the store's table instead.
+// execute runs a command on the leader of its region and writes its batch, as one step. If the
+// request is patient, it may wait in the store's table instead.
 func (s *simulation) execute(m *request, r *lockwait.Request, patient bool) (result any, waits bool, err error) {
 	switch {
 	case m.version != m.to.Version:
@@ -226,7 +230,8 @@ func (s *simulation) execute(m *request, r *lockwait.Request, patient bool) (res
 	return result, false, err
 }
 
-// wait puts a command with this result into the table, if it must wait. Error: lockwait.DeadlockError.
+// wait puts a command with this result into the table, if it must wait. Error:
+// lockwait.DeadlockError.
 func (c command) wait(table *lockwait.Table, r *lockwait.Request, result any, err error) (waits bool, _ error) {
 	var locked *txn.KeyIsLockedError
 	switch result := result.(type) {

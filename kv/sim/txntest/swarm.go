@@ -29,23 +29,40 @@ type swarm struct {
 	waitsForOldest bool                // the safe point never passes a running transaction, as in TiDB
 	readsAhead     bool                // some reads are at timestamps of the future
 
-	// The physical part of timestamps advances in steps of this size. Within a step they are consecutive, so the timestamps that stores
-	// choose collide with those of the scheduler.
+	// The physical part of timestamps advances in steps of this size. Within a step they are
+	// consecutive, so the timestamps that stores choose collide with those of the scheduler.
 	clockStepMillis int64
 }
 
 func newSwarm(random *rand.Rand) swarm {
 	pick := func(rates ...int) int { return rates[random.IntN(len(rates))] }
-	fault, feature := func() int { return pick(0, 0, 3, 15) }, func() int { return pick(0, 0, 30, 80) }
+	fault := func() int { return pick(0, 0, 3, 15) }
+	feature := func() int { return pick(0, 0, 30, 80) }
 	w := swarm{
-		slow: pick(0, 3, 10, 25), lostRequest: fault(), lostResponse: pick(0, 5, 25), repeated: fault(), failed: fault(), fallback: fault(),
-		impatient: pick(0, 0, 50, 100), abandoned: feature(), pessimistic: pick(0, 25, 70), insert: pick(0, 0, 20), checkOnly: feature(), causal: feature(), unforced: feature(),
-		collects: random.IntN(3) > 0, waitsForOldest: random.IntN(2) == 0,
-		readsAhead: random.IntN(6) == 0, clockStepMillis: int64(pick(1, 2000)),
+		slow:            pick(0, 3, 10, 25),
+		lostRequest:     fault(),
+		lostResponse:    pick(0, 5, 25),
+		repeated:        fault(),
+		failed:          fault(),
+		fallback:        fault(),
+		impatient:       pick(0, 0, 50, 100),
+		abandoned:       feature(),
+		pessimistic:     pick(0, 25, 70),
+		insert:          pick(0, 0, 20),
+		checkOnly:       feature(),
+		causal:          feature(),
+		unforced:        feature(),
+		collects:        random.IntN(3) > 0,
+		waitsForOldest:  random.IntN(2) == 0,
+		readsAhead:      random.IntN(6) == 0,
+		clockStepMillis: int64(pick(1, 2000)),
 	}
-	faults := []func(*simulation){(*simulation).crashClient, (*simulation).heartbeat, (*simulation).changeLeader, (*simulation).restartStore}
+	faults := []func(*simulation){
+		(*simulation).crashClient, (*simulation).heartbeat, (*simulation).changeLeader, (*simulation).restartStore,
+	}
 	if w.readsAhead {
-		// Such a read breaks the protocol. Stores and clients survive it only without the features below: see doc/bugs-we-had.md.
+		// Such a read breaks the protocol. Stores and clients survive it only without the features
+		// below: see doc/bugs-we-had.md.
 		w.faults = append(w.faults, (*simulation).readAhead)
 	} else {
 		w.unchecked = feature()

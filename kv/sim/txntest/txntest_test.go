@@ -8,9 +8,11 @@ import (
 
 func TestSnapshotIsolation(t *testing.T) {
 	for _, s := range []Scenario{
-		{Name: "few keys", MustCover: []string{"crash", "late command", "rollback", "async commit", "async commit resolved", "one-phase commit",
-			"commit timestamp expired", "garbage collected", "too old", "unknown outcome", "unchecked key", "key that is only checked", "merge",
-			"woken get", "woken scan", "woken prewrite", "woken lock", "deadlock"}},
+		{Name: "few keys", MustCover: []string{
+			"crash", "late command", "rollback", "async commit", "async commit resolved", "one-phase commit",
+			"commit timestamp expired", "garbage collected", "too old", "unknown outcome", "unchecked key",
+			"key that is only checked", "merge", "woken get", "woken scan", "woken prewrite", "woken lock", "deadlock",
+		}},
 		{Name: "one key", Options: Options{Keys: 1}},
 		{Name: "many clients", Options: Options{Keys: 8, Clients: 10, Steps: 2000}},
 	} {

@@ -1,13 +1,15 @@
-// Package workload makes random calls with the real client, records what they return, and checks that against the promises of the
-// cluster. The simulation of whole nodes and the chaos test of real processes share it.
+// Package workload makes random calls with the real client, records what they return, and checks
+// that against the promises of the cluster. The simulation of whole nodes and the chaos test of
+// real processes share it.
 //
 //	Client.Call      raw gets, scans, puts, deletes, swaps ──┐                ┌──► linearizable? (porcupine)
 //	Client.Transact  all commit modes, with locks or without ├──► History ──► Check
 //	Client.Die       a commit that stops between its phases  │                │
 //	Client.ReadOld   one snapshot, read again and again    ──┘                └──► snapshot isolation? (kv/sim/isolation)
 //
-// All clients share a few keys, and every written value is unique, so a read identifies its write. The check takes a client at
-// its word: a write that fails with another error than client.ErrUndetermined must never be read.
+// All clients share a few keys, and every written value is unique, so a read identifies its write.
+// The check takes a client at its word: a write that fails with another error than
+// client.ErrUndetermined must never be read.
 //
 // # Example
 //

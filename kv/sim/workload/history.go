@@ -26,9 +26,11 @@ func rawKey(i int) []byte { return fmt.Appendf(nil, "key%d", i) }
 // SplitKey returns a region boundary between the keys that the clients use.
 func SplitKey(random *rand.Rand) []byte { return memcomparable.Encode(rawKey(random.IntN(Keys))) }
 
-// History is the calls and transactions of all clients. The zero value is empty. Its methods may be called from any goroutine.
+// History is the calls and transactions of all clients. The zero value is empty. Its methods may be
+// called from any goroutine.
 type History struct {
-	// counter is the clock, and the source of unique values. In virtual time a real clock shows the same time for many events.
+	// counter is the clock, and the source of unique values. In virtual time a real clock shows the
+	// same time for many events.
 	counter atomic.Int64
 
 	mu           sync.Mutex // guards all below
@@ -39,7 +41,8 @@ type History struct {
 
 func (h *History) next() int64 { return h.counter.Add(1) }
 
-// Counts returns how many calls and transactions had which outcome, such as "raw calls done" or "transactions unknown".
+// Counts returns how many calls and transactions had which outcome, such as "raw calls done" or
+// "transactions unknown".
 func (h *History) Counts() map[string]int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -64,8 +67,9 @@ func (h *History) count(what string, err error) error {
 	return err
 }
 
-// Check returns an error unless the raw calls are linearizable and the transactions are possible under snapshot isolation. If they
-// are not linearizable, it draws them as a page in dir. Call it after all clients have ended.
+// Check returns an error unless the raw calls are linearizable and the transactions are possible
+// under snapshot isolation. If they are not linearizable, it draws them as a page in dir. Call it
+// after all clients have ended.
 func (h *History) Check(dir string) error {
 	errs := []error{h.checkCalls(dir)}
 	for _, a := range isolation.Check(h.transactions) {
@@ -77,7 +81,8 @@ func (h *History) Check(dir string) error {
 	return errors.Join(errs...)
 }
 
-// Client adds to a History. One goroutine may use it at a time. Its methods return the errors of KV.
+// Client adds to a History. One goroutine may use it at a time. Its methods return the errors of
+// KV.
 type Client struct {
 	*History
 	ID     int // a small number: its row in the picture of a history

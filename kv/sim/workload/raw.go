@@ -1,4 +1,5 @@
-// Raw calls, and the check that they are linearizable. A call on several keys is an operation on each.
+// Raw calls, and the check that they are linearizable. A call on several keys is an operation on
+// each.
 
 package workload
 
@@ -44,8 +45,8 @@ func (c *Client) Call(ctx context.Context) error {
 	return c.count("raw calls", err)
 }
 
-// record adds the operations of a call that has just returned err, and returns err. A write with an unknown outcome may take effect
-// at any later time.
+// record adds the operations of a call that has just returned err, and returns err. A write with an
+// unknown outcome may take effect at any later time.
 func (c *Client) record(called int64, err error, ops ...operation) error {
 	returned := c.next()
 	c.mu.Lock()
@@ -56,7 +57,8 @@ func (c *Client) record(called int64, err error, ops ...operation) error {
 		} else if err != nil {
 			continue
 		}
-		c.operations = append(c.operations, porcupine.Operation{ClientId: c.ID, Input: op, Call: called, Return: returned})
+		c.operations = append(c.operations,
+			porcupine.Operation{ClientId: c.ID, Input: op, Call: called, Return: returned})
 	}
 	return err
 }
@@ -136,7 +138,8 @@ func (h *History) checkCalls(dir string) error {
 		ops := h.relevant(key)
 		switch porcupine.CheckOperationsTimeout(register, ops, checkLimit) {
 		case porcupine.Unknown:
-			return fmt.Errorf("porcupine could not check the %d calls on %s within %v", len(ops), rawKey(key), checkLimit)
+			return fmt.Errorf("porcupine could not check the %d calls on %s within %v",
+				len(ops), rawKey(key), checkLimit)
 		case porcupine.Illegal:
 			_, info := porcupine.CheckOperationsVerbose(register, ops, checkLimit)
 			page := filepath.Join(dir, "history.html")
@@ -147,8 +150,8 @@ func (h *History) checkCalls(dir string) error {
 	return nil
 }
 
-// relevant returns the operations on a key. It leaves out writes with an unknown outcome whose value was never read: they can't
-// matter, and each doubles the work of porcupine.
+// relevant returns the operations on a key. It leaves out writes with an unknown outcome whose
+// value was never read: they can't matter, and each doubles the work of porcupine.
 func (h *History) relevant(key int) (ops []porcupine.Operation) {
 	read := map[string]bool{}
 	for _, o := range h.operations {

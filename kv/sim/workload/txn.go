@@ -15,7 +15,8 @@ import (
 	"tinykv/kv/sim/isolation"
 )
 
-// generationTransactions is the number of transactions after which the clients move on to new keys, so that lists stay short.
+// generationTransactions is the number of transactions after which the clients move on to new keys,
+// so that lists stay short.
 const generationTransactions = 1000
 
 func (h *History) generation() int {
@@ -24,7 +25,8 @@ func (h *History) generation() int {
 	return len(h.transactions) / generationTransactions
 }
 
-// txnKeys returns the keys of a generation, in order. Each begins with a raw key, so a SplitKey separates them, too.
+// txnKeys returns the keys of a generation, in order. Each begins with a raw key, so a SplitKey
+// separates them, too.
 func txnKeys(generation int) (keys []string) {
 	for i := range Keys {
 		kind := "list"
@@ -94,11 +96,12 @@ func (c *Client) run(ctx context.Context, ops func(*transaction) error) error {
 	return err
 }
 
-// Transact reads and writes up to four keys in a transaction with a random commit mode. The first attempt waits for delay before
-// it commits.
+// Transact reads and writes up to four keys in a transaction with a random commit mode. The first
+// attempt waits for delay before it commits.
 func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
 	return c.count("transactions", c.run(ctx, func(t *transaction) error {
-		t.Mode, t.locks = client.CommitMode(c.Random.IntN(3)), c.Random.IntN(4) == 0
+		t.Mode = client.CommitMode(c.Random.IntN(3))
+		t.locks = c.Random.IntN(4) == 0
 		keys := txnKeys(c.generation())
 		for range 1 + c.Random.IntN(4) {
 			var err error
@@ -120,8 +123,8 @@ func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
 	}))
 }
 
-// LockInOrder locks some keys in one call, and rolls back. It makes only one attempt, because such a
-// transaction is never the victim of a deadlock.
+// LockInOrder locks some keys in one call, and rolls back. It makes only one attempt, because such
+// a transaction is never the victim of a deadlock.
 func (c *Client) LockInOrder(ctx context.Context) error {
 	t, err := c.KV.Begin(ctx)
 	if err != nil {
@@ -136,7 +139,8 @@ func (c *Client) LockInOrder(ctx context.Context) error {
 	return t.LockKeys(ctx, keys...)
 }
 
-// Die writes some keys in a transaction whose client dies after a phase of the commit. It repeats that after a conflict.
+// Die writes some keys in a transaction whose client dies after a phase of the commit. It repeats
+// that after a conflict.
 func (c *Client) Die(ctx context.Context, after client.CommitPhase) error {
 	for {
 		if err := c.dieOnce(ctx, after); !client.IsConflict(err) {
@@ -166,8 +170,9 @@ func (c *Client) dieOnce(ctx context.Context, after client.CommitPhase) error {
 	return err
 }
 
-// ReadOld begins a transaction, and reads from its snapshot once per interval until ctx ends. It continues after errors: one store may
-// refuse a snapshot whose versions are collected, and the next store may not know that.
+// ReadOld begins a transaction, and reads from its snapshot once per interval until ctx ends. It
+// continues after errors: one store may refuse a snapshot whose versions are collected, and the
+// next store may not know that.
 func (c *Client) ReadOld(ctx context.Context, interval time.Duration) error {
 	t, err := c.begin(ctx)
 	if err != nil {
@@ -193,8 +198,9 @@ func (c *Client) readSome(ctx context.Context, t *transaction, keys []string) er
 	return t.batchGet(ctx, keys)
 }
 
-// batchGet reads keys. A transaction that locks sees the newest values of its locked keys instead of its snapshot. It locks all
-// keys that it reads, so they are a snapshot at the time of its commit.
+// batchGet reads keys. A transaction that locks sees the newest values of its locked keys instead
+// of its snapshot. It locks all keys that it reads, so they are a snapshot at the time of its
+// commit.
 func (t *transaction) batchGet(ctx context.Context, keys []string) error {
 	var asBytes [][]byte
 	for _, key := range keys {
@@ -256,8 +262,8 @@ func (t *transaction) write(ctx context.Context, key string) error {
 	return t.Set([]byte(key), fmt.Appendf(value, "%9d", op.Values[0]))
 }
 
-// WokenRequests returns the kinds of requests that have waited for a lock until it was released, according to the text of a store's
-// metrics: read, prewrite, lock.
+// WokenRequests returns the kinds of requests that have waited for a lock until it was released,
+// according to the text of a store's metrics: read, prewrite, lock.
 func WokenRequests(metrics string) []string {
 	return slices.DeleteFunc([]string{"read", "prewrite", "lock"}, func(kind string) bool {
 		return !strings.Contains(metrics, fmt.Sprintf(`tinykv_lock_waits_total{outcome="released",request=%q}`, kind))

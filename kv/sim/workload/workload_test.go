@@ -20,7 +20,8 @@ func TestCheckTakesClientsAtTheirWord(t *testing.T) {
 	swap := func(old, value string, err error) call {
 		return call{operation{reads: true, read: old, writes: true, written: value}, err}
 	}
-	unknown, refused := client.ErrUndetermined, errors.New("refused")
+	unknown := client.ErrUndetermined
+	refused := errors.New("refused")
 	for name, c := range map[string]struct {
 		calls []call
 		legal bool
@@ -46,7 +47,10 @@ func TestCheckTakesClientsAtTheirWord(t *testing.T) {
 
 func TestCheckFindsHalfATransaction(t *testing.T) {
 	h := History{transactions: []isolation.Transaction{
-		{Begin: 1, Ops: []isolation.Op{{Kind: isolation.Append, Key: "a", Values: []int{1}}, {Kind: isolation.Append, Key: "b", Values: []int{2}}}},
+		{Begin: 1, Ops: []isolation.Op{
+			{Kind: isolation.Append, Key: "a", Values: []int{1}},
+			{Kind: isolation.Append, Key: "b", Values: []int{2}},
+		}},
 		{Begin: 2, End: 3, Outcome: isolation.Committed, Ops: []isolation.Op{{Key: "a", Values: []int{1}}, {Key: "b"}}},
 	}}
 	assert.Error(t, h.Check(t.TempDir()))

@@ -14,11 +14,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// TempSuffix ends the name of the file that a crash may leave beside PATH. The next Write of PATH replaces it.
+// TempSuffix ends the name of the file that a crash may leave beside PATH. The next Write of PATH
+// replaces it.
 const TempSuffix = ".tmp"
 
-// Write replaces the content of the file at path, which it creates if it is missing. When it returns nil, the new content
-// is durable. After an error the file holds the old content or the new.
+// Write replaces the content of the file at path, which it creates if it is missing. When it
+// returns nil, the new content is durable. After an error the file holds the old content or the
+// new.
 func Write(fs vfs.FS, path string, data []byte) error {
 	temp := path + TempSuffix
 	err := writeSynced(fs, temp, data)
@@ -44,8 +46,9 @@ func writeSynced(fs vfs.FS, path string, data []byte) error {
 	return errors.Join(err, f.Close())
 }
 
-// MakeDir creates a directory and its missing parents durably. Without that, a power failure could take the directory away, with all
-// files that were synced in it. It refuses what CheckLocal refuses.
+// MakeDir creates a directory and its missing parents durably. Without that, a power failure could
+// take the directory away, with all files that were synced in it. It refuses what CheckLocal
+// refuses.
 func MakeDir(fs vfs.FS, path string, mode os.FileMode) error {
 	if err := CheckLocal(path); err != nil {
 		return err

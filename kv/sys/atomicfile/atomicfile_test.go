@@ -25,7 +25,8 @@ func TestWriteReplacesTheContent(t *testing.T) {
 func TestFailedWriteKeepsTheOldContent(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, Write(vfs.Default, path, []byte("old")))
-	require.NoError(t, os.MkdirAll(filepath.Join(path+TempSuffix, "below"), 0o755)) // the temporary file can't be created
+	// The temporary file can't be created.
+	require.NoError(t, os.MkdirAll(filepath.Join(path+TempSuffix, "below"), 0o755))
 	require.Error(t, Write(vfs.Default, path, []byte("new")))
 	got, err := os.ReadFile(path)
 	require.NoError(t, err)

@@ -28,7 +28,8 @@ func List(fs vfs.FS, path string) ([]string, error) {
 func CheckLocal(path string) error {
 	first, _, hasMore := strings.Cut(strings.TrimPrefix(path, filepath.VolumeName(path)), "/")
 	if hasMore && strings.Contains(first, ":") {
-		return fmt.Errorf("%s is not a directory of this machine: mount that storage, or use a local directory and copy it", path)
+		return fmt.Errorf(
+			"%s is not a directory of this machine: mount that storage, or use a local directory and copy it", path)
 	}
 	return nil
 }

@@ -1,7 +1,9 @@
-// Package clock has the clock by which leases end: those of a region's leader, and that of the scheduler's leader.
+// Package clock has the clock by which leases end: those of a region's leader, and that of the
+// scheduler's leader.
 //
-// Go's monotonic clock stops while the machine sleeps. The other machines go on and elect a new leader, so a lease that is measured
-// with time.Now would still be valid after the machine wakes up, and its holder would serve stale data.
+// Go's monotonic clock stops while the machine sleeps. The other machines go on and elect a new
+// leader, so a lease that is measured with time.Now would still be valid after the machine wakes
+// up, and its holder would serve stale data.
 //
 // Only Linux has such a clock here. On other systems, don't let a machine sleep that has leases.
 package clock

@@ -26,7 +26,8 @@ type State struct {
 	Fired  int    `json:"fired"` // how often the task of this action has begun
 }
 
-// Set is the fail points of a program. Its methods may be called from any goroutine. Hit and Clear may be called on nil.
+// Set is the fail points of a program. Its methods may be called from any goroutine. Hit and Clear
+// may be called on nil.
 type Set struct {
 	names []string
 	log   *slog.Logger
@@ -45,7 +46,8 @@ type action struct {
 	replaced     chan struct{} // is closed when the point gets another action
 }
 
-// NewSet returns fail points that are all off. The task crash calls crash, after it has logged the name of its point.
+// NewSet returns fail points that are all off. The task crash calls crash, after it has logged the
+// name of its point.
 func NewSet(names []string, log *slog.Logger, crash func()) *Set {
 	return &Set{names: names, log: log, crash: crash, actions: map[string]*action{}}
 }
@@ -56,8 +58,9 @@ var syntax = regexp.MustCompile(`^(?:(100|\d\d?)%)?(?:(\d{1,9})\*)?(?:(off|crash
 func parse(text string) (*action, error) {
 	groups := syntax.FindStringSubmatch(text)
 	if groups == nil {
-		return nil, fmt.Errorf("%.40q is no action: use crash, pause, fail, sleep(MS) or off; 20%%fail fails at 20%% of the hits, "+
-			"and 3*fail three times", text)
+		return nil, fmt.Errorf(
+			"%.40q is no action: use crash, pause, fail, sleep(MS) or off; 20%%fail fails at 20%% of the hits, "+
+				"and 3*fail three times", text)
 	}
 	number := func(digits string, missing int) int {
 		if n, err := strconv.Atoi(digits); err == nil {
@@ -71,7 +74,8 @@ func parse(text string) (*action, error) {
 	}, nil
 }
 
-// Enable gives a point an action, and wakes the goroutines that wait there. An error is one line that says what is valid.
+// Enable gives a point an action, and wakes the goroutines that wait there. An error is one line
+// that says what is valid.
 func (s *Set) Enable(name, action string) error {
 	if !slices.Contains(s.names, name) {
 		return fmt.Errorf("there is no fail point %.40q: use one of %s", name, strings.Join(s.names, ", "))
@@ -154,7 +158,8 @@ func (s *Set) hit(name string) error {
 	return nil
 }
 
-// fire returns the action of a point if its task runs at this hit, and whether it runs for the first time.
+// fire returns the action of a point if its task runs at this hit, and whether it runs for the
+// first time.
 func (s *Set) fire(name string) (a *action, first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

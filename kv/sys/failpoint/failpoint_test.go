@@ -33,7 +33,15 @@ func failures(s *Set, name string, hits int) (n int) {
 }
 
 func TestActionsChooseTheHits(t *testing.T) {
-	for action, want := range map[string]int{"fail": 1000, "3*fail": 3, "0*fail": 0, "0%fail": 0, "100%fail": 1000, "50%7*fail": 7, "off": 0} {
+	for action, want := range map[string]int{
+		"fail":      1000,
+		"3*fail":    3,
+		"0*fail":    0,
+		"0%fail":    0,
+		"100%fail":  1000,
+		"50%7*fail": 7,
+		"off":       0,
+	} {
 		s, _ := newSet(t, action)
 		assert.Equal(t, want, failures(s, "a", 1000), action)
 		assert.Equal(t, want, s.States()[0].Fired, action)
@@ -50,7 +58,11 @@ func TestCrashEndsTheProcess(t *testing.T) {
 }
 
 func TestWaitsEndWithTheirTimeOrTheirAction(t *testing.T) {
-	for action, want := range map[string]time.Duration{"sleep(30)": 30 * time.Millisecond, "sleep(5000)": time.Second, "pause": time.Second} {
+	for action, want := range map[string]time.Duration{
+		"sleep(30)":   30 * time.Millisecond,
+		"sleep(5000)": time.Second,
+		"pause":       time.Second,
+	} {
 		virtualtime.Test(t, func(t *testing.T) {
 			s, _ := newSet(t, action)
 			defer time.AfterFunc(time.Second, s.Clear).Stop()
@@ -63,7 +75,9 @@ func TestWaitsEndWithTheirTimeOrTheirAction(t *testing.T) {
 
 func TestInvalidActionChangesNothing(t *testing.T) {
 	s, _ := newSet(t, "fail")
-	for _, action := range []string{"", "die", "101%fail", "-1*fail", "3*20%fail", "sleep", "sleep(1s)", "sleep(99999999999999999999)"} {
+	for _, action := range []string{
+		"", "die", "101%fail", "-1*fail", "3*20%fail", "sleep", "sleep(1s)", "sleep(99999999999999999999)",
+	} {
 		assert.ErrorContains(t, s.Enable("a", action), "use crash, pause", action)
 	}
 	assert.ErrorContains(t, s.Enable("c", "fail"), "use one of a, b")
@@ -89,5 +103,6 @@ func TestPointsAreSetOverHTTP(t *testing.T) {
 	assert.Equal(t, http.StatusOK, send("PUT", "/fail/b", "2*fail\n").Code)
 	assert.Equal(t, http.StatusBadRequest, send("PUT", "/fail/b", "die").Code)
 	assert.ErrorIs(t, s.Hit("b"), ErrInjected)
-	assert.JSONEq(t, `[{"name":"a","action":"off","fired":0},{"name":"b","action":"2*fail","fired":1}]`, send("GET", "/fail", "").Body.String())
+	assert.JSONEq(t, `[{"name":"a","action":"off","fired":0},{"name":"b","action":"2*fail","fired":1}]`,
+		send("GET", "/fail", "").Body.String())
 }

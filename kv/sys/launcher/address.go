@@ -10,12 +10,13 @@ import (
 	"time"
 )
 
-// Ports are chosen below those that systems use for outgoing connections (Linux from 32768, others from 49152), so that no
-// connection takes the port of a server that is down.
+// Ports are chosen below those that systems use for outgoing connections (Linux from 32768, others
+// from 49152), so that no connection takes the port of a server that is down.
 const firstPort, lastPort = 22000, 31999
 
-// Address is a TCP port of the loopback interface. A UDP socket with the same port number reserves it, because other callers bind the
-// UDP port first. So the reservation holds while a server stops and restarts.
+// Address is a TCP port of the loopback interface. A UDP socket with the same port number reserves
+// it, because other callers bind the UDP port first. So the reservation holds while a server stops
+// and restarts.
 type Address struct{ reservation net.PacketConn }
 
 // Reserve returns a free address.
@@ -28,13 +29,15 @@ func Reserve() (a *Address, err error) {
 	return nil, fmt.Errorf("cannot find a free port: %w", err)
 }
 
-// ReserveAt reserves HOST:PORT. It is an error if the address is reserved, or if a server listens on it.
+// ReserveAt reserves HOST:PORT. It is an error if the address is reserved, or if a server listens
+// on it.
 func ReserveAt(addr string) (*Address, error) {
 	reservation, err := net.ListenPacket("udp", addr)
 	if err != nil {
 		return nil, err
 	}
-	// A listener would be a worse test: a child process that starts meanwhile keeps a copy of it for a moment.
+	// A listener would be a worse test: a child process that starts meanwhile keeps a copy of it
+	// for a moment.
 	if conn, err := net.DialTimeout("tcp", addr, time.Second); err == nil {
 		conn.Close()
 		reservation.Close()

@@ -20,7 +20,8 @@ import (
 )
 
 const (
-	// waitLimit bounds the start and the stop of a server. Each takes less than a second on an idle machine.
+	// waitLimit bounds the start and the stop of a server. Each takes less than a second on an idle
+	// machine.
 	waitLimit = 3 * time.Minute
 	// childVariable is set in the environment of a server.
 	childVariable = "TINYKV_EXIT_WITH_PARENT"
@@ -41,8 +42,8 @@ type Process struct {
 	exited chan struct{}
 }
 
-// parentThread runs functions in a thread that lives as long as this process. On Linux the kernel kills a child when the thread
-// that has started it ends (see parent_linux.go).
+// parentThread runs functions in a thread that lives as long as this process. On Linux the kernel
+// kills a child when the thread that has started it ends (see parent_linux.go).
 var parentThread = sync.OnceValue(func() chan<- func() {
 	work := make(chan func())
 	go func() {
@@ -54,7 +55,8 @@ var parentThread = sync.OnceValue(func() chan<- func() {
 	return work
 })
 
-// Start starts a program with arguments, and doesn't wait until it serves. Its log is appended to a file.
+// Start starts a program with arguments, and doesn't wait until it serves. Its log is appended to a
+// file.
 func Start(p Program, log string, args ...string) (*Process, error) {
 	if len(p.Command) == 0 {
 		path, err := os.Executable()
@@ -91,8 +93,8 @@ func Start(p Program, log string, args ...string) (*Process, error) {
 	return child, nil
 }
 
-// ExitWithParent makes this process exit when its parent ends, if Start has started it. It returns at once. A server that calls it must
-// not read its standard input.
+// ExitWithParent makes this process exit when its parent ends, if Start has started it. It returns
+// at once. A server that calls it must not read its standard input.
 func ExitWithParent() {
 	if os.Getenv(childVariable) != "" {
 		go func() {
@@ -116,10 +118,11 @@ func (p *Process) wait(out io.Reader) {
 	close(p.exited)
 }
 
-// AwaitReady waits until the process serves, and returns the name=value fields of its "ready" line. If the process has exited,
-// the error is its LastLine.
+// AwaitReady waits until the process serves, and returns the name=value fields of its "ready" line.
+// If the process has exited, the error is its LastLine.
 func (p *Process) AwaitReady(ctx context.Context) (map[string]string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, waitLimit, fmt.Errorf("the process does not serve after %v", waitLimit))
+	ctx, cancel := context.WithTimeoutCause(ctx, waitLimit,
+		fmt.Errorf("the process does not serve after %v", waitLimit))
 	defer cancel()
 	select {
 	case line := <-p.ready:
@@ -155,10 +158,11 @@ func (p *Process) Kill() {
 	<-p.exited
 }
 
-// Stop sends SIGTERM and waits for the end of the process. It is an error if the exit status is not 0, or if the process had to be
-// killed because it did not end in time.
+// Stop sends SIGTERM and waits for the end of the process. It is an error if the exit status is not
+// 0, or if the process had to be killed because it did not end in time.
 func (p *Process) Stop(ctx context.Context) error {
-	ctx, cancel := context.WithTimeoutCause(ctx, waitLimit, fmt.Errorf("the process has not stopped after %v", waitLimit))
+	ctx, cancel := context.WithTimeoutCause(ctx, waitLimit,
+		fmt.Errorf("the process has not stopped after %v", waitLimit))
 	defer cancel()
 	defer p.Kill()
 	p.Signal(syscall.SIGTERM)
@@ -188,7 +192,8 @@ func (p *Process) State() *os.ProcessState {
 	return p.cmd.ProcessState
 }
 
-// Log returns the content of the log: the standard error of this process, and of earlier ones with the same file.
+// Log returns the content of the log: the standard error of this process, and of earlier ones with
+// the same file.
 func (p *Process) Log() string {
 	data, _ := os.ReadFile(p.log) // the file exists since the start
 	return string(data)

@@ -55,7 +55,8 @@ func WithPort(addr, port string) string {
 func Advertised(flag, addr, advertiseHost string, bound net.Addr) (string, error) {
 	host, _, _ := net.SplitHostPort(addr)
 	if err := CheckHost(host); err != nil && advertiseHost == "" {
-		return "", fmt.Errorf("--%s %s: %w; set --advertise-host to the name or address of this machine", flag, addr, err)
+		return "", fmt.Errorf("--%s %s: %w; set --advertise-host to the name or address of this machine",
+			flag, addr, err)
 	}
 	host = cmp.Or(advertiseHost, host)
 	if err := CheckHost(host); err != nil {
@@ -65,7 +66,8 @@ func Advertised(flag, addr, advertiseHost string, bound net.Addr) (string, error
 	advertised := net.JoinHostPort(host, port)
 	// Many systems resolve their own name to a loopback address, so only the bound address tells.
 	if IsLoopback(bound.String()) && !IsLoopback(advertised) {
-		return "", fmt.Errorf("--%s %s listens on %s, so other machines can't reach %s: use --%[1]s 0.0.0.0:%[5]s --advertise-host %[6]s",
+		return "", fmt.Errorf(
+			"--%s %s listens on %s, so other machines can't reach %s: use --%[1]s 0.0.0.0:%[5]s --advertise-host %[6]s",
 			flag, addr, bound, advertised, port, host)
 	}
 	return advertised, nil

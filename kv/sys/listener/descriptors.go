@@ -5,15 +5,17 @@ package listener
 const (
 	// mostConnections bounds the memory that connections use when the descriptor limit is high.
 	mostConnections = 1 << 16
-	// leastConnections is enough for a client, two other stores and a monitor. It applies however low the descriptor limit is.
+	// leastConnections is enough for a client, two other stores and a monitor. It applies however
+	// low the descriptor limit is.
 	leastConnections = 8
-	// engineFiles are the descriptors that a store with little data needs beside its connections: two engines with their logs,
-	// tables and locks, and what the process itself has open.
+	// engineFiles are the descriptors that a store with little data needs beside its connections:
+	// two engines with their logs, tables and locks, and what the process itself has open.
 	engineFiles = 48
 )
 
-// connectionsFor returns how many descriptors a process may use for connections: half of those that remain after engineFiles.
-// The other half is for further tables, and for connections to other stores.
+// connectionsFor returns how many descriptors a process may use for connections: half of those that
+// remain after engineFiles. The other half is for further tables, and for connections to other
+// stores.
 func connectionsFor(descriptors uint64) int {
 	if descriptors <= engineFiles {
 		return leastConnections

@@ -6,7 +6,8 @@ package listener
 
 import "syscall"
 
-// MaxConnections returns how many connections the process can hold and still have file descriptors for its engines.
+// MaxConnections returns how many connections the process can hold and still have file descriptors
+// for its engines.
 func MaxConnections() int {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {

@@ -1,17 +1,19 @@
-// Package listener accepts connections for the servers of a process, and bounds how many are open at once.
+// Package listener accepts connections for the servers of a process, and bounds how many are open
+// at once.
 //
 //	clients ──► Accept ── below the limit ──► gRPC server, status page
 //	                  └── at the limit ────► closed, counted, logged
 //
-// A connection takes a file descriptor, and so does every file of the storage engine. A process that gives all of them to
-// connections can't open its next file, and writes fail. So all servers of a process share one [Limit], which leaves enough
-// descriptors for the engines.
+// A connection takes a file descriptor, and so does every file of the storage engine. A process
+// that gives all of them to connections can't open its next file, and writes fail. So all servers
+// of a process share one [Limit], which leaves enough descriptors for the engines.
 //
 // # Invariants
 //
-//  1. All listeners of a Limit together have at most the number of connections that NewLimit was given.
-//  2. After Close of a listener, none of its connections is in a handshake: gRPC waits for handshakes when it stops, and a
-//     client that never says anything would delay that.
+//  1. All listeners of a Limit together have at most the number of connections that NewLimit was
+//     given.
+//  2. After Close of a listener, none of its connections is in a handshake: gRPC waits for
+//     handshakes when it stops, and a client that never says anything would delay that.
 //
 // # Example
 //

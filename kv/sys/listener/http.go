@@ -12,31 +12,40 @@ import (
 	"strings"
 )
 
-// NewHTTPServer returns a server that refuses, with 403, the requests that a website can make its visitor's browser send:
+// NewHTTPServer returns a server that refuses, with 403, the requests that a website can make its
+// visitor's browser send:
 //
 //   - A request from another origin that could change something.
-//   - A request for a host name other than localhost and hosts. A site can make its own name resolve to this machine (DNS rebinding),
-//     and is then of the same origin. It can't do that with an IP address, so all of those are accepted.
+//   - A request for a host name other than localhost and hosts. A site can make its own name
+//     resolve to this machine (DNS rebinding), and is then of the same origin. It can't do that
+//     with an IP address, so all of those are accepted.
 //
 // A nil log discards the server's warnings.
 func NewHTTPServer(handler http.Handler, log *slog.Logger, hosts ...string) *http.Server {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)
 	}
-	handler, hosts = http.NewCrossOriginProtection().Handler(handler), append([]string{"localhost"}, hosts...)
+	handler = http.NewCrossOriginProtection().Handler(handler)
+	hosts = append([]string{"localhost"}, hosts...)
 	guard := func(w http.ResponseWriter, r *http.Request) {
 		host := strings.TrimSuffix((&url.URL{Host: r.Host}).Hostname(), ".")
 		address, _, _ := strings.Cut(host, "%") // an IPv6 address may name an interface
-		known := slices.ContainsFunc(hosts, func(h string) bool { return strings.EqualFold(strings.TrimSuffix(h, "."), host) })
+		known := slices.ContainsFunc(hosts, func(h string) bool {
+			return strings.EqualFold(strings.TrimSuffix(h, "."), host)
+		})
 		if !known && net.ParseIP(address) == nil {
-			http.Error(w, fmt.Sprintf("this server doesn't know the name %q: use its IP address; a store or scheduler accepts the "+
-				"names in --allowed-hosts", host), http.StatusForbidden)
+			http.Error(w,
+				fmt.Sprintf(
+					"this server doesn't know the name %q: use its IP address; a store or scheduler accepts the "+
+						"names in --allowed-hosts", host), http.StatusForbidden)
 			return
 		}
 		w.Header().Set("X-Frame-Options", "DENY") // in a frame, a site could trick its visitor into a click
 		handler.ServeHTTP(w, r)
 	}
 	return &http.Server{
-		Handler: http.HandlerFunc(guard), ReadHeaderTimeout: HandshakeTimeout, ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelWarn),
+		Handler:           http.HandlerFunc(guard),
+		ReadHeaderTimeout: HandshakeTimeout,
+		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 	}
 }

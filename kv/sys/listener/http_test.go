@@ -9,25 +9,31 @@ import (
 )
 
 func respond(method, host string, headers ...string) int {
-	r, w := httptest.NewRequest(method, "/", nil), httptest.NewRecorder()
+	r := httptest.NewRequest(method, "/", nil)
+	w := httptest.NewRecorder()
 	r.Host = host
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
-	NewHTTPServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), nil, "store1.example").Handler.ServeHTTP(w, r)
+	NewHTTPServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), nil,
+		"store1.example").Handler.ServeHTTP(w, r)
 	return w.Code
 }
 
 func TestServerAnswersToAddressesAndToItsNames(t *testing.T) {
 	for _, host := range []string{
-		"127.0.0.1:80", "10.0.0.5", "[::1]:80", "[fe80::1%eth0]:80", "localhost:80", "store1.example", "Store1.Example.:80",
+		"127.0.0.1:80", "10.0.0.5", "[::1]:80", "[fe80::1%eth0]:80", "localhost:80", "store1.example",
+		"Store1.Example.:80",
 	} {
-		assert.Equal(t, http.StatusOK, respond(http.MethodPost, host, "Origin", "http://"+host, "Sec-Fetch-Site", "same-origin"), host)
+		assert.Equal(t, http.StatusOK,
+			respond(http.MethodPost, host, "Origin", "http://"+host, "Sec-Fetch-Site", "same-origin"), host)
 	}
 }
 
 func TestServerRefusesANameThatWasRebound(t *testing.T) {
-	for _, host := range []string{"evil.example:80", "127.0.0.1.evil.example", "localhost.evil.example", "a.store1.example", ""} {
+	for _, host := range []string{
+		"evil.example:80", "127.0.0.1.evil.example", "localhost.evil.example", "a.store1.example", "",
+	} {
 		assert.Equal(t, http.StatusForbidden, respond(http.MethodGet, host), host)
 	}
 }

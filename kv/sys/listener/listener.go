@@ -9,14 +9,15 @@ import (
 	"time"
 )
 
-// HandshakeTimeout is how long a client may take for its handshake. Give it to gRPC as ConnectionTimeout: a client that
-// connects and stays silent then loses its connection.
+// HandshakeTimeout is how long a client may take for its handshake. Give it to gRPC as
+// ConnectionTimeout: a client that connects and stays silent then loses its connection.
 const HandshakeTimeout = 10 * time.Second
 
 // warningInterval is the shortest time between two log lines about refused connections.
 const warningInterval = 10 * time.Second
 
-// Limit bounds the connections of the listeners that it makes. Its methods may be called from any goroutine.
+// Limit bounds the connections of the listeners that it makes. Its methods may be called from any
+// goroutine.
 type Limit struct {
 	max int
 	log *slog.Logger
@@ -74,8 +75,10 @@ func (l *Limit) acquire(from net.Addr) bool {
 	l.refused++
 	if now := time.Now(); now.Sub(l.warnedAt) >= warningInterval {
 		l.warnedAt = now
-		l.log.Warn("connection refused: the process has as many as its file descriptors allow; raise the limit (ulimit -n) or close "+
-			"idle clients", "from", from, "limit", l.max, "refused_so_far", l.refused)
+		l.log.Warn(
+			"connection refused: the process has as many as its file descriptors allow; "+
+				"raise the limit (ulimit -n) or close "+
+				"idle clients", "from", from, "limit", l.max, "refused_so_far", l.refused)
 	}
 	return false
 }
@@ -146,7 +149,8 @@ type conn struct {
 	closing  sync.Once
 }
 
-// SetDeadline implements net.Conn. gRPC sets a deadline for the handshake, and removes it when the handshake is over.
+// SetDeadline implements net.Conn. gRPC sets a deadline for the handshake, and removes it when the
+// handshake is over.
 func (c *conn) SetDeadline(t time.Time) error {
 	if t.IsZero() {
 		c.listener.end(c)

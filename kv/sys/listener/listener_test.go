@@ -83,8 +83,8 @@ func TestRefusalsAreLoggedNowAndThen(t *testing.T) {
 	})
 }
 
-// gRPC has no other timeout here than its default of two minutes: GracefulStop returns because the listener has closed the
-// silent connections.
+// gRPC has no other timeout here than its default of two minutes: GracefulStop returns because the
+// listener has closed the silent connections.
 func TestSilentConnectionsDoNotDelayGracefulStop(t *testing.T) {
 	limit := NewLimit(10, nil)
 	lis := listen(t, limit)
@@ -112,7 +112,10 @@ func TestConnectionsLeaveDescriptorsForTheEngines(t *testing.T) {
 	for _, c := range []struct {
 		descriptors uint64
 		want        int
-	}{{16, leastConnections}, {64, 8}, {256, 104}, {1024, 488}, {1 << 20, mostConnections}, {1<<64 - 1, mostConnections}} {
+	}{
+		{16, leastConnections}, {64, 8}, {256, 104}, {1024, 488}, {1 << 20, mostConnections},
+		{1<<64 - 1, mostConnections},
+	} {
 		assert.Equal(t, c.want, connectionsFor(c.descriptors), "%d descriptors", c.descriptors)
 	}
 	assert.Positive(t, MaxConnections())

@@ -12,8 +12,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 )
 
-// warningTime is how long before its end a certificate causes a warning. A certificate of a short life causes one in its last fifth,
-// which is after the usual renewal at two thirds.
+// warningTime is how long before its end a certificate causes a warning. A certificate of a short
+// life causes one in its last fifth, which is after the usual renewal at two thirds.
 const warningTime = 30 * 24 * time.Hour
 
 // certificates is what the files have contained at one time.
@@ -38,7 +38,8 @@ func (f Files) read() (*certificates, error) {
 	}
 	chain, err := c.verify(x509.ExtKeyUsageClientAuth, "")
 	if err != nil {
-		return nil, fmt.Errorf("servers would refuse %s (%w): use a certificate for clientAuth that the CA in %s has signed",
+		return nil, fmt.Errorf(
+			"servers would refuse %s (%w): use a certificate for clientAuth that the CA in %s has signed",
 			f.CertPath, err, f.CAPath)
 	}
 	for _, link := range chain {
@@ -49,7 +50,8 @@ func (f Files) read() (*certificates, error) {
 	return c, nil
 }
 
-// verify checks the certificate of this process as the other end of a connection does. It returns the chain to a CA.
+// verify checks the certificate of this process as the other end of a connection does. It returns
+// the chain to a CA.
 func (c *certificates) verify(usage x509.ExtKeyUsage, host string) ([]*x509.Certificate, error) {
 	intermediates := x509.NewCertPool()
 	for _, der := range c.own.Certificate[1:] {
@@ -68,7 +70,8 @@ func (c *certificates) verify(usage x509.ExtKeyUsage, host string) ([]*x509.Cert
 	return chains[0], nil
 }
 
-// reload reads the files again. If they can't be used, as in the middle of a renewal, it returns the last good content, and why.
+// reload reads the files again. If they can't be used, as in the middle of a renewal, it returns
+// the last good content, and why.
 func (t *TLS) reload() (*certificates, error) {
 	c, err := t.files.read()
 	for host := range t.hosts.Range {
@@ -83,15 +86,17 @@ func (t *TLS) reload() (*certificates, error) {
 	return c, nil
 }
 
-// Check reads the files, and returns what is wrong and what to do about it: a certificate ends soon, or new files can't be used. Both are
-// empty if all is well. It is critical if new connections fail.
+// Check reads the files, and returns what is wrong and what to do about it: a certificate ends
+// soon, or new files can't be used. Both are empty if all is well. It is critical if new
+// connections fail.
 func (t *TLS) Check() (what, remedy string, critical bool) {
 	if t == nil {
 		return "", "", false
 	}
 	const renew = "renew the files of --cert-path and --ca-path; no restart is needed"
 	c, err := t.reload()
-	name, end := c.first.Subject.CommonName, c.first.NotAfter
+	name := c.first.Subject.CommonName
+	end := c.first.NotAfter
 	switch left := time.Until(end); {
 	case left <= 0:
 		return fmt.Sprintf("the certificate %q has expired, and new connections fail", name), renew, true
@@ -109,6 +114,7 @@ func (t *TLS) Metrics() []prometheus.Collector {
 		return nil
 	}
 	return []prometheus.Collector{prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-		Name: "tinykv_certificate_expiry_timestamp_seconds", Help: "When the certificate of this process or of its CA expires.",
+		Name: "tinykv_certificate_expiry_timestamp_seconds",
+		Help: "When the certificate of this process or of its CA expires.",
 	}, func() float64 { return float64(t.last.Load().first.NotAfter.Unix()) })}
 }

@@ -1,4 +1,5 @@
-// Package security is mutual TLS for all connections of a process: gRPC and HTTP, accepted and dialed.
+// Package security is mutual TLS for all connections of a process: gRPC and HTTP, accepted and
+// dialed.
 //
 //	--ca-path ───┐                  ┌─► Listener      stores, schedulers, status pages
 //	--cert-path ─┼─► Files.Load ─► TLS ─► DialOptions   gRPC clients
@@ -8,9 +9,12 @@
 //
 // # Invariants
 //
-//  1. A listener passes on a client's bytes only if the client has a certificate that the certificate authority (CA) has signed.
-//  2. A client sends a request only if the server has such a certificate for the host that the client has dialed.
-//  3. Each new connection uses what the files contain at that time, as in etcd; or their last good content, if they can't be used.
+//  1. A listener passes on a client's bytes only if the client has a certificate that the
+//     certificate authority (CA) has signed.
+//  2. A client sends a request only if the server has such a certificate for the host that the
+//     client has dialed.
+//  3. Each new connection uses what the files contain at that time, as in etcd; or their last good
+//     content, if they can't be used.
 //
 // All certificates of the CA have the same rights. There is no list of revoked certificates.
 //

@@ -17,8 +17,9 @@ import (
 	"time"
 )
 
-// Generate creates dir with a new CA and one certificate, for clients and for servers on hosts. Both expire after a year. The key of
-// the CA is not kept, so it never signs another certificate. It is an error if dir exists.
+// Generate creates dir with a new CA and one certificate, for clients and for servers on hosts.
+// Both expire after a year. The key of the CA is not kept, so it never signs another certificate.
+// It is an error if dir exists.
 func Generate(dir string, hosts ...string) (Files, error) {
 	from := time.Now().Add(-time.Hour) // other clocks may be behind
 	ca := &x509.Certificate{
@@ -26,8 +27,11 @@ func Generate(dir string, hosts ...string) (Files, error) {
 		KeyUsage: x509.KeyUsageCertSign, IsCA: true, BasicConstraintsValid: true,
 	}
 	cert := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "TinyKV"}, NotBefore: ca.NotBefore, NotAfter: ca.NotAfter,
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+		Subject:     pkix.Name{CommonName: "TinyKV"},
+		NotBefore:   ca.NotBefore,
+		NotAfter:    ca.NotAfter,
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
 	}
 	for _, host := range hosts {
 		if ip := net.ParseIP(host); ip != nil {
@@ -50,7 +54,11 @@ func Generate(dir string, hosts ...string) (Files, error) {
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		return Files{}, fmt.Errorf("%w: name a new directory inside an existing one", err)
 	}
-	f := Files{CAPath: filepath.Join(dir, "ca.pem"), CertPath: filepath.Join(dir, "cert.pem"), KeyPath: filepath.Join(dir, "key.pem")}
+	f := Files{
+		CAPath:   filepath.Join(dir, "ca.pem"),
+		CertPath: filepath.Join(dir, "cert.pem"),
+		KeyPath:  filepath.Join(dir, "key.pem"),
+	}
 	return f, errors.Join(writePEM(f.CAPath, "CERTIFICATE", caDER), writePEM(f.CertPath, "CERTIFICATE", certDER),
 		writePEM(f.KeyPath, "PRIVATE KEY", keyDER))
 }

@@ -24,12 +24,14 @@ const idleTimeout = time.Minute
 
 var plainTransport = &http.Transport{IdleConnTimeout: idleTimeout}
 
-// Files are paths of PEM files: the certificates of the CAs that a process trusts, its own certificate, and its private key.
+// Files are paths of PEM files: the certificates of the CAs that a process trusts, its own
+// certificate, and its private key.
 type Files struct{ CAPath, CertPath, KeyPath string }
 
 // AddFlags defines the flags that set f. They have TiKV's names.
 func (f *Files) AddFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&f.CAPath, "ca-path", "", "`FILE` with the certificate of the cluster's CA; all connections then use TLS")
+	flags.StringVar(&f.CAPath, "ca-path", "",
+		"`FILE` with the certificate of the cluster's CA; all connections then use TLS")
 	flags.StringVar(&f.CertPath, "cert-path", "", "`FILE` with the certificate of this process")
 	flags.StringVar(&f.KeyPath, "key-path", "", "`FILE` with the private key of that certificate")
 }
@@ -42,7 +44,8 @@ type TLS struct {
 	transport *http.Transport
 }
 
-// Load reads the files. It returns nil if no path is set. It is an error if other processes would refuse the certificate.
+// Load reads the files. It returns nil if no path is set. It is an error if other processes would
+// refuse the certificate.
 func (f Files) Load() (*TLS, error) {
 	if f == (Files{}) {
 		return nil, nil
@@ -54,13 +57,17 @@ func (f Files) Load() (*TLS, error) {
 	if _, err := t.reload(); err != nil {
 		return nil, err
 	}
-	t.transport = &http.Transport{IdleConnTimeout: idleTimeout, DialTLSContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-		return (&tls.Dialer{Config: t.Config()}).DialContext(ctx, network, addr)
-	}}
+	t.transport = &http.Transport{
+		IdleConnTimeout: idleTimeout,
+		DialTLSContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return (&tls.Dialer{Config: t.Config()}).DialContext(ctx, network, addr)
+		},
+	}
 	return t, nil
 }
 
-// CheckHost returns an error if clients that dial host would refuse the certificate. Renewed files must pass the same check.
+// CheckHost returns an error if clients that dial host would refuse the certificate. Renewed files
+// must pass the same check.
 func (t *TLS) CheckHost(host string) error {
 	if t == nil {
 		return nil
@@ -74,7 +81,8 @@ func (t *TLS) CheckHost(host string) error {
 
 func (t *TLS) checkHost(c *certificates, host string) error {
 	if _, err := c.verify(x509.ExtKeyUsageServerAuth, host); err != nil {
-		return fmt.Errorf("clients would refuse %s (%w): use a certificate for serverAuth that names %s", t.files.CertPath, err, host)
+		return fmt.Errorf("clients would refuse %s (%w): use a certificate for serverAuth that names %s",
+			t.files.CertPath, err, host)
 	}
 	return nil
 }
@@ -94,7 +102,8 @@ func (t *TLS) Config() *tls.Config {
 	}
 	c, _ := t.reload() // Check reports the error
 	return &tls.Config{
-		Certificates: []tls.Certificate{c.own}, RootCAs: c.trusted, ClientCAs: c.trusted, ClientAuth: tls.RequireAndVerifyClientCert,
+		Certificates: []tls.Certificate{c.own}, RootCAs: c.trusted, ClientCAs: c.trusted,
+		ClientAuth:             tls.RequireAndVerifyClientCert,
 		SessionTicketsDisabled: true, // a resumed session would outlive its certificate
 	}
 }
@@ -107,15 +116,16 @@ func (t *TLS) Scheme() string {
 	return "https"
 }
 
-// Listener secures the connections of lis. The handshake is part of the first read or write, so the server's deadline bounds it.
+// Listener secures the connections of lis. The handshake is part of the first read or write, so the
+// server's deadline bounds it.
 func (t *TLS) Listener(lis net.Listener) net.Listener {
 	if t == nil {
 		return lis
 	}
 	return tls.NewListener(lis, &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		c := t.Config()
-		// With this order only gRPC clients get HTTP/2, because they offer nothing else. A port that serves gRPC and HTTP tells them
-		// apart by the protocol.
+		// With this order only gRPC clients get HTTP/2, because they offer nothing else. A port
+		// that serves gRPC and HTTP tells them apart by the protocol.
 		c.NextProtos = []string{"http/1.1", "h2"}
 		return c, nil
 	}})
@@ -136,14 +146,17 @@ type reloading struct {
 }
 
 // ClientHandshake implements credentials.TransportCredentials.
-func (r reloading) ClientHandshake(ctx context.Context, authority string, c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (r reloading) ClientHandshake(
+	ctx context.Context, authority string, c net.Conn,
+) (net.Conn, credentials.AuthInfo, error) {
 	return credentials.NewTLS(r.tls.Config()).ClientHandshake(ctx, authority, c)
 }
 
 // Clone implements credentials.TransportCredentials.
 func (r reloading) Clone() credentials.TransportCredentials { return r }
 
-// Transport returns the transport of HTTP clients, for URLs with Scheme. Like package dial, it uses no proxy.
+// Transport returns the transport of HTTP clients, for URLs with Scheme. Like package dial, it uses
+// no proxy.
 func (t *TLS) Transport() http.RoundTripper {
 	if t == nil {
 		return plainTransport

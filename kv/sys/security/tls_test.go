@@ -36,7 +36,8 @@ func generate(t *testing.T, host string) *TLS {
 // call sends one request to a new server.
 func call(server *TLS, client http.RoundTripper) error {
 	s := httptest.NewUnstartedServer(http.NotFoundHandler())
-	s.Listener, s.Config.ErrorLog = server.Listener(s.Listener), log.New(io.Discard, "", 0)
+	s.Listener = server.Listener(s.Listener)
+	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	s.Start()
 	defer s.Close()
 	res, err := (&http.Client{Transport: client}).Get(server.Scheme() + "://" + s.Listener.Addr().String())
@@ -59,7 +60,10 @@ func TestWithoutFilesConnectionsArePlain(t *testing.T) {
 
 func TestServerRefusesClientsWithoutACertificateOfItsCA(t *testing.T) {
 	ours := generate(t, "127.0.0.1")
-	for name, certificates := range map[string][]tls.Certificate{"none": nil, "another CA": generate(t, "127.0.0.1").Config().Certificates} {
+	for name, certificates := range map[string][]tls.Certificate{
+		"none":       nil,
+		"another CA": generate(t, "127.0.0.1").Config().Certificates,
+	} {
 		config := ours.Config()
 		config.Certificates = certificates
 		assert.Error(t, call(ours, &http.Transport{TLSClientConfig: config}), name)
@@ -78,7 +82,8 @@ func TestCertificateIsValidOnlyForItsHosts(t *testing.T) {
 }
 
 func TestLoadSaysWhichFileIsWrong(t *testing.T) {
-	f, other := generate(t, "a").Files(), generate(t, "a").Files()
+	f := generate(t, "a").Files()
+	other := generate(t, "a").Files()
 	for want, files := range map[string]Files{
 		"set all three":                     {f.CAPath, "", f.KeyPath},
 		"correct --ca-path":                 {f.CAPath + ".missing", f.CertPath, f.KeyPath},
@@ -99,7 +104,11 @@ func TestGenerateOverwritesNothing(t *testing.T) {
 // replace overwrites the files in to with the files in from.
 func replace(t *testing.T, to, from Files) {
 	t.Helper()
-	for target, source := range map[string]string{to.CAPath: from.CAPath, to.CertPath: from.CertPath, to.KeyPath: from.KeyPath} {
+	for target, source := range map[string]string{
+		to.CAPath:   from.CAPath,
+		to.CertPath: from.CertPath,
+		to.KeyPath:  from.KeyPath,
+	} {
 		text, err := os.ReadFile(source)
 		require.NoError(t, err)
 		require.NoError(t, os.WriteFile(target, text, 0o600))
@@ -107,7 +116,9 @@ func replace(t *testing.T, to, from Files) {
 }
 
 func TestNewConnectionsUseRenewedFiles(t *testing.T) {
-	server, client, renewed := generate(t, "127.0.0.1"), generate(t, "127.0.0.1"), generate(t, "127.0.0.1").Files()
+	server := generate(t, "127.0.0.1")
+	client := generate(t, "127.0.0.1")
+	renewed := generate(t, "127.0.0.1").Files()
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	g := grpc.NewServer()
@@ -134,9 +145,11 @@ func check(t *TLS) string { return fmt.Sprint(t.Check()) }
 
 func TestRenewedFilesThatCannotBeUsedAreReportedAndIgnored(t *testing.T) {
 	for want, damage := range map[string]func(f Files){
-		"correct --cert-path or --key-path": func(f Files) { replace(t, f, Files{f.CAPath, generate(t, "a").Files().CertPath, f.KeyPath}) },
-		"correct --ca-path":                 func(f Files) { require.NoError(t, os.Remove(f.CAPath)) },
-		"that names 127.0.0.1":              func(f Files) { replace(t, f, generate(t, "another.example").Files()) },
+		"correct --cert-path or --key-path": func(f Files) {
+			replace(t, f, Files{f.CAPath, generate(t, "a").Files().CertPath, f.KeyPath})
+		},
+		"correct --ca-path":    func(f Files) { require.NoError(t, os.Remove(f.CAPath)) },
+		"that names 127.0.0.1": func(f Files) { replace(t, f, generate(t, "another.example").Files()) },
 	} {
 		ours := generate(t, "127.0.0.1")
 		require.NoError(t, ours.CheckHost("127.0.0.1"))

@@ -11,7 +11,8 @@ import (
 	"tinykv/kv/sys/virtualtime"
 )
 
-// With synctest.Test in its place, this test crashes the race detector. Once it no longer does, the package can go.
+// With synctest.Test in its place, this test crashes the race detector. Once it no longer does, the
+// package can go.
 func TestManyGoroutinesFireTimersAtOnce(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		began := time.Now()

@@ -79,7 +79,8 @@ func (t *table) measureBank(b *testing.B, round int, name string, move transfer)
 						from := random.IntN(k.accounts)
 						to := (from + 1 + random.IntN(k.accounts-1)) % k.accounts
 						start := time.Now()
-						if !assert.NoError(b, move(b.Context(), c, account(from), account(to), func() { attempts.Add(1) })) {
+						if !assert.NoError(b, move(b.Context(), c, account(from), account(to),
+							func() { attempts.Add(1) })) {
 							return
 						}
 						times[c] = append(times[c], time.Since(start))

@@ -1,4 +1,5 @@
-// Three replicas: our stores compared with etcd. Both sync their disks before every acknowledgement.
+// Three replicas: our stores compared with etcd. Both sync their disks before every
+// acknowledgement.
 
 package bench
 
@@ -30,7 +31,8 @@ type system struct {
 	put      func(c int, key, value []byte) error
 	get      func(c int, key []byte) error // linearizable
 	getStale func(c int, key []byte) error // reads one member's local state; nil if not supported
-	// transact writes keys in one transaction, after reading them if w says so. It reports false after a write conflict.
+	// transact writes keys in one transaction, after reading them if w says so. It reports false
+	// after a write conflict.
 	transact func(c int, w workload, keys [][]byte) (committed bool, err error)
 	etcd     []*clientv3.Client // nil for our stores
 }
@@ -56,7 +58,8 @@ func (s *system) load(b *testing.B) {
 	}
 }
 
-// startStores runs three stores until the benchmark ends, and loads the keys. Their scheduler is in this process.
+// startStores runs three stores until the benchmark ends, and loads the keys. Their scheduler is in
+// this process.
 func startStores(b *testing.B, reads string) (unary, frames *system) {
 	b.Helper()
 	c := startCluster(b, reads)
@@ -70,9 +73,13 @@ func startCluster(b *testing.B, reads string) *play.Cluster {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	c, err := play.Start(ctx, play.Config{
-		Dir: b.TempDir(), Stores: 3, Program: launcher.Program{Command: []string{binary}}, TickInterval: 100 * time.Millisecond,
+		Dir: b.TempDir(), Stores: 3, Program: launcher.Program{Command: []string{binary}},
+		TickInterval: 100 * time.Millisecond,
 		// Each benchmark chooses its regions, so none splits by load.
-		Flags: []string{"--log-level", "error", "--reads", reads, "--region-split-qps", "0", "--with=" + *with, "--without=" + *without},
+		Flags: []string{
+			"--log-level", "error", "--reads", reads, "--region-split-qps", "0", "--with=" + *with,
+			"--without=" + *without,
+		},
 	})
 	if err != nil {
 		b.Fatal(err)
@@ -123,8 +130,8 @@ var (
 	without = flag.String("without", "", "optimizations that they turn off")
 )
 
-// BenchmarkCluster measures puts and linearizable gets with three replicas. Every round runs all systems, one at a time, so that
-// an idle system doesn't disturb the one being measured:
+// BenchmarkCluster measures puts and linearizable gets with three replicas. Every round runs all
+// systems, one at a time, so that an idle system doesn't disturb the one being measured:
 //
 //	etcd    a three-member etcd: put; get, which asks a quorum; stale, a serializable get from one member
 //	unary   our stores, leases on, one call each: put; get; log, a get that first commits a log entry

@@ -24,17 +24,19 @@ import (
 
 var (
 	counterClients = []int{1, 64, 300}
-	counterTime    = flag.Duration("counter-time", 3*time.Second, "how long the clients of BenchmarkCounter and BenchmarkBank begin transactions")
-	errOver        = errors.New("the run is over")
+	counterTime    = flag.Duration("counter-time", 3*time.Second,
+		"how long the clients of BenchmarkCounter and BenchmarkBank begin transactions")
+	errOver = errors.New("the run is over")
 )
 
-// An increment adds 1 to the key for client c, and returns the new value. It calls attempt whenever it begins or begins again, and
-// gives up if that fails.
+// An increment adds 1 to the key for client c, and returns the new value. It calls attempt whenever
+// it begins or begins again, and gives up if that fails.
 type increment func(ctx context.Context, c int, key string, attempt func() error) (int, error)
 
-// BenchmarkCounter measures increments of one key with three replicas. An optimistic increment is repeated until it commits. A
-// pessimistic one takes a lock first: ours, or etcd's concurrency.Mutex. At the end it prints the medians of all rounds as the table
-// that doc/measurements.md has.
+// BenchmarkCounter measures increments of one key with three replicas. An optimistic increment is
+// repeated until it commits. A pessimistic one takes a lock first: ours, or etcd's
+// concurrency.Mutex. At the end it prints the medians of all rounds as the table that
+// doc/measurements.md has.
 func BenchmarkCounter(b *testing.B) {
 	var t table
 	for round := range *rounds {
@@ -60,12 +62,14 @@ func BenchmarkCounter(b *testing.B) {
 	}
 }
 
-// measureCounter runs for counterTime, whatever b.N is: a fixed number of optimistic increments may take minutes. Then attempts
-// that are under way finish, and no new ones begin. An increment that fails or is lost ends the benchmark.
+// measureCounter runs for counterTime, whatever b.N is: a fixed number of optimistic increments may
+// take minutes. Then attempts that are under way finish, and no new ones begin. An increment that
+// fails or is lost ends the benchmark.
 func (t *table) measureCounter(b *testing.B, round int, name string, add increment) {
 	for _, clients := range counterClients {
 		b.Run(fmt.Sprintf("%s/%d", name, clients), func(b *testing.B) {
-			key, begun := fmt.Sprint("counter ", name, clients, b.N), time.Now()
+			key := fmt.Sprint("counter ", name, clients, b.N)
+			begun := time.Now()
 			var attempts atomic.Int64
 			attempt := func() error {
 				if time.Since(begun) > *counterTime {
@@ -74,7 +78,8 @@ func (t *table) measureCounter(b *testing.B, round int, name string, add increme
 				attempts.Add(1)
 				return nil
 			}
-			times, values := make([][]time.Duration, clients), make([][]int, clients)
+			times := make([][]time.Duration, clients)
+			values := make([][]int, clients)
 			var done sync.WaitGroup
 			for c := range clients {
 				done.Go(func() {
@@ -85,12 +90,14 @@ func (t *table) measureCounter(b *testing.B, round int, name string, add increme
 						if cancel(); errors.Is(err, errOver) || !assert.NoError(b, err) {
 							return
 						}
-						times[c], values[c] = append(times[c], time.Since(start)), append(values[c], value)
+						times[c] = append(times[c], time.Since(start))
+						values[c] = append(values[c], value)
 					}
 				})
 			}
 			done.Wait()
-			all, elapsed := slices.Sorted(slices.Values(slices.Concat(times...))), time.Since(begun)
+			all := slices.Sorted(slices.Values(slices.Concat(times...)))
+			elapsed := time.Since(begun)
 			for i, value := range slices.Sorted(slices.Values(slices.Concat(values...))) {
 				require.Equal(b, i+1, value, "each value of the counter is written once")
 			}
@@ -169,7 +176,8 @@ func etcdLocked(b *testing.B, clients []*clientv3.Client) increment {
 		require.NoError(b, err)
 	}
 	return func(ctx context.Context, c int, key string, attempt func() error) (n int, err error) {
-		mutex, etcd := concurrency.NewMutex(sessions[c], "lock of "+key), sessions[c].Client()
+		mutex := concurrency.NewMutex(sessions[c], "lock of "+key)
+		etcd := sessions[c].Client()
 		if err := attempt(); err != nil {
 			return 0, err
 		}
@@ -183,7 +191,8 @@ func etcdLocked(b *testing.B, clients []*clientv3.Client) increment {
 		if len(read.Kvs) > 0 {
 			n = next(read.Kvs[0].Value)
 		}
-		_, err = etcd.Txn(ctx).Then(clientv3.OpPut(key, strconv.Itoa(n)), clientv3.OpDelete(mutex.Key())).Commit() // it unlocks, too
+		// It unlocks, too.
+		_, err = etcd.Txn(ctx).Then(clientv3.OpPut(key, strconv.Itoa(n)), clientv3.OpDelete(mutex.Key())).Commit()
 		return n, err
 	}
 }

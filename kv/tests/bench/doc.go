@@ -4,27 +4,31 @@
 //	Unary    kv/client ── one gRPC call per operation ──► kv serve
 //	Stream   kv/client ── frames of BatchCommands ──────► kv serve
 //
-// Each runs with 1, 16 and 100 closed-loop clients: a client waits for a response before it sends again. Keys have 16 bytes,
-// values 256. The server runs in a separate process, on pebble or badger, and syncs its disk before every acknowledgement. Clients
-// share four connections, as TiKV's client has by default.
+// Each runs with 1, 16 and 100 closed-loop clients: a client waits for a response before it sends
+// again. Keys have 16 bytes, values 256. The server runs in a separate process, on pebble or
+// badger, and syncs its disk before every acknowledgement. Clients share four connections, as
+// TiKV's client has by default.
 //
 //	cd kv/tests/bench && go test -bench .
 //	cd kv/tests/bench && go test -bench 'Put/pebble/.*/100' -benchtime 5s
 //
-// BenchmarkCluster compares three replicas with three members of etcd (go.etcd.io/etcd/server/v3, one process each). Each round
-// measures puts and linearizable gets on one system after the other. Both sync every disk before they acknowledge a put. The
-// benchmark ends with a table of the medians.
+// BenchmarkCluster compares three replicas with three members of etcd (go.etcd.io/etcd/server/v3,
+// one process each). Each round measures puts and linearizable gets on one system after the other.
+// Both sync every disk before they acknowledge a put. The benchmark ends with a table of the
+// medians.
 //
 //	cd kv/tests/bench && go test -bench Cluster -rounds 5
 //	cd kv/tests/bench && go test -bench 'Cluster/./(etcd|lease)/.*/put/100' -rounds 5
 //
-// BenchmarkTransactions compares the three ways to commit with etcd's Txn. BenchmarkScan reads a million keys in one transaction.
+// BenchmarkTransactions compares the three ways to commit with etcd's Txn. BenchmarkScan reads a
+// million keys in one transaction.
 //
 //	cd kv/tests/bench && go test -bench Transactions -rounds 3
 //	cd kv/tests/bench && go test -bench Scan -benchtime 3x
 //
-// BenchmarkPutRegions spreads puts over up to 1,000 regions. BenchmarkIdleRegions measures what 1,000 regions cost without requests.
-// BenchmarkRestartAfterWrites restarts them after large writes.
+// BenchmarkPutRegions spreads puts over up to 1,000 regions. BenchmarkIdleRegions measures what
+// 1,000 regions cost without requests. BenchmarkRestartAfterWrites restarts them after large
+// writes.
 //
 //	cd kv/tests/bench && go test -bench 'PutRegions/././100' -rounds 5
 //	cd kv/tests/bench && go test -bench 'IdleRegions|RestartAfterWrites'
@@ -35,9 +39,11 @@
 //	p50-µs, p99-µs  median and 99th percentile of the latency
 //	servers-cpu-µs  processor time of all servers of a system per operation, including the scheduler
 //	server-cpu-µs   processor time of the server per operation
-//	client-cpu-µs   processor time of this process per operation: the load generator, the client, and for Engine the engine
+//	client-cpu-µs   processor time of this process per operation: the load generator, the client, and for Engine the
+//	                engine
 //	syncs           pebble's syncs per operation: below 1 means that several puts shared one
 //
-// Times differ from machine to machine, and clients and server share its processors here. Compare columns of one run, not runs
-// of different days. etcd is measured in the same run. This is a separate module, so that users of TinyKV don't download etcd.
+// Times differ from machine to machine, and clients and server share its processors here. Compare
+// columns of one run, not runs of different days. etcd is measured in the same run. This is a
+// separate module, so that users of TinyKV don't download etcd.
 package bench

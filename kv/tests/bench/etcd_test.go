@@ -30,9 +30,13 @@ type member struct{ Name, Dir, Client, Peer, Cluster string }
 // serve runs the member until it gets SIGTERM.
 func (m member) serve() error {
 	cfg := embed.NewConfig()
-	cfg.Name, cfg.Dir, cfg.InitialCluster = m.Name, m.Dir, m.Cluster
-	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = urls(m.Client), urls(m.Client)
-	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = urls(m.Peer), urls(m.Peer)
+	cfg.Name = m.Name
+	cfg.Dir = m.Dir
+	cfg.InitialCluster = m.Cluster
+	cfg.ListenClientUrls = urls(m.Client)
+	cfg.AdvertiseClientUrls = urls(m.Client)
+	cfg.ListenPeerUrls = urls(m.Peer)
+	cfg.AdvertisePeerUrls = urls(m.Peer)
 	cfg.LogLevel = "fatal"
 	e, err := embed.StartEtcd(cfg)
 	if err != nil {
@@ -83,8 +87,13 @@ func startEtcd(b *testing.B) *system {
 	sys := &system{}
 	var members []*launcher.Process // none is ready before a majority runs
 	for i := range 3 {
-		m := member{Name: fmt.Sprintf("m%d", i), Dir: filepath.Join(dir, fmt.Sprint(i)), Client: addrs[i], Peer: addrs[3+i],
-			Cluster: strings.Join(peers, ",")}
+		m := member{
+			Name:    fmt.Sprintf("m%d", i),
+			Dir:     filepath.Join(dir, fmt.Sprint(i)),
+			Client:  addrs[i],
+			Peer:    addrs[3+i],
+			Cluster: strings.Join(peers, ","),
+		}
 		text, err := json.Marshal(m)
 		if err != nil {
 			b.Fatal(err)
@@ -124,11 +133,13 @@ func startEtcd(b *testing.B) *system {
 	return sys
 }
 
-// etcdTransact reads keys with one Txn. A second Txn writes them if their revisions are still the same.
+// etcdTransact reads keys with one Txn. A second Txn writes them if their revisions are still the
+// same.
 func etcdTransact(ctx context.Context, c *clientv3.Client, w workload, keys [][]byte) (committed bool, err error) {
 	var gets, puts []clientv3.Op
 	for _, k := range keys {
-		gets, puts = append(gets, clientv3.OpGet(string(k))), append(puts, clientv3.OpPut(string(k), string(value())))
+		gets = append(gets, clientv3.OpGet(string(k)))
+		puts = append(puts, clientv3.OpPut(string(k), string(value())))
 	}
 	if !w.reads {
 		_, err := c.Txn(ctx).Then(puts...).Commit()

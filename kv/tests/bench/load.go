@@ -24,8 +24,8 @@ type pace struct {
 	aborted         float64       // the share of transactions that a write conflict aborted
 }
 
-// run spreads b.N operations over clients that each have one operation outstanding. It reports and returns the throughput and the
-// latency percentiles. The first error ends the benchmark.
+// run spreads b.N operations over clients that each have one operation outstanding. It reports and
+// returns the throughput and the latency percentiles. The first error ends the benchmark.
 func run(b *testing.B, clients int, do operation) pace {
 	b.Helper()
 	var next atomic.Int64

@@ -48,7 +48,8 @@ func splitAt(b *testing.B, c *play.Cluster, keys ...[]byte) {
 	}
 }
 
-// heapOf returns what the stores of a cluster have on their heaps after a garbage collection, in KiB.
+// heapOf returns what the stores of a cluster have on their heaps after a garbage collection, in
+// KiB.
 func heapOf(b *testing.B, c *play.Cluster) (total float64) {
 	b.Helper()
 	ctx, cl := newClient(b, c, false)
@@ -73,17 +74,21 @@ func heapOf(b *testing.B, c *play.Cluster) (total float64) {
 	return total
 }
 
-// BenchmarkIdleRegions measures three idle stores with one region, and three with a thousand. It measures both at the same time, because
-// the cost of waking a process varies a lot on a shared machine. Then it measures the time from a restart of all stores to the first answer.
+// BenchmarkIdleRegions measures three idle stores with one region, and three with a thousand. It
+// measures both at the same time, because the cost of waking a process varies a lot on a shared
+// machine. Then it measures the time from a restart of all stores to the first answer.
 func BenchmarkIdleRegions(b *testing.B) {
-	small, c := startCluster(b, "lease"), startCluster(b, "lease")
+	small := startCluster(b, "lease")
+	c := startCluster(b, "lease")
 	stores(b, small, false).load(b)
 	s := stores(b, c, false)
 	s.load(b)
 	split(b, c, manyRegions)
 	smallPIDs, pids := pidsOf(small), pidsOf(c)
 	time.Sleep(settleTime)
-	one, many, begun := cpuOf(b, smallPIDs), cpuOf(b, pids), time.Now()
+	one := cpuOf(b, smallPIDs)
+	many := cpuOf(b, pids)
+	begun := time.Now()
 	time.Sleep(idleTime)
 	percent := func(used time.Duration) float64 { return 100 * used.Seconds() / time.Since(begun).Seconds() }
 	b.ReportMetric(percent(cpuOf(b, smallPIDs)-one), "core-%-of-one-region")
@@ -97,7 +102,8 @@ func BenchmarkIdleRegions(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// restart kills all stores and starts them again. It returns the times until all are ready, and until the first read is answered.
+// restart kills all stores and starts them again. It returns the times until all are ready, and
+// until the first read is answered.
 func restart(b *testing.B, c *play.Cluster, s *system) (ready, firstRead time.Duration) {
 	b.Helper()
 	for _, id := range c.Stores() {
@@ -114,8 +120,9 @@ func restart(b *testing.B, c *play.Cluster, s *system) (ready, firstRead time.Du
 	return ready, time.Since(begun)
 }
 
-// BenchmarkRestartAfterWrites writes 1,000 MiB to a thousand regions, and restarts all stores after every 100 MiB. A store reads its
-// whole raft log when it starts, so these times grow unless the logs are compacted.
+// BenchmarkRestartAfterWrites writes 1,000 MiB to a thousand regions, and restarts all stores after
+// every 100 MiB. A store reads its whole raft log when it starts, so these times grow unless the
+// logs are compacted.
 func BenchmarkRestartAfterWrites(b *testing.B) {
 	const restarts, clients, putsEach = 10, 100, 256
 	c := startCluster(b, "lease")
@@ -137,7 +144,8 @@ func BenchmarkRestartAfterWrites(b *testing.B) {
 		}
 		require.NoError(b, writers.Wait())
 		ready, firstRead := restart(b, c, s)
-		fmt.Printf("after %4d MiB: ready in %.1f s, first read after %.1f s\n", 100*(i+1), ready.Seconds(), firstRead.Seconds())
+		fmt.Printf("after %4d MiB: ready in %.1f s, first read after %.1f s\n",
+			100*(i+1), ready.Seconds(), firstRead.Seconds())
 		firstReads = append(firstReads, firstRead)
 	}
 	b.ReportMetric(slices.Max(firstReads).Seconds(), "s-until-first-read-at-most")
@@ -156,17 +164,20 @@ func (l layout) String() string { return fmt.Sprintf("%d-%s", l.regions, l.leade
 func grantLeaders(b *testing.B, c *play.Cluster) {
 	b.Helper()
 	body := fmt.Sprintf(`{"name": "grant-leader-scheduler", "store_id": %d}`, c.Stores()[0])
-	resp, err := http.Post("http://"+c.SchedulerAddr()+"/pd/api/v1/schedulers", "application/json", strings.NewReader(body))
+	resp, err := http.Post("http://"+c.SchedulerAddr()+"/pd/api/v1/schedulers",
+		"application/json", strings.NewReader(body))
 	require.NoError(b, err)
 	require.NoError(b, resp.Body.Close())
 	require.Equal(b, http.StatusOK, resp.StatusCode)
 }
 
-// BenchmarkPutRegions measures puts that are spread over a hundred regions and over a thousand, by unary calls and in frames. With the
-// leaders together, only the number of regions changes. With the leaders spread, the clients also talk to three stores.
+// BenchmarkPutRegions measures puts that are spread over a hundred regions and over a thousand, by
+// unary calls and in frames. With the leaders together, only the number of regions changes. With
+// the leaders spread, the clients also talk to three stores.
 //
-// Each layout has its own cluster of three stores. A cluster with one region is measured right before each of them, because the speed of a
-// shared machine changes within seconds. At the end it prints the medians of all rounds.
+// Each layout has its own cluster of three stores. A cluster with one region is measured right
+// before each of them, because the speed of a shared machine changes within seconds. At the end it
+// prints the medians of all rounds.
 func BenchmarkPutRegions(b *testing.B) {
 	layouts := []layout{{100, "together"}, {manyRegions, "together"}, {100, "spread"}, {manyRegions, "spread"}}
 	ways := []string{"unary", "frames"}
@@ -180,7 +191,8 @@ func BenchmarkPutRegions(b *testing.B) {
 		split(b, c, l.regions)
 		return byWay
 	}
-	single, systems := start(layout{1, "together"}), map[layout]map[string]*system{}
+	single := start(layout{1, "together"})
+	systems := map[layout]map[string]*system{}
 	for _, l := range layouts {
 		systems[l] = start(l)
 	}
@@ -191,27 +203,32 @@ func BenchmarkPutRegions(b *testing.B) {
 			for _, way := range ways {
 				t.measure(b, round, l.String()+"-baseline", way, single[way], single[way].putSome)
 				t.measure(b, round, l.String(), way, systems[l][way], systems[l][way].putSome)
-				time.Sleep(hibernateTime) // until then, the heartbeats of these regions would slow the next cluster down
+				// until then, the heartbeats of these regions would slow the next cluster down
+				time.Sleep(hibernateTime)
 			}
 		}
 	}
-	fmt.Println("| calls | clients | regions | leaders | puts/s | of one region | CPU µs, all stores | CPU µs, busiest store |")
+	fmt.Println("| calls | clients | regions | leaders | puts/s | of one region | CPU µs, all stores | CPU µs, " +
+		"busiest store |")
 	fmt.Println("|---|---|---|---|---|---|---|---|")
 	for _, way := range ways {
 		for _, clients := range []int{1, 100} {
 			for _, l := range layouts {
-				one, r := t.find(l.String()+"-baseline", way, clients), t.find(l.String(), way, clients)
+				one := t.find(l.String()+"-baseline", way, clients)
+				r := t.find(l.String(), way, clients)
 				if r == nil || one == nil {
 					continue // left out by -bench
 				}
 				both := func(cpu func(p pace) time.Duration) string {
-					return fmt.Sprintf("%.0f (%.0f)", r.median(func(round int) float64 { return micros(cpu(r.paces[round])) }),
+					return fmt.Sprintf("%.0f (%.0f)",
+						r.median(func(round int) float64 { return micros(cpu(r.paces[round])) }),
 						one.median(func(round int) float64 { return micros(cpu(one.paces[round])) }))
 				}
 				fmt.Printf("| %s | %d | %d | %s | %.0f | %.2f | %s | %s |\n", way, clients, l.regions, l.leaders,
 					r.median(func(round int) float64 { return r.paces[round].rate }),
 					r.median(func(round int) float64 { return r.paces[round].rate / one.paces[round].rate }),
-					both(func(p pace) time.Duration { return p.servers }), both(func(p pace) time.Duration { return p.busiest }))
+					both(func(p pace) time.Duration { return p.servers }),
+					both(func(p pace) time.Duration { return p.busiest }))
 			}
 		}
 	}

@@ -48,8 +48,10 @@ type process struct {
 // startServer runs a server in a directory of its own until the benchmark ends.
 func startServer(b *testing.B, engine string) process {
 	b.Helper()
-	fields, err := start(b, launcher.Program{Command: []string{binary}}, "serve", "--data-dir", filepath.Join(b.TempDir(), "data"),
-		"--engine", engine, "--log-level", "error", "--addr", "127.0.0.1:0", "--scheduler-addr", "127.0.0.1:0", "--status-addr", "127.0.0.1:0",
+	fields, err := start(b, launcher.Program{Command: []string{binary}}, "serve", "--data-dir",
+		filepath.Join(b.TempDir(), "data"),
+		"--engine", engine, "--log-level", "error", "--addr", "127.0.0.1:0", "--scheduler-addr", "127.0.0.1:0",
+		"--status-addr", "127.0.0.1:0",
 	).AwaitReady(b.Context())
 	require.NoError(b, err)
 	return process{scheduler: fields["scheduler"], status: fields["status"]}

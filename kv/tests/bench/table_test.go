@@ -12,7 +12,8 @@ import (
 // table holds the results of every round, for each system and operation.
 type table struct{ rows []*row }
 
-// row holds the results for one system, operation and number of clients. A round that skipped the system has no result.
+// row holds the results for one system, operation and number of clients. A round that skipped the
+// system has no result.
 type row struct {
 	system, operation string
 	clients           int
@@ -33,7 +34,8 @@ func (t *table) measure(b *testing.B, round int, name, operation string, s *syst
 			p.client = (ownCPU() - own) / time.Duration(b.N)
 			for _, pid := range s.pids {
 				used := (cpuOf(b, []int{pid}) - before[pid]) / time.Duration(b.N)
-				p.servers, p.busiest = p.servers+used, max(p.busiest, used)
+				p.servers += used
+				p.busiest = max(p.busiest, used)
 			}
 			b.ReportMetric(micros(p.client), "client-cpu-µs")
 			b.ReportMetric(micros(p.servers), "servers-cpu-µs")
@@ -60,27 +62,36 @@ func (t *table) row(system, operation string, clients int) *row {
 	return r
 }
 
-// String is the table in Markdown. The column "of etcd" is a row's rate divided by etcd's rate in the same round, as the median
-// over all rounds. Puts are compared with etcd's put, and all reads with its linearizable get.
+// String is the table in Markdown. The column "of etcd" is a row's rate divided by etcd's rate in
+// the same round, as the median over all rounds. Puts are compared with etcd's put, and all reads
+// with its linearizable get.
 func (t *table) String() string {
 	slices.SortStableFunc(t.rows, func(a, b *row) int {
 		return cmp.Or(cmp.Compare(b.kind(), a.kind()), cmp.Compare(a.clients, b.clients))
 	})
 	var text strings.Builder
-	text.WriteString("| operation | clients | system | ops/s | of etcd | p50 ms | p99 ms | CPU µs, servers + client |\n")
+	text.WriteString("| operation | clients | system | ops/s | of etcd | p50 ms | p99 ms | CPU µs, " +
+		"servers + client |\n")
 	text.WriteString("|---|---|---|---|---|---|---|---|\n")
 	for _, r := range t.rows {
 		of := "–"
 		if peer := t.find("etcd", r.kind(), r.clients); peer != nil {
-			of = fmt.Sprintf("%.2f", r.median(func(round int) float64 { return r.paces[round].rate / peer.paces[round].rate }))
+			of = fmt.Sprintf("%.2f", r.median(func(round int) float64 {
+				return r.paces[round].rate / peer.paces[round].rate
+			}))
 		}
 		get := func(what func(pace) float64) float64 {
 			return r.median(func(round int) float64 { return what(r.paces[round]) })
 		}
-		fmt.Fprintf(&text, "| %s | %d | %s | %.0f | %s | %.2f | %.1f | %.0f + %.0f |\n", r.operation, r.clients, r.system,
+		fmt.Fprintf(&text, "| %s | %d | %s | %.0f | %s | %.2f | %.1f | %.0f + %.0f |\n",
+			r.operation, r.clients, r.system,
 			get(func(p pace) float64 { return p.rate }), of,
-			get(func(p pace) float64 { return micros(p.p50) / 1000 }), get(func(p pace) float64 { return micros(p.p99) / 1000 }),
-			get(func(p pace) float64 { return micros(p.servers) }), get(func(p pace) float64 { return micros(p.client) }))
+			get(func(p pace) float64 { return micros(p.p50) / 1000 }), get(func(p pace) float64 {
+				return micros(p.p99) / 1000
+			}),
+			get(func(p pace) float64 { return micros(p.servers) }), get(func(p pace) float64 {
+				return micros(p.client)
+			}))
 	}
 	return text.String()
 }
@@ -93,7 +104,8 @@ func (r *row) kind() string {
 	return "get"
 }
 
-// median returns the median of a figure over all rounds. For an even number of rounds it returns the lower middle value.
+// median returns the median of a figure over all rounds. For an even number of rounds it returns
+// the lower middle value.
 func (r *row) median(figure func(round int) float64) float64 {
 	var all []float64
 	for round := range r.paces {

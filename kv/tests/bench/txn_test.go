@@ -27,7 +27,9 @@ type workload struct {
 }
 
 var (
-	workloads  = []workload{{1, "uniform", false}, {1, "uniform", true}, {1, "zipfian", true}, {4, "uniform", true}, {4, "zipfian", true}}
+	workloads = []workload{
+		{1, "uniform", false}, {1, "uniform", true}, {1, "zipfian", true}, {4, "uniform", true}, {4, "zipfian", true},
+	}
 	txnClients = []int{1, 16, 64}
 	modes      = []struct {
 		name string
@@ -42,7 +44,8 @@ func (w workload) String() string {
 	return fmt.Sprintf("write %d, %s", w.keys, w.distribution)
 }
 
-// chooser returns a function that draws a transaction's keys. The slice all is sorted, and each half of it is one region.
+// chooser returns a function that draws a transaction's keys. The slice all is sorted, and each
+// half of it is one region.
 func (w workload) chooser(seed int, all [][]byte) func() [][]byte {
 	half := uint64(len(all) / 2)
 	random := rand.New(rand.NewPCG(uint64(seed), 0))
@@ -62,7 +65,8 @@ func (w workload) chooser(seed int, all [][]byte) func() [][]byte {
 }
 
 // BenchmarkTransactions measures transactions with three replicas. An aborted transaction
-// is counted and not repeated. At the end it prints the medians of all rounds as the table that doc/measurements.md has.
+// is counted and not repeated. At the end it prints the medians of all rounds as the table that
+// doc/measurements.md has.
 func BenchmarkTransactions(b *testing.B) {
 	var all [][]byte
 	for i := range clusterKeys {
@@ -90,7 +94,8 @@ func BenchmarkTransactions(b *testing.B) {
 						if m.mode == client.OnePhase && w.keys > 1 {
 							continue // keys of two regions can't commit in one phase
 						}
-						t.measureTransactions(b, round, m.name, w, clients, all, &system{pids: pidsOf(cluster), transact: transactWith(ctx, c, m.mode)})
+						t.measureTransactions(b, round, m.name, w, clients,
+							all, &system{pids: pidsOf(cluster), transact: transactWith(ctx, c, m.mode)})
 					}
 				}
 			}
@@ -100,7 +105,9 @@ func BenchmarkTransactions(b *testing.B) {
 }
 
 // transactWith returns system.transact for our stores.
-func transactWith(ctx context.Context, c *client.Client, mode client.CommitMode) func(int, workload, [][]byte) (bool, error) {
+func transactWith(
+	ctx context.Context, c *client.Client, mode client.CommitMode,
+) func(int, workload, [][]byte) (bool, error) {
 	return func(_ int, w workload, keys [][]byte) (bool, error) {
 		t, err := c.Begin(ctx)
 		if err != nil {
@@ -141,7 +148,9 @@ func write(b *testing.B, ctx context.Context, c *client.Client, keys [][]byte, v
 	}
 }
 
-func (t *table) measureTransactions(b *testing.B, round int, name string, w workload, clients int, all [][]byte, s *system) {
+func (t *table) measureTransactions(
+	b *testing.B, round int, name string, w workload, clients int, all [][]byte, s *system,
+) {
 	b.Run(fmt.Sprintf("%s/%v/%d", name, w, clients), func(b *testing.B) {
 		choose := make([]func() [][]byte, clients)
 		for c := range choose {
@@ -164,7 +173,8 @@ func (t *table) measureTransactions(b *testing.B, round int, name string, w work
 	})
 }
 
-// printTransactions prints a Markdown table. A cell has commits per second, the median latency, and the share of aborts.
+// printTransactions prints a Markdown table. A cell has commits per second, the median latency, and
+// the share of aborts.
 func (t *table) printTransactions() {
 	fmt.Println("| keys | clients | etcd | two-phase | async | one-phase |\n|---|---|---|---|---|---|")
 	for _, w := range workloads {
@@ -184,8 +194,8 @@ func (t *table) printTransactions() {
 	}
 }
 
-// BenchmarkScan measures how fast one transaction iterates over a million keys on three stores, when each key has one version and
-// when it has ten. Keys and values have 16 bytes.
+// BenchmarkScan measures how fast one transaction iterates over a million keys on three stores,
+// when each key has one version and when it has ten. Keys and values have 16 bytes.
 func BenchmarkScan(b *testing.B) {
 	keys := make([][]byte, 1_000_000)
 	for i := range keys {

@@ -12,8 +12,8 @@ import (
 	"github.com/tikv/client-go/v2/rawkv"
 )
 
-// In TiKV, TTLs are a mode of the whole cluster, and clients must declare that they use them. Here every key may have a TTL, so
-// both kinds of client see the same data.
+// In TiKV, TTLs are a mode of the whole cluster, and clients must declare that they use them. Here
+// every key may have a TTL, so both kinds of client see the same data.
 func TestClientWithTTLs(t *testing.T) {
 	server := start(t, "pebble")
 	plain := connect(t, server.Scheduler)
@@ -33,7 +33,8 @@ func TestClientWithTTLs(t *testing.T) {
 	assert.LessOrEqual(t, *ttl, uint64(1000))
 }
 
-// API V2 puts the id of a keyspace before each key, and the client asks for the keyspace first. We have none.
+// API V2 puts the id of a keyspace before each key, and the client asks for the keyspace first. We
+// have none.
 func TestClientWithAPIV2IsRefusedAtOnce(t *testing.T) {
 	server := start(t, "pebble")
 	ctx, cancel := context.WithTimeout(t.Context(), prompt)

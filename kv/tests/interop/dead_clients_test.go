@@ -1,4 +1,5 @@
-// Transactional clients that die at each step of a commit. Others clean up, and see all of the transaction or nothing.
+// Transactional clients that die at each step of a commit. Others clean up, and see all of the
+// transaction or nothing.
 
 package interop_test
 
@@ -14,7 +15,8 @@ import (
 	"github.com/tikv/client-go/v2/txnkv/transaction"
 )
 
-// deaths are the last steps of clients that write three keys in three regions. Key 0 is the primary.
+// deaths are the last steps of clients that write three keys in three regions. Key 0 is the
+// primary.
 var deaths = []struct {
 	step               string
 	pessimistic, async bool
@@ -40,11 +42,13 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 	ttl := atomic.SwapUint64(&transaction.ManagedLockTTL, 100) // the lifetime of pessimistic locks, in milliseconds
 	defer atomic.StoreUint64(&transaction.ManagedLockTTL, ttl)
 	cluster := startCluster(t)
-	dying, store := transactional(t, cluster.Scheduler), transactional(t, cluster.Scheduler)
+	dying := transactional(t, cluster.Scheduler)
+	store := transactional(t, cluster.Scheduler)
 	_, err := store.SplitRegions(t.Context(), keysOf("dead/1", "dead/2"), false, nil)
 	require.NoError(t, err)
 
-	// All clients die before others touch their keys: client-go refreshes the time by which locks expire only every two seconds.
+	// All clients die before others touch their keys: client-go refreshes the time by which locks
+	// expire only every two seconds.
 	keys := func(death, first int, writes bool) (keys []string) {
 		for i := range 3 {
 			keys = append(keys, fmt.Sprintf("dead/%d/%d/%d/%v", i, death, first, writes))
@@ -65,7 +69,8 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 		txn := begin(t, dying)
 		txn.SetPessimistic(death.pessimistic)
 		if death.pessimistic {
-			check(t, txn.LockKeys(t.Context(), kv.NewLockCtx(txn.StartTS(), kv.LockAlwaysWait, time.Now()), keysOf(keys...)...))
+			check(t, txn.LockKeys(t.Context(), kv.NewLockCtx(txn.StartTS(), kv.LockAlwaysWait, time.Now()),
+				keysOf(keys...)...))
 		}
 		for _, key := range keys {
 			check(t, txn.Set([]byte(key), []byte("new")))

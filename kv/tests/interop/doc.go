@@ -1,5 +1,6 @@
-// Package interop runs programs that were written for TiKV, unmodified, against our servers. The code of the exercises serves
-// the same protocol, so these tests also show what a learner's own store can do.
+// Package interop runs programs that were written for TiKV, unmodified, against our servers. The
+// code of the exercises serves the same protocol, so these tests also show what a learner's own
+// store can do.
 //
 //	rawkv of client-go ─┐                       ┌──────────── kv serve ────────────┐      or: scheduler, kv serve --scheduler,
 //	go-ycsb ────────────┼── gRPC, TiKV's own ──▶│ scheduler (pdpb.PD)              │          kv serve --scheduler,
@@ -7,8 +8,9 @@
 //	                                            └──────────────────────────────────┘
 //	guard: our .proto files ── compared, number by number ── the descriptors of TiKV's
 //
-// It is a module of its own, so that users of the servers don't download a client's dependencies. And one process can't link two
-// sets of messages with the same names: this module links TiKV's, and starts our servers as processes (package process).
+// It is a module of its own, so that users of the servers don't download a client's dependencies.
+// And one process can't link two sets of messages with the same names: this module links TiKV's,
+// and starts our servers as processes (package process).
 //
 //	cd kv/tests/interop
 //	go test -count=1 ./...           everything: some minutes
@@ -18,13 +20,15 @@
 //
 // # Invariants
 //
-//  1. The clients are the published versions, without patches, and without options that make it easier for the server.
-//  2. Each test starts its own servers on free ports and in a temporary directory, and removes everything.
+//  1. The clients are the published versions, without patches, and without options that make it
+//     easier for the server.
+//  2. Each test starts its own servers on free ports and in a temporary directory, and removes
+//     everything.
 //  3. Every wait has a limit, and a failure prints the end of the server's log.
 //  4. Tests compare answers. The absence of an error isn't enough.
 //
 // # What it leaves out
 //
-// The client's own constructor for transactions, which needs an etcd at the placement driver's address. So the tests put a
-// transactional client together from its parts.
+// The client's own constructor for transactions, which needs an etcd at the placement driver's
+// address. So the tests put a transactional client together from its parts.
 package interop

@@ -35,7 +35,8 @@ func TestEtcdClient(t *testing.T) {
 	_, err = etcd.Put(ctx, "k", "v", clientv3.WithLease(lease.ID))
 	check(t, err)
 	assert.Equal(t, "v", string((<-changes).Events[0].Kv.Value))
-	swap, err := etcd.Txn(ctx).If(clientv3.Compare(clientv3.Value("k"), "=", "v")).Then(clientv3.OpPut("k", "w")).Commit()
+	swap, err := etcd.Txn(ctx).If(clientv3.Compare(clientv3.Value("k"), "=", "v")).Then(clientv3.OpPut("k", "w")).
+		Commit()
 	check(t, err)
 	assert.True(t, swap.Succeeded)
 	got, err := etcd.Get(ctx, "k")
@@ -52,7 +53,8 @@ func TestClientsAndStoresFollowTheSchedulersLeader(t *testing.T) {
 	killSchedulerLeaders(t, process.ClusterOptions{Schedulers: 3})
 }
 
-// killSchedulerLeaders checks that the clients of TiKV and of etcd, and the stores, continue when the leader of the schedulers is killed.
+// killSchedulerLeaders checks that the clients of TiKV and of etcd, and the stores, continue when
+// the leader of the schedulers is killed.
 func killSchedulerLeaders(t *testing.T, o process.ClusterOptions) {
 	cluster := startClusterWith(t, o)
 	store := transactional(t, cluster.Schedulers()...)

@@ -1,4 +1,5 @@
-// A client of three stores during faults: it continues by itself, no acknowledged write is lost, and no read is stale.
+// A client of three stores during faults: it continues by itself, no acknowledged write is lost,
+// and no read is stale.
 
 package interop_test
 
@@ -16,7 +17,8 @@ import (
 	"tinykv/kv/tests/interop/process"
 )
 
-// pause is how long a store is paused: several election timeouts, but less than the client's timeout for a silent connection.
+// pause is how long a store is paused: several election timeouts, but less than the client's
+// timeout for a silent connection.
 const pause = 4 * time.Second
 
 // faults happen one by one, under load.
@@ -24,9 +26,15 @@ var faults = []struct {
 	name string
 	make func(t *testing.T, c *process.Cluster, l *load)
 }{
-	{"a_follower_is_killed", func(t *testing.T, c *process.Cluster, l *load) { killed(t, c, l, othersOf(c, leaderOf(t, c))[:1]) }},
-	{"the_leader_is_killed", func(t *testing.T, c *process.Cluster, l *load) { killed(t, c, l, []uint64{leaderOf(t, c)}) }},
-	{"two_of_three_are_killed", func(t *testing.T, c *process.Cluster, l *load) { restarted(t, c, othersOf(c, 1), c.Kill) }},
+	{"a_follower_is_killed", func(t *testing.T, c *process.Cluster, l *load) {
+		killed(t, c, l, othersOf(c, leaderOf(t, c))[:1])
+	}},
+	{"the_leader_is_killed", func(t *testing.T, c *process.Cluster, l *load) {
+		killed(t, c, l, []uint64{leaderOf(t, c)})
+	}},
+	{"two_of_three_are_killed", func(t *testing.T, c *process.Cluster, l *load) {
+		restarted(t, c, othersOf(c, 1), c.Kill)
+	}},
 	{"all_are_killed", func(t *testing.T, c *process.Cluster, l *load) { restarted(t, c, c.IDs(), c.Kill) }},
 	{"the_leader_is_stopped", func(t *testing.T, c *process.Cluster, l *load) {
 		restarted(t, c, []uint64{leaderOf(t, c)}, func(id uint64) { check(t, c.StopStore(id)) })
@@ -49,7 +57,9 @@ var faults = []struct {
 		l.awaitProgress(t, recovery)
 		check(t, c.StartSchedulers())
 	}},
-	{"a_follower_is_paused", func(t *testing.T, c *process.Cluster, l *load) { paused(t, c, othersOf(c, leaderOf(t, c))[0]) }},
+	{"a_follower_is_paused", func(t *testing.T, c *process.Cluster, l *load) {
+		paused(t, c, othersOf(c, leaderOf(t, c))[0])
+	}},
 	{"the_leader_is_paused", func(t *testing.T, c *process.Cluster, l *load) { paused(t, c, leaderOf(t, c)) }},
 	{"a_paused_leader_is_superseded", superseded},
 }
@@ -70,7 +80,8 @@ func TestClientContinuesDuringFaults(t *testing.T) {
 		}
 	}
 	l.finish(t)
-	t.Logf("%d writes acknowledged, %d with undetermined outcome, %d reads", l.written(), l.unknown.Load(), l.reads.Load())
+	t.Logf("%d writes acknowledged, %d with undetermined outcome, %d reads",
+		l.written(), l.unknown.Load(), l.reads.Load())
 }
 
 // killed kills stores, and restarts them when the clients have continued without them.
@@ -92,7 +103,8 @@ func restarted(t *testing.T, c *process.Cluster, ids []uint64, end func(id uint6
 	check(t, c.StartStores(ids...))
 }
 
-// paused pauses a store. Its requests wait, and the other stores elect a leader. When it continues, it must notice that.
+// paused pauses a store. Its requests wait, and the other stores elect a leader. When it continues,
+// it must notice that.
 func paused(t *testing.T, c *process.Cluster, id uint64) {
 	t.Helper()
 	check(t, c.Pause(id))
@@ -100,8 +112,9 @@ func paused(t *testing.T, c *process.Cluster, id uint64) {
 	check(t, c.Resume(id))
 }
 
-// superseded pauses the leader until another store leads and has acknowledged writes. The clients of the load still send their
-// requests to the old leader. When it continues, it finds these requests before it hears from the new leader.
+// superseded pauses the leader until another store leads and has acknowledged writes. The clients
+// of the load still send their requests to the old leader. When it continues, it finds these
+// requests before it hears from the new leader.
 func superseded(t *testing.T, c *process.Cluster, l *load) {
 	t.Helper()
 	old := leaderOf(t, c)
@@ -124,8 +137,8 @@ func superseded(t *testing.T, c *process.Cluster, l *load) {
 	l.check(secret)
 }
 
-// transfer transfers leadership to another store and waits for it. It asks again, because another transfer or an election can
-// get in the way.
+// transfer transfers leadership to another store and waits for it. It asks again, because another
+// transfer or an election can get in the way.
 func transfer(t *testing.T, c *process.Cluster) {
 	t.Helper()
 	to := othersOf(c, leaderOf(t, c))[0]
@@ -159,7 +172,8 @@ func othersOf(c *process.Cluster, id uint64) (ids []uint64) {
 	return ids
 }
 
-// A swap depends on the value that the leader has read. If another leader writes it, it must read again.
+// A swap depends on the value that the leader has read. If another leader writes it, it must read
+// again.
 func TestCompareAndSwapIsAtomicDuringTransfers(t *testing.T) {
 	t.Parallel() // it mostly waits
 	const goroutines, moves = 8, 10
@@ -217,5 +231,6 @@ func TestCompareAndSwapIsAtomicDuringTransfers(t *testing.T) {
 	check(t, err)
 	assert.GreaterOrEqual(t, n, swapped.Load())
 	assert.LessOrEqual(t, n, swapped.Load()+unknown.Load())
-	t.Logf("%d swaps and %d with undetermined outcome, while leadership moved %d times", swapped.Load(), unknown.Load(), moves)
+	t.Logf("%d swaps and %d with undetermined outcome, while leadership moved %d times",
+		swapped.Load(), unknown.Load(), moves)
 }

@@ -37,7 +37,8 @@ func TestGarbageCollection(t *testing.T) {
 	check(t, err)
 	old := begin(t, store)
 	commitPairs(t, store, "gc/a", "new")
-	// A dead client has left more locks than the collector takes at once. Its transaction is committed.
+	// A dead client has left more locks than the collector takes at once. Its transaction is
+	// committed.
 	dead := begin(t, store)
 	check(t, dead.Set([]byte("dead/1"), []byte("new")))
 	for i := range 3000 {
@@ -64,7 +65,15 @@ func TestGarbageCollection(t *testing.T) {
 }
 
 // die runs the last steps of a client before it crashes. Its locks expire soon.
-func die(t *testing.T, store *tikv.KVStore, txn *transaction.KVTxn, async bool, primary string, prewritten []string, committed bool) {
+func die(
+	t *testing.T,
+	store *tikv.KVStore,
+	txn *transaction.KVTxn,
+	async bool,
+	primary string,
+	prewritten []string,
+	committed bool,
+) {
 	t.Helper()
 	probe := transaction.TxnProbe{KVTxn: txn}
 	committer := probe.GetCommitter()

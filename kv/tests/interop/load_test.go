@@ -1,4 +1,5 @@
-// Clients that write and read during faults. Each answer is compared with what the stores guarantee.
+// Clients that write and read during faults. Each answer is compared with what the stores
+// guarantee.
 
 package interop_test
 
@@ -17,8 +18,8 @@ import (
 	"github.com/tikv/client-go/v2/rawkv"
 )
 
-// undetermined is the beginning of a store's error for a write that may or may not take effect, because its leader lost
-// leadership.
+// undetermined is the beginning of a store's error for a write that may or may not take effect,
+// because its leader lost leadership.
 const undetermined = "undetermined: "
 
 // counter is a key to which several writers write. Each counts up.
@@ -48,7 +49,8 @@ const (
 	writersPerKey = 3
 	loadReaders   = 8
 	readPause     = time.Millisecond // leaves processor time to the writers
-	// requestLimit is shorter than the client's own retries, which take 20 s for each kind of error.
+	// requestLimit is shorter than the client's own retries, which take 20 s for each kind of
+	// error.
 	requestLimit = 2 * recovery
 )
 
@@ -127,8 +129,9 @@ func (l *load) read(random *rand.Rand) {
 	}
 }
 
-// check reads a key. The value must not be older than the last acknowledged write of the same writer. It may be older than
-// acknowledged writes of other writers: the client repeats a write that got no response, and the second copy can overwrite theirs.
+// check reads a key. The value must not be older than the last acknowledged write of the same
+// writer. It may be older than acknowledged writes of other writers: the client repeats a write
+// that got no response, and the second copy can overwrite theirs.
 func (l *load) check(c *counter) {
 	var least [writersPerKey]int64
 	for writer := range c.writers {
@@ -154,11 +157,13 @@ func (l *load) check(c *counter) {
 		return
 	}
 	if most := c.writers[writer].begun.Load(); n < least[writer] || n > most {
-		l.fail("%s is %q; of this writer %d was acknowledged before the read, and %d sent by its end", c.key, value, least[writer], most)
+		l.fail("%s is %q; of this writer %d was acknowledged before the read, and %d sent by its end",
+			c.key, value, least[writer], most)
 	}
 }
 
-// awaitProgress waits until each writer has further acknowledged writes, and returns the time that this took.
+// awaitProgress waits until each writer has further acknowledged writes, and returns the time that
+// this took.
 func (l *load) awaitProgress(t *testing.T, limit time.Duration) time.Duration {
 	t.Helper()
 	const more = 20

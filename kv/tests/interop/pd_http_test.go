@@ -25,12 +25,18 @@ func TestPDHTTPClient(t *testing.T) {
 	defer pd.Close()
 	leader, err := pd.GetLeader(ctx)
 	require.NoError(t, err)
-	follower := slices.DeleteFunc(cluster.Schedulers(), func(a string) bool { return cluster.URL(a) == leader.ClientUrls[0] })[0]
+	follower := slices.DeleteFunc(cluster.Schedulers(), func(a string) bool {
+		return cluster.URL(a) == leader.ClientUrls[0]
+	})[0]
 	// PD's client has no method for operators. This plain client offers HTTP/2, as curl does.
-	curl := &http.Client{Transport: &http.Transport{TLSClientConfig: certificates.Config(), ForceAttemptHTTP2: true}, Timeout: recovery}
+	curl := &http.Client{
+		Transport: &http.Transport{TLSClientConfig: certificates.Config(), ForceAttemptHTTP2: true},
+		Timeout:   recovery,
+	}
 	addOperator := func(t *testing.T, format string, args ...any) {
 		eventually(t, recovery, "the operator starts", func() bool { // the balancer may have one for the region
-			res, err := curl.Post(cluster.URL(follower)+"/pd/api/v1/operators", "", strings.NewReader(fmt.Sprintf(format, args...)))
+			res, err := curl.Post(cluster.URL(follower)+"/pd/api/v1/operators",
+				"", strings.NewReader(fmt.Sprintf(format, args...)))
 			check(t, err)
 			defer res.Body.Close()
 			text, _ := io.ReadAll(res.Body)
@@ -77,7 +83,8 @@ func TestPDHTTPClient(t *testing.T) {
 		to := left.Leader.StoreID%3 + 1
 		addOperator(t, `{"name": "transfer-leader", "region_id": %d, "to_store_id": %d}`, left.ID, to)
 		awaitRegion(t, "a", func(r *pdhttp.RegionInfo) bool { return r.Leader.StoreID == to })
-		addOperator(t, `{"name": "merge-region", "source_region_id": %d, "target_region_id": %d}`, left.ID, right.Regions[0].ID)
+		addOperator(t, `{"name": "merge-region", "source_region_id": %d, "target_region_id": %d}`,
+			left.ID, right.Regions[0].ID)
 		awaitRegion(t, "a", func(r *pdhttp.RegionInfo) bool { return r.EndKey == "" })
 	})
 
@@ -113,7 +120,10 @@ func TestPDHTTPClient(t *testing.T) {
 	t.Run("killed_scheduler_is_unhealthy", func(t *testing.T) {
 		cluster.KillScheduler(follower)
 		var health []pdhttp.Health
-		eventually(t, recovery, "etcd has a leader", func() bool { health, err = pd.GetHealthStatus(ctx); return err == nil })
+		eventually(t, recovery, "etcd has a leader", func() bool {
+			health, err = pd.GetHealthStatus(ctx)
+			return err == nil
+		})
 		require.Len(t, health, 3)
 		for _, member := range health {
 			assert.Equal(t, member.ClientUrls[0] != cluster.URL(follower), member.Health, member.Name)

@@ -1,4 +1,5 @@
-// Every operation of the raw client with its edge cases, against a single store with each engine and a cluster of three stores.
+// Every operation of the raw client with its edge cases, against a single store with each engine
+// and a cluster of three stores.
 
 package interop_test
 
@@ -50,8 +51,8 @@ func TestAllOperationsOfRawClient(t *testing.T) {
 	t.Run("three_stores", func(t *testing.T) { runOperations(t, startCluster(t).Scheduler) })
 }
 
-// Here the client sends each request as a unary call. By default it sends nearly all of them in batches on a stream
-// (BatchCommands).
+// Here the client sends each request as a unary call. By default it sends nearly all of them in
+// batches on a stream (BatchCommands).
 func TestRawClientWithUnaryCalls(t *testing.T) {
 	t.Cleanup(config.UpdateGlobal(func(c *config.Config) { c.TiKVClient.MaxBatchSize = 0 }))
 	runOperations(t, startCluster(t).Scheduler)
@@ -71,7 +72,8 @@ func runOperations(t *testing.T, scheduler string) {
 // families are the column families that a store has.
 var families = []string{"default", "lock", "write"}
 
-// empty removes every key of every column family. All keys of these tests are less than the end of this range.
+// empty removes every key of every column family. All keys of these tests are less than the end of
+// this range.
 func empty(t *testing.T, c *rawkv.Client) {
 	t.Helper()
 	for _, family := range families {
@@ -110,7 +112,8 @@ func deleteRemoves(t *testing.T, c *rawkv.Client) {
 	wantKeys(t, c, "a", "d")
 }
 
-// batches has more keys and bytes than the client puts into one request: 512 keys of a read, 16 KiB of a write.
+// batches has more keys and bytes than the client puts into one request: 512 keys of a read, 16 KiB
+// of a write.
 func batches(t *testing.T, c *rawkv.Client) {
 	const count = 2000
 	var keys, values [][]byte
@@ -340,7 +343,8 @@ func compareAndSwap(t *testing.T, c *rawkv.Client) {
 	assert.Nil(t, previous)
 }
 
-// compareAndSwapByMany increments one key from many goroutines. A swap that isn't atomic loses an increment.
+// compareAndSwapByMany increments one key from many goroutines. A swap that isn't atomic loses an
+// increment.
 func compareAndSwapByMany(t *testing.T, c *rawkv.Client) {
 	const goroutines, increments = 8, 40
 	key := []byte("counter")
@@ -407,8 +411,8 @@ func largeValues(t *testing.T, c *rawkv.Client) {
 	}
 }
 
-// tooLargeAResult reads 40 MiB at once. A store may refuse that, but must not return a part, because the client would mistake the
-// part for the whole result.
+// tooLargeAResult reads 40 MiB at once. A store may refuse that, but must not return a part,
+// because the client would mistake the part for the whole result.
 func tooLargeAResult(t *testing.T, c *rawkv.Client) {
 	const count, size = 10, 4 << 20
 	for i := range count {

@@ -1,4 +1,5 @@
-// A client whose cached region is outdated. Each kind of region error updates the cache in its own way.
+// A client whose cached region is outdated. Each kind of region error updates the cache in its own
+// way.
 
 package interop_test
 
@@ -20,7 +21,8 @@ import (
 	pd "github.com/tikv/pd/client"
 )
 
-// outdatedPD wraps the client's own client of PD. It changes the first response about a region, and the responses about stores.
+// outdatedPD wraps the client's own client of PD. It changes the first response about a region, and
+// the responses about stores.
 type outdatedPD struct {
 	pd.Client
 	region  func(*pd.Region)    // nil: no change
@@ -57,7 +59,11 @@ func newSender(t *testing.T, scheduler string, l *outdatedPD) *sender {
 	check(t, err)
 	l.Client = plain
 	encoded := tikv.NewCodecPDClient(tikv.ModeRaw, l)
-	s := &sender{cache: tikv.NewRegionCache(encoded), rpc: tikv.NewRPCClient(tikv.WithCodec(encoded.GetCodec())), errs: map[string]int{}}
+	s := &sender{
+		cache: tikv.NewRegionCache(encoded),
+		rpc:   tikv.NewRPCClient(tikv.WithCodec(encoded.GetCodec())),
+		errs:  map[string]int{},
+	}
 	t.Cleanup(func() { s.cache.Close(); s.rpc.Close(); plain.Close() })
 	return s
 }
@@ -90,7 +96,8 @@ func (s *sender) send(ctx context.Context, key []byte, request *tikvrpc.Request)
 }
 
 func (s *sender) put(ctx context.Context, key, value []byte) error {
-	response, err := s.send(ctx, key, tikvrpc.NewRequest(tikvrpc.CmdRawPut, &kvrpcpb.RawPutRequest{Key: key, Value: value}))
+	response, err := s.send(ctx, key,
+		tikvrpc.NewRequest(tikvrpc.CmdRawPut, &kvrpcpb.RawPutRequest{Key: key, Value: value}))
 	if err == nil && response.Resp.(*kvrpcpb.RawPutResponse).Error != "" {
 		err = fmt.Errorf("%s", response.Resp.(*kvrpcpb.RawPutResponse).Error)
 	}
@@ -110,11 +117,13 @@ func TestRegionErrorsUpdateTheCache(t *testing.T) {
 		pd   *outdatedPD
 		want string // the client's name of the error
 	}{
-		"another_leader":       {&outdatedPD{region: func(r *pd.Region) { r.Leader = peerOn(r, follower) }}, "not_leader"},
-		"an_old_epoch":         {&outdatedPD{region: func(r *pd.Region) { r.Meta.RegionEpoch.Version-- }}, "epoch_not_match"},
-		"an_old_configuration": {&outdatedPD{region: func(r *pd.Region) { r.Meta.RegionEpoch.ConfVer-- }}, "epoch_not_match"},
-		"a_future_epoch":       {&outdatedPD{region: func(r *pd.Region) { r.Meta.RegionEpoch.Version += 5 }}, "epoch_not_match"},
-		"another_region":       {&outdatedPD{region: func(r *pd.Region) { r.Meta.Id += 1000 }}, "region_not_found"},
+		"another_leader": {&outdatedPD{region: func(r *pd.Region) { r.Leader = peerOn(r, follower) }}, "not_leader"},
+		"an_old_epoch":   {&outdatedPD{region: func(r *pd.Region) { r.Meta.RegionEpoch.Version-- }}, "epoch_not_match"},
+		"an_old_configuration": {&outdatedPD{region: func(r *pd.Region) { r.Meta.RegionEpoch.ConfVer-- }},
+			"epoch_not_match"},
+		"a_future_epoch": {&outdatedPD{region: func(r *pd.Region) { r.Meta.RegionEpoch.Version += 5 }},
+			"epoch_not_match"},
+		"another_region": {&outdatedPD{region: func(r *pd.Region) { r.Meta.Id += 1000 }}, "region_not_found"},
 		"peers_that_were_replaced": {&outdatedPD{region: func(r *pd.Region) {
 			for _, p := range r.Meta.Peers {
 				p.Id += 1000
@@ -160,7 +169,10 @@ func TestTooLargeBatchIsRefusedWithoutRetries(t *testing.T) {
 			s := newSender(t, test.scheduler, &outdatedPD{})
 			put := &kvrpcpb.RawBatchPutRequest{}
 			for i := range 2 {
-				put.Pairs = append(put.Pairs, &kvrpcpb.KvPair{Key: fmt.Appendf(nil, "half%d", i), Value: make([]byte, 5<<20)})
+				put.Pairs = append(put.Pairs, &kvrpcpb.KvPair{
+					Key:   fmt.Appendf(nil, "half%d", i),
+					Value: make([]byte, 5<<20),
+				})
 			}
 			ctx, cancel := context.WithTimeout(t.Context(), prompt)
 			defer cancel()

@@ -1,4 +1,5 @@
-// A client during a restart of its server: it connects to the new process by itself, and no acknowledged write is lost.
+// A client during a restart of its server: it connects to the new process by itself, and no
+// acknowledged write is lost.
 
 package interop_test
 
@@ -15,7 +16,8 @@ import (
 	"tinykv/kv/tests/interop/process"
 )
 
-// recovery is the limit for the client's first success after the restart. It backs off for up to 20 s.
+// recovery is the limit for the client's first success after the restart. It backs off for up to 20
+// s.
 const recovery = 30 * time.Second
 
 func TestClientSurvivesRestart(t *testing.T) {
@@ -46,7 +48,9 @@ func restart(t *testing.T, engine string, end func(*process.Server)) {
 	check(t, client.PutWithTTL(t.Context(), []byte("mortal"), []byte("v"), 1000))
 	acknowledged := writeUntil(t, client, func() { end(server) })
 
-	options.Store, options.Scheduler, options.Status = server.Store, server.Scheduler, server.Status
+	options.Store = server.Store
+	options.Scheduler = server.Scheduler
+	options.Status = server.Status
 	startWith(t, options)
 	ctx, cancel := context.WithTimeout(t.Context(), recovery)
 	defer cancel()
@@ -68,7 +72,8 @@ func restart(t *testing.T, engine string, end func(*process.Server)) {
 	assert.Equal(t, cluster, connect(t, server.Scheduler).ClusterID())
 }
 
-// writeUntil writes numbered keys, ends the server meanwhile, and returns the number of acknowledged writes.
+// writeUntil writes numbered keys, ends the server meanwhile, and returns the number of
+// acknowledged writes.
 func writeUntil(t *testing.T, client *rawkv.Client, end func()) int {
 	t.Helper()
 	const enough = 200

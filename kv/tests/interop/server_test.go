@@ -22,7 +22,8 @@ import (
 // engines are the engines that a server can be started with.
 var engines = []string{"pebble", "badger"}
 
-// prompt is the time limit for an error that the client must report at once. It allows for a busy machine.
+// prompt is the time limit for an error that the client must report at once. It allows for a busy
+// machine.
 const prompt = 8 * time.Second
 
 // programs are the servers' executables.
@@ -58,8 +59,8 @@ func start(t *testing.T, engine string) *process.Server {
 	return startWith(t, process.Options{Dir: t.TempDir(), Engine: engine})
 }
 
-// startWith runs a server with these options until the test ends. An outgoing connection of another process may use the port of a
-// requested address for a moment; then startWith tries again.
+// startWith runs a server with these options until the test ends. An outgoing connection of another
+// process may use the port of a requested address for a moment; then startWith tries again.
 func startWith(t *testing.T, o process.Options) *process.Server {
 	t.Helper()
 	// Not the test's context: that one ends before the cleanup in which the server is stopped.

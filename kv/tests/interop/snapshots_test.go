@@ -20,7 +20,8 @@ import (
 
 func TestRawAndTransactionalClientsDoNotSeeEachOther(t *testing.T) {
 	cluster := startCluster(t)
-	raw, store := connect(t, cluster.Scheduler), transactional(t, cluster.Scheduler)
+	raw := connect(t, cluster.Scheduler)
+	store := transactional(t, cluster.Scheduler)
 	commitPairs(t, store, "key1", "txn", "key2", "txn")
 	check(t, raw.Put(t.Context(), []byte("key1"), []byte("raw")))
 	check(t, raw.Put(t.Context(), []byte("key3"), []byte("raw")))
@@ -45,7 +46,8 @@ func TestRawAndTransactionalClientsDoNotSeeEachOther(t *testing.T) {
 	assert.Equal(t, "raw", string(value))
 }
 
-// A transaction of 20,000 keys takes many requests to several regions, which split while it commits.
+// A transaction of 20,000 keys takes many requests to several regions, which split while it
+// commits.
 func TestLargeTransaction(t *testing.T) {
 	cluster := startCluster(t)
 	store := transactional(t, cluster.Scheduler)
@@ -142,7 +144,8 @@ func TestLongTransactionKeepsItsLocks(t *testing.T) {
 
 	other := begin(t, store)
 	other.SetPessimistic(true)
-	assert.ErrorIs(t, other.LockKeysWithWaitTime(t.Context(), kv.LockNoWait, []byte("long")), tikverr.ErrLockAcquireFailAndNoWaitSet)
+	assert.ErrorIs(t, other.LockKeysWithWaitTime(t.Context(), kv.LockNoWait, []byte("long")),
+		tikverr.ErrLockAcquireFailAndNoWaitSet)
 	check(t, txn.Set([]byte("long"), []byte("value")))
 	check(t, txn.Commit(t.Context()))
 	assert.Equal(t, "value", get(t, begin(t, store), "long"))

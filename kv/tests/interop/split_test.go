@@ -23,7 +23,8 @@ func TestRawClientWorksAcrossASplit(t *testing.T) {
 	const count = 1000
 	var keys, values [][]byte
 	for i := range count {
-		keys, values = append(keys, fmt.Appendf(nil, "split-%04d", i)), append(values, fmt.Append(nil, i))
+		keys = append(keys, fmt.Appendf(nil, "split-%04d", i))
+		values = append(values, fmt.Append(nil, i))
 	}
 	check(t, client.BatchPut(t.Context(), keys, values))
 
@@ -57,7 +58,8 @@ func TestRawClientWorksAcrossASplit(t *testing.T) {
 	assert.Len(t, scanned, 400)
 }
 
-// Raw clients and transactions go on while regions split, move to a fourth store, lose that store, and merge.
+// Raw clients and transactions go on while regions split, move to a fourth store, lose that store,
+// and merge.
 func TestClientsContinueWhileRegionsChange(t *testing.T) {
 	cluster := startCluster(t)
 	fourth, err := cluster.AddStore()
@@ -116,7 +118,8 @@ func lead(t *testing.T, cluster *process.Cluster, store *tikv.KVStore, region, t
 	})
 }
 
-// try runs a command of our shell. It can fail, because the scheduler moves replicas and leaders, too.
+// try runs a command of our shell. It can fail, because the scheduler moves replicas and leaders,
+// too.
 func try(t *testing.T, cluster *process.Cluster, command ...any) bool {
 	t.Helper()
 	err := cluster.Shell(t.Context(), command...)
@@ -128,7 +131,8 @@ func try(t *testing.T, cluster *process.Cluster, command ...any) bool {
 
 func TestSplitRegionsAreScattered(t *testing.T) {
 	cluster := startCluster(t)
-	store, table := transactional(t, cluster.Scheduler), int64(7)
+	store := transactional(t, cluster.Scheduler)
+	table := int64(7)
 	created, err := store.SplitRegions(t.Context(), keysOf("a", "b", "c", "d", "e"), true, &table)
 	check(t, err)
 	require.Len(t, created, 5)

@@ -1,4 +1,5 @@
-// Clusters with TLS. TiKV's transactional client has its certificates in a global variable, so these tests don't run in parallel.
+// Clusters with TLS. TiKV's transactional client has its certificates in a global variable, so
+// these tests don't run in parallel.
 
 package interop_test
 
@@ -29,7 +30,9 @@ func newCertificates(t *testing.T) *process.Certificates {
 func useTLS(t *testing.T) *process.Certificates {
 	t.Helper()
 	c := newCertificates(t)
-	t.Cleanup(config.UpdateGlobal(func(global *config.Config) { global.Security = config.NewSecurity(c.CA, c.Cert, c.Key, nil) }))
+	t.Cleanup(config.UpdateGlobal(func(global *config.Config) {
+		global.Security = config.NewSecurity(c.CA, c.Cert, c.Key, nil)
+	}))
 	return c
 }
 
@@ -40,7 +43,8 @@ func TestClientsAndStoresFollowTheSchedulersLeaderWithTLS(t *testing.T) {
 func TestRawClientUsesAStandaloneStoreWithTLS(t *testing.T) {
 	c := newCertificates(t)
 	server := startWith(t, process.Options{Dir: t.TempDir(), TLS: c})
-	client, err := rawkv.NewClient(t.Context(), []string{server.Scheduler}, config.NewSecurity(c.CA, c.Cert, c.Key, nil))
+	client, err := rawkv.NewClient(t.Context(), []string{server.Scheduler},
+		config.NewSecurity(c.CA, c.Cert, c.Key, nil))
 	require.NoError(t, err)
 	defer client.Close()
 	assert.NoError(t, client.Put(t.Context(), []byte("k"), []byte("v")))
@@ -63,7 +67,8 @@ func TestClusterWithTLS(t *testing.T) {
 			"certificate required": nil, "unknown certificate authority": newCertificates(t).Config().Certificates,
 		} {
 			client := ours.Config()
-			client.ServerName, client.Certificates = "127.0.0.1", certificates
+			client.ServerName = "127.0.0.1"
+			client.Certificates = certificates
 			for _, address := range cluster.Listeners() {
 				_, err := io.ReadAll(tls.Client(dial(t, address), client))
 				assert.ErrorContains(t, err, want, address)

@@ -1,4 +1,5 @@
-// Faults in the middle of a transaction: its region splits, its leader changes, its stores die. The client goes on and commits.
+// Faults in the middle of a transaction: its region splits, its leader changes, its stores die. The
+// client goes on and commits.
 
 package interop_test
 
@@ -16,7 +17,8 @@ import (
 	"tinykv/kv/tests/interop/process"
 )
 
-// transactionFaults are faults in a cluster of three stores. Each returns a function that ends the fault, or nil.
+// transactionFaults are faults in a cluster of three stores. Each returns a function that ends the
+// fault, or nil.
 var transactionFaults = []struct {
 	name string
 	make func(t *testing.T, c *process.Cluster, store *tikv.KVStore, key string) (end func())
@@ -53,7 +55,8 @@ func TestTransactionsSurviveFaults(t *testing.T) {
 				txn := begin(t, store)
 				txn.SetPessimistic(before == "prewrite") // its locks must outlive the fault
 				if txn.IsPessimistic() {
-					check(t, txn.LockKeys(t.Context(), kv.NewLockCtx(txn.StartTS(), kv.LockAlwaysWait, time.Now()), written...))
+					check(t, txn.LockKeys(t.Context(),
+						kv.NewLockCtx(txn.StartTS(), kv.LockAlwaysWait, time.Now()), written...))
 				}
 				for _, key := range written {
 					check(t, txn.Set(key, []byte("new")))

@@ -29,40 +29,50 @@ func TestTransactionOptions(t *testing.T) {
 	cluster := startCluster(t)
 	store := transactional(t, cluster.Scheduler)
 	t.Run("lost quorum", func(t *testing.T) { testCommitWithoutQuorum(t, cluster, store) }) // while there is one region
-	_, err := store.SplitRegions(t.Context(), keysOf("scan/c", "scan/e", "delete/c", "destroy/c", "large/2"), false, nil)
+	_, err := store.SplitRegions(t.Context(),
+		keysOf("scan/c", "scan/e", "delete/c", "destroy/c", "large/2"), false, nil)
 	check(t, err)
 	for name, test := range map[string]func(*testing.T, *tikv.KVStore){
-		"wait times": testLockWaitTimes, "lock if exists": testLockOnlyIfExists, "fair locking": testFairLocking,
-		"insert": testInsert, "assertion": testAssertion, "reverse scan": testReverseScan, "kinds of reads": testKindsOfReads,
-		"delete ranges": testDeleteRanges, "large": testLargeTransaction,
+		"wait times":     testLockWaitTimes,
+		"lock if exists": testLockOnlyIfExists,
+		"fair locking":   testFairLocking,
+		"insert":         testInsert,
+		"assertion":      testAssertion,
+		"reverse scan":   testReverseScan,
+		"kinds of reads": testKindsOfReads,
+		"delete ranges":  testDeleteRanges,
+		"large":          testLargeTransaction,
 	} {
 		t.Run(name, func(t *testing.T) { test(t, store) })
 	}
 }
 
-// The leader proposes the commit and steps down without learning its outcome. The client must not report a failure.
+// The leader proposes the commit and steps down without learning its outcome. The client must not
+// report a failure.
 func testCommitWithoutQuorum(t *testing.T, cluster *process.Cluster, store *tikv.KVStore) {
 	followers := othersOf(cluster, leaderOf(t, cluster))
 	var paused atomic.Bool
 	txn := begin(t, store)
-	txn.SetRPCInterceptor(interceptor.NewRPCInterceptor("pause", func(next interceptor.RPCInterceptorFunc) interceptor.RPCInterceptorFunc {
-		return func(target string, req *tikvrpc.Request) (*tikvrpc.Response, error) {
-			if req.Type == tikvrpc.CmdCommit && !paused.Swap(true) {
-				req.MaxExecutionDurationMs = 2000
-				for _, id := range followers {
-					assert.NoError(t, cluster.Pause(id))
-					defer func() { assert.NoError(t, cluster.Resume(id)) }()
+	txn.SetRPCInterceptor(interceptor.NewRPCInterceptor("pause",
+		func(next interceptor.RPCInterceptorFunc) interceptor.RPCInterceptorFunc {
+			return func(target string, req *tikvrpc.Request) (*tikvrpc.Response, error) {
+				if req.Type == tikvrpc.CmdCommit && !paused.Swap(true) {
+					req.MaxExecutionDurationMs = 2000
+					for _, id := range followers {
+						assert.NoError(t, cluster.Pause(id))
+						defer func() { assert.NoError(t, cluster.Resume(id)) }()
+					}
 				}
+				return next(target, req)
 			}
-			return next(target, req)
-		}
-	}))
+		}))
 	check(t, txn.Set([]byte("quorum"), []byte("new")))
 	assert.NoError(t, txn.Commit(t.Context()))
 	assert.Equal(t, "new", get(t, begin(t, store), "quorum"))
 }
 
-// beginPessimistic returns a pessimistic transaction, and options for its locks with a wait time in milliseconds.
+// beginPessimistic returns a pessimistic transaction, and options for its locks with a wait time in
+// milliseconds.
 func beginPessimistic(t *testing.T, store *tikv.KVStore, wait int64) (*transaction.KVTxn, *kv.LockCtx) {
 	txn := begin(t, store)
 	txn.SetPessimistic(true)
@@ -72,7 +82,10 @@ func beginPessimistic(t *testing.T, store *tikv.KVStore, wait int64) (*transacti
 func testLockWaitTimes(t *testing.T, store *tikv.KVStore) {
 	holder, lock := beginPessimistic(t, store, kv.LockNoWait)
 	check(t, holder.LockKeys(t.Context(), lock, []byte("wait")))
-	for wait, want := range map[int64]error{kv.LockNoWait: tikverr.ErrLockAcquireFailAndNoWaitSet, 100: tikverr.ErrLockWaitTimeout} {
+	for wait, want := range map[int64]error{
+		kv.LockNoWait: tikverr.ErrLockAcquireFailAndNoWaitSet,
+		100:           tikverr.ErrLockWaitTimeout,
+	} {
 		for _, fair := range []bool{false, true} {
 			txn, lock := beginPessimistic(t, store, wait)
 			if fair {
@@ -107,7 +120,8 @@ func testFairLocking(t *testing.T, store *tikv.KVStore) {
 	check(t, txn.LockKeys(t.Context(), lock, []byte("fair")))
 	assert.Greater(t, lock.MaxLockedWithConflictTS, txn.StartTS())
 	txn.RetryAggressiveLocking(t.Context())
-	check(t, txn.LockKeys(t.Context(), kv.NewLockCtx(begin(t, store).StartTS(), kv.LockAlwaysWait, time.Now()), []byte("fair")))
+	check(t, txn.LockKeys(t.Context(),
+		kv.NewLockCtx(begin(t, store).StartTS(), kv.LockAlwaysWait, time.Now()), []byte("fair")))
 	txn.DoneAggressiveLocking(t.Context())
 	check(t, txn.Set([]byte("fair"), []byte("2")))
 	check(t, txn.Commit(t.Context()))
@@ -132,7 +146,8 @@ func testAssertion(t *testing.T, store *tikv.KVStore) {
 	assert.ErrorAs(t, txn.Commit(t.Context()), new(*tikverr.ErrAssertionFailed))
 }
 
-// keysBackwards returns the keys that begin with name and a slash, without that prefix and in reverse order.
+// keysBackwards returns the keys that begin with name and a slash, without that prefix and in
+// reverse order.
 func keysBackwards(t *testing.T, snapshot *txnsnapshot.KVSnapshot, name string) (keys []string) {
 	snapshot.SetKeyOnly(true)
 	it, err := snapshot.IterReverse([]byte(name+"0"), []byte(name+"/"))

@@ -29,8 +29,13 @@ func TestTransactions(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			store := transactional(t, scheduler(t))
 			for name, test := range map[string]func(*testing.T, *tikv.KVStore){
-				"commit": testCommit, "conflict": testConflict, "dead client": testDeadClient, "live client": testLiveClient,
-				"pessimistic": testPessimistic, "deadlock": testDeadlock, "transfers": testTransfers,
+				"commit":      testCommit,
+				"conflict":    testConflict,
+				"dead client": testDeadClient,
+				"live client": testLiveClient,
+				"pessimistic": testPessimistic,
+				"deadlock":    testDeadlock,
+				"transfers":   testTransfers,
 			} {
 				t.Run(name, func(t *testing.T) { test(t, store) })
 			}
@@ -113,7 +118,8 @@ func testConflict(t *testing.T, store *tikv.KVStore) {
 	assert.Equal(t, transaction.TxnProbe{KVTxn: one}.GetCommitTS(), conflict.GetConflictCommitTs())
 }
 
-// prewriteOnly prewrites two keys, like a client that dies before it commits. ttl is the locks' time to live, in milliseconds.
+// prewriteOnly prewrites two keys, like a client that dies before it commits. ttl is the locks'
+// time to live, in milliseconds.
 func prewriteOnly(t *testing.T, store *tikv.KVStore, ttl uint64, primary, secondary string) {
 	t.Helper()
 	txn := transaction.TxnProbe{KVTxn: begin(t, store)}
@@ -210,7 +216,8 @@ func testDeadlock(t *testing.T, store *tikv.KVStore) {
 
 func TestDeadlockOverTwoStores(t *testing.T) { testDeadlockOverTwoStores(t, startCluster(t)) }
 
-// The two locked keys are in regions that different stores lead, so neither store sees the whole cycle.
+// The two locked keys are in regions that different stores lead, so neither store sees the whole
+// cycle.
 func testDeadlockOverTwoStores(t *testing.T, cluster *process.Cluster) {
 	store := transactional(t, cluster.Scheduler)
 	created, err := store.SplitRegions(t.Context(), keysOf("deadlock/b"), false, nil)
@@ -230,7 +237,8 @@ func testTransfers(t *testing.T, store *tikv.KVStore) {
 	b.close()
 }
 
-// The accounts are in three regions. A transaction may have an unknown outcome when a store dies, but all see the same outcome.
+// The accounts are in three regions. A transaction may have an unknown outcome when a store dies,
+// but all see the same outcome.
 func TestTransfersWhileLeadersAreKilled(t *testing.T) {
 	cluster := startCluster(t)
 	store := transactional(t, cluster.Scheduler)
@@ -250,7 +258,8 @@ func TestTransfersWhileLeadersAreKilled(t *testing.T) {
 
 const accounts, money = 5, 500
 
-// bank runs clients that transfer money between accounts, and one that reads all accounts. The total never changes.
+// bank runs clients that transfer money between accounts, and one that reads all accounts. The
+// total never changes.
 type bank struct {
 	t         *testing.T
 	store     *tikv.KVStore

@@ -1,5 +1,5 @@
-// Garbage collection under TiDB, and what an idle TiDB logs. TiDB's collector needs minutes, most of them asleep. The name of this
-// file sorts first, so that the other tests run during that time.
+// Garbage collection under TiDB, and what an idle TiDB logs. TiDB's collector needs minutes, most
+// of them asleep. The name of this file sorts first, so that the other tests run during that time.
 
 package tidb
 
@@ -20,7 +20,8 @@ import (
 // tableBytes returns the size of the engines' files with pairs, on all stores.
 func (c *cluster) tableBytes() (bytes int64) {
 	_ = filepath.WalkDir(c.dir, func(path string, d fs.DirEntry, err error) error {
-		if ext := filepath.Ext(path); err == nil && strings.HasPrefix(path, filepath.Join(c.dir, "store")) && (ext == ".sst" || ext == ".blob") {
+		ext := filepath.Ext(path)
+		if err == nil && strings.HasPrefix(path, filepath.Join(c.dir, "store")) && (ext == ".sst" || ext == ".blob") {
 			if info, err := d.Info(); err == nil {
 				bytes += info.Size()
 			}
@@ -34,14 +35,16 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 	const storeLifeTime = 3 * time.Second
 	c := startCluster(t, "-- --gc-life-time "+storeLifeTime.String())
 	db := open(t, c.servers[0], "test")
-	execute(t, db, "CREATE TABLE kept (n INT)", "INSERT INTO kept VALUES (1)", "CREATE TABLE dropped (noise MEDIUMBLOB)")
+	execute(t, db, "CREATE TABLE kept (n INT)", "INSERT INTO kept VALUES (1)",
+		"CREATE TABLE dropped (noise MEDIUMBLOB)")
 	old, err := db.Begin()
 	require.NoError(t, err)
 	defer old.Rollback()
 	require.Equal(t, 1, queryOne[int](t, old, "SELECT n FROM kept"))
 	execute(t, db, "UPDATE kept SET n = 2")
 
-	await(t, "the table is in the engines' files", func() bool { // until then it is in their memory, and in the raft log
+	// until then it is in their memory, and in the raft log
+	await(t, "the table is in the engines' files", func() bool {
 		noise := make([]byte, 4<<20)
 		_, _ = rand.Read(noise)
 		for row := range slices.Chunk(noise, 1<<20) {
@@ -52,17 +55,21 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 	})
 	full := c.tableBytes()
 	execute(t, db, "DROP TABLE dropped",
-		// TiDB keeps a dropped table for at least ten minutes. So let it have been dropped long ago, and let the next collection be soon.
+		// TiDB keeps a dropped table for at least ten minutes. So let it have been dropped long
+		// ago, and let the next collection be soon.
 		"UPDATE mysql.gc_delete_range SET ts = 1",
 		"DELETE FROM mysql.tidb WHERE variable_name = 'tikv_gc_leader_lease'",
 		"REPLACE INTO mysql.tidb VALUES ('tikv_gc_run_interval', '10s', '')")
 	started := len(c.warnings(t))
 
 	t.Parallel() // the other tests run meanwhile
-	await(t, "TiDB has deleted the table", func() bool { return queryOne[bool](t, db, "SELECT COUNT(*) = 0 FROM mysql.gc_delete_range") })
+	await(t, "TiDB has deleted the table", func() bool {
+		return queryOne[bool](t, db, "SELECT COUNT(*) = 0 FROM mysql.gc_delete_range")
+	})
 	await(t, "the stores have freed its space", func() bool { return c.tableBytes() < full/4 })
 	t.Logf("the engines' files had %d MiB, and now have %d MiB", full>>20, c.tableBytes()>>20)
-	assert.Equal(t, 1, queryOne[int](t, old, "SELECT n FROM kept"), "a transaction that is older than the stores' life time")
+	assert.Equal(t, 1, queryOne[int](t, old, "SELECT n FROM kept"),
+		"a transaction that is older than the stores' life time")
 
 	bySource := map[string][]string{}
 	for _, line := range c.warnings(t)[started:] {

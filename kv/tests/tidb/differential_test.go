@@ -1,5 +1,6 @@
-// TiDB on our stores must give the answers of a TiDB that pushes nothing down. That reference runs on
-// TiDB's own storage, unistore, which then only scans. And our blacklist must cost no access path.
+// TiDB on our stores must give the answers of a TiDB that pushes nothing down. That reference runs
+// on TiDB's own storage, unistore, which then only scans. And our blacklist must cost no access
+// path.
 
 package tidb
 
@@ -31,7 +32,8 @@ var (
 	querySeed   = flag.Uint64("seed", 1, "of the generated tables and queries")
 	queryCount  = flag.Int("queries", 0, "how many queries to generate; by default 5,000, or 600 with -short")
 	onlyQuery   = flag.Int("query", -1, "run only the generated query with this number")
-	runningPair = flag.String("servers", "", "OURS,REFERENCE: compare two running TiDB servers instead of starting them")
+	runningPair = flag.String("servers", "",
+		"OURS,REFERENCE: compare two running TiDB servers instead of starting them")
 )
 
 // A pair is something on our stores, and the same on unistore.
@@ -103,7 +105,8 @@ func ask(ctx context.Context, conn *sql.Conn, statement string) (a answer, err e
 	return a, err
 }
 
-// rowsOf returns each row as a line. Floats that are aggregates have ten digits, because their last ones depend on the order.
+// rowsOf returns each row as a line. Floats that are aggregates have ten digits, because their last
+// ones depend on the order.
 func rowsOf(ctx context.Context, conn *sql.Conn, statement string) (lines []string, err error) {
 	rows, err := conn.QueryContext(ctx, statement)
 	if err != nil {
@@ -111,7 +114,8 @@ func rowsOf(ctx context.Context, conn *sql.Conn, statement string) (lines []stri
 	}
 	defer rows.Close()
 	types, err := rows.ColumnTypes()
-	values, targets := make([]sql.NullString, len(types)), make([]any, len(types))
+	values := make([]sql.NullString, len(types))
+	targets := make([]any, len(types))
 	for i := range values {
 		targets[i] = &values[i]
 	}
@@ -122,7 +126,8 @@ func rowsOf(ctx context.Context, conn *sql.Conn, statement string) (lines []stri
 			if fields[i] = "NULL"; v.Valid {
 				fields[i] = strconv.Quote(v.String)
 			}
-			if f, err := strconv.ParseFloat(v.String, 64); err == nil && types[i].DatabaseTypeName() == "DOUBLE" && summed.MatchString(types[i].Name()) {
+			f, err := strconv.ParseFloat(v.String, 64)
+			if err == nil && types[i].DatabaseTypeName() == "DOUBLE" && summed.MatchString(types[i].Name()) {
 				fields[i] = fmt.Sprintf("%.10g", f)
 			}
 		}
@@ -186,23 +191,28 @@ func differences(answers pair[answer]) string {
 	for i := range max(len(ours.Rows), len(reference.Rows)) {
 		if i >= min(len(ours.Rows), len(reference.Rows)) || ours.Rows[i] != reference.Rows[i] {
 			return fmt.Sprintf("from row %d on:\nours, of %d: %.200s\nreference, of %d: %.200s", i+1,
-				len(ours.Rows), ours.Rows[i:min(i+2, len(ours.Rows))], len(reference.Rows), reference.Rows[i:min(i+2, len(reference.Rows))])
+				len(ours.Rows), ours.Rows[i:min(i+2, len(ours.Rows))], len(reference.Rows),
+				reference.Rows[i:min(i+2, len(reference.Rows))])
 		}
 	}
 	return ""
 }
 
 // pushedStep finds an executor other than a scan in a line of EXPLAIN, if a store runs it.
-var pushedStep = regexp.MustCompile(`^"[^"]*?(Selection|Projection|HashAgg|StreamAgg|TopN|Limit)[^"]*" "[^"]*" "cop\[tikv\]"`)
+var pushedStep = regexp.MustCompile(
+	`^"[^"]*?(Selection|Projection|HashAgg|StreamAgg|TopN|Limit)[^"]*" "[^"]*" "cop\[tikv\]"`)
 
 // pushedWork finds what the reference must leave to TiDB. No setting keeps a plain LIMIT out of the
 // store, or a bare column as in WHERE c.
-var pushedWork = regexp.MustCompile(`^"[^"]*?(Projection|Agg|TopN|Selection)[^"]*" "[^"]*" "cop\[tikv\]" "[^"]*" "[^"]*[(:]`)
+var pushedWork = regexp.MustCompile(
+	`^"[^"]*?(Projection|Agg|TopN|Selection)[^"]*" "[^"]*" "cop\[tikv\]" "[^"]*" "[^"]*[(:]`)
 
-// createTables creates the tables of the seed on each server, unless an earlier run has. It returns the name of their database.
+// createTables creates the tables of the seed on each server, unless an earlier run has. It returns
+// the name of their database.
 func createTables(t *testing.T, addrs ...string) string {
 	database := fmt.Sprint("generated_", *querySeed)
-	statements, random := []string{"CREATE DATABASE " + database, "USE " + database}, rand.New(rand.NewPCG(*querySeed, 0))
+	statements := []string{"CREATE DATABASE " + database, "USE " + database}
+	random := rand.New(rand.NewPCG(*querySeed, 0))
 	for _, table := range tables {
 		statements = append(statements, table.setup(random)...)
 	}
@@ -256,7 +266,8 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], n int) error {
 	defer c.Unlock()
 	if d := differences(answers); d != "" {
 		c.different++
-		t.Errorf("%s;\n%s;\n%s\nreplay: go test -C kv/tests/tidb -run GeneratedQueries -seed %d -query %d", q.settings, q.text, d, *querySeed, n)
+		t.Errorf("%s;\n%s;\n%s\nreplay: go test -C kv/tests/tidb -run GeneratedQueries -seed %d -query %d",
+			q.settings, q.text, d, *querySeed, n)
 	}
 	pushed := 0
 	for _, line := range plans[0].Rows {
@@ -291,7 +302,8 @@ func TestGeneratedQueriesAnswerAsWithoutPushdown(t *testing.T) {
 	dbs := pair[*sql.DB]{open(t, addrs[0], database), open(t, addrs[1], database)}
 	c := &tally{steps: map[string]int{}}
 	forEachQuery(t, func(n int) error { return c.compare(t, dbs, n) })
-	t.Logf("%d queries, %d differences; %d with rows, %d with warnings, %d with errors. The stores ran more than a scan for %d%%: %v",
+	t.Logf("%d queries, %d differences; %d with rows, %d with warnings, %d with errors. "+
+		"The stores ran more than a scan for %d%%: %v",
 		c.ran, c.different, c.withRows, c.warned, c.failed, 100*c.pushed/c.ran, c.steps)
 	if c.ran >= 500 { // the queries must reach what they are about
 		assert.Greater(t, c.withRows, c.ran/2, "queries with rows")
@@ -364,22 +376,27 @@ func TestBlacklistCostsNoAccessPath(t *testing.T) {
 	}
 }
 
-// The tables are so small that ANALYZE sees all rows. So the statistics must be the same, in both of their versions.
+// The tables are so small that ANALYZE sees all rows. So the statistics must be the same, in both
+// of their versions.
 func TestAnalyzeCountsAsOnUnistore(t *testing.T) {
 	var answers pair[[]string]
 	for side, addr := range startPair(t) {
 		conn := connect(t, open(t, addr, "test"))
 		for _, key := range []string{"id", "id, n"}[:size(1, 2)] {
 			execute(t, conn, "DROP TABLE IF EXISTS analyzed",
-				"CREATE TABLE analyzed (id INT, n INT, d DECIMAL(5,1), s VARBINARY(9), PRIMARY KEY ("+key+") CLUSTERED, KEY (s(2), d))",
-				"INSERT INTO analyzed VALUES (1, 7, 0.5, 'abc'), (2, 7, NULL, 'abd'), (3, 8, 0.5, 'x'), (4, 9, NULL, 'x'), (5, 9, 2, NULL)")
+				"CREATE TABLE analyzed (id INT, n INT, d DECIMAL(5,1), s VARBINARY(9), PRIMARY KEY ("+key+
+					") CLUSTERED, KEY (s(2), d))",
+				"INSERT INTO analyzed VALUES (1, 7, 0.5, 'abc'), (2, 7, NULL, 'abd'), (3, 8, 0.5, 'x'), (4, "+
+					"9, NULL, 'x'), (5, 9, 2, NULL)")
 			await(t, "TiDB has made the table's empty statistics, which could deadlock with ANALYZE", func() bool {
-				return queryOne[bool](t, conn, `SELECT COUNT(*) > 0 FROM mysql.stats_meta JOIN information_schema.tables ON tidb_table_id = table_id
+				return queryOne[bool](t, conn,
+					`SELECT COUNT(*) > 0 FROM mysql.stats_meta JOIN information_schema.tables ON tidb_table_id = table_id
 					WHERE table_schema = 'test' AND table_name = 'analyzed'`)
 			})
 			for version, options := range []string{"", " ALL COLUMNS"} {
 				execute(t, conn, fmt.Sprint("SET tidb_analyze_version = ", version+1), "ANALYZE TABLE analyzed"+options)
-				rows, err := rowsOf(t.Context(), conn, `SELECT stats_ver, is_index, hist_id, distinct_count, null_count, count
+				rows, err := rowsOf(t.Context(), conn,
+					`SELECT stats_ver, is_index, hist_id, distinct_count, null_count, count
 					FROM mysql.stats_histograms JOIN mysql.stats_meta USING (table_id) JOIN information_schema.tables ON tidb_table_id = table_id
 					WHERE table_schema = 'test' AND table_name = 'analyzed' ORDER BY 2, 3`)
 				require.NoError(t, err)

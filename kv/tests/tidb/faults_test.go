@@ -43,10 +43,13 @@ func (b *bank) transfer(ctx context.Context, db *sql.DB, rng *rand.Rand) {
 		return
 	}
 	defer conn.Close()
-	from, to, amount := rng.IntN(b.accounts), rng.IntN(b.accounts), 1+rng.IntN(9)
+	from := rng.IntN(b.accounts)
+	to := rng.IntN(b.accounts)
+	amount := 1 + rng.IntN(9)
 	for _, s := range []string{
 		"BEGIN " + []string{"OPTIMISTIC", "PESSIMISTIC"}[rng.IntN(2)],
-		fmt.Sprintf("UPDATE accounts SET balance = balance - %d, card = card + %d WHERE id = %d", amount, b.accounts, from),
+		fmt.Sprintf("UPDATE accounts SET balance = balance - %d, card = card + %d WHERE id = %d",
+			amount, b.accounts, from),
 		fmt.Sprintf("UPDATE accounts SET balance = balance + %d WHERE id = %d", amount, to),
 		fmt.Sprintf("INSERT INTO ledger VALUES (%d, %d), (%d, %d)", from, -amount, to, amount),
 	} {
@@ -102,7 +105,8 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 	}
 	for i, change := range changes[:size(2, len(changes))] {
 		start := time.Now()
-		before, store := b.confirmed.Load(), stores.Stores[i].Store.ID
+		before := b.confirmed.Load()
+		store := stores.Stores[i].Store.ID
 		// The new regions are scattered, so replicas move while the index is built.
 		execute(t, db, fmt.Sprintf("SPLIT TABLE accounts BY (%d), (%d)", b.accounts/3+100*i, b.accounts*2/3+100*i))
 		done := make(chan error, 1)
@@ -118,8 +122,8 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 		killed := b.confirmed.Load()
 		await(t, "transfers go on without the store", func() bool { return b.confirmed.Load() > killed+20 })
 		c.command(t, "restart %d", store) // an import sends its pairs to all replicas, so it waits for this
-		// TiDB repeats a failed import after up to 30 seconds, with the epoch from before that pause. Transfers split such small regions
-		// more often, so they must rest at some time.
+		// TiDB repeats a failed import after up to 30 seconds, with the epoch from before that
+		// pause. Transfers split such small regions more often, so they must rest at some time.
 		await(t, "ADD "+change.index+" ends", func() bool {
 			resting.Store(b.confirmed.Load() > killed+1000)
 			return len(done) > 0
@@ -130,14 +134,17 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 		} else {
 			require.ErrorContains(t, err, change.err)
 		}
-		assert.Equal(t, b.accounts*initialBalance, queryOne[int](t, servers[1], "SELECT SUM(balance) FROM accounts USE INDEX (by_balance)"))
-		t.Logf("ADD %s with a crash of store %d: %d transfers in %v", change.index, store, b.confirmed.Load()-before, time.Since(start).Round(time.Second))
+		assert.Equal(t, b.accounts*initialBalance,
+			queryOne[int](t, servers[1], "SELECT SUM(balance) FROM accounts USE INDEX (by_balance)"))
+		t.Logf("ADD %s with a crash of store %d: %d transfers in %v",
+			change.index, store, b.confirmed.Load()-before, time.Since(start).Round(time.Second))
 	}
 	stop()
 
 	execute(t, db, "ADMIN CHECK TABLE accounts")
 	assert.Equal(t, b.accounts*initialBalance, queryOne[int](t, db, "SELECT SUM(balance) FROM accounts USE INDEX ()"))
-	assert.Zero(t, queryOne[int](t, db, `SELECT COUNT(*) FROM accounts LEFT JOIN (SELECT account, SUM(amount) moved FROM ledger GROUP BY account) l
+	assert.Zero(t, queryOne[int](t, db,
+		`SELECT COUNT(*) FROM accounts LEFT JOIN (SELECT account, SUM(amount) moved FROM ledger GROUP BY account) l
 		ON account = id WHERE balance != ? + IFNULL(moved, 0)`, initialBalance), "accounts that differ from the ledger")
 	transfers := queryOne[int64](t, db, "SELECT COUNT(*) DIV 2 FROM ledger")
 	assert.GreaterOrEqual(t, transfers, b.confirmed.Load())

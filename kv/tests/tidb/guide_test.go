@@ -20,8 +20,9 @@ var (
 	continuation = regexp.MustCompile(`\n    -> `)
 )
 
-// followPage types what the console blocks of a page show after "mysql> ", and compares the output. There, "..." stands for any text.
-// A query with the comment "-- wait" is repeated until it shows that output.
+// followPage types what the console blocks of a page show after "mysql> ", and compares the output.
+// There, "..." stands for any text. A query with the comment "-- wait" is repeated until it shows
+// that output.
 func followPage(t *testing.T, c *cluster, page string) {
 	text, err := os.ReadFile(filepath.Join(root, "doc", page))
 	require.NoError(t, err)
@@ -33,12 +34,16 @@ func followPage(t *testing.T, c *cluster, page string) {
 			want := regexp.MustCompile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(shown), `\.\.\.`, ".*") + "$")
 			got := c.enter(t, input)
 			if strings.Contains(input, "-- wait") {
-				for start := time.Now(); !want.MatchString(got) && time.Since(start) < waitLimit/5; got = c.enter(t, input) {
+				for start := time.Now(); !want.MatchString(got) &&
+					time.Since(start) < waitLimit/5; got = c.enter(t, input) {
 					time.Sleep(100 * time.Millisecond)
 				}
-				time.Sleep(2 * time.Second) // as a person would: TiDB shows a new state of the schema just before it has loaded it
+				// As a person would: TiDB shows a new state of the schema just before it has loaded
+				// it.
+				time.Sleep(2 * time.Second)
 			}
-			require.True(t, want.MatchString(got), "%s: %s\nthe page shows:\n%sthe prompt shows:\n%s", page, input, shown, got)
+			require.True(t, want.MatchString(got), "%s: %s\nthe page shows:\n%sthe prompt shows:\n%s",
+				page, input, shown, got)
 			typed++
 		}
 	}

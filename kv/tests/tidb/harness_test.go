@@ -43,7 +43,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// shared returns a cluster with one TiDB for all tests that break nothing. Parallel tests must not call it.
+// shared returns a cluster with one TiDB for all tests that break nothing. Parallel tests must not
+// call it.
 func shared(t testing.TB) *cluster {
 	if sharedCluster == nil {
 		sharedCluster = launch(t, "")
@@ -78,7 +79,8 @@ type cluster struct {
 
 func runMake(args ...string) *exec.Cmd {
 	cmd := exec.Command("make", args...)
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=")
+	cmd.Dir = root
+	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=")
 	return cmd
 }
 
@@ -153,13 +155,15 @@ func (c *cluster) command(t testing.TB, format string, args ...any) {
 // ask decodes an answer of the scheduler's HTTP API.
 func (c *cluster) ask(t testing.TB, path string, answer any) {
 	t.Helper()
-	res, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitLimit}).Get("http://" + c.scheduler + "/pd/api/v1" + path)
+	res, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitLimit}).Get("http://" +
+		c.scheduler + "/pd/api/v1" + path)
 	require.NoError(t, err)
 	defer res.Body.Close()
 	require.NoError(t, json.NewDecoder(res.Body).Decode(answer))
 }
 
-// warnings returns the warnings and errors in the log of the first TiDB, except those about slowness, which a busy machine causes.
+// warnings returns the warnings and errors in the log of the first TiDB, except those about
+// slowness, which a busy machine causes.
 func (c *cluster) warnings(t testing.TB) []string {
 	log, err := os.ReadFile(filepath.Join(c.dir, "tidb1", "tidb.log"))
 	assert.NoError(t, err)
@@ -169,7 +173,8 @@ func (c *cluster) warnings(t testing.TB) []string {
 
 func lastOf(n int, lines []string) []string { return lines[max(0, len(lines)-n):] }
 
-// startUnistore starts a TiDB on its own storage, which ends with the test, and returns its address.
+// startUnistore starts a TiDB on its own storage, which ends with the test, and returns its
+// address.
 func startUnistore(t testing.TB) string {
 	addr, err := launcher.Reserve()
 	require.NoError(t, err)
@@ -177,8 +182,12 @@ func startUnistore(t testing.TB) string {
 	host, port, _ := net.SplitHostPort(addr.String())
 	dir := t.TempDir()
 	log := filepath.Join(dir, "tidb.log")
-	p, err := launcher.Start(launcher.Program{Command: []string{program(t, "tidb-server")}, Env: []string{"TMPDIR=" + dir}}, log,
-		"--store=unistore", "--path="+filepath.Join(dir, "data"), "--host="+host, "-P="+port, "--report-status=false", "--socket=",
+	p, err := launcher.Start(launcher.Program{
+		Command: []string{program(t, "tidb-server")},
+		Env:     []string{"TMPDIR=" + dir},
+	}, log,
+		"--store=unistore", "--path="+filepath.Join(dir, "data"), "--host="+host, "-P="+port,
+		"--report-status=false", "--socket=",
 		"--temp-dir="+dir, "--log-file="+log, "--log-slow-query="+filepath.Join(dir, "slow.log"))
 	require.NoError(t, err)
 	t.Cleanup(p.Kill)
@@ -190,7 +199,8 @@ func startUnistore(t testing.TB) string {
 	return addr.String()
 }
 
-// open returns connections to a database, which may be followed by the driver's parameters: "test?parseTime=true".
+// open returns connections to a database, which may be followed by the driver's parameters:
+// "test?parseTime=true".
 func open(t testing.TB, addr, database string) *sql.DB {
 	db, err := sql.Open("mysql", fmt.Sprintf("root@tcp(%s)/%s", addr, database))
 	require.NoError(t, err)

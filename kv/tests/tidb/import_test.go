@@ -25,15 +25,18 @@ const itemsTable = `CREATE TABLE lineitem (l_id BIGINT PRIMARY KEY, l_partkey IN
 	l_discount DECIMAL(15,2), l_tax DECIMAL(15,2), l_returnflag CHAR(1), l_linestatus CHAR(1), l_shipdate DATE, l_comment VARCHAR(44),
 	KEY (l_partkey))`
 
-// writeItems writes a file with the rows from first on, under the name that Lightning expects, and returns its path.
+// writeItems writes a file with the rows from first on, under the name that Lightning expects, and
+// returns its path.
 func writeItems(t testing.TB, database string, first, rows int) string {
 	file, err := os.Create(filepath.Join(t.TempDir(), database+".lineitem.csv"))
 	require.NoError(t, err)
 	defer file.Close()
-	w, rng := bufio.NewWriter(file), rand.New(rand.NewPCG(uint64(first), 0))
+	w := bufio.NewWriter(file)
+	rng := rand.New(rand.NewPCG(uint64(first), 0))
 	for id := first; id < first+rows; id++ {
 		shipped := time.Date(1992, 1, 2+rng.IntN(2526), 0, 0, 0, 0, time.UTC).Format(time.DateOnly)
-		fmt.Fprintf(w, "%d,%d,%d,%.2f,0.%02d,0.%02d,%c,%c,%s,%x\n", id, rng.IntN(200_000), 1+rng.IntN(50), 900+1e5*rng.Float64(),
+		fmt.Fprintf(w, "%d,%d,%d,%.2f,0.%02d,0.%02d,%c,%c,%s,%x\n",
+			id, rng.IntN(200_000), 1+rng.IntN(50), 900+1e5*rng.Float64(),
 			rng.IntN(11), rng.IntN(9), "ANR"[rng.IntN(3)], "FO"[rng.IntN(2)], shipped, rng.Uint64())
 	}
 	require.NoError(t, w.Flush())
@@ -57,10 +60,12 @@ func startTool(t testing.TB, name string, args ...string) <-chan error {
 	return done
 }
 
-// startLightning imports a file in the physical mode, and compares checksums. settings go into the section tikv-importer.
+// startLightning imports a file in the physical mode, and compares checksums. settings go into the
+// section tikv-importer.
 func (c *cluster) startLightning(t testing.TB, file, settings string) <-chan error {
 	host, port, _ := net.SplitHostPort(c.servers[0])
-	status := queryOne[int](t, open(t, c.servers[0], "test"), "SELECT status_port FROM information_schema.tidb_servers_info WHERE port = ?", port)
+	status := queryOne[int](t, open(t, c.servers[0], "test"),
+		"SELECT status_port FROM information_schema.tidb_servers_info WHERE port = ?", port)
 	dir := t.TempDir()
 	config := filepath.Join(dir, "lightning.toml")
 	require.NoError(t, os.WriteFile(config, fmt.Appendf(nil, `
@@ -95,16 +100,19 @@ func TestLightningImportsAndBRRestoresThroughACrash(t *testing.T) {
 			}
 			return db.QueryRow("SELECT l_id FROM lineitem USE INDEX () LIMIT 1").Scan(new(int)) == nil
 		})
-		store := queryOne[int](t, db, `SELECT store_id FROM information_schema.tikv_region_status JOIN information_schema.tikv_region_peers
+		store := queryOne[int](t, db,
+			`SELECT store_id FROM information_schema.tikv_region_status JOIN information_schema.tikv_region_peers
 			USING (region_id) WHERE db_name = 'shop' AND is_leader AND NOT is_index LIMIT 1`)
 		c.command(t, "kill %d", store)
 		c.command(t, "sleep 3s")
 		c.command(t, "restart %d", store)
 		require.NoError(t, <-done)
-		t.Logf("%s: %d rows in %v, with a crash of store %d", name, *importedRows, time.Since(start).Round(time.Second), store)
+		t.Logf("%s: %d rows in %v, with a crash of store %d",
+			name, *importedRows, time.Since(start).Round(time.Second), store)
 		assert.Equal(t, *importedRows, queryOne[int](t, db, "SELECT COUNT(*) FROM lineitem"))
 	}
-	const digest = "SELECT BIT_XOR(CRC32(CONCAT_WS(',', l_id, l_partkey, l_extendedprice, l_shipdate, l_comment))) FROM lineitem"
+	const digest = "SELECT BIT_XOR(CRC32(CONCAT_WS(',', l_id, l_partkey, l_extendedprice, l_shipdate, " +
+		"l_comment))) FROM lineitem"
 
 	crashDuring("Lightning", c.startLightning(t, writeItems(t, "shop", 0, *importedRows), ""))
 	imported := queryOne[uint64](t, db, digest)
@@ -132,9 +140,11 @@ func TestLightningFindsARowThatExists(t *testing.T) {
 func TestBRStopsWhenTheStoresRefuseItsBackup(t *testing.T) {
 	skipTools(t)
 	c := shared(t)
-	execute(t, open(t, c.servers[0], "test"), "CREATE DATABASE refused", "USE refused", "CREATE TABLE t (a INT)", "INSERT INTO t VALUES (1)")
+	execute(t, open(t, c.servers[0], "test"), "CREATE DATABASE refused", "USE refused", "CREATE TABLE t (a INT)",
+		"INSERT INTO t VALUES (1)")
 	select {
-	case err := <-startTool(t, "br", "backup", "db", "--db=refused", "--pd="+c.scheduler, "--storage=local://"+t.TempDir(), "--ratelimit=1"):
+	case err := <-startTool(t, "br", "backup", "db", "--db=refused", "--pd="+c.scheduler,
+		"--storage=local://"+t.TempDir(), "--ratelimit=1"):
 		require.ErrorContains(t, err, "error happen in store")
 	case <-time.After(waitLimit):
 		require.FailNow(t, "BR still repeats the backup")
@@ -143,7 +153,8 @@ func TestBRStopsWhenTheStoresRefuseItsBackup(t *testing.T) {
 
 func TestImportIntoLoadsAFile(t *testing.T) {
 	db := open(t, shared(t).servers[0], "test")
-	execute(t, db, "CREATE DATABASE loaded", "USE loaded", itemsTable, fmt.Sprintf("IMPORT INTO lineitem FROM '%s'", writeItems(t, "loaded", 0, 2000)),
+	execute(t, db, "CREATE DATABASE loaded", "USE loaded",
+		itemsTable, fmt.Sprintf("IMPORT INTO lineitem FROM '%s'", writeItems(t, "loaded", 0, 2000)),
 		"ADMIN CHECK TABLE lineitem")
 	assert.Equal(t, 2000, queryOne[int](t, db, "SELECT COUNT(*) FROM loaded.lineitem"))
 }

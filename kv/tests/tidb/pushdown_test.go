@@ -26,16 +26,21 @@ var itemQueries = []struct {
 	{"COUNT(*)", "SELECT COUNT(*) FROM lineitem USE INDEX ()", 1},
 	{"Q6", `SELECT SUM(l_extendedprice * l_discount) FROM lineitem WHERE l_shipdate >= '1994-01-01'
 		AND l_shipdate < DATE '1994-01-01' + INTERVAL 1 YEAR AND l_discount BETWEEN 0.06 - 0.01 AND 0.06 + 0.01 AND l_quantity < 24`, 1},
-	{"Q1", `SELECT l_returnflag, l_linestatus, SUM(l_quantity), SUM(l_extendedprice), SUM(l_extendedprice * (1 - l_discount)),
+	{
+		"Q1",
+		`SELECT l_returnflag, l_linestatus, SUM(l_quantity), SUM(l_extendedprice), SUM(l_extendedprice * (1 - l_discount)),
 		SUM(l_extendedprice * (1 - l_discount) * (1 + l_tax)), AVG(l_quantity), AVG(l_extendedprice), AVG(l_discount), COUNT(*)
-		FROM lineitem WHERE l_shipdate <= DATE '1998-12-01' - INTERVAL 90 DAY GROUP BY 1, 2 ORDER BY 1, 2`, 6},
+		FROM lineitem WHERE l_shipdate <= DATE '1998-12-01' - INTERVAL 90 DAY GROUP BY 1, 2 ORDER BY 1, 2`,
+		6,
+	},
 }
 
 // loadItems imports the table, in several regions, and returns its database.
 func loadItems(t testing.TB, addr string, rows int) *sql.DB {
 	conn := connect(t, open(t, addr, ""))
 	execute(t, conn, "SET GLOBAL tidb_enable_auto_analyze = OFF") // its scans and samples would count as the queries'
-	execute(t, conn, "DROP DATABASE IF EXISTS tpch", "CREATE DATABASE tpch", "USE tpch", itemsTable, "ALTER TABLE lineitem DROP INDEX l_partkey",
+	execute(t, conn, "DROP DATABASE IF EXISTS tpch", "CREATE DATABASE tpch", "USE tpch", itemsTable,
+		"ALTER TABLE lineitem DROP INDEX l_partkey",
 		fmt.Sprintf("SPLIT TABLE lineitem BETWEEN (0) AND (%d) REGIONS 4", rows))
 	db := open(t, addr, "tpch")
 	for first := 0; first < rows; first += 20_000 {
@@ -65,7 +70,8 @@ func (c *cluster) metric(t testing.TB, name string) (sum float64) {
 	}
 	c.ask(t, "/stores", &answer)
 	for _, s := range answer.Stores {
-		res, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitLimit}).Get("http://" + s.Store.Status + "/metrics")
+		res, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitLimit}).Get(
+			"http://" + s.Store.Status + "/metrics")
 		require.NoError(t, err)
 		page, err := io.ReadAll(res.Body)
 		res.Body.Close()
@@ -79,7 +85,8 @@ func (c *cluster) metric(t testing.TB, name string) (sum float64) {
 	return sum
 }
 
-// firstInStore finds the rows that the stores returned in EXPLAIN ANALYZE, and the executor that they came from.
+// firstInStore finds the rows that the stores returned in EXPLAIN ANALYZE, and the executor that
+// they came from.
 var firstInStore = regexp.MustCompile(`(?m)^"[^"]*?([A-Za-z]+)_\d+" "[^"]*" "(\d+)" "cop\[tikv\]"`)
 
 func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
@@ -87,8 +94,8 @@ func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 	db := loadItems(t, c.servers[0], rows)
 	defer execute(t, db, "DROP DATABASE tpch")
 	conn := connect(t, db)
-	// measure returns the result, and the bytes that the stores sent for it. TiDB's background queries add some, and megabytes
-	// after the schema changes of other tests.
+	// measure returns the result, and the bytes that the stores sent for it. TiDB's background
+	// queries add some, and megabytes after the schema changes of other tests.
 	measure := func(query string) (result []string, bytes float64) {
 		before := c.metric(t, "tikv_coprocessor_response_bytes")
 		result, err := rowsOf(t.Context(), conn, query)
@@ -104,7 +111,8 @@ func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 		require.NotNil(t, top, plan)
 		returned, _ := strconv.Atoi(top[2])
 		assert.Contains(t, top[1], "Agg", "the last executor of %s in the stores", q.name)
-		assert.LessOrEqual(t, returned, q.groups*len(regions), "the rows that %d regions return for %s", len(regions), q.name)
+		assert.LessOrEqual(t, returned, q.groups*len(regions), "the rows that %d regions return for %s",
+			len(regions), q.name)
 
 		got, with := measure(q.text)
 		withoutPushdown(t, db, func() {
@@ -118,7 +126,9 @@ func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 
 	// The goal of Go's collector is twice the memory that was in use at its last run.
 	const goal, allowed = "go_memstats_next_gc_bytes", 3 * 2 * 8 << 20 // for three stores
-	before, most, done := c.metric(t, goal), 0.0, make(chan error, 1)
+	before := c.metric(t, goal)
+	most := 0.0
+	done := make(chan error, 1)
 	go func() {
 		_, err := rowsOf(t.Context(), conn, itemQueries[2].text)
 		done <- err
@@ -135,11 +145,13 @@ func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 func TestLongListsAndLargeResults(t *testing.T) {
 	conn := connect(t, open(t, shared(t).servers[0], "test"))
 	const rows = 70
-	execute(t, conn, "CREATE TABLE wide (id INT PRIMARY KEY, a INT, s VARCHAR(9) COLLATE utf8mb4_general_ci, b LONGBLOB)")
+	execute(t, conn,
+		"CREATE TABLE wide (id INT PRIMARY KEY, a INT, s VARCHAR(9) COLLATE utf8mb4_general_ci, b LONGBLOB)")
 	defer execute(t, conn, "DROP TABLE wide")
 	var numbers, texts []string
 	for i := range 10_000 {
-		numbers, texts = append(numbers, fmt.Sprint(2*i)), append(texts, fmt.Sprintf("'K%d'", 2*i))
+		numbers = append(numbers, fmt.Sprint(2*i))
+		texts = append(texts, fmt.Sprintf("'K%d'", 2*i))
 		if i < rows {
 			execute(t, conn, fmt.Sprintf("INSERT INTO wide VALUES (%d, %[1]d, 'k%[1]d', 'x')", i))
 		}
@@ -164,14 +176,16 @@ func TestLongListsAndLargeResults(t *testing.T) {
 // Without pushdown TiDB counts the row with NULL, unlike MySQL. So the generated queries have none.
 func TestCountOfAKeyAndAColumnLeavesOutNull(t *testing.T) {
 	db := open(t, shared(t).servers[0], "test")
-	execute(t, db, "CREATE TABLE counted (id INT PRIMARY KEY, a INT)", "INSERT INTO counted VALUES (1, 5), (2, 5), (3, NULL)")
+	execute(t, db, "CREATE TABLE counted (id INT PRIMARY KEY, a INT)",
+		"INSERT INTO counted VALUES (1, 5), (2, 5), (3, NULL)")
 	defer execute(t, db, "DROP TABLE counted")
 	assert.Equal(t, 2, queryOne[int](t, db, "SELECT COUNT(DISTINCT id, a) FROM counted"))
 	assert.Equal(t, 3*0x41, queryOne[int](t, db, "SELECT SUM(0x41) FROM counted"))
 }
 
 func TestVersionNamesTheRelease(t *testing.T) {
-	assert.Regexp(t, `-TiDB-v\d+\.\d+\.\d+$`, queryOne[string](t, open(t, shared(t).servers[0], ""), "SELECT VERSION()"))
+	assert.Regexp(t, `-TiDB-v\d+\.\d+\.\d+$`,
+		queryOne[string](t, open(t, shared(t).servers[0], ""), "SELECT VERSION()"))
 }
 
 func BenchmarkPushdown(b *testing.B) {

@@ -1,4 +1,5 @@
-// Generated tables and queries for the differential test. Each query follows from the seed and its number alone.
+// Generated tables and queries for the differential test. Each query follows from the seed and its
+// number alone.
 
 package tidb
 
@@ -27,30 +28,45 @@ type column struct {
 }
 
 var (
-	words = []string{"''", "' '", "'a'", "'a '", "'A'", "'ab'", "'aB  '", "'b'", "'é'", "'E'", "'ß'", "'a%'", "'a_b'", `'a\t'`, "'0'", "'12'",
-		"'-1.5x'", "' 2e1'", "'.5'", "'中文'", "'abcdefgh'", "'abcdefghi'", "'ss'", "'😀'", "'😁'"}
-	patterns = []string{"'a%'", "'%b'", "'_'", "'%'", "'a_'", "'%a%b%'", `'a\%'`, `'a\_b'`, "'__'", "'a'", "'A%'", "'%é%'", "'中_'", "'😀%'", "'S_'", "'a|%' ESCAPE '|'", "''"}
+	words = []string{
+		"''", "' '", "'a'", "'a '", "'A'", "'ab'", "'aB  '", "'b'", "'é'", "'E'", "'ß'", "'a%'", "'a_b'", `'a\t'`,
+		"'0'", "'12'", "'-1.5x'", "' 2e1'", "'.5'", "'中文'", "'abcdefgh'", "'abcdefghi'", "'ss'", "'😀'", "'😁'",
+	}
+	patterns = []string{
+		"'a%'", "'%b'", "'_'", "'%'", "'a_'", "'%a%b%'", `'a\%'`, `'a\_b'`, "'__'", "'a'", "'A%'", "'%é%'", "'中_'",
+		"'😀%'", "'S_'", "'a|%' ESCAPE '|'", "''",
+	}
 	// Some of these are strings and numbers at once.
 	literals = []string{"0x41", "b'1000001'", "x''", "0x0000000000000000102", "_binary '12'", "'12'",
 		"CONCAT(0x31)", "CAST(12 AS BINARY)", "TRUE", "NULL", "1.5", "2e0", "DATE '2024-02-29'", "TIME '12:30:00'"}
 	// The clocks of Berlin and New York change around some of these.
-	moments = []string{"'2024-03-31 00:30:00'", "'2024-03-31 01:30:00'", "'2024-03-31 03:30:00'", "'2024-10-27 00:45:00'", "'2024-10-27 01:15:00'",
-		"'2024-11-03 06:30:00.500'", "'1999-12-31 23:59:59.999'", "'2024-02-29 00:00:00'", "'1970-01-02 00:00:01'", "'0000-00-00 00:00:00'"}
+	moments = []string{
+		"'2024-03-31 00:30:00'", "'2024-03-31 01:30:00'", "'2024-03-31 03:30:00'", "'2024-10-27 00:45:00'",
+		"'2024-10-27 01:15:00'", "'2024-11-03 06:30:00.500'", "'1999-12-31 23:59:59.999'", "'2024-02-29 00:00:00'",
+		"'1970-01-02 00:00:01'", "'0000-00-00 00:00:00'",
+	}
 
-	// Floats that are summed are multiples of a power of two, so that their sums don't depend on the order.
+	// Floats that are summed are multiples of a power of two, so that their sums don't depend on
+	// the order.
 	columns = []column{
 		{"i8", "TINYINT", number, strings.Fields("-128 -1 0 1 2 3 127")},
 		{"u16", "SMALLINT UNSIGNED", number, strings.Fields("0 1 2 200 255 256 65535")},
 		{"i24", "MEDIUMINT", number, strings.Fields("-8388608 -129 0 7 32768 8388607")},
 		{"i32", "INT", number, strings.Fields("-2147483648 -40000 -3 0 1 2 3 4 5 100 2147483647")},
-		{"i64", "BIGINT", number, strings.Fields("-9223372036854775808 -4294967296 -1 0 1 3 4294967296 9223372036854775807")},
-		{"u64", "BIGINT UNSIGNED", number, strings.Fields("0 1 3 4294967295 9223372036854775807 9223372036854775808 18446744073709551615")},
+		{"i64", "BIGINT",
+			number, strings.Fields("-9223372036854775808 -4294967296 -1 0 1 3 4294967296 9223372036854775807")},
+		{"u64", "BIGINT UNSIGNED", number,
+			strings.Fields("0 1 3 4294967295 9223372036854775807 9223372036854775808 18446744073709551615")},
 		{"f32", "FLOAT", number, strings.Fields("-2.5e0 0e0 0.125e0 1e0 3e0 16777216e0")},
 		{"f64", "DOUBLE", number, strings.Fields("-1024.5e0 -1e0 0e0 0.25e0 1e0 2e0 1e6")},
 		{"wild", "DOUBLE", number, strings.Fields("-1.7e308 -0.1e0 0e0 1e-300 0.1e0 1e19 1.7e308")},
-		{"money", "DECIMAL(15,2)", number, strings.Fields("-9999999999999.99 -1.50 -0.01 0.00 0.05 1.00 3.00 12.34 1000000000.00")},
-		{"whole", "DECIMAL(30,0) UNSIGNED", number, strings.Fields("0 1 999999999 1000000000 999999999999999999999999999999")},
-		{"fine", "DECIMAL(65,30)", number, strings.Fields("-1.000000000000000000000000000001 0.0 0.000000000123456789012345678901 2.5 12345678901234567890123456789012345.5")},
+		{"money", "DECIMAL(15,2)", number,
+			strings.Fields("-9999999999999.99 -1.50 -0.01 0.00 0.05 1.00 3.00 12.34 1000000000.00")},
+		{"whole", "DECIMAL(30,0) UNSIGNED",
+			number, strings.Fields("0 1 999999999 1000000000 999999999999999999999999999999")},
+		{"fine", "DECIMAL(65,30)", number,
+			strings.Fields("-1.000000000000000000000000000001 0.0 0.000000000123456789012345678901 " +
+				"2.5 12345678901234567890123456789012345.5")},
 		{"yr", "YEAR", other, strings.Fields("0 1901 2024 2155")},
 		{"bits", "BIT(10)", other, strings.Fields("0 1 97 256 1023")},
 		{"ch", "CHAR(10)", text, words},
@@ -66,13 +82,19 @@ var (
 		{"ai_ci", "VARCHAR(12) COLLATE utf8mb4_0900_ai_ci", text, words},
 		{"gbk_ci", "VARCHAR(12) CHARSET gbk", text, slices.Concat(words[:8], words[19:23])},
 		{"gbk_bytes", "VARCHAR(12) COLLATE gbk_bin", text, slices.Concat(words[:8], words[19:23])},
-		{"d", "DATE", date, []string{"'2024-03-31'", "'2024-02-29'", "'1000-01-01'", "'9999-12-31'", "'2024-00-00'", "'0000-00-00'"}},
+		{"d", "DATE", date, []string{
+			"'2024-03-31'", "'2024-02-29'", "'1000-01-01'", "'9999-12-31'", "'2024-00-00'", "'0000-00-00'",
+		}},
 		{"dt", "DATETIME(3)", date, moments},
 		{"ts", "TIMESTAMP(3) NULL", date, moments},
-		{"tm", "TIME(1)", other, []string{"'-838:59:59'", "'-00:00:00.5'", "'00:00:00'", "'12:30:00'", "'100:00:01.5'"}},
+		{"tm", "TIME(1)", other, []string{
+			"'-838:59:59'", "'-00:00:00.5'", "'00:00:00'", "'12:30:00'", "'100:00:01.5'",
+		}},
 		{"en", "ENUM('z', 'a', 'B', '')", other, []string{"'z'", "'a'", "'B'", "''", "1", "2"}},
 		{"st", "SET('z', 'a', 'B')", other, []string{"''", "'z'", "'a,B'", "'z,a,B'", "2"}},
-		{"js", "JSON", other, []string{"'0'", "'1.5'", "'-3'", "'true'", "'false'", "'null'", `'"2"'`, "'[]'", `'[1, "a"]'`, `'{"a": {"b": 2}}'`}},
+		{"js", "JSON", other, []string{
+			"'0'", "'1.5'", "'-3'", "'true'", "'false'", "'null'", `'"2"'`, "'[]'", `'[1, "a"]'`, `'{"a": {"b": 2}}'`,
+		}},
 		{"vec", "VECTOR", other, []string{"'[]'", "'[1,2]'", "'[0,0.5,3]'"}},
 	}
 	// These columns are added after the rows were written.
@@ -81,7 +103,10 @@ var (
 		{"later_ts", "TIMESTAMP NULL DEFAULT '2024-03-31 01:30:00'", date, moments},
 		{"later_en", "ENUM('x', 'y') DEFAULT 'y'", other, []string{"'x'", "'y'"}},
 	}
-	indexes = []string{"i32, money", "u64, f32, tm", "vc, ts", "ch, vb, d", "general_ci, v9", "tx(2), bits", "en, yr, unicode_ci", "fine, st, f64", "twice"}
+	indexes = []string{
+		"i32, money", "u64, f32, tm", "vc, ts", "ch, vb, d", "general_ci, v9", "tx(2), bits", "en, yr, unicode_ci",
+		"fine, st, f64", "twice",
+	}
 )
 
 // A sqlTable has all columns and indexes. id and k are never NULL, and id is unique.
@@ -96,11 +121,15 @@ var tables = []sqlTable{
 	{"format_1", "INT", "CHAR(12)", "PRIMARY KEY (k, id) NONCLUSTERED", ""},
 	{"string_key", "INT", "VARCHAR(12)", "PRIMARY KEY (k, id) CLUSTERED, UNIQUE (vc, id), KEY (k(1), i8)", ""},
 	{"prefix_key", "DECIMAL(8,1)", "VARBINARY(12)", "PRIMARY KEY (k(2), id) CLUSTERED, UNIQUE (id)", ""},
-	{"key_ci", "DOUBLE", "VARCHAR(12) COLLATE utf8mb4_general_ci", "PRIMARY KEY (k, id) CLUSTERED, UNIQUE (ai_ci, id)", ""},
+	{"key_ci", "DOUBLE", "VARCHAR(12) COLLATE utf8mb4_general_ci",
+		"PRIMARY KEY (k, id) CLUSTERED, UNIQUE (ai_ci, id)", ""},
 	{"by_range", "INT", "VARCHAR(12)", "PRIMARY KEY (id) CLUSTERED",
-		"PARTITION BY RANGE (id) (PARTITION p0 VALUES LESS THAN (0), PARTITION p1 VALUES LESS THAN (30), PARTITION p2 VALUES LESS THAN MAXVALUE)"},
-	{"by_hash", "INT", "VARCHAR(12)", "UNIQUE (id, vc) GLOBAL, KEY (i24) GLOBAL", "PARTITION BY HASH (i8) PARTITIONS 3"},
-	{"by_key", "INT", "CHAR(12)", "PRIMARY KEY (id, k) CLUSTERED, UNIQUE (dt, id) GLOBAL", "PARTITION BY KEY (k) PARTITIONS 2"},
+		"PARTITION BY RANGE (id) (PARTITION p0 VALUES LESS THAN (0), PARTITION p1 VALUES LESS THAN (30), " +
+			"PARTITION p2 VALUES LESS THAN MAXVALUE)"},
+	{"by_hash", "INT", "VARCHAR(12)", "UNIQUE (id, vc) GLOBAL, KEY (i24) GLOBAL",
+		"PARTITION BY HASH (i8) PARTITIONS 3"},
+	{"by_key", "INT", "CHAR(12)", "PRIMARY KEY (id, k) CLUSTERED, UNIQUE (dt, id) GLOBAL",
+		"PARTITION BY KEY (k) PARTITIONS 2"},
 }
 
 func pick[T any](r *rand.Rand, from ...T) T { return from[r.IntN(len(from))] }
@@ -126,7 +155,8 @@ func (table sqlTable) setup(r *rand.Rand) []string {
 			row[2] = "REPEAT('x', 70000)" // needs the large form of a row
 		}
 		for _, c := range columns {
-			row = append(row, pick(r, pick(r, c.values...), pick(r, c.values...), pick(r, c.values...), pick(r, pick(r, c.values...), "NULL")))
+			row = append(row, pick(r, pick(r, c.values...), pick(r, c.values...), pick(r, c.values...),
+				pick(r, pick(r, c.values...), "NULL")))
 		}
 		rows = append(rows, "("+strings.Join(row, ", ")+", DEFAULT)")
 	}
@@ -146,8 +176,13 @@ func (table sqlTable) setup(r *rand.Rand) []string {
 		fmt.Sprintf("UPDATE %s SET later = 2, later_en = NULL WHERE i8 = 1", table.name),
 		fmt.Sprintf("DELETE FROM %s WHERE i32 = 5", table.name),
 	}
-	if at, splits := map[string]string{"int_key": "(-20), (33)", "unsigned_key": "(40)", "string_key": "('a', 0), ('b', 0)"}[table.name]; splits {
-		statements = append(statements, fmt.Sprintf("SPLIT TABLE %s BY %s", table.name, at), fmt.Sprintf("SPLIT TABLE %s INDEX x0 BY (2, 0)", table.name))
+	if at, splits := map[string]string{
+		"int_key":      "(-20), (33)",
+		"unsigned_key": "(40)",
+		"string_key":   "('a', 0), ('b', 0)",
+	}[table.name]; splits {
+		statements = append(statements, fmt.Sprintf("SPLIT TABLE %s BY %s", table.name, at),
+			fmt.Sprintf("SPLIT TABLE %s INDEX x0 BY (2, 0)", table.name))
 	}
 	return statements
 }
@@ -162,7 +197,8 @@ type query struct {
 type generator struct {
 	*rand.Rand
 	columns []column
-	// tame forbids expressions that can fail or warn. A query needs that if it may stop before it has seen all rows.
+	// tame forbids expressions that can fail or warn. A query needs that if it may stop before it
+	// has seen all rows.
 	tame bool
 }
 
@@ -179,7 +215,8 @@ func (q query) forReference() query {
 // generate returns query number n.
 func generate(seed uint64, n int) query {
 	g := &generator{Rand: rand.New(rand.NewPCG(seed, uint64(n)+1)), columns: slices.Concat(columns, laterColumns)}
-	g.columns = append(g.columns, column{"id", "", number, strings.Fields("-80 -20 -1 0 5 30 33 79")}, column{"k", "", text, words},
+	g.columns = append(g.columns, column{"id", "", number, strings.Fields("-80 -20 -1 0 5 30 33 79")},
+		column{"k", "", text, words},
 		column{"twice", "", number, strings.Fields("0 2 200")})
 	table := pick(g.Rand, tables...)
 	from := table.name + pick(g.Rand, "", " USE INDEX ()", " USE INDEX ()")
@@ -192,10 +229,12 @@ func generate(seed uint64, n int) query {
 		}
 	}
 	q := g.statement(from, table.name)
-	q.settings = fmt.Sprintf("SET time_zone = '%s', sql_mode = '%s', tidb_enable_paging = %d, tidb_min_paging_size = %d, "+
-		"tidb_partition_prune_mode = '%s', tidb_opt_projection_push_down = %d, tidb_opt_derive_topn = 1",
+	q.settings = fmt.Sprintf(
+		"SET time_zone = '%s', sql_mode = '%s', tidb_enable_paging = %d, tidb_min_paging_size = %d, "+
+			"tidb_partition_prune_mode = '%s', tidb_opt_projection_push_down = %d, tidb_opt_derive_topn = 1",
 		pick(g.Rand, "UTC", "+05:30", "-08:00", "Europe/Berlin", "America/New_York"),
-		pick(g.Rand, "", "STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO", "ERROR_FOR_DIVISION_BY_ZERO", "NO_UNSIGNED_SUBTRACTION"),
+		pick(g.Rand, "", "STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO", "ERROR_FOR_DIVISION_BY_ZERO",
+			"NO_UNSIGNED_SUBTRACTION"),
 		min(1, g.IntN(5)), pick(g.Rand, 1, 7, 128), pick(g.Rand, "dynamic", "dynamic", "static"), min(1, g.IntN(5)))
 	return q
 }
@@ -205,20 +244,31 @@ func (g *generator) statement(from, table string) query {
 	case kind < 6:
 		return query{text: fmt.Sprintf("SELECT %s FROM %s WHERE %s", g.list(g.anyColumn), from, g.condition(2))}
 	case kind < 9:
-		return query{text: fmt.Sprintf("SELECT %s FROM %s%s", g.list(func() string { return pick(g.Rand, g.arithmetic, g.condition)(2) }), from, g.where())}
+		return query{text: fmt.Sprintf("SELECT %s FROM %s%s",
+			g.list(func() string { return pick(g.Rand, g.arithmetic, g.condition)(2) }), from, g.where())}
 	case kind < 14:
-		hint, selected, groupBy := pick(g.Rand, "", "HASH_AGG(), ", "STREAM_AGG(), "), g.list(g.aggregate), ""
+		hint := pick(g.Rand, "", "HASH_AGG(), ", "STREAM_AGG(), ")
+		selected := g.list(g.aggregate)
+		groupBy := ""
 		if g.IntN(3) > 0 {
 			a, b := g.column(), g.column()
-			selected, groupBy = selected+", "+canonical(a, a.name)+", "+canonical(b, b.name), " GROUP BY "+a.name+", "+b.name
+			selected = selected + ", " + canonical(a, a.name) + ", " + canonical(b, b.name)
+			groupBy = " GROUP BY " + a.name + ", " + b.name
 		}
-		return query{text: fmt.Sprintf("SELECT /*+ %sAGG_TO_COP() */ %s FROM %s%s%s", hint, selected, from, g.where(), groupBy)}
+		return query{
+			text: fmt.Sprintf("SELECT /*+ %sAGG_TO_COP() */ %s FROM %s%s%s", hint, selected, from, g.where(), groupBy),
+		}
 	case kind < 17:
 		g.tame = true
 		direction := pick(g.Rand, "", " DESC")
-		order := pick(g.Rand, "", g.sortable()+direction+", ", g.sortable()+pick(g.Rand, "", " DESC")+", "+g.sortable()+", ")
-		return query{ordered: true, text: fmt.Sprintf("SELECT /*+ LIMIT_TO_COP() */ id, %s FROM %s%s ORDER BY %sid%s LIMIT %d, %d",
-			g.list(g.anyColumn), from, g.where(), order, direction, pick(g.Rand, 0, 0, 3), pick(g.Rand, 1, 5, 40, 500))}
+		order := pick(g.Rand, "", g.sortable()+direction+", ",
+			g.sortable()+pick(g.Rand, "", " DESC")+", "+g.sortable()+", ")
+		return query{
+			ordered: true,
+			text: fmt.Sprintf("SELECT /*+ LIMIT_TO_COP() */ id, %s FROM %s%s ORDER BY %sid%s LIMIT %d, %d",
+				g.list(g.anyColumn), from, g.where(), order, direction, pick(g.Rand, 0, 0, 3),
+				pick(g.Rand, 1, 5, 40, 500)),
+		}
 	case kind < 18:
 		return query{writes: true, text: fmt.Sprintf("UPDATE %s SET large = 'changed' WHERE %s", from, g.condition(1))}
 	case kind < 20:
@@ -227,10 +277,13 @@ func (g *generator) statement(from, table string) query {
 	}
 	g.tame = true
 	return query{text: pick(g.Rand,
-		fmt.Sprintf("SELECT /*+ INL_JOIN(b) */ a.id, b.id, b.vc FROM (SELECT id, i32 FROM %s WHERE %s) a JOIN %s b ON a.i32 = b.i32 AND b.money > a.id",
+		fmt.Sprintf("SELECT /*+ INL_JOIN(b) */ a.id, b.id, b.vc FROM (SELECT id, "+
+			"i32 FROM %s WHERE %s) a JOIN %s b ON a.i32 = b.i32 AND b.money > a.id",
 			from, g.condition(1), table),
-		// Without an index: when TiDB looks rows up, it applies the limit of each partition to all of them together.
-		fmt.Sprintf("SELECT id FROM (SELECT id, ROW_NUMBER() OVER (PARTITION BY k ORDER BY id) n FROM %s USE INDEX ()%s) numbered WHERE n <= 2",
+		// Without an index: when TiDB looks rows up, it applies the limit of each partition to all
+		// of them together.
+		fmt.Sprintf("SELECT id FROM (SELECT id, ROW_NUMBER() OVER (PARTITION BY k ORDER BY id) n FROM %s USE "+
+			"INDEX ()%s) numbered WHERE n <= 2",
 			table, g.where()),
 		fmt.Sprintf("SELECT COUNT(*) FROM (SELECT 1 FROM %s%s LIMIT %d) limited", from, g.where(), g.IntN(200)),
 	)}
@@ -267,7 +320,8 @@ func (g *generator) column(families ...family) column {
 
 func (g *generator) anyColumn() string { return g.column().name }
 
-// sortable returns a column for ORDER BY. TiDB reads an index on a TIMESTAMP in the order of UTC, but sorts by the session's clock.
+// sortable returns a column for ORDER BY. TiDB reads an index on a TIMESTAMP in the order of UTC,
+// but sorts by the session's clock.
 func (g *generator) sortable() string {
 	for {
 		if c := g.column(); c.name != "ts" {
@@ -276,7 +330,8 @@ func (g *generator) sortable() string {
 	}
 }
 
-// canonical returns the same for all values of a column that are equal in its collation. SQL doesn't say which one a group shows.
+// canonical returns the same for all values of a column that are equal in its collation. SQL
+// doesn't say which one a group shows.
 func canonical(c column, value string) string {
 	if c.family == text {
 		return "WEIGHT_STRING(" + value + ")"
@@ -312,22 +367,27 @@ func (g *generator) arithmetic(depth int) string {
 	case n == 0:
 		return "-(" + g.arithmetic(depth-1) + ")"
 	case n == 1:
-		return fmt.Sprintf("CAST(%s AS %s)", g.column(number, text).name, pick(g.Rand, "DOUBLE", "DECIMAL(6,2)", "DECIMAL(30,5)", "SIGNED"))
+		return fmt.Sprintf("CAST(%s AS %s)",
+			g.column(number, text).name, pick(g.Rand, "DOUBLE", "DECIMAL(6,2)", "DECIMAL(30,5)", "SIGNED"))
 	case n == 2:
 		return fmt.Sprintf(pick(g.Rand, "ABS(%s)", "IFNULL(%s, 1)", "SIGN(%s)"), c.name)
 	}
-	return "(" + g.arithmetic(g.IntN(depth)) + pick(g.Rand, " + ", " - ", " * ", " * ", " / ", " DIV ", " % ") + g.arithmetic(g.IntN(depth)) + ")"
+	return "(" + g.arithmetic(g.IntN(depth)) + pick(g.Rand, " + ", " - ", " * ", " * ", " / ", " DIV ", " % ") +
+		g.arithmetic(g.IntN(depth)) + ")"
 }
 
 func (g *generator) condition(depth int) string {
 	c := g.column()
 	constant := func() string { return pick(g.Rand, c.values...) }
-	operator, not := pick(g.Rand, " = ", " <> ", " < ", " <= ", " > ", " >= ", " <=> "), pick(g.Rand, "", "", " NOT")
+	operator := pick(g.Rand, " = ", " <> ", " < ", " <= ", " > ", " >= ", " <=> ")
+	not := pick(g.Rand, "", "", " NOT")
 	switch n := g.IntN(16); {
 	case n < 4 && depth > 0:
-		return "(" + g.condition(depth-1) + pick(g.Rand, " AND ", " AND ", " OR ", " OR ", " XOR ") + g.condition(depth-1) + ")"
+		return "(" + g.condition(depth-1) + pick(g.Rand, " AND ", " AND ", " OR ", " OR ", " XOR ") +
+			g.condition(depth-1) + ")"
 	case n == 4 && depth > 0:
-		return fmt.Sprintf(pick(g.Rand, "(NOT %s)", "(%s IS TRUE)", "(%s IS NOT FALSE)", "(%s IS NULL)"), g.condition(depth-1))
+		return fmt.Sprintf(pick(g.Rand, "(NOT %s)", "(%s IS TRUE)", "(%s IS NOT FALSE)", "(%s IS NULL)"),
+			g.condition(depth-1))
 	case n == 5:
 		return "(" + c.name + " IS" + not + " NULL)"
 	case n == 6:
@@ -335,7 +395,8 @@ func (g *generator) condition(depth int) string {
 	case n == 7:
 		return "(" + c.name + not + " BETWEEN " + constant() + " AND " + constant() + ")"
 	case n == 8 || n == 9 && c.family == text:
-		name, pattern := g.column(text).name, pick(g.Rand, patterns...)
+		name := g.column(text).name
+		pattern := pick(g.Rand, patterns...)
 		if name == "v9" { // in a copy of such an expression, TiDB takes _ for a byte
 			pattern = strings.ReplaceAll(pattern, "_", "%")
 		}

@@ -1,5 +1,5 @@
-// TiDB's own SQL tests, from its module, on our stores and on the reference. The results that TiDB has recorded show plans without our
-// blacklist, so we compare the two servers with each other.
+// TiDB's own SQL tests, from its module, on our stores and on the reference. The results that TiDB
+// has recorded show plans without our blacklist, so we compare the two servers with each other.
 
 package tidb
 
@@ -18,20 +18,27 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var sqlFiles = flag.String("sql-files", "", "TiDB's test files to run, such as 'select executor/*'; by default those about queries")
+var sqlFiles = flag.String("sql-files", "",
+	"TiDB's test files to run, such as 'select executor/*'; by default those about queries")
 
 const (
 	shortSQLFiles = "select collation_agg_func globalindex/aggregate"
-	fullSQLFiles  = shortSQLFiles + " clustered_index collation_check_use_collation common_collation expression/enum_set globalindex/mem_index_reader " +
-		"executor/aggregate executor/distsql executor/rowid executor/window session/clustered_index types/time util/ranger"
+	fullSQLFiles  = shortSQLFiles +
+		" clustered_index collation_check_use_collation common_collation expression/enum_set " +
+		"globalindex/mem_index_reader " +
+		"executor/aggregate executor/distsql executor/rowid executor/window session/clustered_index " +
+		"types/time util/ranger"
 )
 
-// incomparable matches statements whose rows are about plans, the server or the moment. Only their errors are compared.
-var incomparable = regexp.MustCompile(`(?is)^(explain|desc|show|trace|admin (show|checksum)|split|plan replayer)\b|\b(information_schema|mysql)\.|` +
-	`\b(now|rand|uuid|sysdate|curtime|unix_timestamp|utc_time(stamp)?|connection_id|tidb_\w+)\s*\(|current_time|tablesample|@@(last_|tidb_(last|current))`)
+// incomparable matches statements whose rows are about plans, the server or the moment. Only their
+// errors are compared.
+var incomparable = regexp.MustCompile(
+	`(?is)^(explain|desc|show|trace|admin (show|checksum)|split|plan replayer)\b|\b(information_schema|mysql)\.|` +
+		`\b(now|rand|uuid|sysdate|curtime|unix_timestamp|utc_time(stamp)?|connection_id|tidb_\w+)\s*\(|current_time|tablesample|@@(last_|tidb_(last|current))`)
 
 func TestTiDBsOwnSQLTestsAnswerAsWithoutPushdown(t *testing.T) {
-	module, err := exec.Command("go", "list", "-f", "{{.Module.Dir}}", "github.com/pingcap/tidb/cmd/tidb-server").Output()
+	module, err := exec.Command("go", "list", "-f", "{{.Module.Dir}}",
+		"github.com/pingcap/tidb/cmd/tidb-server").Output()
 	require.NoError(t, err, "TiDB's module can't be downloaded")
 	dir := filepath.Join(strings.TrimSpace(string(module)), "tests", "integrationtest", "t")
 	patterns := *sqlFiles
@@ -52,7 +59,8 @@ func TestTiDBsOwnSQLTestsAnswerAsWithoutPushdown(t *testing.T) {
 // sessionCommand is a line of mysqltest that opens, selects or closes a connection.
 var sessionCommand = regexp.MustCompile(`^(?:--\s*)?(connect|connection|disconnect)[ (]+([^;)]*)`)
 
-// runSQLFile runs a file in the format of mysqltest, in a database with the name that the file expects.
+// runSQLFile runs a file in the format of mysqltest, in a database with the name that the file
+// expects.
 func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 	script, err := os.ReadFile(file)
 	require.NoError(t, err)
@@ -60,7 +68,8 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 	sessions := map[string]pair[*sql.Conn]{}
 	login := func(session, user, password, database string) (conns pair[*sql.Conn]) {
 		for side, addr := range addrs {
-			db, err := sql.Open("mysql", fmt.Sprintf("%s:%s@tcp(%s)/%s?multiStatements=true&tidb_multi_statement_mode=1", user, password, addr, database))
+			db, err := sql.Open("mysql", fmt.Sprintf(
+				"%s:%s@tcp(%s)/%s?multiStatements=true&tidb_multi_statement_mode=1", user, password, addr, database))
 			require.NoError(t, err)
 			t.Cleanup(func() { db.Close() })
 			db.SetMaxIdleConns(0) // so that closing a connection ends its session
@@ -111,9 +120,13 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 			return err
 		})
 		if d := differences(answers); d != "" {
-			t.Errorf("line %d: %.500s%s\nreplay: go test -C kv/tests/tidb -run OwnSQLTests -sql-files %s", i+1, statement, d, name)
+			t.Errorf("line %d: %.500s%s\nreplay: go test -C kv/tests/tidb -run OwnSQLTests -sql-files %s",
+				i+1, statement, d, name)
 		}
-		ran, compared, failed, statement = ran+1, compared+min(1, len(answers[0].Rows)), failed+min(1, int(answers[0].Code)), ""
+		ran++
+		compared += min(1, len(answers[0].Rows))
+		failed += min(1, int(answers[0].Code))
+		statement = ""
 	}
 	t.Logf("%d statements; %d with rows to compare, %d with errors", ran, compared, failed)
 }

@@ -14,7 +14,8 @@ import (
 
 var sysbenchSeconds = flag.Int("sysbench-seconds", 15, "how long each workload of sysbench runs")
 
-// BenchmarkSysbench prints the table of doc/sql.md. Only one TiDB runs at a time, because an idle one takes processor time too.
+// BenchmarkSysbench prints the table of doc/sql.md. Only one TiDB runs at a time, because an idle
+// one takes processor time too.
 func BenchmarkSysbench(b *testing.B) {
 	_, err := exec.LookPath("sysbench")
 	require.NoError(b, err, "install sysbench")
@@ -23,15 +24,27 @@ func BenchmarkSysbench(b *testing.B) {
 	measure := func(b *testing.B, storage, addr string) {
 		host, port, _ := net.SplitHostPort(addr)
 		sysbench := func(args ...string) []byte {
-			output, err := exec.Command("sysbench", append([]string{"--mysql-host=" + host, "--mysql-port=" + port, "--mysql-user=root", "--mysql-db=test",
-				"--table-size=20000", "--rand-type=uniform", "--threads=16", fmt.Sprint("--time=", *sysbenchSeconds)}, args...)...).CombinedOutput()
+			output, err := exec.Command("sysbench",
+				append([]string{
+					"--mysql-host=" + host,
+					"--mysql-port=" + port,
+					"--mysql-user=root",
+					"--mysql-db=test",
+					"--table-size=20000",
+					"--rand-type=uniform",
+					"--threads=16",
+					fmt.Sprint("--time=", *sysbenchSeconds),
+				}, args...)...).CombinedOutput()
 			require.NoError(b, err, "%s", output)
 			return output
 		}
 		sysbench("oltp_read_write", "prepare")
 		execute(b, open(b, addr, "test"), "ANALYZE TABLE sbtest1")
 		for _, workload := range workloads {
-			rate, err := strconv.ParseFloat(string(regexp.MustCompile(`transactions: .*\((\S+) per sec`).FindSubmatch(sysbench(workload, "run"))[1]), 64)
+			rate, err := strconv.ParseFloat(
+				string(
+					regexp.MustCompile(`transactions: .*\((\S+) per sec`).FindSubmatch(sysbench(workload, "run"))[1]),
+				64)
 			require.NoError(b, err)
 			rates[storage] = append(rates[storage], rate)
 		}

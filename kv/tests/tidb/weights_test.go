@@ -25,7 +25,8 @@ var updateWeights = flag.Bool("update", false, "write the files of weights inste
 // unweighable is the first character beyond TiDB's table for Unicode 9.0. TiDB fails on it.
 const unweighable = 0x2cea1
 
-// weigh returns the weight of each character in a collation, or nil for a number that is no character.
+// weigh returns the weight of each character in a collation, or nil for a number that is no
+// character.
 func weigh(t *testing.T, db *sql.DB, collation string) [][]byte {
 	charset, _, _ := strings.Cut(collation, "_")
 	weightOf := func(text string) string {
@@ -42,7 +43,8 @@ func weigh(t *testing.T, db *sql.DB, collation string) [][]byte {
 				text = append(text, r)
 			}
 		}
-		// Each number picks a character of the text. Cutting bytes is faster than cutting characters.
+		// Each number picks a character of the text. Cutting bytes is faster than cutting
+		// characters.
 		var padded []byte
 		for _, r := range text {
 			padded = append(padded, (string(r) + "aaaa")[:5]...)

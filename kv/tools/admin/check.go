@@ -16,8 +16,8 @@ import (
 // ErrInconsistent : the replicas of a region have different data.
 var ErrInconsistent = errors.New("the replicas differ")
 
-// Check makes all replicas of a region compute a checksum, and returns it if they agree. Errors: ErrInconsistent, with the checksum of
-// each store; others if a replica has no result in time.
+// Check makes all replicas of a region compute a checksum, and returns it if they agree. Errors:
+// ErrInconsistent, with the checksum of each store; others if a replica has no result in time.
 func (r Regions) Check(ctx context.Context, regionID uint64) (agreed statusapi.Checksum, err error) {
 	_, before, err := r.replicas(ctx, regionID)
 	if err != nil {
@@ -60,7 +60,8 @@ func (r Regions) startCheck(ctx context.Context, regionID uint64) error {
 	return err
 }
 
-// compare returns the checksum if all replicas have the same checksum at the same index, and that index is greater than after.
+// compare returns the checksum if all replicas have the same checksum at the same index, and that
+// index is greater than after.
 func compare(stores []uint64, replicas []statusapi.RegionStatus, after uint64) (statusapi.Checksum, error) {
 	first, equal := replicas[0].Checksum, true
 	var sums []string
@@ -71,19 +72,23 @@ func compare(stores []uint64, replicas []statusapi.RegionStatus, after uint64) (
 		case c.Error != "":
 			return statusapi.Checksum{}, fmt.Errorf("store %d can't read its replica: %s", stores[i], c.Error)
 		default:
-			sums, equal = append(sums, fmt.Sprintf("store %d has %s", stores[i], c.Sum)), equal && c == first
+			sums = append(sums, fmt.Sprintf("store %d has %s", stores[i], c.Sum))
+			equal = equal && c == first
 		}
 	}
 	if !equal {
-		return statusapi.Checksum{}, fmt.Errorf("%w at index %d: %s; remove the replica that differs from the majority (remove-peer)",
+		return statusapi.Checksum{}, fmt.Errorf(
+			"%w at index %d: %s; remove the replica that differs from the majority (remove-peer)",
 			ErrInconsistent, first.Index, strings.Join(sums, ", "))
 	}
 	return first, nil
 }
 
-// replicas returns the stores of a region, ascending, and the status of the replica on each. The status is zero if the store has
-// no replica yet.
-func (r Regions) replicas(ctx context.Context, regionID uint64) (stores []uint64, replicas []statusapi.RegionStatus, err error) {
+// replicas returns the stores of a region, ascending, and the status of the replica on each. The
+// status is zero if the store has no replica yet.
+func (r Regions) replicas(
+	ctx context.Context, regionID uint64,
+) (stores []uint64, replicas []statusapi.RegionStatus, err error) {
 	info, err := r.find(ctx, regionID)
 	if err != nil {
 		return nil, nil, err
@@ -103,7 +108,8 @@ func (r Regions) replicas(ctx context.Context, regionID uint64) (stores []uint64
 			return nil, nil, fmt.Errorf("%w: the check needs all replicas, and store %d does not respond: %w",
 				ErrRetry, id, err)
 		}
-		if at := slices.IndexFunc(status.Regions, func(r statusapi.RegionStatus) bool { return r.ID == regionID }); at >= 0 {
+		at := slices.IndexFunc(status.Regions, func(r statusapi.RegionStatus) bool { return r.ID == regionID })
+		if at >= 0 {
 			replicas[i] = status.Regions[at]
 		}
 	}

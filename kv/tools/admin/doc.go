@@ -1,11 +1,14 @@
-// Package admin is the client of an administrator: it requests operators from the scheduler, as pd-ctl does, and reads the status of stores.
+// Package admin is the client of an administrator: it requests operators from the scheduler, as
+// pd-ctl does, and reads the status of stores.
 //
 //	shell, page ──► Regions ──► POST /pd/api/v1/operators ──► scheduler ──► orders ──► leader of the region
 //	                   └──────► GET /status, POST /check ───► stores
 //
-// The scheduler plans every change (scheduler/balance). Regions only asks for one, and waits until the scheduler sees its result.
+// The scheduler plans every change (scheduler/balance). Regions only asks for one, and waits until
+// the scheduler sees its result.
 //
-// Recovery removes failed stores after the loss of a majority (recovery.go). It is the only change that bypasses the operators.
+// Recovery removes failed stores after the loss of a majority (recovery.go). It is the only change
+// that bypasses the operators.
 //
 // # Invariants
 //

@@ -29,18 +29,23 @@ func (f FailPoints) Set(ctx context.Context, storeID uint64, name, action string
 
 // List returns all fail points of a store.
 func (f FailPoints) List(ctx context.Context, storeID uint64) (states []failpoint.State, err error) {
-	err = f.call(ctx, storeID, http.MethodGet, "/fail", nil, func(body io.Reader) error { return json.NewDecoder(body).Decode(&states) })
+	err = f.call(ctx, storeID, http.MethodGet, "/fail", nil, func(body io.Reader) error {
+		return json.NewDecoder(body).Decode(&states)
+	})
 	return states, err
 }
 
-func (f FailPoints) call(ctx context.Context, storeID uint64, method, path string, body io.Reader, read func(io.Reader) error) error {
+func (f FailPoints) call(
+	ctx context.Context, storeID uint64, method, path string, body io.Reader, read func(io.Reader) error,
+) error {
 	info, err := f.Scheduler.Store(ctx, storeID)
 	if err != nil {
 		return err
 	}
 	switch err := call(ctx, f.TLS, method, info.Store.StatusAddress+path, body, read); {
 	case errors.Is(err, errNotFound):
-		return fmt.Errorf("store %d has no fail points: only a store of a cluster that runs with --faults has them", storeID)
+		return fmt.Errorf("store %d has no fail points: only a store of a cluster that runs with --faults has them",
+			storeID)
 	case errors.Is(err, ErrRetry):
 		return fmt.Errorf("store %d does not answer; if it has crashed, start it again (%w)", storeID, err)
 	default:

@@ -24,7 +24,8 @@ var ErrRetry = errors.New("try again")
 
 var errNotFound = errors.New("not found")
 
-// Command posts a request such as "/check" to an address. Errors: ErrRetry; otherwise the text says what is wrong.
+// Command posts a request such as "/check" to an address. Errors: ErrRetry; otherwise the text says
+// what is wrong.
 func Command(ctx context.Context, tls *security.TLS, addr, path string, args url.Values) error {
 	return call(ctx, tls, http.MethodPost, addr+path+"?"+args.Encode(), nil, ignoreBody)
 }
@@ -32,11 +33,15 @@ func Command(ctx context.Context, tls *security.TLS, addr, path string, args url
 func ignoreBody(io.Reader) error { return nil }
 
 // call sends a request, and passes the body of a successful response to read.
-func call(ctx context.Context, tls *security.TLS, method, target string, body io.Reader, read func(io.Reader) error) error {
+func call(
+	ctx context.Context, tls *security.TLS, method, target string, body io.Reader, read func(io.Reader) error,
+) error {
 	return callVia(ctx, tls.Transport(), method, tls.Scheme()+"://"+target, body, read)
 }
 
-func callVia(ctx context.Context, transport http.RoundTripper, method, url string, body io.Reader, read func(io.Reader) error) error {
+func callVia(
+	ctx context.Context, transport http.RoundTripper, method, url string, body io.Reader, read func(io.Reader) error,
+) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
 	req, err := http.NewRequestWithContext(ctx, method, url, body)

@@ -1,8 +1,10 @@
-// The removal of failed stores that had the majority of some regions: the steps of package recovery, for all stores.
+// The removal of failed stores that had the majority of some regions: the steps of package
+// recovery, for all stores.
 //
 //	ask ──► tombstones ──► stop all ──► plan ──► ask again if it loses more ──► resume each ──► wait for the leaders
 //
-// Each run makes a new plan, from what the stores have now. Some of them may have carried out the plan of an earlier run.
+// Each run makes a new plan, from what the stores have now. Some of them may have carried out the
+// plan of an earlier run.
 
 package admin
 
@@ -45,8 +47,9 @@ type Recovery struct {
 	Confirm func() error
 }
 
-// RemoveFailedStores removes stores for good, and rebuilds the regions that can't go on without them. All other stores must run. It
-// returns when regions with a leader cover all keys. After an error or an interruption, call it again.
+// RemoveFailedStores removes stores for good, and rebuilds the regions that can't go on without
+// them. All other stores must run. It returns when regions with a leader cover all keys. After an
+// error or an interruption, call it again.
 func (r Recovery) RemoveFailedStores(ctx context.Context, failed []uint64) error {
 	states, err := r.survey(ctx, failed)
 	if err != nil {
@@ -56,7 +59,8 @@ func (r Recovery) RemoveFailedStores(ctx context.Context, failed []uint64) error
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(r.Out, "Stores %v can never return. Stores %v restart, and serve nothing meanwhile.\n", failed, slices.Sorted(maps.Keys(states)))
+	fmt.Fprintf(r.Out, "Stores %v can never return. Stores %v restart, and serve nothing meanwhile.\n",
+		failed, slices.Sorted(maps.Keys(states)))
 	if err := r.Confirm(); err != nil {
 		return err
 	}
@@ -121,8 +125,9 @@ func (r Recovery) allocateIDs(ctx context.Context, plan *recovery.Plan) (err err
 	return nil
 }
 
-// stopAll stops all stores that are not tombstones, and returns their states. It lists the stores again after each one: as long as any
-// store runs, replicas may move to one that has joined since the survey.
+// stopAll stops all stores that are not tombstones, and returns their states. It lists the stores
+// again after each one: as long as any store runs, replicas may move to one that has joined since
+// the survey.
 func (r Recovery) stopAll(ctx context.Context, stop uint64) (map[uint64]statusapi.RecoveryState, error) {
 	for states := map[uint64]statusapi.RecoveryState{}; ; {
 		stores, err := r.Scheduler.Stores(ctx)
@@ -141,13 +146,15 @@ func (r Recovery) stopAll(ctx context.Context, stop uint64) (map[uint64]statusap
 	}
 }
 
-// survey returns the states of all stores except the failed ones. It is an error if one of them doesn't answer, or a failed one does.
+// survey returns the states of all stores except the failed ones. It is an error if one of them
+// doesn't answer, or a failed one does.
 func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]statusapi.RecoveryState, error) {
 	stores, err := r.Scheduler.AllStores(ctx)
 	if err != nil {
 		return nil, err
 	}
-	states, listed := map[uint64]statusapi.RecoveryState{}, map[uint64]bool{}
+	states := map[uint64]statusapi.RecoveryState{}
+	listed := map[uint64]bool{}
 	for _, s := range stores {
 		id := s.Store.ID
 		if listed[id] = true; s.Store.State == scheduler.Tombstone {
@@ -164,10 +171,12 @@ func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]statu
 		case errors.Is(err, errNotFound):
 			return nil, fmt.Errorf("store %d is a standalone store, which has no replicas: use kv restore", id)
 		case isFailed && err == nil:
-			return nil, fmt.Errorf("store %d has not failed: it answers. To remove a store that runs, use kv shell drain %[1]d", id)
+			return nil, fmt.Errorf(
+				"store %d has not failed: it answers. To remove a store that runs, use kv shell drain %[1]d", id)
 		case !isFailed && err != nil && r.sendsHeartbeats(ctx, id):
-			return nil, fmt.Errorf("store %d still sends heartbeats, but its status address %s does not answer: open that port "+
-				"to this machine (%w)", id, s.Store.StatusAddress, err)
+			return nil, fmt.Errorf(
+				"store %d still sends heartbeats, but its status address %s does not answer: open that port "+
+					"to this machine (%w)", id, s.Store.StatusAddress, err)
 		case !isFailed && err != nil:
 			return nil, fmt.Errorf("store %d does not answer: start it, or add it to the failed stores (%w)", id, err)
 		case !isFailed:
@@ -181,7 +190,8 @@ func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]statu
 		for _, replica := range state.Replicas {
 			for _, p := range replica.Region.Peers {
 				if !listed[p.StoreID] && !slices.Contains(failed, p.StoreID) {
-					return nil, fmt.Errorf("store %d has replicas, but the scheduler doesn't know it: start it, or add it to the failed stores", p.StoreID)
+					return nil, fmt.Errorf("store %d has replicas, but the scheduler doesn't know it: start it, "+
+						"or add it to the failed stores", p.StoreID)
 				}
 				listed[p.StoreID] = true
 			}
@@ -226,19 +236,22 @@ func (r Recovery) show(plan recovery.Plan) {
 			empty++
 			fmt.Fprintf(r.Out, "  %v: no replica is left: ALL ITS DATA IS LOST\n", n.Range)
 		case n.Behind:
-			fmt.Fprintf(r.Out, "  %v: from region %d on store %d, which is behind: later writes are lost\n", n.Range, n.From, n.StoreID)
+			fmt.Fprintf(r.Out, "  %v: from region %d on store %d, which is behind: later writes are lost\n",
+				n.Range, n.From, n.StoreID)
 		default:
-			fmt.Fprintf(r.Out, "  %v: from region %d on store %d: writes that had not reached it are lost\n", n.Range, n.From, n.StoreID)
+			fmt.Fprintf(r.Out, "  %v: from region %d on store %d: writes that had not reached it are lost\n",
+				n.Range, n.From, n.StoreID)
 		}
 	}
-	fmt.Fprintf(r.Out, "Regions that stay: %d. Rebuilt from one replica: %d. Created empty: %d.\n", len(plan.Keep), len(plan.Rebuild)-empty, empty)
+	fmt.Fprintf(r.Out, "Regions that stay: %d. Rebuilt from one replica: %d. Created empty: %d.\n",
+		len(plan.Keep), len(plan.Rebuild)-empty, empty)
 	if len(plan.Rebuild) > 0 {
 		fmt.Fprintln(r.Out, "A transaction with keys in these ranges may be left in part.")
 	}
 }
 
-// drive sends a request to a store until the Stop in its state is want, and returns that state. The store may restart
-// meanwhile.
+// drive sends a request to a store until the Stop in its state is want, and returns that state. The
+// store may restart meanwhile.
 func (r Recovery) drive(
 	ctx context.Context, id uint64, path string, req statusapi.RecoveryState, want uint64,
 ) (state statusapi.RecoveryState, err error) {
@@ -274,11 +287,13 @@ func (r Recovery) awaitLeaders(ctx context.Context, failed []uint64) error {
 		}
 		var next []byte
 		for _, info := range regions {
-			if leader := info.Leader.StoreID; leader == 0 || slices.Contains(failed, leader) || !bytes.Equal(info.Region.Range.Start, next) {
+			leader := info.Leader.StoreID
+			if leader == 0 || slices.Contains(failed, leader) || !bytes.Equal(info.Region.Range.Start, next) {
 				break
 			}
 			if next = info.Region.Range.End; len(next) == 0 {
-				fmt.Fprintln(r.Out, "Done: all regions have a leader. The scheduler now adds their replicas: give it enough stores.")
+				fmt.Fprintln(r.Out,
+					"Done: all regions have a leader. The scheduler now adds their replicas: give it enough stores.")
 				return nil
 			}
 		}
@@ -307,7 +322,9 @@ func (r Recovery) state(ctx context.Context, id uint64) (state statusapi.Recover
 }
 
 // callStore looks the store up for each request: after a restart it may have another port.
-func (r Recovery) callStore(ctx context.Context, id uint64, method, path string, body []byte, read func(io.Reader) error) error {
+func (r Recovery) callStore(
+	ctx context.Context, id uint64, method, path string, body []byte, read func(io.Reader) error,
+) error {
 	info, err := r.Scheduler.Store(ctx, id)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrRetry, err)

@@ -1,4 +1,5 @@
-// Changes of regions: the scheduler gets a request for an operator, and the caller waits for the result.
+// Changes of regions: the scheduler gets a request for an operator, and the caller waits for the
+// result.
 
 package admin
 
@@ -28,8 +29,8 @@ type Scheduler interface {
 	Stores(ctx context.Context) ([]scheduler.StoreInfo, error)
 }
 
-// Regions changes the leaders and peers of regions. Its methods return when the scheduler sees the change. If their context ends
-// first, the operator continues. Errors are one line.
+// Regions changes the leaders and peers of regions. Its methods return when the scheduler sees the
+// change. If their context ends first, the operator continues. Errors are one line.
 type Regions struct {
 	Scheduler Scheduler
 	TLS       *security.TLS // nil: plain connections
@@ -61,7 +62,8 @@ func (r Regions) TransferLeader(ctx context.Context, regionID, storeID uint64) e
 		func(_, now *scheduler.RegionInfo) bool { return now.Leader.StoreID == storeID })
 }
 
-// AddPeer adds a replica of a region on a store, and returns when the replica has the data and a vote.
+// AddPeer adds a replica of a region on a store, and returns when the replica has the data and a
+// vote.
 func (r Regions) AddPeer(ctx context.Context, regionID, storeID uint64) error {
 	return r.run(ctx, regionID, operator{"name": "add-peer", "region_id": regionID, "store_id": storeID},
 		func(_, now *scheduler.RegionInfo) bool {
@@ -70,27 +72,40 @@ func (r Regions) AddPeer(ctx context.Context, regionID, storeID uint64) error {
 		})
 }
 
-// RemovePeer removes the replica of a region from a store. A region that lacks replicas then gets another one, perhaps on the same store.
+// RemovePeer removes the replica of a region from a store. A region that lacks replicas then gets
+// another one, perhaps on the same store.
 func (r Regions) RemovePeer(ctx context.Context, regionID, storeID uint64) error {
-	return r.run(ctx, regionID, operator{"name": "remove-peer", "region_id": regionID, "store_id": storeID}, removedFrom(storeID))
+	return r.run(ctx, regionID, operator{"name": "remove-peer", "region_id": regionID, "store_id": storeID},
+		removedFrom(storeID))
 }
 
 // Move moves a replica from one store to another.
 func (r Regions) Move(ctx context.Context, regionID, from, to uint64) error {
-	return r.run(ctx, regionID, operator{"name": "transfer-peer", "region_id": regionID, "from_store_id": from, "to_store_id": to},
+	return r.run(ctx, regionID, operator{
+		"name":          "transfer-peer",
+		"region_id":     regionID,
+		"from_store_id": from,
+		"to_store_id":   to,
+	},
 		func(before, now *scheduler.RegionInfo) bool {
 			_, arrived := now.Region.PeerOn(to)
 			return arrived && removedFrom(from)(before, now)
 		})
 }
 
-// Merge merges a region into its neighbour, the target. First the region's replicas move to the stores of the target.
+// Merge merges a region into its neighbour, the target. First the region's replicas move to the
+// stores of the target.
 func (r Regions) Merge(ctx context.Context, regionID, targetID uint64) error {
-	return r.run(ctx, regionID, operator{"name": "merge-region", "source_region_id": regionID, "target_region_id": targetID},
+	return r.run(ctx, regionID, operator{
+		"name":             "merge-region",
+		"source_region_id": regionID,
+		"target_region_id": targetID,
+	},
 		func(_, now *scheduler.RegionInfo) bool { return now.Region.ID == 0 })
 }
 
-// goal reports whether a change is complete. before is the region at the start of the change. now is zero if the region no longer exists.
+// goal reports whether a change is complete. before is the region at the start of the change. now
+// is zero if the region no longer exists.
 type goal func(before, now *scheduler.RegionInfo) bool
 
 // removedFrom compares peers, because the store may have a new replica already.
@@ -101,8 +116,8 @@ func removedFrom(storeID uint64) goal {
 	}
 }
 
-// run requests an operator, and waits until its goal is reached. Operators are not durable, and end early if their region splits. So
-// run repeats the request when the region has no operator.
+// run requests an operator, and waits until its goal is reached. Operators are not durable, and end
+// early if their region splits. So run repeats the request when the region has no operator.
 func (r Regions) run(ctx context.Context, regionID uint64, o operator, reached goal) error {
 	before, err := r.find(ctx, regionID)
 	if err != nil || reached(&before, &before) {
@@ -129,7 +144,8 @@ func (r Regions) run(ctx context.Context, regionID uint64, o operator, reached g
 		case isReached():
 			return nil
 		case err == nil || errors.Is(err, errNotFound):
-			return fmt.Errorf("%w: the scheduler's operator for region %d has not finished, and continues", ErrRetry, regionID)
+			return fmt.Errorf("%w: the scheduler's operator for region %d has not finished, and continues",
+				ErrRetry, regionID)
 		case started && !errors.Is(err, ErrRetry):
 			return fmt.Errorf("the operator has ended early, and can't start again: %w", err)
 		}
@@ -137,14 +153,17 @@ func (r Regions) run(ctx context.Context, regionID uint64, o operator, reached g
 	})
 }
 
-// callScheduler sends a request to the HTTP API of the scheduler that leads. PD has no gRPC calls for these requests.
+// callScheduler sends a request to the HTTP API of the scheduler that leads. PD has no gRPC calls
+// for these requests.
 func (r Regions) callScheduler(ctx context.Context, method, path string, body []byte) error {
 	return r.askScheduler(ctx, method, path, body, ignoreBody)
 }
 
 // Health returns the scheduler's view of health.
 func (r Regions) Health(ctx context.Context) (health scheduler.Health, err error) {
-	err = r.askScheduler(ctx, http.MethodGet, "/problems", nil, func(body io.Reader) error { return json.NewDecoder(body).Decode(&health) })
+	err = r.askScheduler(ctx, http.MethodGet, "/problems", nil, func(body io.Reader) error {
+		return json.NewDecoder(body).Decode(&health)
+	})
 	return health, err
 }
 
@@ -158,7 +177,9 @@ func (r Regions) SafePoints(ctx context.Context) (cluster.SafePoints, error) {
 			At      uint64 `json:"safe_point"`
 		} `json:"service_gc_safe_points"`
 	}
-	err := r.askScheduler(ctx, http.MethodGet, "/gc/safepoint", nil, func(body io.Reader) error { return json.NewDecoder(body).Decode(&res) })
+	err := r.askScheduler(ctx, http.MethodGet, "/gc/safepoint", nil, func(body io.Reader) error {
+		return json.NewDecoder(body).Decode(&res)
+	})
 	points := cluster.SafePoints{Bound: res.Bound, Services: map[string]cluster.ServiceSafePoint{}}
 	for _, s := range res.Services {
 		points.Services[s.Name] = cluster.ServiceSafePoint{At: s.At, Expires: s.Expires}
@@ -192,7 +213,8 @@ func (r Regions) find(ctx context.Context, regionID uint64) (scheduler.RegionInf
 	return info, err
 }
 
-// retry repeats try while it returns ErrRetry. When ctx ends, the error has the last reason from before that.
+// retry repeats try while it returns ErrRetry. When ctx ends, the error has the last reason from
+// before that.
 func retry(ctx context.Context, try func() error) (last error) {
 	for {
 		err := try()
@@ -210,10 +232,12 @@ func retry(ctx context.Context, try func() error) (last error) {
 	}
 }
 
-// statusLimit is how long Status waits for the stores. One that hangs must not use up the caller's time.
+// statusLimit is how long Status waits for the stores. One that hangs must not use up the caller's
+// time.
 const statusLimit = time.Second
 
-// Status returns the status that each region's leader reports, by region id. Stores that don't answer soon are left out.
+// Status returns the status that each region's leader reports, by region id. Stores that don't
+// answer soon are left out.
 func (r Regions) Status(ctx context.Context) (map[uint64]statusapi.RegionStatus, error) {
 	stores, err := r.Scheduler.Stores(ctx)
 	if err != nil {

@@ -20,8 +20,8 @@ import (
 	scheduler "tinykv/scheduler/client"
 )
 
-// fakeScheduler knows region 7 and the stores of statuses. Its HTTP API responds with the codes of a script. After the last one, store 2
-// leads the region, unless that code is a refusal.
+// fakeScheduler knows region 7 and the stores of statuses. Its HTTP API responds with the codes of
+// a script. After the last one, store 2 leads the region, unless that code is a refusal.
 type fakeScheduler struct {
 	Scheduler // for the methods that no test calls
 
@@ -51,7 +51,10 @@ func (s *fakeScheduler) Members(context.Context) (scheduler.Members, error) {
 }
 
 func (s *fakeScheduler) RegionByID(_ context.Context, id uint64) (scheduler.RegionInfo, bool, error) {
-	return scheduler.RegionInfo{Region: region.Region{ID: 7}, Leader: region.Peer{StoreID: s.leader.Load()}}, id == 7, nil
+	return scheduler.RegionInfo{
+		Region: region.Region{ID: 7},
+		Leader: region.Peer{StoreID: s.leader.Load()},
+	}, id == 7, nil
 }
 
 func (s *fakeScheduler) Stores(context.Context) (stores []scheduler.StoreInfo, err error) {
@@ -76,7 +79,8 @@ func TestRequestForAnOperator(t *testing.T) {
 		"is repeated while the region is changing":    {[]int{503, 503, 200}, "POST POST POST", ""},
 		"is repeated if the operator has ended early": {[]int{200, 404, 200}, "POST GET POST", ""},
 		"is not repeated if it is invalid":            {[]int{400}, "POST", "^the reason$"},
-		"can become invalid":                          {[]int{200, 404, 400}, "POST GET POST", "ended early.*the reason$"},
+		"can become invalid": {[]int{200, 404, 400}, "POST GET POST",
+			"ended early.*the reason$"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFakeScheduler(t, c.script...)
@@ -96,7 +100,10 @@ func TestRequestForAnOperator(t *testing.T) {
 
 func TestChecksumsOfAnotherCheckAreNotCompared(t *testing.T) {
 	for _, indexes := range [][2]uint64{{9, 9}, {9, 10}, {10, 11}} {
-		replicas := []statusapi.RegionStatus{{Checksum: statusapi.Checksum{Index: indexes[0]}}, {Checksum: statusapi.Checksum{Index: indexes[1]}}}
+		replicas := []statusapi.RegionStatus{
+			{Checksum: statusapi.Checksum{Index: indexes[0]}},
+			{Checksum: statusapi.Checksum{Index: indexes[1]}},
+		}
 		_, err := compare([]uint64{1, 2}, replicas, 9)
 		assert.ErrorIs(t, err, ErrRetry, "at %v", indexes)
 	}
@@ -106,7 +113,10 @@ func TestStatusComesFromTheLeaders(t *testing.T) {
 	s := &fakeScheduler{statuses: []string{"127.0.0.1:1"}} // a store that doesn't respond is left out
 	for _, id := range []uint64{1, 2} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-			_ = json.NewEncoder(w).Encode(statusapi.Status{StoreID: id, Regions: []statusapi.RegionStatus{{ID: 7, LeaderStore: 1, Size: id}}})
+			_ = json.NewEncoder(w).Encode(statusapi.Status{
+				StoreID: id,
+				Regions: []statusapi.RegionStatus{{ID: 7, LeaderStore: 1, Size: id}},
+			})
 		}))
 		defer server.Close()
 		s.statuses = append(s.statuses, server.Listener.Addr().String())

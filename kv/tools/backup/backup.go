@@ -1,8 +1,10 @@
-// Backup. It divides the keys where the regions began at its start, and saves each range and kind as a sequence of files:
+// Backup. It divides the keys where the regions began at its start, and saves each range and kind
+// as a sequence of files:
 //
 //	txn-000007-000.pairs  txn-000007-001.pairs  raw-default-000007-000.pairs ...
 //
-// After an interruption it reads the files that exist, and continues each range after their last key.
+// After an interruption it reads the files that exist, and continues each range after their last
+// key.
 
 package backup
 
@@ -30,7 +32,8 @@ import (
 const (
 	defaultFileBytes = 32 << 20
 	lockName         = "LOCK"
-	// holdTime is how long the safe point stays behind a backup that was interrupted. A running one renews the hold.
+	// holdTime is how long the safe point stays behind a backup that was interrupted. A running one
+	// renews the hold.
 	holdTime      = time.Hour
 	renewInterval = time.Minute
 )
@@ -38,7 +41,8 @@ const (
 // errCollected means that garbage collection has passed the timestamp of a backup.
 var errCollected = errors.New("may be deleted by now")
 
-// Backup saves the cluster to the directory, which must be missing, empty, or hold an interrupted backup of this cluster.
+// Backup saves the cluster to the directory, which must be missing, empty, or hold an interrupted
+// backup of this cluster.
 func (j Job) Backup(ctx context.Context) (*Manifest, error) {
 	kinds, err := j.kinds(ctx)
 	if err != nil {
@@ -50,12 +54,14 @@ func (j Job) Backup(ctx context.Context) (*Manifest, error) {
 	if err := atomicfile.MakeDir(vfs.Default, j.Dir, 0o700); err != nil {
 		return nil, err
 	}
-	if _, err := j.interrupted(); err != nil { // before the lock, which would leave a file in a directory that isn't ours
+	if _, err := j.interrupted(); err != nil {
+		// before the lock, which would leave a file in a directory that isn't ours
 		return nil, err
 	}
 	lock, err := vfs.Default.Lock(filepath.Join(j.Dir, lockName))
 	if errors.As(err, new(*fs.PathError)) {
-		return nil, fmt.Errorf("cannot write to %s (%w): choose another directory, or change its permissions", j.Dir, err)
+		return nil, fmt.Errorf("cannot write to %s (%w): choose another directory, or change its permissions",
+			j.Dir, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("another backup may be writing to %s: %w", j.Dir, err)
@@ -65,19 +71,23 @@ func (j Job) Backup(ctx context.Context) (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	stop := every(ctx, renewInterval, func() { _ = j.hold(ctx, m, holdTime) }) // if the hold ends, the stores refuse the scans
+	// If the hold ends, the stores refuse the scans.
+	stop := every(ctx, renewInterval, func() { _ = j.hold(ctx, m, holdTime) })
 	files := make([][]File, len(kinds)*len(m.Starts))
-	err = j.parallel(ctx, "saved ranges", len(m.Starts), func(ctx context.Context, i int, bytes *atomic.Uint64) (err error) {
-		for k := 0; k < len(kinds) && err == nil; k++ {
-			files[k*len(m.Starts)+i], err = j.saveRange(ctx, m, kinds[k], i, bytes)
-		}
-		return err
-	})
+	err = j.parallel(ctx, "saved ranges", len(m.Starts),
+		func(ctx context.Context, i int, bytes *atomic.Uint64) (err error) {
+			for k := 0; k < len(kinds) && err == nil; k++ {
+				files[k*len(m.Starts)+i], err = j.saveRange(ctx, m, kinds[k], i, bytes)
+			}
+			return err
+		})
 	stop()
 	if err != nil {
 		return nil, j.adviseBackup(ctx, m, err)
 	}
-	m.Complete, m.Starts, m.Files = true, nil, slices.Concat(files...)
+	m.Complete = true
+	m.Starts = nil
+	m.Files = slices.Concat(files...)
 	if err := errors.Join(atomicfile.SyncDir(vfs.Default, j.Dir), m.save(j.Dir)); err != nil {
 		return nil, err
 	}
@@ -104,7 +114,9 @@ func (j Job) interrupted() (*Manifest, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		names, err := atomicfile.List(vfs.Default, j.Dir)
-		if slices.ContainsFunc(names, func(name string) bool { return name != lockName && name != manifestName+atomicfile.TempSuffix }) {
+		if slices.ContainsFunc(names, func(name string) bool {
+			return name != lockName && name != manifestName+atomicfile.TempSuffix
+		}) {
 			return nil, fmt.Errorf("%s is not empty: choose another directory", j.Dir)
 		}
 		return nil, err
@@ -160,8 +172,11 @@ func (j Job) hold(ctx context.Context, m *Manifest, d time.Duration) error {
 	return err
 }
 
-// saveRange saves the pairs of one kind in the range that begins at m.Starts[i], and returns their files.
-func (j Job) saveRange(ctx context.Context, m *Manifest, kind Kind, i int, saved *atomic.Uint64) (files []File, err error) {
+// saveRange saves the pairs of one kind in the range that begins at m.Starts[i], and returns their
+// files.
+func (j Job) saveRange(
+	ctx context.Context, m *Manifest, kind Kind, i int, saved *atomic.Uint64,
+) (files []File, err error) {
 	rest := client.ScanOptions{Start: m.Starts[i], TTLs: true}
 	if i+1 < len(m.Starts) {
 		rest.End = m.Starts[i+1]
@@ -193,7 +208,8 @@ func (j Job) saveRange(ctx context.Context, m *Manifest, kind Kind, i int, saved
 	return files, nil
 }
 
-// saveFile writes the first pairs of a scan to a file, and reports whether the scan may have more. Without pairs it leaves no file.
+// saveFile writes the first pairs of a scan to a file, and reports whether the scan may have more.
+// Without pairs it leaves no file.
 func (j Job) saveFile(ctx context.Context, f File, ts uint64, opts client.ScanOptions) (_ File, more bool, err error) {
 	path := filepath.Join(j.Dir, f.Name)
 	out, err := os.Create(path + atomicfile.TempSuffix)

@@ -26,7 +26,8 @@ import (
 const (
 	// DefaultConcurrency is the number of ranges or files that are in progress at once.
 	DefaultConcurrency = 4
-	// attempts is how often a step is tried. Within each attempt, the client retries for client.DefaultTimeout.
+	// attempts is how often a step is tried. Within each attempt, the client retries for
+	// client.DefaultTimeout.
 	attempts = 5
 	// progressInterval is the time between two lines of progress.
 	progressInterval = 2 * time.Second
@@ -79,14 +80,16 @@ func (j Job) timestamp(ctx context.Context) (uint64, error) {
 	return ts.Uint64(), err
 }
 
-// markKey is the key of a restore's mark, in the raw column family "lock". Its value names the backup.
+// markKey is the key of a restore's mark, in the raw column family "lock". Its value names the
+// backup.
 var markKey = []byte("\xff\xffunfinished restore")
 
 // retry repeats a step while the cluster is unavailable.
 func (j Job) retry(ctx context.Context, try func() error) (err error) {
 	for range attempts {
 		err = try()
-		if err == nil || ctx.Err() != nil || errors.Is(err, client.ErrRefused) || errors.Is(err, backupfile.ErrDamaged) ||
+		if err == nil || ctx.Err() != nil || errors.Is(err, client.ErrRefused) ||
+			errors.Is(err, backupfile.ErrDamaged) ||
 			errors.Is(err, errDiffers) || errors.As(err, new(*fs.PathError)) {
 			break
 		}
@@ -103,12 +106,15 @@ func adviseRetry(err error) string {
 }
 
 // parallel calls do for 0 to n-1, and shows the progress. do adds the bytes that it has handled.
-func (j Job) parallel(ctx context.Context, what string, n int, do func(ctx context.Context, i int, bytes *atomic.Uint64) error) error {
+func (j Job) parallel(
+	ctx context.Context, what string, n int, do func(ctx context.Context, i int, bytes *atomic.Uint64) error,
+) error {
 	var done, bytes atomic.Uint64
 	begun := time.Now()
 	show := func() {
 		mib := float64(bytes.Load()) / (1 << 20)
-		fmt.Fprintf(j.Out, "%s: %d of %d, %.1f MiB, %.1f MiB/s\n", what, done.Load(), n, mib, mib/max(time.Since(begun).Seconds(), 0.001))
+		fmt.Fprintf(j.Out, "%s: %d of %d, %.1f MiB, %.1f MiB/s\n",
+			what, done.Load(), n, mib, mib/max(time.Since(begun).Seconds(), 0.001))
 	}
 	stop := every(ctx, progressInterval, show)
 	g, running := errgroup.WithContext(ctx)

@@ -30,8 +30,9 @@ type Manifest struct {
 	TS        uint64 `json:"timestamp,string"` // at which the pairs of transactions are read
 	Complete  bool   `json:"complete"`
 
-	Starts [][]byte `json:"starts,omitempty"` // until it is complete: the first keys of the regions when the backup began
-	Files  []File   `json:"files,omitempty"`  // once it is complete
+	// until it is complete: the first keys of the regions when the backup began
+	Starts [][]byte `json:"starts,omitempty"`
+	Files  []File   `json:"files,omitempty"` // once it is complete
 }
 
 // File describes a data file, which has at least one pair.
@@ -79,13 +80,14 @@ func loadManifest(dir string) (*Manifest, error) {
 		return nil, fmt.Errorf("%s: %w", path, backupfile.ErrDamaged)
 	}
 	if m.Format != manifestFormat {
-		return nil, fmt.Errorf("%s has format %d, and this version reads format %d: use the version that wrote it", path, m.Format, manifestFormat)
+		return nil, fmt.Errorf("%s has format %d, and this version reads format %d: use the version that wrote it",
+			path, m.Format, manifestFormat)
 	}
 	return m, nil
 }
 
-// read calls visit for each pair of a data file, and returns a description of what it has read. Errors: fs.ErrNotExist,
-// backupfile.ErrDamaged, an I/O error, or the error from visit.
+// read calls visit for each pair of a data file, and returns a description of what it has read.
+// Errors: fs.ErrNotExist, backupfile.ErrDamaged, an I/O error, or the error from visit.
 func (f File) read(dir string, visit func(backupfile.Pair) error) (File, error) {
 	found := File{Name: f.Name, Kind: f.Kind}
 	if !filepath.IsLocal(f.Name) {

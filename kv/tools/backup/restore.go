@@ -2,7 +2,8 @@
 //
 //	check the cluster, all files and the room ──► timestamps ──► mark ──► split, scatter ──► each file: write, read back ──► remove the mark
 //
-// After an interruption it reads each file's range back first, and writes only the files that differ.
+// After an interruption it reads each file's range back first, and writes only the files that
+// differ.
 
 package backup
 
@@ -32,15 +33,16 @@ const (
 	batchBytes = 1 << 20
 	// splitsAtOnce bounds the keys of one request to the scheduler.
 	splitsAtOnce = 64
-	// expirySlack covers the rounding of times to live: a pair may be gone this long before its time.
+	// expirySlack covers the rounding of times to live: a pair may be gone this long before its
+	// time.
 	expirySlack = 2 * time.Second
 )
 
 // errDiffers means that the cluster doesn't have exactly the pairs of a file.
 var errDiffers = errors.New("the cluster differs from the backup")
 
-// Restore loads the directory into the cluster, which must be empty, or hold an interrupted restore of this backup. Raw pairs expire
-// when they would have in the old cluster.
+// Restore loads the directory into the cluster, which must be empty, or hold an interrupted restore
+// of this backup. Raw pairs expire when they would have in the old cluster.
 func (j Job) Restore(ctx context.Context) (*Manifest, error) {
 	m, err := j.loadComplete()
 	if err != nil {
@@ -94,21 +96,24 @@ func adviseRestore(err error) string {
 	return adviseRetry(err)
 }
 
-// checkCluster returns an error unless the cluster can take the backup. resumed says that it has the mark.
+// checkCluster returns an error unless the cluster can take the backup. resumed says that it has
+// the mark.
 func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resumed bool, err error) {
 	kinds, err := j.kinds(ctx)
 	if err != nil {
 		return false, err
 	}
 	if slices.ContainsFunc(m.Files, func(f File) bool { return !slices.Contains(kinds, f.Kind) }) {
-		return false, errors.New("the backup has pairs of transactions, and the cluster has only the raw API: create one with --api txn")
+		return false, errors.New("the backup has pairs of transactions, and the cluster has only the raw API: " +
+			"create one with --api txn")
 	}
 	found, marked, err := j.raw(RawLock).Get(ctx, markKey)
 	switch {
 	case err != nil || bytes.Equal(found, mark):
 		return true, err
 	case marked:
-		return false, fmt.Errorf("the cluster is not empty: it has a part of another backup, of %s. Finish that, or use a new cluster", found)
+		return false, fmt.Errorf("the cluster is not empty: it has a part of another backup, of %s. Finish that, "+
+			"or use a new cluster", found)
 	}
 	now, err := j.timestamp(ctx)
 	if err != nil {
@@ -116,7 +121,8 @@ func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resume
 	}
 	for _, kind := range kinds {
 		for p, err := range j.scan(ctx, kind, now, client.ScanOptions{KeyOnly: true}) {
-			return false, cmp.Or(err, fmt.Errorf("the cluster is not empty: it has the key %.60q (%s). Restore into a new cluster", p.Key, kind))
+			return false, cmp.Or(err, fmt.Errorf(
+				"the cluster is not empty: it has the key %.60q (%s). Restore into a new cluster", p.Key, kind))
 		}
 	}
 	return false, nil
@@ -131,22 +137,24 @@ func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) e
 	if err := j.announce(ctx, math.MaxInt64); err != nil {
 		return err
 	}
-	if err := j.split(ctx, m); err != nil { // a standalone store has one region, and other stores split theirs when they grow
+	if err := j.split(ctx, m); err != nil {
+		// a standalone store has one region, and other stores split theirs when they grow
 		fmt.Fprintln(j.Out, "not all regions are split and scattered in advance:", err)
 	}
-	err := j.parallel(ctx, "restored files", len(m.Files), func(ctx context.Context, i int, bytes *atomic.Uint64) error {
-		f := m.Files[i]
-		compare := func() error { return j.retry(ctx, func() error { return j.compare(ctx, f) }) }
-		if resumed {
-			if err := compare(); !errors.Is(err, errDiffers) {
+	err := j.parallel(ctx, "restored files", len(m.Files),
+		func(ctx context.Context, i int, bytes *atomic.Uint64) error {
+			f := m.Files[i]
+			compare := func() error { return j.retry(ctx, func() error { return j.compare(ctx, f) }) }
+			if resumed {
+				if err := compare(); !errors.Is(err, errDiffers) {
+					return err
+				}
+			}
+			if err := j.writeFile(ctx, f, bytes); err != nil {
 				return err
 			}
-		}
-		if err := j.writeFile(ctx, f, bytes); err != nil {
-			return err
-		}
-		return compare()
-	})
+			return compare()
+		})
 	if err != nil {
 		return err
 	}
@@ -228,14 +236,18 @@ func (j Job) write(ctx context.Context, kind Kind, batch []backupfile.Pair) erro
 		case p.ExpiresAt == 0:
 			pairs = append(pairs, client.Pair{Key: p.Key, Value: p.Value})
 		case p.ExpiresAt > now:
-			pairs = append(pairs, client.Pair{Key: p.Key, Value: p.Value, TTL: time.Duration(min(p.ExpiresAt-now, math.MaxUint32)) * time.Second})
+			pairs = append(pairs, client.Pair{
+				Key:   p.Key,
+				Value: p.Value,
+				TTL:   time.Duration(min(p.ExpiresAt-now, math.MaxUint32)) * time.Second,
+			})
 		}
 	}
 	return j.raw(kind).BatchPut(ctx, pairs)
 }
 
-// compare reads the range of a file from the cluster, and returns errDiffers unless both have the same pairs. Expired ones may be
-// missing.
+// compare reads the range of a file from the cluster, and returns errDiffers unless both have the
+// same pairs. Expired ones may be missing.
 func (j Job) compare(ctx context.Context, f File) error {
 	now, err := j.timestamp(ctx)
 	if err != nil {

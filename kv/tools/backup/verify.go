@@ -77,7 +77,8 @@ func (j Job) checkRoom(ctx context.Context, bytes uint64) error {
 	if err != nil {
 		return err
 	}
-	replicas, room := uint64(len(first.Region.Peers)-len(first.Learners)), uint64(0)
+	replicas := uint64(len(first.Region.Peers) - len(first.Learners))
+	room := uint64(0)
 	for _, listed := range stores {
 		info, err := pd.Store(ctx, listed.Store.ID) // the list has no statistics
 		if err != nil {
@@ -90,13 +91,15 @@ func (j Job) checkRoom(ctx context.Context, bytes uint64) error {
 		room += min(free, bytes) // a store takes at most one replica of each pair
 	}
 	if room < bytes*replicas {
-		return fmt.Errorf("%d replicas of the backup need %d MiB, and the stores have room for %d: make room, or add stores",
+		return fmt.Errorf(
+			"%d replicas of the backup need %d MiB, and the stores have room for %d: make room, or add stores",
 			replicas, bytes*replicas>>20, room>>20)
 	}
 	return nil
 }
 
-// readExactly calls visit for each pair of a file. It is an error if the file is not the one that the manifest describes.
+// readExactly calls visit for each pair of a file. It is an error if the file is not the one that
+// the manifest describes.
 func (j Job) readExactly(f File, visit func(backupfile.Pair) error) error {
 	found, err := f.read(j.Dir, visit)
 	switch {

@@ -37,7 +37,8 @@ type Config struct {
 	PreferredAddr string // the address of the scheduler; if it is empty or in use, any free one
 }
 
-// Cluster is a scheduler and stores. Its methods may be called from any goroutine. Errors are of one line.
+// Cluster is a scheduler and stores. Its methods may be called from any goroutine. Errors are of
+// one line.
 type Cluster struct {
 	cfg       Config
 	scheduler *launcher.Address
@@ -74,8 +75,9 @@ func Start(ctx context.Context, cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
-// Launch starts a scheduler and stores, and returns when they serve. The first three stores have the ids 1, 2 and 3. Later ones have
-// greater ids, because replicas take their ids from the same sequence. After an error nothing runs.
+// Launch starts a scheduler and stores, and returns when they serve. The first three stores have
+// the ids 1, 2 and 3. Later ones have greater ids, because replicas take their ids from the same
+// sequence. After an error nothing runs.
 func Launch(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	c, err := New(cfg)
 	if err != nil {
@@ -99,7 +101,8 @@ func Launch(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	return c, nil
 }
 
-// New returns a cluster in which nothing runs yet. Its caller starts the scheduler first, and then adds stores.
+// New returns a cluster in which nothing runs yet. Its caller starts the scheduler first, and then
+// adds stores.
 func New(cfg Config) (*Cluster, error) {
 	if cfg.TickInterval == 0 {
 		cfg.TickInterval = defaultTick
@@ -123,7 +126,8 @@ func (c *Cluster) SchedulerAddr() string { return c.scheduler.String() }
 // Err returns a channel with the error of a scheduler that has ended by itself.
 func (c *Cluster) Err() <-chan error { return c.failed }
 
-// AddStore starts a new store and returns its id. flags are extra flags of "kv serve" for this store only.
+// AddStore starts a new store and returns its id. flags are extra flags of "kv serve" for this
+// store only.
 func (c *Cluster) AddStore(ctx context.Context, flags ...string) (id uint64, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -165,7 +169,8 @@ func (c *Cluster) start(ctx context.Context, s *store) (err error) {
 
 func (c *Cluster) flags(s *store) []string {
 	flags := []string{
-		"serve", "--data-dir", filepath.Join(c.cfg.Dir, s.name), "--addr", s.addr.String(), "--status-addr", s.status.String(),
+		"serve", "--data-dir", filepath.Join(c.cfg.Dir, s.name), "--addr", s.addr.String(), "--status-addr",
+		s.status.String(),
 	}
 	if c.cfg.Standalone {
 		flags = append(flags, "--scheduler-addr", c.SchedulerAddr())
@@ -286,7 +291,8 @@ func (c *Cluster) Resume(id uint64) error {
 	})
 }
 
-// Cut cuts the connections between a store and all others. Clients and the scheduler still reach it.
+// Cut cuts the connections between a store and all others. Clients and the scheduler still reach
+// it.
 func (c *Cluster) Cut(ctx context.Context, id uint64) error { return c.setCut(ctx, id, true) }
 
 // Heal restores the connections of a store.
@@ -303,7 +309,8 @@ func (c *Cluster) setCut(ctx context.Context, id uint64, cut bool) error {
 	})
 }
 
-// applyCuts tells a store which connections are cut. A store that is dead or paused learns it when it is back.
+// applyCuts tells a store which connections are cut. A store that is dead or paused learns it when
+// it is back.
 func (c *Cluster) applyCuts(ctx context.Context, s *store) error {
 	if !s.process.Running() || s.paused {
 		return nil

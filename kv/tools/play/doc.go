@@ -1,5 +1,5 @@
-// Package play runs a cluster on this machine, each store in a process of its own, and injects the faults of real clusters: it
-// kills, pauses and isolates stores.
+// Package play runs a cluster on this machine, each store in a process of its own, and injects the
+// faults of real clusters: it kills, pauses and isolates stores.
 //
 //	"kv play", tests ──► Cluster ──┬── scheduler, in this process
 //	                               ├── store 1 ┐

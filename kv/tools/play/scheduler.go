@@ -72,8 +72,8 @@ func (c *Cluster) startScheduler(lost *server.Recovery) error {
 	return nil
 }
 
-// listen waits until the port is free, or until ctx ends. A child process has copies of all sockets between its fork and its exec,
-// so a listener that was just closed may still hold the port.
+// listen waits until the port is free, or until ctx ends. A child process has copies of all sockets
+// between its fork and its exec, so a listener that was just closed may still hold the port.
 func listen(ctx context.Context, limit *listener.Limit, addr string) (net.Listener, error) {
 	for {
 		lis, err := limit.Listen(addr)

@@ -88,7 +88,8 @@ func (s *store) askStatus(ctx context.Context) (statusapi.Status, error) {
 }
 
 func (s *store) command(ctx context.Context, path string, about uint64) error {
-	if err := admin.Command(ctx, nil, s.status.String(), path, url.Values{"store": {strconv.FormatUint(about, 10)}}); err != nil {
+	err := admin.Command(ctx, nil, s.status.String(), path, url.Values{"store": {strconv.FormatUint(about, 10)}})
+	if err != nil {
 		return fmt.Errorf("store %d: %w", s.id, err)
 	}
 	return nil
@@ -116,7 +117,8 @@ func (c *Cluster) Leader(ctx context.Context) (leader uint64, err error) {
 	return leader, err
 }
 
-// TransferLeader asks the scheduler to make a store the leader of all regions, and waits until the store leads them.
+// TransferLeader asks the scheduler to make a store the leader of all regions, and waits until the
+// store leads them.
 func (c *Cluster) TransferLeader(ctx context.Context, to uint64) error {
 	pd, err := scheduler.New(scheduler.Options{Addrs: []string{c.SchedulerAddr()}})
 	if err != nil {
@@ -147,7 +149,8 @@ func (c *Cluster) TransferLeader(ctx context.Context, to uint64) error {
 
 // Leaders returns, for each region, the store that claims to be its leader in the highest term.
 func Leaders(list []Store) map[uint64]uint64 {
-	leaders, terms := map[uint64]uint64{}, map[uint64]uint64{}
+	leaders := map[uint64]uint64{}
+	terms := map[uint64]uint64{}
 	for _, s := range list {
 		for _, r := range s.Status.Regions {
 			if r.LeaderStore == s.ID && r.Term > terms[r.ID] {
@@ -158,7 +161,8 @@ func Leaders(list []Store) map[uint64]uint64 {
 	return leaders
 }
 
-// AwaitReplicas waits until the first region has its full number of replicas, and all of them have its data.
+// AwaitReplicas waits until the first region has its full number of replicas, and all of them have
+// its data.
 func (c *Cluster) AwaitReplicas(ctx context.Context) error {
 	return poll(ctx, func() error {
 		list := c.List(ctx)
@@ -185,7 +189,8 @@ func (c *Cluster) AwaitReplicas(ctx context.Context) error {
 	})
 }
 
-// poll repeats try until it succeeds. When ctx ends it returns the last error from before ctx ended.
+// poll repeats try until it succeeds. When ctx ends it returns the last error from before ctx
+// ended.
 func poll(ctx context.Context, try func() error) (last error) {
 	for {
 		err := try()

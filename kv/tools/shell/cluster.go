@@ -21,15 +21,28 @@ import (
 
 func clusterCommands() []command {
 	return []command{
-		{name: "status", short: "summarize the cluster, and list its problems", long: "It fails if a problem is critical.", run: runStatus},
+		{
+			name:  "status",
+			short: "summarize the cluster, and list its problems",
+			long:  "It fails if a problem is critical.",
+			run:   runStatus,
+		},
 		{name: "members", short: "list the schedulers", run: runMembers},
 		{name: "stores", short: "list the stores", run: runStores},
 		{
 			name: "drain", args: "ID", min: 1, max: 1, short: "move all replicas to other stores",
-			long:    "It happens in the background, as soon as there are enough other stores. stores shows how many are left.",
+			long: "It happens in the background, as soon as there are enough other stores. " +
+				"stores shows how many are left.",
 			example: []string{"drain 3"}, run: runDrain,
 		},
-		{name: "undrain", args: "ID", min: 1, max: 1, short: "end a drain: the store gets replicas again", run: runUndrain},
+		{
+			name:  "undrain",
+			args:  "ID",
+			min:   1,
+			max:   1,
+			short: "end a drain: the store gets replicas again",
+			run:   runUndrain,
+		},
 		{
 			name: "remove-store", args: "ID", min: 1, max: 1, short: "remove a store that has no replicas, permanently",
 			long:    "It can't join again. Another store may have its address.",
@@ -164,8 +177,10 @@ func runStores(ctx context.Context, s *Shell, _ input) (result, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := tableResult{Columns: []string{"STORE", "ADDRESS", "STATE", "REGIONS", "USED", "FREE", "LAST HEARTBEAT", "VERSION",
-		"LABELS"}}
+	t := tableResult{
+		Columns: []string{"STORE", "ADDRESS", "STATE", "REGIONS", "USED", "FREE", "LAST HEARTBEAT", "VERSION",
+			"LABELS"},
+	}
 	health, err := s.opts.Regions.Health(ctx)
 	if err != nil {
 		return nil, err
@@ -221,14 +236,16 @@ func parseStoreID(arg []byte) (id uint64, err error) {
 	return id, err
 }
 
-// stateName returns the kinds of a store's problems, or "up". A store that is being drained is "offline", too.
+// stateName returns the kinds of a store's problems, or "up". A store that is being drained is
+// "offline", too.
 func stateName(s scheduler.Store, health scheduler.Health) string {
 	var kinds []string
 	if s.State == scheduler.Offline {
 		kinds = []string{"offline"}
 	}
 	for _, p := range health {
-		if p.Store == s.ID && (len(p.Regions) == 0 || len(kinds) == 0) { // a store's own problem explains its replicas' problems
+		if p.Store == s.ID && (len(p.Regions) == 0 || len(kinds) == 0) {
+			// a store's own problem explains its replicas' problems
 			kinds = append(kinds, p.Kind.String())
 		}
 	}

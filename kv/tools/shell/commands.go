@@ -63,7 +63,8 @@ func newTable(processes Processes) table {
 	if processes == nil {
 		return slices.Concat(dataCommands(), transactionCommands(), cluster, shellCommands())
 	}
-	cluster = slices.DeleteFunc(cluster, func(c command) bool { return c.name == "status" }) // processCommands has a better one
+	// processCommands has a better one
+	cluster = slices.DeleteFunc(cluster, func(c command) bool { return c.name == "status" })
 	return slices.Concat(dataCommands(), transactionCommands(), processCommands(processes), cluster, shellCommands())
 }
 
@@ -114,7 +115,8 @@ func (all table) find(name string) (command, error) {
 		}
 	}
 	if near, ok := all.nearest(name); ok {
-		return command{}, fmt.Errorf("unknown command %s: did you mean %s? (help lists all)", truncate([]byte(name)), near)
+		return command{}, fmt.Errorf("unknown command %s: did you mean %s? (help lists all)",
+			truncate([]byte(name)), near)
 	}
 	return command{}, fmt.Errorf("unknown command %s: help lists all", truncate([]byte(name)))
 }
@@ -164,8 +166,8 @@ func (c command) count() string {
 	return fmt.Sprintf("%d to %d arguments", c.min, c.max)
 }
 
-// nearest returns the command name with the smallest edit distance to name, and whether it is close enough to suggest: the
-// distance is 1, or at most a third of the command name's length.
+// nearest returns the command name with the smallest edit distance to name, and whether it is close
+// enough to suggest: the distance is 1, or at most a third of the command name's length.
 func (all table) nearest(name string) (string, bool) {
 	names := []string{}
 	for _, c := range all {
@@ -178,14 +180,17 @@ func (all table) nearest(name string) (string, bool) {
 	return best, d <= max(1, len(best)/3) && d < len(best)
 }
 
-// distance returns how many letters to insert, delete, replace or swap with their neighbour to turn a into b.
+// distance returns how many letters to insert, delete, replace or swap with their neighbour to turn
+// a into b.
 func distance(a, b string) int {
 	rows := [3][]int{make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)}
 	for j := range rows[1] {
 		rows[1][j] = j
 	}
 	for i := 1; i <= len(a); i++ {
-		before, above, row := rows[0], rows[1], rows[2]
+		before := rows[0]
+		above := rows[1]
+		row := rows[2]
 		row[0] = i
 		for j := 1; j <= len(b); j++ {
 			replace := above[j-1]

@@ -41,7 +41,15 @@ func dataCommands() []command {
 			example: []string{`put a 1`, `put "hello world" \x00\xff`, `put session 42 --ttl 60`},
 			run:     runPut,
 		},
-		{name: "get", args: "KEY", min: 1, max: 1, short: "get the value of a key", example: []string{"get a"}, run: runGet},
+		{
+			name:    "get",
+			args:    "KEY",
+			min:     1,
+			max:     1,
+			short:   "get the value of a key",
+			example: []string{"get a"},
+			run:     runGet,
+		},
 		{
 			name: "scan", args: "[START [END]]", max: 2, flags: scanFlag,
 			short:   "list pairs in ascending order: START <= key < END",
@@ -59,9 +67,15 @@ func dataCommands() []command {
 		{name: "delete", aliases: []string{"del"}, args: "KEY", min: 1, max: 1, short: "delete a key",
 			example: []string{"delete a"}, run: runDelete},
 		{
-			name: "delete-range", raw: true, args: "START END", min: 2, max: 2, short: "delete all keys: START <= key < END",
+			name:    "delete-range",
+			raw:     true,
+			args:    "START END",
+			min:     2,
+			max:     2,
+			short:   "delete all keys: START <= key < END",
 			long:    `"" is no bound: delete-range "" "" deletes everything.`,
-			example: []string{"delete-range a c"}, run: runDeleteRange,
+			example: []string{"delete-range a c"},
+			run:     runDeleteRange,
 		},
 		{
 			name: "cas", raw: true, args: "KEY (EXPECTED | --absent) VALUE", min: 2, max: 3,
@@ -74,8 +88,17 @@ func dataCommands() []command {
 			example: []string{"ttl session"}, run: runTTL},
 		{name: "batch-get", raw: true, args: "KEY...", min: 1, max: -1, short: "get the values of several keys",
 			example: []string{"batch-get a b c"}, run: runBatchGet},
-		{name: "batch-put", raw: true, args: "KEY VALUE...", min: 2, max: -1, flags: []flag{ttlFlag}, short: "set several keys",
-			example: []string{"batch-put a 1 b 2"}, run: runBatchPut},
+		{
+			name:    "batch-put",
+			raw:     true,
+			args:    "KEY VALUE...",
+			min:     2,
+			max:     -1,
+			flags:   []flag{ttlFlag},
+			short:   "set several keys",
+			example: []string{"batch-put a 1 b 2"},
+			run:     runBatchPut,
+		},
 		{name: "batch-delete", raw: true, args: "KEY...", min: 1, max: -1, short: "delete several keys",
 			example: []string{"batch-delete a b"}, run: runBatchDelete},
 		{
@@ -277,8 +300,9 @@ func runCF(_ context.Context, s *Shell, in input) (result, error) {
 	if len(in.args) > 0 {
 		name := string(in.args[0])
 		if !slices.Contains(columnFamilies, name) {
-			return nil, fmt.Errorf("unknown column family %s: use %s", truncate(in.args[0]), strings.Join(columnFamilies,
-				", "))
+			return nil, fmt.Errorf("unknown column family %s: use %s",
+				truncate(in.args[0]), strings.Join(columnFamilies,
+					", "))
 		}
 		s.cf = name
 	}
@@ -297,13 +321,15 @@ func (in input) ttl() (time.Duration, error) {
 	ttl, err := time.ParseDuration(text)
 	if seconds, e := strconv.ParseUint(text, 10, 64); e == nil {
 		// a number above maxTTL may not fit into a Duration
-		ttl, err = time.Duration(min(seconds, maxTTL+1))*time.Second, nil
+		ttl = time.Duration(min(seconds, maxTTL+1)) * time.Second
+		err = nil
 	}
 	switch {
 	case err != nil || ttl < time.Second:
 		return 0, fmt.Errorf("invalid --ttl %s: use at least one second, as 60, 90s, 5m or 2h", text)
 	case ttl > maxTTL*time.Second:
-		return 0, fmt.Errorf("--ttl %s is too long: the maximum is %d seconds, 136 years; without --ttl the pair never expires",
+		return 0, fmt.Errorf(
+			"--ttl %s is too long: the maximum is %d seconds, 136 years; without --ttl the pair never expires",
 			text, maxTTL)
 	}
 	return ttl, nil

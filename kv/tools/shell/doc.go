@@ -1,11 +1,12 @@
-// Package shell runs commands on a cluster: typed at a prompt, from a pipe, or from the command line of the program.
+// Package shell runs commands on a cluster: typed at a prompt, from a pipe, or from the command
+// line of the program.
 //
 //	line ──► words ──► command of the table ──► run ──► result ──► text or JSON
 //	         (quotes,    (arguments, flags)       (kv/client)
 //	          escapes)
 //
-// Keys and values are bytes. In a word, \xNN is the byte NN. Output is escaped in the same way, so each key and value that is
-// printed can be typed again:
+// Keys and values are bytes. In a word, \xNN is the byte NN. Output is escaped in the same way, so
+// each key and value that is printed can be typed again:
 //
 //	tinykv> put "hello world" \x00\xff
 //	OK
@@ -17,10 +18,12 @@
 //
 //  1. ParseWords(Quote(b)) is b, for all bytes.
 //  2. An unknown command, or one with wrong arguments, changes nothing. Its error shows the syntax.
-//  3. A pipe continues after a command that fails. The failure is reported with its line number, and the exit status is 1.
+//  3. A pipe continues after a command that fails. The failure is reported with its line number,
+//     and the exit status is 1.
 //  4. Ctrl-C stops the running command. At an empty prompt it ends the shell.
 //
 // Between begin and commit, the commands on keys belong to a transaction: see transaction.go.
 //
-// There are no variables, loops or pipes: use the system's shell, since every command also works on the program's command line.
+// There are no variables, loops or pipes: use the system's shell, since every command also works on
+// the program's command line.
 package shell

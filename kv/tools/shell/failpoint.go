@@ -18,10 +18,15 @@ type FailPoints interface {
 
 func failPointCommand() command {
 	return command{
-		name: "failpoint", args: "STORE [NAME ACTION]", min: 1, max: 3, short: "make a store crash, pause or fail at a named point",
+		name:  "failpoint",
+		args:  "STORE [NAME ACTION]",
+		min:   1,
+		max:   3,
+		short: "make a store crash, pause or fail at a named point",
 		long: "With only a store, it lists the points. ACTION is crash, pause, fail, sleep(MS) or off.\n" +
 			"  20%fail fails at 20% of the hits, and 3*fail three times. The store must run with --faults.",
-		example: []string{"failpoint 2", "failpoint 2 after-write-log crash"}, run: runFailPoint,
+		example: []string{"failpoint 2", "failpoint 2 after-write-log crash"},
+		run:     runFailPoint,
 	}
 }
 

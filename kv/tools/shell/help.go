@@ -43,7 +43,8 @@ func (all table) help() string {
 			rows = append(rows, []string{usage, short})
 		}
 	}
-	return joinLines(alignColumns(rows), "For more: help COMMAND. Keys and values may be \"quoted\"; \\xNN is the byte NN.")
+	return joinLines(alignColumns(rows),
+		"For more: help COMMAND. Keys and values may be \"quoted\"; \\xNN is the byte NN.")
 }
 
 func helpOne(c command) string {

@@ -22,19 +22,23 @@ type Terminal struct {
 	HistoryFile string // if it is "" or not writable, the history ends with the session
 }
 
-// RunInteractive runs commands from the terminal until quit, ctrl-D, ctrl-C at an empty prompt, or the end of ctx. What a person
-// types while a command runs is kept for the next prompt.
+// RunInteractive runs commands from the terminal until quit, ctrl-D, ctrl-C at an empty prompt, or
+// the end of ctx. What a person types while a command runs is kept for the next prompt.
 func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 	typed := 0 // characters on the line; readline doesn't return them with an interrupt
 	config := &readline.Config{
-		Prompt: terminal.Prompt, HistoryFile: writable(terminal.HistoryFile), AutoComplete: completer{s}, HistorySearchFold: true,
+		Prompt:            terminal.Prompt,
+		HistoryFile:       writable(terminal.HistoryFile),
+		AutoComplete:      completer{s},
+		HistorySearchFold: true,
 		Listener: func(line []rune, _ int, _ rune) ([]rune, int, bool) {
 			typed = len(line)
 			return nil, 0, false
 		},
 	}
 	if mode, err := newTerminalMode(); err == nil {
-		config.FuncMakeRaw, config.FuncExitRaw = mode.edit, mode.execute
+		config.FuncMakeRaw = mode.edit
+		config.FuncExitRaw = mode.execute
 		defer mode.restore()
 	}
 	rl, err := readline.NewFromConfig(config)
@@ -55,7 +59,8 @@ func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case errors.Is(err, readline.ErrInterrupt) && (s.opts.Language != nil && s.opts.Language.Discard() || typed > 0):
+		case errors.Is(err, readline.ErrInterrupt) &&
+			(s.opts.Language != nil && s.opts.Language.Discard() || typed > 0):
 			continue // discard the line
 		case errors.Is(err, readline.ErrInterrupt), errors.Is(err, io.EOF):
 			return nil

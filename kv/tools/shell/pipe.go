@@ -16,8 +16,9 @@ const maxLineBytes = 64 << 20
 // ErrFailed means that a command of a pipe failed. The failure was reported when it happened.
 var ErrFailed = errors.New("a command failed")
 
-// RunPipe runs each line of r until its end or quit. It reports failed commands with their line numbers, continues, and then
-// returns ErrFailed. Empty lines and lines that begin with # are ignored.
+// RunPipe runs each line of r until its end or quit. It reports failed commands with their line
+// numbers, continues, and then returns ErrFailed. Empty lines and lines that begin with # are
+// ignored.
 func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 	defer s.rollback()
 	lines := readLines(ctx, r)
@@ -64,8 +65,8 @@ type line struct {
 	err  error
 }
 
-// readLines reads in a goroutine, because a read from a pipe can't be interrupted. The goroutine ends with r, or with the first
-// line after the end of ctx.
+// readLines reads in a goroutine, because a read from a pipe can't be interrupted. The goroutine
+// ends with r, or with the first line after the end of ctx.
 func readLines(ctx context.Context, r io.Reader) <-chan line {
 	lines := make(chan line)
 	send := func(l line) bool {

@@ -14,7 +14,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// Processes are the stores of a cluster that the shell can kill, pause and cut off. Their errors have one line.
+// Processes are the stores of a cluster that the shell can kill, pause and cut off. Their errors
+// have one line.
 type Processes interface {
 	// AddStore starts a new store and returns its id.
 	AddStore(ctx context.Context) (id uint64, err error)
@@ -29,7 +30,8 @@ type Processes interface {
 	// Pause stops a store's process as SIGSTOP does, until Resume.
 	Pause(store uint64) error
 	Resume(store uint64) error
-	// Cut drops all messages between a store and the other stores, until Heal. Clients still reach the store.
+	// Cut drops all messages between a store and the other stores, until Heal. Clients still reach
+	// the store.
 	Cut(ctx context.Context, store uint64) error
 	Heal(ctx context.Context, store uint64) error
 	// TransferLeader makes a store the leader of every region.
@@ -53,8 +55,8 @@ type ProcessRegion struct {
 	LogEntries    uint64
 }
 
-// afterKill gives the client time to notice the end of its connection to a killed store. Otherwise the next write of a script may
-// go into that connection, and be undetermined.
+// afterKill gives the client time to notice the end of its connection to a killed store. Otherwise
+// the next write of a script may go into that connection, and be undetermined.
 const afterKill = 200 * time.Millisecond
 
 func processCommands(p Processes) []command {
@@ -79,7 +81,10 @@ func processCommands(p Processes) []command {
 		return p.Kill(store)
 	}
 	one := func(c command) command {
-		c.args, c.min, c.max, c.choices = "STORE", 1, 1, ids
+		c.args = "STORE"
+		c.min = 1
+		c.max = 1
+		c.choices = ids
 		return c
 	}
 	commands := []command{
@@ -89,16 +94,41 @@ func processCommands(p Processes) []command {
 				t.Problems = HealthOf(ctx, s.opts.Regions.Health)
 				return t, nil
 			}},
-		one(command{name: "kill", short: "kill a store, as kill -9 does", example: []string{"kill 2"},
-			long: "Acknowledged writes are on the disks of a majority of the stores, so nothing is lost.", run: now(kill)}),
+		one(command{
+			name:    "kill",
+			short:   "kill a store, as kill -9 does",
+			example: []string{"kill 2"},
+			long:    "Acknowledged writes are on the disks of a majority of the stores, so nothing is lost.",
+			run:     now(kill),
+		}),
 		one(command{name: "restart", short: "start a store again", run: on(p.Restart)}),
-		one(command{name: "pause", short: "pause a store, as SIGSTOP does",
-			long: "A leader that is resumed still believes that it leads, until it hears from the others.", run: now(p.Pause)}),
+		one(command{
+			name:  "pause",
+			short: "pause a store, as SIGSTOP does",
+			long:  "A leader that is resumed still believes that it leads, until it hears from the others.",
+			run:   now(p.Pause),
+		}),
 		one(command{name: "resume", short: "resume a paused store", run: now(p.Resume)}),
-		{name: "fill", args: "N", min: 1, max: 1, short: "write the key fill N times, to fill the log", example: []string{"fill 500"},
-			unlimited: true, run: runFill},
-		{name: "sleep", args: "DURATION", min: 1, max: 1, short: "wait, for example until idle regions hibernate", example: []string{"sleep 3s"},
-			unlimited: true, run: runSleep},
+		{
+			name:      "fill",
+			args:      "N",
+			min:       1,
+			max:       1,
+			short:     "write the key fill N times, to fill the log",
+			example:   []string{"fill 500"},
+			unlimited: true,
+			run:       runFill,
+		},
+		{
+			name:      "sleep",
+			args:      "DURATION",
+			min:       1,
+			max:       1,
+			short:     "wait, for example until idle regions hibernate",
+			example:   []string{"sleep 3s"},
+			unlimited: true,
+			run:       runSleep,
+		},
 	}
 	if len(ids) == 1 {
 		return commands
@@ -117,16 +147,20 @@ func processCommands(p Processes) []command {
 	)
 }
 
-// healthLimit bounds a request for the view of health. The scheduler is down if a standalone store was killed.
+// healthLimit bounds a request for the view of health. The scheduler is down if a standalone store
+// was killed.
 const healthLimit = time.Second
 
-// HealthOf returns the view of health from ask. If ask fails or takes too long, the result is a problem that says so.
+// HealthOf returns the view of health from ask. If ask fails or takes too long, the result is a
+// problem that says so.
 func HealthOf(ctx context.Context, ask func(context.Context) (scheduler.Health, error)) scheduler.Health {
 	ctx, cancel := context.WithTimeout(ctx, healthLimit)
 	defer cancel()
 	health, err := ask(ctx)
 	if err != nil {
-		return scheduler.Health{{Kind: cluster.NoScheduler, Critical: true, What: "the scheduler doesn't respond", Remedy: "start it"}}
+		return scheduler.Health{
+			{Kind: cluster.NoScheduler, Critical: true, What: "the scheduler doesn't respond", Remedy: "start it"},
+		}
 	}
 	return health
 }
@@ -163,7 +197,8 @@ func runSleep(ctx context.Context, _ *Shell, in input) (result, error) {
 func parseStore(word []byte, p Processes) (uint64, error) {
 	id, err := strconv.ParseUint(string(word), 10, 64)
 	if err != nil || !slices.Contains(p.Stores(), id) {
-		return 0, fmt.Errorf("unknown store %s: the stores are %s", truncate(word), strings.Trim(fmt.Sprint(p.Stores()), "[]"))
+		return 0, fmt.Errorf("unknown store %s: the stores are %s",
+			truncate(word), strings.Trim(fmt.Sprint(p.Stores()), "[]"))
 	}
 	return id, nil
 }
@@ -193,7 +228,9 @@ func processTable(all []Process) tableResult {
 	t := tableResult{Columns: []string{"STORE", "STATE", "LEADER OF", "TERM", "APPLIED", "LOG", "PID", "ADDRESS"}}
 	leaders := map[uint64]ProcessRegion{} // region -> the report with the highest term
 	for _, p := range all {
-		state, pid, leads := p.State, "", []string{}
+		state := p.State
+		pid := ""
+		leads := []string{}
 		if p.Cut {
 			state += ", cut off"
 		}
@@ -212,8 +249,10 @@ func processTable(all []Process) tableResult {
 				leaders[r.ID] = r
 			}
 		}
-		t.Rows = append(t.Rows, []string{strconv.FormatUint(p.Store, 10), state, firstFew(leads), firstFew(terms), firstFew(applied),
-			firstFew(entries), pid, p.Address})
+		t.Rows = append(t.Rows, []string{
+			strconv.FormatUint(p.Store, 10), state, firstFew(leads), firstFew(terms), firstFew(applied),
+			firstFew(entries), pid, p.Address,
+		})
 	}
 	t.footer = leaderNote(leaders)
 	return t
@@ -230,7 +269,8 @@ func firstFew(words []string) string {
 	return strings.Join(words, ", ")
 }
 
-// leaderNote names the leaders according to the highest terms: a leader that was cut off still reports itself.
+// leaderNote names the leaders according to the highest terms: a leader that was cut off still
+// reports itself.
 func leaderNote(leaders map[uint64]ProcessRegion) string {
 	var ids []uint64
 	for id := range leaders {

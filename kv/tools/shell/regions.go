@@ -1,6 +1,7 @@
 // Commands on regions: where they are, and where they should be.
 //
-// In a cluster for transactions the regions begin at encoded keys. People type and see them decoded.
+// In a cluster for transactions the regions begin at encoded keys. People type and see them
+// decoded.
 
 package shell
 
@@ -24,7 +25,13 @@ const maxRegionsShown = 1000
 
 func regionCommands() []command {
 	return []command{
-		{name: "regions", args: "[START [END]]", max: 2, short: "list regions: keys, size, stores, leader", run: runRegions},
+		{
+			name:  "regions",
+			args:  "[START [END]]",
+			max:   2,
+			short: "list regions: keys, size, stores, leader",
+			run:   runRegions,
+		},
 		{name: "region", args: "KEY", min: 1, max: 1, short: "show the region of a key", run: runRegion},
 		{name: "split", args: "KEY...", min: 1, max: -1, short: "split regions, so that each key begins one",
 			example: []string{"split g p"}, run: runSplit},
@@ -36,8 +43,16 @@ func regionCommands() []command {
 		onRegion("remove-peer", "remove the replica of a region from a store", Regions.RemovePeer),
 		{name: "move", args: "REGION FROM TO", min: 3, max: 3, short: "move a replica of a region to another store",
 			example: []string{"move 1 2 4"}, run: runMove},
-		{name: "check", args: "REGION", min: 1, max: 1, short: "compare the data of a region's replicas",
-			long: "Each replica computes a checksum at the same index of the log.", example: []string{"check 1"}, run: runCheck},
+		{
+			name:    "check",
+			args:    "REGION",
+			min:     1,
+			max:     1,
+			short:   "compare the data of a region's replicas",
+			long:    "Each replica computes a checksum at the same index of the log.",
+			example: []string{"check 1"},
+			run:     runCheck,
+		},
 	}
 }
 
@@ -100,7 +115,8 @@ func parseIDs(words [][]byte) (ids []uint64, err error) {
 	return ids, nil
 }
 
-// boundary converts a key that a user typed to a region boundary. The empty key means "no bound" and stays empty.
+// boundary converts a key that a user typed to a region boundary. The empty key means "no bound"
+// and stays empty.
 func boundary(api scheduler.API, key []byte) []byte {
 	if api == scheduler.RawAPI || len(key) == 0 {
 		return key
@@ -179,7 +195,9 @@ func runRegion(ctx context.Context, s *Shell, in input) (result, error) {
 	return s.regionTable(ctx, api, []scheduler.RegionInfo{info})
 }
 
-func (s *Shell) regionTable(ctx context.Context, api scheduler.API, infos []scheduler.RegionInfo) (t tableResult, err error) {
+func (s *Shell) regionTable(
+	ctx context.Context, api scheduler.API, infos []scheduler.RegionInfo,
+) (t tableResult, err error) {
 	status, err := s.opts.Regions.Status(ctx)
 	if err != nil {
 		return t, err
@@ -212,7 +230,13 @@ func (s *Shell) regionTable(ctx context.Context, api scheduler.API, infos []sche
 		}
 		slices.Sort(stores)
 		t.Rows = append(t.Rows, []string{
-			strconv.FormatUint(r.ID, 10), boundaryText(api, r.Range.Start), end, sizeText(status, r.ID), r.Epoch.String(), strings.Trim(fmt.Sprint(stores), "[]"), leader,
+			strconv.FormatUint(r.ID, 10),
+			boundaryText(api, r.Range.Start),
+			end,
+			sizeText(status, r.ID),
+			r.Epoch.String(),
+			strings.Trim(fmt.Sprint(stores), "[]"),
+			leader,
 		})
 	}
 	return t, nil

@@ -37,7 +37,8 @@ func (m *memoryCluster) SafePoints(context.Context) (cluster.SafePoints, error) 
 }
 
 func TestStatusShowsWhatHoldsTheSafePoint(t *testing.T) {
-	assert.Regexp(t, `safe point +5 [^;]*; backup-8 holds it at 7 until 2001-[^;]*\n`, runLines(t, newMemoryCluster(), "status"))
+	assert.Regexp(t, `safe point +5 [^;]*; backup-8 holds it at 7 until 2001-[^;]*\n`,
+		runLines(t, newMemoryCluster(), "status"))
 }
 
 func TestStatusFailsOnlyForACriticalProblem(t *testing.T) {
@@ -55,7 +56,8 @@ func TestCommandsShowTheViewOfHealth(t *testing.T) {
 		{Kind: cluster.Disconnected, Critical: true, Store: 1, What: "no heartbeat", Remedy: "start it"},
 		{Kind: cluster.NoMajority, Critical: true, Regions: []uint64{2}, What: "no majority", Remedy: "start them"},
 	}
-	assert.Regexp(t, `health +critical\ncritical: store 1: no heartbeat; start it\ncritical: region 2: no majority`, runLines(t, m, "status"))
+	assert.Regexp(t, `health +critical\ncritical: store 1: no heartbeat; start it\ncritical: region 2: no majority`,
+		runLines(t, m, "status"))
 	assert.Regexp(t, `kv:1 +disconnected .*\ncritical: store 1: no heartbeat; start it\n$`, runLines(t, m, "stores"))
 	assert.Regexp(t, `(?m)^2 .* none$`, runLines(t, m, "regions"))
 }
@@ -117,7 +119,8 @@ func TestBoundariesAreShownDecoded(t *testing.T) {
 	m := newMemoryCluster()
 	m.api = scheduler.TxnAPI
 	runLines(t, m, "split g usertable:1")
-	assert.Equal(t, [][]byte{memcomparable.Encode([]byte("g")), memcomparable.Encode([]byte("usertable:1"))}, m.splitKeys)
+	assert.Equal(t, [][]byte{memcomparable.Encode([]byte("g")), memcomparable.Encode([]byte("usertable:1"))},
+		m.splitKeys)
 	assert.Equal(t, "usertable:1", boundaryText(m.api, m.splitKeys[1]))
 	assert.Equal(t, `""`, boundaryText(m.api, nil))
 }
@@ -137,11 +140,13 @@ all replicas have the checksum c0ffee at index 9
 error: move takes 3 arguments, not 2; usage: move REGION FROM TO
 error: x is not the id of a region or a store: see regions and stores
 `, got)
-	assert.Equal(t, []string{"transfer[2 3]", "add[2 4]", "remove[2 1]", "move[2 3 4]", "merge[4 2]", "check[2]"}, m.commands)
+	assert.Equal(t, []string{"transfer[2 3]", "add[2 4]", "remove[2 1]", "move[2 3 4]", "merge[4 2]", "check[2]"},
+		m.commands)
 }
 
 func TestMergeWithoutTargetTakesTheNextRegion(t *testing.T) {
 	m := newMemoryCluster()
-	assert.Equal(t, "OK\nerror: regions lists no region after region 4: name a target\n", runLines(t, m, "merge 2", "merge 4"))
+	assert.Equal(t, "OK\nerror: regions lists no region after region 4: name a target\n",
+		runLines(t, m, "merge 2", "merge 4"))
 	assert.Equal(t, []string{"merge[2 4]"}, m.commands)
 }

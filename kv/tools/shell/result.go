@@ -105,7 +105,8 @@ func (v values) text() string {
 	return alignColumns(rows)
 }
 
-// wideCell is the width above which a cell doesn't widen its column: one long key would pad all rows.
+// wideCell is the width above which a cell doesn't widen its column: one long key would pad all
+// rows.
 const wideCell = 64
 
 // alignColumns returns the rows as lines with aligned columns.

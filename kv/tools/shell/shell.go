@@ -47,7 +47,8 @@ type Cluster interface {
 	Timestamp(ctx context.Context) (scheduler.Timestamp, error)
 }
 
-// Regions changes the leaders and replicas of regions, and asks for their status and health. It is an admin.Regions.
+// Regions changes the leaders and replicas of regions, and asks for their status and health. It is
+// an admin.Regions.
 type Regions interface {
 	Health(ctx context.Context) (scheduler.Health, error)
 	SafePoints(ctx context.Context) (cluster.SafePoints, error)
@@ -67,7 +68,8 @@ type Language interface {
 	RunLine(ctx context.Context, line string) (command string, err error)
 	// Prompt returns the text before the cursor.
 	Prompt() string
-	// Discard forgets the earlier lines of an unfinished statement, and reports whether there were any.
+	// Discard forgets the earlier lines of an unfinished statement, and reports whether there were
+	// any.
 	Discard() bool
 }
 
@@ -102,8 +104,8 @@ func New(opts Options) *Shell { return &Shell{opts: opts, table: newTable(opts.P
 // errQuit is the error of the command that ends the shell.
 var errQuit = errors.New("quit")
 
-// Run runs a command and prints its result. If words is empty, Run does nothing. Errors have one line: the command is unknown,
-// has wrong arguments, or failed.
+// Run runs a command and prints its result. If words is empty, Run does nothing. Errors have one
+// line: the command is unknown, has wrong arguments, or failed.
 func (s *Shell) Run(ctx context.Context, words []Word) error {
 	if len(words) == 0 {
 		return nil
@@ -153,8 +155,8 @@ func (s *Shell) RunLine(ctx context.Context, line string) (err error) {
 	return s.Run(ctx, words)
 }
 
-// RunArgs runs a command whose words come from the command line of the program. It interprets escapes, and takes quotes
-// literally.
+// RunArgs runs a command whose words come from the command line of the program. It interprets
+// escapes, and takes quotes literally.
 func (s *Shell) RunArgs(ctx context.Context, args []string) error {
 	var words []Word
 	for _, arg := range args {

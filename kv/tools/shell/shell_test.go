@@ -42,7 +42,16 @@ func (m *memoryCluster) API(context.Context) (scheduler.API, error) { return m.a
 
 func (m *memoryCluster) shell(out, errs *bytes.Buffer, asJSON bool) *Shell {
 	kv := func(cf string) KV { m.cfs = append(m.cfs, cf); return m }
-	return New(Options{KV: kv, Transactions: m, Cluster: m, Regions: m, FailPoints: m, Out: out, Err: errs, JSON: asJSON})
+	return New(Options{
+		KV:           kv,
+		Transactions: m,
+		Cluster:      m,
+		Regions:      m,
+		FailPoints:   m,
+		Out:          out,
+		Err:          errs,
+		JSON:         asJSON,
+	})
 }
 
 func (m *memoryCluster) Begin(context.Context) (*client.Txn, error) { return nil, m.failed }
@@ -68,7 +77,8 @@ func (m *memoryCluster) BatchGet(_ context.Context, keys [][]byte) (values [][]b
 }
 
 func (m *memoryCluster) PutTTL(_ context.Context, key, value []byte, ttl time.Duration) error {
-	m.pairs[string(key)], m.ttls[string(key)] = string(value), ttl
+	m.pairs[string(key)] = string(value)
+	m.ttls[string(key)] = ttl
 	return m.failed
 }
 
@@ -174,7 +184,8 @@ func (m *memoryCluster) regions() []scheduler.RegionInfo {
 	left := region.Region{ID: 2, Range: region.Range{End: []byte("m\x00")}, Epoch: region.Epoch{ConfVer: 1, Version: 2},
 		Peers: []region.Peer{{ID: 3, StoreID: 1}}}
 	right := left
-	right.ID, right.Range = 4, region.Range{Start: []byte("m\x00")}
+	right.ID = 4
+	right.Range = region.Range{Start: []byte("m\x00")}
 	return []scheduler.RegionInfo{{Region: left, Leader: left.Peers[0]}, {Region: right}}
 }
 
@@ -208,7 +219,8 @@ func runLines(t *testing.T, m *memoryCluster, lines ...string) string {
 	return out.String()
 }
 
-// checkSession runs the lines that begin with "> " and compares the output with the lines below them.
+// checkSession runs the lines that begin with "> " and compares the output with the lines below
+// them.
 func checkSession(t *testing.T, dialogue string) {
 	t.Helper()
 	m := newMemoryCluster()
@@ -370,11 +382,28 @@ func TestCommandsReturnClientErrors(t *testing.T) {
 	m := newMemoryCluster()
 	m.failed = errors.New("store 1 is unreachable")
 	args := map[string]string{
-		"put": "a 1", "get": "a", "delete": "a", "delete-range": "a b", "cas": "a 1 2", "ttl": "a", "batch-get": "a",
-		"batch-put": "a 1", "batch-delete": "a", "region": "a", "mvcc": "a",
-		"remove-store": "2", "drain": "2", "undrain": "2",
-		"split": "a", "transfer": "1 2", "add-peer": "1 2", "remove-peer": "1 2", "move": "1 2 3", "merge": "1 2", "check": "1",
-		"failpoint": "1",
+		"put":          "a 1",
+		"get":          "a",
+		"delete":       "a",
+		"delete-range": "a b",
+		"cas":          "a 1 2",
+		"ttl":          "a",
+		"batch-get":    "a",
+		"batch-put":    "a 1",
+		"batch-delete": "a",
+		"region":       "a",
+		"mvcc":         "a",
+		"remove-store": "2",
+		"drain":        "2",
+		"undrain":      "2",
+		"split":        "a",
+		"transfer":     "1 2",
+		"add-peer":     "1 2",
+		"remove-peer":  "1 2",
+		"move":         "1 2 3",
+		"merge":        "1 2",
+		"check":        "1",
+		"failpoint":    "1",
 	}
 	for _, c := range newTable(nil) {
 		if slices.Contains([]string{"cf", "help", "quit", "commit", "rollback", "lock"}, c.name) {
@@ -475,7 +504,11 @@ func TestHelpFitsEightyColumns(t *testing.T) {
 	for line := range strings.Lines(all) {
 		assert.LessOrEqual(t, len(line), 80, "%d columns", len(line)-1)
 	}
-	for _, want := range []string{"put KEY VALUE [--ttl]", "(also: set)", "cas KEY (EXPECTED | --absent) VALUE [--ttl]\n"} {
+	for _, want := range []string{
+		"put KEY VALUE [--ttl]",
+		"(also: set)",
+		"cas KEY (EXPECTED | --absent) VALUE [--ttl]\n",
+	} {
 		assert.Contains(t, all, want)
 	}
 	usage, _, _ := strings.Cut(runLines(t, newMemoryCluster(), "help cas"), "\n")

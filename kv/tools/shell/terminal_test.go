@@ -82,7 +82,8 @@ func TestInputDuringACommandIsKept(t *testing.T) {
 	go s.read(tty)
 	await := func(text string) {
 		t.Helper()
-		require.Eventually(t, func() bool { return bytes.Contains([]byte(s.String()), []byte(text)) }, time.Minute, time.Millisecond,
+		require.Eventually(t, func() bool { return bytes.Contains([]byte(s.String()), []byte(text)) },
+			time.Minute, time.Millisecond,
 			"%q is not on the screen", text)
 	}
 	press := func(keys string) {

@@ -1,8 +1,8 @@
 //go:build linux || darwin || dragonfly || freebsd || netbsd || openbsd
 
-// The mode of the terminal. Readline switches the terminal to line mode between two lines. There the kernel interprets what a
-// person types ahead: it takes ctrl-D away, for instance. So during a session the terminal stays in character mode, and the bytes
-// wait for readline.
+// The mode of the terminal. Readline switches the terminal to line mode between two lines. There
+// the kernel interprets what a person types ahead: it takes ctrl-D away, for instance. So during a
+// session the terminal stays in character mode, and the bytes wait for readline.
 
 package shell
 
@@ -35,7 +35,8 @@ func (m *terminalMode) execute() error { return m.set(true) }
 
 func (m *terminalMode) set(signals bool) error {
 	mode := *m.original
-	mode.Iflag &^= unix.IGNBRK | unix.BRKINT | unix.PARMRK | unix.ISTRIP | unix.INLCR | unix.IGNCR | unix.ICRNL | unix.IXON
+	mode.Iflag &^= unix.IGNBRK | unix.BRKINT | unix.PARMRK | unix.ISTRIP | unix.INLCR | unix.IGNCR |
+		unix.ICRNL | unix.IXON
 	mode.Lflag &^= unix.ECHO | unix.ECHONL | unix.ICANON | unix.IEXTEN
 	if !signals {
 		mode.Lflag &^= unix.ISIG

@@ -28,14 +28,19 @@ func transactionCommands() []command {
 	return []command{
 		{
 			name: "begin", short: "start a transaction",
-			long: "get, put, delete, scan and lock then belong to it, until commit or rollback. It reads the keys as they were at begin.\n" +
+			long: "get, put, delete, scan and lock then belong to it, until commit or rollback. " +
+				"It reads the keys as they were at begin.\n" +
 				"  Transactions have data of their own: outside of one, get and put use raw pairs.",
 			run: runBegin,
 		},
 		{
 			name: "commit", short: "make all writes of the transaction visible",
-			flags: []flag{{name: "die-after", value: "PHASE", short: "stop as a killed client does: after prewrite, or after primary"}},
-			run:   runCommit,
+			flags: []flag{{
+				name:  "die-after",
+				value: "PHASE",
+				short: "stop as a killed client does: after prewrite, or after primary",
+			}},
+			run: runCommit,
 		},
 		{name: "rollback", short: "end the transaction without a change", run: runRollback},
 		{
@@ -43,8 +48,14 @@ func transactionCommands() []command {
 			long: "Other transactions that lock or write them wait. get then returns the newest value.", run: runLock,
 		},
 		{
-			name: "mvcc", args: "KEY", min: 1, max: 1, short: "show the lock and the versions of a key",
-			long: "The newest version comes first. Times are those of the scheduler.", example: []string{"mvcc a"}, run: runMVCC,
+			name:    "mvcc",
+			args:    "KEY",
+			min:     1,
+			max:     1,
+			short:   "show the lock and the versions of a key",
+			long:    "The newest version comes first. Times are those of the scheduler.",
+			example: []string{"mvcc a"},
+			run:     runMVCC,
 		},
 	}
 }
@@ -73,11 +84,13 @@ func runCommit(ctx context.Context, s *Shell, in input) (result, error) {
 }
 
 func (s *Shell) commitAndDie(ctx context.Context, phase string) (result, error) {
-	after, text := client.Prewrite, "died after the prewrite: the keys stay locked until another client rolls them back"
+	after := client.Prewrite
+	text := "died after the prewrite: the keys stay locked until another client rolls them back"
 	switch phase {
 	case "prewrite":
 	case "primary":
-		after, text = client.CommitPrimary, "died after the commit of the primary: other keys stay locked until another client commits them"
+		after = client.CommitPrimary
+		text = "died after the commit of the primary: other keys stay locked until another client commits them"
 	default:
 		return nil, fmt.Errorf("--die-after %s: use prewrite or primary", truncate([]byte(phase)))
 	}
@@ -124,19 +137,23 @@ func explain(err error) error {
 	case errors.As(err, &gone), errors.As(err, &conflict) && conflict.Reason == txn.SelfRolledBack:
 		return errors.New("the transaction took too long, and another client has rolled it back: begin again")
 	case errors.As(err, &conflict) && conflict.ConflictCommitTS == 0:
-		return fmt.Errorf("conflict: a transaction that began later has locked %s; nothing was written: begin again", truncate(conflict.Key))
+		return fmt.Errorf("conflict: a transaction that began later has locked %s; nothing was written: begin again",
+			truncate(conflict.Key))
 	case errors.As(err, &conflict):
-		return fmt.Errorf("conflict: another transaction has committed %s at %s, after this one began; nothing was written: begin again",
+		return fmt.Errorf("conflict: another transaction has committed %s at %s, after this one began; "+
+			"nothing was written: begin again",
 			truncate(conflict.Key), formatTS(conflict.ConflictCommitTS))
 	case errors.As(err, &locked):
-		return fmt.Errorf("transaction %s has locked %s and didn't end in time", formatTS(locked.Lock.StartTS), truncate(locked.Key))
+		return fmt.Errorf("transaction %s has locked %s and didn't end in time",
+			formatTS(locked.Lock.StartTS), truncate(locked.Key))
 	case errors.Is(err, client.ErrDeadlock):
 		return fmt.Errorf("%w: begin again", err)
 	}
 	return err
 }
 
-// transactional is the part of KV that works inside of a transaction. Its other methods must not be called.
+// transactional is the part of KV that works inside of a transaction. Its other methods must not be
+// called.
 type transactional struct {
 	KV
 	txn *client.Txn
@@ -214,14 +231,22 @@ type shownVersion struct {
 func (r mvccResult) text() string {
 	var rows [][]string
 	if l := r.Lock; l != nil {
-		rows = append(rows, []string{"┌ locked", strings.TrimSpace(l.Kind + " " + l.Value), "by transaction " + l.Started + ", primary " + l.Primary})
+		rows = append(rows, []string{
+			"┌ locked",
+			strings.TrimSpace(l.Kind + " " + l.Value),
+			"by transaction " + l.Started + ", primary " + l.Primary,
+		})
 	}
 	for i, v := range r.Versions {
 		line := "├ "
 		if i == len(r.Versions)-1 {
 			line = "└ "
 		}
-		rows = append(rows, []string{line + v.Committed, strings.TrimSpace(v.Kind + " " + v.Value), "by transaction " + v.Started})
+		rows = append(rows, []string{
+			line + v.Committed,
+			strings.TrimSpace(v.Kind + " " + v.Value),
+			"by transaction " + v.Started,
+		})
 	}
 	if len(rows) == 0 {
 		return "(no versions)"

@@ -43,7 +43,12 @@ func newTransactionShells(t *testing.T, out *bytes.Buffer, prompts ...string) ma
 		c, err := client.New(client.Options{Scheduler: []string{n.SchedulerAddr()}, Connections: 1})
 		require.NoError(t, err)
 		t.Cleanup(func() { _ = c.Close() })
-		shells[prompt] = New(Options{KV: func(cf string) KV { return c.Raw().CF(cf) }, Transactions: c, Out: out, Err: out})
+		shells[prompt] = New(Options{
+			KV:           func(cf string) KV { return c.Raw().CF(cf) },
+			Transactions: c,
+			Out:          out,
+			Err:          out,
+		})
 	}
 	return shells
 }
@@ -81,7 +86,11 @@ func TestSessionsOfTheGuide(t *testing.T) {
 func TestCommandsNeedOrRefuseATransaction(t *testing.T) {
 	var out bytes.Buffer
 	s := newTransactionShells(t, &out, "one")["one"]
-	for line, want := range map[string]string{"commit": "type begin first", "rollback": "type begin first", "lock a": "type begin first"} {
+	for line, want := range map[string]string{
+		"commit":   "type begin first",
+		"rollback": "type begin first",
+		"lock a":   "type begin first",
+	} {
 		assert.ErrorContains(t, s.RunLine(t.Context(), line), want, line)
 	}
 	require.NoError(t, s.RunLine(t.Context(), "begin"))
@@ -97,7 +106,9 @@ func TestCommandsNeedOrRefuseATransaction(t *testing.T) {
 func TestTransactionAndRawPairsAreSeparate(t *testing.T) {
 	var out bytes.Buffer
 	s := newTransactionShells(t, &out, "one")["one"]
-	for _, line := range []string{"put a raw", "begin", "put a 1", "put b 2", "delete b", "scan", "commit", "get a", "mvcc none"} {
+	for _, line := range []string{
+		"put a raw", "begin", "put a 1", "put b 2", "delete b", "scan", "commit", "get a", "mvcc none",
+	} {
 		typeIn(t, s, &out, "one", line)
 	}
 	assert.Contains(t, out.String(), "> scan\na  1\n(1 pair)\n")

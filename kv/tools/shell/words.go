@@ -20,7 +20,8 @@ type Word struct {
 	Quoted bool
 }
 
-// ParseWords splits a line into words. Errors name the column of a quote that isn't closed or of an invalid escape.
+// ParseWords splits a line into words. Errors name the column of a quote that isn't closed or of an
+// invalid escape.
 func ParseWords(line string) ([]Word, error) {
 	var words []Word
 	for i := 0; i < len(line); {
@@ -63,7 +64,9 @@ func parseWord(line string, start int) (word Word, next int, err error) {
 		case quote != 0:
 			text.WriteByte(b)
 		case b == '"' || b == '\'':
-			quote, opened, word.Quoted = b, i, true
+			quote = b
+			opened = i
+			word.Quoted = true
 		case isBlank(b):
 			word.Text = text.String()
 			return word, i, nil
@@ -130,8 +133,8 @@ func truncate(b []byte) string {
 	return fmt.Sprintf("%s... (%d bytes)", Quote(b[:maxQuotedBytes]), len(b))
 }
 
-// Quote returns bytes in a form that can be typed: with escapes for unprintable bytes and everything beyond ASCII, and in
-// quotes if there are blanks.
+// Quote returns bytes in a form that can be typed: with escapes for unprintable bytes and
+// everything beyond ASCII, and in quotes if there are blanks.
 func Quote(b []byte) string {
 	if len(b) == 0 {
 		return `""`

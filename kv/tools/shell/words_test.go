@@ -127,7 +127,8 @@ func TestCompletion(t *testing.T) {
 	for line, want := range map[string]string{
 		"": "put get scan rscan delete delete-range cas ttl batch-get batch-put batch-delete checksum cf " +
 			"begin commit rollback lock mvcc " +
-			"status members stores drain undrain remove-store tso regions region split merge transfer add-peer remove-peer move check failpoint help quit",
+			"status members stores drain undrain remove-store tso regions region split merge transfer add-peer " +
+			"remove-peer move check failpoint help quit",
 		"g":                  "get",
 		"del":                "delete delete-range",
 		"help sc":            "scan",

@@ -1,8 +1,10 @@
-// Package tidb puts SQL on top of a cluster, for "kv sql": it starts TiDB's server, and has a prompt that needs no installed client.
+// Package tidb puts SQL on top of a cluster, for "kv sql": it starts TiDB's server, and has a
+// prompt that needs no installed client.
 //
 //	Prompt ── MySQL's protocol ──► tidb-server ── TiKV's and PD's protocol ──► stores and scheduler
 //
-// The package has none of TiDB's code. The module in kv/tests/tidb builds the server, and tests the whole.
+// The package has none of TiDB's code. The module in kv/tests/tidb builds the server, and tests the
+// whole.
 //
 // # Example
 //

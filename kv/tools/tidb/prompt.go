@@ -55,7 +55,8 @@ func (p *Prompt) Discard() (found bool) {
 	return found
 }
 
-// RunLine runs the statements that end on a line, or its command. It returns a command that is for the shell of the cluster.
+// RunLine runs the statements that end on a line, or its command. It returns a command that is for
+// the shell of the cluster.
 func (p *Prompt) RunLine(ctx context.Context, line string) (command string, err error) {
 	if word := strings.TrimSpace(line); p.typed == "" {
 		switch strings.ToLower(strings.TrimSuffix(word, ";")) {
@@ -103,7 +104,8 @@ func (p *Prompt) runCommand(ctx context.Context, command string) (string, error)
 	return strings.TrimSuffix(command, ";"), nil
 }
 
-// Finish runs a last statement that lacks its semicolon, and waits for all statements in the background.
+// Finish runs a last statement that lacks its semicolon, and waits for all statements in the
+// background.
 func (p *Prompt) Finish(ctx context.Context) (err error) {
 	if last := p.typed; p.Discard() {
 		err = p.start(ctx, statement{text: last})
@@ -119,7 +121,8 @@ func (p *Prompt) session() *session {
 	return p.sessions[p.current]
 }
 
-// start starts a statement in the current session, after the one that runs there. It returns the earlier statement's error.
+// start starts a statement in the current session, after the one that runs there. It returns the
+// earlier statement's error.
 func (p *Prompt) start(ctx context.Context, s statement) error {
 	err := p.session().wait(ctx, p.out)
 	if ctx.Err() == nil {

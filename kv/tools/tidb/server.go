@@ -27,7 +27,8 @@ type Config struct {
 	Scheduler string // HOST:PORT
 }
 
-// Server is a TiDB server that answers. Its user is root, without a password, and it listens on the loopback interface only.
+// Server is a TiDB server that answers. Its user is root, without a password, and it listens on the
+// loopback interface only.
 type Server struct {
 	*launcher.Process
 	DB *sql.DB // connects to the database "test"
@@ -35,11 +36,14 @@ type Server struct {
 	addr, status *launcher.Address
 }
 
-// Bootstrap lets TiDB create its own tables on a new cluster, and run the statements of setup. By default each of those sixty tables would
-// get a region, which takes longer, and hides the user's tables among them. TiDB reads that setting only at its start, so this server stops.
+// Bootstrap lets TiDB create its own tables on a new cluster, and run the statements of setup. By
+// default each of those sixty tables would get a region, which takes longer, and hides the user's
+// tables among them. TiDB reads that setting only at its start, so this server stops.
 func Bootstrap(ctx context.Context, cfg Config, setup string) error {
-	statements, settings := filepath.Join(cfg.Dir, "setup.sql"), filepath.Join(cfg.Dir, "bootstrap.toml")
-	err := cmp.Or(os.MkdirAll(cfg.Dir, 0o700), os.WriteFile(statements, []byte(setup), 0o600), os.WriteFile(settings, []byte("split-table = false"), 0o600))
+	statements := filepath.Join(cfg.Dir, "setup.sql")
+	settings := filepath.Join(cfg.Dir, "bootstrap.toml")
+	err := cmp.Or(os.MkdirAll(cfg.Dir, 0o700), os.WriteFile(statements, []byte(setup), 0o600),
+		os.WriteFile(settings, []byte("split-table = false"), 0o600))
 	if err != nil {
 		return err
 	}
@@ -52,7 +56,8 @@ func Bootstrap(ctx context.Context, cfg Config, setup string) error {
 	return s.Stop(ctx)
 }
 
-// Start starts a server with more flags, and returns when it answers. It has TiDB's usual ports if they are free. After an error nothing runs.
+// Start starts a server with more flags, and returns when it answers. It has TiDB's usual ports if
+// they are free. After an error nothing runs.
 func Start(ctx context.Context, cfg Config, flags ...string) (_ *Server, err error) {
 	s := &Server{}
 	defer func() {
@@ -72,14 +77,19 @@ func Start(ctx context.Context, cfg Config, flags ...string) (_ *Server, err err
 	log := filepath.Join(cfg.Dir, "tidb.log")
 	host, port := s.Addr()
 	_, statusPort, _ := net.SplitHostPort(s.status.String())
-	s.Process, err = launcher.Start(launcher.Program{Command: []string{cfg.Program}, Env: []string{"TMPDIR=" + cfg.Dir}}, log, append(flags,
-		"--store=tikv", "--path="+cfg.Scheduler, "--host="+host, "-P="+port, "--status-host="+host, "--status="+statusPort, "--socket=",
-		"--temp-dir="+cfg.Dir, "--log-file="+log, "--log-slow-query="+filepath.Join(cfg.Dir, "slow.log"))...)
+	s.Process, err = launcher.Start(
+		launcher.Program{Command: []string{cfg.Program}, Env: []string{"TMPDIR=" + cfg.Dir}}, log, append(flags,
+			"--store=tikv", "--path="+cfg.Scheduler, "--host="+host, "-P="+port, "--status-host="+host,
+			"--status="+statusPort, "--socket=",
+			"--temp-dir="+cfg.Dir, "--log-file="+log, "--log-slow-query="+filepath.Join(cfg.Dir, "slow.log"))...)
 	if err != nil {
 		return nil, err
 	}
 	login := mysql.NewConfig()
-	login.User, login.Addr, login.DBName, login.Logger = "root", s.addr.String(), "test", &mysql.NopLogger{}
+	login.User = "root"
+	login.Addr = s.addr.String()
+	login.DBName = "test"
+	login.Logger = &mysql.NopLogger{}
 	login.DialFunc = dial
 	connector, err := mysql.NewConnector(login)
 	if err != nil {
@@ -118,7 +128,8 @@ func (s *Server) Addr() (host, port string) {
 	return host, port
 }
 
-// Close kills the server. Until its lease in etcd has expired, after 90 seconds, other servers can't change the schema.
+// Close kills the server. Until its lease in etcd has expired, after 90 seconds, other servers
+// can't change the schema.
 func (s *Server) Close() {
 	if s.Process != nil {
 		s.Kill()

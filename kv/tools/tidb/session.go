@@ -18,7 +18,8 @@ import (
 // stopLimit is how long a statement may take to stop before its connection is closed.
 const stopLimit = 5 * time.Second
 
-// changesRows matches the statements whose result is a count. Package sql returns either rows or that count.
+// changesRows matches the statements whose result is a count. Package sql returns either rows or
+// that count.
 var changesRows = regexp.MustCompile(`(?i)^(insert|replace|update|delete)\b`)
 
 type session struct {
@@ -45,13 +46,16 @@ func (s *session) start(st statement) {
 		text, err := s.run(ctx, st)
 		if err != nil && !errors.As(err, new(*mysql.MySQLError)) && s.conn != nil {
 			_ = s.conn.Close()
-			s.conn, err = nil, fmt.Errorf("%w: this session and its transaction have ended, the next statement begins a new one", err)
+			s.conn = nil
+			err = fmt.Errorf("%w: this session and its transaction have ended, the next statement begins a new one",
+				err)
 		}
 		running <- outcome{text, err}
 	}()
 }
 
-// wait prints the result of the started statement, if there is one. If ctx ends first, it asks TiDB to stop the statement.
+// wait prints the result of the started statement, if there is one. If ctx ends first, it asks TiDB
+// to stop the statement.
 func (s *session) wait(ctx context.Context, out io.Writer) error {
 	if s.running == nil {
 		return nil
@@ -62,7 +66,8 @@ func (s *session) wait(ctx context.Context, out io.Writer) error {
 		limit, cancel := context.WithTimeout(context.Background(), stopLimit)
 		defer cancel()
 		time.AfterFunc(stopLimit, abandon)
-		_, _ = s.db.ExecContext(limit, fmt.Sprint("KILL QUERY ", s.id.Load())) // if it fails, abandon stops the statement
+		// If it fails, abandon stops the statement.
+		_, _ = s.db.ExecContext(limit, fmt.Sprint("KILL QUERY ", s.id.Load()))
 	})()
 	o := <-s.running
 	if s.running = nil; o.err == nil {

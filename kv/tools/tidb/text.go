@@ -18,10 +18,13 @@ type statement struct {
 	vertical bool // it ends with \G
 }
 
-// token matches the next piece of SQL within which no statement ends. Strings and comments that aren't closed reach to the end.
-var token = regexp.MustCompile(`(?s)^(?:'(?:[^'\\]|\\.)*'?|"(?:[^"\\]|\\.)*"?|` + "`[^`]*`?" + `|/\*.*?(?:\*/|$)|(?:#|--[ \t\r]|--\n)[^\n]*|\\G|\w+|.)`)
+// token matches the next piece of SQL within which no statement ends. Strings and comments that
+// aren't closed reach to the end.
+var token = regexp.MustCompile(`(?s)^(?:'(?:[^'\\]|\\.)*'?|"(?:[^"\\]|\\.)*"?|` + "`[^`]*`?" +
+	`|/\*.*?(?:\*/|$)|(?:#|--[ \t\r]|--\n)[^\n]*|\\G|\w+|.)`)
 
-// split returns the complete statements of a text, and the beginning of the next one. Neither begins with a space or a line comment.
+// split returns the complete statements of a text, and the beginning of the next one. Neither
+// begins with a space or a line comment.
 func split(text string) (statements []statement, rest string) {
 	start := 0
 	for at := 0; at < len(text); {

@@ -12,7 +12,8 @@ import (
 // Statements are made of pieces that hide semicolons, and are fed line by line as at the prompt.
 func TestStatementsEndOnlyAtTheirOwnSemicolons(t *testing.T) {
 	pieces := []string{
-		" ", "\n", "a", "1--1", `';'`, `'\';'`, `''';'`, `'\\'`, "'\n;\n'", `";\G"`, "`;\\`", "/* ; ' */", "/*\n;*/", "-- ;'\n", "#;\"\n", " --\n", "'ü\xff;'",
+		" ", "\n", "a", "1--1", `';'`, `'\';'`, `''';'`, `'\\'`, "'\n;\n'", `";\G"`, "`;\\`", "/* ; ' */", "/*\n;*/",
+		"-- ;'\n", "#;\"\n", " --\n", "'ü\xff;'",
 	}
 	between := []string{"", " ", "\n", ";", "-- ;\n", "# '\n", "--\n"}
 	rng := rand.New(rand.NewPCG(1, 0))
@@ -39,6 +40,7 @@ func TestStatementsEndOnlyAtTheirOwnSemicolons(t *testing.T) {
 
 func TestResultsAreDrawnAsTables(t *testing.T) {
 	result := table{{"id", "name"}, {"100", "Zoë"}}
-	assert.Equal(t, "+-----+------+\n| id  | name |\n+-----+------+\n| 100 | Zoë  |\n+-----+------+\n1 row\n", result.String())
+	assert.Equal(t, "+-----+------+\n| id  | name |\n+-----+------+\n| 100 | Zoë  |\n+-----+------+\n1 row\n",
+		result.String())
 	assert.Equal(t, "*** row 1\n  id: 100\nname: Zoë\n1 row\n", result.vertical())
 }

@@ -20,7 +20,8 @@ const (
 	lastPause  = 256 * time.Millisecond
 )
 
-// addressLife is how long the client trusts the detector's address. A store that hangs sends no error.
+// addressLife is how long the client trusts the detector's address. A store that hangs sends no
+// error.
 const addressLife = time.Second
 
 // Client reports waits to the detector. Its methods may be called from any goroutine.
@@ -41,7 +42,8 @@ func NewClient(find func(context.Context) (addr string, err error), options ...g
 
 // Detect reports that a request waits for a lock, until ctx ends. If the detector moves to another
 // store, Detect reports the wait there. Errors: lockwait.DeadlockError, if the transaction waits
-// for itself. Any other error means that ctx has ended, or that no detector is reachable at present.
+// for itself. Any other error means that ctx has ended, or that no detector is reachable at
+// present.
 func (c *Client) Detect(ctx context.Context, w lockwait.Wait) error {
 	for pause := firstPause; ; pause *= 2 {
 		begun := time.Now()

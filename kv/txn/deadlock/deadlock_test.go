@@ -39,7 +39,8 @@ func store(t *testing.T, find func() string) *Client {
 	return c
 }
 
-// wait lets a transaction wait for a key that another transaction has locked, until the returned function is called.
+// wait lets a transaction wait for a key that another transaction has locked, until the returned
+// function is called.
 func wait(t *testing.T, c *Client, startTS uint64, key string, lockedBy uint64) (result <-chan error, leave func()) {
 	t.Helper()
 	ctx, leave := context.WithTimeout(t.Context(), stepLimit)
@@ -61,7 +62,9 @@ func awaitWaits(t *testing.T, d *Detector, n int) {
 func TestCycleOverSeveralStoresIsFound(t *testing.T) {
 	addr, d := startDetector(t)
 	find := func() string { return addr }
-	one, two, three := store(t, find), store(t, find), store(t, find)
+	one := store(t, find)
+	two := store(t, find)
+	three := store(t, find)
 	first, _ := wait(t, one, 10, "c", 20)
 	awaitWaits(t, d, 1)
 	second, leave := wait(t, two, 20, "b", 30)
@@ -70,8 +73,11 @@ func TestCycleOverSeveralStoresIsFound(t *testing.T) {
 	closing, _ := wait(t, three, 30, "a", 10)
 	var deadlock *lockwait.DeadlockError
 	require.ErrorAs(t, <-closing, &deadlock)
-	assert.Equal(t, []lockwait.Wait{{StartTS: 10, Key: []byte("c"), LockedBy: 20}, {StartTS: 20, Key: []byte("b"), LockedBy: 30},
-		{StartTS: 30, Key: []byte("a"), LockedBy: 10}}, deadlock.Cycle)
+	assert.Equal(t, []lockwait.Wait{
+		{StartTS: 10, Key: []byte("c"), LockedBy: 20},
+		{StartTS: 20, Key: []byte("b"), LockedBy: 30},
+		{StartTS: 30, Key: []byte("a"), LockedBy: 10},
+	}, deadlock.Cycle)
 	assert.Empty(t, first, "one failed request is enough")
 	assert.Empty(t, second)
 
@@ -104,7 +110,10 @@ func TestTransactionThatLocksInOrderIsNotTheVictim(t *testing.T) {
 	inOrder, _ := wait(t, c, 20, "b", 10)
 	var deadlock *lockwait.DeadlockError
 	require.ErrorAs(t, <-backwards, &deadlock)
-	want := []lockwait.Wait{{StartTS: 20, Key: []byte("b"), LockedBy: 10}, {StartTS: 10, Key: []byte("a"), LockedBy: 20}}
+	want := []lockwait.Wait{
+		{StartTS: 20, Key: []byte("b"), LockedBy: 10},
+		{StartTS: 10, Key: []byte("a"), LockedBy: 20},
+	}
 	assert.Equal(t, want, deadlock.Cycle)
 	assert.Empty(t, inOrder)
 }

@@ -1,5 +1,6 @@
-// Package lockwait decides which requests wait for the locks of transactions, which go on when a lock is released, and which must
-// not wait because that would be a deadlock. It has no goroutines and no clock. Package server and the simulator do the waiting.
+// Package lockwait decides which requests wait for the locks of transactions, which go on when a
+// lock is released, and which must not wait because that would be a deadlock. It has no goroutines
+// and no clock. Package server and the simulator do the waiting.
 //
 //	LockKeys meets a lock ──────────► Table.Enqueue ──► Queue ──► the oldest transaction tries again ◄──┐
 //	                                        └──► DeadlockError                                          ├── Table.Written
@@ -14,11 +15,15 @@
 // # Invariants
 //
 //  1. If a request would close a cycle of waiting requests, one of them is refused: see Victim.
-//  2. When a lock is released, the waiting transaction that began first goes on. A younger one can't take the lock meanwhile.
-//  3. A released lock is never forgotten: if the request that was woken leaves without the lock, the next one goes on.
-//  4. Reads and prewrites keep no place in the queue, and no request waits for them. Their drivers end their waits after a short time.
+//  2. When a lock is released, the waiting transaction that began first goes on. A younger one
+//     can't take the lock meanwhile.
+//  3. A released lock is never forgotten: if the request that was woken leaves without the lock,
+//     the next one goes on.
+//  4. Reads and prewrites keep no place in the queue, and no request waits for them. Their drivers
+//     end their waits after a short time.
 //
 // # What it leaves out
 //
-// Deadlocks over several stores: a queue knows the requests of its own store only. See package deadlock.
+// Deadlocks over several stores: a queue knows the requests of its own store only. See package
+// deadlock.
 package lockwait

@@ -18,9 +18,11 @@ type Wait struct {
 	Tag      []byte // from the client, for reports
 }
 
-// DeadlockError : the transaction waits for a transaction that waits for it. Roll it back and start it again.
+// DeadlockError : the transaction waits for a transaction that waits for it. Roll it back and start
+// it again.
 type DeadlockError struct {
-	// Cycle has the waits, each for the transaction of the next one, which is its LockedBy. The last is the wait that was refused.
+	// Cycle has the waits, each for the transaction of the next one, which is its LockedBy. The
+	// last is the wait that was refused.
 	Cycle []Wait
 }
 
@@ -32,10 +34,12 @@ func (e *DeadlockError) Error() string {
 	return "deadlock: " + strings.Join(waits, ", ")
 }
 
-// Queue holds the waiting requests of a store. Make it with New. It must not be used by several goroutines at once.
+// Queue holds the waiting requests of a store. Make it with New. It must not be used by several
+// goroutines at once.
 //
-// All requests for a key wait for one transaction, the key's holder. That is the transaction that has its lock, or for which it is
-// reserved. A transaction may have several requests. The queue knows a key only while a request for it is there.
+// All requests for a key wait for one transaction, the key's holder. That is the transaction that
+// has its lock, or for which it is reserved. A transaction may have several requests. The queue
+// knows a key only while a request for it is there.
 type Queue struct {
 	requests     map[uint64]Wait
 	keys         map[string]*line
@@ -96,7 +100,8 @@ func (q *Queue) Add(w Wait) error {
 	return nil
 }
 
-// path returns the waits by which transaction "from" waits for transaction "to", or nil if it doesn't.
+// path returns the waits by which transaction "from" waits for transaction "to", or nil if it
+// doesn't.
 func (q *Queue) path(from, to uint64, visited map[uint64]bool) []Wait {
 	visited[from] = true
 	for _, w := range q.transactions[from] {

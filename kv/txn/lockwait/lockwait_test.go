@@ -17,8 +17,9 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Transactions lock one or two random keys at a time, and some woken requests fail. All transactions end, although none gives up
-// waiting: every deadlock is found, and no released lock is forgotten. No transaction takes a key for which an older one waits.
+// Transactions lock one or two random keys at a time, and some woken requests fail. All
+// transactions end, although none gives up waiting: every deadlock is found, and no released lock
+// is forgotten. No transaction takes a key for which an older one waits.
 func TestAllTransactionsEnd(t *testing.T) {
 	type transaction struct {
 		Request
@@ -28,7 +29,9 @@ func TestAllTransactionsEnd(t *testing.T) {
 		woken bool
 	}
 	for seed := range uint64(500) {
-		random, table, locks := rand.New(rand.NewPCG(seed, 0)), NewTable(), map[string]uint64{}
+		random := rand.New(rand.NewPCG(seed, 0))
+		table := NewTable()
+		locks := map[string]uint64{}
 		var running []*transaction
 		for ts := range uint64(8) {
 			x := &transaction{}
@@ -43,7 +46,10 @@ func TestAllTransactionsEnd(t *testing.T) {
 				continue
 			}
 			if x.woken = false; x.wait == nil {
-				x.wants = []txn.LockKey{{Key: []byte{byte('a' + random.IntN(5))}}, {Key: []byte{byte('a' + random.IntN(5))}}}[random.IntN(2):]
+				x.wants = []txn.LockKey{
+					{Key: []byte{byte('a' + random.IntN(5))}},
+					{Key: []byte{byte('a' + random.IntN(5))}},
+				}[random.IntN(2):]
 			}
 			var result error
 			for _, k := range x.wants {
@@ -58,7 +64,8 @@ func TestAllTransactionsEnd(t *testing.T) {
 			if x.wait, err = table.Enqueue(&x.Request, x.wants, result); x.wait != nil {
 				continue
 			}
-			batch, failed := &engine.Batch{}, err != nil || result != nil
+			batch := &engine.Batch{}
+			failed := err != nil || result != nil
 			for _, k := range x.wants {
 				if !failed && locks[string(k.Key)] == 0 {
 					for _, older := range running[:at] {

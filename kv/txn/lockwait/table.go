@@ -12,7 +12,8 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// Request is a request that may wait several times. Whenever it is woken, its driver runs its command again.
+// Request is a request that may wait several times. Whenever it is woken, its driver runs its
+// command again.
 type Request struct {
 	StartTS uint64
 	Tag     []byte // see Wait
@@ -30,7 +31,8 @@ type Request struct {
 // Wait returns the request's last wait in a queue. LockedBy is the present holder of the key.
 func (r *Request) Wait() Wait { return r.wait }
 
-// Table holds the waiting requests of a store. Make it with NewTable. It must not be used by several goroutines at once.
+// Table holds the waiting requests of a store. Make it with NewTable. It must not be used by
+// several goroutines at once.
 type Table struct {
 	queue    *Queue
 	lastID   uint64
@@ -63,8 +65,8 @@ func (t *Table) Enqueue(r *Request, keys []txn.LockKey, result error) (*Wait, er
 	return &w, nil
 }
 
-// add adds a wait to the queue. If that closes a cycle whose victim is another request, that request
-// is woken: it will then close the cycle itself.
+// add adds a wait to the queue. If that closes a cycle whose victim is another request, that
+// request is woken: it will then close the cycle itself.
 func (t *Table) add(w Wait) error {
 	for {
 		err := t.queue.Add(w)
@@ -140,15 +142,16 @@ func PrewriteAwaits(startTS uint64, result txn.Prewritten) *txn.KeyIsLockedError
 	return result.Locked[0]
 }
 
-// Watch lets a read or a prewrite wait until the lock of a key is released. A caller that has not latched the key must look at the
-// lock again afterwards: it may be gone already.
+// Watch lets a read or a prewrite wait until the lock of a key is released. A caller that has not
+// latched the key must look at the lock again afterwards: it may be gone already.
 func (t *Table) Watch(r *Request, key []byte) {
 	t.Leave(r)
 	r.watches = string(key)
 	t.watchers[r.watches] = append(t.watchers[r.watches], r)
 }
 
-// Leave ends the wait of a request, if there is one. Call it when the request has ended, however it has ended.
+// Leave ends the wait of a request, if there is one. Call it when the request has ended, however it
+// has ended.
 func (t *Table) Leave(r *Request) {
 	remove(t.watchers, r.watches, r)
 	r.watches = ""
@@ -172,8 +175,8 @@ func remove(lists map[string][]*Request, key string, r *Request) {
 	}
 }
 
-// Written wakes the requests for the locks that a batch of the transaction startTS has removed. Call it after the write, while the
-// keys are latched.
+// Written wakes the requests for the locks that a batch of the transaction startTS has removed.
+// Call it after the write, while the keys are latched.
 func (t *Table) Written(batch *engine.Batch, startTS uint64) {
 	if len(t.queued)+len(t.watchers) == 0 {
 		return

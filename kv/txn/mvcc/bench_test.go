@@ -11,7 +11,8 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// BenchmarkScan reads keys with short values from pebble, with one version and with ten. One operation is one key.
+// BenchmarkScan reads keys with short values from pebble, with one version and with ten. One
+// operation is one key.
 func BenchmarkScan(b *testing.B) {
 	const keys = 20_000
 	for _, versions := range []int{1, 10} {

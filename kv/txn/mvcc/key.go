@@ -17,7 +17,8 @@ import (
 	"tinykv/kv/txn/mvcc/memcomparable"
 )
 
-// Key is the memcomparable encoding of a user's key. All functions of this package take keys in this form. It is immutable.
+// Key is the memcomparable encoding of a user's key. All functions of this package take keys in
+// this form. It is immutable.
 type Key []byte
 
 const timestampSize = 8 // bytes
@@ -45,8 +46,8 @@ func (k Key) User() ([]byte, error) {
 	return user, nil
 }
 
-// At returns the stored key of the version at ts. For a write record ts is the commit timestamp; for a value it is the start
-// timestamp of its transaction. Newer versions have smaller keys.
+// At returns the stored key of the version at ts. For a write record ts is the commit timestamp;
+// for a value it is the start timestamp of its transaction. Newer versions have smaller keys.
 func (k Key) At(ts uint64) []byte { return k.appendAt(make([]byte, 0, len(k)+timestampSize), ts) }
 
 // appendAt builds the stored key for the version of k with the timestamp ts. It appends that stored
@@ -71,9 +72,10 @@ func splitVersion(stored []byte) (k Key, ts uint64, err error) {
 	return stored[:end:end], ^binary.BigEndian.Uint64(stored[end:]), nil
 }
 
-// KeyOf returns the key to which a stored key of cf belongs. For a version or a value, that is the stored key without its
-// timestamp. The result is a part of stored. A region may begin only at such a key, so that a key stays together with its
-// lock and all versions. For a column family without transactions it returns false.
+// KeyOf returns the key to which a stored key of cf belongs. For a version or a value, that is the
+// stored key without its timestamp. The result is a part of stored. A region may begin only at such
+// a key, so that a key stays together with its lock and all versions. For a column family without
+// transactions it returns false.
 func KeyOf(cf engine.CF, stored []byte) (Key, bool) {
 	switch cf {
 	case engine.Lock:
@@ -85,7 +87,8 @@ func KeyOf(cf engine.CF, stored []byte) (Key, bool) {
 	return nil, false
 }
 
-// hasVersion reports whether stored is k.At(ts) for some timestamp. stored may be nil, or belong to another key.
+// hasVersion reports whether stored is k.At(ts) for some timestamp. stored may be nil, or belong to
+// another key.
 func (k Key) hasVersion(stored []byte) bool {
 	return len(stored) == len(k)+timestampSize && bytes.HasPrefix(stored, k)
 }

@@ -3,7 +3,8 @@
 //	kind │ primary │ start timestamp │ TTL │ fields: v short value, f for-update timestamp, t size, c minimal commit timestamp,
 //	                                              a secondaries of an async commit, l last change
 //
-// The format is TiKV's (components/txn_types/src/lock.rs), without the fields of features that we don't have.
+// The format is TiKV's (components/txn_types/src/lock.rs), without the fields of features that we
+// don't have.
 
 package mvcc
 
@@ -14,28 +15,31 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Lock says that a transaction is about to commit a key. Other transactions can't write the key meanwhile, and readers whose
-// timestamp is above StartTS can't know yet what to read. The lock of its primary decides the transaction's outcome
-// (Percolator §2.2).
+// Lock says that a transaction is about to commit a key. Other transactions can't write the key
+// meanwhile, and readers whose timestamp is above StartTS can't know yet what to read. The lock of
+// its primary decides the transaction's outcome (Percolator §2.2).
 type Lock struct {
 	Kind    Kind
 	Primary []byte // the user's key
 	StartTS uint64 // identifies the transaction
 
-	// TTL is in milliseconds, counted from the physical part of StartTS. When it has passed, others may roll the transaction
-	// back.
+	// TTL is in milliseconds, counted from the physical part of StartTS. When it has passed, others
+	// may roll the transaction back.
 	TTL uint64
 
-	// ShortValue is the value to put, or nil if that is in the default column family. An empty value is not nil.
+	// ShortValue is the value to put, or nil if that is in the default column family. An empty
+	// value is not nil.
 	ShortValue []byte
 
 	ForUpdateTS uint64 // the key had no newer version at this timestamp; 0 in an optimistic transaction
-	TxnSize     uint64 // number of keys that the transaction locks in this region, a hint for clients that resolve its locks
+	// number of keys that the transaction locks in this region, a hint for clients that resolve its
+	// locks
+	TxnSize     uint64
 	MinCommitTS uint64 // the transaction must not commit below it; 0 is no limit
 	LastChange  LastChange
 
-	// With AsyncCommit the transaction is committed as soon as all of its keys are locked. The lock of the primary then lists the
-	// other keys.
+	// With AsyncCommit the transaction is committed as soon as all of its keys are locked. The lock
+	// of the primary then lists the other keys.
 	AsyncCommit bool
 	Secondaries [][]byte // users' keys
 }
@@ -50,7 +54,8 @@ func DeleteLock(b *engine.Batch, key Key) {
 	b.Take(engine.Op{Kind: engine.OpDelete, CF: engine.Lock, Key: key})
 }
 
-// Lock returns the lock of a key, or nil if it has none. Errors: any error from the snapshot, engine.ErrCorrupt.
+// Lock returns the lock of a key, or nil if it has none. Errors: any error from the snapshot,
+// engine.ErrCorrupt.
 func (r *Reader) Lock(key Key) (*Lock, error) {
 	stored, err := r.snapshot.Get(engine.Lock, key)
 	if errors.Is(err, engine.ErrNotFound) {

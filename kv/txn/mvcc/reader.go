@@ -9,8 +9,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Reader reads locks, versions and values from one snapshot. Close it before the snapshot. It must not be used by several
-// goroutines at once.
+// Reader reads locks, versions and values from one snapshot. Close it before the snapshot. It must
+// not be used by several goroutines at once.
 type Reader struct {
 	snapshot engine.Snapshot
 	writes   engine.Iterator // over the write column family, shared by all reads; nil until the first one
@@ -88,10 +88,12 @@ func (r *Reader) Change(key Key, ts uint64) (version Version, found bool, err er
 	}
 }
 
-// before returns the timestamp at which a read continues after v, a lock or rollback record. That is the highest timestamp that
-// an older put or delete can have. more is false if there can be none.
+// before returns the timestamp at which a read continues after v, a lock or rollback record. That
+// is the highest timestamp that an older put or delete can have. more is false if there can be
+// none.
 //
-// The result is always below v.CommitTS, so that every read ends. A LastChange at or above v.CommitTS counts as unknown.
+// The result is always below v.CommitTS, so that every read ends. A LastChange at or above
+// v.CommitTS counts as unknown.
 func (v Version) before() (ts uint64, more bool) {
 	if v.LastChange.known() && v.LastChange.CommitTS < v.CommitTS {
 		return v.LastChange.CommitTS, v.LastChange.CommitTS > 0
@@ -99,8 +101,8 @@ func (v Version) before() (ts uint64, more bool) {
 	return v.CommitTS - 1, v.CommitTS > 0
 }
 
-// Value returns the value of a put, which belongs to the caller. Errors: any error from the snapshot; engine.ErrCorrupt, also if the
-// value is missing.
+// Value returns the value of a put, which belongs to the caller. Errors: any error from the
+// snapshot; engine.ErrCorrupt, also if the value is missing.
 func (r *Reader) Value(key Key, v Version) ([]byte, error) {
 	if v.ShortValue != nil {
 		return v.ShortValue, nil
@@ -108,8 +110,8 @@ func (r *Reader) Value(key Key, v Version) ([]byte, error) {
 	return r.LongValue(key, v.StartTS)
 }
 
-// LongValue returns the value that the transaction with this start timestamp has put into the default column family. Errors:
-// errors from Value.
+// LongValue returns the value that the transaction with this start timestamp has put into the
+// default column family. Errors: errors from Value.
 func (r *Reader) LongValue(key Key, startTS uint64) ([]byte, error) {
 	value, err := r.snapshot.Get(engine.Default, key.At(startTS))
 	if errors.Is(err, engine.ErrNotFound) {
@@ -118,9 +120,10 @@ func (r *Reader) LongValue(key Key, startTS uint64) ([]byte, error) {
 	return value, err
 }
 
-// LastChange returns the LastChange for a new lock or rollback record at ts. Its CommitTS is that of the newest put or delete at
-// or below ts, or 0 if there is none. Records is an estimate of at least 1. The result holds only if the key gets no version
-// below ts afterwards. Errors: any error from the snapshot, engine.ErrCorrupt.
+// LastChange returns the LastChange for a new lock or rollback record at ts. Its CommitTS is that
+// of the newest put or delete at or below ts, or 0 if there is none. Records is an estimate of at
+// least 1. The result holds only if the key gets no version below ts afterwards. Errors: any error
+// from the snapshot, engine.ErrCorrupt.
 func (r *Reader) LastChange(key Key, ts uint64) (LastChange, error) {
 	newest, found, err := r.Newest(key, ts)
 	switch {
@@ -172,7 +175,8 @@ func (r *Reader) Outcome(key Key, startTS uint64) (outcome Outcome, commitTS uin
 	if err != nil {
 		return Unknown, 0, err
 	}
-	// From the start timestamp upwards: most transactions commit soon, and then there are few records in between.
+	// From the start timestamp upwards: most transactions commit soon, and then there are few
+	// records in between.
 	for ok := it.SeekLT(key.At(startTS - 1)); ok && key.hasVersion(it.Key()); ok = it.Prev() {
 		version, err := decodeVersion(it)
 		switch {
@@ -187,7 +191,8 @@ func (r *Reader) Outcome(key Key, startTS uint64) (outcome Outcome, commitTS uin
 	return Unknown, 0, it.Err()
 }
 
-// At returns the write record that is stored at exactly this timestamp. Errors: any error from the snapshot, engine.ErrCorrupt.
+// At returns the write record that is stored at exactly this timestamp. Errors: any error from the
+// snapshot, engine.ErrCorrupt.
 func (r *Reader) At(key Key, ts uint64) (version Version, found bool, err error) {
 	stored, err := r.snapshot.Get(engine.Write, key.At(ts))
 	if errors.Is(err, engine.ErrNotFound) {

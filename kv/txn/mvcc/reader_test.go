@@ -63,7 +63,11 @@ func TestNewerVersionsAndRollbacksCostNothing(t *testing.T) {
 	key := NewKey([]byte("hot"))
 	PutWrite(batch, key, 5, Write{Kind: KindPut, StartTS: 4, ShortValue: []byte("old")})
 	for ts := uint64(10); ts < 1000; ts++ {
-		PutWrite(batch, key, ts, Write{Kind: KindRollback, StartTS: ts, LastChange: LastChange{CommitTS: 5, Records: ts - 9}})
+		PutWrite(batch, key, ts, Write{
+			Kind:       KindRollback,
+			StartTS:    ts,
+			LastChange: LastChange{CommitTS: 5, Records: ts - 9},
+		})
 	}
 	for ts := uint64(1000); ts < 2000; ts++ {
 		PutWrite(batch, key, ts, Write{Kind: KindPut, StartTS: ts - 1, ShortValue: []byte("new")})
@@ -147,7 +151,8 @@ func TestReadsMatchModel(t *testing.T) {
 			}
 			want := string(bytes.Join(all, []byte(" ")))
 			require.Equal(t, want, scan(t, snap, ScanOptions{TS: ts}), "seed %d at %d", seed, ts)
-			require.Equal(t, want, scan(t, snap, ScanOptions{TS: ts, Reverse: true}), "seed %d at %d, reverse", seed, ts)
+			require.Equal(t, want, scan(t, snap, ScanOptions{TS: ts, Reverse: true}),
+				"seed %d at %d, reverse", seed, ts)
 		}
 		reader.Close()
 	}
@@ -162,7 +167,8 @@ type modelKey struct {
 	lock    uint64
 }
 
-// fill writes random records, among them long runs of locks and rollbacks, some of which don't know the last change.
+// fill writes random records, among them long runs of locks and rollbacks, some of which don't know
+// the last change.
 func (m *modelKey) fill(random *rand.Rand, batch *engine.Batch, key Key) {
 	last := LastChange{Records: 1}
 	for ts, n := uint64(1), random.IntN(60); n > 0; n-- {

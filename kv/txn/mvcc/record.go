@@ -1,4 +1,5 @@
-// What lock and write records have in common: kinds, short values, the last change, and how fields are encoded.
+// What lock and write records have in common: kinds, short values, the last change, and how fields
+// are encoded.
 
 package mvcc
 
@@ -41,13 +42,13 @@ func (k Kind) String() string {
 // changes reports whether a committed record of this kind changes what readers see.
 func (k Kind) changes() bool { return k == KindPut || k == KindDelete }
 
-// MaxShortValue is the length of the longest value, in bytes, that is stored in lock and write records. Longer values are in the
-// default column family, and cost readers an extra read.
+// MaxShortValue is the length of the longest value, in bytes, that is stored in lock and write
+// records. Longer values are in the default column family, and cost readers an extra read.
 const MaxShortValue = 255
 
-// LastChange says where the newest put or delete below a record is. Readers use it to skip records that change nothing: a key
-// that many transactions lock or fail to write gets thousands of them. The zero value means "unknown", and then readers step
-// through the records.
+// LastChange says where the newest put or delete below a record is. Readers use it to skip records
+// that change nothing: a key that many transactions lock or fail to write gets thousands of them.
+// The zero value means "unknown", and then readers step through the records.
 type LastChange struct {
 	CommitTS uint64 // 0, with Records > 0: there is no put or delete below the record
 	Records  uint64 // how many records away it is; an estimate that our readers don't need
@@ -95,7 +96,8 @@ func appendBytes(b, bytes []byte) []byte {
 	return append(binary.AppendVarint(b, int64(len(bytes))), bytes...)
 }
 
-// decoder reads a record from its beginning. After the first error it returns zeros, and corrupt is true.
+// decoder reads a record from its beginning. After the first error it returns zeros, and corrupt is
+// true.
 type decoder struct {
 	rest    []byte
 	corrupt bool

@@ -17,14 +17,30 @@ func TestRecordsAreTiKVs(t *testing.T) {
 		string(encodeWrite(Write{Kind: KindLock, StartTS: 5, LastChange: LastChange{CommitTS: 3, Records: 2}})))
 	assert.Equal(t, "P\x04pk\x05\x0av\x00f\x00\x00\x00\x00\x00\x00\x00\x06t\x00\x00\x00\x00\x00\x00\x00\x07"+
 		"c\x00\x00\x00\x00\x00\x00\x00\x08a\x02\x02x\x02y",
-		string(encodeLock(Lock{Kind: KindPut, Primary: []byte("pk"), StartTS: 5, TTL: 10, ShortValue: []byte{}, ForUpdateTS: 6, TxnSize: 7,
-			MinCommitTS: 8, AsyncCommit: true, Secondaries: [][]byte{[]byte("x"), []byte("y")}})))
+		string(encodeLock(Lock{
+			Kind:        KindPut,
+			Primary:     []byte("pk"),
+			StartTS:     5,
+			TTL:         10,
+			ShortValue:  []byte{},
+			ForUpdateTS: 6,
+			TxnSize:     7,
+			MinCommitTS: 8,
+			AsyncCommit: true,
+			Secondaries: [][]byte{[]byte("x"), []byte("y")},
+		})))
 }
 
 func TestRecordsSurviveEncoding(t *testing.T) {
 	for _, lock := range []Lock{
 		{Kind: KindPut, Primary: []byte("p"), StartTS: 1, ShortValue: []byte{}},
-		{Kind: KindPut, Primary: []byte("p"), StartTS: math.MaxUint64, TTL: math.MaxUint64, ShortValue: make([]byte, MaxShortValue)},
+		{
+			Kind:       KindPut,
+			Primary:    []byte("p"),
+			StartTS:    math.MaxUint64,
+			TTL:        math.MaxUint64,
+			ShortValue: make([]byte, MaxShortValue),
+		},
 		{Kind: KindLock, Primary: []byte("p"), StartTS: 1, LastChange: LastChange{Records: 1}},
 		{Kind: KindDelete, Primary: []byte("p"), StartTS: 1, AsyncCommit: true},
 	} {
@@ -43,8 +59,14 @@ func TestRecordsSurviveEncoding(t *testing.T) {
 }
 
 func TestDamagedRecordsAreCorrupt(t *testing.T) {
-	lock := encodeLock(Lock{Kind: KindPut, Primary: []byte("pk"), StartTS: 5, ShortValue: []byte("v"), AsyncCommit: true,
-		Secondaries: [][]byte{[]byte("x")}})
+	lock := encodeLock(Lock{
+		Kind:        KindPut,
+		Primary:     []byte("pk"),
+		StartTS:     5,
+		ShortValue:  []byte("v"),
+		AsyncCommit: true,
+		Secondaries: [][]byte{[]byte("x")},
+	})
 	for n := range 5 {
 		_, err := decodeLock(lock[:n])
 		assert.ErrorIs(t, err, engine.ErrCorrupt, "the first %d bytes of a lock", n)
@@ -53,7 +75,13 @@ func TestDamagedRecordsAreCorrupt(t *testing.T) {
 		_, err := decodeWrite([]byte(stored))
 		assert.ErrorIs(t, err, engine.ErrCorrupt, "%q", stored)
 	}
-	for _, stored := range []string{"R\x00\x05\x00", "P\x03", "P\x7fpk", "P\x00\x05\x00a\xff\xff\xff\xff\x0f", "P\x00\x05\x00?"} {
+	for _, stored := range []string{
+		"R\x00\x05\x00",
+		"P\x03",
+		"P\x7fpk",
+		"P\x00\x05\x00a\xff\xff\xff\xff\x0f",
+		"P\x00\x05\x00?",
+	} {
 		_, err := decodeLock([]byte(stored))
 		assert.ErrorIs(t, err, engine.ErrCorrupt, "%q", stored)
 	}

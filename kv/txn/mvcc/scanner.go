@@ -1,7 +1,7 @@
 // Scanner: the keys of a range in order, each with its lock and its visible value.
 //
-// It moves two iterators together, over locks and over write records, and stops at the nearest key of both. Within the versions
-// of a key it steps if the target is near, and seeks if not.
+// It moves two iterators together, over locks and over write records, and stops at the nearest key
+// of both. Within the versions of a key it steps if the target is near, and seeks if not.
 
 package mvcc
 
@@ -11,7 +11,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// nearRecords is how many records the scanner steps over before it seeks. In pebble a seek costs as much as about 40 steps.
+// nearRecords is how many records the scanner steps over before it seeks. In pebble a seek costs as
+// much as about 40 steps.
 const nearRecords = 24
 
 // ScanOptions say what a Scanner returns.
@@ -62,7 +63,8 @@ func NewScanner(snapshot engine.Snapshot, options ScanOptions) (*Scanner, error)
 	return &Scanner{options: options, reader: NewReader(snapshot), writes: writes, locks: locks}, nil
 }
 
-// Close releases the scanner and returns the error that ended it early: one of the snapshot, or engine.ErrCorrupt.
+// Close releases the scanner and returns the error that ended it early: one of the snapshot, or
+// engine.ErrCorrupt.
 func (s *Scanner) Close() error {
 	s.reader.Close()
 	for _, it := range []engine.Iterator{s.locks, s.writes} {
@@ -73,8 +75,8 @@ func (s *Scanner) Close() error {
 	return s.err
 }
 
-// Next returns the next entry, or false at the end of the range and after an error, which Close returns. The entry belongs to the
-// caller.
+// Next returns the next entry, or false at the end of the range and after an error, which Close
+// returns. The entry belongs to the caller.
 func (s *Scanner) Next() (entry Entry, ok bool) {
 	for s.err == nil {
 		key := s.nearest()
@@ -144,8 +146,8 @@ func (s *Scanner) readVersion(entry *Entry) {
 	leave(entry.Key)
 }
 
-// findForward returns the newest put or delete of a key at the scanner's timestamp. The iterator is on the newest record of the
-// key.
+// findForward returns the newest put or delete of a key at the scanner's timestamp. The iterator is
+// on the newest record of the key.
 func (s *Scanner) findForward(key Key) (Version, bool, error) {
 	for ts := s.options.TS; ; {
 		s.target = key.appendAt(s.target[:0], ts)

@@ -8,8 +8,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// WalkLocks calls visit for each locked key with lower <= key < upper, in order, until visit returns false or an error. An empty
-// bound is no bound. Key and lock belong to visit.
+// WalkLocks calls visit for each locked key with lower <= key < upper, in order, until visit
+// returns false or an error. An empty bound is no bound. Key and lock belong to visit.
 // Errors: the error of visit, errors from the snapshot, engine.ErrCorrupt.
 func WalkLocks(snapshot engine.Snapshot, lower, upper Key, visit func(Key, *Lock) (more bool, err error)) error {
 	return walk(snapshot, engine.Lock, lower, upper, func(it engine.Iterator) (bool, error) {
@@ -21,8 +21,9 @@ func WalkLocks(snapshot engine.Snapshot, lower, upper Key, visit func(Key, *Lock
 	})
 }
 
-// WalkVersions calls visit for each write record of the keys with lower <= key < upper, the newest of a key first, until visit
-// returns false or an error. An empty bound is no bound. The key is valid only during the call.
+// WalkVersions calls visit for each write record of the keys with lower <= key < upper, the newest
+// of a key first, until visit returns false or an error. An empty bound is no bound. The key is
+// valid only during the call.
 // Errors: the error of visit, errors from the snapshot, engine.ErrCorrupt.
 func WalkVersions(snapshot engine.Snapshot, lower, upper Key, visit func(Key, Version) (more bool, err error)) error {
 	return walk(snapshot, engine.Write, lower, upper, func(it engine.Iterator) (bool, error) {
@@ -38,7 +39,9 @@ func WalkVersions(snapshot engine.Snapshot, lower, upper Key, visit func(Key, Ve
 	})
 }
 
-func walk(snapshot engine.Snapshot, cf engine.CF, lower, upper Key, visit func(engine.Iterator) (bool, error)) (err error) {
+func walk(
+	snapshot engine.Snapshot, cf engine.CF, lower, upper Key, visit func(engine.Iterator) (bool, error),
+) (err error) {
 	it, err := snapshot.Iterator(cf, engine.IterOptions{Lower: lower, Upper: upper})
 	if err != nil {
 		return err

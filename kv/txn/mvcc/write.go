@@ -2,7 +2,8 @@
 //
 //	kind │ start timestamp │ fields: v short value, R overlapped rollback, l last change
 //
-// The format is TiKV's (components/txn_types/src/write.rs), without the fields of features that we don't have.
+// The format is TiKV's (components/txn_types/src/write.rs), without the fields of features that we
+// don't have.
 
 package mvcc
 
@@ -12,17 +13,19 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Write says how a transaction ended on a key. It is stored at the commit timestamp. A rollback is stored at the start
-// timestamp of its transaction, where it makes a late prewrite fail.
+// Write says how a transaction ended on a key. It is stored at the commit timestamp. A rollback is
+// stored at the start timestamp of its transaction, where it makes a late prewrite fail.
 type Write struct {
 	Kind    Kind
 	StartTS uint64
 
-	// ShortValue is the value of a put, or nil if that is in the default column family. An empty value is not nil.
+	// ShortValue is the value of a put, or nil if that is in the default column family. An empty
+	// value is not nil.
 	ShortValue []byte
 
-	// OverlappedRollback says that another transaction, whose start timestamp is the commit timestamp of this record, was rolled
-	// back. Both records would have the same key, so this one stands for both.
+	// OverlappedRollback says that another transaction, whose start timestamp is the commit
+	// timestamp of this record, was rolled back. Both records would have the same key, so this one
+	// stands for both.
 	OverlappedRollback bool
 
 	LastChange LastChange // set in the record of a lock or a rollback
@@ -44,8 +47,8 @@ func DeleteWrite(b *engine.Batch, key Key, commitTS uint64) {
 	b.Take(engine.Op{Kind: engine.OpDelete, CF: engine.Write, Key: key.At(commitTS)})
 }
 
-// PutValue adds a value that is longer than MaxShortValue to a batch. startTS is the transaction's start timestamp. The caller
-// must not change the value afterwards.
+// PutValue adds a value that is longer than MaxShortValue to a batch. startTS is the transaction's
+// start timestamp. The caller must not change the value afterwards.
 func PutValue(b *engine.Batch, key Key, startTS uint64, value []byte) {
 	b.Take(engine.Op{Kind: engine.OpPut, CF: engine.Default, Key: key.At(startTS), Value: value})
 }

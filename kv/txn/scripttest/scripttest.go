@@ -1,17 +1,20 @@
-// Package scripttest runs commands of transactions that are written in the protocol's own words. Package txn and the graded tests use it.
+// Package scripttest runs commands of transactions that are written in the protocol's own words.
+// Package txn and the graded tests use it.
 //
 //	prewrite 10 a=1 b=2   ──► txn.Prewrite on a snapshot ──► batch ──► engine in memory ──► "ok"
 //	commit 10 15 a                                                                          "ok"
 //	get 20 b                                                                                "KeyIsLocked(10)"
 //
-// A command is a name, timestamps, keys or mutations, and options that begin with --. Timestamps are numbers, or seconds as in 5s.
-// A mutation a=1 puts, -a deletes, =a locks, +a=1 inserts, and !a checks that a doesn't exist.
+// A command is a name, timestamps, keys or mutations, and options that begin with --. Timestamps
+// are numbers, or seconds as in 5s. A mutation a=1 puts, -a deletes, =a locks, +a=1 inserts, and !a
+// checks that a doesn't exist.
 //
 // # Invariants
 //
-//  1. Each command that writes is sent twice. The result says so if the second one changes anything.
-//  2. An error is printed as its name, with its main fields: KeyIsLocked(the lock's StartTS), WriteConflict(Reason,
-//     ConflictCommitTS), Committed(CommitTS), CommitTSExpired(MinCommitTS).
+//  1. Each command that writes is sent twice. The result says so if the second one changes
+//     anything.
+//  2. An error is printed as its name, with its main fields: KeyIsLocked(the lock's StartTS),
+//     WriteConflict(Reason, ConflictCommitTS), Committed(CommitTS), CommitTSExpired(MinCommitTS).
 package scripttest
 
 import (
@@ -210,7 +213,8 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 		require.NoError(s.t, findErr)
 		batch, err = txn.Resolve(snap, keys, ended)
 	case "locks":
-		locks, err := txn.ScanLocks(snap, []byte(c.options["from"]), []byte(c.options["to"]), start, uint32(c.ts("limit")))
+		locks, err := txn.ScanLocks(snap, []byte(c.options["from"]), []byte(c.options["to"]),
+			start, uint32(c.ts("limit")))
 		return locksText(locks), nil, err
 	case "gc":
 		keys, _, findErr := txn.FindGarbage(snap, nil, start)
@@ -231,19 +235,33 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 	return result, batch, err
 }
 
-// prewriteRequest reads mutations: a=1 puts, -a deletes, =a locks, +a=1 inserts, !a checks that a doesn't exist. A question
-// mark after the key says that the transaction has a pessimistic lock on it, as of --expect if that is given.
+// prewriteRequest reads mutations: a=1 puts, -a deletes, =a locks, +a=1 inserts, !a checks that a
+// doesn't exist. A question mark after the key says that the transaction has a pessimistic lock on
+// it, as of --expect if that is given.
 func prewriteRequest(c command) txn.PrewriteRequest {
 	req := txn.PrewriteRequest{
-		StartTS: c.numbers[0], TTL: 1000, TxnSize: uint64(len(c.words)),
-		MinCommitTS: c.ts("min-commit"), ForUpdateTS: c.ts("for-update"), Retry: c.has("retry"), FastAssertions: c.has("fast"),
+		StartTS:        c.numbers[0],
+		TTL:            1000,
+		TxnSize:        uint64(len(c.words)),
+		MinCommitTS:    c.ts("min-commit"),
+		ForUpdateTS:    c.ts("for-update"),
+		Retry:          c.has("retry"),
+		FastAssertions: c.has("fast"),
 		FastCommit: txn.FastCommit{
-			AsyncCommit: c.has("async"), OnePC: c.has("one-pc"), MaxReadTS: c.ts("max-read"), MaxCommitTS: c.ts("max-commit"),
+			AsyncCommit: c.has("async"),
+			OnePC:       c.has("one-pc"),
+			MaxReadTS:   c.ts("max-read"),
+			MaxCommitTS: c.ts("max-commit"),
 		},
 	}
 	for _, word := range c.words {
 		m := txn.Mutation{Op: txn.OpPut}
-		for prefix, op := range map[string]txn.Op{"-": txn.OpDelete, "=": txn.OpLock, "+": txn.OpInsert, "!": txn.OpCheckNotExists} {
+		for prefix, op := range map[string]txn.Op{
+			"-": txn.OpDelete,
+			"=": txn.OpLock,
+			"+": txn.OpInsert,
+			"!": txn.OpCheckNotExists,
+		} {
 			if rest, ok := strings.CutPrefix(word, prefix); ok {
 				m.Op, word = op, rest
 			}
@@ -253,7 +271,10 @@ func prewriteRequest(c command) txn.PrewriteRequest {
 		if held {
 			m.Check, m.ForUpdateTS = txn.CheckLock, c.ts("expect")
 		}
-		m.Assertion = map[string]txn.Assertion{"exists": txn.AssertExists, "none": txn.AssertNotExists}[c.options["assert"]]
+		m.Assertion = map[string]txn.Assertion{
+			"exists": txn.AssertExists,
+			"none":   txn.AssertNotExists,
+		}[c.options["assert"]]
 		if c.has("check") {
 			m.Check = txn.CheckConflict
 		}
@@ -272,7 +293,8 @@ func prewriteRequest(c command) txn.PrewriteRequest {
 	return req
 }
 
-// Value returns the value that a word of a script stands for: long has 400 bytes, 255-bytes has 255, and other words are themselves.
+// Value returns the value that a word of a script stands for: long has 400 bytes, 255-bytes has
+// 255, and other words are themselves.
 func Value(word string) string {
 	if n, err := strconv.Atoi(strings.TrimSuffix(word, "-bytes")); err == nil && strings.HasSuffix(word, "-bytes") {
 		return strings.Repeat("v", n)
@@ -284,8 +306,15 @@ func Value(word string) string {
 }
 
 func lockRequest(c command) txn.LockRequest {
-	req := txn.LockRequest{StartTS: c.numbers[0], ForUpdateTS: c.numbers[1], TTL: cmp.Or(c.ts("ttl"), 1000), MinCommitTS: c.ts("min-commit"),
-		ReturnValues: c.has("values"), OnlyIfExists: c.has("if-exists"), Force: c.has("force")}
+	req := txn.LockRequest{
+		StartTS:      c.numbers[0],
+		ForUpdateTS:  c.numbers[1],
+		TTL:          cmp.Or(c.ts("ttl"), 1000),
+		MinCommitTS:  c.ts("min-commit"),
+		ReturnValues: c.has("values"),
+		OnlyIfExists: c.has("if-exists"),
+		Force:        c.has("force"),
+	}
 	for _, word := range c.words {
 		key, notExists := strings.CutPrefix(word, "!")
 		req.Keys = append(req.Keys, txn.LockKey{Key: []byte(key), NotExists: notExists})
@@ -377,8 +406,10 @@ func StatusText(status txn.Status) string {
 	case status.CommitTS > 0:
 		text = "committed at " + FormatTS(status.CommitTS)
 	}
-	actions := []string{"", "TTLExpireRollback", "LockNotExistRollback", "MinCommitTSPushed", "TTLExpirePessimisticRollback",
-		"LockNotExistDoNothing"}
+	actions := []string{
+		"", "TTLExpireRollback", "LockNotExistRollback", "MinCommitTSPushed", "TTLExpirePessimisticRollback",
+		"LockNotExistDoNothing",
+	}
 	return strings.TrimSpace(text + " " + actions[status.Action])
 }
 
@@ -424,15 +455,21 @@ func ErrorText(err error) string {
 	case errors.As(err, &locked):
 		return "KeyIsLocked(" + FormatTS(locked.Lock.StartTS) + ")"
 	case errors.As(err, &conflict):
-		reasons := map[txn.ConflictReason]string{txn.Optimistic: "Optimistic", txn.PessimisticRetry: "PessimisticRetry",
-			txn.SelfRolledBack: "SelfRolledBack", txn.RCCheckTS: "RCCheckTS", txn.LazyUniquenessCheck: "LazyUniquenessCheck"}
+		reasons := map[txn.ConflictReason]string{
+			txn.Optimistic:          "Optimistic",
+			txn.PessimisticRetry:    "PessimisticRetry",
+			txn.SelfRolledBack:      "SelfRolledBack",
+			txn.RCCheckTS:           "RCCheckTS",
+			txn.LazyUniquenessCheck: "LazyUniquenessCheck",
+		}
 		return fmt.Sprintf("WriteConflict(%s, %s)", reasons[conflict.Reason], FormatTS(conflict.ConflictCommitTS))
 	case errors.As(err, &committed):
 		return "Committed(" + FormatTS(committed.CommitTS) + ")"
 	case errors.As(err, &expired):
 		return "CommitTSExpired(" + FormatTS(expired.MinCommitTS) + ")"
 	case errors.As(err, &assertion):
-		return fmt.Sprintf("AssertionFailed(%s, %s)", FormatTS(assertion.ExistingStartTS), FormatTS(assertion.ExistingCommitTS))
+		return fmt.Sprintf("AssertionFailed(%s, %s)",
+			FormatTS(assertion.ExistingStartTS), FormatTS(assertion.ExistingCommitTS))
 	case Typed(err) != nil:
 		return strings.TrimSuffix(reflect.TypeOf(Typed(err)).Elem().Name(), "Error")
 	}
@@ -450,12 +487,21 @@ func ErrorText(err error) string {
 	return err.Error()
 }
 
-// Typed returns the error that err is or wraps and that has one of the types of package txn, or nil.
+// Typed returns the error that err is or wraps and that has one of the types of package txn, or
+// nil.
 func Typed(err error) error {
 	for _, target := range []any{
-		new(*txn.KeyIsLockedError), new(*txn.WriteConflictError), new(*txn.AlreadyExistError), new(*txn.TxnLockNotFoundError),
-		new(*txn.TxnNotFoundError), new(*txn.CommitTSExpiredError), new(*txn.AssertionFailedError), new(*txn.CommittedError),
-		new(*txn.PessimisticLockNotFoundError), new(*txn.PessimisticLockRolledBackError), new(*txn.TooOldError),
+		new(*txn.KeyIsLockedError),
+		new(*txn.WriteConflictError),
+		new(*txn.AlreadyExistError),
+		new(*txn.TxnLockNotFoundError),
+		new(*txn.TxnNotFoundError),
+		new(*txn.CommitTSExpiredError),
+		new(*txn.AssertionFailedError),
+		new(*txn.CommittedError),
+		new(*txn.PessimisticLockNotFoundError),
+		new(*txn.PessimisticLockRolledBackError),
+		new(*txn.TooOldError),
 		new(*txn.PrimaryMismatchError),
 	} {
 		if errors.As(err, target) {

@@ -73,8 +73,8 @@ type builder struct {
 	problems []error
 }
 
-// Build makes the site of a tree: a clone of TinyKV, or a learner's workspace. Its first page is index.html. The error lists
-// every dead link.
+// Build makes the site of a tree: a clone of TinyKV, or a learner's workspace. Its first page is
+// index.html. The error lists every dead link.
 func Build(tree fs.FS) (Files, error) {
 	b := &builder{tree: tree, out: Files{}, sources: map[string]bool{}}
 	b.out["style.css"], b.out["script.js"] = []byte(style.CSS+ownStyle+scene.CSS), []byte(script+scene.JS)
@@ -111,7 +111,8 @@ func translated(source string, l language) string {
 	return strings.TrimSuffix(source, ".md") + "." + l.Code + ".md"
 }
 
-// original returns the path of the page that a translation was made from. Other paths stay as they are.
+// original returns the path of the page that a translation was made from. Other paths stay as they
+// are.
 func original(source string) string {
 	for _, l := range translations {
 		if base, ok := strings.CutSuffix(source, "."+l.Code+".md"); ok {
@@ -129,7 +130,8 @@ func (l language) directory() string {
 	return l.Code + "/"
 }
 
-// chapters lists the pages in reading order: the tree's README, the course, and the parts of the guide.
+// chapters lists the pages in reading order: the tree's README, the course, and the parts of the
+// guide.
 func (b *builder) chapters() ([]chapter, error) {
 	guide, err := fs.ReadFile(b.tree, "doc/README.md")
 	if err != nil {
@@ -138,7 +140,8 @@ func (b *builder) chapters() ([]chapter, error) {
 	list := []chapter{{Source: "README.md", URL: "index.html"}}
 	add := func(part string, sources ...string) {
 		for _, source := range sources {
-			if !slices.ContainsFunc(list, func(c chapter) bool { return c.Source == source }) && b.has(source) && original(source) == source {
+			if !slices.ContainsFunc(list, func(c chapter) bool { return c.Source == source }) && b.has(source) &&
+				original(source) == source {
 				list = append(list, chapter{Source: source, URL: pageURL(source), Part: part})
 			}
 		}
@@ -272,7 +275,8 @@ func (b *builder) addLanguage(l language, all []language, chapters []chapter) er
 		}
 		if len(all) > 1 {
 			for _, other := range all {
-				v.Languages = append(v.Languages, menuItem{Title: other.Name, URL: root + other.directory() + c.URL, Current: other.Code == l.Code})
+				v.Languages = append(v.Languages,
+					menuItem{Title: other.Name, URL: root + other.directory() + c.URL, Current: other.Code == l.Code})
 			}
 		}
 		if err := b.addPage(url, &v); err != nil {
@@ -296,16 +300,23 @@ func (b *builder) addPage(url string, v *view) error {
 	return nil
 }
 
-// menu returns the list of all pages, with the current one marked. The part of the current page is open; on the first page, the
-// course is.
+// menu returns the list of all pages, with the current one marked. The part of the current page is
+// open; on the first page, the course is.
 func menu(l language, chapters []chapter, current chapter, root string) []menuPart {
 	var parts []menuPart
 	for i, c := range chapters {
 		if i == 0 || c.Part != chapters[i-1].Part {
-			parts = append(parts, menuPart{Heading: cmp.Or(l.Parts[c.Part], c.Part), Open: c.Part == cmp.Or(current.Part, partCourse)})
+			parts = append(parts, menuPart{
+				Heading: cmp.Or(l.Parts[c.Part], c.Part),
+				Open:    c.Part == cmp.Or(current.Part, partCourse),
+			})
 		}
 		last := &parts[len(parts)-1]
-		last.Items = append(last.Items, menuItem{Title: c.Title, URL: root + l.directory() + c.URL, Current: c.Source == current.Source})
+		last.Items = append(last.Items, menuItem{
+			Title:   c.Title,
+			URL:     root + l.directory() + c.URL,
+			Current: c.Source == current.Source,
+		})
 	}
 	return parts
 }

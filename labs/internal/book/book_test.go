@@ -14,8 +14,9 @@ import (
 func smallTree(changes map[string]string) fstest.MapFS {
 	tree := fstest.MapFS{}
 	pages := map[string]string{
-		"README.md":               "# Home\n\n[The guide](doc/README.md)\n",
-		"doc/README.md":           "# Guide\n\n## Operating\n\n[First](first.md)\n\n## How it works\n\n[Second](second.md)\n",
+		"README.md": "# Home\n\n[The guide](doc/README.md)\n",
+		"doc/README.md": "# Guide\n\n## Operating\n\n[First](first.md)\n\n## How it works\n" +
+			"\n[Second](second.md)\n",
 		"doc/first.md":            "# First\n",
 		"doc/second.md":           "# Second\n\n## Elections\n\nA quorum elects a leader.\n",
 		"labs/handouts/README.md": "# Course\n",
@@ -58,34 +59,45 @@ func menuOf(page []byte) string {
 }
 
 func TestCourseComesFirstAndTheGuideGroupsTheRest(t *testing.T) {
-	assert.Equal(t, "Home * The course: Course 1a How it works: Guide Second Operating: First Reference: Unlisted", menuOf(build(t, nil)["index.html"]))
+	assert.Equal(t, "Home * The course: Course 1a How it works: Guide Second Operating: First Reference: Unlisted",
+		menuOf(build(t, nil)["index.html"]))
 }
 
 func TestMenuOpensThePartOfThePage(t *testing.T) {
-	assert.Equal(t, "Home The course: Course 1a How it works: Guide Second * Operating: First Reference: Unlisted", menuOf(build(t, nil)["doc/first.html"]))
+	assert.Equal(t, "Home The course: Course 1a How it works: Guide Second * Operating: First Reference: Unlisted",
+		menuOf(build(t, nil)["doc/first.html"]))
 }
 
 func TestPictureInHTMLIsCopied(t *testing.T) {
 	pages := build(t, map[string]string{"doc/a.png": "light", "doc/b.png": "dark",
 		"doc/first.md": `<picture><source srcset="b.png" media="print"><img src="a.png"></picture>`})
-	assert.Contains(t, string(pages["doc/first.html"]), `<source srcset="../doc/b.png" media="print"><img src="../doc/a.png">`)
+	assert.Contains(t, string(pages["doc/first.html"]),
+		`<source srcset="../doc/b.png" media="print"><img src="../doc/a.png">`)
 	assert.Equal(t, "dark", string(pages["doc/b.png"]))
 }
 
 func TestLinkedSourceFileGetsAPage(t *testing.T) {
-	pages := build(t, map[string]string{"raft/log.go": "package raft\n", "doc/first.md": "# First\n\n[the log](../raft/log.go#L1)\n"})
+	pages := build(t, map[string]string{
+		"raft/log.go":  "package raft\n",
+		"doc/first.md": "# First\n\n[the log](../raft/log.go#L1)\n",
+	})
 	assert.Contains(t, string(pages["doc/first.html"]), `href="../source/raft/log.go.html#L1"`)
 	assert.Contains(t, string(pages["source/raft/log.go.html"]), `id="L1"`)
 }
 
 func TestLinkedDirectoryListsItsFiles(t *testing.T) {
-	pages := build(t, map[string]string{"raft/log.go": "package raft\n", "doc/first.md": "# First\n\n[raft](../raft)\n"})
+	pages := build(t, map[string]string{
+		"raft/log.go":  "package raft\n",
+		"doc/first.md": "# First\n\n[raft](../raft)\n",
+	})
 	assert.Contains(t, string(pages["source/raft/index.html"]), `<a href="log.go.html">log.go</a>`)
 	assert.Contains(t, pages, "source/raft/log.go.html")
 }
 
 func TestHintsStayFolded(t *testing.T) {
-	pages := build(t, map[string]string{"labs/handouts/1a.md": "# 1a\n\n<details><summary>Nudge</summary>\n\nLook at `seek`.\n\n</details>\n"})
+	pages := build(t, map[string]string{
+		"labs/handouts/1a.md": "# 1a\n\n<details><summary>Nudge</summary>\n\nLook at `seek`.\n\n</details>\n",
+	})
 	page := string(pages["labs/handouts/1a.html"])
 	assert.Contains(t, page, "<details><summary>Nudge</summary>")
 	assert.Contains(t, page, "<code>seek</code>")
@@ -93,7 +105,8 @@ func TestHintsStayFolded(t *testing.T) {
 
 func TestSearchFindsSections(t *testing.T) {
 	index := string(build(t, nil)["search.js"])
-	assert.Contains(t, index, `{"u":"doc/second.html#elections","p":"Second","h":"Elections","t":"A quorum elects a leader."}`)
+	assert.Contains(t, index,
+		`{"u":"doc/second.html#elections","p":"Second","h":"Elections","t":"A quorum elects a leader."}`)
 }
 
 func TestTranslationGetsItsOwnDirectory(t *testing.T) {
@@ -105,9 +118,14 @@ func TestTranslationGetsItsOwnDirectory(t *testing.T) {
 }
 
 func TestLinksBetweenTranslationsLeadToTheirPages(t *testing.T) {
-	pages := build(t, map[string]string{"README.md": "[other](README.zh.md)", "README.zh.md": "[other](README.md) [first](doc/first.zh.md)", "doc/first.zh.md": ""})
+	pages := build(t, map[string]string{
+		"README.md":       "[other](README.zh.md)",
+		"README.zh.md":    "[other](README.md) [first](doc/first.zh.md)",
+		"doc/first.zh.md": "",
+	})
 	assert.Contains(t, string(pages["index.html"]), `<a href="zh/index.html">other</a>`)
-	assert.Contains(t, string(pages["zh/index.html"]), `<a href="../index.html">other</a> <a href="../zh/doc/first.html">first</a>`)
+	assert.Contains(t, string(pages["zh/index.html"]),
+		`<a href="../index.html">other</a> <a href="../zh/doc/first.html">first</a>`)
 }
 
 func TestWithoutTranslationsThereIsOneLanguage(t *testing.T) {
@@ -125,6 +143,7 @@ func TestDiagramIsDrawn(t *testing.T) {
 }
 
 func TestTextWithoutLinesStaysText(t *testing.T) {
-	page := string(build(t, map[string]string{"doc/first.md": "# First\n\n```\nleader 1/1 2/1\n```\n"})["doc/first.html"])
+	page := string(
+		build(t, map[string]string{"doc/first.md": "# First\n\n```\nleader 1/1 2/1\n```\n"})["doc/first.html"])
 	assert.Contains(t, page, "<pre>leader 1/1 2/1\n</pre>")
 }

@@ -42,7 +42,8 @@ func TestPagesFitPhoneAndDesktop(t *testing.T) {
 	for _, width := range []int{390, 1280} {
 		t.Run(fmt.Sprint(width), func(t *testing.T) {
 			for _, name := range slices.Sorted(maps.Keys(site)) {
-				if path.Ext(name) != ".html" || strings.HasPrefix(name, "source/") || bytes.Contains(site[name], []byte(`class="note"`)) {
+				if path.Ext(name) != ".html" || strings.HasPrefix(name, "source/") ||
+					bytes.Contains(site[name], []byte(`class="note"`)) {
 					continue // not a page of the book, or the English page once more
 				}
 				b.Open(server.URL+"/"+name, width, 800)
@@ -63,8 +64,9 @@ func TestPagesFitPhoneAndDesktop(t *testing.T) {
 	}
 }
 
-// stepThrough presses Next to the end of each figure of a page, and Back to its beginning. It returns
-// each step that shows another frame, and each text that overlaps another one or leaves its panel.
+// stepThrough presses Next to the end of each figure of a page, and Back to its beginning. It
+// returns each step that shows another frame, and each text that overlaps another one or leaves its
+// panel.
 const stepThrough = `[...document.querySelectorAll(".scene")].flatMap((figure) => {
 	const frames = [...figure.querySelectorAll(".frame")], problems = [];
 	const press = (button, i) => {

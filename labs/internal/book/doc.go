@@ -7,7 +7,8 @@
 //
 // Invariants:
 //
-//  1. Every link between pages has a target: otherwise Build returns an error that names the page and the link.
+//  1. Every link between pages has a target: otherwise Build returns an error that names the page
+//     and the link.
 //  2. Hints and answers are folded until the reader opens them.
 //  3. On a phone a picture fits or scrolls; its text stays readable.
 //  4. The same tree gives the same bytes.
@@ -19,7 +20,7 @@
 //
 // # Languages
 //
-// A translation of doc/glossary.md into Chinese is doc/glossary.zh.md beside it. As soon as one page of a language exists, the
-// book has a directory for that language (zh/index.html), with English text where a translation is missing. The texts
-// of the menu are in languages.go.
+// A translation of doc/glossary.md into Chinese is doc/glossary.zh.md beside it. As soon as one
+// page of a language exists, the book has a directory for that language (zh/index.html), with
+// English text where a translation is missing. The texts of the menu are in languages.go.
 package book

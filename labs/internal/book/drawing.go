@@ -34,15 +34,16 @@ var strokes = map[rune]int{
 // arrowheads maps each arrow character to its direction.
 var arrowheads = map[rune]int{'►': right, '▶': right, '◄': left, '◀': left, '▲': up, '▼': down}
 
-// isDiagram reports whether a block of text is drawn: it contains a box-drawing character, and is no
-// transcript of a shell.
+// isDiagram reports whether a block of text is drawn: it contains a box-drawing character, and is
+// no transcript of a shell.
 func isDiagram(text string) bool {
 	return strings.ContainsFunc(text, func(r rune) bool { return strokes[r] != 0 }) && !prompt.MatchString(text)
 }
 
 var prompt = regexp.MustCompile(`(?m)^(\w+>|\$) `)
 
-// draw returns the diagram as an SVG element. Its colours are those of the surrounding text. It may shrink by a fifth to fit.
+// draw returns the diagram as an SVG element. Its colours are those of the surrounding text. It may
+// shrink by a fifth to fit.
 func draw(text string) string {
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
 	var path, words strings.Builder
@@ -51,7 +52,8 @@ func draw(text string) string {
 		cells := []rune(strings.ReplaceAll(line, "\t", "        "))
 		columns = max(columns, len(cells))
 		for column := 0; column < len(cells); column++ {
-			x, y := column*cellWidth+cellWidth/2, row*cellHeight+cellHeight/2
+			x := column*cellWidth + cellWidth/2
+			y := row*cellHeight + cellHeight/2
 			switch r := cells[column]; {
 			case r == ' ':
 			case strokes[r] != 0:
@@ -65,9 +67,11 @@ func draw(text string) string {
 			}
 		}
 	}
-	width, height := columns*cellWidth, len(lines)*cellHeight
-	return fmt.Sprintf(`<div class="drawing"><svg viewBox="0 0 %d %d" width="%d" height="%d" style="min-width: %dpx" role="img" aria-label="diagram">`+
-		`<path d="%s"/>%s</svg></div>`, width, height, width, height, width*4/5, path.String(), words.String())
+	width := columns * cellWidth
+	height := len(lines) * cellHeight
+	return fmt.Sprintf(
+		`<div class="drawing"><svg viewBox="0 0 %d %d" width="%d" height="%d" style="min-width: %dpx" role="img" aria-label="diagram">`+
+			`<path d="%s"/>%s</svg></div>`, width, height, width, height, width*4/5, path.String(), words.String())
 }
 
 // wordLength returns the number of cells up to the next line, arrow or double space.
@@ -76,7 +80,8 @@ func wordLength(cells []rune) int {
 		if strokes[r] != 0 || arrowheads[r] != 0 {
 			return i
 		}
-		if r == ' ' && (i+1 == len(cells) || cells[i+1] == ' ' || strokes[cells[i+1]] != 0 || arrowheads[cells[i+1]] != 0) {
+		if r == ' ' &&
+			(i+1 == len(cells) || cells[i+1] == ' ' || strokes[cells[i+1]] != 0 || arrowheads[cells[i+1]] != 0) {
 			return i
 		}
 	}
@@ -108,9 +113,11 @@ func arrowhead(b *strings.Builder, direction, x, y int) {
 	case left:
 		fmt.Fprintf(b, "M%d %dh-%dm%d-%dl-%d %dl%d %d", x+cellWidth/2, y, cellWidth, size, size, size, size, size, size)
 	case up:
-		fmt.Fprintf(b, "M%d %dv-%dm-%d %dl%d-%dl%d %d", x, y+cellHeight/2, cellHeight-size, size, size, size, size, size, size)
+		fmt.Fprintf(b, "M%d %dv-%dm-%d %dl%d-%dl%d %d",
+			x, y+cellHeight/2, cellHeight-size, size, size, size, size, size, size)
 	case down:
-		fmt.Fprintf(b, "M%d %dv%dm-%d-%dl%d %dl%d-%d", x, y-cellHeight/2, cellHeight-size, size, size, size, size, size, size)
+		fmt.Fprintf(b, "M%d %dv%dm-%d-%dl%d %dl%d-%d",
+			x, y-cellHeight/2, cellHeight-size, size, size, size, size, size, size)
 	}
 }
 

@@ -2,7 +2,8 @@
 
 package book
 
-// The parts of the book, in order. doc/README.md assigns its pages to a part by listing them under a heading of this name.
+// The parts of the book, in order. doc/README.md assigns its pages to a part by listing them under
+// a heading of this name.
 const (
 	partCourse        = "The course"
 	partWorks         = "How it works"
@@ -26,13 +27,27 @@ type language struct {
 }
 
 // english is the language of every page without a translation.
-var english = language{Code: "en", Name: "English", Previous: "Previous", Next: "Next", Search: "Search", Menu: "Contents"}
+var english = language{
+	Code:     "en",
+	Name:     "English",
+	Previous: "Previous",
+	Next:     "Next",
+	Search:   "Search",
+	Menu:     "Contents",
+}
 
-// translations lists the other languages. A language appears in the book when one of its pages exists.
+// translations lists the other languages. A language appears in the book when one of its pages
+// exists.
 var translations = []language{
 	{
 		Code: "zh", Name: "中文",
-		Parts:    map[string]string{partCourse: "课程", partWorks: "工作原理", partOptimizations: "性能优化", partOperating: "部署与运维", partReference: "参考"},
+		Parts: map[string]string{
+			partCourse:        "课程",
+			partWorks:         "工作原理",
+			partOptimizations: "性能优化",
+			partOperating:     "部署与运维",
+			partReference:     "参考",
+		},
 		Previous: "上一页", Next: "下一页", Search: "搜索", Menu: "目录", Untranslated: "本页暂无中文版，以下为英文原文。",
 		Outdated: "英文原文已更新，本页译文可能已过时。", Original: "查看英文原文",
 	},

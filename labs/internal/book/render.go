@@ -24,14 +24,17 @@ import (
 	"tinykv/labs/scene"
 )
 
-// markdown converts pages. Raw HTML is allowed, because the pages are ours: they fold hints with <details>.
+// markdown converts pages. Raw HTML is allowed, because the pages are ours: they fold hints with
+// <details>.
 var markdown = goldmark.New(
 	goldmark.WithExtensions(extension.GFM),
 	goldmark.WithParserOptions(parser.WithAutoHeadingID()),
-	goldmark.WithRendererOptions(gmhtml.WithUnsafe(), renderer.WithNodeRenderers(util.Prioritized(codeRenderer{}, 100))),
+	goldmark.WithRendererOptions(gmhtml.WithUnsafe(),
+		renderer.WithNodeRenderers(util.Prioritized(codeRenderer{}, 100))),
 )
 
-// htmlImage finds the file of a picture in HTML, which a page needs for a picture with a light and a dark version.
+// htmlImage finds the file of a picture in HTML, which a page needs for a picture with a light and
+// a dark version.
 var htmlImage = regexp.MustCompile(`<(img src|source srcset)="[^"]+`)
 
 // render converts a page, and returns its sections for the search. Links lead to pages of the site.
@@ -74,7 +77,8 @@ func (b *builder) figure(paragraph string) string {
 	return paragraph
 }
 
-// target returns where a link of a page leads within the site. Links to other sites stay as they are.
+// target returns where a link of a page leads within the site. Links to other sites stay as they
+// are.
 func (b *builder) target(link string, c chapter, l language) string {
 	if link == "" || strings.HasPrefix(link, "#") || strings.Contains(link, "://") {
 		return link
@@ -121,7 +125,11 @@ func sections(doc ast.Node, text []byte, c chapter) []entry {
 		if h, ok := n.(*ast.Heading); ok && h.Level > 1 {
 			id, _ := h.AttributeString("id")
 			anchor, _ := id.([]byte)
-			entries = append(entries, entry{URL: c.URL + "#" + string(anchor), Page: c.Title, Heading: plainText(n, text)})
+			entries = append(entries, entry{
+				URL:     c.URL + "#" + string(anchor),
+				Page:    c.Title,
+				Heading: plainText(n, text),
+			})
 			continue
 		}
 		last := &entries[len(entries)-1]
@@ -158,20 +166,22 @@ type codeRenderer struct{}
 
 // RegisterFuncs implements renderer.NodeRenderer.
 func (codeRenderer) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
-	r.Register(ast.KindFencedCodeBlock, func(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
-		if !entering {
-			return ast.WalkContinue, nil
-		}
-		block := n.(*ast.FencedCodeBlock)
-		code, language := string(block.Lines().Value(source)), string(block.Language(source))
-		switch {
-		case language == "" && isDiagram(code):
-			_, _ = w.WriteString(draw(code))
-		case language == "":
-			_, _ = w.WriteString("<pre>" + html.EscapeString(code) + "</pre>")
-		default:
-			_, _ = w.WriteString(highlight(code, language))
-		}
-		return ast.WalkSkipChildren, nil
-	})
+	r.Register(ast.KindFencedCodeBlock,
+		func(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
+			if !entering {
+				return ast.WalkContinue, nil
+			}
+			block := n.(*ast.FencedCodeBlock)
+			code := string(block.Lines().Value(source))
+			language := string(block.Language(source))
+			switch {
+			case language == "" && isDiagram(code):
+				_, _ = w.WriteString(draw(code))
+			case language == "":
+				_, _ = w.WriteString("<pre>" + html.EscapeString(code) + "</pre>")
+			default:
+				_, _ = w.WriteString(highlight(code, language))
+			}
+			return ast.WalkSkipChildren, nil
+		})
 }

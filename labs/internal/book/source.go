@@ -52,7 +52,8 @@ func sourceURL(source string, isDir bool) string {
 	return "source/" + source + ".html"
 }
 
-// addSources adds a page for each linked file and directory. A directory's page lists its files, which get pages, too.
+// addSources adds a page for each linked file and directory. A directory's page lists its files,
+// which get pages, too.
 func (b *builder) addSources() {
 	for _, source := range slices.Sorted(maps.Keys(b.sources)) {
 		info, err := fs.Stat(b.tree, source)
@@ -94,9 +95,15 @@ func (b *builder) addSourceFile(source string) {
 func (b *builder) addSourcePage(source, url, content string) {
 	root := strings.Repeat("../", strings.Count(url, "/"))
 	v := view{
-		Language: english, Title: source, Root: root, Content: template.HTML("<h1>" + html.EscapeString(source) + "</h1>" + content),
-		Menu: []menuPart{{Items: []menuItem{{Title: "TinyKV", URL: root + "index.html"}, {Title: partCourse, URL: root + "labs/handouts/README.html"},
-			{Title: partWorks, URL: root + "doc/README.html"}}}},
+		Language: english, Title: source, Root: root, Content: template.HTML("<h1>" + html.EscapeString(source) +
+			"</h1>" + content),
+		Menu: []menuPart{
+			{Items: []menuItem{
+				{Title: "TinyKV", URL: root + "index.html"},
+				{Title: partCourse, URL: root + "labs/handouts/README.html"},
+				{Title: partWorks, URL: root + "doc/README.html"},
+			}},
+		},
 	}
 	if err := b.addPage(url, &v); err != nil {
 		b.problem("%s: %w", source, err)

@@ -29,10 +29,11 @@ import (
 )
 
 const (
-	buildTimeout       = 15 * time.Minute // a cold cache on a slow machine takes several minutes
-	buildMessageBytes  = 8 << 10          // bounds the compiler's messages
-	buildWaitDelay     = 10 * time.Second // for output after the go command has ended
-	ldflags            = "-ldflags=-w"    // without debug information linking takes half the time, and stack traces do not need it
+	buildTimeout      = 15 * time.Minute // a cold cache on a slow machine takes several minutes
+	buildMessageBytes = 8 << 10          // bounds the compiler's messages
+	buildWaitDelay    = 10 * time.Second // for output after the go command has ended
+	// Without debug information linking takes half the time, and stack traces do not need it.
+	ldflags            = "-ldflags=-w"
 	missingGoExplained = "run the go command: %w: put the go command into PATH (https://go.dev/doc/install)"
 )
 
@@ -51,8 +52,8 @@ func (b *binary) unchanged() bool {
 	return err == nil && sum == b.sum
 }
 
-// compile builds the tests of a stage into the file out. buildErr has the compiler's messages if the code or the tests
-// do not compile; err is a fault of the machine.
+// compile builds the tests of a stage into the file out. buildErr has the compiler's messages if
+// the code or the tests do not compile; err is a fault of the machine.
 func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *binary, buildErr string, err error) {
 	dir := filepath.Join(opts.Root, filepath.FromSlash(s.TestDir))
 	sources, err := readTestSources(opts.Root, s.TestDir, s.changes)
@@ -63,7 +64,8 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 	if err != nil {
 		return nil, trimBuildMessage(err.Error(), opts.Root), nil
 	}
-	if message := forbiddenCode(opts.Root, slices.Concat(course.Stages(), opts.Stages, []course.Stage{s.Stage})); message != "" {
+	if message := forbiddenCode(opts.Root,
+		slices.Concat(course.Stages(), opts.Stages, []course.Stage{s.Stage})); message != "" {
 		return nil, message, nil
 	}
 	if s.NeedsC || opts.Race {
@@ -98,7 +100,8 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 	}, "", nil
 }
 
-// missingC returns a message with the remedy if there is no C compiler or cgo is disabled, and otherwise "".
+// missingC returns a message with the remedy if there is no C compiler or cgo is disabled, and
+// otherwise "".
 func missingC(ctx context.Context, opts Options) string {
 	cmd := exec.CommandContext(ctx, "go", "env", "CGO_ENABLED", "CC")
 	cmd.Dir, cmd.Env = opts.Root, buildEnv(opts)
@@ -120,13 +123,15 @@ func missingC(ctx context.Context, opts Options) string {
 	}
 }
 
-// buildEnv returns the environment of the go command. A go.work in a parent directory and the user's GOFLAGS must not
-// matter. If the root is a symbolic link, PWD keeps the link's path, because the paths in the overlay begin with it.
+// buildEnv returns the environment of the go command. A go.work in a parent directory and the
+// user's GOFLAGS must not matter. If the root is a symbolic link, PWD keeps the link's path,
+// because the paths in the overlay begin with it.
 func buildEnv(opts Options) []string {
 	return append(append(os.Environ(), "GOWORK=off", "GOFLAGS=", "PWD="+opts.Root), opts.Env...)
 }
 
-// goCommand runs go in the root of the tree. If the code makes it fail, message is its output; err is a fault of the machine.
+// goCommand runs go in the root of the tree. If the code makes it fail, message is its output; err
+// is a fault of the machine.
 func goCommand(ctx context.Context, opts Options, args []string) (message string, err error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, buildTimeout, errBuildTimeout)
 	defer cancel()
@@ -142,7 +147,8 @@ func goCommand(ctx context.Context, opts Options, args []string) (message string
 	}
 	switch {
 	case context.Cause(ctx) == errBuildTimeout:
-		return "", fmt.Errorf("the build took longer than %v: run it again, and it continues where it stopped", buildTimeout)
+		return "", fmt.Errorf("the build took longer than %v: run it again, and it continues where it stopped",
+			buildTimeout)
 	case ctx.Err() != nil:
 		return "interrupted", nil
 	case err == nil:
@@ -162,7 +168,8 @@ func goCommand(ctx context.Context, opts Options, args []string) (message string
 
 var errBuildTimeout = errors.New("build timeout")
 
-// trimBuildMessage makes the paths in the compiler's messages relative to the tree, and limits their length.
+// trimBuildMessage makes the paths in the compiler's messages relative to the tree, and limits
+// their length.
 func trimBuildMessage(text, root string) string {
 	text = strings.ReplaceAll(text, root+string(filepath.Separator), "")
 	text = strings.TrimRight(text, "\n")
@@ -189,8 +196,8 @@ func newTestSources() *testSources {
 	return &testSources{files: map[string]bool{}, tests: map[string]bool{}, logs: map[string]bool{}}
 }
 
-// readTestSources parses the test files of a directory with changes laid over it. It is an error if they have a
-// TestMain, because the grader adds its own.
+// readTestSources parses the test files of a directory with changes laid over it. It is an error if
+// they have a TestMain, because the grader adds its own.
 func readTestSources(root, dir string, changes overlay.Files) (*testSources, error) {
 	files := overlay.Files{}
 	entries, err := os.ReadDir(filepath.Join(root, filepath.FromSlash(dir)))

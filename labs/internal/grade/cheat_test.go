@@ -16,8 +16,15 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-var cheatStage = course.Stage{ID: "9a", TestDir: "labs/tests/9a", Functions: []course.Function{{File: "box/box.go", Name: "Get"}},
-	Tests: []course.Test{{Name: "TestBox", Points: 1, TimeoutSeconds: 60}, {Name: "TestSpy", Points: 1, TimeoutSeconds: 60}}}
+var cheatStage = course.Stage{
+	ID:        "9a",
+	TestDir:   "labs/tests/9a",
+	Functions: []course.Function{{File: "box/box.go", Name: "Get"}},
+	Tests: []course.Test{
+		{Name: "TestBox", Points: 1, TimeoutSeconds: 60},
+		{Name: "TestSpy", Points: 1, TimeoutSeconds: 60},
+	},
+}
 
 func cheatTree(t *testing.T) string {
 	archive, err := txtar.ParseFile("testdata/cheats.txtar")
@@ -72,27 +79,34 @@ func TestHiddenTestsAreOutOfReach(t *testing.T) {
 	}
 	dir := t.TempDir()
 	write(t, dir, map[string]string{grade.PackFile: packToml,
-		"unseen_test.go": "package hidden\nimport \"testing\"\nfunc TestUnseen(*testing.T) {}\nfunc TestUnseenToo(*testing.T) {}\n"})
+		"unseen_test.go": "package hidden\nimport \"testing\"\nfunc TestUnseen(*testing.T) {}\n" +
+			"func TestUnseenToo(*testing.T) {}\n"})
 	pack, err := grade.LoadPack(dir, []course.Stage{cheatStage})
 	require.NoError(t, err)
 	var order []string
 	report, err := grade.Run(t.Context(), grade.Options{
-		Root: cheatTree(t), Stages: append([]course.Stage{cheatStage}, pack.Stages...), Untrusted: true, Env: []string{"PACK=" + dir},
-		Only:    regexp.MustCompile("^Test(Spy|Unseen)$"),
-		Overlay: func(string) overlay.Files { return pack.Files },
-		Hidden:  func(stage string) bool { return stage != "9a" },
+		Root:      cheatTree(t),
+		Stages:    append([]course.Stage{cheatStage}, pack.Stages...),
+		Untrusted: true,
+		Env:       []string{"PACK=" + dir},
+		Only:      regexp.MustCompile("^Test(Spy|Unseen)$"),
+		Overlay:   func(string) overlay.Files { return pack.Files },
+		Hidden:    func(stage string) bool { return stage != "9a" },
 		Observe: func(e grade.Event) {
 			if e.Started != "" || e.Done != nil {
 				order = append(order, e.Stage)
 			}
-		}})
+		},
+	})
 	require.NoError(t, err)
 	assert.True(t, report.Passed(), find(t, report, "TestSpy").Output)
 	assert.Equal(t, []string{"9a", "9a", "midterm/9a", "midterm/9a"}, order)
 }
 
 func TestPristineOmitsPacksAndPackagesBeforeTheGuard(t *testing.T) {
-	courseTree, learner, graded := cheatTree(t), cheatTree(t), t.TempDir()
+	courseTree := cheatTree(t)
+	learner := cheatTree(t)
+	graded := t.TempDir()
 	write(t, courseTree, map[string]string{"midterm/" + grade.PackFile: packToml, "midterm/unseen_test.go": hiddenTest})
 	write(t, learner, map[string]string{"0/first.go": "package first\n", "proto/mine/mine.go": "package mine\n"})
 	_, err := grade.Pristine(courseTree, learner, graded, []course.Stage{cheatStage}, nil)

@@ -1,7 +1,7 @@
 // Confinement with Landlock (Linux 5.13; man 7 landlock), which needs no privileges.
 //
-// A thread can confine only itself and what it executes. So the grader starts its own program, which confines itself and then becomes
-// the test.
+// A thread can confine only itself and what it executes. So the grader starts its own program,
+// which confines itself and then becomes the test.
 
 package grade
 
@@ -22,16 +22,20 @@ const confineEnv = "LABS_GRADE_CONFINE"
 const (
 	mayReadFile = unix.LANDLOCK_ACCESS_FS_READ_FILE | unix.LANDLOCK_ACCESS_FS_EXECUTE
 	mayRead     = mayReadFile | unix.LANDLOCK_ACCESS_FS_READ_DIR
-	mayWrite    = ^uint64(unix.LANDLOCK_ACCESS_FS_MAKE_BLOCK | unix.LANDLOCK_ACCESS_FS_MAKE_CHAR) // a device would open the disk
+	// A device would open the disk.
+	mayWrite = ^uint64(unix.LANDLOCK_ACCESS_FS_MAKE_BLOCK | unix.LANDLOCK_ACCESS_FS_MAKE_CHAR)
 )
 
-// systemRights lets a program load its libraries and resolve localhost. /proc is missing because it shows other processes.
+// systemRights lets a program load its libraries and resolve localhost. /proc is missing because it
+// shows other processes.
 func systemRights() map[string]uint64 {
 	rights := map[string]uint64{"/dev/null": mayReadFile | unix.LANDLOCK_ACCESS_FS_WRITE_FILE}
 	for _, dir := range []string{"/bin", "/lib", "/lib64", "/usr/bin", "/usr/lib", "/usr/lib64", "/nix/store", "/sys"} {
 		rights[dir] = mayRead
 	}
-	for _, file := range []string{"/etc/ld.so.cache", "/etc/hosts", "/etc/nsswitch.conf", "/etc/localtime", "/dev/urandom"} {
+	for _, file := range []string{
+		"/etc/ld.so.cache", "/etc/hosts", "/etc/nsswitch.conf", "/etc/localtime", "/dev/urandom",
+	} {
 		rights[file] = mayReadFile
 	}
 	return rights
@@ -46,12 +50,12 @@ func landlockVersion() int {
 	return int(version)
 }
 
-// CanConfine reports whether this system can keep a test away from other files. The first version of Landlock can't be used, because it
-// forbids moving a file to another directory.
+// CanConfine reports whether this system can keep a test away from other files. The first version
+// of Landlock can't be used, because it forbids moving a file to another directory.
 func CanConfine() bool { return landlockVersion() >= 2 }
 
-// confine changes cmd so that its process can write only below temp, and read only that, its working directory, its program and the
-// system's libraries. It does nothing unless CanConfine.
+// confine changes cmd so that its process can write only below temp, and read only that, its
+// working directory, its program and the system's libraries. It does nothing unless CanConfine.
 func confine(cmd *exec.Cmd, temp string) error {
 	if !CanConfine() {
 		return nil
@@ -63,7 +67,8 @@ func confine(cmd *exec.Cmd, temp string) error {
 	rights[cmd.Path], rights[cmd.Dir] = mayReadFile, mayRead
 	rights[temp] = mayWrite
 	text, err := json.Marshal(rights)
-	cmd.Path, cmd.Env = "/proc/self/exe", append(cmd.Env, confineEnv+"="+string(text))
+	cmd.Path = "/proc/self/exe"
+	cmd.Env = append(cmd.Env, confineEnv+"="+string(text))
 	return err
 }
 
@@ -86,7 +91,8 @@ func init() {
 	os.Exit(2)
 }
 
-// restrictThread takes all other rights to files from the calling thread. Paths that don't exist are skipped.
+// restrictThread takes all other rights to files from the calling thread. Paths that don't exist
+// are skipped.
 func restrictThread(rights map[string]uint64) error {
 	attr := unix.LandlockRulesetAttr{Handled_access_fs: unix.LANDLOCK_ACCESS_FS_REFER<<1 - 1} // all rights of version 2
 	version := landlockVersion()
@@ -96,7 +102,8 @@ func restrictThread(rights map[string]uint64) error {
 	if version >= 6 {
 		attr.Scoped = unix.LANDLOCK_SCOPE_SIGNAL
 	}
-	ruleset, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, uintptr(unsafe.Pointer(&attr)), unsafe.Sizeof(attr), 0)
+	ruleset, _, errno := unix.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, uintptr(unsafe.Pointer(&attr)),
+		unsafe.Sizeof(attr), 0)
 	if errno != 0 {
 		return errno
 	}
@@ -106,7 +113,8 @@ func restrictThread(rights map[string]uint64) error {
 			continue
 		}
 		rule := unix.LandlockPathBeneathAttr{Allowed_access: access & attr.Handled_access_fs, Parent_fd: int32(fd)}
-		_, _, errno := unix.Syscall6(unix.SYS_LANDLOCK_ADD_RULE, ruleset, unix.LANDLOCK_RULE_PATH_BENEATH, uintptr(unsafe.Pointer(&rule)), 0, 0, 0)
+		_, _, errno := unix.Syscall6(unix.SYS_LANDLOCK_ADD_RULE, ruleset, unix.LANDLOCK_RULE_PATH_BENEATH,
+			uintptr(unsafe.Pointer(&rule)), 0, 0, 0)
 		if errno != 0 {
 			return fmt.Errorf("%s: %w", name, errno)
 		}

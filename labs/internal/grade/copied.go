@@ -34,8 +34,9 @@ func copied(theirs, ours, reference overlay.Files, stages []course.Stage) (notic
 			all += n
 		}
 		if 2*equal > all {
-			notices = append(notices, fmt.Sprintf("stage %s equals the reference in %d of its %d functions, apart from comments and names",
-				s.ID, equal, all))
+			notices = append(notices,
+				fmt.Sprintf("stage %s equals the reference in %d of its %d functions, apart from comments and names",
+					s.ID, equal, all))
 		}
 	}
 	return notices
@@ -57,7 +58,8 @@ func shapes(files overlay.Files) map[string]int {
 	return counts
 }
 
-// shape returns a syntax tree as text, with a number for each name and without the contents of strings.
+// shape returns a syntax tree as text, with a number for each name and without the contents of
+// strings.
 func shape(body ast.Node) string {
 	var b strings.Builder
 	numbers := map[string]int{}

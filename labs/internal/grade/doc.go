@@ -2,24 +2,29 @@
 //
 //	stages -- build --> one test binary per stage -- run --> one process per test -- evaluate --> TestResult --> Report
 //
-// Each test runs in a process of its own with limits on time, memory and output. So code that panics, hangs, exits or
-// exhausts memory costs the points of the tests that call it, and no others.
+// Each test runs in a process of its own with limits on time, memory and output. So code that
+// panics, hangs, exits or exhausts memory costs the points of the tests that call it, and no
+// others.
 //
 // Invariants:
 //
-//  1. A test passes only if the guard proves that its function returned and nothing failed, nothing was skipped, and its
-//     process ended with status 0. The guard is a TestMain that the grader compiles into the test binary (guard.go). Neither
-//     printed text, nor os.Exit(0), nor other arguments can replace its proof. Code with a forbidden import is not built (imports.go).
-//  2. All stages are compiled before the first test runs. If a test binary changes afterwards, its stage earns nothing.
-//  3. When Run returns, all processes that it started have ended, and their files are removed. On Linux this includes
-//     processes that left their process group.
+//  1. A test passes only if the guard proves that its function returned and nothing failed, nothing
+//     was skipped, and its process ended with status 0. The guard is a TestMain that the grader
+//     compiles into the test binary (guard.go). Neither printed text, nor os.Exit(0), nor other
+//     arguments can replace its proof. Code with a forbidden import is not built (imports.go).
+//  2. All stages are compiled before the first test runs. If a test binary changes afterwards, its
+//     stage earns nothing.
+//  3. When Run returns, all processes that it started have ended, and their files are removed. On
+//     Linux this includes processes that left their process group.
 //  4. Results are in the order of the course. A test that is not in the table earns no points.
 //  5. Run does not write to the tree, except for traces of failed runs.
 //  6. If a program hangs before its first test begins, the other tests of its stage are not run.
-//  7. A fault of the machine is not a grade: without a compiler, disk space or file descriptors, Run returns an error
-//     that says what to do. If the code under test may be the cause, Run grades the test as usual.
-//  8. The time limits don't count the time that a test waits for a processor or the disk. So a busy machine fails no test, and a
-//     hang is detected as quickly as on an idle machine. On systems without /proc all time counts.
+//  7. A fault of the machine is not a grade: without a compiler, disk space or file descriptors,
+//     Run returns an error that says what to do. If the code under test may be the cause, Run
+//     grades the test as usual.
+//  8. The time limits don't count the time that a test waits for a processor or the disk. So a busy
+//     machine fails no test, and a hang is detected as quickly as on an idle machine. On systems
+//     without /proc all time counts.
 //
 // Example:
 //
@@ -27,10 +32,12 @@
 //	report, err := grade.Run(ctx, grade.Options{Root: ".", Stages: stages})
 //	fmt.Println(report.Points(), "of", report.MaxPoints())
 //
-// Run grades a tree as it is. For an instructor, Pristine copies only a learner's implementation into a clone of the
-// course, so that edited tests and build files have no effect, and LoadPack adds hidden tests.
+// Run grades a tree as it is. For an instructor, Pristine copies only a learner's implementation
+// into a clone of the course, so that edited tests and build files have no effect, and LoadPack
+// adds hidden tests.
 //
-// The code under test runs in the process that tests it. Malicious code can find the guard's words in memory, change the
-// tests' variables, and use the network. Options.Untrusted keeps it away from files and other processes where the system
-// can (confine_linux.go). doc/grading.md tells instructors what remains.
+// The code under test runs in the process that tests it. Malicious code can find the guard's words
+// in memory, change the tests' variables, and use the network. Options.Untrusted keeps it away from
+// files and other processes where the system can (confine_linux.go). doc/grading.md tells
+// instructors what remains.
 package grade

@@ -1,4 +1,5 @@
-// The outcome and message of a test, derived from the output and exit of its process. Nothing here has side effects.
+// The outcome and message of a test, derived from the output and exit of its process. Nothing here
+// has side effects.
 
 package grade
 
@@ -61,7 +62,10 @@ func evaluate(e execution, p place) evaluation {
 		return evaluation{outcome: Crashed, message: fmt.Sprintf(
 			"killed because it held %d MiB of memory; the limit is %d MiB", e.memory>>20, e.memoryMax>>20)}
 	case e.processes > 0:
-		return evaluation{outcome: Crashed, message: fmt.Sprintf("killed because it had started %d processes", e.processes)}
+		return evaluation{
+			outcome: Crashed,
+			message: fmt.Sprintf("killed because it had started %d processes", e.processes),
+		}
 	case e.timedOut && !e.began:
 		return evaluation{outcome: NeverBegan, message: neverBeganMessage(e, p)}
 	case e.timedOut:
@@ -75,7 +79,8 @@ func evaluate(e execution, p place) evaluation {
 
 // passed implements invariant 1 of the package.
 func passed(e execution) bool {
-	return e.completed && e.proved && e.proofCode == 0 && e.exit == 0 && !e.timedOut && e.memory == 0 && e.processes == 0 &&
+	return e.completed && e.proved && e.proofCode == 0 && e.exit == 0 && !e.timedOut && e.memory == 0 &&
+		e.processes == 0 &&
 		e.passes == 1 && e.fails == 0 && e.skips == 0
 }
 
@@ -103,7 +108,8 @@ func findStubs(output string, p place) []string {
 	return stubs
 }
 
-// firstFrame returns the first position of a stack trace in the module's code, or in its tests if there is no other.
+// firstFrame returns the first position of a stack trace in the module's code, or in its tests if
+// there is no other.
 func (p place) firstFrame(trace string) (file, line string) {
 	for _, m := range traceFile.FindAllStringSubmatch(trace, -1) {
 		name, ours := strings.CutPrefix(m[1], p.module+"/")
@@ -120,8 +126,8 @@ func (p place) firstFrame(trace string) (file, line string) {
 	return file, line
 }
 
-// at formats firstFrame as a suffix of a message. If that frame is outside this stage's files (it may be in the reference), at
-// adds the nearest caller in this stage's files.
+// at formats firstFrame as a suffix of a message. If that frame is outside this stage's files (it
+// may be in the reference), at adds the nearest caller in this stage's files.
 func (p place) at(trace string) string {
 	file, line := p.firstFrame(trace)
 	if file == "" {
@@ -193,8 +199,8 @@ func crashMessage(e execution, p place) (string, bool) {
 	return "", false
 }
 
-// stepsBeforePanic returns the steps and the replay command that a generated test logs last before it lets a panic through, as a
-// suffix of a message.
+// stepsBeforePanic returns the steps and the replay command that a generated test logs last before
+// it lets a panic through, as a suffix of a message.
 func stepsBeforePanic(e execution) string {
 	if len(e.blocks) == 0 {
 		return ""
@@ -211,7 +217,8 @@ func failureMessage(e execution, p place) string {
 	case e.fails == 0 && e.skips > 0:
 		return "it was skipped, and a skipped test earns nothing" + reasonSuffix(e)
 	case e.fails == 0 && !e.proved && e.passes > 0:
-		return fmt.Sprintf("the process printed that the test passed, but ended (exit status %d) before the test was over",
+		return fmt.Sprintf(
+			"the process printed that the test passed, but ended (exit status %d) before the test was over",
 			e.exit)
 	case e.fails == 0 && !e.proved:
 		return fmt.Sprintf("the process ended (exit status %d) in the middle of the test: "+
@@ -227,7 +234,8 @@ func failureMessage(e execution, p place) string {
 	if sub, ok := strings.CutPrefix(reason.test, e.test+"/"); ok {
 		message = sub + ": " + message
 	}
-	if isTestFile(fileOf(*reason)) { // a helper of another package is in another directory, which the output doesn't name
+	if isTestFile(fileOf(*reason)) {
+		// a helper of another package is in another directory, which the output doesn't name
 		message += "\nat " + path.Join(p.testDir, reason.at)
 	}
 	if others > 0 {
@@ -243,8 +251,9 @@ func reasonSuffix(e execution) string {
 	return ": " + e.blocks[len(e.blocks)-1].text
 }
 
-// pickReason returns the first message of a failed test or subtest that is not a log line, and counts the other failed
-// subtests. Messages of the stage's own files come first, before those of shared helpers.
+// pickReason returns the first message of a failed test or subtest that is not a log line, and
+// counts the other failed subtests. Messages of the stage's own files come first, before those of
+// shared helpers.
 func pickReason(e execution, p place) (reason *block, others int) {
 	subtests := 0
 	for _, name := range e.failed {
@@ -266,8 +275,8 @@ func pickReason(e execution, p place) (reason *block, others int) {
 	return nil, 0
 }
 
-// mayBeReason reports whether a message can explain a failure: it is not a call of t.Log, and not only a replay
-// command.
+// mayBeReason reports whether a message can explain a failure: it is not a call of t.Log, and not
+// only a replay command.
 func (p place) mayBeReason(b block) bool {
 	return !p.logs[b.at] && (!replayLine.MatchString(b.text) || strings.Contains(b.text, "\n"))
 }

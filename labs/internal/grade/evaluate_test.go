@@ -54,11 +54,17 @@ func TestEvaluate(t *testing.T) {
 	}{
 		"a race in a test that passed otherwise": {
 			execution{transcript: transcript{test: "TestX", proved: true, passes: 1}, exit: 66, output: raceText},
-			Crashed, "data race: two goroutines access the same memory, and one of them writes\nat kv/engine/badger/write.go:33",
+			Crashed,
+			"data race: two goroutines access the same memory, and one of them writes\nat kv/engine/badger/write.go:33",
 		},
 		"a race in a test that failed for it": {
-			execution{transcript: transcript{test: "TestX", proved: true, proofCode: 1, fails: 1}, exit: 1, output: raceText},
-			Crashed, "data race: two goroutines access the same memory, and one of them writes\nat kv/engine/badger/write.go:33",
+			execution{
+				transcript: transcript{test: "TestX", proved: true, proofCode: 1, fails: 1},
+				exit:       1,
+				output:     raceText,
+			},
+			Crashed,
+			"data race: two goroutines access the same memory, and one of them writes\nat kv/engine/badger/write.go:33",
 		},
 		"a panic in the reference's code": {
 			execution{output: referencePanic, exit: 2}, Crashed,
@@ -66,15 +72,24 @@ func TestEvaluate(t *testing.T) {
 				"called from kv/engine/badger/open.go:30",
 		},
 		"a panic in a generated case": {
-			execution{transcript: transcript{blocks: []block{{text: "done: put a\nreplay: labs test"}}}, output: referencePanic, exit: 2}, Crashed,
+			execution{
+				transcript: transcript{blocks: []block{{text: "done: put a\nreplay: labs test"}}},
+				output:     referencePanic,
+				exit:       2,
+			},
+			Crashed,
 			"panic: runtime error: index out of range [3] with length 3\nat kv/engine/badger/checksum.go:12\n" +
 				"called from kv/engine/badger/open.go:30\ndone: put a\nreplay: labs test",
 		},
 		"no memory": {
-			execution{output: "fatal error: runtime: out of memory\n\nruntime stack:\n", exit: 2}, Crashed, "out of memory",
+			execution{output: "fatal error: runtime: out of memory\n\nruntime stack:\n", exit: 2},
+			Crashed,
+			"out of memory",
 		},
 		"a signal": {
-			execution{signal: "segmentation fault", exit: -1}, Crashed, "the process was ended by a signal: segmentation fault",
+			execution{signal: "segmentation fault", exit: -1},
+			Crashed,
+			"the process was ended by a signal: segmentation fault",
 		},
 		"a log line that looks like a panic": {
 			execution{output: "panic: not really\n", exit: 3}, Failed,
@@ -92,26 +107,37 @@ func TestEvaluate(t *testing.T) {
 			execution{transcript: transcript{proved: true}}, Failed, "the test did not report a result of its own",
 		},
 		"a second PASS event": {
-			execution{transcript: transcript{proved: true, passes: 2}}, Failed, "the test did not report a result of its own",
+			execution{transcript: transcript{proved: true, passes: 2}},
+			Failed,
+			"the test did not report a result of its own",
 		},
 		"proof of failure with a forged exit status": {
-			execution{transcript: transcript{proved: true, proofCode: 1, passes: 1}}, Failed, "it failed and gave no reason",
+			execution{transcript: transcript{proved: true, proofCode: 1, passes: 1}},
+			Failed,
+			"it failed and gave no reason",
 		},
 		"a failure of several lines that ends with its replay, after a log of a simulator": {
-			execution{transcript: transcript{test: "TestX", proved: true, proofCode: 1, fails: 1, failed: []string{"TestX"},
-				blocks: []block{
-					{"TestX", "play.go:30", "TestX: 5 seeds, 300 events"},
-					{"TestX", "x_test.go:11", "replay: make project1a RUN=TestX SEED=2"},
-					{"TestX", "x_test.go:11", "two leaders\n    replay:   make project1a RUN=TestX SEED=3"},
-				}}, exit: 1},
+			execution{
+				transcript: transcript{test: "TestX", proved: true, proofCode: 1, fails: 1, failed: []string{"TestX"},
+					blocks: []block{
+						{"TestX", "play.go:30", "TestX: 5 seeds, 300 events"},
+						{"TestX", "x_test.go:11", "replay: make project1a RUN=TestX SEED=2"},
+						{"TestX", "x_test.go:11", "two leaders\n    replay:   make project1a RUN=TestX SEED=3"},
+					}},
+				exit: 1,
+			},
 			Failed, "two leaders\n    replay:   make project1a RUN=TestX SEED=3\nat labs/tests/1a/x_test.go:11",
 		},
 		"a failure that only a shared helper reports": {
-			execution{transcript: transcript{test: "TestX", proved: true, proofCode: 1, fails: 1, failed: []string{"TestX"},
-				blocks: []block{{"TestX", "helper.go:30", "no leader"}}}, exit: 1},
+			execution{
+				transcript: transcript{test: "TestX", proved: true, proofCode: 1, fails: 1, failed: []string{"TestX"},
+					blocks: []block{{"TestX", "helper.go:30", "no leader"}}},
+				exit: 1,
+			},
 			Failed, "no leader",
 		},
-		"interrupted": {execution{cancelled: true, transcript: transcript{proved: true, passes: 1}}, NotRun, "interrupted"},
+		"interrupted": {execution{cancelled: true, transcript: transcript{proved: true, passes: 1}},
+			NotRun, "interrupted"},
 	} {
 		v := evaluate(c.e, testPlace)
 		assert.Equal(t, c.outcome, v.outcome, name)
@@ -120,7 +146,8 @@ func TestEvaluate(t *testing.T) {
 }
 
 func TestTranscriptDoesNotDependOnHowOutputIsSplit(t *testing.T) {
-	const text = "\x16=== RUN   TestX\nno end of line\x16=== RUN   TestX/sub\n    x_test.go:5: first\n        second\n" +
+	const text = "\x16=== RUN   TestX\nno end of line\x16=== RUN   TestX/sub\n    x_test.go:5: " +
+		"first\n        second\n" +
 		"\x16--- FAIL: TestX/sub (0.00s)\n\x16--- FAIL: TestX (0.00s)\n\x16FAIL\n\nN0NCE 1\n"
 	read := func(cut int) (t transcript, out string) {
 		t = transcript{test: "TestX", nonce: "N0NCE", headMax: outputHeadBytes}

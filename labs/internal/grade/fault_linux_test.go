@@ -49,8 +49,8 @@ func TestWithoutAToolThereIsNoGrade(t *testing.T) {
 	assert.ErrorContains(t, gradeTwo(t, stage9a), "put the go command into PATH")
 }
 
-// limitedTemp is the environment variable that makes TestWithoutResourcesThereIsNoGrade grade with TMPDIR on a file
-// system with these mount options.
+// limitedTemp is the environment variable that makes TestWithoutResourcesThereIsNoGrade grade with
+// TMPDIR on a file system with these mount options.
 const limitedTemp = "LABS_TEST_TMPDIR_OPTIONS"
 
 func TestWithoutResourcesThereIsNoGrade(t *testing.T) {
@@ -66,7 +66,8 @@ func TestWithoutResourcesThereIsNoGrade(t *testing.T) {
 		{"few file descriptors", "ulimit -n 100;", "", "raise the limit of open files"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			cmd := exec.Command("sh", "-c", c.ulimit+` exec "$0" "$@"`, os.Args[0], "-test.run=^TestWithoutResourcesThereIsNoGrade$", "-test.v")
+			cmd := exec.Command("sh", "-c", c.ulimit+` exec "$0" "$@"`, os.Args[0],
+				"-test.run=^TestWithoutResourcesThereIsNoGrade$", "-test.v")
 			cmd.Env = append(os.Environ(), limitedTemp+"="+c.options)
 			cmd.SysProcAttr = &syscall.SysProcAttr{
 				Cloneflags:  syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS,
@@ -84,7 +85,8 @@ func TestWithoutResourcesThereIsNoGrade(t *testing.T) {
 	}
 }
 
-// gradeInLimitedTemp mounts a file system, which only this process and its children see, and logs why there is no grade.
+// gradeInLimitedTemp mounts a file system, which only this process and its children see, and logs
+// why there is no grade.
 func gradeInLimitedTemp(t *testing.T, options string) {
 	layOut(t, shared.root)
 	dir := t.TempDir()

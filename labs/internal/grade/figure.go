@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// Figure is a cost that a test has measured. Less is better. Figures are only shown: the outcome of the test decides the points.
+// Figure is a cost that a test has measured. Less is better. Figures are only shown: the outcome of
+// the test decides the points.
 type Figure struct {
 	What      string  `json:"what"`
 	Measured  float64 `json:"measured"`
@@ -20,8 +21,8 @@ type Figure struct {
 // Missed reports whether the cost exceeds its budget.
 func (f Figure) Missed() bool { return f.Measured > f.Budget }
 
-// parseFigures returns the figures in the output of a test, as package labs/tests/budget prints them. It skips NaN and infinite
-// numbers, which JSON can't hold.
+// parseFigures returns the figures in the output of a test, as package labs/tests/budget prints
+// them. It skips NaN and infinite numbers, which JSON can't hold.
 func parseFigures(output string) (figures []Figure) {
 	for line := range strings.Lines(output) {
 		var f Figure

@@ -17,10 +17,11 @@ const (
 	Failed         Outcome = "failed"          // it reported a failure, or its process ended without the proof
 	NotImplemented Outcome = "not implemented" // it called a stub
 	TimedOut       Outcome = "timed out"       // it was killed at its time limit (see course.Test.Timeout)
-	NeverBegan     Outcome = "never began"     // the program hangs before the first test: in an init function or a package variable
-	Crashed        Outcome = "crashed"         // a panic, a fatal error of the runtime, a data race, a signal, or too much memory
-	NotBuilt       Outcome = "not built"       // the tests of the stage do not compile, or the test is not among them
-	NotRun         Outcome = "not run"         // the run was interrupted, or the machine could not run the test
+	// The program hangs before the first test: in an init function or a package variable.
+	NeverBegan Outcome = "never began"
+	Crashed    Outcome = "crashed"   // a panic, a fatal error of the runtime, a data race, a signal, or too much memory
+	NotBuilt   Outcome = "not built" // the tests of the stage do not compile, or the test is not among them
+	NotRun     Outcome = "not run"   // the run was interrupted, or the machine could not run the test
 )
 
 // TestResult is the result of a test.
@@ -41,8 +42,8 @@ type TestResult struct {
 	Figures           []Figure      // the costs that it measured
 }
 
-// StageResult is the result of a stage. If BuildError is set, the outcome of every test is NotBuilt; if Hang is set, it
-// is NeverBegan.
+// StageResult is the result of a stage. If BuildError is set, the outcome of every test is
+// NotBuilt; if Hang is set, it is NeverBegan.
 type StageResult struct {
 	Stage         course.Stage
 	Hidden        bool // from a hidden pack

@@ -63,7 +63,8 @@ func TestOutcomes(t *testing.T) {
 	}{
 		{"TestPasses", grade.Passed, 5, `^$`},
 		{"TestFails", grade.Failed, 0, `^Wrong\(\) = 41\nwant 42\nat labs/tests/9a/box_test.go:26$`},
-		{"TestSubtests", grade.Failed, 0, `^want_41: got 42\nat labs/tests/9a/box_test.go:\d+\n\(and 2 more that failed\)$`},
+		{"TestSubtests", grade.Failed, 0,
+			`^want_41: got 42\nat labs/tests/9a/box_test.go:\d+\n\(and 2 more that failed\)$`},
 		{"TestHole", grade.NotImplemented, 0, `^not implemented: Put in box/box.go$`},
 		{"TestHoleInMethod", grade.NotImplemented, 0, `^not implemented: Box.Take in box/box.go$`},
 		{"TestHoleInGoroutine", grade.NotImplemented, 0, `^not implemented: Put in box/box.go$`},
@@ -85,8 +86,9 @@ func TestOutcomes(t *testing.T) {
 		{"TestFillsTheDisk", grade.Failed, 0, `file too large`},
 		{"TestMissing", grade.NotBuilt, 0, `^there is no TestMissing in labs/tests/9a$`},
 		{"TestNeverBuilt", grade.NotBuilt, 0, `^the stage's tests do not compile$`},
-		{"TestNeverBegins", grade.NeverBegan, 0, `^the program hangs before any test begins: none had begun after 1s\n` +
-			`it was at asleep/asleep.go:\d+\nlook for an init function or the initial value of a package variable that loops or waits$`},
+		{"TestNeverBegins", grade.NeverBegan, 0,
+			`^the program hangs before any test begins: none had begun after 1s\n` +
+				`it was at asleep/asleep.go:\d+\nlook for an init function or the initial value of a package variable that loops or waits$`},
 		{"TestAnything", grade.NotBuilt, 0, `^the stage's tests do not compile$`},
 	} {
 		got := find(t, report, want.test)
@@ -204,7 +206,8 @@ func TestFingerprintChangesWithTheSources(t *testing.T) {
 	assert.Equal(t, before, grade.Fingerprint(root, "labs/tests/9a"))
 	assert.NotEmpty(t, before)
 	change("box/box.go", "package box; func syntax error")
-	assert.NotEqual(t, before, grade.Fingerprint(root, "labs/tests/9a"), "the fingerprint did not change with box/box.go")
+	assert.NotEqual(t, before, grade.Fingerprint(root, "labs/tests/9a"),
+		"the fingerprint did not change with box/box.go")
 }
 
 // The time limits of the tests would be minutes each.

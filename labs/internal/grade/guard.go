@@ -1,11 +1,13 @@
-// The guard: code that the grader compiles into a test binary, to prove that a test's function ran to its end.
+// The guard: code that the grader compiles into a test binary, to prove that a test's function ran
+// to its end.
 //
 //	standard input of the process:  END \x00 PASS \x00 TEST \x00 ARGUMENT \x00 ARGUMENT ...
-//	its last lines:                 PASS              if the function returned, and the test neither failed nor was skipped
+//	its last lines:                 PASS              if the function returned, and the test neither failed nor was
+//	                                                  skipped
 //	                                END STATUS
 //
-// END and PASS are random words for this process alone. They are in no file, command line or environment, and the guard reads them
-// before any code under test is initialized.
+// END and PASS are random words for this process alone. They are in no file, command line or
+// environment, and the guard reads them before any code under test is initialized.
 
 package grade
 
@@ -37,8 +39,9 @@ func init() {
 }
 `
 
-// guardSource takes its flags from the input, because an init function can change os.Args. Package testing has no public way to
-// wrap the function of a test. The names of the imports must not collide with declarations of the tests.
+// guardSource takes its flags from the input, because an init function can change os.Args. Package
+// testing has no public way to wrap the function of a test. The names of the imports must not
+// collide with declarations of the tests.
 const guardSource = `package %s
 
 import (
@@ -79,9 +82,10 @@ func TestMain(m *testing.M) {
 
 // guardFiles returns the guard for the tests of package pkg in dir.
 //
-// Of the packages whose imports are initialized, Go initializes the one with the smallest import path first. So the package that reads
-// the input begins with a digit, and imports only what any other reader would need too. The rest of its name is random, so that the
-// code under test can't import it.
+// Of the packages whose imports are initialized, Go initializes the one with the smallest import
+// path first. So the package that reads the input begins with a digit, and imports only what any
+// other reader would need too. The rest of its name is random, so that the code under test can't
+// import it.
 func guardFiles(module, dir, pkg string) overlay.Files {
 	input := "0" + strings.ToLower(rand.Text())
 	return overlay.Files{

@@ -55,7 +55,8 @@ func forbiddenCode(root string, stages []course.Stage) string {
 			}
 		}
 		if slices.Contains(directives(file), "go:linkname") {
-			return name + " has a go:linkname directive, which the code under test must not use: it reaches into the tests"
+			return name +
+				" has a go:linkname directive, which the code under test must not use: it reaches into the tests"
 		}
 	}
 	return ""
@@ -140,7 +141,8 @@ func callsOwnCode(decl *ast.GenDecl) (calls bool) {
 // parse returns as much of a file's syntax as can be parsed. The compiler refuses the rest.
 func parse(content []byte) *ast.File {
 	// Without an error of reading, the parser always returns a file.
-	file, _ := parser.ParseFile(token.NewFileSet(), "", string(content), parser.ParseComments|parser.SkipObjectResolution)
+	file, _ := parser.ParseFile(token.NewFileSet(), "", string(content),
+		parser.ParseComments|parser.SkipObjectResolution)
 	return file
 }
 

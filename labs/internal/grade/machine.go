@@ -1,4 +1,5 @@
-// Faults of the machine: a full disk, a missing compiler, too few file descriptors. They must not become a grade.
+// Faults of the machine: a full disk, a missing compiler, too few file descriptors. They must not
+// become a grade.
 
 package grade
 
@@ -11,7 +12,8 @@ import (
 	"strings"
 )
 
-// faults maps texts in a system error or in the go command's output to remedies. The first match applies.
+// faults maps texts in a system error or in the go command's output to remedies. The first match
+// applies.
 var faults = []struct{ sign, remedy string }{
 	{`fork/exec .*: permission denied`, "set TMPDIR to a directory in which programs may run"},
 	{`build cache is (?:required|disabled)|initialize build cache|module cache not found|beneath GOMODCACHE|` +
@@ -19,13 +21,15 @@ var faults = []struct{ sign, remedy string }{
 	{`no space left on device|disk quota exceeded|file too large`,
 		"free disk space, or set TMPDIR and GOCACHE to directories on another disk"},
 	{`mkdir \S*labs-`, "set TMPDIR to a directory that you may write to"},
-	{`read-only file system|permission denied`, "give yourself access to it, or set TMPDIR and GOCACHE to other directories"},
+	{`read-only file system|permission denied`,
+		"give yourself access to it, or set TMPDIR and GOCACHE to other directories"},
 	{`too many open files`, "raise the limit of open files: ulimit -n 1024"},
 	{`resource temporarily unavailable|failed to create new OS thread`,
 		"end other processes, or raise their limit: ulimit -u"},
 	{`cannot allocate memory|out of memory|signal: killed|killed signal`,
 		"the compiler needs about 1 GiB of memory: end other processes, or add memory"},
-	{`requires go >= |toolchain not available`, "install that version of Go (https://go.dev/doc/install), and unset GOTOOLCHAIN"},
+	{`requires go >= |toolchain not available`,
+		"install that version of Go (https://go.dev/doc/install), and unset GOTOOLCHAIN"},
 	{`dial tcp|module lookup disabled`, "download the modules once, with a network: go mod download"},
 	{`requires cgo|C compiler .* not found`, "install gcc or clang, and unset CGO_ENABLED"},
 }
@@ -62,8 +66,8 @@ var (
 	sourceLine = regexp.MustCompile(`^\S+:\d+(?::\d+)?: `)
 )
 
-// buildFault returns the fault of the machine that made a build fail, or nil if the code is to blame. The code under
-// test is in the given module; all other packages compile on a sound machine.
+// buildFault returns the fault of the machine that made a build fail, or nil if the code is to
+// blame. The code under test is in the given module; all other packages compile on a sound machine.
 func buildFault(output, module string) error {
 	var foreign error
 	ours := true
@@ -73,7 +77,8 @@ func buildFault(output, module string) error {
 		if m := packageLine.FindStringSubmatch(line); m != nil {
 			ours = m[1] == module || strings.HasPrefix(m[1], module+"/")
 			if !ours && foreign == nil {
-				foreign = fmt.Errorf("package %s does not compile: check the C compiler and its headers, and run go clean -modcache", m[1])
+				foreign = fmt.Errorf("package %s does not compile: check the C compiler and its headers, "+
+					"and run go clean -modcache", m[1])
 			}
 			continue
 		}
@@ -93,7 +98,8 @@ const (
 	testOpenFiles = 128
 )
 
-// checkResources returns an error if a test that keeps its files in dir would lack disk space or file descriptors.
+// checkResources returns an error if a test that keeps its files in dir would lack disk space or
+// file descriptors.
 func checkResources(dir string) error {
 	name := filepath.Join(dir, "resources")
 	defer os.Remove(name)
@@ -113,7 +119,8 @@ func checkResources(dir string) error {
 	return nil
 }
 
-// fewThreads matches the message of a Go program that can't start a thread although it has fewer than a hundred threads.
+// fewThreads matches the message of a Go program that can't start a thread although it has fewer
+// than a hundred threads.
 var fewThreads = regexp.MustCompile(`(?m)^runtime: failed to create new OS thread \(have \d\d? already; errno=.*$`)
 
 // testFault returns the fault of the machine that may have kept a test from passing, or nil.

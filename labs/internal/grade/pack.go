@@ -10,7 +10,8 @@
 //	                   timeout_seconds = 20      # default 10
 //	  engine/batch_test.go
 //
-// The files are in the graded tree only while the tests are compiled. Tests embed the data that they need.
+// The files are in the graded tree only while the tests are compiled. Tests embed the data that
+// they need.
 
 package grade
 
@@ -56,8 +57,8 @@ type packTest struct {
 
 var packName = regexp.MustCompile(`^[a-z0-9][a-z0-9_-]*$`)
 
-// LoadPack reads and checks a hidden pack: its table and its files must have the same tests, and the stages must exist.
-// Errors name the pack.
+// LoadPack reads and checks a hidden pack: its table and its files must have the same tests, and
+// the stages must exist. Errors name the pack.
 func LoadPack(dir string, table []course.Stage) (*Pack, error) {
 	var l packList
 	meta, err := toml.DecodeFile(filepath.Join(dir, PackFile), &l)
@@ -163,7 +164,8 @@ func makePack(l packList, files overlay.Files) *Pack {
 		}
 	}
 	for _, t := range l.Tests {
-		id, dir := l.Name+"/"+t.Stage, path.Join(packDir, l.Name, t.Package)
+		id := l.Name + "/" + t.Stage
+		dir := path.Join(packDir, l.Name, t.Package)
 		i := slices.IndexFunc(p.Stages, func(s course.Stage) bool { return s.ID == id && s.TestDir == dir })
 		if i < 0 {
 			i = len(p.Stages)

@@ -28,7 +28,8 @@ const maxListed = 8
 // empty or not exist. submission is a directory or a zip file. table is the whole course, because a
 // learner may have implemented more than the stages that are graded.
 //
-// Pristine returns notices for the instructor. The error is ErrSubmission if the learner is at fault.
+// Pristine returns notices for the instructor. The error is ErrSubmission if the learner is at
+// fault.
 func Pristine(courseRoot, submission, dst string, table, graded []course.Stage) (notices []string, err error) {
 	ours, err := overlay.Read(courseRoot)
 	if err != nil {
@@ -145,7 +146,8 @@ func (a assembly) notices() []string {
 	return append(notices, notice("not used (the course has its own)", unused)...)
 }
 
-// newUnusualCode describes the unusual code of the learner's file p that the course's version lacks.
+// newUnusualCode describes the unusual code of the learner's file p that the course's version
+// lacks.
 func (a assembly) newUnusualCode(p string) []string {
 	given := map[string]bool{} // the imports of the course's version of the package
 	for name, content := range a.course.Dir(path.Dir(p)) {

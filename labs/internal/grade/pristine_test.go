@@ -71,7 +71,9 @@ stage = "9a"
 `
 
 func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
-	courseTree, learner, graded := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "tree")
+	courseTree := t.TempDir()
+	learner := t.TempDir()
+	graded := filepath.Join(t.TempDir(), "tree")
 	layOut(t, courseTree)
 	layOut(t, learner)
 	boxSource, err := os.ReadFile(filepath.Join(courseTree, "box/box.go"))
@@ -148,12 +150,13 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 
 func TestLoadPackReportsMistakes(t *testing.T) {
 	for name, c := range map[string]struct{ old, new, want string }{
-		"unknown key":      {`points = 3`, "points = 3\ncolour = 1", "unknown key test.colour"},
-		"bad name":         {`"midterm"`, `"../x"`, `name "../x"`},
-		"no points":        {`points = 3`, `points = 0`, "TestUnseen is worth 0 points"},
-		"unknown stage":    {`stage = "9a"`, `stage = "7z"`, `no stage "7z"`},
-		"not declared":     {`"TestUnseen"`, `"TestElse"`, "declares TestUnseen, which pack.toml does not list"},
-		"only listed":      {`name = "TestUnseenToo"`, "name = \"TestUnseenToo\"\npackage = \"x\"", "declares TestUnseenToo"},
+		"unknown key":   {`points = 3`, "points = 3\ncolour = 1", "unknown key test.colour"},
+		"bad name":      {`"midterm"`, `"../x"`, `name "../x"`},
+		"no points":     {`points = 3`, `points = 0`, "TestUnseen is worth 0 points"},
+		"unknown stage": {`stage = "9a"`, `stage = "7z"`, `no stage "7z"`},
+		"not declared":  {`"TestUnseen"`, `"TestElse"`, "declares TestUnseen, which pack.toml does not list"},
+		"only listed": {`name = "TestUnseenToo"`, "name = \"TestUnseenToo\"\npackage = \"x\"",
+			"declares TestUnseenToo"},
 		"listed twice":     {`"TestUnseenToo"`, `"TestUnseen"`, "TestUnseen is listed twice"},
 		"escapes":          {`stage = "9a"`, "stage = \"9a\"\npackage = \"../..\"", "not a directory inside the pack"},
 		"negative timeout": {`stage = "9a"`, "stage = \"9a\"\ntimeout_seconds = -1", "negative timeout"},

@@ -1,5 +1,5 @@
-// A process for each test, with its own process group and temporary directory, and with limits on time, memory and
-// output.
+// A process for each test, with its own process group and temporary directory, and with limits on
+// time, memory and output.
 
 package grade
 
@@ -25,12 +25,14 @@ import (
 )
 
 const (
-	memoryPoll     = 25 * time.Millisecond // between two checks of a process's memory: at 2 GB/s it can exceed the limit by 50 MB
-	groupPollEvery = 8                     // the whole group is checked less often, because that costs more
-	maxFileSize    = 1 << 30               // bounds each file that a test writes
-	maxProcesses   = 256                   // in a group; tests need fewer than ten
-	quitGrace      = 5 * time.Second       // for a process to print its goroutines after a timeout; a healthy process needs 10 ms
-	outputGrace    = 5 * time.Second       // for the rest of the output, if a process that can't be killed keeps it open
+	// between two checks of a process's memory: at 2 GB/s it can exceed the limit by 50 MB
+	memoryPoll     = 25 * time.Millisecond
+	groupPollEvery = 8       // the whole group is checked less often, because that costs more
+	maxFileSize    = 1 << 30 // bounds each file that a test writes
+	maxProcesses   = 256     // in a group; tests need fewer than ten
+	// For a process to print its goroutines after a timeout; a healthy process needs 10 ms.
+	quitGrace   = 5 * time.Second
+	outputGrace = 5 * time.Second // for the rest of the output, if a process that can't be killed keeps it open
 	// A test that waits for the machine may take this multiple of its time limit.
 	busyFactor = 10
 	// The runtime's garbage collector aims at 2/3 of the limit, so that garbage does not exceed it.
@@ -39,7 +41,8 @@ const (
 	runEnv = "LABS_GRADE_PROCESS"
 )
 
-// execute runs a test in a process of its own. It returns when the process and all its children have ended.
+// execute runs a test in a process of its own. It returns when the process and all its children
+// have ended.
 func execute(ctx context.Context, b *binary, t course.Test, startLimit time.Duration, opts Options) execution {
 	begun := make(chan struct{})
 	e := execution{
@@ -87,7 +90,8 @@ func execute(ctx context.Context, b *binary, t course.Test, startLimit time.Dura
 	return e
 }
 
-// copyOutput copies what the command and its children print. The caller must call finish when they have ended.
+// copyOutput copies what the command and its children print. The caller must call finish when they
+// have ended.
 func copyOutput(cmd *exec.Cmd, to io.Writer) (finish func(), err error) {
 	read, write, err := os.Pipe()
 	if err != nil {
@@ -134,7 +138,8 @@ func dropLostTraces(text string) string {
 	}), "\n")
 }
 
-// keepTraces copies the traces of a test to opts.TraceDir and returns their names relative to the root of the tree.
+// keepTraces copies the traces of a test to opts.TraceDir and returns their names relative to the
+// root of the tree.
 func keepTraces(opts Options, temp string) (kept []string) {
 	root, err := os.OpenRoot(temp) // os.Root does not follow links that point outside
 	if err != nil || opts.TraceDir == "" {
@@ -160,7 +165,8 @@ func keepTraces(opts Options, temp string) (kept []string) {
 	return kept
 }
 
-// testEnv returns the environment of a test process: the grader's, with its own temporary directory.
+// testEnv returns the environment of a test process: the grader's, with its own temporary
+// directory.
 func testEnv(opts Options, temp, mark string) []string {
 	env := os.Environ()
 	if opts.Untrusted {
@@ -180,8 +186,8 @@ func testEnv(opts Options, temp, mark string) []string {
 
 // supervise starts the process, watches its time and memory, and returns when it has ended.
 func supervise(ctx context.Context, cmd *exec.Cmd, e *execution, begun <-chan struct{}) {
-	// The kernel kills the process when the thread that started it ends (see ownGroup), so this goroutine must keep its
-	// thread.
+	// The kernel kills the process when the thread that started it ends (see ownGroup), so this
+	// goroutine must keep its thread.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	limitOwnFiles(maxFileSize)
@@ -204,8 +210,8 @@ func supervise(ctx context.Context, cmd *exec.Cmd, e *execution, begun <-chan st
 	}
 }
 
-// watch returns when the process has ended. It kills the group when a limit is exceeded. begun is closed when the test
-// begins.
+// watch returns when the process has ended. It kills the group when a limit is exceeded. begun is
+// closed when the test begins.
 func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct{}, dead <-chan error) error {
 	start := time.Now()
 	limit := e.startLimit
@@ -259,20 +265,22 @@ type groupState struct {
 	waits     bool          // all threads sleep: none is running, runnable or waiting for the disk
 }
 
-// ownTime is the time that counts against a test's limit. It doesn't grow while the test waits for a processor or the disk,
-// so a busy machine fails no test.
+// ownTime is the time that counts against a test's limit. It doesn't grow while the test waits for
+// a processor or the disk, so a busy machine fails no test.
 type ownTime struct {
 	sum  time.Duration
 	now  time.Duration // since the start of the process, at the last call of add
 	used time.Duration // processor time until then
 }
 
-// add adds the time since the last call: all of it if the test waited for an event, otherwise the processor time that
-// it used.
+// add adds the time since the last call: all of it if the test waited for an event, otherwise the
+// processor time that it used.
 func (o *ownTime) add(now, used time.Duration, waits bool) {
 	passed := now - o.now
 	if !waits {
 		passed = min(passed, max(used-o.used, 0))
 	}
-	o.sum, o.now, o.used = o.sum+passed, now, used
+	o.sum += passed
+	o.now = now
+	o.used = used
 }

@@ -30,8 +30,8 @@ func killGroup(p *os.Process) { syscall.Kill(-p.Pid, syscall.SIGKILL) }
 // requestStackTraces makes a Go process print its goroutines and exit.
 func requestStackTraces(p *os.Process) { syscall.Kill(p.Pid, syscall.SIGQUIT) }
 
-// limitOwnFiles sets the file size limit of this process, which its children inherit: limitFiles only takes effect
-// after their start. It sets the soft limit, which can be raised again.
+// limitOwnFiles sets the file size limit of this process, which its children inherit: limitFiles
+// only takes effect after their start. It sets the soft limit, which can be raised again.
 func limitOwnFiles(size uint64) {
 	var own syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_FSIZE, &own) == nil && own.Cur > size {
@@ -40,7 +40,8 @@ func limitOwnFiles(size uint64) {
 	}
 }
 
-// limitFiles limits the size of each file that the process and its children write, and disables core dumps.
+// limitFiles limits the size of each file that the process and its children write, and disables
+// core dumps.
 func limitFiles(p *os.Process, size uint64) {
 	const rlimitFileSize, rlimitCore = 1, 4
 	for resource, limit := range map[uintptr]syscall.Rlimit{rlimitFileSize: {Cur: size, Max: size}, rlimitCore: {}} {
@@ -48,7 +49,8 @@ func limitFiles(p *os.Process, size uint64) {
 	}
 }
 
-// allocate reserves disk space for a file. A file system that can't do that is assumed to have space.
+// allocate reserves disk space for a file. A file system that can't do that is assumed to have
+// space.
 func allocate(file *os.File, size int64) error {
 	err := syscall.Fallocate(int(file.Fd()), 0, 0, size)
 	if err == syscall.EOPNOTSUPP {
@@ -137,8 +139,8 @@ func procEntries() []int {
 	return pids
 }
 
-// killMarked kills every process that has the mark in its environment, in any group. It repeats until it finds none,
-// because they may start others in between.
+// killMarked kills every process that has the mark in its environment, in any group. It repeats
+// until it finds none, because they may start others in between.
 func killMarked(mark string) {
 	for range 100 {
 		found := false

@@ -1,5 +1,5 @@
-// Tests that repeat an earlier stage. Go can't import test files, so the overlay has a copy of them as an ordinary package. Then
-// a stage still needs only one binary.
+// Tests that repeat an earlier stage. Go can't import test files, so the overlay has a copy of them
+// as an ordinary package. Then a stage still needs only one binary.
 
 package grade
 
@@ -25,7 +25,8 @@ func %s(t *testing.T) {
 %s}
 `
 
-// repeatedTests returns the files of the stage's tests that repeat an earlier stage, and adds their names to sources.
+// repeatedTests returns the files of the stage's tests that repeat an earlier stage, and adds their
+// names to sources.
 func repeatedTests(root string, s course.Stage, sources *testSources) (overlay.Files, error) {
 	files := overlay.Files{}
 	for _, t := range s.Tests {
@@ -48,7 +49,8 @@ func repeatedTests(root string, s course.Stage, sources *testSources) (overlay.F
 			fmt.Fprintf(&calls, "\tt.Run(%q, earlier.%s)\n", e.Name, e.Name)
 		}
 		files[path.Join(s.TestDir, "zz_labs_"+earlier.ID+"_test.go")] =
-			fmt.Appendf(nil, repeatSource, sources.pkg, path.Join(modulePath(root), earlier.TestDir, "repeated"), t.Name, &calls)
+			fmt.Appendf(nil, repeatSource,
+				sources.pkg, path.Join(modulePath(root), earlier.TestDir, "repeated"), t.Name, &calls)
 		sources.tests[t.Name] = true
 	}
 	return files, nil

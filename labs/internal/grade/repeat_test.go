@@ -32,9 +32,13 @@ func TestOptimizationReportsFiguresAndEarlierTests(t *testing.T) {
 			func TestCost(t *testing.T) { budget.Budget{What: "syncs", Max: 4, Reference: 3, Limit: 2}.Check(t, 6.501) }`,
 	})
 	report, err := grade.Run(t.Context(), grade.Options{Root: root, Stages: []course.Stage{{ID: "9a", TestDir: "9a",
-		Tests: []course.Test{{Name: "TestCost"}, {Name: "TestOld", Repeats: earlier.ID, Except: strings.Join(except, " ")}}}}})
+		Tests: []course.Test{
+			{Name: "TestCost"},
+			{Name: "TestOld", Repeats: earlier.ID, Except: strings.Join(except, " ")},
+		}}}})
 	require.NoError(t, err)
-	assert.Equal(t, earlier.Tests[0].Name+": wrong\nat "+earlier.TestDir+"/old_test.go:3", find(t, report, "TestOld").Message)
+	assert.Equal(t, earlier.Tests[0].Name+": wrong\nat "+earlier.TestDir+"/old_test.go:3",
+		find(t, report, "TestOld").Message)
 	cost := find(t, report, "TestCost")
 	assert.Equal(t, []grade.Figure{{What: "syncs", Measured: 6.5, Budget: 4, Reference: 3, Limit: 2}}, cost.Figures)
 	assert.Contains(t, cost.Message, "Over budget by 2.5")

@@ -25,7 +25,8 @@ const (
 	DefaultJobs        = 2       // more would make slow tests time out on a small machine
 	// DefaultStartLimit is generous because the machine may be busy.
 	DefaultStartLimit = 10 * time.Second
-	// startLimitAgain applies once a test binary has hung at startup: the other binaries probably import the same hanging package.
+	// startLimitAgain applies once a test binary has hung at startup: the other binaries probably
+	// import the same hanging package.
 	startLimitAgain = 3 * time.Second
 )
 
@@ -37,7 +38,8 @@ type Options struct {
 	First   func(stage, test string) bool    // these tests run first; the order of the report does not change
 	Jobs    int                              // tests at a time; 0: DefaultJobs
 	Overlay func(stage string) overlay.Files // changes laid over the tree for a stage; nil: none
-	// Fallback returns other changes, for a tree that does not compile with Overlay; nil: no second attempt.
+	// Fallback returns other changes, for a tree that does not compile with Overlay; nil: no second
+	// attempt.
 	Fallback    func(stage string) overlay.Files
 	Race        bool                    // build with the race detector, which needs a C compiler
 	MemoryBytes int64                   // 0: DefaultMemoryBytes
@@ -45,8 +47,8 @@ type Options struct {
 	StartLimit  time.Duration           // a test must begin within this time; 0: DefaultStartLimit
 	Hidden      func(stage string) bool // reports whether the stage is from a hidden pack; nil: none is
 	Env         []string                // added to the environment of go build and of the tests
-	// Untrusted hides the environment from the tests, except PATH, LANG and TZ: it may contain secrets. If CanConfine, it also hides
-	// other processes, and all files but the test's own.
+	// Untrusted hides the environment from the tests, except PATH, LANG and TZ: it may contain
+	// secrets. If CanConfine, it also hides other processes, and all files but the test's own.
 	Untrusted bool
 	Args      []string                        // added to the arguments of each test's process, for example -seed=7
 	TraceDir  string                          // directory in the tree for traces of failed runs; "": none
@@ -65,8 +67,9 @@ type Event struct {
 	Done     *TestResult // a test has ended; do not modify the result
 }
 
-// Run grades a tree. If ctx is cancelled, it returns the report with the remaining tests NotRun. An error means that
-// there is no grade, because the machine lacks something: a go command, disk space. It says what to do.
+// Run grades a tree. If ctx is cancelled, it returns the report with the remaining tests NotRun. An
+// error means that there is no grade, because the machine lacks something: a go command, disk
+// space. It says what to do.
 func Run(ctx context.Context, opts Options) (*Report, error) {
 	opts = opts.withDefaults()
 	start := time.Now()
@@ -159,8 +162,8 @@ func (r *runner) observe(e Event) {
 	r.opts.Observe(e)
 }
 
-// build compiles the tests of the stages one after the other. The go command uses all processors, and two linkers at a
-// time would need too much memory on a small machine.
+// build compiles the tests of the stages one after the other. The go command uses all processors,
+// and two linkers at a time would need too much memory on a small machine.
 func (r *runner) build(ctx context.Context) error {
 	for i, stage := range r.opts.Stages {
 		s := r.newStage(stage)
@@ -200,8 +203,9 @@ func (r *runner) compile(ctx context.Context, s *stageRun, out string) (*binary,
 	}
 	binary, again, err := compile(ctx, r.opts, s, out)
 	if err == nil && again == "" {
-		s.note = fmt.Sprintf("stage %s was tested with your own code for the later stages, because it does not compile with "+
-			"the reference's:\n%s", s.ID, buildErr)
+		s.note = fmt.Sprintf(
+			"stage %s was tested with your own code for the later stages, because it does not compile with "+
+				"the reference's:\n%s", s.ID, buildErr)
 	}
 	return binary, again, err
 }
@@ -210,8 +214,9 @@ func (r *runner) compile(ctx context.Context, s *stageRun, out string) (*binary,
 func explainBuild(messages string, s *stageRun) string {
 	for _, file := range s.changes.Paths() {
 		if !strings.HasSuffix(file, "_test.go") && strings.Contains(messages, file+":") {
-			return fmt.Sprintf("%s\n%s comes from the reference while stage %s is tested: rename what you declare a second time, "+
-				"and keep the given declarations as they were", messages, file, s.ID)
+			return fmt.Sprintf(
+				"%s\n%s comes from the reference while stage %s is tested: rename what you declare a second time, "+
+					"and keep the given declarations as they were", messages, file, s.ID)
 		}
 	}
 	return messages
@@ -237,7 +242,8 @@ func (r *runner) newStage(stage course.Stage) *stageRun {
 	return s
 }
 
-// runTests runs the tests of all stages, opts.Jobs at a time. It returns an error if the machine can't run one.
+// runTests runs the tests of all stages, opts.Jobs at a time. It returns an error if the machine
+// can't run one.
 func (r *runner) runTests(ctx context.Context) error {
 	type job struct {
 		s     *stageRun
@@ -251,10 +257,12 @@ func (r *runner) runTests(ctx context.Context) error {
 	}
 	if r.opts.First != nil {
 		slices.SortStableFunc(jobs, func(a, b job) int {
-			return order(r.opts.First(a.s.ID, a.s.tests[a.index].Name)) - order(r.opts.First(b.s.ID, b.s.tests[b.index].Name))
+			return order(r.opts.First(a.s.ID, a.s.tests[a.index].Name)) - order(r.opts.First(b.s.ID,
+				b.s.tests[b.index].Name))
 		})
 	}
-	// A hidden test must not be able to tell anything to a test whose output the learner sees, so it runs after those have ended.
+	// A hidden test must not be able to tell anything to a test whose output the learner sees, so
+	// it runs after those have ended.
 	for _, hidden := range []bool{false, true} {
 		parallel(r.opts.Jobs, len(jobs), func(i int) {
 			if ctx.Err() == nil && r.opts.Hidden(jobs[i].s.ID) == hidden {
@@ -265,13 +273,15 @@ func (r *runner) runTests(ctx context.Context) error {
 	return r.fault
 }
 
-// runJob runs a test of a stage and stores its result. If the machine is at fault, it stops the run.
+// runJob runs a test of a stage and stores its result. If the machine is at fault, it stops the
+// run.
 func (r *runner) runJob(ctx context.Context, s *stageRun, index int) {
 	r.alone.RLock()
 	result := r.runTest(ctx, s, s.tests[index])
 	r.alone.RUnlock()
 	if result.Outcome == NotRun && ctx.Err() == nil {
-		// Another test may have exhausted a resource that this one needs, so run this one again, alone.
+		// Another test may have exhausted a resource that this one needs, so run this one again,
+		// alone.
 		r.alone.Lock()
 		defer r.alone.Unlock()
 		if result = r.runTest(ctx, s, s.tests[index]); result.Outcome == NotRun && ctx.Err() == nil {
@@ -293,7 +303,8 @@ func order(first bool) int {
 	return 1
 }
 
-// runTest runs a test and evaluates it. The outcome is NotRun if ctx is cancelled or the machine is at fault.
+// runTest runs a test and evaluates it. The outcome is NotRun if ctx is cancelled or the machine is
+// at fault.
 func (r *runner) runTest(ctx context.Context, s *stageRun, t course.Test) TestResult {
 	if s.buildErr != "" || s.binary == nil {
 		return r.result(s, t, evaluation{outcome: NotBuilt, message: "the stage's tests do not compile"}, execution{})
@@ -313,7 +324,9 @@ func (r *runner) runTest(ctx context.Context, s *stageRun, t course.Test) TestRe
 	}
 	place := s.binary.place
 	if earlier, ok := t.Repeated(course.Stages()); ok {
-		place.testDir, place.files, place.logs = earlier.TestDir, nil, nil
+		place.testDir = earlier.TestDir
+		place.files = nil
+		place.logs = nil
 	}
 	v := evaluate(exec, place)
 	if v.outcome != Passed && v.outcome != NotImplemented && v.outcome != NotRun {
@@ -358,7 +371,8 @@ func (r *runner) noteBeginning(s *stageRun, e execution, v evaluation) {
 // goTestSeed matches a go test command that replays a seed.
 var goTestSeed = regexp.MustCompile(`go test (\./\S+) (?:-\S+ )*-run '\^?(\w+)[^']*' -seed=(\d+)`)
 
-// useMakeCommand replaces goTestSeed commands for the stage's tests with make commands, because go test does not use the overlay.
+// useMakeCommand replaces goTestSeed commands for the stage's tests with make commands, because go
+// test does not use the overlay.
 func useMakeCommand(text string, s course.Stage) string {
 	return goTestSeed.ReplaceAllStringFunc(text, func(command string) string {
 		m := goTestSeed.FindStringSubmatch(command)
@@ -390,8 +404,8 @@ func (r *runner) result(s *stageRun, t course.Test, v evaluation, exec execution
 	return result
 }
 
-// checkBinaries invalidates the results of a stage whose test binary has changed: the code under test may have replaced
-// it.
+// checkBinaries invalidates the results of a stage whose test binary has changed: the code under
+// test may have replaced it.
 func (r *runner) checkBinaries() {
 	for _, s := range r.stages {
 		if s.binary == nil || s.binary.unchanged() {
@@ -410,8 +424,9 @@ func (r *runner) checkBinaries() {
 func (r *runner) report() *Report {
 	report := &Report{}
 	if r.opts.Untrusted && !CanConfine() {
-		report.Notices = append(report.Notices, "this system can't confine tests, which needs Linux 5.19 with Landlock: "+
-			"the learner's code could read and write your files, hidden tests included")
+		report.Notices = append(report.Notices,
+			"this system can't confine tests, which needs Linux 5.19 with Landlock: "+
+				"the learner's code could read and write your files, hidden tests included")
 	}
 	for _, s := range r.stages {
 		if len(s.tests) == 0 && r.opts.Only != nil {

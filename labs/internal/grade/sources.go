@@ -17,13 +17,15 @@ import (
 	"strings"
 )
 
-// Sources returns the directories of the module's packages that the tests in testDir import, directly or not, beginning
-// with testDir, and all Go files in them. Paths are relative to root. The code need not compile.
+// Sources returns the directories of the module's packages that the tests in testDir import,
+// directly or not, beginning with testDir, and all Go files in them. Paths are relative to root.
+// The code need not compile.
 func Sources(root, testDir string) (dirs, files []string, err error) {
 	return reachable(root, []string{testDir}, testDir)
 }
 
-// reachable is like Sources for the packages in queue. Of test files, it reads only those in testDir.
+// reachable is like Sources for the packages in queue. Of test files, it reads only those in
+// testDir.
 func reachable(root string, queue []string, testDir string) (dirs, files []string, err error) {
 	module := modulePath(root)
 	if module == "" {
@@ -77,7 +79,8 @@ func imports(file string) []string {
 	return all
 }
 
-// Fingerprint returns a hash of go.mod and the files that a stage's tests are built from, or "" if they can't be read.
+// Fingerprint returns a hash of go.mod and the files that a stage's tests are built from, or "" if
+// they can't be read.
 func Fingerprint(root, testDir string) string {
 	_, files, err := Sources(root, testDir)
 	if err != nil {

@@ -210,7 +210,9 @@ func packageDir(name string, files, course overlay.Files, dirs map[string]bool) 
 		if shared == most {
 			ok = false
 		} else if shared > most {
-			best, most, ok = dir, shared, true
+			best = dir
+			most = shared
+			ok = true
 		}
 	}
 	return best, ok

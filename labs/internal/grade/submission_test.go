@@ -77,9 +77,13 @@ func TestEveryFormOfASubmissionGivesTheSameTree(t *testing.T) {
 		"a workspace":     {"go.mod": "module tiny\n", "kv/box/get.go": ownGet, "kv/box/given.go": givenFile},
 		"a top folder":    {"alice/go.mod": "module tiny\n", "alice/kv/box/get.go": ownGet},
 		"two top folders": {"hw/alice/kv/box/get.go": ownGet, "__MACOSX/hw/alice/kv/box/._get.go": "\x00"},
-		"a nested copy":   {"kv/box/get.go": ownGet, "old/go.mod": "module tiny\n", "old/kv/box/get.go": "package box\n"},
-		"a package":       {"box/get.go": ownGet},
-		"a file":          {"get.go": ownGet},
+		"a nested copy": {
+			"kv/box/get.go":     ownGet,
+			"old/go.mod":        "module tiny\n",
+			"old/kv/box/get.go": "package box\n",
+		},
+		"a package": {"box/get.go": ownGet},
+		"a file":    {"get.go": ownGet},
 	} {
 		for _, submission := range []string{asDirectory(t, files), asZip(t, files)} {
 			got, notices := assemble(t, submission)
@@ -130,7 +134,8 @@ func TestUselessSubmissionIsTheLearnersFault(t *testing.T) {
 }
 
 func TestMissingSubmissionIsNotTheLearnersFault(t *testing.T) {
-	_, err := grade.Pristine(asDirectory(t, smallCourse), filepath.Join(t.TempDir(), "no"), t.TempDir(), smallTable, nil)
+	_, err := grade.Pristine(asDirectory(t, smallCourse), filepath.Join(t.TempDir(), "no"),
+		t.TempDir(), smallTable, nil)
 	assert.ErrorIs(t, err, os.ErrNotExist)
 	assert.NotErrorIs(t, err, grade.ErrSubmission)
 }
@@ -157,13 +162,15 @@ func TestOrdinaryCodeIsNotNoted(t *testing.T) {
 	_, notices := assemble(t, asDirectory(t, map[string]string{
 		"kv/box/given.go":   givenFile + "// A comment.\n",
 		"kv/box/my_test.go": "package box\n",
-		"kv/box/more.go":    "package box\nimport \"errors\"\nvar err, text = errors.New(`func init() //go:embed`), make([]byte, 1)\n",
+		"kv/box/more.go": "package box\nimport \"errors\"\nvar err, text = errors.New(`func init() //go:embed`), " +
+			"make([]byte, 1)\n",
 	}))
 	assert.Empty(t, notices)
 }
 
 func TestNewUseOfAGivenImportIsNoted(t *testing.T) {
-	_, notices := assemble(t, asDirectory(t, map[string]string{"kv/box/given.go": givenFile + "var read = os.ReadFile\n"}))
+	_, notices := assemble(t,
+		asDirectory(t, map[string]string{"kv/box/given.go": givenFile + "var read = os.ReadFile\n"}))
 	assert.Equal(t, "check before you trust the grade: kv/box/given.go uses os.ReadFile", notices)
 }
 
@@ -188,6 +195,7 @@ func TestCopyOfTheReferenceIsNoted(t *testing.T) {
 		"in another package": {"kv/box/get.go": ownGet, "kv/mine/mine.go": "package mine\nfunc Get" + renamed},
 	} {
 		_, notices := assemble(t, asDirectory(t, files))
-		assert.Equal(t, "stage 1a equals the reference in 1 of its 1 functions, apart from comments and names", notices, name)
+		assert.Equal(t, "stage 1a equals the reference in 1 of its 1 functions, apart from comments and names",
+			notices, name)
 	}
 }

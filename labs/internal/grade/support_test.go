@@ -19,14 +19,17 @@ import (
 const lenientCheck = "package check\n\nimport \"testing\"\n\nfunc Want(testing.TB, bool) {}\n"
 
 func TestPristineIgnoresEditedTestHelpers(t *testing.T) {
-	courseTree, learner, graded := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "tree")
+	courseTree := t.TempDir()
+	learner := t.TempDir()
+	graded := filepath.Join(t.TempDir(), "tree")
 	files := map[string]string{
 		"go.mod":     "module example.com/tiny\n\ngo 1.26\n",
 		"box/box.go": "package box\n\n// Get returns 42.\nfunc Get() int { return 41 }\n",
 		"labs/tests/check/check.go": "package check\n\nimport \"testing\"\n\nfunc Want(t testing.TB, ok bool) {\n" +
 			"\tif !ok {\n\t\tt.Fatal(\"it is wrong\")\n\t}\n}\n",
 		"labs/tests/9a/box_test.go": "package stage9a_test\n\nimport (\n\t\"testing\"\n\n\t\"example.com/tiny/box\"\n" +
-			"\t\"example.com/tiny/labs/tests/check\"\n)\n\nfunc TestBox(t *testing.T) { check.Want(t, box.Get() == 42) }\n",
+			"\t\"example.com/tiny/labs/tests/check\"\n)\n\nfunc TestBox(t *testing.T) { check.Want(t, " +
+			"box.Get() == 42) }\n",
 	}
 	write(t, courseTree, files)
 	write(t, learner, files)

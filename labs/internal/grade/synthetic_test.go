@@ -52,8 +52,8 @@ func layOut(t testing.TB, dir string) {
 	}
 }
 
-// shared is the tree and the report of all its stages. scratch is the directory for temporary files, which must be
-// empty afterwards.
+// shared is the tree and the report of all its stages. scratch is the directory for temporary
+// files, which must be empty afterwards.
 var shared struct {
 	once    sync.Once
 	root    string
@@ -73,7 +73,8 @@ func TestMain(m *testing.M) {
 			stage9a.Tests[i].TimeoutSeconds = 60
 		}
 	}
-	shared.root, shared.scratch = filepath.Join(dir, "tree"), filepath.Join(dir, "tmp")
+	shared.root = filepath.Join(dir, "tree")
+	shared.scratch = filepath.Join(dir, "tmp")
 	code := m.Run()
 	os.RemoveAll(dir)
 	os.Exit(code)

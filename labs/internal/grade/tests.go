@@ -1,4 +1,5 @@
-// Tests: the tests of one stage, compiled once and run many times. labs soak runs its seeds with it.
+// Tests: the tests of one stage, compiled once and run many times. labs soak runs its seeds with
+// it.
 
 package grade
 
@@ -21,8 +22,9 @@ type Tests struct {
 	stage  *stageRun
 }
 
-// Build compiles the tests of a stage, with the tree, overlay and limits of opts. buildErr has the compiler's messages
-// if they do not compile; err is a failure of the grader itself. The caller closes the result.
+// Build compiles the tests of a stage, with the tree, overlay and limits of opts. buildErr has the
+// compiler's messages if they do not compile; err is a failure of the grader itself. The caller
+// closes the result.
 func Build(ctx context.Context, opts Options, stage course.Stage) (t *Tests, buildErr string, err error) {
 	opts = opts.withDefaults()
 	if opts.Root, err = filepath.Abs(opts.Root); err != nil {
@@ -46,14 +48,16 @@ func Build(ctx context.Context, opts Options, stage course.Stage) (t *Tests, bui
 	return t, "", nil
 }
 
-// Run runs a test in a process of its own with the given arguments. The outcome is NotRun if ctx is cancelled.
+// Run runs a test in a process of its own with the given arguments. The outcome is NotRun if ctx is
+// cancelled.
 func (t *Tests) Run(ctx context.Context, test course.Test, args ...string) TestResult {
 	r := runner{opts: t.runner.opts, scratch: t.runner.scratch}
 	r.opts.Args = append(slices.Clone(r.opts.Args), args...)
 	return r.runTest(ctx, t.stage, test)
 }
 
-// WithEnv returns the same tests with more variables in the environment of their processes. Close only one of the two.
+// WithEnv returns the same tests with more variables in the environment of their processes. Close
+// only one of the two.
 func (t *Tests) WithEnv(variables ...string) *Tests {
 	with := &Tests{Note: t.Note, dir: t.dir, stage: t.stage,
 		runner: runner{opts: t.runner.opts, scratch: t.runner.scratch}}

@@ -66,7 +66,8 @@ var (
 func (t *transcript) Write(p []byte) (int, error) {
 	n := len(p)
 	for len(p) > 0 {
-		// A marker begins a new line even within one: the program may print a line without a newline.
+		// A marker begins a new line even within one: the program may print a line without a
+		// newline.
 		end := bytes.IndexAny(p, "\n\x16")
 		if end < 0 {
 			t.line = append(t.line, p...)
@@ -209,7 +210,8 @@ func (t *transcript) text() string {
 	return strings.Trim(strings.ToValidUTF8(b.String(), "\uFFFD"), "\n")
 }
 
-// printable replaces unprintable characters, so that a program under test can't control the terminal that shows its output.
+// printable replaces unprintable characters, so that a program under test can't control the
+// terminal that shows its output.
 func printable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if r == '\n' || r == '\t' || !unicode.IsControl(r) {

@@ -10,8 +10,8 @@ var (
 	hints  = regexp.MustCompile(`(?ms)^## Hints\n.*?(^## |\z)`)
 )
 
-// Fold returns a handout without its answers. In place of the hints it lists their questions, with the command that shows one.
-// Errors come from Parse.
+// Fold returns a handout without its answers. In place of the hints it lists their questions, with
+// the command that shows one. Errors come from Parse.
 func Fold(stage, handout string) (string, error) {
 	all, err := Parse(stage, handout)
 	if err != nil {

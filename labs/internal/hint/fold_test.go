@@ -35,6 +35,8 @@ third
 1. Why?
 `)
 	require.NoError(t, err)
-	assert.Equal(t, "# 1a\n\n*Answers: `make read STAGE=1a ANSWERS=1`*\n\n## Hints\n\n- `make hint STAGE=1a.1`: Where does it end?\n\n"+
-		"## Questions\n\n1. Why?\n", folded)
+	assert.Equal(t,
+		"# 1a\n\n*Answers: `make read STAGE=1a ANSWERS=1`*\n\n## Hints\n\n- `make hint STAGE=1a.1`: "+
+			"Where does it end?\n\n"+
+			"## Questions\n\n1. Why?\n", folded)
 }

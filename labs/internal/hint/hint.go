@@ -48,7 +48,8 @@ var (
 	fence   = regexp.MustCompile("^ {0,3}```")
 )
 
-// Parse returns the hints of a handout, or none if it has no section for them. Errors name the line.
+// Parse returns the hints of a handout, or none if it has no section for them. Errors name the
+// line.
 func Parse(stage, handout string) ([]Hint, error) {
 	p := parser{stage: stage}
 	for i, line := range strings.Split(handout, "\n") {

@@ -52,7 +52,11 @@ func TestParse(t *testing.T) {
 	require.Equal(t, "1a.1", hints[0].ID())
 	require.Equal(t, "Why do I read an old value?", hints[0].Question)
 	require.Equal(t, "1a.2", hints[1].ID())
-	want := [3]string{"Which snapshot?", "One per request.", "```go\n## Hints\n// </details>\nsnap := e.Snapshot()\n```"}
+	want := [3]string{
+		"Which snapshot?",
+		"One per request.",
+		"```go\n## Hints\n// </details>\nsnap := e.Snapshot()\n```",
+	}
 	assert.Equal(t, want, hints[0].Tiers)
 }
 
@@ -64,16 +68,18 @@ func TestHandoutWithoutHints(t *testing.T) {
 
 func TestParseErrorsNameTheLine(t *testing.T) {
 	for name, c := range map[string]struct{ old, new, want string }{
-		"gap in numbers":  {"Hint 1a.2", "Hint 1a.3", "line 27"},
-		"other stage":     {"Hint 1a.1", "Hint 1b.1", "line 10"},
-		"no question":     {"1a.1: Why do I read an old value?", "1a.1:", "line 10"},
-		"wrong tier":      {"<summary>Idea", "<summary>Thought", `"Thought": the tiers are Nudge, Idea, Way`},
-		"missing tier":    {"<details><summary>Way</summary>c</details>\n", "", "hint 1a.2 does not have the tiers"},
-		"tier not closed": {"One per request.</details>", "One per request.", "Way begins before the tier above it ends"},
+		"gap in numbers": {"Hint 1a.2", "Hint 1a.3", "line 27"},
+		"other stage":    {"Hint 1a.1", "Hint 1b.1", "line 10"},
+		"no question":    {"1a.1: Why do I read an old value?", "1a.1:", "line 10"},
+		"wrong tier":     {"<summary>Idea", "<summary>Thought", `"Thought": the tiers are Nudge, Idea, Way`},
+		"missing tier":   {"<details><summary>Way</summary>c</details>\n", "", "hint 1a.2 does not have the tiers"},
+		"tier not closed": {"One per request.</details>", "One per request.",
+			"Way begins before the tier above it ends"},
 		"empty tier":      {"One per request.", "", "the Idea of hint 1a.1 is empty"},
 		"fence left open": {"snapshot()\n```", "snapshot()\n", ""},
 	} {
-		_, err := hint.Parse("1a", strings.Replace(strings.Replace(handout, "Snapshot()", "snapshot()", 1), c.old, c.new, 1))
+		_, err := hint.Parse("1a",
+			strings.Replace(strings.Replace(handout, "Snapshot()", "snapshot()", 1), c.old, c.new, 1))
 		assert.ErrorContains(t, err, c.want, name)
 	}
 }

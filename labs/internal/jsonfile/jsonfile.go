@@ -1,7 +1,8 @@
-// Package jsonfile stores small values in JSON files: results of tests, hints that were shown, the record of a
-// workspace.
+// Package jsonfile stores small values in JSON files: results of tests, hints that were shown, the
+// record of a workspace.
 //
-// A write goes to a temporary file that replaces the old one, so a reader never sees half a file. Files are not synced.
+// A write goes to a temporary file that replaces the old one, so a reader never sees half a file.
+// Files are not synced.
 //
 // Example:
 //
@@ -19,7 +20,8 @@ import (
 	"path/filepath"
 )
 
-// Read reads the value from a file. If the file does not exist, found is false and the value does not change.
+// Read reads the value from a file. If the file does not exist, found is false and the value does
+// not change.
 func Read[T any](path string, value *T) (found bool, err error) {
 	data, err := os.ReadFile(path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -31,7 +33,8 @@ func Read[T any](path string, value *T) (found bool, err error) {
 	return true, json.Unmarshal(data, value)
 }
 
-// Write replaces the content of a file by the value, as indented JSON, and creates its directory if necessary.
+// Write replaces the content of a file by the value, as indented JSON, and creates its directory if
+// necessary.
 func Write[T any](path string, value T) error {
 	data, err := json.MarshalIndent(value, "", "  ")
 	if err == nil {

@@ -18,7 +18,8 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Bug is a mutant that restores a real bug, with the test that is to find it. The test must not be written for this bug.
+// Bug is a mutant that restores a real bug, with the test that is to find it. The test must not be
+// written for this bug.
 type Bug struct {
 	Entry
 	Package string   `toml:"package"` // such as "./kv/sim"
@@ -26,7 +27,8 @@ type Bug struct {
 	Flags   []string `toml:"flags"`   // the flags of the test program, such as the number of seeds
 }
 
-// LoadBugs reads and checks the files of labs/bugs. It doesn't check that the edits fit the reference.
+// LoadBugs reads and checks the files of labs/bugs. It doesn't check that the edits fit the
+// reference.
 func LoadBugs(root string) (bugs []Bug, err error) {
 	names, err := filepath.Glob(filepath.Join(root, "labs", "bugs", "*.toml"))
 	for _, name := range names {
@@ -66,8 +68,8 @@ var (
 	failedSeed = regexp.MustCompile(`seed[ =](\d+)`)
 )
 
-// Search builds the bug's test with the bug, and runs it until it fails or passes, for the time limit at most. It is an error if the
-// edits don't fit or don't compile.
+// Search builds the bug's test with the bug, and runs it until it fails or passes, for the time
+// limit at most. It is an error if the edits don't fit or don't compile.
 func (b *Bug) Search(ctx context.Context, root string, limit time.Duration) (Finding, error) {
 	dir, err := os.MkdirTemp("", "bug")
 	if err != nil {
@@ -80,8 +82,10 @@ func (b *Bug) Search(ctx context.Context, root string, limit time.Duration) (Fin
 	}
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	test := exec.CommandContext(limited, program, append([]string{"-test.run", b.Test, "-test.failfast"}, b.Flags...)...)
-	test.Dir, test.WaitDelay = filepath.Join(root, b.Package), time.Second
+	test := exec.CommandContext(limited, program,
+		append([]string{"-test.run", b.Test, "-test.failfast"}, b.Flags...)...)
+	test.Dir = filepath.Join(root, b.Package)
+	test.WaitDelay = time.Second
 	test.Env = append(os.Environ(), "TMPDIR="+dir) // for its traces
 	output, err := test.CombinedOutput()
 	if test.ProcessState == nil || ctx.Err() != nil {
@@ -93,7 +97,8 @@ func (b *Bug) Search(ctx context.Context, root string, limit time.Duration) (Fin
 	case at == nil:
 		return f, fmt.Errorf("bug %s: its test does not run: %w\n%s", b.Name, err, output)
 	default:
-		f.Found, f.Message = true, strings.TrimSpace(string(output[at[0]:]))
+		f.Found = true
+		f.Message = strings.TrimSpace(string(output[at[0]:]))
 		if m := failedSeed.FindStringSubmatch(f.Message); m != nil {
 			f.Seed = m[1]
 		}

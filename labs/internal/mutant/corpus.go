@@ -41,7 +41,8 @@ type Entry struct {
 
 var entryName = regexp.MustCompile(`^[a-z][a-z0-9]*(_[a-z0-9]+)*$`)
 
-// Load reads and checks the entries of a stage; there are none if it has no file. It doesn't check that the edits fit the reference.
+// Load reads and checks the entries of a stage; there are none if it has no file. It doesn't check
+// that the edits fit the reference.
 func Load(root string, kind Kind, stage course.Stage) ([]Entry, error) {
 	files, err := overlay.ReadFiles(root, []string{kind.File(stage)})
 	if err != nil {

@@ -1,11 +1,11 @@
-// Package mutant tests the graded tests: they must fail for wrong programs (mutants) and pass for correct programs of
-// another design (variants).
+// Package mutant tests the graded tests: they must fail for wrong programs (mutants) and pass for
+// correct programs of another design (variants).
 //
 //	labs/mutants/1a.toml    edits of the reference --> overlay --> tests of 1a --> killed or survived
 //	labs/variants/1a.toml   edits of the reference --> overlay --> tests of 1a --> accepted or rejected
 //
-// A mutant is a mistake that learners make. One that survives shows that a test is missing. A variant that is rejected
-// shows a test that demands more than the contract.
+// A mutant is a mistake that learners make. One that survives shows that a test is missing. A
+// variant that is rejected shows a test that demands more than the contract.
 //
 //	[[mutant]]
 //	name = "batch_in_pieces"
@@ -17,25 +17,26 @@
 //	  old = '''text that occurs exactly once in the file'''
 //	  new = '''its replacement'''            # with whole = true in place of old: the whole file
 //
-// Run builds one program that contains the changed functions of all entries, and selects one by an environment variable
-// (mutant schemata). Entries that change more than functions are built on their own.
+// Run builds one program that contains the changed functions of all entries, and selects one by an
+// environment variable (mutant schemata). Entries that change more than functions are built on
+// their own.
 //
-// Mechanical generates mutants: each function of a stage with one condition, operator or statement changed. WrappedErrors generates a
-// variant.
+// Mechanical generates mutants: each function of a stage with one condition, operator or statement
+// changed. WrappedErrors generates a variant.
 //
 // Huntable selects the mutants that labs hunt plants for a learner to find.
 //
-// The files of labs/bugs have the same form, with [[bug]]. Each entry takes the fix of a real bug out, and names a test that searches
-// with generated faults (Bug).
+// The files of labs/bugs have the same form, with [[bug]]. Each entry takes the fix of a real bug
+// out, and names a test that searches with generated faults (Bug).
 //
 // Invariants:
 //
 //  1. The reference is not modified: edits are applied through an overlay.
-//  2. A mutant is killed if a test fails that passes on the reference. An edit that does not fit or does not compile is
-//     an error of the corpus, not a kill.
+//  2. A mutant is killed if a test fails that passes on the reference. An edit that does not fit or
+//     does not compile is an error of the corpus, not a kill.
 //  3. Only the tests of its own stage run against an entry.
-//  4. A timeout is a kill only if the test has used up its own time (see package grade). A test that fails in real time
-//     after a long wait for the machine must fail a second time.
+//  4. A timeout is a kill only if the test has used up its own time (see package grade). A test
+//     that fails in real time after a long wait for the machine must fail a second time.
 //
 // Example:
 //
@@ -43,5 +44,6 @@
 //	results, err := mutant.Run(ctx, mutant.Options{Root: root, Stage: stage, Entries: corpus})
 //	fmt.Println(mutant.Score(results))
 //
-// With Options.All, all tests run against each mutant, and UnusedTests returns those that kill none.
+// With Options.All, all tests run against each mutant, and UnusedTests returns those that kill
+// none.
 package mutant

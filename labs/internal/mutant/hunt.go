@@ -11,11 +11,13 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// telltale matches code that only the author of a mutant writes: constant conditions, uses that silence the compiler, and comments.
-var telltale = regexp.MustCompile(`\b(true|false) (&&|\|\|)|(&&|\|\||\bif|\bfor|\bcase) (true|false)\b|\b_ = |\b_, _ = |\b0 ?\*|//`)
+// telltale matches code that only the author of a mutant writes: constant conditions, uses that
+// silence the compiler, and comments.
+var telltale = regexp.MustCompile(
+	`\b(true|false) (&&|\|\|)|(&&|\|\||\bif|\bfor|\bcase) (true|false)\b|\b_ = |\b_, _ = |\b0 ?\*|//`)
 
-// Huntable returns the mutants of a stage that can pass for honest mistakes: a test kills them, they are in the stage's own files, and
-// their text doesn't give them away.
+// Huntable returns the mutants of a stage that can pass for honest mistakes: a test kills them,
+// they are in the stage's own files, and their text doesn't give them away.
 func Huntable(reference overlay.Files, s course.Stage) ([]Entry, error) {
 	entries, err := parseCorpus(reference, Mutants, s)
 	return slices.DeleteFunc(entries, func(e Entry) bool {

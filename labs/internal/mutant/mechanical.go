@@ -1,4 +1,5 @@
-// Mechanical mutants: small changes of the reference's functions, without knowledge of what they do.
+// Mechanical mutants: small changes of the reference's functions, without knowledge of what they
+// do.
 
 package mutant
 
@@ -30,8 +31,9 @@ const excuses = "labs/mutants/mechanical.toml"
 //	a loop                                     ends after its first round
 //	true and false                             the other one of the two
 //
-// Some do not compile, because a variable is no longer used: Run reports them as Broken, which says nothing about the
-// tests. A survivor shows a clause of a contract that no test checks, or code without effect.
+// Some do not compile, because a variable is no longer used: Run reports them as Broken, which says
+// nothing about the tests. A survivor shows a clause of a contract that no test checks, or code
+// without effect.
 func Mechanical(tree overlay.Files, stage course.Stage) ([]Entry, error) {
 	solution, err := starter.Solution(tree, stage)
 	if err != nil {
@@ -58,9 +60,14 @@ func Mechanical(tree overlay.Files, stage course.Stage) ([]Entry, error) {
 				name += fmt.Sprintf(" (%d)", seen[name])
 			}
 			entries = append(entries, Entry{
-				Kind: Mutants, Stage: stage.ID, Name: name, Survives: reasons[name], mechanical: true,
-				Bug: c.description, Consequence: "a clause of the contract of " + f.Name + " that no test checks, or code without effect",
-				Edits: []overlay.Edit{{File: f.File, Old: src.text(decl), New: c.apply(src, decl)}},
+				Kind:        Mutants,
+				Stage:       stage.ID,
+				Name:        name,
+				Survives:    reasons[name],
+				mechanical:  true,
+				Bug:         c.description,
+				Consequence: "a clause of the contract of " + f.Name + " that no test checks, or code without effect",
+				Edits:       []overlay.Edit{{File: f.File, Old: src.text(decl), New: c.apply(src, decl)}},
 			})
 			delete(reasons, name)
 		}

@@ -80,7 +80,8 @@ func checkTexts(t *testing.T, results []mutant.Result) {
 	var table, doc bytes.Buffer
 	require.NoError(t, mutant.Table(&table, results))
 	for _, want := range []string{
-		"✗ mutant negative_is_zero of 9a survives: begins with 0", "1 of 4 mutants killed, 1 survived, 2 broken, 1 excused",
+		"✗ mutant negative_is_zero of 9a survives: begins with 0",
+		"1 of 4 mutants killed, 1 survived, 2 broken, 1 excused",
 		"mutant does_not_compile of 9a is broken",
 	} {
 		assert.Contains(t, table.String(), want)
@@ -103,7 +104,8 @@ func TestFailingReferenceIsAnError(t *testing.T) {
 	file := filepath.Join(root, "largest", "largest.go")
 	source, err := os.ReadFile(file)
 	require.NoError(t, err)
-	require.NoError(t, os.WriteFile(file, bytes.Replace(source, []byte("return largest"), []byte("return -1"), 1), 0o644))
+	require.NoError(t,
+		os.WriteFile(file, bytes.Replace(source, []byte("return largest"), []byte("return -1"), 1), 0o644))
 	entries, err := mutant.Load(root, mutant.Mutants, stage)
 	require.NoError(t, err)
 	_, err = mutant.Run(t.Context(), mutant.Options{Root: root, Stage: stage, Entries: entries})

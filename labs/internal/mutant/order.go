@@ -1,4 +1,5 @@
-// The order of the tests for a mechanical mutant. It decides how long a run takes, not which mutants survive.
+// The order of the tests for a mechanical mutant. It decides how long a run takes, not which
+// mutants survive.
 
 package mutant
 
@@ -11,12 +12,12 @@ import (
 	"tinykv/labs/course"
 )
 
-// killWeight is the weight that a test gains with a kill. Consecutive mutants change the same function, so the test that killed
-// one mutant is likely to kill the next.
+// killWeight is the weight that a test gains with a kill. Consecutive mutants change the same
+// function, so the test that killed one mutant is likely to kill the next.
 const killWeight = 16
 
-// testOrder puts short tests first, and those that have killed recently. Its methods may be called from several
-// goroutines.
+// testOrder puts short tests first, and those that have killed recently. Its methods may be called
+// from several goroutines.
 type testOrder struct {
 	mu        sync.Mutex
 	durations map[string]time.Duration // by test: its shortest run that passed

@@ -39,8 +39,8 @@ type Result struct {
 	Duration time.Duration // the time of the build and the tests
 }
 
-// Good reports whether the status is the desired one: a mutant was killed or has a reason to survive, a variant was
-// accepted. A mechanical mutant need not compile.
+// Good reports whether the status is the desired one: a mutant was killed or has a reason to
+// survive, a variant was accepted. A mechanical mutant need not compile.
 func (r Result) Good() bool {
 	switch r.Status {
 	case Killed, Accepted:
@@ -69,8 +69,8 @@ type Options struct {
 
 const defaultJobs = 2
 
-// Run returns the results of the entries in their order. It is an error if the reference fails a test. If ctx is
-// cancelled, the remaining entries are NotRun.
+// Run returns the results of the entries in their order. It is an error if the reference fails a
+// test. If ctx is cancelled, the remaining entries are NotRun.
 func Run(ctx context.Context, opts Options) ([]Result, error) {
 	if opts.Jobs <= 0 {
 		opts.Jobs = defaultJobs
@@ -89,7 +89,8 @@ func Run(ctx context.Context, opts Options) ([]Result, error) {
 	r := &run{Options: opts, changes: make([]overlay.Files, len(opts.Entries)), results: results, order: newTestOrder()}
 	for i, e := range opts.Entries {
 		if r.changes[i], err = overlay.Apply(tree, e.Edits); err != nil {
-			r.results[i].Status, r.results[i].Message = Broken, err.Error()
+			r.results[i].Status = Broken
+			r.results[i].Message = err.Error()
 		}
 	}
 	if err := r.buildCommon(ctx, tree); err != nil || ctx.Err() != nil {
@@ -132,8 +133,8 @@ func (r *run) each(do func(i int) error) error {
 	return group.Wait()
 }
 
-// buildCommon builds one program of the reference and all entries that fit into it. Those that do not compile are left
-// out.
+// buildCommon builds one program of the reference and all entries that fit into it. Those that do
+// not compile are left out.
 func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 	excluded := map[int]bool{}
 	for {
@@ -161,7 +162,8 @@ func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 		for n := range found {
 			excluded[n-1] = true
 			if r.Entries[n-1].mechanical {
-				r.results[n-1].Status, r.results[n-1].Message = Broken, "it does not compile"
+				r.results[n-1].Status = Broken
+				r.results[n-1].Message = "it does not compile"
 			}
 		}
 	}
@@ -202,7 +204,8 @@ func (r *run) entry(ctx context.Context, i int) error {
 			return err
 		}
 		if buildErr != "" {
-			result.Status, result.Message = Broken, "it does not compile: "+buildErr
+			result.Status = Broken
+			result.Message = "it does not compile: " + buildErr
 			return nil
 		}
 		defer own.Close()
@@ -240,7 +243,10 @@ func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 		case result.Test != "":
 			result.Others = append(result.Others, t.Name)
 		default:
-			result.Status, result.Test, result.Outcome, result.Message = bad, t.Name, got.Outcome, got.Message
+			result.Status = bad
+			result.Test = t.Name
+			result.Outcome = got.Outcome
+			result.Message = got.Message
 			r.order.killed(t.Name)
 			if !r.All {
 				return
@@ -255,16 +261,18 @@ func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 // harmlessDelay is less than any limit that a graded test sets on the wall clock.
 const harmlessDelay = time.Second
 
-// confirmed runs a test, and repeats it if a busy machine may have caused its failure. The outcome is NotRun if the second run is
-// starved of processor or disk time.
+// confirmed runs a test, and repeats it if a busy machine may have caused its failure. The outcome
+// is NotRun if the second run is starved of processor or disk time.
 func confirmed(t course.Test, run func() grade.TestResult) grade.TestResult {
 	got := run()
-	mayBeLate := got.Outcome == grade.Failed && got.Delayed > harmlessDelay && !t.Seeded // seeded tests have virtual time
+	// seeded tests have virtual time
+	mayBeLate := got.Outcome == grade.Failed && got.Delayed > harmlessDelay && !t.Seeded
 	if got.Starved || mayBeLate {
 		got = run()
 	}
 	if got.Starved {
-		got.Outcome, got.Message = grade.NotRun, "the machine is too busy: try again, or with fewer --jobs"
+		got.Outcome = grade.NotRun
+		got.Message = "the machine is too busy: try again, or with fewer --jobs"
 	}
 	return got
 }
@@ -277,7 +285,8 @@ func first(t course.Test, name string) int {
 	return 0
 }
 
-// UnusedTests returns the tests of a stage that failed for no entry: either they are redundant, or a mutant is missing.
+// UnusedTests returns the tests of a stage that failed for no entry: either they are redundant, or
+// a mutant is missing.
 func UnusedTests(stage course.Stage, results []Result) []string {
 	var idle []string
 	for _, t := range stage.Tests {

@@ -20,8 +20,9 @@ import (
 // activeEnv is the environment variable that selects the entry, by its number.
 const activeEnv = "LABS_MUTANT"
 
-// Combine returns the changes that build all entries into one program. Without Selection the program behaves like the unchanged
-// tree. It is an error if an entry changes more than the bodies of functions.
+// Combine returns the changes that build all entries into one program. Without Selection the
+// program behaves like the unchanged tree. It is an error if an entry changes more than the bodies
+// of functions.
 func Combine(tree overlay.Files, entries []Entry) (overlay.Files, error) {
 	s := newSchemata(tree)
 	for i, e := range entries {
@@ -39,15 +40,17 @@ func Combine(tree overlay.Files, entries []Entry) (overlay.Files, error) {
 // Selection returns the environment setting that activates entry i in a program from Combine.
 func Selection(i int) string { return fmt.Sprintf("%s=%d", activeEnv, i+1) }
 
-// schemata collects the functions that entries change, so that one build serves all of them ("mutant schemata", Untch,
-// Offutt and Harrold, ISSTA 1993). An original function begins with a switch that calls the copy of the active entry:
+// schemata collects the functions that entries change, so that one build serves all of them
+// ("mutant schemata", Untch, Offutt and Harrold, ISSTA 1993). An original function begins with a
+// switch that calls the copy of the active entry:
 //
 //	func (l *log) last() uint64 { switch mutantActive { case 17: return l.mutant17_last() }; ...
 type schemata struct {
 	tree    overlay.Files
 	sources map[string]*source // the parsed files of the tree
 	patches map[string]*patch
-	added   map[string]bool // functions that an entry adds, as their directory, a space, and their key in source.functions
+	// functions that an entry adds, as their directory, a space, and their key in source.functions
+	added map[string]bool
 }
 
 // patch holds the changes that the entries make to a file.
@@ -60,8 +63,8 @@ func newSchemata(tree overlay.Files) *schemata {
 	return &schemata{tree: tree, sources: map[string]*source{}, patches: map[string]*patch{}, added: map[string]bool{}}
 }
 
-// add adds entry number n with its changed files. It reports false, and adds nothing, if the entry changes more than the
-// bodies of functions.
+// add adds entry number n with its changed files. It reports false, and adds nothing, if the entry
+// changes more than the bodies of functions.
 func (s *schemata) add(n int, changed overlay.Files) bool {
 	type change struct{ file, function, text, call string }
 	var changes []change
@@ -144,7 +147,8 @@ var mutantActive, _ = strconv.Atoi(os.Getenv(%q))
 	return files
 }
 
-// allErrors returns flags that make the compiler report all errors of the changed packages instead of the first ten.
+// allErrors returns flags that make the compiler report all errors of the changed packages instead
+// of the first ten.
 func (s *schemata) allErrors() string {
 	var flags []string
 	for file := range s.patches {
@@ -217,9 +221,9 @@ func (s *source) types(fields *ast.FieldList) (types []string) {
 	return types
 }
 
-// dispatch returns the statement that calls the copy of f from the original function. It reports false if the copy can't
-// take the place of the original: it has another type, is generic, or calls recover, which works only when the deferred function
-// calls it directly.
+// dispatch returns the statement that calls the copy of f from the original function. It reports
+// false if the copy can't take the place of the original: it has another type, is generic, or calls
+// recover, which works only when the deferred function calls it directly.
 func dispatch(old *source, was *ast.FuncDecl, now *source, f *ast.FuncDecl, name string) (string, bool) {
 	same := slices.Equal(old.types(was.Recv), now.types(f.Recv)) &&
 		slices.Equal(old.types(was.Type.Params), now.types(f.Type.Params)) &&
@@ -287,7 +291,8 @@ func (s *source) with(cases map[string][]string) []byte {
 		f := s.functions[function]
 		name(f.Recv)
 		name(f.Type.Params)
-		inserts[s.fset.Position(f.Body.Lbrace).Offset+1] = " switch mutantActive { " + strings.Join(statements, "; ") + " }; "
+		inserts[s.fset.Position(f.Body.Lbrace).Offset+1] = " switch mutantActive { " +
+			strings.Join(statements, "; ") + " }; "
 	}
 	var out bytes.Buffer
 	for i, b := range s.content {

@@ -20,11 +20,13 @@ import (
 
 var (
 	shrinkStages = flag.String("shrink", "", "shrink the failures of mutants of the stages that match this `pattern`")
-	shrinkEvery  = flag.Int("every", 0, "also shrink the failure of every n-th mutant, even if a test without seeds kills it")
+	shrinkEvery  = flag.Int("every", 0,
+		"also shrink the failure of every n-th mutant, even if a test without seeds kills it")
 )
 
-// TestFailuresShrink takes the mutants that only seeded tests kill. Nine of ten failures must shrink to at most 20 faults and client
-// calls. Each shrunk trace must pass with the reference. The pages stay in .labs/shrunk.
+// TestFailuresShrink takes the mutants that only seeded tests kill. Nine of ten failures must
+// shrink to at most 20 faults and client calls. Each shrunk trace must pass with the reference. The
+// pages stay in .labs/shrunk.
 func TestFailuresShrink(t *testing.T) {
 	if *shrinkStages == "" {
 		t.Skip("takes minutes: make stress NAME=shrink")
@@ -33,7 +35,8 @@ func TestFailuresShrink(t *testing.T) {
 	require.NoError(t, err)
 	var sizes []int
 	for _, stage := range course.Stages() {
-		if regexp.MustCompile(*shrinkStages).MatchString(stage.ID) && slices.ContainsFunc(stage.Tests, func(t course.Test) bool { return t.Seeded }) {
+		if regexp.MustCompile(*shrinkStages).MatchString(stage.ID) &&
+			slices.ContainsFunc(stage.Tests, func(t course.Test) bool { return t.Seeded }) {
 			t.Run(stage.ID, func(t *testing.T) { sizes = append(sizes, shrinkStage(t, root, stage)...) })
 		}
 	}
@@ -46,7 +49,8 @@ func TestFailuresShrink(t *testing.T) {
 	assert.GreaterOrEqual(t, 10*short, 9*len(sizes))
 }
 
-// shrinkStage returns the number of faults and client calls in each shrunk failure. It leaves out mutants that need a build of their own.
+// shrinkStage returns the number of faults and client calls in each shrunk failure. It leaves out
+// mutants that need a build of their own.
 func shrinkStage(t *testing.T, root string, stage course.Stage) (sizes []int) {
 	tree, err := overlay.Read(root)
 	require.NoError(t, err)
@@ -91,7 +95,8 @@ func passesWithoutSeeds(t *testing.T, program *grade.Tests, stage course.Stage) 
 
 var shrunkLine = regexp.MustCompile(`from \d+ to (\d+) faults.*`)
 
-// shrinkFailure shrinks the mutant's first failure that leaves a trace. It reports whether there is such a failure.
+// shrinkFailure shrinks the mutant's first failure that leaves a trace. It reports whether there is
+// such a failure.
 func shrinkFailure(t *testing.T, r *run, mutant *grade.Tests, name string) (size int, ok bool) {
 	replayFlag := func(traces []string) string {
 		i := slices.IndexFunc(traces, func(name string) bool { return strings.HasSuffix(name, ".trace") })
@@ -112,7 +117,8 @@ func shrinkFailure(t *testing.T, r *run, mutant *grade.Tests, name string) (size
 			return 0, false
 		}
 		t.Logf("%s: %s, %.1f s: %s", name, m[0], shrunk.Duration.Seconds(), shrunk.Traces[0])
-		assert.Equal(t, grade.Passed, r.common.Run(t.Context(), test, replayFlag(shrunk.Traces)).Outcome, "the reference with the trace of %s", name)
+		assert.Equal(t, grade.Passed, r.common.Run(t.Context(), test, replayFlag(shrunk.Traces)).Outcome,
+			"the reference with the trace of %s", name)
 		size, _ = strconv.Atoi(m[1])
 		return size, true
 	}

@@ -11,9 +11,10 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// WrappedErrors returns the variant in which each function of the table wraps the errors that it returns with %w. Only io.EOF stays as it
-// is, because package io demands that. The caller sets the variant's Stage. It is the same for all stages, because a stage's tests also
-// run the learner's earlier stages.
+// WrappedErrors returns the variant in which each function of the table wraps the errors that it
+// returns with %w. Only io.EOF stays as it is, because package io demands that. The caller sets the
+// variant's Stage. It is the same for all stages, because a stage's tests also run the learner's
+// earlier stages.
 func WrappedErrors(root string, table []course.Stage) (Entry, error) {
 	e := Entry{Kind: Variants, Name: "wrapped_errors", Why: "callers find a wrapped error with errors.Is and errors.As"}
 	for _, s := range table {
@@ -42,7 +43,8 @@ func WrappedErrors(root string, table []course.Stage) (Entry, error) {
 	return e, nil
 }
 
-// wrapErrors names the results of a function in text, and defers a call that wraps those of type error.
+// wrapErrors names the results of a function in text, and defers a call that wraps those of type
+// error.
 func (s *source) wrapErrors(text, function string) string {
 	f := s.functions[function]
 	types := s.types(f.Type.Results)
@@ -63,9 +65,12 @@ func (s *source) wrapErrors(text, function string) string {
 		}
 		results = append(results, name+" "+typ)
 		if typ == "error" {
-			wraps += fmt.Sprintf(`if %[1]s != nil && %[1]s != wrapio.EOF { %[1]s = wrapfmt.Errorf("%[2]s: %%w", %[1]s) };`, name, function)
+			wraps += fmt.Sprintf(
+				`if %[1]s != nil && %[1]s != wrapio.EOF { %[1]s = wrapfmt.Errorf("%[2]s: %%w", %[1]s) };`,
+				name, function)
 		}
 	}
-	from, to := s.fset.Position(f.Type.Results.Pos()).Offset, s.fset.Position(f.Body.Lbrace).Offset+1
+	from := s.fset.Position(f.Type.Results.Pos()).Offset
+	to := s.fset.Position(f.Body.Lbrace).Offset + 1
 	return fmt.Sprintf("%s(%s) { defer func() { %s }();%s", text[:from], strings.Join(results, ", "), wraps, text[to:])
 }

@@ -1,9 +1,10 @@
-// Package overlay builds a tree of Go code with changes that exist in memory only, through go build -overlay.
+// Package overlay builds a tree of Go code with changes that exist in memory only, through go build
+// -overlay.
 //
 //	stubs, files of the reference, edits of a mutant --> Files --Mount--> overlay.json --> go build -overlay=overlay.json
 //
-// Files maps paths to contents. Read returns the files of a directory, Over combines two sets, Apply applies the edits
-// of a mutant, and Mount writes what the go command needs.
+// Files maps paths to contents. Read returns the files of a directory, Over combines two sets,
+// Apply applies the edits of a mutant, and Mount writes what the go command needs.
 //
 // Invariants:
 //
@@ -23,7 +24,9 @@
 // Properties of the go command (Go 1.26), which the tests check:
 //
 //   - An overlay can replace go.mod and embedded files, add files and delete them.
-//   - go test -c can build a package whose directory exists in the overlay only; go vet and go test fail there.
+//   - go test -c can build a package whose directory exists in the overlay only; go vet and go test
+//     fail there.
 //   - Compiler messages name the replacement. Origin translates them.
-//   - A running program does not see the overlay. To run one with changed testdata, write Files to a directory.
+//   - A running program does not see the overlay. To run one with changed testdata, write Files to
+//     a directory.
 package overlay

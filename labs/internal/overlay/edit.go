@@ -15,8 +15,8 @@ type Edit struct {
 	Whole bool   `toml:"whole"` // New replaces the file, and Old is ignored
 }
 
-// Apply returns the files that the edits change. Edits are applied in order. It is an error if a file does not exist,
-// its text does not occur exactly once, or the edit changes nothing.
+// Apply returns the files that the edits change. Edits are applied in order. It is an error if a
+// file does not exist, its text does not occur exactly once, or the edit changes nothing.
 func Apply(tree Files, edits []Edit) (Files, error) {
 	changed := Files{}
 	for _, e := range edits {

@@ -15,8 +15,9 @@ import (
 	"strings"
 )
 
-// Files maps paths to contents. Paths are relative to the root of the tree, with slashes. A nil content means that the
-// file does not exist or, in a set of changes, that it is deleted. Contents must not be modified.
+// Files maps paths to contents. Paths are relative to the root of the tree, with slashes. A nil
+// content means that the file does not exist or, in a set of changes, that it is deleted. Contents
+// must not be modified.
 type Files map[string][]byte
 
 // Delete records that there is no file at path.
@@ -28,7 +29,8 @@ func (f Files) Has(path string) bool { return f[path] != nil }
 // Paths returns the paths in order, including those of deleted files.
 func (f Files) Paths() []string { return slices.Sorted(maps.Keys(f)) }
 
-// Over returns base with the changes f. Deletions remain recorded, so that the result can be applied to another base.
+// Over returns base with the changes f. Deletions remain recorded, so that the result can be
+// applied to another base.
 func (f Files) Over(base Files) Files {
 	result := maps.Clone(base)
 	if result == nil {
@@ -107,8 +109,8 @@ func modeOf(content []byte) fs.FileMode {
 	return 0o644
 }
 
-// Read returns the source files of the tree at root. It skips hidden directories, bin, nested modules, and files of
-// maxSourceBytes or more.
+// Read returns the source files of the tree at root. It skips hidden directories, bin, nested
+// modules, and files of maxSourceBytes or more.
 func Read(root string) (Files, error) { return read(root, false) }
 
 // ReadWithModules is like Read, but includes nested modules.
@@ -173,7 +175,8 @@ func skipDir(p, rel, name string, withModules bool) error {
 	return nil
 }
 
-// ignoreVanished ignores the error if a file vanished while the tree was read: editors write temporary files.
+// ignoreVanished ignores the error if a file vanished while the tree was read: editors write
+// temporary files.
 func ignoreVanished(err error) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

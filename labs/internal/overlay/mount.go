@@ -19,8 +19,9 @@ type Mounted struct {
 	origin *regexp.Regexp
 }
 
-// Mount writes changes to a temporary directory, so that the go command can build the tree at root with them. Run the
-// command in root with the same path, because an overlay refers to files by their absolute paths.
+// Mount writes changes to a temporary directory, so that the go command can build the tree at root
+// with them. Run the command in root with the same path, because an overlay refers to files by
+// their absolute paths.
 func Mount(root string, changes Files) (*Mounted, error) {
 	dir, err := os.MkdirTemp("", "labs-overlay-")
 	if err != nil {
@@ -44,7 +45,8 @@ func MountIn(dir, root string, changes Files) (*Mounted, error) {
 	}
 	m := &Mounted{
 		JSON: filepath.Join(dir, "overlay.json"), dir: dir,
-		// The go command prints relative paths if they are shorter; both forms have the last element of dir.
+		// The go command prints relative paths if they are shorter; both forms have the last
+		// element of dir.
 		origin: regexp.MustCompile(`[^\s:"]*` + regexp.QuoteMeta(filepath.Base(dir)+string(filepath.Separator)+"tree"+
 			string(filepath.Separator))),
 	}
@@ -77,7 +79,8 @@ func MountIn(dir, root string, changes Files) (*Mounted, error) {
 // Flag returns the flag for go build, go test and go vet.
 func (m *Mounted) Flag() string { return "-overlay=" + m.JSON }
 
-// Origin replaces the paths of the temporary files in the go command's output with their paths in the tree.
+// Origin replaces the paths of the temporary files in the go command's output with their paths in
+// the tree.
 func (m *Mounted) Origin(output string) string { return m.origin.ReplaceAllString(output, "") }
 
 // Close removes the files that Mount wrote.

@@ -77,7 +77,10 @@ func TestPathsOutsideTheTreeAreErrors(t *testing.T) {
 
 func TestEditMustMatchExactlyOnce(t *testing.T) {
 	tree := Files{"a.go": []byte("one two two")}
-	got, err := Apply(tree, []Edit{{File: "a.go", Old: "one", New: "two"}, {File: "a.go", Old: "two two two", New: "three"}})
+	got, err := Apply(tree, []Edit{
+		{File: "a.go", Old: "one", New: "two"},
+		{File: "a.go", Old: "two two two", New: "three"},
+	})
 	require.NoError(t, err)
 	assert.Equal(t, "three", string(got["a.go"]))
 	for want, e := range map[string]Edit{

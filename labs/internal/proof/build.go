@@ -20,9 +20,10 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// checkStarter vets the starter of all stages to check at once, tests included, and compiles it with their outlines. Other starters
-// consist of the same stubs and of files of the reference. Exported declarations stay, so only the packages of the stages can break. An
-// outline only adds what nothing calls, so the other checks hold for both forms.
+// checkStarter vets the starter of all stages to check at once, tests included, and compiles it
+// with their outlines. Other starters consist of the same stubs and of files of the reference.
+// Exported declarations stay, so only the packages of the stages can break. An outline only adds
+// what nothing calls, so the other checks hold for both forms.
 func checkStarter(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	if s.ID != p.Stages[0].ID {
 		return nil, nil
@@ -52,8 +53,11 @@ func checkStarter(ctx context.Context, p *prover, s course.Stage) ([]string, err
 	return p.goCommand(ctx, "build", outlines, packages)
 }
 
-// goCommand runs go vet or go build with changes laid over the reference. If it fails, its output is returned as the problem.
-func (p *prover) goCommand(ctx context.Context, verb string, changes overlay.Files, packages []string) ([]string, error) {
+// goCommand runs go vet or go build with changes laid over the reference. If it fails, its output
+// is returned as the problem.
+func (p *prover) goCommand(
+	ctx context.Context, verb string, changes overlay.Files, packages []string,
+) ([]string, error) {
 	mounted, err := overlay.Mount(p.root, changes)
 	if err != nil {
 		return nil, err
@@ -74,8 +78,8 @@ func (p *prover) goCommand(ctx context.Context, verb string, changes overlay.Fil
 	return nil, fmt.Errorf("run go %s: %w", verb, err)
 }
 
-// checkRed runs the stage's tests with stubs for its functions. The other stages are the reference's, as when a learner's
-// code is graded.
+// checkRed runs the stage's tests with stubs for its functions. The other stages are the
+// reference's, as when a learner's code is graded.
 func checkRed(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	stubs, err := starter.Stubs(p.Reference, s)
 	if err != nil {
@@ -110,7 +114,8 @@ func checkEmpty(ctx context.Context, p *prover, s course.Stage) ([]string, error
 	})
 }
 
-// missesOnlyBudgets returns what is wrong with a result of the slow version of an optimization, or "".
+// missesOnlyBudgets returns what is wrong with a result of the slow version of an optimization, or
+// "".
 func missesOnlyBudgets(s course.Stage, t grade.TestResult) string {
 	if !slices.ContainsFunc(s.Tests, func(row course.Test) bool { return row.Name == t.Test && row.Budget }) {
 		return passes(t)
@@ -124,8 +129,8 @@ func missesOnlyBudgets(s course.Stage, t grade.TestResult) string {
 // firstTest matches the command that runs a single test.
 var firstTest = regexp.MustCompile(`RUN=(\w+)`)
 
-// checkFirst runs the first test that the handout names. Only the functions that the handout names before that test are
-// implemented; the rest of the stage is stubs.
+// checkFirst runs the first test that the handout names. Only the functions that the handout names
+// before that test are implemented; the rest of the stage is stubs.
 func checkFirst(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	blocks, words := parseHandout(string(p.Reference[s.Handout]))
 	for _, b := range blocks {
@@ -184,11 +189,13 @@ func checkSteps(ctx context.Context, p *prover, s course.Stage) (problems []stri
 	return problems, nil
 }
 
-// figureTolerance is the fraction by which the reference may differ from the figure that the board shows for it.
+// figureTolerance is the fraction by which the reference may differ from the figure that the board
+// shows for it.
 const figureTolerance = 0.03
 
-// checkGreen runs the stage's tests on the reference, and checks that it measures the figures that the budgets state for it.
-// In a whole proof it leaves a stage without budgets to checkCommands, if the handout has the same tests run there.
+// checkGreen runs the stage's tests on the reference, and checks that it measures the figures that
+// the budgets state for it. In a whole proof it leaves a stage without budgets to checkCommands, if
+// the handout has the same tests run there.
 func checkGreen(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	blocks, _ := parseHandout(string(p.Reference[s.Handout]))
 	if p.Only == nil && !s.IsOptimization() && slices.ContainsFunc(blocks, func(b block) bool {
@@ -214,8 +221,8 @@ func passes(t grade.TestResult) string {
 	return ""
 }
 
-// runTests runs the graded tests of a stage with changes laid over the reference. problem returns what is wrong with a
-// result, or "".
+// runTests runs the graded tests of a stage with changes laid over the reference. problem returns
+// what is wrong with a result, or "".
 func (p *prover) runTests(ctx context.Context, changes overlay.Files, s course.Stage,
 	problem func(grade.TestResult) string,
 ) (problems []string, err error) {

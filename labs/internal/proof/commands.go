@@ -19,7 +19,8 @@ import (
 // commandTimeout is the time limit of a block of commands. They take less than a tenth of it.
 const commandTimeout = 3 * time.Minute
 
-// checkCommands runs the handout's commands: first those for a new workspace, then those for a solved stage.
+// checkCommands runs the handout's commands: first those for a new workspace, then those for a
+// solved stage.
 func checkCommands(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	blocks, _ := parseHandout(string(p.Reference[s.Handout]))
 	dir := filepath.Join(p.dir, "workspace-"+s.ID)
@@ -88,8 +89,8 @@ func runBlock(ctx context.Context, dir, script string, succeeds bool) string {
 	return ""
 }
 
-// runScript runs a script in dir as a learner would, and returns what it printed. The error is an *exec.ExitError if its exit
-// status is not 0.
+// runScript runs a script in dir as a learner would, and returns what it printed. The error is an
+// *exec.ExitError if its exit status is not 0.
 func runScript(ctx context.Context, dir, script, input string) (output []byte, err error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()

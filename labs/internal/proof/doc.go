@@ -1,4 +1,5 @@
-// Package proof checks that the course is sound: its exercises can be solved, the tests are fair, and the handouts are true.
+// Package proof checks that the course is sound: its exercises can be solved, the tests are fair,
+// and the handouts are true.
 //
 // Checks of each stage, in a copy of the reference:
 //
@@ -12,7 +13,8 @@
 //	            and passes all other tests
 //	empty       with functions that do nothing and return zero values, no test passes; not for project 5
 //	first       the handout's first test needs only the functions that the handout names before
-//	steps       if the handout has a table with a test for each function: each test passes with the functions up to its row
+//	steps       if the handout has a table with a test for each function: each test passes with the functions up to its
+//	            row
 //	green       on the reference, the stage's tests pass, and measure the figures that the board shows for it
 //	commands    in a workspace, each command of the handout does what the handout says
 //	play        in a workspace where the stages up to this one are solved, make play prints what the handout shows
@@ -21,16 +23,18 @@
 //
 // go run ./labs proof 1a --only red runs a single check.
 //
-// Commands of a handout are the blocks that begin with ```sh. Each runs as one script. A second word says what to expect:
+// Commands of a handout are the blocks that begin with ```sh. Each runs as one script. A second
+// word says what to expect:
 //
 //	```sh           it succeeds in a new workspace
 //	```sh fails     it fails there
 //	```sh done      it succeeds once the stage is solved
 //	```sh shown     it is not run, because it is interactive or does not end
 //
-// Sessions with make play are the blocks that begin with ```console. Text after a prompt is input; the other lines are the
-// expected output. In the output, … stands for a word, for the rest of a line, or for lines, and <200 and >200 stand for numbers.
-// Further words after the fence choose the setup:
+// Sessions with make play are the blocks that begin with ```console. Text after a prompt is input;
+// the other lines are the expected output. In the output, … stands for a word, for the rest of a
+// line, or for lines, and <200 and >200 stand for numbers. Further words after the fence choose the
+// setup:
 //
 //	```console                 a cluster of three stores
 //	```console badger          one store, on badger
@@ -38,5 +42,6 @@
 //	```console mistake=NAME    with the stage's mutant NAME
 //
 // Package xref checks that the mutants and variants compile, and that the names in all pages exist.
-// Package mutant checks the graders: wrong programs must fail, and correct programs of another design must pass.
+// Package mutant checks the graders: wrong programs must fail, and correct programs of another
+// design must pass.
 package proof

@@ -31,7 +31,8 @@ var (
 	printedCommand = regexp.MustCompile(`(?:: +|  )((?:make|go run|go test) \S.*?)(?:  +\(.*)?$`)
 	// repeatsFailure matches the commands that must show the same failure again.
 	repeatsFailure = regexp.MustCompile(`^(make project|make replay|go test)`)
-	// interactive matches the commands that don't end by themselves. make only prints their recipes.
+	// interactive matches the commands that don't end by themselves. make only prints their
+	// recipes.
 	interactive = regexp.MustCompile(`^make (watch|debug) `)
 	// shownFailure matches the row of the failure that is shown whole, and its first line.
 	shownFailure = regexp.MustCompile(`(?m)^  ✗ Test\w+ .*\n +(?:crashed: )?(.*)`)

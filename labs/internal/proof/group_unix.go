@@ -15,7 +15,8 @@ func ownGroup(cmd *exec.Cmd) {
 	cmd.Cancel = func() error { endGroup(cmd); return nil }
 }
 
-// endGroup kills what is left of the command's group: a handout may start a server in the background.
+// endGroup kills what is left of the command's group: a handout may start a server in the
+// background.
 func endGroup(cmd *exec.Cmd) {
 	if cmd.Process != nil {
 		_ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) // an error means that the group is gone already

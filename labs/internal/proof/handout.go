@@ -86,8 +86,8 @@ func sectionsOf(handout string) (headings []string) {
 	return headings
 }
 
-// checkHandout checks that the names in the handout exist in the starter, and that it names each stub. The comments in the stage's files
-// must not name helpers either.
+// checkHandout checks that the names in the handout exist in the starter, and that it names each
+// stub. The comments in the stage's files must not name helpers either.
 func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	text := string(p.Reference[s.Handout])
 	if text == "" {
@@ -191,9 +191,11 @@ func (p *prover) starterNames() (*nameTable, error) {
 	return p.names, nil
 }
 
-const namesAHelper = "names the helper %s, which the starter leaves out: describe the behaviour, or give the helper by naming it in a contract"
+const namesAHelper = "names the helper %s, which the starter leaves out: describe the behaviour, " +
+	"or give the helper by naming it in a contract"
 
-// helpersIn returns a problem for each camel-case name of a helper in a file of the starter. Other names may be ordinary words.
+// helpersIn returns a problem for each camel-case name of a helper in a file of the starter. Other
+// names may be ordinary words.
 func (t *nameTable) helpersIn(file string) (problems []string) {
 	for i, line := range strings.Split(string(t.tree[file]), "\n") {
 		if strings.HasSuffix(file, ".go") {
@@ -208,7 +210,8 @@ func (t *nameTable) helpersIn(file string) (problems []string) {
 	return problems
 }
 
-// sameMethod reports whether a name such as "(*snapshot).Get" or "badger.Open" refers to the function in the table.
+// sameMethod reports whether a name such as "(*snapshot).Get" or "badger.Open" refers to the
+// function in the table.
 func sameMethod(name, function string) bool {
 	m := nameWord.FindStringSubmatch(name)
 	return m != nil && (m[1]+"."+m[2] == function || m[2] == function)

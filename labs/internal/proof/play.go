@@ -51,8 +51,8 @@ func (p *prover) sessions(s course.Stage) (list []session) {
 	return list
 }
 
-// playground is a workspace whose program contains the mistakes of all handouts, so that it is built once. An environment
-// variable selects one of them.
+// playground is a workspace whose program contains the mistakes of all handouts, so that it is
+// built once. An environment variable selects one of them.
 type playground struct {
 	dir      string
 	mistakes []mutant.Entry
@@ -91,8 +91,9 @@ func (p *prover) newPlayground(ctx context.Context) (_ *playground, problem erro
 	return g, tree.Create(ctx, g.dir, p.Stages[0].ID, func(string, ...any) {})
 }
 
-// checkPlay solves the stage in a workspace that all stages share, and types the handout's sessions into make play: after each
-// stage the learner's code runs in a cluster, and a mistake in it shows there.
+// checkPlay solves the stage in a workspace that all stages share, and types the handout's sessions
+// into make play: after each stage the learner's code runs in a cluster, and a mistake in it shows
+// there.
 func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	if !s.InDatabase() {
 		return nil, nil // checkCommands runs its own programs
@@ -132,7 +133,8 @@ func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []strin
 	return problems, ctx.Err()
 }
 
-// play types a session into the program that make play has built, and returns a problem if the output differs.
+// play types a session into the program that make play has built, and returns a problem if the
+// output differs.
 func (g *playground) play(ctx context.Context, shown session) string {
 	var typed, expected []string
 	for line := range strings.Lines(shown.text) {
@@ -165,8 +167,8 @@ func (g *playground) play(ctx context.Context, shown session) string {
 	return ""
 }
 
-// unmatched returns the first expected line that the output lacks, or "". The output may have more lines before the first one and
-// after the last one.
+// unmatched returns the first expected line that the output lacks, or "". The output may have more
+// lines before the first one and after the last one.
 func unmatched(output, expected []string) string {
 	skip := true
 	for _, want := range expected {
@@ -183,7 +185,8 @@ func unmatched(output, expected []string) string {
 	return ""
 }
 
-// matches compares the words of a line. In a pipe, errors begin with the number of the line instead of "error".
+// matches compares the words of a line. In a pipe, errors begin with the number of the line instead
+// of "error".
 func matches(line, want string) bool {
 	got, words := strings.Fields(line), strings.Fields(want)
 	if len(got) > 2 && got[0] == "line" && strings.HasSuffix(got[1], ":") {

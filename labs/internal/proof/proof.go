@@ -83,8 +83,8 @@ type prover struct {
 	names  *nameTable               // the names in the starter of the whole course
 }
 
-// Run checks the stages and returns the problems. An error means that a check could not run, for example without a go
-// command.
+// Run checks the stages and returns the problems. An error means that a check could not run, for
+// example without a go command.
 func Run(ctx context.Context, opts Options) (problems []Problem, err error) {
 	if opts.Logf == nil {
 		opts.Logf = func(string, ...any) {}
@@ -144,8 +144,9 @@ func line(stage, check string, found []string, took time.Duration) string {
 	return text
 }
 
-// newProver copies the reference to a temporary directory, so that nothing changes during the run, and files that git does
-// not track have no effect. Because of -trimpath, both directories share the build cache.
+// newProver copies the reference to a temporary directory, so that nothing changes during the run,
+// and files that git does not track have no effect. Because of -trimpath, both directories share
+// the build cache.
 func newProver(ctx context.Context, opts Options) (*prover, error) {
 	dir, err := os.MkdirTemp("", "labs-proof-")
 	if err != nil {

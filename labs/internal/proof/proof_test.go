@@ -52,7 +52,8 @@ func TestSoundCourseHasNoProblems(t *testing.T) {
 	assert.Empty(t, left)
 }
 
-// While 1a is tested, 1b comes from the reference, so a test of 1a may call it. That test still fails, because 1b calls a stub of 1a.
+// While 1a is tested, 1b comes from the reference, so a test of 1a may call it. That test still
+// fails, because 1b calls a stub of 1a.
 func TestGradedTestsMayUseLaterStages(t *testing.T) {
 	tree, table := small(t)
 	edits := []overlay.Edit{{File: addTest, Old: "a.Add(1, 2); got != 3", New: "a.Double(1); got != 2"}}
@@ -95,9 +96,14 @@ var breakages = map[string]breakage{
 	},
 	"a helper in the table": {
 		check: "table", stage: "2a",
-		edits: []overlay.Edit{{File: code, Old: "is only Add's.", New: "returns a string that consists of n blanks and of nothing else."}},
+		edits: []overlay.Edit{
+			{File: code, Old: "is only Add's.", New: "returns a string that consists of n blanks and of nothing else."},
+		},
 		table: func(s []course.Stage) {
-			s[0].ID, s[0].Project, s[1].ID, s[1].Project = "2a", 2, "2b", 2
+			s[0].ID = "2a"
+			s[0].Project = 2
+			s[1].ID = "2b"
+			s[1].Project = 2
 			s[0].Functions = append(s[0].Functions, course.Function{File: code, Name: "pad"})
 		},
 		want: []string{"only the stage calls pad"},
@@ -148,7 +154,8 @@ var breakages = map[string]breakage{
 	"a solution in a test": {
 		check: "secret", stage: "1b",
 		edits: []overlay.Edit{{File: doubleTest, Old: "func TestDouble", New: "func double(x int) int {\n" +
-			"\tsum := Add(x, x)\n\n\tif sum%2 != 0 { panic(\"an odd sum\") }\n\treturn sum // !\n}\n\nfunc TestDouble"}},
+			"\tsum := Add(x, x)\n\n\tif sum%2 != 0 { panic(\"an odd sum\") }\n\treturn sum // !\n" +
+			"}\n\nfunc TestDouble"}},
 		want: []string{"the body of Double(x int) int is in labs/tests/1b/double_test.go"},
 	},
 	"a starter that does not compile": {
@@ -161,7 +168,11 @@ var breakages = map[string]breakage{
 		edits: []overlay.Edit{
 			{File: addTest, Old: "got := a.Add(1, 0); got != 1", New: "got := 1; got != 1"},
 			{File: addTest, Old: "got := a.Add(1, 2); got != 3", New: "got := a.Triple(1); got != 3"},
-			{File: doubleCode, Old: "// Double returns", New: "// Triple is given.\nfunc Triple(x int) int { return 3 * x }\n\n// Double returns"},
+			{
+				File: doubleCode,
+				Old:  "// Double returns",
+				New:  "// Triple is given.\nfunc Triple(x int) int { return 3 * x }\n\n// Double returns",
+			},
 		},
 		want: []string{"TestAddNothing does not fail at a stub: passed", "TestAdd does not fail at a stub: passed"},
 	},
@@ -179,7 +190,10 @@ var breakages = map[string]breakage{
 					for range 60 { fmt.Println() }
 				}`},
 		},
-		want: []string{"off_by_two, make project1a prints 68 lines", "names $TMPDIR/traces/run.txt, which does not exist"},
+		want: []string{
+			"off_by_two, make project1a prints 68 lines",
+			"names $TMPDIR/traces/run.txt, which does not exist",
+		},
 	},
 	"a failure with commands that don't help": {
 		check: "failures", stage: "1a",
@@ -187,7 +201,10 @@ var breakages = map[string]breakage{
 			{File: labsMain, Old: "make hint STAGE", New: "make hunch STAGE"},
 			{File: labsMain, Old: `!= "" {`, New: `!= "" && (os.Getenv("LABS_MUTANT") != "3" || len(os.Args) == 3) {`},
 		},
-		want: []string{"prints make hunch STAGE=1a, which fails", `RUN=TestAdd, which does not show "the sum is wrong"`},
+		want: []string{
+			"prints make hunch STAGE=1a, which fails",
+			`RUN=TestAdd, which does not show "the sum is wrong"`,
+		},
 	},
 	"a first test that needs another function": {
 		check: "first", stage: "1b",
@@ -224,8 +241,11 @@ var breakages = map[string]breakage{
 	},
 	"a handout without a mistake to see": {
 		check: "play", stage: "1b",
-		edits: []overlay.Edit{{File: doubleText, Old: " mistake=triple", New: ""}, {File: doubleText, Old: "twice 2 is 6", New: "…"}},
-		want:  []string{"1b.md needs a session with make play, and one with a mistake in the code"},
+		edits: []overlay.Edit{
+			{File: doubleText, Old: " mistake=triple", New: ""},
+			{File: doubleText, Old: "twice 2 is 6", New: "…"},
+		},
+		want: []string{"1b.md needs a session with make play, and one with a mistake in the code"},
 	},
 }
 

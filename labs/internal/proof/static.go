@@ -55,7 +55,8 @@ func checkTable(_ context.Context, p *prover, s course.Stage) (problems []string
 			problems = append(problems, fmt.Sprintf("the contract of %s has only %d words", d.Name, words))
 		}
 		if d.Role == starter.Uncalled && s.Project > 1 && !s.IsOptimization() {
-			problems = append(problems, fmt.Sprintf("only the stage calls %s, so it is a helper: remove it from the table", d.Name))
+			problems = append(problems,
+				fmt.Sprintf("only the stage calls %s, so it is a helper: remove it from the table", d.Name))
 		}
 	}
 	if s.ID == p.Table[0].ID {
@@ -104,11 +105,12 @@ func testFunctions(files overlay.Files) ([]string, error) {
 	return names, nil
 }
 
-// minSecretTokens is the minimum length of a body to search for. Shorter ones occur elsewhere by chance.
+// minSecretTokens is the minimum length of a body to search for. Shorter ones occur elsewhere by
+// chance.
 const minSecretTokens = 20
 
-// checkSecret searches what a workspace hands out for the bodies of the stage's functions. It takes the workspace that begins with the stage,
-// in which most is given.
+// checkSecret searches what a workspace hands out for the bodies of the stage's functions. It takes
+// the workspace that begins with the stage, in which most is given.
 func checkSecret(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	stubs, err := p.stubsFrom(s)
 	if err != nil {
@@ -143,8 +145,8 @@ func checkSecret(_ context.Context, p *prover, s course.Stage) (problems []strin
 	return problems, nil
 }
 
-// tokensOf returns the Go tokens of a text without semicolons, and their number, so that texts can be compared
-// regardless of layout and comments.
+// tokensOf returns the Go tokens of a text without semicolons, and their number, so that texts can
+// be compared regardless of layout and comments.
 func tokensOf(text []byte) (tokens []byte, n int) {
 	fset := token.NewFileSet()
 	var s scanner.Scanner

@@ -67,7 +67,9 @@ const fromReference = "from the reference"
 func MarkGiven(lines []Line, given func(stage string) bool) {
 	for i := range lines {
 		if l := &lines[i]; given(l.Stage) {
-			l.Given, l.State, l.Note = true, fromReference, ""
+			l.Given = true
+			l.State = fromReference
+			l.Note = ""
 		}
 	}
 }
@@ -109,7 +111,9 @@ func boardWithin(w io.Writer, lines []Line, columns int) error {
 // boardRows returns the cells of the lines, and of the sum.
 func boardRows(lines []Line) [][]string {
 	var rows [][]string
-	points, maxPoints, total := 0, 0, time.Duration(0)
+	points := 0
+	maxPoints := 0
+	total := time.Duration(0)
 	for _, l := range lines {
 		note := l.State
 		if l.Note != "" {
@@ -122,7 +126,9 @@ func boardRows(lines []Line) [][]string {
 		rows = append(rows, []string{
 			l.Stage, l.Title, fmt.Sprintf("%d/%d", l.Points, l.MaxPoints), boardTime(l.Duration), note,
 		})
-		points, maxPoints, total = points+l.Points, maxPoints+l.MaxPoints, total+l.Duration
+		points += l.Points
+		maxPoints += l.MaxPoints
+		total += l.Duration
 	}
 	return append(rows, []string{"", "all", fmt.Sprintf("%d/%d", points, maxPoints), boardTime(total), ""})
 }
@@ -175,8 +181,8 @@ func (s style) stateColour(l Line) lipgloss.Style {
 	return s.bad
 }
 
-// Summary writes the end of a run's output: the functions that are not implemented, the budgets, a board if there are
-// several stages, and the points.
+// Summary writes the end of a run's output: the functions that are not implemented, the budgets, a
+// board if there are several stages, and the points.
 func Summary(w io.Writer, r *grade.Report) error {
 	st := newStyle(w)
 	var b strings.Builder
@@ -227,8 +233,8 @@ func (s style) total(r *grade.Report) string {
 	return s.bad.Bold(true).Render("✗ " + line)
 }
 
-// unimplemented returns the stubs of the stages, in the order of the course, then stubs of other stages that tests called. It
-// also reports whether any test called a stub.
+// unimplemented returns the stubs of the stages, in the order of the course, then stubs of other
+// stages that tests called. It also reports whether any test called a stub.
 func unimplemented(r *grade.Report) (functions []string, called bool) {
 	for _, s := range r.Stages {
 		functions = append(functions, s.Unimplemented...)
@@ -244,7 +250,8 @@ func unimplemented(r *grade.Report) (functions []string, called bool) {
 	return functions, called
 }
 
-// hasStubs reports whether a stage has functions that panic. The stubs of an optimization don't panic; they are only slow.
+// hasStubs reports whether a stage has functions that panic. The stubs of an optimization don't
+// panic; they are only slow.
 func hasStubs(s grade.StageResult) bool { return len(s.Unimplemented) > 0 && !s.Stage.IsOptimization() }
 
 // notes writes notices, followed by an empty line.

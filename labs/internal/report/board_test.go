@@ -19,9 +19,23 @@ func draw(t *testing.T, lines []Line, columns int) string {
 
 func TestBoardFitsTheTerminal(t *testing.T) {
 	lines := []Line{
-		{Stage: "1a", Title: "The engine: column families, batch, snapshot, iterator", Points: 97, MaxPoints: 100, Passed: 31,
-			Tests: 32, State: "31 of 32 tests", Note: "edited since"},
-		{Stage: "1b", Title: "The raw service, nöch länger äls die Spalte ist", MaxPoints: 100, Tests: 32, State: "not run yet"},
+		{
+			Stage:     "1a",
+			Title:     "The engine: column families, batch, snapshot, iterator",
+			Points:    97,
+			MaxPoints: 100,
+			Passed:    31,
+			Tests:     32,
+			State:     "31 of 32 tests",
+			Note:      "edited since",
+		},
+		{
+			Stage:     "1b",
+			Title:     "The raw service, nöch länger äls die Spalte ist",
+			MaxPoints: 100,
+			Tests:     32,
+			State:     "not run yet",
+		},
 	}
 	for _, columns := range []int{200, 100, 80, 70} {
 		board := draw(t, lines, columns)

@@ -13,7 +13,8 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// budgetBoard writes the figures of a report, if it has any, in a table that is not wider than columns.
+// budgetBoard writes the figures of a report, if it has any, in a table that is not wider than
+// columns.
 func budgetBoard(w io.Writer, r *grade.Report, columns int) error {
 	st := newStyle(w)
 	var rows [][]string

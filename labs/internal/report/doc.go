@@ -12,8 +12,10 @@
 //  1. All formats state the same points.
 //  2. Tests of hidden packs do not appear in what Gradescope shows to learners, nor in Last.
 //  3. Without a terminal, or with NO_COLOR set, the output has no control characters.
-//  4. A failure shows its reason first, then the command that runs the test again. The complete output is in a file.
-//  5. A stage with failures takes at most ScreenLines: one failure is shown whole, the others by name.
+//  4. A failure shows its reason first, then the command that runs the test again. The complete
+//     output is in a file.
+//  5. A stage with failures takes at most ScreenLines: one failure is shown whole, the others by
+//     name.
 //
 // Example:
 //

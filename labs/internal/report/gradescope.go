@@ -33,17 +33,22 @@ type gradescopeTest struct {
 	Tags         []string `json:"tags"`
 }
 
-// Gradescope writes the report as results.json for Gradescope's autograder (gradescope.schema.json). Tests of hidden
-// packs have the visibility "hidden", and no other text mentions them. The notices are one more hidden
-// test, without points. Without a grade it writes nothing: Gradescope
-// treats an empty file as a failure of the autograder, not as 0 points.
+// Gradescope writes the report as results.json for Gradescope's autograder
+// (gradescope.schema.json). Tests of hidden packs have the visibility "hidden", and no other text
+// mentions them. The notices are one more hidden test, without points. Without a grade it writes
+// nothing: Gradescope treats an empty file as a failure of the autograder, not as 0 points.
 func Gradescope(w io.Writer, r *grade.Report) error {
 	if r.NotGraded != "" {
 		return nil
 	}
 	out := gradescopeReport{
-		Score: float64(r.Points()), ExecutionTime: seconds(r.Duration), Output: gradescopeOutput(r), OutputFormat: "text",
-		Visibility: "visible", StdoutVisibility: "hidden", Tests: []gradescopeTest{},
+		Score:            float64(r.Points()),
+		ExecutionTime:    seconds(r.Duration),
+		Output:           gradescopeOutput(r),
+		OutputFormat:     "text",
+		Visibility:       "visible",
+		StdoutVisibility: "hidden",
+		Tests:            []gradescopeTest{},
 	}
 	for i, s := range r.Stages {
 		for j, t := range s.Tests {

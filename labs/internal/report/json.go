@@ -67,7 +67,8 @@ func JSON(w io.Writer, r *grade.Report) error {
 		Seconds: seconds(r.Duration), Notices: r.Notices, Stages: []jsonStage{},
 	}
 	if r.NotGraded == "" {
-		out.Points, out.MaxPoints = new(r.Points()), new(r.MaxPoints())
+		out.Points = new(r.Points())
+		out.MaxPoints = new(r.MaxPoints())
 	}
 	for _, s := range r.Stages {
 		stage := jsonStage{
@@ -77,8 +78,8 @@ func JSON(w io.Writer, r *grade.Report) error {
 		}
 		for _, t := range s.Tests {
 			stage.Tests = append(stage.Tests, jsonTest{
-				t.Test, t.Points, t.MaxPoints, t.Outcome, t.Message, t.Unimplemented, t.Output, seconds(t.Duration), t.Replay,
-				t.PlainReplay, t.TestReplays, t.Figures,
+				t.Test, t.Points, t.MaxPoints, t.Outcome, t.Message, t.Unimplemented, t.Output, seconds(t.Duration),
+				t.Replay, t.PlainReplay, t.TestReplays, t.Figures,
 			})
 		}
 		out.Stages = append(out.Stages, stage)

@@ -55,10 +55,11 @@ type junitProblem struct {
 	Text    string `xml:",chardata"`
 }
 
-// JUnit writes the report as JUnit's XML: a suite for each stage, a case for each test, with the properties points and
-// max_points. A test that failed, is not implemented or timed out is a failure; one that crashed, never began or was
-// not built is an error; one that was not run is skipped. Without a grade there is one case, which is an error.
-// The notices are the properties and the output of a last suite, "notes", which has no cases.
+// JUnit writes the report as JUnit's XML: a suite for each stage, a case for each test, with the
+// properties points and max_points. A test that failed, is not implemented or timed out is a
+// failure; one that crashed, never began or was not built is an error; one that was not run is
+// skipped. Without a grade there is one case, which is an error. The notices are the properties and
+// the output of a last suite, "notes", which has no cases.
 func JUnit(w io.Writer, r *grade.Report) error {
 	out := junitSuites{Time: junitSeconds(seconds(r.Duration))}
 	if r.NotGraded != "" {
@@ -69,7 +70,9 @@ func JUnit(w io.Writer, r *grade.Report) error {
 	}
 	for _, s := range r.Stages {
 		suite := junitSuite{
-			Name: s.Stage.ID, Time: junitSeconds(seconds(s.Duration())), Properties: junitPoints(s.Points(), s.MaxPoints()),
+			Name:       s.Stage.ID,
+			Time:       junitSeconds(seconds(s.Duration())),
+			Properties: junitPoints(s.Points(), s.MaxPoints()),
 		}
 		for _, t := range s.Tests {
 			c := junitCase{

@@ -1,4 +1,5 @@
-// Last: the last result of each test, in .labs/results.json. labs status prints them, and labs watch runs the failed tests first.
+// Last: the last result of each test, in .labs/results.json. labs status prints them, and labs
+// watch runs the failed tests first.
 //
 //	{"format": 1, "tests": {"1a": {"TestGet": {"points": 5, "max_points": 5, "outcome": "passed", "seconds": 0.1,
 //	                                           "sources": "0f3a...", "at": "2026-01-02T15:04:05Z"}}}}
@@ -47,7 +48,8 @@ func ReadLast(root string) (*Last, error) {
 		err = fmt.Errorf("it has format %d", last.Format)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read the last results in %s: %w: remove the file and run the tests again", LastFile, err)
+		return nil, fmt.Errorf("read the last results in %s: %w: remove the file and run the tests again",
+			LastFile, err)
 	}
 	if last.Tests == nil {
 		last.Tests = map[string]map[string]LastTest{}
@@ -58,8 +60,8 @@ func ReadLast(root string) (*Last, error) {
 	return last, nil
 }
 
-// Add records the results of a run. sources contains the fingerprint of each stage before the run. Tests that were not
-// run keep their older result.
+// Add records the results of a run. sources contains the fingerprint of each stage before the run.
+// Tests that were not run keep their older result.
 func (l *Last) Add(r *grade.Report, sources map[string]string, now time.Time) {
 	for s, t := range r.Each {
 		if t.Outcome == grade.NotRun || s.Hidden {
@@ -110,7 +112,9 @@ func (l *Last) Lines(stages []course.Stage, sources func(course.Stage) string) [
 	for _, s := range stages {
 		line := Line{Stage: s.ID, Title: s.Title, MaxPoints: s.Points(), Tests: len(s.Tests)}
 		result := grade.StageResult{Stage: s}
-		now, known, stale := sources(s), 0, false
+		now := sources(s)
+		known := 0
+		stale := false
 		for _, t := range s.Tests {
 			r, ok := l.Tests[s.ID][t.Name]
 			if !ok {
@@ -125,7 +129,9 @@ func (l *Last) Lines(stages []course.Stage, sources func(course.Stage) string) [
 			took := time.Duration(r.Seconds * float64(time.Second)).Round(time.Microsecond)
 			result.Tests = append(result.Tests, grade.TestResult{Outcome: r.Outcome, Duration: took})
 		}
-		line.Passed, line.State, line.Duration = result.PassedTests(), state(result), result.Duration()
+		line.Passed = result.PassedTests()
+		line.State = state(result)
+		line.Duration = result.Duration()
 		switch {
 		case known == 0:
 			line.State = "not run yet"

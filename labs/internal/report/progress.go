@@ -1,5 +1,5 @@
-// Progress: the output while tests run. Stages appear in the order of the course, each as soon as its results are
-// known. On a terminal, a last line shows what is running.
+// Progress: the output while tests run. Stages appear in the order of the course, each as soon as
+// its results are known. On a terminal, a last line shows what is running.
 
 package report
 
@@ -36,7 +36,8 @@ type ProgressOptions struct {
 	First func(stage, test string) bool
 }
 
-// Progress prints results. Pass its Observe method as grade.Options.Observe, and call Finish with the report.
+// Progress prints results. Pass its Observe method as grade.Options.Observe, and call Finish with
+// the report.
 type Progress struct {
 	opts        ProgressOptions
 	style       style
@@ -75,7 +76,8 @@ func (s *section) complete() bool {
 	return !slices.ContainsFunc(s.results, func(t grade.TestResult) bool { return t.Outcome == "" })
 }
 
-// NewProgress begins the output of a run over the tests that selected returns true for; nil selects all.
+// NewProgress begins the output of a run over the tests that selected returns true for; nil selects
+// all.
 func NewProgress(w io.Writer, stages []course.Stage, selected func(string) bool, opts ProgressOptions) *Progress {
 	p := &Progress{
 		opts: opts, style: newStyle(w), w: w, failed: map[string]string{}, hangs: map[string]string{},
@@ -172,7 +174,8 @@ func (p *Progress) Finish(r *grade.Report) {
 	defer p.mu.Unlock()
 	notRun := 0
 	for s, t := range r.Each {
-		p.failed[s.Stage.ID], p.hangs[s.Stage.ID] = s.BuildError, s.Hang
+		p.failed[s.Stage.ID] = s.BuildError
+		p.hangs[s.Stage.ID] = s.Hang
 		for _, waiting := range p.waiting {
 			waiting.record(t)
 		}
@@ -311,7 +314,8 @@ func printReplays(t grade.TestResult, faint func(label, text string)) {
 	}
 }
 
-// missingFunctions returns the names of the stubs that a test called, in a text of at most the given width.
+// missingFunctions returns the names of the stubs that a test called, in a text of at most the
+// given width.
 func missingFunctions(t grade.TestResult, columns int) string {
 	var names []string
 	for _, function := range t.Unimplemented {

@@ -42,7 +42,8 @@ func TestProgressIsInTheOrderOfTheCourse(t *testing.T) {
 	r := sample()
 	var out bytes.Buffer
 	var saved []string
-	p := report.NewProgress(&out, append(shown, course.Stage{ID: "1z"}), func(test string) bool { return test != "TestNever" },
+	p := report.NewProgress(&out, append(shown, course.Stage{ID: "1z"}),
+		func(test string) bool { return test != "TestNever" },
 		report.ProgressOptions{Saved: func(stage, test string, _ grade.TestResult) string {
 			saved = append(saved, test)
 			return "out/" + stage + "/" + test
@@ -61,7 +62,8 @@ func TestProgressIsInTheOrderOfTheCourse(t *testing.T) {
 func printed(t *testing.T, opts report.ProgressOptions, results ...grade.TestResult) string {
 	stage := course.Stage{ID: "1a"}
 	for i := range results {
-		results[i].Stage, results[i].Test = "1a", fmt.Sprintf("TestWithANameOfUsualLength%02d", i)
+		results[i].Stage = "1a"
+		results[i].Test = fmt.Sprintf("TestWithANameOfUsualLength%02d", i)
 		results[i].Replay = "make project1a RUN=" + results[i].Test
 		stage.Tests = append(stage.Tests, course.Test{Name: results[i].Test})
 	}
@@ -73,7 +75,10 @@ func printed(t *testing.T, opts report.ProgressOptions, results ...grade.TestRes
 }
 
 func failureOf(lines int) grade.TestResult {
-	return grade.TestResult{Outcome: grade.Failed, Message: "a rule is broken\n" + strings.Repeat("a step\n", lines-2) + "got 3"}
+	return grade.TestResult{
+		Outcome: grade.Failed,
+		Message: "a rule is broken\n" + strings.Repeat("a step\n", lines-2) + "got 3",
+	}
 }
 
 func TestAnyFailingRunFitsTheScreen(t *testing.T) {
@@ -88,7 +93,8 @@ func TestAnyFailingRunFitsTheScreen(t *testing.T) {
 }
 
 func TestManyTestsThatStopAtStubsAreCounted(t *testing.T) {
-	out := printed(t, report.ProgressOptions{}, slices.Repeat([]grade.TestResult{{Outcome: grade.NotImplemented}}, 65)...)
+	out := printed(t, report.ProgressOptions{},
+		slices.Repeat([]grade.TestResult{{Outcome: grade.NotImplemented}}, 65)...)
 	assert.Contains(t, out, "○ 65 tests not implemented")
 }
 
@@ -101,7 +107,8 @@ func TestOneFailureIsWholeAndTheOthersAreNamed(t *testing.T) {
 }
 
 func TestTimeoutsAndLongFailuresGiveWayToAShortOne(t *testing.T) {
-	out := printed(t, report.ProgressOptions{}, grade.TestResult{Outcome: grade.TimedOut}, failureOf(90), failureOf(5), failureOf(3))
+	out := printed(t, report.ProgressOptions{}, grade.TestResult{Outcome: grade.TimedOut}, failureOf(90),
+		failureOf(5), failureOf(3))
 	assert.Contains(t, out, "✗ TestWithANameOfUsualLength02")
 }
 
@@ -131,11 +138,17 @@ func TestProgressFitsTheTerminal(t *testing.T) {
 		"0/2  needs iterator.walkBothWays, ite…\n": {"iterator.walkBothWays in scan.go", "iterator.seek in scan.go"},
 	} {
 		test := grade.TestResult{
-			Stage: "1a", Test: "TestForgottenIteratorIsClosedInTime", MaxPoints: 2, Outcome: grade.NotImplemented, Unimplemented: stubs,
-			Message: "not implemented: " + strings.Join(stubs, ", "),
+			Stage:         "1a",
+			Test:          "TestForgottenIteratorIsClosedInTime",
+			MaxPoints:     2,
+			Outcome:       grade.NotImplemented,
+			Unimplemented: stubs,
+			Message:       "not implemented: " + strings.Join(stubs, ", "),
 		}
 		stage := course.Stage{ID: "1a", Tests: []course.Test{{Name: test.Test, Points: 2}}}
-		r := &grade.Report{Stages: []grade.StageResult{{Stage: stage, Unimplemented: stubs, Tests: []grade.TestResult{test}}}}
+		r := &grade.Report{
+			Stages: []grade.StageResult{{Stage: stage, Unimplemented: stubs, Tests: []grade.TestResult{test}}},
+		}
 		var out bytes.Buffer
 		report.NewProgress(&out, []course.Stage{stage}, nil, report.ProgressOptions{}).Finish(r)
 		require.NoError(t, report.Summary(&out, r))
@@ -154,7 +167,8 @@ func TestProgressShowsFirstTestsFirst(t *testing.T) {
 		First: func(_, test string) bool { return test == "TestBoom" },
 	})
 	p.Finish(r)
-	boom, wrong := strings.Index(out.String(), "TestBoom"), strings.Index(out.String(), "TestWrong")
+	boom := strings.Index(out.String(), "TestBoom")
+	wrong := strings.Index(out.String(), "TestWrong")
 	assert.GreaterOrEqual(t, boom, 0, "TestBoom failed the last time and is not shown first:\n%s", out.String())
 	assert.LessOrEqual(t, boom, wrong, "TestBoom failed the last time and is not shown first:\n%s", out.String())
 }
@@ -183,7 +197,11 @@ func TestBuildErrorIsPrintedOnce(t *testing.T) {
 
 func TestHangIsPrintedOnce(t *testing.T) {
 	const hang = "the program hangs before any test begins: 10s after its start none had\nit was at kv/raw/get.go:3"
-	stage := course.Stage{ID: "1b", Title: "The raw service", Tests: []course.Test{{Name: "TestGet"}, {Name: "TestPut"}}}
+	stage := course.Stage{
+		ID:    "1b",
+		Title: "The raw service",
+		Tests: []course.Test{{Name: "TestGet"}, {Name: "TestPut"}},
+	}
 	result := grade.StageResult{Stage: stage, Hang: hang}
 	for i, message := range []string{hang, "not run"} {
 		result.Tests = append(result.Tests, grade.TestResult{
@@ -209,7 +227,8 @@ func TestHangIsPrintedOnce(t *testing.T) {
 func TestSummaryCallsOptimizationsSlow(t *testing.T) {
 	stage := course.Stage{ID: "5a", Slow: map[string]string{}}
 	var out bytes.Buffer
-	require.NoError(t, report.Summary(&out, &grade.Report{Stages: []grade.StageResult{{Stage: stage, Unimplemented: []string{"send"}}}}))
+	require.NoError(t, report.Summary(&out,
+		&grade.Report{Stages: []grade.StageResult{{Stage: stage, Unimplemented: []string{"send"}}}}))
 	assert.Contains(t, out.String(), "Still slow\n  ○ send\n")
 }
 
@@ -243,7 +262,8 @@ func TestStoredResultsGiveTheSameBoard(t *testing.T) {
 	require.NoError(t, last.Write(root))
 	last, err = report.ReadLast(root)
 	require.NoError(t, err)
-	now, then := report.Lines(r)[0], last.Lines([]course.Stage{stage}, func(course.Stage) string { return "" })[0]
+	now := report.Lines(r)[0]
+	then := last.Lines([]course.Stage{stage}, func(course.Stage) string { return "" })[0]
 	assert.Equal(t, then, now)
 	assert.NotZero(t, now.Duration)
 }
@@ -283,7 +303,8 @@ func TestPartialRunKeepsOtherResults(t *testing.T) {
 	again := sample()
 	again.Stages = again.Stages[:1]
 	again.Stages[0].Tests = again.Stages[0].Tests[1:2]
-	again.Stages[0].Tests[0].Outcome, again.Stages[0].Tests[0].Points = grade.Passed, 4
+	again.Stages[0].Tests[0].Outcome = grade.Passed
+	again.Stages[0].Tests[0].Points = 4
 	last.Add(again, map[string]string{"1a": "now"}, time.Unix(2, 0))
 	line := last.Lines(shown, func(course.Stage) string { return "now" })[0]
 	assert.Equal(t, 9, line.Points)

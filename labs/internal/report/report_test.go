@@ -21,18 +21,28 @@ import (
 	"tinykv/labs/internal/report"
 )
 
-// sample has every outcome, a stage that does not compile, a hidden stage, and text that needs quoting.
+// sample has every outcome, a stage that does not compile, a hidden stage, and text that needs
+// quoting.
 func sample() *grade.Report {
 	result := func(stage, test string, max int, o grade.Outcome, message string) grade.TestResult {
-		r := grade.TestResult{Stage: stage, Test: test, MaxPoints: max, Outcome: o, Message: message,
-			Duration: 120 * time.Millisecond, Replay: "make project" + stage + " RUN=" + test,
-			PlainReplay: "go test -count=1 -run '^" + test + "$' ./labs/tests/" + stage, Output: message + "\n<&>]]>\x00 “ü”"}
+		r := grade.TestResult{
+			Stage:       stage,
+			Test:        test,
+			MaxPoints:   max,
+			Outcome:     o,
+			Message:     message,
+			Duration:    120 * time.Millisecond,
+			Replay:      "make project" + stage + " RUN=" + test,
+			PlainReplay: "go test -count=1 -run '^" + test + "$' ./labs/tests/" + stage,
+			Output:      message + "\n<&>]]>\x00 “ü”",
+		}
 		if o == grade.Passed {
 			r.Points = max
 		}
 		return r
 	}
-	stub := result("1a", "TestHole", 2, grade.NotImplemented, "not implemented: Engine.Write in kv/engine/badger/write.go")
+	stub := result("1a", "TestHole", 2, grade.NotImplemented,
+		"not implemented: Engine.Write in kv/engine/badger/write.go")
 	stub.Unimplemented = []string{"Engine.Write in kv/engine/badger/write.go"}
 	failed := result("1a", "TestWrong", 4, grade.Failed, "got <nil> & 3\nwant 4\nat labs/tests/1a/get_test.go:12")
 	failed.TestReplays = []string{"make project1a RUN=TestWrong SEED=7"}
@@ -40,17 +50,24 @@ func sample() *grade.Report {
 		Duration: 3 * time.Second, Interrupted: true, Notices: []string{"not used: go.mod"},
 		Stages: []grade.StageResult{
 			{Stage: course.Stage{ID: "1a", Title: "The engine", Project: 1}, Hang: "at x.go:3",
-				Unimplemented: []string{"Engine.Get in kv/engine/badger/read.go", "Engine.Write in kv/engine/badger/write.go"},
+				Unimplemented: []string{
+					"Engine.Get in kv/engine/badger/read.go",
+					"Engine.Write in kv/engine/badger/write.go",
+				},
 				Tests: []grade.TestResult{
 					result("1a", "TestRight", 5, grade.Passed, ""), failed, stub,
 					result("1a", "TestLate", 1, grade.TimedOut, "still running after 10s, so it was stopped"),
 					result("1a", "TestBoom", 1, grade.Crashed, "panic: boom"),
-					result("1a", "TestAsleep", 0, grade.NeverBegan, "not run: the program hangs before any test begins"),
-					result("1a", "TestNever", 3, grade.NotRun, "the run was interrupted before this test's result was known"),
+					result("1a", "TestAsleep", 0, grade.NeverBegan,
+						"not run: the program hangs before any test begins"),
+					result("1a", "TestNever", 3, grade.NotRun,
+						"the run was interrupted before this test's result was known"),
 				}},
 			{Stage: course.Stage{ID: "1b", Title: "The raw service", Project: 1},
 				BuildError: "kv/raw/get.go:3:1: syntax error <here>",
-				Tests:      []grade.TestResult{result("1b", "TestGet", 6, grade.NotBuilt, "the stage's tests do not compile")}},
+				Tests: []grade.TestResult{
+					result("1b", "TestGet", 6, grade.NotBuilt, "the stage's tests do not compile"),
+				}},
 			{Stage: course.Stage{ID: "midterm/1a", Title: "hidden tests of 1a"}, Hidden: true,
 				Tests: []grade.TestResult{result("midterm/1a", "TestUnseen", 7, grade.Passed, "")}},
 		},

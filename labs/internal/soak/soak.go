@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	spanTime           = 3 * time.Second // for a span: short enough to stop soon, long compared with the start of a process
-	firstSpan          = 8               // seeds in a span, while the speed is not known
+	// For a span: short enough to stop soon, long compared with the start of a process.
+	spanTime           = 3 * time.Second
+	firstSpan          = 8 // seeds in a span, while the speed is not known
 	maxSpan            = 5000
 	minLimit           = 30 * time.Second // minimum time limit of a process
 	firstLimit         = 2 * time.Minute  // minimum while the speed is not known
@@ -26,7 +27,8 @@ const (
 	defaultMaxFailures = 5
 )
 
-// Span is the work of one process: the seeds First, First+1, ... of a test. Test.Timeout is its time limit.
+// Span is the work of one process: the seeds First, First+1, ... of a test. Test.Timeout is its
+// time limit.
 type Span struct {
 	Test  course.Test
 	First uint64
@@ -50,7 +52,8 @@ type Options struct {
 	MaxFailures int           // a test is given up after so many failures; default 5
 
 	RunSpan func(ctx context.Context, span Span) grade.TestResult // runs a span in a process of its own
-	// Failed is called with each failure, Progress after each span. Calls do not overlap. Both may be nil.
+	// Failed is called with each failure, Progress after each span. Calls do not overlap. Both may
+	// be nil.
 	Failed   func(Failure)
 	Progress func(Result)
 }
@@ -68,7 +71,8 @@ type Result struct {
 // Good reports whether all seeds have run, and none failed.
 func (r Result) Good() bool { return r.Failures == 0 && !r.Interrupted }
 
-// Run runs the seeds. It returns when all have run, For is over, every test is given up, or ctx is cancelled.
+// Run runs the seeds. It returns when all have run, For is over, every test is given up, or ctx is
+// cancelled.
 func Run(ctx context.Context, opts Options) Result {
 	r := newRun(opts)
 	defer context.AfterFunc(ctx, func() {
@@ -228,13 +232,14 @@ func (r *run) finish(ctx context.Context, span Span, result grade.TestResult, to
 	}
 }
 
-// failed reports the failure of a span of one seed, or splits and requeues a longer span to find the failing seed.
+// failed reports the failure of a span of one seed, or splits and requeues a longer span to find
+// the failing seed.
 func (r *run) failed(p *progress, span Span, result grade.TestResult) {
 	seeds := seedsOf(result, span)
 	switch {
 	case len(seeds) > 0 && span.Seeds > 1:
-		// Several seeds may have failed. The first runs again alone, to get output for this seed only. The seeds after it run again as
-		// one span.
+		// Several seeds may have failed. The first runs again alone, to get output for this seed
+		// only. The seeds after it run again as one span.
 		good := seeds[0] - span.First
 		r.result.Done += good
 		if good+1 < span.Seeds {
@@ -264,7 +269,8 @@ func (r *run) failedWith(p *progress, seed uint64, result grade.TestResult) {
 	}
 }
 
-// passedWithSuspects reports seeds that failed in a longer span but passed alone: the test is not deterministic.
+// passedWithSuspects reports seeds that failed in a longer span but passed alone: the test is not
+// deterministic.
 func (r *run) passedWithSuspects(p *progress, span Span) bool {
 	var again []uint64
 	for seed := range p.suspects {

@@ -17,7 +17,8 @@ import (
 	"tinykv/labs/internal/grade"
 )
 
-// fakeTests simulates tests. Each seed takes ten milliseconds; some seeds fail, some crash the process, some hang.
+// fakeTests simulates tests. Each seed takes ten milliseconds; some seeds fail, some crash the
+// process, some hang.
 type fakeTests struct {
 	named, crash, hang []uint64
 
@@ -182,7 +183,13 @@ func TestFailureIsReportedFromARunOfItsSeedAlone(t *testing.T) {
 			return result
 		}
 		reported := map[uint64]string{}
-		o := Options{Tests: two[:1], Seeds: 100, Jobs: 1, RunSpan: runSpan, Failed: func(f Failure) { reported[f.Seed] = f.Result.Message }}
+		o := Options{
+			Tests:   two[:1],
+			Seeds:   100,
+			Jobs:    1,
+			RunSpan: runSpan,
+			Failed:  func(f Failure) { reported[f.Seed] = f.Result.Message },
+		}
 		result := Run(t.Context(), o)
 		all := "seed 30 is bad;seed 25 is bad;seed 70 is bad;"
 		want := map[uint64]string{25: "seed 25 is bad;", 30: "seed 30 is bad;", 70: all}

@@ -27,9 +27,10 @@ type Outlined struct {
 	Skipped []course.Function // the tree has the name already, or has no type of a name that the helper needs
 }
 
-// Outline adds the helpers of a stage to a learner's tree: functions that have a doc comment as stubs, and types, constants and
-// variables as they are. It fills a struct that is still empty with the reference's fields. It changes nothing that the learner has
-// written, so a second call adds nothing. It is an error if a file of the stage's packages can't be parsed.
+// Outline adds the helpers of a stage to a learner's tree: functions that have a doc comment as
+// stubs, and types, constants and variables as they are. It fills a struct that is still empty with
+// the reference's fields. It changes nothing that the learner has written, so a second call adds
+// nothing. It is an error if a file of the stage's packages can't be parsed.
 func Outline(tree, reference overlay.Files, s course.Stage) (Outlined, error) {
 	result := Outlined{Changes: overlay.Files{}}
 	packages, err := load(reference, s)
@@ -61,8 +62,8 @@ func keys(d ast.Decl) (names []string) {
 	return names
 }
 
-// takenNames returns the names that a package can't declare again, because its declarations, methods, fields or imports use them. The value
-// says whether the name is a type's.
+// takenNames returns the names that a package can't declare again, because its declarations,
+// methods, fields or imports use them. The value says whether the name is a type's.
 func takenNames(tree overlay.Files, dir string) (map[string]bool, error) {
 	taken := map[string]bool{}
 	for name, content := range tree.Dir(dir) {
@@ -96,8 +97,9 @@ func takenNames(tree overlay.Files, dir string) (map[string]bool, error) {
 	return taken, nil
 }
 
-// fits reports whether a node compiles beside the taken names: its own are free, and each absent type that it needs is a type there,
-// or fits in its turn. A type of the learner's is as good as the reference's, since a stub doesn't look inside.
+// fits reports whether a node compiles beside the taken names: its own are free, and each absent
+// type that it needs is a type there, or fits in its turn. A type of the learner's is as good as
+// the reference's, since a stub doesn't look inside.
 func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []ast.Node) bool {
 	if slices.ContainsFunc(own, func(key string) bool { _, ok := taken[key]; return ok }) {
 		return false
@@ -119,7 +121,8 @@ func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []a
 	return fits
 }
 
-// isOutlined reports whether the outline has a helper. A stub without a comment would not say what to write.
+// isOutlined reports whether the outline has a helper. A stub without a comment would not say what
+// to write.
 func isOutlined(d ast.Decl) bool {
 	f, ok := d.(*ast.FuncDecl)
 	return !ok || f.Doc != nil
@@ -142,14 +145,16 @@ func (p *pkg) outline(name, text string, taken map[string]bool, result *Outlined
 	for _, d := range p.files[name].Decls {
 		owner, fields := structOf(d)
 		f, isFunction := d.(*ast.FuncDecl)
-		if empty := owner + " struct {\n\t" + yourFields + "\n}"; p.absent[fields] != nil && strings.Contains(text, empty) {
+		empty := owner + " struct {\n\t" + yourFields + "\n}"
+		if p.absent[fields] != nil && strings.Contains(text, empty) {
 			var own []string
 			for _, id := range p.absent[fields] {
 				own = append(own, owner+"."+id.Name)
 			}
 			if p.fits(fields, own, taken, nil) {
 				text = strings.Replace(text, empty, owner+" struct "+p.text(name, fields.Pos(), fields.End()), 1)
-				added, result.Added = append(added, fields), append(result.Added, course.Function{File: name, Name: "the fields of " + owner})
+				added = append(added, fields)
+				result.Added = append(result.Added, course.Function{File: name, Name: "the fields of " + owner})
 			}
 		}
 		if p.absent[d] == nil || !isOutlined(d) {
@@ -161,11 +166,13 @@ func (p *pkg) outline(name, text string, taken map[string]bool, result *Outlined
 			result.Skipped = append(result.Skipped, helper)
 			continue
 		case isFunction:
-			text += fmt.Sprintf("\n%s{\n%s\n}\n", p.text(name, start(d), f.Body.Lbrace), panicBody(p.stage, helper.Name))
+			text += fmt.Sprintf("\n%s{\n%s\n}\n",
+				p.text(name, start(d), f.Body.Lbrace), panicBody(p.stage, helper.Name))
 		default:
 			text += "\n" + p.text(name, start(d), d.End()) + "\n"
 		}
-		added, result.Added = append(added, d), append(result.Added, helper)
+		added = append(added, d)
+		result.Added = append(result.Added, helper)
 	}
 	if len(added) == 0 {
 		return nil

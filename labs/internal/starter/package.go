@@ -29,7 +29,8 @@ type pkg struct {
 	entries map[*ast.FuncDecl]string // the entry points, with their names in the course table
 	called  map[*ast.FuncDecl]bool   // the entry points that given code uses
 
-	// absent has what the starter leaves out, with the names that it declares. A key is a declaration, or the fields of a struct.
+	// absent has what the starter leaves out, with the names that it declares. A key is a
+	// declaration, or the fields of a struct.
 	absent map[ast.Node][]*ast.Ident
 }
 
@@ -49,7 +50,8 @@ func load(reference overlay.Files, s course.Stage) ([]*pkg, error) {
 	return packages, nil
 }
 
-// loadDir parses a package and divides it. Tests of the external test package can't use unexported names, so they don't matter.
+// loadDir parses a package and divides it. Tests of the external test package can't use unexported
+// names, so they don't matter.
 func loadDir(reference overlay.Files, dir string, s course.Stage) (*pkg, error) {
 	p := &pkg{
 		stage: s, reference: reference, fset: token.NewFileSet(), files: map[string]*ast.File{},
@@ -72,8 +74,8 @@ func loadDir(reference overlay.Files, dir string, s course.Stage) (*pkg, error) 
 			files = append(files, file)
 		}
 	}
-	// Without imports, most of the errors say that something of another package is unknown. Names of this package are
-	// resolved all the same.
+	// Without imports, most of the errors say that something of another package is unknown. Names
+	// of this package are resolved all the same.
 	config := types.Config{Importer: noImports{}, Error: func(error) {}, FakeImportC: true}
 	_, _ = config.Check(dir, p.fset, files, &p.info)
 	for _, f := range s.Functions {
@@ -151,8 +153,8 @@ func structOf(d ast.Decl) (string, *ast.FieldList) {
 	return "", nil
 }
 
-// findAbsent begins with everything private in the stage's files. It then gives back what given code uses, and what a contract or a
-// slow version names.
+// findAbsent begins with everything private in the stage's files. It then gives back what given
+// code uses, and what a contract or a slow version names.
 func (p *pkg) findAbsent() {
 	public := func(id *ast.Ident) bool { return id.IsExported() || id.Name == "_" || id.Name == "init" }
 	for _, name := range p.own {
@@ -165,7 +167,8 @@ func (p *pkg) findAbsent() {
 				var names []*ast.Ident
 				embeds := false
 				for _, field := range fields.List {
-					names, embeds = append(names, field.Names...), embeds || field.Names == nil
+					names = append(names, field.Names...)
+					embeds = embeds || field.Names == nil
 				}
 				if len(names) > 0 && !embeds && !slices.ContainsFunc(names, public) {
 					p.absent[fields] = names
@@ -180,7 +183,8 @@ func (p *pkg) findAbsent() {
 		}
 	}
 	for f, name := range p.entries {
-		contract, slow := f.Doc.Text(), Words(p.stage.Slow[name])
+		contract := f.Doc.Text()
+		slow := Words(p.stage.Slow[name])
 		p.keep(func(n ast.Node, id *ast.Ident) bool {
 			return slices.Contains(slow, id.Name) || mentions(contract, n, id.Name)
 		})
@@ -194,7 +198,8 @@ func (p *pkg) findAbsent() {
 	}
 }
 
-// bindMethods makes the exported methods of an absent type absent under the name of that type, so that they stay or go with it.
+// bindMethods makes the exported methods of an absent type absent under the name of that type, so
+// that they stay or go with it.
 func (p *pkg) bindMethods() {
 	absentTypes := map[string]*ast.Ident{}
 	for n, names := range p.absent {
@@ -217,12 +222,14 @@ func (p *pkg) bindMethods() {
 
 func isTest(file string) bool { return strings.HasSuffix(file, "_test.go") }
 
-// mentions reports whether a contract names what n declares: [decide], Server.decide, or a camel-case name such as latchShared.
+// mentions reports whether a contract names what n declares: [decide], Server.decide, or a
+// camel-case name such as latchShared.
 func mentions(contract string, n ast.Node, name string) bool {
 	if f, ok := n.(*ast.FuncDecl); ok && f.Recv != nil && strings.Contains(contract, functionName(f)) {
 		return true
 	}
-	return strings.Contains(contract, "["+name+"]") || strings.ToLower(name) != name && slices.Contains(Words(contract), name)
+	return strings.Contains(contract, "["+name+"]") ||
+		strings.ToLower(name) != name && slices.Contains(Words(contract), name)
 }
 
 // inspectGiven is like [ast.Inspect] for the parts of a node that the starter keeps.
@@ -264,8 +271,8 @@ func (p *pkg) keepUsed(root ast.Node) {
 	})
 }
 
-// refers reports whether id may stand for the declared name. An identifier that is not resolved, and a method of an interface, stand
-// for everything of their name.
+// refers reports whether id may stand for the declared name. An identifier that is not resolved,
+// and a method of an interface, stand for everything of their name.
 func (p *pkg) refers(id, name *ast.Ident) bool {
 	if id == name || id.Name != name.Name {
 		return false
@@ -281,7 +288,8 @@ func (p *pkg) refers(id, name *ast.Ident) bool {
 	}
 }
 
-// brokenTests returns the test files that don't compile in the starter: they use something absent, or such a file.
+// brokenTests returns the test files that don't compile in the starter: they use something absent,
+// or such a file.
 func (p *pkg) brokenTests() (broken []string) {
 	var gone []*ast.Ident
 	for _, names := range p.absent {
@@ -304,7 +312,8 @@ func (p *pkg) brokenTests() (broken []string) {
 
 func (p *pkg) usesAny(file *ast.File, names []*ast.Ident) bool {
 	for n := range ast.Preorder(file) {
-		if id, ok := n.(*ast.Ident); ok && slices.ContainsFunc(names, func(name *ast.Ident) bool { return p.refers(id, name) }) {
+		id, ok := n.(*ast.Ident)
+		if ok && slices.ContainsFunc(names, func(name *ast.Ident) bool { return p.refers(id, name) }) {
 			return true
 		}
 	}

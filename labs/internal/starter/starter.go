@@ -12,8 +12,9 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Stubs returns the files of the stages as a learner gets them, to be laid over the reference. Tests that use a helper are recorded as
-// deleted. An error is a mistake in the course table or in the reference.
+// Stubs returns the files of the stages as a learner gets them, to be laid over the reference.
+// Tests that use a helper are recorded as deleted. An error is a mistake in the course table or in
+// the reference.
 func Stubs(reference overlay.Files, stages ...course.Stage) (overlay.Files, error) {
 	stubs := overlay.Files{}
 	for _, s := range stages {
@@ -67,7 +68,10 @@ func Declarations(reference overlay.Files, s course.Stage) ([]Declaration, error
 				if len(declared(d)) == 0 {
 					continue
 				}
-				next := Declaration{Function: course.Function{File: file, Name: keys(d)[0]}, Text: p.text(file, start(d), d.End())}
+				next := Declaration{
+					Function: course.Function{File: file, Name: keys(d)[0]},
+					Text:     p.text(file, start(d), d.End()),
+				}
 				f, isFunction := d.(*ast.FuncDecl)
 				if isFunction {
 					next.IsFunction, next.Doc = true, f.Doc.Text()
@@ -87,14 +91,16 @@ func Declarations(reference overlay.Files, s course.Stage) ([]Declaration, error
 	return list, nil
 }
 
-// Solution returns the declarations that the reference has in place of a learner's: the entry points and their helpers.
+// Solution returns the declarations that the reference has in place of a learner's: the entry
+// points and their helpers.
 func Solution(reference overlay.Files, s course.Stage) ([]Declaration, error) {
 	all, err := Declarations(reference, s)
 	return slices.DeleteFunc(all, func(d Declaration) bool { return d.Role == Given }), err
 }
 
-// Unimplemented returns those entry points of a stage that are still stubs in the tree. The stubs of an optimization work, and a
-// learner may keep some of them. So an optimization counts as implemented once any of its functions has changed.
+// Unimplemented returns those entry points of a stage that are still stubs in the tree. The stubs
+// of an optimization work, and a learner may keep some of them. So an optimization counts as
+// implemented once any of its functions has changed.
 func Unimplemented(tree overlay.Files, s course.Stage) []course.Function {
 	stubs := slices.DeleteFunc(slices.Clone(s.Functions), func(f course.Function) bool {
 		if s.IsOptimization() {
@@ -110,12 +116,14 @@ func Unimplemented(tree overlay.Files, s course.Stage) []course.Function {
 
 func withoutSpaces(text string) string { return strings.Join(strings.Fields(text), "") }
 
-// Complete returns the files of the reference that are compiled in place of a learner's when a stage is tested: those of
-// all later stages, so that its tests may use the whole system and a mistake in later code costs it no points; and those
-// of earlier stages that are not implemented in full. With stage "" it completes the learner's program: every stage that
-// is not implemented in full comes from the reference.
+// Complete returns the files of the reference that are compiled in place of a learner's when a
+// stage is tested: those of all later stages, so that its tests may use the whole system and a
+// mistake in later code costs it no points; and those of earlier stages that are not implemented in
+// full. With stage "" it completes the learner's program: every stage that is not implemented in
+// full comes from the reference.
 //
-// While a stage is tested, all other optimizations come from the reference too: a slow version would make the stage miss its budgets.
+// While a stage is tested, all other optimizations come from the reference too: a slow version
+// would make the stage miss its budgets.
 func Complete(learner, reference overlay.Files, table []course.Stage, stage string) overlay.Files {
 	changes := overlay.Files{}
 	later := course.After(table, stage)
@@ -135,7 +143,8 @@ func Complete(learner, reference overlay.Files, table []course.Stage, stage stri
 
 func stubBody(s course.Stage, function string) string {
 	if s.IsOptimization() {
-		return strings.TrimSpace(fmt.Sprintf("// %s: %s is correct and slow. Other stages are tested with the fast version.\n%s",
+		return strings.TrimSpace(fmt.Sprintf(
+			"// %s: %s is correct and slow. Other stages are tested with the fast version.\n%s",
 			s.ID, function, strings.TrimSpace(s.Slow[function])))
 	}
 	return panicBody(s, function)

@@ -17,9 +17,9 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Each testdata/*.txtar is a tree. Lines "stage ID FILE FUNCTION..." of its comment are the course table, and files below
-// want/ are the expected stubs, and files below gone/ are in the tree and not in the starter; or
-// the comment has a line "error TEXT".
+// Each testdata/*.txtar is a tree. Lines "stage ID FILE FUNCTION..." of its comment are the course
+// table, and files below want/ are the expected stubs, and files below gone/ are in the tree and
+// not in the starter; or the comment has a line "error TEXT".
 func TestStubs(t *testing.T) {
 	cases, err := filepath.Glob("testdata/*.txtar")
 	require.NoError(t, err)
@@ -77,7 +77,8 @@ var (
 	stage3 = course.Stage{ID: "1c", Functions: []course.Function{{File: "a/three.go", Name: "Three"}}}
 
 	reference = overlay.Files{
-		"a/one.go":   []byte("package a\n\n// One is 1.\nfunc One() int { return help() }\n\nfunc help() int { return 1 }\n"),
+		"a/one.go": []byte("package a\n\n// One is 1.\nfunc One() int { return help() }\n" +
+			"\nfunc help() int { return 1 }\n"),
 		"a/two.go":   []byte("package a\n\n// Two is 2.\nfunc Two() int { return 2 }\n"),
 		"a/three.go": []byte("package a\n\n// Three is 3.\nfunc Three() int { return 3 }\n"),
 	}
@@ -101,7 +102,8 @@ func Given() { called() }
 	for _, d := range declarations {
 		roles[d.Name] = d.Role
 	}
-	assert.Equal(t, map[string]Role{"One": Entry, "called": Entry, "inner": Uncalled, "help": Helper, "Given": Given}, roles)
+	assert.Equal(t, map[string]Role{"One": Entry, "called": Entry, "inner": Uncalled, "help": Helper, "Given": Given},
+		roles)
 }
 
 var outlined = overlay.Files{"a/one.go": []byte(`package a
@@ -267,5 +269,6 @@ func TestOptimizationIsTheLearnersAfterOneChange(t *testing.T) {
 
 	mine["a/two.go"] = []byte(strings.Replace(string(mine["a/two.go"]), "return 0", "return 0 + 2", 1))
 	assert.Equal(t, []string{"a/three.go"}, Complete(mine, reference, table, "").Paths())
-	assert.Equal(t, []string{"a/one.go", "a/two.go"}, Complete(mine, reference, table, "1c").Paths(), "another stage is tested")
+	assert.Equal(t, []string{"a/one.go", "a/two.go"}, Complete(mine, reference, table, "1c").Paths(),
+		"another stage is tested")
 }

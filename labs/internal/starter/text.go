@@ -14,13 +14,16 @@ import (
 
 // Words returns the identifiers and the other words of a text.
 func Words(text string) []string {
-	return strings.FieldsFunc(text, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_' })
+	return strings.FieldsFunc(text, func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && r != '_'
+	})
 }
 
 // yourFields replaces the fields of a struct that only the stage's code uses.
 const yourFields = "// The fields are yours to choose."
 
-// stub returns the file with stubs in place of the bodies of the entry points, and without what is absent.
+// stub returns the file with stubs in place of the bodies of the entry points, and without what is
+// absent.
 func (p *pkg) stub(name string) ([]byte, error) {
 	file, source := p.files[name], p.reference[name]
 	used := map[string]bool{}
@@ -70,7 +73,8 @@ var emptyImports = regexp.MustCompile(`(?m)^import \(\s*\)`)
 // qualifier matches the package in a name such as fmt.Errorf.
 var qualifier = regexp.MustCompile(`(?:^|[^.\w])(\w+)\.[A-Z]`)
 
-// importedName returns the name of an imported package as its path suggests. A package with a different name needs a named import.
+// importedName returns the name of an imported package as its path suggests. A package with a
+// different name needs a named import.
 func importedName(s *ast.ImportSpec) string {
 	if s.Name != nil {
 		return s.Name.Name

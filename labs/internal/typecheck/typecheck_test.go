@@ -59,7 +59,8 @@ func TestCheckAgreesWithTheCompiler(t *testing.T) {
 		"a syntax error":       {edits{inLow("2 *", "2 * )")}, "low/a.go:9"},
 		"an unused import":     {edits{inLow(`len(strings.Repeat("x", n))`, "n")}, `"strings" imported and not used`},
 		"a caller in another file": {
-			edits{inLow("func double", "func twice"), inLow("double(n)", "twice(n)")}, "low/b.go:5:27: undefined: double",
+			edits{inLow("func double", "func twice"), inLow("double(n)", "twice(n)")},
+			"low/b.go:5:27: undefined: double",
 		},
 		"a changed export": {edits{inLow("Make(n int)", "Make(n, _ int)")}, "low.Make is exported"},
 		"a removed field":  {edits{inLow("N, hidden", "hidden"), inLow("N: ", "")}, "low.Value.N is exported"},

@@ -21,12 +21,13 @@ type Files struct {
 	wg      sync.WaitGroup
 }
 
-// NewFiles returns a watcher for the tree at root. Call Watch to select directories, and Close at the end. An error
-// often means that the system's limit of watches is reached.
+// NewFiles returns a watcher for the tree at root. Call Watch to select directories, and Close at
+// the end. An error often means that the system's limit of watches is reached.
 func NewFiles(root string) (*Files, error) {
 	watcher, err := fsnotify.NewWatcher()
 	if err != nil {
-		return nil, fmt.Errorf("watch files: %w: close other programs that watch files, or raise the system's limit", err)
+		return nil, fmt.Errorf("watch files: %w: close other programs that watch files, or raise the system's limit",
+			err)
 	}
 	f := &Files{root: root, watcher: watcher, changes: make(chan string), stop: make(chan struct{})}
 	f.wg.Go(f.forward)
@@ -36,8 +37,8 @@ func NewFiles(root string) (*Files, error) {
 // Changes returns the channel of changed files, relative to root, with slashes. Close closes it.
 func (f *Files) Changes() <-chan string { return f.changes }
 
-// Watch replaces the watched directories by these, relative to root, and root itself for go.mod. It ignores directories
-// that do not exist.
+// Watch replaces the watched directories by these, relative to root, and root itself for go.mod. It
+// ignores directories that do not exist.
 func (f *Files) Watch(dirs []string) {
 	wanted := map[string]bool{f.root: true}
 	for _, dir := range dirs {

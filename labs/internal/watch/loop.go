@@ -8,12 +8,13 @@ import (
 	"time"
 )
 
-// Quiet is the time without changes before a run begins: longer than an editor takes to write and rename a file, and
-// too short to notice.
+// Quiet is the time without changes before a run begins: longer than an editor takes to write and
+// rename a file, and too short to notice.
 const Quiet = 150 * time.Millisecond
 
-// Loop calls run at once, and again after changes, with their names sorted. It returns when ctx is cancelled or changes
-// is closed, after the last call has returned. A change cancels the context of a call in progress.
+// Loop calls run at once, and again after changes, with their names sorted. It returns when ctx is
+// cancelled or changes is closed, after the last call has returned. A change cancels the context of
+// a call in progress.
 func Loop(ctx context.Context, changes <-chan string, run func(ctx context.Context, changed []string)) {
 	r := runner{run: run}
 	defer r.stop()

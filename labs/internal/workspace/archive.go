@@ -23,8 +23,8 @@ import (
 // tidbBuild is all that a workspace has of nested modules: what "make sql" needs to build TiDB.
 var tidbBuild = []string{"kv/tests/tidb/build.sh", "kv/tests/tidb/go.mod", "kv/tests/tidb/go.sum"}
 
-// tracked returns the files of the tree at root that git tracks, as they are on disk; or all source files if the tree is
-// not a repository or git is not installed.
+// tracked returns the files of the tree at root that git tracks, as they are on disk; or all source
+// files if the tree is not a repository or git is not installed.
 func tracked(root string) (overlay.Files, error) {
 	list := exec.Command("git", "ls-files", "-z", "--cached")
 	list.Dir = root
@@ -46,7 +46,8 @@ func tracked(root string) (overlay.Files, error) {
 	return overlay.ReadFiles(root, append(names, tidbBuild...))
 }
 
-// pack makes an archive. Files are sorted and have no times or owners, so that equal files give equal archives.
+// pack makes an archive. Files are sorted and have no times or owners, so that equal files give
+// equal archives.
 func pack(files overlay.Files) ([]byte, error) {
 	var out bytes.Buffer
 	zip, err := gzip.NewWriterLevel(&out, gzip.BestCompression)
@@ -79,7 +80,8 @@ func unpack(file string) (overlay.Files, error) {
 	}
 	packed, err := os.ReadFile(file)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("read the reference: %s is missing: restore it with git checkout %s", file, referenceFile)
+		return nil, fmt.Errorf("read the reference: %s is missing: restore it with git checkout %s",
+			file, referenceFile)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read the reference: %w", err)

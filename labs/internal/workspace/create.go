@@ -24,7 +24,8 @@ import (
 //go:embed template
 var templates embed.FS
 
-// Files returns the files of a workspace that begins at the stage, the record and the archive included.
+// Files returns the files of a workspace that begins at the stage, the record and the archive
+// included.
 func Files(reference overlay.Files, stages []course.Stage, from string) (overlay.Files, error) {
 	rest := course.From(stages, from)
 	if len(rest) == 0 {
@@ -94,8 +95,8 @@ func render(name string, stages []course.Stage) ([]byte, error) {
 	return out.Bytes(), err
 }
 
-// Create lays out a workspace in dir that begins at the stage. It reports progress to logf, one line at a time. If it
-// fails, it leaves dir as it was.
+// Create lays out a workspace in dir that begins at the stage. It reports progress to logf, one
+// line at a time. If it fails, it leaves dir as it was.
 func (t *Tree) Create(ctx context.Context, dir, from string, logf func(format string, args ...any)) (err error) {
 	if dir, err = filepath.Abs(dir); err != nil {
 		return fmt.Errorf("create a workspace: %w", err)

@@ -1,5 +1,5 @@
-// Package workspace lays out and reads the directory in which a learner works: the code of TinyKV with stubs in place of
-// the functions to implement, the handouts and the graded tests.
+// Package workspace lays out and reads the directory in which a learner works: the code of TinyKV
+// with stubs in place of the functions to implement, the handouts and the graded tests.
 //
 //	clone of TinyKV                     a learner's workspace
 //	  the reference      --Create-->      the starter (package starter), handouts, graded tests
@@ -7,15 +7,17 @@
 //	                                      .vscode, .run             settings for the test button of VS Code and GoLand
 //	                                      .labs/workspace.json      the first stage that has stubs
 //	                                      .labs/reference.tar.gz    the reference
-//	                                      .git                      one commit, so that git diff shows the learner's work
+//	                                      .git                      one commit, so that git diff shows the learner's
+//	                                                                work
 //	a later clone        --Update-->      merges the new starter into the learner's work
 //
 // Invariants:
 //
-//  1. Create writes only to a directory outside the clone that is empty or does not exist. If it fails, it removes what
-//     it wrote.
+//  1. Create writes only to a directory outside the clone that is empty or does not exist. If it
+//     fails, it removes what it wrote.
 //  2. Nothing in a workspace names the machine or the clone: it can be copied, pushed and cloned.
-//  3. The solutions are in the archive only: not in the code, its tests, the mutants or the history.
+//  3. The solutions are in the archive only: not in the code, its tests, the mutants or the
+//     history.
 //  4. After Create, everything works without a network.
 //  5. The same tree gives the same archive, byte for byte.
 //
@@ -27,6 +29,7 @@
 //
 // A workspace has no tests but the graded ones, and no commands for authors (handed_out.go).
 //
-// The reference is what git tracks. Without git, it is all source files. Nested modules (benchmarks, the interop tests)
-// are left out, except for the files that build TiDB. Only "make sql" downloads that.
+// The reference is what git tracks. Without git, it is all source files. Nested modules
+// (benchmarks, the interop tests) are left out, except for the files that build TiDB. Only "make
+// sql" downloads that.
 package workspace

@@ -14,8 +14,8 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// editorWorkspace returns a workspace in which the test of a package calls a stub of stage 1b, and a
-// function that runs that test with a variable. Here labs overlay only prints a file that exists.
+// editorWorkspace returns a workspace in which the test of a package calls a stub of stage 1b, and
+// a function that runs that test with a variable. Here labs overlay only prints a file that exists.
 func editorWorkspace(t *testing.T, pkg string) (w *Tree, goTest func(variable string) (string, error)) {
 	w = made(t, clone(t), "1a")
 	file, err := w.OverlayFile("1a")
@@ -25,8 +25,9 @@ func editorWorkspace(t *testing.T, pkg string) (w *Tree, goTest func(variable st
 	files := overlay.Files{
 		plainTestFile:              plain,
 		"labs/tests/editor/doc.go": []byte("package editor\n"),
-		"labs/main.go":             fmt.Appendf(nil, "package main\nimport \"os\"\nfunc main() { os.Stdout.WriteString(%q) }\n", file),
-		"labs/tests/1a/e_test.go":  fmt.Appendf(nil, editorSource, "a"),
+		"labs/main.go": fmt.Appendf(nil,
+			"package main\nimport \"os\"\nfunc main() { os.Stdout.WriteString(%q) }\n", file),
+		"labs/tests/1a/e_test.go": fmt.Appendf(nil, editorSource, "a"),
 		pkg + "/a_test.go": []byte("package a\nimport (\"testing\"; \"tinykv/kv/b\")\n" +
 			"func TestB(t *testing.T) { t.Log(new(b.T).B()) }\n"),
 	}
@@ -34,7 +35,8 @@ func editorWorkspace(t *testing.T, pkg string) (w *Tree, goTest func(variable st
 	require.NoError(t, files.WriteTo(w.Root))
 	return w, func(variable string) (string, error) {
 		cmd := exec.Command("go", "test", "-trimpath", "-vet=off", "-v", "./"+pkg)
-		cmd.Dir, cmd.Env = w.Root, append(os.Environ(), variable)
+		cmd.Dir = w.Root
+		cmd.Env = append(os.Environ(), variable)
 		out, err := cmd.CombinedOutput()
 		return string(out), err
 	}

@@ -10,7 +10,8 @@ import (
 	"strings"
 )
 
-// The author of the commits that contain the starter. The newest such commit is the base of the next update.
+// The author of the commits that contain the starter. The newest such commit is the base of the
+// next update.
 const (
 	courseName  = "TinyKV"
 	courseEmail = "course@tinykv.invalid"
@@ -42,7 +43,8 @@ func (r repository) gitWith(env []string, args ...string) (string, error) {
 	return text, nil
 }
 
-// withoutGit removes the variables by which a git hook names its repository: they would redirect our git commands.
+// withoutGit removes the variables by which a git hook names its repository: they would redirect
+// our git commands.
 func withoutGit(env []string) []string {
 	var kept []string
 	for _, e := range env {

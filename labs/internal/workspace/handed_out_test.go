@@ -43,7 +43,8 @@ func TestOnlyDeadLinksAreRemoved(t *testing.T) {
 }
 
 func TestWorkspaceHasExactlyThePackagesThatItImports(t *testing.T) {
-	libraries, imported := map[string]bool{}, map[string]bool{}
+	libraries := map[string]bool{}
+	imported := map[string]bool{}
 	for name, content := range realWorkspace(t) {
 		if path.Ext(name) != ".go" {
 			continue

@@ -14,8 +14,9 @@ import (
 // ScratchDir is where a tree has its scratch copy. Git and the go command ignore it there.
 const ScratchDir = ".labs/hunt"
 
-// Scratch replaces the scratch copy by a new workspace that begins at the stage. The caller writes the stage's files, and then calls
-// Commit. Later stages are stubs, so the copy doesn't show their solutions.
+// Scratch replaces the scratch copy by a new workspace that begins at the stage. The caller writes
+// the stage's files, and then calls Commit. Later stages are stubs, so the copy doesn't show their
+// solutions.
 func (t *Tree) Scratch(s course.Stage) (*Tree, error) {
 	reference, err := t.Reference()
 	if err != nil {
@@ -35,7 +36,8 @@ func (t *Tree) Scratch(s course.Stage) (*Tree, error) {
 	return &Tree{Root: root, Learner: true, From: s.ID, stages: t.stages, reference: reference}, nil
 }
 
-// Commit makes the present files of a scratch copy its first commit, so that git diff shows later changes only.
+// Commit makes the present files of a scratch copy its first commit, so that git diff shows later
+// changes only.
 func (t *Tree) Commit(ctx context.Context) error {
 	return commit(ctx, t.Root, t.From, func(string, ...any) {})
 }

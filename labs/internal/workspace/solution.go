@@ -16,8 +16,8 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// Overlay returns the files of the reference that are compiled in place of the learner's when the given stage is tested,
-// or with "" when the learner's program is built: see [starter.Complete].
+// Overlay returns the files of the reference that are compiled in place of the learner's when the
+// given stage is tested, or with "" when the learner's program is built: see [starter.Complete].
 func (t *Tree) Overlay(stage string) (overlay.Files, error) {
 	if !t.Learner {
 		return overlay.Files{}, nil
@@ -33,7 +33,8 @@ func (t *Tree) Overlay(stage string) (overlay.Files, error) {
 	return starter.Complete(learner, reference, t.stages, stage), nil
 }
 
-// Own returns the stages whose code is the learner's when Overlay(stage) is laid over the workspace.
+// Own returns the stages whose code is the learner's when Overlay(stage) is laid over the
+// workspace.
 func (t *Tree) Own(stage string) ([]course.Stage, error) {
 	changes, err := t.Overlay(stage)
 	if err != nil || !t.Learner {
@@ -51,7 +52,8 @@ func (t *Tree) Own(stage string) ([]course.Stage, error) {
 		files := s.Files()
 		given := func(file string) bool { return bytes.Equal(learner[file], reference[file]) }
 		replaced := func(file string) bool { return changes.Has(file) }
-		return slices.ContainsFunc(files, replaced) || !slices.ContainsFunc(files, func(f string) bool { return !given(f) })
+		return slices.ContainsFunc(files, replaced) ||
+			!slices.ContainsFunc(files, func(f string) bool { return !given(f) })
 	}), nil
 }
 
@@ -72,8 +74,8 @@ func (t *Tree) Current() (string, error) {
 // plainTestFile builds tests again that were built without an overlay.
 const plainTestFile = "labs/tests/editor/rebuild.go"
 
-// OverlayFile writes Overlay for the flag -overlay of the go command and returns the path of its JSON file. Each call
-// replaces what the last one wrote for the same stage.
+// OverlayFile writes Overlay for the flag -overlay of the go command and returns the path of its
+// JSON file. Each call replaces what the last one wrote for the same stage.
 func (t *Tree) OverlayFile(stage string) (string, error) {
 	changes, err := t.Overlay(stage)
 	if err != nil {
@@ -137,8 +139,8 @@ func (t *Tree) Solution(stages ...course.Stage) (*Solution, error) {
 	return &Solution{Changes: solution.Changes(learner), tree: t, name: strings.Join(ids, "-")}, nil
 }
 
-// Write copies the learner's versions of the files to a new directory in .labs/backup, replaces them, and returns the
-// directory relative to the workspace.
+// Write copies the learner's versions of the files to a new directory in .labs/backup, replaces
+// them, and returns the directory relative to the workspace.
 func (s *Solution) Write() (backup string, err error) {
 	old, err := overlay.ReadFiles(s.tree.Root, s.Changes.Paths())
 	if err != nil {

@@ -55,7 +55,8 @@ func FindFor(dir string, stages []course.Stage) (*Tree, error) {
 			return open(root, stages)
 		}
 		if filepath.Dir(root) == root {
-			return nil, fmt.Errorf("%s is not in a TinyKV workspace: change to the one that make start created, or to the clone",
+			return nil, fmt.Errorf(
+				"%s is not in a TinyKV workspace: change to the one that make start created, or to the clone",
 				start)
 		}
 	}
@@ -84,7 +85,8 @@ func open(root string, stages []course.Stage) (*Tree, error) {
 		return nil, fmt.Errorf("read the workspace: %s has format %d, but this version of labs reads format %d: "+
 			"use the labs of the workspace", recordFile, r.Format, format)
 	case len(course.From(stages, r.From)) == 0:
-		return nil, fmt.Errorf("read the workspace: %s names stage %q, which the course does not have", recordFile, r.From)
+		return nil, fmt.Errorf("read the workspace: %s names stage %q, which the course does not have",
+			recordFile, r.From)
 	}
 	return &Tree{Root: root, Learner: true, From: r.From, stages: stages}, nil
 }

@@ -18,20 +18,22 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Update merges the starter of t, the reference, into the workspace that contains dir: new stages, tests and handouts, and
-// all else that the course has changed. The learner's changes stay, also where the course has changed the same lines. It logs
-// what is new, and which files both the learner and the course have changed.
+// Update merges the starter of t, the reference, into the workspace that contains dir: new stages,
+// tests and handouts, and all else that the course has changed. The learner's changes stay, also
+// where the course has changed the same lines. It logs what is new, and which files both the
+// learner and the course have changed.
 //
-// It returns an error and leaves the workspace unchanged if there are uncommitted changes, or if git can't merge, for example
-// because the learner has removed a file that the course has changed.
+// It returns an error and leaves the workspace unchanged if there are uncommitted changes, or if
+// git can't merge, for example because the learner has removed a file that the course has changed.
 func (t *Tree) Update(ctx context.Context, dir string, logf func(format string, args ...any)) error {
 	w, err := FindFor(dir, t.stages)
 	switch {
 	case err != nil:
 		return err
 	case t.Learner || !w.Learner:
-		return errors.New("only a workspace can be updated, and only from the reference: run make update DIR=../my-tinykv in a " +
-			"clone of TinyKV")
+		return errors.New(
+			"only a workspace can be updated, and only from the reference: run make update DIR=../my-tinykv in a " +
+				"clone of TinyKV")
 	}
 	reference, err := t.Reference()
 	if err != nil {
@@ -45,13 +47,15 @@ func (t *Tree) Update(ctx context.Context, dir string, logf func(format string, 
 	if changed, err := repo.git("status", "--porcelain", "--untracked-files=no"); err != nil {
 		return fmt.Errorf("update the workspace: it needs git, which merges your work with the new version: %w", err)
 	} else if changed != "" {
-		return errors.New("the workspace has changes that are not committed: run git commit -am 'my work' there first, so that " +
-			"nothing can get lost")
+		return errors.New(
+			"the workspace has changes that are not committed: run git commit -am 'my work' there first, so that " +
+				"nothing can get lost")
 	}
 	old, err := repo.git("log", "-1", "--topo-order", "--no-merges", "--author="+courseEmail, "--format=%H")
 	if err != nil || old == "" {
-		return errors.New("the history of the workspace lacks the commit with which it began, so your changes can't be told from " +
-			"the course's: create a new workspace, and copy your files into it")
+		return errors.New(
+			"the history of the workspace lacks the commit with which it began, so your changes can't be told from " +
+				"the course's: create a new workspace, and copy your files into it")
 	}
 	starter, err := repo.commitFiles(files, old)
 	if err != nil {
@@ -99,8 +103,9 @@ func (r repository) merge(old, starter string, logf func(string, ...any)) error 
 	}
 	if _, err := r.git("merge", "--no-edit", "--strategy-option=ours", starter); err != nil {
 		_, _ = r.git("merge", "--abort") // an error means that the merge has not begun
-		return fmt.Errorf("git can't merge the new version, and nothing was changed: rename your files, or restore those that you "+
-			"removed: %w", err)
+		return fmt.Errorf(
+			"git can't merge the new version, and nothing was changed: rename your files, or restore those that you "+
+				"removed: %w", err)
 	}
 	logf("%d files are new or changed.", len(theirs))
 	both := slices.DeleteFunc(theirs, func(file string) bool { return !slices.Contains(ours, file) })

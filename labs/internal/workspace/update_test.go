@@ -18,7 +18,8 @@ const (
 	givenFile   = "kv/both/both.go"
 )
 
-// newerClone changes the course: a test, a given file, the contract of 1b's function and its solution, a new stage 2b.
+// newerClone changes the course: a test, a given file, the contract of 1b's function and its
+// solution, a new stage 2b.
 func newerClone(t *testing.T, old *Tree) *Tree {
 	t.Helper()
 	err := overlay.Files{
@@ -56,7 +57,8 @@ func update(t *testing.T, clone, w *Tree) (said string) {
 func TestUpdateBringsNewStagesAndKeepsTheLearnersFunctions(t *testing.T) {
 	clone := clone(t)
 	w := made(t, clone, "1a")
-	mine := "package b\n\n// T is a type.\ntype T struct{}\n\n// B is of 1b.\nfunc (t *T) B() string {\n\treturn \"mine\"\n}\n"
+	mine := "package b\n\n// T is a type.\ntype T struct{}\n\n// B is of 1b.\nfunc (t *T) B() string {\n" +
+		"\treturn \"mine\"\n}\n"
 	write(t, w, "kv/b/b.go", mine)
 
 	newer := newerClone(t, clone)

@@ -20,7 +20,13 @@ import (
 
 // table is a course of three stages.
 var table = []course.Stage{
-	{ID: "1a", Project: 1, Title: "First", TestDir: "labs/tests/1a", Functions: []course.Function{{File: "kv/a/a.go", Name: "A"}}},
+	{
+		ID:        "1a",
+		Project:   1,
+		Title:     "First",
+		TestDir:   "labs/tests/1a",
+		Functions: []course.Function{{File: "kv/a/a.go", Name: "A"}},
+	},
 	{ID: "1b", Project: 1, Title: "Second", TestDir: "labs/tests/1b",
 		Functions: []course.Function{{File: "kv/b/b.go", Name: "T.B"}}},
 	{ID: "2a", Project: 2, Title: "Third", TestDir: "labs/tests/2a",
@@ -84,7 +90,8 @@ func git(t *testing.T, dir string, args ...string) string {
 
 func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
 	// The person's own configuration must not matter: no name, signing on, hooks that refuse.
-	for _, name := range []string{"GOCACHE", "GOMODCACHE"} { // their defaults depend on HOME, and a cold cache would only cost time
+	// their defaults depend on HOME, and a cold cache would only cost time
+	for _, name := range []string{"GOCACHE", "GOMODCACHE"} {
 		value, err := exec.Command("go", "env", name).Output()
 		require.NoError(t, err)
 		t.Setenv(name, strings.TrimSpace(string(value)))
@@ -121,7 +128,8 @@ func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
 	require.NoError(t, err)
 	original, err := clone.Reference()
 	require.NoError(t, err, "the packed reference differs in %v", reference.Changes(original).Paths())
-	assert.Empty(t, reference.Changes(original), "the packed reference differs in %v", reference.Changes(original).Paths())
+	assert.Empty(t, reference.Changes(original), "the packed reference differs in %v",
+		reference.Changes(original).Paths())
 	output, err := goVet(w.Root)
 	assert.NoError(t, err, "%s", output)
 	everything, err := overlay.Read(w.Root)
@@ -162,7 +170,11 @@ func TestCreateWithoutGit(t *testing.T) {
 }
 
 func TestEqualFilesGiveEqualArchives(t *testing.T) {
-	files := overlay.Files{"go.mod": []byte("module tinykv\n"), "b": {}, "a/long/" + strings.Repeat("x", 150): []byte("y")}
+	files := overlay.Files{
+		"go.mod":                             []byte("module tinykv\n"),
+		"b":                                  {},
+		"a/long/" + strings.Repeat("x", 150): []byte("y"),
+	}
 	one, err := pack(files)
 	require.NoError(t, err)
 	two, err := pack(files.Over(nil))

@@ -45,7 +45,8 @@ func functionOf(object types.Object) function {
 		if pointer, ok := t.(*types.Pointer); ok {
 			t = types.Unalias(pointer.Elem())
 		}
-		result.receiver, result.ofInterface = "interface", types.IsInterface(t)
+		result.receiver = "interface"
+		result.ofInterface = types.IsInterface(t)
 		if named, ok := t.(*types.Named); ok {
 			result.receiver = named.Obj().Name()
 		}

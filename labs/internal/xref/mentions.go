@@ -156,7 +156,8 @@ func (r *renamer) agree(uses []use) verdict {
 
 // isCode reports whether a mention is a name, and not a word of English.
 func (r *renamer) isCode(m mention) bool {
-	before, after := m.before(), m.text[m.offset+len(r.name):]
+	before := m.before()
+	after := m.text[m.offset+len(r.name):]
 	isCall := bytes.HasPrefix(after, []byte("("))
 	isBetween := func(left, right string) bool {
 		return bytes.HasSuffix(before, []byte(left)) && bytes.HasPrefix(after, []byte(right))

@@ -218,7 +218,8 @@ var place = regexp.MustCompile("`(?:\\w+\\.)?(\\w+)(?:\\(\\))?`\\s+in\\s+\\[?`([
 // name that has moved, and an ordinary word that other files still have.
 func (t Tree) checkPlaces(text []byte, report reporter) {
 	for _, match := range place.FindAllSubmatchIndex(text, -1) {
-		name, file := string(text[match[2]:match[3]]), string(text[match[4]:match[5]])
+		name := string(text[match[2]:match[3]])
+		file := string(text[match[4]:match[5]])
 		isName := func(p passage) bool { return p.kind == identifier && p.text == name }
 		if t.Files.Has(file) && !slices.ContainsFunc(goPassages(t.Files[file]), isName) {
 			report(match[0], fmt.Sprintf("names %s, which is not in %s", name, file))

@@ -33,7 +33,8 @@ type Renaming struct {
 func (t Tree) Rename(ctx context.Context, from, to string) (*Renaming, error) {
 	name := from[strings.LastIndex(from, ".")+1:]
 	if !token.IsIdentifier(name) || !token.IsIdentifier(to) || name == to {
-		return nil, fmt.Errorf("can't rename %q to %q: give a function such as raftLog.push, and a new name without a dot",
+		return nil, fmt.Errorf(
+			"can't rename %q to %q: give a function such as raftLog.push, and a new name without a dot",
 			from, to)
 	}
 	uses, err := t.usesInTree(ctx, name)

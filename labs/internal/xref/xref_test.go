@@ -71,11 +71,12 @@ func TestEachBrokenReferenceIsReported(t *testing.T) {
 		"1a.md:3: names the file log/sum.go":                 {handout, "log/log.go", "log/sum.go"},
 		"1a.md:3: names Sum, which is not in log/queue.go":   {handout, "log/log.go", "log/queue.go"},
 		"1a.md:3: names queue.first, but queue has no first": {handout, "queue.last", "queue.first"},
-		"log.go:11: names Sizes.all, but Sizes has no all":   {"log/log.go", "// Sum", "type Sizes int // Sizes.all\n// Sum"},
-		"1a.md:7: names final":                               {handout, "`last`", "`final`"},
-		"Makefile:2: names TestFirstEntry":                   {"Makefile", "TestLast", "TestFirst"},
-		"labs/bugs/log.toml:6: names TestFirstEntry":         {"labs/bugs/log.toml", "TestLast", "TestFirst"},
-		"no text needs RocksDB":                              {"doc/guide.md", "RocksDB", "pebble"},
+		"log.go:11: names Sizes.all, but Sizes has no all": {"log/log.go", "// Sum",
+			"type Sizes int // Sizes.all\n// Sum"},
+		"1a.md:7: names final":                       {handout, "`last`", "`final`"},
+		"Makefile:2: names TestFirstEntry":           {"Makefile", "TestLast", "TestFirst"},
+		"labs/bugs/log.toml:6: names TestFirstEntry": {"labs/bugs/log.toml", "TestLast", "TestFirst"},
+		"no text needs RocksDB":                      {"doc/guide.md", "RocksDB", "pebble"},
 	} {
 		t.Run(want, func(t *testing.T) { assertProblems(t, smallTree(t, edit), want) })
 	}

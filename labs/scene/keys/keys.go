@@ -77,8 +77,10 @@ func (p *Player) keysOf(command string) (keys []string) {
 
 // run runs a request and answers it, unless it waits. Then it wakes the requests for free keys.
 func (p *Player) run(r request) {
-	keys, words := p.keysOf(r.command), strings.Fields(r.command)
-	result, waits := cmp.Or(p.Store.Do(r.command), "nothing"), false
+	keys := p.keysOf(r.command)
+	words := strings.Fields(r.command)
+	result := cmp.Or(p.Store.Do(r.command), "nothing")
+	waits := false
 	if words[0] == "lock" && len(keys) == 1 && strings.HasPrefix(result, "KeyIsLocked") {
 		p.requests = append(p.requests, r)
 		w := lockwait.Wait{ID: uint64(len(p.requests)), Key: []byte(keys[0]), LockedBy: p.lock(keys[0]).StartTS}
@@ -108,7 +110,8 @@ func (p *Player) run(r request) {
 func (p *Player) client(name string) *client {
 	i := slices.IndexFunc(p.clients, func(c *client) bool { return c.name == name })
 	if i < 0 {
-		i, p.clients = len(p.clients), append(p.clients, &client{name: name})
+		i = len(p.clients)
+		p.clients = append(p.clients, &client{name: name})
 	}
 	return p.clients[i]
 }
@@ -152,7 +155,8 @@ func must(err error) {
 	}
 }
 
-// State implements scene.Player. The versions of a key are in the order of their commits, and its lock is the last box.
+// State implements scene.Player. The versions of a key are in the order of their commits, and its
+// lock is the last box.
 func (p *Player) State() (s scene.State) {
 	for _, c := range p.clients {
 		row := scene.Row{Name: c.name, Note: strings.Join(c.results, "; ")}
@@ -169,7 +173,8 @@ func (p *Player) State() (s scene.State) {
 		}
 		lock, versions := p.records(key)
 		for _, v := range slices.Backward(versions) {
-			value, start := valueOf(v.Kind, v.ShortValue), "start "+scripttest.FormatTS(v.StartTS)
+			value := valueOf(v.Kind, v.ShortValue)
+			start := "start " + scripttest.FormatTS(v.StartTS)
 			if v.Kind == mvcc.KindRollback {
 				add(scene.Faint, 1, value, start)
 			} else {

@@ -16,7 +16,8 @@ import (
 	"tinykv/labs/tests/smallworld/percolatorworld"
 )
 
-// clientPlayer adds calls of package percolator to the commands of package keys. Each call is a new transaction.
+// clientPlayer adds calls of package percolator to the commands of package keys. Each call is a new
+// transaction.
 //
 //	T1: Read KEY...          T1: Commit VALUE KEY...          T1: Continue
 //	--until=COMMAND          pauses the call before it sends this command
@@ -96,7 +97,8 @@ func (c *call) Send(r smallworld.Request) (smallworld.Reply, error) {
 		reply, batch = r.Execute(snap)
 		return batch
 	})
-	key, text := fmt.Sprintf("key %c", 'a'+r.Region), strings.Split(r.Text, " --")[0]
+	key := fmt.Sprintf("key %c", 'a'+r.Region)
+	text := strings.Split(r.Text, " --")[0]
 	c.send(c.name, key, text, "")
 	if verb == c.options["lose"] {
 		c.send(key, c.name, reply.Text, "lost")

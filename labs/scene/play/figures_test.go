@@ -24,12 +24,14 @@ import (
 var update = flag.Bool("update", false, "draw the figures again, instead of comparing them")
 
 const (
-	root     = "../../.."
-	redraw   = "the figure no longer matches the code: run go test ./labs/scene/play -update, and read its sentences again"
+	root   = "../../.."
+	redraw = "the figure no longer matches the code: run go test ./labs/scene/play -update, " +
+		"and read its sentences again"
 	maxSteps = 15
 )
 
-// typicalMistakes are mutants beside those that the scenes show. The scenes of their stages must find them.
+// typicalMistakes are mutants beside those that the scenes show. The scenes of their stages must
+// find them.
 var typicalMistakes = []string{
 	"2ab/previous_is_not_checked", "2ab/heartbeats_and_appends_tell_no_commit",
 	"3bb/version_stays", "3bb/nobody_campaigns", "4b/lock_stays", "4b/version_at_the_start",
@@ -86,7 +88,8 @@ func wrongProgram(t *testing.T, name string, args ...string) *exec.Cmd {
 		mounted, err := overlay.Mount(root, changes)
 		require.NoError(t, err)
 		defer mounted.Close()
-		output, err := exec.Command("go", "build", "-trimpath", "-buildvcs=false", mounted.Flag(), "-o", w.path).CombinedOutput()
+		output, err := exec.Command("go", "build", "-trimpath",
+			"-buildvcs=false", mounted.Flag(), "-o", w.path).CombinedOutput()
 		require.NoError(t, err, "%s", output)
 	})
 	cmd := exec.Command(w.path, args...)
@@ -104,7 +107,8 @@ func findMutant(t *testing.T, name string) mutant.Entry {
 	return corpus[i]
 }
 
-// wrongSteps returns the steps of a script's wrong program. With -short they are those of the committed figure.
+// wrongSteps returns the steps of a script's wrong program. With -short they are those of the
+// committed figure.
 func wrongSteps(t *testing.T, file string, script scene.Script) (steps []scene.Step) {
 	if testing.Short() {
 		picture, _ := os.ReadFile(pictureOf(file))
@@ -127,10 +131,12 @@ func TestFiguresMatchTheCode(t *testing.T) {
 			if script.Mutant != "" {
 				wrong := wrongSteps(t, file, script)
 				figure.Steps = script.Fork(wrong, figure.Steps)
-				// With the same commands, the mutant must part from the reference, but not in a common step.
+				// With the same commands, the mutant must part from the reference, but not in a
+				// common step.
 				compared, difference := play(script, "wrong").Compare(wrong)
 				assert.NotEmpty(t, difference, "the wrong program does what the reference does")
-				assert.True(t, figure.Steps[compared.First].Wrong, "the programs part before the fork, at %s", difference)
+				assert.True(t, figure.Steps[compared.First].Wrong,
+					"the programs part before the fork, at %s", difference)
 			}
 			if *update {
 				require.NoError(t, os.WriteFile(pictureOf(file), figure.SVG(), 0o644))
@@ -187,7 +193,8 @@ func TestFailedScriptOfRaftOpensAtTheWrongOutput(t *testing.T) {
 
 func TestPanicEndsASceneAtItsStep(t *testing.T) {
 	for name := range players {
-		script, err := scene.Parse(fmt.Sprintf("title: t\nplayer: %s\n# One.\n> T1: nonsense 1\n# Two.\n> T1: dies", name))
+		script, err := scene.Parse(fmt.Sprintf("title: t\nplayer: %s\n# One.\n> T1: nonsense 1\n# Two.\n> T1: dies",
+			name))
 		require.NoError(t, err)
 		figure, difference := check("script.txt", "", play(script, "right"))
 		assert.Len(t, figure.Steps, 1, name)

@@ -85,8 +85,8 @@ func play(script scene.Script, branch string) scene.Figure {
 	return scene.Figure{Title: script.Title, Legend: p.Legend(), Steps: script.Play(p, branch)}
 }
 
-// check compares a run with what is expected: the figure beside its script, or the output within the
-// script of a test. It returns the figure to show, and the first difference.
+// check compares a run with what is expected: the figure beside its script, or the output within
+// the script of a test. It returns the figure to show, and the first difference.
 func check(file, text string, run scene.Figure) (scene.Figure, string) {
 	picture, _ := os.ReadFile(pictureOf(file)) // a learner's own script has none
 	if reference, ok := scene.Read(picture); ok {
@@ -94,7 +94,8 @@ func check(file, text string, run scene.Figure) (scene.Figure, string) {
 	}
 	run.Title = cmp.Or(run.Title, filepath.Base(file))
 	if strings.Contains(text, "\n  ") {
-		want, got := strings.Split("\n"+text, "\n> ")[1:], strings.Split("\n"+rafttest.RunScript(text), "\n> ")[1:]
+		want := strings.Split("\n"+text, "\n> ")[1:]
+		got := strings.Split("\n"+rafttest.RunScript(text), "\n> ")[1:]
 		for i := range min(len(want), len(run.Steps)) {
 			if want[i] != got[i] {
 				run.Steps[i].Failure = fmt.Sprintf("expected: %s\ngot: %s", want[i], got[i])
@@ -112,7 +113,8 @@ func check(file, text string, run scene.Figure) (scene.Figure, string) {
 
 func pictureOf(script string) string { return strings.TrimSuffix(script, ".txt") + ".svg" }
 
-// harness lets the harnesses of the tests run without a test. A failure is a panic, which ends the scene.
+// harness lets the harnesses of the tests run without a test. A failure is a panic, which ends the
+// scene.
 type harness struct{ testing.TB }
 
 func (harness) Helper()                           {}

@@ -58,7 +58,8 @@ func (p *raftPlayer) State() (s scene.State) {
 		var status raft.Status
 		if n.Node != nil {
 			status = n.Node.Status()
-			row.Role, hard = status.SoftState.State.String(), status.HardState
+			row.Role = status.SoftState.State.String()
+			hard = status.HardState
 		}
 		row.Term, row.Note = hard.Term, noteOf(status, hard.Vote, len(p.script.Nodes()))
 		first, _ := n.Disk.FirstIndex()
@@ -99,11 +100,15 @@ func fault(down, cut bool) string {
 	return ""
 }
 
-// logBoxes returns the boxes of a log. Every log begins with a snapshot at start, which is not shown.
+// logBoxes returns the boxes of a log. Every log begins with a snapshot at start, which is not
+// shown.
 func logBoxes(start, compacted, commit uint64, log []raft.Entry, format func(*raft.Entry) string) (boxes []scene.Box) {
 	if compacted > start {
 		boxes = append(boxes, scene.Box{From: int(start) + 1, To: int(compacted) + 1, Look: scene.Faint,
-			Lines: []string{map[bool]string{true: "snapshot", false: "compacted"}[start == 1], fmt.Sprint("up to ", compacted)}})
+			Lines: []string{
+				map[bool]string{true: "snapshot", false: "compacted"}[start == 1],
+				fmt.Sprint("up to ", compacted),
+			}})
 	}
 	short := strings.NewReplacer(`"`, "", "{", "", "}", "", " ", "")
 	for _, e := range log {

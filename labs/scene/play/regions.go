@@ -17,7 +17,8 @@ import (
 )
 
 // details matches the parts of a message that the view of regions leaves out.
-var details = regexp.MustCompile(` t\d+| after \S+| round \d+| log ends \S+|: region \d+| at epoch [\d/]+|, prepared at [\d/]+`)
+var details = regexp.MustCompile(
+	` t\d+| after \S+| round \d+| log ends \S+|: region \d+| at epoch [\d/]+|, prepared at [\d/]+`)
 
 func (p *storePlayer) label(m *replica.Message) string {
 	_, text, _ := strings.Cut(storetest.FormatMessage(m), ": ")

@@ -85,11 +85,14 @@ func (p *storePlayer) Do(command string) []scene.Message {
 
 func (p *storePlayer) start(stores int, options map[string]string) {
 	option := func(name string) uint64 { return number(cmp.Or(options[name], "0")) }
-	p.options, p.syncs, p.lastPeer = options, map[uint64]int{}, 100
+	p.options = options
+	p.syncs = map[uint64]int{}
+	p.lastPeer = 100
 	p.Cluster = storetest.New(harness{}, storetest.Options{
 		Stores: stores, Spares: int(option("spares")), Regions: int(option("regions")),
 		Config: func(c *store.Config) {
-			c.Limits.CompactEntries, c.Limits.MaxLagEntries = option("compact"), option("compact")
+			c.Limits.CompactEntries = option("compact")
+			c.Limits.MaxLagEntries = option("compact")
 		},
 	})
 	p.Network = func(m *replica.Message) storetest.Delivery {
@@ -118,7 +121,9 @@ func (p *storePlayer) onStore(verb string, s *storetest.Store, args []string, op
 			p.ElectBehind(p.Store(p.cut), s)
 		}
 		p.Heal()
-		p.Network, p.sent, p.syncs = hold, nil, map[uint64]int{}
+		p.Network = hold
+		p.sent = nil
+		p.syncs = map[uint64]int{}
 		p.event(name, "wins an election")
 	case "tick":
 		for range number(args[0]) {
@@ -176,7 +181,8 @@ func (p *storePlayer) change(leader *storetest.Store, regionID uint64, sign byte
 
 func (p *storePlayer) request(s *storetest.Store, verb, pair string) {
 	key, value, _ := strings.Cut(pair, "=")
-	r, text := &request{text: verb + " " + pair, result: "waits"}, verb+" "+pair
+	r := &request{text: verb + " " + pair, result: "waits"}
+	text := verb + " " + pair
 	if verb == "get" {
 		r.Request = s.Read(key)
 	} else {

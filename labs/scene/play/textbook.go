@@ -1,4 +1,5 @@
-// Scenes of project 6. Messages and layouts are the learner's own, so these show only what the interfaces show.
+// Scenes of project 6. Messages and layouts are the learner's own, so these show only what the
+// interfaces show.
 
 package main
 
@@ -117,10 +118,17 @@ func (p *textbookRaft) State() (s scene.State) {
 		row := scene.Row{Name: h.name(), Fault: fault(h.node == nil, false)}
 		if h.node != nil {
 			term, leads := h.node.Status()
-			row.Term, row.Role = term, map[bool]string{true: "leader", false: "not leader"}[leads]
+			row.Term = term
+			row.Role = map[bool]string{true: "leader", false: "not leader"}[leads]
 		}
 		for i, command := range h.applied {
-			row.Boxes = append(row.Boxes, scene.Box{From: i, To: i + 1, Lines: []string{command}, Look: scene.Filled, Colour: 1})
+			row.Boxes = append(row.Boxes, scene.Box{
+				From:   i,
+				To:     i + 1,
+				Lines:  []string{command},
+				Look:   scene.Filled,
+				Colour: 1,
+			})
 		}
 		s.Rows = append(s.Rows, row)
 	}
@@ -145,19 +153,27 @@ type textbookPercolator struct {
 }
 
 func newTextbookPercolator() scene.Player {
-	return &textbookPercolator{engine: scripttest.New(harness{}).Engine, transactions: map[string]percolator.Transaction{}}
+	return &textbookPercolator{
+		engine:       scripttest.New(harness{}).Engine,
+		transactions: map[string]percolator.Transaction{},
+	}
 }
 
-// Do implements scene.Player. Each command has ten timestamps, so that they don't depend on the design.
+// Do implements scene.Player. Each command has ten timestamps, so that they don't depend on the
+// design.
 func (p *textbookPercolator) Do(line string) []scene.Message {
 	name, command, _ := strings.Cut(line, ": ")
 	first := p.clock/10*10 + 10
-	p.sent, p.client, p.clock = nil, name, first-1
-	words, t := strings.Fields(command), p.transactions[name]
+	p.sent = nil
+	p.client = name
+	p.clock = first - 1
+	words := strings.Fields(command)
+	t := p.transactions[name]
 	var result string
 	switch words[0] {
 	case "Begin":
-		p.transactions[name], result = percolator.Begin(p, p.Timestamp()), fmt.Sprint(first)
+		p.transactions[name] = percolator.Begin(p, p.Timestamp())
+		result = fmt.Sprint(first)
 	case "Get":
 		value, _, err := t.Get(words[1])
 		must(err)
@@ -175,7 +191,8 @@ func (p *textbookPercolator) Do(line string) []scene.Message {
 	p.clock = max(p.clock, first)
 	i := slices.IndexFunc(p.rows, func(r scene.Row) bool { return r.Name == name })
 	if i < 0 {
-		i, p.rows = len(p.rows), append(p.rows, scene.Row{Name: name})
+		i = len(p.rows)
+		p.rows = append(p.rows, scene.Row{Name: name})
 	}
 	p.rows[i].Note = command + " → " + result
 	return p.sent
@@ -198,7 +215,8 @@ func (p *textbookPercolator) Send(key string, request []byte) (reply []byte, err
 	return reply, err
 }
 
-// State implements scene.Player. It finds the versions of the keys a and b by a read after each command.
+// State implements scene.Player. It finds the versions of the keys a and b by a read after each
+// command.
 func (p *textbookPercolator) State() scene.State {
 	s := scene.State{Rows: slices.Clone(p.rows[min(1, len(p.rows)):])} // the first client has prepared the keys
 	for _, key := range []string{"a", "b"} {

@@ -59,13 +59,22 @@ func serveFlags(w *sim.Workload) (flags []string) {
 func measureCluster(ctx context.Context, server, dir string, w *sim.Workload, flags ...string) (figures, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeLimit)
 	defer cancel()
-	cluster, err := play.Start(ctx, play.Config{Dir: dir, Stores: 3, Program: launcher.Program{Command: []string{server}},
-		TickInterval: 100 * time.Millisecond, Flags: append(serveFlags(w), flags...)})
+	cluster, err := play.Start(ctx, play.Config{
+		Dir:          dir,
+		Stores:       3,
+		Program:      launcher.Program{Command: []string{server}},
+		TickInterval: 100 * time.Millisecond,
+		Flags:        append(serveFlags(w), flags...),
+	})
 	if err != nil {
 		return nil, err
 	}
 	defer cluster.Close()
-	c, err := client.New(client.Options{Scheduler: []string{cluster.SchedulerAddr()}, Batch: true, FollowerReads: w.FollowerReads})
+	c, err := client.New(client.Options{
+		Scheduler:     []string{cluster.SchedulerAddr()},
+		Batch:         true,
+		FollowerReads: w.FollowerReads,
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -90,8 +99,8 @@ type load struct {
 	client *client.Client
 }
 
-// key returns a key in the i-th region. Raw keys and encoded keys of transactions sort into the same regions, because the first eight bytes
-// decide.
+// key returns a key in the i-th region. Raw keys and encoded keys of transactions sort into the
+// same regions, because the first eight bytes decide.
 func key(i int, n uint64) []byte { return fmt.Appendf(nil, "%02d/%016d", i, n) }
 
 var value = []byte(strings.Repeat("v", 50))
@@ -115,7 +124,8 @@ func (l *load) prepare(ctx context.Context) (err error) {
 	return nil
 }
 
-// isIdle reports whether clients pause between operations. In other workloads they call as fast as they can.
+// isIdle reports whether clients pause between operations. In other workloads they call as fast as
+// they can.
 func (l *load) isIdle() bool { return l.Duration > 0 }
 
 func (l *load) measure(ctx context.Context, length time.Duration) (figures, error) {
@@ -141,10 +151,12 @@ func (l *load) measure(ctx context.Context, length time.Duration) (figures, erro
 	return result, err
 }
 
-// run runs the clients for a time, and returns the latencies in ascending order. Each client finishes at least one operation.
+// run runs the clients for a time, and returns the latencies in ascending order. Each client
+// finishes at least one operation.
 func (l *load) run(ctx context.Context, length time.Duration) ([]time.Duration, error) {
 	clients, ctx := errgroup.WithContext(ctx)
-	latencies, end := make([][]time.Duration, l.Clients), time.Now().Add(length)
+	latencies := make([][]time.Duration, l.Clients)
+	end := time.Now().Add(length)
 	for i := range latencies {
 		clients.Go(func() error {
 			for len(latencies[i]) == 0 || time.Now().Before(end) {

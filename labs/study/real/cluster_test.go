@@ -50,8 +50,13 @@ func TestLoadReadsTheCountersOfAStore(t *testing.T) {
 	require.NoError(t, err)
 	go func() { _ = scheduler.Serve(lis) }()
 	defer scheduler.Close(ctx)
-	store, err := node.Start(ctx, node.Config{DataDir: t.TempDir(), Addr: anyPort, StatusAddr: anyPort, Schedulers: schedulers,
-		TickInterval: 10 * time.Millisecond})
+	store, err := node.Start(ctx, node.Config{
+		DataDir:      t.TempDir(),
+		Addr:         anyPort,
+		StatusAddr:   anyPort,
+		Schedulers:   schedulers,
+		TickInterval: 10 * time.Millisecond,
+	})
 	require.NoError(t, err)
 	defer store.Close(ctx)
 	c, err := client.New(client.Options{Scheduler: schedulers})

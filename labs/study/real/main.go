@@ -1,5 +1,5 @@
-// Command real runs the experiments of package study on three processes of kv serve, and reports their processor time. "labs study --real"
-// builds and starts it.
+// Command real runs the experiments of package study on three processes of kv serve, and reports
+// their processor time. "labs study --real" builds and starts it.
 package main
 
 import (
@@ -27,7 +27,8 @@ func realMode() study.Mode {
 	return mode
 }
 
-// segmentedLog has no counterpart in virtual time, because the simulator does not model the processor time of a log.
+// segmentedLog has no counterpart in virtual time, because the simulator does not model the
+// processor time of a log.
 var segmentedLog = study.Experiment{
 	Name: "segmented-log", What: "puts to 16 regions",
 	Workload: sim.Workload{Operation: sim.OpPut, Clients: 64, Regions: 16}, Off: func(*sim.Workload) {},
@@ -48,11 +49,13 @@ func compare(ctx context.Context, e *study.Experiment, r *request.Request) (stud
 		}
 		return measureCluster(ctx, r.Server, dir, []*sim.Workload{&off, &on}[side])
 	})
-	c.Add(both, study.Throughput, study.P50, study.P99, study.Messages, study.Bytes, study.Syncs, study.DataWrites, storeCPU, busiestCPU)
+	c.Add(both, study.Throughput, study.P50, study.P99, study.Messages, study.Bytes, study.Syncs, study.DataWrites,
+		storeCPU, busiestCPU)
 	return c, err
 }
 
-// measureBoth measures side 0, without the optimization, and then side 1. Each gets an empty directory.
+// measureBoth measures side 0, without the optimization, and then side 1. Each gets an empty
+// directory.
 func measureBoth(measure func(side int, dir string) (figures, error)) (both [2]figures, err error) {
 	for side := range both {
 		dir, err := os.MkdirTemp("", "tinykv-study")

@@ -27,8 +27,11 @@ const (
 )
 
 func compareSeparation(ctx context.Context) (study.Comparison, error) {
-	c := study.Comparison{Name: separation, Setting: fmt.Sprintf("%d MiB of puts to %d random keys, values of %d KiB; pebble alone",
-		totalBytes>>20, keyCount, valueBytes>>10)}
+	c := study.Comparison{
+		Name: separation,
+		Setting: fmt.Sprintf("%d MiB of puts to %d random keys, values of %d KiB; pebble alone",
+			totalBytes>>20, keyCount, valueBytes>>10),
+	}
 	both, err := measureBoth(func(side int, dir string) (figures, error) { return measureEngine(ctx, dir, side == 1) })
 	c.Add(both, written, stored)
 	return c, err
@@ -42,19 +45,34 @@ func (quiet) Infof(string, ...any) {}
 
 func measureEngine(ctx context.Context, dir string, separate bool) (_ figures, err error) {
 	disk := &countingDisk{FS: vfs.Default}
-	// Small sizes give a tree of several levels with little data. Writes wait for compactions, so few compactions are pending at the
-	// end.
-	o := &pebble.Options{FS: disk, DisableWAL: true, FormatMajorVersion: pebble.FormatNewest, Logger: quiet{pebble.DefaultLogger},
-		MemTableSize: 2 << 20, LBaseMaxBytes: 8 << 20, L0CompactionThreshold: 2, L0StopWritesThreshold: 4}
+	// Small sizes give a tree of several levels with little data. Writes wait for compactions, so
+	// few compactions are pending at the end.
+	o := &pebble.Options{
+		FS:                    disk,
+		DisableWAL:            true,
+		FormatMajorVersion:    pebble.FormatNewest,
+		Logger:                quiet{pebble.DefaultLogger},
+		MemTableSize:          2 << 20,
+		LBaseMaxBytes:         8 << 20,
+		L0CompactionThreshold: 2,
+		L0StopWritesThreshold: 4,
+	}
 	o.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
-		return pebble.ValueSeparationPolicy{Enabled: separate, MinimumSize: 1 << 10, MaxBlobReferenceDepth: 100, TargetGarbageRatio: 0.3}
+		return pebble.ValueSeparationPolicy{
+			Enabled:               separate,
+			MinimumSize:           1 << 10,
+			MaxBlobReferenceDepth: 100,
+			TargetGarbageRatio:    0.3,
+		}
 	}
 	db, err := pebble.Open(dir, o)
 	if err != nil {
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, db.Close()) }()
-	random, value, live := rand.NewChaCha8([32]byte{}), make([]byte, valueBytes), map[uint64]bool{}
+	random := rand.NewChaCha8([32]byte{})
+	value := make([]byte, valueBytes)
+	live := map[uint64]bool{}
 	for range totalBytes / valueBytes {
 		n := random.Uint64() % keyCount
 		live[n] = true

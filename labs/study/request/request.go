@@ -1,5 +1,5 @@
-// Package request holds the options of "labs study". The command passes them to the program that it builds. The package imports nothing of
-// the product, so both can use it.
+// Package request holds the options of "labs study". The command passes them to the program that it
+// builds. The package imports nothing of the product, so both can use it.
 package request
 
 import (
@@ -37,7 +37,8 @@ const (
 	maxClients = 1024
 )
 
-// Check returns an error that says which flag to change. given reports whether the user has set a flag.
+// Check returns an error that says which flag to change. given reports whether the user has set a
+// flag.
 func (r *Request) Check(given func(flag string) bool) error {
 	switch {
 	case given("network") && (r.Network < time.Microsecond || r.Network > maxNetwork):
@@ -47,7 +48,8 @@ func (r *Request) Check(given func(flag string) bool) error {
 	case given("clients") && (r.Clients < 1 || r.Clients > maxClients):
 		return fmt.Errorf("--clients %d: use 1 to %d", r.Clients, maxClients)
 	case r.HTML != "" && len(r.Names) != 1:
-		return errors.New("--html draws an operation of one experiment: name it, as in make study NAME=parallel-append FLAGS='--html put.html'")
+		return errors.New("--html draws an operation of one experiment: " +
+			"name it, as in make study NAME=parallel-append FLAGS='--html put.html'")
 	case r.Off && r.HTML == "":
 		return errors.New("--off is about the drawing: set --html too")
 	case r.Real && (given("network") || given("disk") || r.HTML != ""):

@@ -1,4 +1,5 @@
-// Command virtual runs the experiments of package study in virtual time. "labs study" builds and starts it.
+// Command virtual runs the experiments of package study in virtual time. "labs study" builds and
+// starts it.
 package main
 
 import "tinykv/labs/study"

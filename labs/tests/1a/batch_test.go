@@ -23,7 +23,8 @@ func TestBatchAppliesInOrder(t *testing.T) {
 		put(engine.Default, "b", "1"), del(engine.Default, "b"), // deleted after it was put
 		del(engine.Default, "c"), put(engine.Default, "c", "3"), // put after it was deleted
 		del(engine.Default, "old"), put(engine.Lock, "old", "lock"), // another column family is independent
-		put(engine.Default, "d", "1"), del(engine.Default, "d"), put(engine.Default, "d", ""), // put, deleted and put again
+		// put, deleted and put again
+		put(engine.Default, "d", "1"), del(engine.Default, "d"), put(engine.Default, "d", ""),
 		put(engine.Write, "a", "w"), del(engine.Lock, "a"),
 	)
 	s := h.snapshot()
@@ -101,7 +102,8 @@ func TestDeleteRangeIsHalfOpen(t *testing.T) {
 	} {
 		var fill []engine.Op
 		for _, p := range five {
-			fill = append(fill, put(engine.Default, p.k, p.v), put(engine.Lock, p.k, "lock"), put(engine.Write, p.k, "write"))
+			fill = append(fill, put(engine.Default, p.k, p.v), put(engine.Lock, p.k, "lock"),
+				put(engine.Write, p.k, "write"))
 		}
 		h.write(fill...)
 		h.write(delRange(engine.Default, c.start, c.end))
@@ -111,7 +113,8 @@ func TestDeleteRangeIsHalfOpen(t *testing.T) {
 			if strings.Contains(c.left, p.k) {
 				left = append(left, p)
 			}
-			lock, write = append(lock, pair{p.k, "lock"}), append(write, pair{p.k, "write"})
+			lock = append(lock, pair{p.k, "lock"})
+			write = append(write, pair{p.k, "write"})
 		}
 		s.wantPairs(engine.Default, "", "", left...)
 		s.wantPairs(engine.Lock, "", "", lock...)
@@ -195,7 +198,8 @@ func TestLargeDeleteRange(t *testing.T) {
 	}
 }
 
-// TestReadersSeeWholeBatches writes batches that each set all keys to one number, while another goroutine reads.
+// TestReadersSeeWholeBatches writes batches that each set all keys to one number, while another
+// goroutine reads.
 func TestReadersSeeWholeBatches(t *testing.T) {
 	h := open(t, batchAtomic)
 	const keys, rounds = 24, 60
@@ -227,9 +231,11 @@ func TestReadersSeeWholeBatches(t *testing.T) {
 		h.write(batch(n)...)
 		select {
 		case bad := <-torn:
-			h.steps = []string{fmt.Sprintf("one goroutine: Write batches that each set %d keys to one number, 0, 1, 2, …",
-				keys),
-				"another: take a snapshot, read all keys, close it, repeatedly"}
+			h.steps = []string{
+				fmt.Sprintf("one goroutine: Write batches that each set %d keys to one number, 0, 1, 2, …",
+					keys),
+				"another: take a snapshot, read all keys, close it, repeatedly",
+			}
 			h.fail("the same number in all keys of one snapshot", bad)
 		default:
 		}
@@ -309,10 +315,14 @@ func TestTornBatchIsDropped(t *testing.T) {
 		h.fail("no error", err.Error())
 	}
 	image := h.copyDir()
-	grown, from, to := "", int64(0), int64(0)
+	grown := ""
+	from := int64(0)
+	to := int64(0)
 	for name, size := range logSizes(t, image) {
 		if size > before[name] {
-			grown, from, to = name, before[name], size
+			grown = name
+			from = before[name]
+			to = size
 		}
 	}
 	if grown == "" {
@@ -329,7 +339,8 @@ func TestTornBatchIsDropped(t *testing.T) {
 		zeroRange(t, filepath.Join(dir, grown), at, to)
 		c := &harness{t: t, rule: batchAtomic, dir: dir, steps: append(slices.Clone(h.steps),
 			"copy the files of the engine as a crash would leave them",
-			fmt.Sprintf("keep %d of the %d bytes that the last batch added to the log, as if the rest had not been written",
+			fmt.Sprintf(
+				"keep %d of the %d bytes that the last batch added to the log, as if the rest had not been written",
 				at-from, to-from),
 			"open the copy")}
 		c.reopen()
@@ -365,8 +376,8 @@ func TestTornBatchIsDropped(t *testing.T) {
 	}
 }
 
-// zeroRange overwrites the bytes [from, to) of a file with zeros. The engine allocates its log in advance, so bytes that
-// were not written are zero.
+// zeroRange overwrites the bytes [from, to) of a file with zeros. The engine allocates its log in
+// advance, so bytes that were not written are zero.
 func zeroRange(t *testing.T, path string, from, to int64) {
 	t.Helper()
 	f, err := os.OpenFile(path, os.O_WRONLY, 0)
@@ -399,7 +410,8 @@ func logSizes(t *testing.T, dir string) map[string]int64 {
 
 func value(v []byte, err error) string { return explain.Value(v, err) }
 
-// Badger's iterator reaches its end only in a new store, because each write leaves a key after all column families.
+// Badger's iterator reaches its end only in a new store, because each write leaves a key after all
+// column families.
 func TestDeleteRangeInANewStore(t *testing.T) {
 	h := open(t, batchInOrder)
 	h.write(put(engine.Default, "a", "1"), delRange(engine.Default, "", ""))

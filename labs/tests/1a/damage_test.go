@@ -1,4 +1,5 @@
-// Bit rot: the tests change the files of an open engine. A read must find the damage, and never return a wrong value.
+// Bit rot: the tests change the files of an open engine. A read must find the damage, and never
+// return a wrong value.
 
 package stage1a_test
 
@@ -44,8 +45,8 @@ var damageCases = []struct {
 
 func flipBit(value []byte) { value[10] ^= 4 }
 
-// eachDamage damages an engine as each of damageCases says, and runs check on a snapshot of it. check reports whether it read the
-// damaged value from the file.
+// eachDamage damages an engine as each of damageCases says, and runs check on a snapshot of it.
+// check reports whether it read the damaged value from the file.
 func eachDamage(t *testing.T, check func(s *snapshot, damaged location) bool) {
 	found := 0
 	for _, c := range damageCases {
@@ -74,7 +75,8 @@ func eachDamage(t *testing.T, check func(s *snapshot, damaged location) bool) {
 	}
 }
 
-// changeFiles changes a value wherever the engine stores it. It writes in place, so an engine that maps the file sees it.
+// changeFiles changes a value wherever the engine stores it. It writes in place, so an engine that
+// maps the file sees it.
 func (h *harness) changeFiles(value []byte, change func(value []byte)) {
 	h.t.Helper()
 	changed := false
@@ -145,11 +147,14 @@ func TestIteratorStopsAtDamage(t *testing.T) {
 	})
 }
 
-// walkUntilDamage walks over a column family, and reports whether the damaged pair stopped the iterator.
+// walkUntilDamage walks over a column family, and reports whether the damaged pair stopped the
+// iterator.
 func (v *snapshot) walkUntilDamage(cf engine.CF, damaged location, backward bool) bool {
 	v.h.t.Helper()
 	w := v.iterator(cf, "", "")
-	keys, start, move := slices.Clone(damageKeys), w.first, w.next
+	keys := slices.Clone(damageKeys)
+	start := w.first
+	move := w.next
 	if backward {
 		slices.Reverse(keys)
 		start, move = w.last, w.prev

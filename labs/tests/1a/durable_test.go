@@ -35,7 +35,8 @@ func TestReopenKeepsData(t *testing.T) {
 	s.wantPairs(engine.Lock, "", "", pair{"z", "9"})
 }
 
-// TestSyncedWritesSurviveACrash copies the files of a running engine, as a killed process would leave them.
+// TestSyncedWritesSurviveACrash copies the files of a running engine, as a killed process would
+// leave them.
 func TestSyncedWritesSurviveACrash(t *testing.T) {
 	h := open(t, durable)
 	model := newModel()
@@ -50,8 +51,13 @@ func TestSyncedWritesSurviveACrash(t *testing.T) {
 		for _, op := range ops {
 			model.apply(op)
 		}
-		c := &harness{t: t, rule: durable, dir: h.copyDir(), steps: append(append([]string{}, h.steps...), "kill the process",
-			"open the directory again")}
+		c := &harness{
+			t:    t,
+			rule: durable,
+			dir:  h.copyDir(),
+			steps: append(append([]string{}, h.steps...), "kill the process",
+				"open the directory again"),
+		}
 		c.reopen()
 		s := c.snapshot()
 		for _, cf := range engine.CFs {
@@ -65,8 +71,13 @@ func TestSyncedWritesSurviveACrash(t *testing.T) {
 	if err := h.try(engine.Synced); err != nil {
 		h.fail("no error: an empty batch with Synced is a sync", err.Error())
 	}
-	c := &harness{t: t, rule: durable, dir: h.copyDir(), steps: append(append([]string{}, h.steps...), "kill the process",
-		"open the directory again")}
+	c := &harness{
+		t:    t,
+		rule: durable,
+		dir:  h.copyDir(),
+		steps: append(append([]string{}, h.steps...), "kill the process",
+			"open the directory again"),
+	}
 	c.reopen()
 	s := c.snapshot()
 	s.wantValue(engine.Write, "buffered", "1")

@@ -65,8 +65,11 @@ func sortPairs(list []pair) {
 	slices.SortFunc(list, func(a, b pair) int { return strings.Compare(a.k, b.k) })
 }
 
-// Some keys are prefixes of others. Some have the extreme bytes, or those that the engine uses itself.
-var generatedKeys = []string{"a", "b", "a\x00", "ab", "\x00", "\xff", "\xff\xff", "a\xff", "!badger!", "l", strings.Repeat("k", 300)}
+// Some keys are prefixes of others. Some have the extreme bytes, or those that the engine uses
+// itself.
+var generatedKeys = []string{
+	"a", "b", "a\x00", "ab", "\x00", "\xff", "\xff\xff", "a\xff", "!badger!", "l", strings.Repeat("k", 300),
+}
 
 // mostKeys is the number of additional keys in a large case.
 const mostKeys = 1100
@@ -82,7 +85,8 @@ func moreKeys(n int) (keys []string) {
 func TestGeneratedHistories(t *testing.T) {
 	shared, cases := open(t, snapshotHoldsEngine), 0
 	explain.Generate(t, "1a", 60, func(c *explain.Case) {
-		// Opening an engine takes as long as many cases. But old versions slow it down, so it is replaced now and then.
+		// Opening an engine takes as long as many cases. But old versions slow it down, so it is
+		// replaced now and then.
 		if cases++; cases%40 == 0 {
 			shared.close()
 			_ = os.RemoveAll(shared.dir)
@@ -94,7 +98,8 @@ func TestGeneratedHistories(t *testing.T) {
 				v.closed, _ = true, v.s.Close()
 			}
 		}()
-		g.cfs = explain.Pick(c, []engine.CF{engine.Default, engine.Lock, engine.Write}, []engine.CF{engine.Raw, engine.RawLock, engine.RawWrite},
+		g.cfs = explain.Pick(c, []engine.CF{engine.Default, engine.Lock, engine.Write},
+			[]engine.CF{engine.Raw, engine.RawLock, engine.RawWrite},
 			[]engine.CF{engine.Meta, engine.Lock, engine.Write})
 		var all []engine.Op
 		for _, cf := range g.cfs {
@@ -105,12 +110,14 @@ func TestGeneratedHistories(t *testing.T) {
 		g.harness.write(all...)
 		g.steps = []string{"Write{delete all keys of the test}"}
 		for range c.Steps(80) {
-			explain.Pick(c, g.write, g.write, g.get, g.get, g.scan, g.move, g.move, g.move, g.move, g.move, g.move, g.release)()
+			explain.Pick(c, g.write, g.write, g.get, g.get, g.scan, g.move, g.move, g.move, g.move, g.move,
+				g.move, g.release)()
 		}
 	})
 }
 
-// generator makes calls of any kind. A call that needs a snapshot or an iterator takes an open one, or opens one.
+// generator makes calls of any kind. A call that needs a snapshot or an iterator takes an open one,
+// or opens one.
 type generator struct {
 	*harness
 	c       *explain.Case
@@ -126,7 +133,8 @@ type view struct {
 	model model
 }
 
-// cursor is an open iterator, its pairs, and the index of its position: -1 and len(pairs) are the two ends.
+// cursor is an open iterator, its pairs, and the index of its position: -1 and len(pairs) are the
+// two ends.
 type cursor struct {
 	*iterator
 	pairs      []pair
@@ -152,7 +160,9 @@ func (g *generator) write() {
 		}
 	}
 	for range 1 + g.c.IntN(5) {
-		cf, key, value := explain.Pick(g.c, g.cfs...), g.key(), strings.Repeat(fmt.Sprint(g.c.IntN(10)), explain.Pick(g.c, 1, 0, 3, 5000))
+		cf := explain.Pick(g.c, g.cfs...)
+		key := g.key()
+		value := strings.Repeat(fmt.Sprint(g.c.IntN(10)), explain.Pick(g.c, 1, 0, 3, 5000))
 		if len(ops) > 0 && g.c.OneIn(2) {
 			cf = ops[0].CF
 		}
@@ -193,7 +203,9 @@ func (g *generator) ruleOf(v view, cf engine.CF, otherwise explain.Rule) explain
 }
 
 func (g *generator) get() {
-	v, cf, key := g.view(), explain.Pick(g.c, g.cfs...), explain.Input(g.bound())
+	v := g.view()
+	cf := explain.Pick(g.c, g.cfs...)
+	key := explain.Input(g.bound())
 	g.rule = g.ruleOf(v, cf, readsNewest)
 	g.step("%s.Get(%v, %s)", v.name, cf, explain.Bytes(key))
 	unchanged := g.unchanged(key)
@@ -207,7 +219,8 @@ func (g *generator) get() {
 	unchanged()
 }
 
-// unchanged returns a function that checks the buffer of a key, and then reuses it, as a caller may.
+// unchanged returns a function that checks the buffer of a key, and then reuses it, as a caller
+// may.
 func (g *generator) unchanged(key []byte) func() {
 	buffer := key[:cap(key)]
 	before := string(buffer)
@@ -221,15 +234,25 @@ func (g *generator) unchanged(key []byte) func() {
 }
 
 func (g *generator) scan() {
-	v, cf, lower, upper := g.view(), explain.Pick(g.c, g.cfs...), g.bound(), g.bound()
+	v := g.view()
+	cf := explain.Pick(g.c, g.cfs...)
+	lower := g.bound()
+	upper := g.bound()
 	g.rule = g.ruleOf(v, cf, iteratorComplete)
 	v.wantPairs(cf, lower, upper, v.model.pairs(cf, lower, upper)...)
 }
 
 func (g *generator) move() {
 	if len(g.cursors) == 0 || g.c.OneIn(12) {
-		v, cf, lower, upper := g.view(), explain.Pick(g.c, g.cfs...), g.bound(), explain.Pick(g.c, "", g.bound())
-		g.cursors = append(g.cursors, &cursor{iterator: v.iterator(cf, lower, upper), pairs: v.model.pairs(cf, lower, upper), at: -1})
+		v := g.view()
+		cf := explain.Pick(g.c, g.cfs...)
+		lower := g.bound()
+		upper := explain.Pick(g.c, "", g.bound())
+		g.cursors = append(g.cursors, &cursor{
+			iterator: v.iterator(cf, lower, upper),
+			pairs:    v.model.pairs(cf, lower, upper),
+			at:       -1,
+		})
 	}
 	w := g.cursors[len(g.cursors)-1-g.c.IntN(min(2, len(g.cursors)))]
 	g.rule = iteratorPosition
@@ -253,7 +276,9 @@ func (g *generator) move() {
 				target = w.pairs[w.at].k // where it is already
 			}
 			key, seek := explain.Input(target), w.it.SeekGE
-			w.at, _ = slices.BinarySearchFunc(w.pairs, string(key), func(p pair, key string) int { return strings.Compare(p.k, key) })
+			w.at, _ = slices.BinarySearchFunc(w.pairs, string(key), func(p pair, key string) int {
+				return strings.Compare(p.k, key)
+			})
 			if name == "SeekLT" {
 				w.at, seek = w.at-1, w.it.SeekLT
 			}
@@ -288,11 +313,13 @@ func (g *generator) closeView(i int) {
 	v.close()
 	_, getErr := v.s.Get(g.cfs[0], []byte("a"))
 	_, iteratorErr := v.s.Iterator(g.cfs[0], engine.IterOptions{})
-	if errs := []error{getErr, iteratorErr, v.s.Close()}; slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, engine.ErrClosed) }) {
+	errs := []error{getErr, iteratorErr, v.s.Close()}
+	if slices.ContainsFunc(errs, func(err error) bool { return !errors.Is(err, engine.ErrClosed) }) {
 		g.fail("Get, Iterator and Close of "+v.name+" return engine.ErrClosed", fmt.Sprint(errs))
 	}
 	g.cursors = slices.DeleteFunc(g.cursors, func(w *cursor) bool {
-		if w.s == v.snapshot && (w.it.Valid() || w.it.Next() || w.it.Prev() || w.it.First() || w.it.Last() || !errors.Is(w.it.Err(), engine.ErrClosed)) {
+		if w.s == v.snapshot && (w.it.Valid() || w.it.Next() || w.it.Prev() || w.it.First() || w.it.Last() ||
+			!errors.Is(w.it.Err(), engine.ErrClosed)) {
 			g.fail(w.name+" is on no pair, doesn't move, and its Err is engine.ErrClosed", w.describe(false))
 		}
 		return w.s == v.snapshot

@@ -1,6 +1,7 @@
 // Package stage1a_test grades exercise 1a: the engine on badger, through its exported functions.
 //
-// The harness calls the engine and records each call. A failure names the rule of the handout and shows the last calls.
+// The harness calls the engine and records each call. A failure names the rule of the handout and
+// shows the last calls.
 package stage1a_test
 
 import (
@@ -20,8 +21,14 @@ import (
 
 // The rules of the handout 1a.
 var (
-	readsNewest         = explain.Rule{ID: "INV-1a.1", Says: "a read returns the newest value written before its snapshot"}
-	emptyIsValue        = explain.Rule{ID: "INV-1a.2", Says: "an empty value is a value; only a key without a value is ErrNotFound"}
+	readsNewest = explain.Rule{
+		ID:   "INV-1a.1",
+		Says: "a read returns the newest value written before its snapshot",
+	}
+	emptyIsValue = explain.Rule{
+		ID:   "INV-1a.2",
+		Says: "an empty value is a value; only a key without a value is ErrNotFound",
+	}
 	familiesIndependent = explain.Rule{ID: "INV-1a.3",
 		Says: "column families are independent: each has its own key space"}
 	batchAtomic = explain.Rule{ID: "INV-1a.4",
@@ -30,14 +37,27 @@ var (
 		Says: "the operations of a batch take effect in order, and a range is [start, end)"}
 	snapshotImmutable = explain.Rule{ID: "INV-1a.6", Says: "a snapshot never changes"}
 	iteratorComplete  = explain.Rule{ID: "INV-1a.7",
-		Says: "an iterator returns each pair of its family in [Lower, Upper) once, in the order of bytes, and nothing else"}
-	iteratorPosition = explain.Rule{ID: "INV-1a.8", Says: "each move of an iterator ends on the pair that the contract of engine.Iterator names"}
-	bytesOwned       = explain.Rule{ID: "INV-1a.9",
+		Says: "an iterator returns each pair of its family in [Lower, Upper) once, in the order of bytes, " +
+			"and nothing else"}
+	iteratorPosition = explain.Rule{
+		ID:   "INV-1a.8",
+		Says: "each move of an iterator ends on the pair that the contract of engine.Iterator names",
+	}
+	bytesOwned = explain.Rule{ID: "INV-1a.9",
 		Says: "the engine shares no memory with its caller, except what Iterator documents"}
-	errorsNamed         = explain.Rule{ID: "INV-1a.10", Says: "an invalid call returns the documented error and changes nothing"}
-	durable             = explain.Rule{ID: "INV-1a.11", Says: "acknowledged data is there when the engine is opened again"}
-	snapshotHoldsEngine = explain.Rule{ID: "INV-1a.12", Says: "Close of the engine waits for open snapshots, and only for those"}
-	damageReported      = explain.Rule{ID: "INV-1a.13",
+	errorsNamed = explain.Rule{
+		ID:   "INV-1a.10",
+		Says: "an invalid call returns the documented error and changes nothing",
+	}
+	durable = explain.Rule{
+		ID:   "INV-1a.11",
+		Says: "acknowledged data is there when the engine is opened again",
+	}
+	snapshotHoldsEngine = explain.Rule{
+		ID:   "INV-1a.12",
+		Says: "Close of the engine waits for open snapshots, and only for those",
+	}
+	damageReported = explain.Rule{ID: "INV-1a.13",
 		Says: "reading a damaged pair returns ErrCorrupt; other pairs stay readable"}
 	snapshotConcurrent = explain.Rule{ID: "INV-1a.14",
 		Says: "goroutines may share a snapshot, even while one of them closes it, and reads don't leak memory"}
@@ -82,7 +102,8 @@ func (h *harness) reopen() {
 	h.t.Helper()
 	e, err := openEngine(h.dir)
 	if err != nil {
-		h.fail("an engine", explain.Error(err), "the engine could not be opened: was it closed, or is its data damaged?")
+		h.fail("an engine", explain.Error(err),
+			"the engine could not be opened: was it closed, or is its data damaged?")
 	}
 	h.e = e
 }
@@ -106,7 +127,8 @@ func (h *harness) close() {
 	}
 }
 
-// closeAtEnd closes what the test left open. It reports a failure without ending the test, so it hides no panic.
+// closeAtEnd closes what the test left open. It reports a failure without ending the test, so it
+// hides no panic.
 func (h *harness) closeAtEnd(step string, closing func() error) {
 	h.t.Helper()
 	h.step("%s", step)
@@ -118,7 +140,8 @@ func (h *harness) closeAtEnd(step string, closing func() error) {
 			h.t.Error(h.rule.Message(lastSteps(h.steps), "no error", explain.Error(err)))
 		}
 	case <-time.After(waitLimit):
-		h.t.Error(snapshotHoldsEngine.Message(lastSteps(h.steps), "it returns", fmt.Sprintf("it still waits after %v", waitLimit)))
+		h.t.Error(snapshotHoldsEngine.Message(lastSteps(h.steps), "it returns",
+			fmt.Sprintf("it still waits after %v", waitLimit)))
 	}
 }
 
@@ -422,7 +445,8 @@ func pairs(list []pair, at int) string {
 	return strings.Join(s, " ")
 }
 
-// copyDir copies the files of the engine, as a crash of the process would leave them, and returns the copy's directory.
+// copyDir copies the files of the engine, as a crash of the process would leave them, and returns
+// the copy's directory.
 func (h *harness) copyDir() string {
 	h.t.Helper()
 	to := filepath.Join(h.t.TempDir(), "copy")

@@ -10,23 +10,29 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// fourPairs writes the keys b, d, f, h to the column family lock, and other pairs to its neighbours.
+// fourPairs writes the keys b, d, f, h to the column family lock, and other pairs to its
+// neighbours.
 func fourPairs(t *testing.T, rule explain.Rule) (*harness, *snapshot) {
 	h := open(t, rule)
 	h.write(
 		put(engine.Lock, "b", "2"), put(engine.Lock, "d", "4"), put(engine.Lock, "f", "6"), put(engine.Lock, "h", "8"),
-		put(engine.Default, "c", "d"), put(engine.Default, "z", "d"), put(engine.Write, "a", "w"), put(engine.Write, "g",
+		put(engine.Default, "c", "d"), put(engine.Default, "z", "d"), put(engine.Write, "a", "w"),
+		put(engine.Write, "g",
 			"w"),
 	)
 	// Deleted and overwritten pairs must not appear.
-	h.write(put(engine.Lock, "c", "x"), put(engine.Lock, "e", "x"), put(engine.Lock, "f", "x"), put(engine.Lock, "i", "x"))
+	h.write(put(engine.Lock, "c", "x"), put(engine.Lock, "e", "x"), put(engine.Lock, "f", "x"),
+		put(engine.Lock, "i", "x"))
 	h.write(del(engine.Lock, "c"), del(engine.Lock, "e"), put(engine.Lock, "f", "6"), del(engine.Lock, "i"))
 	return h, h.snapshot()
 }
 
 func TestIteratorYieldsItsRange(t *testing.T) {
 	_, s := fourPairs(t, iteratorComplete)
-	two, four, six, eight := pair{"b", "2"}, pair{"d", "4"}, pair{"f", "6"}, pair{"h", "8"}
+	two := pair{"b", "2"}
+	four := pair{"d", "4"}
+	six := pair{"f", "6"}
+	eight := pair{"h", "8"}
 	for _, c := range []struct {
 		lower, upper string
 		want         []pair
@@ -205,7 +211,8 @@ func TestIteratorAtRangeEnds(t *testing.T) {
 
 func TestIteratorsAreIndependent(t *testing.T) {
 	_, s := fourPairs(t, iteratorComplete)
-	lock, write := s.iterator(engine.Lock, "", ""), s.iterator(engine.Write, "", "")
+	lock := s.iterator(engine.Lock, "", "")
+	write := s.iterator(engine.Write, "", "")
 	back := s.iterator(engine.Lock, "", "g")
 	lock.wantPair(lock.first(), "b", "2")
 	write.wantPair(write.first(), "a", "w")

@@ -20,7 +20,8 @@ func TestSnapshotNeverChanges(t *testing.T) {
 	h.write(put(engine.Default, "a", "1"), put(engine.Default, "b", "1"), put(engine.Lock, "a", "lock"))
 	s1 := h.snapshot()
 	early := s1.iterator(engine.Default, "", "") // opened before the writes, moved after them
-	h.write(put(engine.Default, "a", "2"), del(engine.Default, "b"), put(engine.Default, "c", "2"), del(engine.Lock, "a"))
+	h.write(put(engine.Default, "a", "2"), del(engine.Default, "b"), put(engine.Default, "c", "2"),
+		del(engine.Lock, "a"))
 	s2 := h.snapshot()
 	h.write(delRange(engine.Default, "", ""), put(engine.Lock, "a", "again"))
 	s3 := h.snapshot()
@@ -58,7 +59,8 @@ func TestSnapshotNeverChanges(t *testing.T) {
 	s3.close()
 }
 
-// TestOldSnapshotAfterManyWrites writes so much after a snapshot that the engine compacts its tables.
+// TestOldSnapshotAfterManyWrites writes so much after a snapshot that the engine compacts its
+// tables.
 func TestOldSnapshotAfterManyWrites(t *testing.T) {
 	h := open(t, snapshotImmutable)
 	const keys = 200
@@ -133,7 +135,8 @@ func TestSnapshotIsSharedByGoroutines(t *testing.T) {
 	s.close()
 }
 
-// moreThreads lets the operating system interrupt goroutines at any instruction, even on one processor, until end is called.
+// moreThreads lets the operating system interrupt goroutines at any instruction, even on one
+// processor, until end is called.
 func moreThreads() (end func()) {
 	before := runtime.GOMAXPROCS(8)
 	return func() { runtime.GOMAXPROCS(before) }
@@ -164,7 +167,8 @@ func TestCloseSnapshotDuringReads(t *testing.T) {
 		if err != nil {
 			h.fail("a snapshot", explain.Error(err))
 		}
-		results, reading := make(chan string, 2), make(chan struct{}, 2)
+		results := make(chan string, 2)
+		reading := make(chan struct{}, 2)
 		for range 2 {
 			go func() { results <- readUntilClosed(s, reading) }()
 		}
@@ -182,7 +186,8 @@ func TestCloseSnapshotDuringReads(t *testing.T) {
 	}
 }
 
-// readUntilClosed reads until the snapshot is closed, and returns the first wrong result. It signals its first read.
+// readUntilClosed reads until the snapshot is closed, and returns the first wrong result. It
+// signals its first read.
 func readUntilClosed(s engine.Snapshot, reading chan<- struct{}) (bad string) {
 	for i := 0; bad == ""; i++ {
 		var v []byte
@@ -389,8 +394,8 @@ func TestSnapshotClosesItsIterators(t *testing.T) {
 	h.close() // must not wait
 }
 
-// Badger keeps every version that an open transaction may read. That shows only after many compactions, so the test looks at the
-// transaction itself.
+// Badger keeps every version that an open transaction may read. That shows only after many
+// compactions, so the test looks at the transaction itself.
 func TestClosedSnapshotDiscardsItsTransaction(t *testing.T) {
 	h := open(t, snapshotHoldsEngine)
 	s := h.snapshot()

@@ -23,18 +23,22 @@ func TestEncodeKey(t *testing.T) {
 	for _, cf := range engine.CFs {
 		var previous []byte
 		for _, key := range sortedKeys {
-			call, argument := encodeCall(cf, key), append(make([]byte, 0, 16), key...)
+			call := encodeCall(cf, key)
+			argument := append(make([]byte, 0, 16), key...)
 			encoded := badger.EncodeKey(cf, argument)
 			want := string(encoded)
 			if len(encoded) <= len(key) || !bytes.HasSuffix(encoded, []byte(key)) {
-				familiesIndependent.Broken(t, call, fmt.Sprintf("the prefix of %v, then %q", cf, key), explain.Bytes(encoded))
+				familiesIndependent.Broken(t, call, fmt.Sprintf("the prefix of %v, then %q", cf, key),
+					explain.Bytes(encoded))
 			}
 			if other, taken := calls[want]; taken {
-				familiesIndependent.Broken(t, other+"\n"+call, "two different results", "both are "+explain.Bytes(encoded))
+				familiesIndependent.Broken(t, other+"\n"+call, "two different results",
+					"both are "+explain.Bytes(encoded))
 			}
 			calls[want] = call
 			if bytes.Compare(previous, encoded) >= 0 {
-				encodingOrdered.Broken(t, calls[string(previous)]+"\n"+call, "the second result is greater, as its key is",
+				encodingOrdered.Broken(t, calls[string(previous)]+"\n"+call,
+					"the second result is greater, as its key is",
 					explain.Bytes(previous)+", then "+explain.Bytes(encoded))
 			}
 			previous = bytes.Clone(encoded)

@@ -23,7 +23,8 @@ type call struct {
 func TestInvalidRequestsReturnErrors(t *testing.T) {
 	h := newHarness(t, bounded)
 	h.put("a", "1")
-	long, huge := strings.Repeat("k", raw.MaxKeySize+1), strings.Repeat("v", raw.MaxValueSize+1)
+	long := strings.Repeat("k", raw.MaxKeySize+1)
+	huge := strings.Repeat("v", raw.MaxValueSize+1)
 	get := func(cf, key string) func(*harness) (anyResponse, error) {
 		return func(h *harness) (anyResponse, error) {
 			return h.kv.RawGet(h.ctx(), &kvrpcpb.RawGetRequest{Cf: cf, Key: []byte(key)})
@@ -84,18 +85,21 @@ func TestInvalidRequestsReturnErrors(t *testing.T) {
 			return h.kv.RawBatchDelete(h.ctx(), &kvrpcpb.RawBatchDeleteRequest{Keys: bytesOf([]string{"a", ""})})
 		}},
 		{"RawDeleteRange from z to a", func(h *harness) (anyResponse, error) {
-			return h.kv.RawDeleteRange(h.ctx(), &kvrpcpb.RawDeleteRangeRequest{StartKey: []byte("z"), EndKey: []byte("a")})
+			return h.kv.RawDeleteRange(h.ctx(),
+				&kvrpcpb.RawDeleteRangeRequest{StartKey: []byte("z"), EndKey: []byte("a")})
 		}},
 		{"RawScan from z up to a", scan(query{start: "z", end: "a", limit: 5})},
 		{"RawScan from a down to z", scan(query{start: "a", end: "z", limit: 5, reverse: true})},
 		{"RawScan in the column family \"nosuch\"", scan(query{cf: "nosuch", limit: 5})},
-		{"RawScan with a bound that is too long", scan(query{start: strings.Repeat("k", raw.MaxBoundSize+1), limit: 5})},
+		{"RawScan with a bound that is too long",
+			scan(query{start: strings.Repeat("k", raw.MaxBoundSize+1), limit: 5})},
 		{"RawCompareAndSwap of the empty key", cas("", "x")},
 		{"RawCompareAndSwap to a value that is too long", cas("b", huge)},
 		{"RawCompareAndSwap to a value that is too long, where the condition does not hold", cas("a", huge)},
 		{"RawCompareAndSwap with a negative time to live, where the condition does not hold",
 			func(h *harness) (anyResponse, error) {
-				return h.kv.RawCompareAndSwap(h.ctx(), swap{key: "a", absent: true, value: "x", ttl: 1<<64 - 1}.request())
+				return h.kv.RawCompareAndSwap(h.ctx(),
+					swap{key: "a", absent: true, value: "x", ttl: 1<<64 - 1}.request())
 			}},
 		{"RawCompareAndSwap in the column family \"nosuch\"", func(h *harness) (anyResponse, error) {
 			return h.kv.RawCompareAndSwap(h.ctx(), &kvrpcpb.RawCASRequest{Cf: "nosuch", Key: []byte("b"),
@@ -140,7 +144,9 @@ func requests() (reads, writes []call) {
 		{`RawBatchGet("a" "b")`, func(h *harness) (anyResponse, error) {
 			return h.kv.RawBatchGet(h.ctx(), &kvrpcpb.RawBatchGetRequest{Keys: bytesOf([]string{"a", "b"})})
 		}},
-		{`RawScan(limit 10)`, func(h *harness) (anyResponse, error) { return h.kv.RawScan(h.ctx(), query{limit: 10}.request()) }},
+		{`RawScan(limit 10)`, func(h *harness) (anyResponse, error) {
+			return h.kv.RawScan(h.ctx(), query{limit: 10}.request())
+		}},
 		{`RawScan(limit 10, reverse)`, func(h *harness) (anyResponse, error) {
 			return h.kv.RawScan(h.ctx(), query{limit: 10, reverse: true}.request())
 		}},
@@ -194,7 +200,8 @@ func TestReadErrorsAreReported(t *testing.T) {
 		{"Get finds corrupt data, and iterators fail at their second move", func(s *spy, on bool) {
 			s.getErr, s.breakAt = nil, 0
 			if on {
-				s.getErr, s.breakAt = fmt.Errorf("block 7: %w", engine.ErrCorrupt), 2
+				s.getErr = fmt.Errorf("block 7: %w", engine.ErrCorrupt)
+				s.breakAt = 2
 			}
 		}},
 		{"iterators fail at their first move", func(s *spy, on bool) {
@@ -215,7 +222,8 @@ func TestReadErrorsAreReported(t *testing.T) {
 			n, _ := h.store.counted()
 			if failed := failureOf(r, err); n.faults > 0 && !failed.any() {
 				h.fail("an error", fmt.Sprintf("a result: %s", strings.Join(strings.Fields(fmt.Sprint(r)), " ")))
-			} else if got, ok := r.(*kvrpcpb.RawGetResponse); ok && failed.any() && (got.GetNotFound() || got.GetValue() != nil) {
+			} else if got, ok := r.(*kvrpcpb.RawGetResponse); ok && failed.any() &&
+				(got.GetNotFound() || got.GetValue() != nil) {
 				h.fail("only an error: the service does not know whether the key has a value", fmt.Sprint(got))
 			}
 			if n.faults > 0 && n.writes > 0 {
@@ -288,7 +296,8 @@ func TestRegionErrorsAreReported(t *testing.T) {
 		h.store.snapErr, h.store.writeErr = nil, nil
 		failed := failureOf(r, err)
 		if failed.region.GetRegionNotFound().GetRegionId() != 9 {
-			h.fail("region_error{region_not_found{region_id 9}}: the client then looks for the region in another store", failed.String())
+			h.fail("region_error{region_not_found{region_id 9}}: the client then looks for the region in another store",
+				failed.String())
 		}
 		if failed.text != "" {
 			h.fail("a region_error without an error: the client does not retry after an error", failed.text)
@@ -320,7 +329,9 @@ func TestRegionErrorsAreReported(t *testing.T) {
 			func(e *errorpb.Error) bool { return e.GetServerIsBusy() != nil }},
 		{fmt.Errorf("snapshot: %w", engine.ErrClosed), "server_is_busy: the store is stopping",
 			func(e *errorpb.Error) bool { return e.GetServerIsBusy() != nil }},
-		{&region.StaleCommandError{}, "stale_command", func(e *errorpb.Error) bool { return e.GetStaleCommand() != nil }},
+		{&region.StaleCommandError{}, "stale_command", func(e *errorpb.Error) bool {
+			return e.GetStaleCommand() != nil
+		}},
 	} {
 		h.store.snapErr = c.err
 		h.step("RawGet(\"a\"), while the storage returns: %v", c.err)

@@ -1,4 +1,5 @@
-// Time to live, and checksums. Some tests call the functions of kv/raw directly, with the time as a parameter.
+// Time to live, and checksums. Some tests call the functions of kv/raw directly, with the time as a
+// parameter.
 
 package stage1b_test
 
@@ -50,7 +51,8 @@ func TestExpiredPairsAreNotFound(t *testing.T) {
 		second uint64
 		live   string
 	}{
-		{0, "abcdefg"}, {4, "abcdefg"}, {5, "abcdg"}, {9, "abcdg"}, {10, "bcdg"}, {19, "bcdg"}, {20, "bg"}, {1 << 40, "bg"},
+		{0, "abcdefg"}, {4, "abcdefg"}, {5, "abcdg"}, {9, "abcdg"}, {10, "bcdg"}, {19, "bcdg"}, {20, "bg"},
+		{1 << 40, "bg"},
 	} {
 		h.withSnapshot(func(snap engine.Snapshot) {
 			when := fmt.Sprintf("at second %d", c.second)
@@ -100,8 +102,9 @@ func TestExpiredPairsAreNotFound(t *testing.T) {
 			got, found, err := raw.TTL(snap, engine.Default, []byte(key), now+second)
 			if err != nil || found != exists || got != want {
 				h.step("raw.TTL(%s) at second %d", key, second)
-				h.fail(fmt.Sprintf("%d seconds, found %v", want, exists), fmt.Sprintf("%d seconds, found %v, error %v", got,
-					found, err))
+				h.fail(fmt.Sprintf("%d seconds, found %v", want, exists),
+					fmt.Sprintf("%d seconds, found %v, error %v", got,
+						found, err))
 			}
 		})
 	}
@@ -122,11 +125,13 @@ func TestExpiredPairsAreNotFound(t *testing.T) {
 			{raw.Swap{Key: []byte("a"), Expected: []byte("10s")}, 10, false},
 			{raw.Swap{Key: []byte("a"), ExpectAbsent: true}, 9, false},
 			{raw.Swap{Key: []byte("a"), ExpectAbsent: true}, 10, true},
-			{raw.Swap{Key: []byte("d"), Expected: nil}, 20, false}, // an expired pair with an empty value is missing, too
+			// An expired pair with an empty value is missing, too.
+			{raw.Swap{Key: []byte("d"), Expected: nil}, 20, false},
 		} {
 			r, b, err := raw.CompareAndSwap(snap, engine.Default, c.swap, now+c.second)
 			if err != nil || r.Succeed != c.succeed || (b != nil) != c.succeed {
-				h.step("raw.CompareAndSwap(%s, expect absent %v) at second %d", c.swap.Key, c.swap.ExpectAbsent, c.second)
+				h.step("raw.CompareAndSwap(%s, expect absent %v) at second %d",
+					c.swap.Key, c.swap.ExpectAbsent, c.second)
 				h.fail(fmt.Sprintf("succeed %v", c.succeed), fmt.Sprintf("succeed %v, a batch %v, error %v", r.Succeed,
 					b != nil, err))
 			}
@@ -192,7 +197,12 @@ func TestTTL(t *testing.T) {
 	if !rt.GetNotFound() {
 		h.fail("not_found true", "not_found false")
 	}
-	k, l, m, n, o, p := pair{"k", "v"}, pair{"l", "v"}, pair{"m", "v"}, pair{"n", "v"}, pair{"o", "v"}, pair{"p", "v"}
+	k := pair{"k", "v"}
+	l := pair{"l", "v"}
+	m := pair{"m", "v"}
+	n := pair{"n", "v"}
+	o := pair{"o", "v"}
+	p := pair{"p", "v"}
 	h.requireScan(query{limit: 10}, k, l, m, n, o, p)
 	h.step("set the store's clock 600 seconds ahead")
 	h.clockOffset.Store(600)
@@ -215,7 +225,8 @@ func TestTTL(t *testing.T) {
 		h.fail("succeed true, then 9000 seconds, or a few fewer: a swap to the same value renews its time to live",
 			fmt.Sprintf("succeed %v, %d seconds", s.GetSucceed(), rt.GetTtl()))
 	}
-	if s, failed = h.swap(swap{key: "k", previous: "v", value: "w"}); failed.any() || s.GetSucceed() || !s.GetPreviousNotExist() {
+	s, failed = h.swap(swap{key: "k", previous: "v", value: "w"})
+	if failed.any() || s.GetSucceed() || !s.GetPreviousNotExist() {
 		h.fail("succeed false, previous_not_exist true: the pair has expired", fmt.Sprint(s))
 	}
 	h.requireAllClosed()

@@ -1,4 +1,5 @@
-// Generated requests, valid or not, while time passes and the storage fails now and then. They are compared with maps.
+// Generated requests, valid or not, while time passes and the storage fails now and then. They are
+// compared with maps.
 
 package stage1b_test
 
@@ -16,14 +17,20 @@ import (
 
 func TestGeneratedRequests(t *testing.T) {
 	explain.Generate(t, "1b", 40, func(c *explain.Case) {
-		g := &generator{harness: newHarness(c, roundTrip), c: c, model: map[string]map[string]entry{"": {}, "lock": {}, "write": {}}}
+		g := &generator{
+			harness: newHarness(c, roundTrip),
+			c:       c,
+			model:   map[string]map[string]entry{"": {}, "lock": {}, "write": {}},
+		}
 		for range c.Steps(70) {
 			if c.OneIn(6) {
 				g.step("second %d", g.clockOffset.Add(1))
 			}
-			g.cf, g.invalid = explain.Pick(c, "", "", "", "", "", "", "lock", "write"), false
+			g.cf = explain.Pick(c, "", "", "", "", "", "", "lock", "write")
+			g.invalid = false
 			g.injectFault()
-			explain.Pick(c, g.put, g.get, g.batchPut, g.batchPut, g.batchGet, g.scan, g.scan, g.scan, g.swap, g.swap, g.delete, g.ttl)()
+			explain.Pick(c, g.put, g.get, g.batchPut, g.batchPut, g.batchGet, g.scan, g.scan, g.scan, g.swap,
+				g.swap, g.delete, g.ttl)()
 		}
 		g.store.heal()
 		for _, g.cf = range slices.Sorted(maps.Keys(g.model)) {
@@ -130,7 +137,11 @@ func (g *generator) timeToLive() uint64 {
 
 func (s *spy) heal() {
 	s.reset()
-	s.snapErr, s.getErr, s.itErr, s.writeErr, s.breakAt = nil, nil, nil, nil, 0
+	s.snapErr = nil
+	s.getErr = nil
+	s.itErr = nil
+	s.writeErr = nil
+	s.breakAt = 0
 }
 
 func (g *generator) injectFault() {
@@ -159,7 +170,8 @@ func (g *generator) succeeded(f failure, rule explain.Rule) bool {
 		}
 	}
 	fault := count.faults > 0 || count.writes > 0 && g.store.writeErr != nil
-	check(bounded, !g.invalid || f.any() && count.writes == 0, "an error, and no write", fmt.Sprintf("%v, %d writes", f, count.writes))
+	check(bounded, !g.invalid || f.any() && count.writes == 0,
+		"an error, and no write", fmt.Sprintf("%v, %d writes", f, count.writes))
 	check(reported, !fault || f.any(), "an error", f)
 	check(rule, g.invalid || fault || !f.any(), "no error", f)
 	check(oneSnapshot, count.snapshots <= 1, "at most 1 snapshot", count.snapshots)
@@ -170,7 +182,9 @@ func (g *generator) succeeded(f failure, rule explain.Rule) bool {
 }
 
 func (g *generator) put() {
-	key, value, ttl := g.key(), g.anyValue(), g.timeToLive()
+	key := g.key()
+	value := g.anyValue()
+	ttl := g.timeToLive()
 	g.step("RawPut(%s%s, %s, ttl %d)", inCF(g.cf), q(key), q(value), ttl)
 	r, err := g.kv.RawPut(g.ctx(), &kvrpcpb.RawPutRequest{Cf: g.cf, Key: []byte(key), Value: []byte(value), Ttl: ttl})
 	if g.succeeded(failureOf(r, err), roundTrip) {
@@ -208,7 +222,9 @@ func (g *generator) batchPut() {
 func (g *generator) delete() {
 	if g.c.OneIn(3) {
 		if lower, upper := g.bounds(); g.succeeded(g.tryDeleteRange(g.cf, lower, upper), roundTrip) {
-			maps.DeleteFunc(g.model[g.cf], func(k string, _ entry) bool { return k >= lower && (upper == "" || k < upper) })
+			maps.DeleteFunc(g.model[g.cf], func(k string, _ entry) bool {
+				return k >= lower && (upper == "" || k < upper)
+			})
 		}
 	} else if keys := g.keys(); g.succeeded(g.tryBatchDelete(g.cf, keys...), roundTrip) {
 		maps.DeleteFunc(g.model[g.cf], func(k string, _ entry) bool { return slices.Contains(keys, k) })
@@ -230,7 +246,8 @@ func (g *generator) ttl() {
 	g.step("RawGetKeyTTL(%s%s)", inCF(g.cf), q(key))
 	r, err := g.kv.RawGetKeyTTL(g.ctx(), &kvrpcpb.RawGetKeyTTLRequest{Cf: g.cf, Key: []byte(key)})
 	if g.succeeded(failureOf(r, err), expires) && (r.GetTtl() != want || r.GetNotFound() == has) {
-		g.fail(fmt.Sprintf("ttl %d, not_found %v", want, !has), fmt.Sprintf("ttl %d, not_found %v", r.GetTtl(), r.GetNotFound()))
+		g.fail(fmt.Sprintf("ttl %d, not_found %v", want, !has),
+			fmt.Sprintf("ttl %d, not_found %v", r.GetTtl(), r.GetNotFound()))
 	}
 }
 
@@ -247,9 +264,12 @@ func (g *generator) batchGet() {
 	}
 }
 
-// pairs returns the result of a scan, and how many stored pairs it may look at: it may check its limit at the next live one.
+// pairs returns the result of a scan, and how many stored pairs it may look at: it may check its
+// limit at the next live one.
 func (g *generator) pairs(s query) (result []pair, visited int) {
-	keys, lower, upper := slices.Sorted(maps.Keys(g.model[s.cf])), s.start, s.end
+	keys := slices.Sorted(maps.Keys(g.model[s.cf]))
+	lower := s.start
+	upper := s.end
 	if s.reverse {
 		lower, upper = upper, lower
 		slices.Reverse(keys)
@@ -312,7 +332,8 @@ func (g *generator) checkSwap(s swap) {
 	if !g.succeeded(f, atomicSwap) {
 		return
 	}
-	want, got := fmt.Sprintf(text, holds, !has, q(e.value)), fmt.Sprintf(text, r.GetSucceed(), r.GetPreviousNotExist(), q(string(r.GetPreviousValue())))
+	want := fmt.Sprintf(text, holds, !has, q(e.value))
+	got := fmt.Sprintf(text, r.GetSucceed(), r.GetPreviousNotExist(), q(string(r.GetPreviousValue())))
 	if got != want || string(r.GetPreviousValue()) != e.value {
 		g.fail(want, got)
 	}

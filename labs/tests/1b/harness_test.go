@@ -1,6 +1,8 @@
-// Package stage1b_test grades exercise 1b: the raw service, called over gRPC, with a storage that records its calls.
+// Package stage1b_test grades exercise 1b: the raw service, called over gRPC, with a storage that
+// records its calls.
 //
-// The harness calls the service and records each call. A failure names the rule of the handout and shows the last calls.
+// The harness calls the service and records each call. A failure names the rule of the handout and
+// shows the last calls.
 package stage1b_test
 
 import (
@@ -39,7 +41,8 @@ var (
 	bounded = explain.Rule{ID: "INV-1b.6",
 		Says: "invalid input returns an error and changes nothing"}
 	reported = explain.Rule{ID: "INV-1b.7",
-		Says: "errors of the storage are reported. A server never replaces them by an acknowledgement, by not_found or by a shorter result"}
+		Says: "errors of the storage are reported. A server never replaces them by an acknowledgement, " +
+			"by not_found or by a shorter result"}
 	atomicSwap = explain.Rule{ID: "INV-1b.8",
 		Says: "compare-and-swap is atomic: no other write of its key comes between the read and the write"}
 	closes = explain.Rule{ID: "INV-1b.9",
@@ -56,7 +59,8 @@ var (
 		Says: "a read returns what the last acknowledged write left in its column family"}
 )
 
-// testTimeout limits every call and every wait for another goroutine. A correct service needs far less.
+// testTimeout limits every call and every wait for another goroutine. A correct service needs far
+// less.
 const testTimeout = 4 * time.Second
 
 // harness is a service under test, with a record of the calls.
@@ -70,7 +74,8 @@ type harness struct {
 	steps       []string
 }
 
-// newHarness starts the service with an empty storage, and connects to it by gRPC within the process.
+// newHarness starts the service with an empty storage, and connects to it by gRPC within the
+// process.
 func newHarness(t testing.TB, rule explain.Rule) *harness {
 	t.Helper()
 	h := &harness{t: t, rule: rule, store: newSpy()}
@@ -108,20 +113,22 @@ func (h *harness) fail(want, got string, notes ...string) {
 		steps = append([]string{fmt.Sprintf("(%d steps before these)", n-last)}, steps[n-last:]...)
 	}
 	if strings.Contains(got, `"?`) && !strings.Contains(want, `"?`) {
-		notes = append(notes, "? stands for memory that an iterator has used again: results must be copies ("+copies.ID+")")
+		notes = append(notes,
+			"? stands for memory that an iterator has used again: results must be copies ("+copies.ID+")")
 	}
 	h.rule.Broken(h.t, strings.Join(steps, "\n"), want, got, notes...)
 }
 
-// failure is the error of a request: a region error or a text in the response, or a gRPC status. Most tests accept any of them.
+// failure is the error of a request: a region error or a text in the response, or a gRPC status.
+// Most tests accept any of them.
 type failure struct {
 	region *errorpb.Error
 	text   string
 	status error
 }
 
-// final reports whether a client gives up at this error instead of retrying. Of the region errors, only
-// raft_entry_too_large is final.
+// final reports whether a client gives up at this error instead of retrying. Of the region errors,
+// only raft_entry_too_large is final.
 func (t failure) final() bool {
 	return t.any() && (t.region == nil || t.region.GetRaftEntryTooLarge() != nil)
 }
@@ -390,7 +397,8 @@ func (h *harness) swap(s swap) (*kvrpcpb.RawCASResponse, failure) {
 	return r, failureOf(r, err)
 }
 
-// stored returns the pairs of a column family as the storage holds them, without calling the service.
+// stored returns the pairs of a column family as the storage holds them, without calling the
+// service.
 func (h *harness) stored(cf engine.CF) map[string]string {
 	s, err := h.store.e.Snapshot()
 	if err != nil {

@@ -18,7 +18,8 @@ import (
 // stall is how long the storage waits for the end of a context that should end within 20 ms.
 const stall = testTimeout / 2
 
-// untilDone waits for the end of ctx, as a blocked storage does. It returns nil if ctx doesn't end within stall.
+// untilDone waits for the end of ctx, as a blocked storage does. It returns nil if ctx doesn't end
+// within stall.
 func untilDone(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
@@ -28,7 +29,8 @@ func untilDone(ctx context.Context) error {
 	}
 }
 
-// TestRequestsEndWithTheirContext sends requests with a deadline of 20 ms to a storage that takes longer.
+// TestRequestsEndWithTheirContext sends requests with a deadline of 20 ms to a storage that takes
+// longer.
 func TestRequestsEndWithTheirContext(t *testing.T) {
 	h := newHarness(t, reported)
 	rc := &kvrpcpb.Context{MaxExecutionDurationMs: 20}
@@ -52,7 +54,8 @@ func TestRequestsEndWithTheirContext(t *testing.T) {
 		r, err := c.do(h)
 		took := time.Since(start)
 		if failed := failureOf(r, err); !failed.any() || took > stall {
-			h.fail("an error soon after 20 ms: the context that the service passes to the storage, the latches and the iterators ends then",
+			h.fail("an error soon after 20 ms: the context that the service passes to the storage, "+
+				"the latches and the iterators ends then",
 				fmt.Sprintf("%v, after %v", failed, took.Round(time.Millisecond)))
 		}
 		if cas, ok := r.(*kvrpcpb.RawCASResponse); ok && cas.GetSucceed() {
@@ -130,7 +133,8 @@ func TestRequestsEndWithTheirContext(t *testing.T) {
 		select {
 		case err := <-ended:
 			if err == nil {
-				h.fail("the context that the storage got ends with the request", fmt.Sprintf("it has not ended after %v", stall))
+				h.fail("the context that the storage got ends with the request",
+					fmt.Sprintf("it has not ended after %v", stall))
 			}
 		case <-time.After(testTimeout):
 			h.fail("the service calls the storage", "no call")
@@ -138,13 +142,14 @@ func TestRequestsEndWithTheirContext(t *testing.T) {
 	}
 }
 
-// waitForLatch blocks the write of a first request, which holds the latch of a key. A second request for that key must
-// end at its deadline, too.
+// waitForLatch blocks the write of a first request, which holds the latch of a key. A second
+// request for that key must end at its deadline, too.
 func waitForLatch(h *harness, first call, ends func(c call, meanwhile string), second call) {
 	h.t.Helper()
 	h.put("k", "old")
 	h.store.reset()
-	reached, release := make(chan struct{}), make(chan struct{})
+	reached := make(chan struct{})
+	release := make(chan struct{})
 	h.store.onWrite = func(n int) {
 		if n == 1 {
 			close(reached)

@@ -115,9 +115,10 @@ func TestBatchGetKeepsRequestOrder(t *testing.T) {
 		want []pair
 	}{
 		{[]string{"a", "b"}, []pair{{"a", "1"}, {"b", "2"}}},
-		{[]string{"d", "a", "c"}, []pair{{"d", "4"}, {"a", "1"}, {"c", "3"}}},      // the order of the request
-		{[]string{"x", "b", "y", "z", "c"}, []pair{{"b", "2"}, {"c", "3"}}},        // only existing keys
-		{[]string{"b", "b", "x", "b"}, []pair{{"b", "2"}, {"b", "2"}, {"b", "2"}}}, // a repeated key is returned each time
+		{[]string{"d", "a", "c"}, []pair{{"d", "4"}, {"a", "1"}, {"c", "3"}}}, // the order of the request
+		{[]string{"x", "b", "y", "z", "c"}, []pair{{"b", "2"}, {"c", "3"}}},   // only existing keys
+		// A repeated key is returned each time.
+		{[]string{"b", "b", "x", "b"}, []pair{{"b", "2"}, {"b", "2"}, {"b", "2"}}},
 		{[]string{"x"}, nil},
 		{nil, nil},
 	} {
@@ -131,7 +132,8 @@ func TestBatchGetKeepsRequestOrder(t *testing.T) {
 func TestRequestReadsOneSnapshot(t *testing.T) {
 	for _, hook := range []string{"snapshot", "read"} {
 		h := newHarness(t, oneSnapshot)
-		// While the request runs, another client writes a new number to all keys: before each snapshot, or before each read.
+		// While the request runs, another client writes a new number to all keys: before each
+		// snapshot, or before each read.
 		number := 0
 		keys := []string{"a", "b", "c", "d", "e", "f"}
 		bump := func(int) {
@@ -155,7 +157,8 @@ func TestRequestReadsOneSnapshot(t *testing.T) {
 			h.requireOK(failed)
 			for _, p := range got {
 				if len(got) != n || p.v != got[0].v {
-					h.fail("the same number in all "+fmt.Sprint(n)+" keys: each batch sets all of them to one number", list(got),
+					h.fail("the same number in all "+fmt.Sprint(n)+" keys: each batch sets all of them to one number",
+						list(got),
 						"while the request ran, another client wrote a new number to all keys before each "+hook)
 				}
 			}

@@ -11,7 +11,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// newScanHarness returns a service with the keys b, d, f, h in default, and other keys in lock and write.
+// newScanHarness returns a service with the keys b, d, f, h in default, and other keys in lock and
+// write.
 func newScanHarness(t *testing.T) *harness {
 	h := newHarness(t, exactScan)
 	h.batchPut(pair{"b", "2"}, pair{"d", "4"}, pair{"f", "6"}, pair{"h", "8"}, pair{"e", "x"})
@@ -72,7 +73,8 @@ func TestScanReverse(t *testing.T) {
 
 func TestScanLimit(t *testing.T) {
 	h := newScanHarness(t)
-	up, down := []pair{pairB, pairD, pairF, pairH}, []pair{pairH, pairF, pairD, pairB}
+	up := []pair{pairB, pairD, pairF, pairH}
+	down := []pair{pairH, pairF, pairD, pairB}
 	for limit := range uint32(6) { // limit 0 returns no pairs
 		n := min(int(limit), 4)
 		h.requireScan(query{limit: limit}, up[:n]...)
@@ -85,9 +87,11 @@ func TestScanLimit(t *testing.T) {
 	h.requireAllClosed()
 
 	h.rule = bounded
-	for _, limit := range []uint32{raw.MaxScanLimit + 1, 1<<31 - 1, 1 << 31, 1<<32 - 1} { // the last one is -1 as a uint32
+	// The last one is -1 as a uint32.
+	for _, limit := range []uint32{raw.MaxScanLimit + 1, 1<<31 - 1, 1 << 31, 1<<32 - 1} {
 		if got, failed := h.scan(query{limit: limit}); !failed.any() || len(got) > 1 {
-			h.fail(fmt.Sprintf("an error: the largest limit is %d", raw.MaxScanLimit), fmt.Sprintf("%v, %s", failed, list(got)))
+			h.fail(fmt.Sprintf("an error: the largest limit is %d", raw.MaxScanLimit),
+				fmt.Sprintf("%v, %s", failed, list(got)))
 		}
 		h.requireAllClosed()
 	}

@@ -1,5 +1,5 @@
-// A storage that observes the service: it counts snapshots, iterators and reads, records every batch, fails on request,
-// and reuses its memory as early as the contract allows.
+// A storage that observes the service: it counts snapshots, iterators and reads, records every
+// batch, fails on request, and reuses its memory as early as the contract allows.
 
 package stage1b_test
 
@@ -35,7 +35,8 @@ type spy struct {
 	breakAt  int                // an iterator fails at this move; 0 means never
 	contexts []*kvrpcpb.Context // the request contexts passed to Snapshot and Write
 
-	// onContext is called at the beginning of each Snapshot and Write. It may block the call, or fail it by an error.
+	// onContext is called at the beginning of each Snapshot and Write. It may block the call, or
+	// fail it by an error.
 	onContext func(ctx context.Context) error
 }
 
@@ -114,7 +115,10 @@ func (s *spy) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batc
 			op.Value...)})
 	}
 	s.writes = append(s.writes, ops)
-	n, err, hook, wait := s.count.writes, s.writeErr, s.onWrite, s.onContext
+	n := s.count.writes
+	err := s.writeErr
+	hook := s.onWrite
+	wait := s.onContext
 	s.mu.Unlock()
 	if wait != nil {
 		if err := wait(ctx); err != nil {
@@ -190,7 +194,8 @@ func (v *spySnapshot) Close() error {
 	return err
 }
 
-// spyIterator overwrites the results of Key and Value when it moves or is closed, as the contract allows.
+// spyIterator overwrites the results of Key and Value when it moves or is closed, as the contract
+// allows.
 type spyIterator struct {
 	s          *spy
 	it         engine.Iterator

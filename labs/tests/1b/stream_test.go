@@ -48,7 +48,8 @@ func (h *harness) frame(stream tikvpb.Tikv_BatchCommandsClient, ids []uint64, re
 		}
 		for i, id := range r.GetRequestIds() {
 			if !waiting[id] {
-				h.fail("one response for each request id", fmt.Sprintf("a second response for id %d, or a response without a request", id))
+				h.fail("one response for each request id",
+					fmt.Sprintf("a second response for id %d, or a response without a request", id))
 			}
 			delete(waiting, id)
 			answers[id] = r.GetResponses()[i]
@@ -98,12 +99,14 @@ func TestBatchCommandsAnswersEachRequest(t *testing.T) {
 		{42, "RawDelete: no error", got[42].GetRawDelete() != nil && !failureOf(got[42].GetRawDelete(), nil).any()},
 		{6, "RawBatchDelete: no error", got[6].GetRawBatchDelete() != nil && !failureOf(got[6].GetRawBatchDelete(),
 			nil).any()},
-		{8, `RawScan: "a"="1" "b"=""`, list(plain(got[8].GetRawScan().GetKvs())) == list([]pair{{"a", "1"}, {"b", ""}})},
+		{8, `RawScan: "a"="1" "b"=""`,
+			list(plain(got[8].GetRawScan().GetKvs())) == list([]pair{{"a", "1"}, {"b", ""}})},
 		{1000, "RawDeleteRange: no error",
 			got[1000].GetRawDeleteRange() != nil && !failureOf(got[1000].GetRawDeleteRange(), nil).any()},
 		{12, `RawBatchScan: "a"="1"`, list(plain(got[12].GetRawBatchScan().GetKvs())) == list([]pair{{"a", "1"}})},
 		{13, "Empty: test_id 21", got[13].GetEmpty().GetTestId() == 21},
-		{11, "RawPut: an error, the key is empty", got[11].GetRawPut() != nil && failureOf(got[11].GetRawPut(), nil).any()},
+		{11, "RawPut: an error, the key is empty",
+			got[11].GetRawPut() != nil && failureOf(got[11].GetRawPut(), nil).any()},
 	} {
 		if !c.right {
 			h.fail(fmt.Sprintf("for id %d, %s", c.id, c.what), fmt.Sprint(got[c.id]))
@@ -125,7 +128,8 @@ func TestBatchCommandsRunsRequestsConcurrently(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.step("BatchCommands: a frame with a RawPut whose write blocks, and 20 RawGets")
-	ids, reqs := []uint64{1}, []*request{{Cmd: &inRawPut{RawPut: &kvrpcpb.RawPutRequest{Key: []byte("b")}}}}
+	ids := []uint64{1}
+	reqs := []*request{{Cmd: &inRawPut{RawPut: &kvrpcpb.RawPutRequest{Key: []byte("b")}}}}
 	for i := range uint64(20) {
 		ids = append(ids, 2+i)
 		reqs = append(reqs, &request{Cmd: &inRawGet{RawGet: &kvrpcpb.RawGetRequest{Key: []byte("a")}}})
@@ -138,7 +142,8 @@ func TestBatchCommandsRunsRequestsConcurrently(t *testing.T) {
 		r, err := stream.Recv()
 		if err != nil {
 			close(release)
-			h.fail("responses to the 20 RawGets while the write blocks", fmt.Sprintf("%d responses, then: %v", len(seen), err))
+			h.fail("responses to the 20 RawGets while the write blocks",
+				fmt.Sprintf("%d responses, then: %v", len(seen), err))
 		}
 		for i, id := range r.GetRequestIds() {
 			if id == 1 || seen[id] || string(r.GetResponses()[i].GetRawGet().GetValue()) != "1" {
@@ -150,7 +155,8 @@ func TestBatchCommandsRunsRequestsConcurrently(t *testing.T) {
 	}
 	close(release)
 	r, err := stream.Recv()
-	if err != nil || len(r.GetRequestIds()) != 1 || r.GetRequestIds()[0] != 1 || r.GetResponses()[0].GetRawPut() == nil {
+	if err != nil || len(r.GetRequestIds()) != 1 || r.GetRequestIds()[0] != 1 ||
+		r.GetResponses()[0].GetRawPut() == nil {
 		h.fail("the response to the RawPut after its write has finished", fmt.Sprint(r, err))
 	}
 }

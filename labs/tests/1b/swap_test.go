@@ -32,7 +32,8 @@ func TestCompareAndSwap(t *testing.T) {
 		{"old", swap{previous: "old", value: ""}, true},
 		{"old", swap{previous: "old", value: "old"}, true},
 		{"old", swap{absent: true, value: "new"}, false},
-		{"old", swap{absent: true, previous: "old", value: "new"}, false}, // previous_not_exist makes previous_value irrelevant
+		// previous_not_exist makes previous_value irrelevant
+		{"old", swap{absent: true, previous: "old", value: "new"}, false},
 		{missing, swap{absent: true, previous: "old", value: "new"}, true},
 		{"old", swap{previous: "ol", value: "new"}, false},
 		{"old", swap{previous: "old ", value: "new"}, false},
@@ -48,7 +49,8 @@ func TestCompareAndSwap(t *testing.T) {
 		r, failed := h.swap(c.swap)
 		h.requireOK(failed)
 		if r.GetSucceed() != c.succeed {
-			h.fail(fmt.Sprintf("succeed %v: the key is %s", c.succeed, c.present), fmt.Sprintf("succeed %v", r.GetSucceed()))
+			h.fail(fmt.Sprintf("succeed %v: the key is %s", c.succeed, c.present),
+				fmt.Sprintf("succeed %v", r.GetSucceed()))
 		}
 		// The response has the previous value whether or not the swap succeeds.
 		if r.GetPreviousNotExist() != (c.present == missing) {
@@ -74,7 +76,8 @@ func TestCompareAndSwap(t *testing.T) {
 	}
 }
 
-// TestCompareAndSwapIsAtomic blocks the write of a compare-and-swap until a second request for its key has started.
+// TestCompareAndSwapIsAtomic blocks the write of a compare-and-swap until a second request for its
+// key has started.
 func TestCompareAndSwapIsAtomic(t *testing.T) {
 	for _, second := range []call{
 		{`RawCompareAndSwap("k": if "old" then "second")`, func(h *harness) (anyResponse, error) {
@@ -94,12 +97,14 @@ func TestCompareAndSwapIsAtomic(t *testing.T) {
 			return h.kv.RawBatchDelete(h.ctx(), &kvrpcpb.RawBatchDeleteRequest{Keys: bytesOf([]string{"a", "k"})})
 		}},
 		{`RawDeleteRange("a", "z")`, func(h *harness) (anyResponse, error) {
-			return h.kv.RawDeleteRange(h.ctx(), &kvrpcpb.RawDeleteRangeRequest{StartKey: []byte("a"), EndKey: []byte("z")})
+			return h.kv.RawDeleteRange(h.ctx(),
+				&kvrpcpb.RawDeleteRangeRequest{StartKey: []byte("a"), EndKey: []byte("z")})
 		}},
 	} {
 		h := newHarness(t, atomicSwap)
 		h.put("k", "old")
-		reached, release := make(chan struct{}), make(chan struct{})
+		reached := make(chan struct{})
+		release := make(chan struct{})
 		var once sync.Once
 		h.store.reset()
 		h.store.onWrite = func(n int) {
@@ -145,7 +150,8 @@ func TestCompareAndSwapIsAtomic(t *testing.T) {
 			case got := <-other:
 				e = &got
 			case <-time.After(testTimeout):
-				h.fail("the second request continues after the first one has ended", fmt.Sprintf("it still waits after %v", testTimeout))
+				h.fail("the second request continues after the first one has ended",
+					fmt.Sprintf("it still waits after %v", testTimeout))
 			}
 		}
 		h.requireOK(failureOf(e.r, e.err))
@@ -163,7 +169,8 @@ func TestCompareAndSwapIsAtomic(t *testing.T) {
 			continue
 		}
 		if r.GetSucceed() && found && final == "first" {
-			h.fail("the second request takes effect before the comparison, which then fails, or after the swap, and then its result remains",
+			h.fail("the second request takes effect before the comparison, which then fails, or after the swap, "+
+				"and then its result remains",
 				`the swap succeeded, and "first" has overwritten the result of the second request`)
 		}
 		h.requireAllClosed()
@@ -187,14 +194,17 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 			return h.kv.RawDelete(h.ctx(), &kvrpcpb.RawDeleteRequest{Key: []byte("k")})
 		}}, ""},
 		{call{`RawDeleteRange("a", "z")`, func(h *harness) (anyResponse, error) {
-			return h.kv.RawDeleteRange(h.ctx(), &kvrpcpb.RawDeleteRangeRequest{StartKey: []byte("a"), EndKey: []byte("z")})
+			return h.kv.RawDeleteRange(h.ctx(),
+				&kvrpcpb.RawDeleteRangeRequest{StartKey: []byte("a"), EndKey: []byte("z")})
 		}}, ""},
 	} {
 		h := newHarness(t, atomicSwap)
 		h.put("k", "old")
 		h.store.reset()
-		reached, compared := make(chan struct{}), make(chan struct{})
-		letWrite, letSwap := make(chan struct{}), make(chan struct{})
+		reached := make(chan struct{})
+		compared := make(chan struct{})
+		letWrite := make(chan struct{})
+		letSwap := make(chan struct{})
 		h.store.onWrite = func(n int) {
 			switch n {
 			case 1:
@@ -205,7 +215,8 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 				<-letSwap
 			}
 		}
-		written, swapped := make(chan failure, 1), make(chan failure, 1)
+		written := make(chan failure, 1)
+		swapped := make(chan failure, 1)
 		h.step("%s; the storage is writing its batch", c.name)
 		go func() { written <- failureOf(c.do(h)) }()
 		wait := func(want string, done <-chan failure) {
@@ -225,7 +236,8 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 		}
 		h.step(`RawCompareAndSwap("k": if "old" then "swapped") at the same time`)
 		go func() {
-			swapped <- failureOf(h.kv.RawCompareAndSwap(h.ctx(), swap{key: "k", previous: "old", value: "swapped"}.request()))
+			swapped <- failureOf(h.kv.RawCompareAndSwap(h.ctx(),
+				swap{key: "k", previous: "old", value: "swapped"}.request()))
 		}()
 		select {
 		case <-compared: // no latch stopped it: it has read "old"
@@ -245,13 +257,15 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 				left = "the value " + q(want)
 			}
 			h.fail(left+": the write takes effect after the swap, or the swap reads its result and fails",
-				describe(final, found, failed), "an acknowledged write is lost: a write must hold its latches until the storage has finished")
+				describe(final, found, failed),
+				"an acknowledged write is lost: a write must hold its latches until the storage has finished")
 		}
 		h.requireAllClosed()
 	}
 }
 
-// TestSweepKeepsRewrittenPairs: the sweep reads and then deletes expired pairs, so it needs latches as compare-and-swap does.
+// TestSweepKeepsRewrittenPairs: the sweep reads and then deletes expired pairs, so it needs latches
+// as compare-and-swap does.
 func TestSweepKeepsRewrittenPairs(t *testing.T) {
 	expired := func() *harness {
 		h := newHarness(t, atomicSwap)
@@ -272,14 +286,16 @@ func TestSweepKeepsRewrittenPairs(t *testing.T) {
 	// A pair that is rewritten while the sweep deletes it remains.
 	for _, key := range []string{"a", "b", "c"} {
 		h := expired()
-		reached, release := make(chan struct{}), make(chan struct{})
+		reached := make(chan struct{})
+		release := make(chan struct{})
 		h.store.onWrite = func(n int) {
 			if n == 1 {
 				close(reached)
 				<-release
 			}
 		}
-		sweep, put := make(chan result, 1), make(chan failure, 1)
+		sweep := make(chan result, 1)
+		put := make(chan failure, 1)
 		h.step("SweepExpired; the storage is writing its batch, which deletes a, b and c")
 		go func() {
 			n, err := h.sweep(h.ctx(), nil)
@@ -403,9 +419,13 @@ func TestCompareAndSwapReleasesItsLatch(t *testing.T) {
 	try("the previous swap failed", swap{key: "k", previous: "0", value: "x"})
 	h.store.writeErr = errDisk
 	try("the write fails", swap{key: "k", previous: "1", value: "x"})
-	h.store.writeErr, h.store.getErr, h.store.itErr = nil, errDisk, errDisk
+	h.store.writeErr = nil
+	h.store.getErr = errDisk
+	h.store.itErr = errDisk
 	try("the read fails", swap{key: "k", previous: "1", value: "x"})
-	h.store.getErr, h.store.itErr, h.store.snapErr = nil, nil, errDisk
+	h.store.getErr = nil
+	h.store.itErr = nil
+	h.store.snapErr = errDisk
 	try("the snapshot fails", swap{key: "k", previous: "1", value: "x"})
 	h.store.snapErr = nil
 	r, failed := h.swap(swap{key: "k", previous: "1", value: "2"})

@@ -10,7 +10,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// requireOneBatch checks that the last request wrote exactly one batch with this number of operations.
+// requireOneBatch checks that the last request wrote exactly one batch with this number of
+// operations.
 func (h *harness) requireOneBatch(operations int) {
 	h.t.Helper()
 	_, batches := h.store.counted()

@@ -167,7 +167,8 @@ func TestQuorumOfVotesElectsLeader(t *testing.T) {
 					want = raft.StateFollower
 				}
 				if n.Role() != want {
-					c.Broken(fmt.Sprintf("with %d of %d votes granted and %d refused: %v", granted, size, refused, want), n.Describe())
+					c.Broken(fmt.Sprintf("with %d of %d votes granted and %d refused: %v",
+						granted, size, refused, want), n.Describe())
 				}
 				if want != raft.StateCandidate {
 					break
@@ -282,7 +283,8 @@ func TestLostElectionIsRetried(t *testing.T) {
 	}
 }
 
-// A node that was removed from the cluster campaigns as long as the others may need its uncommitted entries.
+// A node that was removed from the cluster campaigns as long as the others may need its uncommitted
+// entries.
 func TestRejectedRemovedNodeStopsCampaigning(t *testing.T) {
 	c := newCluster(t, stepDown)
 	n := c.Start(1, logOf(raft.ConfState{Voters: []uint64{2, 3}}, 1, 1), noPreVote)

@@ -142,7 +142,8 @@ func TestReturningNodeDoesNotDeposeLeader(t *testing.T) {
 	}
 }
 
-// A node in a higher term whose log is outdated can't win. The others must elect a leader that it follows.
+// A node in a higher term whose log is outdated can't win. The others must elect a leader that it
+// follows.
 func TestNodeInHigherTermRejoins(t *testing.T) {
 	for _, opts := range [][]option{nil, {noPreVote}} {
 		c := newCluster(t, liveness).StartAll(votersUpTo(3), opts...)
@@ -191,6 +192,7 @@ func TestNewLeaderServesItsForwardedReads(t *testing.T) {
 	n.MustCampaign()
 	n.Receive(voteResp(3, 2, true))
 	ms := n.Receive(raft.Message{Type: raft.MsgAppResp, From: 3, Term: 2, Index: 1})
-	c.Check(len(find(ms, raft.MsgHeartbeat, 3)) > 0, "heartbeats that confirm the read: the new leader has taken it (takeForwardedReads)",
+	c.Check(len(find(ms, raft.MsgHeartbeat, 3)) > 0,
+		"heartbeats that confirm the read: the new leader has taken it (takeForwardedReads)",
 		"%s", format(ms))
 }

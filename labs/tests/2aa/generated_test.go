@@ -1,4 +1,5 @@
-// Generated scripts. After each call, all that a node shows is compared with a model of the contracts.
+// Generated scripts. After each call, all that a node shows is compared with a model of the
+// contracts.
 
 package stage2aa_test
 
@@ -13,8 +14,10 @@ import (
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "2aa",
-		Rules: []explain.Rule{terms, oneVote, upToDate, majority, oneLeader, timeouts, campaigns, preVote, stickiness, stepDown,
-			newLeader, onlyVoters, liveness},
+		Rules: []explain.Rule{
+			terms, oneVote, upToDate, majority, oneLeader, timeouts, campaigns, preVote, stickiness, stepDown,
+			newLeader, onlyVoters, liveness,
+		},
 		Events: []h.Event{h.SlowDisk, h.Transfer},
 	}.Run(t)
 }

@@ -42,13 +42,16 @@ func checkHardState(n *node, next raft.HardState) {
 	switch {
 	case next.IsEmpty():
 	case next.Term < before.Term:
-		terms.Broken(n.Cluster.T, n.Cluster.LastSteps(), "a term that isn't lower than in "+formatHardState(before), formatHardState(next))
+		terms.Broken(n.Cluster.T, n.Cluster.LastSteps(),
+			"a term that isn't lower than in "+formatHardState(before), formatHardState(next))
 	case next.Term == before.Term && before.Vote != raft.None && next.Vote != before.Vote:
-		oneVote.Broken(n.Cluster.T, n.Cluster.LastSteps(), "in this term the vote stays: "+formatHardState(before), formatHardState(next))
+		oneVote.Broken(n.Cluster.T, n.Cluster.LastSteps(),
+			"in this term the vote stays: "+formatHardState(before), formatHardState(next))
 	}
 }
 
-// checkVotesAreDurable checks that the votes in messages are durable, so that a crash can't revoke them.
+// checkVotesAreDurable checks that the votes in messages are durable, so that a crash can't revoke
+// them.
 func checkVotesAreDurable(n *node, ms []raft.Message) {
 	n.Cluster.T.Helper()
 	hard, _, _ := n.Disk.InitialState()
@@ -68,8 +71,8 @@ func checkVotesAreDurable(n *node, ms []raft.Message) {
 	}
 }
 
-// ticksUntilCampaign ticks until the node requests a vote or a pre-vote, and returns the number of ticks, or limit+1 if
-// it takes longer.
+// ticksUntilCampaign ticks until the node requests a vote or a pre-vote, and returns the number of
+// ticks, or limit+1 if it takes longer.
 func ticksUntilCampaign(n *node, limit int) int {
 	n.Cluster.T.Helper()
 	for i := 1; i <= limit; i++ {
@@ -86,7 +89,8 @@ func voteRequests(ms []raft.Message) []raft.Message {
 	return append(find(ms, raft.MsgPreVote), find(ms, raft.MsgVote)...)
 }
 
-// response returns the response of a type to a node. There must be at least one, and all must agree.
+// response returns the response of a type to a node. There must be at least one, and all must
+// agree.
 func response(n *node, ms []raft.Message, t raft.MessageType, to uint64) raft.Message {
 	n.Cluster.T.Helper()
 	got := find(ms, t, to)

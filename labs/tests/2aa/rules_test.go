@@ -1,4 +1,5 @@
-// Package stage2aa_test grades exercise 2aa: leader election, with messages made by hand and with seeded clusters.
+// Package stage2aa_test grades exercise 2aa: leader election, with messages made by hand and with
+// seeded clusters.
 //
 // rules_test.go holds the rules of the handout; package raftharness is the test harness.
 package stage2aa_test

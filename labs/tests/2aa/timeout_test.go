@@ -16,7 +16,8 @@ func TestElectionTimeoutIsInRange(t *testing.T) {
 		ticks := ticksUntilCampaign(n, 40)
 		c.Logf("no message arrives for %d ticks", ticks)
 		if ticks < 10 || ticks > 19 {
-			c.Broken("with ElectionTicks 10, a campaign after 10 to 19 ticks", fmt.Sprintf("after %d ticks (41: never)", ticks))
+			c.Broken("with ElectionTicks 10, a campaign after 10 to 19 ticks",
+				fmt.Sprintf("after %d ticks (41: never)", ticks))
 		}
 		seen[ticks] = true
 	}
@@ -42,7 +43,8 @@ func TestElectionTimeoutIsRandomizedEachTime(t *testing.T) {
 		}
 		c.Steps = []string{"a node without connections campaigns 60 times"}
 		if short > 135 || long < 165 {
-			c.Broken("timeouts from the whole range 100 to 199", fmt.Sprintf("all of them between %d and %d", short, long),
+			c.Broken("timeouts from the whole range 100 to 199",
+				fmt.Sprintf("all of them between %d and %d", short, long),
 				"a timeout that is chosen only once, or again at each tick, doesn't use the whole range")
 		}
 	}
@@ -56,7 +58,8 @@ func TestCampaignRestartsElectionTimer(t *testing.T) {
 		n.TickN(9)
 		n.MustCampaign()
 		if ticks := ticksUntilCampaign(n, 20); ticks < 10 || ticks > 19 {
-			c.Broken("with ElectionTicks 10, the next campaign after 10 to 19 ticks", fmt.Sprintf("after %d ticks (21: never)", ticks))
+			c.Broken("with ElectionTicks 10, the next campaign after 10 to 19 ticks",
+				fmt.Sprintf("after %d ticks (21: never)", ticks))
 		}
 	}
 }

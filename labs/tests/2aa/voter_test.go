@@ -90,7 +90,8 @@ func TestVoteNeedsUpToDateLog(t *testing.T) {
 			c := newCluster(t, upToDate)
 			n := c.Start(1, logOf(votersUpTo(3), 1, 1, 2))
 			if got := grantsVote(n, kind, 2, 5, tt.index, tt.term); got != tt.want {
-				c.Broken(fmt.Sprintf("granted: %v. The voter's log ends at 3/2, the candidate's at %d/%d: %s", tt.want, tt.index, tt.term,
+				c.Broken(fmt.Sprintf("granted: %v. The voter's log ends at 3/2, the candidate's at %d/%d: %s",
+					tt.want, tt.index, tt.term,
 					tt.why), fmt.Sprintf("granted: %v", got))
 			}
 			if kind == raft.MsgVote && n.Term() != 5 {
@@ -134,7 +135,8 @@ func TestLeaderOfEarlierTermIsRejected(t *testing.T) {
 		n.Receive(heartbeat(2, 3))
 	}
 	if !asked {
-		c.Broken("a campaign: heartbeats of an earlier term don't restart the election timer", "no campaign within 19 ticks")
+		c.Broken("a campaign: heartbeats of an earlier term don't restart the election timer",
+			"no campaign within 19 ticks")
 	}
 }
 

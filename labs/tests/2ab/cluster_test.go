@@ -11,7 +11,8 @@ import (
 
 func linear(cfg *raft.Config) { cfg.LinearBacktrack = true }
 
-// pair starts node 1 with one log, node 2 with another and node 3 with an empty one. Node 1 wins the election.
+// pair starts node 1 with one log, node 2 with another and node 3 with an empty one. Node 1 wins
+// the election.
 func pair(c *cluster, mine, theirs []uint64, opts ...option) {
 	c.T.Helper()
 	own := logOf(votersUpTo(3), mine...)
@@ -152,5 +153,7 @@ func TestReplicationUnderFaults(t *testing.T) {
 
 func TestReplicationWithSmallLimits(t *testing.T) {
 	rafttest.RunSeeds(t, rafttest.Scenario{Seeds: 30, Rules: rules, MustCover: []string{"log truncated"},
-		Options: rafttest.Options{Config: raft.Config{MaxInflightMessages: 1, MaxMessageBytes: 30, LinearBacktrack: true}}})
+		Options: rafttest.Options{
+			Config: raft.Config{MaxInflightMessages: 1, MaxMessageBytes: 30, LinearBacktrack: true},
+		}})
 }

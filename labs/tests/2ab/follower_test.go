@@ -35,14 +35,17 @@ func TestAppendNeedsMatchingPreviousEntry(t *testing.T) {
 		n := follower(c, tt.have...)
 		m := responseTo(n, tt.m)
 		if m.Reject == tt.accept {
-			want := fmt.Sprintf("a rejection (no …): a log with the terms %v has no entry %d/%d", tt.have, tt.m.Index, tt.m.LogTerm)
+			want := fmt.Sprintf("a rejection (no …): a log with the terms %v has no entry %d/%d",
+				tt.have, tt.m.Index, tt.m.LogTerm)
 			if tt.accept {
-				want = fmt.Sprintf("an acknowledgement (has …): a log with the terms %v matches at %d/%d", tt.have, tt.m.Index, tt.m.LogTerm)
+				want = fmt.Sprintf("an acknowledgement (has …): a log with the terms %v matches at %d/%d",
+					tt.have, tt.m.Index, tt.m.LogTerm)
 			}
 			c.Broken(want, format([]raft.Message{m}))
 		}
 		if m.Reject && m.Index != tt.m.Index {
-			c.Broken(fmt.Sprintf("a rejection with the index of the missing entry, %d", tt.m.Index), format([]raft.Message{m}))
+			c.Broken(fmt.Sprintf("a rejection with the index of the missing entry, %d", tt.m.Index),
+				format([]raft.Message{m}))
 		}
 		hasLog(n, tt.want...)
 	}
@@ -80,7 +83,8 @@ func TestKnownEntriesAreNotWrittenAgain(t *testing.T) {
 	n.MustStep(app(2, 0, 0, 0, 1, 1, 1, 2))
 	rd := n.TakeReady()
 	if len(rd.Entries) != 1 || rd.Entries[0].Index != 4 {
-		c.Broken("the Ready has entry 4 only: the log already holds entries 1 to 3", raftharness.FormatEntries(rd.Entries))
+		c.Broken("the Ready has entry 4 only: the log already holds entries 1 to 3",
+			raftharness.FormatEntries(rd.Entries))
 	}
 }
 
@@ -93,7 +97,8 @@ func TestStaleAppendDoesNotTruncate(t *testing.T) {
 	}
 }
 
-// The log is truncated twice in a row: first with a write between the truncations, and then without one.
+// The log is truncated twice in a row: first with a write between the truncations, and then without
+// one.
 func TestEntriesAreReplacedTwice(t *testing.T) {
 	c := newCluster(t, conflicts)
 	n := follower(c, 1, 1, 1)
@@ -118,8 +123,10 @@ func TestAckCoversOnlyTheMessage(t *testing.T) {
 		c := newCluster(t, ackedPrefix)
 		n := follower(c, 1, 1, 1, 1)
 		if m := responseTo(n, tt.m); m.Reject || m.Index != tt.want {
-			c.Broken(fmt.Sprintf("an acknowledgement of %d: the message covers the log only up to there, although it has four entries",
-				tt.want),
+			c.Broken(
+				fmt.Sprintf("an acknowledgement of %d: the message covers the log only up to there, "+
+					"although it has four entries",
+					tt.want),
 				format([]raft.Message{m}))
 		}
 	}
@@ -209,13 +216,15 @@ func TestRejectionCarriesHint(t *testing.T) {
 			term = tt.have[m.Hint-1]
 		}
 		if !m.Reject || m.Hint > tt.most || m.Hint < tt.best || m.LogTerm != term {
-			c.Broken(fmt.Sprintf("a log with the terms %v rejects an append after %d/%d with the hint %d", tt.have, tt.m.Index, tt.m.LogTerm,
+			c.Broken(fmt.Sprintf("a log with the terms %v rejects an append after %d/%d with the hint %d",
+				tt.have, tt.m.Index, tt.m.LogTerm,
 				tt.best), format([]raft.Message{m}))
 		}
 	}
 }
 
-// An index beyond the end of the log can't be committed. A heartbeat that names one is ignored; a caller that does has a bug.
+// An index beyond the end of the log can't be committed. A heartbeat that names one is ignored; a
+// caller that does has a bug.
 func TestCommitBeyondLog(t *testing.T) {
 	c := newCluster(t, followerCommit)
 	n := follower(c, 1, 1, 1)
@@ -285,11 +294,13 @@ func TestRejectionRepeatsRound(t *testing.T) {
 	m := app(2, 5, 2, 0)
 	m.Context = 9
 	if got := responseTo(n, m); !got.Reject || got.Context != 9 {
-		c.Broken("a rejection with Context 9, like the append", fmt.Sprintf("%s, Context %d", format([]raft.Message{got}), got.Context))
+		c.Broken("a rejection with Context 9, like the append",
+			fmt.Sprintf("%s, Context %d", format([]raft.Message{got}), got.Context))
 	}
 }
 
-// The follower can't compare the term of a compacted entry. A rejection would send the leader further back each time.
+// The follower can't compare the term of a compacted entry. A rejection would send the leader
+// further back each time.
 func TestAppendBeforeCompactedEntriesIsAcknowledged(t *testing.T) {
 	c := newCluster(t, ackedPrefix)
 	disk := logOf(votersUpTo(3), 1, 1, 1, 1, 1)

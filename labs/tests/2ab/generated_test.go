@@ -1,4 +1,5 @@
-// Generated scripts. After each call, all that a node shows is compared with a model of the contracts.
+// Generated scripts. After each call, all that a node shows is compared with a model of the
+// contracts.
 
 package stage2ab_test
 
@@ -13,8 +14,10 @@ import (
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "2ab",
-		Rules: []explain.Rule{matching, conflicts, ackedPrefix, followerCommit, quorum, convergence, staleMessages, bounds, immutable,
-			liveness, onePendingChange, rounds, safety},
+		Rules: []explain.Rule{
+			matching, conflicts, ackedPrefix, followerCommit, quorum, convergence, staleMessages, bounds, immutable,
+			liveness, onePendingChange, rounds, safety,
+		},
 		Events: []h.Event{h.SlowDisk, h.SlowDisk, h.Unreachable, h.Compact, h.Read},
 	}.Run(t)
 }

@@ -101,7 +101,8 @@ func TestEntriesOfEarlierTermsCommitIndirectly(t *testing.T) {
 	term := n.Term()
 	n.Receive(ack(2, term, 2), ack(3, term, 2), ack(4, term, 2), ack(5, term, 2))
 	if n.Commit() != 0 {
-		c.Broken("commit index 0: entry 2 of term 2 is on all nodes, but a later leader may still replace it", n.Describe())
+		c.Broken("commit index 0: entry 2 of term 2 is on all nodes, but a later leader may still replace it",
+			n.Describe())
 	}
 	n.Receive(ack(2, term, 3), ack(3, term, 3))
 	committed(n, 3)
@@ -136,7 +137,8 @@ func TestStaleResponsesDoNotLowerMatch(t *testing.T) {
 		n.Receive(m)
 		p := n.ProgressOf(2)
 		if p.Match != 5 || p.Next <= p.Match || p.State != raft.ProgressReplicate {
-			c.Broken("the message is older than the acknowledgement of 5: node 2 stays in replicate with match 5, and next is higher",
+			c.Broken("the message is older than the acknowledgement of 5: node 2 stays in replicate with match 5, "+
+				"and next is higher",
 				formatProgress(p))
 		}
 		committed(n, 5)
@@ -174,7 +176,8 @@ func TestHeartbeatCommitIsBoundedByMatch(t *testing.T) {
 	committed(n, 3)
 	for _, m := range find(n.TickN(1), raft.MsgHeartbeat, 3) {
 		if m.Commit > 1 {
-			c.Broken("a heartbeat with commit index 1 at most: node 3 has acknowledged only entry 1", format([]raft.Message{m}))
+			c.Broken("a heartbeat with commit index 1 at most: node 3 has acknowledged only entry 1",
+				format([]raft.Message{m}))
 		}
 	}
 }
@@ -195,7 +198,8 @@ func TestHeartbeatsReachAllOthers(t *testing.T) {
 	}
 }
 
-// Appends and heartbeats carry the current round. Their responses confirm the round, and reads wait for that.
+// Appends and heartbeats carry the current round. Their responses confirm the round, and reads wait
+// for that.
 func TestMessagesCarryRound(t *testing.T) {
 	c := newCluster(t, rounds)
 	n, _ := leader(c, 3, nil)
@@ -208,7 +212,8 @@ func TestMessagesCarryRound(t *testing.T) {
 	n.MustPropose("x")
 	for _, m := range find(n.Drain(), raft.MsgApp) {
 		if m.Context != beats[0].Context {
-			c.Broken(fmt.Sprintf("an append with Context %d, like the last heartbeat", beats[0].Context), fmt.Sprintf("Context %d", m.Context))
+			c.Broken(fmt.Sprintf("an append with Context %d, like the last heartbeat", beats[0].Context),
+				fmt.Sprintf("Context %d", m.Context))
 		}
 	}
 }
@@ -261,8 +266,8 @@ func TestEachEntryIsSentOnce(t *testing.T) {
 	committed(n, 51)
 }
 
-// A leader sends a lagging follower the end of the log and not the whole log, which would be gigabytes after each
-// election. (It may search further back than necessary.)
+// A leader sends a lagging follower the end of the log and not the whole log, which would be
+// gigabytes after each election. (It may search further back than necessary.)
 func TestOnlyMissingEntriesAreSent(t *testing.T) {
 	c := newCluster(t, bounds)
 	const has, all = 197, 201 // the last one is the first of the leader's term
@@ -284,8 +289,10 @@ func TestOnlyMissingEntriesAreSent(t *testing.T) {
 			ms = append(ms, n.Receive(answer)...)
 		}
 	}
-	c.Steps = []string{fmt.Sprintf("node 1 leads with %d entries; node 2 has the first %d, and rejects appends that begin after them",
-		all, has)}
+	c.Steps = []string{
+		fmt.Sprintf("node 1 leads with %d entries; node 2 has the first %d, and rejects appends that begin after them",
+			all, has),
+	}
 	if sent < all-has || sent > all*3/4 {
 		c.Broken(fmt.Sprintf("node 2 receives the %d entries that it lacks, and not the whole log", all-has),
 			fmt.Sprintf("%d entries of %d", sent, all))
@@ -303,8 +310,9 @@ func TestAppendSizeIsBounded(t *testing.T) {
 	ms := n.Drain()
 	for _, m := range find(ms, raft.MsgApp) {
 		if len(m.Entries) > 2 {
-			c.Broken("with MaxMessageBytes 250, at most two entries of 100 bytes in an append", fmt.Sprintf("%d entries",
-				len(m.Entries)))
+			c.Broken("with MaxMessageBytes 250, at most two entries of 100 bytes in an append",
+				fmt.Sprintf("%d entries",
+					len(m.Entries)))
 		}
 	}
 	if got := sentTo(ms, 2); !slices.Equal(got, []uint64{2, 3, 4, 5, 6}) {
@@ -338,13 +346,15 @@ func TestProbeSendsOneAppendAtATime(t *testing.T) {
 		sent += len(find(n.Drain(), raft.MsgApp, 2))
 	}
 	if sent != 1 {
-		c.Broken("one append until node 2 responds: the leader doesn't know where the logs match", fmt.Sprintf("%d appends", sent))
+		c.Broken("one append until node 2 responds: the leader doesn't know where the logs match",
+			fmt.Sprintf("%d appends", sent))
 	}
 	if got := sentTo(n.Receive(ack(2, 1, 1)), 2); !slices.Equal(got, []uint64{2, 3, 4, 5, 6}) {
 		c.Broken("after the response entries 2 to 6 follow", formatIndexes(got))
 	}
 
-	// A rejection shows a loss, so the leader probes again. A stale response doesn't answer this probe.
+	// A rejection shows a loss, so the leader probes again. A stale response doesn't answer this
+	// probe.
 	n.MustPropose("z")
 	n.Drain()
 	n.Receive(ack(2, 1, 4))
@@ -362,8 +372,8 @@ func TestProbeSendsOneAppendAtATime(t *testing.T) {
 	}
 }
 
-// A queued append keeps its entries when a new leader replaces them in the log, whether they are already durable or
-// not.
+// A queued append keeps its entries when a new leader replaces them in the log, whether they are
+// already durable or not.
 func TestSentMessagesAreImmutable(t *testing.T) {
 	for _, written := range []bool{true, false} {
 		c := newCluster(t, immutable)

@@ -77,7 +77,8 @@ func hasLog(n *node, want ...uint64) {
 func committed(n *node, want uint64) {
 	n.Cluster.T.Helper()
 	if got := n.Commit(); got != want {
-		n.Cluster.Broken(fmt.Sprintf("the commit index of node %d is %d", n.ID, want), fmt.Sprintf("%d; %s", got, n.Describe()))
+		n.Cluster.Broken(fmt.Sprintf("the commit index of node %d is %d", n.ID, want),
+			fmt.Sprintf("%d; %s", got, n.Describe()))
 	}
 }
 
@@ -97,8 +98,8 @@ func app(term, index, logTerm, commit uint64, logTerms ...uint64) raft.Message {
 	return raftharness.App(2, term, index, logTerm, commit, raftharness.Entries(index, logTerms...)...)
 }
 
-// leader starts node 1 of size voters with a log of these terms, and makes it the leader of the next term. No follower
-// has responded to it. leader also returns its messages.
+// leader starts node 1 of size voters with a log of these terms, and makes it the leader of the
+// next term. No follower has responded to it. leader also returns its messages.
 func leader(c *cluster, size int, logTerms []uint64, opts ...option) (*node, []raft.Message) {
 	c.T.Helper()
 	return elect(c.Start(1, logOf(votersUpTo(size), logTerms...), append(opts, noPreVote)...), size)

@@ -1,5 +1,5 @@
-// Package stage2ab_test grades exercise 2ab: log replication and commit, with messages made by hand and with seeded
-// clusters.
+// Package stage2ab_test grades exercise 2ab: log replication and commit, with messages made by hand
+// and with seeded clusters.
 //
 // rules_test.go holds the rules of the handout; package raftharness is the test harness.
 package stage2ab_test

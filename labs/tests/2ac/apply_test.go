@@ -66,14 +66,16 @@ func TestApplyIsBatched(t *testing.T) {
 			bytes += len(e.Data)
 		}
 		if len(rd.CommittedEntries) > 1 && bytes > 100 {
-			c.Brokenf("at most MaxApplyBytes = 100 bytes to apply in one Ready, or a single entry", "%d entries with %d bytes",
+			c.Brokenf("at most MaxApplyBytes = 100 bytes to apply in one Ready, or a single entry",
+				"%d entries with %d bytes",
 				len(rd.CommittedEntries), bytes)
 		}
 	}
 	inSequence(n, 1, 10)
 }
 
-// An application that installs a large snapshot pauses applying. Elections and replication continue.
+// An application that installs a large snapshot pauses applying. Elections and replication
+// continue.
 func TestPausedNodeAppliesNothing(t *testing.T) {
 	c := newCluster(t, inOrder)
 	n := c.StartEmpty(1, voters(1, 2, 3))
@@ -158,7 +160,8 @@ func TestAppliedEntriesMakeRoomForProposals(t *testing.T) {
 		}
 		c.Logf("node 1: 20 proposals of 34 bytes with MaxUncommittedBytes 200; %d are accepted", accepted)
 		if accepted == 20 || accepted == 0 {
-			c.Brokenf("some proposals are accepted and some dropped in each round, because committed entries no longer count",
+			c.Brokenf(
+				"some proposals are accepted and some dropped in each round, because committed entries no longer count",
 				"%d of 20 in round %d", accepted, round+1)
 		}
 		n.HandleReadies()
@@ -215,7 +218,8 @@ func TestRestartFromTornWrites(t *testing.T) {
 		applied      uint64
 		term, commit uint64
 	}{
-		{"the commit index wasn't synced, and the application is ahead of it", raft.HardState{Term: 2, Commit: 1}, 2, 2, 2},
+		{"the commit index wasn't synced, and the application is ahead of it",
+			raft.HardState{Term: 2, Commit: 1}, 2, 2, 2},
 		{"the commit index is lost", raft.HardState{Term: 2}, 0, 2, 0},
 		{"the hard state of the last entries is lost", raft.HardState{Term: 1, Vote: 3}, 0, 2, 0},
 	} {
@@ -253,7 +257,12 @@ func TestInvalidStatesAreRejected(t *testing.T) {
 		disk := logOf(voters(1, 2, 3), 1, 2)
 		disk.SetHardState(tt.hard)
 		c.Logf("NewRawNode: the log ends at 2, %+v, Applied %d", tt.hard, tt.applied)
-		_, err := raft.NewRawNode(raft.Config{ID: 1, Storage: disk, Applied: tt.applied, Rand: rand.New(rand.NewPCG(1, 1))})
+		_, err := raft.NewRawNode(raft.Config{
+			ID:      1,
+			Storage: disk,
+			Applied: tt.applied,
+			Rand:    rand.New(rand.NewPCG(1, 1)),
+		})
 		if !errors.Is(err, raft.ErrBadConfig) {
 			c.Brokenf("raft.ErrBadConfig: "+tt.name, "%v", err)
 		}
@@ -322,7 +331,8 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 		rd, err := n.Ready()
 		c.Logf("node 1: Ready, while Storage.Entries fails: %v", err)
 		if !errors.Is(err, fire) || rd.Number != 0 || len(rd.Messages) > 0 {
-			c.Brokenf("an empty Ready and the error, wrapped: nothing was taken, so Ready may be called again", "%s, error %v",
+			c.Brokenf("an empty Ready and the error, wrapped: nothing was taken, so Ready may be called again",
+				"%s, error %v",
 				formatReady(&rd), err)
 		}
 	}
@@ -338,9 +348,18 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 func TestUnreadableEntriesAreSentLater(t *testing.T) {
 	c := newCluster(t, storageErrors)
 	storage := &failingStorage{Storage: logOf(voters(1, 2, 3), 1, 1, 1), err: errors.New("the disk is on fire")}
-	n := c.Start(1, storage.Storage.(*raft.MemoryStorage), func(cfg *raft.Config) { cfg.Storage = storage }).WinElection(2, 3)
+	n := c.Start(1, storage.Storage.(*raft.MemoryStorage),
+		func(cfg *raft.Config) { cfg.Storage = storage }).WinElection(2, 3)
 	n.HandleReadies()
-	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 2, Term: n.Term(), Reject: true, Index: 3, Hint: 1, LogTerm: 1})
+	n.MustStep(raft.Message{
+		Type:    raft.MsgAppResp,
+		From:    2,
+		Term:    n.Term(),
+		Reject:  true,
+		Index:   3,
+		Hint:    1,
+		LogTerm: 1,
+	})
 	storage.at = "Entries"
 	rd, err := n.Ready()
 	c.Logf("node 1: Ready, while Storage.Entries fails: %v", err)
@@ -365,8 +384,12 @@ var rules = map[string]string{
 }
 
 func TestClusterSurvivesCrashes(t *testing.T) {
-	rafttest.RunSeeds(t, rafttest.Scenario{Seeds: 40, Rules: rules, MustCover: []string{"crash", "writes lost in a crash",
-		"log truncated"}})
+	rafttest.RunSeeds(t, rafttest.Scenario{
+		Seeds: 40,
+		Rules: rules,
+		MustCover: []string{"crash", "writes lost in a crash",
+			"log truncated"},
+	})
 }
 
 func TestClusterSurvivesQuickRestarts(t *testing.T) {
@@ -443,7 +466,8 @@ func TestAsyncStorageWritesSnapshotOnce(t *testing.T) {
 	second := n.TakeReady()
 	n.Advance()
 	if first.Snapshot == nil || second.Snapshot != nil {
-		c.Brokenf("the snapshot is in the first Ready, and not in the second", "in the first: %t, in the second: %t", first.Snapshot != nil,
+		c.Brokenf("the snapshot is in the first Ready, and not in the second", "in the first: %t, in the second: %t",
+			first.Snapshot != nil,
 			second.Snapshot != nil)
 	}
 	n.WriteReady(first)
@@ -466,7 +490,8 @@ func TestAsyncStorageAppliesOnlyPersistedEntries(t *testing.T) {
 	for i := range uint64(2) {
 		n.MustStep(app(2, 1, i, i, i+1, entries(i, 1)...))
 		rd := n.TakeReady()
-		c.Check(len(rd.CommittedEntries) == 0, "no entry to apply: with AsyncStorage only Persisted reports a durable write", "%s",
+		c.Check(len(rd.CommittedEntries) == 0,
+			"no entry to apply: with AsyncStorage only Persisted reports a durable write", "%s",
 			formatEntries(rd.CommittedEntries))
 		n.WriteReady(rd)
 		n.Advance()

@@ -1,4 +1,5 @@
-// Generated scripts. After each call, all that a node shows is compared with a model of the contracts.
+// Generated scripts. After each call, all that a node shows is compared with a model of the
+// contracts.
 
 package stage2ac_test
 
@@ -13,9 +14,13 @@ import (
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "2ac", Spares: 1,
-		Rules: []explain.Rule{asksOnly, once, hardState, mustSync, promises, inOrder, durable, immutable, restart, storageErrors,
-			continues, together},
-		Events: []h.Event{h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.Reconfigure, h.Reconfigure, h.Compact,
-			h.Transfer, h.Read},
+		Rules: []explain.Rule{
+			asksOnly, once, hardState, mustSync, promises, inOrder, durable, immutable, restart, storageErrors,
+			continues, together,
+		},
+		Events: []h.Event{
+			h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.Reconfigure, h.Reconfigure, h.Compact,
+			h.Transfer, h.Read,
+		},
 	}.Run(t)
 }

@@ -1,4 +1,5 @@
-// The order of effects: messages wait for the write, progress waits for Advance, and input may arrive in between.
+// The order of effects: messages wait for the write, progress waits for Advance, and input may
+// arrive in between.
 
 package stage2ac_test
 
@@ -70,7 +71,8 @@ func TestNewTermIsDurableBeforeItIsSent(t *testing.T) {
 		rd := n.TakeReady()
 		for _, m := range rd.Immediate() {
 			if m.Term > before {
-				c.Brokenf(fmt.Sprintf("the durable term is %d, so this message is deferred: %s", before, rafttest.FormatMessage(&m)),
+				c.Brokenf(fmt.Sprintf("the durable term is %d, so this message is deferred: %s",
+					before, rafttest.FormatMessage(&m)),
 					"it is in Immediate")
 			}
 		}
@@ -102,7 +104,8 @@ func TestSequentialAppendDefersAllMessages(t *testing.T) {
 	n.MustPropose("x")
 	rd := n.HandleReady()
 	if len(rd.Immediate()) != 0 || len(find(rd.Deferred(), raft.MsgApp)) == 0 {
-		c.Brokenf("with SequentialAppend, Immediate is empty and the appends are in Deferred", "%d immediate, %d deferred",
+		c.Brokenf("with SequentialAppend, Immediate is empty and the appends are in Deferred",
+			"%d immediate, %d deferred",
 			len(rd.Immediate()), len(rd.Deferred()))
 	}
 }
@@ -122,7 +125,8 @@ func TestLeaderCountsItselfAfterAdvance(t *testing.T) {
 	}
 	n.FinishReady(rd)
 	if got := n.Status().HardState.Commit; got != n.LastIndex() {
-		c.Brokenf(fmt.Sprintf("commit %d: the entry is durable on nodes 1 and 2 of three", n.LastIndex()), "commit %d", got)
+		c.Brokenf(fmt.Sprintf("commit %d: the entry is durable on nodes 1 and 2 of three", n.LastIndex()), "commit %d",
+			got)
 	}
 	n.HandleReadies()
 	if got := n.Applied[len(n.Applied)-1]; string(got.Data) != "x" {
@@ -227,7 +231,9 @@ func TestReadyIsImmutable(t *testing.T) {
 	n := c.StartEmpty(1, voters(1, 2, 3))
 	n.MustStep(app(2, 1, 0, 0, 1, entries(0, 1, 1, 1)...))
 	rd := n.TakeReady()
-	stored, applied, sent := formatEntries(rd.Entries), formatEntries(rd.CommittedEntries), formatReady(&rd)
+	stored := formatEntries(rd.Entries)
+	applied := formatEntries(rd.CommittedEntries)
+	sent := formatReady(&rd)
 	same := func(when string) {
 		t.Helper()
 		if got := formatEntries(rd.Entries); got != stored {
@@ -307,7 +313,8 @@ func TestWrongCallOrderPanics(t *testing.T) {
 	}
 }
 
-// The applied index must be exact: Raft accepts the next configuration change once it considers the previous one applied.
+// The applied index must be exact: Raft accepts the next configuration change once it considers the
+// previous one applied.
 func TestAdvanceAppliesOnlyReturnedEntries(t *testing.T) {
 	c := newCluster(t, durable)
 	n := c.StartEmpty(1, voters(1, 2, 3))

@@ -35,7 +35,8 @@ func idleAsLeader(n *node) {
 	p.WinElection()
 	p.HandleReadies()
 	if p.HasReady() {
-		n.Cluster.Broken("HasReady is false: a leader without followers has nothing to do once its no-op is applied", "true")
+		n.Cluster.Broken("HasReady is false: a leader without followers has nothing to do once its no-op is applied",
+			"true")
 	}
 }
 
@@ -205,7 +206,8 @@ func TestReadyReturnsMessagesOnce(t *testing.T) {
 	n.MustStep(app(2, 1, 1, 1, 0, entries(1, 1)...))
 	got = n.HandleReadies()
 	if acks := find(got, raft.MsgAppResp); len(got) != 1 || len(acks) != 1 || acks[0].Index != 2 {
-		c.Brokenf("one acknowledgement of entry 2, and no other message", "%d messages, %d acknowledgements", len(got), len(acks))
+		c.Brokenf("one acknowledgement of entry 2, and no other message", "%d messages, %d acknowledgements",
+			len(got), len(acks))
 	}
 }
 
@@ -222,9 +224,11 @@ func TestReadyHoldsImmediateAndDeferredMessages(t *testing.T) {
 			len(rd.Deferred()), len(rd.Messages))
 	}
 	all := append(rd.Messages, n.HandleReadies()...)
-	answers, appends := find(all, raft.MsgPreVoteResp), find(all, raft.MsgApp)
+	answers := find(all, raft.MsgPreVoteResp)
+	appends := find(all, raft.MsgApp)
 	if len(answers) != 1 || !answers[0].Reject || len(appends) != 2 {
-		c.Brokenf("a rejected pre-vote for node 3, and one append for each of two followers", "%d responses and %d appends",
+		c.Brokenf("a rejected pre-vote for node 3, and one append for each of two followers",
+			"%d responses and %d appends",
 			len(answers), len(appends))
 	}
 }
@@ -333,7 +337,8 @@ func TestReadyReturnsSnapshotOnce(t *testing.T) {
 	}
 	if st := n.Status(); st.Applied != 10 || st.LastIndex != 11 {
 		c.Rule = durable
-		c.Brokenf("applied index 10: the snapshot at 9 and entry 10; the log ends at 11", "applied %d, last %d", st.Applied,
+		c.Brokenf("applied index 10: the snapshot at 9 and entry 10; the log ends at 11",
+			"applied %d, last %d", st.Applied,
 			st.LastIndex)
 	}
 	if got := n.Applied; len(got) != 1 || got[0].Index != 10 {

@@ -78,12 +78,14 @@ func TestReplacingEntriesChangesOneRegion(t *testing.T) {
 	}
 }
 
-// A batch may replace entries that it has appended itself, and append after a position that it has compacted to.
+// A batch may replace entries that it has appended itself, and append after a position that it has
+// compacted to.
 func TestEntriesAreReplacedWithinABatch(t *testing.T) {
 	for _, cache := range []uint64{large, none} {
 		l := logtest.New(t, replaced, cache)
 		l.Append(1, 6, 6, 6)
-		l.Logf("in one batch: Append(region 1, [8/6, 9/6, 10/6, 11/6]), Append(region 1, [9/7]), Append(region 1, [10/7])")
+		l.Logf("in one batch: Append(region 1, [8/6, 9/6, 10/6, 11/6]), Append(region 1, [9/7]), " +
+			"Append(region 1, [10/7])")
 		l.Write(engine.Synced, func(b *raftlog.Batch) {
 			b.Append(1, logtest.Entries(8, 6, 6, 6, 6))
 			b.Append(1, logtest.Entries(9, 7))
@@ -104,7 +106,8 @@ func TestEntriesAreReplacedWithinABatch(t *testing.T) {
 	}
 }
 
-// A correct replica never appends after a gap, or in place of a compacted entry. If one does, a panic protects the log.
+// A correct replica never appends after a gap, or in place of a compacted entry. If one does, a
+// panic protects the log.
 func TestAppendWithGapIsRefused(t *testing.T) {
 	for _, first := range []uint64{5, 7, 9, 11} {
 		l := logtest.New(t, replaced, large)
@@ -143,5 +146,6 @@ func TestLargeAppendIsWrittenInParts(t *testing.T) {
 		storetest.FormatPosition(state.Last), explain.Error(err))
 	got, err := l.Log.Entries(1, 6, 8, 20<<20)
 	l.Check(err == nil && len(got) == 2 && len(got[0].Data) == 6<<20 && got[1].Term == 7,
-		"Entries(region 1, 6, 8) returns 6/6, with 6 MiB of data, and 7/7", "%s, %s", storetest.FormatEntries(got), explain.Error(err))
+		"Entries(region 1, 6, 8) returns 6/6, with 6 MiB of data, and 7/7", "%s, %s",
+		storetest.FormatEntries(got), explain.Error(err))
 }

@@ -1,4 +1,5 @@
-// Promises of whole stores: messages that must wait for the write to the log, and what a store knows after a restart.
+// Promises of whole stores: messages that must wait for the write to the log, and what a store
+// knows after a restart.
 
 package stage2ba_test
 
@@ -17,7 +18,8 @@ import (
 	"tinykv/raft"
 )
 
-// watchPromises ends the test if a store sends a promise that is not durable. What the logs contain now counts as durable.
+// watchPromises ends the test if a store sends a promise that is not durable. What the logs contain
+// now counts as durable.
 func watchPromises(c *storetest.Cluster) {
 	durable := map[*storetest.Store]map[uint64]raftlog.State{}
 	record := func(s *storetest.Store) {
@@ -99,14 +101,16 @@ func TestEntriesAreDurableBeforeTheyAreAcknowledged(t *testing.T) {
 		watchPromises(c)
 		return c, c.Store(2)
 	}, func(c *storetest.Cluster, s *storetest.Store) {
-		c.Deliver(storetest.Message(1, 2, appendOf(6, 5, 5, 5, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "1"))))
+		c.Deliver(storetest.Message(1, 2,
+			appendOf(6, 5, 5, 5, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "1"))))
 		c.Run()
 		c.Deliver(storetest.Message(1, 2, appendOf(6, 7, 6, 6, storetest.PutEntry(8, 6, "b", "2"))))
 		c.Run()
 	}, func(c *storetest.Cluster, s *storetest.Store) {
 		for _, m := range granted(c, s, raft.MsgAppResp) {
 			if last := s.LogState().Last; last.Index < m.Raft.Index {
-				c.Fail(fmt.Sprintf("the log of store 2 has the entries up to %d, which it has acknowledged", m.Raft.Index),
+				c.Fail(fmt.Sprintf("the log of store 2 has the entries up to %d, which it has acknowledged",
+					m.Raft.Index),
 					"the log ends at %s", storetest.FormatPosition(last))
 			}
 		}
@@ -133,14 +137,16 @@ func TestClusterKeepsItsPromises(t *testing.T) {
 	c.Check(leader.Get("a") == "2", "store 1 applies a=2, too", "a=%s", leader.Get("a"))
 }
 
-// When a follower has acknowledged entries of a new leader, the entries that they replace are gone from its disk.
+// When a follower has acknowledged entries of a new leader, the entries that they replace are gone
+// from its disk.
 func TestFollowerReplacesConflictingEntries(t *testing.T) {
 	for _, keep := range storetest.Keeps {
 		c := storetest.New(t, storetest.Options{Rule: replaced})
 		c.Network = storetest.DropAll
 		s := c.Store(2)
-		c.Deliver(storetest.Message(1, 2, appendOf(6, 5, 5, 5, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "1"),
-			storetest.PutEntry(8, 6, "b", "1"), storetest.PutEntry(9, 6, "c", "1"))))
+		c.Deliver(storetest.Message(1, 2,
+			appendOf(6, 5, 5, 5, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "1"),
+				storetest.PutEntry(8, 6, "b", "1"), storetest.PutEntry(9, 6, "c", "1"))))
 		c.Run()
 		c.Deliver(storetest.Message(3, 2, appendOf(7, 6, 6, 5, raft.Entry{Index: 7, Term: 7})))
 		c.Run()
@@ -151,7 +157,8 @@ func TestFollowerReplacesConflictingEntries(t *testing.T) {
 		}
 		c.Deliver(storetest.Message(3, 2, appendOf(7, 7, 7, 8, storetest.PutEntry(8, 7, "d", "1"))))
 		c.Run()
-		c.Check(s.Pairs() == "default: d=1", "store 2 applies d=1, and no entry that was replaced", "it has %s", s.Pairs())
+		c.Check(s.Pairs() == "default: d=1",
+			"store 2 applies d=1, and no entry that was replaced", "it has %s", s.Pairs())
 	}
 }
 
@@ -167,11 +174,13 @@ func TestVoteSurvivesRestart(t *testing.T) {
 		c.Deliver(storetest.Message(1, 2, raft.Message{Type: raft.MsgVote, Term: 9, Index: 5, LogTerm: 5}))
 		c.Deliver(storetest.Message(1, 2, raft.Message{Type: raft.MsgVote, Term: 8, Index: 5, LogTerm: 5}))
 		c.Run()
-		c.Check(len(granted(c, s, raft.MsgVoteResp)) == 1, "after a restart, store 2 doesn't vote for store 1 in term 9 or 8",
+		c.Check(len(granted(c, s, raft.MsgVoteResp)) == 1,
+			"after a restart, store 2 doesn't vote for store 1 in term 9 or 8",
 			"it votes; %s", s)
 		c.Deliver(storetest.Message(3, 2, raft.Message{Type: raft.MsgVote, Term: 9, Index: 5, LogTerm: 5}))
 		c.Run()
-		c.Check(len(granted(c, s, raft.MsgVoteResp)) == 2, "store 2 repeats its vote for store 3", "it does not vote; %s", s)
+		c.Check(len(granted(c, s, raft.MsgVoteResp)) == 2, "store 2 repeats its vote for store 3",
+			"it does not vote; %s", s)
 	}
 }
 
@@ -190,7 +199,8 @@ func TestRestartAppliesCommittedEntries(t *testing.T) {
 	s.LoseData()
 	c.Isolate(s)
 	c.Run()
-	c.Check(s.Applied().Index == 8 && s.Pairs() == "default: a=1 b=2", "store 3 applies the entries up to 8 again: a=1 b=2",
+	c.Check(s.Applied().Index == 8 && s.Pairs() == "default: a=1 b=2",
+		"store 3 applies the entries up to 8 again: a=1 b=2",
 		"applied up to %d: %s", s.Applied().Index, s.Pairs())
 }
 
@@ -209,7 +219,8 @@ func TestSingleStoreRestarts(t *testing.T) {
 	}
 }
 
-// One Ready has a snapshot and the entry that follows it. The snapshot replaces the log, so it must be written first.
+// One Ready has a snapshot and the entry that follows it. The snapshot replaces the log, so it must
+// be written first.
 func TestSnapshotIsWrittenBeforeEntries(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: replaced})
 	c.Network = storetest.DropAll
@@ -223,11 +234,13 @@ func TestSnapshotIsWrittenBeforeEntries(t *testing.T) {
 	c.Check(p == nil, want, "panic: %v", p)
 	c.Run()
 	state, list := s.LogOnDisk()
-	c.Check(state.Truncated.Index == 20 && len(list) == 1, want, "after %s it has %s", storetest.FormatPosition(state.Truncated),
+	c.Check(state.Truncated.Index == 20 && len(list) == 1, want,
+		"after %s it has %s", storetest.FormatPosition(state.Truncated),
 		storetest.FormatEntries(list))
 }
 
-// failsWhenSynced is an engine that refuses synced writes. Of a write in several parts, only the last part is synced.
+// failsWhenSynced is an engine that refuses synced writes. Of a write in several parts, only the
+// last part is synced.
 type failsWhenSynced struct{ engine.Engine }
 
 func (e failsWhenSynced) Write(b *engine.Batch, d engine.Durability) error {
@@ -249,7 +262,8 @@ func TestEntriesAreWrittenBeforeHardState(t *testing.T) {
 	for i := range list {
 		list[i].Index = 7 + uint64(i)
 	}
-	s.MayFail, s.LogEngine.Engine = true, failsWhenSynced{s.LogEngine.Engine}
+	s.MayFail = true
+	s.LogEngine.Engine = failsWhenSynced{s.LogEngine.Engine}
 	c.Logf("store 2 receives the entries 7/6 to 9/6, of 6 MiB each, and commit index 9")
 	c.Deliver(storetest.Message(1, 2, appendOf(6, 6, 6, 9, list...)))
 	c.Run()

@@ -19,7 +19,8 @@ import (
 	"tinykv/raft"
 )
 
-// halfCached returns a log with the entries halfEntries in region 1, the newest four of them in the cache.
+// halfCached returns a log with the entries halfEntries in region 1, the newest four of them in the
+// cache.
 func halfCached(t *testing.T, rule explain.Rule) *logtest.Log {
 	t.Helper()
 	l := logtest.New(t, rule, large)
@@ -58,7 +59,9 @@ func TestEntriesRespectMaxBytes(t *testing.T) {
 func TestLimitedReadHasNoGap(t *testing.T) {
 	l := logtest.New(t, portions, large)
 	list := logtest.Entries(6, 6, 6, 6, 6, 6, 6)
-	list[1].Data, list[2].Data, list[4].Data = make([]byte, 100), make([]byte, 200), make([]byte, 100)
+	list[1].Data = make([]byte, 100)
+	list[2].Data = make([]byte, 200)
+	list[4].Data = make([]byte, 100)
 	l.Logf("Append(region 1, entries 6 to 11); entries 7 and 10 have 100 bytes of data, entry 8 has 200")
 	l.Write(engine.Synced, func(b *raftlog.Batch) { b.Append(1, list[:3]) })
 	l.Reopen(storetest.LoseUnsynced)
@@ -80,15 +83,15 @@ func TestMissingEntriesAreRefused(t *testing.T) {
 			region, lo, hi uint64
 			want           error // nil if the log has all entries
 		}{
-			{1, 6, 8, raft.ErrCompacted}, {1, 7, 8, raft.ErrCompacted}, {1, 7, 11, raft.ErrCompacted}, {1, 1, 2, raft.ErrCompacted},
-			{1, 5, 99, raft.ErrCompacted},
-			{1, 8, 9, nil}, {1, 8, 11, nil}, {1, 10, 11, nil},
-			{1, 8, 12, raft.ErrUnavailable}, {1, 10, 12, raft.ErrUnavailable}, {1, 11, 12, raft.ErrUnavailable},
-			{1, 12, 13, raft.ErrUnavailable}, {2, 6, 7, raft.ErrUnavailable}, {2, 5, 6, raft.ErrCompacted},
-			{9, 1, 2, raft.ErrUnavailable},
+			{1, 6, 8, raft.ErrCompacted}, {1, 7, 8, raft.ErrCompacted}, {1, 7, 11, raft.ErrCompacted},
+			{1, 1, 2, raft.ErrCompacted}, {1, 5, 99, raft.ErrCompacted}, {1, 8, 9, nil}, {1, 8, 11, nil},
+			{1, 10, 11, nil}, {1, 8, 12, raft.ErrUnavailable}, {1, 10, 12, raft.ErrUnavailable},
+			{1, 11, 12, raft.ErrUnavailable}, {1, 12, 13, raft.ErrUnavailable}, {2, 6, 7, raft.ErrUnavailable},
+			{2, 5, 6, raft.ErrCompacted}, {9, 1, 2, raft.ErrUnavailable},
 		} {
 			got, err := l.Log.Entries(tt.region, tt.lo, tt.hi, math.MaxUint64)
-			l.Check(errors.Is(err, tt.want), fmt.Sprintf("Entries(region %d, %d, %d) returns %s", tt.region, tt.lo, tt.hi, nameOf(tt.want)),
+			l.Check(errors.Is(err, tt.want),
+				fmt.Sprintf("Entries(region %d, %d, %d) returns %s", tt.region, tt.lo, tt.hi, nameOf(tt.want)),
 				"%s, %s", storetest.FormatEntries(got), explain.Error(err))
 		}
 	}
@@ -111,15 +114,21 @@ func TestTermFromTruncatedToLast(t *testing.T) {
 			l.CheckTerm(1, 8, 7)
 			l.CheckTerm(1, 9, 8)
 			l.CheckTerm(1, 10, 8)
-			for index, want := range map[uint64]error{6: raft.ErrCompacted, 7: raft.ErrCompacted, 11: raft.ErrUnavailable,
-				99: raft.ErrUnavailable} {
+			for index, want := range map[uint64]error{
+				6:  raft.ErrCompacted,
+				7:  raft.ErrCompacted,
+				11: raft.ErrUnavailable,
+				99: raft.ErrUnavailable,
+			} {
 				term, err := l.Log.Term(1, index)
-				l.Check(errors.Is(err, want), fmt.Sprintf("Term(region 1, %d) returns %s", index, nameOf(want)), "%d, %s", term,
+				l.Check(errors.Is(err, want), fmt.Sprintf("Term(region 1, %d) returns %s", index, nameOf(want)),
+					"%d, %s", term,
 					explain.Error(err))
 			}
 			term, err := l.Log.Term(9, 1)
 			l.Check(errors.Is(err, raft.ErrUnavailable),
-				"Term(region 9, 1) returns "+nameOf(raft.ErrUnavailable)+", because the region is unknown", "%d, %s", term,
+				"Term(region 9, 1) returns "+nameOf(raft.ErrUnavailable)+", because the region is unknown", "%d, %s",
+				term,
 				explain.Error(err))
 			if restarted == 0 {
 				l.Reopen(storetest.KeepAll)
@@ -131,7 +140,8 @@ func TestTermFromTruncatedToLast(t *testing.T) {
 	}
 }
 
-// Returned entries are still used in messages to followers, or are being applied, when the log changes.
+// Returned entries are still used in messages to followers, or are being applied, when the log
+// changes.
 func TestReturnedEntriesNeverChange(t *testing.T) {
 	l := halfCached(t, immutable)
 	var returned, copies [][]raft.Entry
@@ -147,7 +157,8 @@ func TestReturnedEntriesNeverChange(t *testing.T) {
 				for i := range copied {
 					copied[i].Data = bytes.Clone(copied[i].Data)
 				}
-				returned, copies = append(returned, got), append(copies, copied)
+				returned = append(returned, got)
+				copies = append(copies, copied)
 			}
 		}
 	}
@@ -166,7 +177,8 @@ func TestReturnedEntriesNeverChange(t *testing.T) {
 		step()
 		for i := range returned {
 			if !reflect.DeepEqual(returned[i], copies[i]) {
-				l.Check(false, "entries that were returned earlier are still "+storetest.FormatEntries(copies[i]), "they are %s",
+				l.Check(false, "entries that were returned earlier are still "+storetest.FormatEntries(copies[i]),
+					"they are %s",
 					storetest.FormatEntries(returned[i]))
 			}
 		}
@@ -199,7 +211,8 @@ func TestRecentEntriesComeFromCache(t *testing.T) {
 			l.CheckEntries(1, e.Index, last+1, logtest.EntryBytes, []raft.Entry{e})
 			l.CheckTerm(1, e.Index, e.Term)
 		}
-		l.Check(l.Engine.Snapshots == 0, "the cache serves entries that were just appended", "the engine serves them: %d snapshots",
+		l.Check(l.Engine.Snapshots == 0, "the cache serves entries that were just appended",
+			"the engine serves them: %d snapshots",
 			l.Engine.Snapshots)
 	}
 	l.Append(1, 6, 6, 6, 6)
@@ -230,7 +243,8 @@ func TestTermsOfTruncatedAndLastNeedNoRead(t *testing.T) {
 func TestCacheIsBounded(t *testing.T) {
 	const bound = 20 * logtest.EntryBytes
 	l := logtest.New(t, memory, bound)
-	l.Logf("100 appends of three entries; each replaces the last entry of the previous one. The cache has room for 20 entries")
+	l.Logf("100 appends of three entries; each replaces the last entry of the previous one. " +
+		"The cache has room for 20 entries")
 	index := uint64(6)
 	for i := range uint64(100) {
 		term := 6 + i/10
@@ -258,7 +272,8 @@ func TestReadsCloseSnapshotsAndIterators(t *testing.T) {
 	l := halfCached(t, memory)
 	checkClosed := func(after string) {
 		t.Helper()
-		l.Check(l.Engine.OpenSnapshots == 0 && l.Engine.OpenIterators == 0, "all snapshots and iterators are closed after "+after,
+		l.Check(l.Engine.OpenSnapshots == 0 && l.Engine.OpenIterators == 0,
+			"all snapshots and iterators are closed after "+after,
 			"%d snapshots and %d iterators are open", l.Engine.OpenSnapshots, l.Engine.OpenIterators)
 	}
 	checkClosed("the log is opened")
@@ -317,7 +332,8 @@ func TestDamagedEntryIsAnError(t *testing.T) {
 					for _, limit := range []uint64{math.MaxUint64, (index - lo + 1) * logtest.EntryBytes} {
 						got, err := l.Log.Entries(1, lo, hi, limit)
 						l.Check(errors.Is(err, raftlog.ErrCorrupt),
-							fmt.Sprintf("Entries(region 1, %d, %d, %s) returns ErrCorrupt", lo, hi, logtest.FormatLimit(limit)),
+							fmt.Sprintf("Entries(region 1, %d, %d, %s) returns ErrCorrupt",
+								lo, hi, logtest.FormatLimit(limit)),
 							"%s, %s", storetest.FormatEntries(got), explain.Error(err))
 					}
 				}
@@ -329,7 +345,8 @@ func TestDamagedEntryIsAnError(t *testing.T) {
 				l.CheckEntries(1, 6, index, math.MaxUint64, halfEntries[:index-6])
 			}
 			term, err := l.Log.Term(1, index)
-			l.Check(errors.Is(err, raftlog.ErrCorrupt), fmt.Sprintf("Term(region 1, %d) returns ErrCorrupt", index), "%d, %s", term,
+			l.Check(errors.Is(err, raftlog.ErrCorrupt),
+				fmt.Sprintf("Term(region 1, %d) returns ErrCorrupt", index), "%d, %s", term,
 				explain.Error(err))
 		}
 	}
@@ -347,11 +364,13 @@ func TestDiskErrorsAreReturned(t *testing.T) {
 		set(diskError)
 		for _, hi := range []uint64{7, 10, 14} {
 			got, err := l.Log.Entries(1, 6, hi, math.MaxUint64)
-			l.Check(errors.Is(err, diskError), fmt.Sprintf("Entries(region 1, 6, %d) returns the error of the disk", hi), "%s, %s",
+			l.Check(errors.Is(err, diskError),
+				fmt.Sprintf("Entries(region 1, 6, %d) returns the error of the disk", hi), "%s, %s",
 				storetest.FormatEntries(got), explain.Error(err))
 		}
 		term, err := l.Log.Term(1, 7)
-		l.Check(errors.Is(err, diskError), "Term(region 1, 7) returns the error of the disk", "%d, %s", term, explain.Error(err))
+		l.Check(errors.Is(err, diskError), "Term(region 1, 7) returns the error of the disk", "%d, %s",
+			term, explain.Error(err))
 		l.CheckEntries(1, 10, 14, math.MaxUint64, halfEntries[4:])
 		set(nil)
 		l.Logf("the disk works again")
@@ -359,12 +378,15 @@ func TestDiskErrorsAreReturned(t *testing.T) {
 	}
 }
 
-// Random appends, compactions and crashes: with a cache of any size, the log equals a list in memory.
+// Random appends, compactions and crashes: with a cache of any size, the log equals a list in
+// memory.
 func TestRandomLogsMatchTheModel(t *testing.T) {
 	explain.Generate(t, "2ba", 30, func(c *explain.Case) {
 		cache := []uint64{none, 5 * logtest.EntryBytes, 40 * logtest.EntryBytes, large}[c.IntN(4)]
 		l := logtest.New(c, replaced, cache)
-		at, list, term := logtest.Start, []raft.Entry(nil), uint64(6)
+		at := logtest.Start
+		list := []raft.Entry(nil)
+		term := uint64(6)
 		for range c.Steps(60) {
 			switch c.IntN(8) {
 			case 0:
@@ -400,7 +422,8 @@ func TestRandomLogsMatchTheModel(t *testing.T) {
 				l.CheckEntries(1, list[i].Index, list[j-1].Index+1, uint64(n*logtest.EntryBytes), list[i:min(j, i+n)])
 			}
 		}
-		// At last one entry replaces the whole log, however long. Only a restart shows what is left on the disk.
+		// At last one entry replaces the whole log, however long. Only a restart shows what is left
+		// on the disk.
 		l.Append(1, at.Index+uint64(len(list))+1, slices.Repeat([]uint64{term}, 1+explain.Grows(c, 4400))...)
 		list = l.Append(1, at.Index+1, term+1)
 		l.Reopen(storetest.LoseUnsynced)

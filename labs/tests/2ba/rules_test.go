@@ -1,6 +1,8 @@
-// Package stage2ba_test grades exercise 2ba: persisting a Ready, from the raft log to the order of a turn's effects.
+// Package stage2ba_test grades exercise 2ba: persisting a Ready, from the raft log to the order of
+// a turn's effects.
 //
-// This file contains the rules of the handout. Package logtest drives a single raft log, package storetest whole stores.
+// This file contains the rules of the handout. Package logtest drives a single raft log, package
+// storetest whole stores.
 package stage2ba_test
 
 import "tinykv/labs/tests/explain"
@@ -11,9 +13,12 @@ var (
 		Says: "a log contains what was appended last. Replaced entries are gone, from memory and from disk"}
 	portions = explain.Rule{ID: "INV-2ba.2",
 		Says: "entries are read in portions: always the first, then as many as fit, without a gap"}
-	absent = explain.Rule{ID: "INV-2ba.3",
-		Says: "for a missing entry, the error says whether it is compacted or not there yet. The term before the first entry is " +
-			"known"}
+	absent = explain.Rule{
+		ID: "INV-2ba.3",
+		Says: "for a missing entry, the error says whether it is compacted or not there yet. " +
+			"The term before the first entry is " +
+			"known",
+	}
 	immutable = explain.Rule{ID: "INV-2ba.4",
 		Says: "an entry that was handed out never changes"}
 	damage = explain.Rule{ID: "INV-2ba.5",
@@ -23,13 +28,16 @@ var (
 	promises = explain.Rule{ID: "INV-2ba.7",
 		Says: "a vote, an acknowledgement or a new term leaves only when it is durable"}
 	restarts = explain.Rule{ID: "INV-2ba.8",
-		Says: "a restarted store has the term, the vote and the entries that it promised, and continues from its commit index"}
+		Says: "a restarted store has the term, the vote and the entries that it promised, " +
+			"and continues from its commit index"}
 	counted = explain.Rule{ID: "INV-2ba.9",
-		Says: "a turn writes the log at most once, for all regions, and syncs it if and only if the write contains a promise"}
+		Says: "a turn writes the log at most once, for all regions, " +
+			"and syncs it if and only if the write contains a promise"}
 	ordered = explain.Rule{ID: "INV-2ba.10",
 		Says: "a lease ends before messages leave. Answers and views follow the data that they describe"}
 	concluded = explain.Rule{ID: "INV-2ba.11",
-		Says: "after a turn, Raft learns once that its work is done. Any work that this enables happens in the next turn"}
+		Says: "after a turn, Raft learns once that its work is done. " +
+			"Any work that this enables happens in the next turn"}
 	addressed = explain.Rule{ID: "INV-2ba.12",
 		Says: "a message carries its region, the region's epoch, its sender, and the store of its receiver"}
 	together = explain.Rule{ID: "INV-2ba.13",

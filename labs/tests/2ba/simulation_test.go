@@ -10,8 +10,8 @@ import (
 	"tinykv/kv/sim"
 )
 
-// The leader or a follower crashes before one of its effects while a client writes three values. In the end, all stores have the
-// acknowledged ones.
+// The leader or a follower crashes before one of its effects while a client writes three values. In
+// the end, all stores have the acknowledged ones.
 func TestAcknowledgedWritesSurviveCrashes(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
 		var acked []*storetest.Request
@@ -34,11 +34,13 @@ func TestAcknowledgedWritesSurviveCrashes(t *testing.T) {
 			c.Tick(3)
 			for i, r := range acked {
 				if got := leader.Get(fmt.Sprint("k", i)); r.OK() && got != fmt.Sprint(i) {
-					c.Fail(fmt.Sprintf("the leader, store %d, has k%d=%d, which was acknowledged", leader.ID, i, i), "k%d=%s", i, got)
+					c.Fail(fmt.Sprintf("the leader, store %d, has k%d=%d, which was acknowledged", leader.ID, i, i),
+						"k%d=%s", i, got)
 				}
 			}
 			for _, o := range c.Stores {
-				c.Check(o.Pairs() == leader.Pairs(), fmt.Sprintf("store %d has the pairs of the leader: %s", o.ID, leader.Pairs()),
+				c.Check(o.Pairs() == leader.Pairs(),
+					fmt.Sprintf("store %d has the pairs of the leader: %s", o.ID, leader.Pairs()),
 					"%s", o.Pairs())
 			}
 		})

@@ -25,7 +25,8 @@ type costs struct {
 func measure(c *storetest.Cluster) *costs {
 	m := &costs{c: c, logWrites: map[uint64]int{}, logSyncs: map[uint64]int{}, dataSyncs: map[uint64]int{}}
 	for _, s := range c.Stores {
-		m.logSyncs[s.ID], m.dataSyncs[s.ID] = s.LogSyncs(), s.DataSyncs()
+		m.logSyncs[s.ID] = s.LogSyncs()
+		m.dataSyncs[s.ID] = s.DataSyncs()
 	}
 	c.After = func(s *storetest.Store, e store.Effect) {
 		if _, ok := e.(store.WriteLog); ok {
@@ -35,14 +36,16 @@ func measure(c *storetest.Cluster) *costs {
 	return m
 }
 
-// checkSyncs ends the test unless each store has synced its log this many times, and its data never.
+// checkSyncs ends the test unless each store has synced its log this many times, and its data
+// never.
 func (m *costs) checkSyncs(want int, why string) {
 	m.c.T.Helper()
 	for _, s := range m.c.Stores {
 		got := s.LogSyncs() - m.logSyncs[s.ID]
 		m.c.Check(got == want, fmt.Sprintf("log syncs of store %d: %d. %s", s.ID, want, why), "%d", got)
 		got = s.DataSyncs() - m.dataSyncs[s.ID]
-		m.c.Check(got == 0, fmt.Sprintf("data syncs of store %d: 0. The log is the redo log of the data", s.ID), "%d", got)
+		m.c.Check(got == 0, fmt.Sprintf("data syncs of store %d: 0. The log is the redo log of the data", s.ID), "%d",
+			got)
 	}
 }
 
@@ -83,8 +86,8 @@ func TestOneSyncForAllRegions(t *testing.T) {
 	m.checkSyncs(1, "The entries of all five regions share one")
 }
 
-// In one turn, one region has a promise and another only a new commit index. In either order, the turn's single write to the log
-// is synced.
+// In one turn, one region has a promise and another only a new commit index. In either order, the
+// turn's single write to the log is synced.
 func TestOnePromiseSyncsTheWholeTurn(t *testing.T) {
 	for _, promiseFirst := range []bool{true, false} {
 		c := storetest.New(t, storetest.Options{Rule: counted, Regions: 2})
@@ -128,7 +131,8 @@ func TestCommitIndexAloneIsNotSynced(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: counted})
 	leader := c.Elect(1)
 	c.Tick(2)
-	before, commits := map[*storetest.Store]raftlog.State{}, map[*storetest.Store]int{}
+	before := map[*storetest.Store]raftlog.State{}
+	commits := map[*storetest.Store]int{}
 	c.Before = func(s *storetest.Store, _ store.Effect) { before[s] = s.LogState() }
 	c.After = func(s *storetest.Store, e store.Effect) {
 		was, is := before[s], s.LogState()
@@ -138,13 +142,15 @@ func TestCommitIndexAloneIsNotSynced(t *testing.T) {
 			return
 		}
 		commits[s]++
-		c.Check(w.Durability == engine.Buffered, "a new commit index alone is written Buffered", "store %d writes it Synced", s.ID)
+		c.Check(w.Durability == engine.Buffered, "a new commit index alone is written Buffered",
+			"store %d writes it Synced", s.ID)
 	}
 	leader.MustPut("a", "1")
 	c.Tick(2)
 	for _, s := range c.Stores {
 		c.Check(s.LogState().Hard.Commit == 7 && commits[s] > 0,
-			fmt.Sprintf("store %d writes commit index 7 in a write of its own", s.ID), "%d such writes; the log has %s", commits[s],
+			fmt.Sprintf("store %d writes commit index 7 in a write of its own", s.ID),
+			"%d such writes; the log has %s", commits[s],
 			storetest.FormatHard(s.LogState().Hard))
 	}
 }
@@ -158,14 +164,16 @@ func TestAnswersAndViewsFollowDataWrites(t *testing.T) {
 		case store.Answer:
 			for _, a := range e.Answers {
 				if a.Err == nil && s.Get("a") < values[a.ID] {
-					c.Fail("the data store has a="+values[a.ID]+" before that write is acknowledged", "a=%s", s.Get("a"))
+					c.Fail("the data store has a="+values[a.ID]+" before that write is acknowledged",
+						"a=%s", s.Get("a"))
 				}
 			}
 		case store.Publish:
 			for _, v := range e.Views {
 				applied := s.Applied(v.Region.ID)
 				c.Check(applied.Index >= v.Applied.Index,
-					fmt.Sprintf("the data store has applied entry %d before a view says so", v.Applied.Index), "it has applied up to %d",
+					fmt.Sprintf("the data store has applied entry %d before a view says so", v.Applied.Index),
+					"it has applied up to %d",
 					applied.Index)
 			}
 		}
@@ -181,7 +189,10 @@ func TestAnswersAndViewsFollowDataWrites(t *testing.T) {
 
 // One turn may apply more than fits into one batch of an engine.
 func TestAllDataOfATurnIsWritten(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: ordered, Config: func(cfg *store.Config) { cfg.Raft.MaxApplyBytes = 64 << 20 }})
+	c := storetest.New(t, storetest.Options{
+		Rule:   ordered,
+		Config: func(cfg *store.Config) { cfg.Raft.MaxApplyBytes = 64 << 20 },
+	})
 	c.Network = storetest.DropAll
 	s := c.Store(2)
 	list := []raft.Entry{{Index: 6, Term: 6}}
@@ -196,9 +207,13 @@ func TestAllDataOfATurnIsWritten(t *testing.T) {
 	}
 }
 
-// After TimeoutNow, another peer can become leader at once. So local readers must learn first that the lease has ended.
+// After TimeoutNow, another peer can become leader at once. So local readers must learn first that
+// the lease has ended.
 func TestLeaseIsRevokedBeforeMessagesAreSent(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: ordered, Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
+	c := storetest.New(t, storetest.Options{
+		Rule:   ordered,
+		Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease },
+	})
 	leader := c.Elect(1)
 	c.Tick(2)
 	c.Check(leader.View().LeaseUntil > 0, "the leader has a lease when its followers respond", "%s", leader)
@@ -211,7 +226,8 @@ func TestLeaseIsRevokedBeforeMessagesAreSent(t *testing.T) {
 		for i := range send.Messages {
 			if m := &send.Messages[i]; m.Raft.Type == raft.MsgTimeoutNow {
 				sent = true
-				c.Check(s.View().LeaseUntil == 0, "store 1 publishes that its lease has ended before it sends TimeoutNow",
+				c.Check(s.View().LeaseUntil == 0,
+					"store 1 publishes that its lease has ended before it sends TimeoutNow",
 					"its view has a lease until %v", s.View().LeaseUntil)
 			}
 		}
@@ -221,7 +237,8 @@ func TestLeaseIsRevokedBeforeMessagesAreSent(t *testing.T) {
 	c.Check(sent, "store 1 sends TimeoutNow to store 2", "it does not")
 }
 
-// The next turn continues the work without a tick. A single store, for example, applies an entry in the turn after it wrote it.
+// The next turn continues the work without a tick. A single store, for example, applies an entry in
+// the turn after it wrote it.
 func TestNextTurnContinuesWithoutTick(t *testing.T) {
 	for _, stores := range []int{1, 3} {
 		for _, regions := range []int{1, 4} {
@@ -294,7 +311,8 @@ func TestMessagesNamePeersAndEpoch(t *testing.T) {
 			if m.RegionID == 1 {
 				epoch.ConfVer = confVer
 			}
-			from, to := storetest.Peer(m.RegionID, m.From.StoreID), storetest.Peer(m.RegionID, m.To.StoreID)
+			from := storetest.Peer(m.RegionID, m.From.StoreID)
+			to := storetest.Peer(m.RegionID, m.To.StoreID)
 			if m.From != from || m.To != to || m.Raft.From != from.ID || m.Raft.To != to.ID || m.Epoch != epoch {
 				c.Fail(fmt.Sprintf("a message from peer %v to peer %v with epoch %v", from, to, epoch),
 					"from peer %v to peer %v with epoch %v: %s", m.From, m.To, m.Epoch, storetest.FormatMessage(m))
@@ -307,15 +325,18 @@ func TestMessagesNamePeersAndEpoch(t *testing.T) {
 	c.Tick(5)
 	c.MustSucceed(r)
 	c.Check(len(c.SentBy(leader, raft.MsgSnap)) == 0, "the snapshot is streamed", "it is sent as a message")
-	c.Check(c.Store(4).Get("a") == "1", "the new peer on store 4 receives a snapshot with a=1", "a=%s", c.Store(4).Get("a"))
+	c.Check(c.Store(4).Get("a") == "1", "the new peer on store 4 receives a snapshot with a=1", "a=%s",
+		c.Store(4).Get("a"))
 	c.Sent = nil
 	leader.MustPut("a", "2")
 	c.Tick(1)
 	check(2)
-	c.Check(len(c.SentBy(leader, raft.MsgHeartbeat, raft.MsgApp)) > 0, "store 1 sends appends or heartbeats", "it sends none")
+	c.Check(len(c.SentBy(leader, raft.MsgHeartbeat, raft.MsgApp)) > 0,
+		"store 1 sends appends or heartbeats", "it sends none")
 }
 
-// The peer cache holds only a few non-members. By the time the turn builds the responses, it has evicted the first senders.
+// The peer cache holds only a few non-members. By the time the turn builds the responses, it has
+// evicted the first senders.
 func TestMessageToUnknownPeerIsDropped(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: addressed})
 	c.Network = storetest.DropAll
@@ -340,9 +361,11 @@ func TestWritesAreCounted(t *testing.T) {
 	s := c.Elect(1)
 	s.MustPut("a", "1")
 	stats := s.Core.Stats()
-	c.Check(stats.LogWrites == effects["WriteLog"], fmt.Sprintf("stats.LogWrites is %d, one for each WriteLog", effects["WriteLog"]),
+	c.Check(stats.LogWrites == effects["WriteLog"],
+		fmt.Sprintf("stats.LogWrites is %d, one for each WriteLog", effects["WriteLog"]),
 		"%d", stats.LogWrites)
-	c.Check(stats.DataWrites == effects["WriteData"], fmt.Sprintf("stats.DataWrites is %d, one for each WriteData", effects["WriteData"]),
+	c.Check(stats.DataWrites == effects["WriteData"],
+		fmt.Sprintf("stats.DataWrites is %d, one for each WriteData", effects["WriteData"]),
 		"%d", stats.DataWrites)
 }
 
@@ -353,7 +376,8 @@ func TestDestroyedPeerIsForgotten(t *testing.T) {
 	c.After = func(s *storetest.Store, e store.Effect) {
 		if ids, _ := s.Log.Regions(); len(ids) == 0 && storetest.Is[store.WriteLog](e) {
 			removals++
-			c.Check(removals == 1, "store 3 forgets its destroyed peer after the turn that removes the log", "it removes the log again")
+			c.Check(removals == 1, "store 3 forgets its destroyed peer after the turn that removes the log",
+				"it removes the log again")
 		}
 	}
 	c.Tick(60)

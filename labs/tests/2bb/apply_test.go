@@ -1,4 +1,5 @@
-// Applying: data and applied position in one batch, each entry exactly once, and a second check of each write.
+// Applying: data and applied position in one batch, each entry exactly once, and a second check of
+// each write.
 
 package stage2bb_test
 
@@ -30,7 +31,8 @@ func TestDataAndAppliedPositionAreOneBatch(t *testing.T) {
 		}
 	}
 	for i := range 8 {
-		r := leader.Write(batch(putOp(engine.Default, "a", fmt.Sprint(i)), putOp(engine.Write, fmt.Sprint("b", i%3), "1")))
+		r := leader.Write(batch(putOp(engine.Default, "a", fmt.Sprint(i)),
+			putOp(engine.Write, fmt.Sprint("b", i%3), "1")))
 		if i%3 == 2 {
 			leader.Write(batch(deleteRangeOp("a", "b"), deleteOp("b1")))
 		}
@@ -38,13 +40,15 @@ func TestDataAndAppliedPositionAreOneBatch(t *testing.T) {
 	}
 	c.Tick(2)
 	for _, s := range c.Stores {
-		c.Check(s.Applied().Index == lastIndex(s), fmt.Sprintf("store %d applies its whole log, up to %d", s.ID, lastIndex(s)),
+		c.Check(s.Applied().Index == lastIndex(s),
+			fmt.Sprintf("store %d applies its whole log, up to %d", s.ID, lastIndex(s)),
 			"applied up to %d", s.Applied().Index)
 		checkData(c, s)
 	}
 }
 
-// Entries that change no data advance the applied position, too: the first entry of a term, and a CompactLog.
+// Entries that change no data advance the applied position, too: the first entry of a term, and a
+// CompactLog.
 func TestAppliedPositionAdvancesWithEachEntry(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: once})
 	c.Network = storetest.DropAll
@@ -60,13 +64,15 @@ func TestAppliedPositionAdvancesWithEachEntry(t *testing.T) {
 		}
 		deliverAppend(c, s, 6, after.Index, after.Term, e.Index, e)
 		c.Check(s.Applied() == raftlog.Position{Index: e.Index, Term: 6},
-			fmt.Sprintf("the applied position of store 2 is %d/6 after the entry %s", e.Index, storetest.FormatEntry(&e)),
+			fmt.Sprintf("the applied position of store 2 is %d/6 after the entry %s",
+				e.Index, storetest.FormatEntry(&e)),
 			"%s", storetest.FormatPosition(s.Applied()))
 	}
 	c.Check(s.Pairs() == "default: a=1", "store 2 has a=1", "%s", s.Pairs())
 }
 
-// The leader or a follower crashes before one of its effects. After its restart, it continues after the applied position.
+// The leader or a follower crashes before one of its effects. After its restart, it continues after
+// the applied position.
 func TestCrashesNeitherLoseNorRepeatEntries(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
 		var acked []*storetest.Request
@@ -99,10 +105,12 @@ func TestCrashesNeitherLoseNorRepeatEntries(t *testing.T) {
 			for _, o := range c.Stores {
 				checkData(c, o)
 				if o.Pairs() != leader.Pairs() {
-					c.Fail(fmt.Sprintf("store %d has the pairs of the leader: %s", o.ID, leader.Pairs()), "%s", o.Pairs())
+					c.Fail(fmt.Sprintf("store %d has the pairs of the leader: %s", o.ID, leader.Pairs()), "%s",
+						o.Pairs())
 				}
 			}
-			c.Check(want == storetest.NoValue || leader.Pairs() >= want, "the leader has the last acknowledged write or a later one: "+want,
+			c.Check(want == storetest.NoValue || leader.Pairs() >= want,
+				"the leader has the last acknowledged write or a later one: "+want,
 				"%s", leader.Pairs())
 		})
 	}
@@ -129,8 +137,8 @@ func TestLostDataIsAppliedAgain(t *testing.T) {
 	checkData(c, leader)
 }
 
-// One turn applies three entries of 6 MiB, more than fits into one batch of an engine. Each batch has its own applied position, so
-// a crash between two of them neither loses nor repeats an entry.
+// One turn applies three entries of 6 MiB, more than fits into one batch of an engine. Each batch
+// has its own applied position, so a crash between two of them neither loses nor repeats an entry.
 func TestLargeEntriesNeedSeveralBatches(t *testing.T) {
 	large := func(index uint64, key string) raft.Entry {
 		b := new(engine.Batch)
@@ -140,7 +148,10 @@ func TestLargeEntriesNeedSeveralBatches(t *testing.T) {
 		return storetest.WriteEntry(index, 6, firstEpoch, b)
 	}
 	for crash := range 4 {
-		c := storetest.New(t, storetest.Options{Rule: once, Config: func(cfg *store.Config) { cfg.Raft.MaxApplyBytes = 64 << 20 }})
+		c := storetest.New(t, storetest.Options{
+			Rule:   once,
+			Config: func(cfg *store.Config) { cfg.Raft.MaxApplyBytes = 64 << 20 },
+		})
 		c.Network = storetest.DropAll
 		s := c.Store(2)
 		deliverAppend(c, s, 6, 5, 5, 5, raft.Entry{Index: 6, Term: 6}, large(7, "a"), large(8, "b"), large(9, "c"),
@@ -168,13 +179,15 @@ func TestLargeEntriesNeedSeveralBatches(t *testing.T) {
 					got += key
 				}
 			}
-			c.Check(got == want, fmt.Sprintf("with applied index %d, store 2 has %q of the keys a, b and c", applied, want), "%q", got)
+			c.Check(got == want,
+				fmt.Sprintf("with applied index %d, store 2 has %q of the keys a, b and c", applied, want), "%q", got)
 			deliverAppend(c, s, 6, 10, 6, 10)
 		} else if batches < 2 {
 			c.Fail("store 2 writes the entries in several batches", "%d", batches)
 		}
 		c.Check(s.Applied().Index == 10 && s.Get("c") == "c" && s.Get("d") == "d" && s.Get("b") == storetest.NoValue,
-			"store 2 applies the entries up to 10: c=c d=d, and a and b are deleted", "applied up to %d: b=%s c=%s d=%s",
+			"store 2 applies the entries up to 10: c=c d=d, and a and b are deleted",
+			"applied up to %d: b=%s c=%s d=%s",
 			s.Applied().Index, s.Get("b"), s.Get("c"), s.Get("d"))
 	}
 }
@@ -194,8 +207,10 @@ func TestRegionsShareABatch(t *testing.T) {
 	c.Tick(2)
 	for _, s := range c.Stores {
 		for id := uint64(1); id <= 3; id++ {
-			applied, last := s.Applied(id).Index, s.LogState(id).Last.Index
-			c.Check(applied == last, fmt.Sprintf("store %d applies the whole log of region %d, up to %d", s.ID, id, last),
+			applied := s.Applied(id).Index
+			last := s.LogState(id).Last.Index
+			c.Check(applied == last,
+				fmt.Sprintf("store %d applies the whole log of region %d, up to %d", s.ID, id, last),
 				"applied up to %d", applied)
 		}
 		s.LoseData()
@@ -220,12 +235,15 @@ func TestEpochIsCheckedAgainWhenApplied(t *testing.T) {
 		op    engine.Op
 		fits  bool
 	}{
-		{"a write that was proposed at an earlier Version", region.Epoch{ConfVer: 1}, putOp(engine.Default, "a", "x"), false},
-		{"a write that was proposed at a later Version", region.Epoch{ConfVer: 1, Version: 2}, putOp(engine.Default, "a", "x"), false},
+		{"a write that was proposed at an earlier Version", region.Epoch{ConfVer: 1},
+			putOp(engine.Default, "a", "x"), false},
+		{"a write that was proposed at a later Version", region.Epoch{ConfVer: 1, Version: 2},
+			putOp(engine.Default, "a", "x"), false},
 		{"a write of a key outside the region", firstEpoch, putOp(engine.Default, "b", "x"), false},
 		{"a delete of a range that ends outside the region", firstEpoch, deleteRangeOp("a", ""), false},
 		{"a write to the column family meta", firstEpoch, putOp(engine.Meta, "a", "x"), false},
-		{"a write that was proposed at another ConfVer", region.Epoch{ConfVer: 7, Version: 1}, putOp(engine.Default, "a", "y"), true},
+		{"a write that was proposed at another ConfVer", region.Epoch{ConfVer: 7, Version: 1},
+			putOp(engine.Default, "a", "y"), true},
 	} {
 		index++
 		c.Logf("the next entry is %s", tt.name)
@@ -234,15 +252,19 @@ func TestEpochIsCheckedAgainWhenApplied(t *testing.T) {
 		c.Check(s.Running() && s.Applied().Index == index,
 			fmt.Sprintf("the applied position of store 2 is %d/6, also if the entry changes nothing", index),
 			"%s", storetest.FormatPosition(s.Applied()))
-		want, why := "before", "the entry changes nothing, not even the key a"
+		want := "before"
+		why := "the entry changes nothing, not even the key a"
 		if tt.fits {
-			want, why = "y", "the entry is applied, because ConfVer doesn't say which keys are in the region"
+			want = "y"
+			why = "the entry is applied, because ConfVer doesn't say which keys are in the region"
 		}
-		c.Check(s.Get("a") == want && s.Get("b") == storetest.NoValue, why+": a="+want, "a=%s b=%s", s.Get("a"), s.Get("b"))
+		c.Check(s.Get("a") == want && s.Get("b") == storetest.NoValue, why+": a="+want, "a=%s b=%s",
+			s.Get("a"), s.Get("b"))
 	}
 }
 
-// A correct leader never proposes an entry that does not decode. The store stops with an error and applies no later entry.
+// A correct leader never proposes an entry that does not decode. The store stops with an error and
+// applies no later entry.
 func TestCorruptEntryStopsStore(t *testing.T) {
 	whole := storetest.PutEntry(7, 6, "a", "1")
 	for _, tt := range []struct {
@@ -271,7 +293,8 @@ func TestCorruptEntryStopsStore(t *testing.T) {
 			storetest.FormatPosition(s.Applied()))
 		c.Check(errors.Is(s.Err, replica.ErrCorrupt), "store 2 stops with replica.ErrCorrupt",
 			"it stops with another error: %v", s.Err)
-		c.Check(s.Get("b") == storetest.NoValue, "store 2 applies no entry after 7/6", "it applies 8/6: b=%s", s.Get("b"))
+		c.Check(s.Get("b") == storetest.NoValue, "store 2 applies no entry after 7/6",
+			"it applies 8/6: b=%s", s.Get("b"))
 	}
 }
 
@@ -337,12 +360,17 @@ func (l repeatingLog) Entries(regionID, lo, hi, maxBytes uint64) ([]raft.Entry, 
 }
 
 func TestEntryOutOfOrderStopsStore(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: corrupt, Config: func(cfg *store.Config) { cfg.Log = repeatingLog{cfg.Log} }})
+	c := storetest.New(t, storetest.Options{
+		Rule:   corrupt,
+		Config: func(cfg *store.Config) { cfg.Log = repeatingLog{cfg.Log} },
+	})
 	c.Network = storetest.DropAll
 	s := c.Store(2)
 	s.MayFail = true
 	c.Logf("the log of store 2 is damaged: it returns entry 6/6 in place of 7/6")
-	deliverAppend(c, s, 6, 5, 5, 8, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "1"), storetest.PutEntry(8, 6, "b", "2"))
-	c.Check(errors.Is(s.Err, replica.ErrCorrupt), "store 2 stops with replica.ErrCorrupt: an entry does not follow the applied position",
+	deliverAppend(c, s, 6, 5, 5, 8, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "1"),
+		storetest.PutEntry(8, 6, "b", "2"))
+	c.Check(errors.Is(s.Err, replica.ErrCorrupt),
+		"store 2 stops with replica.ErrCorrupt: an entry does not follow the applied position",
 		"%s; it has applied up to %s", explain.Error(s.Err), storetest.FormatPosition(s.Applied()))
 }

@@ -12,8 +12,10 @@ import (
 // Writes that are refused, overwritten, cancelled, repeated, or overtaken by a split or a snapshot.
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
-		Stage:  "2bb",
-		Rules:  []explain.Rule{admitted, leads, fits, bounded, acknowledged, lost, waits, once, together},
-		Events: []m.Event{m.Write, m.Write, m.Write, m.Cancel, m.Transfer, m.Split, m.ChangePeer, m.Snapshot, m.Repeat, m.Slow},
+		Stage: "2bb",
+		Rules: []explain.Rule{admitted, leads, fits, bounded, acknowledged, lost, waits, once, together},
+		Events: []m.Event{
+			m.Write, m.Write, m.Write, m.Cancel, m.Transfer, m.Split, m.ChangePeer, m.Snapshot, m.Repeat, m.Slow,
+		},
 	}.Run(t)
 }

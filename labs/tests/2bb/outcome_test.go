@@ -24,7 +24,8 @@ func TestWriteIsAcknowledgedWhenApplied(t *testing.T) {
 			for _, answer := range a.Answers {
 				id := fmt.Sprint(answer.ID)
 				if answer.Err == nil && s.Get("k"+id) != id {
-					c.Fail(fmt.Sprintf("the data store has k%s=%s before that write is acknowledged", id, id), "applied up to %d: k%s=%s",
+					c.Fail(fmt.Sprintf("the data store has k%s=%s before that write is acknowledged", id, id),
+						"applied up to %d: k%s=%s",
 						s.Applied().Index, id, s.Get("k"+id))
 				}
 			}
@@ -44,7 +45,8 @@ func TestNoAcknowledgementWithoutAQuorum(t *testing.T) {
 	r := leader.Put("a", "1")
 	c.Run()
 	c.MustWait(r, "the leader has not received the followers' acknowledgements")
-	c.Check(leader.Get("a") == storetest.NoValue, "store 1 does not apply an entry before it is committed", "a=%s", leader.Get("a"))
+	c.Check(leader.Get("a") == storetest.NoValue,
+		"store 1 does not apply an entry before it is committed", "a=%s", leader.Get("a"))
 	c.DeliverHeld()
 	c.MustSucceed(r)
 }
@@ -60,10 +62,12 @@ func TestEachCallerWaitsForItsOwnEntry(t *testing.T) {
 	outside := leader.Write(storetest.PutBatch("b", "outside"))
 	c.MustSucceed(all...)
 	mustFail[*region.KeyNotInRegionError](c, outside, "the key b is in region 2")
-	c.Check(leader.Get("a") == "8" && leader.Get("b") == "9", "store 1 has the last values: a=8 b=9", "%s", leader.Pairs())
+	c.Check(leader.Get("a") == "8" && leader.Get("b") == "9",
+		"store 1 has the last values: a=8 b=9", "%s", leader.Pairs())
 }
 
-// Two leaders propose different entries at one index. The first leader must not mistake the other's entry for its own.
+// Two leaders propose different entries at one index. The first leader must not mistake the other's
+// entry for its own.
 func TestOverwrittenProposalIsStale(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: lost})
 	old := c.Elect(1)
@@ -84,8 +88,8 @@ func TestOverwrittenProposalIsStale(t *testing.T) {
 	}
 }
 
-// One applied entry of a later term decides all proposals of the earlier leader, whatever their indexes: after it, the log has no
-// entry of an earlier term.
+// One applied entry of a later term decides all proposals of the earlier leader, whatever their
+// indexes: after it, the log has no entry of an earlier term.
 func TestLaterTermDecidesEarlierProposals(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: lost})
 	old := c.Elect(1)
@@ -137,8 +141,8 @@ func TestNextLeaderCommitsPendingWrite(t *testing.T) {
 	c.Check(r.Term() == 6, "the answer contains term 6, in which the write was proposed", "term %d", r.Term())
 }
 
-// A leader is deposed and elected again before it has applied the entries of the leader in between. Those entries decide its earlier
-// proposals, and its later proposal waits for its own entry.
+// A leader is deposed and elected again before it has applied the entries of the leader in between.
+// Those entries decide its earlier proposals, and its later proposal waits for its own entry.
 func TestProposalsOfTwoTermsArePending(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: lost})
 	s := c.Elect(1)
@@ -148,7 +152,8 @@ func TestProposalsOfTwoTermsArePending(t *testing.T) {
 	other := c.Elect(2)
 	other.MustPut("a", "between")
 	c.Heal()
-	c.Network = func(m *replica.Message) storetest.Delivery { // store 1 receives the entries, but not their commit index
+	// store 1 receives the entries, but not their commit index
+	c.Network = func(m *replica.Message) storetest.Delivery {
 		m.Raft.Commit = min(m.Raft.Commit, 6)
 		return storetest.Deliver
 	}
@@ -200,7 +205,8 @@ func TestCancelledWriteIsUndeterminedWithoutLeadership(t *testing.T) {
 		c := storetest.New(t, storetest.Options{Rule: cancelled})
 		old := c.Elect(1)
 		c.Isolate(old)
-		r, other := old.Put("a", "cancelled"), old.Put("b", "not cancelled")
+		r := old.Put("a", "cancelled")
+		other := old.Put("b", "not cancelled")
 		c.Run()
 		if cancelFirst {
 			old.Cancel(r)
@@ -223,7 +229,8 @@ func TestCancelledWriteIsUndeterminedWithoutLeadership(t *testing.T) {
 	}
 }
 
-// The peer leads again, but in a later term. A cancelled proposal of the earlier term gets its answer at once.
+// The peer leads again, but in a later term. A cancelled proposal of the earlier term gets its
+// answer at once.
 func TestCancelledWriteOfAnEarlierTerm(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: cancelled})
 	s := c.Elect(1)
@@ -237,12 +244,14 @@ func TestCancelledWriteOfAnEarlierTerm(t *testing.T) {
 	c.MustWait(r, "it is not cancelled")
 	s.Cancel(r)
 	c.Run()
-	mustFail[*region.UndeterminedError](c, r, "it is cancelled, and store 1 leads in a later term than that of the proposal")
+	mustFail[*region.UndeterminedError](c, r,
+		"it is cancelled, and store 1 leads in a later term than that of the proposal")
 	c.Heal()
 	c.Tick(5)
 }
 
-// A deposed leader that lags far behind receives a snapshot. It contains the data, and not the outcomes of single writes.
+// A deposed leader that lags far behind receives a snapshot. It contains the data, and not the
+// outcomes of single writes.
 func TestSnapshotDecidesPendingWrites(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: covered, Config: func(cfg *store.Config) {
 		cfg.Limits = replica.Limits{CompactEntries: 4, MaxLagEntries: 4}
@@ -274,11 +283,13 @@ func TestSnapshotDecidesPendingWrites(t *testing.T) {
 	}
 	covered := old.LogState().Truncated.Index
 	c.Check(covered > indexes[0] && covered < indexes[59],
-		fmt.Sprintf("store 1 installs a snapshot that covers a part of its proposals, %d to %d", indexes[0], indexes[59]),
+		fmt.Sprintf("store 1 installs a snapshot that covers a part of its proposals, %d to %d",
+			indexes[0], indexes[59]),
 		"its log starts after %d", covered)
 	for i, r := range all {
 		if indexes[i] <= covered {
-			mustFail[*region.UndeterminedError](c, r, fmt.Sprintf("its index %d is covered by the snapshot at %d", indexes[i], covered))
+			mustFail[*region.UndeterminedError](c,
+				r, fmt.Sprintf("its index %d is covered by the snapshot at %d", indexes[i], covered))
 			continue
 		}
 		mustFail[*region.StaleCommandError](c, r,
@@ -291,9 +302,11 @@ func TestSnapshotDecidesPendingWrites(t *testing.T) {
 	c.Check(old.Pairs() == next.Pairs(), "store 1 has the pairs of store 2: "+next.Pairs(), "%s", old.Pairs())
 }
 
-// twoProposals returns store 2 of five, the leader of term 7. Its log has the no-op 6/7 and the proposals 7/7 and 8/7, and none is
-// committed. The test plays the other stores.
-func twoProposals(t *testing.T, rule explain.Rule) (c *storetest.Cluster, s *storetest.Store, first, second *storetest.Request) {
+// twoProposals returns store 2 of five, the leader of term 7. Its log has the no-op 6/7 and the
+// proposals 7/7 and 8/7, and none is committed. The test plays the other stores.
+func twoProposals(
+	t *testing.T, rule explain.Rule,
+) (c *storetest.Cluster, s *storetest.Store, first, second *storetest.Request) {
 	t.Helper()
 	c = storetest.New(t, storetest.Options{Rule: rule, Stores: 5})
 	c.Network = storetest.DropTypes(raft.MsgApp, raft.MsgAppResp)
@@ -319,7 +332,8 @@ func TestEarlierEntryDoesNotAnswerProposal(t *testing.T) {
 // The leader of term 6 is elected again, and commits its old entries (Raft, figure 8).
 func TestEntryOfEarlierTermDoesNotAnswerProposal(t *testing.T) {
 	c, s, first, _ := twoProposals(t, acknowledged)
-	deliverAppend(c, s, 8, 5, 5, 8, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "other"), raft.Entry{Index: 8, Term: 8})
+	deliverAppend(c, s, 8, 5, 5, 8, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "other"),
+		raft.Entry{Index: 8, Term: 8})
 	c.Tick(1)
 	mustFail[*region.StaleCommandError](c, first, "its entry was 7/7, and the applied ones are 7/6 and 8/8")
 }
@@ -333,7 +347,8 @@ func deliverSnapshot(c *storetest.Cluster, index, term uint64) {
 	c.Run()
 }
 
-// The leader of term 8 replaces the proposals in this log only. The leader of term 9 still has them, and commits them.
+// The leader of term 8 replaces the proposals in this log only. The leader of term 9 still has
+// them, and commits them.
 func TestProposalAfterSnapshotOfItsTermWaits(t *testing.T) {
 	c, s, first, second := twoProposals(t, covered)
 	deliverAppend(c, s, 8, 5, 5, 5, raft.Entry{Index: 6, Term: 8})

@@ -22,7 +22,8 @@ func TestWriteIsAppliedOnAllStores(t *testing.T) {
 	for _, b := range []*engine.Batch{
 		batch(putOp(engine.Default, "a", "1"), putOp(engine.Lock, "a", "l"), putOp(engine.Write, "a", "w"),
 			putOp(engine.Default, "b", "2")),
-		batch(deleteOp("a"), putOp(engine.Default, "a", "3"), putOp(engine.Default, "c", "4"), putOp(engine.Default, "d", "5")),
+		batch(deleteOp("a"), putOp(engine.Default, "a", "3"), putOp(engine.Default, "c", "4"),
+			putOp(engine.Default, "d", "5")),
 		batch(deleteRangeOp("c", "d"), deleteOp("b"), deleteOp("nothing")),
 	} {
 		c.MustSucceed(leader.Write(b))
@@ -43,7 +44,8 @@ func TestRequestsWithWrongPeerOrEpochAreRefused(t *testing.T) {
 	epoch := func(confVer, version uint64) func(w *store.Write) {
 		return func(w *store.Write) { w.Epoch = region.Epoch{ConfVer: confVer, Version: version} }
 	}
-	otherPeer, otherEpoch := is[*region.PeerNotMatchError], is[*region.EpochNotMatchError]
+	otherPeer := is[*region.PeerNotMatchError]
+	otherEpoch := is[*region.EpochNotMatchError]
 	for _, tt := range []struct {
 		name   string
 		change func(w *store.Write)
@@ -124,7 +126,8 @@ func TestOnlyTheLeaderProposes(t *testing.T) {
 		c.Run()
 		e := mustFail[*region.NotLeaderError](c, r, "store 1 leads")
 		c.Check(e.RegionID == 1 && e.Leader == storetest.Peer(1, 1),
-			"NotLeaderError contains region 1 and its leader, peer 11 on store 1", "region %d, peer %v", e.RegionID, e.Leader)
+			"NotLeaderError contains region 1 and its leader, peer 11 on store 1",
+			"region %d, peer %v", e.RegionID, e.Leader)
 		checkNoProposal(c, s, before)
 	}
 	follower.Restart(storetest.LoseUnsynced)
@@ -145,11 +148,13 @@ func TestDeposedLeaderNamesNewLeader(t *testing.T) {
 	r := old.Put("a", "1")
 	c.Run()
 	e := mustFail[*region.NotLeaderError](c, r, "store 2 leads now")
-	c.Check(e.Leader == storetest.Peer(1, 2), "NotLeaderError contains the leader, peer 12 on store 2", "peer %v", e.Leader)
+	c.Check(e.Leader == storetest.Peer(1, 2),
+		"NotLeaderError contains the leader, peer 12 on store 2", "peer %v", e.Leader)
 	next.MustPut("a", "2")
 }
 
-// The write of a compare-and-swap requires the term of its read. In a later term, another leader may have changed the value.
+// The write of a compare-and-swap requires the term of its read. In a later term, another leader
+// may have changed the value.
 func TestWriteWithWrongTermIsRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: leads})
 	leader := c.Elect(1)
@@ -164,7 +169,8 @@ func TestWriteWithWrongTermIsRefused(t *testing.T) {
 			c.Run()
 			if tt.ok {
 				c.MustSucceed(r)
-				c.Check(r.Term() == term, fmt.Sprintf("the answer contains term %d, in which the write was proposed", term),
+				c.Check(r.Term() == term,
+					fmt.Sprintf("the answer contains term %d, in which the write was proposed", term),
 					"term %d", r.Term())
 				continue
 			}
@@ -198,25 +204,31 @@ func TestBatchOutsideRegionIsRefused(t *testing.T) {
 	}{
 		{"a put of the first key", putOp(engine.Default, "b", "1"), nil},
 		{"a put of a key in the region", putOp(engine.Write, "bz", "1"), nil},
-		{"a put of the end key, which is in region 3", putOp(engine.Default, "c", "1"), is[*region.KeyNotInRegionError]},
+		{"a put of the end key, which is in region 3", putOp(engine.Default, "c", "1"),
+			is[*region.KeyNotInRegionError]},
 		{"a put of a key before the region", putOp(engine.Default, "a", "1"), is[*region.KeyNotInRegionError]},
 		{"a put of a key after the region", putOp(engine.Lock, "d", "1"), is[*region.KeyNotInRegionError]},
 		{"a delete of a key after the region", deleteOp("d"), is[*region.KeyNotInRegionError]},
 		{"a delete of the whole region", deleteRangeOp("b", "c"), nil},
 		{"a delete of a range in the region", deleteRangeOp("b1", "b2"), nil},
-		{"a delete of a range that starts before the region", deleteRangeOp("a", "bb"), is[*region.KeyNotInRegionError]},
+		{"a delete of a range that starts before the region", deleteRangeOp("a", "bb"),
+			is[*region.KeyNotInRegionError]},
 		{"a delete of a range that ends after the region", deleteRangeOp("bb", "c1"), is[*region.KeyNotInRegionError]},
 		{"a delete of a range without an end", deleteRangeOp("bb", ""), is[*region.KeyNotInRegionError]},
 		{"a delete of all keys", deleteRangeOp("", ""), is[*region.KeyNotInRegionError]},
-		{"a delete of a range that starts before and ends after the region", deleteRangeOp("a", "d"), is[*region.KeyNotInRegionError]},
+		{"a delete of a range that starts before and ends after the region", deleteRangeOp("a", "d"),
+			is[*region.KeyNotInRegionError]},
 		{"a delete of an empty range in the region", deleteRangeOp("bb", "b1"), nil},
 		{"a delete of an empty range outside the region", deleteRangeOp("z", "d"), nil},
-		{"a put of the empty key", putOp(engine.Default, "", "1"), func(err error) bool { return errors.Is(err, engine.ErrEmptyKey) }},
+		{"a put of the empty key", putOp(engine.Default, "", "1"), func(err error) bool {
+			return errors.Is(err, engine.ErrEmptyKey)
+		}},
 		{"a put in the column family meta", putOp(engine.Meta, "b", "1"), unknownCF},
 		{"a delete of a range in the column family meta", ownRange, unknownCF},
 		{"the operation that raises the safe point", raiseSafePointOp(), nil},
 		{"a put in an unknown column family", putOp(9, "b", "1"), unknownCF},
-		{"a put of a key above the limit", putOp(engine.Default, "b"+string(make([]byte, engine.MaxKeySize)), "1"), tooLarge},
+		{"a put of a key above the limit",
+			putOp(engine.Default, "b"+string(make([]byte, engine.MaxKeySize)), "1"), tooLarge},
 		{"a put of a value above the limit", value(engine.MaxValueSize + 1), tooLarge},
 		{"a put that makes the command larger than an entry may be", value(engine.MaxValueSize), tooLarge},
 		{"a put of a large value within the limits", value(engine.MaxValueSize - 4096), nil},
@@ -269,7 +281,8 @@ func TestFirstAndLastRegionHaveOpenEnds(t *testing.T) {
 		if tt.ok {
 			c.MustSucceed(r)
 		} else {
-			mustFail[*region.KeyNotInRegionError](c, r, fmt.Sprintf("region %d does not contain all its keys", tt.region))
+			mustFail[*region.KeyNotInRegionError](c,
+				r, fmt.Sprintf("region %d does not contain all its keys", tt.region))
 		}
 	}
 }
@@ -289,8 +302,9 @@ func TestLargeBatchesAreRefused(t *testing.T) {
 	leader.MustPut("a", "1")
 }
 
-// Many small operations need more room in a batch of an engine than in a log entry. The applied position must fit into the same
-// batch. Without room for it, no store could apply the entry, so the leader must not propose it.
+// Many small operations need more room in a batch of an engine than in a log entry. The applied
+// position must fit into the same batch. Without room for it, no store could apply the entry, so
+// the leader must not propose it.
 func TestBatchLeavesRoomForAppliedPosition(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: fits, Stores: 1})
 	leader := c.Elect(1)
@@ -304,7 +318,8 @@ func TestBatchLeavesRoomForAppliedPosition(t *testing.T) {
 	c.Logf("a batch of %d operations, %d bytes", b.Len(), b.Size())
 	r := leader.Write(b)
 	c.Run()
-	c.Check(tooLarge(r.Err()), "the write fails with ErrTooLarge, because the applied position no longer fits into the batch",
+	c.Check(tooLarge(r.Err()),
+		"the write fails with ErrTooLarge, because the applied position no longer fits into the batch",
 		"%s", r)
 	checkNoProposal(c, leader, before)
 	leader.MustPut("a", "1")
@@ -324,7 +339,10 @@ func TestEmptyBatchIsOnlyChecked(t *testing.T) {
 }
 
 func TestTooManyWritesAreRefused(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: bounded, Config: func(cfg *store.Config) { cfg.Limits.MaxWrites = 3 }})
+	c := storetest.New(t, storetest.Options{
+		Rule:   bounded,
+		Config: func(cfg *store.Config) { cfg.Limits.MaxWrites = 3 },
+	})
 	leader := c.Elect(1)
 	c.Network = storetest.DropAll
 	var accepted []*storetest.Request
@@ -346,7 +364,10 @@ func TestTooManyWritesAreRefused(t *testing.T) {
 
 // Raft drops a proposal if the uncommitted entries would exceed MaxUncommittedBytes.
 func TestDroppedProposalsAreBusy(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: bounded, Config: func(cfg *store.Config) { cfg.Raft.MaxUncommittedBytes = 200 }})
+	c := storetest.New(t, storetest.Options{
+		Rule:   bounded,
+		Config: func(cfg *store.Config) { cfg.Raft.MaxUncommittedBytes = 200 },
+	})
 	leader := c.Elect(1)
 	c.Network = storetest.DropAll
 	var accepted, dropped []*storetest.Request
@@ -360,7 +381,8 @@ func TestDroppedProposalsAreBusy(t *testing.T) {
 			accepted = append(accepted, r)
 		}
 	}
-	c.Check(len(accepted) > 0 && len(dropped) > 0, "with MaxUncommittedBytes 200, some of 10 writes are accepted and some dropped",
+	c.Check(len(accepted) > 0 && len(dropped) > 0,
+		"with MaxUncommittedBytes 200, some of 10 writes are accepted and some dropped",
 		"%d accepted, %d dropped", len(accepted), len(dropped))
 	c.Check(lastIndex(leader) == 6+uint64(len(accepted)),
 		fmt.Sprintf("the log has one entry for each accepted write and ends at %d", 6+len(accepted)),
@@ -383,12 +405,13 @@ func TestProposalsDuringTransferAreBusy(t *testing.T) {
 	c.WaitForLeader()
 	c.Tick(3)
 	for _, s := range c.Stores {
-		c.Check(s.Get("a") == storetest.NoValue, fmt.Sprintf("the refused write has no effect on store %d", s.ID), "a=%s", s.Get("a"))
+		c.Check(s.Get("a") == storetest.NoValue, fmt.Sprintf("the refused write has no effect on store %d", s.ID),
+			"a=%s", s.Get("a"))
 	}
 }
 
-// A membership change is answered when its entry is applied. While it is pending, raft refuses a second one, which is answered at
-// once and not again later.
+// A membership change is answered when its entry is applied. While it is pending, raft refuses a
+// second one, which is answered at once and not again later.
 func TestMembershipChangeWaitsForItsEntry(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: waits, Spares: 2})
 	leader := c.Elect(1)
@@ -398,7 +421,8 @@ func TestMembershipChangeWaitsForItsEntry(t *testing.T) {
 	c.MustWait(r, "its entry is not committed")
 	second := leader.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(1, 5))
 	c.Run()
-	c.Check(errors.Is(second.Err(), raft.ErrConfChangePending), second.Name+" fails with raft.ErrConfChangePending", "%s", second)
+	c.Check(errors.Is(second.Err(), raft.ErrConfChangePending),
+		second.Name+" fails with raft.ErrConfChangePending", "%s", second)
 	c.Heal()
 	c.Tick(2)
 	c.MustSucceed(r)

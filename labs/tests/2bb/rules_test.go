@@ -1,6 +1,8 @@
-// Package stage2bb_test grades exercise 2bb: proposing a client's write, and applying committed entries.
+// Package stage2bb_test grades exercise 2bb: proposing a client's write, and applying committed
+// entries.
 //
-// This file contains the rules of the handout and shared helpers. Package storetest drives the stores.
+// This file contains the rules of the handout and shared helpers. Package storetest drives the
+// stores.
 package stage2bb_test
 
 import (
@@ -22,12 +24,16 @@ import (
 // The rules of the handout 2bb.
 var (
 	admitted = explain.Rule{ID: "INV-2bb.1",
-		Says: "a request with a wrong region, peer or epoch gets the error that names the mistake, and proposes nothing"}
+		Says: "a request with a wrong region, peer or epoch gets the error that names the mistake, " +
+			"and proposes nothing"}
 	leads = explain.Rule{ID: "INV-2bb.2",
 		Says: "only the leader proposes, and only in the demanded term. Any other peer names the leader"}
-	fits = explain.Rule{ID: "INV-2bb.3",
-		Says: "a batch is accepted as a whole or not at all: no key outside the region, only column families of clients, no " +
-			"size above the limits"}
+	fits = explain.Rule{
+		ID: "INV-2bb.3",
+		Says: "a batch is accepted as a whole or not at all: no key outside the region, " +
+			"only column families of clients, no " +
+			"size above the limits",
+	}
 	bounded = explain.Rule{ID: "INV-2bb.4",
 		Says: "a write that can't be accepted now is refused as busy and has no effect"}
 	acknowledged = explain.Rule{ID: "INV-2bb.5",
@@ -35,15 +41,23 @@ var (
 	lost = explain.Rule{ID: "INV-2bb.6",
 		Says: "a proposal that an entry of a later term has replaced is answered as stale, and never takes effect"}
 	waits = explain.Rule{ID: "INV-2bb.7",
-		Says: "a caller waits until the outcome of its entry is known, even after leadership is lost, and gets one answer"}
+		Says: "a caller waits until the outcome of its entry is known, even after leadership is lost, " +
+			"and gets one answer"}
 	cancelled = explain.Rule{ID: "INV-2bb.8",
-		Says: "a cancelled write gets its outcome while the peer leads in the term of the proposal, and otherwise Undetermined"}
-	once = explain.Rule{ID: "INV-2bb.9",
-		Says: "the changes of an entry and the applied index are one batch. Each entry is applied exactly once, whatever a " +
-			"crash leaves"}
-	again = explain.Rule{ID: "INV-2bb.10",
-		Says: "version, keys and column families are checked again at apply. A write that doesn't fit changes nothing, on any " +
-			"replica"}
+		Says: "a cancelled write gets its outcome while the peer leads in the term of the proposal, " +
+			"and otherwise Undetermined"}
+	once = explain.Rule{
+		ID: "INV-2bb.9",
+		Says: "the changes of an entry and the applied index are one batch. " +
+			"Each entry is applied exactly once, whatever a " +
+			"crash leaves",
+	}
+	again = explain.Rule{
+		ID: "INV-2bb.10",
+		Says: "version, keys and column families are checked again at apply. " +
+			"A write that doesn't fit changes nothing, on any " +
+			"replica",
+	}
 	corrupt = explain.Rule{ID: "INV-2bb.11",
 		Says: "an entry that can't be applied stops the store. No entry is skipped"}
 	covered = explain.Rule{ID: "INV-2bb.12",
@@ -133,7 +147,8 @@ func (m *model) apply(e *raft.Entry) {
 	}
 }
 
-// String returns the pairs as storetest.Store.Pairs does. Keys and values must be short and printable.
+// String returns the pairs as storetest.Store.Pairs does. Keys and values must be short and
+// printable.
 func (m *model) String() string {
 	var lines []string
 	for i, pairs := range m.pairs {
@@ -152,8 +167,8 @@ func (m *model) String() string {
 	return strings.Join(lines, "\n")
 }
 
-// checkData ends the test unless a store's data is the result of the entries up to its applied position. The log must still
-// contain all of them.
+// checkData ends the test unless a store's data is the result of the entries up to its applied
+// position. The log must still contain all of them.
 func checkData(c *storetest.Cluster, s *storetest.Store) {
 	c.T.Helper()
 	applied := s.Applied().Index
@@ -165,12 +180,13 @@ func checkData(c *storetest.Cluster, s *storetest.Store) {
 		}
 	}
 	if got := s.Pairs(); got != m.String() {
-		c.Fail(fmt.Sprintf("store %d has the result of the entries up to %d, its applied index: %s", s.ID, applied, m), "%s", got)
+		c.Fail(fmt.Sprintf("store %d has the result of the entries up to %d, its applied index: %s", s.ID, applied, m),
+			"%s", got)
 	}
 }
 
-// checkBatches returns a Cluster.Before that checks each batch for the data store: it must contain an applied position, so that a
-// crash can't separate data and position.
+// checkBatches returns a Cluster.Before that checks each batch for the data store: it must contain
+// an applied position, so that a crash can't separate data and position.
 func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect) {
 	return func(s *storetest.Store, e store.Effect) {
 		w, ok := e.(store.WriteData)
@@ -184,7 +200,8 @@ func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 			}
 		}
 		c.Check(positions > 0, "each batch for the data store contains an applied position",
-			"store %d writes a batch of %d operations without one: %s", s.ID, w.Batch.Len(), storetest.FormatBatch(w.Batch))
+			"store %d writes a batch of %d operations without one: %s",
+			s.ID, w.Batch.Len(), storetest.FormatBatch(w.Batch))
 		c.Check(w.Batch.Size() <= engine.MaxBatchSize,
 			fmt.Sprintf("a batch has at most %d bytes, the limit of an engine", engine.MaxBatchSize),
 			"store %d writes a batch of %d bytes", s.ID, w.Batch.Size())
@@ -192,10 +209,18 @@ func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 }
 
 // deliverAppend delivers an append to a store, as if store 1 led and had sent it, and calls Run.
-func deliverAppend(c *storetest.Cluster, s *storetest.Store, term, after, afterTerm, commit uint64, entries ...raft.Entry) {
+func deliverAppend(
+	c *storetest.Cluster, s *storetest.Store, term, after, afterTerm, commit uint64, entries ...raft.Entry,
+) {
 	c.T.Helper()
-	m := storetest.Message(1, s.ID, raft.Message{Type: raft.MsgApp, Term: term, Index: after, LogTerm: afterTerm, Commit: commit,
-		Entries: entries})
+	m := storetest.Message(1, s.ID, raft.Message{
+		Type:    raft.MsgApp,
+		Term:    term,
+		Index:   after,
+		LogTerm: afterTerm,
+		Commit:  commit,
+		Entries: entries,
+	})
 	c.Logf("%s", storetest.FormatMessage(&m))
 	c.Deliver(m)
 	c.Run()

@@ -12,8 +12,13 @@ import (
 // Reads and leases while leaders change, stores stand still, and regions split.
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
-		Stage:  "2bc",
-		Rules:  []explain.Rule{newest, confirmed, appliedFirst, refusals, leaseEnds, ownTerm, revokedFirst, viewRule, readerRule, linearizable},
-		Events: []m.Event{m.Read, m.Read, m.Read, m.Read, m.Cancel, m.Transfer, m.Transfer, m.Slow, m.Split, m.Snapshot, m.ChangePeer},
+		Stage: "2bc",
+		Rules: []explain.Rule{
+			newest, confirmed, appliedFirst, refusals, leaseEnds, ownTerm, revokedFirst, viewRule, readerRule,
+			linearizable,
+		},
+		Events: []m.Event{
+			m.Read, m.Read, m.Read, m.Read, m.Cancel, m.Transfer, m.Transfer, m.Slow, m.Split, m.Snapshot, m.ChangePeer,
+		},
 	}.Run(t)
 }

@@ -76,14 +76,16 @@ func TestDeposedLeaderServesNoRead(t *testing.T) {
 	r := old.Read("a")
 	c.Run()
 	c.Tick(3, old)
-	c.Check(!r.OK(), "store 1 doesn't serve "+r.Name+": store 2 leads and has acknowledged a=2", "it returns %q", r.Values)
+	c.Check(!r.OK(), "store 1 doesn't serve "+r.Name+": store 2 leads and has acknowledged a=2",
+		"it returns %q", r.Values)
 	c.Heal()
 	c.Tick(3)
 	c.Rule = oneAnswer
 	checkNotLeader(c, r, 2)
 }
 
-// The running round began before the read arrived. Followers may have answered it before they elected another leader.
+// The running round began before the read arrived. Followers may have answered it before they
+// elected another leader.
 func TestEarlierRoundDoesNotConfirmRead(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: confirmed})
 	old := c.Elect(1)
@@ -149,7 +151,8 @@ func TestReadWaitsUntilItsIndexIsApplied(t *testing.T) {
 	got := never
 	whileApplying(t, c, leader, 20, func(written int) {
 		if written == 2 {
-			c.Logf("all 20 writes are committed; store 1 applies one per turn, and has applied up to index %d", leader.Applied().Index)
+			c.Logf("all 20 writes are committed; store 1 applies one per turn, and has applied up to index %d",
+				leader.Applied().Index)
 			index = leader.LogState().Last.Index
 			r = leader.Read("key19")
 		}
@@ -270,7 +273,8 @@ func TestFailedBatchConfirmsNoOtherRead(t *testing.T) {
 	confirmFailed()
 	c.MustWait(r, "Raft has confirmed only the batch of "+failed.Name+", which has another number")
 
-	// Now one round confirms a failed batch and the batch after it, so both answers are in one Ready.
+	// Now one round confirms a failed batch and the batch after it, so both answers are in one
+	// Ready.
 	c = storetest.New(t, storetest.Options{Rule: oneAnswer})
 	leader = c.Elect(1)
 	holdResponses(c)
@@ -286,7 +290,8 @@ func TestFailedBatchConfirmsNoOtherRead(t *testing.T) {
 	c.MustSucceed(r)
 }
 
-// The first read finds no lease and waits for a round. The second one finds a lease, so Raft confirms it first.
+// The first read finds no lease and waits for a round. The second one finds a lease, so Raft
+// confirms it first.
 func TestBatchesAreConfirmedInAnyOrder(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: oneAnswer, Config: withLeases})
 	leader := c.Elect(1)

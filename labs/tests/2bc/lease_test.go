@@ -22,10 +22,12 @@ func TestLeaderPublishesALease(t *testing.T) {
 		c.Tick(1)
 		for id := uint64(1); id <= 2; id++ {
 			v := leader.View(id)
-			c.Check(hasLease(leader, id), fmt.Sprintf("store 1 has a lease of region %d, because a quorum follows it", id),
+			c.Check(hasLease(leader, id),
+				fmt.Sprintf("store 1 has a lease of region %d, because a quorum follows it", id),
 				"%s at %v", formatLease(v.LeaseUntil), leader.Clock())
 			for _, s := range c.Stores[1:] {
-				c.Check(s.View(id).LeaseUntil == 0, fmt.Sprintf("store %d has no lease, because it doesn't lead", s.ID), "%s",
+				c.Check(s.View(id).LeaseUntil == 0,
+					fmt.Sprintf("store %d has no lease, because it doesn't lead", s.ID), "%s",
 					formatLease(s.View(id).LeaseUntil))
 			}
 		}
@@ -51,7 +53,8 @@ func TestReadsWithinALeaseSendNothing(t *testing.T) {
 		reads = append(reads, leader.Read("a"))
 		c.Run()
 	}
-	c.Check(len(c.Sent) == sent, "the reads send no message, because the leader has a lease", "%d messages", len(c.Sent)-sent)
+	c.Check(len(c.Sent) == sent, "the reads send no message, because the leader has a lease",
+		"%d messages", len(c.Sent)-sent)
 	for _, r := range reads {
 		checkValue(c, r, "1")
 	}
@@ -65,7 +68,8 @@ func TestLeaseEndsWithQuorumPromise(t *testing.T) {
 	mustHaveLease(c, leader)
 	last := leader.Clock() + leaseTicks*tick
 	c.Isolate(leader)
-	c.Logf("the last round of store 1 began no later than %v; a lease lasts %d ticks of %v", leader.Clock(), leaseTicks, tick)
+	c.Logf("the last round of store 1 began no later than %v; a lease lasts %d ticks of %v",
+		leader.Clock(), leaseTicks, tick)
 	for range 30 {
 		v := leader.View()
 		c.Check(v.LeaseUntil <= last, fmt.Sprintf("the lease ends by %v", last), "%s", formatLease(v.LeaseUntil))
@@ -75,16 +79,20 @@ func TestLeaseEndsWithQuorumPromise(t *testing.T) {
 		formatLease(leader.View().LeaseUntil))
 }
 
-// The leader's loop stands still for several ticks and then processes them late. The lease counts from when they were due.
+// The leader's loop stands still for several ticks and then processes them late. The lease counts
+// from when they were due.
 func TestLateTicksDoNotExtendLease(t *testing.T) {
-	for _, late := range []time.Duration{tick + tick/10, 2*tick + tick/2, 5*tick + 9*tick/10, 7 * tick, 9*tick + tick/2} {
+	for _, late := range []time.Duration{
+		tick + tick/10, 2*tick + tick/2, 5*tick + 9*tick/10, 7 * tick, 9*tick + tick/2,
+	} {
 		c := storetest.New(t, storetest.Options{Rule: leaseEnds, Config: withLeases})
 		leader := c.Elect(1)
 		c.Tick(3)
 		mustHaveLease(c, leader)
 		last := leader.Clock() + leaseTicks*tick
 		c.Isolate(leader)
-		c.Logf("the last round of store 1 began no later than %v; a lease lasts %d ticks of %v", leader.Clock(), leaseTicks, tick)
+		c.Logf("the last round of store 1 began no later than %v; a lease lasts %d ticks of %v",
+			leader.Clock(), leaseTicks, tick)
 		leader.Pause(late)
 		for range 8 {
 			c.Run()
@@ -135,8 +143,8 @@ func TestAllDueTicksAreProcessed(t *testing.T) {
 	c.Check(next == want, fmt.Sprintf("at %v, NextTick returns %v", s.Clock(), want), "%v", next)
 }
 
-// A process that was stopped for ten years is three billion ticks late. The first pause is short, so that a store that processes
-// every tick fails the check instead of hanging.
+// A process that was stopped for ten years is three billion ticks late. The first pause is short,
+// so that a store that processes every tick fails the check instead of hanging.
 func TestOldTicksAreSkipped(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: leaseEnds, Config: withLeases})
 	s := c.Elect(1)
@@ -146,7 +154,8 @@ func TestOldTicksAreSkipped(t *testing.T) {
 	s.Pause(1000 * tick)
 	c.Run()
 	sent := len(c.Sent) - before
-	c.Check(sent <= 40, "store 1 sends at most 40 messages, because it processes only the last 20 of 1000 ticks", "%d messages",
+	c.Check(sent <= 40, "store 1 sends at most 40 messages, because it processes only the last 20 of 1000 ticks",
+		"%d messages",
 		sent)
 	s.Pause(10 * 365 * 24 * time.Hour)
 	c.Run()
@@ -184,8 +193,10 @@ func TestLeaseWaitsForEntryOfOwnTerm(t *testing.T) {
 			r = next.Read("key11") // its round confirms the leader, so Raft has a lease at once
 		}
 		if hasLease(next) && next.Get("key11") != "v" {
-			c.Fail("store 2 has no lease until it applies an entry of its term: it lacks key11=v, which was acknowledged",
-				"%s; applied %s, term %d", formatLease(next.View().LeaseUntil), storetest.FormatPosition(next.Applied()),
+			c.Fail(
+				"store 2 has no lease until it applies an entry of its term: it lacks key11=v, which was acknowledged",
+				"%s; applied %s, term %d", formatLease(next.View().LeaseUntil),
+				storetest.FormatPosition(next.Applied()),
 				next.View().Term)
 		}
 	}
@@ -196,7 +207,8 @@ func TestLeaseWaitsForEntryOfOwnTerm(t *testing.T) {
 		formatLease(next.View().LeaseUntil))
 }
 
-// checkRevocation ends the test if a store has a lease while it sends a message that can make another leader, or while it stops.
+// checkRevocation ends the test if a store has a lease while it sends a message that can make
+// another leader, or while it stops.
 func checkRevocation(c *storetest.Cluster) {
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		switch e := e.(type) {
@@ -205,7 +217,8 @@ func checkRevocation(c *storetest.Cluster) {
 				m := &e.Messages[i].Raft
 				if v := s.View(); hasLease(s) && (m.Type == raft.MsgTimeoutNow || m.Term > v.Term) {
 					c.Fail("the lease is revoked before this message leaves: "+storetest.FormatMessage(&e.Messages[i]),
-						"store %d has a lease of term %d until %v, and sends the message at %v", s.ID, v.Term, v.LeaseUntil, s.Clock())
+						"store %d has a lease of term %d until %v, and sends the message at %v",
+						s.ID, v.Term, v.LeaseUntil, s.Clock())
 				}
 			}
 		case store.Stopped:
@@ -231,7 +244,8 @@ func TestLeaseIsRevokedBeforeTransfer(t *testing.T) {
 	c.Check(hasLease(next), "store 2 has a lease", "%s", formatLease(next.View().LeaseUntil))
 }
 
-// After a failed transfer, the other peer may still campaign, so the leader gets no new lease in this term.
+// After a failed transfer, the other peer may still campaign, so the leader gets no new lease in
+// this term.
 func TestFailedTransferDoesNotRestoreLease(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: revokedFirst, Config: withLeases})
 	leader := c.Elect(1)
@@ -243,7 +257,8 @@ func TestFailedTransferDoesNotRestoreLease(t *testing.T) {
 	leader.TransferLeader(c.Store(2))
 	c.Run()
 	for range 25 {
-		c.Check(!hasLease(leader) || len(c.Held) == 0, "store 1 has no lease, because it has sent TimeoutNow to store 2", "%s",
+		c.Check(!hasLease(leader) || len(c.Held) == 0,
+			"store 1 has no lease, because it has sent TimeoutNow to store 2", "%s",
 			formatLease(leader.View().LeaseUntil))
 		c.Tick(1)
 	}
@@ -287,7 +302,8 @@ func TestViewsMatchDisk(t *testing.T) {
 		for _, v := range p.Views {
 			c.Check(v.Applied.Index <= s.Applied().Index, "the published applied index is in the data store",
 				"store %d publishes applied index %d; its data has %d", s.ID, v.Applied.Index, s.Applied().Index)
-			c.Check(v.Peer == storetest.Peer(1, s.ID), fmt.Sprintf("the view of store %d names its own peer", s.ID), "%v", v.Peer)
+			c.Check(v.Peer == storetest.Peer(1, s.ID),
+				fmt.Sprintf("the view of store %d names its own peer", s.ID), "%v", v.Peer)
 		}
 	}
 	leader := c.Elect(1)
@@ -339,7 +355,8 @@ func TestNothingIsRevokedWithoutALease(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: viewRule})
 	leader := c.Elect(1)
 	c.After = func(_ *storetest.Store, e store.Effect) {
-		c.Check(!storetest.Is[store.Publish](e), "store 1 has no lease to revoke, so it publishes nothing", "it publishes a view")
+		c.Check(!storetest.Is[store.Publish](e), "store 1 has no lease to revoke, so it publishes nothing",
+			"it publishes a view")
 	}
 	c.Logf("store 1 receives Stop")
 	leader.Deliver(store.Stop{})

@@ -115,7 +115,8 @@ func TestLeaseReadChecksRequest(t *testing.T) {
 			{"from a region that the store doesn't have", func(rc *kvrpcpb.Context) { rc.RegionId = 9 }, &missing},
 			{"with the current term", func(rc *kvrpcpb.Context) { rc.Term = s.view().Term }, nil},
 			{"without a peer", func(rc *kvrpcpb.Context) { rc.Peer = nil }, nil},
-			{"with only the region id and the epoch", func(rc *kvrpcpb.Context) { rc.ClusterId, rc.Peer = 0, nil }, nil},
+			{"with only the region id and the epoch",
+				func(rc *kvrpcpb.Context) { rc.ClusterId, rc.Peer = 0, nil }, nil},
 		} {
 			rc := s.context()
 			tt.change(rc)
@@ -143,10 +144,12 @@ func TestReaderSeesOnlyItsRegion(t *testing.T) {
 		defer l.close()
 		_, err := l.snap.Get(engine.Default, []byte("z"))
 		var outside *region.KeyNotInRegionError
-		s.check(errors.As(err, &outside), "reading key z, which is outside the region, fails with KeyNotInRegionError", "%v", err)
+		s.check(errors.As(err, &outside),
+			"reading key z, which is outside the region, fails with KeyNotInRegionError", "%v", err)
 		termed, ok := l.snap.(interface{ Term() uint64 })
 		s.check(ok, "the snapshot has a method Term", "%T", l.snap)
-		s.check(termed.Term() == s.view().Term, fmt.Sprintf("the snapshot has the leader's term %d", s.view().Term), "%d",
+		s.check(termed.Term() == s.view().Term,
+			fmt.Sprintf("the snapshot has the leader's term %d", s.view().Term), "%d",
 			termed.Term())
 	})
 }
@@ -164,7 +167,8 @@ func TestReaderAsksLoopWhenSnapshotFails(t *testing.T) {
 	})
 }
 
-// A reader checks the view and is paused. Meanwhile the peer loses leadership and starts to install a snapshot.
+// A reader checks the view and is paused. Meanwhile the peer loses leadership and starts to install
+// a snapshot.
 func TestInstallationDuringLeaseRead(t *testing.T) {
 	onServer(t, readerRule, 3, func(s *server) {
 		s.waitForLease()
@@ -190,7 +194,8 @@ func TestInstallationDuringLeaseRead(t *testing.T) {
 	})
 }
 
-// A reader checks the view and is paused. Meanwhile the region splits, and the new region leaves the store.
+// A reader checks the view and is paused. Meanwhile the region splits, and the new region leaves
+// the store.
 func TestSplitDuringLeaseRead(t *testing.T) {
 	onServer(t, readerRule, 1, func(s *server) {
 		s.waitForLease()
@@ -203,7 +208,8 @@ func TestSplitDuringLeaseRead(t *testing.T) {
 			var moved engine.Batch
 			moved.Delete(engine.Default, []byte("m"))
 			s.must(s.data.Engine.Write(&moved, engine.Buffered))
-			s.logf("the region splits at g, and store 1 deletes m, as if the new region had moved away; the reader continues")
+			s.logf("the region splits at g, and store 1 deletes m, as if the new region had moved away; " +
+				"the reader continues")
 		}
 		l := <-s.startRead(s.context())
 		s.check(l.err != nil, "the read fails, because the region has another epoch", "it is served: m=%s", l.get("m"))
@@ -226,7 +232,8 @@ func TestViewIsCheckedBeforeEngineSnapshot(t *testing.T) {
 		}
 		l := <-s.startRead(s.context())
 		s.check(l.err != nil || l.get("a") == "2",
-			"the read fails or returns a=2, which was acknowledged before store 1 became the leader", "it is served: a=%s",
+			"the read fails or returns a=2, which was acknowledged before store 1 became the leader",
+			"it is served: a=%s",
 			l.get("a"))
 		l.close()
 	})
@@ -266,10 +273,13 @@ func TestPeerIsDestroyedDuringLeaseRead(t *testing.T) {
 		s.data.beforeSnapshot = func() {
 			s.logf("a reader finds a valid lease, and is paused before it takes its engine snapshot")
 			m := storetest.Message(2, 1, raft.Message{Type: raft.MsgHeartbeat, Term: s.view().Term + 1})
-			m.To.ID, m.Raft.To, m.Epoch.ConfVer = 99, 99, 3
+			m.To.ID = 99
+			m.Raft.To = 99
+			m.Epoch.ConfVer = 3
 			s.store.Receive(context.Background(), 2, []replica.Message{m})
 			synctest.Wait()
-			s.logf("a message for a newer peer destroys the peer and its data, so the region has no view; the reader continues")
+			s.logf("a message for a newer peer destroys the peer and its data, so the region has no view; " +
+				"the reader continues")
 		}
 		l := <-s.startRead(s.context())
 		defer l.close()

@@ -1,7 +1,8 @@
 // Package stage2bc_test grades exercise 2bc: linearizable reads, by read index and by lease.
 //
-// rules_test.go holds the rules of the handout and shared helpers. index_test.go and waiting_test.go test reads through the loop,
-// lease_test.go tests published leases, readers_test.go readers that use them, simulation_test.go whole clusters with faults.
+// rules_test.go holds the rules of the handout and shared helpers. index_test.go and
+// waiting_test.go test reads through the loop, lease_test.go tests published leases,
+// readers_test.go readers that use them, simulation_test.go whole clusters with faults.
 package stage2bc_test
 
 import (
@@ -23,7 +24,8 @@ var (
 	newest = explain.Rule{ID: "INV-2bc.1",
 		Says: "a read sees every write that was acknowledged before the read arrived"}
 	confirmed = explain.Rule{ID: "INV-2bc.2",
-		Says: "a read is answered only after a quorum confirmed the leader in a round that began after the read arrived"}
+		Says: "a read is answered only after a quorum confirmed the leader in a round that began after the " +
+			"read arrived"}
 	appliedFirst = explain.Rule{ID: "INV-2bc.3",
 		Says: "a read is answered when its index is applied, and waits for nothing after it"}
 	oneAnswer = explain.Rule{ID: "INV-2bc.4",
@@ -41,7 +43,8 @@ var (
 	viewRule = explain.Rule{ID: "INV-2bc.10",
 		Says: "a view is true when it is published, and is published only if it changed"}
 	readerRule = explain.Rule{ID: "INV-2bc.11",
-		Says: "a reader uses a view that fits its request, before the lease ends, and checks it before and after it takes a snapshot"}
+		Says: "a reader uses a view that fits its request, before the lease ends, " +
+			"and checks it before and after it takes a snapshot"}
 	leaseRead = explain.Rule{ID: "INV-2bc.12",
 		Says: "a leader has a lease while a quorum follows it. Then reads send no message and don't wait for the loop"}
 	linearizable = explain.Rule{ID: "INV-2bc.13",
@@ -53,7 +56,9 @@ const leaseTicks = 8
 
 // withLeases lets every store serve reads by lease.
 func withLeases(cfg *store.Config) {
-	cfg.Raft.ReadMode, cfg.Raft.ElectionTicks, cfg.Raft.LeaseTicks = raft.ReadLease, 10, leaseTicks
+	cfg.Raft.ReadMode = raft.ReadLease
+	cfg.Raft.ElectionTicks = 10
+	cfg.Raft.LeaseTicks = leaseTicks
 }
 
 // applyOnePerTurn limits every store to applying one entry per turn.
@@ -97,16 +102,18 @@ func depose(c *storetest.Cluster, s *storetest.Store) {
 func checkValue(c *storetest.Cluster, r *storetest.Request, want string) {
 	c.T.Helper()
 	c.Check(r.OK(), r.Name+" succeeds", "%s", r)
-	c.Check(len(r.Values) == 1 && r.Values[0] == want, fmt.Sprintf("%s returns %q", r.Name, want), "it returns %q", r.Values)
+	c.Check(len(r.Values) == 1 && r.Values[0] == want, fmt.Sprintf("%s returns %q", r.Name, want),
+		"it returns %q", r.Values)
 }
 
-// checkNotLeader ends the test unless a request failed with a NotLeaderError that names the leader's store. With leader 0, any
-// store is right.
+// checkNotLeader ends the test unless a request failed with a NotLeaderError that names the
+// leader's store. With leader 0, any store is right.
 func checkNotLeader(c *storetest.Cluster, r *storetest.Request, leader uint64) {
 	c.T.Helper()
 	e, ok := storetest.ErrorAs[*region.NotLeaderError](r)
 	c.Check(ok, r.Name+" fails with NotLeaderError", "%s", r)
-	c.Check(leader == 0 || e.Leader.StoreID == leader, fmt.Sprintf("the NotLeaderError names the leader on store %d", leader),
+	c.Check(leader == 0 || e.Leader.StoreID == leader,
+		fmt.Sprintf("the NotLeaderError names the leader on store %d", leader),
 		"%v", e)
 }
 
@@ -122,7 +129,8 @@ func hasLease(s *storetest.Store, regionID ...uint64) bool {
 	return s.Running() && v.LeaseUntil > s.Clock()
 }
 
-// mustHaveLease ends the test unless a store has a lease. Tests call it before they check that the lease ends.
+// mustHaveLease ends the test unless a store has a lease. Tests call it before they check that the
+// lease ends.
 func mustHaveLease(c *storetest.Cluster, s *storetest.Store) {
 	c.T.Helper()
 	rule := c.Rule
@@ -140,9 +148,12 @@ func formatLease(until time.Duration) string {
 	return fmt.Sprintf("a lease until %v", until)
 }
 
-// whileApplying writes n keys at once to a store that applies one entry per turn, and calls now after each data write. All
-// entries are committed by then, so a read that arrives meanwhile waits for the rest. It returns the last key. All values are "v".
-func whileApplying(t *testing.T, c *storetest.Cluster, leader *storetest.Store, n int, now func(written int)) (last string) {
+// whileApplying writes n keys at once to a store that applies one entry per turn, and calls now
+// after each data write. All entries are committed by then, so a read that arrives meanwhile waits
+// for the rest. It returns the last key. All values are "v".
+func whileApplying(
+	t *testing.T, c *storetest.Cluster, leader *storetest.Store, n int, now func(written int),
+) (last string) {
 	t.Helper()
 	written := 0
 	c.After = func(s *storetest.Store, e store.Effect) {
@@ -160,8 +171,8 @@ func whileApplying(t *testing.T, c *storetest.Cluster, leader *storetest.Store, 
 	return last
 }
 
-// writeAll writes n keys, key00, key01 and so on, at once. All writes are acknowledged. The followers have the entries, but
-// don't know yet that they are committed.
+// writeAll writes n keys, key00, key01 and so on, at once. All writes are acknowledged. The
+// followers have the entries, but don't know yet that they are committed.
 func writeAll(c *storetest.Cluster, s *storetest.Store, n int) {
 	c.T.Helper()
 	var writes []*storetest.Request

@@ -52,7 +52,11 @@ type server struct {
 func onServer(t *testing.T, rule explain.Rule, peers uint64, test func(s *server)) {
 	virtualtime.Test(t, func(t *testing.T) {
 		s := &server{t: t, rule: rule, began: time.Now()}
-		s.region = region.Region{ID: 1, Epoch: region.Epoch{ConfVer: 1, Version: 1}, Range: region.Range{End: []byte("n")}}
+		s.region = region.Region{
+			ID:    1,
+			Epoch: region.Epoch{ConfVer: 1, Version: 1},
+			Range: region.Range{End: []byte("n")},
+		}
 		for id := range peers {
 			s.region.Peers = append(s.region.Peers, storetest.Peer(1, id+1))
 		}
@@ -85,7 +89,8 @@ func (s *server) open() {
 			s.store = opened
 			return s
 		},
-		TickInterval: tick, Raft: raft.Config{ReadMode: raft.ReadLease, ElectionTicks: 10, LeaseTicks: leaseTicks}, Seed: 1,
+		TickInterval: tick, Raft: raft.Config{ReadMode: raft.ReadLease, ElectionTicks: 10, LeaseTicks: leaseTicks},
+		Seed:  1,
 		Clock: s.clock,
 	})
 	s.must(err)
@@ -165,8 +170,12 @@ func (s *server) waitForLease() {
 
 // context returns the request context of a client with an up-to-date region cache.
 func (s *server) context() *kvrpcpb.Context {
-	return &kvrpcpb.Context{ClusterId: storetest.ClusterID, RegionId: 1, RegionEpoch: regionpb.FromEpoch(s.region.Epoch),
-		Peer: regionpb.FromPeer(s.region.Peers[0])}
+	return &kvrpcpb.Context{
+		ClusterId:   storetest.ClusterID,
+		RegionId:    1,
+		RegionEpoch: regionpb.FromEpoch(s.region.Epoch),
+		Peer:        regionpb.FromPeer(s.region.Peers[0]),
+	}
 }
 
 // write starts to write a pair. The channel receives the result.
@@ -225,14 +234,16 @@ func (l *readResult) close() {
 
 // receive delivers a message from the peer on store 2.
 func (s *server) receive(m raft.Message) {
-	m.From, m.To = s.region.Peers[1].ID, s.region.Peers[0].ID
+	m.From = s.region.Peers[1].ID
+	m.To = s.region.Peers[0].ID
 	msg := replica.Message{RegionID: 1, From: s.region.Peers[1], To: s.region.Peers[0], Epoch: s.region.Epoch, Raft: m}
 	s.logf("%s", storetest.FormatMessage(&msg))
 	s.store.Receive(context.Background(), 2, []replica.Message{msg})
 	synctest.Wait()
 }
 
-// Send implements raftstore.Transport. The other peers grant every vote and acknowledge every append.
+// Send implements raftstore.Transport. The other peers grant every vote and acknowledge every
+// append.
 func (s *server) Send(messages []replica.Message) {
 	s.mu.Lock()
 	silent := s.silent
@@ -260,7 +271,8 @@ func respond(m *raft.Message) (raft.Message, bool) {
 	case raft.MsgHeartbeat:
 		answer.Type = raft.MsgHeartbeatResp
 	case raft.MsgApp:
-		answer.Type, answer.Index = raft.MsgAppResp, m.Index+uint64(len(m.Entries))
+		answer.Type = raft.MsgAppResp
+		answer.Index = m.Index + uint64(len(m.Entries))
 	default:
 		return answer, false
 	}
@@ -272,7 +284,8 @@ func (s *server) SendSnapshot(context.Context, uint64, transport.Source) error {
 	return errors.New("the test sends no snapshots")
 }
 
-// receiveSnapshot delivers a snapshot of the region from the peer on store 2: these pairs, taken at a position.
+// receiveSnapshot delivers a snapshot of the region from the peer on store 2: these pairs, taken at
+// a position.
 func (s *server) receiveSnapshot(at raftlog.Position, pairs ...[2]string) {
 	s.t.Helper()
 	e := newEngine(4)
@@ -349,7 +362,8 @@ func (l *blockableLog) Write(b *raftlog.Batch, d engine.Durability) error {
 	return l.Log.Write(b, d)
 }
 
-// hookedData is a data store that counts open snapshots and calls the test when the next one is taken.
+// hookedData is a data store that counts open snapshots and calls the test when the next one is
+// taken.
 type hookedData struct {
 	engine.Engine
 	gate gate
@@ -368,8 +382,12 @@ func (e *hookedData) Write(b *engine.Batch, d engine.Durability) error {
 
 func (e *hookedData) Snapshot() (engine.Snapshot, error) {
 	e.mu.Lock()
-	before, afterSnapshot, snapshotErr := e.beforeSnapshot, e.afterSnapshot, e.snapshotErr
-	e.beforeSnapshot, e.afterSnapshot, e.snapshotErr = nil, nil, nil
+	before := e.beforeSnapshot
+	afterSnapshot := e.afterSnapshot
+	snapshotErr := e.snapshotErr
+	e.beforeSnapshot = nil
+	e.afterSnapshot = nil
+	e.snapshotErr = nil
 	e.mu.Unlock()
 	if before != nil {
 		before()

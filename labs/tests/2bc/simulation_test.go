@@ -1,4 +1,5 @@
-// Simulated clusters with faults. The simulator checks client histories for linearizability, and that leases don't overlap.
+// Simulated clusters with faults. The simulator checks client histories for linearizability, and
+// that leases don't overlap.
 
 package stage2bc_test
 

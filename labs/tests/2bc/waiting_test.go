@@ -12,7 +12,10 @@ import (
 )
 
 func TestOnlyTheLeaderReads(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: refusals, Config: func(cfg *store.Config) { cfg.Limits.MaxReads = 3 }})
+	c := storetest.New(t, storetest.Options{
+		Rule:   refusals,
+		Config: func(cfg *store.Config) { cfg.Limits.MaxReads = 3 },
+	})
 	early := c.Store(2).Read("a")
 	c.Run()
 	checkNotLeader(c, early, 0)
@@ -52,13 +55,17 @@ func TestRequestsWithWrongPeerOrEpochAreRefused(t *testing.T) {
 		c.Check(ok, r.Name+" fails with EpochNotMatchError", "%s", r)
 	}
 	r = read("with the right peer and epoch", func(rc *store.RequestContext) {
-		rc.PeerID, rc.Epoch = 11, region.Epoch{ConfVer: 1, Version: 1}
+		rc.PeerID = 11
+		rc.Epoch = region.Epoch{ConfVer: 1, Version: 1}
 	})
 	c.Check(r.OK(), r.Name+" succeeds", "%s", r)
 }
 
 func TestTooManyReadsAreRefused(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Rule: refusals, Config: func(cfg *store.Config) { cfg.Limits.MaxReads = 3 }})
+	c := storetest.New(t, storetest.Options{
+		Rule:   refusals,
+		Config: func(cfg *store.Config) { cfg.Limits.MaxReads = 3 },
+	})
 	leader := c.Elect(1)
 	fill := func(why string) []*storetest.Request {
 		t.Helper()
@@ -107,7 +114,8 @@ func TestTooManyReadsAreRefused(t *testing.T) {
 	}
 }
 
-// Leadership is lost while reads wait for their turn, for a quorum, and for their index to be applied.
+// Leadership is lost while reads wait for their turn, for a quorum, and for their index to be
+// applied.
 func TestLostLeadershipFailsPendingReads(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: oneAnswer, Config: applyOnePerTurn})
 	leader := c.Elect(1)
@@ -146,7 +154,8 @@ func TestLostLeadershipFailsPendingReads(t *testing.T) {
 	whileApplying(t, c, leader, 20, func(written int) {
 		switch written {
 		case 2:
-			c.Logf("all 20 writes are committed; store 1 applies one per turn, and has applied up to index %d", leader.Applied().Index)
+			c.Logf("all 20 writes are committed; store 1 applies one per turn, and has applied up to index %d",
+				leader.Applied().Index)
 			reads = append(reads, leader.Read("key19"), leader.Read("key19"))
 		case 7:
 			for _, r := range reads {

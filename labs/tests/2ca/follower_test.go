@@ -38,7 +38,8 @@ func keeps(n *node, commit uint64, terms ...uint64) {
 	}
 	last := uint64(len(terms))
 	if n.LastIndex() != last || n.HardState().Commit != commit {
-		n.Cluster.Brokenf(fmt.Sprintf("the log up to %d, commit %d", last, commit), "the log up to %d, commit %d", n.LastIndex(),
+		n.Cluster.Brokenf(fmt.Sprintf("the log up to %d, commit %d", last, commit),
+			"the log up to %d, commit %d", n.LastIndex(),
 			n.HardState().Commit)
 	}
 	for i, want := range terms {
@@ -56,7 +57,8 @@ func TestSnapshotIsInstalled(t *testing.T) {
 	n.MustStep(snap(2, 3, snapshotAt(9, 3, voters(1, 2, 4, 5))))
 	st := n.Status()
 	if st.LastIndex != 9 || st.LastTerm != 3 || st.HardState.Commit != 9 {
-		c.Brokenf("the log ends at 9/3, and is committed up to there", "it ends at %d/%d, commit %d", st.LastIndex, st.LastTerm,
+		c.Brokenf("the log ends at 9/3, and is committed up to there", "it ends at %d/%d, commit %d",
+			st.LastIndex, st.LastTerm,
 			st.HardState.Commit)
 	}
 	if !slices.Equal(st.ConfState.Voters, []uint64{1, 2, 4, 5}) {
@@ -129,7 +131,8 @@ func TestLogContinuesAfterSnapshot(t *testing.T) {
 	c.Logf("node 1 restarts")
 	p := c.Start(1, n.Disk)
 	if st := p.Status(); st.LastIndex != 10 || st.HardState.Commit != 9 || st.Applied != 8 {
-		c.Brokenf("the log up to 10, commit 9, applied 8, the snapshot's index", "up to %d, commit %d, applied %d", st.LastIndex,
+		c.Brokenf("the log up to 10, commit 9, applied 8, the snapshot's index",
+			"up to %d, commit %d, applied %d", st.LastIndex,
 			st.HardState.Commit, st.Applied)
 	}
 }
@@ -186,8 +189,9 @@ func TestStaleSnapshotIsAcknowledgedNotInstalled(t *testing.T) {
 	ack(n, out, 4)
 }
 
-// If the log holds the snapshot's last entry, the entries that follow it stay, since they may be acknowledged (§7). Any other log
-// is replaced, even if its entry there has a later term (figure 8). All logs of three entries meet all snapshots.
+// If the log holds the snapshot's last entry, the entries that follow it stay, since they may be
+// acknowledged (§7). Any other log is replaced, even if its entry there has a later term (figure
+// 8). All logs of three entries meet all snapshots.
 func TestSnapshotOfMatchingEntryKeepsLog(t *testing.T) {
 	for code := range uint64(3 * 3 * 3) {
 		terms := []uint64{1 + code/9, 1 + code/3%3, 1 + code%3}
@@ -202,7 +206,8 @@ func TestSnapshotOfMatchingEntryKeepsLog(t *testing.T) {
 			out := n.HandleReadies()
 			if index <= 3 && terms[index-1] == term {
 				keeps(n, index, terms...)
-				c.Check(len(n.Applied) == int(index), fmt.Sprintf("entries 1 to %d are applied from the log", index), "%s", formatEntries(n.Applied))
+				c.Check(len(n.Applied) == int(index), fmt.Sprintf("entries 1 to %d are applied from the log", index),
+					"%s", formatEntries(n.Applied))
 			} else {
 				c.Rule = replaces
 				c.Check(n.Installed != nil && n.LastIndex() == index,
@@ -330,7 +335,8 @@ func TestSnapshotOlderThanMembershipIsInstalled(t *testing.T) {
 	n.MustStep(snap(2, 1, snapshotAt(9, 1, voters(1, 2, 3))))
 	ack(n, n.HandleReadies(), 9)
 	if n.Installed == nil || !slices.Equal(n.Status().ConfState.Voters, []uint64{1, 2, 3}) {
-		c.Brokenf("installed, with voters 1 2 3", "installed %v, voters %v", n.Installed != nil, n.Status().ConfState.Voters)
+		c.Brokenf("installed, with voters 1 2 3", "installed %v, voters %v",
+			n.Installed != nil, n.Status().ConfState.Voters)
 	}
 	if err := n.Campaign(); !errors.Is(err, raft.ErrNotPromotable) {
 		c.Brokenf("ErrNotPromotable: the node is no voter yet", "%v", err)
@@ -347,7 +353,8 @@ func TestSnapshotSharesNoMemory(t *testing.T) {
 	s.Metadata.ConfState.Learners[0] = 98
 	s.Metadata.Index = 77
 	c.Logf("the sender changes its snapshot: voters 1 2 99")
-	if meta := rd.Snapshot.Metadata; meta.Index != 9 || meta.ConfState.Voters[2] != 3 || meta.ConfState.Learners[0] != 7 {
+	meta := rd.Snapshot.Metadata
+	if meta.Index != 9 || meta.ConfState.Voters[2] != 3 || meta.ConfState.Learners[0] != 7 {
 		c.Brokenf("the Ready is unchanged: at 9, voters [1 2 3] learners [7]", "at %d, voters %s", meta.Index,
 			rafttest.FormatConf(meta.ConfState))
 	}

@@ -1,4 +1,5 @@
-// Generated scripts. After each call, all that a node shows is compared with a model of the contracts.
+// Generated scripts. After each call, all that a node shows is compared with a model of the
+// contracts.
 
 package stage2ca_test
 
@@ -14,7 +15,9 @@ func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "2ca", Spares: 1,
 		Rules: []explain.Rule{sends, oneAtATime, goesOn, onlyForward, replaces, answers, compacts, own, together},
-		Events: []h.Event{h.Compact, h.Compact, h.Compact, h.Compact, h.SlowDisk, h.SlowDisk, h.Reconfigure, h.Reconfigure, h.Unreachable,
-			h.Snapshot, h.Snapshot, h.Snapshot},
+		Events: []h.Event{
+			h.Compact, h.Compact, h.Compact, h.Compact, h.SlowDisk, h.SlowDisk, h.Reconfigure, h.Reconfigure,
+			h.Unreachable, h.Snapshot, h.Snapshot, h.Snapshot,
+		},
 	}.Run(t)
 }

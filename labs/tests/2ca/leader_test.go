@@ -12,8 +12,8 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// behind returns a leader of three nodes whose log is compacted up to 8. Node 2 has the whole log, node 3 has
-// acknowledged only entry 1.
+// behind returns a leader of three nodes whose log is compacted up to 8. Node 2 has the whole log,
+// node 3 has acknowledged only entry 1.
 func behind(c *cluster, options ...raftharness.Option) *node {
 	c.T.Helper()
 	return behindBy(c, 8, options...)
@@ -29,8 +29,10 @@ func behindBy(c *cluster, index uint64, options ...raftharness.Option) *node {
 	}
 	n.AckAll(2)
 	compacted(n, index)
-	c.Steps = []string{"node 1 is the leader of three nodes, with a log up to 10; node 2 has all entries, node 3 has entry 1",
-		fmt.Sprintf("node 1: CreateSnapshot(%d) and Compact(%d)", index, index)}
+	c.Steps = []string{
+		"node 1 is the leader of three nodes, with a log up to 10; node 2 has all entries, node 3 has entry 1",
+		fmt.Sprintf("node 1: CreateSnapshot(%d) and Compact(%d)", index, index),
+	}
 	return n
 }
 
@@ -49,8 +51,8 @@ func compacted(n *node, index uint64) {
 	}
 }
 
-// answersHeartbeats ticks until the next heartbeats, to which the given followers respond. It returns the leader's
-// other messages.
+// answersHeartbeats ticks until the next heartbeats, to which the given followers respond. It
+// returns the leader's other messages.
 func answersHeartbeats(n *node, ids ...uint64) []raft.Message {
 	n.Cluster.T.Helper()
 	var out []raft.Message
@@ -92,7 +94,8 @@ func list(messages []raft.Message) string {
 	return s
 }
 
-// untilSnapshot returns the snapshot that the leader sends to node 3, after node 3 has rejected its appends.
+// untilSnapshot returns the snapshot that the leader sends to node 3, after node 3 has rejected its
+// appends.
 func untilSnapshot(n *node) raft.Message {
 	n.Cluster.T.Helper()
 	const rounds = 12 // the leader may step back by one entry each time
@@ -101,8 +104,16 @@ func untilSnapshot(n *node) raft.Message {
 			if m.Type == raft.MsgSnap {
 				return m
 			}
-			n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Reject: true, Index: m.Index, Hint: 1,
-				LogTerm: 1, Context: m.Context})
+			n.MustStep(raft.Message{
+				Type:    raft.MsgAppResp,
+				From:    3,
+				Term:    n.Term(),
+				Reject:  true,
+				Index:   m.Index,
+				Hint:    1,
+				LogTerm: 1,
+				Context: m.Context,
+			})
 			for _, m := range to(3, n.HandleReadies()) {
 				if m.Type == raft.MsgSnap {
 					return m
@@ -110,7 +121,8 @@ func untilSnapshot(n *node) raft.Message {
 			}
 		}
 	}
-	n.Cluster.Broken("a snapshot for node 3, whose next entry is compacted", fmt.Sprintf("none in %d rounds of heartbeats", rounds))
+	n.Cluster.Broken("a snapshot for node 3, whose next entry is compacted",
+		fmt.Sprintf("none in %d rounds of heartbeats", rounds))
 	return raft.Message{}
 }
 
@@ -123,7 +135,8 @@ func TestLaggingFollowerGetsSnapshot(t *testing.T) {
 	}
 	if meta := m.Snapshot.Metadata; meta.Index != 8 || meta.Term != 1 || len(meta.ConfState.Voters) != 3 ||
 		string(m.Snapshot.Data) != "state at 8" {
-		c.Brokenf("the snapshot in Storage: at 8/1, voters 1 2 3, with its state", "%s with %q", rafttest.FormatMessage(&m),
+		c.Brokenf("the snapshot in Storage: at 8/1, voters 1 2 3, with its state", "%s with %q",
+			rafttest.FormatMessage(&m),
 			m.Snapshot.Data)
 	}
 	if p := n.ProgressOf(3); p.State != raft.ProgressSnapshot || p.Snapshot != 8 {
@@ -155,14 +168,23 @@ func TestUpToDateFollowerGetsEntries(t *testing.T) {
 	}
 }
 
-// A follower that has all compacted entries needs no snapshot: the leader still knows the term of the last of them.
+// A follower that has all compacted entries needs no snapshot: the leader still knows the term of
+// the last of them.
 func TestEntriesRightAfterSnapshotAreAppended(t *testing.T) {
 	c := newCluster(t, sends)
 	n := behind(c)
 	c.Logf("node 3 has the entries up to 8, and the later ones got lost")
 	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Index: 8})
 	rejected := func(index uint64) []raft.Message {
-		n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Reject: true, Index: index, Hint: 8, LogTerm: 1})
+		n.MustStep(raft.Message{
+			Type:    raft.MsgAppResp,
+			From:    3,
+			Term:    n.Term(),
+			Reject:  true,
+			Index:   index,
+			Hint:    8,
+			LogTerm: 1,
+		})
 		return to(3, append(n.HandleReadies(), answersHeartbeats(n, 2, 3)...))
 	}
 	got := rejected(10)
@@ -207,7 +229,8 @@ func TestInactiveFollowerGetsNoSnapshot(t *testing.T) {
 func staysAboveMatch(n *node) {
 	n.Cluster.T.Helper()
 	if p := n.ProgressOf(3); p.Next <= p.Match {
-		n.Cluster.Brokenf(fmt.Sprintf("the next entry for node 3 is after %d, which it has acknowledged", p.Match), "next %d", p.Next)
+		n.Cluster.Brokenf(fmt.Sprintf("the next entry for node 3 is after %d, which it has acknowledged", p.Match),
+			"next %d", p.Next)
 	}
 }
 
@@ -251,7 +274,15 @@ func TestStaleResponsesKeepSnapshotPending(t *testing.T) {
 	n := behind(c)
 	untilSnapshot(n)
 	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Index: 1})
-	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Reject: true, Index: 5, Hint: 1, LogTerm: 1})
+	n.MustStep(raft.Message{
+		Type:    raft.MsgAppResp,
+		From:    3,
+		Term:    n.Term(),
+		Reject:  true,
+		Index:   5,
+		Hint:    1,
+		LogTerm: 1,
+	})
 	got := to(3, append(n.HandleReadies(), answersHeartbeats(n, 2, 3)...))
 	if len(got) != 0 {
 		c.Broken("no message to node 3: the snapshot is still in flight", list(got))
@@ -268,7 +299,8 @@ func TestFailedSnapshotIsResent(t *testing.T) {
 		c.Broken("no message to node 3 until it responds", list(got))
 	}
 	if p := n.ProgressOf(3); p.State != raft.ProgressProbe || p.Next <= p.Match || p.Next > 8 || p.Snapshot != 0 {
-		c.Brokenf("progress of node 3: probe, next a compacted entry that it lacks", "%v, match %d, next %d, snapshot %d", p.State, p.Match,
+		c.Brokenf("progress of node 3: probe, next a compacted entry that it lacks",
+			"%v, match %d, next %d, snapshot %d", p.State, p.Match,
 			p.Next, p.Snapshot)
 	}
 	untilSnapshot(n)
@@ -290,7 +322,8 @@ func TestDeliveredSnapshotIsNotResent(t *testing.T) {
 	if len(got) == 0 || got[0].Type != raft.MsgApp || got[0].Index != 8 {
 		c.Broken("an append after 8/1, the snapshot's last entry", list(got))
 	}
-	if n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Index: 10}); n.ProgressOf(3).Match != 10 {
+	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Index: 10})
+	if n.ProgressOf(3).Match != 10 {
 		c.Brokenf("match 10", "match %d", n.ProgressOf(3).Match)
 	}
 }
@@ -304,7 +337,8 @@ func TestUnexpectedReportsAreIgnored(t *testing.T) {
 		n.ReportSnapshot(id, raft.SnapshotFailure)
 		c.Logf("node 1: ReportSnapshot(%d, failure), without a snapshot in flight to that node", id)
 		if got := n.ProgressOf(2); got != before {
-			c.Brokenf(fmt.Sprintf("unchanged progress of node 2: %v, next %d", before.State, before.Next), "%v, next %d",
+			c.Brokenf(fmt.Sprintf("unchanged progress of node 2: %v, next %d", before.State, before.Next),
+				"%v, next %d",
 				got.State, got.Next)
 		}
 	}
@@ -360,8 +394,15 @@ func TestUnavailableSnapshotIsRetried(t *testing.T) {
 			if m.Type == raft.MsgSnap {
 				c.Broken("no MsgSnap: there is no snapshot yet", rafttest.FormatMessage(&m))
 			}
-			n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Reject: true, Index: m.Index, Hint: 1,
-				LogTerm: 1})
+			n.MustStep(raft.Message{
+				Type:    raft.MsgAppResp,
+				From:    3,
+				Term:    n.Term(),
+				Reject:  true,
+				Index:   m.Index,
+				Hint:    1,
+				LogTerm: 1,
+			})
 			n.HandleReadies()
 		}
 	}
@@ -382,11 +423,16 @@ func TestSnapshotErrorsAreReturned(t *testing.T) {
 		set  func(f *failingStorage)
 		is   func(err error) bool
 	}{
-		{"Storage.Snapshot fails", func(f *failingStorage) { f.err = fire }, func(err error) bool { return errors.Is(err, fire) }},
+		{"Storage.Snapshot fails", func(f *failingStorage) { f.err = fire }, func(err error) bool {
+			return errors.Is(err, fire)
+		}},
 		{"Storage.Snapshot returns an empty snapshot", func(f *failingStorage) { f.snap = &raft.Snapshot{} },
 			func(err error) bool { return err != nil }},
-		{"Storage.Snapshot returns a snapshot at 1, although entry 2 is compacted",
-			func(f *failingStorage) { f.snap = snapshotAt(1, 1, voters(1, 2, 3)) }, func(err error) bool { return err != nil }},
+		{
+			"Storage.Snapshot returns a snapshot at 1, although entry 2 is compacted",
+			func(f *failingStorage) { f.snap = snapshotAt(1, 1, voters(1, 2, 3)) },
+			func(err error) bool { return err != nil },
+		},
 	} {
 		n, f := behindOn(c)
 		c.Logf("%s", tt.name)
@@ -405,10 +451,22 @@ func TestSnapshotErrorsAreReturned(t *testing.T) {
 					case m.Type == raft.MsgSnap:
 						c.Broken("no snapshot is sent", rafttest.FormatMessage(&m))
 					case m.Type == raft.MsgHeartbeat:
-						n.MustStep(raft.Message{Type: raft.MsgHeartbeatResp, From: m.To, Term: n.Term(), Context: m.Context})
+						n.MustStep(raft.Message{
+							Type:    raft.MsgHeartbeatResp,
+							From:    m.To,
+							Term:    n.Term(),
+							Context: m.Context,
+						})
 					case m.To == 3 && m.Type == raft.MsgApp:
-						n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Reject: true, Index: m.Index, Hint: 1,
-							LogTerm: 1})
+						n.MustStep(raft.Message{
+							Type:    raft.MsgAppResp,
+							From:    3,
+							Term:    n.Term(),
+							Reject:  true,
+							Index:   m.Index,
+							Hint:    1,
+							LogTerm: 1,
+						})
 					}
 				}
 			}

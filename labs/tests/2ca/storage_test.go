@@ -1,5 +1,5 @@
-// MemoryStorage: creating snapshots, compacting the log, and applying received snapshots. Also tests of whole clusters under
-// faults.
+// MemoryStorage: creating snapshots, compacting the log, and applying received snapshots. Also
+// tests of whole clusters under faults.
 
 package stage2ca_test
 
@@ -24,7 +24,8 @@ func holds(c *cluster, disk *raft.MemoryStorage, first, last uint64) {
 	if first <= last {
 		list, err := disk.Entries(first, last+1, ^uint64(0))
 		if err != nil || uint64(len(list)) != last+1-first || list[0].Index != first {
-			c.Brokenf(fmt.Sprintf("entries %d to %d can be read", first, last), "%s, error %v", formatEntries(list), err)
+			c.Brokenf(fmt.Sprintf("entries %d to %d can be read", first, last), "%s, error %v",
+				formatEntries(list), err)
 		}
 	}
 	if first > 1 {
@@ -50,7 +51,8 @@ func TestCompactKeepsEntriesAfterIndex(t *testing.T) {
 	}
 	s, err := disk.Snapshot()
 	if err != nil || s.Metadata.Index != 3 || s.Metadata.Term != 2 || string(s.Data) != "state" {
-		c.Brokenf("Snapshot returns the snapshot at 3/2", "at %d/%d with %q, error %v", s.Metadata.Index, s.Metadata.Term, s.Data, err)
+		c.Brokenf("Snapshot returns the snapshot at 3/2",
+			"at %d/%d with %q, error %v", s.Metadata.Index, s.Metadata.Term, s.Data, err)
 	}
 	holds(c, disk, 1, 5)
 	c.Logf("Compact(2)")
@@ -165,7 +167,12 @@ func TestSnapshotsUnderFaults(t *testing.T) {
 }
 
 func TestSnapshotsOfFiveNodesUnderFaults(t *testing.T) {
-	rafttest.RunSeeds(t, rafttest.Scenario{Seeds: 20, Rules: rules, MustCover: snapshots, Options: rafttest.Options{Nodes: 5}})
+	rafttest.RunSeeds(t, rafttest.Scenario{
+		Seeds:     20,
+		Rules:     rules,
+		MustCover: snapshots,
+		Options:   rafttest.Options{Nodes: 5},
+	})
 }
 
 // A new member first receives a snapshot.

@@ -48,7 +48,8 @@ func TestDataSyncCoversEntriesAppliedBefore(t *testing.T) {
 		writePairs(c, leader, 0, 1)
 		c.Tick(1)
 	}
-	job, applied := runningSync(c, leader), leader.Applied().Index
+	job := runningSync(c, leader)
+	applied := leader.Applied().Index
 	c.Logf("store 1 starts the data sync at applied index %d", applied)
 	writePairs(c, leader, 0, 60)
 	c.Tick(10)
@@ -57,7 +58,8 @@ func TestDataSyncCoversEntriesAppliedBefore(t *testing.T) {
 	job.Finish()
 	c.Run()
 	c.Check(leader.LogState().Truncated.Index <= applied,
-		fmt.Sprintf("the log is truncated up to index %d at most, which was applied when the sync began", applied), "it has %s",
+		fmt.Sprintf("the log is truncated up to index %d at most, which was applied when the sync began", applied),
+		"it has %s",
 		logRange(leader))
 	checkTruncated(c, leader, "the sync covers its first entries")
 	c.Logf("from now on, every data sync ends within a tick")
@@ -90,7 +92,8 @@ func TestOneSyncForAllRegions(t *testing.T) {
 	for _, s := range c.Stores {
 		for r := range uint64(regions) {
 			c.Check(logLength(s, r+1) <= manyEntries+slack,
-				fmt.Sprintf("the log of region %d on store %d has at most %d entries", r+1, s.ID, manyEntries+slack), "it has %s",
+				fmt.Sprintf("the log of region %d on store %d has at most %d entries", r+1, s.ID, manyEntries+slack),
+				"it has %s",
 				logRange(s, r+1))
 		}
 		rounds := uint64(len(compactions(c)))
@@ -122,13 +125,15 @@ func TestWaitingRegionsShareNextSync(t *testing.T) {
 		c.Run()
 		for r := range uint64(regions) {
 			truncated := leader.LogState(r+1).Truncated.Index >= storetest.FirstIndex
-			c.Check(truncated == (r == 0 || n > 0), "region 1 truncates its log after the first sync, all others after the second",
+			c.Check(truncated == (r == 0 || n > 0),
+				"region 1 truncates its log after the first sync, all others after the second",
 				"after sync %d, region %d has %s", n+1, r+1, logRange(leader, r+1))
 		}
 	}
 	c.Check(dataSyncs(leader) == 2, "two data syncs serve all regions", "%d data syncs", dataSyncs(leader))
 	c.Tick(3)
-	c.Check(dataSyncs(leader) == 2, "there is no third data sync, because no region needs one", "%d data syncs", dataSyncs(leader))
+	c.Check(dataSyncs(leader) == 2, "there is no third data sync, because no region needs one",
+		"%d data syncs", dataSyncs(leader))
 }
 
 // Compaction is the only reason to sync the data.
@@ -139,9 +144,11 @@ func TestDataIsSyncedOnlyForTruncation(t *testing.T) {
 	proposed := uint64(len(compactions(c)))
 	for _, s := range c.Stores {
 		c.Check(dataSyncs(s) >= 1 && dataSyncs(s) <= proposed,
-			fmt.Sprintf("store %d syncs its data at least once, and at most once for each of %d compactions", s.ID, proposed),
+			fmt.Sprintf("store %d syncs its data at least once, and at most once for each of %d compactions",
+				s.ID, proposed),
 			"%d data syncs", dataSyncs(s))
-		c.Check(len(storetest.Jobs[store.SyncData](s)) == 0, fmt.Sprintf("store %d runs no data sync when it is idle", s.ID),
+		c.Check(len(storetest.Jobs[store.SyncData](s)) == 0,
+			fmt.Sprintf("store %d runs no data sync when it is idle", s.ID),
 			"it runs %d", len(storetest.Jobs[store.SyncData](s)))
 	}
 }
@@ -173,17 +180,20 @@ func TestDataSyncedNeedsMatchingToken(t *testing.T) {
 		two.Effect.(store.SyncData).Token)
 	leader.Deliver(store.DataSynced{Token: token})
 	c.Tick(1)
-	c.Check(leader.LogState().Truncated == mark, "the log stays as it is, because the first sync covers no more", "it has %s",
+	c.Check(leader.LogState().Truncated == mark,
+		"the log stays as it is, because the first sync covers no more", "it has %s",
 		logRange(leader))
 	c.Check(runningSync(c, leader) == two, "the second data sync is still running", "another one is running")
 	two.Finish()
 	c.Tick(1)
-	c.Check(leader.LogState().Truncated.Index > mark.Index, "the log is truncated further after the second sync", "it has %s",
+	c.Check(leader.LogState().Truncated.Index > mark.Index,
+		"the log is truncated further after the second sync", "it has %s",
 		logRange(leader))
 	mark = leader.LogState().Truncated
 	leader.Deliver(store.DataSynced{Token: two.Effect.(store.SyncData).Token})
 	c.Tick(1)
-	c.Check(leader.LogState().Truncated == mark, "a repeated DataSynced changes nothing", "the log has %s", logRange(leader))
+	c.Check(leader.LogState().Truncated == mark, "a repeated DataSynced changes nothing",
+		"the log has %s", logRange(leader))
 }
 
 // A crash that undoes a truncation leaves a longer log, which does no harm.
@@ -202,7 +212,8 @@ func TestTruncationNeedsNoLogSync(t *testing.T) {
 	c.Tick(1)
 	leader.Read("k000")
 	c.Run()
-	c.Check(leader.Core.Stats().LogWrites == writesBefore, "the truncation is written once", "%d more writes of the log",
+	c.Check(leader.Core.Stats().LogWrites == writesBefore, "the truncation is written once",
+		"%d more writes of the log",
 		leader.Core.Stats().LogWrites-writesBefore)
 }
 
@@ -222,16 +233,19 @@ func TestTruncatedHasTermOfItsEntry(t *testing.T) {
 	job.Finish()
 	c.Run()
 	c.Check(s.LogState().Truncated == logtest.At(9, 6),
-		"the log is truncated up to 9/6: the target is 12/8, but the data is durable only up to 9/6", "it has %s", logRange(s))
+		"the log is truncated up to 9/6: the target is 12/8, but the data is durable only up to 9/6",
+		"it has %s", logRange(s))
 	_, list := s.LogOnDisk()
-	c.Check(len(list) > 0 && list[0].Index == 10, "the first entry on disk is 10/7", "%s", storetest.FormatEntries(list))
+	c.Check(len(list) > 0 && list[0].Index == 10, "the first entry on disk is 10/7", "%s",
+		storetest.FormatEntries(list))
 	runningSync(c, s).Finish()
 	c.Run()
 	c.Check(s.LogState().Truncated == logtest.At(12, 8), "after the next data sync, the log is truncated up to 12/8",
 		"it has %s", logRange(s))
 }
 
-// The logs of destroyed peers are removed when the deletion of their data is durable. One sync serves all of them.
+// The logs of destroyed peers are removed when the deletion of their data is durable. One sync
+// serves all of them.
 func TestLogOfDestroyedPeerIsRemovedAfterSync(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: sharedSync, Regions: 2, Config: shortLogs()})
 	checkTruncations(c)
@@ -248,7 +262,8 @@ func TestLogOfDestroyedPeerIsRemovedAfterSync(t *testing.T) {
 		c.Must("listing the logs of store 3", err)
 		return ids
 	}
-	c.Check(len(logs()) == 2, "store 3 keeps the logs of its two destroyed peers until the deletion of their data is durable",
+	c.Check(len(logs()) == 2,
+		"store 3 keeps the logs of its two destroyed peers until the deletion of their data is durable",
 		"it has logs of the regions %v", logs())
 	c.Check(removed.Pairs() == "", "store 3 deletes the data of its destroyed peers", "it has %s", removed.Pairs())
 	runningSync(c, removed).Finish()
@@ -274,7 +289,8 @@ func TestLogOfDestroyedPeerWaitsForNextSync(t *testing.T) {
 	c.Tick(3)
 	_, there, err := removed.Log.State(1)
 	c.Must("reading the state of store 3's log", err)
-	c.Check(there, "store 3 keeps the log, because the finished sync began before the data was deleted", "the log is removed")
+	c.Check(there, "store 3 keeps the log, because the finished sync began before the data was deleted",
+		"the log is removed")
 	runningSync(c, removed).Finish()
 	c.Tick(3)
 	_, there, err = removed.Log.State(1)
@@ -284,19 +300,23 @@ func TestLogOfDestroyedPeerWaitsForNextSync(t *testing.T) {
 		"it runs %d", len(storetest.Jobs[store.SyncData](removed)))
 }
 
-// The term of the last truncated entry may have to be read from disk. A log without it could not continue.
+// The term of the last truncated entry may have to be read from disk. A log without it could not
+// continue.
 func TestUnreadableTermStopsTruncation(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: logStart, CacheBytes: none, Config: shortLogs()})
 	leader := c.Elect(1)
 	holdSyncs(leader)
 	writePairs(c, leader, 0, 30)
 	c.Tick(3)
-	job, diskErr := runningSync(c, leader), errors.New("the log disk fails")
+	job := runningSync(c, leader)
+	diskErr := errors.New("the log disk fails")
 	c.Logf("from now on, store 1 can't read its log from disk")
-	leader.MayFail, leader.LogEngine.FailRead = true, diskErr
+	leader.MayFail = true
+	leader.LogEngine.FailRead = diskErr
 	job.Finish()
 	c.Run()
-	c.Check(errors.Is(leader.Err, diskErr), "store 1 stops with the error of its log disk", "stopped: %v, error: %v", leader.Stopped,
+	c.Check(errors.Is(leader.Err, diskErr), "store 1 stops with the error of its log disk",
+		"stopped: %v, error: %v", leader.Stopped,
 		leader.Err)
 	checkNotTruncated(c, leader, "the store can't read the term of the last entry to truncate")
 }

@@ -16,6 +16,9 @@ func TestGeneratedEffects(t *testing.T) {
 		Stage:  "2cb",
 		Rules:  []explain.Rule{logStart, length, durable, sharedSync, syncCoverage, together},
 		Events: []m.Event{m.Write, m.Write, m.Write, m.Slow, m.Slow, m.Transfer, m.Repeat, m.ReplacePeer},
-		Config: func(cfg *store.Config) { cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = 3, 3 },
+		Config: func(cfg *store.Config) {
+			cfg.Limits.CompactEntries = 3
+			cfg.Limits.MaxLagEntries = 3
+		},
 	}.Run(t)
 }

@@ -13,7 +13,8 @@ import (
 	"tinykv/raft"
 )
 
-// rejoin reconnects a store, lets it catch up, and returns how many snapshots the leader sent for that.
+// rejoin reconnects a store, lets it catch up, and returns how many snapshots the leader sent for
+// that.
 func rejoin(c *storetest.Cluster, leader, s *storetest.Store, pairs int) uint64 {
 	c.T.Helper()
 	mark := snapshotsSent(leader)
@@ -33,10 +34,12 @@ func TestCompactionWaitsForFollower(t *testing.T) {
 	c.Tick(20)
 	for _, s := range []*storetest.Store{leader, c.Store(2)} {
 		c.Check(s.LogState().Truncated.Index <= has,
-			fmt.Sprintf("store %d keeps the entries after %d, because store 3 lacks them and lags by less than 40", s.ID, has),
+			fmt.Sprintf("store %d keeps the entries after %d, because store 3 lacks them and lags by less than 40",
+				s.ID, has),
 			"%s", logRange(s))
 	}
-	c.Check(rejoin(c, leader, late, lagEntries-3) == 0, "store 3 catches up from the log, without a snapshot", "%d snapshots",
+	c.Check(rejoin(c, leader, late, lagEntries-3) == 0,
+		"store 3 catches up from the log, without a snapshot", "%d snapshots",
 		snapshotsSent(leader))
 	c.Tick(3)
 	for _, s := range c.Stores {
@@ -73,7 +76,8 @@ func TestLogIsCompactedInEarlierTerm(t *testing.T) {
 	c.Run()
 	c.Isolate()
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.To.StoreID == late.ID && m.Raft.Type == raft.MsgApp && late.LogState().Last == border && m.Raft.Index == border.Index {
+		if m.To.StoreID == late.ID && m.Raft.Type == raft.MsgApp && late.LogState().Last == border &&
+			m.Raft.Index == border.Index {
 			return storetest.Drop
 		}
 		return storetest.Deliver
@@ -102,7 +106,8 @@ func TestLaggingFollowerDoesNotDelayCompaction(t *testing.T) {
 	writePairs(c, leader, lagEntries+23, 30)
 	c.Tick(5)
 	checkShort(c, leader)
-	c.Check(rejoin(c, leader, late, lagEntries+53) == 1, "store 3 catches up with one snapshot and the log", "%d snapshots",
+	c.Check(rejoin(c, leader, late, lagEntries+53) == 1,
+		"store 3 catches up with one snapshot and the log", "%d snapshots",
 		snapshotsSent(leader))
 	for _, s := range c.Stores {
 		checkShort(c, s)
@@ -122,7 +127,8 @@ func TestLagInBytesDoesNotDelayCompaction(t *testing.T) {
 		"store 1 keeps the 20 KiB that store 3 lacks, because MaxLagBytes is 32 KiB", "%s", logRange(leader))
 	writeLarge(c, leader, 16, 1<<10)
 	c.Tick(5)
-	c.Check(logBytes(leader) <= 9<<10, "the log has at most 9 KiB, because store 3 lacks 36 KiB and lags too far", "%d bytes: %s",
+	c.Check(logBytes(leader) <= 9<<10,
+		"the log has at most 9 KiB, because store 3 lacks 36 KiB and lags too far", "%d bytes: %s",
 		logBytes(leader), logRange(leader))
 	c.Heal()
 	c.Tick(30)
@@ -141,7 +147,8 @@ func TestLagCountsMissingBytes(t *testing.T) {
 	writeLarge(c, leader, 5, 1<<10)
 	c.Tick(10)
 	c.Check(leader.LogState().Truncated.Index <= late.LogState().Last.Index,
-		fmt.Sprintf("store 1 keeps the entries after %d: store 3 lacks them, 5 KiB of 12", late.LogState().Last.Index), "%s",
+		fmt.Sprintf("store 1 keeps the entries after %d: store 3 lacks them, 5 KiB of 12", late.LogState().Last.Index),
+		"%s",
 		logRange(leader))
 	c.Heal()
 	c.Tick(20)
@@ -168,13 +175,15 @@ func TestCompactionWaitsForSnapshot(t *testing.T) {
 		leader.HoldJobs = storetest.Is[store.Stream]
 		c.Heal()
 		c.Tick(5)
-		c.Check(snapshotsSent(leader) == 1, "the leader sends store 3 a snapshot", "%d snapshots", snapshotsSent(leader))
+		c.Check(snapshotsSent(leader) == 1, "the leader sends store 3 a snapshot", "%d snapshots",
+			snapshotsSent(leader))
 		job := runningStream(c, leader)
 		at := job.Effect.(store.Stream).Header.Position
 		c.Logf("the leader sends the snapshot at %s slowly", storetest.FormatPosition(at))
 		writePairs(c, leader, lagEntries+33, 30)
 		c.Tick(10)
-		c.Check(leader.LogState().Truncated.Index <= at.Index, "the leader keeps the 30 entries after the snapshot", "%s",
+		c.Check(leader.LogState().Truncated.Index <= at.Index,
+			"the leader keeps the 30 entries after the snapshot", "%s",
 			logRange(leader))
 		leader.HoldJobs = nil
 		job.Finish()
@@ -196,7 +205,8 @@ func TestSlowSnapshotDoesNotDelayCompaction(t *testing.T) {
 	c.Heal()
 	c.Tick(5)
 	job := runningStream(c, leader)
-	c.Logf("store 1 sends the snapshot at %s slowly", storetest.FormatPosition(job.Effect.(store.Stream).Header.Position))
+	c.Logf("store 1 sends the snapshot at %s slowly",
+		storetest.FormatPosition(job.Effect.(store.Stream).Header.Position))
 	writePairs(c, leader, lagEntries+33, lagEntries+30)
 	c.Tick(10)
 	checkShort(c, leader)
@@ -207,7 +217,8 @@ func TestSlowSnapshotDoesNotDelayCompaction(t *testing.T) {
 	checkShort(c, leader)
 }
 
-// runningStream returns the snapshot stream that a store is sending. It ends the test if there is none.
+// runningStream returns the snapshot stream that a store is sending. It ends the test if there is
+// none.
 func runningStream(c *storetest.Cluster, s *storetest.Store) *storetest.Job {
 	c.T.Helper()
 	jobs := storetest.Jobs[store.Stream](s)
@@ -215,7 +226,8 @@ func runningStream(c *storetest.Cluster, s *storetest.Store) *storetest.Job {
 	return jobs[0]
 }
 
-// A new leader doesn't know the log of a follower that hasn't answered yet. It must not treat it as lagging.
+// A new leader doesn't know the log of a follower that hasn't answered yet. It must not treat it as
+// lagging.
 func TestNewLeaderWaitsForSilentFollower(t *testing.T) {
 	c, leader := newCluster(t, neededEntries)
 	late, next := c.Store(3), c.Store(2)
@@ -230,7 +242,8 @@ func TestNewLeaderWaitsForSilentFollower(t *testing.T) {
 	c.Check(next.Leads(), "store 2 leads", "%s", next)
 	for _, s := range []*storetest.Store{leader, next} {
 		c.Check(s.LogState().Truncated.Index <= has,
-			fmt.Sprintf("store %d keeps the entries after %d, because store 3 lacks them and lags by less than 40", s.ID, has),
+			fmt.Sprintf("store %d keeps the entries after %d, because store 3 lacks them and lags by less than 40",
+				s.ID, has),
 			"%s", logRange(s))
 	}
 	c.Check(rejoin(c, next, late, 90) == 0, "store 3 catches up from the log, without a snapshot", "%d snapshots",
@@ -274,7 +287,8 @@ func TestCompactionWaitsForLearner(t *testing.T) {
 	writePairs(c, leader, 3, 25)
 	c.Tick(10)
 	c.Check(leader.LogState().Truncated.Index <= has,
-		fmt.Sprintf("store 1 keeps the entries after %d, which the learner on store 4 lacks", has), "%s", logRange(leader))
+		fmt.Sprintf("store 1 keeps the entries after %d, which the learner on store 4 lacks", has),
+		"%s", logRange(leader))
 	rejoin(c, leader, late, 28)
 	c.Check(snapshotsSent(leader) == sent, "the learner catches up from the log, without a snapshot", "%d snapshots",
 		snapshotsSent(leader)-sent)

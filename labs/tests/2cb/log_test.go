@@ -45,8 +45,8 @@ func pairsOnDisk(l *logtest.Log) (n int) {
 	return n
 }
 
-// checkPairsLeft writes a few hard states, and checks that the disk then holds no more than this many entries and the states of
-// two regions.
+// checkPairsLeft writes a few hard states, and checks that the disk then holds no more than this
+// many entries and the states of two regions.
 func checkPairsLeft(l *logtest.Log, entries int) {
 	l.T.Helper()
 	for i := range 4 {
@@ -55,7 +55,8 @@ func checkPairsLeft(l *logtest.Log, entries int) {
 	l.Logf("four writes of a hard state")
 	const states = 4
 	l.Check(pairsOnDisk(l) <= entries+states,
-		fmt.Sprintf("the disk holds at most %d pairs: %d entries and the states of two regions", entries+states, entries),
+		fmt.Sprintf("the disk holds at most %d pairs: %d entries and the states of two regions",
+			entries+states, entries),
 		"%d pairs", pairsOnDisk(l))
 }
 
@@ -84,7 +85,8 @@ func TestCompactAndAppendInOneBatch(t *testing.T) {
 		l := logtest.New(t, logStart, cache)
 		old := l.Append(1, 6, 6, 6, 6, 6)
 		more := logtest.Entries(10, 7, 7, 7)
-		l.Logf("in one batch: Append(region 1, %s), Compact(region 1, 11/7), Compact(region 1, 8/6), Append(region 1, [12/8])",
+		l.Logf("in one batch: Append(region 1, %s), Compact(region 1, 11/7), Compact(region 1, "+
+			"8/6), Append(region 1, [12/8])",
 			storetest.FormatEntries(more))
 		tail := logtest.Entries(12, 8)
 		l.Write(engine.Synced, func(b *raftlog.Batch) {
@@ -105,7 +107,9 @@ func TestTruncatedNeverDecreases(t *testing.T) {
 		l := logtest.New(t, monotonic, cache)
 		list := l.Append(1, 6, 6, 6, 7, 7, 9, 9)
 		l.Compact(1, logtest.At(9, 7))
-		for _, back := range []raftlog.Position{logtest.At(7, 6), logtest.At(9, 9), logtest.At(9, 6), logtest.At(5, 5), logtest.At(0, 0)} {
+		for _, back := range []raftlog.Position{
+			logtest.At(7, 6), logtest.At(9, 9), logtest.At(9, 6), logtest.At(5, 5), logtest.At(0, 0),
+		} {
 			l.Compact(1, back)
 			l.CheckLog(1, logtest.At(9, 7), list[4:])
 		}
@@ -146,7 +150,8 @@ func TestCompactAfterLastEntryPanics(t *testing.T) {
 func TestCompactChangesOneRegion(t *testing.T) {
 	for _, cache := range caches {
 		l := logtest.New(t, deletion, cache)
-		one, two := l.Append(1, 6, 6, 6, 6, 6, 6), l.Append(2, 6, 8, 8, 8, 8, 8)
+		one := l.Append(1, 6, 6, 6, 6, 6, 6)
+		two := l.Append(2, 6, 8, 8, 8, 8, 8)
 		l.Compact(1, logtest.At(8, 6))
 		l.CheckLog(1, logtest.At(8, 6), one[3:])
 		l.CheckLog(2, logtest.Start, two)
@@ -203,7 +208,9 @@ func TestTruncatedEntriesLeaveCache(t *testing.T) {
 func TestRandomCompactionsMatchTheModel(t *testing.T) {
 	explain.Generate(t, "2cb", 30, func(c *explain.Case) {
 		l := logtest.New(c, logStart, caches[c.IntN(len(caches))])
-		truncated, list, term := logtest.Start, []raft.Entry(nil), uint64(6)
+		truncated := logtest.Start
+		list := []raft.Entry(nil)
+		term := uint64(6)
 		for range c.Steps(50) {
 			switch n := c.IntN(len(list) + 1); c.IntN(5) {
 			case 0:
@@ -222,7 +229,8 @@ func TestRandomCompactionsMatchTheModel(t *testing.T) {
 					kept = n
 					term++
 				}
-				more := l.Append(1, truncated.Index+uint64(kept)+1, terms(c.Scale(1+c.IntN(6), 2200/(1+kept/100)), term)...)
+				more := l.Append(1, truncated.Index+uint64(kept)+1,
+					terms(c.Scale(1+c.IntN(6), 2200/(1+kept/100)), term)...)
 				list = slices.Concat(list[:kept], more)
 			}
 			l.CheckLog(1, truncated, list)

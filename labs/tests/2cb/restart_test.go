@@ -41,7 +41,8 @@ func TestTruncatedLogSurvivesRestart(t *testing.T) {
 		c.Tick(2)
 		for i, s := range c.Stores {
 			c.Check(s.View().Truncated == truncated[i],
-				fmt.Sprintf("the view of store %d has Truncated %s", s.ID, storetest.FormatPosition(truncated[i])), "%s",
+				fmt.Sprintf("the view of store %d has Truncated %s", s.ID, storetest.FormatPosition(truncated[i])),
+				"%s",
 				storetest.FormatPosition(s.View().Truncated))
 			checkPairs(c, s, 41)
 		}
@@ -93,8 +94,13 @@ func TestAppendAfterTruncatedEntry(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: restarts, Config: shortLogs()})
 	c.Network = storetest.DropAll
 	s := c.Store(2)
-	list := []raft.Entry{{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "k000", "0"), storetest.PutEntry(8, 6, "k001", "1"),
-		{Index: 9, Term: 7}, storetest.PutEntry(10, 7, "k002", "2")}
+	list := []raft.Entry{
+		{Index: 6, Term: 6},
+		storetest.PutEntry(7, 6, "k000", "0"),
+		storetest.PutEntry(8, 6, "k001", "1"),
+		{Index: 9, Term: 7},
+		storetest.PutEntry(10, 7, "k002", "2"),
+	}
 	receiveAppend(c, s, 7, logtest.Start, 10, list...)
 	c.Logf("the log of store 2 is truncated up to 10/7, its last entry")
 	var b raftlog.Batch
@@ -119,7 +125,8 @@ func TestCrashesDuringCompaction(t *testing.T) {
 	}
 }
 
-// crashAt crashes a store before its n-th effect after its log became too long. It reports whether there were that many effects.
+// crashAt crashes a store before its n-th effect after its log became too long. It reports whether
+// there were that many effects.
 func crashAt(t *testing.T, id uint64, keep storetest.Keep, n int) bool {
 	t.Helper()
 	c, leader := newCluster(t, restarts)
@@ -162,7 +169,8 @@ func crashAt(t *testing.T, id uint64, keep storetest.Keep, n int) bool {
 	writePairs(c, leader, acked+1, manyEntries)
 	c.Tick(5)
 	for _, o := range c.Stores {
-		c.Check(o.Pairs() == leader.Pairs(), fmt.Sprintf("store %d has the leader's data: %s", o.ID, leader.Pairs()), "%s", o.Pairs())
+		c.Check(o.Pairs() == leader.Pairs(),
+			fmt.Sprintf("store %d has the leader's data: %s", o.ID, leader.Pairs()), "%s", o.Pairs())
 	}
 	checkShort(c, leader)
 	return true

@@ -1,7 +1,9 @@
-// Package stage2cb_test grades exercise 2cb: log compaction, from the command to the entries on disk.
+// Package stage2cb_test grades exercise 2cb: log compaction, from the command to the entries on
+// disk.
 //
-// rules_test.go holds the rules of the handout and shared helpers. log_test.go tests a log alone, when_test.go the leader's
-// decision, lagging_test.go slow followers, durable_test.go syncs of the data, restart_test.go crashes.
+// rules_test.go holds the rules of the handout and shared helpers. log_test.go tests a log alone,
+// when_test.go the leader's decision, lagging_test.go slow followers, durable_test.go syncs of the
+// data, restart_test.go crashes.
 package stage2cb_test
 
 import (
@@ -22,15 +24,19 @@ import (
 
 // The rules of the handout 2cb.
 var (
-	logStart = explain.Rule{ID: "INV-2cb.1",
-		Says: "a compacted log begins in the middle. Deleted entries are reported as compacted, the term before the first entry " +
-			"is known, and the other entries are unchanged"}
+	logStart = explain.Rule{
+		ID: "INV-2cb.1",
+		Says: "a compacted log begins in the middle. Deleted entries are reported as compacted, " +
+			"the term before the first entry " +
+			"is known, and the other entries are unchanged",
+	}
 	monotonic = explain.Rule{ID: "INV-2cb.2",
 		Says: "the first index of a log never falls"}
 	deletion = explain.Rule{ID: "INV-2cb.3",
 		Says: "compaction deletes the entries before the new first index, in memory and on disk, and nothing else"}
 	length = explain.Rule{ID: "INV-2cb.4",
-		Says: "a log that is too long, by entries, by bytes or for its store, is compacted on every store. A short one isn't"}
+		Says: "a log that is too long, by entries, by bytes or for its store, is compacted on every store. " +
+			"A short one isn't"}
 	oneProposal = explain.Rule{ID: "INV-2cb.5",
 		Says: "the leader proposes one compaction at a time, and only one that is worth an entry"}
 	permitted = explain.Rule{ID: "INV-2cb.6",
@@ -47,16 +53,21 @@ var (
 		Says: "a finished sync covers what was applied when it began. Only its own token reports it"}
 	restarts = explain.Rule{ID: "INV-2cb.12",
 		Says: "a restarted store continues with the log that it has, and loses no acknowledged write"}
-	together = explain.Rule{ID: "INV-2cb.13",
-		Says: "a cluster that compacts its logs keeps all acknowledged writes, whichever stores lag or crash between two " +
-			"effects"}
+	together = explain.Rule{
+		ID: "INV-2cb.13",
+		Says: "a cluster that compacts its logs keeps all acknowledged writes, " +
+			"whichever stores lag or crash between two " +
+			"effects",
+	}
 )
 
-// Limits of most tests: a log is too long if it has more than 10 entries. A follower lags too far if it lacks more than 40.
+// Limits of most tests: a log is too long if it has more than 10 entries. A follower lags too far
+// if it lacks more than 40.
 const (
 	manyEntries = 10
 	lagEntries  = 40
-	// slack is how many entries above the limit an idle log may have. Each compaction adds an entry itself.
+	// slack is how many entries above the limit an idle log may have. Each compaction adds an entry
+	// itself.
 	slack = 5
 )
 
@@ -64,22 +75,27 @@ const (
 func shortLogs(changes ...func(cfg *store.Config)) func(cfg *store.Config) {
 	return func(cfg *store.Config) {
 		cfg.Raft.ElectionTicks = 10
-		cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = manyEntries, lagEntries
+		cfg.Limits.CompactEntries = manyEntries
+		cfg.Limits.MaxLagEntries = lagEntries
 		for _, change := range changes {
 			change(cfg)
 		}
 	}
 }
 
-// newCluster starts three stores with short logs, elects store 1, and checks every truncation (checkTruncations).
-func newCluster(t *testing.T, rule explain.Rule, changes ...func(cfg *store.Config)) (*storetest.Cluster, *storetest.Store) {
+// newCluster starts three stores with short logs, elects store 1, and checks every truncation
+// (checkTruncations).
+func newCluster(
+	t *testing.T, rule explain.Rule, changes ...func(cfg *store.Config),
+) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	c := storetest.New(t, storetest.Options{Rule: rule, Config: shortLogs(changes...)})
 	checkTruncations(c)
 	return c, c.Elect(1)
 }
 
-// writePairs writes n pairs, one after the other, and ends the test unless all writes succeed. Pair i is k00i=i.
+// writePairs writes n pairs, one after the other, and ends the test unless all writes succeed. Pair
+// i is k00i=i.
 func writePairs(c *storetest.Cluster, s *storetest.Store, from, n int) {
 	c.T.Helper()
 	c.Logf("store %d receives the writes of k%03d to k%03d, one after the other", s.ID, from, from+n-1)
@@ -96,7 +112,8 @@ func checkPairs(c *storetest.Cluster, s *storetest.Store, n int) {
 	c.T.Helper()
 	for i := range n {
 		key := fmt.Sprintf("k%03d", i)
-		c.Check(s.Get(key) == fmt.Sprint(i), fmt.Sprintf("store %d has %s=%d, which was acknowledged", s.ID, key, i), "%s=%s",
+		c.Check(s.Get(key) == fmt.Sprint(i),
+			fmt.Sprintf("store %d has %s=%d, which was acknowledged", s.ID, key, i), "%s=%s",
 			key, s.Get(key))
 	}
 }
@@ -110,25 +127,30 @@ func logLength(s *storetest.Store, regionID ...uint64) uint64 {
 // logRange shows which entries a log has.
 func logRange(s *storetest.Store, regionID ...uint64) string {
 	state := s.LogState(regionID...)
-	return fmt.Sprintf("entries after %s up to %s", storetest.FormatPosition(state.Truncated), storetest.FormatPosition(state.Last))
+	return fmt.Sprintf("entries after %s up to %s",
+		storetest.FormatPosition(state.Truncated), storetest.FormatPosition(state.Last))
 }
 
 // checkShort ends the test unless the log of a store is within its limit.
 func checkShort(c *storetest.Cluster, s *storetest.Store) {
 	c.T.Helper()
-	c.Check(logLength(s) <= manyEntries+slack, fmt.Sprintf("the log of store %d has at most %d entries", s.ID, manyEntries+slack),
+	c.Check(logLength(s) <= manyEntries+slack,
+		fmt.Sprintf("the log of store %d has at most %d entries", s.ID, manyEntries+slack),
 		"it has %d: %s", logLength(s), logRange(s))
 }
 
-// checkNotTruncated ends the test if the log of a store has lost its first entry. why says why it must not.
+// checkNotTruncated ends the test if the log of a store has lost its first entry. why says why it
+// must not.
 func checkNotTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 	c.T.Helper()
 	at := raftlog.Position{Index: storetest.FirstIndex - 1, Term: storetest.FirstTerm}
-	c.Check(s.LogState().Truncated == at, fmt.Sprintf("the log of store %d is not truncated: %s", s.ID, why), "it has %s",
+	c.Check(s.LogState().Truncated == at,
+		fmt.Sprintf("the log of store %d is not truncated: %s", s.ID, why), "it has %s",
 		logRange(s))
 }
 
-// checkTruncated ends the test unless the log of a store has lost its first entry. why says why it must.
+// checkTruncated ends the test unless the log of a store has lost its first entry. why says why it
+// must.
 func checkTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 	c.T.Helper()
 	c.Check(s.LogState().Truncated.Index >= storetest.FirstIndex,
@@ -165,11 +187,14 @@ func addCompactions(found map[raftlog.Position]command.CompactLog, entries []raf
 
 // formatCompactions shows the number of commands and the first five.
 func formatCompactions(found map[raftlog.Position]command.CompactLog) string {
-	positions := slices.SortedFunc(maps.Keys(found), func(a, b raftlog.Position) int { return cmp.Compare(a.Index, b.Index) })
+	positions := slices.SortedFunc(maps.Keys(found), func(a, b raftlog.Position) int {
+		return cmp.Compare(a.Index, b.Index)
+	})
 	parts := []string{fmt.Sprintf("%d proposed", len(positions))}
 	for _, at := range positions[:min(len(positions), 5)] {
 		cmd := found[at]
-		parts = append(parts, fmt.Sprintf("entry %s: CompactLog %d/%d", storetest.FormatPosition(at), cmd.Index, cmd.Term))
+		parts = append(parts, fmt.Sprintf("entry %s: CompactLog %d/%d",
+			storetest.FormatPosition(at), cmd.Index, cmd.Term))
 	}
 	return strings.Join(parts, ", ")
 }
@@ -191,7 +216,8 @@ func holdSyncs(s *storetest.Store) {
 	s.HoldJobs = storetest.Is[store.SyncData]
 }
 
-// runningSync returns the data sync that a store is running. It ends the test unless there is exactly one.
+// runningSync returns the data sync that a store is running. It ends the test unless there is
+// exactly one.
 func runningSync(c *storetest.Cluster, s *storetest.Store) *storetest.Job {
 	c.T.Helper()
 	jobs := storetest.Jobs[store.SyncData](s)
@@ -209,8 +235,8 @@ type durableData struct {
 	running map[*storetest.Job]map[uint64]uint64 // data sync -> region -> applied index when the sync began
 }
 
-// checkTruncations ends the test if a store truncates a log beyond its durable data: what it had when it started, and what was
-// applied when the last finished sync began.
+// checkTruncations ends the test if a store truncates a log beyond its durable data: what it had
+// when it started, and what was applied when the last finished sync began.
 func checkTruncations(c *storetest.Cluster) {
 	stores := map[*storetest.Store]*durableData{}
 	update := func(s *storetest.Store) *durableData {
@@ -237,7 +263,8 @@ func checkTruncations(c *storetest.Cluster) {
 			for _, r := range c.Regions() {
 				state := s.LogState(r.ID)
 				if state.Install == nil && state.Truncated.Index > max(l.durable[r.ID], installed(s, r.ID)) {
-					want := fmt.Sprintf("the log of region %d on store %d is truncated up to index %d at most, where its data is durable",
+					want := fmt.Sprintf("the log of region %d on store %d is truncated up to index %d at most, "+
+						"where its data is durable",
 						r.ID, s.ID, l.durable[r.ID])
 					durable.Broken(c.T, c.History(), want, "it has "+logRange(s, r.ID))
 				}
@@ -246,7 +273,8 @@ func checkTruncations(c *storetest.Cluster) {
 	}
 }
 
-// installed returns the index of the last snapshot that a region has installed, or 0. An installed snapshot is durable.
+// installed returns the index of the last snapshot that a region has installed, or 0. An installed
+// snapshot is durable.
 func installed(s *storetest.Store, regionID uint64) uint64 {
 	if v := s.View(regionID); v.Installs > 0 {
 		return v.Truncated.Index

@@ -35,8 +35,9 @@ func TestLongLogIsCompactedOnAllStores(t *testing.T) {
 		for _, s := range c.Stores {
 			checkShort(c, s)
 			checkPairs(c, s, 30*(round+1))
-			c.Check(s.LogState().Truncated == leader.LogState().Truncated, fmt.Sprintf("the logs of stores %d and %d start "+
-				"at the same index", leader.ID, s.ID), "%s, and %s", logRange(leader), logRange(s))
+			c.Check(s.LogState().Truncated == leader.LogState().Truncated,
+				fmt.Sprintf("the logs of stores %d and %d start "+
+					"at the same index", leader.ID, s.ID), "%s, and %s", logRange(leader), logRange(s))
 		}
 	}
 }
@@ -55,7 +56,10 @@ func TestSingleStoreCompactsItsLog(t *testing.T) {
 
 // A new leader counts the entries that it received as a follower.
 func TestNewLeaderCompactsLongLog(t *testing.T) {
-	c, leader := newCluster(t, length, func(cfg *store.Config) { cfg.Limits.CompactEntries = 100; cfg.Limits.MaxLagEntries = 400 })
+	c, leader := newCluster(t, length, func(cfg *store.Config) {
+		cfg.Limits.CompactEntries = 100
+		cfg.Limits.MaxLagEntries = 400
+	})
 	writePairs(c, leader, 0, 90)
 	leader.TransferLeader(c.Store(2))
 	c.Run()
@@ -102,7 +106,8 @@ func TestLargeLogIsCompacted(t *testing.T) {
 		writeLarge(c, leader, 6, 1<<10)
 		c.Tick(3)
 		for _, s := range c.Stores {
-			c.Check(logBytes(s) <= 9<<10, fmt.Sprintf("the log of store %d has at most 9 KiB", s.ID), "%d bytes: %s", logBytes(s),
+			c.Check(logBytes(s) <= 9<<10, fmt.Sprintf("the log of store %d has at most 9 KiB", s.ID),
+				"%d bytes: %s", logBytes(s),
 				logRange(s))
 		}
 	}
@@ -121,7 +126,8 @@ func TestLogIsCompactedOnRequest(t *testing.T) {
 	}
 	leader.MustPut("b", valueOf(1<<10))
 	c.Tick(20)
-	checkTruncated(c, leader, "the logs of both regions had more than 8 KiB together, so the store requested a compaction")
+	checkTruncated(c, leader,
+		"the logs of both regions had more than 8 KiB together, so the store requested a compaction")
 	before := len(compactions(c))
 	leader.MustPut("a", "small")
 	c.Tick(5)
@@ -144,7 +150,8 @@ func TestNewLeaderKnowsSizeOfItsLog(t *testing.T) {
 	}
 }
 
-// Raft drops proposals during a leadership transfer. No write follows that could trigger the compaction.
+// Raft drops proposals during a leadership transfer. No write follows that could trigger the
+// compaction.
 func TestDroppedCompactionIsProposedAgain(t *testing.T) {
 	c, leader := newCluster(t, length)
 	writePairs(c, leader, 0, 30)
@@ -169,7 +176,8 @@ func TestUnreadableTermDelaysCompaction(t *testing.T) {
 	leader.LogEngine.FailRead = errors.New("the log disk fails")
 	before := len(compactions(c))
 	c.Tick(2)
-	c.Check(len(compactions(c)) == before, "store 1 proposes no CompactLog while it can't read the term of the entry", "%s",
+	c.Check(len(compactions(c)) == before,
+		"store 1 proposes no CompactLog while it can't read the term of the entry", "%s",
 		formatCompactions(compactions(c)))
 	leader.LogEngine.FailRead = nil
 	c.Tick(3)
@@ -226,7 +234,8 @@ func TestOneCompactionAtATime(t *testing.T) {
 	c.Tick(30)
 	c.Check(len(compactions(c)) == 1, "store 1 proposes one compaction and waits until it is applied", "%s",
 		formatCompactions(compactions(c)))
-	c.Check(leader.LogState().Last.Index == mark+1, "the log grows by one entry, the CompactLog, in 30 ticks", "%d entries",
+	c.Check(leader.LogState().Last.Index == mark+1,
+		"the log grows by one entry, the CompactLog, in 30 ticks", "%d entries",
 		leader.LogState().Last.Index-mark)
 	c.Heal()
 	c.Tick(5)
@@ -254,20 +263,23 @@ func TestIdleLeaderProposesNoCompaction(t *testing.T) {
 		writePairs(c, leader, 0, 30)
 		c.Tick(5)
 		n := len(compactions(c))
-		c.Check(n >= 1 && n <= 3, "store 1 proposes one to three compactions for 30 entries", "%s", formatCompactions(compactions(c)))
+		c.Check(n >= 1 && n <= 3, "store 1 proposes one to three compactions for 30 entries", "%s",
+			formatCompactions(compactions(c)))
 		mark := leader.LogState().Last
 		c.Tick(60)
-		c.Check(leader.LogState().Last == mark, "the log of an idle region still ends at "+storetest.FormatPosition(mark), "%s",
+		c.Check(leader.LogState().Last == mark,
+			"the log of an idle region still ends at "+storetest.FormatPosition(mark), "%s",
 			logRange(leader))
 	}
 }
 
-// While a follower catches up slowly, each tick makes one more entry removable. Compacting each time would add as many entries as
-// it removes.
+// While a follower catches up slowly, each tick makes one more entry removable. Compacting each
+// time would add as many entries as it removes.
 func TestSmallCompactionIsNotProposed(t *testing.T) {
 	c, leader := newCluster(t, oneProposal, func(cfg *store.Config) {
 		cfg.Limits.MaxLagEntries = 1000
-		cfg.Raft.MaxMessageBytes, cfg.Raft.MaxInflightMessages = 1, 1
+		cfg.Raft.MaxMessageBytes = 1
+		cfg.Raft.MaxInflightMessages = 1
 	})
 	const lacks = 120
 	c.Isolate(c.Store(3))
@@ -335,7 +347,8 @@ func TestLostCompactionIsReplaced(t *testing.T) {
 	c.Check(leader.Leads(), "store 1 leads again", "%s", leader)
 	for p := range lost {
 		writePairs(c, leader, manyEntries+5, manyEntries+slack+5)
-		c.Check(leader.LogState().Last.Index < p.Index, fmt.Sprintf("the log ends before the lost proposal at %d", p.Index), "%s",
+		c.Check(leader.LogState().Last.Index < p.Index,
+			fmt.Sprintf("the log ends before the lost proposal at %d", p.Index), "%s",
 			logRange(leader))
 	}
 	c.Tick(3)
@@ -368,7 +381,8 @@ func TestImpossibleCompactionIsIgnored(t *testing.T) {
 		for index := uint64(7); index < 11; index++ {
 			list = append(list, storetest.PutEntry(index, 6, fmt.Sprintf("k%03d", index-7), fmt.Sprint(index-7)))
 		}
-		list = append(list, compactEntry(c, 11, 6, tt.odd), storetest.PutEntry(12, 6, "k004", "4"), storetest.PutEntry(13, 6, "k005", "5"))
+		list = append(list, compactEntry(c, 11, 6, tt.odd), storetest.PutEntry(12, 6, "k004", "4"),
+			storetest.PutEntry(13, 6, "k005", "5"))
 		receiveAppend(c, s, 6, logtest.Start, 13, list...)
 		checkPairs(c, s, 6)
 		checkNotTruncated(c, s, "the CompactLog names "+tt.what)
@@ -392,24 +406,30 @@ func TestOldCompactionIsIgnored(t *testing.T) {
 	}
 	receiveAppend(c, s, 6, logtest.Start, 14, list...)
 	want := raftlog.Position{}
-	for i, cmd := range []command.CompactLog{{Index: 10, Term: 6}, {Index: 8, Term: 6}, {Index: 10, Term: 6}, {Index: 12, Term: 6},
-		{Index: 6, Term: 6}, {Index: 11, Term: 6}} {
+	for i, cmd := range []command.CompactLog{
+		{Index: 10, Term: 6}, {Index: 8, Term: 6}, {Index: 10, Term: 6}, {Index: 12, Term: 6}, {Index: 6, Term: 6},
+		{Index: 11, Term: 6},
+	} {
 		index := 15 + uint64(i)
 		receiveAppend(c, s, 6, logtest.At(index-1, 6), index, compactEntry(c, index, 6, cmd))
 		c.Tick(1, s)
 		if cmd.Index > want.Index {
 			want = logtest.At(cmd.Index, cmd.Term)
 		}
-		c.Check(s.LogState().Truncated == want, fmt.Sprintf("the log is truncated up to %s", storetest.FormatPosition(want)),
+		c.Check(s.LogState().Truncated == want,
+			fmt.Sprintf("the log is truncated up to %s", storetest.FormatPosition(want)),
 			"it has %s", logRange(s))
-		c.Check(s.View().Truncated == want, fmt.Sprintf("the view has Truncated %s", storetest.FormatPosition(want)), "%s",
+		c.Check(s.View().Truncated == want,
+			fmt.Sprintf("the view has Truncated %s", storetest.FormatPosition(want)), "%s",
 			storetest.FormatPosition(s.View().Truncated))
 	}
-	c.Check(dataSyncs(s) == 1, "Stats counts one data sync, which also covers the entries of the later commands", "%d data syncs",
+	c.Check(dataSyncs(s) == 1, "Stats counts one data sync, which also covers the entries of the later commands",
+		"%d data syncs",
 		dataSyncs(s))
 }
 
-// A later CompactLog with a lower index doesn't lower the target, even if the log is not truncated yet.
+// A later CompactLog with a lower index doesn't lower the target, even if the log is not truncated
+// yet.
 func TestOldCompactionDoesNotLowerTarget(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: permitted, Config: shortLogs()})
 	checkTruncations(c)
@@ -422,14 +442,17 @@ func TestOldCompactionDoesNotLowerTarget(t *testing.T) {
 	}
 	receiveAppend(c, s, 6, logtest.Start, 14, list...)
 	receiveAppend(c, s, 6, logtest.At(14, 6), 17, compactEntry(c, 15, 6, command.CompactLog{Index: 12, Term: 6}),
-		compactEntry(c, 16, 6, command.CompactLog{Index: 8, Term: 6}), compactEntry(c, 17, 6, command.CompactLog{Index: 10, Term: 6}))
+		compactEntry(c, 16, 6, command.CompactLog{Index: 8, Term: 6}),
+		compactEntry(c, 17, 6, command.CompactLog{Index: 10, Term: 6}))
 	runningSync(c, s).Finish()
 	c.Run()
-	c.Check(s.LogState().Truncated == logtest.At(12, 6), "the log is truncated up to 12/6, the highest index that was allowed",
+	c.Check(s.LogState().Truncated == logtest.At(12, 6),
+		"the log is truncated up to 12/6, the highest index that was allowed",
 		"it has %s", logRange(s))
 }
 
-// A CompactLog arrives in one append with the entries that it deletes, and names an entry of an earlier term.
+// A CompactLog arrives in one append with the entries that it deletes, and names an entry of an
+// earlier term.
 func TestCompactLogNamesTermOfItsEntry(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: permitted, Config: shortLogs()})
 	checkTruncations(c)
@@ -456,7 +479,8 @@ func TestRegionsAreCompactedIndependently(t *testing.T) {
 	for _, s := range c.Stores {
 		for _, r := range c.Regions() {
 			truncated := s.LogState(r.ID).Truncated.Index >= storetest.FirstIndex
-			c.Check(truncated == (r.ID == 2), "only the log of region 2 is too long and truncated", "region %d on store %d has %s",
+			c.Check(truncated == (r.ID == 2), "only the log of region 2 is too long and truncated",
+				"region %d on store %d has %s",
 				r.ID, s.ID, logRange(s, r.ID))
 		}
 		c.Check(logLength(s, 2) <= manyEntries+slack,
@@ -468,7 +492,8 @@ func TestRegionsAreCompactedIndependently(t *testing.T) {
 	}
 }
 
-// Raft would forward the proposal. But only the leader knows which entries the other peers still need.
+// Raft would forward the proposal. But only the leader knows which entries the other peers still
+// need.
 func TestFollowerForwardsNoCompaction(t *testing.T) {
 	c, leader := newCluster(t, oneProposal)
 	for i := range 30 {
@@ -476,5 +501,6 @@ func TestFollowerForwardsNoCompaction(t *testing.T) {
 	}
 	c.Tick(2, c.Store(2))
 	sent := c.SentBy(c.Store(2), raft.MsgProp)
-	c.Check(len(sent) == 0, "store 2 proposes nothing, because it doesn't lead", "it forwards %d proposals to the leader", len(sent))
+	c.Check(len(sent) == 0, "store 2 proposes nothing, because it doesn't lead",
+		"it forwards %d proposals to the leader", len(sent))
 }

@@ -20,8 +20,9 @@ import (
 
 var keeps = []storetest.Keep{storetest.LoseUnsynced, storetest.KeepAll, storetest.KeepSome}
 
-// checkRestart ends the test unless a restarted store has the state before the snapshot, the state after it, or an incomplete one
-// with an install record. after is the leader's data at the time of the snapshot.
+// checkRestart ends the test unless a restarted store has the state before the snapshot, the state
+// after it, or an incomplete one with an install record. after is the leader's data at the time of
+// the snapshot.
 func checkRestart(c *storetest.Cluster, s *storetest.Store, after string) {
 	c.T.Helper()
 	in, at := s.LogState().Install, s.LogState().Truncated
@@ -30,16 +31,18 @@ func checkRestart(c *storetest.Cluster, s *storetest.Store, after string) {
 		c.Check(s.Pairs() == after, "a store with the snapshot's applied index has its data: "+after, "%s", s.Pairs())
 	case in == nil:
 		c.Check(!strings.Contains(s.Pairs(), "k0="),
-			"a store without an install record and with an older applied index has no data of the snapshot", "%s", s.Pairs())
+			"a store without an install record and with an older applied index has no data of the snapshot", "%s",
+			s.Pairs())
 	}
 	for _, name := range s.Core.SnapshotFiles() {
-		c.Check(slices.Contains(s.SnapshotFiles(), name), "the snapshot file of the installation exists: "+name, "files: %v",
+		c.Check(slices.Contains(s.SnapshotFiles(), name),
+			"the snapshot file of the installation exists: "+name, "files: %v",
 			s.SnapshotFiles())
 	}
 }
 
-// Store 3 crashes before each of its effects in turn, while it receives, accepts and installs a snapshot and continues with the
-// log. After each crash it restarts and catches up with the leader.
+// Store 3 crashes before each of its effects in turn, while it receives, accepts and installs a
+// snapshot and continues with the log. After each crash it restarts and catches up with the leader.
 func TestCrashBeforeEachEffect(t *testing.T) {
 	for _, keep := range keeps {
 		for n := 0; ; n++ {
@@ -79,8 +82,8 @@ func TestCrashBeforeEachEffect(t *testing.T) {
 	}
 }
 
-// Store 3 crashes after each step of an installation: between two batches, and before and after the sync at the end. It crashes
-// again during the second installation.
+// Store 3 crashes after each step of an installation: between two batches, and before and after the
+// sync at the end. It crashes again during the second installation.
 func TestCrashAtEachStepOfInstallation(t *testing.T) {
 	for _, keep := range keeps {
 		for n, last := 0, false; !last; n++ {
@@ -97,7 +100,8 @@ func TestCrashAtEachStepOfInstallation(t *testing.T) {
 			checkRestart(c, s, leader.Pairs())
 			if s.Applied() != in.Header.Position {
 				c.Run()
-				c.Check(len(jobs[store.Install](s)) == 1 && s.View().Installing, "store 3 starts the installation again", "%s", s)
+				c.Check(len(jobs[store.Install](s)) == 1 && s.View().Installing,
+					"store 3 starts the installation again", "%s", s)
 				again := jobs[store.Install](s)[0].Effect.(store.Install)
 				c.Check(again.File == in.File && again.Header.Position == in.Header.Position,
 					"store 3 installs the same file, "+in.File, "%s", again.File)
@@ -117,8 +121,8 @@ func TestCrashAtEachStepOfInstallation(t *testing.T) {
 	}
 }
 
-// A crash restores the install record in the log, but the data store has the snapshot and later entries. A second installation
-// would undo these entries.
+// A crash restores the install record in the log, but the data store has the snapshot and later
+// entries. A second installation would undo these entries.
 func TestInstalledSnapshotIsNotInstalledAgain(t *testing.T) {
 	c, leader, s, install := installingCluster(t, crashIsSafe, storetest.Options{})
 	in := install.Effect.(store.Install)
@@ -164,7 +168,8 @@ func TestInstallationCompleteBeforeCrashIsKept(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// A new peer crashes during its first installation, when it has only the install record: no region record and no data.
+// A new peer crashes during its first installation, when it has only the install record: no region
+// record and no data.
 func TestFirstSnapshotSurvivesCrashes(t *testing.T) {
 	for _, keep := range keeps {
 		for steps := range 3 {
@@ -192,7 +197,8 @@ func TestFirstSnapshotSurvivesCrashes(t *testing.T) {
 			waitUntilEqual(c, leader, s)
 			leader.MustPut("a", fmt.Sprint(steps))
 			c.Tick(2)
-			c.Check(s.Get("a") == fmt.Sprint(steps), "store 4 applies later entries: a="+fmt.Sprint(steps), "a=%s", s.Get("a"))
+			c.Check(s.Get("a") == fmt.Sprint(steps),
+				"store 4 applies later entries: a="+fmt.Sprint(steps), "a=%s", s.Get("a"))
 			checkNothingLeft(c)
 		}
 	}
@@ -208,5 +214,6 @@ func TestDamagedInstallRecordIsAnError(t *testing.T) {
 	c.Must("writing the log", s.Log.Write(&b, engine.Synced))
 	s.Crash(storetest.KeepAll)
 	err := s.TryStart()
-	c.Check(errors.Is(err, snapshot.ErrCorrupt), "store 3 doesn't start, with the error of snapshot.DecodeHeader", "%s", explain.Error(err))
+	c.Check(errors.Is(err, snapshot.ErrCorrupt), "store 3 doesn't start, with the error of snapshot.DecodeHeader", "%s",
+		explain.Error(err))
 }

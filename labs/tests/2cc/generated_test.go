@@ -14,10 +14,17 @@ import (
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "2cc",
-		Rules: []explain.Rule{headerMatchesData, snapshotsAreClosed, streamIsReported, streamIsComplete, acceptedByOneWrite,
-			oneInstallation, installingServesNothing, onlyRegionChanges, logContinues, crashIsSafe,
-			writesAreAnswered, clusterKeepsWrites},
-		Events: []m.Event{m.Write, m.Snapshot, m.Snapshot, m.Snapshot, m.Slow, m.Slow, m.ReplacePeer, m.Split, m.Merge, m.Read},
-		Config: func(cfg *store.Config) { cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = 3, 3 },
+		Rules: []explain.Rule{
+			headerMatchesData, snapshotsAreClosed, streamIsReported, streamIsComplete, acceptedByOneWrite,
+			oneInstallation, installingServesNothing, onlyRegionChanges, logContinues, crashIsSafe, writesAreAnswered,
+			clusterKeepsWrites,
+		},
+		Events: []m.Event{
+			m.Write, m.Snapshot, m.Snapshot, m.Snapshot, m.Slow, m.Slow, m.ReplacePeer, m.Split, m.Merge, m.Read,
+		},
+		Config: func(cfg *store.Config) {
+			cfg.Limits.CompactEntries = 3
+			cfg.Limits.MaxLagEntries = 3
+		},
 	}.Run(t)
 }

@@ -13,13 +13,15 @@ import (
 	"tinykv/kv/region"
 )
 
-// Between the first batch and the sync, the data is a mixture of two states. The store serves no reads and keeps its old applied
-// index. It still appends and acknowledges entries, so the leader and this store are a quorum.
+// Between the first batch and the sync, the data is a mixture of two states. The store serves no
+// reads and keeps its old applied index. It still appends and acknowledges entries, so the leader
+// and this store are a quorum.
 func TestInstallingPeerServesNothing(t *testing.T) {
 	c, leader, s, install := installingCluster(t, installingServesNothing, storetest.Options{})
 	in := install.Effect.(store.Install)
 	before := s.Applied()
-	c.Check(s.View().Installing && s.View().Installs == 1, "the view of store 3 shows its first installation", "%+v", s.View())
+	c.Check(s.View().Installing && s.View().Installs == 1,
+		"the view of store 3 shows its first installation", "%+v", s.View())
 	c.Isolate(c.Store(2))
 	for step := 0; ; step++ {
 		c.Check(step < 100, "the installation ends after a few batches", "%d batches, and another one", step)
@@ -31,14 +33,16 @@ func TestInstallingPeerServesNothing(t *testing.T) {
 		_, busy := storetest.ErrorAs[*region.BusyError](r)
 		c.Check(busy, "store 3 answers a read with BusyError during the installation", "%s", r)
 		c.Check(s.View().Installing && s.View().Applied == before,
-			fmt.Sprintf("the view has Installing true and the applied index %d", before.Index), "Installing %v, applied index %d",
+			fmt.Sprintf("the view has Installing true and the applied index %d", before.Index),
+			"Installing %v, applied index %d",
 			s.View().Installing, s.View().Applied.Index)
 		c.Check(s.Get("meanwhile") == storetest.NoValue, "store 3 applies no later entries during the installation",
 			"meanwhile=%s", s.Get("meanwhile"))
 		if s.Applied() == in.Header.Position {
 			break // the last batch is written, but not synced
 		}
-		c.Check(s.Applied() == before, fmt.Sprintf("the applied index stays %d until the last batch", before.Index), "%d",
+		c.Check(s.Applied() == before,
+			fmt.Sprintf("the applied index stays %d until the last batch", before.Index), "%d",
 			s.Applied().Index)
 		c.Check(!install.Step(), "the last batch contains the applied position", "the installation ended without it")
 	}
@@ -64,7 +68,8 @@ func TestInstallingPeerVotes(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// Concurrent readers rely on View.Installs. It counts each installation, and is published before the data changes.
+// Concurrent readers rely on View.Installs. It counts each installation, and is published before
+// the data changes.
 func TestViewShowsInstallationBeforeItStarts(t *testing.T) {
 	c, leader, s := laggingCluster(t, installingServesNothing, storetest.Options{})
 	next := c.Before
@@ -73,7 +78,8 @@ func TestViewShowsInstallationBeforeItStarts(t *testing.T) {
 		if _, ok := e.(store.Install); ok && o == s {
 			started++
 			c.Check(o.View().Installing && o.View().Installs == uint64(started),
-				fmt.Sprintf("the published view has Installing true and Installs %d before installation %d starts", started,
+				fmt.Sprintf("the published view has Installing true and Installs %d before installation %d starts",
+					started,
 					started), "Installing %v, Installs %d", o.View().Installing, o.View().Installs)
 		}
 		next(o, e)
@@ -88,8 +94,8 @@ func TestViewShowsInstallationBeforeItStarts(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// After the installation, the store has the snapshot's applied position. It applies the entries that arrived meanwhile, clears the
-// install record and deletes the file.
+// After the installation, the store has the snapshot's applied position. It applies the entries
+// that arrived meanwhile, clears the install record and deletes the file.
 func TestEntriesAreAppliedAfterInstallation(t *testing.T) {
 	c, leader, s, install := installingCluster(t, logContinues, storetest.Options{})
 	in := install.Effect.(store.Install)
@@ -101,7 +107,8 @@ func TestEntriesAreAppliedAfterInstallation(t *testing.T) {
 		c.Check(!install.Step(), "the last batch contains the applied position", "the installation ended without it")
 	}
 	c.Run()
-	c.Check(s.View().Installing && s.LogState().Install != nil, "the installation lasts until the data is durable", "%s", s)
+	c.Check(s.View().Installing && s.LogState().Install != nil,
+		"the installation lasts until the data is durable", "%s", s)
 	next := c.Before
 	discards := 0
 	c.Before = func(o *storetest.Store, e store.Effect) {
@@ -142,7 +149,8 @@ func TestEndOfOtherInstallationIsIgnored(t *testing.T) {
 		s.Deliver(e)
 		c.Run()
 		v := s.View()
-		c.Check(v.Installing && v.Applied == before.Applied, "store 3 still installs "+in.File, "Installing %v, applied %s",
+		c.Check(v.Installing && v.Applied == before.Applied, "store 3 still installs "+in.File,
+			"Installing %v, applied %s",
 			v.Installing, storetest.FormatPosition(v.Applied))
 		c.Check(slices.Contains(s.SnapshotFiles(), in.File) && s.LogState().Install != nil,
 			"store 3 keeps the file and the install record", "files %v, install record %+v", s.SnapshotFiles(),
@@ -190,7 +198,8 @@ func TestInstallationChangesOneRegion(t *testing.T) {
 		c.Check(stream.Header.RegionID == 2, "store 1 sends a snapshot of region 2 only", "one of region %d",
 			stream.Header.RegionID)
 	}
-	c.Check(s.View(1).Installs == 0 && s.View(3).Installs == 0 && s.View(2).Installs == 1, "store 3 installs region 2 only", "%s",
+	c.Check(s.View(1).Installs == 0 && s.View(3).Installs == 0 && s.View(2).Installs == 1,
+		"store 3 installs region 2 only", "%s",
 		s)
 	checkNothingLeft(c)
 }
@@ -207,7 +216,8 @@ func TestRegionsInstallIndependently(t *testing.T) {
 		c.Run()
 		for _, rest := range jobs[store.Install](s) {
 			other := rest.Effect.(store.Install).RegionID
-			c.Check(s.View(other).Installing, fmt.Sprintf("store 3 still installs region %d", other), "%+v", s.View(other))
+			c.Check(s.View(other).Installing, fmt.Sprintf("store 3 still installs region %d", other),
+				"%+v", s.View(other))
 		}
 		c.Check(!s.View(id).Installing && len(jobs[store.Install](s)) == 2-i,
 			fmt.Sprintf("the installation of region %d has ended", id), "%+v", s.View(id))

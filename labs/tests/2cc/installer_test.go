@@ -19,9 +19,12 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// An installation replaces the region's old pairs by the snapshot's, and leaves other regions and the store's records unchanged.
+// An installation replaces the region's old pairs by the snapshot's, and leaves other regions and
+// the store's records unchanged.
 func TestRegionIsReplaced(t *testing.T) {
-	fresh := []pair{{engine.Default, "e", "new"}, {engine.Default, "f", ""}, {engine.Write, "d", "new"}, {engine.Write, "l", "new"}}
+	fresh := []pair{
+		{engine.Default, "e", "new"}, {engine.Default, "f", ""}, {engine.Write, "d", "new"}, {engine.Write, "l", "new"},
+	}
 	for _, keys := range []region.Range{testRange, {}, {Start: testRange.Start}, {End: testRange.End}} {
 		f := newFixture(t, onlyRegionChanges)
 		f.logf("a snapshot with the range %v is installed in an engine with old data", keys)
@@ -33,7 +36,8 @@ func TestRegionIsReplaced(t *testing.T) {
 		f.must("installing the snapshot", err)
 		got := f.pairsOf(e)
 		f.samePairs("inside the region", inside(got, keys), inside(fresh, keys))
-		f.samePairs("outside of the region", outside(got, keys), append(outside(old, keys), pair{engine.Meta, recordKey, "42"}))
+		f.samePairs("outside of the region", outside(got, keys),
+			append(outside(old, keys), pair{engine.Meta, recordKey, "42"}))
 	}
 }
 
@@ -53,7 +57,8 @@ func TestEmptyRegionsAreInstalled(t *testing.T) {
 	}
 }
 
-// largeRegion returns pairs with large keys and pairs with large values, enough for several batches.
+// largeRegion returns pairs with large keys and pairs with large values, enough for several
+// batches.
 func largeRegion(mark string, keys, values int) (all []pair) {
 	for i := range keys {
 		all = append(all, pair{engine.CFs[i%3], fmt.Sprintf("e%05d%s", i, strings.Repeat("k", 9000)), mark})
@@ -110,8 +115,8 @@ func TestRecordsComeWithTheLastBatch(t *testing.T) {
 	}
 }
 
-// The disk damaged the file after it was received. The installation ends with an error before it writes the records, even if only
-// the end of the file is damaged.
+// The disk damaged the file after it was received. The installation ends with an error before it
+// writes the records, even if only the end of the file is damaged.
 func TestDamagedFileIsNotInstalled(t *testing.T) {
 	f := newFixture(t, onlyRegionChanges)
 	h, chunks := f.stream()
@@ -155,16 +160,18 @@ func TestFileOfOtherSnapshotIsNotInstalled(t *testing.T) {
 		old := pairsAround("old")
 		e := f.engineWith(old...)
 		batches, err := f.install(e, h, joined(chunks))
-		f.check(errors.Is(err, snapshot.ErrMismatch), "the installer refuses the file with ErrMismatch", "%s", explain.Error(err))
+		f.check(errors.Is(err, snapshot.ErrMismatch), "the installer refuses the file with ErrMismatch", "%s",
+			explain.Error(err))
 		f.check(batches == 0, "the installer refuses the file before it returns a batch", "%d batches", batches)
 		f.samePairs("the unchanged engine", f.pairsOf(e), old)
 	}
 }
 
-// A crash after any batch keeps any part of the unsynced writes. A new installation on what is left leads to the same state, and
-// the records never exist without the whole snapshot.
+// A crash after any batch keeps any part of the unsynced writes. A new installation on what is left
+// leads to the same state, and the records never exist without the whole snapshot.
 func TestInstallationCanStartAgain(t *testing.T) {
-	fresh, old := largeRegion("new", 10, 8), append(largeRegion("old", 550, 1), pairsAround("around")...)
+	fresh := largeRegion("new", 10, 8)
+	old := append(largeRegion("old", 550, 1), pairsAround("around")...)
 	old = append(old, pair{engine.Default, "ghost", "old"})
 	f := newFixture(t, crashIsSafe)
 	h := headerOf(testRange)

@@ -1,4 +1,5 @@
-// Receiving: which snapshots a store refuses, which of several it accepts, and the write that accepts one.
+// Receiving: which snapshots a store refuses, which of several it accepts, and the write that
+// accepts one.
 
 package stage2cc_test
 
@@ -39,8 +40,8 @@ func refusals(s *storetest.Store, reason replica.Reason) uint64 {
 	return s.Core.Stats().Refused[reason]
 }
 
-// A snapshot for another peer, of an older epoch, or with a header that contradicts itself only increases a counter. The store
-// deletes its file.
+// A snapshot for another peer, of an older epoch, or with a header that contradicts itself only
+// increases a counter. The store deletes its file.
 func TestWrongSnapshotsAreRefused(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -54,13 +55,19 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 		{"of an earlier Version", func(h *snapshot.Header) { h.Region.Epoch.Version = 0 }, replica.StaleEpoch},
 		{"of an earlier ConfVer", func(h *snapshot.Header) { h.Region.Epoch.ConfVer = 0 }, replica.StaleEpoch},
 		{"of an earlier Version, with a header that contradicts itself", func(h *snapshot.Header) {
-			h.Region.Epoch.Version, h.Region.Peers = 0, h.Region.Peers[:2]
+			h.Region.Epoch.Version = 0
+			h.Region.Peers = h.Region.Peers[:2]
 		}, replica.StaleEpoch},
 		{"with the description of another region", func(h *snapshot.Header) { h.Region.ID = 9 }, replica.BadSnapshot},
-		{"of a region without the receiver", func(h *snapshot.Header) { h.Region.Peers = h.Region.Peers[:2] }, replica.BadSnapshot},
-		{"with a voter that is no peer of the region", func(h *snapshot.Header) { h.ConfState.Voters = []uint64{11, 12, 13, 14} },
+		{"of a region without the receiver", func(h *snapshot.Header) { h.Region.Peers = h.Region.Peers[:2] },
 			replica.BadSnapshot},
-		{"with an empty range", func(h *snapshot.Header) { h.Region.Range = region.Range{Start: []byte("b"), End: []byte("a")} },
+		{"with a voter that is no peer of the region", func(h *snapshot.Header) {
+			h.ConfState.Voters = []uint64{11, 12, 13, 14}
+		},
+			replica.BadSnapshot},
+		{"with an empty range", func(h *snapshot.Header) {
+			h.Region.Range = region.Range{Start: []byte("b"), End: []byte("a")}
+		},
 			replica.BadSnapshot},
 		{"at position 0/0", func(h *snapshot.Header) { h.Position = raftlog.Position{} }, replica.BadMessage},
 		{"at a position of a later term than the sender's", func(h *snapshot.Header) { h.Position.Term = h.Term + 1 },
@@ -74,7 +81,8 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 		c.Isolate(s)
 		before, refused := stateOf(s), refusals(s, tt.reason)
 		h := newHeader(c, 50, 6)
-		h.Region.Peers, h.ConfState.Voters = slices.Clone(h.Region.Peers), slices.Clone(h.ConfState.Voters)
+		h.Region.Peers = slices.Clone(h.Region.Peers)
+		h.ConfState.Voters = slices.Clone(h.ConfState.Voters)
 		tt.change(&h)
 		c.Logf("store 3 receives a snapshot %s", tt.name)
 		discards, next := 0, c.Before
@@ -89,9 +97,11 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 		if got := stateOf(s); !reflect.DeepEqual(got, before) {
 			c.Fail(fmt.Sprintf("store 3 ignores a snapshot %s and keeps its state: %+v", tt.name, before), "%+v", got)
 		}
-		c.Check(refusals(s, tt.reason) == refused+1, fmt.Sprintf("store 3 counts one more refusal for the reason %v", tt.reason),
+		c.Check(refusals(s, tt.reason) == refused+1,
+			fmt.Sprintf("store 3 counts one more refusal for the reason %v", tt.reason),
 			"%v", s.Core.Stats().Refused)
-		c.Check(len(jobs[store.Install](s)) == 0, "store 3 installs nothing", "%d installations", len(jobs[store.Install](s)))
+		c.Check(len(jobs[store.Install](s)) == 0, "store 3 installs nothing",
+			"%d installations", len(jobs[store.Install](s)))
 		c.Heal()
 		leader.MustPut("a", "2")
 		c.Tick(2)
@@ -101,8 +111,8 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 	}
 }
 
-// A new term starts while the snapshot is sent. A peer that has voted in the later term ignores the snapshot, even if it doesn't
-// know a leader yet.
+// A new term starts while the snapshot is sent. A peer that has voted in the later term ignores the
+// snapshot, even if it doesn't know a leader yet.
 func TestSnapshotOfEarlierTermIsIgnored(t *testing.T) {
 	c := newCluster(t, wrongSnapshotIsRefused, storetest.Options{})
 	c.Elect(1).MustPut("a", "1")
@@ -110,22 +120,31 @@ func TestSnapshotOfEarlierTermIsIgnored(t *testing.T) {
 	s := c.Store(3)
 	c.Isolate(s)
 	last := s.LogState().Last
-	c.Deliver(storetest.Message(2, 3, raft.Message{Type: raft.MsgVote, Term: 9, Index: last.Index, LogTerm: last.Term, Force: true}))
+	c.Deliver(storetest.Message(2, 3, raft.Message{
+		Type:    raft.MsgVote,
+		Term:    9,
+		Index:   last.Index,
+		LogTerm: last.Term,
+		Force:   true,
+	}))
 	c.Run()
 	before := stateOf(s)
 	c.Check(s.LogState().Hard.Term == 9, "store 3 votes in term 9", "%s", storetest.FormatHard(s.LogState().Hard))
 	s.ReceiveSnapshot(newHeader(c, 50, 6), storetest.PutBatch("a", "of an earlier term"))
 	c.Run()
 	if got := stateOf(s); !reflect.DeepEqual(got, before) {
-		c.Fail(fmt.Sprintf("store 3 is in term 9, ignores a snapshot of term 6 and keeps its state: %+v", before), "%+v", got)
+		c.Fail(fmt.Sprintf("store 3 is in term 9, ignores a snapshot of term 6 and keeps its state: %+v", before),
+			"%+v", got)
 	}
-	c.Check(len(jobs[store.Install](s)) == 0, "store 3 installs nothing", "%d installations", len(jobs[store.Install](s)))
+	c.Check(len(jobs[store.Install](s)) == 0, "store 3 installs nothing",
+		"%d installations", len(jobs[store.Install](s)))
 	c.Tick(1)
 	c.Check(len(s.SnapshotFiles()) == 0, "store 3 deletes the file", "files: %v", s.SnapshotFiles())
 	checkDeposedLeader(t)
 }
 
-// checkDeposedLeader ends the test unless a store that follows a new leader ignores a snapshot of the old one.
+// checkDeposedLeader ends the test unless a store that follows a new leader ignores a snapshot of
+// the old one.
 func checkDeposedLeader(t *testing.T) {
 	t.Helper()
 	c := newCluster(t, wrongSnapshotIsRefused, storetest.Options{})
@@ -142,9 +161,11 @@ func checkDeposedLeader(t *testing.T) {
 	s.ReceiveSnapshot(h, storetest.PutBatch("a", "of a deposed leader"))
 	c.Run()
 	if got := stateOf(s); !reflect.DeepEqual(got, before) {
-		c.Fail(fmt.Sprintf("store 3 ignores a snapshot of term %d and keeps its state: %+v", h.Term, before), "%+v", got)
+		c.Fail(fmt.Sprintf("store 3 ignores a snapshot of term %d and keeps its state: %+v", h.Term, before), "%+v",
+			got)
 	}
-	c.Check(len(jobs[store.Install](s)) == 0, "store 3 installs nothing", "%d installations", len(jobs[store.Install](s)))
+	c.Check(len(jobs[store.Install](s)) == 0, "store 3 installs nothing",
+		"%d installations", len(jobs[store.Install](s)))
 	next.MustPut("a", "3")
 	c.Heal()
 	c.Tick(3)
@@ -154,8 +175,8 @@ func checkDeposedLeader(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// A snapshot arrives late, when the store has already applied later entries. The store ignores it and sends its index to the
-// leader.
+// A snapshot arrives late, when the store has already applied later entries. The store ignores it
+// and sends its index to the leader.
 func TestOldSnapshotIsIgnored(t *testing.T) {
 	c, leader, away := laggingCluster(t, oneInstallation, storetest.Options{})
 	sent := recordStreams(c, leader)
@@ -168,18 +189,22 @@ func TestOldSnapshotIsIgnored(t *testing.T) {
 	name := away.ReceiveSnapshot(h, storetest.PutBatch("a", "late"))
 	c.Run()
 	if got := stateOf(away); !reflect.DeepEqual(got, before) {
-		c.Fail(fmt.Sprintf("store 3 ignores a snapshot at %s and keeps its state: %+v", storetest.FormatPosition(h.Position),
+		c.Fail(fmt.Sprintf("store 3 ignores a snapshot at %s and keeps its state: %+v",
+			storetest.FormatPosition(h.Position),
 			before), "%+v", got)
 	}
 	answers := c.SentBy(away, raft.MsgAppResp)
 	c.Tick(1)
-	c.Check(!slices.Contains(away.SnapshotFiles(), name), "store 3 deletes the file "+name, "files: %v", away.SnapshotFiles())
+	c.Check(!slices.Contains(away.SnapshotFiles(), name), "store 3 deletes the file "+name, "files: %v",
+		away.SnapshotFiles())
 	c.Check(len(answers) == 1 && answers[0].Raft.Index >= h.Position.Index,
-		fmt.Sprintf("store 3 sends one MsgAppResp, with an index of at least %d", h.Position.Index), "%d messages", len(answers))
+		fmt.Sprintf("store 3 sends one MsgAppResp, with an index of at least %d", h.Position.Index),
+		"%d messages", len(answers))
 	checkNothingLeft(c)
 }
 
-// Two snapshots arrive in the same turn. The store accepts the newer one and deletes the file of the other.
+// Two snapshots arrive in the same turn. The store accepts the newer one and deletes the file of
+// the other.
 func TestOneOfTwoSnapshotsIsAccepted(t *testing.T) {
 	for _, newerFirst := range []bool{true, false} {
 		c := newCluster(t, oneInstallation, storetest.Options{})
@@ -211,13 +236,15 @@ func TestOneOfTwoSnapshotsIsAccepted(t *testing.T) {
 			storetest.FormatPosition(s.LogState().Truncated))
 		running[0].Finish()
 		c.Run()
-		c.Check(s.Get("a") == "newer" && s.Applied() == newer.Position, "a=newer, applied 60/6", "a=%s, applied %s", s.Get("a"),
+		c.Check(s.Get("a") == "newer" && s.Applied() == newer.Position, "a=newer, applied 60/6",
+			"a=%s, applied %s", s.Get("a"),
 			storetest.FormatPosition(s.Applied()))
 		checkNothingLeft(c)
 	}
 }
 
-// During an installation the store refuses every other snapshot, even a newer one. It accepts the next one afterwards.
+// During an installation the store refuses every other snapshot, even a newer one. It accepts the
+// next one afterwards.
 func TestSnapshotDuringInstallationIsRefused(t *testing.T) {
 	c := newCluster(t, oneInstallation, storetest.Options{})
 	c.Elect(1)
@@ -232,9 +259,11 @@ func TestSnapshotDuringInstallationIsRefused(t *testing.T) {
 	refused := refusals(s, replica.Installing)
 	second := s.ReceiveSnapshot(newHeader(c, 60, 6), storetest.PutBatch("a", "second"))
 	c.Tick(2)
-	c.Check(refusals(s, replica.Installing) == refused+1, "store 3 refuses the second snapshot for the reason Installing", "%v",
+	c.Check(refusals(s, replica.Installing) == refused+1,
+		"store 3 refuses the second snapshot for the reason Installing", "%v",
 		s.Core.Stats().Refused)
-	c.Check(slices.Equal(s.SnapshotFiles(), []string{first}), "store 3 deletes the second file and keeps "+first, "files: %v",
+	c.Check(slices.Equal(s.SnapshotFiles(), []string{first}),
+		"store 3 deletes the second file and keeps "+first, "files: %v",
 		s.SnapshotFiles())
 	c.Check(s.LogState().Truncated.Index == 50, "the log is truncated up to 50/6, as before", "up to %s",
 		storetest.FormatPosition(s.LogState().Truncated))
@@ -253,8 +282,8 @@ func TestSnapshotDuringInstallationIsRefused(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// One synced write to the log accepts a snapshot, and contains everything that a restart needs. The acknowledgement and the
-// installation follow.
+// One synced write to the log accepts a snapshot, and contains everything that a restart needs. The
+// acknowledgement and the installation follow.
 func TestSnapshotIsAcceptedByOneSyncedWrite(t *testing.T) {
 	c, _, away := laggingCluster(t, acceptedByOneWrite, storetest.Options{})
 	old := away.LogState()
@@ -284,29 +313,35 @@ func TestSnapshotIsAcceptedByOneSyncedWrite(t *testing.T) {
 	c.After = func(s *storetest.Store, e store.Effect) {
 		if w, ok := e.(store.WriteLog); ok && s == away && s.LogState().Install != nil && len(order) == 0 {
 			order = append(order, "write")
-			c.Check(w.Durability == engine.Synced, "the log write that accepts the snapshot is synced", "it is buffered")
+			c.Check(w.Durability == engine.Synced,
+				"the log write that accepts the snapshot is synced", "it is buffered")
 		}
 	}
 	away.HoldJobs = isEffect[store.Install]
 	waitUntil(c, "store 3 accepts a snapshot", func() bool { return len(jobs[store.Install](away)) > 0 })
 	c.Before, c.After = next, nil
-	c.Check(slices.Equal(order, []string{"write", "acknowledge", "install"}), "store 3 writes, then acknowledges, then installs",
+	c.Check(slices.Equal(order, []string{"write", "acknowledge", "install"}),
+		"store 3 writes, then acknowledges, then installs",
 		"%v", order)
 	state := durableState(away)
 	at := install.Header.Position
 	c.Check(state.Truncated == at && state.Last == at,
-		"the log is truncated up to "+storetest.FormatPosition(at)+" and has no entries", "truncated up to %s, last entry %s",
+		"the log is truncated up to "+storetest.FormatPosition(at)+" and has no entries",
+		"truncated up to %s, last entry %s",
 		storetest.FormatPosition(state.Truncated), storetest.FormatPosition(state.Last))
 	c.Check(state.Hard.Term >= install.Header.Term && state.Hard.Commit >= at.Index,
 		fmt.Sprintf("the same write contains the hard state: term at least %d, commit at least %d", install.Header.Term,
 			at.Index), "%s", storetest.FormatHard(state.Hard))
-	c.Check(state.Install != nil && state.Install.File == install.File, "the install record names the file "+install.File,
+	c.Check(state.Install != nil && state.Install.File == install.File,
+		"the install record names the file "+install.File,
 		"%+v", state.Install)
 	h, err := snapshot.DecodeHeader(state.Install.Header)
 	c.Must("decoding the header in the install record", err)
-	c.Check(h.Position == at && h.To == install.Header.To, "the install record contains the snapshot's header", "%+v", h)
+	c.Check(h.Position == at && h.To == install.Header.To,
+		"the install record contains the snapshot's header", "%+v", h)
 	v := away.View()
-	c.Check(v.Installing && v.Truncated == at, "the view has Installing true and Truncated "+storetest.FormatPosition(at),
+	c.Check(v.Installing && v.Truncated == at,
+		"the view has Installing true and Truncated "+storetest.FormatPosition(at),
 		"Installing %v, Truncated %s", v.Installing, storetest.FormatPosition(v.Truncated))
 	jobs[store.Install](away)[0].Finish()
 	checkNothingLeft(c)
@@ -319,7 +354,8 @@ func durableState(s *storetest.Store) raftlog.State {
 	return state
 }
 
-// An isolated leader has pending proposals when it receives a snapshot. It answers them as soon as it accepts the snapshot.
+// An isolated leader has pending proposals when it receives a snapshot. It answers them as soon as
+// it accepts the snapshot.
 func TestAcceptedSnapshotDecidesPendingWrites(t *testing.T) {
 	c := newCluster(t, writesAreAnswered, storetest.Options{})
 	old := c.Elect(1)
@@ -337,13 +373,17 @@ func TestAcceptedSnapshotDecidesPendingWrites(t *testing.T) {
 	install := awaitInstall(c, old)
 	at := install.Effect.(store.Install).Header.Position
 	c.Check(at.Index > indexes[0] && at.Index < indexes[59],
-		fmt.Sprintf("the snapshot's index lies between the proposals %d and %d", indexes[0], indexes[59]), "%d", at.Index)
+		fmt.Sprintf("the snapshot's index lies between the proposals %d and %d", indexes[0], indexes[59]), "%d",
+		at.Index)
 	for i, r := range all {
 		_, undetermined := storetest.ErrorAs[*region.UndeterminedError](r)
 		_, stale := storetest.ErrorAs[*region.StaleCommandError](r)
 		c.Check(undetermined && indexes[i] <= at.Index || stale && indexes[i] > at.Index,
-			fmt.Sprintf("store 1 accepts a snapshot at %s and answers the write at %d: up to the snapshot's index with "+
-				"UndeterminedError, after it with StaleCommandError", storetest.FormatPosition(at), indexes[i]), "%s", r)
+			fmt.Sprintf(
+				"store 1 accepts a snapshot at %s and answers the write at %d: up to the snapshot's index with "+
+					"UndeterminedError, after it with StaleCommandError", storetest.FormatPosition(at), indexes[i]),
+			"%s",
+			r)
 	}
 	install.Finish()
 	waitUntilEqual(c, next, old)
@@ -368,7 +408,8 @@ func TestNewPeerStartsWithSnapshot(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// A snapshot may be the first message that a store gets for a region. The store's log then has no state for that region yet.
+// A snapshot may be the first message that a store gets for a region. The store's log then has no
+// state for that region yet.
 func TestSnapshotCreatesPeer(t *testing.T) {
 	c := newCluster(t, acceptedByOneWrite, storetest.Options{Spares: 1})
 	c.Elect(1)
@@ -389,8 +430,8 @@ func TestSnapshotCreatesPeer(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// A peer without a region knows only the peers that sent it messages. It still answers the leader of an earlier term, which then
-// steps down.
+// A peer without a region knows only the peers that sent it messages. It still answers the leader
+// of an earlier term, which then steps down.
 func TestSnapshotSenderGetsResponse(t *testing.T) {
 	c := newCluster(t, wrongSnapshotIsRefused, storetest.Options{Spares: 1})
 	c.Elect(1)
@@ -407,7 +448,8 @@ func TestSnapshotSenderGetsResponse(t *testing.T) {
 	c.Run()
 	c.Check(len(jobs[store.Install](s)) == 0 && s.Get("a") == storetest.NoValue, "store 4 installs nothing", "%s", s)
 	sent := c.SentBy(s, raft.MsgAppResp)
-	c.Check(len(sent) == 1 && sent[0].To == h.From && sent[0].Raft.Term == 9, "store 4 sends one MsgAppResp of term 9 to store 1",
+	c.Check(len(sent) == 1 && sent[0].To == h.From && sent[0].Raft.Term == 9,
+		"store 4 sends one MsgAppResp of term 9 to store 1",
 		"%d messages", len(sent))
 }
 
@@ -420,5 +462,6 @@ func TestRemovedPeerRefusesSnapshot(t *testing.T) {
 	h.Region.Epoch = leader.View().Region.Epoch
 	s.ReceiveSnapshot(h, storetest.PutBatch("a", "wrong"))
 	c.Run()
-	c.Check(refusals(s, replica.StalePeer) == 1, "store 3 refuses the snapshot with StalePeer, because its peer was removed", "%s", s)
+	c.Check(refusals(s, replica.StalePeer) == 1,
+		"store 3 refuses the snapshot with StalePeer, because its peer was removed", "%s", s)
 }

@@ -15,8 +15,8 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// The file exists when Accept has returned true for the last chunk, and then survives a crash. A crash before that leaves
-// nothing.
+// The file exists when Accept has returned true for the last chunk, and then survives a crash. A
+// crash before that leaves nothing.
 func TestFileExistsWhenComplete(t *testing.T) {
 	f := newFixture(t, badStreamIsRefused)
 	_, chunks := f.stream()
@@ -35,7 +35,8 @@ func TestFileExistsWhenComplete(t *testing.T) {
 		storage.Crash()
 		names, _ := storage.List()
 		if n < len(chunks) {
-			f.check(len(names) == 0 && storage.Used() == 0, fmt.Sprintf("no file is left by a crash after %d chunks", n),
+			f.check(len(names) == 0 && storage.Used() == 0,
+				fmt.Sprintf("no file is left by a crash after %d chunks", n),
 				"%v, %d bytes", names, storage.Used())
 		} else {
 			f.check(slices.Equal(names, []string{r.Name()}), "a complete file survives a crash", "files: %v", names)
@@ -73,7 +74,8 @@ func TestFileHoldsTheStream(t *testing.T) {
 	f.must("opening the snapshot file", err)
 	got := make([]byte, len(joined(chunks))+1)
 	n, _ := file.Read(got)
-	f.check(string(got[:n]) == string(joined(chunks)), fmt.Sprintf("the file contains the %d bytes of the chunks", len(got)-1),
+	f.check(string(got[:n]) == string(joined(chunks)),
+		fmt.Sprintf("the file contains the %d bytes of the chunks", len(got)-1),
 		"%d bytes that differ from them", n)
 }
 
@@ -103,13 +105,15 @@ func TestChunksOutOfOrderAreRefused(t *testing.T) {
 	_, chunks := f.stream()
 	last := len(chunks) - 1
 	for i := range last {
-		f.checkRefused(fmt.Sprintf("a stream without chunk %d", i), expected, slices.Delete(slices.Clone(chunks), i, i+1),
+		f.checkRefused(fmt.Sprintf("a stream without chunk %d", i), expected,
+			slices.Delete(slices.Clone(chunks), i, i+1),
 			snapshot.ErrOutOfOrder)
 		f.checkRefused(fmt.Sprintf("a stream with chunk %d twice", i), expected,
 			slices.Insert(slices.Clone(chunks), i, chunks[i]), snapshot.ErrOutOfOrder)
 		swapped := slices.Clone(chunks)
 		swapped[i], swapped[i+1] = swapped[i+1], swapped[i]
-		f.checkRefused(fmt.Sprintf("a stream with chunks %d and %d exchanged", i, i+1), expected, swapped, snapshot.ErrOutOfOrder)
+		f.checkRefused(fmt.Sprintf("a stream with chunks %d and %d exchanged", i, i+1), expected, swapped,
+			snapshot.ErrOutOfOrder)
 	}
 	storage := f.newStorage()
 	r := snapshot.NewReceiver(storage, expected)
@@ -126,8 +130,8 @@ func TestChunksOutOfOrderAreRefused(t *testing.T) {
 	f.check(len(names) == 1, "the refused chunks don't affect the complete file", "files: %v", names)
 }
 
-// renumbered returns a chunk with another number and a valid checksum, as a faulty sender would send it. The format is in
-// kv/raftstore/snapshot/chunk.go.
+// renumbered returns a chunk with another number and a valid checksum, as a faulty sender would
+// send it. The format is in kv/raftstore/snapshot/chunk.go.
 func renumbered(c snapshot.Chunk, number int) snapshot.Chunk {
 	c = slices.Clone(c)
 	binary.LittleEndian.PutUint32(c[2:], uint32(number))
@@ -136,8 +140,8 @@ func renumbered(c snapshot.Chunk, number int) snapshot.Chunk {
 	return c
 }
 
-// Chunks of different streams, each intact and with the right number. Only the order of the keys and the totals at the end show
-// the error.
+// Chunks of different streams, each intact and with the right number. Only the order of the keys
+// and the totals at the end show the error.
 func TestMixedStreamsAreRefused(t *testing.T) {
 	f := newFixture(t, badStreamIsRefused)
 	_, chunks := f.stream()
@@ -153,21 +157,27 @@ func TestMixedStreamsAreRefused(t *testing.T) {
 		for j := i; j <= last; j++ {
 			repeated = append(repeated, renumbered(chunks[j], j+1))
 		}
-		f.checkRefused(fmt.Sprintf("a stream with chunk %d twice, with renumbered chunks after it", i), expected, repeated,
+		f.checkRefused(fmt.Sprintf("a stream with chunk %d twice, with renumbered chunks after it", i),
+			expected, repeated,
 			snapshot.ErrOutOfOrder)
 	}
 	changed := slices.Clone(chunks)
 	changed[2] = slices.Clone(chunks[2])
 	changed[2][len(changed[2])-5] ^= 1 // the last byte of a value
 	changed[2] = renumbered(changed[2], 2)
-	f.checkRefused("a stream with a chunk of another stream, in which one value differs", expected, changed, snapshot.ErrCorrupt)
-	f.checkRefused("a stream with a second header", expected, slices.Insert(slices.Clone(chunks), 1, renumbered(chunks[0], 1)),
+	f.checkRefused("a stream with a chunk of another stream, in which one value differs", expected, changed,
+		snapshot.ErrCorrupt)
+	f.checkRefused("a stream with a second header", expected,
+		slices.Insert(slices.Clone(chunks), 1, renumbered(chunks[0], 1)),
 		snapshot.ErrOutOfOrder)
 }
 
 // Keys outside of the region's range would overwrite data of another region.
 func TestKeysOutsideAreRefused(t *testing.T) {
-	for _, keys := range []region.Range{{Start: []byte("f"), End: []byte("m")}, {Start: []byte("d"), End: []byte("e05")}} {
+	for _, keys := range []region.Range{
+		{Start: []byte("f"), End: []byte("m")},
+		{Start: []byte("d"), End: []byte("e05")},
+	} {
 		f := newFixture(t, badStreamIsRefused)
 		_, chunks := f.stream()
 		h := headerOf(keys)
@@ -178,7 +188,8 @@ func TestKeysOutsideAreRefused(t *testing.T) {
 		f.checkRefused("a stream with keys outside of the region", expected, mixed, snapshot.ErrKeyNotInRange)
 		e := f.engineWith(pairsAround("old")...)
 		_, err := f.install(e, h, joined(mixed))
-		f.check(errors.Is(err, snapshot.ErrKeyNotInRange), "the installer refuses the same file with ErrKeyNotInRange", "%s",
+		f.check(errors.Is(err, snapshot.ErrKeyNotInRange),
+			"the installer refuses the same file with ErrKeyNotInRange", "%s",
 			explain.Error(err))
 		f.check(!hasRecords(f.pairsOf(e)), "the installer doesn't return the records", "they are written")
 	}
@@ -197,8 +208,10 @@ func TestStreamForOtherStoreIsRefused(t *testing.T) {
 		f.checkRefused("a stream "+name, w, chunks[:1], snapshot.ErrMismatch)
 		f.checkRefused("a stream "+name, w, chunks, snapshot.ErrMismatch)
 	}
-	_, complete, err := receive(f.newStorage(), snapshot.Expected{ClusterID: 7, StoreID: 3, RegionID: 1, PeerID: 13}, chunks...)
-	f.check(complete && err == nil, "the receiver accepts a stream for this cluster, store, region and peer", "complete %v, %s",
+	_, complete, err := receive(f.newStorage(),
+		snapshot.Expected{ClusterID: 7, StoreID: 3, RegionID: 1, PeerID: 13}, chunks...)
+	f.check(complete && err == nil, "the receiver accepts a stream for this cluster, store, region and peer",
+		"complete %v, %s",
 		complete, explain.Error(err))
 }
 
@@ -215,7 +228,8 @@ func TestLargeStreamIsRefused(t *testing.T) {
 		w.MaxBytes = tt.most
 		if tt.fits {
 			_, complete, err := receive(f.newStorage(), w, chunks...)
-			f.check(complete && err == nil, fmt.Sprintf("the receiver accepts %d bytes with a limit of %d", size, tt.most), "%s",
+			f.check(complete && err == nil,
+				fmt.Sprintf("the receiver accepts %d bytes with a limit of %d", size, tt.most), "%s",
 				explain.Error(err))
 			continue
 		}
@@ -230,7 +244,8 @@ func TestLargeStreamIsRefused(t *testing.T) {
 			if _, err = r.Accept(slices.Clone(chunk)); err != nil {
 				break
 			}
-			f.check(uint64(storage.Used()) <= tt.most, fmt.Sprintf("the receiver stores at most %d bytes", tt.most), "%d bytes",
+			f.check(uint64(storage.Used()) <= tt.most,
+				fmt.Sprintf("the receiver stores at most %d bytes", tt.most), "%d bytes",
 				storage.Used())
 		}
 		f.check(errors.Is(err, snapshot.ErrTooLarge) && storage.Used() == 0,
@@ -253,15 +268,18 @@ func TestReceiverStopsAfterRefusal(t *testing.T) {
 		bad := slices.Clone(chunks[i])
 		bad[len(bad)/2] ^= 1
 		_, first := r.Accept(bad)
-		f.check(first != nil, fmt.Sprintf("the receiver refuses chunk %d with a flipped bit", i), "it accepts the chunk")
+		f.check(first != nil, fmt.Sprintf("the receiver refuses chunk %d with a flipped bit", i),
+			"it accepts the chunk")
 		for _, c := range chunks[i:] {
 			complete, err := r.Accept(slices.Clone(c))
 			f.check(!complete && err != nil && err.Error() == first.Error(),
-				"Accept returns the first error for each further chunk", "complete %v, %s", complete, explain.Error(err))
+				"Accept returns the first error for each further chunk", "complete %v, %s",
+				complete, explain.Error(err))
 		}
 		f.must("closing the receiver", r.Close())
 		names, _ := storage.List()
-		f.check(len(names) == 0 && storage.Used() == 0, "the receiver has discarded the file", "files %v, %d bytes", names,
+		f.check(len(names) == 0 && storage.Used() == 0, "the receiver has discarded the file",
+			"files %v, %d bytes", names,
 			storage.Used())
 	}
 }
@@ -281,11 +299,13 @@ func TestFailedFileIsDeleted(t *testing.T) {
 			}
 			complete, err := r.Accept(slices.Clone(c))
 			f.check((j >= i) == errors.Is(err, diskErr) && !complete,
-				fmt.Sprintf("Accept returns the disk's error from chunk %d on", i), "chunk %d: complete %v, %s", j, complete,
+				fmt.Sprintf("Accept returns the disk's error from chunk %d on", i),
+				"chunk %d: complete %v, %s", j, complete,
 				explain.Error(err))
 		}
 		names, _ := storage.List()
-		f.check(len(names) == 0 && storage.Used() == 0, "the receiver has discarded the file", "files %v, %d bytes", names,
+		f.check(len(names) == 0 && storage.Used() == 0, "the receiver has discarded the file",
+			"files %v, %d bytes", names,
 			storage.Used())
 	}
 	storage := f.newStorage()
@@ -296,7 +316,8 @@ func TestFailedFileIsDeleted(t *testing.T) {
 		explain.Error(err))
 }
 
-// A repeated snapshot gets a file name of its own, because the store may be installing the first one.
+// A repeated snapshot gets a file name of its own, because the store may be installing the first
+// one.
 func TestSameSnapshotTwiceIsTwoFiles(t *testing.T) {
 	f := newFixture(t, oneInstallation)
 	_, chunks := f.stream()
@@ -315,5 +336,6 @@ func TestWrongChecksumOrKindIsErrCorrupt(t *testing.T) {
 	bad := slices.Clone(chunks[1])
 	bad[1] = 9 // the kind
 	f.checkRefused("a chunk with a wrong checksum", expected, []snapshot.Chunk{chunks[0], bad}, snapshot.ErrCorrupt)
-	f.checkRefused("a chunk of the unknown kind 9", expected, []snapshot.Chunk{chunks[0], renumbered(bad, 1)}, snapshot.ErrCorrupt)
+	f.checkRefused("a chunk of the unknown kind 9", expected, []snapshot.Chunk{chunks[0], renumbered(bad, 1)},
+		snapshot.ErrCorrupt)
 }

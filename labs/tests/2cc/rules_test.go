@@ -1,7 +1,9 @@
-// Package stage2cc_test grades exercise 2cc: snapshots in the store, from the sender's engine to the receiver's.
+// Package stage2cc_test grades exercise 2cc: snapshots in the store, from the sender's engine to
+// the receiver's.
 //
-// rules_test.go holds the rules of the handout and shared helpers. stream_test.go, receiver_test.go and installer_test.go test
-// package snapshot alone; send_test.go, receive_test.go, install_test.go and crash_test.go test whole stores.
+// rules_test.go holds the rules of the handout and shared helpers. stream_test.go, receiver_test.go
+// and installer_test.go test package snapshot alone; send_test.go, receive_test.go, install_test.go
+// and crash_test.go test whole stores.
 package stage2cc_test
 
 import (
@@ -24,41 +26,63 @@ var (
 		Says: "index, region and members of a snapshot are read from the engine snapshot that is sent"}
 	snapshotsAreClosed = explain.Rule{ID: "INV-2cc.2",
 		Says: "the number of open engine snapshots is limited, and each is closed, however its stream ends"}
-	streamIsReported = explain.Rule{ID: "INV-2cc.3",
-		Says: "Raft learns how each stream ended. After a complete one, the log continues after the snapshot. After a broken " +
-			"one, another snapshot is sent"}
+	streamIsReported = explain.Rule{
+		ID: "INV-2cc.3",
+		Says: "Raft learns how each stream ended. After a complete one, the log continues after the snapshot. " +
+			"After a broken " +
+			"one, another snapshot is sent",
+	}
 	streamIsComplete = explain.Rule{ID: "INV-2cc.4",
 		Says: "a stream contains all pairs of the region in one state and nothing else, in chunks of limited size"}
-	badStreamIsRefused = explain.Rule{ID: "INV-2cc.5",
-		Says: "a stream that is damaged, incomplete, out of order, too large or for another store is refused, and nothing of it " +
-			"is kept"}
-	wrongSnapshotIsRefused = explain.Rule{ID: "INV-2cc.6",
-		Says: "a snapshot for another peer, of an older epoch or an earlier term, or one that contradicts itself, changes " +
-			"nothing"}
+	badStreamIsRefused = explain.Rule{
+		ID: "INV-2cc.5",
+		Says: "a stream that is damaged, incomplete, out of order, too large or for another store is refused, " +
+			"and nothing of it " +
+			"is kept",
+	}
+	wrongSnapshotIsRefused = explain.Rule{
+		ID: "INV-2cc.6",
+		Says: "a snapshot for another peer, of an older epoch or an earlier term, " +
+			"or one that contradicts itself, changes " +
+			"nothing",
+	}
 	acceptedByOneWrite = explain.Rule{ID: "INV-2cc.7",
-		Says: "one synced write accepts a snapshot: it drops the log and writes the install record. The acknowledgement follows"}
+		Says: "one synced write accepts a snapshot: it drops the log and writes the install record. " +
+			"The acknowledgement follows"}
 	oneInstallation = explain.Rule{ID: "INV-2cc.8",
 		Says: "a region installs one snapshot at a time. The files of all others are deleted"}
 	installingServesNothing = explain.Rule{ID: "INV-2cc.9",
-		Says: "during an installation the peer applies, serves and sends nothing. It still votes and acknowledges entries"}
-	onlyRegionChanges = explain.Rule{ID: "INV-2cc.10",
-		Says: "an installation changes only the region's range. The records come with the last batch, after the whole " +
-			"snapshot was verified"}
-	logContinues = explain.Rule{ID: "INV-2cc.11",
-		Says: "when the data is durable, the snapshot's index is the applied one, later committed entries are applied, the " +
-			"install record is cleared, and the file deleted"}
+		Says: "during an installation the peer applies, serves and sends nothing. " +
+			"It still votes and acknowledges entries"}
+	onlyRegionChanges = explain.Rule{
+		ID: "INV-2cc.10",
+		Says: "an installation changes only the region's range. The records come with the last batch, " +
+			"after the whole " +
+			"snapshot was verified",
+	}
+	logContinues = explain.Rule{
+		ID: "INV-2cc.11",
+		Says: "when the data is durable, the snapshot's index is the applied one, " +
+			"later committed entries are applied, the " +
+			"install record is cleared, and the file deleted",
+	}
 	crashIsSafe = explain.Rule{ID: "INV-2cc.12",
-		Says: "a crash at any point leaves the state before the snapshot, one that is installed again, or the state after it"}
+		Says: "a crash at any point leaves the state before the snapshot, one that is installed again, " +
+			"or the state after it"}
 	writesAreAnswered = explain.Rule{ID: "INV-2cc.13",
 		Says: "when a snapshot replaces the log, pending writes get their outcome, as far as it is known"}
-	clusterKeepsWrites = explain.Rule{ID: "INV-2cc.14",
-		Says: "a cluster of these stores keeps all acknowledged writes and behaves like a single store, whichever stores are " +
-			"away or crash"}
+	clusterKeepsWrites = explain.Rule{
+		ID: "INV-2cc.14",
+		Says: "a cluster of these stores keeps all acknowledged writes and behaves like a single store, " +
+			"whichever stores are " +
+			"away or crash",
+	}
 )
 
 // shortLogs makes a follower that misses a few entries need a snapshot.
 func shortLogs(cfg *store.Config) {
-	cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = 4, 4
+	cfg.Limits.CompactEntries = 4
+	cfg.Limits.MaxLagEntries = 4
 }
 
 // newCluster starts a cluster with short logs and checks every snapshot.
@@ -77,7 +101,8 @@ func newCluster(t *testing.T, rule explain.Rule, o storetest.Options) *storetest
 	return c
 }
 
-// checkEffects returns a function for Cluster.Before that checks each effect, whatever the test is about.
+// checkEffects returns a function for Cluster.Before that checks each effect, whatever the test is
+// about.
 func checkEffects(c *storetest.Cluster) func(s *storetest.Store, e store.Effect) {
 	return func(s *storetest.Store, e store.Effect) {
 		c.T.Helper()
@@ -101,7 +126,8 @@ func checkEffects(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 	}
 }
 
-// checkHeader ends the test unless the header of a stream describes the engine snapshot that is sent.
+// checkHeader ends the test unless the header of a stream describes the engine snapshot that is
+// sent.
 func checkHeader(c *storetest.Cluster, s *storetest.Store, e *store.Stream) {
 	c.T.Helper()
 	id := e.Header.RegionID
@@ -110,21 +136,26 @@ func checkHeader(c *storetest.Cluster, s *storetest.Store, e *store.Stream) {
 	rec, _, err := replica.ReadRecord(e.Source, id)
 	c.Must("reading the region's record from the engine snapshot", err)
 	h := &e.Header
-	checkRule(c, headerMatchesData, h.Position == applied, "the header has the applied position of the engine snapshot, "+
-		storetest.FormatPosition(applied), "it has %s", storetest.FormatPosition(h.Position))
+	checkRule(c, headerMatchesData, h.Position == applied,
+		"the header has the applied position of the engine snapshot, "+
+			storetest.FormatPosition(applied), "it has %s", storetest.FormatPosition(h.Position))
 	checkRule(c, headerMatchesData, sameRegion(h, &rec),
-		fmt.Sprintf("the header has the region and the configuration of the engine snapshot: %v, %v", rec.Region, rec.ConfState),
+		fmt.Sprintf("the header has the region and the configuration of the engine snapshot: %v, %v",
+			rec.Region, rec.ConfState),
 		"%v, %v", h.Region, h.ConfState)
 	from, _ := rec.Region.PeerOn(s.ID)
-	checkRule(c, headerMatchesData, h.ClusterID == storetest.ClusterID && h.From == from && h.To.ID != 0 && h.To.ID != from.ID,
-		fmt.Sprintf("the header names cluster %d, the sender %v and another peer as the receiver", storetest.ClusterID, from),
+	checkRule(c, headerMatchesData,
+		h.ClusterID == storetest.ClusterID && h.From == from && h.To.ID != 0 && h.To.ID != from.ID,
+		fmt.Sprintf("the header names cluster %d, the sender %v and another peer as the receiver",
+			storetest.ClusterID, from),
 		"cluster %d, sender %v, receiver %v", h.ClusterID, h.From, h.To)
 }
 
 func sameRegion(h *snapshot.Header, rec *replica.Record) bool {
 	a, b := &h.Region, &rec.Region
 	return a.ID == b.ID && a.Epoch == b.Epoch && a.Range.Equal(b.Range) && slices.Equal(a.Peers, b.Peers) &&
-		slices.Equal(h.ConfState.Voters, rec.ConfState.Voters) && slices.Equal(h.ConfState.Learners, rec.ConfState.Learners)
+		slices.Equal(h.ConfState.Voters, rec.ConfState.Voters) &&
+		slices.Equal(h.ConfState.Learners, rec.ConfState.Learners)
 }
 
 // checkRule is Cluster.Check for a rule that is not the test's own.
@@ -148,13 +179,15 @@ func jobs[E store.Effect](s *storetest.Store) []*storetest.Job {
 	return found
 }
 
-// isEffect reports whether an effect has type E. As HoldJobs, it lets the test control the jobs of that type.
+// isEffect reports whether an effect has type E. As HoldJobs, it lets the test control the jobs of
+// that type.
 func isEffect[E store.Effect](e store.Effect) bool {
 	_, ok := e.(E)
 	return ok
 }
 
-// waitUntil ticks until a condition holds, and ends the test after 60 ticks. what describes the condition.
+// waitUntil ticks until a condition holds, and ends the test after 60 ticks. what describes the
+// condition.
 func waitUntil(c *storetest.Cluster, what string, holds func() bool) {
 	c.T.Helper()
 	for range 60 {
@@ -166,8 +199,8 @@ func waitUntil(c *storetest.Cluster, what string, holds func() bool) {
 	c.Fail("within 60 ticks: "+what, "not after 60 ticks\n%s", c)
 }
 
-// fallBehind isolates a store and writes until the store needs a snapshot of region 1. Meanwhile the leader writes k0 to k19 and
-// overwrites or deletes keys that the store has.
+// fallBehind isolates a store and writes until the store needs a snapshot of region 1. Meanwhile
+// the leader writes k0 to k19 and overwrites or deletes keys that the store has.
 func fallBehind(c *storetest.Cluster, leader, away *storetest.Store) {
 	c.T.Helper()
 	for _, key := range []string{"a", "old", "overwritten"} {
@@ -200,8 +233,11 @@ func putMany(c *storetest.Cluster, leader *storetest.Store, n int) {
 	}
 }
 
-// laggingCluster starts a cluster in which store 1 leads, and store 3 is connected again and needs a snapshot.
-func laggingCluster(t *testing.T, rule explain.Rule, o storetest.Options) (c *storetest.Cluster, leader, away *storetest.Store) {
+// laggingCluster starts a cluster in which store 1 leads, and store 3 is connected again and needs
+// a snapshot.
+func laggingCluster(
+	t *testing.T, rule explain.Rule, o storetest.Options,
+) (c *storetest.Cluster, leader, away *storetest.Store) {
 	t.Helper()
 	c = newCluster(t, rule, o)
 	leader, away = c.Elect(1), c.Store(3)
@@ -210,32 +246,41 @@ func laggingCluster(t *testing.T, rule explain.Rule, o storetest.Options) (c *st
 	return c, leader, away
 }
 
-// installingCluster starts a cluster in which store 3 has accepted a snapshot. The test controls the installation.
-func installingCluster(t *testing.T, rule explain.Rule, o storetest.Options) (c *storetest.Cluster, leader, away *storetest.Store,
+// installingCluster starts a cluster in which store 3 has accepted a snapshot. The test controls
+// the installation.
+func installingCluster(
+	t *testing.T, rule explain.Rule, o storetest.Options,
+) (c *storetest.Cluster, leader, away *storetest.Store,
 	install *storetest.Job) {
 	t.Helper()
 	c, leader, away = laggingCluster(t, rule, o)
 	return c, leader, away, awaitInstall(c, away)
 }
 
-// awaitInstall waits until a store has accepted a snapshot, and returns the installation, which the test controls.
+// awaitInstall waits until a store has accepted a snapshot, and returns the installation, which the
+// test controls.
 func awaitInstall(c *storetest.Cluster, s *storetest.Store) *storetest.Job {
 	c.T.Helper()
 	s.HoldJobs = isEffect[store.Install]
-	waitUntil(c, fmt.Sprintf("store %d accepts a snapshot", s.ID), func() bool { return len(jobs[store.Install](s)) > 0 })
+	waitUntil(c, fmt.Sprintf("store %d accepts a snapshot", s.ID), func() bool {
+		return len(jobs[store.Install](s)) > 0
+	})
 	return jobs[store.Install](s)[0]
 }
 
-// waitUntilEqual waits until a store has the leader's data and applied position, and installs nothing.
+// waitUntilEqual waits until a store has the leader's data and applied position, and installs
+// nothing.
 func waitUntilEqual(c *storetest.Cluster, leader, s *storetest.Store) {
 	c.T.Helper()
-	waitUntil(c, fmt.Sprintf("store %d has the data and the applied index of store %d: %s", s.ID, leader.ID, leader.Pairs()),
+	waitUntil(c,
+		fmt.Sprintf("store %d has the data and the applied index of store %d: %s", s.ID, leader.ID, leader.Pairs()),
 		func() bool {
 			return s.Pairs() == leader.Pairs() && s.Applied() == leader.Applied() && !s.View().Installing
 		})
 }
 
-// checkNothingLeft ends the test if a snapshot left something behind: an open engine snapshot, a file, or an install record.
+// checkNothingLeft ends the test if a snapshot left something behind: an open engine snapshot, a
+// file, or an install record.
 func checkNothingLeft(c *storetest.Cluster) {
 	c.T.Helper()
 	c.Tick(3)
@@ -253,7 +298,8 @@ func checkNothingLeft(c *storetest.Cluster) {
 		c.Must("listing regions", err)
 		for _, id := range ids {
 			in := s.LogState(id).Install
-			checkRule(c, logContinues, in == nil, fmt.Sprintf("store %d has cleared all install records in its log", s.ID),
+			checkRule(c, logContinues, in == nil,
+				fmt.Sprintf("store %d has cleared all install records in its log", s.ID),
 				"region %d has the install record %+v", id, in)
 		}
 	}

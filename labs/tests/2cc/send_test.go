@@ -16,14 +16,15 @@ import (
 	"tinykv/raft"
 )
 
-// The leader no longer has the follower's next entry and sends a snapshot. The follower then has the leader's data in all column
-// families, without keys that were deleted meanwhile.
+// The leader no longer has the follower's next entry and sends a snapshot. The follower then has
+// the leader's data in all column families, without keys that were deleted meanwhile.
 func TestLaggingStoreGetsSnapshot(t *testing.T) {
 	c, leader, away := laggingCluster(t, logContinues, storetest.Options{})
 	sent := recordStreams(c, leader)
 	waitUntilEqual(c, leader, away)
 	c.Check(away.Get("overwritten") == "after" && away.Get("old") == storetest.NoValue,
-		"store 3 has overwritten=after, and no key old", "overwritten=%s, old=%s", away.Get("overwritten"), away.Get("old"))
+		"store 3 has overwritten=after, and no key old", "overwritten=%s, old=%s",
+		away.Get("overwritten"), away.Get("old"))
 	c.Check(len(sent.list) == 1, "store 1 sends one snapshot", "%d snapshots", len(sent.list))
 	leader.MustPut("new", "1")
 	c.Tick(2)
@@ -33,11 +34,13 @@ func TestLaggingStoreGetsSnapshot(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// eagerAppend makes raft send at each proposal. So raft may ask for a snapshot at any time, not only when it returns a Ready.
+// eagerAppend makes raft send at each proposal. So raft may ask for a snapshot at any time, not
+// only when it returns a Ready.
 func eagerAppend(cfg *store.Config) { cfg.Raft.EagerAppend = true }
 
-// proposeDuringTurn delivers the held messages and a proposal right before the leader writes the data of its next turn. Raft then
-// asks for a snapshot for store 3 while the peer's applied index in memory is ahead of the data store.
+// proposeDuringTurn delivers the held messages and a proposal right before the leader writes the
+// data of its next turn. Raft then asks for a snapshot for store 3 while the peer's applied index
+// in memory is ahead of the data store.
 func proposeDuringTurn(c *storetest.Cluster, leader *storetest.Store) {
 	c.T.Helper()
 	next, done := c.Before, false
@@ -54,7 +57,8 @@ func proposeDuringTurn(c *storetest.Cluster, leader *storetest.Store) {
 	}
 }
 
-// holdResponses holds all messages from store 3 to the leader, so that the leader doesn't learn that store 3 lacks entries.
+// holdResponses holds all messages from store 3 to the leader, so that the leader doesn't learn
+// that store 3 lacks entries.
 func holdResponses(c *storetest.Cluster, leader, away *storetest.Store) {
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.From == storetest.Peer(1, away.ID) && m.To.StoreID == leader.ID {
@@ -64,8 +68,8 @@ func holdResponses(c *storetest.Cluster, leader, away *storetest.Store) {
 	}
 }
 
-// Raft asks for a snapshot in the middle of a turn, when the peer's applied index is ahead of the data store. checkEffects
-// compares the header with the engine snapshot that is sent.
+// Raft asks for a snapshot in the middle of a turn, when the peer's applied index is ahead of the
+// data store. checkEffects compares the header with the engine snapshot that is sent.
 func TestSnapshotPositionMatchesItsData(t *testing.T) {
 	c, leader, away := laggingCluster(t, headerMatchesData, storetest.Options{Config: eagerAppend})
 	sent := recordStreams(c, leader)
@@ -78,10 +82,12 @@ func TestSnapshotPositionMatchesItsData(t *testing.T) {
 	c.Check(len(sent.list) == 1, "store 1 sends one snapshot", "%d snapshots", len(sent.list))
 	at := sent.list[0].Header.Position
 	c.Check(at == before,
-		"the snapshot has the applied position before the data write of the turn: "+storetest.FormatPosition(before), "%s",
+		"the snapshot has the applied position before the data write of the turn: "+storetest.FormatPosition(before),
+		"%s",
 		storetest.FormatPosition(at))
 	waitUntilEqual(c, leader, away)
-	c.Check(away.Get("late") == "1", "store 3 applies the entry after the snapshot: late=1", "late=%s", away.Get("late"))
+	c.Check(away.Get("late") == "1",
+		"store 3 applies the entry after the snapshot: late=1", "late=%s", away.Get("late"))
 	checkNothingLeft(c)
 }
 
@@ -94,11 +100,13 @@ func TestSnapshotMembersMatchItsData(t *testing.T) {
 	r := leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 4))
 	c.Run()
 	c.MustSucceed(r)
-	c.Check(len(sent.list) > 0 && sent.list[0].Header.To.StoreID == away.ID, "store 1 sends the first snapshot to store 3",
+	c.Check(len(sent.list) > 0 && sent.list[0].Header.To.StoreID == away.ID,
+		"store 1 sends the first snapshot to store 3",
 		"%d snapshots", len(sent.list))
 	h := sent.list[0].Header
 	c.Check(len(h.Region.Peers) == 3 && len(h.ConfState.Voters) == 3 && len(h.ConfState.Learners) == 0,
-		"the header has three peers, three voters and no learner: the membership change comes after the snapshot", "%v, %v", h.Region,
+		"the header has three peers, three voters and no learner: the membership change comes after the snapshot",
+		"%v, %v", h.Region,
 		h.ConfState)
 	waitUntilEqual(c, leader, away)
 	waitUntilEqual(c, leader, c.Store(4))
@@ -109,8 +117,8 @@ func TestSnapshotMembersMatchItsData(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// A new leader sends a snapshot before it has applied an entry of its own term. The receiver would ignore a snapshot that carries the
-// term of the applied position.
+// A new leader sends a snapshot before it has applied an entry of its own term. The receiver would
+// ignore a snapshot that carries the term of the applied position.
 func TestSnapshotCarriesLeadersTerm(t *testing.T) {
 	c, old, away := laggingCluster(t, headerMatchesData, storetest.Options{})
 	next := c.Store(2)
@@ -118,15 +126,18 @@ func TestSnapshotCarriesLeadersTerm(t *testing.T) {
 	c.CampaignBehind(old, next)
 	waitUntil(c, "store 2 sends a snapshot", func() bool { return len(sent.list) > 0 })
 	h := sent.list[0].Header
-	c.Check(h.Position.Term < next.View().Term, "store 2 has not applied an entry of its term yet", "the snapshot is of %s",
+	c.Check(h.Position.Term < next.View().Term, "store 2 has not applied an entry of its term yet",
+		"the snapshot is of %s",
 		storetest.FormatPosition(h.Position))
-	c.Check(h.Term == next.View().Term, fmt.Sprintf("the header has the leader's term, %d", next.View().Term), "term %d", h.Term)
+	c.Check(h.Term == next.View().Term, fmt.Sprintf("the header has the leader's term, %d", next.View().Term),
+		"term %d", h.Term)
 	c.Heal()
 	waitUntilEqual(c, next, away)
 	checkNothingLeft(c)
 }
 
-// laggingRegions starts a cluster in which store 3 needs snapshots of several regions. A store sends at most limit at a time.
+// laggingRegions starts a cluster in which store 3 needs snapshots of several regions. A store
+// sends at most limit at a time.
 func laggingRegions(t *testing.T, regions, limit int) (c *storetest.Cluster, leader, away *storetest.Store) {
 	t.Helper()
 	c = newCluster(t, snapshotsAreClosed, storetest.Options{Regions: regions,
@@ -152,7 +163,8 @@ func laggingRegions(t *testing.T, regions, limit int) (c *storetest.Cluster, lea
 	return c, leader, away
 }
 
-// Each open engine snapshot prevents the engine from deleting old data. So their number is limited, and the other regions wait.
+// Each open engine snapshot prevents the engine from deleting old data. So their number is limited,
+// and the other regions wait.
 func TestOutgoingSnapshotsAreBounded(t *testing.T) {
 	const regions, limit = 5, 2
 	c, leader, away := laggingRegions(t, regions, limit)
@@ -180,8 +192,9 @@ func TestOutgoingSnapshotsAreBounded(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// The number of failed streams exceeds the limit on open engine snapshots. The peer reports each failure to raft. Raft sends
-// another snapshot when the follower answers again, and sends no entries after a snapshot that never arrived.
+// The number of failed streams exceeds the limit on open engine snapshots. The peer reports each
+// failure to raft. Raft sends another snapshot when the follower answers again, and sends no
+// entries after a snapshot that never arrived.
 func TestFailedStreamIsRepeated(t *testing.T) {
 	const limit = 2
 	c, leader, away := laggingCluster(t, streamIsReported,
@@ -192,7 +205,8 @@ func TestFailedStreamIsRepeated(t *testing.T) {
 		if send, ok := e.(store.Send); ok && s == leader && len(sent.list) > 0 {
 			for i := range send.Messages {
 				m := &send.Messages[i]
-				c.Check(m.To.StoreID != away.ID || m.Raft.Type != raft.MsgApp || m.Raft.Index <= away.LogState().Last.Index,
+				c.Check(m.To.StoreID != away.ID || m.Raft.Type != raft.MsgApp ||
+					m.Raft.Index <= away.LogState().Last.Index,
 					"store 1 sends no entries after a snapshot that did not arrive", "%s", storetest.FormatMessage(m))
 			}
 		}
@@ -205,7 +219,8 @@ func TestFailedStreamIsRepeated(t *testing.T) {
 		return storetest.Deliver
 	}
 	waitUntil(c, fmt.Sprintf("store 1 sends %d snapshots, all of which fail", 3*limit), func() bool {
-		c.Check(leader.Data.OpenSnapshots <= limit, fmt.Sprintf("store 1 has at most %d engine snapshots open", limit), "%d",
+		c.Check(leader.Data.OpenSnapshots <= limit,
+			fmt.Sprintf("store 1 has at most %d engine snapshots open", limit), "%d",
 			leader.Data.OpenSnapshots)
 		return len(sent.list) >= 3*limit
 	})
@@ -218,14 +233,15 @@ func TestFailedStreamIsRepeated(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// The snapshot arrives, but the follower's acknowledgement is lost. The leader learns from the end of the stream that it can
-// continue with entries.
+// The snapshot arrives, but the follower's acknowledgement is lost. The leader learns from the end
+// of the stream that it can continue with entries.
 func TestReceivedSnapshotIsNotSentAgain(t *testing.T) {
 	c, leader, away := laggingCluster(t, streamIsReported, storetest.Options{})
 	sent := recordStreams(c, leader)
 	lost := 0
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject && m.From.StoreID == away.ID && len(sent.list) > 0 && lost == 0 &&
+		if m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject && m.From.StoreID == away.ID &&
+			len(sent.list) > 0 && lost == 0 &&
 			m.Raft.Index >= sent.list[0].Header.Position.Index {
 			lost++
 			return storetest.Drop
@@ -233,15 +249,18 @@ func TestReceivedSnapshotIsNotSentAgain(t *testing.T) {
 		return storetest.Deliver
 	}
 	waitUntilEqual(c, leader, away)
-	c.Check(lost == 1, "store 3 acknowledges the snapshot, and the network drops the message", "%d messages dropped", lost)
+	c.Check(lost == 1, "store 3 acknowledges the snapshot, and the network drops the message",
+		"%d messages dropped", lost)
 	leader.MustPut("new", "1")
 	c.Tick(4)
-	c.Check(len(sent.list) == 1, "store 1 doesn't send a snapshot again that has arrived", "%d snapshots", len(sent.list))
+	c.Check(len(sent.list) == 1, "store 1 doesn't send a snapshot again that has arrived",
+		"%d snapshots", len(sent.list))
 	waitUntilEqual(c, leader, away)
 	checkNothingLeft(c)
 }
 
-// The leader sends no entries to a follower while it sends a snapshot. Then it sends all entries after the snapshot's index.
+// The leader sends no entries to a follower while it sends a snapshot. Then it sends all entries
+// after the snapshot's index.
 func TestEntriesFollowTheSnapshot(t *testing.T) {
 	c, leader, away := laggingCluster(t, streamIsReported, storetest.Options{})
 	leader.HoldJobs = isEffect[store.Stream]
@@ -264,7 +283,8 @@ func TestEntriesFollowTheSnapshot(t *testing.T) {
 	for _, m := range c.SentBy(leader, raft.MsgApp) {
 		if m.To.StoreID == away.ID {
 			c.Check(m.Raft.Index == at.Index && m.Raft.LogTerm == at.Term,
-				"the first entries follow the snapshot at "+storetest.FormatPosition(at), "%s", storetest.FormatMessage(&m))
+				"the first entries follow the snapshot at "+storetest.FormatPosition(at), "%s",
+				storetest.FormatMessage(&m))
 			break
 		}
 	}
@@ -274,7 +294,8 @@ func TestEntriesFollowTheSnapshot(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// The data store fails while the peer makes a snapshot. The store stops with that error and closes the engine snapshot.
+// The data store fails while the peer makes a snapshot. The store stops with that error and closes
+// the engine snapshot.
 func TestUnreadableSnapshotIsClosed(t *testing.T) {
 	diskErr := errors.New("disk failure")
 	for name, inject := range map[string]func(e *storetest.Engine){
@@ -287,16 +308,20 @@ func TestUnreadableSnapshotIsClosed(t *testing.T) {
 		c.Logf("from now on, %s fail in the data store of store 1", name)
 		inject(leader.Data)
 		waitUntil(c, "store 1 can't make a snapshot and stops", func() bool { return leader.Stopped })
-		c.Check(errors.Is(leader.Err, diskErr), "store 1 stops with the error of its data store", "%s", explain.Error(leader.Err))
+		c.Check(errors.Is(leader.Err, diskErr), "store 1 stops with the error of its data store", "%s",
+			explain.Error(leader.Err))
 		c.Check(len(sent.list) == 0, "store 1 starts no stream", "%d streams", len(sent.list))
-		c.Check(leader.Data.OpenSnapshots == 0, "store 1 closes the engine snapshot", "%d are open", leader.Data.OpenSnapshots)
+		c.Check(leader.Data.OpenSnapshots == 0, "store 1 closes the engine snapshot", "%d are open",
+			leader.Data.OpenSnapshots)
 	}
 }
 
 // A leader that installs a snapshot has no consistent state to send.
 func TestInstallingPeerSendsNoSnapshot(t *testing.T) {
 	c := newCluster(t, installingServesNothing, storetest.Options{Stores: 5})
-	leader, s, third := c.Elect(1), c.Store(3), c.Store(5)
+	leader := c.Elect(1)
+	s := c.Store(3)
+	third := c.Store(5)
 	leader.MustPut("a", "before")
 	c.Tick(2)
 	c.Isolate(s, third)
@@ -315,11 +340,12 @@ func TestInstallingPeerSendsNoSnapshot(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// Raft has a learner that is not in the region's record. The leader learned its store from a message, but has removed it from the
-// peer cache before it can send the snapshot.
+// Raft has a learner that is not in the region's record. The leader learned its store from a
+// message, but has removed it from the peer cache before it can send the snapshot.
 func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 	const limit = 2
-	c := newCluster(t, snapshotsAreClosed, storetest.Options{Config: func(cfg *store.Config) { cfg.Limits.MaxSnapshots = limit }})
+	c := newCluster(t, snapshotsAreClosed,
+		storetest.Options{Config: func(cfg *store.Config) { cfg.Limits.MaxSnapshots = limit }})
 	s := c.Store(1)
 	rec := replica.Record{Peer: storetest.Peer(1, 1), Region: c.Regions()[0],
 		ConfState: raft.ConfState{Voters: []uint64{11, 12, 13}, Learners: []uint64{14}}}
@@ -332,11 +358,20 @@ func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 	putMany(c, leader, 20)
 	learner := region.Peer{ID: 14, StoreID: 2}
 	send := func(from region.Peer, m raft.Message) {
-		m.From, m.To, m.Term = from.ID, storetest.Peer(1, 1).ID, leader.View().Term
-		c.Deliver(replica.Message{RegionID: 1, From: from, To: storetest.Peer(1, 1), Epoch: region.Epoch{ConfVer: 1, Version: 1}, Raft: m})
+		m.From = from.ID
+		m.To = storetest.Peer(1, 1).ID
+		m.Term = leader.View().Term
+		c.Deliver(replica.Message{
+			RegionID: 1,
+			From:     from,
+			To:       storetest.Peer(1, 1),
+			Epoch:    region.Epoch{ConfVer: 1, Version: 1},
+			Raft:     m,
+		})
 	}
 	for range 3 * limit {
-		c.Logf("store 1 receives messages from learner 14, then from eight other peers, which replace 14 in the peer cache")
+		c.Logf("store 1 receives messages from learner 14, then from eight other peers, " +
+			"which replace 14 in the peer cache")
 		made := leader.Data.Snapshots
 		send(learner, raft.Message{Type: raft.MsgHeartbeatResp})
 		send(learner, raft.Message{Type: raft.MsgAppResp, Index: leader.LogState().Last.Index, Reject: true, Hint: 5})
@@ -346,13 +381,15 @@ func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 		c.Run()
 		c.Tick(1)
 		c.Check(leader.Data.Snapshots > made, "store 1 makes a snapshot for learner 14", "no engine snapshot")
-		c.Check(leader.Data.OpenSnapshots == 0, "store 1 closes the engine snapshot, because it can't send it", "%d are open",
+		c.Check(leader.Data.OpenSnapshots == 0,
+			"store 1 closes the engine snapshot, because it can't send it", "%d are open",
 			leader.Data.OpenSnapshots)
 	}
 	checkNothingLeft(c)
 }
 
-// Store 2 is elected while its removal is in the log, and leads for a while after it has applied it.
+// Store 2 is elected while its removal is in the log, and leads for a while after it has applied
+// it.
 func TestRemovedPeerSendsNoSnapshot(t *testing.T) {
 	c := newCluster(t, headerMatchesData, storetest.Options{Stores: 5})
 	old, away := c.Elect(1), c.Store(5)
@@ -369,5 +406,6 @@ func TestRemovedPeerSendsNoSnapshot(t *testing.T) {
 	c.Isolate()
 	c.Tick(3)
 	c.Check(s.View().Removed, "store 2 applies its own removal", "%s", s)
-	c.Check(len(sent.list) == 0, "store 2 sends no snapshot, because its peer was removed", "%d streams", len(sent.list))
+	c.Check(len(sent.list) == 0, "store 2 sends no snapshot, because its peer was removed",
+		"%d streams", len(sent.list))
 }

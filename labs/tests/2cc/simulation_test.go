@@ -46,6 +46,11 @@ func TestStoresFallBehindAndCatchUp(t *testing.T) {
 
 // Five stores, each of which sends at most one snapshot at a time.
 func TestOneOutgoingSnapshotIsEnough(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 12, Rules: rules, Options: sim.Options{Ticks: 250, Stores: 5, Bias: sim.BiasSnapshots,
-		Limits: replica.Limits{MaxSnapshots: 1}}, MustCover: []string{"snapshot installed", "stream broken"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds: 12,
+		Rules: rules,
+		Options: sim.Options{Ticks: 250, Stores: 5, Bias: sim.BiasSnapshots,
+			Limits: replica.Limits{MaxSnapshots: 1}},
+		MustCover: []string{"snapshot installed", "stream broken"},
+	})
 }

@@ -1,5 +1,5 @@
-// The fixture for tests of package snapshot alone: a region with the keys from "d" to "m", in an engine that also holds keys of
-// other regions and records of the store.
+// The fixture for tests of package snapshot alone: a region with the keys from "d" to "m", in an
+// engine that also holds keys of other regions and records of the store.
 
 package stage2cc_test
 
@@ -68,9 +68,16 @@ var testRange = region.Range{Start: []byte("d"), End: []byte("m")}
 // headerOf returns the header of a snapshot for store 3, of a region with these keys.
 func headerOf(keys region.Range) snapshot.Header {
 	peers := []region.Peer{storetest.Peer(1, 1), storetest.Peer(1, 2), storetest.Peer(1, 3)}
-	return snapshot.Header{ClusterID: storetest.ClusterID, RegionID: 1, From: peers[0], To: peers[2],
-		Region:   region.Region{ID: 1, Range: keys, Epoch: region.Epoch{ConfVer: 3, Version: 4}, Peers: peers},
-		Position: raftlog.Position{Index: 42, Term: 6}, Term: 7, ConfState: raft.ConfState{Voters: []uint64{11, 12, 13}}}
+	return snapshot.Header{
+		ClusterID: storetest.ClusterID,
+		RegionID:  1,
+		From:      peers[0],
+		To:        peers[2],
+		Region:    region.Region{ID: 1, Range: keys, Epoch: region.Epoch{ConfVer: 3, Version: 4}, Peers: peers},
+		Position:  raftlog.Position{Index: 42, Term: 6},
+		Term:      7,
+		ConfState: raft.ConfState{Voters: []uint64{11, 12, 13}},
+	}
 }
 
 // expected describes the snapshots that store 3 accepts.
@@ -145,10 +152,13 @@ func outside(all []pair, keys region.Range) []pair {
 	return slices.DeleteFunc(slices.Clone(all), func(p pair) bool { return slices.Contains(in, p) })
 }
 
-// pairsAround returns pairs inside and outside of testRange, in all column families. Their values start with mark.
+// pairsAround returns pairs inside and outside of testRange, in all column families. Their values
+// start with mark.
 func pairsAround(mark string) (all []pair) {
 	for _, cf := range engine.CFs {
-		for _, key := range []string{"\x00", "c", "c\xff\xff", "d", "d\x00", "e", "eee", "h", "l\xff\xff", "m", "m\x00", "z"} {
+		for _, key := range []string{
+			"\x00", "c", "c\xff\xff", "d", "d\x00", "e", "eee", "h", "l\xff\xff", "m", "m\x00", "z",
+		} {
 			all = append(all, pair{cf, key, fmt.Sprint(mark, " ", cf, " ", len(all))})
 		}
 	}
@@ -191,12 +201,14 @@ func (f *fixture) stream() (snapshot.Header, []snapshot.Chunk) {
 	chunks := f.chunks(f.engineWith(all...), h, 80)
 	if len(chunks) < 8 {
 		f.rule = streamIsComplete
-		f.check(false, "a header, several chunks for each of three column families, and an end", "%d chunks", len(chunks))
+		f.check(false, "a header, several chunks for each of three column families, and an end",
+			"%d chunks", len(chunks))
 	}
 	return h, chunks
 }
 
-// testStorage checks the contract of snapshot.Writer: its user ends it once, by Commit or by Discard.
+// testStorage checks the contract of snapshot.Writer: its user ends it once, by Commit or by
+// Discard.
 type testStorage struct {
 	*snapshot.Memory
 	f          *fixture
@@ -242,7 +254,9 @@ func (w *testWriter) Discard() error {
 }
 
 // receive passes chunks to a receiver until it refuses one, and closes it.
-func receive(storage snapshot.Storage, w snapshot.Expected, chunks ...snapshot.Chunk) (name string, complete bool, err error) {
+func receive(
+	storage snapshot.Storage, w snapshot.Expected, chunks ...snapshot.Chunk,
+) (name string, complete bool, err error) {
 	r := snapshot.NewReceiver(storage, w)
 	defer r.Close()
 	for _, c := range chunks {
@@ -253,7 +267,8 @@ func receive(storage snapshot.Storage, w snapshot.Expected, chunks ...snapshot.C
 	return r.Name(), complete, nil
 }
 
-// checkRefused ends the test unless a receiver refuses the chunks with one of these errors and keeps nothing.
+// checkRefused ends the test unless a receiver refuses the chunks with one of these errors and
+// keeps nothing.
 func (f *fixture) checkRefused(what string, w snapshot.Expected, chunks []snapshot.Chunk, want ...error) {
 	f.t.Helper()
 	storage := f.newStorage()
@@ -341,7 +356,8 @@ func (f *fixture) samePairs(what string, got, want []pair) {
 	for i := range max(len(got), len(want)) {
 		switch {
 		case i >= len(got):
-			f.check(false, fmt.Sprintf("%s: %d pairs, with %v", what, len(want), want[i]), "%d pairs, without it", len(got))
+			f.check(false, fmt.Sprintf("%s: %d pairs, with %v", what, len(want), want[i]),
+				"%d pairs, without it", len(got))
 		case i >= len(want):
 			f.check(false, fmt.Sprintf("%s: %d pairs", what, len(want)), "%d pairs, also %v", len(got), got[i])
 		case got[i] != want[i]:

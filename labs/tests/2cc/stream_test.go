@@ -16,14 +16,15 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// A stream contains all pairs of the region's range in the transactional and raw column families, and nothing of other
-// regions or of the store.
+// A stream contains all pairs of the region's range in the transactional and raw column families,
+// and nothing of other regions or of the store.
 func TestStreamHoldsTheRegion(t *testing.T) {
 	for _, keys := range []region.Range{testRange, {}, {Start: testRange.Start}, {End: testRange.End},
 		{Start: []byte("d"), End: []byte("d\x00")}, {Start: []byte("f"), End: []byte("g")}} {
 		for _, chunkBytes := range []int{1, 40, 100, 0} {
 			f := newFixture(t, streamIsComplete)
-			f.logf("a source streams a region with the range %v, in chunks of %d bytes (0: the default)", keys, chunkBytes)
+			f.logf("a source streams a region with the range %v, in chunks of %d bytes (0: the default)",
+				keys, chunkBytes)
 			all := pairsAround("new")
 			h := headerOf(keys)
 			chunks := f.chunks(f.engineWith(all...), h, chunkBytes)
@@ -37,8 +38,8 @@ func TestStreamHoldsTheRegion(t *testing.T) {
 	}
 }
 
-// A source reads one state, whatever is written meanwhile, and has no iterator open between two chunks. The engine overwrites
-// the bytes that an iterator returned when the iterator moves.
+// A source reads one state, whatever is written meanwhile, and has no iterator open between two
+// chunks. The engine overwrites the bytes that an iterator returned when the iterator moves.
 func TestStreamIsConsistent(t *testing.T) {
 	f := newFixture(t, streamIsComplete)
 	all := pairsAround("old")
@@ -56,7 +57,8 @@ func TestStreamIsConsistent(t *testing.T) {
 		f.must("reading the next chunk", err)
 		f.check(n < 100, "a few chunks for a few pairs", "%d chunks, and another one", n)
 		file = append(file, c...)
-		f.check(e.OpenIterators == 0, "no iterator is open between two chunks", "%d iterators are open", e.OpenIterators)
+		f.check(e.OpenIterators == 0, "no iterator is open between two chunks",
+			"%d iterators are open", e.OpenIterators)
 		later := new(engine.Batch)
 		later.DeleteRange(engine.Lock, []byte("d"), []byte("m"))
 		later.Put(engine.Default, fmt.Appendf(nil, "k%d", n), []byte("later"))
@@ -69,7 +71,8 @@ func TestStreamIsConsistent(t *testing.T) {
 	f.samePairs("the installed region", inside(f.pairsOf(to), testRange), inside(all, testRange))
 }
 
-// Chunks are limited in size, because both sides hold one in memory, and well filled, because each has a cost.
+// Chunks are limited in size, because both sides hold one in memory, and well filled, because each
+// has a cost.
 func TestChunksAreBounded(t *testing.T) {
 	const most = 4096
 	f := newFixture(t, streamIsComplete)
@@ -87,14 +90,17 @@ func TestChunksAreBounded(t *testing.T) {
 	for i, c := range chunks {
 		if len(c) > most {
 			larger++
-			f.check(strings.Contains(string(c), "large"), fmt.Sprintf("chunk %d has at most %d bytes", i, most), "%d bytes",
+			f.check(strings.Contains(string(c), "large"),
+				fmt.Sprintf("chunk %d has at most %d bytes", i, most), "%d bytes",
 				len(c))
-			f.check(len(c) < 10*most+200, "a pair that is larger than the limit has a chunk of its own", "a chunk of %d bytes",
+			f.check(len(c) < 10*most+200, "a pair that is larger than the limit has a chunk of its own",
+				"a chunk of %d bytes",
 				len(c))
 		}
 	}
 	f.check(larger == 1, "one chunk exceeds the limit, because its pair does", "%d chunks exceed it", larger)
-	f.check(len(chunks) <= 3*total/most+12, fmt.Sprintf("the chunks are well filled: at most %d chunks", 3*total/most+12),
+	f.check(len(chunks) <= 3*total/most+12,
+		fmt.Sprintf("the chunks are well filled: at most %d chunks", 3*total/most+12),
 		"%d chunks", len(chunks))
 	to := f.engineWith()
 	_, err := f.install(to, headerOf(testRange), joined(chunks))
@@ -109,7 +115,8 @@ func TestEngineErrorEndsStream(t *testing.T) {
 	e := f.engineWith(pairsAround("new")...)
 	clean := len(f.chunks(e, headerOf(testRange), 1))
 	want := 1 + len(inside(pairsAround("new"), testRange)) + 1
-	f.check(clean == want, fmt.Sprintf("a header, a chunk for each pair, and an end: %d chunks", want), "%d chunks", clean)
+	f.check(clean == want, fmt.Sprintf("a header, a chunk for each pair, and an end: %d chunks", want),
+		"%d chunks", clean)
 	for at := 1; at < clean-1; at++ {
 		snap, err := e.Snapshot()
 		f.must("taking an engine snapshot", err)
@@ -159,9 +166,11 @@ func TestRandomRegionsArrive(t *testing.T) {
 			}
 			return all
 		}
-		sent, old := random(rng.IntN(200)), random(rng.IntN(200))
+		sent := random(rng.IntN(200))
+		old := random(rng.IntN(200))
 		chunkBytes := 30 + rng.IntN(1000)
-		f.logf("seed %d: %d pairs, in chunks of %d bytes, replace %d old ones; range %v", seed, len(sent), chunkBytes, len(old),
+		f.logf("seed %d: %d pairs, in chunks of %d bytes, replace %d old ones; range %v",
+			seed, len(sent), chunkBytes, len(old),
 			keys)
 		f.logf("the keys have up to %d bytes", len(middle)+3)
 		chunks := f.chunks(f.engineWith(sent...), h, chunkBytes)
@@ -178,7 +187,8 @@ func TestRandomRegionsArrive(t *testing.T) {
 		f.must("installing the file", err)
 		got := f.pairsOf(to)
 		f.samePairs("inside the region", inside(got, keys), inside(sent, keys))
-		f.samePairs("outside of the region", outside(got, keys), append(outside(old, keys), pair{engine.Meta, recordKey, "42"}))
+		f.samePairs("outside of the region", outside(got, keys),
+			append(outside(old, keys), pair{engine.Meta, recordKey, "42"}))
 	}
 }
 
@@ -188,6 +198,7 @@ func TestChunkLimitIncludesTheChecksum(t *testing.T) {
 	e := f.engineWith(pair{engine.Default, "e1", value}, pair{engine.Default, "e2", value})
 	const both = 11 + 2*104 + 4 // prefix and column family, two pairs, checksum
 	for i, c := range f.chunks(e, headerOf(testRange), both-1) {
-		f.check(len(c) < both, fmt.Sprintf("chunk %d has at most %d bytes, with its checksum", i, both-1), "%d bytes", len(c))
+		f.check(len(c) < both, fmt.Sprintf("chunk %d has at most %d bytes, with its checksum", i, both-1),
+			"%d bytes", len(c))
 	}
 }

@@ -1,4 +1,5 @@
-// Generated scripts. After each call, all that a node shows is compared with a model of the contracts.
+// Generated scripts. After each call, all that a node shows is compared with a model of the
+// contracts.
 
 package stage3aa_test
 
@@ -13,9 +14,13 @@ import (
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "3aa", Spares: 1, Leases: true,
-		Rules: []explain.Rule{electsTarget, wholeLog, noProposals, timesOut, latestRequest, targets, forwards, obeysLeader, overrides,
-			lease, successor, safety},
-		Events: []h.Event{h.Transfer, h.Transfer, h.Transfer, h.Transfer, h.Transfer, h.Reconfigure, h.Reconfigure, h.Read,
-			h.SlowDisk},
+		Rules: []explain.Rule{
+			electsTarget, wholeLog, noProposals, timesOut, latestRequest, targets, forwards, obeysLeader, overrides,
+			lease, successor, safety,
+		},
+		Events: []h.Event{
+			h.Transfer, h.Transfer, h.Transfer, h.Transfer, h.Transfer, h.Reconfigure, h.Reconfigure, h.Read,
+			h.SlowDisk,
+		},
 	}.Run(t)
 }

@@ -45,7 +45,8 @@ func TestNoLeaseWithoutLeaseMode(t *testing.T) {
 	c := bootstrap(t, lease, votersUpTo(3))
 	p := c.Elect(1)
 	c.Tick(2)
-	c.Check(!p.InLease() && !readsAlone(p, 1), "with ReadQuorum each read waits for a quorum", "InLease is %v", p.InLease())
+	c.Check(!p.InLease() && !readsAlone(p, 1), "with ReadQuorum each read waits for a quorum",
+		"InLease is %v", p.InLease())
 	newLeaseCluster(t) // the same steps give a lease in the other mode
 }
 
@@ -72,8 +73,8 @@ func TestNoLeaseDuringTransfer(t *testing.T) {
 	c.Check(!p.InLease(), "still no lease after responses to heartbeats", "InLease is true")
 }
 
-// TimeoutNow may arrive after the leader has aborted the transfer. The target can then win while the old leader's lease
-// would still be valid.
+// TimeoutNow may arrive after the leader has aborted the transfer. The target can then win while
+// the old leader's lease would still be valid.
 func TestTimeoutNowRevokesLease(t *testing.T) {
 	c, p := newLeaseCluster(t)
 	term := p.Term()
@@ -223,7 +224,8 @@ func TestSuccessorIsActiveVoter(t *testing.T) {
 	}
 }
 
-// A successor that no longer responds when the transfer ends is not chosen again, although it has the whole log.
+// A successor that no longer responds when the transfer ends is not chosen again, although it has
+// the whole log.
 func TestSilentSuccessorIsReplaced(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(4))
 	p := c.Elect(1)
@@ -258,7 +260,8 @@ func TestRemovedLeaderHasOneSuccessor(t *testing.T) {
 	c.Check(len(targets) == 1 && targets[0] == 3, "one TimeoutNow, to node 3", "to the nodes %v", targets)
 	slow = false
 	c.Tick(2)
-	c.Check(!slices.Contains(targets, 2), "none to node 2: the transfer to node 3 is in progress", "to the nodes %v", targets)
+	c.Check(!slices.Contains(targets, 2), "none to node 2: the transfer to node 3 is in progress",
+		"to the nodes %v", targets)
 }
 
 // A leader with a vote transfers leadership only on request.
@@ -282,7 +285,11 @@ var rules = map[string]string{"": safety.Headline()}
 // Continuous transfers while nodes crash and the network fails.
 func TestTransfersUnderFaults(t *testing.T) {
 	for _, w := range []rafttest.Scenario{
-		{Name: "quorum", Options: rafttest.Options{Bias: rafttest.BiasTransfers}, MustCover: []string{"leadership handed over"}},
+		{
+			Name:      "quorum",
+			Options:   rafttest.Options{Bias: rafttest.BiasTransfers},
+			MustCover: []string{"leadership handed over"},
+		},
 		{Name: "lease", Options: rafttest.Options{Bias: rafttest.BiasTransfers, Ticks: 600,
 			Config: raft.Config{ReadMode: raft.ReadLease}}, MustCover: []string{"leadership handed over"}},
 		{Name: "changing", Options: rafttest.Options{Bias: rafttest.BiasTransfers, Spares: 2, Ticks: 600},

@@ -9,7 +9,8 @@ import (
 	"tinykv/raft"
 )
 
-// The target campaigns without a pre-vote, which the others would reject because their leader is alive.
+// The target campaigns without a pre-vote, which the others would reject because their leader is
+// alive.
 func TestTimeoutNowForcesElection(t *testing.T) {
 	c := bootstrap(t, overrides, votersUpTo(5))
 	p := c.Elect(1)
@@ -35,7 +36,8 @@ func follower(c *cluster, id, term uint64) *node {
 	return n
 }
 
-// A node obeys TimeoutNow only from the leader of the term, and only if it is a follower with a vote.
+// A node obeys TimeoutNow only from the leader of the term, and only if it is a follower with a
+// vote.
 func TestTimeoutNowNeedsCurrentLeader(t *testing.T) {
 	conf := raft.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}
 	call := raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: 5}
@@ -92,20 +94,25 @@ func TestTimeoutNowNeedsVoter(t *testing.T) {
 	obeys(c, 1)
 }
 
-// The change that the node has to apply first may take away its vote. It may campaign later, if the others need it.
+// The change that the node has to apply first may take away its vote. It may campaign later, if the
+// others need it.
 func TestRemovedNodeIgnoresTimeoutNow(t *testing.T) {
 	c := bootstrap(t, obeysLeader, votersUpTo(3))
 	n := follower(c, 1, 5)
-	list := []raft.Entry{{Term: 5, Index: 2, Type: raft.EntryConfChange, Data: change(removal(1)).Encode()}, {Term: 5, Index: 3}}
+	list := []raft.Entry{
+		{Term: 5, Index: 2, Type: raft.EntryConfChange, Data: change(removal(1)).Encode()},
+		{Term: 5, Index: 3},
+	}
 	n.MustStep(raft.Message{Type: raft.MsgApp, From: 2, Term: 5, Index: 1, LogTerm: 1, Commit: 2, Entries: list})
 	n.MustStep(raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: 5})
 	asked := find(n.Drain(), raft.MsgVote)
-	c.Check(len(asked) == 0 && n.Term() == 5, "no campaign: the change removes node 1", "%d vote requests, term %d", len(asked), n.Term())
+	c.Check(len(asked) == 0 && n.Term() == 5, "no campaign: the change removes node 1", "%d vote requests, term %d",
+		len(asked), n.Term())
 	obeys(c, 3)
 }
 
-// A node with a committed configuration change to apply has an outdated configuration. It campaigns after applying the
-// change, if the term is still the same.
+// A node with a committed configuration change to apply has an outdated configuration. It campaigns
+// after applying the change, if the term is still the same.
 func TestTimeoutNowWaitsForConfChange(t *testing.T) {
 	for _, overtaken := range []bool{false, true} {
 		c := bootstrap(t, obeysLeader, votersUpTo(3))
@@ -118,7 +125,8 @@ func TestTimeoutNowWaitsForConfChange(t *testing.T) {
 		if overtaken {
 			calls = append(calls, raft.Message{Type: raft.MsgHeartbeat, From: 3, To: 1, Term: 6})
 		}
-		c.Logf("node 1 receives a committed change and, before applying it, TimeoutNow; then a heartbeat of a higher term: %v",
+		c.Logf("node 1 receives a committed change and, before applying it, TimeoutNow; "+
+			"then a heartbeat of a higher term: %v",
 			overtaken)
 		for _, m := range calls {
 			if err := n.Step(m); err != nil {
@@ -138,7 +146,8 @@ func TestTimeoutNowWaitsForConfChange(t *testing.T) {
 	}
 }
 
-// TimeoutNow triggers one campaign. After losing it, the node doesn't campaign again when it applies an entry.
+// TimeoutNow triggers one campaign. After losing it, the node doesn't campaign again when it
+// applies an entry.
 func TestTimeoutNowExpiresWithItsTerm(t *testing.T) {
 	c := bootstrap(t, obeysLeader, votersUpTo(3))
 	n := follower(c, 1, 5)

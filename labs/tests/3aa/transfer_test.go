@@ -47,7 +47,8 @@ func TestTransferElectsTarget(t *testing.T) {
 	transfer(p, 3)
 	c.Run()
 	leads(c, 3, term+1)
-	c.Check(p.Role() == raft.StateFollower && p.Lead() == 3, "node 1 follows node 3", "it is a %v, and its leader is %d",
+	c.Check(p.Role() == raft.StateFollower && p.Lead() == 3, "node 1 follows node 3",
+		"it is a %v, and its leader is %d",
 		p.Role(), p.Lead())
 	c.Node(3).MustPropose("y")
 	c.Tick(2)
@@ -122,17 +123,19 @@ func TestTimeoutNowWaitsForLastAck(t *testing.T) {
 	}{{3, last - 1, 0}, {2, last, 0}, {3, last, 1}} {
 		ms = p.Receive(raft.Message{Type: raft.MsgAppResp, From: step.from, Term: p.Term(), Index: step.index})
 		got := find(ms, raft.MsgTimeoutNow)
-		c.Check(len(got) == step.want, fmt.Sprintf("%d TimeoutNow after this response; the log ends at %d", step.want, last),
+		c.Check(len(got) == step.want,
+			fmt.Sprintf("%d TimeoutNow after this response; the log ends at %d", step.want, last),
 			"%d", len(got))
 		if len(got) > 0 {
-			c.Check(got[0].To == 3 && got[0].Term == p.Term(), "TimeoutNow to node 3, in the leader's term", "to %d in term %d",
+			c.Check(got[0].To == 3 && got[0].Term == p.Term(), "TimeoutNow to node 3, in the leader's term",
+				"to %d in term %d",
 				got[0].To, got[0].Term)
 		}
 	}
 }
 
-// During a transfer the leader drops commands, configuration changes and forwarded commands, so that the target can
-// catch up.
+// During a transfer the leader drops commands, configuration changes and forwarded commands, so
+// that the target can catch up.
 func TestNoProposalsDuringTransfer(t *testing.T) {
 	c := bootstrap(t, noProposals, votersUpTo(3))
 	p := c.Elect(1)
@@ -202,7 +205,8 @@ func TestEachTransferHasItsOwnTimeout(t *testing.T) {
 	p.MustPropose("after")
 }
 
-// A repeated request doesn't extend the timeout. Otherwise a client that retries could block the cluster.
+// A repeated request doesn't extend the timeout. Otherwise a client that retries could block the
+// cluster.
 func TestRepeatedTransferKeepsTimeout(t *testing.T) {
 	c := bootstrap(t, latestRequest, votersUpTo(3))
 	p := c.Elect(1)
@@ -258,7 +262,8 @@ func TestTransferToLeaderCancelsTransfer(t *testing.T) {
 	c.Check(slices.Contains(p.Payloads(), "b"), "node 1 accepts proposals", "applied %q", p.Payloads())
 }
 
-// Learners and unknown nodes can't be targets. Such a request doesn't affect a transfer in progress.
+// Learners and unknown nodes can't be targets. Such a request doesn't affect a transfer in
+// progress.
 func TestTransferTargetMustBeVoter(t *testing.T) {
 	c := bootstrap(t, targets, raft.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}})
 	p := c.Elect(1)

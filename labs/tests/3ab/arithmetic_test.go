@@ -24,7 +24,8 @@ func alone(t testing.TB, rule explain.Rule, conf raft.ConfState, options ...raft
 
 func same(a, b raft.ConfState) bool {
 	return slices.Equal(a.Voters, b.Voters) && slices.Equal(a.VotersOutgoing, b.VotersOutgoing) &&
-		slices.Equal(a.Learners, b.Learners) && slices.Equal(a.LearnersNext, b.LearnersNext) && a.AutoLeave == b.AutoLeave
+		slices.Equal(a.Learners, b.Learners) && slices.Equal(a.LearnersNext, b.LearnersNext) &&
+		a.AutoLeave == b.AutoLeave
 }
 
 func show(conf raft.ConfState) string {
@@ -43,7 +44,8 @@ func leadsTo(t *testing.T, rule explain.Rule, from raft.ConfState, cc raft.ConfC
 		n.Cluster.Check(err == nil, "no error", "%s", explain.Error(err))
 	}
 	n.Cluster.Check(same(got, want), show(want), "%s", show(got))
-	n.Cluster.Check(same(n.Status().ConfState, want), "the node's status has the same configuration", "%s", show(n.Status().ConfState))
+	n.Cluster.Check(same(n.Status().ConfState, want), "the node's status has the same configuration", "%s",
+		show(n.Status().ConfState))
 }
 
 var base = raft.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}
@@ -86,15 +88,18 @@ func TestEnterJoint(t *testing.T) {
 		{change(add(5), removal(3)), raft.ConfState{Voters: l(1, 2, 5), VotersOutgoing: old, Learners: l(4),
 			AutoLeave: true}},
 		{change(add(4), add(5)), raft.ConfState{Voters: l(1, 2, 3, 4, 5), VotersOutgoing: old, AutoLeave: true}},
-		{change(removal(1), removal(2)), raft.ConfState{Voters: l(3), VotersOutgoing: old, Learners: l(4), AutoLeave: true}},
+		{change(removal(1), removal(2)),
+			raft.ConfState{Voters: l(3), VotersOutgoing: old, Learners: l(4), AutoLeave: true}},
 		{change(add(4), learner(3)), raft.ConfState{Voters: l(1, 2, 4), VotersOutgoing: old, LearnersNext: l(3),
 			AutoLeave: true}},
-		{change(learner(2), learner(3)), raft.ConfState{Voters: l(1), VotersOutgoing: old, Learners: l(4), LearnersNext: l(2, 3),
-			AutoLeave: true}},
+		{change(learner(2), learner(3)),
+			raft.ConfState{Voters: l(1), VotersOutgoing: old, Learners: l(4), LearnersNext: l(2, 3),
+				AutoLeave: true}},
 		{trans(raft.ConfChangeJointImplicit, add(5)), raft.ConfState{Voters: l(1, 2, 3, 5), VotersOutgoing: old,
 			Learners: l(4), AutoLeave: true}},
-		{trans(raft.ConfChangeJointExplicit, learner(3), learner(6)), raft.ConfState{Voters: l(1, 2), VotersOutgoing: old,
-			Learners: l(4, 6), LearnersNext: l(3)}},
+		{trans(raft.ConfChangeJointExplicit, learner(3), learner(6)),
+			raft.ConfState{Voters: l(1, 2), VotersOutgoing: old,
+				Learners: l(4, 6), LearnersNext: l(3)}},
 	} {
 		leadsTo(t, oneStep, base, tt.cc, tt.want, false)
 	}
@@ -180,7 +185,10 @@ func expect(conf raft.ConfState, cc raft.ConfChange) (raft.ConfState, bool) {
 		return conf, false
 	}
 	if joint {
-		return raft.ConfState{Voters: conf.Voters, Learners: keys(set(slices.Concat(conf.Learners, conf.LearnersNext)))}, true
+		return raft.ConfState{
+			Voters:   conf.Voters,
+			Learners: keys(set(slices.Concat(conf.Learners, conf.LearnersNext))),
+		}, true
 	}
 	for _, s := range cc.Changes {
 		delete(m.voters, s.NodeID)
@@ -205,7 +213,8 @@ func expect(conf raft.ConfState, cc raft.ConfChange) (raft.ConfState, bool) {
 	if differ <= 1 && cc.Transition == raft.ConfChangeAuto {
 		return next, true
 	}
-	next.VotersOutgoing, next.AutoLeave = conf.Voters, cc.Transition != raft.ConfChangeJointExplicit
+	next.VotersOutgoing = conf.Voters
+	next.AutoLeave = cc.Transition != raft.ConfChangeJointExplicit
 	next.LearnersNext = slices.DeleteFunc(slices.Clone(next.Learners), func(id uint64) bool {
 		return !slices.Contains(conf.Voters, id)
 	})

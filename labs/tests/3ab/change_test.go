@@ -72,7 +72,8 @@ func TestChangeTakesEffectWhenApplied(t *testing.T) {
 	index := p.LastIndex()
 	p.Drain()
 	p.Receive(raft.Message{Type: raft.MsgAppResp, From: 2, Term: p.Term(), Index: index})
-	c.Check(committed(p) == index, "nodes 1 and 2, a majority of three, commit the change", "committed %d of %d", committed(p),
+	c.Check(committed(p) == index, "nodes 1 and 2, a majority of three, commit the change",
+		"committed %d of %d", committed(p),
 		index)
 	checkConf(c, voters(1, 2, 3, 4), 1)
 
@@ -96,7 +97,8 @@ func TestAppliedChangeNeedsNewMajority(t *testing.T) {
 	c.Isolate(3)
 	p.MustPropose("x")
 	c.Run()
-	c.Check(committed(p) == before, "an unchanged commit index: 2 of 4 are no majority", "committed %d, was %d", committed(p), before)
+	c.Check(committed(p) == before, "an unchanged commit index: 2 of 4 are no majority", "committed %d, was %d",
+		committed(p), before)
 }
 
 // The previous change must be applied, not only committed (§6).
@@ -117,7 +119,8 @@ func TestOneChangeAtATime(t *testing.T) {
 	p.MustChange(add(5))
 }
 
-// A new leader's log may contain a change that isn't applied. It accepts no other change until its log is applied.
+// A new leader's log may contain a change that isn't applied. It accepts no other change until its
+// log is applied.
 func TestNewLeaderWaitsForPendingChange(t *testing.T) {
 	c := bootstrap(t, oneAtATime, votersUpTo(3))
 	p := c.Elect(1)
@@ -179,7 +182,8 @@ func TestRemovalCommitsPendingEntries(t *testing.T) {
 	p.Drain()
 	c.Logf("node 2 acknowledges its removal, but not the entry after it")
 	p.Receive(raft.Message{Type: raft.MsgAppResp, From: 2, Term: p.Term(), Index: index})
-	c.Check(slices.Equal(p.Payloads(), []string{"x"}), "x is committed: node 1 is the only voter", "applied %q", p.Payloads())
+	c.Check(slices.Equal(p.Payloads(), []string{"x"}),
+		"x is committed: node 1 is the only voter", "applied %q", p.Payloads())
 }
 
 // With fewer voters, pending reads may have a quorum.
@@ -196,7 +200,8 @@ func TestRemovalConfirmsPendingReads(t *testing.T) {
 	c.Check(len(p.Reads) == 1, "the read is served: node 1 is the only voter", "it still waits")
 }
 
-// With fewer voters, a candidate may have a quorum. A candidate that loses its vote becomes a follower.
+// With fewer voters, a candidate may have a quorum. A candidate that loses its vote becomes a
+// follower.
 func TestRemovalDecidesElection(t *testing.T) {
 	n := alone(t, follows, voters(1, 2))
 	n.Must("Campaign()", n.Campaign())
@@ -231,7 +236,8 @@ func TestJointElection(t *testing.T) {
 		for _, id := range tt.from {
 			n.Receive(raft.Message{Type: raft.MsgVoteResp, From: id, Term: n.Term()})
 		}
-		n.Cluster.Check((n.Role() == raft.StateLeader) == tt.want, fmt.Sprintf("elected by %v: %v", tt.from, tt.want), "it is a %v",
+		n.Cluster.Check((n.Role() == raft.StateLeader) == tt.want,
+			fmt.Sprintf("elected by %v: %v", tt.from, tt.want), "it is a %v",
 			n.Role())
 	}
 }
@@ -258,7 +264,8 @@ func TestJointCommit(t *testing.T) {
 func countLeaves(n *node) int {
 	leaves := 0
 	for _, e := range n.Applied {
-		if cc, err := raft.DecodeConfChange(e.Data); e.Type == raft.EntryConfChange && err == nil && len(cc.Changes) == 0 {
+		cc, err := raft.DecodeConfChange(e.Data)
+		if e.Type == raft.EntryConfChange && err == nil && len(cc.Changes) == 0 {
 			leaves++
 		}
 	}
@@ -316,7 +323,8 @@ func TestExplicitJointNeedsExplicitLeave(t *testing.T) {
 	p.Must("ProposeConfChange(explicit joint, make 3 a learner)", p.ProposeConfChange(raft.ConfChange{
 		Transition: raft.ConfChangeJointExplicit, Changes: []raft.ConfChangeSingle{learner(3)}}))
 	c.Tick(5)
-	checkConf(c, raft.ConfState{Voters: []uint64{1, 2}, VotersOutgoing: []uint64{1, 2, 3}, LearnersNext: []uint64{3}}, 1,
+	checkConf(c, raft.ConfState{Voters: []uint64{1, 2}, VotersOutgoing: []uint64{1, 2, 3}, LearnersNext: []uint64{3}},
+		1,
 		2, 3)
 	p.MustChange()
 	c.Tick(2)
@@ -334,9 +342,11 @@ func TestLearner(t *testing.T) {
 	p.MustPropose("x")
 	c.Tick(1)
 	c.Check(len(p.Payloads()) == 0, "no commit: node 1 and a learner are no majority", "applied %q", p.Payloads())
-	c.Check(c.Node(4).LastIndex() == p.LastIndex(), "the learner has the log", "its log ends at %d", c.Node(4).LastIndex())
+	c.Check(c.Node(4).LastIndex() == p.LastIndex(), "the learner has the log",
+		"its log ends at %d", c.Node(4).LastIndex())
 	err := c.Node(4).Campaign()
-	c.Check(errors.Is(err, raft.ErrNotPromotable), "ErrNotPromotable: a learner may not campaign", "%s", explain.Error(err))
+	c.Check(errors.Is(err, raft.ErrNotPromotable), "ErrNotPromotable: a learner may not campaign", "%s",
+		explain.Error(err))
 	c.Heal()
 	c.Tick(2)
 	p.MustChange(add(4))
@@ -380,7 +390,8 @@ func TestChangeKeepsProgressOfOthers(t *testing.T) {
 	c.Check(len(after) == 4 && slices.Equal(after[:3], before), fmt.Sprintf("%+v and one more", before), "%+v", after)
 	c.Check(after[3].ID == 4 && after[3].Match == 0, "match 0 for node 4", "%+v", after[3])
 
-	// The progress also says that a member is silent. No change may hide that from the quorum check.
+	// The progress also says that a member is silent. No change may hide that from the quorum
+	// check.
 	c = bootstrap(t, outside, votersUpTo(3))
 	p = c.Elect(1)
 	c.Isolate(1)
@@ -390,11 +401,13 @@ func TestChangeKeepsProgressOfOthers(t *testing.T) {
 		p.Must("ApplyConfChange", err)
 		p.TickN(1)
 	}
-	c.Check(p.Role() != raft.StateLeader, "node 1 steps down: nodes 2 and 3 have been silent for three election timeouts",
+	c.Check(p.Role() != raft.StateLeader,
+		"node 1 steps down: nodes 2 and 3 have been silent for three election timeouts",
 		"it is still the leader")
 }
 
-// A new member counts as active for an election timeout, so that the leader doesn't step down before it responds.
+// A new member counts as active for an election timeout, so that the leader doesn't step down
+// before it responds.
 func TestNewMemberCountsAsActiveAtFirst(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(1))
 	p := c.Elect(1)
@@ -415,7 +428,8 @@ func TestChangeDropsLease(t *testing.T) {
 	c.Check(!p.InLease(), "no lease: another quorum counts now", "InLease is true")
 }
 
-// A leader that removes itself commits the change, and then another node leads (dissertation §4.2.2).
+// A leader that removes itself commits the change, and then another node leads
+// (dissertation §4.2.2).
 func TestLeaderRemovesItself(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(3))
 	p := c.Elect(1)
@@ -426,7 +440,8 @@ func TestLeaderRemovesItself(t *testing.T) {
 	c.Tick(3)
 	checkConf(c, voters(2, 3), 2, 3)
 	c.Tick(40)
-	c.Check(p.Role() == raft.StateFollower && p.Term() <= c.Node(2).Term(), "node 1 stays a follower and starts no election",
+	c.Check(p.Role() == raft.StateFollower && p.Term() <= c.Node(2).Term(),
+		"node 1 stays a follower and starts no election",
 		"it is a %v in term %d", p.Role(), p.Term())
 }
 
@@ -434,8 +449,12 @@ func TestLeaderRemovesItself(t *testing.T) {
 func TestChangesUnderFaults(t *testing.T) {
 	rules := map[string]string{"": safety.Headline()}
 	for _, w := range []rafttest.Scenario{
-		{Name: "changing", Options: rafttest.Options{Spares: 3, Ticks: 800}, MustCover: []string{"configuration changed",
-			"joint configuration"}},
+		{
+			Name:    "changing",
+			Options: rafttest.Options{Spares: 3, Ticks: 800},
+			MustCover: []string{"configuration changed",
+				"joint configuration"},
+		},
 		{Name: "restarts", Options: rafttest.Options{Nodes: 4, Spares: 2, Bias: rafttest.BiasRestarts},
 			MustCover: []string{"configuration changed"}},
 		{Name: "lease", Options: rafttest.Options{Spares: 2, Ticks: 600, Config: raft.Config{ReadMode: raft.ReadLease}},
@@ -456,14 +475,16 @@ func TestTransferToVoterContinuesAfterChange(t *testing.T) {
 	checkConf(c, voters(1, 2, 3, 4), 1)
 	c.Heal()
 	c.Tick(3)
-	c.Check(c.Node(3).Role() == raft.StateLeader, "node 3 leads: it is still a voter, so the transfer continues", "%s", c.Describe())
+	c.Check(c.Node(3).Role() == raft.StateLeader,
+		"node 3 leads: it is still a voter, so the transfer continues", "%s", c.Describe())
 }
 
 // The others may not know that the removal is committed, and may need the entries of this node.
 func TestRemovedNodeWithUncommittedEntriesCampaigns(t *testing.T) {
 	n := alone(t, whenApplied, votersUpTo(3))
 	change := raft.ConfChange{Changes: []raft.ConfChangeSingle{removal(1)}}
-	n.Receive(raftharness.App(2, 1, 0, 0, 1, raft.Entry{Index: 1, Term: 1, Type: raft.EntryConfChange, Data: change.Encode()},
+	n.Receive(raftharness.App(2, 1, 0, 0,
+		1, raft.Entry{Index: 1, Term: 1, Type: raft.EntryConfChange, Data: change.Encode()},
 		raft.Entry{Index: 2, Term: 1}))
 	checkConf(n.Cluster, voters(2, 3), 1)
 	n.Cluster.Check(len(n.TickN(20)) > 0,

@@ -1,4 +1,5 @@
-// Generated scripts. After each call, all that a node shows is compared with a model of the contracts.
+// Generated scripts. After each call, all that a node shows is compared with a model of the
+// contracts.
 
 package stage3ab_test
 
@@ -13,8 +14,12 @@ import (
 func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "3ab", Spares: 1, Leases: true,
-		Rules: []explain.Rule{arithmetic, whenApplied, oneAtATime, refused, both, leaves, follows, outside, frozen, safety},
-		Events: []h.Event{h.Reconfigure, h.Reconfigure, h.Reconfigure, h.Reconfigure, h.Reconfigure, h.Reconfigure, h.SlowDisk,
-			h.SlowDisk, h.Transfer, h.Read, h.Compact},
+		Rules: []explain.Rule{
+			arithmetic, whenApplied, oneAtATime, refused, both, leaves, follows, outside, frozen, safety,
+		},
+		Events: []h.Event{
+			h.Reconfigure, h.Reconfigure, h.Reconfigure, h.Reconfigure, h.Reconfigure, h.Reconfigure, h.SlowDisk,
+			h.SlowDisk, h.Transfer, h.Read, h.Compact,
+		},
 	}.Run(t)
 }

@@ -1,4 +1,5 @@
-// Package stage3ab_test grades exercise 3ab: membership change, seen only through raft.RawNode and its messages.
+// Package stage3ab_test grades exercise 3ab: membership change, seen only through raft.RawNode and
+// its messages.
 //
 // rules_test.go holds the rules of the handout; package raftharness is the test harness.
 package stage3ab_test

@@ -60,11 +60,14 @@ func TestChangesReachAllReplicas(t *testing.T) {
 		members          string
 		voters, learners []uint64
 	}{
-		{"a learner is added", addLearner, storetest.Peer(1, 4), "11 on store 1, 12 on store 2, 13 on store 3, 14 on store 4",
+		{"a learner is added", addLearner, storetest.Peer(1, 4),
+			"11 on store 1, 12 on store 2, 13 on store 3, 14 on store 4",
 			[]uint64{11, 12, 13}, []uint64{14}},
-		{"the learner is promoted", addNode, storetest.Peer(1, 4), "11 on store 1, 12 on store 2, 13 on store 3, 14 on store 4",
+		{"the learner is promoted", addNode, storetest.Peer(1, 4),
+			"11 on store 1, 12 on store 2, 13 on store 3, 14 on store 4",
 			[]uint64{11, 12, 13, 14}, nil},
-		{"a voter becomes a learner", addLearner, storetest.Peer(1, 3), "11 on store 1, 12 on store 2, 13 on store 3, 14 on store 4",
+		{"a voter becomes a learner", addLearner, storetest.Peer(1, 3),
+			"11 on store 1, 12 on store 2, 13 on store 3, 14 on store 4",
 			[]uint64{11, 12, 14}, []uint64{13}},
 		{"a voter is removed", removeNode, storetest.Peer(1, 2), "11 on store 1, 13 on store 3, 14 on store 4",
 			[]uint64{11, 14}, []uint64{13}},
@@ -81,12 +84,15 @@ func TestChangesReachAllReplicas(t *testing.T) {
 			s := c.Store(p.StoreID)
 			v, rec := s.View(), record(s)
 			c.Check(v.Region.Epoch == epoch && members(v.Region) == tt.members,
-				fmt.Sprintf("store %d publishes epoch %v and the same members", s.ID, epoch), "%v: %s", v.Region.Epoch, members(v.Region))
+				fmt.Sprintf("store %d publishes epoch %v and the same members", s.ID, epoch), "%v: %s",
+				v.Region.Epoch, members(v.Region))
 			c.Check(v.Peer == p, fmt.Sprintf("store %d has peer %v", s.ID, p), "%v", v.Peer)
 			c.Check(rec.Region.Epoch == epoch && members(rec.Region) == tt.members && rec.Peer == p,
-				fmt.Sprintf("the record of store %d has epoch %v, the same members and peer %v", s.ID, epoch, p), "%+v", rec)
+				fmt.Sprintf("the record of store %d has epoch %v, the same members and peer %v", s.ID, epoch, p), "%+v",
+				rec)
 			c.Check(slices.Equal(rec.ConfState.Voters, tt.voters) && slices.Equal(rec.ConfState.Learners, tt.learners),
-				fmt.Sprintf("the record of store %d has voters %v and learners %v", s.ID, tt.voters, tt.learners), "%+v", rec.ConfState)
+				fmt.Sprintf("the record of store %d has voters %v and learners %v", s.ID, tt.voters, tt.learners),
+				"%+v", rec.ConfState)
 			c.Check(s.Get("k") == "v", fmt.Sprintf("store %d has the data", s.ID), "k=%s", s.Get("k"))
 		}
 	}
@@ -99,16 +105,23 @@ func TestPublishedRegionNeverChanges(t *testing.T) {
 	for _, tt := range []struct {
 		kind raft.ConfChangeType
 		peer region.Peer
-	}{{removeNode, storetest.Peer(1, 2)}, {addLearner, storetest.Peer(1, 4)}, {addNode, storetest.Peer(1, 4)}, {addLearner, storetest.Peer(1, 5)}} {
+	}{
+		{removeNode, storetest.Peer(1, 2)},
+		{addLearner, storetest.Peer(1, 4)},
+		{addNode, storetest.Peer(1, 4)},
+		{addLearner, storetest.Peer(1, 5)},
+	} {
 		before := leader.View().Region
 		want := slices.Clone(before.Peers)
 		change(leader, tt.kind, tt.peer)
-		c.Check(slices.Equal(before.Peers, want), fmt.Sprintf("the region that was published earlier still has peers %v", want),
+		c.Check(slices.Equal(before.Peers, want),
+			fmt.Sprintf("the region that was published earlier still has peers %v", want),
 			"%v", before.Peers)
 	}
 }
 
-// Store 2 crashes before each of its effects in turn. Afterwards the record has the change if and only if its entry is applied.
+// Store 2 crashes before each of its effects in turn. Afterwards the record has the change if and
+// only if its entry is applied.
 func TestChangeAndPositionAreOneBatch(t *testing.T) {
 	storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
 		c := newCluster(t, recorded, storetest.Options{})
@@ -121,11 +134,13 @@ func TestChangeAndPositionAreOneBatch(t *testing.T) {
 	}, func(c *storetest.Cluster, s *storetest.Store) {
 		index := changeEntry(c.Store(1)).Index
 		check := func() {
-			has, applied := record(s).Region.Epoch.ConfVer == 2, s.Applied().Index
+			has := record(s).Region.Epoch.ConfVer == 2
+			applied := s.Applied().Index
 			c.Check(has == (applied >= index),
 				fmt.Sprintf("store 2 has recorded the change exactly if it has applied entry %d", index),
 				"it has applied %d, and its record has epoch %v", applied, record(s).Region.Epoch)
-			c.Check(slices.Equal(record(s).ConfState.Learners, []uint64{14}) == has, "region and configuration are recorded together",
+			c.Check(slices.Equal(record(s).ConfState.Learners, []uint64{14}) == has,
+				"region and configuration are recorded together",
 				"%+v", record(s))
 		}
 		check()
@@ -148,7 +163,8 @@ func changeEntry(s *storetest.Store) raft.Entry {
 	return raft.Entry{}
 }
 
-// changeData returns the data of the entry by which a leader on store 2 proposes a change, at epoch 1/1.
+// changeData returns the data of the entry by which a leader on store 2 proposes a change, at epoch
+// 1/1.
 func changeData(t *testing.T, kind raft.ConfChangeType, peer region.Peer) []byte {
 	t.Helper()
 	c := newCluster(t, oneWins, storetest.Options{})
@@ -157,15 +173,22 @@ func changeData(t *testing.T, kind raft.ConfChangeType, peer region.Peer) []byte
 	return changeEntry(leader).Data
 }
 
-// deliverEntries delivers an append of store 1, the leader of term 6, to a follower that has the log up to 5/5.
+// deliverEntries delivers an append of store 1, the leader of term 6, to a follower that has the
+// log up to 5/5.
 func deliverEntries(c *storetest.Cluster, s *storetest.Store, changes ...[]byte) {
 	c.T.Helper()
 	entries := []raft.Entry{{Index: 6, Term: 6}}
 	for i, data := range changes {
 		entries = append(entries, raft.Entry{Index: uint64(7 + i), Term: 6, Type: raft.EntryConfChange, Data: data})
 	}
-	m := storetest.Message(1, s.ID, raft.Message{Type: raft.MsgApp, Term: 6, Index: 5, LogTerm: 5, Commit: uint64(6 + len(changes)),
-		Entries: entries})
+	m := storetest.Message(1, s.ID, raft.Message{
+		Type:    raft.MsgApp,
+		Term:    6,
+		Index:   5,
+		LogTerm: 5,
+		Commit:  uint64(6 + len(changes)),
+		Entries: entries,
+	})
 	c.Logf("%s", storetest.FormatMessage(&m))
 	c.Deliver(m)
 	c.Run()
@@ -173,7 +196,8 @@ func deliverEntries(c *storetest.Cluster, s *storetest.Store, changes ...[]byte)
 
 // The leader of the next term can't know whether a change of the last term was proposed twice.
 func TestChangeOfAnotherEpochChangesNothing(t *testing.T) {
-	add, remove := changeData(t, addNode, storetest.Peer(1, 4)), changeData(t, removeNode, storetest.Peer(1, 3))
+	add := changeData(t, addNode, storetest.Peer(1, 4))
+	remove := changeData(t, removeNode, storetest.Peer(1, 3))
 	c := newCluster(t, oneWins, storetest.Options{})
 	c.Network = storetest.DropAll
 	s := c.Store(2)
@@ -202,7 +226,8 @@ func TestChangeOfAnotherVersionIsApplied(t *testing.T) {
 	c.Logf("entry 7 adds peer 14. It was proposed at epoch 1/2")
 	deliverEntries(c, s, add)
 	got := s.View().Region
-	c.Check(got.Epoch.ConfVer == 2 && len(got.Peers) == 4, "region 1, at epoch 1/1, gets peer 14", "epoch %v, members %s", got.Epoch, members(got))
+	c.Check(got.Epoch.ConfVer == 2 && len(got.Peers) == 4, "region 1, at epoch 1/1, gets peer 14",
+		"epoch %v, members %s", got.Epoch, members(got))
 }
 
 // A region can't lose its last voter. Raft refuses the change, on every replica.
@@ -217,12 +242,14 @@ func TestChangeThatRaftRefusesChangesNothing(t *testing.T) {
 	c.Must("writing the log", s.Log.Write(&b, engine.Synced))
 	s.Restart(storetest.LoseUnsynced)
 	c.WaitForLeader()
-	c.Check(s.View().Region.Epoch.ConfVer == 1 && members(s.View().Region) == "11 on store 1", "region 1 keeps epoch 1/1 and its member",
+	c.Check(s.View().Region.Epoch.ConfVer == 1 && members(s.View().Region) == "11 on store 1",
+		"region 1 keeps epoch 1/1 and its member",
 		"epoch %v, members %s", s.View().Region.Epoch, members(s.View().Region))
 	s.MustPut("k", "v")
 }
 
-// A correct leader never proposes such an entry. If this replica skipped it, the replicas would disagree on the members.
+// A correct leader never proposes such an entry. If this replica skipped it, the replicas would
+// disagree on the members.
 func TestCorruptChangeStopsStore(t *testing.T) {
 	data := changeData(t, removeNode, storetest.Peer(1, 3))
 	c := newCluster(t, sameEverywhere, storetest.Options{})
@@ -237,7 +264,8 @@ func TestCorruptChangeStopsStore(t *testing.T) {
 	s.MayFail = true
 	s.Restart(storetest.LoseUnsynced)
 	c.Run()
-	c.Check(s.Stopped && errors.Is(s.Err, replica.ErrCorrupt), "store 2 stops with replica.ErrCorrupt", "stopped: %t, error: %v", s.Stopped, s.Err)
+	c.Check(s.Stopped && errors.Is(s.Err, replica.ErrCorrupt), "store 2 stops with replica.ErrCorrupt",
+		"stopped: %t, error: %v", s.Stopped, s.Err)
 }
 
 // Raft's own entry ends a joint configuration. It names no member.
@@ -252,7 +280,8 @@ func TestLeavingJointConfigurationKeepsRegion(t *testing.T) {
 	deliverEntries(c, s, joint.Encode(), raft.ConfChange{}.Encode())
 	rec := record(s)
 	c.Check(s.Applied().Index == 8 && rec.Region.Epoch.ConfVer == 2 && len(rec.Region.Peers) == 4,
-		"the region has four peers and ConfVer 2: only entry 7 changes it", "applied up to %d, epoch %v, members %s", s.Applied().Index,
+		"the region has four peers and ConfVer 2: only entry 7 changes it", "applied up to %d, epoch %v, members %s",
+		s.Applied().Index,
 		rec.Region.Epoch, members(rec.Region))
 	c.Check(len(rec.ConfState.VotersOutgoing) == 0 && len(rec.ConfState.Voters) == 4,
 		"the recorded configuration is no longer joint, and has four voters", "%+v", rec.ConfState)

@@ -40,8 +40,10 @@ func TestMessagesForOtherStoresAreRefused(t *testing.T) {
 	c.Network = storetest.DropAll
 	s := c.Store(3)
 	mustBe(c, accepted, refused(s, heartbeat(storetest.Peer(1, 3), firstEpoch)), "a message for the peer of store 3")
-	mustBe(c, replica.OtherStore, refused(s, heartbeat(storetest.Peer(1, 2), firstEpoch)), "a message for a peer of store 2")
-	mustBe(c, replica.OtherStore, refused(s, heartbeat(region.Peer{ID: 13, StoreID: 2}, firstEpoch)), "a message for store 2")
+	mustBe(c, replica.OtherStore, refused(s, heartbeat(storetest.Peer(1, 2), firstEpoch)),
+		"a message for a peer of store 2")
+	mustBe(c, replica.OtherStore, refused(s, heartbeat(region.Peer{ID: 13, StoreID: 2}, firstEpoch)),
+		"a message for store 2")
 }
 
 // Each change of an epoch takes a log entry, so no correct peer reaches an epoch this high.
@@ -53,7 +55,8 @@ func TestEpochFarAheadIsRefused(t *testing.T) {
 	c.Network = storetest.DropAll
 	for _, to := range []region.Peer{storetest.Peer(1, 3), {ID: 99, StoreID: 3}} {
 		for _, epoch := range []region.Epoch{{ConfVer: 1 << 60, Version: 1}, {ConfVer: 1, Version: 1 << 60}} {
-			mustBe(c, replica.BadMessage, refused(s, heartbeat(to, epoch)), fmt.Sprintf("a message with epoch %v", epoch))
+			mustBe(c, replica.BadMessage, refused(s, heartbeat(to, epoch)),
+				fmt.Sprintf("a message with epoch %v", epoch))
 		}
 	}
 	c.Check(s.Get("k") == "v" && s.View().Peer == storetest.Peer(1, 3), "store 3 keeps its peer and the data", "%s", s)
@@ -67,8 +70,12 @@ func TestOnlyLeadersAndCandidatesCreatePeers(t *testing.T) {
 		kind raft.MessageType
 		want replica.Reason
 	}{
-		{raft.MsgAppResp, replica.UnknownRegion}, {raft.MsgVoteResp, replica.UnknownRegion}, {raft.MsgApp, replica.UnknownRegion},
-		{raft.MsgHeartbeat, accepted}, {raft.MsgVote, accepted}, {raft.MsgPreVote, accepted},
+		{raft.MsgAppResp, replica.UnknownRegion},
+		{raft.MsgVoteResp, replica.UnknownRegion},
+		{raft.MsgApp, replica.UnknownRegion},
+		{raft.MsgHeartbeat, accepted},
+		{raft.MsgVote, accepted},
+		{raft.MsgPreVote, accepted},
 	} {
 		m := heartbeat(storetest.Peer(1, 4), nextEpoch)
 		m.RegionID, m.Raft.Type = 50+uint64(i), tt.kind
@@ -77,7 +84,8 @@ func TestOnlyLeadersAndCandidatesCreatePeers(t *testing.T) {
 		if tt.want == accepted {
 			peers++
 		}
-		c.Check(s.Core.Stats().Peers == peers, fmt.Sprintf("store 4 has %d peers then", peers), "%d", s.Core.Stats().Peers)
+		c.Check(s.Core.Stats().Peers == peers, fmt.Sprintf("store 4 has %d peers then", peers), "%d",
+			s.Core.Stats().Peers)
 	}
 }
 
@@ -90,7 +98,10 @@ func TestNewPeersAreBounded(t *testing.T) {
 		{"MaxUninitialized is 3", func(l *replica.Limits) { l.MaxUninitialized = 3 }, 3},
 		{"MaxPeers is 3", func(l *replica.Limits) { l.MaxPeers = 3 }, 2},
 	} {
-		c := newCluster(t, created, storetest.Options{Regions: 2, Config: func(cfg *store.Config) { tt.set(&cfg.Limits) }})
+		c := newCluster(t, created, storetest.Options{
+			Regions: 2,
+			Config:  func(cfg *store.Config) { tt.set(&cfg.Limits) },
+		})
 		c.Logf("%s", tt.limit)
 		leader, s := c.Elect(1), c.Store(3)
 		change(leader, removeNode, storetest.Peer(2, 3), 2)
@@ -98,26 +109,31 @@ func TestNewPeersAreBounded(t *testing.T) {
 		c.Network = storetest.DropAll
 		for i := range 6 {
 			m := heartbeat(storetest.Peer(1, 3), nextEpoch)
-			m.RegionID, m.Range = 50+uint64(i), &region.Range{Start: []byte("b")}
+			m.RegionID = 50 + uint64(i)
+			m.Range = &region.Range{Start: []byte("b")}
 			want := accepted
 			if i >= tt.more {
 				want = replica.TooMany
 			}
 			mustBe(c, want, refused(s, m), fmt.Sprintf("the first message of region %d", m.RegionID))
 		}
-		c.Check(s.Core.Stats().Peers == 1+tt.more, fmt.Sprintf("store 3 has %d peers", 1+tt.more), "%d", s.Core.Stats().Peers)
+		c.Check(s.Core.Stats().Peers == 1+tt.more, fmt.Sprintf("store 3 has %d peers", 1+tt.more), "%d",
+			s.Core.Stats().Peers)
 	}
 }
 
-// The message may come from a region that was split off. Its split is not applied on this store yet.
+// The message may come from a region that was split off. Its split is not applied on this store
+// yet.
 func TestPeerIsNotCreatedWhereAnotherRegionIs(t *testing.T) {
 	c := newCluster(t, created, storetest.Options{Regions: 2})
 	c.Network = storetest.DropAll
 	s := c.Store(3)
 	m := heartbeat(storetest.Peer(1, 3), nextEpoch)
-	m.RegionID, m.Range = 50, &region.Range{Start: []byte("x")}
+	m.RegionID = 50
+	m.Range = &region.Range{Start: []byte("x")}
 	mustBe(c, replica.SplitPending, refused(s, m), "a message of region 50, whose keys region 2 has here,")
-	c.Check(s.Core.Stats().Peers == 2, "store 3 has the peers of regions 1 and 2 only", "%d peers", s.Core.Stats().Peers)
+	c.Check(s.Core.Stats().Peers == 2, "store 3 has the peers of regions 1 and 2 only", "%d peers",
+		s.Core.Stats().Peers)
 }
 
 func TestRemovedPeerIsNotCreatedAgain(t *testing.T) {
@@ -135,12 +151,13 @@ func TestRemovedPeerIsNotCreatedAgain(t *testing.T) {
 		s.Restart(storetest.LoseUnsynced)
 	}
 	c.Tick(2) // the log is removed again
-	mustBe(c, accepted, refused(s, heartbeat(region.Peer{ID: 14, StoreID: 3}, nextEpoch)), "a message for peer 14, which is newer,")
+	mustBe(c, accepted, refused(s, heartbeat(region.Peer{ID: 14, StoreID: 3}, nextEpoch)),
+		"a message for peer 14, which is newer,")
 	c.Check(s.Core.Stats().Peers == 1, "store 3 has peer 14", "%d peers", s.Core.Stats().Peers)
 }
 
-// A crash may restore the destroyed peer, which then deletes its keys once more. So no other region may own these keys until the
-// deletion is durable.
+// A crash may restore the destroyed peer, which then deletes its keys once more. So no other region
+// may own these keys until the deletion is durable.
 func TestPeerIsNotCreatedWhereDeletionIsNotDurable(t *testing.T) {
 	c := newCluster(t, created, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
@@ -149,7 +166,8 @@ func TestPeerIsNotCreatedWhereDeletionIsNotDurable(t *testing.T) {
 	c.Tick(destroyTicks)
 	c.Network = storetest.DropAll
 	m := heartbeat(storetest.Peer(1, 3), nextEpoch)
-	m.RegionID, m.Range = 50, &region.Range{Start: []byte("x")}
+	m.RegionID = 50
+	m.Range = &region.Range{Start: []byte("x")}
 	mustBe(c, replica.SplitPending, refused(s, m), "a message of region 50, while a crash may restore region 1,")
 	for _, j := range s.Jobs {
 		j.Finish()

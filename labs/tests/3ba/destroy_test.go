@@ -15,8 +15,8 @@ import (
 	"tinykv/raft"
 )
 
-// The region has two voters, and one is removed. The other crashes before it has recorded that the removal is committed, so it
-// needs both votes again.
+// The region has two voters, and one is removed. The other crashes before it has recorded that the
+// removal is committed, so it needs both votes again.
 func TestRemovedPeerStillVotes(t *testing.T) {
 	c := newCluster(t, stillVotes, storetest.Options{Stores: 2})
 	leader, removed := c.Elect(2), c.Store(1)
@@ -38,7 +38,8 @@ func TestRemovedPeerIsDestroyed(t *testing.T) {
 	putMany(leader, 5)
 	change(leader, removeNode, storetest.Peer(1, 3))
 	c.Tick(2)
-	c.Check(s.View().Removed && s.Core.Stats().Peers == 1, "store 3 knows that its peer was removed, and keeps it for now", "%s", s)
+	c.Check(s.View().Removed && s.Core.Stats().Peers == 1,
+		"store 3 knows that its peer was removed, and keeps it for now", "%s", s)
 	r := s.Read()
 	c.Run()
 	_, ok := storetest.ErrorAs[*region.NotFoundError](r)
@@ -68,10 +69,13 @@ func TestDestroyedPeerLeavesNothing(t *testing.T) {
 			change(leader, removeNode, storetest.Peer(id, 3), id)
 		}
 		c.Tick(destroyTicks)
-		c.Check(s.Pairs() == tt.data, fmt.Sprintf("store 3 has %q after the removal from regions %v", tt.data, tt.remove), "%q", s.Pairs())
-		c.Check(slices.Equal(slices.Sorted(slices.Values(logs(s))), tt.logs), fmt.Sprintf("store 3 has the logs of regions %v", tt.logs), "%v", logs(s))
+		c.Check(s.Pairs() == tt.data,
+			fmt.Sprintf("store 3 has %q after the removal from regions %v", tt.data, tt.remove), "%q", s.Pairs())
+		c.Check(slices.Equal(slices.Sorted(slices.Values(logs(s))), tt.logs),
+			fmt.Sprintf("store 3 has the logs of regions %v", tt.logs), "%v", logs(s))
 		for _, id := range tt.remove {
-			c.Check(s.Applied(id).Index == 0, fmt.Sprintf("store 3 has no applied position of region %d", id), "%d", s.Applied(id).Index)
+			c.Check(s.Applied(id).Index == 0, fmt.Sprintf("store 3 has no applied position of region %d", id), "%d",
+				s.Applied(id).Index)
 			c.Check(record(s, id).Tombstone && record(s, id).Peer == storetest.Peer(id, 3),
 				fmt.Sprintf("the record of region %d is a tombstone of its peer", id), "%+v", record(s, id))
 			c.Check(s.View(id).Removed, "the last view says that the peer was removed", "%+v", s.View(id))
@@ -92,7 +96,8 @@ func TestPeerWithoutDataDeletesNothing(t *testing.T) {
 	c.Tick(destroyTicks)
 	c.Network = lose(50)
 	m := heartbeat(region.Peer{ID: 51, StoreID: 3}, firstEpoch)
-	m.RegionID, m.Range = 50, &region.Range{Start: []byte("b")}
+	m.RegionID = 50
+	m.Range = &region.Range{Start: []byte("b")}
 	mustBe(c, accepted, refused(s, m), "the first message of region 50")
 	m.To.ID, m.Raft.To = 52, 52
 	mustBe(c, replica.StalePeer, refused(s, m), "a message for the next peer of region 50, while peer 51 is destroyed,")
@@ -101,7 +106,8 @@ func TestPeerWithoutDataDeletesNothing(t *testing.T) {
 	c.Check(s.Get("a") == "1", "store 3 keeps the data of region 1: a=1", "a=%s", s.Get("a"))
 }
 
-// Store 3 crashes before each of its effects in turn. Afterwards its peer is either intact or completely gone.
+// Store 3 crashes before each of its effects in turn. Afterwards its peer is either intact or
+// completely gone.
 func TestCrashWhilePeerIsDestroyed(t *testing.T) {
 	storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
 		c := newCluster(t, logGoesLast, storetest.Options{})
@@ -114,14 +120,17 @@ func TestCrashWhilePeerIsDestroyed(t *testing.T) {
 	}, func(c *storetest.Cluster, s *storetest.Store) {
 		c.Tick(destroyTicks)
 		if s.Core.Stats().Peers == 1 { // it has lost the removal, and no message repeats it
-			c.Check(s.Pairs() == c.Store(1).Pairs(), "a peer that survives the crash has all its data: "+c.Store(1).Pairs(), "%s", s.Pairs())
+			c.Check(s.Pairs() == c.Store(1).Pairs(),
+				"a peer that survives the crash has all its data: "+c.Store(1).Pairs(), "%s", s.Pairs())
 			return
 		}
-		c.Check(s.Pairs() == "" && len(logs(s)) == 0, "nothing of the destroyed peer is left", "data %q, logs of regions %v", s.Pairs(), logs(s))
+		c.Check(s.Pairs() == "" && len(logs(s)) == 0, "nothing of the destroyed peer is left",
+			"data %q, logs of regions %v", s.Pairs(), logs(s))
 	})
 }
 
-// The data store loses the deletion: the peer is back. It needs the log that goes with its old data.
+// The data store loses the deletion: the peer is back. It needs the log that goes with its old
+// data.
 func TestLogIsRemovedAfterDeletionIsDurable(t *testing.T) {
 	c := newCluster(t, logGoesLast, storetest.Options{Regions: 2})
 	leader, s := c.Elect(1), c.Store(3)
@@ -129,17 +138,20 @@ func TestLogIsRemovedAfterDeletionIsDurable(t *testing.T) {
 	s.HoldJobs = storetest.Is[store.SyncData]
 	change(leader, removeNode, storetest.Peer(1, 3))
 	c.Tick(destroyTicks)
-	c.Check(s.Pairs() == "" && len(s.Jobs) == 1, "store 3 deletes the data and starts a sync", "data %q, %d jobs", s.Pairs(), len(s.Jobs))
+	c.Check(s.Pairs() == "" && len(s.Jobs) == 1, "store 3 deletes the data and starts a sync",
+		"data %q, %d jobs", s.Pairs(), len(s.Jobs))
 	c.Check(len(logs(s)) == 2, "the log stays until the sync ends", "logs of regions %v", logs(s))
 	s.Jobs[0].Finish()
 	c.Run()
-	c.Check(slices.Equal(logs(s), []uint64{2}), "then the log of region 1 is removed, and only that", "logs of regions %v", logs(s))
+	c.Check(slices.Equal(logs(s), []uint64{2}), "then the log of region 1 is removed, and only that",
+		"logs of regions %v", logs(s))
 }
 
 // A sync that began before the data was deleted doesn't make the deletion durable.
 func TestEarlierSyncDoesNotCoverDeletion(t *testing.T) {
 	c := newCluster(t, logGoesLast, storetest.Options{Config: func(cfg *store.Config) {
-		cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = 4, 4
+		cfg.Limits.CompactEntries = 4
+		cfg.Limits.MaxLagEntries = 4
 	}})
 	leader, s := c.Elect(1), c.Store(3)
 	s.HoldJobs = storetest.Is[store.SyncData]
@@ -149,14 +161,16 @@ func TestEarlierSyncDoesNotCoverDeletion(t *testing.T) {
 	change(leader, removeNode, storetest.Peer(1, 3))
 	c.Tick(destroyTicks)
 	for range 2 {
-		c.Check(len(logs(s)) == 1 && len(s.Jobs) == 1, "the log stays until a later sync ends", "logs of regions %v, %d jobs", logs(s), len(s.Jobs))
+		c.Check(len(logs(s)) == 1 && len(s.Jobs) == 1, "the log stays until a later sync ends",
+			"logs of regions %v, %d jobs", logs(s), len(s.Jobs))
 		s.Jobs[0].Finish()
 		c.Run()
 	}
 	c.Check(len(logs(s)) == 0, "after the second sync the log is removed", "logs of regions %v", logs(s))
 }
 
-// An isolated leader is replaced, and its peer removed. Then the store learns it from the scheduler.
+// An isolated leader is replaced, and its peer removed. Then the store learns it from the
+// scheduler.
 func TestRequestsEndWithTheirPeer(t *testing.T) {
 	c := newCluster(t, answered, storetest.Options{})
 	old, next := c.Elect(1), c.Store(2)
@@ -176,7 +190,9 @@ func TestRequestsEndWithTheirPeer(t *testing.T) {
 
 // Readers outside the loop rely on the lease. They must not find deleted data.
 func TestLeaseEndsBeforeDataIsDeleted(t *testing.T) {
-	c := newCluster(t, answered, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
+	c := newCluster(t, answered, storetest.Options{
+		Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease },
+	})
 	leader := c.Elect(1)
 	leader.MustPut("k", "v")
 	c.Tick(2)
@@ -192,13 +208,15 @@ func TestLeaseEndsBeforeDataIsDeleted(t *testing.T) {
 		}
 		for op := range w.Batch.Ops() {
 			if op.Kind == engine.OpDeleteRange {
-				c.Check(s.View().LeaseUntil == 0, "the lease is revoked before the data is deleted", "it lasts until %v", s.View().LeaseUntil)
+				c.Check(s.View().LeaseUntil == 0, "the lease is revoked before the data is deleted",
+					"it lasts until %v", s.View().LeaseUntil)
 			}
 		}
 	}
 	leader.Deliver(store.CurrentRegion{Region: current})
 	c.Run()
-	c.Check(leader.Core.Stats().Peers == 0 && leader.View().LeaseUntil == 0 && leader.View().Removed, "store 1 has no peer and no lease", "%s", leader)
+	c.Check(leader.Core.Stats().Peers == 0 && leader.View().LeaseUntil == 0 && leader.View().Removed,
+		"store 1 has no peer and no lease", "%s", leader)
 }
 
 // The installation still writes data of the region.
@@ -219,7 +237,8 @@ func TestInstallationEndsBeforePeerIsDestroyed(t *testing.T) {
 	c.Check(s.Core.Stats().Peers == 1, "store 4 keeps its peer until the installation ends", "%s", s)
 	install.Finish()
 	c.Tick(2)
-	c.Check(s.Core.Stats().Peers == 0 && s.Pairs() == "" && len(logs(s)) == 0, "then nothing is left of the peer", "%s, data %q, logs of regions %v",
+	c.Check(s.Core.Stats().Peers == 0 && s.Pairs() == "" && len(logs(s)) == 0, "then nothing is left of the peer",
+		"%s, data %q, logs of regions %v",
 		s, s.Pairs(), logs(s))
 	c.Check(len(s.SnapshotFiles()) == 0, "the snapshot's file is deleted", "%v", s.SnapshotFiles())
 }
@@ -238,7 +257,8 @@ func TestReceivedSnapshotIsDeletedWithItsPeer(t *testing.T) {
 	stream.Finish()
 	s.Deliver(store.CurrentRegion{Region: leader.View().Region})
 	c.Run()
-	c.Check(s.Core.Stats().Peers == 0 && len(s.SnapshotFiles()) == 0, "store 4 has neither the peer nor the file of the snapshot",
+	c.Check(s.Core.Stats().Peers == 0 && len(s.SnapshotFiles()) == 0,
+		"store 4 has neither the peer nor the file of the snapshot",
 		"%d peers, files %v", s.Core.Stats().Peers, s.SnapshotFiles())
 }
 

@@ -13,9 +13,13 @@ import (
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "3ba",
-		Rules: []explain.Rule{possible, sameEverywhere, oneWins, created, neverReturns, nothingLeft, logGoesLast, answered,
-			silentLearns, together},
-		Events: []m.Event{m.ChangePeer, m.ChangePeer, m.ChangePeer, m.ChangePeer, m.ReplacePeer, m.ReplacePeer, m.ReplacePeer,
-			m.Repeat, m.FirstMessages, m.Report, m.CatchUp, m.Snapshot, m.Slow, m.Idle, m.Split, m.Drain},
+		Rules: []explain.Rule{
+			possible, sameEverywhere, oneWins, created, neverReturns, nothingLeft, logGoesLast, answered, silentLearns,
+			together,
+		},
+		Events: []m.Event{
+			m.ChangePeer, m.ChangePeer, m.ChangePeer, m.ChangePeer, m.ReplacePeer, m.ReplacePeer, m.ReplacePeer,
+			m.Repeat, m.FirstMessages, m.Report, m.CatchUp, m.Snapshot, m.Slow, m.Idle, m.Split, m.Drain,
+		},
 	}.Run(t)
 }

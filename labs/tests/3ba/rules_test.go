@@ -1,6 +1,8 @@
-// Package stage3ba_test grades exercise 3ba: membership in the store. Peers are added, removed, replaced and destroyed.
+// Package stage3ba_test grades exercise 3ba: membership in the store. Peers are added, removed,
+// replaced and destroyed.
 //
-// This file contains the rules of the handout and shared helpers. Package storetest drives the stores.
+// This file contains the rules of the handout and shared helpers. Package storetest drives the
+// stores.
 package stage3ba_test
 
 import (
@@ -18,24 +20,33 @@ import (
 
 // The rules of the handout 3ba.
 var (
-	possible = explain.Rule{ID: "INV-3ba.1",
-		Says: "the leader proposes a change only if it is possible: one peer for each store, one store for each peer, and the " +
-			"leader stays a voter"}
+	possible = explain.Rule{
+		ID: "INV-3ba.1",
+		Says: "the leader proposes a change only if it is possible: one peer for each store, " +
+			"one store for each peer, and the " +
+			"leader stays a voter",
+	}
 	sameEverywhere = explain.Rule{ID: "INV-3ba.2",
 		Says: "an applied change gives the region the same members on every replica, and raises ConfVer by one"}
 	recorded = explain.Rule{ID: "INV-3ba.3",
-		Says: "region and configuration are recorded in the batch with the applied position, so a crash never separates them"}
+		Says: "region and configuration are recorded in the batch with the applied position, " +
+			"so a crash never separates them"}
 	oneWins = explain.Rule{ID: "INV-3ba.4",
 		Says: "a change that was proposed at another ConfVer, or that Raft refuses, changes nothing, on any replica"}
-	created = explain.Rule{ID: "INV-3ba.5",
-		Says: "only a leader or a candidate of the region creates a peer, within the store's limits, and where no other region has " +
-			"its keys"}
+	created = explain.Rule{
+		ID: "INV-3ba.5",
+		Says: "only a leader or a candidate of the region creates a peer, within the store's limits, " +
+			"and where no other region has " +
+			"its keys",
+	}
 	neverReturns = explain.Rule{ID: "INV-3ba.6",
 		Says: "a removed peer is never created again, whatever arrives late and whatever crashes"}
 	replaced = explain.Rule{ID: "INV-3ba.7",
-		Says: "a newer peer replaces the old one on its store, but only if the message proves that the old one was removed"}
+		Says: "a newer peer replaces the old one on its store, " +
+			"but only if the message proves that the old one was removed"}
 	stillVotes = explain.Rule{ID: "INV-3ba.8",
-		Says: "a removed peer votes for a few more election timeouts. Then it is destroyed, unless it is installing a snapshot"}
+		Says: "a removed peer votes for a few more election timeouts. Then it is destroyed, " +
+			"unless it is installing a snapshot"}
 	nothingLeft = explain.Rule{ID: "INV-3ba.9",
 		Says: "a destroyed peer leaves a tombstone and nothing else, and other regions keep all their data"}
 	logGoesLast = explain.Rule{ID: "INV-3ba.10",
@@ -43,7 +54,8 @@ var (
 	answered = explain.Rule{ID: "INV-3ba.11",
 		Says: "a destroyed peer has answered all its requests and given up its lease"}
 	silentLearns = explain.Rule{ID: "INV-3ba.12",
-		Says: "a peer that missed its removal is destroyed when a newer state of the region proves it. A member never is"}
+		Says: "a peer that missed its removal is destroyed when a newer state of the region proves it. " +
+			"A member never is"}
 	together = explain.Rule{ID: "INV-3ba.13",
 		Says: "a cluster whose members change keeps acknowledged writes and behaves like a single store"}
 )
@@ -136,7 +148,9 @@ func mustBe(c *storetest.Cluster, want, got replica.Reason, message string) {
 // heartbeat returns the first heartbeat of a leader on store 1 to a peer of region 1.
 func heartbeat(to region.Peer, epoch region.Epoch) replica.Message {
 	m := storetest.Message(1, to.StoreID, raft.Message{Type: raft.MsgHeartbeat, Term: 9})
-	m.To, m.Raft.To, m.Epoch = to, to.ID, epoch
+	m.To = to
+	m.Raft.To = to.ID
+	m.Epoch = epoch
 	return m
 }
 

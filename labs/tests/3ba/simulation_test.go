@@ -29,11 +29,20 @@ var rules = map[string]string{
 }
 
 func TestMovesUnderFaults(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 12, Rules: rules, Options: sim.Options{SpareStores: 2, Ticks: 250, Bias: sim.BiasRegions},
-		MustCover: []string{"peer moved", "peer destroyed", "crash"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds:     12,
+		Rules:     rules,
+		Options:   sim.Options{SpareStores: 2, Ticks: 250, Bias: sim.BiasRegions},
+		MustCover: []string{"peer moved", "peer destroyed", "crash"},
+	})
 }
 
 func TestMovesWithLeases(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 8, Rules: rules, Options: sim.Options{SpareStores: 1, Ticks: 250, Bias: sim.BiasRegions,
-		Raft: raft.Config{ReadMode: raft.ReadLease}}, MustCover: []string{"peer destroyed", "lease read"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds: 8,
+		Rules: rules,
+		Options: sim.Options{SpareStores: 1, Ticks: 250, Bias: sim.BiasRegions,
+			Raft: raft.Config{ReadMode: raft.ReadLease}},
+		MustCover: []string{"peer destroyed", "lease read"},
+	})
 }

@@ -25,7 +25,8 @@ func TestNewPeerReplacesStalePeer(t *testing.T) {
 	next := region.Peer{ID: 99, StoreID: 3}
 	change(leader, addNode, next)
 	c.Tick(10)
-	c.Check(s.View().Peer == next && s.Pairs() == leader.Pairs(), "store 3 has peer 99 with the leader's data", "%s: %s", s, s.Pairs())
+	c.Check(s.View().Peer == next && s.Pairs() == leader.Pairs(),
+		"store 3 has peer 99 with the leader's data", "%s: %s", s, s.Pairs())
 	s.Restart(storetest.LoseUnsynced)
 	c.Tick(5)
 	c.Check(s.View().Peer == next && s.Pairs() == leader.Pairs(), "the same after a restart", "%s: %s", s, s.Pairs())
@@ -42,7 +43,8 @@ func TestOnlyProofReplacesPeer(t *testing.T) {
 		{"a message for a newer peer, with a later ConfVer,", 99, nextEpoch, raft.MsgHeartbeat, true},
 		{"a vote request for a newer peer, with a later ConfVer,", 99, nextEpoch, raft.MsgVote, true},
 		{"a message for a newer peer, with the same ConfVer,", 99, firstEpoch, raft.MsgHeartbeat, false},
-		{"a message for a newer peer, with a later Version only,", 99, region.Epoch{ConfVer: 1, Version: 2}, raft.MsgHeartbeat, false},
+		{"a message for a newer peer, with a later Version only,", 99, region.Epoch{ConfVer: 1, Version: 2},
+			raft.MsgHeartbeat, false},
 		{"a message for an older peer, with a later ConfVer,", 3, nextEpoch, raft.MsgHeartbeat, false},
 		{"a response for a newer peer, with a later ConfVer,", 99, nextEpoch, raft.MsgAppResp, false},
 	} {
@@ -54,15 +56,18 @@ func TestOnlyProofReplacesPeer(t *testing.T) {
 		m := heartbeat(region.Peer{ID: tt.to, StoreID: 3}, tt.epoch)
 		m.Raft.Type = tt.kind
 		mustBe(c, replica.StalePeer, refused(s, m), tt.name)
-		want, what := "v", "doesn't prove that peer 13 was removed: store 3 keeps k=v"
+		want := "v"
+		what := "doesn't prove that peer 13 was removed: store 3 keeps k=v"
 		if tt.gone {
-			want, what = storetest.NoValue, "proves that peer 13 was removed: store 3 deletes its data"
+			want = storetest.NoValue
+			what = "proves that peer 13 was removed: store 3 deletes its data"
 		}
 		c.Check(s.Get("k") == want, tt.name+" "+what, "k=%s", s.Get("k"))
 	}
 }
 
-// A peer that knows of its removal needs no other proof, and a peer without data has nothing to lose.
+// A peer that knows of its removal needs no other proof, and a peer without data has nothing to
+// lose.
 func TestRemovedOrEmptyPeerIsReplacedAtOnce(t *testing.T) {
 	c := newCluster(t, replaced, storetest.Options{Spares: 1})
 	leader, s := c.Elect(1), c.Store(3)
@@ -120,12 +125,14 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 		for _, r := range []region.Region{first, added} {
 			s.Deliver(store.CurrentRegion{Region: r})
 			c.Tick(1)
-			c.Check(s.Core.Stats().Peers == 1, "a state of the region from before the removal proves nothing: epoch "+r.Epoch.String(), "%s", s)
+			c.Check(s.Core.Stats().Peers == 1,
+				"a state of the region from before the removal proves nothing: epoch "+r.Epoch.String(), "%s", s)
 		}
 		s.Deliver(store.CurrentRegion{Region: leader.View().Region})
 		c.Tick(1)
 		c.Check(s.Core.Stats().Peers == 0 && s.Pairs() == "" && len(logs(s)) == 0,
-			"the newest state proves the removal, and nothing is left of the peer", "%s, data %q, logs of regions %v", s, s.Pairs(), logs(s))
+			"the newest state proves the removal, and nothing is left of the peer", "%s, data %q, logs of regions %v",
+			s, s.Pairs(), logs(s))
 	}
 
 	c := newCluster(t, silentLearns, storetest.Options{})
@@ -157,11 +164,13 @@ func TestMemberIsNotDestroyed(t *testing.T) {
 		{"a newer state with the peer", with},
 		{"a state without the peer, of an earlier ConfVer", without(region.Epoch{ConfVer: 0, Version: 1})},
 		{"a state without the peer, of the same ConfVer", without(firstEpoch)},
-		{"a state without the peer, of an earlier ConfVer and a later Version", without(region.Epoch{ConfVer: 0, Version: 9})},
+		{"a state without the peer, of an earlier ConfVer and a later Version",
+			without(region.Epoch{ConfVer: 0, Version: 9})},
 	} {
 		c.Logf("store 3 learns %s", tt.name)
 		s.Deliver(store.CurrentRegion{Region: tt.current})
 		c.Tick(2)
-		c.Check(s.Core.Stats().Peers == 1 && s.Pairs() == leader.Pairs(), "store 3 keeps its peer and the data", "%s: %s", s, s.Pairs())
+		c.Check(s.Core.Stats().Peers == 1 && s.Pairs() == leader.Pairs(),
+			"store 3 keeps its peer and the data", "%s: %s", s, s.Pairs())
 	}
 }

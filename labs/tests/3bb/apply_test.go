@@ -29,8 +29,13 @@ func TestRegionsCoverTheOldRange(t *testing.T) {
 		{"", []string{"bb"}, `2 ["b", "bb"), 10 ["bb", end)`},
 		{"c", []string{"bb", "bd", "bx"}, `2 ["b", "bb"), 10 ["bb", "bd"), 11 ["bd", "bx"), 12 ["bx", "c")`},
 	} {
-		old := region.Region{ID: 2, Epoch: region.Epoch{ConfVer: 3, Version: 5}, Peers: slices.Clone(peers), Merged: []uint64{7},
-			Range: region.Range{Start: []byte("b"), End: []byte(tt.end)}}
+		old := region.Region{
+			ID:     2,
+			Epoch:  region.Epoch{ConfVer: 3, Version: 5},
+			Peers:  slices.Clone(peers),
+			Merged: []uint64{7},
+			Range:  region.Range{Start: []byte("b"), End: []byte(tt.end)},
+		}
 		var regions []command.NewRegion
 		for i, key := range tt.keys {
 			id := 10 + uint64(i)
@@ -40,18 +45,22 @@ func TestRegionsCoverTheOldRange(t *testing.T) {
 		check := func(ok bool, want, format string, args ...any) {
 			t.Helper()
 			if !ok {
-				covered.Broken(t, fmt.Sprintf("SplitRegion of region 2 %v at %q", old.Range, tt.keys), want, fmt.Sprintf(format, args...))
+				covered.Broken(t, fmt.Sprintf("SplitRegion of region 2 %v at %q", old.Range, tt.keys), want,
+					fmt.Sprintf(format, args...))
 			}
 		}
 		var order []uint64
 		for _, r := range got {
 			order = append(order, r.ID)
 		}
-		check(slices.IsSorted(order) && len(got) == 1+len(tt.keys), "first the rest of region 2, then the new regions", "regions %v", order)
+		check(slices.IsSorted(order) && len(got) == 1+len(tt.keys),
+			"first the rest of region 2, then the new regions", "regions %v", order)
 		check(format(slices.Clone(got)) == tt.want, tt.want, "%s", format(slices.Clone(got)))
-		check(slices.Equal(got[0].Peers, peers) && slices.Equal(got[0].Merged, old.Merged), "region 2 keeps everything but its end and Version",
+		check(slices.Equal(got[0].Peers, peers) && slices.Equal(got[0].Merged, old.Merged),
+			"region 2 keeps everything but its end and Version",
 			"%+v", got[0])
-		check(slices.Equal(old.Peers, peers) && old.Epoch.Version == 5 && string(old.Range.End) == tt.end, "the argument stays as it is", "%+v", old)
+		check(slices.Equal(old.Peers, peers) && old.Epoch.Version == 5 && string(old.Range.End) == tt.end,
+			"the argument stays as it is", "%+v", old)
 		for _, r := range got[1:] {
 			want := []region.Peer{{ID: 10*r.ID + 3, StoreID: 3}, {ID: 10*r.ID + 1, StoreID: 1}}
 			check(slices.Equal(r.Peers, want), fmt.Sprintf("region %d has the peers %v", r.ID, want), "%v", r.Peers)
@@ -72,14 +81,16 @@ func TestSplitReachesAllStores(t *testing.T) {
 		c.Check(s.Pairs() == data, "store "+fmt.Sprint(s.ID)+" still has "+data, "%s", s.Pairs())
 		for _, r := range c.Regions() {
 			peer := storetest.Peer(r.ID, s.ID)
-			c.Check(s.View(r.ID).Peer == peer && record(s, r.ID).Peer == peer, fmt.Sprintf("store %d has peer %v of region %d", s.ID, peer, r.ID),
+			c.Check(s.View(r.ID).Peer == peer && record(s, r.ID).Peer == peer,
+				fmt.Sprintf("store %d has peer %v of region %d", s.ID, peer, r.ID),
 				"%v, and %v in its record", s.View(r.ID).Peer, record(s, r.ID).Peer)
 		}
 	}
 	putKeys(leader, "a1", "ag1", "ah1", "ap1", "b1", "x1")
 	c.Tick(2)
 	for _, s := range c.Stores {
-		c.Check(s.Pairs() == leader.Pairs(), "each region replicates to all stores: "+leader.Pairs(), "store %d has %s", s.ID, s.Pairs())
+		c.Check(s.Pairs() == leader.Pairs(), "each region replicates to all stores: "+leader.Pairs(),
+			"store %d has %s", s.ID, s.Pairs())
 	}
 }
 
@@ -92,19 +103,23 @@ func TestSplitCostsOneEntryAndNoData(t *testing.T) {
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if w, ok := e.(store.WriteData); ok {
 			for op := range w.Batch.Ops() {
-				c.Check(op.CF == engine.Meta, fmt.Sprintf("store %d writes records only", s.ID), "it writes %s", storetest.FormatBatch(w.Batch))
+				c.Check(op.CF == engine.Meta, fmt.Sprintf("store %d writes records only", s.ID), "it writes %s",
+					storetest.FormatBatch(w.Batch))
 			}
 		}
 	}
 	split(leader, 1, "g", "p")
 	for _, s := range c.Stores {
-		c.Check(s.LogState().Last.Index == last+1, fmt.Sprintf("store %d has one more entry in the log of region 1", s.ID), "%d more",
+		c.Check(s.LogState().Last.Index == last+1,
+			fmt.Sprintf("store %d has one more entry in the log of region 1", s.ID), "%d more",
 			s.LogState().Last.Index-last)
-		c.Check(s.Core.Stats().SnapshotsTaken == 0, fmt.Sprintf("store %d needs no snapshot", s.ID), "%d snapshots", s.Core.Stats().SnapshotsTaken)
+		c.Check(s.Core.Stats().SnapshotsTaken == 0, fmt.Sprintf("store %d needs no snapshot", s.ID), "%d snapshots",
+			s.Core.Stats().SnapshotsTaken)
 	}
 }
 
-// One store crashes before each of its effects in turn. At any time its disk has one region or three.
+// One store crashes before each of its effects in turn. At any time its disk has one region or
+// three.
 func TestCrashLeavesWholeSplitOrNothing(t *testing.T) {
 	const before, after = `1 ["", end)`, `1 ["", "g"), 2 ["g", "p"), 3 ["p", end)`
 	for _, id := range []uint64{1, 2} {
@@ -117,7 +132,8 @@ func TestCrashLeavesWholeSplitOrNothing(t *testing.T) {
 			c.Run()
 		}, func(c *storetest.Cluster, s *storetest.Store) {
 			got := recorded(s)
-			c.Check(got == before || got == after, "after the crash the disk has all of the split or nothing", "regions %s", got)
+			c.Check(got == before || got == after,
+				"after the crash the disk has all of the split or nothing", "regions %s", got)
 			c.Tick(60)
 			want := after
 			if s.ID == 1 && recorded(c.Store(2)) == before {
@@ -142,7 +158,8 @@ func mustWork(c *storetest.Cluster) {
 	}
 	c.Tick(3)
 	for _, s := range c.Stores {
-		c.Check(s.Pairs() == c.Store(1).Pairs(), "store 1 has the same data as store "+fmt.Sprint(s.ID)+": "+s.Pairs(), "%s", c.Store(1).Pairs())
+		c.Check(s.Pairs() == c.Store(1).Pairs(),
+			"store 1 has the same data as store "+fmt.Sprint(s.ID)+": "+s.Pairs(), "%s", c.Store(1).Pairs())
 	}
 }
 
@@ -175,7 +192,9 @@ func TestRecordsAreOneBatch(t *testing.T) {
 func TestWritesBehindSplitFail(t *testing.T) {
 	c := newCluster(t, rerouted, storetest.Options{})
 	leader := c.Elect(1)
-	request, left, right := leader.Split(1, "g"), leader.Put("a", "1"), leader.Put("h", "1")
+	request := leader.Split(1, "g")
+	left := leader.Put("a", "1")
+	right := leader.Put("h", "1")
 	c.Tick(2)
 	c.Check(request.OK(), "the split succeeds", "%s", request)
 	mustNameAll(left)
@@ -200,7 +219,9 @@ func TestPendingReadsFailAtSplit(t *testing.T) {
 
 // Readers outside the loop rely on the lease. Another store may have applied the split already.
 func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
-	c := newCluster(t, leaseEnds, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
+	c := newCluster(t, leaseEnds, storetest.Options{
+		Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease },
+	})
 	leader := c.Elect(1)
 	c.Tick(2)
 	c.Check(leader.View().LeaseUntil > 0, "store 1 has a lease", "%s", leader)
@@ -209,9 +230,11 @@ func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 	sent := false
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if send, ok := e.(store.Send); ok && s == leader {
-			sent = sent || slices.ContainsFunc(send.Messages, func(m replica.Message) bool { return len(m.Raft.Entries) > 0 })
+			sent = sent ||
+				slices.ContainsFunc(send.Messages, func(m replica.Message) bool { return len(m.Raft.Entries) > 0 })
 		}
-		c.Check(!sent || request.Answered() || leader.View().LeaseUntil == 0, "the lease is revoked before the split is sent",
+		c.Check(!sent || request.Answered() || leader.View().LeaseUntil == 0,
+			"the lease is revoked before the split is sent",
 			"it lasts until %v", leader.View().LeaseUntil)
 	}
 	c.Tick(3) // heartbeats are answered, so raft has a lease
@@ -234,12 +257,17 @@ func TestNewPeersKeepTheirRoles(t *testing.T) {
 	split(leader, 1, "g")
 	for _, s := range c.Stores {
 		rec := record(s, 2)
-		c.Check(rec.Peer == storetest.Peer(2, s.ID), fmt.Sprintf("store %d has peer %v of region 2", s.ID, storetest.Peer(2, s.ID)), "%v", rec.Peer)
-		c.Check(slices.Equal(rec.ConfState.Voters, []uint64{21, 23}) && slices.Equal(rec.ConfState.Learners, []uint64{22, 24}),
-			fmt.Sprintf("region 2 has the voters 21 and 23 and the learners 22 and 24 on store %d", s.ID), "%+v", rec.ConfState)
+		c.Check(rec.Peer == storetest.Peer(2, s.ID),
+			fmt.Sprintf("store %d has peer %v of region 2", s.ID, storetest.Peer(2, s.ID)), "%v", rec.Peer)
+		c.Check(slices.Equal(rec.ConfState.Voters, []uint64{21, 23}) &&
+			slices.Equal(rec.ConfState.Learners, []uint64{22, 24}),
+			fmt.Sprintf("region 2 has the voters 21 and 23 and the learners 22 and 24 on store %d", s.ID),
+			"%+v", rec.ConfState)
 		rec = record(s, 1)
-		c.Check(slices.Equal(rec.ConfState.Voters, []uint64{11, 13}) && slices.Equal(rec.ConfState.Learners, []uint64{12, 14}),
-			fmt.Sprintf("region 1 keeps the voters 11 and 13 and the learners 12 and 14 on store %d", s.ID), "%+v", rec.ConfState)
+		c.Check(slices.Equal(rec.ConfState.Voters, []uint64{11, 13}) &&
+			slices.Equal(rec.ConfState.Learners, []uint64{12, 14}),
+			fmt.Sprintf("region 1 keeps the voters 11 and 13 and the learners 12 and 14 on store %d", s.ID),
+			"%+v", rec.ConfState)
 	}
 	leader.MustPut("i", "1")
 	c.Tick(2)
@@ -255,13 +283,17 @@ func TestRemovedPeerGetsNoNewRegion(t *testing.T) {
 	c.Tick(1)
 	c.Network = storetest.DropAll
 	c.Logf("the next entries of region 1 remove peer 13 and split the region at ag and ap")
-	appendTo(s, removal, splitEntry(c, region.Epoch{ConfVer: 2, Version: 1}, newRegion(8, "ag", 81, 82), newRegion(9, "ap", 91, 92)))
+	appendTo(s, removal, splitEntry(c, region.Epoch{ConfVer: 2, Version: 1}, newRegion(8, "ag", 81, 82),
+		newRegion(9, "ap", 91, 92)))
 	c.Check(s.Core.Stats().Peers == 2 && len(s.Views) == 2, "store 3 has no peer of a new region", "%s", s)
-	c.Check(s.Pairs() == "default: a=1 b=1", "store 3 deletes the data of the new regions, and no other", "it has %s", s.Pairs())
-	c.Check(recorded(s) == `1 ["", "ag"), 2 ["b", end)`, `store 3 records the regions 1 ["", "ag") and 2 ["b", end)`, "%s", recorded(s))
+	c.Check(s.Pairs() == "default: a=1 b=1",
+		"store 3 deletes the data of the new regions, and no other", "it has %s", s.Pairs())
+	c.Check(recorded(s) == `1 ["", "ag"), 2 ["b", end)`,
+		`store 3 records the regions 1 ["", "ag") and 2 ["b", end)`, "%s", recorded(s))
 	s.Restart(storetest.KeepAll)
 	c.Tick(60)
-	c.Check(s.Core.Stats().Peers == 1 && s.Pairs() == "default: b=1", "in the end, store 3 has nothing but region 2", "%s, data %s", s, s.Pairs())
+	c.Check(s.Core.Stats().Peers == 1 && s.Pairs() == "default: b=1",
+		"in the end, store 3 has nothing but region 2", "%s, data %s", s, s.Pairs())
 }
 
 // removalOf returns the log entry by which the leader of region 1 removes a peer, at epoch 1/1.

@@ -55,7 +55,8 @@ func TestLogIsDurableBeforeRecord(t *testing.T) {
 	mustWork(c)
 }
 
-// The data store loses the split, and the log still has it. Other peers rely on the content of the new region's log.
+// The data store loses the split, and the log still has it. Other peers rely on the content of the
+// new region's log.
 func TestNewRegionKeepsItsLogWhenDataIsLost(t *testing.T) {
 	c := newCluster(t, ownLog, storetest.Options{})
 	leader := c.Elect(1)
@@ -68,7 +69,8 @@ func TestNewRegionKeepsItsLogWhenDataIsLost(t *testing.T) {
 		c.Run()
 		after := s.LogState(2)
 		c.Check(after.Last == before.Last && after.Hard.Term == before.Hard.Term && after.Hard.Vote == before.Hard.Vote,
-			fmt.Sprintf("store %d applies the split again, and region 2 still has its log up to %s, term %d and vote %d", s.ID,
+			fmt.Sprintf(
+				"store %d applies the split again, and region 2 still has its log up to %s, term %d and vote %d", s.ID,
 				storetest.FormatPosition(before.Last), before.Hard.Term, before.Hard.Vote),
 			"up to %s, term %d, vote %d", storetest.FormatPosition(after.Last), after.Hard.Term, after.Hard.Vote)
 	}
@@ -92,17 +94,19 @@ func TestNewRegionKeepsItsVoteWhenDataIsLost(t *testing.T) {
 	}
 	split(leader, 1, "g")
 	before := s.LogState(2)
-	c.Check(before.Hard.Vote == 21 && before.Last == replica.InitialPosition, "store 3 has voted for peer 21, and has no entry of region 2",
+	c.Check(before.Hard.Vote == 21 && before.Last == replica.InitialPosition,
+		"store 3 has voted for peer 21, and has no entry of region 2",
 		"%s, the log ends at %s", storetest.FormatHard(before.Hard), storetest.FormatPosition(before.Last))
 	s.LoseData()
 	c.Run()
 	after := s.LogState(2).Hard
-	c.Check(after.Term == before.Hard.Term && after.Vote == 21, "store 3 applies the split again, and still has its vote",
+	c.Check(after.Term == before.Hard.Term && after.Vote == 21,
+		"store 3 applies the split again, and still has its vote",
 		"%s", storetest.FormatHard(after))
 }
 
-// A candidate of region 2 has asked store 4 for its vote before the store had region 1. So the store has a peer of region 2, without
-// data.
+// A candidate of region 2 has asked store 4 for its vote before the store had region 1. So the
+// store has a peer of region 2, without data.
 func earlyPeer(t *testing.T, requests ...replica.Message) (c *storetest.Cluster, leader, s *storetest.Store) {
 	t.Helper()
 	c = newCluster(t, ownLog, storetest.Options{Spares: 1})
@@ -141,15 +145,18 @@ func testVoteOfPeerWithoutData(t *testing.T, restarts bool) {
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if p, ok := e.(store.Publish); ok && s.ID == 4 {
 			for _, v := range p.Views {
-				c.Check(v.Region.ID != 2 || v.Term >= 9, "the published term of region 2 is at least 9", "it is %d", v.Term)
+				c.Check(v.Region.ID != 2 || v.Term >= 9,
+					"the published term of region 2 is at least 9", "it is %d", v.Term)
 			}
 		}
 	}
 	split(leader, 1, "g")
 	hard := s.LogState(2).Hard
-	c.Check(hard.Term == 9 && hard.Vote == 21, "store 4 has voted for peer 21 in term 9", "%s", storetest.FormatHard(hard))
+	c.Check(hard.Term == 9 && hard.Vote == 21, "store 4 has voted for peer 21 in term 9", "%s",
+		storetest.FormatHard(hard))
 	mustHave(s, `1 ["", "g"), 2 ["g", end)`)
-	c.Check(s.Core.Stats().Peers == 2, "store 4 has one peer of region 1 and one of region 2", "%d peers", s.Core.Stats().Peers)
+	c.Check(s.Core.Stats().Peers == 2, "store 4 has one peer of region 1 and one of region 2", "%d peers",
+		s.Core.Stats().Peers)
 	m := vote(raft.MsgVote, 2, 4, 9)
 	c.Logf("%s", storetest.FormatMessage(&m))
 	c.Deliver(m)
@@ -158,7 +165,8 @@ func testVoteOfPeerWithoutData(t *testing.T, restarts bool) {
 	c.Check(len(all) > 0 && all[len(all)-1].Raft.Reject, "it rejects peer 22 in the same term", "%d answers", len(all))
 }
 
-// splitBehind splits region 1 at g. Store s has the entry, but the network holds back the message with the new commit index.
+// splitBehind splits region 1 at g. Store s has the entry, but the network holds back the message
+// with the new commit index.
 func splitBehind(leader, s *storetest.Store) {
 	c := leader.Cluster
 	c.T.Helper()
@@ -170,7 +178,8 @@ func splitBehind(leader, s *storetest.Store) {
 		return network(m)
 	}
 	c.MustSucceed(request)
-	c.Check(published(s) == `1 ["", end)`, fmt.Sprintf("store %d has the entry, and doesn't know that it is committed", s.ID), "%s", published(s))
+	c.Check(published(s) == `1 ["", end)`,
+		fmt.Sprintf("store %d has the entry, and doesn't know that it is committed", s.ID), "%s", published(s))
 	c.Network = network
 }
 
@@ -185,21 +194,30 @@ func TestSplitKeepsVoteOfTheSameTurn(t *testing.T) {
 	c.Run()
 	mustHave(s, `1 ["", "g"), 2 ["g", end)`)
 	hard := s.LogState(2).Hard
-	c.Check(hard.Term == 10 && hard.Vote == 22, "store 4 has voted for peer 22 in term 10", "%s", storetest.FormatHard(hard))
+	c.Check(hard.Term == 10 && hard.Vote == 22, "store 4 has voted for peer 22 in term 10", "%s",
+		storetest.FormatHard(hard))
 }
 
-// Region 2 has replaced its peer on store 4, while store 4 had no data of either region. Then store 4 applies the split, which
-// names the old peer. It does so before or in the turn that may remove the log of the destroyed peers.
+// Region 2 has replaced its peer on store 4, while store 4 had no data of either region. Then store
+// 4 applies the split, which names the old peer. It does so before or in the turn that may remove
+// the log of the destroyed peers.
 func TestPeerRemovedBeforeSplitDoesNotReturn(t *testing.T) {
 	next := vote(raft.MsgVote, 1, 4, 9)
-	next.To.ID, next.Raft.To, next.Epoch = 99, 99, region.Epoch{ConfVer: 3, Version: 2}
+	next.To.ID = 99
+	next.Raft.To = 99
+	next.Epoch = region.Epoch{ConfVer: 3, Version: 2}
 	for _, sameTurn := range []bool{false, true} {
 		c, leader, s := earlyPeer(t, vote(raft.MsgVote, 1, 4, 9), next, next)
 		c.Rule = sameStores
-		s.Deliver(store.CurrentRegion{Region: region.Region{ID: 2, Epoch: region.Epoch{ConfVer: 5, Version: 2}, Peers: []region.Peer{{ID: 21, StoreID: 1}}}})
+		s.Deliver(store.CurrentRegion{Region: region.Region{
+			ID:    2,
+			Epoch: region.Epoch{ConfVer: 5, Version: 2},
+			Peers: []region.Peer{{ID: 21, StoreID: 1}},
+		}})
 		s.HoldJobs = storetest.Is[store.SyncData]
 		c.Run()
-		c.Check(s.Core.Stats().Peers == 1, "store 4 has destroyed the peers 24 and 99 of region 2, and has one of region 1", "%d peers",
+		c.Check(s.Core.Stats().Peers == 1,
+			"store 4 has destroyed the peers 24 and 99 of region 2, and has one of region 1", "%d peers",
 			s.Core.Stats().Peers)
 		if sameTurn {
 			splitBehind(leader, s)
@@ -213,14 +231,16 @@ func TestPeerRemovedBeforeSplitDoesNotReturn(t *testing.T) {
 		s.HoldJobs = nil
 		c.Tick(3)
 		c.Check(published(s) == `1 ["", "g")` && s.Get("h") == storetest.NoValue,
-			`store 4 has region 1 ["", "g") only, and no data of region 2`, "regions %s, h=%s", published(s), s.Get("h"))
+			`store 4 has region 1 ["", "g") only, and no data of region 2`,
+			"regions %s, h=%s", published(s), s.Get("h"))
 		s.Restart(storetest.LoseUnsynced)
 		c.Tick(3)
 		c.Check(published(s) == `1 ["", "g")`, "the same after a restart", "%s", published(s))
 	}
 }
 
-// No correct leader proposes a split into an existing region. Replacing that region would lose its data.
+// No correct leader proposes a split into an existing region. Replacing that region would lose its
+// data.
 func TestSplitIntoExistingRegionStopsStore(t *testing.T) {
 	c := newCluster(t, ownLog, storetest.Options{Regions: 2})
 	leader, s := c.Elect(1), c.Store(2)
@@ -230,7 +250,8 @@ func TestSplitIntoExistingRegionStopsStore(t *testing.T) {
 	s.MayFail = true
 	c.Logf("the log of region 1 has a split into region 2, which exists")
 	appendTo(s, splitEntry(c, firstEpoch, command.NewRegion{ID: 2, Start: []byte("ag"), PeerIDs: []uint64{91, 92, 93}}))
-	c.Check(s.Stopped && errors.Is(s.Err, store.ErrCorrupt), "store 2 stops with store.ErrCorrupt", "stopped: %t, error: %v", s.Stopped, s.Err)
+	c.Check(s.Stopped && errors.Is(s.Err, store.ErrCorrupt), "store 2 stops with store.ErrCorrupt",
+		"stopped: %t, error: %v", s.Stopped, s.Err)
 	c.Check(s.Get("b") == "1", "region 2 keeps its data: b=1", "b=%s", s.Get("b"))
 }
 
@@ -241,7 +262,8 @@ func TestNewRegionsHaveLeadersAtOnce(t *testing.T) {
 		leader := c.Elect(2)
 		c.MustSucceed(leader.Split(1, "g", "p"))
 		for _, id := range []uint64{2, 3} {
-			c.Check(leader.Leads(id), fmt.Sprintf("store 2, which leads region 1, leads region %d without a tick", id), "%s", c)
+			c.Check(leader.Leads(id), fmt.Sprintf("store 2, which leads region 1, leads region %d without a tick", id),
+				"%s", c)
 		}
 		for _, s := range c.Others(leader) {
 			for _, m := range c.SentBy(s, raft.MsgVote, raft.MsgPreVote) {
@@ -251,10 +273,13 @@ func TestNewRegionsHaveLeadersAtOnce(t *testing.T) {
 	}
 }
 
-// The followers don't know yet that the split is committed, and the new region's first leader asks for their votes. No time passes.
+// The followers don't know yet that the split is committed, and the new region's first leader asks
+// for their votes. No time passes.
 func TestEarlyVoteRequestsAreAnswered(t *testing.T) {
 	for _, withoutPreVote := range []bool{false, true} {
-		c := newCluster(t, leadsAtOnce, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.DisablePreVote = withoutPreVote }})
+		c := newCluster(t, leadsAtOnce, storetest.Options{
+			Config: func(cfg *store.Config) { cfg.Raft.DisablePreVote = withoutPreVote },
+		})
 		leader := c.Elect(1)
 		request := leader.Split(1, "g")
 		c.Network = func(m *replica.Message) storetest.Delivery {
@@ -265,14 +290,16 @@ func TestEarlyVoteRequestsAreAnswered(t *testing.T) {
 		}
 		c.MustSucceed(request)
 		for _, s := range c.Others(leader) {
-			c.Check(s.Core.Stats().Refused[replica.SplitPending] > 0, fmt.Sprintf("store %d has refused the vote request: its split is pending", s.ID),
+			c.Check(s.Core.Stats().Refused[replica.SplitPending] > 0,
+				fmt.Sprintf("store %d has refused the vote request: its split is pending", s.ID),
 				"%s", s)
 		}
 		c.Check(!leader.Leads(2), "region 2 has no leader yet", "%s", leader)
 		c.Heal()
 		c.DeliverHeld()
 		c.Run()
-		c.Check(leader.Leads(2), "when the others have applied the split, region 2 has a leader without a tick", "%s", c)
+		c.Check(leader.Leads(2), "when the others have applied the split, region 2 has a leader without a tick", "%s",
+			c)
 	}
 }
 
@@ -325,7 +352,10 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 		c.Network = only(2, s, storetest.Drop)
 		c.DeliverHeld()
 		c.Run()
-		what := map[bool]string{true: "it answers the request when it has applied the split", false: "the request is lost: 16 newer ones are kept"}
+		what := map[bool]string{
+			true:  "it answers the request when it has applied the split",
+			false: "the request is lost: 16 newer ones are kept",
+		}
 		c.Check((len(answers(s)) > 0) == tt.kept, what[tt.kept], "%d answers", len(answers(s)))
 	}
 }
@@ -340,7 +370,8 @@ func TestSplitDoesNotRestoreTheLastRemovedPeer(t *testing.T) {
 	c.Run()
 	split(leader, 1, "g")
 	c.Tick(3)
-	c.Check(published(s) == `1 ["", "g")`, `store 4 has region 1 ["", "g") only, because peer 24 has a tombstone`, "regions %s", published(s))
+	c.Check(published(s) == `1 ["", "g")`,
+		`store 4 has region 1 ["", "g") only, because peer 24 has a tombstone`, "regions %s", published(s))
 }
 
 var errDisk = errors.New("the disk fails")
@@ -361,7 +392,10 @@ func (l failingLog) State(regionID uint64) (raftlog.State, bool, error) {
 
 func TestLogErrorDuringSplitStopsStore(t *testing.T) {
 	for i, when := range []string{"its log is created", "its peer is opened"} {
-		c := newCluster(t, ownLog, storetest.Options{Stores: 1, Config: func(cfg *store.Config) { cfg.Log = failingLog{cfg.Log, i == 1} }})
+		c := newCluster(t, ownLog, storetest.Options{
+			Stores: 1,
+			Config: func(cfg *store.Config) { cfg.Log = failingLog{cfg.Log, i == 1} },
+		})
 		s := c.Elect(1)
 		s.MayFail = true
 		c.Logf("Log.State fails for region 2 when %s", when)

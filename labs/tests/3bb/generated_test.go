@@ -13,8 +13,12 @@ import (
 func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "3bb",
-		Rules: []explain.Rule{possible, covered, oneWins, atomic, rerouted, leaseEnds, sameStores, ownLog, leadsAtOnce, together},
-		Events: []m.Event{m.Split, m.Split, m.Split, m.Split, m.ChangePeer, m.ReplacePeer, m.ReplacePeer, m.CatchUp, m.CatchUp,
-			m.Repeat, m.Snapshot, m.Slow, m.Read, m.FirstMessages, m.Overtake, m.Overtake},
+		Rules: []explain.Rule{
+			possible, covered, oneWins, atomic, rerouted, leaseEnds, sameStores, ownLog, leadsAtOnce, together,
+		},
+		Events: []m.Event{
+			m.Split, m.Split, m.Split, m.Split, m.ChangePeer, m.ReplacePeer, m.ReplacePeer, m.CatchUp, m.CatchUp,
+			m.Repeat, m.Snapshot, m.Slow, m.Read, m.FirstMessages, m.Overtake, m.Overtake,
+		},
 	}.Run(t)
 }

@@ -44,7 +44,8 @@ func TestImpossibleSplitsAreRefused(t *testing.T) {
 		{"at two keys, the second one outside", []command.NewRegion{newRegion(8, "bb"), newRegion(9, "cc")}},
 		{"at keys in descending order", []command.NewRegion{newRegion(8, "bb"), newRegion(9, "ba")}},
 		{"at the same key twice", []command.NewRegion{newRegion(8, "bb"), newRegion(9, "bb")}},
-		{"at a key that is too long for the engine", []command.NewRegion{newRegion(9, "b"+strings.Repeat("b", engine.MaxKeySize))}},
+		{"at a key that is too long for the engine",
+			[]command.NewRegion{newRegion(9, "b"+strings.Repeat("b", engine.MaxKeySize))}},
 		{"into 257 new regions", manyRegions(257)},
 		{"with region id 0", []command.NewRegion{newRegion(0, "bb", 91, 92, 93)}},
 		{"with the id of the region itself", []command.NewRegion{newRegion(2, "bb", 91, 92, 93)}},
@@ -54,7 +55,8 @@ func TestImpossibleSplitsAreRefused(t *testing.T) {
 		{"with peer id 0", []command.NewRegion{newRegion(9, "bb", 91, 0, 93)}},
 		{"with the same peer id twice", []command.NewRegion{newRegion(9, "bb", 91, 92, 91)}},
 		{"with a peer id of the region itself", []command.NewRegion{newRegion(9, "bb", 91, 22, 93)}},
-		{"with a peer id of another new region", []command.NewRegion{newRegion(8, "bb"), newRegion(9, "bc", 91, 82, 93)}},
+		{"with a peer id of another new region",
+			[]command.NewRegion{newRegion(8, "bb"), newRegion(9, "bc", 91, 82, 93)}},
 	} {
 		r := splitInto(leader, leader.Context(2), tt.regions...)
 		c.Run()
@@ -78,7 +80,8 @@ func TestLargestSplitsAreAccepted(t *testing.T) {
 		r := splitInto(leader, leader.Context(2), tt.regions...)
 		c.Run()
 		c.Check(r.OK(), "a split "+tt.name+" succeeds", "%s", r)
-		c.Check(len(leader.Views) == 3+len(tt.regions), fmt.Sprintf("then there are %d regions", 3+len(tt.regions)), "%d", len(leader.Views))
+		c.Check(len(leader.Views) == 3+len(tt.regions), fmt.Sprintf("then there are %d regions", 3+len(tt.regions)),
+			"%d", len(leader.Views))
 	}
 }
 
@@ -94,7 +97,8 @@ func TestSplitDuringLeadershipTransferIsRefused(t *testing.T) {
 	c.Check(ok, "the split fails with BusyError, so that the client tries again", "%s", r)
 }
 
-// Two operators decide on the same state of the region. Both entries are in the log before the first one is applied.
+// Two operators decide on the same state of the region. Both entries are in the log before the
+// first one is applied.
 func TestSecondSplitChangesNothing(t *testing.T) {
 	c := newCluster(t, oneWins, storetest.Options{})
 	leader := c.Elect(1)
@@ -154,7 +158,10 @@ func TestEpochAfterSplit(t *testing.T) {
 	for _, tt := range []struct {
 		keys  []string
 		epoch region.Epoch
-	}{{[]string{"ag", "ap", "ax"}, region.Epoch{ConfVer: 2, Version: 4}}, {[]string{"ac"}, region.Epoch{ConfVer: 2, Version: 5}}} {
+	}{
+		{[]string{"ag", "ap", "ax"}, region.Epoch{ConfVer: 2, Version: 4}},
+		{[]string{"ac"}, region.Epoch{ConfVer: 2, Version: 5}},
+	} {
 		before := c.Regions()
 		split(leader, 1, tt.keys...)
 		for _, r := range c.Regions() {
@@ -163,7 +170,8 @@ func TestEpochAfterSplit(t *testing.T) {
 			}
 			for _, s := range []*storetest.Store{leader, c.Store(2)} {
 				c.Check(s.View(r.ID).Region.Epoch == tt.epoch && record(s, r.ID).Region.Epoch == tt.epoch,
-					fmt.Sprintf("region %d has epoch %v on store %d", r.ID, tt.epoch, s.ID), "%v, and %v in its record", s.View(r.ID).Region.Epoch,
+					fmt.Sprintf("region %d has epoch %v on store %d", r.ID, tt.epoch, s.ID),
+					"%v, and %v in its record", s.View(r.ID).Region.Epoch,
 					record(s, r.ID).Region.Epoch)
 			}
 		}

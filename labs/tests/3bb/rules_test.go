@@ -1,6 +1,8 @@
-// Package stage3bb_test grades exercise 3bb: region split. Regions are split while clients, crashes and late messages go on.
+// Package stage3bb_test grades exercise 3bb: region split. Regions are split while clients, crashes
+// and late messages go on.
 //
-// This file contains the rules of the handout and shared helpers. Package storetest drives the stores.
+// This file contains the rules of the handout and shared helpers. Package storetest drives the
+// stores.
 package stage3bb_test
 
 import (
@@ -35,13 +37,16 @@ var (
 	atomic = explain.Rule{ID: "INV-3bb.6",
 		Says: "a crash leaves all of a split or nothing, and then the log repeats it"}
 	rerouted = explain.Rule{ID: "INV-3bb.7",
-		Says: "requests that were under way when the region was split fail with EpochNotMatchError, which names all regions"}
+		Says: "requests that were under way when the region was split fail with EpochNotMatchError, " +
+			"which names all regions"}
 	leaseEnds = explain.Rule{ID: "INV-3bb.8",
 		Says: "readers have no lease from the moment in which a split is sent until it is applied"}
 	sameStores = explain.Rule{ID: "INV-3bb.9",
-		Says: "a new region has a peer on each store of the old one, in the same role; a removed peer gets no part of it"}
+		Says: "a new region has a peer on each store of the old one, in the same role; " +
+			"a removed peer gets no part of it"}
 	ownLog = explain.Rule{ID: "INV-3bb.10",
-		Says: "a new region has a log before it has a record, and keeps the term, vote and entries that the store had for it"}
+		Says: "a new region has a log before it has a record, and keeps the term, " +
+			"vote and entries that the store had for it"}
 	leadsAtOnce = explain.Rule{ID: "INV-3bb.11",
 		Says: "a new region gets a leader without an election timeout, also if a vote request arrives before the split"}
 	together = explain.Rule{ID: "INV-3bb.12",
@@ -58,7 +63,8 @@ func newCluster(t *testing.T, rule explain.Rule, o storetest.Options) *storetest
 	return c
 }
 
-// diagnose checks the rules on which all others depend, after a test has failed. The regions up to lastBootstrapped are not from a split.
+// diagnose checks the rules on which all others depend, after a test has failed. The regions up to
+// lastBootstrapped are not from a split.
 func diagnose(c *storetest.Cluster, lastBootstrapped uint64) {
 	c.T.Helper()
 	defer c.Cite(c.Rule)()
@@ -73,23 +79,29 @@ func diagnose(c *storetest.Cluster, lastBootstrapped uint64) {
 				continue
 			}
 			c.Rule = newer
-			c.Check(id <= lastBootstrapped || v.Region.Epoch.Version > 1, fmt.Sprintf("region %d has a Version above 1 on store %d", id, s.ID),
+			c.Check(id <= lastBootstrapped || v.Region.Epoch.Version > 1,
+				fmt.Sprintf("region %d has a Version above 1 on store %d", id, s.ID),
 				"epoch %v", v.Region.Epoch)
 			if views = append(views, v.Region); len(rec.Region.Peers) == 0 {
 				continue
 			}
 			records = append(records, rec.Region)
 			c.Rule = sameStores
-			c.Check(slices.ContainsFunc(rec.Region.Peers, func(p region.Peer) bool { return slices.Contains(rec.ConfState.Voters, p.ID) }),
-				fmt.Sprintf("the voters of region %d on store %d are its peers %v", id, s.ID, rec.Region.Peers), "%v", rec.ConfState.Voters)
+			c.Check(slices.ContainsFunc(rec.Region.Peers, func(p region.Peer) bool {
+				return slices.Contains(rec.ConfState.Voters, p.ID)
+			}),
+				fmt.Sprintf("the voters of region %d on store %d are its peers %v", id, s.ID, rec.Region.Peers), "%v",
+				rec.ConfState.Voters)
 		}
 		c.Rule = covered
 		c.Check(partitions(views), fmt.Sprintf("store %d publishes each key in one region", s.ID), "%s", format(views))
-		c.Check(partitions(records), fmt.Sprintf("store %d records each key in one region", s.ID), "%s", format(records))
+		c.Check(partitions(records), fmt.Sprintf("store %d records each key in one region", s.ID),
+			"%s", format(records))
 	}
 }
 
-// partitions reports whether each key is in exactly one of a store's regions. After a change of the peers, a store may lack some.
+// partitions reports whether each key is in exactly one of a store's regions. After a change of the
+// peers, a store may lack some.
 func partitions(regions []region.Region) bool {
 	slices.SortFunc(regions, func(a, b region.Region) int { return bytes.Compare(a.Range.Start, b.Range.Start) })
 	var end []byte
@@ -138,9 +150,10 @@ func splitInto(s *storetest.Store, rc store.RequestContext, regions ...command.N
 	if len(regions) > 3 {
 		at = append(at, fmt.Sprintf("%d more", len(regions)-3))
 	}
-	return s.Request(fmt.Sprintf("split region %d at %s", rc.RegionID, strings.Join(at, ", ")), func(id uint64) store.Event {
-		return store.SplitRegion{ID: id, RequestContext: rc, Regions: regions}
-	})
+	return s.Request(fmt.Sprintf("split region %d at %s", rc.RegionID, strings.Join(at, ", ")),
+		func(id uint64) store.Event {
+			return store.SplitRegion{ID: id, RequestContext: rc, Regions: regions}
+		})
 }
 
 // record returns what the data store of s has recorded about a region's peer.
@@ -154,7 +167,8 @@ func record(s *storetest.Store, regionID uint64) replica.Record {
 	return rec
 }
 
-// published returns the regions that a store has published, in the order of their keys: `1 ["", "g"), 2 ["g", end)`.
+// published returns the regions that a store has published, in the order of their keys:
+// `1 ["", "g"), 2 ["g", end)`.
 func published(s *storetest.Store) string {
 	var regions []region.Region
 	for _, v := range s.Views {
@@ -183,7 +197,9 @@ func recorded(s *storetest.Store) string {
 }
 
 func format(regions []region.Region) string {
-	slices.SortFunc(regions, func(a, b region.Region) int { return strings.Compare(string(a.Range.Start), string(b.Range.Start)) })
+	slices.SortFunc(regions, func(a, b region.Region) int {
+		return strings.Compare(string(a.Range.Start), string(b.Range.Start))
+	})
 	var parts []string
 	for _, r := range regions {
 		parts = append(parts, fmt.Sprintf("%d %v", r.ID, r.Range))
@@ -197,11 +213,14 @@ func mustHave(s *storetest.Store, regions string) {
 	if s.Cluster.Rule != oneWins { // that rule says which regions there are
 		defer s.Cluster.Cite(covered)()
 	}
-	s.Cluster.Check(published(s) == regions, fmt.Sprintf("store %d publishes the regions %s", s.ID, regions), "%s", published(s))
-	s.Cluster.Check(recorded(s) == regions, fmt.Sprintf("store %d records the regions %s", s.ID, regions), "%s", recorded(s))
+	s.Cluster.Check(published(s) == regions, fmt.Sprintf("store %d publishes the regions %s", s.ID, regions),
+		"%s", published(s))
+	s.Cluster.Check(recorded(s) == regions, fmt.Sprintf("store %d records the regions %s", s.ID, regions),
+		"%s", recorded(s))
 }
 
-// mustNameAll ends the test unless a request fails with an EpochNotMatchError that names all regions.
+// mustNameAll ends the test unless a request fails with an EpochNotMatchError that names all
+// regions.
 func mustNameAll(r *storetest.Request) {
 	c := r.Store.Cluster
 	c.T.Helper()
@@ -213,13 +232,15 @@ func mustNameAll(r *storetest.Request) {
 	c.Check(want == got, r.Name+" fails with EpochNotMatchError, which names "+want, "%s, which names %s", r, got)
 }
 
-// appendTo delivers an append of store 1, the leader of a term, whose entries follow the log of region 1 on s and are committed.
+// appendTo delivers an append of store 1, the leader of a term, whose entries follow the log of
+// region 1 on s and are committed.
 func appendTo(s *storetest.Store, entries ...raft.Entry) {
 	s.Cluster.T.Helper()
 	last := s.LogState().Last
 	term := last.Term + 1
 	for i := range entries {
-		entries[i].Index, entries[i].Term = last.Index+uint64(i)+1, term
+		entries[i].Index = last.Index + uint64(i) + 1
+		entries[i].Term = term
 	}
 	m := storetest.Message(1, s.ID, raft.Message{Type: raft.MsgApp, Term: term, Index: last.Index, LogTerm: last.Term,
 		Commit: last.Index + uint64(len(entries)), Entries: entries})
@@ -236,10 +257,13 @@ func splitEntry(c *storetest.Cluster, epoch region.Epoch, regions ...command.New
 	return raft.Entry{Data: data}
 }
 
-// vote returns a vote request of a candidate for region 2, which starts at "g", to a store. The candidate's log is up to date.
+// vote returns a vote request of a candidate for region 2, which starts at "g", to a store. The
+// candidate's log is up to date.
 func vote(kind raft.MessageType, from, to, term uint64) replica.Message {
 	m := storetest.Message(from, to, raft.Message{Type: kind, Term: term, Index: 99, LogTerm: term - 1})
-	m.RegionID, m.From, m.To = 2, storetest.Peer(2, from), storetest.Peer(2, to)
+	m.RegionID = 2
+	m.From = storetest.Peer(2, from)
+	m.To = storetest.Peer(2, to)
 	m.Raft.From, m.Raft.To = m.From.ID, m.To.ID
 	m.Range = &region.Range{Start: []byte("g")}
 	return m

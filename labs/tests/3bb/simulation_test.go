@@ -30,11 +30,21 @@ var rules = map[string]string{
 }
 
 func TestSplitsUnderFaults(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 12, Rules: rules, Options: sim.Options{Regions: 1, MaxRegions: 10, SpareStores: 1, Ticks: 250,
-		Bias: sim.BiasRegions}, MustCover: []string{"split", "region created", "call ended by a split", "crash"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds: 12,
+		Rules: rules,
+		Options: sim.Options{Regions: 1, MaxRegions: 10, SpareStores: 1, Ticks: 250,
+			Bias: sim.BiasRegions},
+		MustCover: []string{"split", "region created", "call ended by a split", "crash"},
+	})
 }
 
 func TestSplitsWithLeases(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 8, Rules: rules, Options: sim.Options{Regions: 1, MaxRegions: 10, Ticks: 250, Bias: sim.BiasRegions,
-		Raft: raft.Config{ReadMode: raft.ReadLease}}, MustCover: []string{"region created", "lease read"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds: 8,
+		Rules: rules,
+		Options: sim.Options{Regions: 1, MaxRegions: 10, Ticks: 250, Bias: sim.BiasRegions,
+			Raft: raft.Config{ReadMode: raft.ReadLease}},
+		MustCover: []string{"region created", "lease read"},
+	})
 }

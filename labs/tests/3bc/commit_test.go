@@ -16,7 +16,8 @@ import (
 	"tinykv/raft"
 )
 
-// The source never receives PrepareMerge. The merge computes the new Version as if the source had applied it.
+// The source never receives PrepareMerge. The merge computes the new Version as if the source had
+// applied it.
 func TestVersionIsHigherThanBoth(t *testing.T) {
 	for _, tt := range []struct{ source, target, want uint64 }{{1, 1, 3}, {8, 3, 10}, {3, 8, 9}} {
 		c, s := newFollower(t, covered, 2)
@@ -41,7 +42,8 @@ func TestTargetNamesMergedRegions(t *testing.T) {
 		restartWith(s, 2, func(rec *replica.Record) { rec.Region.Merged = ids })
 		restartWith(s, 1, func(rec *replica.Record) { rec.Region.Merged = []uint64{50} })
 		commit(s, 2, takeOver(6))
-		want, got := slices.Concat([]uint64{50}, ids, []uint64{1}), record(s, 2).Region.Merged
+		want := slices.Concat([]uint64{50}, ids, []uint64{1})
+		got := record(s, 2).Region.Merged
 		want = want[max(0, len(want)-1024):]
 		c.Check(slices.Equal(got, want), "the record of region 2 has Merged "+shortList(want), "%s", shortList(got))
 	}
@@ -92,8 +94,8 @@ func TestRemovedPeerTakesOverNothing(t *testing.T) {
 	mergesOtherwise(t)
 }
 
-// The store doesn't know that entries 6 and 7 are committed, and the source's leader is gone. Entry 8 is not committed: a later
-// leader has replaced it by PrepareMerge.
+// The store doesn't know that entries 6 and 7 are committed, and the source's leader is gone. Entry
+// 8 is not committed: a later leader has replaced it by PrepareMerge.
 func TestSourceCatchesUpWithoutLeader(t *testing.T) {
 	for _, known := range []uint64{5, 6} {
 		_, s := newFollower(t, complete, 2)
@@ -116,17 +118,21 @@ func waitsForFirstSnapshot(t *testing.T) {
 	c, s := newFollower(t, complete, 2)
 	restartWith(s, 1, func(rec *replica.Record) { rec.Tombstone = true })
 	m := storetest.Message(1, 2, raft.Message{Type: raft.MsgHeartbeat, Term: 7})
-	m.To.ID, m.Raft.To, m.Range.End = 99, 99, []byte("b")
+	m.To.ID = 99
+	m.Raft.To = 99
+	m.Range.End = []byte("b")
 	c.Logf("a heartbeat creates peer 99 of region 1, without data")
 	c.Deliver(m)
 	c.Run()
 	commit(s, 2, takeOver(9))
-	c.Check(s.Applied(2).Index == 5 && s.LogState(1).Hard.Commit == 0, "region 2 waits, and region 1 commits nothing", "%s", s)
+	c.Check(s.Applied(2).Index == 5 && s.LogState(1).Hard.Commit == 0,
+		"region 2 waits, and region 1 commits nothing", "%s", s)
 }
 
 func waitsForInstallation(t *testing.T) {
 	c, leader := newCluster(t, complete, storetest.Options{Config: func(cfg *store.Config) {
-		cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = 3, 3
+		cfg.Limits.CompactEntries = 3
+		cfg.Limits.MaxLagEntries = 3
 	}})
 	s := c.Store(3)
 	c.Isolate(s)
@@ -173,7 +179,8 @@ func TestImpossibleCommitMergeStopsStore(t *testing.T) {
 		t.Helper()
 		s.MayFail = true
 		commit(s, target, takeOver(6))
-		s.Cluster.Check(errors.Is(s.Err, replica.ErrCorrupt), "store 2 stops with ErrCorrupt: "+why, "error %v, regions %s", s.Err, ranges(s))
+		s.Cluster.Check(errors.Is(s.Err, replica.ErrCorrupt), "store 2 stops with ErrCorrupt: "+why,
+			"error %v, regions %s", s.Err, ranges(s))
 	}
 	_, s := newFollower(t, covered, 3)
 	stops(s, 3, "regions 1 and 3 are not neighbours")
@@ -191,7 +198,8 @@ func TestMergeReachesAllStores(t *testing.T) {
 		{2, 3, `1 ["", "b"), 3 ["b", end)`}, {3, 2, `1 ["", "b"), 2 ["b", end)`},
 	} {
 		c, leader := newCluster(t, covered, storetest.Options{Regions: 3})
-		c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(2, 2), 2)) // another epoch and order of the peers
+		// another epoch and order of the peers
+		c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(2, 2), 2))
 		c.MustSucceed(leader.Merge(tt.source, tt.target))
 		leader.MustPut("bb", "3")
 		c.Tick(1)
@@ -235,7 +243,8 @@ func TestCrashLeavesWholeMergeOrNothing(t *testing.T) {
 			c.Tick(1)
 		}, func(c *storetest.Cluster, s *storetest.Store) {
 			source, target := record(s, 1), record(s, 2)
-			c.Check(source.Tombstone == target.Region.Range.Contains([]byte("a")), `exactly one region has recorded the key "a"`,
+			c.Check(source.Tombstone == target.Region.Range.Contains([]byte("a")),
+				`exactly one region has recorded the key "a"`,
 				"%+v and %+v", source, target)
 			c.Tick(15, s) // so that the election timeouts of the stores end at different times
 			c.Tick(5, c.Store(3))

@@ -14,7 +14,9 @@ func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "3bc",
 		Rules: []explain.Rule{possible, frozen, leaseEnds, stale, covered, atomic, decided, ends, together},
-		Events: []m.Event{m.Merge, m.Merge, m.Merge, m.Merge, m.Merge, m.Split, m.Split, m.ChangePeer, m.Transfer, m.CatchUp,
-			m.Repeat, m.Snapshot, m.Slow, m.Read},
+		Events: []m.Event{
+			m.Merge, m.Merge, m.Merge, m.Merge, m.Merge, m.Split, m.Split, m.ChangePeer, m.Transfer, m.CatchUp,
+			m.Repeat, m.Snapshot, m.Slow, m.Read,
+		},
 	}.Run(t)
 }

@@ -55,14 +55,17 @@ func TestMergeDuringLeadershipTransferIsRefused(t *testing.T) {
 	mustFail[*region.BusyError](leader.Merge(1, 2))
 }
 
-// The other stores may complete the merge, and change the source's keys, before this store hears from them.
+// The other stores may complete the merge, and change the source's keys, before this store hears
+// from them.
 func TestLeaseEndsBeforePrepareMergeIsSent(t *testing.T) {
-	c, leader := newCluster(t, leaseEnds, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
+	c, leader := newCluster(t, leaseEnds,
+		storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = raft.ReadLease }})
 	c.Check(leader.View().LeaseUntil > 0, "store 1 has a lease before the merge", "%s", leader)
 	sent := false
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		sent = sent || len(m.Raft.Entries) > 0
-		c.Check(!sent || leader.View().LeaseUntil == 0, "region 1 has no lease when PrepareMerge is sent, and afterwards", "%s", leader)
+		c.Check(!sent || leader.View().LeaseUntil == 0,
+			"region 1 has no lease when PrepareMerge is sent, and afterwards", "%s", leader)
 		return storetest.Drop
 	}
 	leader.Merge(1, 2)

@@ -34,7 +34,8 @@ func TestMergeIsRolledBackIfTargetChanges(t *testing.T) {
 		c, leader := newCluster(t, ends, storetest.Options{})
 		change(leader)
 		current := mustFail[*region.EpochNotMatchError](leader.Merge(1, 2)).Current
-		c.Check(len(current) > 0 && current[0].Epoch == epoch(2, 3), "the error names region 1 at epoch 2/3", "%+v", current)
+		c.Check(len(current) > 0 && current[0].Epoch == epoch(2, 3),
+			"the error names region 1 at epoch 2/3", "%+v", current)
 		leader.MustPut("a", "3")
 		leader.MustPut("b", "4")
 		mustBe(c.Store(2), epoch(2, 3), false)
@@ -54,19 +55,24 @@ func TestSourceWaitsForLaggingTarget(t *testing.T) {
 	mustWaitAsLeader(next)
 }
 
-// mustWaitAsLeader ends the test unless region 1 is still frozen, and the store has not tried to transfer its leadership.
+// mustWaitAsLeader ends the test unless region 1 is still frozen, and the store has not tried to
+// transfer its leadership.
 func mustWaitAsLeader(s *storetest.Store) {
 	s.Cluster.T.Helper()
 	mustBe(s, epoch(2, 2), true)
-	s.Cluster.Check(len(s.Cluster.SentBy(s, raft.MsgTimeoutNow)) == 0, "the leader of region 1 waits", "it transfers its leadership")
+	s.Cluster.Check(len(s.Cluster.SentBy(s, raft.MsgTimeoutNow)) == 0, "the leader of region 1 waits",
+		"it transfers its leadership")
 }
 
-// withoutTarget returns the leader of region 1, which is frozen. Its store has only a tombstone of the target, with a newer epoch.
+// withoutTarget returns the leader of region 1, which is frozen. Its store has only a tombstone of
+// the target, with a newer epoch.
 func withoutTarget(t *testing.T, merged ...uint64) *storetest.Store {
 	t.Helper()
 	c, s := newFollower(t, decided, 2)
 	restartWith(s, 2, func(rec *replica.Record) {
-		rec.Tombstone, rec.Region.Epoch, rec.Region.Merged = true, epoch(2, 3), merged
+		rec.Tombstone = true
+		rec.Region.Epoch = epoch(2, 3)
+		rec.Region.Merged = merged
 	})
 	restartWith(s, 1, func(rec *replica.Record) {
 		rec.Region.Epoch = epoch(2, 2)
@@ -85,12 +91,14 @@ func TestCommittedMergeIsNotRolledBack(t *testing.T) {
 func TestUnreadableTombstoneStopsStore(t *testing.T) {
 	mustBe(withoutTarget(t, 7), epoch(2, 3), false) // a readable tombstone decides the merge
 	s := withoutTarget(t, 1)
-	s.MayFail, s.Data.FailRead = true, errors.New("the disk fails")
+	s.MayFail = true
+	s.Data.FailRead = errors.New("the disk fails")
 	s.Cluster.Tick(1)
 	s.Cluster.Check(errors.Is(s.Err, s.Data.FailRead), "store 2 stops with the error of its disk", "error: %v", s.Err)
 }
 
-// Store 1 learns from the scheduler that its peer of the target was removed, but not whether the merge was committed before.
+// Store 1 learns from the scheduler that its peer of the target was removed, but not whether the
+// merge was committed before.
 func TestAnotherStoreDecidesIfTargetIsGone(t *testing.T) {
 	c, leader := newCluster(t, ends, storetest.Options{})
 	other := c.Store(2)

@@ -1,6 +1,8 @@
-// Package stage3bc_test grades exercise 3bc: region merge. Two Raft groups agree that one of them takes over the other.
+// Package stage3bc_test grades exercise 3bc: region merge. Two Raft groups agree that one of them
+// takes over the other.
 //
-// This file contains the rules of the handout and shared helpers. Package storetest drives the stores.
+// This file contains the rules of the handout and shared helpers. Package storetest drives the
+// stores.
 package stage3bc_test
 
 import (
@@ -22,17 +24,21 @@ import (
 // The rules of the handout 3bc.
 var (
 	possible = explain.Rule{ID: "INV-3bc.1",
-		Says: "the leader proposes a merge only into a neighbour on the same stores, and only if all peers have its whole log"}
+		Says: "the leader proposes a merge only into a neighbour on the same stores, " +
+			"and only if all peers have its whole log"}
 	frozen = explain.Rule{ID: "INV-3bc.2",
-		Says: "from PrepareMerge until the merge ends, the source serves nothing and doesn't change, also after a restart"}
+		Says: "from PrepareMerge until the merge ends, the source serves nothing and doesn't change, " +
+			"also after a restart"}
 	leaseEnds = explain.Rule{ID: "INV-3bc.3",
 		Says: "readers of the source have no lease from the moment in which PrepareMerge is sent"}
 	stale = explain.Rule{ID: "INV-3bc.4",
 		Says: "a command that doesn't fit the region's epoch, members or pending merge changes nothing"}
 	covered = explain.Rule{ID: "INV-3bc.5",
-		Says: "after a merge, the target has the keys and the data of both regions, a higher Version than both, and names the source"}
+		Says: "after a merge, the target has the keys and the data of both regions, a higher Version than both, " +
+			"and names the source"}
 	complete = explain.Rule{ID: "INV-3bc.6",
-		Says: "a store merges when its source has applied exactly the entries before PrepareMerge, without the help of a leader"}
+		Says: "a store merges when its source has applied exactly the entries before PrepareMerge, " +
+			"without the help of a leader"}
 	atomic = explain.Rule{ID: "INV-3bc.7",
 		Says: "a crash leaves all of a merge or nothing, and the source leaves only a tombstone"}
 	decided = explain.Rule{ID: "INV-3bc.8",
@@ -53,7 +59,8 @@ func epoch(confVer, version uint64) region.Epoch {
 	return region.Epoch{ConfVer: confVer, Version: version}
 }
 
-// newCluster returns a cluster with at least two regions, which store 1 leads. Region 1 has a=1, and region 2 has b=2.
+// newCluster returns a cluster with at least two regions, which store 1 leads. Region 1 has a=1,
+// and region 2 has b=2.
 func newCluster(t *testing.T, rule explain.Rule, o storetest.Options) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	o.Rule, o.Regions = rule, max(o.Regions, 2)
@@ -74,7 +81,8 @@ func newFollower(t *testing.T, rule explain.Rule, regions int) (*storetest.Clust
 	return c, c.Store(2)
 }
 
-// commit appends commands to a follower's log of a region, in term 7, and commits them. The first entry of a log has index 6.
+// commit appends commands to a follower's log of a region, in term 7, and commits them. The first
+// entry of a log has index 6.
 func commit(s *storetest.Store, regionID uint64, commands ...command.Command) {
 	s.Cluster.T.Helper()
 	replicate(s, regionID, s.LogState(regionID).Last.Index+uint64(len(commands)), commands...)
@@ -85,8 +93,21 @@ func commit(s *storetest.Store, regionID uint64, commands ...command.Command) {
 func replicate(s *storetest.Store, regionID, committed uint64, commands ...command.Command) {
 	c, last := s.Cluster, s.LogState(regionID).Last
 	c.T.Helper()
-	m := replica.Message{RegionID: regionID, From: storetest.Peer(regionID, 1), To: storetest.Peer(regionID, s.ID), Epoch: first}
-	m.Raft = raft.Message{Type: raft.MsgApp, From: m.From.ID, To: m.To.ID, Term: 7, Index: last.Index, LogTerm: last.Term, Commit: committed}
+	m := replica.Message{
+		RegionID: regionID,
+		From:     storetest.Peer(regionID, 1),
+		To:       storetest.Peer(regionID, s.ID),
+		Epoch:    first,
+	}
+	m.Raft = raft.Message{
+		Type:    raft.MsgApp,
+		From:    m.From.ID,
+		To:      m.To.ID,
+		Term:    7,
+		Index:   last.Index,
+		LogTerm: last.Term,
+		Commit:  committed,
+	}
 	for i, cmd := range commands {
 		data, err := command.Encode(cmd)
 		c.Must("encoding a command", err)
@@ -102,7 +123,8 @@ func prepare(e region.Epoch) command.PrepareMerge {
 	return command.PrepareMerge{Epoch: e, Target: 2, TargetEpoch: first}
 }
 
-// takeOver returns the command by which a target takes over region 1, whose PrepareMerge is at index.
+// takeOver returns the command by which a target takes over region 1, whose PrepareMerge is at
+// index.
 func takeOver(index uint64) command.CommitMerge {
 	return command.CommitMerge{Epoch: first, Source: 1, Index: index, Term: 7}
 }
@@ -155,16 +177,20 @@ func mustHave(s *storetest.Store, want string) {
 // mustHold ends the test unless a store has exactly these pairs.
 func mustHold(s *storetest.Store, want string) {
 	s.Cluster.T.Helper()
-	s.Cluster.Check(s.Pairs() == "default: "+want, fmt.Sprintf("store %d has the pairs %s", s.ID, want), "%q", s.Pairs())
+	s.Cluster.Check(s.Pairs() == "default: "+want, fmt.Sprintf("store %d has the pairs %s", s.ID, want), "%q",
+		s.Pairs())
 }
 
-// mustBe ends the test unless a store has published and recorded region 1 with this epoch, and as frozen or not.
+// mustBe ends the test unless a store has published and recorded region 1 with this epoch, and as
+// frozen or not.
 func mustBe(s *storetest.Store, e region.Epoch, isFrozen bool) {
 	s.Cluster.T.Helper()
 	rec := record(s, 1)
-	s.Cluster.Check(s.View().Region.Epoch == e && rec.Region.Epoch == e && (rec.Merging != nil) == isFrozen && len(rec.ConfState.Voters) > 0,
+	s.Cluster.Check(s.View().Region.Epoch == e && rec.Region.Epoch == e && (rec.Merging != nil) == isFrozen &&
+		len(rec.ConfState.Voters) > 0,
 		fmt.Sprintf("region 1 on store %d has epoch %v and its voters; frozen: %t", s.ID, e, isFrozen),
-		"it has published epoch %v, and recorded epoch %v, voters %v and the merge %+v", s.View().Region.Epoch, rec.Region.Epoch,
+		"it has published epoch %v, and recorded epoch %v, voters %v and the merge %+v",
+		s.View().Region.Epoch, rec.Region.Epoch,
 		rec.ConfState.Voters, rec.Merging)
 }
 

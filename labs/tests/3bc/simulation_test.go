@@ -23,7 +23,11 @@ var rules = map[string]string{
 }
 
 func TestMergesUnderFaults(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 8, Rules: rules, Options: sim.Options{Regions: 6, MaxRegions: 7, SpareStores: 1, Ticks: 200,
-		Bias: sim.BiasAll, Raft: raft.Config{ReadMode: raft.ReadLease}},
-		MustCover: []string{"merge committed", "merge rolled back", "crash", "lease read"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds: 8,
+		Rules: rules,
+		Options: sim.Options{Regions: 6, MaxRegions: 7, SpareStores: 1, Ticks: 200,
+			Bias: sim.BiasAll, Raft: raft.Config{ReadMode: raft.ReadLease}},
+		MustCover: []string{"merge committed", "merge rolled back", "crash", "lease read"},
+	})
 }

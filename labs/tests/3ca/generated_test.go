@@ -17,8 +17,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// bounds are the keys at which regions begin and end, in their order. Some are prefixes of others, and "g" has very close
-// neighbours: no key comes right before it, and one right after.
+// bounds are the keys at which regions begin and end, in their order. Some are prefixes of others,
+// and "g" has very close neighbours: no key comes right before it, and one right after.
 var bounds = []string{"", "a", "f\xff\xff", "g", "g\x00", "t", "tt"}
 
 // Heartbeats of any kind, also those that no correct store sends.
@@ -44,12 +44,15 @@ func TestGeneratedHeartbeats(t *testing.T) {
 
 // vary changes one thing in a heartbeat.
 func (m *model) vary(c *explain.Case, info cluster.RegionInfo) cluster.RegionInfo {
-	r, bounds, stores := &info.Region, m.bounds, m.stores
+	r := &info.Region
+	bounds := m.bounds
+	stores := m.stores
 	switch c.IntN(10) {
 	case 0:
 		info.ApproximateSize = explain.Pick[uint64](c, 0, 1, 10, 1<<33)
 	case 1:
-		info.Term, info.Leader = uint64(4+c.IntN(3)), explain.Pick(c, append(slices.Clone(r.Peers), region.Peer{})...)
+		info.Term = uint64(4 + c.IntN(3))
+		info.Leader = explain.Pick(c, append(slices.Clone(r.Peers), region.Peer{})...)
 	case 2:
 		r.Epoch = region.Epoch{ConfVer: uint64(1 + c.IntN(4)), Version: uint64(1 + c.IntN(6))}
 	case 3:
@@ -79,7 +82,8 @@ func (m *model) vary(c *explain.Case, info cluster.RegionInfo) cluster.RegionInf
 	return info
 }
 
-// Regions split, merge and change their members as real ones do. Their heartbeats arrive late, twice or never.
+// Regions split, merge and change their members as real ones do. Their heartbeats arrive late,
+// twice or never.
 func TestGeneratedHistoriesConverge(t *testing.T) {
 	explain.Generate(t, "3ca", 100, func(c *explain.Case) {
 		m := newModel(c)
@@ -88,7 +92,11 @@ func TestGeneratedHistoriesConverge(t *testing.T) {
 		for step := range c.Steps(30) {
 			if c.OneIn(2) {
 				r := explain.Pick(c, states...)
-				m.deliver(cluster.RegionInfo{Region: r, Leader: explain.Pick(c, r.Peers...), ApproximateSize: uint64(c.IntN(3))})
+				m.deliver(cluster.RegionInfo{
+					Region:          r,
+					Leader:          explain.Pick(c, r.Peers...),
+					ApproximateSize: uint64(c.IntN(3)),
+				})
 				continue
 			}
 			i := c.IntN(len(truth))
@@ -106,8 +114,8 @@ func TestGeneratedHistoriesConverge(t *testing.T) {
 	})
 }
 
-// change splits the first region, merges it with the second, or changes its members. It returns the results, and how many
-// regions they replace. id is unused so far.
+// change splits the first region, merges it with the second, or changes its members. It returns the
+// results, and how many regions they replace. id is unused so far.
 func change(c *explain.Case, regions []region.Region, id uint64) ([]region.Region, int) {
 	r := regions[0]
 	switch at := []byte(explain.Pick(c, bounds...)); {
@@ -151,7 +159,10 @@ func (m *model) fill(c *explain.Case) (some []cluster.RegionInfo) {
 	}
 	for m.stores < 10 {
 		m.stores++
-		change, err := m.PutStore(cluster.Store{ID: uint64(m.stores), Address: fmt.Sprintf("127.0.0.%d:20160", m.stores)})
+		change, err := m.PutStore(cluster.Store{
+			ID:      uint64(m.stores),
+			Address: fmt.Sprintf("127.0.0.%d:20160", m.stores),
+		})
 		m.Must("PutStore", err)
 		m.Commit(change)
 	}
@@ -160,13 +171,18 @@ func (m *model) fill(c *explain.Case) (some []cluster.RegionInfo) {
 	m.bounds = slices.Clone(bounds)
 	for i := range n {
 		peer := region.Peer{ID: uint64(11 + i%m.stores), StoreID: uint64(1 + i%m.stores)}
-		info := cluster.RegionInfo{Leader: peer, Term: 5, Region: region.Region{ID: uint64(100 + i), Peers: []region.Peer{peer},
-			Epoch: region.Epoch{ConfVer: 1, Version: 2 + uint64(i/(n-2))},
-			Range: region.Range{Start: fmt.Appendf(nil, "h%04d", i), End: fmt.Appendf(nil, "h%04d", i+1)}}}
+		info := cluster.RegionInfo{
+			Leader: peer,
+			Term:   5,
+			Region: region.Region{ID: uint64(100 + i), Peers: []region.Peer{peer},
+				Epoch: region.Epoch{ConfVer: 1, Version: 2 + uint64(i/(n-2))},
+				Range: region.Range{Start: fmt.Appendf(nil, "h%04d", i), End: fmt.Appendf(nil, "h%04d", i+1)}},
+		}
 		_, got := m.send(info)
 		m.Check(got == "ok", "ok", "%s", got)
 		if m.view[info.Region.ID] = info; i == 1 || i == n-3 {
-			some, m.bounds = append(some, info), append(m.bounds, string(info.Region.Range.Start))
+			some = append(some, info)
+			m.bounds = append(m.bounds, string(info.Region.Range.Start))
 		}
 	}
 	slices.Sort(m.bounds)
@@ -185,12 +201,16 @@ func (m *model) within(keys region.Range) []cluster.RegionInfo {
 func (m *model) deliver(info cluster.RegionInfo) {
 	r := info.Region
 	old, known := m.view[r.ID]
-	want := cluster.HeartbeatResult{Meta: !known || r.Epoch != old.Region.Epoch, Leader: !known || info.Leader != old.Leader}
+	want := cluster.HeartbeatResult{
+		Meta:   !known || r.Epoch != old.Region.Epoch,
+		Leader: !known || info.Leader != old.Leader,
+	}
 	var refusals []string // if a heartbeat is both stale and invalid, either error is right
 	m.Rule = newest
 	for _, other := range m.within(r.Range) {
 		if o := other.Region; o.ID != r.ID {
-			m.Rule, want.Removed = disjoint, append(want.Removed, o.ID)
+			m.Rule = disjoint
+			want.Removed = append(want.Removed, o.ID)
 			if o.Epoch.Version >= r.Epoch.Version {
 				refusals = []string{"stale"}
 			}
@@ -199,8 +219,10 @@ func (m *model) deliver(info cluster.RegionInfo) {
 	if o := old.Region; known && (r.Epoch.OlderThan(o.Epoch) || r.Epoch == o.Epoch && info.Term < old.Term) {
 		m.Rule, refusals = newest, []string{"stale"}
 	} else if known && (r.Epoch.Version == o.Epoch.Version && !r.Range.Equal(o.Range) ||
-		r.Epoch.ConfVer == o.Epoch.ConfVer && !slices.Equal(slices.Sorted(slices.Values(peerIDs(r))), slices.Sorted(slices.Values(peerIDs(o))))) {
-		m.Rule, refusals = consistent, append(refusals, "invalid")
+		r.Epoch.ConfVer == o.Epoch.ConfVer &&
+			!slices.Equal(slices.Sorted(slices.Values(peerIDs(r))), slices.Sorted(slices.Values(peerIDs(o))))) {
+		m.Rule = consistent
+		refusals = append(refusals, "invalid")
 	}
 
 	m.Logf("heartbeat %s", format(info))
@@ -239,7 +261,8 @@ func (m *model) checkLookups(c *explain.Case) {
 	m.Check(m.RegionCount() == len(m.view), fmt.Sprint(len(m.view), " regions"), "%d", m.RegionCount())
 	key := func() []byte { return []byte(explain.Pick(c, m.bounds...) + explain.Pick(c, "", "", "\x00", "\xff")) }
 	at := key()
-	here, before := m.within(region.Range{Start: at, End: append(slices.Clip(at), 0)}), []cluster.RegionInfo(nil)
+	here := m.within(region.Range{Start: at, End: append(slices.Clip(at), 0)})
+	before := []cluster.RegionInfo(nil)
 	for _, info := range m.view {
 		if end := info.Region.Range.End; len(here) > 0 && len(end) > 0 && bytes.Equal(end, here[0].Region.Range.Start) {
 			before = append(before, info)
@@ -247,7 +270,8 @@ func (m *model) checkLookups(c *explain.Case) {
 	}
 	m.same(func() string { return fmt.Sprintf("RegionByKey(%q)", at) }, here, one(m.RegionByKey(at)))
 	m.same(func() string { return fmt.Sprintf("PreviousRegion(%q)", at) }, before, one(m.PreviousRegion(at)))
-	keys, limit := region.Range{Start: at, End: key()}, c.Scale(explain.Pick(c, 9, 1, 2, 3, 0, -1), 1100)
+	keys := region.Range{Start: at, End: key()}
+	limit := c.Scale(explain.Pick(c, 9, 1, 2, 3, 0, -1), 1100)
 	want := m.within(keys)
 	m.same(func() string { return fmt.Sprintf("ScanRegions(%q to %q, limit %d)", keys.Start, keys.End, limit) },
 		want[:max(0, min(limit, len(want)))], m.ScanRegions(keys, limit))
@@ -298,7 +322,8 @@ func peerIDs(r region.Region) (ids []string) {
 func format(info cluster.RegionInfo) string {
 	r := info.Region
 	peers := strings.Join(peerIDs(r), ",")
-	text := fmt.Sprintf("%d %s-%s %v %s %d %d", r.ID, dot(r.Range.Start), dot(r.Range.End), r.Epoch, peers, info.Leader.ID, info.Term)
+	text := fmt.Sprintf("%d %s-%s %v %s %d %d",
+		r.ID, dot(r.Range.Start), dot(r.Range.End), r.Epoch, peers, info.Leader.ID, info.Term)
 	if info.ApproximateSize+info.ApproximateKeys > 0 {
 		text += fmt.Sprintf(", %d bytes in %d keys", info.ApproximateSize, info.ApproximateKeys)
 	}

@@ -1,7 +1,9 @@
-// Package stage3ca_test grades exercise 3ca: the scheduler's view of the regions, from heartbeats that arrive late, twice and in any order.
+// Package stage3ca_test grades exercise 3ca: the scheduler's view of the regions, from heartbeats
+// that arrive late, twice and in any order.
 //
-// A heartbeat is written as "2 g-p 1/3 21,22 21 5": region 2 has the keys from g to p, the epoch 1/3 (ConfVer/Version), the peers 21 and 22, of
-// which 21 leads in term 5. A dot is an open end of the key space. The last digit of a peer is its store.
+// A heartbeat is written as "2 g-p 1/3 21,22 21 5": region 2 has the keys from g to p, the epoch
+// 1/3 (ConfVer/Version), the peers 21 and 22, of which 21 leads in term 5. A dot is an open end of
+// the key space. The last digit of a peer is its store.
 package stage3ca_test
 
 import (

@@ -108,10 +108,13 @@ func TestRefusedHeartbeatChangesNothing(t *testing.T) {
 	h := newHarness(t, newest)
 	h.heartbeat("1 .-. 2/1 11,12 12 6")
 	before, _ := h.RegionByID(1)
-	for _, refused := range []string{"1 .-. 2/1 11,12 11 5", "1 .-. 1/1 11 11 9", "9 a-b 1/1 91 91 9", "1 .-g 2/1 11,12 11 7"} {
+	for _, refused := range []string{
+		"1 .-. 2/1 11,12 11 5", "1 .-. 1/1 11 11 9", "9 a-b 1/1 91 91 9", "1 .-g 2/1 11,12 11 7",
+	} {
 		h.heartbeat(refused)
 		after, _ := h.RegionByID(1)
-		h.Check(fmt.Sprint(after) == fmt.Sprint(before) && h.layout() == "1:.-.", fmt.Sprintf("%+v", before), "%+v, regions %s", after, h.layout())
+		h.Check(fmt.Sprint(after) == fmt.Sprint(before) && h.layout() == "1:.-.", fmt.Sprintf("%+v", before),
+			"%+v, regions %s", after, h.layout())
 	}
 }
 
@@ -136,7 +139,8 @@ func TestResultSaysWhatHasChanged(t *testing.T) {
 	}
 }
 
-// Most heartbeats have the epoch, the term and the leader of the previous one. The balancer relies on their other fields.
+// Most heartbeats have the epoch, the term and the leader of the previous one. The balancer relies
+// on their other fields.
 func TestHeartbeatOfTheSameLeaderIsKept(t *testing.T) {
 	h := newHarness(t, newest)
 	const text = "1 .-. 2/1 11,12,13 11 5"

@@ -26,11 +26,22 @@ func threeRegions(t *testing.T, rule explain.Rule) *harness {
 func TestRegionIsFoundByItsKeys(t *testing.T) {
 	h := threeRegions(t, found)
 	steps := h.Steps()
-	for key, want := range map[string]uint64{"": 1, "a": 1, "f\xff": 1, "g": 2, "o": 2, "p": 0, "s": 0, "t": 4, "\xff": 4} {
+	for key, want := range map[string]uint64{
+		"":      1,
+		"a":     1,
+		"f\xff": 1,
+		"g":     2,
+		"o":     2,
+		"p":     0,
+		"s":     0,
+		"t":     4,
+		"\xff":  4,
+	} {
 		h.ForgetSteps(steps)
 		h.Logf("RegionByKey(%q)", key)
 		got, ok := h.RegionByKey([]byte(key))
-		h.Check(got.Region.ID == want && ok == (want != 0), fmt.Sprintf("region %d (0: unknown)", want), "region %d, %v", got.Region.ID, ok)
+		h.Check(got.Region.ID == want && ok == (want != 0), fmt.Sprintf("region %d (0: unknown)", want),
+			"region %d, %v", got.Region.ID, ok)
 	}
 }
 
@@ -41,7 +52,8 @@ func TestPreviousRegion(t *testing.T) {
 		h.ForgetSteps(steps)
 		h.Logf("PreviousRegion(%q)", key)
 		got, ok := h.PreviousRegion([]byte(key))
-		h.Check(got.Region.ID == want && ok == (want != 0), fmt.Sprintf("region %d (0: none, or unknown)", want), "region %d, %v", got.Region.ID, ok)
+		h.Check(got.Region.ID == want && ok == (want != 0), fmt.Sprintf("region %d (0: none, or unknown)", want),
+			"region %d, %v", got.Region.ID, ok)
 	}
 }
 
@@ -68,14 +80,19 @@ func TestScanRegions(t *testing.T) {
 	}
 }
 
-// A linear search takes a thousand times as long as a binary search, and exceeds the time limit of the test.
+// A linear search takes a thousand times as long as a binary search, and exceeds the time limit of
+// the test.
 func TestLookupAmongManyRegions(t *testing.T) {
 	const regions, lookups = 100_000, 100_000
 	all := make([]region.Region, regions)
 	key := func(i int) []byte { return fmt.Appendf(nil, "%06d", i) }
 	for i := range all {
-		all[i] = region.Region{ID: uint64(i + 1), Epoch: region.Epoch{ConfVer: 1, Version: 1}, Range: region.Range{Start: key(i), End: key(i + 1)},
-			Peers: []region.Peer{{ID: uint64(regions + i + 1), StoreID: 1}}}
+		all[i] = region.Region{
+			ID:    uint64(i + 1),
+			Epoch: region.Epoch{ConfVer: 1, Version: 1},
+			Range: region.Range{Start: key(i), End: key(i + 1)},
+			Peers: []region.Peer{{ID: uint64(regions + i + 1), StoreID: 1}},
+		}
 	}
 	h := explain.History{T: t, Rule: quick}
 	c, err := cluster.New(cluster.Meta{ClusterID: 7, Bootstrapped: true}, all)

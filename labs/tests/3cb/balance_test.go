@@ -77,7 +77,8 @@ func TestDrainedStoreEmpties(t *testing.T) {
 	h.Settle()
 	h.requireReplicas(3)
 	h.requireMoves(30)
-	h.require(cheap, h.Transfers <= 20, "at most 20 transfers: the drained store 2 led 10 regions, and must get no new leaders", "%d", h.Transfers)
+	h.require(cheap, h.Transfers <= 20,
+		"at most 20 transfers: the drained store 2 led 10 regions, and must get no new leaders", "%d", h.Transfers)
 }
 
 func TestLostStoreIsReplaced(t *testing.T) {
@@ -104,7 +105,8 @@ func TestSilentStoreKeepsItsReplicas(t *testing.T) {
 	h.Pass(20 * time.Minute)
 	for _, r := range h.Regions() {
 		_, has := r.Region.PeerOn(1)
-		h.require(cheap, has, fmt.Sprintf("region %d keeps its replica on store 1, which may come back", r.Region.ID), "%v", r.Region.Peers)
+		h.require(cheap, has, fmt.Sprintf("region %d keeps its replica on store 1, which may come back", r.Region.ID),
+			"%v", r.Region.Peers)
 	}
 	requireAction(t)
 }
@@ -125,7 +127,8 @@ func TestStoreReceivesFewReplicasAtATime(t *testing.T) {
 		}
 		for _, info := range h.View.Stores() {
 			got := adding[info.Store.ID]
-			h.require(limited, got <= 2, fmt.Sprintf("at most 2 replicas on their way to store %d", info.Store.ID), "%d", got)
+			h.require(limited, got <= 2, fmt.Sprintf("at most 2 replicas on their way to store %d", info.Store.ID),
+				"%d", got)
 		}
 		h.require(limited, adding[joined] == 2, "2 replicas on their way to the new store", "%d", adding[joined])
 	}
@@ -160,8 +163,10 @@ func TestLargeStoreGetsMore(t *testing.T) {
 	h.AddRegions(200, 3)
 	h.Settle()
 	stores := h.View.Stores()
-	small, large := stores[0].Load.Bytes, stores[4].Load.Bytes
-	h.require(even, float64(large) > 1.7*float64(small) && float64(large) < 2.3*float64(small), "a store of twice the size has about twice the data",
+	small := stores[0].Load.Bytes
+	large := stores[4].Load.Bytes
+	h.require(even, float64(large) > 1.7*float64(small) && float64(large) < 2.3*float64(small),
+		"a store of twice the size has about twice the data",
 		"%d and %d MiB", small>>20, large>>20)
 }
 
@@ -203,7 +208,8 @@ func TestLeadersAreSpread(t *testing.T) {
 	}
 	h.Settle()
 	h.requireEven()
-	h.require(rests, h.Transfers <= 44 && h.Moves == 0, "40 transfers or a few more, and no moves", "%d transfers, %d moves", h.Transfers, h.Moves)
+	h.require(rests, h.Transfers <= 44 && h.Moves == 0, "40 transfers or a few more, and no moves",
+		"%d transfers, %d moves", h.Transfers, h.Moves)
 }
 
 func TestNextLeaderRespondsAndHasTheData(t *testing.T) {
@@ -236,7 +242,8 @@ func TestLeaderStaysWhileNoOtherReplicaHasTheData(t *testing.T) {
 	h.Report(r)
 	h.Drain(r.Leader.StoreID)
 	h.Pass(2 * time.Minute)
-	h.require(safe, h.Regions()[0].Leader == r.Leader, fmt.Sprintf("%v leads, since the others are pending", r.Leader), "%v", h.Regions()[0].Leader)
+	h.require(safe, h.Regions()[0].Leader == r.Leader, fmt.Sprintf("%v leads, since the others are pending", r.Leader),
+		"%v", h.Regions()[0].Leader)
 	requireAction(t)
 }
 
@@ -256,7 +263,8 @@ func TestBalancedClusterRests(t *testing.T) {
 		}
 		h.Step()
 	}
-	h.require(rests, h.Moves <= 2 && h.Returns == 0, "at most 2 moves, and none back", "%d moves, %d back", h.Moves, h.Returns)
+	h.require(rests, h.Moves <= 2 && h.Returns == 0, "at most 2 moves, and none back", "%d moves, %d back",
+		h.Moves, h.Returns)
 	requireAction(t)
 }
 
@@ -274,7 +282,8 @@ func TestRegionIsLeftAloneWhileItIsMovedByHand(t *testing.T) {
 		}
 	}
 	h.Pass(50 * time.Second)
-	h.require(settled, len(h.Regions()[0].Region.Peers) == 4, "four replicas after 50 seconds", "%v", h.Regions()[0].Region.Peers)
+	h.require(settled, len(h.Regions()[0].Region.Peers) == 4, "four replicas after 50 seconds", "%v",
+		h.Regions()[0].Region.Peers)
 	h.Pass(time.Minute)
 	h.requireReplicas(3)
 }
@@ -292,7 +301,8 @@ func TestReplicasAndLeadersStayWhereTheyAreMovedByHand(t *testing.T) {
 	h.Logf("all regions are changed by hand: store 1 leads them")
 	h.Moves, h.Transfers = 0, 0
 	h.Pass(50 * time.Second)
-	h.require(settled, h.Moves == 0 && h.Transfers == 0, "no moves and no transfers for a minute", "%d moves, %d transfers", h.Moves, h.Transfers)
+	h.require(settled, h.Moves == 0 && h.Transfers == 0, "no moves and no transfers for a minute",
+		"%d moves, %d transfers", h.Moves, h.Transfers)
 	h.Drain(2)
 	h.Pass(5 * time.Second)
 	h.require(settled, h.Moves > 0, "replicas leave a drained store at once", "no moves")
@@ -308,13 +318,15 @@ func TestRegionWithoutALeaderGetsNoOperator(t *testing.T) {
 			h.Pass(2 * time.Minute)
 		} else {
 			h.Logf("the region has a new epoch that no leader has reported: its term is 0")
-			r.Region.Epoch.Version, r.Term = r.Region.Epoch.Version+1, 0
+			r.Region.Epoch.Version++
+			r.Term = 0
 			h.Report(r)
 		}
 		h.Join("", 1<<40)
 		h.Join("", 1<<40)
 		h.Balancer.Patrol(h.View, h.Now)
-		h.require(safe, len(h.Balancer.Operators()) == 0, "no operator, because no leader could execute it", "%v", h.Balancer.Operators())
+		h.require(safe, len(h.Balancer.Operators()) == 0, "no operator, because no leader could execute it", "%v",
+			h.Balancer.Operators())
 	}
 	requireAction(t)
 }

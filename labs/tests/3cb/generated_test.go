@@ -1,4 +1,5 @@
-// Generated clusters. Each operator that starts is checked against the contracts, and so is each region that gets none.
+// Generated clusters. Each operator that starts is checked against the contracts, and so is each
+// region that gets none.
 
 package stage3cb_test
 
@@ -27,7 +28,8 @@ func TestGeneratedPatrols(t *testing.T) {
 			for _, id := range fates[fate] {
 				m.Kill(id)
 			}
-			for end := m.Now + []int64{m.opts.DownAfter.Milliseconds(), 20_000}[i]; m.Now < end && len(fates[fate]) > 0; {
+			for end := m.Now + []int64{m.opts.DownAfter.Milliseconds(), 20_000}[i]; m.Now < end &&
+				len(fates[fate]) > 0; {
 				m.Now += 15_000
 				m.ReportStores()
 				m.Balancer.Patrol(m.View, m.Now)
@@ -52,7 +54,8 @@ func TestGeneratedPatrols(t *testing.T) {
 	})
 }
 
-// Stores join, die and are drained, also while replicas are moving. In the end no region may have a need.
+// Stores join, die and are drained, also while replicas are moving. In the end no region may have a
+// need.
 func TestGeneratedClustersComeToRest(t *testing.T) {
 	explain.Generate(t, "3cb", 60, func(c *explain.Case) {
 		m := newModel(c)
@@ -83,7 +86,8 @@ func TestGeneratedClustersComeToRest(t *testing.T) {
 		for quiet, patrols := 0, 0; quiet < 14; patrols++ { // more than a minute
 			running := m.Balancer.Operators()
 			if patrols == 2000 {
-				m.require(rests, false, "the cluster comes to rest", "these operators run after %d patrols: %v", patrols, running)
+				m.require(rests, false, "the cluster comes to rest",
+					"these operators run after %d patrols: %v", patrols, running)
 			}
 			if quiet++; len(running) > 0 {
 				quiet = 0
@@ -96,12 +100,14 @@ func TestGeneratedClustersComeToRest(t *testing.T) {
 
 func (m *model) join(c *explain.Case) uint64 {
 	rack := cluster.Label{Key: "rack", Value: explain.Pick(c, "1", "2")}
-	id := m.Join(explain.Pick(c, "a", "b", "c", "a", "d"), explain.Pick[uint64](c, 1<<40, 1<<40, 1<<40, 1<<41, 1<<38), rack)
+	id := m.Join(explain.Pick(c, "a", "b", "c", "a", "d"),
+		explain.Pick[uint64](c, 1<<40, 1<<40, 1<<40, 1<<41, 1<<38), rack)
 	m.survey()
 	return id
 }
 
-// addRegions adds regions that are all alike. If odd is set, they may be on dead stores, and have peers that aren't healthy voters.
+// addRegions adds regions that are all alike. If odd is set, they may be on dead stores, and have
+// peers that aren't healthy voters.
 func (m *model) addRegions(c *explain.Case, odd bool) {
 	var free, on []uint64
 	for _, s := range m.View.Stores() {
@@ -111,7 +117,8 @@ func (m *model) addRegions(c *explain.Case, odd bool) {
 	}
 	for n := max(1, m.opts.Replicas+explain.Pick(c, 0, 0, 0, -1, -2, 1, 2)); n > 0 && len(free) > 0; n-- {
 		i := c.IntN(len(free))
-		on, free = append(on, free[i]), slices.Delete(free, i, i+1)
+		on = append(on, free[i])
+		free = slices.Delete(free, i, i+1)
 	}
 	if len(on) == 0 {
 		return
@@ -122,14 +129,19 @@ func (m *model) addRegions(c *explain.Case, odd bool) {
 			flaws[i] = 1 + c.IntN(4)
 		}
 	}
-	count, size := explain.Pick(c, 1, 1, 2, 5, 12), explain.Pick[uint64](c, 96<<20, 96<<20, 0, 1<<20, 500<<20)
+	count := explain.Pick(c, 1, 1, 2, 5, 12)
+	size := explain.Pick[uint64](c, 96<<20, 96<<20, 0, 1<<20, 500<<20)
 	if odd && len(m.stores) < 30 {
 		count = c.Scale(count, 70)
 	}
 	for i := range count {
 		id := m.NewID()
-		r := cluster.RegionInfo{Term: 1, ApproximateSize: size, Region: region.Region{ID: id, Epoch: region.Epoch{ConfVer: 1, Version: 1},
-			Range: region.Range{Start: fmt.Appendf(nil, "%06d", id), End: fmt.Appendf(nil, "%06d", id+1)}}}
+		r := cluster.RegionInfo{
+			Term:            1,
+			ApproximateSize: size,
+			Region: region.Region{ID: id, Epoch: region.Epoch{ConfVer: 1, Version: 1},
+				Range: region.Range{Start: fmt.Appendf(nil, "%06d", id), End: fmt.Appendf(nil, "%06d", id+1)}},
+		}
 		for j, store := range on {
 			p := region.Peer{ID: m.NewID(), StoreID: store}
 			r.Region.Peers = slices.Insert(r.Region.Peers, int(store)%(j+1), p)
@@ -145,7 +157,8 @@ func (m *model) addRegions(c *explain.Case, odd bool) {
 			case flaw == 3:
 				r.Learners = append(r.Learners, p.ID)
 			case flaw == 4:
-				r.Learners, r.Pending = append(r.Learners, p.ID), append(r.Pending, p.ID)
+				r.Learners = append(r.Learners, p.ID)
+				r.Pending = append(r.Pending, p.ID)
 			}
 		}
 		if m.Report(r); i == 0 {

@@ -1,7 +1,7 @@
 // Package stage3cb_test grades exercise 3cb: where replicas and leaders belong.
 //
-// There are many good balancers, so the tests check what all of them have in common. Package balancetest simulates the cluster,
-// and checks each step that the balancer orders.
+// There are many good balancers, so the tests check what all of them have in common. Package
+// balancetest simulates the cluster, and checks each step that the balancer orders.
 package stage3cb_test
 
 import (
@@ -64,7 +64,8 @@ func (h harness) require(rule explain.Rule, ok bool, want, got string, args ...a
 	h.Check(ok, want, got, args...)
 }
 
-// requireReplicas checks the number of replicas of each region, and that none is on a lost or drained store.
+// requireReplicas checks the number of replicas of each region, and that none is on a lost or
+// drained store.
 func (h harness) requireReplicas(want int) {
 	h.T.Helper()
 	lost := map[uint64]bool{}
@@ -72,10 +73,12 @@ func (h harness) requireReplicas(want int) {
 		lost[info.Store.ID] = h.Dead[info.Store.ID] || info.Store.State != cluster.Up
 	}
 	for _, r := range h.Regions() {
-		h.require(complete, len(r.Region.Peers) == want && len(r.Learners) == 0, fmt.Sprintf("region %d has %d voters", r.Region.ID, want),
+		h.require(complete, len(r.Region.Peers) == want && len(r.Learners) == 0,
+			fmt.Sprintf("region %d has %d voters", r.Region.ID, want),
 			"the peers %v, learners %v", r.Region.Peers, r.Learners)
 		for _, p := range r.Region.Peers {
-			h.require(complete, !lost[p.StoreID], fmt.Sprintf("region %d has no replica on store %d", r.Region.ID, p.StoreID), "%v", r.Region.Peers)
+			h.require(complete, !lost[p.StoreID],
+				fmt.Sprintf("region %d has no replica on store %d", r.Region.ID, p.StoreID), "%v", r.Region.Peers)
 		}
 	}
 }
@@ -86,12 +89,15 @@ func (h harness) requireEven() {
 	var replicas, leaders []int
 	for _, info := range h.View.Stores() {
 		if !h.Dead[info.Store.ID] && info.Store.State == cluster.Up {
-			replicas, leaders = append(replicas, info.Load.Replicas), append(leaders, info.Load.Leaders)
+			replicas = append(replicas, info.Load.Replicas)
+			leaders = append(leaders, info.Load.Leaders)
 		}
 	}
-	h.require(even, float64(slices.Max(replicas)) <= 1.1*float64(slices.Min(replicas))+1, "numbers of replicas that differ by at most a tenth",
+	h.require(even, float64(slices.Max(replicas)) <= 1.1*float64(slices.Min(replicas))+1,
+		"numbers of replicas that differ by at most a tenth",
 		"%v", replicas)
-	h.require(even, float64(slices.Max(leaders)) <= 1.1*float64(slices.Min(leaders))+2, "numbers of leaders that differ by at most a tenth",
+	h.require(even, float64(slices.Max(leaders)) <= 1.1*float64(slices.Min(leaders))+2,
+		"numbers of leaders that differ by at most a tenth",
 		"%v", leaders)
 }
 
@@ -107,7 +113,8 @@ func (h harness) requireZones(want int) {
 		for _, p := range r.Region.Peers {
 			used[zones[p.StoreID]] = true
 		}
-		h.require(apart, len(used) == want, fmt.Sprintf("region %d is in %d zones", r.Region.ID, want), "peers %v in %v", r.Region.Peers, zones)
+		h.require(apart, len(used) == want, fmt.Sprintf("region %d is in %d zones", r.Region.ID, want),
+			"peers %v in %v", r.Region.Peers, zones)
 	}
 }
 

@@ -1,4 +1,5 @@
-// What the contracts demand of an operator. Balancers may differ in how they weigh loads, so only a clear difference counts.
+// What the contracts demand of an operator. Balancers may differ in how they weigh loads, so only a
+// clear difference counts.
 
 package stage3cb_test
 
@@ -14,7 +15,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// clearly is the factor between two loads, or two numbers of leaders, that every balancer must notice.
+// clearly is the factor between two loads, or two numbers of leaders, that every balancer must
+// notice.
 const clearly = 1.1
 
 // model is a cluster under test, and what its stores will be when the running operators are done.
@@ -36,7 +38,8 @@ type store struct {
 func (s *store) load() float64 { return s.bytes / s.capacity }
 
 func (s *store) String() string {
-	return fmt.Sprintf("store %d in %v: %.0f MiB of %.0f GiB, leads %d, receives %d%s", s.id, s.location, s.bytes/(1<<20), s.capacity/(1<<30),
+	return fmt.Sprintf("store %d in %v: %.0f MiB of %.0f GiB, leads %d, receives %d%s",
+		s.id, s.location, s.bytes/(1<<20), s.capacity/(1<<30),
 		s.leaders, s.adding, cmp.Or(when(s.lost, ", lost"), when(!s.responds, ", silent"), when(!s.accepts, ", busy")))
 }
 
@@ -50,10 +53,12 @@ func when(ok bool, text string) string {
 func describe(r cluster.RegionInfo) string {
 	var peers []string
 	for _, p := range r.Region.Peers {
-		peers = append(peers, fmt.Sprint(p.StoreID)+when(p == r.Leader, " (leader)")+when(slices.Contains(r.Learners, p.ID), " (learner)")+
+		peers = append(peers, fmt.Sprint(p.StoreID)+when(p == r.Leader,
+			" (leader)")+when(slices.Contains(r.Learners, p.ID), " (learner)")+
 			when(slices.Contains(r.Pending, p.ID), " (pending)")+when(slices.Contains(r.Down, p.ID), " (down)"))
 	}
-	return fmt.Sprintf("region of %d MiB on the stores %s%s", r.ApproximateSize>>20, strings.Join(peers, ", "), when(r.Term == 0, ", in term 0"))
+	return fmt.Sprintf("region of %d MiB on the stores %s%s",
+		r.ApproximateSize>>20, strings.Join(peers, ", "), when(r.Term == 0, ", in term 0"))
 }
 
 // cost is the size of a replica, with what the balancer adds for an empty one.
@@ -62,9 +67,16 @@ func cost(r cluster.RegionInfo) float64 { return float64(r.ApproximateSize + 1<<
 func (m *model) survey() {
 	m.stores = map[uint64]*store{}
 	for _, info := range m.View.Stores() {
-		silence, isUp := m.Now-info.LastMillis, info.Store.State == cluster.Up
-		s := &store{id: info.Store.ID, capacity: float64(info.Stats.Capacity), bytes: float64(info.Load.Bytes + int64(info.Load.Replicas)<<20),
-			leaders: info.Load.Leaders, responds: silence < 20_000, lost: !isUp || silence >= m.opts.DownAfter.Milliseconds()}
+		silence := m.Now - info.LastMillis
+		isUp := info.Store.State == cluster.Up
+		s := &store{
+			id:       info.Store.ID,
+			capacity: float64(info.Stats.Capacity),
+			bytes:    float64(info.Load.Bytes + int64(info.Load.Replicas)<<20),
+			leaders:  info.Load.Leaders,
+			responds: silence < 20_000,
+			lost:     !isUp || silence >= m.opts.DownAfter.Milliseconds(),
+		}
 		s.accepts = isUp && s.responds && !info.Stats.Busy
 		for i := range m.opts.LocationLabels {
 			s.location = append(s.location, info.Store.Labels[i].Value)
@@ -92,7 +104,8 @@ func (m *model) plan(o balance.Operator) {
 	}
 }
 
-// patrol runs a patrol and checks its operators. With thorough it also checks the regions that get none.
+// patrol runs a patrol and checks its operators. With thorough it also checks the regions that get
+// none.
 func (m *model) patrol(thorough bool) {
 	started := m.Balancer.Patrol(m.View, m.Now)
 	if len(started) == 0 && !thorough {
@@ -109,7 +122,9 @@ func (m *model) patrol(thorough bool) {
 		m.placement(o.RegionID).checkOperator(o.Steps)
 		m.plan(o)
 	}
-	if !thorough || slices.ContainsFunc(slices.Collect(maps.Values(m.stores)), func(s *store) bool { return s.adding >= m.opts.AddLimit }) {
+	if !thorough || slices.ContainsFunc(slices.Collect(maps.Values(m.stores)), func(s *store) bool {
+		return s.adding >= m.opts.AddLimit
+	}) {
 		return // a region may wait for a store that is at its limit
 	}
 	for _, r := range m.Regions() {
@@ -140,7 +155,8 @@ func (m *model) placement(id uint64) *placement {
 			p.learners = append(p.learners, s)
 		case has:
 			p.peers = append(p.peers, s)
-			if s != p.leader && s.responds && !s.lost && !slices.Contains(r.Pending, peer.ID) && !slices.Contains(r.Down, peer.ID) {
+			if s != p.leader && s.responds && !s.lost && !slices.Contains(r.Pending, peer.ID) &&
+				!slices.Contains(r.Down, peer.ID) {
 				p.canLead = append(p.canLead, s)
 			}
 		case s.accepts:
@@ -173,7 +189,8 @@ func (p *placement) forbid(rule explain.Rule, broken bool, want string, stores .
 	p.require(rule, false, fmt.Sprintf(want, ids...), "%s", got)
 }
 
-// crowding counts the replicas in the zone of s, each as 100, and those in its rack. It leaves out one replica, and lost ones.
+// crowding counts the replicas in the zone of s, each as 100, and those in its rack. It leaves out
+// one replica, and lost ones.
 func (p *placement) crowding(s, without *store) (n int) {
 	for _, other := range p.peers {
 		for i := 0; i < len(s.location) && other != without && !other.lost && s.location[i] == other.location[i]; i++ {
@@ -191,7 +208,12 @@ type move struct {
 }
 
 func (p *placement) move(from, to *store) move {
-	return move{from, to, p.crowding(from, from) - p.crowding(to, from), (from.bytes - cost(p.r)) / from.capacity / ((to.bytes + cost(p.r)) / to.capacity)}
+	return move{
+		from,
+		to,
+		p.crowding(from, from) - p.crowding(to, from),
+		(from.bytes - cost(p.r)) / from.capacity / ((to.bytes + cost(p.r)) / to.capacity),
+	}
 }
 
 // useful reports whether a move improves the placement, if loads count from the given ratio on.
@@ -218,39 +240,48 @@ func (p *placement) checkOperator(steps []balance.Step) {
 		p.forbid(safe, i > 0 && step.Kind <= steps[i-1].Kind, "the steps in the order: add, promote, transfer, remove")
 		by[step.Kind] = p.stores[step.Store]
 	}
-	to, next, from := by[balance.Promote], by[balance.TransferLeader], by[balance.Remove]
+	to := by[balance.Promote]
+	next := by[balance.TransferLeader]
+	from := by[balance.Remove]
 	p.forbid(safe, p.r.Term == 0 || !p.leader.responds, "no operator, because no leader could execute it")
 	p.forbid(complete, by[balance.AddLearner] != nil && by[balance.AddLearner] != to, "the new learner is promoted")
 	if len(p.learners) > 0 {
 		s := cmp.Or(to, from) // the given code removes a learner from a silent store before check runs
-		p.forbid(complete, !slices.Contains(p.learners, s) || (s.lost || !s.responds) != (s == from) && s.lost != (s == from) || to != nil && from != nil || next != nil,
+		p.forbid(complete, !slices.Contains(p.learners, s) ||
+			(s.lost || !s.responds) != (s == from) && s.lost != (s == from) || to != nil && from != nil || next != nil,
 			"a learner is promoted, or removed if its store is lost")
 		return
 	}
 	if to != nil {
 		p.forbid(limited, to.adding >= p.opts.AddLimit, "no further replica for store %d", to)
-		p.forbid(complete, !slices.Contains(p.targets, to), "a new replica goes to a store that accepts replicas and has none of this region")
+		p.forbid(complete, !slices.Contains(p.targets, to),
+			"a new replica goes to a store that accepts replicas and has none of this region")
 		p.canLead = append(p.canLead, to)
 	}
 	p.forbid(safe, from != nil && (!slices.Contains(p.peers, from) || (from == p.leader) != (next != nil)),
 		"a replica is removed where there is one, after a transfer if and only if it leads")
-	p.forbid(safe, next != nil && !slices.Contains(p.canLead, next), "the next leader responds, has the data, and is on no lost store")
+	p.forbid(safe, next != nil && !slices.Contains(p.canLead, next),
+		"the next leader responds, has the data, and is on no lost store")
 	for _, s := range p.canLead {
-		p.forbid(even, next != nil && float64(s.leaders)*clearly < float64(next.leaders), "store %d leads next: it leads fewer regions", s)
+		p.forbid(even, next != nil && float64(s.leaders)*clearly < float64(next.leaders),
+			"store %d leads next: it leads fewer regions", s)
 	}
-	p.forbid(settled, p.paused && (to == nil || from != nil && !from.lost), "only a missing or lost replica is replaced while a region isn't settled")
+	p.forbid(settled, p.paused && (to == nil || from != nil && !from.lost),
+		"only a missing or lost replica is replaced while a region isn't settled")
 	switch {
 	case len(p.peers) > p.opts.Replicas:
 		p.forbid(complete, from == nil || to != nil, "an extra replica is removed")
 		p.checkRemoval(from)
 	case p.missing:
-		p.forbid(complete, to == nil || from != nil || next != nil, "a missing replica is added, or nothing happens if no store can take it")
+		p.forbid(complete, to == nil || from != nil || next != nil,
+			"a missing replica is added, or nothing happens if no store can take it")
 		p.checkTarget(to)
 	case to != nil || from != nil:
 		p.forbid(complete, to == nil || from == nil, "the number of replicas stays")
 		p.checkMove(p.move(from, to))
 	default:
-		p.forbid(rests, p.leader.leaders-1 < next.leaders+1, "no transfer after which the new store leads more regions than the old one")
+		p.forbid(rests, p.leader.leaders-1 < next.leaders+1,
+			"no transfer after which the new store leads more regions than the old one")
 	}
 }
 
@@ -259,7 +290,8 @@ func (p *placement) checkRemoval(from *store) {
 		p.forbid(complete, s.lost && !from.lost, "the replica on the lost store %d is removed", s)
 		if more := p.crowding(s, s) - p.crowding(from, from); !from.lost {
 			p.forbid(apart, more > 0, "the replica on store %d is removed: it shares more of its location", s)
-			p.forbid(even, more == 0 && s.load() > from.load()*clearly, "the replica on store %d is removed: that store is fuller", s)
+			p.forbid(even, more == 0 && s.load() > from.load()*clearly,
+				"the replica on store %d is removed: that store is fuller", s)
 		}
 	}
 }
@@ -268,7 +300,8 @@ func (p *placement) checkTarget(to *store) {
 	for _, s := range p.targets {
 		less := p.crowding(to, nil) - p.crowding(s, nil)
 		p.forbid(apart, less > 0, "store %d gets the replica: it shares less of its location", s)
-		p.forbid(even, less == 0 && s.adding <= to.adding && s.load()*clearly < to.load(), "store %d gets the replica: it is emptier", s)
+		p.forbid(even, less == 0 && s.adding <= to.adding && s.load()*clearly < to.load(),
+			"store %d gets the replica: it is emptier", s)
 	}
 }
 
@@ -278,7 +311,8 @@ func (p *placement) checkMove(got move) {
 	for _, v := range p.usefulMoves() {
 		p.forbid(complete, v.from.lost && !got.from.lost, "the replica on the lost store %d moves first", v.from)
 		if v.from.lost == got.from.lost {
-			p.forbid(apart, v.apart > got.apart, "a move from store %d to store %d: it separates the replicas better", v.from, v.to)
+			p.forbid(apart, v.apart > got.apart,
+				"a move from store %d to store %d: it separates the replicas better", v.from, v.to)
 			gain := v.from.load() - v.to.load() - got.from.load() + got.to.load()
 			p.forbid(even, v.apart == got.apart && gain > (clearly-1)*max(v.from.load(), got.to.load()),
 				"a move from store %d to store %d: their loads differ more", v.from, v.to)
@@ -286,7 +320,8 @@ func (p *placement) checkMove(got move) {
 	}
 }
 
-// checkNoNeed checks a region that got no operator. Loads count only at rest, since each operator changes them.
+// checkNoNeed checks a region that got no operator. Loads count only at rest, since each operator
+// changes them.
 func (p *placement) checkNoNeed(atRest bool) {
 	if p.r.Term == 0 || !p.leader.responds {
 		return
@@ -299,10 +334,12 @@ func (p *placement) checkNoNeed(atRest bool) {
 	p.forbid(complete, p.missing, "a missing replica is added")
 	for _, v := range p.usefulMoves() {
 		p.forbid(complete, v.from.lost, "the replica on the lost store %d moves", v.from)
-		p.forbid(apart, !p.paused && v.apart > 0, "a move such as from store %d to store %d, which separates the replicas", v.from, v.to)
+		p.forbid(apart, !p.paused && v.apart > 0,
+			"a move such as from store %d to store %d, which separates the replicas", v.from, v.to)
 		p.forbid(even, !p.paused && atRest, "a move such as from store %d to the emptier store %d", v.from, v.to)
 	}
 	for _, s := range p.canLead {
-		p.forbid(even, !p.paused && atRest && float64(p.leader.leaders-1) > float64(s.leaders+1)*clearly, "store %d gets the leadership", s)
+		p.forbid(even, !p.paused && atRest && float64(p.leader.leaders-1) > float64(s.leaders+1)*clearly,
+			"store %d gets the leadership", s)
 	}
 }

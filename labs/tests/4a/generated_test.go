@@ -20,7 +20,17 @@ import (
 )
 
 // pieces make keys that end at any place of a group, and contain the bytes of the encoding.
-var pieces = []string{"a", "\x00", "\xff", "\xf7", "\xfe", "é", "abcdefg", "\x00\x00\x00\x00\x00\x00\x00\x00", strings.Repeat("long", 64)}
+var pieces = []string{
+	"a",
+	"\x00",
+	"\xff",
+	"\xf7",
+	"\xfe",
+	"é",
+	"abcdefg",
+	"\x00\x00\x00\x00\x00\x00\x00\x00",
+	strings.Repeat("long", 64),
+}
 
 func TestGeneratedKeys(t *testing.T) {
 	explain.Generate(t, "4a", 300, func(c *explain.Case) {
@@ -57,18 +67,23 @@ func checkEncoding(c *explain.Case, h *explain.History, key string) {
 		input := explain.Input(text)
 		unchanged := h.Unchanged("the buffer with the encoding", input)
 		k, r, err := memcomparable.Decode(input)
-		key, rest, h.Rule = string(k), string(r), copies
+		key = string(k)
+		rest = string(r)
+		h.Rule = copies
 		clear(k)
 		unchanged()
 		h.Rule = decoded
 		return key, rest, err
 	}
 	k, r, err := decode(stored)
-	h.Check(err == nil && k == key && r == rest, fmt.Sprintf("the key %q and the rest %q", key, rest), "%q and %q, %s", k, r, explain.Error(err))
+	h.Check(err == nil && k == key && r == rest, fmt.Sprintf("the key %q and the rest %q", key, rest),
+		"%q and %q, %s", k, r, explain.Error(err))
 	at := len(stored) - 1 - c.IntN(min(len(stored), 30))
-	stored = stored[:at] + explain.Pick(c, "", "\x00", "\x01", "\x80", "\xf6", "\xf7", "\xfa", "\xfe", "\xff") + explain.Pick(c, stored[at+1:], "")
+	stored = stored[:at] + explain.Pick(c, "", "\x00", "\x01", "\x80", "\xf6", "\xf7", "\xfa",
+		"\xfe", "\xff") + explain.Pick(c, stored[at+1:], "")
 	k, r, err = decode(stored)
-	h.Check(errors.Is(err, memcomparable.ErrInvalid) || err == nil && string(memcomparable.Encode([]byte(k)))+r == stored,
+	h.Check(errors.Is(err, memcomparable.ErrInvalid) ||
+		err == nil && string(memcomparable.Encode([]byte(k)))+r == stored,
 		"ErrInvalid, or a key that has this encoding", "%q and the rest %q, %s", k, r, explain.Error(err))
 }
 
@@ -77,12 +92,15 @@ func checkOrder(h *explain.History, a string, aTS uint64, b string, bTS uint64) 
 	key := mvcc.Key(explain.Input(string(mvcc.NewKey([]byte(a)))))
 	h.Rule = copies
 	unchanged := h.Unchanged("the buffer with the key", key)
-	first, second := key.At(aTS), mvcc.NewKey([]byte(b)).At(bTS)
+	first := key.At(aTS)
+	second := mvcc.NewKey([]byte(b)).At(bTS)
 	unchanged()
 	h.Rule = newestFirst
 	want := cmp.Or(strings.Compare(a, b), cmp.Compare(bTS, aTS))
-	h.Check(bytes.Compare(first, second) == want, fmt.Sprint("bytes.Compare returns ", want), "%x and %x", first, second)
-	h.Check(fmt.Sprintf("%x", first) == fmt.Sprintf("%x%016x", key, ^aTS), "the encoded key and the inverted timestamp", "%x", first)
+	h.Check(bytes.Compare(first, second) == want, fmt.Sprint("bytes.Compare returns ", want),
+		"%x and %x", first, second)
+	h.Check(fmt.Sprintf("%x", first) == fmt.Sprintf("%x%016x", key, ^aTS),
+		"the encoded key and the inverted timestamp", "%x", first)
 	back, ok := mvcc.KeyOf(engine.Write, first)
 	h.Check(ok && bytes.Equal(back, key), fmt.Sprintf("KeyOf returns %x", key), "%x, %v", back, ok)
 	n := len(a) % 12
@@ -103,11 +121,13 @@ func (r record) changes() bool { return r.Kind == mvcc.KindPut || r.Kind == mvcc
 
 func (r record) age() uint64 { return r.CommitTS - r.StartTS }
 
-// Transactions overlap in time, and their timestamps are next to each other. One reader makes all reads, in any order.
+// Transactions overlap in time, and their timestamps are next to each other. One reader makes all
+// reads, in any order.
 func TestGeneratedHistories(t *testing.T) {
 	explain.Generate(t, "4a", 400, func(c *explain.Case) {
 		h := newHarness(c, asOf)
-		keys := explain.Pick(c, []string{"a", "b", "c"}, []string{"", "\x00", "\xff"}, []string{"abcdefgh", "abcdefg", "abcdefgh\x00"})
+		keys := explain.Pick(c, []string{"a", "b", "c"}, []string{"", "\x00", "\xff"},
+			[]string{"abcdefgh", "abcdefg", "abcdefgh\x00"})
 		if c.Large() && c.OneIn(3) {
 			long := strings.Repeat("k", 1100)
 			keys = []string{long + "a", long + "b", long}
@@ -132,7 +152,8 @@ func TestGeneratedHistories(t *testing.T) {
 			call := explain.Pick(c, "Get", "Newest", "Change", "Outcome", "Outcome", "LastChange")
 			value := h.checkRead(c, call, key, model[key], ts)
 			h.Rule = copies
-			h.Check(bytes.Equal(kept, want), "the value of the previous read stays "+explain.Bytes(want), "%s", explain.Bytes(kept))
+			h.Check(bytes.Equal(kept, want), "the value of the previous read stays "+explain.Bytes(want), "%s",
+				explain.Bytes(kept))
 			clear(kept) // the caller may do that
 			kept, want = value, slices.Clone(value)
 		}
@@ -152,9 +173,14 @@ func TestGeneratedHistories(t *testing.T) {
 // addRecords stores a record above those that the key has, or a run of similar ones. The last
 // transaction of a run has begun as early as it can.
 func (h *harness) addRecords(c *explain.Case, key string, records []record, first uint64) []record {
-	kind := explain.Pick(c, mvcc.KindPut, mvcc.KindPut, mvcc.KindDelete, mvcc.KindLock, mvcc.KindLock, mvcc.KindRollback)
-	gap, age, hint := explain.Pick[uint64](c, 1, 1, 2, 5), explain.Pick[uint64](c, 1, 2, 4, 9), c.IntN(8)
-	size, overlapped, damaged := explain.Pick(c, 1, 0, 300), c.OneIn(5), c.OneIn(40)
+	kind := explain.Pick(c, mvcc.KindPut, mvcc.KindPut, mvcc.KindDelete, mvcc.KindLock, mvcc.KindLock,
+		mvcc.KindRollback)
+	gap := explain.Pick[uint64](c, 1, 1, 2, 5)
+	age := explain.Pick[uint64](c, 1, 2, 4, 9)
+	hint := c.IntN(8)
+	size := explain.Pick(c, 1, 0, 300)
+	overlapped := c.OneIn(5)
+	damaged := c.OneIn(40)
 	count, steps := 1+c.IntN(8)/7*14, h.Steps()
 	if len(records) > 0 && len(records) < 70 { // a long run hides the records below it
 		count += explain.Grows(c, 270, 70, 270, 1100)
@@ -165,11 +191,13 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 			r.CommitTS = records[0].CommitTS + gap
 		}
 		if r.StartTS = r.CommitTS; kind != mvcc.KindRollback {
-			r.StartTS, r.OverlappedRollback = r.CommitTS-min(age, r.CommitTS-1), overlapped
+			r.StartTS = r.CommitTS - min(age, r.CommitTS-1)
+			r.OverlappedRollback = overlapped
 			if i > 0 && i == count-1 {
 				r.StartTS = 1
 			}
-			for slices.ContainsFunc(records, func(o record) bool { return o.ended(r.StartTS) }) { // a transaction ends once
+			// A transaction ends once.
+			for slices.ContainsFunc(records, func(o record) bool { return o.ended(r.StartTS) }) {
 				r.StartTS++
 				r.CommitTS = max(r.CommitTS, r.StartTS+1)
 			}
@@ -177,7 +205,9 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 		switch {
 		case kind == mvcc.KindPut && size > mvcc.MaxShortValue:
 			r.value = fmt.Appendf(nil, "%-*d", size, r.StartTS)
-			h.store(func(b *engine.Batch) { mvcc.PutValue(b, mvcc.NewKey([]byte(key)), r.StartTS, slices.Clone(r.value)) })
+			h.store(func(b *engine.Batch) {
+				mvcc.PutValue(b, mvcc.NewKey([]byte(key)), r.StartTS, slices.Clone(r.value))
+			})
 		case kind == mvcc.KindPut:
 			r.value = []byte(strings.Repeat(fmt.Sprint("v", len(records)), size))
 			r.ShortValue = r.value
@@ -209,7 +239,8 @@ func (r record) ended(startTS uint64) bool {
 
 // checkRead calls one method of the reader, and returns the value if the result has one.
 func (h *harness) checkRead(c *explain.Case, call, user string, records []record, ts uint64) (value []byte) {
-	key, reader := mvcc.Key(explain.Input(string(mvcc.NewKey([]byte(user))))), h.read()
+	key := mvcc.Key(explain.Input(string(mvcc.NewKey([]byte(user)))))
+	reader := h.read()
 	unchanged := h.Unchanged("the buffer with the key", key)
 	if call == "Outcome" {
 		ts = max(ts, 1) // no transaction starts at 0
@@ -223,11 +254,14 @@ func (h *harness) checkRead(c *explain.Case, call, user string, records []record
 		defer h.close()
 	}
 
-	// needed are the records that no algorithm can skip. The last one has the answer, if there is one.
+	// needed are the records that no algorithm can skip. The last one has the answer, if there is
+	// one.
 	needed := slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.CommitTS > ts })
 	answer := func(is func(record) bool) (r record, found bool) {
 		if at := slices.IndexFunc(needed, is); at >= 0 {
-			r, found, needed = needed[at], true, needed[:at+1]
+			r = needed[at]
+			found = true
+			needed = needed[:at+1]
 		}
 		if at := slices.IndexFunc(needed, func(r record) bool {
 			return r.LastChange.Records > 0 && r.LastChange.CommitTS < r.CommitTS
@@ -257,14 +291,22 @@ func (h *harness) checkRead(c *explain.Case, call, user string, records []record
 		}
 	case "Newest", "Change":
 		r, ok := answer(func(r record) bool { return call == "Newest" || r.changes() })
-		v, found, e := map[string]func(mvcc.Key, uint64) (mvcc.Version, bool, error){"Newest": reader.Newest, "Change": reader.Change}[call](key, ts)
+		v, found, e := map[string]func(mvcc.Key, uint64) (mvcc.Version, bool, error){
+			"Newest": reader.Newest,
+			"Change": reader.Change,
+		}[call](key, ts)
 		want, got, err = version(r.Version, ok), version(v, found), e
 	case "LastChange":
 		r, _ := answer(record.changes)
 		last, e := reader.LastChange(key, ts)
 		const text = "commit timestamp %d, Records above 0: %v"
-		h.Rule, want, got, err = lastChange, fmt.Sprintf(text, r.CommitTS, true), fmt.Sprintf(text, last.CommitTS, last.Records > 0), e
-		if slices.ContainsFunc(needed, func(r record) bool { return r.LastChange.CommitTS == last.CommitTS && last.CommitTS >= r.CommitTS }) {
+		h.Rule = lastChange
+		want = fmt.Sprintf(text, r.CommitTS, true)
+		got = fmt.Sprintf(text, last.CommitTS, last.Records > 0)
+		err = e
+		if slices.ContainsFunc(needed, func(r record) bool {
+			return r.LastChange.CommitTS == last.CommitTS && last.CommitTS >= r.CommitTS
+		}) {
 			want = got // a wrong LastChange may be passed on: it leads readers to the same version
 		}
 		if at := slices.IndexFunc(needed, func(r record) bool { return r.LastChange.Records > 0 }); at >= 0 {
@@ -282,14 +324,17 @@ func (h *harness) checkRead(c *explain.Case, call, user string, records []record
 			want = "RolledBack at 0"
 		}
 		outcome, commitTS, e := reader.Outcome(key, ts)
-		h.Rule, got, err = ended, fmt.Sprint([]string{"Unknown", "Committed", "RolledBack"}[min(outcome, 2)], " at ", commitTS), e
+		h.Rule = ended
+		got = fmt.Sprint([]string{"Unknown", "Committed", "RolledBack"}[min(outcome, 2)], " at ", commitTS)
+		err = e
 	}
 	isDamaged := func(r record) bool { return r.damaged }
 	switch {
 	case h.disk.Failed:
 		h.Rule = reported
 		h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk", "%s, %s", got, explain.Error(err))
-	case slices.ContainsFunc(needed, isDamaged) || errors.Is(err, engine.ErrCorrupt) && slices.ContainsFunc(records, isDamaged):
+	case slices.ContainsFunc(needed, isDamaged) ||
+		errors.Is(err, engine.ErrCorrupt) && slices.ContainsFunc(records, isDamaged):
 		h.Rule = reported
 		h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "%s, %s", got, explain.Error(err))
 	default:

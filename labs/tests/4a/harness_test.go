@@ -1,7 +1,8 @@
 // Package stage4a_test grades exercise 4a: many versions of each key in an engine.
 //
-// The tests store records as transactions do, and read them through package mvcc. The snapshot counts the moves of its iterators, fails on
-// request, and reuses its memory as early as the contract allows.
+// The tests store records as transactions do, and read them through package mvcc. The snapshot
+// counts the moves of its iterators, fails on request, and reuses its memory as early as the
+// contract allows.
 package stage4a_test
 
 import (
@@ -31,7 +32,8 @@ var (
 	invisible = explain.Rule{ID: "INV-4a.5",
 		Says: "records of locks and rollbacks change nothing for readers"}
 	cheap = explain.Rule{ID: "INV-4a.6",
-		Says: "the steps of a read don't depend on how many newer versions the key has, nor on how many transactions have failed on it"}
+		Says: "the steps of a read don't depend on how many newer versions the key has, " +
+			"nor on how many transactions have failed on it"}
 	ended = explain.Rule{ID: "INV-4a.7",
 		Says: "the write records of a key tell how each transaction has ended on it"}
 	lastChange = explain.Rule{ID: "INV-4a.8",
@@ -59,7 +61,8 @@ func newHarness(t testing.TB, rule explain.Rule) *harness {
 	return &harness{History: explain.History{T: t, Rule: rule}, engine: e}
 }
 
-// store lets add fill a batch, and writes the batch. The reader doesn't see it until the next call of read.
+// store lets add fill a batch, and writes the batch. The reader doesn't see it until the next call
+// of read.
 func (h *harness) store(add func(*engine.Batch)) {
 	h.T.Helper()
 	batch := new(engine.Batch)
@@ -129,7 +132,8 @@ func (h *harness) requireValue(key string, ts uint64, want []byte) {
 	if want != nil {
 		expected = "the value " + explain.Bytes(want)
 	}
-	h.Check(err == nil && found == (want != nil) && string(value) == string(want) && (value == nil) == (want == nil), expected, "%s",
+	h.Check(err == nil && found == (want != nil) && string(value) == string(want) && (value == nil) == (want == nil),
+		expected, "%s",
 		describe(value, found, err))
 }
 

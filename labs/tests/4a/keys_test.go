@@ -17,11 +17,33 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// testKeys are keys in order. Some are prefixes of others, some contain the bytes of the encoding itself, some are full groups.
+// testKeys are keys in order. Some are prefixes of others, some contain the bytes of the encoding
+// itself, some are full groups.
 var testKeys = []string{
-	"", "\x00", "\x00\x00", "\x00\x00\x00\x00\x00\x00\x00\x00", "\x00\x00\x00\x00\x00\x00\x00\x00\x00", "\x00\xff", "a", "a\x00", "a\x00\x00",
-	"a\x00b", "aa", "ab", "abcdefg", "abcdefg\x00", "abcdefgh", "abcdefgh\x00", "abcdefgh\x00\x00\x00\x00\x00\x00\x00\x00", "abcdefghi",
-	"abcdefgi", "b", "\xff", "\xff\x00", "\xff\xff\xff\xff\xff\xff\xff\xff", "\xff\xff\xff\xff\xff\xff\xff\xff\xff",
+	"",
+	"\x00",
+	"\x00\x00",
+	"\x00\x00\x00\x00\x00\x00\x00\x00",
+	"\x00\x00\x00\x00\x00\x00\x00\x00\x00",
+	"\x00\xff",
+	"a",
+	"a\x00",
+	"a\x00\x00",
+	"a\x00b",
+	"aa",
+	"ab",
+	"abcdefg",
+	"abcdefg\x00",
+	"abcdefgh",
+	"abcdefgh\x00",
+	"abcdefgh\x00\x00\x00\x00\x00\x00\x00\x00",
+	"abcdefghi",
+	"abcdefgi",
+	"b",
+	"\xff",
+	"\xff\x00",
+	"\xff\xff\xff\xff\xff\xff\xff\xff",
+	"\xff\xff\xff\xff\xff\xff\xff\xff\xff",
 }
 
 func (h *harness) encode(key string) []byte {
@@ -34,7 +56,8 @@ func TestEncodedKeysSortLikeKeys(t *testing.T) {
 		for _, b := range testKeys[i+1:] {
 			h := newHarness(t, sorted)
 			first, second := h.encode(a), h.encode(b)
-			h.Check(bytes.Compare(first, second) < 0, "the first encoding sorts before the second one", "%x and %x", first, second)
+			h.Check(bytes.Compare(first, second) < 0,
+				"the first encoding sorts before the second one", "%x and %x", first, second)
 		}
 	}
 }
@@ -46,8 +69,10 @@ func TestSuffixNeverChangesTheOrder(t *testing.T) {
 			for _, after := range suffixes {
 				for _, other := range suffixes {
 					h := newHarness(t, sorted)
-					first, second := append(h.encode(a), after...), append(h.encode(b), other...)
-					h.Check(bytes.Compare(first, second) < 0, fmt.Sprintf("the first one with %x sorts before the second one with %x", after, other),
+					first := append(h.encode(a), after...)
+					second := append(h.encode(b), other...)
+					h.Check(bytes.Compare(first, second) < 0,
+						fmt.Sprintf("the first one with %x sorts before the second one with %x", after, other),
 						"%x and %x", first, second)
 				}
 			}
@@ -75,7 +100,8 @@ func TestDecodeReturnsTheKeyAndTheRest(t *testing.T) {
 			encoded := append(h.encode(key), rest...)
 			h.Logf("Decode(the encoding and %q)", rest)
 			got, after, err := memcomparable.Decode(encoded)
-			h.Check(err == nil && string(got) == key && string(after) == rest, fmt.Sprintf("the key %q and the rest %q", key, rest),
+			h.Check(err == nil && string(got) == key && string(after) == rest,
+				fmt.Sprintf("the key %q and the rest %q", key, rest),
 				"the key %s, the rest %s, %s", explain.Bytes(got), explain.Bytes(after), explain.Error(err))
 		}
 	}
@@ -96,7 +122,8 @@ func TestDecodeRefusesWhatEncodeNeverReturns(t *testing.T) {
 		h := newHarness(t, decoded)
 		h.Logf("Decode(%x), which is %s", encoded, name)
 		key, _, err := memcomparable.Decode([]byte(encoded))
-		h.Check(errorIs(err, memcomparable.ErrInvalid), "ErrInvalid", "the key %s, %s", explain.Bytes(key), explain.Error(err))
+		h.Check(errorIs(err, memcomparable.ErrInvalid), "ErrInvalid",
+			"the key %s, %s", explain.Bytes(key), explain.Error(err))
 	}
 }
 
@@ -133,7 +160,8 @@ func TestVersionsOfAKeyAreTogetherNewestFirst(t *testing.T) {
 	for i := range want {
 		h := newHarness(t, newestFirst)
 		h.Logf("sort NewKey(key).At(ts) for many keys and timestamps")
-		h.Check(got[i] == want[i], fmt.Sprintf("number %d is %q at %d", i+1, want[i].key, want[i].ts), "%q at %d", got[i].key, got[i].ts)
+		h.Check(got[i] == want[i], fmt.Sprintf("number %d is %q at %d", i+1, want[i].key, want[i].ts), "%q at %d",
+			got[i].key, got[i].ts)
 	}
 }
 

@@ -17,7 +17,8 @@ func (h *harness) requireOutcome(key string, startTS uint64, want mvcc.Outcome, 
 	names := []string{"Unknown", "Committed", "RolledBack"}
 	h.Logf("Outcome(%s, %d)", key, startTS)
 	outcome, commitTS, err := h.read().Outcome(mvcc.NewKey([]byte(key)), startTS)
-	h.Check(err == nil && outcome == want && commitTS == wantTS, fmt.Sprintf("%s, commit timestamp %d", names[want], wantTS),
+	h.Check(err == nil && outcome == want && commitTS == wantTS,
+		fmt.Sprintf("%s, commit timestamp %d", names[want], wantTS),
 		"%s, commit timestamp %d, %s", names[min(int(outcome), 2)], commitTS, explain.Error(err))
 }
 
@@ -48,7 +49,8 @@ func TestOutcomeConcernsOneKey(t *testing.T) {
 	h.requireOutcome("a", 20, mvcc.Unknown, 0)
 }
 
-// The commit timestamp of one transaction equals the start timestamp of another transaction, which was rolled back.
+// The commit timestamp of one transaction equals the start timestamp of another transaction, which
+// was rolled back.
 func TestRollbackSharesARecordWithACommit(t *testing.T) {
 	h := newHarness(t, ended)
 	h.write("a", 20, mvcc.Write{Kind: mvcc.KindPut, StartTS: 10, ShortValue: []byte("v"), OverlappedRollback: true})
@@ -66,7 +68,8 @@ func TestOutcomeIsFoundNearTheStart(t *testing.T) {
 	h.Logf("a: 1,000 more puts, committed at 1001 to 2000")
 	h.store(func(b *engine.Batch) {
 		for ts := uint64(1001); ts <= 2000; ts++ {
-			mvcc.PutWrite(b, mvcc.NewKey([]byte("a")), ts, mvcc.Write{Kind: mvcc.KindPut, StartTS: ts - 1, ShortValue: []byte("new")})
+			mvcc.PutWrite(b, mvcc.NewKey([]byte("a")), ts,
+				mvcc.Write{Kind: mvcc.KindPut, StartTS: ts - 1, ShortValue: []byte("new")})
 		}
 	})
 	h.requireOutcome("a", 10, mvcc.Committed, 12)
@@ -78,7 +81,8 @@ func (h *harness) requireLastChange(key string, ts, want uint64) {
 	h.T.Helper()
 	h.Logf("LastChange(%s, %d)", key, ts)
 	got, err := h.read().LastChange(mvcc.NewKey([]byte(key)), ts)
-	h.Check(err == nil && got.CommitTS == want && got.Records > 0, fmt.Sprintf("commit timestamp %d, and Records above 0", want),
+	h.Check(err == nil && got.CommitTS == want && got.Records > 0,
+		fmt.Sprintf("commit timestamp %d, and Records above 0", want),
 		"commit timestamp %d, Records %d, %s", got.CommitTS, got.Records, explain.Error(err))
 }
 
@@ -86,7 +90,11 @@ func TestLastChangeIsFound(t *testing.T) {
 	h := newHarness(t, lastChange)
 	h.put("a", 10, 12, "v")
 	h.remove("a", 15, 20)
-	h.write("a", 26, mvcc.Write{Kind: mvcc.KindLock, StartTS: 25, LastChange: mvcc.LastChange{CommitTS: 20, Records: 1}})
+	h.write("a", 26, mvcc.Write{
+		Kind:       mvcc.KindLock,
+		StartTS:    25,
+		LastChange: mvcc.LastChange{CommitTS: 20, Records: 1},
+	})
 	h.rollback("a", 30)
 	h.rollback("b", 30)
 	h.requireLastChange("a", 11, 0)
@@ -105,7 +113,8 @@ func TestLastChangeCostsNoSteps(t *testing.T) {
 	h.store(func(b *engine.Batch) {
 		for ts := uint64(1001); ts <= 2000; ts++ {
 			last := mvcc.LastChange{CommitTS: 12, Records: ts - 1000}
-			mvcc.PutWrite(b, mvcc.NewKey([]byte("a")), ts, mvcc.Write{Kind: mvcc.KindRollback, StartTS: ts, LastChange: last})
+			mvcc.PutWrite(b, mvcc.NewKey([]byte("a")), ts,
+				mvcc.Write{Kind: mvcc.KindRollback, StartTS: ts, LastChange: last})
 		}
 	})
 	h.requireLastChange("a", 3000, 12)

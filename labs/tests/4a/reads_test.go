@@ -82,7 +82,13 @@ func TestNewestRecordIsOfAnyKind(t *testing.T) {
 	h := newHarness(t, asOf)
 	h.put("a", 10, 12, "old")
 	h.rollback("a", 20)
-	for ts, want := range map[uint64]string{11: "nothing", 12: "put at 12", 19: "put at 12", 20: "rollback at 20", 40: "rollback at 20"} {
+	for ts, want := range map[uint64]string{
+		11: "nothing",
+		12: "put at 12",
+		19: "put at 12",
+		20: "rollback at 20",
+		40: "rollback at 20",
+	} {
 		h.Logf("Newest(a, %d)", ts)
 		h.requireVersion(want)(h.read().Newest(mvcc.NewKey([]byte("a")), ts))
 	}
@@ -122,7 +128,8 @@ func TestNewerVersionsCostNoSteps(t *testing.T) {
 	h.Logf("a: 1,000 more puts, committed at 1001 to 2000")
 	h.store(func(b *engine.Batch) {
 		for ts := uint64(1001); ts <= 2000; ts++ {
-			mvcc.PutWrite(b, mvcc.NewKey([]byte("a")), ts, mvcc.Write{Kind: mvcc.KindPut, StartTS: ts - 1, ShortValue: []byte("new")})
+			mvcc.PutWrite(b, mvcc.NewKey([]byte("a")), ts,
+				mvcc.Write{Kind: mvcc.KindPut, StartTS: ts - 1, ShortValue: []byte("new")})
 		}
 	})
 	h.requireValue("a", 1000, []byte("old"))
@@ -136,9 +143,11 @@ func TestRollbacksCostNoSteps(t *testing.T) {
 	h.store(func(b *engine.Batch) {
 		for ts := uint64(1001); ts <= 2000; ts++ {
 			last := mvcc.LastChange{CommitTS: 12, Records: ts - 1000}
-			mvcc.PutWrite(b, mvcc.NewKey([]byte("a")), ts, mvcc.Write{Kind: mvcc.KindRollback, StartTS: ts, LastChange: last})
+			mvcc.PutWrite(b, mvcc.NewKey([]byte("a")), ts,
+				mvcc.Write{Kind: mvcc.KindRollback, StartTS: ts, LastChange: last})
 			last.CommitTS = 0 // there is none
-			mvcc.PutWrite(b, mvcc.NewKey([]byte("never")), ts, mvcc.Write{Kind: mvcc.KindRollback, StartTS: ts, LastChange: last})
+			mvcc.PutWrite(b, mvcc.NewKey([]byte("never")),
+				ts, mvcc.Write{Kind: mvcc.KindRollback, StartTS: ts, LastChange: last})
 		}
 	})
 	h.requireValue("a", 3000, []byte("old"))
@@ -149,21 +158,35 @@ func TestRollbacksCostNoSteps(t *testing.T) {
 	h.requireMoves(4)
 }
 
-// A client that breaks the protocol may store such a record. The read must end, with the right value.
+// A client that breaks the protocol may store such a record. The read must end, with the right
+// value.
 func TestLastChangeAboveItsRecordIsIgnored(t *testing.T) {
 	for _, wrong := range []uint64{20, 25, math.MaxUint64} {
 		h := newHarness(t, cheap)
 		h.put("a", 10, 12, "old")
-		h.write("a", 20, mvcc.Write{Kind: mvcc.KindLock, StartTS: 15, LastChange: mvcc.LastChange{CommitTS: wrong, Records: 1}})
+		h.write("a", 20, mvcc.Write{
+			Kind:       mvcc.KindLock,
+			StartTS:    15,
+			LastChange: mvcc.LastChange{CommitTS: wrong, Records: 1},
+		})
 		h.requireValue("a", 30, []byte("old"))
 	}
 }
 
 // calls are reads of the key a, which return whether they have found something.
 var calls = map[string]func(*mvcc.Reader, mvcc.Key) (bool, error){
-	"Get(a, 40)":    func(r *mvcc.Reader, a mvcc.Key) (bool, error) { _, found, err := r.Get(a, 40); return found, err },
-	"Newest(a, 40)": func(r *mvcc.Reader, a mvcc.Key) (bool, error) { _, found, err := r.Newest(a, 40); return found, err },
-	"Change(a, 40)": func(r *mvcc.Reader, a mvcc.Key) (bool, error) { _, found, err := r.Change(a, 40); return found, err },
+	"Get(a, 40)": func(r *mvcc.Reader, a mvcc.Key) (bool, error) {
+		_, found, err := r.Get(a, 40)
+		return found, err
+	},
+	"Newest(a, 40)": func(r *mvcc.Reader, a mvcc.Key) (bool, error) {
+		_, found, err := r.Newest(a, 40)
+		return found, err
+	},
+	"Change(a, 40)": func(r *mvcc.Reader, a mvcc.Key) (bool, error) {
+		_, found, err := r.Change(a, 40)
+		return found, err
+	},
 	"Outcome(a, 10)": func(r *mvcc.Reader, a mvcc.Key) (bool, error) {
 		o, _, err := r.Outcome(a, 10)
 		return o != mvcc.Unknown, err
@@ -175,7 +198,11 @@ var calls = map[string]func(*mvcc.Reader, mvcc.Key) (bool, error){
 }
 
 func TestDamagedRecordsAreReported(t *testing.T) {
-	for name, record := range map[string]string{"is empty": "", "has the kind X": "X\x0a", "is a rollback without its end": "R"} {
+	for name, record := range map[string]string{
+		"is empty":                      "",
+		"has the kind X":                "X\x0a",
+		"is a rollback without its end": "R",
+	} {
 		for what, call := range calls {
 			h := newHarness(t, reported)
 			h.put("a", 5, 6, "old")

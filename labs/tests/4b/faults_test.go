@@ -54,7 +54,8 @@ func TestInvalidRequestsAreRefused(t *testing.T) {
 	}
 }
 
-// get reads a key and returns the error of the read. If a failed read also reports a value, get returns a different error.
+// get reads a key and returns the error of the read. If a failed read also reports a value, get
+// returns a different error.
 func get(snap engine.Snapshot, key []byte) error {
 	_, found, err := txn.Get(snap, key, txn.Read{TS: 50})
 	if err != nil && found {
@@ -73,7 +74,9 @@ func noBatch(batch *engine.Batch, err error) error {
 // TestErrorsOfTheStorageAreReported fails each read of a command in turn.
 func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	s := scripttest.New(t)
-	for _, command := range []string{"prewrite 10 a=1 b=1", "commit 10 15 a b", "prewrite 20 a=2", "rollback 30 a", "prewrite 20 d=2 --async"} {
+	for _, command := range []string{
+		"prewrite 10 a=1 b=1", "commit 10 15 a b", "prewrite 20 a=2", "rollback 30 a", "prewrite 20 d=2 --async",
+	} {
 		if result := s.Do(command); !strings.HasPrefix(result, "ok") {
 			t.Fatal(command, ": ", result)
 		}
@@ -81,7 +84,8 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	a, b := []byte("a"), []byte("b")
 	prewrite := func(startTS uint64, op txn.Op, key []byte) func(engine.Snapshot) error {
 		return func(snap engine.Snapshot) error {
-			_, batch, err := txn.Prewrite(snap, txn.PrewriteRequest{Mutations: []txn.Mutation{{Op: op, Key: key}}, Primary: key, StartTS: startTS})
+			_, batch, err := txn.Prewrite(snap,
+				txn.PrewriteRequest{Mutations: []txn.Mutation{{Op: op, Key: key}}, Primary: key, StartTS: startTS})
 			return noBatch(batch, err)
 		}
 	}
@@ -122,10 +126,13 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	}
 }
 
-// TestTransactionsUnderFaults runs clients that die, on a network that loses, repeats and delays commands.
+// TestTransactionsUnderFaults runs clients that die, on a network that loses, repeats and delays
+// commands.
 func TestTransactionsUnderFaults(t *testing.T) {
 	txntest.RunSeeds(t, txntest.Scenario{
-		Seeds: 60, Options: txntest.Options{Commands: txntest.Reference()}, Rules: map[string]string{"": isolated.Headline()},
+		Seeds:     60,
+		Options:   txntest.Options{Commands: txntest.Reference()},
+		Rules:     map[string]string{"": isolated.Headline()},
 		MustCover: []string{"crash", "late command", "rollback"},
 	})
 }

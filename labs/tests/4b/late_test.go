@@ -52,7 +52,8 @@ func TestPrewriteArrivesAfterTheRollback(t *testing.T) {
 		prewrite 10 a=1                -> WriteConflict(SelfRolledBack, 10)`)
 }
 
-// The rollback of transaction 20 is part of the record at 20, which another transaction has committed.
+// The rollback of transaction 20 is part of the record at 20, which another transaction has
+// committed.
 func TestRollbackInTheRecordOfACommitCounts(t *testing.T) {
 	script.Play(t, stays, `
 		prewrite 10 a=1                -> ok
@@ -86,7 +87,8 @@ func TestCommitArrivesTwice(t *testing.T) {
 		records a                      -> 25:put@20 15:put@10`)
 }
 
-// The timestamp of an async commit is not from the scheduler, so it can be the start of another transaction.
+// The timestamp of an async commit is not from the scheduler, so it can be the start of another
+// transaction.
 func TestAsyncCommitKeepsARollback(t *testing.T) {
 	script.Play(t, stays, `
 		prewrite 10 a=1 --async        -> ok, commits at 11

@@ -20,9 +20,12 @@ func TestReadWithoutLocks(t *testing.T) {
 	s := scripttest.New(t)
 	h.Logf("the store has a=1, committed at 15")
 	batch := new(engine.Batch)
-	mvcc.PutWrite(batch, mvcc.NewKey([]byte("a")), 15, mvcc.Write{Kind: mvcc.KindPut, StartTS: 10, ShortValue: []byte("1")})
+	mvcc.PutWrite(batch, mvcc.NewKey([]byte("a")),
+		15, mvcc.Write{Kind: mvcc.KindPut, StartTS: 10, ShortValue: []byte("1")})
 	h.Must("a write to the engine", s.Engine.Write(batch, engine.Buffered))
-	for _, read := range []struct{ command, want string }{{"get 20 a", "1"}, {"get 14 a", "none"}, {"get 20 b", "none"}} {
+	for _, read := range []struct{ command, want string }{
+		{"get 20 a", "1"}, {"get 14 a", "none"}, {"get 20 b", "none"},
+	} {
 		h.Logf("%s", read.command)
 		got := s.Do(read.command)
 		h.Check(got == read.want, read.want, "%s", got)
@@ -90,7 +93,8 @@ func TestCommittedLockIsRead(t *testing.T) {
 		get 20 b --committed=9         -> KeyIsLocked(10)`)
 }
 
-// A read of the latest version isn't bound to a timestamp: if the primary is still locked, the read can be ordered before the commit.
+// A read of the latest version isn't bound to a timestamp: if the primary is still locked, the read
+// can be ordered before the commit.
 func TestLatestReadPassesThePrimary(t *testing.T) {
 	script.Play(t, passes, `
 		prewrite 10 a=1 b=2            -> ok
@@ -98,7 +102,8 @@ func TestLatestReadPassesThePrimary(t *testing.T) {
 		get latest b                   -> KeyIsLocked(10)`)
 }
 
-// An async commit is committed as soon as all keys are locked. So the lock of the primary may belong to a committed transaction.
+// An async commit is committed as soon as all keys are locked. So the lock of the primary may
+// belong to a committed transaction.
 func TestLatestReadWaitsForAnAsyncCommit(t *testing.T) {
 	script.Play(t, waits, `
 		prewrite 10 a=1 --async        -> ok, commits at 11
@@ -117,6 +122,7 @@ func TestLockedErrorHasTheWholeLock(t *testing.T) {
 	var locked *txn.KeyIsLockedError
 	h.Check(errors.As(err, &locked), "KeyIsLockedError", "%s", explain.Error(err))
 	h.Check(string(locked.Key) == "b" && string(locked.Lock.Primary) == "a" && locked.Lock.TTL == 1000,
-		`the key "b", the primary "a" and TTL 1000: the reader needs them to resolve the lock`, "key %q, primary %q, TTL %d",
+		`the key "b", the primary "a" and TTL 1000: the reader needs them to resolve the lock`,
+		"key %q, primary %q, TTL %d",
 		locked.Key, locked.Lock.Primary, locked.Lock.TTL)
 }

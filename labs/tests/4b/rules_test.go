@@ -1,4 +1,5 @@
-// Package stage4b_test grades exercise 4b: transactions that commit in two phases, and reads that meet their locks.
+// Package stage4b_test grades exercise 4b: transactions that commit in two phases, and reads that
+// meet their locks.
 //
 // Most tests are scripts in the protocol's own words. Each command is sent twice.
 package stage4b_test

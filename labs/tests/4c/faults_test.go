@@ -27,7 +27,9 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			t.Fatal(command, ": ", result)
 		}
 	}
-	a, b, c := []byte("a"), []byte("b"), []byte("c")
+	a := []byte("a")
+	b := []byte("b")
+	c := []byte("c")
 	rollback := func(key []byte, startTS uint64) func(engine.Snapshot) error {
 		return func(snap engine.Snapshot) error {
 			batch, err := txn.Rollback(snap, [][]byte{key}, startTS)
@@ -36,7 +38,8 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	}
 	status := func(key []byte, startTS, now uint64) func(engine.Snapshot) error {
 		return func(snap engine.Snapshot) error {
-			_, batch, err := txn.CheckStatus(snap, txn.StatusRequest{Primary: key, StartTS: startTS, CurrentTS: now, RollbackIfNotExist: true})
+			_, batch, err := txn.CheckStatus(snap,
+				txn.StatusRequest{Primary: key, StartTS: startTS, CurrentTS: now, RollbackIfNotExist: true})
 			return noBatch(batch, err)
 		}
 	}
@@ -79,7 +82,8 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			h.Check(open == 0, "the command closes its iterators", "%d are open", open)
 			h.Check(disk.Failed || failAt > 1, "the command reads the disk", "it reads nothing")
 			if failed = disk.Failed; failed {
-				h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk, and nothing else", "%s", explain.Error(err))
+				h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk, and nothing else", "%s",
+					explain.Error(err))
 			}
 		}
 	}
@@ -118,10 +122,13 @@ func noBatch(batch *engine.Batch, err error) error {
 	return err
 }
 
-// TestTransactionsUnderFaults runs clients that die, on a network that loses, repeats and delays commands.
+// TestTransactionsUnderFaults runs clients that die, on a network that loses, repeats and delays
+// commands.
 func TestTransactionsUnderFaults(t *testing.T) {
 	txntest.RunSeeds(t, txntest.Scenario{
-		Seeds: 60, Options: txntest.Options{Commands: txntest.Reference()}, Rules: map[string]string{"": isolated.Headline()},
+		Seeds:     60,
+		Options:   txntest.Options{Commands: txntest.Reference()},
+		Rules:     map[string]string{"": isolated.Headline()},
 		MustCover: []string{"crash", "late command", "rollback", "async commit resolved"},
 	})
 }

@@ -13,7 +13,13 @@ import (
 
 func TestGeneratedCommands(t *testing.T) {
 	explain.Generate(t, "4c", 400, func(c *explain.Case) {
-		txnmodel.Run(c, txnmodel.Rules{Scan: likeGet, Rollback: gone, Status: primary, Resolve: others, Reported: reported})
+		txnmodel.Run(c, txnmodel.Rules{
+			Scan:     likeGet,
+			Rollback: gone,
+			Status:   primary,
+			Resolve:  others,
+			Reported: reported,
+		})
 	})
 }
 

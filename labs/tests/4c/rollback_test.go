@@ -54,7 +54,8 @@ func TestRollbackLeavesOthersAlone(t *testing.T) {
 		get 24 a                       -> 1`)
 }
 
-// Transaction 20 began when transaction 10 committed. The rollback record and the commit record have the same key.
+// Transaction 20 began when transaction 10 committed. The rollback record and the commit record
+// have the same key.
 func TestRollbackKeepsACommitAtItsStart(t *testing.T) {
 	script.Play(t, others, `
 		prewrite 10 a=1                -> ok
@@ -85,7 +86,9 @@ func TestReadersPassRollbacks(t *testing.T) {
 func TestRollbackSaysWhereTheLastChangeIs(t *testing.T) {
 	h := explain.History{T: t, Rule: quick}
 	s := scripttest.New(t)
-	for _, command := range []string{"prewrite 10 a=1", "commit 10 15 a", "rollback 20 a", "rollback 30 a", "rollback 30 b"} {
+	for _, command := range []string{
+		"prewrite 10 a=1", "commit 10 15 a", "rollback 20 a", "rollback 30 a", "rollback 30 b",
+	} {
 		h.Logf("%s", command)
 		result := s.Do(command)
 		h.Check(result == "ok", "ok", "%s", result)
@@ -99,7 +102,8 @@ func TestRollbackSaysWhereTheLastChangeIs(t *testing.T) {
 		h.Logf("the record of %s at 30", key)
 		v, _, err := reader.At(mvcc.NewKey([]byte(key)), 30)
 		h.Must("the read of the record", err)
-		h.Check(v.LastChange.Records > 0 && v.LastChange.CommitTS == want, fmt.Sprintf("LastChange with CommitTS %d, and Records above 0", want), "%+v", v.LastChange)
+		h.Check(v.LastChange.Records > 0 && v.LastChange.CommitTS == want,
+			fmt.Sprintf("LastChange with CommitTS %d, and Records above 0", want), "%+v", v.LastChange)
 	}
 }
 
@@ -156,7 +160,8 @@ func TestResolveLeavesOthersAlone(t *testing.T) {
 		scan 40                        -> a=1`)
 }
 
-// The client has seen a lock of transaction 10. When its request arrives, another transaction has locked the key.
+// The client has seen a lock of transaction 10. When its request arrives, another transaction has
+// locked the key.
 func TestResolveSkipsAKeyWithAnotherLock(t *testing.T) {
 	h := explain.History{T: t, Rule: others}
 	s := scripttest.New(t)

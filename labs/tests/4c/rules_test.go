@@ -1,4 +1,5 @@
-// Package stage4c_test grades exercise 4c: scans, and how other clients resolve the transactions of dead clients.
+// Package stage4c_test grades exercise 4c: scans, and how other clients resolve the transactions of
+// dead clients.
 //
 // Most tests are scripts in the protocol's own words. Each command is sent twice.
 package stage4c_test
@@ -8,11 +9,13 @@ import "tinykv/labs/tests/explain"
 // The rules of the handout 4c.
 var (
 	likeGet = explain.Rule{ID: "INV-4c.1",
-		Says: "a scan returns the pairs that reads of the single keys would return, in its direction, at most limit of them"}
+		Says: "a scan returns the pairs that reads of the single keys would return, in its direction, " +
+			"at most limit of them"}
 	goesOn = explain.Rule{ID: "INV-4c.2",
 		Says: "a locked key doesn't end a scan: it is returned with its lock"}
 	gone = explain.Rule{ID: "INV-4c.3",
-		Says: "a rollback removes the transaction's locks and values, and nothing that arrives later can bring them back"}
+		Says: "a rollback removes the transaction's locks and values, " +
+			"and nothing that arrives later can bring them back"}
 	stays = explain.Rule{ID: "INV-4c.4",
 		Says: "a committed transaction can't be rolled back"}
 	others = explain.Rule{ID: "INV-4c.5",

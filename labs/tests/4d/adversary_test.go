@@ -1,4 +1,5 @@
-// A cluster whose answers are generated. It checks each call of the client against what the contracts allow at that point.
+// A cluster whose answers are generated. It checks each call of the client against what the
+// contracts allow at that point.
 
 package stage4d_test
 
@@ -40,7 +41,8 @@ func (a *adversary) moreKeys() (keys []string) {
 	return keys
 }
 
-// seldom reports true once in n times. It is rarer in a large case, which would otherwise end early.
+// seldom reports true once in n times. It is rarer in a large case, which would otherwise end
+// early.
 func (a *adversary) seldom(n int) bool { return a.c.OneIn(n * (1 + a.size.keys + a.size.attempts)) }
 
 // adversary implements percolator.Cluster.
@@ -130,13 +132,15 @@ func (a *adversary) checkError(err error) {
 	case a.failure == nil:
 		a.Check(err == nil, "no error", "%s", explain.Error(err))
 	case ok && conflict.StartTS == 0:
-		a.Check(errors.As(err, new(*txn.WriteConflictError)), "the WriteConflictError of checkWait", "%s", explain.Error(err))
+		a.Check(errors.As(err, new(*txn.WriteConflictError)), "the WriteConflictError of checkWait", "%s",
+			explain.Error(err))
 	default:
 		a.Check(errors.Is(err, a.failure), "an error that wraps: "+a.failure.Error(), "%s", explain.Error(err))
 	}
 	if a.failure != nil && a.waited {
 		locked, ok := errors.AsType[*txn.KeyIsLockedError](err)
-		a.Check(ok && slices.ContainsFunc(a.met, func(m *met) bool { return m.blocks && m.startTS == locked.Lock.StartTS }),
+		a.Check(
+			ok && slices.ContainsFunc(a.met, func(m *met) bool { return m.blocks && m.startTS == locked.Lock.StartTS }),
 			"the error also wraps the KeyIsLockedError of a transaction that is alive", "%s", explain.Error(err))
 	}
 }
@@ -169,7 +173,8 @@ func list(keys []string) string {
 }
 
 func sameKeys(a, b []string) bool {
-	return slices.Equal(slices.Compact(slices.Sorted(slices.Values(a))), slices.Compact(slices.Sorted(slices.Values(b))))
+	return slices.Equal(slices.Compact(slices.Sorted(slices.Values(a))),
+		slices.Compact(slices.Sorted(slices.Values(b))))
 }
 
 // met are the locks of one transaction and one kind, and what the client has done about them.
@@ -186,15 +191,21 @@ type met struct {
 // nextAttempt checks that a read or a prewrite comes at the right time, and has the right keys.
 func (a *adversary) nextAttempt(keys []string) {
 	a.checkResolved()
-	a.require(patient, a.waited || !slices.ContainsFunc(a.met, func(m *met) bool { return m.blocks }), "a wait before the next attempt")
+	a.require(patient, a.waited || !slices.ContainsFunc(a.met, func(m *met) bool { return m.blocks }),
+		"a wait before the next attempt")
 	a.require(resolves, sameKeys(keys, a.left), "a request for the keys that are left: "+list(a.left))
-	a.attempt, a.left, a.met, a.resolved, a.waited = a.attempt+1, nil, nil, 0, false
+	a.attempt++
+	a.left = nil
+	a.met = nil
+	a.resolved = 0
+	a.waited = false
 }
 
 func (a *adversary) checkResolved() {
 	for _, m := range a.met {
 		if !m.checked || m.toEnd {
-			a.require(resolves, false, fmt.Sprintf("transaction %d is checked first, and ended on %s unless it is alive", m.startTS, list(m.keys)))
+			a.require(resolves, false, fmt.Sprintf(
+				"transaction %d is checked first, and ended on %s unless it is alive", m.startTS, list(m.keys)))
 		}
 	}
 }
@@ -216,24 +227,32 @@ func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
 	a.Logf("  -> %.3s has a lock (%v) of transaction %d", key, kind, start)
 	at := slices.IndexFunc(a.met, func(m *met) bool { return m.startTS == start && m.kind == kind })
 	if at < 0 {
-		at, a.met = len(a.met), append(a.met, &met{startTS: start, kind: kind})
+		at = len(a.met)
+		a.met = append(a.met, &met{startTS: start, kind: kind})
 	}
 	a.met[at].keys = append(a.met[at].keys, key)
-	return &txn.KeyIsLockedError{Key: []byte(key), Lock: mvcc.Lock{Kind: kind, Primary: []byte{'p', byte(kind)}, StartTS: start, TTL: 3000}}
+	return &txn.KeyIsLockedError{
+		Key:  []byte(key),
+		Lock: mvcc.Lock{Kind: kind, Primary: []byte{'p', byte(kind)}, StartTS: start, TTL: 3000},
+	}
 }
 
 func (a *adversary) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.Status, error) {
 	a.call("check transaction %d for a read at %d, now %d", req.StartTS, req.CallerStartTS, req.CurrentTS)
-	at := slices.IndexFunc(a.met, func(m *met) bool { return m.startTS == req.StartTS && byte(m.kind) == req.Primary[1] && !m.checked })
+	at := slices.IndexFunc(a.met, func(m *met) bool {
+		return m.startTS == req.StartTS && byte(m.kind) == req.Primary[1] && !m.checked
+	})
 	a.require(resolves, at >= 0, "one check for each transaction and kind of lock")
 	a.require(resolves, req.CallerStartTS == a.readTS, fmt.Sprint("a check for a read at ", a.readTS))
-	a.require(patient, a.resolved > 0 && req.CurrentTS == a.resolved, "now is a timestamp from after the locks were met")
+	a.require(patient, a.resolved > 0 && req.CurrentTS == a.resolved,
+		"now is a timestamp from after the locks were met")
 	m := a.met[at]
 	m.checked = true
 	if err := a.fail(20); err != nil {
 		return txn.Status{}, err
 	}
-	switch answer := explain.Pick(a.c, "rolled back", "committed", "committed late", "expired", "alive", "unknown", "pushed"); {
+	switch answer := explain.Pick(a.c, "rolled back", "committed",
+		"committed late", "expired", "alive", "unknown", "pushed"); {
 	case answer == "unknown":
 		a.Logf("  -> TxnNotFoundError")
 		m.blocks = true
@@ -241,15 +260,22 @@ func (a *adversary) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.S
 	case answer == "pushed" && a.readTS > 0:
 		a.Logf("  -> MinCommitTSPushed")
 		a.passed = append(a.passed, m.startTS)
-		return txn.Status{Action: txn.MinCommitTSPushed, Lock: explain.Pick(a.c, &mvcc.Lock{StartTS: m.startTS, TTL: 3000}, nil)}, nil
+		return txn.Status{
+			Action: txn.MinCommitTSPushed,
+			Lock:   explain.Pick(a.c, &mvcc.Lock{StartTS: m.startTS, TTL: 3000}, nil),
+		}, nil
 	case answer == "alive", answer == "pushed":
 		a.Logf("  -> alive")
 		m.blocks = true
 		return txn.Status{Lock: &mvcc.Lock{StartTS: m.startTS, TTL: 3000}}, nil
 	default:
-		m.toEnd, m.commitTS = true, map[string]uint64{"committed": m.startTS + 1, "committed late": m.startTS + 100}[answer]
+		m.toEnd = true
+		m.commitTS = map[string]uint64{"committed": m.startTS + 1, "committed late": m.startTS + 100}[answer]
 		a.Logf("  -> %s, commit timestamp %d", answer, m.commitTS)
-		return txn.Status{CommitTS: m.commitTS, Action: map[string]txn.Action{"expired": txn.TTLExpireRollback}[answer]}, nil
+		return txn.Status{
+			CommitTS: m.commitTS,
+			Action:   map[string]txn.Action{"expired": txn.TTLExpireRollback}[answer],
+		}, nil
 	}
 }
 
@@ -264,7 +290,9 @@ func (a *adversary) UnlockKeys(_ context.Context, keys [][]byte, startTS, _ uint
 }
 
 func (a *adversary) end(keys [][]byte, startTS uint64, right func(*met) bool) error {
-	at := slices.IndexFunc(a.met, func(m *met) bool { return m.startTS == startTS && m.toEnd && right(m) && sameKeys(m.keys, names(keys)) })
+	at := slices.IndexFunc(a.met, func(m *met) bool {
+		return m.startTS == startTS && m.toEnd && right(m) && sameKeys(m.keys, names(keys))
+	})
 	a.require(patient, at >= 0, "locks that the client has met are ended as the status of their transaction says")
 	a.met[at].toEnd = false
 	return a.fail(20)
@@ -278,7 +306,8 @@ func (a *adversary) Wait(_ context.Context, attempt int) error {
 		return a.fail(10)
 	}
 	a.checkResolved()
-	a.require(patient, !a.waited && slices.ContainsFunc(a.met, func(m *met) bool { return m.blocks }), "one wait, and only for a transaction that is alive")
+	a.require(patient, !a.waited && slices.ContainsFunc(a.met, func(m *met) bool { return m.blocks }),
+		"one wait, and only for a transaction that is alive")
 	a.require(patient, attempt == a.attempt, fmt.Sprint("a wait for attempt ", a.attempt))
 	a.waited = true
 	return a.fail(4)
@@ -287,8 +316,10 @@ func (a *adversary) Wait(_ context.Context, attempt int) error {
 func (a *adversary) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (pairs []txn.Pair, _ error) {
 	a.call("get %s at %d, past the locks of %d", list(names(keys)), read.TS, read.Resolved)
 	a.nextAttempt(names(keys))
-	a.require(ownWrites, read.TS == a.readTS && !read.IgnoreLocks, fmt.Sprint("a read at ", a.readTS, " that sees locks"))
-	a.require(patient, slices.Equal(slices.Compact(slices.Sorted(slices.Values(read.Resolved))), slices.Compact(slices.Sorted(slices.Values(a.passed)))),
+	a.require(ownWrites, read.TS == a.readTS && !read.IgnoreLocks,
+		fmt.Sprint("a read at ", a.readTS, " that sees locks"))
+	a.require(patient, slices.Equal(slices.Compact(slices.Sorted(slices.Values(read.Resolved))),
+		slices.Compact(slices.Sorted(slices.Values(a.passed)))),
 		fmt.Sprint("a read past the locks of ", a.passed))
 	a.mayFail = true
 	if err := a.fail(20); err != nil {
@@ -312,7 +343,8 @@ func (a *adversary) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (p
 			if locked == nil {
 				continue
 			}
-			pair.Err, a.left = fmt.Errorf("store 1: %w", locked), append(a.left, key)
+			pair.Err = fmt.Errorf("store 1: %w", locked)
+			a.left = append(a.left, key)
 		}
 		pairs = slices.Insert(pairs, a.c.IntN(len(pairs)+1), pair)
 	}
@@ -335,18 +367,23 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 	byRegion := map[byte][]txn.Mutation{}
 	var keys []string
 	for _, m := range req.Mutations {
-		keys, byRegion[m.Key[0]] = append(keys, string(m.Key)), append(byRegion[m.Key[0]], m)
+		keys = append(keys, string(m.Key))
+		byRegion[m.Key[0]] = append(byRegion[m.Key[0]], m)
 	}
-	a.call("prewrite %s, async %v, one phase %v, at least at %d", list(keys), req.AsyncCommit, req.OnePC, req.MinCommitTS)
-	a.require(primaryFirst, len(a.left) > 0 && len(keys) == len(a.left), "one prewrite for each key that is left: "+list(a.left))
+	a.call("prewrite %s, async %v, one phase %v, at least at %d",
+		list(keys), req.AsyncCommit, req.OnePC, req.MinCommitTS)
+	a.require(primaryFirst, len(a.left) > 0 && len(keys) == len(a.left),
+		"one prewrite for each key that is left: "+list(a.left))
 	a.nextAttempt(keys)
 	a.require(fast, req.AsyncCommit == a.async, fmt.Sprint("async ", a.async))
 	if a.attempt == 0 && (a.async || a.onePhase) {
 		a.require(fast, req.OnePC == a.onePhase, fmt.Sprint("one phase ", a.onePhase))
-		a.require(later, a.fresh > 0 && req.MinCommitTS >= a.fresh, "a fast commit begins with a new timestamp, and commits at least there")
+		a.require(later, a.fresh > 0 && req.MinCommitTS >= a.fresh,
+			"a fast commit begins with a new timestamp, and commits at least there")
 		a.minCommitTS, a.firstTS = a.fresh, a.fresh
 	}
-	a.require(later, !req.AsyncCommit && !req.OnePC || req.MinCommitTS >= a.firstTS, "a repeated prewrite keeps the new timestamp")
+	a.require(later, !req.AsyncCommit && !req.OnePC || req.MinCommitTS >= a.firstTS,
+		"a repeated prewrite keeps the new timestamp")
 	if result.Unanswered = a.c.OneIn(4 * (1 + a.size.attempts)); result.Unanswered {
 		a.Logf("  -> a request got no answer, and may still arrive")
 		a.unanswered, a.locked = true, slices.Clone(a.keys)
@@ -358,13 +395,15 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 	for _, region := range regions {
 		if err == nil {
 			conflict := &txn.WriteConflictError{StartTS: a.startTS, Key: []byte{region}, ConflictCommitTS: 99}
-			if err = a.fail(8, conflict, &txn.PessimisticLockNotFoundError{StartTS: a.startTS}, context.DeadlineExceeded); err != nil {
+			err = a.fail(8, conflict, &txn.PessimisticLockNotFoundError{StartTS: a.startTS}, context.DeadlineExceeded)
+			if err != nil {
 				continue
 			}
 		}
 		result.Parts = append(result.Parts, a.prewritePart(req, byRegion[region], len(regions) == 1))
 	}
-	a.fresh, a.allPrewritten = 0, err == nil && len(a.left) == 0
+	a.fresh = 0
+	a.allPrewritten = err == nil && len(a.left) == 0
 	a.mustFence = false
 	if err == nil && slices.ContainsFunc(a.met, a.forbidsWait) {
 		a.mustFence = a.unanswered && (a.async || a.onePhase)
@@ -406,18 +445,22 @@ func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutati
 			part.Locked = append(part.Locked, a.lock(string(m.Key), 7, 8, 7, 50))
 		}
 	}
-	ts, agrees := req.MinCommitTS+explain.Pick[uint64](a.c, 0, 1, 5), !a.seldom(5)
+	ts := req.MinCommitTS + explain.Pick[uint64](a.c, 0, 1, 5)
+	agrees := !a.seldom(5)
 	switch {
 	case len(part.Locked) > 0:
 		a.left = append(a.left, keys...)
 		return part
 	case agrees && req.OnePC && alone:
 		a.Logf("  -> committed at %d", ts)
-		part.OnePCCommitTS, a.commitTS, a.locked = ts, ts, nil
+		part.OnePCCommitTS = ts
+		a.commitTS = ts
+		a.locked = nil
 		return part
 	case agrees && req.AsyncCommit:
 		a.Logf("  -> %s prewritten, commits at %d", list(keys), ts)
-		part.MinCommitTS, a.minCommitTS = ts, max(a.minCommitTS, ts)
+		part.MinCommitTS = ts
+		a.minCommitTS = max(a.minCommitTS, ts)
 	default:
 		a.Logf("  -> %s prewritten for two phases", list(keys))
 		a.async = false
@@ -429,17 +472,21 @@ func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutati
 
 func (a *adversary) CommitPrimary(_ context.Context, keys [][]byte, startTS, commitTS uint64) (rest [][]byte, _ error) {
 	a.call("commit the primary: %s at %d", list(names(keys)), commitTS)
-	a.require(primaryFirst, len(a.left) == 0 && startTS == a.startTS && sameKeys(names(keys), a.keys) && string(keys[0]) == a.keys[0],
+	a.require(primaryFirst, len(a.left) == 0 && startTS == a.startTS && sameKeys(names(keys), a.keys) &&
+		string(keys[0]) == a.keys[0],
 		"all keys are prewritten, and then passed with the primary first")
 	a.require(fast, a.commitTS == 0 && !a.async, "no second phase, because the transaction is committed")
-	a.require(later, commitTS == a.fresh && commitTS >= a.minCommitTS, fmt.Sprint("a new timestamp of at least ", a.minCommitTS))
+	a.require(later, commitTS == a.fresh && commitTS >= a.minCommitTS,
+		fmt.Sprint("a new timestamp of at least ", a.minCommitTS))
 	if a.fresh = 0; a.c.OneIn(3) || a.tooEarly < a.size.attempts {
 		a.tooEarly++
 		a.minCommitTS = commitTS + explain.Pick[uint64](a.c, 1, 10)
 		a.Logf("  -> CommitTSExpiredError, at least %d", a.minCommitTS)
-		return nil, fmt.Errorf("store 1: %w", &txn.CommitTSExpiredError{StartTS: startTS, CommitTS: commitTS, MinCommitTS: a.minCommitTS})
+		return nil, fmt.Errorf("store 1: %w",
+			&txn.CommitTSExpiredError{StartTS: startTS, CommitTS: commitTS, MinCommitTS: a.minCommitTS})
 	}
-	if err := a.fail(3, &txn.TxnLockNotFoundError{StartTS: startTS}, &txn.TooOldError{StartTS: startTS}, context.Canceled); err != nil {
+	err := a.fail(3, &txn.TxnLockNotFoundError{StartTS: startTS}, &txn.TooOldError{StartTS: startTS}, context.Canceled)
+	if err != nil {
 		a.primaryFailed = true
 		return nil, err
 	}
@@ -457,13 +504,16 @@ func (a *adversary) checkOutcome(commitTS uint64, err error) {
 		a.require(later, commitTS == a.commitTS, fmt.Sprint("the commit timestamp ", a.commitTS))
 		return
 	}
-	// After a part was prewritten for two phases, the client need not notice that a commit in one phase has become impossible.
+	// After a part was prewritten for two phases, the client need not notice that a commit in one
+	// phase has become impossible.
 	mayArrive := a.unanswered && !a.allPrewritten && !errors.As(a.failure, new(*txn.WriteConflictError))
 	lostCommit := a.primaryFailed && !errors.As(a.failure, new(*txn.TxnLockNotFoundError))
 	if errors.Is(err, percolator.ErrUndetermined) {
-		a.require(honest, lostCommit || mayArrive && (a.async || a.onePhase), "no ErrUndetermined: the transaction can't commit")
+		a.require(honest, lostCommit || mayArrive && (a.async || a.onePhase),
+			"no ErrUndetermined: the transaction can't commit")
 	} else {
-		a.require(honest, !lostCommit && !(mayArrive && (a.async || a.onePhase && !a.prewritten)), "ErrUndetermined: the transaction may be committed")
+		a.require(honest, !lostCommit && !(mayArrive && (a.async || a.onePhase && !a.prewritten)),
+			"ErrUndetermined: the transaction may be committed")
 	}
 }
 
@@ -478,7 +528,8 @@ func (a *adversary) Commit(_ context.Context, keys [][]byte, startTS, commitTS u
 
 func (a *adversary) Rollback(_ context.Context, keys [][]byte, startTS uint64) error {
 	a.call("roll back %s", list(names(keys)))
-	a.require(honest, a.outcome == "rolled back" && startTS == a.startTS, "only Finish rolls back, and only a transaction that can't commit")
+	a.require(honest, a.outcome == "rolled back" && startTS == a.startTS,
+		"only Finish rolls back, and only a transaction that can't commit")
 	return a.release(keys)
 }
 

@@ -111,12 +111,14 @@ func TestCommitTakesALaterTimestampAfterAReader(t *testing.T) {
 		Commit returns`)
 }
 
-// Another client has read b at 3, before the scheduler has allocated that timestamp. So the lock of b can't be committed below 4.
+// Another client has read b at 3, before the scheduler has allocated that timestamp. So the lock of
+// b can't be committed below 4.
 func TestCommitWaitsForTheMinimumOfItsLocks(t *testing.T) {
 	r := newRecorder(t, later)
 	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
 		result := r.prewriteAll(req)
-		result.Parts[0].MinCommitTS, result.Parts[1].MinCommitTS = 0, 4
+		result.Parts[0].MinCommitTS = 0
+		result.Parts[1].MinCommitTS = 4
 		return result, nil
 	}
 	r.commitPrimary = func(commitTS uint64) error {
@@ -145,7 +147,9 @@ func TestCommitWaitsForTheMinimumOfItsLocks(t *testing.T) {
 func TestConflictRollsBackTheKeysThatAreLocked(t *testing.T) {
 	r := newRecorder(t, cleansUp)
 	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
-		return percolator.Prewritten{Parts: []percolator.Part{{Mutations: req.Mutations[:1]}}}, &txn.WriteConflictError{}
+		return percolator.Prewritten{
+			Parts: []percolator.Part{{Mutations: req.Mutations[:1]}},
+		}, &txn.WriteConflictError{}
 	}
 	err := r.write(percolator.TwoPhase, "a", "b")
 	r.require(errors.As(err, new(*txn.WriteConflictError)), "WriteConflictError", "%s", explain.Error(err))
@@ -162,7 +166,8 @@ func TestLostPrewriteIsRolledBackOnAllKeys(t *testing.T) {
 		return percolator.Prewritten{Unanswered: true}, errCluster
 	}
 	err := r.write(percolator.TwoPhase, "a", "b")
-	r.require(errors.Is(err, errCluster) && !errors.Is(err, percolator.ErrUndetermined), "the error of the cluster, and not ErrUndetermined", "%s",
+	r.require(errors.Is(err, errCluster) && !errors.Is(err, percolator.ErrUndetermined),
+		"the error of the cluster, and not ErrUndetermined", "%s",
 		explain.Error(err))
 	r.requireCalls(`
 		timestamp 1
@@ -201,15 +206,18 @@ func TestNothingIsRolledBackUnlessThePrimaryIs(t *testing.T) {
 		roll back a`)
 }
 
-// requireUndetermined checks that the outcome is unknown, and that the client leaves the keys alone.
+// requireUndetermined checks that the outcome is unknown, and that the client leaves the keys
+// alone.
 func (r *recorder) requireUndetermined(err error) {
 	r.t.Helper()
 	r.require(errors.Is(err, percolator.ErrUndetermined), "ErrUndetermined", "%s", explain.Error(err))
-	r.require(r.calls[len(r.calls)-1] == "Commit returns", "the client does nothing after Commit", "%s", r.calls[len(r.calls)-1])
+	r.require(r.calls[len(r.calls)-1] == "Commit returns", "the client does nothing after Commit", "%s",
+		r.calls[len(r.calls)-1])
 }
 
 func TestLostCommitOfThePrimaryIsUndetermined(t *testing.T) {
-	// Each of these errors may be the answer to a repetition, after the first request has committed the primary.
+	// Each of these errors may be the answer to a repetition, after the first request has committed
+	// the primary.
 	for _, err := range []error{errCluster, context.DeadlineExceeded, &txn.TooOldError{}, percolator.ErrUndetermined} {
 		r := newRecorder(t, honest)
 		r.commitPrimary = func(uint64) error { return err }
@@ -217,7 +225,8 @@ func TestLostCommitOfThePrimaryIsUndetermined(t *testing.T) {
 	}
 }
 
-// The prewrite may have committed the transaction. A rollback could contradict what others have read.
+// The prewrite may have committed the transaction. A rollback could contradict what others have
+// read.
 func TestLostPrewriteOfAFastCommitIsUndetermined(t *testing.T) {
 	for _, mode := range []percolator.Mode{percolator.AsyncCommit, percolator.OnePhase} {
 		for _, err := range []error{errCluster, &txn.PessimisticLockNotFoundError{}} {
@@ -233,9 +242,12 @@ func TestLostPrewriteOfAFastCommitIsUndetermined(t *testing.T) {
 // The client has not sent anything that could still commit the transaction.
 func TestFailedPrewriteIsNotUndetermined(t *testing.T) {
 	r := newRecorder(t, honest)
-	r.prewritten = func(txn.PrewriteRequest) (percolator.Prewritten, error) { return percolator.Prewritten{}, errCluster }
+	r.prewritten = func(txn.PrewriteRequest) (percolator.Prewritten, error) {
+		return percolator.Prewritten{}, errCluster
+	}
 	err := r.write(percolator.AsyncCommit, "a", "b")
-	r.require(errors.Is(err, errCluster) && !errors.Is(err, percolator.ErrUndetermined), "the error of the cluster, and not ErrUndetermined", "%s",
+	r.require(errors.Is(err, errCluster) && !errors.Is(err, percolator.ErrUndetermined),
+		"the error of the cluster, and not ErrUndetermined", "%s",
 		explain.Error(err))
 }
 
@@ -270,7 +282,8 @@ func TestCommitWithoutATimestampIsRolledBack(t *testing.T) {
 		roll back b`)
 }
 
-// The first attempt of the prewrite got no answer, and the retry was refused. So the first attempt can't have succeeded either.
+// The first attempt of the prewrite got no answer, and the retry was refused. So the first attempt
+// can't have succeeded either.
 func TestRefusedPrewriteIsNotUndetermined(t *testing.T) {
 	r := newRecorder(t, honest)
 	r.prewritten = func(txn.PrewriteRequest) (percolator.Prewritten, error) {
@@ -318,7 +331,8 @@ func TestCommitDoesNotWaitForAYoungerTransaction(t *testing.T) {
 		return r.prewriteAll(req), nil
 	}
 	err := r.write(percolator.TwoPhase, "a", "b")
-	r.require(errors.As(err, new(*txn.WriteConflictError)), "the WriteConflictError of checkWait: transaction 7 is younger, and keeps b locked",
+	r.require(errors.As(err, new(*txn.WriteConflictError)),
+		"the WriteConflictError of checkWait: transaction 7 is younger, and keeps b locked",
 		"%s", explain.Error(err))
 }
 

@@ -29,7 +29,8 @@ func TestErrorsOfTheClusterAreReturned(t *testing.T) {
 		"Commit":                   commit(percolator.TwoPhase),
 		"Commit, an async commit,": commit(percolator.AsyncCommit),
 		"BatchGet": func(r *recorder) error {
-			_, err := percolator.Snapshot{Cluster: r, TS: 20}.BatchGet(r.t.Context(), [][]byte{[]byte("a"), []byte("b")})
+			_, err := percolator.Snapshot{Cluster: r, TS: 20}.BatchGet(r.t.Context(),
+				[][]byte{[]byte("a"), []byte("b")})
 			return err
 		},
 	} {
@@ -53,24 +54,31 @@ func TestErrorsOfTheClusterAreReturned(t *testing.T) {
 				r.require(failAt > first, what+" calls the cluster", "no call")
 				break
 			}
-			r.require(errors.Is(err, errCluster) && len(r.calls) == failAt, what+" returns the error of the last call", "%s", explain.Error(err))
+			r.require(errors.Is(err, errCluster) && len(r.calls) == failAt,
+				what+" returns the error of the last call", "%s", explain.Error(err))
 		}
 	}
 }
 
-// TestTransactionsOnOneStore runs clients that die, on a network that loses, repeats and delays messages.
+// TestTransactionsOnOneStore runs clients that die, on a network that loses, repeats and delays
+// messages.
 func TestTransactionsOnOneStore(t *testing.T) {
 	txntest.RunSeeds(t, txntest.Scenario{
-		Seeds: 60, Options: txntest.Options{Commands: txntest.Reference()}, Rules: map[string]string{"": isolated.Headline()},
+		Seeds:     60,
+		Options:   txntest.Options{Commands: txntest.Reference()},
+		Rules:     map[string]string{"": isolated.Headline()},
 		MustCover: []string{"commit", "unknown outcome"},
 	})
 }
 
-// TestTransactionsInACluster runs clients on regions that split and move, while stores crash and links fail.
+// TestTransactionsInACluster runs clients on regions that split and move, while stores crash and
+// links fail.
 func TestTransactionsInACluster(t *testing.T) {
 	rules := map[string]string{"isolation": isolated.Headline(), "locks": cleansUp.Headline()}
 	sim.RunSeeds(t, sim.Scenario{
-		Seeds: 10, Rules: rules, Options: sim.Options{Transactors: 4, Clients: 1, SpareStores: 1, MaxRegions: 6, Ticks: 250},
+		Seeds:     10,
+		Rules:     rules,
+		Options:   sim.Options{Transactors: 4, Clients: 1, SpareStores: 1, MaxRegions: 6, Ticks: 250},
 		MustCover: []string{"transaction committed", "transactions conflict", "async commit", "commit in one phase"},
 	})
 }

@@ -23,7 +23,8 @@ func TestGeneratedReads(t *testing.T) {
 		core := a.begin()
 		own := map[string]*string{} // nil: deleted
 		for range c.Steps(c.IntN(3)) {
-			key, value := explain.Pick(c, generatedKeys...), explain.Pick(c, "own", "")
+			key := explain.Pick(c, generatedKeys...)
+			value := explain.Pick(c, "own", "")
 			if own[key] = &value; c.OneIn(2) {
 				a.Logf("Delete(%s)", key)
 				a.Must("Delete", core.Delete([]byte(key)))
@@ -35,7 +36,11 @@ func TestGeneratedReads(t *testing.T) {
 		}
 		for range c.Steps(2) {
 			var keys [][]byte
-			a.left, a.values, a.passed, a.readTS, a.attempt = nil, map[string]string{}, nil, core.TS, -1
+			a.left = nil
+			a.values = map[string]string{}
+			a.passed = nil
+			a.readTS = core.TS
+			a.attempt = -1
 			for range c.IntN(5) {
 				key := explain.Pick(c, generatedKeys...)
 				keys = append(keys, explain.Input(key))
@@ -46,7 +51,8 @@ func TestGeneratedReads(t *testing.T) {
 				}
 			}
 			for _, key := range a.moreKeys() {
-				keys, a.left = append(keys, explain.Input(key)), append(a.left, key)
+				keys = append(keys, explain.Input(key))
+				a.left = append(a.left, key)
 			}
 			a.Logf("BatchGet(%s)", list(names(keys)))
 			unchanged := a.Unchanged("the list of keys", keys)
@@ -68,7 +74,8 @@ func TestGeneratedCommits(t *testing.T) {
 		core := a.begin()
 		mode := explain.Pick(c, percolator.TwoPhase, percolator.AsyncCommit, percolator.OnePhase)
 		a.keys = slices.Clone(generatedKeys[:1+c.IntN(len(generatedKeys))])
-		a.async, a.onePhase = mode != percolator.TwoPhase, mode == percolator.OnePhase
+		a.async = mode != percolator.TwoPhase
+		a.onePhase = mode == percolator.OnePhase
 		a.keys = append(a.keys, a.moreKeys()...)
 		a.async = a.async && len(a.keys) <= 256
 		if c.OneIn(8) { // too long for an async commit
@@ -85,7 +92,9 @@ func TestGeneratedCommits(t *testing.T) {
 			a.locked = []string{a.keys[0]}
 		}
 		a.Logf("Commit of %s, %s", list(a.keys), []string{"OnePhase", "AsyncCommit", "TwoPhase"}[mode])
-		a.left, a.mayFail, a.fresh = slices.Clone(a.keys), true, 0
+		a.left = slices.Clone(a.keys)
+		a.mayFail = true
+		a.fresh = 0
 		commitTS, err := core.Commit(c.Context(), mode)
 		a.Logf("Commit returns %d, %.80s", commitTS, explain.Error(err))
 		a.checkError(err)

@@ -97,7 +97,9 @@ func TestLockOfARolledBackTransactionIsRemoved(t *testing.T) {
 
 func TestEachTransactionIsCheckedOnce(t *testing.T) {
 	r := newRecorder(t, resolves)
-	r.locks = []*txn.KeyIsLockedError{lockOf(7, "a", mvcc.KindPut), lockOf(8, "b", mvcc.KindPut), lockOf(7, "c", mvcc.KindPut)}
+	r.locks = []*txn.KeyIsLockedError{
+		lockOf(7, "a", mvcc.KindPut), lockOf(8, "b", mvcc.KindPut), lockOf(7, "c", mvcc.KindPut),
+	}
 	r.status = always(txn.Status{CommitTS: 9})
 	r.read(nil, "a", "b", "c")
 	r.requireCalls(`

@@ -1,7 +1,7 @@
 // Package stage4d_test grades exercise 4d: the client of a transaction.
 //
-// Most tests replace the cluster by a recorder, and compare what the client asks for, line by line. The last ones run many clients on
-// simulated stores.
+// Most tests replace the cluster by a recorder, and compare what the client asks for, line by line.
+// The last ones run many clients on simulated stores.
 package stage4d_test
 
 import (
@@ -31,7 +31,8 @@ var (
 	cleansUp = explain.Rule{ID: "INV-4d.4",
 		Says: "a transaction that fails is rolled back on all keys that it may have locked"}
 	honest = explain.Rule{ID: "INV-4d.5",
-		Says: "Commit returns nil only if the transaction is committed, and ErrUndetermined only if the outcome is unknown"}
+		Says: "Commit returns nil only if the transaction is committed, " +
+			"and ErrUndetermined only if the outcome is unknown"}
 	ownWrites = explain.Rule{ID: "INV-4d.6",
 		Says: "a transaction reads its snapshot, and its own writes"}
 	resolves = explain.Rule{ID: "INV-4d.7",
@@ -41,13 +42,14 @@ var (
 	reported = explain.Rule{ID: "INV-4d.9",
 		Says: "errors of the cluster are returned"}
 	isolated = explain.Rule{ID: "INV-4d.10",
-		Says: "each transaction reads one snapshot and loses no update, also if stores crash, messages are lost and clients die"}
+		Says: "each transaction reads one snapshot and loses no update, also if stores crash, " +
+			"messages are lost and clients die"}
 )
 
 var errCluster = errors.New("the test's cluster doesn't answer")
 
-// recorder is a cluster without data. Every call succeeds, unless a test wants another result. Keys with the same first letter are in the same
-// region.
+// recorder is a cluster without data. Every call succeeds, unless a test wants another result. Keys
+// with the same first letter are in the same region.
 type recorder struct {
 	percolator.Cluster // nil: no test needs its other methods
 	t                  *testing.T
@@ -100,8 +102,8 @@ func (r *recorder) Prewrite(_ context.Context, req txn.PrewriteRequest) (result 
 	return r.prewriteAll(req), nil
 }
 
-// prewriteAll returns the result of a prewrite that has locked all keys, or committed them in one phase. It reports the locks of
-// other transactions only once.
+// prewriteAll returns the result of a prewrite that has locked all keys, or committed them in one
+// phase. It reports the locks of other transactions only once.
 func (r *recorder) prewriteAll(req txn.PrewriteRequest) (result percolator.Prewritten) {
 	for len(req.Mutations) > 0 {
 		letter := req.Mutations[0].Key[0]
@@ -126,7 +128,8 @@ func (r *recorder) prewriteAll(req txn.PrewriteRequest) (result percolator.Prewr
 		case req.AsyncCommit:
 			part.MinCommitTS = req.MinCommitTS
 		}
-		result.Parts, req.Mutations = append(result.Parts, part), rest
+		result.Parts = append(result.Parts, part)
+		req.Mutations = rest
 	}
 	r.locks = nil
 	return result
@@ -238,7 +241,10 @@ func (r *recorder) require(ok bool, want, format string, args ...any) {
 
 // lockOf returns the lock of a transaction on a key. Its primary is p.
 func lockOf(startTS uint64, key string, kind mvcc.Kind) *txn.KeyIsLockedError {
-	return &txn.KeyIsLockedError{Key: []byte(key), Lock: mvcc.Lock{Kind: kind, Primary: []byte("p"), StartTS: startTS, TTL: 3000}}
+	return &txn.KeyIsLockedError{
+		Key:  []byte(key),
+		Lock: mvcc.Lock{Kind: kind, Primary: []byte("p"), StartTS: startTS, TTL: 3000},
+	}
 }
 
 // always returns the same status for each check.

@@ -36,7 +36,8 @@ func (m *model) waits() (waits []lockwait.Wait) {
 	return waits
 }
 
-// cycles returns all ways to continue a path of waits, which begins with a new request, until it is back at that transaction.
+// cycles returns all ways to continue a path of waits, which begins with a new request, until it is
+// back at that transaction.
 func (m *model) cycles(path ...lockwait.Wait) (all [][]lockwait.Wait) {
 	next := path[len(path)-1].LockedBy
 	if next == path[0].StartTS {
@@ -63,22 +64,31 @@ func (m *model) release(key string) string {
 
 func TestGeneratedQueues(t *testing.T) {
 	explain.Generate(t, "4e", 1000, func(c *explain.Case) {
-		h, m := newHarness(c, cycles), &model{holder: map[string]uint64{}, woken: map[string]uint64{}}
-		keys, transactions := []string{"a", "b", "c", "d"}[:2+c.IntN(3)], []uint64{10, 20, 30, 40, 50}[:3+c.IntN(3)]
+		h := newHarness(c, cycles)
+		m := &model{holder: map[string]uint64{}, woken: map[string]uint64{}}
+		keys := []string{"a", "b", "c", "d"}[:2+c.IntN(3)]
+		transactions := []uint64{10, 20, 30, 40, 50}[:3+c.IntN(3)]
 		var lastID uint64
 		add := func(ts uint64, key string, holder uint64) {
 			if holder != m.holder[key] {
 				m.holder[key], m.woken[key] = holder, 0
 			}
 			lastID++
-			w := lockwait.Wait{ID: lastID, StartTS: ts, Key: []byte(key), LockedBy: holder, Tag: fmt.Append(nil, lastID)}
+			w := lockwait.Wait{
+				ID:       lastID,
+				StartTS:  ts,
+				Key:      []byte(key),
+				LockedBy: holder,
+				Tag:      fmt.Append(nil, lastID),
+			}
 			h.Rule, h.added[w.ID] = cycles, w
 			var wants []string
 			for _, cycle := range m.cycles(w) {
 				wants = append(wants, "Deadlock("+h.waitsText(cycle)+")")
 			}
 			if wants == nil {
-				wants, m.requests = []string{"ok"}, append(m.requests, w)
+				wants = []string{"ok"}
+				m.requests = append(m.requests, w)
 			}
 			h.expect(fmt.Sprintf("add %d %d %s %d", w.ID, ts, key, holder), wants...)
 		}
@@ -101,7 +111,8 @@ func TestGeneratedQueues(t *testing.T) {
 			}
 		}
 		for range c.Steps(30) {
-			key, ts := explain.Pick(c, keys...), explain.Pick(c, transactions...)
+			key := explain.Pick(c, keys...)
+			ts := explain.Pick(c, transactions...)
 			switch explain.Pick(c, "add", "add", "add", "released", "remove", "remove", "locked") {
 			case "add":
 				holder := cmp.Or(explain.Pick(c, m.holder[key], m.holder[key], 0), explain.Pick(c, transactions...))
@@ -113,7 +124,8 @@ func TestGeneratedQueues(t *testing.T) {
 				h.Rule = byAge
 				h.expect("released "+key, m.release(key))
 			case "remove":
-				id, want := explain.Pick(c, m.woken[key], uint64(c.IntN(int(lastID)+1))), wakeText(0, false)
+				id := explain.Pick(c, m.woken[key], uint64(c.IntN(int(lastID)+1)))
+				want := wakeText(0, false)
 				m.requests = slices.DeleteFunc(m.requests, func(w lockwait.Wait) bool { return w.ID == id })
 				if key := string(h.added[id].Key); id > 0 && m.woken[key] == id {
 					want = m.release(key)

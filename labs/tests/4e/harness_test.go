@@ -30,10 +30,15 @@ type harness struct {
 }
 
 func newHarness(t testing.TB, rule explain.Rule) *harness {
-	return &harness{History: explain.History{T: t, Rule: rule}, queue: lockwait.New(), added: map[uint64]lockwait.Wait{}}
+	return &harness{
+		History: explain.History{T: t, Rule: rule},
+		queue:   lockwait.New(),
+		added:   map[uint64]lockwait.Wait{},
+	}
 }
 
-// play runs a script on an empty queue. Each line is a command, with its result after "->" if it has one.
+// play runs a script on an empty queue. Each line is a command, with its result after "->" if it
+// has one.
 func play(t *testing.T, rule explain.Rule, script string) {
 	t.Helper()
 	h := newHarness(t, rule)
@@ -61,7 +66,13 @@ func (h *harness) do(words []string) string {
 	}
 	switch words[0] {
 	case "add":
-		w := lockwait.Wait{ID: number(1), StartTS: number(2), Key: []byte(words[3]), LockedBy: number(4), Tag: []byte(words[1])}
+		w := lockwait.Wait{
+			ID:       number(1),
+			StartTS:  number(2),
+			Key:      []byte(words[3]),
+			LockedBy: number(4),
+			Tag:      []byte(words[1]),
+		}
 		h.added[w.ID] = w
 		err := h.queue.Add(w)
 		if deadlock, ok := errors.AsType[*lockwait.DeadlockError](err); ok {

@@ -1,5 +1,5 @@
-// Pessimistic locks. "lock 10 25 a" is a request of the transaction that began at 10, with the for-update timestamp 25. In a
-// prewrite, "a?=1" says that the transaction has locked a.
+// Pessimistic locks. "lock 10 25 a" is a request of the transaction that began at 10, with the
+// for-update timestamp 25. In a prewrite, "a?=1" says that the transaction has locked a.
 
 package stage4e_test
 

@@ -135,7 +135,8 @@ func TestDeadlockWithTheNextHolder(t *testing.T) {
 		add 4 10 b 30`)
 }
 
-// A new holder can close a cycle without a new request. It lasts until one of its requests times out.
+// A new holder can close a cycle without a new request. It lasts until one of its requests times
+// out.
 func TestSearchEndsInACycleOfOthers(t *testing.T) {
 	play(t, cycles, `
 		add 1 20 a 10
@@ -145,7 +146,8 @@ func TestSearchEndsInACycleOfOthers(t *testing.T) {
 		released b      -> wakes 2`)
 }
 
-// Each transaction waits for the next one on two keys, so there are 2^60 ways from the first to the last.
+// Each transaction waits for the next one on two keys, so there are 2^60 ways from the first to the
+// last.
 func TestSearchVisitsEachTransactionOnce(t *testing.T) {
 	h := newHarness(t, cycles)
 	for ts := 60; ts > 0; ts-- {

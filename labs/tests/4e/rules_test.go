@@ -1,6 +1,8 @@
-// Package stage4e_test grades exercise 4e: pessimistic locks, the queue in which requests wait for them, and deadlocks.
+// Package stage4e_test grades exercise 4e: pessimistic locks, the queue in which requests wait for
+// them, and deadlocks.
 //
-// Most tests are scripts in the protocol's own words. Package scripttest has the commands on keys, harness_test.go those on a queue.
+// Most tests are scripts in the protocol's own words. Package scripttest has the commands on keys,
+// harness_test.go those on a queue.
 package stage4e_test
 
 import "tinykv/labs/tests/explain"

@@ -88,8 +88,14 @@ func (s *counters) lock(x *increment, force bool) (deadlock bool) {
 	s.Check(err == nil, "the lock", "%s", explain.Error(err))
 	value, _ := strconv.Atoi(string(locked[0].Value))
 	s.Check(value == s.counts[string(key)], fmt.Sprint("the value ", s.counts[string(key)]), "%d", value)
-	x.forUpdateTS, x.wants = max(x.forUpdateTS, locked[0].ConflictTS), x.wants[1:]
-	x.mutations = append(x.mutations, txn.Mutation{Op: txn.OpPut, Key: key, Value: fmt.Append(nil, value+1), Check: txn.CheckLock})
+	x.forUpdateTS = max(x.forUpdateTS, locked[0].ConflictTS)
+	x.wants = x.wants[1:]
+	x.mutations = append(x.mutations, txn.Mutation{
+		Op:    txn.OpPut,
+		Key:   key,
+		Value: fmt.Append(nil, value+1),
+		Check: txn.CheckLock,
+	})
 	return false
 }
 
@@ -101,7 +107,9 @@ func (s *counters) commit(x *increment) {
 			Mutations: x.mutations, Primary: x.mutations[0].Key, StartTS: x.StartTS, ForUpdateTS: x.forUpdateTS})
 		return batch, err
 	})
-	err = errors.Join(err, s.execute(x, func(snap engine.Snapshot) (*engine.Batch, error) { return txn.Commit(snap, x.keys(), x.StartTS, s.now) }))
+	err = errors.Join(err, s.execute(x, func(snap engine.Snapshot) (*engine.Batch, error) {
+		return txn.Commit(snap, x.keys(), x.StartTS, s.now)
+	}))
 	s.Check(err == nil, "a transaction that has its locks can commit", "%s", explain.Error(err))
 	for _, key := range x.keys() {
 		s.counts[string(key)]++
@@ -116,11 +124,17 @@ func (s *counters) rollBack(x *increment) {
 	}))
 }
 
-// No wait has a timeout here, so a deadlock that isn't found, or a released lock that is forgotten, stops transactions for good.
+// No wait has a timeout here, so a deadlock that isn't found, or a released lock that is forgotten,
+// stops transactions for good.
 func TestGeneratedTransactionsEnd(t *testing.T) {
 	explain.Generate(t, "4e", 300, func(c *explain.Case) {
-		s := &counters{History: explain.History{T: c, Rule: isolated}, engine: scripttest.New(c).Engine, table: lockwait.NewTable(),
-			now: 100, counts: map[string]int{}}
+		s := &counters{
+			History: explain.History{T: c, Rule: isolated},
+			engine:  scripttest.New(c).Engine,
+			table:   lockwait.NewTable(),
+			now:     100,
+			counts:  map[string]int{},
+		}
 		force := c.OneIn(2)
 		var running []*increment
 		for i := range c.Steps(6) {
@@ -148,10 +162,13 @@ func TestGeneratedTransactionsEnd(t *testing.T) {
 	})
 }
 
-// TestTransactionsUnderFaults runs clients that die, on a network that loses, repeats and delays commands.
+// TestTransactionsUnderFaults runs clients that die, on a network that loses, repeats and delays
+// commands.
 func TestTransactionsUnderFaults(t *testing.T) {
 	txntest.RunSeeds(t, txntest.Scenario{
-		Seeds: 60, Options: txntest.Options{Commands: txntest.Reference()}, Rules: map[string]string{"": isolated.Headline()},
+		Seeds:     60,
+		Options:   txntest.Options{Commands: txntest.Reference()},
+		Rules:     map[string]string{"": isolated.Headline()},
 		MustCover: []string{"crash", "late command"},
 	})
 }

@@ -29,7 +29,9 @@ func elected(t *testing.T, rule explain.Rule, cfg raft.Config) (*raftharness.Clu
 }
 
 // follower returns node 2 with an empty log. It follows node 1 in term 1.
-func follower(t *testing.T, rule explain.Rule, options ...raftharness.Option) (*raftharness.Cluster, *raftharness.Node) {
+func follower(
+	t *testing.T, rule explain.Rule, options ...raftharness.Option,
+) (*raftharness.Cluster, *raftharness.Node) {
 	t.Helper()
 	c := raftharness.New(t, rule)
 	n := c.StartEmpty(2, raftharness.VotersUpTo(3), options...)
@@ -55,10 +57,12 @@ func checkAcked(c *raftharness.Cluster, ms []raft.Message, term, index, round ui
 	var gotIndex, gotRound uint64
 	for _, m := range find(ms, raft.MsgAppResp, 1) {
 		if !m.Reject && m.Term == term {
-			gotIndex, gotRound = max(gotIndex, m.Index), max(gotRound, m.Context)
+			gotIndex = max(gotIndex, m.Index)
+			gotRound = max(gotRound, m.Context)
 		}
 	}
-	c.Check(gotIndex == index && gotRound == round, fmt.Sprintf("in term %d, the highest Index is %d and the highest Context %d", term, index, round),
+	c.Check(gotIndex == index && gotRound == round,
+		fmt.Sprintf("in term %d, the highest Index is %d and the highest Context %d", term, index, round),
 		"Index %d and Context %d in\n%s", gotIndex, gotRound, format(ms))
 }
 

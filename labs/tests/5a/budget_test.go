@@ -21,8 +21,13 @@ func TestBudgetOfOneProposal(t *testing.T) {
 	leader.MustPropose("a")
 	c.Run()
 	c.Check(len(leader.Payloads()) == 1, "the leader applies a", "%q", leader.Payloads())
-	budget.Budget{What: "messages of one proposal", Max: 4, Reference: 4, Limit: 2,
-		Advice: "The next append or heartbeat can carry the commit index: see maybeBroadcastCommit."}.Count(t, len(c.Sent))
+	budget.Budget{
+		What:      "messages of one proposal",
+		Max:       4,
+		Reference: 4,
+		Limit:     2,
+		Advice:    "The next append or heartbeat can carry the commit index: see maybeBroadcastCommit.",
+	}.Count(t, len(c.Sent))
 
 	c.Rule = commits
 	leader.MustPropose("b")
@@ -39,8 +44,14 @@ func TestBudgetOfForwardedProposals(t *testing.T) {
 	}
 	c.Run()
 	c.Check(len(leader.Payloads()) == 64, "the leader applies 64 commands", "%d", len(leader.Payloads()))
-	budget.Budget{What: "messages of 64 forwarded proposals", Max: 5, Reference: 5, Limit: 3,
-		Advice: "They can share one MsgProp, and one append for each follower: see forwardProposal and maybeSendProposal."}.Count(t, len(c.Sent))
+	budget.Budget{
+		What:      "messages of 64 forwarded proposals",
+		Max:       5,
+		Reference: 5,
+		Limit:     3,
+		Advice: "They can share one MsgProp, and one append for each follower: " +
+			"see forwardProposal and maybeSendProposal.",
+	}.Count(t, len(c.Sent))
 }
 
 func TestBudgetOfAcks(t *testing.T) {
@@ -65,13 +76,19 @@ func TestBudgetOfSyncs(t *testing.T) {
 		puts = append(puts, leader.Put("k", "v"))
 	}
 	c.MustSucceed(puts...)
-	budget.Budget{What: "syncs of 64 puts at once", Max: 3, Reference: 3, Limit: 2,
-		Advice: "A follower syncs once for all entries that arrive together: see maybeSendProposal."}.Count(t, syncs()-before)
+	budget.Budget{
+		What:      "syncs of 64 puts at once",
+		Max:       3,
+		Reference: 3,
+		Limit:     2,
+		Advice:    "A follower syncs once for all entries that arrive together: see maybeSendProposal.",
+	}.Count(t, syncs()-before)
 }
 
 func TestBudgetOfWindow(t *testing.T) {
 	budget.Budget{What: "steps with room and unsent entries", Max: 0, Reference: 0, Limit: 0,
-		Advice: "Only maxCount and maxBytes may stop an append, and acknowledged appends no longer count: see inflights.",
+		Advice: "Only maxCount and maxBytes may stop an append, and acknowledged appends no longer count: " +
+			"see inflights.",
 	}.Count(t, driveWindow(t, 11, 1<<20)+driveWindow(t, 256, 1500))
 }
 

@@ -1,4 +1,5 @@
-// Generated scripts. After each call, all that a node shows is compared with a model of the contracts.
+// Generated scripts. After each call, all that a node shows is compared with a model of the
+// contracts.
 
 package stage5a_test
 

@@ -17,12 +17,17 @@ import (
 // entryOverhead is the number of bytes that limits count for each entry, in addition to its data.
 const entryOverhead = 16
 
-// driveWindow proposes entries of 100 to 300 bytes, while node 2 acknowledges some of them: whole appends, parts of appends, and
-// what it has acknowledged before. The appends in flight must stay within the limits. driveWindow returns the number of steps
-// that left an entry unsent although the window had room.
+// driveWindow proposes entries of 100 to 300 bytes, while node 2 acknowledges some of them: whole
+// appends, parts of appends, and what it has acknowledged before. The appends in flight must stay
+// within the limits. driveWindow returns the number of steps that left an entry unsent although the
+// window had room.
 func driveWindow(t *testing.T, maxCount int, maxBytes uint64) (waits int) {
 	t.Helper()
-	c, leader := elected(t, window, raft.Config{MaxInflightMessages: maxCount, MaxInflightBytes: maxBytes, MaxMessageBytes: 300})
+	c, leader := elected(t, window, raft.Config{
+		MaxInflightMessages: maxCount,
+		MaxInflightBytes:    maxBytes,
+		MaxMessageBytes:     300,
+	})
 	var flying []raft.Message
 	last := func(m raft.Message) uint64 { return m.Index + uint64(len(m.Entries)) }
 	size := func() (sum uint64) {
@@ -46,7 +51,8 @@ func driveWindow(t *testing.T, maxCount int, maxBytes uint64) (waits int) {
 		}
 		for _, m := range find(leader.Drain(), raft.MsgApp, 2) {
 			if len(m.Entries) > 0 {
-				c.Check(hasRoom(), fmt.Sprintf("no append while %d appends or %d bytes are in flight", maxCount, maxBytes),
+				c.Check(hasRoom(),
+					fmt.Sprintf("no append while %d appends or %d bytes are in flight", maxCount, maxBytes),
 					"one more after %d appends with %d bytes", len(flying), size())
 				flying, sent = append(flying, m), last(m)
 			}
@@ -84,7 +90,8 @@ func TestLostWindowIsSentAgain(t *testing.T) {
 	before := leader.ProgressOf(2).Inflight
 	leader.MustStep(raft.Message{Type: raft.MsgHeartbeatResp, From: 2, Term: leader.Term()})
 	after := leader.ProgressOf(2).Inflight
-	c.Check(after == before-1, "the response frees one append of the full window", "%d of %d are in flight", after, before)
+	c.Check(after == before-1, "the response frees one append of the full window",
+		"%d of %d are in flight", after, before)
 	c.Heal()
 	c.Tick(3)
 	c.Check(len(c.Node(3).Payloads()) == 6, "node 3 applies all 6 commands", "%q", c.Node(3).Payloads())

@@ -28,13 +28,16 @@ func TestBudgetOfDeferredMessages(t *testing.T) {
 }
 
 func TestBudgetOfSyncsInARow(t *testing.T) {
-	m := budget.Measure(t, budget.Workload(sim.OpPut, 1, time.Microsecond)) // the network is so fast that only syncs count
-	budget.Budget{What: "syncs that a put waits for", Max: 1.1, Reference: 1, Limit: 1, Advice: sendEarly}.Check(t, m.Millis(50))
+	// The network is so fast that only syncs count.
+	m := budget.Measure(t, budget.Workload(sim.OpPut, 1, time.Microsecond))
+	budget.Budget{What: "syncs that a put waits for", Max: 1.1, Reference: 1, Limit: 1, Advice: sendEarly}.Check(t,
+		m.Millis(50))
 }
 
 func TestBudgetOfLatency(t *testing.T) {
 	w := budget.Workload(sim.OpPut, 4, 10*time.Millisecond)
-	w.Sync, w.Think = 4*time.Millisecond, 200*time.Millisecond
+	w.Sync = 4 * time.Millisecond
+	w.Think = 200 * time.Millisecond
 	budget.Budget{What: "ms of a put, slow disks, median", Max: 26, Reference: 24, Limit: 24,
 		Advice: sendEarly}.Check(t, budget.Measure(t, w).Millis(50))
 }
@@ -49,8 +52,13 @@ func TestBudgetOfOverlappingWrites(t *testing.T) {
 		endWrite(n, pending)
 		pending = next
 	}
-	budget.Budget{What: "uncommitted entries, busy disk", Max: 1, Reference: 1, Limit: 1,
-		Advice: "The leader can count what is durable while it writes more: see persisted."}.Count(t, int(n.LastIndex()-n.Commit()))
+	budget.Budget{
+		What:      "uncommitted entries, busy disk",
+		Max:       1,
+		Reference: 1,
+		Limit:     1,
+		Advice:    "The leader can count what is durable while it writes more: see persisted.",
+	}.Count(t, int(n.LastIndex()-n.Commit()))
 }
 
 func TestBudgetOfReplacedEntries(t *testing.T) {

@@ -1,4 +1,5 @@
-// Generated scripts. After each call, all that a node shows is compared with a model of the contracts.
+// Generated scripts. After each call, all that a node shows is compared with a model of the
+// contracts.
 
 package stage5b_test
 
@@ -14,7 +15,9 @@ func TestGeneratedCalls(t *testing.T) {
 	h.Script{
 		Stage: "5b", Spares: 1,
 		Rules: []explain.Rule{once, promises, counts, commits, replaced, safety},
-		Events: []h.Event{h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.Reconfigure, h.Transfer,
-			h.Compact, h.Read},
+		Events: []h.Event{
+			h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.SlowDisk, h.Reconfigure, h.Transfer,
+			h.Compact, h.Read,
+		},
 	}.Run(t)
 }

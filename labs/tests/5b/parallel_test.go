@@ -1,4 +1,5 @@
-// Which messages may be sent before a write ends, and what counts as durable. A program that writes first passes these tests.
+// Which messages may be sent before a write ends, and what counts as durable. A program that writes
+// first passes these tests.
 
 package stage5b_test
 
@@ -90,7 +91,8 @@ func TestMessagesHaveSenderAndTerm(t *testing.T) {
 	c.Check(len(ms) > 0 && ms[0].From == 1 && ms[0].Term == 1, "an append from node 1 in term 1", "%s", format(ms))
 	n.MustStep(raftharness.Heartbeat(2, 2, 0))
 	ms = find(propose(n, 1).Messages, raft.MsgProp)
-	c.Check(len(ms) == 1 && ms[0].From == 1 && ms[0].Term == 0, "a MsgProp from node 1 without a term", "%s", format(ms))
+	c.Check(len(ms) == 1 && ms[0].From == 1 && ms[0].Term == 0,
+		"a MsgProp from node 1 without a term", "%s", format(ms))
 }
 
 func TestVotesAndAcksAreDeferred(t *testing.T) {
@@ -103,7 +105,8 @@ func TestVotesAndAcksAreDeferred(t *testing.T) {
 	}
 }
 
-// A single voter wins before its term is durable. After a crash it could lead the same term again, with other entries.
+// A single voter wins before its term is durable. After a crash it could lead the same term again,
+// with other entries.
 func TestAppendsWaitForDurableTerm(t *testing.T) {
 	c, n := start(t, promises, raft.ConfState{Voters: []uint64{1}, Learners: []uint64{2}})
 	n.Must("Campaign()", n.Campaign())
@@ -127,7 +130,8 @@ func TestEndOfWriteCommits(t *testing.T) {
 	endWrite(n, rd)
 	c.Check(n.Commit() == 2, "entry 2 is committed: it is durable on nodes 1 and 2", "%s", n.Describe())
 	own := n.ProgressOf(1)
-	c.Check(own.Match == 2 && own.Next == 3, "the leader's own match is 2, and next is 3", "%d and %d", own.Match, own.Next)
+	c.Check(own.Match == 2 && own.Next == 3, "the leader's own match is 2, and next is 3", "%d and %d",
+		own.Match, own.Next)
 }
 
 func TestLeaderAloneCommitsNothing(t *testing.T) {
@@ -155,8 +159,9 @@ func TestWriteEndsAfterLeaderIsRemoved(t *testing.T) {
 	c.Check(n.Commit() == 1, "entry 2 isn't committed: it needs nodes 2 and 3", "%s", n.Describe())
 }
 
-// replaceWhileWriting lets a leader begin three writes: of the entries 2-4, 5-9 and 10-11. The next leader replaces the entries
-// from 8 on, and commits the log up to 9. Then the writes end one by one. The result is the last applied index after each of them.
+// replaceWhileWriting lets a leader begin three writes: of the entries 2-4, 5-9 and 10-11. The next
+// leader replaces the entries from 8 on, and commits the log up to 9. Then the writes end one by
+// one. The result is the last applied index after each of them.
 func replaceWhileWriting(t *testing.T) (applied []uint64) {
 	t.Helper()
 	c, n := leader(t, replaced)
@@ -169,7 +174,8 @@ func replaceWhileWriting(t *testing.T) (applied []uint64) {
 		for _, e := range beginWrite(n).CommittedEntries {
 			last = e.Index
 		}
-		c.Check(last <= durable, fmt.Sprintf("no entry after %d to apply: the log is durable only up to there", durable), "entry %d", last)
+		c.Check(last <= durable,
+			fmt.Sprintf("no entry after %d to apply: the log is durable only up to there", durable), "entry %d", last)
 		applied = append(applied, last)
 	}
 	c.Check(last == 9, "the entries up to 9 to apply: all writes have ended", "up to %d", last)

@@ -1,6 +1,7 @@
 // Package stage5b_test grades exercise 5b: parallel leader append.
 //
-// rules_test.go holds the rules of the handout, and budget_test.go the tests that the slow version fails.
+// rules_test.go holds the rules of the handout, and budget_test.go the tests that the slow version
+// fails.
 package stage5b_test
 
 import "tinykv/labs/tests/explain"
@@ -12,7 +13,8 @@ var (
 	promises = explain.Rule{ID: "INV-5b.2",
 		Says: "Votes and acknowledgements wait for the write. So do all messages of a term that isn't durable"}
 	counts = explain.Rule{ID: "INV-5b.3",
-		Says: "A leader counts its own copy of an entry only when it is durable, and only while it leads and has a vote"}
+		Says: "A leader counts its own copy of an entry only when it is durable, " +
+			"and only while it leads and has a vote"}
 	commits = explain.Rule{ID: "INV-5b.4",
 		Says: "The end of the leader's write counts like an acknowledgement: it can commit entries"}
 	replaced = explain.Rule{ID: "INV-5b.5",

@@ -27,8 +27,13 @@ func messagesOfReads(t *testing.T, id uint64, mode raft.ReadMode) int {
 }
 
 func TestBudgetOfLeaderReads(t *testing.T) {
-	budget.Budget{What: "messages of 64 reads, leader", Max: 4, Reference: 4, Limit: 2,
-		Advice: "All reads of a Ready can share one round: see serveReads."}.Count(t, messagesOfReads(t, 1, raft.ReadQuorum))
+	budget.Budget{
+		What:      "messages of 64 reads, leader",
+		Max:       4,
+		Reference: 4,
+		Limit:     2,
+		Advice:    "All reads of a Ready can share one round: see serveReads.",
+	}.Count(t, messagesOfReads(t, 1, raft.ReadQuorum))
 }
 
 func TestBudgetOfLeaseReads(t *testing.T) {
@@ -38,7 +43,8 @@ func TestBudgetOfLeaseReads(t *testing.T) {
 
 func TestBudgetOfForwardedReads(t *testing.T) {
 	budget.Budget{What: "messages of 64 reads, follower", Max: 8, Reference: 8, Limit: 2,
-		Advice: "All collected reads can share one request, and only their node needs an append: see forwardReads and answerRead.",
+		Advice: "All collected reads can share one request, and only their node needs an append: " +
+			"see forwardReads and answerRead.",
 	}.Count(t, messagesOfReads(t, 2, raft.ReadQuorum))
 }
 

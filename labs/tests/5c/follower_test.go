@@ -28,7 +28,8 @@ func stores(t *testing.T, rule explain.Rule) (c *storetest.Cluster, leader, foll
 	return c, leader, c.Store(3)
 }
 
-// redirected reports whether the follower redirected a read to the leader. A redirect is always correct.
+// redirected reports whether the follower redirected a read to the leader. A redirect is always
+// correct.
 func redirected(r *storetest.Request) bool {
 	_, ok := storetest.ErrorAs[*region.NotLeaderError](r)
 	return ok
@@ -73,9 +74,10 @@ func TestFollowerChecksEpoch(t *testing.T) {
 	c, _, follower := stores(t, refusals)
 	rc := follower.Context()
 	rc.Epoch = region.Epoch{ConfVer: 1, Version: 9}
-	checkFails[*region.EpochNotMatchError](c, follower.Request("a follower read with another epoch", func(id uint64) store.Event {
-		return store.Read{ID: id, RequestContext: rc, AnyReplica: true}
-	}))
+	checkFails[*region.EpochNotMatchError](c,
+		follower.Request("a follower read with another epoch", func(id uint64) store.Event {
+			return store.Read{ID: id, RequestContext: rc, AnyReplica: true}
+		}))
 }
 
 func TestFollowerReadsAreBounded(t *testing.T) {
@@ -95,7 +97,8 @@ func TestReadFailsWithoutLeader(t *testing.T) {
 	checkFails[*region.NotLeaderError](c, follower.ReplicaRead("k"))
 }
 
-// A read of the new term arrives in the same turn as the new leader's first message. It must not keep the old read alive.
+// A read of the new term arrives in the same turn as the new leader's first message. It must not
+// keep the old read alive.
 func TestReadFailsInNewTerm(t *testing.T) {
 	c, _, follower := stores(t, ends)
 	read := pendingRead(follower)
@@ -126,7 +129,8 @@ func TestReadFailsAtRemoval(t *testing.T) {
 	checkFails[*region.NotFoundError](c, read)
 }
 
-// putThree writes three entries, which are committed together and applied one by one. It calls check after each effect.
+// putThree writes three entries, which are committed together and applied one by one. It calls
+// check after each effect.
 func putThree(c *storetest.Cluster, leader *storetest.Store, check func()) {
 	c.T.Helper()
 	c.After = func(*storetest.Store, store.Effect) { check() }
@@ -140,7 +144,8 @@ func TestLeaseIsNeverBehindFollower(t *testing.T) {
 	putThree(c, leader, func() {
 		for _, m := range c.SentBy(leader) {
 			c.Check(redirected(read) || m.Raft.Commit <= leader.Applied().Index || leader.View().LeaseUntil == 0,
-				"no lease while followers may show more than the leader", "a lease with the entries up to %d; followers may apply %d",
+				"no lease while followers may show more than the leader",
+				"a lease with the entries up to %d; followers may apply %d",
 				leader.Applied().Index, m.Raft.Commit)
 		}
 	})
@@ -156,12 +161,17 @@ func TestLeaseStaysWithoutFollowerReads(t *testing.T) {
 	c.MustSucceed(follower.TransferLeader(leader))
 	c.Tick(2)
 	putThree(c, leader, func() {
-		c.Check(leader.View().LeaseUntil > 0, "a lease: no follower has asked for a read index in this term", "no lease")
+		c.Check(leader.View().LeaseUntil > 0,
+			"a lease: no follower has asked for a read index in this term", "no lease")
 	})
 }
 
 func TestFollowerReadsUnderFaults(t *testing.T) {
 	rules := map[string]string{"fresh": fresh.Headline(), "linearizable": fresh.Headline()}
 	sim.RunSeeds(t, sim.Scenario{Seeds: 6, Rules: rules, Options: sim.Options{
-		Bias: sim.BiasSlowDisks, FollowerReaders: 2, Ticks: 200, Raft: raft.Config{ReadMode: raft.ReadLease, MaxApplyBytes: 100}}})
+		Bias:            sim.BiasSlowDisks,
+		FollowerReaders: 2,
+		Ticks:           200,
+		Raft:            raft.Config{ReadMode: raft.ReadLease, MaxApplyBytes: 100},
+	}})
 }

@@ -1,4 +1,5 @@
-// Generated scripts. After each call, all that a node shows is compared with a model of the contracts.
+// Generated scripts. After each call, all that a node shows is compared with a model of the
+// contracts.
 
 package stage5c_test
 
@@ -24,7 +25,9 @@ func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "5c",
 		Rules: []explain.Rule{oneAnswer, refusals, lease, fresh},
-		Events: []m.Event{m.ReplicaRead, m.ReplicaRead, m.ReplicaRead, m.ReplicaRead, m.ReplicaRead, m.Write, m.Read, m.Slow,
-			m.Slow, m.Transfer, m.Snapshot, m.ChangePeer, m.Split},
+		Events: []m.Event{
+			m.ReplicaRead, m.ReplicaRead, m.ReplicaRead, m.ReplicaRead, m.ReplicaRead, m.Write, m.Read, m.Slow, m.Slow,
+			m.Transfer, m.Snapshot, m.ChangePeer, m.Split,
+		},
 	}.Run(t)
 }

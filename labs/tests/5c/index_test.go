@@ -30,7 +30,8 @@ func ask(n *raftharness.Node, first, last uint64) {
 	}
 }
 
-// checkAnswered checks that a node has returned one ReadState for each id from 1 to last, and no others.
+// checkAnswered checks that a node has returned one ReadState for each id from 1 to last, and no
+// others.
 func checkAnswered(n *raftharness.Node, last uint64) {
 	n.Cluster.T.Helper()
 	var want, got []uint64
@@ -131,7 +132,13 @@ func TestReadJoinsNoBatchInFlight(t *testing.T) {
 	c.Check(len(requests) == 1, "one MsgReadIndex", "%s", raftharness.FormatMessages(requests))
 	ask(n, 2, 2)
 	n.Receive(raftharness.Heartbeat(1, n.Term(), 0))
-	late := raft.Message{Type: raft.MsgReadIndexResp, From: 1, Term: n.Term(), Index: n.Commit(), Context: requests[0].Context}
+	late := raft.Message{
+		Type:    raft.MsgReadIndexResp,
+		From:    1,
+		Term:    n.Term(),
+		Index:   n.Commit(),
+		Context: requests[0].Context,
+	}
 	n.Receive(late, late)
 	n.Receive(late)
 	checkAnswered(n, 1)

@@ -1,6 +1,7 @@
 // Package stage5c_test grades exercise 5c: batched read index and follower reads.
 //
-// rules_test.go holds the rules of the handout, and budget_test.go the tests that the slow version fails.
+// rules_test.go holds the rules of the handout, and budget_test.go the tests that the slow version
+// fails.
 package stage5c_test
 
 import "tinykv/labs/tests/explain"
@@ -16,10 +17,15 @@ var (
 	fresh = explain.Rule{ID: "INV-5c.4",
 		Says: "On any replica, a read sees every write that was acknowledged or read before it began"}
 	refusals = explain.Rule{ID: "INV-5c.5",
-		Says: "A follower checks the request and the limit as a leader does. A leader treats a follower read as any other read"}
+		Says: "A follower checks the request and the limit as a leader does. " +
+			"A leader treats a follower read as any other read"}
 	ends = explain.Rule{ID: "INV-5c.6",
-		Says: "A pending follower read fails when the term ends, when the peer knows no leader, and when the peer may lose its keys"}
-	lease = explain.Rule{ID: "INV-5c.7",
-		Says: "In a term with follower reads, the leader has no lease while it has committed more than it has applied. Otherwise it " +
-			"keeps its lease"}
+		Says: "A pending follower read fails when the term ends, when the peer knows no leader, " +
+			"and when the peer may lose its keys"}
+	lease = explain.Rule{
+		ID: "INV-5c.7",
+		Says: "In a term with follower reads, the leader has no lease while it has committed more than it " +
+			"has applied. Otherwise it " +
+			"keeps its lease",
+	}
 )

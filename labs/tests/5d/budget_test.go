@@ -68,8 +68,13 @@ func TestBudgetOfBatches(t *testing.T) {
 	}
 	finishJobs(s)
 	mustHold(s, "a=4 b=4 c=4")
-	budget.Budget{What: "batches of 12 puts, busy engine", Max: 2, Reference: 2, Limit: 2,
-		Advice: "All writes of all regions that wait can share the next job: see countForTask and startApply."}.Count(t, *inLoop+*inJobs)
+	budget.Budget{
+		What:      "batches of 12 puts, busy engine",
+		Max:       2,
+		Reference: 2,
+		Limit:     2,
+		Advice:    "All writes of all regions that wait can share the next job: see countForTask and startApply.",
+	}.Count(t, *inLoop+*inJobs)
 }
 
 // One turn learns that a put is committed, and appends the next one.
@@ -83,7 +88,9 @@ func TestBudgetOfSyncsBeforeApply(t *testing.T) {
 		c.Deliver(m)
 	}
 	s.Turn()
-	start := slices.IndexFunc(s.Effects, func(e store.Effect) bool { return storetest.Is[store.Apply](e) || storetest.Is[store.WriteData](e) })
+	start := slices.IndexFunc(s.Effects, func(e store.Effect) bool {
+		return storetest.Is[store.Apply](e) || storetest.Is[store.WriteData](e)
+	})
 	c.Check(start >= 0, "the turn starts to apply the committed put", "it has neither Apply nor WriteData")
 	before := s.LogSyncs()
 	for range start {
@@ -95,7 +102,9 @@ func TestBudgetOfSyncsBeforeApply(t *testing.T) {
 
 func TestBudgetOfLatency(t *testing.T) {
 	w := budget.Workload(sim.OpPut, 32, 4*time.Millisecond)
-	w.AsyncApply, w.Apply, w.Sync = true, 4*time.Millisecond, 100*time.Microsecond
+	w.AsyncApply = true
+	w.Apply = 4 * time.Millisecond
+	w.Sync = 100 * time.Microsecond
 	budget.Budget{What: "ms of a put, slow engine, median", Max: 16, Reference: 14.07, Limit: 12.1,
 		Advice: useJobs}.Check(t, budget.Measure(t, w).Millis(50))
 }

@@ -15,8 +15,10 @@ func TestGeneratedEffects(t *testing.T) {
 	m.Script{
 		Stage: "5d",
 		Rules: []explain.Rule{written, ordered, reported, exclusive, together},
-		Events: []m.Event{m.Write, m.Write, m.Slow, m.Slow, m.Slow, m.Merge, m.Merge, m.Split, m.ReplacePeer, m.Snapshot,
-			m.Snapshot, m.Read, m.ReplicaRead, m.Report},
+		Events: []m.Event{
+			m.Write, m.Write, m.Slow, m.Slow, m.Slow, m.Merge, m.Merge, m.Split, m.ReplacePeer, m.Snapshot, m.Snapshot,
+			m.Read, m.ReplicaRead, m.Report,
+		},
 		Config: func(cfg *store.Config) { cfg.AsyncApply = true },
 	}.Run(t)
 }

@@ -36,7 +36,8 @@ func TestFollowerReadWaitsForJob(t *testing.T) {
 	c.Check(read.Values[0] == "1", "the read returns the acknowledged value 1", "%q", read.Values[0])
 }
 
-// The second put is proposed before the split is applied, so it has an old epoch. It shares its task with the third one.
+// The second put is proposed before the split is applied, so it has an old epoch. It shares its
+// task with the third one.
 func TestEachProposerGetsItsOwnResult(t *testing.T) {
 	c, s := newLeader(t, reported, 2)
 	other := s.Put("b", "0")
@@ -60,14 +61,16 @@ func TestDeposedLeaderAnswersAfterJob(t *testing.T) {
 	c.MustSucceed(request)
 }
 
-// After a restart, raft doesn't campaign while a committed entry may be a membership change that is not applied.
+// After a restart, raft doesn't campaign while a committed entry may be a membership change that is
+// not applied.
 func TestRaftLearnsAppliedIndex(t *testing.T) {
 	c, s := newFollower(t, reported, 1)
 	commit(s, 1, put("a", "1"), put("a", "2"))
 	s.LoseData()
 	finishJobs(s)
 	c.Tick(25, s)
-	c.Check(len(c.SentBy(s, raft.MsgPreVote)) > 0, "store 2 campaigns, because it has applied its whole log", "it doesn't")
+	c.Check(len(c.SentBy(s, raft.MsgPreVote)) > 0,
+		"store 2 campaigns, because it has applied its whole log", "it doesn't")
 }
 
 func TestEntriesWaitForRunningJob(t *testing.T) {
@@ -104,7 +107,10 @@ func TestJobDoesNotOvertakeLoop(t *testing.T) {
 }
 
 func TestSlowEngineMakesLeaderRefuseWrites(t *testing.T) {
-	c, s := newLeader(t, reported, 1, func(cfg *store.Config) { cfg.Limits.MaxApplyQueueBytes, cfg.Raft.MaxUncommittedBytes = 100, 100 })
+	c, s := newLeader(t, reported, 1, func(cfg *store.Config) {
+		cfg.Limits.MaxApplyQueueBytes = 100
+		cfg.Raft.MaxUncommittedBytes = 100
+	})
 	var waiting []*storetest.Request
 	for range 30 {
 		request := s.Put("a", "1")

@@ -17,7 +17,8 @@ import (
 // receiveSnapshot gives a follower a snapshot of region 1 with the pair a=value.
 func receiveSnapshot(s *storetest.Store, index uint64, value string) {
 	s.Cluster.T.Helper()
-	s.ReceiveSnapshot(s.Cluster.SnapshotHeader(1, s.ID, raftlog.Position{Index: index, Term: 7}), storetest.PutBatch("a", value))
+	s.ReceiveSnapshot(s.Cluster.SnapshotHeader(1, s.ID, raftlog.Position{Index: index, Term: 7}),
+		storetest.PutBatch("a", value))
 	s.Cluster.Run()
 }
 
@@ -32,7 +33,10 @@ func TestSnapshotsWaitForJob(t *testing.T) {
 	commit(s, 1, put("a", "running"))
 	commit(s, 1, put("a", "queued"))
 	second := c.SnapshotHeader(1, s.ID, raftlog.Position{Index: 20, Term: 7})
-	second.RegionID, second.Region, second.From, second.To = 2, c.Region(2), storetest.Peer(2, 1), storetest.Peer(2, s.ID)
+	second.RegionID = 2
+	second.Region = c.Region(2)
+	second.From = storetest.Peer(2, 1)
+	second.To = storetest.Peer(2, s.ID)
 	second.ConfState.Voters = []uint64{storetest.Peer(2, 1).ID, storetest.Peer(2, 2).ID, storetest.Peer(2, 3).ID}
 	s.ReceiveSnapshot(second, storetest.PutBatch("b", "snapshot"))
 	receiveSnapshot(s, 20, "older")
@@ -55,7 +59,8 @@ func TestSnapshotsWaitForJob(t *testing.T) {
 	commit(s, 1, put("a", "running"))
 	for id := uint64(2); id <= regions; id++ {
 		other := c.SnapshotHeader(1, s.ID, raftlog.Position{Index: 20, Term: 7})
-		other.RegionID, other.Region, other.From, other.To = id, c.Region(id), storetest.Peer(id, 1), storetest.Peer(id, s.ID)
+		other.RegionID, other.Region, other.From, other.To = id, c.Region(id), storetest.Peer(id, 1),
+			storetest.Peer(id, s.ID)
 		other.ConfState.Voters = []uint64{storetest.Peer(id, 1).ID, storetest.Peer(id, 2).ID, storetest.Peer(id, 3).ID}
 		s.ReceiveSnapshot(other, new(engine.Batch))
 	}
@@ -79,7 +84,9 @@ func TestSnapshotWaitsForJobOfMergedRegion(t *testing.T) {
 	c, s := newFollower(t, exclusive, 2)
 	commit(s, 2, put("b", "old"))
 	header := c.SnapshotHeader(1, s.ID, raftlog.Position{Index: 20, Term: 7})
-	header.Region.Range, header.Region.Epoch.Version, header.Region.Merged = region.Range{}, 3, []uint64{2}
+	header.Region.Range = region.Range{}
+	header.Region.Epoch.Version = 3
+	header.Region.Merged = []uint64{2}
 	c.Logf("region 1 has taken over region 2 on the other stores")
 	s.ReceiveSnapshot(header, storetest.PutBatch("b", "snapshot"))
 	finishJobs(s)
@@ -100,7 +107,8 @@ func TestRemovedPeersLeaveNoData(t *testing.T) {
 	c.Check(s.Get("a") == storetest.NoValue && s.Get("b") == storetest.NoValue, "store 2 has no pairs", "%s", s.Pairs())
 }
 
-// takeOver returns the command by which region 2 takes over region 1, whose PrepareMerge is at index.
+// takeOver returns the command by which region 2 takes over region 1, whose PrepareMerge is at
+// index.
 func takeOver(index uint64) command.CommitMerge {
 	return command.CommitMerge{Epoch: first, Source: 1, Index: index, Term: 7}
 }

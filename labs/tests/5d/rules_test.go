@@ -1,7 +1,8 @@
 // Package stage5d_test grades exercise 5d: asynchronous apply.
 //
-// This file contains the rules of the handout and shared helpers. Package storetest drives the stores. The tests hold apply jobs back,
-// as a slow engine would. Only the budgets require that there are any jobs.
+// This file contains the rules of the handout and shared helpers. Package storetest drives the
+// stores. The tests hold apply jobs back, as a slow engine would. Only the budgets require that
+// there are any jobs.
 package stage5d_test
 
 import (
@@ -34,7 +35,8 @@ var (
 // first is the epoch with which all regions start.
 var first = region.Epoch{ConfVer: 1, Version: 1}
 
-// newCluster returns a cluster with asynchronous apply. Region 2 starts at key "b", region 3 at "c".
+// newCluster returns a cluster with asynchronous apply. Region 2 starts at key "b", region 3 at
+// "c".
 func newCluster(t *testing.T, rule explain.Rule, regions int, changes ...func(*store.Config)) *storetest.Cluster {
 	t.Helper()
 	c := storetest.New(t, storetest.Options{Rule: rule, Regions: regions, Config: func(cfg *store.Config) {
@@ -52,7 +54,9 @@ func newCluster(t *testing.T, rule explain.Rule, regions int, changes ...func(*s
 }
 
 // newLeader returns store 1, which leads all regions. Its jobs wait for the test.
-func newLeader(t *testing.T, rule explain.Rule, regions int, changes ...func(*store.Config)) (*storetest.Cluster, *storetest.Store) {
+func newLeader(
+	t *testing.T, rule explain.Rule, regions int, changes ...func(*store.Config),
+) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	c := newCluster(t, rule, regions, changes...)
 	s := c.Elect(1)
@@ -60,7 +64,8 @@ func newLeader(t *testing.T, rule explain.Rule, regions int, changes ...func(*st
 	return c, s
 }
 
-// newFollower returns store 2 of a cluster without leaders. The test plays them: see commit. The store's jobs wait for the test.
+// newFollower returns store 2 of a cluster without leaders. The test plays them: see commit. The
+// store's jobs wait for the test.
 func newFollower(t *testing.T, rule explain.Rule, regions int) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	c := newCluster(t, rule, regions)
@@ -93,13 +98,26 @@ func finishJobs(s *storetest.Store) {
 	}
 }
 
-// commit appends commands to a follower's log of a region, in term 7, and commits them. The first entry of a log has index 6.
+// commit appends commands to a follower's log of a region, in term 7, and commits them. The first
+// entry of a log has index 6.
 func commit(s *storetest.Store, regionID uint64, commands ...command.Command) {
 	c, last := s.Cluster, s.LogState(regionID).Last
 	c.T.Helper()
-	m := replica.Message{RegionID: regionID, From: storetest.Peer(regionID, 1), To: storetest.Peer(regionID, s.ID), Epoch: first}
-	m.Raft = raft.Message{Type: raft.MsgApp, From: m.From.ID, To: m.To.ID, Term: 7, Index: last.Index, LogTerm: last.Term,
-		Commit: last.Index + uint64(len(commands))}
+	m := replica.Message{
+		RegionID: regionID,
+		From:     storetest.Peer(regionID, 1),
+		To:       storetest.Peer(regionID, s.ID),
+		Epoch:    first,
+	}
+	m.Raft = raft.Message{
+		Type:    raft.MsgApp,
+		From:    m.From.ID,
+		To:      m.To.ID,
+		Term:    7,
+		Index:   last.Index,
+		LogTerm: last.Term,
+		Commit:  last.Index + uint64(len(commands)),
+	}
 	for i, cmd := range commands {
 		data, err := command.Encode(cmd)
 		c.Must("encoding a command", err)
@@ -120,13 +138,17 @@ var compact = command.CompactLog{Index: 5, Term: 5}
 // mustHold ends the test unless a store has exactly these pairs.
 func mustHold(s *storetest.Store, want string) {
 	s.Cluster.T.Helper()
-	s.Cluster.Check(s.Pairs() == "default: "+want, fmt.Sprintf("store %d has the pairs %s", s.ID, want), "%q", s.Pairs())
+	s.Cluster.Check(s.Pairs() == "default: "+want, fmt.Sprintf("store %d has the pairs %s", s.ID, want), "%q",
+		s.Pairs())
 }
 
 // mustHaveApplied ends the test unless the data and the view of a region are at the end of its log.
 func mustHaveApplied(s *storetest.Store, regionID uint64) {
 	s.Cluster.T.Helper()
-	last, data, view := s.LogState(regionID).Last, s.Applied(regionID), s.View(regionID).Applied
-	s.Cluster.Check(data == last && view == last, fmt.Sprintf("region %d has applied %s", regionID, storetest.FormatPosition(last)),
+	last := s.LogState(regionID).Last
+	data := s.Applied(regionID)
+	view := s.View(regionID).Applied
+	s.Cluster.Check(data == last && view == last,
+		fmt.Sprintf("region %d has applied %s", regionID, storetest.FormatPosition(last)),
 		"its data is at %s, its view at %s", storetest.FormatPosition(data), storetest.FormatPosition(view))
 }

@@ -22,7 +22,20 @@ var rules = map[string]string{
 }
 
 func TestAsyncApplyUnderFaults(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 4, Rules: rules, Options: sim.Options{AsyncApply: sim.On, AsyncLogWrites: sim.BySeed, Regions: 4,
-		MaxRegions: 6, SpareStores: 1, FollowerReaders: 1, Ticks: 200, Bias: sim.BiasAll, Raft: raft.Config{ReadMode: raft.ReadLease}},
-		MustCover: []string{"split", "snapshot installed", "crash", "lease read"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds: 4,
+		Rules: rules,
+		Options: sim.Options{
+			AsyncApply:      sim.On,
+			AsyncLogWrites:  sim.BySeed,
+			Regions:         4,
+			MaxRegions:      6,
+			SpareStores:     1,
+			FollowerReaders: 1,
+			Ticks:           200,
+			Bias:            sim.BiasAll,
+			Raft:            raft.Config{ReadMode: raft.ReadLease},
+		},
+		MustCover: []string{"split", "snapshot installed", "crash", "lease read"},
+	})
 }

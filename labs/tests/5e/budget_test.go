@@ -20,15 +20,21 @@ func TestBudgetOfIdleLeader(t *testing.T) {
 	before := leader.Core.Stats().PeerTicks
 	c.Tick(hibernateTicks + 5)
 	budget.Budget{What: "ticks of a leader after a request", Max: hibernateTicks, Reference: 15, Limit: hibernateTicks,
-		Advice: "It can hibernate after HibernateTicks, and responses needn't wake it: see CanHibernate, hibernateLeader and Wakes.",
+		Advice: "It can hibernate after HibernateTicks, and responses needn't wake it: see CanHibernate, " +
+			"hibernateLeader and Wakes.",
 	}.Count(t, int(leader.Core.Stats().PeerTicks-before))
 }
 
 func TestBudgetOfIdleMessages(t *testing.T) {
 	c, _ := idle(t, failover, 20)
 	c.Tick(40)
-	budget.Budget{What: "messages, 20 idle regions, 40 ticks", Max: 40, Reference: 40, Limit: 8,
-		Advice: "One heartbeat for each store can replace those of all regions: see tickRemotes and heardFrom."}.Count(t, len(c.Sent))
+	budget.Budget{
+		What:      "messages, 20 idle regions, 40 ticks",
+		Max:       40,
+		Reference: 40,
+		Limit:     8,
+		Advice:    "One heartbeat for each store can replace those of all regions: see tickRemotes and heardFrom.",
+	}.Count(t, len(c.Sent))
 	c.Check(len(c.Sent) == 40, "40 heartbeats: one for each of two stores, every second tick", "%d", len(c.Sent))
 }
 
@@ -39,10 +45,13 @@ func TestBudgetOfOneBusyRegion(t *testing.T) {
 		c.Tick(1)
 	}
 	budget.Budget{What: "awake peers, 1 of 20 regions in use", Max: 3, Reference: 3, Limit: 3,
-		Advice: "The other regions can go on hibernating, and still need their store's heartbeats: see wake."}.Count(t, awake(c.Stores...))
+		Advice: "The other regions can go on hibernating, and still need their store's heartbeats: see wake."}.Count(t,
+		awake(c.Stores...))
 	c.Rule = failover
 	heartbeats := slices.DeleteFunc(c.Sent, func(m replica.Message) bool { return !m.IsStoreHeartbeat() })
-	c.Check(len(heartbeats) == 20, "20 heartbeats of store 1 in 30 ticks with a StoreHeartbeatTicks of 3, however many turns it takes", "%d", len(heartbeats))
+	c.Check(len(heartbeats) == 20,
+		"20 heartbeats of store 1 in 30 ticks with a StoreHeartbeatTicks of 3, however many turns it takes",
+		"%d", len(heartbeats))
 }
 
 func TestBudgetOfSecondHibernation(t *testing.T) {

@@ -21,7 +21,9 @@ const (
 )
 
 // elected returns three stores, and store 1, which leads all regions.
-func elected(t *testing.T, rule explain.Rule, regions int, changes ...func(*store.Config)) (*storetest.Cluster, *storetest.Store) {
+func elected(
+	t *testing.T, rule explain.Rule, regions int, changes ...func(*store.Config),
+) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	c := storetest.New(t, storetest.Options{Rule: rule, Regions: regions, Config: func(cfg *store.Config) {
 		cfg.HibernateTicks = hibernateTicks
@@ -34,7 +36,9 @@ func elected(t *testing.T, rule explain.Rule, regions int, changes ...func(*stor
 }
 
 // idle calls elected, and then ticks long enough for all regions to hibernate.
-func idle(t *testing.T, rule explain.Rule, regions int, changes ...func(*store.Config)) (*storetest.Cluster, *storetest.Store) {
+func idle(
+	t *testing.T, rule explain.Rule, regions int, changes ...func(*store.Config),
+) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	c, leader := elected(t, rule, regions, changes...)
 	c.Tick(2 * hibernateTicks)
@@ -56,7 +60,8 @@ func checkAwake(s *storetest.Store, ticks int, why string) {
 	c.T.Helper()
 	for c.Run(); ; c.Tick(1) {
 		peers := s.Core.Stats().Peers
-		c.Check(awake(s) == peers, fmt.Sprintf("no peer of store %d hibernates: %s", s.ID, why), "%d of %d do", peers-awake(s), peers)
+		c.Check(awake(s) == peers, fmt.Sprintf("no peer of store %d hibernates: %s", s.ID, why), "%d of %d do",
+			peers-awake(s), peers)
 		if ticks--; ticks < 0 {
 			return
 		}
@@ -73,7 +78,13 @@ func deliver(c *storetest.Cluster, m replica.Message) {
 // lastAppend returns the message with which store 1 would tell store 2 to hibernate.
 func lastAppend(c *storetest.Cluster, incarnation uint64) replica.Message {
 	at := c.Store(1).Applied()
-	m := storetest.Message(1, 2, raft.Message{Type: raft.MsgApp, Term: at.Term, Index: at.Index, LogTerm: at.Term, Commit: at.Index})
+	m := storetest.Message(1, 2, raft.Message{
+		Type:    raft.MsgApp,
+		Term:    at.Term,
+		Index:   at.Index,
+		LogTerm: at.Term,
+		Commit:  at.Index,
+	})
 	m.Incarnation = incarnation
 	return m
 }
@@ -143,19 +154,24 @@ func TestLeaderWaitsForLaggingLearner(t *testing.T) {
 
 func TestMemberIsNoLongerPendingAfterSnapshot(t *testing.T) {
 	c, leader := catchUp(t, 20)
-	c.Check(len(leader.View().Pending) == 0, "no pending peer in the leader's view: store 3 has caught up", "%v", leader.View().Pending)
+	c.Check(len(leader.View().Pending) == 0, "no pending peer in the leader's view: store 3 has caught up", "%v",
+		leader.View().Pending)
 }
 
 func TestLongLogIsCompactedFirst(t *testing.T) {
 	c, leader := catchUp(t, 1000)
 	log := leader.LogState()
-	c.Check(log.Last.Index-log.Truncated.Index <= 10, "at most 10 entries in the log (CompactEntries)", "%d", log.Last.Index-log.Truncated.Index)
+	c.Check(log.Last.Index-log.Truncated.Index <= 10, "at most 10 entries in the log (CompactEntries)", "%d",
+		log.Last.Index-log.Truncated.Index)
 }
 
 // catchUp lets store 3 miss 30 entries, and receive them when the region has long been idle.
 func catchUp(t *testing.T, maxLag uint64) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
-	c, leader := elected(t, unfinished, 1, func(cfg *store.Config) { cfg.Limits.CompactEntries, cfg.Limits.MaxLagEntries = 10, maxLag })
+	c, leader := elected(t, unfinished, 1, func(cfg *store.Config) {
+		cfg.Limits.CompactEntries = 10
+		cfg.Limits.MaxLagEntries = maxLag
+	})
 	c.Isolate(c.Store(3))
 	for range 30 {
 		leader.MustPut("k", "v")
@@ -174,7 +190,10 @@ func TestTransferKeepsLeaderAwake(t *testing.T) {
 }
 
 func TestPendingReadKeepsLeaderAwake(t *testing.T) {
-	c, leader := elected(t, unfinished, 1, func(cfg *store.Config) { cfg.HibernateTicks, cfg.Raft.ReadMode = 3, raft.ReadQuorum })
+	c, leader := elected(t, unfinished, 1, func(cfg *store.Config) {
+		cfg.HibernateTicks = 3
+		cfg.Raft.ReadMode = raft.ReadQuorum
+	})
 	c.Network = storetest.DropTypes(raft.MsgHeartbeat, raft.MsgApp)
 	leader.Read("k")
 	checkAwake(leader, 5, "only ticks repeat the heartbeats of the read")

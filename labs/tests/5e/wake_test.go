@@ -1,4 +1,5 @@
-// What wakes a region, and what it knows of the time that has passed. A program that never hibernates passes these tests.
+// What wakes a region, and what it knows of the time that has passed. A program that never
+// hibernates passes these tests.
 
 package stage5e_test
 
@@ -26,7 +27,8 @@ func TestPutWakesRegion(t *testing.T) {
 		checkAwake(s, heartbeatTicks, "the region is in use")
 	}
 	for _, m := range c.Sent {
-		c.Check(m.Incarnation == 0, "no message with an incarnation: no region hibernates", "%s", storetest.FormatMessage(&m))
+		c.Check(m.Incarnation == 0, "no message with an incarnation: no region hibernates", "%s",
+			storetest.FormatMessage(&m))
 	}
 }
 
@@ -57,7 +59,8 @@ func TestWakingDoesNotMoveLease(t *testing.T) {
 	before := leader.View().LeaseUntil
 	leader.Read("k")
 	for c.Run(); leader.Clock() < before; c.Tick(1) {
-		c.Check(leader.View().LeaseUntil == before, fmt.Sprintf("the lease still ends at %v", before), "at %v", leader.View().LeaseUntil)
+		c.Check(leader.View().LeaseUntil == before, fmt.Sprintf("the lease still ends at %v", before), "at %v",
+			leader.View().LeaseUntil)
 	}
 }
 
@@ -68,7 +71,8 @@ func TestWokenFollowerDoesNotCampaignAtOnce(t *testing.T) {
 	c.Run()
 	c.Tick(electionTicks - heartbeatTicks - 1)
 	votes := c.SentBy(c.Store(2), raft.MsgPreVote)
-	c.Check(len(votes) == 0, "no campaign: the leader's store was alive less than an election timeout ago", "%d vote requests", len(votes))
+	c.Check(len(votes) == 0, "no campaign: the leader's store was alive less than an election timeout ago",
+		"%d vote requests", len(votes))
 }
 
 func TestSilentStoreWakesItsFollowers(t *testing.T) {
@@ -108,7 +112,8 @@ func TestRestartedStoreWakesItsFollowers(t *testing.T) {
 func TestLastAppendRevealsRestart(t *testing.T) {
 	c, _ := idle(t, failover, 3)
 	deliver(c, lastAppend(c, 99))
-	c.Check(awake(c.Store(2)) >= 2, "regions 2 and 3 wake up: store 1 has another incarnation", "%d peers are awake", awake(c.Store(2)))
+	c.Check(awake(c.Store(2)) >= 2, "regions 2 and 3 wake up: store 1 has another incarnation",
+		"%d peers are awake", awake(c.Store(2)))
 }
 
 func TestLeaseEndsDuringHibernation(t *testing.T) {

@@ -1,4 +1,5 @@
-// A simulated group, and the steps from which all tests are made. No step assumes a certain timeout or a certain message.
+// A simulated group, and the steps from which all tests are made. No step assumes a certain timeout
+// or a certain message.
 
 package stage6a_test
 
@@ -48,7 +49,13 @@ func newCluster(t *explain.Case, size int) *cluster {
 }
 
 func newSeededCluster(t *explain.Case, size int, seed uint64) *cluster {
-	c := &cluster{t: t, seed: seed, sent: make([][]message, size+1), leaders: map[uint64]int{}, probed: map[[sha256.Size]byte]bool{}}
+	c := &cluster{
+		t:       t,
+		seed:    seed,
+		sent:    make([][]message, size+1),
+		leaders: map[uint64]int{},
+		probed:  map[[sha256.Size]byte]bool{},
+	}
 	for i := range size {
 		c.hosts = append(c.hosts, &host{c: c, id: i + 1})
 	}
@@ -86,7 +93,8 @@ func (c *cluster) deliver(m message) {
 	h.call(func() { h.node.Step(m.from, []byte(m.data)) })
 }
 
-// take empties the network, and returns the messages within each of the groups. The others are lost.
+// take empties the network, and returns the messages within each of the groups. The others are
+// lost.
 func (c *cluster) take(groups ...group) []message {
 	all := c.flying
 	c.flying = nil
@@ -109,7 +117,8 @@ func (c *cluster) pass(ticks int, groups ...group) {
 	}
 }
 
-// round delivers the messages within a group. A receiver that is silent gets a tick, because it may work in batches.
+// round delivers the messages within a group. A receiver that is silent gets a tick, because it may
+// work in batches.
 func (c *cluster) round(g group) {
 	messages := c.take(g)
 	for _, m := range messages {
@@ -126,7 +135,8 @@ func (c *cluster) sends(h *host) bool {
 	return slices.ContainsFunc(c.flying, func(m message) bool { return m.from == h.id })
 }
 
-// timeout lets time pass for one node until it sends something: a heartbeat, or a request for votes.
+// timeout lets time pass for one node until it sends something: a heartbeat, or a request for
+// votes.
 func (c *cluster) timeout(h *host) {
 	for ticks, before := 0, len(c.flying); ticks <= raft.MaxElectionTicks && len(c.flying) == before; ticks++ {
 		h.tick()
@@ -149,8 +159,8 @@ func (c *cluster) replicate(g group, rounds int) {
 	}
 }
 
-// elect tries to make the first node of a group the leader, with the votes of the others. Its first messages as the leader are
-// then still in flight.
+// elect tries to make the first node of a group the leader, with the votes of the others. Its first
+// messages as the leader are then still in flight.
 func (c *cluster) elect(g group) bool {
 	c.say("node %d campaigns, and reaches only %v", g[0].id, g[1:])
 	c.campaign(g, func() bool { return g[0].leader })
@@ -165,7 +175,8 @@ func (c *cluster) mustElect(g group) {
 	}
 }
 
-// stand is like elect, but stops when the node enters a new term. Its requests for votes are then still in flight.
+// stand is like elect, but stops when the node enters a new term. Its requests for votes are then
+// still in flight.
 func (c *cluster) stand(g group) {
 	c.say("node %d becomes a candidate, but its requests are delayed", g[0].id)
 	term := g[0].term
@@ -220,7 +231,8 @@ func (c *cluster) restart(g ...*host) {
 	}
 }
 
-// agree gives a group a healthy network, until all of its nodes have applied a new command. It returns the leader.
+// agree gives a group a healthy network, until all of its nodes have applied a new command. It
+// returns the leader.
 func (c *cluster) agree(g group) *host {
 	c.say("the network is healthy for %v, and each new leader gets a command", g)
 	return c.await(g, len(g))
@@ -228,7 +240,8 @@ func (c *cluster) agree(g group) *host {
 
 // await lets time pass until enough nodes have applied a new command.
 func (c *cluster) await(g group, enough int) *host {
-	// Time for twenty elections, and for a follower that finds its place in the log and catches up one entry at a time.
+	// Time for twenty elections, and for a follower that finds its place in the log and catches up
+	// one entry at a time.
 	limit := 20*raft.MaxElectionTicks + 50*len(c.accepted)
 	var command string
 	var term uint64
@@ -251,9 +264,11 @@ func (c *cluster) await(g group, enough int) *host {
 	}
 	var got []string
 	for _, h := range g {
-		got = append(got, fmt.Sprintf("node %d: term %d, leader: %t, commands applied: %d", h.id, h.term, h.leader, h.applied))
+		got = append(got, fmt.Sprintf("node %d: term %d, leader: %t, commands applied: %d",
+			h.id, h.term, h.leader, h.applied))
 	}
-	c.fail(progress, fmt.Sprintf("within %d ticks there is a leader, and its command is applied", limit), "%s", strings.Join(got, "\n"))
+	c.fail(progress, fmt.Sprintf("within %d ticks there is a leader, and its command is applied", limit), "%s",
+		strings.Join(got, "\n"))
 	return nil
 }
 
@@ -276,8 +291,9 @@ func (g group) fingerprint(facts ...any) [sha256.Size]byte {
 	return sha256.Sum256(text)
 }
 
-// probe checks on a copy that a majority can continue alone, and has all committed commands. So a premature commit fails at once,
-// and not only if the right nodes happen to crash next. The first node campaigns first.
+// probe checks on a copy that a majority can continue alone, and has all committed commands. So a
+// premature commit fails at once, and not only if the right nodes happen to crash next. The first
+// node campaigns first.
 func (c *cluster) probe(majority group) {
 	id := majority.fingerprint(len(c.committed), strings.Join(c.committed, " "))
 	if len(c.committed) == 0 || c.probed[id] {

@@ -19,13 +19,18 @@ func TestGeneratedFaultsWithSnapshots(t *testing.T) {
 	run(t, 600, func(t *explain.Case) { simulate(t, explain.Pick(t, 3, 3, 3, 5), true) })
 }
 
-// simulate takes large steps, such as a whole election, because they reach in ten steps what single messages reach in thousands.
-// Messages that a step doesn't deliver are lost, or arrive in a later one.
+// simulate takes large steps, such as a whole election, because they reach in ten steps what single
+// messages reach in thousands. Messages that a step doesn't deliver are lost, or arrive in a later
+// one.
 func simulate(t *explain.Case, size int, compacts bool) {
 	c := newCluster(t, size)
 	for range t.Steps(24) {
 		// Each step draws the same choices, so that shrinking one of them leaves the others alone.
-		kind, h, bits, a, b := t.IntN(16), explain.Pick(t, c.hosts...), t.IntN(1<<size), t.IntN(60), t.IntN(12)
+		kind := t.IntN(16)
+		h := explain.Pick(t, c.hosts...)
+		bits := t.IntN(1 << size)
+		a := t.IntN(60)
+		b := t.IntN(12)
 		if kind < 6 { // a step for a leader, which may be a deposed one
 			i := slices.IndexFunc(slices.Concat(c.hosts[h.id-1:], c.hosts), func(h *host) bool { return h.leader })
 			if i >= 0 {
@@ -97,8 +102,9 @@ func simulate(t *explain.Case, size int, compacts bool) {
 	c.agree(c.hosts)
 }
 
-// Nodes 1 and 3 are candidates at once. Node 3 then sleeps while the others go on, and its requests arrive at the end. That finds
-// each way to forget a vote, which would otherwise need much luck, above all with pre-vote.
+// Nodes 1 and 3 are candidates at once. Node 3 then sleeps while the others go on, and its requests
+// arrive at the end. That finds each way to forget a vote, which would otherwise need much luck,
+// above all with pre-vote.
 func TestGeneratedElections(t *testing.T) {
 	run(t, 1500, func(t *explain.Case) {
 		c := newCluster(t, 3)
@@ -113,7 +119,9 @@ func TestGeneratedElections(t *testing.T) {
 			c.replicate(c.nodes(2, 1), 2)
 		}
 		for range t.Steps(6) {
-			kind, first, n := t.IntN(8), t.IntN(2), t.IntN(6)
+			kind := t.IntN(8)
+			first := t.IntN(2)
+			n := t.IntN(6)
 			g := c.nodes(1+first, 2-first)
 			switch {
 			case kind < 2:
@@ -172,7 +180,8 @@ func (c *cluster) repeatSome(h *host, position, kind int) {
 	}
 }
 
-// disturb loses one of the messages in flight, reverses the others, and adds the one that was sent before the last to its receiver.
+// disturb loses one of the messages in flight, reverses the others, and adds the one that was sent
+// before the last to its receiver.
 func (c *cluster) disturb(choice int) {
 	if len(c.flying) == 0 {
 		return
@@ -190,15 +199,17 @@ func TestSmallWorlds(t *testing.T) { search(t, 4, false) }
 
 func TestSmallWorldsWithSnapshots(t *testing.T) { search(t, 3, true) }
 
-// search tries all histories of three nodes with a few leaders in a row, breadth first. Each leader is elected by one other node,
-// gets a command or none, and exchanges any number of messages with its voter. Then all nodes crash. So a state is just the three
-// disks, and needs no knowledge of a node's types. Figure 8 has three leaders and a probe.
+// search tries all histories of three nodes with a few leaders in a row, breadth first. Each leader
+// is elected by one other node, gets a command or none, and exchanges any number of messages with
+// its voter. Then all nodes crash. So a state is just the three disks, and needs no knowledge of a
+// node's types. Figure 8 has three leaders and a probe.
 func search(t *testing.T, leaders int, compacts bool) {
 	const maxRounds = 8
 	maxStates := explain.Cases(500) // that are continued: another design may have far more states than the reference
 	var states, continued int
 	run(t, 1, func(t *explain.Case) {
-		level, seen := []*cluster{newSeededCluster(t, 3, 1).fork()}, map[[sha256.Size]byte]bool{}
+		level := []*cluster{newSeededCluster(t, 3, 1).fork()}
+		seen := map[[sha256.Size]byte]bool{}
 		var next []*cluster
 		commits := 0 // states in which a node has applied a command
 		reign := func(from *cluster, leader, voter, commands int) {

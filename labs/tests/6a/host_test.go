@@ -14,7 +14,8 @@ import (
 	"tinykv/labs/textbook/raft"
 )
 
-// host implements raft.Host. Its state machine is a number: since all nodes apply the same commands, that says which ones it has.
+// host implements raft.Host. Its state machine is a number: since all nodes apply the same
+// commands, that says which ones it has.
 type host struct {
 	c       *cluster
 	id      int
@@ -32,7 +33,10 @@ type host struct {
 
 func (h *host) start() {
 	h.starts++
-	h.applied, h.leader, h.crashed, h.fuse = 0, false, false, 0
+	h.applied = 0
+	h.leader = false
+	h.crashed = false
+	h.fuse = 0
 	random := rand.New(rand.NewPCG(h.c.seed, h.starts<<8|uint64(h.id)))
 	h.call(func() {
 		h.node = raft.New(raft.Config{ID: h.id, Size: len(h.c.hosts), Saved: []byte(h.disk), Rand: random, Host: h})
@@ -60,7 +64,8 @@ func (h *host) call(method func()) {
 	if leader && (!h.leader || term != h.term) {
 		c.note(event{verb: "leads term", node: h.id, text: strconv.FormatUint(term, 10)})
 		if first := c.leaders[term]; first != 0 {
-			c.fail(oneLeader, fmt.Sprintf("term %d has no other leader after node %d has won it", term, first), "node %d becomes its leader", h.id)
+			c.fail(oneLeader, fmt.Sprintf("term %d has no other leader after node %d has won it", term, first),
+				"node %d becomes its leader", h.id)
 		}
 		c.leaders[term] = h.id
 	}
@@ -87,7 +92,8 @@ func (h *host) Send(to int, data []byte) {
 	case h.crashed:
 		return
 	case to < 1 || to > len(c.hosts) || to == h.id:
-		c.fail(progress, fmt.Sprintf("messages go to other nodes, whose ids are 1 to %d", len(c.hosts)), "node %d sends to %d", h.id, to)
+		c.fail(progress, fmt.Sprintf("messages go to other nodes, whose ids are 1 to %d", len(c.hosts)),
+			"node %d sends to %d", h.id, to)
 	case len(c.flying) > maxFlying:
 		c.fail(stable, "a few messages in flight", "more than %d, such as this one from node %d to node %d: %.200s",
 			maxFlying, h.id, to, explain.Text(m.data))
@@ -106,10 +112,12 @@ func (h *host) Apply(command string) {
 	c.note(event{verb: "applies", node: h.id, text: command})
 	switch at := slices.Index(c.committed, command); {
 	case !slices.Contains(c.accepted, command):
-		c.fail(sameOrder, "only commands that a leader has accepted; entries of your own, such as a no-op, stay inside the node",
+		c.fail(sameOrder,
+			"only commands that a leader has accepted; entries of your own, such as a no-op, stay inside the node",
 			"node %d applies %.40q", h.id, command)
 	case at >= 0 && at < h.applied:
-		c.fail(sameOrder, "each command once", "node %d applies %.40s, which its state machine has already", h.id, command)
+		c.fail(sameOrder, "each command once",
+			"node %d applies %.40s, which its state machine has already", h.id, command)
 	case h.applied == len(c.committed):
 		c.committed = append(c.committed, command)
 	case at != h.applied:
@@ -117,7 +125,8 @@ func (h *host) Apply(command string) {
 		if c.isProbe && at < 0 {
 			rule = survives
 		}
-		c.fail(rule, fmt.Sprintf("command number %d is %.40s, because a node has applied it there", h.applied+1, c.committed[h.applied]),
+		c.fail(rule, fmt.Sprintf("command number %d is %.40s, because a node has applied it there",
+			h.applied+1, c.committed[h.applied]),
 			"node %d applies %.40s in its place", h.id, command)
 	}
 	h.applied++
@@ -137,7 +146,8 @@ func (h *host) Restore(snapshot string) {
 	case err != nil || !whole || n > len(c.committed):
 		c.fail(snapshots, "a snapshot that a node got from Compact", "node %d restores %.60q", h.id, snapshot)
 	case n < h.applied:
-		c.fail(snapshots, fmt.Sprintf("node %d keeps the %d commands that it has applied", h.id, h.applied), "it restores %s", snapshot)
+		c.fail(snapshots, fmt.Sprintf("node %d keeps the %d commands that it has applied", h.id, h.applied),
+			"it restores %s", snapshot)
 	}
 	h.applied = n
 }
@@ -154,11 +164,13 @@ func (h *host) compact() {
 // propose proposes a new command that ends with the suffix, and returns it.
 func (h *host) propose(suffix string) string {
 	c, wasLeader := h.c, h.leader
-	command, verb := "c"+strconv.Itoa(len(c.accepted)+1)+suffix, "accepts"
+	command := "c" + strconv.Itoa(len(c.accepted)+1) + suffix
+	verb := "accepts"
 	if wasLeader {
 		c.accepted = append(c.accepted, command)
 	} else {
-		command, verb = "refused", "is no leader, and gets the command"
+		command = "refused"
+		verb = "is no leader, and gets the command"
 	}
 	c.note(event{verb: verb, node: h.id, text: command})
 	var accepted bool

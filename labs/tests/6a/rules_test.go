@@ -1,7 +1,7 @@
 // Package stage6a_test grades exercise 6a: Raft from an empty package.
 //
-// The tests know nothing of a node's messages, log or disk. They decide when it ticks, which messages arrive and when it crashes,
-// and they watch what it applies.
+// The tests know nothing of a node's messages, log or disk. They decide when it ticks, which
+// messages arrive and when it crashes, and they watch what it applies.
 package stage6a_test
 
 import "tinykv/labs/tests/explain"
@@ -11,7 +11,8 @@ var (
 	oneLeader = explain.Rule{ID: "INV-6a.1",
 		Says: "a term has at most one leader, and only a leader accepts commands"}
 	sameOrder = explain.Rule{ID: "INV-6a.2",
-		Says: "all nodes apply the same commands in the same order, each once, and only commands that a leader has accepted"}
+		Says: "all nodes apply the same commands in the same order, each once, " +
+			"and only commands that a leader has accepted"}
 	survives = explain.Rule{ID: "INV-6a.3",
 		Says: "once a node has applied a command, any majority can continue from its disks without losing it"}
 	progress = explain.Rule{ID: "INV-6a.4",

@@ -1,4 +1,5 @@
-// One scenario for each part of the algorithm. The hosts check the rules about safety in every call.
+// One scenario for each part of the algorithm. The hosts check the rules about safety in every
+// call.
 
 package stage6a_test
 
@@ -18,7 +19,8 @@ func (c *cluster) awaitLeader(g group) *host {
 	c.say("the network is healthy for %v", g)
 	for i := 0; g.leader() == nil; i++ {
 		if c.pass(1, g); i == limit {
-			c.fail(progress, fmt.Sprintf("a leader within %d ticks", limit), "none; node %d is in term %d", g[0].id, g[0].term)
+			c.fail(progress, fmt.Sprintf("a leader within %d ticks", limit), "none; node %d is in term %d",
+				g[0].id, g[0].term)
 		}
 	}
 	return g.leader()
@@ -64,7 +66,8 @@ func TestMinorityElectsNoLeader(t *testing.T) {
 			}
 			for _, h := range g {
 				if h.tick(); h.leader {
-					c.fail(oneLeader, fmt.Sprintf("no leader without a majority of the %d nodes", len(c.hosts)), "node %d leads", h.id)
+					c.fail(oneLeader, fmt.Sprintf("no leader without a majority of the %d nodes", len(c.hosts)),
+						"node %d leads", h.id)
 				}
 			}
 		}
@@ -103,7 +106,8 @@ func TestAllNodesApplyTheCommands(t *testing.T) {
 				h.propose(suffix)
 			}
 		}
-		term, accepted := leader.term, slices.Clone(c.accepted[len(c.accepted)-3:])
+		term := leader.term
+		accepted := slices.Clone(c.accepted[len(c.accepted)-3:])
 		if c.agree(c.hosts).term != term {
 			return // a new leader may drop them
 		}
@@ -170,7 +174,8 @@ func TestCommandsSurviveARestartOfAllNodes(t *testing.T) {
 	})
 }
 
-// The paper's figure 8, with three nodes. The long backlog is for a leader that appends a no-op, but limits the size of a message.
+// The paper's figure 8, with three nodes. The long backlog is for a leader that appends a no-op,
+// but limits the size of a message.
 func TestFigure8(t *testing.T) {
 	run(t, 1, func(t *explain.Case) {
 		for _, backlog := range []int{1, 130} {
@@ -226,7 +231,8 @@ func TestOldMessagesDoNoHarm(t *testing.T) {
 			for _, m := range slices.Backward(slices.Clone(c.sent[h.id])) {
 				before := h.disk
 				if c.deliver(m); h.disk != before {
-					c.say("node %d has got an old message of node %d, and saves: %.120s", m.to, m.from, explain.Text(m.data))
+					c.say("node %d has got an old message of node %d, and saves: %.120s",
+						m.to, m.from, explain.Text(m.data))
 					c.probeAll()
 				}
 			}
@@ -257,7 +263,8 @@ func TestCompactShrinksTheDisk(t *testing.T) {
 		c.agree(c.hosts)
 		for i, h := range c.hosts {
 			if was := len(before.hosts[i].disk); len(h.disk) > was/2 {
-				c.fail(snapshots, fmt.Sprintf("node %d saves at most half of its %d bytes", h.id, was), "%d bytes", len(h.disk))
+				c.fail(snapshots, fmt.Sprintf("node %d saves at most half of its %d bytes", h.id, was),
+					"%d bytes", len(h.disk))
 			}
 		}
 	})
@@ -310,13 +317,15 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 	})
 }
 
-// The follower gets the entries after all, so the snapshot that was meant for it is out of date when it arrives.
+// The follower gets the entries after all, so the snapshot that was meant for it is out of date
+// when it arrives.
 func TestLateSnapshotDoesNoHarm(t *testing.T) {
 	run(t, 20, func(t *explain.Case) {
 		c := newCluster(t, 3)
 		leader := c.agree(c.hosts)
 		behind := c.hosts.without(leader)[0]
-		rest, first := c.hosts.without(behind), len(c.sent[behind.id])
+		rest := c.hosts.without(behind)
+		first := len(c.sent[behind.id])
 		c.agree(rest)
 		entries := slices.Clone(c.sent[behind.id])
 		c.compact(leader)
@@ -346,7 +355,8 @@ func TestSameSeedGivesTheSameRun(t *testing.T) {
 		}
 		for i, e := range runs[0].trace {
 			if other := runs[1].trace[min(i, len(runs[1].trace)-1)]; e != other {
-				runs[0].fail(repeatable, fmt.Sprintf("a second run has the same event number %d: %.200s", i, e), "%.200s", other)
+				runs[0].fail(repeatable, fmt.Sprintf("a second run has the same event number %d: %.200s", i, e),
+					"%.200s", other)
 			}
 		}
 	})

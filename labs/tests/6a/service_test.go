@@ -69,8 +69,12 @@ type processes struct {
 func (p *processes) start(ids ...int) {
 	self, err := os.Executable()
 	require.NoError(p.t, err)
-	// The grader's part of the program reads its standard input to the end, so the launcher's pipe moves to descriptor 3.
-	program := launcher.Program{Command: []string{"/bin/sh", "-c", `exec "$0" "$@" 3<&0 </dev/null`, self}, Env: []string{serverEnv + "=1"}}
+	// The grader's part of the program reads its standard input to the end, so the launcher's pipe
+	// moves to descriptor 3.
+	program := launcher.Program{
+		Command: []string{"/bin/sh", "-c", `exec "$0" "$@" 3<&0 </dev/null`, self},
+		Env:     []string{serverEnv + "=1"},
+	}
 	for _, id := range ids {
 		p.Logf("server %d starts", id)
 		args := append([]string{strconv.Itoa(id), p.dir}, p.client...)
@@ -90,7 +94,8 @@ func (p *processes) kill(ids ...int) {
 	}
 }
 
-// work lets three clients read and write. It begins with gets, since a put would hide that the last one is lost.
+// work lets three clients read and write. It begins with gets, since a put would hide that the last
+// one is lost.
 func (p *processes) work() {
 	p.Logf("three clients get and put one key")
 	ctx, cancel := context.WithTimeout(p.t.Context(), 45*time.Second)
@@ -107,7 +112,8 @@ func (p *processes) work() {
 	if ctx.Err() != nil {
 		var got []string
 		for i, server := range p.servers {
-			got = append(got, fmt.Sprintf("server %d: %s %s", i+1, p.client.Status(p.t.Context(), i+1), server.LastLine()))
+			got = append(got, fmt.Sprintf("server %d: %s %s",
+				i+1, p.client.Status(p.t.Context(), i+1), server.LastLine()))
 		}
 		p.Check(false, "the service answers", "%s", strings.Join(got, "\n"))
 	}
@@ -169,5 +175,6 @@ func TestServiceOnThreeProcesses(t *testing.T) {
 	for _, o := range p.operations {
 		history = append(history, fmt.Sprintf("%+v@%d", o.Input, o.Call))
 	}
-	p.Check(porcupine.CheckOperations(register, p.operations), "each get returns the last put", "%s", strings.Join(history, " "))
+	p.Check(porcupine.CheckOperations(register, p.operations), "each get returns the last put", "%s",
+		strings.Join(history, " "))
 }

@@ -54,7 +54,8 @@ func (c *cluster) report() string {
 	var lines, effects []string
 	flush := func() {
 		if len(effects) > 0 {
-			lines, effects = append(lines, "  → "+strings.Join(shorten(effects), "; ")), nil
+			lines = append(lines, "  → "+strings.Join(shorten(effects), "; "))
+			effects = nil
 		}
 	}
 	var previous event
@@ -90,7 +91,8 @@ func (c *cluster) file() string {
 }
 
 func (c *cluster) fail(rule explain.Rule, want, format string, args ...any) {
-	rule.Broken(c.t, c.report(), want, fmt.Sprintf(format, args...), "details: every message and every Save is in "+c.file())
+	rule.Broken(c.t, c.report(), want, fmt.Sprintf(format, args...),
+		"details: every message and every Save is in "+c.file())
 }
 
 // group is a set of nodes.

@@ -20,8 +20,8 @@ import (
 
 const (
 	hour = 3_600_000 << 18 // as a difference of timestamps
-	// maxCalls is more than any transaction of these tests needs, with callsPerKey more for each key
-	// that it reads or writes.
+	// maxCalls is more than any transaction of these tests needs, with callsPerKey more for each
+	// key that it reads or writes.
 	maxCalls    = 300
 	callsPerKey = 10
 	// patience is the number of waits that a client grants.
@@ -81,7 +81,8 @@ func (c *cluster) execute(r request) ([]byte, error) {
 		view = c.wrap(snap)
 	}
 	reply, writes, err := percolator.Execute(view, []byte(r.data))
-	c.require(progress, err == nil || c.wrap != nil, "Execute succeeds with "+explain.Text(r.data), "%s", explain.Error(err))
+	c.require(progress, err == nil || c.wrap != nil, "Execute succeeds with "+explain.Text(r.data), "%s",
+		explain.Error(err))
 	if err == nil && writes != nil {
 		c.Must("writing the batch of Execute", store.Write(writes, engine.Buffered))
 	}
@@ -179,7 +180,12 @@ func (k *client) Send(key string, data []byte) (reply []byte, err error) {
 		reply, err = c.execute(r)
 	}
 	if !k.quiet {
-		ending := [...]string{"", "the request is lost", ", but the reply is lost", ", from the second of two copies"}[fault]
+		ending := [...]string{
+			"",
+			"the request is lost",
+			", but the reply is lost",
+			", from the second of two copies",
+		}[fault]
 		c.Logf("  %s: %s -> %s%s", k.name, explain.Text(r.data), explain.Text(string(reply)), ending)
 	}
 	if err != nil || fault == requestLost || fault == replyLost {
@@ -200,8 +206,9 @@ func (k *client) nextFault(key string) (f fault) {
 	return f
 }
 
-// background prepares work that stops before each request and each timestamp. Each call of step runs it up to the next one, and reports
-// whether there is more. If step isn't called again, the client has died.
+// background prepares work that stops before each request and each timestamp. Each call of step
+// runs it up to the next one, and reports whether there is more. If step isn't called again, the
+// client has died.
 func (k *client) background(work func()) (step func() bool) {
 	type death struct{}
 	next, stop := iter.Pull(func(yield func(bool) bool) {
@@ -296,7 +303,8 @@ func (k *client) commit() (uint64, error) {
 	} else {
 		k.c.Logf("%s: Commit returns %s", k.name, smallworld.TS(ts))
 	}
-	k.c.require(truthful, k.unanswered || !errors.Is(err, percolator.ErrUndetermined), "a certain outcome: all requests got a reply", "%v", err)
+	k.c.require(truthful, k.unanswered || !errors.Is(err, percolator.ErrUndetermined),
+		"a certain outcome: all requests got a reply", "%v", err)
 	return ts, err
 }
 
@@ -327,9 +335,11 @@ func (c *cluster) crowd(key string, n int, commit bool) {
 			for step := k.background(func() { _, _ = k.commit() }); !k.wantsTime && step(); {
 			}
 			c.expire()
-			c.require(atomic, c.begin().read(key) != "never", "no value of a transaction without a commit timestamp", "its value")
+			c.require(atomic, c.begin().read(key) != "never",
+				"no value of a transaction without a commit timestamp", "its value")
 		}
 		c.ForgetSteps(steps)
-		c.Logf("transactions on %.40q that %s: %d", key, map[bool]string{true: "commit", false: "die and are rolled back"}[commit], i+1)
+		c.Logf("transactions on %.40q that %s: %d",
+			key, map[bool]string{true: "commit", false: "die and are rolled back"}[commit], i+1)
 	}
 }

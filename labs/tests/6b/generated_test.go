@@ -19,7 +19,21 @@ import (
 )
 
 // awkwardKeys are on one store, and look like each other with a separator or a timestamp appended.
-var awkwardKeys = []string{"a", "a\x00", "a\x00\x00\x00\x00\x00\x00\x00\x00\x07", "aa", "a/", "a/7", "a:7", "a@7", "a_7", "a|7", "a 7", "a0", "aÿ"}
+var awkwardKeys = []string{
+	"a",
+	"a\x00",
+	"a\x00\x00\x00\x00\x00\x00\x00\x00\x07",
+	"aa",
+	"a/",
+	"a/7",
+	"a:7",
+	"a@7",
+	"a_7",
+	"a|7",
+	"a 7",
+	"a0",
+	"aÿ",
+}
 
 // Calls don't overlap here, so a map is an exact model.
 func TestGeneratedCalls(t *testing.T) {
@@ -36,13 +50,18 @@ func TestGeneratedCalls(t *testing.T) {
 		}
 		var more []string // keys that only large transactions write
 		newest := pairs{}
-		committedAt, triedAt := map[string]uint64{}, map[string]uint64{} // the last commit of each key, and the last attempt
+		// The last commit of each key, and the last attempt.
+		committedAt := map[string]uint64{}
+		triedAt := map[string]uint64{}
 		for _, key := range keys {
 			newest[key] = absent
 		}
 		var slots [3]*open
 		for i := range c.t.Steps(30) {
-			slot, kind, key, value := c.t.IntN(len(slots)), c.t.IntN(7), explain.Pick(c.t, keys...), explain.Pick(c.t, fmt.Sprint("v", i), absent, "", "\x00\"é")
+			slot := c.t.IntN(len(slots))
+			kind := c.t.IntN(7)
+			key := explain.Pick(c.t, keys...)
+			value := explain.Pick(c.t, fmt.Sprint("v", i), absent, "", "\x00\"é")
 			if grows == "bytes" && value != absent {
 				value = strings.Repeat("v", c.t.Scale(0, 70_000)) + value
 			}
@@ -52,7 +71,9 @@ func TestGeneratedCalls(t *testing.T) {
 					c.begin().expect(snapshot, key, newest[key])
 				}
 				c.crowd(key, n, true)
-				newest[key], committedAt[key], triedAt[key] = fmt.Sprint(n), c.clock, c.clock
+				newest[key] = fmt.Sprint(n)
+				committedAt[key] = c.clock
+				triedAt[key] = c.clock
 			}
 			if slots[slot] == nil {
 				slots[slot] = &open{c.begin(), maps.Clone(newest), map[string]bool{}}
@@ -68,7 +89,10 @@ func TestGeneratedCalls(t *testing.T) {
 					for j := range c.t.Scale(0, 1100) {
 						key := fmt.Sprintf("%c-%d", "ab"[j%2], j)
 						k.write(key, key)
-						k.view[key], k.written[key], newest[key], more = key, true, absent, append(more, key)
+						k.view[key] = key
+						k.written[key] = true
+						newest[key] = absent
+						more = append(more, key)
 						c.ForgetSteps(steps)
 						c.Logf("%s: Set for %d more keys", k.name, j+1)
 					}
@@ -78,8 +102,10 @@ func TestGeneratedCalls(t *testing.T) {
 				_, err := k.commit()
 				mayFail := false
 				for _, key := range slices.Sorted(maps.Keys(k.written)) {
-					c.require(conflicts, err != nil || committedAt[key] < k.startTS, fmt.Sprintf("Commit fails, because %.40q has changed", key), "no error")
-					mayFail, triedAt[key] = mayFail || triedAt[key] >= k.startTS, c.clock
+					c.require(conflicts, err != nil || committedAt[key] < k.startTS,
+						fmt.Sprintf("Commit fails, because %.40q has changed", key), "no error")
+					mayFail = mayFail || triedAt[key] >= k.startTS
+					triedAt[key] = c.clock
 					if err == nil {
 						newest[key], committedAt[key] = k.view[key], c.clock
 					}
@@ -97,7 +123,8 @@ func TestGeneratedCalls(t *testing.T) {
 	})
 }
 
-// Three clients at a time, with lost and late requests, deaths and expiry. Package isolation judges what they saw.
+// Three clients at a time, with lost and late requests, deaths and expiry. Package isolation judges
+// what they saw.
 func TestGeneratedHistories(t *testing.T) {
 	keys := []string{"a", "b", "c"}
 	run(t, 1500, func(c *cluster) {
@@ -112,7 +139,8 @@ func TestGeneratedHistories(t *testing.T) {
 			for i, key := range keys {
 				if reads>>i&1 == 1 {
 					got, err := k.get(key)
-					c.require(progress, err == nil || k.unanswered || k.waits > patience, "Get succeeds", "%s", explain.Error(err))
+					c.require(progress, err == nil || k.unanswered || k.waits > patience, "Get succeeds", "%s",
+						explain.Error(err))
 					if err != nil {
 						return
 					}
@@ -140,7 +168,11 @@ func TestGeneratedHistories(t *testing.T) {
 		var clients [3]*client
 		var steps [3]func() bool
 		for range c.t.Steps(25) {
-			slot, kind, n, reads, writes := c.t.IntN(len(clients)), c.t.IntN(16), c.t.IntN(60), c.t.IntN(8), c.t.IntN(8)
+			slot := c.t.IntN(len(clients))
+			kind := c.t.IntN(16)
+			n := c.t.IntN(60)
+			reads := c.t.IntN(8)
+			writes := c.t.IntN(8)
 			switch {
 			case kind == 15:
 				c.expire()
@@ -166,7 +198,8 @@ func TestGeneratedHistories(t *testing.T) {
 		c.expire()
 		last := c.begin()
 		transact(last, 7, 0)
-		c.require(progress, history[len(history)-1].Outcome == isolation.Committed, "the last transaction can read", "it can't")
+		c.require(progress, history[len(history)-1].Outcome == isolation.Committed,
+			"the last transaction can read", "it can't")
 		var all []isolation.Transaction
 		for _, record := range history {
 			all = append(all, *record)
@@ -181,9 +214,27 @@ func TestSmallWorlds(t *testing.T) {
 	type clients = [2]smallworld.Program
 	writer := smallworld.Program{Writes: "ab"}
 	smallworld.Check(t, "6b", isolated,
-		smallworld.World{Name: "a writer and a reader", Protocol: protocol{}, Clients: clients{writer, {Reads: "ba", Waits: 1}}, Timeout: true, Expiry: true},
-		smallworld.World{Name: "two writers of b", Protocol: protocol{}, Clients: clients{writer, {Writes: "b"}}, Timeout: true, Expiry: true},
-		smallworld.World{Name: "two writers of a", Protocol: protocol{}, Clients: clients{writer, {Writes: "a"}}, Timeout: true, Expiry: true},
+		smallworld.World{
+			Name:     "a writer and a reader",
+			Protocol: protocol{},
+			Clients:  clients{writer, {Reads: "ba", Waits: 1}},
+			Timeout:  true,
+			Expiry:   true,
+		},
+		smallworld.World{
+			Name:     "two writers of b",
+			Protocol: protocol{},
+			Clients:  clients{writer, {Writes: "b"}},
+			Timeout:  true,
+			Expiry:   true,
+		},
+		smallworld.World{
+			Name:     "two writers of a",
+			Protocol: protocol{},
+			Clients:  clients{writer, {Writes: "a"}},
+			Timeout:  true,
+			Expiry:   true,
+		},
 	)
 }
 
@@ -248,9 +299,15 @@ func (n *network) Send(key string, data []byte) ([]byte, error) {
 		return smallworld.Reply{Text: explain.Text(string(reply)), ID: string(reply)}, writes
 	}
 	for {
-		reply, err := n.Network.Send(smallworld.Request{Region: smallworld.RegionOf(key), Text: explain.Text(request), ID: key + request,
-			Writes: true, Execute: execute})
-		if !errors.Is(err, smallworld.ErrRetry) { // the network repeats the request, so that each design meets two copies
+		reply, err := n.Network.Send(smallworld.Request{
+			Region:  smallworld.RegionOf(key),
+			Text:    explain.Text(request),
+			ID:      key + request,
+			Writes:  true,
+			Execute: execute,
+		})
+		if !errors.Is(err, smallworld.ErrRetry) {
+			// the network repeats the request, so that each design meets two copies
 			return []byte(reply.ID), err
 		}
 	}

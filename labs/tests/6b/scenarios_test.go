@@ -1,4 +1,5 @@
-// One scenario for each part of the protocol. Those with a fault try it at each request, however many a design has.
+// One scenario for each part of the protocol. Those with a fault try it at each request, however
+// many a design has.
 
 package stage6b_test
 
@@ -46,7 +47,9 @@ func TestOldSnapshotsStay(t *testing.T) {
 func TestFirstCommitterWins(t *testing.T) {
 	run(t, 40, func(c *cluster) {
 		c.load("a", "old", "b", "old", "c", "old")
-		first, second, key := c.begin(), c.begin(), explain.Pick(c.t, "a", "b", "c")
+		first := c.begin()
+		second := c.begin()
+		key := explain.Pick(c.t, "a", "b", "c")
 		if c.t.OneIn(2) {
 			first, second = second, first
 		}
@@ -74,7 +77,8 @@ var (
 	after  = []string{"a", "new", "b", absent, "c", ""}
 )
 
-// atEachStep runs a test for each point within a commit of three keys, and for each variant from 0 to n-1.
+// atEachStep runs a test for each point within a commit of three keys, and for each variant from 0
+// to n-1.
 func atEachStep(t *testing.T, n int, test func(c *cluster, w *transfer, variant int)) {
 	t.Helper()
 	for steps, ended := 0, false; !ended; steps++ {
@@ -102,7 +106,8 @@ func (w *transfer) finish() {
 	}
 }
 
-// outcome reads all keys, beginning with one of them. It checks that they are from before or after the transfer, and reports which.
+// outcome reads all keys, beginning with one of them. It checks that they are from before or after
+// the transfer, and reports which.
 func (c *cluster) outcome(k *client, first int) (committed bool) {
 	for i := range 3 {
 		at := (first + i) % 3 * 2
@@ -114,7 +119,8 @@ func (c *cluster) outcome(k *client, first int) (committed bool) {
 		if committed {
 			want = after[at+1]
 		}
-		c.require(atomic, got == want, fmt.Sprintf("all keys are old or all are new, so %s is %s", before[at], quote(want)), "%s", quote(got))
+		c.require(atomic, got == want,
+			fmt.Sprintf("all keys are old or all are new, so %s is %s", before[at], quote(want)), "%s", quote(got))
 	}
 	return committed
 }
@@ -138,7 +144,8 @@ func TestReaderDoesNotEndALiveTransaction(t *testing.T) {
 		c.Logf("time passes, but less than LockTTL")
 		reader := c.begin()
 		got, err := reader.get(before[2*key])
-		c.require(progress, err == nil || reader.waits > patience, "Get succeeds, or waits until Wait fails", "%s", explain.Error(err))
+		c.require(progress, err == nil || reader.waits > patience, "Get succeeds, or waits until Wait fails", "%s",
+			explain.Error(err))
 		w.finish()
 		c.require(alive, w.err == nil, w.name+" commits", "%s", explain.Error(w.err))
 		if err == nil {
@@ -148,7 +155,8 @@ func TestReaderDoesNotEndALiveTransaction(t *testing.T) {
 }
 
 func TestWriterDoesNotEndALiveTransaction(t *testing.T) {
-	// Just before it gets its commit timestamp, a transaction has all of its locks. So at some step the other one must lose.
+	// Just before it gets its commit timestamp, a transaction has all of its locks. So at some step
+	// the other one must lose.
 	var lost [6]bool
 	atEachStep(t, len(lost), func(c *cluster, w *transfer, variant int) {
 		startTS := w.startTS - 1
@@ -156,13 +164,16 @@ func TestWriterDoesNotEndALiveTransaction(t *testing.T) {
 			c.clock++
 			startTS = c.clock
 		}
-		other, key, done := c.beginAt(startTS), before[variant%3*2], w.done
+		other := c.beginAt(startTS)
+		key := before[variant%3*2]
+		done := w.done
 		_, err := other.write(key, "other").commit()
 		now := c.clock
 		w.finish()
 		c.require(conflicts, err != nil || w.err != nil || startTS > w.commitTS, "one of the two fails", "both commit")
 		lost[variant] = lost[variant] || err != nil && w.commitTS > now
-		c.require(alive, !done || lost[variant], fmt.Sprintf("at some earlier step of %s, its lock stops the other writer of %s", w.name, key),
+		c.require(alive, !done || lost[variant],
+			fmt.Sprintf("at some earlier step of %s, its lock stops the other writer of %s", w.name, key),
 			"at each step before its commit timestamp, the other writer makes %s fail", w.name)
 	})
 }
@@ -210,7 +221,9 @@ func TestSlowClientLearnsOfItsRollback(t *testing.T) {
 
 func TestCommitWithoutAReply(t *testing.T) {
 	atEachStep(t, 8, func(c *cluster, w *transfer, variant int) {
-		w.fault, w.outage = []fault{requestLost, replyLost}[variant%2], variant/4*20 // the outage is for a client that tries again
+		// The outage is for a client that tries again.
+		w.fault = []fault{requestLost, replyLost}[variant%2]
+		w.outage = variant / 4 * 20
 		lost := len(c.sent)
 		w.finish()
 		if variant%4 >= 2 && lost < len(c.sent) {
@@ -247,7 +260,8 @@ func TestLateRequestsChangeNothing(t *testing.T) {
 			}
 		}
 		c.begin().expect(atomic, "a", "last", "b", "last", "c", "last")
-		c.require(atomic, c.outcome(c.beginAt(reader.startTS), 0) == committed, "the snapshot of "+reader.name+" stays", "it has changed")
+		c.require(atomic, c.outcome(c.beginAt(reader.startTS), 0) == committed,
+			"the snapshot of "+reader.name+" stays", "it has changed")
 	})
 	run(t, 20, outliveCrowd)
 }
@@ -256,7 +270,9 @@ func TestLateRequestsChangeNothing(t *testing.T) {
 // not make a store forget how it has ended. The transactions share the keys a and c, one of which
 // is the primary in most designs, and each has a key of its own between those.
 func outliveCrowd(c *cluster) {
-	n, commit, resolvesLate := c.t.IntN(3), c.t.OneIn(2), c.t.OneIn(2)
+	n := c.t.IntN(3)
+	commit := c.t.OneIn(2)
+	resolvesLate := c.t.OneIn(2)
 	if c.t.Large() {
 		n, commit = 270, explain.Grows(c.t, false, true)
 		resolvesLate = commit
@@ -268,7 +284,8 @@ func outliveCrowd(c *cluster) {
 	}
 	var all []stopped
 	begin := func() stopped {
-		w, own := &transfer{client: c.begin()}, fmt.Sprint("b", c.clients)
+		w := &transfer{client: c.begin()}
+		own := fmt.Sprint("b", c.clients)
 		w.quiet = true
 		w.write("a", w.name, own, w.name, "c", w.name)
 		w.step = w.background(func() { w.commitTS, w.err = w.commit() })
@@ -276,7 +293,8 @@ func outliveCrowd(c *cluster) {
 	}
 	resolve := func(w stopped) {
 		got := w.reader.read(w.own)
-		c.require(atomic, (got == w.name) == (w.seen == w.name), "all writes of "+w.name+" or none", "%s, and a is %s", quote(got), quote(w.seen))
+		c.require(atomic, (got == w.name) == (w.seen == w.name), "all writes of "+w.name+" or none",
+			"%s, and a is %s", quote(got), quote(w.seen))
 	}
 	steps := 0
 	for first := begin(); first.step(); {
@@ -383,7 +401,8 @@ func TestErrorsOfTheEngineAreReturned(t *testing.T) {
 				left = n
 				c.wrap = func(s engine.Snapshot) engine.Snapshot { return failing{s, &left} }
 				if _, err := c.execute(r); left < 0 && err == nil {
-					c.Logf("Execute of %s, whose read number %d fails: a Get, or the creation or a move of an iterator", explain.Text(r.data), n+1)
+					c.Logf("Execute of %s, whose read number %d fails: a Get, or the creation or a move of an iterator",
+						explain.Text(r.data), n+1)
 					c.require(reported, false, "an error", "none")
 				}
 			}
@@ -400,7 +419,8 @@ func TestSameRepliesGiveTheSameRequests(t *testing.T) {
 			if first == nil {
 				first = c.sent
 			}
-			c.require(repeatable, slices.Equal(first, c.sent), fmt.Sprintf("the requests of an earlier run: %s", first), "%s", c.sent)
+			c.require(repeatable, slices.Equal(first, c.sent),
+				fmt.Sprintf("the requests of an earlier run: %s", first), "%s", c.sent)
 		})
 	}
 }

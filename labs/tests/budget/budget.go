@@ -1,5 +1,5 @@
-// Package budget compares the costs of an optimization with its budgets. Costs are counts or virtual time, so they are equal on
-// every machine.
+// Package budget compares the costs of an optimization with its budgets. Costs are counts or
+// virtual time, so they are equal on every machine.
 package budget
 
 import (
@@ -23,7 +23,8 @@ func (b Budget) Check(t testing.TB, cost float64) {
 	cost = round(cost)
 	fmt.Printf("figure %q: measured %g, budget %g, reference %g, limit %g\n", b.What, cost, b.Max, b.Reference, b.Limit)
 	if cost > b.Max {
-		t.Fatalf("Over budget by %g: %s: %g instead of at most %g.\n%s", round(cost-b.Max), b.What, cost, b.Max, b.Advice)
+		t.Fatalf("Over budget by %g: %s: %g instead of at most %g.\n%s",
+			round(cost-b.Max), b.What, cost, b.Max, b.Advice)
 	}
 }
 

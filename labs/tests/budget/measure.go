@@ -10,8 +10,9 @@ import (
 	"tinykv/raft"
 )
 
-// Workload returns operations in one region, without leases. A sync takes 1 ms, and other work takes no time. Before each
-// operation a client waits for up to a round trip, so that the clients don't all call at the same instant.
+// Workload returns operations in one region, without leases. A sync takes 1 ms, and other work
+// takes no time. Before each operation a client waits for up to a round trip, so that the clients
+// don't all call at the same instant.
 func Workload(op sim.Operation, clients int, roundTrip time.Duration) sim.Workload {
 	return sim.Workload{
 		Costs:     sim.Costs{RoundTrip: roundTrip, Sync: time.Millisecond},
@@ -28,7 +29,8 @@ func Measure(t testing.TB, w sim.Workload) Result {
 	t.Helper()
 	m, err := sim.Measure(w)
 	if err != nil {
-		t.Fatalf("The cluster fails, so there is nothing to measure: %v\nMake the tests without a budget pass first.", err)
+		t.Fatalf("The cluster fails, so there is nothing to measure: %v\nMake the tests without a budget pass first.",
+			err)
 	}
 	return Result{m}
 }

@@ -13,8 +13,8 @@ import (
 	"strings"
 )
 
-// editorEnv is set by the workspace's settings for VS Code and GoLand. A build flag with an overlay would be out of date as soon as the
-// learner begins another stage.
+// editorEnv is set by the workspace's settings for VS Code and GoLand. A build flag with an overlay
+// would be out of date as soon as the learner begins another stage.
 const editorEnv = "TINYKV_EDITOR"
 
 func init() {
@@ -37,7 +37,8 @@ func init() {
 	case err == nil && !needed:
 		return
 	case !inEditor:
-		err = fmt.Errorf("go test alone lacks the reference's code for the other stages: run make project%s in the root of the workspace", stage)
+		err = fmt.Errorf("go test alone lacks the reference's code for the other stages: "+
+			"run make project%s in the root of the workspace", stage)
 	case err == nil:
 		err = runWith(overlay)
 	}
@@ -82,7 +83,8 @@ func overlayFor(root, stage string) (file string, needed bool, err error) {
 	return file, len(overlay.Replace) > 1, err // one entry removes this file
 }
 
-// runWith builds the tests again with the overlay, and runs them with the arguments of this process.
+// runWith builds the tests again with the overlay, and runs them with the arguments of this
+// process.
 func runWith(overlay string) error {
 	binary := filepath.Join(filepath.Dir(overlay), fmt.Sprint(os.Getpid(), ".test"))
 	build := goCommand("test", "-c", "-trimpath", "-vet=off", "-overlay="+overlay, "-o", binary, ".")
@@ -91,7 +93,8 @@ func runWith(overlay string) error {
 		return err
 	}
 	defer os.Remove(binary)
-	// The new program measures no coverage. Without the log, go test doesn't cache a result whose sources it doesn't know.
+	// The new program measures no coverage. Without the log, go test doesn't cache a result whose
+	// sources it doesn't know.
 	args := slices.DeleteFunc(slices.Clone(os.Args[1:]), func(arg string) bool {
 		name, _, _ := strings.Cut(arg, "=")
 		return slices.Contains([]string{"-test.testlogfile", "-test.coverprofile", "-test.gocoverdir"}, name)

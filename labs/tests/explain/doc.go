@@ -1,5 +1,5 @@
-// Package explain formats the failures of graded tests. The reader doesn't know the test, so every failure has the same
-// four parts:
+// Package explain formats the failures of graded tests. The reader doesn't know the test, so every
+// failure has the same four parts:
 //
 //	INV-1a.3 is broken: an empty value is a value, and not a missing one.
 //	    done:     Write{put default "k" = ""}; s := Snapshot(); s.Get(default, "k")

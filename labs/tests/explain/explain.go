@@ -18,15 +18,16 @@ type Rule struct {
 	Says string // the rule, without the final full stop
 }
 
-// Broken fails the test because the rule doesn't hold. did is what the test did, as calls; want is the expected result
-// and got the actual one. Notes are further lines, such as a replay command or a possible cause.
+// Broken fails the test because the rule doesn't hold. did is what the test did, as calls; want is
+// the expected result and got the actual one. Notes are further lines, such as a replay command or
+// a possible cause.
 func (r Rule) Broken(t testing.TB, did, want, got string, notes ...string) {
 	t.Helper()
 	t.Fatal(r.Message(did, want, got, notes...))
 }
 
-// Interrupted fails a test of the rule because it can't continue. The code may keep the rule, so the
-// failure doesn't name it. what says what has happened in one sentence, without a full stop.
+// Interrupted fails a test of the rule because it can't continue. The code may keep the rule, so
+// the failure doesn't name it. what says what has happened in one sentence, without a full stop.
 func (Rule) Interrupted(t testing.TB, what, did, want, got string) {
 	t.Helper()
 	t.Fatal(message(what+".", did, want, got))
@@ -81,7 +82,8 @@ func Bytes(p []byte) string {
 	return fmt.Sprintf("%q", p)
 }
 
-// Text formats bytes whose encoding the learner has chosen: as they are if they are a line of text, and otherwise quoted.
+// Text formats bytes whose encoding the learner has chosen: as they are if they are a line of text,
+// and otherwise quoted.
 func Text(p string) string {
 	if line := strings.TrimSpace(p); utf8.ValidString(line) && !strings.ContainsFunc(line, unicode.IsControl) {
 		return line

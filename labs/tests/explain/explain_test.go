@@ -8,7 +8,8 @@ import (
 )
 
 func TestMessageHasFourPartsAndItsNotes(t *testing.T) {
-	got := Rule{"INV-0.1", "water is wet"}.Message("pour", "wet\nand cold", "dry", "", "replay: go test", "check the tap")
+	got := Rule{"INV-0.1", "water is wet"}.Message("pour", "wet\nand cold", "dry", "",
+		"replay: go test", "check the tap")
 	want := strings.Join([]string{
 		"INV-0.1 is broken: water is wet.",
 		"    done:     pour",

@@ -16,7 +16,8 @@ import (
 // saves the whole report in a file.
 const maxReportLines = 300
 
-// Generate runs test once for each of n seeds (see Seeds). The test draws its inputs from c, and uses c in place of t:
+// Generate runs test once for each of n seeds (see Seeds). The test draws its inputs from c, and
+// uses c in place of t:
 //
 //	explain.Generate(t, "3ca", 500, func(c *explain.Case) {
 //		h := newHarness(c, rule) // the harness of the direct tests, so a failure has their notation
@@ -26,9 +27,10 @@ const maxReportLines = 300
 //		}
 //	})
 //
-// Generate shrinks the first case that fails or panics: it runs the test again with fewer steps and smaller choices, as
-// Hypothesis does (MacIver and Donaldson, ECOOP 2020). So the test must depend on nothing but its choices, and list the
-// plainest alternative first. The report is the failure of the smallest case, and the command that replays the seed.
+// Generate shrinks the first case that fails or panics: it runs the test again with fewer steps and
+// smaller choices, as Hypothesis does (MacIver and Donaldson, ECOOP 2020). So the test must depend
+// on nothing but its choices, and list the plainest alternative first. The report is the failure of
+// the smallest case, and the command that replays the seed.
 func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 	t.Helper()
 	for seed, c := range cases(t, n) {
@@ -42,8 +44,10 @@ func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 			c.Reported()
 		}
 		if c.failure == "" {
-			// The panic is not recovered this time, so that it has the stack trace of the smallest case.
-			t.Log(report(message("The code panics.", strings.Join(c.logged, "\n"), "no panic", fmt.Sprint(c.panicked)), t, stage, seed))
+			// The panic is not recovered this time, so that it has the stack trace of the smallest
+			// case.
+			t.Log(report(message("The code panics.", strings.Join(c.logged, "\n"), "no panic", fmt.Sprint(c.panicked)),
+				t, stage, seed))
 			c.replay(c.made).run(test)
 			panic(c.panicked)
 		}
@@ -111,7 +115,8 @@ func report(failure string, t testing.TB, stage string, seed uint64) string {
 // Case is one run of a generated test. It is a testing.TB on which any failure ends the case.
 type Case struct {
 	testing.TB
-	// Reported, if the test sets it, is called for the one case whose failure is reported. It can write a file with details.
+	// Reported, if the test sets it, is called for the one case whose failure is reported. It can
+	// write a file with details.
 	Reported func()
 
 	rng   *rand.Rand // nil in a replay
@@ -149,11 +154,12 @@ func (c *Case) IntN(n int) int {
 // OneIn reports true once in n times. It shrinks towards false.
 func (c *Case) OneIn(n int) bool { return c.IntN(n) == n-1 }
 
-// Pick draws one of the alternatives. Repeat one to make it more likely. It shrinks towards the first.
+// Pick draws one of the alternatives. Repeat one to make it more likely. It shrinks towards the
+// first.
 func Pick[T any](c *Case, alternatives ...T) T { return alternatives[c.IntN(len(alternatives))] }
 
-// Steps yields 0 to n-1. Shrinking removes iterations with their choices, so a step must make sense in any state. A test
-// may have several loops, one after the other, but not one in another.
+// Steps yields 0 to n-1. Shrinking removes iterations with their choices, so a step must make sense
+// in any state. A test may have several loops, one after the other, but not one in another.
 func (c *Case) Steps(n int) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		moreGiven := func() bool { return len(c.given) > 1 && c.given[1].step }
@@ -197,8 +203,8 @@ func (c *Case) fails(test func(*Case)) (failed bool) {
 	return false
 }
 
-// shrink returns a smaller case that fails. It runs the test at most budget times: a limit on time would make the report
-// depend on the machine.
+// shrink returns a smaller case that fails. It runs the test at most budget times: a limit on time
+// would make the report depend on the machine.
 func (c *Case) shrink(test func(*Case), budget int) *Case {
 	if c.large > 0 {
 		budget /= largeCost
@@ -217,10 +223,12 @@ func (c *Case) shrink(test func(*Case), budget int) *Case {
 	}
 	for progress {
 		progress = false
-		// Remove halves of the steps, then quarters, down to single steps (delta debugging, Zeller 1999).
+		// Remove halves of the steps, then quarters, down to single steps (delta debugging, Zeller
+		// 1999).
 		for size := len(c.made) / 2; size > 0; size /= 2 {
 			for at := len(c.made) - size; at > 0; at -= size {
-				if end := at + size; end <= len(c.made) && !slices.ContainsFunc(c.made[at:end], func(s choices) bool { return !s.step }) {
+				end := at + size
+				if end <= len(c.made) && !slices.ContainsFunc(c.made[at:end], func(s choices) bool { return !s.step }) {
 					try(slices.Concat(c.made[:at], c.made[end:]))
 				}
 			}

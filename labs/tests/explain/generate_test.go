@@ -26,7 +26,8 @@ func smallest(t *testing.T, budget int, test func(*Case)) *Case {
 func putThenDelete(c *Case) {
 	h, has := History{T: c}, map[string]bool{}
 	for range c.Steps(100) {
-		op, key := Pick(c, "get", "put", "delete"), Pick(c, "a", "b")
+		op := Pick(c, "get", "put", "delete")
+		key := Pick(c, "a", "b")
 		h.Logf("%s %s %d", op, key, c.IntN(1000))
 		h.Check(op != "delete" || key == "a" || !has[key], "ok", "lost")
 		has[key] = has[key] || op == "put"

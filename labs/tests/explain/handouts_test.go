@@ -12,8 +12,8 @@ var (
 	ruleInHandout = regexp.MustCompile(`(?m)^- \*\*(INV-[0-9a-z.]+)\*\*`)
 )
 
-// TestRulesOfTestsAndHandoutsAreTheSame: a learner who sees the number of a rule in a failure finds it in the handout, and
-// each rule that a handout states is one that a test can break.
+// TestRulesOfTestsAndHandoutsAreTheSame: a learner who sees the number of a rule in a failure finds
+// it in the handout, and each rule that a handout states is one that a test can break.
 func TestRulesOfTestsAndHandoutsAreTheSame(t *testing.T) {
 	stages, err := filepath.Glob("../[0-9]*")
 	if err != nil || len(stages) == 0 {

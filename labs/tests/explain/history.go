@@ -33,7 +33,8 @@ func (h *History) Steps() int { return len(h.list) }
 // ForgetSteps removes all steps but the first n.
 func (h *History) ForgetSteps(n int) { h.list = h.list[:n] }
 
-// Check ends the test unless ok: the rule is broken. want says what should hold, format and args what holds instead.
+// Check ends the test unless ok: the rule is broken. want says what should hold, format and args
+// what holds instead.
 func (h *History) Check(ok bool, want, format string, args ...any) {
 	h.T.Helper()
 	if ok {

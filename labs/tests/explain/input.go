@@ -9,12 +9,13 @@ import (
 	"strconv"
 )
 
-// Input returns the bytes of s as a part of a larger buffer, like a key in a decoded request. Code that appends to them
-// overwrites the rest of the buffer, which Unchanged notices.
+// Input returns the bytes of s as a part of a larger buffer, like a key in a decoded request. Code
+// that appends to them overwrites the rest of the buffer, which Unchanged notices.
 func Input(s string) []byte { return []byte(s + "~~~~~~~~~~~~~~~~~~~~~~~~")[:len(s)] }
 
-// Unchanged records v, and returns a function that checks that v is still the same. It follows pointers and exported
-// fields, and includes the spare capacity of byte slices. v must have no cycle.
+// Unchanged records v, and returns a function that checks that v is still the same. It follows
+// pointers and exported fields, and includes the spare capacity of byte slices. v must have no
+// cycle.
 //
 //	unchanged := h.Unchanged("the request", request)
 //	server.Handle(request)

@@ -1,4 +1,5 @@
-// Large cases. A program with a constant in it, such as "at most 16 entries", passes all small ones.
+// Large cases. A program with a constant in it, such as "at most 16 entries", passes all small
+// ones.
 
 package explain
 

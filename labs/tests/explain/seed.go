@@ -21,7 +21,8 @@ func init() {
 	}
 }
 
-// Seeds returns the seeds that a test runs: 1 to n, unless the flags -seed and -seeds choose others.
+// Seeds returns the seeds that a test runs: 1 to n, unless the flags -seed and -seeds choose
+// others.
 func Seeds(n int) []uint64 {
 	first, count := uint64(1), uint64(n)
 	seed, seeds := flagValue("seed"), flagValue("seeds")
@@ -46,8 +47,9 @@ func flagValue(name string) uint64 {
 	return v
 }
 
-// Replay returns the last line of a seeded test's failure: the command that replays the seed. It is the course's own
-// command, which completes the learner's code with the reference. stage is the name of the directory under labs/tests.
+// Replay returns the last line of a seeded test's failure: the command that replays the seed. It is
+// the course's own command, which completes the learner's code with the reference. stage is the
+// name of the directory under labs/tests.
 func Replay(t testing.TB, stage string, seed uint64) string {
 	return fmt.Sprintf("replay: make project%s RUN=%s SEED=%d", stage, t.Name(), seed)
 }

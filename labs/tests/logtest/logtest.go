@@ -1,4 +1,5 @@
-// Package logtest drives a raft log on a disk in memory, without a store. The graded tests of stages 2ba and 2cb share it.
+// Package logtest drives a raft log on a disk in memory, without a store. The graded tests of
+// stages 2ba and 2cb share it.
 //
 //	l := logtest.New(t, replaced, 1<<20)      // regions 1 and 2, with empty logs after 5/5
 //	l.Append(1, 6, 6, 6, 7)                   // region 1: entries 6/6, 7/6, 8/7
@@ -35,7 +36,8 @@ var Start = raftlog.Position{Index: 5, Term: 5}
 // At returns the position of an entry.
 func At(index, term uint64) raftlog.Position { return raftlog.Position{Index: index, Term: term} }
 
-// EntryBytes is the size of an entry from Entries, as byte limits count it: 7 bytes of data and 16 of overhead.
+// EntryBytes is the size of an entry from Entries, as byte limits count it: 7 bytes of data and 16
+// of overhead.
 const EntryBytes = 7 + 16
 
 // New opens a log on an empty disk and creates regions 1 and 2.
@@ -93,8 +95,9 @@ func (l *Log) Compact(region uint64, upTo raftlog.Position) {
 	l.Write(engine.Synced, func(b *raftlog.Batch) { b.Compact(region, upTo) })
 }
 
-// CheckLog checks that a region's log starts after truncated and has exactly these entries: read together, one by one, and by
-// their terms. Entries before and after them must be refused with the right error.
+// CheckLog checks that a region's log starts after truncated and has exactly these entries: read
+// together, one by one, and by their terms. Entries before and after them must be refused with the
+// right error.
 func (l *Log) CheckLog(region uint64, truncated raftlog.Position, want []raft.Entry) {
 	l.T.Helper()
 	last := truncated
@@ -104,7 +107,8 @@ func (l *Log) CheckLog(region uint64, truncated raftlog.Position, want []raft.En
 	state, _, err := l.Log.State(region)
 	l.Must(fmt.Sprintf("State(region %d)", region), err)
 	l.Check(state.Truncated == truncated && state.Last == last,
-		fmt.Sprintf("the log of region %d has the entries after %s up to %s", region, storetest.FormatPosition(truncated),
+		fmt.Sprintf("the log of region %d has the entries after %s up to %s",
+			region, storetest.FormatPosition(truncated),
 			storetest.FormatPosition(last)),
 		"after %s up to %s", storetest.FormatPosition(state.Truncated), storetest.FormatPosition(state.Last))
 	l.CheckTerm(region, truncated.Index, truncated.Term)
@@ -112,7 +116,8 @@ func (l *Log) CheckLog(region uint64, truncated raftlog.Position, want []raft.En
 		l.checkRefused(region, index, index+1, raft.ErrCompacted)
 		l.checkRefused(region, index, last.Index+1, raft.ErrCompacted)
 		if _, err := l.Log.Term(region, index-1); !errors.Is(err, raft.ErrCompacted) {
-			l.Check(false, fmt.Sprintf("Term(region %d, %d) returns the error %q", region, index-1, raft.ErrCompacted), "%s", explain.Error(err))
+			l.Check(false, fmt.Sprintf("Term(region %d, %d) returns the error %q", region, index-1, raft.ErrCompacted),
+				"%s", explain.Error(err))
 		}
 	}
 	l.checkRefused(region, last.Index+1, last.Index+2, raft.ErrUnavailable)
@@ -130,7 +135,8 @@ func (l *Log) CheckLog(region uint64, truncated raftlog.Position, want []raft.En
 func (l *Log) checkRefused(region, lo, hi uint64, want error) {
 	l.T.Helper()
 	got, err := l.Log.Entries(region, lo, hi, math.MaxUint64)
-	l.Check(errors.Is(err, want) && len(got) == 0, fmt.Sprintf("Entries(region %d, %d, %d) returns the error %q", region, lo, hi, want),
+	l.Check(errors.Is(err, want) && len(got) == 0,
+		fmt.Sprintf("Entries(region %d, %d, %d) returns the error %q", region, lo, hi, want),
 		"%s, %s", storetest.FormatEntries(got), explain.Error(err))
 }
 
@@ -139,7 +145,8 @@ func (l *Log) CheckEntries(region, lo, hi, maxBytes uint64, want []raft.Entry) {
 	l.T.Helper()
 	got, err := l.Log.Entries(region, lo, hi, maxBytes)
 	l.Check(err == nil && reflect.DeepEqual(got, want),
-		fmt.Sprintf("Entries(region %d, %d, %d, %s) returns %s", region, lo, hi, FormatLimit(maxBytes), storetest.FormatEntries(want)),
+		fmt.Sprintf("Entries(region %d, %d, %d, %s) returns %s",
+			region, lo, hi, FormatLimit(maxBytes), storetest.FormatEntries(want)),
 		"%s, %s", storetest.FormatEntries(got), explain.Error(err))
 }
 
@@ -147,7 +154,8 @@ func (l *Log) CheckEntries(region, lo, hi, maxBytes uint64, want []raft.Entry) {
 func (l *Log) CheckTerm(region, index, want uint64) {
 	l.T.Helper()
 	got, err := l.Log.Term(region, index)
-	l.Check(err == nil && got == want, fmt.Sprintf("Term(region %d, %d) returns %d", region, index, want), "%d, %s", got, explain.Error(err))
+	l.Check(err == nil && got == want, fmt.Sprintf("Term(region %d, %d) returns %d", region, index, want), "%d, %s",
+		got, explain.Error(err))
 }
 
 // FormatLimit shows a limit in bytes.
@@ -158,7 +166,8 @@ func FormatLimit(maxBytes uint64) string {
 	return fmt.Sprintf("%d bytes", maxBytes)
 }
 
-// Entries returns one entry for each term, from an index on. Their data is their name: "007/006" for 7/6.
+// Entries returns one entry for each term, from an index on. Their data is their name: "007/006"
+// for 7/6.
 func Entries(first uint64, terms ...uint64) []raft.Entry {
 	list := make([]raft.Entry, len(terms))
 	for i, term := range terms {

@@ -24,8 +24,8 @@ type Cluster struct {
 	Sent  []raft.Message            // all delivered messages
 	Drop  func(m raft.Message) bool // the network loses these messages; may be nil
 
-	// The checks of a stage may set hooks: BeforeWrite is called before a Ready is written, AfterWrite between the
-	// write and sending its messages, and AtApply after an entry is applied.
+	// The checks of a stage may set hooks: BeforeWrite is called before a Ready is written,
+	// AfterWrite between the write and sending its messages, and AtApply after an entry is applied.
 	BeforeWrite func(n *Node, rd raft.Ready)
 	AfterWrite  func(n *Node, rd raft.Ready)
 	AtApply     func(n *Node, e raft.Entry)
@@ -49,7 +49,8 @@ func (c *Cluster) Logf(format string, args ...any) {
 // request matches the steps with which a test begins something; the other ones follow from them.
 var request = regexp.MustCompile(`^node \d+: \w+\(|^node \d+ crashes|^nodes .* isolated`)
 
-// LastSteps returns the last steps, one for each line. If there are more, the last requests come first.
+// LastSteps returns the last steps, one for each line. If there are more, the last requests come
+// first.
 func (c *Cluster) LastSteps() string {
 	const last, requests = 20, 3
 	n := len(c.Steps)
@@ -58,7 +59,8 @@ func (c *Cluster) LastSteps() string {
 	}
 	begun := slices.DeleteFunc(slices.Clone(c.Steps), func(step string) bool { return !request.MatchString(step) })
 	begun = begun[max(0, len(begun)-requests):]
-	return strings.Join(slices.Concat(begun, []string{fmt.Sprintf("(the last %d of %d steps:)", last, n)}, c.Steps[n-last:]), "\n")
+	return strings.Join(slices.Concat(begun, []string{fmt.Sprintf("(the last %d of %d steps:)", last, n)},
+		c.Steps[n-last:]), "\n")
 }
 
 // logTick adds a tick to the report, in one line with the ticks right before it.
@@ -87,7 +89,8 @@ func (c *Cluster) Broken(want, got string, notes ...string) {
 	c.Rule.Broken(c.T, c.LastSteps(), want, got, append(notes, c.Note)...)
 }
 
-// interrupted fails the test because it can't continue. The cause may be a rule other than the one under test.
+// interrupted fails the test because it can't continue. The cause may be a rule other than the one
+// under test.
 func (c *Cluster) interrupted(what, want, got string) {
 	c.T.Helper()
 	c.Rule.Interrupted(c.T, what, c.LastSteps(), want, got)

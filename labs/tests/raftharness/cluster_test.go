@@ -1,4 +1,5 @@
-// Tests of the harness itself: the steps in a report, and the network. The graded tests cover the rest.
+// Tests of the harness itself: the steps in a report, and the network. The graded tests cover the
+// rest.
 
 package raftharness
 
@@ -20,7 +21,8 @@ func TestReportShowsLastRequestsAndSteps(t *testing.T) {
 		c.Logf("step %d", i)
 	}
 	lines := strings.Split(c.LastSteps(), "\n")
-	if len(lines) != 22 || lines[0] != "node 1: TransferLeader(3)" || lines[1] != "(the last 20 of 30 steps:)" || lines[21] != "step 28" {
+	if len(lines) != 22 || lines[0] != "node 1: TransferLeader(3)" || lines[1] != "(the last 20 of 30 steps:)" ||
+		lines[21] != "step 28" {
 		t.Errorf("the report of 30 steps has %d lines:\n%s", len(lines), c.LastSteps())
 	}
 }

@@ -1,6 +1,6 @@
-// Package raftharness is the test harness for the graded tests of package raft. It runs real nodes on disks in memory,
-// connected by a network that delivers immediately unless a test cuts links. It records the steps of the test, and
-// shows them when a rule of a handout is broken.
+// Package raftharness is the test harness for the graded tests of package raft. It runs real nodes
+// on disks in memory, connected by a network that delivers immediately unless a test cuts links. It
+// records the steps of the test, and shows them when a rule of a handout is broken.
 //
 //	test ── Receive(message), TickN, MustCampaign, MustPropose ──► Node: RawNode on a Disk ── Drain, TakeReady ──► messages, Readies
 //	test ── Run, Tick, Elect, Isolate ──► Cluster: all nodes and the network between them ──► Sent
@@ -8,8 +8,8 @@
 //
 // Invariants:
 //
-//  1. Tests use only the API of raft.RawNode and its messages. The harness follows the rules of package raft for its
-//     caller.
+//  1. Tests use only the API of raft.RawNode and its messages. The harness follows the rules of
+//     package raft for its caller.
 //  2. Runs are deterministic: a node's id is the seed of its randomness.
 //  3. A failure uses the protocol's notation, and ends with the steps that led to it.
 //
@@ -22,7 +22,7 @@
 //		c.Broken("a response to node 2", raftharness.FormatMessages(ms))
 //	}
 //
-// [Script.Run] is the generated test of a stage: short random scripts, in which every call of a node is compared with a model of
-// the contracts. One script in twenty is large (large.go).
+// [Script.Run] is the generated test of a stage: short random scripts, in which every call of a
+// node is compared with a model of the contracts. One script in twenty is large (large.go).
 // Long runs with random faults and delays belong to package rafttest.
 package raftharness

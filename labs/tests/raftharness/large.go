@@ -52,7 +52,9 @@ func (w *world) burst(what string, n int, request func()) {
 func diverge(w *world) {
 	old := w.mostlyLeader()
 	slow := w.cfg.AsyncStorage && !w.OneIn(3)
-	w.isolated, w.muted, old.slowDisk = setOf(old.id), 0, slow
+	w.isolated = setOf(old.id)
+	w.muted = 0
+	old.slowDisk = slow
 	w.sayf("only node %d is isolated; its writes wait: %v", old.id, slow)
 	old.proposeMany(1, 1)
 	w.electOtherThan(old)
@@ -123,7 +125,8 @@ func (w *world) reconnect(m *member) {
 	portion := explain.Pick(w.Case, 1, 1, 20, 1000)
 	if w.OneIn(2) {
 		w.sayf("the last lost messages arrive")
-		w.queue, w.lost = append(w.queue, w.lost[max(0, len(w.lost)-600):]...), nil
+		w.queue = append(w.queue, w.lost[max(0, len(w.lost)-600):]...)
+		w.lost = nil
 		w.isolated, w.muted = 0, 0
 		w.run(untilIdle)
 	}
@@ -168,7 +171,8 @@ func (s Script) checkQuorums(c *explain.Case) {
 	}
 	g.id, g.conf.Voters = explain.Pick(c, ids...), ids
 	if c.OneIn(3) {
-		g.conf.Voters, g.conf.VotersOutgoing = ids[size/3:], ids[:size-size/4]
+		g.conf.Voters = ids[size/3:]
+		g.conf.VotersOutgoing = ids[:size-size/4]
 	}
 	g.others = slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return id == g.id })
 	g.disk.SetConfState(g.conf)
@@ -232,7 +236,9 @@ func (g *group) respond(response func(from uint64) raft.Message, next func() boo
 	story, first := g.story, g.IntN(len(g.others))
 	for i, from := range slices.Concat(g.others[first:], g.others[:first]) {
 		msg := response(from)
-		msg.From, msg.To, msg.Term = from, g.id, 1
+		msg.From = from
+		msg.To = g.id
+		msg.Term = 1
 		g.story = fmt.Sprintf("%s\n%d voters respond, the last one with %s", story, i+1, rafttest.FormatMessage(&msg))
 		for range 1 + i%2 {
 			err := g.node.Step(msg)
@@ -246,7 +252,8 @@ func (g *group) respond(response func(from uint64) raft.Message, next func() boo
 
 // elect reports whether the node wins.
 func (g *group) elect() (won bool) {
-	granted, rejectOneIn := map[uint64]bool{g.id: true}, explain.Pick(g.Case, 1000, 1000, 4, 1)
+	granted := map[uint64]bool{g.id: true}
+	rejectOneIn := explain.Pick(g.Case, 1000, 1000, 4, 1)
 	if g.Large() {
 		rejectOneIn = explain.Grows(g.Case, 4, 4, 4, 4, 1)
 	}

@@ -23,7 +23,8 @@ func VotersUpTo(n int) raft.ConfState {
 	return conf
 }
 
-// LogOf returns a disk whose log has entries of the given terms from index 1 on, with a matching hard state.
+// LogOf returns a disk whose log has entries of the given terms from index 1 on, with a matching
+// hard state.
 func LogOf(conf raft.ConfState, terms ...uint64) *raft.MemoryStorage {
 	disk := raft.NewMemoryStorage()
 	disk.SetConfState(conf)
@@ -36,7 +37,8 @@ func LogOf(conf raft.ConfState, terms ...uint64) *raft.MemoryStorage {
 	return disk
 }
 
-// Entries returns entries of the given terms that follow the index after. Their data is their own index and term.
+// Entries returns entries of the given terms that follow the index after. Their data is their own
+// index and term.
 func Entries(after uint64, terms ...uint64) []raft.Entry {
 	var list []raft.Entry
 	for i, term := range terms {
@@ -57,7 +59,8 @@ func Ack(from, term, index uint64) raft.Message {
 	return raft.Message{Type: raft.MsgAppResp, From: from, Term: term, Index: index}
 }
 
-// Reject returns the rejection of an append whose previous entry, at index, is missing. The logs may match up to hint.
+// Reject returns the rejection of an append whose previous entry, at index, is missing. The logs
+// may match up to hint.
 func Reject(from, term, index, hint, hintTerm uint64) raft.Message {
 	return raft.Message{Type: raft.MsgAppResp, From: from, Term: term, Reject: true, Index: index, Hint: hint,
 		LogTerm: hintTerm}

@@ -1,6 +1,8 @@
-// The model of a node's inputs: what each call must do to its state, and which messages it must or may cause.
+// The model of a node's inputs: what each call must do to its state, and which messages it must or
+// may cause.
 //
-// A check names the rules that demand it. Where a contract leaves a choice, the model follows the node.
+// A check names the rules that demand it. Where a contract leaves a choice, the model follows the
+// node.
 
 package raftharness
 
@@ -78,12 +80,15 @@ func (m *member) expect(rules string, msg raft.Message) {
 	m.expected = append(m.expected, expected{Message: msg, rules: rules, upTo: msg.Index})
 }
 
-// do makes one call, lets the model follow it, and compares the two. line describes the call, unless the script does.
+// do makes one call, lets the model follow it, and compares the two. line describes the call,
+// unless the script does.
 func (m *member) do(line func() string, call, follow func()) {
 	if line != nil {
 		m.details = append(m.details, line)
 	}
-	m.before, m.cause, m.unchecked = m.now, noCause, true
+	m.before = m.now
+	m.cause = noCause
+	m.unchecked = true
 	call()
 	m.now = m.node.Status()
 	follow()
@@ -100,20 +105,30 @@ func (m *member) started() {
 	first, _ := m.FirstIndex()
 	last, _ := m.LastIndex()
 	entries, _ := m.Entries(first, last+1, 1<<30)
-	m.model = model{startID: m.serial, term: hard.Term, vote: hard.Vote, commit: max(hard.Commit, m.applied), conf: configOf(conf),
+	m.model = model{startID: m.serial, term: hard.Term, vote: hard.Vote, commit: max(hard.Commit,
+		m.applied), conf: configOf(conf),
 		log: slices.Concat(m.committed[:first], entries), reading: reading{sentAfter: map[uint64]uint64{}},
-		output: output{hard: hard, returned: last, durable: last, durableTerm: hard.Term, applying: m.applied, reported: m.applied}}
+		output: output{
+			hard:        hard,
+			returned:    last,
+			durable:     last,
+			durableTerm: hard.Term,
+			applying:    m.applied,
+			reported:    m.applied,
+		}}
 	m.wasVoter = !m.conf.members().has(m.id)
 	if m.cfg.ReadMode == raft.ReadLease && hard.Term > 0 {
 		m.noVoteBefore = m.cfg.ElectionTicks
 	}
 	m.do(nil, func() {}, func() {
-		m.check(m.now.HardState.Commit == m.commit && m.now.Applied == m.applied && m.now.SoftState == raft.SoftState{}, "2ac.9",
+		m.check(m.now.HardState.Commit == m.commit && m.now.Applied == m.applied && m.now.SoftState == raft.SoftState{},
+			"2ac.9",
 			"a follower without a leader, commit %d, applied %d", m.commit, m.applied)
 	})
 }
 
-// mayCampaign reports whether the contracts let the node campaign, and whether they make sure that it can.
+// mayCampaign reports whether the contracts let the node campaign, and whether they make sure that
+// it can.
 func (m *member) mayCampaign() (may, can bool) {
 	change := slices.ContainsFunc(m.log[min(m.reported, m.commit)+1:m.commit+1], isChange)
 	may = !change && m.snapshot == nil && (m.conf.isVoter(m.id) || m.wasVoter && m.last() > m.commit)
@@ -143,12 +158,14 @@ func (m *member) tick() {
 		for _, p := range m.before.Progress {
 			if m.leads() && p.ID != m.id {
 				m.expect("2ab.12", raft.Message{Type: raft.MsgHeartbeat, To: p.ID})
-			} else if !m.conf.isVoter(m.id) && p.Match == m.last() { // it may have chosen a successor before it stepped down
+			} else if !m.conf.isVoter(m.id) && p.Match == m.last() {
+				// it may have chosen a successor before it stepped down
 				m.expect("", raft.Message{Type: raft.MsgTimeoutNow, To: p.ID})
 			}
 		}
 	})
-	m.check(m.overdue < 2*m.cfg.ElectionTicks-1 || !m.has("2aa.6"), "2aa.6", "a campaign after %d ticks without a leader", m.overdue)
+	m.check(m.overdue < 2*m.cfg.ElectionTicks-1 || !m.has("2aa.6"), "2aa.6",
+		"a campaign after %d ticks without a leader", m.overdue)
 }
 
 func (m *member) campaign() {
@@ -186,8 +203,10 @@ func (m *member) receive(msg raft.Message) {
 			m.proposed(msg.Entries[0], err)
 		case msg.Type == raft.MsgTransferLeader:
 			m.transferRequested(msg.Context, err)
-		case msg.Type == raft.MsgAppResp && msg.Index > m.last() && errors.Is(err, raft.ErrBadMessage): // a crash has lost these entries
-		case msg.Type == raft.MsgPreVoteResp && msg.Term == 0: // a rejection before the first term, which counts as lost
+		case msg.Type == raft.MsgAppResp && msg.Index > m.last() && errors.Is(err, raft.ErrBadMessage):
+			// a crash has lost these entries
+		case msg.Type == raft.MsgPreVoteResp && msg.Term == 0:
+			// a rejection before the first term, which counts as lost
 		default:
 			m.check(err == nil, "", "Step accepts the message, but it returns %v", err)
 			m.learnCommit(&msg)
@@ -196,21 +215,25 @@ func (m *member) receive(msg raft.Message) {
 	})
 }
 
-// learnCommit follows given code: a message of an election names a committed entry, and the node may
-// commit that entry too. The other checks see the step without that effect.
+// learnCommit follows given code: a message of an election names a committed entry, and the node
+// may commit that entry too. The other checks see the step without that effect.
 func (m *member) learnCommit(msg *raft.Message) {
-	ofElection := slices.Contains([]raft.MessageType{raft.MsgVote, raft.MsgVoteResp, raft.MsgPreVote, raft.MsgPreVoteResp}, msg.Type)
+	ofElection := slices.Contains([]raft.MessageType{
+		raft.MsgVote, raft.MsgVoteResp, raft.MsgPreVote, raft.MsgPreVoteResp,
+	}, msg.Type)
 	if !ofElection || msg.Commit <= m.commit || msg.Commit > m.last() || m.log[msg.Commit].Term != msg.Hint {
 		return
 	}
 	if m.now.HardState.Commit == msg.Commit {
-		m.commit, m.before.HardState.Commit = msg.Commit, msg.Commit
+		m.commit = msg.Commit
+		m.before.HardState.Commit = msg.Commit
 	}
 }
 
 // stepped follows a message: first its term (§5.1), then its type.
 func (m *member) stepped(msg *raft.Message) {
-	role, lead := m.before.SoftState.State, m.before.SoftState.Lead
+	role := m.before.SoftState.State
+	lead := m.before.SoftState.Lead
 	leaderAlive := role == raft.StateLeader || m.ticks < m.noVoteBefore
 	lastTerm := m.log[m.last()].Term
 	upToDate := msg.LogTerm > lastTerm || msg.LogTerm == lastTerm && msg.Index >= m.last()
@@ -221,16 +244,22 @@ func (m *member) stepped(msg *raft.Message) {
 	case msg.Type == raft.MsgPreVote:
 		m.check(m.now.SoftState == m.before.SoftState && m.now.HardState == m.before.HardState, "2aa.8", "no effect")
 		if upToDate && msg.Term > m.term && !leaderAlive {
-			rules := map[bool]string{true: "2aa.13"}[role != raft.StatePreCandidate] // its own campaign may have priority
+			// Its own campaign may have priority.
+			rules := map[bool]string{true: "2aa.13"}[role != raft.StatePreCandidate]
 			m.expect(rules, raft.Message{Type: raft.MsgPreVoteResp, To: msg.From, Term: msg.Term})
 		}
 		return
 	case msg.Type == raft.MsgVote && !msg.Force && leaderAlive && !m.cfg.DisableCheckQuorum:
-		m.check(m.now.SoftState == m.before.SoftState && m.now.HardState == m.before.HardState, "2aa.9", "no effect: its leader is alive")
+		m.check(m.now.SoftState == m.before.SoftState && m.now.HardState == m.before.HardState, "2aa.9",
+			"no effect: its leader is alive")
 		return
 	case msg.Term > m.term && (msg.Type != raft.MsgPreVoteResp || msg.Reject):
-		m.term, m.vote, role, lead = msg.Term, raft.None, raft.StateFollower, raft.None
-		m.check(m.now.HardState.Term >= m.term && (m.now.SoftState.State == role || msg.Type == raft.MsgTimeoutNow), "2aa.1",
+		m.term = msg.Term
+		m.vote = raft.None
+		role = raft.StateFollower
+		lead = raft.None
+		m.check(m.now.HardState.Term >= m.term && (m.now.SoftState.State == role || msg.Type == raft.MsgTimeoutNow),
+			"2aa.1",
 			"a follower in term %d", m.term)
 		if msg.Type == raft.MsgTimeoutNow {
 			lead = msg.From
@@ -243,7 +272,9 @@ func (m *member) stepped(msg *raft.Message) {
 		grant := upToDate && (m.vote == msg.From || m.vote == raft.None && gives)
 		rules := map[bool]string{true: "2aa.2", false: "2aa.3"}[upToDate && m.vote != raft.None]
 		if grant {
-			m.vote, m.waited, m.overdue = msg.From, 0, 0
+			m.vote = msg.From
+			m.waited = 0
+			m.overdue = 0
 		}
 		m.check(m.now.HardState.Vote == m.vote, rules, "vote %d", m.vote)
 		m.expect(rules, raft.Message{Type: raft.MsgVoteResp, To: msg.From, Reject: !grant})
@@ -257,7 +288,9 @@ func (m *member) stepped(msg *raft.Message) {
 		}
 	case raft.MsgApp, raft.MsgHeartbeat, raft.MsgSnap:
 		m.check(m.now.SoftState == raft.SoftState{Lead: msg.From}, "2aa.10", "a follower of node %d", msg.From)
-		m.waited, m.overdue, m.noVoteBefore = 0, 0, m.ticks+m.cfg.ElectionTicks
+		m.waited = 0
+		m.overdue = 0
+		m.noVoteBefore = m.ticks + m.cfg.ElectionTicks
 		m.followLeader(msg)
 	case raft.MsgTimeoutNow:
 		if lead == msg.From {
@@ -285,15 +318,18 @@ func (m *member) followLeader(msg *raft.Message) {
 		if msg.Commit <= m.last() {
 			m.commit = max(m.commit, msg.Commit)
 		}
-		response.Type, rules = raft.MsgHeartbeatResp, "2ab.14 2ab.12"
+		response.Type = raft.MsgHeartbeatResp
+		rules = "2ab.14 2ab.12"
 	case msg.Type == raft.MsgSnap:
 		meta := msg.Snapshot.Metadata
 		if meta.Index > m.commit && !holds(meta.Index, meta.Term) {
-			m.log, m.conf = slices.Clone(m.committed[:meta.Index+1]), configOf(meta.ConfState)
+			m.log = slices.Clone(m.committed[:meta.Index+1])
+			m.conf = configOf(meta.ConfState)
 			m.restored(msg.Snapshot)
 		}
 		m.commit = max(m.commit, meta.Index)
-		m.check(m.now.LastIndex == m.last() && m.now.HardState.Commit == m.commit, "2ca.4", "commit %d, and a log up to %d", m.commit, m.last())
+		m.check(m.now.LastIndex == m.last() && m.now.HardState.Commit == m.commit, "2ca.4",
+			"commit %d, and a log up to %d", m.commit, m.last())
 		response.Index, rules = m.commit, "2ca.6"
 	case msg.Index < m.commit && unchanged:
 		// The node has taken the shortcut, or the append has nothing new. Both answers are true.
@@ -310,7 +346,11 @@ func (m *member) followLeader(msg *raft.Message) {
 		for m.log[hint].Term > msg.LogTerm {
 			hint--
 		}
-		response.Reject, response.Index, response.Hint, response.LogTerm, rules = true, msg.Index, hint, m.log[hint].Term, "2ab.1"
+		response.Reject = true
+		response.Index = msg.Index
+		response.Hint = hint
+		response.LogTerm = m.log[hint].Term
+		rules = "2ab.1"
 	default:
 		for _, e := range msg.Entries {
 			if !holds(e.Index, e.Term) {
@@ -331,7 +371,8 @@ func (m *member) obeyCall(role raft.StateType) {
 	}
 	m.cause = called
 	_, can := m.mayCampaign()
-	m.check(!can || m.now.HardState.Term == m.term+1, "3aa.9 2ac.13", "a campaign in term %d: its leader has sent TimeoutNow", m.term+1)
+	m.check(!can || m.now.HardState.Term == m.term+1, "3aa.9 2ac.13",
+		"a campaign in term %d: its leader has sent TimeoutNow", m.term+1)
 }
 
 func progressIn(s *raft.Status, id uint64) raft.ProgressStatus {
@@ -348,7 +389,8 @@ func (m *member) responded(msg *raft.Message) {
 	}
 	m.acked[msg.From] = max(m.acked[msg.From], msg.Context)
 	m.probing &^= setOf(msg.From)
-	want, got := progressIn(&m.before, msg.From), progressIn(&m.now, msg.From)
+	want := progressIn(&m.before, msg.From)
+	got := progressIn(&m.now, msg.From)
 	switch {
 	case msg.Type == raft.MsgHeartbeatResp:
 		m.heartbeats[msg.From] = max(m.heartbeats[msg.From], msg.Context)
@@ -356,12 +398,14 @@ func (m *member) responded(msg *raft.Message) {
 	case !msg.Reject:
 		m.match[msg.From] = max(want.Match, msg.Index)
 		want.Next = max(want.Next, msg.Index+1)
-		if want.State == raft.ProgressProbe && msg.Index == want.Next-1 || want.State == raft.ProgressSnapshot && m.match[msg.From] >= want.Snapshot {
+		if want.State == raft.ProgressProbe && msg.Index == want.Next-1 ||
+			want.State == raft.ProgressSnapshot && m.match[msg.From] >= want.Snapshot {
 			want.State = raft.ProgressReplicate
 		}
 		m.check((got.Inflight == 0) == (want.Inflight == 0 || m.match[msg.From] == want.Next-1), "2ab.9 5a.6",
 			"an append to node %d is in flight until its last entry is acknowledged; %d are", msg.From, got.Inflight)
-	case msg.Index > want.Match && (want.State == raft.ProgressReplicate || want.State == raft.ProgressProbe && msg.Index == want.Next-1):
+	case msg.Index > want.Match &&
+		(want.State == raft.ProgressReplicate || want.State == raft.ProgressProbe && msg.Index == want.Next-1):
 		hint := min(msg.Hint, m.last())
 		for first, _ := m.FirstIndex(); hint+1 >= first && m.log[hint].Term > msg.LogTerm; {
 			hint--
@@ -374,7 +418,8 @@ func (m *member) responded(msg *raft.Message) {
 			want.Next = got.Next
 		}
 	}
-	m.check(got.State == want.State && got.Next == want.Next, "2ab.8 2ca.3", "node %d is in %v with next %d, not in %v with next %d",
+	m.check(got.State == want.State && got.Next == want.Next, "2ab.8 2ca.3",
+		"node %d is in %v with next %d, not in %v with next %d",
 		msg.From, want.State, want.Next, got.State, got.Next)
 }
 
@@ -383,13 +428,15 @@ func (m *member) reportSnapshot(to uint64, status raft.SnapshotStatus) {
 		return fmt.Sprintf("node %d: ReportSnapshot(%d), arrived: %v", m.id, to, status == raft.SnapshotFinish)
 	}
 	m.do(line, func() { m.node.ReportSnapshot(to, status) }, func() {
-		want, got := progressIn(&m.before, to), progressIn(&m.now, to)
+		want := progressIn(&m.before, to)
+		got := progressIn(&m.now, to)
 		if want.State == raft.ProgressSnapshot {
 			if want.State, m.probing = raft.ProgressProbe, m.probing|setOf(to); status == raft.SnapshotFinish {
 				want.Next = want.Snapshot + 1
 			}
 		}
-		m.check(got.State == want.State && got.Next == want.Next, "2ca.3", "node %d is in %v with next %d", to, want.State, want.Next)
+		m.check(got.State == want.State && got.Next == want.Next, "2ca.3", "node %d is in %v with next %d",
+			to, want.State, want.Next)
 	})
 }
 
@@ -460,7 +507,8 @@ func (m *member) applyChange(e raft.Entry) {
 	line := func() string { return fmt.Sprintf("node %d: ApplyConfChange of %s", m.id, rafttest.FormatEntry(&e)) }
 	m.do(line, func() { m.appliedConf, err = m.node.ApplyConfChange(cc) }, func() {
 		next, possible := m.conf.after(cc)
-		m.check(possible && err == nil && configOf(m.appliedConf) == next, "3ab.1", "the configuration %v; error: %v", next, err)
+		m.check(possible && err == nil && configOf(m.appliedConf) == next, "3ab.1",
+			"the configuration %v; error: %v", next, err)
 		for _, id := range (m.conf.members() &^ next.members()).ids() {
 			m.match[id], m.heartbeats[id], m.probing = 0, 0, m.probing&^setOf(id)
 		}
@@ -470,83 +518,113 @@ func (m *member) applyChange(e raft.Entry) {
 	})
 }
 
-// compareRole checks term, vote and role. It follows the campaigns and elections for which the node had a reason.
+// compareRole checks term, vote and role. It follows the campaigns and elections for which the node
+// had a reason.
 func (m *member) compareRole() {
-	was, role := m.before.SoftState.State, m.now.SoftState.State
+	was := m.before.SoftState.State
+	role := m.now.SoftState.State
 	self := setOf(m.id)
 	m.wasVoter = m.wasVoter || m.conf.isVoter(m.id)
 	candidate := m.now.HardState.Term == m.term+1 && m.now.HardState.Vote == m.id
 	if candidate || role == raft.StatePreCandidate && was != role {
-		request := raft.Message{Type: raft.MsgPreVote, Term: m.term + 1, Index: m.last(), LogTerm: m.log[m.last()].Term, Force: m.cause == called}
+		request := raft.Message{
+			Type:    raft.MsgPreVote,
+			Term:    m.term + 1,
+			Index:   m.last(),
+			LogTerm: m.log[m.last()].Term,
+			Force:   m.cause == called,
+		}
 		if was != raft.StatePreCandidate || !m.conf.quorum(m.yes|self) {
 			may, _ := m.mayCampaign()
-			m.check(m.cause != noCause, "2aa.6 3aa.8", "no campaign: it has no timeout, no TimeoutNow and no quorum of pre-votes")
+			m.check(m.cause != noCause, "2aa.6 3aa.8",
+				"no campaign: it has no timeout, no TimeoutNow and no quorum of pre-votes")
 			m.check(may && was != raft.StateLeader, "2aa.12 2ac.9 3aa.8 3ab.10",
-				"no campaign: it leads, has no vote, or has yet to apply a snapshot or a committed configuration change")
-			m.check(!candidate || m.cfg.DisablePreVote || m.cause == called || m.conf.quorum(self) || !m.has("2aa.8"), "2aa.8", "a pre-vote first")
+				"no campaign: it leads, has no vote, "+
+					"or has yet to apply a snapshot or a committed configuration change")
+			m.check(!candidate || m.cfg.DisablePreVote || m.cause == called || m.conf.quorum(self) || !m.has("2aa.8"),
+				"2aa.8", "a pre-vote first")
 		}
 		if m.waited = 0; candidate {
-			m.term, m.vote, request.Type = m.term+1, m.id, raft.MsgVote
+			m.term++
+			m.vote = m.id
+			request.Type = raft.MsgVote
 		}
 		for _, request.To = range ((m.conf.voters | m.conf.outgoing) &^ self).ids() {
 			m.expect("2aa.7 3aa.9", request)
 		}
 	}
-	m.check(m.now.HardState.Term == m.term && m.now.HardState.Vote == m.vote, "2aa.1 2ac.9", "term %d and vote %d", m.term, m.vote)
+	m.check(m.now.HardState.Term == m.term && m.now.HardState.Vote == m.vote, "2aa.1 2ac.9",
+		"term %d and vote %d", m.term, m.vote)
 	if candidate || m.term != m.before.HardState.Term {
-		m.yes, m.no, m.counted = 0, 0, 0
+		m.yes = 0
+		m.no = 0
+		m.counted = 0
 	}
 	if was != role || m.term != m.before.HardState.Term || m.before.SoftState.Lead != m.now.SoftState.Lead {
 		m.overdue = 0
 	}
 	switch {
 	case role == raft.StateLeader && was != role:
-		m.check(m.vote == m.id && m.conf.quorum(m.yes|self), "2aa.4 3ab.6", "no leader: it has the votes of %v only", m.yes|self)
+		m.check(m.vote == m.id && m.conf.quorum(m.yes|self), "2aa.4 3ab.6",
+			"no leader: it has the votes of %v only", m.yes|self)
 		m.check(cmp.Or(m.leaders[m.term], m.id) == m.id, "2aa.5", "no second leader of term %d", m.term)
 		m.leaders[m.term] = m.id
-		m.leadership = leadership{termStart: m.last() + 1, roundAt: map[uint64]int{}, rounds: rounds{arrived: map[batch]uint64{}}}
+		m.leadership = leadership{
+			termStart: m.last() + 1,
+			roundAt:   map[uint64]int{},
+			rounds:    rounds{arrived: map[batch]uint64{}},
+		}
 		m.push(raft.Entry{})
 	case role == raft.StateCandidate, role == raft.StatePreCandidate:
 		if role != was {
 			m.counted = 0
 		}
 		m.check(!m.conf.quorum(m.counted|self), "2aa.13 3ab.8", "it has won: it has the votes of %v", m.counted|self)
-		m.check(role != raft.StateCandidate || m.conf.quorum(^(m.no&^m.yes)), "2aa.10", "it has lost: %v have rejected it", m.no)
+		m.check(role != raft.StateCandidate || m.conf.quorum(^(m.no&^m.yes)), "2aa.10",
+			"it has lost: %v have rejected it", m.no)
 		m.check(m.now.SoftState.Lead == raft.None, "2aa.7", "a candidate knows no leader")
 	}
 }
 
-// compareLeader checks a leader's progress, its transfer and its lease, and finds the commit index that it must have.
+// compareLeader checks a leader's progress, its transfer and its lease, and finds the commit index
+// that it must have.
 func (m *member) compareLeader() {
 	m.ledUpTo, m.inFlight = m.serial, 0
 	own := progressIn(&m.now, m.id)
 	if own.ID != raft.None {
 		m.match[m.id] = own.Match
 		exact := m.durable == m.last() || m.has("2ac.7")
-		m.check(own.Match == m.durable || own.Match < m.durable && !exact, "2ab.5 2ac.7 5b.3", "it counts its own entries up to %d, not %d",
+		m.check(own.Match == m.durable || own.Match < m.durable && !exact, "2ab.5 2ac.7 5b.3",
+			"it counts its own entries up to %d, not %d",
 			m.durable, own.Match)
 	}
 	var listed set
 	for _, p := range m.now.Progress {
 		listed |= setOf(p.ID)
-		m.check(p.Match == m.match[p.ID] && p.Next > p.Match, "2aa.11 2ab.8 3ab.10", "match %d for node %d, not match %d and next %d",
+		m.check(p.Match == m.match[p.ID] && p.Next > p.Match, "2aa.11 2ab.8 3ab.10",
+			"match %d for node %d, not match %d and next %d",
 			m.match[p.ID], p.ID, p.Match, p.Next)
-		m.check(p.Inflight <= m.cfg.MaxInflightMessages, "2ab.9 5a.6", "at most MaxInflightMessages appends to node %d in flight", p.ID)
+		m.check(p.Inflight <= m.cfg.MaxInflightMessages, "2ab.9 5a.6",
+			"at most MaxInflightMessages appends to node %d in flight", p.ID)
 	}
 	m.check(listed == m.conf.members(), "3ab.10", "progress for the members, not for %v", listed)
 	for _, index := range m.match {
-		if index > m.commit && index >= m.termStart && m.conf.quorum(setWhere(func(id uint64) bool { return m.match[id] >= index })) {
+		if index > m.commit && index >= m.termStart &&
+			m.conf.quorum(setWhere(func(id uint64) bool { return m.match[id] >= index })) {
 			m.commit = index
 		}
 	}
 
 	if to := m.now.Transferee; !m.conf.isVoter(m.id) && m.transferee == raft.None && to != raft.None {
 		m.check(m.conf.isVoter(to) && m.match[to] == m.last(), "3aa.11", "a successor with a vote and the whole log")
-		m.transferee, m.transferTicks, m.timeoutNow = to, 0, raft.None
+		m.transferee = to
+		m.transferTicks = 0
+		m.timeoutNow = raft.None
 	}
 	m.check(m.now.Transferee == m.transferee, "3aa.5 3ab.10", "the transfer's target is %d (0: none)", m.transferee)
 	if m.transferee != raft.None && m.match[m.transferee] == m.last() {
-		m.expect(map[bool]string{true: "3aa.1"}[m.timeoutNow != m.transferee], raft.Message{Type: raft.MsgTimeoutNow, To: m.transferee})
+		m.expect(map[bool]string{true: "3aa.1"}[m.timeoutNow != m.transferee],
+			raft.Message{Type: raft.MsgTimeoutNow, To: m.transferee})
 		m.timeoutNow, m.revoked = m.transferee, true
 	} else {
 		m.timeoutNow = raft.None
@@ -562,13 +640,15 @@ func (m *member) compareLeader() {
 func (m *member) compareLog() {
 	m.check(m.now.LastIndex == m.last() && m.now.LastTerm == m.log[m.last()].Term, "2aa.11 2ab.2 2ac.9 2ca.5 3ab.7",
 		"its log ends at %d/%d", m.last(), m.log[m.last()].Term)
-	m.check(m.now.HardState.Commit == m.commit, map[bool]string{true: "2ab.5 3ab.8 5b.4", false: "2ab.4 2ca.5"}[m.leads()], "commit %d", m.commit)
+	m.check(m.now.HardState.Commit == m.commit,
+		map[bool]string{true: "2ab.5 3ab.8 5b.4", false: "2ab.4 2ca.5"}[m.leads()], "commit %d", m.commit)
 	m.check(m.now.Applied == m.reported, "2ac.7", "applied %d", m.reported)
 	m.check(configOf(m.now.ConfState) == m.conf, "2ca.5 3ab.3", "the configuration %v", m.conf)
 	for _, e := range m.log[m.before.HardState.Commit+1 : m.commit+1] {
 		if e.Index == uint64(len(m.committed)) {
 			m.committed = append(m.committed, e)
 		}
-		m.check(sameEntry(e, m.committed[e.Index]), "2ab.11", "it commits the same entry at %d as the other nodes", e.Index)
+		m.check(sameEntry(e, m.committed[e.Index]), "2ab.11",
+			"it commits the same entry at %d as the other nodes", e.Index)
 	}
 }

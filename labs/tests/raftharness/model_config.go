@@ -51,20 +51,28 @@ type config struct {
 }
 
 func configOf(c raft.ConfState) config {
-	return config{setOf(c.Voters...), setOf(c.VotersOutgoing...), setOf(c.Learners...), setOf(c.LearnersNext...), c.AutoLeave}
+	return config{
+		setOf(c.Voters...), setOf(c.VotersOutgoing...), setOf(c.Learners...), setOf(c.LearnersNext...), c.AutoLeave,
+	}
 }
 
 func (c config) String() string {
-	return rafttest.FormatConf(raft.ConfState{Voters: c.voters.ids(), VotersOutgoing: c.outgoing.ids(), Learners: c.learners.ids(),
-		LearnersNext: c.learnersNext.ids()}) + map[bool]string{true: ", left automatically"}[c.autoLeave]
+	return rafttest.FormatConf(raft.ConfState{
+		Voters:         c.voters.ids(),
+		VotersOutgoing: c.outgoing.ids(),
+		Learners:       c.learners.ids(),
+		LearnersNext:   c.learnersNext.ids(),
+	}) + map[bool]string{true: ", left automatically"}[c.autoLeave]
 }
 
 func (c config) members() set           { return c.voters | c.outgoing | c.learners }
 func (c config) isVoter(id uint64) bool { return (c.voters | c.outgoing).has(id) }
 
-// quorum reports whether s has a majority of the voters, and of the outgoing voters if there are any.
+// quorum reports whether s has a majority of the voters, and of the outgoing voters if there are
+// any.
 func (c config) quorum(s set) bool {
-	return 2*(s&c.voters).count() > c.voters.count() && (c.outgoing == 0 || 2*(s&c.outgoing).count() > c.outgoing.count())
+	return 2*(s&c.voters).count() > c.voters.count() &&
+		(c.outgoing == 0 || 2*(s&c.outgoing).count() > c.outgoing.count())
 }
 
 // after returns the configuration after a change, and whether the change is possible.
@@ -75,7 +83,8 @@ func (c config) after(cc raft.ConfChange) (config, bool) {
 	next := c
 	for _, change := range cc.Changes {
 		node := setOf(change.NodeID)
-		next.voters, next.learners = next.voters&^node, next.learners&^node
+		next.voters = next.voters &^ node
+		next.learners = next.learners &^ node
 		switch change.Type {
 		case raft.ConfChangeAddNode:
 			next.voters |= node
@@ -84,7 +93,13 @@ func (c config) after(cc raft.ConfChange) (config, bool) {
 		}
 	}
 	if cc.Transition != raft.ConfChangeAuto || (c.voters^next.voters).count() > 1 {
-		next = config{next.voters, c.voters, next.learners &^ c.voters, next.learners & c.voters, cc.Transition != raft.ConfChangeJointExplicit}
+		next = config{
+			next.voters,
+			c.voters,
+			next.learners &^ c.voters,
+			next.learners & c.voters,
+			cc.Transition != raft.ConfChangeJointExplicit,
+		}
 	}
 	return next, c.outgoing == 0 && next.voters != 0
 }

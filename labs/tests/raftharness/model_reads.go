@@ -90,7 +90,8 @@ func (m *member) compareReadMessage(msg *raft.Message) {
 			"a batch number that it didn't use before its restart")
 		m.batches[msg.Context] = m.startID
 		if _, again := m.sentAfter[msg.Context]; !again {
-			m.sentAfter[msg.Context], m.inFlight = m.serial, msg.Context
+			m.sentAfter[msg.Context] = m.serial
+			m.inFlight = msg.Context
 		}
 	} else if m.leads() && msg.Term == m.term {
 		after, asked := m.arrived[batch{msg.To, msg.Context}]
@@ -108,7 +109,8 @@ func (m *member) compareReads(answers []raft.ReadState) {
 		r := m.reads[i]
 		m.reads = slices.Delete(m.reads, i, i+1)
 		m.check(r.committed <= a.Index && a.Index < uint64(len(m.committed)), "3aa.10 5c.3",
-			"a committed read index for read %d, at least %d: that was committed when the read began", r.id, r.committed)
+			"a committed read index for read %d, at least %d: that was committed when the read began",
+			r.id, r.committed)
 		responds := func(o readResponse) bool { return r.id <= o.upTo && a.Index == o.index }
 		m.check(r.id <= m.ledUpTo || slices.ContainsFunc(m.responses, responds), "5c.3",
 			"read %d gets its index from the response to a batch that left after the read began", r.id)

@@ -43,7 +43,8 @@ type write struct {
 
 // replaced records that the entries from index on are new.
 func (o *output) replaced(index uint64) {
-	o.returned, o.durable = min(o.returned, index-1), min(o.durable, index-1)
+	o.returned = min(o.returned, index-1)
+	o.durable = min(o.durable, index-1)
 	for i := range o.writes {
 		o.writes[i].last = min(o.writes[i].last, index-1)
 	}
@@ -53,14 +54,19 @@ func (o *output) replaced(index uint64) {
 func (o *output) restored(s *raft.Snapshot) {
 	o.replaced(1)
 	index := s.Metadata.Index
-	o.snapshot, o.snapshotReturned, o.returned, o.durable, o.applying = s, false, index, index, index
+	o.snapshot = s
+	o.snapshotReturned = false
+	o.returned = index
+	o.durable = index
+	o.applying = index
 }
 
 func (m *member) pause(paused bool) {
 	m.do(nil, func() { m.node.PauseApply(paused) }, func() { m.paused = paused })
 }
 
-// ready calls Ready. On a flaky disk each attempt fails one read later than the last, so that a failure hits each part of the work.
+// ready calls Ready. On a flaky disk each attempt fails one read later than the last, so that a
+// failure hits each part of the work.
 func (m *member) ready() (raft.Ready, error) {
 	if !m.flaky {
 		return m.node.Ready()
@@ -75,8 +81,8 @@ func (m *member) ready() (raft.Ready, error) {
 	}
 }
 
-// takeReady takes the next Ready and sends its immediate messages. It reports whether it did. After an input it takes
-// a Ready in any case, which must be empty if HasReady was false.
+// takeReady takes the next Ready and sends its immediate messages. It reports whether it did. After
+// an input it takes a Ready in any case, which must be empty if HasReady was false.
 func (m *member) takeReady() bool {
 	has := m.node.HasReady()
 	if !m.cfg.AsyncStorage && len(m.writes) > 0 {
@@ -88,11 +94,12 @@ func (m *member) takeReady() bool {
 	}
 	var rd raft.Ready
 	var err error
-	m.do(func() string { return fmt.Sprintf("node %d: Ready: %s", m.id, FormatReady(&rd)) }, func() { rd, err = m.ready() }, func() {
-		m.check(err == nil, "2ac.10", "Ready succeeds, but it returns %v", err)
-		m.compareReady(&rd, has)
-		m.compareMessages(&rd)
-	})
+	m.do(func() string { return fmt.Sprintf("node %d: Ready: %s", m.id, FormatReady(&rd)) },
+		func() { rd, err = m.ready() }, func() {
+			m.check(err == nil, "2ac.10", "Ready succeeds, but it returns %v", err)
+			m.compareReady(&rd, has)
+			m.compareMessages(&rd)
+		})
 	if !has {
 		m.details = m.details[:len(m.details)-1]
 	}
@@ -120,11 +127,14 @@ func (m *member) compareReady(rd *raft.Ready, has bool) {
 		len(rd.Entries)+len(rd.CommittedEntries)+len(rd.ReadStates)+len(rd.Messages) == 0
 	first, _ := m.FirstIndex()
 	needsSnapshot := func(p raft.ProgressStatus) bool { return p.Next < first }
-	m.check(has != empty || has && slices.ContainsFunc(m.before.Progress, needsSnapshot), "2ac.1", "HasReady is %v before this Ready", !empty)
+	m.check(has != empty || has && slices.ContainsFunc(m.before.Progress, needsSnapshot), "2ac.1",
+		"HasReady is %v before this Ready", !empty)
 
 	hard, soft := m.now.HardState, m.now.SoftState
-	m.check(rd.HardState == hard && hard != m.hard || rd.HardState.IsEmpty() && hard == m.hard, "2ac.3", "the hard state if it has changed")
-	m.check(rd.SoftState != nil && *rd.SoftState == soft && soft != m.soft || rd.SoftState == nil && soft == m.soft, "2ac.3",
+	m.check(rd.HardState == hard && hard != m.hard || rd.HardState.IsEmpty() && hard == m.hard, "2ac.3",
+		"the hard state if it has changed")
+	m.check(rd.SoftState != nil && *rd.SoftState == soft && soft != m.soft || rd.SoftState == nil && soft == m.soft,
+		"2ac.3",
 		"the soft state if it has changed")
 	snapshot := m.snapshot != nil && !m.snapshotReturned
 	m.check(snapshot == (rd.Snapshot != nil) && (!snapshot || sameSnapshot(rd.Snapshot, m.snapshot)), "2ac.2 2ca.5",
@@ -142,9 +152,12 @@ func (m *member) compareReady(rd *raft.Ready, has bool) {
 	if m.snapshot != nil || m.paused {
 		limit = m.applying
 	}
-	due, n := m.log[m.applying+1:limit+1], len(rd.CommittedEntries)
-	mayWait := m.cfg.AsyncStorage && m.durable < m.last() && !m.has("2ac.6") // a node may wait until its whole log is durable
-	m.check(n <= len(due) && (n > 0 || len(due) == 0 || mayWait) && slices.EqualFunc(rd.CommittedEntries, due[:n], sameEntry) &&
+	due := m.log[m.applying+1 : limit+1]
+	n := len(rd.CommittedEntries)
+	// A node may wait until its whole log is durable.
+	mayWait := m.cfg.AsyncStorage && m.durable < m.last() && !m.has("2ac.6")
+	m.check(n <= len(due) && (n > 0 || len(due) == 0 || mayWait) &&
+		slices.EqualFunc(rd.CommittedEntries, due[:n], sameEntry) &&
 		(n <= 1 || size(due[:n]) <= m.cfg.MaxApplyBytes), "2ac.6 5b.5", "apply %v, or a first portion", entryList(due))
 	m.applying += uint64(n)
 }
@@ -153,10 +166,12 @@ func (m *member) compareReady(rd *raft.Ready, has bool) {
 func (m *member) compareMessages(rd *raft.Ready) {
 	immediate := len(rd.Immediate())
 	m.check(immediate+len(rd.Deferred()) == len(rd.Messages), "5b.1", "each message is immediate or deferred")
-	m.check(immediate == 0 || m.durableTerm == m.term, "2ac.5 5b.2", "no immediate message: only term %d is durable", m.durableTerm)
+	m.check(immediate == 0 || m.durableTerm == m.term, "2ac.5 5b.2",
+		"no immediate message: only term %d is durable", m.durableTerm)
 	for i := range rd.Messages {
 		msg := &rd.Messages[i]
-		m.check(msg.From == m.id && msg.To != m.id && msg.To-1 < uint64(len(m.members)), "5b.1", "%v has a sender and a receiver", (*message)(msg))
+		m.check(msg.From == m.id && msg.To != m.id && msg.To-1 < uint64(len(m.members)), "5b.1",
+			"%v has a sender and a receiver", (*message)(msg))
 		rules := ""
 		switch msg.Type {
 		case raft.MsgVote:
@@ -166,12 +181,14 @@ func (m *member) compareMessages(rd *raft.Ready) {
 		case raft.MsgAppResp:
 			rules = map[bool]string{false: "2ab.3 2ca.6 5a.3"}[msg.Reject && msg.Index == 0] // that only tells the term
 		case raft.MsgTimeoutNow:
-			m.check(slices.ContainsFunc(m.expected, func(e expected) bool { return e.covers(msg, true) }), "3aa.2", "no %v", (*message)(msg))
+			m.check(slices.ContainsFunc(m.expected, func(e expected) bool { return e.covers(msg, true) }),
+				"3aa.2", "no %v", (*message)(msg))
 		case raft.MsgReadIndex, raft.MsgReadIndexResp:
 			m.compareReadMessage(msg)
 		case raft.MsgProp:
 			for _, e := range msg.Entries {
-				m.check(len(m.forwarded) > 0 && m.forwarded[0].To == msg.To && sameEntry(m.forwarded[0].Entries[0], e), "5a.2",
+				m.check(len(m.forwarded) > 0 && m.forwarded[0].To == msg.To && sameEntry(m.forwarded[0].Entries[0], e),
+					"5a.2",
 					"it forwards each proposal once and in order, to the leader that it knew")
 				m.forwarded = m.forwarded[1:]
 			}
@@ -183,7 +200,8 @@ func (m *member) compareMessages(rd *raft.Ready) {
 	}
 	m.check(len(m.forwarded) == 0, "2ac.2 5a.2", "it forwards each proposal")
 	for _, e := range m.expected {
-		m.check(e.rules == "" || slices.ContainsFunc(rd.Messages, func(msg raft.Message) bool { return e.covers(&msg, false) }), e.rules,
+		m.check(e.rules == "" ||
+			slices.ContainsFunc(rd.Messages, func(msg raft.Message) bool { return e.covers(&msg, false) }), e.rules,
 			"it sends %v", (*message)(&e.Message))
 	}
 	for _, p := range m.before.Progress {
@@ -192,7 +210,9 @@ func (m *member) compareMessages(rd *raft.Ready) {
 		}
 	}
 	m.compareReads(rd.ReadStates)
-	m.expected, m.appended, m.changed = m.expected[:0], false, false
+	m.expected = m.expected[:0]
+	m.appended = false
+	m.changed = false
 }
 
 // checkExpected fails unless the model expects msg. The failure shows the message that was due in
@@ -224,9 +244,11 @@ func (m *member) checkExpected(msg *raft.Message, rules string) {
 	m.check(false, rules, "it sends no %v to node %d, but it sends %v", msg.Type, msg.To, (*message)(msg))
 }
 
-// covers reports whether msg is the expected message. Unless exact, a later acknowledgement may replace an earlier one.
+// covers reports whether msg is the expected message. Unless exact, a later acknowledgement may
+// replace an earlier one.
 func (e *expected) covers(msg *raft.Message, exact bool) bool {
-	if msg.Type != e.Type || msg.To != e.To || msg.Reject != e.Reject || msg.Term != e.Term && msg.Type != raft.MsgTransferLeader {
+	if msg.Type != e.Type || msg.To != e.To || msg.Reject != e.Reject ||
+		msg.Term != e.Term && msg.Type != raft.MsgTransferLeader {
 		return false
 	}
 	switch {
@@ -244,13 +266,15 @@ func (e *expected) covers(msg *raft.Message, exact bool) bool {
 	return msg.Index >= e.Index && msg.Context >= e.Context
 }
 
-// compareReplication checks what a leader sends to one member. p is the member's progress before the Ready.
+// compareReplication checks what a leader sends to one member. p is the member's progress before
+// the Ready.
 func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Message) {
 	first, _ := m.FirstIndex()
 	next, sent := p.Next, false
 	for i := range messages {
 		msg := &messages[i]
-		if msg.To != p.ID || msg.Term != m.term || msg.Type != raft.MsgHeartbeat && msg.Type != raft.MsgApp && msg.Type != raft.MsgSnap {
+		if msg.To != p.ID || msg.Term != m.term ||
+			msg.Type != raft.MsgHeartbeat && msg.Type != raft.MsgApp && msg.Type != raft.MsgSnap {
 			continue
 		}
 		if _, known := m.roundAt[msg.Context]; !known {
@@ -260,20 +284,26 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 		end := msg.Index + uint64(len(msg.Entries))
 		switch msg.Type {
 		case raft.MsgHeartbeat:
-			m.check(msg.Commit <= min(p.Match, m.commit) || m.changed, "2ab.4", "%v commits no more than the member has acknowledged", (*message)(msg))
+			m.check(msg.Commit <= min(p.Match, m.commit) || m.changed, "2ab.4",
+				"%v commits no more than the member has acknowledged", (*message)(msg))
 			continue
 		case raft.MsgApp:
-			m.check(end <= m.last() && msg.LogTerm == m.log[msg.Index].Term && slices.EqualFunc(msg.Entries, m.log[msg.Index+1:end+1], sameEntry) &&
+			m.check(end <= m.last() && msg.LogTerm == m.log[msg.Index].Term &&
+				slices.EqualFunc(msg.Entries, m.log[msg.Index+1:end+1], sameEntry) &&
 				msg.Commit <= m.commit, "2ab.1", "%v is a part of its log", (*message)(msg))
-			m.check(len(msg.Entries) <= 1 || size(msg.Entries) <= m.cfg.MaxMessageBytes, "2ab.9", "%v fits MaxMessageBytes", (*message)(msg))
+			m.check(len(msg.Entries) <= 1 || size(msg.Entries) <= m.cfg.MaxMessageBytes, "2ab.9",
+				"%v fits MaxMessageBytes", (*message)(msg))
 		}
 		if m.appended {
 			continue
 		}
-		m.check(p.State != raft.ProgressSnapshot && !m.probing.has(p.ID), "2ab.9 2ca.2", "no %v: it waits for a response", (*message)(msg))
-		m.check((msg.Type == raft.MsgSnap) == (next < first), "2ca.1", "a snapshot for node %d if and only if entry %d is compacted", p.ID, next)
+		m.check(p.State != raft.ProgressSnapshot && !m.probing.has(p.ID), "2ab.9 2ca.2",
+			"no %v: it waits for a response", (*message)(msg))
+		m.check((msg.Type == raft.MsgSnap) == (next < first), "2ca.1",
+			"a snapshot for node %d if and only if entry %d is compacted", p.ID, next)
 		if now := progressIn(&m.now, p.ID); msg.Type == raft.MsgSnap {
-			m.check(now.State == raft.ProgressSnapshot && now.Snapshot == msg.Snapshot.Metadata.Index, "2ca.2", "it waits for the snapshot")
+			m.check(now.State == raft.ProgressSnapshot && now.Snapshot == msg.Snapshot.Metadata.Index, "2ca.2",
+				"it waits for the snapshot")
 			return
 		}
 		m.check(msg.Index == next-1 && msg.Commit == m.commit && (end >= next || next > m.last()), "2ab.9",
@@ -288,8 +318,10 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 		m.check(progressIn(&m.now, p.ID).Next == next, "2ab.9", "next %d for node %d", next, p.ID)
 	}
 	// The slow version of 5a waits for each acknowledgement.
-	room := p.State == raft.ProgressReplicate && (p.Inflight == 0 || p.Inflight < m.cfg.MaxInflightMessages && !m.has("5a.6"))
-	m.check(sent || m.appended || !room || p.Next > m.last() || p.Next < first, "2ab.12 5a.6", "an append for node %d", p.ID)
+	room := p.State == raft.ProgressReplicate &&
+		(p.Inflight == 0 || p.Inflight < m.cfg.MaxInflightMessages && !m.has("5a.6"))
+	m.check(sent || m.appended || !room || p.Next > m.last() || p.Next < first, "2ab.12 5a.6",
+		"an append for node %d", p.ID)
 }
 
 func (m *member) advance() {
@@ -301,7 +333,8 @@ func (m *member) advance() {
 }
 
 func (m *member) reportPersisted(number uint64) {
-	m.do(func() string { return fmt.Sprintf("node %d: Persisted(%d)", m.id, number) }, func() { m.node.Persisted(number) },
+	m.do(func() string { return fmt.Sprintf("node %d: Persisted(%d)", m.id, number) },
+		func() { m.node.Persisted(number) },
 		func() { m.persisted(number) })
 }
 
@@ -313,7 +346,8 @@ func (m *member) reportApplied(index uint64) {
 func (m *member) persisted(number uint64) {
 	for ; len(m.writes) > 0 && m.writes[0].Number <= number; m.writes = m.writes[1:] {
 		w := &m.writes[0]
-		m.durable, m.durableTerm = max(m.durable, w.last), w.term
+		m.durable = max(m.durable, w.last)
+		m.durableTerm = w.term
 		if w.snapshot != nil && w.snapshot == m.snapshot {
 			m.snapshot = nil
 			m.appliedTo(w.snapshot.Metadata.Index)
@@ -321,11 +355,13 @@ func (m *member) persisted(number uint64) {
 	}
 }
 
-// appliedTo follows a report of the applied index, at which the work that has waited for a configuration change continues.
+// appliedTo follows a report of the applied index, at which the work that has waited for a
+// configuration change continues.
 func (m *member) appliedTo(index uint64) {
 	m.reported = max(m.reported, index)
 	m.obeyCall(m.before.SoftState.State)
-	if m.before.SoftState.State == raft.StateLeader && m.conf.autoLeave && !m.changePending() && (m.reported >= m.termStart || m.now.LastIndex > m.last()) {
+	if m.before.SoftState.State == raft.StateLeader && m.conf.autoLeave && !m.changePending() &&
+		(m.reported >= m.termStart || m.now.LastIndex > m.last()) {
 		m.push(raft.Entry{Type: raft.EntryConfChange})
 	}
 }
@@ -340,7 +376,8 @@ type handedOut struct {
 func (w *world) checkReadies(list []handedOut) {
 	for i := range list {
 		if h := &list[i]; fingerprint(&h.rd) != h.sum {
-			h.by.check(false, "2ab.10 2ac.8 2ca.10 3ab.11 5b.1", "its Ready %d stays as it was, but is now: %s", h.rd.Number, FormatReady(&h.rd))
+			h.by.check(false, "2ab.10 2ac.8 2ca.10 3ab.11 5b.1", "its Ready %d stays as it was, but is now: %s",
+				h.rd.Number, FormatReady(&h.rd))
 		}
 	}
 }

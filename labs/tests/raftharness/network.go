@@ -21,8 +21,8 @@ func (c *Cluster) StartAll(conf raft.ConfState, options ...Option) *Cluster {
 	return c
 }
 
-// Bootstrap returns a cluster whose nodes start with the configuration in a snapshot, as a program creates a new group.
-// They apply configuration changes. A failure shows the state of all nodes.
+// Bootstrap returns a cluster whose nodes start with the configuration in a snapshot, as a program
+// creates a new group. They apply configuration changes. A failure shows the state of all nodes.
 func Bootstrap(t *testing.T, rule explain.Rule, conf raft.ConfState, options ...Option) *Cluster {
 	t.Helper()
 	c := New(t, rule, options...)
@@ -112,14 +112,16 @@ func (c *Cluster) Tick(ticks int, ids ...uint64) {
 	}
 }
 
-// Elect makes a node the leader. Elections belong to an earlier stage, so the report shows this as one step.
+// Elect makes a node the leader. Elections belong to an earlier stage, so the report shows this as
+// one step.
 func (c *Cluster) Elect(id uint64) *Node {
 	c.T.Helper()
 	n, before := c.Node(id), len(c.Steps)
 	n.Must("Campaign()", n.Campaign())
 	c.Run()
 	if n.Role() != raft.StateLeader {
-		c.interrupted("An election fails", fmt.Sprintf("node %d becomes the leader: all others can reach it", id), c.Describe())
+		c.interrupted("An election fails",
+			fmt.Sprintf("node %d becomes the leader: all others can reach it", id), c.Describe())
 	}
 	c.Steps = c.Steps[:before]
 	c.Logf("node %d: Campaign(); it becomes the leader of term %d", id, n.Term())

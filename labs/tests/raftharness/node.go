@@ -13,7 +13,8 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// Node is a node with its disk and its application. Its methods do what a correct caller of package raft does.
+// Node is a node with its disk and its application. Its methods do what a correct caller of package
+// raft does.
 type Node struct {
 	*raft.RawNode
 	Cluster *Cluster
@@ -34,7 +35,9 @@ type Option func(*raft.Config)
 // With returns an option that replaces the configuration, except for ID, Storage and Rand.
 func With(cfg raft.Config) Option {
 	return func(own *raft.Config) {
-		cfg.ID, cfg.Storage, cfg.Rand = own.ID, own.Storage, own.Rand
+		cfg.ID = own.ID
+		cfg.Storage = own.Storage
+		cfg.Rand = own.Rand
 		*own = cfg
 	}
 }
@@ -110,7 +113,8 @@ func (n *Node) Describe() string {
 	s := n.Status()
 	var b strings.Builder
 	fmt.Fprintf(&b, "node %d is %v in term %d, follows %d, vote %d, commit %d, log ends at %d/%d, voters %s", n.ID,
-		s.SoftState.State, s.HardState.Term, s.SoftState.Lead, s.HardState.Vote, s.HardState.Commit, s.LastIndex, s.LastTerm,
+		s.SoftState.State, s.HardState.Term, s.SoftState.Lead, s.HardState.Vote, s.HardState.Commit,
+		s.LastIndex, s.LastTerm,
 		rafttest.FormatConf(s.ConfState))
 	if s.Transferee != raft.None {
 		fmt.Fprintf(&b, ", transfers leadership to %d", s.Transferee)
@@ -160,8 +164,8 @@ func (n *Node) TickN(ticks int) []raft.Message {
 	return out
 }
 
-// Receive delivers messages to this node, whatever their receiver is, and returns its messages. The node may reject
-// them.
+// Receive delivers messages to this node, whatever their receiver is, and returns its messages. The
+// node may reject them.
 func (n *Node) Receive(ms ...raft.Message) []raft.Message {
 	n.Cluster.T.Helper()
 	for _, m := range ms {
@@ -189,8 +193,8 @@ func (n *Node) MustStep(m raft.Message) {
 	}
 }
 
-// WinElection makes the node the leader with the votes of the given nodes. It returns n. The empty entry of the term
-// isn't acknowledged yet.
+// WinElection makes the node the leader with the votes of the given nodes. It returns n. The empty
+// entry of the term isn't acknowledged yet.
 func (n *Node) WinElection(others ...uint64) *Node {
 	n.Cluster.T.Helper()
 	n.Must("Campaign()", n.Campaign())

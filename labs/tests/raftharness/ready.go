@@ -40,12 +40,14 @@ func (n *Node) WriteReady(rd raft.Ready) {
 	}
 	if rd.Snapshot != nil {
 		if err := n.Disk.ApplySnapshot(*rd.Snapshot); err != nil {
-			n.Cluster.interrupted("Storage refuses the snapshot of a Ready", "a snapshot newer than the last one", explain.Error(err))
+			n.Cluster.interrupted("Storage refuses the snapshot of a Ready",
+				"a snapshot newer than the last one", explain.Error(err))
 		}
 		n.Installed, n.Applied = rd.Snapshot, nil
 	}
 	if err := n.Disk.Append(rd.Entries); err != nil {
-		n.Cluster.interrupted("Storage refuses the entries of a Ready", "entries that follow the log or replace its end",
+		n.Cluster.interrupted("Storage refuses the entries of a Ready",
+			"entries that follow the log or replace its end",
 			explain.Error(err))
 	}
 	if !rd.HardState.IsEmpty() {
@@ -139,7 +141,8 @@ func (n *Node) each(handle func() raft.Ready, yield func(raft.Ready) bool) {
 	for i := 0; n.HasReady(); i++ {
 		if i == maxReadies {
 			n.Cluster.interrupted("The node is never idle", "no more Readies without further input",
-				fmt.Sprintf("%d Readies, and HasReady is true. The last one has:\n%s", maxReadies, describeReady(&last)))
+				fmt.Sprintf("%d Readies, and HasReady is true. The last one has:\n%s",
+					maxReadies, describeReady(&last)))
 		}
 		if last = handle(); !yield(last) {
 			return

@@ -1,4 +1,5 @@
-// Generated scripts: the events, and the program that drives the nodes. model.go says what each call must do.
+// Generated scripts: the events, and the program that drives the nodes. model.go says what each
+// call must do.
 
 package raftharness
 
@@ -20,7 +21,8 @@ type Script struct {
 	Stage string
 	// Rules are the rules of the stage. A failure cites the one that its check names, if any.
 	Rules []explain.Rule
-	// Events are added to ticks, campaigns, proposals, restarts and faults of the network. Repeat one to make it more likely.
+	// Events are added to ticks, campaigns, proposals, restarts and faults of the network. Repeat
+	// one to make it more likely.
 	Events []Event
 	// Spares is the number of nodes that begin outside the configuration.
 	Spares int
@@ -36,13 +38,17 @@ const (
 	untilIdle     = 200 // rounds of messages; a large case gets more for each request
 )
 
-// Run runs generated scripts on a few nodes, and compares each call of a node with a model of the contracts. After the
-// script all faults end, and the cluster must make progress.
+// Run runs generated scripts on a few nodes, and compares each call of a node with a model of the
+// contracts. After the script all faults end, and the cluster must make progress.
 func (s Script) Run(t *testing.T) {
 	t.Helper()
-	events := slices.Concat([]Event{propose, propose, propose, tick, tick, campaign, campaign, cut, cut, heal, late, late, restart}, s.Events)
+	events := slices.Concat([]Event{
+		propose, propose, propose, tick, tick, campaign, campaign, cut, cut, heal, late, late, restart,
+	}, s.Events)
 	explain.Generate(t, s.Stage, explain.Cases(600), func(c *explain.Case) {
-		w, events, steps := newWorld(c, s), events, 35
+		w := newWorld(c, s)
+		events := events
+		steps := 35
 		if c.Large() {
 			events, steps = withLargeEvents(events), largeSteps
 		}
@@ -126,15 +132,21 @@ func (m *member) Snapshot() (raft.Snapshot, error) {
 func newWorld(c *explain.Case, s Script) *world {
 	w := &world{Case: c, script: s, leaders: map[uint64]uint64{}, committed: []raft.Entry{{}}}
 	conf := explain.Pick(c, Voters(1, 2, 3), Voters(1, 2, 3), Voters(1, 2, 3), Voters(1, 2), Voters(1, 2, 3, 4),
-		raft.ConfState{Voters: []uint64{1}, Learners: []uint64{2}}, raft.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}},
+		raft.ConfState{Voters: []uint64{1}, Learners: []uint64{2}},
+		raft.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}},
 		raft.ConfState{Voters: []uint64{1, 2, 3}, VotersOutgoing: []uint64{1, 4}})
 	w.grows = explain.Grows(c, longLog, manyReadies, longLog, manyNodes, manyReadies, longTimeouts)
 	if w.grows == manyNodes {
 		conf = explain.Pick(c, Voters(1, 2, 3, 4, 5, 6, 7, 8, 9, 10),
 			raft.ConfState{Voters: []uint64{1, 9, 10}, Learners: []uint64{2, 3, 4, 5, 6, 7, 8}})
 	}
-	w.cfg = raft.Config{ElectionTicks: electionTicks, MaxMessageBytes: 1 << 20, MaxApplyBytes: 1 << 20, MaxUncommittedBytes: 1 << 20,
-		MaxInflightMessages: 256}
+	w.cfg = raft.Config{
+		ElectionTicks:       electionTicks,
+		MaxMessageBytes:     1 << 20,
+		MaxApplyBytes:       1 << 20,
+		MaxUncommittedBytes: 1 << 20,
+		MaxInflightMessages: 256,
+	}
 	options, fewBytes := "", uint64(40)
 	if w.grows == longLog {
 		fewBytes = 1500
@@ -154,7 +166,9 @@ func newWorld(c *explain.Case, s Script) *world {
 	}
 	option("DisablePreVote", true, 2, func() { w.cfg.DisablePreVote = true })
 	option("ReadLease", s.Leases, 2, func() { w.cfg.ReadMode = raft.ReadLease })
-	option("DisableCheckQuorum", s.Spares == 0 && w.cfg.ReadMode != raft.ReadLease, 2, func() { w.cfg.DisableCheckQuorum = true })
+	option("DisableCheckQuorum", s.Spares == 0 && w.cfg.ReadMode != raft.ReadLease, 2, func() {
+		w.cfg.DisableCheckQuorum = true
+	})
 	option(fmt.Sprint("MaxMessageBytes ", fewBytes), true, 2, func() { w.cfg.MaxMessageBytes = fewBytes })
 	option("MaxInflightMessages 2", true, 3, func() { w.cfg.MaxInflightMessages = 2 })
 	option(fmt.Sprint("MaxApplyBytes ", fewBytes), true, 3, func() { w.cfg.MaxApplyBytes = fewBytes })
@@ -228,7 +242,9 @@ func (w *world) mostlyLeader() *member {
 }
 
 func propose(w *world) {
-	m, n, size := w.mostlyLeader(), explain.Pick(w.Case, 1, 1, 2, 4), explain.Pick(w.Case, 1, 1, 1, 30)
+	m := w.mostlyLeader()
+	n := explain.Pick(w.Case, 1, 1, 2, 4)
+	size := explain.Pick(w.Case, 1, 1, 1, 30)
 	m.proposeMany(n, size)
 }
 
@@ -274,7 +290,8 @@ func cut(w *world) {
 	case 2:
 		w.isolated = setOf(w.mostlyLeader().id)
 	default:
-		w.muted = explain.Pick(w.Case, raft.MsgAppResp, raft.MsgApp, raft.MsgVoteResp, raft.MsgSnap, raft.MsgHeartbeatResp,
+		w.muted = explain.Pick(w.Case, raft.MsgAppResp, raft.MsgApp, raft.MsgVoteResp, raft.MsgSnap,
+			raft.MsgHeartbeatResp,
 			raft.MsgTimeoutNow, raft.MsgReadIndexResp)
 		w.sayf("the network loses each %v", w.muted)
 		return
@@ -287,7 +304,8 @@ func heal(w *world) {
 	lost := w.lost[max(0, len(w.lost)-12):]
 	w.lost = nil
 	order := w.IntN(3)
-	w.sayf("all links work%s", [...]string{"", "; the last lost messages arrive", "; the last lost messages arrive in reverse"}[order])
+	w.sayf("all links work%s",
+		[...]string{"", "; the last lost messages arrive", "; the last lost messages arrive in reverse"}[order])
 	if order == 2 {
 		slices.Reverse(lost)
 	}
@@ -296,7 +314,8 @@ func heal(w *world) {
 	}
 }
 
-// late delivers an earlier message, whether or not it has arrived before. It draws the type first, so that rare types count.
+// late delivers an earlier message, whether or not it has arrived before. It draws the type first,
+// so that rare types count.
 func late(w *world) {
 	var newest [raft.MsgReadIndexResp + 1][]*raft.Message
 	for i := len(w.sent) - 1; i >= 0; i-- {
@@ -315,7 +334,8 @@ func late(w *world) {
 
 func restart(w *world) {
 	m, lose := w.anyNode(), w.OneIn(2)
-	w.sayf("node %d restarts%s", m.id, map[bool]string{true: ", and loses its application's state and an unsynced commit index"}[lose])
+	w.sayf("node %d restarts%s", m.id,
+		map[bool]string{true: ", and loses its application's state and an unsynced commit index"}[lose])
 	if lose {
 		m.SetHardState(m.syncedHard)
 		m.loadSnapshot()
@@ -323,7 +343,8 @@ func restart(w *world) {
 	m.start()
 }
 
-// SlowDisk delays the writes or the application of a node, lets one write end, or repeats an old report.
+// SlowDisk delays the writes or the application of a node, lets one write end, or repeats an old
+// report.
 func SlowDisk(w *world) {
 	switch m := w.mostlyLeader(); w.IntN(7) {
 	case 0, 1:
@@ -348,7 +369,8 @@ func SlowDisk(w *world) {
 		}
 	default:
 		m.flaky = true
-		w.sayf("node %d: from now on Ready fails at its first read of entries, then at its second, until it succeeds", m.id)
+		w.sayf("node %d: from now on Ready fails at its first read of entries, then at its second, until it succeeds",
+			m.id)
 	}
 }
 
@@ -372,7 +394,8 @@ func Compact(w *world) {
 		old, _ := m.MemoryStorage.Snapshot()
 		first, _ := m.FirstIndex()
 		err := m.createSnapshot()
-		m.check((err == nil) == (m.applied > old.Metadata.Index), "2ca.8", "CreateSnapshot(%d) succeeds only if it is newer", m.applied)
+		m.check((err == nil) == (m.applied > old.Metadata.Index), "2ca.8",
+			"CreateSnapshot(%d) succeeds only if it is newer", m.applied)
 		upTo := m.applied - min(keep, m.applied)
 		err = m.Compact(upTo)
 		m.check((err == nil) == (upTo >= first), "2ca.8", "Compact(%d) succeeds only if it deletes an entry", upTo)
@@ -383,7 +406,8 @@ func Compact(w *world) {
 	}
 }
 
-// createSnapshot stores the application's state. The configuration belongs to the caller, so all its lists are overwritten afterwards.
+// createSnapshot stores the application's state. The configuration belongs to the caller, so all
+// its lists are overwritten afterwards.
 func (m *member) createSnapshot() error {
 	conf := m.appliedConf
 	for _, ids := range []*[]uint64{&conf.Voters, &conf.VotersOutgoing, &conf.Learners, &conf.LearnersNext} {
@@ -396,20 +420,27 @@ func (m *member) createSnapshot() error {
 		clear(ids)
 	}
 	snap, _ := m.MemoryStorage.Snapshot()
-	want, got := rafttest.FormatConf(m.appliedConf), rafttest.FormatConf(snap.Metadata.ConfState)
-	m.check(got == want, "2ca.10", "its snapshot has %s after the caller of CreateSnapshot has cleared its lists, and not %s", want, got)
+	want := rafttest.FormatConf(m.appliedConf)
+	got := rafttest.FormatConf(snap.Metadata.ConfState)
+	m.check(got == want, "2ca.10",
+		"its snapshot has %s after the caller of CreateSnapshot has cleared its lists, and not %s", want, got)
 	return nil
 }
 
-// Snapshot gives a node a snapshot of its leader's state, whether or not it needs one. The node may have the entries, and not know that
-// they are committed.
+// Snapshot gives a node a snapshot of its leader's state, whether or not it needs one. The node may
+// have the entries, and not know that they are committed.
 func Snapshot(w *world) {
 	from, to := w.leader(), w.anyNode()
-	if from == nil || from == to || from.durableTerm != from.term || !from.conf.members().has(to.id) || from.applied == 0 {
+	if from == nil || from == to || from.durableTerm != from.term || !from.conf.members().has(to.id) ||
+		from.applied == 0 {
 		w.sayf("nothing happens")
 		return
 	}
-	meta := raft.SnapshotMetadata{Index: from.applied, Term: w.committed[from.applied].Term, ConfState: from.appliedConf}
+	meta := raft.SnapshotMetadata{
+		Index:     from.applied,
+		Term:      w.committed[from.applied].Term,
+		ConfState: from.appliedConf,
+	}
 	msg := raft.Message{Type: raft.MsgSnap, From: from.id, To: to.id, Term: from.term,
 		Snapshot: &raft.Snapshot{Data: fmt.Append(nil, meta.Index), Metadata: meta}}
 	w.sayf("unrequested: %s", rafttest.FormatMessage(&msg))
@@ -437,16 +468,19 @@ func Reconfigure(w *world) {
 	}
 	for range n {
 		cc.Changes = append(cc.Changes, explain.Pick(w.Case, AddVoter, Remove, AddLearner, AddVoter)(w.anyNode().id))
-		cc.Transition = explain.Pick(w.Case, raft.ConfChangeAuto, raft.ConfChangeAuto, raft.ConfChangeAuto, raft.ConfChangeJointImplicit,
+		cc.Transition = explain.Pick(w.Case, raft.ConfChangeAuto, raft.ConfChangeAuto, raft.ConfChangeAuto,
+			raft.ConfChangeJointImplicit,
 			raft.ConfChangeJointExplicit)
 	}
-	w.sayf("node %d: ProposeConfChange(%v)%s", m.id, cc.Changes, [...]string{"", ", joint", ", joint until it is left"}[cc.Transition])
+	w.sayf("node %d: ProposeConfChange(%v)%s",
+		m.id, cc.Changes, [...]string{"", ", joint", ", joint until it is left"}[cc.Transition])
 	m.propose(raft.Entry{Type: raft.EntryConfChange, Data: cc.Encode()})
 }
 
 // Read requests read indexes.
 func Read(w *world) {
-	m, n := explain.Pick(w.Case, w.anyNode(), w.mostlyLeader()), explain.Pick(w.Case, 1, 1, 2)
+	m := explain.Pick(w.Case, w.anyNode(), w.mostlyLeader())
+	n := explain.Pick(w.Case, 1, 1, 2)
 	m.readMany(n)
 }
 
@@ -454,7 +488,8 @@ func (m *member) readMany(n int) {
 	m.burst(fmt.Sprintf("node %d, from read %d on: ReadIndex", m.id, m.serial+1), n, m.read)
 }
 
-// run lets each node handle a Ready and delivers the messages, for some rounds or until nothing happens.
+// run lets each node handle a Ready and delivers the messages, for some rounds or until nothing
+// happens.
 func (w *world) run(rounds int) {
 	limit := rounds
 	if rounds == untilIdle && w.grows != 0 {
@@ -472,7 +507,8 @@ func (w *world) run(rounds int) {
 		for _, msg := range queue {
 			status := raft.SnapshotFinish
 			if w.isolated&setOf(msg.From, msg.To) != 0 || msg.Type == w.muted {
-				w.lost, status = append(w.lost, msg), raft.SnapshotFailure
+				w.lost = append(w.lost, msg)
+				status = raft.SnapshotFailure
 			} else {
 				w.members[msg.To-1].receive(msg)
 			}
@@ -485,10 +521,12 @@ func (w *world) run(rounds int) {
 }
 
 func (w *world) send(list []raft.Message) {
-	w.queue, w.sent = append(w.queue, list...), append(w.sent, list...)
+	w.queue = append(w.queue, list...)
+	w.sent = append(w.sent, list...)
 }
 
-// work does what a correct caller does next, unless the disk is slow. It reports whether there was anything to do.
+// work does what a correct caller does next, unless the disk is slow. It reports whether there was
+// anything to do.
 func (m *member) work() bool {
 	busy := m.takeReady()
 	if !m.slowDisk && len(m.writes) > 0 {
@@ -533,7 +571,8 @@ func (m *member) write(n int) {
 // loadSnapshot replaces the application's state by the snapshot in Storage.
 func (m *member) loadSnapshot() {
 	snap, _ := m.MemoryStorage.Snapshot()
-	m.applied, m.appliedConf = snap.Metadata.Index, snap.Metadata.ConfState
+	m.applied = snap.Metadata.Index
+	m.appliedConf = snap.Metadata.ConfState
 }
 
 func (m *member) apply() {
@@ -560,14 +599,16 @@ func (m *member) start() {
 	m.started()
 }
 
-// recover ends all faults. The cluster must elect a leader and bring all members up to date. Then it serves a proposal and reads
-// without a tick.
+// recover ends all faults. The cluster must elect a leader and bring all members up to date. Then
+// it serves a proposal and reads without a tick.
 func (w *world) recover() {
 	w.details = nil
 	w.sayf("all faults end, and all nodes tick")
 	w.isolated, w.muted = 0, 0
 	for _, m := range w.members {
-		m.slowDisk, m.slowApply, m.busy = false, false, false
+		m.slowDisk = false
+		m.slowApply = false
+		m.busy = false
 		m.pause(false)
 	}
 	for ticks := 0; ticks == 0 || !w.upToDate(); ticks++ {
@@ -621,7 +662,8 @@ func (w *world) upToDate() bool {
 	}
 	return !slices.ContainsFunc(leader.now.Progress, func(p raft.ProgressStatus) bool {
 		m := w.members[p.ID-1]
-		return p.Match != leader.last() || m.applied != p.Match || m.term != leader.term || m.now.SoftState.Lead != leader.id || len(m.reads) > 0
+		return p.Match != leader.last() || m.applied != p.Match || m.term != leader.term ||
+			m.now.SoftState.Lead != leader.id || len(m.reads) > 0
 	})
 }
 
@@ -643,9 +685,11 @@ func (m *member) check(ok bool, rules, want string, args ...any) {
 	var got []string
 	for _, o := range m.members {
 		if o.node != nil {
-			got = append(got, (&Node{RawNode: o.node, ID: o.id}).Describe()+fmt.Sprint(", applied ", o.node.Status().Applied))
+			got = append(got,
+				(&Node{RawNode: o.node, ID: o.id}).Describe()+fmt.Sprint(", applied ", o.node.Status().Applied))
 		}
 	}
-	explain.Cite(m.Case, m.script.Rules, rules, strings.Join(steps, "\n"), fmt.Sprintf("node %d: ", m.id)+fmt.Sprintf(want, args...),
+	explain.Cite(m.Case, m.script.Rules, rules, strings.Join(steps, "\n"),
+		fmt.Sprintf("node %d: ", m.id)+fmt.Sprintf(want, args...),
 		strings.Join(got, "\n"))
 }

@@ -1,10 +1,11 @@
-// Package script runs the scripts of graded tests: commands of transactions, each with its expected result.
+// Package script runs the scripts of graded tests: commands of transactions, each with its expected
+// result.
 //
 //	prewrite 10 a=1      -> ok
 //	get 20 a             -> KeyIsLocked(10)
 //
-// Package scripttest defines the commands. A failure shows the lines up to the first one with an unexpected result,
-// and names a page that draws them.
+// Package scripttest defines the commands. A failure shows the lines up to the first one with an
+// unexpected result, and names a page that draws them.
 package script
 
 import (
@@ -26,14 +27,16 @@ func Play(t *testing.T, rule explain.Rule, script string) {
 	t.Helper()
 	h := explain.History{T: t, Rule: rule}
 	s, done := scripttest.New(t), ""
-	// t.Helper doesn't cover the body of a loop over an iterator: a failure would name this file instead of the test.
+	// t.Helper doesn't cover the body of a loop over an iterator: a failure would name this file
+	// instead of the test.
 	for _, line := range strings.Split(script, "\n") {
 		line = strings.TrimSpace(line)
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
 		command, want, _ := strings.Cut(line, "->")
-		command, want = strings.Join(strings.Fields(command), " "), strings.TrimSpace(want)
+		command = strings.Join(strings.Fields(command), " ")
+		want = strings.TrimSpace(want)
 		h.Logf("%s", command)
 		got := s.Do(command)
 		done += "> client: " + command + "\n"
@@ -44,14 +47,20 @@ func Play(t *testing.T, rule explain.Rule, script string) {
 	}
 }
 
-// draw plays the commands again, and writes a page that opens at the last one. It returns the note that names the page.
+// draw plays the commands again, and writes a page that opens at the last one. It returns the note
+// that names the page.
 func draw(t *testing.T, commands, failure string) (notes []string) {
 	script, _ := scene.Parse(commands) // each line is a command
 	player := keys.New(t)
 	steps := script.Play(player, "")
 	last := len(steps) - 1
 	steps[last].Failure = failure
-	page := scene.Page("a failed test", scene.Figure{Title: t.Name(), Legend: player.Legend(), Steps: steps, First: last})
+	page := scene.Page("a failed test", scene.Figure{
+		Title:  t.Name(),
+		Legend: player.Legend(),
+		Steps:  steps,
+		First:  last,
+	})
 	file := filepath.Join(os.TempDir(), "tinykv-traces", strings.ReplaceAll(t.Name(), "/", "-")+".html")
 	if os.MkdirAll(filepath.Dir(file), 0o755) != nil || os.WriteFile(file, page, 0o644) != nil {
 		return nil // the failure is useful without the page

@@ -57,7 +57,8 @@ func (h history) String() string {
 	return "later reads find " + cmp.Or(strings.Join(parts, ", "), "only the old values")
 }
 
-// historyOf lets the third client read the regions. It bisects: no value comes back after it was replaced.
+// historyOf lets the third client read the regions. It bisects: no value comes back after it was
+// replaced.
 func (s *search) historyOf(all [regions]*region) history {
 	h, known := s.histories[all]
 	if known {
@@ -74,7 +75,8 @@ func (s *search) historyOf(all [regions]*region) history {
 		return values
 	}
 	newest := read(2 * ticks) // this ends all transactions, and many states end alike
-	if ended, known := s.histories[n.regions]; known && h.err == nil && ended.valueAt(0, lastTS) == newest[0] && ended.valueAt(1, lastTS) == newest[1] {
+	if ended, known := s.histories[n.regions]; known && h.err == nil && ended.valueAt(0, lastTS) == newest[0] &&
+		ended.valueAt(1, lastTS) == newest[1] {
 		s.histories[all] = ended
 		return ended
 	}
@@ -119,7 +121,8 @@ func (s *search) check(st *state) (want, got string) {
 		return "the third client can read, because all locks have expired", "error: " + h.err.Error()
 	}
 	if h.versions[0][0].value != "old" || h.versions[1][0].value != "old" {
-		return "a and b have the old values before both transactions", fmt.Sprintf("a=%s b=%s", h.versions[0][0].value, h.versions[1][0].value)
+		return "a and b have the old values before both transactions", fmt.Sprintf("a=%s b=%s",
+			h.versions[0][0].value, h.versions[1][0].value)
 	}
 	var commits [clients]uint64
 	for i, p := range s.Clients {
@@ -140,11 +143,13 @@ func (s *search) check(st *state) (want, got string) {
 		case k.failure != "" && commits[i] > 0:
 			return who + " is not committed, because it was told so", h.String()
 		case st.after[i] && st.clients[1-i].knows.commitTS > k.startTS:
-			return fmt.Sprintf("%s sees the commit that was acknowledged before it began at %s", who, TS(k.startTS)), h.String()
+			return fmt.Sprintf("%s sees the commit that was acknowledged before it began at %s",
+				who, TS(k.startTS)), h.String()
 		}
 		for j := range len(p.Reads) {
 			if key := int(p.Reads[j] - 'a'); k.hasRead && k.read[key] != h.valueAt(key, k.startTS) {
-				return fmt.Sprintf("the snapshot at %s stays as %s has read it: %c=%s", TS(k.startTS), who, allKeys[key], cmp.Or(k.read[key], "none")),
+				return fmt.Sprintf("the snapshot at %s stays as %s has read it: %c=%s",
+						TS(k.startTS), who, allKeys[key], cmp.Or(k.read[key], "none")),
 					h.String()
 			}
 		}

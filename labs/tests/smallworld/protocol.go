@@ -8,8 +8,9 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Protocol is a client of transactions, whose requests contain the code of the stores. Its calls of the Network must depend
-// only on the replies, and come from one goroutine. The search ends a call by a panic, which must not be recovered.
+// Protocol is a client of transactions, whose requests contain the code of the stores. Its calls of
+// the Network must depend only on the replies, and come from one goroutine. The search ends a call
+// by a panic, which must not be recovered.
 type Protocol interface {
 	// Begin starts a transaction.
 	Begin(n Network) (t Transaction, startTS uint64, err error)
@@ -21,7 +22,8 @@ type Protocol interface {
 type Transaction interface {
 	// Read returns the values of those keys that have one.
 	Read(keys []string) (map[string]string, error)
-	// Commit writes a value to the keys. An error says that the transaction will never commit, unless it wraps ErrUndetermined.
+	// Commit writes a value to the keys. An error says that the transaction will never commit,
+	// unless it wraps ErrUndetermined.
 	Commit(keys []string, value string) (commitTS uint64, err error)
 	// Finish does what is left after the client has its answer.
 	Finish()
@@ -29,9 +31,11 @@ type Transaction interface {
 
 // Network is all that a client can do.
 type Network interface {
-	// Timestamp allocates a timestamp. Its bits above the lowest 18 are milliseconds. Locks must live for less than an hour.
+	// Timestamp allocates a timestamp. Its bits above the lowest 18 are milliseconds. Locks must
+	// live for less than an hour.
 	Timestamp() uint64
-	// Send returns the reply to a request. Errors: ErrRetry, ErrTimeout. After both the request may still arrive.
+	// Send returns the reply to a request. Errors: ErrRetry, ErrTimeout. After both the request may
+	// still arrive.
 	Send(r Request) (Reply, error)
 	// Wait waits for another transaction. Error: ErrTimeout, if the client has waited too often.
 	Wait() error
@@ -44,7 +48,8 @@ type Request struct {
 	ID     string // equal for requests that do the same
 	Writes bool   // only such a request times out
 
-	// Execute returns the reply, and the batch to write or nil. All state of a region is in its engine.
+	// Execute returns the reply, and the batch to write or nil. All state of a region is in its
+	// engine.
 	Execute func(engine.Snapshot) (Reply, *engine.Batch)
 }
 

@@ -14,7 +14,8 @@ import (
 
 const (
 	hour = 3_600_000 << 18 // as a difference of timestamps
-	// maxStates ends the search of a world without a failure: another design may have far more states than ours.
+	// maxStates ends the search of a world without a failure: another design may have far more
+	// states than ours.
 	maxStates = 200_000
 	// maxCalls is more than any client needs for two keys.
 	maxCalls = 100
@@ -47,7 +48,9 @@ const (
 	expire                  // an hour passes
 )
 
-var allSteps = []step{{proceed, 0}, {proceed, 1}, {arrive, 0}, {expire, 0}, {giveUp, 0}, {giveUp, 1}, {retry, 0}, {retry, 1}}
+var allSteps = []step{
+	{proceed, 0}, {proceed, 1}, {arrive, 0}, {expire, 0}, {giveUp, 0}, {giveUp, 1}, {retry, 0}, {retry, 1},
+}
 
 type search struct {
 	explain.History
@@ -60,15 +63,24 @@ type search struct {
 	histories map[[regions]*region]history
 }
 
-// Check searches the worlds, and fails the test with the shortest run that breaks an invariant in the first such world.
+// Check searches the worlds, and fails the test with the shortest run that breaks an invariant in
+// the first such world.
 func Check(t testing.TB, stage string, rule explain.Rule, worlds ...World) {
 	t.Helper()
 	var sizes []int
 	for _, w := range worlds {
 		s := &search{
-			History: explain.History{T: t, Rule: rule, Notes: []string{fmt.Sprintf("replay: make project%s RUN=%s", stage, t.Name())}},
-			World:   w, regions: map[string]*region{}, requests: map[string]*Request{}, knowledge: map[knowledge]*knowledge{},
-			finished: map[*knowledge]*client{}, histories: map[[regions]*region]history{},
+			History: explain.History{
+				T:     t,
+				Rule:  rule,
+				Notes: []string{fmt.Sprintf("replay: make project%s RUN=%s", stage, t.Name())},
+			},
+			World:     w,
+			regions:   map[string]*region{},
+			requests:  map[string]*Request{},
+			knowledge: map[knowledge]*knowledge{},
+			finished:  map[*knowledge]*client{},
+			histories: map[[regions]*region]history{},
 		}
 		s.prepare()
 		states, path, want, got := s.run()
@@ -102,7 +114,8 @@ func (s *search) run() (states int, path []step, want, got string) {
 		parent int
 		step
 	}
-	queue, seen := []node{{state: s.start}}, map[state]bool{s.start: true}
+	queue := []node{{state: s.start}}
+	seen := map[state]bool{s.start: true}
 	for i := 0; i < len(queue) && i < maxStates; i++ {
 		if want, got = s.check(&queue[i].state); want != "" {
 			for ; i > 0; i = queue[i].parent {
@@ -113,7 +126,8 @@ func (s *search) run() (states int, path []step, want, got string) {
 		}
 		for _, step := range allSteps {
 			if next := queue[i].state; s.take(&next, step) && !seen[next] {
-				seen[next], queue = true, append(queue, node{next, i, step})
+				seen[next] = true
+				queue = append(queue, node{next, i, step})
 			}
 		}
 	}
@@ -190,7 +204,8 @@ func (s *search) narrate(path []step) {
 	n := &alone{search: s, regions: st.regions, clock: endTS, trace: []string{}}
 	_, _ = s.Protocol.Read(n, lastTS, strings.Split(allKeys, ""))
 	if len(n.trace) > 0 {
-		s.Logf("both clients die, and an hour later a third one reads:\n%s", strings.Join(n.trace[:min(len(n.trace), 10)], "\n"))
+		s.Logf("both clients die, and an hour later a third one reads:\n%s",
+			strings.Join(n.trace[:min(len(n.trace), 10)], "\n"))
 	}
 }
 

@@ -1,6 +1,7 @@
 // Package spy observes the readers of an engine's snapshot. Graded tests use it.
 //
-// It counts reads, fails on request, and overwrites the memory of iterators as early as the contract of package engine allows.
+// It counts reads, fails on request, and overwrites the memory of iterators as early as the
+// contract of package engine allows.
 package spy
 
 import (
@@ -18,8 +19,10 @@ var (
 // Snapshot observes its readers.
 type Snapshot struct {
 	engine.Snapshot
-	Moves  int  // the moves of its iterators
-	FailAt int  // the number of the read at which the disk fails: a move, a Get, or the opening of an iterator; 0: it doesn't
+	Moves int // the moves of its iterators
+	// The number of the read at which the disk fails: a move, a Get, or the opening of an iterator;
+	// 0: it doesn't.
+	FailAt int
 	Once   bool // the disk works again after that read
 	Failed bool // that read has happened
 	Open   int  // iterators that were not closed

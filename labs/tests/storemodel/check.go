@@ -21,7 +21,8 @@ import (
 	"tinykv/raft"
 )
 
-// node is a store, and what the test knows about it. The maps are by region. Those of the disks are replaced and never changed.
+// node is a store, and what the test knows about it. The maps are by region. Those of the disks are
+// replaced and never changed.
 type node struct {
 	*world
 	*storetest.Store
@@ -33,7 +34,8 @@ type node struct {
 
 	logs, durableLogs, syncingLogs          map[uint64]raftlog.State
 	records, durableRecords, syncingRecords map[uint64]record
-	owners                                  []*state // the state of each key that the data store has; nil if it has none
+	// The state of each key that the data store has; nil if it has none.
+	owners []*state
 
 	files, oldFiles []string // the snapshots that it doesn't install: at the time filesAt, and before
 	filesAt         time.Duration
@@ -65,8 +67,12 @@ func (n *node) start() {
 
 func (n *node) started() {
 	n.starts++
-	n.idle, n.records, n.gone = false, nil, map[uint64]uint64{}
-	n.files, n.oldFiles, n.filesAt = nil, nil, 0
+	n.idle = false
+	n.records = nil
+	n.gone = map[uint64]uint64{}
+	n.files = nil
+	n.oldFiles = nil
+	n.filesAt = 0
 	n.readLogs()
 	n.checkData(false)
 	n.durableLogs, n.durableRecords = n.logs, n.records
@@ -77,7 +83,8 @@ func (n *node) started() {
 	}
 }
 
-// stepJobs lets each job take a step, except for some kinds. A sync counts only for what was written before it began.
+// stepJobs lets each job take a step, except for some kinds. A sync counts only for what was
+// written before it began.
 func (n *node) stepJobs(except []string) (busy bool) {
 	for _, j := range slices.Clone(n.Jobs) {
 		if except != nil && slices.Contains(except, storetest.Name(j.Effect)) {
@@ -122,12 +129,14 @@ func (n *node) before(e store.Effect) {
 		for i := range e.Views {
 			if v, old := &e.Views[i], n.Views[e.Views[i].Region.ID]; n.has("2bc.11") && len(old.Region.Peers) > 0 {
 				same := old.Installs == v.Installs && old.Region.Epoch == v.Region.Epoch
-				n.check(v.Removed || old.Unchanged(v) == same, "2bc.11", "Unchanged is %v from epoch %v and %d installations to epoch %v and %d",
+				n.check(v.Removed || old.Unchanged(v) == same, "2bc.11",
+					"Unchanged is %v from epoch %v and %d installations to epoch %v and %d",
 					same, old.Region.Epoch, old.Installs, v.Region.Epoch, v.Installs)
 			}
 		}
 	case store.WriteLog:
-		n.check(!slices.ContainsFunc(n.Effects[1:], storetest.Is[store.WriteLog]), "2ba.9", "one write to the log in a turn")
+		n.check(!slices.ContainsFunc(n.Effects[1:], storetest.Is[store.WriteLog]), "2ba.9",
+			"one write to the log in a turn")
 	case store.SyncLog:
 		n.syncingLogs = n.logs
 	case store.SyncData:
@@ -136,16 +145,22 @@ func (n *node) before(e store.Effect) {
 	case store.Apply:
 		n.check(running(storetest.Is[store.Apply]) == 0, "5d.2", "one Apply at a time")
 	case store.Stream:
-		n.check(running(storetest.Is[store.Stream]) < n.cfg.Limits.WithDefaults().MaxSnapshots, "2cc.2", "at most MaxSnapshots streams")
+		n.check(running(storetest.Is[store.Stream]) < n.cfg.Limits.WithDefaults().MaxSnapshots, "2cc.2",
+			"at most MaxSnapshots streams")
 		header := &e.Header
 		s := n.stateAt(header.RegionID, header.Position.Index)
-		n.check(s.entry.Term == header.Position.Term && s.isRegion(&header.Region) && s.hasConf(&header.ConfState), "2cc.1",
+		n.check(s.entry.Term == header.Position.Term && s.isRegion(&header.Region) && s.hasConf(&header.ConfState),
+			"2cc.1",
 			"a snapshot at %d describes %v", s.entry.Index, s)
 	case store.Install:
 		recorded := n.durableLogs[e.RegionID].Install
-		n.check(recorded != nil && recorded.File == e.File, "2cc.7", "the record of a snapshot is durable before its installation begins")
+		n.check(recorded != nil && recorded.File == e.File, "2cc.7",
+			"the record of a snapshot is durable before its installation begins")
 		n.check(n.View(e.RegionID).Installing, "2cc.9", "the view shows an installation before it begins")
-		n.check(running(func(o store.Effect) bool { in, ok := o.(store.Install); return ok && in.RegionID == e.RegionID }) == 0, "2cc.8",
+		n.check(running(func(o store.Effect) bool {
+			in, ok := o.(store.Install)
+			return ok && in.RegionID == e.RegionID
+		}) == 0, "2cc.8",
 			"one installation of region %d at a time", e.RegionID)
 		n.checkData(false)
 	}
@@ -167,7 +182,8 @@ func (n *node) after(e store.Effect) {
 			a := &e.Answers[i]
 			r := n.requests[a.ID]
 			if r.refusal != nil && r.at == n.Clock() && !r.refusal.matches(a.Err) {
-				n.failf(r.refusal.rules, fmt.Sprintf("%s fails with %s, for the store's present view", r.Name, r.refusal.name), "%v", r.Request)
+				n.failf(r.refusal.rules, fmt.Sprintf("%s fails with %s, for the store's present view",
+					r.Name, r.refusal.name), "%v", r.Request)
 			}
 			r.answered(a)
 		}
@@ -183,12 +199,14 @@ func (n *node) after(e store.Effect) {
 func (n *node) stateAt(id, index uint64) *state {
 	h := n.regions[id]
 	if h == nil || index < replica.InitialPosition.Index || index > h.last().entry.Index {
-		n.check(false, "2ba.10 2bc.10 3bb.6 5d.1", "it doesn't show entry %d of region %d, which no store has written", index, id)
+		n.check(false, "2ba.10 2bc.10 3bb.6 5d.1",
+			"it doesn't show entry %d of region %d, which no store has written", index, id)
 	}
 	return h.at(index)
 }
 
-// hasApplied reports whether the data store has an entry, or had it until the region left the store.
+// hasApplied reports whether the data store has an entry, or had it until the region left the
+// store.
 func (n *node) hasApplied(id, index uint64) bool {
 	return n.records[id].applied >= index || n.records[id].Tombstone
 }
@@ -218,15 +236,19 @@ func (n *node) checkMessage(m *replica.Message) {
 	case r.Type == raft.MsgAppResp && !r.Reject:
 		made.acked = r.Index
 	}
-	if r.Type == raft.MsgApp || r.Type == raft.MsgHeartbeat || r.Type == raft.MsgAppResp || r.Type == raft.MsgHeartbeatResp {
+	if r.Type == raft.MsgApp || r.Type == raft.MsgHeartbeat || r.Type == raft.MsgAppResp ||
+		r.Type == raft.MsgHeartbeatResp {
 		made.round = r.Context
 	}
 	if log, ok := n.durableLogs[m.RegionID]; !made.keptBy(&log) && (ok || m.From.ID > n.gone[m.RegionID]) {
-		n.failf("2ba.7 2cc.7 3bb.10", fmt.Sprintf("[%s] leaves when its term, vote and entries are durable", storetest.FormatMessage(m)),
+		n.failf("2ba.7 2cc.7 3bb.10",
+			fmt.Sprintf("[%s] leaves when its term, vote and entries are durable", storetest.FormatMessage(m)),
 			"durable are %s, and the entries up to %d", storetest.FormatHard(log.Hard), log.Last.Index)
 	}
 	if p.term == r.Term {
-		p.vote, p.acked, p.round = max(p.vote, made.vote), max(p.acked, made.acked), max(p.round, made.round)
+		p.vote = max(p.vote, made.vote)
+		p.acked = max(p.acked, made.acked)
+		p.round = max(p.round, made.round)
 		n.promised[m.RegionID] = p
 	}
 	for _, e := range r.Entries {
@@ -238,7 +260,8 @@ func (n *node) checkMessage(m *replica.Message) {
 			}
 		}
 	}
-	// One of two voters needs this peer's vote, and the same turn may leave this peer as the only voter.
+	// One of two voters needs this peer's vote, and the same turn may leave this peer as the only
+	// voter.
 	if v := n.Views[m.RegionID]; v.LeaseUntil > n.Clock() &&
 		(r.Type == raft.MsgTimeoutNow && len(h.last().conf.Voters) > 2 || r.Term > v.Term || n.mayLoseKeys(&v)) {
 		n.check(false, "2ba.10 2bc.9 3bb.8 3bc.3", "its lease ends before [%s] leaves", storetest.FormatMessage(m))
@@ -248,7 +271,8 @@ func (n *node) checkMessage(m *replica.Message) {
 	}
 }
 
-// mayLoseKeys reports whether the leader has sent a split or a PrepareMerge that the view doesn't show yet.
+// mayLoseKeys reports whether the leader has sent a split or a PrepareMerge that the view doesn't
+// show yet.
 func (n *node) mayLoseKeys(v *replica.View) bool {
 	sent := n.sent[v.Region.ID]
 	return sent.Term == v.Term && sent.Index > v.Applied.Index
@@ -256,16 +280,20 @@ func (n *node) mayLoseKeys(v *replica.View) bool {
 
 // checkHibernation checks the last append of a leader that hibernates.
 func (n *node) checkHibernation(m *replica.Message) {
-	s, log := n.regions[m.RegionID].at(max(n.records[m.RegionID].applied, replica.InitialPosition.Index)), n.logs[m.RegionID]
-	n.check(s.entry.Index == log.Last.Index && s.merging == nil && !s.conf.AutoLeave, "5e.3", "region %d has work, so it stays awake", s.ID)
+	s := n.regions[m.RegionID].at(max(n.records[m.RegionID].applied, replica.InitialPosition.Index))
+	log := n.logs[m.RegionID]
+	n.check(s.entry.Index == log.Last.Index && s.merging == nil && !s.conf.AutoLeave, "5e.3",
+		"region %d has work, so it stays awake", s.ID)
 	for _, p := range s.Peers {
-		n.check(n.nodes[p.StoreID-1].promised[s.ID].term > m.Raft.Term || n.nodes[p.StoreID-1].logs[s.ID].Last.Index >= log.Last.Index ||
+		n.check(n.nodes[p.StoreID-1].promised[s.ID].term > m.Raft.Term ||
+			n.nodes[p.StoreID-1].logs[s.ID].Last.Index >= log.Last.Index ||
 			!n.regions[s.ID].hasMember(p), "5e.2", "region %d stays awake while peer %v lacks entries", s.ID, p)
 	}
 }
 
 func (p promise) keptBy(log *raftlog.State) bool {
-	return log.Hard.Term > p.term || log.Hard.Term == p.term && (p.vote == raft.None || log.Hard.Vote == p.vote) && log.Last.Index >= p.acked
+	return log.Hard.Term > p.term ||
+		log.Hard.Term == p.term && (p.vote == raft.None || log.Hard.Vote == p.vote) && log.Last.Index >= p.acked
 }
 
 // readLogs reads the state of all logs, which must keep what the members have promised.
@@ -279,7 +307,8 @@ func (n *node) readLogs() {
 	}
 	for _, id := range n.ids {
 		if p, log := n.promised[id], n.logs[id]; n.regions[id].hasMember(p.peer) && !p.keptBy(&log) {
-			n.check(false, "2ba.8 2cc.12 3ba.10 3bb.10", "the log of region %d keeps its promises: term %d, vote %d, entries up to %d",
+			n.check(false, "2ba.8 2cc.12 3ba.10 3bb.10",
+				"the log of region %d keeps its promises: term %d, vote %d, entries up to %d",
 				id, p.term, p.vote, p.acked)
 		}
 	}
@@ -296,19 +325,25 @@ func (n *node) checkLogWrite(synced bool) {
 	for _, id := range slices.Sorted(maps.Keys(n.logs)) {
 		old, log := before[id], n.logs[id]
 		installs := log.Install != nil && (old.Install == nil || old.Install.File != log.Install.File)
-		must = must || installs || log.Last != old.Last || log.Hard.Term != old.Hard.Term || log.Hard.Vote != old.Hard.Vote
-		may = may || log.Last.Index == 0 || old.Install != nil && log.Install == nil // a new owner, or the end of an installation
+		must = must || installs || log.Last != old.Last || log.Hard.Term != old.Hard.Term ||
+			log.Hard.Vote != old.Hard.Vote
+			// A new owner, or the end of an installation.
+		may = may || log.Last.Index == 0 || old.Install != nil && log.Install == nil
 		may = may || log.Hard.Commit > old.Hard.Commit && n.mayCommitChange()
 		if !installs && old.Last.Index > 0 && log.Truncated != old.Truncated {
-			n.check(old.Truncated.Index < log.Truncated.Index && log.Truncated.Index <= n.durableRecords[id].applied, "2cb.9 2cb.11",
-				"the log of region %d is compacted only up to %d, which is durable in the data store", id, n.durableRecords[id].applied)
-			n.check(n.stateAt(id, log.Truncated.Index).entry.Term == log.Truncated.Term, "2cb.1", "the log knows the term of its last deleted entry")
+			n.check(old.Truncated.Index < log.Truncated.Index && log.Truncated.Index <= n.durableRecords[id].applied,
+				"2cb.9 2cb.11",
+				"the log of region %d is compacted only up to %d, which is durable in the data store",
+				id, n.durableRecords[id].applied)
+			n.check(n.stateAt(id, log.Truncated.Index).entry.Term == log.Truncated.Term, "2cb.1",
+				"the log knows the term of its last deleted entry")
 		}
 	}
 	for _, id := range n.ids {
 		_, had := before[id]
 		_, has := n.logs[id]
-		n.check(!had || has || n.durableRecords[id].Tombstone, "3ba.10 3bc.7", "the log of region %d stays until its tombstone is durable", id)
+		n.check(!had || has || n.durableRecords[id].Tombstone, "3ba.10 3bc.7",
+			"the log of region %d stays until its tombstone is durable", id)
 	}
 	n.check(synced == must || synced && may || !synced && n.cfg.AsyncLogWrites, "2ba.9 2cb.10 2cc.7 3bb.10",
 		"a write to the log is synced if and only if it has a term, a vote, entries, a snapshot or a new region")
@@ -317,7 +352,8 @@ func (n *node) checkLogWrite(synced bool) {
 	}
 }
 
-// installing returns the header of the snapshot that the store has accepted for a region, unless it is installed.
+// installing returns the header of the snapshot that the store has accepted for a region, unless it
+// is installed.
 func (n *node) installing(id uint64) *snapshot.Header {
 	log, r := n.logs[id], n.records[id]
 	if log.Install == nil || r.applied >= log.Truncated.Index {
@@ -331,8 +367,9 @@ func (n *node) installing(id uint64) *snapshot.Header {
 	return &header
 }
 
-// checkData compares the data store with the model. Each region must be as it was after the entry that its applied position names, and
-// there must be no other keys. Only the keys of an installation may be anything. byLoop says that a WriteData has just ended.
+// checkData compares the data store with the model. Each region must be as it was after the entry
+// that its applied position names, and there must be no other keys. Only the keys of an
+// installation may be anything. byLoop says that a WriteData has just ended.
 func (n *node) checkData(byLoop bool) {
 	snap, err := n.Data.Engine.Snapshot()
 	n.Must("taking a snapshot of the data", err)
@@ -344,9 +381,12 @@ func (n *node) checkData(byLoop bool) {
 	var open []region.Range
 	for _, id := range n.ids {
 		if header := n.installing(id); header != nil {
-			n.check(!slices.ContainsFunc(installs, func(o *snapshot.Header) bool { return o.Region.Range.Overlaps(header.Region.Range) }),
+			n.check(!slices.ContainsFunc(installs, func(o *snapshot.Header) bool {
+				return o.Region.Range.Overlaps(header.Region.Range)
+			}),
 				"2cc.10", "it accepts no snapshot of region %d, which overlaps another installation", id)
-			installs, open = append(installs, header), append(open, header.Region.Range)
+			installs = append(installs, header)
+			open = append(open, header.Region.Range)
 		}
 	}
 	for _, id := range ids {
@@ -358,8 +398,10 @@ func (n *node) checkData(byLoop bool) {
 		r, h := n.records[id], n.regions[id]
 		switch {
 		case r.Tombstone:
-			n.check(!h.hasMember(r.Peer), "3ba.12 3bb.9", "peer %v is a member of region %d, so it gets no tombstone", r.Peer, id)
-			n.check(r.applied == 0, "3ba.9 3bc.7 5d.4", "the destroyed peer of region %d leaves no applied position", id)
+			n.check(!h.hasMember(r.Peer), "3ba.12 3bb.9",
+				"peer %v is a member of region %d, so it gets no tombstone", r.Peer, id)
+			n.check(r.applied == 0, "3ba.9 3bc.7 5d.4",
+				"the destroyed peer of region %d leaves no applied position", id)
 			continue
 		case n.installing(id) != nil:
 			open = append(open, r.Region.Range)
@@ -368,18 +410,23 @@ func (n *node) checkData(byLoop bool) {
 		s := n.stateAt(id, r.applied)
 		old, existed := before[id]
 		n.check(r.Peer.ID > n.gone[id], "3ba.6 3bb.9", "the destroyed peer %v never returns", r.Peer)
-		n.check(old.Peer != r.Peer || old.applied <= r.applied, "2bb.9 2cc.11 5d.2", "the applied position of region %d never falls", id)
+		n.check(old.Peer != r.Peer || old.applied <= r.applied, "2bb.9 2cc.11 5d.2",
+			"the applied position of region %d never falls", id)
 		if byLoop && (!existed || old.Peer != r.Peer) {
 			from := n.records[h.parent.ID].Peer
-			n.check(slices.Contains(h.parent.Peers, from), "3bb.9", "peer %v was removed before the split, so it creates no region %d", from, id)
-			n.check(n.durableLogs[id].Last.Index > 0, "3bb.10", "region %d has a durable log before it has a record", id)
+			n.check(slices.Contains(h.parent.Peers, from), "3bb.9",
+				"peer %v was removed before the split, so it creates no region %d", from, id)
+			n.check(n.durableLogs[id].Last.Index > 0, "3bb.10",
+				"region %d has a durable log before it has a record", id)
 		}
-		if !slices.Contains(s.Peers, r.Peer) && len(s.Merged) > len(r.Region.Merged) { // a removed peer applies no merge
+		if !slices.Contains(s.Peers, r.Peer) && len(s.Merged) > len(r.Region.Merged) {
+			// a removed peer applies no merge
 			open = append(open, r.Region.Range)
 			continue
 		}
 		if !s.isRegion(&r.Region) || !s.hasConf(&r.ConfState) || !reflect.DeepEqual(s.merging, r.Merging) {
-			n.failf("2cc.10 3ba.2 3bb.2 3bc.5 5d.2", fmt.Sprintf("after entry %s: %v", storetest.FormatEntry(&s.entry), s), "%s",
+			n.failf("2cc.10 3ba.2 3bb.2 3bc.5 5d.2",
+				fmt.Sprintf("after entry %s: %v", storetest.FormatEntry(&s.entry), s), "%s",
 				describe(r.Region, r.ConfState, r.Merging))
 		}
 		if s == h.last() {
@@ -402,10 +449,12 @@ func (n *node) checkData(byLoop bool) {
 		case slices.ContainsFunc(open, func(r region.Range) bool { return r.Contains([]byte(n.keys[k])) }):
 			n.owners[k] = nil
 		case s == nil && got != cell{}:
-			n.failf("2cc.10 3ba.9 3bb.9 5d.4", fmt.Sprintf("no key %s: it is in none of its regions", n.keys[k]), "%q in %v", got, families)
+			n.failf("2cc.10 3ba.9 3bb.9 5d.4", fmt.Sprintf("no key %s: it is in none of its regions", n.keys[k]),
+				"%q in %v", got, families)
 		case s != nil && got != s.data[k]:
-			n.failf("2bb.9 2cc.4 3ba.9 3bb.2 3bc.5 5d.2", fmt.Sprintf("after entry %s of region %d, the key %s has %q in %v",
-				storetest.FormatEntry(&s.entry), s.ID, n.keys[k], s.data[k], families), "%q", got)
+			n.failf("2bb.9 2cc.4 3ba.9 3bb.2 3bc.5 5d.2",
+				fmt.Sprintf("after entry %s of region %d, the key %s has %q in %v",
+					storetest.FormatEntry(&s.entry), s.ID, n.keys[k], s.data[k], families), "%q", got)
 		}
 	}
 }
@@ -456,18 +505,23 @@ func (n *node) checkView(v *replica.View) {
 	if v.Leads() {
 		h.leaders[v.Term] = v.Peer
 	}
-	n.check(v.LeaseUntil == 0 || v.Leads() && v.Applied.Term == v.Term && !v.Installing && !v.Removed, "2bc.8 3ba.11", "no lease for region %d", id)
-	n.check(v.LeaseUntil == 0 || !n.mayLoseKeys(v), "3bb.8 3bc.3", "no lease for region %d until entry %d is applied", id, n.sent[id].Index)
+	n.check(v.LeaseUntil == 0 || v.Leads() && v.Applied.Term == v.Term && !v.Installing && !v.Removed, "2bc.8 3ba.11",
+		"no lease for region %d", id)
+	n.check(v.LeaseUntil == 0 || !n.mayLoseKeys(v), "3bb.8 3bc.3", "no lease for region %d until entry %d is applied",
+		id, n.sent[id].Index)
 	switch header := n.installing(id); {
 	case header != nil && v.Installing:
-		n.check(v.Region.Epoch == header.Region.Epoch, "2cc.7", "from the snapshot's acceptance on, the peer has its epoch %v",
+		n.check(v.Region.Epoch == header.Region.Epoch, "2cc.7",
+			"from the snapshot's acceptance on, the peer has its epoch %v",
 			header.Region.Epoch)
 	case !v.Installing && len(v.Region.Peers) > 0:
 		s := n.stateAt(id, v.Applied.Index)
 		n.check(n.hasApplied(id, v.Applied.Index) && s.entry.Term == v.Applied.Term, "2ba.10 2bc.10 5d.1",
 			"the view of region %d shows only entries that the data store has", id)
-		n.check(!slices.Contains(s.Peers, v.Peer) && v.Removed || s.isRegion(&v.Region) && slices.Equal(s.conf.Learners, v.Learners) &&
-			slices.Contains(s.Peers, v.Peer), "2bc.10 3ba.2 3bb.2", "the view shows %v, and whether the peer was removed", s)
+		n.check(!slices.Contains(s.Peers, v.Peer) && v.Removed ||
+			s.isRegion(&v.Region) && slices.Equal(s.conf.Learners, v.Learners) &&
+				slices.Contains(s.Peers, v.Peer), "2bc.10 3ba.2 3bb.2",
+			"the view shows %v, and whether the peer was removed", s)
 	}
 }
 
@@ -480,14 +534,16 @@ func (w *world) see(s *state, within region.Range) {
 	}
 }
 
-// checkRead checks a read of the data store as it is now. seen is what clients had seen when the read began.
+// checkRead checks a read of the data store as it is now. seen is what clients had seen when the
+// read began.
 func (n *node) checkRead(name, rules string, within region.Range, seen versions) {
 	for k, key := range n.keys {
 		if !within.Contains([]byte(key)) {
 			continue
 		}
 		if s := n.owners[k]; s == nil || s.versions[k] < seen[k] {
-			n.check(false, rules, "%s finds the key %s, and its first %d writes: a client has seen them", name, key, seen[k])
+			n.check(false, rules, "%s finds the key %s, and its first %d writes: a client has seen them",
+				name, key, seen[k])
 		}
 		n.seen[k] = max(n.seen[k], n.owners[k].versions[k])
 	}
@@ -515,7 +571,8 @@ func (n *node) checkIdle() {
 			applies = true
 		}
 	}
-	n.check(n.Data.OpenSnapshots == streams && n.Data.OpenIterators+n.LogEngine.OpenIterators+n.LogEngine.OpenSnapshots <= streams, "2ba.6 2cc.2",
+	n.check(n.Data.OpenSnapshots == streams &&
+		n.Data.OpenIterators+n.LogEngine.OpenIterators+n.LogEngine.OpenSnapshots <= streams, "2ba.6 2cc.2",
 		"only streams keep an engine snapshot or an iterator open")
 	if applies {
 		return
@@ -526,11 +583,16 @@ func (n *node) checkIdle() {
 		n.oldFiles, n.files, n.filesAt = n.files, nil, n.Clock()
 	}
 	installs := func(file string) bool {
-		return slices.ContainsFunc(n.Jobs, func(j *storetest.Job) bool { in, ok := j.Effect.(store.Install); return ok && in.File == file })
+		return slices.ContainsFunc(n.Jobs, func(j *storetest.Job) bool {
+			in, ok := j.Effect.(store.Install)
+			return ok && in.File == file
+		})
 	}
 	n.files = slices.DeleteFunc(n.SnapshotFiles(), installs)
-	if n.cfg.HibernateTicks == 0 && slices.ContainsFunc(n.files, func(file string) bool { return slices.Contains(n.oldFiles, file) }) {
-		n.failf("2cc.8 3ba.9 5d.4", "it keeps only the snapshots that it is installing", "a tick later it still has the files %v", n.files)
+	if n.cfg.HibernateTicks == 0 &&
+		slices.ContainsFunc(n.files, func(file string) bool { return slices.Contains(n.oldFiles, file) }) {
+		n.failf("2cc.8 3ba.9 5d.4", "it keeps only the snapshots that it is installing",
+			"a tick later it still has the files %v", n.files)
 	}
 	for _, id := range n.ids {
 		r, ok := n.records[id]
@@ -542,7 +604,8 @@ func (n *node) checkIdle() {
 		}
 		if commit := n.logs[id].Hard.Commit; r.applied < commit {
 			next, err := n.Log.Entries(id, r.applied+1, r.applied+2, 1)
-			n.check(err == nil && command.IsCommitMerge(next[0].Data), "2ba.11 2cc.11 5d.3", "region %d applies the committed entries up to %d", id, commit)
+			n.check(err == nil && command.IsCommitMerge(next[0].Data), "2ba.11 2cc.11 5d.3",
+				"region %d applies the committed entries up to %d", id, commit)
 		}
 	}
 }
@@ -569,7 +632,8 @@ func (n *node) checkAnswered() {
 	}
 }
 
-// checkLogOnDisk compares what each log returns, from its cache and from its disk, with the committed entries.
+// checkLogOnDisk compares what each log returns, from its cache and from its disk, with the
+// committed entries.
 func (n *node) checkLogOnDisk() {
 	for _, id := range n.ids {
 		if r := n.records[id]; r.Peer.ID == 0 || r.Tombstone {

@@ -1,5 +1,5 @@
-// Package storemodel is the generated test of the store's stages. It runs short random scripts on a cluster of package storetest,
-// and compares every effect with a model.
+// Package storemodel is the generated test of the store's stages. It runs short random scripts on a
+// cluster of package storetest, and compares every effect with a model.
 //
 //	script.go    a case: draw the options, run the events, end all faults, demand progress
 //	events.go    the alphabet: requests, faults, and messages, snapshots and commands that come late or again
@@ -9,9 +9,13 @@
 //
 // Invariants:
 //
-//  1. The model learns the committed entries from the logs of the stores. It computes their effect by itself.
-//  2. Every injected message, snapshot or entry is one that Raft permits the sender, however unlikely it is.
-//  3. A check names the rules that demand it. All checks run in all stages, unless the slow version of an optimization fails them.
+//  1. The model learns the committed entries from the logs of the stores. It computes their effect
+//     by itself.
+//  2. Every injected message, snapshot or entry is one that Raft permits the sender, however
+//     unlikely it is.
+//  3. A check names the rules that demand it. All checks run in all stages, unless the slow version
+//     of an optimization fails them.
 //
-// It leaves out what needs a clock or megabytes: latencies, and limits in bytes. Package kv/sim has the long runs.
+// It leaves out what needs a clock or megabytes: latencies, and limits in bytes. Package kv/sim has
+// the long runs.
 package storemodel

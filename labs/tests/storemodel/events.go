@@ -1,4 +1,5 @@
-// The alphabet of the scripts. An event concerns world.region and world.victim, and makes sense in any state.
+// The alphabet of the scripts. An event concerns world.region and world.victim, and makes sense in
+// any state.
 
 package storemodel
 
@@ -65,12 +66,18 @@ type refusal struct {
 
 func refuseAs[E error](rules string, more ...func(E) bool) *refusal {
 	var e E
-	return &refusal{rules, fmt.Sprintf("%T", e), func(err error) bool { return errors.As(err, &e) && (more == nil || more[0](e)) }}
+	return &refusal{
+		rules,
+		fmt.Sprintf("%T", e),
+		func(err error) bool { return errors.As(err, &e) && (more == nil || more[0](e)) },
+	}
 }
 
-// request sends a request. If the store is idle, its view says which refusal is due: that of the context, or else impossible, which
-// may be nil.
-func (n *node) request(name string, rc store.RequestContext, anyPeer bool, impossible *refusal, event func(id uint64) store.Event) *request {
+// request sends a request. If the store is idle, its view says which refusal is due: that of the
+// context, or else impossible, which may be nil.
+func (n *node) request(
+	name string, rc store.RequestContext, anyPeer bool, impossible *refusal, event func(id uint64) store.Event,
+) *request {
 	r := &request{Request: n.Request(name, event), node: n, starts: n.starts, regionID: rc.RegionID, at: n.Clock(),
 		answered: func(*replica.Answer) {}}
 	n.requests[r.ID], n.open = r, append(n.open, r)
@@ -124,7 +131,8 @@ func (w *world) asked(h *history) *node {
 	return w.victim
 }
 
-// oddContext draws a context that may name another epoch or peer. It also returns the difference in words.
+// oddContext draws a context that may name another epoch or peer. It also returns the difference in
+// words.
 func (n *node) oddContext(h *history) (store.RequestContext, string) {
 	rc := n.context(h)
 	switch n.c.IntN(12) {
@@ -157,7 +165,8 @@ func (w *world) batchFor(s *state) *engine.Batch {
 	return storetest.PutBatch(own[len(own)-1], fmt.Sprint(w.serial))
 }
 
-// Write writes to the region, several times. A write may name another epoch, peer or term, or have a key of another region.
+// Write writes to the region, several times. A write may name another epoch, peer or term, or have
+// a key of another region.
 func Write(w *world) {
 	h := w.region
 	n, own := w.asked(h), h.last().ownKeys()
@@ -189,7 +198,8 @@ func Write(w *world) {
 
 func (n *node) write(h *history, rc store.RequestContext, term uint64, b *engine.Batch) *request {
 	var impossible *refusal
-	w, held := &write{term: term, epoch: rc.Epoch}, n.known(h).Range
+	w := &write{term: term, epoch: rc.Epoch}
+	held := n.known(h).Range
 	for op := range b.Ops() {
 		if op.Kind == engine.OpPut && len(op.Value) > 0 {
 			n.writes[string(op.Value)] = w
@@ -212,12 +222,14 @@ func (n *node) write(h *history, rc store.RequestContext, term uint64, b *engine
 	w.answered = func(a *replica.Answer) {
 		switch {
 		case a.Err == nil:
-			n.check(w.applied != nil && a.Term == w.applied.entry.Term && n.hasApplied(rc.RegionID, w.applied.entry.Index), "2ba.10 2bb.5 5d.1",
+			n.check(w.applied != nil && a.Term == w.applied.entry.Term &&
+				n.hasApplied(rc.RegionID, w.applied.entry.Index), "2ba.10 2bb.5 5d.1",
 				"%s succeeds only when its entry is applied here, and with the entry's term", w.Name)
 			n.see(w.applied, w.applied.Range)
 		case !errors.As(a.Err, new(*region.UndeterminedError)):
 			w.refused = a.Err
-			n.check(w.applied == nil, "2bb.6 2cc.13 5d.3", "%s has taken effect, so it doesn't fail with %v", w.Name, a.Err)
+			n.check(w.applied == nil, "2bb.6 2cc.13 5d.3",
+				"%s has taken effect, so it doesn't fail with %v", w.Name, a.Err)
 		}
 	}
 	return w.request
@@ -245,9 +257,12 @@ func ReplicaRead(w *world) {
 
 func (n *node) read(h *history, rc store.RequestContext, anyReplica bool) *request {
 	name := fmt.Sprint(map[bool]string{true: "replica "}[anyReplica], "read of region ", rc.RegionID)
-	r := n.request(name, rc, anyReplica, nil, func(id uint64) store.Event { return store.Read{ID: id, RequestContext: rc, AnyReplica: anyReplica} })
+	r := n.request(name, rc, anyReplica, nil, func(id uint64) store.Event {
+		return store.Read{ID: id, RequestContext: rc, AnyReplica: anyReplica}
+	})
 	r.leaderOnly = !anyReplica
-	seen, before := slices.Clone(n.seen), n.promised[rc.RegionID]
+	seen := slices.Clone(n.seen)
+	before := n.promised[rc.RegionID]
 	r.answered = func(a *replica.Answer) {
 		if i := slices.IndexFunc(h.states, func(s *state) bool { return s.Epoch == rc.Epoch }); a.Err == nil {
 			n.check(i >= 0, "2bc.6 5c.5", "%s fails: the region never had the epoch %v", r.Name, rc.Epoch)
@@ -259,7 +274,8 @@ func (n *node) read(h *history, rc store.RequestContext, anyReplica bool) *reque
 	return r
 }
 
-// confirmedAfter reports whether another store has confirmed a later round than that of old, or may not have had to.
+// confirmedAfter reports whether another store has confirmed a later round than that of old, or may
+// not have had to.
 func (n *node) confirmedAfter(h *history, old promise) bool {
 	return slices.ContainsFunc(h.states, func(s *state) bool { return len(s.conf.Voters) == 1 }) ||
 		slices.ContainsFunc(n.nodes, func(o *node) bool {
@@ -268,8 +284,8 @@ func (n *node) confirmedAfter(h *history, old promise) bool {
 		})
 }
 
-// Cancel cancels the oldest or the newest request that has no answer. That may be a new one, whose messages are under way, and the client
-// may try again at once.
+// Cancel cancels the oldest or the newest request that has no answer. That may be a new one, whose
+// messages are under way, and the client may try again at once.
 func Cancel(w *world) {
 	if ask := explain.Pick(w.c, nil, Read, Write); ask != nil {
 		ask(w)
@@ -289,10 +305,12 @@ func Cancel(w *world) {
 // Transfer moves the region's leadership.
 func Transfer(w *world) {
 	n := w.asked(w.region)
-	rc, to := n.context(w.region), explain.Pick(w.c, w.region.last().Peers...)
-	n.request(fmt.Sprintf("transfer region %d to store %d", rc.RegionID, to.StoreID), rc, false, nil, func(id uint64) store.Event {
-		return store.TransferLeader{ID: id, RequestContext: rc, To: to.ID}
-	})
+	rc := n.context(w.region)
+	to := explain.Pick(w.c, w.region.last().Peers...)
+	n.request(fmt.Sprintf("transfer region %d to store %d", rc.RegionID, to.StoreID), rc, false, nil,
+		func(id uint64) store.Event {
+			return store.TransferLeader{ID: id, RequestContext: rc, To: to.ID}
+		})
 }
 
 // newPeer returns a peer with an id above all earlier ones. The id ends with the store's id.
@@ -308,20 +326,24 @@ func (w *world) changePeer(h *history) {
 	n, s := w.asked(h), h.last()
 	on := explain.Pick(w.c, w.victim, explain.Pick(w.c, w.nodes...)).ID
 	peer, member := s.PeerOn(on)
-	kind := explain.Pick(w.c, raft.ConfChangeAddLearner, raft.ConfChangeAddNode, raft.ConfChangeRemoveNode, raft.ConfChangeRemoveNode)
+	kind := explain.Pick(w.c, raft.ConfChangeAddLearner, raft.ConfChangeAddNode, raft.ConfChangeRemoveNode,
+		raft.ConfChangeRemoveNode)
 	switch odd := w.c.IntN(10); {
 	case odd == 9:
 		peer = region.Peer{ID: s.Peers[0].ID, StoreID: on}
 	case odd == 8:
 		peer = w.newPeer(on)
 	case !member:
-		peer, kind = w.newPeer(on), explain.Pick(w.c, raft.ConfChangeAddLearner, raft.ConfChangeAddNode)
+		peer = w.newPeer(on)
+		kind = explain.Pick(w.c, raft.ConfChangeAddLearner, raft.ConfChangeAddNode)
 	case odd > 4 && len(s.conf.Learners) > 0 && slices.Contains(s.conf.Voters, peer.ID):
 		w.changesMembers = true
-		rc, learner := n.context(h), region.Peer{ID: s.conf.Learners[0], StoreID: s.conf.Learners[0] % 10}
-		n.request(fmt.Sprintf("move the vote of region %d from %v to %v", s.ID, peer, learner), rc, false, nil, func(id uint64) store.Event {
-			return store.ReplaceVoter{ID: id, RequestContext: rc, Voter: peer, Learner: learner}
-		})
+		rc := n.context(h)
+		learner := region.Peer{ID: s.conf.Learners[0], StoreID: s.conf.Learners[0] % 10}
+		n.request(fmt.Sprintf("move the vote of region %d from %v to %v", s.ID, peer, learner), rc, false, nil,
+			func(id uint64) store.Event {
+				return store.ReplaceVoter{ID: id, RequestContext: rc, Voter: peer, Learner: learner}
+			})
 		return
 	}
 	n.changePeer(h, kind, peer)
@@ -331,20 +353,25 @@ func (n *node) changePeer(h *history, kind raft.ConfChangeType, peer region.Peer
 	n.changesMembers = true
 	var impossible *refusal
 	rc, peers := n.context(h), n.known(h).Peers
-	clash := slices.ContainsFunc(peers, func(p region.Peer) bool { return (p.ID == peer.ID) != (p.StoreID == peer.StoreID) })
+	clash := slices.ContainsFunc(peers, func(p region.Peer) bool {
+		return (p.ID == peer.ID) != (p.StoreID == peer.StoreID)
+	})
 	if clash || peer.StoreID == n.ID || kind == raft.ConfChangeRemoveNode && !slices.Contains(peers, peer) {
 		impossible = refuseWith("3ba.1", raft.ErrBadConfChange)
 	} else if peer.ID%10 != peer.StoreID { // the store doesn't know yet that this id is taken
 		peer = n.newPeer(peer.StoreID)
 	}
-	r := n.request(fmt.Sprintf("%v peer %v of region %d", kind, peer, rc.RegionID), rc, false, impossible, func(id uint64) store.Event {
-		return store.ChangePeer{ID: id, RequestContext: rc, Type: kind, Peer: peer}
-	})
+	r := n.request(fmt.Sprintf("%v peer %v of region %d", kind, peer, rc.RegionID), rc, false, impossible,
+		func(id uint64) store.Event {
+			return store.ChangePeer{ID: id, RequestContext: rc, Type: kind, Peer: peer}
+		})
 	r.answered = func(a *replica.Answer) {
 		done := func(s *state) bool {
-			return s.Epoch.ConfVer == rc.Epoch.ConfVer+1 && slices.Contains(s.Peers, peer) != (kind == raft.ConfChangeRemoveNode)
+			return s.Epoch.ConfVer == rc.Epoch.ConfVer+1 &&
+				slices.Contains(s.Peers, peer) != (kind == raft.ConfChangeRemoveNode)
 		}
-		n.check(a.Err != nil || slices.ContainsFunc(h.states, done), "3ba.2 3ba.4", "%s succeeds only if the region has changed so", r.Name)
+		n.check(a.Err != nil || slices.ContainsFunc(h.states, done), "3ba.2 3ba.4",
+			"%s succeeds only if the region has changed so", r.Name)
 	}
 	return r
 }
@@ -373,7 +400,8 @@ func (w *world) replacePeer(h *history, waits ...int) {
 	w.tick(ticks)
 }
 
-// Drain removes the peers of all regions from a store, one after the other, so that their destructions overlap.
+// Drain removes the peers of all regions from a store, one after the other, so that their
+// destructions overlap.
 func Drain(w *world) {
 	if w.c.OneIn(2) {
 		Slow(w)
@@ -388,15 +416,17 @@ func Drain(w *world) {
 	Idle(w)
 }
 
-// Overtake lets a split overtake the first snapshot of a new peer. So the new regions have a life on its store before it applies the
-// split: they get peers without data, which may vote, be replaced, or restart.
+// Overtake lets a split overtake the first snapshot of a new peer. So the new regions have a life
+// on its store before it applies the split: they get peers without data, which may vote, be
+// replaced, or restart.
 func Overtake(w *world) {
 	h, n := w.region, w.victim
 	if w.leader(h) == nil || w.leader(h) == n || len(h.last().splitKeys()) == 0 {
 		return
 	}
 	w.leader(h).write(h, w.leader(h).context(h), 0, w.batchFor(h.last()))
-	isolated, noSnapshots := link{store: n.ID, delivery: storetest.Drop}, link{store: n.ID, kind: raft.MsgSnap, delivery: storetest.Drop}
+	isolated := link{store: n.ID, delivery: storetest.Drop}
+	noSnapshots := link{store: n.ID, kind: raft.MsgSnap, delivery: storetest.Drop}
 	w.cut(noSnapshots)
 	w.replacePeer(h, 3)
 	before, known := h.last(), len(w.ids)
@@ -436,7 +466,8 @@ func Overtake(w *world) {
 	}
 }
 
-// Split splits the region at one or two keys, or at many in a large case. The split may be impossible.
+// Split splits the region at one or two keys, or at many in a large case. The split may be
+// impossible.
 func Split(w *world) { w.split(w.region) }
 
 func (w *world) split(h *history) {
@@ -470,32 +501,42 @@ func (n *node) split(h *history, at []string) *request {
 		regions, old.Range.Start = append(regions, r), r.Start
 	}
 	name := fmt.Sprintf("split region %d at %q, new ids from %d", rc.RegionID, at, regions[0].ID)
-	r := n.request(name, rc, false, impossible, func(id uint64) store.Event { return store.SplitRegion{ID: id, RequestContext: rc, Regions: regions} })
+	r := n.request(name, rc, false, impossible, func(id uint64) store.Event {
+		return store.SplitRegion{ID: id, RequestContext: rc, Regions: regions}
+	})
 	r.answered = func(a *replica.Answer) {
 		if !errors.As(a.Err, new(*region.UndeterminedError)) {
-			n.check((a.Err == nil) == (n.regions[regions[0].ID] != nil), "3bb.4", "%s succeeds if and only if it takes effect", r.Name)
+			n.check((a.Err == nil) == (n.regions[regions[0].ID] != nil), "3bb.4",
+				"%s succeeds if and only if it takes effect", r.Name)
 		}
-		n.check(impossible != nil || !errors.Is(a.Err, store.ErrBadSplit), "3bb.1", "%s is possible, but fails with %v", r.Name, a.Err)
+		n.check(impossible != nil || !errors.Is(a.Err, store.ErrBadSplit), "3bb.1",
+			"%s is possible, but fails with %v", r.Name, a.Err)
 	}
 	return r
 }
 
-// Merge merges the region into another one. Requests for both may arrive in the same turn, and make the merge fail.
+// Merge merges the region into another one. Requests for both may arrive in the same turn, and make
+// the merge fail.
 func Merge(w *world) {
 	h := w.region
-	targets := slices.DeleteFunc(w.live(), func(o *history) bool { return !canMerge(&h.last().Region, &o.last().Region) })
+	targets := slices.DeleteFunc(w.live(), func(o *history) bool {
+		return !canMerge(&h.last().Region, &o.last().Region)
+	})
 	if w.c.OneIn(8) || len(targets) == 0 {
 		targets = w.live()
 	}
 	n, target := w.asked(h), explain.Pick(w.c, targets...)
 	var impossible *refusal
-	rc, source, into := n.context(h), n.known(h), n.View(target.last().ID)
+	rc := n.context(h)
+	source := n.known(h)
+	into := n.View(target.last().ID)
 	if !canMerge(&source, &into.Region) && n.records[into.Region.ID].Merging == nil {
 		impossible = refuseWith("3bc.1", store.ErrBadMerge)
 	}
-	r := n.request(fmt.Sprintf("merge region %d into %d", source.ID, target.last().ID), rc, false, impossible, func(id uint64) store.Event {
-		return store.MergeRegion{ID: id, RequestContext: rc, Target: target.last().ID}
-	})
+	r := n.request(fmt.Sprintf("merge region %d into %d", source.ID, target.last().ID), rc, false, impossible,
+		func(id uint64) store.Event {
+			return store.MergeRegion{ID: id, RequestContext: rc, Target: target.last().ID}
+		})
 	r.answered = func(a *replica.Answer) {
 		n.check(a.Err != nil || h.merged, "3bc.9", "%s succeeds only if it is committed", r.Name)
 	}
@@ -527,12 +568,16 @@ func Idle(w *world) {
 }
 
 func cut(w *world) {
-	l := link{store: explain.Pick(w.c, w.victim, w.victim, w.asked(w.region)).ID, delivery: explain.Pick(w.c, storetest.Drop, storetest.Hold)}
+	l := link{
+		store:    explain.Pick(w.c, w.victim, w.victim, w.asked(w.region)).ID,
+		delivery: explain.Pick(w.c, storetest.Drop, storetest.Hold),
+	}
 	switch w.c.IntN(4) {
 	case 2:
 		l.region = w.region.last().ID
 	case 3:
-		l.kind = explain.Pick(w.c, raft.MsgApp, raft.MsgAppResp, raft.MsgHeartbeatResp, raft.MsgSnap, raft.MsgReadIndexResp)
+		l.kind = explain.Pick(w.c, raft.MsgApp, raft.MsgAppResp, raft.MsgHeartbeatResp, raft.MsgSnap,
+			raft.MsgReadIndexResp)
 	}
 	w.cut(l)
 }
@@ -545,7 +590,8 @@ func (w *world) cut(l link) {
 	case l.kind != 0:
 		what = fmt.Sprint("each ", l.kind)
 	}
-	w.sayf("the network %s %s from and to store %d, and no others", map[bool]string{true: "loses", false: "delays"}[l.delivery == storetest.Drop],
+	w.sayf("the network %s %s from and to store %d, and no others",
+		map[bool]string{true: "loses", false: "delays"}[l.delivery == storetest.Drop],
 		what, l.store)
 	w.cuts = []link{l}
 }
@@ -555,7 +601,9 @@ func heal(w *world) {
 	w.cuts = nil
 	w.DeliverHeld()
 	for _, n := range w.nodes {
-		n.slow, n.paused, n.down = nil, false, false
+		n.slow = nil
+		n.paused = false
+		n.down = false
 	}
 }
 
@@ -566,7 +614,8 @@ func late(w *world) {
 		m := &w.Sent[i]
 		newest[m.Raft.Type] = append(newest[m.Raft.Type], m)
 	}
-	if types := slices.DeleteFunc(newest[:], func(list []*replica.Message) bool { return list == nil }); len(types) > 0 {
+	types := slices.DeleteFunc(newest[:], func(list []*replica.Message) bool { return list == nil })
+	if len(types) > 0 {
 		list := explain.Pick(w.c, types...)
 		m := list[w.c.IntN(1+w.c.IntN(len(list)))]
 		w.sayf("late or again: %s", storetest.FormatMessage(m))
@@ -574,7 +623,8 @@ func late(w *world) {
 	}
 }
 
-// FirstMessages delivers an old message that can create a peer, for each peer that a store has ever had.
+// FirstMessages delivers an old message that can create a peer, for each peer that a store has ever
+// had.
 func FirstMessages(w *world) {
 	var peers []uint64
 	for _, m := range w.Sent {
@@ -590,10 +640,12 @@ func FirstMessages(w *world) {
 
 func crash(w *world) {
 	n := explain.Pick(w.c, w.victim, w.asked(w.region))
-	log, data := explain.Pick(w.c, storetest.Keeps...), explain.Pick(w.c, storetest.Keeps...)
+	log := explain.Pick(w.c, storetest.Keeps...)
+	data := explain.Pick(w.c, storetest.Keeps...)
 	switch how, effects := w.c.IntN(6), w.c.IntN(12); {
 	case how > 2:
-		w.sayf("store %d will crash after %d more effects; it %v, and restarts before the next step", n.ID, effects, log)
+		w.sayf("store %d will crash after %d more effects; it %v, and restarts before the next step",
+			n.ID, effects, log)
 		n.CrashAt(storetest.Crash{Effect: effects, Keep: log})
 	case how == 2:
 		w.sayf("store %d crashes and stays down; it %v", n.ID, log)
@@ -606,7 +658,8 @@ func crash(w *world) {
 	}
 }
 
-// Slow makes one kind of a store's background jobs wait, lets the waiting jobs take one step, or stops the store's loop.
+// Slow makes one kind of a store's background jobs wait, lets the waiting jobs take one step, or
+// stops the store's loop.
 func Slow(w *world) {
 	n := explain.Pick(w.c, w.victim, w.victim, w.asked(w.region))
 	kinds := []string{"SyncData", "Install", "Install", "Stream"}
@@ -629,14 +682,16 @@ func Slow(w *world) {
 	}
 }
 
-// newestLeader returns the leader of the region's last committed entry, unless it is the victim's peer.
+// newestLeader returns the leader of the region's last committed entry, unless it is the victim's
+// peer.
 func (w *world) newestLeader(h *history) (leader region.Peer, term uint64, ok bool) {
 	term = h.last().entry.Term
 	leader, ok = h.leaders[term]
 	return leader, term, ok && leader.StoreID != w.victim.ID && w.victim.Running()
 }
 
-// Snapshot gives a store a snapshot that it hasn't asked for: of the region's newest state, or of an earlier one.
+// Snapshot gives a store a snapshot that it hasn't asked for: of the region's newest state, or of
+// an earlier one.
 func Snapshot(w *world) {
 	h := explain.Pick(w.c, w.region, w.regions[explain.Pick(w.c, w.ids...)])
 	w.summarize(1+min(20, w.size.requests), func(int) {
@@ -651,8 +706,16 @@ func (w *world) snapshot(h *history, s *state) {
 		return
 	}
 	w.sayf("store %d receives a snapshot at %d/%d of %v", to.StoreID, s.entry.Index, s.entry.Term, s)
-	w.victim.ReceiveSnapshot(snapshot.Header{ClusterID: storetest.ClusterID, RegionID: s.ID, From: from, To: to, Region: s.Region,
-		Position: raftlog.Position{Index: s.entry.Index, Term: s.entry.Term}, ConfState: s.conf, Term: term}, s.batch())
+	w.victim.ReceiveSnapshot(snapshot.Header{
+		ClusterID: storetest.ClusterID,
+		RegionID:  s.ID,
+		From:      from,
+		To:        to,
+		Region:    s.Region,
+		Position:  raftlog.Position{Index: s.entry.Index, Term: s.entry.Term},
+		ConfState: s.conf,
+		Term:      term,
+	}, s.batch())
 }
 
 // CatchUp gives each peer of a store all committed entries in one append, even if they remove it.
@@ -663,8 +726,21 @@ func CatchUp(w *world) {
 		if !ok || v.Applied.Index == 0 || v.Applied.Index == h.last().entry.Index {
 			continue
 		}
-		m := replica.Message{RegionID: id, From: from, To: v.Peer, Epoch: h.last().Epoch, Raft: raft.Message{Type: raft.MsgApp, From: from.ID,
-			To: v.Peer.ID, Term: term, Index: v.Applied.Index, LogTerm: v.Applied.Term, Commit: h.last().entry.Index}}
+		m := replica.Message{
+			RegionID: id,
+			From:     from,
+			To:       v.Peer,
+			Epoch:    h.last().Epoch,
+			Raft: raft.Message{
+				Type:    raft.MsgApp,
+				From:    from.ID,
+				To:      v.Peer.ID,
+				Term:    term,
+				Index:   v.Applied.Index,
+				LogTerm: v.Applied.Term,
+				Commit:  h.last().entry.Index,
+			},
+		}
 		for index := v.Applied.Index + 1; index <= m.Raft.Commit; index++ {
 			m.Raft.Entries = append(m.Raft.Entries, h.at(index).entry)
 		}
@@ -673,12 +749,15 @@ func CatchUp(w *world) {
 	}
 }
 
-// Repeat puts an applied command into the region's log again, where it is usually stale. No request can do that, so the leader
-// restarts with the entry, as if it had crashed right after its proposal.
+// Repeat puts an applied command into the region's log again, where it is usually stale. No request
+// can do that, so the leader restarts with the entry, as if it had crashed right after its
+// proposal.
 func Repeat(w *world) {
 	h := w.region
 	old := slices.DeleteFunc(slices.Clone(h.states[1:]), func(s *state) bool { return !s.effective })
-	admin := slices.DeleteFunc(slices.Clone(old), func(s *state) bool { return s.entry.Type == raft.EntryNormal && command.IsWrite(s.entry.Data) })
+	admin := slices.DeleteFunc(slices.Clone(old), func(s *state) bool {
+		return s.entry.Type == raft.EntryNormal && command.IsWrite(s.entry.Data)
+	})
 	if !w.c.OneIn(4) && len(admin) > 0 {
 		old = admin
 	}
@@ -687,7 +766,8 @@ func Repeat(w *world) {
 		return
 	}
 	e, last, v := explain.Pick(w.c, old...).entry, n.logs[id].Last, n.View(id)
-	w.sayf("store %d appends the command of entry %d to region %d again, and restarts; %d ticks", n.ID, e.Index, id, 2*electionTicks)
+	w.sayf("store %d appends the command of entry %d to region %d again, and restarts; %d ticks",
+		n.ID, e.Index, id, 2*electionTicks)
 	e.Index, e.Term = last.Index+1, v.Term
 	var b raftlog.Batch
 	b.Append(id, []raft.Entry{e})
@@ -696,8 +776,22 @@ func Repeat(w *world) {
 	n.start()
 	for _, p := range v.Region.Peers {
 		if p != v.Peer {
-			w.Deliver(replica.Message{RegionID: id, From: v.Peer, To: p, Epoch: v.Region.Epoch, Raft: raft.Message{Type: raft.MsgApp, From: v.Peer.ID,
-				To: p.ID, Term: v.Term, Index: last.Index, LogTerm: last.Term, Commit: v.Applied.Index, Entries: []raft.Entry{e}}})
+			w.Deliver(replica.Message{
+				RegionID: id,
+				From:     v.Peer,
+				To:       p,
+				Epoch:    v.Region.Epoch,
+				Raft: raft.Message{
+					Type:    raft.MsgApp,
+					From:    v.Peer.ID,
+					To:      p.ID,
+					Term:    v.Term,
+					Index:   last.Index,
+					LogTerm: last.Term,
+					Commit:  v.Applied.Index,
+					Entries: []raft.Entry{e},
+				},
+			})
 		}
 	}
 	w.tick(2 * electionTicks)

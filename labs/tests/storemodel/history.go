@@ -18,13 +18,15 @@ import (
 	"tinykv/raft"
 )
 
-// The keys of all writes and splits in a small case, and the first and the last column family of clients.
+// The keys of all writes and splits in a small case, and the first and the last column family of
+// clients.
 var (
 	fewKeys  = []string{"a", "a0", "b", "b0", "c", "d", "e"}
 	families = [...]engine.CF{engine.Default, engine.ClientCFs[len(engine.ClientCFs)-1]}
 )
 
-// cell is what the column families hold for one key: "" for no value, and otherwise "=" and the value.
+// cell is what the column families hold for one key: "" for no value, and otherwise "=" and the
+// value.
 type cell [len(families)]string
 
 // versions counts the writes of each key.
@@ -66,7 +68,8 @@ func (s *state) String() string { return describe(s.Region, s.conf, s.merging) }
 
 // describe shows all of a region but the order of its peers.
 func describe(r region.Region, conf raft.ConfState, merging *replica.Merging) string {
-	text := fmt.Sprintf("region %d %v, epoch %v, peers %v, voters %v", r.ID, r.Range, r.Epoch, sorted(r.Peers), conf.Voters)
+	text := fmt.Sprintf("region %d %v, epoch %v, peers %v, voters %v",
+		r.ID, r.Range, r.Epoch, sorted(r.Peers), conf.Voters)
 	for i, ids := range [][]uint64{conf.VotersOutgoing, conf.Learners, r.Merged} {
 		if len(ids) > 0 {
 			text += fmt.Sprintf(", %s %v", [...]string{"outgoing", "learners", "merged"}[i], ids)
@@ -89,7 +92,8 @@ func (s *state) isRegion(r *region.Region) bool {
 
 func (s *state) hasConf(c *raft.ConfState) bool {
 	return slices.Equal(s.conf.Voters, c.Voters) && slices.Equal(s.conf.VotersOutgoing, c.VotersOutgoing) &&
-		slices.Equal(s.conf.Learners, c.Learners) && slices.Equal(s.conf.LearnersNext, c.LearnersNext) && s.conf.AutoLeave == c.AutoLeave
+		slices.Equal(s.conf.Learners, c.Learners) && slices.Equal(s.conf.LearnersNext, c.LearnersNext) &&
+		s.conf.AutoLeave == c.AutoLeave
 }
 
 // create adds a region to the model.
@@ -134,17 +138,20 @@ func (n *node) applyEntry(h *history, s *state) bool {
 		}
 		for _, p := range s.Peers {
 			o := n.nodes[p.StoreID-1]
-			n.check(o.logs[s.ID].Last.Index+1 >= s.entry.Index, "3bc.1", "no PrepareMerge while store %d lacks entries", o.ID)
+			n.check(o.logs[s.ID].Last.Index+1 >= s.entry.Index, "3bc.1",
+				"no PrepareMerge while store %d lacks entries", o.ID)
 		}
-		s.Epoch, s.merging = region.Epoch{ConfVer: s.Epoch.ConfVer + 1, Version: s.Epoch.Version + 1},
-			&replica.Merging{Target: c.Target, TargetEpoch: c.TargetEpoch}
-		s.merging.Prepared.Index, s.merging.Prepared.Term = s.entry.Index, s.entry.Term
+		s.Epoch = region.Epoch{ConfVer: s.Epoch.ConfVer + 1, Version: s.Epoch.Version + 1}
+		s.merging = &replica.Merging{Target: c.Target, TargetEpoch: c.TargetEpoch}
+		s.merging.Prepared.Index = s.entry.Index
+		s.merging.Prepared.Term = s.entry.Term
 		return true
 	case command.RollbackMerge:
 		if s.merging == nil || s.merging.Prepared.Index != c.Index {
 			return false
 		}
-		n.check(!h.merged && n.regions[s.merging.Target].last().Epoch != s.merging.TargetEpoch, "3bc.8", "no RollbackMerge of region %d", s.ID)
+		n.check(!h.merged && n.regions[s.merging.Target].last().Epoch != s.merging.TargetEpoch, "3bc.8",
+			"no RollbackMerge of region %d", s.ID)
 		s.merging = nil
 		s.Epoch.Version++
 		return true
@@ -156,7 +163,8 @@ func (n *node) applyEntry(h *history, s *state) bool {
 
 func (n *node) applyWrite(s *state, c *command.Write) bool {
 	var w *write
-	s.data, s.versions = slices.Clone(s.data), slices.Clone(s.versions)
+	s.data = slices.Clone(s.data)
+	s.versions = slices.Clone(s.versions)
 	for op := range c.Batch.Ops() {
 		end := op.Value
 		if op.Kind != engine.OpDeleteRange {
@@ -166,9 +174,11 @@ func (n *node) applyWrite(s *state, c *command.Write) bool {
 		if !s.Range.Intersect(touched).Equal(touched) {
 			n.check(false, "2bb.3", "no entry with keys outside the region: %s", storetest.FormatEntry(&s.entry))
 		}
-		for k, _ := slices.BinarySearch(s.keys, string(op.Key)); k < len(s.keys) && touched.Contains([]byte(s.keys[k])); k++ {
+		for k, _ := slices.BinarySearch(s.keys, string(op.Key)); k < len(s.keys) &&
+			touched.Contains([]byte(s.keys[k])); k++ {
 			s.versions[k]++
-			s.data[k][slices.Index(families[:], op.CF)] = map[bool]string{true: "=" + string(op.Value)}[op.Kind == engine.OpPut]
+			s.data[k][slices.Index(families[:],
+				op.CF)] = map[bool]string{true: "=" + string(op.Value)}[op.Kind == engine.OpPut]
 		}
 		w = cmp.Or(w, n.writes[string(op.Value)])
 	}
@@ -186,11 +196,16 @@ func (n *node) applyChange(s *state) bool {
 	cc, _ := raft.DecodeConfChange(s.entry.Data)
 	old := s.conf
 	if len(cc.Changes) == 0 {
-		s.conf = raft.ConfState{Voters: old.Voters, Learners: slices.Sorted(slices.Values(slices.Concat(old.Learners, old.LearnersNext)))}
+		s.conf = raft.ConfState{
+			Voters:   old.Voters,
+			Learners: slices.Sorted(slices.Values(slices.Concat(old.Learners, old.LearnersNext))),
+		}
 		return false
 	}
 	context := regionbin.NewDecoder(cc.Context[1:]) // after the version of the format
-	confVer, _, peer := context.Number(), context.Number(), context.Peer()
+	confVer := context.Number()
+	_ = context.Number()
+	peer := context.Peer()
 	if confVer != s.Epoch.ConfVer || len(old.VotersOutgoing) > 0 {
 		return false
 	}
@@ -207,11 +222,15 @@ func (n *node) applyChange(s *state) bool {
 		s.conf.Learners = with(s.conf.Learners, c.NodeID, c.Type == raft.ConfChangeAddLearner && len(cc.Changes) == 1)
 	}
 	if len(cc.Changes) > 1 { // ReplaceVoter
-		s.conf.VotersOutgoing, s.conf.LearnersNext, s.conf.AutoLeave = old.Voters, []uint64{cc.Changes[1].NodeID}, true
+		s.conf.VotersOutgoing = old.Voters
+		s.conf.LearnersNext = []uint64{cc.Changes[1].NodeID}
+		s.conf.AutoLeave = true
 	}
 	s.Epoch.ConfVer++
 	s.Peers = slices.DeleteFunc(slices.Clone(s.Peers), func(p region.Peer) bool { return p == peer })
-	n.check(!slices.ContainsFunc(s.Peers, func(p region.Peer) bool { return p.ID == peer.ID || p.StoreID == peer.StoreID }), "3ba.1",
+	n.check(!slices.ContainsFunc(s.Peers, func(p region.Peer) bool {
+		return p.ID == peer.ID || p.StoreID == peer.StoreID
+	}), "3ba.1",
 		"no change of peer %v in %v", peer, s)
 	if cc.Changes[0].Type != raft.ConfChangeRemoveNode {
 		s.Peers = append(s.Peers, peer)
@@ -228,12 +247,15 @@ func (n *node) applySplit(s *state, regions []command.NewRegion) bool {
 		if i+1 < len(regions) {
 			part.Range.End = regions[i+1].Start
 		}
-		n.check(n.regions[r.ID] == nil && !part.Range.IsEmpty() && bytes.Compare(r.Start, old.Range.Start) > 0 && len(r.PeerIDs) == len(old.Peers),
+		n.check(n.regions[r.ID] == nil && !part.Range.IsEmpty() && bytes.Compare(r.Start, old.Range.Start) > 0 &&
+			len(r.PeerIDs) == len(old.Peers),
 			"3bb.1", "no entry %s in %v", storetest.FormatEntry(&s.entry), &old)
 		for j, p := range old.Peers {
 			part.Peers = append(part.Peers, region.Peer{ID: r.PeerIDs[j], StoreID: p.StoreID})
 		}
-		for _, ids := range []*[]uint64{&part.conf.Voters, &part.conf.VotersOutgoing, &part.conf.Learners, &part.conf.LearnersNext} {
+		for _, ids := range []*[]uint64{
+			&part.conf.Voters, &part.conf.VotersOutgoing, &part.conf.Learners, &part.conf.LearnersNext,
+		} {
 			*ids = slices.Clone(*ids)
 			for j, id := range *ids {
 				(*ids)[j] = r.PeerIDs[slices.IndexFunc(old.Peers, func(p region.Peer) bool { return p.ID == id })]
@@ -248,13 +270,16 @@ func (n *node) applySplit(s *state, regions []command.NewRegion) bool {
 
 func (n *node) applyMerge(s *state, source *history) bool {
 	from := source.last()
-	n.check(!source.merged && from.merging != nil && from.merging.Target == s.ID && from.merging.TargetEpoch == s.Epoch && canMerge(&from.Region, &s.Region),
+	n.check(!source.merged && from.merging != nil && from.merging.Target == s.ID &&
+		from.merging.TargetEpoch == s.Epoch && canMerge(&from.Region, &s.Region),
 		"3bc.4", "no CommitMerge of %v into %v", from, s)
 	source.merged = true
-	s.data, s.versions = slices.Clone(s.data), slices.Clone(s.versions)
+	s.data = slices.Clone(s.data)
+	s.versions = slices.Clone(s.versions)
 	for k := range s.keys {
 		if from.holds(k) {
-			s.data[k], s.versions[k] = from.data[k], from.versions[k]
+			s.data[k] = from.data[k]
+			s.versions[k] = from.versions[k]
 		}
 	}
 	if bytes.Compare(from.Range.Start, s.Range.Start) < 0 {

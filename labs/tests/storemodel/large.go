@@ -27,9 +27,21 @@ const largeSteps = 14
 
 // sizes take turns. The expensive ones are rare.
 var sizes = []size{
-	{requests: 270}, {regions: 20, steps: 10}, {turns: 20}, {keys: 270, steps: 6}, {requests: 1100}, {regions: 70, steps: 4},
-	{turns: 70}, {requests: 270}, {regions: 10}, {requests: 130}, {keys: 1100, steps: 1}, {requests: 270},
-	{regions: 20, steps: 10}, {requests: 70}, {regions: 70, stores: 1, steps: 4},
+	{requests: 270},
+	{regions: 20, steps: 10},
+	{turns: 20},
+	{keys: 270, steps: 6},
+	{requests: 1100},
+	{regions: 70, steps: 4},
+	{turns: 70},
+	{requests: 270},
+	{regions: 10},
+	{requests: 130},
+	{keys: 1100, steps: 1},
+	{requests: 270},
+	{regions: 20, steps: 10},
+	{requests: 70},
+	{regions: 70, stores: 1, steps: 4},
 }
 
 // allKeys returns the keys of a case with these regions. Each region has at least one.
@@ -157,7 +169,8 @@ func everywhere(w *world) {
 			w.asked(w.region).changePeer(w.region, raft.ConfChangeRemoveNode, peer)
 		}
 	}
-	event, live := explain.Pick(w.c, Write, Write, Write, Read, Snapshot, remove), w.live()
+	event := explain.Pick(w.c, Write, Write, Write, Read, Snapshot, remove)
+	live := w.live()
 	w.summarize(len(live), func(i int) {
 		w.region = live[i]
 		event(w)

@@ -23,9 +23,11 @@ import (
 // Script says what the generated test of a stage is about.
 type Script struct {
 	Stage string
-	// Rules are the rules of the stage. A failure cites the one that its check names, or else the last one.
+	// Rules are the rules of the stage. A failure cites the one that its check names, or else the
+	// last one.
 	Rules []explain.Rule
-	// Events are added to writes, ticks, crashes and faults of the network. Repeat one to make it more likely.
+	// Events are added to writes, ticks, crashes and faults of the network. Repeat one to make it
+	// more likely.
 	Events []Event
 	// Config sets the options that the stage needs. The others are drawn. It may be nil.
 	Config func(cfg *store.Config)
@@ -44,10 +46,13 @@ const (
 func (s Script) Run(t *testing.T) {
 	t.Helper()
 	events := slices.Concat([]Event{Write, Write, tick, tick, cut, heal, late, crash}, s.Events)
-	// Shrinking runs many cases, so they end as early as the first failure did. Only they record their effects, which takes time.
+	// Shrinking runs many cases, so they end as early as the first failure did. Only they record
+	// their effects, which takes time.
 	var failed, failedLate bool
 	explain.Generate(t, s.Stage, explain.Cases(267), func(c *explain.Case) {
-		shrinking, scriptEnded, passed := failed, false, false
+		shrinking := failed
+		scriptEnded := false
+		passed := false
 		defer func() {
 			if !shrinking && !passed {
 				failed, failedLate = true, scriptEnded
@@ -56,7 +61,8 @@ func (s Script) Run(t *testing.T) {
 		w := newWorld(c, s, !shrinking)
 		events, steps := events, 20
 		if c.Large() {
-			events, steps = w.withLargeEvents(events), cmp.Or(w.size.steps, largeSteps)
+			events = w.withLargeEvents(events)
+			steps = cmp.Or(w.size.steps, largeSteps)
 		}
 		for range c.Steps(steps) {
 			w.ForgetSteps(0)
@@ -103,7 +109,8 @@ type world struct {
 	seen     versions   // clients have seen these, so no read may return older ones
 }
 
-// link is a fault of the network. It affects the messages from and to one store: of one region and type, or of all if these are 0.
+// link is a fault of the network. It affects the messages from and to one store: of one region and
+// type, or of all if these are 0.
 type link struct {
 	store, region uint64
 	kind          raft.MessageType
@@ -111,7 +118,14 @@ type link struct {
 }
 
 func newWorld(c *explain.Case, s Script, quiet bool) *world {
-	w := &world{c: c, script: s, serial: 10, regions: map[uint64]*history{}, writes: map[string]*write{}, requests: map[uint64]*request{}}
+	w := &world{
+		c:        c,
+		script:   s,
+		serial:   10,
+		regions:  map[uint64]*history{},
+		writes:   map[string]*write{},
+		requests: map[uint64]*request{},
+	}
 	w.size = explain.Grows(c, sizes...)
 	w.serial += uint64(w.size.regions)
 	w.cfg.Raft.ElectionTicks = electionTicks
@@ -119,9 +133,14 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 		w.cfg.Raft.ReadMode = raft.ReadLease
 	}
 	if c.IntN(4) > 0 {
-		w.cfg.Limits = replica.Limits{CompactEntries: compactEntries, MaxLagEntries: compactEntries, MaxSnapshots: 1 + c.IntN(2)}
+		w.cfg.Limits = replica.Limits{
+			CompactEntries: compactEntries,
+			MaxLagEntries:  compactEntries,
+			MaxSnapshots:   1 + c.IntN(2),
+		}
 	}
-	w.cfg.AsyncApply, w.cfg.AsyncLogWrites = c.OneIn(4), c.OneIn(5)
+	w.cfg.AsyncApply = c.OneIn(4)
+	w.cfg.AsyncLogWrites = c.OneIn(5)
 	if s.Config != nil {
 		s.Config(&w.cfg)
 	}
@@ -129,21 +148,37 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 	if c.Large() {
 		stores = cmp.Or(w.size.stores, explain.Pick(c, 3, 3, 3, 5))
 	}
-	options := storetest.Options{Stores: stores, Spares: 1, Regions: cmp.Or(w.size.regions, explain.Pick(c, 1, 2, 2, 3)), CacheBytes: explain.Pick[uint64](c, 0, 1, 150),
-		Rule: reporter{w}, Quiet: quiet, Config: func(cfg *store.Config) {
+	options := storetest.Options{
+		Stores:     stores,
+		Spares:     1,
+		Regions:    cmp.Or(w.size.regions, explain.Pick(c, 1, 2, 2, 3)),
+		CacheBytes: explain.Pick[uint64](c, 0, 1, 150),
+		Rule:       reporter{w},
+		Quiet:      quiet,
+		Config: func(cfg *store.Config) {
 			w.serial++
 			cfg.Rand = rand.New(rand.NewPCG(w.serial, 1))
-			cfg.Raft, cfg.Limits, cfg.HibernateTicks = w.cfg.Raft, w.cfg.Limits, w.cfg.HibernateTicks
-			cfg.AsyncApply, cfg.AsyncLogWrites = w.cfg.AsyncApply, w.cfg.AsyncLogWrites
-		}}
+			cfg.Raft = w.cfg.Raft
+			cfg.Limits = w.cfg.Limits
+			cfg.HibernateTicks = w.cfg.HibernateTicks
+			cfg.AsyncApply = w.cfg.AsyncApply
+			cfg.AsyncLogWrites = w.cfg.AsyncLogWrites
+		},
+	}
 	w.sayf("%s on %s, and an empty store", count(options.Regions, "region"), count(stores, "store"))
-	for i, on := range []bool{w.cfg.Raft.ReadMode == raft.ReadLease, w.cfg.Limits.CompactEntries > 0, w.cfg.AsyncApply, w.cfg.AsyncLogWrites} {
+	for i, on := range []bool{
+		w.cfg.Raft.ReadMode == raft.ReadLease,
+		w.cfg.Limits.CompactEntries > 0,
+		w.cfg.AsyncApply,
+		w.cfg.AsyncLogWrites,
+	} {
 		if on {
 			w.story[0] += [...]string{"; leases", "; short logs", "; AsyncApply", "; AsyncLogWrites"}[i]
 		}
 	}
 	w.Cluster = storetest.New(c, options)
-	w.Network, w.ChunkBytes = w.deliver, explain.Pick(c, 0, 20)
+	w.Network = w.deliver
+	w.ChunkBytes = explain.Pick(c, 0, 20)
 	w.Before = func(s *storetest.Store, e store.Effect) { w.nodes[s.ID-1].before(e) }
 	w.After = func(s *storetest.Store, e store.Effect) { w.nodes[s.ID-1].after(e) }
 	w.keys = w.allKeys()
@@ -156,7 +191,12 @@ func newWorld(c *explain.Case, s Script, quiet bool) *world {
 		w.create(first, region.Region{})
 	}
 	for _, s := range w.Stores {
-		w.nodes = append(w.nodes, &node{world: w, Store: s, promised: map[uint64]promise{}, sent: map[uint64]raftlog.Position{}})
+		w.nodes = append(w.nodes, &node{
+			world:    w,
+			Store:    s,
+			promised: map[uint64]promise{},
+			sent:     map[uint64]raftlog.Position{},
+		})
 		w.nodes[s.ID-1].started()
 	}
 	w.victim, w.region = w.nodes[stores-1], w.regions[1]
@@ -227,7 +267,8 @@ func (w *world) leader(h *history) (newest *node) {
 
 func (w *world) deliver(m *replica.Message) storetest.Delivery {
 	for _, l := range w.cuts {
-		if (m.From.StoreID == l.store || m.To.StoreID == l.store) && (l.region == 0 || l.region == m.RegionID) && (l.kind == 0 || l.kind == m.Raft.Type) {
+		if (m.From.StoreID == l.store || m.To.StoreID == l.store) && (l.region == 0 || l.region == m.RegionID) &&
+			(l.kind == 0 || l.kind == m.Raft.Type) {
 			return l.delivery
 		}
 	}
@@ -275,7 +316,8 @@ func (w *world) tick(ticks int) {
 	}
 }
 
-// tickUntil lets time pass until lacks returns nothing. After the step announce, the scheduler helps to find stale peers.
+// tickUntil lets time pass until lacks returns nothing. After the step announce, the scheduler
+// helps to find stale peers.
 func (w *world) tickUntil(rules, announce string, lacks func() (*node, string)) {
 	if announce != "" {
 		w.sayf("%s", announce)
@@ -309,7 +351,9 @@ func (w *world) reportRegions() {
 						holders = append(holders, o.last().Region)
 					}
 				}
-				slices.SortFunc(holders, func(a, b region.Region) int { return slices.Compare(a.Range.Start, b.Range.Start) })
+				slices.SortFunc(holders, func(a, b region.Region) int {
+					return slices.Compare(a.Range.Start, b.Range.Start)
+				})
 				n.Store.Deliver(store.UnknownRegion{RegionID: id, Holders: holders})
 			}
 		}
@@ -341,9 +385,11 @@ func (w *world) unfinished() (*node, string) {
 				if runs && !destroyed(&v) && len(v.Region.Peers) > 0 || log.Last.Index > 0 {
 					return n, fmt.Sprintf("its peer of region %d is destroyed, and the log is removed", id)
 				}
-			case v.Peer != peer || v.Applied.Index != s.entry.Index || log.Last.Index != s.entry.Index || log.Install != nil ||
+			case v.Peer != peer || v.Applied.Index != s.entry.Index || log.Last.Index != s.entry.Index ||
+				log.Install != nil ||
 				v.Leader != leader.View(id).Peer || v.Term != s.entry.Term || v.Term != leader.View(id).Term:
-				return n, fmt.Sprintf("peer %v follows the leader of region %d, and has applied its whole log", peer, id)
+				return n, fmt.Sprintf("peer %v follows the leader of region %d, and has applied its whole log",
+					peer, id)
 			case s.merging != nil || s.conf.AutoLeave:
 				return n, fmt.Sprintf("the merge or the joint configuration ends: %v", s)
 			case n == leader && w.cfg.Limits.CompactEntries > 0 && log.Last.Index-log.Truncated.Index > compactEntries:
@@ -359,12 +405,15 @@ func (w *world) unfinished() (*node, string) {
 
 const progress = "2bb.7 2cb.4 2cc.3 3ba.12 3bc.9"
 
-// finish ends all faults. The stores must finish their work, and then serve requests without a tick.
+// finish ends all faults. The stores must finish their work, and then serve requests without a
+// tick.
 func (w *world) finish() {
 	w.ForgetSteps(0)
 	w.cuts = nil
 	for _, n := range w.nodes {
-		n.slow, n.paused, n.down = nil, false, false
+		n.slow = nil
+		n.paused = false
+		n.down = false
 		if n.CrashAt(storetest.Crash{Effect: math.MaxInt}); !n.Running() {
 			n.start()
 		}
@@ -438,10 +487,12 @@ func (w *world) succeeds(rules string, r *request) {
 	r.node.check(w.probe(r).OK(), rules, "success, but %v", r.Request)
 }
 
-// hibernate lets the regions hibernate. While one of them is in use, the others must stay silent, and their stores must send
-// heartbeats for them. When a store fails, its regions must elect other leaders.
+// hibernate lets the regions hibernate. While one of them is in use, the others must stay silent,
+// and their stores must send heartbeats for them. When a store fails, its regions must elect other
+// leaders.
 func (w *world) hibernate() {
-	// talking lets a tick pass. It returns a region that has sent a message, and the stores between which heartbeats have travelled.
+	// talking lets a tick pass. It returns a region that has sent a message, and the stores between
+	// which heartbeats have travelled.
 	talking := func(except uint64) (id uint64, beats [][2]uint64) {
 		from := len(w.Sent)
 		w.tick(1)
@@ -461,7 +512,8 @@ func (w *world) hibernate() {
 			silent = 0
 		}
 		if ticks > 10*electionTicks {
-			w.victim.check(!slices.ContainsFunc(w.Sent, func(m replica.Message) bool { return m.Incarnation != 0 }), "5e.1", "region %d hibernates", id)
+			w.victim.check(!slices.ContainsFunc(w.Sent, func(m replica.Message) bool { return m.Incarnation != 0 }),
+				"5e.1", "region %d hibernates", id)
 			return // the slow version never hibernates
 		}
 	}
@@ -479,7 +531,8 @@ func (w *world) hibernate() {
 		for _, h := range w.live() {
 			for _, p := range h.last().Peers {
 				from := w.leader(h)
-				from.check(h == busy || p.StoreID == from.ID || slices.Contains(beats, [2]uint64{from.ID, p.StoreID}), "5e.7",
+				from.check(h == busy || p.StoreID == from.ID || slices.Contains(beats, [2]uint64{from.ID, p.StoreID}),
+					"5e.7",
 					"a heartbeat to store %d in each tick, for region %d", p.StoreID, h.last().ID)
 			}
 		}
@@ -497,8 +550,9 @@ func (w *world) hibernate() {
 	n.start()
 }
 
-// silence cuts the followers of hibernating regions off from their leaders, and disturbs some of them. Each voter must campaign as if
-// it had ticked since its leader's last sign of life. Heartbeats of stores count as such, but only while the follower hibernates.
+// silence cuts the followers of hibernating regions off from their leaders, and disturbs some of
+// them. Each voter must campaign as if it had ticked since its leader's last sign of life.
+// Heartbeats of stores count as such, but only while the follower hibernates.
 func (w *world) silence() {
 	type follower struct {
 		region *history
@@ -508,7 +562,8 @@ func (w *world) silence() {
 	const ticks = 3 * electionTicks
 	heard, lost := 0, "all messages"
 	if w.c.OneIn(2) && !w.c.Large() {
-		heard, lost = ticks, "all messages but the heartbeats of stores"
+		heard = ticks
+		lost = "all messages but the heartbeats of stores"
 	}
 	var followers []*follower
 	for _, h := range w.live() {
@@ -536,14 +591,17 @@ func (w *world) silence() {
 		w.tick(1)
 		for _, f := range followers {
 			campaigns := func(m replica.Message) bool { return m.From == f.peer && m.Raft.Type == raft.MsgPreVote }
-			w.nodes[f.peer.StoreID-1].check(now+1 != f.heard+2*electionTicks || slices.ContainsFunc(w.Sent[from:], campaigns), "5e.6",
-				"after %d ticks, peer %d of region %d has campaigned: its timeout is over", now+1, f.peer.ID, f.region.last().ID)
+			w.nodes[f.peer.StoreID-1].check(now+1 != f.heard+2*electionTicks ||
+				slices.ContainsFunc(w.Sent[from:], campaigns), "5e.6",
+				"after %d ticks, peer %d of region %d has campaigned: its timeout is over",
+				now+1, f.peer.ID, f.region.last().ID)
 		}
 	}
 	w.Network = w.deliver
 }
 
-// disturb gives a follower a request or a message that wakes it, and is no sign of life of its leader.
+// disturb gives a follower a request or a message that wakes it, and is no sign of life of its
+// leader.
 func (w *world) disturb(h *history, to region.Peer) {
 	n, s := w.nodes[to.StoreID-1], h.last()
 	kind := explain.Pick(w.c, 0, raft.MsgPreVote, raft.MsgPreVoteResp, raft.MsgAppResp, raft.MsgHeartbeatResp)
@@ -573,7 +631,8 @@ func (n *node) check(ok bool, rules, want string, args ...any) {
 	}
 }
 
-// failf reports the script, and the last effects of the store. Heartbeats are among them if the check is about one.
+// failf reports the script, and the last effects of the store. Heartbeats are among them if the
+// check is about one.
 func (n *node) failf(rules, want, format string, args ...any) {
 	n.report(fmt.Sprint("store ", n.ID), rules, fmt.Sprintf("store %d: %s", n.ID, want), fmt.Sprintf(format, args...))
 }

@@ -26,8 +26,10 @@ var keys = []string{"a", "b", "ab"}
 // Run runs one generated case on an empty store.
 func Run(c *explain.Case, rules Rules) {
 	s := newStore(c, rules)
-	// A case with one key reaches long histories, and one with many async commits their corners (swarm testing, Groce et al. 2012).
-	s.names, s.asyncOneIn = keys[:explain.Pick(c, 1, 1, 2, 3)], explain.Pick(c, 8, 2, 1)
+	// A case with one key reaches long histories, and one with many async commits their corners
+	// (swarm testing, Groce et al. 2012).
+	s.names = keys[:explain.Pick(c, 1, 1, 2, 3)]
+	s.asyncOneIn = explain.Pick(c, 8, 2, 1)
 	s.fill()
 	commands := []func(){s.prewrite, s.prewrite, s.prewrite, s.commit, s.commit, s.rollback, s.lock}
 	if rules.Get.ID != "" {
@@ -49,14 +51,17 @@ func (s *store) keys() []string {
 	left, drawn := slices.Clone(s.names), []string(nil)
 	for range min(len(left), explain.Pick(s.c, 1, 2, 2, 3)) {
 		i := s.c.IntN(len(left))
-		drawn, left = append(drawn, left[i]), slices.Delete(left, i, i+1)
+		drawn = append(drawn, left[i])
+		left = slices.Delete(left, i, i+1)
 	}
 	return s.withBulk(drawn)
 }
 
-// start draws a transaction, often one that has left a trace on the key, or that is younger than all of these.
+// start draws a transaction, often one that has left a trace on the key, or that is younger than
+// all of these.
 func (s *store) start(key string) uint64 {
-	start, k := explain.Pick[uint64](s.c, 10, 20, 30, 40), s.now[key]
+	start := explain.Pick[uint64](s.c, 10, 20, 30, 40)
+	k := s.now[key]
 	switch kind := s.c.IntN(5); {
 	case kind >= 3 && k.Lock != nil:
 		return k.Lock.StartTS
@@ -77,7 +82,8 @@ func (s *store) latest(key string) (ts uint64) {
 	return max(ts, s.now[key].newest(func(mvcc.Version) bool { return true }).CommitTS)
 }
 
-// after draws a commit timestamp, which is seldom at or below start. Often the key has a record there.
+// after draws a commit timestamp, which is seldom at or below start. Often the key has a record
+// there.
 func (s *store) after(key string, start uint64) uint64 {
 	if records := s.now[key].Records; s.c.OneIn(2) && len(records) > 0 && records[0].CommitTS > start {
 		return records[0].CommitTS
@@ -132,7 +138,10 @@ func inputs(keys []string) (list [][]byte) {
 
 func (s *store) read(command string, keys ...string) (txn.Read, *line) {
 	near := s.start(explain.Pick(s.c, s.names...))
-	read := txn.Read{TS: explain.Pick(s.c, near+5, near, near+1, near-1, near+9, near+10, 999, 999, txn.Latest, txn.Latest, txn.MaxTimestamp)}
+	read := txn.Read{
+		TS: explain.Pick(s.c, near+5, near, near+1, near-1, near+9, near+10, 999, 999, txn.Latest, txn.Latest,
+			txn.MaxTimestamp),
+	}
 	l := s.line("%s", strings.Join(append([]string{command, tsText(read.TS)}, keys...), " "))
 	if n := s.c.Scale(0, len(s.bulk)); n > 0 {
 		l.text += fmt.Sprintf(" --resolved=7…%d", n+6)
@@ -226,7 +235,12 @@ func firstPairs(snap engine.Snapshot, options txn.ScanOptions, read txn.Read) (p
 
 func (s *store) prewrite() {
 	names := s.keys()
-	req := txn.PrewriteRequest{StartTS: s.start(names[0]), Primary: explain.Input(names[0]), TTL: 1000, TxnSize: uint64(len(names))}
+	req := txn.PrewriteRequest{
+		StartTS: s.start(names[0]),
+		Primary: explain.Input(names[0]),
+		TTL:     1000,
+		TxnSize: uint64(len(names)),
+	}
 	l := s.line("prewrite %d", req.StartTS)
 	pessimistic := s.c.OneIn(5)
 	for i, name := range names {
@@ -239,14 +253,20 @@ func (s *store) prewrite() {
 			}
 			continue
 		}
-		m := txn.Mutation{Key: explain.Input(name), Op: explain.Pick(s.c, txn.OpPut, txn.OpPut, txn.OpPut, txn.OpDelete, txn.OpLock, txn.OpInsert,
-			txn.OpCheckNotExists)}
-		l.text += " " + map[txn.Op]string{txn.OpDelete: "-", txn.OpLock: "=", txn.OpInsert: "+", txn.OpCheckNotExists: "!"}[m.Op] + name
+		m := txn.Mutation{
+			Key: explain.Input(name),
+			Op: explain.Pick(s.c, txn.OpPut, txn.OpPut, txn.OpPut, txn.OpDelete, txn.OpLock, txn.OpInsert,
+				txn.OpCheckNotExists),
+		}
+		l.text += " " +
+			map[txn.Op]string{txn.OpDelete: "-", txn.OpLock: "=", txn.OpInsert: "+", txn.OpCheckNotExists: "!"}[m.Op] +
+			name
 		if pessimistic && s.c.OneIn(2) {
 			m.Check, l.text = txn.CheckLock, l.text+"?"
 		}
 		if m.Op == txn.OpPut || m.Op == txn.OpInsert {
-			value := explain.Pick(s.c, fmt.Sprint(req.StartTS/10), "", "long", fmt.Sprint(req.StartTS/10), "255-bytes", "256-bytes")
+			value := explain.Pick(s.c, fmt.Sprint(req.StartTS/10), "", "long", fmt.Sprint(req.StartTS/10),
+				"255-bytes", "256-bytes")
 			if !isBulk(name) && s.c.Large() && s.c.OneIn(4) {
 				value = "70000-bytes"
 			}
@@ -257,7 +277,8 @@ func (s *store) prewrite() {
 		req.Mutations = append(req.Mutations, m)
 	}
 	if s.c.OneIn(4) {
-		req.Primary, l.text = explain.Input("p"), l.text+" --primary=p"
+		req.Primary = explain.Input("p")
+		l.text += " --primary=p"
 	}
 	if pessimistic {
 		req.ForUpdateTS = l.ts("for-update", req.StartTS, req.StartTS+12)
@@ -268,23 +289,29 @@ func (s *store) prewrite() {
 		}
 	}
 	req.MinCommitTS = l.ts("min-commit", 0, 0, req.StartTS+1, req.StartTS+10)
-	req.AsyncCommit, req.OnePC = l.flag("async", s.asyncOneIn), l.flag("one-pc", 8)
+	req.AsyncCommit = l.flag("async", s.asyncOneIn)
+	req.OnePC = l.flag("one-pc", 8)
 	if req.AsyncCommit {
 		req.Secondaries = inputs(names[1:])
 	}
-	s.run(s.rules.Prewrite, l.text, req, func(snap engine.Snapshot) (any, *engine.Batch, error) { return txn.Prewrite(snap, req) },
+	s.run(s.rules.Prewrite, l.text, req, func(snap engine.Snapshot) (any, *engine.Batch, error) {
+		return txn.Prewrite(snap, req)
+	},
 		func(got outcome) { s.checkPrewrite(got, req) })
 }
 
 // invalid sends a request with one invalid argument.
 func (s *store) invalid() {
-	start, key, want := uint64(50), "a", txn.ErrBadTimestamp
+	start := uint64(50)
+	key := "a"
+	want := txn.ErrBadTimestamp
 	command := explain.Pick(s.c, "get", "prewrite", "commit")
 	switch flaw := s.c.IntN(3); {
 	case flaw == 0:
 		key, want = "", txn.ErrEmptyKey
 	case flaw == 1 || command == "get":
-		key, want = strings.Repeat("k", txn.MaxKeySize+1), txn.ErrKeyTooLarge
+		key = strings.Repeat("k", txn.MaxKeySize+1)
+		want = txn.ErrKeyTooLarge
 	default:
 		start = explain.Pick[uint64](s.c, 0, txn.MaxTimestamp+1)
 	}
@@ -306,7 +333,8 @@ func (s *store) invalid() {
 func (s *store) lock() {
 	names := s.keys()
 	req := txn.LockRequest{Primary: explain.Input(names[0]), StartTS: s.start(names[0]), TTL: 1000}
-	req.ForUpdateTS = explain.Pick(s.c, req.StartTS, req.StartTS+12, req.StartTS+25, req.StartTS-6, s.latest(names[0])+1, s.after(names[0], 1))
+	req.ForUpdateTS = explain.Pick(s.c, req.StartTS, req.StartTS+12, req.StartTS+25, req.StartTS-6,
+		s.latest(names[0])+1, s.after(names[0], 1))
 	l := s.line("lock %d %d", req.StartTS, req.ForUpdateTS)
 	for i, name := range names {
 		if isBulk(name) && i > 0 {
@@ -317,21 +345,29 @@ func (s *store) lock() {
 			continue
 		}
 		k := txn.LockKey{Key: explain.Input(name), NotExists: s.c.OneIn(10)}
-		req.Keys, l.text = append(req.Keys, k), l.text+" "+map[bool]string{true: "!"}[k.NotExists]+name
+		req.Keys = append(req.Keys, k)
+		l.text = l.text + " " + map[bool]string{true: "!"}[k.NotExists] + name
 	}
 	if s.c.OneIn(3) {
-		req.Primary, l.text = explain.Input("p"), l.text+" --primary=p"
+		req.Primary = explain.Input("p")
+		l.text += " --primary=p"
 	}
 	req.MinCommitTS, req.TTL = l.ts("min-commit", 0, req.StartTS+1), cmp.Or(l.ts("ttl", 0, 0, 1500), req.TTL)
-	req.ReturnValues, req.Force, req.OnlyIfExists = l.flag("values", 2), l.flag("force", 5), l.flag("if-exists", 10)
-	s.run(s.rules.Lock, l.text, req, func(snap engine.Snapshot) (any, *engine.Batch, error) { return txn.LockKeys(snap, req) },
+	req.ReturnValues = l.flag("values", 2)
+	req.Force = l.flag("force", 5)
+	req.OnlyIfExists = l.flag("if-exists", 10)
+	s.run(s.rules.Lock, l.text, req, func(snap engine.Snapshot) (any, *engine.Batch, error) {
+		return txn.LockKeys(snap, req)
+	},
 		func(got outcome) {
 			var results []txn.LockedKey
 			var errs []error
 			after := maps.Clone(got.before)
 			for _, key := range req.Keys {
 				result, k, err := got.lock(req, key)
-				results, after[string(key.Key)], errs = append(results, result), k, append(errs, err)
+				results = append(results, result)
+				after[string(key.Key)] = k
+				errs = append(errs, err)
 			}
 			s.expect(got, errs, results, after)
 		})
@@ -406,7 +442,8 @@ func (s *store) resolve() {
 		}
 		start := s.start(key)
 		if _, has := ended[start]; !has {
-			ended[start] = explain.Pick(s.c, 0, 0, 0, s.after(key, start), s.after(key, start), s.after(key, start), txn.MaxTimestamp+1)
+			ended[start] = explain.Pick(s.c, 0, 0, 0, s.after(key, start), s.after(key, start), s.after(key, start),
+				txn.MaxTimestamp+1)
 			pairs = append(pairs, fmt.Sprint(start, " ", ended[start]))
 		}
 	}
@@ -424,11 +461,16 @@ func (s *store) status() {
 	key := explain.Pick(s.c, s.names...)
 	req := txn.StatusRequest{Primary: explain.Input(key), StartTS: s.start(key)}
 	l := s.line("status %d %s", req.StartTS, key)
-	req.CallerStartTS = l.ts("caller", 0, 0, req.StartTS, req.StartTS+1, req.StartTS+9, req.StartTS+10, 998, 2*second, txn.Latest)
+	req.CallerStartTS = l.ts("caller", 0, 0, req.StartTS, req.StartTS+1, req.StartTS+9, req.StartTS+10, 998,
+		2*second, txn.Latest)
 	req.CurrentTS = l.ts("now", 0, 999, 999, second, 2*second, 2*second)
-	req.RollbackIfNotExist, req.ForceSyncCommit = l.flag("rollback", 2), l.flag("force-sync", 4)
-	req.ResolvingPessimisticLock, req.VerifyIsPrimary = l.flag("pessimistic", 3), l.flag("verify", 3)
-	s.run(s.rules.Status, l.text, req, func(snap engine.Snapshot) (any, *engine.Batch, error) { return txn.CheckStatus(snap, req) },
+	req.RollbackIfNotExist = l.flag("rollback", 2)
+	req.ForceSyncCommit = l.flag("force-sync", 4)
+	req.ResolvingPessimisticLock = l.flag("pessimistic", 3)
+	req.VerifyIsPrimary = l.flag("verify", 3)
+	s.run(s.rules.Status, l.text, req, func(snap engine.Snapshot) (any, *engine.Batch, error) {
+		return txn.CheckStatus(snap, req)
+	},
 		func(got outcome) {
 			status, k, err := got.status(req)
 			s.expect(got, []error{err}, status, union(got.before, state{key: k}))

@@ -1,4 +1,5 @@
-// What the contracts demand, given the records before a command. The records after it only settle the choices that a contract leaves.
+// What the contracts demand, given the records before a command. The records after it only settle
+// the choices that a contract leaves.
 
 package txnmodel
 
@@ -51,8 +52,10 @@ func (k keyState) committedAt(start uint64) uint64 {
 // read returns the value of a key, which is nil if there is none, or a KeyIsLockedError.
 func (o outcome) read(key string, read txn.Read) (value []byte, locked error) {
 	l := o.before[key].Lock
-	matters := l != nil && (l.Kind == mvcc.KindPut || l.Kind == mvcc.KindDelete) && max(l.StartTS, l.MinCommitTS) <= read.TS &&
-		!read.IgnoreLocks && !slices.Contains(read.Resolved, l.StartTS) && (read.TS != txn.Latest || l.AsyncCommit || string(l.Primary) != key)
+	matters := l != nil && (l.Kind == mvcc.KindPut || l.Kind == mvcc.KindDelete) &&
+		max(l.StartTS, l.MinCommitTS) <= read.TS &&
+		!read.IgnoreLocks && !slices.Contains(read.Resolved, l.StartTS) &&
+		(read.TS != txn.Latest || l.AsyncCommit || string(l.Primary) != key)
 	switch {
 	case !matters:
 		value, _, _ = o.reader.Get(mvcc.NewKey([]byte(key)), read.TS)
@@ -67,14 +70,17 @@ func (o outcome) read(key string, read txn.Read) (value []byte, locked error) {
 }
 
 func (o outcome) scan(options txn.ScanOptions, read txn.Read) (pairs []txn.Pair) {
-	order, lower, upper := slices.Sorted(maps.Keys(o.before)), string(options.Start), string(options.End)
+	order := slices.Sorted(maps.Keys(o.before))
+	lower := string(options.Start)
+	upper := string(options.End)
 	if options.Reverse {
 		slices.Reverse(order)
 		lower, upper = upper, lower
 	}
 	for _, key := range order {
 		value, locked := o.read(key, read)
-		if key < lower || upper != "" && key >= upper || value == nil && locked == nil || uint32(len(pairs)) == options.Limit {
+		if key < lower || upper != "" && key >= upper || value == nil && locked == nil ||
+			uint32(len(pairs)) == options.Limit {
 			continue
 		}
 		if options.KeyOnly {
@@ -85,9 +91,11 @@ func (o outcome) scan(options txn.ScanOptions, read txn.Read) (pairs []txn.Pair)
 	return pairs
 }
 
-// obstacle returns why a prewrite can't lock a key on which its transaction is not committed, or nil.
+// obstacle returns why a prewrite can't lock a key on which its transaction is not committed, or
+// nil.
 func (o outcome) obstacle(req txn.PrewriteRequest, m txn.Mutation) error {
-	k, pessimistic := o.before[string(m.Key)], req.ForUpdateTS > 0
+	k := o.before[string(m.Key)]
+	pessimistic := req.ForUpdateTS > 0
 	newest := k.newest(func(v mvcc.Version) bool { return v.CommitTS > req.StartTS })
 	conflict := &txn.WriteConflictError{StartTS: req.StartTS, Key: m.Key, Primary: req.Primary, Reason: txn.Optimistic,
 		ConflictStartTS: newest.StartTS, ConflictCommitTS: newest.CommitTS}
@@ -95,7 +103,9 @@ func (o outcome) obstacle(req txn.PrewriteRequest, m txn.Mutation) error {
 	switch {
 	case k.lockedBy(req.StartTS):
 	case k.rolledBack(req.StartTS):
-		conflict.Reason, conflict.ConflictStartTS, conflict.ConflictCommitTS = txn.SelfRolledBack, req.StartTS, req.StartTS
+		conflict.Reason = txn.SelfRolledBack
+		conflict.ConflictStartTS = req.StartTS
+		conflict.ConflictCommitTS = req.StartTS
 		return conflict
 	case m.Check == txn.CheckLock && (k.Lock != nil || newest.CommitTS > 0):
 		return &txn.PessimisticLockNotFoundError{StartTS: req.StartTS, Key: m.Key}
@@ -133,7 +143,8 @@ func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 	}
 	if len(commits) > 0 && !(got.diskFailed && got.err != nil && failure != nil) { // a failed read may hide the commit
 		want, failure = txn.Prewritten{}, nil
-		ts := commits[max(0, slices.Index(commits, result.OnePCCommitTS+result.MinCommitTS))] // a wrong client has committed at several
+		// A wrong client has committed at several.
+		ts := commits[max(0, slices.Index(commits, result.OnePCCommitTS+result.MinCommitTS))]
 		if req.OnePC {
 			want.OnePCCommitTS = ts
 		} else if req.AsyncCommit {
@@ -187,7 +198,8 @@ func (o outcome) prewrite(req txn.PrewriteRequest, m txn.Mutation, result txn.Pr
 		slices.SortFunc(k.Values, func(a, b longValue) int { return cmp.Compare(b.StartTS, a.StartTS) })
 	}
 	if k.Lock != nil {
-		l.TTL, l.MinCommitTS = max(l.TTL, k.Lock.TTL), max(l.MinCommitTS, k.Lock.MinCommitTS)
+		l.TTL = max(l.TTL, k.Lock.TTL)
+		l.MinCommitTS = max(l.MinCommitTS, k.Lock.MinCommitTS)
 	}
 	if result.MinCommitTS > 0 {
 		if l.AsyncCommit, l.MinCommitTS = true, result.MinCommitTS; bytes.Equal(m.Key, req.Primary) {
@@ -196,7 +208,8 @@ func (o outcome) prewrite(req txn.PrewriteRequest, m txn.Mutation, result txn.Pr
 	}
 	if k.Lock = &l; result.OnePCCommitTS > 0 {
 		k.Lock = nil
-		return k.with(result.OnePCCommitTS, mvcc.Write{Kind: l.Kind, StartTS: l.StartTS, ShortValue: l.ShortValue, LastChange: l.LastChange})
+		return k.with(result.OnePCCommitTS,
+			mvcc.Write{Kind: l.Kind, StartTS: l.StartTS, ShortValue: l.ShortValue, LastChange: l.LastChange})
 	}
 	return k
 }
@@ -212,8 +225,14 @@ func (o outcome) commit(key string, start, commitTS uint64) (keyState, error) {
 	case !k.lockedBy(start):
 		return k, &txn.TxnLockNotFoundError{StartTS: start, Key: []byte(key)}
 	case commitTS < l.MinCommitTS:
-		return k, &txn.CommitTSExpiredError{StartTS: start, CommitTS: commitTS, MinCommitTS: l.MinCommitTS, Key: []byte(key)}
-	case k.at(commitTS).StartTS != 0 && k.at(commitTS).Kind != mvcc.KindRollback: // another transaction has committed there
+		return k, &txn.CommitTSExpiredError{
+			StartTS:     start,
+			CommitTS:    commitTS,
+			MinCommitTS: l.MinCommitTS,
+			Key:         []byte(key),
+		}
+	case k.at(commitTS).StartTS != 0 && k.at(commitTS).Kind != mvcc.KindRollback:
+		// another transaction has committed there
 		return k, txn.ErrBadTimestamp
 	}
 	w := mvcc.Write{Kind: mvcc.KindLock, StartTS: start, LastChange: l.LastChange}
@@ -268,7 +287,9 @@ func (o outcome) resolve(key string, ended map[uint64]uint64) (keyState, error) 
 }
 
 func (o outcome) status(req txn.StatusRequest) (txn.Status, keyState, error) {
-	key, start, caller := string(req.Primary), req.StartTS, req.CallerStartTS
+	key := string(req.Primary)
+	start := req.StartTS
+	caller := req.CallerStartTS
 	k := o.before[key]
 	l := k.Lock
 	mismatch := l != nil && req.VerifyIsPrimary && string(l.Primary) != key
@@ -300,7 +321,8 @@ func (o outcome) status(req txn.StatusRequest) (txn.Status, keyState, error) {
 	case caller != txn.Latest && l.MinCommitTS <= caller:
 		pushed := *l
 		pushed.MinCommitTS = caller + 1
-		if got := o.after[key].Lock; got != nil && caller < got.MinCommitTS && got.MinCommitTS <= max(caller, req.CurrentTS)+1 {
+		got := o.after[key].Lock
+		if got != nil && caller < got.MinCommitTS && got.MinCommitTS <= max(caller, req.CurrentTS)+1 {
 			pushed.MinCommitTS = got.MinCommitTS // a higher one would keep the transaction waiting for its timestamp
 		}
 		k.Lock = &pushed
@@ -311,8 +333,14 @@ func (o outcome) status(req txn.StatusRequest) (txn.Status, keyState, error) {
 func (o outcome) lock(req txn.LockRequest, key txn.LockKey) (result txn.LockedKey, k keyState, err error) {
 	k = o.before[string(key.Key)]
 	held, newest, asOf := k.Lock, k.newest(func(mvcc.Version) bool { return true }), req.ForUpdateTS
-	conflict := &txn.WriteConflictError{StartTS: req.StartTS, Key: key.Key, Primary: req.Primary, Reason: txn.PessimisticRetry,
-		ConflictStartTS: newest.StartTS, ConflictCommitTS: newest.CommitTS}
+	conflict := &txn.WriteConflictError{
+		StartTS:          req.StartTS,
+		Key:              key.Key,
+		Primary:          req.Primary,
+		Reason:           txn.PessimisticRetry,
+		ConflictStartTS:  newest.StartTS,
+		ConflictCommitTS: newest.CommitTS,
+	}
 	switch {
 	case held != nil && held.StartTS != req.StartTS:
 		return result, k, &txn.KeyIsLockedError{Key: key.Key, Lock: *held}
@@ -323,15 +351,18 @@ func (o outcome) lock(req txn.LockRequest, key txn.LockKey) (result txn.LockedKe
 	case held == nil && (k.committedAt(req.StartTS) > 0 || newest.CommitTS > asOf && !req.Force):
 		return result, k, conflict
 	case held == nil && newest.CommitTS > asOf:
-		result.ConflictTS, asOf = newest.CommitTS, newest.CommitTS
+		result.ConflictTS = newest.CommitTS
+		asOf = newest.CommitTS
 	case held != nil && held.ForUpdateTS > asOf && req.Force:
-		result.ConflictTS, asOf = held.ForUpdateTS, held.ForUpdateTS
+		result.ConflictTS = held.ForUpdateTS
+		asOf = held.ForUpdateTS
 	}
 	value, _ := o.read(string(key.Key), txn.Read{TS: asOf, IgnoreLocks: true})
 	if result.Found = value != nil; req.ReturnValues || result.ConflictTS > 0 {
 		result.Value = value
 	}
-	exists, missing := result.Found && key.NotExists, !result.Found && req.OnlyIfExists
+	exists := result.Found && key.NotExists
+	missing := !result.Found && req.OnlyIfExists
 	switch {
 	case held == nil && result.ConflictTS > 0 && (exists || missing):
 		return result, k, conflict
@@ -340,10 +371,17 @@ func (o outcome) lock(req txn.LockRequest, key txn.LockKey) (result txn.LockedKe
 	case missing, held != nil && held.ForUpdateTS >= asOf:
 		return result, k, nil
 	}
-	k.Lock = &mvcc.Lock{Kind: mvcc.KindPessimistic, Primary: req.Primary, StartTS: req.StartTS, TTL: req.TTL, ForUpdateTS: asOf,
-		MinCommitTS: req.MinCommitTS}
+	k.Lock = &mvcc.Lock{
+		Kind:        mvcc.KindPessimistic,
+		Primary:     req.Primary,
+		StartTS:     req.StartTS,
+		TTL:         req.TTL,
+		ForUpdateTS: asOf,
+		MinCommitTS: req.MinCommitTS,
+	}
 	if held != nil {
-		k.Lock.TTL, k.Lock.MinCommitTS = max(req.TTL, held.TTL), max(req.MinCommitTS, held.MinCommitTS)
+		k.Lock.TTL = max(req.TTL, held.TTL)
+		k.Lock.MinCommitTS = max(req.MinCommitTS, held.MinCommitTS)
 	}
 	return result, k, nil
 }

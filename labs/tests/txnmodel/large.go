@@ -28,7 +28,8 @@ func isBulk(key string) bool { return strings.HasPrefix(key, bulkPrefix) }
 
 // fill stores what a large case begins with.
 func (s *store) fill() {
-	size, batch := explain.Grows(s.c, sizes...), &engine.Batch{}
+	size := explain.Grows(s.c, sizes...)
+	batch := &engine.Batch{}
 	if size.keys > 0 {
 		s.fillKeys(batch, size.keys)
 	} else if size.records > 0 {
@@ -51,7 +52,12 @@ func (s *store) fillKeys(batch *engine.Batch, n int) {
 		case "a delete":
 			mvcc.PutWrite(batch, key, 8, mvcc.Write{Kind: mvcc.KindDelete, StartTS: 7})
 		default:
-			mvcc.PutLock(batch, key, mvcc.Lock{Kind: mvcc.KindDelete, Primary: []byte("p"), StartTS: uint64(7 + i), TTL: 1000})
+			mvcc.PutLock(batch, key, mvcc.Lock{
+				Kind:    mvcc.KindDelete,
+				Primary: []byte("p"),
+				StartTS: uint64(7 + i),
+				TTL:     1000,
+			})
 		}
 	}
 	s.Logf("# each of the keys %s has %s", list(s.bulk), has)

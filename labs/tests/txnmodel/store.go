@@ -22,11 +22,13 @@ import (
 	"tinykv/labs/tests/spy"
 )
 
-// Rules are the rules of a handout, by the command that breaks them. A command without a rule is not checked.
+// Rules are the rules of a handout, by the command that breaks them. A command without a rule is
+// not checked.
 type Rules struct {
 	Get, Prewrite, Commit, Scan, Rollback, Status, Resolve, Lock, Unlock explain.Rule
 
-	// A prewrite breaks one of these if it meets no conflict: it is late, it inserts a key that has a value, or only locks decide it.
+	// A prewrite breaks one of these if it meets no conflict: it is late, it inserts a key that has
+	// a value, or only locks decide it.
 	Late, Insert, AllOrNone explain.Rule
 
 	Reported explain.Rule // errors of the storage, and all that commands have in common
@@ -93,23 +95,34 @@ func (s *store) load() {
 	s.Must("reading the locks", mvcc.WalkLocks(snap, nil, nil, func(key mvcc.Key, l *mvcc.Lock) (bool, error) {
 		return change(key, func(k *keyState) { k.Lock = l })
 	}))
-	s.Must("reading the write records", mvcc.WalkVersions(snap, nil, nil, func(key mvcc.Key, v mvcc.Version) (bool, error) {
-		return change(key, func(k *keyState) { k.Records = append(k.Records, v) })
-	}))
+	s.Must("reading the write records",
+		mvcc.WalkVersions(snap, nil, nil, func(key mvcc.Key, v mvcc.Version) (bool, error) {
+			return change(key, func(k *keyState) { k.Records = append(k.Records, v) })
+		}))
 	it, err := snap.Iterator(engine.Default, engine.IterOptions{})
 	s.Must("an iterator", err)
 	for ok := it.First(); ok; ok = it.Next() {
 		key, _ := mvcc.KeyOf(engine.Default, it.Key())
 		_, err := change(key, func(k *keyState) {
-			k.Values = append(k.Values, longValue{^binary.BigEndian.Uint64(it.Key()[len(key):]), slices.Clone(it.Value())})
+			k.Values = append(k.Values, longValue{
+				^binary.BigEndian.Uint64(it.Key()[len(key):]),
+				slices.Clone(it.Value()),
+			})
 		})
 		s.Must("reading the long values", err)
 	}
 	s.Must("closing the iterator", it.Close())
 }
 
-// run runs a command and writes its batch. If the command has a rule, it passes the outcome to check. input has the arguments.
-func (s *store) run(rule explain.Rule, line string, input any, command func(engine.Snapshot) (any, *engine.Batch, error), check func(outcome)) {
+// run runs a command and writes its batch. If the command has a rule, it passes the outcome to
+// check. input has the arguments.
+func (s *store) run(
+	rule explain.Rule,
+	line string,
+	input any,
+	command func(engine.Snapshot) (any, *engine.Batch, error),
+	check func(outcome),
+) {
 	disk := &spy.Snapshot{Snapshot: s.snap, Once: true}
 	if rule.ID != "" && s.c.OneIn(8) {
 		disk.FailAt = 1 + s.c.IntN(explain.Pick(s.c, 2, 8))
@@ -134,7 +147,8 @@ func (s *store) run(rule explain.Rule, line string, input any, command func(engi
 	}
 }
 
-// expect checks that a command has failed with one of errs. If there are none, it must have this result and leave these records.
+// expect checks that a command has failed with one of errs. If there are none, it must have this
+// result and leave these records.
 func (s *store) expect(got outcome, errs []error, result any, after state) {
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	if got.diskFailed { // the right answer is fine, too: another key may have decided it
@@ -148,7 +162,8 @@ func (s *store) expect(got outcome, errs []error, result any, after state) {
 			wants = append(wants, errorText(err))
 		}
 		wants = slices.Compact(wants)
-		s.Check(slices.Contains(wants, errorText(got.err)), strings.Join(wants[:min(len(wants), 4)], " or "), "%s", errorText(got.err))
+		s.Check(slices.Contains(wants, errorText(got.err)), strings.Join(wants[:min(len(wants), 4)], " or "), "%s",
+			errorText(got.err))
 		s.Check(text(got.result) == "", "no result beside the error", "%s", text(got.result))
 		return
 	}
@@ -159,7 +174,8 @@ func (s *store) expect(got outcome, errs []error, result any, after state) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(union(after, got.after))) {
 		if !reflect.DeepEqual(after[key], got.after[key]) {
-			want, has := after[key].lines(key), got.after[key].lines(key)
+			want := after[key].lines(key)
+			has := got.after[key].lines(key)
 			s.Check(want == has, want, "%s", has)
 		}
 	}
@@ -194,7 +210,9 @@ func errorText(err error) string {
 	if err == nil {
 		return "no error"
 	}
-	for _, known := range []error{spy.ErrDisk, txn.ErrEmptyKey, txn.ErrKeyTooLarge, txn.ErrBadTimestamp, txn.ErrBadMutation} {
+	for _, known := range []error{
+		spy.ErrDisk, txn.ErrEmptyKey, txn.ErrKeyTooLarge, txn.ErrBadTimestamp, txn.ErrBadMutation,
+	} {
 		if errors.Is(err, known) {
 			return "error: " + known.Error()
 		}
@@ -206,7 +224,8 @@ func errorText(err error) string {
 	return explain.Error(err)
 }
 
-// text returns a value without its fields that are zero. Of a LastChange it leaves out the estimate.
+// text returns a value without its fields that are zero. Of a LastChange it leaves out the
+// estimate.
 func text(value any) string {
 	switch v := value.(type) {
 	case nil:

@@ -58,7 +58,13 @@ func (t *transaction) Commit() (uint64, error) {
 	}
 	primary, secondaries := keys[0], keys[1:]
 	for i, key := range keys {
-		res, err := t.sendPastLocks(command{Op: opPrewrite, Key: key, StartTS: t.startTS, Primary: primary, Value: t.writes[key]})
+		res, err := t.sendPastLocks(command{
+			Op:      opPrewrite,
+			Key:     key,
+			StartTS: t.startTS,
+			Primary: primary,
+			Value:   t.writes[key],
+		})
 		if res.Aborted {
 			err = errAborted
 		}
@@ -67,7 +73,8 @@ func (t *transaction) Commit() (uint64, error) {
 			return 0, err
 		}
 	}
-	// All keys are locked. A reader that has missed a lock began before now, so its snapshot is below this timestamp.
+	// All keys are locked. A reader that has missed a lock began before now, so its snapshot is
+	// below this timestamp.
 	commitTS := t.cluster.Timestamp()
 	res, err := t.send(command{Op: opCommit, Key: primary, StartTS: t.startTS, CommitTS: commitTS})
 	if err != nil {
@@ -81,7 +88,8 @@ func (t *transaction) Commit() (uint64, error) {
 	return commitTS, nil
 }
 
-// finish releases the transaction's locks once its outcome is certain. Errors don't matter: others resolve what is left.
+// finish releases the transaction's locks once its outcome is certain. Errors don't matter: others
+// resolve what is left.
 func (t *transaction) finish(keys []string, commitTS uint64) {
 	for _, key := range keys {
 		_ = t.release(key, t.startTS, commitTS)
@@ -116,8 +124,9 @@ func (t *transaction) sendPastLocks(c command) (result, error) {
 	}
 }
 
-// resolve removes an expired lock. Its owner may be slow and not dead, so merely asking the primary would not do: the answer could
-// change. The rollback makes it final, or finds the commit. Then the key follows its primary.
+// resolve removes an expired lock. Its owner may be slow and not dead, so merely asking the primary
+// would not do: the answer could change. The rollback makes it final, or finds the commit. Then the
+// key follows its primary.
 func (t *transaction) resolve(key string, l lock) error {
 	res, err := t.send(command{Op: opRollback, Key: l.Primary, StartTS: l.StartTS})
 	if err != nil || key == l.Primary {

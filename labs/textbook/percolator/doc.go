@@ -1,10 +1,11 @@
-// Package percolator is Percolator as its paper has it (Peng and Dabek, 2010, §2.2), with rollback records for requests that arrive
-// late. In stage 6b of the course, the learner writes it from nothing but the interface in api.go.
+// Package percolator is Percolator as its paper has it (Peng and Dabek, 2010, §2.2), with rollback
+// records for requests that arrive late. In stage 6b of the course, the learner writes it from
+// nothing but the interface in api.go.
 //
 //	Begin ──► Transaction ──Cluster.Send(key, request)──► Execute, on the store of that key ──► a batch for its engine
 //
-// There is no coordinator, and stores don't talk to each other. A client may die after any request. Other clients then finish its
-// transaction or roll it back.
+// There is no coordinator, and stores don't talk to each other. A client may die after any request.
+// Other clients then finish its transaction or roll it back.
 //
 // # Invariants
 //
@@ -12,5 +13,6 @@
 //  2. A transaction commits on all of its keys at one timestamp, or on none.
 //  3. Of two transactions that write a key and overlap in time, at most one commits.
 //
-// doc/textbook.md says what the production version in kv/txn and kv/client/percolator adds, and why.
+// doc/textbook.md says what the production version in kv/txn and kv/client/percolator adds, and
+// why.
 package percolator

@@ -91,7 +91,8 @@ type (
 	}
 )
 
-// versionKey sorts the versions of a key together, the newest first. The length keeps a longer key's versions from falling in between.
+// versionKey sorts the versions of a key together, the newest first. The length keeps a longer
+// key's versions from falling in between.
 func versionKey(key string, ts uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(binary.AppendUvarint(nil, uint64(len(key))), key...), ^ts)
 }
@@ -105,7 +106,8 @@ type row struct {
 	records  []record // the newest first
 }
 
-// get must not pass the lock of an older transaction, which may have a commit timestamp below this snapshot already.
+// get must not pass the lock of an older transaction, which may have a commit timestamp below this
+// snapshot already.
 func (r *row) get() (result, error) {
 	if r.lock != nil && r.lock.StartTS <= r.StartTS {
 		return result{Lock: r.lock}, nil
@@ -122,7 +124,8 @@ func (r *row) get() (result, error) {
 	return result{}, nil
 }
 
-// prewrite locks the key and stores the value. The first committer wins: a commit that this transaction hasn't seen aborts it.
+// prewrite locks the key and stores the value. The first committer wins: a commit that this
+// transaction hasn't seen aborts it.
 func (r *row) prewrite() result {
 	if r.outcome() != nil { // the request is late, and must not revive the lock
 		return result{Aborted: true}
@@ -142,7 +145,8 @@ func (r *row) prewrite() result {
 	return result{}
 }
 
-// commit replaces the lock by a record. On the primary, this is the instant at which the transaction commits.
+// commit replaces the lock by a record. On the primary, this is the instant at which the
+// transaction commits.
 func (r *row) commit() result {
 	if !r.ownsLock() {
 		w := r.outcome() // the command may be a repetition
@@ -153,7 +157,8 @@ func (r *row) commit() result {
 	return result{}
 }
 
-// rollback ends the transaction on this key, unless it has ended. On the primary it competes with commit, and only one can win.
+// rollback ends the transaction on this key, unless it has ended. On the primary it competes with
+// commit, and only one can win.
 func (r *row) rollback() result {
 	if w := r.outcome(); w != nil && !w.Rollback {
 		return result{CommitTS: w.TS}
@@ -190,7 +195,8 @@ func (r *row) load() error {
 	if err != nil && !errors.Is(err, engine.ErrNotFound) {
 		return err
 	}
-	it, err := r.snapshot.Iterator(engine.Write, engine.IterOptions{Lower: versionKey(r.Key, math.MaxUint64), Upper: versionKey(r.Key, 0)})
+	it, err := r.snapshot.Iterator(engine.Write,
+		engine.IterOptions{Lower: versionKey(r.Key, math.MaxUint64), Upper: versionKey(r.Key, 0)})
 	if err != nil {
 		return err
 	}

@@ -1,10 +1,11 @@
-// Package raft is Raft as its paper has it (Ongaro and Ousterhout, 2014): elections, replication, persistence and snapshots. In
-// stage 6a of the course, the learner writes it from nothing but the interface in api.go.
+// Package raft is Raft as its paper has it (Ongaro and Ousterhout, 2014): elections, replication,
+// persistence and snapshots. In stage 6a of the course, the learner writes it from nothing but the
+// interface in api.go.
 //
 //	Tick, Step, Propose, Compact ──► Node ──► Host: Save, Send, Apply, Restore
 //
-// A node has no goroutine, clock, file or socket. So the same code runs in a simulation (labs/tests/6a), and in three processes
-// (labs/textbook/raftkv).
+// A node has no goroutine, clock, file or socket. So the same code runs in a simulation
+// (labs/tests/6a), and in three processes (labs/textbook/raftkv).
 //
 // # Invariants
 //

@@ -1,4 +1,5 @@
-// The algorithm: elections, replication, snapshots. Sections and figures refer to the extended Raft paper.
+// The algorithm: elections, replication, snapshots. Sections and figures refer to the extended Raft
+// paper.
 
 package raft
 
@@ -40,11 +41,13 @@ type node struct {
 	commit, applied int // the last index that is known to be committed, and the last that the state machine has
 	timer           int // ticks until the next election or, on the leader, the next heartbeat
 
-	votes       map[int]bool // on a candidate: the nodes that have voted for it in this term
-	next, match []int        // on a leader, by node: the first index to send, and the last that is known to be replicated
+	votes map[int]bool // on a candidate: the nodes that have voted for it in this term
+	// on a leader, by node: the first index to send, and the last that is known to be replicated
+	next, match []int
 }
 
-// durable is what survives a crash. It is saved before any message that depends on it is sent (figure 2).
+// durable is what survives a crash. It is saved before any message that depends on it is sent
+// (figure 2).
 type durable struct {
 	Term     uint64
 	Vote     int      // in Term; 0 is none
@@ -77,8 +80,9 @@ type message struct {
 	Kind string
 	Term uint64 // the sender's
 
-	// Index and LogTerm name an entry: a candidate's last one, or the one before Entries. In an appendReply, Index is the last
-	// entry that matches the leader's if OK is set, and otherwise the last one that might.
+	// Index and LogTerm name an entry: a candidate's last one, or the one before Entries. In an
+	// appendReply, Index is the last entry that matches the leader's if OK is set, and otherwise
+	// the last one that might.
 	Index    int      `json:",omitzero"`
 	LogTerm  uint64   `json:",omitzero"`
 	Entries  []entry  `json:",omitempty"`
@@ -110,7 +114,8 @@ func (n *node) Tick() {
 	}
 }
 
-// Step implements Node. The rules about terms come first, so each handler sees only messages of the current term (§5.1).
+// Step implements Node. The rules about terms come first, so each handler sees only messages of the
+// current term (§5.1).
 func (n *node) Step(from int, data []byte) {
 	var m message
 	decode(data, &m)
@@ -118,7 +123,9 @@ func (n *node) Step(from int, data []byte) {
 		if n.role == leader {
 			n.resetTimer()
 		}
-		n.role, n.Term, n.Vote = follower, m.Term, 0
+		n.role = follower
+		n.Term = m.Term
+		n.Vote = 0
 		n.save()
 	}
 	if m.Term < n.Term {
@@ -158,7 +165,9 @@ func (n *node) follow() {
 
 // campaign begins a new term, in which the node votes for itself (§5.2).
 func (n *node) campaign() {
-	n.role, n.Term, n.Vote = candidate, n.Term+1, n.ID
+	n.role = candidate
+	n.Term++
+	n.Vote = n.ID
 	n.save()
 	n.resetTimer()
 	for _, peer := range n.peers() {
@@ -168,8 +177,9 @@ func (n *node) campaign() {
 	n.countVote(n.ID)
 }
 
-// onRequestVote grants one vote in a term, to a candidate whose log is at least as up to date as this one. A committed entry is on
-// a majority, and that overlaps with the winner's voters. So the winner has the entry (§5.4.1).
+// onRequestVote grants one vote in a term, to a candidate whose log is at least as up to date as
+// this one. A committed entry is on a majority, and that overlaps with the winner's voters. So the
+// winner has the entry (§5.4.1).
 func (n *node) onRequestVote(from int, m message) {
 	lastTerm := n.termAt(n.last())
 	upToDate := m.LogTerm > lastTerm || m.LogTerm == lastTerm && m.Index >= n.last()
@@ -188,7 +198,8 @@ func (n *node) countVote(from int) {
 	if !n.isMajority(len(n.votes)) {
 		return
 	}
-	// What this node learned as an earlier leader is void: other leaders may have replaced those entries.
+	// What this node learned as an earlier leader is void: other leaders may have replaced those
+	// entries.
 	n.role, n.next, n.match = leader, slices.Repeat([]int{n.last() + 1}, n.Size+1), make([]int, n.Size+1)
 	n.broadcast()
 }
@@ -205,7 +216,8 @@ func (n *node) Propose(command string) bool {
 	return true
 }
 
-// broadcast sends each follower what it lacks. That is also the heartbeat, and repeats what was lost.
+// broadcast sends each follower what it lacks. That is also the heartbeat, and repeats what was
+// lost.
 func (n *node) broadcast() {
 	n.timer = heartbeatTicks
 	for _, peer := range n.peers() {
@@ -213,24 +225,33 @@ func (n *node) broadcast() {
 	}
 }
 
-// replicate sends a follower the entries from its next index on, or the snapshot if that has replaced the first of them.
+// replicate sends a follower the entries from its next index on, or the snapshot if that has
+// replaced the first of them.
 func (n *node) replicate(to int) {
 	prev := n.next[to] - 1
 	if prev < n.Snapshot.Index {
 		n.send(to, message{Kind: installSnapshot, Snapshot: n.Snapshot})
 		return
 	}
-	n.send(to, message{Kind: appendEntries, Index: prev, LogTerm: n.termAt(prev), Entries: n.after(prev), Commit: n.commit})
+	n.send(to, message{
+		Kind:    appendEntries,
+		Index:   prev,
+		LogTerm: n.termAt(prev),
+		Entries: n.after(prev),
+		Commit:  n.commit,
+	})
 }
 
-// onAppendEntries accepts entries if the one before them matches. By induction, the logs then match up to there (§5.3).
+// onAppendEntries accepts entries if the one before them matches. By induction, the logs then match
+// up to there (§5.3).
 func (n *node) onAppendEntries(from int, m message) {
 	if !n.has(m.Index, m.LogTerm) {
 		n.send(from, message{Kind: appendReply, Index: min(m.Index-1, n.last())})
 		return
 	}
 	for i, e := range m.Entries {
-		// Only a conflict truncates the log. A late message may end before entries that this node has acknowledged since.
+		// Only a conflict truncates the log. A late message may end before entries that this node
+		// has acknowledged since.
 		if index := m.Index + 1 + i; !n.has(index, e.Term) {
 			n.Log = append(n.Log[:index-n.Snapshot.Index-1], m.Entries[i:]...)
 			n.save()
@@ -242,7 +263,8 @@ func (n *node) onAppendEntries(from int, m message) {
 	n.send(from, message{Kind: appendReply, OK: true, Index: matched})
 }
 
-// onAppendReply updates what the leader knows about a follower's log. Replies may be late, so the match never goes back.
+// onAppendReply updates what the leader knows about a follower's log. Replies may be late, so the
+// match never goes back.
 func (n *node) onAppendReply(from int, m message) {
 	if m.OK {
 		n.match[from] = max(n.match[from], m.Index)
@@ -254,8 +276,9 @@ func (n *node) onAppendReply(from int, m message) {
 	}
 }
 
-// advanceCommit commits the last entry of this term that a majority has, and with it all before. An entry of an earlier term isn't
-// safe on a majority: a node whose last entry has a higher term can still win an election, and replace it (figure 8).
+// advanceCommit commits the last entry of this term that a majority has, and with it all before. An
+// entry of an earlier term isn't safe on a majority: a node whose last entry has a higher term can
+// still win an election, and replace it (figure 8).
 func (n *node) advanceCommit() {
 	for index := n.last(); index > n.commit && n.termAt(index) == n.Term; index-- {
 		replicas := 1
@@ -317,7 +340,8 @@ func (n *node) termAt(index int) uint64 {
 	return n.after(index - 1)[0].Term
 }
 
-// has reports whether this node has an entry of the current leader. Entries in the snapshot are committed, so they match.
+// has reports whether this node has an entry of the current leader. Entries in the snapshot are
+// committed, so they match.
 func (n *node) has(index int, term uint64) bool {
 	return index <= n.Snapshot.Index || index <= n.last() && n.termAt(index) == term
 }

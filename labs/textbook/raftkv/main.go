@@ -1,4 +1,5 @@
-// Command raftkv is a key-value service on the Raft of stage 6a, and its client. Package service has the design.
+// Command raftkv is a key-value service on the Raft of stage 6a, and its client. Package service
+// has the design.
 package main
 
 import (

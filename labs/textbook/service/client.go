@@ -25,7 +25,8 @@ func (c Client) Get(ctx context.Context, key string) (string, error) {
 	return c.execute(ctx, http.MethodGet, key, "")
 }
 
-// Put sets the value of a key. It looks for the leader until ctx ends. After an error other than ErrUndetermined, nothing has changed.
+// Put sets the value of a key. It looks for the leader until ctx ends. After an error other than
+// ErrUndetermined, nothing has changed.
 func (c Client) Put(ctx context.Context, key, value string) error {
 	_, err := c.execute(ctx, http.MethodPut, key, value)
 	return err

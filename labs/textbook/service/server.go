@@ -54,8 +54,8 @@ type command struct {
 	Key, Value string
 }
 
-// Serve runs server number id of a group; addrs lists servers 1, 2, and so on. It keeps its state in a file in dir.
-// It returns only with an error, and then the process must end.
+// Serve runs server number id of a group; addrs lists servers 1, 2, and so on. It keeps its state
+// in a file in dir. It returns only with an error, and then the process must end.
 func Serve(id int, addrs []string, dir string) error {
 	if id < 1 || id > len(addrs) {
 		return fmt.Errorf("there is no server %d: use 1 to %d", id, len(addrs))
@@ -67,7 +67,11 @@ func Serve(id int, addrs []string, dir string) error {
 	if err := atomicfile.MakeDir(vfs.Default, dir, 0o755); err != nil {
 		return err
 	}
-	s := &server{file: filepath.Join(dir, fmt.Sprint("node", id)), pairs: map[string]string{}, waiting: map[string]chan string{}}
+	s := &server{
+		file:    filepath.Join(dir, fmt.Sprint("node", id)),
+		pairs:   map[string]string{},
+		waiting: map[string]chan string{},
+	}
 	saved, err := os.ReadFile(s.file)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -93,7 +97,8 @@ func Serve(id int, addrs []string, dir string) error {
 	return listener.NewHTTPServer(mux, nil, host).Serve(lis)
 }
 
-// call runs a method of the node. If it panics, the process ends: net/http would recover, and go on with a damaged node.
+// call runs a method of the node. If it panics, the process ends: net/http would recover, and go on
+// with a damaged node.
 func (s *server) call(method func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -1,4 +1,5 @@
-// Package balancetest simulates clusters for a balancer, in virtual time: stores execute its orders, and each order is checked.
+// Package balancetest simulates clusters for a balancer, in virtual time: stores execute its
+// orders, and each order is checked.
 //
 //	Balancer ◄── view of the cluster ◄── heartbeats ◄── stores
 //	   └───────────── orders ─────────────────────────────►┘
@@ -59,8 +60,13 @@ type placement struct{ region, store uint64 }
 // New returns a cluster without regions. Each store has a location.
 func New(t Test, seed uint64, opts balance.Options, locations ...string) *Simulation {
 	s := &Simulation{
-		Test: t, Random: rand.New(rand.NewPCG(seed, 0)), Now: time.Hour.Milliseconds(),
-		capacity: map[uint64]uint64{}, Dead: map[uint64]bool{}, caughtUp: map[uint64]int64{}, left: map[placement]bool{},
+		Test:     t,
+		Random:   rand.New(rand.NewPCG(seed, 0)),
+		Now:      time.Hour.Milliseconds(),
+		capacity: map[uint64]uint64{},
+		Dead:     map[uint64]bool{},
+		caughtUp: map[uint64]int64{},
+		left:     map[placement]bool{},
 	}
 	view, err := cluster.New(cluster.Meta{ClusterID: 1, Bootstrapped: true}, nil)
 	s.Must("cluster.New", err)
@@ -82,7 +88,11 @@ func (s *Simulation) Join(zone string, capacity uint64, more ...cluster.Label) (
 	id = s.NewID()
 	s.Logf("store %d joins, in zone %q", id, zone)
 	s.capacity[id] = capacity
-	s.put(cluster.Store{ID: id, Address: fmt.Sprintf("store-%d:1", id), Labels: append([]cluster.Label{{Key: "zone", Value: zone}}, more...)})
+	s.put(cluster.Store{
+		ID:      id,
+		Address: fmt.Sprintf("store-%d:1", id),
+		Labels:  append([]cluster.Label{{Key: "zone", Value: zone}}, more...),
+	})
 	s.ReportStores()
 	return id
 }
@@ -98,7 +108,8 @@ func (s *Simulation) ReportStores() {
 	s.reported = s.Now
 	for id, capacity := range s.capacity {
 		if !s.Dead[id] {
-			s.Must("StoreHeartbeat", s.View.StoreHeartbeat(cluster.StoreStats{StoreID: id, Capacity: capacity, Available: capacity}, s.Now))
+			s.Must("StoreHeartbeat",
+				s.View.StoreHeartbeat(cluster.StoreStats{StoreID: id, Capacity: capacity, Available: capacity}, s.Now))
 		}
 	}
 }
@@ -108,7 +119,11 @@ func (s *Simulation) AddRegions(count, replicas int) {
 	all := s.View.Stores()
 	for i := range count {
 		id := s.NewID()
-		r := region.Region{ID: id, Epoch: region.Epoch{ConfVer: 1, Version: 1}, Range: region.Range{Start: key(i), End: key(i + 1)}}
+		r := region.Region{
+			ID:    id,
+			Epoch: region.Epoch{ConfVer: 1, Version: 1},
+			Range: region.Range{Start: key(i), End: key(i + 1)},
+		}
 		if i == 0 {
 			r.Range.Start = nil
 		}
@@ -121,7 +136,12 @@ func (s *Simulation) AddRegions(count, replicas int) {
 			r.Peers = append(r.Peers, region.Peer{ID: s.NewID(), StoreID: all[j].Store.ID})
 			all[j].Load.Replicas++
 		}
-		s.Report(cluster.RegionInfo{Region: r, Leader: r.Peers[i%replicas], Term: 1, ApproximateSize: 64<<20 + s.Random.Uint64N(64<<20)})
+		s.Report(cluster.RegionInfo{
+			Region:          r,
+			Leader:          r.Peers[i%replicas],
+			Term:            1,
+			ApproximateSize: 64<<20 + s.Random.Uint64N(64<<20),
+		})
 	}
 }
 
@@ -185,7 +205,8 @@ func (s *Simulation) CarryOut() {
 	}
 }
 
-// execute does what the leader of a region does, and checks that the order is possible, and that the region keeps a live majority.
+// execute does what the leader of a region does, and checks that the order is possible, and that
+// the region keeps a live majority.
 func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 	if order.Kind == balance.TransferLeader && s.Dead[order.Store] {
 		return // the scheduler doesn't know yet
@@ -195,34 +216,43 @@ func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 		return
 	}
 	peer, has := r.Region.PeerOn(order.Store)
-	s.Logf("minute %.1f, region %d on %v, led by store %d: %v", float64(s.Now)/60_000-60, r.Region.ID, stores(&r), r.Leader.StoreID, order)
-	s.check("orders", (order.Kind == balance.AddLearner) != has, "a replica is added on another store, and changed where there is one", "%v", order)
+	s.Logf("minute %.1f, region %d on %v, led by store %d: %v",
+		float64(s.Now)/60_000-60, r.Region.ID, stores(&r), r.Leader.StoreID, order)
+	s.check("orders", (order.Kind == balance.AddLearner) != has,
+		"a replica is added on another store, and changed where there is one", "%v", order)
 	r.Region.Epoch.ConfVer++
-	r.Region.Peers, r.Learners = slices.Clone(r.Region.Peers), slices.Clone(r.Learners)
+	r.Region.Peers = slices.Clone(r.Region.Peers)
+	r.Learners = slices.Clone(r.Learners)
 	switch order.Kind {
 	case balance.AddLearner:
 		peer = region.Peer{ID: s.NewID(), StoreID: order.Store}
 		if s.caughtUp[peer.ID] = s.Now + Tick + s.Random.Int64N(5*Tick); s.Dead[order.Store] {
 			s.caughtUp[peer.ID] = math.MaxInt64
 		}
-		r.Region.Peers, r.Learners, r.Pending = append(r.Region.Peers, peer), append(r.Learners, peer.ID), append(r.Pending, peer.ID)
+		r.Region.Peers = append(r.Region.Peers, peer)
+		r.Learners = append(r.Learners, peer.ID)
+		r.Pending = append(r.Pending, peer.ID)
 		s.Moves++
 		if s.left[placement{r.Region.ID, order.Store}] {
 			s.Returns++
 		}
 	case balance.Promote:
-		s.check("orders", !slices.Contains(r.Pending, peer.ID), "a learner gets a vote when it has the data", "%v, without the data", order)
+		s.check("orders", !slices.Contains(r.Pending, peer.ID), "a learner gets a vote when it has the data",
+			"%v, without the data", order)
 		r.Learners = slices.DeleteFunc(r.Learners, func(id uint64) bool { return id == peer.ID })
 	case balance.TransferLeader:
-		s.check("orders", !slices.Contains(r.Learners, peer.ID), "a voter becomes the leader", "%v, which has a learner", order)
-		s.check("orders", !slices.Contains(r.Pending, peer.ID) && !slices.Contains(r.Down, peer.ID), "the next leader responds, and has the data",
+		s.check("orders", !slices.Contains(r.Learners, peer.ID), "a voter becomes the leader",
+			"%v, which has a learner", order)
+		s.check("orders", !slices.Contains(r.Pending, peer.ID) && !slices.Contains(r.Down, peer.ID),
+			"the next leader responds, and has the data",
 			"%v", order)
 		r.Region.Epoch.ConfVer--
 		r.Leader = peer
 		r.Term++
 		s.Transfers++
 	case balance.Remove:
-		s.check("orders", r.Leader != peer, "the leadership is transferred before the leader is removed", "%v, which leads", order)
+		s.check("orders", r.Leader != peer, "the leadership is transferred before the leader is removed",
+			"%v, which leads", order)
 		r.Region.Peers = slices.DeleteFunc(r.Region.Peers, func(p region.Peer) bool { return p == peer })
 		r.Learners = slices.DeleteFunc(r.Learners, func(id uint64) bool { return id == peer.ID })
 		s.left[placement{r.Region.ID, order.Store}] = true
@@ -236,7 +266,8 @@ func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 			}
 		}
 	}
-	s.check("orders", alive > voters/2, "a majority of the region's voters is alive after each order", "%d of %d", alive, voters)
+	s.check("orders", alive > voters/2,
+		"a majority of the region's voters is alive after each order", "%d of %d", alive, voters)
 	s.Report(r)
 }
 
@@ -245,12 +276,14 @@ func (s *Simulation) merge(source cluster.RegionInfo) {
 	o, _ := s.Balancer.Operator(source.Region.ID)
 	target, _ := s.View.RegionByID(o.Target.ID)
 	s.Logf("region %d merges into region %d", source.Region.ID, target.Region.ID)
-	from, to := slices.Sorted(slices.Values(stores(&source))), slices.Sorted(slices.Values(stores(&target)))
+	from := slices.Sorted(slices.Values(stores(&source)))
+	to := slices.Sorted(slices.Values(stores(&target)))
 	s.check("orders", slices.Equal(from, to), "regions that merge are on the same stores", "%v and %v", from, to)
 	if keys, more := &target.Region.Range, source.Region.Range; len(keys.End) > 0 && bytes.Equal(keys.End, more.Start) {
 		keys.End = more.End
 	} else {
-		s.check("orders", len(more.End) > 0 && bytes.Equal(more.End, keys.Start), "regions that merge are neighbours", "%v and %v", more, *keys)
+		s.check("orders", len(more.End) > 0 && bytes.Equal(more.End, keys.Start),
+			"regions that merge are neighbours", "%v and %v", more, *keys)
 		keys.Start = more.Start
 	}
 	target.Region.Epoch.Version = max(target.Region.Epoch.Version, source.Region.Epoch.Version) + 1
@@ -283,11 +316,13 @@ func (s *Simulation) Pass(d time.Duration) {
 	}
 }
 
-// Settle runs until no operator has run for more than a minute, and the patrols have visited every region in that time.
+// Settle runs until no operator has run for more than a minute, and the patrols have visited every
+// region in that time.
 func (s *Simulation) Settle() {
 	patrols := max(7, len(s.Regions())/1000+1)
 	for quiet, ticks := 0, 0; quiet <= patrols; ticks++ {
-		s.check("rest", ticks < 20_000, "the cluster comes to rest", "after %d patrols these operators are running: %v", ticks, s.Balancer.Operators())
+		s.check("rest", ticks < 20_000, "the cluster comes to rest", "after %d patrols these operators are running: %v",
+			ticks, s.Balancer.Operators())
 		s.Step()
 		if len(s.Balancer.Operators()) > 0 {
 			quiet = 0

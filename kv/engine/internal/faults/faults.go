@@ -10,17 +10,20 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Stop ends the process because the disk under dir reported an error. After a failed write or sync the operating system may
-// drop the data and report success the next time, so no later result of this disk can be trusted. Engines report missing
-// files in the same way; advice is the remedy for that case, as in Damaged.
+// Stop ends the process because the disk under dir reported an error. After a failed write or sync
+// the operating system may drop the data and report success the next time, so no later result of
+// this disk can be trusted. Engines report missing files in the same way; advice is the remedy for
+// that case, as in Damaged.
 func Stop(log *slog.Logger, dir string, err error, advice string) {
-	log.Error("the disk failed, the process stops: repair the disk or make room on it, then start again; if files are damaged, "+
-		remedy(advice), "dir", dir, "err", oneLine(err))
+	log.Error(
+		"the disk failed, the process stops: repair the disk or make room on it, then start again; "+
+			"if files are damaged, "+
+			remedy(advice), "dir", dir, "err", oneLine(err))
 	os.Exit(1)
 }
 
-// Damaged returns the error of an Open that found damaged files: engine.ErrCorrupt in one line, with the remedy. If advice
-// is empty, the remedy is a backup.
+// Damaged returns the error of an Open that found damaged files: engine.ErrCorrupt in one line,
+// with the remedy. If advice is empty, the remedy is a backup.
 func Damaged(dir string, err error, advice string) error {
 	return fmt.Errorf("open %s: %w: %s; %s", dir, engine.ErrCorrupt, oneLine(err), remedy(advice))
 }

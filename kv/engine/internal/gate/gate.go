@@ -1,4 +1,5 @@
-// Package gate lets Close of an engine wait for its readers and writers: each enters the gate and leaves it, and Close shuts it.
+// Package gate lets Close of an engine wait for its readers and writers: each enters the gate and
+// leaves it, and Close shuts it.
 package gate
 
 import (
@@ -14,7 +15,8 @@ type Gate struct {
 	empty  chan struct{} // set by Shut; closed when inside is 0
 }
 
-// Enter must be followed by Leave. After Shut it returns engine.ErrClosed, and the caller is not inside.
+// Enter must be followed by Leave. After Shut it returns engine.ErrClosed, and the caller is not
+// inside.
 func (g *Gate) Enter() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -35,7 +37,8 @@ func (g *Gate) Leave() {
 	}
 }
 
-// Shut makes Enter fail from now on, and waits until all callers have left. A second Shut returns engine.ErrClosed at once.
+// Shut makes Enter fail from now on, and waits until all callers have left. A second Shut returns
+// engine.ErrClosed at once.
 func (g *Gate) Shut() error {
 	g.mu.Lock()
 	if g.empty != nil {

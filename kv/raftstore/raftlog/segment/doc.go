@@ -1,31 +1,37 @@
-// Package segment stores the Raft logs of all regions in append-only files, with an index in memory. It follows TiKV's Raft Engine.
-// Entries arrive in order and are soon deleted, so the sorting and the compactions of an LSM tree gain nothing for them.
+// Package segment stores the Raft logs of all regions in append-only files, with an index in
+// memory. It follows TiKV's Raft Engine. Entries arrive in order and are soon deleted, so the
+// sorting and the compactions of an LSM tree gain nothing for them.
 //
 //	index      region 7: state, entry 41, entry 42       region 9: state, entry 5
 //	                       └───────│─────────│─────────────┐         │       │
 //	                               ▼         ▼             ▼         ▼       ▼
 //	segments   [ 11: spare ] [ 12: sealed ] [ 13: sealed ] [ 14: active             ] ◄── Write
 //
-// A write appends records to the active segment (format.go): the new entries, and then the state of each changed region. Nothing
-// is deleted in place. The newest state of a region says which indexes its log has, and for each of these indexes the newest
-// record holds the entry. These records are live, and all others are garbage. Open reads all segments to build the index (open.go).
+// A write appends records to the active segment (format.go): the new entries, and then the state of
+// each changed region. Nothing is deleted in place. The newest state of a region says which indexes
+// its log has, and for each of these indexes the newest record holds the entry. These records are
+// live, and all others are garbage. Open reads all segments to build the index (open.go).
 //
-// The records between two syncs are one block, with one checksum. A full segment is sealed: it gets no more blocks.
+// The records between two syncs are one block, with one checksum. A full segment is sealed: it gets
+// no more blocks.
 //
-// When most bytes are garbage, the log purges its oldest segment: it appends the live records again, and keeps the file as a spare
-// for a later segment (purge.go).
+// When most bytes are garbage, the log purges its oldest segment: it appends the live records
+// again, and keeps the file as a spare for a later segment (purge.go).
 //
 // Invariants, besides those of package raftlog:
 //
 //	S1  a block is synced before the next one is written, so a crash can tear only the last block
 //	S2  a segment is sealed before the next one exists
 //	S3  segments disappear oldest first, and only when the copies of their live records are durable
-//	S4  an empty block follows the last block as soon as that is synced. So damage in it isn't mistaken for a torn write, which
-//	    would drop entries or a vote that the store has acknowledged (Alagappan and others, Protocol-Aware Recovery, §3.3.3)
+//	S4  an empty block follows the last block as soon as that is synced. So damage in it isn't mistaken for a torn
+//	    write, which would drop entries or a vote that the store has acknowledged (Alagappan and others, Protocol-Aware
+//	    Recovery, §3.3.3)
 //
-// The files take about twice the live bytes at most, plus 14 segments. After a large compaction each Write frees one segment,
-// until that holds again. A segment exceeds its size by at most one batch. The index takes 24 bytes for each entry.
+// The files take about twice the live bytes at most, plus 14 segments. After a large compaction
+// each Write frees one segment, until that holds again. A segment exceeds its size by at most one
+// batch. The index takes 24 bytes for each entry.
 //
-// What it leaves out: compression, parallel recovery, and a limit for all logs together. If the power fails before the empty block of S4
-// reaches the disk, damage in the last block can't be told from a torn write, and is dropped like one.
+// What it leaves out: compression, parallel recovery, and a limit for all logs together. If the
+// power fails before the empty block of S4 reaches the disk, damage in the last block can't be told
+// from a torn write, and is dropped like one.
 package segment

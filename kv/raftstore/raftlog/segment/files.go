@@ -15,8 +15,9 @@ import (
 const (
 	nameFormat = "%010d.raftlog"
 
-	// growBytes is the step in which a file grows, filled with zeros. A sync is much faster if the file has not grown: the file system
-	// then has no metadata to write. That is also the reason to reuse files.
+	// growBytes is the step in which a file grows, filled with zeros. A sync is much faster if the
+	// file has not grown: the file system then has no metadata to write. That is also the reason to
+	// reuse files.
 	growBytes = 256 << 10
 
 	// bufferBytes is the size at which a block is written although no caller has asked for a sync.
@@ -29,8 +30,9 @@ var zeros [growBytes]byte
 // location says where a record is.
 type location struct{ segment, offset, size, checksum uint32 }
 
-// files are the segments of a log. Their numbers are consecutive: first the spare ones, then the sealed ones, then the active one.
-// Any goroutine may call sync; only the log's goroutine may call the other methods.
+// files are the segments of a log. Their numbers are consecutive: first the spare ones, then the
+// sealed ones, then the active one. Any goroutine may call sync; only the log's goroutine may call
+// the other methods.
 type files struct {
 	fs     vfs.FS
 	dir    string
@@ -56,7 +58,8 @@ func (f *files) path(segment uint32) string {
 
 func (f *files) oldestSealed() uint32 { return f.active - uint32(len(f.sealed)) }
 
-// atomically puts all records that fill adds into one block. It returns the sizes of that block and of the active segment.
+// atomically puts all records that fill adds into one block. It returns the sizes of that block and
+// of the active segment.
 func (f *files) atomically(fill func()) (blockBytes, segmentBytes int) {
 	f.blockMu.Lock()
 	defer f.blockMu.Unlock()
@@ -80,7 +83,9 @@ func (f *files) sync() error {
 	defer f.syncMu.Unlock()
 	f.blockMu.Lock()
 	block, offset := f.block, f.offset
-	f.block, f.offset, f.unused = f.unused, offset+len(block), nil
+	f.block = f.unused
+	f.offset = offset + len(block)
+	f.unused = nil
 	f.blockMu.Unlock()
 	if f.failure == nil && len(block) > 0 {
 		if f.failure = f.writeBlock(block, offset); f.failure == nil {
@@ -108,7 +113,8 @@ func (f *files) writeBlock(block []byte, offset int) error {
 	return f.file.SyncData()
 }
 
-// confirm writes an empty block after a block that is durable (S4). It needs no sync, and the next block overwrites it.
+// confirm writes an empty block after a block that is durable (S4). It needs no sync, and the next
+// block overwrites it.
 func (f *files) confirm(offset int) error {
 	finishBlock(f.empty[:], f.active, offset)
 	_, err := f.file.WriteAt(f.empty[:], int64(offset))
@@ -130,7 +136,9 @@ func (f *files) rotate() error {
 			return err
 		}
 	}
-	f.active, f.sealed, f.offset = f.active+1, append(f.sealed, f.offset), 0
+	f.active++
+	f.sealed = append(f.sealed, f.offset)
+	f.offset = 0
 	return f.openActive()
 }
 
@@ -141,7 +149,8 @@ func (f *files) takeSpare() string {
 	return path
 }
 
-// openActive opens or creates the file of the active segment, and makes its name and its content durable.
+// openActive opens or creates the file of the active segment, and makes its name and its content
+// durable.
 func (f *files) openActive() (err error) {
 	if err := f.close(); err != nil {
 		return err

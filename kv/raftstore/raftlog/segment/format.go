@@ -1,4 +1,5 @@
-// The format of a segment. It is a sequence of blocks, and an empty block ends it. A block holds the records of whole batches.
+// The format of a segment. It is a sequence of blocks, and an empty block ends it. A block holds
+// the records of whole batches.
 //
 //	block    segment u32, offset u32, length u32, crc32c u32; records
 //	record   length u32; kind, region; then by kind:
@@ -8,8 +9,9 @@
 //	           removal   nothing
 //	           owned     owner; then as state
 //
-// A u32 is little endian, and the other numbers are uvarints. A block contains its own segment number and offset, so the old
-// blocks of a reused file are invalid. Its checksum covers the rest of the block.
+// A u32 is little endian, and the other numbers are uvarints. A block contains its own segment
+// number and offset, so the old blocks of a reused file are invalid. Its checksum covers the rest
+// of the block.
 
 package segment
 
@@ -54,7 +56,8 @@ func finishBlock(block []byte, segment uint32, offset int) {
 	order.PutUint32(block[12:], blockChecksum(block))
 }
 
-// blockAt returns the records of the block at an offset of a segment, and false if no valid block begins there.
+// blockAt returns the records of the block at an offset of a segment, and false if no valid block
+// begins there.
 func blockAt(content []byte, segment uint32, offset int) ([]byte, bool) {
 	p := content[offset:]
 	if len(p) < headerBytes || order.Uint32(p) != segment || order.Uint32(p[4:]) != uint32(offset) {
@@ -100,7 +103,8 @@ func (r *record) appendTo(p []byte) []byte {
 	case entryRecord:
 		p = append(appendNumbers(p, e.Index, e.Term, uint64(e.Type)), e.Data...)
 	case stateRecord:
-		p = appendNumbers(p, s.Hard.Term, s.Hard.Vote, s.Hard.Commit, s.Truncated.Index, s.Truncated.Term, s.Last.Index, s.Last.Term)
+		p = appendNumbers(p, s.Hard.Term, s.Hard.Vote, s.Hard.Commit, s.Truncated.Index, s.Truncated.Term,
+			s.Last.Index, s.Last.Term)
 		if in := s.Install; in != nil {
 			p = append(append(appendNumbers(p, uint64(len(in.File))), in.File...), in.Header...)
 		}
@@ -109,7 +113,8 @@ func (r *record) appendTo(p []byte) []byte {
 	return p
 }
 
-// decodeRecord returns the first record of p and its size. The checksum of p must have been verified. An entry shares the memory of p.
+// decodeRecord returns the first record of p and its size. The checksum of p must have been
+// verified. An entry shares the memory of p.
 func decodeRecord(p []byte) (r record, size int) {
 	size = int(order.Uint32(p))
 	p = readNumbers(p[lengthBytes:size:size], &r.kind, &r.region)
@@ -124,7 +129,8 @@ func decodeRecord(p []byte) (r record, size int) {
 		}
 		e.Type = raft.EntryType(n)
 	case stateRecord:
-		p = readNumbers(p, &s.Hard.Term, &s.Hard.Vote, &s.Hard.Commit, &s.Truncated.Index, &s.Truncated.Term, &s.Last.Index, &s.Last.Term)
+		p = readNumbers(p, &s.Hard.Term, &s.Hard.Vote, &s.Hard.Commit, &s.Truncated.Index, &s.Truncated.Term,
+			&s.Last.Index, &s.Last.Term)
 		if len(p) > 0 {
 			p = readNumbers(p, &n)
 			s.Install = &raftlog.Install{File: string(p[:n]), Header: bytes.Clone(p[n:])}

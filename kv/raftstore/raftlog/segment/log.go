@@ -35,7 +35,8 @@ type regionLog struct {
 	bytes   int    // the size of their records
 	changed bool   // it is in Log.changed
 
-	// cache holds the entries of the last slots. Callers have slices of it, so its elements are never overwritten (G4).
+	// cache holds the entries of the last slots. Callers have slices of it, so its elements are
+	// never overwritten (G4).
 	cache []raft.Entry
 }
 
@@ -160,7 +161,8 @@ func (l *Log) damaged(segment uint32, offset int) error {
 	return fmt.Errorf("%w: %s is damaged at byte %d", raftlog.ErrCorrupt, l.files.path(segment), offset)
 }
 
-// DiskBytes returns the total size of the files, skipping any whose size can't be read. Any goroutine may call it.
+// DiskBytes returns the total size of the files, skipping any whose size can't be read. Any
+// goroutine may call it.
 func (l *Log) DiskBytes() (bytes uint64) {
 	segments, _ := l.files.list()
 	for _, segment := range segments {

@@ -51,7 +51,8 @@ func batchOf(region uint64, entries ...raft.Entry) *raftlog.Batch {
 	return &b
 }
 
-// fill appends n entries to a region, each in a block of its own, and compacts all but the last keep entries.
+// fill appends n entries to a region, each in a block of its own, and compacts all but the last
+// keep entries.
 func fill(t *testing.T, l *Log, region, n, keep uint64) {
 	t.Helper()
 	s, _, _ := l.State(region)
@@ -116,7 +117,10 @@ func TestDamageInASyncedBlockIsReported(t *testing.T) {
 }
 
 func TestMissingSegmentIsReported(t *testing.T) {
-	for segment, want := range map[uint32]string{1: "entry 1 of region 7 is missing", 2: "0000000002.raftlog is missing"} {
+	for segment, want := range map[uint32]string{
+		1: "entry 1 of region 7 is missing",
+		2: "0000000002.raftlog is missing",
+	} {
 		l := open(t, vfs.NewMem())
 		fill(t, l, 7, 30, 100)
 		require.NoError(t, l.files.fs.Remove(l.files.path(segment)))

@@ -16,12 +16,14 @@ import (
 type Options struct {
 	FS vfs.FS // nil: the real file system
 
-	// SegmentBytes is the size at which a segment is sealed. The entries of the last four segments are cached. Default: 8 MiB.
+	// SegmentBytes is the size at which a segment is sealed. The entries of the last four segments
+	// are cached. Default: 8 MiB.
 	SegmentBytes int
 }
 
-// Open opens the log in dir, which it creates if it is missing. The caller must make sure that no other process uses dir. Everything that
-// Open finds is durable when it returns. Errors: raftlog.ErrCorrupt, errors from the file system.
+// Open opens the log in dir, which it creates if it is missing. The caller must make sure that no
+// other process uses dir. Everything that Open finds is durable when it returns. Errors:
+// raftlog.ErrCorrupt, errors from the file system.
 func Open(dir string, opts Options) (*Log, error) {
 	l := &Log{
 		files:        files{fs: cmp.Or(opts.FS, vfs.Default), dir: dir, active: 1},
@@ -109,7 +111,8 @@ func (l *Log) loadSegment(segment uint32, isLast bool, found map[uint64][]foundE
 
 // fillSlots points the slot of each index in a region's log to the newest record with that index.
 func (l *Log) fillSlots(r *regionLog, found []foundEntry) error {
-	first, last := r.state.Truncated.Index+1, r.state.Last.Index
+	first := r.state.Truncated.Index + 1
+	last := r.state.Last.Index
 	r.slots = make([]slot, last+1-first)
 	for _, e := range found {
 		if first <= e.index && e.index <= last {
@@ -118,7 +121,8 @@ func (l *Log) fillSlots(r *regionLog, found []foundEntry) error {
 	}
 	for i, s := range r.slots {
 		if s.size == 0 {
-			return fmt.Errorf("%w: entry %d of region %d is missing in %s", raftlog.ErrCorrupt, first+uint64(i), r.id, l.files.dir)
+			return fmt.Errorf("%w: entry %d of region %d is missing in %s",
+				raftlog.ErrCorrupt, first+uint64(i), r.id, l.files.dir)
 		}
 	}
 	l.count(r, r.slots, 1)

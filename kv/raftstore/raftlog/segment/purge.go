@@ -1,4 +1,5 @@
-// Purging frees the oldest segment. Most of its records are garbage, but a few may belong to idle regions and must be copied first.
+// Purging frees the oldest segment. Most of its records are garbage, but a few may belong to idle
+// regions and must be copied first.
 
 package segment
 
@@ -8,11 +9,12 @@ import (
 	"tinykv/kv/engine"
 )
 
-// maxSpare bounds the files that wait for reuse. One compaction of a busy region frees about maxSpare/2 files.
+// maxSpare bounds the files that wait for reuse. One compaction of a busy region frees about
+// maxSpare/2 files.
 const maxSpare = 8
 
-// shouldPurge reports whether more than half of the sealed segments is garbage. With that rule the log copies, over time, fewer bytes
-// than it frees.
+// shouldPurge reports whether more than half of the sealed segments is garbage. With that rule the
+// log copies, over time, fewer bytes than it frees.
 func (l *Log) shouldPurge() bool {
 	total := 0
 	for _, size := range l.files.sealed {
@@ -21,13 +23,15 @@ func (l *Log) shouldPurge() bool {
 	return len(l.files.sealed) > cachedSegments && total > 2*l.liveBytes
 }
 
-// purge copies the live records of the oldest sealed segment to the active one, and makes its file a spare.
+// purge copies the live records of the oldest sealed segment to the active one, and makes its file
+// a spare.
 func (l *Log) purge() error {
 	f := &l.files
 	if err := l.copyLive(f.oldestSealed()); err != nil {
 		return err
 	}
-	// A removal record is not copied: the older records of its region disappear no later than it does (S3).
+	// A removal record is not copied: the older records of its region disappear no later than it
+	// does (S3).
 	f.sealed, f.spare = f.sealed[1:], f.spare+1
 	if f.spare <= maxSpare {
 		return nil
@@ -38,7 +42,8 @@ func (l *Log) purge() error {
 	return f.syncDir(f.dir)
 }
 
-// copyLive writes the live records of a segment again. Its sync also covers the writes that made the segment's other records garbage.
+// copyLive writes the live records of a segment again. Its sync also covers the writes that made
+// the segment's other records garbage.
 func (l *Log) copyLive(segment uint32) error {
 	var live []*slot
 	regions, _ := l.Regions()
@@ -70,7 +75,8 @@ func (l *Log) readSlots(segment uint32, slots []*slot) ([]record, error) {
 		return nil, nil
 	}
 	content, err := l.files.content(segment)
-	records, reader := make([]record, len(slots)), bytes.NewReader(content)
+	records := make([]record, len(slots))
+	reader := bytes.NewReader(content)
 	for i := 0; i < len(slots) && err == nil; i++ {
 		records[i], err = l.readRecord(reader, slots[i].location)
 	}

@@ -11,7 +11,8 @@ import (
 	"tinykv/raft"
 )
 
-// cachedSegments is the number of sealed segments whose entries stay in memory, besides those of the active one.
+// cachedSegments is the number of sealed segments whose entries stay in memory, besides those of
+// the active one.
 const cachedSegments = 3
 
 // Write implements raftlog.Log. A batch of any size is atomic.
@@ -44,7 +45,8 @@ func (l *Log) write(fill func(), d engine.Durability) error {
 	return nil
 }
 
-// change returns a region's in-memory index, and notes that its state must be written. An unknown region gets an empty log.
+// change returns a region's in-memory index, and notes that its state must be written. An unknown
+// region gets an empty log.
 func (l *Log) change(region uint64) *regionLog {
 	r, ok := l.regions[region]
 	if !ok {
@@ -79,7 +81,8 @@ func (l *Log) shrinkCaches() {
 	}
 }
 
-// limitCache keeps at most the last n entries. It copies them, because the old array would keep the dropped entries in memory.
+// limitCache keeps at most the last n entries. It copies them, because the old array would keep the
+// dropped entries in memory.
 func (r *regionLog) limitCache(n int) {
 	if n < len(r.cache) {
 		r.cache = append([]raft.Entry(nil), r.cache[len(r.cache)-n:]...)
@@ -113,8 +116,8 @@ func (w writer) Append(region uint64, entries []raft.Entry) {
 	r.cache = append(r.cache, entries...)
 }
 
-// withRoom returns a list with room for n more elements. It doubles a full list: append would grow it by only a quarter, and so
-// copy each element of a long log about five times.
+// withRoom returns a list with room for n more elements. It doubles a full list: append would grow
+// it by only a quarter, and so copy each element of a long log about five times.
 func withRoom[E any](list []E, n int) []E {
 	if len(list)+n <= cap(list) {
 		return list
@@ -122,7 +125,8 @@ func withRoom[E any](list []E, n int) []E {
 	return slices.Grow(list, max(n, len(list)+1))
 }
 
-// countUpTo returns the number of entries up to and including an index. It panics if the index is outside the log.
+// countUpTo returns the number of entries up to and including an index. It panics if the index is
+// outside the log.
 func (r *regionLog) countUpTo(index uint64) int {
 	if s := &r.state; index < s.Truncated.Index || index > s.Last.Index {
 		panic(fmt.Sprintf("segment: index %d is outside the log of region %d, which goes from %d to %d", index, r.id,

@@ -20,7 +20,8 @@ const (
 	ClusterID = 7
 	// TickInterval is the time between two ticks.
 	TickInterval = 100 * time.Millisecond
-	// FirstIndex is the index of the first entry of every log. store.Bootstrap starts logs after entry 5/5.
+	// FirstIndex is the index of the first entry of every log. store.Bootstrap starts logs after
+	// entry 5/5.
 	FirstIndex = 6
 	// FirstTerm is the term of the entry before the first one.
 	FirstTerm = 5
@@ -30,10 +31,11 @@ const (
 
 // Options describe a cluster. The zero value is three stores and one region.
 type Options struct {
-	Stores     int                     // stores that have a peer of each region: 1 to 5; default 3
-	Spares     int                     // further stores, which start with empty disks
-	Regions    int                     // default 1. Region 2 starts at key "b", region 3 at "c", and so on; region 27 at "z00027"
-	CacheBytes uint64                  // the cache of the raft logs; default 1 MiB. 1 makes nearly every read go to the disk
+	Stores  int // stores that have a peer of each region: 1 to 5; default 3
+	Spares  int // further stores, which start with empty disks
+	Regions int // default 1. Region 2 starts at key "b", region 3 at "c", and so on; region 27 at "z00027"
+	// The cache of the raft logs; default 1 MiB. 1 makes nearly every read go to the disk.
+	CacheBytes uint64
 	Config     func(cfg *store.Config) // changes the configuration of every store; may be nil
 	Rule       Rule                    // what the test checks; may be nil
 	Quiet      bool                    // no steps are recorded, which makes the cluster faster
@@ -53,16 +55,18 @@ type Cluster struct {
 	Rule   Rule // see Options; a test may change it
 	Stores []*Store
 
-	// Network decides what happens to each message; nil delivers all of them. It is not asked about isolated stores.
+	// Network decides what happens to each message; nil delivers all of them. It is not asked about
+	// isolated stores.
 	Network func(m *replica.Message) Delivery
 	Sent    []replica.Message // every message that a store sent, lost ones included
 	Held    []replica.Message // messages that Network holds back; see DeliverHeld
 
-	// Before is called before each effect is carried out, and After afterwards. Both may crash the store; both may be nil.
+	// Before is called before each effect is carried out, and After afterwards. Both may crash the
+	// store; both may be nil.
 	Before, After func(s *Store, e store.Effect)
 
-	// Diagnose is called when a check fails under a Rule; it may be nil. It may end the test with a more basic rule that is broken too, so
-	// that all tests cite the same rule for one mistake.
+	// Diagnose is called when a check fails under a Rule; it may be nil. It may end the test with a
+	// more basic rule that is broken too, so that all tests cite the same rule for one mistake.
 	Diagnose func()
 
 	ChunkBytes int // the size of a snapshot's chunks; 0 is the default of package snapshot
@@ -75,7 +79,8 @@ type Cluster struct {
 	files    int // that ReceiveSnapshot has written
 }
 
-// New starts a cluster. The logs of all regions are bootstrapped on the first Options.Stores stores.
+// New starts a cluster. The logs of all regions are bootstrapped on the first Options.Stores
+// stores.
 func New(t testing.TB, options Options) *Cluster {
 	t.Helper()
 	setDefault(&options.Stores, 3)
@@ -101,7 +106,8 @@ func New(t testing.TB, options Options) *Cluster {
 // newest holds the newest cluster of each running test.
 var newest sync.Map
 
-// printHistory arranges that a failed test prints the last steps of the newest cluster that it created before the failure.
+// printHistory arranges that a failed test prints the last steps of the newest cluster that it
+// created before the failure.
 func (c *Cluster) printHistory() {
 	if c.T.Failed() {
 		return
@@ -145,7 +151,8 @@ func startKey(regionID uint64) []byte {
 	return []byte{'a' + byte(regionID) - 1}
 }
 
-// Peer returns the bootstrapped peer of a region on a store. Region 1 has peers 11, 12 and 13 on stores 1, 2 and 3.
+// Peer returns the bootstrapped peer of a region on a store. Region 1 has peers 11, 12 and 13 on
+// stores 1, 2 and 3.
 func Peer(regionID, storeID uint64) region.Peer {
 	return region.Peer{ID: 10*regionID + storeID, StoreID: storeID}
 }
@@ -158,13 +165,15 @@ func (c *Cluster) Others(s *Store) []*Store {
 	return slices.DeleteFunc(slices.Clone(c.Stores), func(o *Store) bool { return o == s })
 }
 
-// Regions returns all regions, ascending by id, each as the running store with the newest epoch knows it. Regions that were merged into
-// another one are not among them.
+// Regions returns all regions, ascending by id, each as the running store with the newest epoch
+// knows it. Regions that were merged into another one are not among them.
 func (c *Cluster) Regions() []region.Region {
 	newest := slices.Clone(c.regions)
 	for _, s := range c.Stores {
 		for _, v := range s.Views {
-			i, found := slices.BinarySearchFunc(newest, v.Region.ID, func(r region.Region, id uint64) int { return int(r.ID) - int(id) })
+			i, found := slices.BinarySearchFunc(newest, v.Region.ID, func(r region.Region, id uint64) int {
+				return int(r.ID) - int(id)
+			})
 			switch {
 			case len(v.Region.Peers) == 0: // a peer that waits for its first snapshot
 			case !found:
@@ -225,7 +234,8 @@ func (c *Cluster) Recorded() []string { return slices.Clone(c.steps) }
 // Steps returns the number of recorded steps.
 func (c *Cluster) Steps() int { return len(c.steps) }
 
-// ForgetSteps removes all steps but the first n, so that the test can replace many small ones by a summary.
+// ForgetSteps removes all steps but the first n, so that the test can replace many small ones by a
+// summary.
 func (c *Cluster) ForgetSteps(n int) { c.steps = c.steps[:n] }
 
 // Fail ends the test. want says what should hold, format and args what holds instead.
@@ -244,7 +254,8 @@ func (c *Cluster) Fail(want, format string, args ...any) {
 	c.Rule.Broken(c.T, history(c.steps, want+" "+got), want, got)
 }
 
-// Cite makes failures cite a rule until the caller calls restore. A helper that many tests share names its own rule with it:
+// Cite makes failures cite a rule until the caller calls restore. A helper that many tests share
+// names its own rule with it:
 //
 //	defer c.Cite(rule)()
 func (c *Cluster) Cite(rule Rule) (restore func()) {
@@ -269,7 +280,8 @@ func (c *Cluster) Must(what string, err error) {
 	}
 }
 
-// interrupt ends a test that can't continue. The code may keep the test's rule, so that is not cited.
+// interrupt ends a test that can't continue. The code may keep the test's rule, so that is not
+// cited.
 func (c *Cluster) interrupt(what, want, got string) {
 	c.T.Helper()
 	if c.Rule == nil {

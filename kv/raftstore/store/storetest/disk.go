@@ -55,8 +55,8 @@ func (d *Disk) Open() (*Engine, error) {
 	return &Engine{Engine: e}, nil
 }
 
-// random is a random source that a test can fix. Raft draws its election timeouts from one: a store whose source is low draws
-// shorter timeouts than stores whose source is highest.
+// random is a random source that a test can fix. Raft draws its election timeouts from one: a store
+// whose source is low draws shorter timeouts than stores whose source is highest.
 type random struct {
 	*rand.PCG
 	mode mode
@@ -86,8 +86,8 @@ func (r *random) Uint64() uint64 {
 	return r.PCG.Uint64()
 }
 
-// Engine counts open snapshots and iterators, fails on request, and overwrites the slices of an iterator when it moves, as
-// engines on disk may.
+// Engine counts open snapshots and iterators, fails on request, and overwrites the slices of an
+// iterator when it moves, as engines on disk may.
 type Engine struct {
 	engine.Engine
 	Snapshots     int // taken so far

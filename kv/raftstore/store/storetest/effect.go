@@ -28,7 +28,9 @@ func (s *Store) carryOut(e store.Effect) error {
 	case store.WriteLog:
 		return s.writeLog(e)
 	case store.WriteData:
-		s.Cluster.log(func() string { return fmt.Sprintf("store %d writes data, unsynced: %s", s.ID, FormatBatch(e.Batch)) })
+		s.Cluster.log(func() string {
+			return fmt.Sprintf("store %d writes data, unsynced: %s", s.ID, FormatBatch(e.Batch))
+		})
 		return s.Data.Write(e.Batch, engine.Buffered)
 	case store.Answer:
 		for i := range e.Answers {
@@ -76,11 +78,13 @@ func (s *Store) answer(a *replica.Answer) {
 	s.Cluster.T.Helper()
 	r := s.Cluster.requests[a.ID]
 	if r == nil {
-		s.Cluster.Fail("every answer belongs to a request", "store %d answers request %d, which does not exist", s.ID, a.ID)
+		s.Cluster.Fail("every answer belongs to a request",
+			"store %d answers request %d, which does not exist", s.ID, a.ID)
 	}
 	s.Cluster.Logf("store %d answers %s: %s", s.ID, r.Name, formatResult(a.Err))
 	if r.answer != nil {
-		s.Cluster.Fail("one answer to "+r.Name, "two answers: %s, then %s", formatResult(r.answer.Err), formatResult(a.Err))
+		s.Cluster.Fail("one answer to "+r.Name, "two answers: %s, then %s",
+			formatResult(r.answer.Err), formatResult(a.Err))
 	}
 	if r.Store != s || r.start != s.starts {
 		s.Cluster.Fail("a store answers the requests that it got since its start", "store %d answers %s", s.ID, r.Name)

@@ -88,7 +88,8 @@ func FormatBatch(b *engine.Batch) string {
 		}
 		switch {
 		case op.CF == engine.Meta && len(op.Key) > 0:
-			parts = append(parts, map[byte]string{'a': "applied position", 'r': "region record", 's': "safe point"}[op.Key[0]])
+			parts = append(parts,
+				map[byte]string{'a': "applied position", 'r': "region record", 's': "safe point"}[op.Key[0]])
 		case op.Kind == engine.OpPut:
 			parts = append(parts, fmt.Sprintf("%s%s=%s", family, formatBytes(op.Key), formatBytes(op.Value)))
 		case op.Kind == engine.OpDelete:
@@ -124,7 +125,8 @@ func plural(n int, noun string) string {
 	return fmt.Sprintf("%d %ss", n, noun)
 }
 
-// formatBytes shows a key or value: as it is if it is short and printable, otherwise quoted and cut.
+// formatBytes shows a key or value: as it is if it is short and printable, otherwise quoted and
+// cut.
 func formatBytes(p []byte) string {
 	switch {
 	case len(p) > maxShown:
@@ -143,7 +145,8 @@ func formatResult(err error) string {
 }
 
 func formatState(s raftlog.State) string {
-	text := fmt.Sprintf("%s, entries after %s up to %s", FormatHard(s.Hard), FormatPosition(s.Truncated), FormatPosition(s.Last))
+	text := fmt.Sprintf("%s, entries after %s up to %s",
+		FormatHard(s.Hard), FormatPosition(s.Truncated), FormatPosition(s.Last))
 	if s.Install != nil {
 		text += ", to install: file " + s.Install.File
 	}
@@ -186,7 +189,8 @@ func (s *Store) describeDisks() string {
 	var parts []string
 	states := s.logStates()
 	for _, id := range slices.Sorted(maps.Keys(states)) {
-		parts = append(parts, fmt.Sprintf("region %d: %s, applied %s", id, formatState(states[id]), FormatPosition(s.Applied(id))))
+		parts = append(parts, fmt.Sprintf("region %d: %s, applied %s",
+			id, formatState(states[id]), FormatPosition(s.Applied(id))))
 	}
 	if len(parts) == 0 {
 		return "its disks are empty"

@@ -28,8 +28,9 @@ var (
 // History returns the steps that matter most, one per line.
 func (c *Cluster) History() string { return history(c.steps, "") }
 
-// history returns the steps that matter to a check with this text: the last causes, the last changes of the stores and regions that it
-// names, and the last steps of any kind. Heartbeats are omitted unless the check is about them.
+// history returns the steps that matter to a check with this text: the last causes, the last
+// changes of the stores and regions that it names, and the last steps of any kind. Heartbeats are
+// omitted unless the check is about them.
 func history(all []string, check string) string {
 	heartbeats := strings.Contains(strings.ToLower(check), "heartbeat")
 	var steps []string
@@ -77,6 +78,8 @@ func history(all []string, check string) string {
 
 // concerns reports whether a step and a check have a name in common, or one of them has none.
 func concerns(name *regexp.Regexp, step, check string) bool {
-	inStep, inCheck := name.FindAllString(step, -1), name.FindAllString(check, -1)
-	return inStep == nil || inCheck == nil || slices.ContainsFunc(inStep, func(s string) bool { return slices.Contains(inCheck, s) })
+	inStep := name.FindAllString(step, -1)
+	inCheck := name.FindAllString(check, -1)
+	return inStep == nil || inCheck == nil ||
+		slices.ContainsFunc(inStep, func(s string) bool { return slices.Contains(inCheck, s) })
 }

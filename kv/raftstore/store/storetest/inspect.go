@@ -37,7 +37,8 @@ func (s *Store) Entries(regionID ...uint64) []raft.Entry {
 	return s.Cluster.entries(s.Log, regionOr1(regionID))
 }
 
-// LogOnDisk reads a region's log from the disk, bypassing the cache: what a restart finds if nothing is lost.
+// LogOnDisk reads a region's log from the disk, bypassing the cache: what a restart finds if
+// nothing is lost.
 func (s *Store) LogOnDisk(regionID ...uint64) (raftlog.State, []raft.Entry) {
 	s.Cluster.T.Helper()
 	log, err := raftlog.Open(readOnly{s.LogEngine}, raftlog.Options{})
@@ -97,7 +98,8 @@ func (s *Store) Get(key string) string {
 	return string(value)
 }
 
-// Pairs returns all pairs of clients that the store has applied, one line per column family: "default: a=1 b=2".
+// Pairs returns all pairs of clients that the store has applied, one line per column family:
+// "default: a=1 b=2".
 func (s *Store) Pairs() string {
 	s.Cluster.T.Helper()
 	snap := s.snapshot()

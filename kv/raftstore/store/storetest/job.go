@@ -16,8 +16,9 @@ import (
 	"tinykv/raft"
 )
 
-// Job is work that an effect started in the background. It advances in steps, and a store may crash between any two: a sync or an
-// Apply has one step, a stream one per chunk, an installation one per batch and one for the final sync.
+// Job is work that an effect started in the background. It advances in steps, and a store may crash
+// between any two: a sync or an Apply has one step, a stream one per chunk, an installation one per
+// batch and one for the final sync.
 type Job struct {
 	Store  *Store
 	Effect store.Effect // store.SyncData, store.SyncLog, store.Apply, store.Stream or store.Install
@@ -49,10 +50,12 @@ func (s *Store) startJob(e store.Effect) {
 		j.step = func() (bool, error) { return true, s.apply(e.Job) }
 		j.end = func(err error) { s.jobEnded("the apply job", store.Applied{}, err) }
 	case store.Stream:
-		s.Cluster.Logf("store %d starts to send a snapshot at %s to store %d", s.ID, FormatPosition(e.Header.Position), e.Header.To.StoreID)
+		s.Cluster.Logf("store %d starts to send a snapshot at %s to store %d",
+			s.ID, FormatPosition(e.Header.Position), e.Header.To.StoreID)
 		s.startStream(j, &e)
 	case store.Install:
-		s.Cluster.Logf("store %d starts to install the snapshot at %s from file %s", s.ID, FormatPosition(e.Header.Position), e.File)
+		s.Cluster.Logf("store %d starts to install the snapshot at %s from file %s",
+			s.ID, FormatPosition(e.Header.Position), e.File)
 		s.startInstall(j, &e)
 	}
 	s.Jobs = append(s.Jobs, j)
@@ -105,8 +108,8 @@ func (s *Store) apply(job *replica.ApplyJob) error {
 
 var errDisconnected = errors.New("the connection broke")
 
-// startStream prepares a job that sends a snapshot. Network sees each chunk as a message of type MsgSnap: unless the chunk is
-// delivered, the stream fails.
+// startStream prepares a job that sends a snapshot. Network sees each chunk as a message of type
+// MsgSnap: unless the chunk is delivered, the stream fails.
 func (s *Store) startStream(j *Job, e *store.Stream) {
 	to := s.Cluster.Store(e.Header.To.StoreID)
 	source := snapshot.NewSource(e.Source, e.Header, s.Cluster.ChunkBytes)
@@ -143,7 +146,8 @@ func (c *Cluster) connects(h *snapshot.Header) bool {
 	return !c.separates(&m) && (c.Network == nil || c.Network(&m) == Deliver)
 }
 
-// installBytes is the batch size of installations: so small that the few pairs of a test need several batches.
+// installBytes is the batch size of installations: so small that the few pairs of a test need
+// several batches.
 const installBytes = 200
 
 // startInstall prepares a job that installs a snapshot.
@@ -176,8 +180,8 @@ func (s *Store) startInstall(j *Job, e *store.Install) {
 	}
 }
 
-// SnapshotHeader returns the header of a snapshot of region 1 at a position, between the bootstrapped peers on two stores. The
-// sender leads in the term of that position.
+// SnapshotHeader returns the header of a snapshot of region 1 at a position, between the
+// bootstrapped peers on two stores. The sender leads in the term of that position.
 func (c *Cluster) SnapshotHeader(from, to uint64, at raftlog.Position) snapshot.Header {
 	h := snapshot.Header{ClusterID: ClusterID, RegionID: 1, From: Peer(1, from), To: Peer(1, to), Region: c.Region(1),
 		Position: at, Term: at.Term}
@@ -187,8 +191,8 @@ func (c *Cluster) SnapshotHeader(from, to uint64, at raftlog.Position) snapshot.
 	return h
 }
 
-// ReceiveSnapshot writes a snapshot with these pairs into a file of the store, as if another store had sent it, and delivers
-// store.SnapshotReceived. It returns the name of the file.
+// ReceiveSnapshot writes a snapshot with these pairs into a file of the store, as if another store
+// had sent it, and delivers store.SnapshotReceived. It returns the name of the file.
 func (s *Store) ReceiveSnapshot(h snapshot.Header, pairs *engine.Batch) string {
 	s.Cluster.T.Helper()
 	e, err := NewDisk(0).Open()
@@ -211,7 +215,8 @@ func (s *Store) ReceiveSnapshot(h snapshot.Header, pairs *engine.Batch) string {
 		s.Cluster.Must("writing the snapshot file", err)
 	}
 	s.Cluster.Must("committing the snapshot file", file.Commit())
-	s.Cluster.Logf("store %d has received a snapshot as file %s: region %d at %s for peer %v, term %d", s.ID, name, h.RegionID,
+	s.Cluster.Logf("store %d has received a snapshot as file %s: region %d at %s for peer %v, term %d",
+		s.ID, name, h.RegionID,
 		FormatPosition(h.Position), h.To, h.Term)
 	s.Deliver(store.SnapshotReceived{Header: h, File: name})
 	return name

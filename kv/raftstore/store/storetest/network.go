@@ -100,8 +100,8 @@ func (c *Cluster) DeliverHeld() {
 	}
 }
 
-// Isolate drops every message to and from the given stores, and of no others. Messages between two isolated stores are
-// dropped, too.
+// Isolate drops every message to and from the given stores, and of no others. Messages between two
+// isolated stores are dropped, too.
 func (c *Cluster) Isolate(stores ...*Store) {
 	c.isolated = nil
 	for _, s := range stores {
@@ -120,15 +120,17 @@ func (c *Cluster) Heal() {
 	c.isolated, c.Network = nil, nil
 }
 
-// SentBy returns the messages that a store sent, of the given types, or of all types if none is given.
+// SentBy returns the messages that a store sent, of the given types, or of all types if none is
+// given.
 func (c *Cluster) SentBy(s *Store, types ...raft.MessageType) []replica.Message {
 	return slices.DeleteFunc(slices.Clone(c.Sent), func(m replica.Message) bool {
 		return m.From.StoreID != s.ID || len(types) > 0 && !slices.Contains(types, m.Raft.Type)
 	})
 }
 
-// Message returns a message between the bootstrapped peers of region 1 on two stores, with the region's first epoch. Vote requests
-// and heartbeats have the range of all keys, so they can create the receiver.
+// Message returns a message between the bootstrapped peers of region 1 on two stores, with the
+// region's first epoch. Vote requests and heartbeats have the range of all keys, so they can create
+// the receiver.
 func Message(from, to uint64, m raft.Message) replica.Message {
 	p, q := Peer(1, from), Peer(1, to)
 	m.From, m.To = p.ID, q.ID

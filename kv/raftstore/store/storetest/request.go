@@ -65,7 +65,8 @@ func ErrorAs[E error](r *Request) (E, bool) {
 	return e, errors.As(r.Err(), &e)
 }
 
-// Context returns the request context of a client that asks this store and says nothing else about the region.
+// Context returns the request context of a client that asks this store and says nothing else about
+// the region.
 func (s *Store) Context(regionID ...uint64) store.RequestContext {
 	return store.RequestContext{ClusterID: ClusterID, StoreID: s.ID, RegionID: regionOr1(regionID)}
 }
@@ -132,9 +133,10 @@ func (s *Store) Cancel(r *Request, regionID ...uint64) {
 func (s *Store) TransferLeader(to *Store, regionID ...uint64) *Request {
 	id := regionOr1(regionID)
 	peer, _ := s.Cluster.Region(id).PeerOn(to.ID)
-	return s.Request(fmt.Sprintf("transfer leadership of region %d to store %d", id, to.ID), func(request uint64) store.Event {
-		return store.TransferLeader{ID: request, RequestContext: s.Context(id), To: peer.ID}
-	})
+	return s.Request(fmt.Sprintf("transfer leadership of region %d to store %d", id, to.ID),
+		func(request uint64) store.Event {
+			return store.TransferLeader{ID: request, RequestContext: s.Context(id), To: peer.ID}
+		})
 }
 
 // ChangePeer requests a membership change.
@@ -145,15 +147,23 @@ func (s *Store) ChangePeer(kind raft.ConfChangeType, peer region.Peer, regionID 
 	})
 }
 
-// ReplaceVoter requests a joint change of a region: the learner on one store replaces the voter on another.
+// ReplaceVoter requests a joint change of a region: the learner on one store replaces the voter on
+// another.
 func (s *Store) ReplaceVoter(from, to uint64, regionID ...uint64) *Request {
 	id := regionOr1(regionID)
-	return s.Request(fmt.Sprintf("move the vote of region %d from store %d to %d", id, from, to), func(request uint64) store.Event {
-		return store.ReplaceVoter{ID: request, RequestContext: s.Context(id), Voter: Peer(id, from), Learner: Peer(id, to)}
-	})
+	return s.Request(fmt.Sprintf("move the vote of region %d from store %d to %d", id, from, to),
+		func(request uint64) store.Event {
+			return store.ReplaceVoter{
+				ID:             request,
+				RequestContext: s.Context(id),
+				Voter:          Peer(id, from),
+				Learner:        Peer(id, to),
+			}
+		})
 }
 
-// Split requests to split a region at some keys. The new regions get the next free ids, and their peers get the ids that Peer returns.
+// Split requests to split a region at some keys. The new regions get the next free ids, and their
+// peers get the ids that Peer returns.
 func (s *Store) Split(regionID uint64, keys ...string) *Request {
 	s.Cluster.T.Helper()
 	regions := s.Cluster.NewRegions(regionID, keys...)

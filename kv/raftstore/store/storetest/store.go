@@ -38,7 +38,8 @@ type Store struct {
 	Err       error // why it stopped; nil if it was asked to
 	MayFail   bool  // set it before the store stops with an error; otherwise that ends the test
 
-	// Call runs each call of Core's Handle, Turn and Done, so that a test can measure them; nil runs them directly.
+	// Call runs each call of Core's Handle, Turn and Done, so that a test can measure them; nil
+	// runs them directly.
 	Call func(f func())
 
 	// HoldJobs selects background jobs that wait for the test to call Job.Step; nil selects none.
@@ -71,11 +72,19 @@ func (s *Store) Start() {
 	}
 }
 
-// TryStart is Start for a store whose disks may be damaged. If it returns an error, the store is down.
+// TryStart is Start for a store whose disks may be damaged. If it returns an error, the store is
+// down.
 func (s *Store) TryStart() error {
 	s.starts++
-	s.clock, s.turning, s.Stopped, s.Err, s.crash = 0, false, false, nil, nil
-	s.inbox, s.Effects, s.Jobs, s.Views = nil, nil, nil, map[uint64]replica.View{}
+	s.clock = 0
+	s.turning = false
+	s.Stopped = false
+	s.Err = nil
+	s.crash = nil
+	s.inbox = nil
+	s.Effects = nil
+	s.Jobs = nil
+	s.Views = map[uint64]replica.View{}
 	if err := s.open(); err != nil {
 		s.Cluster.Logf("store %d does not start: %v", s.ID, err)
 		s.Core = nil
@@ -97,7 +106,8 @@ func (s *Store) open() (err error) {
 	if s.Log, err = raftlog.Open(s.LogEngine, raftlog.Options{CacheBytes: s.Cluster.options.CacheBytes}); err != nil {
 		return err
 	}
-	if err = s.Data.Write(new(engine.Batch), engine.Synced); err != nil { // package store relies on what it reads at the start
+	if err = s.Data.Write(new(engine.Batch), engine.Synced); err != nil {
+		// package store relies on what it reads at the start
 		return err
 	}
 	if err = s.bootstrap(); err != nil {
@@ -160,7 +170,11 @@ func (s *Store) CrashDisks(log, data Keep) {
 	default:
 		s.Cluster.Logf("store %d crashes; its log disk %s, its data disk %s", s.ID, log, data)
 	}
-	s.Core, s.inbox, s.Effects, s.Jobs, s.turning = nil, nil, nil, nil, false
+	s.Core = nil
+	s.inbox = nil
+	s.Effects = nil
+	s.Jobs = nil
+	s.turning = false
 	s.Snapshots.Crash()
 	s.LogDisk.Crash(log)
 	s.DataDisk.Crash(data)
@@ -173,8 +187,8 @@ func (s *Store) Restart(keep Keep) {
 	s.Start()
 }
 
-// LoseData restarts the store with a complete log and without any unsynced write to the data. The store must apply the lost
-// entries again.
+// LoseData restarts the store with a complete log and without any unsynced write to the data. The
+// store must apply the lost entries again.
 func (s *Store) LoseData() {
 	s.Cluster.T.Helper()
 	s.CrashDisks(KeepAll, LoseUnsynced)
@@ -190,8 +204,9 @@ type Crash struct {
 // CrashAt crashes the store before one of its next effects.
 func (s *Store) CrashAt(at Crash) { s.crash = &at }
 
-// EachCrash repeats a test with a crash of one store before each of its effects in turn, for each Keep. create returns a new
-// cluster and that store, run gives the store work, and check is called after its restart.
+// EachCrash repeats a test with a crash of one store before each of its effects in turn, for each
+// Keep. create returns a new cluster and that store, run gives the store work, and check is called
+// after its restart.
 func EachCrash(create func() (*Cluster, *Store), run, check func(c *Cluster, s *Store)) {
 	for _, keep := range Keeps {
 		for n := 0; ; n++ {
@@ -199,7 +214,8 @@ func EachCrash(create func() (*Cluster, *Store), run, check func(c *Cluster, s *
 			s.CrashAt(Crash{Effect: n, Keep: keep})
 			run(c, s)
 			if s.Running() {
-				c.Check(n > 0, fmt.Sprintf("store %d writes, sends or publishes something in this time", s.ID), "it does nothing")
+				c.Check(n > 0, fmt.Sprintf("store %d writes, sends or publishes something in this time", s.ID),
+					"it does nothing")
 				break
 			}
 			c.Before = nil
@@ -226,7 +242,8 @@ func (s *Store) crashes(e store.Effect) bool {
 // Deliver puts events into the store's inbox. Its next turn handles them.
 func (s *Store) Deliver(events ...store.Event) { s.inbox = append(s.inbox, events...) }
 
-// HandleInbox handles the events in the inbox. Turn does so, too; a driver may also do it between two effects.
+// HandleInbox handles the events in the inbox. Turn does so, too; a driver may also do it between
+// two effects.
 func (s *Store) HandleInbox() {
 	events := s.inbox
 	s.inbox = nil
@@ -245,8 +262,8 @@ func (s *Store) call(f func()) {
 	s.Call(f)
 }
 
-// Turn handles the inbox and starts a turn, without carrying out any effect. It reports whether there are Effects; Next and
-// FinishTurn carry them out.
+// Turn handles the inbox and starts a turn, without carrying out any effect. It reports whether
+// there are Effects; Next and FinishTurn carry them out.
 func (s *Store) Turn() bool {
 	if s.Core == nil {
 		return false
@@ -257,7 +274,8 @@ func (s *Store) Turn() bool {
 	return s.turning
 }
 
-// Next carries out the next effect, and calls Done after the last one. It reports whether more are left.
+// Next carries out the next effect, and calls Done after the last one. It reports whether more are
+// left.
 func (s *Store) Next() bool {
 	s.Cluster.T.Helper()
 	if !s.turning {
@@ -298,7 +316,8 @@ func (s *Store) FinishTurn() {
 	}
 }
 
-// work runs one turn and one step of each job that is not held. It reports whether there was anything to do.
+// work runs one turn and one step of each job that is not held. It reports whether there was
+// anything to do.
 func (s *Store) work() bool {
 	s.Cluster.T.Helper()
 	busy := len(s.inbox) > 0 || s.turning

@@ -37,7 +37,9 @@ func (c *Cluster) Tick(ticks int, stores ...*Store) {
 			}
 		}
 		c.Run()
-		if !slices.ContainsFunc(c.steps[steps:], func(step string) bool { return !strings.Contains(step, ": Heartbeat") }) {
+		if !slices.ContainsFunc(c.steps[steps:], func(step string) bool {
+			return !strings.Contains(step, ": Heartbeat")
+		}) {
 			c.ForgetSteps(steps) // heartbeats and their responses: nothing new happened in this tick
 		}
 	}
@@ -72,21 +74,22 @@ func (s *Store) Pause(d time.Duration) {
 	s.Cluster.Logf("store %d stands still for %v", s.ID, d)
 }
 
-// Elect lets time pass until a store leads all its regions and has applied an entry of its term in each. It does not depose
-// a leader that the others can reach: isolate that one first.
+// Elect lets time pass until a store leads all its regions and has applied an entry of its term in
+// each. It does not depose a leader that the others can reach: isolate that one first.
 func (c *Cluster) Elect(id uint64) *Store {
 	c.T.Helper()
 	return c.elect(id, (*Store).leadsAll)
 }
 
-// Campaign is Elect, but returns as soon as the store leads region 1. It may not have committed anything in its term.
+// Campaign is Elect, but returns as soon as the store leads region 1. It may not have committed
+// anything in its term.
 func (c *Cluster) Campaign(id uint64) *Store {
 	c.T.Helper()
 	return c.elect(id, func(s *Store) bool { return s.Leads() })
 }
 
-// elect first ticks only this store, so that it campaigns first. If the others still follow a leader then, all of them
-// tick, and the store draws the shortest election timeout.
+// elect first ticks only this store, so that it campaigns first. If the others still follow a
+// leader then, all of them tick, and the store draws the shortest election timeout.
 func (c *Cluster) elect(id uint64, elected func(s *Store) bool) *Store {
 	c.T.Helper()
 	s := c.Store(id)
@@ -106,11 +109,13 @@ func (c *Cluster) elect(id uint64, elected func(s *Store) bool) *Store {
 }
 
 func (s *Store) logElection() {
-	s.Cluster.Logf("store %d is elected in term %d and has applied %s", s.ID, s.View().Term, FormatPosition(s.Applied()))
+	s.Cluster.Logf("store %d is elected in term %d and has applied %s",
+		s.ID, s.View().Term, FormatPosition(s.Applied()))
 }
 
-// ElectBehind elects a store while the old leader is isolated and its clock stands still, so that it still believes that it
-// leads. The new leader has applied an entry of its term in all its regions.
+// ElectBehind elects a store while the old leader is isolated and its clock stands still, so that
+// it still believes that it leads. The new leader has applied an entry of its term in all its
+// regions.
 func (c *Cluster) ElectBehind(old, next *Store) *Store {
 	c.T.Helper()
 	c.electBehind(old, next, (*Store).leadsAll)
@@ -141,14 +146,15 @@ func (c *Cluster) electBehind(old, next *Store, elected func(s *Store) bool) {
 	next.logElection()
 }
 
-// WaitForLeader lets time pass until a store that is not isolated leads all its regions, and has applied an entry of its term in
-// each.
+// WaitForLeader lets time pass until a store that is not isolated leads all its regions, and has
+// applied an entry of its term in each.
 func (c *Cluster) WaitForLeader() *Store {
 	c.T.Helper()
 	for range 20 * c.Stores[0].electionTicks() {
 		var newest *Store
 		for _, s := range c.Stores {
-			if s.leadsAll() && !slices.Contains(c.isolated, s.ID) && (newest == nil || s.View().Term > newest.View().Term) {
+			if s.leadsAll() && !slices.Contains(c.isolated, s.ID) &&
+				(newest == nil || s.View().Term > newest.View().Term) {
 				newest = s
 			}
 		}
@@ -161,7 +167,8 @@ func (c *Cluster) WaitForLeader() *Store {
 	return nil
 }
 
-// leadsAll reports whether the store leads all its regions, and has applied an entry of its term in each.
+// leadsAll reports whether the store leads all its regions, and has applied an entry of its term in
+// each.
 func (s *Store) leadsAll() bool {
 	if s.Core == nil || len(s.Views) == 0 {
 		return false

@@ -1,12 +1,13 @@
-// Package guard checks that our protocol is a subset of TiKV's and PD's. Every message, field, enum value and method in our .proto
-// files must exist there with the same number, name and type, and every number that we leave out must be reserved.
+// Package guard checks that our protocol is a subset of TiKV's and PD's. Every message, field, enum
+// value and method in our .proto files must exist there with the same number, name and type, and
+// every number that we leave out must be reserved.
 //
 //	proto/*.proto  ── protocompile ──▶ descriptors ┐
 //	                                               ├─ Compare ──▶ differences, one line each
 //	kvproto's Go packages ── registry ─▶ descriptors ┘
 //
-// Only descriptors are compared; nothing is sent. Our generated Go code isn't linked here, because a process can't register two
-// messages with the same name.
+// Only descriptors are compared; nothing is sent. Our generated Go code isn't linked here, because
+// a process can't register two messages with the same name.
 package guard
 
 import (
@@ -15,8 +16,8 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
-// Compare returns a line for each element of ours that isn't in theirs, in the order of the file. If there is none, programs with
-// their definitions can read and write all our messages.
+// Compare returns a line for each element of ours that isn't in theirs, in the order of the file.
+// If there is none, programs with their definitions can read and write all our messages.
 func Compare(ours, theirs protoreflect.FileDescriptor) []string {
 	c := &comparison{}
 	c.same(ours, "package", ours.Package(), theirs.Package())
@@ -72,7 +73,8 @@ func (c *comparison) message(ours, theirs protoreflect.MessageDescriptor) {
 		original := theirs.Fields().Get(i)
 		number := original.Number()
 		if ours.Fields().ByNumber(number) == nil && !ours.ReservedRanges().Has(number) {
-			c.report(ours, "number %d is %s in the original, and here neither a field nor reserved", number, original.Name())
+			c.report(ours, "number %d is %s in the original, and here neither a field nor reserved",
+				number, original.Name())
 		}
 	}
 	for i := range ours.ReservedRanges().Len() {
@@ -97,7 +99,8 @@ func (c *comparison) field(ours, theirs protoreflect.FieldDescriptor) {
 	c.same(ours, "oneof", oneofName(ours), oneofName(theirs))
 }
 
-// typeName returns the name of a field's message or enum type, or "" for numbers, strings and bytes.
+// typeName returns the name of a field's message or enum type, or "" for numbers, strings and
+// bytes.
 func typeName(field protoreflect.FieldDescriptor) protoreflect.FullName {
 	switch {
 	case field.Message() != nil:
@@ -142,7 +145,8 @@ func (c *comparison) enum(ours, theirs protoreflect.EnumDescriptor) {
 		original := theirs.Values().Get(i)
 		number := original.Number()
 		if ours.Values().ByNumber(number) == nil && !ours.ReservedRanges().Has(number) {
-			c.report(ours, "number %d is %s in the original, and here neither a value nor reserved", number, original.Name())
+			c.report(ours, "number %d is %s in the original, and here neither a value nor reserved",
+				number, original.Name())
 		}
 	}
 }

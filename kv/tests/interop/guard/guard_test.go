@@ -188,7 +188,8 @@ func TestGuardReportsEachKindOfMistake(t *testing.T) {
 	}
 }
 
-// internal are the files without an original in kvproto: the protocol between our own stores, and TiDB's plans.
+// internal are the files without an original in kvproto: the protocol between our own stores, and
+// TiDB's plans.
 var internal = []string{"storepb.proto", "tipb.proto"}
 
 // ourFiles returns the names of our files that have an original.

@@ -12,7 +12,8 @@ import (
 	"path/filepath"
 )
 
-// Certificates are the files of a CA and of one certificate for the loopback interface. The methods may be called on nil.
+// Certificates are the files of a CA and of one certificate for the loopback interface. The methods
+// may be called on nil.
 type Certificates struct {
 	CA, Cert, Key string // paths
 	config        *tls.Config
@@ -23,7 +24,11 @@ func NewCertificates(ctx context.Context, p Programs, dir string) (*Certificates
 	if output, err := exec.CommandContext(ctx, p.Server, "certs", dir, "127.0.0.1").CombinedOutput(); err != nil {
 		return nil, fmt.Errorf("create certificates: %w: %s", err, output)
 	}
-	c := &Certificates{CA: filepath.Join(dir, "ca.pem"), Cert: filepath.Join(dir, "cert.pem"), Key: filepath.Join(dir, "key.pem")}
+	c := &Certificates{
+		CA:   filepath.Join(dir, "ca.pem"),
+		Cert: filepath.Join(dir, "cert.pem"),
+		Key:  filepath.Join(dir, "key.pem"),
+	}
 	own, err := tls.LoadX509KeyPair(c.Cert, c.Key)
 	if err != nil {
 		return nil, err

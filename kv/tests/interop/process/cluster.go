@@ -1,4 +1,5 @@
-// A cluster: a scheduler and several stores with replicas of the same data, each in its own process.
+// A cluster: a scheduler and several stores with replicas of the same data, each in its own
+// process.
 
 package process
 
@@ -30,7 +31,8 @@ type ClusterOptions struct {
 	StoreFlags []string      // more flags of "kv serve"
 }
 
-// A Cluster is schedulers, and stores. The first three stores have the ids 1, 2 and 3. It isn't safe for concurrent use.
+// A Cluster is schedulers, and stores. The first three stores have the ids 1, 2 and 3. It isn't
+// safe for concurrent use.
 type Cluster struct {
 	Scheduler string // address of the first scheduler, host:port; clients connect to it
 
@@ -64,7 +66,12 @@ func StartCluster(ctx context.Context, p Programs, o ClusterOptions) (*Cluster, 
 	if o.Stores == 0 {
 		o.Stores = 3
 	}
-	c := &Cluster{ctx: ctx, programs: p, options: o, http: &http.Client{Transport: &http.Transport{TLSClientConfig: o.TLS.Config()}}}
+	c := &Cluster{
+		ctx:      ctx,
+		programs: p,
+		options:  o,
+		http:     &http.Client{Transport: &http.Transport{TLSClientConfig: o.TLS.Config()}},
+	}
 	if err := c.start(); err != nil {
 		c.Close()
 		return nil, err
@@ -72,7 +79,8 @@ func StartCluster(ctx context.Context, p Programs, o ClusterOptions) (*Cluster, 
 	return c, nil
 }
 
-// start starts the stores one by one, because the scheduler assigns ids in the order of their registration.
+// start starts the stores one by one, because the scheduler assigns ids in the order of their
+// registration.
 func (c *Cluster) start() error {
 	var err error
 	for i := range max(1, c.options.Schedulers) {
@@ -224,8 +232,15 @@ func (c *Cluster) StartStores(ids ...uint64) error {
 
 func (c *Cluster) startStore(s *store) error {
 	arguments := []string{
-		"serve", "--scheduler", strings.Join(c.Schedulers(), ","), "--addr", s.addr.String(), "--status-addr", s.status.String(),
-		"--data-dir", c.dir(s.name),
+		"serve",
+		"--scheduler",
+		strings.Join(c.Schedulers(), ","),
+		"--addr",
+		s.addr.String(),
+		"--status-addr",
+		s.status.String(),
+		"--data-dir",
+		c.dir(s.name),
 	}
 	arguments = slices.Concat(arguments, c.options.TLS.Flags(), c.options.StoreFlags)
 	running, says, err := launch(c.ctx, s.name, c.dir(s.name), c.programs.Server, arguments...)
@@ -252,7 +267,9 @@ func (c *Cluster) StopStore(id uint64) error {
 
 func (s *store) ended() {
 	cpu, memory := s.running.Usage()
-	s.cpu, s.memory, s.running = s.cpu+cpu, max(s.memory, memory), nil
+	s.cpu += cpu
+	s.memory = max(s.memory, memory)
+	s.running = nil
 }
 
 // Pause suspends a store's process (SIGSTOP) until Resume.
@@ -370,10 +387,12 @@ func (c *Cluster) Close() {
 	}
 }
 
-// Usage returns the stores' total processor time, and the peak memory of the largest. All stores must have been stopped.
+// Usage returns the stores' total processor time, and the peak memory of the largest. All stores
+// must have been stopped.
 func (c *Cluster) Usage() (cpu time.Duration, maxMemoryKiB int64) {
 	for _, s := range c.stores {
-		cpu, maxMemoryKiB = cpu+s.cpu, max(maxMemoryKiB, s.memory)
+		cpu += s.cpu
+		maxMemoryKiB = max(maxMemoryKiB, s.memory)
 	}
 	return cpu, maxMemoryKiB
 }

@@ -1,5 +1,6 @@
-// Package process builds our servers from source and runs them as separate processes, as users do, on free ports and in the
-// caller's directories. It knows their flags; package launcher handles the processes.
+// Package process builds our servers from source and runs them as separate processes, as users do,
+// on free ports and in the caller's directories. It knows their flags; package launcher handles the
+// processes.
 //
 //	programs, err := process.Build(ctx, dir)                       // once
 //	server, err := process.Start(ctx, programs, process.Options{Dir: data})
@@ -14,7 +15,8 @@
 //
 // # Invariants
 //
-//  1. Start returns when the server serves, or with an error that contains the last line of its log.
+//  1. Start returns when the server serves, or with an error that contains the last line of its
+//     log.
 //  2. After Stop or Kill the process has ended. Its directory is left as it is.
 //  3. A process ends with its context at the latest, and with its parent process.
 package process
@@ -75,7 +77,8 @@ type child struct {
 	what string // for errors
 }
 
-// spawn runs a program whose data is at the path dir. Its log is beside that directory. The end of ctx kills the process.
+// spawn runs a program whose data is at the path dir. Its log is beside that directory. The end of
+// ctx kills the process.
 func spawn(ctx context.Context, what, dir, program string, arguments ...string) (*child, error) {
 	if err := os.MkdirAll(filepath.Dir(dir), 0o700); err != nil {
 		return nil, err
@@ -88,7 +91,8 @@ func spawn(ctx context.Context, what, dir, program string, arguments ...string) 
 	return &child{p, what}, nil
 }
 
-// launch calls spawn, and waits until the program serves. It returns the fields of the program's "ready" line.
+// launch calls spawn, and waits until the program serves. It returns the fields of the program's
+// "ready" line.
 func launch(ctx context.Context, what, dir, program string, arguments ...string) (*child, map[string]string, error) {
 	c, err := spawn(ctx, what, dir, program, arguments...)
 	if err != nil {
@@ -102,7 +106,8 @@ func launch(ctx context.Context, what, dir, program string, arguments ...string)
 	return c, fields, nil
 }
 
-// Stop sends SIGTERM and waits until the process has ended. An exit status other than 0 is an error.
+// Stop sends SIGTERM and waits until the process has ended. An exit status other than 0 is an
+// error.
 func (c *child) Stop() error {
 	if err := c.Process.Stop(context.Background()); err != nil {
 		return fmt.Errorf("stop %s: %w", c.what, err)

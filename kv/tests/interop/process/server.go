@@ -14,8 +14,8 @@ type Options struct {
 	Engine string        // "pebble" or "badger"; empty means the server's default
 	TLS    *Certificates // nil: plain connections
 
-	// Addresses to listen on, host:port. Empty means a free port of the loopback interface. Clients find a restarted server only
-	// at its old addresses.
+	// Addresses to listen on, host:port. Empty means a free port of the loopback interface. Clients
+	// find a restarted server only at its old addresses.
 	Store, Scheduler, Status string
 }
 
@@ -30,8 +30,8 @@ type Server struct {
 // Start runs a server and waits until it serves. The process is killed when ctx ends.
 func Start(ctx context.Context, p Programs, o Options) (*Server, error) {
 	arguments := []string{
-		"serve", "--data-dir", o.Dir,
-		"--addr", cmp.Or(o.Store, anyPort), "--scheduler-addr", cmp.Or(o.Scheduler, anyPort), "--status-addr", cmp.Or(o.Status, anyPort),
+		"serve", "--data-dir", o.Dir, "--addr", cmp.Or(o.Store, anyPort), "--scheduler-addr",
+		cmp.Or(o.Scheduler, anyPort), "--status-addr", cmp.Or(o.Status, anyPort),
 	}
 	if o.Engine != "" {
 		arguments = append(arguments, "--engine", o.Engine)

@@ -1,12 +1,14 @@
-// The checks that go-ycsb itself lacks. There, threads continue after an error, reads and updates of a missing row succeed, and
-// the result of a scan is ignored. Here
+// The checks that go-ycsb itself lacks. There, threads continue after an error, reads and updates
+// of a missing row succeed, and the result of a scan is ignored. Here
 //
-//   - any error of any operation makes the whole run fail, except a write conflict: that transaction is counted and repeated;
-//   - every read after the acknowledged insert of a row returns all its fields; go-ycsb compares the values (its data integrity
-//     mode, which ends the program at the first wrong byte);
+//   - any error of any operation makes the whole run fail, except a write conflict: that
+//     transaction is counted and repeated;
+//   - every read after the acknowledged insert of a row returns all its fields; go-ycsb compares
+//     the values (its data integrity mode, which ends the program at the first wrong byte);
 //   - a scan returns the expected number of rows, in order, and begins at the requested row;
 //   - the database gets exactly the requested number of operations;
-//   - at the end the table has exactly the acknowledged rows, and the checksum of all their fields is that of the input.
+//   - at the end the table has exactly the acknowledged rows, and the checksum of all their fields
+//     is that of the input.
 
 package main
 
@@ -67,11 +69,14 @@ func (c *checkedDB) retryConflicts(ctx context.Context, write func() error) erro
 	}
 }
 
-// Update reads and writes the whole row. The raw database's own Update isn't used, because it ignores the error of its read.
+// Update reads and writes the whole row. The raw database's own Update isn't used, because it
+// ignores the error of its read.
 func (c *checkedDB) Update(ctx context.Context, table, key string, values map[string][]byte) error {
 	c.updates.Add(1)
 	if c.transactional {
-		return c.record("update", key, c.retryConflicts(ctx, func() error { return c.DB.Update(ctx, table, key, values) }))
+		return c.record("update", key, c.retryConflicts(ctx, func() error {
+			return c.DB.Update(ctx, table, key, values)
+		}))
 	}
 	row, err := c.find(ctx, table, key, nil)
 	if err == nil && row == nil {

@@ -1,5 +1,5 @@
-// Command ycsb runs the Yahoo! Cloud Serving Benchmark with the unmodified go-ycsb and the unmodified TiKV client
-// against our server, and checks each result.
+// Command ycsb runs the Yahoo! Cloud Serving Benchmark with the unmodified go-ycsb and the
+// unmodified TiKV client against our server, and checks each result.
 //
 //	go run ./ycsb                                 (in kv/tests/interop: its own server in a temporary directory)
 //	go run ./ycsb -stores 3                       (a cluster)
@@ -54,7 +54,8 @@ func main() {
 	flag.IntVar(&s.operations, "operations", 100_000, "operations of each workload; a tenth of it for E, which scans")
 	flag.IntVar(&s.threads, "threads", 64, "number of concurrent clients")
 	flag.StringVar(&s.workloads, "workloads", "abcdef", "workloads to run, in this order")
-	flag.IntVar(&s.splitMiB, "split-mib", 0, "size of the parts into which the regions of a cluster split, in MiB; then their sizes are checked")
+	flag.IntVar(&s.splitMiB, "split-mib", 0,
+		"size of the parts into which the regions of a cluster split, in MiB; then their sizes are checked")
 	flag.Parse()
 
 	log.ReplaceGlobals(zap.NewNop(), &log.ZapProperties{Level: zap.NewAtomicLevel()}) // the client's own log
@@ -118,7 +119,12 @@ func (s settings) start(ctx context.Context, p process.Programs, dir string) (se
 			o.API = "raw" // its regions split between any two rows
 		}
 		if s.splitMiB > 0 {
-			o.StoreFlags = []string{"--region-max-size", fmt.Sprintf("%dMiB", s.maxRegionMiB()), "--region-split-size", fmt.Sprintf("%dMiB", s.splitMiB)}
+			o.StoreFlags = []string{
+				"--region-max-size",
+				fmt.Sprintf("%dMiB", s.maxRegionMiB()),
+				"--region-split-size",
+				fmt.Sprintf("%dMiB", s.splitMiB),
+			}
 		}
 		cluster, err := process.StartCluster(ctx, p, o)
 		if err != nil {
@@ -133,7 +139,8 @@ func (s settings) start(ctx context.Context, p process.Programs, dir string) (se
 	return server, server.Scheduler, nil
 }
 
-// maxRegionMiB is the size above which a region splits. The default of a store has the same proportion.
+// maxRegionMiB is the size above which a region splits. The default of a store has the same
+// proportion.
 func (s settings) maxRegionMiB() int { return s.splitMiB * 3 / 2 }
 
 func (s settings) check() error {

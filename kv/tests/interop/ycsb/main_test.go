@@ -24,7 +24,15 @@ var operations = flag.Int("operations", 10_000, "operations of each workload on 
 func TestWorkloadsOnAHundredThousandRecords(t *testing.T) {
 	for _, api := range []string{"raw", "txn"} {
 		t.Run(api, func(t *testing.T) {
-			s := settings{api: api, engine: "pebble", stores: 1, records: 100_000, operations: *operations, threads: 64, workloads: "abcdef"}
+			s := settings{
+				api:        api,
+				engine:     "pebble",
+				stores:     1,
+				records:    100_000,
+				operations: *operations,
+				threads:    64,
+				workloads:  "abcdef",
+			}
 			if testing.Short() {
 				s.records, s.operations = 2000, 2000
 			}
@@ -34,15 +42,38 @@ func TestWorkloadsOnAHundredThousandRecords(t *testing.T) {
 }
 
 func TestWorkloadsOnBadger(t *testing.T) {
-	runWorkloads(t, settings{api: "raw", engine: "badger", stores: 1, records: 10_000, operations: 2000, threads: 32, workloads: "abcdef"})
+	runWorkloads(t, settings{
+		api:        "raw",
+		engine:     "badger",
+		stores:     1,
+		records:    10_000,
+		operations: 2000,
+		threads:    32,
+		workloads:  "abcdef",
+	})
 }
 
 func TestWorkloadsOnThreeStores(t *testing.T) {
-	runWorkloads(t, settings{api: "raw", engine: "pebble", stores: 3, records: 5000, operations: 2000, threads: 32, workloads: "abcdef"})
+	runWorkloads(t, settings{
+		api:        "raw",
+		engine:     "pebble",
+		stores:     3,
+		records:    5000,
+		operations: 2000,
+		threads:    32,
+		workloads:  "abcdef",
+	})
 }
 
 func TestRawAndTransactionalWorkloadsShareACluster(t *testing.T) {
-	runWorkloads(t, settings{api: "raw,txn", stores: 3, records: 5000, operations: 2000, threads: 16, workloads: "abcdef"})
+	runWorkloads(t, settings{
+		api:        "raw,txn",
+		stores:     3,
+		records:    5000,
+		operations: 2000,
+		threads:    16,
+		workloads:  "abcdef",
+	})
 }
 
 func runWorkloads(t *testing.T, s settings) {

@@ -23,7 +23,8 @@ const (
 	tableEnd    = "usertable;" // the colon's successor
 )
 
-// A table is the rows of one API. The raw and the transactional table have the same keys, and don't see each other.
+// A table is the rows of one API. The raw and the transactional table have the same keys, and don't
+// see each other.
 type table struct {
 	api   string // raw or txn
 	model *model
@@ -75,7 +76,8 @@ func (t *table) scan(ctx context.Context, start []byte) (keys, values [][]byte, 
 	}
 	defer it.Close()
 	for ; err == nil && it.Valid() && len(keys) < scanRows; err = it.Next() {
-		keys, values = append(keys, it.Key()), append(values, it.Value())
+		keys = append(keys, it.Key())
+		values = append(values, it.Value())
 	}
 	return keys, values, err
 }
@@ -125,7 +127,8 @@ const (
 	splitPause = time.Second      // between two looks at the regions
 )
 
-// awaitSplits waits until no region is larger than its limit, and prints the sizes. Nothing may be written meanwhile.
+// awaitSplits waits until no region is larger than its limit, and prints the sizes. Nothing may be
+// written meanwhile.
 func (t *table) awaitSplits(ctx context.Context, s settings, out io.Writer) error {
 	ctx, cancel := context.WithTimeout(ctx, splitLimit)
 	defer cancel()

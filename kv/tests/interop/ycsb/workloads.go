@@ -24,7 +24,8 @@ import (
 type mix struct {
 	name                               string
 	read, update, insert, scan, modify float64
-	distribution                       string // which rows are requested: zipfian (a few rows often) or latest (new rows often)
+	// which rows are requested: zipfian (a few rows often) or latest (new rows often)
+	distribution string
 }
 
 var workloads = map[rune]mix{
@@ -36,10 +37,12 @@ var workloads = map[rune]mix{
 	'f': {name: "read, modify, write", read: 0.5, modify: 0.5, distribution: "zipfian"},
 }
 
-// maxScanRows is the maximum number of rows of a scan in workload E. The numbers are uniformly distributed.
+// maxScanRows is the maximum number of rows of a scan in workload E. The numbers are uniformly
+// distributed.
 const maxScanRows = 100
 
-// bench loads a table for each API and runs the workloads one by one. At the end each table must have exactly the acknowledged rows.
+// bench loads a table for each API and runs the workloads one by one. At the end each table must
+// have exactly the acknowledged rows.
 func bench(ctx context.Context, s settings, out io.Writer) error {
 	var tables []*table
 	for api := range strings.SplitSeq(s.api, ",") {
@@ -84,8 +87,11 @@ func bench(ctx context.Context, s settings, out io.Writer) error {
 	return nil
 }
 
-// phase runs the load or one workload on all tables at the same time, and returns an error if any operation failed.
-func phase(ctx context.Context, s settings, letter string, m mix, operations int, tables []*table, out io.Writer) error {
+// phase runs the load or one workload on all tables at the same time, and returns an error if any
+// operation failed.
+func phase(
+	ctx context.Context, s settings, letter string, m mix, operations int, tables []*table, out io.Writer,
+) error {
 	measurement.InitMeasure(propertiesOf(s, letter, m, operations))
 	var databases []*checkedDB
 	var clients []*client.Client
@@ -102,7 +108,8 @@ func phase(ctx context.Context, s settings, letter string, m mix, operations int
 		}
 		defer database.Close()
 		checked := &checkedDB{DB: database, model: t.model, transactional: t.txn != nil}
-		databases, clients = append(databases, checked), append(clients, client.NewClient(p, workload, client.DbWrapper{DB: checked}))
+		databases, clients = append(databases, checked), append(clients,
+			client.NewClient(p, workload, client.DbWrapper{DB: checked}))
 	}
 
 	seconds := make([]float64, len(clients))
@@ -120,7 +127,8 @@ func phase(ctx context.Context, s settings, letter string, m mix, operations int
 	}
 	for i, t := range tables {
 		fmt.Fprintf(out, "%s (%s), %s: %d operations in %.1f s, %.0f/s, %d write conflicts\n",
-			letter, m.name, t.api, operations, seconds[i], float64(operations)/seconds[i], databases[i].conflicts.Load())
+			letter, m.name, t.api, operations, seconds[i], float64(operations)/seconds[i],
+			databases[i].conflicts.Load())
 		if err := databases[i].check(m, operations); err != nil {
 			return fmt.Errorf("workload %s, %s: %w", letter, t.api, err)
 		}
@@ -154,7 +162,8 @@ func propertiesOf(s settings, letter string, m mix, operations int) *properties.
 	set(prop.RequestDistribution, m.distribution)
 	set(prop.MaxScanLength, maxScanRows)
 	if m.distribution == "zipfian" {
-		// go-ycsb's generator treats this bound as inclusive, so it would request a missing row if nothing is inserted.
+		// go-ycsb's generator treats this bound as inclusive, so it would request a missing row if
+		// nothing is inserted.
 		set(prop.InsertCount, s.records-1)
 	}
 	return p

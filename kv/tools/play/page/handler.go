@@ -24,9 +24,11 @@ import (
 var files embed.FS
 
 const (
-	// pollInterval is the time between two polls of the cluster: short compared with an election, which takes half a second.
+	// pollInterval is the time between two polls of the cluster: short compared with an election,
+	// which takes half a second.
 	pollInterval = 200 * time.Millisecond
-	// schedulerLimit bounds a request to the scheduler. The scheduler is down if a standalone store was killed.
+	// schedulerLimit bounds a request to the scheduler. The scheduler is down if a standalone store
+	// was killed.
 	schedulerLimit = time.Second
 	// maxRegions is how many regions the page shows.
 	maxRegions = 1000
@@ -52,7 +54,8 @@ type Config struct {
 	Cluster   Cluster
 	Scheduler Scheduler
 	Health    func(ctx context.Context) (scheduler.Health, error)
-	// Run runs lines of the shell as one session, and returns what they print. Several calls may run at once.
+	// Run runs lines of the shell as one session, and returns what they print. Several calls may
+	// run at once.
 	Run func(ctx context.Context, lines string) (output string, err error)
 }
 
@@ -130,8 +133,8 @@ func (cfg Config) events(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// run runs a command of the shell. Browsers let other sites send JSON only if a CORS preflight response allows it, and this
-// handler never sends one.
+// run runs a command of the shell. Browsers let other sites send JSON only if a CORS preflight
+// response allows it, and this handler never sends one.
 func (cfg Config) run(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Content-Type") != "application/json" {
 		http.Error(w, "send JSON", http.StatusUnsupportedMediaType)

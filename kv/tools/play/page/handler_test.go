@@ -51,12 +51,17 @@ func (c *testCluster) ScanRegions(context.Context, region.Range, int) ([]schedul
 
 // serve serves the page of a cluster. The command "fail" fails, others print their line.
 func (c *testCluster) serve(t *testing.T) *httptest.Server {
-	server := httptest.NewServer(listener.NewHTTPServer(New(Config{Cluster: c, Scheduler: c, Health: c.Health, Run: func(_ context.Context, line string) (string, error) {
-		if line == "fail" {
-			return "", errors.New("it failed")
-		}
-		return line + "\n", nil
-	}}), nil).Handler)
+	server := httptest.NewServer(listener.NewHTTPServer(New(Config{
+		Cluster:   c,
+		Scheduler: c,
+		Health:    c.Health,
+		Run: func(_ context.Context, line string) (string, error) {
+			if line == "fail" {
+				return "", errors.New("it failed")
+			}
+			return line + "\n", nil
+		},
+	}), nil).Handler)
 	t.Cleanup(server.Close)
 	return server
 }
@@ -106,7 +111,10 @@ func TestRequestsThatOtherWebsitesCauseAreRefused(t *testing.T) {
 }
 
 func TestEventsSendTheStateAndThenItsChanges(t *testing.T) {
-	c := &testCluster{stores: []play.Store{store(1, 7), store(2)}, regions: []scheduler.RegionInfo{regionOn(7, "", "", 1, 2)}}
+	c := &testCluster{
+		stores:  []play.Store{store(1, 7), store(2)},
+		regions: []scheduler.RegionInfo{regionOn(7, "", "", 1, 2)},
+	}
 	response, err := http.Get(c.serve(t).URL + "/events")
 	require.NoError(t, err)
 	defer response.Body.Close()

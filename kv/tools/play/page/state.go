@@ -47,17 +47,19 @@ type Store struct {
 	Drain bool   `json:"drain"` // its replicas have to leave
 }
 
-// Region is a region. Its keys are in the form that the shell reads, except for bounds within TiDB's tables;
-// "" is the start or the end of the key space.
+// Region is a region. Its keys are in the form that the shell reads, except for bounds within
+// TiDB's tables; "" is the start or the end of the key space.
 type Region struct {
-	ID      uint64 `json:"id"`
-	Start   string `json:"start"`
-	End     string `json:"end"`
-	Split   string `json:"split"`   // a key in the middle; "" if there is none
-	Counter string `json:"counter"` // a key of the region that people are unlikely to use, for the page's own writes; "" if there is none
-	Leader  uint64 `json:"leader"`  // the store that leads; 0: none does
-	Peers   []Peer `json:"peers"`   // by store
-	Size    uint64 `json:"size"`    // bytes, an estimate of the leader
+	ID    uint64 `json:"id"`
+	Start string `json:"start"`
+	End   string `json:"end"`
+	Split string `json:"split"` // a key in the middle; "" if there is none
+	// A key of the region that people are unlikely to use, for the page's own writes; "" if there
+	// is none.
+	Counter string `json:"counter"`
+	Leader  uint64 `json:"leader"` // the store that leads; 0: none does
+	Peers   []Peer `json:"peers"`  // by store
+	Size    uint64 `json:"size"`   // bytes, an estimate of the leader
 
 	keys region.Range
 }
@@ -69,7 +71,8 @@ type Peer struct {
 	Raft    Raft   `json:"raft,omitzero"` // zero: the store has not reported this replica, or is standalone
 }
 
-// Raft is the state of a replica in its Raft group. Each index is that of the last entry of its kind.
+// Raft is the state of a replica in its Raft group. Each index is that of the last entry of its
+// kind.
 type Raft struct {
 	Role       string `json:"role"` // the role of statusapi.RegionStatus
 	Term       uint64 `json:"term"`
@@ -84,12 +87,19 @@ func raftOf(r statusapi.RegionStatus) Raft {
 	if r.Committed == 0 {
 		return Raft{}
 	}
-	return Raft{Role: r.Role, Term: r.Term, Compacted: r.Truncated, Applied: r.Applied, Committed: r.Committed, Appended: r.Last,
-		Installing: r.Installing}
+	return Raft{
+		Role:       r.Role,
+		Term:       r.Term,
+		Compacted:  r.Truncated,
+		Applied:    r.Applied,
+		Committed:  r.Committed,
+		Appended:   r.Last,
+		Installing: r.Installing,
+	}
 }
 
-// newState combines what the scheduler knows of the regions with what the stores say of their replicas. Only the stores know at once
-// that a leader is lost.
+// newState combines what the scheduler knows of the regions with what the stores say of their
+// replicas. Only the stores know at once that a leader is lost.
 func newState(api scheduler.API, stores []play.Store, regions []scheduler.RegionInfo) State {
 	s := State{Stores: []Store{}, Regions: []Region{}}
 	reports := map[[2]uint64]statusapi.RegionStatus{} // by store and region
@@ -102,18 +112,31 @@ func newState(api scheduler.API, stores []play.Store, regions []scheduler.Region
 	leaders := play.Leaders(stores)
 	for _, info := range regions {
 		keys := region.Range{
-			Start: shell.DecodeBoundary(api, info.Region.Range.Start), End: shell.DecodeBoundary(api, info.Region.Range.End),
+			Start: shell.DecodeBoundary(api, info.Region.Range.Start),
+			End:   shell.DecodeBoundary(api, info.Region.Range.End),
 		}
 		leader := leaders[info.Region.ID]
 		report := reports[[2]uint64{leader, info.Region.ID}]
-		r := Region{ID: info.Region.ID, Start: boundText(keys.Start), End: boundText(keys.End), Split: keyText(middle(keys)), Leader: leader,
-			Size: report.Size, Peers: []Peer{}, keys: keys}
+		r := Region{
+			ID:     info.Region.ID,
+			Start:  boundText(keys.Start),
+			End:    boundText(keys.End),
+			Split:  keyText(middle(keys)),
+			Leader: leader,
+			Size:   report.Size,
+			Peers:  []Peer{},
+			keys:   keys,
+		}
 		if key := middle(keys); key != nil {
 			r.Counter = keyText(append(key, ".counter"...))
 		}
 		for _, p := range info.Region.Peers {
 			learner := slices.Contains(report.Learners, p.StoreID)
-			r.Peers = append(r.Peers, Peer{Store: p.StoreID, Learner: learner, Raft: raftOf(reports[[2]uint64{p.StoreID, r.ID}])})
+			r.Peers = append(r.Peers, Peer{
+				Store:   p.StoreID,
+				Learner: learner,
+				Raft:    raftOf(reports[[2]uint64{p.StoreID, r.ID}]),
+			})
 		}
 		slices.SortFunc(r.Peers, func(a, b Peer) int { return int(a.Store) - int(b.Store) })
 		s.Regions = append(s.Regions, r)
@@ -130,7 +153,8 @@ func (s State) markDrained(stores []scheduler.StoreInfo) {
 	}
 }
 
-// remember gives the replicas of stores that don't answer the Raft state that they had before. So one sees them fall behind.
+// remember gives the replicas of stores that don't answer the Raft state that they had before. So
+// one sees them fall behind.
 func (s State) remember(before State) {
 	known := map[[2]uint64]Raft{} // by store and region
 	for _, r := range before.Regions {
@@ -154,20 +178,24 @@ func keyText(key []byte) string {
 	return shell.Quote(key)
 }
 
-// boundText is keyText, but it decodes the table of a key that looks like TiDB's, and its row or index: t110 r200.
+// boundText is keyText, but it decodes the table of a key that looks like TiDB's, and its row or
+// index: t110 r200.
 func boundText(key []byte) string {
 	number := func(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ 1<<63) }
 	if len(key) < 9 || !bytes.HasPrefix(key, []byte("t\x80\x00")) {
 		return keyText(key)
 	}
 	text, rest := fmt.Sprint("t", number(key[1:])), key[9:]
-	if len(rest) == 10 && bytes.HasPrefix(rest, []byte("_r")) || len(rest) >= 10 && bytes.HasPrefix(rest, []byte("_i")) {
-		text, rest = fmt.Sprintf("%s %c%d", text, rest[1], number(rest[2:])), rest[10:]
+	if len(rest) == 10 && bytes.HasPrefix(rest, []byte("_r")) ||
+		len(rest) >= 10 && bytes.HasPrefix(rest, []byte("_i")) {
+		text = fmt.Sprintf("%s %c%d", text, rest[1], number(rest[2:]))
+		rest = rest[10:]
 	}
 	return strings.TrimSpace(text + " " + keyText(rest))
 }
 
-// middle returns a short key inside a range, or nil if there is none. The key ends in a letter or a digit.
+// middle returns a short key inside a range, or nil if there is none. The key ends in a letter or a
+// digit.
 func middle(keys region.Range) []byte {
 	var key []byte
 	bounded := len(keys.End) > 0 // key is a prefix of the end
@@ -196,13 +224,15 @@ func middle(keys region.Range) []byte {
 	}
 }
 
-// reasons describes why the scheduler started each operator that is newer than after. It also returns the time for the next call.
+// reasons describes why the scheduler started each operator that is newer than after. It also
+// returns the time for the next call.
 func reasons(operators []server.StartedOperator, after time.Time) ([]string, time.Time) {
 	var lines eventLines
 	last := after
 	for _, started := range operators {
 		if started.At.After(after) {
-			lines.add("region", started.Operator.RegionID, fmt.Sprintf("the scheduler starts a change (%s)", started.Operator.Reason))
+			lines.add("region", started.Operator.RegionID,
+				fmt.Sprintf("the scheduler starts a change (%s)", started.Operator.Reason))
 			last = started.At
 		}
 	}
@@ -260,7 +290,8 @@ func (s State) regionOf(key []byte) (Region, bool) {
 	return s.Regions[i], true
 }
 
-// eventLines collects events. Regions with the same event share a line: a dead store may have led hundreds.
+// eventLines collects events. Regions with the same event share a line: a dead store may have led
+// hundreds.
 type eventLines struct {
 	events []event
 }

@@ -51,14 +51,17 @@ func TestLeaderOfTheHighestTermCounts(t *testing.T) {
 func TestLearnerHasNoVote(t *testing.T) {
 	leader := store(1, 7)
 	leader.Status.Regions[0].Learners = []uint64{2}
-	r := newState(scheduler.RawAPI, []play.Store{leader, {ID: 2, State: "killed"}}, []scheduler.RegionInfo{regionOn(7, "", "", 1, 2)}).Regions[0]
+	r := newState(scheduler.RawAPI, []play.Store{leader, {ID: 2, State: "killed"}},
+		[]scheduler.RegionInfo{regionOn(7, "", "", 1, 2)}).Regions[0]
 	assert.Equal(t, []Peer{{Store: 1}, {Store: 2, Learner: true}}, r.Peers)
 }
 
 func TestReplicaOfAKilledStoreKeepsItsLastRaftState(t *testing.T) {
 	replica := func(id, last uint64) play.Store {
 		s := store(id)
-		s.Status.Regions = []statusapi.RegionStatus{{ID: 7, Role: "follower", Term: 5, Truncated: 2, Applied: 3, Committed: 4, Last: last}}
+		s.Status.Regions = []statusapi.RegionStatus{
+			{ID: 7, Role: "follower", Term: 5, Truncated: 2, Applied: 3, Committed: 4, Last: last},
+		}
 		return s
 	}
 	regions := []scheduler.RegionInfo{regionOn(7, "", "", 1, 2)}
@@ -66,7 +69,8 @@ func TestReplicaOfAKilledStoreKeepsItsLastRaftState(t *testing.T) {
 	after := newState(scheduler.RawAPI, []play.Store{replica(1, 9), {ID: 2, State: "killed"}}, regions)
 	after.remember(before)
 	assert.Equal(t, uint64(9), after.Regions[0].Peers[0].Raft.Appended)
-	assert.Equal(t, Raft{Role: "follower", Term: 5, Compacted: 2, Applied: 3, Committed: 4, Appended: 6}, after.Regions[0].Peers[1].Raft)
+	assert.Equal(t, Raft{Role: "follower", Term: 5, Compacted: 2, Applied: 3, Committed: 4, Appended: 6},
+		after.Regions[0].Peers[1].Raft)
 }
 
 func TestSplitKeyLiesInTheMiddle(t *testing.T) {
@@ -88,7 +92,8 @@ func TestSplitKeyLiesInTheMiddle(t *testing.T) {
 		assert.Equal(t, x.want, string(key), "%v", keys)
 		if key != nil {
 			assert.True(t, keys.Contains(key), "%v", keys)
-			assert.True(t, keys.Contains(append(key, "\xff\xff"...)), "%v: the counter's key begins with the split key", keys)
+			assert.True(t, keys.Contains(append(key, "\xff\xff"...)),
+				"%v: the counter's key begins with the split key", keys)
 			assert.NotEqual(t, x.start, string(key))
 		}
 	}
@@ -111,18 +116,24 @@ func TestChangesSayWhatHappened(t *testing.T) {
 		before, after State
 		want          []string
 	}{
-		"nothing":  {state(three, all), state(three, all), nil},
-		"transfer": {state(three, all), state([]play.Store{store(1), store(2, 7), store(3)}, all), []string{"region 7: leader moves from store 1 to store 2"}},
+		"nothing": {state(three, all), state(three, all), nil},
+		"transfer": {state(three, all), state([]play.Store{store(1), store(2, 7), store(3)}, all),
+			[]string{"region 7: leader moves from store 1 to store 2"}},
 		"kill": {state(three, all), state([]play.Store{{ID: 1, State: "killed"}, store(2), store(3)}, all),
 			[]string{"store 1: killed", "region 7: store 1 no longer leads"}},
-		"election": {state([]play.Store{store(1), store(2), store(3)}, all), state(three, all), []string{"region 7: store 1 leads"}},
-		"cut":      {state(three, all), state([]play.Store{store(1, 7), store(2), cut}, all), []string{"store 3: cut off from the others"}},
-		"heal":     {state([]play.Store{store(1, 7), store(2), cut}, all), state(three, all), []string{"store 3: reaches the others again"}},
-		"split":    {state(three, all), state(three, split), []string{"region 8: split from region 7"}},
-		"merge":    {state(three, split), state(three, all), []string{"region 8: merged into region 7"}},
-		"add peer": {state(three, two), state([]play.Store{receives, store(2), store(3)}, all), []string{"region 7: store 3 receives a replica"}},
-		"vote":     {state([]play.Store{receives, store(2), store(3)}, all), state(three, all), []string{"region 7: the replica on store 3 votes"}},
-		"remove":   {state(three, all), state(three, two), []string{"region 7: replica removed from store 3"}},
+		"election": {state([]play.Store{store(1), store(2), store(3)}, all), state(three, all),
+			[]string{"region 7: store 1 leads"}},
+		"cut": {state(three, all), state([]play.Store{store(1, 7), store(2), cut}, all),
+			[]string{"store 3: cut off from the others"}},
+		"heal": {state([]play.Store{store(1, 7), store(2), cut}, all), state(three, all),
+			[]string{"store 3: reaches the others again"}},
+		"split": {state(three, all), state(three, split), []string{"region 8: split from region 7"}},
+		"merge": {state(three, split), state(three, all), []string{"region 8: merged into region 7"}},
+		"add peer": {state(three, two), state([]play.Store{receives, store(2), store(3)}, all),
+			[]string{"region 7: store 3 receives a replica"}},
+		"vote": {state([]play.Store{receives, store(2), store(3)}, all), state(three, all),
+			[]string{"region 7: the replica on store 3 votes"}},
+		"remove": {state(three, all), state(three, two), []string{"region 7: replica removed from store 3"}},
 	} {
 		assert.Equal(t, x.want, changes(x.before, x.after), name)
 	}
@@ -136,7 +147,9 @@ func TestRegionsWithTheSameChangeShareALine(t *testing.T) {
 }
 
 func TestReasonOfAnOperatorIsShownOnce(t *testing.T) {
-	history := []server.StartedOperator{{Operator: balance.Operator{RegionID: 7, Reason: "balance leaders"}, At: time.Unix(2, 0)}}
+	history := []server.StartedOperator{
+		{Operator: balance.Operator{RegionID: 7, Reason: "balance leaders"}, At: time.Unix(2, 0)},
+	}
 	lines, shown := reasons(history, time.Unix(1, 0))
 	assert.Equal(t, []string{"region 7: the scheduler starts a change (balance leaders)"}, lines)
 	lines, _ = reasons(history, shown)
@@ -146,7 +159,11 @@ func TestReasonOfAnOperatorIsShownOnce(t *testing.T) {
 func TestBoundsWithinTiDBsTablesAreDecoded(t *testing.T) {
 	const table, seven = "t\x80\x00\x00\x00\x00\x00\x00\x6e", "\x80\x00\x00\x00\x00\x00\x00\x07"
 	for key, want := range map[string]string{
-		"the table": `"the table"`, table: "t110", table + "_r" + seven: "t110 r7", table + "_i" + seven + "x": "t110 i7 x", table + "_r": "t110 _r",
+		"the table":                `"the table"`,
+		table:                      "t110",
+		table + "_r" + seven:       "t110 r7",
+		table + "_i" + seven + "x": "t110 i7 x",
+		table + "_r":               "t110 _r",
 	} {
 		assert.Equal(t, want, boundText([]byte(key)))
 	}

@@ -1,8 +1,10 @@
-// Package memcomparable encodes byte strings so that they can be followed by other data and still sort like the originals.
+// Package memcomparable encodes byte strings so that they can be followed by other data and still
+// sort like the originals.
 //
-// The versions of a key are stored under the key and a timestamp. Without an encoding, the versions of "a" and of "ab" would mix,
-// since a timestamp can contain any bytes. The encoding cuts the key into groups of eight bytes. A marker after each group says
-// how many of its bytes belong to the key:
+// The versions of a key are stored under the key and a timestamp. Without an encoding, the versions
+// of "a" and of "ab" would mix, since a timestamp can contain any bytes. The encoding cuts the key
+// into groups of eight bytes. A marker after each group says how many of its bytes belong to the
+// key:
 //
 //	""           00 00 00 00 00 00 00 00  F7
 //	"abc"        61 62 63 00 00 00 00 00  FA
@@ -15,8 +17,8 @@
 //  2. No encoding is a prefix of another one. So a suffix never changes the order of two keys.
 //  3. Decode accepts nothing but what Encode returns.
 //
-// The format is that of MyRocks ("MyRocks record format", section "Memcomparable format") and TiKV. The regions of a
-// transactional cluster begin and end at encoded keys, so clients need it, too.
+// The format is that of MyRocks ("MyRocks record format", section "Memcomparable format") and TiKV.
+// The regions of a transactional cluster begin and end at encoded keys, so clients need it, too.
 package memcomparable
 
 import (
@@ -81,9 +83,9 @@ func Decode(encoded []byte) (key, rest []byte, err error) {
 	return nil, nil, fmt.Errorf("%w: it has no last group", ErrInvalid)
 }
 
-// Ceil returns the first encoding of a key at or after b, which can be any bytes. The regions of a transactional cluster begin at
-// encodings, so Ceil rounds b up to a valid region boundary. The encoding of the empty key is never the result: as a
-// boundary it would mean "no bound".
+// Ceil returns the first encoding of a key at or after b, which can be any bytes. The regions of a
+// transactional cluster begin at encodings, so Ceil rounds b up to a valid region boundary. The
+// encoding of the empty key is never the result: as a boundary it would mean "no bound".
 func Ceil(b []byte) []byte {
 	var key []byte
 	for {
@@ -93,7 +95,8 @@ func Ceil(b []byte) []byte {
 		if len(b) > groupSize {
 			marker, rest = int(b[groupSize]), b[groupSize+1:]
 		}
-		least := len(bytes.TrimRight(group[:], "\x00")) // the fewest key bytes if this is the last group; the rest is padding
+		// The fewest key bytes if this is the last group; the rest is padding.
+		least := len(bytes.TrimRight(group[:], "\x00"))
 		if len(key) == 0 {
 			least = max(least, 1)
 		}

@@ -38,7 +38,8 @@ func TestSuffixesKeepTheOrderOfKeys(t *testing.T) {
 			if bytes.Equal(a, b) {
 				continue
 			}
-			low, high := append(Encode(a), 0xff), append(Encode(b), 0)
+			low := append(Encode(a), 0xff)
+			high := append(Encode(b), 0)
 			assert.Equal(t, bytes.Compare(a, b), bytes.Compare(low, high), "%q and %q", a, b)
 		}
 	}
@@ -56,7 +57,8 @@ func TestDecodeRejectsOtherBytes(t *testing.T) {
 	}
 }
 
-// keys returns short keys around the sizes of groups, made of few different bytes so that many are prefixes of others.
+// keys returns short keys around the sizes of groups, made of few different bytes so that many are
+// prefixes of others.
 func keys() [][]byte {
 	random := rand.New(rand.NewPCG(1, 0))
 	all := [][]byte{{}}
@@ -83,11 +85,17 @@ func TestCeilIsTheFirstEncodingAtOrAfterTheBytes(t *testing.T) {
 		assert.GreaterOrEqual(t, string(first), string(b))
 		for _, encoded := range encodings {
 			if len(encoded) > groupSize+1 || encoded[groupSize] > fullMarker-groupSize { // not that of the empty key
-				assert.False(t, string(b) <= string(encoded) && string(encoded) < string(first), "%q: %q comes before %q", b, encoded, first)
+				assert.False(t, string(b) <= string(encoded) && string(encoded) < string(first),
+					"%q: %q comes before %q", b, encoded, first)
 			}
 		}
 	}
-	for b, key := range map[string]string{"g": "g", "usertable:1": "usertabl", "usertabl\xff\xff": "usertabl\xff", "": "\x00"} {
+	for b, key := range map[string]string{
+		"g":                "g",
+		"usertable:1":      "usertabl",
+		"usertabl\xff\xff": "usertabl\xff",
+		"":                 "\x00",
+	} {
 		assert.Equal(t, string(Encode([]byte(key))), string(Ceil([]byte(b))), "%q", b)
 	}
 }

@@ -1,4 +1,5 @@
-// The cluster of a small world: each call becomes one request for each of its keys, since no two keys share a region.
+// The cluster of a small world: each call becomes one request for each of its keys, since no two
+// keys share a region.
 
 package percolatorworld
 
@@ -45,7 +46,8 @@ type result[T any] struct {
 	err   error
 }
 
-// send sends a request until it has a reply or the client's time is over. unanswered says that a copy may still arrive.
+// send sends a request until it has a reply or the client's time is over. unanswered says that a
+// copy may still arrive.
 func send[T any](c cluster, r request[T]) (value T, unanswered bool, err error) {
 	execute := func(snap engine.Snapshot) (smallworld.Reply, *engine.Batch) {
 		var maxReadTS uint64
@@ -78,8 +80,11 @@ func send[T any](c cluster, r request[T]) (value T, unanswered bool, err error) 
 	}
 }
 
-// write sends a command without a result to each key. An error doesn't stop it, because a real cluster sends them concurrently.
-func (c cluster) write(keys [][]byte, text string, startTS uint64, execute func(engine.Snapshot, [][]byte) (*engine.Batch, error)) (first error) {
+// write sends a command without a result to each key. An error doesn't stop it, because a real
+// cluster sends them concurrently.
+func (c cluster) write(
+	keys [][]byte, text string, startTS uint64, execute func(engine.Snapshot, [][]byte) (*engine.Batch, error),
+) (first error) {
 	for _, key := range keys {
 		_, _, err := send(c, request[struct{}]{key: key, text: text + " " + string(key), observed: startTS,
 			execute: func(snap engine.Snapshot, _ uint64) (struct{}, *engine.Batch, error) {
@@ -110,11 +115,18 @@ func (c cluster) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (pair
 		for _, start := range read.Resolved {
 			text += " --resolved=" + ts(start)
 		}
-		found, _, err := send(c, request[[]txn.Pair]{key: key, text: text, details: read, observed: read.TS, readOnly: true,
+		found, _, err := send(c, request[[]txn.Pair]{
+			key:      key,
+			text:     text,
+			details:  read,
+			observed: read.TS,
+			readOnly: true,
 			execute: func(snap engine.Snapshot, _ uint64) ([]txn.Pair, *engine.Batch, error) {
 				pairs, err := txn.BatchGet(snap, [][]byte{key}, read)
 				return pairs, nil, err
-			}, describe: scripttest.PairsText})
+			},
+			describe: scripttest.PairsText,
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -123,7 +135,8 @@ func (c cluster) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (pair
 	return pairs, nil
 }
 
-// Prewrite implements percolator.Cluster. The primary's request goes last, which is the order that needs more care.
+// Prewrite implements percolator.Cluster. The primary's request goes last, which is the order that
+// needs more care.
 func (c cluster) Prewrite(_ context.Context, req txn.PrewriteRequest) (all percolator.Prewritten, first error) {
 	req.OnePC = req.OnePC && len(req.Mutations) == 1
 	for _, m := range slices.Backward(req.Mutations) {
@@ -131,12 +144,18 @@ func (c cluster) Prewrite(_ context.Context, req txn.PrewriteRequest) (all perco
 		req.Mutations = []txn.Mutation{m}
 		text := fmt.Sprintf("prewrite %s %s=%s --primary=%s%s%s", ts(req.StartTS), m.Key, m.Value, req.Primary,
 			flag("async", req.AsyncCommit), flag("one-pc", req.OnePC))
-		part, unanswered, err := send(c, request[txn.Prewritten]{key: m.Key, text: text, details: req, observed: req.StartTS,
+		part, unanswered, err := send(c, request[txn.Prewritten]{
+			key:      m.Key,
+			text:     text,
+			details:  req,
+			observed: req.StartTS,
 			execute: func(snap engine.Snapshot, maxReadTS uint64) (txn.Prewritten, *engine.Batch, error) {
 				req := req
 				req.MaxReadTS, req.MaxCommitTS = maxReadTS, 0
 				return txn.Prewrite(snap, req)
-			}, describe: scripttest.PrewrittenText})
+			},
+			describe: scripttest.PrewrittenText,
+		})
 		if all.Unanswered, first = all.Unanswered || unanswered, cmp.Or(first, err); err == nil {
 			all.Parts = append(all.Parts, percolator.Part{Mutations: slices.Clone(req.Mutations), Prewritten: part})
 		}
@@ -158,45 +177,63 @@ func (c cluster) CommitPrimary(ctx context.Context, keys [][]byte, startTS, comm
 
 // Commit implements percolator.Cluster.
 func (c cluster) Commit(_ context.Context, keys [][]byte, startTS, commitTS uint64) error {
-	return c.write(keys, "commit "+ts(startTS)+" "+ts(commitTS), startTS, func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
-		return txn.Commit(snap, keys, startTS, commitTS)
-	})
+	return c.write(keys, "commit "+ts(startTS)+" "+ts(commitTS), startTS,
+		func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
+			return txn.Commit(snap, keys, startTS, commitTS)
+		})
 }
 
 // Rollback implements percolator.Cluster.
 func (c cluster) Rollback(_ context.Context, keys [][]byte, startTS uint64) error {
-	return c.write(keys, "rollback "+ts(startTS), startTS, func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
-		return txn.Rollback(snap, keys, startTS)
-	})
+	return c.write(keys, "rollback "+ts(startTS), startTS,
+		func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
+			return txn.Rollback(snap, keys, startTS)
+		})
 }
 
 // Resolve implements percolator.Cluster.
 func (c cluster) Resolve(_ context.Context, keys [][]byte, startTS, commitTS uint64) error {
-	return c.write(keys, "resolve "+ts(startTS)+" "+ts(commitTS)+" on", startTS, func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
-		return txn.ResolveKeys(snap, keys, startTS, commitTS)
-	})
+	return c.write(keys, "resolve "+ts(startTS)+" "+ts(commitTS)+" on", startTS,
+		func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
+			return txn.ResolveKeys(snap, keys, startTS, commitTS)
+		})
 }
 
 // CheckStatus implements percolator.Cluster.
 func (c cluster) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.Status, error) {
-	text := fmt.Sprintf("status %s %s --caller=%s --now=%s%s", ts(req.StartTS), req.Primary, ts(req.CallerStartTS), ts(req.CurrentTS),
+	text := fmt.Sprintf("status %s %s --caller=%s --now=%s%s",
+		ts(req.StartTS), req.Primary, ts(req.CallerStartTS), ts(req.CurrentTS),
 		flag("rollback", req.RollbackIfNotExist))
-	status, _, err := send(c, request[txn.Status]{key: req.Primary, text: text, details: req, observed: max(req.StartTS, req.CallerStartTS),
+	status, _, err := send(c, request[txn.Status]{
+		key:      req.Primary,
+		text:     text,
+		details:  req,
+		observed: max(req.StartTS, req.CallerStartTS),
 		execute: func(snap engine.Snapshot, _ uint64) (txn.Status, *engine.Batch, error) {
 			return txn.CheckStatus(snap, req)
 		},
-		describe: scripttest.StatusText})
+		describe: scripttest.StatusText,
+	})
 	return status, err
 }
 
 // CheckSecondaryLocks implements percolator.Cluster.
-func (c cluster) CheckSecondaryLocks(_ context.Context, keys [][]byte, startTS uint64) (all txn.SecondaryStatus, first error) {
+func (c cluster) CheckSecondaryLocks(
+	_ context.Context, keys [][]byte, startTS uint64,
+) (all txn.SecondaryStatus, first error) {
 	for _, key := range keys {
-		status, _, err := send(c, request[txn.SecondaryStatus]{key: key, text: "secondaries " + ts(startTS) + " " + string(key), observed: startTS,
+		status, _, err := send(c, request[txn.SecondaryStatus]{
+			key:      key,
+			text:     "secondaries " + ts(startTS) + " " + string(key),
+			observed: startTS,
 			execute: func(snap engine.Snapshot, _ uint64) (txn.SecondaryStatus, *engine.Batch, error) {
 				return txn.CheckSecondaryLocks(snap, [][]byte{key}, startTS)
-			}, describe: scripttest.SecondariesText})
-		all.Locks, all.CommitTS, first = append(all.Locks, status.Locks...), max(all.CommitTS, status.CommitTS), cmp.Or(first, err)
+			},
+			describe: scripttest.SecondariesText,
+		})
+		all.Locks = append(all.Locks, status.Locks...)
+		all.CommitTS = max(all.CommitTS, status.CommitTS)
+		first = cmp.Or(first, err)
 	}
 	return all, first
 }

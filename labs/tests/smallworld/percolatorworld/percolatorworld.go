@@ -1,4 +1,5 @@
-// Package percolatorworld has small worlds for the client in kv/client/percolator and the commands in kv/txn.
+// Package percolatorworld has small worlds for the client in kv/client/percolator and the commands
+// in kv/txn.
 package percolatorworld
 
 import (
@@ -13,14 +14,46 @@ import (
 // Worlds returns the worlds, the simplest one first.
 func Worlds() []smallworld.World {
 	type clients = [2]smallworld.Program
-	writer, reader := smallworld.Program{Writes: "ab"}, smallworld.Program{Reads: "ab", Waits: 1}
-	twoPhase, async, onePhase := protocol(percolator.TwoPhase), protocol(percolator.AsyncCommit), protocol(percolator.OnePhase)
+	writer := smallworld.Program{Writes: "ab"}
+	reader := smallworld.Program{Reads: "ab", Waits: 1}
+	twoPhase := protocol(percolator.TwoPhase)
+	async := protocol(percolator.AsyncCommit)
+	onePhase := protocol(percolator.OnePhase)
 	return []smallworld.World{
-		{Name: "two phases, a writer and a reader", Protocol: twoPhase, Clients: clients{writer, reader}, Timeout: true, Expiry: true},
-		{Name: "two phases, two writers", Protocol: twoPhase, Clients: clients{writer, {Writes: "b"}}, Timeout: true, Expiry: true},
-		{Name: "async commit, a writer and a reader", Protocol: async, Clients: clients{writer, reader}, Timeout: true, Expiry: true},
-		{Name: "async commit, two writers", Protocol: async, Clients: clients{writer, {Writes: "b"}}, Timeout: true, Expiry: true},
-		{Name: "one phase, two writers", Protocol: onePhase, Clients: clients{{Writes: "a"}, {Reads: "a", Writes: "a"}}, Timeout: true},
+		{
+			Name:     "two phases, a writer and a reader",
+			Protocol: twoPhase,
+			Clients:  clients{writer, reader},
+			Timeout:  true,
+			Expiry:   true,
+		},
+		{
+			Name:     "two phases, two writers",
+			Protocol: twoPhase,
+			Clients:  clients{writer, {Writes: "b"}},
+			Timeout:  true,
+			Expiry:   true,
+		},
+		{
+			Name:     "async commit, a writer and a reader",
+			Protocol: async,
+			Clients:  clients{writer, reader},
+			Timeout:  true,
+			Expiry:   true,
+		},
+		{
+			Name:     "async commit, two writers",
+			Protocol: async,
+			Clients:  clients{writer, {Writes: "b"}},
+			Timeout:  true,
+			Expiry:   true,
+		},
+		{
+			Name:     "one phase, two writers",
+			Protocol: onePhase,
+			Clients:  clients{{Writes: "a"}, {Reads: "a", Writes: "a"}},
+			Timeout:  true,
+		},
 	}
 }
 
@@ -45,7 +78,9 @@ func (p protocol) cluster(n smallworld.Network) cluster {
 	return cluster{n: n, fast: percolator.Mode(p) != percolator.TwoPhase}
 }
 
-func read(batchGet func(context.Context, [][]byte) (map[string][]byte, error), names []string) (map[string]string, error) {
+func read(
+	batchGet func(context.Context, [][]byte) (map[string][]byte, error), names []string,
+) (map[string]string, error) {
 	var keys [][]byte
 	for _, name := range names {
 		keys = append(keys, []byte(name))
