@@ -94,9 +94,10 @@ hunt: labs ## find a planted mistake from a failing run: make hunt STAGE=2ab | S
 
 ## Checks of the code
 
-check: ## format, vet, staticcheck, and all references to the code
+check: ## format, style, vet, staticcheck, and references to the code
 	@unformatted=$$(gofmt -l $$(git ls-files '*.go')); \
 	if [ -n "$$unformatted" ]; then echo "gofmt these files:"; echo "$$unformatted"; exit 1; fi
+	$(GO) test -vet=off -run '^TestStyle' .
 	$(GO) vet ./...
 	$(GO) tool staticcheck ./...
 	@$(MAKE) --no-print-directory labs

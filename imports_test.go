@@ -345,7 +345,8 @@ func importsOf(t *testing.T, file string) []string {
 	return paths
 }
 
-// entryOf finds the line of the table for a package: its own, or that of a parent ending in "/...".
+// entryOf finds the line of the table for a package: its own, or the line of a parent ending in
+// "/...".
 func entryOf(pkg string) (string, bool) {
 	if _, ok := directions[pkg]; ok {
 		return pkg, true

@@ -3,9 +3,9 @@
 package tinykv_test
 
 import (
-	"bytes"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -36,20 +36,25 @@ func findAll(t *testing.T, pattern, text string) [][]string {
 
 func TestReadmeHasTheSizesOfFolders(t *testing.T) {
 	const tolerance = 0.1 // so that few changes of the code need a change of the README
-	files := slices.DeleteFunc(sourceFiles(t), func(file string) bool {
-		return strings.HasSuffix(filepath.Dir(file), "test")
-	})
+	claimed := map[string]int{}
 	for _, row := range findAll(t, "(?m)^\\| \\[`([a-z/]+)`\\].* \\| ([\\d,]+) \\|$", readFile(t, "README.md")) {
-		lines := 0
-		for _, file := range files {
-			if strings.HasPrefix(filepath.ToSlash(file), row[1]+"/") {
-				lines += bytes.Count([]byte(readFile(t, file)), []byte("\n"))
-			}
-		}
-		claimed, err := strconv.Atoi(strings.ReplaceAll(row[2], ",", ""))
+		lines, err := strconv.Atoi(strings.ReplaceAll(row[2], ",", ""))
 		require.NoError(t, err)
-		assert.InEpsilon(t, lines, claimed, tolerance,
-			"%s has %d lines: put that, rounded to two digits, into README.md", row[1], lines)
+		claimed[row[1]] = lines
+	}
+
+	// A file counts for the innermost folder that has a row, so no harness counts as the database.
+	counted := map[string]int{}
+	for _, file := range sourceFiles(t) {
+		folder := path.Dir(filepath.ToSlash(file))
+		for folder != "." && claimed[folder] == 0 {
+			folder = path.Dir(folder)
+		}
+		counted[folder] += strings.Count(readFile(t, file), "\n")
+	}
+	for folder, lines := range claimed {
+		assert.InEpsilon(t, counted[folder], lines, tolerance,
+			"%s has %d lines: put that, rounded to two digits, into README.md", folder, counted[folder])
 	}
 }
 

@@ -26,8 +26,9 @@ func newBackupCommand() *cobra.Command {
 	return withJob(backup.Job.Backup, "saved", &cobra.Command{
 		Use:   "backup DIR",
 		Short: "Save a running cluster to a directory",
-		Long: `Save a running cluster to a new or empty directory: the pairs of transactions as of one timestamp, and raw pairs with
-their times to live. If it is interrupted, the same command continues it. See doc/recovery.md.`,
+		Long: `Save a running cluster to a new or empty directory: the pairs of transactions as of one timestamp,
+and raw pairs with their times to live. If it is interrupted, the same command continues it. See
+doc/recovery.md.`,
 		Example: "  go run ./kv backup /tmp/backup",
 	})
 }
@@ -36,8 +37,8 @@ func newRestoreCommand() *cobra.Command {
 	return withJob(backup.Job.Restore, "restored", &cobra.Command{
 		Use:   "restore DIR",
 		Short: "Load a backup into an empty cluster",
-		Long: `Load a backup into an empty cluster of any size. It checks all files before it writes, and reads all pairs back. If it is
-interrupted, the same command continues it. See doc/recovery.md.`,
+		Long: `Load a backup into an empty cluster of any size. It checks all files before it writes, and reads all
+pairs back. If it is interrupted, the same command continues it. See doc/recovery.md.`,
 		Example: "  go run ./kv restore /tmp/backup --scheduler 127.0.0.1:2379",
 	})
 }

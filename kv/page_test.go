@@ -51,7 +51,8 @@ func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 	b.Await(`document.querySelector(".member.selected .role").textContent === "leader"`)
 	b.Click("#writing")
 	b.Click(`.region.selected .cell[aria-label$="follower"]`)
-	const follower = `state.regions.find((r) => r.id === selected.region).peers.find((p) => p.store === selected.store).raft`
+	const region = `state.regions.find((r) => r.id === selected.region)`
+	const follower = region + `.peers.find((p) => p.store === selected.store).raft`
 	b.Await(follower + `.applied > 20`)
 
 	b.Press("k")

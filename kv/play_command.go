@@ -27,8 +27,8 @@ import (
 )
 
 const (
-	standaloneGreeting = `TinyKV runs until you leave: one store without replicas, and its scheduler at %[1]s, in one process.
-Then all data is deleted.
+	standaloneGreeting = `TinyKV runs until you leave: one store without replicas, and its scheduler
+at %[1]s, in one process. Then all data is deleted.
 Try:  put a 1    get a    scan    status    kill 1    restart 1
 See it in a browser:  %[3]s
 A second shell, to watch transactions conflict:  %[2]s shell --scheduler %[1]s
@@ -76,8 +76,9 @@ func newPlayCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "play",
 		Short: "Try it out: a cluster on a temporary directory, and the shell to talk to it",
-		Long: `Try it out: start a scheduler and three stores on a temporary directory, and the shell to talk to them. Each store is
-a process, which the shell can kill, pause and cut off. With --stores 1 it is a standalone store, which has no replicas.
+		Long: `Try it out: start a scheduler and three stores on a temporary directory, and the shell to talk to
+them. Each store is a process, which the shell can kill, pause and cut off. With --stores 1 it is a
+standalone store, which has no replicas.
 
 At the end, also after ctrl-C or SIGTERM, all processes stop and the directory is removed.
 

@@ -250,7 +250,7 @@ func TestPlayServesWhileStoresFail(t *testing.T) {
 	c.assertNoDirectory()
 }
 
-// The session is that of doc/fail-points.md.
+// The session comes from doc/fail-points.md.
 func TestWriteSurvivesACrashBeforeItsResponse(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := newCommand(t, "play", "--stores", "3")

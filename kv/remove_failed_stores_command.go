@@ -26,8 +26,9 @@ func newRemoveFailedStoresCommand() *cobra.Command {
 		Short: "The last resort after the loss of a majority: rebuild regions from the replicas that are left",
 		Long: `Remove stores that are lost for good, and rebuild the regions that have no majority without them.
 
-This may lose acknowledged writes, and the stores can never return. If one of them can be started again, do that instead.
-The command shows its plan and asks. Then all other stores restart. If it is interrupted, run it again. See doc/recovery.md.`,
+This may lose acknowledged writes, and the stores can never return. If one of them can be started
+again, do that instead. The command shows its plan and asks. Then all other stores restart. If it is
+interrupted, run it again. See doc/recovery.md.`,
 		Example: "  go run ./kv remove-failed-stores 2,3",
 		Args:    cobra.MinimumNArgs(1),
 	}

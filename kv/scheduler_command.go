@@ -41,12 +41,14 @@ func newSchedulerCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scheduler",
 		Short: "Run the scheduler of a cluster: timestamps, ids, and where regions live",
-		Long: `Run the scheduler of a cluster. Stores and clients need its address. A scheduler that serves prints one line:
+		Long: `Run the scheduler of a cluster. Stores and clients need its address. A scheduler that serves prints
+one line:
 
   ready scheduler=HOST:PORT cluster=ID
 
-With --peers, several schedulers form a group, which serves while a majority of it runs. A scheduler with an empty directory
-joins the group of its peers, and replaces the members that are gone. See doc/three-machines.md.
+With --peers, several schedulers form a group, which serves while a majority of it runs. A scheduler
+with an empty directory joins the group of its peers, and replaces the members that are gone. See
+doc/three-machines.md.
 
 A file can set all flags by their names, in TOML: --config FILE. The command line has priority.`,
 		Example: `  go run ./kv scheduler --data-dir /tmp/scheduler

@@ -71,16 +71,17 @@ func serveCommand() (*cobra.Command, *serveFlags) {
 	cmd := &cobra.Command{
 		Use:   "serve",
 		Short: "Run a store: alone, or as part of a cluster",
-		Long: `Run a store. Without --scheduler it is a standalone store: a cluster of its own, without replicas, with a scheduler in
-its process. With --scheduler it joins the cluster of that scheduler (kv scheduler), which copies each region to three
-stores.
+		Long: `Run a store. Without --scheduler it is a standalone store: a cluster of its own, without replicas,
+with a scheduler in its process. With --scheduler it joins the cluster of that scheduler (kv
+scheduler), which copies each region to three stores.
 
 A store that serves prints one line to the standard output, with the addresses for clients:
 
   ready store=HOST:PORT scheduler=HOST:PORT status=HOST:PORT cluster=ID id=ID
 
-Clients need the scheduler's address. The status address has /metrics, /status, /healthz, /config and /debug/pprof.
-SIGTERM or SIGINT stops the store gracefully, and a second signal at once. No acknowledged write is lost either way.
+Clients need the scheduler's address. The status address has /metrics, /status, /healthz, /config
+and /debug/pprof. SIGTERM or SIGINT stops the store gracefully, and a second signal at once. No
+acknowledged write is lost either way.
 
 A file can set all flags by their names, in TOML: --config FILE. The command line has priority.`,
 		Example: `  go run ./kv serve --data-dir /tmp/tinykv

@@ -39,8 +39,9 @@ func newShellCommand() *cobra.Command {
 		Short: "Talk to a cluster: put, get, scan and more",
 		Long: `Talk to a cluster.
 
-Without a command the shell prompts for commands, with history and completion, or reads them from a pipe. From a
-pipe, it reports each command that fails with the number of its line, and exits with status 1.`,
+Without a command the shell prompts for commands, with history and completion, or reads them from a
+pipe. From a pipe, it reports each command that fails with the number of its line, and exits with
+status 1.`,
 		Example: `  go run ./kv shell
   go run ./kv shell put a 1
   go run ./kv shell --json scan a c

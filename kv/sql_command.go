@@ -31,7 +31,8 @@ func newSQLCommand() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sql --tidb-server PATH [-- FLAGS OF SERVE]",
 		Short: "Try SQL: the cluster of play with TiDB on top, and a prompt",
-		Long: `Try SQL: start the cluster of play, TiDB on top of it, and a prompt. "make sql" builds TiDB first. At the end all data is deleted.
+		Long: `Try SQL: start the cluster of play, TiDB on top of it, and a prompt. "make sql" builds TiDB first.
+At the end all data is deleted.
 
 ` + tidb.Help + `
 The prompt takes statements from a pipe, too; then the exit status is 1 if one of them failed.`,

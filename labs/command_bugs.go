@@ -24,10 +24,11 @@ func bugsCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use: "bugs", Args: cobra.NoArgs,
 		Short: "Take the fix of each real bug out: generated faults must find it",
-		Long: `Restore each bug of labs/bugs in turn, and search for it with generated faults. Each line shows the seed that finds it, and the
-processor time until then. doc/bugs-we-had.md tells the stories.
+		Long: `Restore each bug of labs/bugs in turn, and search for it with generated faults. Each line shows the
+seed that finds it, and the processor time until then. doc/bugs-we-had.md tells the stories.
 
-The exit status is 0 if all were found, except those for which the file says what is missing to find them.`,
+The exit status is 0 if all were found, except those for which the file says what is missing to find
+them.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			here, err := workspace.Find(".")
 			if err != nil {

@@ -23,7 +23,8 @@ func init() {
 		Use: "check", Args: cobra.NoArgs,
 		Short: "Check that the course and the guide fit the code",
 		Long: `Check everything that refers to the code, without running it: each mutant, variant, known bug and
-starter compiles, the table of stages fits the tests, and the names and files in pages and comments exist.
+starter compiles, the table of stages fits the tests, and the names and files in pages and comments
+exist.
 
 A translation that is out of date is a warning. make test runs this command.`,
 		RunE: runCheck,

@@ -30,8 +30,9 @@ func init() {
 	command := &cobra.Command{
 		Use:   "grade SUBMISSION",
 		Short: "Grade a learner's tree with the course's own tests",
-		Long: `Grade a learner's tree with the course's own tests. SUBMISSION is a directory or a zip file, with a whole workspace or
-only the changed files. Only the packages in which learners work are taken from it, so edited tests and build files have no effect.
+		Long: `Grade a learner's tree with the course's own tests. SUBMISSION is a directory or a zip file, with a
+whole workspace or only the changed files. Only the packages in which learners work are taken from
+it, so edited tests and build files have no effect.
 
 ` + exitStatus + `
 
@@ -44,8 +45,8 @@ A hidden pack is a directory with tests that learners do not see, and a pack.tom
   stage = "1a"
   package = "."
 
-A grade shows that code works, not who wrote it: every workspace contains the reference. doc/grading.md says what the grader
-prevents, and when you need a container.`,
+A grade shows that code works, not who wrote it: every workspace contains the reference.
+doc/grading.md says what the grader prevents, and when you need a container.`,
 		Example: "  labs grade ../alice --json alice.json\n" +
 			"  labs grade ../alice --stages 1 --hidden ../midterm --gradescope results.json",
 		Args: cobra.ExactArgs(1),

@@ -30,7 +30,8 @@ func init() {
 		Short: "List the questions about a stage (1a), or show a hint (1a.2)",
 		Long: `List frequent questions about a stage, or show the hint for one of them.
 
-A hint has three tiers: a nudge, an idea and the way. Without --tier it shows the tiers that you have seen, or the nudge.`,
+A hint has three tiers: a nudge, an idea and the way. Without --tier it shows the tiers that you
+have seen, or the nudge.`,
 		Example: "  labs hint 1a\n  labs hint 1a.2\n  labs hint 1a.2 --tier 2",
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

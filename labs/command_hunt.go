@@ -54,12 +54,12 @@ func huntCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "hunt [STAGE]",
 		Short: "Find and repair a mistake in the reference, from a failing run",
-		Long: `Plant a mistake in the reference's code of a stage that you have finished, and show one run that fails. The code is in a scratch
-copy, ` + workspace.ScratchDir + `, where all commands work; yours is not touched. A new hunt replaces that copy. A project (2) selects one of
-its finished stages.
+		Long: `Plant a mistake in the reference's code of a stage that you have finished, and show one run that
+fails. The code is in a scratch copy, ` + workspace.ScratchDir + `, where all commands work; yours is not touched.
+A new hunt replaces that copy. A project (2) selects one of its finished stages.
 
-Without a STAGE the command checks your repair, or begins a hunt in any finished stage if there is none. The exit status is 1 while a
-test fails after your repair.`,
+Without a STAGE the command checks your repair, or begins a hunt in any finished stage if there is
+none. The exit status is 1 while a test fails after your repair.`,
 		Example: "  labs hunt 2ab\n  labs hunt\n  labs hunt --answer",
 		Args:    cobra.MaximumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {

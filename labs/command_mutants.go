@@ -31,8 +31,9 @@ A mutant that survives shows that a test is missing. The exit status is 0 if all
 corpus says why no test can kill them.`))
 	register(corpusCommand("variants", mutant.Variants,
 		"Run correct programs of another design: each must pass",
-		`Run the correct programs of labs/variants against the graded tests of their stage: all tests must pass. One more is generated:
-in wrapped_errors, every function that learners write wraps the errors that it returns.
+		`Run the correct programs of labs/variants against the graded tests of their stage:
+all tests must pass. One more is generated: in wrapped_errors, every function that learners write
+wraps the errors that it returns.
 
 A variant that is rejected shows a test that demands more than the contract.`))
 }

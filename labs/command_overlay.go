@@ -19,9 +19,10 @@ func overlayCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "overlay [STAGE]",
 		Short: "Print a file for go build -overlay that completes your code",
-		Long: `Print the path of a file for the flag -overlay of go build, go run and go test. With it, every stage that you have not
-implemented in full comes from the reference. With a STAGE, so do all later stages, as when its tests are run, and the functions of
-that stage are yours, stubs included. On the standard error it says which code is yours.
+		Long: `Print the path of a file for the flag -overlay of go build, go run and go test. With it, every stage
+that you have not implemented in full comes from the reference. With a STAGE, so do all later
+stages, as when its tests are run, and the functions of that stage are yours, stubs included. On the
+standard error it says which code is yours.
 
 The file describes your code as it is now. Run the command again after changes.
 

@@ -19,8 +19,8 @@ func proofCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "proof [STAGE...]",
 		Short: "Check the starter, the reference and the handouts",
-		Long: `Check the course: the starter compiles, each test fails at a stub and passes on the reference, and the commands in the
-handouts work. go doc ./labs/internal/proof lists the checks.`,
+		Long: `Check the course: the starter compiles, each test fails at a stub and passes on the reference, and
+the commands in the handouts work. go doc ./labs/internal/proof lists the checks.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, stages, err := treeAndStages(args)
 			if err != nil {

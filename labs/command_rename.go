@@ -14,14 +14,15 @@ func init() {
 	register(&cobra.Command{
 		Use: "rename FUNCTION NAME", Args: cobra.ExactArgs(2),
 		Short: "Rename a function in the code, the course and the guide",
-		Long: `Rename a function or a method: in the Go files and their comments, in the mutants, variants and known
-bugs, in the table of stages, and in the handouts and the guide.
+		Long: `Rename a function or a method: in the Go files and their comments, in the mutants, variants and
+known bugs, in the table of stages, and in the handouts and the guide.
 
-FUNCTION is as much of the full name as tells it from others: push, raftLog.push or raft.raftLog.push. If the method
-implements an interface, then that interface and its other implementations change too.
+FUNCTION is as much of the full name as tells it from others: push, raftLog.push or
+raft.raftLog.push. If the method implements an interface, then that interface and its other
+implementations change too.
 
-Nothing is written if the code would not compile. If other things have the same name, a page may not say which one
-it means. The command lists those places, and leaves them to you.`,
+Nothing is written if the code would not compile. If other things have the same name, a page may not
+say which one it means. The command lists those places, and leaves them to you.`,
 		Example: "  go run ./labs rename raftLog.push add",
 		RunE:    runRename,
 	})

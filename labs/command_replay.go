@@ -35,12 +35,14 @@ func replayCommand() *cobra.Command {
 		Short: "Replay a failed run: a trace, or a failure of make soak",
 		Long: `Run a failed run again with the current code, and tell its story.
 
-A trace is a list of decisions: which node ticks, which message arrives, which node crashes. The replay skips decisions that no
-longer apply, so a trace remains useful after changes of the code, and you can edit it. A failure of make soak is replayed from its
-trace or its seed. The exit status is 0 if nothing fails.
+A trace is a list of decisions: which node ticks, which message arrives, which node crashes. The
+replay skips decisions that no longer apply, so a trace remains useful after changes of the code,
+and you can edit it. A failure of make soak is replayed from its trace or its seed. The exit status
+is 0 if nothing fails.
 
-If the run still fails, the command removes the decisions that the failure doesn't need, which takes up to 20 seconds. It names two
-files: the shorter trace with all events, and a page that draws it in a browser.
+If the run still fails, the command removes the decisions that the failure doesn't need, which takes
+up to 20 seconds. It names two files: the shorter trace with all events, and a page that draws it in
+a browser.
 
 Without a FILE the command lists the stored runs.`,
 		Example: "  labs replay .labs/soak/2aa-TestElectionsUnderFaults-seed17.txt\n" +

@@ -21,9 +21,9 @@ func init() {
 	register(&cobra.Command{
 		Use:   "scenes STAGE|FILE",
 		Short: "Run the figures of a handout on your code",
-		Long: `Run the scenes of a stage on your code, and show the first step at which each differs from the reference. The command
-also writes a page on which you can step through them. It compares states and answers, not messages. The exit status is 1 if a step
-differs.
+		Long: `Run the scenes of a stage on your code, and show the first step at which each differs from the
+reference. The command also writes a page on which you can step through them. It compares states and
+answers, not messages. The exit status is 1 if a step differs.
 
 A FILE is a scene of your own, or a script of raft/rafttest/testdata.`,
 		Example: "  labs scenes 2ab\n  labs scenes mine.txt",
@@ -47,7 +47,7 @@ A FILE is a scene of your own, or a script of raft/rafttest/testdata.`,
 				return err
 			}
 			if len(scripts) == 0 {
-				return fmt.Errorf("stage %s has no scenes: those of projects 2, 3, 4 and 6 have", stage)
+				return fmt.Errorf("stage %s has no scenes: choose a stage of project 2, 3, 4 or 6", stage)
 			}
 			program, err := buildProgram(cmd, stage, "./labs/scene/play", "scenes")
 			if err != nil {

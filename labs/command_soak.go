@@ -46,10 +46,12 @@ func soakCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "soak STAGE...",
 		Short: "Run the seeded tests of stages with thousands of seeds",
-		Long: `Run the seeded tests of stages with thousands of seeds. Several stages run one after the other and share the time.
+		Long: `Run the seeded tests of stages with thousands of seeds. Several stages run one after the other and
+share the time.
 
-Each failure is stored in .labs/soak, with the output of the test and a trace of the run; labs replay FILE replays it. The
-command continues after failures. Press ctrl-C to end it. The exit status is 0 if all seeds have run and none failed.`,
+Each failure is stored in .labs/soak, with the output of the test and a trace of the run; labs
+replay FILE replays it. The command continues after failures. Press ctrl-C to end it. The exit
+status is 0 if all seeds have run and none failed.`,
 		Example: "  labs soak 2aa --seeds 10000\n  labs soak 2b --minutes 10 --jobs 4\n" +
 			"  labs soak 2ab --run TestClusterKeepsItsLog --first 10001 --seeds 10000",
 		Args: cobra.MinimumNArgs(1),

@@ -56,8 +56,8 @@ func catchupCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "catchup STAGE",
 		Short: "Replace earlier stages that are not complete by the reference's",
-		Long: `Replace the files of the stages before STAGE by the reference's, as labs solution does. A stage stays yours if all
-its tests passed in their last run.`,
+		Long: `Replace the files of the stages before STAGE by the reference's, as labs solution does. A stage
+stays yours if all its tests passed in their last run.`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, stages, err := treeAndStages(args)

@@ -20,8 +20,8 @@ func startCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "start --dir DIR [--from STAGE]",
 		Short: "Create a workspace",
-		Long: `Create a workspace: a git repository with the code of TinyKV, in which stubs replace the functions that you implement. It needs no
-network later.`,
+		Long: `Create a workspace: a git repository with the code of TinyKV, in which stubs replace the functions
+that you implement. It needs no network later.`,
 		Example: "  labs start --dir ../my-tinykv\n  labs start --dir ../my-tinykv --from 2ab",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

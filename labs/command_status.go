@@ -23,8 +23,8 @@ func statusCommand() *cobra.Command {
 		Short: "Show the points of all stages, from the last run of each test",
 		Long: `Show the points of all stages, from the last run of each test. Nothing is built or run.
 
-"edited since" means that a Go file that the stage's tests are built from has changed since the last run, and "from
-the reference" that the workspace begins with a later stage.`,
+"edited since" means that a Go file that the stage's tests are built from has changed since the last
+run, and "from the reference" that the workspace begins with a later stage.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, stages, err := treeAndStages(args)
 			if err != nil {

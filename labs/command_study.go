@@ -24,12 +24,12 @@ func studyCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "study [NAME...]",
 		Short: "Compare a cluster without and with each optimization",
-		Long: `Run a workload without and with an optimization, and print both results. Without a NAME, print one line
-for each optimization: what it gains and what it costs.
-doc/optimizations has a page for each.
+		Long: `Run a workload without and with an optimization, and print both results. Without a NAME, print one
+line for each optimization: what it gains and what it costs. doc/optimizations has a page for each.
 
-The cluster runs in virtual time, so the figures are equal on every machine. Each experiment has a network, a disk and a number of
-clients that suit it; the flags replace them. In a workspace the cluster runs the stages that you have completed.`,
+The cluster runs in virtual time, so the figures are equal on every machine. Each experiment has a
+network, a disk and a number of clients that suit it; the flags replace them. In a workspace the
+cluster runs the stages that you have completed.`,
 		Example: "  labs study\n  labs study pipelining --network 40ms --disk 100us\n" +
 			"  labs study leases --clients 1 --svg leases.svg",
 		RunE: func(cmd *cobra.Command, names []string) error {

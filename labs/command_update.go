@@ -17,11 +17,11 @@ func updateCommand() *cobra.Command {
 	command := &cobra.Command{
 		Use:   "update --dir DIR",
 		Short: "Bring new stages, tests and handouts into a workspace",
-		Long: `Bring into a workspace what the course has changed since the workspace was created: new stages, tests, handouts and fixes. Run it in
-an up-to-date clone of TinyKV.
+		Long: `Bring into a workspace what the course has changed since the workspace was created: new stages,
+tests, handouts and fixes. Run it in an up-to-date clone of TinyKV.
 
-Your changes stay. git merges them with the new version; where both changed the same lines, yours are kept, and the command names
-the files. Commit your work first.`,
+Your changes stay. git merges them with the new version; where both changed the same lines, yours
+are kept, and the command names the files. Commit your work first.`,
 		Example: "  labs update --dir ../my-tinykv",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -23,8 +23,8 @@ func init() {
 	command := &cobra.Command{
 		Use:   "watch STAGE...",
 		Short: "Run the graded tests of stages again on every save",
-		Long: `Run the graded tests of stages, and again whenever you save a file on which they depend. Tests that failed in the last run run first.
-A save stops the current run. Press ctrl-C to end.`,
+		Long: `Run the graded tests of stages, and again whenever you save a file on which they depend. Tests that
+failed in the last run run first. A save stops the current run. Press ctrl-C to end.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			here, stages, err := treeAndStages(args)

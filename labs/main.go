@@ -31,8 +31,8 @@ func register(command *cobra.Command) { root.AddCommand(command) }
 var errSilent = errors.New("failed")
 
 // exitStatus is the help text about the exit status, for instructors.
-const exitStatus = `The exit status is 0 if every test passes, 1 if not, and 2 without a grade: then the machine lacks something, and the
-message says what to do.`
+const exitStatus = `The exit status is 0 if every test passes, 1 if not, and 2 without a grade:
+then the machine lacks something, and the message says what to do.`
 
 func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)

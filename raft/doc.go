@@ -14,7 +14,7 @@
 //	Ready:  HardState Entries Snapshot | Messages | CommittedEntries | ReadStates
 //	            write, sync            |   send   |      apply       |   answer
 //
-// The algorithm is that of the Raft paper ("In Search of an Understandable Consensus Algorithm",
+// The algorithm comes from the Raft paper ("In Search of an Understandable Consensus Algorithm",
 // extended version), cited as §5.2, with the extensions of Ongaro's dissertation ("Consensus:
 // Bridging Theory and Practice") that production systems use, cited as dissertation §9.6. Each file
 // holds one concept. Start with raft.go, election.go, replication.go, commit.go and ready.go; then

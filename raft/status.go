@@ -83,7 +83,7 @@ func (rn *RawNode) InLease() bool {
 
 // LeaseTicks returns the number of ticks, including the current one, during which this node may
 // serve reads at its commit index without a round of heartbeats; 0 if it may not. It is for reads
-// that bypass ReadIndex, such as those of other threads. They must count from the time at which the
+// that bypass ReadIndex, such as reads in other threads. They must count from the time at which the
 // current tick was due. If they counted from a late call of Tick, they would trust the lease for
 // longer than the quorum granted it.
 func (rn *RawNode) LeaseTicks() int {

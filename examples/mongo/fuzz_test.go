@@ -23,7 +23,11 @@ func FuzzMessage(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x00admin.$cmd\x00\x00\x00\x00\x00\x01\x00\x00\x00\x05\x00\x00\x00\x00"), true)
 	f.Fuzz(func(t *testing.T, body []byte, query bool) {
 		if len(body) >= 4 {
-			if command, err := parseMessage(map[bool]uint32{false: opMsg, true: opQuery}[query], body); err == nil {
+			opcode := uint32(opMsg)
+			if query {
+				opcode = opQuery
+			}
+			if command, err := parseMessage(opcode, body); err == nil {
 				sortKey(command)
 			}
 		}

@@ -96,7 +96,8 @@ var choices = map[string]string{
 }
 
 func init() {
-	// Redis rounds such sums to the long double of its processor, and the front to that of x86.
+	// Redis rounds such sums to the long double of its processor, and the front to the long double
+	// of x86.
 	choices["INEXACT"] = "0.25"
 	if runtime.GOARCH == "amd64" {
 		choices["INEXACT"] = "0.1|1e-18|-1e-30|123456789.123456789|1e25"

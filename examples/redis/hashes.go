@@ -4,7 +4,8 @@ package main
 
 import "strconv"
 
-// hashFields returns the hash that the first argument names, and those of the fields that it has.
+// hashFields returns the hash that the first argument names, and the values of the named fields
+// that it has.
 func (c *call) hashFields(names ...string) (*object, map[string]string) {
 	o := c.collection(c.args[0], kindHash)
 	return o, c.getFields(o, names...)

@@ -18,7 +18,7 @@
 //  2. Every change of a key writes its meta pair, and a transaction that writes locks all meta
 //     pairs that it has read. So transactions are serializable, although the cluster gives only
 //     snapshot isolation.
-//  3. The time is that of the transaction's start timestamp, so all fronts agree on what has
+//  3. The time comes from the transaction's start timestamp, so all fronts agree on what has
 //     expired.
 //  4. A command that is answered with an error has changed nothing, unless the error is
 //     UNDETERMINED.

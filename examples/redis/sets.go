@@ -67,7 +67,7 @@ func smove(c *call) reply {
 	return boolean(found)
 }
 
-// setOperation combines the members so far with those of the next set.
+// setOperation combines the members so far with the members of the next set.
 type setOperation func(members, next map[string]string)
 
 func union(members, next map[string]string) { maps.Copy(members, next) }

@@ -2,7 +2,8 @@
 //
 //	"tinykv backup 1\n" │ record │ record │ ... │ 0 │ XOR, Pairs, Bytes of the Checksum (8 bytes each)
 //
-//	record:  key length + 1 │ value length + 1, or 0 for a delete │ commit timestamp │ expiry │ key │ value │ CRC-32C (4 bytes)
+//	record:  key length + 1 │ value length + 1, or 0 for a delete │ commit timestamp │ expiry │
+//	         key │ value │ CRC-32C (4 bytes)
 //
 // Numbers without a size are unsigned varints, and the others are big-endian.
 

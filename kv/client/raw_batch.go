@@ -78,7 +78,7 @@ func batchPut(kv *kvrpcpb.Context, cf string, pairs []Pair) *kvrpcpb.RawBatchPut
 	return req
 }
 
-// BatchDelete removes keys, in requests like those of BatchPut.
+// BatchDelete removes keys. It divides them among requests as BatchPut does.
 func (r Raw) BatchDelete(ctx context.Context, keys [][]byte) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()

@@ -24,7 +24,7 @@ const (
 	smallPageBytes = 1 << 20
 )
 
-// pageReader reads pairs in pages: raw pairs, or those of a transaction. Its methods run
+// pageReader reads pairs in pages: raw pairs, or the pairs of a transaction. Its methods run
 // concurrently.
 type pageReader interface {
 	// firstRegion returns the range of the region in which a scan begins, or false if that is

@@ -94,9 +94,7 @@ func TestFullDiskAtTheStartSaysWhatToDo(t *testing.T) {
 		want string
 	}{
 		{fmt.Errorf("open data/raft: %w", full),
-			"open data/raft: write data/raft/x: no space left on device: see to the disk, " +
-				"make room on it, and start again"},
-		{fmt.Errorf("%w; see to the disk", full), "write data/raft/x: no space left on device; see to the disk"},
+			"open data/raft: write data/raft/x: no space left on device: make room on the disk, and start again"},
 		{errors.New("a port is taken"), "a port is taken"},
 	} {
 		assert.EqualError(t, adviseFullDisk(c.err), c.want)

@@ -33,7 +33,7 @@ const (
 	newsBytes = 4 << 20
 )
 
-// diskSpace is what a store knows of the space on its own disk, and on those of other stores.
+// diskSpace is what a store knows of the space on its own disk, and on the disks of other stores.
 type diskSpace struct {
 	last       atomic.Pointer[client.StoreStats] // has only Capacity, Available and UsedSize
 	used       atomic.Uint64                     // by the data, in bytes

@@ -1,4 +1,4 @@
-// The fail points of a store: those of its replicas, and two in the path of a request.
+// The fail points of a store: the points in its replicas, and two in the path of a request.
 // doc/fail-points.md describes them.
 
 package node

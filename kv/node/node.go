@@ -10,7 +10,6 @@ import (
 	"net/http"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
@@ -441,11 +440,10 @@ func (n *Node) serveStatus(lis net.Listener, handler http.Handler) {
 	n.onClose(func(context.Context) error { return page.Close() })
 }
 
-// adviseFullDisk says what to do about a full disk, if that is why the node did not start and err
-// does not say it yet.
+// adviseFullDisk says what to do about a full disk, if that is why the node did not start.
 func adviseFullDisk(err error) error {
-	if !errors.Is(err, syscall.ENOSPC) || strings.Contains(err.Error(), "see to the disk") {
+	if !errors.Is(err, syscall.ENOSPC) {
 		return err
 	}
-	return fmt.Errorf("%w: see to the disk, make room on it, and start again", err)
+	return fmt.Errorf("%w: make room on the disk, and start again", err)
 }

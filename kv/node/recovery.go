@@ -115,7 +115,7 @@ func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p por
 	s := &stoppedStore{n: n}
 	data, err := io.ReadAll(f)
 	if err = errors.Join(err, f.Close(), json.Unmarshal(data, &s.state)); err != nil {
-		return fmt.Errorf("%s is damaged (%w): add this store to those of kv remove-failed-stores",
+		return fmt.Errorf("%s is damaged (%w): name this store in kv remove-failed-stores, too",
 			n.dir.Recovery(), err)
 	}
 	if s.state.Plan != nil {
@@ -123,7 +123,7 @@ func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p por
 	}
 	p.store.Close() // clients try other stores at once
 	if s.state.Replicas, err = raftstore.Inspect(disks); err != nil {
-		return fmt.Errorf("cannot read the replicas: %w; add this store to those of kv remove-failed-stores", err)
+		return fmt.Errorf("cannot read the replicas: %w; name this store in kv remove-failed-stores, too", err)
 	}
 	replicas := s.state.Replicas
 	page := http.NewServeMux()

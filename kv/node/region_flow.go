@@ -1,6 +1,7 @@
 // Flows of regions: what heartbeats report, and which regions split by load.
 //
-//	a window in which a region is busy ──► a window in which its keys are sampled ──► still busy: it splits in the middle of the sample
+//	a window in which a region is busy ──► a window in which its keys are sampled
+//	                                   ──► still busy: it splits in the middle of the sample
 //
 // Then the scheduler can move one half to another store.
 

@@ -20,7 +20,8 @@ import (
 
 // regionSizes tracks the approximate sizes of the regions that this store leads.
 //
-//	estimate, when the store becomes the leader ──► plus what is written ──► scan, near the limit ──► plus what is written
+//	estimate, when the store becomes the leader ──► plus what is written
+//	scan, when that is near the limit           ──► plus what is written
 //
 // Writes count as new pairs, even if they replace or delete a pair. The next scan corrects that, or
 // a new estimate after many deletions (reclaim.go).

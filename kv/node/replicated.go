@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -66,7 +65,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	disks := diskMetrics{system: n.cfg.system, dir: n.dir.Engine(), engines: map[string]engine.Engine{"kv": data}}
 	log, syncLog, err := n.openLog(&disks) // after the data, whose lock keeps other processes out
 	if err != nil {
-		return nil, adviseReplace(err)
+		return nil, err
 	}
 	snapshots, err := snapshot.OpenDirectory(n.cfg.system.fs, n.dir.Snapshots())
 	if err != nil {
@@ -150,7 +149,7 @@ func (n *Node) openLog(disks *diskMetrics) (raftlog.Log, func() error, error) {
 	if !n.dir.Identity().LogInEngine {
 		log, err := segment.Open(dir, segment.Options{FS: pebble.FileSystem(dir, n.cfg.engineOptions(options))})
 		if err != nil {
-			return nil, nil, err
+			return nil, nil, adviseReplace(err)
 		}
 		n.onClose(func(context.Context) error { return log.Close() })
 		disks.segments = log
@@ -162,7 +161,7 @@ func (n *Node) openLog(disks *diskMetrics) (raftlog.Log, func() error, error) {
 	}
 	log, err := raftlog.Open(e, raftlog.Options{})
 	if err != nil {
-		return nil, nil, fmt.Errorf("%s: %w", dir, err)
+		return nil, nil, adviseReplace(fmt.Errorf("%s: %w", dir, err))
 	}
 	disks.engines["raft"] = e
 	return log, func() error { return e.Write(new(engine.Batch), engine.Synced) }, nil
@@ -182,10 +181,11 @@ func (n *Node) checkDataPresent() error {
 	return nil
 }
 
-// adviseReplace says what to do about a damaged log or damaged data, if err does not say it yet.
+// adviseReplace says what to do about a damaged log or damaged data. An engine that can't be opened
+// gives this advice itself.
 func adviseReplace(err error) error {
 	for _, damage := range []error{raftlog.ErrCorrupt, store.ErrCorrupt, replica.ErrCorrupt, engine.ErrCorrupt} {
-		if errors.Is(err, damage) && !strings.Contains(err.Error(), ReplaceAdvice) {
+		if errors.Is(err, damage) {
 			return fmt.Errorf("%w; %s", err, ReplaceAdvice)
 		}
 	}

@@ -331,7 +331,7 @@ func (s *simulation) startClients(ctx context.Context, random *rand.Rand, actors
 }
 
 // runClient runs a client until it is killed or ctx ends. It works in bursts, so that its calls
-// meet those of others.
+// meet the calls of other clients.
 func (s *simulation) runClient(
 	ctx context.Context,
 	m *simulatedClient,

@@ -190,8 +190,9 @@ func (c *virtualCluster) currentScheduler() *scheduler.Server {
 // connect returns a client on a machine, and its sockets. The end of the test closes it.
 func (c *virtualCluster) connect(ip string, opts client.Options) (*client.Client, *sockets) {
 	sockets := c.network.newSockets(ip)
-	opts.Scheduler, opts.Connections, opts.DialOptions = []string{schedulerAddr}, 1, append(sockets.dialOptions(),
-		opts.DialOptions...)
+	opts.Scheduler = []string{schedulerAddr}
+	opts.Connections = 1
+	opts.DialOptions = append(sockets.dialOptions(), opts.DialOptions...)
 	kv, err := client.New(opts)
 	require.NoError(c.t, err)
 	c.running.Go(func() {

@@ -22,7 +22,7 @@ type (
 )
 
 // dispatch runs one request of a frame. The response has the type that belongs to the request. The
-// reservation is that of serve. The error of a failed request is in the response.
+// reservation comes from serve. The error of a failed request is in the response.
 func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, *reservation) {
 	resp := &batchResponse{}
 	if c.field == nil {

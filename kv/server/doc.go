@@ -1,14 +1,15 @@
 // Package server speaks TiKV's protocol: it takes requests over gRPC, reads or writes a Storage,
 // and answers. Packages raw and txn decide what the commands do.
 //
-//	unary call ─────────────────────┐
-//	                                ├─► serve ─► handler ─► read ─────────────► Storage.Snapshot ─► raw.Get, Scan … ─►
-//	                                response
-//	BatchCommands ─► request of a ──┘  (limits,          ├► write ────────────► raw.Put … ─► latches ─► Storage.Write ─► response
-//	  (a stream)     frame              errors)          ├► readModifyWrite ──► latches ─► Snapshot ─► raw.CompareAndSwap ─► Write
-//	                                                     ├► query ────────────► fast commits ─► Snapshot ─► txn.Scan …
-//	                                                     ─► response └► execute ──────────► latches ─► Snapshot ─►
-//	                                                     txn.Prewrite … ─────► Write
+//	unary call ───────────────────────────┐
+//	                                      ├─► serve (limits, errors) ─► handler ─► one of these ─► response
+//	BatchCommands ─► request of a frame ──┘
+//
+//	read ─────────────► Storage.Snapshot ─► raw.Get, Scan …
+//	write ────────────► raw.Put … ─► latches ─► Storage.Write
+//	readModifyWrite ──► latches ─► Snapshot ─► raw.CompareAndSwap ─► Write
+//	query ────────────► fast commits ─► Snapshot ─► txn.Scan …
+//	execute ──────────► latches ─► Snapshot ─► txn.Prewrite … ─► Write
 //
 // A handler is a method with the name of its call in tikvpb.Tikv. Begin reading with raw_read.go,
 // then execute.go. For transactions, txn_execute.go has the steps of every write and of every read.

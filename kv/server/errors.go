@@ -1,13 +1,14 @@
 // Errors: the one place that translates them for clients.
 //
-//	error of a handler                           in the response                  what the client does
-//	errors from package region, engine.ErrClosed    region_error of that kind        updates its cache or waits, then retries
-//	engine.ErrTooLarge                           region_error raft_entry_too_large   reports it: write less at once
-//	region.UndeterminedError                     error, a text with a mark        reports it: the write may have happened
-//	the same, in a transaction                   also region_error stale_command  repeats the command
-//	errors from package txn                         error, a key error               resolves locks, or begins the transaction again
-//	all others                                   error, a text                    reports it: the request is invalid, or the disk failed
-//	a gRPC status, the end of the context        no response but a gRPC status    has left already, or reports it
+//	error of a handler           in the response                    what the client does
+//	errors from package region   region_error of that kind          updates its cache or waits, then retries
+//	engine.ErrClosed             a region_error                     the same
+//	engine.ErrTooLarge           region_error raft_entry_too_large  reports it: write less at once
+//	region.UndeterminedError     error, a text with a mark          reports it: the write may have happened
+//	the same, in a transaction   also region_error stale_command    repeats the command
+//	errors from package txn      error, a key error                 resolves locks, or begins the transaction again
+//	all others                   error, a text                      reports an invalid request, or a failed disk
+//	a gRPC status, or ctx ended  no response but a gRPC status      has left already, or reports it
 //
 // Inside a BatchCommands frame a status would end the stream and the other requests with it, so
 // there the error is returned as text, too.

@@ -1,9 +1,8 @@
 // The import service, for Lightning, IMPORT INTO, ADD INDEX and the restore of BR.
 //
 //	Write     pairs ──► a file without a name, on the leader ──┐
-//	                                                           ├─► staged, by uuid ──► MultiIngest ──► txn.Import ──►
-//	                                                           Storage.Write
-//	Download  a file of a backup, checked and left in place ───┘                                       (1 MiB at a time)
+//	                                                           ├─► staged, by uuid ──► MultiIngest ──► txn.Import
+//	Download  a file of a backup, checked and left in place ───┘                                  (1 MiB at a time)
 //
 // TiKV stages a file on each replica and links it into the engine. We write through the log, so
 // only the leader needs the pairs, and an import is not atomic. That is safe because it can be

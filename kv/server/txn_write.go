@@ -185,8 +185,8 @@ func (s *Server) KvCheckSecondaryLocks(
 	return resp, err
 }
 
-// KvResolveLock ends transactions on the keys that they have locked: those of the request, or all
-// keys of the region.
+// KvResolveLock ends transactions on the keys that they have locked: the keys of the request, or
+// all keys of the region.
 func (s *Server) KvResolveLock(
 	ctx context.Context, req *kvrpcpb.ResolveLockRequest,
 ) (*kvrpcpb.ResolveLockResponse, error) {

@@ -183,7 +183,7 @@ func (req StatusRequest) outdates(lock *mvcc.Lock) bool {
 // Heartbeat raises the time to live of a transaction's primary lock to ttl milliseconds, and
 // returns the resulting time to live.
 // Errors: TxnNotFoundError, if the primary is not locked by the transaction; ErrEmptyKey,
-// ErrKeyTooLarge, ErrBadTimestamp; those of the snapshot.
+// ErrKeyTooLarge, ErrBadTimestamp; any error from the snapshot.
 func Heartbeat(snap engine.Snapshot, primary []byte, startTS, ttl uint64) (uint64, *engine.Batch, error) {
 	if err := checkKeys([][]byte{primary}, startTS); err != nil {
 		return 0, nil, err

@@ -25,7 +25,8 @@ var stage5a = Stage{
 			}
 			r.send(Message{Type: MsgProp, To: r.lead, Entries: []Entry{{Type: t, Data: data}}})
 			return nil`,
-		"raft.ackAppend":      `r.sendDeferred(Message{Type: MsgAppResp, To: m.From, Index: index, Context: m.Context})`,
+		"raft.ackAppend": `ack := Message{Type: MsgAppResp, To: m.From, Index: index, Context: m.Context}
+			r.sendDeferred(ack)`,
 		"inflights.add":       `w.ring, w.count = []inflight{{last: last, bytes: bytes}}, 1`,
 		"inflights.freeFirst": `w.count = 0`,
 		"inflights.freeTo": `

@@ -178,7 +178,10 @@ func (l *layout) drawRow(c *canvas, r, old Row, top float64) float64 {
 	}
 	height := 30.0
 	if r.Role != "" {
-		class := map[bool]string{false: "role", true: "role leads"}[r.Role == "leader"]
+		class := "role"
+		if r.Role == "leader" {
+			class = "role leads"
+		}
 		c.mark(r.Role != old.Role, 9, top+27, widthOf(r.Role)+10, 15)
 		c.rect(class, 9, top+27, widthOf(r.Role)+10, 15)
 		c.text(class, 14, top+38, r.Role)
@@ -243,7 +246,10 @@ func (l *layout) messages(c *canvas, i int, height float64) {
 	width := panelWidth / float64(max(1, len(l.lanes)))
 	x := func(name string) float64 { return (float64(slices.Index(l.lanes, name)) + .5) * width }
 	for _, name := range l.lanes {
-		class := map[bool]string{false: "lane", true: "lane broken"}[step.row(name).Fault != ""]
+		class := "lane"
+		if step.row(name).Fault != "" {
+			class = "lane broken"
+		}
 		c.add(`<path class="%v" d="M%v 27V%v"/>`, class, x(name), height-4)
 		c.text("name middle", x(name), 19, name)
 	}

@@ -81,7 +81,7 @@ func Parse(text string) (Script, error) {
 	return s, nil
 }
 
-// Play runs the common steps, and then those of the branch "wrong" or "right". If the player
+// Play runs the common steps, and then the steps of the branch "wrong" or "right". If the player
 // panics, that step is the last one.
 func (s Script) Play(p Player, branch string) (steps []Step) {
 	var step Step

@@ -46,6 +46,6 @@ func TestBrowserDrawsEveryRole(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "roles.html")
 	require.NoError(t, os.WriteFile(file, page.HTML(), 0o644))
 	b.Open("file://"+file, 390, 844)
-	b.Await(
-		`document.querySelectorAll(".row.state").length === 4 && document.querySelectorAll("[stroke-width='11']").length === 1`)
+	b.Await(`document.querySelectorAll(".row.state").length === 4 && ` +
+		`document.querySelectorAll("[stroke-width='11']").length === 1`)
 }

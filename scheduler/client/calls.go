@@ -188,7 +188,7 @@ func (c *Client) Region(ctx context.Context, key []byte) (RegionInfo, bool, erro
 // PrevRegion returns the region before the one that contains key. It returns false at the start of
 // the key space, too.
 func (c *Client) PrevRegion(ctx context.Context, key []byte) (RegionInfo, bool, error) {
-	return c.lookup(ctx, fmt.Sprintf("look up the region before that of key %s", quoteKey(key)),
+	return c.lookup(ctx, fmt.Sprintf("look up the region before the region of key %s", quoteKey(key)),
 		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) (*pdpb.GetRegionResponse, error) {
 			return pd.GetPrevRegion(ctx, &pdpb.GetRegionRequest{Header: h, RegionKey: key})
 		})

@@ -1,4 +1,4 @@
-// The types of the calls. Most are those of package cluster.
+// The types of the calls. Most come from package cluster.
 
 package client
 

@@ -15,7 +15,9 @@
 // So if two different regions claim the same key, the one with the smaller version is outdated.
 // This gives the rule for heartbeats:
 //
-//	A heartbeat is stale if the view has a newer epoch of that region (in either number), the same epoch with a greater term, or another region that overlaps it and has the same or a greater version. Otherwise it replaces the region, and all regions that it overlaps.
+//	A heartbeat is stale if the view has a newer epoch of that region (in either number), the same epoch
+//	with a greater term, or another region that overlaps it and has the same or a greater version.
+//	Otherwise it replaces the region, and all regions that it overlaps.
 //
 // Invariants:
 //

@@ -56,7 +56,7 @@ type leader struct {
 	background     sync.WaitGroup
 }
 
-// newLeader loads the records, and creates those of a new cluster. The error is invalidRecords if
+// newLeader loads the records, and creates them for a new cluster. The error is invalidRecords if
 // another attempt doesn't help.
 func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*leader, error) {
 	found, err := loadRecords(ctx, opts.Member)

@@ -40,7 +40,7 @@ func newTimestamps(records Leadership, opts *Options, saved int64) *timestamps {
 	return t
 }
 
-// skip makes all later timestamps greater than those of a millisecond, durably.
+// skip makes all later timestamps greater than every timestamp of a millisecond, durably.
 func (t *timestamps) skip(ctx context.Context, millis int64) error {
 	t.clock.advance(millis + 1)
 	for { // the oracle doesn't jump while it saves a bound

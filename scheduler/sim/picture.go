@@ -46,7 +46,8 @@ func (r *run) draw() []byte {
 	bottom := top + (len(charts)-1)*chartSpace + height
 	title := fmt.Sprintf("%d stores and %d regions", r.stores, r.regions)
 	fmt.Fprintf(&b,
-		`<svg xmlns="http://www.w3.org/2000/svg" width="800" viewBox="0 0 800 %d" font-family="sans-serif" font-size="12" fill="#333">
+		`<svg xmlns="http://www.w3.org/2000/svg" width="800" viewBox="0 0 800 %d" `+
+			`font-family="sans-serif" font-size="12" fill="#333">
 <title>%s</title>
 <rect width="800" height="%[1]d" fill="#fff"/><text x="%[3]d" y="22" font-size="15" font-weight="bold">%[2]s</text>
 `, bottom+35, title, left)

@@ -15,7 +15,7 @@ import (
 // response, which is harmless: every command is idempotent.
 //
 // Errors come from the command in package txn. All others mean that there was no answer in time,
-// that the request is invalid, or that a store has failed. An error is that of the last attempt: an
+// that the request is invalid, or that a store has failed. An error comes from the last attempt: an
 // earlier one may have succeeded.
 type Cluster interface {
 	// Timestamp allocates a timestamp.
@@ -48,7 +48,7 @@ type Cluster interface {
 	// CheckSecondaryLocks returns all locks that the stores have found, and the commit timestamp if
 	// any store has found it.
 	CheckSecondaryLocks(ctx context.Context, keys [][]byte, startTS uint64) (txn.SecondaryStatus, error)
-	// Resolve ends a transaction on those of the keys that it has locked. A commitTS of 0 rolls it
+	// Resolve ends a transaction on each of the keys that it has locked. A commitTS of 0 rolls it
 	// back.
 	Resolve(ctx context.Context, keys [][]byte, startTS, commitTS uint64) error
 

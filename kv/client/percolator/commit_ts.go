@@ -9,7 +9,7 @@ import (
 )
 
 // GetCommitted returns the value of key in the snapshot and its commit timestamp, which is 0 if
-// there is no value. Errors: those of BatchGet.
+// there is no value. Errors come from BatchGet.
 func (t *Transaction) GetCommitted(ctx context.Context, key []byte) (value []byte, commitTS uint64, err error) {
 	if t.failed != nil {
 		return nil, 0, t.failed

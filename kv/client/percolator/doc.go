@@ -6,8 +6,8 @@
 //	Get, Scan   ──────────────────────► BatchGet, Scan at the start timestamp ─┐
 //	LockKeys    ──────────────────────► LockKeys ──────────────────────────────┤
 //	Commit      ──┬───────────────────► Prewrite all keys ─────────────────────┼─► a lock of another transaction:
-//	              ├───────────────────► Timestamp                              │   resolve asks its primary, and ends it,
-//	              └───────────────────► CommitPrimary: committed               │   passes it, or waits
+//	              ├───────────────────► Timestamp                              │   resolve asks its primary, and ends
+//	              └───────────────────► CommitPrimary: committed               │   it, passes it, or waits
 //	Finish      ──────────────────────► Commit the other keys ◄────────────────┘
 //
 // The package has no goroutines, no clock and no connections: a [Cluster] has them. Package client

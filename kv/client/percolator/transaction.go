@@ -113,7 +113,7 @@ func (t *Transaction) Delete(key []byte) error {
 }
 
 // LockAtCommit makes Commit lock keys as if the transaction had written them, and leave their
-// values as they are. Errors: those of Set.
+// values as they are. Errors come from Set.
 func (t *Transaction) LockAtCommit(keys ...[]byte) error {
 	if t.failed != nil {
 		return t.failed

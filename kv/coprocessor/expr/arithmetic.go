@@ -142,7 +142,8 @@ func multiplyDecimals(_ *call, a, b datum) (datum, error) {
 	productScale := min(scale(x)+scale(y), maxScale, (table.MaxWords-whole)*table.WordDigits)
 	if excess := whole + xWords + yWords - table.MaxWords; excess > 0 {
 		if xWords > yWords {
-			x, y, xWords, yWords = y, x, yWords, xWords
+			x, y = y, x
+			xWords, yWords = yWords, xWords
 		}
 		x = rescale(x, (xWords-excess/2)*table.WordDigits)
 		y = rescale(y, (yWords-(excess+1)/2)*table.WordDigits)

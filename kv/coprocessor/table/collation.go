@@ -9,7 +9,7 @@
 //	10000 0 fffd  from U+10000 on, all weights are fffd
 //
 // The files have what TiDB's WEIGHT_STRING returns, and "make tidb RUN=Weights" checks them. A
-// library won't do: the weights are those of Unicode 4.0 and 9.0, and any other version would put
+// library won't do: the weights come from Unicode 4.0 and 9.0, and any other version would put
 // some rows on the wrong side of a comparison.
 
 package table

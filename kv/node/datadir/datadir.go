@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"syscall"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -139,8 +140,12 @@ func (d *Dir) Join(ids IDs) error {
 }
 
 func (d *Dir) save(id Identity) error {
-	if err := atomicfile.Write(d.fs, d.file(identityName), id.encode()); err != nil {
-		return fmt.Errorf("cannot write the data directory: %w; see to the disk, or choose another directory", err)
+	err := atomicfile.Write(d.fs, d.file(identityName), id.encode())
+	if errors.Is(err, syscall.ENOSPC) { // the node has one remedy for all files of a full disk
+		return fmt.Errorf("cannot write the data directory: %w", err)
+	}
+	if err != nil {
+		return fmt.Errorf("cannot write the data directory: %w; repair the disk, or choose another directory", err)
 	}
 	d.identity = id
 	return nil

@@ -5,8 +5,8 @@
 //	                   │
 //	                   │ advanceMerge, on every store, after each turn of the source's peer
 //	                   ├──► the target's peer here leads: it proposes CommitMerge
-//	                   └──► the target has passed the epoch without this source: the source's leader proposes
-//	                   RollbackMerge
+//	                   └──► the target has passed the epoch without this source:
+//	                        the source's leader proposes RollbackMerge
 //
 //	target: CommitMerge applied ──► removeMerged: the source's peer ends
 //	                                  └─► sync of the data ──► gcLogs: its log is removed

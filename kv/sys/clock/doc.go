@@ -1,5 +1,5 @@
-// Package clock has the clock by which leases end: those of a region's leader, and that of the
-// scheduler's leader.
+// Package clock has the clock by which leases end: the leases of regions' leaders, and the lease of
+// the scheduler's leader.
 //
 // Go's monotonic clock stops while the machine sleeps. The other machines go on and elect a new
 // leader, so a lease that is measured with time.Now would still be valid after the machine wakes

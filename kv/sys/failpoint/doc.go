@@ -2,7 +2,8 @@
 // its code. A random kill -9 rarely hits the microsecond between two writes; a fail point hits it
 // every time.
 //
-//	PUT /fail/after-write-log "1*crash" ──► Set ◄── Hit("after-write-log") in the code: nothing, a wait, an error, or the end
+//	PUT /fail/after-write-log "1*crash" ──► Set ◄── Hit("after-write-log") in the code:
+//	                                                nothing, a wait, an error, or the end
 //
 // An action is [P%][N*]TASK, as in TiKV's fail-rs: the task runs at P percent of the hits, and at
 // most N times.

@@ -45,7 +45,7 @@ func TestActionsChooseTheHits(t *testing.T) {
 		s, _ := newSet(t, action)
 		assert.Equal(t, want, failures(s, "a", 1000), action)
 		assert.Equal(t, want, s.States()[0].Fired, action)
-		assert.Zero(t, failures(s, "b", 10), "another point than that of %s", action)
+		assert.Zero(t, failures(s, "b", 10), "a point that doesn't have the action %s", action)
 	}
 	s, _ := newSet(t, "20%fail")
 	assert.InDelta(t, 2000, failures(s, "a", 10000), 400) // ten standard deviations

@@ -29,7 +29,7 @@ const (
 
 // Program is how to start a server. The zero value is this program.
 type Program struct {
-	Command []string // the program, and arguments that come before those of Start; nil means this program
+	Command []string // the program, and its arguments before Start's; nil means this program
 	Env     []string // in addition to the environment of this process
 }
 

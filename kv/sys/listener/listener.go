@@ -50,7 +50,7 @@ func (l *Limit) Open() int {
 	return l.open
 }
 
-// Listen listens on a TCP address. Its errors are those of net.Listen.
+// Listen listens on a TCP address. Errors come from net.Listen.
 func (l *Limit) Listen(address string) (net.Listener, error) {
 	lis, err := net.Listen("tcp", address)
 	if err != nil {
@@ -59,7 +59,7 @@ func (l *Limit) Listen(address string) (net.Listener, error) {
 	return l.Wrap(lis), nil
 }
 
-// Wrap returns a listener whose connections are those of lis, and count towards the limit.
+// Wrap returns a listener that accepts the connections of lis, and counts them towards the limit.
 func (l *Limit) Wrap(lis net.Listener) net.Listener {
 	return &listener{Listener: lis, limit: l, handshakes: map[*conn]bool{}}
 }

@@ -43,7 +43,7 @@ func TestClientWithAPIV2IsRefusedAtOnce(t *testing.T) {
 		rawkv.WithAPIVersion(kvrpcpb.APIVersion_V2), rawkv.WithKeyspace("tenant"))
 	if err == nil {
 		client.Close()
-		t.Fatal("a client of version 2 was made; its keys would be mixed with those of others")
+		t.Fatal("a client of version 2 was made; its keys would be mixed with other clients' keys")
 	}
 	assert.NoError(t, ctx.Err())
 }

@@ -83,7 +83,10 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 	})
 	forAll(func(i, first int, writes bool) {
 		death, keys := deaths[i], keys(i, first, writes)
-		want := map[bool]string{true: "new", false: "old"}[death.visible]
+		want := "old"
+		if death.visible {
+			want = "new"
+		}
 		if writes {
 			commitPairs(t, store, keys[first], "newer")
 		}

@@ -2,9 +2,9 @@
 // code of the exercises serves the same protocol, so these tests also show what a learner's own
 // store can do.
 //
-//	rawkv of client-go ─┐                       ┌──────────── kv serve ────────────┐      or: scheduler, kv serve --scheduler,
-//	go-ycsb ────────────┼── gRPC, TiKV's own ──▶│ scheduler (pdpb.PD)              │          kv serve --scheduler,
-//	PD's own client ────┘   messages            │ store (tikvpb.Tikv) ── an engine │          kv serve --scheduler
+//	rawkv of client-go ─┐                       ┌──────────── kv serve ────────────┐      or: a scheduler, and three
+//	go-ycsb ────────────┼── gRPC, TiKV's own ──▶│ scheduler (pdpb.PD)              │          times kv serve --scheduler
+//	PD's own client ────┘   messages            │ store (tikvpb.Tikv) ── an engine │
 //	                                            └──────────────────────────────────┘
 //	guard: our .proto files ── compared, number by number ── the descriptors of TiKV's
 //

@@ -159,7 +159,10 @@ func ttlIsReportedAndKept(t *testing.T, c *rawkv.Client) {
 		assert.GreaterOrEqual(t, *ttl+30, want, "time to live of %q", key)
 		value, err := c.Get(t.Context(), []byte(key))
 		check(t, err)
-		wantValue := map[bool]string{true: "", false: "v"}[key == "b3" || key == "empty"]
+		wantValue := "v"
+		if key == "b3" || key == "empty" {
+			wantValue = ""
+		}
 		assert.Equal(t, wantValue, string(value), "value of %q, which has a time to live", key)
 	}
 	ttl, err := c.GetKeyTTL(t.Context(), []byte("missing"))

@@ -390,7 +390,8 @@ func TestAnalyzeCountsAsOnUnistore(t *testing.T) {
 					"9, NULL, 'x'), (5, 9, 2, NULL)")
 			await(t, "TiDB has made the table's empty statistics, which could deadlock with ANALYZE", func() bool {
 				return queryOne[bool](t, conn,
-					`SELECT COUNT(*) > 0 FROM mysql.stats_meta JOIN information_schema.tables ON tidb_table_id = table_id
+					`SELECT COUNT(*) > 0
+					FROM mysql.stats_meta JOIN information_schema.tables ON tidb_table_id = table_id
 					WHERE table_schema = 'test' AND table_name = 'analyzed'`)
 			})
 			for version, options := range []string{"", " ALL COLUMNS"} {

@@ -104,7 +104,10 @@ func launch(t testing.TB, flags string) *cluster {
 	c := &cluster{cmd: runMake("sql", "FLAGS=--prefer-addr= "+flags)}
 	output, writer, err := os.Pipe()
 	require.NoError(t, err)
-	c.output, c.lines, c.cmd.Stdout, c.cmd.Stderr = output, bufio.NewReader(output), writer, writer
+	c.output = output
+	c.lines = bufio.NewReader(output)
+	c.cmd.Stdout = writer
+	c.cmd.Stderr = writer
 	c.input, err = c.cmd.StdinPipe() // if this process dies, the cluster ends with its input
 	require.NoError(t, err)
 	require.NoError(t, c.cmd.Start())

@@ -21,8 +21,10 @@ import (
 var importedRows = flag.Int("rows", 1_000_000, "rows that Lightning imports")
 
 // itemsTable has the columns of TPC-H's lineitem that Q1 and Q6 read.
-const itemsTable = `CREATE TABLE lineitem (l_id BIGINT PRIMARY KEY, l_partkey INT, l_quantity DECIMAL(15,2), l_extendedprice DECIMAL(15,2),
-	l_discount DECIMAL(15,2), l_tax DECIMAL(15,2), l_returnflag CHAR(1), l_linestatus CHAR(1), l_shipdate DATE, l_comment VARCHAR(44),
+const itemsTable = `CREATE TABLE lineitem (
+	l_id BIGINT PRIMARY KEY, l_partkey INT, l_quantity DECIMAL(15,2), l_extendedprice DECIMAL(15,2),
+	l_discount DECIMAL(15,2), l_tax DECIMAL(15,2), l_returnflag CHAR(1), l_linestatus CHAR(1),
+	l_shipdate DATE, l_comment VARCHAR(44),
 	KEY (l_partkey))`
 
 // writeItems writes a file with the rows from first on, under the name that Lightning expects, and

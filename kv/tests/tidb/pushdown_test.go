@@ -28,7 +28,8 @@ var itemQueries = []struct {
 		AND l_shipdate < DATE '1994-01-01' + INTERVAL 1 YEAR AND l_discount BETWEEN 0.06 - 0.01 AND 0.06 + 0.01 AND l_quantity < 24`, 1},
 	{
 		"Q1",
-		`SELECT l_returnflag, l_linestatus, SUM(l_quantity), SUM(l_extendedprice), SUM(l_extendedprice * (1 - l_discount)),
+		`SELECT l_returnflag, l_linestatus, SUM(l_quantity), SUM(l_extendedprice),
+			SUM(l_extendedprice * (1 - l_discount)),
 		SUM(l_extendedprice * (1 - l_discount) * (1 + l_tax)), AVG(l_quantity), AVG(l_extendedprice), AVG(l_discount), COUNT(*)
 		FROM lineitem WHERE l_shipdate <= DATE '1998-12-01' - INTERVAL 90 DAY GROUP BY 1, 2 ORDER BY 1, 2`,
 		6,

@@ -34,7 +34,8 @@ const (
 // errors are compared.
 var incomparable = regexp.MustCompile(
 	`(?is)^(explain|desc|show|trace|admin (show|checksum)|split|plan replayer)\b|\b(information_schema|mysql)\.|` +
-		`\b(now|rand|uuid|sysdate|curtime|unix_timestamp|utc_time(stamp)?|connection_id|tidb_\w+)\s*\(|current_time|tablesample|@@(last_|tidb_(last|current))`)
+		`\b(now|rand|uuid|sysdate|curtime|unix_timestamp|utc_time(stamp)?|connection_id|tidb_\w+)\s*\(|` +
+		`current_time|tablesample|@@(last_|tidb_(last|current))`)
 
 func TestTiDBsOwnSQLTestsAnswerAsWithoutPushdown(t *testing.T) {
 	module, err := exec.Command("go", "list", "-f", "{{.Module.Dir}}",

@@ -1,6 +1,7 @@
 // Restore.
 //
-//	check the cluster, all files and the room ──► timestamps ──► mark ──► split, scatter ──► each file: write, read back ──► remove the mark
+//	check the cluster, all files and the room ──► timestamps ──► mark ──► split, scatter
+//	                                          ──► each file: write, read back ──► remove the mark
 //
 // After an interruption it reads each file's range back first, and writes only the files that
 // differ.

@@ -55,7 +55,7 @@ type store struct {
 	name         string // the name of its directory and its log
 	addr, status *launcher.Address
 	program      launcher.Program
-	flags        []string          // beside those of all stores
+	flags        []string          // beside the flags of all stores
 	process      *launcher.Process // the last one
 	stopped      bool              // by Kill or Stop
 	paused       bool

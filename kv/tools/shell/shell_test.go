@@ -519,7 +519,9 @@ func TestHelpFitsEightyColumns(t *testing.T) {
 func TestLongKeyDoesNotWidenOtherRows(t *testing.T) {
 	m := newMemoryCluster()
 	long := strings.Repeat("k", 8192)
-	m.pairs["a"], m.pairs["bb"], m.pairs[long] = "1", "2", "3"
+	m.pairs["a"] = "1"
+	m.pairs["bb"] = "2"
+	m.pairs[long] = "3"
 	assert.Equal(t, "a   1\nbb  2\n"+long+"  3\n(3 pairs)\n", runLines(t, m, "scan"))
 }
 

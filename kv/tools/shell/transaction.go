@@ -53,7 +53,7 @@ func transactionCommands() []command {
 			min:     1,
 			max:     1,
 			short:   "show the lock and the versions of a key",
-			long:    "The newest version comes first. Times are those of the scheduler.",
+			long:    "The newest version comes first. Times come from the scheduler's clock.",
 			example: []string{"mvcc a"},
 			run:     runMVCC,
 		},

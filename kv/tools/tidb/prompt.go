@@ -16,7 +16,8 @@ import (
 )
 
 // Help explains what a Prompt understands.
-const Help = `A statement ends with ; or, for one line per column, with \G. Ctrl-C stops it. Other commands begin with a backslash:
+const Help = `A statement ends with ; or, for one line per column, with \G. Ctrl-C stops it.
+Other commands begin with a backslash:
   \session 2        continue in another connection, to watch transactions conflict
   \start STATEMENT  run a statement in the background; \wait shows its result
   \echo TEXT        print a line

@@ -26,7 +26,11 @@ func TestStatementsEndOnlyAtTheirOwnSemicolons(t *testing.T) {
 				s.text += pieces[rng.IntN(len(pieces))]
 			}
 			want = append(want, s)
-			text += between[rng.IntN(len(between))] + s.text + map[bool]string{false: ";", true: `\G`}[s.vertical]
+			end := ";"
+			if s.vertical {
+				end = `\G`
+			}
+			text += between[rng.IntN(len(between))] + s.text + end
 		}
 		for line := range strings.Lines(text + "\n") {
 			var found []statement

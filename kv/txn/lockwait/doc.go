@@ -2,9 +2,9 @@
 // lock is released, and which must not wait because that would be a deadlock. It has no goroutines
 // and no clock. Package server and the simulator do the waiting.
 //
-//	LockKeys meets a lock ──────────► Table.Enqueue ──► Queue ──► the oldest transaction tries again ◄──┐
-//	                                        └──► DeadlockError                                          ├── Table.Written
-//	a read or prewrite meets a lock ► Table.Watch ──────────────► all of them try again ◄───────────────┘
+//	LockKeys meets a lock ──────────► Table.Enqueue ──► Queue ──► the oldest transaction tries again ◄─┐
+//	                                        └──► DeadlockError                                         ├─ Table.Written
+//	a read or prewrite meets a lock ► Table.Watch ──────────────► all of them try again ◄──────────────┘
 //
 // A deadlock is a cycle of transactions each of which waits for a lock of the next one:
 //

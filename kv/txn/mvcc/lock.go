@@ -1,7 +1,8 @@
 // Lock: the record of a transaction in flight.
 //
-//	kind │ primary │ start timestamp │ TTL │ fields: v short value, f for-update timestamp, t size, c minimal commit timestamp,
-//	                                              a secondaries of an async commit, l last change
+//	kind │ primary │ start timestamp │ TTL │ fields: v short value, f for-update timestamp, t size,
+//	                                                 c minimal commit timestamp, a secondaries of an async commit,
+//	                                                 l last change
 //
 // The format is TiKV's (components/txn_types/src/lock.rs), without the fields of features that we
 // don't have.

@@ -120,10 +120,10 @@ func (r *Reader) LongValue(key Key, startTS uint64) ([]byte, error) {
 	return value, err
 }
 
-// LastChange returns the LastChange for a new lock or rollback record at ts. Its CommitTS is that
-// of the newest put or delete at or below ts, or 0 if there is none. Records is an estimate of at
-// least 1. The result holds only if the key gets no version below ts afterwards. Errors: any error
-// from the snapshot, engine.ErrCorrupt.
+// LastChange returns the LastChange for a new lock or rollback record at ts. Its CommitTS is the
+// commit timestamp of the newest put or delete at or below ts, or 0 if there is none. Records is an
+// estimate of at least 1. The result holds only if the key gets no version below ts afterwards.
+// Errors: any error from the snapshot, engine.ErrCorrupt.
 func (r *Reader) LastChange(key Key, ts uint64) (LastChange, error) {
 	newest, found, err := r.Newest(key, ts)
 	switch {

@@ -10,7 +10,7 @@ import (
 	"tinykv/kv/engine"
 )
 
-// Kind is what a transaction does, or did, to a key. The numbers are those of TiKV's records.
+// Kind is what a transaction does, or did, to a key. TiKV's records use the same numbers.
 type Kind byte
 
 // The kinds of records.

@@ -42,7 +42,7 @@ func isDiagram(text string) bool {
 
 var prompt = regexp.MustCompile(`(?m)^(\w+>|\$) `)
 
-// draw returns the diagram as an SVG element. Its colours are those of the surrounding text. It may
+// draw returns the diagram as an SVG element. It has the colours of the surrounding text. It may
 // shrink by a fifth to fit.
 func draw(text string) string {
 	lines := strings.Split(strings.TrimRight(text, "\n"), "\n")
@@ -70,7 +70,8 @@ func draw(text string) string {
 	width := columns * cellWidth
 	height := len(lines) * cellHeight
 	return fmt.Sprintf(
-		`<div class="drawing"><svg viewBox="0 0 %d %d" width="%d" height="%d" style="min-width: %dpx" role="img" aria-label="diagram">`+
+		`<div class="drawing"><svg viewBox="0 0 %d %d" width="%d" height="%d" `+
+			`style="min-width: %dpx" role="img" aria-label="diagram">`+
 			`<path d="%s"/>%s</svg></div>`, width, height, width, height, width*4/5, path.String(), words.String())
 }
 

@@ -252,8 +252,8 @@ func reasonSuffix(e execution) string {
 }
 
 // pickReason returns the first message of a failed test or subtest that is not a log line, and
-// counts the other failed subtests. Messages of the stage's own files come first, before those of
-// shared helpers.
+// counts the other failed subtests. Messages of the stage's own files come first, before messages
+// of shared helpers.
 func pickReason(e execution, p place) (reason *block, others int) {
 	subtests := 0
 	for _, name := range e.failed {

@@ -88,7 +88,8 @@ func TestOutcomes(t *testing.T) {
 		{"TestNeverBuilt", grade.NotBuilt, 0, `^the stage's tests do not compile$`},
 		{"TestNeverBegins", grade.NeverBegan, 0,
 			`^the program hangs before any test begins: none had begun after 1s\n` +
-				`it was at asleep/asleep.go:\d+\nlook for an init function or the initial value of a package variable that loops or waits$`},
+				`it was at asleep/asleep.go:\d+\n` +
+				`look for an init function or the initial value of a package variable that loops or waits$`},
 		{"TestAnything", grade.NotBuilt, 0, `^the stage's tests do not compile$`},
 	} {
 		got := find(t, report, want.test)

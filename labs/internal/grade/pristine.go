@@ -94,7 +94,7 @@ func (a assembly) fromLearner(p string) bool {
 	return isSource(p) && (a.learnerDirs[dir] || !a.courseDirs[dir] && afterGuard && !reserved)
 }
 
-// learnersPart returns those of the files that the learner may supply.
+// learnersPart keeps only the files that the learner may supply.
 func (a assembly) learnersPart(files overlay.Files) overlay.Files {
 	part := maps.Clone(files)
 	maps.DeleteFunc(part, func(p string, _ []byte) bool { return !a.fromLearner(p) })

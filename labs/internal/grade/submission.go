@@ -218,7 +218,7 @@ func packageDir(name string, files, course overlay.Files, dirs map[string]bool) 
 	return best, ok
 }
 
-// namesIn returns the names that the files of a package declare, without those of its tests.
+// namesIn returns the names that the files of a package declare. It ignores test files.
 func namesIn(files overlay.Files) map[string]bool {
 	names := map[string]bool{}
 	for p, content := range files {

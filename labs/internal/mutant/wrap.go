@@ -43,8 +43,8 @@ func WrappedErrors(root string, table []course.Stage) (Entry, error) {
 	return e, nil
 }
 
-// wrapErrors names the results of a function in text, and defers a call that wraps those of type
-// error.
+// wrapErrors names the results of a function in text, and defers a call that wraps each result of
+// type error.
 func (s *source) wrapErrors(text, function string) string {
 	f := s.functions[function]
 	types := s.types(f.Type.Results)

@@ -1,7 +1,7 @@
 // Package overlay builds a tree of Go code with changes that exist in memory only, through go build
 // -overlay.
 //
-//	stubs, files of the reference, edits of a mutant --> Files --Mount--> overlay.json --> go build -overlay=overlay.json
+//	stubs, files of the reference, edits of a mutant --> Files --Mount--> overlay.json --> go build -overlay
 //
 // Files maps paths to contents. Read returns the files of a directory, Over combines two sets,
 // Apply applies the edits of a mutant, and Mount writes what the go command needs.

@@ -26,7 +26,7 @@ func (f Files) Delete(path string) { f[path] = nil }
 // Has reports whether there is a file at path.
 func (f Files) Has(path string) bool { return f[path] != nil }
 
-// Paths returns the paths in order, including those of deleted files.
+// Paths returns the paths in order, including the paths of deleted files.
 func (f Files) Paths() []string { return slices.Sorted(maps.Keys(f)) }
 
 // Over returns base with the changes f. Deletions remain recorded, so that the result can be

@@ -3,8 +3,8 @@
 //	tests x seeds -- take a span --> one process: -seed=A -seeds=N
 //	     ^                              |
 //	     |                              +-- passed: the span is done
-//	     |                              +-- failed with seed S: the seeds before S are done; S alone and the rest are
-//	                                    queued
+//	     |                              +-- failed with seed S: the seeds before S are done;
+//	     |                              |   S alone and the rest are queued
 //	     +------------------------------+-- crashed without naming a seed: both halves are queued, down to a single seed
 //
 // Invariants:

@@ -117,10 +117,10 @@ func Unimplemented(tree overlay.Files, s course.Stage) []course.Function {
 func withoutSpaces(text string) string { return strings.Join(strings.Fields(text), "") }
 
 // Complete returns the files of the reference that are compiled in place of a learner's when a
-// stage is tested: those of all later stages, so that its tests may use the whole system and a
-// mistake in later code costs it no points; and those of earlier stages that are not implemented in
-// full. With stage "" it completes the learner's program: every stage that is not implemented in
-// full comes from the reference.
+// stage is tested: the files of all later stages, so that its tests may use the whole system and a
+// mistake in later code costs it no points; and the files of earlier stages that are not
+// implemented in full. With stage "" it completes the learner's program: every stage that is not
+// implemented in full comes from the reference.
 //
 // While a stage is tested, all other optimizations come from the reference too: a slow version
 // would make the stage miss its budgets.

@@ -270,8 +270,8 @@ func qualifiedBy(qualifier string, uses []use) (named []use) {
 // a quote of it. A dot and a parenthesis are not enough.
 const minQuoteBytes = 3
 
-// closest returns the uses whose surrounding text is most like that of a mention. It returns
-// nothing if the mention quotes none.
+// closest returns the uses whose surrounding text is most like the text around a mention. It
+// returns nothing if the mention quotes none.
 func closest(m mention, name string, uses []use) []use {
 	var best []use
 	longest := minQuoteBytes

@@ -16,7 +16,7 @@ import (
 // Tree is a clone of TinyKV.
 type Tree struct {
 	Root   string        // an absolute path
-	Files  overlay.Files // all files below Root, with those of nested modules
+	Files  overlay.Files // all files below Root, also in nested modules
 	Stages []course.Stage
 }
 

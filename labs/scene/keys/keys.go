@@ -92,7 +92,10 @@ func (p *Player) run(r request) {
 	if r.client != "" {
 		p.Tell(r.client, strings.Join(append([]string{words[0]}, keys...), " ")+" → "+result)
 		for _, key := range keys {
-			to := map[bool]string{false: r.client, true: "key " + key}[waits]
+			to := r.client
+			if waits {
+				to = "key " + key
+			}
 			p.sent = append(p.sent, scene.Message{From: "key " + key, To: to, Text: result})
 		}
 	}

@@ -107,7 +107,7 @@ func findMutant(t *testing.T, name string) mutant.Entry {
 	return corpus[i]
 }
 
-// wrongSteps returns the steps of a script's wrong program. With -short they are those of the
+// wrongSteps returns the steps of a script's wrong program. With -short they come from the
 // committed figure.
 func wrongSteps(t *testing.T, file string, script scene.Script) (steps []scene.Step) {
 	if testing.Short() {

@@ -104,11 +104,16 @@ func fault(down, cut bool) string {
 // shown.
 func logBoxes(start, compacted, commit uint64, log []raft.Entry, format func(*raft.Entry) string) (boxes []scene.Box) {
 	if compacted > start {
-		boxes = append(boxes, scene.Box{From: int(start) + 1, To: int(compacted) + 1, Look: scene.Faint,
-			Lines: []string{
-				map[bool]string{true: "snapshot", false: "compacted"}[start == 1],
-				fmt.Sprint("up to ", compacted),
-			}})
+		label := "compacted"
+		if start == 1 {
+			label = "snapshot"
+		}
+		boxes = append(boxes, scene.Box{
+			From:  int(start) + 1,
+			To:    int(compacted) + 1,
+			Look:  scene.Faint,
+			Lines: []string{label, fmt.Sprint("up to ", compacted)},
+		})
 	}
 	short := strings.NewReplacer(`"`, "", "{", "", "}", "", " ", "")
 	for _, e := range log {
@@ -118,7 +123,10 @@ func logBoxes(start, compacted, commit uint64, log []raft.Entry, format func(*ra
 		} else if strings.HasPrefix(content, "CompactLog") {
 			content = "compact"
 		}
-		look := map[bool]scene.Look{true: scene.Filled, false: scene.Dashed}[e.Index <= commit]
+		look := scene.Dashed
+		if e.Index <= commit {
+			look = scene.Filled
+		}
 		boxes = append(boxes, scene.Box{From: int(e.Index), To: int(e.Index) + 1, Look: look, Colour: e.Term - start,
 			Lines: []string{position, content}})
 	}

@@ -119,7 +119,10 @@ func (p *textbookRaft) State() (s scene.State) {
 		if h.node != nil {
 			term, leads := h.node.Status()
 			row.Term = term
-			row.Role = map[bool]string{true: "leader", false: "not leader"}[leads]
+			row.Role = "not leader"
+			if leads {
+				row.Role = "leader"
+			}
 		}
 		for i, command := range h.applied {
 			row.Boxes = append(row.Boxes, scene.Box{
@@ -183,8 +186,10 @@ func (p *textbookPercolator) Do(line string) []scene.Message {
 			key, value, _ := strings.Cut(pair, "=")
 			t.Set(key, value)
 		}
-		_, err := t.Commit()
-		result = map[bool]string{true: "ok", false: "fails"}[err == nil]
+		result = "ok"
+		if _, err := t.Commit(); err != nil {
+			result = "fails"
+		}
 	default:
 		panic("there is no command " + words[0])
 	}

@@ -27,7 +27,7 @@ func newCluster(t *testing.T, rule explain.Rule) *cluster {
 	return c
 }
 
-// checkAppends checks that the entries in appends are those of the leader's log.
+// checkAppends checks that the entries in appends are in the leader's log.
 func checkAppends(n *node, ms []raft.Message) {
 	n.Cluster.T.Helper()
 	for i := range ms {

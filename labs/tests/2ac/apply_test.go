@@ -91,7 +91,7 @@ func TestPausedNodeAppliesNothing(t *testing.T) {
 	inSequence(n, 1, 2)
 }
 
-// A leader counts the entries that it has appended, and not those of its predecessors.
+// A leader counts the entries that it has appended, and not the entries of its predecessors.
 func TestOnlyOwnEntriesMakeRoomForProposals(t *testing.T) {
 	c := newCluster(t, inOrder)
 	n := c.Start(1, logOf(voters(1, 2, 3)), func(cfg *raft.Config) { cfg.MaxUncommittedBytes = 300 })

@@ -105,8 +105,8 @@ func TestLaterTermDecidesEarlierProposals(t *testing.T) {
 	c.Heal()
 	c.Isolate(old)
 	next := c.Elect(2)
-	c.Check(lastIndex(next) < lastIndex(old), "the log of store 2 is shorter than that of store 1",
-		"the log of store 2 ends at %d, that of store 1 at %d", lastIndex(next), lastIndex(old))
+	c.Check(lastIndex(next) < lastIndex(old), "the log of store 2 is shorter than the log of store 1",
+		"the log of store 2 ends at %d, the log of store 1 at %d", lastIndex(next), lastIndex(old))
 	c.Heal()
 	c.Tick(3)
 	c.MustSucceed(kept)
@@ -245,7 +245,7 @@ func TestCancelledWriteOfAnEarlierTerm(t *testing.T) {
 	s.Cancel(r)
 	c.Run()
 	mustFail[*region.UndeterminedError](c, r,
-		"it is cancelled, and store 1 leads in a later term than that of the proposal")
+		"it is cancelled, and store 1 leads in a later term than the proposal's")
 	c.Heal()
 	c.Tick(5)
 }

@@ -167,7 +167,7 @@ func TestDataSyncedNeedsMatchingToken(t *testing.T) {
 		c.Logf("store 1 receives DataSynced with token %d; the running sync has token %d", wrong, token)
 		leader.Deliver(store.DataSynced{Token: wrong})
 		c.Tick(1)
-		checkNotTruncated(c, leader, "the token is not that of the running sync")
+		checkNotTruncated(c, leader, "the token doesn't belong to the running sync")
 	}
 	one.Finish()
 	c.Run()

@@ -149,7 +149,7 @@ func TestRandomRegionsArrive(t *testing.T) {
 		f := newFixture(t, streamIsComplete)
 		keys := []region.Range{testRange, {}, {Start: testRange.Start}, {End: testRange.End}}[rng.IntN(4)]
 		h := headerOf(keys)
-		middle := "" // of each key: long keys differ only in their first and last bytes
+		middle := "" // long keys differ only in their first and last bytes
 		if seed%10 == 9 {
 			middle = strings.Repeat("-", (engine.MaxKeySize-3)>>(2*(5-seed/10)))
 		}

@@ -31,7 +31,7 @@ var (
 	whenApplied = explain.Rule{ID: "INV-3ab.3",
 		Says: "A configuration counts from the moment when it is applied"}
 	oneAtATime = explain.Rule{ID: "INV-3ab.4",
-		Says: "A leader appends a change only when all earlier changes are applied, those of earlier leaders " +
+		Says: "A leader appends a change only when all earlier changes are applied, the changes of earlier leaders " +
 			"included"}
 	refused = explain.Rule{ID: "INV-3ab.5",
 		Says: "An impossible change is refused when it is proposed, and never enters a log"}

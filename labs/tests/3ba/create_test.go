@@ -93,7 +93,7 @@ func TestNewPeersAreBounded(t *testing.T) {
 	for _, tt := range []struct {
 		limit string
 		set   func(l *replica.Limits)
-		more  int // peers that store 3 can have besides that of region 1
+		more  int // peers that store 3 can have besides its peer of region 1
 	}{
 		{"MaxUninitialized is 3", func(l *replica.Limits) { l.MaxUninitialized = 3 }, 3},
 		{"MaxPeers is 3", func(l *replica.Limits) { l.MaxPeers = 3 }, 2},

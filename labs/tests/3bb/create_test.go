@@ -352,11 +352,11 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 		c.Network = only(2, s, storetest.Drop)
 		c.DeliverHeld()
 		c.Run()
-		what := map[bool]string{
-			true:  "it answers the request when it has applied the split",
-			false: "the request is lost: 16 newer ones are kept",
+		what := "the request is lost: 16 newer ones are kept"
+		if tt.kept {
+			what = "it answers the request when it has applied the split"
 		}
-		c.Check((len(answers(s)) > 0) == tt.kept, what[tt.kept], "%d answers", len(answers(s)))
+		c.Check((len(answers(s)) > 0) == tt.kept, what, "%d answers", len(answers(s)))
 	}
 }
 

@@ -295,7 +295,9 @@ func (h *harness) checkRead(c *explain.Case, call, user string, records []record
 			"Newest": reader.Newest,
 			"Change": reader.Change,
 		}[call](key, ts)
-		want, got, err = version(r.Version, ok), version(v, found), e
+		want = version(r.Version, ok)
+		got = version(v, found)
+		err = e
 	case "LastChange":
 		r, _ := answer(record.changes)
 		last, e := reader.LastChange(key, ts)

@@ -111,7 +111,7 @@ func TestLockRecordSaysWhereTheLastChangeIs(t *testing.T) {
 	h.Logf("the record of a at 25")
 	v, _, err := reader.At(mvcc.NewKey([]byte("a")), 25)
 	h.Must("the read of the record", err)
-	h.Check(v.LastChange.CommitTS == 15, "a LastChange with CommitTS 15: that of the lock", "%+v", v.LastChange)
+	h.Check(v.LastChange.CommitTS == 15, "a LastChange with CommitTS 15, as in the lock", "%+v", v.LastChange)
 }
 
 func TestCommitBelowAReaderFails(t *testing.T) {

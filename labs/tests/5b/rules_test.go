@@ -18,7 +18,7 @@ var (
 	commits = explain.Rule{ID: "INV-5b.4",
 		Says: "The end of the leader's write counts like an acknowledgement: it can commit entries"}
 	replaced = explain.Rule{ID: "INV-5b.5",
-		Says: "A write makes durable only those of its own entries that are still in the log"}
+		Says: "A write makes durable only its own entries, and only if they are still in the log"}
 	safety = explain.Rule{ID: "INV-5b.6",
 		Says: "The cluster obeys Raft, even if nodes crash between sending and writing"}
 )

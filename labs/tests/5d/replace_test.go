@@ -59,8 +59,10 @@ func TestSnapshotsWaitForJob(t *testing.T) {
 	commit(s, 1, put("a", "running"))
 	for id := uint64(2); id <= regions; id++ {
 		other := c.SnapshotHeader(1, s.ID, raftlog.Position{Index: 20, Term: 7})
-		other.RegionID, other.Region, other.From, other.To = id, c.Region(id), storetest.Peer(id, 1),
-			storetest.Peer(id, s.ID)
+		other.RegionID = id
+		other.Region = c.Region(id)
+		other.From = storetest.Peer(id, 1)
+		other.To = storetest.Peer(id, s.ID)
 		other.ConfState.Voters = []uint64{storetest.Peer(id, 1).ID, storetest.Peer(id, 2).ID, storetest.Peer(id, 3).ID}
 		s.ReceiveSnapshot(other, new(engine.Batch))
 	}

@@ -33,7 +33,8 @@ func TestBudgetOfIdleMessages(t *testing.T) {
 		Max:       40,
 		Reference: 40,
 		Limit:     8,
-		Advice:    "One heartbeat for each store can replace those of all regions: see tickRemotes and heardFrom.",
+		Advice: "One heartbeat for each store can replace the heartbeats of all regions: " +
+			"see tickRemotes and heardFrom.",
 	}.Count(t, len(c.Sent))
 	c.Check(len(c.Sent) == 40, "40 heartbeats: one for each of two stores, every second tick", "%d", len(c.Sent))
 }

@@ -339,7 +339,10 @@ func (c *cluster) crowd(key string, n int, commit bool) {
 				"no value of a transaction without a commit timestamp", "its value")
 		}
 		c.ForgetSteps(steps)
-		c.Logf("transactions on %.40q that %s: %d",
-			key, map[bool]string{true: "commit", false: "die and are rolled back"}[commit], i+1)
+		fate := "die and are rolled back"
+		if commit {
+			fate = "commit"
+		}
+		c.Logf("transactions on %.40q that %s: %d", key, fate, i+1)
 	}
 }

@@ -64,8 +64,8 @@ func findWorkspace() (root, pkg string, found bool) {
 	return "", "", false
 }
 
-// overlayFor returns the path of the overlay for a stage, or for "--current" that of make unit. It
-// reports whether the overlay replaces any of the learner's files.
+// overlayFor returns the path of the overlay for a stage, or for "--current" the overlay of make
+// unit. It reports whether the overlay replaces any of the learner's files.
 func overlayFor(root, stage string) (file string, needed bool, err error) {
 	var messages strings.Builder
 	cmd := goCommand("run", "-trimpath", filepath.Join(root, "labs"), "overlay", stage)

@@ -8,7 +8,7 @@ import (
 )
 
 var (
-	ruleInTests   = regexp.MustCompile(`ID: "(INV-[0-9a-z.]+)"`)
+	ruleInTests   = regexp.MustCompile(`ID: +"(INV-[0-9a-z.]+)"`)
 	ruleInHandout = regexp.MustCompile(`(?m)^- \*\*(INV-[0-9a-z.]+)\*\*`)
 )
 

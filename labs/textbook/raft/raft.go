@@ -200,7 +200,9 @@ func (n *node) countVote(from int) {
 	}
 	// What this node learned as an earlier leader is void: other leaders may have replaced those
 	// entries.
-	n.role, n.next, n.match = leader, slices.Repeat([]int{n.last() + 1}, n.Size+1), make([]int, n.Size+1)
+	n.role = leader
+	n.next = slices.Repeat([]int{n.last() + 1}, n.Size+1)
+	n.match = make([]int, n.Size+1)
 	n.broadcast()
 }
 

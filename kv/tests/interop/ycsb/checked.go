@@ -8,7 +8,7 @@
 //   - a scan returns the expected number of rows, in order, and begins at the requested row;
 //   - the database gets exactly the requested number of operations;
 //   - at the end the table has exactly the acknowledged rows, and the checksum of all their fields
-//     is that of the input.
+//     equals the checksum of the input.
 
 package main
 

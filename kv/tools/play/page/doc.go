@@ -17,5 +17,6 @@
 //
 // # Example
 //
-//	go listener.NewHTTPServer(page.New(page.Config{Cluster: c, Scheduler: s, Run: run}), nil).Serve(lis) // on 127.0.0.1 only
+//	handler := page.New(page.Config{Cluster: c, Scheduler: s, Run: run})
+//	go listener.NewHTTPServer(handler, nil).Serve(lis) // on 127.0.0.1 only
 package page

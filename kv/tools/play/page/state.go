@@ -71,7 +71,7 @@ type Peer struct {
 	Raft    Raft   `json:"raft,omitzero"` // zero: the store has not reported this replica, or is standalone
 }
 
-// Raft is the state of a replica in its Raft group. Each index is that of the last entry of its
+// Raft is the state of a replica in its Raft group. Each index names the last entry of its
 // kind.
 type Raft struct {
 	Role       string `json:"role"` // the role of statusapi.RegionStatus

@@ -17,7 +17,7 @@
 //  2. No encoding is a prefix of another one. So a suffix never changes the order of two keys.
 //  3. Decode accepts nothing but what Encode returns.
 //
-// The format is that of MyRocks ("MyRocks record format", section "Memcomparable format") and TiKV.
+// The format comes from MyRocks ("MyRocks record format", section "Memcomparable format") and TiKV.
 // The regions of a transactional cluster begin and end at encoded keys, so clients need it, too.
 package memcomparable
 

@@ -84,7 +84,7 @@ func TestCeilIsTheFirstEncodingAtOrAfterTheBytes(t *testing.T) {
 		assert.Empty(t, rest)
 		assert.GreaterOrEqual(t, string(first), string(b))
 		for _, encoded := range encodings {
-			if len(encoded) > groupSize+1 || encoded[groupSize] > fullMarker-groupSize { // not that of the empty key
+			if len(encoded) > groupSize+1 || encoded[groupSize] > fullMarker-groupSize { // the key is not empty
 				assert.False(t, string(b) <= string(encoded) && string(encoded) < string(first),
 					"%q: %q comes before %q", b, encoded, first)
 			}
