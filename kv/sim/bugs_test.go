@@ -207,7 +207,7 @@ var storeBugs = []injectedBug{
 	{"engine snapshots stay open", Options{NoFaults: true},
 		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
 			if f.every(50) {
-				_, _ = f.p.engine.Snapshot()
+				_, _ = f.p.Data.Snapshot()
 			}
 			return effects
 		}}, []string{"snapshots-closed"}},
@@ -288,7 +288,7 @@ var storeBugs = []injectedBug{
 			hard.Term, hard.Vote = hard.Term-1, 0
 			var b raftlog.Batch
 			b.SetHard(1, hard)
-			_ = f.p.raftLog.Write(&b, engine.Synced)
+			_ = f.p.Log.Write(&b, engine.Synced)
 		}
 		return eventList{e}
 	}}, []string{"durable"}},
@@ -365,7 +365,7 @@ var storeBugs = []injectedBug{
 		if _, ok := e.(store.Stop); ok {
 			var b raftlog.Batch
 			b.Remove(1)
-			_ = f.p.raftLog.Write(&b, engine.Synced)
+			_ = f.p.Log.Write(&b, engine.Synced)
 		}
 		return eventList{e}
 	}}, []string{"restart"}},

@@ -12,6 +12,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
 	"tinykv/kv/sim/simkit"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -31,7 +32,7 @@ func (c *Cluster) checkTimePasses() {
 
 // checkSent checks that a message promises nothing that a crash could undo.
 func (p *process) checkSent(m *replica.Message) {
-	if p.diskErr != nil {
+	if p.Failed() {
 		p.c.fail("fail-stop", "store %d sends %s after its disk has failed", p.id, p.c.describeMessage(m))
 	}
 	if m.IsStoreHeartbeat() {
@@ -66,7 +67,7 @@ func (p *process) checkAfterFailure(e store.Effect) {
 	switch e.(type) {
 	case store.Publish, store.Answer, store.Stopped:
 	default:
-		p.c.fail("fail-stop", "store %d returns %s after its disk has failed", p.id, effectName(e))
+		p.c.fail("fail-stop", "store %d returns %s after its disk has failed", p.id, simstore.Name(e))
 	}
 }
 
@@ -82,7 +83,7 @@ func (p *process) checkAnswer(a *attempt, ans *replica.Answer) {
 		return
 	case ans.Read != a.reads:
 		c.fail("answers", "store %d answers request %d as another kind of request", p.id, ans.ID)
-	case ans.Err == nil && p.diskErr != nil:
+	case ans.Err == nil && p.Failed():
 		c.fail("fail-stop", "store %d acknowledges %s after its disk has failed", p.id, c.describeCall(a))
 	}
 	c.hashEvent(p, "answer", ans.ID, ans.Term)
@@ -123,8 +124,8 @@ func errText(err error) string {
 	return err.Error()
 }
 
-// publish processes the views that a store publishes.
-func (p *process) publish(views []replica.View) {
+// Publish checks the views that the store publishes, and shows them to readers.
+func (p *process) Publish(views []replica.View) {
 	for i := range views {
 		v := &views[i]
 		if slices.ContainsFunc(views[i+1:], func(later replica.View) bool { return later.Region.ID == v.Region.ID }) {
@@ -182,7 +183,7 @@ func (r *replicaState) publish(v *replica.View) {
 
 // holdsLease reports whether readers may rely on the published view now.
 func (r *replicaState) holdsLease() bool {
-	return r.p.core != nil && r.published() != nil && r.view.Serves(replica.RequestContext{}, clusterID, 0, r.p.clock())
+	return r.p.Running() && r.published() != nil && r.view.Serves(replica.RequestContext{}, clusterID, 0, r.p.Now())
 }
 
 // checkLease checks that a region has at most one lease.
@@ -245,6 +246,9 @@ func (p *process) checkFresh(a *attempt) {
 // checkIdle checks the requests that wait when a store has nothing to do. A cancelled request may
 // only wait if it is a write and the store still leads, because its outcome will be known soon.
 func (p *process) checkIdle() {
+	if now, next := p.Now(), p.Core.NextTick(); next <= now {
+		p.c.fail("ticks", "store %d was called at %v, but its next tick is due at %v", p.id, now, next)
+	}
 	for _, id := range p.cancelled {
 		a := p.waiting[id]
 		if a == nil {
@@ -285,10 +289,10 @@ func (r *replicaState) checkWaiting() {
 // checkLogEngine checks that the log's engine contains the entries of the logs and two records for
 // each region.
 func (p *process) checkLogEngine() {
-	if p.otherLog != nil {
+	if p.OtherLog != nil {
 		return
 	}
-	s, err := p.logEngine.Snapshot()
+	s, err := p.LogEngine.Snapshot()
 	if err != nil {
 		p.c.fail("disk", "store %d: %v", p.id, err)
 	}

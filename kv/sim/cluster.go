@@ -46,8 +46,7 @@ type Cluster struct {
 	holds         []hold
 	nemesisState
 
-	// These let tests inject bugs; may be nil.
-	wrapCore       func(*process, core) core
+	// wrapTransactor lets a test inject a bug into the clients; may be nil.
 	wrapTransactor func(*transactor) percolator.Cluster
 
 	recorder
@@ -105,6 +104,11 @@ func (c *Cluster) draw(purpose uint64, place ...uint64) uint64 {
 	h = (h ^ h>>30) * 0xbf58476d1ce4e5b9
 	h = (h ^ h>>27) * 0x94d049bb133111eb
 	return h ^ h>>31
+}
+
+// upTo turns a random number into a time below most.
+func upTo(most time.Duration, chance uint64) time.Duration {
+	return time.Duration(chance % uint64(most))
 }
 
 // Run simulates a cluster with a seed.

@@ -115,12 +115,12 @@ func (c *Cluster) applicable(d *Decision) bool {
 	case p == nil:
 		return false
 	case d.Verb == VerbStart:
-		return p.core == nil && !p.lost
+		return !p.Running() && !p.lost
 	case d.Verb == VerbCut, d.Verb == VerbDelay, d.Verb == VerbCall, d.Verb == VerbDisk, d.Verb == VerbFlip,
 		d.Verb == VerbHold:
 		return true
 	}
-	return p.core != nil
+	return p.Running()
 }
 
 func (c *Cluster) decideForStore(p *process, d *Decision) {
@@ -133,7 +133,7 @@ func (c *Cluster) decideForStore(p *process, d *Decision) {
 			p.crash()
 		}
 	case VerbStop:
-		p.receive(store.Stop{})
+		p.Receive(store.Stop{})
 	case VerbPause:
 		c.cover("paused")
 		p.pause(d.For)
@@ -145,7 +145,7 @@ func (c *Cluster) decideForStore(p *process, d *Decision) {
 		p.clockBase += d.For
 		p.scheduleTick()
 	case VerbDrift:
-		p.clockBase, p.drift = p.clock(), c.maxDrift()
+		p.clockBase, p.drift = p.Now(), c.maxDrift()
 		if p.clockSetAt = c.now; d.What == "slow" {
 			p.drift = -p.drift
 		}
@@ -176,11 +176,11 @@ func (c *Cluster) adminRequest(p *process, d *Decision) {
 	switch d.Verb {
 	case VerbTransferLeader:
 		c.cover("transfer requested")
-		p.receive(store.TransferLeader{ID: id, RequestContext: rc, To: c.process(d.To).replica(d.Region).peer})
+		p.Receive(store.TransferLeader{ID: id, RequestContext: rc, To: c.process(d.To).replica(d.Region).peer})
 	case VerbChangePeer:
 		c.cover("membership change requested")
 		rc.Epoch = known.Epoch
-		p.receive(store.ChangePeer{
+		p.Receive(store.ChangePeer{
 			ID:             id,
 			RequestContext: rc,
 			Type:           changeTypes[d.What],
@@ -190,17 +190,17 @@ func (c *Cluster) adminRequest(p *process, d *Decision) {
 		rc.Epoch = known.Epoch
 		voter, _ := known.PeerOn(d.Value)
 		learner, _ := known.PeerOn(d.To)
-		p.receive(store.ReplaceVoter{ID: id, RequestContext: rc, Voter: voter, Learner: learner})
+		p.Receive(store.ReplaceVoter{ID: id, RequestContext: rc, Voter: voter, Learner: learner})
 	case VerbCheck:
-		p.receive(store.CheckConsistency{ID: id, RequestContext: rc})
+		p.Receive(store.CheckConsistency{ID: id, RequestContext: rc})
 	case VerbSplit:
 		c.cover("split requested")
 		rc.Epoch = known.Epoch
-		p.receive(store.SplitRegion{ID: id, RequestContext: rc, Regions: c.newRegions(d, len(known.Peers))})
+		p.Receive(store.SplitRegion{ID: id, RequestContext: rc, Regions: c.newRegions(d, len(known.Peers))})
 	case VerbMerge:
 		c.cover("merge requested")
 		rc.Epoch = known.Epoch
-		p.receive(store.MergeRegion{ID: id, RequestContext: rc, Target: d.Value})
+		p.Receive(store.MergeRegion{ID: id, RequestContext: rc, Target: d.Value})
 	}
 }
 

@@ -35,16 +35,6 @@ func newDisk(c *Cluster, storeID uint64, name string) disk {
 	return disk{c: c, place: place, mem: mem.NewDisk(rand.New(source), mem.Options{})}
 }
 
-// open opens an engine, and syncs it: what survived a crash may still be lost in the next one, but
-// the store treats it as durable.
-func (d *disk) open() (*mem.Engine, error) {
-	e, err := mem.Open(d.mem)
-	if err != nil {
-		return nil, err
-	}
-	return e, e.Write(new(engine.Batch), engine.Synced)
-}
-
 // setState makes the disk "healthy", "slow" or "full", or makes its next sync fail ("failing").
 func (d *disk) setState(how string) {
 	switch how {
@@ -81,34 +71,4 @@ func (d *disk) latency(how engine.Durability) time.Duration {
 		return time.Duration(rest % uint64(5*tick))
 	}
 	return 50*time.Microsecond + time.Duration(rest%uint64(2*time.Millisecond))
-}
-
-// countingEngine counts the open snapshots of a data engine. Each keeps old data alive.
-type countingEngine struct {
-	*mem.Engine
-	open int
-}
-
-// Snapshot implements engine.Engine.
-func (w *countingEngine) Snapshot() (engine.Snapshot, error) {
-	s, err := w.Engine.Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	w.open++
-	return &countingSnapshot{Snapshot: s, engine: w}, nil
-}
-
-type countingSnapshot struct {
-	engine.Snapshot
-	engine *countingEngine
-}
-
-// Close implements engine.Snapshot.
-func (s *countingSnapshot) Close() error {
-	err := s.Snapshot.Close()
-	if !errors.Is(err, engine.ErrClosed) {
-		s.engine.open--
-	}
-	return err
 }

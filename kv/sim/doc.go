@@ -4,13 +4,16 @@
 //	seed ───► decisions: crashes, pauses, partitions, full disks, membership changes, splits, merges, calls of clients
 //	            │
 //	            ▼
-//	clients ⇄ store 1 ... store n     each a store.Store, as in a real server, with two simulated disks
+//	clients ⇄ store 1 ... store n     each a store.Store, as in a real server (package simstore)
 //	            │  effects, one by one: a crash may come between any two
 //	            ▼
 //	     network: messages and snapshots
 //	            │
 //	            ▼
 //	after every step: the invariants; at the end: liveness, equal replicas, linearizable histories
+//
+// Package simstore carries out the effects. This package decides only when each step happens and
+// which faults occur, and checks the results.
 //
 // The key space is divided into regions, each with a Raft group of its own. Regions are split and
 // merged, and their peers move between stores.

@@ -18,11 +18,12 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/sim/simkit"
+	"tinykv/kv/sim/simstore"
 )
 
 // faultyStore wraps a correct store and changes its events, effects or clock.
 type faultyStore struct {
-	core
+	core    simstore.Core
 	p       *process
 	turns   int
 	event   func(f *faultyStore, e store.Event) []store.Event
@@ -85,12 +86,12 @@ func (f *faultyStore) every(n int) bool { return f.turns > 20 && f.turns%n == 0 
 func (p *process) put(cf engine.CF, key string, value []byte) {
 	b := new(engine.Batch)
 	b.Put(cf, []byte(key), value)
-	_ = p.engine.Write(b, engine.Synced)
+	_ = p.Data.Write(b, engine.Synced)
 }
 
 // remove deletes a pair without the store's knowledge and returns its value.
 func (p *process) remove(cf engine.CF, key string) []byte {
-	s, err := p.engine.Snapshot()
+	s, err := p.Data.Snapshot()
 	if err != nil {
 		return nil
 	}
@@ -98,7 +99,7 @@ func (p *process) remove(cf engine.CF, key string) []byte {
 	_ = s.Close()
 	b := new(engine.Batch)
 	b.Delete(cf, []byte(key))
-	_ = p.engine.Write(b, engine.Buffered)
+	_ = p.Data.Write(b, engine.Buffered)
 	return value
 }
 
@@ -176,10 +177,13 @@ func (b *injectedBug) cluster(seed uint64) *Cluster {
 		}
 		return c
 	}
-	c.wrapCore = func(p *process, correct core) core {
-		f := b.store
-		f.core, f.p = correct, p
-		return &f
+	for _, p := range c.processes {
+		p.WrapCore = func(correct simstore.Core) simstore.Core {
+			f := b.store
+			f.core = correct
+			f.p = p
+			return &f
+		}
 	}
 	return c
 }

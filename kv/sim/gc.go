@@ -40,7 +40,7 @@ func (t *transactor) runCollector() {
 
 func (t *transactor) collect(safePoint uint64) {
 	for _, p := range t.c.processes {
-		if p.core != nil && t.rnd.IntN(2) == 0 {
+		if p.Running() && t.rnd.IntN(2) == 0 {
 			p.timestamps.SetSafePoint(safePoint)
 		}
 	}
@@ -109,7 +109,7 @@ func (r *replicaState) checkSafePoint(want uint64) {
 	if want == 0 {
 		return
 	}
-	snap, err := r.p.engine.Snapshot()
+	snap, err := r.p.Data.Uncounted()
 	if err != nil {
 		r.fail("disk", "%v", err)
 	}

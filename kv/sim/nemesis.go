@@ -242,7 +242,7 @@ func (c *Cluster) leader(regionID uint64) *replicaState {
 	var leader *replicaState
 	for _, p := range c.processes {
 		r := p.replica(regionID)
-		if p.core != nil && r.view.Leads() && (leader == nil || r.view.Term > leader.view.Term) {
+		if p.Running() && r.view.Leads() && (leader == nil || r.view.Term > leader.view.Term) {
 			leader = r
 		}
 	}
@@ -334,7 +334,7 @@ func (c *Cluster) snapshotFault(p *process, regionID uint64) (least time.Duratio
 // installing returns a store that installs a snapshot of a region, or nil.
 func (c *Cluster) installing(regionID uint64) *process {
 	for _, p := range c.processes {
-		if p.core != nil && p.replica(regionID).view.Installing {
+		if p.Running() && p.replica(regionID).view.Installing {
 			return p
 		}
 	}

@@ -88,7 +88,7 @@ func (w *network) transmit(p *process, m *replica.Message) {
 	if l.cut || int(chance%1000) < w.lossPerMille {
 		c.cover("message lost")
 		if chance>>40%4 == 0 { // the sender may notice
-			p.receive(store.Unreachable{StoreID: target.id})
+			p.Receive(store.Unreachable{StoreID: target.id})
 		}
 		return
 	}
@@ -117,13 +117,13 @@ func (w *network) latency(chance uint64) time.Duration {
 
 // deliver passes a message to its store.
 func (c *Cluster) deliver(p *process, m *replica.Message) {
-	if p.core == nil {
+	if !p.Running() {
 		return
 	}
 	c.hashMessage(p, m)
 	p.lastMessage = m
-	if len(p.inbox) < maxInbox {
-		p.receive(store.Receive{Message: m})
+	if len(p.Inbox) < maxInbox {
+		p.Receive(store.Receive{Message: m})
 	}
 }
 
@@ -215,7 +215,7 @@ func (p *process) forgeSnapshot(what string) {
 	}
 	p.forged++
 	name := fmt.Sprintf("%s-%s-%d-%d", forgedName, what, p.incarnation, p.forged)
-	w, err := p.snapshotFiles.Create(name)
+	w, err := p.Snapshots.Create(name)
 	if err == nil {
 		_, err = w.Write([]byte("forged"))
 	}
@@ -223,5 +223,5 @@ func (p *process) forgeSnapshot(what string) {
 		p.c.fail("disk", "store %d: snapshot file %s: %v", p.id, name, err)
 	}
 	p.c.cover("forged snapshot")
-	p.receive(store.SnapshotReceived{Header: h, File: name})
+	p.Receive(store.SnapshotReceived{Header: h, File: name})
 }

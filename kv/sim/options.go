@@ -6,9 +6,9 @@ import (
 	"cmp"
 	"time"
 
-	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/sim/simkit"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -36,7 +36,7 @@ type Options struct {
 
 	// OtherLog returns an empty disk with another implementation of the raft log. Half of the seeds
 	// use it; nil: none does.
-	OtherLog func() LogDisk
+	OtherLog func() simstore.LogDisk
 
 	NoFaults  bool // messages are delayed, but nothing fails
 	Bias      Bias // a kind of fault that occurs more often
@@ -46,10 +46,23 @@ type Options struct {
 	LivenessTicks int64 // limit of the phase after the faults; default 300
 }
 
-// LogDisk is the disk of a raft log. It may be slow, but never fails.
-type LogDisk interface {
-	Open() (raftlog.Log, error)
-	Crash() // ends the open log, and loses what was not synced
+// Switch says whether the stores of a run use an optimization.
+type Switch uint8
+
+// The positions of a switch.
+const (
+	Off Switch = iota
+	On
+	BySeed // four consecutive seeds have all combinations of the two switches
+)
+
+// switches returns which of the two optimizations the stores use.
+func (c *Cluster) switches() (asyncApply, asyncLogWrites bool) {
+	if m := c.meter; m != nil {
+		return m.AsyncApply, m.AsyncLogWrites
+	}
+	on := func(s Switch, bit uint64) bool { return s == On || s == BySeed && c.seed&bit != 0 }
+	return on(c.opts.AsyncApply, 1), on(c.opts.AsyncLogWrites, 2)
 }
 
 // Bias is a kind of fault that occurs more often than others.

@@ -96,7 +96,7 @@ func (c *Cluster) beginLiveness(d *Decision) {
 		p.data.setState("healthy")
 	}
 	for _, id := range d.Keys {
-		if p := c.process(uint64(id)); p.core != nil {
+		if p := c.process(uint64(id)); p.Running() {
 			p.crash()
 		}
 	}
@@ -111,7 +111,7 @@ func (c *Cluster) restore(p *process) {
 	if p.keptDown || p.lost {
 		return
 	}
-	if p.core == nil {
+	if !p.Running() {
 		p.start()
 		return
 	}
@@ -145,7 +145,7 @@ func (g *regionModel) serves() bool {
 	}
 	return g.state().quorum(func(peer region.Peer) bool {
 		p := g.c.process(peer.StoreID)
-		return p.core != nil && p.replica(g.id).view.Term == leader.view.Term
+		return p.Running() && p.replica(g.id).view.Term == leader.view.Term
 	})
 }
 
@@ -225,13 +225,13 @@ func (p *process) unconverged() string {
 	switch {
 	case p.lost:
 		return ""
-	case p.core == nil:
+	case !p.Running():
 		return "is down"
 	case len(p.waiting) > 0:
 		return "has not answered " + p.c.describeCall(p.waiting[slices.Min(slices.Collect(maps.Keys(p.waiting)))])
 	case len(p.streams) > 0:
 		return "transfers a snapshot"
-	case p.busy || len(p.inbox) > 0 || p.discarding > 0 || p.writeJobs > 0:
+	case p.InTurn() || len(p.Inbox) > 0 || p.openJobs > 0:
 		return "is busy"
 	}
 	for _, r := range p.replicas {
@@ -312,15 +312,15 @@ func (c *Cluster) finalRead(key int) {
 // checkEnd compares all data with the model and checks the histories.
 func (c *Cluster) checkEnd() {
 	for _, p := range c.processes {
-		if p.core == nil {
+		if !p.Running() {
 			continue
 		}
 		p.loadData()
 		p.checkLogEngine()
-		if names, _ := p.snapshotFiles.List(); c.finishing && len(names) > 0 {
+		if names, _ := p.Snapshots.List(); c.finishing && len(names) > 0 {
 			c.fail("bounded", "store %d has the unneeded snapshot files %v", p.id, names)
 		}
-		if !p.busy {
+		if !p.InTurn() {
 			p.checkSnapshotsClosed()
 		}
 	}

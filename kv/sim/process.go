@@ -17,64 +17,47 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/raftstore/store"
+	"tinykv/kv/sim/simstore"
 	"tinykv/kv/txn"
 	"tinykv/raft"
 )
 
-// core is the part of *store.Store that a process drives.
-type core interface {
-	Handle(now time.Duration, e store.Event)
-	Turn(now time.Duration) []store.Effect
-	Done(now time.Duration)
-	Fail(err error)
-	NextTick() time.Duration
-	SnapshotFiles() []string
+// process is a server of the cluster: a simulated store, and what decides when that store takes its
+// steps. Only its disks survive a crash.
+type process struct {
+	*simstore.Store
+	c           *Cluster
+	id          uint64 // the id of the store
+	log         disk
+	data        disk
+	corrupted   bool            // a bit on a disk has flipped
+	logFailed   bool            // a write to the log has failed since the last start, and may be on disk in part
+	lost        bool            // permanently, because a disk is corrupt
+	keptDown    bool            // during the liveness phase
+	incarnation int             // counts starts and ends
+	replicas    []*replicaState // ascending by region
+
+	volatile
 }
 
-// process is a server of the cluster. Only its disks survive a crash.
-type process struct {
-	c             *Cluster
-	id            uint64 // the id of the store
-	log           disk
-	data          disk
-	otherLog      LogDisk // has the raft log instead of log; may be nil
-	snapshotFiles snapshotFiles
-	bootstrapped  bool
-	corrupted     bool            // a bit on a disk has flipped
-	logFailed     bool            // a write to the log has failed since the last start, and may be on disk in part
-	lost          bool            // permanently, because a disk is corrupt
-	keptDown      bool            // during the liveness phase
-	incarnation   int             // counts starts and ends
-	replicas      []*replicaState // ascending by region
-
-	// The fields below belong to one incarnation.
-
-	core      core // nil if the process is down
-	raftLog   raftlog.Log
-	logEngine engine.Engine // nil with otherLog
-	engine    *countingEngine
-	pairs     pairs      // in engine, except for what is being installed
-	released  []released // since the start of the last sync that has ended
+// volatile is the state of a process that belongs to one incarnation.
+type volatile struct {
+	pairs    pairs      // the pairs in Data, except for what is being installed
+	released []released // since the start of the last sync that has ended
 
 	clockSetAt time.Duration // when drift last changed; the clock showed clockBase then
 	clockBase  time.Duration
 	drift      int64 // the drift of the clock, in millionths
 
-	inbox       []store.Event
 	maxEvents   int           // that one turn takes out of the inbox
 	eagerInbox  bool          // the store receives events while the effects of a turn are carried out
 	preempted   bool          // the loop is delayed between effects now and then
 	preemptions uint64        // how often preemption was drawn
 	nextTurn    time.Duration // when the next evTurn is due; 0 if none is scheduled
 
-	effects       []store.Effect // the effects of the current turn
-	next          int            // the index of the next one
-	busy          bool           // effects are being carried out
-	writing       bool           // the next effect is a write that has begun
-	waited        bool           // the time that the next effect takes has passed
+	writing       bool // the next effect is a write that has begun
+	waited        bool // the time that the next effect takes has passed
 	crashPoint    crashPoint
-	diskErr       error // the store was told that its disk has failed
-	backgroundErr error // a failed background job, reported before the next turn
 	installFailed bool
 
 	pausedUntil  time.Duration
@@ -92,18 +75,31 @@ type process struct {
 	staleCheck  store.StaleCheck
 	streams     []*stream // from and to this process
 	discards    uint64    // that were started
-	discarding  int       // that are in progress
-	writeJobs   int       // that are in progress
+	openJobs    int       // the asynchronous writes and discards that are in progress
 }
 
 func newProcess(c *Cluster, id uint64) *process {
-	p := &process{c: c, id: id}
-	p.log = newDisk(c, id, "log")
-	p.data = newDisk(c, id, "data")
-	p.snapshotFiles = newSnapshotFiles(c, id)
+	p := &process{c: c, id: id, log: newDisk(c, id, "log"), data: newDisk(c, id, "data")}
+	machine := simstore.Machine{
+		ClusterID:  clusterID,
+		ID:         id,
+		Regions:    c.initialRegions(),
+		LogDisk:    p.log.mem,
+		DataDisk:   p.data.mem,
+		Snapshots:  snapshot.NewMemory(rand.New(rand.NewPCG(c.draw(drawChunk, id), id))),
+		CacheBytes: c.cacheBytes(p),
+		Configure:  p.configure,
+	}
+	// Eight consecutive seeds have all combinations of the two logs with the two switches.
 	if c.opts.OtherLog != nil && (c.seed^c.seed>>2)&1 == 1 {
-		// eight consecutive seeds have all combinations with the switches
-		p.otherLog = c.opts.OtherLog()
+		c.cover("other log")
+		machine.OtherLog = c.opts.OtherLog()
+	}
+	p.Store = simstore.New(machine, p)
+	for _, r := range machine.Regions {
+		if _, member := r.PeerOn(id); member {
+			p.replica(r.ID).written = nil // the first start writes this log
+		}
 	}
 	return p
 }
@@ -119,35 +115,20 @@ func (p *process) disk(name string) *disk {
 func (p *process) start() {
 	c := p.c
 	p.incarnation++
-	*p = process{
-		c:             c,
-		id:            p.id,
-		log:           p.log,
-		data:          p.data,
-		otherLog:      p.otherLog,
-		snapshotFiles: p.snapshotFiles,
-		bootstrapped:  p.bootstrapped,
-		corrupted:     p.corrupted,
-		logFailed:     p.logFailed,
-		keptDown:      p.keptDown,
-		incarnation:   p.incarnation,
-		replicas:      p.replicas,
-		waiting:       map[uint64]*attempt{},
-		timestamps:    &txn.Timestamps{},
-		clockSetAt:    c.now,
-		drift:         c.initialDrift(p),
+	p.volatile = volatile{
+		waiting:    map[uint64]*attempt{},
+		timestamps: &txn.Timestamps{},
+		clockSetAt: c.now,
+		drift:      c.initialDrift(p),
 	}
 	for _, r := range p.replicas {
 		r.restart(p)
 	}
-	opened, err := p.open()
-	if err != nil {
+	if err := p.Start(); err != nil {
 		p.startFailed(err)
 		return
 	}
-	p.core = opened
 	p.chooseLoop()
-	p.removeUnneededSnapshots()
 	p.loadData()
 	p.findNewLogs()
 	for _, r := range p.replicas {
@@ -162,62 +143,15 @@ func (p *process) start() {
 	p.scheduleTick()
 }
 
-// open opens the disks and the store.
-func (p *process) open() (core, error) {
-	if err := p.openLog(); err != nil {
-		return nil, err
-	}
-	data, err := p.data.open()
-	if err != nil {
-		return nil, err
-	}
-	p.engine = &countingEngine{Engine: data}
-	if err := p.bootstrap(); err != nil {
-		return nil, err
-	}
-	asyncApply, asyncLogWrites := p.c.switches()
-	opened, err := store.Open(store.Config{
-		ClusterID:           clusterID,
-		StoreID:             p.id,
-		Log:                 p.raftLog,
-		Data:                p.engine,
-		Rand:                rand.New(p.coreSource()),
-		TickInterval:        tick,
-		Raft:                p.c.opts.Raft,
-		Limits:              p.c.limits,
-		HibernateTicks:      p.c.hibernateTicks(),
-		CheckFollowerStores: true,
-		AsyncApply:          asyncApply,
-		AsyncLogWrites:      asyncLogWrites,
-	})
-	if err != nil {
-		return nil, err
-	}
-	if p.c.wrapCore != nil {
-		return p.c.wrapCore(p, opened), nil
-	}
-	return opened, nil
-}
-
-func (p *process) openLog() (err error) {
-	if p.otherLog != nil {
-		p.c.cover("other log")
-		p.raftLog, err = p.otherLog.Open()
-		return err
-	}
-	if p.logEngine, err = p.log.open(); err == nil {
-		p.raftLog, err = raftlog.Open(p.logEngine, raftlog.Options{CacheBytes: p.c.cacheBytes(p)})
-	}
-	return err
-}
-
-// crashDisks loses some of what was not synced.
-func (p *process) crashDisks() {
-	p.log.mem.Crash()
-	p.data.mem.Crash()
-	if p.otherLog != nil {
-		p.otherLog.Crash()
-	}
+// configure completes the configuration of the store for this incarnation.
+func (p *process) configure(cfg *store.Config) {
+	cfg.Rand = rand.New(p.coreSource())
+	cfg.TickInterval = tick
+	cfg.Raft = p.c.opts.Raft
+	cfg.Limits = p.c.limits
+	cfg.HibernateTicks = p.c.hibernateTicks()
+	cfg.CheckFollowerStores = true
+	cfg.AsyncApply, cfg.AsyncLogWrites = p.c.switches()
 }
 
 // hibernateTicks returns the number of idle ticks after which a region hibernates; 0: never.
@@ -226,24 +160,6 @@ func (c *Cluster) hibernateTicks() int {
 		return c.meter.HibernateTicks
 	}
 	return int(c.seed%3) * 10
-}
-
-// bootstrap writes the initial peers of this store.
-func (p *process) bootstrap() error {
-	if p.bootstrapped {
-		return nil
-	}
-	for _, r := range p.c.initialRegions() {
-		if _, ok := r.PeerOn(p.id); !ok {
-			continue
-		}
-		if err := store.Bootstrap(p.raftLog, p.engine, r, p.id); err != nil {
-			return err
-		}
-		p.replica(r.ID).written = nil
-	}
-	p.bootstrapped = true
-	return nil
 }
 
 // coreSource returns the randomness of the store.
@@ -296,12 +212,12 @@ func (p *process) startFailed(err error) {
 	if p.c.opts.LogEvents {
 		p.c.logf(p, "does not start: %v", err)
 	}
-	p.crashDisks()
+	p.Crash()
 }
 
-// clock returns the time on the process's clock. It runs slightly fast or slow, and may have
+// Now returns the time on the process's clock. It runs slightly fast or slow, and may have
 // jumped.
-func (p *process) clock() time.Duration {
+func (p *process) Now() time.Duration {
 	d := p.c.now - p.clockSetAt
 	return p.clockBase + d + d*time.Duration(p.drift)/million
 }
@@ -314,18 +230,25 @@ func (p *process) clusterTime(local time.Duration) time.Duration {
 		((local-p.clockBase)*million+million+time.Duration(p.drift)-1)/time.Duration(million+p.drift) + 1
 }
 
-// receive adds an event to the inbox. If the loop is idle, it runs at once.
-func (p *process) receive(e store.Event) {
-	switch {
-	case p.core == nil:
-		return
-	case p.eagerInbox && p.busy && len(p.inbox) == 0 && !p.paused() && p.c.now >= p.stalledUntil && !p.stopping():
-		p.core.Handle(p.clock(), e)
+// Receive adds an event to the inbox. If the loop is idle, it runs at once.
+func (p *process) Receive(e store.Event) {
+	if !p.Running() {
 		return
 	}
-	p.inbox = append(p.inbox, e)
+	duringTurn := p.eagerInbox && p.InTurn() && len(p.Inbox) == 0 && p.loopRuns() && !p.stopping()
+	p.Deliver(e)
+	if duringTurn {
+		p.HandleInbox()
+		return
+	}
 	p.turn()
 }
+
+// loopRuns reports whether the process is up, and neither paused nor stalled.
+func (p *process) loopRuns() bool { return p.Running() && !p.paused() && p.c.now >= p.stalledUntil }
+
+// stopping reports whether the store stops with the current turn, so it receives no more events.
+func (p *process) stopping() bool { return slices.ContainsFunc(p.Effects, simstore.Is[store.Stopped]) }
 
 // turnAt runs the loop because a tick is due.
 func (p *process) turnAt(now time.Duration) {
@@ -337,38 +260,22 @@ func (p *process) turnAt(now time.Duration) {
 
 // turn runs the store's loop until it has nothing to do or waits for a disk.
 func (p *process) turn() {
-	for p.core != nil && !p.busy && !p.paused() && p.c.now >= p.stalledUntil {
-		now := p.clock()
-		if p.backgroundErr != nil && p.diskErr == nil {
-			p.fail(p.backgroundErr)
-		}
-		n := min(len(p.inbox), p.maxEvents)
-		for _, e := range p.inbox[:n] {
-			p.core.Handle(now, e)
-		}
-		p.inbox = slices.Delete(p.inbox, 0, n)
-		p.effects, p.next = p.core.Turn(now), 0
-		if len(p.effects) == 0 && len(p.inbox) > 0 {
-			continue
-		}
-		if len(p.effects) == 0 {
-			if next := p.core.NextTick(); next <= now {
-				p.c.fail("ticks", "store %d was called at %v, but its next tick is due at %v", p.id, now, next)
-			}
+	for p.loopRuns() && !p.InTurn() {
+		if p.Turn(p.maxEvents) {
+			p.c.stepsAtOnce++
+			p.c.checkTimePasses()
+			p.stepEffects()
+		} else if len(p.Inbox) == 0 {
 			p.checkIdle()
 			p.scheduleTick()
 			return
 		}
-		p.busy = true
-		p.c.stepsAtOnce++
-		p.c.checkTimePasses()
-		p.executeEffects()
 	}
 }
 
 // scheduleTick schedules the loop for the next tick.
 func (p *process) scheduleTick() {
-	due := max(p.clusterTime(p.core.NextTick()), p.c.now+1)
+	due := max(p.clusterTime(p.Core.NextTick()), p.c.now+1)
 	if p.nextTurn == 0 || due < p.nextTurn {
 		p.nextTurn = due
 		p.c.at(due, event{kind: evTurn, process: p, incarnation: p.incarnation})
@@ -409,7 +316,7 @@ func (p *process) crash() {
 	c := p.c
 	if p.writing && c.draw(drawDisk, p.id, uint64(p.incarnation))%2 == 0 {
 		c.cover("crash within a write")
-		p.writeUnsynced()
+		p.TearWrite()
 	}
 	c.cover("crash")
 	c.logf(p, "crashes, and may lose what it has not synced")
@@ -422,21 +329,15 @@ func (p *process) crash() {
 
 // end discards the memory of the process and breaks its connections.
 func (p *process) end() {
+	p.Crash()
 	p.breakStreams()
-	p.core = nil
 	p.logStates()
 	p.incarnation++
-	p.crashDisks()
-	p.snapshotFiles.Crash()
 	for _, id := range slices.Sorted(maps.Keys(p.waiting)) {
 		p.c.sendReply(p.waiting[id], reply{lost: true})
 	}
 	p.waiting = nil
-	p.inbox = nil
-	p.effects = nil
-	p.busy = false
 	p.writing = false
-	p.waited = false
 }
 
 // restartLater schedules the next start of a process. In a replay the trace decides.

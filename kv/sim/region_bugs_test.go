@@ -66,7 +66,7 @@ var regionBugs = []injectedBug{
 	{"a sync of the data is reported at its start", swarmed,
 		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
 			return replace(effects, func(s store.SyncData) store.Effect {
-				f.p.inbox = append(f.p.inbox, store.DataSynced(s))
+				f.p.Inbox = append(f.p.Inbox, store.DataSynced(s))
 				return s
 			})
 		}}, []string{"install-alone"}},
@@ -225,7 +225,7 @@ var regionBugs = []injectedBug{
 					Region:    r.state.region,
 					ConfState: r.state.conf,
 				})
-				_ = f.p.engine.Write(b, engine.Buffered)
+				_ = f.p.Data.Write(b, engine.Buffered)
 			}
 		}
 	}}, []string{"replicas-equal"}},

@@ -111,11 +111,11 @@ func (c *Cluster) describe() string {
 		switch {
 		case p.lost:
 			line += "lost permanently"
-		case p.core == nil:
+		case !p.Running():
 			line += "down"
 		default:
 			line += fmt.Sprintf("%d requests wait", len(p.waiting))
-			if p.busy {
+			if p.InTurn() {
 				line += ", busy"
 			}
 			if p.paused() {
@@ -124,7 +124,7 @@ func (c *Cluster) describe() string {
 		}
 		lines = append(lines, line)
 		for _, r := range p.replicas {
-			if p.core != nil && r.view.Peer.ID != 0 {
+			if p.Running() && r.view.Peer.ID != 0 {
 				lines = append(lines, fmt.Sprintf("  region %d: %s", r.id, describeView(&r.view)))
 			}
 		}

@@ -102,7 +102,7 @@ func (r *replicaState) fail(invariant, format string, args ...any) {
 }
 
 func (r *replicaState) logState() logState {
-	state, exists, err := r.p.raftLog.State(r.id)
+	state, exists, err := r.p.Log.State(r.id)
 	if err != nil {
 		r.fail("disk", "state of the log: %v", err)
 	}
@@ -132,7 +132,7 @@ func (r *replicaState) read(s engine.Snapshot) {
 
 // findNewLogs adds the regions whose first write to the log has failed, but reached the disk.
 func (p *process) findNewLogs() {
-	regions, err := p.raftLog.Regions()
+	regions, err := p.Log.Regions()
 	if err != nil && !p.corrupted {
 		p.c.fail("disk", "store %d: regions of the log: %v", p.id, err)
 	}
@@ -210,7 +210,7 @@ func (r *replicaState) checkLog(how engine.Durability) {
 // loadData reads all data of the store: after a start, after an installation and at the end of a
 // run.
 func (p *process) loadData() {
-	s, err := p.engine.Snapshot()
+	s, err := p.Data.Uncounted()
 	if err != nil {
 		p.c.fail("disk", "store %d: %v", p.id, err)
 	}
@@ -252,7 +252,7 @@ func (r *replicaState) resumeInstall() {
 	if !r.accepted() {
 		return
 	}
-	log, _, _ := r.p.raftLog.State(r.id)
+	log, _, _ := r.p.Log.State(r.id)
 	header, err := snapshot.DecodeHeader(log.Install.Header)
 	if err != nil {
 		r.fail("disk", "snapshot in the log: %v", err)
@@ -302,7 +302,7 @@ func (p *process) checkWrite(b *engine.Batch) {
 			changed = append(changed, r)
 		}
 	}
-	s, err := p.engine.Snapshot()
+	s, err := p.Data.Uncounted()
 	if err != nil {
 		p.c.fail("disk", "store %d: %v", p.id, err)
 	}
@@ -342,7 +342,7 @@ func (r *replicaState) checkApplied(s engine.Snapshot) {
 		r.fail("apply-order", "applied %d after %d", r.applied, before)
 	}
 	for next := before + 1; next <= r.applied; {
-		entries, err := r.p.raftLog.Entries(r.id, next, r.applied+1, math.MaxUint64)
+		entries, err := r.p.Log.Entries(r.id, next, r.applied+1, math.MaxUint64)
 		if err != nil {
 			if r.p.corrupted {
 				return
@@ -427,7 +427,7 @@ func (p *process) findPairWithoutRegion() {
 
 // logLength returns the number of entries in the log.
 func (r *replicaState) logLength() uint64 {
-	state, _, _ := r.p.raftLog.State(r.id)
+	state, _, _ := r.p.Log.State(r.id)
 	return state.Last.Index - state.Truncated.Index
 }
 
@@ -441,10 +441,10 @@ func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionState) {
 		if q.durable.last.Index < e.Index {
 			return false
 		}
-		if q.p.core == nil {
+		if !q.p.Running() {
 			return q.durable.last.Term >= e.Term
 		}
-		term, err := q.p.raftLog.Term(q.id, e.Index)
+		term, err := q.p.Log.Term(q.id, e.Index)
 		return errors.Is(err, raft.ErrCompacted) || err != nil && q.p.corrupted || err == nil && term == e.Term
 	}
 	if !r.hasQuorum(state, hasEntry) {

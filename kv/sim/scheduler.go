@@ -127,7 +127,7 @@ func (c *Cluster) report() {
 		s.changeLeader(chance >> 8)
 	}
 	for _, p := range c.processes {
-		if p.core == nil || p.paused() {
+		if !p.Running() || p.paused() {
 			continue
 		}
 		_ = s.StoreHeartbeat(cluster.StoreStats{StoreID: p.id, Capacity: 1 << 40, Available: 1 << 39},
@@ -173,7 +173,7 @@ func (c *Cluster) receiveReport(info *cluster.RegionInfo) {
 func (c *Cluster) checkStalePeers() {
 	var views []replica.View
 	for _, p := range c.processes {
-		if p.core == nil || p.paused() || p.heldFor(holdLookup, 0) > 0 {
+		if !p.Running() || p.paused() || p.heldFor(holdLookup, 0) > 0 {
 			continue
 		}
 		views = views[:0]
@@ -189,12 +189,12 @@ func (c *Cluster) checkStalePeers() {
 
 // ReportRegion implements store.Reporter.
 func (p *process) ReportRegion(current region.Region) {
-	p.receive(store.CurrentRegion{Region: current})
+	p.Receive(store.CurrentRegion{Region: current})
 }
 
 // ReportUnknownRegion implements store.Reporter.
 func (p *process) ReportUnknownRegion(regionID uint64, holders []region.Region) {
-	p.receive(store.UnknownRegion{RegionID: regionID, Holders: holders})
+	p.Receive(store.UnknownRegion{RegionID: regionID, Holders: holders})
 }
 
 // regionLookup implements store.Scheduler.

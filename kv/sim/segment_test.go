@@ -8,12 +8,12 @@ import (
 
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/raftlog/segment"
-	"tinykv/kv/sim"
+	"tinykv/kv/sim/simstore"
 )
 
 type segmentDisk struct{ fs *vfs.MemFS }
 
-func newSegmentDisk() sim.LogDisk { return &segmentDisk{vfs.NewCrashableMem()} }
+func newSegmentDisk() simstore.LogDisk { return &segmentDisk{vfs.NewCrashableMem()} }
 
 // Open makes segments so small that a run seals, purges and reuses many.
 func (d *segmentDisk) Open() (raftlog.Log, error) {

@@ -16,7 +16,7 @@ import (
 // receiveRequest processes a request that arrives at its store.
 func (c *Cluster) receiveRequest(a *attempt) {
 	p := a.process
-	if p.core == nil {
+	if !p.Running() {
 		c.sendReply(a, reply{err: errRefused})
 		return
 	}
@@ -56,7 +56,7 @@ func (p *process) write(a *attempt) {
 	if a.call.kind == callSwap {
 		p.c.model.swaps[a.value] = a
 	}
-	p.receive(store.Write{ID: a.id, RequestContext: a.context(), Term: a.term, Batch: p.c.batch(a)})
+	p.Receive(store.Write{ID: a.id, RequestContext: a.context(), Term: a.term, Batch: p.c.batch(a)})
 }
 
 // latch locks the keys of a write: while a swap is in progress, this server accepts no other write
@@ -126,7 +126,7 @@ func (c *Cluster) batch(a *attempt) *engine.Batch {
 func (p *process) cancel(a *attempt) {
 	if p.waiting[a.id] == a && !a.atServer {
 		p.cancelled = append(p.cancelled, a.id)
-		p.receive(store.Cancel{ID: a.id, RegionID: a.region})
+		p.Receive(store.Cancel{ID: a.id, RegionID: a.region})
 	}
 }
 
@@ -144,7 +144,7 @@ func (p *process) read(a *attempt) {
 		p.leaseRead(a)
 		return
 	}
-	p.receive(store.Read{ID: a.id, RequestContext: a.context(), AnyReplica: a.anyReplica()})
+	p.Receive(store.Read{ID: a.id, RequestContext: a.context(), AnyReplica: a.anyReplica()})
 }
 
 // leaseReadDelays are the maximum times between the check of the lease and the read.
@@ -154,7 +154,7 @@ var leaseReadDelays = [16]time.Duration{tick, tick, 40 * tick}
 // readers use the loop nevertheless.
 func (p *process) mayServeLeaseRead(a *attempt) bool {
 	v := p.replica(a.region).published()
-	return v != nil && v.Serves(a.context(), clusterID, 0, p.clock()) && !p.paused() &&
+	return v != nil && v.Serves(a.context(), clusterID, 0, p.Now()) && !p.paused() &&
 		(p.c.meter != nil || p.c.draw(drawLeaseRead, a.id, 1)%4 > 0)
 }
 
@@ -165,7 +165,7 @@ func (p *process) leaseRead(a *attempt) {
 		return
 	}
 	a.atServer = false
-	snap, err := p.engine.Snapshot()
+	snap, err := p.Data.Uncounted()
 	if err != nil {
 		p.c.fail("disk", "store %d: %v", p.id, err)
 	}
@@ -173,7 +173,7 @@ func (p *process) leaseRead(a *attempt) {
 	// open.
 	if !a.leaseView.Unchanged(p.replica(a.region).published()) {
 		snap.Close()
-		p.receive(store.Read{ID: a.id, RequestContext: a.context(), AnyReplica: a.anyReplica()})
+		p.Receive(store.Read{ID: a.id, RequestContext: a.context(), AnyReplica: a.anyReplica()})
 		return
 	}
 	delete(p.waiting, a.id)
@@ -183,7 +183,7 @@ func (p *process) leaseRead(a *attempt) {
 	result := p.serve(snap, a)
 	snap.Close()
 	p.afterRead(a, result)
-	p.receive(store.Used{RegionID: a.region})
+	p.Receive(store.Used{RegionID: a.region})
 }
 
 // afterRead sends the result of a read to the client, or continues a swap or a command.
@@ -246,7 +246,7 @@ func (p *process) serve(snap engine.Snapshot, a *attempt) reply {
 		}
 		if err != nil {
 			p.c.cover("corrupt value found")
-			p.backgroundErr = err
+			p.FailLater(err)
 			return reply{lost: true}
 		}
 		r.values = append(r.values, n)

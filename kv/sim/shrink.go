@@ -131,15 +131,15 @@ func (p *process) logStates() {
 // store that is down is not shown.
 func (r *replicaState) describeState() string {
 	role := "down"
-	if r.p.core != nil {
+	if r.p.Running() {
 		role = "absent"
-		if log, exists, err := r.p.raftLog.State(r.id); exists && err == nil {
+		if log, exists, err := r.p.Log.State(r.id); exists && err == nil {
 			if role = "non-leader"; r.view.Leads() && r.view.Term == log.Hard.Term {
 				role = "leader"
 			}
 			return rafttest.FormatState(role, log.Hard.Term, max(log.Hard.Commit, r.applied),
 				log.Truncated.Index+1, log.Last.Index,
-				func(index uint64) (uint64, error) { return r.p.raftLog.Term(r.id, index) })
+				func(index uint64) (uint64, error) { return r.p.Log.Term(r.id, index) })
 		}
 	}
 	if r.p.c.states[r] == "" {

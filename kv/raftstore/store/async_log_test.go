@@ -10,6 +10,7 @@ import (
 
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -18,7 +19,7 @@ import (
 func holdLogSyncs(t *testing.T, id uint64) (c *storetest.Cluster, leader, slow *storetest.Store) {
 	c = storetest.New(t, storetest.Options{Stores: 2, Config: func(cfg *store.Config) { cfg.AsyncLogWrites = true }})
 	leader, slow = c.Elect(1), c.Store(id)
-	slow.HoldJobs = storetest.Is[store.SyncLog]
+	slow.HoldJobs = simstore.Is[store.SyncLog]
 	return c, leader, slow
 }
 

@@ -9,26 +9,25 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/engine"
-	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 )
 
-// checkConsistency requests a check of region 1. The result gets the checksum of each store.
-func checkConsistency(leader *storetest.Store) map[uint64]uint64 {
-	t, sums := leader.Cluster.T, map[uint64]uint64{}
-	leader.Cluster.After = func(s *storetest.Store, e store.Effect) {
-		if e, ok := e.(store.Checksum); ok {
-			data, err := s.Data.Snapshot()
-			require.NoError(t, err)
-			defer data.Close()
-			sums[s.ID], err = replica.ChecksumOf(t.Context(), data, e.Range)
-			require.NoError(t, err)
-		}
-	}
+// checkConsistency requests a check of region 1.
+func checkConsistency(leader *storetest.Store) {
 	leader.Request("check", func(id uint64) store.Event {
 		return store.CheckConsistency{ID: id, RequestContext: leader.Context()}
 	})
+}
+
+// checksums returns the checksum of region 1 on each store that has computed one.
+func checksums(c *storetest.Cluster) map[uint64]uint64 {
+	sums := map[uint64]uint64{}
+	for _, s := range c.Stores {
+		if sum, computed := s.Checksums[1]; computed {
+			sums[s.ID] = sum
+		}
+	}
 	return sums
 }
 
@@ -38,11 +37,12 @@ func TestChecksumsAreComputedAtOneIndex(t *testing.T) {
 	leader := c.Elect(1)
 	c.Isolate(c.Store(3))
 	leader.MustPut("k", "before")
-	sums := checkConsistency(leader)
+	checkConsistency(leader)
 	c.Run()
 	leader.MustPut("k", "after")
 	c.Heal()
 	c.Tick(3)
+	sums := checksums(c)
 	assert.Equal(t, map[uint64]uint64{1: sums[1], 2: sums[1], 3: sums[1]}, sums)
 }
 
@@ -65,8 +65,9 @@ func TestChecksumCoversExactlyTheRegion(t *testing.T) {
 		damage.Delete(engine.Default, []byte("aa"))
 		damage.Put(tt.cf, []byte(tt.key), []byte(tt.value))
 		require.NoError(t, c.Store(3).Data.Write(damage, engine.Buffered))
-		sums := checkConsistency(leader)
+		checkConsistency(leader)
 		c.Tick(2)
+		sums := checksums(c)
 		require.Len(t, sums, 3)
 		assert.Equal(t, tt.equal, sums[1] == sums[3], name)
 	}

@@ -16,8 +16,8 @@
 //	                      SyncData Stream Install Discard   (in the background; an event reports the end)
 //	   Done(now)
 //
-// Two drivers run it: kv/raftstore with goroutines, files and sockets, and kv/sim with simulated
-// ones. A driver is this loop and decides nothing:
+// Two drivers run it: kv/raftstore with goroutines, files and sockets, and kv/sim/simstore with
+// simulated ones. A driver is this loop and decides nothing:
 //
 //	s, err := store.Open(cfg)               // delete all snapshot files except s.SnapshotFiles()
 //	for {

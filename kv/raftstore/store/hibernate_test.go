@@ -14,6 +14,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -290,7 +291,7 @@ func TestHibernatingPeerIsRemoved(t *testing.T) {
 func TestHibernatingRegionTruncatesLog(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) { hibernates(cfg); shortLogs(cfg) }})
 	leader := c.Elect(1)
-	leader.HoldJobs = storetest.Is[store.SyncData]
+	leader.HoldJobs = simstore.Is[store.SyncData]
 	putMany(leader, 60)
 	c.Tick(2 * hibernateTicks)
 	require.Zero(t, leader.Core.Stats().AwakePeers)

@@ -11,6 +11,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -28,7 +29,7 @@ func TestLearnerIsPendingUntilItHasInstalledTheSnapshotAndCaughtUp(t *testing.T)
 	c := storetest.New(t, storetest.Options{Spares: 1})
 	leader := c.Elect(1)
 	learner := []uint64{storetest.Peer(1, 4).ID}
-	c.Store(4).HoldJobs = storetest.Is[store.Install]
+	c.Store(4).HoldJobs = simstore.Is[store.Install]
 	change(leader, raft.ConfChangeAddLearner, storetest.Peer(1, 4))
 	require.Equal(t, learner, leader.View().Learners)
 	assert.Equal(t, learner, leader.View().Pending, "in the first view that has the learner")
@@ -195,7 +196,7 @@ func TestLogIsKeptForALearnerThatInstallsASnapshot(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Spares: 1, Config: tinyLogs})
 	leader, learner := c.Elect(1), c.Store(4)
 	fill(c, leader, "k")
-	learner.HoldJobs = storetest.Is[store.Install]
+	learner.HoldJobs = simstore.Is[store.Install]
 	change(leader, raft.ConfChangeAddLearner, storetest.Peer(1, 4))
 	c.Tick(5)
 	require.True(t, learner.View().Installing)

@@ -15,6 +15,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -258,8 +259,8 @@ func TestCrashWhileDestroyingPeer(t *testing.T) {
 		change(leader, removeNode, storetest.Peer(1, 3))
 		c.Tick(2)
 		c.Before = func(o *storetest.Store, e store.Effect) {
-			if o != s || !storetest.Is[store.WriteData](e) && !storetest.Is[store.SyncData](e) &&
-				!storetest.Is[store.WriteLog](e) {
+			if o != s || !simstore.Is[store.WriteData](e) && !simstore.Is[store.SyncData](e) &&
+				!simstore.Is[store.WriteLog](e) {
 				return
 			}
 			if write == 0 {
@@ -284,7 +285,7 @@ func TestCrashWhileDestroyingPeer(t *testing.T) {
 func TestLogOfDestroyedPeerWaitsForDataSync(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader, s := c.Elect(1), c.Store(3)
-	s.HoldJobs = storetest.Is[store.SyncData]
+	s.HoldJobs = simstore.Is[store.SyncData]
 	putMany(leader, 40)
 	c.Tick(3)
 	change(leader, removeNode, storetest.Peer(1, 3))
@@ -327,7 +328,7 @@ func TestSnapshotOfDestroyedPeerIsNotInstalled(t *testing.T) {
 		replica.PutRecord(&data, &replica.Record{Peer: destroyed, Region: r, Tombstone: true})
 		require.NoError(t, s.Data.Write(&data, engine.Synced))
 
-		s.HoldJobs = storetest.Is[store.Install]
+		s.HoldJobs = simstore.Is[store.Install]
 		s.Restart(storetest.LoseUnsynced)
 		c.Run()
 		assert.Equal(t, later, s.Core.Stats().Peers)
@@ -354,7 +355,7 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 			s.Start()
 		},
 		"it was installing its first snapshot": func(leader, s *storetest.Store) {
-			s.HoldJobs = storetest.Is[store.Install]
+			s.HoldJobs = simstore.Is[store.Install]
 			change(leader, addLearner, storetest.Peer(1, 4))
 			leader.Cluster.Tick(5)
 			require.Len(t, s.Jobs, 1)

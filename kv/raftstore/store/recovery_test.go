@@ -17,6 +17,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -100,7 +101,7 @@ func TestReplayDoesNotDeleteTheSnapshotOfAReturningRegion(t *testing.T) {
 	do(s1.Merge(4, 2)) // 2: [a6, )
 	fill(c, s1, "a4")
 
-	s3.HoldJobs = storetest.Is[store.Install] // installations take time
+	s3.HoldJobs = simstore.Is[store.Install] // installations take time
 	c.Heal()
 	c.Tick(30) // store 3 applies the first split, and accepts a snapshot of region 3
 	back := region.Peer{ID: 99, StoreID: 3}
@@ -129,7 +130,7 @@ func TestKeysThatAnAcceptedSnapshotFreesAreNotFreeRightAfterARestart(t *testing.
 	c.MustSucceed(s1.Split(1, "g"))
 	fill(c, s1, "a")
 	c.After = func(s *storetest.Store, e store.Effect) {
-		if s == s3 && storetest.Is[store.WriteLog](e) && s.LogState(1).Install != nil {
+		if s == s3 && simstore.Is[store.WriteLog](e) && s.LogState(1).Install != nil {
 			s.Crash(storetest.LoseUnsynced)
 		}
 	}
@@ -157,7 +158,7 @@ func TestStoreStartsAfterItsPeerIsRemovedDuringTheReplayOfAMerge(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	s1, s3 := c.Elect(1), c.Store(3)
 	do := func(r *storetest.Request) { c.MustSucceed(r); c.Tick(10) }
-	s3.HoldJobs = storetest.Is[store.SyncData] // a slow flush
+	s3.HoldJobs = simstore.Is[store.SyncData] // a slow flush
 	do(s1.Merge(2, 1))
 	do(s1.Split(1, "a5"))
 	s3.CrashDisks(storetest.KeepAll, storetest.LoseUnsynced)
@@ -409,7 +410,7 @@ func TestViewIsWithdrawnBeforeItsKeysAreDeleted(t *testing.T) {
 		require.NotZero(t, leased.LeaseUntil)
 		deleted := false
 		c.After = func(s *storetest.Store, e store.Effect) {
-			if s == old && !deleted && storetest.Is[store.WriteData](e) && s.Get("h") == storetest.NoValue {
+			if s == old && !deleted && simstore.Is[store.WriteData](e) && s.Get("h") == storetest.NoValue {
 				deleted = true
 				assert.NotEqual(t, leased.Installs, s.View().Installs)
 			}
@@ -427,7 +428,7 @@ func TestViewIsWithdrawnBeforeItsKeysAreDeleted(t *testing.T) {
 				Position:  raftlog.Position{Index: 50, Term: 20},
 				ConfState: raft.ConfState{Voters: []uint64{11, 12, 13}},
 			}
-			old.HoldJobs = storetest.Is[store.Install]
+			old.HoldJobs = simstore.Is[store.Install]
 			old.Deliver(store.SnapshotReceived{Header: header, File: "left"})
 		} else {
 			old.Deliver(store.CurrentRegion{Region: region.Region{ID: 1, Epoch: region.Epoch{ConfVer: 2, Version: 1}}})

@@ -18,6 +18,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -223,7 +224,7 @@ func TestSnapshotWaitsUntilSplitIsDurable(t *testing.T) {
 	leader, late := c.Elect(1), c.Store(3)
 	putAlphabet(leader)
 	c.Tick(2)
-	late.HoldJobs = storetest.Is[store.SyncData]
+	late.HoldJobs = simstore.Is[store.SyncData]
 	c.MustSucceed(leader.Split(1, "g"))
 	c.Tick(1)
 	c.Network = func(m *replica.Message) storetest.Delivery {
@@ -257,7 +258,7 @@ func TestStoppingStoreStartsNoSync(t *testing.T) {
 	})
 	s.Core.Handle(s.Clock(), store.Stop{})
 	for _, e := range s.Core.Turn(s.Clock()) {
-		assert.False(t, storetest.Is[store.SyncData](e))
+		assert.False(t, simstore.Is[store.SyncData](e))
 	}
 }
 
@@ -322,7 +323,7 @@ func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 	require.NotZero(t, leader.View().LeaseUntil)
 	sent := false
 	c.Before = func(s *storetest.Store, e store.Effect) {
-		if s == leader && storetest.Is[store.Send](e) && !sent {
+		if s == leader && simstore.Is[store.Send](e) && !sent {
 			sent = true
 			assert.Zero(t, leader.View().LeaseUntil)
 		}
@@ -383,7 +384,7 @@ func TestLogKeepsSplitUntilItIsDurable(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader := c.Elect(1)
 	for _, s := range c.Stores {
-		s.HoldJobs = storetest.Is[store.SyncData]
+		s.HoldJobs = simstore.Is[store.SyncData]
 	}
 	c.MustSucceed(leader.Split(1, "g"))
 	for range 40 {
@@ -429,7 +430,7 @@ func TestNewRegionWaitsForSplitOnLaggingStore(t *testing.T) {
 func TestSnapshotFromBeforeSplitHasOldRange(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader := lagging(c)
-	leader.HoldJobs = storetest.Is[store.Stream]
+	leader.HoldJobs = simstore.Is[store.Stream]
 	c.Heal()
 	c.Tick(3)
 	require.Len(t, leader.Jobs, 1)

@@ -16,6 +16,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -33,7 +34,7 @@ func TestEffectsOfPut(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 1})
 	leader := c.Elect(1)
 	var effects []string
-	c.Before = func(_ *storetest.Store, e store.Effect) { effects = append(effects, storetest.Name(e)) }
+	c.Before = func(_ *storetest.Store, e store.Effect) { effects = append(effects, simstore.Name(e)) }
 	leader.MustPut("k", "v")
 	assert.Equal(t, []string{"WriteLog", "WriteLog", "WriteData", "Answer", "Publish"}, effects)
 }
@@ -69,7 +70,7 @@ func TestFailedLogWriteStopsStore(t *testing.T) {
 	var effects []string
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if s == leader {
-			effects = append(effects, storetest.Name(e))
+			effects = append(effects, simstore.Name(e))
 		}
 	}
 	late := leader.Read("k")
@@ -119,7 +120,7 @@ func TestFailedTurnClosesSnapshots(t *testing.T) {
 
 func containsStream(effects []store.Effect) bool {
 	for _, e := range effects {
-		if storetest.Is[store.Stream](e) {
+		if simstore.Is[store.Stream](e) {
 			return true
 		}
 	}

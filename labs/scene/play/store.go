@@ -15,6 +15,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/labs/scene"
 	"tinykv/raft"
 )
@@ -144,7 +145,7 @@ func (p *storePlayer) onStore(verb string, s *storetest.Store, args []string, op
 			p.event(name, "starts")
 		}
 	case "hold":
-		s.HoldJobs = func(e store.Effect) bool { return storetest.Name(e) == args[0] }
+		s.HoldJobs = func(e store.Effect) bool { return simstore.Name(e) == args[0] }
 	case "job":
 		for range number(args[0]) {
 			s.Jobs[0].Step()

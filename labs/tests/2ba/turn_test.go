@@ -11,6 +11,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -357,7 +358,7 @@ func TestMessageToUnknownPeerIsDropped(t *testing.T) {
 func TestWritesAreCounted(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: counted, Stores: 1})
 	effects := map[string]uint64{}
-	c.After = func(_ *storetest.Store, e store.Effect) { effects[storetest.Name(e)]++ }
+	c.After = func(_ *storetest.Store, e store.Effect) { effects[simstore.Name(e)]++ }
 	s := c.Elect(1)
 	s.MustPut("a", "1")
 	stats := s.Core.Stats()
@@ -374,7 +375,7 @@ func TestDestroyedPeerIsForgotten(t *testing.T) {
 	c.MustSucceed(c.Elect(1).ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3)))
 	removals := 0
 	c.After = func(s *storetest.Store, e store.Effect) {
-		if ids, _ := s.Log.Regions(); len(ids) == 0 && storetest.Is[store.WriteLog](e) {
+		if ids, _ := s.Log.Regions(); len(ids) == 0 && simstore.Is[store.WriteLog](e) {
 			removals++
 			c.Check(removals == 1, "store 3 forgets its destroyed peer after the turn that removes the log",
 				"it removes the log again")

@@ -17,6 +17,7 @@ import (
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
 	"tinykv/kv/sim"
+	"tinykv/kv/sim/simstore"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
@@ -341,7 +342,7 @@ func TestTurnWithoutEntriesWritesNoData(t *testing.T) {
 	c.Elect(1)
 	c.Tick(3)
 	c.After = func(s *storetest.Store, e store.Effect) {
-		c.Check(!storetest.Is[store.WriteData](e), "no write to the data store, because there is no entry to apply",
+		c.Check(!simstore.Is[store.WriteData](e), "no write to the data store, because there is no entry to apply",
 			"store %d writes a batch", s.ID)
 	}
 	c.Tick(3)

@@ -12,6 +12,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
@@ -274,7 +275,7 @@ func TestSnapshotDecidesPendingWrites(t *testing.T) {
 		c.MustWait(r, "store 1 does not know whether its entry will be committed")
 	}
 	c.Heal()
-	old.HoldJobs = storetest.Is[store.Install] // no entry after the snapshot is applied, so the snapshot alone decides
+	old.HoldJobs = simstore.Is[store.Install] // no entry after the snapshot is applied, so the snapshot alone decides
 	for range 20 {
 		if old.View().Installs > 0 {
 			break

@@ -13,6 +13,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -450,7 +451,7 @@ func TestRemovedPeerRefusesWrites(t *testing.T) {
 func TestInstallingPeerIsBusy(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: bounded})
 	s := c.Store(2)
-	s.HoldJobs = storetest.Is[store.Install]
+	s.HoldJobs = simstore.Is[store.Install]
 	s.ReceiveSnapshot(c.SnapshotHeader(1, 2, raftlog.Position{Index: 20, Term: 6}), storetest.PutBatch("a", "1"))
 	c.Run()
 	r := s.Put("a", "2")

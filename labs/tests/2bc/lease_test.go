@@ -9,6 +9,7 @@ import (
 
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -355,7 +356,7 @@ func TestNothingIsRevokedWithoutALease(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: viewRule})
 	leader := c.Elect(1)
 	c.After = func(_ *storetest.Store, e store.Effect) {
-		c.Check(!storetest.Is[store.Publish](e), "store 1 has no lease to revoke, so it publishes nothing",
+		c.Check(!simstore.Is[store.Publish](e), "store 1 has no lease to revoke, so it publishes nothing",
 			"it publishes a view")
 	}
 	c.Logf("store 1 receives Stop")

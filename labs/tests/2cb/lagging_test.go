@@ -9,6 +9,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/sim/simstore"
 	"tinykv/labs/tests/logtest"
 	"tinykv/raft"
 )
@@ -172,7 +173,7 @@ func TestCompactionWaitsForSnapshot(t *testing.T) {
 		writePairs(c, leader, 3, lagEntries+30)
 		c.Tick(5)
 		checkShort(c, leader)
-		leader.HoldJobs = storetest.Is[store.Stream]
+		leader.HoldJobs = simstore.Is[store.Stream]
 		c.Heal()
 		c.Tick(5)
 		c.Check(snapshotsSent(leader) == 1, "the leader sends store 3 a snapshot", "%d snapshots",
@@ -201,7 +202,7 @@ func TestSlowSnapshotDoesNotDelayCompaction(t *testing.T) {
 	c.Isolate(late)
 	writePairs(c, leader, 3, lagEntries+30)
 	c.Tick(5)
-	leader.HoldJobs = storetest.Is[store.Stream]
+	leader.HoldJobs = simstore.Is[store.Stream]
 	c.Heal()
 	c.Tick(5)
 	job := runningStream(c, leader)

@@ -12,6 +12,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/sim"
+	"tinykv/kv/sim/simstore"
 	"tinykv/labs/tests/explain"
 	"tinykv/labs/tests/logtest"
 	"tinykv/raft"
@@ -138,7 +139,7 @@ func crashAt(t *testing.T, id uint64, keep storetest.Keep, n int) bool {
 			return
 		}
 		if n--; n < 0 {
-			c.Logf("before %s:", storetest.Name(e))
+			c.Logf("before %s:", simstore.Name(e))
 			s.Crash(keep)
 		}
 	}

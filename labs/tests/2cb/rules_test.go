@@ -18,6 +18,7 @@ import (
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/sim/simstore"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
@@ -213,7 +214,7 @@ func dataSyncs(s *storetest.Store) uint64 { return s.Core.Stats().DataSyncs }
 // holdSyncs keeps data syncs of a store running until the test finishes them.
 func holdSyncs(s *storetest.Store) {
 	s.Cluster.Logf("data syncs of store %d are slow", s.ID)
-	s.HoldJobs = storetest.Is[store.SyncData]
+	s.HoldJobs = simstore.Is[store.SyncData]
 }
 
 // runningSync returns the data sync that a store is running. It ends the test unless there is

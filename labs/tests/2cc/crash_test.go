@@ -14,6 +14,7 @@ import (
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/sim/simstore"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
@@ -52,7 +53,7 @@ func TestCrashBeforeEachEffect(t *testing.T) {
 			after := leader.Pairs()
 			c.Before = func(o *storetest.Store, e store.Effect) {
 				if o == s && left == 0 {
-					c.Logf("store %d crashes before %s:", s.ID, storetest.Name(e))
+					c.Logf("store %d crashes before %s:", s.ID, simstore.Name(e))
 					s.Crash(keep)
 				}
 				if o == s {

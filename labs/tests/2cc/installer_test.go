@@ -14,8 +14,8 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/mem"
 	"tinykv/kv/raftstore/snapshot"
-	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/labs/tests/explain"
 )
 
@@ -214,9 +214,9 @@ func TestInstallationCanStartAgain(t *testing.T) {
 }
 
 // mount opens an engine on a disk that may hold data.
-func (f *fixture) mount(disk *mem.Disk) *storetest.Engine {
+func (f *fixture) mount(disk *mem.Disk) *simstore.Engine {
 	f.t.Helper()
 	e, err := mem.Open(disk)
 	f.must("opening an engine", err)
-	return &storetest.Engine{Engine: e}
+	return &simstore.Engine{Engine: e}
 }

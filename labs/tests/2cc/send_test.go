@@ -12,6 +12,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
@@ -298,9 +299,9 @@ func TestEntriesFollowTheSnapshot(t *testing.T) {
 // the engine snapshot.
 func TestUnreadableSnapshotIsClosed(t *testing.T) {
 	diskErr := errors.New("disk failure")
-	for name, inject := range map[string]func(e *storetest.Engine){
-		"reads":            func(e *storetest.Engine) { e.FailRead = diskErr },
-		"engine snapshots": func(e *storetest.Engine) { e.FailSnapshot = diskErr },
+	for name, inject := range map[string]func(e *simstore.Engine){
+		"reads":            func(e *simstore.Engine) { e.FailRead = diskErr },
+		"engine snapshots": func(e *simstore.Engine) { e.FailSnapshot = diskErr },
 	} {
 		c, leader, _ := laggingCluster(t, snapshotsAreClosed, storetest.Options{})
 		sent := recordStreams(c, leader)

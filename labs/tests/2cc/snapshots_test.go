@@ -18,6 +18,7 @@ import (
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
@@ -101,7 +102,7 @@ func comparePairs(a, b pair) int {
 }
 
 // engineWith returns a new engine that holds these pairs.
-func (f *fixture) engineWith(pairs ...pair) *storetest.Engine {
+func (f *fixture) engineWith(pairs ...pair) *simstore.Engine {
 	f.t.Helper()
 	f.disk++
 	e, err := storetest.NewDisk(f.disk).Open()
@@ -307,12 +308,12 @@ func records() *engine.Batch {
 // installation writes the batches of an installer to an engine.
 type installation struct {
 	f         *fixture
-	e         *storetest.Engine
+	e         *simstore.Engine
 	installer *snapshot.Installer
 }
 
 // startInstall starts to install a file.
-func (f *fixture) startInstall(e *storetest.Engine, h snapshot.Header, file []byte) *installation {
+func (f *fixture) startInstall(e *simstore.Engine, h snapshot.Header, file []byte) *installation {
 	return &installation{f, e, snapshot.NewInstaller(bytes.NewReader(file), h, records(), 0)}
 }
 
@@ -331,7 +332,7 @@ func (i *installation) step() (more bool, err error) {
 }
 
 // install installs a whole file and returns the number of batches.
-func (f *fixture) install(e *storetest.Engine, h snapshot.Header, file []byte) (batches int, err error) {
+func (f *fixture) install(e *simstore.Engine, h snapshot.Header, file []byte) (batches int, err error) {
 	f.t.Helper()
 	in := f.startInstall(e, h, file)
 	for batches = 0; batches < 10_000; batches++ {

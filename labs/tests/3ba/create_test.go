@@ -10,6 +10,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -161,7 +162,7 @@ func TestRemovedPeerIsNotCreatedAgain(t *testing.T) {
 func TestPeerIsNotCreatedWhereDeletionIsNotDurable(t *testing.T) {
 	c := newCluster(t, created, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
-	s.HoldJobs = storetest.Is[store.SyncData]
+	s.HoldJobs = simstore.Is[store.SyncData]
 	change(leader, removeNode, storetest.Peer(1, 3))
 	c.Tick(destroyTicks)
 	c.Network = storetest.DropAll
@@ -181,7 +182,7 @@ func TestNewPeerWaitsUntilOldLogIsRemoved(t *testing.T) {
 	c := newCluster(t, neverReturns, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
 	putMany(leader, 5)
-	s.HoldJobs = storetest.Is[store.SyncData]
+	s.HoldJobs = simstore.Is[store.SyncData]
 	change(leader, removeNode, storetest.Peer(1, 3))
 	c.Tick(destroyTicks)
 	c.Network = storetest.DropAll

@@ -12,6 +12,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -135,7 +136,7 @@ func TestLogIsRemovedAfterDeletionIsDurable(t *testing.T) {
 	c := newCluster(t, logGoesLast, storetest.Options{Regions: 2})
 	leader, s := c.Elect(1), c.Store(3)
 	putMany(leader, 5)
-	s.HoldJobs = storetest.Is[store.SyncData]
+	s.HoldJobs = simstore.Is[store.SyncData]
 	change(leader, removeNode, storetest.Peer(1, 3))
 	c.Tick(destroyTicks)
 	c.Check(s.Pairs() == "" && len(s.Jobs) == 1, "store 3 deletes the data and starts a sync",
@@ -154,7 +155,7 @@ func TestEarlierSyncDoesNotCoverDeletion(t *testing.T) {
 		cfg.Limits.MaxLagEntries = 4
 	}})
 	leader, s := c.Elect(1), c.Store(3)
-	s.HoldJobs = storetest.Is[store.SyncData]
+	s.HoldJobs = simstore.Is[store.SyncData]
 	putMany(leader, 40)
 	c.Tick(3)
 	c.Check(len(s.Jobs) == 1, "store 3 syncs its data to compact the log", "%d jobs", len(s.Jobs))
@@ -224,7 +225,7 @@ func TestInstallationEndsBeforePeerIsDestroyed(t *testing.T) {
 	c := newCluster(t, stillVotes, storetest.Options{Spares: 1})
 	leader, s := c.Elect(1), c.Store(4)
 	putMany(leader, 5)
-	s.HoldJobs = storetest.Is[store.Install]
+	s.HoldJobs = simstore.Is[store.Install]
 	change(leader, addNode, storetest.Peer(1, 4))
 	c.Tick(3)
 	c.Check(len(s.Jobs) == 1, "store 4 installs a snapshot", "%d jobs", len(s.Jobs))
@@ -248,7 +249,7 @@ func TestReceivedSnapshotIsDeletedWithItsPeer(t *testing.T) {
 	c := newCluster(t, nothingLeft, storetest.Options{Spares: 1})
 	leader, s := c.Elect(1), c.Store(4)
 	putMany(leader, 5)
-	leader.HoldJobs = storetest.Is[store.Stream]
+	leader.HoldJobs = simstore.Is[store.Stream]
 	change(leader, addNode, storetest.Peer(1, 4))
 	c.Tick(3)
 	c.Check(len(leader.Jobs) == 1, "the leader sends a snapshot to store 4", "%d jobs", len(leader.Jobs))

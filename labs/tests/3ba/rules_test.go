@@ -86,7 +86,7 @@ func putMany(s *storetest.Store, n int) {
 func record(s *storetest.Store, regionID ...uint64) replica.Record {
 	s.Cluster.T.Helper()
 	id := append(regionID, 1)[0]
-	snap, err := s.Data.Engine.Snapshot()
+	snap, err := s.Data.Uncounted()
 	s.Cluster.Must("taking a snapshot of the data", err)
 	defer snap.Close()
 	rec, _, err := replica.ReadRecord(snap, id)

@@ -9,6 +9,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -103,7 +104,7 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 		}},
 		{"the peer on store 4 has no data when it is removed", func(leader, s *storetest.Store) {
 			leader.Cluster.Network = storetest.DropTypes(raft.MsgSnap)
-			leader.HoldJobs = storetest.Is[store.Stream]
+			leader.HoldJobs = simstore.Is[store.Stream]
 			change(leader, addLearner, storetest.Peer(1, 4))
 			leader.Cluster.Tick(5)
 			leader.Cluster.Isolate(s)

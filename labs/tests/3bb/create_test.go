@@ -14,6 +14,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
@@ -214,7 +215,7 @@ func TestPeerRemovedBeforeSplitDoesNotReturn(t *testing.T) {
 			Epoch: region.Epoch{ConfVer: 5, Version: 2},
 			Peers: []region.Peer{{ID: 21, StoreID: 1}},
 		}})
-		s.HoldJobs = storetest.Is[store.SyncData]
+		s.HoldJobs = simstore.Is[store.SyncData]
 		c.Run()
 		c.Check(s.Core.Stats().Peers == 1,
 			"store 4 has destroyed the peers 24 and 99 of region 2, and has one of region 1", "%d peers",

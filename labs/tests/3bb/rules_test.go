@@ -159,7 +159,7 @@ func splitInto(s *storetest.Store, rc store.RequestContext, regions ...command.N
 // record returns what the data store of s has recorded about a region's peer.
 func record(s *storetest.Store, regionID uint64) replica.Record {
 	s.Cluster.T.Helper()
-	snap, err := s.Data.Engine.Snapshot()
+	snap, err := s.Data.Uncounted()
 	s.Cluster.Must("taking a snapshot of the data", err)
 	defer snap.Close()
 	rec, _, err := replica.ReadRecord(snap, regionID)
@@ -182,7 +182,7 @@ func published(s *storetest.Store) string {
 // recorded returns the regions of which the store's disk has a record.
 func recorded(s *storetest.Store) string {
 	s.Cluster.T.Helper()
-	snap, err := s.Data.Engine.Snapshot()
+	snap, err := s.Data.Uncounted()
 	s.Cluster.Must("taking a snapshot of the data", err)
 	defer snap.Close()
 	ids, err := replica.RecordedRegions(snap)

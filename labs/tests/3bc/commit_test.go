@@ -13,6 +13,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -141,7 +142,7 @@ func waitsForInstallation(t *testing.T) {
 	}
 	c.Tick(3)
 	c.Logf("store 3 installs snapshots slowly")
-	s.HoldJobs = storetest.Is[store.Install]
+	s.HoldJobs = simstore.Is[store.Install]
 	c.Heal()
 	c.Tick(5)
 	jobs := storetest.Jobs[store.Install](s)

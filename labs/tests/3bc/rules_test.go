@@ -136,7 +136,7 @@ func put(e region.Epoch, key, value string) command.Write {
 // record returns what the data store of s has recorded about a region's peer.
 func record(s *storetest.Store, regionID uint64) replica.Record {
 	s.Cluster.T.Helper()
-	snap, err := s.Data.Engine.Snapshot()
+	snap, err := s.Data.Uncounted()
 	s.Cluster.Must("taking a snapshot of the data", err)
 	defer snap.Close()
 	rec, _, err := replica.ReadRecord(snap, regionID)

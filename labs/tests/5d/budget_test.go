@@ -10,6 +10,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/sim"
+	"tinykv/kv/sim/simstore"
 	"tinykv/labs/tests/budget"
 	"tinykv/raft"
 )
@@ -20,10 +21,10 @@ const useJobs = "A job can write while the loop continues: see countForTask, Sta
 func countBatches(s *storetest.Store) (inLoop, inJobs *int) {
 	inLoop, inJobs = new(int), new(int)
 	s.Cluster.Before = func(at *storetest.Store, e store.Effect) {
-		if at == s && storetest.Is[store.WriteData](e) {
+		if at == s && simstore.Is[store.WriteData](e) {
 			*inLoop++
 		}
-		if at == s && storetest.Is[store.Apply](e) {
+		if at == s && simstore.Is[store.Apply](e) {
 			*inJobs++
 		}
 	}
@@ -89,7 +90,7 @@ func TestBudgetOfSyncsBeforeApply(t *testing.T) {
 	}
 	s.Turn()
 	start := slices.IndexFunc(s.Effects, func(e store.Effect) bool {
-		return storetest.Is[store.Apply](e) || storetest.Is[store.WriteData](e)
+		return simstore.Is[store.Apply](e) || simstore.Is[store.WriteData](e)
 	})
 	c.Check(start >= 0, "the turn starts to apply the committed put", "it has neither Apply nor WriteData")
 	before := s.LogSyncs()

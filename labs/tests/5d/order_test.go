@@ -9,6 +9,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -27,7 +28,7 @@ func TestAnswerAndViewWaitForJob(t *testing.T) {
 func TestFollowerReadWaitsForJob(t *testing.T) {
 	c := newCluster(t, written, 1)
 	leader, s := c.Elect(1), c.Store(2)
-	s.HoldJobs = storetest.Is[store.Apply]
+	s.HoldJobs = simstore.Is[store.Apply]
 	leader.MustPut("a", "1")
 	read := s.ReplicaRead("a")
 	c.Tick(2)

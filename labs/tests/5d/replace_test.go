@@ -12,6 +12,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 )
 
 // receiveSnapshot gives a follower a snapshot of region 1 with the pair a=value.
@@ -47,7 +48,7 @@ func TestSnapshotsWaitForJob(t *testing.T) {
 	c.Check(len(s.SnapshotFiles()) == 0, "all snapshot files are deleted", "%v", s.SnapshotFiles())
 
 	c.Before = func(_ *storetest.Store, e store.Effect) {
-		c.Check(!storetest.Is[store.Discard](e), "each snapshot is received once", "the store deletes a file again")
+		c.Check(!simstore.Is[store.Discard](e), "each snapshot is received once", "the store deletes a file again")
 	}
 	commit(s, 1, put("a", "later"))
 	finishJobs(s)
@@ -133,7 +134,7 @@ func TestMergedSourceLeavesNoAppliedPosition(t *testing.T) {
 	commit(s, 1, command.PrepareMerge{Epoch: first, Target: 2, TargetEpoch: first}, put("a", "stale"))
 	commit(s, 2, takeOver(6))
 	finishJobs(s)
-	data, err := s.Data.Engine.Snapshot()
+	data, err := s.Data.Uncounted()
 	c.Must("taking a snapshot of the data", err)
 	defer data.Close()
 	at, found, err := replica.ReadApplied(data, 1)

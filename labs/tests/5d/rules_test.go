@@ -14,6 +14,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
@@ -60,7 +61,7 @@ func newLeader(
 	t.Helper()
 	c := newCluster(t, rule, regions, changes...)
 	s := c.Elect(1)
-	s.HoldJobs = storetest.Is[store.Apply]
+	s.HoldJobs = simstore.Is[store.Apply]
 	return c, s
 }
 
@@ -72,7 +73,7 @@ func newFollower(t *testing.T, rule explain.Rule, regions int) (*storetest.Clust
 	c.Network = storetest.DropAll
 	c.Run()
 	s := c.Store(2)
-	s.HoldJobs = storetest.Is[store.Apply]
+	s.HoldJobs = simstore.Is[store.Apply]
 	return c, s
 }
 

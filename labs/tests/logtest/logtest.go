@@ -17,6 +17,7 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/sim/simstore"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
@@ -25,7 +26,7 @@ import (
 type Log struct {
 	explain.History
 	Log        raftlog.Log
-	Engine     *storetest.Engine
+	Engine     *simstore.Engine
 	Disk       *storetest.Disk
 	cacheBytes uint64
 }

@@ -18,6 +18,7 @@ import (
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 )
 
@@ -87,7 +88,7 @@ func (n *node) started() {
 // written before it began.
 func (n *node) stepJobs(except []string) (busy bool) {
 	for _, j := range slices.Clone(n.Jobs) {
-		if except != nil && slices.Contains(except, storetest.Name(j.Effect)) {
+		if except != nil && slices.Contains(except, simstore.Name(j.Effect)) {
 			continue
 		}
 		ended := j.Step()
@@ -135,17 +136,17 @@ func (n *node) before(e store.Effect) {
 			}
 		}
 	case store.WriteLog:
-		n.check(!slices.ContainsFunc(n.Effects[1:], storetest.Is[store.WriteLog]), "2ba.9",
+		n.check(!slices.ContainsFunc(n.Effects[1:], simstore.Is[store.WriteLog]), "2ba.9",
 			"one write to the log in a turn")
 	case store.SyncLog:
 		n.syncingLogs = n.logs
 	case store.SyncData:
-		n.check(running(storetest.Is[store.SyncData]) == 0, "2cb.10", "one sync of the data at a time")
+		n.check(running(simstore.Is[store.SyncData]) == 0, "2cb.10", "one sync of the data at a time")
 		n.syncingRecords = n.records
 	case store.Apply:
-		n.check(running(storetest.Is[store.Apply]) == 0, "5d.2", "one Apply at a time")
+		n.check(running(simstore.Is[store.Apply]) == 0, "5d.2", "one Apply at a time")
 	case store.Stream:
-		n.check(running(storetest.Is[store.Stream]) < n.cfg.Limits.WithDefaults().MaxSnapshots, "2cc.2",
+		n.check(running(simstore.Is[store.Stream]) < n.cfg.Limits.WithDefaults().MaxSnapshots, "2cc.2",
 			"at most MaxSnapshots streams")
 		header := &e.Header
 		s := n.stateAt(header.RegionID, header.Position.Index)
@@ -371,7 +372,7 @@ func (n *node) installing(id uint64) *snapshot.Header {
 // that its applied position names, and there must be no other keys. Only the keys of an
 // installation may be anything. byLoop says that a WriteData has just ended.
 func (n *node) checkData(byLoop bool) {
-	snap, err := n.Data.Engine.Snapshot()
+	snap, err := n.Data.Uncounted()
 	n.Must("taking a snapshot of the data", err)
 	defer snap.Close()
 	before := n.records

@@ -1,12 +1,12 @@
-// Disks on which the test chooses what a crash loses, and engines that check how they are used.
+// Disks on which the test chooses what a crash loses.
 
 package storetest
 
 import (
 	"math/rand/v2"
 
-	"tinykv/kv/engine"
 	"tinykv/kv/engine/mem"
+	"tinykv/kv/sim/simstore"
 )
 
 // Keep says what a crash leaves of unsynced writes.
@@ -42,18 +42,24 @@ func NewDisk(seed uint64) *Disk {
 
 // Crash ends the process that uses the disk.
 func (d *Disk) Crash(keep Keep) {
-	d.random.mode = map[Keep]mode{LoseUnsynced: lowest, KeepAll: highest, KeepSome: seeded}[keep]
+	d.keepAtCrash(keep)
 	d.Disk.Crash()
 }
 
-// Open opens an engine on the disk.
-func (d *Disk) Open() (*Engine, error) {
-	e, err := mem.Open(d.Disk)
-	if err != nil {
-		return nil, err
+// keepAtCrash decides what the next crash leaves.
+func (d *Disk) keepAtCrash(keep Keep) {
+	switch keep {
+	case LoseUnsynced:
+		d.random.mode = lowest
+	case KeepAll:
+		d.random.mode = highest
+	case KeepSome:
+		d.random.mode = seeded
 	}
-	return &Engine{Engine: e}, nil
 }
+
+// Open opens an engine on the disk.
+func (d *Disk) Open() (*simstore.Engine, error) { return simstore.OpenEngine(d.Disk) }
 
 // random is a random source that a test can fix. Raft draws its election timeouts from one: a store
 // whose source is low draws shorter timeouts than stores whose source is highest.
@@ -84,119 +90,4 @@ func (r *random) Uint64() uint64 {
 		return 1<<64 - 1
 	}
 	return r.PCG.Uint64()
-}
-
-// Engine counts open snapshots and iterators, fails on request, and overwrites the slices of an
-// iterator when it moves, as engines on disk may.
-type Engine struct {
-	engine.Engine
-	Snapshots     int // taken so far
-	OpenSnapshots int
-	OpenIterators int
-
-	FailSnapshot error // Snapshot returns it, unless nil
-	FailIterator error // Iterator returns it, unless nil
-	FailRead     error // Get returns it, and iterators stop with it, unless nil
-}
-
-// Snapshot implements engine.Engine.
-func (e *Engine) Snapshot() (engine.Snapshot, error) {
-	if e.FailSnapshot != nil {
-		return nil, e.FailSnapshot
-	}
-	s, err := e.Engine.Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	e.Snapshots++
-	e.OpenSnapshots++
-	return &engineSnapshot{s, e}, nil
-}
-
-type engineSnapshot struct {
-	engine.Snapshot
-	e *Engine
-}
-
-func (s *engineSnapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
-	if s.e.FailRead != nil {
-		return nil, s.e.FailRead
-	}
-	return s.Snapshot.Get(cf, key)
-}
-
-func (s *engineSnapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterator, error) {
-	if s.e.FailIterator != nil {
-		return nil, s.e.FailIterator
-	}
-	it, err := s.Snapshot.Iterator(cf, opts)
-	if err != nil {
-		return nil, err
-	}
-	s.e.OpenIterators++
-	return &iterator{Iterator: it, e: s.e}, nil
-}
-
-func (s *engineSnapshot) Close() error {
-	err := s.Snapshot.Close()
-	if err == nil {
-		s.e.OpenSnapshots--
-	}
-	return err
-}
-
-type iterator struct {
-	engine.Iterator
-	e          *Engine
-	key, value []byte
-	err        error
-	closed     bool
-}
-
-// moved overwrites the last pair and copies the present one.
-func (it *iterator) moved(ok bool) bool {
-	for _, p := range [][]byte{it.key, it.value} {
-		for i := range p {
-			p[i] = '?'
-		}
-	}
-	it.key, it.value = nil, nil
-	if ok && it.e.FailRead != nil {
-		it.err = it.e.FailRead
-		return false
-	}
-	if ok {
-		it.key = append([]byte{}, it.Iterator.Key()...)
-		it.value = append([]byte{}, it.Iterator.Value()...)
-	}
-	return ok
-}
-
-func (it *iterator) First() bool            { return it.moved(it.Iterator.First()) }
-func (it *iterator) Last() bool             { return it.moved(it.Iterator.Last()) }
-func (it *iterator) SeekGE(key []byte) bool { return it.moved(it.Iterator.SeekGE(key)) }
-func (it *iterator) SeekLT(key []byte) bool { return it.moved(it.Iterator.SeekLT(key)) }
-func (it *iterator) Next() bool             { return it.moved(it.Iterator.Next()) }
-func (it *iterator) Prev() bool             { return it.moved(it.Iterator.Prev()) }
-func (it *iterator) Valid() bool            { return it.err == nil && it.Iterator.Valid() }
-func (it *iterator) Key() []byte            { return it.key }
-func (it *iterator) Value() []byte          { return it.value }
-
-func (it *iterator) Err() error {
-	if it.err != nil {
-		return it.err
-	}
-	return it.Iterator.Err()
-}
-
-func (it *iterator) Close() error {
-	it.moved(false)
-	if !it.closed {
-		it.closed = true
-		it.e.OpenIterators--
-	}
-	if err := it.Iterator.Close(); it.err == nil {
-		return err
-	}
-	return it.err
 }

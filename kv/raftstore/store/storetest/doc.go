@@ -11,7 +11,7 @@
 //	c.Run()                     // all stores work until they are idle
 //	c.MustWait(put, "no follower can acknowledge it")
 //
-// Each store runs the loop that package store describes, one effect at a time. Hooks see every
+// Each store is a simstore.Store, which carries out one effect at a time. Hooks see every
 // effect before and after it is carried out, and may crash the store there:
 //
 //	Put, Read, ChangePeer, Deliver ──► inbox ── Turn ──► effects ── Next ──► disks, network, replies

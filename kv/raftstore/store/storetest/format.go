@@ -12,6 +12,8 @@ import (
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/sim/simstore"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
 )
@@ -137,6 +139,22 @@ func formatBytes(p []byte) string {
 	return string(p)
 }
 
+// describeJob names the work that an effect starts in the background.
+func describeJob(e store.Effect) string {
+	switch e := e.(type) {
+	case store.SyncData:
+		return "a sync of its data"
+	case store.SyncLog:
+		return "a sync of its log"
+	case store.Apply:
+		return "an apply job with " + plural(len(e.Job.Tasks), "task")
+	case store.Install:
+		return fmt.Sprintf("the installation of the snapshot at %s from file %s",
+			FormatPosition(e.Header.Position), e.File)
+	}
+	return simstore.Name(e)
+}
+
 func formatResult(err error) string {
 	if err == nil {
 		return "ok"
@@ -200,7 +218,7 @@ func (s *Store) describeDisks() string {
 
 // String describes the store: what it published last, and what its disks hold.
 func (s *Store) String() string {
-	if s.Core == nil {
+	if !s.Running() {
 		return fmt.Sprintf("store %d is down", s.ID)
 	}
 	var parts []string

@@ -20,7 +20,7 @@ func (s *Store) View(regionID ...uint64) replica.View { return s.Views[regionOr1
 // Leads reports whether the store leads a region, by its last view.
 func (s *Store) Leads(regionID ...uint64) bool {
 	v := s.View(regionID...)
-	return s.Core != nil && v.Leads()
+	return s.Running() && v.Leads()
 }
 
 // LogState returns what the raft log holds of a region besides its entries.
@@ -77,7 +77,7 @@ func (s *Store) Applied(regionID ...uint64) raftlog.Position {
 
 func (s *Store) snapshot() engine.Snapshot {
 	s.Cluster.T.Helper()
-	snap, err := s.Data.Engine.Snapshot() // not counted
+	snap, err := s.Data.Uncounted()
 	s.Cluster.Must("taking a snapshot of the data", err)
 	return snap
 }

@@ -85,7 +85,7 @@ func (c *Cluster) Deliver(m replica.Message) {
 	if m.To.StoreID == 0 || m.To.StoreID > uint64(len(c.Stores)) {
 		return
 	}
-	if s := c.Store(m.To.StoreID); s.Core != nil {
+	if s := c.Store(m.To.StoreID); s.Running() {
 		s.Deliver(store.Receive{Message: &m})
 	}
 }

@@ -1,68 +1,73 @@
-// Store: a process with its disks, and the loop that drives it.
+// Store: the simulated store, with the hooks and crashes that a test can ask for.
 
 package storetest
 
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
-	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/raftstore/store"
+	"tinykv/kv/sim/simstore"
 )
 
-// Store is a process and its disks. A crash leaves what the disks hold, and nothing else.
+// Store is a simulated store whose steps the test controls. A crash leaves what the disks hold,
+// and nothing else.
 type Store struct {
-	Cluster *Cluster
-	ID      uint64
+	*simstore.Store
+	Cluster           *Cluster
+	LogDisk, DataDisk *Disk // a test may replace them while the store is down
 
-	LogDisk, DataDisk *Disk
-	Snapshots         *snapshot.Memory // files of received snapshots
-
-	// The fields below start anew with each start of the process.
-
-	Core      *store.Store // nil while the store is down
-	Log       raftlog.Log
-	LogEngine *Engine // holds Log
-	Data      *Engine
-	Effects   []store.Effect          // the effects of the current turn, not carried out yet
-	Views     map[uint64]replica.View // the last one published of each region
-	Jobs      []*Job                  // running in the background, oldest first
-	Stopped   bool
-	Err       error // why it stopped; nil if it was asked to
-	MayFail   bool  // set it before the store stops with an error; otherwise that ends the test
-
-	// Call runs each call of Core's Handle, Turn and Done, so that a test can measure them; nil
-	// runs them directly.
-	Call func(f func())
-
+	// MayFail must be set before the store stops with an error; otherwise that ends the test.
+	MayFail bool
 	// HoldJobs selects background jobs that wait for the test to call Job.Step; nil selects none.
 	HoldJobs func(e store.Effect) bool
 
-	inbox   []store.Event
-	clock   time.Duration
-	starts  uint64
-	turning bool
-	crash   *Crash  // see CrashAt
-	random  *random // decides the election timeouts
-	config  store.Config
+	// The fields below start anew with each start of the process.
+
+	Views     map[uint64]replica.View // the last published view of each region
+	Checksums map[uint64]uint64       // the result of the last consistency check of each region
+	Jobs      []*Job                  // running in the background, oldest first
+	Stopped   bool
+	Err       error // why it stopped; nil if it was asked to
+
+	clock        time.Duration
+	starts       uint64
+	crash        *Crash  // see CrashAt
+	random       *random // decides the election timeouts
+	config       store.Config
+	loggedStates map[uint64]raftlog.State // the logs, as the recorded steps have shown them
 }
 
 func newStore(c *Cluster, id uint64) *Store {
-	s := &Store{Cluster: c, ID: id, LogDisk: NewDisk(2 * id), DataDisk: NewDisk(2*id + 1), random: newRandom(id, 1)}
-	s.Snapshots = snapshot.NewMemory(rand.New(newRandom(id, 2)))
+	s := &Store{Cluster: c, LogDisk: NewDisk(2 * id), DataDisk: NewDisk(2*id + 1), random: newRandom(id, 1)}
 	s.random.mode = highest
+	machine := simstore.Machine{
+		ClusterID:  ClusterID,
+		ID:         id,
+		Regions:    c.regions,
+		Snapshots:  snapshot.NewMemory(rand.New(newRandom(id, 2))),
+		CacheBytes: c.options.CacheBytes,
+		Configure:  s.configure,
+	}
+	s.Store = simstore.New(machine, environment{s})
 	return s
 }
 
-// Running reports whether the store is up.
-func (s *Store) Running() bool { return s.Core != nil }
+func (s *Store) configure(cfg *store.Config) {
+	cfg.TickInterval = TickInterval
+	cfg.Rand = rand.New(s.random)
+	if change := s.Cluster.options.Config; change != nil {
+		change(cfg)
+	}
+	s.config = *cfg
+}
 
 // Start starts the store from its disks. It ends the test if that fails.
 func (s *Store) Start() {
@@ -76,83 +81,23 @@ func (s *Store) Start() {
 // down.
 func (s *Store) TryStart() error {
 	s.starts++
-	s.clock = 0
-	s.turning = false
+	s.Views = map[uint64]replica.View{}
+	s.Checksums = map[uint64]uint64{}
+	s.Jobs = nil
 	s.Stopped = false
 	s.Err = nil
+	s.clock = 0
 	s.crash = nil
-	s.inbox = nil
-	s.Effects = nil
-	s.Jobs = nil
-	s.Views = map[uint64]replica.View{}
-	if err := s.open(); err != nil {
+	s.Machine.LogDisk = s.LogDisk.Disk
+	s.Machine.DataDisk = s.DataDisk.Disk
+	if err := s.Store.Start(); err != nil {
 		s.Cluster.Logf("store %d does not start: %v", s.ID, err)
-		s.Core = nil
-		s.LogDisk.Crash(KeepAll)
-		s.DataDisk.Crash(KeepAll)
+		s.endProcess(KeepAll, KeepAll)
 		return err
 	}
-	s.Cluster.log(func() string { return fmt.Sprintf("store %d starts: %s", s.ID, s.describeDisks()) })
-	return nil
-}
-
-func (s *Store) open() (err error) {
-	if s.LogEngine, err = s.LogDisk.Open(); err != nil {
-		return err
-	}
-	if s.Data, err = s.DataDisk.Open(); err != nil {
-		return err
-	}
-	if s.Log, err = raftlog.Open(s.LogEngine, raftlog.Options{CacheBytes: s.Cluster.options.CacheBytes}); err != nil {
-		return err
-	}
-	if err = s.Data.Write(new(engine.Batch), engine.Synced); err != nil {
-		// package store relies on what it reads at the start
-		return err
-	}
-	if err = s.bootstrap(); err != nil {
-		return err
-	}
-	s.config = store.Config{ClusterID: ClusterID, StoreID: s.ID, Log: s.Log, Data: s.Data, TickInterval: TickInterval,
-		Rand: rand.New(s.random)}
-	if change := s.Cluster.options.Config; change != nil {
-		change(&s.config)
-	}
-	if s.Core, err = store.Open(s.config); err != nil {
-		return err
-	}
-	return s.removeSnapshots()
-}
-
-// bootstrap writes the first state of the store's regions, at the first start.
-func (s *Store) bootstrap() error {
-	if s.starts > 1 {
-		return nil
-	}
-	for _, r := range s.Cluster.regions {
-		if _, ok := r.PeerOn(s.ID); !ok {
-			continue
-		}
-		if err := store.Bootstrap(s.Log, s.Data, r, s.ID); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-// removeSnapshots removes the received snapshots that the store does not need.
-func (s *Store) removeSnapshots() error {
-	names, err := s.Snapshots.List()
-	if err != nil {
-		return err
-	}
-	for _, name := range names {
-		if slices.Contains(s.Core.SnapshotFiles(), name) {
-			continue
-		}
-		if err := s.Snapshots.Remove(name); err != nil {
-			return err
-		}
+	if !s.Cluster.options.Quiet {
+		s.loggedStates = s.logStates()
+		s.Cluster.Logf("store %d starts: %s", s.ID, s.describeDisks())
 	}
 	return nil
 }
@@ -163,21 +108,21 @@ func (s *Store) Crash(keep Keep) { s.CrashDisks(keep, keep) }
 // CrashDisks is Crash for a machine whose two disks lose different writes.
 func (s *Store) CrashDisks(log, data Keep) {
 	switch {
-	case s.Core == nil:
+	case !s.Running():
 		return
 	case log == data:
 		s.Cluster.Logf("store %d crashes and %s", s.ID, log)
 	default:
 		s.Cluster.Logf("store %d crashes; its log disk %s, its data disk %s", s.ID, log, data)
 	}
-	s.Core = nil
-	s.inbox = nil
-	s.Effects = nil
+	s.endProcess(log, data)
+}
+
+func (s *Store) endProcess(log, data Keep) {
 	s.Jobs = nil
-	s.turning = false
-	s.Snapshots.Crash()
-	s.LogDisk.Crash(log)
-	s.DataDisk.Crash(data)
+	s.LogDisk.keepAtCrash(log)
+	s.DataDisk.keepAtCrash(data)
+	s.Store.Crash()
 }
 
 // Restart is Crash and Start.
@@ -234,79 +179,37 @@ func (s *Store) crashes(e store.Effect) bool {
 		s.crash.Effect--
 		return false
 	}
-	s.Cluster.Logf("store %d is about to carry out %s", s.ID, Name(e))
+	s.Cluster.Logf("store %d is about to carry out %s", s.ID, simstore.Name(e))
 	s.Crash(s.crash.Keep)
 	return true
 }
 
-// Deliver puts events into the store's inbox. Its next turn handles them.
-func (s *Store) Deliver(events ...store.Event) { s.inbox = append(s.inbox, events...) }
-
-// HandleInbox handles the events in the inbox. Turn does so, too; a driver may also do it between
-// two effects.
-func (s *Store) HandleInbox() {
-	events := s.inbox
-	s.inbox = nil
-	s.call(func() {
-		for _, e := range events {
-			s.Core.Handle(s.clock, e)
-		}
-	})
-}
-
-func (s *Store) call(f func()) {
-	if s.Call == nil {
-		f()
-		return
-	}
-	s.Call(f)
-}
-
 // Turn handles the inbox and starts a turn, without carrying out any effect. It reports whether
 // there are Effects; Next and FinishTurn carry them out.
-func (s *Store) Turn() bool {
-	if s.Core == nil {
-		return false
-	}
-	s.HandleInbox()
-	s.call(func() { s.Effects = s.Core.Turn(s.clock) })
-	s.turning = len(s.Effects) > 0
-	return s.turning
-}
+func (s *Store) Turn() bool { return s.Running() && s.Store.Turn(math.MaxInt) }
 
-// Next carries out the next effect, and calls Done after the last one. It reports whether more are
-// left.
+// Next carries out the next effect, and ends the turn after the last one. It reports whether more
+// effects are left.
 func (s *Store) Next() bool {
 	s.Cluster.T.Helper()
-	if !s.turning {
+	if !s.InTurn() {
 		return false
 	}
-	e, start := s.Effects[0], s.starts
-	alive := func() bool { return s.Core != nil && s.starts == start }
+	e := s.Effects[0]
 	if before := s.Cluster.Before; before != nil {
 		before(s, e)
 	}
-	if !alive() || s.crashes(e) {
+	if !s.InTurn() || s.crashes(e) { // a hook may have crashed the store
 		return false
 	}
-	if err := s.carryOut(e); err != nil {
-		s.Cluster.Logf("store %d: %s fails: %v", s.ID, Name(e), err)
-		s.turning, s.Effects = false, nil
-		s.Core.Fail(err)
-		return false
-	}
-	if after := s.Cluster.After; after != nil {
+	s.Step()
+	if after := s.Cluster.After; after != nil && s.InTurn() {
 		after(s, e)
 	}
-	if !alive() {
-		return false
+	if s.InTurn() && len(s.Effects) == 0 {
+		s.EndTurn()
 	}
-	if s.Effects = s.Effects[1:]; len(s.Effects) > 0 {
-		return true
-	}
-	s.turning = false
-	s.call(func() { s.Core.Done(s.clock) })
-	return false
+	return s.InTurn()
 }
 
 // FinishTurn carries out the remaining effects of the turn.
@@ -320,27 +223,18 @@ func (s *Store) FinishTurn() {
 // anything to do.
 func (s *Store) work() bool {
 	s.Cluster.T.Helper()
-	busy := len(s.inbox) > 0 || s.turning
-	if !s.turning && s.Turn() {
+	busy := len(s.Inbox) > 0 || s.InTurn()
+	if !s.InTurn() && s.Turn() {
 		busy = true
 	}
 	s.FinishTurn()
 	for _, j := range slices.Clone(s.Jobs) {
-		if !j.Held && s.Core != nil {
+		if !j.Held && s.Running() {
 			j.Step()
 			busy = true
 		}
 	}
-	return busy && s.Core != nil
+	return busy && s.Running()
 }
 
 func (s *Store) electionTicks() int { return cmp.Or(s.config.Raft.ElectionTicks, 10) } // the default of package store
-
-// Name returns the kind of an effect, such as "WriteLog".
-func Name(e store.Effect) string { return strings.TrimPrefix(fmt.Sprintf("%T", e), "store.") }
-
-// Is reports whether an effect is of kind E. It can be used as Store.HoldJobs.
-func Is[E store.Effect](e store.Effect) bool {
-	_, ok := e.(E)
-	return ok
-}

@@ -170,7 +170,7 @@ func (c *Cluster) WaitForLeader() *Store {
 // leadsAll reports whether the store leads all its regions, and has applied an entry of its term in
 // each.
 func (s *Store) leadsAll() bool {
-	if s.Core == nil || len(s.Views) == 0 {
+	if !s.Running() || len(s.Views) == 0 {
 		return false
 	}
 	for _, v := range s.Views {

@@ -1,0 +1,145 @@
+// The process as the environment of its store (simstore.Environment): what the simulator does and
+// checks when the store has taken a step.
+
+package sim
+
+import (
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/sim/simstore"
+)
+
+// Send checks a message and hands it to the network.
+func (p *process) Send(m *replica.Message) {
+	p.checkSent(m)
+	p.c.network.transmit(p, new(*m))
+}
+
+// DiskFailed records the failure.
+func (p *process) DiskFailed(err error) {
+	p.c.cover("disk failed")
+	p.c.hashEvent(p, "disk failed")
+	p.c.logf(p, "disk failed: %v", err)
+}
+
+// WroteLog checks the logs after a write.
+func (p *process) WroteLog(w store.WriteLog, err error) {
+	p.c.counts.LogWrites++
+	if w.Durability == engine.Synced {
+		p.c.counts.LogSyncs++
+		p.c.logDetail(p, "ends a sync of its raft log")
+	}
+	if err != nil {
+		p.logFailed = true
+		for _, r := range p.replicas {
+			r.written = nil // a part of the batch may be on disk
+		}
+		return
+	}
+	p.checkLogs(w.Durability)
+	p.c.hashEvent(p, "log", uint64(w.Batch.Len()), uint64(w.Durability))
+}
+
+// checkLogs checks all logs after a write.
+func (p *process) checkLogs(how engine.Durability) {
+	regions, err := p.Log.Regions()
+	if err != nil {
+		p.c.fail("disk", "store %d: regions of the log: %v", p.id, err)
+	}
+	for _, id := range regions {
+		p.replica(id)
+	}
+	for _, r := range p.replicas {
+		r.checkLog(how)
+	}
+}
+
+// WroteData checks the data after a write. An installation is checked at its end.
+func (p *process) WroteData(b *engine.Batch, job *simstore.Job) {
+	p.c.counts.DataWrites++
+	if job != nil && simstore.Is[store.Install](job.Effect) {
+		return
+	}
+	p.c.logDetail(p, "writes a batch of data")
+	p.checkWrite(b)
+}
+
+// Checksum checks that all replicas get the same result in a consistency check.
+func (p *process) Checksum(e store.Checksum, sum uint64) {
+	if p.corrupted {
+		return
+	}
+	r := p.replica(e.RegionID)
+	switch entry := r.model().at(e.Index); {
+	case entry == nil:
+		r.fail("checksum", "computes the checksum at %d, which no store has applied", e.Index)
+	case entry.reported == nil:
+		entry.reported = &sum
+	case *entry.reported != sum:
+		r.fail("checksum", "the checksum at %d is %x, but another replica has %x", e.Index, sum, *entry.reported)
+	default:
+		p.c.cover("checksums compared")
+	}
+}
+
+// Answer checks an answer, and replies to the client or continues its request.
+func (p *process) Answer(ans *replica.Answer, data engine.Snapshot) {
+	a := p.waiting[ans.ID]
+	if a == nil {
+		p.c.fail("one-answer", "store %d answers request %d (%v), which doesn't wait", p.id, ans.ID, ans.Err)
+	}
+	delete(p.waiting, ans.ID)
+	p.checkAnswer(a, ans)
+	if !a.reads || ans.Err != nil {
+		p.unlatch(a)
+		p.c.sendReply(a, reply{err: ans.Err, values: []uint32{a.old}, result: a.result})
+		return
+	}
+	a.term = ans.Term
+	if a.term == 0 {
+		p.c.cover("follower read")
+	}
+	p.checkFresh(a)
+	p.afterRead(a, p.serve(data, a))
+}
+
+// Stopped ends the process after the store has stopped.
+func (p *process) Stopped(err error) {
+	c := p.c
+	for id, a := range p.waiting {
+		if !a.atServer && !p.inInbox(id) {
+			c.fail("one-answer", "store %d stops without an answer to %s", p.id, c.describeCall(a))
+		}
+	}
+	if err != nil && !p.Failed() && !p.installFailed && !p.corrupted {
+		c.fail("stop", "store %d stops by itself: %v", p.id, err)
+	}
+	p.checkSnapshotsClosed()
+	if err == nil {
+		c.cover("stopped")
+		_ = p.Data.Write(new(engine.Batch), engine.Synced)
+	}
+	c.hashEvent(p, "stopped")
+	p.end()
+	c.restartLater(p)
+}
+
+// checkSnapshotsClosed checks that the store keeps no engine snapshot that it doesn't need.
+func (p *process) checkSnapshotsClosed() {
+	if n := p.snapshotsInUse(); p.Data.OpenSnapshots != n {
+		p.c.fail("snapshots-closed", "store %d has %d open snapshots of its data, but needs %d",
+			p.id, p.Data.OpenSnapshots, n)
+	}
+}
+
+// inInbox reports whether a request is still in the inbox. If the store stops, the server answers
+// such a request.
+func (p *process) inInbox(id uint64) bool {
+	for _, e := range p.Inbox {
+		if request, _, _ := store.RequestOf(e); request == id {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,138 @@
+// Engines that check how they are used.
+
+package simstore
+
+import (
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/mem"
+)
+
+// Engine counts open snapshots and iterators, fails on request, and overwrites the slices of an
+// iterator when it moves, as engines on disk may.
+type Engine struct {
+	engine.Engine
+	Snapshots     int // taken so far
+	OpenSnapshots int
+	OpenIterators int
+
+	FailSnapshot error // Snapshot returns it, unless nil
+	FailIterator error // Iterator returns it, unless nil
+	FailRead     error // Get returns it, and iterators stop with it, unless nil
+
+	startSync func() (finish func() error) // see mem.Engine
+}
+
+// OpenEngine opens an engine on a disk.
+func OpenEngine(disk *mem.Disk) (*Engine, error) {
+	e, err := mem.Open(disk)
+	if err != nil {
+		return nil, err
+	}
+	return &Engine{Engine: e, startSync: e.StartSync}, nil
+}
+
+// Uncounted returns a snapshot for the driver or a test. It is not counted, and no failure that a
+// test has requested affects it.
+func (e *Engine) Uncounted() (engine.Snapshot, error) { return e.Engine.Snapshot() }
+
+// Snapshot implements engine.Engine.
+func (e *Engine) Snapshot() (engine.Snapshot, error) {
+	if e.FailSnapshot != nil {
+		return nil, e.FailSnapshot
+	}
+	s, err := e.Engine.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	e.Snapshots++
+	e.OpenSnapshots++
+	return &engineSnapshot{s, e}, nil
+}
+
+type engineSnapshot struct {
+	engine.Snapshot
+	e *Engine
+}
+
+func (s *engineSnapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
+	if s.e.FailRead != nil {
+		return nil, s.e.FailRead
+	}
+	return s.Snapshot.Get(cf, key)
+}
+
+func (s *engineSnapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterator, error) {
+	if s.e.FailIterator != nil {
+		return nil, s.e.FailIterator
+	}
+	it, err := s.Snapshot.Iterator(cf, opts)
+	if err != nil {
+		return nil, err
+	}
+	s.e.OpenIterators++
+	return &iterator{Iterator: it, e: s.e}, nil
+}
+
+func (s *engineSnapshot) Close() error {
+	err := s.Snapshot.Close()
+	if err == nil {
+		s.e.OpenSnapshots--
+	}
+	return err
+}
+
+type iterator struct {
+	engine.Iterator
+	e          *Engine
+	key, value []byte
+	err        error
+	closed     bool
+}
+
+// moved overwrites the last pair and copies the present one.
+func (it *iterator) moved(ok bool) bool {
+	for _, p := range [][]byte{it.key, it.value} {
+		for i := range p {
+			p[i] = '?'
+		}
+	}
+	it.key, it.value = nil, nil
+	if ok && it.e.FailRead != nil {
+		it.err = it.e.FailRead
+		return false
+	}
+	if ok {
+		it.key = append([]byte{}, it.Iterator.Key()...)
+		it.value = append([]byte{}, it.Iterator.Value()...)
+	}
+	return ok
+}
+
+func (it *iterator) First() bool            { return it.moved(it.Iterator.First()) }
+func (it *iterator) Last() bool             { return it.moved(it.Iterator.Last()) }
+func (it *iterator) SeekGE(key []byte) bool { return it.moved(it.Iterator.SeekGE(key)) }
+func (it *iterator) SeekLT(key []byte) bool { return it.moved(it.Iterator.SeekLT(key)) }
+func (it *iterator) Next() bool             { return it.moved(it.Iterator.Next()) }
+func (it *iterator) Prev() bool             { return it.moved(it.Iterator.Prev()) }
+func (it *iterator) Valid() bool            { return it.err == nil && it.Iterator.Valid() }
+func (it *iterator) Key() []byte            { return it.key }
+func (it *iterator) Value() []byte          { return it.value }
+
+func (it *iterator) Err() error {
+	if it.err != nil {
+		return it.err
+	}
+	return it.Iterator.Err()
+}
+
+func (it *iterator) Close() error {
+	it.moved(false)
+	if !it.closed {
+		it.closed = true
+		it.e.OpenIterators--
+	}
+	if err := it.Iterator.Close(); it.err == nil {
+		return err
+	}
+	return it.err
+}

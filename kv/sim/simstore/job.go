@@ -1,0 +1,125 @@
+// Background work on the store's own disks: syncs, asynchronous apply, and snapshot files.
+
+package simstore
+
+import (
+	"errors"
+	"fmt"
+	"io"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
+)
+
+// Job is work that an effect has started in the background. It advances in steps, and a store may
+// crash between any two:
+//
+//	SyncData, SyncLog, Discard   one step
+//	Apply                        one step for each batch
+//	Install                      one step for each batch, and one for the final sync
+type Job struct {
+	Effect store.Effect // has started the job
+	Err    error        // the error of the last step
+
+	step   func() (done bool, err error)
+	report func()
+}
+
+// Step takes the next step, and reports whether the work is done or has failed. After that the
+// driver must call Report.
+func (j *Job) Step() (done bool) {
+	done, j.Err = j.step()
+	return done || j.Err != nil
+}
+
+// Report tells the store the result. Until then the disk has writes that the core still waits for.
+func (j *Job) Report() { j.report() }
+
+// newJob returns a job that ends with an event, or with the failure of a disk.
+func (s *Store) newJob(e store.Effect, success store.Event) *Job {
+	j := &Job{Effect: e}
+	j.report = func() {
+		if j.Err != nil {
+			s.FailLater(j.Err)
+			return
+		}
+		s.env.Receive(success)
+	}
+	return j
+}
+
+func (s *Store) syncDataJob(e store.SyncData) *Job {
+	j := s.newJob(e, store.DataSynced(e))
+	finish := s.Data.startSync()
+	j.step = func() (bool, error) { return true, finish() }
+	return j
+}
+
+func (s *Store) syncLogJob(e store.SyncLog) *Job {
+	j := s.newJob(e, store.LogSynced{})
+	sync := store.WriteLog{Batch: new(raftlog.Batch), Durability: engine.Synced}
+	j.step = func() (bool, error) { return true, s.writeLog(sync) }
+	return j
+}
+
+// applyJob computes its batches in its first step, and not before: like the thread of a real
+// store, it would notice if later turns changed the entries.
+func (s *Store) applyJob(e store.Apply) *Job {
+	j := s.newJob(e, store.Applied{})
+	var batches []*engine.Batch
+	j.step = func() (done bool, err error) {
+		if batches == nil {
+			batches, err = e.Job.Batches()
+		}
+		if err != nil || len(batches) == 0 {
+			return true, err
+		}
+		next := batches[0]
+		batches = batches[1:]
+		return len(batches) == 0, s.writeData(next, j)
+	}
+	return j
+}
+
+// installBytes is the size of an installation's batches. It is so small that the few pairs of a
+// test need several batches.
+const installBytes = 200
+
+func (s *Store) installJob(e store.Install) *Job {
+	j := &Job{Effect: e}
+	var file io.ReadCloser
+	var installer *snapshot.Installer
+	j.step = func() (done bool, err error) {
+		if installer == nil {
+			if file, err = s.Snapshots.Open(e.File); err != nil {
+				return true, fmt.Errorf("snapshot file %s: %w", e.File, err)
+			}
+			installer = snapshot.NewInstaller(file, e.Header, e.Records, installBytes)
+		}
+		batch, err := installer.Next()
+		if errors.Is(err, io.EOF) {
+			return true, s.syncData()
+		}
+		if err != nil {
+			return true, err
+		}
+		return false, s.writeData(batch, j)
+	}
+	j.report = func() {
+		if file != nil {
+			_ = file.Close()
+		}
+		s.env.Receive(store.InstallEnded{RegionID: e.RegionID, File: e.File, Err: j.Err})
+	}
+	return j
+}
+
+func (s *Store) discardJob(e store.Discard) *Job {
+	return &Job{
+		Effect: e,
+		step:   func() (bool, error) { return true, s.Snapshots.Remove(e.File) },
+		report: func() {}, // no event reports the end of a Discard
+	}
+}

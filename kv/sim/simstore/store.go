@@ -1,0 +1,188 @@
+// Store: a process with its disks. How it starts and crashes.
+
+package simstore
+
+import (
+	"slices"
+	"time"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/mem"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/region"
+)
+
+// Core is the part of *store.Store that the loop calls.
+type Core interface {
+	Handle(now time.Duration, e store.Event)
+	Turn(now time.Duration) []store.Effect
+	Done(now time.Duration)
+	Fail(err error)
+}
+
+// LogDisk is the disk of another implementation of the raft log. It never fails.
+type LogDisk interface {
+	Open() (raftlog.Log, error)
+	Crash() // ends the open log, and loses what was not synced
+}
+
+// Machine is everything that survives a crash of the store.
+type Machine struct {
+	ClusterID, ID uint64
+	Regions       []region.Region // the first start bootstraps those with a peer on this store
+
+	LogDisk, DataDisk *mem.Disk
+	OtherLog          LogDisk          // holds the raft log instead of LogDisk; may be nil
+	Snapshots         *snapshot.Memory // holds the files of received snapshots
+	CacheBytes        uint64           // see raftlog.Options
+
+	// Configure completes the configuration at each start. The ids, Log and Data are set already.
+	Configure func(cfg *store.Config)
+}
+
+// Store is a simulated process that runs one store.
+type Store struct {
+	Machine
+
+	// WrapCore lets a test put a bug between the loop and the core, at each start; may be nil.
+	WrapCore func(core Core) Core
+	// Call runs the loop's calls of Handle, Turn and Done, so that a test can measure them; may
+	// be nil.
+	Call func(f func())
+
+	// The fields below start anew with each start of the process.
+
+	Core      *store.Store // nil while the store is down
+	Log       raftlog.Log
+	LogEngine *Engine // holds Log; nil with OtherLog
+	Data      *Engine
+	Inbox     []store.Event  // the events that the core has not handled yet
+	Effects   []store.Effect // the effects of the current turn that are not carried out yet
+
+	env          Environment
+	wrapped      Core // Core, as the loop calls it
+	bootstrapped bool
+	crashes      uint64
+	inTurn       bool
+	diskErr      error // the failure that the core has learned of
+	pendingErr   error // the failure that the core learns of before its next turn
+}
+
+// New returns a store that is down.
+func New(machine Machine, env Environment) *Store {
+	return &Store{Machine: machine, env: env}
+}
+
+// Running reports whether the store is up.
+func (s *Store) Running() bool { return s.Core != nil }
+
+// Start starts the store from its disks. If it returns an error, the store is down, and the caller
+// must call Crash before it tries again.
+func (s *Store) Start() error {
+	s.forgetMemory()
+	if err := s.openDisks(); err != nil {
+		return err
+	}
+	if err := s.bootstrap(); err != nil {
+		return err
+	}
+	cfg := store.Config{ClusterID: s.ClusterID, StoreID: s.ID, Log: s.Log, Data: s.Data}
+	s.Configure(&cfg)
+	core, err := store.Open(cfg)
+	if err != nil {
+		return err
+	}
+	if err := s.removeSnapshotsExcept(core.SnapshotFiles()); err != nil {
+		return err
+	}
+	s.Core = core
+	s.wrapped = core
+	if s.WrapCore != nil {
+		s.wrapped = s.WrapCore(core)
+	}
+	return nil
+}
+
+func (s *Store) openDisks() (err error) {
+	if s.Log, err = s.openLog(); err != nil {
+		return err
+	}
+	if s.Data, err = OpenEngine(s.DataDisk); err != nil {
+		return err
+	}
+	// The next crash may still lose what has survived the last one, but the core relies on it.
+	return s.syncData()
+}
+
+func (s *Store) openLog() (log raftlog.Log, err error) {
+	if s.OtherLog != nil {
+		return s.OtherLog.Open()
+	}
+	if s.LogEngine, err = OpenEngine(s.LogDisk); err != nil {
+		return nil, err
+	}
+	return raftlog.Open(s.LogEngine, raftlog.Options{CacheBytes: s.CacheBytes})
+}
+
+func (s *Store) syncData() error { return s.Data.Write(new(engine.Batch), engine.Synced) }
+
+// bootstrap writes the first state of the store's regions, unless an earlier start has done so.
+func (s *Store) bootstrap() error {
+	if s.bootstrapped {
+		return nil
+	}
+	for _, r := range s.Regions {
+		if _, member := r.PeerOn(s.ID); !member {
+			continue
+		}
+		if err := store.Bootstrap(s.Log, s.Data, r, s.ID); err != nil {
+			return err
+		}
+	}
+	s.bootstrapped = true
+	return nil
+}
+
+// removeSnapshotsExcept removes the files that a crash has left behind.
+func (s *Store) removeSnapshotsExcept(needed []string) error {
+	names, err := s.Snapshots.List()
+	if err != nil {
+		return err
+	}
+	for _, name := range names {
+		if slices.Contains(needed, name) {
+			continue
+		}
+		if err := s.Snapshots.Remove(name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Crash ends the process, at any point of a turn. Each disk decides which of its unsynced writes
+// it loses. The driver must take no further step of the store's jobs.
+func (s *Store) Crash() {
+	s.crashes++
+	s.forgetMemory()
+	s.LogDisk.Crash()
+	s.DataDisk.Crash()
+	if s.OtherLog != nil {
+		s.OtherLog.Crash()
+	}
+	s.Snapshots.Crash()
+}
+
+// Crashes returns how often the process has ended. Work that began at another count is lost.
+func (s *Store) Crashes() uint64 { return s.crashes }
+
+func (s *Store) forgetMemory() {
+	s.Core = nil
+	s.Inbox = nil
+	s.Effects = nil
+	s.inTurn = false
+	s.diskErr = nil
+	s.pendingErr = nil
+}

@@ -1,0 +1,157 @@
+// The network between the two ends of a snapshot's stream. It delays, damages and loses chunks, and
+// sends some snapshots twice.
+
+package sim
+
+import (
+	"errors"
+	"io"
+	"slices"
+	"time"
+
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/sim/simstore"
+)
+
+// chunkBytes is so small that the few pairs of a simulated region take several chunks.
+const chunkBytes = 150
+
+// stream carries the chunks of a snapshot, one at a time.
+type stream struct {
+	*simstore.Stream
+	c        *Cluster
+	from, to *process
+	number   uint64 // for draw
+	chunks   uint64
+	resent   bool
+}
+
+// StartStream schedules the first chunk of a snapshot.
+func (p *process) StartStream(ends *simstore.Stream) {
+	c, header := p.c, &ends.Effect.Header
+	c.cover("snapshot sent")
+	c.streams++
+	s := &stream{Stream: ends, c: c, from: p, to: c.process(header.To.StoreID), number: c.streams}
+	s.Open(s.to.Store, chunkBytes)
+	p.streams = append(p.streams, s)
+	p.checkStreams()
+	c.logf(p, "sends a snapshot of region %d at %v to store %d", header.RegionID, header.Position, s.to.id)
+	p.later(s.delay(), s)
+}
+
+// chance returns a random number for each chunk.
+func (s *stream) chance() uint64 { return s.c.draw(drawChunk, s.number, s.chunks) }
+
+func (s *stream) delay() time.Duration { return s.c.network.latency(s.chance()) }
+
+// step sends the next chunk.
+func (s *stream) step() {
+	held := s.to.heldFor(holdStream, s.Effect.Header.RegionID)
+	if s.Ended() || s.from.postpone(s, held) || s.from.reachesCrashPoint("Chunk") {
+		return
+	}
+	chunk, err := s.NextChunk()
+	if errors.Is(err, io.EOF) {
+		s.end(true)
+		return
+	}
+	if err != nil {
+		s.from.FailLater(err)
+		s.end(false)
+		return
+	}
+	s.chunks++
+	chance := s.chance()
+	lost := int(chance%1000)*4 < s.c.network.lossPerMille
+	if lost || s.c.network.link(s.from.id, s.to.id).cut || !s.to.Running() {
+		s.c.cover("stream broken")
+		s.end(false)
+		return
+	}
+	if !slices.Contains(s.to.streams, s) {
+		s.to.streams = append(s.to.streams, s)
+	}
+	damaged := s.c.faults && chance>>50%200 == 0
+	if damaged {
+		chunk[chance%uint64(len(chunk))] ^= 1 << (chance >> 20 % 8)
+	}
+	s.to.later(s.delay(), &chunkDelivery{stream: s, chunk: chunk, damaged: damaged})
+}
+
+// chunkDelivery is a chunk on its way to a store.
+type chunkDelivery struct {
+	stream  *stream
+	chunk   snapshot.Chunk
+	damaged bool
+}
+
+// step delivers the chunk.
+func (d *chunkDelivery) step() {
+	s := d.stream
+	if s.Ended() || s.to.reachesCrashPoint("Chunk") {
+		return
+	}
+	received, err := s.Accept(d.chunk)
+	switch {
+	case err != nil && !d.damaged:
+		s.c.fail("snapshot", "store %d refuses a valid chunk: %v", s.to.id, err)
+	case err != nil:
+		s.c.cover("damaged chunk refused")
+		s.end(false)
+	case d.damaged:
+		s.c.fail("snapshot", "store %d accepts a damaged chunk", s.to.id)
+	case received != nil:
+		s.complete(received)
+	default:
+		s.from.later(s.delay(), s)
+	}
+}
+
+// complete passes a complete snapshot to its store. Some snapshots are sent twice.
+func (s *stream) complete(received *store.SnapshotReceived) {
+	s.c.cover("snapshot received")
+	s.to.lastHeader = received.Header
+	s.to.forgetStream(s)
+	chance := s.chance()
+	if s.c.faults && !s.resent && chance>>30%8 == 0 {
+		s.c.cover("snapshot sent twice")
+		s.resent = true
+		s.Open(s.to.Store, chunkBytes)
+		s.from.later(upTo(20*tick, chance), s)
+	} else {
+		responseLost := s.c.faults && chance>>40%8 == 0
+		s.end(!responseLost)
+	}
+	s.to.Receive(*received)
+}
+
+// end ends the stream on both sides.
+func (s *stream) end(ok bool) {
+	s.to.forgetStream(s)
+	s.from.forgetStream(s)
+	s.End(ok)
+}
+
+func (p *process) forgetStream(s *stream) {
+	p.streams = slices.DeleteFunc(p.streams, func(other *stream) bool { return other == s })
+}
+
+// breakStreams breaks all streams from and to a process that has ended.
+func (p *process) breakStreams() {
+	for _, s := range slices.Clone(p.streams) {
+		p.c.cover("stream broken")
+		s.end(false)
+	}
+}
+
+// snapshotsInUse returns how many snapshots of the engine the process needs: one for each snapshot
+// that it sends.
+func (p *process) snapshotsInUse() (n int) {
+	for _, s := range p.streams {
+		if s.from == p {
+			n++
+		}
+	}
+	return n
+}
