@@ -45,6 +45,9 @@ type backoff struct {
 
 func newBackoff(seed uint64) *backoff { return &backoff{source: *rand.NewPCG(seed, 0)} }
 
+// reset makes the next delay for each reason the shortest one again.
+func (b *backoff) reset() { b.attempts = [numReasons]int{} }
+
 // next returns the delay before the next attempt. It is at least hint, the store's suggestion.
 func (b *backoff) next(reason retryReason, hint time.Duration) time.Duration {
 	r := backoffRanges[reason]

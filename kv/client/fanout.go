@@ -84,6 +84,11 @@ func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 		if round.tooLarge > 0 {
 			maxKeys = round.tooLarge / 2
 		}
+		if round.progress {
+			// The elections that earlier items have met say nothing about the remaining items. A
+			// transaction that waits too long here holds up all who wait for its first locks.
+			b.reset()
+		}
 		if round.slowest.err == nil {
 			continue // no group has failed, except for its size
 		}
@@ -153,6 +158,7 @@ func split[T any](
 // round is the result of one round of requests.
 type round[T any] struct {
 	mu           sync.Mutex // guards all below
+	progress     bool       // a group has succeeded
 	failed       []T        // items to send again
 	slowest      outcome    // the outcome of the failed group with the longest backoff
 	permanent    error      // the first error that a retry can't fix
@@ -193,6 +199,9 @@ func sendGroups[T any](ctx context.Context, c *Client, begun time.Time, j job[T]
 				o.retry = false
 			}
 			switch {
+			case o.err == nil:
+				r.progress = true
+				return nil
 			case o.retry:
 				r.failed = append(r.failed, part.items...)
 				r.noteRetry(o)

@@ -134,6 +134,26 @@ func TestFirstLeaderHintIsFollowedWithoutBackoff(t *testing.T) {
 	})
 }
 
+func TestBackoffStartsAgainAfterProgress(t *testing.T) {
+	virtualtime.Test(t, func(t *testing.T) {
+		electing := &errorpb.Error{StaleCommand: &errorpb.StaleCommand{}}
+		c, s := newScriptedClient(t, electing, electing, electing, electing, nil, electing, nil)
+		defer c.Close()
+		put := job[[]byte]{
+			ordered: true,
+			key:     func(key []byte) []byte { return key },
+			size:    func([]byte) int { return maxGroupBytes }, // each key needs a request of its own
+			build: func([][]byte) builder {
+				return func(regionLocation, *kvrpcpb.Context) request { return request{} }
+			},
+			done: func([][]byte, response) error { return nil },
+		}
+		require.NoError(t, run(t.Context(), c, put, [][]byte{[]byte("a"), []byte("b")}))
+		require.Len(t, s.sent, 7)
+		assert.LessOrEqual(t, s.sent[6]-s.sent[5], backoffRanges[noLeader].min, "the first delay of the second key")
+	})
+}
+
 func TestCallWithoutDeadlineUsesDefaultTimeout(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		c, s := newScriptedClient(t, &errorpb.Error{StaleCommand: &errorpb.StaleCommand{}})
