@@ -202,7 +202,7 @@ var directions = map[string][]string{
 	"labs/study/...":     {"labs/study/...", "raft", "raft/rafttest", "kv/..."}, // programs that labs builds
 	"labs/textbook/...":  {"labs/textbook/...", "kv/engine", "kv/sys/..."},      // project 6
 	"labs/study/request": {},
-	"labs/tests/explain": {"labs/tests/editor"},
+	"labs/tests/explain": {"kv/sim/simkit", "labs/tests/editor"},
 	"labs/tests/editor":  {},
 }
 

@@ -54,20 +54,10 @@ type Cluster struct {
 	counts      Counts
 	hash        uint64
 	events      int
-	coverage    []simkit.CoveragePoint
+	coverage    map[string]int
 	eventLog    []string
 	states      map[*replicaState]string // as last logged; nil unless the run is drawn
 	historyPage []byte
-}
-
-const (
-	fnvOffset = 14695981039346656037
-	fnvPrime  = 1099511628211
-)
-
-func mix(h, v uint64) uint64 {
-	h = (h ^ v) * fnvPrime
-	return h ^ h>>29
 }
 
 // The purposes of draw.
@@ -129,22 +119,19 @@ func (c *Cluster) run() Result {
 }
 
 // catch calls run, and returns a broken invariant or a panic as Result.Err.
-func (c *Cluster) catch(run func()) (res Result) {
-	defer func() {
-		if p := recover(); p != nil {
-			res = c.result(simkit.Recovered(p))
-		}
-	}()
-	defer c.stopTransactors()
-	run()
-	return c.result(nil)
+func (c *Cluster) catch(run func()) Result {
+	err := simkit.Catch(func() {
+		defer c.stopTransactors()
+		run()
+	})
+	return c.result(err)
 }
 
 // newCluster returns a cluster whose stores have not started.
 func newCluster(seed uint64, opts Options) *Cluster {
 	opts = opts.withDefaults()
-	c := &Cluster{opts: opts, seed: seed, rnd: rand.New(rand.NewPCG(seed, 0x5eed)), hash: fnvOffset,
-		keyspace: newKeyspace(opts.Keys)}
+	c := &Cluster{opts: opts, seed: seed, rnd: rand.New(rand.NewPCG(seed, 0x5eed)), hash: simkit.EmptyHash,
+		coverage: map[string]int{}, keyspace: newKeyspace(opts.Keys)}
 	c.recording, c.faults = opts.Record, !opts.NoFaults
 	c.model, c.scheduler = newModel(c, c.initialRegions()), newScheduler(c)
 	if opts.Bias == BiasOneStore {
@@ -204,18 +191,18 @@ func (c *Cluster) at(when time.Duration, e event) { c.queue.Push(int64(when), e)
 
 func (c *Cluster) result(err error) Result {
 	c.recordLog()
-	res := Result{
-		Seed:        c.seed,
-		Err:         err,
-		Hash:        c.hash,
-		Events:      c.events,
-		Now:         c.now,
-		Counts:      c.counts,
-		Coverage:    c.coverage,
-		EventLog:    c.eventLog,
-		Causes:      c.causes,
-		Decisions:   c.decisions,
-		HistoryPage: c.historyPage,
+	res := Result{Now: c.now, Counts: c.counts, Decisions: c.decisions}
+	res.Outcome = simkit.Outcome{
+		Seed:     c.seed,
+		Err:      err,
+		Hash:     c.hash,
+		Events:   c.events,
+		Coverage: c.coverage,
+		EventLog: c.eventLog,
+		Steps:    steps(c.decisions),
+		Causes:   c.causes,
+		Picture:  c.historyPage,
+		Skipped:  c.skipped,
 	}
 	if err != nil {
 		res.State = c.describe()
@@ -224,15 +211,7 @@ func (c *Cluster) result(err error) Result {
 }
 
 // cover counts that the run has reached a coverage point.
-func (c *Cluster) cover(name string) {
-	for i := range c.coverage {
-		if c.coverage[i].Name == name {
-			c.coverage[i].Count++
-			return
-		}
-	}
-	c.coverage = append(c.coverage, simkit.CoveragePoint{Name: name, Count: 1})
-}
+func (c *Cluster) cover(name string) { c.coverage[name]++ }
 
 // runFaultPhase runs clients and faults until the decision that the faults end.
 func (c *Cluster) runFaultPhase() {

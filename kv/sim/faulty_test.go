@@ -3,7 +3,6 @@
 package sim
 
 import (
-	"errors"
 	"os"
 	"slices"
 	"strings"
@@ -188,11 +187,7 @@ func (b *injectedBug) cluster(seed uint64) *Cluster {
 	return c
 }
 
-func brokenInvariant(res Result) string {
-	var f simkit.Failure
-	errors.As(res.Err, &f)
-	return f.Invariant
-}
+func brokenInvariant(res Result) string { return simkit.Invariant(res.Err) }
 
 // TestInjectedBugsAreDetected checks that each bug breaks the right invariant within a few seeds,
 // and that the trace reproduces the failure exactly. Every invariant must be broken by some bug.
@@ -209,7 +204,7 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 			invariant := brokenInvariant(res)
 			broken[invariant] = true
 			if invariant == "linearizable" {
-				assert.NotEmpty(t, res.HistoryPage)
+				assert.NotEmpty(t, res.Picture)
 			}
 			if invariant == "isolation" {
 				anomaly, _, _ := strings.Cut(strings.TrimPrefix(res.Err.Error(), "isolation: "), ":")
@@ -229,11 +224,11 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 // replay replays the trace of a failure.
 func (b *injectedBug) replay(t *testing.T, res *Result) {
 	t.Helper()
-	trace, err := ParseTrace((&Trace{Test: "x", Seed: res.Seed, Decisions: res.Decisions}).Format())
+	decisions, err := ParseDecisions(res.Trace())
 	require.NoError(t, err)
-	again := b.cluster(trace.Seed).replay(trace.Decisions)
+	again := b.cluster(res.Seed).replay(decisions)
 	assert.Equal(t, res.Hash, again.Hash, "seed %d: %v; its replay: %v", res.Seed, res.Err, again.Err)
-	assert.Equal(t, brokenInvariant(*res), brokenInvariant(again.Result), "seed %d", res.Seed)
+	assert.Equal(t, brokenInvariant(*res), brokenInvariant(again), "seed %d", res.Seed)
 }
 
 // invariants returns the names that doc.go lists.

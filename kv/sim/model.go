@@ -13,6 +13,7 @@ import (
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simkit"
 	"tinykv/raft"
 )
 
@@ -152,7 +153,7 @@ func (g *regionModel) at(index uint64) *modelEntry {
 // apply checks an entry that a store has applied. state is the region's state on the store after
 // its write.
 func (g *regionModel) apply(r *replicaState, e *raft.Entry, state *regionState) {
-	h := hashBytes(mix(mix(fnvOffset, e.Term), uint64(e.Type)), e.Data)
+	h := hashBytes(simkit.Mix(simkit.EmptyHash, e.Term, uint64(e.Type)), e.Data)
 	if known := g.at(e.Index); known != nil {
 		if known.term != e.Term || known.hash != h {
 			r.fail("state-machine-safety", "applied %s, but another store has applied another entry, of term %d",

@@ -41,7 +41,7 @@ type Options struct {
 	NoFaults  bool // messages are delayed, but nothing fails
 	Bias      Bias // a kind of fault that occurs more often
 	LogEvents bool // fill Result.EventLog
-	Record    bool // fill Result.Decisions
+	Record    bool // fill Result.Decisions and Result.Steps
 
 	LivenessTicks int64 // limit of the phase after the faults; default 300
 }
@@ -98,19 +98,10 @@ const (
 
 // Result describes a run.
 type Result struct {
-	Seed     uint64
-	Err      error  // nil, or a simkit.Failure that names the broken invariant (doc.go)
-	Hash     uint64 // a hash of all events
-	Events   int
-	Now      time.Duration // the virtual time at the end
-	Counts   Counts
-	Coverage []simkit.CoveragePoint // in the order of their first occurrence
-	// If Options.LogEvents and Record: the faults and calls, each a time and a sentence.
-	Causes      []string
-	EventLog    []string   // if Options.LogEvents
-	Decisions   []Decision // if Options.Record
-	State       string     // a description of every store, if Err is not nil
-	HistoryPage []byte     // an HTML page with the history that is not linearizable, if Options.Record
+	simkit.Outcome               // its Err names an invariant of doc.go
+	Now            time.Duration // the virtual time at the end
+	Counts         Counts
+	Decisions      []Decision // if Options.Record
 }
 
 // Counts are totals of all stores.
@@ -126,7 +117,7 @@ type Counts struct {
 }
 
 const (
-	tick      = 100 * time.Millisecond // TickInterval of the stores
+	tick      = time.Duration(simkit.Tick) // 100 ms: the TickInterval of the stores
 	clusterID = 7
 )
 

@@ -9,6 +9,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simkit"
 )
 
 // pairs are all pairs of a store in the order of their keys.
@@ -65,13 +66,10 @@ func (d *pairs) apply(op *engine.Op) {
 			*d = slices.Insert(*d, i, pair{key: bytes.Clone(op.Key), cf: op.CF})
 		}
 		(*d)[i].value, _ = valueOf(op.Value)
-		(*d)[i].hash = hashBytes(hashBytes(mix(fnvOffset, uint64(op.CF)), op.Key), op.Value)
+		(*d)[i].hash = hashBytes(hashBytes(simkit.Mix(simkit.EmptyHash, uint64(op.CF)), op.Key), op.Value)
 	}
 }
 
 func hashBytes(h uint64, b []byte) uint64 {
-	for _, x := range b {
-		h = (h ^ uint64(x)) * fnvPrime
-	}
-	return mix(h, uint64(len(b)))
+	return simkit.Mix(simkit.MixBytes(h, b), uint64(len(b)))
 }

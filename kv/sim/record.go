@@ -5,6 +5,8 @@ package sim
 import (
 	"fmt"
 	"time"
+
+	"tinykv/kv/sim/simkit"
 )
 
 // recorder records and replays decisions.
@@ -45,32 +47,25 @@ func (c *Cluster) recordLog() {
 	c.logged = len(c.eventLog)
 }
 
-// Replayed is the result of a replay.
-type Replayed struct {
-	Result
-	Skipped int // decisions that did not apply, for example because the store was down
-}
-
 // quietTicks is the time after the last decision after which a replay is complete.
 const quietTicks = 100
 
 // Replay performs decisions in a new cluster with the same seed. If the code has not changed, it is
 // the same run. Decisions that no longer apply are skipped. If the decisions include VerbLiveness,
-// clients make more calls when those of the trace are over; otherwise only the invariants up to the
+// clients make more calls after the calls of the trace; otherwise only the invariants up to the
 // end of the trace are checked.
-func Replay(seed uint64, decisions []Decision, opts Options) Replayed {
+func Replay(seed uint64, decisions []Decision, opts Options) Result {
 	opts.Record = opts.Record || opts.LogEvents
 	return newCluster(seed, opts).replay(decisions)
 }
 
-func (c *Cluster) replay(decisions []Decision) (p Replayed) {
-	c.replaying, c.list = true, decisions
+func (c *Cluster) replay(decisions []Decision) Result {
+	c.replaying = true
+	c.list = decisions
 	for i := range decisions {
 		c.at(decisions[i].At, event{kind: evDecision})
 	}
-	p.Result = c.catch(c.replayList)
-	p.Skipped = c.skipped
-	return p
+	return c.catch(c.replayList)
 }
 
 // replayList replays the whole list and continues to the end of the run.
@@ -82,7 +77,8 @@ func (c *Cluster) replayList() {
 	c.replayEnd = last + quietTicks*tick
 	c.at(c.replayEnd, event{kind: evReplayed})
 	for !c.livenessPhase {
-		if c.step(); c.now > c.replayEnd {
+		c.step()
+		if c.now > c.replayEnd {
 			c.checkEnd()
 			return
 		}
@@ -121,17 +117,12 @@ func ticks(d time.Duration) float64 { return float64(d) / float64(tick) }
 
 // hashEvent adds an event to the hash of the run, and to the event log.
 func (c *Cluster) hashEvent(p *process, what string, values ...uint64) {
-	h := mix(c.hash, uint64(c.now))
+	c.hash = simkit.Mix(c.hash, uint64(c.now))
 	if p != nil {
-		h = mix(h, p.id)
+		c.hash = simkit.Mix(c.hash, p.id)
 	}
-	for i := range len(what) {
-		h = (h ^ uint64(what[i])) * fnvPrime
-	}
-	for _, v := range values {
-		h = mix(h, v)
-	}
-	c.hash = h
+	c.hash = simkit.MixBytes(c.hash, what)
+	c.hash = simkit.Mix(c.hash, values...)
 	if c.opts.LogEvents && p != nil {
 		c.logf(p, "%s %v", what, values)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/sim/simkit"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
 )
@@ -135,12 +136,8 @@ func (c *Cluster) describe() string {
 // hashMessage adds a delivered message to the hash of the run, and to the event log.
 func (c *Cluster) hashMessage(p *process, m *replica.Message) {
 	r := &m.Raft
-	h := mix(mix(c.hash, uint64(c.now)), uint64(r.Type))
-	for _, v := range [...]uint64{m.RegionID, r.From, r.To, r.Term, r.LogTerm, r.Index, r.Commit, r.Hint, r.Context,
-		uint64(len(r.Entries))} {
-		h = mix(h, v)
-	}
-	c.hash = h
+	c.hash = simkit.Mix(c.hash, uint64(c.now), uint64(r.Type), m.RegionID, r.From, r.To, r.Term)
+	c.hash = simkit.Mix(c.hash, r.LogTerm, r.Index, r.Commit, r.Hint, r.Context, uint64(len(r.Entries)))
 	if c.opts.LogEvents {
 		c.logf(p, "receives %s", c.describeMessage(m))
 	}

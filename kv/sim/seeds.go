@@ -8,71 +8,33 @@ import (
 	"tinykv/kv/sim/simkit"
 )
 
-// Scenario describes the clusters of a test.
-type Scenario struct {
-	Options
-	Name      string            // distinguishes several scenarios of one test; may be empty
-	Seeds     int               // how many seeds the test runs; default 40
-	MustCover []string          // coverage points that some seed must reach
-	Rules     map[string]string // by invariant (doc.go): the first line of a failure, for example a rule of a handout
-}
+// Scenario is a kind of cluster for which a test runs seeds.
+type Scenario = simkit.Scenario[Options]
 
-// RunSeeds runs seeds in a scenario and ends the test at the first that breaks an invariant. The
-// failure contains the invariant, the end of the event log and a command that repeats the run. The
-// whole trace, and the history page if a history is not linearizable, are written to files. The
-// flags of simkit apply: -seed, -seeds, -replay.
-func RunSeeds(t testing.TB, w Scenario) {
+// RunSeeds runs the seeds of a scenario, and fails the test at the first one that breaks an
+// invariant. The flags of package simkit apply. A history that is not linearizable is saved as a
+// page, next to the trace.
+func RunSeeds(t testing.TB, scenario Scenario) {
 	t.Helper()
-	simkit.RunSimulation(t, simkit.Simulation{Scenario: w.Name, Seeds: w.Seeds, MustCover: w.MustCover, Rules: w.Rules,
-		Run: w.run, Replay: w.replay, Shrink: w.shrink})
+	simulator := simkit.Simulator[Options]{Unit: "ticks", Run: runSeed, Replay: replayTrace, Shrink: shrinkTrace}
+	simulator.RunSeeds(t, scenario)
 }
 
-func (w *Scenario) run(seed uint64, tell bool) simkit.Outcome {
-	opts := w.Options
-	opts.LogEvents, opts.Record = tell, tell
-	return outcome(Run(seed, opts))
+func runSeed(seed uint64, opts Options, withLog bool) simkit.Outcome {
+	opts.LogEvents = withLog
+	return Run(seed, opts).Outcome
 }
 
-func (w *Scenario) replay(text string) (simkit.Outcome, error) {
-	trace, err := ParseTrace(text)
+func replayTrace(trace simkit.Trace, opts Options) (simkit.Outcome, error) {
+	decisions, err := ParseDecisions(trace)
 	if err != nil {
 		return simkit.Outcome{}, err
 	}
-	opts := w.Options
 	opts.LogEvents = true
-	p := Replay(trace.Seed, trace.Decisions, opts)
-	out := outcome(p.Result)
-	out.Decisions = len(trace.Decisions)
-	out.Skipped = p.Skipped
-	return out, nil
+	return Replay(trace.Seed, decisions, opts).Outcome, nil
 }
 
-func (w *Scenario) shrink(text string, stop func() bool) simkit.Shrunk {
-	trace, _ := ParseTrace(text) // it has been replayed
-	return shrink(&trace, func(seed uint64) *Cluster { return newCluster(seed, w.Options) }, stop)
-}
-
-func outcome(res Result) simkit.Outcome {
-	out := simkit.Outcome{
-		Seed:     res.Seed,
-		Err:      res.Err,
-		Hash:     res.Hash,
-		Events:   res.Events,
-		Coverage: res.Coverage,
-		EventLog: res.EventLog,
-		Causes:   res.Causes,
-		State:    res.State,
-		Trace: func(test, scenario string) string {
-			trace := Trace{Test: test, Scenario: scenario, Seed: res.Seed, Decisions: res.Decisions}
-			if res.Err != nil {
-				trace.Failure = res.Err.Error() + "\n" + res.State
-			}
-			return trace.Format()
-		},
-	}
-	if len(res.HistoryPage) > 0 {
-		out.Attachments = append(out.Attachments,
-			simkit.Attachment{Name: "picture", Extension: ".html", Content: res.HistoryPage})
-	}
-	return out
+func shrinkTrace(trace simkit.Trace, opts Options, stop func() bool) simkit.Shrunk {
+	decisions, _ := ParseDecisions(trace) // the replay has checked them
+	return shrink(trace.Seed, decisions, func(seed uint64) *Cluster { return newCluster(seed, opts) }, stop)
 }

@@ -16,16 +16,25 @@ func isCause(d Decision) bool {
 	return d.Verb != VerbStart && d.Verb != VerbHeal && d.Verb != VerbLiveness
 }
 
+// isFault reports whether a decision is a fault, or a request of an operator.
+func isFault(d Decision) bool { return isCause(d) && !isClientCall(d) }
+
+// isRemovable is false for the first starts of the stores, and for the end of the faults.
+func isRemovable(d Decision) bool {
+	firstStart := d.Verb == VerbStart && d.At == 0
+	return !firstStart && d.Verb != VerbLiveness
+}
+
 // shrinker is the state of shrink.
 type shrinker struct {
 	cluster   func(seed uint64) *Cluster
 	stop      func() bool
 	invariant string
-	seed      uint64 // with which the shortest list fails
+	seed      uint64 // the seed with which the shortest list fails
 
 	// A race often disappears with an unrelated decision, because later messages get other delays.
 	// Another seed may bring it back.
-	otherSeeds int // to try for each list
+	otherSeeds int // how many other seeds to try for each list
 	lastSeed   uint64
 }
 
@@ -36,18 +45,17 @@ const (
 	maxOtherSeeds = 256
 )
 
-// shrink shrinks the trace of a failure. The result may have another seed.
-func shrink(trace *Trace, cluster func(seed uint64) *Cluster, stop func() bool) simkit.Shrunk {
-	s := &shrinker{cluster: cluster, stop: stop, seed: trace.Seed}
-	list := trace.Decisions
-	s.invariant = simkit.Invariant(s.replay(s.seed, list).Err)
-	search := simkit.Shrinker[Decision]{Fails: s.fails, Stop: stop, Groups: []func(Decision) bool{
-		func(d Decision) bool { return d.Verb != VerbLiveness && (d.Verb != VerbStart || d.At > 0) },
-		func(d Decision) bool { return isCause(d) && !isClientCall(d) },
-		isClientCall,
-	}}
-	list = search.Shrink(list)
-	for s.otherSeeds = 4; s.otherSeeds <= maxOtherSeeds && countCauses(list) > fewCauses; s.otherSeeds *= 4 {
+// shrink shrinks the decisions of a failed run. The result may have another seed.
+func shrink(seed uint64, decisions []Decision, cluster func(seed uint64) *Cluster, stop func() bool) simkit.Shrunk {
+	s := &shrinker{cluster: cluster, stop: stop, seed: seed}
+	s.invariant = simkit.Invariant(s.replay(seed, decisions).Err)
+	search := simkit.Shrinker[Decision]{
+		Fails:  s.fails,
+		Groups: []func(Decision) bool{isRemovable, isFault, isClientCall},
+		Stop:   stop,
+	}
+	list := search.Shrink(decisions)
+	for s.otherSeeds = 4; s.otherSeeds <= maxOtherSeeds && simkit.Count(list, isCause) > fewCauses; s.otherSeeds *= 4 {
 		list = search.Shrink(list)
 	}
 
@@ -55,23 +63,22 @@ func shrink(trace *Trace, cluster func(seed uint64) *Cluster, stop func() bool) 
 	c.opts.LogEvents = true
 	c.recording = true
 	c.states = map[*replicaState]string{}
-	res := c.replay(list).Result
-	res.Decisions = list
-	shrunk := simkit.Shrunk{Outcome: outcome(res), Before: countCauses(trace.Decisions)}
-	shrunk.Decisions = len(list)
-	return shrunk
+	out := c.replay(list).Outcome
+	out.Steps = steps(list) // without the calls that check liveness after the end of the list
+	return simkit.Shrunk{Outcome: out, CausesBefore: simkit.Count(decisions, isCause)}
 }
 
 func (s *shrinker) replay(seed uint64, list []Decision) Result {
 	c := s.cluster(seed)
 	c.recording = true
-	return c.replay(list).Result
+	return c.replay(list)
 }
 
 // fails implements simkit.Shrinker.Fails. The list that it returns is never longer, so the search
 // always continues with it.
 func (s *shrinker) fails(list []Decision) ([]Decision, bool) {
-	for seed, tried := s.seed, 0; tried <= s.otherSeeds && !s.stop(); tried++ {
+	seed := s.seed
+	for tried := 0; tried <= s.otherSeeds && !s.stop(); tried++ {
 		if used, ok := s.failsWith(seed, list); ok {
 			s.seed = seed
 			return used, true
@@ -95,15 +102,6 @@ func (s *shrinker) failsWith(seed uint64, list []Decision) ([]Decision, bool) {
 	// After the end of a trace, clients make new calls to check liveness. These must not take the
 	// place of calls that were removed.
 	return list, len(res.Decisions) <= len(list)
-}
-
-func countCauses(list []Decision) (n int) {
-	for _, d := range list {
-		if isCause(d) {
-			n++
-		}
-	}
-	return n
 }
 
 // logDetail adds a line to the event log of a run that is drawn.
@@ -134,7 +132,8 @@ func (r *replicaState) describeState() string {
 	if r.p.Running() {
 		role = "absent"
 		if log, exists, err := r.p.Log.State(r.id); exists && err == nil {
-			if role = "non-leader"; r.view.Leads() && r.view.Term == log.Hard.Term {
+			role = "non-leader"
+			if r.view.Leads() && r.view.Term == log.Hard.Term {
 				role = "leader"
 			}
 			return rafttest.FormatState(role, log.Hard.Term, max(log.Hard.Commit, r.applied),

@@ -13,11 +13,11 @@ func TestShrunkTraceFailsOnlyWithTheBug(t *testing.T) {
 		return b.name == "answers precede the data"
 	})]
 	res := bug.detect(t)
-	shrunk := shrink(&Trace{Seed: res.Seed, Decisions: res.Decisions}, bug.cluster, func() bool { return false })
-	assert.Less(t, len(shrunk.Causes), shrunk.Before)
+	shrunk := shrink(res.Seed, res.Decisions, bug.cluster, func() bool { return false })
+	assert.Less(t, len(shrunk.Causes), shrunk.CausesBefore)
 
-	trace, err := ParseTrace(shrunk.Trace("x", ""))
+	decisions, err := ParseDecisions(shrunk.Trace())
 	require.NoError(t, err)
-	assert.Equal(t, brokenInvariant(res), brokenInvariant(bug.cluster(trace.Seed).replay(trace.Decisions).Result))
-	assert.NoError(t, Replay(trace.Seed, trace.Decisions, bug.opts).Err)
+	assert.Equal(t, brokenInvariant(res), brokenInvariant(bug.cluster(shrunk.Seed).replay(decisions)))
+	assert.NoError(t, Replay(shrunk.Seed, decisions, bug.opts).Err)
 }

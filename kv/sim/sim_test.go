@@ -156,11 +156,12 @@ func TestSeeds(t *testing.T) {
 	for _, s := range scenarios {
 		t.Run(s.Name, func(t *testing.T) {
 			s.Seeds = cmp.Or(s.Seeds, 6)
-			s.AsyncApply = sim.BySeed
-			s.AsyncLogWrites = sim.BySeed
-			s.OtherLog = newSegmentDisk
+			s.Options.AsyncApply = sim.BySeed
+			s.Options.AsyncLogWrites = sim.BySeed
+			s.Options.OtherLog = newSegmentDisk
 			if testing.Short() {
-				s.Seeds, s.MustCover = 2, nil // too few to reach every coverage point
+				s.Seeds = 2
+				s.MustCover = nil // too few to reach every coverage point
 			}
 			sim.RunSeeds(t, s)
 		})

@@ -7,7 +7,22 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/sim"
+	"tinykv/kv/sim/simkit"
 )
+
+// parseText returns the decisions of a trace's text.
+func parseText(text string) ([]sim.Decision, error) {
+	trace, err := simkit.ParseTrace(text)
+	if err != nil {
+		return nil, err
+	}
+	return sim.ParseDecisions(trace)
+}
+
+// traceWith returns the text of a trace with one decision.
+func traceWith(decision string) string {
+	return simkit.Trace{Steps: []simkit.Step{{Decision: decision}}}.Format()
+}
 
 func TestSeedDeterminesRun(t *testing.T) {
 	opts := scenarios[0].Options
@@ -25,9 +40,9 @@ func TestTraceReproducesRun(t *testing.T) {
 		opts := s.Options
 		opts.Record = true
 		run := sim.Run(seed, opts)
-		trace, err := sim.ParseTrace((&sim.Trace{Test: "x", Seed: seed, Decisions: run.Decisions}).Format())
+		decisions, err := parseText(run.Trace().Format())
 		require.NoError(t, err)
-		again := sim.Replay(trace.Seed, trace.Decisions, opts)
+		again := sim.Replay(seed, decisions, opts)
 		assert.Equal(t, run.Hash, again.Hash, s.Name)
 		assert.Zero(t, again.Skipped, s.Name)
 	}
@@ -54,54 +69,49 @@ func TestPartialTraceKeepsInvariants(t *testing.T) {
 	}
 }
 
-func TestParseTrace(t *testing.T) {
-	const text = `# trace of sim, version 1
-# test: ./kv/sim TestSeeds/three
-# scenario: three stores
-# seed: 17
-0.000 start 1
-12.34567891 crash 2
-12.400 crash 2 within WriteLog 1
-12.400 crash 2 before any 3
-12.500 stop 3
-#   s3 stopped
-13.000 pause 1 for 40.000
-13.000 stall 1 for 4.000
-13.000 stall 1 before Publish for 4.000
-13.000 jump 1 for 0.50000001
-13.000 drift 1 slow
-14.000 call 3 of 1 put 0,4 at 2 for 23.000
-14.000 cut 1->2
-14.000 delay 2->1 for 30.000
-14.000 heal
-14.000 network loss 10 duplicates 20 delays 100
-15.000 disk 2 log full
-15.000 flip 2 data
-15.000 transfer region 4 at 2 to 3
-15.000 change region 4 at 2 add 1001 on 4
-15.000 split region 4 at 2 keys 3,0 ids 100011
-15.000 merge region 4 at 2 into 100011
-15.000 forge 1 term
-15.000 liveness without 2,3
-16.000 liveness
-# failure: one-answer: store 1
-`
-	trace, err := sim.ParseTrace(text)
-	require.NoError(t, err)
-	trace.Decisions[4].Log = []string{"s3 stopped"}
-	assert.Equal(t, text, trace.Format())
-	again, err := sim.ParseTrace(trace.Format())
-	require.NoError(t, err)
-	again.Decisions[4].Log = trace.Decisions[4].Log
-	assert.Equal(t, trace, again)
+func TestDecisionsSurviveTheirText(t *testing.T) {
 	for _, line := range []string{
-		"tick 1", "start", "start x", "start 1 2", "cut 1", "crash 1 after Send 1", "12.0", "call 1 of 0 put 0 at 1",
+		"start 1",
+		"crash 2",
+		"crash 2 within WriteLog 1",
+		"crash 2 before any 3",
+		"stop 3",
+		"pause 1 for 40.000",
+		"stall 1 for 4.000",
+		"stall 1 before Publish for 4.000",
+		"jump 1 for 0.50000001",
+		"drift 1 slow",
+		"call 3 of 1 put 0,4 at 2 for 23.000",
+		"cut 1->2",
+		"delay 2->1 for 30.000",
+		"heal",
+		"network loss 10 duplicates 20 delays 100",
+		"disk 2 log full",
+		"flip 2 data",
+		"transfer region 4 at 2 to 3",
+		"change region 4 at 2 add 1001 on 4",
+		"split region 4 at 2 keys 3,0 ids 100011",
+		"merge region 4 at 2 into 100011",
+		"forge 1 term",
+		"liveness without 2,3",
+		"liveness",
+		"hold 3 messages of 2 for 80.000",
+		"replace region 2 at 1 from 3 to 4",
+		"check region 2 at 1",
+	} {
+		decisions, err := parseText(traceWith(line))
+		require.NoError(t, err)
+		assert.Equal(t, line, decisions[0].String())
+	}
+}
+
+func TestInvalidDecisionsAreRefused(t *testing.T) {
+	for _, line := range []string{
+		"", "tick 1", "start", "start x", "start 1 2", "cut 1", "crash 1 after Send 1", "call 1 of 0 put 0 at 1",
 		"call 1 of 0 put a at 1 for 2.0", "liveness with 1", "network loss 1", "pause 1", "disk 1 log wet",
 		"transfer 1 to 2",
 	} {
-		_, err := sim.ParseTrace("# trace of sim, version 1\n" + line)
-		assert.ErrorContains(t, err, "line 2", line)
+		_, err := parseText(traceWith(line))
+		assert.ErrorContains(t, err, "line 4", line)
 	}
-	_, err = sim.ParseTrace("start 1")
-	assert.Error(t, err, "a text without the header")
 }

@@ -1,17 +1,21 @@
+// The invariants, which doc.go lists.
+
 package rafttest
 
 import (
 	"fmt"
+	"math"
 
 	"tinykv/kv/sim/simkit"
 	"tinykv/raft"
 )
 
-// The invariants, which doc.go lists.
-
 func (c *Cluster) fail(invariant, format string, args ...any) {
 	panic(simkit.Failure{Invariant: invariant, Text: fmt.Sprintf(format, args...)})
 }
+
+// served marks a read that has its answer.
+const served = math.MaxUint64
 
 // entryID identifies an entry.
 type entryID struct{ term, index uint64 }
@@ -26,21 +30,16 @@ type checker struct {
 
 	acknowledged uint64   // highest index that a client knows to be applied, from a write or a read
 	acks         int      // number of acknowledged writes
-	reads        []uint64 // by request id: the value of acknowledged when the read began; ^0 once served
+	reads        []uint64 // by request id: the value of acknowledged when the read began, or served
 	readsDone    int
 }
 
 func hashEntry(e *raft.Entry) uint64 {
-	h := mix(fnvOffset, e.Term)
-	h = mix(h, uint64(e.Type))
-	for _, b := range e.Data {
-		h = (h ^ uint64(b)) * fnvPrime
-	}
-	return h
+	return simkit.MixBytes(simkit.Mix(simkit.EmptyHash, e.Term, uint64(e.Type)), e.Data)
 }
 
 // extendChain returns the hash chain after one more applied entry.
-func (c *Cluster) extendChain(chain uint64, e *raft.Entry) uint64 { return mix(chain, hashEntry(e)) }
+func extendChain(chain uint64, e *raft.Entry) uint64 { return simkit.Mix(chain, hashEntry(e)) }
 
 // registerEntries checks log-matching: an entry has the same content and the same predecessor in
 // every log.
@@ -53,7 +52,7 @@ func (c *Cluster) registerEntries(n *node, entries []raft.Entry) {
 		} else {
 			prev, _ = n.disk.Term(e.Index - 1)
 		}
-		h := mix(hashEntry(e), prev)
+		h := simkit.Mix(hashEntry(e), prev)
 		at := entryID{e.Term, e.Index}
 		if known, ok := c.entries[at]; ok && known != h {
 			c.fail("log-matching", "node %d: entry %d of term %d differs from another node's", n.id, e.Index, e.Term)
@@ -156,7 +155,8 @@ func (c *Cluster) checkDurableQuorum(e *raft.Entry) {
 	}
 	copies := 0
 	for _, n := range c.nodes {
-		if term, err := n.disk.durable.Term(e.Index); err == nil && term == e.Term || err == raft.ErrCompacted {
+		term, err := n.disk.durable.Term(e.Index)
+		if (err == nil && term == e.Term) || err == raft.ErrCompacted {
 			copies++
 		}
 	}
@@ -169,8 +169,9 @@ func (c *Cluster) checkDurableQuorum(e *raft.Entry) {
 func (c *Cluster) checkDeferred(n *node, m *raft.Message) {
 	hard, _, _ := n.disk.durable.InitialState()
 	last, _ := n.disk.durable.LastIndex()
+	voteIsDurable := hard.Term > m.Term || (hard.Term == m.Term && hard.Vote == m.To)
 	switch {
-	case m.Type == raft.MsgVoteResp && !m.Reject && (hard.Term < m.Term || hard.Term == m.Term && hard.Vote != m.To):
+	case m.Type == raft.MsgVoteResp && !m.Reject && !voteIsDurable:
 		c.fail("persist-before-send", "node %d votes for %d in term %d, but its durable hard state is %+v",
 			n.id, m.To, m.Term, hard)
 	case m.Type == raft.MsgVote && hard.Term < m.Term:
@@ -197,7 +198,7 @@ func (c *Cluster) checkSent(n *node, m *raft.Message) {
 // read, before the request began.
 func (c *Cluster) checkRead(n *node, id uint64) {
 	atStart := c.reads[id]
-	if atStart == ^uint64(0) {
+	if atStart == served {
 		c.fail("one-answer", "node %d answered read %d twice", n.id, id)
 	}
 	if n.app.applied < atStart {
@@ -205,7 +206,7 @@ func (c *Cluster) checkRead(n *node, id uint64) {
 			"node %d serves a read at index %d, although %d was acknowledged before the read began",
 			n.id, n.app.applied, atStart)
 	}
-	c.reads[id] = ^uint64(0)
+	c.reads[id] = served
 	c.readsDone++
 	c.acknowledged = max(c.acknowledged, n.app.applied)
 	c.cover("read served")

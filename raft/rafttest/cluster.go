@@ -1,6 +1,7 @@
 package rafttest
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -24,7 +25,7 @@ type Options struct {
 	// configuration (Spares 0).
 	PartialNetwork bool
 	Bias           Bias // a kind of fault that occurs much more often
-	Trace          bool // fill Result.EventLog
+	LogEvents      bool // fill the event log of the result; implies Record
 	Record         bool // fill Result.Decisions
 
 	LivenessTicks int64 // limit for progress after the faults; default 400
@@ -58,16 +59,10 @@ const (
 
 // Result is the outcome of a run.
 type Result struct {
-	Seed      uint64
-	Err       error // nil, or the violated invariant
-	Hash      uint64
-	Events    int
-	Acks      int
-	Reads     int
-	Coverage  []simkit.CoveragePoint // in the order of their first occurrence
-	EventLog  []string               // the events as text, if Options.Trace
-	Decisions []Decision             // if Options.Record
-	State     string                 // the state of every node, if Err is not nil
+	simkit.Outcome
+	Acks      int        // the number of acknowledged writes
+	Reads     int        // the number of served reads
+	Decisions []Decision // if Options.Record
 }
 
 // Cluster is a running simulation.
@@ -76,7 +71,7 @@ type Cluster struct {
 	seed  uint64
 	rnd   *rand.Rand
 	now   int64
-	q     queue
+	queue simkit.Queue[event]
 	nodes []*node
 	net   network
 	flood Flood
@@ -94,106 +89,88 @@ type Cluster struct {
 
 	hash     uint64
 	events   int
-	coverage []simkit.CoveragePoint
+	coverage map[string]int
 	eventLog []string
 	nextID   uint64
 }
 
-const (
-	tickMicros = 10_000
-	fnvOffset  = 14695981039346656037
-	fnvPrime   = 1099511628211
-)
-
-func mix(h, v uint64) uint64 {
-	h = (h ^ v) * fnvPrime
-	return h ^ h>>29
-}
+const tickMicros = 10_000
 
 // Run simulates one seed.
-func Run(seed uint64, opts Options) (res Result) {
-	opts.Record = opts.Record || opts.Trace // the event log includes decisions
+func Run(seed uint64, opts Options) Result {
+	opts.Record = opts.Record || opts.LogEvents // the event log includes decisions
 	c := emptyCluster(seed, opts)
-	return c.guard(func() {
+	return c.catch(func() {
 		for _, n := range c.nodes {
-			c.do(&Decision{At: c.now, Verb: VerbStart, Node: n.id, Value: c.rnd.Uint64()})
+			c.startNode(n)
 		}
 		c.faultPhase()
 		c.livenessPhase()
 	})
 }
 
-// guard calls run, and turns a violated invariant or another panic into the result.
-func (c *Cluster) guard(run func()) (res Result) {
-	defer func() {
-		if p := recover(); p != nil {
-			res = c.result(simkit.Recovered(p))
-		}
-	}()
-	run()
-	return c.result(nil)
+// catch calls run, and returns the result of the run. A broken invariant or a panic ends it.
+func (c *Cluster) catch(run func()) Result {
+	err := simkit.Catch(run)
+	if c.recording {
+		c.recordNetworkDecisions()
+	}
+	out := simkit.Outcome{Seed: c.seed, Err: err, Hash: c.hash, Events: c.events, Coverage: c.coverage}
+	if err != nil {
+		out.State = c.describe()
+	}
+	if c.opts.LogEvents {
+		out.EventLog = c.eventLog
+		out.Steps = steps(c.decisions)
+		out.Causes = causes(c.decisions)
+	}
+	return Result{Outcome: out, Acks: c.acks, Reads: c.readsDone, Decisions: c.decisions}
 }
 
 // emptyCluster returns a cluster whose nodes haven't started.
 func emptyCluster(seed uint64, opts Options) *Cluster {
-	if opts.Nodes == 0 {
-		opts.Nodes = 3
+	opts.Nodes = cmp.Or(opts.Nodes, 3)
+	opts.Ticks = cmp.Or(opts.Ticks, 400)
+	opts.LivenessTicks = cmp.Or(opts.LivenessTicks, 400)
+	c := &Cluster{
+		opts:     opts,
+		seed:     seed,
+		rnd:      rand.New(rand.NewPCG(seed, 0x5eed)),
+		net:      newNetwork(opts.Nodes + opts.Spares),
+		checker:  checker{leaders: map[uint64]uint64{}, entries: map[entryID]uint64{}},
+		recorder: recorder{recording: opts.Record},
+		hash:     simkit.EmptyHash,
+		coverage: map[string]int{},
 	}
-	if opts.Ticks == 0 {
-		opts.Ticks = 400
-	}
-	if opts.LivenessTicks == 0 {
-		opts.LivenessTicks = 400
-	}
-	c := &Cluster{opts: opts, seed: seed, rnd: rand.New(rand.NewPCG(seed, 0x5eed)), hash: fnvOffset}
-	c.leaders = map[uint64]uint64{}
-	c.entries = map[entryID]uint64{}
-	var conf raft.ConfState
+	var initial raft.ConfState
 	for id := range uint64(opts.Nodes) {
-		conf.Voters = append(conf.Voters, id+1)
+		initial.Voters = append(initial.Voters, id+1)
 	}
-	c.net = newNetwork(opts.Nodes + opts.Spares)
-	for id := range uint64(opts.Nodes + opts.Spares) {
-		if id == uint64(opts.Nodes) {
-			conf = raft.ConfState{}
-		}
-		c.nodes = append(c.nodes, &node{c: c, id: id + 1, disk: newDisk(conf)})
+	for range opts.Nodes {
+		c.addNode(initial)
 	}
-	c.recording = opts.Record
+	for range opts.Spares {
+		c.addNode(raft.ConfState{})
+	}
 	return c
 }
 
-func (c *Cluster) result(err error) Result {
-	if c.recording {
-		c.recordNetworkDecisions()
-	}
-	var state string
-	if err != nil {
-		state = c.describe()
-	}
-	return Result{
-		Seed:      c.seed,
-		Err:       err,
-		State:     state,
-		Hash:      c.hash,
-		Events:    c.events,
-		Acks:      c.acks,
-		Reads:     c.readsDone,
-		Coverage:  c.coverage,
-		EventLog:  c.eventLog,
-		Decisions: c.decisions,
-	}
+func (c *Cluster) addNode(conf raft.ConfState) {
+	c.nodes = append(c.nodes, &node{c: c, id: uint64(len(c.nodes) + 1), disk: newDisk(conf)})
 }
 
-func (c *Cluster) cover(what string) {
-	for i := range c.coverage {
-		if c.coverage[i].Name == what {
-			c.coverage[i].Count++
-			return
-		}
-	}
-	c.coverage = append(c.coverage, simkit.CoveragePoint{Name: what, Count: 1})
+// startNode starts a node that is down, with new randomness.
+func (c *Cluster) startNode(n *node) {
+	c.do(&Decision{At: c.now, Verb: VerbStart, Node: n.id, Value: c.rnd.Uint64()})
 }
+
+// crashNode crashes a node that is running.
+func (c *Cluster) crashNode(n *node) {
+	c.do(&Decision{At: c.now, Verb: VerbCrash, Node: n.id, Crash: c.drawCrash(n)})
+}
+
+// cover counts that the run has reached a coverage point.
+func (c *Cluster) cover(point string) { c.coverage[point]++ }
 
 // logNode appends an event of a node to the event log.
 func (c *Cluster) logNode(n *node, text string) {
@@ -206,30 +183,21 @@ func (c *Cluster) logAt(at int64, text string) {
 	c.eventLog = append(c.eventLog, fmt.Sprintf("%8.2f  %s", float64(at)/tickMicros, text))
 }
 
-// hashEvent adds an event to the hash and, with Options.Trace, to the event log.
+// hashEvent adds an event to the hash and, with Options.LogEvents, to the event log.
 func (c *Cluster) hashEvent(n *node, what string, values ...uint64) {
-	h := mix(mix(c.hash, uint64(c.now)), n.id)
-	for i := range len(what) {
-		h = (h ^ uint64(what[i])) * fnvPrime
-	}
-	for _, v := range values {
-		h = mix(h, v)
-	}
-	c.hash = h
-	if c.opts.Trace {
+	c.hash = simkit.Mix(c.hash, uint64(c.now), n.id)
+	c.hash = simkit.MixBytes(c.hash, what)
+	c.hash = simkit.Mix(c.hash, values...)
+	if c.opts.LogEvents {
 		c.logNode(n, what+numbers(values))
 	}
 }
 
 // hashMessage does the same for a message that arrives.
 func (c *Cluster) hashMessage(n *node, m *raft.Message) {
-	h := mix(mix(c.hash, uint64(c.now)), uint64(m.Type))
-	for _, v := range [...]uint64{m.From, m.To, m.Term, m.LogTerm, m.Index, m.Commit, m.Hint, m.Context,
-		uint64(len(m.Entries))} {
-		h = mix(h, v)
-	}
-	c.hash = h
-	if c.opts.Trace {
+	c.hash = simkit.Mix(c.hash, uint64(c.now), uint64(m.Type), m.From, m.To, m.Term)
+	c.hash = simkit.Mix(c.hash, m.LogTerm, m.Index, m.Commit, m.Hint, m.Context, uint64(len(m.Entries)))
+	if c.opts.LogEvents {
 		c.logNode(n, "gets "+FormatMessage(m))
 	}
 }
@@ -244,7 +212,7 @@ func numbers(values []uint64) string {
 
 // period returns the time between the ticks of a node: up to 2 % fast or slow, and different after
 // each restart.
-func (c *Cluster) period(uint64) int64 { return tickMicros - 200 + c.rnd.Int64N(401) }
+func (c *Cluster) period() int64 { return tickMicros - 200 + c.rnd.Int64N(401) }
 
 // syncDelay returns the duration of a sync: usually shorter than a message delay, sometimes many
 // ticks.
@@ -253,14 +221,6 @@ func (c *Cluster) syncDelay() int64 {
 		return c.rnd.Int64N(8 * tickMicros)
 	}
 	return 50 + c.rnd.Int64N(1000)
-}
-
-// schedule queues an event. A replay doesn't schedule events, because its decisions come from a
-// list.
-func (c *Cluster) schedule(e event) {
-	if !c.replaying {
-		c.q.push(e)
-	}
 }
 
 // crashHere is called between any two effects. It returns the crash that happens now, or nil.
@@ -298,7 +258,7 @@ func (c *Cluster) faultPhase() {
 	if c.faults {
 		c.crashes = []uint32{0, 1 << 16, 1 << 19, 1 << 21}[c.rnd.IntN(4)]
 		c.net.drawFaults(c.rnd)
-		c.q.push(event{at: tickMicros, kind: evNemesis})
+		c.schedule(tickMicros, event{kind: evNemesis})
 	}
 	c.scheduleClients()
 	for end := c.opts.Ticks * tickMicros; c.now < end; {
@@ -314,8 +274,8 @@ func (c *Cluster) faultPhase() {
 }
 
 func (c *Cluster) scheduleClients() {
-	c.q.push(event{at: c.now + tickMicros, kind: evPropose})
-	c.q.push(event{at: c.now + tickMicros, kind: evRead})
+	c.schedule(tickMicros, event{kind: evPropose})
+	c.schedule(tickMicros, event{kind: evRead})
 }
 
 // livenessPhase ends the faults. A random minority of nodes stays down. The clients must make
@@ -329,11 +289,11 @@ func (c *Cluster) livenessPhase() {
 	for i, n := range c.nodes {
 		switch {
 		case down[i]:
-			c.do(&Decision{At: c.now, Verb: VerbCrash, Node: n.id, Crash: c.drawCrash(n)})
+			c.crashNode(n)
 			n.incarnation++ // cancels a pending restart
-		case n.rn == nil:
+		case !n.running():
 			n.incarnation++
-			c.do(&Decision{At: c.now, Verb: VerbStart, Node: n.id, Value: c.rnd.Uint64()})
+			c.startNode(n)
 		}
 	}
 	c.runUntilProgress()
@@ -343,13 +303,15 @@ func (c *Cluster) livenessPhase() {
 // some node has been electable for Options.LivenessTicks without that progress.
 func (c *Cluster) runUntilProgress() {
 	limit := c.opts.LivenessTicks * tickMicros
-	begin, electableSince := c.now, c.now
+	begin := c.now
+	electableSince := c.now
 	for !c.progressed() {
 		if c.opts.Spares > 0 {
 			c.restoreMajorities()
 		}
 		if c.opts.PartialNetwork && !c.electable() {
-			if electableSince = c.now; c.now-begin > limit {
+			electableSince = c.now
+			if c.now-begin > limit {
 				c.cover("no electable node")
 				return
 			}
@@ -371,7 +333,7 @@ func (c *Cluster) electable() bool {
 	return slices.ContainsFunc(c.nodes, func(n *node) bool {
 		votes := 0
 		for _, voter := range c.nodes {
-			if voter.rn != nil && n.rn != nil && c.net.linked(n.index(), voter.index()) && n.upToDate(voter) {
+			if voter.running() && n.running() && c.net.linked(n.index(), voter.index()) && n.upToDate(voter) {
 				votes++
 			}
 		}
@@ -398,77 +360,20 @@ func (c *Cluster) restoreMajorities() {
 	hasMajority := func(voters []uint64) bool {
 		running := 0
 		for _, id := range voters {
-			if c.nodes[id-1].rn != nil {
+			if c.nodes[id-1].running() {
 				running++
 			}
 		}
 		return len(voters) == 0 || running > len(voters)/2
 	}
 	lacksMajority := func(n *node) bool {
-		return n.rn != nil && !(hasMajority(n.app.conf.Voters) && hasMajority(n.app.conf.VotersOutgoing))
+		return n.running() && !(hasMajority(n.app.conf.Voters) && hasMajority(n.app.conf.VotersOutgoing))
 	}
-	isMember := func(n *node) bool { return n.rn != nil && len(n.app.conf.Voters) > 0 }
+	isMember := func(n *node) bool { return n.running() && len(n.app.conf.Voters) > 0 }
 	for _, n := range c.nodes {
-		if n.rn == nil && (slices.ContainsFunc(c.nodes, lacksMajority) || !slices.ContainsFunc(c.nodes, isMember)) {
+		if !n.running() && (slices.ContainsFunc(c.nodes, lacksMajority) || !slices.ContainsFunc(c.nodes, isMember)) {
 			n.incarnation++
-			c.do(&Decision{At: c.now, Verb: VerbStart, Node: n.id, Value: c.rnd.Uint64()})
+			c.startNode(n)
 		}
 	}
-}
-
-// step processes the next event.
-func (c *Cluster) step() {
-	e := c.q.pop()
-	c.now = e.at
-	c.events++
-	switch e.kind {
-	case evNemesis:
-		c.nemesis()
-		return
-	case evPropose:
-		c.propose()
-		return
-	case evRead:
-		c.read()
-		return
-	}
-	n := c.nodes[e.node]
-	if e.kind == evDeliver {
-		c.deliverNow(n, e.msg)
-		return
-	}
-	if e.incarnation != n.incarnation || n.rn == nil != (e.kind == evRestart) {
-		return
-	}
-	d := Decision{At: c.now, Node: n.id}
-	switch e.kind {
-	case evTick:
-		d.Verb = VerbTick
-		c.schedule(event{at: c.now + n.period, kind: evTick, node: e.node, incarnation: n.incarnation})
-	case evSynced:
-		d.Verb = VerbSynced
-	case evApply:
-		d.Verb = VerbApply
-	case evRestart:
-		d.Verb, d.Value = VerbStart, c.rnd.Uint64()
-	case evSnapReport:
-		d.Verb, d.To = VerbReport, e.msg.To
-		if e.msg.Reject {
-			d.Value = uint64(raft.SnapshotFailure)
-		}
-	case evUnreachable:
-		d.Verb, d.To = VerbUnreachable, e.msg.To
-	}
-	c.do(&d)
-}
-
-// deliverNow delivers a message, or drops it if the receiver is down.
-func (c *Cluster) deliverNow(n *node, m *raft.Message) {
-	verb := VerbDeliver
-	lost := !c.faults && m.From == c.failedLeader && c.nodes[m.From-1].rn == nil
-	if n.rn == nil || lost || c.beyondHorizon(m) {
-		verb = VerbDrop
-	}
-	d := c.messageDecision(verb, m)
-	c.do(&d)
 }

@@ -1,3 +1,6 @@
+// A run is a list of decisions, which come from a seed or from a trace. They determine everything
+// that happens.
+
 package rafttest
 
 import (
@@ -5,9 +8,6 @@ import (
 
 	"tinykv/raft"
 )
-
-// A run is a list of decisions, which come from a seed or from a trace. They determine everything
-// that happens.
 
 // Verb is the kind of a decision.
 type Verb uint8
@@ -66,12 +66,14 @@ type Crash struct {
 // do carries out a decision and checks the node that it concerns. It reports whether the decision
 // applies; for example, a node that is down can't tick.
 func (c *Cluster) do(d *Decision) bool {
-	c.current, c.effects = d, 0
+	c.current = d
+	c.effects = 0
 	if d.Verb == VerbDeliver && !c.pickMessage(d) {
 		return false
 	}
 	n := c.target(d)
-	if n != nil && n.rn == nil != (d.Verb == VerbStart) {
+	needsRunningNode := d.Verb != VerbStart
+	if n != nil && n.running() != needsRunningNode {
 		return false
 	}
 	if c.recording {
@@ -81,7 +83,11 @@ func (c *Cluster) do(d *Decision) bool {
 	case VerbDrop, VerbDuplicate:
 		return c.dropOrDuplicate(d)
 	case VerbCut:
-		c.net.cut[int(d.Node-1)*c.net.n+int(d.To-1)] = true
+		from, to := c.node(d.Node), c.node(d.To)
+		if from == nil || to == nil {
+			return false
+		}
+		c.net.cutLink(from.index(), to.index())
 		return true
 	case VerbHeal:
 		c.net.healLinks()
@@ -90,19 +96,22 @@ func (c *Cluster) do(d *Decision) bool {
 		c.beginRecovery()
 		return true
 	}
-	if n != nil && c.opts.logStates {
+	return n != nil && c.doAtNode(n, d)
+}
+
+// doAtNode is do for a decision that concerns one node.
+func (c *Cluster) doAtNode(n *node, d *Decision) bool {
+	if c.opts.logStates {
 		defer n.logState() // also if an invariant breaks
 	}
-	if n == nil || !c.perform(n, d) {
+	if !c.perform(n, d) {
 		return false
 	}
 	if c.opts.logStates {
 		n.logState() // a new role comes before its messages
 	}
-	if n.rn != nil {
-		n.pump()
-	}
-	if n.rn != nil {
+	n.pump()
+	if n.running() {
 		c.checkNode(n)
 	}
 	return true
@@ -110,13 +119,17 @@ func (c *Cluster) do(d *Decision) bool {
 
 // target returns the node that a decision concerns, or nil if it concerns the network or all nodes.
 func (c *Cluster) target(d *Decision) *node {
-	id := d.Node
 	switch d.Verb {
 	case VerbDeliver:
-		id = d.To
+		return c.node(d.To)
 	case VerbDrop, VerbDuplicate, VerbCut:
 		return nil
 	}
+	return c.node(d.Node)
+}
+
+// node returns the node with an id, or nil.
+func (c *Cluster) node(id uint64) *node {
 	if id == 0 || id > uint64(len(c.nodes)) {
 		return nil
 	}
@@ -132,7 +145,7 @@ func (c *Cluster) perform(n *node, d *Decision) bool {
 		n.rn.Tick()
 	case VerbDeliver:
 		c.hashMessage(n, d.msg)
-		if err := n.rn.Step(*d.msg); err != nil && c.opts.Trace {
+		if err := n.rn.Step(*d.msg); err != nil && c.opts.LogEvents {
 			c.logNode(n, "     refused: "+err.Error())
 		}
 	case VerbSynced:
@@ -150,7 +163,7 @@ func (c *Cluster) perform(n *node, d *Decision) bool {
 		n.rn.ReportUnreachable(d.To)
 	default:
 		if c.opts.logStates {
-			c.logNode(n, "request: "+d.head())
+			c.logNode(n, "request: "+d.withoutCrash())
 		}
 		c.request(n, d)
 	}

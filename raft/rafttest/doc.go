@@ -30,11 +30,8 @@
 //
 // A run is a list of decisions (decision.go): node 2 ticks, the newest append from 1 to 3 arrives,
 // node 3 crashes while it handles that message. A trace is this list as text (trace.go), which you
-// can shorten and edit. It also replays on changed code, as far as its decisions still apply. When
-// a seed fails, RunSeeds writes the trace to a file.
-//
-// A replay that fails shrinks the trace (shrink.go) and draws the result as a page (package
-// simkit).
+// can shorten and edit. It also replays on changed code, as far as its decisions still apply.
+// Package simkit runs the seeds, writes the trace of a failure, shrinks it and draws it.
 //
 // Scripts (script.go) are short tests in the protocol's notation, with the expected output next to
 // the commands.

@@ -1,11 +1,8 @@
+// The events of a simulation. Time is in microseconds.
+
 package rafttest
 
-import (
-	"tinykv/kv/sim/simkit"
-	"tinykv/raft"
-)
-
-// The events of a simulation. Time is in microseconds.
+import "tinykv/raft"
 
 type eventKind uint8
 
@@ -22,20 +19,88 @@ const (
 	evNemesis
 )
 
-// event happens at a node. Events other than messages are void after the node has restarted.
+// event happens at a node, or to the clients or the nemesis. An event of a node is void after the
+// node has restarted, unless it delivers a message.
 type event struct {
-	at          int64
 	kind        eventKind
-	node        int
+	node        *node
 	incarnation int
 	msg         *raft.Message
 }
 
-type queue struct{ simkit.Queue[event] }
+// schedule queues an event. A replay doesn't schedule events, because its decisions come from a
+// list.
+func (c *Cluster) schedule(delay int64, e event) {
+	if !c.replaying {
+		c.queue.Push(c.now+delay, e)
+	}
+}
 
-func (q *queue) push(e event) { q.Push(e.at, e) }
+// schedule queues an event for the node's present incarnation.
+func (n *node) schedule(delay int64, kind eventKind) { n.scheduleAbout(delay, kind, nil) }
 
-func (q *queue) pop() event {
-	_, e := q.Pop()
-	return e
+// scheduleAbout is schedule for the transport's report about a message.
+func (n *node) scheduleAbout(delay int64, kind eventKind, m *raft.Message) {
+	n.c.schedule(delay, event{kind: kind, node: n, incarnation: n.incarnation, msg: m})
+}
+
+// step processes the next event.
+func (c *Cluster) step() {
+	at, e := c.queue.Pop()
+	c.now = at
+	c.events++
+	switch e.kind {
+	case evNemesis:
+		c.nemesis()
+	case evPropose:
+		c.propose()
+	case evRead:
+		c.read()
+	case evDeliver:
+		c.deliverNow(e.node, e.msg)
+	default:
+		e.node.handle(&e)
+	}
+}
+
+// handle turns an event of the node into a decision, unless the event is void.
+func (n *node) handle(e *event) {
+	needsRunningNode := e.kind != evRestart
+	if e.incarnation != n.incarnation || n.running() != needsRunningNode {
+		return
+	}
+	d := Decision{At: n.c.now, Node: n.id}
+	switch e.kind {
+	case evTick:
+		d.Verb = VerbTick
+		n.schedule(n.period, evTick)
+	case evSynced:
+		d.Verb = VerbSynced
+	case evApply:
+		d.Verb = VerbApply
+	case evRestart:
+		d.Verb = VerbStart
+		d.Value = n.c.rnd.Uint64()
+	case evSnapReport:
+		d.Verb = VerbReport
+		d.To = e.msg.To
+		if e.msg.Reject {
+			d.Value = uint64(raft.SnapshotFailure)
+		}
+	case evUnreachable:
+		d.Verb = VerbUnreachable
+		d.To = e.msg.To
+	}
+	n.c.do(&d)
+}
+
+// deliverNow delivers a message, or drops it if the receiver is down.
+func (c *Cluster) deliverNow(to *node, m *raft.Message) {
+	verb := VerbDeliver
+	fromFailedLeader := !c.faults && m.From == c.failedLeader && !c.nodes[m.From-1].running()
+	if !to.running() || fromFailedLeader || c.beyondHorizon(m) {
+		verb = VerbDrop
+	}
+	d := c.messageDecision(verb, m)
+	c.do(&d)
 }

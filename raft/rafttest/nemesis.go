@@ -1,3 +1,5 @@
+// The nemesis, which injects faults, and the clients.
+
 package rafttest
 
 import (
@@ -5,8 +7,6 @@ import (
 
 	"tinykv/raft"
 )
-
-// The nemesis, which injects faults, and the clients.
 
 // nemesis injects one fault and schedules the next.
 func (c *Cluster) nemesis() {
@@ -30,12 +30,12 @@ func (c *Cluster) nemesis() {
 	case c.opts.Bias == BiasChanges && c.rnd.IntN(3) > 0:
 		c.changeRole(n)
 	case c.opts.Bias == BiasLeases:
-		c.q.push(event{at: c.now + c.stressLease(), kind: evNemesis})
+		c.schedule(c.stressLease(), event{kind: evNemesis})
 		return
 	default:
 		c.anyFault(n)
 	}
-	c.q.push(event{at: c.now + c.rnd.Int64N(pause), kind: evNemesis})
+	c.schedule(c.rnd.Int64N(pause), event{kind: evNemesis})
 }
 
 // disruptLeader crashes or isolates the leader. An isolated leader appends entries that few nodes
@@ -43,7 +43,7 @@ func (c *Cluster) nemesis() {
 func (c *Cluster) disruptLeader() {
 	c.healLinks()
 	for _, n := range c.nodes {
-		if n.rn == nil || !n.rn.IsLeader() {
+		if !n.leads() {
 			continue
 		}
 		if c.rnd.IntN(3) == 0 {
@@ -66,7 +66,7 @@ func (c *Cluster) disruptLeader() {
 // Then the leader is isolated from all nodes, and some of them restart, so that they forget the
 // leader. Then all links heal. It returns the time until the next phase.
 func (c *Cluster) stressLease() int64 {
-	leader := slices.IndexFunc(c.nodes, func(n *node) bool { return n.rn != nil && n.rn.IsLeader() })
+	leader := slices.IndexFunc(c.nodes, (*node).leads)
 	if leader < 0 || c.leasePhase == 2 {
 		c.healLinks()
 		c.leasePhase = 0
@@ -79,7 +79,8 @@ func (c *Cluster) stressLease() int64 {
 	}
 	c.cover("lease stressed")
 	for i, n := range c.nodes {
-		if c.cutBoth(leader, i); i != leader && c.rnd.IntN(2) == 0 {
+		c.cutBoth(leader, i)
+		if i != leader && c.rnd.IntN(2) == 0 {
 			c.restart(n, 2*tickMicros)
 		}
 	}
@@ -97,9 +98,9 @@ func (c *Cluster) healLinks() { c.do(&Decision{At: c.now, Verb: VerbHeal}) }
 
 // restart crashes a node, which starts again within the given time.
 func (c *Cluster) restart(n *node, within int64) {
-	if n.rn != nil {
-		c.do(&Decision{At: c.now, Verb: VerbCrash, Node: n.id, Crash: c.drawCrash(n)})
-		c.q.push(event{at: c.now + c.rnd.Int64N(within), kind: evRestart, node: n.index(), incarnation: n.incarnation})
+	if n.running() {
+		c.crashNode(n)
+		n.schedule(c.rnd.Int64N(within), evRestart)
 	}
 }
 
@@ -162,7 +163,7 @@ func (c *Cluster) changeConf(n *node) {
 // A write follows before the change is committed. Each node gets a horizon, so that the logs and
 // the commit indexes end at different points around the change.
 func (c *Cluster) changeRole(n *node) {
-	at := slices.IndexFunc(c.nodes, func(n *node) bool { return n.rn != nil && n.rn.IsLeader() })
+	at := slices.IndexFunc(c.nodes, (*node).leads)
 	if at < 0 || c.nodes[at] == n {
 		return
 	}
@@ -174,7 +175,7 @@ func (c *Cluster) changeRole(n *node) {
 	cc := raft.ConfChange{Changes: []raft.ConfChangeSingle{change}}
 	c.healLinks()
 	c.do(&Decision{At: c.now, Verb: VerbChange, Node: leader.id, Change: cc})
-	if leader.rn == nil || c.rnd.IntN(2) == 0 { // it may have crashed during that step
+	if !leader.running() || c.rnd.IntN(2) == 0 { // it may have crashed during that step
 		return
 	}
 	index := leader.rn.LastIndex()
@@ -192,7 +193,8 @@ type horizon struct{ entries, commit uint64 }
 // beyondHorizon reports whether the network loses a message of a leader.
 func (c *Cluster) beyondHorizon(m *raft.Message) bool {
 	h, limited := c.horizons[m.To]
-	if !c.faults || !limited || m.Type != raft.MsgApp && m.Type != raft.MsgHeartbeat {
+	fromLeader := m.Type == raft.MsgApp || m.Type == raft.MsgHeartbeat
+	if !c.faults || !limited || !fromLeader {
 		return false
 	}
 	return m.Commit > h.commit || m.Index+uint64(len(m.Entries)) > h.entries
@@ -218,12 +220,12 @@ func (c *Cluster) propose() {
 	}
 	c.do(&Decision{At: c.now, Verb: VerbPropose, Node: n.id, Value: c.nextID + 1, Count: count})
 	c.nextID += uint64(count)
-	c.q.push(event{at: c.now + c.rnd.Int64N(2*tickMicros), kind: evPropose})
+	c.schedule(c.rnd.Int64N(2*tickMicros), event{kind: evPropose})
 }
 
 // read is a client that reads at a random node.
 func (c *Cluster) read() {
 	n := c.nodes[c.rnd.IntN(len(c.nodes))]
 	c.do(&Decision{At: c.now, Verb: VerbRead, Node: n.id})
-	c.q.push(event{at: c.now + c.rnd.Int64N(3*tickMicros), kind: evRead})
+	c.schedule(c.rnd.Int64N(3*tickMicros), event{kind: evRead})
 }

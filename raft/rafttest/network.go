@@ -13,7 +13,7 @@ type network struct {
 	cut               []bool // from*n+to
 	lossPerMille      int    // so many of 1000 messages are lost
 	duplicatePerMille int
-	delayPerMille     int // take up to 30 ticks, and so arrive out of order
+	delayPerMille     int // so many take up to 30 ticks, and so arrive out of order
 }
 
 func newNetwork(n int) network { return network{n: n, cut: make([]bool, n*n)} }
@@ -32,14 +32,14 @@ func (w *network) heal() {
 	w.healLinks()
 }
 
-func (w *network) healLinks() {
-	for i := range w.cut {
-		w.cut[i] = false
-	}
-}
+func (w *network) healLinks() { clear(w.cut) }
+
+func (w *network) cutLink(from, to int) { w.cut[from*w.n+to] = true }
+
+func (w *network) isCut(from, to int) bool { return w.cut[from*w.n+to] }
 
 // linked reports whether messages pass between two nodes in both directions.
-func (w *network) linked(a, b int) bool { return !w.cut[a*w.n+b] && !w.cut[b*w.n+a] }
+func (w *network) linked(a, b int) bool { return !w.isCut(a, b) && !w.isCut(b, a) }
 
 // cutRandomLinks cuts each link with a probability that is drawn too, most often in both
 // directions.
@@ -64,10 +64,10 @@ func (c *Cluster) cutRandomLinks() {
 
 // partition splits the nodes into two groups without links between them.
 func (c *Cluster) partition() {
-	side := c.rnd.Uint64()
+	sides := c.rnd.Uint64() // one bit for each node
 	for from := range c.net.n {
 		for to := range c.net.n {
-			if side>>from&1 != side>>to&1 {
+			if (sides>>from)&1 != (sides>>to)&1 {
 				c.cut(from, to)
 			}
 		}
@@ -78,14 +78,13 @@ func (c *Cluster) cut(from, to int) {
 	c.do(&Decision{At: c.now, Verb: VerbCut, Node: uint64(from + 1), To: uint64(to + 1)})
 }
 
-// transmit decides whether a message is lost, delayed or duplicated.
+// transmit puts a message into the network. In a replay it waits there for a decision.
 func (c *Cluster) transmit(n *node, m raft.Message) {
-	w := &c.net
-	if m.To == 0 || m.To > uint64(w.n) {
+	if c.node(m.To) == nil {
 		return
 	}
 	msg := &m
-	if c.opts.Trace {
+	if c.opts.LogEvents {
 		c.logNode(n, "sends "+FormatMessage(msg))
 	}
 	if c.flood.Count(c.now/tickMicros, 0, msg) {
@@ -100,45 +99,45 @@ func (c *Cluster) transmit(n *node, m raft.Message) {
 		}
 		return
 	}
-	to := int(m.To - 1)
-	lost := w.cut[n.index()*w.n+to] || w.lossPerMille > 0 && c.rnd.IntN(1000) < w.lossPerMille
+	c.decideFate(n, msg)
+}
+
+// decideFate decides whether a message is lost, delayed or duplicated, and what its sender learns.
+func (c *Cluster) decideFate(from *node, m *raft.Message) {
+	lost := c.net.isCut(from.index(), int(m.To-1)) || c.happens(c.net.lossPerMille)
 	if m.Type == raft.MsgTimeoutNow {
 		c.cover("leadership handed over")
 	}
 	if m.Type == raft.MsgSnap {
 		c.cover("snapshot sent")
-		report := raft.Message{To: m.To, Reject: lost}
-		c.schedule(event{
-			at:          c.now + c.latency(),
-			kind:        evSnapReport,
-			node:        n.index(),
-			incarnation: n.incarnation,
-			msg:         &report,
-		})
+		from.scheduleAbout(c.latency(), evSnapReport, &raft.Message{To: m.To, Reject: lost})
 	}
 	if lost {
 		c.cover("message lost")
-		c.networkDecision(VerbDrop, msg)
+		c.networkDecision(VerbDrop, m)
 		if c.rnd.IntN(4) == 0 {
-			c.schedule(event{at: c.now, kind: evUnreachable, node: n.index(), incarnation: n.incarnation, msg: msg})
+			from.scheduleAbout(0, evUnreachable, m)
 		}
 		return
 	}
-	c.deliver(to, msg)
-	if w.duplicatePerMille > 0 && c.rnd.IntN(1000) < w.duplicatePerMille {
+	c.deliver(m)
+	if c.happens(c.net.duplicatePerMille) {
 		c.cover("message duplicated")
-		c.networkDecision(VerbDuplicate, msg)
-		c.deliver(to, msg)
+		c.networkDecision(VerbDuplicate, m)
+		c.deliver(m)
 	}
 }
 
-func (c *Cluster) deliver(to int, m *raft.Message) {
-	// The message arrives even if the receiver restarts in the meantime.
-	c.schedule(event{at: c.now + c.latency(), kind: evDeliver, node: to, msg: m})
+// happens reports true in perMille of 1000 calls.
+func (c *Cluster) happens(perMille int) bool { return perMille > 0 && c.rnd.IntN(1000) < perMille }
+
+// deliver schedules the arrival of a message. It arrives even if the receiver restarts meanwhile.
+func (c *Cluster) deliver(m *raft.Message) {
+	c.schedule(c.latency(), event{kind: evDeliver, node: c.nodes[m.To-1], msg: m})
 }
 
 func (c *Cluster) latency() int64 {
-	if c.net.delayPerMille > 0 && c.rnd.IntN(1000) < c.net.delayPerMille {
+	if c.happens(c.net.delayPerMille) {
 		return c.rnd.Int64N(30 * tickMicros)
 	}
 	return 200 + c.rnd.Int64N(3000)

@@ -22,7 +22,7 @@ type node struct {
 	writes         []pendingWrite // oldest first
 	applies        []raft.Ready   // with AsyncStorage: committed entries to apply
 
-	proposed     []proposal // by this node as the leader, not yet applied
+	proposed     []proposal // what this node has proposed as the leader, and not yet applied
 	pendingReads []raft.ReadState
 	hard         raft.HardState // the last hard state since the start
 	wasLeader    bool
@@ -73,18 +73,17 @@ func (n *node) start(seed uint64) {
 		disk:        n.disk,
 		incarnation: n.incarnation,
 		app:         n.disk.app,
-		period:      n.c.period(n.id),
+		period:      n.c.period(),
 	}
 	n.c.hashEvent(n, "start", n.app.applied)
-	n.c.schedule(event{
-		at:          n.c.now + n.c.rnd.Int64N(n.period),
-		kind:        evTick,
-		node:        n.index(),
-		incarnation: n.incarnation,
-	})
+	n.schedule(n.c.rnd.Int64N(n.period), evTick)
 }
 
 func (n *node) index() int { return int(n.id - 1) }
+
+func (n *node) running() bool { return n.rn != nil }
+
+func (n *node) leads() bool { return n.running() && n.rn.IsLeader() }
 
 // upToDate reports whether this node's log is at least as up to date as another's (§5.4.1).
 func (n *node) upToDate(other *node) bool {
@@ -110,24 +109,19 @@ func (n *node) crash(crash *Crash) {
 
 // mayCrash is called between any two effects. It reports whether the node is down.
 func (n *node) mayCrash() bool {
-	if n.rn == nil {
+	if !n.running() {
 		return true
 	}
 	if crash := n.c.crashHere(n); crash != nil {
 		n.crash(crash)
-		n.c.schedule(event{
-			at:          n.c.now + n.c.rnd.Int64N(400_000),
-			kind:        evRestart,
-			node:        n.index(),
-			incarnation: n.incarnation,
-		})
+		n.schedule(n.c.rnd.Int64N(400_000), evRestart)
 	}
-	return n.rn == nil
+	return !n.running()
 }
 
 // pump processes the node's Readies. It is called after every input.
 func (n *node) pump() {
-	for n.rn != nil && !n.outstanding && n.rn.HasReady() {
+	for n.running() && !n.outstanding && n.rn.HasReady() {
 		n.countReady()
 		n.c.checkNode(n)
 		rd, err := n.rn.Ready()
@@ -139,7 +133,7 @@ func (n *node) pump() {
 		} else {
 			n.outstanding = true
 		}
-		if n.c.opts.Trace {
+		if n.c.opts.LogEvents {
 			n.c.logNode(n, "     "+FormatReady(&rd))
 		}
 		if n.mayCrash() {
@@ -153,9 +147,11 @@ func (n *node) pump() {
 func (n *node) countReady() {
 	const limit = 3 * floodLimit // a message that repeats is found first, and tells more
 	if n.readyAt != n.c.now {
-		n.readyAt, n.readies = n.c.now, 0
+		n.readyAt = n.c.now
+		n.readies = 0
 	}
-	if n.readies++; n.readies > limit {
+	n.readies++
+	if n.readies > limit {
 		n.c.fail("rest", "node %d is never idle: it has more than %d Readies at one time", n.id, limit)
 	}
 }
@@ -186,7 +182,7 @@ func (n *node) beginReady(rd raft.Ready) {
 	if rd.MustSync || len(n.writes) > 1 {
 		delay = n.c.syncDelay()
 	}
-	n.c.schedule(event{at: n.c.now + delay, kind: evSynced, node: n.index(), incarnation: n.incarnation})
+	n.schedule(delay, evSynced)
 }
 
 // finishReady completes the oldest write, if there is one: it syncs the disk, sends the deferred
@@ -222,12 +218,7 @@ func (n *node) finishReady() bool {
 		n.rn.Persisted(w.rd.Number)
 		if len(w.rd.CommittedEntries) > 0 {
 			n.applies = append(n.applies, w.rd)
-			n.c.schedule(event{
-				at:          n.c.now + n.c.syncDelay(),
-				kind:        evApply,
-				node:        n.index(),
-				incarnation: n.incarnation,
-			})
+			n.schedule(n.c.syncDelay(), evApply)
 		}
 		return true
 	}
@@ -262,7 +253,7 @@ func (n *node) apply(entries []raft.Entry) bool {
 		if e.Index != n.app.applied+1 {
 			n.c.fail("apply-order", "node %d applies entry %d after %d", n.id, e.Index, n.app.applied)
 		}
-		n.app.chain = n.c.extendChain(n.app.chain, e)
+		n.app.chain = extendChain(n.app.chain, e)
 		n.app.applied = e.Index
 		n.c.checkChain(n, e.Index, n.app.chain)
 		n.c.checkDurableQuorum(e)

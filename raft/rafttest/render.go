@@ -1,12 +1,3 @@
-package rafttest
-
-import (
-	"fmt"
-	"strings"
-
-	"tinykv/raft"
-)
-
 // The notation of scripts and traces. An entry is index/term and its content:
 //
 //	4/2 "x"        a command         4/2 -           the no-op of a term
@@ -16,6 +7,16 @@ import (
 //
 //	1->2 App t2 after 3/1 [4/2 "x"] commit 3
 //	2->1 AppResp t2 has 4        2->1 AppResp t2 no 3, try 2/1
+
+package rafttest
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"tinykv/raft"
+)
 
 // FormatEntry returns an entry in the protocol's notation.
 func FormatEntry(e *raft.Entry) string {
@@ -33,15 +34,40 @@ func FormatEntry(e *raft.Entry) string {
 	return fmt.Sprintf("%s %q", at, e.Data)
 }
 
+var changeSigns = map[raft.ConfChangeType]string{
+	raft.ConfChangeAddNode:    "+",
+	raft.ConfChangeAddLearner: "~",
+	raft.ConfChangeRemoveNode: "-",
+}
+
+// parseSign parses one change, such as "+4". It reports whether the word is valid.
+func parseSign(word string) (raft.ConfChangeSingle, bool) {
+	for changeType, sign := range changeSigns {
+		if digits, ok := strings.CutPrefix(word, sign); ok {
+			id, err := strconv.ParseUint(digits, 10, 64)
+			return raft.ConfChangeSingle{Type: changeType, NodeID: id}, err == nil
+		}
+	}
+	return raft.ConfChangeSingle{}, false
+}
+
+// messageType returns the type of messages with a name, or 0.
+func messageType(name string) raft.MessageType {
+	for t := raft.MsgProp; t <= raft.MsgReadIndexResp; t++ {
+		if t.String() == name {
+			return t
+		}
+	}
+	return 0
+}
+
 func formatChange(cc raft.ConfChange) string {
 	if len(cc.Changes) == 0 {
 		return "leave"
 	}
 	var parts []string
 	for _, c := range cc.Changes {
-		sign := map[raft.ConfChangeType]string{raft.ConfChangeAddNode: "+", raft.ConfChangeAddLearner: "~",
-			raft.ConfChangeRemoveNode: "-"}[c.Type]
-		parts = append(parts, fmt.Sprintf("%s%d", sign, c.NodeID))
+		parts = append(parts, fmt.Sprintf("%s%d", changeSigns[c.Type], c.NodeID))
 	}
 	return strings.Join(parts, " ")
 }
@@ -51,17 +77,20 @@ func formatChange(cc raft.ConfChange) string {
 const longList = 12
 
 func formatEntries(ents []raft.Entry) string {
+	if len(ents) <= longList {
+		return "[" + joinEntries(ents) + "]"
+	}
+	const shown = 3
+	last := len(ents) - 1
+	return fmt.Sprintf("[%s, ... %d entries ..., %s]", joinEntries(ents[:shown]), last-shown, FormatEntry(&ents[last]))
+}
+
+func joinEntries(ents []raft.Entry) string {
 	var parts []string
 	for i := range ents {
-		if i >= 3 && i < len(ents)-1 && len(ents) > longList {
-			continue
-		}
 		parts = append(parts, FormatEntry(&ents[i]))
 	}
-	if len(ents) > longList {
-		parts = append(parts[:3], fmt.Sprintf("... %d entries ...", len(ents)-4), parts[3])
-	}
-	return "[" + strings.Join(parts, ", ") + "]"
+	return strings.Join(parts, ", ")
 }
 
 // FormatConf returns a configuration: the voters, and the other lists that aren't empty.
@@ -100,10 +129,16 @@ func formatBody(m *raft.Message) string {
 		}
 		return fmt.Sprintf(" has %d", m.Index)
 	case raft.MsgVote, raft.MsgPreVote:
-		forced := map[bool]string{true: " forced"}[m.Force]
-		return fmt.Sprintf(" log ends %d/%d%s", m.Index, m.LogTerm, forced)
+		body := fmt.Sprintf(" log ends %d/%d", m.Index, m.LogTerm)
+		if m.Force {
+			body += " forced"
+		}
+		return body
 	case raft.MsgVoteResp, raft.MsgPreVoteResp:
-		return map[bool]string{true: " no", false: " yes"}[m.Reject]
+		if m.Reject {
+			return " no"
+		}
+		return " yes"
 	case raft.MsgHeartbeat:
 		return fmt.Sprintf(" round %d commit %d", m.Context, m.Commit)
 	case raft.MsgHeartbeatResp:
@@ -159,7 +194,7 @@ func (n *node) describe() (s string) {
 			s = fmt.Sprintf("n%d does not say: %v", n.id, p)
 		}
 	}()
-	if n.rn == nil {
+	if !n.running() {
 		return fmt.Sprintf("n%d down, log %s", n.id, formatLog(n.disk))
 	}
 	st := n.rn.Status()
@@ -176,7 +211,7 @@ func (n *node) describe() (s string) {
 func (n *node) logState() {
 	hard, _, _ := n.disk.InitialState()
 	role := "down"
-	if n.rn != nil {
+	if n.running() {
 		status := n.rn.Status()
 		role = status.SoftState.State.String()
 		hard = status.HardState
@@ -205,14 +240,18 @@ func formatLog(s raft.Storage) string {
 
 func formatTerms(first, last uint64, termOf func(index uint64) (uint64, error)) string {
 	out := fmt.Sprintf("from %d:", first)
-	for i := first; i <= last; {
-		term, _ := termOf(i)
-		run := i
-		for t := term; i <= last && t == term; {
-			i++
-			t, _ = termOf(i)
+	var term, count uint64 // the run of entries that ends at the present index
+	for index := first; index <= last; index++ {
+		next, _ := termOf(index)
+		if count > 0 && next != term {
+			out += fmt.Sprintf(" t%d*%d", term, count)
+			count = 0
 		}
-		out += fmt.Sprintf(" t%d*%d", term, i-run)
+		term = next
+		count++
+	}
+	if count > 0 {
+		out += fmt.Sprintf(" t%d*%d", term, count)
 	}
 	return out
 }

@@ -246,7 +246,11 @@ func (s *Script) onNode(name string, args []string) bool {
 	case "compact":
 		s.compact(n, number(args[0]))
 	case "report":
-		n.rn.ReportSnapshot(number(args[0]), map[string]raft.SnapshotStatus{"failed": raft.SnapshotFailure}[args[1]])
+		status := raft.SnapshotFinish
+		if args[1] == "failed" {
+			status = raft.SnapshotFailure
+		}
+		n.rn.ReportSnapshot(number(args[0]), status)
 	case "unreachable":
 		n.rn.ReportUnreachable(number(args[0]))
 	default:
@@ -276,9 +280,11 @@ func parseChange(args []string) raft.ConfChange {
 			cc.Transition = raft.ConfChangeJointExplicit
 			continue
 		}
-		kind := map[byte]raft.ConfChangeType{'+': raft.ConfChangeAddNode, '~': raft.ConfChangeAddLearner,
-			'-': raft.ConfChangeRemoveNode}[a[0]]
-		cc.Changes = append(cc.Changes, raft.ConfChangeSingle{Type: kind, NodeID: number(a[1:])})
+		change, ok := parseSign(a)
+		if !ok {
+			panic(fmt.Sprintf("not a change such as +4, ~4 or -4: %q", a))
+		}
+		cc.Changes = append(cc.Changes, change)
 	}
 	return cc
 }

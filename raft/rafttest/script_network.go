@@ -1,3 +1,5 @@
+// The network of a script. Messages wait until a command delivers or drops them.
+
 package rafttest
 
 import (
@@ -7,8 +9,6 @@ import (
 
 	"tinykv/raft"
 )
-
-// The network of a script. Messages wait until a command delivers or drops them.
 
 // onNetwork runs a command about messages.
 func (s *Script) onNetwork(name string, args []string) bool {
@@ -81,12 +81,7 @@ func (s *Script) deliver(filter []string) {
 
 func parseMessage(args []string) raft.Message {
 	from, to, _ := strings.Cut(args[0], "->")
-	m := raft.Message{From: number(from), To: number(to), Term: number(args[2][1:])}
-	for t := raft.MsgProp; t <= raft.MsgReadIndexResp; t++ {
-		if t.String() == args[1] {
-			m.Type = t
-		}
-	}
+	m := raft.Message{Type: messageType(args[1]), From: number(from), To: number(to), Term: number(args[2][1:])}
 	var terms string
 	for _, a := range args[3:] {
 		key, value, _ := strings.Cut(a, "=")

@@ -1,8 +1,8 @@
+// Decisions as sentences, for reports and pages.
+
 package rafttest
 
 import "fmt"
-
-// Decisions as sentences, for reports and pages.
 
 // causes returns the faults and client calls among the decisions: each a time and a sentence.
 func causes(list []Decision) (lines []string) {
@@ -21,9 +21,9 @@ func (d *Decision) sentence() string {
 		node = fmt.Sprint("node ", d.To)
 	}
 	if d.Crash != nil {
-		during, torn := "", ""
+		var during, torn string
 		if d.Verb != VerbCrash {
-			during = fmt.Sprintf(" in the middle of %q", d.head())
+			during = fmt.Sprintf(" in the middle of %q", d.withoutCrash())
 		}
 		if d.Crash.Torn {
 			torn = ", and a part of the next"
@@ -44,7 +44,7 @@ func (d *Decision) sentence() string {
 	case VerbTransfer:
 		return fmt.Sprintf("an operator asks %s to hand leadership to node %d", node, d.To)
 	case VerbChange:
-		return fmt.Sprintf("an operator asks %s for the membership change %s", node, formatSigns(d.Change))
+		return fmt.Sprintf("an operator asks %s for the membership change %s", node, formatChange(d.Change))
 	case VerbFlush:
 		return fmt.Sprintf("%s compacts its log, and keeps %d entries", node, d.Count)
 	case VerbUnreachable:

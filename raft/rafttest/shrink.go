@@ -1,3 +1,5 @@
+// Which decisions the shrinker may remove from a failed run.
+
 package rafttest
 
 import (
@@ -10,39 +12,55 @@ import (
 // isCause reports whether a decision is a fault or a client's call. A message that is never
 // delivered needs no decision.
 func isCause(d Decision) bool {
-	return d.Crash != nil ||
-		!slices.Contains([]Verb{VerbStart, VerbTick, VerbDeliver, VerbSynced, VerbApply, VerbReport, VerbHeal,
-			VerbRecover}, d.Verb)
+	switch d.Verb {
+	case VerbStart, VerbTick, VerbDeliver, VerbSynced, VerbApply, VerbReport, VerbHeal, VerbRecover:
+		return d.Crash != nil
+	}
+	return true
 }
 
-// shrink implements simkit.Simulation.Shrink.
-func (w *Scenario) shrink(text string, stop func() bool) simkit.Shrunk {
-	trace, _ := ParseTrace(text) // it has been replayed
-	opts := w.Options
-	original := Replay(trace.Decisions, opts)
-	invariant := simkit.Invariant(original.Err)
-	// Correct code must pass the shrunk trace. So the trace must keep the invariant's assumptions:
-	// running clocks for leases, and the same running nodes for liveness.
-	needsClocks := invariant == "linearizable-read" && opts.Config.ReadMode == raft.ReadLease
-	list := simkit.Shrinker[Decision]{
-		Fails: func(list []Decision) ([]Decision, bool) {
-			p := Replay(list, opts)
-			fair := !(needsClocks && p.clockStopped) && (invariant != "liveness" || p.down&^original.down == 0)
-			return p.Decisions, fair && simkit.Invariant(p.Err) == invariant
-		},
-		Groups: []func(Decision) bool{
-			isCause,
-			func(d Decision) bool { return d.Verb == VerbDeliver },
-			func(d Decision) bool {
-				return (d.Verb != VerbStart || d.At > 0) && (d.Verb != VerbTick || !needsClocks)
-			},
-		},
-		Stop: stop,
-	}.Shrink(original.Decisions)
+func isDelivery(d Decision) bool { return d.Verb == VerbDeliver }
 
-	opts.Trace, opts.logStates = true, true
-	s := simkit.Shrunk{Outcome: newOutcome(Replay(list, opts).Result), Before: len(causes(original.Decisions))}
-	s.Decisions = len(list)
-	s.Causes = causes(list)
-	return s
+// shrinkTrace shrinks a trace whose replay fails. Correct code must pass the shrunk trace, so that
+// trace keeps the invariant's assumptions: running clocks for leases, and running nodes for
+// liveness.
+func shrinkTrace(trace simkit.Trace, opts Options, stop func() bool) simkit.Shrunk {
+	decisions, _ := simkit.ParseDecisions(trace, parseDecision) // the replay has checked them
+	original := replay(decisions, opts)
+	invariant := simkit.Invariant(original.Err)
+	needsClocks := invariant == "linearizable-read" && opts.Config.ReadMode == raft.ReadLease
+	wasRunning := func(id uint64) bool { return !slices.Contains(original.down, id) }
+
+	fails := func(list []Decision) ([]Decision, bool) {
+		res := replay(list, opts)
+		if needsClocks && res.clockStopped {
+			return nil, false
+		}
+		if invariant == "liveness" && slices.ContainsFunc(res.down, wasRunning) {
+			return nil, false
+		}
+		return res.Decisions, simkit.Invariant(res.Err) == invariant
+	}
+	isRemovable := func(d Decision) bool {
+		switch d.Verb {
+		case VerbStart:
+			return d.At > 0
+		case VerbTick:
+			return !needsClocks
+		}
+		return true
+	}
+	shrinker := simkit.Shrinker[Decision]{
+		Fails:  fails,
+		Groups: []func(Decision) bool{isCause, isDelivery, isRemovable},
+		Stop:   stop,
+	}
+	shortest := shrinker.Shrink(original.Decisions)
+
+	opts.LogEvents = true
+	opts.logStates = true
+	return simkit.Shrunk{
+		Outcome:      replay(shortest, opts).Outcome,
+		CausesBefore: simkit.Count(original.Decisions, isCause),
+	}
 }

@@ -9,14 +9,9 @@ import (
 	"tinykv/raft"
 )
 
-func TestPanicShowsWhereItHappened(t *testing.T) {
-	result := emptyCluster(1, Options{}).guard(func() { panic("boom") })
-	assert.Regexp(t, `boom\nat \S*raft/rafttest/story_test.go:\d+\n`, result.Err.Error())
-}
-
 func TestRequestThatRepeatsEndsTheRun(t *testing.T) {
 	c := emptyCluster(1, Options{})
-	result := c.guard(func() {
+	result := c.catch(func() {
 		for range 2 * floodLimit {
 			c.transmit(c.nodes[0], raft.Message{Type: raft.MsgApp, From: 1, To: 2, Term: 3})
 		}

@@ -12,7 +12,7 @@ import (
 )
 
 func TestEveryReceivedMessageHasItsSenderOnThePage(t *testing.T) {
-	page := simkit.Timeline{EventLog: Run(1, Options{Ticks: 30, Trace: true}).EventLog}
+	page := simkit.Timeline{EventLog: Run(1, Options{Ticks: 30, LogEvents: true}).EventLog}
 	html := string(page.HTML())
 	var run struct {
 		Rows []struct {

@@ -1,3 +1,32 @@
-// Package simkit has what all simulators share: seeds, the queue of events, shrinking, stories and
-// traces. It imports no protocol.
+// Package simkit has what all simulators share: seeds, virtual time, traces, shrinking, and the
+// report about a failure. It imports no code of the database. A simulator brings its own events,
+// decisions and invariants, and describes itself as a [Simulator].
+//
+//	Simulator.RunSeeds ──► Run(seed) ──► Outcome ──► a story on one screen, and a trace
+//	                                                                                │
+//	a shorter trace, and a page ◄── Shrink ◄── Replay ◄── make replay FILE=… ◄──────┘
+//
+// The simulators are raft/rafttest, kv/sim and kv/sim/txntest. The generated cases of the graded
+// tests use [Seeds] and [Shrinker], too.
+//
+// # Flags
+//
+// A test binary that imports this package has these flags:
+//
+//	-seed N           run this seed only; with -v, print its event log even if it passes
+//	-seeds N          run N seeds instead of the test's default, and print the progress
+//	-seed A -seeds N  run the seeds A, A+1, ... A+N-1
+//	-replay FILE      replay a trace as far as it still applies; shrink and draw it if it fails
+//
+// # Invariants
+//
+//  1. The same seed gives the same run. RunSeeds repeats a failed run, and compares the hashes.
+//  2. All simulators write one format of traces (trace.go). Only the words of a decision differ.
+//  3. A shrunk run breaks the same invariant as the original run.
+//  4. The report about a failure fits one screen. The trace has the rest.
+//
+// # Reading order
+//
+// simulator.go, trace.go, shrink.go, report.go. The story (story.go) and the page (timeline.go) are
+// made from the text of the event log, whose notation is in event_log.go.
 package simkit

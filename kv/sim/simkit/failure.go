@@ -1,3 +1,5 @@
+// Broken invariants.
+
 package simkit
 
 import (
@@ -7,36 +9,56 @@ import (
 	"strings"
 )
 
-// Failure is a violated invariant. A check panics with it, which ends the run.
+// Failure is a broken invariant. A check may panic with it, which ends the run: see Catch.
 type Failure struct {
-	Invariant string // its name in doc.go
-	Text      string // how it was violated
+	Invariant string // its name in the simulator's doc.go
+	Text      string // how it was broken
 }
 
+// Error implements error.
 func (f Failure) Error() string { return fmt.Sprintf("%s: %s", f.Invariant, f.Text) }
 
 // Invariant returns the name of the invariant that an error is about, or "".
 func Invariant(err error) string {
-	var f Failure
-	errors.As(err, &f)
-	return f.Invariant
+	failure, _ := errors.AsType[Failure](err)
+	return failure.Invariant
 }
 
-// Recovered returns the failure for what a deferred function has recovered: a broken invariant, or
-// a panic with the calls that led to it.
-func Recovered(value any) Failure {
-	if f, ok := value.(Failure); ok {
-		return f
-	}
-	const maxCalls = 4
-	lines := []string{fmt.Sprint(value)}
+// Catch calls run, and returns the Failure with which it panics, or nil. Any other panic becomes
+// the Failure "panic", with the calls that led to it.
+func Catch(run func()) (err error) {
+	defer func() {
+		switch value := recover().(type) {
+		case nil:
+		case Failure:
+			err = value
+		default:
+			err = Failure{Invariant: "panic", Text: fmt.Sprint(value) + panickingCalls()}
+		}
+	}()
+	run()
+	return nil
+}
+
+// panickingCalls returns a line for each of our innermost calls on the stack. Its caller is the
+// deferred function that has recovered.
+func panickingCalls() string {
+	const (
+		maxCalls = 4
+		skipped  = 3 // runtime.Callers, this function, and the deferred function
+	)
 	stack := make([]uintptr, 32)
-	frames := runtime.CallersFrames(stack[:runtime.Callers(3, stack)]) // from the panic on
-	for more := true; more && len(lines) <= maxCalls; {
-		var frame runtime.Frame
-		if frame, more = frames.Next(); strings.HasPrefix(frame.Function, "tinykv/") {
-			lines = append(lines, fmt.Sprintf("at %s:%d", strings.TrimPrefix(frame.File, "tinykv/"), frame.Line))
+	depth := runtime.Callers(skipped, stack)
+	frames := runtime.CallersFrames(stack[:depth])
+	var lines []string
+	for len(lines) < maxCalls {
+		frame, more := frames.Next()
+		if strings.HasPrefix(frame.Function, "tinykv/") {
+			lines = append(lines, fmt.Sprintf("\nat %s:%d", strings.TrimPrefix(frame.File, "tinykv/"), frame.Line))
+		}
+		if !more {
+			break
 		}
 	}
-	return Failure{Invariant: "panic", Text: strings.Join(lines, "\n")}
+	return strings.Join(lines, "")
 }

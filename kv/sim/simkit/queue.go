@@ -1,7 +1,7 @@
-package simkit
-
 // Virtual time: a queue of events, ordered by time. Events at the same time keep the order in which
 // they were queued.
+
+package simkit
 
 // Queue is a binary heap of events of type E. The zero value is empty.
 type Queue[E any] struct {

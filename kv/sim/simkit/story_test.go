@@ -20,7 +20,7 @@ func TestReportOfALongRunFitsOneScreen(t *testing.T) {
 		out.EventLog = append(out.EventLog, "3.0 s2 sends region 7: 2->1 HeartbeatResp",
 			"3.0 s2 sends region 8: 2->1 AppResp")
 	}
-	report := new(Simulation).failureText(out, "now")
+	report := new(reporter).failureText(out, "now")
 	assert.LessOrEqual(t, strings.Count(report, "\n"), 40)
 	assert.Contains(t, report, "store 2 is killed")
 	assert.Contains(t, report, "store 2 creates region 7")
@@ -32,7 +32,7 @@ func TestShrunkStoryIsWhole(t *testing.T) {
 	for i := range 20 {
 		out.Causes = append(out.Causes, fmt.Sprint(i, " node 1 is killed"))
 	}
-	assert.Equal(t, 20, strings.Count(new(Simulation).failureText(out, "now"), "is killed"))
+	assert.Equal(t, 20, strings.Count(new(reporter).failureText(out, "now"), "is killed"))
 }
 
 func TestLastEventsHaveTheHeartbeatsThatTellSomethingNew(t *testing.T) {
@@ -43,11 +43,11 @@ func TestLastEventsHaveTheHeartbeatsThatTellSomethingNew(t *testing.T) {
 		"3.0 n2 sends 2->1 HeartbeatResp t1 round 3",
 		"3.0 n2 apply [4/1]",
 	}
-	assert.Equal(t, []string{log[0], log[2], log[4]}, lastEvents(log, "", "", 10))
+	assert.Equal(t, []string{log[0], log[2], log[4]}, subject{}.lastEvents(log, 10))
 }
 
 func TestDefaultRuleIsNamedOnlyForSafety(t *testing.T) {
-	s := Simulation{Rules: map[string]string{"": "no write is lost", "converge": "replicas agree"}}
+	s := reporter{rules: map[string]string{"": "no write is lost", "converge": "replicas agree"}}
 	assert.Equal(t, "no write is lost", s.headline("durable"))
 	assert.Equal(t, "replicas agree", s.headline("converge"))
 	assert.Equal(t, "The simulation fails: liveness.", s.headline("liveness"))

@@ -1,17 +1,16 @@
+// A run as one HTML page that needs no network. The script in timeline.html draws the rows of the
+// event log.
+
 package simkit
 
 import (
 	_ "embed"
 	"encoding/json"
-	"regexp"
 	"slices"
 	"strings"
 
 	"tinykv/doc/style"
 )
-
-// A run as one HTML page that needs no network. This file turns the event log of this simulator or
-// of kv/sim into rows, and the script in timeline.html draws them.
 
 //go:embed timeline.html
 var timelinePage string
@@ -26,103 +25,38 @@ type Timeline struct {
 	EventLog []string `json:"-"`
 }
 
-// row is an event on the page.
-type row struct {
-	At     string
-	Lane   string // "n1", "s2", clientLane; empty for an event of the whole cluster
-	Kind   string // send, receive, state, fault, or empty
-	Text   string
-	Region string
-	Link   int // the same number in the rows in which a message is sent and received; otherwise 0
-}
+// maxRows limits a page to about 6 MB. The page folds most of the rows.
+const maxRows = 50_000
 
-const (
-	clientLane = "cl"
-	maxRows    = 50_000 // about 6 MB; the page folds most of them
-)
+// pageData is what the script of the page reads.
+type pageData struct {
+	*Timeline
+	Rows    []row
+	Omitted int // the number of rows that the page lacks
+}
 
 // HTML returns the page. For a long run the page shows only the last events, and the faults and the
 // states of the nodes before them.
 func (t *Timeline) HTML() []byte {
-	rows := parseEvents(t.EventLog)
-	omitted := max(0, len(rows)-maxRows)
-	var states []row
-	for _, r := range rows[:omitted] {
-		if r.Kind == "state" {
-			states = append(slices.DeleteFunc(states, func(s row) bool {
-				return s.Lane == r.Lane && s.Region == r.Region
-			}), r)
-		} else if r.Kind == "fault" {
-			states = append(states, r)
-		}
-	}
-	data, _ := json.Marshal(struct { // it can't fail, and it escapes "<", so no text ends the script
-		*Timeline
-		Rows    []row
-		Omitted int
-	}{t, append(states, rows[omitted:]...), omitted - len(states)})
+	all := parseEvents(t.EventLog)
+	early := max(0, len(all)-maxRows)
+	rows := append(faultsAndLastStates(all[:early]), all[early:]...)
+
+	// Marshal can't fail. It escapes "<", so no text ends the script.
+	data, _ := json.Marshal(pageData{Timeline: t, Rows: rows, Omitted: len(all) - len(rows)})
 	return []byte(strings.NewReplacer("SHARED_STYLE", style.CSS, "RUN_AS_JSON", string(data)).Replace(timelinePage))
 }
 
-var (
-	eventLine = regexp.MustCompile(`(?s)^\s*(\S+)\s+(?:([ns]\d+) )?\s*(.*)$`)
-	regionID  = regexp.MustCompile(`\bregion (\d+)`)
-
-	// eventKinds are tried in this order. A message is identified by its channel and by the
-	// pattern's group.
-	eventKinds = []struct {
-		kind, channel string
-		pattern       *regexp.Regexp
-	}{
-		{"state", "", regexp.MustCompile(`^(?:region \d+ )?is `)},
-		{"send", "raft", regexp.MustCompile(`^sends (.*\d->\d.*)`)},
-		{"receive", "raft", regexp.MustCompile(`^(?:gets|receives) (.*)`)},
-		{"send", "request", regexp.MustCompile(`^client \d+ calls .*?request (\d+)`)},
-		{"receive", "request", regexp.MustCompile(`^request \[(\d+)`)},
-		{"send", "reply", regexp.MustCompile(`^(?:answers|serves) .*?request (\d+)`)},
-		{"receive", "reply", regexp.MustCompile(`^client \d+ gets the reply to request (\d+)`)},
-		{
-			"fault",
-			"",
-			regexp.MustCompile(
-				`^(?:! |crash|stop|drop|duplicate|cut|delay|pause|stall|jump|drift|disk|flip|forge|network)`),
-		},
-		{"", "", regexp.MustCompile(``)},
+// faultsAndLastStates returns all faults, and the last state of each lane and region.
+func faultsAndLastStates(rows []row) (kept []row) {
+	for _, r := range rows {
+		switch r.Kind {
+		case "state":
+			kept = slices.DeleteFunc(kept, func(old row) bool { return old.Lane == r.Lane && old.Region == r.Region })
+			kept = append(kept, r)
+		case "fault":
+			kept = append(kept, r)
+		}
 	}
-
-	// repeated matches redundant events: other events show the same more clearly.
-	repeated = regexp.MustCompile(`^(?:(?:answer|applied|log|start|crash) \[|publishes |lead \d|start \d+$)`)
-)
-
-// parseEvents turns an event log into rows. An event that begins with "! " is a fault. If equal
-// messages were sent, it links a receive to the newest send.
-func parseEvents(log []string) []row {
-	var rows []row
-	links := map[string]int{}
-	for i, line := range log {
-		m := eventLine.FindStringSubmatch(line)
-		if m == nil || repeated.MatchString(m[3]) {
-			continue
-		}
-		r := row{At: m[1], Lane: m[2], Text: m[3]}
-		if strings.HasPrefix(r.Text, "client ") {
-			r.Lane = clientLane
-		}
-		if id := regionID.FindStringSubmatch(r.Text); id != nil {
-			r.Region = id[1]
-		}
-		for _, k := range eventKinds {
-			if m := k.pattern.FindStringSubmatch(r.Text); m != nil {
-				message := k.channel + m[len(m)-1]
-				if k.kind == "send" {
-					links[message] = i + 1
-				}
-				r.Kind, r.Link = k.kind, links[message]
-				break
-			}
-		}
-		r.Text = strings.TrimPrefix(r.Text, "! ")
-		rows = append(rows, r)
-	}
-	return rows
+	return kept
 }

@@ -5,8 +5,6 @@ package txntest
 import (
 	"cmp"
 	"fmt"
-	"hash/fnv"
-	"maps"
 	"math/rand/v2"
 	"regexp"
 	"slices"
@@ -48,8 +46,8 @@ type simulation struct {
 	swarm
 	random *rand.Rand
 
-	millis int64   // the virtual time
-	events []event // by time
+	millis int64 // the virtual time
+	events simkit.Queue[func()]
 
 	lastTS    uint64 // that the scheduler has allocated
 	safePoint uint64 // the safe point of the scheduler
@@ -64,11 +62,6 @@ type simulation struct {
 
 	log      []string
 	coverage map[string]int
-}
-
-type event struct {
-	millis int64
-	run    func()
 }
 
 // Run runs one seed and checks all invariants. The same seed and options give the same run.
@@ -107,22 +100,17 @@ func Run(seed uint64, options Options) simkit.Outcome {
 }
 
 // after schedules f. Events of the same time run in the order in which they were scheduled.
-func (s *simulation) after(millis int64, f func()) {
-	at, _ := slices.BinarySearchFunc(s.events, s.millis+millis+1, func(e event, millis int64) int {
-		return cmp.Compare(e.millis, millis)
-	})
-	s.events = slices.Insert(s.events, at, event{s.millis + millis, f})
-}
+func (s *simulation) after(millis int64, f func()) { s.events.Push(s.millis+millis, f) }
 
 // step runs the next event, and reports whether there was one. Nothing runs after an invariant is
 // broken.
 func (s *simulation) step() bool {
-	if len(s.events) == 0 || s.history.err != nil {
+	if s.events.Len() == 0 || s.history.err != nil {
 		return false
 	}
-	e := s.events[0]
-	s.events, s.millis = s.events[1:], e.millis
-	e.run()
+	millis, run := s.events.Pop()
+	s.millis = millis
+	run()
 	return true
 }
 
@@ -193,21 +181,16 @@ func (s *simulation) finish() {
 }
 
 func (s *simulation) outcome(seed uint64) simkit.Outcome {
-	hash := fnv.New64a()
-	_, _ = hash.Write([]byte(strings.Join(s.log, "\n")))
-	outcome := simkit.Outcome{Seed: seed, Err: s.history.err, Hash: hash.Sum64(), Events: len(s.log)}
+	hash := simkit.EmptyHash
+	for _, line := range s.log {
+		hash = simkit.MixBytes(hash, line)
+	}
+	outcome := simkit.Outcome{Seed: seed, Err: s.history.err, Hash: hash, Events: len(s.log), Coverage: s.coverage}
 	if s.LogEvents {
 		for _, line := range s.log {
 			outcome.EventLog = append(outcome.EventLog, readable(line))
 		}
 		outcome.Story = s.story()
-	}
-	for _, name := range slices.Sorted(maps.Keys(s.coverage)) {
-		outcome.Coverage = append(outcome.Coverage, simkit.CoveragePoint{Name: name, Count: s.coverage[name]})
-	}
-	outcome.Trace = func(test, scenario string) string {
-		return fmt.Sprintf("# trace of txntest, version 1\n# test: %s\n# scenario: %s\nseed %d\n%s\n",
-			test, scenario, seed, strings.Join(outcome.EventLog, "\n"))
 	}
 	return outcome
 }

@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/sim/simkit"
 )
 
 func TestSnapshotIsolation(t *testing.T) {
@@ -17,14 +20,18 @@ func TestSnapshotIsolation(t *testing.T) {
 		{Name: "many clients", Options: Options{Keys: 8, Clients: 10, Steps: 2000}},
 	} {
 		t.Run(s.Name, func(t *testing.T) {
-			s.Seeds, s.Commands = 50, Reference()
+			s.Seeds, s.Options.Commands = 50, Reference()
 			RunSeeds(t, s)
 		})
 	}
 }
 
-// make replay reads these two lines to find the test of a trace.
-func TestTraceHasTheHeaderOfAllTraces(t *testing.T) {
-	trace := Run(1, Options{Commands: Reference(), Steps: 1}).Trace("./labs/tests/4e TestA", "")
-	assert.Regexp(t, `^# trace of \w+, version \d+\n# test: ./labs/tests/4e TestA\n`, trace)
+func TestTraceReplaysTheRun(t *testing.T) {
+	options := Options{Commands: Reference(), Steps: 100}
+	run := runSeed(7, options, true)
+	trace, err := simkit.ParseTrace(run.Trace().Format())
+	require.NoError(t, err)
+	again, err := replayTrace(trace, options)
+	require.NoError(t, err)
+	assert.Equal(t, run.EventLog, again.EventLog)
 }

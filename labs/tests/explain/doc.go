@@ -10,7 +10,8 @@
 // Invariants:
 //
 //  1. The handout of the stage explains the rule with this id.
-//  2. Tests take their seeds from Seeds, and a failure ends with the command that replays it.
+//  2. Tests take their seeds from simkit.Seeds, and a failure ends with the command that replays
+//     it.
 //  3. Keys and values are quoted and short, and nil differs from empty.
 //
 // Generate runs a test on generated cases, and shrinks a failure to a few steps.

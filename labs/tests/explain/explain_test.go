@@ -1,8 +1,6 @@
 package explain
 
 import (
-	"flag"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -35,22 +33,5 @@ func TestBytesTellsNilFromEmptyAndShortens(t *testing.T) {
 		if got := Bytes(c.in); got != c.want {
 			t.Errorf("Bytes(%v) = %s, want %s", c.in, got, c.want)
 		}
-	}
-}
-
-func TestSeedsObeyTheFlags(t *testing.T) {
-	defer func() { flag.Set("seed", "0"); flag.Set("seeds", "0") }()
-	for _, c := range []struct {
-		seed, seeds string
-		want        []uint64
-	}{{"0", "0", []uint64{1, 2, 3}}, {"7", "0", []uint64{7}}, {"0", "2", []uint64{1, 2}}, {"7", "2", []uint64{7, 8}}} {
-		flag.Set("seed", c.seed)
-		flag.Set("seeds", c.seeds)
-		if got := Seeds(3); !slices.Equal(got, c.want) {
-			t.Errorf("-seed=%s -seeds=%s: a test of three seeds plays %v, want %v", c.seed, c.seeds, got, c.want)
-		}
-	}
-	if got, want := Replay(t, "1a", 7), "replay: make project1a RUN=TestSeedsObeyTheFlags SEED=7"; got != want {
-		t.Errorf("the replay note is %q, want %q", got, want)
 	}
 }

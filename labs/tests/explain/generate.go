@@ -10,14 +10,16 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"tinykv/kv/sim/simkit"
 )
 
 // maxReportLines limits the report of a generated case. The grader shows what fits the screen, and
 // saves the whole report in a file.
 const maxReportLines = 300
 
-// Generate runs test once for each of n seeds (see Seeds). The test draws its inputs from c, and
-// uses c in place of t:
+// Generate runs test once for each of n seeds (see simkit.Seeds). The test draws its inputs from c,
+// and uses c in place of t:
 //
 //	explain.Generate(t, "3ca", 500, func(c *explain.Case) {
 //		h := newHarness(c, rule) // the harness of the direct tests, so a failure has their notation
@@ -60,7 +62,8 @@ func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 func cases(t *testing.T, n int) iter.Seq2[uint64, *Case] {
 	return func(yield func(uint64, *Case) bool) {
 		var large []uint64
-		for _, seed := range Seeds(n) {
+		first, count := simkit.Seeds(n)
+		for seed := first; seed < first+count; seed++ {
 			c := &Case{TB: t, rng: rand.New(rand.NewPCG(seed, 0))}
 			if !yield(seed, c) {
 				return
@@ -109,7 +112,7 @@ func report(failure string, t testing.TB, stage string, seed uint64) string {
 		const head = 8
 		lines = slices.Replace(lines, head, head+cut+1, fmt.Sprintf("%14s(%d more lines)", "", cut+1))
 	}
-	return strings.Join(lines, "\n") + "\n    " + strings.Replace(Replay(t, stage, seed), " ", "   ", 1)
+	return strings.Join(lines, "\n") + "\n    replay:   " + simkit.GradedCommand(stage, t.Name(), seed)
 }
 
 // Case is one run of a generated test. It is a testing.TB on which any failure ends the case.
@@ -201,64 +204,6 @@ func (c *Case) fails(test func(*Case)) (failed bool) {
 	}()
 	c.run(test)
 	return false
-}
-
-// shrink returns a smaller case that fails. It runs the test at most budget times: a limit on time
-// would make the report depend on the machine.
-func (c *Case) shrink(test func(*Case), budget int) *Case {
-	if c.large > 0 {
-		budget /= largeCost
-	}
-	progress := true
-	try := func(given []choices) bool {
-		if budget--; budget < 0 {
-			return false
-		}
-		next := c.replay(given)
-		if !next.fails(test) || slices.Compare(next.size(), c.size()) >= 0 {
-			return false
-		}
-		c, progress = next, true
-		return true
-	}
-	for progress {
-		progress = false
-		// Remove halves of the steps, then quarters, down to single steps (delta debugging, Zeller
-		// 1999).
-		for size := len(c.made) / 2; size > 0; size /= 2 {
-			for at := len(c.made) - size; at > 0; at -= size {
-				end := at + size
-				if end <= len(c.made) && !slices.ContainsFunc(c.made[at:end], func(s choices) bool { return !s.step }) {
-					try(slices.Concat(c.made[:at], c.made[end:]))
-				}
-			}
-		}
-		for i := 0; i < len(c.made); i++ {
-			for j := 0; i < len(c.made) && j < len(c.made[i].values); j++ {
-				v := c.made[i].values[j]
-				for _, smaller := range slices.Compact([]int{0, v / 2, v - 1}) {
-					given := slices.Clone(c.made)
-					given[i].values = slices.Clone(given[i].values)
-					given[i].values[j] = smaller
-					if v == 0 || try(given) {
-						break
-					}
-				}
-			}
-		}
-	}
-	return c
-}
-
-// size orders cases: by the number of steps, then by the sum of the choices.
-func (c *Case) size() []int {
-	sum := 0
-	for _, s := range c.made {
-		for _, v := range s.values {
-			sum += v
-		}
-	}
-	return []int{len(c.made), sum}
 }
 
 // Fatal ends the case with a failure.

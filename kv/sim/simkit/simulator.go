@@ -1,0 +1,239 @@
+// Running the seeds of a simulator in a test, and replaying a trace.
+
+package simkit
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+)
+
+// Simulator describes a simulator whose runs have options of type O.
+type Simulator[O any] struct {
+	// Unit is the unit of the times in the event log, such as "ticks".
+	Unit string
+	// Run runs a seed. The outcome needs its EventLog, Steps, Causes and Story only if withLog.
+	Run func(seed uint64, options O, withLog bool) Outcome
+	// Replay replays a trace, with the event log. It returns an error if a decision is invalid.
+	Replay func(trace Trace, options O) (Outcome, error)
+	// Shrink shrinks a trace whose replay fails, until stop reports true. It may be nil.
+	Shrink func(trace Trace, options O, stop func() bool) Shrunk
+}
+
+// Scenario is a kind of run for which a test tries many seeds.
+type Scenario[O any] struct {
+	Name    string // distinguishes several scenarios of one test; may be empty
+	Options O
+	Seeds   int // how many seeds the test runs by default; 0 means 40
+
+	// MustCover lists coverage points that some seed must reach. More seeds run if need be, and
+	// then the test fails.
+	MustCover []string
+	// Rules has the first line of a failure for each invariant, such as a rule of a handout. The
+	// key "" stands for all other invariants of safety.
+	Rules map[string]string
+}
+
+// Outcome is the result of a run.
+type Outcome struct {
+	Seed     uint64
+	Err      error  // nil, or a Failure
+	Hash     uint64 // covers all events
+	Events   int
+	Coverage map[string]int // how often the run has reached each coverage point
+	State    string         // the state of all nodes, if Err is not nil
+
+	EventLog []string // one line for each event: see event_log.go
+	Steps    []Step   // the decisions, for the trace
+	Causes   []string // the faults and client calls: each a time and a sentence
+	// Story has the events that explain Err, if the simulator knows them. In the report they
+	// replace the causes and the last events.
+	Story []string
+	// Picture is an HTML page about the failure, if the simulator has one.
+	Picture []byte
+
+	Skipped int // in a replay: the number of decisions that no longer apply
+}
+
+// Shrunk is a failed run after shrinking. Its event log includes the states of the nodes, for a
+// Timeline.
+type Shrunk struct {
+	Outcome
+	CausesBefore int // the number of causes in the original run
+}
+
+const (
+	defaultSeeds = 40
+	// coverageTries is how many times its number of seeds a test runs at most, to reach all of
+	// MustCover. Correct code with another timing has other runs, and must not fail because a rare
+	// event happens a few seeds later.
+	coverageTries = 5
+	// shrinkTime limits the shrinking of a trace. The result is the shortest failing run that was
+	// found in that time.
+	shrinkTime = 20 * time.Second
+)
+
+// RunSeeds runs seeds until one breaks an invariant, and then fails the test. The failure shows the
+// invariant, the story of the run, and the command that replays the seed. The whole run is saved as
+// a trace. With the flag -replay, RunSeeds replays a trace instead.
+func (s Simulator[O]) RunSeeds(t testing.TB, scenario Scenario[O]) {
+	t.Helper()
+	test := seededTest[O]{
+		simulator: s,
+		scenario:  scenario,
+		reporter:  reporter{t: t, scenarioName: scenario.Name, rules: scenario.Rules, unit: s.Unit},
+	}
+	if *replayFlag != "" {
+		test.replayFile(*replayFlag)
+		return
+	}
+	test.runSeeds()
+}
+
+// seededTest is one call of RunSeeds.
+type seededTest[O any] struct {
+	reporter
+	simulator Simulator[O]
+	scenario  Scenario[O]
+}
+
+func (s *seededTest[O]) run(seed uint64, withLog bool) Outcome {
+	return s.simulator.Run(seed, s.scenario.Options, withLog)
+}
+
+func (s *seededTest[O]) runSeeds() {
+	s.t.Helper()
+	usual := cmp.Or(s.scenario.Seeds, defaultSeeds)
+	first, count := Seeds(usual)
+	required := s.scenario.MustCover
+	if count < uint64(usual) {
+		required = nil // a few chosen seeds can't reach everything
+	}
+	sum := totals{title: s.title(), begun: time.Now(), coverage: map[string]int{}}
+	needsMore := func() bool {
+		return sum.seeds < coverageTries*uint64(usual) && slices.ContainsFunc(required, sum.lacks)
+	}
+	for sum.seeds < count || needsMore() {
+		out := s.run(first+sum.seeds, false)
+		if out.Err != nil {
+			s.fail(out)
+		}
+		sum.add(out)
+		if *seedsFlag != 0 {
+			sum.printProgress(count)
+		}
+	}
+	if sum.seeds == 1 && testing.Verbose() {
+		fmt.Println(strings.Join(s.run(first, true).EventLog, "\n"))
+		return
+	}
+	for _, point := range required {
+		if sum.lacks(point) {
+			s.t.Errorf("%s: none of %d seeds reached the coverage point %q", s.title(), sum.seeds, point)
+		}
+	}
+	sum.log(s.t)
+}
+
+// fail repeats a failed run with its event log, and fails the test with the report about it.
+func (s *seededTest[O]) fail(first Outcome) {
+	s.t.Helper()
+	out := s.run(first.Seed, true)
+	if out.Hash != first.Hash {
+		s.t.Fatalf("seed %d gave two different runs: %v, then %v. "+
+			"The code must not depend on map order, clocks or global randomness", first.Seed, first.Err, out.Err)
+	}
+	when := fmt.Sprintf("seed %d, after %d events", out.Seed, out.Events)
+	s.t.Fatal(s.failureText(out, when) + s.saveRun(out, s.simulator.Shrink != nil) +
+		"    replay:   " + s.replayCommand(out.Seed))
+}
+
+// replayFile implements the flag -replay.
+func (s *seededTest[O]) replayFile(file string) {
+	s.t.Helper()
+	text, err := os.ReadFile(file)
+	if err != nil {
+		s.t.Fatalf("read the trace: %v", err)
+	}
+	trace, err := ParseTrace(string(text))
+	if err != nil {
+		s.t.Fatalf("%s: %v", file, err)
+	}
+	if owner := s.otherOwner(trace); owner != "" {
+		s.t.Logf("skipped: the trace belongs to %s", owner) // the course's grader fails a test that calls Skip
+		return
+	}
+	out, err := s.simulator.Replay(trace, s.scenario.Options)
+	if err != nil {
+		s.t.Fatalf("%s: %v", file, err)
+	}
+	when := fmt.Sprintf("replay of %d decisions, %d of which no longer apply", len(trace.Steps), out.Skipped)
+	if len(trace.Steps) == 0 {
+		when = fmt.Sprint("replay of seed ", trace.Seed)
+	}
+	if out.Err == nil {
+		s.t.Logf("no invariant violated: %s", when)
+		return
+	}
+	if s.simulator.Shrink == nil {
+		s.t.Fatal(strings.TrimSpace(s.failureText(out, when) + s.saveRun(out, false)))
+	}
+	deadline := time.Now().Add(shrinkTime)
+	shrunk := s.simulator.Shrink(trace, s.scenario.Options, func() bool { return time.Now().After(deadline) })
+	s.t.Fatal(strings.TrimSpace(s.failureText(shrunk.Outcome, when) + s.saveShrunk(shrunk, file)))
+}
+
+// otherOwner returns the test or scenario that has written a trace, or "" if the trace is for this
+// one. A trace that names no test is for all.
+func (s *seededTest[O]) otherOwner(trace Trace) string {
+	_, test, _ := strings.Cut(trace.Test, " ")
+	switch {
+	case trace.Test == "":
+		return ""
+	case test != s.t.Name():
+		return trace.Test
+	case trace.Scenario != s.scenario.Name:
+		return fmt.Sprintf("the scenario %q", trace.Scenario)
+	}
+	return ""
+}
+
+// totals adds up the runs of a test.
+type totals struct {
+	title    string
+	begun    time.Time
+	printed  time.Duration // the age of the test at the last line of progress
+	seeds    uint64
+	events   int
+	coverage map[string]int
+}
+
+func (sum *totals) add(out Outcome) {
+	sum.seeds++
+	sum.events += out.Events
+	for point, count := range out.Coverage {
+		sum.coverage[point] += count
+	}
+}
+
+func (sum *totals) lacks(point string) bool { return sum.coverage[point] == 0 }
+
+// printProgress prints at most one line in a second.
+func (sum *totals) printProgress(planned uint64) {
+	if age := time.Since(sum.begun); age > sum.printed+time.Second {
+		sum.printed = age
+		planned = max(planned, sum.seeds)
+		fmt.Fprintf(os.Stderr, "%s: %d of %d seeds, %d events\n", sum.title, sum.seeds, planned, sum.events)
+	}
+}
+
+// log doesn't call t.Helper, so that the summary shows this file's name, while a failure shows the
+// test's file.
+func (sum *totals) log(t testing.TB) {
+	rate := float64(sum.events) / time.Since(sum.begun).Seconds()
+	t.Logf("%s: %d seeds, %d events, %.0f events/s, coverage %v", sum.title, sum.seeds, sum.events, rate, sum.coverage)
+}

@@ -1,0 +1,148 @@
+package simkit
+
+import (
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// complaints is a test that keeps its errors. A fatal error panics with a Failure.
+type complaints struct {
+	testing.TB
+	errors []string
+}
+
+func (c *complaints) Errorf(format string, args ...any) {
+	c.errors = append(c.errors, fmt.Sprintf(format, args...))
+}
+
+func (c *complaints) Fatal(args ...any) { panic(Failure{Text: fmt.Sprint(args...)}) }
+
+func (c *complaints) Fatalf(format string, args ...any) { c.Fatal(fmt.Sprintf(format, args...)) }
+
+// setFlag changes a flag for the rest of a test.
+func setFlag[T any](t *testing.T, flag *T, value T) {
+	old := *flag
+	*flag = value
+	t.Cleanup(func() { *flag = old })
+}
+
+func TestSeedsObeyTheFlags(t *testing.T) {
+	for _, c := range []struct{ seed, seeds, first, count uint64 }{
+		{0, 0, 1, 3}, {7, 0, 7, 1}, {0, 2, 1, 2}, {7, 2, 7, 2},
+	} {
+		setFlag(t, seedFlag, c.seed)
+		setFlag(t, seedsFlag, c.seeds)
+		first, count := Seeds(3)
+		assert.Equal(t, []uint64{c.first, c.count}, []uint64{first, count}, "-seed=%d -seeds=%d", c.seed, c.seeds)
+	}
+}
+
+func TestMoreSeedsRunUntilACoveragePointIsReached(t *testing.T) {
+	for _, c := range []struct{ reachedBy, runs, errors int }{{3, 10, 0}, {23, 23, 0}, {51, 50, 1}} {
+		test := &complaints{TB: t}
+		runs := 0
+		run := func(uint64, any, bool) (out Outcome) {
+			runs++
+			if runs == c.reachedBy {
+				out.Coverage = map[string]int{"rare": 1}
+			}
+			return out
+		}
+		Simulator[any]{Run: run}.RunSeeds(test, Scenario[any]{Seeds: 10, MustCover: []string{"rare"}})
+		assert.Equal(t, c.runs, runs, "runs, if run %d reaches the point", c.reachedBy)
+		assert.Len(t, test.errors, c.errors, "errors, if run %d reaches the point", c.reachedBy)
+	}
+}
+
+// picking is the smallest simulator. Seed n picks the numbers below n, and fails if one of them is
+// the option.
+var picking = Simulator[uint64]{
+	Run: func(seed, bad uint64, _ bool) Outcome {
+		var numbers []uint64
+		for n := range seed {
+			numbers = append(numbers, n)
+		}
+		return pick(seed, numbers, bad)
+	},
+	Replay: func(trace Trace, bad uint64) (Outcome, error) {
+		numbers, err := ParseDecisions(trace, parsePick)
+		return pick(trace.Seed, numbers, bad), err
+	},
+	Shrink: func(trace Trace, bad uint64, stop func() bool) Shrunk {
+		numbers, _ := ParseDecisions(trace, parsePick)
+		shrinker := Shrinker[uint64]{
+			Fails:  func(list []uint64) ([]uint64, bool) { return list, slices.Contains(list, bad) },
+			Groups: []func(uint64) bool{func(uint64) bool { return true }},
+			Stop:   stop,
+		}
+		return Shrunk{Outcome: pick(trace.Seed, shrinker.Shrink(numbers), bad), CausesBefore: len(numbers)}
+	},
+}
+
+func pick(seed uint64, numbers []uint64, bad uint64) Outcome {
+	out := Outcome{Seed: seed}
+	for _, n := range numbers {
+		text := "pick " + strconv.FormatUint(n, 10)
+		out.Steps = append(out.Steps, Step{Decision: text})
+		out.Causes = append(out.Causes, "0 "+text)
+		if n == bad {
+			out.Err = Failure{Invariant: "luck", Text: text}
+		}
+	}
+	return out
+}
+
+func parsePick(_ Time, words *Words) uint64 { return words.NumberAfter("pick") }
+
+// runPicking returns the report of a test, or nil if the test passes.
+func runPicking(t *testing.T, scenario Scenario[uint64]) error {
+	return Catch(func() { picking.RunSeeds(&complaints{TB: t}, scenario) })
+}
+
+// traceOf returns the file that a report names as its trace.
+func traceOf(t *testing.T, report error) string {
+	require.Error(t, report)
+	return firstGroup(regexp.MustCompile(`trace: +(\S+)`), report.Error())
+}
+
+func TestTraceOfAFailureReplaysAndShrinks(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	scenario := Scenario[uint64]{Name: "six", Options: 6}
+	report := runPicking(t, scenario)
+	assert.ErrorContains(t, report, "-seed=7")
+
+	setFlag(t, replayFlag, traceOf(t, report))
+	report = runPicking(t, scenario)
+	assert.ErrorContains(t, report, "from 7 to 1 faults")
+	shrunk, err := os.ReadFile(traceOf(t, report))
+	require.NoError(t, err)
+	assert.Contains(t, string(shrunk), "# seed: 7\n0.000 pick 6\n# failure: luck: pick 6\n")
+}
+
+func TestOtherScenarioSkipsATrace(t *testing.T) {
+	t.Setenv("TMPDIR", t.TempDir())
+	setFlag(t, replayFlag, traceOf(t, runPicking(t, Scenario[uint64]{Name: "one", Options: 6})))
+	assert.NoError(t, runPicking(t, Scenario[uint64]{Name: "another", Options: 6}))
+}
+
+func TestSeedWithTwoDifferentRunsIsReported(t *testing.T) {
+	var runs uint64
+	run := func(uint64, any, bool) Outcome {
+		runs++
+		return Outcome{Err: Failure{}, Hash: runs}
+	}
+	report := Catch(func() { Simulator[any]{Run: run}.RunSeeds(&complaints{TB: t}, Scenario[any]{}) })
+	assert.ErrorContains(t, report, "two different runs")
+}
+
+func TestPanicShowsWhereItHappened(t *testing.T) {
+	err := Catch(func() { panic("boom") })
+	assert.Regexp(t, `^panic: boom\nat \S*simkit/simulator_test.go:\d+\n`, err.Error())
+}

@@ -1,0 +1,168 @@
+// A trace is a run as text. It has a header, and one decision in each line. All other lines begin
+// with #, and are for the reader:
+//
+//	# trace of tinykv, version 2
+//	# test: ./kv/sim TestSeeds/three
+//	# scenario: three
+//	# seed: 17
+//	0.000 start 1
+//	#        12.031  s1 sends 1->2 PreVote t6 log ends 5/5
+//	15.100 cut 1->2
+//	# failure: one-answer: ...
+//
+// A decision is a time in ticks, and some words that its simulator defines. Lines may be removed,
+// moved and added: a replay skips the decisions that don't apply. A decision without a time has the
+// time of the one before it. The seed determines all that the decisions leave open.
+
+package simkit
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+const traceHeader = "# trace of tinykv, version 2"
+
+// Trace is the content of a trace file.
+type Trace struct {
+	Test     string // the package and the name of the test that wrote it
+	Scenario string // the scenario of that test, or ""
+	Seed     uint64
+	Steps    []Step
+
+	// Only Format uses these fields. A replay finds them out again.
+	EventLog []string // the events, unless the steps have them
+	Failure  string
+}
+
+// Step is one decision of a trace.
+type Step struct {
+	At       Time
+	Decision string
+	EventLog []string // what happened until the next decision; ParseTrace leaves it empty
+
+	line int // the number of its line, from ParseTrace
+}
+
+// Trace returns the trace of a run. It names no test.
+func (out *Outcome) Trace() Trace {
+	trace := Trace{Seed: out.Seed, Steps: out.Steps}
+	if !slices.ContainsFunc(out.Steps, func(s Step) bool { return len(s.EventLog) > 0 }) {
+		trace.EventLog = out.EventLog
+	}
+	if out.Err != nil {
+		trace.Failure = strings.TrimSpace(out.Err.Error() + "\n" + out.State)
+	}
+	return trace
+}
+
+// Format returns the trace as text.
+func (t Trace) Format() string {
+	var b strings.Builder
+	writeEvents := func(events []string) {
+		for _, event := range events {
+			fmt.Fprintf(&b, "#   %s\n", strings.ReplaceAll(event, "\n", "\n#   "))
+		}
+	}
+	fmt.Fprintf(&b, "%s\n# test: %s\n", traceHeader, t.Test)
+	if t.Scenario != "" {
+		fmt.Fprintf(&b, "# scenario: %s\n", t.Scenario)
+	}
+	fmt.Fprintf(&b, "# seed: %d\n", t.Seed)
+	for _, step := range t.Steps {
+		fmt.Fprintf(&b, "%v %s\n", step.At, step.Decision)
+		writeEvents(step.EventLog)
+	}
+	writeEvents(t.EventLog)
+	if t.Failure != "" {
+		fmt.Fprintf(&b, "# failure: %s\n", strings.ReplaceAll(t.Failure, "\n", "\n#     "))
+	}
+	return b.String()
+}
+
+// ParseTrace parses the result of Format, which may have been edited. It doesn't look into the
+// decisions: ParseDecisions does that.
+func ParseTrace(text string) (Trace, error) {
+	lines := strings.Split(text, "\n")
+	if strings.TrimSpace(lines[0]) != traceHeader {
+		return Trace{}, fmt.Errorf("the first line of a trace must be %q: run the failed test again", traceHeader)
+	}
+	var t Trace
+	for i, line := range lines {
+		line = strings.TrimSpace(line)
+		if line == "" {
+			continue
+		}
+		if !strings.HasPrefix(line, "#") {
+			t.addStep(line, i+1)
+			continue
+		}
+		switch field, value, _ := strings.Cut(line, ": "); field {
+		case "# test":
+			t.Test = value
+		case "# scenario":
+			t.Scenario = value
+		case "# seed":
+			seed, err := strconv.ParseUint(value, 10, 64)
+			if err != nil {
+				return Trace{}, fmt.Errorf("line %d of the trace: the seed %q is not a number", i+1, value)
+			}
+			t.Seed = seed
+		}
+	}
+	return t, nil
+}
+
+func (t *Trace) addStep(text string, line int) {
+	step := Step{Decision: text, line: line}
+	firstWord := strings.Fields(text)[0]
+	if at, ok := parseTicks(firstWord); ok {
+		step.At = at
+		step.Decision = strings.TrimSpace(text[len(firstWord):])
+	} else if len(t.Steps) > 0 {
+		step.At = t.Steps[len(t.Steps)-1].At
+	}
+	t.Steps = append(t.Steps, step)
+}
+
+// ParseDecisions returns the decisions of a trace. parse is the simulator's parser of one decision,
+// and must read all its words. The error names the first line that is invalid.
+func ParseDecisions[D any](t Trace, parse func(at Time, words *Words) D) ([]D, error) {
+	var decisions []D
+	for _, step := range t.Steps {
+		words := &Words{rest: strings.Fields(step.Decision)}
+		decisions = append(decisions, parse(step.At, words))
+		if words.More() {
+			words.Reject("the end of the line", words.Next())
+		}
+		if words.err != nil {
+			return nil, fmt.Errorf("line %d of the trace, %q: %w", step.line, step.Decision, words.err)
+		}
+	}
+	return decisions, nil
+}
+
+// Time is a time or a duration in a trace. It is exact, so that a replay has the same order of
+// events.
+type Time int64
+
+// Tick is the unit in which a trace writes a Time.
+const Tick Time = 100_000_000
+
+// tickDecimals is the number of zeros of Tick.
+const tickDecimals = 8
+
+// String returns the time in ticks. It has three decimals, or more if they aren't zero.
+func (t Time) String() string {
+	decimals := fmt.Sprintf("%0*d", tickDecimals, int64(t%Tick))
+	return fmt.Sprintf("%d.%s%s", int64(t/Tick), decimals[:3], strings.TrimRight(decimals[3:], "0"))
+}
+
+func parseTicks(word string) (t Time, ok bool) {
+	whole, decimals, _ := strings.Cut(word, ".")
+	decimals += strings.Repeat("0", tickDecimals)
+	n, err := strconv.ParseUint(whole+decimals[:tickDecimals], 10, 63)
+	return Time(n), err == nil
+}

@@ -1,0 +1,96 @@
+// Shrinking a generated case: fewer steps, and smaller choices.
+
+package explain
+
+import (
+	"slices"
+
+	"tinykv/kv/sim/simkit"
+)
+
+// shrinker searches for a smaller case that fails.
+type shrinker struct {
+	test     func(*Case)
+	smallest *Case
+	budget   int // how often the test may still run
+}
+
+// shrink returns a smaller case that fails. It runs the test at most budget times: a limit on time
+// would make the report depend on the machine.
+func (c *Case) shrink(test func(*Case), budget int) *Case {
+	if c.large > 0 {
+		budget /= largeCost
+	}
+	s := &shrinker{test: test, smallest: c, budget: budget}
+	for {
+		before := s.smallest
+		s.removeSteps()
+		s.lowerChoices()
+		if s.smallest == before {
+			return s.smallest
+		}
+	}
+}
+
+func (s *shrinker) exhausted() bool { return s.budget <= 0 }
+
+// try runs a case with the given choices. If that case fails and is smaller, it becomes the
+// smallest one, and try reports true.
+func (s *shrinker) try(given []choices) bool {
+	if s.exhausted() {
+		return false
+	}
+	s.budget--
+	next := s.smallest.replay(given)
+	if !next.fails(s.test) || slices.Compare(next.size(), s.smallest.size()) >= 0 {
+		return false
+	}
+	s.smallest = next
+	return true
+}
+
+func (s *shrinker) removeSteps() {
+	fails := func(given []choices) ([]choices, bool) {
+		ok := s.try(given)
+		return s.smallest.made, ok
+	}
+	isStep := func(c choices) bool { return c.step }
+	steps := simkit.Shrinker[choices]{Fails: fails, Groups: []func(choices) bool{isStep}, Stop: s.exhausted}
+	steps.Pass(s.smallest.made)
+}
+
+// lowerChoices tries to lower each choice. A success may shorten the case at any point.
+func (s *shrinker) lowerChoices() {
+	for i := 0; i < len(s.smallest.made); i++ {
+		for j := 0; i < len(s.smallest.made) && j < len(s.smallest.made[i].values); j++ {
+			s.lowerChoice(i, j)
+		}
+	}
+}
+
+// lowerChoice tries a few smaller values for choice j of step i.
+func (s *shrinker) lowerChoice(i, j int) {
+	value := s.smallest.made[i].values[j]
+	if value == 0 {
+		return
+	}
+	for _, smaller := range slices.Compact([]int{0, value / 2, value - 1}) {
+		given := slices.Clone(s.smallest.made)
+		given[i].values = slices.Clone(given[i].values)
+		given[i].values[j] = smaller
+		if s.try(given) {
+			return
+		}
+	}
+}
+
+// size orders cases: by the number of steps, then by the sum of the choices.
+func (c *Case) size() []int {
+	sum := 0
+	for _, s := range c.made {
+		for _, v := range s.values {
+			sum += v
+		}
+	}
+	return []int{len(c.made), sum}
+}

@@ -1,0 +1,93 @@
+// Replaying a list of decisions.
+
+package rafttest
+
+import "slices"
+
+// replayed is the result of a replay. Its Decisions are the decisions that applied.
+type replayed struct {
+	Result
+	clockStopped bool     // a running node has missed a tick
+	down         []uint64 // the nodes that are down at the end
+}
+
+// replay carries out a list of decisions in a new cluster. On unchanged code this is the same run.
+// On changed code, decisions that no longer apply are skipped: the message is not in transit, or
+// the node is down. If the list ends after the faults and before clients have made progress, the
+// run continues with a seeded schedule, to find out whether they do.
+func replay(decisions []Decision, opts Options) (res replayed) {
+	opts.Record = false
+	c := emptyCluster(1, opts)
+	c.replaying = true
+	c.decisions = make([]Decision, 0, len(decisions))
+	skipped := 0
+	res.Result = c.catch(func() {
+		for _, d := range decisions {
+			c.now = max(c.now, d.At)
+			res.clockStopped = res.clockStopped || c.missesTick()
+			if !c.replayOne(d) {
+				skipped++
+			}
+		}
+		if c.recovering && !c.progressed() {
+			c.resume()
+		}
+	})
+	res.Skipped = skipped
+	for _, n := range c.nodes {
+		if !n.running() {
+			res.down = append(res.down, n.id)
+		}
+	}
+	return res
+}
+
+// replayOne carries out a decision, and reports whether it applies.
+func (c *Cluster) replayOne(d Decision) bool {
+	d.msg = nil
+	d.Log = nil
+	c.events++
+	c.decisions = append(c.decisions, d) // first, because a broken invariant ends the run
+	if !c.do(&d) {
+		c.decisions = c.decisions[:len(c.decisions)-1]
+		return false
+	}
+	if d.Verb == VerbTick || d.Verb == VerbStart {
+		c.target(&d).tickedAt = c.now
+	}
+	return true
+}
+
+// missesTick reports whether the next tick of a running node is overdue by more than clock drift
+// can explain.
+func (c *Cluster) missesTick() bool {
+	return slices.ContainsFunc(c.nodes, func(n *node) bool {
+		return n.running() && c.now-n.tickedAt > tickMicros*11/10
+	})
+}
+
+// resume continues with a seeded schedule after the end of a list of decisions.
+func (c *Cluster) resume() {
+	c.replaying = false
+	for _, m := range c.inTransit {
+		c.deliver(m)
+	}
+	c.inTransit = nil
+	for _, m := range c.unreported {
+		c.nodes[m.From-1].scheduleAbout(c.latency(), evSnapReport, m)
+	}
+	for _, n := range c.nodes {
+		if !n.running() {
+			continue
+		}
+		n.schedule(n.period, evTick)
+		for range n.writes {
+			n.schedule(c.syncDelay(), evSynced)
+		}
+		for range n.applies {
+			n.schedule(c.syncDelay(), evApply)
+		}
+	}
+	c.scheduleClients()
+	c.runUntilProgress()
+}
