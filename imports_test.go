@@ -72,7 +72,7 @@ var directions = map[string][]string{
 	"kv/engine/pebble":       {"kv/engine", "kv/engine/internal/..."},
 	"kv/engine/badger":       {"kv/engine", "kv/engine/internal/..."},
 	"kv/engine/open":         {"kv/engine/..."},
-	"kv/engine/enginetest":   {"kv/engine", "kv/engine/internal/..."},
+	"kv/engine/enginetest":   {"kv/engine", "labs/tests/explain"}, // also the tests of stage 1a
 
 	"kv/raw":               {"kv/engine", "kv/region"},
 	"kv/backup":            {},

@@ -6,7 +6,8 @@ package course
 var stages = []Stage{
 	{
 		ID: "1a", Project: 1, Title: "The engine: column families, batch, snapshot, iterator",
-		Handout: "labs/handouts/1a.md", TestDir: "labs/tests/1a", NeedsC: true, Stepwise: true,
+		Handout: "labs/handouts/1a.md", TestDir: "labs/tests/1a", SuiteDir: "kv/engine/enginetest",
+		NeedsC: true, Stepwise: true,
 		Functions: []Function{
 			{"kv/engine/badger/keys.go", "EncodeKey"},
 			{"kv/engine/badger/keys.go", "EncodeRange"},

@@ -12,28 +12,24 @@ import (
 	"tinykv/kv/engine/enginetest"
 )
 
-// fresh creates stores in memory, because the cases wait for thousands of syncs.
-func fresh(t testing.TB) enginetest.Open { return in(enginetest.MemoryDir(t)) }
-
-// freshWithCompaction creates stores with a server's options.
-func freshWithCompaction(t testing.TB) enginetest.Open {
-	dir := t.TempDir()
-	return func() (engine.Engine, error) { return badger.Open(dir, badger.Options{}) }
+// onDisk returns the suite for engines with these options.
+func onDisk(opts badger.Options) enginetest.Suite {
+	open := func(_ testing.TB, dir string) (engine.Engine, error) { return badger.Open(dir, opts) }
+	return enginetest.Suite{Open: open}
 }
 
-func in(dir string) enginetest.Open {
-	return func() (engine.Engine, error) { return badger.Open(dir, badger.Options{NoCompaction: true}) }
+// inMemory is like onDisk, but its syncs take no time.
+func inMemory(opts badger.Options) enginetest.Suite {
+	suite := onDisk(opts)
+	suite.InMemory = true
+	return suite
 }
 
-func TestConformance(t *testing.T) { enginetest.Run(t, fresh) }
+func TestConformance(t *testing.T) { inMemory(badger.Options{NoCompaction: true}).Run(t) }
 
-func FuzzEngine(f *testing.F) { enginetest.Fuzz(f, "./kv/engine/badger", fresh) }
+// With a server's options, badger compacts during the cases.
+func TestConformanceOnDisk(t *testing.T) { onDisk(badger.Options{}).RunHeavy(t) }
 
-func BenchmarkEngine(b *testing.B) { enginetest.Benchmark(b, freshWithCompaction) }
+func FuzzEngine(f *testing.F) { inMemory(badger.Options{NoCompaction: true}).Fuzz(f) }
 
-// TestConformanceOnDisk runs the cases that write most on disk, while badger compacts.
-func TestConformanceOnDisk(t *testing.T) {
-	for _, name := range []string{"old_snapshot_survives_a_flood", "many_writers", "reopen_much"} {
-		t.Run(name, func(t *testing.T) { enginetest.Lookup(name).Run(t, freshWithCompaction) })
-	}
-}
+func BenchmarkEngine(b *testing.B) { onDisk(badger.Options{}).Benchmark(b) }

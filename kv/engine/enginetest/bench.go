@@ -26,7 +26,7 @@ const (
 // Keys are 16 bytes, values 256.
 //
 //	go test ./kv/engine/pebble -run '^$' -bench . -benchtime 2s
-func Benchmark(b *testing.B, fresh Factory) {
+func (suite Suite) Benchmark(b *testing.B) {
 	for _, c := range []struct {
 		name           string
 		d              engine.Durability
@@ -39,14 +39,14 @@ func Benchmark(b *testing.B, fresh Factory) {
 		{"nosync/1x1", engine.Buffered, 1, 1},
 		{"nosync/1x128", engine.Buffered, 1, 128},
 	} {
-		b.Run(c.name, func(b *testing.B) { benchWrite(b, fresh, c.d, c.clients, c.batch) })
+		b.Run(c.name, func(b *testing.B) { suite.benchWrite(b, c.d, c.clients, c.batch) })
 	}
-	b.Run("get", func(b *testing.B) { benchGet(b, fresh) })
-	b.Run("scan", func(b *testing.B) { benchScan(b, fresh) })
+	b.Run("get", func(b *testing.B) { suite.benchGet(b) })
+	b.Run("scan", func(b *testing.B) { suite.benchScan(b) })
 }
 
-func benchWrite(b *testing.B, fresh Factory, d engine.Durability, clients, batch int) {
-	e := benchOpen(b, fresh, 0)
+func (suite Suite) benchWrite(b *testing.B, d engine.Durability, clients, batch int) {
+	e := suite.benchOpen(b, 0)
 	value := make([]byte, benchValueBytes)
 	var next atomic.Int64
 	meter := startMeter(b)
@@ -74,8 +74,8 @@ func benchWrite(b *testing.B, fresh Factory, d engine.Durability, clients, batch
 	meter.stop()
 }
 
-func benchGet(b *testing.B, fresh Factory) {
-	e := benchOpen(b, fresh, benchKeys)
+func (suite Suite) benchGet(b *testing.B) {
+	e := suite.benchOpen(b, benchKeys)
 	s, err := e.Snapshot()
 	require.NoError(b, err)
 	defer s.Close()
@@ -89,8 +89,8 @@ func benchGet(b *testing.B, fresh Factory) {
 }
 
 // benchScan counts one operation for each pair.
-func benchScan(b *testing.B, fresh Factory) {
-	e := benchOpen(b, fresh, benchKeys)
+func (suite Suite) benchScan(b *testing.B) {
+	e := suite.benchOpen(b, benchKeys)
 	s, err := e.Snapshot()
 	require.NoError(b, err)
 	defer s.Close()
@@ -106,10 +106,8 @@ func benchScan(b *testing.B, fresh Factory) {
 	meter.stop()
 }
 
-func benchOpen(b *testing.B, fresh Factory, keys uint64) engine.Engine {
-	e, err := fresh(b)()
-	require.NoError(b, err)
-	b.Cleanup(func() { _ = e.Close() })
+func (suite Suite) benchOpen(b *testing.B, keys uint64) engine.Engine {
+	e := suite.Begin(b, ReadsNewest).Engine
 	value := make([]byte, benchValueBytes)
 	for i := uint64(0); i < keys; {
 		var batch engine.Batch

@@ -11,13 +11,21 @@ import (
 	"tinykv/kv/engine/mem"
 )
 
-func fresh(testing.TB) enginetest.Open {
-	disk := mem.NewDisk(rand.New(rand.NewPCG(1, 1)), mem.Options{})
-	return func() (engine.Engine, error) { return mem.Open(disk) }
+var suite = enginetest.Suite{Open: openDisk}
+
+// disks has the simulated disk that stands for each directory of the suite.
+var disks = map[string]*mem.Disk{}
+
+func openDisk(t testing.TB, dir string) (engine.Engine, error) {
+	if disks[dir] == nil {
+		disks[dir] = mem.NewDisk(rand.New(rand.NewPCG(1, 1)), mem.Options{})
+		t.Cleanup(func() { delete(disks, dir) })
+	}
+	return mem.Open(disks[dir])
 }
 
-func TestConformance(t *testing.T) { enginetest.Run(t, fresh) }
+func TestConformance(t *testing.T) { suite.Run(t) }
 
-func FuzzEngine(f *testing.F) { enginetest.Fuzz(f, "./kv/engine/mem", fresh) }
+func FuzzEngine(f *testing.F) { suite.Fuzz(f) }
 
-func BenchmarkEngine(b *testing.B) { enginetest.Benchmark(b, fresh) }
+func BenchmarkEngine(b *testing.B) { suite.Benchmark(b) }

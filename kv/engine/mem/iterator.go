@@ -87,7 +87,7 @@ func (it *iterator) land(off position, search func(*versions) *version) bool {
 	defer e.disk.mu.RUnlock()
 	it.key, it.value = nil, nil
 	if err := it.s.usable(); err != nil {
-		it.at, it.err = stopped, err
+		it.stop(err)
 		return false
 	}
 	v := search(e.versions)
@@ -97,7 +97,7 @@ func (it *iterator) land(off position, search func(*versions) *version) bool {
 	}
 	value, err := v.read()
 	if err != nil {
-		it.at, it.err = stopped, err
+		it.stop(err)
 		return false
 	}
 	it.at = onPair
@@ -106,16 +106,43 @@ func (it *iterator) land(off position, search func(*versions) *version) bool {
 	return true
 }
 
-func (it *iterator) Valid() bool   { return it.at == onPair }
-func (it *iterator) Key() []byte   { return it.key }
-func (it *iterator) Value() []byte { return it.value }
-func (it *iterator) Err() error    { return it.err }
+// stop makes all later moves fail. err is nil if the iterator is closed.
+func (it *iterator) stop(err error) {
+	it.at = stopped
+	it.key, it.value = nil, nil
+	it.err = err
+}
+
+// followSnapshot stops the iterator if its snapshot is closed. The snapshot can't do that itself,
+// because it doesn't know its iterators.
+func (it *iterator) followSnapshot() {
+	if it.at != stopped && it.s.closed.Load() {
+		it.stop(engine.ErrClosed)
+	}
+}
+
+func (it *iterator) Valid() bool {
+	it.followSnapshot()
+	return it.at == onPair
+}
+
+func (it *iterator) Key() []byte {
+	it.followSnapshot()
+	return it.key
+}
+
+func (it *iterator) Value() []byte {
+	it.followSnapshot()
+	return it.value
+}
+
+func (it *iterator) Err() error {
+	it.followSnapshot()
+	return it.err
+}
 
 func (it *iterator) Close() error {
 	err := it.err
-	it.at = stopped
-	it.key = nil
-	it.value = nil
-	it.err = nil
+	it.stop(nil)
 	return err
 }

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
+	"sync/atomic"
 
 	"tinykv/kv/engine"
 )
@@ -14,8 +15,7 @@ type snapshot struct {
 	e   *Engine
 	seq uint64
 
-	// What follows is guarded by disk.mu.
-	closed bool
+	closed atomic.Bool // changes only under disk.mu
 }
 
 // Snapshot implements engine.Engine.
@@ -67,10 +67,10 @@ func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Itera
 func (s *snapshot) Close() error {
 	s.e.disk.mu.Lock()
 	defer s.e.disk.mu.Unlock()
-	if s.closed {
+	if s.closed.Load() {
 		return engine.ErrClosed
 	}
-	s.closed = true
+	s.closed.Store(true)
 	at, _ := slices.BinarySearch(s.e.snapshots, s.seq)
 	s.e.snapshots = slices.Delete(s.e.snapshots, at, at+1)
 	s.e.versions.collect(s.e.oldest())
@@ -80,7 +80,7 @@ func (s *snapshot) Close() error {
 
 // usable needs disk.mu.
 func (s *snapshot) usable() error {
-	if s.closed || s.e.dead {
+	if s.closed.Load() || s.e.dead {
 		return engine.ErrClosed
 	}
 	return nil

@@ -10,36 +10,29 @@ import (
 	"tinykv/kv/engine/pebble"
 )
 
-// fresh creates stores in memory, because the cases wait for thousands of syncs.
-func fresh(t testing.TB) enginetest.Open { return in(enginetest.MemoryDir(t)) }
-
-// freshOnDisk creates stores on disk.
-func freshOnDisk(t testing.TB) enginetest.Open { return in(t.TempDir()) }
-
-func in(dir string) enginetest.Open {
-	return func() (engine.Engine, error) { return pebble.Open(dir, pebble.Options{}) }
+// onDisk returns the suite for engines with these options.
+func onDisk(opts pebble.Options) enginetest.Suite {
+	open := func(_ testing.TB, dir string) (engine.Engine, error) { return pebble.Open(dir, opts) }
+	return enginetest.Suite{Open: open}
 }
 
-func TestConformance(t *testing.T) { enginetest.Run(t, fresh) }
+// inMemory is like onDisk, but its syncs take no time.
+func inMemory(opts pebble.Options) enginetest.Suite {
+	suite := onDisk(opts)
+	suite.InMemory = true
+	return suite
+}
+
+func TestConformance(t *testing.T) { inMemory(pebble.Options{}).Run(t) }
 
 // With the options of a replica the contract is the same: a synced write flushes the memory table,
 // and a read drains the write buffer.
 func TestConformanceUnlogged(t *testing.T) {
-	enginetest.Run(t, func(t testing.TB) enginetest.Open {
-		dir := enginetest.MemoryDir(t)
-		return func() (engine.Engine, error) {
-			return pebble.Open(dir, pebble.Options{Unlogged: true, WriteBuffer: true, SeparateValues: true})
-		}
-	})
+	inMemory(pebble.Options{Unlogged: true, WriteBuffer: true, SeparateValues: true}).Run(t)
 }
 
-func FuzzEngine(f *testing.F) { enginetest.Fuzz(f, "./kv/engine/pebble", fresh) }
+func TestConformanceOnDisk(t *testing.T) { onDisk(pebble.Options{}).RunHeavy(t) }
 
-func BenchmarkEngine(b *testing.B) { enginetest.Benchmark(b, freshOnDisk) }
+func FuzzEngine(f *testing.F) { inMemory(pebble.Options{}).Fuzz(f) }
 
-// TestConformanceOnDisk runs the most write-heavy cases on a real disk.
-func TestConformanceOnDisk(t *testing.T) {
-	for _, name := range []string{"old_snapshot_survives_a_flood", "many_writers", "reopen_much"} {
-		t.Run(name, func(t *testing.T) { enginetest.Lookup(name).Run(t, freshOnDisk) })
-	}
-}
+func BenchmarkEngine(b *testing.B) { onDisk(pebble.Options{}).Benchmark(b) }

@@ -101,14 +101,14 @@ func lastLines(lines []string, n int) []string {
 	return append([]string{note}, lines[omitted:]...)
 }
 
-// replayCommand returns the command that runs a seed again.
-func (r *reporter) replayCommand(seed uint64) string {
+// ReplayCommand returns the command that runs a seed of the test with this name again.
+func ReplayCommand(name string, seed uint64) string {
 	pkg := packagePath()
 	if stage, graded := strings.CutPrefix(pkg, "./labs/tests/"); graded {
-		test, _, _ := strings.Cut(r.t.Name(), "/")
+		test, _, _ := strings.Cut(name, "/")
 		return GradedCommand(stage, test, seed)
 	}
-	pattern := "^" + strings.ReplaceAll(r.t.Name(), "/", "$/^") + "$"
+	pattern := "^" + strings.ReplaceAll(name, "/", "$/^") + "$"
 	return fmt.Sprintf("go test %s -count=1 -run '%s' -seed=%d", pkg, pattern, seed)
 }
 

@@ -149,7 +149,7 @@ func (s *seededTest[O]) fail(first Outcome) {
 	}
 	when := fmt.Sprintf("seed %d, after %d events", out.Seed, out.Events)
 	s.t.Fatal(s.failureText(out, when) + s.saveRun(out, s.simulator.Shrink != nil) +
-		"    replay:   " + s.replayCommand(out.Seed))
+		"    replay:   " + ReplayCommand(s.t.Name(), out.Seed))
 }
 
 // replayFile implements the flag -replay.

@@ -290,15 +290,30 @@ func sumFile(path string) (sum [sha256.Size]byte, err error) {
 type place struct {
 	module  string // path of the module, with which file names in stack traces begin
 	testDir string
-	own     map[string]bool // the files that the learner writes in this stage
-	files   map[string]bool // the names of the test files
+	suite   map[string]string // the paths of the files in Stage.SuiteDir, by their names
+	own     map[string]bool   // the files that the learner writes in this stage
+	files   map[string]bool   // the names of the test files
 	logs    map[string]bool
 	stubs   map[string]string // by the text of a stub's panic: "snapshot.Get in kv/engine/badger/snapshot.go"
+}
+
+// suiteFiles returns the paths of the files in dir, by their names. dir may be empty.
+func suiteFiles(root, dir string) map[string]string {
+	if dir == "" {
+		return nil
+	}
+	paths := map[string]string{}
+	entries, _ := os.ReadDir(filepath.Join(root, filepath.FromSlash(dir))) // the compiler reports a missing package
+	for _, e := range entries {
+		paths[e.Name()] = path.Join(dir, e.Name())
+	}
+	return paths
 }
 
 func newPlace(opts Options, stage course.Stage, sources *testSources) place {
 	p := place{module: modulePath(opts.Root), testDir: stage.TestDir, files: sources.files, logs: sources.logs,
 		own: map[string]bool{}, stubs: map[string]string{}}
+	p.suite = suiteFiles(opts.Root, stage.SuiteDir)
 	for _, file := range stage.Files() {
 		p.own[file] = true
 	}

@@ -237,6 +237,8 @@ func failureMessage(e execution, p place) string {
 	if isTestFile(fileOf(*reason)) {
 		// a helper of another package is in another directory, which the output doesn't name
 		message += "\nat " + path.Join(p.testDir, reason.at)
+	} else if file, inSuite := p.suite[fileOf(*reason)]; inSuite {
+		message += "\nat " + path.Join(path.Dir(file), reason.at)
 	}
 	if others > 0 {
 		message += fmt.Sprintf("\n(and %d more that failed)", others)

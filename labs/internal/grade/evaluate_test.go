@@ -10,7 +10,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var testPlace = place{module: "tinykv", testDir: "labs/tests/1a", files: map[string]bool{"x_test.go": true},
+var testPlace = place{
+	suite:  map[string]string{"cases.go": "kv/engine/enginetest/cases.go"},
+	module: "tinykv", testDir: "labs/tests/1a", files: map[string]bool{"x_test.go": true},
 	own:   map[string]bool{"kv/engine/badger/open.go": true},
 	stubs: map[string]string{"1a: Open is not implemented": "Open in kv/engine/badger/open.go"}}
 
@@ -135,6 +137,14 @@ func TestEvaluate(t *testing.T) {
 				exit: 1,
 			},
 			Failed, "no leader",
+		},
+		"a failure in the suite that the stage's tests call": {
+			execution{
+				transcript: transcript{test: "TestX", proved: true, proofCode: 1, fails: 1, failed: []string{"TestX"},
+					blocks: []block{{"TestX", "cases.go:30", "no pair"}}},
+				exit: 1,
+			},
+			Failed, "no pair\nat kv/engine/enginetest/cases.go:30",
 		},
 		"interrupted": {execution{cancelled: true, transcript: transcript{proved: true, passes: 1}},
 			NotRun, "interrupted"},

@@ -25,7 +25,7 @@ var leftOut = []string{
 	"labs/internal/proof/", "labs/internal/typecheck/", "labs/internal/xref/",
 
 	// Only tests that no stage grades use these.
-	"doc/browser/", "kv/engine/enginetest/", "kv/sim/workload/",
+	"doc/browser/", "kv/sim/workload/",
 }
 
 // gradedTests matches the files in the directory of a stage's tests.

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/engine/enginetest"
 	"tinykv/labs/tests/explain"
 )
 
@@ -45,30 +46,36 @@ var damageCases = []struct {
 
 func flipBit(value []byte) { value[10] ^= 4 }
 
-// eachDamage damages an engine as each of damageCases says, and runs check on a snapshot of it.
-// check reports whether it read the damaged value from the file.
-func eachDamage(t *testing.T, check func(s *snapshot, damaged location) bool) {
+// damagedEngine is an engine with one damaged value.
+type damagedEngine struct {
+	t        *testing.T
+	h        *enginetest.Harness
+	snapshot *enginetest.Snapshot
+	damage   location
+}
+
+// eachDamage damages an engine as each of damageCases says, and calls check. check reports whether
+// it read the damaged value from the file.
+func eachDamage(t *testing.T, check func(d *damagedEngine) bool) {
 	found := 0
 	for _, c := range damageCases {
-		h := open(t, damageReported)
+		h := suite.Begin(t, enginetest.DamageReported)
 		var ops []engine.Op
 		for _, cf := range engine.CFs {
 			for _, key := range damageKeys {
-				ops = append(ops, put(cf, key, location{cf, key}.value()))
+				ops = append(ops, enginetest.Put(cf, key, location{cf, key}.value()))
 			}
 		}
-		h.write(ops...)
-		h.close()
-		h.step("open the directory again")
-		h.reopen()
-		h.step("in the files of the engine: %s in the value of %v", c.what, c.at)
-		h.changeFiles([]byte(c.at.value()), c.do)
-		s := h.snapshot()
-		if check(s, c.at) {
+		h.Write(ops...)
+		h.Restart()
+		h.Step("in the files of the engine: %s in the value of %v", c.what, c.at)
+		changeFiles(t, h.Dir, []byte(c.at.value()), c.do)
+		s := h.Snapshot()
+		if check(&damagedEngine{t: t, h: h, snapshot: s, damage: c.at}) {
 			found++
 		}
-		s.close()
-		h.close()
+		s.Close()
+		h.Close()
 	}
 	if found == 0 {
 		t.Fatal("the test damaged nothing that the engine reads")
@@ -77,10 +84,10 @@ func eachDamage(t *testing.T, check func(s *snapshot, damaged location) bool) {
 
 // changeFiles changes a value wherever the engine stores it. It writes in place, so an engine that
 // maps the file sees it.
-func (h *harness) changeFiles(value []byte, change func(value []byte)) {
-	h.t.Helper()
+func changeFiles(t *testing.T, dir string, value []byte, change func(value []byte)) {
+	t.Helper()
 	changed := false
-	err := filepath.WalkDir(h.dir, func(path string, e fs.DirEntry, err error) error {
+	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
 			return err
 		}
@@ -99,26 +106,26 @@ func (h *harness) changeFiles(value []byte, change func(value []byte)) {
 		return errors.Join(err, f.Close())
 	})
 	if err != nil || !changed {
-		h.t.Fatalf("no file of the engine contains the value (%v)", err)
+		t.Fatalf("no file of the engine contains the value (%v)", err)
 	}
 }
 
 func TestDamagedValueIsErrCorrupt(t *testing.T) {
-	eachDamage(t, func(s *snapshot, damaged location) (found bool) {
+	eachDamage(t, func(d *damagedEngine) (found bool) {
 		for _, cf := range engine.CFs {
 			for _, key := range damageKeys {
 				at := location{cf, key}
-				if at != damaged {
-					s.wantValue(cf, key, at.value())
+				if at != d.damage {
+					d.snapshot.WantValue(cf, key, at.value())
 					continue
 				}
-				got, err := s.get(cf, key)
+				got, err := d.snapshot.Get(cf, key)
 				if err == nil && string(got) == at.value() {
 					continue // from a cache
 				}
 				found = true
 				if !errors.Is(err, engine.ErrCorrupt) {
-					s.h.fail("an error that is engine.ErrCorrupt", explain.Value(got, err))
+					d.h.Fail("an error that is engine.ErrCorrupt", explain.Value(got, err))
 				}
 			}
 		}
@@ -127,64 +134,67 @@ func TestDamagedValueIsErrCorrupt(t *testing.T) {
 }
 
 func TestIteratorStopsAtDamage(t *testing.T) {
-	eachDamage(t, func(s *snapshot, damaged location) (found bool) {
+	eachDamage(t, func(d *damagedEngine) (found bool) {
 		for _, cf := range engine.CFs {
-			found = s.walkUntilDamage(cf, damaged, false) || found
-			found = s.walkUntilDamage(cf, damaged, true) || found
-		}
-		// A range without the damaged pair is readable.
-		var below, above []pair
-		for _, key := range damageKeys {
-			if p := (pair{key, location{damaged.cf, key}.value()}); key < damaged.key {
-				below = append(below, p)
-			} else if key > damaged.key {
-				above = append(above, p)
+			for _, backward := range []bool{false, true} {
+				if d.walkUntilDamage(cf, backward) {
+					found = true
+				}
 			}
 		}
-		s.wantPairs(damaged.cf, "", damaged.key, below...)
-		s.wantPairs(damaged.cf, damaged.key+"\x00", "", above...)
+		// A range without the damaged pair is readable.
+		cf := d.damage.cf
+		model := enginetest.Model{}
+		for _, key := range damageKeys {
+			model.Apply(enginetest.Put(cf, key, location{cf, key}.value()))
+		}
+		below, above := d.damage.key, d.damage.key+"\x00"
+		d.snapshot.WantPairs(cf, "", below, model.Pairs(cf, "", below)...)
+		d.snapshot.WantPairs(cf, above, "", model.Pairs(cf, above, "")...)
 		return found
 	})
 }
 
 // walkUntilDamage walks over a column family, and reports whether the damaged pair stopped the
 // iterator.
-func (v *snapshot) walkUntilDamage(cf engine.CF, damaged location, backward bool) bool {
-	v.h.t.Helper()
-	w := v.iterator(cf, "", "")
+func (d *damagedEngine) walkUntilDamage(cf engine.CF, backward bool) bool {
+	d.t.Helper()
+	w := d.snapshot.Iterator(cf, "", "")
 	keys := slices.Clone(damageKeys)
-	start := w.first
-	move := w.next
+	start, move := w.First, w.Next
 	if backward {
 		slices.Reverse(keys)
-		start, move = w.last, w.prev
+		start, move = w.Last, w.Prev
 	}
 	moved := start()
 	for _, key := range keys {
 		at := location{cf, key}
-		if !moved && at == damaged {
-			w.wantDamage()
+		if !moved && at == d.damage {
+			d.wantStopped(w)
 			return true
 		}
-		w.wantPair(moved, key, at.value())
+		w.WantPair(moved, key, at.value())
 		moved = move()
 	}
-	w.wantNoPair(moved)
-	w.close()
+	w.WantNoPair(moved)
+	w.Close()
 	return false
 }
 
-// wantDamage checks an iterator that a damaged pair has stopped, and closes it.
-func (w *iterator) wantDamage() {
-	h := w.s.h
-	h.t.Helper()
-	for _, again := range []func() bool{func() bool { return false }, w.next, w.prev} {
-		if again() || w.it.Valid() || w.it.Key() != nil || !errors.Is(w.it.Err(), engine.ErrCorrupt) {
-			h.fail("false, on no pair, and Err() is engine.ErrCorrupt", w.describe(w.it.Valid()))
+// wantStopped checks an iterator that the damaged pair has stopped, and closes it.
+func (d *damagedEngine) wantStopped(w *enginetest.Iterator) {
+	d.t.Helper()
+	wantCorrupt := func(moved bool) {
+		d.t.Helper()
+		if moved || w.Raw.Valid() || w.Raw.Key() != nil || !errors.Is(w.Raw.Err(), engine.ErrCorrupt) {
+			d.h.Fail("false, on no pair, and Err() is engine.ErrCorrupt", w.Describe(w.Raw.Valid()))
 		}
 	}
-	w.step("Close()")
-	if err := w.it.Close(); !errors.Is(err, engine.ErrCorrupt) {
-		h.fail("Close returns Err(), which is engine.ErrCorrupt", explain.Error(err))
+	wantCorrupt(false)
+	wantCorrupt(w.Next())
+	wantCorrupt(w.Prev())
+	w.Step("Close()")
+	if err := w.Raw.Close(); !errors.Is(err, engine.ErrCorrupt) {
+		d.h.Fail("Close returns Err(), which is engine.ErrCorrupt", explain.Error(err))
 	}
 }

@@ -15,7 +15,7 @@
 //  3. Keys and values are quoted and short, and nil differs from empty.
 //
 // Generate runs a test on generated cases, and shrinks a failure to a few steps.
-// One case in twenty is large (large.go).
+// One case in twenty is large (large.go). Fuzz runs the same test under go test -fuzz.
 //
 // The package imports nothing of the product, so all stages can use it.
 package explain

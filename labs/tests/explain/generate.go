@@ -112,7 +112,11 @@ func report(failure string, t testing.TB, stage string, seed uint64) string {
 		const head = 8
 		lines = slices.Replace(lines, head, head+cut+1, fmt.Sprintf("%14s(%d more lines)", "", cut+1))
 	}
-	return strings.Join(lines, "\n") + "\n    replay:   " + simkit.GradedCommand(stage, t.Name(), seed)
+	command := simkit.GradedCommand(stage, t.Name(), seed)
+	if stage == "" { // no stage grades this test
+		command = simkit.ReplayCommand(t.Name(), seed)
+	}
+	return strings.Join(lines, "\n") + "\n    replay:   " + command
 }
 
 // Case is one run of a generated test. It is a testing.TB on which any failure ends the case.

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"testing"
+
+	"tinykv/labs/course"
 )
 
 var (
@@ -21,7 +23,11 @@ func TestRulesOfTestsAndHandoutsAreTheSame(t *testing.T) {
 	}
 	for _, dir := range stages {
 		stage := filepath.Base(dir)
-		tests := rules(t, filepath.Join(dir, "*_test.go"), ruleInTests)
+		files := filepath.Join(dir, "*_test.go")
+		if s, _ := course.ByID(stage); s.SuiteDir != "" {
+			files = filepath.Join("../../..", s.SuiteDir, "*.go")
+		}
+		tests := rules(t, files, ruleInTests)
 		handout := rules(t, "../../handouts/"+stage+".md", ruleInHandout)
 		for id := range tests {
 			if !handout[id] {

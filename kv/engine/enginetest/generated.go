@@ -1,0 +1,376 @@
+// Generated batches, snapshots, reads and moves of iterators, compared with a Model.
+
+package enginetest
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"tinykv/kv/engine"
+	"tinykv/labs/tests/explain"
+)
+
+// TestGeneratedHistories draws the calls of each history from a seed.
+func (suite Suite) TestGeneratedHistories(t *testing.T) {
+	explain.Generate(t, suite.Stage, 60, suite.histories(t))
+}
+
+// Fuzz lets the fuzzer choose the calls of each history.
+func (suite Suite) Fuzz(f *testing.F) {
+	explain.Fuzz(f, suite.histories(f))
+}
+
+// historiesPerEngine is how many histories share an engine. Opening an engine takes as long as many
+// histories, but old versions slow it down.
+const historiesPerEngine = 40
+
+// histories returns a test that generates and checks one history in each call.
+func (suite Suite) histories(t testing.TB) func(*explain.Case) {
+	t.Helper()
+	shared := suite.Begin(t, SnapshotHoldsEngine)
+	count := 0
+	return func(c *explain.Case) {
+		count++
+		if count%historiesPerEngine == 0 {
+			shared.replaceEngine(c.TB, fmt.Sprint("db", count))
+		}
+		h := &Harness{Engine: shared.Engine, Rule: ErrorsNamed, t: c, suite: suite}
+		g := &generator{Harness: h, c: c, model: Model{}}
+		g.run()
+	}
+}
+
+// replaceEngine deletes the engine, and opens an empty one in a directory with the given name. It
+// reports a failure to running, because a fuzz target must not call the methods of its testing.F.
+func (h *Harness) replaceEngine(running testing.TB, name string) {
+	owner := h.t
+	h.t = running
+	defer func() { h.t = owner }()
+	h.Close()
+	_ = os.RemoveAll(h.Dir) // the end of the test tries again
+	h.Dir = filepath.Join(filepath.Dir(h.Dir), name)
+	h.Reopen()
+}
+
+// Some keys are prefixes of others. Some have the extreme bytes, or bytes that badger uses itself.
+var generatedKeys = []string{
+	"a", "b", "a\x00", "ab", "\x00", "\xff", "\xff\xff", "a\xff", "!badger!", "l", strings.Repeat("k", 300),
+}
+
+// generatedCFs are the alternatives for the column families of a history.
+var generatedCFs = [][]engine.CF{
+	{engine.Default, engine.Lock, engine.Write},
+	{engine.Raw, engine.RawLock, engine.RawWrite},
+	{engine.Meta, engine.Lock, engine.Write},
+}
+
+// mostKeys is the number of additional keys in a large case.
+const mostKeys = 1100
+
+// moreKeys returns n keys between a and ab.
+func moreKeys(n int) (keys []string) {
+	for i := range n {
+		keys = append(keys, fmt.Sprintf("a-%04d", i))
+	}
+	return keys
+}
+
+// generator makes calls of any kind. A call that needs a snapshot or an iterator takes an open one,
+// or opens one.
+type generator struct {
+	*Harness
+	c       *explain.Case
+	cfs     []engine.CF
+	model   Model
+	writes  int // counts the batches
+	views   []view
+	cursors []*cursor
+}
+
+// view is an open snapshot, and its content.
+type view struct {
+	*Snapshot
+	model Model
+}
+
+// cursor is an open iterator, its pairs, and its position.
+type cursor struct {
+	*Iterator
+	snapshot   *Snapshot
+	pairs      []Pair
+	at         int // an index of pairs; -1 and len(pairs) are the two ends
+	positioned bool
+}
+
+// run generates one history.
+func (g *generator) run() {
+	defer g.abandonViews()
+	g.cfs = explain.Pick(g.c, generatedCFs...)
+	g.deleteAll()
+	for range g.c.Steps(80) {
+		call := explain.Pick(g.c,
+			g.write, g.write,
+			g.get, g.get,
+			g.scan,
+			g.move, g.move, g.move, g.move, g.move, g.move,
+			g.release,
+		)
+		call()
+	}
+}
+
+// abandonViews closes the open snapshots, also after a failure. Otherwise the engine could not be
+// closed.
+func (g *generator) abandonViews() {
+	for _, v := range g.views {
+		v.closed = true
+		_ = v.Raw.Close()
+	}
+}
+
+// deleteAll deletes what earlier histories have written.
+func (g *generator) deleteAll() {
+	keys := slices.Concat(generatedKeys, moreKeys(explain.Grows(g.c, mostKeys)))
+	var ops []engine.Op
+	for _, cf := range g.cfs {
+		for _, key := range keys {
+			ops = append(ops, Delete(cf, key))
+		}
+	}
+	g.Write(ops...)
+	g.steps = []string{"Write{delete all keys of the test}"}
+}
+
+func (g *generator) cf() engine.CF { return explain.Pick(g.c, g.cfs...) }
+
+func (g *generator) key() string { return explain.Pick(g.c, generatedKeys...) }
+
+// bound returns a key, or none.
+func (g *generator) bound() string { return explain.Pick(g.c, "", g.key(), g.key()+"\x00") }
+
+func (g *generator) value() string {
+	digit := strconv.Itoa(g.c.IntN(10))
+	return strings.Repeat(digit, explain.Pick(g.c, 1, 0, 3, 5000))
+}
+
+// syncEvery makes few batches synced. A sync is slow, but it makes some engines flush their memory.
+const syncEvery = 12
+
+// write writes a batch.
+func (g *generator) write() {
+	var ops []engine.Op
+	if g.c.Large() && g.c.OneIn(3) {
+		ops = g.manyOps()
+	}
+	for range 1 + g.c.IntN(5) {
+		cf := g.cf()
+		key := g.key()
+		value := g.value()
+		if len(ops) > 0 && g.c.OneIn(2) {
+			cf = ops[0].CF
+		}
+		switch n := g.c.IntN(12); {
+		case n < 9:
+			ops = append(ops, Put(cf, key, value))
+		case n < 11:
+			ops = append(ops, Delete(cf, key))
+		default:
+			ops = append(ops, DeleteRange(cf, g.bound(), g.bound()))
+		}
+	}
+	g.Rule = ErrorsNamed
+	g.writes++
+	if g.writes%syncEvery == 0 {
+		g.WriteSynced(ops...)
+	} else {
+		g.Write(ops...)
+	}
+	g.model.Apply(ops...)
+}
+
+// manyOps returns the puts or the deletes of a large case.
+func (g *generator) manyOps() (ops []engine.Op) {
+	cf := g.cf()
+	deletes := g.c.OneIn(4)
+	for _, key := range moreKeys(g.c.Scale(0, mostKeys)) {
+		if deletes {
+			ops = append(ops, Delete(cf, key))
+		} else {
+			ops = append(ops, Put(cf, key, key))
+		}
+	}
+	return ops
+}
+
+// maxViews bounds the open snapshots.
+const maxViews = 3
+
+// view returns an open snapshot, which may be a new one.
+func (g *generator) view() view {
+	if age := g.c.IntN(len(g.views) + 1); age > 0 {
+		return g.views[len(g.views)-age]
+	}
+	if len(g.views) == maxViews {
+		g.closeView(0)
+	}
+	v := view{g.Snapshot(), g.model.clone()}
+	g.views = append(g.views, v)
+	return v
+}
+
+// ruleOf returns the rule that a wrong read of a snapshot breaks.
+func (g *generator) ruleOf(v view, cf engine.CF, otherwise explain.Rule) explain.Rule {
+	if !maps.Equal(v.model[cf], g.model[cf]) {
+		return SnapshotImmutable
+	}
+	return otherwise
+}
+
+// get reads a key.
+func (g *generator) get() {
+	v := g.view()
+	cf := g.cf()
+	key := g.bound()
+	g.Rule = g.ruleOf(v, cf, ReadsNewest)
+	g.Step("%s.Get(%v, %s)", v.name, cf, quote(key))
+	g.lend(key, func(buffer []byte) {
+		got, err := v.Raw.Get(cf, buffer)
+		want, exists := v.model[cf][key]
+		switch {
+		case exists && (err != nil || got == nil || string(got) != want):
+			g.Fail("the value "+quote(want), explain.Value(got, err))
+		case !exists && !errors.Is(err, engine.ErrNotFound):
+			g.Fail("an error that is engine.ErrNotFound", explain.Value(got, err))
+		}
+		clear(got) // the value belongs to the caller
+	})
+}
+
+// lend calls use with the key in a larger buffer. It checks that the buffer is unchanged, and then
+// overwrites the buffer, as a caller may.
+func (g *generator) lend(key string, use func([]byte)) {
+	lent := explain.Input(key)
+	buffer := lent[:cap(lent)]
+	before := string(buffer)
+	use(lent)
+	if string(buffer) != before {
+		g.Rule = BytesOwned
+		g.Fail(fmt.Sprintf("the buffer with the key stays %q", before), fmt.Sprintf("%q", buffer))
+	}
+	clear(buffer)
+}
+
+// scan reads a range in both directions.
+func (g *generator) scan() {
+	v := g.view()
+	cf := g.cf()
+	lower, upper := g.bound(), g.bound()
+	g.Rule = g.ruleOf(v, cf, IteratorComplete)
+	v.WantPairs(cf, lower, upper, v.model.Pairs(cf, lower, upper)...)
+}
+
+// move makes a few moves with one of the two newest iterators.
+func (g *generator) move() {
+	if len(g.cursors) == 0 || g.c.OneIn(12) {
+		g.openCursor()
+	}
+	age := g.c.IntN(min(2, len(g.cursors)))
+	w := g.cursors[len(g.cursors)-1-age]
+	g.Rule = IteratorPosition
+	for range 1 + g.c.IntN(3) {
+		moved := g.moveOnce(w)
+		w.positioned = true
+		w.wantAt(moved, w.pairs, w.at)
+	}
+}
+
+func (g *generator) openCursor() {
+	v := g.view()
+	cf := g.cf()
+	lower := g.bound()
+	upper := explain.Pick(g.c, "", g.bound())
+	g.cursors = append(g.cursors, &cursor{
+		Iterator: v.Iterator(cf, lower, upper),
+		snapshot: v.Snapshot,
+		pairs:    v.model.Pairs(cf, lower, upper),
+		at:       -1,
+	})
+}
+
+// moveOnce makes the same move with the iterator and with w.at. It returns the iterator's result.
+func (g *generator) moveOnce(w *cursor) (moved bool) {
+	switch explain.Pick(g.c, "Next", "Prev", "Next", "Prev", "First", "Last", "SeekGE", "SeekLT") {
+	case "Next":
+		w.at = min(w.at+1, len(w.pairs))
+		return w.Next()
+	case "Prev":
+		if !w.positioned {
+			w.at = len(w.pairs)
+		}
+		w.at = max(w.at-1, -1)
+		return w.Prev()
+	case "First":
+		w.at = 0
+		return w.First()
+	case "Last":
+		w.at = len(w.pairs) - 1
+		return w.Last()
+	case "SeekGE":
+		key := g.seekTarget(w)
+		w.at = countBelow(w.pairs, key)
+		w.Step("SeekGE(" + quote(key) + ")")
+		g.lend(key, func(buffer []byte) { moved = w.Raw.SeekGE(buffer) })
+	case "SeekLT":
+		key := g.seekTarget(w)
+		w.at = countBelow(w.pairs, key) - 1
+		w.Step("SeekLT(" + quote(key) + ")")
+		g.lend(key, func(buffer []byte) { moved = w.Raw.SeekLT(buffer) })
+	}
+	return moved
+}
+
+// seekTarget returns a key for a seek. Sometimes it is the key on which the iterator is already.
+func (g *generator) seekTarget(w *cursor) string {
+	key := g.bound()
+	if w.at >= 0 && w.at < len(w.pairs) && g.c.OneIn(3) {
+		return w.pairs[w.at].Key
+	}
+	return key
+}
+
+// release closes an iterator or a snapshot.
+func (g *generator) release() {
+	switch {
+	case g.c.OneIn(2) && len(g.cursors) > 0:
+		i := g.c.IntN(len(g.cursors))
+		g.cursors[i].Close()
+		g.cursors = slices.Delete(g.cursors, i, i+1)
+	case len(g.views) > 0:
+		g.closeView(g.c.IntN(len(g.views)))
+	}
+}
+
+// closeView closes a snapshot, and checks that the snapshot and its iterators are closed.
+func (g *generator) closeView(i int) {
+	v := g.views[i]
+	g.views = slices.Delete(g.views, i, i+1)
+	g.Rule = ErrorsNamed
+	v.Close()
+	v.wantClosed()
+	var open []*cursor
+	for _, w := range g.cursors {
+		if w.snapshot == v.Snapshot {
+			w.wantSnapshotClosed()
+		} else {
+			open = append(open, w)
+		}
+	}
+	g.cursors = open
+}

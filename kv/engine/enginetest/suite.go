@@ -1,0 +1,70 @@
+// Suite: the engine under test, and how its cases are run.
+
+package enginetest
+
+import (
+	"cmp"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"tinykv/kv/engine"
+	"tinykv/labs/tests/explain"
+)
+
+// Suite tests one kind of engine. Each method whose name begins with Test is a case. The cases must
+// not run in parallel, because some of them measure the memory of the process.
+type Suite struct {
+	// Stage is the id of the stage that grades the cases, or empty. It decides which command
+	// replays a failure.
+	Stage string
+
+	// Open opens the engine whose data is in dir. The first call for a directory creates the
+	// engine.
+	Open func(t testing.TB, dir string) (engine.Engine, error)
+
+	// InMemory puts the directories into memory if there is room (MemoryDir).
+	InMemory bool
+
+	// WaitLimit bounds every wait for another goroutine. Zero means two minutes, which is enough on
+	// a busy machine.
+	WaitLimit time.Duration
+}
+
+// patience returns WaitLimit, or its default.
+func (suite Suite) patience() time.Duration { return cmp.Or(suite.WaitLimit, 2*time.Minute) }
+
+// Run runs every case as a subtest.
+func (suite Suite) Run(t *testing.T) {
+	for method, value := range reflect.ValueOf(suite).Methods() {
+		if name, isCase := strings.CutPrefix(method.Name, "Test"); isCase {
+			t.Run(name, value.Interface().(func(*testing.T)))
+		}
+	}
+}
+
+// RunHeavy runs only the cases that write most. They are worth a second run on a real disk.
+func (suite Suite) RunHeavy(t *testing.T) {
+	t.Run("OldSnapshotAfterManyWrites", suite.TestOldSnapshotAfterManyWrites)
+	t.Run("ConcurrentWritesAreNotLost", suite.TestConcurrentWritesAreNotLost)
+	t.Run("ReopenKeepsMuchData", suite.TestReopenKeepsMuchData)
+}
+
+// Begin opens an engine in a new directory, and closes it at the end of the test. A failure breaks
+// the given rule until the test changes Harness.Rule.
+func (suite Suite) Begin(t testing.TB, rule explain.Rule) *Harness {
+	t.Helper()
+	h := &Harness{Rule: rule, Dir: suite.newDir(t), t: t, suite: suite}
+	h.start()
+	return h
+}
+
+// newDir returns the path of a directory that doesn't exist yet, and is removed after the test.
+func (suite Suite) newDir(t testing.TB) string {
+	if suite.InMemory {
+		return filepath.Join(MemoryDir(t), "db")
+	}
+	return filepath.Join(t.TempDir(), "db")
+}

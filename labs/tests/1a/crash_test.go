@@ -1,0 +1,170 @@
+// Crashes. The tests copy the files of a running engine, as a killed process would leave them.
+
+package stage1a_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/enginetest"
+	"tinykv/labs/tests/explain"
+)
+
+// copyFiles copies the files of an engine, and returns the directory of the copy.
+func copyFiles(t *testing.T, dir string) string {
+	t.Helper()
+	copied := filepath.Join(t.TempDir(), "copy")
+	require.NoError(t, os.CopyFS(copied, os.DirFS(dir)), "copying the engine's files")
+	require.NoError(t, os.RemoveAll(filepath.Join(copied, "LOCK")))
+	return copied
+}
+
+func TestSyncedWritesSurviveACrash(t *testing.T) {
+	h := suite.Begin(t, enginetest.Durable)
+	model := enginetest.Model{}
+	wantModelAfterCrash := func() {
+		t.Helper()
+		restarted := h.OpenCopy(copyFiles(t, h.Dir), "kill the process", "open the directory again")
+		s := restarted.Snapshot()
+		for _, cf := range engine.CFs {
+			s.WantPairs(cf, "", "", model.Pairs(cf, "", "")...)
+		}
+		s.Close()
+		restarted.Close()
+	}
+	for i := range 5 {
+		ops := []engine.Op{
+			enginetest.Put(engine.Default, fmt.Sprint("key ", i), "v"),
+			enginetest.Put(engine.Lock, "last", fmt.Sprint(i)),
+		}
+		if i == 3 {
+			ops = append(ops, enginetest.DeleteRange(engine.Default, "key 1", "key 3"))
+		}
+		h.WriteSynced(ops...)
+		model.Apply(ops...)
+		wantModelAfterCrash()
+	}
+
+	// An empty synced batch makes earlier buffered writes durable.
+	buffered := enginetest.Put(engine.Write, "buffered", "1")
+	h.Write(buffered)
+	model.Apply(buffered)
+	if err := h.TryWrite(engine.Synced); err != nil {
+		h.Fail("no error: an empty batch with Synced is a sync", explain.Error(err))
+	}
+	wantModelAfterCrash()
+}
+
+// TestTornBatchIsDropped tears the last batch in the engine's log, as a crash can.
+func TestTornBatchIsDropped(t *testing.T) {
+	h := suite.Begin(t, enginetest.BatchAtomic)
+	h.WriteSynced(enginetest.Put(engine.Default, "a", "1"), enginetest.Put(engine.Default, "z", "1"))
+	before := logSizes(t, h.Dir)
+	var puts []engine.Op
+	for i := range 12 {
+		puts = append(puts, enginetest.Put(engine.CFs[i%3], fmt.Sprintf("batch %02d", i), strings.Repeat("x", 40)))
+	}
+	h.WriteSynced(append(puts, enginetest.Delete(engine.Default, "a"))...)
+
+	// The last batch is in the bytes [from, to) of one log.
+	var log string
+	var from, to int64
+	for name, size := range logSizes(t, h.Dir) {
+		if size > before[name] {
+			log = name
+			from, to = before[name], size
+		}
+	}
+	if log == "" {
+		t.Skip("the engine's log does not grow with a batch")
+	}
+
+	const cuts = 6
+	dropped := 0
+	for i := range int64(cuts + 1) {
+		kept := (to - from) * i / cuts
+		dir := copyFiles(t, h.Dir)
+		zeroRange(t, filepath.Join(dir, log), from+kept, to)
+		torn := h.OpenCopy(dir,
+			"copy the files of the engine as a crash would leave them",
+			fmt.Sprintf("keep %d of the %d bytes that the last batch added to the log, "+
+				"as if the rest had not been written", kept, to-from),
+			"open the copy")
+		if !hasLastBatch(t, torn, puts) {
+			dropped++
+		}
+		torn.Close()
+	}
+	if dropped == 0 {
+		t.Fatal("the test tore no batch")
+	}
+}
+
+// hasLastBatch reports whether the engine has the last batch of TestTornBatchIsDropped: the puts,
+// and the delete of "a". It fails if the engine has a part of that batch, or lacks the first batch.
+func hasLastBatch(t *testing.T, h *enginetest.Harness, puts []engine.Op) bool {
+	t.Helper()
+	s := h.Snapshot()
+	h.Rule = enginetest.ReadsNewest
+	found := 0
+	for _, op := range puts {
+		got, err := s.Get(op.CF, string(op.Key))
+		switch {
+		case err == nil:
+			found++
+		case !errors.Is(err, engine.ErrNotFound):
+			h.Fail("the value, or engine.ErrNotFound", explain.Value(got, err))
+		}
+	}
+	got, err := s.Get(engine.Default, "a")
+	deleted := errors.Is(err, engine.ErrNotFound)
+	if err != nil && !deleted {
+		h.Fail(`the value "1", or engine.ErrNotFound: the last batch deletes it`, explain.Value(got, err))
+	}
+
+	h.Rule = enginetest.BatchAtomic
+	all := found == len(puts) && deleted
+	nothing := found == 0 && !deleted
+	if !all && !nothing {
+		h.Fail("all 12 puts and the delete of the last batch, or none of them",
+			fmt.Sprintf("%d of the 12 puts, the delete done: %v", found, deleted))
+	}
+
+	h.Rule = enginetest.Durable
+	s.WantValue(engine.Default, "z", "1") // the first batch was synced, and the log is cut after it
+	s.Close()
+	return all
+}
+
+// zeroRange overwrites the bytes [from, to) of a file with zeros. The engine allocates its log in
+// advance, so bytes that were not written are zero.
+func zeroRange(t *testing.T, path string, from, to int64) {
+	t.Helper()
+	f, err := os.OpenFile(path, os.O_WRONLY, 0)
+	require.NoError(t, err)
+	defer f.Close()
+	_, err = f.WriteAt(make([]byte, to-from), from)
+	require.NoError(t, err)
+}
+
+// logSizes returns the size of each log, without the zeros at its end.
+func logSizes(t *testing.T, dir string) map[string]int64 {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(dir, "*.vlog"))
+	require.NoError(t, err)
+	sizes := map[string]int64{}
+	for _, file := range files {
+		data, err := os.ReadFile(file)
+		require.NoError(t, err)
+		sizes[filepath.Base(file)] = int64(len(bytes.TrimRight(data, "\x00")))
+	}
+	return sizes
+}

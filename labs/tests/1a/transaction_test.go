@@ -1,0 +1,63 @@
+// What follows from badger's transactions: a limit for ranges, and old versions.
+
+package stage1a_test
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"strings"
+	"testing"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/engine/enginetest"
+	"tinykv/labs/tests/explain"
+)
+
+// Badger deletes each key of a range by itself. So it must refuse a range with more keys than a
+// batch may hold, and apply nothing of that batch.
+func TestLargeDeleteRange(t *testing.T) {
+	suite.TestLargeDeleteRange(t)
+
+	h := suite.Begin(t, enginetest.BatchAtomic)
+	const batches, keysPerBatch = 2, 512
+	padding := strings.Repeat("k", engine.MaxKeySize-engine.OpOverhead) // without the overhead, the keys would fit
+	key := func(i int) string { return fmt.Sprintf("%04d", i) + padding }
+	for batch := range batches {
+		var ops []engine.Op
+		for i := range keysPerBatch {
+			ops = append(ops, enginetest.Put(engine.Lock, key(batch*keysPerBatch+i), ""))
+		}
+		h.Write(ops...)
+	}
+	err := h.TryWrite(engine.Buffered,
+		enginetest.Put(engine.Write, "a", "new"),
+		enginetest.DeleteRange(engine.Lock, "", ""),
+		enginetest.Put(engine.Write, "b", "new"),
+	)
+	if !errors.Is(err, engine.ErrTooLarge) {
+		h.Rule = enginetest.ErrorsNamed
+		h.Fail("an error that is engine.ErrTooLarge: 1024 keys of nearly 16 KiB, with engine.OpOverhead for each, "+
+			"exceed engine.MaxBatchSize", explain.Error(err))
+	}
+
+	s := h.Snapshot()
+	first, _ := s.Raw.Get(engine.Lock, []byte(key(0)))
+	last, _ := s.Raw.Get(engine.Lock, []byte(key(batches*keysPerBatch-1)))
+	if first == nil || last == nil {
+		h.Fail("the range is unchanged, because Write returned "+err.Error(), "some of its keys are deleted")
+	}
+	s.WantPairs(engine.Write, "", "")
+}
+
+// Badger keeps every version that an open transaction may read. That shows only after many
+// compactions, so the test looks at the transaction itself.
+func TestClosedSnapshotDiscardsItsTransaction(t *testing.T) {
+	h := suite.Begin(t, enginetest.SnapshotHoldsEngine)
+	s := h.Snapshot()
+	txn := reflect.ValueOf(s.Raw).Elem().FieldByName("txn").Elem().FieldByName("raw").Elem()
+	s.Close()
+	if !txn.FieldByName("discarded").Bool() {
+		h.Fail("the snapshot's transaction is discarded", "it is still open, so badger can never delete old versions")
+	}
+}

@@ -1,0 +1,50 @@
+// Generated cases under go test -fuzz.
+
+package explain
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+)
+
+const (
+	// bytesPerStep is how many choices the fuzzer makes for one step. Further choices are 0.
+	bytesPerStep = 32
+	// fuzzSeeds and fuzzSeedSteps give the size of the random inputs with which the fuzzer begins.
+	fuzzSeeds     = 4
+	fuzzSeedSteps = 40
+)
+
+// Fuzz is like Generate, but the fuzzer of go test makes the choices and shrinks a failure. Each
+// byte of its input is one choice. The test may have only one loop of steps.
+func Fuzz(f *testing.F, test func(*Case)) {
+	for seed := range byte(fuzzSeeds) {
+		input := make([]byte, fuzzSeedSteps*bytesPerStep)
+		_, _ = rand.NewChaCha8([32]byte{seed}).Read(input)
+		f.Add(input)
+	}
+	f.Fuzz(func(t *testing.T, input []byte) {
+		c := &Case{TB: t, given: choicesOf(input)}
+		if !c.fails(test) {
+			return
+		}
+		if c.failure != "" {
+			t.Fatal(c.failure)
+		}
+		c.replay(c.made).run(test) // this time the panic has its stack trace
+		panic(c.panicked)
+	})
+}
+
+// choicesOf divides an input into the choices before the first step, and the choices of each step.
+func choicesOf(input []byte) (all []choices) {
+	for chunk := range slices.Chunk(input, bytesPerStep) {
+		next := choices{step: len(all) > 0}
+		for _, b := range chunk {
+			next.values = append(next.values, int(b))
+		}
+		all = append(all, next)
+	}
+	return all
+}

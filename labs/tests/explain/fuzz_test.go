@@ -1,0 +1,22 @@
+package explain
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestEachByteOfAFuzzInputIsOneChoice(t *testing.T) {
+	padded := func(choices ...byte) []byte { return append(choices, make([]byte, bytesPerStep-len(choices))...) }
+	input := slices.Concat(padded(7), padded(1, 12), []byte{3})
+	var drawn []int
+	c := &Case{TB: t, given: choicesOf(input)}
+	c.run(func(c *Case) {
+		drawn = append(drawn, c.IntN(10))
+		for range c.Steps(5) {
+			drawn = append(drawn, c.IntN(10), c.IntN(10))
+		}
+	})
+	require.Equal(t, []int{7, 1, 2, 3, 0}, drawn)
+}
