@@ -383,7 +383,7 @@ var stages = []Stage{
 		Handout: "labs/handouts/2bb.md", TestDir: "labs/tests/2bb",
 		Functions: []Function{
 			{"kv/raftstore/replica/apply.go", "Replica.apply"},
-			{"kv/raftstore/replica/apply.go", "applier.applyEntry"},
+			{"kv/raftstore/replica/apply.go", "writeApplier.applyWrite"},
 			{"kv/raftstore/replica/propose.go", "Replica.Propose"},
 			{"kv/raftstore/replica/propose.go", "Replica.propose"},
 			{"kv/raftstore/replica/pending.go", "proposalQueue.entryApplied"},

@@ -13,16 +13,40 @@ import (
 	"tinykv/raft"
 )
 
-// applier is one call of apply.
-type applier struct {
-	*Replica
-	w     *Work
+// writeApplier applies writes to an applied state, and collects their operations in batches. It
+// needs no Replica, so it also works in another goroutine (ApplyJob).
+type writeApplier struct {
+	*appliedState
+	data  *dataBatches
 	batch *engine.Batch // the current batch, without the applied position yet; nil before the first operation
 }
 
-// apply applies the committed entries in their order (applyEntry), and passes the result of each
-// entry to entryApplied, which answers the waiting proposals. If entries is empty, apply does
-// nothing.
+// applier applies entries of all kinds, for one call of apply. Entries that are not writes also
+// concern the Raft peer, its waiting requests, and the store.
+type applier struct {
+	writeApplier
+	replica *Replica
+	w       *Work
+}
+
+// newApplier returns an applier that changes the applied state of r, and adds its effects to w.
+func (r *Replica) newApplier(w *Work) applier {
+	writes := writeApplier{appliedState: &r.appliedState, data: &w.Data}
+	return applier{writeApplier: writes, replica: r, w: w}
+}
+
+// apply applies the committed entries in their order, with one applier (newApplier). If entries is
+// empty, apply does nothing. The effect of an entry and the answer for its client must be the same
+// on every replica (R1), so both must depend only on the log.
+//
+// There are four kinds of entries:
+//   - Pass a configuration change to applyConfChange.
+//   - An entry without data has no effect. A new leader appends such an entry (Raft §8).
+//   - Any other entry has a command (command.Decode). Pass a write to applyWrite.
+//   - Pass every other command to applyAdmin.
+//
+// Each entry has a result of the type error, which is the answer for the client that proposed the
+// entry. nil means success. Pass each result to entryApplied, which answers the waiting proposals.
 //
 // A crash must neither lose an entry nor repeat an entry (R4). So:
 //   - After each entry, r.applied is the position of that entry, even if the entry changes no data.
@@ -33,13 +57,16 @@ type applier struct {
 // At the end r.inProgress.applied is the index of the last entry. Raft learns the applied index
 // from that field.
 //
-// If applyEntry returns err != nil, apply returns that error and applies no later entry. The store
-// must then stop.
+// If an entry can't be applied, apply returns an error and applies no later entry. The store then
+// stops, because a replica that skipped an entry would differ from the other replicas. The errors:
+//   - The entry is not the next one: the error of checkNext.
+//   - The command doesn't decode: an error that wraps both ErrCorrupt and the error of the decoder.
+//   - The return value named err of applyConfChange or applyAdmin.
 func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 	if len(entries) == 0 {
 		return nil
 	}
-	a := applier{Replica: r, w: w}
+	a := r.newApplier(w)
 	for i := range entries {
 		e := &entries[i]
 		result, err := a.applyEntry(e)
@@ -54,34 +81,13 @@ func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 	return nil
 }
 
-// applyEntry adds the effect of the entry e to the data. The effect and the answer for the client
-// must be the same on every replica (R1), so both must depend only on the log.
-//
-// applyEntry returns two values of the type error, named result and err. result is the answer for
-// the client that proposed e, and result == nil means success. If err is not nil, the store stops,
-// because a replica that skipped an entry would differ from the other replicas.
-//
-// There are four kinds of entries:
-//   - Pass a configuration change to applyConfChange.
-//   - An entry without data has no effect. A new leader appends such an entry (Raft §8).
-//   - Any other entry has a command (command.Decode). If the command is not a write, call
-//     applyAdmin.
-//   - Add all operations of a write to one batch (batchFor, engine.Batch.Append). Never add only
-//     some of them.
-//
-// The region can change between the proposal of a write and this call. The write has no effect in
-// two cases:
-//  1. The Version in the write's epoch differs from the region's Version. result is an
-//     EpochNotMatchError with the current region. ConfVer doesn't matter: ConfVer is about the
-//     region's stores, not about its keys.
-//  2. checkBatch returns an error. result is that error.
-//
-// err is ErrCorrupt if e.Index != a.applied.Index+1, or if the command doesn't decode. In the
-// second case err also wraps the error of the decoder.
+// applyEntry adds the effect of the entry e to the data. result is the answer for the proposer, and
+// err stops the store.
 func (a *applier) applyEntry(e *raft.Entry) (result, err error) {
+	if err := a.checkNext(e); err != nil {
+		return nil, err
+	}
 	switch {
-	case e.Index != a.applied.Index+1:
-		return nil, fmt.Errorf("%w: applied up to %d", ErrCorrupt, a.applied.Index)
 	case e.Type == raft.EntryConfChange:
 		return a.applyConfChange(e)
 	case len(e.Data) == 0:
@@ -104,7 +110,7 @@ func (a *applier) applyAdmin(c command.Command, e *raft.Entry) (result, err erro
 	case command.Split:
 		return a.applySplit(&c), nil
 	case command.CompactLog:
-		return nil, a.applyCompactLog(&c, e.Index)
+		return nil, a.replica.applyCompactLog(&c, e.Index)
 	case command.PrepareMerge:
 		return a.applyPrepareMerge(&c, raftlog.Position{Index: e.Index, Term: e.Term}), nil
 	case command.CommitMerge:
@@ -117,9 +123,16 @@ func (a *applier) applyAdmin(c command.Command, e *raft.Entry) (result, err erro
 	return nil, nil
 }
 
-// applyWrite adds the operations of a write to the current batch, or returns why the write no
-// longer fits the region.
-func (a *applier) applyWrite(c *command.Write) error {
+// applyWrite adds all operations of the write c to one batch (batchFor, engine.Batch.Append). Never
+// add only some of them. The returned error is the answer for the client.
+//
+// The region can change between the proposal of a write and this call. The write has no effect in
+// two cases:
+//  1. The Version in the write's epoch differs from the Version of a.region. The error is an
+//     EpochNotMatchError with a.region. ConfVer doesn't matter: ConfVer is about the region's
+//     stores, not about its keys.
+//  2. checkBatch returns an error. applyWrite returns that error.
+func (a *writeApplier) applyWrite(c *command.Write) error {
 	if c.Epoch.Version != a.region.Epoch.Version {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
 	}
@@ -133,8 +146,8 @@ func (a *applier) applyWrite(c *command.Write) error {
 // batchFor returns the batch that has room for operations of this size (dataBatches.batchFor). It
 // stores the result in a.batch. If that replaces another batch, the old batch ends with the
 // position of the last entry that it holds (finishBatch).
-func (a *applier) batchFor(size int) *engine.Batch {
-	b := a.w.Data.batchFor(size)
+func (a *writeApplier) batchFor(size int) *engine.Batch {
+	b := a.data.batchFor(size)
 	if a.batch != nil && a.batch != b {
 		a.finishBatch(a.batch)
 	}
@@ -143,4 +156,4 @@ func (a *applier) batchFor(size int) *engine.Batch {
 }
 
 // finishBatch adds the applied position to a batch.
-func (a *applier) finishBatch(b *engine.Batch) { PutApplied(b, a.id, a.applied) }
+func (a *writeApplier) finishBatch(b *engine.Batch) { PutApplied(b, a.id, a.applied) }

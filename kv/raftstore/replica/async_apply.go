@@ -10,7 +10,8 @@
 //     Reads, leases, views and log compaction all depend on that position, so they wait for the
 //     task.
 //   - The loop applies every entry that may change the region, and only while the peer has no task.
-//     So the region doesn't change during a task, and the task needs no more than a copy of it.
+//     So the region doesn't change during a task, and the task needs no more than a copy of the
+//     applied state.
 
 package replica
 
@@ -21,7 +22,6 @@ import (
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/raftlog"
-	"tinykv/kv/region"
 	"tinykv/raft"
 )
 
@@ -58,8 +58,7 @@ func isWrite(e *raft.Entry) bool { return e.Type == raft.EntryNormal && command.
 // ApplyTask is consecutive writes of one region. Between StartApply and End it belongs to the
 // background thread.
 type ApplyTask struct {
-	region  region.Region
-	applied raftlog.Position // before the first entry
+	state   appliedState // a copy, from before the first entry; only the background thread uses it
 	entries []raft.Entry
 
 	results []error // the answer for the proposer of each entry; set by ApplyJob.Batches
@@ -83,10 +82,10 @@ func (r *Replica) Applying() bool { return r.queue.task != nil && !r.queue.task.
 // The result is 0 in each of these cases:
 //   - r.queue.task or r.merge.postponed is not nil. These fields have earlier entries, which must
 //     be applied first.
-//   - A merge has frozen the region (r.merge.source is not nil). The merge's target can delete this
+//   - A merge has frozen the region (r.merging is not nil). The merge's target can delete this
 //     peer's records in any turn, and a task would write the applied position again.
 func (r *Replica) countForTask() int {
-	if r.queue.task != nil || r.merge.postponed != nil || r.merge.source != nil {
+	if r.queue.task != nil || r.merge.postponed != nil || r.merging != nil {
 		return 0
 	}
 	if i := slices.IndexFunc(r.queue.entries, func(e raft.Entry) bool { return !isWrite(&e) }); i >= 0 {
@@ -111,7 +110,7 @@ func (r *Replica) StartApply() *ApplyTask {
 	if n == 0 {
 		return nil
 	}
-	r.queue.task = &ApplyTask{region: r.region, applied: r.applied, entries: r.queue.pop(n)}
+	r.queue.task = &ApplyTask{state: r.appliedState, entries: r.queue.pop(n)}
 	return r.queue.task
 }
 
@@ -161,31 +160,51 @@ func (r *Replica) applyQueued(w *Work) error {
 // ApplyJob is the tasks of several regions, which share their batches.
 type ApplyJob struct {
 	Tasks []*ApplyTask
-	work  Work // only Data is used; it keeps its memory for the next job
+	data  dataBatches // keeps its memory for the next job
 }
 
 // Batches decodes and checks the entries, and returns the batches for the data store. They are
 // valid until the next call. It uses nothing of a Replica, so it may run in another goroutine.
 // Error: ErrCorrupt.
 func (j *ApplyJob) Batches() ([]*engine.Batch, error) {
-	j.work.Data.reset()
-	var state Replica // a write depends only on the region and the applied position
+	j.data.reset()
 	for _, t := range j.Tasks {
-		state.id = t.region.ID
-		state.region = t.region
-		state.applied = t.applied
-		a := applier{Replica: &state, w: &j.work}
-		t.results = make([]error, len(t.entries))
-		for i := range t.entries {
-			e := &t.entries[i]
-			result, err := a.applyEntry(e)
-			if err != nil {
-				return nil, fmt.Errorf("region %d: applying entry %d of term %d: %w", a.id, e.Index, e.Term, err)
-			}
-			t.results[i] = result
-			a.applied = raftlog.Position{Index: e.Index, Term: e.Term}
+		if err := t.apply(&j.data); err != nil {
+			return nil, fmt.Errorf("region %d: %w", t.state.id, err)
 		}
-		a.finishBatch(a.batchFor(0))
 	}
-	return j.work.Data.Batches(), nil
+	return j.data.Batches(), nil
+}
+
+// apply adds the writes of the task and its applied position to data, and sets t.results.
+func (t *ApplyTask) apply(data *dataBatches) error {
+	a := writeApplier{appliedState: &t.state, data: data}
+	t.results = make([]error, len(t.entries))
+	for i := range t.entries {
+		e := &t.entries[i]
+		write, err := t.decodeNext(e)
+		if err != nil {
+			return fmt.Errorf("applying entry %d of term %d: %w", e.Index, e.Term, err)
+		}
+		t.results[i] = a.applyWrite(&write)
+		a.applied = raftlog.Position{Index: e.Index, Term: e.Term}
+	}
+	a.finishBatch(a.batchFor(0))
+	return nil
+}
+
+// decodeNext returns the write in e, which must be the next entry. Error: ErrCorrupt.
+func (t *ApplyTask) decodeNext(e *raft.Entry) (command.Write, error) {
+	if err := t.state.checkNext(e); err != nil {
+		return command.Write{}, err
+	}
+	c, err := command.Decode(e.Data)
+	if err != nil {
+		return command.Write{}, fmt.Errorf("%w: %w", ErrCorrupt, err)
+	}
+	write, ok := c.(command.Write)
+	if !ok {
+		return command.Write{}, fmt.Errorf("%w: a task has a %T", ErrCorrupt, c)
+	}
+	return write, nil
 }

@@ -16,6 +16,13 @@
 // A Replica reads the log and the data store but never writes them. It has no goroutine, clock,
 // lock or global randomness: the same calls produce the same Work.
 //
+// # The peer and its applied state
+//
+// Replica is the Raft peer. What the log has made of the region is a value of its own,
+// appliedState: the region, its members, a merge that has frozen it, and the applied position. A
+// write depends on nothing else, so asynchronous apply gives a copy of that value to another
+// goroutine. The other entries also concern the peer, and only the loop applies them (applier).
+//
 // # Rules
 //
 // R1 - Epochs. Only the leader proposes a write, and only if the request names the right peer and

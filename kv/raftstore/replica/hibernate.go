@@ -97,7 +97,7 @@ func (r *Replica) CanHibernate() bool {
 
 // isSettled reports whether this peer has applied its whole log and has nothing else to do.
 func (r *Replica) isSettled() bool {
-	return r.Initialized() && r.removed == nil && !r.installing() && r.merge.source == nil &&
+	return r.Initialized() && r.removed == nil && !r.installing() && r.merging == nil &&
 		len(r.conf.VotersOutgoing) == 0 &&
 		r.applied.Index == r.node.LastIndex() && r.proposals.len() == 0 && !r.reads.waits()
 }

@@ -180,7 +180,8 @@ func (r *Replica) adopt(in *Install) {
 	header := &in.Header
 	r.install.current, r.install.replaced = in, r.region
 	r.region, r.conf = header.Region, header.ConfState
-	r.merge = merging{requests: r.merge.requests}
+	r.merging = nil
+	r.merge = mergeProgress{requests: r.merge.requests}
 	r.queue = applyQueue{} // the snapshot covers these entries
 	r.compact = compactedTo(header.Position)
 }

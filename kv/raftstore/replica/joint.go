@@ -60,15 +60,6 @@ func (v *View) Role(peerID uint64) Role {
 	return Voter
 }
 
-// joint returns a copy of the configuration if it is joint, and otherwise nil.
-func (r *Replica) joint() *raft.ConfState {
-	if len(r.conf.VotersOutgoing) == 0 {
-		return nil
-	}
-	conf := r.conf
-	return &conf
-}
-
 // ReplaceVoter proposes a joint change that promotes a learner and demotes a voter. If it returns
 // nil, the request with this id is answered when this peer has entered the joint configuration. An
 // error is the answer, and nothing was proposed: errors from CheckLeader, raft.ErrBadConfChange if

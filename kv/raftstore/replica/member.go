@@ -115,12 +115,12 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //   - Raft refuses the change. result is raft's error.
 //
 // Otherwise, afterwards:
-//   - a.conf is raft's new configuration.
+//   - a.conf is the new configuration of raft, which is a.replica.node.
 //   - a.region has each member exactly once, and its ConfVer has grown by one. Build a new slice of
 //     peers. Don't modify the old slice, because copies of the region share that slice.
 //   - The peer's Record on disk has a.conf and a.region. The record is in the same batch as the
 //     applied position (batchFor), so a crash can't separate the two.
-//   - If this peer is no longer a member, it is marked as removed (detectRemoval).
+//   - If this peer is no longer a member, it is marked as removed ([Replica.detectRemoval]).
 //
 // Raft's ConfChange has a list, Changes. Compute the new peers of a.region from Changes[0] alone.
 // You may assume that a second change only turns a voter into a learner (joint.go), so a second
@@ -141,12 +141,12 @@ func (a *applier) applyConfChange(e *raft.Entry) (result, err error) {
 		next.Peers = changedPeers(a.region.Peers, cc.Changes[0].Type, change.peer)
 		next.Epoch.ConfVer++
 	}
-	conf, err := a.node.ApplyConfChange(cc)
+	conf, err := a.replica.node.ApplyConfChange(cc)
 	if err != nil {
 		return err, nil // ErrBadConfChange, on every replica
 	}
 	a.region, a.conf = next, conf
-	a.detectRemoval()
+	a.replica.detectRemoval()
 	PutRecord(a.batchFor(0), &Record{Peer: a.peer, Region: a.region, ConfState: a.conf})
 	return nil, nil
 }
@@ -191,11 +191,6 @@ func (r *Replica) detectRemoval() {
 		r.removed = &removal{}
 	}
 }
-
-// isMember reports whether the region has this peer at the applied position. The effect of an entry
-// may depend on this, but never on r.removed: a peer may learn of its removal from outside the log,
-// and after a crash at another point of the log.
-func (r *Replica) isMember() bool { return slices.Contains(r.region.Peers, r.peer) }
 
 // tickRemoval counts the ticks since the removal.
 func (r *Replica) tickRemoval() {

@@ -72,9 +72,9 @@ func (m *Merging) MayBeForgottenBy(target *region.Region) bool {
 	return len(target.Merged) == maxMerged && target.Epoch.Version > m.TargetEpoch.Version+maxMerged
 }
 
-// merging is what a peer knows about merges.
-type merging struct {
-	source        *Merging         // this region is a source; nil if it is not
+// mergeProgress is what a peer knows about merges, besides appliedState.merging. A restart loses
+// it.
+type mergeProgress struct {
 	requests      proposalQueue    // the requests for PrepareMerge, which are answered when the merge ends
 	proposed      raftlog.Position // the last CommitMerge or RollbackMerge that this peer proposed
 	postponed     []raft.Entry     // a CommitMerge whose source is not ready, and the committed entries after it
@@ -157,11 +157,11 @@ func (r *Replica) allHaveLog() bool {
 // The error is then an EpochNotMatchError with a.region.
 //
 // Otherwise, afterwards:
-//   - a.region.Epoch is the result of frozenEpoch, and a.merge.source describes the merge. The
+//   - a.region.Epoch is the result of frozenEpoch, and a.merging describes the merge. The
 //     peer's Record on disk has both values, so the region is still frozen after a restart.
 //   - The pending reads have failed with the error of CheckMerging.
-//   - The request for this merge has moved from a.proposals to a.merge.requests, where the request
-//     waits for the outcome.
+//   - The request for this merge has moved from a.replica.proposals to a.replica.merge.requests,
+//     where the request waits for the outcome.
 //   - The followers learn at once that the entry is committed (BroadcastCommit), because the
 //     target's leader can be on a follower's store.
 func (a *applier) applyPrepareMerge(c *command.PrepareMerge, at raftlog.Position) error {
@@ -169,21 +169,21 @@ func (a *applier) applyPrepareMerge(c *command.PrepareMerge, at raftlog.Position
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
 	}
 	a.region.Epoch = frozenEpoch(a.region.Epoch)
-	a.merge.source = &Merging{Target: c.Target, TargetEpoch: c.TargetEpoch, Prepared: at}
-	a.merge.requests.add(a.proposals.take(at))
-	a.reads.failAll(a.CheckMerging(), a.w)
-	PutRecord(a.batchFor(0), &Record{Peer: a.peer, Region: a.region, ConfState: a.conf, Merging: a.merge.source})
-	a.node.BroadcastCommit()
+	a.merging = &Merging{Target: c.Target, TargetEpoch: c.TargetEpoch, Prepared: at}
+	a.replica.merge.requests.add(a.replica.proposals.take(at))
+	a.replica.reads.failAll(a.CheckMerging(), a.w)
+	PutRecord(a.batchFor(0), &Record{Peer: a.peer, Region: a.region, ConfState: a.conf, Merging: a.merging})
+	a.replica.node.BroadcastCommit()
 	return nil
 }
 
 // CheckMerging returns BusyError while the region is being merged into another one: it serves
 // nothing.
-func (r *Replica) CheckMerging() error {
-	if r.merge.source == nil {
+func (s *appliedState) CheckMerging() error {
+	if s.merging == nil {
 		return nil
 	}
-	return &region.BusyError{Reason: fmt.Sprintf("it is being merged into region %d", r.merge.source.Target)}
+	return &region.BusyError{Reason: fmt.Sprintf("it is being merged into region %d", s.merging.Target)}
 }
 
 // applyCommitMerge applies the CommitMerge c in the target, the region that takes over the keys of
@@ -197,7 +197,7 @@ func (r *Replica) CheckMerging() error {
 //
 // Otherwise you may assume that the source's peer on this store (Config.Peer) is readyToMerge. It
 // is possible that the PrepareMerge never reaches that peer. So applyCommitMerge freezes the source
-// ([Replica.freeze]). Afterwards:
+// ([appliedState.freeze]). Afterwards:
 //   - a.region has the keys of both regions. No data is copied or deleted.
 //   - The Version of a.region is max(the target's Version, the frozen source's Version) + 1. So the
 //     merged region replaces both regions in every cache.
@@ -217,7 +217,7 @@ func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	if !a.isMember() {
 		return nil, nil
 	}
-	source := a.cfg.Peer(c.Source)
+	source := a.replica.cfg.Peer(c.Source)
 	if err := source.freeze(c.Index); err != nil {
 		return nil, err
 	}
@@ -257,14 +257,14 @@ func (r *Replica) readyToMerge(index uint64) bool {
 
 // freeze gives the region the epoch after PrepareMerge at index, if this peer has not applied it.
 // Error: ErrCorrupt if the merge was rolled back.
-func (r *Replica) freeze(index uint64) error {
+func (s *appliedState) freeze(index uint64) error {
 	switch {
-	case r.merge.source != nil && r.merge.source.Prepared.Index == index:
+	case s.merging != nil && s.merging.Prepared.Index == index:
 		return nil
-	case r.applied.Index >= index:
-		return fmt.Errorf("%w: region %d was merged and rolled back", ErrCorrupt, r.id)
+	case s.applied.Index >= index:
+		return fmt.Errorf("%w: region %d was merged and rolled back", ErrCorrupt, s.id)
 	}
-	r.region.Epoch = frozenEpoch(r.region.Epoch)
+	s.region.Epoch = frozenEpoch(s.region.Epoch)
 	return nil
 }
 
@@ -309,33 +309,30 @@ func (r *Replica) Ended() bool { return r.merge.ended }
 // applyRollbackMerge applies the RollbackMerge c in the source.
 //
 // c.Index and c.Term are the position of the PrepareMerge that c cancels. If the region is not
-// frozen, or if a.merge.source.Prepared is another position, nothing changes. A late rollback must
+// frozen, or if a.merging.Prepared is another position, nothing changes. A late rollback must
 // not cancel a newer merge.
 //
 // Otherwise, afterwards:
 //   - The region is no longer frozen, and its Version has grown by one. The peer's record on disk
 //     has both changes, so they survive a restart.
-//   - The requests in a.merge.requests have failed with an EpochNotMatchError that names the new
-//     a.region.
+//   - The requests in a.replica.merge.requests have failed with an EpochNotMatchError that names
+//     the new a.region.
 func (a *applier) applyRollbackMerge(c *command.RollbackMerge) {
-	if m := a.merge.source; m == nil || m.Prepared != (raftlog.Position{Index: c.Index, Term: c.Term}) {
+	if m := a.merging; m == nil || m.Prepared != (raftlog.Position{Index: c.Index, Term: c.Term}) {
 		return
 	}
-	a.merge.source = nil
+	a.merging = nil
 	a.region.Epoch.Version++
-	a.merge.requests.answerAll(&region.EpochNotMatchError{Current: []region.Region{a.region}}, a.w)
+	a.replica.merge.requests.answerAll(&region.EpochNotMatchError{Current: []region.Region{a.region}}, a.w)
 	PutRecord(a.batchFor(0), &Record{Peer: a.peer, Region: a.region, ConfState: a.conf})
 }
-
-// Merging returns the merge of which this region is the source; nil if there is none.
-func (r *Replica) Merging() *Merging { return r.merge.source }
 
 // CommitMerge proposes to take over a source that is prepared for this region and its epoch, if
 // this peer leads and has not proposed it in this term. If the proposal fails, a later tick tries
 // again.
 func (r *Replica) CommitMerge(source *Replica) {
-	m := source.merge.source
-	if r.merge.source != nil || r.installing() {
+	m := source.merging
+	if r.merging != nil || r.installing() {
 		return
 	}
 	r.proposeOnce(command.CommitMerge{
@@ -349,7 +346,7 @@ func (r *Replica) CommitMerge(source *Replica) {
 // RollbackMerge proposes to end a merge that can no longer be committed, if this peer, the source,
 // leads and has not proposed it in this term.
 func (r *Replica) RollbackMerge() {
-	at := r.merge.source.Prepared
+	at := r.merging.Prepared
 	r.proposeOnce(command.RollbackMerge{Index: at.Index, Term: at.Term})
 }
 
@@ -396,7 +393,7 @@ func countBeforeMerge(entries []raft.Entry) int {
 // ready.
 func (r *Replica) applyPostponed(w *Work) error {
 	if r.merge.postponed == nil {
-		if r.merge.source == nil {
+		if r.merging == nil {
 			r.merge.requests.failAll("a snapshot replaced the log", w)
 		}
 		return nil

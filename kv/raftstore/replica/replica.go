@@ -22,20 +22,15 @@ var (
 	ErrCancelled = errors.New("replica: cancelled")
 )
 
-// Replica is one peer of one region. It reads the log and the data store, and returns its writes
-// and messages in a Work. Its methods must be called from one goroutine.
+// Replica is one peer of one region: a member of a Raft group, and the state that it has applied.
+// It reads the log and the data store, and returns its writes and messages in a Work. Its methods
+// must be called from one goroutine.
 type Replica struct {
+	appliedState
+
 	cfg   *Config
-	id    uint64 // the id of the region
-	peer  region.Peer
 	node  *raft.RawNode
 	peers peerCache
-
-	// The applied state. Between Ready and Done it is ahead of the data store. While a snapshot is
-	// being installed, region and conf are the snapshot's, and applied is still the old position.
-	region  region.Region
-	conf    raft.ConfState
-	applied raftlog.Position
 
 	logged   bool   // the log has this region
 	owner    uint64 // the owner of the log, while this peer has no data
@@ -56,7 +51,7 @@ type Replica struct {
 	followers  followers
 	idle       idleness
 	split      raftlog.Position // the last split, or PrepareMerge, that this peer proposed
-	merge      merging
+	merge      mergeProgress
 	contacts   []contact
 	usedIDs    []uint64 // the present members, and the former ones that this peer has seen since its start
 
@@ -73,7 +68,7 @@ type Replica struct {
 // New creates a peer without data, which waits for its first snapshot. If the log has a hard state
 // of the region, from an earlier peer of this store, it is kept: keeping an old vote is safe.
 func New(cfg *Config, regionID uint64, peer region.Peer) (*Replica, error) {
-	r := &Replica{cfg: cfg, id: regionID, peer: peer, region: region.Region{ID: regionID}}
+	r := &Replica{appliedState: emptyState(regionID, peer), cfg: cfg}
 	state, logged, err := cfg.Log.State(regionID)
 	if err != nil {
 		return nil, err
@@ -90,17 +85,9 @@ func Open(cfg *Config, rec Record, applied raftlog.Position) (*Replica, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &Replica{
-		cfg:     cfg,
-		id:      rec.Region.ID,
-		peer:    rec.Peer,
-		region:  rec.Region,
-		conf:    rec.ConfState,
-		applied: applied,
-		logged:  true,
-	}
-	r.merge.source = rec.Merging
-	if r.spareUntil = rec.SpareUntil; r.spareUntil != 0 {
+	r := &Replica{appliedState: recordedState(&rec, applied), cfg: cfg, logged: true}
+	if rec.SpareUntil != 0 {
+		r.spareUntil = rec.SpareUntil
 		r.retired = ErrSpare
 	}
 	return r, r.start(state)
@@ -113,7 +100,7 @@ func OpenInstalling(cfg *Config, regionID uint64, state raftlog.State) (*Replica
 	if err != nil {
 		return nil, fmt.Errorf("region %d: recorded snapshot: %w", regionID, err)
 	}
-	r := &Replica{cfg: cfg, id: regionID, peer: header.To, region: region.Region{ID: regionID}, logged: true}
+	r := &Replica{appliedState: emptyState(regionID, header.To), cfg: cfg, logged: true}
 	return r, r.start(state)
 }
 
@@ -164,23 +151,10 @@ func (r *Replica) checkOpened(state *raftlog.State) error {
 		ErrCorrupt, r.id, state.Truncated.Index, state.Last.Index, r.appliedOrInstalling(), older)
 }
 
-// RegionID returns the id of the region.
-func (r *Replica) RegionID() uint64 { return r.id }
-
 // IsOnlyVoter reports whether this peer is the only voter of its region, and has not retired.
 func (r *Replica) IsOnlyVoter() bool {
 	return r.retired == nil && len(r.conf.VotersOutgoing) == 0 && slices.Equal(r.conf.Voters, []uint64{r.peer.ID})
 }
-
-// Peer returns this peer's id and store.
-func (r *Replica) Peer() region.Peer { return r.peer }
-
-// Region returns the region as it is applied here. It has no peers until the first snapshot is
-// accepted.
-func (r *Replica) Region() region.Region { return r.region }
-
-// Initialized reports whether the peer knows its region, from its record or a snapshot.
-func (r *Replica) Initialized() bool { return len(r.region.Peers) > 0 }
 
 // Tick advances time by one tick, which was due at the given time.
 func (r *Replica) Tick(at time.Duration) {
@@ -188,7 +162,7 @@ func (r *Replica) Tick(at time.Duration) {
 	if r.retired == nil {
 		r.node.Tick()
 	}
-	if r.merge.source == nil { // a frozen region sends no snapshot, so a peer that lacks PrepareMerge needs the log
+	if r.merging == nil { // a frozen region sends no snapshot, so a peer that lacks PrepareMerge needs the log
 		r.tickCompaction()
 	}
 	r.tickRemoval()

@@ -171,8 +171,8 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 //     peer is the leader of the old region.
 //   - The followers learn at once that the split is committed (BroadcastCommit), because the new
 //     peers need a quorum for their campaigns.
-//   - The pending reads (a.reads) have failed with an EpochNotMatchError, because their keys are
-//     perhaps in a new region now.
+//   - The pending reads (a.replica.reads) have failed with an EpochNotMatchError, because their
+//     keys are perhaps in a new region now.
 //
 // Each EpochNotMatchError names only a.region. The store adds the neighbours.
 //
@@ -195,20 +195,20 @@ func (a *applier) applySplit(c *command.Split) error {
 	PutRecord(&records, &Record{Peer: a.peer, Region: all[0], ConfState: a.conf})
 	own := slices.Index(a.region.Peers, a.peer)
 	for _, created := range all[1:] {
-		if own < 0 || a.cfg.Superseded(created.ID, created.Peers[own].ID) {
-			a.deleteRange(a.w, &records, created.Range)
+		if own < 0 || a.replica.cfg.Superseded(created.ID, created.Peers[own].ID) {
+			a.replica.deleteRange(a.w, &records, created.Range)
 			continue
 		}
 		peer := created.Peers[own]
 		rec := Record{Peer: peer, Region: created, ConfState: renameMembers(a.conf, a.region.Peers, created.Peers)}
 		PutRecord(&records, &rec)
 		PutApplied(&records, created.ID, InitialPosition)
-		a.w.Created = append(a.w.Created, NewRegion{From: a.id, Record: rec, Campaign: a.node.IsLeader()})
+		a.w.Created = append(a.w.Created, NewRegion{From: a.id, Record: rec, Campaign: a.replica.node.IsLeader()})
 	}
 	a.batchFor(records.Size()).Append(&records)
 	a.region = all[0]
-	a.reads.failAll(&region.EpochNotMatchError{Current: []region.Region{a.region}}, a.w)
-	a.node.BroadcastCommit()
+	a.replica.reads.failAll(&region.EpochNotMatchError{Current: []region.Region{a.region}}, a.w)
+	a.replica.node.BroadcastCommit()
 	return nil
 }
 

@@ -57,7 +57,7 @@ func (r *Replica) withdrawView(w *Work) {
 // view returns the state of the peer after this turn.
 func (r *Replica) view() View {
 	lease := r.leaseUntil()
-	if r.splitPending() || r.merge.source != nil || r.followersMayShow(r.applied.Index) {
+	if r.splitPending() || r.merging != nil || r.followersMayShow(r.applied.Index) {
 		lease = 0
 	}
 	return View{

@@ -1,0 +1,86 @@
+// The applied state: what the entries of the log have made of a region.
+
+package replica
+
+import (
+	"fmt"
+	"slices"
+
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// appliedState is the state machine of a peer, without the data: what the data store has in the
+// peer's Record, and the applied position. It knows nothing of Raft's roles, of messages, or of
+// waiting requests.
+//
+// It is a value. Its slices and its Merging are never modified, so another goroutine may use a copy
+// (ApplyTask).
+//
+// Between Ready and Done it is ahead of the data store. While a snapshot is being installed, region
+// and conf are the snapshot's, and applied is still the old position.
+type appliedState struct {
+	id   uint64 // the id of the region
+	peer region.Peer
+
+	region  region.Region
+	conf    raft.ConfState
+	merging *Merging // the merge that has frozen this region; nil if there is none
+	applied raftlog.Position
+}
+
+// emptyState returns the state of a peer that waits for its first snapshot.
+func emptyState(regionID uint64, peer region.Peer) appliedState {
+	return appliedState{id: regionID, peer: peer, region: region.Region{ID: regionID}}
+}
+
+// recordedState returns the state that the data store has recorded.
+func recordedState(rec *Record, applied raftlog.Position) appliedState {
+	return appliedState{
+		id:      rec.Region.ID,
+		peer:    rec.Peer,
+		region:  rec.Region,
+		conf:    rec.ConfState,
+		merging: rec.Merging,
+		applied: applied,
+	}
+}
+
+// RegionID returns the id of the region.
+func (s *appliedState) RegionID() uint64 { return s.id }
+
+// Peer returns this peer's id and store.
+func (s *appliedState) Peer() region.Peer { return s.peer }
+
+// Region returns the region as it is applied here. It has no peers until the first snapshot is
+// accepted.
+func (s *appliedState) Region() region.Region { return s.region }
+
+// Initialized reports whether the peer knows its region, from its record or a snapshot.
+func (s *appliedState) Initialized() bool { return len(s.region.Peers) > 0 }
+
+// Merging returns the merge of which this region is the source, or nil if there is none.
+func (s *appliedState) Merging() *Merging { return s.merging }
+
+// isMember reports whether the region has this peer at the applied position. The effect of an entry
+// may depend on this, but never on Replica.removed: a peer may learn of its removal from outside
+// the log, and after a crash at another point of the log.
+func (s *appliedState) isMember() bool { return slices.Contains(s.region.Peers, s.peer) }
+
+// joint returns a copy of the configuration if it is joint, and otherwise nil.
+func (s *appliedState) joint() *raft.ConfState {
+	if len(s.conf.VotersOutgoing) == 0 {
+		return nil
+	}
+	conf := s.conf
+	return &conf
+}
+
+// checkNext returns ErrCorrupt unless e is the entry after the applied position.
+func (s *appliedState) checkNext(e *raft.Entry) error {
+	if e.Index != s.applied.Index+1 {
+		return fmt.Errorf("%w: applied up to %d", ErrCorrupt, s.applied.Index)
+	}
+	return nil
+}
