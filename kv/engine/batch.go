@@ -49,8 +49,8 @@ func (b *Batch) DeleteRange(cf CF, start, end []byte) {
 	b.add(Op{OpDeleteRange, cf, clone(start), clone(end)})
 }
 
-// Append adds the operations of other after those of b. The batches share the memory of keys and
-// values.
+// Append adds the operations of other after the operations of b. The batches share the memory of
+// keys and values.
 func (b *Batch) Append(other *Batch) {
 	b.ops = append(b.ops, other.ops...)
 	b.size += other.size

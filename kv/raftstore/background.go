@@ -50,7 +50,8 @@ func (s *RaftStore) reportEnd(e store.Event, err error) {
 
 // syncData makes the writes to the data durable.
 func (s *RaftStore) syncData() error {
-	defer s.waitFor(dataSync).Store(0)
+	s.beginWait(dataSync)
+	defer s.endWait(dataSync)
 	flush := func() error { return s.opts.Data.Write(&engine.Batch{}, engine.Synced) }
 	if err := s.between(beforeSyncData, flush, afterSyncData); err != nil {
 		return fmt.Errorf("sync the data: %w", err)
@@ -61,7 +62,8 @@ func (s *RaftStore) syncData() error {
 
 // syncLog makes the writes to the raft log durable.
 func (s *RaftStore) syncLog() error {
-	defer s.waitFor(logSync).Store(0)
+	s.beginWait(logSync)
+	defer s.endWait(logSync)
 	begun := time.Now()
 	if err := s.between(beforeSyncLog, s.opts.SyncLog, afterSyncLog); err != nil {
 		return fmt.Errorf("sync the raft log: %w", err)
@@ -72,7 +74,8 @@ func (s *RaftStore) syncLog() error {
 
 // apply decodes committed writes and writes them to the data.
 func (s *RaftStore) apply(e store.Apply) error {
-	defer s.waitFor(applyTask).Store(0)
+	s.beginWait(applyTask)
+	defer s.endWait(applyTask)
 	batches, err := e.Job.Batches()
 	if err != nil {
 		return err
@@ -130,7 +133,8 @@ func (s *RaftStore) writeSnapshot(e store.Install) (err error) {
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
 	installer := snapshot.NewInstaller(file, e.Header, e.Records, 0)
-	for unflushed := 0; s.background.ctx.Err() == nil; {
+	unflushed := 0
+	for s.background.ctx.Err() == nil {
 		batch, err := installer.Next()
 		if errors.Is(err, io.EOF) {
 			return s.opts.Data.Write(&engine.Batch{}, engine.Synced)
@@ -144,7 +148,8 @@ func (s *RaftStore) writeSnapshot(e store.Install) (err error) {
 		if err := s.opts.FailPoints.Hit(duringInstall); err != nil {
 			return err
 		}
-		if unflushed += batch.Size(); unflushed > installFlushBytes {
+		unflushed += batch.Size()
+		if unflushed > installFlushBytes {
 			unflushed = 0
 			if err := s.opts.Data.Write(&engine.Batch{}, engine.Synced); err != nil {
 				return err
@@ -160,27 +165,36 @@ func (s *RaftStore) saveSnapshot(next func() (snapshot.Chunk, error)) (header sn
 	receiver := snapshot.NewReceiver(s.opts.Snapshots,
 		snapshot.Expected{ClusterID: s.opts.ClusterID, StoreID: s.opts.StoreID})
 	defer func() { err = errors.Join(err, receiver.Close()) }()
-	complete := false
+	complete, err := acceptAll(receiver, next)
+	switch {
+	case err == nil && complete:
+		return receiver.Header(), receiver.Name(), nil
+	case err == nil:
+		err = errors.New("the snapshot ended before its last chunk")
+	case complete: // the sender treats the stream as failed, and sends a new snapshot
+		err = errors.Join(err, s.opts.Snapshots.Remove(receiver.Name()))
+	}
+	return snapshot.Header{}, "", err
+}
+
+// acceptAll passes chunks to the receiver until next returns io.EOF. It reports whether the file is
+// complete, also after an error.
+func acceptAll(receiver *snapshot.Receiver, next func() (snapshot.Chunk, error)) (complete bool, err error) {
 	for {
 		chunk, err := next()
 		if errors.Is(err, io.EOF) {
-			if complete {
-				return receiver.Header(), receiver.Name(), nil
-			}
-			return header, "", errors.New("the snapshot ended before its last chunk")
+			return complete, nil
 		}
-		if err == nil {
-			var last bool
-			last, err = receiver.Accept(chunk)
-			complete = complete || last
+		if err != nil {
+			return complete, err
 		}
-		if err == nil {
-			continue
+		last, err := receiver.Accept(chunk)
+		if err != nil {
+			return complete, err
 		}
-		if complete { // the sender treats the stream as failed, and sends a new snapshot
-			err = errors.Join(err, s.opts.Snapshots.Remove(receiver.Name()))
+		if last {
+			complete = true
 		}
-		return header, "", err
 	}
 }
 
@@ -190,8 +204,8 @@ func (s *RaftStore) removeSnapshot(file string) {
 	}
 }
 
-// removeUnused removes the files of all received snapshots except those in use. A crash leaves such
-// files.
+// removeUnused removes the files of all received snapshots except the files in use. A crash leaves
+// such files.
 func removeUnused(snapshots snapshot.Storage, used []string) error {
 	files, err := snapshots.List()
 	if err != nil {

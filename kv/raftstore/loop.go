@@ -69,8 +69,12 @@ func (l *loop) run() {
 	l.refuseRest()
 }
 
+// copyStats gives the metrics a copy of the core's counters: at the start, at the end, and after
+// each statsInterval.
 func (l *loop) copyStats() {
-	if now := l.now(); now-l.copied >= statsInterval || l.ended || l.metrics.core.Load() == nil {
+	now := l.now()
+	first := l.metrics.core.Load() == nil
+	if first || l.ended || now-l.copied >= statsInterval {
 		l.copied = now
 		stats := l.core.Stats()
 		l.metrics.core.Store(&stats)
@@ -109,7 +113,8 @@ func (l *loop) turn() bool {
 		return false
 	}
 	l.metrics.turns.Inc()
-	defer l.waitFor(turnEffects).Store(0)
+	l.beginWait(turnEffects)
+	defer l.endWait(turnEffects)
 	for _, e := range effects {
 		if err := l.carryOut(e); err != nil {
 			l.core.Fail(err)

@@ -52,7 +52,8 @@ type queue struct {
 
 func newQueue(requestBytes, messageBytes int) *queue {
 	q := &queue{wake: make(chan struct{}, 1)}
-	q.limit[request], q.limit[message] = requestBytes, messageBytes
+	q.limit[request] = requestBytes
+	q.limit[message] = messageBytes
 	return q
 }
 
@@ -61,7 +62,8 @@ func newQueue(requestBytes, messageBytes int) *queue {
 // Errors: region.BusyError above the limit; stoppedError for a request to a closed queue, which
 // ignores all other events.
 func (q *queue) add(events ...queued) error {
-	kind, bytes := events[0].kind, 0
+	kind := events[0].kind
+	bytes := 0
 	for i := range events {
 		bytes += events[i].bytes + eventBytes
 	}
@@ -73,7 +75,8 @@ func (q *queue) add(events ...queued) error {
 		}
 		return nil
 	}
-	if limit, used := q.limit[kind], q.bytes[kind]; limit > 0 && used > 0 && used+bytes > limit {
+	limit, used := q.limit[kind], q.bytes[kind]
+	if limit > 0 && used > 0 && used+bytes > limit {
 		return &region.BusyError{Reason: "its queue is full"}
 	}
 	q.bytes[kind] += bytes
@@ -118,7 +121,8 @@ func (q *queue) take(processed []queued) []queued {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	events := q.events
-	q.events, q.bytes = processed[:0], [numKinds]int{}
+	q.events = processed[:0]
+	q.bytes = [numKinds]int{}
 	q.signalSpace()
 	return events
 }

@@ -31,9 +31,13 @@ const tailBytes = 4 << 20
 func Inspect(disks Options) (replicas []recovery.Replica, err error) {
 	peers, err := applyLogs(disks, nil)
 	for _, p := range peers {
+		changing := p.Merging != nil || p.SpareUntil != 0 || p.rangeChange > 0 || p.confChange
 		replicas = append(replicas, recovery.Replica{
-			Peer: p.Peer, Region: p.Region, Conf: p.ConfState, Last: p.log.Last,
-			Changing: p.Merging != nil || p.SpareUntil != 0 || p.rangeChange > 0 || p.confChange,
+			Peer:     p.Peer,
+			Region:   p.Region,
+			Conf:     p.ConfState,
+			Last:     p.log.Last,
+			Changing: changing,
 		})
 	}
 	return replicas, err
@@ -139,8 +143,9 @@ func tombstoneBatch(rec replica.Record, own []ownRegion) *engine.Batch {
 		if bytes.Compare(rest.Start, r.Range.Start) < 0 {
 			deleteKeys(region.Range{Start: rest.Start, End: r.Range.Start})
 		}
-		if rest.Start = r.Range.End; len(rest.Start) == 0 || rest.IsEmpty() {
-			return b
+		rest.Start = r.Range.End
+		if len(rest.Start) == 0 || rest.IsEmpty() {
+			return b // the new region reaches the end of the peer's range
 		}
 	}
 	deleteKeys(rest)
@@ -152,7 +157,9 @@ func recordsBatch(r ownRegion) *engine.Batch {
 	peer := region.Peer{ID: r.ID, StoreID: r.StoreID}
 	b := new(engine.Batch)
 	replica.PutRecord(b, &replica.Record{
-		Peer: peer, ConfState: raft.ConfState{Voters: []uint64{peer.ID}}, SpareUntil: r.spareUntil,
+		Peer:       peer,
+		ConfState:  raft.ConfState{Voters: []uint64{peer.ID}},
+		SpareUntil: r.spareUntil,
 		Region: region.Region{
 			ID:    r.ID,
 			Range: r.Range,
@@ -180,12 +187,10 @@ func applyLogs(disks Options, sources map[uint64]bool) ([]storedPeer, error) {
 		var commits raftlog.Batch
 		reached := map[uint64]uint64{}
 		for _, p := range peers {
-			reached[p.Region.ID] = p.applied
-			if len(p.ConfState.Voters) == 1 { // it elects itself in each round, which adds an entry
-				reached[p.Region.ID] = p.Region.Epoch.Version
-			}
-			if hard, to := p.log.Hard, p.commitIndex(); sources[p.Region.ID] && to > max(hard.Commit, p.applied) {
-				hard.Commit = to
+			reached[p.Region.ID] = p.progress()
+			hard := p.log.Hard
+			if sources[p.Region.ID] && p.commitIndex() > max(hard.Commit, p.applied) {
+				hard.Commit = p.commitIndex()
 				commits.SetHard(p.Region.ID, hard)
 			}
 		}
@@ -209,6 +214,15 @@ type storedPeer struct {
 	rangeChange uint64       // index of the first entry of a split or a merge; 0 if there is none
 	changeEpoch region.Epoch // the only epoch at which that entry has an effect
 	confChange  bool         // there is a membership change
+}
+
+// progress returns a number that changes as long as replay gets the peer further. That is usually
+// the applied index. But an only voter elects itself in each round, which adds an entry.
+func (p *storedPeer) progress() uint64 {
+	if len(p.ConfState.Voters) == 1 {
+		return p.Region.Epoch.Version
+	}
+	return p.applied
 }
 
 // commitIndex returns up to which index the peer applies its log next, if its data goes into a new
@@ -239,14 +253,18 @@ func readPeers(disks Options) (peers []storedPeer, err error) {
 		return nil, err
 	}
 	for _, id := range ids {
-		var p storedPeer
-		if p.Record, _, err = replica.ReadRecord(data, id); err == nil && !p.Tombstone {
-			err = p.readLog(disks.Log, data)
-			peers = append(peers, p)
-		}
+		rec, _, err := replica.ReadRecord(data, id)
 		if err != nil {
 			return nil, fmt.Errorf("region %d: %w", id, err)
 		}
+		if rec.Tombstone {
+			continue
+		}
+		p := storedPeer{Record: rec}
+		if err := p.readLog(disks.Log, data); err != nil {
+			return nil, fmt.Errorf("region %d: %w", id, err)
+		}
+		peers = append(peers, p)
 	}
 	return peers, nil
 }
@@ -277,7 +295,9 @@ func (p *storedPeer) readLog(log raftlog.Log, data engine.Snapshot) error {
 
 // note records an entry that is not applied.
 func (p *storedPeer) note(e *raft.Entry) error {
-	p.confChange = p.confChange || e.Type == raft.EntryConfChange
+	if e.Type == raft.EntryConfChange {
+		p.confChange = true
+	}
 	if e.Type != raft.EntryNormal || len(e.Data) == 0 {
 		return nil
 	}
@@ -294,7 +314,8 @@ func (p *storedPeer) note(e *raft.Entry) error {
 		return err
 	}
 	if p.rangeChange == 0 {
-		p.rangeChange, p.changeEpoch = e.Index, epoch
+		p.rangeChange = e.Index
+		p.changeEpoch = epoch
 	}
 	return nil
 }

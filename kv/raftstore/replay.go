@@ -41,11 +41,15 @@ func replay(disks Options) (err error) {
 	l := newLoop(newRaftStore(o), c)
 	l.transport = noNetwork{}
 	defer l.background.stop()
-	for busy := true; busy && !l.ended; l.background.jobs.Wait() {
+	for !l.ended {
 		l.pending = l.queue.take(nil)
 		hadEvents := len(l.pending) > 0
 		l.handleEvents()
-		busy = l.turn() || hadEvents
+		hadEffects := l.turn()
+		l.background.jobs.Wait() // their results are the events of the next round
+		if !hadEvents && !hadEffects {
+			break
+		}
 	}
 	if err != nil {
 		return err

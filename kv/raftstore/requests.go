@@ -39,11 +39,13 @@ func (s *RaftStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.S
 		return nil, err
 	}
 	view := s.views.of(rc.GetRegionId())
-	if view == nil || rc.GetTerm() != 0 && rc.GetTerm() != a.term {
+	wrongTerm := rc.GetTerm() != 0 && rc.GetTerm() != a.term
+	if view == nil || wrongTerm {
 		_ = a.snapshot.Close()
 		return nil, &region.StaleCommandError{}
 	}
-	if epoch := regionpb.ToEpoch(rc.GetRegionEpoch()); epoch != (region.Epoch{}) && view.Region.Epoch != epoch {
+	epoch := regionpb.ToEpoch(rc.GetRegionEpoch())
+	if epoch != (region.Epoch{}) && view.Region.Epoch != epoch {
 		_ = a.snapshot.Close()
 		return nil, &region.EpochNotMatchError{Current: []region.Region{view.Region}}
 	}
@@ -62,7 +64,8 @@ func (s *RaftStore) Region(ctx context.Context, rc *kvrpcpb.Context) (region.Reg
 
 // confirmRead returns an answer of the loop with a snapshot of the whole engine.
 func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answer, error) {
-	c, id := newCaller(true), s.nextID.Add(1)
+	c := newCaller(true)
+	id := s.nextID.Add(1)
 	read := store.Read{ID: id, RequestContext: contextOf(rc), AnyReplica: rc.GetReplicaRead()}
 	if err := s.queue.add(queued{event: read, caller: c, kind: request}); err != nil {
 		return answer{}, err
@@ -121,8 +124,8 @@ func (s *RaftStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engin
 		return err
 	}
 	id := s.nextID.Add(1)
-	err := s.propose(ctx, store.Write{ID: id, RequestContext: contextOf(rc), Term: rc.GetTerm(), Batch: batch},
-		batch.Size())
+	write := store.Write{ID: id, RequestContext: contextOf(rc), Term: rc.GetTerm(), Batch: batch}
+	err := s.propose(ctx, write, batch.Size())
 	if err == nil {
 		s.views.meter(rc.GetRegionId()).wrote(batch)
 	}
@@ -219,8 +222,11 @@ func (s *RaftStore) propose(ctx context.Context, e store.Event, bytes int) error
 
 func contextOf(rc *kvrpcpb.Context) store.RequestContext {
 	return store.RequestContext{
-		ClusterID: rc.GetClusterId(), StoreID: rc.GetPeer().GetStoreId(), RegionID: rc.GetRegionId(),
-		PeerID: rc.GetPeer().GetId(), Epoch: regionpb.ToEpoch(rc.GetRegionEpoch()),
+		ClusterID: rc.GetClusterId(),
+		StoreID:   rc.GetPeer().GetStoreId(),
+		RegionID:  rc.GetRegionId(),
+		PeerID:    rc.GetPeer().GetId(),
+		Epoch:     regionpb.ToEpoch(rc.GetRegionEpoch()),
 	}
 }
 
@@ -239,7 +245,9 @@ func (s *RaftStore) Contexts() []*kvrpcpb.Context {
 // Context returns the context of a request to the peer that a view describes.
 func (s *RaftStore) Context(v *replica.View) *kvrpcpb.Context {
 	return &kvrpcpb.Context{
-		ClusterId: s.opts.ClusterID, RegionId: v.Region.ID, RegionEpoch: regionpb.FromEpoch(v.Region.Epoch),
-		Peer: regionpb.FromPeer(v.Peer),
+		ClusterId:   s.opts.ClusterID,
+		RegionId:    v.Region.ID,
+		RegionEpoch: regionpb.FromEpoch(v.Region.Epoch),
+		Peer:        regionpb.FromPeer(v.Peer),
 	}
 }

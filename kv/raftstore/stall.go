@@ -4,7 +4,6 @@
 package raftstore
 
 import (
-	"sync/atomic"
 	"time"
 
 	"tinykv/kv/engine"
@@ -21,11 +20,11 @@ const (
 	numWaits
 )
 
-// waitFor records that work begins. The caller stores 0 in the result at its end.
-func (s *RaftStore) waitFor(w wait) *atomic.Int64 {
-	s.waits[w].Store(int64(s.now()) + 1)
-	return &s.waits[w]
-}
+// beginWait records the time at which work begins. It adds 1, because 0 means that no work runs.
+func (s *RaftStore) beginWait(w wait) { s.waits[w].Store(int64(s.now()) + 1) }
+
+// endWait records that the work has ended.
+func (s *RaftStore) endWait(w wait) { s.waits[w].Store(0) }
 
 // DiskWait returns for how long the oldest write or sync has been running; 0 if none is.
 func (s *RaftStore) DiskWait() (longest time.Duration) {

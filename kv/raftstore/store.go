@@ -66,7 +66,7 @@ type Options struct {
 	Metrics *Metrics             // nil: none
 	Failed  func(error)          // is called once if a disk fails; it must not wait; nil: none
 
-	FailPoints *failpoint.Set // has those of failpoints.go; nil: none
+	FailPoints *failpoint.Set // has the fail points of failpoints.go; nil: none
 }
 
 const (
@@ -126,7 +126,7 @@ type RaftStore struct {
 	views      *views
 	background *background
 	checksums  sync.Map               // region id -> its last *checksumJob
-	waits      [numWaits]atomic.Int64 // when each began, on the clock, plus 1; 0: it isn't running
+	waits      [numWaits]atomic.Int64 // see beginWait
 	lastSync   atomic.Int64           // see TakeSyncTime
 	nextID     atomic.Uint64          // numbers the requests
 	stopped    chan struct{}          // is closed when the loop has ended
@@ -138,11 +138,19 @@ type RaftStore struct {
 func Open(o Options) (*RaftStore, error) {
 	o = o.withDefaults()
 	c, err := store.Open(store.Config{
-		ClusterID: o.ClusterID, StoreID: o.StoreID, Log: o.Log, Data: o.Data,
-		Rand: rand.New(rand.NewPCG(o.Seed, o.StoreID)), TickInterval: o.TickInterval, Raft: o.Raft, Limits: o.Limits,
-		HibernateTicks: o.HibernateTicks, CheckFollowerStores: true, AsyncApply: o.AsyncApply,
-		AsyncLogWrites: o.SyncLog != nil,
-		// They renew no lease, and they are most of what an idle store does.
+		ClusterID:           o.ClusterID,
+		StoreID:             o.StoreID,
+		Log:                 o.Log,
+		Data:                o.Data,
+		Rand:                rand.New(rand.NewPCG(o.Seed, o.StoreID)),
+		TickInterval:        o.TickInterval,
+		Raft:                o.Raft,
+		Limits:              o.Limits,
+		HibernateTicks:      o.HibernateTicks,
+		CheckFollowerStores: true,
+		AsyncApply:          o.AsyncApply,
+		AsyncLogWrites:      o.SyncLog != nil,
+		// The heartbeats of stores renew no lease, and they are most of what an idle store does.
 		StoreHeartbeatTicks: 2 * o.Raft.HeartbeatTicks,
 	})
 	if err != nil {
@@ -159,9 +167,14 @@ func Open(o Options) (*RaftStore, error) {
 
 func newRaftStore(o Options) *RaftStore {
 	s := &RaftStore{
-		opts: o, opened: o.Clock(), metrics: o.Metrics, log: o.Logger,
-		queue: newQueue(o.RequestBytes, o.MessageBytes), views: newViews(), background: newBackground(),
-		stopped: make(chan struct{}),
+		opts:       o,
+		opened:     o.Clock(),
+		metrics:    o.Metrics,
+		log:        o.Logger,
+		queue:      newQueue(o.RequestBytes, o.MessageBytes),
+		views:      newViews(),
+		background: newBackground(),
+		stopped:    make(chan struct{}),
 	}
 	s.metrics.store.Store(s)
 	return s
@@ -231,7 +244,8 @@ func (s *RaftStore) Close() {
 // region that refuses.
 func (s *RaftStore) transferLeaders(ctx context.Context) {
 	for {
-		changed, leads := s.Changed(), false
+		changed := s.Changed()
+		leads := false
 		for _, v := range s.Views() {
 			if to, ok := successor(v); ok && s.TransferLeader(ctx, v.Region.ID, to.ID) == nil {
 				leads = true

@@ -29,7 +29,11 @@ type Traffic struct {
 func (s *RaftStore) Traffic(regionID uint64) Traffic {
 	m := s.views.meter(regionID)
 	return Traffic{
-		m.requests.Load(), m.readBytes.Load(), m.readKeys.Load(), m.writtenBytes.Load(), m.writtenKeys.Load(),
+		Requests:     m.requests.Load(),
+		ReadBytes:    m.readBytes.Load(),
+		ReadKeys:     m.readKeys.Load(),
+		WrittenBytes: m.writtenBytes.Load(),
+		WrittenKeys:  m.writtenKeys.Load(),
 	}
 }
 
@@ -43,7 +47,8 @@ type Access struct {
 // SampleKeys starts to sample the accesses to a region. The returned function stops sampling and
 // returns the sample, oldest first. A region has one sample at a time.
 func (s *RaftStore) SampleKeys(regionID uint64) (stop func() []Access) {
-	m, r := s.views.meter(regionID), &reservoir{}
+	m := s.views.meter(regionID)
+	r := &reservoir{}
 	m.sample.Store(r)
 	return func() []Access {
 		m.sample.CompareAndSwap(r, nil)
@@ -71,7 +76,8 @@ func (r *reservoir) offer(cf engine.CF, key []byte) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if a := (Access{cf, bytes.Clone(key), n}); len(r.kept) < sampleSize {
+	a := Access{CF: cf, Key: bytes.Clone(key), number: n}
+	if len(r.kept) < sampleSize {
 		r.kept = append(r.kept, a)
 	} else {
 		r.kept[i] = a
@@ -130,7 +136,7 @@ type meteredIterator struct {
 	meter       *meter
 	cf          engine.CF
 	started     bool
-	bytes, keys uint64 // that the meter has not counted yet
+	bytes, keys uint64 // the reads that the meter has not counted yet
 }
 
 // Value implements engine.Iterator.

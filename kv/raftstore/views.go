@@ -49,7 +49,9 @@ func (s *RaftStore) RegionChanged(regionID uint64) <-chan struct{} {
 
 // notify closes the channel, and puts a new one in its place.
 func notify(changed *atomic.Pointer[chan struct{}]) {
-	close(*changed.Swap(new(make(chan struct{}))))
+	next := make(chan struct{})
+	old := changed.Swap(&next)
+	close(*old)
 }
 
 // reportUse keeps a region from hibernating while it serves lease reads.
@@ -58,8 +60,11 @@ func (s *RaftStore) reportUse(regionID uint64) {
 	if c == nil || s.opts.HibernateTicks == 0 {
 		return
 	}
-	now, last := int64(s.now()), c.used.Load()
-	if now-last >= int64(s.opts.TickInterval)*int64(s.opts.HibernateTicks)/4 && c.used.CompareAndSwap(last, now) {
+	// Four reports in each period of hibernation are enough. Of concurrent readers, one reports.
+	interval := int64(s.opts.TickInterval) * int64(s.opts.HibernateTicks) / 4
+	now := int64(s.now())
+	last := c.used.Load()
+	if now-last >= interval && c.used.CompareAndSwap(last, now) {
 		s.report(store.Used{RegionID: regionID})
 	}
 }
@@ -93,35 +98,41 @@ func (v *views) cell(regionID uint64) *cell {
 func (v *views) publish(published []replica.View) {
 	changed := false
 	for i := range published {
-		view := new(published[i])
-		c := v.cell(view.Region.ID)
-		if view.Removed {
-			v.regions.Delete(view.Region.ID)
-			if c != nil {
-				close(*c.changed.Load())
-			}
+		view := published[i] // the loop reuses the list
+		if v.replace(&view) {
 			changed = true
-			continue
 		}
-		if c == nil {
-			c = &cell{}
-			c.changed.Store(new(make(chan struct{})))
-			v.regions.Store(view.Region.ID, c)
-		}
-		old := c.view.Swap(view)
-		if old == nil || old.Leader != view.Leader || old.Region.Epoch != view.Region.Epoch {
-			notify(&c.changed)
-			changed = true
-			continue
-		}
-		changed = changed ||
-			len(old.Learners) != len(view.Learners) || len(old.Pending) != len(view.Pending) ||
-			len(old.Down) != len(view.Down)
 	}
 	v.version.Add(1) // first, so that the callers woken below get the new views from views.all
 	if changed {
 		notify(&v.changed)
 	}
+}
+
+// replace makes view the newest view of its region. It reports whether the change is one that
+// RaftStore.Changed announces.
+func (v *views) replace(view *replica.View) bool {
+	c := v.cell(view.Region.ID)
+	if view.Removed {
+		v.regions.Delete(view.Region.ID)
+		if c != nil {
+			close(*c.changed.Load())
+		}
+		return true
+	}
+	if c == nil {
+		c = &cell{}
+		c.changed.Store(new(make(chan struct{})))
+		v.regions.Store(view.Region.ID, c)
+	}
+	old := c.view.Swap(view)
+	if old == nil || old.Leader != view.Leader || old.Region.Epoch != view.Region.Epoch {
+		notify(&c.changed)
+		return true
+	}
+	return len(old.Learners) != len(view.Learners) ||
+		len(old.Pending) != len(view.Pending) ||
+		len(old.Down) != len(view.Down)
 }
 
 // all returns the newest views in the order of the region ids. Callers share them and must not
@@ -151,7 +162,8 @@ func (v *views) all() []replica.View {
 func (v *views) forgetLeaders() {
 	all := slices.Clone(v.all())
 	for i := range all {
-		all[i].Leader, all[i].LeaseUntil = region.Peer{}, 0
+		all[i].Leader = region.Peer{}
+		all[i].LeaseUntil = 0
 	}
 	v.publish(all)
 }

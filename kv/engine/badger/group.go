@@ -13,6 +13,7 @@
 package badger
 
 import (
+	"slices"
 	"sync"
 
 	"tinykv/kv/engine"
@@ -74,11 +75,12 @@ func (g *group) take() (members []*waiter, batches []*engine.Batch) {
 		}
 		members = append(members, w)
 		batches = append(batches, w.batch)
-		if size += w.batch.Size(); alone {
+		size += w.batch.Size()
+		if alone {
 			break
 		}
 	}
-	g.waiting = append(g.waiting[:0:0], g.waiting[len(members):]...)
+	g.waiting = slices.Clone(g.waiting[len(members):])
 	return members, batches
 }
 
@@ -86,7 +88,8 @@ func (g *group) take() (members []*waiter, batches []*engine.Batch) {
 func (g *group) passOn() {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if g.leading = len(g.waiting) > 0; g.leading {
+	g.leading = len(g.waiting) > 0
+	if g.leading {
 		g.waiting[0].lead <- struct{}{}
 	}
 }

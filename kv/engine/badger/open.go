@@ -48,7 +48,8 @@ func badgerOptions(dir string, opts Options) badger.Options {
 	o.TableBuilderOptions.Compression = options.None // processor time is scarcer than disk
 	o.TableBuilderOptions.WriteBufferSize = 1 << 20
 	o.ValueLogWriteOptions.WriteBufferSize = logBufferBytes
-	if o.DoNotCompact = opts.NoCompaction; o.DoNotCompact {
+	if opts.NoCompaction {
+		o.DoNotCompact = true
 		o.NumLevelZeroTablesStall = 1 << 20 // else writes would wait for a compaction
 	}
 	return o

@@ -33,7 +33,8 @@ func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error
 	defer it.Close()
 	var size uint64
 	for it.Seek(lower); it.Valid() && bytes.Compare(it.Item().Key(), upper) < 0; it.Next() {
-		if size += uint64(it.Item().EstimatedSize()); size > sizeWalkBytes {
+		size += uint64(it.Item().EstimatedSize())
+		if size > sizeWalkBytes {
 			return sizeWalkBytes, nil
 		}
 	}

@@ -32,5 +32,5 @@
 //	e, err = mem.Open(disk)  // finds everything synced, and a prefix of the rest
 //
 // What it leaves out: wall-clock time (a driver advances virtual time by Stats.Busy), partial
-// reads, several files, and sizes like those of a real engine.
+// reads, several files, and the sizes that a real engine has.
 package mem

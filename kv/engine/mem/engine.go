@@ -76,8 +76,8 @@ func (e *Engine) Write(b *engine.Batch, d engine.Durability) error {
 }
 
 // StartSync begins a sync of everything written so far. It takes effect when finish is called: a
-// crash before that may lose those writes, and later writes are not covered. The errors of finish
-// are those of Write.
+// crash before that may lose those writes, and later writes are not covered. finish has the same
+// errors as Write.
 func (e *Engine) StartSync() (finish func() error) {
 	d := e.disk
 	d.mu.RLock()
@@ -151,18 +151,21 @@ func (e *Engine) checkpoint() {
 			return // a new checksum would hide the damage
 		}
 	}
-	e.disk.replace(encodeRecord(func(yield func(engine.Op) bool) {
+	puts := func(yield func(engine.Op) bool) {
 		for v := range e.pairs() {
 			if !yield(engine.Op{Kind: engine.OpPut, CF: v.cf, Key: v.key, Value: v.value}) {
 				return
 			}
 		}
-	}))
+	}
+	e.disk.replace(encodeRecord(puts))
+
+	// The values must point into the new record, which has them in the same order.
 	ops, stop := iter.Pull(recordOps(e.disk.records[0]))
 	defer stop()
 	for v := range e.pairs() {
 		op, _ := ops()
-		v.value = op.Value // in the new record
+		v.value = op.Value
 	}
 }
 

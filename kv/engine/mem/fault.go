@@ -58,7 +58,8 @@ func (d *Disk) tear(rec []byte) []byte {
 	}
 	torn := append([]byte{}, rec...)
 	from := d.rng.IntN(len(torn))
-	clear(torn[from : from+1+d.rng.IntN(len(torn)-from)])
+	holeBytes := 1 + d.rng.IntN(len(torn)-from)
+	clear(torn[from : from+holeBytes])
 	return torn
 }
 

@@ -54,7 +54,8 @@ func recordOps(rec []byte) iter.Seq[engine.Op] {
 			valueEnd := keyEnd + int(binary.LittleEndian.Uint32(p[6:]))
 			op.Key = p[opHeader:keyEnd:keyEnd]
 			op.Value = p[keyEnd:valueEnd:valueEnd]
-			if p = p[valueEnd:]; !yield(op) {
+			p = p[valueEnd:]
+			if !yield(op) {
 				return
 			}
 		}

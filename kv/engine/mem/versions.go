@@ -80,11 +80,9 @@ func (t *versions) remove(cf engine.CF, key []byte, seq uint64) {
 }
 
 func (t *versions) put(v *version) {
-	if old := t.newest(v.cf, v.key, v.seq); old != nil {
-		if !old.deleted {
-			t.live -= old.size()
-		}
-		if old.seq < v.seq && !old.deleted {
+	if old := t.newest(v.cf, v.key, v.seq); old != nil && !old.deleted {
+		t.live -= old.size()
+		if old.seq < v.seq { // otherwise v replaces it in the tree
 			t.garbage = append(t.garbage, superseded{old, v.seq})
 		}
 	}
@@ -149,7 +147,8 @@ func (t *versions) before(cf engine.CF, key []byte, end bool, seq uint64) *versi
 	var found *version // the newest visible version of the current key so far; in this direction, older ones come first
 	t.tree.DescendLessOrEqual(pivot, func(i llrb.Item) bool {
 		v := i.(*version)
-		if v.cf != cf || found != nil && !found.deleted && !bytes.Equal(v.key, found.key) {
+		pastResult := found != nil && !found.deleted && !bytes.Equal(v.key, found.key)
+		if v.cf != cf || pastResult {
 			return false
 		}
 		if v.seq <= seq {

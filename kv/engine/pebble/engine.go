@@ -45,7 +45,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 		return nil, fmt.Errorf("open %s: %w", dir, err)
 	}
 	lock, err := pebble.LockDirectory(dir, opts.FS)
-	if errors.Is(err, syscall.EAGAIN) || err != nil && strings.Contains(err.Error(), "lock held by current process") {
+	if isLocked(err) {
 		return nil, fmt.Errorf("open %s: %w: stop the process that has it open", dir, engine.ErrInUse)
 	}
 	if err != nil {
@@ -64,6 +64,15 @@ func Open(dir string, opts Options) (*Engine, error) {
 		err = fmt.Errorf("open %s: %w", dir, err)
 	}
 	return nil, errors.Join(err, lock.Close())
+}
+
+// isLocked reports whether the error of pebble.LockDirectory says that another process has the
+// lock, or this process. Pebble has no error value for the second case.
+func isLocked(err error) bool {
+	if err == nil {
+		return false
+	}
+	return errors.Is(err, syscall.EAGAIN) || strings.Contains(err.Error(), "lock held by current process")
 }
 
 // Write implements engine.Engine. Concurrent writes share a sync.

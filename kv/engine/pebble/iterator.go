@@ -98,7 +98,8 @@ func (it *iterator) closeWithSnapshot() {
 }
 
 func (it *iterator) release() {
-	it.onPair, it.moved = false, true
+	it.onPair = false
+	it.moved = true
 	if it.iter != nil {
 		_ = it.iter.Close() // Err has returned its error
 		it.iter = nil

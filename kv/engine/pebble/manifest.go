@@ -6,9 +6,11 @@
 // the next one is written, so a valid record after a bad one means corruption.
 //
 //	file    blocks of 32 KiB; no chunk crosses the end of a block
-//	chunk   ┌──────────┬──────────┬─────────┬─────────┐    numbers are little-endian; the checksum covers kind and payload
-//	        │ crc  u32 │ size u16 │ kind u8 │ payload │    kind: 1 whole record; 2 first, 3 middle, 4 last part of one
+//	chunk   ┌──────────┬──────────┬─────────┬─────────┐
+//	        │ crc  u32 │ size u16 │ kind u8 │ payload │
 //	        └──────────┴──────────┴─────────┴─────────┘
+//
+// Numbers are little-endian. The checksum covers kind and payload.
 
 package pebble
 
@@ -26,6 +28,14 @@ import (
 const (
 	blockBytes       = 32 << 10
 	chunkHeaderBytes = 7
+)
+
+// The kinds of chunks.
+const (
+	wholeRecord = iota + 1
+	firstPart
+	middlePart
+	lastPart
 )
 
 // checkManifest returns an error if the manifest in dir is damaged. A directory without one has no
@@ -52,7 +62,8 @@ func checkManifest(fs vfs.FS, dir string) error {
 		bad = end
 	}
 	for at := bad + 1; at < len(content); at++ {
-		if kind, end := parseChunk(content, at); end > 0 && kind <= 2 {
+		kind, end := parseChunk(content, at)
+		if end > 0 && (kind == wholeRecord || kind == firstPart) {
 			return fmt.Errorf("%w: %s has a bad record at byte %d", pebble.ErrCorruption, desc.ManifestFilename, bad)
 		}
 	}
@@ -68,11 +79,14 @@ func parseChunk(content []byte, at int) (kind byte, end int) {
 	if at+chunkHeaderBytes > len(content) {
 		return 0, 0
 	}
-	kind, end = content[at+6], at+chunkHeaderBytes+int(binary.LittleEndian.Uint16(content[at+4:]))
-	if kind < 1 || kind > 4 || end > len(content) || (end-1)/blockBytes != at/blockBytes {
+	const sizeAt, kindAt = 4, 6 // offsets in the header
+	kind = content[at+kindAt]
+	end = at + chunkHeaderBytes + int(binary.LittleEndian.Uint16(content[at+sizeAt:]))
+	inOneBlock := (end-1)/blockBytes == at/blockBytes
+	if kind < wholeRecord || kind > lastPart || end > len(content) || !inOneBlock {
 		return 0, 0
 	}
-	if binary.LittleEndian.Uint32(content[at:]) != maskedChecksum(content[at+6:end]) {
+	if binary.LittleEndian.Uint32(content[at:]) != maskedChecksum(content[at+kindAt:end]) {
 		return 0, 0
 	}
 	return kind, end

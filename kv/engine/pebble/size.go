@@ -13,7 +13,7 @@ import (
 )
 
 // ApproximateSize implements engine.Engine. It assumes that the pairs in memory tables are
-// distributed like those on disk, and that the pairs of a table have about the same size. While
+// distributed like the pairs on disk, and that the pairs of a table have about the same size. While
 // there is no table on disk, it reads the pairs of the range.
 func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error) {
 	if err := e.gate.Enter(); err != nil {
@@ -51,7 +51,8 @@ func (e *Engine) approximateSize(lower, upper []byte) (uint64, error) {
 	}
 	inTables, err := e.pairBytes(lower, upper)
 	inMemory := e.db.Metrics().WAL.Size // the size of the memory tables
-	return max(inTables, onDisk) + uint64(float64(inMemory)*float64(onDisk)/float64(total)), err
+	shareOfMemory := uint64(float64(inMemory) * float64(onDisk) / float64(total))
+	return max(inTables, onDisk) + shareOfMemory, err
 }
 
 // Compact rewrites the tables of a range without their deleted pairs, and returns when that is

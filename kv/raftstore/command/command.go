@@ -37,7 +37,7 @@ type Split struct {
 }
 
 // NewRegion is a region that a Split creates. Its peers are on the same stores and have the same
-// roles as those of the region that is split.
+// roles as the peers of the region that is split.
 type NewRegion struct {
 	ID      uint64
 	Start   []byte   // its first key

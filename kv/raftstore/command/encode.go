@@ -46,8 +46,15 @@ const (
 )
 
 // versionOf is the version of each kind of command.
-var versionOf = [...]byte{kindWrite: 1, kindCompactLog: 1, kindSplit: 2, kindPrepareMerge: 3, kindCommitMerge: 3,
-	kindRollbackMerge: 3, kindChecksum: 4}
+var versionOf = [...]byte{
+	kindWrite:         1,
+	kindCompactLog:    1,
+	kindSplit:         2,
+	kindPrepareMerge:  3,
+	kindCommitMerge:   3,
+	kindRollbackMerge: 3,
+	kindChecksum:      4,
+}
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -75,10 +82,12 @@ func Encode(c Command) ([]byte, error) {
 		}
 	case PrepareMerge:
 		buf = appendHead(buf, kindPrepareMerge, c.Epoch.ConfVer, c.Epoch.Version)
-		buf = appendNumbers(binary.AppendUvarint(buf, c.Target), c.TargetEpoch.ConfVer, c.TargetEpoch.Version)
+		buf = binary.AppendUvarint(buf, c.Target)
+		buf = appendNumbers(buf, c.TargetEpoch.ConfVer, c.TargetEpoch.Version)
 	case CommitMerge:
 		buf = appendHead(buf, kindCommitMerge, c.Epoch.ConfVer, c.Epoch.Version)
-		buf = appendNumbers(binary.AppendUvarint(buf, c.Source), c.Index, c.Term)
+		buf = binary.AppendUvarint(buf, c.Source)
+		buf = appendNumbers(buf, c.Index, c.Term)
 	case ComputeChecksum:
 		buf = appendHead(buf, kindChecksum, c.Epoch.ConfVer, c.Epoch.Version)
 	case RollbackMerge:
@@ -144,6 +153,7 @@ func Decode(data []byte) (Command, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Every body begins with two numbers: an epoch, or an index and a term.
 	a, b := d.number(), d.number()
 	epoch := region.Epoch{ConfVer: a, Version: b}
 	switch kind {

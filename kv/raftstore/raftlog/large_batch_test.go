@@ -83,9 +83,12 @@ func assertPrefix(t *testing.T, l raftlog.Log, complete bool) {
 		s, _, err := l.State(region)
 		require.NoError(t, err, "region %d", region)
 		assert.LessOrEqual(t, s.Hard.Commit, s.Last.Index, "region %d", region)
+		entryBytes := 3 << 20
+		if region == 5 {
+			entryBytes = 2 << 20
+		}
 		for _, e := range readAll(t, l, region) {
-			assert.Equal(t, map[bool]int{true: 2 << 20, false: 3 << 20}[region == 5], len(e.Data),
-				"region %d, entry %d", region, e.Index)
+			assert.Equal(t, entryBytes, len(e.Data), "region %d, entry %d", region, e.Index)
 		}
 		total += s.Last.Index
 		if complete {

@@ -35,7 +35,7 @@ var _ Log = (*engineLog)(nil)
 
 // Open opens the log in e and takes ownership of the engine. It reads every entry once, so a
 // damaged log is found before the store starts. Raft treats everything in the log as durable, so
-// Open syncs what it finds. Errors: ErrCorrupt, those of the engine.
+// Open syncs what it finds. Errors: ErrCorrupt, errors from the engine.
 func Open(e engine.Engine, opts Options) (Log, error) {
 	if opts.CacheBytes == 0 {
 		opts.CacheBytes = defaultCacheBytes

@@ -15,6 +15,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
+	"slices"
 
 	"tinykv/raft"
 )
@@ -79,8 +80,9 @@ func decodeState(key, value []byte) (s State, err error) {
 	}
 	body = body[1:]
 	for _, n := range []*uint64{&s.Hard.Term, &s.Hard.Vote, &s.Hard.Commit, &s.Truncated.Index, &s.Truncated.Term} {
-		size := 0
-		if *n, size = binary.Uvarint(body); size <= 0 {
+		var size int
+		*n, size = binary.Uvarint(body)
+		if size <= 0 {
 			return s, fmt.Errorf("%w: the state of region %d", ErrCorrupt, regionOf(key))
 		}
 		body = body[size:]
@@ -92,17 +94,26 @@ func decodeState(key, value []byte) (s State, err error) {
 func encodeInstall(key []byte, in *Install) []byte {
 	value := append(make([]byte, 0, len(in.File)+len(in.Header)+16), recordVersion)
 	value = binary.AppendUvarint(value, uint64(len(in.File)))
-	return appendChecksum(key, append(append(value, in.File...), in.Header...))
+	value = append(value, in.File...)
+	value = append(value, in.Header...)
+	return appendChecksum(key, value)
 }
 
 func decodeInstall(key, value []byte) (*Install, error) {
-	if body, ok := verifyChecksum(key, value); ok && len(body) > 0 && body[0] == recordVersion {
-		n, size := binary.Uvarint(body[1:])
-		if rest := body[1+max(size, 0):]; size > 0 && n <= uint64(len(rest)) {
-			return &Install{File: string(rest[:n]), Header: rest[n:]}, nil
-		}
+	damaged := fmt.Errorf("%w: the pending snapshot of region %d", ErrCorrupt, regionOf(key))
+	body, ok := verifyChecksum(key, value)
+	if !ok || len(body) == 0 || body[0] != recordVersion {
+		return nil, damaged
 	}
-	return nil, fmt.Errorf("%w: the pending snapshot of region %d", ErrCorrupt, regionOf(key))
+	nameBytes, size := binary.Uvarint(body[1:])
+	if size <= 0 {
+		return nil, damaged
+	}
+	rest := body[1+size:]
+	if nameBytes > uint64(len(rest)) {
+		return nil, damaged
+	}
+	return &Install{File: string(rest[:nameBytes]), Header: rest[nameBytes:]}, nil
 }
 
 func encodeEntry(key []byte, e *raft.Entry) []byte {
@@ -116,16 +127,18 @@ func encodeEntry(key []byte, e *raft.Entry) []byte {
 func decodeEntry(key, value []byte) (raft.Entry, error) {
 	index := binary.BigEndian.Uint64(key[regionKeySize:])
 	body, ok := verifyChecksum(key, value)
-	if ok && len(body) > 1 {
-		if term, size := binary.Uvarint(body[1:]); size > 0 {
-			e := raft.Entry{Type: raft.EntryType(body[0]), Term: term, Index: index}
-			if data := body[1+size:]; len(data) > 0 {
-				e.Data = data[:len(data):len(data)]
-			}
-			return e, nil
-		}
+	if !ok || len(body) <= 1 {
+		return raft.Entry{}, corruptEntry(regionOf(key), index, "is damaged")
 	}
-	return raft.Entry{}, corruptEntry(regionOf(key), index, "is damaged")
+	term, size := binary.Uvarint(body[1:])
+	if size <= 0 {
+		return raft.Entry{}, corruptEntry(regionOf(key), index, "is damaged")
+	}
+	e := raft.Entry{Type: raft.EntryType(body[0]), Term: term, Index: index}
+	if data := body[1+size:]; len(data) > 0 {
+		e.Data = slices.Clip(data)
+	}
+	return e, nil
 }
 
 func regionOf(key []byte) uint64 { return binary.BigEndian.Uint64(key[1:]) }

@@ -79,16 +79,27 @@ func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
 		case p.keys.Equal(best.Region.Range) && intact(byRegion[best.Region.ID]) && !superseded(&best.Region, known):
 			plan.Keep = append(plan.Keep, best.Region.ID)
 		default:
-			behind := slices.ContainsFunc(known, func(r region.Region) bool {
-				return r.Range.Overlaps(p.keys) && (r.Epoch.Version > best.Region.Epoch.Version ||
-					r.ID == best.Region.ID && r.Epoch.ConfVer > best.Region.Epoch.ConfVer)
+			plan.Rebuild = append(plan.Rebuild, NewRegion{
+				Range:   p.keys,
+				StoreID: best.Peer.StoreID,
+				From:    best.Region.ID,
+				Behind:  isBehind(p, known),
 			})
-			plan.Rebuild = append(plan.Rebuild,
-				NewRegion{Range: p.keys, StoreID: best.Peer.StoreID, From: best.Region.ID, Behind: behind})
 			plan.Spares = append(plan.Spares, spares(p, replicas)...)
 		}
 	}
 	return plan
+}
+
+// isBehind reports whether the scheduler knows of a change that the best replica of a piece lacks:
+// a split or a merge of its keys, or a change of its members.
+func isBehind(p piece, known []region.Region) bool {
+	own := &p.best.Region
+	return slices.ContainsFunc(known, func(r region.Region) bool {
+		newerRange := r.Epoch.Version > own.Epoch.Version
+		newerMembers := r.ID == own.ID && r.Epoch.ConfVer > own.Epoch.ConfVer
+		return r.Range.Overlaps(p.keys) && (newerRange || newerMembers)
+	})
 }
 
 // superseded reports whether the scheduler knows a newer region for some keys of r. A store that
@@ -118,18 +129,18 @@ func spares(p piece, replicas []Replica) (found []Spare) {
 
 // LosesMoreThan reports whether the plan loses more of some key than another plan does.
 func (p Plan) LosesMoreThan(other Plan) bool {
-	for _, r := range p.Rebuild {
-		next, covered := r.Range.Start, false
-		for _, o := range other.Rebuild {
-			if o.Range.Contains(next) && o.loss() >= r.loss() {
-				next = o.Range.End
-				covered = len(next) == 0 || !r.Range.Contains(next)
-			}
-			if covered {
-				break
-			}
+	return slices.ContainsFunc(p.Rebuild, func(r NewRegion) bool { return !other.losesAsMuchAs(r) })
+}
+
+// losesAsMuchAs reports whether the plan loses at least as much as r does, of every key of r.
+func (p Plan) losesAsMuchAs(r NewRegion) bool {
+	next := r.Range.Start // the first key that is not covered yet
+	for _, o := range p.Rebuild {
+		if !o.Range.Contains(next) || o.loss() < r.loss() {
+			continue
 		}
-		if !covered {
+		next = o.Range.End
+		if len(next) == 0 || !r.Range.Contains(next) {
 			return true
 		}
 	}

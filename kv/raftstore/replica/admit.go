@@ -47,7 +47,7 @@ func (r *Replica) check(rc *RequestContext) error {
 }
 
 // CheckLeader returns the first reason to refuse a request that only the leader can serve: the
-// errors of check, then those of checkLeader.
+// errors of check, then the errors of checkLeader.
 func (r *Replica) CheckLeader(rc *RequestContext) error {
 	if err := r.check(rc); err != nil {
 		return err

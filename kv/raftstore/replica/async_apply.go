@@ -1,8 +1,10 @@
 // Asynchronous apply (Config.AsyncApply): another thread decodes the writes of clients and writes
 // them to the data store.
 //
-//	raft ──► queue ──┬─► writes: StartApply ──► ApplyTask, in the background ──► finishApply ──┬─► applied position, answers
-//	                 └─► other entries: applyQueued ──► Replica.apply, in the loop ────────────┘
+//	raft ──► queue ──┬─► writes: StartApply ──► ApplyTask, in the background ──► finishApply ──┐
+//	                 └─► other entries: applyQueued ──► Replica.apply, in the loop ────────────┤
+//	                                                                                           ▼
+//	                                                                               applied position, answers
 //
 // Two rules keep the rest of the replica as it is without this optimization:
 //
@@ -43,7 +45,8 @@ func (q *applyQueue) push(entries []raft.Entry) {
 // pop removes the first n entries and returns them.
 func (q *applyQueue) pop(n int) []raft.Entry {
 	first := q.entries[:n:n]
-	if q.entries = q.entries[n:]; len(q.entries) == 0 {
+	q.entries = q.entries[n:]
+	if len(q.entries) == 0 {
 		q.entries = nil // an idle region keeps no entry in memory
 	}
 	for i := range first {

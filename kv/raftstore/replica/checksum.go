@@ -59,7 +59,7 @@ func (a *applier) applyComputeChecksum(c *command.ComputeChecksum, index uint64)
 }
 
 // ChecksumOf returns the CRC-64 of all client key-value pairs in a range, with their column
-// families and lengths. Errors: those of the engine, and ctx.Err().
+// families and lengths. It returns the errors of the engine, and ctx.Err().
 func ChecksumOf(ctx context.Context, data engine.Snapshot, keys region.Range) (uint64, error) {
 	sum := crc64.New(crc64.MakeTable(crc64.ECMA))
 	var head []byte
@@ -70,8 +70,10 @@ func ChecksumOf(ctx context.Context, data engine.Snapshot, keys region.Range) (u
 		}
 		for ok := it.First(); ok && ctx.Err() == nil; ok = it.Next() {
 			key, value := it.Key(), it.Value()
-			head = binary.AppendUvarint(append(head[:0], byte(cf)), uint64(len(key)))
-			head = append(binary.AppendUvarint(head, uint64(len(value))), key...)
+			head = append(head[:0], byte(cf))
+			head = binary.AppendUvarint(head, uint64(len(key)))
+			head = binary.AppendUvarint(head, uint64(len(value)))
+			head = append(head, key...)
 			sum.Write(head)
 			sum.Write(value)
 		}

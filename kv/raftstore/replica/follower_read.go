@@ -1,5 +1,5 @@
 // Follower reads (Raft dissertation §6.4). A follower or learner asks its leader for the read
-// index, and serves the read when it has applied that index. The queues are those of read.go, and
+// index, and serves the read when it has applied that index. It uses the queues of read.go, and
 // raft forwards the request.
 //
 // A follower may apply an entry before its leader does, and show it to a client:

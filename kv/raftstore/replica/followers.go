@@ -21,10 +21,10 @@ const downElections = 5
 // pending, so these are replaced, never changed.
 type followers struct {
 	ticks         int      // since this peer became the leader
-	responded     []uint64 // since down was last computed
+	responded     []uint64 // the peers that have responded since down was last computed
 	down, pending []uint64
 	roundCommit   uint64   // the commit index at the start of the current round
-	caughtUp      []uint64 // learners
+	caughtUp      []uint64 // the learners that have caught up
 }
 
 func (r *Replica) tickFollowers() {
@@ -65,8 +65,11 @@ func (f *followers) update(progress []raft.ProgressStatus, truncated uint64) {
 	for _, p := range progress {
 		needsSnapshot := p.Snapshot != 0 || p.Match != 0 && p.Match < truncated // a Match of 0 is unknown
 		switch {
-		case !needsSnapshot && !p.IsLearner:
-		case !needsSnapshot && (p.Match >= max(1, f.roundCommit) || slices.Contains(f.caughtUp, p.ID)):
+		case needsSnapshot:
+			pending = append(pending, p.ID)
+		case !p.IsLearner:
+			// A voter is pending only while it needs a snapshot.
+		case p.Match >= max(1, f.roundCommit) || slices.Contains(f.caughtUp, p.ID):
 			caughtUp = append(caughtUp, p.ID)
 		default:
 			pending = append(pending, p.ID)

@@ -29,7 +29,8 @@ type idleness struct {
 func (r *Replica) tickIdleness() {
 	r.idle.ticks++
 	if last := r.node.LastIndex(); last != r.idle.last {
-		r.idle.ticks, r.idle.last = 0, last
+		r.idle.ticks = 0
+		r.idle.last = last
 	}
 }
 
@@ -97,9 +98,10 @@ func (r *Replica) CanHibernate() bool {
 
 // isSettled reports whether this peer has applied its whole log and has nothing else to do.
 func (r *Replica) isSettled() bool {
-	return r.Initialized() && r.removed == nil && !r.installing() && r.merging == nil &&
-		len(r.conf.VotersOutgoing) == 0 &&
-		r.applied.Index == r.node.LastIndex() && r.proposals.len() == 0 && !r.reads.waits()
+	serving := r.Initialized() && r.removed == nil && !r.installing()
+	changing := r.merging != nil || len(r.conf.VotersOutgoing) > 0
+	waitedFor := r.proposals.len() > 0 || r.reads.waits()
+	return serving && !changing && !waitedFor && r.applied.Index == r.node.LastIndex()
 }
 
 // Hibernate makes the leader send its last append to all members in the next turn. Then it gets no

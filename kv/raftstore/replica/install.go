@@ -52,8 +52,8 @@ func (r *Replica) appliedOrInstalling() uint64 {
 
 // ReceiveSnapshot offers a received snapshot, whose file is complete and durable, to raft. If it
 // returns nil, the file belongs to the replica and ends up in Work.Installs or Work.Discards. If it
-// returns a RefusedError, nothing has changed and the caller deletes the file. Other errors are
-// those of the log.
+// returns a RefusedError, nothing has changed and the caller deletes the file. Other errors come
+// from the log.
 //
 // A snapshot is refused, in this order,
 //

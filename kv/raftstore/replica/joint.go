@@ -68,16 +68,18 @@ func (v *View) Role(peerID uint64) Role {
 // The voter may be this leader. It stays a member, and transfers leadership when it has lost its
 // vote.
 func (r *Replica) ReplaceVoter(id uint64, rc *RequestContext, voter, learner region.Peer) error {
-	switch err := r.CheckLeader(rc); {
-	case err != nil:
+	if err := r.CheckLeader(rc); err != nil {
 		return err
+	}
+	switch {
 	case !slices.Contains(r.region.Peers, learner) || !slices.Contains(r.conf.Learners, learner.ID):
 		return fmt.Errorf("%w: peer %v is not a learner; add it as one first", raft.ErrBadConfChange, learner)
 	case !slices.Contains(r.region.Peers, voter) || !slices.Contains(r.conf.Voters, voter.ID):
 		return fmt.Errorf("%w: peer %v is not a voter", raft.ErrBadConfChange, voter)
 	}
-	return r.proposeChange(id, learner, raft.ConfChangeSingle{Type: raft.ConfChangeAddNode, NodeID: learner.ID},
-		raft.ConfChangeSingle{Type: raft.ConfChangeAddLearner, NodeID: voter.ID})
+	promote := raft.ConfChangeSingle{Type: raft.ConfChangeAddNode, NodeID: learner.ID}
+	demote := raft.ConfChangeSingle{Type: raft.ConfChangeAddLearner, NodeID: voter.ID}
+	return r.proposeChange(id, learner, promote, demote)
 }
 
 // proposeChange proposes changes; the first change concerns peer. Errors: raft.ErrBadConfChange if
@@ -104,8 +106,8 @@ func (r *Replica) recordUsedIDs() {
 // wasRemoved reports whether this peer has seen the removal of a member with this id. It misses
 // removals from before this peer started. The tombstone on the member's store covers those.
 func (r *Replica) wasRemoved(peerID uint64) bool {
-	return slices.Contains(r.usedIDs, peerID) &&
-		!slices.ContainsFunc(r.region.Peers, func(p region.Peer) bool { return p.ID == peerID })
+	isMember := slices.ContainsFunc(r.region.Peers, func(p region.Peer) bool { return p.ID == peerID })
+	return !isMember && slices.Contains(r.usedIDs, peerID)
 }
 
 // checkLiveQuorum returns ErrNoQuorum if the changes alter the voters, and no majority of the new
@@ -133,18 +135,23 @@ type contact struct {
 
 // recordContact records that a message has come from a peer.
 func (r *Replica) recordContact(from region.Peer) {
-	if i := slices.IndexFunc(r.contacts, func(c contact) bool { return c.peerID == from.ID }); i >= 0 {
-		r.contacts[i].at = r.tickedAt
-	} else if slices.Contains(r.region.Peers, from) {
-		r.contacts = append(slices.DeleteFunc(r.contacts, r.isOld), contact{from.ID, r.tickedAt})
+	for i := range r.contacts {
+		if r.contacts[i].peerID == from.ID {
+			r.contacts[i].at = r.tickedAt
+			return
+		}
+	}
+	if slices.Contains(r.region.Peers, from) {
+		r.contacts = slices.DeleteFunc(r.contacts, r.isOld)
+		r.contacts = append(r.contacts, contact{peerID: from.ID, at: r.tickedAt})
 	}
 }
 
 // responds reports whether a peer is this one, or has sent a message within the last election
 // timeout.
 func (r *Replica) responds(peerID uint64) bool {
-	return peerID == r.peer.ID ||
-		slices.ContainsFunc(r.contacts, func(c contact) bool { return c.peerID == peerID && !r.isOld(c) })
+	isRecent := func(c contact) bool { return c.peerID == peerID && !r.isOld(c) }
+	return peerID == r.peer.ID || slices.ContainsFunc(r.contacts, isRecent)
 }
 
 func (r *Replica) isOld(c contact) bool {

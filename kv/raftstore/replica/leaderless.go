@@ -27,7 +27,7 @@ const leaderlessElections = 10
 type silence struct {
 	ticks   int    // since this peer led or heard from a leader
 	frozen  int    // ticks since this peer has applied PrepareMerge; 0 if it is not frozen
-	timeout bool   // another election timeout has passed since then
+	timeout bool   // another election timeout has passed without a leader
 	confVer uint64 // the highest ConfVer that this peer received while it had no data; it was a member at that ConfVer
 }
 
@@ -36,10 +36,13 @@ func (r *Replica) tickSilence() {
 	if r.node.IsLeader() {
 		r.silence.ticks = 0
 	}
-	if r.silence.frozen++; r.Merging() == nil {
+	r.silence.frozen++
+	if r.merging == nil {
 		r.silence.frozen = 0
 	}
-	r.silence.timeout = r.silence.timeout || r.silence.ticks > 0 && r.silence.ticks%r.cfg.Raft.ElectionTicks == 0
+	if r.silence.ticks > 0 && r.silence.ticks%r.cfg.Raft.ElectionTicks == 0 {
+		r.silence.timeout = true
+	}
 }
 
 // heard records a message that raft has accepted.

@@ -361,11 +361,19 @@ func (r *Replica) PassLeadership() {
 	}
 }
 
+// proposeOnce proposes a CommitMerge or a RollbackMerge, if this peer leads and its last such
+// proposal is not pending.
 func (r *Replica) proposeOnce(c command.Command) {
-	if !r.node.IsLeader() || r.merge.proposed.Term == r.node.Term() && r.merge.proposed.Index > r.applied.Index {
+	last := r.merge.proposed
+	pending := last.Term == r.node.Term() && last.Index > r.applied.Index
+	if !r.node.IsLeader() || pending {
 		return
 	}
-	if data, err := command.Encode(c); err == nil && r.node.Propose(data) == nil {
+	data, err := command.Encode(c)
+	if err == nil {
+		err = r.node.Propose(data)
+	}
+	if err == nil {
 		r.merge.proposed = raftlog.Position{Index: r.node.LastIndex(), Term: r.node.Term()}
 	}
 }

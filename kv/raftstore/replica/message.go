@@ -32,12 +32,13 @@ type Message struct {
 // hibernating regions that the store leads, or the answer to one.
 func (m *Message) IsStoreHeartbeat() bool { return m.RegionID == 0 && m.Incarnation != 0 }
 
-// addRange adds Range to those messages of this peer that can create their receiver.
+// addRange adds Range to the messages of this peer that can create their receiver.
 func (r *Replica) addRange(messages []Message) {
 	for i := range messages {
-		switch m := &messages[i]; {
-		case m.Raft.Type == raft.MsgVote, m.Raft.Type == raft.MsgPreVote, m.Raft.Type == raft.MsgHeartbeat &&
-			m.Raft.Commit == 0:
+		m := &messages[i]
+		asksForVote := m.Raft.Type == raft.MsgVote || m.Raft.Type == raft.MsgPreVote
+		firstHeartbeat := m.Raft.Type == raft.MsgHeartbeat && m.Raft.Commit == 0
+		if asksForVote || firstHeartbeat {
 			keys := r.region.Range
 			m.Range = &keys
 		}

@@ -91,7 +91,10 @@ func (r *Replica) propose(id uint64, err error) error {
 // Cancel returns true, and the answer is ErrCancelled. A pending write is marked; see
 // proposalQueue.expireCancelled. A pending merge is marked too, and the next turn answers it.
 func (r *Replica) Cancel(id uint64) (answered bool) {
-	return !r.proposals.cancel(id) && !r.merge.requests.cancel(id) && r.reads.cancel(id)
+	if r.proposals.cancel(id) || r.merge.requests.cancel(id) {
+		return false
+	}
+	return r.reads.cancel(id)
 }
 
 // FailPending answers all pending requests because the peer or its store ends.

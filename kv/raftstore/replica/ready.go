@@ -8,8 +8,8 @@ import "fmt"
 func (r *Replica) HasReady() bool { return r.node.HasReady() }
 
 // Ready adds the work of one turn to w. After an error the store must stop and w is invalid.
-// Otherwise the caller carries out the work and calls Done before it calls Ready again. Errors are
-// those of the log and the data store, and ErrCorrupt.
+// Otherwise the caller carries out the work and calls Done before it calls Ready again. An error is
+// ErrCorrupt, or comes from the log or the data store.
 //
 // A turn has four phases, and each needs the result of the one before:
 //
@@ -66,7 +66,8 @@ func (r *Replica) completeMessages(w *Work, immediate, deferred int) {
 	if len(w.Deferred) > deferred {
 		r.claimLog(w)
 	}
-	w.Immediate, w.Deferred = r.withholdAcks(w.Immediate, immediate), r.withholdAcks(w.Deferred, deferred)
+	w.Immediate = r.withholdAcks(w.Immediate, immediate)
+	w.Deferred = r.withholdAcks(w.Deferred, deferred)
 	for _, messages := range [][]Message{w.Immediate[immediate:], w.Deferred[deferred:]} {
 		r.addRange(messages)
 		r.addIncarnation(messages)

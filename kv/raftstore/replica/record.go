@@ -158,8 +158,11 @@ func decodeRecord(value []byte) (rec Record, err error) {
 	rec.Peer = d.Peer()
 	rec.Region, rec.ConfState = d.Region()
 	if state == stateMerging {
-		rec.Merging = &Merging{Target: d.Number(), TargetEpoch: region.Epoch{ConfVer: d.Number(), Version: d.Number()},
-			Prepared: raftlog.Position{Index: d.Number(), Term: d.Number()}}
+		rec.Merging = &Merging{
+			Target:      d.Number(),
+			TargetEpoch: region.Epoch{ConfVer: d.Number(), Version: d.Number()},
+			Prepared:    raftlog.Position{Index: d.Number(), Term: d.Number()},
+		}
 	}
 	if state == stateSpare {
 		rec.SpareUntil = d.Number()

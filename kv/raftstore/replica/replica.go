@@ -73,7 +73,8 @@ func New(cfg *Config, regionID uint64, peer region.Peer) (*Replica, error) {
 	if err != nil {
 		return nil, err
 	}
-	r.logged, r.owner = logged, state.Owner
+	r.logged = logged
+	r.owner = state.Owner
 	return r, r.start(state)
 }
 
@@ -137,8 +138,9 @@ func (r *Replica) start(state raftlog.State) error {
 // checkOpened returns ErrCorrupt unless log and data fit together: the log has every entry that the
 // data store must still apply, and every applied entry was in the log.
 func (r *Replica) checkOpened(state *raftlog.State) error {
-	older := ""
-	switch applied := r.appliedOrInstalling(); {
+	applied := r.appliedOrInstalling()
+	var older string
+	switch {
 	case applied < state.Truncated.Index:
 		older = "data"
 	case applied > state.Last.Index:
@@ -146,9 +148,9 @@ func (r *Replica) checkOpened(state *raftlog.State) error {
 	default:
 		return nil
 	}
-	return fmt.Errorf("%w: region %d: the log has the entries after %d up to %d, the data is applied up to %d: the %s "+
-		"directory is older than the other",
-		ErrCorrupt, r.id, state.Truncated.Index, state.Last.Index, r.appliedOrInstalling(), older)
+	return fmt.Errorf("%w: region %d: the log has the entries after %d up to %d, the data is applied up to %d: "+
+		"the %s directory is older than the other",
+		ErrCorrupt, r.id, state.Truncated.Index, state.Last.Index, applied, older)
 }
 
 // IsOnlyVoter reports whether this peer is the only voter of its region, and has not retired.

@@ -92,7 +92,8 @@ func (r *Replica) Retired() bool { return r.retired != nil }
 // before its PrepareMerge at index. It has acknowledged them all. If they are missing, it retires:
 // its leader is gone, so no heartbeat will tell.
 func (r *Replica) hasLogBefore(index uint64) bool {
-	if last := r.node.LastIndex(); r.Initialized() && last+1 < index && r.retired == nil {
+	last := r.node.LastIndex()
+	if r.Initialized() && last+1 < index && r.retired == nil {
 		r.retired = fmt.Errorf("it has acknowledged entry %d before a merge, but its log ends at %d", index-1, last)
 	}
 	return r.retired == nil

@@ -2,7 +2,7 @@
 // stream has ended.
 //
 //	raft: a follower needs an entry that the log no longer has
-//	  ──► Storage.Snapshot: opens an engine snapshot; raft gets position, configuration and the id of the outgoing snapshot
+//	  ──► Storage.Snapshot: opens an engine snapshot; raft gets its position, its configuration and its id
 //	  ──► Ready: MsgSnap with that id ──► Work.Streams
 //	  ──► the driver streams it and reports the end: SnapshotSent ──► raft continues with that follower
 

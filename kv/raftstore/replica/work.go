@@ -153,7 +153,7 @@ type Install struct {
 // dataBatches is a list of batches, none larger than engines accept.
 type dataBatches struct {
 	batches []*engine.Batch
-	used    int
+	used    int // this many batches belong to the turn; the others wait for reuse
 	ended   int // this many batches get no more operations
 }
 
@@ -164,12 +164,16 @@ const recordReserveBytes = 64 << 10
 // batchFor returns the current batch, or a new one if size more bytes and the records might not
 // fit.
 func (d *dataBatches) batchFor(size int) *engine.Batch {
-	if d.used == d.ended || d.batches[d.used-1].Size()+size+recordReserveBytes > engine.MaxBatchSize {
-		if d.used == len(d.batches) {
-			d.batches = append(d.batches, new(engine.Batch))
+	if d.used > d.ended {
+		current := d.batches[d.used-1]
+		if current.Size()+size+recordReserveBytes <= engine.MaxBatchSize {
+			return current
 		}
-		d.used++
 	}
+	if d.used == len(d.batches) {
+		d.batches = append(d.batches, new(engine.Batch))
+	}
+	d.used++
 	return d.batches[d.used-1]
 }
 

@@ -146,9 +146,11 @@ func readChunk(r io.Reader) (Chunk, error) {
 	}
 	c := make(Chunk, prefixBytes+length+sumBytes)
 	copy(c, header[:])
-	if _, err := io.ReadFull(r, c[prefixBytes:]); err == io.EOF {
-		return nil, asCorrupt(io.ErrUnexpectedEOF)
-	} else if err != nil {
+	_, err := io.ReadFull(r, c[prefixBytes:])
+	if err == io.EOF {
+		err = io.ErrUnexpectedEOF // the chunk has begun
+	}
+	if err != nil {
 		return nil, asCorrupt(err)
 	}
 	return c, nil

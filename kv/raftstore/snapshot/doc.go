@@ -17,7 +17,7 @@
 //	S3  a file gets its name when it is complete and durable; the next start removes what a crash leaves before that
 //	S4  the last batch of an installation writes the applied position. After an earlier crash the installation starts
 //	    again and leads to the same state
-//	S5  sending and receiving need the memory of a chunk, installing that of a batch, whatever the size of the region
+//	S5  whatever the size of the region, sending and receiving hold one chunk in memory, and installing one batch
 //
 // Sending:
 //

@@ -71,8 +71,8 @@ func (r *Receiver) Accept(chunk Chunk) (complete bool, err error) {
 }
 
 // accept verifies one chunk (verifier.verify) and appends it to the file, which the header creates
-// (Receiver.begin). If the chunk and those before it (verifier.totals) exceed Expected.MaxBytes,
-// the error is ErrTooLarge, even if the chunk is also invalid.
+// (Receiver.begin). If the chunk and the chunks before it (verifier.totals) exceed
+// Expected.MaxBytes, the error is ErrTooLarge, even if the chunk is also invalid.
 //
 // The end of the stream commits the file. accept returns true if that succeeds. Even if the commit
 // fails, the Receiver no longer owns the file (r.writer is nil). After any other error, Accept
@@ -134,7 +134,7 @@ func (w *Expected) check(h *Header) error {
 	return nil
 }
 
-// Close discards a file that is not complete. A second Close does nothing. Errors are those of the
+// Close discards a file that is not complete. A second Close does nothing. Errors come from the
 // storage; the next start removes what is left.
 func (r *Receiver) Close() error {
 	if r.err == nil {

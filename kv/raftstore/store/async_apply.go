@@ -1,7 +1,8 @@
 // The store's part of asynchronous apply (Config.AsyncApply). The file of this name in package
 // replica has the rules.
 //
-//	waiting ──► turn: Apply, with a task of each peer ──► running ──► Applied: the next turn of each peer answers its clients
+//	waiting ──► turn: Apply, with a task of each peer ──► running ──► Applied: the next turn of each peer
+//	                                                                           answers its clients
 //
 // One job runs at a time. Entries that are committed meanwhile share the next job, so batches grow
 // with the load.

@@ -1,7 +1,8 @@
 // Asynchronous log writes (Config.AsyncLogWrites): the loop writes the log without a sync, and
 // another thread syncs it.
 //
-//	turn: WriteLog, not synced ──► next ──► SyncLog ──► covered ──► LogSynced: raft learns it, and the next turn sends the promises
+//	turn: WriteLog, not synced ──► next ──► SyncLog ──► covered ──► LogSynced: raft learns it, and the
+//	                                                                           next turn sends the promises
 //
 // One sync runs at a time, and covers only what was written before it started. Raft applies no
 // entry before it is durable here, so the data store is never ahead of the durable log. The log may
@@ -108,11 +109,12 @@ func (s *Store) logSynced() {
 		rd.peer.Persisted(rd.number)
 		s.enqueueReady(rd.peer)
 	}
-	q.released, q.covered = q.covered.promises, nil
+	q.released = q.covered.promises
+	q.covered = nil
 }
 
-// releasePromises adds the promises that have become durable to a turn, except those of destroyed
-// peers: their logs may be gone.
+// releasePromises adds the promises that have become durable to a turn, except the promises of
+// destroyed peers: their logs may be gone.
 func (s *Store) releasePromises(w *replica.Work) {
 	for _, m := range s.logSync.released {
 		if p := s.peer(m.RegionID); p != nil && p.Peer() == m.From {

@@ -24,7 +24,8 @@ func (s *Store) limitLogs(written int) {
 	var total, logs uint64
 	for _, p := range s.peers {
 		if bytes := p.CompactableBytes(); bytes > 0 {
-			total, logs = total+bytes, logs+1
+			total += bytes
+			logs++
 		}
 	}
 	if total <= limit {

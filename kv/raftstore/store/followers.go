@@ -34,9 +34,10 @@ func (s *Store) checkFollowerStores(w *replica.Work) {
 		if n.asks {
 			n.asks = false
 			w.Immediate = append(w.Immediate, replica.Message{
-				From: region.Peer{StoreID: s.cfg.StoreID}, To: region.Peer{StoreID: n.storeID},
-				// A store that never hibernates has none.
-				Incarnation: s.incarnation | 1, Raft: raft.Message{Type: raft.MsgHeartbeatResp},
+				From:        region.Peer{StoreID: s.cfg.StoreID},
+				To:          region.Peer{StoreID: n.storeID},
+				Incarnation: s.incarnation | 1, // it must not be 0, even if this store never hibernates
+				Raft:        raft.Message{Type: raft.MsgHeartbeatResp},
 			})
 		}
 		if n.followers == 0 {

@@ -55,8 +55,9 @@ func (s *Store) setAwake(p *peer, awake bool) {
 		p.position = len(s.awake)
 		s.awake = append(s.awake, p)
 	default:
-		last := s.awake[len(s.awake)-1]
-		s.awake[p.position], last.position = last, p.position
+		last := s.awake[len(s.awake)-1] // takes the place of p
+		s.awake[p.position] = last
+		last.position = p.position
 		s.awake = s.awake[:len(s.awake)-1]
 	}
 	p.awake = awake

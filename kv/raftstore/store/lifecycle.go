@@ -215,7 +215,8 @@ func (s *Store) unknownRegion(e *UnknownRegion) {
 	if p == nil {
 		return
 	}
-	p.unknown, p.replaced = true, p.ReplacedBy(e.Holders)
+	p.unknown = true
+	p.replaced = p.ReplacedBy(e.Holders)
 	hasPeer := func(holder region.Region) bool { return s.peer(holder.ID) != nil }
 	if p.replaced && !slices.ContainsFunc(e.Holders, hasPeer) && !p.NeededAsSpare(e.Holders) {
 		s.removeStale(p)

@@ -60,18 +60,24 @@ func (s *Store) advanceMerges() {
 		if p.Merging() == nil {
 			continue
 		}
-		target, err := s.lastRegion(p.Merging().Target)
-		switch {
-		case err != nil:
-		case p.Merging().MayBeForgottenBy(&target) && !p.AllRespond():
-			// A rollback may be wrong. If the merge was committed, some store has ended its peer.
-		default:
-			err = s.advanceMerge(p)
-		}
-		if err != nil {
+		if err := s.advanceMergeIfSafe(p); err != nil {
 			s.fail(err)
 		}
 	}
+}
+
+// advanceMergeIfSafe calls advanceMerge, unless a rollback could be wrong. That is the case if the
+// target may have forgotten the merge, and a peer of the source is silent: if the merge was
+// committed, some store has ended its peer.
+func (s *Store) advanceMergeIfSafe(p *peer) error {
+	target, err := s.lastRegion(p.Merging().Target)
+	if err != nil {
+		return err
+	}
+	if p.Merging().MayBeForgottenBy(&target) && !p.AllRespond() {
+		return nil
+	}
+	return s.advanceMerge(p)
 }
 
 // advanceMerge takes the next step of the merge whose source is p. Every store calls advanceMerge

@@ -106,7 +106,10 @@ func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
 	if err != nil {
 		return err
 	}
-	sl := &slot{regionID: id, removed: max(state.Owner, 1) - 1}
+	sl := &slot{regionID: id}
+	if state.Owner > 0 {
+		sl.removed = state.Owner - 1 // all peers before the owner of the log
+	}
 	if rec.Tombstone {
 		sl.removed = max(sl.removed, rec.Peer.ID)
 	}
@@ -115,7 +118,8 @@ func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
 	if err != nil {
 		return fmt.Errorf("region %d: recorded snapshot: %w", id, err)
 	}
-	switch alive := recorded && !rec.Tombstone; {
+	alive := recorded && !rec.Tombstone
+	switch {
 	case alive && !logged:
 		return fmt.Errorf("%w: region %d has data but no log: the log directory was lost or belongs to another store",
 			ErrCorrupt, id)
@@ -124,6 +128,7 @@ func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
 	case toInstall:
 		return s.opened(replica.OpenInstalling(&s.shared, id, state))
 	case state.Last == (raftlog.Position{}):
+		// The region stays absent.
 	case recorded:
 		s.setState(sl, destroyed)
 	default:

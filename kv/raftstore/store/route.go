@@ -114,10 +114,12 @@ func (s *Store) write(e *Write) {
 
 func (s *Store) read(e *Read) {
 	p, err := s.find(&e.RequestContext)
-	if err == nil && e.AnyReplica {
-		err = p.ReplicaRead(e.ID, &e.RequestContext)
-	} else if err == nil {
-		err = p.Read(e.ID, &e.RequestContext)
+	if err == nil {
+		if e.AnyReplica {
+			err = p.ReplicaRead(e.ID, &e.RequestContext)
+		} else {
+			err = p.Read(e.ID, &e.RequestContext)
+		}
 	}
 	if err != nil {
 		s.answers = append(s.answers, replica.Answer{
@@ -228,8 +230,14 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 	if err := s.checkDurable(header); err != nil {
 		return err
 	}
-	p, err := s.targetPeer(&replica.Message{RegionID: header.RegionID, From: header.From, To: header.To,
-		Epoch: header.Region.Epoch, Range: &header.Region.Range, Raft: raft.Message{Type: raft.MsgSnap}})
+	p, err := s.targetPeer(&replica.Message{
+		RegionID: header.RegionID,
+		From:     header.From,
+		To:       header.To,
+		Epoch:    header.Region.Epoch,
+		Range:    &header.Region.Range,
+		Raft:     raft.Message{Type: raft.MsgSnap},
+	})
 	if err != nil {
 		return err
 	}

@@ -68,15 +68,27 @@ func (s *Store) addCreated(w *replica.Work) error {
 		if parent := s.peer(c.From); parent != nil {
 			s.rangeChanged(parent.Region().Range)
 		}
-		start := replica.InitialPosition
-		view := replica.View{Region: c.Record.Region, Peer: c.Record.Peer, Term: max(start.Term, term),
-			Applied: start, Truncated: start, Last: start.Index}
-		if view.Learners = c.Record.ConfState.Learners; len(c.Record.ConfState.VotersOutgoing) > 0 {
-			view.Joint = &c.Record.ConfState
-		}
-		w.Views = append(w.Views, view)
+		w.Views = append(w.Views, firstView(&c.Record, term))
 	}
 	return nil
+}
+
+// firstView returns the view of a peer that a split has created. term is the peer's term, or 0.
+func firstView(rec *replica.Record, term uint64) replica.View {
+	start := replica.InitialPosition
+	view := replica.View{
+		Region:    rec.Region,
+		Peer:      rec.Peer,
+		Term:      max(start.Term, term),
+		Applied:   start,
+		Truncated: start,
+		Last:      start.Index,
+		Learners:  rec.ConfState.Learners,
+	}
+	if len(rec.ConfState.VotersOutgoing) > 0 {
+		view.Joint = &rec.ConfState
+	}
+	return view
 }
 
 // createLog makes sure that the region with the id regionID has a log after w.Log is written. A

@@ -36,13 +36,16 @@ type StaleCheck struct {
 // by region. The driver calls Round every few seconds, outside the loop. The first error of the
 // scheduler ends the round.
 func (c *StaleCheck) Round(views []replica.View, scheduler Scheduler, to Reporter) error {
-	next := max(0, slices.IndexFunc(views, func(v replica.View) bool { return v.Region.ID > c.last }))
+	// After the last region, the rotation begins again with the first.
+	afterLast := func(v replica.View) bool { return v.Region.ID > c.last }
+	next := max(0, slices.IndexFunc(views, afterLast))
 	for i := range views {
+		if i != next && !views[i].Leaderless {
+			continue
+		}
 		r := &views[i].Region
 		if i == next {
 			c.last = r.ID
-		} else if !views[i].Leaderless {
-			continue
 		}
 		current, known, err := scheduler.Region(r.ID)
 		if err != nil {

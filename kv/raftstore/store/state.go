@@ -33,19 +33,26 @@ type peerState uint8
 
 // The states, with what each has on disk. "As before" is no record, or the tombstone of an earlier
 // peer.
+//
+//	state          runs  record in the data store             log
+//	absent         no    as before                            none, or only a term and a vote
+//	uninitialized  yes   as before                            the same; it names its owner once it is written
+//	creating       no    written by this turn                 created by this turn, and synced before the record
+//	waiting        no    none: a crash has undone the split   as the peer has left it
+//	normal         yes   live; during the first installation  entries, or a snapshot to install
+//	                     as before
+//	destroyed      no    a tombstone that a crash may undo    as the peer has left it
+//	tombstone      no    a durable tombstone                  as the peer has left it
+//	logRemoved     no    a durable tombstone                  removed by this turn
 const (
-	//                               runs  record in the data store                log
-	absent peerState = iota // no    as before                               none, or only a term and a vote
-	// yes   as before                               the same; it names its owner once it is written
+	absent peerState = iota
 	uninitialized
-	// No written by this turn created by this turn, and synced before the record.
 	creating
-	waiting // no    none: a crash has undone the split      as the peer has left it
-	// yes   live, or as before during the first installation   entries, or a snapshot to install
+	waiting
 	normal
-	destroyed  // no    a tombstone that a crash may undo       as the peer has left it
-	tombstone  // no    a durable tombstone                     as the peer has left it
-	logRemoved // no    a durable tombstone                     removed by this turn
+	destroyed
+	tombstone
+	logRemoved
 	numStates
 )
 
@@ -121,7 +128,8 @@ func (s *Store) setState(sl *slot, to peerState) {
 	if to.transient() {
 		index[to] = append(index[to], sl)
 	}
-	sl.state, s.slots.byRegion[sl.regionID] = to, sl
+	sl.state = to
+	s.slots.byRegion[sl.regionID] = sl
 	if sl.peer != nil && to != normal && to != uninitialized {
 		s.remove(sl.peer)
 		sl.peer = nil

@@ -90,7 +90,7 @@ type Store struct {
 	shared replica.Config
 
 	slots      slots             // the state of each region
-	peers      []*peer           // those that run, ascending by region
+	peers      []*peer           // the running peers, ascending by region
 	unsynced   []rangeChange     // oldest first
 	earlyVotes []replica.Message // vote requests for regions whose split is pending, oldest first
 
@@ -99,7 +99,7 @@ type Store struct {
 
 	awake            []*peer       // get ticks; the others hibernate
 	remotes          []remoteStore // ascending by store
-	remotesAt        time.Duration
+	remotesAt        time.Duration // nextTick when tickRemotes last counted
 	followersAt      time.Duration // nextTick when checkFollowerStores last counted
 	heartbeatElapsed int           // ticks since the last heartbeats to remote stores
 	incarnation      uint64        // a random number, not 0, that tells other stores that this one has restarted
@@ -164,13 +164,15 @@ func (s *Store) enqueueAll() {
 // add runs a replica. Its region becomes normal or uninitialized. A store has one peer of a region
 // at a time, so all peers with lower ids were removed.
 func (s *Store) add(r *replica.Replica) *peer {
-	sl, state := s.slot(r.RegionID()), uninitialized
+	sl := s.slot(r.RegionID())
+	state := uninitialized
 	if r.Initialized() {
 		state = normal
 	}
 	s.setState(sl, state)
 	p := &peer{Replica: r, stats: &s.stats}
-	sl.peer, sl.removed = p, max(sl.removed, r.Peer().ID-1)
+	sl.peer = p
+	sl.removed = max(sl.removed, r.Peer().ID-1)
 	i, _ := slices.BinarySearchFunc(s.peers, r.RegionID(), func(p *peer, id uint64) int {
 		return cmp.Compare(p.RegionID(), id)
 	})

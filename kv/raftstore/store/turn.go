@@ -18,8 +18,8 @@ var errTurnTwice = errors.New("store: Turn called again before Done")
 // turn is the state of the current turn.
 type turn struct {
 	work      replica.Work
-	processed []*peer             // whose Ready is in work
-	created   []replica.NewRegion // by its splits; they run after it
+	processed []*peer             // the peers whose Ready is in work
+	created   []replica.NewRegion // the regions that its splits create; they run after the turn
 	running   bool                // the driver is carrying out the effects
 	refused   []string            // files of snapshots refused since the last turn
 }
@@ -59,8 +59,8 @@ func (s *Store) Turn(now time.Duration) []Effect {
 // others.
 const maxRoundsWithoutEffects = 10_000
 
-// Done reports that all effects of the last Turn are carried out, and that those in the background
-// are started.
+// Done reports that all effects of the last Turn are carried out, and that the effects in the
+// background are started.
 func (s *Store) Done(now time.Duration) {
 	s.turn.running = false
 	s.advanceMerges()
@@ -111,7 +111,8 @@ func (s *Store) gather() []Effect {
 	refused := len(w.Answers)
 	queue := s.queue
 	s.queue = nil
-	err := s.takeReadies(s.endPeers(queue, w), w)
+	remaining := s.endPeers(queue, w)
+	err := s.takeReadies(remaining, w)
 	if err == nil {
 		err = s.updateRegions(w)
 	}
@@ -123,7 +124,10 @@ func (s *Store) gather() []Effect {
 	s.queue = append(queue[:0], s.queue...)
 	s.checkAnswers(w.Answers[refused:])
 	s.delayPromises(w)
-	return s.startApply(s.startLogSync(insertChecksums(s.effects(w), w.Checksums)))
+	list := s.effects(w)
+	list = insertChecksums(list, w.Checksums)
+	list = s.startLogSync(list)
+	return s.startApply(list)
 }
 
 // takePending adds the answers to refused requests, the files of refused snapshots, the store's
@@ -218,7 +222,8 @@ func (s *Store) checkAnswers(answers []replica.Answer) {
 // insertChecksums inserts each checksum right after the write of its batch.
 func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 	for _, c := range checksums {
-		list = slices.Insert(list, 1+slices.Index(list, Effect(WriteData{c.After})), Effect(Checksum(c)))
+		write := slices.Index(list, Effect(WriteData{c.After}))
+		list = slices.Insert(list, write+1, Effect(Checksum(c)))
 	}
 	return list
 }

@@ -70,7 +70,8 @@ func (w *frameArena) build(messages []replica.Message) *storepb.Frame {
 		entries += len(messages[i].Raft.Entries)
 	}
 	w.messages = slices.Grow(w.messages, len(messages))[:len(messages)]
-	w.entries, w.pointers = slices.Grow(w.entries, entries), slices.Grow(w.pointers, entries)
+	w.entries = slices.Grow(w.entries, entries)
+	w.pointers = slices.Grow(w.pointers, entries)
 	frame := &storepb.Frame{Messages: make([]*storepb.Message, len(messages))}
 	for i := range messages {
 		frame.Messages[i] = w.addMessage(i, &messages[i])
@@ -88,7 +89,8 @@ func (w *frameArena) reset() {
 }
 
 func (w *frameArena) addMessage(i int, m *replica.Message) *storepb.Message {
-	to, r := &w.messages[i], &m.Raft
+	to := &w.messages[i]
+	r := &m.Raft
 	to.RegionId = m.RegionID
 	to.FromPeer, to.ToPeer = m.From.ID, m.To.ID
 	to.ConfVer = m.Epoch.ConfVer
@@ -162,15 +164,24 @@ func toMessage(m *storepb.Message, entries []raft.Entry, from, to uint64) replic
 		keys = &region.Range{Start: m.Range.Start, End: m.Range.End}
 	}
 	return replica.Message{
-		RegionID: m.RegionId,
-		Range:    keys,
-		From:     region.Peer{ID: m.FromPeer, StoreID: from},
-		To:       region.Peer{ID: m.ToPeer, StoreID: to},
-		Epoch:    region.Epoch{ConfVer: m.ConfVer, Version: m.Version}, Incarnation: m.Incarnation,
+		RegionID:    m.RegionId,
+		Range:       keys,
+		From:        region.Peer{ID: m.FromPeer, StoreID: from},
+		To:          region.Peer{ID: m.ToPeer, StoreID: to},
+		Epoch:       region.Epoch{ConfVer: m.ConfVer, Version: m.Version},
+		Incarnation: m.Incarnation,
 		Raft: raft.Message{
-			Type: fromWireType[m.Type], Reject: m.Reject, Force: m.Force,
-			From: m.FromPeer, To: m.ToPeer, Term: m.Term,
-			LogTerm: m.LogTerm, Index: m.Index, Commit: m.Commit, Hint: m.Hint, Context: m.Context,
+			Type:    fromWireType[m.Type],
+			Reject:  m.Reject,
+			Force:   m.Force,
+			From:    m.FromPeer,
+			To:      m.ToPeer,
+			Term:    m.Term,
+			LogTerm: m.LogTerm,
+			Index:   m.Index,
+			Commit:  m.Commit,
+			Hint:    m.Hint,
+			Context: m.Context,
 			Entries: entries,
 		},
 	}
@@ -187,14 +198,20 @@ func toChunk(wire *storepb.SnapshotChunk) (snapshot.Chunk, error) {
 	return wire.Data, nil
 }
 
+// isStoreHeartbeat reports whether m is a well-formed heartbeat of a store, or the answer to one.
+func isStoreHeartbeat(m *storepb.Message) bool {
+	isHeartbeat := m.Type == storepb.MessageType_HEARTBEAT || m.Type == storepb.MessageType_HEARTBEAT_RESPONSE
+	namesNoPeer := m.RegionId == 0 && m.FromPeer == 0 && m.ToPeer == 0
+	return isHeartbeat && namesNoPeer && m.Incarnation != 0
+}
+
 // checkMessage returns an error for a message that can't be converted.
 func checkMessage(m *storepb.Message) error {
 	switch {
 	case m == nil:
 		return fmt.Errorf("missing")
-	case m.RegionId == 0 && m.Incarnation != 0 && m.FromPeer == 0 && m.ToPeer == 0 &&
-		(m.Type == storepb.MessageType_HEARTBEAT || m.Type == storepb.MessageType_HEARTBEAT_RESPONSE):
-		return nil // a store heartbeat, or its answer
+	case isStoreHeartbeat(m):
+		return nil
 	case m.RegionId == 0:
 		return fmt.Errorf("region_id: 0")
 	case m.FromPeer == 0:

@@ -96,7 +96,7 @@ func (s *grpcStream) watch() {
 func (s *grpcStream) send(messages []replica.Message) error {
 	err := s.stream.Send(s.arena.build(messages))
 	// Send has encoded the frame, and these connections have no stats handler that would read it
-	// later
+	// later.
 	s.arena.reset()
 	if err == io.EOF { // RecvMsg has the reason
 		<-s.done

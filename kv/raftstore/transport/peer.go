@@ -245,7 +245,7 @@ func (p *peer) noteFailure(wasOpen bool, cause error) (pause time.Duration) {
 	defer p.t.mu.Unlock()
 	s := &p.t.stats
 	s.Lost++
-	if refused := (*RefusedError)(nil); errors.As(cause, &refused) {
+	if _, refused := errors.AsType[*RefusedError](cause); refused {
 		s.RefusedByPeers++
 	}
 	s.Dropped.Unreachable += uint64(p.queue.drop())

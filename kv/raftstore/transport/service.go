@@ -111,16 +111,20 @@ func (t *Transport) receiveFrames(
 		return 0, err
 	}
 	defer s.end()
-	for frame.Hello = nil; err == nil; frame, err = stream.Recv() {
+	frame.Hello = nil // the first frame may have messages, too
+	for {
 		if err := t.receiveFrame(s, frame); err != nil {
 			return messages, err
 		}
 		messages += uint64(len(frame.Messages))
+		frame, err = stream.Recv()
+		if err == io.EOF {
+			return messages, nil
+		}
+		if err != nil {
+			return messages, t.receiveError(err)
+		}
 	}
-	if err == io.EOF {
-		return messages, nil
-	}
-	return messages, t.receiveError(err)
 }
 
 // startHelloTimeout cancels a stream that has not sent its hello in time. stop ends the timeout.
@@ -164,10 +168,12 @@ func (t *Transport) receiveChunks(
 	}
 	first.Hello = nil
 	return t.receiveSnapshot(ctx, cancel, h.from, func() (snapshot.Chunk, error) {
-		wire, err := first, error(nil)
-		if first = nil; wire == nil {
-			wire, err = stream.Recv()
+		if first != nil {
+			wire := first
+			first = nil
+			return t.readChunk(wire)
 		}
+		wire, err := stream.Recv()
 		if err != nil {
 			return nil, t.receiveError(err)
 		}

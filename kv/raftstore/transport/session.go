@@ -36,10 +36,9 @@ func (t *Transport) acceptSession(ctx context.Context, cancel context.CancelCaus
 		return nil, err
 	}
 	if before != nil {
-		t.warnings.warn(
-			"a store has opened a second stream, so the first one was closed; if this repeats, "+
-				"two processes run as this "+
-				"store: stop one of them", s.from, nil)
+		const warning = "a store has opened a second stream, so the first one was closed; " +
+			"if this repeats, two processes run as this store: stop one of them"
+		t.warnings.warn(warning, s.from, nil)
 		<-before.done
 	}
 	return s, nil

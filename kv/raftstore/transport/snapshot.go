@@ -92,11 +92,11 @@ func (x *transfer) count(to *Transfers, err error) {
 	to.Ongoing--
 	to.Chunks += x.chunks
 	to.Bytes += x.bytes
-	refused := (*RefusedError)(nil)
+	refusal, refused := errors.AsType[*RefusedError](err)
 	switch {
 	case err == nil:
 		to.Done++
-	case errors.Is(err, errBusy) || errors.As(err, &refused) && refused.Busy:
+	case errors.Is(err, errBusy), refused && refusal.Busy:
 		to.Busy++
 	default:
 		to.Failed++
@@ -204,9 +204,11 @@ func (t *Transport) stream(x *transfer, source Source) error {
 		if err != nil {
 			return err
 		}
-		if err := t.sendChunk(x, out, chunk); err == io.EOF {
-			return out.finish()
-		} else if err != nil {
+		err = t.sendChunk(x, out, chunk)
+		if err == io.EOF {
+			return out.finish() // the receiver has ended the stream, and its answer says why
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -244,13 +246,14 @@ func (t *Transport) receiveSnapshot(
 	}
 	defer t.endTransfer(x)
 	t.count(func(s *Stats) { s.SnapshotsReceived.Ongoing++ })
-	err = x.cause(t.handler.ReceiveSnapshot(ctx, from, func() (snapshot.Chunk, error) {
+	countedNext := func() (snapshot.Chunk, error) {
 		chunk, err := next()
 		if err == nil {
 			t.chunkMoved(x, len(chunk))
 		}
 		return chunk, x.cause(err)
-	}))
+	}
+	err = x.cause(t.handler.ReceiveSnapshot(ctx, from, countedNext))
 	t.count(func(s *Stats) { x.count(&s.SnapshotsReceived, err) })
 	return err
 }

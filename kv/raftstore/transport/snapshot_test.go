@@ -406,7 +406,7 @@ type sourceFunc func() (snapshot.Chunk, error)
 
 func (f sourceFunc) Next() (snapshot.Chunk, error) { return f() }
 
-// prefixed is a Source that returns one chunk before those of rest.
+// prefixed is a Source that returns one chunk before the chunks of rest.
 type prefixed struct {
 	first snapshot.Chunk
 	rest  Source

@@ -84,7 +84,7 @@ const (
 	// maxPeers bounds the stores to which the transport sends at once, so that wrong store ids
 	// can't exhaust the memory.
 	maxPeers = 1024
-	// maxInbound bounds the streams from other stores, including those without a hello: one for
+	// maxInbound bounds the streams from other stores, even before their hello: one for
 	// messages and one for a snapshot for each of maxPeers stores.
 	maxInbound = 2 * maxPeers
 )
@@ -113,7 +113,7 @@ type Transport struct {
 	transfers        map[*transfer]bool          // snapshots in either direction
 	snapshotBackoffs map[uint64]*snapshotBackoff // for stores that refused their last snapshot
 	cut              map[uint64]bool
-	inbound          int      // streams from other stores, including those without a hello
+	inbound          int      // streams from other stores, even before their hello
 	unreachable      []uint64 // stores for the next calls of Unreachable
 	stats            Stats
 }
@@ -335,7 +335,10 @@ func (t *Transport) endInbound() {
 func (t *Transport) joinContext(ctx context.Context) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(t.ctx, func() { cancel(ErrClosed) })
-	return ctx, func(cause error) { stop(); cancel(cause) }
+	return ctx, func(cause error) {
+		stop()
+		cancel(cause)
+	}
 }
 
 // reportDropped reports a store whose queue is full, at most once per backoff. The caller holds the

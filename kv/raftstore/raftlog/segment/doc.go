@@ -18,7 +18,7 @@
 // When most bytes are garbage, the log purges its oldest segment: it appends the live records
 // again, and keeps the file as a spare for a later segment (purge.go).
 //
-// Invariants, besides those of package raftlog:
+// Invariants, besides the invariants of package raftlog:
 //
 //	S1  a block is synced before the next one is written, so a crash can tear only the last block
 //	S2  a segment is sealed before the next one exists

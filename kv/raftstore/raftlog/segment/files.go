@@ -74,7 +74,13 @@ func (f *files) add(r *record) location {
 	}
 	start := len(f.block)
 	f.block = r.appendTo(f.block)
-	return location{f.active, uint32(f.offset + start), uint32(len(f.block) - start), checksum(f.block[start:])}
+	encoded := f.block[start:]
+	return location{
+		segment:  f.active,
+		offset:   uint32(f.offset + start),
+		size:     uint32(len(encoded)),
+		checksum: checksum(encoded),
+	}
 }
 
 // sync makes all added records durable.
@@ -88,7 +94,8 @@ func (f *files) sync() error {
 	f.unused = nil
 	f.blockMu.Unlock()
 	if f.failure == nil && len(block) > 0 {
-		if f.failure = f.writeBlock(block, offset); f.failure == nil {
+		f.failure = f.writeBlock(block, offset)
+		if f.failure == nil {
 			f.failure = f.confirm(offset + len(block))
 		}
 	}

@@ -72,7 +72,8 @@ func blockAt(content []byte, segment uint32, offset int) ([]byte, bool) {
 
 // hasBlockFrom reports whether a valid block begins at or after an offset.
 func hasBlockFrom(content []byte, segment uint32, offset int) bool {
-	for start := order.AppendUint32(nil, segment); ; offset++ {
+	start := order.AppendUint32(nil, segment) // the first bytes of each block
+	for ; ; offset++ {
 		skip := bytes.Index(content[offset:], start)
 		if skip < 0 {
 			return false
@@ -94,19 +95,24 @@ type record struct {
 // appendTo appends the encoded record to p.
 func (r *record) appendTo(p []byte) []byte {
 	start := len(p)
-	if p = order.AppendUint32(p, 0); r.state.Owner != 0 {
+	p = order.AppendUint32(p, 0) // the length, which is known at the end
+	if r.state.Owner != 0 {
 		p = appendNumbers(p, ownedRecord, r.region, r.state.Owner)
 	} else {
 		p = appendNumbers(p, r.kind, r.region)
 	}
-	switch e, s := &r.entry, &r.state; r.kind {
+	e, s := &r.entry, &r.state
+	switch r.kind {
 	case entryRecord:
-		p = append(appendNumbers(p, e.Index, e.Term, uint64(e.Type)), e.Data...)
+		p = appendNumbers(p, e.Index, e.Term, uint64(e.Type))
+		p = append(p, e.Data...)
 	case stateRecord:
 		p = appendNumbers(p, s.Hard.Term, s.Hard.Vote, s.Hard.Commit, s.Truncated.Index, s.Truncated.Term,
 			s.Last.Index, s.Last.Term)
 		if in := s.Install; in != nil {
-			p = append(append(appendNumbers(p, uint64(len(in.File))), in.File...), in.Header...)
+			p = appendNumbers(p, uint64(len(in.File)))
+			p = append(p, in.File...)
+			p = append(p, in.Header...)
 		}
 	}
 	order.PutUint32(p[start:], uint32(len(p)-start))
@@ -119,21 +125,25 @@ func decodeRecord(p []byte) (r record, size int) {
 	size = int(order.Uint32(p))
 	p = readNumbers(p[lengthBytes:size:size], &r.kind, &r.region)
 	if r.kind == ownedRecord {
-		r.kind, p = stateRecord, readNumbers(p, &r.state.Owner)
+		r.kind = stateRecord
+		p = readNumbers(p, &r.state.Owner)
 	}
-	var n uint64
-	switch e, s := &r.entry, &r.state; r.kind {
+	e, s := &r.entry, &r.state
+	switch r.kind {
 	case entryRecord:
-		if p = readNumbers(p, &e.Index, &e.Term, &n); len(p) > 0 {
+		var entryType uint64
+		p = readNumbers(p, &e.Index, &e.Term, &entryType)
+		e.Type = raft.EntryType(entryType)
+		if len(p) > 0 {
 			e.Data = p
 		}
-		e.Type = raft.EntryType(n)
 	case stateRecord:
 		p = readNumbers(p, &s.Hard.Term, &s.Hard.Vote, &s.Hard.Commit, &s.Truncated.Index, &s.Truncated.Term,
 			&s.Last.Index, &s.Last.Term)
 		if len(p) > 0 {
-			p = readNumbers(p, &n)
-			s.Install = &raftlog.Install{File: string(p[:n]), Header: bytes.Clone(p[n:])}
+			var nameBytes uint64
+			p = readNumbers(p, &nameBytes)
+			s.Install = &raftlog.Install{File: string(p[:nameBytes]), Header: bytes.Clone(p[nameBytes:])}
 		}
 	}
 	return r, size
@@ -149,7 +159,8 @@ func appendNumbers(p []byte, numbers ...uint64) []byte {
 func readNumbers(p []byte, numbers ...*uint64) (rest []byte) {
 	for _, n := range numbers {
 		value, size := binary.Uvarint(p)
-		*n, p = value, p[size:]
+		*n = value
+		p = p[size:]
 	}
 	return p
 }

@@ -20,7 +20,7 @@ type Log struct {
 	segmentBytes int
 	regions      map[uint64]*regionLog
 	liveBytes    int          // the size of all live records
-	changed      []*regionLog // by the current Write
+	changed      []*regionLog // the regions that the current Write changes
 	failure      error        // the error of an earlier Write
 }
 
@@ -101,13 +101,17 @@ func (l *Log) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 		return nil, err
 	}
 	slots = fitting(slots, maxBytes)
+	// The log has this many entries from lo on that are older than the cache.
 	uncached := int(r.state.Last.Index+1-lo) - len(r.cache)
 	if uncached <= 0 {
-		return slices.Clip(r.cache[-uncached:][:len(slots)]), nil
+		first := -uncached // the place of lo in the cache
+		return slices.Clip(r.cache[first : first+len(slots)]), nil
 	}
 	entries := make([]raft.Entry, 0, len(slots))
-	for onDisk := slots[:min(uncached, len(slots))]; len(entries) < len(onDisk); {
-		if entries, err = l.readSegment(entries, onDisk[len(entries):]); err != nil {
+	onDisk := slots[:min(uncached, len(slots))]
+	for len(entries) < len(onDisk) {
+		entries, err = l.readSegment(entries, onDisk[len(entries):])
+		if err != nil {
 			return nil, fmt.Errorf("read entry %d of region %d: %w", lo+uint64(len(entries)), region, err)
 		}
 	}

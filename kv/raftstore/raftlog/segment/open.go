@@ -63,7 +63,8 @@ func (l *Log) recover() error {
 			f.sealed = append(f.sealed, f.offset)
 		}
 		f.active = segment
-		if f.offset, err = l.loadSegment(segment, i == len(segments)-1, found); err != nil {
+		isLast := i == len(segments)-1
+		if f.offset, err = l.loadSegment(segment, isLast, found); err != nil {
 			return err
 		}
 	}
@@ -93,9 +94,15 @@ func (l *Log) loadSegment(segment uint32, isLast bool, found map[uint64][]foundE
 		if len(records) == 0 {
 			return offset, nil
 		}
-		for offset += headerBytes; len(records) > 0; {
+		offset += headerBytes
+		for len(records) > 0 {
 			r, size := decodeRecord(records)
-			at := location{segment, uint32(offset), uint32(size), checksum(records[:size])}
+			at := location{
+				segment:  segment,
+				offset:   uint32(offset),
+				size:     uint32(size),
+				checksum: checksum(records[:size]),
+			}
 			switch r.kind {
 			case entryRecord:
 				found[r.region] = append(found[r.region], foundEntry{r.entry.Index, slot{at, r.entry.Term}})
@@ -104,7 +111,8 @@ func (l *Log) loadSegment(segment uint32, isLast bool, found map[uint64][]foundE
 			case removalRecord:
 				delete(l.regions, r.region)
 			}
-			records, offset = records[size:], offset+size
+			records = records[size:]
+			offset += size
 		}
 	}
 }

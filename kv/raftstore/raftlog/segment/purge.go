@@ -32,7 +32,8 @@ func (l *Log) purge() error {
 	}
 	// A removal record is not copied: the older records of its region disappear no later than it
 	// does (S3).
-	f.sealed, f.spare = f.sealed[1:], f.spare+1
+	f.sealed = f.sealed[1:]
+	f.spare++
 	if f.spare <= maxSpare {
 		return nil
 	}
@@ -75,10 +76,15 @@ func (l *Log) readSlots(segment uint32, slots []*slot) ([]record, error) {
 		return nil, nil
 	}
 	content, err := l.files.content(segment)
+	if err != nil {
+		return nil, err
+	}
 	records := make([]record, len(slots))
 	reader := bytes.NewReader(content)
-	for i := 0; i < len(slots) && err == nil; i++ {
-		records[i], err = l.readRecord(reader, slots[i].location)
+	for i, s := range slots {
+		if records[i], err = l.readRecord(reader, s.location); err != nil {
+			return nil, err
+		}
 	}
-	return records, err
+	return records, nil
 }

@@ -11,8 +11,8 @@ import (
 	"tinykv/raft"
 )
 
-// cachedSegments is the number of sealed segments whose entries stay in memory, besides those of
-// the active one.
+// cachedSegments is the number of sealed segments whose entries stay in memory, besides the entries
+// of the active segment.
 const cachedSegments = 3
 
 // Write implements raftlog.Log. A batch of any size is atomic.
@@ -54,7 +54,8 @@ func (l *Log) change(region uint64) *regionLog {
 		l.regions[region] = r
 	}
 	if !r.changed {
-		r.changed, l.changed = true, append(l.changed, r)
+		r.changed = true
+		l.changed = append(l.changed, r)
 	}
 	return r
 }
@@ -64,7 +65,8 @@ func (l *Log) addStates() {
 		if r.changed { // otherwise it was removed
 			at := l.files.add(&record{kind: stateRecord, region: r.id, state: r.state})
 			l.liveBytes += int(at.size) - int(r.stateAt.size)
-			r.stateAt, r.changed = at, false
+			r.stateAt = at
+			r.changed = false
 		}
 	}
 	l.changed = l.changed[:0]
@@ -105,11 +107,15 @@ func (w writer) Append(region uint64, entries []raft.Entry) {
 	kept := r.countUpTo(entries[0].Index - 1)
 	if replaced := r.slots[kept:]; len(replaced) > 0 {
 		w.count(r, replaced, -1)
-		r.slots, r.cache = r.slots[:kept], slices.Clip(r.cache[:max(0, len(r.cache)-len(replaced))])
+		r.slots = r.slots[:kept]
+		stillCached := max(0, len(r.cache)-len(replaced))
+		r.cache = slices.Clip(r.cache[:stillCached]) // the next append must not overwrite entries (G4)
 	}
-	r.slots, r.cache = withRoom(r.slots, len(entries)), withRoom(r.cache, len(entries))
+	r.slots = withRoom(r.slots, len(entries))
+	r.cache = withRoom(r.cache, len(entries))
 	for _, e := range entries {
-		r.slots = append(r.slots, slot{w.files.add(&record{kind: entryRecord, region: region, entry: e}), e.Term})
+		at := w.files.add(&record{kind: entryRecord, region: region, entry: e})
+		r.slots = append(r.slots, slot{location: at, term: e.Term})
 		r.state.Last = raftlog.Position{Index: e.Index, Term: e.Term}
 	}
 	w.count(r, r.slots[kept:], 1)

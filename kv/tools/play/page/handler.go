@@ -84,52 +84,78 @@ type message struct {
 func (cfg Config) events(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Content-Type", "text/event-stream")
 	w.Header().Set("Cache-Control", "no-store")
-	var (
-		api     scheduler.API
-		regions []scheduler.RegionInfo
-		stores  []scheduler.StoreInfo
-		last    State
-		sent    []byte       // last, as JSON
-		shown   = time.Now() // operators that started until then are not shown again
-	)
+	watch := watcher{cfg: cfg, shown: time.Now()}
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	for {
-		ctx, cancel := context.WithTimeout(r.Context(), schedulerLimit)
-		if api == "" {
-			api, _ = cfg.Scheduler.API(ctx) // after an error it is still ""
-		}
-		if infos, err := cfg.Scheduler.ScanRegions(ctx, region.Range{}, maxRegions); err == nil {
-			regions = infos // after an error, keep the previous regions
-		}
-		if infos, err := cfg.Scheduler.Stores(ctx); err == nil {
-			stores = infos
-		}
-		cancel()
-		state := newState(api, cfg.Cluster.List(r.Context()), regions)
-		state.Problems = problemsOf(shell.HealthOf(r.Context(), cfg.Health))
-		state.markDrained(stores)
-		state.remember(last)
-		m := message{State: state}
-		m.Events, shown = reasons(cfg.Cluster.Operators(), shown)
-		if encoded, _ := json.Marshal(state); !bytes.Equal(encoded, sent) || len(m.Events) > 0 {
-			if sent != nil {
-				m.Events = append(m.Events, changes(last, state)...)
-			}
-			data, _ := json.Marshal(m)
-			if _, err := fmt.Fprintf(w, "data: %s\n\n", data); err != nil {
+		if m, changed := watch.poll(r.Context()); changed {
+			if err := sendEvent(w, m); err != nil {
 				return
 			}
-			if err := http.NewResponseController(w).Flush(); err != nil {
-				return
-			}
-			last, sent = state, encoded
 		}
 		select {
 		case <-ticker.C:
 		case <-r.Context().Done():
 			return
 		}
+	}
+}
+
+// sendEvent sends a message as a server-sent event.
+func sendEvent(w http.ResponseWriter, m message) error {
+	data, _ := json.Marshal(m) // a message has only plain values
+	if _, err := fmt.Fprintf(w, "data: %s\n\n", data); err != nil {
+		return err
+	}
+	return http.NewResponseController(w).Flush()
+}
+
+// watcher follows the cluster for one browser.
+type watcher struct {
+	cfg Config
+
+	// The scheduler's last answers. They stay while the scheduler is down.
+	api     scheduler.API
+	regions []scheduler.RegionInfo
+	stores  []scheduler.StoreInfo
+
+	last     State     // the state that the browser has
+	lastJSON []byte    // nil before the first message
+	shown    time.Time // operators that started until then are not shown again
+}
+
+// poll returns the next message for the browser. It returns false if nothing has changed.
+func (w *watcher) poll(ctx context.Context) (m message, changed bool) {
+	w.askScheduler(ctx)
+	m.State = newState(w.api, w.cfg.Cluster.List(ctx), w.regions)
+	m.State.Problems = problemsOf(shell.HealthOf(ctx, w.cfg.Health))
+	m.State.markDrained(w.stores)
+	m.State.remember(w.last)
+	m.Events, w.shown = reasons(w.cfg.Cluster.Operators(), w.shown)
+
+	encoded, _ := json.Marshal(m.State) // a state has only plain values
+	if bytes.Equal(encoded, w.lastJSON) && len(m.Events) == 0 {
+		return m, false
+	}
+	if w.lastJSON != nil {
+		m.Events = append(m.Events, changes(w.last, m.State)...)
+	}
+	w.last = m.State
+	w.lastJSON = encoded
+	return m, true
+}
+
+func (w *watcher) askScheduler(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, schedulerLimit)
+	defer cancel()
+	if w.api == "" {
+		w.api, _ = w.cfg.Scheduler.API(ctx) // after an error it is still ""
+	}
+	if regions, err := w.cfg.Scheduler.ScanRegions(ctx, region.Range{}, maxRegions); err == nil {
+		w.regions = regions
+	}
+	if stores, err := w.cfg.Scheduler.Stores(ctx); err == nil {
+		w.stores = stores
 	}
 }
 

@@ -98,15 +98,18 @@ func raftOf(r statusapi.RegionStatus) Raft {
 	}
 }
 
+// replicaID names the replica of a region on a store.
+type replicaID struct{ store, region uint64 }
+
 // newState combines what the scheduler knows of the regions with what the stores say of their
 // replicas. Only the stores know at once that a leader is lost.
 func newState(api scheduler.API, stores []play.Store, regions []scheduler.RegionInfo) State {
 	s := State{Stores: []Store{}, Regions: []Region{}}
-	reports := map[[2]uint64]statusapi.RegionStatus{} // by store and region
+	reports := map[replicaID]statusapi.RegionStatus{}
 	for _, store := range stores {
 		s.Stores = append(s.Stores, Store{ID: store.ID, State: store.State, Cut: store.Cut})
 		for _, r := range store.Status.Regions {
-			reports[[2]uint64{store.ID, r.ID}] = r
+			reports[replicaID{store.ID, r.ID}] = r
 		}
 	}
 	leaders := play.Leaders(stores)
@@ -116,7 +119,7 @@ func newState(api scheduler.API, stores []play.Store, regions []scheduler.Region
 			End:   shell.DecodeBoundary(api, info.Region.Range.End),
 		}
 		leader := leaders[info.Region.ID]
-		report := reports[[2]uint64{leader, info.Region.ID}]
+		report := reports[replicaID{leader, info.Region.ID}]
 		r := Region{
 			ID:     info.Region.ID,
 			Start:  boundText(keys.Start),
@@ -135,7 +138,7 @@ func newState(api scheduler.API, stores []play.Store, regions []scheduler.Region
 			r.Peers = append(r.Peers, Peer{
 				Store:   p.StoreID,
 				Learner: learner,
-				Raft:    raftOf(reports[[2]uint64{p.StoreID, r.ID}]),
+				Raft:    raftOf(reports[replicaID{p.StoreID, r.ID}]),
 			})
 		}
 		slices.SortFunc(r.Peers, func(a, b Peer) int { return int(a.Store) - int(b.Store) })
@@ -156,16 +159,16 @@ func (s State) markDrained(stores []scheduler.StoreInfo) {
 // remember gives the replicas of stores that don't answer the Raft state that they had before. So
 // one sees them fall behind.
 func (s State) remember(before State) {
-	known := map[[2]uint64]Raft{} // by store and region
+	known := map[replicaID]Raft{}
 	for _, r := range before.Regions {
 		for _, p := range r.Peers {
-			known[[2]uint64{p.Store, r.ID}] = p.Raft
+			known[replicaID{p.Store, r.ID}] = p.Raft
 		}
 	}
 	for _, r := range s.Regions {
 		for i, p := range r.Peers {
 			if p.Raft == (Raft{}) {
-				r.Peers[i].Raft = known[[2]uint64{p.Store, r.ID}]
+				r.Peers[i].Raft = known[replicaID{p.Store, r.ID}]
 			}
 		}
 	}
@@ -181,47 +184,64 @@ func keyText(key []byte) string {
 // boundText is keyText, but it decodes the table of a key that looks like TiDB's, and its row or
 // index: t110 r200.
 func boundText(key []byte) string {
-	number := func(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ 1<<63) }
-	if len(key) < 9 || !bytes.HasPrefix(key, []byte("t\x80\x00")) {
+	const (
+		tableBytes = 1 + 8 // t, and the id of the table
+		partBytes  = 2 + 8 // _r and the id of a row, or _i and the id of an index
+	)
+	if len(key) < tableBytes || !bytes.HasPrefix(key, []byte("t\x80\x00")) {
 		return keyText(key)
 	}
-	text, rest := fmt.Sprint("t", number(key[1:])), key[9:]
-	if len(rest) == 10 && bytes.HasPrefix(rest, []byte("_r")) ||
-		len(rest) >= 10 && bytes.HasPrefix(rest, []byte("_i")) {
-		text = fmt.Sprintf("%s %c%d", text, rest[1], number(rest[2:]))
-		rest = rest[10:]
+	text := fmt.Sprint("t", decodeID(key[1:]))
+	rest := key[tableBytes:]
+	isRow := len(rest) == partBytes && bytes.HasPrefix(rest, []byte("_r"))
+	isIndex := len(rest) >= partBytes && bytes.HasPrefix(rest, []byte("_i"))
+	if isRow || isIndex {
+		text = fmt.Sprintf("%s %c%d", text, rest[1], decodeID(rest[2:]))
+		rest = rest[partBytes:]
 	}
 	return strings.TrimSpace(text + " " + keyText(rest))
 }
 
+// decodeID decodes an id in one of TiDB's keys: big endian, with the sign bit flipped.
+func decodeID(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ 1<<63) }
+
 // middle returns a short key inside a range, or nil if there is none. The key ends in a letter or a
 // digit.
 func middle(keys region.Range) []byte {
+	// key follows the start byte by byte, until there is room for a last byte between the bounds.
 	var key []byte
 	bounded := len(keys.End) > 0 // key is a prefix of the end
 	for i := 0; ; i++ {
-		low, high := 0, 256 // the next byte, if it is the last: at least low, less than high
-		if i < len(keys.Start) {
-			low = int(keys.Start[i]) + 1
-		}
 		if bounded && i == len(keys.End) {
 			return nil
+		}
+		var startByte byte
+		low, high := 0, 256 // a last byte must be in [low, high)
+		if i < len(keys.Start) {
+			startByte = keys.Start[i]
+			low = int(startByte) + 1
 		}
 		if bounded {
 			high = int(keys.End[i])
 		}
-		for _, choice := range [][2]int{{'a', 'z' + 1}, {'0', '9' + 1}} {
-			if from, to := max(low, choice[0]), min(high, choice[1]); from < to {
-				return append(key, byte((from+to)/2))
-			}
+		if last, found := readableByte(low, high); found {
+			return append(key, last)
 		}
-		next := byte(0)
-		if i < len(keys.Start) {
-			next = keys.Start[i]
-		}
-		key = append(key, next)
-		bounded = bounded && next == keys.End[i]
+		key = append(key, startByte)
+		bounded = bounded && startByte == keys.End[i]
 	}
+}
+
+// readableByte returns a letter in the middle of [low, high), or else a digit.
+func readableByte(low, high int) (b byte, found bool) {
+	for _, class := range []struct{ first, last int }{{'a', 'z'}, {'0', '9'}} {
+		from := max(low, class.first)
+		to := min(high, class.last+1)
+		if from < to {
+			return byte((from + to) / 2), true
+		}
+	}
+	return 0, false
 }
 
 // reasons describes why the scheduler started each operator that is newer than after. It also
