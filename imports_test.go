@@ -113,13 +113,17 @@ var directions = map[string][]string{
 	"kv/sim": {
 		"kv/client/percolator", "kv/client/routing", "kv/engine", "kv/engine/mem", "kv/txn/mvcc/...", "kv/region",
 		"kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "kv/raftstore/replica",
-		"kv/raftstore/store", "kv/txn", "kv/sim/isolation", "kv/sim/simkit", "kv/sim/simstore", "raft",
+		"kv/raftstore/store", "kv/txn", "kv/sim/isolation", "kv/sim/regionmodel", "kv/sim/simkit",
+		"kv/sim/simstore", "raft",
 		"raft/rafttest", "scheduler/balance", "scheduler/cluster", "scheduler/tso",
 	},
 	"kv/raftstore/store/storetest": {
 		"kv/engine", "kv/engine/mem", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog",
 		"kv/raftstore/snapshot", "kv/raftstore/replica", "kv/raftstore/store", "kv/sim/simstore", "raft",
 		"raft/rafttest",
+	},
+	"kv/sim/regionmodel": {
+		"kv/engine", "kv/region/...", "kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/replica", "raft",
 	},
 	"kv/sim/simstore": {
 		"kv/engine", "kv/engine/mem", "kv/region", "kv/raftstore/raftlog", "kv/raftstore/snapshot",

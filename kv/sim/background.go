@@ -4,7 +4,6 @@
 package sim
 
 import (
-	"slices"
 	"strings"
 	"time"
 
@@ -224,35 +223,4 @@ func (j *syncJob) step() {
 	if !p.reachesCrashPoint("DataSynced") {
 		j.work.Report()
 	}
-}
-
-// written is what the data of a store has at one moment.
-type written struct {
-	peers []appliedBy
-	write int // the number of the last write
-}
-
-type appliedBy struct {
-	r           *replicaState
-	peer, index uint64
-}
-
-func (p *process) written() written {
-	w := written{write: p.c.counts.DataWrites}
-	for _, r := range p.replicas {
-		if r.exists {
-			w.peers = append(w.peers, appliedBy{r, r.peer, r.applied})
-		}
-	}
-	return w
-}
-
-// synced records that an earlier state of the data is durable.
-func (p *process) synced(w written) {
-	for _, a := range w.peers {
-		if r := a.r; r.exists && r.peer == a.peer {
-			r.durable.applied = max(r.durable.applied, a.index)
-		}
-	}
-	p.released = slices.DeleteFunc(p.released, func(k released) bool { return k.write <= w.write })
 }

@@ -316,7 +316,7 @@ var storeBugs = []injectedBug{
 	{"a removed peer comes back", Options{Bias: BiasRegions, SpareStores: 2}, faultyStore{
 		turn: func(f *faultyStore, effects effectList) effectList {
 			if r := f.p.replica(1); r.tombstone != 0 && !r.exists {
-				view := replica.View{Region: r.state.region, Peer: region.Peer{ID: r.tombstone, StoreID: f.p.id}}
+				view := replica.View{Region: r.record.Region, Peer: region.Peer{ID: r.tombstone, StoreID: f.p.id}}
 				return append(effects, store.Publish{Views: []replica.View{view}})
 			}
 			return effects

@@ -1,4 +1,5 @@
-// Invariants that are checked after every step. doc.go lists them.
+// Checks of messages, answers and limits. The files check_*.go have the other checks, and doc.go
+// lists all invariants.
 
 package sim
 
@@ -7,7 +8,6 @@ import (
 	"fmt"
 	"slices"
 
-	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
@@ -39,26 +39,17 @@ func (p *process) checkSent(m *replica.Message) {
 		p.c.cover("regions hibernate")
 		return
 	}
-	if p.c.model.regions[m.RegionID] == nil {
+	if p.c.model.Region(m.RegionID) == nil {
 		p.c.fail("address", "store %d sends a message of the unknown region %d", p.id, m.RegionID)
 	}
 	r := p.replica(m.RegionID)
 	r.checkNotRemoved(m.From.ID, "sends a message")
-	msg, hard := &m.Raft, r.durable.hard
-	if msg.Type == raft.MsgPreVote || msg.Type == raft.MsgPreVoteResp {
+	if m.Raft.Type == raft.MsgPreVote || m.Raft.Type == raft.MsgPreVoteResp {
 		return // it promises nothing, so its sender may have no log yet
 	}
 	r.peer = m.From.ID
-	if msg.Type == raft.MsgVoteResp && !msg.Reject {
-		r.model().recordVote(r, msg)
-	}
-	promise := !msg.Reject && hard.Term == msg.Term
-	switch {
-	case hard.Term < msg.Term,
-		promise && msg.Type == raft.MsgVoteResp && hard.Vote != msg.To,
-		promise && msg.Type == raft.MsgAppResp && r.durable.last.Index < msg.Index:
-		r.fail("persist-before-send", "sends %s, but durable are %+v and the log up to %v",
-			p.c.describeMessage(m), hard, r.durable.last)
+	if v := r.history().RecordMessage(&m.Raft, r.durable.hard, r.durable.last.Index); v != nil {
+		r.fail(v.Invariant, "sends %s, but %s", p.c.describeMessage(m), v.Got)
 	}
 }
 
@@ -98,23 +89,18 @@ func (p *process) checkAnswer(a *attempt, ans *replica.Answer) {
 // checkWriteAnswer compares the answer to a write with what the model knows about it.
 func (r *replicaState) checkWriteAnswer(a *attempt, err error) {
 	c := r.p.c
-	w := c.model.writes[a.value]
-	var undetermined *region.UndeterminedError
-	switch {
-	case err == nil && (w.at.region != r.id || !r.hasApplied(w.at.index)):
-		r.fail("acknowledged-applied", "acknowledges %s, but has not applied it", c.describeCall(a))
-	case err == nil:
-		r.model().acked = max(r.model().acked, w.at.index)
-		r.model().checkLeases()
-	case errors.As(err, &undetermined):
-	case w.at.index != 0:
-		r.fail("refused-applied", "answers that %s will never take effect (%v), but it was applied at %d",
-			c.describeCall(a), err,
-			w.at.index)
-	default:
-		w.refused = true
+	outcome := c.model.outcome(a.value)
+	if err != nil {
+		if !isError[*region.UndeterminedError](err) {
+			r.require(outcome.RecordRefusal(writeName(a.value), err))
+		}
+		return
 	}
-	c.model.writes[a.value] = w
+	applied := outcome.Applied
+	if applied == nil || applied.ID != r.id || !r.hasApplied(applied.Entry.Index) {
+		r.fail("acknowledged-applied", "acknowledges %s, but has not applied it", c.describeCall(a))
+	}
+	c.acknowledge(r.id, applied.Entry.Index)
 }
 
 func errText(err error) string {
@@ -122,125 +108,6 @@ func errText(err error) string {
 		return "ok"
 	}
 	return err.Error()
-}
-
-// Publish checks the views that the store publishes, and shows them to readers.
-func (p *process) Publish(views []replica.View) {
-	for i := range views {
-		v := &views[i]
-		if slices.ContainsFunc(views[i+1:], func(later replica.View) bool { return later.Region.ID == v.Region.ID }) {
-			continue // readers find the last one
-		}
-		if p.c.model.regions[v.Region.ID] == nil {
-			p.c.fail("address", "store %d publishes a view of the unknown region %d", p.id, v.Region.ID)
-		}
-		p.replica(v.Region.ID).publish(v)
-	}
-}
-
-func (r *replicaState) publish(v *replica.View) {
-	c, last := r.p.c, &r.view
-	samePeer := last.Peer == v.Peer
-	back := v.Installs == last.Installs && v.Applied.Index < last.Applied.Index
-	if samePeer && !v.Removed && (v.Term < last.Term || back) {
-		r.fail("monotone", "published term %d and applied %v, and now term %d and applied %v",
-			last.Term, last.Applied, v.Term, v.Applied)
-	}
-	if samePeer && v.Region.Epoch.OlderThan(last.Region.Epoch) {
-		r.fail("epoch", "published epoch %v, and now %v", last.Region.Epoch, v.Region.Epoch)
-	}
-	if v.Retired != nil && !r.p.corrupted {
-		r.fail("durable", "retires although its disk has lost nothing: %v", v.Retired)
-	}
-	if !r.hasApplied(v.Applied.Index) && !v.Installing {
-		r.fail("published-applied", "publishes that it has applied %d, but it has applied %d",
-			v.Applied.Index, r.applied)
-	}
-	if v.Peer.ID != 0 && v.Peer.ID <= r.tombstone && !v.Removed {
-		r.fail("data-removed", "has peer %d, but has destroyed peer %d before", v.Peer.ID, r.tombstone)
-	}
-	elected := v.Leads() && !(samePeer && last.Leads() && last.Term == v.Term)
-	changed := elected || v.Region.Epoch != last.Region.Epoch || len(v.Pending) != len(last.Pending) ||
-		v.Reports() != last.Reports()
-	if r.view = *v; v.LeaseUntil > 0 {
-		r.leased = *v
-	}
-	if changed && c.opts.SpareStores > 0 { // the next step of a move waits for it
-		r.report()
-	}
-	if c.opts.LogEvents {
-		c.logf(r.p, "publishes region %d: %s", r.id, describeView(v))
-	}
-	if elected {
-		c.cover("elected")
-		r.model().recordLeader(r, v.Term)
-		r.checkVotes(v.Term)
-		c.annotate("store %d leads region %d in term %d", r.p.id, r.id, v.Term)
-	}
-	r.checkLease()
-	r.checkLeaseFresh()
-}
-
-// holdsLease reports whether readers may rely on the published view now.
-func (r *replicaState) holdsLease() bool {
-	return r.p.Running() && r.published() != nil && r.view.Serves(replica.RequestContext{}, clusterID, 0, r.p.Now())
-}
-
-// checkLease checks that a region has at most one lease.
-func (r *replicaState) checkLease() {
-	if !r.holdsLease() {
-		return
-	}
-	for _, p := range r.p.c.processes {
-		if other := p.replica(r.id); other != r && other.holdsLease() {
-			r.fail("one-lease", "the lease of term %d overlaps that of store %d in term %d",
-				r.view.Term, p.id, other.view.Term)
-		}
-	}
-}
-
-// checkLeases checks every store that has a lease of the region, because readers may read there
-// now.
-func (g *regionModel) checkLeases() {
-	for _, p := range g.c.processes {
-		p.replica(g.id).checkLeaseFresh()
-	}
-}
-
-// checkLeaseFresh checks that a store with a lease has applied every acknowledged write, and that
-// the region still has all keys of the store's view: after a split or merge, another store may
-// change them.
-func (r *replicaState) checkLeaseFresh() {
-	if !r.holdsLease() || r.p.paused() {
-		return
-	}
-	g, view := r.model(), &r.view
-	if r.applied < g.acked {
-		r.fail("fresh", "holds a lease in term %d and has applied %d, but %d is acknowledged",
-			view.Term, r.applied, g.acked)
-	}
-	keys, now := view.Region.Range, g.state()
-	if now.merging != nil || !now.region.Range.Intersect(keys).Equal(keys) {
-		r.fail("fresh", "holds a lease in term %d for the keys %v, but the region has %v and is being merged: %v",
-			view.Term, keys,
-			now.region.Range, now.merging != nil)
-	}
-}
-
-// checkFresh checks that a read sees every write that was acknowledged before the read arrived. The
-// store must have applied these writes in the regions that had the keys at that time.
-func (p *process) checkFresh(a *attempt) {
-	for _, acked := range a.ackedBefore {
-		if r := p.replica(acked.region); !r.hasApplied(acked.index) || r.installing {
-			r.fail("fresh", "serves %s at %d, but %d was acknowledged before",
-				p.c.describeCall(a), r.applied, acked.index)
-		}
-	}
-	if r := p.replica(a.region); a.anyReplica() && a.term == 0 {
-		// later reads must see what a follower read has returned
-		r.model().acked = max(r.model().acked, r.applied)
-		r.model().checkLeases()
-	}
 }
 
 // checkIdle checks the requests that wait when a store has nothing to do. A cancelled request may
@@ -255,8 +122,8 @@ func (p *process) checkIdle() {
 			continue
 		}
 		view := &p.replica(a.region).view
-		if leads := view.Leads() || view.Removed; a.reads || !leads {
-			// a removed peer may lead until a successor is elected
+		mayLead := view.Leads() || view.Removed // a removed peer may lead until a successor is elected
+		if a.reads || !mayLead {
 			p.c.fail("one-answer", "store %d has nothing to do, but the cancelled request %d still waits", p.id, id)
 		}
 	}
@@ -286,34 +153,6 @@ func (r *replicaState) checkWaiting() {
 	}
 }
 
-// checkLogEngine checks that the log's engine contains the entries of the logs and two records for
-// each region.
-func (p *process) checkLogEngine() {
-	if p.OtherLog != nil {
-		return
-	}
-	s, err := p.LogEngine.Snapshot()
-	if err != nil {
-		p.c.fail("disk", "store %d: %v", p.id, err)
-	}
-	defer s.Close()
-	it, err := s.Iterator(engine.Default, engine.IterOptions{})
-	if err != nil {
-		p.c.fail("disk", "store %d: %v", p.id, err)
-	}
-	defer it.Close()
-	records, limit := 0, 0
-	for ok := it.First(); ok; ok = it.Next() {
-		records++
-	}
-	for _, r := range p.replicas {
-		limit += int(r.logLength()) + 2
-	}
-	if records > limit && it.Err() == nil {
-		p.c.fail("bounded", "store %d has %d records in its log engine, its logs need %d", p.id, records, limit)
-	}
-}
-
 // checkStreams checks the limit of snapshots that are sent. Each keeps old data of the engine
 // alive.
 func (p *process) checkStreams() {
@@ -325,23 +164,22 @@ func (p *process) checkStreams() {
 // documented reports whether the contract of the store contains an error, so that clients can
 // handle it.
 func documented(err error) bool {
-	var (
-		notLeader    *region.NotLeaderError
-		notFound     *region.NotFoundError
-		epoch        *region.EpochNotMatchError
-		otherStore   *region.StoreNotMatchError
-		otherPeer    *region.PeerNotMatchError
-		outside      *region.KeyNotInRegionError
-		busy         *region.BusyError
-		stale        *region.StaleCommandError
-		undetermined *region.UndeterminedError
-		otherCluster *store.ClusterError
-	)
-	return errors.As(err, &notLeader) || errors.As(err, &notFound) || errors.As(err, &epoch) ||
-		errors.As(err, &otherStore) || errors.As(err, &otherPeer) || errors.As(err, &outside) ||
-		errors.As(err, &busy) || errors.As(err, &stale) || errors.As(err, &undetermined) ||
-		errors.As(err, &otherCluster) || errors.Is(err, store.ErrCancelled) ||
-		errors.Is(err, raft.ErrConfChangePending) || errors.Is(err, raft.ErrBadConfChange) ||
-		errors.Is(err, store.ErrNoQuorum) ||
-		errors.Is(err, raft.ErrBadTransfer) || errors.Is(err, store.ErrBadSplit) || errors.Is(err, store.ErrBadMerge)
+	sentinels := []error{
+		store.ErrCancelled, store.ErrNoQuorum, store.ErrBadSplit, store.ErrBadMerge,
+		raft.ErrConfChangePending, raft.ErrBadConfChange, raft.ErrBadTransfer,
+	}
+	return isError[*region.NotLeaderError](err) ||
+		isError[*region.NotFoundError](err) ||
+		isError[*region.EpochNotMatchError](err) ||
+		isError[*region.StoreNotMatchError](err) ||
+		isError[*region.PeerNotMatchError](err) ||
+		isError[*region.KeyNotInRegionError](err) ||
+		isError[*region.BusyError](err) ||
+		isError[*region.StaleCommandError](err) ||
+		isError[*region.UndeterminedError](err) ||
+		isError[*store.ClusterError](err) ||
+		slices.ContainsFunc(sentinels, func(sentinel error) bool { return errors.Is(err, sentinel) })
 }
+
+// isError reports whether err is, or wraps, an error of type E.
+func isError[E error](err error) bool { return errors.As(err, new(E)) }

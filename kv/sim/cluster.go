@@ -133,7 +133,8 @@ func newCluster(seed uint64, opts Options) *Cluster {
 	c := &Cluster{opts: opts, seed: seed, rnd: rand.New(rand.NewPCG(seed, 0x5eed)), hash: simkit.EmptyHash,
 		coverage: map[string]int{}, keyspace: newKeyspace(opts.Keys)}
 	c.recording, c.faults = opts.Record, !opts.NoFaults
-	c.model, c.scheduler = newModel(c, c.initialRegions()), newScheduler(c)
+	c.model = newModel(c.initialRegions())
+	c.scheduler = newScheduler(c)
 	if opts.Bias == BiasOneStore {
 		c.drawSwarm()
 	}

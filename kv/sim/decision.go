@@ -98,11 +98,11 @@ func (c *Cluster) applicable(d *Decision) bool {
 	case VerbHeal, VerbNetwork, VerbLiveness:
 		return true
 	case VerbTransferLeader, VerbChangePeer:
-		if c.model.regions[d.Region] == nil || c.process(d.To) == nil {
+		if c.model.Region(d.Region) == nil || c.process(d.To) == nil {
 			return false
 		}
 	case VerbReplaceVoter, VerbCheck, VerbSplit, VerbMerge:
-		if c.model.regions[d.Region] == nil {
+		if c.model.Region(d.Region) == nil {
 			return false
 		}
 	case VerbCut, VerbDelay:

@@ -17,8 +17,7 @@
 //
 // The key space is divided into regions, each with a Raft group of its own. Regions are split and
 // merged, and their peers move between stores.
-// For each region there is a model (model.go), which applies every entry once. Every replica is
-// compared with it.
+// Package regionmodel applies every entry once, and every replica is compared with that model.
 //
 // The seeds, flags, traces and coverage points come from package simkit:
 //
@@ -27,6 +26,8 @@
 //	m, err := sim.Measure(sim.Workload{...})                    // chosen delays and faults: latencies and counts
 //
 // # Invariants
+//
+// Each invariant has one name. Package regionmodel and the graded tests use the names of this list.
 //
 //	one-answer            every request is answered exactly once, and soon after it was cancelled
 //	answers               errors are documented; reads and writes are not mixed up
@@ -37,11 +38,13 @@
 //	state-machine-safety  no two stores apply different entries at the same index (Raft §5.4.3)
 //	election-safety       a region has at most one leader in a term, and a peer one vote (§5.2)
 //	election-quorum       a leader has the votes of a majority of its region's voters
-//	epoch                 epochs never decrease; a change of the peers increases ConfVer; peer ids are never reused
+//	valid-entry           a committed entry is possible: its keys are in the region, the ids of new peers and regions
+//	                      were never used, and a merge is prepared, and then either committed or rolled back
+//	epoch                 published epochs never decrease, and the scheduler accepts every report
 //	joint                 a change of several voters goes through a joint configuration, which needs both majorities
 //	                      (§6)
 //	checksum              a consistency check gives the same checksum on all replicas
-//	replicas-equal        the data and the region on a store are those of the model at its applied position
+//	replicas-equal        the data and the region on a store equal the model at its applied position
 //	coverage              the regions partition the key space, also while they are split and merged; on one store they
 //	                      never overlap
 //	range                 a store has no data outside the ranges of its peers

@@ -41,20 +41,6 @@ func (p *process) WroteLog(w store.WriteLog, err error) {
 	p.c.hashEvent(p, "log", uint64(w.Batch.Len()), uint64(w.Durability))
 }
 
-// checkLogs checks all logs after a write.
-func (p *process) checkLogs(how engine.Durability) {
-	regions, err := p.Log.Regions()
-	if err != nil {
-		p.c.fail("disk", "store %d: regions of the log: %v", p.id, err)
-	}
-	for _, id := range regions {
-		p.replica(id)
-	}
-	for _, r := range p.replicas {
-		r.checkLog(how)
-	}
-}
-
 // WroteData checks the data after a write. An installation is checked at its end.
 func (p *process) WroteData(b *engine.Batch, job *simstore.Job) {
 	p.c.counts.DataWrites++
@@ -71,16 +57,19 @@ func (p *process) Checksum(e store.Checksum, sum uint64) {
 		return
 	}
 	r := p.replica(e.RegionID)
-	switch entry := r.model().at(e.Index); {
-	case entry == nil:
+	if r.history().At(e.Index) == nil {
 		r.fail("checksum", "computes the checksum at %d, which no store has applied", e.Index)
-	case entry.reported == nil:
-		entry.reported = &sum
-	case *entry.reported != sum:
-		r.fail("checksum", "the checksum at %d is %x, but another replica has %x", e.Index, sum, *entry.reported)
-	default:
-		p.c.cover("checksums compared")
 	}
+	at := position{region: e.RegionID, index: e.Index}
+	first, computed := p.c.model.checksums[at]
+	if !computed {
+		p.c.model.checksums[at] = sum
+		return
+	}
+	if sum != first {
+		r.fail("checksum", "the checksum at %d is %x, but another replica has %x", e.Index, sum, first)
+	}
+	p.c.cover("checksums compared")
 }
 
 // Answer checks an answer, and replies to the client or continues its request.

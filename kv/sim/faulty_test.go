@@ -3,7 +3,6 @@
 package sim
 
 import (
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -229,21 +228,4 @@ func (b *injectedBug) replay(t *testing.T, res *Result) {
 	again := b.cluster(res.Seed).replay(decisions)
 	assert.Equal(t, res.Hash, again.Hash, "seed %d: %v; its replay: %v", res.Seed, res.Err, again.Err)
 	assert.Equal(t, brokenInvariant(*res), brokenInvariant(again), "seed %d", res.Seed)
-}
-
-// invariants returns the names that doc.go lists.
-func invariants(t *testing.T) (names []string) {
-	t.Helper()
-	text, err := os.ReadFile("doc.go")
-	require.NoError(t, err)
-	_, list, _ := strings.Cut(string(text), "// # Invariants\n")
-	list, _, _ = strings.Cut(list, "// # ")
-	for line := range strings.Lines(list) {
-		words := strings.Fields(strings.TrimPrefix(line, "//\t"))
-		if strings.HasPrefix(line, "//\t") && len(words) > 1 {
-			names = append(names, words[0])
-		}
-	}
-	require.GreaterOrEqual(t, len(names), 30)
-	return names
 }

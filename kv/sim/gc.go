@@ -13,6 +13,7 @@ import (
 	"tinykv/kv/client/percolator"
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/regionmodel"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc"
 )
@@ -72,12 +73,19 @@ func (t *transactor) scanLocks(
 	return locks, nil, false, err
 }
 
-// recordCollection records the safe point for each key whose versions a batch collects.
-func (m *model) recordCollection(b *engine.Batch) {
+// collection is the deletion of a key's old versions.
+type collection struct {
+	key       []byte // encoded
+	safePoint uint64
+	write     int // see regionmodel.State.LastWrite
+}
+
+// recordCollection records the safe point for each key whose versions a write collects.
+func (c *Cluster) recordCollection(b *engine.Batch, after *regionmodel.State) {
 	var safePoint uint64
 	for op := range b.Ops() {
 		if op.RaisesSafePoint() {
-			m.c.cover("garbage collected")
+			c.cover("garbage collected")
 			safePoint = ^binary.BigEndian.Uint64(op.Key[len(op.Key)-8:])
 		}
 	}
@@ -87,17 +95,18 @@ func (m *model) recordCollection(b *engine.Batch) {
 		}
 		key, _ := mvcc.KeyOf(op.CF, op.Key)
 		if safePoint == 0 {
-			m.c.fail("safe-point", "a write deletes a version of %q, but has no safe point", key)
+			c.fail("safe-point", "a write deletes a version of %q, but has no safe point", key)
 		}
-		m.collected[string(key)] = max(m.collected[string(key)], safePoint)
+		c.model.collections = append(c.model.collections,
+			collection{key: key, safePoint: safePoint, write: after.LastWrite})
 	}
 }
 
-// safePointIn returns the highest safe point to which a key of a range was collected.
-func (m *model) safePointIn(keys region.Range) (safePoint uint64) {
-	for key, collected := range m.collected {
-		if keys.Contains([]byte(key)) {
-			safePoint = max(safePoint, collected)
+// safePointOf returns the highest safe point to which a key of a state was collected.
+func (m *model) safePointOf(s *regionmodel.State) (safePoint uint64) {
+	for _, collected := range m.collections {
+		if collected.write <= s.LastWrite && s.Range.Contains(collected.key) {
+			safePoint = max(safePoint, collected.safePoint)
 		}
 	}
 	return safePoint
@@ -105,14 +114,12 @@ func (m *model) safePointIn(keys region.Range) (safePoint uint64) {
 
 // checkSafePoint checks that the store knows of every collection in the replica's data, however it
 // has got that data.
-func (r *replicaState) checkSafePoint(want uint64) {
+func (r *replicaState) checkSafePoint(s *regionmodel.State) {
+	want := r.p.c.model.safePointOf(s)
 	if want == 0 {
 		return
 	}
-	snap, err := r.p.Data.Uncounted()
-	if err != nil {
-		r.fail("disk", "%v", err)
-	}
+	snap := r.p.dataSnapshot()
 	defer snap.Close()
 	if got, err := engine.SafePoint(snap); err != nil || got < want {
 		r.fail("safe-point", "its data is collected up to %d, but the store has the safe point %d (error: %v)",

@@ -26,7 +26,6 @@ const pairKey = 0
 
 var (
 	rawCFs     = [...]engine.CF{engine.Raw, engine.RawLock, engine.RawWrite}
-	userCFs    = append(rawCFs[:], engine.Default, engine.Lock, engine.Write) // the rest is for transactions
 	pairPlaces = []place{{engine.Raw, []byte("pair")}, {engine.RawWrite, []byte("pair")}}
 )
 

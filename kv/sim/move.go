@@ -1,12 +1,10 @@
-// Moves of peers: the real balancer decides about their steps. And what the model expects of joint
-// configurations.
+// Moves of peers: the real balancer decides about their steps.
 
 package sim
 
 import (
 	"slices"
 
-	"tinykv/raft"
 	"tinykv/scheduler/balance"
 )
 
@@ -91,27 +89,4 @@ func (c *Cluster) replaceVoter(leader *replicaState, from, to uint64) {
 		c.crashDuringChange()
 	}
 	c.do(Decision{Verb: VerbReplaceVoter, Region: leader.id, Store: leader.p.id, Value: from, To: to})
-}
-
-// isJoint reports whether decisions need two majorities.
-func (s *regionState) isJoint() bool { return len(s.conf.VotersOutgoing) > 0 }
-
-// leaveJoint returns the state after a joint one.
-func (s *regionState) leaveJoint() *regionState {
-	learners := slices.Sorted(slices.Values(slices.Concat(s.conf.Learners, s.conf.LearnersNext)))
-	return &regionState{region: s.region, conf: raft.ConfState{Voters: s.conf.Voters, Learners: learners}, previous: s}
-}
-
-// checkJoint checks that every majority after a change shares a voter with every majority before
-// it.
-func (g *regionModel) checkJoint(from, to *regionState) {
-	changed := slices.DeleteFunc(slices.Concat(from.conf.Voters, to.conf.Voters), func(id uint64) bool {
-		return slices.Contains(from.conf.Voters, id) == slices.Contains(to.conf.Voters, id)
-	})
-	if from.isJoint() || len(changed) > 1 && !slices.Equal(to.conf.VotersOutgoing, from.conf.Voters) {
-		g.c.fail("joint", "one entry changes the configuration of region %d from %+v to %+v", g.id, from.conf, to.conf)
-	}
-	if to.isJoint() {
-		g.c.cover("joint change")
-	}
 }

@@ -7,6 +7,7 @@ import (
 
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/regionmodel"
 	"tinykv/raft"
 )
 
@@ -139,7 +140,7 @@ func (c *Cluster) randomTime(most time.Duration) time.Duration {
 
 func (c *Cluster) randomStore() *process { return c.processes[c.rnd.IntN(len(c.processes))] }
 
-func (c *Cluster) randomRegion() uint64 { return c.model.ordered[c.rnd.IntN(len(c.model.ordered))].id }
+func (c *Cluster) randomRegion() uint64 { return c.model.Live[c.rnd.IntN(len(c.model.Live))].ID }
 
 func (c *Cluster) anyFault(p *process, regionID uint64) {
 	switch c.rnd.IntN(27) {
@@ -453,7 +454,7 @@ func (c *Cluster) newPeer(storeID uint64) region.Peer {
 
 // changeRegions splits a region, or merges two if there are many.
 func (c *Cluster) changeRegions(regionID uint64) {
-	switch n := len(c.model.ordered); {
+	switch n := len(c.model.Live); {
 	case c.opts.MaxRegions == c.opts.Regions:
 	case n > 1 && c.rnd.IntN(c.opts.MaxRegions) < n:
 		c.mergeRegions()
@@ -466,7 +467,7 @@ func (c *Cluster) changeRegions(regionID uint64) {
 // Options.MaxRegions. A store may crash meanwhile.
 func (c *Cluster) splitRegion(regionID uint64) {
 	leader := c.leader(regionID)
-	if leader == nil || len(c.model.ordered) >= c.opts.MaxRegions {
+	if leader == nil || len(c.model.Live) >= c.opts.MaxRegions {
 		return
 	}
 	keys := c.keyspace.in(leader.view.Region.Range)
@@ -485,6 +486,39 @@ func (c *Cluster) splitRegion(regionID uint64) {
 		Keys:   keys,
 		Value:  c.scheduler.newIDs(len(keys) * idsPerRegion),
 	})
+}
+
+// mergeRegions merges a region into a neighbour with peers on the same stores. Often the target
+// changes at the same time, so the merge may have to be rolled back, or a store crashes.
+func (c *Cluster) mergeRegions() {
+	type merge struct{ source, target uint64 }
+	var possible []merge
+	for i, right := range c.model.Live[1:] {
+		left := c.model.Live[i]
+		if regionmodel.CanMerge(&left.Last().Region, &right.Last().Region) {
+			possible = append(possible, merge{left.ID, right.ID}, merge{right.ID, left.ID})
+		}
+	}
+	if len(possible) == 0 {
+		return
+	}
+	chosen := choose(c, possible...)
+	source, target := chosen.source, chosen.target
+	leader := c.leader(source)
+	if leader == nil {
+		return
+	}
+	disturbance := c.rnd.IntN(4)
+	if disturbance == 0 {
+		c.crashDuringChange()
+	}
+	c.do(Decision{Verb: VerbMerge, Region: source, Store: leader.p.id, Value: target})
+	switch disturbance {
+	case 1:
+		c.splitRegion(target)
+	case 2:
+		c.changeMembers(c.randomStore(), target)
+	}
 }
 
 // crashDuringChange lets a store crash soon.

@@ -11,8 +11,8 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"tinykv/kv/raftstore/raftlog"
-	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/regionmodel"
 )
 
 // decideLiveness ends the faults and chooses a minority of the stores that stays down.
@@ -45,9 +45,9 @@ func (c *Cluster) decideLiveness() {
 
 // restoreMajorities starts stores that were to stay down, until each region has a majority.
 func (c *Cluster) restoreMajorities() {
-	lacksMajority := func(g *regionModel) bool { return !g.hasMajority() }
+	lacksMajority := func(h *regionmodel.History) bool { return !c.hasMajority(h.Last()) }
 	for _, p := range c.processes {
-		if p.keptDown && slices.ContainsFunc(c.model.ordered, lacksMajority) {
+		if p.keptDown && slices.ContainsFunc(c.model.Live, lacksMajority) {
 			p.keptDown = false
 			c.restore(p)
 		}
@@ -57,29 +57,19 @@ func (c *Cluster) restoreMajorities() {
 // hasMajority reports whether the stores that run are enough for the region. They are if they have
 // a majority of its voters. A change of the members is in progress until one of these voters has
 // applied it, and until then the members before the change need their majority, too.
-func (g *regionModel) hasMajority() bool {
-	state, changed := g.state(), g.lastChange()
+func (c *Cluster) hasMajority(state *regionmodel.State) bool {
 	runs := func(peer region.Peer) bool {
-		p := g.c.process(peer.StoreID)
-		return !p.keptDown && !p.corrupted && peer.ID > p.replica(g.id).lastRemoved()
+		p := c.process(peer.StoreID)
+		return !p.keptDown && !p.corrupted && peer.ID > p.replica(state.ID).lastRemoved()
 	}
-	knows := func(peer region.Peer) bool {
-		applied := g.c.process(peer.StoreID).replica(g.id).everApplied
-		return runs(peer) && slices.Contains(state.conf.Voters, peer.ID) && applied >= changed
+	knowsChange := func(peer region.Peer) bool {
+		applied := c.process(peer.StoreID).replica(state.ID).everApplied
+		return runs(peer) && slices.Contains(state.Conf.Voters, peer.ID) && applied > state.BeforeChange.Entry.Index
 	}
-	if state.previous == nil || slices.ContainsFunc(state.region.Peers, knows) {
-		return state.quorum(runs)
+	if state.BeforeChange == nil || slices.ContainsFunc(state.Peers, knowsChange) {
+		return state.Quorum(runs)
 	}
-	return state.quorum(runs) && state.previous.quorum(runs)
-}
-
-// lastChange returns the index of the entry that has last changed the members of the region.
-func (g *regionModel) lastChange() uint64 {
-	i := len(g.entries) - 1
-	for i > 0 && g.entries[i-1].state.previous == g.state().previous {
-		i--
-	}
-	return replica.InitialPosition.Index + uint64(i)
+	return state.Quorum(runs) && state.BeforeChange.Quorum(runs)
 }
 
 // beginLiveness ends all faults, except that some stores stay down.
@@ -128,9 +118,9 @@ func (c *Cluster) unavailable() string {
 	if writes < 5 || reads < 5 {
 		return fmt.Sprintf("only %d writes and %d reads", writes, reads)
 	}
-	for _, g := range c.model.ordered {
-		if !g.serves() {
-			return fmt.Sprintf("region %d has not served", g.id)
+	for _, h := range c.model.Live {
+		if !c.serves(h.Last()) {
+			return fmt.Sprintf("region %d has not served", h.ID)
 		}
 	}
 	return ""
@@ -138,14 +128,14 @@ func (c *Cluster) unavailable() string {
 
 // serves reports whether the region has a leader that has applied an entry of its term, and that a
 // majority follows.
-func (g *regionModel) serves() bool {
-	leader := g.c.leader(g.id)
-	if leader == nil || leader.view.Applied.Term != leader.view.Term || g.state().merging != nil {
+func (c *Cluster) serves(state *regionmodel.State) bool {
+	leader := c.leader(state.ID)
+	if leader == nil || leader.view.Applied.Term != leader.view.Term || state.Merging != nil {
 		return false
 	}
-	return g.state().quorum(func(peer region.Peer) bool {
-		p := g.c.process(peer.StoreID)
-		return p.Running() && p.replica(g.id).view.Term == leader.view.Term
+	return state.Quorum(func(peer region.Peer) bool {
+		p := c.process(peer.StoreID)
+		return p.Running() && p.replica(state.ID).view.Term == leader.view.Term
 	})
 }
 
@@ -201,20 +191,20 @@ func (c *Cluster) unconverged() string {
 			return fmt.Sprintf("store %d %s", p.id, missing)
 		}
 	}
-	for _, g := range c.model.ordered {
-		if m := g.state().merging; m != nil {
-			return fmt.Sprintf("region %d is neither merged into region %d nor serves again", g.id, m.Target)
+	for _, h := range c.model.Live {
+		if m := h.Last().Merging; m != nil {
+			return fmt.Sprintf("region %d is neither merged into region %d nor serves again", h.ID, m.Target)
 		}
-		if g.state().isJoint() {
-			return fmt.Sprintf("region %d has not left its joint configuration", g.id)
+		if h.Last().IsJoint() {
+			return fmt.Sprintf("region %d has not left its joint configuration", h.ID)
 		}
-		leader := c.leader(g.id)
+		leader := c.leader(h.ID)
 		if leader == nil {
-			return fmt.Sprintf("region %d has no leader", g.id)
+			return fmt.Sprintf("region %d has no leader", h.ID)
 		}
 		for _, p := range c.processes {
-			if missing := p.replica(g.id).unconverged(leader); missing != "" {
-				return fmt.Sprintf("region %d on store %d %s", g.id, p.id, missing)
+			if missing := p.replica(h.ID).unconverged(leader); missing != "" {
+				return fmt.Sprintf("region %d on store %d %s", h.ID, p.id, missing)
 			}
 		}
 	}
@@ -235,9 +225,12 @@ func (p *process) unconverged() string {
 		return "is busy"
 	}
 	for _, r := range p.replicas {
-		if r.model() != nil && r.model().isMerged() &&
-			(r.exists || r.published() != nil || r.logState().last != (raftlog.Position{})) {
-			return fmt.Sprintf("still has region %d, which was merged into region %d", r.id, r.model().merged.region)
+		h := r.history()
+		if h == nil || !h.IsMerged() {
+			continue
+		}
+		if r.exists || r.published() != nil || r.logState().last != (raftlog.Position{}) {
+			return fmt.Sprintf("still has region %d, which was merged into region %d", r.id, h.MergedBy.ID)
 		}
 	}
 	return ""

@@ -17,6 +17,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/raftstore/store"
+	"tinykv/kv/sim/regionmodel"
 	"tinykv/kv/sim/simstore"
 	"tinykv/kv/txn"
 	"tinykv/raft"
@@ -42,8 +43,8 @@ type process struct {
 
 // volatile is the state of a process that belongs to one incarnation.
 type volatile struct {
-	pairs    pairs      // the pairs in Data, except for what is being installed
-	released []released // since the start of the last sync that has ended
+	pairs    regionmodel.Pairs // the pairs in Data, except for what is being installed
+	released []released        // since the start of the last sync that has ended
 
 	clockSetAt time.Duration // when drift last changed; the clock showed clockBase then
 	clockBase  time.Duration
@@ -122,7 +123,7 @@ func (p *process) start() {
 		drift:      c.initialDrift(p),
 	}
 	for _, r := range p.replicas {
-		r.restart(p)
+		r.restart()
 	}
 	if err := p.Start(); err != nil {
 		p.startFailed(err)

@@ -31,7 +31,7 @@ var regionBugs = []injectedBug{
 				return eventList{e}
 			}
 			if removed, ok := f.lastRemoved(m.RegionID); ok && m.From == removed {
-				m.From = f.p.c.model.regions[m.RegionID].state().region.Peers[0]
+				m.From = f.p.c.model.Region(m.RegionID).Last().Peers[0]
 				m.Raft.From = m.From.ID
 			}
 			return eventList{m}
@@ -96,6 +96,16 @@ var regionBugs = []injectedBug{
 				return p
 			})
 		}}, []string{"epoch"}},
+
+	{"the id of a peer is used again", Options{Bias: BiasRegions, SpareStores: 2}, faultyStore{
+		event: func(_ *faultyStore, e store.Event) eventList {
+			change, ok := e.(store.ChangePeer)
+			if !ok || change.RegionID != 1 || change.Peer.ID < firstNewID {
+				return eventList{e}
+			}
+			change.Peer.ID = initialPeer(2, 1)
+			return eventList{change}
+		}}, []string{"valid-entry"}},
 
 	{"data of a destroyed peer remains", Options{Bias: BiasRegions, SpareStores: 2}, faultyStore{
 		turn: func(_ *faultyStore, effects effectList) effectList {
@@ -182,8 +192,8 @@ var regionBugs = []injectedBug{
 			return changeMerges(f, effects, func(b *engine.Batch, _, target *replicaState) {
 				replica.PutRecord(b, &replica.Record{
 					Peer:      target.view.Peer,
-					Region:    target.state.region,
-					ConfState: target.state.conf,
+					Region:    target.record.Region,
+					ConfState: target.record.ConfState,
 				})
 			})
 		}}, []string{"coverage"}},
@@ -218,12 +228,12 @@ var regionBugs = []injectedBug{
 
 	{"a region forgets that it is being merged", merges, faultyStore{done: func(f *faultyStore) {
 		for _, r := range f.p.replicas {
-			if r.exists && r.state.merging != nil {
+			if r.exists && r.record.Merging != nil {
 				b := new(engine.Batch)
 				replica.PutRecord(b, &replica.Record{
 					Peer:      r.view.Peer,
-					Region:    r.state.region,
-					ConfState: r.state.conf,
+					Region:    r.record.Region,
+					ConfState: r.record.ConfState,
 				})
 				_ = f.p.Data.Write(b, engine.Buffered)
 			}
@@ -233,9 +243,9 @@ var regionBugs = []injectedBug{
 
 // lastRemoved returns the peer on another store that the last change of a region has removed.
 func (f *faultyStore) lastRemoved(regionID uint64) (region.Peer, bool) {
-	if g := f.p.c.model.regions[regionID]; g != nil && g.state().previous != nil {
-		for _, p := range g.state().previous.region.Peers {
-			if !slices.Contains(g.state().region.Peers, p) {
+	if g := f.p.c.model.Region(regionID); g != nil && g.Last().BeforeChange != nil {
+		for _, p := range g.Last().BeforeChange.Peers {
+			if !slices.Contains(g.Last().Peers, p) {
 				return p, p.StoreID != f.p.id
 			}
 		}
@@ -291,7 +301,7 @@ func changeMerges(
 		case store.Publish:
 			for _, v := range e.Views {
 				source := f.p.replica(v.Region.ID)
-				if m := source.model().state().merging; v.Removed && m != nil && data != nil {
+				if m := source.history().Last().Merging; v.Removed && m != nil && data != nil {
 					change(data, source, f.p.replica(m.Target))
 				}
 			}
@@ -301,7 +311,7 @@ func changeMerges(
 }
 
 func deleteAll(b *engine.Batch, keys region.Range) {
-	for _, cf := range userCFs {
+	for _, cf := range engine.ClientCFs {
 		b.DeleteRange(cf, keys.Start, keys.End)
 	}
 }

@@ -22,8 +22,8 @@ func (c *Cluster) receiveRequest(a *attempt) {
 	}
 	a.incarnation = p.incarnation
 	for _, name := range c.names(a.call) {
-		g := c.model.owner(name)
-		a.ackedBefore = append(a.ackedBefore, position{g.id, g.acked})
+		id := c.model.Owner(name).ID
+		a.ackedBefore = append(a.ackedBefore, position{region: id, index: c.model.ackedIndex(id)})
 	}
 	c.hashEvent(p, "request", a.id)
 	if !p.latch(a) {
@@ -165,12 +165,7 @@ func (p *process) leaseRead(a *attempt) {
 		return
 	}
 	a.atServer = false
-	snap, err := p.Data.Uncounted()
-	if err != nil {
-		p.c.fail("disk", "store %d: %v", p.id, err)
-	}
-	// The snapshot is closed before the store gets a turn: it may stop, and must then have none
-	// open.
+	snap := p.dataSnapshot()
 	if !a.leaseView.Unchanged(p.replica(a.region).published()) {
 		snap.Close()
 		p.Receive(store.Read{ID: a.id, RequestContext: a.context(), AnyReplica: a.anyReplica()})

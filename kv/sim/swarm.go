@@ -101,7 +101,7 @@ func (c *Cluster) aimedFault() {
 func (c *Cluster) laggingRegion() (id uint64) {
 	for range 3 {
 		id = c.randomRegion()
-		_, member := c.model.regions[id].state().region.PeerOn(c.swarm.victim)
+		_, member := c.model.Region(id).Last().PeerOn(c.swarm.victim)
 		if member && !c.process(c.swarm.victim).replica(id).exists {
 			break
 		}
@@ -112,7 +112,7 @@ func (c *Cluster) laggingRegion() (id uint64) {
 // splitOnce splits a region at one key, as long as there are fewer than Options.MaxRegions.
 func (c *Cluster) splitOnce() {
 	leader := c.leader(c.laggingRegion())
-	if leader == nil || len(c.model.ordered) >= c.opts.MaxRegions {
+	if leader == nil || len(c.model.Live) >= c.opts.MaxRegions {
 		return
 	}
 	if keys := c.keyspace.in(leader.view.Region.Range); len(keys) > 1 {
@@ -124,13 +124,13 @@ func (c *Cluster) splitOnce() {
 // mergeNeighbours merges two neighbours if there are many regions. If their stores differ, it
 // removes one difference instead.
 func (c *Cluster) mergeNeighbours() {
-	n := len(c.model.ordered)
+	n := len(c.model.Live)
 	if n < 2 || c.rnd.IntN(c.opts.MaxRegions) >= n {
 		return
 	}
 	i, side := c.rnd.IntN(n-1), c.rnd.IntN(2)
-	source := c.leader(c.model.ordered[i+side].id)
-	target := c.model.ordered[i+1-side].state().region
+	source := c.leader(c.model.Live[i+side].ID)
+	target := c.model.Live[i+1-side].Last().Region
 	if source == nil {
 		return
 	}

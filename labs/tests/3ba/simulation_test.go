@@ -11,6 +11,7 @@ import (
 
 // rules maps the simulator's invariants to the rules of this stage.
 var rules = map[string]string{
+	"valid-entry":          sameEverywhere.Headline(),
 	"epoch":                sameEverywhere.Headline(),
 	"durable":              recorded.Headline(),
 	"restart":              recorded.Headline(),

@@ -13,6 +13,7 @@ import (
 var rules = map[string]string{
 	"coverage":       covered.Headline(),
 	"range":          covered.Headline(),
+	"valid-entry":    covered.Headline(),
 	"epoch":          covered.Headline(),
 	"replicas-equal": covered.Headline(),
 	"restart":        atomic.Headline(),

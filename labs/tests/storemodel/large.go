@@ -1,4 +1,4 @@
-// Large cases: their keys and regions, and the events that only they have.
+// Large cases: their sizes, and the events that only they have.
 
 package storemodel
 
@@ -8,6 +8,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/sim/regionmodel"
 	"tinykv/labs/tests/explain"
 	"tinykv/raft"
 )
@@ -44,28 +45,16 @@ var sizes = []size{
 	{regions: 70, stores: 1, steps: 4},
 }
 
-// allKeys returns the keys of a case with these regions. Each region has at least one.
-func (w *world) allKeys() []string {
-	all := slices.Clone(fewKeys)
-	for i := range w.size.keys {
-		all = append(all, fmt.Sprintf("a-%04d", i))
-	}
-	for _, r := range w.Regions()[1:] {
-		all = append(all, string(r.Range.Start))
-	}
-	slices.Sort(all)
-	return slices.Compact(all)
-}
-
 // fill writes all keys of the first region, and sends them to the empty store in large chunks.
 func (w *world) fill() {
-	h, b := w.regions[1], new(engine.Batch)
+	h := w.model.Region(1)
+	b := new(engine.Batch)
 	w.serial++
-	for _, key := range h.last().ownKeys() {
+	for _, key := range w.ownKeys(h) {
 		b.Put(families[0], []byte(key), fmt.Append(nil, w.serial))
 	}
 	n := w.leader(h)
-	n.write(h, n.context(h), 0, b)
+	n.write(n.context(h), 0, b)
 	w.run(untilIdle)
 	w.ChunkBytes = 0
 	n.changePeer(h, raft.ConfChangeAddLearner, w.newPeer(uint64(len(w.nodes))))
@@ -91,7 +80,8 @@ func (w *world) repeat(n int, request func()) {
 		n += most
 	}
 	w.summarize(n, func(int) {
-		if request(); w.size.turns > 0 {
+		request()
+		if w.size.turns > 0 {
 			w.run(1)
 		}
 	})
@@ -102,7 +92,8 @@ func (w *world) summarize(n int, step func(i int)) {
 	const shown = 4
 	end := 0
 	for i := range n {
-		if step(i); i == shown-1 {
+		step(i)
+		if i == shown-1 {
 			end = len(w.story)
 		} else if i >= shown {
 			w.story = append(w.story[:end], fmt.Sprintf("and %d more like these", i+1-shown))
@@ -116,22 +107,9 @@ func backlog(w *world) {
 	heal(w)
 	w.focus()
 	leader := w.asked(w.region)
-	switch fault := w.c.IntN(6); {
-	case w.cfg.AsyncApply && w.c.OneIn(2):
-		w.sayf("each Apply of store %d waits", w.victim.ID)
-		w.victim.slow = []string{"Apply"}
-	case fault == 0:
-		w.cut(link{store: w.victim.ID, delivery: storetest.Drop})
-	case fault == 1:
-		Slow(w)
-	case fault < 4:
-		kind := explain.Pick(w.c, raft.MsgAppResp, raft.MsgAppResp, raft.MsgHeartbeatResp)
-		w.cut(link{store: leader.ID, kind: kind, delivery: storetest.Hold})
-	default:
-		w.cut(link{store: leader.ID, delivery: storetest.Drop})
-	}
+	w.blockProgress(leader)
 	h := w.region
-	w.repeat(1, func() { leader.write(h, leader.context(h), 0, w.batchFor(h.last())) })
+	w.repeat(1, func() { leader.put(h) })
 	if w.has("2bc.3") || w.has("5c.1") {
 		explain.Pick(w.c, Read, Read, ReplicaRead)(w)
 	}
@@ -162,10 +140,28 @@ func backlog(w *world) {
 	w.tick(1)
 }
 
+// blockProgress causes a fault that makes requests wait.
+func (w *world) blockProgress(leader *node) {
+	switch fault := w.c.IntN(6); {
+	case w.cfg.AsyncApply && w.c.OneIn(2):
+		w.sayf("each Apply of store %d waits", w.victim.ID)
+		w.victim.slow = []string{"Apply"}
+	case fault == 0:
+		w.cut(link{store: w.victim.ID, delivery: storetest.Drop})
+	case fault == 1:
+		Slow(w)
+	case fault < 4:
+		kind := explain.Pick(w.c, raft.MsgAppResp, raft.MsgAppResp, raft.MsgHeartbeatResp)
+		w.cut(link{store: leader.ID, kind: kind, delivery: storetest.Hold})
+	default:
+		w.cut(link{store: leader.ID, delivery: storetest.Drop})
+	}
+}
+
 // everywhere does the same to all regions, within one turn.
 func everywhere(w *world) {
 	remove := func(w *world) {
-		if peer, member := w.region.last().PeerOn(w.victim.ID); member {
+		if peer, member := w.region.Last().PeerOn(w.victim.ID); member {
 			w.asked(w.region).changePeer(w.region, raft.ConfChangeRemoveNode, peer)
 		}
 	}
@@ -180,26 +176,27 @@ func everywhere(w *world) {
 // serveAll gives all regions their largest number of writes at once, and then of reads. In a
 // cluster without faults, all of them must succeed without a tick.
 func (w *world) serveAll() {
-	live, each := w.live(), 1
+	w.serveMany((*node).put)
+	w.serveMany((*node).read)
+}
+
+func (w *world) serveMany(ask func(*node, *regionmodel.History) *request) {
+	live := w.live()
+	each := 1
 	if len(live) <= 3 {
 		each = min(270, w.size.requests+w.size.turns+1)
 	}
-	for _, reads := range []bool{false, true} {
-		var requests []*request
-		w.summarize(each*len(live), func(i int) {
-			h := live[i%len(live)]
-			if n := w.leader(h); reads {
-				requests = append(requests, n.read(h, n.context(h), false))
-			} else {
-				requests = append(requests, n.write(h, n.context(h), 0, w.batchFor(h.last())))
-			}
-			if n := w.leader(h); w.size.turns > 0 && n.Turn() { // the responses come after all of them
-				n.FinishTurn()
-			}
-		})
-		w.run(untilIdle)
-		for _, r := range requests {
-			r.node.check(r.OK(), "2ba.11 2bb.5 2bc.3 5c.1 5d.3", "success without a tick, but %v", r.Request)
+	var requests []*request
+	w.summarize(each*len(live), func(i int) {
+		h := live[i%len(live)]
+		n := w.leader(h)
+		requests = append(requests, ask(n, h))
+		if w.size.turns > 0 && n.Turn() { // the responses come after all requests
+			n.FinishTurn()
 		}
+	})
+	w.run(untilIdle)
+	for _, r := range requests {
+		r.node.check(r.OK(), "2ba.11 2bb.5 2bc.3 5c.1 5d.3", "success without a tick, but %v", r.Request)
 	}
 }

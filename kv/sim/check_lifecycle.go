@@ -48,7 +48,7 @@ func (r *replicaState) checkNotRemoved(peerID uint64, does string) {
 type released struct {
 	by    *replicaState
 	keys  region.Range
-	write int // its number
+	write int // the number of the write
 }
 
 // checkInstallsAlone checks, when an installation starts, that no other peer of the store has keys
@@ -76,9 +76,8 @@ func (r *replicaState) checkViewWithdrawn() {
 	keyspace := &r.p.c.keyspace
 	for _, key := range keyspace.in(r.leased.Region.Range) {
 		name := keyspace.name(key)
-		if !slices.ContainsFunc(r.p.replicas, func(o *replicaState) bool {
-			return o.exists && !o.installing && o.dataRange.Contains(name)
-		}) {
+		hasKey := func(o *replicaState) bool { return o.exists && !o.installing && o.dataRange.Contains(name) }
+		if !slices.ContainsFunc(r.p.replicas, hasKey) {
 			r.fail("view-withdrawn", "the key %q is gone, but a reader with the lease of term %d would not notice",
 				name, r.leased.Term)
 		}

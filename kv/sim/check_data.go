@@ -1,0 +1,246 @@
+// Checks of the data: after each write it must match the model.
+
+package sim
+
+import (
+	"encoding/binary"
+	"errors"
+	"math"
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/region"
+	"tinykv/kv/sim/regionmodel"
+)
+
+// dataSnapshot returns a snapshot of the store's data. The caller must close it.
+func (p *process) dataSnapshot() engine.Snapshot {
+	s, err := p.Data.Uncounted()
+	if err != nil {
+		p.c.fail("disk", "store %d: %v", p.id, err)
+	}
+	return s
+}
+
+// loadData reads all data of the store: after a start, after an installation and at the end of a
+// run.
+func (p *process) loadData() {
+	s := p.dataSnapshot()
+	defer s.Close()
+	recorded, recordsErr := replica.RecordedRegions(s)
+	pairs, pairsErr := regionmodel.ReadPairs(s, engine.ClientCFs...)
+	if err := errors.Join(recordsErr, pairsErr); err != nil && !p.corrupted {
+		p.c.fail("disk", "store %d: %v", p.id, err)
+	}
+	p.pairs = pairs
+	for _, id := range recorded {
+		p.replica(id) // adds the region if it is new
+	}
+	for _, r := range p.replicas {
+		r.read(s)
+		r.installing = false
+	}
+	for _, r := range p.replicas {
+		r.resumeInstall()
+	}
+	p.checkData(p.replicas)
+}
+
+// resumeInstall finds out whether the store will install a snapshot again. It won't if the snapshot
+// was for a peer that is destroyed. If it has no record of the region, but another region has its
+// keys, that one is the source of a merge, and must be destroyed again first.
+func (r *replicaState) resumeInstall() {
+	if !r.accepted() {
+		return
+	}
+	log, _, _ := r.p.Log.State(r.id)
+	header, err := snapshot.DecodeHeader(log.Install.Header)
+	if err != nil {
+		r.fail("disk", "snapshot in the log: %v", err)
+	}
+	if header.To.ID <= r.tombstone {
+		return
+	}
+	if !r.exists {
+		r.dataRange = header.Region.Range
+	}
+	if r.exists || r.p.overlapping(r, r.dataRange) == nil {
+		r.installing = true
+		r.peer = header.To.ID
+	}
+}
+
+// checkWrite checks what a store has written to its data: for each region the entries up to the
+// applied position, in order, and nothing else.
+func (p *process) checkWrite(b *engine.Batch) {
+	var changed []*replicaState
+	for op := range b.Ops() {
+		if op.RaisesSafePoint() {
+			continue
+		}
+		if op.CF != engine.Meta {
+			p.pairs.Apply(&op)
+			continue
+		}
+		// Records of a region have keys that end with its id (kv/raftstore/replica/record.go).
+		r := p.replica(binary.BigEndian.Uint64(op.Key[len(op.Key)-8:]))
+		if !slices.Contains(changed, r) {
+			changed = append(changed, r)
+		}
+	}
+	s := p.dataSnapshot()
+	defer s.Close()
+	releasedBefore := len(p.released)
+	for _, r := range changed {
+		r.checkRecordsWritten(s)
+	}
+	for _, k := range p.released[releasedBefore:] {
+		k.by.checkViewWithdrawn()
+	}
+	p.checkData(changed)
+}
+
+// checkRecordsWritten reads the records of the region after a write has changed them.
+func (r *replicaState) checkRecordsWritten(s engine.Snapshot) {
+	c := r.p.c
+	appliedBefore := r.applied
+	existed := r.exists
+	keys := r.dataRange
+	r.read(s)
+	keepsAllKeys := r.exists && r.dataRange.Intersect(keys).Equal(keys)
+	if existed && !keepsAllKeys {
+		r.p.released = append(r.p.released, released{by: r, keys: keys, write: c.counts.DataWrites})
+	}
+	switch {
+	case !r.exists:
+		if existed && r.history().Last().Merging == nil {
+			c.cover("peer destroyed")
+		}
+		r.compactable = 0
+		r.durable.applied = 0
+	case !existed:
+		c.cover("region created")
+		c.logf(r.p, "creates region %d by a split", r.id)
+		r.checkAppliedAfter(replica.InitialPosition.Index)
+	default:
+		r.checkAppliedAfter(appliedBefore)
+	}
+}
+
+// checkAppliedAfter checks the entries that the store has applied after an index.
+func (r *replicaState) checkAppliedAfter(index uint64) {
+	if r.applied < index {
+		r.fail("apply-order", "applied %d after %d", r.applied, index)
+	}
+	for next := index + 1; next <= r.applied; {
+		entries, err := r.p.Log.Entries(r.id, next, r.applied+1, math.MaxUint64)
+		if err != nil && r.p.corrupted {
+			return
+		}
+		if err != nil {
+			r.fail("log-kept", "applied the entries %d to %d, which are not in the log: %v", next, r.applied, err)
+		}
+		for i := range entries {
+			r.applyToModel(&entries[i])
+		}
+		next += uint64(len(entries))
+	}
+	r.p.c.hashEvent(r.p, "applied", r.id, r.applied)
+}
+
+// checkData compares the regions that have changed with the model. All pairs of the store must be
+// in the range of one region, and no other region may have changed: the checksums of the regions
+// must add up to the checksum of the store.
+func (p *process) checkData(changed []*replicaState) {
+	if p.corrupted {
+		return
+	}
+	for _, r := range changed {
+		r.checksum = 0
+		if r.hasData() {
+			r.checksum = p.pairs.In(r.dataRange).Checksum()
+			r.compareWithModel()
+		}
+	}
+	var sum uint64
+	for _, r := range p.replicas {
+		sum += r.checksum
+	}
+	if sum == p.pairs.Checksum() {
+		return
+	}
+	if len(changed) < len(p.replicas) {
+		p.checkData(p.replicas)
+		return
+	}
+	p.findPairWithoutRegion()
+}
+
+// compareWithModel compares the record and the pairs of the region with the model.
+func (r *replicaState) compareWithModel() {
+	if o := r.p.overlapping(r, r.dataRange); o != nil {
+		r.fail("coverage", "has the keys %v, but region %d on the same store has %v", r.dataRange, o.id, o.dataRange)
+	}
+	if r.accepted() {
+		return
+	}
+	want := r.history().At(r.applied)
+	if want == nil {
+		r.fail("apply-order", "applied %d, which no store has applied before", r.applied)
+	}
+	if !slices.Contains(want.Peers, region.Peer{ID: r.peer, StoreID: r.p.id}) {
+		return // a removed peer takes part in no merge
+	}
+	r.require(r.history().CheckRecord(r.applied, &r.record))
+	r.require(want.CheckPairs(r.p.pairs))
+	r.checkSafePoint(want)
+}
+
+// findPairWithoutRegion fails with a pair that is in no region of this store.
+func (p *process) findPairWithoutRegion() {
+	for _, pair := range p.pairs {
+		has := func(r *replicaState) bool { return r.hasData() && r.dataRange.Contains(pair.Key) }
+		had := func(r *replicaState) bool { return r.tombstone != 0 && r.record.Region.Range.Contains(pair.Key) }
+		if slices.ContainsFunc(p.replicas, has) {
+			continue
+		}
+		if slices.ContainsFunc(p.replicas, had) {
+			p.c.fail("data-removed", "store %d still has the key %q of a destroyed peer", p.id, pair.Key)
+		}
+		p.c.fail("range", "store %d has the key %q, but no peer of its region", p.id, pair.Key)
+	}
+}
+
+// written is what the data of a store has at one moment.
+type written struct {
+	peers []appliedBy
+	write int // the number of the last write
+}
+
+// appliedBy is the applied index of a peer.
+type appliedBy struct {
+	r           *replicaState
+	peer, index uint64
+}
+
+func (p *process) written() written {
+	w := written{write: p.c.counts.DataWrites}
+	for _, r := range p.replicas {
+		if r.exists {
+			w.peers = append(w.peers, appliedBy{r: r, peer: r.peer, index: r.applied})
+		}
+	}
+	return w
+}
+
+// synced records that an earlier state of the data is durable.
+func (p *process) synced(w written) {
+	for _, a := range w.peers {
+		if r := a.r; r.exists && r.peer == a.peer {
+			r.durable.applied = max(r.durable.applied, a.index)
+		}
+	}
+	p.released = slices.DeleteFunc(p.released, func(k released) bool { return k.write <= w.write })
+}

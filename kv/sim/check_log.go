@@ -1,0 +1,143 @@
+// Checks of the raft logs: what a write may change, and what a restart must find.
+
+package sim
+
+import (
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/raft"
+)
+
+// findNewLogs adds the regions whose first write to the log has failed, but reached the disk.
+func (p *process) findNewLogs() {
+	regions, err := p.Log.Regions()
+	if err != nil && !p.corrupted {
+		p.c.fail("disk", "store %d: regions of the log: %v", p.id, err)
+	}
+	for _, id := range regions {
+		if !slices.ContainsFunc(p.replicas, func(r *replicaState) bool { return r.id == id }) {
+			p.replica(id).written = nil
+		}
+	}
+}
+
+// checkStart compares what a starting store finds with what it had made durable.
+func (r *replicaState) checkStart() {
+	found := r.logState()
+	wasWritten := slices.Contains(r.written, found)
+	if r.written != nil && !wasWritten && !r.p.corrupted {
+		r.fail("durable", "the log is %+v after a restart; the last written one was %+v",
+			found, r.written[len(r.written)-1])
+	}
+	// The write that removes the log of a destroyed peer may fail, and still reach the disk.
+	removedByFailedWrite := r.written == nil && r.tombstone != 0 && r.tombstone >= r.peer
+	if !found.exists && (wasWritten || removedByFailedWrite) {
+		r.logRemoved()
+	}
+	r.checkNothingForgotten(found)
+	r.written = []logState{found}
+	r.truncated = found.truncated.Index
+	r.durable = durable{hard: found.hard, last: found.last, applied: r.applied}
+}
+
+func (r *replicaState) checkNothingForgotten(found logState) {
+	was := r.durable
+	voteLost := found.hard.Term == was.hard.Term && was.hard.Vote != raft.None && found.hard.Vote != was.hard.Vote
+	if found.hard.Term < was.hard.Term || voteLost || found.hard.Commit < was.hard.Commit {
+		r.fail("durable", "the hard state is %+v after a restart, durable was %+v", found.hard, was.hard)
+	}
+	if found.last.Term == was.last.Term && found.last.Index < was.last.Index {
+		r.fail("durable", "the log ends at %v after a restart, durable was %v", found.last, was.last)
+	}
+	if r.applied < was.applied {
+		r.fail("durable", "the data is at %d after a restart, durable was %d", r.applied, was.applied)
+	}
+}
+
+// checkLogs checks all logs after a write.
+func (p *process) checkLogs(how engine.Durability) {
+	regions, err := p.Log.Regions()
+	if err != nil {
+		p.c.fail("disk", "store %d: regions of the log: %v", p.id, err)
+	}
+	for _, id := range regions {
+		p.replica(id)
+	}
+	for _, r := range p.replicas {
+		r.checkLog(how)
+	}
+}
+
+// checkLog checks the log after a write, and records what a crash can leave of it.
+func (r *replicaState) checkLog(how engine.Durability) {
+	found := r.logState()
+	if how == engine.Synced {
+		r.written = append(r.written[:0], found)
+	} else if r.written != nil {
+		r.written = append(r.written, found)
+	}
+	if !found.exists {
+		r.logRemoved()
+		return
+	}
+	if !found.installing {
+		r.checkEntriesKept(found)
+	}
+	if found.truncated.Index > r.truncated {
+		if r.truncated > 0 && !found.installing {
+			r.p.c.cover("log compacted")
+		}
+		r.truncated = found.truncated.Index
+	}
+	if how == engine.Synced {
+		r.durable.hard = found.hard
+		r.durable.last = found.last
+	}
+}
+
+// checkEntriesKept checks a log that no snapshot has replaced. It must contain every entry that the
+// data store may lose. A leader's entries may replace others, but nothing else shortens the log.
+func (r *replicaState) checkEntriesKept(found logState) {
+	was := r.durable.last
+	isEmpty := found.last == found.truncated && found.last.Index > 0
+	compacted := found.truncated.Index > r.truncated
+	if isEmpty && !compacted && found.last.Index < was.Index && !r.p.corrupted {
+		r.fail("durable",
+			"a write empties the log, which had durable entries up to %d/%d: the leader may have counted on them",
+			was.Index, was.Term)
+	}
+	if r.member && found.truncated.Index > max(r.durable.applied, replica.InitialPosition.Index) {
+		r.fail("log-kept", "the log is compacted up to %d, but the data is only durable up to %d",
+			found.truncated.Index, r.durable.applied)
+	}
+}
+
+// checkLogEngine checks that the log's engine contains the entries of the logs and two records for
+// each region.
+func (p *process) checkLogEngine() {
+	if p.OtherLog != nil {
+		return
+	}
+	s, err := p.LogEngine.Snapshot()
+	if err != nil {
+		p.c.fail("disk", "store %d: %v", p.id, err)
+	}
+	defer s.Close()
+	it, err := s.Iterator(engine.Default, engine.IterOptions{})
+	if err != nil {
+		p.c.fail("disk", "store %d: %v", p.id, err)
+	}
+	defer it.Close()
+	records, limit := 0, 0
+	for ok := it.First(); ok; ok = it.Next() {
+		records++
+	}
+	for _, r := range p.replicas {
+		limit += int(r.logLength()) + 2
+	}
+	if records > limit && it.Err() == nil {
+		p.c.fail("bounded", "store %d has %d records in its log engine, its logs need %d", p.id, records, limit)
+	}
+}

@@ -1,0 +1,80 @@
+// Checks that elections and commits had a majority.
+
+package sim
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"tinykv/kv/region"
+	"tinykv/kv/sim/regionmodel"
+	"tinykv/raft"
+)
+
+// checkDurableQuorum checks, before an entry is applied for the first time, that a majority has it
+// durably. The leader may not have applied the last change of the members yet.
+func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionmodel.State) {
+	hasEntry := func(q *replicaState, removed *durable) bool {
+		if removed != nil {
+			return removed.last.Index >= e.Index && removed.last.Term >= e.Term
+		}
+		if q.durable.last.Index < e.Index {
+			return false
+		}
+		if !q.p.Running() {
+			return q.durable.last.Term >= e.Term
+		}
+		term, err := q.p.Log.Term(q.id, e.Index)
+		if err != nil {
+			return errors.Is(err, raft.ErrCompacted) || q.p.corrupted
+		}
+		return term == e.Term
+	}
+	if !r.hasQuorum(state, hasEntry) {
+		r.fail("durable-quorum", "applied entry %d of term %d, which no majority of %v has",
+			e.Index, e.Term, state.Peers)
+	}
+}
+
+// checkVotes checks that a majority has voted for a new leader, or has gone on to a later term
+// since.
+func (r *replicaState) checkVotes(term uint64) {
+	state := r.history().At(max(r.applied, r.truncated))
+	if state == nil || r.history().IsMerged() {
+		return
+	}
+	hasVoted := func(q *replicaState, removed *durable) bool {
+		hard := cmp.Or(removed, &q.durable).hard
+		return hard.Term > term || hard.Term == term && hard.Vote == r.view.Peer.ID
+	}
+	if !r.hasQuorum(state, hasVoted) {
+		r.fail("election-quorum", "peer %d leads term %d without the votes of a majority of %v", r.view.Peer.ID, term,
+			state.Peers)
+	}
+}
+
+// peerCondition is a condition on the peer that a store has or had. removed is nil unless the log
+// of that peer was removed.
+type peerCondition func(q *replicaState, removed *durable) bool
+
+// hasQuorum reports whether a majority satisfies a condition, in the given configuration or in the
+// one before the last change. Only the peers that the configuration names count, and no later or
+// earlier peer on the same store.
+//
+// If a peer's log was removed, the condition gets what the peer had made durable until then: a slow
+// leader may act on its votes and acknowledgements much later. That is safe only because such a
+// peer never takes part in another quorum (checkNotRemoved).
+func (r *replicaState) hasQuorum(state *regionmodel.State, condition peerCondition) bool {
+	named := func(peer region.Peer) bool {
+		q := r.p.c.process(peer.StoreID).replica(r.id)
+		if i := slices.IndexFunc(q.removed, func(p removedPeer) bool { return p.id == peer.ID }); i >= 0 {
+			return condition(q, &q.removed[i].durable)
+		}
+		return q.peer == peer.ID && condition(q, nil)
+	}
+	if state.Quorum(named) {
+		return true
+	}
+	return state.BeforeChange != nil && state.BeforeChange.Quorum(named)
+}

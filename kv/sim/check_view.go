@@ -1,0 +1,142 @@
+// Checks of the views that a store publishes, and of the reads that rely on them.
+
+package sim
+
+import (
+	"slices"
+
+	"tinykv/kv/raftstore/replica"
+)
+
+// Publish checks the views that the store publishes, and shows them to readers.
+func (p *process) Publish(views []replica.View) {
+	for i := range views {
+		v := &views[i]
+		sameRegion := func(later replica.View) bool { return later.Region.ID == v.Region.ID }
+		if slices.ContainsFunc(views[i+1:], sameRegion) {
+			continue // readers find the last one
+		}
+		if p.c.model.Region(v.Region.ID) == nil {
+			p.c.fail("address", "store %d publishes a view of the unknown region %d", p.id, v.Region.ID)
+		}
+		r := p.replica(v.Region.ID)
+		r.checkView(v)
+		r.publish(v)
+	}
+}
+
+// checkView compares a new view with the last one, and with the store's disks.
+func (r *replicaState) checkView(v *replica.View) {
+	last := &r.view
+	samePeer := last.Peer == v.Peer
+	appliedFalls := v.Installs == last.Installs && v.Applied.Index < last.Applied.Index
+	if samePeer && !v.Removed && (v.Term < last.Term || appliedFalls) {
+		r.fail("monotone", "published term %d and applied %v, and now term %d and applied %v",
+			last.Term, last.Applied, v.Term, v.Applied)
+	}
+	if samePeer && v.Region.Epoch.OlderThan(last.Region.Epoch) {
+		r.fail("epoch", "published epoch %v, and now %v", last.Region.Epoch, v.Region.Epoch)
+	}
+	if v.Retired != nil && !r.p.corrupted {
+		r.fail("durable", "retires although its disk has lost nothing: %v", v.Retired)
+	}
+	if !r.hasApplied(v.Applied.Index) && !v.Installing {
+		r.fail("published-applied", "publishes that it has applied %d, but it has applied %d",
+			v.Applied.Index, r.applied)
+	}
+	if v.Peer.ID != 0 && v.Peer.ID <= r.tombstone && !v.Removed {
+		r.fail("data-removed", "has peer %d, but has destroyed peer %d before", v.Peer.ID, r.tombstone)
+	}
+}
+
+// publish makes a view the one that readers find.
+func (r *replicaState) publish(v *replica.View) {
+	c, last := r.p.c, &r.view
+	ledBefore := last.Peer == v.Peer && last.Leads() && last.Term == v.Term
+	elected := v.Leads() && !ledBefore
+	isNews := elected || v.Region.Epoch != last.Region.Epoch || len(v.Pending) != len(last.Pending) ||
+		v.Reports() != last.Reports()
+	r.view = *v
+	if v.LeaseUntil > 0 {
+		r.leased = *v
+	}
+	if isNews && c.opts.SpareStores > 0 { // the next step of a move waits for this report
+		r.report()
+	}
+	if c.opts.LogEvents {
+		c.logf(r.p, "publishes region %d: %s", r.id, describeView(v))
+	}
+	if elected {
+		r.checkElection(v)
+	}
+	r.checkOnlyLease()
+	r.checkLeaseFresh()
+}
+
+// checkElection checks the first view of a new leader.
+func (r *replicaState) checkElection(v *replica.View) {
+	c := r.p.c
+	c.cover("elected")
+	if v.Joint != nil {
+		c.cover("elected in a joint configuration")
+	}
+	r.require(r.history().RecordLeader(v.Term, v.Peer))
+	r.checkVotes(v.Term)
+	c.annotate("store %d leads region %d in term %d", r.p.id, r.id, v.Term)
+}
+
+// holdsLease reports whether readers may rely on the published view now.
+func (r *replicaState) holdsLease() bool {
+	return r.p.Running() && r.published() != nil && r.view.Serves(replica.RequestContext{}, clusterID, 0, r.p.Now())
+}
+
+// checkOnlyLease checks that a region has at most one lease.
+func (r *replicaState) checkOnlyLease() {
+	if !r.holdsLease() {
+		return
+	}
+	for _, p := range r.p.c.processes {
+		if other := p.replica(r.id); other != r && other.holdsLease() {
+			r.fail("one-lease", "its lease of term %d overlaps the lease of store %d in term %d",
+				r.view.Term, p.id, other.view.Term)
+		}
+	}
+}
+
+// checkLeases checks every store that has a lease of the region, because readers may read there
+// now.
+func (c *Cluster) checkLeases(regionID uint64) {
+	for _, p := range c.processes {
+		p.replica(regionID).checkLeaseFresh()
+	}
+}
+
+// checkLeaseFresh checks that a store with a lease has applied every acknowledged write, and that
+// the region still has all keys of the store's view: after a split or merge, another store may
+// change them.
+func (r *replicaState) checkLeaseFresh() {
+	if !r.holdsLease() || r.p.paused() {
+		return
+	}
+	term, keys := r.view.Term, r.view.Region.Range
+	if acked := r.p.c.model.ackedIndex(r.id); r.applied < acked {
+		r.fail("fresh", "holds a lease in term %d and has applied %d, but %d is acknowledged", term, r.applied, acked)
+	}
+	if now := r.history().Last(); now.Merging != nil || !now.Range.Intersect(keys).Equal(keys) {
+		r.fail("fresh", "holds a lease in term %d for the keys %v, but there is now %v", term, keys, now)
+	}
+}
+
+// checkFresh checks that a read sees every write that was acknowledged before the read arrived. The
+// store must have applied these writes in the regions that had the keys at that time.
+func (p *process) checkFresh(a *attempt) {
+	for _, acked := range a.ackedBefore {
+		if r := p.replica(acked.region); !r.hasApplied(acked.index) || r.installing {
+			r.fail("fresh", "serves %s at %d, but %d was acknowledged before",
+				p.c.describeCall(a), r.applied, acked.index)
+		}
+	}
+	if a.anyReplica() && a.term == 0 { // later reads must see what a follower has returned
+		p.c.acknowledge(a.region, p.replica(a.region).applied)
+	}
+}

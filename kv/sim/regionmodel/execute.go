@@ -1,0 +1,304 @@
+// What an entry does to its region. Each function gets the new state as a copy of the last one, and
+// replaces a slice instead of changing it. An error means that no correct store commits the entry.
+
+package regionmodel
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/region"
+	"tinykv/kv/region/regionbin"
+	"tinykv/raft"
+)
+
+// execute applies s.Entry to s. A command that was proposed at another epoch has no effect.
+func (m *Model) execute(h *History, s *State) (err error) {
+	if s.Entry.Type == raft.EntryConfChange {
+		return m.changeMembers(h, s)
+	}
+	if len(s.Entry.Data) == 0 {
+		return nil
+	}
+	if s.Command, err = command.Decode(s.Entry.Data); err != nil {
+		return err
+	}
+	switch c := s.Command.(type) {
+	case command.Write:
+		if c.Epoch.Version == s.Epoch.Version {
+			return m.write(s, c.Batch)
+		}
+	case command.Split:
+		if c.Epoch == s.Epoch {
+			return m.split(h, s, c.Regions)
+		}
+	case command.PrepareMerge:
+		if c.Epoch == s.Epoch && !s.IsJoint() {
+			prepareMerge(s, &c)
+		}
+	case command.CommitMerge:
+		if c.Epoch == s.Epoch {
+			return m.commitMerge(s, &c)
+		}
+	case command.RollbackMerge:
+		if s.Merging != nil && s.Merging.Prepared == (raftlog.Position{Index: c.Index, Term: c.Term}) {
+			return rollbackMerge(h, s)
+		}
+	case command.CompactLog:
+		s.Effective = true
+	case command.ComputeChecksum: // it only reads
+	default:
+		panic(fmt.Sprintf("regionmodel: unknown command %T", c))
+	}
+	return nil
+}
+
+// KeysOf returns the keys that an operation may change.
+func KeysOf(op *engine.Op) region.Range {
+	if op.Kind == engine.OpDeleteRange {
+		return region.Range{Start: op.Key, End: op.Value}
+	}
+	return region.Range{Start: op.Key, End: slices.Concat(op.Key, []byte{0})}
+}
+
+func (m *Model) write(s *State, b *engine.Batch) error {
+	s.Pairs = slices.Clone(s.Pairs)
+	for op := range b.Ops() {
+		if op.RaisesSafePoint() { // the safe point belongs to the store, and not to a region
+			continue
+		}
+		if keys := KeysOf(&op); !s.Range.Intersect(keys).Equal(keys) {
+			return fmt.Errorf("it writes the keys %v, outside the region", keys)
+		}
+		s.Pairs.Apply(&op)
+	}
+	m.writes++
+	s.LastWrite = m.writes
+	s.Effective = true
+	return nil
+}
+
+func (m *Model) changeMembers(h *History, s *State) error {
+	cc, err := raft.DecodeConfChange(s.Entry.Data)
+	if err != nil {
+		return err
+	}
+	if len(cc.Changes) == 0 {
+		leaveJoint(h, s)
+		return nil
+	}
+	if len(cc.Context) == 0 {
+		return errors.New("the change doesn't say which peer it concerns")
+	}
+	context := regionbin.NewDecoder(cc.Context[1:]) // the first byte is the version of the format
+	proposedAt := region.Epoch{ConfVer: context.Number(), Version: context.Number()}
+	peer := context.Peer()
+	if proposedAt.ConfVer != s.Epoch.ConfVer || s.IsJoint() {
+		return nil
+	}
+	if err := m.checkPeer(s, peer); err != nil {
+		return err
+	}
+	m.peerIDs[peer.ID] = true
+	s.Peers = slices.DeleteFunc(slices.Clone(s.Peers), func(p region.Peer) bool { return p == peer })
+	if cc.Changes[0].Type != raft.ConfChangeRemoveNode {
+		s.Peers = append(s.Peers, peer)
+	}
+	s.Conf = changedConf(s.Conf, cc.Changes)
+	s.Epoch.ConfVer++
+	s.BeforeChange = h.Last()
+	s.Effective = true
+	return nil
+}
+
+// checkPeer checks that the peer of a change is a member, or could become one.
+func (m *Model) checkPeer(s *State, peer region.Peer) error {
+	there, taken := s.PeerOn(peer.StoreID)
+	switch {
+	case there == peer:
+		return nil
+	case taken:
+		return fmt.Errorf("it changes peer %v, but that store has peer %d", peer, there.ID)
+	case m.peerIDs[peer.ID]:
+		return fmt.Errorf("it changes peer %v, whose id was used before", peer)
+	}
+	return nil
+}
+
+// changedConf returns the configuration after a change. Two changes replace a voter: the first one
+// promotes a learner, and the second one demotes the voter when the joint configuration ends.
+func changedConf(old raft.ConfState, changes []raft.ConfChangeSingle) raft.ConfState {
+	conf := raft.ConfState{
+		Voters:   without(old.Voters, changes[0].NodeID),
+		Learners: without(old.Learners, changes[0].NodeID),
+	}
+	switch changes[0].Type {
+	case raft.ConfChangeAddNode:
+		conf.Voters = with(conf.Voters, changes[0].NodeID)
+	case raft.ConfChangeAddLearner:
+		conf.Learners = with(conf.Learners, changes[0].NodeID)
+	}
+	if len(changes) > 1 {
+		replaced := changes[1].NodeID
+		conf.Voters = without(conf.Voters, replaced)
+		conf.VotersOutgoing = old.Voters
+		conf.LearnersNext = []uint64{replaced}
+		conf.AutoLeave = true
+	}
+	return conf
+}
+
+func leaveJoint(h *History, s *State) {
+	if s.IsJoint() {
+		s.Conf = raft.ConfState{Voters: s.Conf.Voters, Learners: with(s.Conf.Learners, s.Conf.LearnersNext...)}
+		s.BeforeChange = h.Last()
+	}
+}
+
+func with(ids []uint64, more ...uint64) []uint64 {
+	return slices.Sorted(slices.Values(slices.Concat(ids, more)))
+}
+
+func without(ids []uint64, id uint64) []uint64 {
+	return slices.DeleteFunc(slices.Clone(ids), func(other uint64) bool { return other == id })
+}
+
+// split creates the new regions. The region keeps the keys before the first of them.
+func (m *Model) split(h *History, s *State, regions []command.NewRegion) error {
+	parent := h.Last()
+	s.Epoch.Version += uint64(len(regions))
+	s.Range.End = regions[0].Start
+	s.Pairs = parent.Pairs.In(s.Range)
+	s.Effective = true
+	place := slices.Index(m.Live, h) + 1
+	for i, r := range regions {
+		keys := region.Range{Start: r.Start, End: parent.Range.End}
+		if i+1 < len(regions) {
+			keys.End = regions[i+1].Start
+		}
+		if err := m.checkNewRegion(parent, &r, keys); err != nil {
+			return err
+		}
+		child := m.create(firstState(parent, &r, keys, s.Epoch))
+		child.Parent = parent.Region
+		m.Live = slices.Insert(m.Live, place+i, child)
+	}
+	return nil
+}
+
+func (m *Model) checkNewRegion(parent *State, r *command.NewRegion, keys region.Range) error {
+	switch {
+	case m.byID[r.ID] != nil:
+		return fmt.Errorf("it creates region %d, whose id was used before", r.ID)
+	case keys.IsEmpty() || bytes.Compare(keys.Start, parent.Range.Start) <= 0:
+		return fmt.Errorf("it creates region %d with the keys %v", r.ID, keys)
+	case len(r.PeerIDs) != len(parent.Peers):
+		return fmt.Errorf("it creates region %d with %d peers", r.ID, len(r.PeerIDs))
+	case slices.ContainsFunc(r.PeerIDs, func(id uint64) bool { return m.peerIDs[id] }):
+		return fmt.Errorf("it creates region %d with the peers %v, but an id was used before", r.ID, r.PeerIDs)
+	}
+	return nil
+}
+
+// firstState returns a region that a split creates. Each peer has the store and the role of the
+// parent's peer at the same place in the list.
+func firstState(parent *State, r *command.NewRegion, keys region.Range, epoch region.Epoch) *State {
+	s := &State{
+		Region:    region.Region{ID: r.ID, Epoch: epoch, Range: keys},
+		Pairs:     parent.Pairs.In(keys),
+		LastWrite: parent.LastWrite,
+	}
+	newID := map[uint64]uint64{}
+	for i, p := range parent.Peers {
+		newID[p.ID] = r.PeerIDs[i]
+		s.Peers = append(s.Peers, region.Peer{ID: r.PeerIDs[i], StoreID: p.StoreID})
+	}
+	renamed := func(ids []uint64) (result []uint64) {
+		for _, id := range ids {
+			result = with(result, newID[id])
+		}
+		return result
+	}
+	s.Conf = raft.ConfState{
+		Voters:         renamed(parent.Conf.Voters),
+		Learners:       renamed(parent.Conf.Learners),
+		VotersOutgoing: renamed(parent.Conf.VotersOutgoing),
+		LearnersNext:   renamed(parent.Conf.LearnersNext),
+		AutoLeave:      parent.Conf.AutoLeave,
+	}
+	return s
+}
+
+// prepareMerge freezes the region: it serves nothing until the merge is committed or rolled back.
+func prepareMerge(s *State, c *command.PrepareMerge) {
+	s.Epoch.ConfVer++
+	s.Epoch.Version++
+	s.Merging = &replica.Merging{
+		Target:      c.Target,
+		TargetEpoch: c.TargetEpoch,
+		Prepared:    raftlog.Position{Index: s.Entry.Index, Term: s.Entry.Term},
+	}
+	s.Effective = true
+}
+
+// commitMerge lets the region take over its neighbour, which must be prepared for exactly this
+// merge. No test has so many merges that a store would shorten the list Merged.
+func (m *Model) commitMerge(s *State, c *command.CommitMerge) error {
+	source := m.byID[c.Source]
+	if source == nil || source.IsMerged() {
+		return fmt.Errorf("it takes over region %d, which doesn't exist", c.Source)
+	}
+	from := source.Last()
+	prepared := replica.Merging{
+		Target:      s.ID,
+		TargetEpoch: s.Epoch,
+		Prepared:    raftlog.Position{Index: c.Index, Term: c.Term},
+	}
+	if !from.hasMerging(&prepared) || !CanMerge(&from.Region, &s.Region) {
+		return fmt.Errorf("it takes over %v, which is not prepared for that", from)
+	}
+	if precedes(&from.Region, &s.Region) {
+		s.Range.Start = from.Range.Start
+		s.Pairs = slices.Concat(from.Pairs, s.Pairs)
+	} else {
+		s.Range.End = from.Range.End
+		s.Pairs = slices.Concat(s.Pairs, from.Pairs)
+	}
+	s.Epoch.Version = max(s.Epoch.Version, from.Epoch.Version) + 1
+	s.Merged = slices.Concat(from.Merged, s.Merged, []uint64{from.ID})
+	s.LastWrite = max(s.LastWrite, from.LastWrite)
+	s.Effective = true
+	source.MergedBy = s
+	m.Live = slices.DeleteFunc(m.Live, func(h *History) bool { return h == source })
+	return nil
+}
+
+func rollbackMerge(h *History, s *State) error {
+	if h.IsMerged() {
+		return fmt.Errorf("it rolls the merge back, but region %d has committed the merge", h.MergedBy.ID)
+	}
+	s.Merging = nil
+	s.Epoch.Version++
+	s.Effective = true
+	return nil
+}
+
+// CanMerge reports whether two regions are neighbours with peers on the same stores.
+func CanMerge(a, b *region.Region) bool {
+	for _, p := range a.Peers {
+		if _, has := b.PeerOn(p.StoreID); !has {
+			return false
+		}
+	}
+	return len(a.Peers) == len(b.Peers) && (precedes(a, b) || precedes(b, a))
+}
+
+func precedes(a, b *region.Region) bool {
+	return len(a.Range.End) > 0 && bytes.Equal(a.Range.End, b.Range.Start)
+}

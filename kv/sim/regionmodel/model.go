@@ -1,0 +1,136 @@
+// Model and History: all regions, and the life of each.
+
+package regionmodel
+
+import (
+	"bytes"
+	"fmt"
+	"slices"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// Violation is a broken invariant.
+type Violation struct {
+	Invariant string
+	Want, Got string // what must hold, and what holds instead
+}
+
+func violation(invariant, want, format string, args ...any) *Violation {
+	return &Violation{Invariant: invariant, Want: want, Got: fmt.Sprintf(format, args...)}
+}
+
+// Model is the expected state of a cluster's regions.
+type Model struct {
+	All  []*History // all regions that have ever existed, oldest first
+	Live []*History // the regions that were not merged into others, in the order of their keys
+
+	byID    map[uint64]*History
+	peerIDs map[uint64]bool // all ids that a peer has ever had
+	writes  int             // counts the writes that have taken effect
+}
+
+// New returns the model of empty regions, given in the order of their keys. All peers are voters.
+func New(regions []region.Region) *Model {
+	m := &Model{byID: map[uint64]*History{}, peerIDs: map[uint64]bool{}}
+	for _, r := range regions {
+		first := &State{Region: r}
+		for _, p := range r.Peers {
+			first.Conf.Voters = append(first.Conf.Voters, p.ID)
+		}
+		m.Live = append(m.Live, m.create(first))
+	}
+	return m
+}
+
+// create adds a region that begins with a state. The caller adds it to Live.
+func (m *Model) create(first *State) *History {
+	first.Entry = raft.Entry{Index: replica.InitialPosition.Index, Term: replica.InitialPosition.Term}
+	h := &History{
+		ID:      first.ID,
+		States:  []*State{first},
+		leaders: map[uint64]region.Peer{},
+		votes:   map[ballot]uint64{},
+	}
+	m.All = append(m.All, h)
+	m.byID[h.ID] = h
+	for _, p := range first.Peers {
+		m.peerIDs[p.ID] = true
+	}
+	return h
+}
+
+// Region returns the history of a region, or nil if the region has never existed.
+func (m *Model) Region(id uint64) *History { return m.byID[id] }
+
+// Owner returns the region that has a key now.
+func (m *Model) Owner(key []byte) *History {
+	i := slices.IndexFunc(m.Live, func(h *History) bool { return h.Last().Range.Contains(key) })
+	return m.Live[i]
+}
+
+// Apply records that a store has applied an entry of a region. If no store has done so before, the
+// region gets a new State.
+func (m *Model) Apply(h *History, e *raft.Entry) *Violation {
+	if known := h.At(e.Index); known != nil {
+		return checkSameEntry(&known.Entry, e)
+	}
+	last := h.Last()
+	if e.Index != last.Entry.Index+1 {
+		return violation("apply-order", fmt.Sprintf("entry %d is applied next", last.Entry.Index+1),
+			"entry %d", e.Index)
+	}
+	next := *last
+	next.Entry = *e
+	next.Entry.Data = bytes.Clone(e.Data) // a store with a bug may overwrite its own copy
+	next.Command = nil
+	next.Effective = false
+	if err := m.execute(h, &next); err != nil {
+		return violation("valid-entry", fmt.Sprintf("entry %d/%d is possible in %v", e.Index, e.Term, last), "%v", err)
+	}
+	h.States = append(h.States, &next)
+	return nil
+}
+
+func checkSameEntry(known, e *raft.Entry) *Violation {
+	if known.Term == e.Term && known.Type == e.Type && bytes.Equal(known.Data, e.Data) {
+		return nil
+	}
+	return violation("state-machine-safety", fmt.Sprintf("all stores apply the same entry at index %d", e.Index),
+		"this store applies one of term %d, and another store has applied a different one of term %d",
+		e.Term, known.Term)
+}
+
+// History is the life of a region.
+type History struct {
+	ID       uint64
+	States   []*State      // one for each index from replica.InitialPosition on
+	Parent   region.Region // the region before the split that has created this one; zero if none has
+	MergedBy *State        // the state of the target after it has taken this region over; or nil
+
+	leaders map[uint64]region.Peer // by term
+	votes   map[ballot]uint64      // the candidate of each vote
+}
+
+// Last returns the state after the last entry that any store has applied.
+func (h *History) Last() *State { return h.States[len(h.States)-1] }
+
+// At returns the state after the entry at an index, or nil if no store has applied that entry. A
+// nil History has no states.
+func (h *History) At(index uint64) *State {
+	first := replica.InitialPosition.Index
+	if h == nil || index < first || index-first >= uint64(len(h.States)) {
+		return nil
+	}
+	return h.States[index-first]
+}
+
+// IsMerged reports whether the region has become part of another one.
+func (h *History) IsMerged() bool { return h.MergedBy != nil }
+
+// HasMember reports whether the region still exists and has this peer.
+func (h *History) HasMember(p region.Peer) bool {
+	return !h.IsMerged() && slices.Contains(h.Last().Peers, p)
+}

@@ -1,0 +1,114 @@
+// The simulator's injected bugs show that wrong stores break the invariants. These tests give the
+// model entries that no injected bug can make a store commit.
+
+package regionmodel
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+var firstEpoch = region.Epoch{ConfVer: 1, Version: 1}
+
+// twoRegions returns region 1 with the keys before "m", and region 2 with the others.
+func twoRegions() *Model {
+	return New([]region.Region{
+		{ID: 1, Epoch: firstEpoch, Range: region.Range{End: []byte("m")}, Peers: []region.Peer{{ID: 11, StoreID: 1}}},
+		{ID: 2, Epoch: firstEpoch, Range: region.Range{Start: []byte("m")}, Peers: []region.Peer{{ID: 21, StoreID: 1}}},
+	})
+}
+
+// apply applies a command as the next entry of a region. The first such entry is 6/6.
+func apply(t *testing.T, m *Model, regionID uint64, c command.Command) *Violation {
+	t.Helper()
+	data, err := command.Encode(c)
+	require.NoError(t, err)
+	h := m.Region(regionID)
+	return m.Apply(h, &raft.Entry{Index: h.Last().Entry.Index + 1, Term: 6, Data: data})
+}
+
+func put(key string) command.Write {
+	b := new(engine.Batch)
+	b.Put(engine.Default, []byte(key), []byte("value"))
+	return command.Write{Epoch: firstEpoch, Batch: b}
+}
+
+func splitAt(key string, regionID, peerID uint64) command.Split {
+	created := command.NewRegion{ID: regionID, Start: []byte(key), PeerIDs: []uint64{peerID}}
+	return command.Split{Epoch: firstEpoch, Regions: []command.NewRegion{created}}
+}
+
+var (
+	prepare  = command.PrepareMerge{Epoch: firstEpoch, Target: 2, TargetEpoch: firstEpoch}
+	commit   = command.CommitMerge{Epoch: firstEpoch, Source: 1, Index: 6, Term: 6}
+	rollback = command.RollbackMerge{Index: 6, Term: 6}
+)
+
+func TestImpossibleEntriesAreViolations(t *testing.T) {
+	type step struct {
+		regionID uint64
+		command  command.Command
+	}
+	commitAgain := commit
+	commitAgain.Epoch.Version = 3
+	for name, steps := range map[string][]step{
+		"a write outside the region":      {{1, put("x")}},
+		"a split outside the region":      {{1, splitAt("x", 3, 31)}},
+		"a split at the region's start":   {{2, splitAt("m", 3, 31)}},
+		"a split with a used region id":   {{1, splitAt("c", 2, 31)}},
+		"a split with a used peer id":     {{1, splitAt("c", 3, 21)}},
+		"a merge of a region that serves": {{2, commit}},
+		"a merge after its rollback":      {{1, prepare}, {1, rollback}, {2, commit}},
+		"a rollback after the merge":      {{1, prepare}, {2, commit}, {1, rollback}},
+		"a merge that is committed twice": {{1, prepare}, {2, commit}, {2, commitAgain}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := twoRegions()
+			last := steps[len(steps)-1]
+			for _, s := range steps[:len(steps)-1] {
+				require.Nil(t, apply(t, m, s.regionID, s.command))
+			}
+			v := apply(t, m, last.regionID, last.command)
+			require.NotNil(t, v)
+			assert.Equal(t, "valid-entry", v.Invariant)
+		})
+	}
+}
+
+func TestEarlierStatesKeepTheirPairs(t *testing.T) {
+	m := twoRegions()
+	require.Nil(t, apply(t, m, 1, put("d")))
+	require.Nil(t, apply(t, m, 1, put("a")))
+	require.Nil(t, apply(t, m, 1, splitAt("c", 3, 31)))
+	var counts []int
+	for _, s := range m.Region(1).States {
+		counts = append(counts, len(s.Pairs))
+	}
+	assert.Equal(t, []int{0, 1, 2, 1}, counts)
+	assert.Equal(t, m.Region(1).At(6).Pairs, m.Owner([]byte("d")).Last().Pairs)
+}
+
+func TestCheckPairsNamesTheKeyThatDiffers(t *testing.T) {
+	m := twoRegions()
+	require.Nil(t, apply(t, m, 1, put("a")))
+	require.Nil(t, apply(t, m, 1, put("b")))
+	s := m.Region(1).Last()
+	pair := func(key, value string) *Pair { return newPair(engine.Default, []byte(key), []byte(value)) }
+	for key, store := range map[string]Pairs{
+		`"a"`:  {pair("b", "value")},
+		`"aa"`: {pair("a", "value"), pair("aa", "value"), pair("b", "value")},
+		`"b"`:  {pair("a", "value"), pair("b", "other")},
+		`"c"`:  {pair("a", "value"), pair("b", "value"), pair("c", "value")},
+	} {
+		v := s.CheckPairs(store)
+		require.NotNil(t, v, key)
+		assert.Contains(t, v.Want, key)
+	}
+}

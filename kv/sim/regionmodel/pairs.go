@@ -1,0 +1,154 @@
+// Pairs: the data of a region or of a store.
+
+package regionmodel
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"hash/crc32"
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/region"
+)
+
+// Pair is a key and its value. It never changes, so that many states can share it.
+type Pair struct {
+	CF         engine.CF
+	Key, Value []byte
+
+	hash uint32
+}
+
+func newPair(cf engine.CF, key, value []byte) *Pair {
+	both := slices.Concat(key, value)
+	return &Pair{
+		CF:    cf,
+		Key:   both[:len(key):len(key)],
+		Value: both[len(key):],
+		hash:  crc32.Update(uint32(cf), crc32.IEEETable, both),
+	}
+}
+
+// compare compares the pair's place with a key in a column family.
+func (p *Pair) compare(cf engine.CF, key []byte) int {
+	return cmp.Or(bytes.Compare(p.Key, key), cmp.Compare(p.CF, cf))
+}
+
+// Pairs are in the order of their keys, and for equal keys in the order of their column families.
+type Pairs []*Pair
+
+// ReadPairs reads all pairs of some column families. After an error it returns the pairs so far.
+func ReadPairs(data engine.Snapshot, cfs ...engine.CF) (pairs Pairs, err error) {
+	for _, cf := range cfs {
+		if pairs, err = appendPairs(pairs, data, cf); err != nil {
+			break
+		}
+	}
+	slices.SortFunc(pairs, func(a, b *Pair) int { return a.compare(b.CF, b.Key) })
+	return pairs, err
+}
+
+func appendPairs(pairs Pairs, data engine.Snapshot, cf engine.CF) (Pairs, error) {
+	it, err := data.Iterator(cf, engine.IterOptions{})
+	if err != nil {
+		return pairs, err
+	}
+	for ok := it.First(); ok; ok = it.Next() {
+		pairs = append(pairs, newPair(cf, it.Key(), it.Value()))
+	}
+	return pairs, it.Close()
+}
+
+func (d Pairs) find(cf engine.CF, key []byte) (int, bool) {
+	return slices.BinarySearchFunc(d, key, func(p *Pair, key []byte) int { return p.compare(cf, key) })
+}
+
+// Get returns the value of a key, and whether it has one.
+func (d Pairs) Get(cf engine.CF, key []byte) ([]byte, bool) {
+	if i, found := d.find(cf, key); found {
+		return d[i].Value, true
+	}
+	return nil, false
+}
+
+func (d Pairs) describeValue(cf engine.CF, key []byte) string {
+	if value, found := d.Get(cf, key); found {
+		return fmt.Sprintf("the value %.40q", value)
+	}
+	return "no value"
+}
+
+// In returns the pairs in a range. The result shares the memory of d.
+func (d Pairs) In(keys region.Range) Pairs {
+	from, _ := d.find(0, keys.Start)
+	to := len(d)
+	if len(keys.End) > 0 {
+		to, _ = d.find(0, keys.End)
+	}
+	return d[from:max(from, to)]
+}
+
+// Without returns the pairs that are in none of the ranges.
+func (d Pairs) Without(ranges ...region.Range) Pairs {
+	for _, keys := range ranges {
+		if len(d.In(keys)) > 0 {
+			d = slices.DeleteFunc(slices.Clone(d), func(p *Pair) bool { return keys.Contains(p.Key) })
+		}
+	}
+	return d
+}
+
+// Checksum returns the sum of the pairs' hashes. So the checksums of ranges add up.
+func (d Pairs) Checksum() (sum uint64) {
+	for _, p := range d {
+		sum += uint64(p.hash)
+	}
+	return sum
+}
+
+// Batch returns a batch that puts all pairs.
+func (d Pairs) Batch() *engine.Batch {
+	b := new(engine.Batch)
+	for _, p := range d {
+		b.Put(p.CF, p.Key, p.Value)
+	}
+	return b
+}
+
+// Apply changes the pairs in place, as an engine would.
+func (d *Pairs) Apply(op *engine.Op) {
+	i, found := d.find(op.CF, op.Key)
+	switch {
+	case op.Kind == engine.OpDeleteRange:
+		deleted := KeysOf(op)
+		*d = slices.DeleteFunc(*d, func(p *Pair) bool { return p.CF == op.CF && deleted.Contains(p.Key) })
+	case op.Kind == engine.OpDelete && found:
+		*d = slices.Delete(*d, i, i+1)
+	case op.Kind == engine.OpPut && found:
+		(*d)[i] = newPair(op.CF, op.Key, op.Value)
+	case op.Kind == engine.OpPut:
+		*d = slices.Insert(*d, i, newPair(op.CF, op.Key, op.Value))
+	}
+}
+
+// firstDifference returns the first pair that only one of a and b has, or nil if they are equal.
+func firstDifference(a, b Pairs) *Pair {
+	for i := range min(len(a), len(b)) {
+		order := a[i].compare(b[i].CF, b[i].Key)
+		if order > 0 {
+			return b[i]
+		}
+		if order < 0 || !bytes.Equal(a[i].Value, b[i].Value) {
+			return a[i]
+		}
+	}
+	switch {
+	case len(a) > len(b):
+		return a[len(b)]
+	case len(b) > len(a):
+		return b[len(a)]
+	}
+	return nil
+}

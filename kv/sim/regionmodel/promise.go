@@ -1,0 +1,110 @@
+// What stores have told each other and their clients, and may not take back.
+
+package regionmodel
+
+import (
+	"fmt"
+
+	"tinykv/kv/region"
+	"tinykv/raft"
+)
+
+// RecordLeader records that a peer leads a term. A term has at most one leader (Raft §5.2).
+func (h *History) RecordLeader(term uint64, leader region.Peer) *Violation {
+	if other, known := h.leaders[term]; known && other != leader {
+		return violation("election-safety", fmt.Sprintf("term %d of region %d has one leader", term, h.ID),
+			"the peers %v and %v lead", other, leader)
+	}
+	h.leaders[term] = leader
+	return nil
+}
+
+// Leader returns the leader of a term, and whether the term is known to have one.
+func (h *History) Leader(term uint64) (region.Peer, bool) {
+	leader, known := h.leaders[term]
+	return leader, known
+}
+
+// ballot is the vote of a peer in a term.
+type ballot struct{ voter, term uint64 }
+
+// Promise is what a peer has told others in a term. They rely on it, so it must be durable.
+type Promise struct {
+	Term  uint64
+	Vote  uint64 // the candidate that the peer has voted for, or raft.None
+	Acked uint64 // the last index that the peer has acknowledged, or 0
+}
+
+// PromiseOf returns what a message promises. The messages of a pre-vote promise nothing.
+func PromiseOf(m *raft.Message) Promise {
+	switch {
+	case m.Type == raft.MsgPreVote || m.Type == raft.MsgPreVoteResp:
+		return Promise{}
+	case m.Type == raft.MsgVote:
+		return Promise{Term: m.Term, Vote: m.From}
+	case m.Type == raft.MsgVoteResp && !m.Reject:
+		return Promise{Term: m.Term, Vote: m.To}
+	case m.Type == raft.MsgAppResp && !m.Reject:
+		return Promise{Term: m.Term, Acked: m.Index}
+	}
+	return Promise{Term: m.Term}
+}
+
+// KeptBy reports whether a log with this hard state and last index keeps the promise. A later term
+// ends all promises of earlier terms.
+func (p Promise) KeptBy(hard raft.HardState, last uint64) bool {
+	if hard.Term != p.Term {
+		return hard.Term > p.Term
+	}
+	return (p.Vote == raft.None || hard.Vote == p.Vote) && last >= p.Acked
+}
+
+// RecordMessage records that a peer sends a message, while its log durably has this hard state and
+// last index. The log must keep the message's promise, and a peer has one vote in each term.
+func (h *History) RecordMessage(m *raft.Message, hard raft.HardState, last uint64) *Violation {
+	promise := PromiseOf(m)
+	if promise.Vote != raft.None {
+		vote := ballot{voter: m.From, term: m.Term}
+		if other, voted := h.votes[vote]; voted && other != promise.Vote {
+			return violation("election-safety", fmt.Sprintf("peer %d votes once in term %d", m.From, m.Term),
+				"it votes for the peers %d and %d", other, promise.Vote)
+		}
+		h.votes[vote] = promise.Vote
+	}
+	if !promise.KeptBy(hard, last) {
+		return violation("persist-before-send", "a message leaves when its term, vote and entries are durable",
+			"durable are term %d, vote %d, and the entries up to %d", hard.Term, hard.Vote, last)
+	}
+	return nil
+}
+
+// Outcome is what has become of a client's write. It takes effect once, or it is refused.
+type Outcome struct {
+	Applied *State // the state after the write's entry; nil if it has not taken effect
+	Refused error  // the answer which says that the write will never take effect; or nil
+}
+
+// RecordEffect records that the write with this name takes effect in a state.
+func (o *Outcome) RecordEffect(name string, s *State) *Violation {
+	if o.Applied != nil && o.Applied != s {
+		return violation("applied-once", name+" takes effect once",
+			"at entry %d of region %d, and at entry %d of region %d",
+			o.Applied.Entry.Index, o.Applied.ID, s.Entry.Index, s.ID)
+	}
+	o.Applied = s
+	return o.checkNotBoth(name)
+}
+
+// RecordRefusal records an answer which says that the write with this name will never take effect.
+func (o *Outcome) RecordRefusal(name string, err error) *Violation {
+	o.Refused = err
+	return o.checkNotBoth(name)
+}
+
+func (o *Outcome) checkNotBoth(name string) *Violation {
+	if o.Applied == nil || o.Refused == nil {
+		return nil
+	}
+	return violation("refused-applied", name+" is refused only if it never takes effect",
+		"it takes effect at entry %d of region %d, and fails with: %v", o.Applied.Entry.Index, o.Applied.ID, o.Refused)
+}

@@ -1,0 +1,290 @@
+// Checks of the data: the model learns the entries that a store applies, and the store must match
+// it.
+
+package storemodel
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/kv/sim/regionmodel"
+	"tinykv/raft"
+)
+
+// checkDataWrite checks the data after a WriteData. Only a split may create a record there.
+func (n *node) checkDataWrite() {
+	before := n.records
+	n.checkData()
+	for _, h := range n.model.All {
+		r, exists := n.records[h.ID]
+		if !exists || r.Tombstone || r.Peer == before[h.ID].Peer || n.installing(h.ID) != nil {
+			continue
+		}
+		from := n.records[h.Parent.ID].Peer
+		n.check(slices.Contains(h.Parent.Peers, from), "3bb.9",
+			"peer %v was removed before the split, so it creates no region %d", from, h.ID)
+		n.check(n.durableLogs[h.ID].Last.Index > 0, "3bb.10",
+			"region %d has a durable log before it has a record", h.ID)
+	}
+}
+
+// checkData compares the data store with the model. Each region must be as it was after the entry
+// that its applied position names, and there must be no other keys. Only the keys of an
+// installation may be anything.
+func (n *node) checkData() {
+	snap, err := n.Data.Uncounted()
+	n.Must("taking a snapshot of the data", err)
+	defer snap.Close()
+	before := n.records
+	ids := n.readRecords(snap)
+	installs := n.acceptedSnapshots()
+	for _, id := range ids {
+		h := n.model.Region(id)
+		n.check(h != nil, "3bb.4", "it has no record of region %d, which no split has created", id)
+		n.learn(h, n.records[id].applied)
+	}
+
+	var states []*regionmodel.State
+	var undefined []region.Range
+	for _, header := range installs {
+		undefined = append(undefined, header.Region.Range)
+	}
+	for _, id := range ids {
+		r := n.records[id]
+		if r.Tombstone {
+			n.checkTombstone(id)
+			continue
+		}
+		s := n.checkRecord(id, before[id])
+		if s == nil {
+			undefined = append(undefined, r.Region.Range)
+			continue
+		}
+		n.checkNotOverwritten(s, installs)
+		states = append(states, s)
+	}
+	n.findOwners(states, undefined)
+	n.checkPairs(snap, states, undefined)
+}
+
+// readRecords reads the records of all regions, and returns their ids.
+func (n *node) readRecords(snap engine.Snapshot) []uint64 {
+	ids, err := replica.RecordedRegions(snap)
+	n.Must("listing the records", err)
+	n.records = make(map[uint64]record, len(ids))
+	for _, id := range ids {
+		r, _, err := replica.ReadRecord(snap, id)
+		n.Must("reading a record", err)
+		applied, _, err := replica.ReadApplied(snap, id)
+		n.Must("reading an applied position", err)
+		n.records[id] = record{Record: r, applied: applied.Index}
+	}
+	return ids
+}
+
+// installing returns the header of the snapshot that the store has accepted for a region, unless it
+// is installed.
+func (n *node) installing(id uint64) *snapshot.Header {
+	log, r := n.logs[id], n.records[id]
+	if log.Install == nil || r.applied >= log.Truncated.Index {
+		return nil
+	}
+	header, err := snapshot.DecodeHeader(log.Install.Header)
+	n.Must("decoding the recorded snapshot", err)
+	if r.Tombstone && r.Peer.ID >= header.To.ID {
+		return nil
+	}
+	return &header
+}
+
+// acceptedSnapshots returns the snapshots that the store has yet to install. They must not overlap.
+func (n *node) acceptedSnapshots() (headers []*snapshot.Header) {
+	for _, h := range n.model.All {
+		header := n.installing(h.ID)
+		if header == nil {
+			continue
+		}
+		for _, other := range headers {
+			n.checkInvariant("install-alone", !other.Region.Range.Overlaps(header.Region.Range), "2cc.10",
+				"it accepts no snapshot of region %d, which overlaps another installation", h.ID)
+		}
+		headers = append(headers, header)
+	}
+	return headers
+}
+
+// checkNotOverwritten checks that no snapshot has keys of a region, unless it has taken it over.
+func (n *node) checkNotOverwritten(s *regionmodel.State, installs []*snapshot.Header) {
+	for _, header := range installs {
+		if header.Region.Range.Overlaps(s.Range) && !slices.Contains(header.Region.Merged, s.ID) {
+			n.failInvariant("install-alone", "2cc.10 3ba.5",
+				"it accepts no snapshot of region %d while region %d has some of its keys", header.RegionID, s.ID)
+		}
+	}
+}
+
+func (n *node) checkTombstone(id uint64) {
+	r := n.records[id]
+	n.check(!n.model.Region(id).HasMember(r.Peer), "3ba.12 3bb.9",
+		"peer %v is a member of region %d, so it gets no tombstone", r.Peer, id)
+	n.checkInvariant("data-removed", r.applied == 0, "3ba.9 3bc.7 5d.4",
+		"the destroyed peer of region %d leaves no applied position", id)
+}
+
+func (n *node) checkNotDestroyed(id uint64, p region.Peer) {
+	if p.ID <= n.gone[id] {
+		n.failInvariant("data-removed", "3ba.6 3bb.9", "the destroyed peer %v never returns", p)
+	}
+}
+
+// checkRecord compares the record of a live peer with its earlier one and with the model. It
+// returns the state that the peer's pairs must have, or nil if they may be anything.
+func (n *node) checkRecord(id uint64, old record) *regionmodel.State {
+	if n.installing(id) != nil {
+		return nil
+	}
+	r := n.records[id]
+	s := n.stateAt(id, r.applied)
+	n.checkNotDestroyed(id, r.Peer)
+	if old.Peer == r.Peer && r.applied < old.applied {
+		n.failInvariant("apply-order", "2bb.9 2cc.11 5d.2", "the applied position of region %d never falls", id)
+	}
+	if !slices.Contains(s.Peers, r.Peer) && len(s.Merged) > len(r.Region.Merged) {
+		return nil // a removed peer applies no merge
+	}
+	n.require(n.model.Region(id).CheckRecord(r.applied, &r.Record), "2cc.10 3ba.2 3bb.2 3bc.5 5d.2")
+	return s
+}
+
+// findOwners finds the state that the store has of each key. The states must not overlap.
+func (n *node) findOwners(states []*regionmodel.State, undefined []region.Range) {
+	n.owners = make([]*regionmodel.State, len(n.keys))
+	for _, s := range states {
+		from, to := n.keysIn(s.Range)
+		for k := from; k < to; k++ {
+			if n.owners[k] != nil {
+				n.failInvariant("coverage", "3bb.2 3bc.7", "the key %s is in one region", n.keys[k])
+			}
+			n.owners[k] = s
+		}
+	}
+	for _, keys := range undefined {
+		from, to := n.keysIn(keys)
+		clear(n.owners[from:to])
+	}
+}
+
+// checkPairs checks that the store has the pairs of these states, and no others. The keys in the
+// undefined ranges may be anything.
+func (n *node) checkPairs(snap engine.Snapshot, states []*regionmodel.State, undefined []region.Range) {
+	pairs, err := regionmodel.ReadPairs(snap, families[:]...)
+	n.Must("reading the pairs", err)
+	for _, s := range states {
+		n.require(s.CheckPairs(pairs, undefined...), "2bb.9 2cc.4 3ba.9 3bb.2 3bc.5 5d.2")
+	}
+	for _, p := range pairs.Without(undefined...) {
+		holds := func(s *regionmodel.State) bool { return s.Range.Contains(p.Key) }
+		if !slices.ContainsFunc(states, holds) {
+			want := named("range", fmt.Sprintf("no key %s: it is in none of its regions", p.Key))
+			n.failf("2cc.10 3ba.9 3bb.9 5d.4", want, "the value %q in %v", p.Value, p.CF)
+		}
+	}
+}
+
+// stateAt returns the state that a store claims to have.
+func (n *node) stateAt(id, index uint64) *regionmodel.State {
+	s := n.model.Region(id).At(index)
+	if s == nil {
+		n.fail("2ba.10 2bc.10 3bb.6 5d.1",
+			"it doesn't show entry %d of region %d, which no store has written", index, id)
+	}
+	return s
+}
+
+// hasApplied reports whether the data store has an entry, or had it until the region left the
+// store.
+func (n *node) hasApplied(id, index uint64) bool {
+	return n.records[id].applied >= index || n.records[id].Tombstone
+}
+
+// learn gives the model the entries that this store is the first to apply.
+func (n *node) learn(h *regionmodel.History, applied uint64) {
+	known := h.Last().Entry.Index
+	if applied <= known {
+		return
+	}
+	entries, err := n.Log.Entries(h.ID, known+1, applied+1, math.MaxUint64)
+	n.checkInvariant("log-kept", err == nil, "2ba.1 2bb.9 2cb.9",
+		"its log has the entries up to %d, which it has applied: %v", applied, err)
+	for _, e := range entries {
+		before := h.Last()
+		if v := n.model.Apply(h, &e); v != nil {
+			v.Got = storetest.FormatEntry(&e) + ": " + v.Got
+			n.require(v, rulesOfEntry(&e))
+		}
+		if after := h.Last(); after.Effective {
+			n.checkProposal(before, after)
+		}
+	}
+}
+
+// rulesOfEntry returns the rules that say when an entry of this kind may be proposed.
+func rulesOfEntry(e *raft.Entry) string {
+	if e.Type == raft.EntryConfChange {
+		return "3ba.1"
+	}
+	decoded, _ := command.Decode(e.Data)
+	switch decoded.(type) {
+	case command.Split:
+		return "3bb.1"
+	case command.CommitMerge:
+		return "3bc.4"
+	case command.RollbackMerge:
+		return "3bc.8"
+	}
+	return "2bb.3"
+}
+
+// checkProposal checks that the leader was allowed to propose the entry between two states. The
+// model can't tell, because that depends on the request and on other stores.
+func (n *node) checkProposal(before, after *regionmodel.State) {
+	switch c := after.Command.(type) {
+	case command.Write:
+		n.recordVersions(c.Batch, after)
+		n.checkWasRequested(&c, after)
+	case command.PrepareMerge:
+		for _, p := range after.Peers {
+			hasEntries := n.nodeOf(p).logs[after.ID].Last.Index >= before.Entry.Index
+			n.check(hasEntries, "3bc.1", "no PrepareMerge while store %d lacks entries", p.StoreID)
+		}
+	case command.RollbackMerge:
+		target := n.model.Region(before.Merging.Target).Last()
+		n.check(target.Epoch != before.Merging.TargetEpoch, "3bc.8", "no RollbackMerge of region %d", after.ID)
+	}
+}
+
+// checkWasRequested checks that a write which has taken effect belongs to a client's request.
+func (n *node) checkWasRequested(c *command.Write, after *regionmodel.State) {
+	var w *write
+	for op := range c.Batch.Ops() {
+		w = cmp.Or(w, n.writes[string(op.Value)])
+	}
+	if w == nil {
+		n.fail("2bb.5", "each entry is a client's write, but not %s", storetest.FormatEntry(&after.Entry))
+	}
+	if w.outcome.Applied != nil {
+		return // the event Repeat has put it into the log again
+	}
+	n.require(w.outcome.RecordEffect(w.Name, after), "2bb.4 2bb.6")
+	inTerm := w.term == 0 || w.term == after.Entry.Term
+	atEpoch := w.epoch == region.Epoch{} || w.epoch == c.Epoch
+	n.check(inTerm && atEpoch, "2bb.1", "%s is proposed only in the term and at the epoch that it names", w.Name)
+}

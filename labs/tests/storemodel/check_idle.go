@@ -1,0 +1,87 @@
+// Checks of a store that has no input left: it must have left nothing undone.
+
+package storemodel
+
+import (
+	"cmp"
+	"slices"
+
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/store"
+)
+
+func (n *node) checkIdle() {
+	streams := running[store.Stream](n)
+	others := n.Data.OpenIterators + n.LogEngine.OpenIterators + n.LogEngine.OpenSnapshots
+	n.checkInvariant("snapshots-closed", n.Data.OpenSnapshots == streams && others <= streams, "2ba.6 2cc.2",
+		"only streams keep an engine snapshot or an iterator open")
+	if running[store.Apply](n) > 0 || running[store.SyncLog](n) > 0 {
+		return // the rest may wait for these jobs
+	}
+	for _, r := range n.pending() {
+		if r.node == n {
+			n.checkMayWait(r)
+		}
+	}
+	n.checkSnapshotFiles()
+	for _, h := range n.model.All {
+		n.checkAllApplied(h.ID)
+	}
+}
+
+// checkMayWait checks that the answer to a waiting request is not known yet.
+func (n *node) checkMayWait(r *request) {
+	v := n.Views[r.regionID]
+	r.waitsIn = cmp.Or(r.waitsIn, v.Term)
+	if r.leaderOnly && !v.Leads() {
+		n.failInvariant("one-answer", "2bc.4", "an answer to %s: the peer doesn't lead", r.Name)
+	}
+	if r.write == nil {
+		return
+	}
+	applied := r.write.outcome.Applied
+	switch {
+	case applied != nil && applied.Entry.Index <= v.Applied.Index:
+		n.failInvariant("one-answer", "2bb.5 2cc.13 5d.3", "an answer to %s: its entry is applied", r.Name)
+	case r.waitsIn < v.Applied.Term:
+		n.failInvariant("one-answer", "2bb.6 2cc.13 5d.3",
+			"an answer to %s: an entry of a later term is applied", r.Name)
+	case r.cancelled && !v.Leads():
+		n.failInvariant("one-answer", "2bb.8", "an answer to %s: it is cancelled, and the peer doesn't lead", r.Name)
+	}
+}
+
+// checkSnapshotFiles checks that the store discards the files that it doesn't install. A file may
+// wait for its peer's next turn, which a tick brings unless the peer hibernates.
+func (n *node) checkSnapshotFiles() {
+	if n.Clock() > n.filesAt {
+		n.oldFiles = n.files
+		n.filesAt = n.Clock()
+	}
+	n.files = n.SnapshotFiles()
+	for _, install := range n.installations() {
+		n.files = slices.DeleteFunc(n.files, func(file string) bool { return file == install.File })
+	}
+	isOld := func(file string) bool { return slices.Contains(n.oldFiles, file) }
+	if n.cfg.HibernateTicks == 0 && slices.ContainsFunc(n.files, isOld) {
+		want := named("bounded", "it keeps only the snapshots that it is installing")
+		n.failf("2cc.8 3ba.9 5d.4", want, "a tick later it still has the files %v", n.files)
+	}
+}
+
+// checkAllApplied checks that a peer has applied and published its committed entries. Only a
+// CommitMerge may wait, for its source.
+func (n *node) checkAllApplied(id uint64) {
+	r, exists := n.records[id]
+	if !exists || r.Tombstone || n.logs[id].Install != nil {
+		return
+	}
+	if n.Views[id].Applied.Index != r.applied {
+		n.fail("2bc.10 5d.3", "the view of region %d shows the applied index %d", id, r.applied)
+	}
+	if commit := n.logs[id].Hard.Commit; r.applied < commit {
+		next, err := n.Log.Entries(id, r.applied+1, r.applied+2, 1)
+		n.check(err == nil && command.IsCommitMerge(next[0].Data), "2ba.11 2cc.11 5d.3",
+			"region %d applies the committed entries up to %d", id, commit)
+	}
+}

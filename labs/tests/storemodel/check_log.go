@@ -1,0 +1,216 @@
+// Checks of messages and of the raft logs: a log keeps what its peer has told others.
+
+package storemodel
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/kv/sim/regionmodel"
+	"tinykv/raft"
+)
+
+// promise is what a peer has told others in its last term.
+type promise struct {
+	regionmodel.Promise
+	peer  region.Peer
+	round uint64 // the newest round of heartbeats that it has begun or confirmed
+}
+
+// checkMessage checks a message that is about to leave.
+func (n *node) checkMessage(m *replica.Message) {
+	if m.IsStoreHeartbeat() {
+		return
+	}
+	h := n.model.Region(m.RegionID)
+	fromHere := m.From.StoreID == n.ID && m.From.ID == m.Raft.From
+	if h == nil || !fromHere || m.To != peerWithID(m.Raft.To) {
+		want := named("address", "a message has its region, its sender and its receiver")
+		n.failf("2ba.12", want, "%+v", *m)
+	}
+	made := regionmodel.PromiseOf(&m.Raft)
+	if made.Term == 0 {
+		return
+	}
+	// A destroyed peer may still send what it has promised before its log was removed.
+	if log, exists := n.durableLogs[m.RegionID]; exists || m.From.ID > n.gone[m.RegionID] {
+		if v := h.RecordMessage(&m.Raft, log.Hard, log.Last.Index); v != nil {
+			v.Got = fmt.Sprintf("[%s] leaves, but %s", storetest.FormatMessage(m), v.Got)
+			n.require(v, "2ba.7 2cc.7 3bb.10")
+		}
+	}
+	n.recordPromise(m, made)
+	n.recordChangesSent(m)
+	n.checkLeaseEnded(h, m)
+	if m.Incarnation != 0 {
+		n.checkHibernation(h, m.Raft.Term)
+	}
+}
+
+func (n *node) recordPromise(m *replica.Message, made regionmodel.Promise) {
+	p := n.promised[m.RegionID]
+	if p.peer != m.From || p.Term < made.Term {
+		p = promise{Promise: made, peer: m.From}
+	}
+	if p.Term != made.Term {
+		return
+	}
+	p.Vote = max(p.Vote, made.Vote)
+	p.Acked = max(p.Acked, made.Acked)
+	switch m.Raft.Type {
+	case raft.MsgApp, raft.MsgAppResp, raft.MsgHeartbeat, raft.MsgHeartbeatResp:
+		p.round = max(p.round, m.Raft.Context)
+	}
+	n.promised[m.RegionID] = p
+}
+
+// recordChangesSent records the entries of a message that may take keys away from its region.
+func (n *node) recordChangesSent(m *replica.Message) {
+	for _, e := range m.Raft.Entries {
+		last := n.sent[m.RegionID]
+		isNew := m.Raft.Term > last.Term || e.Index > last.Index
+		if e.Type != raft.EntryNormal || !isNew {
+			continue
+		}
+		decoded, _ := command.Decode(e.Data)
+		switch decoded.(type) {
+		case command.Split, command.PrepareMerge:
+			n.sent[m.RegionID] = raftlog.Position{Index: e.Index, Term: m.Raft.Term}
+		}
+	}
+}
+
+// checkLeaseEnded checks that the peer has no lease if a message lets another peer change its keys.
+func (n *node) checkLeaseEnded(h *regionmodel.History, m *replica.Message) {
+	v := n.Views[m.RegionID]
+	// A transfer between two voters is exempt: the other one needs this peer's vote. And the same
+	// turn may leave this peer as the only voter.
+	transfers := m.Raft.Type == raft.MsgTimeoutNow && len(h.Last().Conf.Voters) > 2
+	mustEnd := transfers || m.Raft.Term > v.Term || n.mayLoseKeys(&v)
+	if mustEnd && v.LeaseUntil > n.Clock() {
+		n.fail("2ba.10 2bc.9 3bb.8 3bc.3", "its lease ends before [%s] leaves", storetest.FormatMessage(m))
+	}
+}
+
+// mayLoseKeys reports whether the leader has sent a split or a PrepareMerge that the view doesn't
+// show yet.
+func (n *node) mayLoseKeys(v *replica.View) bool {
+	sent := n.sent[v.Region.ID]
+	return sent.Term == v.Term && sent.Index > v.Applied.Index
+}
+
+// checkHibernation checks a leader that sends its last append before it hibernates.
+func (n *node) checkHibernation(h *regionmodel.History, term uint64) {
+	s := h.At(max(n.records[h.ID].applied, replica.InitialPosition.Index))
+	last := n.logs[h.ID].Last.Index
+	hasWork := s.Entry.Index != last || s.Merging != nil || s.Conf.AutoLeave
+	n.check(!hasWork, "5e.3", "region %d has work, so it stays awake", h.ID)
+	for _, p := range s.Peers {
+		follower := n.nodeOf(p)
+		follows := h.HasMember(p) && follower.promised[h.ID].Term <= term
+		n.check(!follows || follower.logs[h.ID].Last.Index >= last, "5e.2",
+			"region %d stays awake while peer %v lacks entries", h.ID, p)
+	}
+}
+
+// readLogs reads the state of all logs, which must keep what the members have promised.
+func (n *node) readLogs() {
+	ids, err := n.Log.Regions()
+	n.Must("listing the logs", err)
+	n.logs = make(map[uint64]raftlog.State, len(ids))
+	for _, id := range ids {
+		n.logs[id], _, err = n.Log.State(id)
+		n.Must("reading the state of a log", err)
+	}
+	for _, h := range n.model.All {
+		p, log := n.promised[h.ID], n.logs[h.ID]
+		if h.HasMember(p.peer) && !p.KeptBy(log.Hard, log.Last.Index) {
+			n.failInvariant("durable", "2ba.8 2cc.12 3ba.10 3bb.10",
+				"the log of region %d keeps its promises: term %d, vote %d, entries up to %d",
+				h.ID, p.Term, p.Vote, p.Acked)
+		}
+	}
+}
+
+// checkLogWrite checks what a write has changed in the logs, and whether it had to be synced.
+func (n *node) checkLogWrite(synced bool) {
+	before := n.logs
+	n.readLogs()
+	mustSync, maySync := false, false
+	for _, id := range slices.Sorted(maps.Keys(n.logs)) {
+		old, log := before[id], n.logs[id]
+		mustSync = mustSync || needsSync(&old, &log)
+		maySync = maySync || n.allowsSync(&old, &log)
+		if log.Truncated != old.Truncated && old.Last.Index > 0 && !acceptsSnapshot(&old, &log) {
+			n.checkCompaction(id, old.Truncated, log.Truncated)
+		}
+	}
+	for _, h := range n.model.All {
+		_, had := before[h.ID]
+		_, has := n.logs[h.ID]
+		if had && !has {
+			n.check(n.durableRecords[h.ID].Tombstone, "3ba.10 3bc.7",
+				"the log of region %d stays until its tombstone is durable", h.ID)
+		}
+	}
+	needless := synced && !mustSync && !maySync
+	missing := !synced && mustSync && !n.cfg.AsyncLogWrites
+	n.check(!needless && !missing, "2ba.9 2cb.10 2cc.7 3bb.10",
+		"a write to the log is synced if and only if it has a term, a vote, entries, a snapshot or a new region")
+	if synced {
+		n.durableLogs = n.logs
+		n.syncingLogs = nil
+	}
+}
+
+// acceptsSnapshot reports whether a write has recorded a new snapshot in a log.
+func acceptsSnapshot(old, log *raftlog.State) bool {
+	return log.Install != nil && (old.Install == nil || old.Install.File != log.Install.File)
+}
+
+// needsSync reports whether the change of a log must be synced.
+func needsSync(old, log *raftlog.State) bool {
+	votes := log.Hard.Term != old.Hard.Term || log.Hard.Vote != old.Hard.Vote
+	return votes || log.Last != old.Last || acceptsSnapshot(old, log)
+}
+
+// allowsSync reports whether the change of a log may be synced although it promises nothing.
+func (n *node) allowsSync(old, log *raftlog.State) bool {
+	newOwner := log.Last.Index == 0
+	installed := old.Install != nil && log.Install == nil
+	// Given code syncs a commit index that may cover a membership change. After a restart, any
+	// entry may be a change, as far as the store can tell.
+	mayCommitChange := log.Hard.Commit > old.Hard.Commit && (n.starts > 1 || n.changesMembers)
+	return newOwner || installed || mayCommitChange
+}
+
+func (n *node) checkCompaction(id uint64, from, to raftlog.Position) {
+	durable := n.durableRecords[id].applied
+	n.checkInvariant("log-kept", from.Index < to.Index && to.Index <= durable, "2cb.9 2cb.11",
+		"the log of region %d is compacted only up to %d, which is durable in the data store", id, durable)
+	n.check(n.stateAt(id, to.Index).Entry.Term == to.Term, "2cb.1", "the log knows the term of its last deleted entry")
+}
+
+// checkLogOnDisk compares what each log returns, from its cache and from its disk, with the
+// committed entries.
+func (n *node) checkLogOnDisk() {
+	for _, h := range n.model.All {
+		r := n.records[h.ID]
+		if r.Peer.ID == 0 || r.Tombstone {
+			continue
+		}
+		_, onDisk := n.LogOnDisk(h.ID)
+		for _, e := range slices.Concat(n.Entries(h.ID), onDisk) {
+			if e.Index <= r.applied && e.Term != h.At(e.Index).Entry.Term {
+				n.failInvariant("state-machine-safety", "2ba.1",
+					"entry %d of region %d is the committed one", e.Index, h.ID)
+			}
+		}
+	}
+}

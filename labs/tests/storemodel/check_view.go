@@ -1,0 +1,139 @@
+// Checks of views, and of the reads that rely on them.
+
+package storemodel
+
+import (
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/region"
+	"tinykv/kv/sim/regionmodel"
+	"tinykv/raft"
+)
+
+// destroyed reports whether a view is the last one of its peer.
+func destroyed(v *replica.View) bool { return v.Removed && v.Term == 0 && v.Applied.Index == 0 }
+
+// checkUnchanged checks View.Unchanged with a new view and the one that it replaces.
+func (n *node) checkUnchanged(v *replica.View) {
+	old := n.Views[v.Region.ID]
+	if !n.has("2bc.11") || len(old.Region.Peers) == 0 || v.Removed {
+		return
+	}
+	same := old.Installs == v.Installs && old.Region.Epoch == v.Region.Epoch
+	n.check(old.Unchanged(v) == same, "2bc.11", "Unchanged is %v from epoch %v and %d installations to epoch %v and %d",
+		same, old.Region.Epoch, old.Installs, v.Region.Epoch, v.Installs)
+}
+
+// checkView checks a view that the store has published.
+func (n *node) checkView(v *replica.View) {
+	id := v.Region.ID
+	h := n.model.Region(id)
+	n.checkInvariant("address", h != nil, "2ba.10 3bb.4", "no view of region %d before a store has its record", id)
+	if destroyed(v) {
+		n.checkLastView(h, v)
+		return
+	}
+	n.checkNotDestroyed(id, v.Peer)
+	if v.Leads() {
+		n.require(h.RecordLeader(v.Term, v.Peer), "2ba.7")
+	}
+	if v.LeaseUntil > 0 {
+		n.checkMayHaveLease(v)
+	}
+	if header := n.installing(id); v.Installing && header != nil {
+		n.check(v.Region.Epoch == header.Region.Epoch, "2cc.7",
+			"from the snapshot's acceptance on, the peer has its epoch %v", header.Region.Epoch)
+	}
+	if !v.Installing && len(v.Region.Peers) > 0 {
+		n.checkViewShowsData(v)
+	}
+}
+
+// checkLastView checks the view of a peer that is destroyed.
+func (n *node) checkLastView(h *regionmodel.History, v *replica.View) {
+	if len(v.Region.Peers) == 0 && h.IsMerged() {
+		return // a peer of a merged region that never had data may be dropped without a tombstone
+	}
+	r := n.records[h.ID]
+	n.check(r.Tombstone && r.Peer == v.Peer, "3ba.9 3bc.7", "a tombstone for peer %v of region %d", v.Peer, h.ID)
+	n.gone[h.ID] = v.Peer.ID
+}
+
+func (n *node) checkMayHaveLease(v *replica.View) {
+	id := v.Region.ID
+	serves := v.Leads() && v.Applied.Term == v.Term && !v.Installing && !v.Removed
+	n.check(serves, "2bc.8 3ba.11", "no lease for region %d", id)
+	n.check(!n.mayLoseKeys(v), "3bb.8 3bc.3", "no lease for region %d until entry %d is applied", id, n.sent[id].Index)
+}
+
+// checkViewShowsData compares a view with the state at its applied position.
+func (n *node) checkViewShowsData(v *replica.View) {
+	id := v.Region.ID
+	s := n.stateAt(id, v.Applied.Index)
+	applied := n.hasApplied(id, v.Applied.Index) && s.Entry.Term == v.Applied.Term
+	n.checkInvariant("published-applied", applied, "2ba.10 2bc.10 5d.1",
+		"the view of region %d shows only entries that the data store has", id)
+	correct := v.Removed
+	if slices.Contains(s.Peers, v.Peer) {
+		correct = s.IsRegion(&v.Region) && slices.Equal(s.Conf.Learners, v.Learners)
+	}
+	n.check(correct, "2bc.10 3ba.2 3bb.2", "the view shows %v, and whether the peer was removed", s)
+}
+
+// versions has a count of writes for each of world.keys.
+type versions []int
+
+// recordVersions records a write that has taken effect in a state.
+func (w *world) recordVersions(b *engine.Batch, s *regionmodel.State) {
+	for op := range b.Ops() {
+		from, to := w.keysIn(regionmodel.KeysOf(&op))
+		for k := from; k < to; k++ {
+			w.writesTo[k] = append(w.writesTo[k], s.LastWrite)
+		}
+	}
+}
+
+// version returns how many writes to the k-th key a state includes.
+func (w *world) version(s *regionmodel.State, k int) int {
+	included, _ := slices.BinarySearch(w.writesTo[k], s.LastWrite+1)
+	return included
+}
+
+// see records that a client has seen a state.
+func (w *world) see(s *regionmodel.State) {
+	from, to := w.keysIn(s.Range)
+	for k := from; k < to; k++ {
+		w.seen[k] = max(w.seen[k], w.version(s, k))
+	}
+}
+
+// checkRead checks a read of the data store as it is now. seen is what clients had seen when the
+// read began.
+func (n *node) checkRead(name, rules string, within region.Range, seen versions) {
+	from, to := n.keysIn(within)
+	for k := from; k < to; k++ {
+		s := n.owners[k]
+		if s == nil || n.version(s, k) < seen[k] {
+			n.failInvariant("fresh", rules, "%s finds the key %s, and its first %d writes: a client has seen them",
+				name, n.keys[k], seen[k])
+		}
+		n.seen[k] = max(n.seen[k], n.version(s, k))
+	}
+}
+
+// checkLeases reads wherever a view allows it.
+func (w *world) checkLeases() {
+	if w.cfg.Raft.ReadMode != raft.ReadLease {
+		return
+	}
+	for _, n := range w.nodes {
+		for _, h := range w.model.All {
+			if n.Running() && n.Views[h.ID].LeaseUntil > n.Clock() {
+				n.checkRead("a reader with the lease",
+					"2bc.7 3bb.8 3bc.3 5c.7 5e.6", n.Views[h.ID].Region.Range, w.seen)
+			}
+		}
+	}
+}

@@ -1,0 +1,290 @@
+// The events of operators: transfers, changes of the members, splits and merges.
+
+package storemodel
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/kv/sim/regionmodel"
+	"tinykv/labs/tests/explain"
+	"tinykv/raft"
+)
+
+// Transfer moves the region's leadership.
+func Transfer(w *world) {
+	n := w.asked(w.region)
+	rc := n.context(w.region)
+	to := explain.Pick(w.c, w.region.Last().Peers...)
+	q := question{name: fmt.Sprintf("transfer region %d to store %d", rc.RegionID, to.StoreID), context: rc}
+	n.request(q, func(id uint64) store.Event {
+		return store.TransferLeader{ID: id, RequestContext: rc, To: to.ID}
+	})
+}
+
+// newPeer returns a peer with an id above all earlier ones. The id ends with the store's id.
+func (w *world) newPeer(storeID uint64) region.Peer {
+	w.serial++
+	return region.Peer{ID: 10*w.serial + storeID, StoreID: storeID}
+}
+
+// peerWithID returns the peer with an id.
+func peerWithID(id uint64) region.Peer { return region.Peer{ID: id, StoreID: id % 10} }
+
+// ChangePeer adds, removes, promotes or demotes a peer. The change may be impossible.
+func ChangePeer(w *world) { w.changePeer(w.region) }
+
+func (w *world) changePeer(h *regionmodel.History) {
+	n := w.asked(h)
+	s := h.Last()
+	on := explain.Pick(w.c, w.victim, explain.Pick(w.c, w.nodes...)).ID
+	peer, member := s.PeerOn(on)
+	kind := explain.Pick(w.c, raft.ConfChangeAddLearner, raft.ConfChangeAddNode, raft.ConfChangeRemoveNode,
+		raft.ConfChangeRemoveNode)
+	switch odd := w.c.IntN(10); {
+	case odd == 9:
+		peer = region.Peer{ID: s.Peers[0].ID, StoreID: on}
+	case odd == 8:
+		peer = w.newPeer(on)
+	case !member:
+		peer = w.newPeer(on)
+		kind = explain.Pick(w.c, raft.ConfChangeAddLearner, raft.ConfChangeAddNode)
+	case odd > 4 && len(s.Conf.Learners) > 0 && slices.Contains(s.Conf.Voters, peer.ID):
+		n.replaceVoter(h, peer, peerWithID(s.Conf.Learners[0]))
+		return
+	}
+	n.changePeer(h, kind, peer)
+}
+
+func (n *node) replaceVoter(h *regionmodel.History, voter, learner region.Peer) {
+	n.changesMembers = true
+	rc := n.context(h)
+	q := question{name: fmt.Sprintf("move the vote of region %d from %v to %v", h.ID, voter, learner), context: rc}
+	n.request(q, func(id uint64) store.Event {
+		return store.ReplaceVoter{ID: id, RequestContext: rc, Voter: voter, Learner: learner}
+	})
+}
+
+func (n *node) changePeer(h *regionmodel.History, kind raft.ConfChangeType, peer region.Peer) *request {
+	n.changesMembers = true
+	rc := n.context(h)
+	q := question{context: rc}
+	if !n.mayChange(h, kind, peer) {
+		q.impossible = refuseWith("3ba.1", raft.ErrBadConfChange)
+	} else if peer != peerWithID(peer.ID) { // the store doesn't know yet that this id is taken
+		peer = n.newPeer(peer.StoreID)
+	}
+	q.name = fmt.Sprintf("%v peer %v of region %d", kind, peer, h.ID)
+	r := n.request(q, func(id uint64) store.Event {
+		return store.ChangePeer{ID: id, RequestContext: rc, Type: kind, Peer: peer}
+	})
+	isChanged := func(s *regionmodel.State) bool {
+		wantMember := kind != raft.ConfChangeRemoveNode
+		return s.Epoch.ConfVer == rc.Epoch.ConfVer+1 && slices.Contains(s.Peers, peer) == wantMember
+	}
+	r.answered = func(a *replica.Answer) {
+		n.check(a.Err != nil || slices.ContainsFunc(h.States, isChanged), "3ba.2 3ba.4",
+			"%s succeeds only if the region has changed so", r.Name)
+	}
+	return r
+}
+
+// mayChange reports whether a change is possible in the region as the store knows it.
+func (n *node) mayChange(h *regionmodel.History, kind raft.ConfChangeType, peer region.Peer) bool {
+	peers := n.known(h).Peers
+	if peer.StoreID == n.ID {
+		return false
+	}
+	if slices.Contains(peers, peer) {
+		return true
+	}
+	clashes := func(p region.Peer) bool { return p.ID == peer.ID || p.StoreID == peer.StoreID }
+	return kind != raft.ConfChangeRemoveNode && !slices.ContainsFunc(peers, clashes)
+}
+
+// ReplacePeer removes the region's peer from a store, if it has one, and adds a new one there.
+func ReplacePeer(w *world) { w.replacePeer(w.region, 0, 1, 3) }
+
+// replacePeer ends with one of the given numbers of ticks.
+func (w *world) replacePeer(h *regionmodel.History, waits ...int) {
+	n := w.leader(h)
+	if n == nil || n == w.victim {
+		return
+	}
+	if peer, member := h.Last().PeerOn(w.victim.ID); member {
+		n.changePeer(h, raft.ConfChangeRemoveNode, peer)
+		w.run(untilIdle)
+	}
+	n.changePeer(h, explain.Pick(w.c, raft.ConfChangeAddLearner, raft.ConfChangeAddNode), w.newPeer(w.victim.ID))
+	ticks := explain.Pick(w.c, waits...)
+	w.add("; " + count(ticks, "tick"))
+	w.run(untilIdle)
+	w.tick(ticks)
+}
+
+// Drain removes the peers of all regions from a store, one after the other, so that their
+// destructions overlap.
+func Drain(w *world) {
+	if w.c.OneIn(2) {
+		Slow(w)
+	}
+	for _, h := range w.live() {
+		if peer, member := h.Last().PeerOn(w.victim.ID); member && w.leader(h) != nil {
+			w.leader(h).changePeer(h, raft.ConfChangeRemoveNode, peer)
+			w.add("; 1 tick")
+			w.tick(1)
+		}
+	}
+	Idle(w)
+}
+
+// Overtake lets a split overtake the first snapshot of a new peer. So the new regions have a life
+// on its store before it applies the split: they get peers without data, which may vote, be
+// replaced, or restart.
+func Overtake(w *world) {
+	h, n := w.region, w.victim
+	if w.leader(h) == nil || w.leader(h) == n || len(w.splitKeys(h)) == 0 {
+		return
+	}
+	w.leader(h).put(h)
+	isolated := link{store: n.ID, delivery: storetest.Drop}
+	noSnapshots := link{store: n.ID, kind: raft.MsgSnap, delivery: storetest.Drop}
+	w.cut(noSnapshots)
+	w.replacePeer(h, 3)
+	beforeSplit := h.Last()
+	oldRegions := len(w.model.All)
+	if w.c.OneIn(2) {
+		w.cut(isolated)
+	}
+	if at := w.splitKeys(h); len(at) > 0 {
+		w.asked(h).split(h, at[:min(len(at), explain.Pick(w.c, 1, 2, 2, 3))])
+	}
+	w.run(untilIdle)
+	w.cut(noSnapshots)
+	w.add("; 1 tick")
+	w.tick(1)
+	for _, created := range w.model.All[oldRegions:] {
+		if w.c.OneIn(3) {
+			w.replacePeer(created, 3)
+		}
+	}
+	if w.c.OneIn(2) {
+		w.sayf("store %d restarts", n.ID)
+		n.Crash(storetest.KeepAll)
+		n.start()
+		FirstMessages(w)
+		w.run(untilIdle)
+	}
+	w.cut(isolated)
+	w.snapshot(h, beforeSplit)
+	w.run(untilIdle)
+	CatchUp(w)
+	w.add("; then only 1 turn")
+	w.run(1) // the next turn applies the split
+	for _, m := range w.Sent {
+		forNewRegion := slices.Contains(w.model.All[oldRegions:], w.model.Region(m.RegionID))
+		if m.Raft.Type == raft.MsgVote && m.To.StoreID == n.ID && forNewRegion {
+			w.deliverAgain(&m)
+		}
+	}
+}
+
+// Split splits the region at one or two keys, or at many in a large case. The split may be
+// impossible.
+func Split(w *world) { w.split(w.region) }
+
+func (w *world) split(h *regionmodel.History) {
+	from := w.splitKeys(h)
+	if w.c.OneIn(8) || len(from) == 0 {
+		from = w.keys[1:]
+	}
+	at := []string{explain.Pick(w.c, from...)}
+	if second := explain.Pick(w.c, from...); w.c.OneIn(3) {
+		at = append(at, second)
+	}
+	if w.size.keys > 0 && len(w.model.All) < 10 && w.c.OneIn(2) {
+		at = from[max(0, len(from)-18):]
+	}
+	w.asked(h).split(h, at)
+}
+
+func (n *node) split(h *regionmodel.History, at []string) *request {
+	var regions []command.NewRegion
+	var impossible *refusal
+	rc := n.context(h)
+	rest := n.known(h) // what is left to split
+	for _, key := range at {
+		n.serial++
+		r := command.NewRegion{ID: n.serial, Start: []byte(key)}
+		for _, p := range rest.Peers {
+			r.PeerIDs = append(r.PeerIDs, 10*r.ID+p.StoreID)
+		}
+		if !rest.Range.Contains(r.Start) || key == string(rest.Range.Start) {
+			impossible = refuseWith("3bb.1", store.ErrBadSplit)
+		}
+		regions = append(regions, r)
+		rest.Range.Start = r.Start
+	}
+	name := fmt.Sprintf("split region %d at %q, new ids from %d", rc.RegionID, at, regions[0].ID)
+	r := n.request(question{name: name, context: rc, impossible: impossible}, func(id uint64) store.Event {
+		return store.SplitRegion{ID: id, RequestContext: rc, Regions: regions}
+	})
+	r.answered = func(a *replica.Answer) {
+		if !isUndetermined(a.Err) {
+			tookEffect := n.model.Region(regions[0].ID) != nil
+			n.check(tookEffect == (a.Err == nil), "3bb.4", "%s succeeds if and only if it takes effect", r.Name)
+		}
+		n.check(impossible != nil || !errors.Is(a.Err, store.ErrBadSplit), "3bb.1",
+			"%s is possible, but fails with %v", r.Name, a.Err)
+	}
+	return r
+}
+
+// Merge merges the region into another one. Requests for both may arrive in the same turn, and make
+// the merge fail.
+func Merge(w *world) {
+	h := w.region
+	targets := slices.DeleteFunc(w.live(), func(o *regionmodel.History) bool {
+		return !regionmodel.CanMerge(&h.Last().Region, &o.Last().Region)
+	})
+	if w.c.OneIn(8) || len(targets) == 0 {
+		targets = w.live()
+	}
+	n := w.asked(h)
+	target := explain.Pick(w.c, targets...)
+	n.merge(h, target)
+	switch w.c.IntN(4) {
+	case 2:
+		n.put(h)
+	case 3:
+		w.changePeer(h)
+	}
+	switch w.c.IntN(4) {
+	case 2:
+		w.split(target)
+	case 3:
+		w.changePeer(target)
+	}
+}
+
+func (n *node) merge(h, target *regionmodel.History) {
+	rc := n.context(h)
+	q := question{name: fmt.Sprintf("merge region %d into %d", h.ID, target.ID), context: rc}
+	source := n.known(h)
+	into := n.View(target.ID).Region
+	if !regionmodel.CanMerge(&source, &into) && n.records[into.ID].Merging == nil {
+		q.impossible = refuseWith("3bc.1", store.ErrBadMerge)
+	}
+	r := n.request(q, func(id uint64) store.Event {
+		return store.MergeRegion{ID: id, RequestContext: rc, Target: target.ID}
+	})
+	r.answered = func(a *replica.Answer) {
+		n.check(a.Err != nil || h.IsMerged(), "3bc.9", "%s succeeds only if it is committed", r.Name)
+	}
+}

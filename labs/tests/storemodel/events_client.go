@@ -1,0 +1,170 @@
+// The events of clients: writes, reads and cancellations.
+
+package storemodel
+
+import (
+	"fmt"
+	"slices"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/kv/sim/regionmodel"
+	"tinykv/labs/tests/explain"
+	"tinykv/raft"
+)
+
+// write is a request to write. Its first value identifies it.
+type write struct {
+	*request
+	term    uint64
+	epoch   region.Epoch
+	outcome regionmodel.Outcome
+}
+
+// Write writes to the region, several times. A write may name another epoch, peer or term, or have
+// a key of another region.
+func Write(w *world) {
+	h := w.region
+	n := w.asked(h)
+	own := w.ownKeys(h)
+	rc, odd := n.oddContext(h)
+	if w.c.OneIn(4) {
+		rc.Epoch = region.Epoch{}
+		odd = ", at any epoch"
+	}
+	term := explain.Pick(w.c, 0, 0, 0, 0, n.View(rc.RegionID).Term, storetest.FirstTerm+1)
+	w.repeat(explain.Pick(w.c, 1, 1, 2, 4), func() {
+		n.write(rc, term, w.drawBatch(h, own))
+		w.add(odd)
+	})
+}
+
+// put writes a new value into a region.
+func (n *node) put(h *regionmodel.History) *request { return n.write(n.context(h), 0, n.batchFor(h)) }
+
+// write requests to write a batch. Unless term is 0, the write is for that term only.
+func (n *node) write(rc store.RequestContext, term uint64, b *engine.Batch) *request {
+	w := &write{term: term, epoch: rc.Epoch}
+	q := question{name: fmt.Sprintf("write %.120s to region %d", storetest.FormatBatch(b), rc.RegionID), context: rc}
+	held := n.known(n.model.Region(rc.RegionID)).Range
+	for op := range b.Ops() {
+		if op.Kind == engine.OpPut && len(op.Value) > 0 {
+			n.writes[string(op.Value)] = w
+		}
+		if keys := regionmodel.KeysOf(&op); !held.Contains(op.Key) || !held.Intersect(keys).Equal(keys) {
+			q.impossible = refuseAs[*region.KeyNotInRegionError]("2bb.3")
+		}
+	}
+	if term != 0 {
+		q.name += fmt.Sprintf(" in term %d only", term)
+		if term != n.View(rc.RegionID).Term {
+			q.impossible = refuseAs[*region.StaleCommandError]("2bb.2")
+		}
+	}
+	w.request = n.request(q, func(id uint64) store.Event {
+		return store.Write{ID: id, RequestContext: rc, Term: term, Batch: b}
+	})
+	w.request.write = w
+	w.answered = w.checkAnswer
+	return w.request
+}
+
+func (w *write) checkAnswer(a *replica.Answer) {
+	n := w.node
+	if a.Err != nil {
+		if !isUndetermined(a.Err) {
+			n.require(w.outcome.RecordRefusal(w.Name, a.Err), "2bb.6 2cc.13 5d.3")
+		}
+		return
+	}
+	s := w.outcome.Applied
+	applied := s != nil && a.Term == s.Entry.Term && n.hasApplied(w.regionID, s.Entry.Index)
+	n.checkInvariant("acknowledged-applied", applied, "2ba.10 2bb.5 5d.1",
+		"%s succeeds only when its entry is applied here, and with the entry's term", w.Name)
+	n.see(s)
+}
+
+// Read reads the region, usually on its leader.
+func Read(w *world) {
+	n := w.asked(w.region)
+	rc, odd := n.oddContext(w.region)
+	w.repeat(1, func() {
+		n.readWith(rc, false)
+		w.add(odd)
+	})
+}
+
+// ReplicaRead reads the region on any store.
+func ReplicaRead(w *world) {
+	n := explain.Pick(w.c, w.victim, explain.Pick(w.c, w.nodes...))
+	rc, odd := n.oddContext(w.region)
+	w.repeat(1, func() {
+		n.readWith(rc, true)
+		w.add(odd)
+	})
+}
+
+// read reads a region, if the store leads it.
+func (n *node) read(h *regionmodel.History) *request { return n.readWith(n.context(h), false) }
+
+// readWith requests a read. If anyReplica is true, a follower may serve it.
+func (n *node) readWith(rc store.RequestContext, anyReplica bool) *request {
+	q := question{name: fmt.Sprint("read of region ", rc.RegionID), context: rc, anyPeer: anyReplica}
+	if anyReplica {
+		q.name = "replica " + q.name
+	}
+	r := n.request(q, func(id uint64) store.Event {
+		return store.Read{ID: id, RequestContext: rc, AnyReplica: anyReplica}
+	})
+	r.leaderOnly = !anyReplica
+	h := n.model.Region(rc.RegionID)
+	seenAtArrival := slices.Clone(n.seen)
+	promisedAtArrival := n.promised[h.ID]
+	r.answered = func(a *replica.Answer) {
+		if a.Err != nil {
+			return
+		}
+		i := slices.IndexFunc(h.States, func(s *regionmodel.State) bool { return s.Epoch == rc.Epoch })
+		n.check(i >= 0, "2bc.6 5c.5", "%s fails: the region never had the epoch %v", r.Name, rc.Epoch)
+		n.checkRead(r.Name, "2bc.1 2cc.9 3bb.7 3bc.2 5c.4 5d.1", h.States[i].Range, seenAtArrival)
+		if !anyReplica && n.cfg.Raft.ReadMode != raft.ReadLease {
+			n.check(n.confirmedAfter(h, promisedAtArrival), "2bc.2",
+				"%s waits for a round of heartbeats that begins after its arrival", r.Name)
+		}
+	}
+	return r
+}
+
+// confirmedAfter reports whether another store has confirmed a round after old.round. A region that
+// has ever had a single voter may have needed no confirmation.
+func (n *node) confirmedAfter(h *regionmodel.History, old promise) bool {
+	for _, other := range n.nodes {
+		p := other.promised[h.ID]
+		later := p.Term > old.Term || p.Term == old.Term && p.round > old.round
+		if later && other != n {
+			return true
+		}
+	}
+	return slices.ContainsFunc(h.States, func(s *regionmodel.State) bool { return len(s.Conf.Voters) == 1 })
+}
+
+// Cancel cancels the oldest or the newest request that has no answer. That may be a new one, whose
+// messages are under way, and the client may try again at once.
+func Cancel(w *world) {
+	if ask := explain.Pick(w.c, nil, Read, Write); ask != nil {
+		ask(w)
+		w.add("; then only 1 turn")
+		w.run(1)
+		if w.c.OneIn(2) {
+			defer ask(w)
+		}
+	}
+	if pending := w.pending(); len(pending) > 0 {
+		r := explain.Pick(w.c, pending[0], pending[len(pending)-1])
+		w.sayf("store %d: cancel request %d", r.node.ID, r.ID)
+		r.cancel()
+	}
+}

@@ -1,0 +1,155 @@
+// The events of time and of faults.
+
+package storemodel
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/labs/tests/explain"
+	"tinykv/raft"
+)
+
+// tick lets some time pass.
+func tick(w *world) {
+	ticks := explain.Pick(w.c, 1, 1, 2, electionTicks, 2*electionTicks)
+	w.sayf("%s", count(ticks, "tick"))
+	w.tick(ticks)
+}
+
+// Idle lets so much time pass that regions hibernate, or removed peers are destroyed.
+func Idle(w *world) {
+	ticks := cmp.Or(2*w.cfg.HibernateTicks, 4*electionTicks+2)
+	w.sayf("%d ticks", ticks)
+	w.tick(ticks)
+}
+
+// cut loses or delays messages from and to one store.
+func cut(w *world) {
+	l := link{
+		store:    explain.Pick(w.c, w.victim, w.victim, w.asked(w.region)).ID,
+		delivery: explain.Pick(w.c, storetest.Drop, storetest.Hold),
+	}
+	switch w.c.IntN(4) {
+	case 2:
+		l.region = w.region.ID
+	case 3:
+		l.kind = explain.Pick(w.c, raft.MsgApp, raft.MsgAppResp, raft.MsgHeartbeatResp, raft.MsgSnap,
+			raft.MsgReadIndexResp)
+	}
+	w.cut(l)
+}
+
+func (w *world) cut(l link) {
+	what := "all messages"
+	switch {
+	case l.region != 0:
+		what = fmt.Sprint("the messages of region ", l.region)
+	case l.kind != 0:
+		what = fmt.Sprint("each ", l.kind)
+	}
+	does := "delays"
+	if l.delivery == storetest.Drop {
+		does = "loses"
+	}
+	w.sayf("the network %s %s from and to store %d, and no others", does, what, l.store)
+	w.cuts = []link{l}
+}
+
+// heal ends all faults. A store that is down starts before the next step.
+func heal(w *world) {
+	w.sayf("the network and all stores work again")
+	w.cuts = nil
+	w.DeliverHeld()
+	for _, n := range w.nodes {
+		n.endFaults()
+	}
+}
+
+// late delivers an earlier message again. It draws the type first, so that rare types count.
+func late(w *world) {
+	var byType [raft.MsgReadIndexResp + 1][]*replica.Message // each list has the newest first
+	for i := len(w.Sent) - 1; i >= 0; i-- {
+		m := &w.Sent[i]
+		byType[m.Raft.Type] = append(byType[m.Raft.Type], m)
+	}
+	lists := slices.DeleteFunc(byType[:], func(list []*replica.Message) bool { return list == nil })
+	if len(lists) == 0 {
+		return
+	}
+	list := explain.Pick(w.c, lists...)
+	maxAge := w.c.IntN(len(list)) // two draws prefer the newer messages
+	w.deliverAgain(list[w.c.IntN(maxAge+1)])
+}
+
+func (w *world) deliverAgain(m *replica.Message) {
+	w.sayf("late or again: %s", storetest.FormatMessage(m))
+	w.Deliver(*m)
+}
+
+// FirstMessages delivers an old message that can create a peer, for each peer that a store has ever
+// had.
+func FirstMessages(w *world) {
+	var peers []uint64
+	for _, m := range w.Sent {
+		if m.Range != nil && m.To.StoreID == w.victim.ID && !slices.Contains(peers, m.To.ID) {
+			peers = append(peers, m.To.ID)
+			w.Deliver(m)
+		}
+	}
+	if peers != nil {
+		w.sayf("store %d: the first messages for the peers %v arrive again", w.victim.ID, peers)
+	}
+}
+
+// crash crashes a store now or during one of its next turns.
+func crash(w *world) {
+	n := explain.Pick(w.c, w.victim, w.asked(w.region))
+	log := explain.Pick(w.c, storetest.Keeps...)
+	data := explain.Pick(w.c, storetest.Keeps...)
+	how := w.c.IntN(6)
+	effects := w.c.IntN(12)
+	switch {
+	case how > 2:
+		w.sayf("store %d will crash after %d more effects; it %v, and restarts before the next step",
+			n.ID, effects, log)
+		n.CrashAt(storetest.Crash{Effect: effects, Keep: log})
+	case how == 2:
+		w.sayf("store %d crashes and stays down; it %v", n.ID, log)
+		n.down = true
+		n.Crash(log)
+	default:
+		w.sayf("store %d restarts; its log %v, its data %v", n.ID, log, data)
+		n.CrashDisks(log, data)
+		n.start()
+	}
+}
+
+// Slow makes one kind of a store's background jobs wait, lets the waiting jobs take one step, or
+// stops the store's loop.
+func Slow(w *world) {
+	n := explain.Pick(w.c, w.victim, w.victim, w.asked(w.region))
+	kinds := []string{"SyncData", "Install", "Install", "Stream"}
+	if w.cfg.AsyncApply {
+		kinds = append(kinds, "Apply", "Apply", "Apply", "Apply")
+	}
+	if w.cfg.AsyncLogWrites {
+		kinds = append(kinds, "SyncLog")
+	}
+	how := w.c.IntN(6)
+	kind := explain.Pick(w.c, kinds...)
+	switch {
+	case how == 5:
+		w.sayf("the loop of store %d stands still", n.ID)
+		n.paused = true
+	case how > 2 && len(n.Jobs) > 0:
+		w.sayf("each job of store %d takes one step", n.ID)
+		n.stepJobs(nil)
+	default:
+		w.sayf("each %s of store %d waits", kind, n.ID)
+		n.slow = append(n.slow, kind)
+	}
+}

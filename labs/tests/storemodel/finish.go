@@ -1,0 +1,201 @@
+// The end of a case: after the faults, the stores must finish their work and serve again.
+
+package storemodel
+
+import (
+	"fmt"
+	"math"
+	"slices"
+
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/kv/sim/regionmodel"
+	"tinykv/raft"
+)
+
+// progress lists the rules which demand that the stores finish their work.
+const progress = "2bb.7 2cb.4 2cc.3 3ba.12 3bc.9"
+
+// finish ends all faults. The stores must finish their work, and then serve requests without a
+// tick.
+func (w *world) finish() {
+	w.ForgetSteps(0)
+	w.converge()
+	w.tickUntil("liveness", progress, w.refusesWrites) // until transfers have ended
+	w.tickUntil("converge", progress, w.unfinished)
+	live := w.live()
+	if w.c.Large() {
+		w.serveAll()
+		live = live[max(0, len(live)-3):]
+	}
+	for _, h := range live {
+		w.probeRegion(h)
+	}
+	if w.cfg.HibernateTicks > 0 {
+		w.checkHibernating()
+	}
+	for _, n := range w.nodes {
+		n.checkLogOnDisk()
+	}
+	w.ForgetSteps(0)
+	for _, n := range w.nodes {
+		w.victim = n
+		FirstMessages(w)
+	}
+	w.run(untilIdle)
+}
+
+// converge ends all faults, and lets time pass until the stores have nothing left to do. Now and
+// then the scheduler helps them to find stale peers.
+func (w *world) converge() {
+	w.cuts = nil
+	for _, n := range w.nodes {
+		n.endFaults()
+		n.CrashAt(storetest.Crash{Effect: math.MaxInt}) // never
+		if !n.Running() {
+			n.start()
+		}
+	}
+	w.sayf("all faults end, and time passes")
+	ticks := 0
+	w.tickUntil("converge", progress, func() (*node, string) {
+		ticks++
+		n, want := w.unfinished()
+		if want != "" && ticks%electionTicks == 0 {
+			w.reportRegions()
+		}
+		return n, want
+	})
+}
+
+// reportRegions tells each store what the scheduler knows about its regions.
+func (w *world) reportRegions() {
+	for _, n := range w.nodes {
+		for _, h := range w.model.All {
+			v, published := n.Views[h.ID]
+			if !published || destroyed(&v) || !n.Running() {
+				continue
+			}
+			if h.IsMerged() {
+				n.Store.Deliver(store.UnknownRegion{RegionID: h.ID, Holders: w.holders(v.Region.Range)})
+			} else {
+				n.Store.Deliver(store.CurrentRegion{Region: h.Last().Region})
+			}
+		}
+	}
+}
+
+// holders returns the regions that have keys of a range, in the order of their keys.
+func (w *world) holders(keys region.Range) (regions []region.Region) {
+	for _, h := range w.model.Live {
+		if h.Last().Range.Overlaps(keys) {
+			regions = append(regions, h.Last().Region)
+		}
+	}
+	return regions
+}
+
+// unfinished is the goal that the stores have nothing left to do.
+func (w *world) unfinished() (*node, string) {
+	if n, want := w.lacksLeader(); want != "" {
+		return n, want
+	}
+	for _, h := range w.model.All {
+		leader := w.leader(h)
+		for _, n := range w.nodes {
+			if want := n.unfinishedIn(h, leader); want != "" {
+				return n, want
+			}
+		}
+	}
+	if pending := w.pending(); len(pending) > 0 {
+		return pending[0].node, pending[0].Name + " gets an answer"
+	}
+	return nil, ""
+}
+
+// unfinishedIn returns what the store still has to do for a region, or "".
+func (n *node) unfinishedIn(h *regionmodel.History, leader *node) string {
+	s := h.Last()
+	log := n.logs[h.ID]
+	v := n.Views[h.ID]
+	peer, member := s.PeerOn(n.ID)
+	if h.IsMerged() || !member {
+		hasData := !destroyed(&v) && len(v.Region.Peers) > 0
+		if hasData || log.Last.Index > 0 {
+			return fmt.Sprintf("its peer of region %d is destroyed, and the log is removed", h.ID)
+		}
+		return ""
+	}
+	leaderView := leader.View(h.ID)
+	follows := v.Peer == peer && v.Leader == leaderView.Peer && v.Term == leaderView.Term && v.Term == s.Entry.Term
+	appliedAll := v.Applied.Index == s.Entry.Index && log.Last.Index == s.Entry.Index && log.Install == nil
+	logTooLong := n.cfg.Limits.CompactEntries > 0 && log.Last.Index-log.Truncated.Index > compactEntries
+	switch {
+	case !follows || !appliedAll:
+		return fmt.Sprintf("peer %v follows the leader of region %d, and has applied its whole log", peer, h.ID)
+	case s.Merging != nil || s.Conf.AutoLeave:
+		return fmt.Sprintf("the merge or the joint configuration ends: %v", s)
+	case n == leader && logTooLong:
+		return fmt.Sprintf("the log of region %d is compacted", h.ID)
+	}
+	return ""
+}
+
+// refusesWrites is the goal that a write succeeds in each region.
+func (w *world) refusesWrites() (*node, string) {
+	for _, h := range w.live() {
+		n := w.leader(h)
+		if n == nil {
+			return w.lacksLeader()
+		}
+		if r := w.probe(n.put(h)); !r.OK() {
+			return n, "a write succeeds, but " + r.String()
+		}
+	}
+	return nil, ""
+}
+
+// probeRegion gives a region one request of each kind that the stage is about.
+func (w *world) probeRegion(h *regionmodel.History) {
+	n := w.leader(h)
+	s := h.Last()
+	w.succeeds("2bc.3", n.read(h))
+	other := s.Peers[0]
+	if other.StoreID == n.ID {
+		other = s.Peers[len(s.Peers)-1]
+	}
+	if w.has("5c.1") {
+		follower := w.nodeOf(other)
+		w.probe(follower.readWith(follower.context(h), true))
+	}
+	if w.has("3ba.4") && other.StoreID != n.ID {
+		// This change keeps the peer's role, but records the configuration that Raft really has.
+		role := raft.ConfChangeAddLearner
+		if slices.Contains(s.Conf.Voters, other.ID) {
+			role = raft.ConfChangeAddNode
+		}
+		w.probe(n.changePeer(h, role, other))
+	}
+	if at := w.splitKeys(h); w.has("3bb.11") && len(at) > 0 {
+		w.succeeds("3bb.11", n.split(h, at[:1]))
+		_, want := w.lacksLeader()
+		n.check(want == "", "3bb.11", "without a tick: %s", want)
+	}
+}
+
+// probe runs a request in a cluster without faults, where it needs no tick. A request that
+// succeeds is left out of the story.
+func (w *world) probe(r *request) *request {
+	w.run(untilIdle)
+	r.node.check(r.Answered(), "2ba.11 2bb.5 2bc.3 5c.1 5d.3 5e.5", "an answer to %s without a tick", r.Name)
+	if r.OK() {
+		w.story = w.story[:len(w.story)-1]
+	}
+	return r
+}
+
+func (w *world) succeeds(rules string, r *request) {
+	r.node.check(w.probe(r).OK(), rules, "success, but %v", r.Request)
+}

@@ -1,0 +1,198 @@
+// The end of a case whose regions hibernate.
+
+package storemodel
+
+import (
+	"fmt"
+	"slices"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/kv/sim/regionmodel"
+	"tinykv/labs/tests/explain"
+	"tinykv/raft"
+)
+
+// checkHibernating lets the regions hibernate, and then disturbs them in one of two ways.
+func (w *world) checkHibernating() {
+	if !w.awaitHibernation() {
+		return
+	}
+	if w.c.OneIn(2) {
+		w.silenceLeaders()
+		return
+	}
+	busy := explain.Pick(w.c, w.live()...)
+	n := w.leader(busy)
+	w.keepBusy(n, busy)
+	w.crashHibernating(n)
+}
+
+// storePair is the sender and the receiver of a heartbeat of stores.
+type storePair struct{ from, to uint64 }
+
+// listen lets a tick pass. It returns a region other than except that has sent a message, or 0, and
+// the stores between which heartbeats have travelled.
+func (w *world) listen(except uint64) (talking uint64, heartbeats []storePair) {
+	sentBefore := len(w.Sent)
+	w.tick(1)
+	for _, m := range w.Sent[sentBefore:] {
+		if m.IsStoreHeartbeat() {
+			heartbeats = append(heartbeats, storePair{from: m.From.StoreID, to: m.To.StoreID})
+		} else if m.RegionID != except {
+			talking = m.RegionID
+		}
+	}
+	return talking, heartbeats
+}
+
+// awaitHibernation lets time pass until all regions are silent. It returns false for the slow
+// version of the store, which never hibernates.
+func (w *world) awaitHibernation() bool {
+	w.sayf("time passes until all regions hibernate")
+	silentTicks := 0
+	for ticks := 0; silentTicks <= w.cfg.HibernateTicks; ticks++ {
+		talking, _ := w.listen(0)
+		silentTicks++
+		if talking != 0 {
+			silentTicks = 0
+		}
+		if ticks > 10*electionTicks {
+			everHibernated := slices.ContainsFunc(w.Sent, func(m replica.Message) bool { return m.Incarnation != 0 })
+			w.victim.check(!everHibernated, "5e.1", "region %d hibernates", talking)
+			return false
+		}
+	}
+	return true
+}
+
+// keepBusy reads one region on its leader. The other regions must stay silent, and their stores
+// must send heartbeats for them.
+func (w *world) keepBusy(leader *node, busy *regionmodel.History) {
+	w.sayf("region %d gets a read before each tick", busy.ID)
+	for range electionTicks + 1 {
+		w.succeeds("5e.5", leader.read(busy))
+		talking, heartbeats := w.listen(busy.ID)
+		leader.check(talking == 0, "5e.7", "region %d goes on hibernating", talking)
+		for _, h := range w.live() {
+			if h != busy {
+				w.leader(h).checkHeartbeats(h, heartbeats)
+			}
+		}
+	}
+}
+
+// checkHeartbeats checks that the leader's store has sent a heartbeat to each follower's store.
+func (n *node) checkHeartbeats(h *regionmodel.History, heartbeats []storePair) {
+	for _, p := range h.Last().Peers {
+		sent := slices.Contains(heartbeats, storePair{from: n.ID, to: p.StoreID})
+		n.check(sent || p.StoreID == n.ID, "5e.7",
+			"a heartbeat to store %d in each tick, for region %d", p.StoreID, h.ID)
+	}
+}
+
+// crashHibernating crashes a store. Its regions must elect other leaders.
+func (w *world) crashHibernating(n *node) {
+	w.sayf("store %d crashes and stays down", n.ID)
+	n.Crash(storetest.KeepAll)
+	w.tickUntil("liveness", "5e.7", func() (*node, string) {
+		for _, h := range w.live() {
+			if len(h.Last().Conf.Voters) > 2 && w.leader(h) == nil {
+				return w.victim, fmt.Sprintf("region %d has a new leader", h.ID)
+			}
+		}
+		return nil, ""
+	})
+	n.start()
+}
+
+// follower is a voter that is cut off from its leader.
+type follower struct {
+	region *regionmodel.History
+	peer   region.Peer
+	heard  int // the tick of its leader's last sign of life
+}
+
+// silenceLeaders cuts the followers of hibernating regions off from their leaders, and disturbs
+// some of them. Each voter must campaign as if it had ticked since its leader's last sign of life.
+// Heartbeats of stores count as such, but only while the follower hibernates.
+func (w *world) silenceLeaders() {
+	const ticks = 3 * electionTicks
+	heard := 0
+	if w.c.OneIn(2) && !w.c.Large() {
+		w.sayf("from now on the network loses all messages but the heartbeats of stores")
+		w.Network = onlyStoreHeartbeats
+		heard = ticks
+	} else {
+		w.sayf("from now on the network loses all messages")
+		w.Network = storetest.DropAll
+	}
+	followers := w.followers(heard)
+	sentBefore := len(w.Sent)
+	for now := 0; now < ticks && followers != nil; now++ {
+		disturbed := explain.Pick(w.c, followers...)
+		if now < electionTicks && w.c.OneIn(2) {
+			w.disturb(disturbed.region, disturbed.peer)
+			w.add(", after " + count(now, "tick"))
+			disturbed.heard = min(disturbed.heard, now)
+			w.run(untilIdle)
+		}
+		w.tick(1)
+		for _, f := range followers {
+			if now+1 == f.heard+2*electionTicks {
+				w.nodeOf(f.peer).check(f.campaigns(w.Sent[sentBefore:]), "5e.6",
+					"after %d ticks, peer %d of region %d has campaigned: its timeout is over",
+					now+1, f.peer.ID, f.region.ID)
+			}
+		}
+	}
+	w.Network = w.deliver
+}
+
+func onlyStoreHeartbeats(m *replica.Message) storetest.Delivery {
+	if m.IsStoreHeartbeat() {
+		return storetest.Deliver
+	}
+	return storetest.Drop
+}
+
+// followers returns all voters that don't lead.
+func (w *world) followers(heard int) (list []*follower) {
+	for _, h := range w.live() {
+		for _, p := range h.Last().Peers {
+			if p.StoreID != w.leader(h).ID && slices.Contains(h.Last().Conf.Voters, p.ID) {
+				list = append(list, &follower{region: h, peer: p, heard: heard})
+			}
+		}
+	}
+	return list
+}
+
+// campaigns reports whether one of the messages is the follower's request for a pre-vote.
+func (f *follower) campaigns(sent []replica.Message) bool {
+	return slices.ContainsFunc(sent, func(m replica.Message) bool {
+		return m.From == f.peer && m.Raft.Type == raft.MsgPreVote
+	})
+}
+
+// disturb gives a follower a request or a message that wakes it, and is no sign of life of its
+// leader.
+func (w *world) disturb(h *regionmodel.History, to region.Peer) {
+	n := w.nodeOf(to)
+	s := h.Last()
+	kind := explain.Pick(w.c, 0, raft.MsgPreVote, raft.MsgPreVoteResp, raft.MsgAppResp, raft.MsgHeartbeatResp)
+	if kind == 0 {
+		n.read(h)
+		return
+	}
+	others := slices.DeleteFunc(slices.Clone(s.Peers), func(p region.Peer) bool { return p == to })
+	m := raftMessage(&s.Region, explain.Pick(w.c, others...), to, raft.Message{Type: kind, Term: n.View(h.ID).Term})
+	if kind == raft.MsgPreVote {
+		m.Raft.Term++
+		m.Raft.Index = s.Entry.Index
+		m.Raft.LogTerm = s.Entry.Term
+	}
+	w.sayf("%s", storetest.FormatMessage(&m))
+	w.Deliver(m)
+}

@@ -1,0 +1,225 @@
+// Node: a store and what the test knows about it. The checks before and after each effect.
+
+package storemodel
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/raftstore/raftlog"
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/kv/sim/regionmodel"
+	"tinykv/kv/sim/simstore"
+)
+
+// node is a store, and what the test knows about it. All maps are by region.
+type node struct {
+	*world
+	*storetest.Store
+
+	starts       int
+	down, paused bool
+	slow         []string // the kinds of jobs that wait
+	idle         bool     // it has handled all its input, so its views are its state
+
+	// What the disks hold now, what they hold durably, and what the running sync will make durable.
+	// A write replaces these maps and never changes them.
+	logs, durableLogs, syncingLogs          map[uint64]raftlog.State
+	records, durableRecords, syncingRecords map[uint64]record
+
+	owners []*regionmodel.State // for each key, the state that the data store has of it; or nil
+
+	files    []string // the snapshot files that no job installs, at the time filesAt
+	oldFiles []string // the same, at the tick before
+	filesAt  time.Duration
+
+	promised map[uint64]promise
+	sent     map[uint64]raftlog.Position // the last split or PrepareMerge that it has sent
+	gone     map[uint64]uint64           // peers up to this id are destroyed
+}
+
+// record is what the data store says about a region.
+type record struct {
+	replica.Record
+	applied uint64
+}
+
+func newNode(w *world, s *storetest.Store) *node {
+	return &node{world: w, Store: s, promised: map[uint64]promise{}, sent: map[uint64]raftlog.Position{}}
+}
+
+// nodeOf returns the store of a peer.
+func (w *world) nodeOf(p region.Peer) *node { return w.nodes[p.StoreID-1] }
+
+func (n *node) start() {
+	n.Start()
+	n.checkStart()
+}
+
+// checkStart reads and checks the disks of a store that has just started.
+func (n *node) checkStart() {
+	n.starts++
+	n.idle = false
+	n.records = nil
+	n.gone = map[uint64]uint64{}
+	n.files = nil
+	n.oldFiles = nil
+	n.filesAt = 0
+	n.readLogs()
+	n.checkData()
+	n.durableLogs = n.logs
+	n.durableRecords = n.records
+	for id, r := range n.records {
+		if r.Tombstone {
+			n.gone[id] = r.Peer.ID
+		} else {
+			n.gone[id] = r.Peer.ID - 1
+		}
+	}
+}
+
+// endFaults lets the store's loop and jobs run again, and allows it to start.
+func (n *node) endFaults() {
+	n.slow = nil
+	n.paused = false
+	n.down = false
+}
+
+// stepJobs lets each job take a step, except for some kinds. It reports whether any job has.
+func (n *node) stepJobs(except []string) (busy bool) {
+	for _, j := range slices.Clone(n.Jobs) {
+		if except != nil && slices.Contains(except, simstore.Name(j.Effect)) {
+			continue
+		}
+		busy = true
+		ended := j.Step()
+		n.afterStep(j.Effect, ended)
+	}
+	return busy
+}
+
+// afterStep checks the disks after the step of a job. A sync counts only for what was written
+// before it began.
+func (n *node) afterStep(job store.Effect, ended bool) {
+	switch job.(type) {
+	case store.SyncLog:
+		if n.syncingLogs != nil {
+			n.durableLogs = n.syncingLogs
+		}
+	case store.SyncData:
+		if n.syncingRecords != nil {
+			n.durableRecords = n.syncingRecords
+		}
+	case store.Apply:
+		n.checkData()
+	case store.Install:
+		n.checkData()
+		if ended {
+			n.durableRecords = n.records
+			n.syncingRecords = nil
+		}
+	}
+}
+
+// running returns the number of a store's jobs of kind E.
+func running[E store.Effect](n *node) (count int) {
+	for _, j := range n.Jobs {
+		if simstore.Is[E](j.Effect) {
+			count++
+		}
+	}
+	return count
+}
+
+// installations returns the effects of the installations that are running.
+func (n *node) installations() (list []store.Install) {
+	for _, j := range n.Jobs {
+		if install, ok := j.Effect.(store.Install); ok {
+			list = append(list, install)
+		}
+	}
+	return list
+}
+
+// before checks an effect that the store is about to carry out.
+func (n *node) before(e store.Effect) {
+	switch e := e.(type) {
+	case store.Send:
+		for i := range e.Messages {
+			n.checkMessage(&e.Messages[i])
+		}
+	case store.Publish:
+		for i := range e.Views {
+			n.checkUnchanged(&e.Views[i])
+		}
+	case store.WriteLog:
+		writesAgain := slices.ContainsFunc(n.Effects[1:], simstore.Is[store.WriteLog])
+		n.check(!writesAgain, "2ba.9", "one write to the log in a turn")
+	case store.SyncLog:
+		n.syncingLogs = n.logs
+	case store.SyncData:
+		n.check(running[store.SyncData](n) == 0, "2cb.10", "one sync of the data at a time")
+		n.syncingRecords = n.records
+	case store.Apply:
+		n.check(running[store.Apply](n) == 0, "5d.2", "one Apply at a time")
+	case store.Stream:
+		n.checkStream(&e.Header)
+	case store.Install:
+		n.checkInstall(&e)
+	}
+}
+
+func (n *node) checkStream(header *snapshot.Header) {
+	limit := n.cfg.Limits.WithDefaults().MaxSnapshots
+	n.checkInvariant("bounded", running[store.Stream](n) < limit, "2cc.2", "at most MaxSnapshots streams")
+	s := n.stateAt(header.RegionID, header.Position.Index)
+	describesState := s.Entry.Term == header.Position.Term && s.IsRegion(&header.Region) && s.HasConf(&header.ConfState)
+	n.check(describesState, "2cc.1", "a snapshot at %d describes %v", s.Entry.Index, s)
+}
+
+func (n *node) checkInstall(e *store.Install) {
+	recorded := n.durableLogs[e.RegionID].Install
+	n.check(recorded != nil && recorded.File == e.File, "2cc.7",
+		"the record of a snapshot is durable before its installation begins")
+	n.check(n.View(e.RegionID).Installing, "2cc.9", "the view shows an installation before it begins")
+	for _, other := range n.installations() {
+		n.check(other.RegionID != e.RegionID, "2cc.8", "one installation of region %d at a time", e.RegionID)
+	}
+	n.checkData()
+}
+
+// after checks an effect that the store has carried out.
+func (n *node) after(e store.Effect) {
+	switch e := e.(type) {
+	case store.WriteLog:
+		n.checkLogWrite(e.Durability == engine.Synced)
+	case store.WriteData:
+		n.checkDataWrite()
+		n.checkLeases()
+	case store.Publish:
+		for i := range e.Views {
+			n.checkView(&e.Views[i])
+		}
+		n.checkLeases()
+	case store.Answer:
+		for i := range e.Answers {
+			n.checkAnswer(&e.Answers[i])
+		}
+		n.checkLeases()
+	}
+}
+
+func (n *node) checkAnswer(a *replica.Answer) {
+	r := n.requests[a.ID]
+	if r.refusal != nil && r.at == n.Clock() && !r.refusal.matches(a.Err) {
+		want := fmt.Sprintf("%s fails with %s, for the store's present view", r.Name, r.refusal.name)
+		n.failf(r.refusal.rules, want, "%v", r.Request)
+	}
+	r.answered(a)
+}

@@ -1,0 +1,132 @@
+// The story of a case, and how a failure is reported.
+
+package storemodel
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/sim/regionmodel"
+	"tinykv/labs/tests/explain"
+	"tinykv/raft"
+)
+
+// sayf adds a step to the story.
+func (w *world) sayf(format string, args ...any) {
+	w.story = append(w.story, fmt.Sprintf(format, args...))
+	w.c.Logf("%s", w.story[len(w.story)-1])
+}
+
+// add appends a text to the last step.
+func (w *world) add(text string) {
+	if text != "" {
+		w.story[len(w.story)-1] += text
+		w.c.Logf("    %s", strings.TrimLeft(text, ",; "))
+	}
+}
+
+// count returns "1 tick" or "2 ticks".
+func count(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}
+
+// describeConfig lists the options that are on, each after a semicolon.
+func describeConfig(cfg *store.Config) (text string) {
+	if cfg.Raft.ReadMode == raft.ReadLease {
+		text += "; leases"
+	}
+	if cfg.Limits.CompactEntries > 0 {
+		text += "; short logs"
+	}
+	if cfg.AsyncApply {
+		text += "; AsyncApply"
+	}
+	if cfg.AsyncLogWrites {
+		text += "; AsyncLogWrites"
+	}
+	return text
+}
+
+// has reports whether the stage has this rule.
+func (w *world) has(id string) bool {
+	return slices.ContainsFunc(w.script.Rules, func(r explain.Rule) bool { return r.ID[len("INV-"):] == id })
+}
+
+// failf ends the case. rules lists the rules of all stages that demand want. format and args say
+// what holds instead.
+func (n *node) failf(rules, want, format string, args ...any) {
+	name := fmt.Sprint("store ", n.ID)
+	n.report(name, rules, name+": "+want, fmt.Sprintf(format, args...))
+}
+
+// fail is failf with the state of the store as what holds instead. The args belong to want.
+func (n *node) fail(rules, want string, args ...any) {
+	n.failf(rules, fmt.Sprintf(want, args...), "%s", strings.ReplaceAll(n.Store.String(), "; ", "\n    "))
+}
+
+// check calls fail unless ok.
+func (n *node) check(ok bool, rules, want string, args ...any) {
+	if !ok {
+		n.fail(rules, want, args...)
+	}
+}
+
+// named adds the name of an invariant to what must hold. The page of kv/sim lists the names.
+func named(invariant, want string) string { return want + " (invariant " + invariant + ")" }
+
+// failInvariant is fail for a check that the simulator makes, too.
+func (n *node) failInvariant(invariant, rules, want string, args ...any) {
+	n.fail(rules, "%s", named(invariant, fmt.Sprintf(want, args...)))
+}
+
+// checkInvariant calls failInvariant unless ok.
+func (n *node) checkInvariant(invariant string, ok bool, rules, want string, args ...any) {
+	if !ok {
+		n.failInvariant(invariant, rules, want, args...)
+	}
+}
+
+// require ends the case if the model has found a violation.
+func (n *node) require(v *regionmodel.Violation, rules string) {
+	if v != nil {
+		n.failf(rules, named(v.Invariant, v.Want), "%s", v.Got)
+	}
+}
+
+// report ends the case with its story, and with the last effects that mention about.
+func (w *world) report(about, rules, want, got string) {
+	steps := slices.Clone(w.story)
+	if w.Cluster != nil {
+		withHeartbeats := strings.Contains(strings.ToLower(want+got), "heartbeat")
+		for _, effect := range w.lastEffects(about, withHeartbeats) {
+			steps = append(steps, "    "+effect)
+		}
+	}
+	explain.Cite(w.c, w.script.Rules, rules, strings.Join(steps, "\n"), want, got)
+}
+
+func (w *world) lastEffects(about string, withHeartbeats bool) (effects []string) {
+	const shown = 10
+	for _, step := range w.Recorded() {
+		if strings.Contains(step, about) && (withHeartbeats || !strings.Contains(step, ": Heartbeat")) {
+			effects = append(effects, step)
+		}
+	}
+	effects = slices.Compact(effects)
+	return effects[max(0, len(effects)-shown):]
+}
+
+// reporter reports the failures that package storetest finds by itself.
+type reporter struct{ *world }
+
+func (r reporter) Broken(_ testing.TB, _, want, got string, _ ...string) { r.report("", "", want, got) }
+
+func (r reporter) Interrupted(_ testing.TB, what, _, want, got string) {
+	r.report("", "", want, what+": "+got)
+}

@@ -1,0 +1,172 @@
+// Requests, and the refusals that the contracts demand for them.
+
+package storemodel
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/region"
+	"tinykv/kv/sim/regionmodel"
+	"tinykv/labs/tests/explain"
+)
+
+// request is a client's request, and the check of its answer.
+type request struct {
+	*storetest.Request
+	node     *node
+	starts   int
+	regionID uint64
+	refusal  *refusal // if the store must refuse it, unless a tick comes first
+	at       time.Duration
+	answered func(a *replica.Answer)
+
+	write      *write // nil for other requests
+	leaderOnly bool   // it is a read that only a leader serves
+	cancelled  bool
+	waitsIn    uint64 // the peer's term when its store was first idle after the request
+}
+
+// pending returns the requests that wait for an answer, oldest first. A restart drops them.
+func (w *world) pending() []*request {
+	w.open = slices.DeleteFunc(w.open, func(r *request) bool { return r.Answered() || r.starts != r.node.starts })
+	return slices.Clone(w.open)
+}
+
+func (r *request) cancel() {
+	r.cancelled = true
+	r.node.Cancel(r.Request, r.regionID)
+}
+
+// refusal is the error that a contract demands.
+type refusal struct {
+	rules, name string
+	matches     func(error) bool
+}
+
+// refuseAs demands an error of type E.
+func refuseAs[E error](rules string) *refusal {
+	return refuseAsIf(rules, func(E) bool { return true })
+}
+
+// refuseAsIf demands an error of type E that satisfies a condition.
+func refuseAsIf[E error](rules string, condition func(E) bool) *refusal {
+	var e E
+	matches := func(err error) bool { return errors.As(err, &e) && condition(e) }
+	return &refusal{rules: rules, name: fmt.Sprintf("%T", e), matches: matches}
+}
+
+// refuseWith demands a certain error.
+func refuseWith(rules string, want error) *refusal {
+	matches := func(err error) bool { return errors.Is(err, want) }
+	return &refusal{rules: rules, name: want.Error(), matches: matches}
+}
+
+// question describes a request before it is sent.
+type question struct {
+	name       string
+	context    store.RequestContext
+	anyPeer    bool     // a follower may serve it
+	impossible *refusal // what even a leader must answer; nil if the request is possible
+}
+
+// request sends a request. event returns it, given its id. If the store is idle, its view says
+// which refusal is due.
+func (n *node) request(q question, event func(id uint64) store.Event) *request {
+	r := &request{
+		Request:  n.Request(q.name, event),
+		node:     n,
+		starts:   n.starts,
+		regionID: q.context.RegionID,
+		at:       n.Clock(),
+		answered: func(*replica.Answer) {},
+	}
+	n.requests[r.ID] = r
+	n.open = append(n.open, r)
+	n.sayf("store %d: %s", n.ID, r.Name)
+	if !n.Running() {
+		r.starts = -1
+	}
+	if n.idle {
+		r.refusal = n.dueRefusal(q)
+	}
+	n.idle = false
+	return r
+}
+
+// dueRefusal returns the refusal that the store's view demands for a request, or nil.
+func (n *node) dueRefusal(q question) *refusal {
+	const wrongPeer = "2bb.1 2bc.6 5c.5"
+	rc := q.context
+	v := n.View(rc.RegionID)
+	switch {
+	case v.Peer.ID == 0 || destroyed(&v):
+		return nil
+	case n.records[rc.RegionID].Merging != nil && !v.Installing:
+		return refuseAs[*region.BusyError]("3bc.2")
+	case len(v.Region.Peers) == 0 || v.Removed:
+		return refuseAs[*region.NotFoundError](wrongPeer)
+	case rc.PeerID != 0 && rc.PeerID != v.Peer.ID:
+		return refuseAs[*region.PeerNotMatchError](wrongPeer)
+	case rc.Epoch != region.Epoch{} && rc.Epoch != v.Region.Epoch:
+		return refuseAsIf(wrongPeer, func(e *region.EpochNotMatchError) bool {
+			return len(e.Current) > 0 && e.Current[0].Epoch == v.Region.Epoch
+		})
+	case v.Installing:
+		return refuseAs[*region.BusyError]("2cc.9")
+	case !v.Leads() && (!q.anyPeer || v.Leader.ID == 0):
+		return refuseAsIf("2bb.2 2bc.6 5c.5", func(e *region.NotLeaderError) bool { return e.Leader == v.Leader })
+	}
+	return q.impossible
+}
+
+// isUndetermined reports whether an answer leaves open if the request takes effect.
+func isUndetermined(err error) bool { return errors.As(err, new(*region.UndeterminedError)) }
+
+// known returns the region as the store knows it, or else as it is.
+func (n *node) known(h *regionmodel.History) region.Region {
+	if r := n.View(h.ID).Region; len(r.Peers) > 0 {
+		return r
+	}
+	return h.Last().Region
+}
+
+// context returns the context of a client that knows what the store knows.
+func (n *node) context(h *regionmodel.History) store.RequestContext {
+	rc := n.Context(h.ID)
+	rc.Epoch = n.known(h).Epoch
+	return rc
+}
+
+// asked draws the store that gets a request, usually the leader.
+func (w *world) asked(h *regionmodel.History) *node {
+	if n := w.leader(h); !w.c.OneIn(6) && n != nil {
+		return n
+	}
+	return w.victim
+}
+
+// oddContext draws a context that may name another epoch or peer. It also returns the difference in
+// words.
+func (n *node) oddContext(h *regionmodel.History) (store.RequestContext, string) {
+	rc := n.context(h)
+	switch n.c.IntN(12) {
+	case 8:
+		rc.PeerID = explain.Pick(n.c, h.Last().Peers...).ID
+		return rc, fmt.Sprint(", for peer ", rc.PeerID)
+	case 9:
+		rc.Epoch = explain.Pick(n.c, h.States...).Epoch
+	case 10:
+		rc.Epoch.ConfVer++
+	case 11:
+		rc.Epoch.Version++
+	default:
+		return rc, ""
+	}
+	return rc, fmt.Sprint(", at epoch ", rc.Epoch)
+}

@@ -1,0 +1,262 @@
+// World: the cluster of one case, and how its stores take turns.
+
+package storemodel
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+
+	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/store"
+	"tinykv/kv/raftstore/store/storetest"
+	"tinykv/kv/sim/regionmodel"
+	"tinykv/labs/tests/explain"
+	"tinykv/raft"
+)
+
+// world is one generated case.
+type world struct {
+	*storetest.Cluster
+	c      *explain.Case
+	script Script
+	cfg    store.Config
+	size   size
+	keys   []string // the keys of all writes and splits, ascending
+	nodes  []*node
+	cuts   []link
+	serial uint64 // numbers values, starts, regions and peers
+	story  []string
+
+	changesMembers bool // a membership change has been requested
+
+	// Most events concern the same store and the same region as the last one, so that they add up.
+	victim *node
+	region *regionmodel.History
+
+	model    *regionmodel.Model
+	writes   map[string]*write // by value
+	requests map[uint64]*request
+	open     []*request // see pending
+	writesTo [][]int    // for each key, the numbers of its writes (regionmodel.State.LastWrite)
+	seen     versions   // clients have seen these, so no read may return older ones
+}
+
+// link is a fault of the network. It affects the messages from and to one store: of one region and
+// type, or of all if these are 0.
+type link struct {
+	store, region uint64
+	kind          raft.MessageType
+	delivery      storetest.Delivery
+}
+
+// newWorld draws a cluster, and elects its leaders. A quiet cluster records no effects.
+func newWorld(c *explain.Case, s Script, quiet bool) *world {
+	w := &world{c: c, script: s, writes: map[string]*write{}, requests: map[uint64]*request{}}
+	w.size = explain.Grows(c, sizes...)
+	w.serial = 10 + uint64(w.size.regions) // above the ids of the first regions
+	w.drawConfig()
+	options := w.drawOptions()
+	options.Quiet = quiet
+	w.sayf("%s on %s, and an empty store%s", count(options.Regions, "region"), count(options.Stores, "store"),
+		describeConfig(&w.cfg))
+
+	w.Cluster = storetest.New(c, options)
+	w.Network = w.deliver
+	w.ChunkBytes = explain.Pick(c, 0, 20)
+	w.Before = func(s *storetest.Store, e store.Effect) { w.nodes[s.ID-1].before(e) }
+	w.After = func(s *storetest.Store, e store.Effect) { w.nodes[s.ID-1].after(e) }
+	w.keys = w.allKeys()
+	w.writesTo = make([][]int, len(w.keys))
+	w.seen = make(versions, len(w.keys))
+	w.model = regionmodel.New(w.Regions())
+	for _, s := range w.Stores {
+		n := newNode(w, s)
+		w.nodes = append(w.nodes, n)
+		n.checkStart()
+	}
+	w.victim = w.nodes[options.Stores-1]
+	w.region = w.model.Region(1)
+
+	w.sayf("ticks until all regions have leaders")
+	w.tickUntil("liveness", "2ba.11 2bc.10", w.lacksLeader)
+	if w.size.keys > 0 {
+		w.fill()
+	}
+	return w
+}
+
+// drawConfig draws the configuration that all stores share.
+func (w *world) drawConfig() {
+	w.cfg.Raft.ElectionTicks = electionTicks
+	if w.c.OneIn(2) && w.size.turns == 0 { // with a lease, no batches of reads pile up
+		w.cfg.Raft.ReadMode = raft.ReadLease
+	}
+	if w.c.IntN(4) > 0 {
+		w.cfg.Limits = replica.Limits{
+			CompactEntries: compactEntries,
+			MaxLagEntries:  compactEntries,
+			MaxSnapshots:   1 + w.c.IntN(2),
+		}
+	}
+	w.cfg.AsyncApply = w.c.OneIn(4)
+	w.cfg.AsyncLogWrites = w.c.OneIn(5)
+	if w.script.Config != nil {
+		w.script.Config(&w.cfg)
+	}
+}
+
+func (w *world) drawOptions() storetest.Options {
+	stores := explain.Pick(w.c, 3, 3, 3, 2, 1)
+	if w.c.Large() {
+		stores = cmp.Or(w.size.stores, explain.Pick(w.c, 3, 3, 3, 5))
+	}
+	return storetest.Options{
+		Stores:     stores,
+		Spares:     1,
+		Regions:    cmp.Or(w.size.regions, explain.Pick(w.c, 1, 2, 2, 3)),
+		CacheBytes: explain.Pick[uint64](w.c, 0, 1, 150),
+		Rule:       reporter{w},
+		Config:     w.configure,
+	}
+}
+
+// configure gives a store that starts the shared configuration, and new randomness.
+func (w *world) configure(cfg *store.Config) {
+	w.serial++
+	cfg.Rand = rand.New(rand.NewPCG(w.serial, 1))
+	cfg.Raft = w.cfg.Raft
+	cfg.Limits = w.cfg.Limits
+	cfg.HibernateTicks = w.cfg.HibernateTicks
+	cfg.AsyncApply = w.cfg.AsyncApply
+	cfg.AsyncLogWrites = w.cfg.AsyncLogWrites
+}
+
+// focus restarts the stores that have just crashed, and may turn to another store or region.
+func (w *world) focus() {
+	for _, n := range w.nodes {
+		if !n.Running() && !n.down {
+			n.start()
+		}
+	}
+	if n := explain.Pick(w.c, w.nodes...); w.c.OneIn(6) {
+		w.victim = n
+	}
+	if h := explain.Pick(w.c, w.live()...); w.c.OneIn(3) || w.region.IsMerged() {
+		w.region = h
+	}
+}
+
+// live returns the regions that weren't merged into others, oldest first.
+func (w *world) live() (list []*regionmodel.History) {
+	for _, h := range w.model.All {
+		if !h.IsMerged() {
+			list = append(list, h)
+		}
+	}
+	return list
+}
+
+// leader returns the running store that leads a region in the highest term, or nil.
+func (w *world) leader(h *regionmodel.History) (newest *node) {
+	for _, n := range w.nodes {
+		if n.Leads(h.ID) && (newest == nil || n.View(h.ID).Term > newest.View(h.ID).Term) {
+			newest = n
+		}
+	}
+	return newest
+}
+
+// affects reports whether the fault concerns a message.
+func (l link) affects(m *replica.Message) bool {
+	ofStore := m.From.StoreID == l.store || m.To.StoreID == l.store
+	ofRegion := l.region == 0 || l.region == m.RegionID
+	ofKind := l.kind == 0 || l.kind == m.Raft.Type
+	return ofStore && ofRegion && ofKind
+}
+
+// deliver is the cluster's Network.
+func (w *world) deliver(m *replica.Message) storetest.Delivery {
+	for _, l := range w.cuts {
+		if l.affects(m) {
+			return l.delivery
+		}
+	}
+	return storetest.Deliver
+}
+
+// run gives each store some turns, or runs them until they are idle. No time passes.
+func (w *world) run(turns int) {
+	for _, n := range w.nodes {
+		n.idle = false
+	}
+	limit := turns
+	if turns == untilIdle && w.c.Large() { // a store may take a turn for each pair or request
+		limit += 3 * (len(w.keys) + len(w.requests))
+	}
+	for range limit {
+		if !w.takeTurns() {
+			w.checkAllIdle()
+			return
+		}
+	}
+	w.victim.checkInvariant("rest", turns < untilIdle, "2ba.11", "the stores become idle while no time passes")
+}
+
+// takeTurns gives each store one turn, and each job one step. It reports whether any had work.
+func (w *world) takeTurns() (busy bool) {
+	for _, n := range w.nodes {
+		if !n.paused && n.Turn() {
+			n.FinishTurn()
+			busy = true
+		}
+		if n.stepJobs(n.slow) {
+			busy = true
+		}
+	}
+	return busy
+}
+
+func (w *world) checkAllIdle() {
+	for _, n := range w.nodes {
+		n.idle = n.Running() && !n.paused
+		if n.idle {
+			n.checkIdle()
+		}
+	}
+}
+
+// tick lets time pass on all stores, as leases require.
+func (w *world) tick(ticks int) {
+	for range ticks {
+		for _, n := range w.nodes {
+			n.Store.Tick()
+		}
+		w.run(untilIdle)
+	}
+}
+
+// goal returns the first thing that is still missing, and the store that lacks it. The text is
+// empty if nothing is missing.
+type goal func() (*node, string)
+
+// tickUntil lets time pass until a goal is reached. Otherwise the invariant is broken.
+func (w *world) tickUntil(invariant, rules string, missing goal) {
+	for ticks := 1; ; ticks++ {
+		w.tick(1)
+		n, want := missing()
+		if want == "" {
+			return
+		}
+		n.checkInvariant(invariant, ticks < 50*electionTicks, rules, "after %d ticks: %s", ticks, want)
+	}
+}
+
+func (w *world) lacksLeader() (*node, string) {
+	for _, h := range w.live() {
+		if w.leader(h) == nil {
+			return w.victim, fmt.Sprintf("region %d has a leader", h.ID)
+		}
+	}
+	return nil, ""
+}
