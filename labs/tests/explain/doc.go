@@ -5,7 +5,7 @@
 //	    done:     Write{put default "k" = ""}; s := Snapshot(); s.Get(default, "k")
 //	    expected: the value "", and no error
 //	    got:      error: engine: key not found
-//	    replay:   make project1a RUN=TestModel SEED=7
+//	    replay:   make project1a RUN=TestGeneratedHistories SEED=7
 //
 // Invariants:
 //
