@@ -219,6 +219,9 @@ func (p processes) AddStore(ctx context.Context) (id uint64, err error) {
 	return p.Cluster.AddStore(ctx)
 }
 
+// Restart implements shell.Processes.
+func (p processes) Restart(ctx context.Context, id uint64) error { return p.Cluster.Restart(ctx, id) }
+
 // List implements shell.Processes.
 func (p processes) List(ctx context.Context) []shell.Process {
 	var list []shell.Process

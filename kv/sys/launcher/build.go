@@ -4,8 +4,11 @@ package launcher
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"strings"
 )
 
@@ -18,4 +21,29 @@ func Build(ctx context.Context, root, output string, packages ...string) error {
 		return fmt.Errorf("build %s in %s: %w\n%s", strings.Join(packages, " and "), root, err, messages)
 	}
 	return nil
+}
+
+// BuildKV compiles the program kv into dir, which is an absolute path. The working directory must
+// be inside TinyKV's tree, in any of its modules.
+func BuildKV(ctx context.Context, dir string) (Program, error) {
+	root, err := findRoot()
+	if err != nil {
+		return Program{}, err
+	}
+	path := filepath.Join(dir, "kv")
+	return Program{Command: []string{path}}, Build(ctx, root, path, "./kv")
+}
+
+// findRoot returns the nearest directory above the working directory that has the source of kv.
+func findRoot() (string, error) {
+	dir, err := os.Getwd()
+	if err != nil {
+		return "", err
+	}
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "kv", "main.go")); err == nil {
+			return dir, nil
+		}
+	}
+	return "", errors.New("cannot find the source of kv: run this inside TinyKV's tree")
 }

@@ -1,12 +1,19 @@
 // Package launcher runs servers as child processes, for "kv play", tests and benchmarks. It also
 // builds them, and reserves their ports.
 //
+// A Process is any server:
+//
 //	Start ──► standard output: a line "ready NAME=VALUE ..." when the server serves ──► AwaitReady
 //	          standard error:  appended to a file                                   ──► Log, LastLine
-//	          standard input:  a pipe that closes when this process ends            ──► ExitWithParent, in the server
+//	          standard input:  a pipe that closes when this process ends            ──► ExitWithParent
 //
-// The package imports only the standard library. So modules that link TiKV's protocol types can use
-// it, too (kv/tests/interop).
+// A Cluster is the processes of one database. It kills, pauses, isolates and restarts them:
+//
+//	Cluster ──┬── kv scheduler, one or several
+//	          └── kv serve, for each store ◄── its status page: who leads? which links are cut?
+//
+// The package imports only the standard library, and reaches the servers only through their flags
+// and through HTTP. So modules that link TiKV's protocol types can use it, too (kv/tests/interop).
 //
 // # Invariants
 //
@@ -14,11 +21,14 @@
 //  2. No server outlives this process, even if this process is killed. On systems other than Linux,
 //     that needs a server that calls ExitWithParent and is not paused.
 //  3. Two reservations never have the same port, even in different processes.
+//  4. A server of a cluster keeps its addresses while the cluster exists, also while it is dead.
 //
 // # Example
 //
-//	p, err := launcher.Start(launcher.Program{Command: []string{"bin/kv"}}, "store.log", "serve", "--data-dir", "data")
-//	defer p.Kill()
-//	fields, err := p.AwaitReady(ctx) // fields["scheduler"] is the address for clients
-//	err = p.Stop(ctx)
+//	kv, err := launcher.BuildKV(ctx, dir)
+//	c, err := launcher.StartCluster(ctx, launcher.ClusterConfig{Dir: dir, Program: kv, Stores: 3})
+//	defer c.Close()
+//	leader, err := c.Leader(ctx) // clients connect to c.SchedulerAddr()
+//	err = c.Kill(leader)
+//	err = c.Restart(ctx, leader)
 package launcher

@@ -33,6 +33,32 @@ type Program struct {
 	Env     []string // in addition to the environment of this process
 }
 
+// command returns the command that runs the program with arguments. The end of ctx kills it.
+func (p Program) command(ctx context.Context, args []string) (*exec.Cmd, error) {
+	if len(p.Command) == 0 {
+		path, err := os.Executable()
+		if err != nil {
+			return nil, fmt.Errorf("cannot find this program to start it again: %w", err)
+		}
+		p.Command = []string{path}
+	}
+	cmd := exec.CommandContext(ctx, p.Command[0], slices.Concat(p.Command[1:], args)...)
+	cmd.Env = slices.Concat(os.Environ(), p.Env)
+	return cmd, nil
+}
+
+// run runs a command that is not a server, and waits for its end. An error has its output.
+func (p Program) run(ctx context.Context, args ...string) error {
+	cmd, err := p.command(ctx, args)
+	if err != nil {
+		return err
+	}
+	if output, err := cmd.CombinedOutput(); err != nil {
+		return fmt.Errorf("%w: %s", err, output)
+	}
+	return nil
+}
+
 // Process is a server that runs, or has run. Its methods may be called from any goroutine.
 type Process struct {
 	cmd    *exec.Cmd
@@ -58,18 +84,12 @@ var parentThread = sync.OnceValue(func() chan<- func() {
 // Start starts a program with arguments, and doesn't wait until it serves. Its log is appended to a
 // file.
 func Start(p Program, log string, args ...string) (*Process, error) {
-	if len(p.Command) == 0 {
-		path, err := os.Executable()
-		if err != nil {
-			return nil, fmt.Errorf("cannot find this program to start it again: %w", err)
-		}
-		p.Command = []string{path}
+	cmd, err := p.command(context.Background(), args)
+	if err != nil {
+		return nil, err
 	}
-	child := &Process{
-		cmd: exec.Command(p.Command[0], slices.Concat(p.Command[1:], args)...), log: log,
-		ready: make(chan string, 1), exited: make(chan struct{}),
-	}
-	child.cmd.Env = slices.Concat(os.Environ(), []string{childVariable + "=1"}, p.Env)
+	cmd.Env = append(cmd.Env, childVariable+"=1")
+	child := &Process{cmd: cmd, log: log, ready: make(chan string, 1), exited: make(chan struct{})}
 	bindToParent(child.cmd)
 	file, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {

@@ -15,7 +15,6 @@ import (
 	clientv3 "go.etcd.io/etcd/client/v3"
 
 	"tinykv/kv/client"
-	"tinykv/kv/sys/launcher"
 	"tinykv/kv/tools/play"
 )
 
@@ -73,7 +72,7 @@ func startCluster(b *testing.B, reads string) *play.Cluster {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	c, err := play.Start(ctx, play.Config{
-		Dir: b.TempDir(), Stores: 3, Program: launcher.Program{Command: []string{binary}},
+		Dir: b.TempDir(), Stores: 3, Program: kv,
 		TickInterval: 100 * time.Millisecond,
 		// Each benchmark chooses its regions, so none splits by load.
 		Flags: []string{

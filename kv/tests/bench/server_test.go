@@ -8,19 +8,19 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"tinykv/kv/sys/launcher"
 )
 
-// binary is the program kv, built once for all benchmarks.
-var binary string
+// kv is the program of our servers, built once for all benchmarks.
+var kv launcher.Program
 
 func TestMain(m *testing.M) {
 	beMember()
@@ -29,9 +29,8 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}
-	binary = filepath.Join(dir, "kv")
 	code := 1
-	if err := launcher.Build(context.Background(), "../../..", binary, "./kv"); err != nil {
+	if kv, err = launcher.BuildKV(context.Background(), dir); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 	} else {
 		code = m.Run()
@@ -48,13 +47,19 @@ type process struct {
 // startServer runs a server in a directory of its own until the benchmark ends.
 func startServer(b *testing.B, engine string) process {
 	b.Helper()
-	fields, err := start(b, launcher.Program{Command: []string{binary}}, "serve", "--data-dir",
-		filepath.Join(b.TempDir(), "data"),
-		"--engine", engine, "--log-level", "error", "--addr", "127.0.0.1:0", "--scheduler-addr", "127.0.0.1:0",
-		"--status-addr", "127.0.0.1:0",
-	).AwaitReady(b.Context())
+	c, err := launcher.StartCluster(b.Context(), launcher.ClusterConfig{
+		Dir:        b.TempDir(),
+		Program:    kv,
+		Stores:     1,
+		Standalone: true,
+		StoreFlags: []string{"--engine", engine, "--log-level", "error"},
+	})
 	require.NoError(b, err)
-	return process{scheduler: fields["scheduler"], status: fields["status"]}
+	b.Cleanup(func() {
+		assert.NoError(b, c.Shutdown(context.Background()), c.Log())
+		c.Close()
+	})
+	return process{scheduler: c.SchedulerAddr(), status: c.StatusAddr(1)}
 }
 
 // used is what the server has used since its start.

@@ -16,8 +16,8 @@ import (
 // every key may have a TTL, so both kinds of client see the same data.
 func TestClientWithTTLs(t *testing.T) {
 	server := start(t, "pebble")
-	plain := connect(t, server.Scheduler)
-	client, err := rawkv.NewClientWithOpts(t.Context(), []string{server.Scheduler},
+	plain := connect(t, server.SchedulerAddr())
+	client, err := rawkv.NewClientWithOpts(t.Context(), []string{server.SchedulerAddr()},
 		rawkv.WithAPIVersion(kvrpcpb.APIVersion_V1TTL))
 	check(t, err)
 	defer client.Close()
@@ -39,7 +39,7 @@ func TestClientWithAPIV2IsRefusedAtOnce(t *testing.T) {
 	server := start(t, "pebble")
 	ctx, cancel := context.WithTimeout(t.Context(), prompt)
 	defer cancel()
-	client, err := rawkv.NewClientWithOpts(ctx, []string{server.Scheduler},
+	client, err := rawkv.NewClientWithOpts(ctx, []string{server.SchedulerAddr()},
 		rawkv.WithAPIVersion(kvrpcpb.APIVersion_V2), rawkv.WithKeyspace("tenant"))
 	if err == nil {
 		client.Close()

@@ -42,8 +42,8 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 	ttl := atomic.SwapUint64(&transaction.ManagedLockTTL, 100) // the lifetime of pessimistic locks, in milliseconds
 	defer atomic.StoreUint64(&transaction.ManagedLockTTL, ttl)
 	cluster := startCluster(t)
-	dying := transactional(t, cluster.Scheduler)
-	store := transactional(t, cluster.Scheduler)
+	dying := transactional(t, cluster.SchedulerAddr())
+	store := transactional(t, cluster.SchedulerAddr())
 	_, err := store.SplitRegions(t.Context(), keysOf("dead/1", "dead/2"), false, nil)
 	require.NoError(t, err)
 

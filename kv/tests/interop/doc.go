@@ -10,7 +10,7 @@
 //
 // It is a module of its own, so that users of the servers don't download a client's dependencies.
 // And one process can't link two sets of messages with the same names: this module links TiKV's,
-// and starts our servers as processes (package process).
+// and starts our servers as processes (package launcher).
 //
 //	cd kv/tests/interop
 //	go test -count=1 ./...           everything: some minutes

@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
 
-	"tinykv/kv/tests/interop/process"
+	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
-func etcdClient(t *testing.T, certificates *process.Certificates, schedulers ...string) *clientv3.Client {
+func etcdClient(t *testing.T, certificates *launcher.Certificates, schedulers ...string) *clientv3.Client {
 	t.Helper()
 	client, err := clientv3.New(clientv3.Config{Endpoints: schedulers, DialTimeout: prompt, TLS: certificates.Config()})
 	require.NoError(t, err)
@@ -25,7 +25,7 @@ func etcdClient(t *testing.T, certificates *process.Certificates, schedulers ...
 
 func TestEtcdClient(t *testing.T) {
 	server := start(t, "pebble")
-	etcd := etcdClient(t, nil, server.Scheduler)
+	etcd := etcdClient(t, nil, server.SchedulerAddr())
 	ctx, cancel := context.WithTimeout(t.Context(), recovery)
 	defer cancel()
 
@@ -45,25 +45,25 @@ func TestEtcdClient(t *testing.T) {
 	assert.Equal(t, "w", string(got.Kvs[0].Value))
 
 	check(t, etcd.Sync(ctx)) // replaces the endpoints with the members' addresses
-	assert.Equal(t, []string{"http://" + server.Scheduler}, etcd.Endpoints())
+	assert.Equal(t, []string{"http://" + server.SchedulerAddr()}, etcd.Endpoints())
 }
 
 func TestClientsAndStoresFollowTheSchedulersLeader(t *testing.T) {
 	t.Parallel() // it mostly waits
-	killSchedulerLeaders(t, process.ClusterOptions{Schedulers: 3})
+	killSchedulerLeaders(t, launcher.ClusterConfig{Schedulers: 3})
 }
 
 // killSchedulerLeaders checks that the clients of TiKV and of etcd, and the stores, continue when
 // the leader of the schedulers is killed.
-func killSchedulerLeaders(t *testing.T, o process.ClusterOptions) {
+func killSchedulerLeaders(t *testing.T, o launcher.ClusterConfig) {
 	cluster := startClusterWith(t, o)
-	store := transactional(t, cluster.Schedulers()...)
-	etcd := etcdClient(t, o.TLS, cluster.Schedulers()...)
+	store := transactional(t, cluster.SchedulerAddrs()...)
+	etcd := etcdClient(t, o.TLS, cluster.SchedulerAddrs()...)
 	pd := store.GetPDClient()
 	last := uint64(0)
 	for range 2 {
 		_, leader, _ := strings.Cut(pd.GetLeaderURL(), "://")
-		cluster.KillScheduler(leader)
+		check(t, cluster.KillScheduler(leader))
 		killed := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), 2*recovery)
 		commitPairs(t, store, "k", "v")
@@ -84,6 +84,6 @@ func killSchedulerLeaders(t *testing.T, o process.ClusterOptions) {
 		_, err := store.SplitRegions(ctx, [][]byte{[]byte(time.Now().String())}, false, nil)
 		check(t, err)
 		cancel()
-		check(t, cluster.StartSchedulers())
+		check(t, cluster.StartSchedulers(t.Context()))
 	}
 }

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
-	"tinykv/kv/tests/interop/process"
+	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
 // pause is how long a store is paused: several election timeouts, but less than the client's
@@ -24,50 +24,50 @@ const pause = 4 * time.Second
 // faults happen one by one, under load.
 var faults = []struct {
 	name string
-	make func(t *testing.T, c *process.Cluster, l *load)
+	make func(t *testing.T, c *launcher.Cluster, l *load)
 }{
-	{"a_follower_is_killed", func(t *testing.T, c *process.Cluster, l *load) {
+	{"a_follower_is_killed", func(t *testing.T, c *launcher.Cluster, l *load) {
 		killed(t, c, l, othersOf(c, leaderOf(t, c))[:1])
 	}},
-	{"the_leader_is_killed", func(t *testing.T, c *process.Cluster, l *load) {
+	{"the_leader_is_killed", func(t *testing.T, c *launcher.Cluster, l *load) {
 		killed(t, c, l, []uint64{leaderOf(t, c)})
 	}},
-	{"two_of_three_are_killed", func(t *testing.T, c *process.Cluster, l *load) {
+	{"two_of_three_are_killed", func(t *testing.T, c *launcher.Cluster, l *load) {
 		restarted(t, c, othersOf(c, 1), c.Kill)
 	}},
-	{"all_are_killed", func(t *testing.T, c *process.Cluster, l *load) { restarted(t, c, c.IDs(), c.Kill) }},
-	{"the_leader_is_stopped", func(t *testing.T, c *process.Cluster, l *load) {
-		restarted(t, c, []uint64{leaderOf(t, c)}, func(id uint64) { check(t, c.StopStore(id)) })
+	{"all_are_killed", func(t *testing.T, c *launcher.Cluster, l *load) { restarted(t, c, c.Stores(), c.Kill) }},
+	{"the_leader_is_stopped", func(t *testing.T, c *launcher.Cluster, l *load) {
+		restarted(t, c, []uint64{leaderOf(t, c)}, stopper(t, c))
 	}},
-	{"all_are_stopped", func(t *testing.T, c *process.Cluster, l *load) {
-		restarted(t, c, c.IDs(), func(id uint64) { check(t, c.StopStore(id)) })
+	{"all_are_stopped", func(t *testing.T, c *launcher.Cluster, l *load) {
+		restarted(t, c, c.Stores(), stopper(t, c))
 	}},
-	{"leadership_is_transferred_repeatedly", func(t *testing.T, c *process.Cluster, l *load) {
+	{"leadership_is_transferred_repeatedly", func(t *testing.T, c *launcher.Cluster, l *load) {
 		for range 6 {
 			transfer(t, c)
 			t.Logf("the clients continued after %v", l.awaitProgress(t, recovery).Round(time.Millisecond))
 		}
 	}},
-	{"the_leader_changes_without_a_scheduler", func(t *testing.T, c *process.Cluster, l *load) {
-		c.KillScheduler(c.Scheduler)
+	{"the_leader_changes_without_a_scheduler", func(t *testing.T, c *launcher.Cluster, l *load) {
+		check(t, c.KillScheduler(c.SchedulerAddr()))
 		old := leaderOf(t, c)
 		check(t, c.Pause(old))
 		leaderOf(t, c)          // the new leader, because the old one doesn't respond
 		check(t, c.Resume(old)) // the client finds the leader only by the stores' hints
 		l.awaitProgress(t, recovery)
-		check(t, c.StartSchedulers())
+		check(t, c.StartSchedulers(t.Context()))
 	}},
-	{"a_follower_is_paused", func(t *testing.T, c *process.Cluster, l *load) {
+	{"a_follower_is_paused", func(t *testing.T, c *launcher.Cluster, l *load) {
 		paused(t, c, othersOf(c, leaderOf(t, c))[0])
 	}},
-	{"the_leader_is_paused", func(t *testing.T, c *process.Cluster, l *load) { paused(t, c, leaderOf(t, c)) }},
+	{"the_leader_is_paused", func(t *testing.T, c *launcher.Cluster, l *load) { paused(t, c, leaderOf(t, c)) }},
 	{"a_paused_leader_is_superseded", superseded},
 }
 
 func TestClientContinuesDuringFaults(t *testing.T) {
 	t.Parallel() // it mostly waits
 	cluster := startCluster(t)
-	l := startLoad(t, connect(t, cluster.Scheduler))
+	l := startLoad(t, connect(t, cluster.SchedulerAddr()))
 	l.awaitProgress(t, recovery)
 	for _, fault := range faults {
 		t.Run(fault.name, func(t *testing.T) {
@@ -85,27 +85,32 @@ func TestClientContinuesDuringFaults(t *testing.T) {
 }
 
 // killed kills stores, and restarts them when the clients have continued without them.
-func killed(t *testing.T, c *process.Cluster, l *load, ids []uint64) {
+func killed(t *testing.T, c *launcher.Cluster, l *load, ids []uint64) {
 	t.Helper()
 	for _, id := range ids {
-		c.Kill(id)
+		check(t, c.Kill(id))
 	}
 	t.Logf("the clients continued after %v", l.awaitProgress(t, recovery).Round(time.Millisecond))
-	check(t, c.StartStores(ids...))
+	check(t, c.Restart(t.Context(), ids...))
 }
 
 // restarted ends stores with end and starts them again.
-func restarted(t *testing.T, c *process.Cluster, ids []uint64, end func(id uint64)) {
+func restarted(t *testing.T, c *launcher.Cluster, ids []uint64, end func(id uint64) error) {
 	t.Helper()
 	for _, id := range ids {
-		end(id)
+		check(t, end(id))
 	}
-	check(t, c.StartStores(ids...))
+	check(t, c.Restart(t.Context(), ids...))
+}
+
+// stopper returns a function that stops a store with SIGTERM.
+func stopper(t *testing.T, c *launcher.Cluster) func(id uint64) error {
+	return func(id uint64) error { return c.Stop(t.Context(), id) }
 }
 
 // paused pauses a store. Its requests wait, and the other stores elect a leader. When it continues,
 // it must notice that.
-func paused(t *testing.T, c *process.Cluster, id uint64) {
+func paused(t *testing.T, c *launcher.Cluster, id uint64) {
 	t.Helper()
 	check(t, c.Pause(id))
 	time.Sleep(pause) // the length of the fault
@@ -115,13 +120,13 @@ func paused(t *testing.T, c *process.Cluster, id uint64) {
 // superseded pauses the leader until another store leads and has acknowledged writes. The clients
 // of the load still send their requests to the old leader. When it continues, it finds these
 // requests before it hears from the new leader.
-func superseded(t *testing.T, c *process.Cluster, l *load) {
+func superseded(t *testing.T, c *launcher.Cluster, l *load) {
 	t.Helper()
 	old := leaderOf(t, c)
 	check(t, c.Pause(old))
 	leaderOf(t, c) // the new leader, because the old one doesn't respond
 	secret := &counter{key: []byte("secret")}
-	other := connect(t, c.Scheduler)
+	other := connect(t, c.SchedulerAddr())
 	for n := range int64(20) {
 		secret.writers[0].begun.Store(n + 1)
 		check(t, other.Put(t.Context(), secret.key, fmt.Append(nil, 0, " ", n+1)))
@@ -139,7 +144,7 @@ func superseded(t *testing.T, c *process.Cluster, l *load) {
 
 // transfer transfers leadership to another store and waits for it. It asks again, because another
 // transfer or an election can get in the way.
-func transfer(t *testing.T, c *process.Cluster) {
+func transfer(t *testing.T, c *launcher.Cluster) {
 	t.Helper()
 	to := othersOf(c, leaderOf(t, c))[0]
 	eventually(t, recovery, fmt.Sprintf("store %d leads", to), func() bool {
@@ -147,14 +152,16 @@ func transfer(t *testing.T, c *process.Cluster) {
 		if from == to {
 			return true
 		}
-		if err := c.Transfer(t.Context(), from, to); err != nil {
-			t.Log(err)
+		for region, leader := range c.Leaders(t.Context()) {
+			if leader == from {
+				try(t, c, "transfer", region, to)
+			}
 		}
 		return false
 	})
 }
 
-func leaderOf(t *testing.T, c *process.Cluster) uint64 {
+func leaderOf(t *testing.T, c *launcher.Cluster) uint64 {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), recovery)
 	defer cancel()
@@ -164,8 +171,8 @@ func leaderOf(t *testing.T, c *process.Cluster) uint64 {
 }
 
 // othersOf returns all stores except one, the next one first.
-func othersOf(c *process.Cluster, id uint64) (ids []uint64) {
-	n := uint64(len(c.IDs()))
+func othersOf(c *launcher.Cluster, id uint64) (ids []uint64) {
+	n := uint64(len(c.Stores()))
 	for i := range n - 1 {
 		ids = append(ids, (id+i)%n+1)
 	}
@@ -178,7 +185,7 @@ func TestCompareAndSwapIsAtomicDuringTransfers(t *testing.T) {
 	t.Parallel() // it mostly waits
 	const goroutines, moves = 8, 10
 	cluster := startCluster(t)
-	client := connect(t, cluster.Scheduler)
+	client := connect(t, cluster.SchedulerAddr())
 	client.SetAtomicForCAS(true)
 	key := []byte("counter")
 	check(t, client.Put(t.Context(), key, []byte("0")))

@@ -29,7 +29,7 @@ func versionsOf(t *testing.T, store *tikv.KVStore, key string) int {
 
 func TestGarbageCollection(t *testing.T) {
 	cluster := startCluster(t)
-	store := transactional(t, cluster.Scheduler)
+	store := transactional(t, cluster.SchedulerAddr())
 	for i := range 5 {
 		commitPairs(t, store, "gc/a", fmt.Sprint(i), "gc/b", fmt.Sprint(i))
 	}

@@ -14,18 +14,22 @@ import (
 	"github.com/stretchr/testify/require"
 	pdhttp "github.com/tikv/pd/client/http"
 
-	"tinykv/kv/tests/interop/process"
+	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
 func TestPDHTTPClient(t *testing.T) {
 	certificates, ctx := newCertificates(t), t.Context()
-	cluster := startClusterWith(t, process.ClusterOptions{Schedulers: 3, API: "raw", TLS: certificates})
-	pd := pdhttp.NewClient("test", cluster.Schedulers(), pdhttp.WithTLSConfig(certificates.Config()))
+	cluster := startClusterWith(t, launcher.ClusterConfig{
+		Schedulers:     3,
+		SchedulerFlags: []string{"--api", "raw"},
+		TLS:            certificates,
+	})
+	pd := pdhttp.NewClient("test", cluster.SchedulerAddrs(), pdhttp.WithTLSConfig(certificates.Config()))
 	require.NotNil(t, pd)
 	defer pd.Close()
 	leader, err := pd.GetLeader(ctx)
 	require.NoError(t, err)
-	follower := slices.DeleteFunc(cluster.Schedulers(), func(a string) bool {
+	follower := slices.DeleteFunc(cluster.SchedulerAddrs(), func(a string) bool {
 		return cluster.URL(a) == leader.ClientUrls[0]
 	})[0]
 	// PD's client has no method for operators. This plain client offers HTTP/2, as curl does.
@@ -67,7 +71,7 @@ func TestPDHTTPClient(t *testing.T) {
 		check(t, err)
 		require.Equal(t, 3, stores.Count)
 		for _, s := range stores.Stores {
-			assert.Equal(t, cluster.Address(uint64(s.Store.ID)), s.Store.Address)
+			assert.Equal(t, cluster.Addr(uint64(s.Store.ID)), s.Store.Address)
 			assert.Equal(t, "Up", s.Store.StateName)
 			assert.EqualValues(t, 1, s.Status.RegionCount)
 		}
@@ -118,7 +122,7 @@ func TestPDHTTPClient(t *testing.T) {
 	})
 
 	t.Run("killed_scheduler_is_unhealthy", func(t *testing.T) {
-		cluster.KillScheduler(follower)
+		check(t, cluster.KillScheduler(follower))
 		var health []pdhttp.Health
 		eventually(t, recovery, "etcd has a leader", func() bool {
 			health, err = pd.GetHealthStatus(ctx)

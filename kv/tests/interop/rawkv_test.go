@@ -46,16 +46,16 @@ var operations = []struct {
 
 func TestAllOperationsOfRawClient(t *testing.T) {
 	for _, engine := range engines {
-		t.Run(engine, func(t *testing.T) { runOperations(t, start(t, engine).Scheduler) })
+		t.Run(engine, func(t *testing.T) { runOperations(t, start(t, engine).SchedulerAddr()) })
 	}
-	t.Run("three_stores", func(t *testing.T) { runOperations(t, startCluster(t).Scheduler) })
+	t.Run("three_stores", func(t *testing.T) { runOperations(t, startCluster(t).SchedulerAddr()) })
 }
 
 // Here the client sends each request as a unary call. By default it sends nearly all of them in
 // batches on a stream (BatchCommands).
 func TestRawClientWithUnaryCalls(t *testing.T) {
 	t.Cleanup(config.UpdateGlobal(func(c *config.Config) { c.TiKVClient.MaxBatchSize = 0 }))
-	runOperations(t, startCluster(t).Scheduler)
+	runOperations(t, startCluster(t).SchedulerAddr())
 }
 
 func runOperations(t *testing.T, scheduler string) {

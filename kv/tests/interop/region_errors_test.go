@@ -134,12 +134,12 @@ func TestRegionErrorsUpdateTheCache(t *testing.T) {
 			region: func(r *pd.Region) { r.Leader = peerOn(r, leader) },
 			store: func(s *metapb.Store) {
 				if s.Id == leader && moved.CompareAndSwap(false, true) {
-					s.Address = cluster.Address(follower)
+					s.Address = cluster.Addr(follower)
 				}
 			}}, "store_not_match"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSender(t, cluster.Scheduler, test.pd)
+			s := newSender(t, cluster.SchedulerAddr(), test.pd)
 			ctx, cancel := context.WithTimeout(t.Context(), prompt)
 			defer cancel()
 			begun := time.Now()
@@ -162,8 +162,8 @@ func TestTooLargeBatchIsRefusedWithoutRetries(t *testing.T) {
 		scheduler string
 		accepted  bool // a single store has no raft log, so only the engine limits the size
 	}{
-		{"three_stores", startCluster(t).Scheduler, false},
-		{"one_store", start(t, "pebble").Scheduler, true},
+		{"three_stores", startCluster(t).SchedulerAddr(), false},
+		{"one_store", start(t, "pebble").SchedulerAddr(), true},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			s := newSender(t, test.scheduler, &outdatedPD{})

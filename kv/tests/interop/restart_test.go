@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/tikv/client-go/v2/rawkv"
 
-	"tinykv/kv/tests/interop/process"
+	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
 // recovery is the limit for the client's first success after the restart. It backs off for up to 20
@@ -25,33 +25,29 @@ func TestClientSurvivesRestart(t *testing.T) {
 		t.Run(engine, func(t *testing.T) {
 			t.Parallel() // it mostly waits
 			t.Run("stopped", func(t *testing.T) {
-				restart(t, engine, func(server *process.Server) {
-					check(t, server.Stop())
+				restart(t, engine, func(server *launcher.Cluster) {
+					check(t, server.Stop(t.Context(), 1))
 				})
 			})
 			t.Run("killed", func(t *testing.T) {
-				restart(t, engine, func(server *process.Server) {
-					server.Kill()
+				restart(t, engine, func(server *launcher.Cluster) {
+					check(t, server.Kill(1))
 				})
 			})
 		})
 	}
 }
 
-func restart(t *testing.T, engine string, end func(*process.Server)) {
-	options := process.Options{Dir: t.TempDir(), Engine: engine}
-	server := startWith(t, options)
-	client := connect(t, server.Scheduler)
+func restart(t *testing.T, engine string, end func(*launcher.Cluster)) {
+	server := start(t, engine)
+	client := connect(t, server.SchedulerAddr())
 	cluster := client.ClusterID()
 
 	put(t, client, "before")
 	check(t, client.PutWithTTL(t.Context(), []byte("mortal"), []byte("v"), 1000))
 	acknowledged := writeUntil(t, client, func() { end(server) })
 
-	options.Store = server.Store
-	options.Scheduler = server.Scheduler
-	options.Status = server.Status
-	startWith(t, options)
+	check(t, server.Restart(t.Context(), 1))
 	ctx, cancel := context.WithTimeout(t.Context(), recovery)
 	defer cancel()
 	value, err := client.Get(ctx, []byte("before"))
@@ -69,7 +65,7 @@ func restart(t *testing.T, engine string, end func(*process.Server)) {
 	assert.NotZero(t, *ttl)
 	assert.LessOrEqual(t, *ttl, uint64(1000))
 	put(t, client, "after")
-	assert.Equal(t, cluster, connect(t, server.Scheduler).ClusterID())
+	assert.Equal(t, cluster, connect(t, server.SchedulerAddr()).ClusterID())
 }
 
 // writeUntil writes numbered keys, ends the server meanwhile, and returns the number of

@@ -15,11 +15,11 @@ import (
 
 func TestPDClient(t *testing.T) {
 	server := start(t, "pebble")
-	pd := connect(t, server.Scheduler).GetPDClient()
+	pd := connect(t, server.SchedulerAddr()).GetPDClient()
 
 	t.Run("cluster_has_an_id_and_a_leader", func(t *testing.T) {
 		assert.NotZero(t, pd.GetClusterID(t.Context()), "the cluster's id is 0")
-		assert.Contains(t, pd.GetLeaderURL(), server.Scheduler)
+		assert.Contains(t, pd.GetLeaderURL(), server.SchedulerAddr())
 		members, err := pd.GetAllMembers(t.Context())
 		check(t, err)
 		require.Len(t, members, 1)
@@ -78,12 +78,12 @@ func TestPDClient(t *testing.T) {
 		require.Len(t, stores, 1)
 		store, err := pd.GetStore(t.Context(), stores[0].GetId())
 		check(t, err)
-		assert.Equal(t, server.Store, store.GetAddress())
+		assert.Equal(t, server.Addr(1), store.GetAddress())
 		assert.Equal(t, metapb.StoreState_Up, store.GetState())
 	})
 
 	t.Run("scheduler_and_store_are_healthy", func(t *testing.T) {
-		for _, address := range []string{server.Scheduler, server.Store} {
+		for _, address := range []string{server.SchedulerAddr(), server.Addr(1)} {
 			connection, err := grpc.NewClient(address, grpc.WithTransportCredentials(insecure.NewCredentials()))
 			check(t, err)
 			defer connection.Close()

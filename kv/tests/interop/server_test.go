@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"strings"
 	"testing"
 	"time"
 
@@ -16,7 +15,7 @@ import (
 	"github.com/tikv/client-go/v2/rawkv"
 	"go.uber.org/zap"
 
-	"tinykv/kv/tests/interop/process"
+	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
 // engines are the engines that a server can be started with.
@@ -26,8 +25,8 @@ var engines = []string{"pebble", "badger"}
 // machine.
 const prompt = 8 * time.Second
 
-// programs are the servers' executables.
-var programs process.Programs
+// program is kv, built once for all tests.
+var program launcher.Program
 
 func TestMain(m *testing.M) {
 	flag.Parse()
@@ -45,7 +44,7 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
-	programs, err = process.Build(context.Background(), dir)
+	program, err = launcher.BuildKV(context.Background(), dir)
 	if err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
@@ -53,49 +52,34 @@ func run(m *testing.M) int {
 	return m.Run()
 }
 
-// start runs a server in a new directory until the test ends.
-func start(t *testing.T, engine string) *process.Server {
+// start runs a standalone store, which has the id 1, until the test ends.
+func start(t *testing.T, engine string) *launcher.Cluster {
 	t.Helper()
-	return startWith(t, process.Options{Dir: t.TempDir(), Engine: engine})
-}
-
-// startWith runs a server with these options until the test ends. An outgoing connection of another
-// process may use the port of a requested address for a moment; then startWith tries again.
-func startWith(t *testing.T, o process.Options) *process.Server {
-	t.Helper()
-	// Not the test's context: that one ends before the cleanup in which the server is stopped.
-	server, err := process.Start(context.Background(), programs, o)
-	for tries := 0; err != nil && strings.Contains(err.Error(), "in use") && tries < 20; tries++ {
-		time.Sleep(250 * time.Millisecond) // until the port or the directory is free
-		server, err = process.Start(context.Background(), programs, o)
-	}
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		server.Kill()
-		if t.Failed() {
-			t.Logf("the server's last log lines:\n%s", server.Log())
-		}
-	})
-	return server
+	return startClusterWith(t, launcher.ClusterConfig{Standalone: true, StoreFlags: []string{"--engine", engine}})
 }
 
 // startCluster runs three stores and their scheduler until the test ends.
-func startCluster(t *testing.T) *process.Cluster {
+func startCluster(t *testing.T) *launcher.Cluster {
 	t.Helper()
-	return startClusterWith(t, process.ClusterOptions{})
+	return startClusterWith(t, launcher.ClusterConfig{})
 }
 
-// startClusterWith runs a cluster with these options, in a new directory, until the test ends.
-func startClusterWith(t *testing.T, o process.ClusterOptions) *process.Cluster {
+// startClusterWith runs three stores, or a standalone one, in a new directory until the test ends.
+func startClusterWith(t *testing.T, cfg launcher.ClusterConfig) *launcher.Cluster {
 	t.Helper()
-	o.Dir = t.TempDir()
-	cluster, err := process.StartCluster(context.Background(), programs, o)
+	cfg.Dir = t.TempDir()
+	cfg.Program = program
+	cfg.Stores = 3
+	if cfg.Standalone {
+		cfg.Stores = 1
+	}
+	cluster, err := launcher.StartCluster(t.Context(), cfg)
 	require.NoError(t, err)
 	t.Cleanup(func() {
-		cluster.Close()
 		if t.Failed() {
 			t.Logf("last log lines:\n%s", cluster.Log())
 		}
+		cluster.Close()
 	})
 	return cluster
 }

@@ -20,8 +20,8 @@ import (
 
 func TestRawAndTransactionalClientsDoNotSeeEachOther(t *testing.T) {
 	cluster := startCluster(t)
-	raw := connect(t, cluster.Scheduler)
-	store := transactional(t, cluster.Scheduler)
+	raw := connect(t, cluster.SchedulerAddr())
+	store := transactional(t, cluster.SchedulerAddr())
 	commitPairs(t, store, "key1", "txn", "key2", "txn")
 	check(t, raw.Put(t.Context(), []byte("key1"), []byte("raw")))
 	check(t, raw.Put(t.Context(), []byte("key3"), []byte("raw")))
@@ -50,7 +50,7 @@ func TestRawAndTransactionalClientsDoNotSeeEachOther(t *testing.T) {
 // commits.
 func TestLargeTransaction(t *testing.T) {
 	cluster := startCluster(t)
-	store := transactional(t, cluster.Scheduler)
+	store := transactional(t, cluster.SchedulerAddr())
 	const count = 20_000
 	key := func(i int) []byte { return fmt.Appendf(nil, "large/%05d", i) }
 	txn := begin(t, store)
@@ -87,7 +87,7 @@ func TestLargeTransaction(t *testing.T) {
 }
 
 func TestAssertions(t *testing.T) {
-	store := transactional(t, start(t, "pebble").Scheduler)
+	store := transactional(t, start(t, "pebble").SchedulerAddr())
 	commitPairs(t, store, "there", "1")
 	for _, pessimistic := range []bool{false, true} {
 		for key, assertion := range map[string]kv.FlagsOp{"there": kv.SetAssertNotExist, "missing": kv.SetAssertExist} {
@@ -108,7 +108,7 @@ func TestAssertions(t *testing.T) {
 }
 
 func TestBatchGetOverRegions(t *testing.T) {
-	store := transactional(t, startCluster(t).Scheduler)
+	store := transactional(t, startCluster(t).SchedulerAddr())
 	txn, keys := begin(t, store), [][]byte(nil)
 	for i := range 3000 {
 		keys = append(keys, fmt.Appendf(nil, "batch/%04d", i))
@@ -136,7 +136,7 @@ func TestBatchGetOverRegions(t *testing.T) {
 func TestLongTransactionKeepsItsLocks(t *testing.T) {
 	ttl := atomic.SwapUint64(&transaction.ManagedLockTTL, 1000) // milliseconds
 	defer atomic.StoreUint64(&transaction.ManagedLockTTL, ttl)
-	store := transactional(t, start(t, "pebble").Scheduler)
+	store := transactional(t, start(t, "pebble").SchedulerAddr())
 	txn := begin(t, store)
 	txn.SetPessimistic(true)
 	check(t, txn.LockKeysWithWaitTime(t.Context(), kv.LockAlwaysWait, []byte("long")))

@@ -14,12 +14,12 @@ import (
 	"github.com/tikv/client-go/v2/tikv"
 	pd "github.com/tikv/pd/client"
 
-	"tinykv/kv/tests/interop/process"
+	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
 func TestRawClientWorksAcrossASplit(t *testing.T) {
 	cluster := startCluster(t)
-	client := connect(t, cluster.Scheduler)
+	client := connect(t, cluster.SchedulerAddr())
 	const count = 1000
 	var keys, values [][]byte
 	for i := range count {
@@ -28,7 +28,7 @@ func TestRawClientWorksAcrossASplit(t *testing.T) {
 	}
 	check(t, client.BatchPut(t.Context(), keys, values))
 
-	placement, err := tikv.NewPDClient([]string{cluster.Scheduler})
+	placement, err := tikv.NewPDClient([]string{cluster.SchedulerAddr()})
 	check(t, err)
 	defer placement.Close()
 	split, err := placement.SplitRegions(t.Context(), [][]byte{keys[250], keys[500], keys[750]})
@@ -62,10 +62,10 @@ func TestRawClientWorksAcrossASplit(t *testing.T) {
 // and merge.
 func TestClientsContinueWhileRegionsChange(t *testing.T) {
 	cluster := startCluster(t)
-	fourth, err := cluster.AddStore()
+	fourth, err := cluster.AddStore(t.Context())
 	check(t, err)
-	raw := startLoad(t, connect(t, cluster.Scheduler)) // in the last region
-	store := transactional(t, cluster.Scheduler)
+	raw := startLoad(t, connect(t, cluster.SchedulerAddr())) // in the last region
+	store := transactional(t, cluster.SchedulerAddr())
 	transfers := openBank(t, store)
 	progress := func() {
 		t.Helper()
@@ -89,9 +89,9 @@ func TestClientsContinueWhileRegionsChange(t *testing.T) {
 		lead(t, cluster, store, r.Meta.GetId(), fourth)
 		progress()
 	}
-	cluster.Kill(fourth)
+	check(t, cluster.Kill(fourth))
 	progress()
-	check(t, cluster.StartStores(fourth))
+	check(t, cluster.Restart(t.Context(), fourth))
 	for _, r := range regions[1:] {
 		eventually(t, 3*recovery, "the region merges", func() bool {
 			return try(t, cluster, "merge", r.Meta.GetId(), regions[0].Meta.GetId()) ||
@@ -105,7 +105,7 @@ func TestClientsContinueWhileRegionsChange(t *testing.T) {
 }
 
 // lead makes a store the leader of a region. It first moves a replica to the store if necessary.
-func lead(t *testing.T, cluster *process.Cluster, store *tikv.KVStore, region, to uint64) {
+func lead(t *testing.T, cluster *launcher.Cluster, store *tikv.KVStore, region, to uint64) {
 	t.Helper()
 	eventually(t, 3*recovery, fmt.Sprintf("store %d leads region %d", to, region), func() bool {
 		r, err := store.GetPDClient().GetRegionByID(t.Context(), region)
@@ -120,7 +120,7 @@ func lead(t *testing.T, cluster *process.Cluster, store *tikv.KVStore, region, t
 
 // try runs a command of our shell. It can fail, because the scheduler moves replicas and leaders,
 // too.
-func try(t *testing.T, cluster *process.Cluster, command ...any) bool {
+func try(t *testing.T, cluster *launcher.Cluster, command ...any) bool {
 	t.Helper()
 	err := cluster.Shell(t.Context(), command...)
 	if err != nil {
@@ -131,7 +131,7 @@ func try(t *testing.T, cluster *process.Cluster, command ...any) bool {
 
 func TestSplitRegionsAreScattered(t *testing.T) {
 	cluster := startCluster(t)
-	store := transactional(t, cluster.Scheduler)
+	store := transactional(t, cluster.SchedulerAddr())
 	table := int64(7)
 	created, err := store.SplitRegions(t.Context(), keysOf("a", "b", "c", "d", "e"), true, &table)
 	check(t, err)

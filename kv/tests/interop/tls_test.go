@@ -16,18 +16,18 @@ import (
 	"github.com/tikv/client-go/v2/config"
 	"github.com/tikv/client-go/v2/rawkv"
 
-	"tinykv/kv/tests/interop/process"
+	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
-func newCertificates(t *testing.T) *process.Certificates {
+func newCertificates(t *testing.T) *launcher.Certificates {
 	t.Helper()
-	c, err := process.NewCertificates(t.Context(), programs, filepath.Join(t.TempDir(), "tls"))
+	c, err := launcher.NewCertificates(t.Context(), program, filepath.Join(t.TempDir(), "tls"))
 	require.NoError(t, err)
 	return c
 }
 
 // useTLS returns new certificates, which transactional clients use until the test ends.
-func useTLS(t *testing.T) *process.Certificates {
+func useTLS(t *testing.T) *launcher.Certificates {
 	t.Helper()
 	c := newCertificates(t)
 	t.Cleanup(config.UpdateGlobal(func(global *config.Config) {
@@ -37,13 +37,13 @@ func useTLS(t *testing.T) *process.Certificates {
 }
 
 func TestClientsAndStoresFollowTheSchedulersLeaderWithTLS(t *testing.T) {
-	killSchedulerLeaders(t, process.ClusterOptions{Schedulers: 3, TLS: useTLS(t)})
+	killSchedulerLeaders(t, launcher.ClusterConfig{Schedulers: 3, TLS: useTLS(t)})
 }
 
 func TestRawClientUsesAStandaloneStoreWithTLS(t *testing.T) {
 	c := newCertificates(t)
-	server := startWith(t, process.Options{Dir: t.TempDir(), TLS: c})
-	client, err := rawkv.NewClient(t.Context(), []string{server.Scheduler},
+	server := startClusterWith(t, launcher.ClusterConfig{Standalone: true, TLS: c})
+	client, err := rawkv.NewClient(t.Context(), []string{server.SchedulerAddr()},
 		config.NewSecurity(c.CA, c.Cert, c.Key, nil))
 	require.NoError(t, err)
 	defer client.Close()
@@ -52,7 +52,7 @@ func TestRawClientUsesAStandaloneStoreWithTLS(t *testing.T) {
 
 func TestClusterWithTLS(t *testing.T) {
 	ours := useTLS(t)
-	cluster := startClusterWith(t, process.ClusterOptions{Schedulers: 3, TLS: ours})
+	cluster := startClusterWith(t, launcher.ClusterConfig{Schedulers: 3, TLS: ours})
 
 	t.Run("stores_reach_the_deadlock_detector", func(t *testing.T) { testDeadlockOverTwoStores(t, cluster) })
 

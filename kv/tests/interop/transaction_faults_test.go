@@ -14,39 +14,39 @@ import (
 	"github.com/tikv/client-go/v2/tikv"
 	"github.com/tikv/client-go/v2/txnkv/transaction"
 
-	"tinykv/kv/tests/interop/process"
+	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
 // transactionFaults are faults in a cluster of three stores. Each returns a function that ends the
 // fault, or nil.
 var transactionFaults = []struct {
 	name string
-	make func(t *testing.T, c *process.Cluster, store *tikv.KVStore, key string) (end func())
+	make func(t *testing.T, c *launcher.Cluster, store *tikv.KVStore, key string) (end func())
 }{
-	{"the region splits", func(t *testing.T, _ *process.Cluster, store *tikv.KVStore, key string) func() {
+	{"the region splits", func(t *testing.T, _ *launcher.Cluster, store *tikv.KVStore, key string) func() {
 		created, err := store.SplitRegions(t.Context(), keysOf(key), false, nil)
 		require.NoError(t, err)
 		require.Len(t, created, 1)
 		return nil
 	}},
-	{"leadership moves", func(t *testing.T, c *process.Cluster, _ *tikv.KVStore, _ string) func() {
+	{"leadership moves", func(t *testing.T, c *launcher.Cluster, _ *tikv.KVStore, _ string) func() {
 		transfer(t, c)
 		return nil
 	}},
-	{"the leader is killed", func(t *testing.T, c *process.Cluster, _ *tikv.KVStore, _ string) func() {
+	{"the leader is killed", func(t *testing.T, c *launcher.Cluster, _ *tikv.KVStore, _ string) func() {
 		leader := leaderOf(t, c)
-		c.Kill(leader)
-		return func() { check(t, c.StartStores(leader)) }
+		check(t, c.Kill(leader))
+		return func() { check(t, c.Restart(t.Context(), leader)) }
 	}},
-	{"all stores are killed", func(t *testing.T, c *process.Cluster, _ *tikv.KVStore, _ string) func() {
-		restarted(t, c, c.IDs(), c.Kill)
+	{"all stores are killed", func(t *testing.T, c *launcher.Cluster, _ *tikv.KVStore, _ string) func() {
+		restarted(t, c, c.Stores(), c.Kill)
 		return nil
 	}},
 }
 
 func TestTransactionsSurviveFaults(t *testing.T) {
 	cluster := startCluster(t)
-	store := transactional(t, cluster.Scheduler)
+	store := transactional(t, cluster.SchedulerAddr())
 	for _, fault := range transactionFaults {
 		for _, before := range []string{"prewrite", "commit"} {
 			t.Run(fault.name+" before "+before, func(t *testing.T) {

@@ -22,12 +22,12 @@ import (
 	"github.com/tikv/client-go/v2/txnkv/transaction"
 	"github.com/tikv/client-go/v2/txnkv/txnsnapshot"
 
-	"tinykv/kv/tests/interop/process"
+	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
 func TestTransactionOptions(t *testing.T) {
 	cluster := startCluster(t)
-	store := transactional(t, cluster.Scheduler)
+	store := transactional(t, cluster.SchedulerAddr())
 	t.Run("lost quorum", func(t *testing.T) { testCommitWithoutQuorum(t, cluster, store) }) // while there is one region
 	_, err := store.SplitRegions(t.Context(),
 		keysOf("scan/c", "scan/e", "delete/c", "destroy/c", "large/2"), false, nil)
@@ -49,7 +49,7 @@ func TestTransactionOptions(t *testing.T) {
 
 // The leader proposes the commit and steps down without learning its outcome. The client must not
 // report a failure.
-func testCommitWithoutQuorum(t *testing.T, cluster *process.Cluster, store *tikv.KVStore) {
+func testCommitWithoutQuorum(t *testing.T, cluster *launcher.Cluster, store *tikv.KVStore) {
 	followers := othersOf(cluster, leaderOf(t, cluster))
 	var paused atomic.Bool
 	txn := begin(t, store)

@@ -18,13 +18,13 @@ import (
 	"github.com/tikv/client-go/v2/txnkv"
 	"github.com/tikv/client-go/v2/txnkv/transaction"
 
-	"tinykv/kv/tests/interop/process"
+	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
 func TestTransactions(t *testing.T) {
 	for name, scheduler := range map[string]func(t *testing.T) string{
-		"one store":    func(t *testing.T) string { return start(t, "pebble").Scheduler },
-		"three stores": func(t *testing.T) string { return startCluster(t).Scheduler },
+		"one store":    func(t *testing.T) string { return start(t, "pebble").SchedulerAddr() },
+		"three stores": func(t *testing.T) string { return startCluster(t).SchedulerAddr() },
 	} {
 		t.Run(name, func(t *testing.T) {
 			store := transactional(t, scheduler(t))
@@ -218,8 +218,8 @@ func TestDeadlockOverTwoStores(t *testing.T) { testDeadlockOverTwoStores(t, star
 
 // The two locked keys are in regions that different stores lead, so neither store sees the whole
 // cycle.
-func testDeadlockOverTwoStores(t *testing.T, cluster *process.Cluster) {
-	store := transactional(t, cluster.Scheduler)
+func testDeadlockOverTwoStores(t *testing.T, cluster *launcher.Cluster) {
+	store := transactional(t, cluster.SchedulerAddr())
 	created, err := store.SplitRegions(t.Context(), keysOf("deadlock/b"), false, nil)
 	check(t, err)
 	require.Len(t, created, 1)
@@ -241,7 +241,7 @@ func testTransfers(t *testing.T, store *tikv.KVStore) {
 // but all see the same outcome.
 func TestTransfersWhileLeadersAreKilled(t *testing.T) {
 	cluster := startCluster(t)
-	store := transactional(t, cluster.Scheduler)
+	store := transactional(t, cluster.SchedulerAddr())
 	b := openBank(t, store)
 	created, err := store.SplitRegions(t.Context(), keysOf("account/1", "account/3"), false, nil)
 	require.NoError(t, err)
@@ -249,9 +249,9 @@ func TestTransfersWhileLeadersAreKilled(t *testing.T) {
 	for range 3 {
 		b.awaitTransfers(50)
 		leader := leaderOf(t, cluster)
-		cluster.Kill(leader)
+		check(t, cluster.Kill(leader))
 		b.awaitTransfers(50)
-		check(t, cluster.StartStores(leader))
+		check(t, cluster.Restart(t.Context(), leader))
 	}
 	b.close()
 }

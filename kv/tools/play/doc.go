@@ -1,16 +1,12 @@
-// Package play runs a cluster on this machine, each store in a process of its own, and injects the
-// faults of real clusters: it kills, pauses and isolates stores.
+// Package play runs the cluster of "kv play", which many tests use too. It is a launcher.Cluster
+// whose scheduler runs in this process, so that the page can show what the scheduler decides. Its
+// stores have short ticks, and accept faults.
 //
 //	"kv play", tests ──► Cluster ──┬── scheduler, in this process
-//	                               ├── store 1 ┐
-//	                               ├── store 2 ├ processes (kv/sys/launcher): kv serve --faults
-//	                               └── store 3 ┘
+//	                               └── launcher.Cluster ──► kv serve --faults, for each store
 //
-// # Invariants
-//
-//  1. Start returns when the first region has all its replicas.
-//  2. A store keeps its addresses while the cluster exists, also while its process is dead.
-//  3. No store outlives this process, even if this process is killed.
+// Package launcher has all that concerns processes: it kills, pauses, isolates and restarts stores.
+// This package adds what needs the database's own packages.
 //
 // # Example
 //

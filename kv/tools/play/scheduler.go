@@ -59,17 +59,20 @@ func (c *Cluster) startScheduler(lost *server.Recovery) error {
 		return errors.Join(err, lis.Close(), file.Close())
 	}
 	c.server = s
-	go func() {
-		select {
-		case err := <-s.Err():
-			select {
-			case c.failed <- fmt.Errorf("the scheduler has ended: %w", err):
-			default:
-			}
-		case <-s.stopped:
-		}
-	}()
+	go c.reportFailure(s)
 	return nil
+}
+
+// reportFailure passes the error of a scheduler that ends by itself to Err.
+func (c *Cluster) reportFailure(s *runningScheduler) {
+	select {
+	case err := <-s.Err():
+		select {
+		case c.failed <- fmt.Errorf("the scheduler has ended: %w", err):
+		default: // an earlier failure has not been read
+		}
+	case <-s.stopped:
+	}
 }
 
 // listen waits until the port is free, or until ctx ends. A child process has copies of all sockets
@@ -98,10 +101,6 @@ func (c *Cluster) Operators() []server.StartedOperator {
 func (c *Cluster) StopScheduler() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.stopScheduler()
-}
-
-func (c *Cluster) stopScheduler() error {
 	if c.server == nil {
 		return nil
 	}

@@ -21,12 +21,13 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/pingcap/log"
 	"go.uber.org/zap"
 
-	"tinykv/kv/tests/interop/process"
+	launcher "tinykv/kv/tests/interop/_launcher"
 )
 
 // settings are the values of the flags.
@@ -80,63 +81,60 @@ func run(ctx context.Context, s settings, out io.Writer) error {
 		return fmt.Errorf("create a directory for the servers: %w", err)
 	}
 	defer os.RemoveAll(dir)
-	programs := process.In(s.programs)
+	kv := launcher.Program{Command: []string{filepath.Join(s.programs, "kv")}}
 	if s.programs == "" {
-		if programs, err = process.Build(ctx, dir); err != nil {
+		if kv, err = launcher.BuildKV(ctx, dir); err != nil {
 			return err
 		}
 	}
-	servers, scheduler, err := s.start(ctx, programs, filepath.Join(dir, "data"))
+	cluster, err := launcher.StartCluster(ctx, s.clusterConfig(kv, filepath.Join(dir, "data")))
 	if err != nil {
 		return err
 	}
-	defer servers.Close()
-	s.scheduler = scheduler
+	defer cluster.Close()
+	s.scheduler = cluster.SchedulerAddr()
 	if err := bench(ctx, s, out); err != nil {
-		return fmt.Errorf("%w\nthe servers' logs end with:\n%s", err, servers.Log())
+		return fmt.Errorf("%w\nthe servers' logs end with:\n%s", err, cluster.Log())
 	}
-	if err := servers.Stop(); err != nil {
+	if err := cluster.Shutdown(ctx); err != nil {
 		return err
 	}
-	cpu, memory := servers.Usage()
+	cpu, memory := usage(cluster)
 	fmt.Fprintf(out, "servers: %.1f s of CPU, at most %d MiB of memory each\n", cpu.Seconds(), memory>>10)
 	return nil
 }
 
-// servers are running processes: a single store or a cluster.
-type servers interface {
-	Stop() error
-	Close() // kills those that still run
-	Usage() (cpu time.Duration, maxMemoryKiB int64)
-	Log() string
+// clusterConfig describes the servers that run starts.
+func (s settings) clusterConfig(kv launcher.Program, dir string) launcher.ClusterConfig {
+	cfg := launcher.ClusterConfig{Dir: dir, Program: kv, Stores: s.stores}
+	if s.stores == 1 {
+		cfg.Standalone = true
+		cfg.StoreFlags = []string{"--engine", s.engine}
+		return cfg
+	}
+	if s.api == "raw" {
+		cfg.SchedulerFlags = []string{"--api", "raw"} // its regions split between any two rows
+	}
+	if s.splitMiB > 0 {
+		cfg.StoreFlags = []string{
+			fmt.Sprintf("--region-max-size=%dMiB", s.maxRegionMiB()),
+			fmt.Sprintf("--region-split-size=%dMiB", s.splitMiB),
+		}
+	}
+	return cfg
 }
 
-// start starts the servers and returns the scheduler's address.
-func (s settings) start(ctx context.Context, p process.Programs, dir string) (servers, string, error) {
-	if s.stores > 1 {
-		o := process.ClusterOptions{Dir: dir, Stores: s.stores, API: "txn"}
-		if s.api == "raw" {
-			o.API = "raw" // its regions split between any two rows
+// usage returns the total processor time of the stores, and the peak memory of the largest store.
+// The stores must have ended.
+func usage(cluster *launcher.Cluster) (cpu time.Duration, maxMemoryKiB int64) {
+	for _, id := range cluster.Stores() {
+		state := cluster.Process(id).State()
+		cpu += state.UserTime() + state.SystemTime()
+		if used, ok := state.SysUsage().(*syscall.Rusage); ok {
+			maxMemoryKiB = max(maxMemoryKiB, used.Maxrss)
 		}
-		if s.splitMiB > 0 {
-			o.StoreFlags = []string{
-				"--region-max-size",
-				fmt.Sprintf("%dMiB", s.maxRegionMiB()),
-				"--region-split-size",
-				fmt.Sprintf("%dMiB", s.splitMiB),
-			}
-		}
-		cluster, err := process.StartCluster(ctx, p, o)
-		if err != nil {
-			return nil, "", err
-		}
-		return cluster, cluster.Scheduler, nil
 	}
-	server, err := process.Start(ctx, p, process.Options{Dir: dir, Engine: s.engine})
-	if err != nil {
-		return nil, "", err
-	}
-	return server, server.Scheduler, nil
+	return cpu, maxMemoryKiB
 }
 
 // maxRegionMiB is the size above which a region splits. The default of a store has the same

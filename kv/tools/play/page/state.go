@@ -112,7 +112,7 @@ func newState(api scheduler.API, stores []play.Store, regions []scheduler.Region
 			reports[replicaID{store.ID, r.ID}] = r
 		}
 	}
-	leaders := play.Leaders(stores)
+	leaders := leadersOf(stores)
 	for _, info := range regions {
 		keys := region.Range{
 			Start: shell.DecodeBoundary(api, info.Region.Range.Start),
@@ -367,4 +367,19 @@ func (l *eventLines) text() []string {
 		}
 	}
 	return lines
+}
+
+// leadersOf returns, for each region, the store that claims to be its leader in the highest term.
+func leadersOf(stores []play.Store) map[uint64]uint64 {
+	leaders := map[uint64]uint64{}
+	terms := map[uint64]uint64{}
+	for _, s := range stores {
+		for _, r := range s.Status.Regions {
+			if r.LeaderStore == s.ID && r.Term > terms[r.ID] {
+				leaders[r.ID] = s.ID
+				terms[r.ID] = r.Term
+			}
+		}
+	}
+	return leaders
 }

@@ -1,6 +1,6 @@
 // Certificates for processes with TLS.
 
-package process
+package launcher
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 )
 
@@ -20,9 +19,9 @@ type Certificates struct {
 }
 
 // NewCertificates creates dir with "kv certs".
-func NewCertificates(ctx context.Context, p Programs, dir string) (*Certificates, error) {
-	if output, err := exec.CommandContext(ctx, p.Server, "certs", dir, "127.0.0.1").CombinedOutput(); err != nil {
-		return nil, fmt.Errorf("create certificates: %w: %s", err, output)
+func NewCertificates(ctx context.Context, kv Program, dir string) (*Certificates, error) {
+	if err := kv.run(ctx, "certs", dir, "127.0.0.1"); err != nil {
+		return nil, fmt.Errorf("create certificates: %w", err)
 	}
 	c := &Certificates{
 		CA:   filepath.Join(dir, "ca.pem"),
@@ -42,8 +41,8 @@ func NewCertificates(ctx context.Context, p Programs, dir string) (*Certificates
 	return c, nil
 }
 
-// Flags returns the flags of our programs.
-func (c *Certificates) Flags() []string {
+// flags returns the flags with which kv uses the certificates.
+func (c *Certificates) flags() []string {
 	if c == nil {
 		return nil
 	}
