@@ -55,6 +55,7 @@ var directions = map[string][]string{
 	"kv/region":              {},
 	"kv/region/regionbin":    {"kv/region", "raft"},
 	"kv/region/regionpb":     {"kv/region", "proto/metapb", "proto/kvrpcpb"},
+	"kv/server/fastcommit":   {"kv/region", "kv/txn"},
 	"kv/server/latch":        {},
 	"kv/sys/launcher":        {},
 	"kv/sys/listener":        {},
@@ -85,12 +86,13 @@ var directions = map[string][]string{
 	"kv/txn/deadlock":           {"kv/sys/dial", "kv/txn/lockwait", "proto/storepb"},
 	"kv/sim/workload":           {"kv/client", "kv/sim/isolation", "kv/txn/mvcc/memcomparable"},
 	"kv/sim/simkit":             {"doc/style"},
+	"kv/sim/txncluster":         {"kv/client/percolator", "kv/engine", "kv/region", "kv/server/fastcommit", "kv/txn"},
 	"kv/sim/isolation":          {},
 	"kv/txn/scripttest":         {"kv/engine", "kv/engine/mem", "kv/txn/mvcc", "kv/txn"},
 	"kv/client/percolator":      {"kv/txn/mvcc", "kv/txn"},
 	"kv/sim/txntest": {
 		"kv/client/percolator", "kv/engine", "kv/engine/mem", "kv/txn/mvcc", "kv/txn/lockwait", "kv/txn",
-		"kv/sim/simkit",
+		"kv/sim/simkit", "kv/sim/txncluster",
 	},
 
 	"kv/coprocessor/table": {"kv/txn/mvcc/memcomparable"},
@@ -113,9 +115,9 @@ var directions = map[string][]string{
 	"kv/sim": {
 		"kv/client/percolator", "kv/client/routing", "kv/engine", "kv/engine/mem", "kv/txn/mvcc/...", "kv/region",
 		"kv/raftstore/command", "kv/raftstore/raftlog", "kv/raftstore/snapshot", "kv/raftstore/replica",
-		"kv/raftstore/store", "kv/txn", "kv/sim/isolation", "kv/sim/regionmodel", "kv/sim/simkit",
-		"kv/sim/simstore", "raft",
-		"raft/rafttest", "scheduler/balance", "scheduler/cluster", "scheduler/tso",
+		"kv/raftstore/store", "kv/server/fastcommit", "kv/txn", "kv/sim/isolation", "kv/sim/regionmodel",
+		"kv/sim/simkit", "kv/sim/simstore", "kv/sim/txncluster", "raft", "raft/rafttest", "scheduler/balance",
+		"scheduler/cluster", "scheduler/tso",
 	},
 	"kv/raftstore/store/storetest": {
 		"kv/engine", "kv/engine/mem", "kv/region", "kv/raftstore/command", "kv/raftstore/raftlog",
@@ -141,7 +143,7 @@ var directions = map[string][]string{
 	"kv/node/standalone": {"kv/engine", "kv/region/...", "proto/..."},
 	"kv/server": {
 		"kv/coprocessor", "kv/backup", "kv/engine", "kv/region/...", "kv/raw", "kv/txn/mvcc", "kv/txn/...",
-		"kv/server/latch", "kv/server/codec", "proto/...",
+		"kv/server/fastcommit", "kv/server/latch", "kv/server/codec", "proto/...",
 	},
 	"kv/client/routing": {"kv/region"},
 	"kv/client": {

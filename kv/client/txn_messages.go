@@ -3,7 +3,6 @@
 package client
 
 import (
-	"bytes"
 	"fmt"
 	"math"
 	"strings"
@@ -90,13 +89,21 @@ var operations = map[txn.Op]kvrpcpb.Op{
 }
 
 // fromPrewrite returns the message for a part of a prewrite.
-func fromPrewrite(kv *kvrpcpb.Context, req txn.PrewriteRequest, part []txn.Mutation) *kvrpcpb.PrewriteRequest {
+func fromPrewrite(kv *kvrpcpb.Context, req txn.PrewriteRequest) *kvrpcpb.PrewriteRequest {
 	m := &kvrpcpb.PrewriteRequest{
-		Context: kv, PrimaryLock: req.Primary, StartVersion: req.StartTS, LockTtl: req.TTL, TxnSize: uint64(len(part)),
-		MinCommitTs: req.MinCommitTS, ForUpdateTs: req.ForUpdateTS, UseAsyncCommit: req.AsyncCommit,
-		TryOnePc: req.OnePC && len(part) == len(req.Mutations), MaxCommitTs: req.MaxCommitTS,
+		Context:        kv,
+		PrimaryLock:    req.Primary,
+		Secondaries:    req.Secondaries,
+		StartVersion:   req.StartTS,
+		ForUpdateTs:    req.ForUpdateTS,
+		MinCommitTs:    req.MinCommitTS,
+		MaxCommitTs:    req.MaxCommitTS,
+		LockTtl:        req.TTL,
+		TxnSize:        req.TxnSize,
+		UseAsyncCommit: req.AsyncCommit,
+		TryOnePc:       req.OnePC,
 	}
-	for i, mutation := range part {
+	for i, mutation := range req.Mutations {
 		m.Mutations = append(m.Mutations,
 			&kvrpcpb.Mutation{Op: operations[mutation.Op], Key: mutation.Key, Value: mutation.Value})
 		if req.ForUpdateTS > 0 {
@@ -109,9 +116,6 @@ func fromPrewrite(kv *kvrpcpb.Context, req txn.PrewriteRequest, part []txn.Mutat
 					Index:               uint32(i),
 					ExpectedForUpdateTs: mutation.ForUpdateTS,
 				})
-		}
-		if bytes.Equal(mutation.Key, req.Primary) {
-			m.Secondaries = req.Secondaries
 		}
 	}
 	return m

@@ -170,7 +170,7 @@ func (s txnStores) Prewrite(ctx context.Context, req txn.PrewriteRequest) (resul
 		size: func(m txn.Mutation) int { return len(m.Key) + len(m.Value) },
 		build: func(part []txn.Mutation) builder {
 			return func(_ regionLocation, kv *kvrpcpb.Context) request {
-				return kvPrewrite(fromPrewrite(kv, req, part))
+				return kvPrewrite(fromPrewrite(kv, percolator.PrewritePart(req, part)))
 			}
 		},
 		done: func(part []txn.Mutation, res response) error {

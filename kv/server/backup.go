@@ -16,6 +16,7 @@ import (
 	"tinykv/kv/backup"
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
+	"tinykv/kv/server/fastcommit"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc"
 	"tinykv/proto/brpb"
@@ -122,7 +123,7 @@ func (b backupService) save(
 ) *brpb.BackupResponse {
 	res := &brpb.BackupResponse{}
 	read := readOptions(rc, ts)
-	err := b.server.query(ctx, rc, txn.Reading(ts), span{}, func(snap engine.Snapshot) (err error) {
+	err := b.server.query(ctx, rc, txn.Reading(ts), fastcommit.Span{}, func(snap engine.Snapshot) (err error) {
 		if res.StartKey, err = userBound(keys.Start); err != nil {
 			return err
 		}

@@ -10,6 +10,7 @@ import (
 	"tinykv/kv/coprocessor"
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
+	"tinykv/kv/server/fastcommit"
 	"tinykv/kv/txn"
 	coprocessorpb "tinykv/proto/coprocessor"
 )
@@ -26,7 +27,7 @@ func (s *Server) Coprocessor(ctx context.Context, req *coprocessorpb.Request) (*
 	}
 	var result coprocessor.Result
 	task.Read = readOptions(req.GetContext(), req.GetStartTs())
-	scanned := spanOf(task.Ranges)
+	scanned := fastcommit.SpanOfRanges(task.Ranges)
 	err := s.query(ctx, req.GetContext(), txn.Reading(task.Read.TS), scanned, func(snap engine.Snapshot) (err error) {
 		result, err = coprocessor.Run(snap, task)
 		return cmp.Or(checkReadTS(snap, task, result), err)

@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"tinykv/kv/region"
 	"tinykv/kv/sys/virtualtime"
 	"tinykv/proto/kvrpcpb"
 )
@@ -35,7 +34,7 @@ func TestScanWaitsOnlyForFastCommitsInItsRange(t *testing.T) {
 			virtualtime.Test(t, func(t *testing.T) {
 				storage, _ := newEngineStorage(t)
 				s := New(storage, Options{})
-				withdraw := s.fastCommits.announce(0, [][]byte{[]byte("m")})
+				withdraw := s.fastCommits.Announce(0, [][]byte{[]byte("m")})
 				time.AfterFunc(time.Second, withdraw)
 				begun := time.Now()
 				_, err := s.KvScan(context.Background(), &kvrpcpb.ScanRequest{
@@ -51,11 +50,4 @@ func TestScanWaitsOnlyForFastCommitsInItsRange(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestSpanOfRangesContainsThemAll(t *testing.T) {
-	between := func(start, end string) region.Range { return region.Range{Start: []byte(start), End: []byte(end)} }
-	assert.Equal(t, between("a", "g"),
-		spanOf([]region.Range{between("c", "d"), between("f", "g"), between("a", "b")}).bounds)
-	assert.Equal(t, between("a", ""), spanOf([]region.Range{between("c", ""), between("a", "b")}).bounds)
 }

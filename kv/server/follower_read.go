@@ -1,7 +1,7 @@
 // Follower reads (replica_read). For a raw read, the storage's snapshot is enough. A transaction
 // needs more: the leader chooses the timestamps of fast commits, above all reads that it knows
-// (fast_commit.go). So the follower first sends the leader an empty scan at the timestamp of the
-// read. Afterwards each fast commit is either written, or above that timestamp.
+// (package fastcommit). So the follower first sends the leader an empty scan at the timestamp of
+// the read. Afterwards each fast commit is either written, or above that timestamp.
 //
 // TiKV saves this round trip: its request for the read index carries the timestamp.
 

@@ -10,6 +10,7 @@ import (
 
 	"google.golang.org/grpc"
 
+	"tinykv/kv/server/fastcommit"
 	"tinykv/kv/server/latch"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/lockwait"
@@ -69,7 +70,7 @@ type Server struct {
 	storage     Storage
 	latches     *latch.Table
 	lockWaits   *lockWaits
-	fastCommits *fastCommits
+	fastCommits *fastcommit.Table
 	timestamps  txn.Timestamps
 	scheduler   *schedulerLink
 	clock       func() time.Time
@@ -99,7 +100,7 @@ func New(storage Storage, options Options) *Server {
 		storage:     storage,
 		latches:     latch.New(),
 		lockWaits:   &lockWaits{brief: briefWait, holder: holderWait, table: lockwait.NewTable()},
-		fastCommits: &fastCommits{byRegion: map[uint64][]*fastCommit{}},
+		fastCommits: fastcommit.NewTable(),
 		scheduler:   &schedulerLink{timestamp: options.Timestamp, expected: options.ExpectedTimestamp},
 		clock:       options.Now,
 		log:         options.Logger,

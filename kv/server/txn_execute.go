@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/server/fastcommit"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/lockwait"
 	"tinykv/proto/kvrpcpb"
@@ -32,7 +33,7 @@ func (s *Server) execute(ctx context.Context, rc *kvrpcpb.Context, access txn.Ac
 	}
 	defer release()
 	if access.Fast {
-		withdraw := s.fastCommits.announce(rc.GetRegionId(), keys)
+		withdraw := s.fastCommits.Announce(rc.GetRegionId(), keys)
 		defer withdraw()
 	}
 
@@ -65,7 +66,7 @@ func (s *Server) execute(ctx context.Context, rc *kvrpcpb.Context, access txn.Ac
 // f returns a txn.KeyIsLockedError and the lock is released soon, f runs again on a new snapshot.
 // Errors: txn.TooOldError, and any error of admit, of f, of ctx or of the storage.
 func (s *Server) query(
-	ctx context.Context, rc *kvrpcpb.Context, access txn.Access, read span, f func(engine.Snapshot) error,
+	ctx context.Context, rc *kvrpcpb.Context, access txn.Access, read fastcommit.Span, f func(engine.Snapshot) error,
 ) error {
 	// 1. Observe the timestamp, so that later fast commits land above it.
 	if err := s.admit(ctx, access); err != nil {
@@ -73,7 +74,7 @@ func (s *Server) query(
 	}
 
 	// 2. Wait for the fast commits that may have chosen a lower timestamp.
-	if err := s.fastCommits.await(ctx, rc.GetRegionId(), read); err != nil {
+	if err := s.fastCommits.Await(ctx, rc.GetRegionId(), read); err != nil {
 		return err
 	}
 

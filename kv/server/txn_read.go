@@ -9,6 +9,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/region"
+	"tinykv/kv/server/fastcommit"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/lockwait"
 	"tinykv/proto/kvrpcpb"
@@ -39,7 +40,7 @@ func (s *Server) KvBatchGet(ctx context.Context, req *kvrpcpb.BatchGetRequest) (
 func (s *Server) batchGet(
 	ctx context.Context, rc *kvrpcpb.Context, keys [][]byte, read txn.Read,
 ) (pairs []txn.Pair, err error) {
-	err = s.query(ctx, rc, txn.Reading(read.TS), span{keys: keys}, func(snap engine.Snapshot) (err error) {
+	err = s.query(ctx, rc, txn.Reading(read.TS), fastcommit.Span{Keys: keys}, func(snap engine.Snapshot) (err error) {
 		if err := read.CheckKeys(snap, keys); err != nil {
 			return err
 		}
@@ -57,10 +58,7 @@ func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb
 		Start: req.GetStartKey(), End: req.GetEndKey(), Limit: req.GetLimit(),
 		KeyOnly: req.GetKeyOnly(), Reverse: req.GetReverse(),
 	}
-	scanned := span{bounds: region.Range{Start: options.Start, End: options.End}}
-	if options.Reverse {
-		scanned.bounds = region.Range{Start: options.End, End: options.Start}
-	}
+	scanned := fastcommit.SpanOfScan(options)
 	var pairs []txn.Pair
 	err := s.query(ctx, req.GetContext(), txn.Reading(read.TS), scanned, func(snap engine.Snapshot) (err error) {
 		if pairs, err = txn.Scan(snap, options, read); err != nil {
@@ -76,7 +74,7 @@ func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb
 func (s *Server) KvScanLock(ctx context.Context, req *kvrpcpb.ScanLockRequest) (*kvrpcpb.ScanLockResponse, error) {
 	resp := &kvrpcpb.ScanLockResponse{}
 	maxTS := req.GetMaxVersion()
-	scanned := span{bounds: region.Range{Start: req.GetStartKey(), End: req.GetEndKey()}}
+	scanned := fastcommit.Span{Bounds: region.Range{Start: req.GetStartKey(), End: req.GetEndKey()}}
 	err := s.query(ctx, req.GetContext(), txn.ScanningLocks(maxTS), scanned, func(snap engine.Snapshot) error {
 		locks, err := txn.ScanLocks(snap, req.GetStartKey(), req.GetEndKey(), maxTS, req.GetLimit())
 		for _, l := range locks {

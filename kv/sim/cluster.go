@@ -120,11 +120,12 @@ func (c *Cluster) run() Result {
 
 // catch calls run, and returns a broken invariant or a panic as Result.Err.
 func (c *Cluster) catch(run func()) Result {
-	err := simkit.Catch(func() {
-		defer c.stopTransactors()
-		run()
-	})
-	return c.result(err)
+	res := c.result(simkit.Catch(run))
+	// The event log ends with the failure, and lacks what the stopped clients do.
+	if err := simkit.Catch(c.stopTransactors); err != nil && res.Err == nil {
+		return c.result(err)
+	}
+	return res
 }
 
 // newCluster returns a cluster whose stores have not started.

@@ -12,7 +12,7 @@ import (
 
 // faultyClient changes what a transaction sends, or what it is told.
 type faultyClient struct {
-	*transactor
+	percolator.Cluster
 	read    func(*txn.Read)
 	pairs   func([]txn.Pair)
 	request func(*txn.PrewriteRequest)
@@ -26,7 +26,7 @@ func (f *faultyClient) BatchGet(ctx context.Context, keys [][]byte, read txn.Rea
 	if f.read != nil {
 		f.read(&read)
 	}
-	pairs, err := f.transactor.BatchGet(ctx, keys, read)
+	pairs, err := f.Cluster.BatchGet(ctx, keys, read)
 	if f.pairs != nil {
 		f.pairs(pairs)
 	}
@@ -37,21 +37,21 @@ func (f *faultyClient) Prewrite(ctx context.Context, req txn.PrewriteRequest) (p
 	if f.request != nil {
 		f.request(&req)
 	}
-	return f.transactor.Prewrite(ctx, req)
+	return f.Cluster.Prewrite(ctx, req)
 }
 
 func (f *faultyClient) CommitPrimary(ctx context.Context, keys [][]byte, startTS, commitTS uint64) ([][]byte, error) {
 	if f.commits {
 		return nil, nil
 	}
-	return f.transactor.CommitPrimary(ctx, keys, startTS, commitTS)
+	return f.Cluster.CommitPrimary(ctx, keys, startTS, commitTS)
 }
 
 func (f *faultyClient) Resolve(ctx context.Context, keys [][]byte, startTS, commitTS uint64) error {
 	if f.keeps {
 		return nil
 	}
-	return f.transactor.Resolve(ctx, keys, startTS, commitTS)
+	return f.Cluster.Resolve(ctx, keys, startTS, commitTS)
 }
 
 // transactionBugs are options with many transactions.

@@ -170,7 +170,7 @@ func (b *injectedBug) cluster(seed uint64) *Cluster {
 	if b.store.client != nil {
 		c.wrapTransactor = func(t *transactor) percolator.Cluster {
 			f := *b.store.client
-			f.transactor = t
+			f.Cluster = t.direct
 			return &f
 		}
 		return c

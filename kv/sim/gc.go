@@ -4,17 +4,12 @@
 package sim
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
-	"slices"
-	"time"
 
 	"tinykv/kv/client/percolator"
 	"tinykv/kv/engine"
-	"tinykv/kv/region"
 	"tinykv/kv/sim/regionmodel"
-	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc"
 )
 
@@ -29,13 +24,13 @@ func (t *transactor) runCollector() {
 		t.dead = false
 		t.deadline = t.c.now + collectTicks*tick + txnTime
 		upTo, err := t.Timestamp(ctx)
-		t.wait(1 + time.Duration(t.rnd.Int64N(int64(2*tick))))
+		t.wait(t.upTo(2 * tick))
 		if err == nil {
-			if safePoint, err := percolator.SafePoint(ctx, t, t.scanLocks, upTo); err == nil {
+			if safePoint, err := percolator.SafePoint(ctx, t.direct, t.direct.ScanLocks, upTo); err == nil {
 				t.collect(safePoint)
 			}
 		}
-		t.wait(1 + time.Duration(t.rnd.Int64N(int64(collectTicks*tick))))
+		t.wait(t.upTo(collectTicks * tick))
 	}
 }
 
@@ -45,32 +40,7 @@ func (t *transactor) collect(safePoint uint64) {
 			p.timestamps.SetSafePoint(safePoint)
 		}
 	}
-	// The next collection does the rest.
-	_, _ = t.send(t.c.keyspace.allTxnKeys(), func(keys [][]byte, _ region.Region) *txnCommand {
-		return &txnCommand{
-			what: "collect the garbage of",
-			run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
-				batch, _, err := txn.CollectGarbage(snap, keys, safePoint)
-				return nil, batch, err
-			},
-		}
-	}, ignore)
-}
-
-// scanLocks is a percolator.LockScanner that returns all locks at once.
-func (t *transactor) scanLocks(
-	_ context.Context, _ []byte, maxTS uint64,
-) (locks []*txn.KeyIsLockedError, next []byte, more bool, err error) {
-	_, err = t.send(t.c.keyspace.allTxnKeys(), func(keys [][]byte, _ region.Region) *txnCommand {
-		return &txnCommand{what: "find locks of", access: txn.ScanningLocks(maxTS), reads: true,
-			run: func(snap engine.Snapshot, _ *attempt) (any, *engine.Batch, error) {
-				found, err := txn.ScanLocks(snap, nil, nil, maxTS, 0) // the locks of the whole store
-				return slices.DeleteFunc(found, func(l *txn.KeyIsLockedError) bool {
-					return !slices.ContainsFunc(keys, func(key []byte) bool { return bytes.Equal(key, l.Key) })
-				}), nil, err
-			}}
-	}, func(_ [][]byte, found any) { locks = append(locks, found.([]*txn.KeyIsLockedError)...) })
-	return locks, nil, false, err
+	_ = t.direct.CollectGarbage(safePoint) // the next collection does the rest
 }
 
 // collection is the deletion of a key's old versions.

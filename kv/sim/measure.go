@@ -122,7 +122,7 @@ func (m *meter) runClient(t *transactor, i int) {
 	for !t.stopped && (m.started < m.Operations || m.Operations == 0 && m.result.Elapsed < m.Duration) {
 		m.started++
 		if m.Think > 0 {
-			t.wait(1 + time.Duration(t.rnd.Int64N(int64(m.Think))))
+			t.wait(t.upTo(m.Think))
 		}
 		began := c.now
 		if m.Operation == OpTransaction {
@@ -175,7 +175,7 @@ func (m *meter) transact(t *transactor) {
 		}
 	}
 	ctx := context.Background()
-	core, err := percolator.Begin(ctx, t)
+	core, err := percolator.Begin(ctx, t.cluster)
 	if t.stopped {
 		return
 	}
@@ -188,7 +188,7 @@ func (m *meter) transact(t *transactor) {
 	}
 	if core.Unfinished() {
 		m.spawn(func(background *transactor) {
-			core.Cluster = background
+			core.Cluster = background.cluster
 			if err := core.Finish(ctx); !background.stopped {
 				check(err)
 			}

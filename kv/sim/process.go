@@ -17,6 +17,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/raftstore/store"
+	"tinykv/kv/server/fastcommit"
 	"tinykv/kv/sim/regionmodel"
 	"tinykv/kv/sim/simstore"
 	"tinykv/kv/txn"
@@ -70,6 +71,7 @@ type volatile struct {
 	cancelled   []uint64
 	latched     []*attempt
 	timestamps  *txn.Timestamps
+	fastCommits *fastcommit.Table
 	lastMessage *replica.Message // for forged messages
 	lastHeader  snapshot.Header  // for forged snapshots
 	forged      int
@@ -117,10 +119,11 @@ func (p *process) start() {
 	c := p.c
 	p.incarnation++
 	p.volatile = volatile{
-		waiting:    map[uint64]*attempt{},
-		timestamps: &txn.Timestamps{},
-		clockSetAt: c.now,
-		drift:      c.initialDrift(p),
+		waiting:     map[uint64]*attempt{},
+		timestamps:  &txn.Timestamps{},
+		fastCommits: fastcommit.NewTable(),
+		clockSetAt:  c.now,
+		drift:       c.initialDrift(p),
 	}
 	for _, r := range p.replicas {
 		r.restart()

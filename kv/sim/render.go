@@ -69,8 +69,7 @@ func (c *Cluster) describeCall(a *attempt) string {
 		return fmt.Sprintf("the operator's request %d", a.id)
 	}
 	if a.call.command != nil {
-		return fmt.Sprintf("request %d: %s %q at %d",
-			a.id, a.call.command.what, a.call.command.keys, a.call.command.access.StartTS)
+		return fmt.Sprintf("request %d: %s", a.id, a.call.command.Text)
 	}
 	s := fmt.Sprintf("call %d, request %d: %v %s", a.call.id, a.id, a.call.kind, c.keyNames(a.call.keys))
 	if a.call.kind == callPut || a.call.kind == callSwap {

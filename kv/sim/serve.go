@@ -84,6 +84,9 @@ func (p *process) latch(a *attempt) bool {
 // it.
 func (p *process) unlatch(a *attempt) {
 	p.latched = slices.DeleteFunc(p.latched, func(other *attempt) bool { return other == a })
+	if a.call != nil && a.call.command != nil {
+		a.call.command.release()
+	}
 }
 
 // context returns what a request says about the region.

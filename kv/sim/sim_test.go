@@ -78,7 +78,7 @@ var scenarios = []sim.Scenario{
 	{Name: "transactions", Options: sim.Options{Transactors: 4, Clients: 1, SpareStores: 1, MaxRegions: 8},
 		MustCover: []string{
 			"transaction committed", "transactions conflict", "async commit", "commit in one phase",
-			"scheduler changes", "client of a transaction dies", "async commit of a dead client",
+			"scheduler changes", "client of a transaction dies", "async commit resolved", "read meets a fast commit",
 			"transaction locks keys", "write skew",
 		}},
 	{

@@ -15,6 +15,7 @@ import (
 
 	"tinykv/kv/client/percolator"
 	"tinykv/kv/sim/isolation"
+	"tinykv/kv/sim/txncluster"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc/memcomparable"
 )
@@ -46,8 +47,10 @@ func isList(key string) bool { return strings.HasSuffix(key, "list") }
 type transactor struct {
 	client
 	c       *Cluster
-	cluster percolator.Cluster // the transactor itself, or a test's wrapper around it
-	// runs the coroutine until it waits; a wait of 0 is for a round of commands
+	direct  *txncluster.Cluster // its network is the transactor
+	cluster percolator.Cluster  // direct, or a test's wrapper around it
+
+	// next runs the coroutine until it waits. A wait of 0 is for a round of commands.
 	next    func() (wait time.Duration, running bool)
 	stop    func()
 	yield   func(wait time.Duration) bool
@@ -61,16 +64,18 @@ type transactor struct {
 // round is a set of commands that were sent at the same time.
 type round struct {
 	by   *transactor
-	open int // without an answer
+	open int // the number of commands without an answer
 }
 
 // newTransactor returns a client that runs body. Its first resume starts it.
 func (c *Cluster) newTransactor(body func(*transactor)) *transactor {
 	t := &transactor{client: newClient(c, len(c.clients)+len(c.transactors)), c: c}
-	t.cluster = t
+	t.direct = txncluster.New(t, c.keyspace.allTxnKeys())
+	t.direct.Cover = c.cover
+	t.cluster = t.direct
 	t.next, t.stop = iter.Pull(func(yield func(time.Duration) bool) {
 		t.yield = yield
-		if c.wrapTransactor != nil {
+		if c.wrapTransactor != nil { // a test sets it after newCluster
 			t.cluster = c.wrapTransactor(t)
 		}
 		body(t)
@@ -93,6 +98,11 @@ func (t *transactor) wait(d time.Duration) {
 	if t.stopped || !t.yield(d) {
 		t.stopped = true
 	}
+}
+
+// upTo returns a random time that is positive, and at most limit.
+func (t *transactor) upTo(limit time.Duration) time.Duration {
+	return 1 + time.Duration(t.rnd.Int64N(int64(limit)))
 }
 
 // isOver reports whether a client no longer works on its transaction: its time is over, or it dies.
@@ -118,7 +128,8 @@ func (t *transactor) runTransaction(
 	ops func(context.Context, *percolator.Transaction, *isolation.Transaction) error,
 ) bool {
 	ctx := context.Background() // the deadline is in virtual time
-	t.dead, t.deadline = false, t.c.now+txnTime
+	t.dead = false
+	t.deadline = t.c.now + txnTime
 	record := isolation.Transaction{Begin: int64(t.c.now), Outcome: isolation.Aborted}
 	core, err := percolator.Begin(ctx, t.cluster)
 	if err != nil {
@@ -261,7 +272,7 @@ func (c *Cluster) endTransactions() {
 func (t *transactor) endLocks() {
 	for !t.stopped {
 		t.deadline = t.c.now + txnTime
-		locks, _, _, err := t.scanLocks(context.Background(), nil, txn.Latest)
+		locks, _, _, err := t.direct.ScanLocks(context.Background(), nil, txn.Latest)
 		if err == nil && len(locks) == 0 {
 			return
 		}

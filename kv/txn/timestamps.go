@@ -99,7 +99,7 @@ const maxFutureMillis = 60_000
 // Errors: ErrBadTimestamp; any error of allocate.
 func (t *Timestamps) Admit(a Access, expected uint64, allocate func() (uint64, error)) error {
 	const margin = maxFutureMillis << 18
-	if ts := a.highest(); allocate != nil && ts > max(expected, t.allocated.Load())+margin {
+	if ts := a.Highest(); allocate != nil && ts > max(expected, t.allocated.Load())+margin {
 		now, err := allocate()
 		if err != nil {
 			return fmt.Errorf("ask the scheduler whether timestamp %d is in the future: %w", ts, err)
@@ -115,10 +115,10 @@ func (t *Timestamps) Admit(a Access, expected uint64, allocate func() (uint64, e
 
 // Observe keeps later fast commits above a command. Call it before the command takes its snapshot.
 // A read at Latest has no effect.
-func (t *Timestamps) Observe(a Access) { raise(&t.maxReadTS, a.highest()) }
+func (t *Timestamps) Observe(a Access) { raise(&t.maxReadTS, a.Highest()) }
 
-// highest returns the highest timestamp of a command. Latest doesn't count.
-func (a Access) highest() (highest uint64) {
+// Highest returns the highest timestamp of a command. Latest doesn't count.
+func (a Access) Highest() (highest uint64) {
 	for _, ts := range [...]uint64{a.StartTS, a.readTS} {
 		if ts <= MaxTimestamp {
 			highest = max(highest, ts)

@@ -3,8 +3,10 @@
 package percolator
 
 import (
+	"bytes"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"tinykv/kv/txn"
@@ -56,6 +58,20 @@ type Cluster interface {
 	// sends its parts one after the other. After an error the first keys may be locked.
 	LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error)
 	UnlockKeys(ctx context.Context, keys [][]byte, startTS, forUpdateTS uint64) error
+}
+
+// PrewritePart returns the request for some mutations of a prewrite, which a Cluster sends to one
+// region. Only a part that has all mutations may commit in one phase, and only the part with the
+// primary has the secondaries.
+func PrewritePart(whole txn.PrewriteRequest, mutations []txn.Mutation) txn.PrewriteRequest {
+	part := whole
+	part.Mutations = mutations
+	part.TxnSize = uint64(len(mutations))
+	part.OnePC = whole.OnePC && len(mutations) == len(whole.Mutations)
+	if !slices.ContainsFunc(mutations, func(m txn.Mutation) bool { return bytes.Equal(m.Key, whole.Primary) }) {
+		part.Secondaries = nil
+	}
+	return part
 }
 
 // Page is a part of a scan.

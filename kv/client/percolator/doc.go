@@ -11,7 +11,7 @@
 //	Finish      ──────────────────────► Commit the other keys ◄────────────────┘
 //
 // The package has no goroutines, no clock and no connections: a [Cluster] has them. Package client
-// implements Cluster on the real stores. Package txntest implements it on a simulated store, with
+// implements Cluster on the real stores. Package txncluster implements it on simulated stores, with
 // lost messages and clients that die at any call.
 //
 // # Invariants

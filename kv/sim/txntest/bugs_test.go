@@ -13,6 +13,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/sim/simkit"
+	"tinykv/kv/sim/txncluster"
 	"tinykv/kv/txn"
 )
 
@@ -49,17 +50,17 @@ func without(batch *engine.Batch, match func(engine.Op) bool) *engine.Batch {
 
 var bugs = []struct {
 	name       string
-	apply      func(*Commands)
+	apply      func(*txncluster.Functions)
 	invariants []string
 }{
-	{"reads ignore locks", func(c *Commands) {
-		c.Get = func(snap engine.Snapshot, key []byte, read txn.Read) ([]byte, bool, error) {
+	{"reads ignore locks", func(c *txncluster.Functions) {
+		c.BatchGet = func(snap engine.Snapshot, keys [][]byte, read txn.Read) ([]txn.Pair, error) {
 			read.IgnoreLocks = true
-			return txn.Get(snap, key, read)
+			return txn.BatchGet(snap, keys, read)
 		}
 	}, []string{"snapshot"}},
 
-	{"scans leave out locked keys", func(c *Commands) {
+	{"scans leave out locked keys", func(c *txncluster.Functions) {
 		c.Scan = func(snap engine.Snapshot, options txn.ScanOptions, read txn.Read) ([]txn.Pair, error) {
 			pairs, err := txn.Scan(snap, options, read)
 			var visible []txn.Pair
@@ -72,7 +73,7 @@ var bugs = []struct {
 		}
 	}, []string{"snapshot"}},
 
-	{"prewrite ignores newer versions", func(c *Commands) {
+	{"prewrite ignores newer versions", func(c *txncluster.Functions) {
 		c.Prewrite = func(snap engine.Snapshot, req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {
 			result, batch, err := txn.Prewrite(snap, req)
 			var conflict *txn.WriteConflictError
@@ -83,7 +84,7 @@ var bugs = []struct {
 		}
 	}, []string{"lost update", "overwritten", "errors"}},
 
-	{"prewrite ignores rollbacks", func(c *Commands) {
+	{"prewrite ignores rollbacks", func(c *txncluster.Functions) {
 		c.Prewrite = func(snap engine.Snapshot, req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {
 			result, batch, err := txn.Prewrite(snap, req)
 			var conflict *txn.WriteConflictError
@@ -94,7 +95,7 @@ var bugs = []struct {
 		}
 	}, []string{"atomic", "acknowledged", "lost update", "overwritten"}},
 
-	{"a rollback of an unlocked key leaves no record", func(c *Commands) {
+	{"a rollback of an unlocked key leaves no record", func(c *txncluster.Functions) {
 		c.CheckStatus = func(snap engine.Snapshot, req txn.StatusRequest) (txn.Status, *engine.Batch, error) {
 			status, batch, err := txn.CheckStatus(snap, req)
 			if status.Action == txn.LockNotExistRollback {
@@ -104,7 +105,7 @@ var bugs = []struct {
 		}
 	}, []string{"atomic", "acknowledged"}},
 
-	{"commit loses all versions but the first", func(c *Commands) {
+	{"commit loses all versions but the first", func(c *txncluster.Functions) {
 		c.Commit = func(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*engine.Batch, error) {
 			batch, err := txn.Commit(snap, keys, startTS, commitTS)
 			versions := 0
@@ -118,7 +119,7 @@ var bugs = []struct {
 		}
 	}, []string{"atomic", "acknowledged"}},
 
-	{"the minimal commit timestamp is not raised", func(c *Commands) {
+	{"the minimal commit timestamp is not raised", func(c *txncluster.Functions) {
 		c.CheckStatus = func(snap engine.Snapshot, req txn.StatusRequest) (txn.Status, *engine.Batch, error) {
 			status, batch, err := txn.CheckStatus(snap, req)
 			if status.Action == txn.MinCommitTSPushed {
@@ -128,7 +129,7 @@ var bugs = []struct {
 		}
 	}, []string{"snapshot"}},
 
-	{"a live transaction is rolled back on its secondaries", func(c *Commands) {
+	{"a live transaction is rolled back on its secondaries", func(c *txncluster.Functions) {
 		c.CheckStatus = func(snap engine.Snapshot, req txn.StatusRequest) (txn.Status, *engine.Batch, error) {
 			status, batch, err := txn.CheckStatus(snap, req)
 			if status.Action == txn.NoAction {
@@ -138,21 +139,21 @@ var bugs = []struct {
 		}
 	}, []string{"atomic", "acknowledged"}},
 
-	{"an async commit ignores reads", func(c *Commands) {
+	{"an async commit ignores reads", func(c *txncluster.Functions) {
 		c.Prewrite = func(snap engine.Snapshot, req txn.PrewriteRequest) (txn.Prewritten, *engine.Batch, error) {
 			req.MaxReadTS = 0
 			return txn.Prewrite(snap, req)
 		}
 	}, []string{"snapshot"}},
 
-	{"an async commit is rolled back like others", func(c *Commands) {
+	{"an async commit is rolled back like others", func(c *txncluster.Functions) {
 		c.CheckStatus = func(snap engine.Snapshot, req txn.StatusRequest) (txn.Status, *engine.Batch, error) {
 			req.ForceSyncCommit = true
 			return txn.CheckStatus(snap, req)
 		}
 	}, []string{"acknowledged", "atomic"}},
 
-	{"missing secondaries are not rolled back", func(c *Commands) {
+	{"missing secondaries are not rolled back", func(c *txncluster.Functions) {
 		c.CheckSecondaryLocks = func(
 			snap engine.Snapshot, keys [][]byte, startTS uint64,
 		) (txn.SecondaryStatus, *engine.Batch, error) {
@@ -161,7 +162,7 @@ var bugs = []struct {
 		}
 	}, []string{"acknowledged", "atomic"}},
 
-	{"pessimistic locks ignore newer versions", func(c *Commands) {
+	{"pessimistic locks ignore newer versions", func(c *txncluster.Functions) {
 		c.LockKeys = func(snap engine.Snapshot, req txn.LockRequest) ([]txn.LockedKey, *engine.Batch, error) {
 			locked, batch, err := txn.LockKeys(snap, req)
 			var conflict *txn.WriteConflictError
@@ -172,20 +173,20 @@ var bugs = []struct {
 		}
 	}, []string{"lost update", "snapshot"}},
 
-	{"garbage collection removes versions and rollbacks that are needed", func(c *Commands) {
+	{"garbage collection removes versions and rollbacks that are needed", func(c *txncluster.Functions) {
 		c.CollectGarbage = func(snap engine.Snapshot, keys [][]byte, safePoint uint64) (*engine.Batch, bool, error) {
 			return txn.CollectGarbage(snap, keys, safePoint+100*millisecond)
 		}
 	}, []string{"snapshot", "atomic", "lost update", "acknowledged", "overwritten"}},
 
-	{"locks are never resolved", func(c *Commands) {
+	{"locks are never resolved", func(c *txncluster.Functions) {
 		c.Resolve = func(engine.Snapshot, [][]byte, map[uint64]uint64) (*engine.Batch, error) { return nil, nil }
 		c.ResolveKeys = func(engine.Snapshot, [][]byte, uint64, uint64) (*engine.Batch, error) { return nil, nil }
 		c.Commit = func(engine.Snapshot, [][]byte, uint64, uint64) (*engine.Batch, error) { return nil, nil }
 		c.Rollback = func(engine.Snapshot, [][]byte, uint64) (*engine.Batch, error) { return nil, nil }
 	}, []string{"locks"}},
 
-	{"undocumented error", func(c *Commands) {
+	{"undocumented error", func(c *txncluster.Functions) {
 		c.Commit = func(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*engine.Batch, error) {
 			batch, err := txn.Commit(snap, keys, startTS, commitTS)
 			if err != nil {
@@ -199,14 +200,12 @@ var bugs = []struct {
 func TestBugsAreFound(t *testing.T) {
 	for _, bug := range bugs {
 		t.Run(bug.name, func(t *testing.T) {
-			commands := Reference()
-			bug.apply(&commands)
 			for seed := range uint64(300) {
-				if err := Run(seed, Options{Commands: commands}).Err; err != nil {
+				if err := Run(seed, Options{injectBug: bug.apply}).Err; err != nil {
 					var failure simkit.Failure
 					require.ErrorAs(t, err, &failure)
 					assert.Contains(t, bug.invariants, failure.Invariant, "seed %d: %v", seed, err)
-					assertStoryHasTheTransactions(t, Run(seed, Options{Commands: commands, LogEvents: true}))
+					assertStoryHasTheTransactions(t, Run(seed, Options{injectBug: bug.apply, LogEvents: true}))
 					return
 				}
 			}

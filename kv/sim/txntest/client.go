@@ -6,12 +6,9 @@ package txntest
 import (
 	"context"
 	"errors"
-	"fmt"
 	"iter"
-	"slices"
 
 	"tinykv/kv/client/percolator"
-	"tinykv/kv/engine"
 	"tinykv/kv/txn"
 )
 
@@ -21,18 +18,19 @@ type client struct {
 	id   int
 	work func(*client)
 
-	transaction *transaction            // the last one that it has begun
-	core        *percolator.Transaction // the same
+	cluster     *tikvCluster
+	transaction *transaction            // what the history knows of the client's last transaction
+	core        *percolator.Transaction // that transaction itself; nil if it has no timestamp
 
 	yield   func(struct{}) bool
-	next    func() (struct{}, bool) // runs the coroutine until it waits
+	next    func() (struct{}, bool)
 	stop    func()
 	stopped bool
 }
 
 func (s *simulation) startClient(work func(*client)) *client {
-	c := &client{simulation: s, id: s.coverage["client"], work: work}
-	s.cover("client")
+	c := &client{simulation: s, id: s.startedClients, work: work}
+	c.cluster = newCluster(c)
 	c.next, c.stop = iter.Pull(func(yield func(struct{}) bool) {
 		c.yield = yield
 		for !c.stopped {
@@ -40,17 +38,25 @@ func (s *simulation) startClient(work func(*client)) *client {
 			c.pause(s.delay())
 		}
 	})
+	s.startedClients++
 	s.clients = append(s.clients, c)
-	s.after(0, func() { c.next() })
+	s.after(0, c.resume)
 	return c
 }
 
-// wait stops the coroutine until an event calls next.
-func (c *client) wait() { c.stopped = c.stopped || !c.yield(struct{}{}) }
+// resume runs the coroutine until it waits.
+func (c *client) resume() { c.next() }
+
+// wait stops the coroutine until an event calls resume, or until the client is stopped.
+func (c *client) wait() {
+	if !c.stopped && !c.yield(struct{}{}) {
+		c.stopped = true
+	}
+}
 
 func (c *client) pause(millis int64) {
 	if !c.stopped {
-		c.after(millis, func() { c.next() })
+		c.after(millis, c.resume)
 		c.wait()
 	}
 }
@@ -82,70 +88,115 @@ func (c *client) runTransaction() {
 	case err == nil:
 		t.acknowledged = committed
 		c.cover("commit")
-		if t.commitTS > c.lastTS+1 && (!c.readsAhead || t.commitTS > c.lastTS+maxHiddenMillis*millisecond) {
-			c.history.fail("acknowledged", "transaction %d is committed at %d, but the next one begins at %d",
-				t.startTS, t.commitTS, c.lastTS+1)
-		}
+		c.checkVisible(t)
 	case errors.Is(err, percolator.ErrUndetermined):
 		c.cover("unknown outcome")
 	default:
 		t.acknowledged = rolledBack
 	}
-	c.event("client %d ends %d: %s", c.id, t.startTS, orOK(nil, err))
+	c.event("client %d ends %d: %s", c.id, t.startTS, responseText(nil, err))
 	if !c.chance(c.abandoned) {
 		_ = c.core.Finish(ctx)
 	}
 }
 
+// checkVisible checks that the next transaction sees a commit that has just been acknowledged.
+func (c *client) checkVisible(t *transaction) {
+	nextTS := c.lastTS + 1
+	limit := nextTS
+	if c.readsAhead {
+		limit = c.lastTS + maxHiddenMillis*millisecond
+	}
+	if t.commitTS > limit {
+		c.history.fail("acknowledged", "transaction %d is committed at %d, but the next one begins at %d",
+			t.startTS, t.commitTS, nextTS)
+	}
+}
+
 // begin returns a new transaction, or nil if the scheduler fails.
 func (c *client) begin() *transaction {
-	c.transaction, c.core = &transaction{}, nil
-	core, err := percolator.Begin(context.Background(), c)
+	c.transaction = &transaction{}
+	c.core = nil
+	core, err := percolator.Begin(context.Background(), c.cluster)
 	if err != nil {
 		return nil
 	}
-	c.core, c.transaction.startTS = core, core.TS
+	c.core = core
+	c.transaction.startTS = core.TS
 	c.history.transactions = append(c.history.transactions, c.transaction)
 	return c.transaction
 }
 
+// features says what kind of transaction a client runs: see swarm.
+type features struct{ pessimistic, insert, unchecked bool }
+
 // operate does everything before the commit, and reports whether it has succeeded.
 func (c *client) operate(t *transaction) bool {
-	pessimistic := c.chance(c.pessimistic)
-	insert := c.chance(c.insert)
-	unchecked := pessimistic && c.chance(c.unchecked)
+	var kind features
+	kind.pessimistic = c.chance(c.pessimistic)
+	kind.insert = c.chance(c.insert)
+	kind.unchecked = kind.pessimistic && c.chance(c.unchecked)
 	keys := c.random.Perm(c.Keys)
 	n := 1 + c.random.IntN(min(c.Keys, 4))
-	if n < c.Keys && !pessimistic && c.chance(c.checkOnly) {
+	if n < c.Keys && !kind.pessimistic && c.chance(c.checkOnly) {
 		t.checks = key(keys[n])
 	}
 	for i, k := range keys[:n] {
-		w := write{key: key(k), op: txn.Op(1 + c.random.IntN(int(txn.OpLock))), readTS: t.startTS}
-		locks := pessimistic && (i == 0 || c.chance(50))
-		if locks && c.core.LockKeys(context.Background(), w.key) != nil {
+		ops := []txn.Op{txn.OpPut, txn.OpDelete, txn.OpLock}
+		w := write{key: key(k), op: ops[c.random.IntN(len(ops))], readTS: t.startTS}
+		var ok bool
+		if kind.pessimistic && (i == 0 || c.chance(50)) {
+			ok = c.writeLocked(w)
+		} else {
+			ok = c.writeUnlocked(w, kind)
+		}
+		if !ok {
 			return false
-		}
-		if locks {
-			w.readTS, w.locked = t.lockedAt, true
-		}
-		if (locks || c.chance(40)) && !c.read(w.key, w.readTS) {
-			return false
-		}
-		switch {
-		case locks:
-		case w.op == txn.OpLock && c.chance(70): // the key is only read
-			continue
-		case unchecked:
-			w.readTS = txn.MaxTimestamp
-		case insert && w.op == txn.OpPut:
-			w.op = txn.OpInsert
-		}
-		t.writes = append(t.writes, w)
-		if err := c.change(w); err != nil {
-			c.history.fail("errors", "write %s: %v", w.key, err)
 		}
 	}
-	return !c.chance(20) || c.scan()
+	if c.chance(20) {
+		return c.scan()
+	}
+	return true
+}
+
+// writeLocked locks a key, reads it and writes it. It reports whether that has succeeded.
+func (c *client) writeLocked(w write) bool {
+	if err := c.core.LockKeys(context.Background(), w.key); err != nil {
+		return false
+	}
+	w.readTS = c.transaction.lockedAt
+	w.locked = true
+	if !c.read(w.key, w.readTS) {
+		return false
+	}
+	c.addWrite(w)
+	return true
+}
+
+// writeUnlocked may read a key, and usually writes it. It reports whether that has succeeded.
+func (c *client) writeUnlocked(w write, kind features) bool {
+	if c.chance(40) && !c.read(w.key, w.readTS) {
+		return false
+	}
+	switch {
+	case w.op == txn.OpLock && c.chance(70):
+		return true // the transaction leaves the key alone
+	case kind.unchecked:
+		w.readTS = txn.MaxTimestamp
+	case kind.insert && w.op == txn.OpPut:
+		w.op = txn.OpInsert
+	}
+	c.addWrite(w)
+	return true
+}
+
+// addWrite adds a write to the transaction and to its history.
+func (c *client) addWrite(w write) {
+	c.transaction.writes = append(c.transaction.writes, w)
+	if err := c.change(w); err != nil {
+		c.history.fail("errors", "write %s: %v", w.key, err)
+	}
 }
 
 func (c *client) change(w write) error {
@@ -163,26 +214,30 @@ func (c *client) change(w write) error {
 // read reads a key and records what the transaction sees. It reports whether that has succeeded.
 func (c *client) read(key []byte, ts uint64) bool {
 	values, err := c.core.BatchGet(context.Background(), [][]byte{key})
-	if err == nil {
-		value, found := values[string(key)]
-		c.history.reads = append(c.history.reads,
-			observation{key: string(key), ts: ts, value: string(value), found: found})
+	if err != nil {
+		return false
 	}
-	return err == nil
+	c.history.recordRead(key, ts, values)
+	return true
 }
 
 // scan is read for all keys of the transaction's snapshot.
 func (c *client) scan() bool {
-	page, err := c.core.Scan(context.Background(), txn.ScanOptions{Limit: 100, Reverse: c.chance(50)})
-	if err != nil {
-		return false
+	values := map[string][]byte{}
+	options := txn.ScanOptions{Limit: 100, Reverse: c.chance(50)}
+	for more := true; more; {
+		page, err := c.core.Scan(context.Background(), options)
+		if err != nil {
+			return false
+		}
+		for _, pair := range page.Pairs {
+			values[string(pair.Key)] = pair.Value
+		}
+		options.Start = page.Next
+		more = page.More
 	}
 	for _, key := range c.allKeys() {
-		o := observation{key: string(key), ts: c.core.TS}
-		if at := slices.IndexFunc(page.Pairs, func(p txn.Pair) bool { return string(p.Key) == o.key }); at >= 0 {
-			o.value, o.found = string(page.Pairs[at].Value), true
-		}
-		c.history.reads = append(c.history.reads, o)
+		c.history.recordRead(key, c.core.TS, values)
 	}
 	return true
 }
@@ -190,24 +245,15 @@ func (c *client) scan() bool {
 // collectGarbage advances the safe point, tells some stores, and collects in all regions.
 func (c *client) collectGarbage() {
 	ctx := context.Background()
-	upTo, err := c.Timestamp(ctx)
+	now, err := c.Timestamp(ctx)
 	if err != nil {
 		return
 	}
-	if recent := c.history.transactions; len(recent) > 0 && !c.waitsForOldest && c.chance(80) {
-		t := recent[len(recent)-1-c.random.IntN(min(len(recent), 3*c.Clients))]
-		corners := []uint64{t.startTS, t.startTS, t.startTS - 1, t.startTS + 1, t.commitTS, t.commitTS - 1}
-		upTo = min(upTo, corners[c.random.IntN(len(corners))])
-	}
-	for _, other := range c.clients {
-		if c.waitsForOldest && other.core != nil {
-			upTo = min(upTo, other.core.TS)
-		}
-	}
+	upTo := c.chooseSafePoint(now)
 	if upTo <= c.safePoint {
 		return
 	}
-	safePoint, err := percolator.SafePoint(ctx, c, c.scanLocks, upTo)
+	safePoint, err := percolator.SafePoint(ctx, c.cluster, c.cluster.ScanLocks, upTo)
 	if err != nil || safePoint <= c.safePoint {
 		return
 	}
@@ -218,29 +264,39 @@ func (c *client) collectGarbage() {
 			store.SetSafePoint(safePoint)
 		}
 	}
-	_ = c.write(fmt.Sprintf("collect garbage up to %d on", safePoint), txn.Access{}, c.allKeys(),
-		func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
-			found, _, err := txn.FindGarbage(snap, keys[0], safePoint)
-			if err != nil {
-				return nil, err
+	_ = c.cluster.CollectGarbage(safePoint) // the next collection does the rest
+}
+
+// chooseSafePoint returns how far the collector wants to go. Mostly that is next to the start or
+// the commit of a recent transaction.
+func (c *client) chooseSafePoint(now uint64) uint64 {
+	if c.waitsForOldest {
+		oldest := now
+		for _, other := range c.clients {
+			if other.core != nil {
+				oldest = min(oldest, other.core.TS)
 			}
-			found = slices.DeleteFunc(found, func(key []byte) bool { return key[0] > keys[len(keys)-1][0] })
-			batch, _, err := c.Commands.CollectGarbage(snap, found, safePoint)
-			if err == nil && batch.Len() > 0 {
-				c.cover("garbage collected")
-				c.collected = max(c.collected, safePoint)
-			}
-			return batch, err
-		})
+		}
+		return oldest
+	}
+	all := c.history.transactions
+	if len(all) == 0 || !c.chance(80) {
+		return now
+	}
+	age := c.random.IntN(min(len(all), 3*c.Clients))
+	t := all[len(all)-1-age]
+	corners := []uint64{t.startTS, t.startTS, t.startTS - 1, t.startTS + 1, t.commitTS, t.commitTS - 1}
+	return min(now, corners[c.random.IntN(len(corners))])
 }
 
 // endLocks ends the locks of other clients. When there are none, it reads all keys, and stops.
 func (c *client) endLocks() {
-	locks, _, _, err := c.scanLocks(context.Background(), nil, txn.Latest)
+	ctx := context.Background()
+	locks, _, _, err := c.cluster.ScanLocks(ctx, nil, txn.Latest)
 	if err == nil && len(locks) == 0 {
 		c.stopped = c.begin() != nil && c.scan()
 		return
 	}
-	_, _ = percolator.EndDead(context.Background(), c, locks) // the next scan shows whether it has succeeded
+	_, _ = percolator.EndDead(ctx, c.cluster, locks) // the next scan shows whether it has succeeded
 	c.pause(slowMillis)
 }

@@ -78,6 +78,12 @@ func (t *transaction) writeOf(key []byte) write {
 	return t.writes[slices.IndexFunc(t.writes, func(w write) bool { return bytes.Equal(w.key, key) })]
 }
 
+// recordRead records that a read of a key at ts has returned values.
+func (h *history) recordRead(key []byte, ts uint64, values map[string][]byte) {
+	value, found := values[string(key)]
+	h.reads = append(h.reads, observation{key: string(key), ts: ts, value: string(value), found: found})
+}
+
 // fail records the first broken invariant.
 func (h *history) fail(invariant, format string, values ...any) {
 	if h.err == nil {

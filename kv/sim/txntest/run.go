@@ -4,37 +4,36 @@ package txntest
 
 import (
 	"cmp"
-	"fmt"
 	"math/rand/v2"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/engine/mem"
 	"tinykv/kv/sim/simkit"
+	"tinykv/kv/sim/txncluster"
 )
 
 // Options of a run. Zero fields have defaults.
 type Options struct {
-	Commands  Commands // required
-	Clients   int      // default 4
-	Keys      int      // default 4; fewer keys have more conflicts
-	Steps     int      // deliveries, timeouts, pauses and faults; default 1000
-	LogEvents bool     // fill Outcome.EventLog
+	Clients   int  // default 4
+	Keys      int  // default 4; fewer keys have more conflicts
+	Steps     int  // deliveries, timeouts, pauses and faults; default 1000
+	LogEvents bool // fill Outcome.EventLog
+
+	injectBug func(*txncluster.Functions) // lets a test replace functions by wrong ones; may be nil
 }
 
 const (
-	millisecond = 1 << 18 // between two timestamps
+	millisecond = 1 << 18 // the difference of two timestamps that are a millisecond apart
 
 	// Times in milliseconds. Locks live for 3,000.
-	fastMillis = 300  // the longest usual delay
-	slowMillis = 8000 // the longest delay of a slow request or client
+	fastMillis  = 300  // the longest usual delay
+	slowMillis  = 8000 // the longest delay of a slow request or client
+	faultMillis = 3000 // the longest time between two faults
 
-	// how long reads of the future may hide a fast commit: 10 ms for each attempt of its prewrite
+	// maxHiddenMillis is how long reads of the future may hide a fast commit: 10 ms for each
+	// attempt of its prewrite.
 	maxHiddenMillis = 50
-	faultMillis     = 3000 // the longest time between two faults
 
 	// finishSteps is how long the last client may take to end all locks.
 	finishSteps = 5000
@@ -49,16 +48,19 @@ type simulation struct {
 	millis int64 // the virtual time
 	events simkit.Queue[func()]
 
-	lastTS    uint64 // that the scheduler has allocated
+	lastTS    uint64 // the last timestamp that the scheduler has allocated
 	safePoint uint64 // the safe point of the scheduler
 	collected uint64 // the highest safe point to which a store has collected
 
-	engine  engine.Engine
-	stores  [3]*store
-	regions []*region // in the order of their keys
+	functions    txncluster.Functions
+	engine       engine.Engine
+	stores       [3]*store
+	regions      []*region // in the order of their keys
+	lastRegionID uint64
 
-	clients []*client
-	history history
+	clients        []*client
+	startedClients int
+	history        history
 
 	log      []string
 	coverage map[string]int
@@ -84,6 +86,11 @@ func Run(seed uint64, options Options) simkit.Outcome {
 	}
 	s.history.committed = map[uint64]map[string]uint64{}
 	s.history.records = map[string]uint64{}
+	functions := txncluster.Reference()
+	if options.injectBug != nil {
+		options.injectBug(&functions)
+	}
+	s.functions = s.watched(functions)
 	s.createRegions()
 	for range options.Clients {
 		s.startClient((*client).runTransaction)
@@ -130,7 +137,8 @@ func (s *simulation) timestamp() (uint64, error) {
 	if s.chance(s.failed / 3) {
 		return 0, errFailed
 	}
-	s.lastTS = max(s.lastTS+1, uint64(s.millis-s.millis%s.clockStepMillis)*millisecond)
+	clock := s.millis - s.millis%s.clockStepMillis
+	s.lastTS = max(s.lastTS+1, uint64(clock)*millisecond)
 	return s.lastTS, nil
 }
 
@@ -195,46 +203,5 @@ func (s *simulation) outcome(seed uint64) simkit.Outcome {
 	return outcome
 }
 
-// story returns the events that have a timestamp which the failure names: what those transactions
-// have done, and what others have done to them. It omits lost requests and repetitions.
-func (s *simulation) story() (lines []string) {
-	var told []string
-	for _, line := range s.log {
-		_, text, _ := strings.Cut(line, "  ")
-		named := slices.ContainsFunc(timestamps.FindAllString(subjectOf(text), -1), func(ts string) bool {
-			return slices.Contains(s.history.named, ts)
-		})
-		if named && !strings.HasPrefix(text, "lost: ") && !slices.Contains(told, text) {
-			told = append(told, text)
-			lines = append(lines, readable(line))
-		}
-	}
-	return lines
-}
-
-// subjectOf returns an event without its response, which may name any transaction that holds a
-// lock.
-func subjectOf(event string) string {
-	subject, _, _ := strings.Cut(event, " -> ")
-	return subject
-}
-
-// event logs what happens.
-func (s *simulation) event(format string, values ...any) {
-	s.log = append(s.log, strconv.FormatInt(s.millis, 10)+"  "+fmt.Sprintf(format, values...))
-}
-
-func (s *simulation) cover(what string) { s.coverage[what]++ }
-
-var timestamps = regexp.MustCompile(`\b\d{9,}\b`)
-
-// readable prints the timestamps of a text in milliseconds, with the counter if it is not 0.
-func readable(text string) string {
-	return timestamps.ReplaceAllStringFunc(text, func(number string) string {
-		ts, _ := strconv.ParseUint(number, 10, 64)
-		if logical := ts % millisecond; logical > 0 {
-			return fmt.Sprintf("%d+%d", ts/millisecond, logical)
-		}
-		return fmt.Sprint(ts / millisecond)
-	})
-}
+// cover counts that the run has reached a coverage point.
+func (s *simulation) cover(point string) { s.coverage[point]++ }

@@ -30,7 +30,7 @@ type swarm struct {
 	readsAhead     bool                // some reads are at timestamps of the future
 
 	// The physical part of timestamps advances in steps of this size. Within a step they are
-	// consecutive, so the timestamps that stores choose collide with those of the scheduler.
+	// consecutive, so the timestamps that stores choose collide with the scheduler's.
 	clockStepMillis int64
 }
 

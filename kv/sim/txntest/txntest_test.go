@@ -12,7 +12,7 @@ import (
 func TestSnapshotIsolation(t *testing.T) {
 	for _, s := range []Scenario{
 		{Name: "few keys", MustCover: []string{
-			"crash", "late command", "rollback", "async commit", "async commit resolved", "one-phase commit",
+			"crash", "late command", "rollback", "async commit", "async commit resolved", "commit in one phase",
 			"commit timestamp expired", "garbage collected", "too old", "unknown outcome", "unchecked key",
 			"key that is only checked", "merge", "woken get", "woken scan", "woken prewrite", "woken lock", "deadlock",
 		}},
@@ -20,14 +20,14 @@ func TestSnapshotIsolation(t *testing.T) {
 		{Name: "many clients", Options: Options{Keys: 8, Clients: 10, Steps: 2000}},
 	} {
 		t.Run(s.Name, func(t *testing.T) {
-			s.Seeds, s.Options.Commands = 50, Reference()
+			s.Seeds = 50
 			RunSeeds(t, s)
 		})
 	}
 }
 
 func TestTraceReplaysTheRun(t *testing.T) {
-	options := Options{Commands: Reference(), Steps: 100}
+	options := Options{Steps: 100}
 	run := runSeed(7, options, true)
 	trace, err := simkit.ParseTrace(run.Trace().Format())
 	require.NoError(t, err)

@@ -131,7 +131,6 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 func TestTransactionsUnderFaults(t *testing.T) {
 	txntest.RunSeeds(t, txntest.Scenario{
 		Seeds:     60,
-		Options:   txntest.Options{Commands: txntest.Reference()},
 		Rules:     map[string]string{"": isolated.Headline()},
 		MustCover: []string{"crash", "late command", "rollback"},
 	})

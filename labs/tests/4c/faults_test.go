@@ -127,7 +127,6 @@ func noBatch(batch *engine.Batch, err error) error {
 func TestTransactionsUnderFaults(t *testing.T) {
 	txntest.RunSeeds(t, txntest.Scenario{
 		Seeds:     60,
-		Options:   txntest.Options{Commands: txntest.Reference()},
 		Rules:     map[string]string{"": isolated.Headline()},
 		MustCover: []string{"crash", "late command", "rollback", "async commit resolved"},
 	})

@@ -400,7 +400,7 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 				continue
 			}
 		}
-		result.Parts = append(result.Parts, a.prewritePart(req, byRegion[region], len(regions) == 1))
+		result.Parts = append(result.Parts, a.prewritePart(req, byRegion[region]))
 	}
 	a.fresh = 0
 	a.allPrewritten = err == nil && len(a.left) == 0
@@ -436,7 +436,7 @@ func (a *adversary) CheckSecondaryLocks(_ context.Context, keys [][]byte, _ uint
 	return txn.SecondaryStatus{}, nil
 }
 
-func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutation, alone bool) percolator.Part {
+func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutation) percolator.Part {
 	part := percolator.Part{Mutations: mutations}
 	var keys []string
 	for _, m := range mutations {
@@ -451,7 +451,7 @@ func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutati
 	case len(part.Locked) > 0:
 		a.left = append(a.left, keys...)
 		return part
-	case agrees && req.OnePC && alone:
+	case agrees && percolator.PrewritePart(req, mutations).OnePC:
 		a.Logf("  -> committed at %d", ts)
 		part.OnePCCommitTS = ts
 		a.commitTS = ts

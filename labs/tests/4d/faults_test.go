@@ -65,7 +65,6 @@ func TestErrorsOfTheClusterAreReturned(t *testing.T) {
 func TestTransactionsOnOneStore(t *testing.T) {
 	txntest.RunSeeds(t, txntest.Scenario{
 		Seeds:     60,
-		Options:   txntest.Options{Commands: txntest.Reference()},
 		Rules:     map[string]string{"": isolated.Headline()},
 		MustCover: []string{"commit", "unknown outcome"},
 	})

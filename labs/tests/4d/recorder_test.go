@@ -105,6 +105,7 @@ func (r *recorder) Prewrite(_ context.Context, req txn.PrewriteRequest) (result 
 // prewriteAll returns the result of a prewrite that has locked all keys, or committed them in one
 // phase. It reports the locks of other transactions only once.
 func (r *recorder) prewriteAll(req txn.PrewriteRequest) (result percolator.Prewritten) {
+	whole := req
 	for len(req.Mutations) > 0 {
 		letter := req.Mutations[0].Key[0]
 		var part percolator.Part
@@ -123,7 +124,7 @@ func (r *recorder) prewriteAll(req txn.PrewriteRequest) (result percolator.Prewr
 		}
 		switch {
 		case len(part.Locked) > 0:
-		case req.OnePC && len(rest) == 0 && len(result.Parts) == 0:
+		case percolator.PrewritePart(whole, part.Mutations).OnePC:
 			part.OnePCCommitTS = req.MinCommitTS
 		case req.AsyncCommit:
 			part.MinCommitTS = req.MinCommitTS

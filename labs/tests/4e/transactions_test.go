@@ -167,7 +167,6 @@ func TestGeneratedTransactionsEnd(t *testing.T) {
 func TestTransactionsUnderFaults(t *testing.T) {
 	txntest.RunSeeds(t, txntest.Scenario{
 		Seeds:     60,
-		Options:   txntest.Options{Commands: txntest.Reference()},
 		Rules:     map[string]string{"": isolated.Headline()},
 		MustCover: []string{"crash", "late command"},
 	})

@@ -74,8 +74,8 @@ func (p protocol) Read(n smallworld.Network, ts uint64, keys []string) (map[stri
 	return read(percolator.Snapshot{Cluster: p.cluster(n), TS: ts}.BatchGet, keys)
 }
 
-func (p protocol) cluster(n smallworld.Network) cluster {
-	return cluster{n: n, fast: percolator.Mode(p) != percolator.TwoPhase}
+func (p protocol) cluster(n smallworld.Network) percolator.Cluster {
+	return newCluster(network{world: n, fast: percolator.Mode(p) != percolator.TwoPhase})
 }
 
 func read(

@@ -1,0 +1,75 @@
+// The fast commits in progress.
+
+package fastcommit
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sync"
+)
+
+// Table has the fast commits that are in progress in a store. Its methods may be called from any
+// goroutine.
+//
+// A read looks only at its own region. If a key has come from another region, a commit in that
+// region was either applied before the split or merge, or will be refused for its epoch.
+type Table struct {
+	mu       sync.Mutex
+	byRegion map[uint64][]*commit
+}
+
+// commit is the prewrite of an async or one-phase commit.
+type commit struct {
+	keys  [][]byte      // sorted
+	ended chan struct{} // closed when the prewrite is written or has failed
+}
+
+// NewTable returns a table without commits.
+func NewTable() *Table { return &Table{byRegion: map[uint64][]*commit{}} }
+
+// Announce makes reads of the keys wait until withdraw is called. Call withdraw once.
+func (t *Table) Announce(regionID uint64, keys [][]byte) (withdraw func()) {
+	c := &commit{keys: slices.Clone(keys), ended: make(chan struct{})}
+	slices.SortFunc(c.keys, bytes.Compare)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.byRegion[regionID] = append(t.byRegion[regionID], c)
+	return func() { t.withdraw(regionID, c) }
+}
+
+func (t *Table) withdraw(regionID uint64, c *commit) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	rest := slices.DeleteFunc(t.byRegion[regionID], func(other *commit) bool { return other == c })
+	if len(rest) > 0 {
+		t.byRegion[regionID] = rest
+	} else {
+		delete(t.byRegion, regionID)
+	}
+	close(c.ended)
+}
+
+// Await waits for the fast commits that are in progress in a span. Later commits land above the
+// read, so neither waits for the other. It fails only if ctx ends.
+func (t *Table) Await(ctx context.Context, regionID uint64, read Span) error {
+	for _, c := range t.blocking(regionID, read) {
+		select {
+		case <-c.ended:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// MustWait reports whether Await would wait. It is for a caller that can't block.
+func (t *Table) MustWait(regionID uint64, read Span) bool { return len(t.blocking(regionID, read)) > 0 }
+
+// blocking returns the commits for which a read must wait.
+func (t *Table) blocking(regionID uint64, read Span) []*commit {
+	t.mu.Lock()
+	running := slices.Clone(t.byRegion[regionID])
+	t.mu.Unlock()
+	return slices.DeleteFunc(running, func(c *commit) bool { return !read.overlaps(c.keys) })
+}

@@ -1,0 +1,72 @@
+// What a simulation supplies, and the commands that it carries.
+
+package txncluster
+
+import (
+	"context"
+	"strings"
+	"time"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/server/fastcommit"
+	"tinykv/kv/txn"
+)
+
+// Network connects one client to the scheduler and the stores of a simulation.
+type Network interface {
+	// Timestamp, Now and Wait are the methods of percolator.Cluster.
+	Timestamp(ctx context.Context) (uint64, error)
+	Now() time.Time
+	Wait(ctx context.Context, attempt int) error
+
+	// Round divides keys by region, and keeps their order within each part. It sends the command
+	// that build returns for each part, and returns a Reply for each command. If build returns nil,
+	// the part is left out. attempt is the number of earlier rounds of the same call.
+	//
+	// Keys that Round doesn't send get a Reply too: with Again if their region is unknown, and with
+	// Err if the client gives up.
+	Round(attempt int, keys [][]byte, build func(part [][]byte) *Command) []Reply
+}
+
+// Reply is what a client learns about the command for some keys.
+type Reply struct {
+	Keys   [][]byte
+	Result any   // from Command.Execute
+	Err    error // from Command.Execute, or the reason why the client gives up
+
+	Again      bool // there is no result, and the keys belong into the next round
+	Unanswered bool // a copy of the command got no response, and may still take effect
+}
+
+// Command is a function of package txn with its arguments, for keys of one region.
+type Command struct {
+	Text    string // in the notation of package scripttest, such as "commit 10 15 a b"
+	Request any    // the txn.Read or the request of package txn, if the function takes one
+	Access  txn.Access
+	Reads   *fastcommit.Span // what the command looks at, if it writes nothing; otherwise nil
+
+	run func(engine.Snapshot, Store) (any, *engine.Batch, error)
+}
+
+// Name returns the first word of Text.
+func (c *Command) Name() string {
+	name, _, _ := strings.Cut(c.Text, " ")
+	return name
+}
+
+// Store is what a command needs of the store that executes it, besides a snapshot.
+type Store struct {
+	Timestamps *txn.Timestamps // has observed the command's Access before the snapshot was taken
+	Leadership txn.Leadership  // the leadership in which the snapshot was taken
+	Allocate   func() (uint64, error)
+}
+
+// Execute runs the command. The caller writes the batch, unless it is nil or there is an error.
+// Errors come from package txn, or from Store.Allocate.
+func (c *Command) Execute(snap engine.Snapshot, store Store) (result any, batch *engine.Batch, err error) {
+	batch, err = store.Timestamps.Run(snap, c.Access, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
+		result, batch, err = c.run(snap, store)
+		return batch, err
+	})
+	return result, batch, err
+}

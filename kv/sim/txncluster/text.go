@@ -1,0 +1,94 @@
+// Commands as text, in the notation of package scripttest.
+
+package txncluster
+
+import (
+	"bytes"
+	"fmt"
+	"strconv"
+
+	"tinykv/kv/txn"
+)
+
+// text returns the name of a command, its timestamps and its keys.
+func (c *Cluster) text(name string, keys [][]byte, timestamps ...uint64) string {
+	for _, ts := range timestamps {
+		name += " " + c.FormatTS(ts)
+	}
+	return name + keysText(keys)
+}
+
+// keysText returns the keys, each after a space.
+func keysText(keys [][]byte) (text string) {
+	for _, key := range keys {
+		text += " " + word(key)
+	}
+	return text
+}
+
+// word returns a key or a value, in quotes if it has a space.
+func word(data []byte) string {
+	if bytes.ContainsRune(data, ' ') {
+		return strconv.Quote(string(data))
+	}
+	return string(data)
+}
+
+// option returns an option after a space, or "" if it is not set.
+func option(name string, set bool) string {
+	if !set {
+		return ""
+	}
+	return " --" + name
+}
+
+func (c *Cluster) scanText(options txn.ScanOptions, ts uint64) string {
+	return c.text("scan", nil, ts) +
+		option(fmt.Sprintf("from=%q", options.Start), len(options.Start) > 0) +
+		option(fmt.Sprintf("to=%q", options.End), len(options.End) > 0) +
+		option("reverse", options.Reverse)
+}
+
+func (c *Cluster) statusText(req *txn.StatusRequest) string {
+	return c.text("status", [][]byte{req.Primary}, req.StartTS) +
+		" --caller=" + c.FormatTS(req.CallerStartTS) +
+		" --now=" + c.FormatTS(req.CurrentTS) +
+		option("rollback", req.RollbackIfNotExist)
+}
+
+func (c *Cluster) prewriteText(req *txn.PrewriteRequest) string {
+	text := c.text("prewrite", nil, req.StartTS)
+	for _, m := range req.Mutations {
+		text += " " + mutationText(m, req.ForUpdateTS > 0)
+	}
+	return text + " --primary=" + word(req.Primary) + option("async", req.AsyncCommit) + option("one-pc", req.OnePC)
+}
+
+// maxValueText is the length of the longest value that a text shows.
+const maxValueText = 32
+
+// mutationText returns a mutation. In a pessimistic transaction, a question mark follows a key that
+// the transaction has locked, and a note follows a key for which it wants no check.
+func mutationText(m txn.Mutation, pessimistic bool) string {
+	key := word(m.Key)
+	if pessimistic && m.Check == txn.CheckLock {
+		key += "?"
+	} else if pessimistic && m.Check == txn.CheckNothing {
+		key += "(unchecked)"
+	}
+	value := word(m.Value)
+	if len(value) > maxValueText {
+		value = "long"
+	}
+	switch m.Op {
+	case txn.OpDelete:
+		return "-" + key
+	case txn.OpLock:
+		return "=" + key
+	case txn.OpInsert:
+		return "+" + key + "=" + value
+	case txn.OpCheckNotExists:
+		return "!" + key
+	}
+	return key + "=" + value
+}

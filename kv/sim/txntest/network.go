@@ -1,0 +1,144 @@
+// The network of package txncluster, as one client sees it.
+
+package txntest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"tinykv/kv/sim/txncluster"
+)
+
+// maxAttempts is how often a client sends a request, or looks at a lock, before it gives up.
+const maxAttempts = 5
+
+// Errors beyond the errors of package txn.
+var (
+	errLost   = fmt.Errorf("no response: %w", context.DeadlineExceeded)
+	errStale  = errors.New("the region has changed")
+	errFailed = errors.New("an unrelated failure")
+)
+
+// Timestamp implements txncluster.Network.
+func (c *client) Timestamp(context.Context) (uint64, error) {
+	if t := c.transaction; t != nil && t.skipsTimestamp {
+		t.skipsTimestamp = false
+		return t.startTS + 1, nil
+	}
+	ts, err := c.timestamp()
+	if c.chance(30) {
+		c.pause(c.delay())
+	}
+	if c.stopped {
+		return 0, errLost
+	}
+	return ts, err
+}
+
+// Now implements txncluster.Network.
+func (c *client) Now() time.Time { return time.UnixMilli(c.millis) }
+
+// Wait implements txncluster.Network.
+func (c *client) Wait(_ context.Context, attempt int) error {
+	if attempt >= maxAttempts {
+		return context.DeadlineExceeded
+	}
+	c.pause(fastMillis << attempt)
+	if c.stopped {
+		return context.DeadlineExceeded
+	}
+	return nil
+}
+
+// Round implements txncluster.Network. It waits for all responses, or for a timeout.
+func (c *client) Round(attempt int, keys [][]byte, build func([][]byte) *txncluster.Command) []txncluster.Reply {
+	if c.stopped || attempt == maxAttempts {
+		return []txncluster.Reply{{Keys: keys, Err: errLost}}
+	}
+	r := &round{client: c}
+	for _, to := range c.regions {
+		part := slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool { return c.regionOf(key) != to })
+		if len(part) == 0 {
+			continue
+		}
+		if cmd := build(part); cmd != nil {
+			c.post(c.request(to, cmd, r.expect(part)))
+		}
+	}
+	timeouts := []int64{3 * fastMillis, slowMillis}
+	c.after(timeouts[c.random.IntN(len(timeouts))], r.end)
+	c.wait()
+	return r.replies
+}
+
+// round collects the responses to the requests that a client has sent at the same time.
+type round struct {
+	client  *client
+	replies []txncluster.Reply
+	ended   bool
+}
+
+// expect adds a request to the round, and returns the function that takes its responses.
+func (r *round) expect(keys [][]byte) (respond func(result any, err error)) {
+	i := len(r.replies)
+	r.replies = append(r.replies, txncluster.Reply{Keys: keys, Again: true, Unanswered: true})
+	return func(result any, err error) {
+		if r.ended || !r.replies[i].Unanswered {
+			r.client.cover("late command")
+			return
+		}
+		r.replies[i] = txncluster.Reply{Keys: keys, Result: result, Err: err, Again: err == errStale}
+		if !slices.ContainsFunc(r.replies, func(reply txncluster.Reply) bool { return reply.Unanswered }) {
+			r.end()
+		}
+	}
+}
+
+// end lets the client continue, unless the round has ended before.
+func (r *round) end() {
+	if !r.ended {
+		r.ended = true
+		r.client.resume()
+	}
+}
+
+// oneWay is a client's network for calls from outside its coroutine, which can't wait.
+type oneWay struct{ *client }
+
+// Round implements txncluster.Network for a single key. It ignores the response.
+func (n oneWay) Round(_ int, keys [][]byte, build func([][]byte) *txncluster.Command) []txncluster.Reply {
+	n.post(n.request(n.regionOf(keys[0]), build(keys), func(any, error) {}))
+	return []txncluster.Reply{{Keys: keys}}
+}
+
+// request is a command on its way to a region.
+type request struct {
+	*txncluster.Command
+	text    string // for the event log
+	to      *region
+	version uint64                      // the version of the region, as the client knew it
+	respond func(result any, err error) // is called for each response that reaches the client
+}
+
+func (c *client) request(to *region, cmd *txncluster.Command, respond func(any, error)) *request {
+	text := fmt.Sprintf("client %d: %s", c.id, cmd.Text)
+	return &request{Command: cmd, text: text, to: to, version: to.Version, respond: respond}
+}
+
+// post puts a request into the network, which may lose it or repeat it. It never repeats a
+// prewrite, because the client relies on knowing of all copies.
+func (s *simulation) post(m *request) {
+	s.after(s.delay(), func() {
+		if s.chance(s.lostRequest) {
+			s.event("lost: %s", m.text)
+			return
+		}
+		if m.Name() != "prewrite" && s.chance(s.repeated) {
+			s.post(m)
+		}
+		s.serve(m)
+	})
+}

@@ -1,0 +1,174 @@
+// How a store executes a request, and how the request waits for locks there.
+
+package txntest
+
+import (
+	"errors"
+
+	"tinykv/kv/engine"
+	"tinykv/kv/sim/txncluster"
+	"tinykv/kv/txn"
+	"tinykv/kv/txn/lockwait"
+)
+
+// arrival is a copy of a request that has reached a store.
+type arrival struct {
+	*request
+	store   *store
+	waiter  lockwait.Request
+	patient bool // it may wait for a lock
+	waiting bool
+}
+
+// errWaits means that a request has no response yet, because it waits for a lock.
+var errWaits = errors.New("the request waits for a lock")
+
+// serve executes a copy of a request, again whenever it is woken, and responds. A request waits for
+// a random time, and sometimes not at all: no limit of the real stores may matter for safety.
+func (s *simulation) serve(m *request) {
+	a := &arrival{request: m, store: s.stores[m.to.store], patient: !s.chance(s.impatient)}
+	a.waiter.StartTS = m.Access.StartTS
+	a.waiter.Wake = func() { s.wake(a) }
+	s.try(a)
+	if !a.waiting {
+		return
+	}
+	s.after(2*s.delay(), func() {
+		a.patient = false
+		if a.waiting {
+			s.try(a)
+		}
+	})
+}
+
+// wake lets a request try again soon.
+func (s *simulation) wake(a *arrival) {
+	s.after(s.delay()/10, func() {
+		if a.waiting {
+			s.cover("woken " + a.Name())
+			s.try(a)
+		}
+	})
+}
+
+// try executes a request once, and responds unless the request has to wait.
+func (s *simulation) try(a *arrival) {
+	result, err := s.execute(a)
+	a.waiting = err == errWaits
+	if a.waiting {
+		s.event("%s waits", a.text)
+		return
+	}
+	a.store.waits.Leave(&a.waiter)
+	if s.chance(s.lostResponse) {
+		s.event("%s -> %s; the response is lost", a.text, responseText(result, err))
+		return
+	}
+	s.event("%s -> %s", a.text, responseText(result, err))
+	a.respond(result, err)
+}
+
+// execute runs a command on the leader of its region and writes its batch, as one step. A patient
+// request may join the store's table of waits instead: the error is then errWaits.
+func (s *simulation) execute(a *arrival) (result any, err error) {
+	switch {
+	case a.store != s.stores[a.to.store]: // the store has restarted, or no longer leads
+		return nil, errStale
+	case a.version != a.to.Version:
+		return nil, errStale
+	case s.chance(s.failed):
+		return nil, errFailed
+	}
+	a.store.Observe(a.Access)
+	snap, err := s.engine.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	defer snap.Close()
+	store := txncluster.Store{Timestamps: &a.store.Timestamps, Leadership: a.to.Leadership, Allocate: s.timestamp}
+	result, batch, err := a.Execute(snap, store)
+	if errors.As(err, new(*txn.TooOldError)) {
+		s.cover("too old")
+	}
+	s.history.checkError(a.text, err)
+	if a.patient {
+		if waitErr := s.waitForLock(a, result, err); waitErr != nil {
+			return nil, waitErr
+		}
+	}
+	if err == nil && batch != nil {
+		err = s.write(a, batch)
+		s.history.checkError(a.text, err)
+	}
+	return result, err
+}
+
+// write writes the batch of a request, and wakes the requests that wait for its keys.
+func (s *simulation) write(a *arrival, batch *engine.Batch) error {
+	if err := s.engine.Write(batch, engine.Buffered); err != nil {
+		return err
+	}
+	a.store.waits.Written(batch, a.Access.StartTS)
+	return s.recordCommits(batch)
+}
+
+// waitForLock puts a request into the store's table of waits, if its command has met a lock. It
+// returns errWaits, a lockwait.DeadlockError, or nil if the request needn't wait.
+func (s *simulation) waitForLock(a *arrival, result any, commandErr error) error {
+	var locked *txn.KeyIsLockedError
+	switch result := result.(type) {
+	case []txn.Pair:
+		locked = lockwait.ReadAwaits(result)
+	case txn.Prewritten:
+		locked = lockwait.PrewriteAwaits(a.Access.StartTS, result)
+	case []txn.LockedKey:
+		wait, deadlock := a.store.waits.Enqueue(&a.waiter, a.Request.(txn.LockRequest).Keys, commandErr)
+		if deadlock != nil {
+			s.cover("deadlock")
+			return deadlock
+		}
+		if wait != nil {
+			return errWaits
+		}
+	}
+	if locked == nil {
+		return nil
+	}
+	a.store.waits.Watch(&a.waiter, locked.Key)
+	return errWaits
+}
+
+// watched returns the functions with the checks of reads, and with the record of collections that
+// those checks need.
+func (s *simulation) watched(inner txncluster.Functions) txncluster.Functions {
+	f := inner
+	f.BatchGet = func(snap engine.Snapshot, keys [][]byte, read txn.Read) ([]txn.Pair, error) {
+		pairs, err := inner.BatchGet(snap, keys, read)
+		s.checkServedRead(read.TS, pairs)
+		return pairs, err
+	}
+	f.Scan = func(snap engine.Snapshot, options txn.ScanOptions, read txn.Read) ([]txn.Pair, error) {
+		pairs, err := inner.Scan(snap, options, read)
+		s.checkServedRead(read.TS, pairs)
+		return pairs, err
+	}
+	f.CollectGarbage = func(snap engine.Snapshot, keys [][]byte, safePoint uint64) (*engine.Batch, bool, error) {
+		batch, more, err := inner.CollectGarbage(snap, keys, safePoint)
+		if err == nil && batch.Len() > 0 {
+			s.cover("garbage collected")
+			s.collected = max(s.collected, safePoint)
+		}
+		return batch, more, err
+	}
+	return f
+}
+
+// checkServedRead checks a read that a store has not refused.
+func (s *simulation) checkServedRead(ts uint64, pairs []txn.Pair) {
+	if ts < s.collected {
+		s.history.fail("too old", "a store reads at %d, but garbage was collected up to %d", ts, s.collected)
+	}
+	for _, pair := range pairs {
+		s.history.checkError("the read of "+string(pair.Key), pair.Err)
+	}
+}

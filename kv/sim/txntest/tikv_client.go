@@ -1,0 +1,102 @@
+// Requests that only TiKV's client sends. The stores must be right for them, too.
+
+package txntest
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"slices"
+
+	"tinykv/kv/sim/txncluster"
+	"tinykv/kv/txn"
+)
+
+// tikvCluster is the percolator.Cluster of a client. It turns some of the client's calls into the
+// calls of TiKV's client.
+type tikvCluster struct {
+	*txncluster.Cluster
+	client *client
+}
+
+func newCluster(c *client) *tikvCluster {
+	cluster := txncluster.New(c, c.allKeys())
+	cluster.Functions = c.functions
+	cluster.Cover = c.cover
+	cluster.AdjustPrewrite = c.adjustPrewrite
+	return &tikvCluster{Cluster: cluster, client: c}
+}
+
+// Heartbeat implements percolator.Cluster. It runs beside the coroutine, and doesn't wait for the
+// response.
+func (t *tikvCluster) Heartbeat(ctx context.Context, primary []byte, startTS, ttl uint64) error {
+	return txncluster.New(oneWay{t.client}, nil).Heartbeat(ctx, primary, startTS, ttl)
+}
+
+// Resolve implements percolator.Cluster. Half of the calls end the transaction on all keys.
+func (t *tikvCluster) Resolve(ctx context.Context, keys [][]byte, startTS, commitTS uint64) error {
+	if t.client.chance(50) {
+		return t.ResolveEverywhere(startTS, commitTS)
+	}
+	return t.Cluster.Resolve(ctx, keys, startTS, commitTS)
+}
+
+// LockKeys implements percolator.Cluster for one key. Some requests lack Force.
+func (t *tikvCluster) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
+	c := t.client
+	c.transaction.lockRequests++
+	if c.transaction.lockRequests > 2*maxAttempts { // no detector finds deadlocks over several stores
+		return nil, context.DeadlineExceeded
+	}
+	req.Force = req.Force && !c.chance(c.unforced)
+	locked, err := t.Cluster.LockKeys(ctx, req)
+	if conflict, ok := errors.AsType[*txn.WriteConflictError](err); ok && conflict.Reason == txn.PessimisticRetry {
+		req.Force = true
+		return t.LockKeys(ctx, req)
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.transaction.lockedAt = max(req.ForUpdateTS, locked[0].ConflictTS)
+	return locked, nil
+}
+
+// adjustPrewrite adds the features of the client's transaction to a part of its prewrite.
+func (c *client) adjustPrewrite(part *txn.PrewriteRequest, repeated bool) {
+	part.Retry = repeated
+	for i := range part.Mutations {
+		m := &part.Mutations[i]
+		switch w := c.transaction.writeOf(m.Key); {
+		case w.locked:
+		case w.readTS == txn.MaxTimestamp:
+			c.cover("unchecked key")
+			m.Check = txn.CheckNothing
+		default:
+			m.Op = w.op
+		}
+	}
+	c.addCheckedKey(part)
+	if c.chance(c.fallback) {
+		part.MaxCommitTS = part.StartTS
+	}
+	if !part.AsyncCommit && !part.OnePC && c.chance(20) {
+		part.MinCommitTS = 0 // readers can't push the commit, and have to wait
+	}
+}
+
+// addCheckedKey adds the key that the transaction only checks to the part with the primary. If that
+// key is in another region, the transaction does without the check: see doc.go.
+func (c *client) addCheckedKey(part *txn.PrewriteRequest) {
+	t := c.transaction
+	if t.checks == nil {
+		return
+	}
+	if c.regionOf(t.checks) != c.regionOf(part.Primary) {
+		t.checks = nil
+		return
+	}
+	if slices.ContainsFunc(part.Mutations, func(m txn.Mutation) bool { return bytes.Equal(m.Key, part.Primary) }) {
+		c.cover("key that is only checked")
+		part.Mutations = append(part.Mutations, txn.Mutation{Op: txn.OpCheckNotExists, Key: t.checks})
+	}
+}
