@@ -13,7 +13,7 @@ type Anomaly struct {
 	Name         string
 	Allowed      bool // under snapshot isolation
 	Explanation  string
-	Transactions []Transaction // that are involved
+	Transactions []Transaction // the transactions that are involved
 	Dependencies []string      // the edges of a cycle, one for each transaction: why it comes before the next one
 }
 
@@ -30,8 +30,8 @@ func (a Anomaly) String() string {
 	return text.String()
 }
 
-// Check returns the anomalies of a history: those that a single key or transaction shows, or else
-// the shortest cycle. It returns an allowed anomaly only if there is no other.
+// Check returns the anomalies of a history: the anomalies that a single key or transaction
+// shows, or else the shortest cycle. It returns an allowed anomaly only if there is no other.
 //
 // It panics if two writes of a key have the same value.
 func Check(history []Transaction) []Anomaly {
@@ -102,17 +102,14 @@ func (c *checker) withoutMoments(cycle []link) []link {
 	return short
 }
 
+// name returns the usual name of a cycle, and what it means.
 func (c *checker) name(cycle []link) (name, explanation string) {
 	count := map[kind]int{}
 	for _, l := range cycle {
 		count[l.kind]++
 	}
-	skew := false
-	for i, l := range cycle {
-		skew = skew || l.kind == rw && cycle[(i+1)%len(cycle)].kind == rw
-	}
 	switch {
-	case skew:
+	case hasTwoRWInARow(cycle):
 		return "write skew", "each read what another one then changed, and all were committed; " +
 			"snapshot isolation allows it"
 	case count[rt] > 0 && count[rw] == 0:
@@ -134,12 +131,25 @@ func (c *checker) name(cycle []link) (name, explanation string) {
 	}
 }
 
+func hasTwoRWInARow(cycle []link) bool {
+	for i, l := range cycle {
+		next := cycle[(i+1)%len(cycle)]
+		if l.kind == rw && next.kind == rw {
+			return true
+		}
+	}
+	return false
+}
+
 // isLost reports whether a transaction of the cycle misses a write that no transaction has read.
 func (c *checker) isLost(cycle []link) bool {
-	return slices.ContainsFunc(cycle, func(l link) bool {
-		return l.kind == rw &&
-			!slices.ContainsFunc(c.keys[l.key].reads, func(r read) bool { return slices.Contains(r.values, l.value) })
-	})
+	for _, l := range cycle {
+		hasValue := func(r read) bool { return slices.Contains(r.values, l.value) }
+		if l.kind == rw && !slices.ContainsFunc(c.keys[l.key].reads, hasValue) {
+			return true
+		}
+	}
+	return false
 }
 
 func (c *checker) describe(l link) string {

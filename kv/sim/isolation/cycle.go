@@ -40,7 +40,8 @@ type graph struct {
 
 func (g *graph) add(from, to int, l link) {
 	if from != noWriter && from != to {
-		l.from, l.to = from, to
+		l.from = from
+		l.to = to
 		g.links[from] = append(g.links[from], l)
 	}
 }
@@ -66,7 +67,7 @@ func (c *checker) connectTime() {
 			c.graph.add(moment, moment+1, link{kind: rt})
 		}
 	}
-	passed := 0
+	passed := 0 // the number of commits before the transaction began
 	for _, txn := range begins {
 		for passed < len(commits) && c.txns[commits[passed]].End < c.txns[txn].Begin {
 			passed++
@@ -112,13 +113,13 @@ func (g *graph) shortestCycle(f filter) []link {
 	return shortest
 }
 
-// withPredecessors returns the places that remain when those without a predecessor are removed
+// withPredecessors returns the places that remain when the places without a predecessor are removed
 // again and again (Kahn's algorithm): none if there is no cycle.
 func (g *graph) withPredecessors(f filter) []place {
 	predecessors := map[place]int{}
 	var all, free []place
 	for node := range g.links {
-		all = append(all, place{node, false}, place{node, true})
+		all = append(all, place{node: node}, place{node: node, afterRW: true})
 	}
 	for _, p := range all {
 		g.next(p, f, func(_ link, to place) { predecessors[to]++ })
@@ -132,7 +133,8 @@ func (g *graph) withPredecessors(f filter) []place {
 		p := free[len(free)-1]
 		free = free[:len(free)-1]
 		g.next(p, f, func(_ link, to place) {
-			if predecessors[to]--; predecessors[to] == 0 {
+			predecessors[to]--
+			if predecessors[to] == 0 {
 				free = append(free, to)
 			}
 		})
@@ -140,8 +142,8 @@ func (g *graph) withPredecessors(f filter) []place {
 	return slices.DeleteFunc(all, func(p place) bool { return predecessors[p] == 0 })
 }
 
-// cycleThrough returns the shortest cycle through a place with less than limit links, or nil. 0: no
-// limit.
+// cycleThrough returns the shortest cycle through a place with fewer than limit links, or nil. A
+// limit of 0 means no limit.
 func (g *graph) cycleThrough(start place, f filter, limit int) []link {
 	type arrival struct {
 		by   link

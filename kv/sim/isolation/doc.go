@@ -11,9 +11,9 @@
 //
 // There are four reasons for an order:
 //
-//	ww  B wrote the version after that of A
+//	ww  B wrote the version after A's
 //	wr  B read what A wrote
-//	rw  A read the version before that of B
+//	rw  A read the version before B's
 //	rt  A was committed before B began (real time)
 //
 // Snapshot isolation excludes a cycle unless it has two rw in a row (Cerone and Gotsman, Analysing

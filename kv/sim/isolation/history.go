@@ -3,7 +3,9 @@
 package isolation
 
 import (
+	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 )
 
@@ -20,8 +22,8 @@ type Outcome uint8
 
 // Outcomes.
 const (
-	// For example after a timeout. It counts as committed if another transaction has read one of
-	// its writes.
+	// Unknown is the outcome after a timeout, for example. The transaction counts as committed if
+	// another transaction has read one of its writes.
 	Unknown Outcome = iota
 	Committed
 	Aborted
@@ -48,13 +50,15 @@ const (
 
 // String returns the operation as in r(x)=1, w(x)=2 or a(x)=3.
 func (o Op) String() string {
-	value := strings.Trim(strings.Join(strings.Fields(fmt.Sprint(o.Values)), ","), "[]")
-	if len(o.Values) == 0 {
-		value = "none"
+	var values []string
+	for _, value := range o.Values {
+		values = append(values, strconv.Itoa(value))
 	}
-	return fmt.Sprintf("%c(%s)=%s", "rwa"[o.Kind], o.Key, value)
+	letters := [...]string{Read: "r", Write: "w", Append: "a"}
+	return fmt.Sprintf("%s(%s)=%s", letters[o.Kind], o.Key, cmp.Or(strings.Join(values, ","), "none"))
 }
 
+// String returns the name and the operations.
 func (t *Transaction) String() string {
 	ops := make([]string, len(t.Ops))
 	for i, o := range t.Ops {

@@ -39,6 +39,7 @@ type read struct {
 	writes bool // the transaction writes the key, too
 }
 
+// version returns the version that a read has seen.
 func (r *read) version() int {
 	if len(r.values) == 0 {
 		return 0
@@ -90,47 +91,56 @@ func (c *checker) collectReads() {
 		next = next[1:]
 		reads := c.readsOf(i)
 		for _, key := range slices.Sorted(maps.Keys(reads)) {
-			r, k := reads[key], c.keys[key]
-			k.reads = append(k.reads, r)
-			for _, value := range r.values {
-				w, known := k.writes[value]
-				switch {
-				case !known:
-					c.report("unknown value", fmt.Sprintf("%s=%d was never written", key, value), i)
-				case c.txns[w.txn].Outcome == Aborted:
-					c.report("aborted read",
-						fmt.Sprintf("%s=%d was written by a transaction that was rolled back", key, value), w.txn, i)
-				case !c.committed[w.txn]:
-					c.committed[w.txn] = true
-					next = append(next, w.txn)
-				}
-			}
-			if w := k.writes[r.version()]; r.version() != 0 && !w.last && w.txn != i {
-				c.report("intermediate read",
-					fmt.Sprintf("%s=%d was overwritten by the transaction that wrote it", key, r.version()), w.txn, i)
-			}
+			next = append(next, c.addRead(key, reads[key])...)
 		}
 	}
 }
 
+// addRead adds a read of a committed transaction. It returns the writers that the read proves to be
+// committed, unless that was known.
+func (c *checker) addRead(key string, r read) (committed []int) {
+	k := c.keys[key]
+	k.reads = append(k.reads, r)
+	for _, value := range r.values {
+		w, known := k.writes[value]
+		switch {
+		case !known:
+			c.report("unknown value", fmt.Sprintf("%s=%d was never written", key, value), r.txn)
+		case c.txns[w.txn].Outcome == Aborted:
+			text := fmt.Sprintf("%s=%d was written by a transaction that was rolled back", key, value)
+			c.report("aborted read", text, w.txn, r.txn)
+		case !c.committed[w.txn]:
+			c.committed[w.txn] = true
+			committed = append(committed, w.txn)
+		}
+	}
+	if w := k.writes[r.version()]; r.version() != 0 && !w.last && w.txn != r.txn {
+		text := fmt.Sprintf("%s=%d was overwritten by the transaction that wrote it", key, r.version())
+		c.report("intermediate read", text, w.txn, r.txn)
+	}
+	return committed
+}
+
 // readsOf returns a transaction's reads of other transactions' writes, by key.
 func (c *checker) readsOf(txn int) map[string]read {
-	reads, own := map[string]read{}, map[string][]int{}
+	reads := map[string]read{}
+	own := map[string][]int{} // the values that the transaction has written so far
 	for _, o := range c.txns[txn].Ops {
-		list := c.keys[o.Key].list
-		switch {
-		case o.Kind == Append:
+		switch o.Kind {
+		case Append:
 			own[o.Key] = append(own[o.Key], o.Values[0])
-		case o.Kind == Write:
+		case Write:
 			own[o.Key] = o.Values
-		default:
+		case Read:
 			others, seesOwn := cutSuffix(o.Values, own[o.Key])
+			seesOthers := c.keys[o.Key].list || len(own[o.Key]) == 0 // a write to a register hides them
 			before, again := reads[o.Key]
-			if !seesOwn || again && (list || len(own[o.Key]) == 0) && !slices.Equal(before.values, others) {
-				c.report("unrepeatable read",
-					fmt.Sprintf("%v doesn't fit what the transaction has read and written before", o), txn)
+			differs := again && seesOthers && !slices.Equal(before.values, others)
+			if !seesOwn || differs {
+				text := fmt.Sprintf("%v doesn't fit what the transaction has read and written before", o)
+				c.report("unrepeatable read", text, txn)
 			}
-			if !again && (list || len(own[o.Key]) == 0) {
+			if !again && seesOthers {
 				reads[o.Key] = read{txn: txn, values: others}
 			}
 		}

@@ -6,6 +6,8 @@
 //	the collector ◄───────── repeated, or fail;                                               │
 //	crashes, pauses          responses are lost                                   history ◄───┘
 //
+// Package txncluster turns the calls of a client into requests, and network.go carries them.
+//
 // Each client is a coroutine. Regions split and merge, leaders change, and stores restart and
 // forget their timestamps. A collector ends old locks and collects garbage, mostly at a safe point
 // next to the start or the commit of some transaction. Some stores are not told of it.

@@ -95,8 +95,8 @@ func (h *history) fail(invariant, format string, values ...any) {
 
 // checkError fails the run if the error of a command isn't a documented one.
 func (h *history) checkError(command string, err error) {
-	if err == nil || errors.Is(err, errFailed) || errors.Is(err, txn.ErrBadMutation) {
-		// the last one is for a late pessimistic lock
+	lateLock := errors.Is(err, txn.ErrBadMutation) // a pessimistic lock arrives after the prewrite
+	if err == nil || errors.Is(err, errFailed) || lateLock {
 		return
 	}
 	for _, documented := range []any{
@@ -138,7 +138,8 @@ func (s *simulation) recordCommits(batch *engine.Batch) error {
 		if err != nil {
 			return err
 		}
-		v, _, err := reader.At(key, ^binary.BigEndian.Uint64(op.Key[len(key):]))
+		commitTS := ^binary.BigEndian.Uint64(op.Key[len(key):]) // a stored key ends with its inverse
+		v, _, err := reader.At(key, commitTS)
 		if err != nil {
 			return err
 		}
@@ -147,11 +148,12 @@ func (s *simulation) recordCommits(batch *engine.Batch) error {
 	return nil
 }
 
+// recordCommit checks and records one write record. stored is its key in the engine.
 func (s *simulation) recordCommit(key, stored string, v mvcc.Version) {
 	h := &s.history
 	before, known := h.records[stored]
-	if known && before != v.StartTS && (v.Kind != mvcc.KindRollback || v.CommitTS > s.collected) {
-		// otherwise the record was garbage
+	replacesGarbage := v.Kind == mvcc.KindRollback && v.CommitTS <= s.collected
+	if known && before != v.StartTS && !replacesGarbage {
 		h.fail("overwritten", "transaction %d was committed on %s at %d, and transaction %d replaces the record",
 			before, key, v.CommitTS, v.StartTS)
 	}
@@ -212,10 +214,10 @@ func (h *history) checkOutcome(t *transaction) {
 	keys := h.committed[t.startTS]
 	for _, w := range t.writes {
 		commitTS := keys[string(w.key)]
-		if commitTS != keys[string(t.writes[0].key)] {
+		firstKey := string(t.writes[0].key)
+		if commitTS != keys[firstKey] {
 			h.fail("atomic", "transaction %d is committed at %d on %s and at %d on %s (0: not at all)",
-				t.startTS, commitTS, w.key,
-				keys[string(t.writes[0].key)], t.writes[0].key)
+				t.startTS, commitTS, w.key, keys[firstKey], firstKey)
 		}
 		if t.acknowledged == committed && commitTS != t.commitTS {
 			h.fail("acknowledged",
@@ -235,7 +237,8 @@ func (h *history) checkOutcome(t *transaction) {
 func (h *history) checkLostUpdates(versions []version) {
 	slices.SortFunc(versions, func(a, b version) int { return cmp.Compare(a.commitTS, b.commitTS) })
 	for i := 1; i < len(versions); i++ {
-		if before, after := versions[i-1], versions[i]; after.readTS < before.commitTS {
+		before, after := versions[i-1], versions[i]
+		if after.readTS < before.commitTS {
 			h.fail("lost update",
 				"transaction %d has committed %s at %d; transaction %d has read it at %d and committed it at %d",
 				before.by.startTS, before.key, before.commitTS, after.by.startTS, after.readTS, after.commitTS)
@@ -252,7 +255,8 @@ func (h *history) checkRead(o observation, versions []version) {
 		if v.commitTS > o.ts || v.op == txn.OpLock {
 			continue
 		}
-		want.found, want.value = v.op != txn.OpDelete, ""
+		want.found = v.op != txn.OpDelete
+		want.value = ""
 		wanted = fmt.Sprintf("no value: transaction %d has deleted it at %d", v.by.startTS, v.commitTS)
 		if want.found {
 			want.value = string(v.by.value())

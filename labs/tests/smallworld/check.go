@@ -57,53 +57,76 @@ func (h history) String() string {
 	return "later reads find " + cmp.Or(strings.Join(parts, ", "), "only the old values")
 }
 
-// historyOf lets the third client read the regions. It bisects: no value comes back after it was
-// replaced.
+// values has one value for each key.
+type values [len(allKeys)]string
+
+func valuesOf(byKey map[string]string) (v values) {
+	for i := range v {
+		v[i] = byKey[allKeys[i:i+1]]
+	}
+	return v
+}
+
+// keyIndex returns the position of a key in allKeys.
+func keyIndex(letter byte) int { return strings.IndexByte(allKeys, letter) }
+
+// reader is the third client.
+type reader struct {
+	network *alone
+	history history
+}
+
+// read reads all keys at the timestamp of a tick.
+func (r *reader) read(tick int) values {
+	r.network.calls = 0
+	got, err := r.network.Protocol.Read(r.network, tickTS(tick), strings.Split(allKeys, ""))
+	r.history.err = cmp.Or(r.history.err, err)
+	return valuesOf(got)
+}
+
+// bisect finds the versions between two ticks, at which the keys have the values first and last. It
+// relies on this: no value comes back after it was replaced.
+func (r *reader) bisect(from, to int, first, last values) {
+	if middle := (from + to) / 2; first != last && middle > from {
+		between := r.read(middle)
+		r.bisect(from, middle, first, between)
+		r.bisect(middle, to, between, last)
+		return
+	}
+	for key := range last {
+		if first[key] != last[key] {
+			r.history.versions[key] = append(r.history.versions[key], version{tickTS(to), last[key]})
+		}
+	}
+}
+
+// historyOf lets the third client read the regions.
 func (s *search) historyOf(all [regions]*region) history {
-	h, known := s.histories[all]
-	if known {
+	if h, known := s.histories[all]; known {
 		return h
 	}
-	n := &alone{search: s, regions: all, clock: endTS}
-	read := func(tick int) (values [len(allKeys)]string) {
-		n.calls = 0
-		got, err := s.Protocol.Read(n, tickTS(tick), strings.Split(allKeys, ""))
-		for i := range values {
-			values[i] = got[allKeys[i:i+1]]
-		}
-		h.err = cmp.Or(h.err, err)
-		return values
+	const lastTick = 2 * ticks
+	r := &reader{network: &alone{search: s, regions: all, clock: endTS}}
+
+	// The first read ends all transactions, and many states end alike.
+	newest := r.read(lastTick)
+	ended := r.network.regions
+	h, known := s.histories[ended]
+	if known && r.history.err == nil && newest == (values{h.valueAt(0, lastTS), h.valueAt(1, lastTS)}) {
+		s.histories[all] = h
+		return h
 	}
-	newest := read(2 * ticks) // this ends all transactions, and many states end alike
-	if ended, known := s.histories[n.regions]; known && h.err == nil && ended.valueAt(0, lastTS) == newest[0] &&
-		ended.valueAt(1, lastTS) == newest[1] {
-		s.histories[all] = ended
-		return ended
-	}
-	ended := n.regions
-	var bisect func(from, to int, first, last [len(allKeys)]string)
-	bisect = func(from, to int, first, last [len(allKeys)]string) {
-		if middle := (from + to) / 2; first != last && middle > from {
-			values := read(middle)
-			bisect(from, middle, first, values)
-			bisect(middle, to, values, last)
-			return
-		}
-		for key := range last {
-			if first[key] != last[key] {
-				h.versions[key] = append(h.versions[key], version{tickTS(to), last[key]})
-			}
-		}
-	}
-	oldest := read(firstTS)
+
+	oldest := r.read(firstTS)
 	for key, value := range oldest {
-		h.versions[key] = []version{{firstTS, value}}
+		r.history.versions[key] = []version{{firstTS, value}}
 	}
-	bisect(firstTS, 2*ticks, oldest, newest)
-	if s.histories[all] = h; h.err == nil {
-		s.histories[ended] = h
+	r.bisect(firstTS, lastTick, oldest, newest)
+	s.histories[all] = r.history
+	if r.history.err == nil {
+		s.histories[ended] = r.history
 	}
-	return h
+	return r.history
 }
 
 // tickTS numbers the timestamps that clients can get.
@@ -114,56 +137,82 @@ func tickTS(tick int) uint64 {
 	return uint64(tick)
 }
 
-// check returns what should hold in a state and what holds instead, or nothing.
+// check returns what should hold in a state and what holds instead, or two empty strings.
 func (s *search) check(st *state) (want, got string) {
 	h := s.historyOf(st.regions)
 	if h.err != nil {
 		return "the third client can read, because all locks have expired", "error: " + h.err.Error()
 	}
-	if h.versions[0][0].value != "old" || h.versions[1][0].value != "old" {
-		return "a and b have the old values before both transactions", fmt.Sprintf("a=%s b=%s",
-			h.versions[0][0].value, h.versions[1][0].value)
+	if a, b := h.versions[0][0].value, h.versions[1][0].value; a != "old" || b != "old" {
+		return "a and b have the old values before both transactions", fmt.Sprintf("a=%s b=%s", a, b)
 	}
-	var commits [clients]uint64
-	for i, p := range s.Clients {
-		who, k := names[i], st.clients[i].knows
+	for i := range clients {
 		if len(st.clients[i].inputs) > maxCalls {
-			return who + " comes to an end", "it goes on and on"
+			return names[i] + " comes to an end", "it goes on and on"
 		}
-		for j := range len(p.Writes) {
-			ts := h.commitOf(i, int(p.Writes[j]-'a'))
-			if j > 0 && ts != commits[i] || ts > 0 && ts <= k.startTS {
-				return who + " is committed on all of its keys at one timestamp above its start, or on none", h.String()
-			}
-			commits[i] = ts
-		}
-		switch {
-		case k.commitTS > 0 && commits[i] != k.commitTS:
-			return fmt.Sprintf("%s is committed at %s, as it was told", who, TS(k.commitTS)), h.String()
-		case k.failure != "" && commits[i] > 0:
-			return who + " is not committed, because it was told so", h.String()
-		case st.after[i] && st.clients[1-i].knows.commitTS > k.startTS:
-			return fmt.Sprintf("%s sees the commit that was acknowledged before it began at %s",
-				who, TS(k.startTS)), h.String()
-		}
-		for j := range len(p.Reads) {
-			if key := int(p.Reads[j] - 'a'); k.hasRead && k.read[key] != h.valueAt(key, k.startTS) {
-				return fmt.Sprintf("the snapshot at %s stays as %s has read it: %c=%s",
-						TS(k.startTS), who, allKeys[key], cmp.Or(k.read[key], "none")),
-					h.String()
-			}
+		if want := s.checkClient(st, h, i); want != "" {
+			return want, h.String()
 		}
 	}
+	if want := s.checkWrites(st, h); want != "" {
+		return want, h.String()
+	}
+	return "", ""
+}
+
+// commitTS returns the timestamp at which a client has written its first key, or 0.
+func (s *search) commitTS(h history, client int) uint64 {
+	writes := s.Clients[client].Writes
+	if writes == "" {
+		return 0
+	}
+	return h.commitOf(client, keyIndex(writes[0]))
+}
+
+// checkClient compares what a client knows with the history. It returns what should hold but
+// doesn't, or "".
+func (s *search) checkClient(st *state, h history, client int) (want string) {
+	who := names[client]
+	program := s.Clients[client]
+	knows := st.clients[client].knows
+	commitTS := s.commitTS(h, client)
+	for _, letter := range []byte(program.Writes) {
+		ts := h.commitOf(client, keyIndex(letter))
+		if ts != commitTS || (ts > 0 && ts <= knows.startTS) {
+			return who + " is committed on all of its keys at one timestamp above its start, or on none"
+		}
+	}
+	other := st.clients[1-client].knows
+	switch {
+	case knows.commitTS > 0 && commitTS != knows.commitTS:
+		return fmt.Sprintf("%s is committed at %s, as it was told", who, TS(knows.commitTS))
+	case knows.failure != "" && commitTS > 0:
+		return who + " is not committed, because it was told so"
+	case st.after[client] && other.commitTS > knows.startTS:
+		return fmt.Sprintf("%s sees the commit that was acknowledged before it began at %s", who, TS(knows.startTS))
+	}
+	for _, letter := range []byte(program.Reads) {
+		key := keyIndex(letter)
+		if knows.hasRead && knows.read[key] != h.valueAt(key, knows.startTS) {
+			return fmt.Sprintf("the snapshot at %s stays as %s has read it: %c=%s",
+				TS(knows.startTS), who, letter, cmp.Or(knows.read[key], "none"))
+		}
+	}
+	return ""
+}
+
+// checkWrites is checkClient for what both clients have written.
+func (s *search) checkWrites(st *state, h history) (want string) {
 	for key, versions := range h.versions {
 		for _, v := range versions[1:] {
 			if v.value != names[0] && v.value != names[1] {
-				return fmt.Sprintf("%c has only values that a transaction has written", allKeys[key]), h.String()
+				return fmt.Sprintf("%c has only values that a transaction has written", allKeys[key])
 			}
 		}
 	}
-	overlap := commits[0] > st.clients[1].knows.startTS && commits[1] > st.clients[0].knows.startTS
+	overlap := s.commitTS(h, 0) > st.clients[1].knows.startTS && s.commitTS(h, 1) > st.clients[0].knows.startTS
 	if overlap && strings.ContainsAny(s.Clients[0].Writes, s.Clients[1].Writes) {
-		return "at most one of two transactions commits if they write the same key and overlap in time", h.String()
+		return "at most one of two transactions commits if they write the same key and overlap in time"
 	}
-	return "", ""
+	return ""
 }

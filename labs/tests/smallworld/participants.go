@@ -20,6 +20,7 @@ type region struct {
 	effects  map[string]effect // by Request.ID
 }
 
+// effect is what a request does in one state of a region.
 type effect struct {
 	reply Reply
 	next  *region
@@ -58,7 +59,8 @@ func (s *search) execute(all *[regions]*region, request Request) Reply {
 	if !known {
 		var batch *engine.Batch
 		e.next = r
-		if e.reply, batch = request.Execute(r.snapshot); batch != nil && batch.Len() > 0 {
+		e.reply, batch = request.Execute(r.snapshot)
+		if batch != nil && batch.Len() > 0 {
 			e.next = s.regionWith(r.pairs, batch)
 		}
 		r.effects[request.ID] = e
@@ -88,7 +90,7 @@ type input struct {
 type knowledge struct {
 	startTS, commitTS uint64
 	hasRead           bool
-	read              [len(allKeys)]string
+	read              values
 	failure           string // the error of a commit that has failed for sure
 	undetermined      bool
 }
@@ -96,11 +98,14 @@ type knowledge struct {
 // replay is the network of a client that runs again, up to its first new call.
 type replay struct {
 	*client
-	at, waits int
+	at    int // the number of inputs that the client has got again
+	waits int // how often it may still wait
 }
 
+// newCall is the panic that ends a replay.
 type newCall struct{}
 
+// input returns the next input. If there is none, it records the request and ends the replay.
 func (r *replay) input(request *Request) input {
 	if r.at == len(r.inputs) {
 		r.request = request
@@ -118,7 +123,8 @@ func (r *replay) Send(request Request) (Reply, error) {
 }
 
 func (r *replay) Wait() error {
-	if r.waits--; r.waits < 0 {
+	r.waits--
+	if r.waits < 0 {
 		return ErrTimeout
 	}
 	return nil
@@ -132,48 +138,55 @@ func (s *search) advance(c *client, id string, in input) *client {
 	return c.next[id]
 }
 
+// newClient returns the state of a client that has got these inputs. Equal knowledge has one
+// pointer, so that states can be compared.
 func (s *search) newClient(program int, inputs []input) *client {
 	c := &client{program: program, inputs: inputs, next: map[string]*client{}}
 	var k knowledge
-	func() {
-		defer func() {
-			if p := recover(); p != nil && p != any(newCall{}) {
-				panic(p)
-			}
-		}()
-		p := s.Clients[program]
-		s.runProgram(&replay{client: c, waits: p.Waits}, p, names[program], &k)
-		c.done = true
-	}()
+	c.done = s.runAgain(c, &k)
 	if s.knowledge[k] == nil {
 		s.knowledge[k] = &k
 	}
-	if c.knows = s.knowledge[k]; c.done { // how it got here no longer matters
-		if s.finished[c.knows] == nil {
-			s.finished[c.knows] = c
-		}
-		return s.finished[c.knows]
+	c.knows = s.knowledge[k]
+	if !c.done {
+		return c
 	}
-	return c
+	// It no longer matters how a finished client got here.
+	if s.finished[c.knows] == nil {
+		s.finished[c.knows] = c
+	}
+	return s.finished[c.knows]
 }
 
-// names are those of the clients, and the values that they write.
+// runAgain runs a client's program on its inputs, and reports whether the program has ended.
+func (s *search) runAgain(c *client, k *knowledge) (ended bool) {
+	defer func() {
+		if p := recover(); p != nil && p != any(newCall{}) {
+			panic(p)
+		}
+	}()
+	p := s.Clients[c.program]
+	s.runProgram(&replay{client: c, waits: p.Waits}, p, names[c.program], k)
+	return true
+}
+
+// names are the clients' names, and the values that they write.
 var names = [clients]string{"T1", "T2"}
 
+// runProgram runs a transaction that writes value, and records in k what it is told.
 func (s *search) runProgram(n Network, p Program, value string, k *knowledge) {
 	t, startTS, err := s.Protocol.Begin(n)
-	if k.startTS = startTS; err != nil {
+	k.startTS = startTS
+	if err != nil {
 		k.failure = err.Error()
 		return
 	}
 	if p.Reads != "" {
-		values, err := t.Read(strings.Split(p.Reads, ""))
+		found, err := t.Read(strings.Split(p.Reads, ""))
 		if err != nil {
 			return
 		}
-		for i := range allKeys {
-			k.read[i] = values[allKeys[i:i+1]]
-		}
+		k.read = valuesOf(found)
 		k.hasRead = true
 	}
 	if p.Writes == "" {
@@ -196,7 +209,7 @@ type alone struct {
 	regions [regions]*region
 	clock   uint64
 	calls   int
-	trace   []string // nil: none is needed
+	trace   []string // the requests that write, as text; nil if no report needs them
 }
 
 func (a *alone) Timestamp() uint64 {
@@ -205,7 +218,8 @@ func (a *alone) Timestamp() uint64 {
 }
 
 func (a *alone) Send(request Request) (Reply, error) {
-	if a.calls++; a.calls > maxCalls {
+	a.calls++
+	if a.calls > maxCalls {
 		return Reply{}, ErrTimeout
 	}
 	reply := a.execute(&a.regions, request)
@@ -217,7 +231,8 @@ func (a *alone) Send(request Request) (Reply, error) {
 
 // Wait fails after a few calls, because there is no client to wait for.
 func (a *alone) Wait() error {
-	if a.calls += maxCalls / 4; a.calls > maxCalls {
+	a.calls += maxCalls / 4
+	if a.calls > maxCalls {
 		return ErrTimeout
 	}
 	return nil

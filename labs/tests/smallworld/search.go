@@ -27,7 +27,7 @@ type state struct {
 	regions  [regions]*region
 	clock    uint64 // the last timestamp
 	timedOut bool
-	late     *Request // has timed out, and not yet arrived
+	late     *Request // a request that has timed out, and has not yet arrived
 	// after[i] says that the other client's commit was acknowledged when client i began.
 	after [clients]bool
 }
@@ -57,7 +57,7 @@ type search struct {
 	World
 	start     state
 	regions   map[string]*region
-	requests  map[string]*Request // that have timed out
+	requests  map[string]*Request // the requests that have timed out, by ID
 	knowledge map[knowledge]*knowledge
 	finished  map[*knowledge]*client
 	histories map[[regions]*region]history
@@ -117,7 +117,8 @@ func (s *search) run() (states int, path []step, want, got string) {
 	queue := []node{{state: s.start}}
 	seen := map[state]bool{s.start: true}
 	for i := 0; i < len(queue) && i < maxStates; i++ {
-		if want, got = s.check(&queue[i].state); want != "" {
+		want, got = s.check(&queue[i].state)
+		if want != "" {
 			for ; i > 0; i = queue[i].parent {
 				path = append(path, queue[i].step)
 			}
@@ -125,7 +126,8 @@ func (s *search) run() (states int, path []step, want, got string) {
 			break
 		}
 		for _, step := range allSteps {
-			if next := queue[i].state; s.take(&next, step) && !seen[next] {
+			next := queue[i].state
+			if s.take(&next, step) && !seen[next] {
 				seen[next] = true
 				queue = append(queue, node{next, i, step})
 			}
@@ -136,40 +138,57 @@ func (s *search) run() (states int, path []step, want, got string) {
 
 // take takes a step, and reports whether it is possible.
 func (s *search) take(st *state, step step) bool {
-	c := st.clients[step.client]
-	switch {
-	case step.kind == expire:
+	switch step.kind {
+	case expire:
 		st.clock += hour
 		return s.Expiry && st.clock < 2*hour
-	case step.kind == arrive && st.late != nil:
+	case arrive:
+		if st.late == nil {
+			return false
+		}
 		s.execute(&st.regions, *st.late)
 		st.late = nil
 		return true
-	case step.kind == arrive, c.done:
-		return false
-	case step.kind == proceed && c.request == nil:
-		st.clock++
-		if len(c.inputs) == 0 {
-			st.after[step.client] = st.clients[1-step.client].knows.commitTS > 0
-		}
-		c = s.advance(c, strconv.FormatUint(st.clock, 10), input{ts: st.clock})
-	case step.kind == proceed:
-		reply := s.execute(&st.regions, *c.request)
-		c = s.advance(c, reply.ID, input{reply: reply})
-	case !s.Timeout || st.timedOut || c.request == nil || !c.request.Writes:
-		return false
+	case proceed:
+		return s.proceed(st, step.client)
+	case retry:
+		return s.timeOut(st, step.client, ErrRetry)
 	default:
-		if s.requests[c.request.ID] == nil {
-			s.requests[c.request.ID] = c.request
-		}
-		st.timedOut, st.late = true, s.requests[c.request.ID]
-		err := ErrTimeout
-		if step.kind == retry {
-			err = ErrRetry
-		}
-		c = s.advance(c, err.Error(), input{err: err})
+		return s.timeOut(st, step.client, ErrTimeout)
 	}
-	st.clients[step.client] = c
+}
+
+// proceed gives a client its timestamp or its reply, and reports whether the client wants one.
+func (s *search) proceed(st *state, client int8) bool {
+	c := st.clients[client]
+	if c.done {
+		return false
+	}
+	if c.request != nil {
+		reply := s.execute(&st.regions, *c.request)
+		st.clients[client] = s.advance(c, reply.ID, input{reply: reply})
+		return true
+	}
+	st.clock++
+	if len(c.inputs) == 0 {
+		st.after[client] = st.clients[1-client].knows.commitTS > 0
+	}
+	st.clients[client] = s.advance(c, strconv.FormatUint(st.clock, 10), input{ts: st.clock})
+	return true
+}
+
+// timeOut ends a client's request with an error, and reports whether the world allows that.
+func (s *search) timeOut(st *state, client int8, err error) bool {
+	c := st.clients[client]
+	if !s.Timeout || st.timedOut || c.done || c.request == nil || !c.request.Writes {
+		return false
+	}
+	if s.requests[c.request.ID] == nil {
+		s.requests[c.request.ID] = c.request
+	}
+	st.timedOut = true
+	st.late = s.requests[c.request.ID]
+	st.clients[client] = s.advance(c, err.Error(), input{err: err})
 	return true
 }
 
@@ -177,7 +196,8 @@ func (s *search) take(st *state, step step) bool {
 func (s *search) narrate(path []step) {
 	st := s.start
 	for _, step := range path {
-		before, who := st, names[step.client]
+		before := st
+		who := names[step.client]
 		c := before.clients[step.client]
 		s.take(&st, step)
 		switch {
@@ -192,7 +212,9 @@ func (s *search) narrate(path []step) {
 		default:
 			s.Logf("%s: %s -> no reply in time", who, c.request.Text)
 		}
-		switch was, is := c.knows, st.clients[step.client].knows; {
+		was := c.knows
+		is := st.clients[step.client].knows
+		switch {
 		case is.commitTS != was.commitTS:
 			s.Logf("%s: Commit returns %s", who, TS(is.commitTS))
 		case is.failure != was.failure:

@@ -1,19 +1,16 @@
-// The generated commands.
+// A generated case, and its commands that write.
 
 package txnmodel
 
 import (
+	"bytes"
 	"cmp"
-	"errors"
 	"fmt"
 	"maps"
-	"math"
-	"slices"
 	"strings"
 
 	"tinykv/kv/engine"
 	"tinykv/kv/txn"
-	"tinykv/kv/txn/mvcc"
 	"tinykv/kv/txn/scripttest"
 	"tinykv/labs/tests/explain"
 )
@@ -26,8 +23,8 @@ var keys = []string{"a", "b", "ab"}
 // Run runs one generated case on an empty store.
 func Run(c *explain.Case, rules Rules) {
 	s := newStore(c, rules)
-	// A case with one key reaches long histories, and one with many async commits their corners
-	// (swarm testing, Groce et al. 2012).
+	// A case with one key reaches long histories, and a case with many async commits reaches their
+	// rare states (swarm testing, Groce et al. 2012).
 	s.names = keys[:explain.Pick(c, 1, 1, 2, 3)]
 	s.asyncOneIn = explain.Pick(c, 8, 2, 1)
 	s.fill()
@@ -42,195 +39,9 @@ func Run(c *explain.Case, rules Rules) {
 		commands = append(commands, s.lock, s.lock, s.lock, s.lock, s.unlock, s.unlock, s.commit, s.status)
 	}
 	for range c.Steps(25) {
-		explain.Pick(c, commands...)()
+		command := explain.Pick(c, commands...)
+		command()
 	}
-}
-
-// keys draws different keys.
-func (s *store) keys() []string {
-	left, drawn := slices.Clone(s.names), []string(nil)
-	for range min(len(left), explain.Pick(s.c, 1, 2, 2, 3)) {
-		i := s.c.IntN(len(left))
-		drawn = append(drawn, left[i])
-		left = slices.Delete(left, i, i+1)
-	}
-	return s.withBulk(drawn)
-}
-
-// start draws a transaction, often one that has left a trace on the key, or that is younger than
-// all of these.
-func (s *store) start(key string) uint64 {
-	start := explain.Pick[uint64](s.c, 10, 20, 30, 40)
-	k := s.now[key]
-	switch kind := s.c.IntN(5); {
-	case kind >= 3 && k.Lock != nil:
-		return k.Lock.StartTS
-	case kind >= 2:
-		return s.latest(key)/10*10 + 10
-	case kind == 1 && len(k.Records) > 0:
-		r := explain.Pick(s.c, k.Records...)
-		return explain.Pick(s.c, r.StartTS, r.StartTS, r.CommitTS)
-	}
-	return start
-}
-
-// latest returns the highest timestamp on a key.
-func (s *store) latest(key string) (ts uint64) {
-	if k := s.now[key]; k.Lock != nil {
-		ts = k.Lock.StartTS
-	}
-	return max(ts, s.now[key].newest(func(mvcc.Version) bool { return true }).CommitTS)
-}
-
-// after draws a commit timestamp, which is seldom at or below start. Often the key has a record
-// there.
-func (s *store) after(key string, start uint64) uint64 {
-	if records := s.now[key].Records; s.c.OneIn(2) && len(records) > 0 && records[0].CommitTS > start {
-		return records[0].CommitTS
-	}
-	return start + explain.Pick[uint64](s.c, 5, 10, 1, 5, 10, 11, 20, 15, 0)
-}
-
-// line is a command in the notation of package scripttest.
-type line struct {
-	*explain.Case
-	text string
-}
-
-func (s *store) line(format string, args ...any) *line {
-	return &line{s.c, fmt.Sprintf(format, args...)}
-}
-
-// flag draws an option that is set once in n times.
-func (l *line) flag(name string, n int) bool {
-	set := l.OneIn(n)
-	if set {
-		l.text += " --" + name
-	}
-	return set
-}
-
-// ts draws an option that is 0 or a timestamp.
-func (l *line) ts(name string, alternatives ...uint64) uint64 {
-	ts := explain.Pick(l.Case, alternatives...)
-	if ts > 0 {
-		l.text += " --" + name + "=" + tsText(ts)
-	}
-	return ts
-}
-
-func tsText(ts uint64) string {
-	switch {
-	case ts == txn.Latest:
-		return "latest"
-	case ts > 0 && ts%second == 0:
-		return fmt.Sprintf("%ds", ts/second)
-	}
-	return fmt.Sprint(ts)
-}
-
-func inputs(keys []string) (list [][]byte) {
-	for _, key := range keys {
-		list = append(list, explain.Input(key))
-	}
-	return list
-}
-
-func (s *store) read(command string, keys ...string) (txn.Read, *line) {
-	near := s.start(explain.Pick(s.c, s.names...))
-	read := txn.Read{
-		TS: explain.Pick(s.c, near+5, near, near+1, near-1, near+9, near+10, 999, 999, txn.Latest, txn.Latest,
-			txn.MaxTimestamp),
-	}
-	l := s.line("%s", strings.Join(append([]string{command, tsText(read.TS)}, keys...), " "))
-	if n := s.c.Scale(0, len(s.bulk)); n > 0 {
-		l.text += fmt.Sprintf(" --resolved=7…%d", n+6)
-		for i := range uint64(n) {
-			read.Resolved = append(read.Resolved, 7+i)
-		}
-	}
-	for range explain.Pick(s.c, 0, 0, 1, 2, 4) {
-		switch start := s.start(explain.Pick(s.c, s.names...)); {
-		case slices.Contains(read.Resolved, start) || slices.Contains(read.Committed, start):
-		case s.c.OneIn(2):
-			read.Committed = append(read.Committed, l.ts("committed", start))
-		default:
-			read.Resolved = append(read.Resolved, l.ts("resolved", start))
-		}
-	}
-	read.IgnoreLocks = l.flag("ignore-locks", 10)
-	return read, l
-}
-
-// answer is the result of Get.
-type answer struct {
-	Value []byte
-	Found bool
-}
-
-func (s *store) get() {
-	key := explain.Pick(s.c, s.names...)
-	if s.bulk != nil && s.c.OneIn(2) {
-		key = explain.Pick(s.c, s.bulk...)
-	}
-	read, l := s.read("get", key)
-	input := explain.Input(key)
-	s.run(s.rules.Get, l.text, []any{input, read}, func(snap engine.Snapshot) (any, *engine.Batch, error) {
-		value, found, err := txn.Get(snap, input, read)
-		return answer{value, found}, nil, err
-	}, func(got outcome) {
-		want, locked := got.read(key, read)
-		s.expect(got, []error{locked}, answer{want, want != nil}, got.before)
-	})
-}
-
-func (s *store) scan() {
-	read, l := s.read("scan")
-	options := txn.ScanOptions{Reverse: l.flag("reverse", 2), KeyOnly: l.flag("keys", 4)}
-	for i, bound := range []*[]byte{&options.Start, &options.End} {
-		if *bound = explain.Input(explain.Pick(s.c, "", "", "", "", "a", "aa", "ab", "b", "c")); len(*bound) > 0 {
-			l.text += fmt.Sprintf(" --%s=%s", []string{"from", "to"}[i], *bound)
-		}
-	}
-	options.Limit = explain.Pick[uint32](s.c, 100, 1, 2, 100, 1, 2, 3, 0, math.MaxUint32)
-	if s.bulk != nil && s.c.OneIn(2) {
-		options.Limit = uint32(len(s.bulk) - 1)
-	}
-	if options.Limit != 100 {
-		l.text += fmt.Sprint(" --limit=", options.Limit)
-	}
-	scan := txn.Scan
-	if s.c.OneIn(4) {
-		scan = firstPairs
-		l.text += " --with-an-iterator"
-	}
-	s.run(s.rules.Scan, l.text, []any{options, read}, func(snap engine.Snapshot) (any, *engine.Batch, error) {
-		pairs, err := scan(snap, options, read)
-		return pairs, nil, err
-	}, func(got outcome) { s.expect(got, nil, got.scan(options, read), got.before) })
-}
-
-// firstPairs is txn.Scan by means of a txn.Iterator, which must not look at the limit.
-func firstPairs(snap engine.Snapshot, options txn.ScanOptions, read txn.Read) (pairs []txn.Pair, err error) {
-	limit := int(options.Limit)
-	options.Limit = 0
-	it, err := txn.NewIterator(snap, options, read)
-	if err != nil {
-		return nil, err
-	}
-	for len(pairs) < limit && err == nil {
-		pair, ok := it.Next()
-		if !ok {
-			break
-		}
-		if pairs = append(pairs, pair); !errors.As(pair.Err, new(*txn.KeyIsLockedError)) {
-			err = pair.Err
-		}
-	}
-	if err := cmp.Or(err, it.Close()); err != nil {
-		return nil, err
-	}
-	return pairs, nil
 }
 
 func (s *store) prewrite() {
@@ -244,35 +55,12 @@ func (s *store) prewrite() {
 	l := s.line("prewrite %d", req.StartTS)
 	pessimistic := s.c.OneIn(5)
 	for i, name := range names {
-		if isBulk(name) && i > 0 {
-			m := req.Mutations[0]
+		var m txn.Mutation
+		if s.followsFirstKey(l, i, name) {
+			m = req.Mutations[0]
 			m.Key = explain.Input(name)
-			req.Mutations = append(req.Mutations, m)
-			if i == len(s.bulk)-1 {
-				l.text += " … " + name
-			}
-			continue
-		}
-		m := txn.Mutation{
-			Key: explain.Input(name),
-			Op: explain.Pick(s.c, txn.OpPut, txn.OpPut, txn.OpPut, txn.OpDelete, txn.OpLock, txn.OpInsert,
-				txn.OpCheckNotExists),
-		}
-		l.text += " " +
-			map[txn.Op]string{txn.OpDelete: "-", txn.OpLock: "=", txn.OpInsert: "+", txn.OpCheckNotExists: "!"}[m.Op] +
-			name
-		if pessimistic && s.c.OneIn(2) {
-			m.Check, l.text = txn.CheckLock, l.text+"?"
-		}
-		if m.Op == txn.OpPut || m.Op == txn.OpInsert {
-			value := explain.Pick(s.c, fmt.Sprint(req.StartTS/10), "", "long", fmt.Sprint(req.StartTS/10),
-				"255-bytes", "256-bytes")
-			if !isBulk(name) && s.c.Large() && s.c.OneIn(4) {
-				value = "70000-bytes"
-			}
-			if l.text += "=" + value; value != "" { // gRPC decodes an empty value as nil
-				m.Value = explain.Input(scripttest.Value(value))
-			}
+		} else {
+			m = l.mutation(name, req.StartTS, pessimistic)
 		}
 		req.Mutations = append(req.Mutations, m)
 	}
@@ -294,196 +82,232 @@ func (s *store) prewrite() {
 	if req.AsyncCommit {
 		req.Secondaries = inputs(names[1:])
 	}
-	s.run(s.rules.Prewrite, l.text, req, func(snap engine.Snapshot) (any, *engine.Batch, error) {
-		return txn.Prewrite(snap, req)
-	},
-		func(got outcome) { s.checkPrewrite(got, req) })
+	prewrite := func(snap engine.Snapshot) (any, *engine.Batch, error) { return txn.Prewrite(snap, req) }
+	s.run(s.rules.Prewrite, l.text, req, prewrite, func(got outcome) { s.checkPrewrite(got, req) })
+}
+
+// opSigns has what precedes the key of a mutation in a line.
+var opSigns = map[txn.Op]string{txn.OpDelete: "-", txn.OpLock: "=", txn.OpInsert: "+", txn.OpCheckNotExists: "!"}
+
+// mutation draws a mutation of a key.
+func (l *line) mutation(key string, startTS uint64, pessimistic bool) txn.Mutation {
+	op := explain.Pick(l.Case,
+		txn.OpPut, txn.OpPut, txn.OpPut, txn.OpDelete, txn.OpLock, txn.OpInsert, txn.OpCheckNotExists)
+	m := txn.Mutation{Op: op, Key: explain.Input(key)}
+	l.text += " " + opSigns[op] + key
+	if pessimistic && l.OneIn(2) {
+		m.Check = txn.CheckLock
+		l.text += "?"
+	}
+	if op != txn.OpPut && op != txn.OpInsert {
+		return m
+	}
+	digit := fmt.Sprint(startTS / 10)
+	value := explain.Pick(l.Case, digit, "", "long", digit, "255-bytes", "256-bytes")
+	if !isBulk(key) && l.Large() && l.OneIn(4) {
+		value = "70000-bytes"
+	}
+	l.text += "=" + value
+	if value != "" { // gRPC decodes an empty value as nil
+		m.Value = explain.Input(scripttest.Value(value))
+	}
+	return m
 }
 
 // invalid sends a request with one invalid argument.
 func (s *store) invalid() {
 	start := uint64(50)
-	key := "a"
+	key := []byte("a")
 	want := txn.ErrBadTimestamp
-	command := explain.Pick(s.c, "get", "prewrite", "commit")
+	name := explain.Pick(s.c, "get", "prewrite", "commit")
 	switch flaw := s.c.IntN(3); {
 	case flaw == 0:
-		key, want = "", txn.ErrEmptyKey
-	case flaw == 1 || command == "get":
-		key = strings.Repeat("k", txn.MaxKeySize+1)
+		key = []byte{}
+		want = txn.ErrEmptyKey
+	case flaw == 1 || name == "get":
+		key = bytes.Repeat([]byte("k"), txn.MaxKeySize+1)
 		want = txn.ErrKeyTooLarge
 	default:
 		start = explain.Pick[uint64](s.c, 0, txn.MaxTimestamp+1)
 	}
-	s.run(s.rules.Reported, fmt.Sprintf("%s %d %s", command, start, explain.Bytes([]byte(key))), nil,
-		func(snap engine.Snapshot) (_ any, batch *engine.Batch, err error) {
-			switch command {
-			case "get":
-				_, _, err = txn.Get(snap, []byte(key), txn.Read{TS: start})
-			case "prewrite":
-				_, batch, err = txn.Prewrite(snap, txn.PrewriteRequest{StartTS: start, Primary: []byte("p"),
-					Mutations: []txn.Mutation{{Op: txn.OpDelete, Key: []byte("p")}, {Op: txn.OpPut, Key: []byte(key)}}})
-			default:
-				batch, err = txn.Commit(snap, [][]byte{[]byte(key)}, start, 55)
-			}
-			return nil, batch, err
-		}, func(got outcome) { s.expect(got, []error{want}, nil, nil) })
+	command := func(snap engine.Snapshot) (_ any, batch *engine.Batch, err error) {
+		switch name {
+		case "get":
+			_, _, err = txn.Get(snap, key, txn.Read{TS: start})
+		case "prewrite":
+			mutations := []txn.Mutation{{Op: txn.OpDelete, Key: []byte("p")}, {Op: txn.OpPut, Key: key}}
+			req := txn.PrewriteRequest{StartTS: start, Primary: []byte("p"), Mutations: mutations}
+			_, batch, err = txn.Prewrite(snap, req)
+		default:
+			batch, err = txn.Commit(snap, [][]byte{key}, start, 55)
+		}
+		return nil, batch, err
+	}
+	l := s.line("%s %d %s", name, start, explain.Bytes(key))
+	s.run(s.rules.Reported, l.text, nil, command, func(got outcome) { s.expect(got, []error{want}, nil, nil) })
 }
 
 func (s *store) lock() {
 	names := s.keys()
-	req := txn.LockRequest{Primary: explain.Input(names[0]), StartTS: s.start(names[0]), TTL: 1000}
-	req.ForUpdateTS = explain.Pick(s.c, req.StartTS, req.StartTS+12, req.StartTS+25, req.StartTS-6,
-		s.latest(names[0])+1, s.after(names[0], 1))
-	l := s.line("lock %d %d", req.StartTS, req.ForUpdateTS)
+	start := s.start(names[0])
+	forUpdateTS := explain.Pick(s.c, start, start+12, start+25, start-6, s.latest(names[0])+1, s.after(names[0], 1))
+	req := txn.LockRequest{Primary: explain.Input(names[0]), StartTS: start, ForUpdateTS: forUpdateTS}
+	l := s.line("lock %d %d", start, forUpdateTS)
 	for i, name := range names {
-		if isBulk(name) && i > 0 {
-			req.Keys = append(req.Keys, txn.LockKey{Key: explain.Input(name), NotExists: req.Keys[0].NotExists})
-			if i == len(s.bulk)-1 {
-				l.text += " … " + name
-			}
-			continue
+		key := txn.LockKey{Key: explain.Input(name)}
+		switch {
+		case s.followsFirstKey(l, i, name):
+			key.NotExists = req.Keys[0].NotExists
+		case s.c.OneIn(10):
+			key.NotExists = true
+			l.text += " !" + name
+		default:
+			l.text += " " + name
 		}
-		k := txn.LockKey{Key: explain.Input(name), NotExists: s.c.OneIn(10)}
-		req.Keys = append(req.Keys, k)
-		l.text = l.text + " " + map[bool]string{true: "!"}[k.NotExists] + name
+		req.Keys = append(req.Keys, key)
 	}
 	if s.c.OneIn(3) {
 		req.Primary = explain.Input("p")
 		l.text += " --primary=p"
 	}
-	req.MinCommitTS, req.TTL = l.ts("min-commit", 0, req.StartTS+1), cmp.Or(l.ts("ttl", 0, 0, 1500), req.TTL)
+	req.MinCommitTS = l.ts("min-commit", 0, start+1)
+	req.TTL = cmp.Or(l.ts("ttl", 0, 0, 1500), 1000)
 	req.ReturnValues = l.flag("values", 2)
 	req.Force = l.flag("force", 5)
 	req.OnlyIfExists = l.flag("if-exists", 10)
-	s.run(s.rules.Lock, l.text, req, func(snap engine.Snapshot) (any, *engine.Batch, error) {
-		return txn.LockKeys(snap, req)
-	},
-		func(got outcome) {
-			var results []txn.LockedKey
-			var errs []error
-			after := maps.Clone(got.before)
-			for _, key := range req.Keys {
-				result, k, err := got.lock(req, key)
-				results = append(results, result)
-				after[string(key.Key)] = k
-				errs = append(errs, err)
-			}
-			s.expect(got, errs, results, after)
-		})
+	lock := func(snap engine.Snapshot) (any, *engine.Batch, error) { return txn.LockKeys(snap, req) }
+	s.run(s.rules.Lock, l.text, req, lock, func(got outcome) { s.checkLock(got, req) })
 }
 
 func (s *store) unlock() {
 	names := s.someKeys()
-	start, input := s.start(names[0]), inputs(names)
+	start := s.start(names[0])
 	forUpdateTS := start + explain.Pick[uint64](s.c, 99, 0, 11, 12)
-	s.run(s.rules.Unlock, fmt.Sprintf("unlock %d %d %s", start, forUpdateTS, list(names)), input,
-		func(snap engine.Snapshot) (any, *engine.Batch, error) {
-			batch, err := txn.UnlockKeys(snap, input, start, forUpdateTS)
-			return nil, batch, err
-		}, func(got outcome) {
-			s.expectEach(got, names, func(key string) (keyState, error) {
-				k := got.before[key]
-				if k.lockedBy(start) && k.Lock.Kind == mvcc.KindPessimistic && k.Lock.ForUpdateTS <= forUpdateTS {
-					k.Lock = nil
-				}
-				return k, nil
-			})
-		})
-}
-
-// someKeys draws keys for a command that ends a transaction. Now and then one is there twice.
-func (s *store) someKeys() []string {
-	names := s.keys()
-	if s.c.OneIn(10) && !isBulk(names[0]) {
-		names = append(names, names[0])
-	}
-	return names
+	s.runOnEachKey(s.rules.Unlock, names, keysCommand{
+		text: fmt.Sprintf("unlock %d %d", start, forUpdateTS),
+		run: func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
+			return txn.UnlockKeys(snap, keys, start, forUpdateTS)
+		},
+		effect: func(o outcome, key string) (keyState, error) { return o.unlock(key, start, forUpdateTS), nil },
+	})
 }
 
 func (s *store) commit() {
 	names := s.someKeys()
-	start, input := s.start(names[0]), inputs(names)
+	start := s.start(names[0])
 	commitTS := s.after(names[0], start)
 	if s.c.OneIn(20) {
 		commitTS = explain.Pick[uint64](s.c, start-1, 0, txn.MaxTimestamp+1, txn.Latest)
 	}
-	s.run(s.rules.Commit, fmt.Sprintf("commit %d %s %s", start, tsText(commitTS), list(names)), input,
-		func(snap engine.Snapshot) (any, *engine.Batch, error) {
-			batch, err := txn.Commit(snap, input, start, commitTS)
-			return nil, batch, err
-		}, func(got outcome) {
-			s.expectEach(got, names, func(key string) (keyState, error) { return got.commit(key, start, commitTS) })
-		})
+	s.runOnEachKey(s.rules.Commit, names, keysCommand{
+		text: fmt.Sprintf("commit %d %s", start, tsText(commitTS)),
+		run: func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
+			return txn.Commit(snap, keys, start, commitTS)
+		},
+		effect: func(o outcome, key string) (keyState, error) { return o.commit(key, start, commitTS) },
+	})
 }
 
 func (s *store) rollback() {
 	names := s.someKeys()
-	start, input := s.start(names[0]), inputs(names)
-	s.run(s.rules.Rollback, fmt.Sprintf("rollback %d %s", start, list(names)), input,
-		func(snap engine.Snapshot) (any, *engine.Batch, error) {
-			batch, err := txn.Rollback(snap, input, start)
-			return nil, batch, err
-		}, func(got outcome) {
-			s.expectEach(got, names, func(key string) (keyState, error) { return got.rollback(key, start) })
-		})
+	start := s.start(names[0])
+	s.runOnEachKey(s.rules.Rollback, names, keysCommand{
+		text: fmt.Sprintf("rollback %d", start),
+		run: func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
+			return txn.Rollback(snap, keys, start)
+		},
+		effect: func(o outcome, key string) (keyState, error) { return o.rollback(key, start) },
+	})
 }
 
 func (s *store) resolve() {
-	names, ended := s.someKeys(), map[uint64]uint64{}
+	names := s.someKeys()
+	ended, text := s.endedTransactions(names)
+	s.runOnEachKey(s.rules.Resolve, names, keysCommand{
+		text:  "resolve " + text + " on",
+		input: ended,
+		run: func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error) {
+			return txn.Resolve(snap, keys, ended)
+		},
+		effect: func(o outcome, key string) (keyState, error) { return o.resolve(key, ended) },
+	})
+}
+
+// endedTransactions draws commit timestamps by start timestamp, for transactions on the keys. It
+// also returns them as text.
+func (s *store) endedTransactions(names []string) (ended map[uint64]uint64, text string) {
+	ended = map[uint64]uint64{}
 	var pairs []string
 	for i, key := range names {
-		if lock := s.now[key].Lock; isBulk(key) && i > 0 {
-			if lock != nil && !s.now[names[0]].lockedBy(lock.StartTS) {
-				ended[lock.StartTS] = lock.StartTS % 2 * (lock.StartTS + 1)
-				pairs = append(pairs[:1], "and the others: even ones 0, odd ones 1 later")
+		if isBulk(key) && i > 0 {
+			lock := s.now[key].Lock
+			if lock == nil || s.now[names[0]].lockedBy(lock.StartTS) {
+				continue
 			}
+			ended[lock.StartTS] = 0
+			if lock.StartTS%2 == 1 {
+				ended[lock.StartTS] = lock.StartTS + 1
+			}
+			pairs = append(pairs[:1], "and the others: even ones 0, odd ones 1 later")
 			continue
 		}
 		start := s.start(key)
 		if _, has := ended[start]; !has {
-			ended[start] = explain.Pick(s.c, 0, 0, 0, s.after(key, start), s.after(key, start), s.after(key, start),
-				txn.MaxTimestamp+1)
+			ended[start] = explain.Pick(s.c,
+				0, 0, 0, s.after(key, start), s.after(key, start), s.after(key, start), txn.MaxTimestamp+1)
 			pairs = append(pairs, fmt.Sprint(start, " ", ended[start]))
 		}
 	}
-	input := inputs(names)
-	s.run(s.rules.Resolve, fmt.Sprintf("resolve %s on %s", strings.Join(pairs, ", "), list(names)), []any{input, ended},
-		func(snap engine.Snapshot) (any, *engine.Batch, error) {
-			batch, err := txn.Resolve(snap, input, ended)
-			return nil, batch, err
-		}, func(got outcome) {
-			s.expectEach(got, names, func(key string) (keyState, error) { return got.resolve(key, ended) })
-		})
+	return ended, strings.Join(pairs, ", ")
 }
 
 func (s *store) status() {
 	key := explain.Pick(s.c, s.names...)
-	req := txn.StatusRequest{Primary: explain.Input(key), StartTS: s.start(key)}
-	l := s.line("status %d %s", req.StartTS, key)
-	req.CallerStartTS = l.ts("caller", 0, 0, req.StartTS, req.StartTS+1, req.StartTS+9, req.StartTS+10, 998,
-		2*second, txn.Latest)
+	start := s.start(key)
+	req := txn.StatusRequest{Primary: explain.Input(key), StartTS: start}
+	l := s.line("status %d %s", start, key)
+	req.CallerStartTS = l.ts("caller", 0, 0, start, start+1, start+9, start+10, 998, 2*second, txn.Latest)
 	req.CurrentTS = l.ts("now", 0, 999, 999, second, 2*second, 2*second)
 	req.RollbackIfNotExist = l.flag("rollback", 2)
 	req.ForceSyncCommit = l.flag("force-sync", 4)
 	req.ResolvingPessimisticLock = l.flag("pessimistic", 3)
 	req.VerifyIsPrimary = l.flag("verify", 3)
-	s.run(s.rules.Status, l.text, req, func(snap engine.Snapshot) (any, *engine.Batch, error) {
-		return txn.CheckStatus(snap, req)
-	},
-		func(got outcome) {
-			status, k, err := got.status(req)
-			s.expect(got, []error{err}, status, union(got.before, state{key: k}))
-		})
+	command := func(snap engine.Snapshot) (any, *engine.Batch, error) { return txn.CheckStatus(snap, req) }
+	check := func(got outcome) {
+		status, k, err := got.status(req)
+		s.expect(got, []error{err}, status, union(got.before, state{key: k}))
+	}
+	s.run(s.rules.Status, l.text, req, command, check)
 }
 
-// expectEach checks a command that does the same to each key, or nothing if it fails for one.
-func (s *store) expectEach(got outcome, names []string, effect func(key string) (keyState, error)) {
-	var errs []error
-	after := maps.Clone(got.before)
-	for _, key := range names {
-		k, err := effect(key)
-		after[key], errs = k, append(errs, err)
+// keysCommand is a command that does the same to each of its keys, or nothing if it fails for one.
+type keysCommand struct {
+	text   string // its line, without the keys
+	input  any    // another argument that the command must not change, or nil
+	run    func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, error)
+	effect func(o outcome, key string) (keyState, error) // what the contract demands for one key
+}
+
+// runOnEachKey runs a command on some keys, and checks it if it has a rule.
+func (s *store) runOnEachKey(rule explain.Rule, names []string, cmd keysCommand) {
+	keys := inputs(names)
+	var input any = keys
+	if cmd.input != nil {
+		input = []any{keys, cmd.input}
 	}
-	s.expect(got, errs, nil, after)
+	command := func(snap engine.Snapshot) (any, *engine.Batch, error) {
+		batch, err := cmd.run(snap, keys)
+		return nil, batch, err
+	}
+	check := func(got outcome) {
+		var errs []error
+		after := maps.Clone(got.before)
+		for _, key := range names {
+			k, err := cmd.effect(got, key)
+			after[key] = k
+			errs = append(errs, err)
+		}
+		s.expect(got, errs, nil, after)
+	}
+	s.run(rule, cmd.text+" "+list(names), input, command, check)
 }

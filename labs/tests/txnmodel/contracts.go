@@ -27,6 +27,14 @@ func (k keyState) newest(matches func(mvcc.Version) bool) mvcc.Version {
 	return mvcc.Version{}
 }
 
+func anyVersion(mvcc.Version) bool { return true }
+
+// withoutValue returns the state without the long value of a transaction.
+func (k keyState) withoutValue(start uint64) keyState {
+	k.Values = slices.DeleteFunc(slices.Clone(k.Values), func(v longValue) bool { return v.StartTS == start })
+	return k
+}
+
 // with returns the state with another record at a timestamp.
 func (k keyState) with(ts uint64, w mvcc.Write) keyState {
 	k.Records = slices.DeleteFunc(slices.Clone(k.Records), func(v mvcc.Version) bool { return v.CommitTS == ts })
@@ -52,12 +60,8 @@ func (k keyState) committedAt(start uint64) uint64 {
 // read returns the value of a key, which is nil if there is none, or a KeyIsLockedError.
 func (o outcome) read(key string, read txn.Read) (value []byte, locked error) {
 	l := o.before[key].Lock
-	matters := l != nil && (l.Kind == mvcc.KindPut || l.Kind == mvcc.KindDelete) &&
-		max(l.StartTS, l.MinCommitTS) <= read.TS &&
-		!read.IgnoreLocks && !slices.Contains(read.Resolved, l.StartTS) &&
-		(read.TS != txn.Latest || l.AsyncCommit || string(l.Primary) != key)
 	switch {
-	case !matters:
+	case !matters(l, key, read):
 		value, _, _ = o.reader.Get(mvcc.NewKey([]byte(key)), read.TS)
 	case !slices.Contains(read.Committed, l.StartTS):
 		locked = &txn.KeyIsLockedError{Key: []byte(key), Lock: *l}
@@ -67,6 +71,20 @@ func (o outcome) read(key string, read txn.Read) (value []byte, locked error) {
 		value = l.ShortValue
 	}
 	return value, locked
+}
+
+// matters reports whether a read must look at the lock of a key. l may be nil.
+func matters(l *mvcc.Lock, key string, read txn.Read) bool {
+	switch {
+	case l == nil || read.IgnoreLocks || slices.Contains(read.Resolved, l.StartTS):
+		return false
+	case l.Kind != mvcc.KindPut && l.Kind != mvcc.KindDelete:
+		return false
+	case max(l.StartTS, l.MinCommitTS) > read.TS:
+		return false
+	}
+	// A read of the latest value passes a primary lock: that transaction is not committed.
+	return read.TS != txn.Latest || l.AsyncCommit || string(l.Primary) != key
 }
 
 func (o outcome) scan(options txn.ScanOptions, read txn.Read) (pairs []txn.Pair) {
@@ -79,8 +97,9 @@ func (o outcome) scan(options txn.ScanOptions, read txn.Read) (pairs []txn.Pair)
 	}
 	for _, key := range order {
 		value, locked := o.read(key, read)
-		if key < lower || upper != "" && key >= upper || value == nil && locked == nil ||
-			uint32(len(pairs)) == options.Limit {
+		inRange := lower <= key && (upper == "" || key < upper)
+		found := value != nil || locked != nil
+		if !inRange || !found || uint32(len(pairs)) == options.Limit {
 			continue
 		}
 		if options.KeyOnly {
@@ -127,39 +146,68 @@ func (o outcome) obstacle(req txn.PrewriteRequest, m txn.Mutation) error {
 	return nil
 }
 
+// obstacles is what a prewrite finds on its keys.
+type obstacles struct {
+	commits []uint64 // the timestamps at which its own transaction is committed
+	locked  []*txn.KeyIsLockedError
+	failure error // the first obstacle that is no lock
+}
+
+func (o outcome) obstacles(req txn.PrewriteRequest) (found obstacles) {
+	for _, m := range req.Mutations {
+		k := o.before[string(m.Key)]
+		if ts := k.committedAt(req.StartTS); ts > 0 && !k.lockedBy(req.StartTS) {
+			found.commits = append(found.commits, ts)
+			continue
+		}
+		err := o.obstacle(req, m)
+		if locked, ok := errors.AsType[*txn.KeyIsLockedError](err); ok {
+			found.locked = append(found.locked, locked)
+		} else {
+			found.failure = cmp.Or(found.failure, err)
+		}
+	}
+	return found
+}
+
+// latePrewrite returns the result of a prewrite whose transaction is committed. A wrong client has
+// committed at several timestamps, and got may have any of them.
+func latePrewrite(req txn.PrewriteRequest, commits []uint64, got txn.Prewritten) txn.Prewritten {
+	ts := got.OnePCCommitTS + got.MinCommitTS
+	if !slices.Contains(commits, ts) {
+		ts = commits[0]
+	}
+	switch {
+	case req.OnePC:
+		return txn.Prewritten{OnePCCommitTS: ts}
+	case req.AsyncCommit:
+		return txn.Prewritten{MinCommitTS: ts}
+	}
+	return txn.Prewritten{}
+}
+
 func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 	result := got.result.(txn.Prewritten)
-	var want txn.Prewritten
-	var failure error
-	var commits []uint64
-	for _, m := range req.Mutations {
-		if k := got.before[string(m.Key)]; k.committedAt(req.StartTS) > 0 && !k.lockedBy(req.StartTS) {
-			commits = append(commits, k.committedAt(req.StartTS))
-		} else if locked, ok := errors.AsType[*txn.KeyIsLockedError](got.obstacle(req, m)); ok {
-			want.Locked = append(want.Locked, locked)
-		} else {
-			failure = cmp.Or(failure, got.obstacle(req, m))
-		}
+	found := got.obstacles(req)
+	want := txn.Prewritten{Locked: found.locked}
+	failure := found.failure
+	committed := len(found.commits) > 0
+	commitIsHidden := got.diskFailed && got.err != nil && failure != nil // by the read that has failed
+	if committed && !commitIsHidden {
+		want = latePrewrite(req, found.commits, result)
+		failure = nil
 	}
-	if len(commits) > 0 && !(got.diskFailed && got.err != nil && failure != nil) { // a failed read may hide the commit
-		want, failure = txn.Prewritten{}, nil
-		// A wrong client has committed at several.
-		ts := commits[max(0, slices.Index(commits, result.OnePCCommitTS+result.MinCommitTS))]
-		if req.OnePC {
-			want.OnePCCommitTS = ts
-		} else if req.AsyncCommit {
-			want.MinCommitTS = ts
-		}
-	}
-	switch conflict, _ := errors.AsType[*txn.WriteConflictError](failure); {
-	case len(commits) > 0 || conflict != nil && conflict.Reason == txn.SelfRolledBack:
+	conflict, _ := errors.AsType[*txn.WriteConflictError](failure)
+	rolledBack := conflict != nil && conflict.Reason == txn.SelfRolledBack
+	switch {
+	case committed || rolledBack:
 		s.Rule = s.rules.Late
 	case errors.As(failure, new(*txn.AlreadyExistError)):
 		s.Rule = s.rules.Insert
 	case failure == nil && got.err == nil:
 		s.Rule = s.rules.AllOrNone
 	}
-	if len(commits) > 0 || failure != nil || want.Locked != nil {
+	if committed || failure != nil || want.Locked != nil {
 		byKey := func(a, b *txn.KeyIsLockedError) int { return bytes.Compare(a.Key, b.Key) }
 		slices.SortFunc(want.Locked, byKey)
 		slices.SortFunc(result.Locked, byKey)
@@ -179,7 +227,8 @@ func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 // prewrite returns the state of a key after a prewrite that has succeeded with this result.
 func (o outcome) prewrite(req txn.PrewriteRequest, m txn.Mutation, result txn.Prewritten) keyState {
 	k := o.before[string(m.Key)]
-	if m.Op == txn.OpCheckNotExists || k.Lock != nil && k.Lock.Kind != mvcc.KindPessimistic {
+	prewritten := k.Lock != nil && k.Lock.Kind != mvcc.KindPessimistic
+	if m.Op == txn.OpCheckNotExists || prewritten {
 		return k
 	}
 	l := mvcc.Lock{Kind: mvcc.KindPut, Primary: req.Primary, StartTS: req.StartTS, TTL: req.TTL, TxnSize: req.TxnSize,
@@ -193,7 +242,7 @@ func (o outcome) prewrite(req txn.PrewriteRequest, m txn.Mutation, result txn.Pr
 	case len(m.Value) <= mvcc.MaxShortValue:
 		l.ShortValue = append([]byte{}, m.Value...)
 	default:
-		k.Values = slices.DeleteFunc(slices.Clone(k.Values), func(v longValue) bool { return v.StartTS == req.StartTS })
+		k = k.withoutValue(req.StartTS)
 		k.Values = append(k.Values, longValue{req.StartTS, m.Value})
 		slices.SortFunc(k.Values, func(a, b longValue) int { return cmp.Compare(b.StartTS, a.StartTS) })
 	}
@@ -202,16 +251,19 @@ func (o outcome) prewrite(req txn.PrewriteRequest, m txn.Mutation, result txn.Pr
 		l.MinCommitTS = max(l.MinCommitTS, k.Lock.MinCommitTS)
 	}
 	if result.MinCommitTS > 0 {
-		if l.AsyncCommit, l.MinCommitTS = true, result.MinCommitTS; bytes.Equal(m.Key, req.Primary) {
+		l.AsyncCommit = true
+		l.MinCommitTS = result.MinCommitTS
+		if bytes.Equal(m.Key, req.Primary) {
 			l.Secondaries = req.Secondaries
 		}
 	}
-	if k.Lock = &l; result.OnePCCommitTS > 0 {
-		k.Lock = nil
-		return k.with(result.OnePCCommitTS,
-			mvcc.Write{Kind: l.Kind, StartTS: l.StartTS, ShortValue: l.ShortValue, LastChange: l.LastChange})
+	if result.OnePCCommitTS == 0 {
+		k.Lock = &l
+		return k
 	}
-	return k
+	k.Lock = nil
+	w := mvcc.Write{Kind: l.Kind, StartTS: l.StartTS, ShortValue: l.ShortValue, LastChange: l.LastChange}
+	return k.with(result.OnePCCommitTS, w)
 }
 
 func (o outcome) commit(key string, start, commitTS uint64) (keyState, error) {
@@ -232,8 +284,7 @@ func (o outcome) commit(key string, start, commitTS uint64) (keyState, error) {
 			Key:         []byte(key),
 		}
 	case k.at(commitTS).StartTS != 0 && k.at(commitTS).Kind != mvcc.KindRollback:
-		// another transaction has committed there
-		return k, txn.ErrBadTimestamp
+		return k, txn.ErrBadTimestamp // another transaction has committed there
 	}
 	w := mvcc.Write{Kind: mvcc.KindLock, StartTS: start, LastChange: l.LastChange}
 	if l.Kind == mvcc.KindPut || l.Kind == mvcc.KindDelete {
@@ -252,16 +303,18 @@ func (o outcome) rollback(key string, start uint64) (keyState, error) {
 	}
 	if own {
 		if k.Lock.Kind == mvcc.KindPut && k.Lock.ShortValue == nil {
-			k.Values = slices.DeleteFunc(slices.Clone(k.Values), func(v longValue) bool { return v.StartTS == start })
+			k = k.withoutValue(start)
 		}
 		k.Lock = nil
 	}
+	// A rollback of an own lock may leave out the last change.
+	omitsLastChange := own && o.after[key].at(start).LastChange.Records == 0
 	w := k.at(start)
 	switch {
 	case k.rolledBack(start):
 	case w.Kind != 0:
 		w.OverlappedRollback = true
-	case k.Lock != nil, own && o.after[key].at(start).LastChange.Records == 0:
+	case k.Lock != nil || omitsLastChange:
 		w = mvcc.Write{Kind: mvcc.KindRollback, StartTS: start}
 	default:
 		last, _ := o.reader.LastChange(mvcc.NewKey([]byte(key)), start)
@@ -286,53 +339,94 @@ func (o outcome) resolve(key string, ended map[uint64]uint64) (keyState, error) 
 	return k, nil
 }
 
+func (o outcome) unlock(key string, start, forUpdateTS uint64) keyState {
+	k := o.before[key]
+	if k.lockedBy(start) && k.Lock.Kind == mvcc.KindPessimistic && k.Lock.ForUpdateTS <= forUpdateTS {
+		k.Lock = nil
+	}
+	return k
+}
+
 func (o outcome) status(req txn.StatusRequest) (txn.Status, keyState, error) {
 	key := string(req.Primary)
-	start := req.StartTS
-	caller := req.CallerStartTS
 	k := o.before[key]
+	if !k.lockedBy(req.StartTS) {
+		return o.statusWithoutLock(req)
+	}
 	l := k.Lock
-	mismatch := l != nil && req.VerifyIsPrimary && string(l.Primary) != key
-	rollBack := func(action txn.Action) (txn.Status, keyState, error) {
-		k, err := o.rollback(key, start)
-		return txn.Status{Action: action}, k, err
-	}
-	if !k.lockedBy(start) || mismatch && l.Kind == mvcc.KindPessimistic && !req.ResolvingPessimisticLock {
-		switch {
-		case k.rolledBack(start) || k.committedAt(start) > 0:
-			return txn.Status{CommitTS: k.committedAt(start)}, k, nil
-		case !req.RollbackIfNotExist:
-			return txn.Status{}, k, &txn.TxnNotFoundError{StartTS: start, Primary: req.Primary}
-		case req.ResolvingPessimisticLock:
-			return txn.Status{Action: txn.LockNotExistDoNothing}, k, nil
-		}
-		return rollBack(txn.LockNotExistRollback)
-	}
-	switch expired := req.CurrentTS > second; {
+	pessimistic := l.Kind == mvcc.KindPessimistic
+	mismatch := req.VerifyIsPrimary && string(l.Primary) != key
+	expired := req.CurrentTS > second
+	caller := req.CallerStartTS
+	mayPush := caller == txn.Latest || (caller > 0 && l.MinCommitTS > 0)
+	switch {
+	case mismatch && pessimistic && !req.ResolvingPessimisticLock:
+		return o.statusWithoutLock(req)
 	case mismatch:
 		return txn.Status{}, k, &txn.PrimaryMismatchError{Key: req.Primary, Lock: *l}
-	case l.AsyncCommit && !req.ForceSyncCommit, !expired && caller != txn.Latest && (caller == 0 || l.MinCommitTS == 0):
+	case l.AsyncCommit && !req.ForceSyncCommit:
 		return txn.Status{Lock: l}, k, nil
-	case expired && l.Kind == mvcc.KindPessimistic && req.ResolvingPessimisticLock:
+	case expired && pessimistic && req.ResolvingPessimisticLock:
 		k.Lock = nil
 		return txn.Status{Action: txn.TTLExpirePessimisticRollback}, k, nil
 	case expired:
-		return rollBack(txn.TTLExpireRollback)
+		k, err := o.rollback(key, req.StartTS)
+		return txn.Status{Action: txn.TTLExpireRollback}, k, err
+	case !mayPush:
+		return txn.Status{Lock: l}, k, nil
 	case caller != txn.Latest && l.MinCommitTS <= caller:
-		pushed := *l
-		pushed.MinCommitTS = caller + 1
-		got := o.after[key].Lock
-		if got != nil && caller < got.MinCommitTS && got.MinCommitTS <= max(caller, req.CurrentTS)+1 {
-			pushed.MinCommitTS = got.MinCommitTS // a higher one would keep the transaction waiting for its timestamp
-		}
-		k.Lock = &pushed
+		k.Lock = o.pushed(*l, req)
 	}
 	return txn.Status{Action: txn.MinCommitTSPushed, Lock: k.Lock}, k, nil
 }
 
+// statusWithoutLock is status for a transaction that has no lock which counts.
+func (o outcome) statusWithoutLock(req txn.StatusRequest) (txn.Status, keyState, error) {
+	key := string(req.Primary)
+	k := o.before[key]
+	switch {
+	case k.rolledBack(req.StartTS) || k.committedAt(req.StartTS) > 0:
+		return txn.Status{CommitTS: k.committedAt(req.StartTS)}, k, nil
+	case !req.RollbackIfNotExist:
+		return txn.Status{}, k, &txn.TxnNotFoundError{StartTS: req.StartTS, Primary: req.Primary}
+	case req.ResolvingPessimisticLock:
+		return txn.Status{Action: txn.LockNotExistDoNothing}, k, nil
+	}
+	k, err := o.rollback(key, req.StartTS)
+	return txn.Status{Action: txn.LockNotExistRollback}, k, err
+}
+
+// pushed returns a lock whose MinCommitTS is above the caller. The command may choose a timestamp
+// up to the present. A higher one would keep the transaction waiting for its commit timestamp.
+func (o outcome) pushed(l mvcc.Lock, req txn.StatusRequest) *mvcc.Lock {
+	lowest := req.CallerStartTS + 1
+	highest := max(req.CallerStartTS, req.CurrentTS) + 1
+	l.MinCommitTS = lowest
+	got := o.after[string(req.Primary)].Lock
+	if got != nil && lowest <= got.MinCommitTS && got.MinCommitTS <= highest {
+		l.MinCommitTS = got.MinCommitTS
+	}
+	return &l
+}
+
+func (s *store) checkLock(got outcome, req txn.LockRequest) {
+	var results []txn.LockedKey
+	var errs []error
+	after := maps.Clone(got.before)
+	for _, key := range req.Keys {
+		result, k, err := got.lock(req, key)
+		results = append(results, result)
+		after[string(key.Key)] = k
+		errs = append(errs, err)
+	}
+	s.expect(got, errs, results, after)
+}
+
 func (o outcome) lock(req txn.LockRequest, key txn.LockKey) (result txn.LockedKey, k keyState, err error) {
 	k = o.before[string(key.Key)]
-	held, newest, asOf := k.Lock, k.newest(func(mvcc.Version) bool { return true }), req.ForUpdateTS
+	held := k.Lock
+	newest := k.newest(anyVersion)
+	asOf := req.ForUpdateTS
 	conflict := &txn.WriteConflictError{
 		StartTS:          req.StartTS,
 		Key:              key.Key,
@@ -348,7 +442,9 @@ func (o outcome) lock(req txn.LockRequest, key txn.LockKey) (result txn.LockedKe
 		return result, k, txn.ErrBadMutation
 	case held == nil && k.rolledBack(req.StartTS):
 		return result, k, &txn.PessimisticLockRolledBackError{StartTS: req.StartTS, Key: key.Key}
-	case held == nil && (k.committedAt(req.StartTS) > 0 || newest.CommitTS > asOf && !req.Force):
+	case held == nil && k.committedAt(req.StartTS) > 0:
+		return result, k, conflict
+	case held == nil && newest.CommitTS > asOf && !req.Force:
 		return result, k, conflict
 	case held == nil && newest.CommitTS > asOf:
 		result.ConflictTS = newest.CommitTS
@@ -358,7 +454,8 @@ func (o outcome) lock(req txn.LockRequest, key txn.LockKey) (result txn.LockedKe
 		asOf = held.ForUpdateTS
 	}
 	value, _ := o.read(string(key.Key), txn.Read{TS: asOf, IgnoreLocks: true})
-	if result.Found = value != nil; req.ReturnValues || result.ConflictTS > 0 {
+	result.Found = value != nil
+	if req.ReturnValues || result.ConflictTS > 0 {
 		result.Value = value
 	}
 	exists := result.Found && key.NotExists

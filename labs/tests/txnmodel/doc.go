@@ -5,7 +5,7 @@
 //	      └──────────► its contract, on lists ────► acceptable results, and stored records
 //
 // Each command is judged by the records that it finds, so commands that a stage doesn't grade only
-// prepare records for the others. The commands need not be those of a correct client: they have few
+// prepare records for the others. The commands need not come from a correct client: they have few
 // keys and timestamps, and come in any order. One case in twenty has hundreds of keys or records
 // (large.go).
 // A failure shows them in the notation of package scripttest.

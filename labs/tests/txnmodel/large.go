@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"tinykv/kv/engine"
+	"tinykv/kv/sim/simkit"
 	"tinykv/kv/txn/mvcc"
 	"tinykv/labs/tests/explain"
 )
@@ -69,7 +70,8 @@ func (s *store) fillRecords(batch *engine.Batch, n int) {
 		for i := range uint64(n) {
 			w := mvcc.Write{Kind: kind, StartTS: 10 + 10*i}
 			if i == 0 || kind == mvcc.KindPut {
-				w.Kind, w.ShortValue = mvcc.KindPut, fmt.Append(nil, i)
+				w.Kind = mvcc.KindPut
+				w.ShortValue = fmt.Append(nil, i)
 			} else if i == 1 {
 				w.Kind = mvcc.KindRollback
 			}
@@ -92,9 +94,21 @@ func (s *store) withBulk(names []string) []string {
 	return explain.Pick(s.c, names, s.bulk, slices.Concat(s.bulk, names), slices.Concat(s.bulk, names))
 }
 
-// list returns keys for a report.
+// followsFirstKey reports whether a command treats its i-th key like its first one, because both
+// are additional keys. The line names only the last of those keys.
+func (s *store) followsFirstKey(l *line, i int, name string) bool {
+	if i == 0 || !isBulk(name) {
+		return false
+	}
+	if i == len(s.bulk)-1 {
+		l.text += " … " + name
+	}
+	return true
+}
+
+// list returns keys for a report. Of the additional keys it shows the first and the last.
 func list(keys []string) string {
-	n := len(keys) - len(slices.DeleteFunc(slices.Clone(keys), isBulk))
+	n := simkit.Count(keys, isBulk)
 	if n > 2 {
 		keys = slices.Concat(keys[:1], []string{"…"}, keys[n-1:])
 	}

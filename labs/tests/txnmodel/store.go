@@ -49,6 +49,7 @@ type longValue struct {
 // state is what is stored, by the user's key. Its slices and locks are immutable.
 type state map[string]keyState
 
+// store is the state of a generated case.
 type store struct {
 	explain.History
 	c      *explain.Case
@@ -84,34 +85,39 @@ func newStore(c *explain.Case, rules Rules) *store {
 func (s *store) load() {
 	snap, err := s.engine.Snapshot()
 	s.Must("a snapshot", err)
-	s.snap, s.now = snap, state{}
-	change := func(key mvcc.Key, f func(*keyState)) (bool, error) {
-		user, err := key.User()
-		k := s.now[string(user)]
-		f(&k)
-		s.now[string(user)] = k
-		return true, err
+	s.snap = snap
+	s.now = state{}
+	addLock := func(key mvcc.Key, l *mvcc.Lock) (bool, error) {
+		return true, s.now.change(key, func(k *keyState) { k.Lock = l })
 	}
-	s.Must("reading the locks", mvcc.WalkLocks(snap, nil, nil, func(key mvcc.Key, l *mvcc.Lock) (bool, error) {
-		return change(key, func(k *keyState) { k.Lock = l })
-	}))
-	s.Must("reading the write records",
-		mvcc.WalkVersions(snap, nil, nil, func(key mvcc.Key, v mvcc.Version) (bool, error) {
-			return change(key, func(k *keyState) { k.Records = append(k.Records, v) })
-		}))
-	it, err := snap.Iterator(engine.Default, engine.IterOptions{})
+	addRecord := func(key mvcc.Key, v mvcc.Version) (bool, error) {
+		return true, s.now.change(key, func(k *keyState) { k.Records = append(k.Records, v) })
+	}
+	s.Must("reading the locks", mvcc.WalkLocks(snap, nil, nil, addLock))
+	s.Must("reading the write records", mvcc.WalkVersions(snap, nil, nil, addRecord))
+	s.loadLongValues()
+}
+
+func (s *store) loadLongValues() {
+	it, err := s.snap.Iterator(engine.Default, engine.IterOptions{})
 	s.Must("an iterator", err)
 	for ok := it.First(); ok; ok = it.Next() {
 		key, _ := mvcc.KeyOf(engine.Default, it.Key())
-		_, err := change(key, func(k *keyState) {
-			k.Values = append(k.Values, longValue{
-				^binary.BigEndian.Uint64(it.Key()[len(key):]),
-				slices.Clone(it.Value()),
-			})
-		})
+		startTS := ^binary.BigEndian.Uint64(it.Key()[len(key):]) // a stored key ends with its inverse
+		value := longValue{StartTS: startTS, Value: slices.Clone(it.Value())}
+		err := s.now.change(key, func(k *keyState) { k.Values = append(k.Values, value) })
 		s.Must("reading the long values", err)
 	}
 	s.Must("closing the iterator", it.Close())
+}
+
+// change changes the state of a key. It fails if the key is not well encoded.
+func (st state) change(key mvcc.Key, f func(*keyState)) error {
+	user, err := key.User()
+	k := st[string(user)]
+	f(&k)
+	st[string(user)] = k
+	return err
 }
 
 // run runs a command and writes its batch. If the command has a rule, it passes the outcome to
@@ -141,7 +147,8 @@ func (s *store) run(
 		s.Must("writing the batch", s.engine.Write(batch, engine.Buffered))
 		s.load()
 	}
-	if got.after = s.now; rule.ID != "" {
+	got.after = s.now
+	if rule.ID != "" {
 		s.Rule = rule
 		check(got)
 	}
@@ -152,7 +159,8 @@ func (s *store) run(
 func (s *store) expect(got outcome, errs []error, result any, after state) {
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 	if got.diskFailed { // the right answer is fine, too: another key may have decided it
-		if s.Rule = s.rules.Reported; errors.Is(got.err, spy.ErrDisk) {
+		s.Rule = s.rules.Reported
+		if errors.Is(got.err, spy.ErrDisk) {
 			errs = []error{spy.ErrDisk}
 		}
 	}
@@ -162,8 +170,8 @@ func (s *store) expect(got outcome, errs []error, result any, after state) {
 			wants = append(wants, errorText(err))
 		}
 		wants = slices.Compact(wants)
-		s.Check(slices.Contains(wants, errorText(got.err)), strings.Join(wants[:min(len(wants), 4)], " or "), "%s",
-			errorText(got.err))
+		want := strings.Join(wants[:min(len(wants), 4)], " or ")
+		s.Check(slices.Contains(wants, errorText(got.err)), want, "%s", errorText(got.err))
 		s.Check(text(got.result) == "", "no result beside the error", "%s", text(got.result))
 		return
 	}

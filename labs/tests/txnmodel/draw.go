@@ -1,0 +1,113 @@
+// Drawing the keys, timestamps and options of a command.
+
+package txnmodel
+
+import (
+	"fmt"
+	"slices"
+
+	"tinykv/kv/txn"
+	"tinykv/labs/tests/explain"
+)
+
+// keys draws different keys.
+func (s *store) keys() []string {
+	left := slices.Clone(s.names)
+	var drawn []string
+	for range min(len(left), explain.Pick(s.c, 1, 2, 2, 3)) {
+		i := s.c.IntN(len(left))
+		drawn = append(drawn, left[i])
+		left = slices.Delete(left, i, i+1)
+	}
+	return s.withBulk(drawn)
+}
+
+// someKeys draws keys for a command that ends a transaction. Now and then one is there twice.
+func (s *store) someKeys() []string {
+	names := s.keys()
+	if s.c.OneIn(10) && !isBulk(names[0]) {
+		names = append(names, names[0])
+	}
+	return names
+}
+
+// start draws a transaction, often one that has left a trace on the key, or that is younger than
+// all transactions on the key.
+func (s *store) start(key string) uint64 {
+	start := explain.Pick[uint64](s.c, 10, 20, 30, 40)
+	k := s.now[key]
+	switch kind := s.c.IntN(5); {
+	case kind >= 3 && k.Lock != nil:
+		return k.Lock.StartTS
+	case kind >= 2:
+		return s.latest(key)/10*10 + 10 // the next multiple of ten
+	case kind == 1 && len(k.Records) > 0:
+		r := explain.Pick(s.c, k.Records...)
+		return explain.Pick(s.c, r.StartTS, r.StartTS, r.CommitTS)
+	}
+	return start
+}
+
+// latest returns the highest timestamp on a key.
+func (s *store) latest(key string) (ts uint64) {
+	if k := s.now[key]; k.Lock != nil {
+		ts = k.Lock.StartTS
+	}
+	return max(ts, s.now[key].newest(anyVersion).CommitTS)
+}
+
+// after draws a commit timestamp, which is seldom at or below start. Often the key has a record
+// there.
+func (s *store) after(key string, start uint64) uint64 {
+	records := s.now[key].Records
+	if s.c.OneIn(2) && len(records) > 0 && records[0].CommitTS > start {
+		return records[0].CommitTS
+	}
+	return start + explain.Pick[uint64](s.c, 5, 10, 1, 5, 10, 11, 20, 15, 0)
+}
+
+// line is a command in the notation of package scripttest.
+type line struct {
+	*explain.Case
+	text string
+}
+
+func (s *store) line(format string, args ...any) *line {
+	return &line{Case: s.c, text: fmt.Sprintf(format, args...)}
+}
+
+// flag draws an option that is set once in n times.
+func (l *line) flag(name string, n int) bool {
+	set := l.OneIn(n)
+	if set {
+		l.text += " --" + name
+	}
+	return set
+}
+
+// ts draws an option that is 0 or a timestamp.
+func (l *line) ts(name string, alternatives ...uint64) uint64 {
+	ts := explain.Pick(l.Case, alternatives...)
+	if ts > 0 {
+		l.text += " --" + name + "=" + tsText(ts)
+	}
+	return ts
+}
+
+func tsText(ts uint64) string {
+	switch {
+	case ts == txn.Latest:
+		return "latest"
+	case ts > 0 && ts%second == 0:
+		return fmt.Sprintf("%ds", ts/second)
+	}
+	return fmt.Sprint(ts)
+}
+
+// inputs returns keys as arguments of a command.
+func inputs(keys []string) (list [][]byte) {
+	for _, key := range keys {
+		list = append(list, explain.Input(key))
+	}
+	return list
+}
