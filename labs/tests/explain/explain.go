@@ -51,8 +51,10 @@ func message(head, did, want, got string, notes ...string) string {
 		if n == "" {
 			continue
 		}
-		if head, rest, ok := strings.Cut(n, ": "); ok && len(head) < 9 && !strings.Contains(head, " ") {
-			part(&b, head+":", rest)
+		// A note that begins with one short word and a colon has its own label.
+		label, rest, hasColon := strings.Cut(n, ": ")
+		if hasColon && len(label) < 9 && !strings.Contains(label, " ") {
+			part(&b, label+":", rest)
 		} else {
 			part(&b, "note:", n)
 		}

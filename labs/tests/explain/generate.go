@@ -48,8 +48,8 @@ func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 		if c.failure == "" {
 			// The panic is not recovered this time, so that it has the stack trace of the smallest
 			// case.
-			t.Log(report(message("The code panics.", strings.Join(c.logged, "\n"), "no panic", fmt.Sprint(c.panicked)),
-				t, stage, seed))
+			text := message("The code panics.", strings.Join(c.logged, "\n"), "no panic", fmt.Sprint(c.panicked))
+			t.Log(report(text, t, stage, seed))
 			c.replay(c.made).run(test)
 			panic(c.panicked)
 		}
@@ -171,7 +171,8 @@ func (c *Case) Steps(n int) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		moreGiven := func() bool { return len(c.given) > 1 && c.given[1].step }
 		for i := 0; i < n && (c.rng != nil || moreGiven()); i++ {
-			if c.begin(true); !yield(i) {
+			c.begin(true)
+			if !yield(i) {
 				break
 			}
 		}
@@ -182,6 +183,7 @@ func (c *Case) Steps(n int) iter.Seq[int] {
 	}
 }
 
+// begin starts the next group of choices.
 func (c *Case) begin(step bool) {
 	c.made = append(c.made, choices{step: step})
 	c.given = c.given[min(1, len(c.given)):]

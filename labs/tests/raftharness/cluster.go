@@ -59,8 +59,8 @@ func (c *Cluster) LastSteps() string {
 	}
 	begun := slices.DeleteFunc(slices.Clone(c.Steps), func(step string) bool { return !request.MatchString(step) })
 	begun = begun[max(0, len(begun)-requests):]
-	return strings.Join(slices.Concat(begun, []string{fmt.Sprintf("(the last %d of %d steps:)", last, n)},
-		c.Steps[n-last:]), "\n")
+	heading := fmt.Sprintf("(the last %d of %d steps:)", last, n)
+	return strings.Join(slices.Concat(begun, []string{heading}, c.Steps[n-last:]), "\n")
 }
 
 // logTick adds a tick to the report, in one line with the ticks right before it.

@@ -2,9 +2,9 @@
 // on disks in memory, connected by a network that delivers immediately unless a test cuts links. It
 // records the steps of the test, and shows them when a rule of a handout is broken.
 //
-//	test ── Receive(message), TickN, MustCampaign, MustPropose ──► Node: RawNode on a Disk ── Drain, TakeReady ──► messages, Readies
-//	test ── Run, Tick, Elect, Isolate ──► Cluster: all nodes and the network between them ──► Sent
-//	                  └──────── Logf ────────► Steps ──► Broken: the steps, what was expected, what came
+//	test ── Receive, TickN, MustPropose ──► Node: RawNode on a Disk ── Drain, TakeReady ──► messages, Readies
+//	test ── Run, Tick, Elect, Isolate ────► Cluster: all nodes and the network between them ──► Sent
+//	          └──────── Logf ─────────────► Steps ──► Broken: the steps, what was expected, what came
 //
 // Invariants:
 //

@@ -7,7 +7,6 @@
 package raftharness
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -27,10 +26,10 @@ type model struct {
 	expected           []expected // messages of the next Ready
 
 	cause        cause // why the node may campaign in this call
-	ticks        int
-	noVoteBefore int
-	waited       int // ticks since the election timer was certainly restarted
-	overdue      int // ticks since it may have been restarted
+	ticks        int   // since the start
+	noVoteBefore int   // up to this tick the node assumes that a leader is alive
+	waited       int   // ticks since the election timer was certainly restarted
+	overdue      int   // ticks since it may have been restarted
 	wasVoter     bool
 	calledIn     uint64 // the term of the last TimeoutNow
 	yes, no      set    // responses to its campaigns in this term and role
@@ -55,7 +54,7 @@ type leadership struct {
 	rounds
 }
 
-// expected is a message that the next Ready must have, or may have if rules is empty.
+// expected is a message that the next Ready must have, or may have if rules is optional.
 type expected struct {
 	raft.Message
 	rules string
@@ -73,8 +72,18 @@ const (
 func (m *member) leads() bool  { return m.now.SoftState.State == raft.StateLeader }
 func (m *member) last() uint64 { return uint64(len(m.log) - 1) }
 
+// quorumWithSelf reports whether the node and the members for which a condition holds are a quorum.
+func (m *member) quorumWithSelf(holds func(id uint64) bool) bool {
+	return m.conf.quorum(setWhere(holds) | setOf(m.id))
+}
+
+// optional stands for the rules of a message that the node may send, but need not.
+const optional = ""
+
+// expect adds a message that the next Ready must have because of these rules.
 func (m *member) expect(rules string, msg raft.Message) {
-	if msg.From = m.id; msg.Term == 0 {
+	msg.From = m.id
+	if msg.Term == 0 {
 		msg.Term = m.term
 	}
 	m.expected = append(m.expected, expected{Message: msg, rules: rules, upTo: msg.Index})
@@ -105,9 +114,14 @@ func (m *member) started() {
 	first, _ := m.FirstIndex()
 	last, _ := m.LastIndex()
 	entries, _ := m.Entries(first, last+1, 1<<30)
-	m.model = model{startID: m.serial, term: hard.Term, vote: hard.Vote, commit: max(hard.Commit,
-		m.applied), conf: configOf(conf),
-		log: slices.Concat(m.committed[:first], entries), reading: reading{sentAfter: map[uint64]uint64{}},
+	m.model = model{
+		startID: m.serial,
+		term:    hard.Term,
+		vote:    hard.Vote,
+		commit:  max(hard.Commit, m.applied),
+		log:     slices.Concat(m.committed[:first], entries),
+		conf:    configOf(conf),
+		reading: reading{sentAfter: map[uint64]uint64{}},
 		output: output{
 			hard:        hard,
 			returned:    last,
@@ -115,62 +129,72 @@ func (m *member) started() {
 			durableTerm: hard.Term,
 			applying:    m.applied,
 			reported:    m.applied,
-		}}
+		},
+	}
 	m.wasVoter = !m.conf.members().has(m.id)
 	if m.cfg.ReadMode == raft.ReadLease && hard.Term > 0 {
 		m.noVoteBefore = m.cfg.ElectionTicks
 	}
-	m.do(nil, func() {}, func() {
-		m.check(m.now.HardState.Commit == m.commit && m.now.Applied == m.applied && m.now.SoftState == raft.SoftState{},
-			"2ac.9",
-			"a follower without a leader, commit %d, applied %d", m.commit, m.applied)
+	m.do(nil, nothing, func() {
+		ok := m.now.SoftState == raft.SoftState{} && m.now.HardState.Commit == m.commit && m.now.Applied == m.applied
+		m.check(ok, "2ac.9", "a follower without a leader, commit %d, applied %d", m.commit, m.applied)
 	})
 }
+
+// nothing is an argument of do.
+func nothing() {}
 
 // mayCampaign reports whether the contracts let the node campaign, and whether they make sure that
 // it can.
 func (m *member) mayCampaign() (may, can bool) {
 	change := slices.ContainsFunc(m.log[min(m.reported, m.commit)+1:m.commit+1], isChange)
-	may = !change && m.snapshot == nil && (m.conf.isVoter(m.id) || m.wasVoter && m.last() > m.commit)
-	return may, may && m.conf.isVoter(m.id) && m.reported == m.commit
+	mayBeNeeded := m.wasVoter && m.last() > m.commit // others may lack its last entries
+	may = !change && m.snapshot == nil && (m.conf.isVoter(m.id) || mayBeNeeded)
+	can = may && m.conf.isVoter(m.id) && m.reported == m.commit
+	return may, can
 }
 
 func isChange(e raft.Entry) bool { return e.Type == raft.EntryConfChange }
 
 func (m *member) tick() {
-	m.do(nil, m.node.Tick, func() {
-		m.ticks++
-		m.waited++
-		if m.transferTicks++; m.transferTicks >= m.cfg.ElectionTicks {
-			m.transferee = raft.None
+	m.do(nil, m.node.Tick, m.ticked)
+	inTime := m.overdue < 2*m.cfg.ElectionTicks-1
+	m.check(inTime || !m.has("2aa.6"), "2aa.6", "a campaign after %d ticks without a leader", m.overdue)
+}
+
+// ticked follows a tick.
+func (m *member) ticked() {
+	m.ticks++
+	m.waited++
+	m.transferTicks++
+	if m.transferTicks >= m.cfg.ElectionTicks {
+		m.transferee = raft.None
+	}
+	if m.before.SoftState.State == raft.StatePreCandidate {
+		m.counted = 0 // it may have begun anew
+	}
+	if m.waited >= m.cfg.ElectionTicks {
+		m.cause = timeout
+	}
+	if _, can := m.mayCampaign(); can && m.now.SoftState.State != raft.StatePreCandidate && !m.leads() {
+		m.overdue++
+	} else {
+		m.overdue = 0
+	}
+	for _, p := range m.before.Progress {
+		if m.leads() && p.ID != m.id {
+			m.expect("2ab.12", raft.Message{Type: raft.MsgHeartbeat, To: p.ID})
+		} else if !m.conf.isVoter(m.id) && p.Match == m.last() {
+			// The leader may have chosen a successor before it stepped down.
+			m.expect(optional, raft.Message{Type: raft.MsgTimeoutNow, To: p.ID})
 		}
-		if m.before.SoftState.State == raft.StatePreCandidate {
-			m.counted = 0 // it may have begun anew
-		}
-		if m.waited >= m.cfg.ElectionTicks {
-			m.cause = timeout
-		}
-		if _, can := m.mayCampaign(); can && m.now.SoftState.State != raft.StatePreCandidate && !m.leads() {
-			m.overdue++
-		} else {
-			m.overdue = 0
-		}
-		for _, p := range m.before.Progress {
-			if m.leads() && p.ID != m.id {
-				m.expect("2ab.12", raft.Message{Type: raft.MsgHeartbeat, To: p.ID})
-			} else if !m.conf.isVoter(m.id) && p.Match == m.last() {
-				// it may have chosen a successor before it stepped down
-				m.expect("", raft.Message{Type: raft.MsgTimeoutNow, To: p.ID})
-			}
-		}
-	})
-	m.check(m.overdue < 2*m.cfg.ElectionTicks-1 || !m.has("2aa.6"), "2aa.6",
-		"a campaign after %d ticks without a leader", m.overdue)
+	}
 }
 
 func (m *member) campaign() {
 	m.do(nil, func() { _ = m.node.Campaign() }, func() {
-		if m.cause = timeout; m.before.SoftState.State == raft.StatePreCandidate {
+		m.cause = timeout
+		if m.before.SoftState.State == raft.StatePreCandidate {
 			m.counted = 0
 		}
 		if _, can := m.mayCampaign(); can && m.ticks >= m.noVoteBefore {
@@ -188,7 +212,8 @@ func (m *member) receive(msg raft.Message) {
 	}
 	if msg.Type == raft.MsgSnap && slices.ContainsFunc(m.toApply, isChange) { // see RawNode.ApplyConfChange
 		m.write(len(m.writes))
-		if m.apply(); m.cfg.AsyncStorage {
+		m.apply()
+		if m.cfg.AsyncStorage {
 			m.reportApplied(m.applied)
 		}
 	}
@@ -196,23 +221,27 @@ func (m *member) receive(msg raft.Message) {
 		m.batchArrives(&msg)
 	}
 	var err error
-	m.do(func() string { return rafttest.FormatMessage(&msg) }, func() { err = m.node.Step(msg) }, func() {
-		switch {
-		case errors.Is(err, raft.ErrUnknownPeer), errors.Is(err, raft.ErrNoLeader):
-		case msg.Type == raft.MsgProp:
-			m.proposed(msg.Entries[0], err)
-		case msg.Type == raft.MsgTransferLeader:
-			m.transferRequested(msg.Context, err)
-		case msg.Type == raft.MsgAppResp && msg.Index > m.last() && errors.Is(err, raft.ErrBadMessage):
-			// a crash has lost these entries
-		case msg.Type == raft.MsgPreVoteResp && msg.Term == 0:
-			// a rejection before the first term, which counts as lost
-		default:
-			m.check(err == nil, "", "Step accepts the message, but it returns %v", err)
-			m.learnCommit(&msg)
-			m.stepped(&msg)
-		}
-	})
+	line := func() string { return rafttest.FormatMessage(&msg) }
+	m.do(line, func() { err = m.node.Step(msg) }, func() { m.received(&msg, err) })
+}
+
+// received follows a call of Step that has returned err.
+func (m *member) received(msg *raft.Message, err error) {
+	switch {
+	case errors.Is(err, raft.ErrUnknownPeer), errors.Is(err, raft.ErrNoLeader):
+	case msg.Type == raft.MsgProp:
+		m.proposed(msg.Entries[0], err)
+	case msg.Type == raft.MsgTransferLeader:
+		m.transferRequested(msg.Context, err)
+	case msg.Type == raft.MsgAppResp && msg.Index > m.last() && errors.Is(err, raft.ErrBadMessage):
+		// A crash has lost these entries.
+	case msg.Type == raft.MsgPreVoteResp && msg.Term == 0:
+		// A rejection before the first term counts as lost.
+	default:
+		m.check(err == nil, "", "Step accepts the message, but it returns %v", err)
+		m.learnCommit(msg)
+		m.stepped(msg)
+	}
 }
 
 // learnCommit follows given code: a message of an election names a committed entry, and the node
@@ -235,57 +264,49 @@ func (m *member) stepped(msg *raft.Message) {
 	role := m.before.SoftState.State
 	lead := m.before.SoftState.Lead
 	leaderAlive := role == raft.StateLeader || m.ticks < m.noVoteBefore
-	lastTerm := m.log[m.last()].Term
-	upToDate := msg.LogTerm > lastTerm || msg.LogTerm == lastTerm && msg.Index >= m.last()
+	sameRole := m.now.SoftState == m.before.SoftState
+	noEffect := sameRole && m.now.HardState == m.before.HardState
+	grantsPreVote := msg.Type == raft.MsgPreVoteResp && !msg.Reject // its term doesn't exist yet
 	switch {
 	case msg.Term < m.term:
-		m.check(m.now.SoftState == m.before.SoftState, "2aa.1", "no effect")
+		m.check(sameRole, "2aa.1", "no effect")
 		return
 	case msg.Type == raft.MsgPreVote:
-		m.check(m.now.SoftState == m.before.SoftState && m.now.HardState == m.before.HardState, "2aa.8", "no effect")
-		if upToDate && msg.Term > m.term && !leaderAlive {
-			// Its own campaign may have priority.
-			rules := map[bool]string{true: "2aa.13"}[role != raft.StatePreCandidate]
+		m.check(noEffect, "2aa.8", "no effect")
+		if m.isUpToDate(msg) && msg.Term > m.term && !leaderAlive {
+			rules := "2aa.13"
+			if role == raft.StatePreCandidate {
+				rules = optional // its own campaign may have priority
+			}
 			m.expect(rules, raft.Message{Type: raft.MsgPreVoteResp, To: msg.From, Term: msg.Term})
 		}
 		return
 	case msg.Type == raft.MsgVote && !msg.Force && leaderAlive && !m.cfg.DisableCheckQuorum:
-		m.check(m.now.SoftState == m.before.SoftState && m.now.HardState == m.before.HardState, "2aa.9",
-			"no effect: its leader is alive")
+		m.check(noEffect, "2aa.9", "no effect: its leader is alive")
 		return
-	case msg.Term > m.term && (msg.Type != raft.MsgPreVoteResp || msg.Reject):
+	case msg.Term > m.term && !grantsPreVote:
 		m.term = msg.Term
 		m.vote = raft.None
 		role = raft.StateFollower
 		lead = raft.None
-		m.check(m.now.HardState.Term >= m.term && (m.now.SoftState.State == role || msg.Type == raft.MsgTimeoutNow),
-			"2aa.1",
-			"a follower in term %d", m.term)
+		follows := m.now.SoftState.State == raft.StateFollower
 		if msg.Type == raft.MsgTimeoutNow {
 			lead = msg.From
+			follows = true // it may campaign at once
 		}
+		m.check(m.now.HardState.Term >= m.term && follows, "2aa.1", "a follower in term %d", m.term)
 	}
+	m.steppedInTerm(msg, role, lead)
+}
+
+// steppedInTerm follows a message that is not stale. role and lead are the node's role and leader
+// after it has seen the message's term.
+func (m *member) steppedInTerm(msg *raft.Message, role raft.StateType, lead uint64) {
 	switch msg.Type {
 	case raft.MsgVote:
-		// In a term that has a leader, a vote decides nothing. So the node may give it or not.
-		gives := lead == raft.None || m.now.HardState.Vote == msg.From
-		grant := upToDate && (m.vote == msg.From || m.vote == raft.None && gives)
-		rules := map[bool]string{true: "2aa.2", false: "2aa.3"}[upToDate && m.vote != raft.None]
-		if grant {
-			m.vote = msg.From
-			m.waited = 0
-			m.overdue = 0
-		}
-		m.check(m.now.HardState.Vote == m.vote, rules, "vote %d", m.vote)
-		m.expect(rules, raft.Message{Type: raft.MsgVoteResp, To: msg.From, Reject: !grant})
+		m.voteRequested(msg, lead)
 	case raft.MsgVoteResp, raft.MsgPreVoteResp:
-		asked := msg.Type == raft.MsgVoteResp && role == raft.StateCandidate ||
-			msg.Type == raft.MsgPreVoteResp && role == raft.StatePreCandidate && (msg.Reject || msg.Term == m.term+1)
-		if from := setOf(msg.From); asked && msg.Reject {
-			m.no |= from
-		} else if asked {
-			m.yes, m.counted = m.yes|from, m.counted|from&^m.no
-		}
+		m.voteReceived(msg, role)
 	case raft.MsgApp, raft.MsgHeartbeat, raft.MsgSnap:
 		m.check(m.now.SoftState == raft.SoftState{Lead: msg.From}, "2aa.10", "a follower of node %d", msg.From)
 		m.waited = 0
@@ -306,42 +327,99 @@ func (m *member) stepped(msg *raft.Message) {
 	}
 }
 
+// isUpToDate reports whether a candidate's log is at least as up to date as the node's (§5.4.1).
+func (m *member) isUpToDate(request *raft.Message) bool {
+	lastTerm := m.log[m.last()].Term
+	return request.LogTerm > lastTerm || (request.LogTerm == lastTerm && request.Index >= m.last())
+}
+
+func (m *member) voteRequested(msg *raft.Message, lead uint64) {
+	upToDate := m.isUpToDate(msg)
+	rules := "2aa.3"
+	if upToDate && m.vote != raft.None {
+		rules = "2aa.2"
+	}
+	// In a term that has a leader, a vote decides nothing. So the node may give it or not.
+	willing := lead == raft.None || m.now.HardState.Vote == msg.From
+	grant := upToDate && (m.vote == msg.From || (m.vote == raft.None && willing))
+	if grant {
+		m.vote = msg.From
+		m.waited = 0
+		m.overdue = 0
+	}
+	m.check(m.now.HardState.Vote == m.vote, rules, "vote %d", m.vote)
+	m.expect(rules, raft.Message{Type: raft.MsgVoteResp, To: msg.From, Reject: !grant})
+}
+
+func (m *member) voteReceived(msg *raft.Message, role raft.StateType) {
+	asked := role == raft.StateCandidate
+	if msg.Type == raft.MsgPreVoteResp {
+		asked = role == raft.StatePreCandidate && (msg.Reject || msg.Term == m.term+1)
+	}
+	if !asked {
+		return
+	}
+	from := setOf(msg.From)
+	if msg.Reject {
+		m.no |= from
+		return
+	}
+	m.yes |= from
+	m.counted |= from &^ m.no
+}
+
+// holds reports whether the node's log has an entry.
+func (m *member) holds(index, term uint64) bool {
+	return index <= m.last() && m.log[index].Term == term
+}
+
 // followLeader follows an append, a heartbeat or a snapshot of the term's leader.
 func (m *member) followLeader(msg *raft.Message) {
-	holds := func(index, term uint64) bool { return index <= m.last() && m.log[index].Term == term }
 	response := raft.Message{Type: raft.MsgAppResp, To: msg.From, Index: m.commit, Context: msg.Context}
-	rules := "2ab.3 5a.3"
-	unchanged := m.now.LastIndex == m.last() && m.now.LastTerm == m.log[m.last()].Term &&
-		m.now.HardState.Commit == m.commit
-	switch {
-	case msg.Type == raft.MsgHeartbeat:
+	switch msg.Type {
+	case raft.MsgHeartbeat:
 		if msg.Commit <= m.last() {
 			m.commit = max(m.commit, msg.Commit)
 		}
 		response.Type = raft.MsgHeartbeatResp
-		rules = "2ab.14 2ab.12"
-	case msg.Type == raft.MsgSnap:
-		meta := msg.Snapshot.Metadata
-		if meta.Index > m.commit && !holds(meta.Index, meta.Term) {
-			m.log = slices.Clone(m.committed[:meta.Index+1])
-			m.conf = configOf(meta.ConfState)
-			m.restored(msg.Snapshot)
-		}
-		m.commit = max(m.commit, meta.Index)
-		m.check(m.now.LastIndex == m.last() && m.now.HardState.Commit == m.commit, "2ca.4",
-			"commit %d, and a log up to %d", m.commit, m.last())
-		response.Index, rules = m.commit, "2ca.6"
-	case msg.Index < m.commit && unchanged:
+		m.expect("2ab.14 2ab.12", response)
+	case raft.MsgSnap:
+		m.followSnapshot(msg.Snapshot)
+		response.Index = m.commit
+		m.expect("2ca.6", response)
+	default:
+		m.followAppend(msg, response)
+	}
+}
+
+func (m *member) followSnapshot(snapshot *raft.Snapshot) {
+	meta := snapshot.Metadata
+	if meta.Index > m.commit && !m.holds(meta.Index, meta.Term) {
+		m.log = slices.Clone(m.committed[:meta.Index+1])
+		m.conf = configOf(meta.ConfState)
+		m.restored(snapshot)
+	}
+	m.commit = max(m.commit, meta.Index)
+	m.check(m.now.LastIndex == m.last() && m.now.HardState.Commit == m.commit, "2ca.4",
+		"commit %d, and a log up to %d", m.commit, m.last())
+}
+
+// followAppend follows an append, and completes the response that it expects.
+func (m *member) followAppend(msg *raft.Message, response raft.Message) {
+	const ackRules = "2ab.3 5a.3"
+	end := msg.Index + uint64(len(msg.Entries))
+	sameLog := m.now.LastIndex == m.last() && m.now.LastTerm == m.log[m.last()].Term
+	switch {
+	case msg.Index < m.commit && sameLog && m.now.HardState.Commit == m.commit:
 		// The node has taken the shortcut, or the append has nothing new. Both answers are true.
-		end := msg.Index + uint64(len(msg.Entries))
-		response.Index = min(end, m.commit)
-		m.expect(rules, response)
-		m.expected[len(m.expected)-1].upTo = m.commit
-		if end > m.commit && holds(end, msg.Entries[len(msg.Entries)-1].Term) {
-			m.expected[len(m.expected)-1].upTo = end
+		upTo := m.commit
+		if end > m.commit && m.holds(end, msg.Entries[len(msg.Entries)-1].Term) {
+			upTo = end
 		}
-		return
-	case !holds(msg.Index, msg.LogTerm):
+		response.Index = min(end, m.commit)
+		m.expect(ackRules, response)
+		m.expected[len(m.expected)-1].upTo = upTo
+	case !m.holds(msg.Index, msg.LogTerm):
 		hint := min(msg.Index, m.last())
 		for m.log[hint].Term > msg.LogTerm {
 			hint--
@@ -350,18 +428,18 @@ func (m *member) followLeader(msg *raft.Message) {
 		response.Index = msg.Index
 		response.Hint = hint
 		response.LogTerm = m.log[hint].Term
-		rules = "2ab.1"
+		m.expect("2ab.1", response)
 	default:
 		for _, e := range msg.Entries {
-			if !holds(e.Index, e.Term) {
+			if !m.holds(e.Index, e.Term) {
 				m.log = append(m.log[:e.Index], e)
 				m.replaced(e.Index)
 			}
 		}
-		response.Index = msg.Index + uint64(len(msg.Entries))
-		m.commit = max(m.commit, min(msg.Commit, response.Index))
+		m.commit = max(m.commit, min(msg.Commit, end))
+		response.Index = end
+		m.expect(ackRules, response)
 	}
-	m.expect(rules, response)
 }
 
 // obeyCall follows a call in which a node that has got TimeoutNow campaigns as soon as it can.
@@ -396,24 +474,12 @@ func (m *member) responded(msg *raft.Message) {
 		m.heartbeats[msg.From] = max(m.heartbeats[msg.From], msg.Context)
 		m.check(got.Inflight >= want.Inflight-1, "5a.7", "at most one append leaves the window")
 	case !msg.Reject:
-		m.match[msg.From] = max(want.Match, msg.Index)
-		want.Next = max(want.Next, msg.Index+1)
-		if want.State == raft.ProgressProbe && msg.Index == want.Next-1 ||
-			want.State == raft.ProgressSnapshot && m.match[msg.From] >= want.Snapshot {
-			want.State = raft.ProgressReplicate
-		}
-		m.check((got.Inflight == 0) == (want.Inflight == 0 || m.match[msg.From] == want.Next-1), "2ab.9 5a.6",
+		want = m.acknowledged(msg, want)
+		drained := want.Inflight == 0 || m.match[msg.From] == want.Next-1
+		m.check((got.Inflight == 0) == drained, "2ab.9 5a.6",
 			"an append to node %d is in flight until its last entry is acknowledged; %d are", msg.From, got.Inflight)
-	case msg.Index > want.Match &&
-		(want.State == raft.ProgressReplicate || want.State == raft.ProgressProbe && msg.Index == want.Next-1):
-		hint := min(msg.Hint, m.last())
-		for first, _ := m.FirstIndex(); hint+1 >= first && m.log[hint].Term > msg.LogTerm; {
-			hint--
-		}
-		want.State, want.Next = raft.ProgressProbe, msg.Index
-		if m.has("2ab.7") {
-			want.Next = max(want.Match+1, min(msg.Index, hint+1))
-		}
+	case !isStaleRejection(msg, want):
+		want = m.rejected(msg, want)
 		if want.Match < got.Next && got.Next < want.Next { // it may step back further
 			want.Next = got.Next
 		}
@@ -421,6 +487,41 @@ func (m *member) responded(msg *raft.Message) {
 	m.check(got.State == want.State && got.Next == want.Next, "2ab.8 2ca.3",
 		"node %d is in %v with next %d, not in %v with next %d",
 		msg.From, want.State, want.Next, got.State, got.Next)
+}
+
+// acknowledged returns a member's state and next index after its acknowledgement.
+func (m *member) acknowledged(msg *raft.Message, p raft.ProgressStatus) raft.ProgressStatus {
+	m.match[msg.From] = max(p.Match, msg.Index)
+	p.Next = max(p.Next, msg.Index+1)
+	endsProbe := p.State == raft.ProgressProbe && msg.Index == p.Next-1
+	endsSnapshot := p.State == raft.ProgressSnapshot && m.match[msg.From] >= p.Snapshot
+	if endsProbe || endsSnapshot {
+		p.State = raft.ProgressReplicate
+	}
+	return p
+}
+
+func isStaleRejection(msg *raft.Message, p raft.ProgressStatus) bool {
+	if msg.Index <= p.Match {
+		return true
+	}
+	answersProbe := p.State == raft.ProgressProbe && msg.Index == p.Next-1
+	return p.State != raft.ProgressReplicate && !answersProbe
+}
+
+// rejected returns a member's state and highest next index after its rejection.
+func (m *member) rejected(msg *raft.Message, p raft.ProgressStatus) raft.ProgressStatus {
+	p.State = raft.ProgressProbe
+	p.Next = msg.Index
+	if m.has("2ab.7") {
+		first, _ := m.FirstIndex()
+		hint := min(msg.Hint, m.last())
+		for hint+1 >= first && m.log[hint].Term > msg.LogTerm {
+			hint--
+		}
+		p.Next = max(p.Match+1, min(msg.Index, hint+1))
+	}
+	return p
 }
 
 func (m *member) reportSnapshot(to uint64, status raft.SnapshotStatus) {
@@ -431,12 +532,14 @@ func (m *member) reportSnapshot(to uint64, status raft.SnapshotStatus) {
 		want := progressIn(&m.before, to)
 		got := progressIn(&m.now, to)
 		if want.State == raft.ProgressSnapshot {
-			if want.State, m.probing = raft.ProgressProbe, m.probing|setOf(to); status == raft.SnapshotFinish {
+			want.State = raft.ProgressProbe
+			m.probing |= setOf(to)
+			if status == raft.SnapshotFinish {
 				want.Next = want.Snapshot + 1
 			}
 		}
-		m.check(got.State == want.State && got.Next == want.Next, "2ca.3", "node %d is in %v with next %d",
-			to, want.State, want.Next)
+		m.check(got.State == want.State && got.Next == want.Next, "2ca.3",
+			"node %d is in %v with next %d", to, want.State, want.Next)
 	})
 }
 
@@ -449,11 +552,15 @@ func (m *member) propose(e raft.Entry) {
 	m.do(nil, call, func() { m.proposed(e, err) })
 }
 
+// proposed follows a proposal that has returned err.
 func (m *member) proposed(e raft.Entry, err error) {
 	returns := func(want error, rules string) {
 		m.check(errors.Is(err, want), rules, "the proposal returns %v, not %v", want, err)
 	}
-	held := size(m.log[min(max(m.termStart, m.applying+1), m.last()+1):])
+	firstHeld := max(m.termStart, m.applying+1)
+	held := size(m.log[min(firstHeld, m.last()+1):]) // counts towards MaxUncommittedBytes
+	// A new leader may assume that a change is pending until it has applied the earlier terms.
+	assumesPending := m.reported+1 < m.termStart && errors.Is(err, raft.ErrConfChangePending)
 	cc, _ := raft.DecodeConfChange(e.Data)
 	_, possible := m.conf.after(cc)
 	switch lead := m.before.SoftState.Lead; {
@@ -466,7 +573,7 @@ func (m *member) proposed(e raft.Entry, err error) {
 		returns(raft.ErrProposalDropped, "3aa.3")
 	case held > 0 && held+size([]raft.Entry{e}) > m.cfg.MaxUncommittedBytes:
 		returns(raft.ErrProposalDropped, "2ab.9")
-	case isChange(e) && (m.changePending() || m.reported+1 < m.termStart && errors.Is(err, raft.ErrConfChangePending)):
+	case isChange(e) && (m.changePending() || assumesPending):
 		returns(raft.ErrConfChangePending, "2ab.13 3ab.4")
 	case isChange(e) && !possible:
 		returns(raft.ErrBadConfChange, "3ab.5")
@@ -480,8 +587,10 @@ func (m *member) changePending() bool { return slices.ContainsFunc(m.log[m.repor
 
 // push appends an entry to a leader's log.
 func (m *member) push(e raft.Entry) {
-	e.Index, e.Term = m.last()+1, m.term
-	m.log, m.appended = append(m.log, e), true
+	e.Index = m.last() + 1
+	e.Term = m.term
+	m.log = append(m.log, e)
+	m.appended = true
 }
 
 func (m *member) transferRequested(to uint64, err error) {
@@ -496,7 +605,8 @@ func (m *member) transferRequested(to uint64, err error) {
 	case to == m.id:
 		m.transferee = raft.None
 	case to != m.transferee:
-		m.transferee, m.transferTicks = to, 0
+		m.transferee = to
+		m.transferTicks = 0
 	}
 	m.check(errors.Is(err, want), "3aa.6", "the transfer returns %v, not %v", want, err)
 }
@@ -509,146 +619,17 @@ func (m *member) applyChange(e raft.Entry) {
 		next, possible := m.conf.after(cc)
 		m.check(possible && err == nil && configOf(m.appliedConf) == next, "3ab.1",
 			"the configuration %v; error: %v", next, err)
-		for _, id := range (m.conf.members() &^ next.members()).ids() {
-			m.match[id], m.heartbeats[id], m.probing = 0, 0, m.probing&^setOf(id)
+		removed := m.conf.members() &^ next.members()
+		for _, id := range removed.ids() {
+			m.match[id] = 0
+			m.heartbeats[id] = 0
 		}
-		if m.conf, m.changed, m.leaseUntil = next, true, [maxNodes]int{}; !next.isVoter(m.transferee) {
+		m.probing &^= removed
+		m.conf = next
+		m.changed = true
+		m.leaseUntil = [maxNodes]int{}
+		if !next.isVoter(m.transferee) {
 			m.transferee = raft.None
 		}
 	})
-}
-
-// compareRole checks term, vote and role. It follows the campaigns and elections for which the node
-// had a reason.
-func (m *member) compareRole() {
-	was := m.before.SoftState.State
-	role := m.now.SoftState.State
-	self := setOf(m.id)
-	m.wasVoter = m.wasVoter || m.conf.isVoter(m.id)
-	candidate := m.now.HardState.Term == m.term+1 && m.now.HardState.Vote == m.id
-	if candidate || role == raft.StatePreCandidate && was != role {
-		request := raft.Message{
-			Type:    raft.MsgPreVote,
-			Term:    m.term + 1,
-			Index:   m.last(),
-			LogTerm: m.log[m.last()].Term,
-			Force:   m.cause == called,
-		}
-		if was != raft.StatePreCandidate || !m.conf.quorum(m.yes|self) {
-			may, _ := m.mayCampaign()
-			m.check(m.cause != noCause, "2aa.6 3aa.8",
-				"no campaign: it has no timeout, no TimeoutNow and no quorum of pre-votes")
-			m.check(may && was != raft.StateLeader, "2aa.12 2ac.9 3aa.8 3ab.10",
-				"no campaign: it leads, has no vote, "+
-					"or has yet to apply a snapshot or a committed configuration change")
-			m.check(!candidate || m.cfg.DisablePreVote || m.cause == called || m.conf.quorum(self) || !m.has("2aa.8"),
-				"2aa.8", "a pre-vote first")
-		}
-		if m.waited = 0; candidate {
-			m.term++
-			m.vote = m.id
-			request.Type = raft.MsgVote
-		}
-		for _, request.To = range ((m.conf.voters | m.conf.outgoing) &^ self).ids() {
-			m.expect("2aa.7 3aa.9", request)
-		}
-	}
-	m.check(m.now.HardState.Term == m.term && m.now.HardState.Vote == m.vote, "2aa.1 2ac.9",
-		"term %d and vote %d", m.term, m.vote)
-	if candidate || m.term != m.before.HardState.Term {
-		m.yes = 0
-		m.no = 0
-		m.counted = 0
-	}
-	if was != role || m.term != m.before.HardState.Term || m.before.SoftState.Lead != m.now.SoftState.Lead {
-		m.overdue = 0
-	}
-	switch {
-	case role == raft.StateLeader && was != role:
-		m.check(m.vote == m.id && m.conf.quorum(m.yes|self), "2aa.4 3ab.6",
-			"no leader: it has the votes of %v only", m.yes|self)
-		m.check(cmp.Or(m.leaders[m.term], m.id) == m.id, "2aa.5", "no second leader of term %d", m.term)
-		m.leaders[m.term] = m.id
-		m.leadership = leadership{
-			termStart: m.last() + 1,
-			roundAt:   map[uint64]int{},
-			rounds:    rounds{arrived: map[batch]uint64{}},
-		}
-		m.push(raft.Entry{})
-	case role == raft.StateCandidate, role == raft.StatePreCandidate:
-		if role != was {
-			m.counted = 0
-		}
-		m.check(!m.conf.quorum(m.counted|self), "2aa.13 3ab.8", "it has won: it has the votes of %v", m.counted|self)
-		m.check(role != raft.StateCandidate || m.conf.quorum(^(m.no&^m.yes)), "2aa.10",
-			"it has lost: %v have rejected it", m.no)
-		m.check(m.now.SoftState.Lead == raft.None, "2aa.7", "a candidate knows no leader")
-	}
-}
-
-// compareLeader checks a leader's progress, its transfer and its lease, and finds the commit index
-// that it must have.
-func (m *member) compareLeader() {
-	m.ledUpTo, m.inFlight = m.serial, 0
-	own := progressIn(&m.now, m.id)
-	if own.ID != raft.None {
-		m.match[m.id] = own.Match
-		exact := m.durable == m.last() || m.has("2ac.7")
-		m.check(own.Match == m.durable || own.Match < m.durable && !exact, "2ab.5 2ac.7 5b.3",
-			"it counts its own entries up to %d, not %d",
-			m.durable, own.Match)
-	}
-	var listed set
-	for _, p := range m.now.Progress {
-		listed |= setOf(p.ID)
-		m.check(p.Match == m.match[p.ID] && p.Next > p.Match, "2aa.11 2ab.8 3ab.10",
-			"match %d for node %d, not match %d and next %d",
-			m.match[p.ID], p.ID, p.Match, p.Next)
-		m.check(p.Inflight <= m.cfg.MaxInflightMessages, "2ab.9 5a.6",
-			"at most MaxInflightMessages appends to node %d in flight", p.ID)
-	}
-	m.check(listed == m.conf.members(), "3ab.10", "progress for the members, not for %v", listed)
-	for _, index := range m.match {
-		if index > m.commit && index >= m.termStart &&
-			m.conf.quorum(setWhere(func(id uint64) bool { return m.match[id] >= index })) {
-			m.commit = index
-		}
-	}
-
-	if to := m.now.Transferee; !m.conf.isVoter(m.id) && m.transferee == raft.None && to != raft.None {
-		m.check(m.conf.isVoter(to) && m.match[to] == m.last(), "3aa.11", "a successor with a vote and the whole log")
-		m.transferee = to
-		m.transferTicks = 0
-		m.timeoutNow = raft.None
-	}
-	m.check(m.now.Transferee == m.transferee, "3aa.5 3ab.10", "the transfer's target is %d (0: none)", m.transferee)
-	if m.transferee != raft.None && m.match[m.transferee] == m.last() {
-		m.expect(map[bool]string{true: "3aa.1"}[m.timeoutNow != m.transferee],
-			raft.Message{Type: raft.MsgTimeoutNow, To: m.transferee})
-		m.timeoutNow, m.revoked = m.transferee, true
-	} else {
-		m.timeoutNow = raft.None
-	}
-	if m.node.InLease() && !m.conf.quorum(setOf(m.id)) {
-		granted := m.conf.quorum(setWhere(func(id uint64) bool { return id == m.id || m.ticks < m.leaseUntil[id] }))
-		m.check(m.cfg.ReadMode == raft.ReadLease && granted && !m.revoked && m.transferee == raft.None, "3aa.10 3ab.8",
-			"no lease: it has expired, or a transfer or a new configuration has ended it")
-	}
-}
-
-// compareLog checks the log and its indexes, and that all nodes commit the same entries.
-func (m *member) compareLog() {
-	m.check(m.now.LastIndex == m.last() && m.now.LastTerm == m.log[m.last()].Term, "2aa.11 2ab.2 2ac.9 2ca.5 3ab.7",
-		"its log ends at %d/%d", m.last(), m.log[m.last()].Term)
-	m.check(m.now.HardState.Commit == m.commit,
-		map[bool]string{true: "2ab.5 3ab.8 5b.4", false: "2ab.4 2ca.5"}[m.leads()], "commit %d", m.commit)
-	m.check(m.now.Applied == m.reported, "2ac.7", "applied %d", m.reported)
-	m.check(configOf(m.now.ConfState) == m.conf, "2ca.5 3ab.3", "the configuration %v", m.conf)
-	for _, e := range m.log[m.before.HardState.Commit+1 : m.commit+1] {
-		if e.Index == uint64(len(m.committed)) {
-			m.committed = append(m.committed, e)
-		}
-		m.check(sameEntry(e, m.committed[e.Index]), "2ab.11",
-			"it commits the same entry at %d as the other nodes", e.Index)
-	}
 }

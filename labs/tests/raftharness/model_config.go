@@ -35,8 +35,10 @@ func (s set) has(id uint64) bool { return s&(1<<id) != 0 }
 func (s set) count() int         { return bits.OnesCount16(uint16(s)) }
 
 func (s set) ids() (ids []uint64) {
-	for ; s != 0; s &= s - 1 {
-		ids = append(ids, uint64(bits.TrailingZeros16(uint16(s))))
+	for id := range uint64(maxNodes) {
+		if s.has(id) {
+			ids = append(ids, id)
+		}
 	}
 	return ids
 }
@@ -52,17 +54,25 @@ type config struct {
 
 func configOf(c raft.ConfState) config {
 	return config{
-		setOf(c.Voters...), setOf(c.VotersOutgoing...), setOf(c.Learners...), setOf(c.LearnersNext...), c.AutoLeave,
+		voters:       setOf(c.Voters...),
+		outgoing:     setOf(c.VotersOutgoing...),
+		learners:     setOf(c.Learners...),
+		learnersNext: setOf(c.LearnersNext...),
+		autoLeave:    c.AutoLeave,
 	}
 }
 
 func (c config) String() string {
-	return rafttest.FormatConf(raft.ConfState{
+	text := rafttest.FormatConf(raft.ConfState{
 		Voters:         c.voters.ids(),
 		VotersOutgoing: c.outgoing.ids(),
 		Learners:       c.learners.ids(),
 		LearnersNext:   c.learnersNext.ids(),
-	}) + map[bool]string{true: ", left automatically"}[c.autoLeave]
+	})
+	if c.autoLeave {
+		text += ", left automatically"
+	}
+	return text
 }
 
 func (c config) members() set           { return c.voters | c.outgoing | c.learners }
@@ -71,9 +81,10 @@ func (c config) isVoter(id uint64) bool { return (c.voters | c.outgoing).has(id)
 // quorum reports whether s has a majority of the voters, and of the outgoing voters if there are
 // any.
 func (c config) quorum(s set) bool {
-	return 2*(s&c.voters).count() > c.voters.count() &&
-		(c.outgoing == 0 || 2*(s&c.outgoing).count() > c.outgoing.count())
+	return s.isMajorityOf(c.voters) && (c.outgoing == 0 || s.isMajorityOf(c.outgoing))
 }
+
+func (s set) isMajorityOf(voters set) bool { return 2*(s&voters).count() > voters.count() }
 
 // after returns the configuration after a change, and whether the change is possible.
 func (c config) after(cc raft.ConfChange) (config, bool) {
@@ -92,13 +103,14 @@ func (c config) after(cc raft.ConfChange) (config, bool) {
 			next.learners |= node
 		}
 	}
-	if cc.Transition != raft.ConfChangeAuto || (c.voters^next.voters).count() > 1 {
+	changedVoters := c.voters ^ next.voters
+	if joint := cc.Transition != raft.ConfChangeAuto || changedVoters.count() > 1; joint {
 		next = config{
-			next.voters,
-			c.voters,
-			next.learners &^ c.voters,
-			next.learners & c.voters,
-			cc.Transition != raft.ConfChangeJointExplicit,
+			voters:       next.voters,
+			outgoing:     c.voters,
+			learners:     next.learners &^ c.voters,
+			learnersNext: next.learners & c.voters,
+			autoLeave:    cc.Transition != raft.ConfChangeJointExplicit,
 		}
 	}
 	return next, c.outgoing == 0 && next.voters != 0

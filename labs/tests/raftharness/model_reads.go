@@ -13,8 +13,10 @@ type pendingRead struct {
 	id        uint64
 	committed uint64 // the commit index of the cluster when the read began
 
-	// A leader needs a round above after, if the read began in its term. The round due is enough.
-	term, after  uint64
+	// If the read began while its node led in term, the answer needs a round above after.
+	term, after uint64
+	// While the node leads in dueTerm, the answer must come when a quorum has responded to round
+	// due.
 	dueTerm, due uint64
 }
 
@@ -44,16 +46,18 @@ type batch struct{ from, number uint64 }
 
 func (m *member) read() {
 	m.serial++
-	m.do(nil, func() {
-		if m.node.ReadIndex(m.serial) != nil {
-			return
+	var err error
+	call := func() { err = m.node.ReadIndex(m.serial) }
+	r := pendingRead{id: m.serial, committed: uint64(len(m.committed) - 1)}
+	if m.leads() {
+		r.term = m.term
+		r.after = m.lastRound
+	}
+	m.do(nil, call, func() {
+		if err == nil {
+			m.reads = append(m.reads, r)
 		}
-		r := pendingRead{id: m.serial, committed: uint64(len(m.committed) - 1)}
-		if m.leads() {
-			r.term, r.after = m.term, m.lastRound
-		}
-		m.reads = append(m.reads, r)
-	}, func() {})
+	})
 }
 
 // batchArrives follows a MsgReadIndex.
@@ -79,8 +83,10 @@ func (m *member) batchAnswered(msg *raft.Message) {
 
 // confirmed reports whether a quorum has responded to a round above after, or need not.
 func (m *member) confirmed(after uint64) bool {
-	return m.changed || m.cfg.ReadMode == raft.ReadLease ||
-		m.conf.quorum(setWhere(func(id uint64) bool { return id == m.id || m.acked[id] > after }))
+	if m.changed || m.cfg.ReadMode == raft.ReadLease {
+		return true
+	}
+	return m.quorumWithSelf(func(id uint64) bool { return m.acked[id] > after })
 }
 
 // compareReadMessage checks a MsgReadIndex or a MsgReadIndexResp in a Ready.
@@ -118,15 +124,17 @@ func (m *member) compareReads(answers []raft.ReadState) {
 			"no answer for read %d: no quorum has responded to a round that began after the read", r.id)
 	}
 	m.check(!m.answerDue || len(answers) > 0, "2ac.2 5c.1", "the response to its batch answers the reads of that batch")
-	m.responses, m.answerDue = nil, false
+	m.responses = nil
+	m.answerDue = false
 	if !m.leads() || m.commit < m.termStart {
 		return
 	}
 	for i := range m.reads {
 		switch r := &m.reads[i]; {
 		case r.dueTerm != m.term:
-			r.dueTerm, r.due = m.term, m.lastRound
-		case m.conf.quorum(setWhere(func(id uint64) bool { return id == m.id || m.heartbeats[id] >= r.due })):
+			r.dueTerm = m.term
+			r.due = m.lastRound
+		case m.quorumWithSelf(func(id uint64) bool { return m.heartbeats[id] >= r.due }):
 			m.check(false, "2ac.2 3ab.8 5c.1", "an answer for read %d: a quorum has responded to round %d", r.id, r.due)
 		}
 	}

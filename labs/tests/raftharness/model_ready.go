@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 
+	"tinykv/kv/sim/simkit"
 	"tinykv/raft"
 	"tinykv/raft/rafttest"
 )
@@ -29,7 +30,7 @@ type output struct {
 	toApply   []raft.Entry
 	forwarded []raft.Message // proposals since the last Ready, one in each
 	appended  bool           // the leader's log has grown since the last Ready, so it may have built appends already
-	changed   bool           // so has the configuration
+	changed   bool           // the configuration has changed since the last Ready
 	unchecked bool           // the node has got input since the last Ready
 	paused    bool
 }
@@ -75,7 +76,8 @@ func (m *member) ready() (raft.Ready, error) {
 		m.failingRead = read
 		rd, err := m.node.Ready()
 		failed := m.failingRead <= 0 && errors.Is(err, errRead)
-		if m.failingRead = 0; !failed {
+		m.failingRead = 0
+		if !failed {
 			return rd, err
 		}
 	}
@@ -94,24 +96,27 @@ func (m *member) takeReady() bool {
 	}
 	var rd raft.Ready
 	var err error
-	m.do(func() string { return fmt.Sprintf("node %d: Ready: %s", m.id, FormatReady(&rd)) },
-		func() { rd, err = m.ready() }, func() {
-			m.check(err == nil, "2ac.10", "Ready succeeds, but it returns %v", err)
-			m.compareReady(&rd, has)
-			m.compareMessages(&rd)
-		})
+	line := func() string { return fmt.Sprintf("node %d: Ready: %s", m.id, FormatReady(&rd)) }
+	m.do(line, func() { rd, err = m.ready() }, func() {
+		m.check(err == nil, "2ac.10", "Ready succeeds, but it returns %v", err)
+		m.compareReady(&rd, has)
+		m.compareMessages(&rd)
+	})
 	if !has {
 		m.details = m.details[:len(m.details)-1]
 	}
-	m.readies = append(m.readies, handedOut{m, rd, fingerprint(&rd)})
-	_, _ = append(rd.Entries, raft.Entry{}), append(rd.Immediate(), raft.Message{}) // the contracts allow it
+	m.readies = append(m.readies, handedOut{by: m, rd: rd, sum: fingerprint(&rd)})
+	// The contracts let a caller append to these slices, which must overwrite nothing.
+	_ = append(rd.Entries, raft.Entry{})
+	_ = append(rd.Immediate(), raft.Message{})
 	m.send(rd.Immediate())
 	m.toApply = append(m.toApply, rd.CommittedEntries...)
-	m.writes = append(m.writes, write{rd, m.returned, m.term, m.snapshot})
+	m.writes = append(m.writes, write{Ready: rd, last: m.returned, term: m.term, snapshot: m.snapshot})
 	if m.cfg.AsyncStorage {
-		m.do(nil, m.node.Advance, func() {})
+		m.do(nil, m.node.Advance, nothing)
 	}
-	if shown := len(m.details); !has && len(m.writes) == 1 {
+	if !has && len(m.writes) == 1 {
+		shown := len(m.details)
 		m.write(1) // there is nothing to wait for
 		m.details = m.details[:shown]
 	}
@@ -127,24 +132,47 @@ func (m *member) compareReady(rd *raft.Ready, has bool) {
 		len(rd.Entries)+len(rd.CommittedEntries)+len(rd.ReadStates)+len(rd.Messages) == 0
 	first, _ := m.FirstIndex()
 	needsSnapshot := func(p raft.ProgressStatus) bool { return p.Next < first }
-	m.check(has != empty || has && slices.ContainsFunc(m.before.Progress, needsSnapshot), "2ac.1",
-		"HasReady is %v before this Ready", !empty)
+	mayBeEmpty := slices.ContainsFunc(m.before.Progress, needsSnapshot) // the snapshot may be unavailable
+	m.check(has != empty || (has && mayBeEmpty), "2ac.1", "HasReady is %v before this Ready", !empty)
+	m.compareWrite(rd)
+	m.compareCommitted(rd.CommittedEntries)
+}
 
-	hard, soft := m.now.HardState, m.now.SoftState
-	m.check(rd.HardState == hard && hard != m.hard || rd.HardState.IsEmpty() && hard == m.hard, "2ac.3",
-		"the hard state if it has changed")
-	m.check(rd.SoftState != nil && *rd.SoftState == soft && soft != m.soft || rd.SoftState == nil && soft == m.soft,
-		"2ac.3",
-		"the soft state if it has changed")
-	snapshot := m.snapshot != nil && !m.snapshotReturned
-	m.check(snapshot == (rd.Snapshot != nil) && (!snapshot || sameSnapshot(rd.Snapshot, m.snapshot)), "2ac.2 2ca.5",
-		"a received snapshot is in the next Ready, and in no other")
+// compareWrite checks the states, the snapshot and the entries of a Ready.
+func (m *member) compareWrite(rd *raft.Ready) {
+	hard := m.now.HardState
+	hardOK := rd.HardState.IsEmpty()
+	if hard != m.hard {
+		hardOK = rd.HardState == hard
+	}
+	m.check(hardOK, "2ac.3", "the hard state if it has changed")
+
+	soft := m.now.SoftState
+	softOK := rd.SoftState == nil
+	if soft != m.soft {
+		softOK = rd.SoftState != nil && *rd.SoftState == soft
+	}
+	m.check(softOK, "2ac.3", "the soft state if it has changed")
+
+	snapshotDue := m.snapshot != nil && !m.snapshotReturned
+	snapshotOK := rd.Snapshot == nil
+	if snapshotDue {
+		snapshotOK = rd.Snapshot != nil && sameSnapshot(rd.Snapshot, m.snapshot)
+	}
+	m.check(snapshotOK, "2ac.2 2ca.5", "a received snapshot is in the next Ready, and in no other")
+
 	entries := m.log[m.returned+1:]
 	m.check(slices.EqualFunc(rd.Entries, entries, sameEntry), "2ab.2 2ac.2 2ca.5", "append %v", entryList(entries))
-	sync := snapshot || len(entries) > 0 || hard.Term != m.hard.Term || hard.Vote != m.hard.Vote
+	sync := snapshotDue || len(entries) > 0 || hard.Term != m.hard.Term || hard.Vote != m.hard.Vote
 	m.check(rd.MustSync == sync, "2ac.4", "MustSync is %v", sync)
-	m.hard, m.soft, m.returned, m.snapshotReturned = hard, soft, m.last(), true
+	m.hard = hard
+	m.soft = soft
+	m.returned = m.last()
+	m.snapshotReturned = true
+}
 
+// compareCommitted checks the entries that a Ready returns to be applied.
+func (m *member) compareCommitted(got []raft.Entry) {
 	limit := m.commit
 	if m.cfg.AsyncStorage {
 		limit = min(limit, m.durable)
@@ -153,12 +181,13 @@ func (m *member) compareReady(rd *raft.Ready, has bool) {
 		limit = m.applying
 	}
 	due := m.log[m.applying+1 : limit+1]
-	n := len(rd.CommittedEntries)
+	n := len(got)
 	// A node may wait until its whole log is durable.
 	mayWait := m.cfg.AsyncStorage && m.durable < m.last() && !m.has("2ac.6")
-	m.check(n <= len(due) && (n > 0 || len(due) == 0 || mayWait) &&
-		slices.EqualFunc(rd.CommittedEntries, due[:n], sameEntry) &&
-		(n <= 1 || size(due[:n]) <= m.cfg.MaxApplyBytes), "2ac.6 5b.5", "apply %v, or a first portion", entryList(due))
+	isPrefix := n <= len(due) && slices.EqualFunc(got, due[:n], sameEntry)
+	progresses := n > 0 || len(due) == 0 || mayWait
+	fits := n <= 1 || size(got) <= m.cfg.MaxApplyBytes
+	m.check(isPrefix && progresses && fits, "2ac.6 5b.5", "apply %v, or a first portion", entryList(due))
 	m.applying += uint64(n)
 }
 
@@ -169,40 +198,13 @@ func (m *member) compareMessages(rd *raft.Ready) {
 	m.check(immediate == 0 || m.durableTerm == m.term, "2ac.5 5b.2",
 		"no immediate message: only term %d is durable", m.durableTerm)
 	for i := range rd.Messages {
-		msg := &rd.Messages[i]
-		m.check(msg.From == m.id && msg.To != m.id && msg.To-1 < uint64(len(m.members)), "5b.1",
-			"%v has a sender and a receiver", (*message)(msg))
-		rules := ""
-		switch msg.Type {
-		case raft.MsgVote:
-			rules = "2aa.7 3aa.9"
-		case raft.MsgVoteResp, raft.MsgPreVoteResp:
-			rules = map[bool]string{false: "2aa.3"}[msg.Reject]
-		case raft.MsgAppResp:
-			rules = map[bool]string{false: "2ab.3 2ca.6 5a.3"}[msg.Reject && msg.Index == 0] // that only tells the term
-		case raft.MsgTimeoutNow:
-			m.check(slices.ContainsFunc(m.expected, func(e expected) bool { return e.covers(msg, true) }),
-				"3aa.2", "no %v", (*message)(msg))
-		case raft.MsgReadIndex, raft.MsgReadIndexResp:
-			m.compareReadMessage(msg)
-		case raft.MsgProp:
-			for _, e := range msg.Entries {
-				m.check(len(m.forwarded) > 0 && m.forwarded[0].To == msg.To && sameEntry(m.forwarded[0].Entries[0], e),
-					"5a.2",
-					"it forwards each proposal once and in order, to the leader that it knew")
-				m.forwarded = m.forwarded[1:]
-			}
-		}
-		if rules != "" {
-			m.check(i >= immediate, "2aa.2 2ac.5 5a.3 5b.2", "%v is deferred", (*message)(msg))
-			m.checkExpected(msg, rules)
-		}
+		m.compareMessage(&rd.Messages[i], i >= immediate)
 	}
 	m.check(len(m.forwarded) == 0, "2ac.2 5a.2", "it forwards each proposal")
 	for _, e := range m.expected {
-		m.check(e.rules == "" ||
-			slices.ContainsFunc(rd.Messages, func(msg raft.Message) bool { return e.covers(&msg, false) }), e.rules,
-			"it sends %v", (*message)(&e.Message))
+		isSent := func(msg raft.Message) bool { return e.covers(&msg, false) }
+		ok := e.rules == optional || slices.ContainsFunc(rd.Messages, isSent)
+		m.check(ok, e.rules, "it sends %v", (*message)(&e.Message))
 	}
 	for _, p := range m.before.Progress {
 		if p.ID != m.id {
@@ -215,10 +217,55 @@ func (m *member) compareMessages(rd *raft.Ready) {
 	m.changed = false
 }
 
+// compareMessage checks that the node has a reason for one message of a Ready.
+func (m *member) compareMessage(msg *raft.Message, deferred bool) {
+	toOther := msg.To != m.id && 1 <= msg.To && msg.To <= uint64(len(m.members))
+	m.check(msg.From == m.id && toOther, "5b.1", "%v has a sender and a receiver", (*message)(msg))
+	switch msg.Type {
+	case raft.MsgTimeoutNow:
+		m.check(m.expects(msg), "3aa.2", "no %v", (*message)(msg))
+	case raft.MsgReadIndex, raft.MsgReadIndexResp:
+		m.compareReadMessage(msg)
+	case raft.MsgProp:
+		for _, e := range msg.Entries {
+			isNext := len(m.forwarded) > 0 && m.forwarded[0].To == msg.To && sameEntry(m.forwarded[0].Entries[0], e)
+			m.check(isNext, "5a.2", "it forwards each proposal once and in order, to the leader that it knew")
+			m.forwarded = m.forwarded[1:]
+		}
+	}
+	if rules := promiseRules(msg); rules != "" {
+		m.check(deferred, "2aa.2 2ac.5 5a.3 5b.2", "%v is deferred", (*message)(msg))
+		m.checkExpected(msg, rules)
+	}
+}
+
+// promiseRules returns the rules for a message that promises something about its sender's disk. For
+// any other message it returns "".
+func promiseRules(msg *raft.Message) string {
+	switch msg.Type {
+	case raft.MsgVote:
+		return "2aa.7 3aa.9"
+	case raft.MsgVoteResp, raft.MsgPreVoteResp:
+		if !msg.Reject {
+			return "2aa.3"
+		}
+	case raft.MsgAppResp:
+		if onlyTellsTerm := msg.Reject && msg.Index == 0; !onlyTellsTerm {
+			return "2ab.3 2ca.6 5a.3"
+		}
+	}
+	return ""
+}
+
+// expects reports whether the model expects exactly this message.
+func (m *member) expects(msg *raft.Message) bool {
+	return slices.ContainsFunc(m.expected, func(e expected) bool { return e.covers(msg, true) })
+}
+
 // checkExpected fails unless the model expects msg. The failure shows the message that was due in
 // its place, and cites the rule about the field that differs.
 func (m *member) checkExpected(msg *raft.Message, rules string) {
-	if slices.ContainsFunc(m.expected, func(e expected) bool { return e.covers(msg, true) }) {
+	if m.expects(msg) {
 		return
 	}
 	for _, e := range slices.Backward(m.expected) {
@@ -247,8 +294,8 @@ func (m *member) checkExpected(msg *raft.Message, rules string) {
 // covers reports whether msg is the expected message. Unless exact, a later acknowledgement may
 // replace an earlier one.
 func (e *expected) covers(msg *raft.Message, exact bool) bool {
-	if msg.Type != e.Type || msg.To != e.To || msg.Reject != e.Reject ||
-		msg.Term != e.Term && msg.Type != raft.MsgTransferLeader {
+	sameTerm := msg.Term == e.Term || msg.Type == raft.MsgTransferLeader
+	if msg.Type != e.Type || msg.To != e.To || msg.Reject != e.Reject || !sameTerm {
 		return false
 	}
 	switch {
@@ -270,45 +317,35 @@ func (e *expected) covers(msg *raft.Message, exact bool) bool {
 // the Ready.
 func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Message) {
 	first, _ := m.FirstIndex()
-	next, sent := p.Next, false
+	next := p.Next
+	sent := false
 	for i := range messages {
 		msg := &messages[i]
-		if msg.To != p.ID || msg.Term != m.term ||
-			msg.Type != raft.MsgHeartbeat && msg.Type != raft.MsgApp && msg.Type != raft.MsgSnap {
+		replicates := msg.Type == raft.MsgHeartbeat || msg.Type == raft.MsgApp || msg.Type == raft.MsgSnap
+		if msg.To != p.ID || msg.Term != m.term || !replicates {
 			continue
 		}
-		if _, known := m.roundAt[msg.Context]; !known {
-			m.roundAt[msg.Context] = m.ticks
-		}
-		m.lastRound = max(m.lastRound, msg.Context)
-		end := msg.Index + uint64(len(msg.Entries))
-		switch msg.Type {
-		case raft.MsgHeartbeat:
-			m.check(msg.Commit <= min(p.Match, m.commit) || m.changed, "2ab.4",
-				"%v commits no more than the member has acknowledged", (*message)(msg))
-			continue
-		case raft.MsgApp:
-			m.check(end <= m.last() && msg.LogTerm == m.log[msg.Index].Term &&
-				slices.EqualFunc(msg.Entries, m.log[msg.Index+1:end+1], sameEntry) &&
-				msg.Commit <= m.commit, "2ab.1", "%v is a part of its log", (*message)(msg))
-			m.check(len(msg.Entries) <= 1 || size(msg.Entries) <= m.cfg.MaxMessageBytes, "2ab.9",
-				"%v fits MaxMessageBytes", (*message)(msg))
-		}
-		if m.appended {
+		m.noteRound(msg.Context)
+		m.checkContent(msg, p)
+		if msg.Type == raft.MsgHeartbeat || m.appended {
 			continue
 		}
 		m.check(p.State != raft.ProgressSnapshot && !m.probing.has(p.ID), "2ab.9 2ca.2",
 			"no %v: it waits for a response", (*message)(msg))
 		m.check((msg.Type == raft.MsgSnap) == (next < first), "2ca.1",
 			"a snapshot for node %d if and only if entry %d is compacted", p.ID, next)
-		if now := progressIn(&m.now, p.ID); msg.Type == raft.MsgSnap {
+		if msg.Type == raft.MsgSnap {
+			now := progressIn(&m.now, p.ID)
 			m.check(now.State == raft.ProgressSnapshot && now.Snapshot == msg.Snapshot.Metadata.Index, "2ca.2",
 				"it waits for the snapshot")
 			return
 		}
-		m.check(msg.Index == next-1 && msg.Commit == m.commit && (end >= next || next > m.last()), "2ab.9",
+		end := msg.Index + uint64(len(msg.Entries))
+		hasEntries := end >= next || next > m.last() // or there are none to send
+		m.check(msg.Index == next-1 && msg.Commit == m.commit && hasEntries, "2ab.9",
 			"%v has the entries from %d on, and the commit index", (*message)(msg), next)
-		if sent = true; p.State == raft.ProgressReplicate {
+		sent = true
+		if p.State == raft.ProgressReplicate {
 			next = end + 1
 		} else {
 			m.probing |= setOf(p.ID)
@@ -318,34 +355,61 @@ func (m *member) compareReplication(p raft.ProgressStatus, messages []raft.Messa
 		m.check(progressIn(&m.now, p.ID).Next == next, "2ab.9", "next %d for node %d", next, p.ID)
 	}
 	// The slow version of 5a waits for each acknowledgement.
-	room := p.State == raft.ProgressReplicate &&
-		(p.Inflight == 0 || p.Inflight < m.cfg.MaxInflightMessages && !m.has("5a.6"))
-	m.check(sent || m.appended || !room || p.Next > m.last() || p.Next < first, "2ab.12 5a.6",
-		"an append for node %d", p.ID)
+	pipelines := p.Inflight < m.cfg.MaxInflightMessages && !m.has("5a.6")
+	hasRoom := p.State == raft.ProgressReplicate && (p.Inflight == 0 || pipelines)
+	due := hasRoom && !m.appended && first <= p.Next && p.Next <= m.last()
+	m.check(sent || !due, "2ab.12 5a.6", "an append for node %d", p.ID)
+}
+
+// noteRound records that the leader has sent a message of a round.
+func (m *member) noteRound(round uint64) {
+	if _, known := m.roundAt[round]; !known {
+		m.roundAt[round] = m.ticks
+	}
+	m.lastRound = max(m.lastRound, round)
+}
+
+// checkContent checks that a heartbeat or an append for a member tells the truth.
+func (m *member) checkContent(msg *raft.Message, p raft.ProgressStatus) {
+	switch msg.Type {
+	case raft.MsgHeartbeat:
+		m.check(msg.Commit <= min(p.Match, m.commit) || m.changed, "2ab.4",
+			"%v commits no more than the member has acknowledged", (*message)(msg))
+	case raft.MsgApp:
+		end := msg.Index + uint64(len(msg.Entries))
+		follows := end <= m.last() && msg.LogTerm == m.log[msg.Index].Term
+		inLog := follows && slices.EqualFunc(msg.Entries, m.log[msg.Index+1:end+1], sameEntry)
+		m.check(inLog && msg.Commit <= m.commit, "2ab.1", "%v is a part of its log", (*message)(msg))
+		fits := len(msg.Entries) <= 1 || size(msg.Entries) <= m.cfg.MaxMessageBytes
+		m.check(fits, "2ab.9", "%v fits MaxMessageBytes", (*message)(msg))
+	}
 }
 
 func (m *member) advance() {
-	m.do(func() string { return fmt.Sprintf("node %d: Advance", m.id) }, m.node.Advance, func() {
-		if m.persisted(m.number); m.snapshot == nil {
+	line := func() string { return fmt.Sprintf("node %d: Advance", m.id) }
+	m.do(line, m.node.Advance, func() {
+		m.persisted(m.number)
+		if m.snapshot == nil {
 			m.appliedTo(m.applying)
 		}
 	})
 }
 
 func (m *member) reportPersisted(number uint64) {
-	m.do(func() string { return fmt.Sprintf("node %d: Persisted(%d)", m.id, number) },
-		func() { m.node.Persisted(number) },
-		func() { m.persisted(number) })
+	line := func() string { return fmt.Sprintf("node %d: Persisted(%d)", m.id, number) }
+	m.do(line, func() { m.node.Persisted(number) }, func() { m.persisted(number) })
 }
 
 func (m *member) reportApplied(index uint64) {
-	m.do(func() string { return fmt.Sprintf("node %d: Applied(%d)", m.id, index) }, func() { m.node.Applied(index) },
-		func() { m.appliedTo(index) })
+	line := func() string { return fmt.Sprintf("node %d: Applied(%d)", m.id, index) }
+	m.do(line, func() { m.node.Applied(index) }, func() { m.appliedTo(index) })
 }
 
+// persisted follows a report that the Readies up to a number are durable.
 func (m *member) persisted(number uint64) {
-	for ; len(m.writes) > 0 && m.writes[0].Number <= number; m.writes = m.writes[1:] {
+	for len(m.writes) > 0 && m.writes[0].Number <= number {
 		w := &m.writes[0]
+		m.writes = m.writes[1:]
 		m.durable = max(m.durable, w.last)
 		m.durableTerm = w.term
 		if w.snapshot != nil && w.snapshot == m.snapshot {
@@ -360,8 +424,12 @@ func (m *member) persisted(number uint64) {
 func (m *member) appliedTo(index uint64) {
 	m.reported = max(m.reported, index)
 	m.obeyCall(m.before.SoftState.State)
-	if m.before.SoftState.State == raft.StateLeader && m.conf.autoLeave && !m.changePending() &&
-		(m.reported >= m.termStart || m.now.LastIndex > m.last()) {
+	if m.before.SoftState.State != raft.StateLeader || !m.conf.autoLeave || m.changePending() {
+		return
+	}
+	// The leader must propose to leave once it has applied an entry of its term, and may do so
+	// earlier.
+	if m.reported >= m.termStart || m.now.LastIndex > m.last() {
 		m.push(raft.Entry{Type: raft.EntryConfChange})
 	}
 }
@@ -382,28 +450,27 @@ func (w *world) checkReadies(list []handedOut) {
 	}
 }
 
-func fingerprint(rd *raft.Ready) (sum uint64) {
-	add := func(values ...uint64) {
-		for _, v := range values {
-			sum = sum*1099511628211 + v + 1
-		}
-	}
-	entries := func(list []raft.Entry) {
-		for _, e := range list {
-			add(e.Index, e.Term, uint64(e.Type), uint64(len(e.Data)))
-		}
-	}
-	entries(rd.Entries)
-	entries(rd.CommittedEntries)
+// fingerprint returns a hash of what the slices of a Ready hold.
+func fingerprint(rd *raft.Ready) uint64 {
+	sum := mixEntries(simkit.EmptyHash, rd.Entries)
+	sum = mixEntries(sum, rd.CommittedEntries)
 	for _, r := range rd.ReadStates {
-		add(r.RequestID, r.Index)
+		sum = simkit.Mix(sum, r.RequestID, r.Index)
 	}
 	for i := range rd.Messages {
 		msg := &rd.Messages[i]
-		add(uint64(msg.Type), msg.To, msg.Term, msg.Index, msg.Commit, msg.Context)
-		if entries(msg.Entries); msg.Snapshot != nil {
-			add(msg.Snapshot.Metadata.ConfState.Voters...)
+		sum = simkit.Mix(sum, uint64(msg.Type), msg.To, msg.Term, msg.Index, msg.Commit, msg.Context)
+		sum = mixEntries(sum, msg.Entries)
+		if msg.Snapshot != nil {
+			sum = simkit.Mix(sum, msg.Snapshot.Metadata.ConfState.Voters...)
 		}
+	}
+	return sum
+}
+
+func mixEntries(sum uint64, entries []raft.Entry) uint64 {
+	for _, e := range entries {
+		sum = simkit.Mix(sum, e.Index, e.Term, uint64(e.Type), uint64(len(e.Data)))
 	}
 	return sum
 }

@@ -26,7 +26,8 @@ func (c *Cluster) StartAll(conf raft.ConfState, options ...Option) *Cluster {
 func Bootstrap(t *testing.T, rule explain.Rule, conf raft.ConfState, options ...Option) *Cluster {
 	t.Helper()
 	c := New(t, rule, options...)
-	c.showNodes, c.AtApply = true, (*Node).ApplyChange
+	c.showNodes = true
+	c.AtApply = (*Node).ApplyChange
 	var probe raft.Config
 	for _, o := range options {
 		o(&probe)
@@ -85,7 +86,7 @@ func (c *Cluster) Deliver(ms []raft.Message) {
 	for _, m := range ms {
 		to := c.Node(m.To)
 		cut := slices.Contains(c.isolated, m.From) || slices.Contains(c.isolated, m.To)
-		if to == nil || cut || c.Drop != nil && c.Drop(m) {
+		if to == nil || cut || (c.Drop != nil && c.Drop(m)) {
 			c.Logf("%s  (lost)", rafttest.FormatMessage(&m))
 			continue
 		}
@@ -116,7 +117,8 @@ func (c *Cluster) Tick(ticks int, ids ...uint64) {
 // one step.
 func (c *Cluster) Elect(id uint64) *Node {
 	c.T.Helper()
-	n, before := c.Node(id), len(c.Steps)
+	n := c.Node(id)
+	before := len(c.Steps)
 	n.Must("Campaign()", n.Campaign())
 	c.Run()
 	if n.Role() != raft.StateLeader {
@@ -144,5 +146,6 @@ func (c *Cluster) Isolate(ids ...uint64) {
 // Heal ends Isolate and Drop.
 func (c *Cluster) Heal() {
 	c.Logf("all links work")
-	c.isolated, c.Drop = nil, nil
+	c.isolated = nil
+	c.Drop = nil
 }

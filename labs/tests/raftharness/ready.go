@@ -43,7 +43,8 @@ func (n *Node) WriteReady(rd raft.Ready) {
 			n.Cluster.interrupted("Storage refuses the snapshot of a Ready",
 				"a snapshot newer than the last one", explain.Error(err))
 		}
-		n.Installed, n.Applied = rd.Snapshot, nil
+		n.Installed = rd.Snapshot
+		n.Applied = nil
 	}
 	if err := n.Disk.Append(rd.Entries); err != nil {
 		n.Cluster.interrupted("Storage refuses the entries of a Ready",
@@ -122,15 +123,17 @@ func (n *Node) Drain() []raft.Message {
 func (n *Node) drain() []raft.Message {
 	n.Cluster.T.Helper()
 	var out []raft.Message
-	n.each(func() raft.Ready {
+	handle := func() raft.Ready {
 		n.Cluster.T.Helper()
 		rd := n.mustReady()
 		n.finishReady(rd)
 		return rd
-	}, func(rd raft.Ready) bool {
+	}
+	collect := func(rd raft.Ready) bool {
 		out = append(out, rd.Messages...)
 		return true
-	})
+	}
+	n.each(handle, collect)
 	return out
 }
 
@@ -144,7 +147,8 @@ func (n *Node) each(handle func() raft.Ready, yield func(raft.Ready) bool) {
 				fmt.Sprintf("%d Readies, and HasReady is true. The last one has:\n%s",
 					maxReadies, describeReady(&last)))
 		}
-		if last = handle(); !yield(last) {
+		last = handle()
+		if !yield(last) {
 			return
 		}
 	}

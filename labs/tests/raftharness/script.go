@@ -1,5 +1,5 @@
-// Generated scripts: the events, and the program that drives the nodes. model.go says what each
-// call must do.
+// Generated scripts: the program that drives the nodes. events.go has the steps of a script, and
+// model.go says what each call must do.
 
 package raftharness
 
@@ -50,12 +50,14 @@ func (s Script) Run(t *testing.T) {
 		events := events
 		steps := 35
 		if c.Large() {
-			events, steps = withLargeEvents(events), largeSteps
+			events = withLargeEvents(events)
+			steps = largeSteps
 		}
 		for range c.Steps(steps) {
 			w.details = nil
 			rounds := explain.Pick(c, untilIdle, untilIdle, untilIdle, untilIdle, 0, 0, 1, 2, 3)
-			explain.Pick(c, events...)(w)
+			event := explain.Pick(c, events...)
+			event(w)
 			if rounds != untilIdle {
 				w.story[len(w.story)-1] += fmt.Sprintf("; only %d rounds of messages follow", rounds)
 			}
@@ -102,7 +104,8 @@ type member struct {
 	appliedConf         raft.ConfState
 	batches             map[uint64]uint64 // the start in which each batch of reads was sent
 	slowDisk, slowApply bool
-	flaky, busy         bool // see member.ready; Snapshot is unavailable
+	flaky               bool // see member.ready
+	busy                bool // Snapshot is unavailable
 	failingRead         int  // if above 0, the number of the call of Entries that fails
 
 	model // begins anew with each start
@@ -116,7 +119,8 @@ func (m *member) InitialState() (raft.HardState, raft.ConfState, error) {
 }
 
 func (m *member) Entries(lo, hi, maxBytes uint64) ([]raft.Entry, error) {
-	if m.failingRead--; m.failingRead == 0 {
+	m.failingRead--
+	if m.failingRead == 0 {
 		return nil, errRead
 	}
 	return m.MemoryStorage.Entries(lo, hi, maxBytes)
@@ -129,6 +133,7 @@ func (m *member) Snapshot() (raft.Snapshot, error) {
 	return m.MemoryStorage.Snapshot()
 }
 
+// newWorld draws a cluster and starts its nodes. Most clusters then elect a leader.
 func newWorld(c *explain.Case, s Script) *world {
 	w := &world{Case: c, script: s, leaders: map[uint64]uint64{}, committed: []raft.Entry{{}}}
 	conf := explain.Pick(c, Voters(1, 2, 3), Voters(1, 2, 3), Voters(1, 2, 3), Voters(1, 2), Voters(1, 2, 3, 4),
@@ -140,6 +145,17 @@ func newWorld(c *explain.Case, s Script) *world {
 		conf = explain.Pick(c, Voters(1, 2, 3, 4, 5, 6, 7, 8, 9, 10),
 			raft.ConfState{Voters: []uint64{1, 9, 10}, Learners: []uint64{2, 3, 4, 5, 6, 7, 8}})
 	}
+	options := w.drawConfig()
+	w.sayf("voters %s%s", rafttest.FormatConf(conf), options)
+	w.startMembers(conf)
+	if !c.OneIn(8) {
+		w.electFirstLeader()
+	}
+	return w
+}
+
+// drawConfig draws the configuration of all nodes. It returns the unusual fields as text.
+func (w *world) drawConfig() (options string) {
 	w.cfg = raft.Config{
 		ElectionTicks:       electionTicks,
 		MaxMessageBytes:     1 << 20,
@@ -147,40 +163,55 @@ func newWorld(c *explain.Case, s Script) *world {
 		MaxUncommittedBytes: 1 << 20,
 		MaxInflightMessages: 256,
 	}
-	options, fewBytes := "", uint64(40)
-	if w.grows == longLog {
+	fewBytes := uint64(40)
+	switch w.grows {
+	case longLog:
 		fewBytes = 1500
-	} else if w.grows == longTimeouts {
-		w.cfg.ElectionTicks = explain.Pick(c, 70, 110, 130)
+	case longTimeouts:
+		w.cfg.ElectionTicks = explain.Pick(w.Case, 70, 110, 130)
 		options = fmt.Sprint(", ElectionTicks ", w.cfg.ElectionTicks)
 	}
-	option := func(name string, possible bool, oneIn int, set func()) {
-		if c.OneIn(oneIn) && possible {
+	// option draws whether an option is set.
+	option := func(name string, oneIn int, possible bool) bool {
+		set := w.OneIn(oneIn) && possible
+		if set {
 			options += ", " + name
-			set()
 		}
+		return set
 	}
-	option("AsyncStorage", true, 2, func() { w.cfg.AsyncStorage = true })
-	if w.grows == manyReadies { // only then can writes pile up
-		option("AsyncStorage", !w.cfg.AsyncStorage, 2, func() { w.cfg.AsyncStorage = true })
+	w.cfg.AsyncStorage = option("AsyncStorage", 2, true)
+	if w.grows == manyReadies && option("AsyncStorage", 2, !w.cfg.AsyncStorage) {
+		w.cfg.AsyncStorage = true // a second chance, because only then can writes pile up
 	}
-	option("DisablePreVote", true, 2, func() { w.cfg.DisablePreVote = true })
-	option("ReadLease", s.Leases, 2, func() { w.cfg.ReadMode = raft.ReadLease })
-	option("DisableCheckQuorum", s.Spares == 0 && w.cfg.ReadMode != raft.ReadLease, 2, func() {
-		w.cfg.DisableCheckQuorum = true
-	})
-	option(fmt.Sprint("MaxMessageBytes ", fewBytes), true, 2, func() { w.cfg.MaxMessageBytes = fewBytes })
-	option("MaxInflightMessages 2", true, 3, func() { w.cfg.MaxInflightMessages = 2 })
-	option(fmt.Sprint("MaxApplyBytes ", fewBytes), true, 3, func() { w.cfg.MaxApplyBytes = fewBytes })
-	option("MaxUncommittedBytes 70", !c.Large(), 4, func() { w.cfg.MaxUncommittedBytes = 70 })
-	w.sayf("voters %s%s", rafttest.FormatConf(conf), options)
+	w.cfg.DisablePreVote = option("DisablePreVote", 2, true)
+	if option("ReadLease", 2, w.script.Leases) {
+		w.cfg.ReadMode = raft.ReadLease
+	}
+	needsCheckQuorum := w.script.Spares > 0 || w.cfg.ReadMode == raft.ReadLease
+	w.cfg.DisableCheckQuorum = option("DisableCheckQuorum", 2, !needsCheckQuorum)
+	if option(fmt.Sprint("MaxMessageBytes ", fewBytes), 2, true) {
+		w.cfg.MaxMessageBytes = fewBytes
+	}
+	if option("MaxInflightMessages 2", 3, true) {
+		w.cfg.MaxInflightMessages = 2
+	}
+	if option(fmt.Sprint("MaxApplyBytes ", fewBytes), 3, true) {
+		w.cfg.MaxApplyBytes = fewBytes
+	}
+	if option("MaxUncommittedBytes 70", 4, !w.Large()) {
+		w.cfg.MaxUncommittedBytes = 70
+	}
+	return options
+}
 
+// startMembers starts the members of a configuration, and the spare nodes.
+func (w *world) startMembers(conf raft.ConfState) {
 	founders := uint64(len(members(conf)))
-	bootstrap := s.Spares > 0 // nodes that join learn the configuration from a snapshot
+	bootstrap := w.script.Spares > 0 // nodes that join learn the configuration from a snapshot
 	if bootstrap {
 		w.committed = append(w.committed, raft.Entry{Index: 1, Term: 1})
 	}
-	for id := uint64(1); id <= founders+uint64(s.Spares); id++ {
+	for id := uint64(1); id <= founders+uint64(w.script.Spares); id++ {
 		m := &member{world: w, id: id, MemoryStorage: raft.NewMemoryStorage(), batches: map[uint64]uint64{}}
 		if !bootstrap {
 			m.SetConfState(conf)
@@ -188,7 +219,7 @@ func newWorld(c *explain.Case, s Script) *world {
 			m.Bootstrap(conf)
 		}
 		m.syncedHard, _, _ = m.InitialState()
-		if c.Large() && id <= founders { // the terms soon need more than 16 bits
+		if w.Large() && id <= founders { // the terms soon need more than 16 bits
 			m.syncedHard.Term = 1<<16 - 3
 			m.SetHardState(m.syncedHard)
 		}
@@ -196,17 +227,23 @@ func newWorld(c *explain.Case, s Script) *world {
 		w.members = append(w.members, m)
 		m.start()
 	}
-	if c.IntN(8) < 7 {
-		w.sayf("ticks until a leader is elected")
-		for i := 0; i < 4*w.cfg.ElectionTicks && w.leader() == nil; i++ {
-			for _, m := range w.members {
-				m.tick()
-			}
-			w.members[0].campaign()
-			w.run(untilIdle)
+}
+
+func (w *world) electFirstLeader() {
+	w.sayf("ticks until a leader is elected")
+	for i := 0; i < 4*w.cfg.ElectionTicks && w.leader() == nil; i++ {
+		for _, m := range w.members {
+			m.tick()
 		}
+		w.members[0].campaign()
+		w.run(untilIdle)
 	}
-	return w
+}
+
+// healLinks ends the faults of the network.
+func (w *world) healLinks() {
+	w.isolated = 0
+	w.muted = 0
 }
 
 // sayf adds a step to the report.
@@ -225,269 +262,6 @@ func (w *world) leader() (newest *member) {
 	return newest
 }
 
-func (w *world) anyNode() *member {
-	if w.lagging != nil && !w.OneIn(3) {
-		return w.lagging
-	}
-	return explain.Pick(w.Case, w.members...)
-}
-
-// mostlyLeader draws the node that gets a request.
-func (w *world) mostlyLeader() *member {
-	m, other := w.anyNode(), w.OneIn(4)
-	if leader := w.leader(); leader != nil && !other {
-		return leader
-	}
-	return m
-}
-
-func propose(w *world) {
-	m := w.mostlyLeader()
-	n := explain.Pick(w.Case, 1, 1, 2, 4)
-	size := explain.Pick(w.Case, 1, 1, 1, 30)
-	m.proposeMany(n, size)
-}
-
-func (m *member) proposeMany(n, size int) {
-	m.burst(fmt.Sprintf("node %d: Propose", m.id), n, func() {
-		m.serial++
-		m.propose(raft.Entry{Data: fmt.Appendf(nil, "%0*d", size, m.serial)})
-	})
-}
-
-// tick ticks one node or all. Leases rely on clocks that run alike.
-func tick(w *world) {
-	nodes, who := w.members, "all nodes"
-	if m := w.anyNode(); w.OneIn(2) && w.cfg.ReadMode != raft.ReadLease {
-		nodes, who = []*member{m}, fmt.Sprint("node ", m.id)
-	}
-	n := explain.Pick(w.Case, 1, 1, 2, w.cfg.ElectionTicks-1, w.cfg.ElectionTicks, 2*w.cfg.ElectionTicks-1)
-	w.sayf("%s: %d ticks", who, n)
-	for i := range n {
-		if i > 0 {
-			w.run(untilIdle)
-		}
-		for _, m := range nodes {
-			m.tick()
-		}
-	}
-}
-
-func campaign(w *world) {
-	m := w.anyNode()
-	w.sayf("node %d: Campaign()", m.id)
-	if m.campaign(); w.grows == longTimeouts { // its term runs away from the others
-		w.burst("and again", w.Scale(0, 270), m.campaign)
-	}
-}
-
-func cut(w *world) {
-	switch m := w.anyNode(); w.IntN(4) {
-	case 0:
-		w.isolated = setOf(m.id)
-	case 1:
-		w.isolated |= setOf(m.id)
-	case 2:
-		w.isolated = setOf(w.mostlyLeader().id)
-	default:
-		w.muted = explain.Pick(w.Case, raft.MsgAppResp, raft.MsgApp, raft.MsgVoteResp, raft.MsgSnap,
-			raft.MsgHeartbeatResp,
-			raft.MsgTimeoutNow, raft.MsgReadIndexResp)
-		w.sayf("the network loses each %v", w.muted)
-		return
-	}
-	w.sayf("nodes %v are isolated", w.isolated)
-}
-
-func heal(w *world) {
-	w.isolated, w.muted = 0, 0
-	lost := w.lost[max(0, len(w.lost)-12):]
-	w.lost = nil
-	order := w.IntN(3)
-	w.sayf("all links work%s",
-		[...]string{"", "; the last lost messages arrive", "; the last lost messages arrive in reverse"}[order])
-	if order == 2 {
-		slices.Reverse(lost)
-	}
-	if order > 0 {
-		w.queue = append(w.queue, lost...)
-	}
-}
-
-// late delivers an earlier message, whether or not it has arrived before. It draws the type first,
-// so that rare types count.
-func late(w *world) {
-	var newest [raft.MsgReadIndexResp + 1][]*raft.Message
-	for i := len(w.sent) - 1; i >= 0; i-- {
-		newest[w.sent[i].Type] = append(newest[w.sent[i].Type], &w.sent[i])
-	}
-	types := slices.DeleteFunc(newest[:], func(list []*raft.Message) bool { return list == nil })
-	if len(types) == 0 {
-		w.sayf("nothing happens")
-		return
-	}
-	list := explain.Pick(w.Case, types...)
-	msg := *list[w.IntN(1+w.IntN(len(list)))]
-	w.sayf("late or again: %s", rafttest.FormatMessage(&msg))
-	w.members[msg.To-1].receive(msg)
-}
-
-func restart(w *world) {
-	m, lose := w.anyNode(), w.OneIn(2)
-	w.sayf("node %d restarts%s", m.id,
-		map[bool]string{true: ", and loses its application's state and an unsynced commit index"}[lose])
-	if lose {
-		m.SetHardState(m.syncedHard)
-		m.loadSnapshot()
-	}
-	m.start()
-}
-
-// SlowDisk delays the writes or the application of a node, lets one write end, or repeats an old
-// report.
-func SlowDisk(w *world) {
-	switch m := w.mostlyLeader(); w.IntN(7) {
-	case 0, 1:
-		m = explain.Pick(w.Case, m, w.anyNode())
-		m.slowDisk = !m.slowDisk
-		w.sayf("node %d: writes wait: %v", m.id, m.slowDisk)
-	case 2:
-		m = explain.Pick(w.Case, m, w.anyNode())
-		m.slowApply = !m.slowApply
-		w.sayf("node %d: committed entries wait: %v", m.id, m.slowApply)
-		m.pause(m.slowApply && !w.cfg.AsyncStorage)
-	case 3, 4:
-		w.sayf("the oldest write of each node ends")
-		for _, m := range w.members {
-			m.write(min(1, len(m.writes)))
-		}
-	case 5:
-		w.sayf("node %d repeats old reports", m.id)
-		if w.cfg.AsyncStorage {
-			m.reportPersisted(uint64(w.IntN(1 + int(m.number) - len(m.writes))))
-			m.reportApplied(uint64(w.IntN(1 + int(m.reported))))
-		}
-	default:
-		m.flaky = true
-		w.sayf("node %d: from now on Ready fails at its first read of entries, then at its second, until it succeeds",
-			m.id)
-	}
-}
-
-// Unreachable reports lost messages to a leader.
-func Unreachable(w *world) {
-	m, to := w.mostlyLeader(), w.anyNode().id
-	w.sayf("node %d: ReportUnreachable(%d)", m.id, to)
-	m.do(nil, func() { m.node.ReportUnreachable(to) }, func() { m.probing &^= setOf(to) })
-}
-
-// Compact compacts the logs, or makes a node's snapshot unavailable for a while.
-func Compact(w *world) {
-	if m := w.mostlyLeader(); w.OneIn(6) {
-		m.busy = !m.busy
-		w.sayf("node %d: its snapshot is unavailable: %v", m.id, m.busy)
-		return
-	}
-	keep := uint64(w.Scale(explain.Pick(w.Case, 0, 0, 1, 2), 1100))
-	w.sayf("all nodes compact their logs, and keep %d applied entries", keep)
-	for _, m := range w.members {
-		old, _ := m.MemoryStorage.Snapshot()
-		first, _ := m.FirstIndex()
-		err := m.createSnapshot()
-		m.check((err == nil) == (m.applied > old.Metadata.Index), "2ca.8",
-			"CreateSnapshot(%d) succeeds only if it is newer", m.applied)
-		upTo := m.applied - min(keep, m.applied)
-		err = m.Compact(upTo)
-		m.check((err == nil) == (upTo >= first), "2ca.8", "Compact(%d) succeeds only if it deletes an entry", upTo)
-		now, _ := m.FirstIndex()
-		term, err := m.Term(now - 1)
-		m.check(now == max(first, upTo+1) && err == nil && term == w.committed[now-1].Term, "2ca.8",
-			"after Compact(%d) the log begins there, and knows that term", upTo)
-	}
-}
-
-// createSnapshot stores the application's state. The configuration belongs to the caller, so all
-// its lists are overwritten afterwards.
-func (m *member) createSnapshot() error {
-	conf := m.appliedConf
-	for _, ids := range []*[]uint64{&conf.Voters, &conf.VotersOutgoing, &conf.Learners, &conf.LearnersNext} {
-		*ids = slices.Clone(*ids)
-	}
-	if err := m.CreateSnapshot(m.applied, conf, fmt.Append(nil, m.applied)); err != nil {
-		return err
-	}
-	for _, ids := range [][]uint64{conf.Voters, conf.VotersOutgoing, conf.Learners, conf.LearnersNext} {
-		clear(ids)
-	}
-	snap, _ := m.MemoryStorage.Snapshot()
-	want := rafttest.FormatConf(m.appliedConf)
-	got := rafttest.FormatConf(snap.Metadata.ConfState)
-	m.check(got == want, "2ca.10",
-		"its snapshot has %s after the caller of CreateSnapshot has cleared its lists, and not %s", want, got)
-	return nil
-}
-
-// Snapshot gives a node a snapshot of its leader's state, whether or not it needs one. The node may
-// have the entries, and not know that they are committed.
-func Snapshot(w *world) {
-	from, to := w.leader(), w.anyNode()
-	if from == nil || from == to || from.durableTerm != from.term || !from.conf.members().has(to.id) ||
-		from.applied == 0 {
-		w.sayf("nothing happens")
-		return
-	}
-	meta := raft.SnapshotMetadata{
-		Index:     from.applied,
-		Term:      w.committed[from.applied].Term,
-		ConfState: from.appliedConf,
-	}
-	msg := raft.Message{Type: raft.MsgSnap, From: from.id, To: to.id, Term: from.term,
-		Snapshot: &raft.Snapshot{Data: fmt.Append(nil, meta.Index), Metadata: meta}}
-	w.sayf("unrequested: %s", rafttest.FormatMessage(&msg))
-	to.receive(msg)
-}
-
-// Transfer requests a leadership transfer.
-func Transfer(w *world) {
-	m, to := w.mostlyLeader(), w.anyNode().id
-	w.sayf("node %d: TransferLeader(%d)", m.id, to)
-	var err error
-	m.do(nil, func() { err = m.node.TransferLeader(to) }, func() { m.transferRequested(to, err) })
-}
-
-// Reconfigure proposes a configuration change, which may be impossible.
-func Reconfigure(w *world) {
-	m := w.mostlyLeader()
-	var cc raft.ConfChange
-	n := explain.Pick(w.Case, 1, 1, 1, 2, 3, 0)
-	if w.grows == manyNodes {
-		n = w.Scale(n, 20)
-	}
-	if m.conf.outgoing != 0 && !w.OneIn(3) {
-		n = 0
-	}
-	for range n {
-		cc.Changes = append(cc.Changes, explain.Pick(w.Case, AddVoter, Remove, AddLearner, AddVoter)(w.anyNode().id))
-		cc.Transition = explain.Pick(w.Case, raft.ConfChangeAuto, raft.ConfChangeAuto, raft.ConfChangeAuto,
-			raft.ConfChangeJointImplicit,
-			raft.ConfChangeJointExplicit)
-	}
-	w.sayf("node %d: ProposeConfChange(%v)%s",
-		m.id, cc.Changes, [...]string{"", ", joint", ", joint until it is left"}[cc.Transition])
-	m.propose(raft.Entry{Type: raft.EntryConfChange, Data: cc.Encode()})
-}
-
-// Read requests read indexes.
-func Read(w *world) {
-	m := explain.Pick(w.Case, w.anyNode(), w.mostlyLeader())
-	n := explain.Pick(w.Case, 1, 1, 2)
-	m.readMany(n)
-}
-
-func (m *member) readMany(n int) {
-	m.burst(fmt.Sprintf("node %d, from read %d on: ReadIndex", m.id, m.serial+1), n, m.read)
-}
-
 // run lets each node handle a Ready and delivers the messages, for some rounds or until nothing
 // happens.
 func (w *world) run(rounds int) {
@@ -501,23 +275,29 @@ func (w *world) run(rounds int) {
 			busy = m.work() || busy
 		}
 		queue := w.queue
-		if w.queue = nil; !busy && len(queue) == 0 {
+		w.queue = nil
+		if !busy && len(queue) == 0 {
 			return
 		}
 		for _, msg := range queue {
-			status := raft.SnapshotFinish
-			if w.isolated&setOf(msg.From, msg.To) != 0 || msg.Type == w.muted {
-				w.lost = append(w.lost, msg)
-				status = raft.SnapshotFailure
-			} else {
-				w.members[msg.To-1].receive(msg)
-			}
-			if msg.Type == raft.MsgSnap {
-				w.members[msg.From-1].reportSnapshot(msg.To, status)
-			}
+			w.deliver(msg)
 		}
 	}
 	w.members[0].check(rounds < untilIdle, "", "the nodes become idle without further input")
+}
+
+// deliver delivers or loses a message. The sender of a snapshot learns which of the two happened.
+func (w *world) deliver(msg raft.Message) {
+	status := raft.SnapshotFinish
+	if w.isolated.has(msg.From) || w.isolated.has(msg.To) || msg.Type == w.muted {
+		w.lost = append(w.lost, msg)
+		status = raft.SnapshotFailure
+	} else {
+		w.members[msg.To-1].receive(msg)
+	}
+	if msg.Type == raft.MsgSnap {
+		w.members[msg.From-1].reportSnapshot(msg.To, status)
+	}
 }
 
 func (w *world) send(list []raft.Message) {
@@ -580,7 +360,8 @@ func (m *member) apply() {
 		if e.Index <= m.applied {
 			continue // a snapshot covers it
 		}
-		if m.applied = e.Index; e.Type == raft.EntryConfChange {
+		m.applied = e.Index
+		if e.Type == raft.EntryConfChange {
 			m.applyChange(e)
 		}
 	}
@@ -591,7 +372,10 @@ func (m *member) apply() {
 func (m *member) start() {
 	m.serial++
 	cfg := m.cfg
-	cfg.ID, cfg.Storage, cfg.Applied, cfg.Rand = m.id, m, m.applied, rand.New(rand.NewPCG(m.id, m.serial))
+	cfg.ID = m.id
+	cfg.Storage = m
+	cfg.Applied = m.applied
+	cfg.Rand = rand.New(rand.NewPCG(m.id, m.serial))
 	m.slowApply = m.slowApply && cfg.AsyncStorage
 	var err error
 	m.node, err = raft.NewRawNode(cfg)
@@ -604,7 +388,7 @@ func (m *member) start() {
 func (w *world) recover() {
 	w.details = nil
 	w.sayf("all faults end, and all nodes tick")
-	w.isolated, w.muted = 0, 0
+	w.healLinks()
 	for _, m := range w.members {
 		m.slowDisk = false
 		m.slowApply = false
@@ -620,9 +404,10 @@ func (w *world) recover() {
 	leader := w.leader()
 	ids := leader.conf.members().ids()
 	last := leader.last()
+	proposer := w.members[slices.Max(ids)-1]
 	w.details = nil
-	w.sayf("node %d: Propose", ids[len(ids)-1])
-	w.members[ids[len(ids)-1]-1].propose(raft.Entry{Data: []byte("last")})
+	w.sayf("node %d: Propose", proposer.id)
+	proposer.propose(raft.Entry{Data: []byte("last")})
 	w.run(untilIdle)
 	leader.check(leader.applied == last+1, "2ab.12 5a.1 5b.4", "the leader applies the proposal without a tick")
 	w.sayf("each member: ReadIndex")
@@ -632,8 +417,8 @@ func (w *world) recover() {
 		w.run(untilIdle)
 		m.check(len(m.reads) == 0, "5c.1", "a read index without a tick")
 	}
-	if last := w.members[ids[len(ids)-1]-1]; w.has("5c.3") && last != leader {
-		w.readAfterRestart(last)
+	if w.has("5c.3") && proposer != leader {
+		w.readAfterRestart(proposer)
 	}
 }
 
@@ -655,16 +440,21 @@ func (w *world) readAfterRestart(m *member) {
 	m.check(len(m.reads) == 0, "5c.1", "a read index without a tick")
 }
 
+// upToDate reports whether the cluster has a settled leader, and no member lacks anything.
 func (w *world) upToDate() bool {
 	leader := w.leader()
 	if leader == nil || !leader.conf.isVoter(leader.id) || leader.conf.autoLeave || leader.transferee != raft.None {
 		return false
 	}
-	return !slices.ContainsFunc(leader.now.Progress, func(p raft.ProgressStatus) bool {
+	for _, p := range leader.now.Progress {
 		m := w.members[p.ID-1]
-		return p.Match != leader.last() || m.applied != p.Match || m.term != leader.term ||
-			m.now.SoftState.Lead != leader.id || len(m.reads) > 0
-	})
+		follows := m.term == leader.term && m.now.SoftState.Lead == leader.id
+		hasApplied := p.Match == leader.last() && m.applied == p.Match
+		if !follows || !hasApplied || len(m.reads) > 0 {
+			return false
+		}
+	}
+	return true
 }
 
 // has reports whether the stage has this rule. It guards the checks that later stages leave open.
@@ -685,11 +475,10 @@ func (m *member) check(ok bool, rules, want string, args ...any) {
 	var got []string
 	for _, o := range m.members {
 		if o.node != nil {
-			got = append(got,
-				(&Node{RawNode: o.node, ID: o.id}).Describe()+fmt.Sprint(", applied ", o.node.Status().Applied))
+			node := &Node{RawNode: o.node, ID: o.id}
+			got = append(got, fmt.Sprintf("%s, applied %d", node.Describe(), node.Status().Applied))
 		}
 	}
-	explain.Cite(m.Case, m.script.Rules, rules, strings.Join(steps, "\n"),
-		fmt.Sprintf("node %d: ", m.id)+fmt.Sprintf(want, args...),
-		strings.Join(got, "\n"))
+	want = fmt.Sprintf("node %d: ", m.id) + fmt.Sprintf(want, args...)
+	explain.Cite(m.Case, m.script.Rules, rules, strings.Join(steps, "\n"), want, strings.Join(got, "\n"))
 }

@@ -1,0 +1,292 @@
+// The events of generated scripts.
+
+package raftharness
+
+import (
+	"fmt"
+	"slices"
+
+	"tinykv/labs/tests/explain"
+	"tinykv/raft"
+	"tinykv/raft/rafttest"
+)
+
+func (w *world) anyNode() *member {
+	if w.lagging != nil && !w.OneIn(3) {
+		return w.lagging
+	}
+	return explain.Pick(w.Case, w.members...)
+}
+
+// mostlyLeader draws the node that gets a request.
+func (w *world) mostlyLeader() *member {
+	m := w.anyNode()
+	other := w.OneIn(4)
+	if leader := w.leader(); leader != nil && !other {
+		return leader
+	}
+	return m
+}
+
+func propose(w *world) {
+	m := w.mostlyLeader()
+	n := explain.Pick(w.Case, 1, 1, 2, 4)
+	size := explain.Pick(w.Case, 1, 1, 1, 30)
+	m.proposeMany(n, size)
+}
+
+func (m *member) proposeMany(n, size int) {
+	m.burst(fmt.Sprintf("node %d: Propose", m.id), n, func() {
+		m.serial++
+		m.propose(raft.Entry{Data: fmt.Appendf(nil, "%0*d", size, m.serial)})
+	})
+}
+
+// tick ticks one node or all. Leases rely on clocks that run alike.
+func tick(w *world) {
+	nodes := w.members
+	who := "all nodes"
+	m := w.anyNode()
+	if w.OneIn(2) && w.cfg.ReadMode != raft.ReadLease {
+		nodes = []*member{m}
+		who = fmt.Sprint("node ", m.id)
+	}
+	n := explain.Pick(w.Case, 1, 1, 2, w.cfg.ElectionTicks-1, w.cfg.ElectionTicks, 2*w.cfg.ElectionTicks-1)
+	w.sayf("%s: %d ticks", who, n)
+	for i := range n {
+		if i > 0 {
+			w.run(untilIdle)
+		}
+		for _, m := range nodes {
+			m.tick()
+		}
+	}
+}
+
+func campaign(w *world) {
+	m := w.anyNode()
+	w.sayf("node %d: Campaign()", m.id)
+	m.campaign()
+	if w.grows == longTimeouts { // its term runs away from the others
+		w.burst("and again", w.Scale(0, 270), m.campaign)
+	}
+}
+
+func cut(w *world) {
+	m := w.anyNode()
+	switch w.IntN(4) {
+	case 0:
+		w.isolated = setOf(m.id)
+	case 1:
+		w.isolated |= setOf(m.id)
+	case 2:
+		w.isolated = setOf(w.mostlyLeader().id)
+	default:
+		w.muted = explain.Pick(w.Case, raft.MsgAppResp, raft.MsgApp, raft.MsgVoteResp, raft.MsgSnap,
+			raft.MsgHeartbeatResp, raft.MsgTimeoutNow, raft.MsgReadIndexResp)
+		w.sayf("the network loses each %v", w.muted)
+		return
+	}
+	w.sayf("nodes %v are isolated", w.isolated)
+}
+
+func heal(w *world) {
+	w.healLinks()
+	lost := w.lost[max(0, len(w.lost)-12):]
+	w.lost = nil
+	switch w.IntN(3) {
+	case 0:
+		w.sayf("all links work")
+	case 1:
+		w.sayf("all links work; the last lost messages arrive")
+		w.queue = append(w.queue, lost...)
+	default:
+		w.sayf("all links work; the last lost messages arrive in reverse")
+		slices.Reverse(lost)
+		w.queue = append(w.queue, lost...)
+	}
+}
+
+// late delivers an earlier message, whether or not it has arrived before. It draws the type first,
+// so that rare types count.
+func late(w *world) {
+	var newest [raft.MsgReadIndexResp + 1][]*raft.Message // by type, the newest message first
+	for i := len(w.sent) - 1; i >= 0; i-- {
+		newest[w.sent[i].Type] = append(newest[w.sent[i].Type], &w.sent[i])
+	}
+	types := slices.DeleteFunc(newest[:], func(list []*raft.Message) bool { return list == nil })
+	if len(types) == 0 {
+		w.sayf("nothing happens")
+		return
+	}
+	list := explain.Pick(w.Case, types...)
+	age := w.IntN(1 + w.IntN(len(list))) // newer messages are more likely
+	msg := *list[age]
+	w.sayf("late or again: %s", rafttest.FormatMessage(&msg))
+	w.members[msg.To-1].receive(msg)
+}
+
+func restart(w *world) {
+	m := w.anyNode()
+	if w.OneIn(2) {
+		w.sayf("node %d restarts, and loses its application's state and an unsynced commit index", m.id)
+		m.SetHardState(m.syncedHard)
+		m.loadSnapshot()
+	} else {
+		w.sayf("node %d restarts", m.id)
+	}
+	m.start()
+}
+
+// SlowDisk delays the writes or the application of a node, lets one write end, or repeats an old
+// report.
+func SlowDisk(w *world) {
+	m := w.mostlyLeader()
+	switch w.IntN(7) {
+	case 0, 1:
+		m = explain.Pick(w.Case, m, w.anyNode())
+		m.slowDisk = !m.slowDisk
+		w.sayf("node %d: writes wait: %v", m.id, m.slowDisk)
+	case 2:
+		m = explain.Pick(w.Case, m, w.anyNode())
+		m.slowApply = !m.slowApply
+		w.sayf("node %d: committed entries wait: %v", m.id, m.slowApply)
+		m.pause(m.slowApply && !w.cfg.AsyncStorage)
+	case 3, 4:
+		w.sayf("the oldest write of each node ends")
+		for _, m := range w.members {
+			m.write(min(1, len(m.writes)))
+		}
+	case 5:
+		w.sayf("node %d repeats old reports", m.id)
+		if w.cfg.AsyncStorage {
+			m.reportPersisted(uint64(w.IntN(1 + int(m.number) - len(m.writes))))
+			m.reportApplied(uint64(w.IntN(1 + int(m.reported))))
+		}
+	default:
+		m.flaky = true
+		w.sayf("node %d: from now on Ready fails at its first read of entries, then at its second, until it succeeds",
+			m.id)
+	}
+}
+
+// Unreachable reports lost messages to a leader.
+func Unreachable(w *world) {
+	m := w.mostlyLeader()
+	to := w.anyNode().id
+	w.sayf("node %d: ReportUnreachable(%d)", m.id, to)
+	m.do(nil, func() { m.node.ReportUnreachable(to) }, func() { m.probing &^= setOf(to) })
+}
+
+// Compact compacts the logs, or makes a node's snapshot unavailable for a while.
+func Compact(w *world) {
+	m := w.mostlyLeader()
+	if w.OneIn(6) {
+		m.busy = !m.busy
+		w.sayf("node %d: its snapshot is unavailable: %v", m.id, m.busy)
+		return
+	}
+	keep := uint64(w.Scale(explain.Pick(w.Case, 0, 0, 1, 2), 1100))
+	w.sayf("all nodes compact their logs, and keep %d applied entries", keep)
+	for _, m := range w.members {
+		old, _ := m.MemoryStorage.Snapshot()
+		first, _ := m.FirstIndex()
+		err := m.createSnapshot()
+		m.check((err == nil) == (m.applied > old.Metadata.Index), "2ca.8",
+			"CreateSnapshot(%d) succeeds only if it is newer", m.applied)
+		upTo := m.applied - min(keep, m.applied)
+		err = m.Compact(upTo)
+		m.check((err == nil) == (upTo >= first), "2ca.8", "Compact(%d) succeeds only if it deletes an entry", upTo)
+		now, _ := m.FirstIndex()
+		term, err := m.Term(now - 1)
+		m.check(now == max(first, upTo+1) && err == nil && term == w.committed[now-1].Term, "2ca.8",
+			"after Compact(%d) the log begins there, and knows that term", upTo)
+	}
+}
+
+// createSnapshot stores the application's state. The configuration belongs to the caller, so all
+// its lists are overwritten afterwards.
+func (m *member) createSnapshot() error {
+	conf := m.appliedConf
+	for _, ids := range []*[]uint64{&conf.Voters, &conf.VotersOutgoing, &conf.Learners, &conf.LearnersNext} {
+		*ids = slices.Clone(*ids)
+	}
+	if err := m.CreateSnapshot(m.applied, conf, fmt.Append(nil, m.applied)); err != nil {
+		return err
+	}
+	for _, ids := range [][]uint64{conf.Voters, conf.VotersOutgoing, conf.Learners, conf.LearnersNext} {
+		clear(ids)
+	}
+	snap, _ := m.MemoryStorage.Snapshot()
+	want := rafttest.FormatConf(m.appliedConf)
+	got := rafttest.FormatConf(snap.Metadata.ConfState)
+	m.check(got == want, "2ca.10",
+		"its snapshot has %s after the caller of CreateSnapshot has cleared its lists, and not %s", want, got)
+	return nil
+}
+
+// Snapshot gives a node a snapshot of its leader's state, whether or not it needs one. The node may
+// have the entries, and not know that they are committed.
+func Snapshot(w *world) {
+	from := w.leader()
+	to := w.anyNode()
+	if from == nil || from == to || from.durableTerm != from.term || !from.conf.members().has(to.id) ||
+		from.applied == 0 {
+		w.sayf("nothing happens")
+		return
+	}
+	meta := raft.SnapshotMetadata{
+		Index:     from.applied,
+		Term:      w.committed[from.applied].Term,
+		ConfState: from.appliedConf,
+	}
+	msg := raft.Message{Type: raft.MsgSnap, From: from.id, To: to.id, Term: from.term,
+		Snapshot: &raft.Snapshot{Data: fmt.Append(nil, meta.Index), Metadata: meta}}
+	w.sayf("unrequested: %s", rafttest.FormatMessage(&msg))
+	to.receive(msg)
+}
+
+// Transfer requests a leadership transfer.
+func Transfer(w *world) {
+	m := w.mostlyLeader()
+	to := w.anyNode().id
+	w.sayf("node %d: TransferLeader(%d)", m.id, to)
+	var err error
+	m.do(nil, func() { err = m.node.TransferLeader(to) }, func() { m.transferRequested(to, err) })
+}
+
+// Reconfigure proposes a configuration change, which may be impossible.
+func Reconfigure(w *world) {
+	m := w.mostlyLeader()
+	var cc raft.ConfChange
+	n := explain.Pick(w.Case, 1, 1, 1, 2, 3, 0)
+	if w.grows == manyNodes {
+		n = w.Scale(n, 20)
+	}
+	if m.conf.outgoing != 0 && !w.OneIn(3) {
+		n = 0
+	}
+	for range n {
+		change := explain.Pick(w.Case, AddVoter, Remove, AddLearner, AddVoter)
+		cc.Changes = append(cc.Changes, change(w.anyNode().id))
+		cc.Transition = explain.Pick(w.Case, raft.ConfChangeAuto, raft.ConfChangeAuto, raft.ConfChangeAuto,
+			raft.ConfChangeJointImplicit, raft.ConfChangeJointExplicit)
+	}
+	notes := map[raft.ConfChangeTransition]string{
+		raft.ConfChangeJointImplicit: ", joint",
+		raft.ConfChangeJointExplicit: ", joint until it is left",
+	}
+	w.sayf("node %d: ProposeConfChange(%v)%s", m.id, cc.Changes, notes[cc.Transition])
+	m.propose(raft.Entry{Type: raft.EntryConfChange, Data: cc.Encode()})
+}
+
+// Read requests read indexes.
+func Read(w *world) {
+	m := explain.Pick(w.Case, w.anyNode(), w.mostlyLeader())
+	n := explain.Pick(w.Case, 1, 1, 2)
+	m.readMany(n)
+}
+
+func (m *member) readMany(n int) {
+	m.burst(fmt.Sprintf("node %d, from read %d on: ReadIndex", m.id, m.serial+1), n, m.read)
+}

@@ -1,0 +1,192 @@
+// The comparison of a node's status with the model, after each call.
+
+package raftharness
+
+import (
+	"cmp"
+
+	"tinykv/raft"
+)
+
+// compareRole checks term, vote and role. It follows the campaigns and elections for which the node
+// had a reason.
+func (m *member) compareRole() {
+	was := m.before.SoftState.State
+	role := m.now.SoftState.State
+	m.wasVoter = m.wasVoter || m.conf.isVoter(m.id)
+	votesForItself := m.now.HardState.Term == m.term+1 && m.now.HardState.Vote == m.id
+	if votesForItself || (role == raft.StatePreCandidate && was != role) {
+		m.checkCampaign(votesForItself)
+		m.followCampaign(votesForItself)
+	}
+	m.check(m.now.HardState.Term == m.term && m.now.HardState.Vote == m.vote, "2aa.1 2ac.9",
+		"term %d and vote %d", m.term, m.vote)
+
+	newTerm := m.term != m.before.HardState.Term
+	if votesForItself || newTerm {
+		m.yes = 0
+		m.no = 0
+		m.counted = 0
+	}
+	if was != role || newTerm || m.before.SoftState.Lead != m.now.SoftState.Lead {
+		m.overdue = 0
+	}
+	switch {
+	case role == raft.StateLeader && was != role:
+		m.followElection()
+	case role == raft.StateCandidate, role == raft.StatePreCandidate:
+		if role != was {
+			m.counted = 0
+		}
+		m.checkUndecided(role)
+	}
+}
+
+// checkCampaign checks that the node had a reason to ask for votes, or for pre-votes.
+func (m *member) checkCampaign(forVotes bool) {
+	was := m.before.SoftState.State
+	self := setOf(m.id)
+	if was == raft.StatePreCandidate && m.conf.quorum(m.yes|self) {
+		return
+	}
+	m.check(m.cause != noCause, "2aa.6 3aa.8",
+		"no campaign: it has no timeout, no TimeoutNow and no quorum of pre-votes")
+	may, _ := m.mayCampaign()
+	m.check(may && was != raft.StateLeader, "2aa.12 2ac.9 3aa.8 3ab.10",
+		"no campaign: it leads, has no vote, or has yet to apply a snapshot or a committed configuration change")
+	maySkipPreVote := m.cfg.DisablePreVote || m.cause == called || m.conf.quorum(self) || !m.has("2aa.8")
+	m.check(!forVotes || maySkipPreVote, "2aa.8", "a pre-vote first")
+}
+
+// followCampaign expects a request for a vote, or for a pre-vote, to each other voter.
+func (m *member) followCampaign(forVotes bool) {
+	request := raft.Message{
+		Type:    raft.MsgPreVote,
+		Term:    m.term + 1,
+		Index:   m.last(),
+		LogTerm: m.log[m.last()].Term,
+		Force:   m.cause == called,
+	}
+	m.waited = 0
+	if forVotes {
+		m.term++
+		m.vote = m.id
+		request.Type = raft.MsgVote
+	}
+	others := (m.conf.voters | m.conf.outgoing) &^ setOf(m.id)
+	for _, id := range others.ids() {
+		request.To = id
+		m.expect("2aa.7 3aa.9", request)
+	}
+}
+
+// followElection checks that a new leader has won, and begins its term.
+func (m *member) followElection() {
+	votes := m.yes | setOf(m.id)
+	m.check(m.vote == m.id && m.conf.quorum(votes), "2aa.4 3ab.6", "no leader: it has the votes of %v only", votes)
+	m.check(cmp.Or(m.leaders[m.term], m.id) == m.id, "2aa.5", "no second leader of term %d", m.term)
+	m.leaders[m.term] = m.id
+	m.leadership = leadership{
+		termStart: m.last() + 1,
+		roundAt:   map[uint64]int{},
+		rounds:    rounds{arrived: map[batch]uint64{}},
+	}
+	m.push(raft.Entry{})
+}
+
+// checkUndecided checks that a node which still campaigns has neither won nor lost.
+func (m *member) checkUndecided(role raft.StateType) {
+	votes := m.counted | setOf(m.id)
+	m.check(!m.conf.quorum(votes), "2aa.13 3ab.8", "it has won: it has the votes of %v", votes)
+	opponents := m.no &^ m.yes
+	mayWin := m.conf.quorum(^opponents)
+	m.check(role != raft.StateCandidate || mayWin, "2aa.10", "it has lost: %v have rejected it", m.no)
+	m.check(m.now.SoftState.Lead == raft.None, "2aa.7", "a candidate knows no leader")
+}
+
+// compareLeader checks a leader's progress, its transfer and its lease, and finds the commit index
+// that it must have.
+func (m *member) compareLeader() {
+	m.ledUpTo = m.serial
+	m.inFlight = 0
+	m.compareProgress()
+	for _, index := range m.match {
+		hasIndex := func(id uint64) bool { return m.match[id] >= index }
+		if index > m.commit && index >= m.termStart && m.conf.quorum(setWhere(hasIndex)) {
+			m.commit = index
+		}
+	}
+	m.compareTransfer()
+	m.compareLease()
+}
+
+func (m *member) compareProgress() {
+	if own := progressIn(&m.now, m.id); own.ID != raft.None {
+		m.match[m.id] = own.Match
+		mayLag := m.durable != m.last() && !m.has("2ac.7")
+		m.check(own.Match == m.durable || (mayLag && own.Match < m.durable), "2ab.5 2ac.7 5b.3",
+			"it counts its own entries up to %d, not %d", m.durable, own.Match)
+	}
+	var listed set
+	for _, p := range m.now.Progress {
+		listed |= setOf(p.ID)
+		m.check(p.Match == m.match[p.ID] && p.Next > p.Match, "2aa.11 2ab.8 3ab.10",
+			"match %d for node %d, not match %d and next %d", m.match[p.ID], p.ID, p.Match, p.Next)
+		m.check(p.Inflight <= m.cfg.MaxInflightMessages, "2ab.9 5a.6",
+			"at most MaxInflightMessages appends to node %d in flight", p.ID)
+	}
+	m.check(listed == m.conf.members(), "3ab.10", "progress for the members, not for %v", listed)
+}
+
+func (m *member) compareTransfer() {
+	// A leader without a vote chooses a successor by itself.
+	if to := m.now.Transferee; !m.conf.isVoter(m.id) && m.transferee == raft.None && to != raft.None {
+		m.check(m.conf.isVoter(to) && m.match[to] == m.last(), "3aa.11", "a successor with a vote and the whole log")
+		m.transferee = to
+		m.transferTicks = 0
+		m.timeoutNow = raft.None
+	}
+	m.check(m.now.Transferee == m.transferee, "3aa.5 3ab.10", "the transfer's target is %d (0: none)", m.transferee)
+	if m.transferee == raft.None || m.match[m.transferee] != m.last() {
+		m.timeoutNow = raft.None
+		return
+	}
+	rules := "3aa.1"
+	if m.timeoutNow == m.transferee {
+		rules = optional // it has sent one before
+	}
+	m.expect(rules, raft.Message{Type: raft.MsgTimeoutNow, To: m.transferee})
+	m.timeoutNow = m.transferee
+	m.revoked = true
+}
+
+func (m *member) compareLease() {
+	if !m.node.InLease() || m.conf.quorum(setOf(m.id)) {
+		return
+	}
+	granted := m.quorumWithSelf(func(id uint64) bool { return m.ticks < m.leaseUntil[id] })
+	ended := m.revoked || m.transferee != raft.None
+	m.check(m.cfg.ReadMode == raft.ReadLease && granted && !ended, "3aa.10 3ab.8",
+		"no lease: it has expired, or a transfer or a new configuration has ended it")
+}
+
+// compareLog checks the log and its indexes, and that all nodes commit the same entries.
+func (m *member) compareLog() {
+	lastTerm := m.log[m.last()].Term
+	m.check(m.now.LastIndex == m.last() && m.now.LastTerm == lastTerm, "2aa.11 2ab.2 2ac.9 2ca.5 3ab.7",
+		"its log ends at %d/%d", m.last(), lastTerm)
+	commitRules := "2ab.4 2ca.5"
+	if m.leads() {
+		commitRules = "2ab.5 3ab.8 5b.4"
+	}
+	m.check(m.now.HardState.Commit == m.commit, commitRules, "commit %d", m.commit)
+	m.check(m.now.Applied == m.reported, "2ac.7", "applied %d", m.reported)
+	m.check(configOf(m.now.ConfState) == m.conf, "2ca.5 3ab.3", "the configuration %v", m.conf)
+	for _, e := range m.log[m.before.HardState.Commit+1 : m.commit+1] {
+		if e.Index == uint64(len(m.committed)) {
+			m.committed = append(m.committed, e)
+		}
+		m.check(sameEntry(e, m.committed[e.Index]), "2ab.11",
+			"it commits the same entry at %d as the other nodes", e.Index)
+	}
+}

@@ -1,0 +1,173 @@
+// Elections and commits in groups of any size.
+
+package raftharness
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"tinykv/labs/tests/explain"
+	"tinykv/raft"
+	"tinykv/raft/rafttest"
+)
+
+// group is one node among voters that exist only as messages. So there may be hundreds of them,
+// with any ids.
+type group struct {
+	*explain.Case
+	rules  []explain.Rule
+	conf   raft.ConfState
+	id     uint64
+	others []uint64 // the other voters
+	disk   *raft.MemoryStorage
+	node   *raft.RawNode
+	story  string
+}
+
+// checkQuorums checks that a node wins, loses and commits exactly when a quorum has responded.
+func (s Script) checkQuorums(c *explain.Case) {
+	size := explain.Grows(c, 270, 70, 18, 9) + 2 + c.IntN(4)
+	distance := explain.Pick[uint64](c, 1, 64, 1<<32)
+	g := &group{Case: c, rules: s.Rules, disk: raft.NewMemoryStorage()}
+	var ids []uint64
+	for i := range uint64(size) {
+		ids = append(ids, 1+i*distance)
+	}
+	g.id = explain.Pick(c, ids...)
+	g.conf.Voters = ids
+	if c.OneIn(3) {
+		g.conf.Voters = ids[size/3:]
+		g.conf.VotersOutgoing = ids[:size-size/4]
+	}
+	g.others = slices.DeleteFunc(slices.Clone(ids), func(id uint64) bool { return id == g.id })
+	g.disk.SetConfState(g.conf)
+	var err error
+	g.node, err = raft.NewRawNode(raft.Config{ID: g.id, Storage: g.disk, ElectionTicks: 10,
+		DisablePreVote: true, Rand: rand.New(rand.NewPCG(1, 1))})
+	g.check(err == nil, "2ac.9", "NewRawNode succeeds", err)
+	g.story = fmt.Sprintf("node %d campaigns; %d voters, %d outgoing voters; the ids are 1, %d, …",
+		g.id, len(g.conf.Voters), len(g.conf.VotersOutgoing), 1+distance)
+	g.Logf("%s", g.story)
+	_ = g.node.Campaign()
+	g.checkBroadcast(raft.MsgVote, "2aa.7")
+	if g.elect() {
+		g.replicate()
+	}
+}
+
+func (g *group) check(ok bool, rules, want string, got any) {
+	if !ok {
+		explain.Cite(g.Case, g.rules, rules, g.story, want, fmt.Sprint(got))
+	}
+}
+
+// quorum reports whether a condition holds for a quorum.
+func (g *group) quorum(holds func(id uint64) bool) bool {
+	for _, voters := range [][]uint64{g.conf.Voters, g.conf.VotersOutgoing} {
+		n := 0
+		for _, id := range voters {
+			if holds(id) {
+				n++
+			}
+		}
+		if len(voters) > 0 && 2*n <= len(voters) {
+			return false
+		}
+	}
+	return true
+}
+
+// checkBroadcast handles all Readies. Each other voter must get a message of this type.
+func (g *group) checkBroadcast(t raft.MessageType, rules string) {
+	got := map[uint64]bool{}
+	for i := 0; i < maxReadies && g.node.HasReady(); i++ {
+		rd, err := g.node.Ready()
+		g.check(err == nil && g.disk.Append(rd.Entries) == nil, "2ac.2", "a Ready that fits the log", err)
+		for _, msg := range rd.Messages {
+			got[msg.To] = got[msg.To] || msg.Type == t
+		}
+		g.node.Advance()
+	}
+	for _, id := range g.others {
+		if !got[id] {
+			g.check(false, rules, fmt.Sprintf("a %v for node %d", t, id), "none")
+		}
+	}
+}
+
+// respond delivers a response from each other voter in turn, some of them twice, until next
+// returns false.
+func (g *group) respond(response func(from uint64) raft.Message, next func() bool) {
+	story := g.story
+	first := g.IntN(len(g.others))
+	for i, from := range slices.Concat(g.others[first:], g.others[:first]) {
+		msg := response(from)
+		msg.From = from
+		msg.To = g.id
+		msg.Term = 1
+		g.story = fmt.Sprintf("%s\n%d voters respond, the last one with %s", story, i+1, rafttest.FormatMessage(&msg))
+		for range 1 + i%2 {
+			err := g.node.Step(msg)
+			g.check(err == nil, "", "Step accepts the message", err)
+		}
+		if !next() {
+			return
+		}
+	}
+}
+
+// elect reports whether the node wins.
+func (g *group) elect() (won bool) {
+	granted := map[uint64]bool{g.id: true}
+	rejectOneIn := explain.Pick(g.Case, 1000, 1000, 4, 1)
+	if g.Large() {
+		rejectOneIn = explain.Grows(g.Case, 4, 4, 4, 4, 1)
+	}
+	vote := func(from uint64) raft.Message {
+		granted[from] = !g.OneIn(rejectOneIn)
+		return raft.Message{Type: raft.MsgVoteResp, Reject: !granted[from]}
+	}
+	mayGrant := func(id uint64) bool {
+		yes, responded := granted[id]
+		return yes || !responded
+	}
+	want := raft.StateCandidate
+	g.respond(vote, func() bool {
+		if g.quorum(func(id uint64) bool { return granted[id] }) {
+			want = raft.StateLeader
+		} else if !g.quorum(mayGrant) {
+			want = raft.StateFollower
+		}
+		got := g.node.Status().SoftState.State
+		g.check(got == want, "2aa.4 3ab.6", fmt.Sprint("it is a ", want), got)
+		return want == raft.StateCandidate
+	})
+	return want == raft.StateLeader
+}
+
+// replicate checks the commit index of a new leader after each acknowledgement.
+func (g *group) replicate() {
+	const last = 3
+	g.story += "\nit appends the entries 1 to 3, and ticks"
+	for range last - 1 {
+		_ = g.node.Propose([]byte("x"))
+	}
+	g.checkBroadcast(raft.MsgApp, "2ab.12")
+	g.node.Tick()
+	g.checkBroadcast(raft.MsgHeartbeat, "2ab.12")
+	match := map[uint64]uint64{g.id: last}
+	ack := func(from uint64) raft.Message {
+		match[from] = explain.Pick[uint64](g.Case, 3, 3, 2, 1)
+		return raft.Message{Type: raft.MsgAppResp, Index: match[from]}
+	}
+	g.respond(ack, func() bool {
+		want := uint64(last)
+		for want > 0 && !g.quorum(func(id uint64) bool { return match[id] >= want }) {
+			want--
+		}
+		got := g.node.HardState().Commit
+		g.check(got == want, "2ab.5 3ab.6", fmt.Sprint("commit ", want), got)
+		return true
+	})
+}
