@@ -36,7 +36,7 @@ func (p *process) StartJob(j *simstore.Job) {
 
 // later schedules the next step of a job.
 func (p *process) later(delay time.Duration, j job) {
-	p.c.at(p.c.now+delay, event{kind: evJob, process: p, incarnation: p.incarnation, job: j})
+	p.at(p.c.now+delay, event{kind: evJob, job: j})
 }
 
 // writeJob times asynchronous apply and asynchronous log writes. Time passes before each write, and
@@ -67,8 +67,8 @@ func (j *writeJob) pause() time.Duration {
 	}
 	chance := c.draw(drawSync, j.disk.place, j.disk.writes, 1)
 	pause := j.disk.latency(engine.Synced)
-	if c.faults && chance%100 == 0 {
-		pause += upTo(20*tick, chance>>8)
+	if c.faults && chance.oneIn(100) {
+		pause += chance.skip(8).upTo(20 * tick)
 	}
 	return pause
 }
@@ -137,8 +137,8 @@ func (j *installJob) pause() time.Duration {
 	p := j.p
 	j.batches++
 	chance := p.c.draw(drawInstall, p.id, uint64(p.incarnation), j.batches)
-	if p.c.faults && chance%3 == 0 {
-		return upTo(20*tick, chance>>8)
+	if p.c.faults && chance.oneIn(3) {
+		return chance.skip(8).upTo(20 * tick)
 	}
 	return p.data.latency(engine.Synced)
 }
@@ -187,8 +187,8 @@ func (p *process) startDiscard(work *simstore.Job) {
 	p.openJobs++
 	j := &discardJob{p: p, work: work}
 	chance := p.c.draw(drawDiscard, p.id, uint64(p.incarnation), p.discards)
-	if p.preempted && !p.c.livenessPhase && chance%2 == 0 {
-		p.later(upTo(20*tick, chance>>8), j)
+	if p.preempted && !p.c.livenessPhase && chance.oneIn(2) {
+		p.later(chance.skip(8).upTo(20*tick), j)
 		return
 	}
 	j.step()

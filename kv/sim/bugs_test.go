@@ -13,6 +13,7 @@ import (
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/region"
+	"tinykv/kv/sim/simstore"
 	"tinykv/kv/txn"
 	"tinykv/raft"
 )
@@ -338,7 +339,7 @@ var storeBugs = []injectedBug{
 
 	{"messages are sent again and again", Options{NoFaults: true},
 		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-			i := slices.IndexFunc(effects, func(e store.Effect) bool { _, ok := e.(store.Send); return ok })
+			i := slices.IndexFunc(effects, simstore.Is[store.Send])
 			if i >= 0 {
 				f.extra = effectList{store.Send{Messages: slices.Clone(effects[i].(store.Send).Messages)}}
 			}

@@ -92,7 +92,7 @@ type attempt struct {
 	call        *call // nil for requests of operators
 	id          uint64
 	region      uint64
-	route       routing.Location // with this region; zero for requests of operators
+	route       routing.Location // where the client has found the region; zero for requests of operators
 	value       uint32
 	process     *process
 	incarnation int
@@ -102,7 +102,7 @@ type attempt struct {
 	term  uint64 // the term of the leader that confirmed this read
 
 	ackedBefore []position    // the last acknowledged write of each key's region when the request arrived
-	leaseView   replica.View  // with which a lease read is served
+	leaseView   replica.View  // the view with which a lease read is served
 	atServer    bool          // the store doesn't know the request now
 	batch       *engine.Batch // what a command wants to write
 	result      any           // the result of the command
@@ -153,19 +153,12 @@ func (c *Cluster) nextCall(cl *client) {
 		d.What = "put"
 	case n < 20:
 		d.What = "delete"
-	case n < 21:
-		if cached {
-			keys := slices.DeleteFunc(c.keyspace.in(known.Region.Range), func(key int) bool {
-				return key == pairKey || c.keyspace.places(key)[0].cf != engine.Raw
-			})
-			if len(keys) > 0 {
-				d.What, d.Keys = "delete-range", keys
-				break
-			}
-		}
-		fallthrough
+	case n == 20 && cached && len(c.keyspace.rawIn(known.Region.Range)) > 0:
+		d.What = "delete-range"
+		d.Keys = c.keyspace.rawIn(known.Region.Range)
 	case n < 24:
-		d.What, d.Keys = "swap", d.Keys[:1]
+		d.What = "swap"
+		d.Keys = d.Keys[:1]
 	default:
 		d.What = "get"
 	}
@@ -226,8 +219,14 @@ func (c *Cluster) sendRequest(call *call, storeID uint64) {
 	}
 	c.requests++
 	c.values++
-	a := &attempt{call: call, id: c.requests, region: known.Region.ID, route: via(known, storeID), value: c.values,
-		process: c.process(storeID)}
+	a := &attempt{
+		call:    call,
+		id:      c.requests,
+		region:  known.Region.ID,
+		route:   via(known, storeID),
+		value:   c.values,
+		process: c.process(storeID),
+	}
 	call.attempt = a
 	if c.opts.LogEvents {
 		c.logf(nil, "client %d calls store %d: %s", call.client.number, storeID, c.describeCall(a))
@@ -259,23 +258,21 @@ func (c *Cluster) receiveReply(a *attempt) {
 		return
 	}
 	r := &a.reply
-	var undetermined *region.UndeterminedError
-	switch write := call.kind != callGet; {
-	case r.err == nil && !r.lost:
-		call.client.updateRoute(a, r)
-		c.succeed(a)
-		return
-	case write && (r.lost || errors.As(r.err, &undetermined)):
-		c.completeCall(call, never)
+	if call.kind != callGet && (r.lost || isError[*region.UndeterminedError](r.err)) {
+		c.completeCall(call, never) // the write may still take effect, so the client can't repeat it
 		return
 	}
 	call.client.updateRoute(a, r)
+	if r.err == nil && !r.lost {
+		c.succeed(a)
+		return
+	}
 	call.attempt = nil
 	c.retryLater(call)
 }
 
 func (c *Cluster) retryLater(call *call) {
-	backoff := time.Duration(c.draw(drawBackoff, call.id, uint64(call.tries)) % uint64(tick))
+	backoff := c.draw(drawBackoff, call.id, uint64(call.tries)).upTo(tick)
 	if c.meter != nil {
 		backoff = measuredBackoff
 	}
@@ -289,8 +286,8 @@ func (c *Cluster) retry(call *call) {
 	}
 	known, _ := c.route(call)
 	to := known.Peer.StoreID
-	if chance := c.draw(drawStore, call.id, uint64(call.tries)); to == 0 || chance%6 == 0 {
-		to = 1 + chance/6%uint64(len(c.processes))
+	if chance := c.draw(drawStore, call.id, uint64(call.tries)); to == 0 || chance.oneIn(6) {
+		to = pick(chance/6, c.processes...).id
 	}
 	c.sendRequest(call, to)
 }
@@ -363,7 +360,8 @@ func (c *Cluster) completeCall(call *call, end time.Duration) {
 		case call.kind == callSwap:
 			op.swap = a
 		case call.kind != callPut:
-			op.kind, op.value = callDelete, 0
+			op.kind = callDelete
+			op.value = 0
 		}
 		c.history.add(op)
 	}
@@ -374,13 +372,14 @@ func (c *Cluster) completeCall(call *call, end time.Duration) {
 	c.endCall(call)
 }
 
+// endCall ends a call, and lets its client continue.
 func (c *Cluster) endCall(call *call) {
 	call.done = true
 	c.hashEvent(nil, "call ends", call.id, uint64(c.now))
 	if c.opts.LogEvents && call.attempt != nil {
 		c.logf(nil, "client %d ends: %s", call.client.number, c.describeCall(call.attempt))
 	}
-	c.openCalls = slices.DeleteFunc(c.openCalls, isCall(call))
+	c.openCalls = removed(c.openCalls, call)
 	if c.meter != nil {
 		c.transactors[call.client.number].resume()
 	} else if !c.replaying {
@@ -388,4 +387,7 @@ func (c *Cluster) endCall(call *call) {
 	}
 }
 
-func isCall(c *call) func(*call) bool { return func(other *call) bool { return other == c } }
+// removed returns a list without an element. It changes the list.
+func removed[T comparable](list []T, element T) []T {
+	return slices.DeleteFunc(list, func(other T) bool { return other == element })
+}

@@ -33,10 +33,12 @@ type Cluster struct {
 	transactors  []*transactor
 	transactions []isolation.Transaction
 	openCalls    []*call
-	lastCall     uint64
-	requests     uint64
-	values       uint32
-	streams      uint64
+
+	// The last numbers that were given out.
+	lastCall uint64
+	requests uint64
+	values   uint32
+	streams  uint64
 
 	faults        bool
 	livenessPhase bool   // the faults are over
@@ -50,7 +52,7 @@ type Cluster struct {
 	wrapTransactor func(*transactor) percolator.Cluster
 
 	recorder
-	stepsAtOnce int // since virtual time has advanced
+	stepsAtOnce int // counts the steps since virtual time has advanced
 	counts      Counts
 	hash        uint64
 	events      int
@@ -58,47 +60,6 @@ type Cluster struct {
 	eventLog    []string
 	states      map[*replicaState]string // as last logged; nil unless the run is drawn
 	historyPage []byte
-}
-
-// The purposes of draw.
-const (
-	drawMessage uint64 = iota + 1
-	drawRequest
-	drawReply
-	drawBackoff
-	drawStore
-	drawSync
-	drawDrift
-	drawCore
-	drawDisk
-	drawChunk
-	drawInstall
-	drawRestart
-	drawLeaseRead
-	drawSwap
-	drawLoop
-	drawPreempt
-	drawDiscard
-	drawReport
-	drawScheduler
-)
-
-// draw returns a random number that depends only on the seed and the arguments. So removing a
-// decision from a trace doesn't change any other draw.
-func (c *Cluster) draw(purpose uint64, place ...uint64) uint64 {
-	h := c.seed*0x9e3779b97f4a7c15 + purpose
-	for _, v := range place {
-		h = (h ^ v) * 0xbf58476d1ce4e5b9
-		h ^= h >> 31
-	}
-	h = (h ^ h>>30) * 0xbf58476d1ce4e5b9
-	h = (h ^ h>>27) * 0x94d049bb133111eb
-	return h ^ h>>31
-}
-
-// upTo turns a random number into a time below most.
-func upTo(most time.Duration, chance uint64) time.Duration {
-	return time.Duration(chance % uint64(most))
 }
 
 // Run simulates a cluster with a seed.
@@ -131,9 +92,16 @@ func (c *Cluster) catch(run func()) Result {
 // newCluster returns a cluster whose stores have not started.
 func newCluster(seed uint64, opts Options) *Cluster {
 	opts = opts.withDefaults()
-	c := &Cluster{opts: opts, seed: seed, rnd: rand.New(rand.NewPCG(seed, 0x5eed)), hash: simkit.EmptyHash,
-		coverage: map[string]int{}, keyspace: newKeyspace(opts.Keys)}
-	c.recording, c.faults = opts.Record, !opts.NoFaults
+	c := &Cluster{
+		opts:     opts,
+		seed:     seed,
+		rnd:      rand.New(rand.NewPCG(seed, 0x5eed)),
+		keyspace: newKeyspace(opts.Keys),
+		faults:   !opts.NoFaults,
+		hash:     simkit.EmptyHash,
+		coverage: map[string]int{},
+	}
+	c.recording = opts.Record
 	c.model = newModel(c.initialRegions())
 	c.scheduler = newScheduler(c)
 	if opts.Bias == BiasOneStore {
@@ -189,7 +157,15 @@ func (c *Cluster) process(storeID uint64) *process {
 	return c.processes[storeID-1]
 }
 
+// at schedules an event.
 func (c *Cluster) at(when time.Duration, e event) { c.queue.Push(int64(when), e) }
+
+// at schedules an event for this incarnation of the process.
+func (p *process) at(when time.Duration, e event) {
+	e.process = p
+	e.incarnation = p.incarnation
+	p.c.at(when, e)
+}
 
 func (c *Cluster) result(err error) Result {
 	c.recordLog()
@@ -220,7 +196,7 @@ func (c *Cluster) runFaultPhase() {
 	c.startClients()
 	if c.faults {
 		c.at(tick, event{kind: evNemesis})
-		// between the other periodic events, so that a replay has the same order
+		// A patrol comes between the other periodic events, so that a replay has the same order.
 		c.at(tick+tick/3, event{kind: evPatrol})
 	}
 	c.at(tick*time.Duration(c.opts.Ticks), event{kind: evLiveness})
@@ -235,14 +211,18 @@ func (c *Cluster) step() {
 	c.events++
 	c.stepsAtOnce++
 	if time.Duration(at) > c.now {
-		c.now, c.stepsAtOnce = time.Duration(at), 0
+		c.now = time.Duration(at)
+		c.stepsAtOnce = 0
 	}
 	c.checkTimePasses()
-	switch p := e.process; {
+	p := e.process
+	switch {
 	case p == nil:
 		c.handleEvent(&e)
-	case e.incarnation != 0 && e.incarnation != p.incarnation:
-	case e.incarnation != 0 && p.paused() && e.kind != evRestart:
+	case e.incarnation == 0: // a message is for whichever incarnation it finds
+		p.handleEvent(&e)
+	case e.incarnation != p.incarnation: // the event was lost in a crash
+	case p.paused() && e.kind != evRestart:
 		c.at(p.pausedUntil+c.resumeDelay(&e), e)
 	default:
 		p.handleEvent(&e)
@@ -253,7 +233,7 @@ func (c *Cluster) step() {
 // threads of readers may be scheduled late.
 func (c *Cluster) resumeDelay(e *event) time.Duration {
 	if e.kind == evLeaseRead {
-		return time.Duration(c.draw(drawLeaseRead, e.attempt.id, 2) % uint64(20*tick))
+		return c.draw(drawLeaseRead, e.attempt.id, 2).upTo(20 * tick)
 	}
 	return 0
 }
@@ -293,7 +273,7 @@ func (c *Cluster) handleEvent(e *event) {
 func (p *process) handleEvent(e *event) {
 	switch e.kind {
 	case evTurn:
-		p.turnAt(p.c.now)
+		p.tickIsDue()
 	case evEffect:
 		p.resumeEffects()
 	case evDeliver:

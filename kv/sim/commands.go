@@ -177,7 +177,7 @@ func (c *Cluster) endCommand(call *call, answer reply) {
 	call.command.answer = answer
 	call.client.updateRoute(call.attempt, &answer)
 	c.hashEvent(nil, "command ends", call.id)
-	c.openCalls = slices.DeleteFunc(c.openCalls, isCall(call))
+	c.openCalls = removed(c.openCalls, call)
 	r := call.command.round
 	r.open--
 	if r.open == 0 && r.by.waitsFor == r {

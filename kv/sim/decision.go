@@ -16,34 +16,60 @@ import (
 // Verb is the kind of a decision.
 type Verb uint8
 
-// The kinds of decisions, with the fields of Decision that they use.
+// The kinds of decisions. The comments name the fields of Decision that each kind uses.
 const (
-	VerbStart Verb = iota + 1 // start Store from its disks
-	// crash Store: at once, or before or within (Where) the Count-th effect named What
+	// VerbStart starts Store from its disks.
+	VerbStart Verb = iota + 1
+	// VerbCrash crashes Store at once if Count is 0. Otherwise Store crashes "before" or "within"
+	// (Where) the Count-th effect named What.
 	VerbCrash
-	VerbStop           // ask Store to stop
-	VerbPause          // pause the process of Store For a time; its clock continues
-	VerbStall          // stall the loop of Store For a time: now, or before its next effect What
-	VerbJump           // set the clock of Store forward by For
-	VerbDrift          // make the clock of Store as "slow" or "fast" (What) as possible
-	VerbCall           // client Client starts call Value: What with Keys, at Store, with the timeout For
-	VerbCut            // cut the link from Store to To
-	VerbDelay          // delay messages from Store to To by For
-	VerbHeal           // restore all links
-	VerbNetwork        // set how many of 1000 messages are lost, duplicated and delayed: Keys
-	VerbDisk           // set the state of disk What of Store ("log" or "data") to Where
-	VerbFlip           // flip a bit on disk What of Store
-	VerbTransferLeader // ask Store to transfer the leadership of Region to the peer on store To
-	// ask Store to "add", "remove" or make a "learner" (What) of peer Value on store To, in Region
+	// VerbStop asks Store to stop.
+	VerbStop
+	// VerbPause pauses the process of Store For a time. Its clock continues.
+	VerbPause
+	// VerbStall stalls the loop of Store For a time: now, or before its next effect named What.
+	VerbStall
+	// VerbJump sets the clock of Store forward by For.
+	VerbJump
+	// VerbDrift makes the clock of Store as "slow" or "fast" (What) as possible.
+	VerbDrift
+	// VerbCall lets Client ask Store to do What with Keys. The call has the id Value and the
+	// timeout For.
+	VerbCall
+	// VerbCut cuts the link from Store to the store To.
+	VerbCut
+	// VerbDelay delays the messages from Store to the store To by For.
+	VerbDelay
+	// VerbHeal restores all links.
+	VerbHeal
+	// VerbNetwork sets how many of 1000 messages are lost, duplicated and delayed: the three Keys.
+	VerbNetwork
+	// VerbDisk gives the "log" or "data" disk (What) of Store the state Where.
+	VerbDisk
+	// VerbFlip flips a bit on the disk What of Store.
+	VerbFlip
+	// VerbTransferLeader asks Store to transfer the leadership of Region to the store To.
+	VerbTransferLeader
+	// VerbChangePeer asks Store to change the peer of Region with the id Value on the store To.
+	// What is "add", "learner" or "remove".
 	VerbChangePeer
-	VerbReplaceVoter // ask Store to replace the voter of Region on store Value by the learner on store To
-	VerbCheck        // ask Store for a consistency check of Region
-	VerbSplit        // ask Store to split Region at Keys; the new ids start at Value
-	VerbMerge        // ask Store to merge Region into region Value
-	VerbForge        // deliver the last message to Store again, with a wrong What
-	// hold What on Store For a time: for example "syncs", or the "messages" of Region
+	// VerbReplaceVoter asks Store to replace the voter of Region on the store Value by the learner
+	// on the store To.
+	VerbReplaceVoter
+	// VerbCheck asks Store for a consistency check of Region.
+	VerbCheck
+	// VerbSplit asks Store to split Region at Keys. The new ids start at Value.
+	VerbSplit
+	// VerbMerge asks Store to merge Region into the region Value.
+	VerbMerge
+	// VerbForge delivers the last message or snapshot to Store again, with a wrong What.
+	VerbForge
+	// VerbHold holds What on Store For a time: for example its "syncs", or the "messages" of
+	// Region.
 	VerbHold
-	VerbLiveness // end all faults; the stores in Keys stay down until progress was made
+	// VerbLiveness ends all faults. The stores in Keys stay down until the cluster has made
+	// progress.
+	VerbLiveness
 )
 
 var verbNames = [...]string{
@@ -93,32 +119,29 @@ func (c *Cluster) do(d Decision) bool {
 	return true
 }
 
+// applicable reports whether the stores and the region of a decision exist, and whether its store
+// is up or down as the decision needs.
 func (c *Cluster) applicable(d *Decision) bool {
-	switch d.Verb {
-	case VerbHeal, VerbNetwork, VerbLiveness:
+	if d.Verb == VerbHeal || d.Verb == VerbNetwork || d.Verb == VerbLiveness {
 		return true
-	case VerbTransferLeader, VerbChangePeer:
-		if c.model.Region(d.Region) == nil || c.process(d.To) == nil {
-			return false
-		}
-	case VerbReplaceVoter, VerbCheck, VerbSplit, VerbMerge:
-		if c.model.Region(d.Region) == nil {
-			return false
-		}
-	case VerbCut, VerbDelay:
-		if c.process(d.To) == nil {
-			return false
-		}
 	}
 	p := c.process(d.Store)
-	switch {
-	case p == nil:
+	if p == nil {
 		return false
-	case d.Verb == VerbStart:
+	}
+	regionExists := c.model.Region(d.Region) != nil
+	targetExists := c.process(d.To) != nil
+	switch d.Verb {
+	case VerbStart:
 		return !p.Running() && !p.lost
-	case d.Verb == VerbCut, d.Verb == VerbDelay, d.Verb == VerbCall, d.Verb == VerbDisk, d.Verb == VerbFlip,
-		d.Verb == VerbHold:
+	case VerbCall, VerbDisk, VerbFlip, VerbHold:
 		return true
+	case VerbCut, VerbDelay:
+		return targetExists
+	case VerbTransferLeader, VerbChangePeer:
+		return p.Running() && regionExists && targetExists
+	case VerbReplaceVoter, VerbCheck, VerbSplit, VerbMerge:
+		return p.Running() && regionExists
 	}
 	return p.Running()
 }
@@ -145,8 +168,10 @@ func (c *Cluster) decideForStore(p *process, d *Decision) {
 		p.clockBase += d.For
 		p.scheduleTick()
 	case VerbDrift:
-		p.clockBase, p.drift = p.Now(), c.maxDrift()
-		if p.clockSetAt = c.now; d.What == "slow" {
+		p.clockBase = p.Now()
+		p.clockSetAt = c.now
+		p.drift = c.maxDrift()
+		if d.What == "slow" {
 			p.drift = -p.drift
 		}
 		p.scheduleTick()
@@ -171,7 +196,7 @@ func (c *Cluster) adminRequest(p *process, d *Decision) {
 	c.requests++
 	id := c.requests
 	p.waiting[id] = &attempt{id: id, region: d.Region, process: p, incarnation: p.incarnation}
-	c.at(c.now+adminTimeout, event{kind: evCancel, process: p, incarnation: p.incarnation, attempt: p.waiting[id]})
+	p.at(c.now+adminTimeout, event{kind: evCancel, attempt: p.waiting[id]})
 	known := p.replica(d.Region).view.Region
 	switch d.Verb {
 	case VerbTransferLeader:
@@ -204,8 +229,11 @@ func (c *Cluster) adminRequest(p *process, d *Decision) {
 	}
 }
 
-var changeTypes = map[string]raft.ConfChangeType{"add": raft.ConfChangeAddNode, "learner": raft.ConfChangeAddLearner,
-	"remove": raft.ConfChangeRemoveNode}
+var changeTypes = map[string]raft.ConfChangeType{
+	"add":     raft.ConfChangeAddNode,
+	"learner": raft.ConfChangeAddLearner,
+	"remove":  raft.ConfChangeRemoveNode,
+}
 
 // idsPerRegion is the number of ids for a new region and its peers.
 const idsPerRegion = 10

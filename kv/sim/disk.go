@@ -18,15 +18,18 @@ var errSync = errors.New("sim: sync failed")
 type disk struct {
 	c            *Cluster
 	mem          *mem.Disk
-	place        uint64 // for draw
+	place        uint64 // tells the disks apart in draw
 	writes       uint64
 	slow         bool
 	slowBuffered bool // writes take time without a sync, too, in this incarnation
 }
 
 func newDisk(c *Cluster, storeID uint64, name string) disk {
-	place := storeID*2 + uint64(len(name))%2
-	seed := c.draw(drawDisk, place)
+	place := 2 * storeID
+	if name == "log" {
+		place++
+	}
+	seed := uint64(c.draw(drawDisk, place))
 	var source rand.Source = rand.NewPCG(seed, place)
 	if name == "data" && c.opts.Bias == BiasOneStore {
 		// A crash usually loses all unsynced data, as with an engine that has no log of its own.
@@ -57,18 +60,18 @@ func (d *disk) setState(how string) {
 func (d *disk) latency(how engine.Durability) time.Duration {
 	d.writes++
 	chance := d.c.draw(drawSync, d.place, d.writes)
-	rest := chance >> 16
+	rest := chance.skip(16)
 	switch {
-	case d.slow && chance%50 == 0:
-		return time.Duration(rest % uint64(30*tick))
+	case d.slow && chance.oneIn(50):
+		return rest.upTo(30 * tick)
 	case d.slow:
-		return time.Duration(rest % uint64(tick))
+		return rest.upTo(tick)
 	case how == engine.Buffered && d.slowBuffered:
-		return time.Duration(rest % uint64(tick/4))
+		return rest.upTo(tick / 4)
 	case how == engine.Buffered:
 		return 0
-	case d.c.faults && chance%200 == 0:
-		return time.Duration(rest % uint64(5*tick))
+	case d.c.faults && chance.oneIn(200):
+		return rest.upTo(5 * tick)
 	}
-	return 50*time.Microsecond + time.Duration(rest%uint64(2*time.Millisecond))
+	return 50*time.Microsecond + rest.upTo(2*time.Millisecond)
 }

@@ -20,7 +20,8 @@ type crashPoint struct {
 // reachesCrashPoint reports whether the process crashes at the effect or background step with this
 // name, which comes next.
 func (p *process) reachesCrashPoint(name string) bool {
-	if p.crashPoint.count == 0 || p.crashPoint.name != "" && p.crashPoint.name != name {
+	matches := p.crashPoint.name == "" || p.crashPoint.name == name
+	if p.crashPoint.count == 0 || !matches {
 		return false
 	}
 	p.crashPoint.count--
@@ -81,7 +82,7 @@ func (p *process) delayEffect(e store.Effect) bool {
 	if d == 0 {
 		return false
 	}
-	p.c.at(p.c.now+d, event{kind: evEffect, process: p, incarnation: p.incarnation})
+	p.at(p.c.now+d, event{kind: evEffect})
 	return true
 }
 
@@ -113,12 +114,12 @@ func (p *process) preemption() time.Duration {
 	}
 	p.preemptions++
 	chance := p.c.draw(drawPreempt, p.id, uint64(p.incarnation), p.preemptions)
-	rest := chance >> 16
+	rest := chance.skip(16)
 	switch {
-	case chance%500 == 0:
-		return time.Duration(rest % uint64(15*tick))
-	case chance%10 == 0:
-		return time.Duration(rest % uint64(tick/2))
+	case chance.oneIn(500):
+		return rest.upTo(15 * tick)
+	case chance.oneIn(10):
+		return rest.upTo(tick / 2)
 	}
 	return 0
 }

@@ -101,7 +101,7 @@ func (p *process) remove(cf engine.CF, key string) []byte {
 	return value
 }
 
-// moveBehind moves all effects of one type behind those of another.
+// moveBehind moves all effects of one type behind the effects of another type.
 func moveBehind[What, Behind store.Effect](effects []store.Effect) []store.Effect {
 	var moved, rest []store.Effect
 	at := 0
@@ -119,7 +119,7 @@ func moveBehind[What, Behind store.Effect](effects []store.Effect) []store.Effec
 }
 
 func without[What store.Effect](effects []store.Effect) []store.Effect {
-	return slices.DeleteFunc(slices.Clone(effects), func(e store.Effect) bool { _, ok := e.(What); return ok })
+	return slices.DeleteFunc(slices.Clone(effects), simstore.Is[What])
 }
 
 // replace changes the effects of one type.

@@ -17,10 +17,10 @@ type operation struct {
 	key    int
 	client int
 	kind   callKind
-	value  uint32 // that was put or read; 0: none
+	value  uint32 // the value that was put or read; 0: none
 	start  time.Duration
 	end    time.Duration // never: the outcome is unknown
-	store  uint64        // that answered, for the history page
+	store  uint64        // the store that answered, for the history page
 	swap   *attempt      // the attempt of a swap, with the value that it has read
 }
 
@@ -47,10 +47,10 @@ type history struct {
 
 func (h *history) add(op operation) { h.operations = append(h.operations, op) }
 
-// of returns the operations on a key. It omits a put or swap with an unknown outcome if no
-// operation has read its value: values are unique, so it doesn't matter when the put took effect,
-// and the swap may have had no effect.
-func (h *history) of(key int) []operation {
+// operationsOn returns the operations on a key. It omits a put or swap with an unknown outcome if
+// no operation has read its value: values are unique, so it doesn't matter when the put took
+// effect, and the swap may have had no effect.
+func (h *history) operationsOn(key int) []operation {
 	read := map[uint32]bool{}
 	for i := range h.operations {
 		op := &h.operations[i]
@@ -60,7 +60,8 @@ func (h *history) of(key int) []operation {
 	}
 	var ops []operation
 	for _, op := range h.operations {
-		if op.key == key && (op.end != never || op.kind == callDelete || read[op.value]) {
+		matters := op.end != never || op.kind == callDelete || read[op.value]
+		if op.key == key && matters {
 			ops = append(ops, op)
 		}
 	}
@@ -86,7 +87,7 @@ const checkLimit = 20 * time.Second
 // check returns a key whose history is not linearizable.
 func (h *history) check() (key int, result porcupine.CheckResult) {
 	for _, key := range h.keys() {
-		result := porcupine.CheckOperationsTimeout(register, forChecker(h.of(key)), checkLimit)
+		result := porcupine.CheckOperationsTimeout(register, forChecker(h.operationsOn(key)), checkLimit)
 		if result != porcupine.Ok {
 			return key, result
 		}
@@ -98,16 +99,21 @@ func forChecker(ops []operation) []porcupine.Operation {
 	out := make([]porcupine.Operation, 0, len(ops))
 	for i := range ops {
 		op := &ops[i]
-		out = append(out, porcupine.Operation{ClientId: op.client, Input: op, Output: op,
-			Call: int64(op.start), Return: int64(op.end)})
+		out = append(out, porcupine.Operation{
+			ClientId: op.client,
+			Input:    op,
+			Output:   op,
+			Call:     int64(op.start),
+			Return:   int64(op.end),
+		})
 	}
 	return out
 }
 
 // register is the specification of one key. The state is its value, or 0.
 var register = porcupine.Model{
-	Init: func() interface{} { return uint32(0) },
-	Step: func(state, input, _ interface{}) (bool, interface{}) {
+	Init: func() any { return uint32(0) },
+	Step: func(state, input, _ any) (bool, any) {
 		switch op := input.(*operation); op.kind {
 		case callPut:
 			return true, op.value
@@ -118,9 +124,9 @@ var register = porcupine.Model{
 		}
 		return true, uint32(0)
 	},
-	Hash:              func(state interface{}) uint64 { return uint64(state.(uint32)) },
-	DescribeOperation: func(input, _ interface{}) string { return input.(*operation).String() },
-	DescribeState:     func(state interface{}) string { return valueName(state.(uint32)) },
+	Hash:              func(state any) uint64 { return uint64(state.(uint32)) },
+	DescribeOperation: func(input, _ any) string { return input.(*operation).String() },
+	DescribeState:     func(state any) string { return valueName(state.(uint32)) },
 }
 
 func (op *operation) String() string {
@@ -139,7 +145,7 @@ func (op *operation) String() string {
 
 // page returns an HTML page with the history of a key, or nil after an error.
 func (h *history) page(key int) []byte {
-	_, info := porcupine.CheckOperationsVerbose(register, forChecker(h.of(key)), checkLimit)
+	_, info := porcupine.CheckOperationsVerbose(register, forChecker(h.operationsOn(key)), checkLimit)
 	info.AddAnnotations(h.notes)
 	var page bytes.Buffer
 	if err := porcupine.Visualize(register, info, &page); err != nil {

@@ -4,6 +4,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -63,12 +64,22 @@ func (k *keyspace) boundary(i, n int) []byte {
 
 // in returns the keys in a range, in their order.
 func (k *keyspace) in(keys region.Range) (found []int) {
-	for i := range k.size() + 1 {
-		if key := (i + 1) % (k.size() + 1); keys.Contains(k.name(key)) { // the pair comes last
+	for key := 1; key <= k.size(); key++ {
+		if keys.Contains(k.name(key)) {
 			found = append(found, key)
 		}
 	}
+	if keys.Contains(k.name(pairKey)) { // its name sorts after all others
+		found = append(found, pairKey)
+	}
 	return found
+}
+
+// rawIn returns the keys in a range that are in the column family raw, without the pair.
+func (k *keyspace) rawIn(keys region.Range) []int {
+	return slices.DeleteFunc(k.in(keys), func(key int) bool {
+		return key == pairKey || k.places(key)[0].cf != engine.Raw
+	})
 }
 
 // valuePad makes values of different sizes.
@@ -79,12 +90,8 @@ const numberBytes = 8
 
 // value returns the n-th value: v0000017 and padding.
 func value(n uint32) []byte {
-	b := append(make([]byte, 0, numberBytes+len(valuePad)), "v0000000"...)
-	for i, rest := len(b)-1, n; i > 0; i-- {
-		b[i] = byte('0' + rest%10)
-		rest /= 10
-	}
-	return append(b, valuePad[:n*7%uint32(len(valuePad))]...)
+	padding := valuePad[:n*7%uint32(len(valuePad))]
+	return fmt.Appendf(nil, "v%0*d%s", numberBytes-1, n, padding)
 }
 
 // valueOf returns the number of a value, and false if no client has put it.
@@ -112,8 +119,10 @@ func valueName(n uint32) string {
 func describeBatch(b *engine.Batch) string {
 	var parts []string
 	for op := range b.Ops() {
+		if op.CF == engine.Meta {
+			continue
+		}
 		switch n, ok := valueOf(op.Value); {
-		case op.CF == engine.Meta:
 		case op.Kind == engine.OpDelete:
 			parts = append(parts, fmt.Sprintf("%s.%s=nothing", op.CF, op.Key))
 		case op.Kind == engine.OpPut && ok:

@@ -30,8 +30,8 @@ type meter struct {
 	Workload
 	c       *Cluster
 	result  Measurement
-	started int // operations
-	running int // clients, and their background work
+	started int // counts operations
+	running int // counts clients, and their background work
 }
 
 // Measure runs a workload. Equal workloads give equal results on every machine. The error is a
@@ -45,7 +45,8 @@ func Measure(w Workload) (Measurement, error) {
 		NoFaults: true,
 	})
 	m := &meter{Workload: w, c: c}
-	c.meter, c.replaying = m, true // as in a replay, a crashed store stays down until a decision starts it
+	c.meter = m
+	c.replaying = true // as in a replay, a crashed store stays down until a decision starts it
 	res := c.catch(func() {
 		m.prepare()
 		m.run()
@@ -65,7 +66,8 @@ func (m *meter) prepare() {
 	for at := 25 * tick; at < 60*tick; at += 10 * tick {
 		c.runUntil(at)
 		for i := range uint64(m.Regions) {
-			if leader, to := c.leader(i+1), i%3+1; leader != nil && leader.p.id != to {
+			to := i%3 + 1
+			if leader := c.leader(i + 1); leader != nil && leader.p.id != to {
 				c.do(Decision{Verb: VerbTransferLeader, Region: i + 1, Store: leader.p.id, To: to})
 			}
 		}
@@ -84,7 +86,8 @@ func (m *meter) prepare() {
 
 // runUntil processes the events before a time.
 func (c *Cluster) runUntil(end time.Duration) {
-	for c.at(end, event{kind: evReplayed}); c.now < end; {
+	c.at(end, event{kind: evReplayed}) // time only advances to events
+	for c.now < end {
 		c.step()
 	}
 }
@@ -99,27 +102,39 @@ func (m *meter) run() {
 		m.spawn(func(t *transactor) { m.runClient(t, i) })
 	}
 	for m.running > 0 {
-		if c.step(); c.now-measureFrom-m.result.Elapsed > maxPause {
+		c.step()
+		if m.sinceLastAnswer() > maxPause {
 			c.fail("liveness", "no operation has succeeded for %v", maxPause)
 		}
 	}
 	c.runUntil(c.now + m.RoundTrip + 2*m.Sync) // the slower follower finishes
 }
 
+func (m *meter) sinceLastAnswer() time.Duration { return m.c.now - measureFrom - m.result.Elapsed }
+
+// wantsMore reports whether a client is to start another operation.
+func (m *meter) wantsMore() bool {
+	if m.Operations > 0 {
+		return m.started < m.Operations
+	}
+	return m.result.Elapsed < m.Duration
+}
+
 // spawn runs body as a coroutine. The measurement lasts until it has returned.
 func (m *meter) spawn(body func(*transactor)) {
 	m.running++
-	m.c.at(m.c.now, event{kind: evTransactor, transactor: m.c.newTransactor(func(t *transactor) {
+	t := m.c.newTransactor(func(t *transactor) {
 		t.deadline = never
 		body(t)
 		m.running--
-	})})
+	})
+	m.c.at(m.c.now, event{kind: evTransactor, transactor: t})
 }
 
 // runClient runs the operations of the i-th client.
 func (m *meter) runClient(t *transactor, i int) {
 	c := m.c
-	for !t.stopped && (m.started < m.Operations || m.Operations == 0 && m.result.Elapsed < m.Duration) {
+	for !t.stopped && m.wantsMore() {
 		m.started++
 		if m.Think > 0 {
 			t.wait(t.upTo(m.Think))
@@ -132,7 +147,7 @@ func (m *meter) runClient(t *transactor, i int) {
 		}
 		r := &m.result
 		r.Latencies = append(r.Latencies, c.now-began)
-		r.LongestPause = max(r.LongestPause, c.now-measureFrom-r.Elapsed)
+		r.LongestPause = max(r.LongestPause, m.sinceLastAnswer())
 		r.Elapsed = c.now - measureFrom
 	}
 }
@@ -155,12 +170,13 @@ func (m *meter) call(t *transactor, i int) {
 	d.Store = max(1, known.Peer.StoreID)
 	if m.FollowerReads && m.Operation == OpGet {
 		c.clients[i].followerReads = true
-		d.Store = (d.Store+uint64(i%2))%3 + 1
+		d.Store = (d.Store+uint64(i%2))%3 + 1 // one of the two stores after the leader's
 	}
 	for ; !t.stopped; d.Store = d.Store%3 + 1 {
 		d.Value = c.lastCall + 1
 		call := c.startCall(&d)
-		if t.wait(0); call.err == nil {
+		t.wait(0) // until the call ends
+		if call.err == nil {
 			return
 		}
 	}
@@ -231,7 +247,8 @@ func (m *meter) frames(messages []replica.Message) (frames [][]replica.Message) 
 	for _, msg := range messages {
 		i := slices.IndexFunc(frames, func(f []replica.Message) bool { return f[0].To.StoreID == msg.To.StoreID })
 		if i < 0 {
-			i, frames = len(frames), append(frames, nil)
+			i = len(frames)
+			frames = append(frames, nil)
 		}
 		frames[i] = append(frames[i], msg)
 	}

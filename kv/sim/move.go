@@ -17,11 +17,13 @@ func (c *Cluster) orderMove(regionID uint64) {
 		_, has := known.Region.PeerOn(p.id)
 		return has
 	})
-	if ok && len(free) > 0 {
-		_, _ = s.balancer.MoveReplica(s.Cluster, regionID, choose(c, known.Region.Peers...).StoreID,
-			choose(c, free...).id, s.balancerMillis())
-		c.sendOrder(regionID)
+	if !ok || len(free) == 0 {
+		return
 	}
+	from := choose(c, known.Region.Peers...).StoreID
+	to := choose(c, free...).id
+	_, _ = s.balancer.MoveReplica(s.Cluster, regionID, from, to, s.balancerMillis())
+	c.sendOrder(regionID)
 }
 
 // patrol lets the balancer start operators, and repeat the orders that had no result.
@@ -84,7 +86,7 @@ func (c *Cluster) sendOrder(regionID uint64) {
 func (c *Cluster) replaceVoter(leader *replicaState, from, to uint64) {
 	switch c.rnd.IntN(4) {
 	case 0:
-		c.crashAt(leader.p, c.either("WriteLog", "WriteData", "Send"))
+		c.crashAt(leader.p, choose(c, "WriteLog", "WriteData", "Send"))
 	case 1:
 		c.crashDuringChange()
 	}

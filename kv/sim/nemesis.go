@@ -1,4 +1,5 @@
-// The nemesis decides about faults and membership changes.
+// The nemesis decides about faults. operator.go has its changes of regions, and swarm.go a second
+// nemesis.
 
 package sim
 
@@ -6,8 +7,6 @@ import (
 	"time"
 
 	"tinykv/kv/raftstore/replica"
-	"tinykv/kv/region"
-	"tinykv/kv/sim/regionmodel"
 	"tinykv/raft"
 )
 
@@ -24,7 +23,7 @@ func (c *Cluster) drawLimits() replica.Limits {
 	if c.opts.NoFaults || l.CompactEntries != 0 {
 		return l
 	}
-	l.CompactEntries = []uint64{10, 50, 200}[c.rnd.IntN(3)]
+	l.CompactEntries = choose[uint64](c, 10, 50, 200)
 	if c.opts.Bias == BiasSnapshots || c.opts.Bias == BiasRegions || c.opts.Bias == BiasAll {
 		l.CompactEntries = 3 + c.rnd.Uint64N(10)
 	}
@@ -49,7 +48,8 @@ func (c *Cluster) maxDrift() int64 {
 // initialDrift returns the drift of a process's clock at its start.
 func (c *Cluster) initialDrift(p *process) int64 {
 	most := c.maxDrift()
-	return int64(c.draw(drawDrift, p.id, uint64(p.incarnation))%uint64(2*most+1)) - most
+	chance := c.draw(drawDrift, p.id, uint64(p.incarnation))
+	return int64(chance.below(int(2*most+1))) - most
 }
 
 // cacheBytes returns the size of a store's entry cache. It is often so small that entries are read
@@ -58,7 +58,7 @@ func (c *Cluster) cacheBytes(p *process) uint64 {
 	if c.opts.NoFaults {
 		return 0
 	}
-	return []uint64{0, 1, 500, 5000}[c.draw(drawCore, p.id)%4]
+	return pick[uint64](c.draw(drawCore, p.id), 0, 1, 500, 5000)
 }
 
 // nemesis causes one fault and schedules the next one.
@@ -73,46 +73,67 @@ func (c *Cluster) nemesis() {
 		return
 	}
 	if bias == BiasAll {
-		bias = mixedBiases[c.rnd.IntN(len(mixedBiases))]
+		bias = choose(c, mixedBiases...)
 		c.operate()
 	}
-	least, pause := time.Duration(0), 30*tick
+	least, pause := c.causeFault(bias)
+	if c.delayed != nil {
+		pause = 8 * tick
+	}
+	c.at(c.now+least+c.randomTime(pause), event{kind: evNemesis})
+}
+
+// causeFault causes a fault, which usually fits the bias. It returns how long the fault must last,
+// and the longest pause after that.
+func (c *Cluster) causeFault(bias Bias) (least, pause time.Duration) {
+	pause = 30 * tick
 	if bias == BiasClocks {
 		pause = 20 * tick
 	}
-	p, regionID := c.randomStore(), c.randomRegion()
-	switch biased := c.rnd.IntN(3) > 0; {
+	p := c.randomStore()
+	regionID := c.randomRegion()
+	unbiased := c.oneIn(3)
+	switch {
 	case c.delayed != nil:
 		c.isolateDelayed()
-	case !biased:
+	case unbiased:
 		c.anyFault(p, regionID)
 	case bias == BiasLeaderFaults:
 		c.disruptLeader(regionID)
 	case bias == BiasSnapshots:
 		least = c.snapshotFault(p, regionID)
 	case bias == BiasSlowDisks:
-		c.do(Decision{Verb: VerbDisk, Store: p.id, What: c.eitherDisk(), Where: c.either("slow", "slow", "healthy")})
+		c.changeDisk(p, "slow", "slow", "healthy")
 	case bias == BiasClocks:
 		least = c.clockFault(p, regionID)
 	case bias == BiasRegions:
-		switch c.rnd.IntN(6) {
-		case 0, 1:
-			c.changeRegions(regionID)
-		case 2:
-			least = c.snapshotFault(p, regionID) // a store misses splits
-		default:
-			c.changeMembers(p, regionID)
-		}
+		least = c.regionFault(p, regionID)
 		pause = 15 * tick
 	case bias == BiasDiskFailures:
 		c.diskFault(p)
 	default:
 		c.anyFault(p, regionID)
 	}
-	if c.delayed != nil {
-		pause = 8 * tick
+	return least, pause
+}
+
+// regionFault changes a region or its members, or lets a store miss such changes. It returns how
+// long the fault must last.
+func (c *Cluster) regionFault(p *process, regionID uint64) (least time.Duration) {
+	switch c.rnd.IntN(6) {
+	case 0, 1:
+		c.changeRegions(regionID)
+	case 2:
+		return c.snapshotFault(p, regionID)
+	default:
+		c.changeMembers(p, regionID)
 	}
-	c.at(c.now+least+c.randomTime(pause), event{kind: evNemesis})
+	return 0
+}
+
+// changeDisk gives one of a store's disks one of the states.
+func (c *Cluster) changeDisk(p *process, states ...string) {
+	c.do(Decision{Verb: VerbDisk, Store: p.id, What: c.randomDisk(), Where: choose(c, states...)})
 }
 
 // mixedBiases are the biases that BiasAll chooses from.
@@ -130,30 +151,19 @@ func (c *Cluster) operate() {
 	}
 }
 
-func (c *Cluster) either(choices ...string) string { return choose(c, choices...) }
-
-func (c *Cluster) eitherDisk() string { return c.either("log", "data") }
-
-func (c *Cluster) randomTime(most time.Duration) time.Duration {
-	return time.Duration(c.rnd.Int64N(int64(most)))
-}
-
-func (c *Cluster) randomStore() *process { return c.processes[c.rnd.IntN(len(c.processes))] }
-
-func (c *Cluster) randomRegion() uint64 { return c.model.Live[c.rnd.IntN(len(c.model.Live))].ID }
-
+// anyFault causes one fault of any kind. The more cases a fault has, the more likely it is.
 func (c *Cluster) anyFault(p *process, regionID uint64) {
 	switch c.rnd.IntN(27) {
 	case 0, 1:
 		c.do(Decision{Verb: VerbCrash, Store: p.id})
 	case 2:
-		if c.rnd.IntN(4) == 0 {
+		if c.oneIn(4) {
 			c.powerFailure()
 			return
 		}
 		fallthrough
 	case 3, 4:
-		c.crashAt(p, c.either("", "WriteLog", "WriteData", "Send", "Answer", "Publish"))
+		c.crashAt(p, choose(c, "", "WriteLog", "WriteData", "Send", "Answer", "Publish"))
 	case 5:
 		c.do(Decision{Verb: VerbStop, Store: p.id})
 	case 6, 7:
@@ -168,18 +178,18 @@ func (c *Cluster) anyFault(p *process, regionID uint64) {
 		c.do(Decision{Verb: VerbPause, Store: p.id, For: c.randomTime(40 * tick)})
 	case 17:
 		c.do(Decision{Verb: VerbStall, Store: p.id, For: c.randomTime(20 * tick)})
-		c.do(Decision{Verb: VerbDisk, Store: p.id, What: c.eitherDisk(), Where: c.either("slow", "healthy")})
+		c.changeDisk(p, "slow", "healthy")
 	case 18:
-		c.do(Decision{Verb: VerbDisk, Store: p.id, What: c.eitherDisk(), Where: c.either("failing", "full", "healthy")})
-		c.do(Decision{Verb: VerbDisk, Store: c.randomStore().id, What: c.eitherDisk(), Where: "healthy"})
+		c.changeDisk(p, "failing", "full", "healthy")
+		c.do(Decision{Verb: VerbDisk, Store: c.randomStore().id, What: c.randomDisk(), Where: "healthy"})
 	case 19, 20:
 		c.transferLeader(regionID)
 	case 21:
-		c.do(Decision{Verb: VerbForge, Store: p.id,
-			What: c.either("region", "store", "peer", "term", "index", "addressee")})
+		wrong := choose(c, "region", "store", "peer", "term", "index", "addressee")
+		c.do(Decision{Verb: VerbForge, Store: p.id, What: wrong})
 		c.forgeSnapshotFor(p)
 	case 22:
-		c.crashAt(p, c.either("Install", "Chunk", "InstallStep", "SyncEnd", "Discard", "Stream"))
+		c.crashAt(p, choose(c, "Install", "Chunk", "InstallStep", "SyncEnd", "Discard", "Stream"))
 	case 23, 24:
 		c.changeMembers(p, regionID)
 	case 25, 26:
@@ -188,8 +198,8 @@ func (c *Cluster) anyFault(p *process, regionID uint64) {
 }
 
 func (c *Cluster) forgeSnapshotFor(p *process) {
-	c.do(Decision{Verb: VerbForge, Store: p.id, What: "snapshot-" +
-		c.either("cluster", "store", "region", "epoch", "members", "peers", "range")})
+	wrong := choose(c, "cluster", "store", "region", "epoch", "members", "peers", "range")
+	c.do(Decision{Verb: VerbForge, Store: p.id, What: "snapshot-" + wrong})
 }
 
 // powerFailure crashes all stores at once.
@@ -206,26 +216,27 @@ func (c *Cluster) crashAt(p *process, name string) {
 		Verb:  VerbCrash,
 		Store: p.id,
 		What:  name,
-		Where: c.either("before", "within"),
+		Where: choose(c, "before", "within"),
 		Count: 1 + c.rnd.IntN(4),
 	})
 }
 
+// changeNetworkFaults chooses how many of 1000 messages have each fault.
 func (c *Cluster) changeNetworkFaults() {
-	c.do(Decision{
-		Verb: VerbNetwork,
-		Keys: []int{[]int{0, 10, 100, 300}[c.rnd.IntN(4)], []int{0, 20, 100}[c.rnd.IntN(3)],
-			[]int{0, 10, 100}[c.rnd.IntN(3)]},
-	})
+	lost := choose(c, 0, 10, 100, 300)
+	duplicated := choose(c, 0, 20, 100)
+	delayed := choose(c, 0, 10, 100)
+	c.do(Decision{Verb: VerbNetwork, Keys: []int{lost, duplicated, delayed}})
 }
 
 // partition divides the stores into two groups that can't communicate.
 func (c *Cluster) partition() {
 	c.cover("partition")
-	side := c.rnd.Uint64()
+	bits := randomBits(c.rnd.Uint64())
+	side := func(p *process) bool { return bits.skip(int(p.id)).oneIn(2) }
 	for _, from := range c.processes {
 		for _, to := range c.processes {
-			if side>>from.id&1 != side>>to.id&1 {
+			if side(from) != side(to) {
 				c.cut(from, to)
 			}
 		}
@@ -261,7 +272,7 @@ func (c *Cluster) disruptLeader(regionID uint64) {
 	p := leader.p
 	switch c.rnd.IntN(5) {
 	case 0:
-		c.crashAt(p, c.either("WriteLog", "Send", "WriteData", "Answer"))
+		c.crashAt(p, choose(c, "WriteLog", "Send", "WriteData", "Answer"))
 		return
 	case 1:
 		c.do(Decision{Verb: VerbPause, Store: p.id, For: 10*tick + c.randomTime(30*tick)})
@@ -272,10 +283,10 @@ func (c *Cluster) disruptLeader(regionID uint64) {
 	}
 	c.cover("leader isolated")
 	for _, q := range c.processes {
-		if c.rnd.IntN(5) > 0 {
+		if !c.oneIn(5) {
 			c.cut(p, q)
 		}
-		if c.rnd.IntN(5) > 0 {
+		if !c.oneIn(5) {
 			c.cut(q, p)
 		}
 	}
@@ -306,12 +317,12 @@ func (c *Cluster) isolateDelayed() {
 // the fault must last.
 func (c *Cluster) snapshotFault(p *process, regionID uint64) (least time.Duration) {
 	c.do(Decision{Verb: VerbHeal})
-	if q := c.installing(regionID); q != nil && c.rnd.IntN(2) == 0 {
+	if q := c.installing(regionID); q != nil && c.oneIn(2) {
 		c.transferToInstalling(regionID, q)
 		return 0
 	}
 	kind := c.rnd.IntN(6)
-	if leader := c.leader(regionID); kind < 2 && leader != nil && c.rnd.IntN(2) == 0 {
+	if leader := c.leader(regionID); kind < 2 && leader != nil && c.oneIn(2) {
 		p = leader.p // it has a lease, and proposals whose outcome it will not learn
 	}
 	switch kind {
@@ -323,7 +334,7 @@ func (c *Cluster) snapshotFault(p *process, regionID uint64) (least time.Duratio
 		}
 		return 40 * tick
 	case 2, 3:
-		c.crashAt(p, c.either("Install", "InstallStep", "InstallStep", "Chunk"))
+		c.crashAt(p, choose(c, "Install", "InstallStep", "InstallStep", "Chunk"))
 	case 4:
 		c.do(Decision{Verb: VerbCrash, Store: p.id})
 	case 5:
@@ -354,14 +365,14 @@ func (c *Cluster) transferToInstalling(regionID uint64, p *process) {
 // fault must last.
 func (c *Cluster) clockFault(p *process, regionID uint64) (least time.Duration) {
 	switch leader := c.leader(regionID); {
-	case leader != nil && c.rnd.IntN(4) == 0:
+	case leader != nil && c.oneIn(4):
 		c.transferAndIsolate(leader)
-	case leader != nil && c.rnd.IntN(2) == 0:
+	case leader != nil && c.oneIn(2):
 		c.isolateLeader(leader.p)
 		return 15 * tick
-	case c.opts.Raft.ReadMode != raft.ReadLease && c.rnd.IntN(2) == 0:
+	case c.opts.Raft.ReadMode != raft.ReadLease && c.oneIn(2):
 		c.do(Decision{Verb: VerbJump, Store: p.id, For: c.randomTime(50 * tick)})
-	case leader != nil && c.rnd.IntN(2) == 0:
+	case leader != nil && c.oneIn(2):
 		c.disruptLeader(regionID)
 	default:
 		c.do(Decision{Verb: VerbPause, Store: p.id, For: c.randomTime(25 * tick)})
@@ -375,11 +386,15 @@ func (c *Cluster) clockFault(p *process, regionID uint64) (least time.Duration) 
 func (c *Cluster) isolateLeader(leader *process) {
 	c.cover("leader isolated")
 	c.do(Decision{Verb: VerbHeal})
-	if c.rnd.IntN(3) > 0 {
+	if !c.oneIn(3) {
 		c.do(Decision{Verb: VerbStall, Store: leader.id, For: 5*tick + c.randomTime(10*tick)})
 	}
 	for _, q := range c.processes {
-		c.do(Decision{Verb: VerbDrift, Store: q.id, What: map[bool]string{true: "slow", false: "fast"}[q == leader]})
+		speed := "fast"
+		if q == leader {
+			speed = "slow"
+		}
+		c.do(Decision{Verb: VerbDrift, Store: q.id, What: speed})
 		c.cut(leader, q)
 		c.cut(q, leader)
 	}
@@ -391,150 +406,25 @@ func (c *Cluster) transferAndIsolate(leader *replicaState) {
 	c.cover("transfer and isolate")
 	p := leader.p
 	c.do(Decision{Verb: VerbHeal})
-	if c.rnd.IntN(3) > 0 {
-		c.do(Decision{Verb: VerbDisk, Store: p.id, What: c.eitherDisk(), Where: c.either("slow", "slow", "healthy")})
+	if !c.oneIn(3) {
+		c.changeDisk(p, "slow", "slow", "healthy")
 	}
-	if c.rnd.IntN(2) == 0 {
+	if c.oneIn(2) {
 		c.do(Decision{
 			Verb:  VerbStall,
 			Store: p.id,
-			What:  c.either("Publish", "Send", "WriteLog"),
+			What:  choose(c, "Publish", "Send", "WriteLog"),
 			For:   c.randomTime(6 * tick),
 		})
 	}
 	to := c.randomStore()
-	if c.do(Decision{Verb: VerbTransferLeader, Region: leader.id, Store: p.id, To: to.id}); to == p {
+	c.do(Decision{Verb: VerbTransferLeader, Region: leader.id, Store: p.id, To: to.id})
+	if to == p {
 		return
 	}
 	for _, q := range c.processes {
 		c.cut(q, p)
 	}
-}
-
-func (c *Cluster) transferLeader(regionID uint64) { c.transferTo(regionID, c.randomStore()) }
-
-func (c *Cluster) transferTo(regionID uint64, to *process) {
-	if leader := c.leader(regionID); leader != nil {
-		c.do(Decision{Verb: VerbTransferLeader, Region: regionID, Store: leader.p.id, To: to.id})
-	}
-}
-
-// changeMembers moves a peer, or makes one change of the peer on a store: add, remove, promote or
-// demote it. Without spare stores the members stay.
-func (c *Cluster) changeMembers(p *process, regionID uint64) {
-	if c.opts.SpareStores == 0 {
-		return
-	}
-	if c.rnd.IntN(2) == 0 {
-		c.orderMove(regionID)
-		return
-	}
-	leader := c.leader(regionID)
-	if leader == nil {
-		return
-	}
-	if q := c.installing(regionID); q != nil && c.rnd.IntN(2) == 0 {
-		p = q
-	}
-	peer, member := leader.view.Region.PeerOn(p.id)
-	switch {
-	case member && p != leader.p:
-		c.changePeer(leader, c.either("remove", "remove", "learner", "add"), peer)
-	case member:
-		c.transferLeader(regionID)
-	default:
-		c.changePeer(leader, c.either("add", "learner"), c.newPeer(p.id))
-	}
-}
-
-// newPeer returns a peer with a new id.
-func (c *Cluster) newPeer(storeID uint64) region.Peer {
-	return region.Peer{ID: c.scheduler.newIDs(1), StoreID: storeID}
-}
-
-// changeRegions splits a region, or merges two if there are many.
-func (c *Cluster) changeRegions(regionID uint64) {
-	switch n := len(c.model.Live); {
-	case c.opts.MaxRegions == c.opts.Regions:
-	case n > 1 && c.rnd.IntN(c.opts.MaxRegions) < n:
-		c.mergeRegions()
-	default:
-		c.splitRegion(regionID)
-	}
-}
-
-// splitRegion splits a region at up to four keys, as long as there are fewer than
-// Options.MaxRegions. A store may crash meanwhile.
-func (c *Cluster) splitRegion(regionID uint64) {
-	leader := c.leader(regionID)
-	if leader == nil || len(c.model.Live) >= c.opts.MaxRegions {
-		return
-	}
-	keys := c.keyspace.in(leader.view.Region.Range)
-	if len(keys) < 2 {
-		return
-	}
-	first := 1 + c.rnd.IntN(len(keys)-1)
-	keys = keys[first:min(first+1+c.rnd.IntN(4), len(keys))]
-	if c.rnd.IntN(2) == 0 {
-		c.crashDuringChange()
-	}
-	c.do(Decision{
-		Verb:   VerbSplit,
-		Region: regionID,
-		Store:  leader.p.id,
-		Keys:   keys,
-		Value:  c.scheduler.newIDs(len(keys) * idsPerRegion),
-	})
-}
-
-// mergeRegions merges a region into a neighbour with peers on the same stores. Often the target
-// changes at the same time, so the merge may have to be rolled back, or a store crashes.
-func (c *Cluster) mergeRegions() {
-	type merge struct{ source, target uint64 }
-	var possible []merge
-	for i, right := range c.model.Live[1:] {
-		left := c.model.Live[i]
-		if regionmodel.CanMerge(&left.Last().Region, &right.Last().Region) {
-			possible = append(possible, merge{left.ID, right.ID}, merge{right.ID, left.ID})
-		}
-	}
-	if len(possible) == 0 {
-		return
-	}
-	chosen := choose(c, possible...)
-	source, target := chosen.source, chosen.target
-	leader := c.leader(source)
-	if leader == nil {
-		return
-	}
-	disturbance := c.rnd.IntN(4)
-	if disturbance == 0 {
-		c.crashDuringChange()
-	}
-	c.do(Decision{Verb: VerbMerge, Region: source, Store: leader.p.id, Value: target})
-	switch disturbance {
-	case 1:
-		c.splitRegion(target)
-	case 2:
-		c.changeMembers(c.randomStore(), target)
-	}
-}
-
-// crashDuringChange lets a store crash soon.
-func (c *Cluster) crashDuringChange() {
-	c.crashAt(c.randomStore(), c.either("WriteLog", "WriteData", "Send", "Answer", "Publish"))
-}
-
-func (c *Cluster) changePeer(leader *replicaState, what string, peer region.Peer) {
-	c.do(Decision{
-		Verb:   VerbChangePeer,
-		Region: leader.id,
-		Store:  leader.p.id,
-		What:   what,
-		Value:  peer.ID,
-		To:     peer.StoreID,
-	})
 }
 
 // diskFault damages or heals disks. Only a minority of the stores may lose a disk permanently.
@@ -545,13 +435,14 @@ func (c *Cluster) diskFault(p *process) {
 			corrupted++
 		}
 	}
+	mayFlip := !p.corrupted && 2*(corrupted+1) < c.opts.Stores
 	switch n := c.rnd.IntN(6); {
-	case n == 0 && !p.corrupted && 2*(corrupted+1) < c.opts.Stores:
-		c.do(Decision{Verb: VerbFlip, Store: p.id, What: c.eitherDisk()})
+	case n == 0 && mayFlip:
+		c.do(Decision{Verb: VerbFlip, Store: p.id, What: c.randomDisk()})
 	case n < 3:
-		c.do(Decision{Verb: VerbDisk, Store: p.id, What: c.eitherDisk(), Where: "failing"})
+		c.do(Decision{Verb: VerbDisk, Store: p.id, What: c.randomDisk(), Where: "failing"})
 	case n < 4:
-		c.do(Decision{Verb: VerbDisk, Store: p.id, What: c.eitherDisk(), Where: "full"})
+		c.do(Decision{Verb: VerbDisk, Store: p.id, What: c.randomDisk(), Where: "full"})
 	default:
 		for _, q := range c.processes {
 			c.do(Decision{Verb: VerbDisk, Store: q.id, What: "log", Where: "healthy"})

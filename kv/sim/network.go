@@ -3,16 +3,10 @@
 package sim
 
 import (
-	"errors"
-	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/raftstore/store"
-	"tinykv/kv/region"
-	"tinykv/raft"
 	"tinykv/raft/rafttest"
 )
 
@@ -22,7 +16,7 @@ type network struct {
 
 	c      *Cluster
 	stores int
-	links  []link // from*stores+to, both starting at 0
+	links  []link // one for each ordered pair of stores
 
 	lossPerMille      int
 	duplicatePerMille int
@@ -50,7 +44,8 @@ func (w *network) change(d *Decision) {
 		w.link(d.Store, d.To).delay = d.For
 	case VerbHeal:
 		for i := range w.links {
-			w.links[i].cut, w.links[i].delay = false, 0
+			w.links[i].cut = false
+			w.links[i].delay = 0
 		}
 	case VerbNetwork:
 		w.lossPerMille = d.Keys[0]
@@ -85,34 +80,36 @@ func (w *network) transmit(p *process, m *replica.Message) {
 	l := w.link(p.id, target.id)
 	l.sent++
 	chance := c.draw(drawMessage, p.id, target.id, l.sent)
-	if l.cut || int(chance%1000) < w.lossPerMille {
+	if l.cut || chance.below(1000) < w.lossPerMille {
 		c.cover("message lost")
-		if chance>>40%4 == 0 { // the sender may notice
+		if chance.skip(40).oneIn(4) { // the sender may notice
 			p.Receive(store.Unreachable{StoreID: target.id})
 		}
 		return
 	}
 	delay := l.delay + target.heldFor(holdMessages, m.RegionID)
 	c.at(c.now+delay+w.latency(chance), event{kind: evDeliver, process: target, message: m})
-	if chance /= 1000; int(chance%1000) < w.duplicatePerMille {
+	chance /= 1000 // the last three digits have decided about the loss
+	if chance.below(1000) < w.duplicatePerMille {
 		c.cover("message duplicated")
-		c.at(c.now+delay+w.latency(chance*7+3), event{kind: evDeliver, process: target, message: m})
+		secondLatency := w.latency(chance*7 + 3) // any other number would do
+		c.at(c.now+delay+secondLatency, event{kind: evDeliver, process: target, message: m})
 	}
 }
 
 // latency returns how long a message takes: a fraction of a tick, or for some messages up to 300
 // ticks.
-func (w *network) latency(chance uint64) time.Duration {
+func (w *network) latency(chance randomBits) time.Duration {
 	if m := w.c.meter; m != nil {
 		return m.RoundTrip / 2
 	}
-	if int(chance>>20%1000) < w.delayPerMille {
-		if chance>>40%50 == 0 {
-			return time.Duration(chance >> 10 % uint64(300*tick))
+	if chance.skip(20).below(1000) < w.delayPerMille {
+		if chance.skip(40).oneIn(50) {
+			return chance.skip(10).upTo(300 * tick)
 		}
-		return time.Duration(chance >> 10 % uint64(30*tick))
+		return chance.skip(10).upTo(30 * tick)
 	}
-	return 100*time.Microsecond + time.Duration(chance>>10%uint64(3*time.Millisecond))
+	return 100*time.Microsecond + chance.skip(10).upTo(3*time.Millisecond)
 }
 
 // deliver passes a message to its store.
@@ -144,84 +141,5 @@ func (w *network) toClient(id uint64) (delay time.Duration, lost bool) {
 // less to check.
 func (w *network) clientLink(purpose uint64, id uint64) (time.Duration, bool) {
 	chance := w.c.draw(purpose, id)
-	return w.latency(chance), int(chance%1000)*8 < w.lossPerMille
-}
-
-// forgeMessage delivers a changed copy of the last message, which no correct store would send. It
-// must have no effect.
-func (c *Cluster) forgeMessage(p *process, what string) {
-	if name, ok := strings.CutPrefix(what, "snapshot-"); ok {
-		p.forgeSnapshot(name)
-		return
-	}
-	if p.lastMessage == nil {
-		return
-	}
-	m := *p.lastMessage
-	switch what {
-	case "region":
-		m.RegionID = 99_999
-		m.Raft.Type = raft.MsgAppResp
-	case "store":
-		m.To.StoreID++
-	case "peer":
-		m.From.ID, m.Raft.From = 12345, 12345
-		m.Raft.Type = raft.MsgAppResp
-	case "term":
-		m.Raft.Term += 1 << 40
-	case "index":
-		m.Raft.Type = raft.MsgAppResp
-		m.Raft.Index += 1 << 40
-		m.Raft.Entries = nil
-	case "addressee":
-		m.To.ID, m.Raft.To = m.To.ID+1000, m.Raft.To+1000
-		m.Raft.Type = raft.MsgAppResp
-	}
-	c.cover("forged message")
-	c.deliver(p, &m)
-}
-
-// forgedName is the prefix of the files of forged snapshots.
-const forgedName = "forged"
-
-// forgeSnapshot delivers a snapshot that seems to be newer than the store's data, but is invalid.
-// The store must discard it.
-func (p *process) forgeSnapshot(what string) {
-	if p.lastHeader.RegionID == 0 {
-		return
-	}
-	h := p.lastHeader
-	h.Position.Index += 1000
-	switch what {
-	case "cluster":
-		h.ClusterID++
-	case "store":
-		h.To.StoreID++
-	case "region":
-		h.Region.ID++
-	case "epoch":
-		known := p.replica(h.RegionID).view
-		if known.Peer != h.To || known.Region.Epoch.ConfVer == 0 {
-			return // this store knows no epoch that could make the snapshot stale
-		}
-		h.Region.Epoch = known.Region.Epoch
-		h.Region.Epoch.ConfVer--
-	case "members":
-		h.ConfState.Voters = append(slices.Clone(h.ConfState.Voters), 54321)
-	case "peers":
-		h.Region.Peers = slices.DeleteFunc(slices.Clone(h.Region.Peers), func(m region.Peer) bool { return m == h.To })
-	case "range":
-		h.Region.Range = region.Range{Start: []byte("b"), End: []byte("a")}
-	}
-	p.forged++
-	name := fmt.Sprintf("%s-%s-%d-%d", forgedName, what, p.incarnation, p.forged)
-	w, err := p.Snapshots.Create(name)
-	if err == nil {
-		_, err = w.Write([]byte("forged"))
-	}
-	if err = errors.Join(err, w.Commit()); err != nil {
-		p.c.fail("disk", "store %d: snapshot file %s: %v", p.id, name, err)
-	}
-	p.c.cover("forged snapshot")
-	p.Receive(store.SnapshotReceived{Header: h, File: name})
+	return w.latency(chance), chance.below(1000)*8 < w.lossPerMille
 }

@@ -15,16 +15,17 @@ import (
 // Options configure a run. The zero value of each is a good default; everything else depends on the
 // seed.
 type Options struct {
-	Stores      int // with a peer of each region at the start; default 3
-	SpareStores int // without peers at the start. If there are any, peers are added, removed and moved
-	Regions     int // that cover the key space at the start; default 2
-	// regions are split until there are this many, and merged; default: Regions, which stay as they
-	// are
-	MaxRegions  int
-	Clients     int   // that work concurrently; default 4
+	// Stores have a peer of each region at the start; default 3. SpareStores have none. If there
+	// are spare stores, peers are added, removed and moved.
+	Stores, SpareStores int
+	// Regions is the number of regions at the start; default 2. If MaxRegions is greater, regions
+	// are split until there are that many, and merged.
+	Regions, MaxRegions int
+
+	Clients     int   // the clients that make raw calls concurrently; default 4
 	Transactors int   // more clients, which run transactions on keys of their own
-	Keys        int   // shared by the clients; default 4, and a pair of keys that is written and read together
-	Ticks       int64 // length of the phase with faults, in ticks of 100 ms; default 400
+	Keys        int   // the keys that the clients share, besides the pair (keys.go); default 4
+	Ticks       int64 // the length of the phase with faults, in ticks of 100 ms; default 400
 
 	FollowerReaders int  // this many of the clients read from any replica
 	CollectGarbage  bool // one more client collects the garbage of transactions
@@ -61,8 +62,14 @@ func (c *Cluster) switches() (asyncApply, asyncLogWrites bool) {
 	if m := c.meter; m != nil {
 		return m.AsyncApply, m.AsyncLogWrites
 	}
-	on := func(s Switch, bit uint64) bool { return s == On || s == BySeed && c.seed&bit != 0 }
-	return on(c.opts.AsyncApply, 1), on(c.opts.AsyncLogWrites, 2)
+	return c.opts.AsyncApply.isOn(c.seed&1 != 0), c.opts.AsyncLogWrites.isOn(c.seed&2 != 0)
+}
+
+func (s Switch) isOn(bySeed bool) bool {
+	if s == BySeed {
+		return bySeed
+	}
+	return s == On
 }
 
 // Bias is a kind of fault that occurs more often than others.
@@ -106,10 +113,10 @@ type Result struct {
 
 // Counts are totals of all stores.
 type Counts struct {
-	Writes, Reads int // that succeeded
+	Writes, Reads int // calls that succeeded
 	Unknown       int // writes with an unknown outcome
-	Messages      int // between stores
-	Entries       int // in these messages
+	Messages      int // messages between stores
+	Entries       int // entries in these messages
 	LogWrites     int
 	LogSyncs      int
 	DataWrites    int

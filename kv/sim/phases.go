@@ -23,24 +23,29 @@ func (c *Cluster) decideLiveness() {
 	if c.idle {
 		c.idle = false
 		c.powerFailure()
-	} else if c.opts.Bias == BiasOneStore && c.rnd.IntN(3) == 0 {
-		c.idle = true
-		c.do(Decision{Verb: VerbHeal})
-		if leader := c.leader(c.randomRegion()); leader != nil {
-			c.changePeer(leader, "remove", choose(c, leader.view.Region.Peers...))
-		}
-		c.at(c.now+60*tick, event{kind: evLiveness})
+	} else if c.opts.Bias == BiasOneStore && c.oneIn(3) {
+		c.removeAndIdle()
 		return
 	}
 	down := []int{}
 	left := (len(c.processes) - 1) / 2
 	for _, i := range c.rnd.Perm(len(c.processes)) {
-		if left > 0 && c.rnd.IntN(3) > 0 {
+		if left > 0 && !c.oneIn(3) {
 			down = append(down, i+1)
 			left--
 		}
 	}
 	c.do(Decision{Verb: VerbLiveness, Keys: down})
+}
+
+// removeAndIdle removes a peer, and postpones the end of the faults while nothing else happens.
+func (c *Cluster) removeAndIdle() {
+	c.idle = true
+	c.do(Decision{Verb: VerbHeal})
+	if leader := c.leader(c.randomRegion()); leader != nil {
+		c.changePeer(leader, "remove", choose(c, leader.view.Region.Peers...))
+	}
+	c.at(c.now+60*tick, event{kind: evLiveness})
 }
 
 // restoreMajorities starts stores that were to stay down, until each region has a majority.
@@ -218,7 +223,8 @@ func (p *process) unconverged() string {
 	case !p.Running():
 		return "is down"
 	case len(p.waiting) > 0:
-		return "has not answered " + p.c.describeCall(p.waiting[slices.Min(slices.Collect(maps.Keys(p.waiting)))])
+		oldest := slices.Min(slices.Collect(maps.Keys(p.waiting)))
+		return "has not answered " + p.c.describeCall(p.waiting[oldest])
 	case len(p.streams) > 0:
 		return "transfers a snapshot"
 	case p.InTurn() || len(p.Inbox) > 0 || p.openJobs > 0:
@@ -275,9 +281,9 @@ func (r *replicaState) maxLogLength() uint64 {
 }
 
 func (r *replicaState) caughtUp(leader *replicaState) bool {
-	return r.exists && !r.view.Installing && r.applied == leader.applied &&
-		r.view.Region.Epoch == leader.view.Region.Epoch &&
-		leader.view.Last == leader.applied
+	sameState := r.applied == leader.applied && r.view.Region.Epoch == leader.view.Region.Epoch
+	leaderIsDone := leader.view.Last == leader.applied
+	return r.exists && !r.view.Installing && sameState && leaderIsDone
 }
 
 // finalRead reads a key through the leader when the cluster is idle. It must see every acknowledged
@@ -317,6 +323,10 @@ func (c *Cluster) checkEnd() {
 			p.checkSnapshotsClosed()
 		}
 	}
+	c.checkLinearizable()
+}
+
+func (c *Cluster) checkLinearizable() {
 	key, result := c.history.check()
 	if result == porcupine.Ok {
 		return
@@ -326,8 +336,7 @@ func (c *Cluster) checkEnd() {
 	}
 	if result == porcupine.Unknown {
 		c.fail("history-undecided", "the checker could not decide in %v whether the history of %s is linearizable",
-			checkLimit,
-			c.keyName(key))
+			checkLimit, c.keyName(key))
 	}
 	c.fail("linearizable",
 		"no order of the calls on %s explains their results; the history page shows the longest prefix",

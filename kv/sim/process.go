@@ -45,13 +45,13 @@ type process struct {
 // volatile is the state of a process that belongs to one incarnation.
 type volatile struct {
 	pairs    regionmodel.Pairs // the pairs in Data, except for what is being installed
-	released []released        // since the start of the last sync that has ended
+	released []released        // the ranges given up since the start of the last finished sync
 
 	clockSetAt time.Duration // when drift last changed; the clock showed clockBase then
 	clockBase  time.Duration
 	drift      int64 // the drift of the clock, in millionths
 
-	maxEvents   int           // that one turn takes out of the inbox
+	maxEvents   int           // how many events one turn takes out of the inbox
 	eagerInbox  bool          // the store receives events while the effects of a turn are carried out
 	preempted   bool          // the loop is delayed between effects now and then
 	preemptions uint64        // how often preemption was drawn
@@ -77,7 +77,7 @@ type volatile struct {
 	forged      int
 	staleCheck  store.StaleCheck
 	streams     []*stream // from and to this process
-	discards    uint64    // that were started
+	discards    uint64    // counts the discards that were started
 	openJobs    int       // the asynchronous writes and discards that are in progress
 }
 
@@ -89,12 +89,13 @@ func newProcess(c *Cluster, id uint64) *process {
 		Regions:    c.initialRegions(),
 		LogDisk:    p.log.mem,
 		DataDisk:   p.data.mem,
-		Snapshots:  snapshot.NewMemory(rand.New(rand.NewPCG(c.draw(drawChunk, id), id))),
+		Snapshots:  snapshot.NewMemory(rand.New(rand.NewPCG(uint64(c.draw(drawChunk, id)), id))),
 		CacheBytes: c.cacheBytes(p),
 		Configure:  p.configure,
 	}
 	// Eight consecutive seeds have all combinations of the two logs with the two switches.
-	if c.opts.OtherLog != nil && (c.seed^c.seed>>2)&1 == 1 {
+	bit0, bit2 := c.seed&1, c.seed>>2&1
+	if c.opts.OtherLog != nil && bit0 != bit2 {
 		c.cover("other log")
 		machine.OtherLog = c.opts.OtherLog()
 	}
@@ -168,22 +169,12 @@ func (c *Cluster) hibernateTicks() int {
 
 // coreSource returns the randomness of the store.
 func (p *process) coreSource() rand.Source {
-	src := rand.NewPCG(p.c.draw(drawCore, p.id, uint64(p.incarnation)), p.id)
+	seed := p.c.draw(drawCore, p.id, uint64(p.incarnation))
+	src := rand.NewPCG(uint64(seed), p.id)
 	if o := &p.c.opts; o.Bias == BiasClocks && o.Raft.ReadMode == raft.ReadLease && !o.NoFaults {
 		return oftenLowest{src} // elections start as early as possible
 	}
 	return src
-}
-
-// oftenLowest usually returns the smallest random number.
-type oftenLowest struct{ rand.Source }
-
-// Uint64 implements rand.Source.
-func (s oftenLowest) Uint64() uint64 {
-	if n := s.Source.Uint64(); n%4 == 0 {
-		return n
-	}
-	return 1000 << 32 // package rand maps this to 0 in every small range
 }
 
 // chooseLoop decides how the driver of the store behaves in this incarnation.
@@ -192,11 +183,12 @@ func (p *process) chooseLoop() {
 	if m := p.c.meter; m != nil && m.OneEventPerTurn {
 		p.maxEvents = 1
 	}
-	if chance := p.c.draw(drawLoop, p.id, uint64(p.incarnation)); p.c.faults {
-		p.maxEvents = []int{math.MaxInt, math.MaxInt, 4, 1}[chance%4]
-		p.eagerInbox = chance>>8%2 == 0
-		p.data.slowBuffered = chance>>9%4 == 0
-		p.preempted = chance>>11%2 == 0
+	if p.c.faults {
+		chance := p.c.draw(drawLoop, p.id, uint64(p.incarnation))
+		p.maxEvents = pick(chance, math.MaxInt, math.MaxInt, 4, 1)
+		p.eagerInbox = chance.skip(8).oneIn(2)
+		p.data.slowBuffered = chance.skip(9).oneIn(4)
+		p.preempted = chance.skip(11).oneIn(2)
 	}
 }
 
@@ -213,9 +205,7 @@ func (p *process) startFailed(err error) {
 	default:
 		p.c.fail("restart", "store %d does not start: %v", p.id, err)
 	}
-	if p.c.opts.LogEvents {
-		p.c.logf(p, "does not start: %v", err)
-	}
+	p.c.logf(p, "does not start: %v", err)
 	p.Crash()
 }
 
@@ -230,8 +220,9 @@ const million = 1_000_000
 
 // clusterTime returns the first virtual time at which the process's clock shows local.
 func (p *process) clusterTime(local time.Duration) time.Duration {
-	return p.clockSetAt +
-		((local-p.clockBase)*million+million+time.Duration(p.drift)-1)/time.Duration(million+p.drift) + 1
+	rate := time.Duration(million + p.drift)
+	elapsed := ((local-p.clockBase)*million + rate - 1) / rate // rounded up
+	return p.clockSetAt + elapsed + 1                          // Now rounds down
 }
 
 // Receive adds an event to the inbox. If the loop is idle, it runs at once.
@@ -254,9 +245,9 @@ func (p *process) loopRuns() bool { return p.Running() && !p.paused() && p.c.now
 // stopping reports whether the store stops with the current turn, so it receives no more events.
 func (p *process) stopping() bool { return slices.ContainsFunc(p.Effects, simstore.Is[store.Stopped]) }
 
-// turnAt runs the loop because a tick is due.
-func (p *process) turnAt(now time.Duration) {
-	if p.nextTurn <= now {
+// tickIsDue runs the loop, unless a later event has replaced the one for this tick.
+func (p *process) tickIsDue() {
+	if p.nextTurn <= p.c.now {
 		p.nextTurn = 0
 		p.turn()
 	}
@@ -282,7 +273,7 @@ func (p *process) scheduleTick() {
 	due := max(p.clusterTime(p.Core.NextTick()), p.c.now+1)
 	if p.nextTurn == 0 || due < p.nextTurn {
 		p.nextTurn = due
-		p.c.at(due, event{kind: evTurn, process: p, incarnation: p.incarnation})
+		p.at(due, event{kind: evTurn})
 	}
 }
 
@@ -292,19 +283,20 @@ func (p *process) paused() bool { return p.c.now < p.pausedUntil }
 func (p *process) pause(d time.Duration) {
 	if until := p.c.now + d; until > p.pausedUntil {
 		p.pausedUntil = until
-		p.c.at(until, event{kind: evResume, process: p, incarnation: p.incarnation})
+		p.at(until, event{kind: evResume})
 	}
 }
 
 // stall stops only the loop, now or before an effect. Readers continue.
 func (p *process) stall(before string, d time.Duration) {
 	if before != "" {
-		p.stallBefore, p.stallFor = before, d
+		p.stallBefore = before
+		p.stallFor = d
 		return
 	}
 	if until := p.c.now + d; until > p.stalledUntil {
 		p.stalledUntil = until
-		p.c.at(until, event{kind: evResume, process: p, incarnation: p.incarnation})
+		p.at(until, event{kind: evResume})
 	}
 }
 
@@ -318,7 +310,7 @@ func (p *process) resume() {
 // written partly.
 func (p *process) crash() {
 	c := p.c
-	if p.writing && c.draw(drawDisk, p.id, uint64(p.incarnation))%2 == 0 {
+	if p.writing && c.draw(drawDisk, p.id, uint64(p.incarnation)).oneIn(2) {
 		c.cover("crash within a write")
 		p.TearWrite()
 	}
@@ -350,9 +342,9 @@ func (c *Cluster) restartLater(p *process) {
 		return
 	}
 	chance := c.draw(drawRestart, p.id, uint64(p.incarnation))
-	most := []time.Duration{40 * tick, 40 * tick, 5 * tick, tick / 10}[chance%4]
-	delay := time.Duration(chance >> 8 % uint64(most))
-	c.at(c.now+delay, event{kind: evRestart, process: p, incarnation: p.incarnation})
+	most := pick(chance, 40*tick, 40*tick, 5*tick, tick/10)
+	delay := chance.skip(8).upTo(most)
+	p.at(c.now+delay, event{kind: evRestart})
 }
 
 // flip flips a bit on a disk, whether or not the process runs.

@@ -58,11 +58,6 @@ func (c *Cluster) readable(e *raft.Entry) raft.Entry {
 	return readable
 }
 
-func (c *Cluster) describeEntry(e *raft.Entry) string {
-	readable := c.readable(e)
-	return rafttest.FormatEntry(&readable)
-}
-
 // describeCall formats an attempt: "call 7, request 40: put key01, the pair = v17".
 func (c *Cluster) describeCall(a *attempt) string {
 	if a.call == nil {
@@ -75,8 +70,10 @@ func (c *Cluster) describeCall(a *attempt) string {
 	if a.call.kind == callPut || a.call.kind == callSwap {
 		s += " = " + valueName(a.value)
 	}
+	if !a.call.done {
+		return s
+	}
 	switch {
-	case !a.call.done:
 	case a.call.unknown:
 		s += ": unknown"
 	case a.call.err != nil:
@@ -89,8 +86,7 @@ func (c *Cluster) describeCall(a *attempt) string {
 
 func describeView(v *replica.View) string {
 	s := fmt.Sprintf("t%d, applied %d, log %d to %d, leader on store %d",
-		v.Term, v.Applied.Index, v.Truncated.Index+1, v.Last,
-		v.Leader.StoreID)
+		v.Term, v.Applied.Index, v.Truncated.Index+1, v.Last, v.Leader.StoreID)
 	if v.LeaseUntil > 0 {
 		s += fmt.Sprintf(", lease to %.2f", ticks(v.LeaseUntil))
 	}
@@ -147,7 +143,10 @@ func (c *Cluster) annotate(format string, args ...any) {
 	if !c.opts.Record {
 		return
 	}
-	c.history.notes = append(c.history.notes,
-		porcupine.Annotation{Tag: "stores", Start: int64(c.now), End: int64(c.now),
-			Description: fmt.Sprintf(format, args...)})
+	c.history.notes = append(c.history.notes, porcupine.Annotation{
+		Tag:         "stores",
+		Start:       int64(c.now),
+		End:         int64(c.now),
+		Description: fmt.Sprintf(format, args...),
+	})
 }

@@ -21,6 +21,7 @@ import (
 	"tinykv/scheduler/tso"
 )
 
+// scheduler is the scheduler of a run. It is always up, but its leader may change.
 type scheduler struct {
 	*cluster.Cluster
 	c       *Cluster
@@ -54,7 +55,8 @@ func newScheduler(c *Cluster) scheduler {
 	if err != nil {
 		panic(err)
 	}
-	options := balance.Options{Replicas: (o.Stores - 1) | 1, DownAfter: time.Minute, SplitMergeInterval: time.Minute}
+	replicas := (o.Stores - 1) | 1 // the greatest odd number up to Stores
+	options := balance.Options{Replicas: replicas, DownAfter: time.Minute, SplitMergeInterval: time.Minute}
 	if o.MaxRegions > o.Regions && (o.Bias == BiasAll || o.Bias == BiasOneStore) {
 		options.MaxMergeMiB = 2 * keyMiB
 	}
@@ -106,12 +108,12 @@ func (s *scheduler) timestamp() (ts uint64) {
 }
 
 // changeLeader lets another scheduler lead, whose clock is different.
-func (s *scheduler) changeLeader(chance uint64) {
+func (s *scheduler) changeLeader(chance randomBits) {
 	s.c.cover("scheduler changes")
 	s.oracle = tso.New(s.savedBound, tso.Options{})
 	s.clock = tso.Clock{}
 	s.clock.Advance(s.savedBound, s.c.now.Milliseconds())
-	s.clockOffset = time.Duration(chance%uint64(20*tick)) - 10*tick
+	s.clockOffset = chance.upTo(20*tick) - 10*tick
 }
 
 // newIDs returns the first of n new ids.
@@ -123,15 +125,16 @@ func (s *scheduler) newIDs(n int) uint64 {
 // report sends the reports of all stores and leaders.
 func (c *Cluster) report() {
 	s := &c.scheduler
-	if chance := c.draw(drawScheduler, uint64(c.now/(reportTicks*tick))); c.faults && chance%8 == 0 {
-		s.changeLeader(chance >> 8)
+	round := uint64(c.now / (reportTicks * tick))
+	if chance := c.draw(drawScheduler, round); c.faults && chance.oneIn(8) {
+		s.changeLeader(chance.skip(8))
 	}
 	for _, p := range c.processes {
 		if !p.Running() || p.paused() {
 			continue
 		}
-		_ = s.StoreHeartbeat(cluster.StoreStats{StoreID: p.id, Capacity: 1 << 40, Available: 1 << 39},
-			s.balancerMillis())
+		stats := cluster.StoreStats{StoreID: p.id, Capacity: 1 << 40, Available: 1 << 39}
+		_ = s.StoreHeartbeat(stats, s.balancerMillis())
 		for _, r := range p.replicas {
 			r.report()
 		}
@@ -161,7 +164,8 @@ func (r *replicaState) report() {
 }
 
 func (c *Cluster) receiveReport(info *cluster.RegionInfo) {
-	switch _, err := c.scheduler.RegionHeartbeat(*info); {
+	_, err := c.scheduler.RegionHeartbeat(*info)
+	switch {
 	case errors.Is(err, cluster.ErrInvalid):
 		c.fail("epoch", "the scheduler refuses a report: %v", err)
 	case err == nil:

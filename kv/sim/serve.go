@@ -31,7 +31,8 @@ func (c *Cluster) receiveRequest(a *attempt) {
 		return
 	}
 	p.waiting[a.id] = a
-	if a.reads = a.call.kind == callGet || a.call.kind == callSwap || a.call.kind == callCommand; a.reads {
+	a.reads = a.call.kind == callGet || a.call.kind == callSwap || a.call.kind == callCommand
+	if a.reads {
 		p.read(a)
 		return
 	}
@@ -70,8 +71,8 @@ func (p *process) latch(a *attempt) bool {
 	}
 	for _, other := range p.latched {
 		swap := a.call.kind == callSwap || other.call.kind == callSwap
-		if swap &&
-			slices.ContainsFunc(a.call.keys, func(key int) bool { return slices.Contains(other.call.keys, key) }) {
+		isShared := func(key int) bool { return slices.Contains(other.call.keys, key) }
+		if swap && slices.ContainsFunc(a.call.keys, isShared) {
 			p.c.cover("latched key")
 			return false
 		}
@@ -83,7 +84,7 @@ func (p *process) latch(a *attempt) bool {
 // unlatch releases the keys when the outcome of the write is known, or when this store can't learn
 // it.
 func (p *process) unlatch(a *attempt) {
-	p.latched = slices.DeleteFunc(p.latched, func(other *attempt) bool { return other == a })
+	p.latched = removed(p.latched, a)
 	if a.call != nil && a.call.command != nil {
 		a.call.command.release()
 	}
@@ -109,8 +110,9 @@ func (c *Cluster) batch(a *attempt) *engine.Batch {
 	}
 	b := new(engine.Batch)
 	if a.call.kind == callDeleteRange {
-		last := a.call.keys[len(a.call.keys)-1]
-		b.DeleteRange(engine.Raw, c.keyspace.name(a.call.keys[0]), append(slices.Clone(c.keyspace.name(last)), 0))
+		first := c.keyspace.name(a.call.keys[0])
+		last := c.keyspace.name(a.call.keys[len(a.call.keys)-1])
+		b.DeleteRange(engine.Raw, first, slices.Concat(last, []byte{0}))
 		return b
 	}
 	for _, key := range a.call.keys {
@@ -135,30 +137,36 @@ func (p *process) cancel(a *attempt) {
 
 // read serves a read with the lease that the store has published, or passes it to the store.
 func (p *process) read(a *attempt) {
-	if p.mayServeLeaseRead(a) {
-		a.leaseView = p.replica(a.region).view
-		chance := p.c.draw(drawLeaseRead, a.id)
-		if most := leaseReadDelays[chance%uint64(len(leaseReadDelays))]; most > 0 && p.c.meter == nil {
-			a.atServer = true
-			delay := time.Duration(chance >> 8 % uint64(most))
-			p.c.at(p.c.now+delay, event{kind: evLeaseRead, process: p, incarnation: p.incarnation, attempt: a})
-			return
-		}
+	if !p.mayServeLeaseRead(a) {
+		p.readInLoop(a)
+		return
+	}
+	a.leaseView = p.replica(a.region).view
+	chance := p.c.draw(drawLeaseRead, a.id)
+	most := pick(chance, leaseReadDelays[:]...)
+	if most == 0 || p.c.meter != nil {
 		p.leaseRead(a)
 		return
 	}
+	a.atServer = true
+	p.at(p.c.now+chance.skip(8).upTo(most), event{kind: evLeaseRead, attempt: a})
+}
+
+func (p *process) readInLoop(a *attempt) {
 	p.Receive(store.Read{ID: a.id, RequestContext: a.context(), AnyReplica: a.anyReplica()})
 }
 
-// leaseReadDelays are the maximum times between the check of the lease and the read.
+// leaseReadDelays are the maximum times between the check of the lease and the read. Most are 0.
 var leaseReadDelays = [16]time.Duration{tick, tick, 40 * tick}
 
 // mayServeLeaseRead reports whether the published view allows a read without the store's loop. Some
 // readers use the loop nevertheless.
 func (p *process) mayServeLeaseRead(a *attempt) bool {
 	v := p.replica(a.region).published()
-	return v != nil && v.Serves(a.context(), clusterID, 0, p.Now()) && !p.paused() &&
-		(p.c.meter != nil || p.c.draw(drawLeaseRead, a.id, 1)%4 > 0)
+	if v == nil || p.paused() || !v.Serves(a.context(), clusterID, 0, p.Now()) {
+		return false
+	}
+	return p.c.meter != nil || !p.c.draw(drawLeaseRead, a.id, 1).oneIn(4)
 }
 
 // leaseRead takes the engine snapshot of a lease read, perhaps some time after the lease was
@@ -171,7 +179,7 @@ func (p *process) leaseRead(a *attempt) {
 	snap := p.dataSnapshot()
 	if !a.leaseView.Unchanged(p.replica(a.region).published()) {
 		snap.Close()
-		p.Receive(store.Read{ID: a.id, RequestContext: a.context(), AnyReplica: a.anyReplica()})
+		p.readInLoop(a)
 		return
 	}
 	delete(p.waiting, a.id)
@@ -201,22 +209,22 @@ func (p *process) afterRead(a *attempt, r reply) {
 	a.id = p.c.requests
 	p.waiting[a.id] = a
 	chance := p.c.draw(drawSwap, a.id)
-	if chance%4 > 0 || p.c.meter != nil {
+	if !chance.oneIn(4) || p.c.meter != nil {
 		p.write(a)
 		return
 	}
 	a.atServer = true
-	delay := time.Duration(chance >> 8 % uint64(30*tick))
-	p.c.at(p.c.now+delay, event{kind: evSwapWrite, process: p, incarnation: p.incarnation, attempt: a})
+	delay := chance.skip(8).upTo(30 * tick)
+	p.at(p.c.now+delay, event{kind: evSwapWrite, attempt: a})
 }
 
 // swapWrite writes for a swap or a command some time after its read. Another store may have become
 // leader since. The server stops if the client has given up.
 func (p *process) swapWrite(a *attempt) {
-	switch {
-	case p.waiting[a.id] != a:
+	if p.waiting[a.id] != a {
 		return
-	case a.call.done:
+	}
+	if a.call.done {
 		delete(p.waiting, a.id)
 		p.unlatch(a)
 		return
@@ -233,15 +241,7 @@ func (p *process) serve(snap engine.Snapshot, a *attempt) reply {
 	}
 	var r reply
 	for _, key := range a.call.keys {
-		n, err := p.get(snap, key, 0)
-		if key == pairKey && err == nil {
-			var second uint32
-			if second, err = p.get(snap, key, 1); second != n && err == nil {
-				p.c.fail("atomic-batch",
-					"store %d: the two keys of the pair contain %s and %s, but they are always written together",
-					p.id, valueName(n), valueName(second))
-			}
-		}
+		n, err := p.get(snap, key)
 		if err != nil {
 			p.c.cover("corrupt value found")
 			p.FailLater(err)
@@ -255,8 +255,23 @@ func (p *process) serve(snap engine.Snapshot, a *attempt) reply {
 	return r
 }
 
-func (p *process) get(snap engine.Snapshot, key, place int) (uint32, error) {
-	at := p.c.keyspace.places(key)[place]
+// get returns the number of a key's value. The two halves of the pair must have the same one.
+func (p *process) get(snap engine.Snapshot, key int) (uint32, error) {
+	places := p.c.keyspace.places(key)
+	n, err := p.getAt(snap, places[0])
+	if key != pairKey || err != nil {
+		return n, err
+	}
+	second, err := p.getAt(snap, places[1])
+	if err == nil && second != n {
+		p.c.fail("atomic-batch",
+			"store %d: the two keys of the pair contain %s and %s, but they are always written together",
+			p.id, valueName(n), valueName(second))
+	}
+	return n, err
+}
+
+func (p *process) getAt(snap engine.Snapshot, at place) (uint32, error) {
 	b, err := snap.Get(at.cf, at.key)
 	switch {
 	case errors.Is(err, engine.ErrNotFound):

@@ -128,19 +128,23 @@ func (p *process) logStates() {
 // describeState returns the state of a replica; "" if the store has never had it. The log of a
 // store that is down is not shown.
 func (r *replicaState) describeState() string {
-	role := "down"
-	if r.p.Running() {
-		role = "absent"
-		if log, exists, err := r.p.Log.State(r.id); exists && err == nil {
-			role = "non-leader"
-			if r.view.Leads() && r.view.Term == log.Hard.Term {
-				role = "leader"
-			}
-			return rafttest.FormatState(role, log.Hard.Term, max(log.Hard.Commit, r.applied),
-				log.Truncated.Index+1, log.Last.Index,
-				func(index uint64) (uint64, error) { return r.p.Log.Term(r.id, index) })
-		}
+	if !r.p.Running() {
+		return r.describeWithoutLog("down")
 	}
+	log, exists, err := r.p.Log.State(r.id)
+	if !exists || err != nil {
+		return r.describeWithoutLog("absent")
+	}
+	role := "non-leader"
+	if r.view.Leads() && r.view.Term == log.Hard.Term {
+		role = "leader"
+	}
+	commit := max(log.Hard.Commit, r.applied)
+	termAt := func(index uint64) (uint64, error) { return r.p.Log.Term(r.id, index) }
+	return rafttest.FormatState(role, log.Hard.Term, commit, log.Truncated.Index+1, log.Last.Index, termAt)
+}
+
+func (r *replicaState) describeWithoutLog(role string) string {
 	if r.p.c.states[r] == "" {
 		return ""
 	}

@@ -41,7 +41,7 @@ func (p *process) StartStream(ends *simstore.Stream) {
 }
 
 // chance returns a random number for each chunk.
-func (s *stream) chance() uint64 { return s.c.draw(drawChunk, s.number, s.chunks) }
+func (s *stream) chance() randomBits { return s.c.draw(drawChunk, s.number, s.chunks) }
 
 func (s *stream) delay() time.Duration { return s.c.network.latency(s.chance()) }
 
@@ -63,7 +63,7 @@ func (s *stream) step() {
 	}
 	s.chunks++
 	chance := s.chance()
-	lost := int(chance%1000)*4 < s.c.network.lossPerMille
+	lost := chance.below(1000)*4 < s.c.network.lossPerMille
 	if lost || s.c.network.link(s.from.id, s.to.id).cut || !s.to.Running() {
 		s.c.cover("stream broken")
 		s.end(false)
@@ -72,9 +72,10 @@ func (s *stream) step() {
 	if !slices.Contains(s.to.streams, s) {
 		s.to.streams = append(s.to.streams, s)
 	}
-	damaged := s.c.faults && chance>>50%200 == 0
+	damaged := s.c.faults && chance.skip(50).oneIn(200)
 	if damaged {
-		chunk[chance%uint64(len(chunk))] ^= 1 << (chance >> 20 % 8)
+		bit := chance.skip(20).below(8)
+		chunk[chance.below(len(chunk))] ^= 1 << bit
 	}
 	s.to.later(s.delay(), &chunkDelivery{stream: s, chunk: chunk, damaged: damaged})
 }
@@ -114,13 +115,13 @@ func (s *stream) complete(received *store.SnapshotReceived) {
 	s.to.lastHeader = received.Header
 	s.to.forgetStream(s)
 	chance := s.chance()
-	if s.c.faults && !s.resent && chance>>30%8 == 0 {
+	if s.c.faults && !s.resent && chance.skip(30).oneIn(8) {
 		s.c.cover("snapshot sent twice")
 		s.resent = true
 		s.Open(s.to.Store, chunkBytes)
-		s.from.later(upTo(20*tick, chance), s)
+		s.from.later(chance.upTo(20*tick), s)
 	} else {
-		responseLost := s.c.faults && chance>>40%8 == 0
+		responseLost := s.c.faults && chance.skip(40).oneIn(8)
 		s.end(!responseLost)
 	}
 	s.to.Receive(*received)
@@ -133,9 +134,7 @@ func (s *stream) end(ok bool) {
 	s.End(ok)
 }
 
-func (p *process) forgetStream(s *stream) {
-	p.streams = slices.DeleteFunc(p.streams, func(other *stream) bool { return other == s })
-}
+func (p *process) forgetStream(s *stream) { p.streams = removed(p.streams, s) }
 
 // breakStreams breaks all streams from and to a process that has ended.
 func (p *process) breakStreams() {

@@ -10,7 +10,6 @@ package sim
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
 	"tinykv/kv/raftstore/replica"
@@ -37,14 +36,9 @@ var aimedFaults = []func(*Cluster, *process){
 	(*Cluster).crashVictim,
 	(*Cluster).isolateVictim,
 	func(c *Cluster, p *process) { c.transferTo(c.randomRegion(), p) },
-	func(c *Cluster, p *process) {
-		c.do(Decision{Verb: VerbDisk, Store: p.id, What: c.eitherDisk(), Where: c.either("slow", "healthy")})
-	},
+	func(c *Cluster, p *process) { c.changeDisk(p, "slow", "healthy") },
 	func(c *Cluster, p *process) { c.anyFault(p, c.randomRegion()) },
 }
-
-// choose returns one of the choices.
-func choose[T any](c *Cluster, choices ...T) T { return choices[c.rnd.IntN(len(choices))] }
 
 // drawSwarm chooses the victim, the faults, and how small the limits are that Options leaves open.
 func (c *Cluster) drawSwarm() {
@@ -62,9 +56,13 @@ func (c *Cluster) drawSwarm() {
 			}
 		}
 	}
-	c.swarm, c.scheduler.patrols = s, c.rnd.IntN(6) == 0
+	c.swarm = s
+	c.scheduler.patrols = c.oneIn(6)
+	c.drawSwarmLimits(&o.Limits, &o.Raft)
+}
 
-	l, r := &o.Limits, &o.Raft
+// drawSwarmLimits chooses the fields that are zero. If it chooses 0, the field gets its default.
+func (c *Cluster) drawSwarmLimits(l *replica.Limits, r *raft.Config) {
 	l.CompactEntries = cmp.Or(l.CompactEntries, choose[uint64](c, 3, 10, 100, 1000))
 	l.MaxLagEntries = cmp.Or(l.MaxLagEntries, l.CompactEntries*choose[uint64](c, 1, 2, 20))
 	l.MaxSnapshots = cmp.Or(l.MaxSnapshots, choose(c, 0, 0, 1, 16))
@@ -87,16 +85,18 @@ func (c *Cluster) aimedFault() {
 	case 4:
 		c.moveOffOrBack(p)
 	case 5:
-		if c.do(Decision{Verb: VerbHeal}); c.scheduler.patrols {
+		c.do(Decision{Verb: VerbHeal})
+		if c.scheduler.patrols {
 			c.orderMove(c.randomRegion())
 		}
 	}
-	if c.rnd.IntN(3) == 0 {
-		choose(c, c.swarm.faults...)(c, p)
+	if c.oneIn(3) {
+		fault := choose(c, c.swarm.faults...)
+		fault(c, p)
 	}
 }
 
-// laggingRegion returns a random region, and prefers those that the victim has not got yet. A
+// laggingRegion returns a random region, and prefers regions that the victim has not got yet. A
 // change is most interesting there.
 func (c *Cluster) laggingRegion() (id uint64) {
 	for range 3 {
@@ -116,8 +116,7 @@ func (c *Cluster) splitOnce() {
 		return
 	}
 	if keys := c.keyspace.in(leader.view.Region.Range); len(keys) > 1 {
-		c.do(Decision{Verb: VerbSplit, Region: leader.id, Store: leader.p.id, Keys: []int{choose(c, keys[1:]...)},
-			Value: c.scheduler.newIDs(idsPerRegion)})
+		c.splitAt(leader, []int{choose(c, keys[1:]...)})
 	}
 }
 
@@ -128,9 +127,13 @@ func (c *Cluster) mergeNeighbours() {
 	if n < 2 || c.rnd.IntN(c.opts.MaxRegions) >= n {
 		return
 	}
-	i, side := c.rnd.IntN(n-1), c.rnd.IntN(2)
-	source := c.leader(c.model.Live[i+side].ID)
-	target := c.model.Live[i+1-side].Last().Region
+	left := c.rnd.IntN(n - 1)
+	from, into := c.model.Live[left], c.model.Live[left+1]
+	if !c.oneIn(2) {
+		from, into = into, from
+	}
+	source := c.leader(from.ID)
+	target := into.Last()
 	if source == nil {
 		return
 	}
@@ -149,11 +152,11 @@ func (c *Cluster) holdFor(p *process, what string, regionID uint64) {
 }
 
 func (c *Cluster) crashVictim(p *process) {
-	if c.rnd.IntN(2) == 0 {
+	if c.oneIn(2) {
 		c.do(Decision{Verb: VerbCrash, Store: p.id})
 		return
 	}
-	c.crashAt(p, c.either("WriteLog", "WriteData", "Publish", "Install", "InstallStep", "SyncEnd", "DataSynced"))
+	c.crashAt(p, choose(c, "WriteLog", "WriteData", "Publish", "Install", "InstallStep", "SyncEnd", "DataSynced"))
 }
 
 func (c *Cluster) isolateVictim(p *process) {
@@ -178,54 +181,12 @@ func (c *Cluster) togglePeer(leader *replicaState, p *process) {
 		if p.id == c.swarm.victim && c.rnd.IntN(4) < c.swarm.slowAdds {
 			c.holdFor(p, holdStream, leader.id)
 		}
-		c.changePeer(leader, c.either("learner", "learner", "add"), c.newPeer(p.id))
+		c.changePeer(leader, choose(c, "learner", "learner", "add"), c.newPeer(p.id))
 	case leader.p == p:
 		c.transferLeader(leader.id)
-	case v.Role(peer.ID) == replica.Learner && c.rnd.IntN(4) == 0:
+	case v.Role(peer.ID) == replica.Learner && c.oneIn(4):
 		c.changePeer(leader, "add", peer)
 	default:
 		c.changePeer(leader, "remove", peer)
 	}
-}
-
-// What a hold delays on its store.
-const (
-	holdMessages = "messages" // holds one region's messages to the store
-	holdStream   = "streams"  // holds one region's streams to the store
-	holdInstall  = "installs"
-	holdSync     = "syncs"   // holds the syncs of the data
-	holdApply    = "applies" // in the background
-	holdLookup   = "lookups" // holds the questions of stale peers to the scheduler
-)
-
-// hold delays something on a store until a time, also across restarts.
-type hold struct {
-	store, region uint64
-	what          string
-	until         time.Duration
-}
-
-func (c *Cluster) startHold(d *Decision) {
-	c.cover(d.What + " held")
-	c.holds = slices.DeleteFunc(c.holds, func(h hold) bool { return h.until <= c.now })
-	c.holds = append(c.holds, hold{d.Store, d.Region, d.What, c.now + d.For})
-}
-
-// heldFor returns how much longer something is held on a store; 0 if it isn't.
-func (p *process) heldFor(what string, regionID uint64) (d time.Duration) {
-	for _, h := range p.c.holds {
-		if h.store == p.id && h.region == regionID && h.what == what {
-			d = max(d, h.until-p.c.now)
-		}
-	}
-	return d
-}
-
-// postpone schedules a job of this process again, and reports true, if the job is held for d. It
-// looks again soon, because the end of the faults ends all holds.
-func (p *process) postpone(j job, d time.Duration) bool {
-	if d > 0 {
-		p.later(min(d, 10*tick), j)
-	}
-	return d > 0
 }

@@ -15,15 +15,15 @@ import (
 
 // size says what is large in a case. It is zero in a small one.
 type size struct {
-	requests int // between two turns
-	turns    int // in a row, each with one request
-	keys     int // more in the first region
-	regions  int
-	stores   int // if it is not drawn; a single store gets no message that starts a turn
+	requests int // how many requests arrive between two turns
+	turns    int // how many turns follow each other, each with one request
+	keys     int // how many more keys the first region has
+	regions  int // how many regions there are at the start
+	stores   int // the number of stores, if it is not drawn; a single store gets no message that starts a turn
 	steps    int // the length of the script, if it must be shorter than largeSteps
 }
 
-// largeSteps is the length of a large script, whose steps do much more than those of a small one.
+// largeSteps is the length of a large script, whose steps do much more than small steps.
 const largeSteps = 14
 
 // sizes take turns. The expensive ones are rare.

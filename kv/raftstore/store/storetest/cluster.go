@@ -3,6 +3,7 @@
 package storetest
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -76,16 +77,16 @@ type Cluster struct {
 	steps    []string
 	isolated []uint64
 	requests map[uint64]*Request
-	files    int // that ReceiveSnapshot has written
+	files    int // counts the files that ReceiveSnapshot has written
 }
 
 // New starts a cluster. The logs of all regions are bootstrapped on the first Options.Stores
 // stores.
 func New(t testing.TB, options Options) *Cluster {
 	t.Helper()
-	setDefault(&options.Stores, 3)
-	setDefault(&options.Regions, 1)
-	setDefault(&options.CacheBytes, 1<<20)
+	options.Stores = cmp.Or(options.Stores, 3)
+	options.Regions = cmp.Or(options.Regions, 1)
+	options.CacheBytes = cmp.Or(options.CacheBytes, 1<<20)
 	c := &Cluster{T: t, Rule: options.Rule, options: options, requests: map[uint64]*Request{}}
 	if c.Rule == nil {
 		c.printHistory()
@@ -121,12 +122,6 @@ func (c *Cluster) printHistory() {
 			c.T.Logf("the last steps:\n%s", last.(*Cluster).History())
 		}
 	})
-}
-
-func setDefault[T int | uint64](field *T, value T) {
-	if *field == 0 {
-		*field = value
-	}
 }
 
 // firstRegion returns a region as it is bootstrapped: with a peer on each store that is no spare.
@@ -171,11 +166,13 @@ func (c *Cluster) Regions() []region.Region {
 	newest := slices.Clone(c.regions)
 	for _, s := range c.Stores {
 		for _, v := range s.Views {
+			if len(v.Region.Peers) == 0 {
+				continue // the peer waits for its first snapshot
+			}
 			i, found := slices.BinarySearchFunc(newest, v.Region.ID, func(r region.Region, id uint64) int {
-				return int(r.ID) - int(id)
+				return cmp.Compare(r.ID, id)
 			})
 			switch {
-			case len(v.Region.Peers) == 0: // a peer that waits for its first snapshot
 			case !found:
 				newest = slices.Insert(newest, i, v.Region)
 			case newest[i].Epoch.OlderThan(v.Region.Epoch):

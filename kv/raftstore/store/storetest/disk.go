@@ -13,11 +13,11 @@ import (
 type Keep uint8
 
 const (
-	// LoseUnsynced : all of them are lost, as in a power failure.
+	// LoseUnsynced loses all of them, as in a power failure.
 	LoseUnsynced Keep = iota
-	// KeepAll : none of them is lost, as when only the process is killed.
+	// KeepAll loses none of them, as when only the process is killed.
 	KeepAll
-	// KeepSome : a random prefix of them survives, and the last record may be torn.
+	// KeepSome keeps a random prefix of them, and may tear the last record.
 	KeepSome
 )
 
@@ -37,7 +37,7 @@ type Disk struct {
 // NewDisk returns an empty disk. The seed decides what KeepSome keeps.
 func NewDisk(seed uint64) *Disk {
 	r := newRandom(seed, 0)
-	return &Disk{mem.NewDisk(rand.New(r), mem.Options{}), r}
+	return &Disk{Disk: mem.NewDisk(rand.New(r), mem.Options{}), random: r}
 }
 
 // Crash ends the process that uses the disk.
@@ -85,7 +85,7 @@ func (r *random) Uint64() uint64 {
 	case lowest:
 		return 1 << 32 // rand.IntN draws again if its 32 high bits are 0
 	case low:
-		return 1<<62 + 1<<30
+		return 1<<62 + 1<<30 // a quarter of the range, in the high and in the low 32 bits
 	case highest:
 		return 1<<64 - 1
 	}

@@ -18,7 +18,7 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-const maxShown = 40 // bytes of a key or value
+const maxShown = 40 // the bytes of a key or value that are shown
 
 // FormatMessage shows a message with the stores that it travels between.
 func FormatMessage(m *replica.Message) string {
@@ -80,6 +80,9 @@ func FormatEntry(e *raft.Entry) string {
 	return fmt.Sprintf("%s %q", name, e.Data)
 }
 
+// metaNames names the keys of the column family meta, by their first byte.
+var metaNames = map[byte]string{'a': "applied position", 'r': "region record", 's': "safe point"}
+
 // FormatBatch shows the operations of a batch: {a=1 delete b}.
 func FormatBatch(b *engine.Batch) string {
 	var parts []string
@@ -90,8 +93,7 @@ func FormatBatch(b *engine.Batch) string {
 		}
 		switch {
 		case op.CF == engine.Meta && len(op.Key) > 0:
-			parts = append(parts,
-				map[byte]string{'a': "applied position", 'r': "region record", 's': "safe point"}[op.Key[0]])
+			parts = append(parts, metaNames[op.Key[0]])
 		case op.Kind == engine.OpPut:
 			parts = append(parts, fmt.Sprintf("%s%s=%s", family, formatBytes(op.Key), formatBytes(op.Value)))
 		case op.Kind == engine.OpDelete:

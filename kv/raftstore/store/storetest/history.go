@@ -32,18 +32,8 @@ func (c *Cluster) History() string { return history(c.steps, "") }
 // changes of the stores and regions that it names, and the last steps of any kind. Heartbeats are
 // omitted unless the check is about them.
 func history(all []string, check string) string {
-	heartbeats := strings.Contains(strings.ToLower(check), "heartbeat")
-	var steps []string
-	var times []int // how often each step occurs in a row
-	for _, step := range all {
-		switch n := len(steps); {
-		case !heartbeats && strings.Contains(step, ": Heartbeat"):
-		case n > 0 && steps[n-1] == step:
-			times[n-1]++
-		default:
-			steps, times = append(steps, step), append(times, 1)
-		}
-	}
+	withHeartbeats := strings.Contains(strings.ToLower(check), "heartbeat")
+	steps, times := foldRepeats(all, withHeartbeats)
 	shown := map[int]bool{}
 	showLast := func(n int, matches func(step string) bool) {
 		for i := len(steps) - 1; i >= 0 && n > 0; i-- {
@@ -76,10 +66,31 @@ func history(all []string, check string) string {
 	return strings.Join(lines, "\n")
 }
 
+// foldRepeats returns the steps without repetitions, and how often each step occurs in a row.
+func foldRepeats(all []string, withHeartbeats bool) (steps []string, times []int) {
+	for _, step := range all {
+		if isHeartbeat(step) && !withHeartbeats {
+			continue
+		}
+		if last := len(steps) - 1; last >= 0 && steps[last] == step {
+			times[last]++
+			continue
+		}
+		steps = append(steps, step)
+		times = append(times, 1)
+	}
+	return steps, times
+}
+
+// isHeartbeat reports whether a step is a heartbeat, or the response to one.
+func isHeartbeat(step string) bool { return strings.Contains(step, ": Heartbeat") }
+
 // concerns reports whether a step and a check have a name in common, or one of them has none.
 func concerns(name *regexp.Regexp, step, check string) bool {
 	inStep := name.FindAllString(step, -1)
 	inCheck := name.FindAllString(check, -1)
-	return inStep == nil || inCheck == nil ||
-		slices.ContainsFunc(inStep, func(s string) bool { return slices.Contains(inCheck, s) })
+	if inStep == nil || inCheck == nil {
+		return true
+	}
+	return slices.ContainsFunc(inStep, func(s string) bool { return slices.Contains(inCheck, s) })
 }

@@ -133,31 +133,38 @@ func (c *Cluster) SnapshotHeader(from, to uint64, at raftlog.Position) snapshot.
 // had sent it, and delivers store.SnapshotReceived. It returns the name of the file.
 func (s *Store) ReceiveSnapshot(h snapshot.Header, pairs *engine.Batch) string {
 	s.Cluster.T.Helper()
-	e, err := NewDisk(0).Open()
-	s.Cluster.Must("opening an engine", err)
-	s.Cluster.Must("writing the pairs", e.Write(pairs, engine.Synced))
-	snap, err := e.Snapshot()
-	s.Cluster.Must("taking a snapshot", err)
-	defer snap.Close()
 	s.Cluster.files++
 	name := fmt.Sprint("test-", s.Cluster.files)
+	s.writeSnapshotFile(name, h, pairs)
+	s.Cluster.Logf("store %d has received a snapshot as file %s: region %d at %s for peer %v, term %d",
+		s.ID, name, h.RegionID, FormatPosition(h.Position), h.To, h.Term)
+	s.Deliver(store.SnapshotReceived{Header: h, File: name})
+	return name
+}
+
+func (s *Store) writeSnapshotFile(name string, h snapshot.Header, pairs *engine.Batch) {
+	c := s.Cluster
+	c.T.Helper()
+	e, err := NewDisk(0).Open()
+	c.Must("opening an engine", err)
+	c.Must("writing the pairs", e.Write(pairs, engine.Synced))
+	snap, err := e.Snapshot()
+	c.Must("taking a snapshot", err)
+	defer snap.Close()
+
 	file, err := s.Snapshots.Create(name)
-	s.Cluster.Must("creating the snapshot file", err)
-	for source := snapshot.NewSource(snap, h, 0); ; {
+	c.Must("creating the snapshot file", err)
+	source := snapshot.NewSource(snap, h, 0)
+	for {
 		chunk, err := source.Next()
 		if errors.Is(err, io.EOF) {
 			break
 		}
-		s.Cluster.Must("reading the snapshot", err)
+		c.Must("reading the snapshot", err)
 		_, err = file.Write(slices.Clone(chunk))
-		s.Cluster.Must("writing the snapshot file", err)
+		c.Must("writing the snapshot file", err)
 	}
-	s.Cluster.Must("committing the snapshot file", file.Commit())
-	s.Cluster.Logf("store %d has received a snapshot as file %s: region %d at %s for peer %v, term %d",
-		s.ID, name, h.RegionID,
-		FormatPosition(h.Position), h.To, h.Term)
-	s.Deliver(store.SnapshotReceived{Header: h, File: name})
-	return name
+	c.Must("committing the snapshot file", file.Commit())
 }
 
 // SnapshotFiles returns the names of the snapshot files that the store keeps.

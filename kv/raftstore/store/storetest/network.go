@@ -52,13 +52,14 @@ func onTypes(d Delivery, types []raft.MessageType) func(*replica.Message) Delive
 // send hands a message to the network.
 func (c *Cluster) send(m replica.Message) {
 	c.Sent = append(c.Sent, m)
-	delivery, note := Deliver, ""
+	delivery := Deliver
 	switch {
 	case c.separates(&m):
 		delivery = Drop
 	case c.Network != nil:
 		delivery = c.Network(&m)
 	}
+	note := ""
 	switch delivery {
 	case Drop:
 		note = "  (dropped)"
@@ -117,14 +118,16 @@ func (c *Cluster) Isolate(stores ...*Store) {
 // Heal ends Isolate and removes Network. Held messages stay held.
 func (c *Cluster) Heal() {
 	c.Logf("the network delivers everything")
-	c.isolated, c.Network = nil, nil
+	c.isolated = nil
+	c.Network = nil
 }
 
 // SentBy returns the messages that a store sent, of the given types, or of all types if none is
 // given.
 func (c *Cluster) SentBy(s *Store, types ...raft.MessageType) []replica.Message {
 	return slices.DeleteFunc(slices.Clone(c.Sent), func(m replica.Message) bool {
-		return m.From.StoreID != s.ID || len(types) > 0 && !slices.Contains(types, m.Raft.Type)
+		wantedType := len(types) == 0 || slices.Contains(types, m.Raft.Type)
+		return m.From.StoreID != s.ID || !wantedType
 	})
 }
 
@@ -132,9 +135,16 @@ func (c *Cluster) SentBy(s *Store, types ...raft.MessageType) []replica.Message 
 // region's first epoch. Vote requests and heartbeats have the range of all keys, so they can create
 // the receiver.
 func Message(from, to uint64, m raft.Message) replica.Message {
-	p, q := Peer(1, from), Peer(1, to)
-	m.From, m.To = p.ID, q.ID
-	msg := replica.Message{RegionID: 1, From: p, To: q, Epoch: region.Epoch{ConfVer: 1, Version: 1}, Raft: m}
+	sender, receiver := Peer(1, from), Peer(1, to)
+	m.From = sender.ID
+	m.To = receiver.ID
+	msg := replica.Message{
+		RegionID: 1,
+		From:     sender,
+		To:       receiver,
+		Epoch:    region.Epoch{ConfVer: 1, Version: 1},
+		Raft:     m,
+	}
 	if m.Type == raft.MsgVote || m.Type == raft.MsgPreVote || m.Type == raft.MsgHeartbeat {
 		msg.Range = new(region.Range)
 	}

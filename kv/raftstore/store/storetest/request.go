@@ -116,7 +116,8 @@ func (s *Store) read(e store.Read, keys []string) *Request {
 		rc.RegionID = s.Cluster.RegionOf(keys[0])
 	}
 	r := s.Request(fmt.Sprintf("read %q", keys), func(id uint64) store.Event {
-		e.ID, e.RequestContext = id, rc
+		e.ID = id
+		e.RequestContext = rc
 		return e
 	})
 	r.keys = keys

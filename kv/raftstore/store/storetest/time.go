@@ -5,7 +5,6 @@ package storetest
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -15,7 +14,9 @@ func (c *Cluster) Run() {
 	for range maxRounds {
 		busy := false
 		for _, s := range c.Stores {
-			busy = s.work() || busy
+			if s.work() {
+				busy = true
+			}
 		}
 		if !busy {
 			return
@@ -37,9 +38,8 @@ func (c *Cluster) Tick(ticks int, stores ...*Store) {
 			}
 		}
 		c.Run()
-		if !slices.ContainsFunc(c.steps[steps:], func(step string) bool {
-			return !strings.Contains(step, ": Heartbeat")
-		}) {
+		isNews := func(step string) bool { return !isHeartbeat(step) }
+		if !slices.ContainsFunc(c.steps[steps:], isNews) {
 			c.ForgetSteps(steps) // heartbeats and their responses: nothing new happened in this tick
 		}
 	}
@@ -49,7 +49,11 @@ func (c *Cluster) Tick(ticks int, stores ...*Store) {
 func (c *Cluster) logTick(stores []*Store) {
 	where := ""
 	for i, s := range stores {
-		where += []string{" on store", " and"}[min(i, 1)] + fmt.Sprintf(" %d", s.ID)
+		if i == 0 {
+			where = fmt.Sprint(" on store ", s.ID)
+		} else {
+			where += fmt.Sprint(" and ", s.ID)
+		}
 	}
 	if n := len(c.steps); n > 0 {
 		var count int
@@ -153,8 +157,10 @@ func (c *Cluster) WaitForLeader() *Store {
 	for range 20 * c.Stores[0].electionTicks() {
 		var newest *Store
 		for _, s := range c.Stores {
-			if s.leadsAll() && !slices.Contains(c.isolated, s.ID) &&
-				(newest == nil || s.View().Term > newest.View().Term) {
+			if !s.leadsAll() || slices.Contains(c.isolated, s.ID) {
+				continue
+			}
+			if newest == nil || s.View().Term > newest.View().Term {
 				newest = s
 			}
 		}
