@@ -100,10 +100,17 @@
 //
 // # What is the product's code
 //
-// The simulator has no copy of a decision. Besides the store it calls the checks of a lease read
+// Besides the store, the simulator calls these decisions of the product: the checks of a lease read
 // (replica.View), the check for stale peers (store.StaleCheck), the client's cache of regions
-// (package routing), the scheduler's view and its balancer, which orders every step of a move. This
-// package's tests give half of the seeds the segmented log (Options.OtherLog).
+// (package routing), the scheduler's view, and its balancer, which orders every step of a move.
+// This package's tests give half of the seeds the segmented log (Options.OtherLog).
+//
+// Transactions run package percolator and package txn, connected by package txncluster. Package
+// fastcommit decides which reads must wait for a fast commit.
+//
+// The latches and the order of a request's steps are the simulator's own (serve.go, commands.go),
+// because the real server blocks goroutines there. Where that server waits, this one refuses the
+// request, and the client sends it again.
 //
 // # How realistic it is
 //

@@ -29,7 +29,11 @@ const (
 // txnKey returns the i-th key: a register, or a list to which transactions append. They are spread
 // over the key space.
 func (k *keyspace) txnKey(i int) []byte {
-	return fmt.Appendf(nil, "%s %s", k.name(1+i*k.size()/txnKeys), []string{"list", "register"}[i%2])
+	kind := "list"
+	if i%2 == 1 {
+		kind = "register"
+	}
+	return fmt.Appendf(nil, "%s %s", k.name(1+i*k.size()/txnKeys), kind)
 }
 
 // allTxnKeys returns the keys of transactions, in order.
@@ -178,33 +182,39 @@ func (t *transactor) randomOps(ctx context.Context, core *percolator.Transaction
 		}
 	}
 	for _, i := range chosen {
-		key := t.c.keyspace.txnKey(i)
-		writes := t.rnd.IntN(2) == 0
-		var before []int
-		if !writes || isList(string(key)) {
-			values, err := core.BatchGet(ctx, [][]byte{key})
-			if err != nil {
-				return err
-			}
-			before = numbers(values[string(key)])
-			record.Ops = append(record.Ops, isolation.Op{Key: string(key), Values: before})
-		}
-		if !writes {
-			continue
-		}
-		t.c.values++
-		op := isolation.Op{Kind: isolation.Write, Key: string(key), Values: []int{int(t.c.values)}}
-		after := op.Values
-		if isList(string(key)) {
-			op.Kind = isolation.Append
-			after = append(slices.Clone(before), after...)
-		}
-		record.Ops = append(record.Ops, op)
-		if err := core.Set(key, fmt.Append(nil, after)); err != nil {
+		if err := t.readOrWrite(ctx, core, record, t.c.keyspace.txnKey(i)); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// readOrWrite reads a key, or writes a new value. To append to a list, it reads the list first.
+func (t *transactor) readOrWrite(
+	ctx context.Context, core *percolator.Transaction, record *isolation.Transaction, key []byte,
+) error {
+	name := string(key)
+	writes := t.rnd.IntN(2) == 0
+	var values []int
+	if !writes || isList(name) {
+		found, err := core.BatchGet(ctx, [][]byte{key})
+		if err != nil {
+			return err
+		}
+		values = numbers(found[name])
+		record.Ops = append(record.Ops, isolation.Op{Kind: isolation.Read, Key: name, Values: slices.Clone(values)})
+	}
+	if !writes {
+		return nil
+	}
+	t.c.values++
+	value := int(t.c.values)
+	op := isolation.Op{Kind: isolation.Write, Key: name, Values: []int{value}}
+	if isList(name) {
+		op.Kind = isolation.Append
+	}
+	record.Ops = append(record.Ops, op)
+	return core.Set(key, fmt.Append(nil, append(values, value)))
 }
 
 // numbers returns the values of a key, which are stored as in "[3 5]".
@@ -219,14 +229,17 @@ func numbers(text []byte) (values []int) {
 // readAll reads all keys with a scan.
 func (t *transactor) readAll(ctx context.Context, core *percolator.Transaction, record *isolation.Transaction) error {
 	found := map[string][]byte{}
-	for page := (percolator.Page{More: true}); page.More; {
-		var err error
-		if page, err = core.Scan(ctx, txn.ScanOptions{Start: page.Next, Limit: 2}); err != nil {
+	options := txn.ScanOptions{Limit: 2}
+	for more := true; more; {
+		page, err := core.Scan(ctx, options)
+		if err != nil {
 			return err
 		}
 		for _, pair := range page.Pairs {
 			found[string(pair.Key)] = pair.Value
 		}
+		options.Start = page.Next
+		more = page.More
 	}
 	for i := range txnKeys {
 		key := string(t.c.keyspace.txnKey(i))

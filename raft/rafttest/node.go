@@ -90,7 +90,7 @@ func (n *node) upToDate(other *node) bool {
 	mine, theirs := n.rn.LastIndex(), other.rn.LastIndex()
 	myTerm, _ := n.rn.TermOf(mine)
 	theirTerm, _ := other.rn.TermOf(theirs)
-	return myTerm > theirTerm || myTerm == theirTerm && mine >= theirs
+	return myTerm > theirTerm || (myTerm == theirTerm && mine >= theirs)
 }
 
 // crash stops the node. Unsynced writes may be lost.

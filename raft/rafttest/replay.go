@@ -14,10 +14,10 @@ type replayed struct {
 // replay carries out a list of decisions in a new cluster. On unchanged code this is the same run.
 // On changed code, decisions that no longer apply are skipped: the message is not in transit, or
 // the node is down. If the list ends after the faults and before clients have made progress, the
-// run continues with a seeded schedule, to find out whether they do.
-func replay(decisions []Decision, opts Options) (res replayed) {
+// run continues with a schedule from the seed, to find out whether they do.
+func replay(seed uint64, decisions []Decision, opts Options) (res replayed) {
 	opts.Record = false
-	c := emptyCluster(1, opts)
+	c := emptyCluster(seed, opts)
 	c.replaying = true
 	c.decisions = make([]Decision, 0, len(decisions))
 	skipped := 0

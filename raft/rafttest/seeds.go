@@ -30,5 +30,5 @@ func replayTrace(trace simkit.Trace, opts Options) (simkit.Outcome, error) {
 		return simkit.Outcome{}, err
 	}
 	opts.LogEvents = true
-	return replay(decisions, opts).Outcome, nil
+	return replay(trace.Seed, decisions, opts).Outcome, nil
 }

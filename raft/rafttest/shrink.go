@@ -26,13 +26,13 @@ func isDelivery(d Decision) bool { return d.Verb == VerbDeliver }
 // liveness.
 func shrinkTrace(trace simkit.Trace, opts Options, stop func() bool) simkit.Shrunk {
 	decisions, _ := simkit.ParseDecisions(trace, parseDecision) // the replay has checked them
-	original := replay(decisions, opts)
+	original := replay(trace.Seed, decisions, opts)
 	invariant := simkit.Invariant(original.Err)
 	needsClocks := invariant == "linearizable-read" && opts.Config.ReadMode == raft.ReadLease
 	wasRunning := func(id uint64) bool { return !slices.Contains(original.down, id) }
 
 	fails := func(list []Decision) ([]Decision, bool) {
-		res := replay(list, opts)
+		res := replay(trace.Seed, list, opts)
 		if needsClocks && res.clockStopped {
 			return nil, false
 		}
@@ -60,7 +60,7 @@ func shrinkTrace(trace simkit.Trace, opts Options, stop func() bool) simkit.Shru
 	opts.LogEvents = true
 	opts.logStates = true
 	return simkit.Shrunk{
-		Outcome:      replay(shortest, opts).Outcome,
+		Outcome:      replay(trace.Seed, shortest, opts).Outcome,
 		CausesBefore: simkit.Count(original.Decisions, isCause),
 	}
 }

@@ -12,9 +12,9 @@ import (
 
 func TestReplayNoticesAStoppedClock(t *testing.T) {
 	run := Run(1, Options{Ticks: 50, Record: true})
-	require.False(t, replay(run.Decisions, Options{}).clockStopped)
+	require.False(t, replay(1, run.Decisions, Options{}).clockStopped)
 	without := slices.DeleteFunc(run.Decisions, func(d Decision) bool { return d.Verb == VerbTick && d.Node == 2 })
-	assert.True(t, replay(without, Options{}).clockStopped)
+	assert.True(t, replay(1, without, Options{}).clockStopped)
 }
 
 func TestShrunkLossOfQuorumKeepsTwoCrashes(t *testing.T) {

@@ -23,7 +23,8 @@ func TestEveryReceivedMessageHasItsSenderOnThePage(t *testing.T) {
 	data := html[strings.Index(html, `{"Title":`):]
 	require.NoError(t, json.NewDecoder(strings.NewReader(data)).Decode(&run))
 
-	sent, received := map[int]string{}, 0
+	sent := map[int]string{}
+	received := 0
 	for _, r := range run.Rows {
 		switch r.Kind {
 		case "send":

@@ -26,7 +26,7 @@ func TestTraceReplaysTheRun(t *testing.T) {
 		run := Run(1, w.opts)
 		decisions, err := parseText(run.Trace().Format())
 		require.NoError(t, err)
-		again := replay(decisions, w.opts)
+		again := replay(1, decisions, w.opts)
 		require.NoError(t, again.Err, w.name)
 		assert.Zero(t, again.Skipped, w.name)
 		assert.Equal(t, run.Acks, again.Acks, w.name)
@@ -51,7 +51,7 @@ func TestPartialTraceKeepsInvariants(t *testing.T) {
 					some = append(some, d)
 				}
 			}
-			p := replay(some, w.opts)
+			p := replay(1, some, w.opts)
 			require.NoError(t, p.Err, "%s, one decision in %d left out", w.name, keep)
 			assert.NotZero(t, p.Skipped, "%s, one decision in %d left out", w.name, keep)
 			assert.NotZero(t, len(p.Decisions), "%s, one decision in %d left out", w.name, keep)
@@ -101,7 +101,7 @@ func TestInvalidDecisionsAreRefused(t *testing.T) {
 }
 
 func TestDecisionsAboutUnknownNodesAreSkipped(t *testing.T) {
-	res := replay([]Decision{{Verb: VerbStart, Node: 9}, {Verb: VerbCut, Node: 9, To: 1}}, Options{})
+	res := replay(1, []Decision{{Verb: VerbStart, Node: 9}, {Verb: VerbCut, Node: 9, To: 1}}, Options{})
 	assert.NoError(t, res.Err)
 	assert.Equal(t, 2, res.Skipped)
 }
@@ -114,12 +114,12 @@ func TestReplayContinuesToLiveness(t *testing.T) {
 		calm := slices.IndexFunc(run.Decisions, func(d Decision) bool {
 			return d.Verb == VerbRecover
 		})
-		upTo := replay(run.Decisions[:calm], w.opts)
+		upTo := replay(1, run.Decisions[:calm], w.opts)
 		after := run.Decisions[:calm+1]
 		for id := range uint64(8) { // all nodes are back
 			after = append(after[:len(after):len(after)], Decision{Verb: VerbStart, Node: id + 1})
 		}
-		p := replay(after, w.opts)
+		p := replay(1, after, w.opts)
 		require.NoError(t, upTo.Err, w.name)
 		require.NoError(t, p.Err, w.name)
 		assert.GreaterOrEqual(t, p.Acks, upTo.Acks+3, w.name)

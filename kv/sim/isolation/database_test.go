@@ -188,7 +188,8 @@ func (d *database) commit(txn *Transaction, now int64) {
 	conflict := slices.ContainsFunc(d.records, func(r record) bool {
 		return r.txn.Outcome == Committed && r.txn.End > txn.Begin && hasWritten(txn, r.Key)
 	})
-	txn.End, txn.Outcome = now, Committed
+	txn.End = now
+	txn.Outcome = Committed
 	if conflict && !d.ignoreConflicts {
 		txn.Outcome = Aborted
 	}

@@ -32,8 +32,7 @@
 //
 //	snapshot       a read at ts returns the newest value that was committed at or below ts
 //	atomic         a transaction is committed on all of its keys at one timestamp, or on none
-//	lost update    between a transaction's read of a key that it writes and its commit, no other transaction commits the
-//	               key
+//	lost update    no transaction commits a key between another writer's read and commit of that key
 //	acknowledged   what a client was told about its transaction is true, and transactions that begin afterwards see it
 //	locks          all locks that are left can be resolved
 //
