@@ -51,7 +51,8 @@ func (r *replicaState) checkView(v *replica.View) {
 
 // publish makes a view the one that readers find.
 func (r *replicaState) publish(v *replica.View) {
-	c, last := r.p.c, &r.view
+	c := r.p.c
+	last := &r.view
 	ledBefore := last.Peer == v.Peer && last.Leads() && last.Term == v.Term
 	elected := v.Leads() && !ledBefore
 	isNews := elected || v.Region.Epoch != last.Region.Epoch || len(v.Pending) != len(last.Pending) ||
@@ -118,7 +119,8 @@ func (r *replicaState) checkLeaseFresh() {
 	if !r.holdsLease() || r.p.paused() {
 		return
 	}
-	term, keys := r.view.Term, r.view.Region.Range
+	term := r.view.Term
+	keys := r.view.Region.Range
 	if acked := r.p.c.model.ackedIndex(r.id); r.applied < acked {
 		r.fail("fresh", "holds a lease in term %d and has applied %d, but %d is acknowledged", term, r.applied, acked)
 	}

@@ -58,7 +58,8 @@ func (f *faultyStore) Turn(now time.Duration) []store.Effect {
 	f.extra = nil
 	f.turns++
 	if f.turn != nil && len(effects) > 0 {
-		if effects = f.turn(f, effects); len(effects) == 0 {
+		effects = f.turn(f, effects)
+		if len(effects) == 0 { // the driver ends only a turn that has effects
 			f.core.Done(f.now(now))
 		}
 	}

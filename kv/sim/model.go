@@ -60,7 +60,8 @@ func (r *replicaState) require(v *regionmodel.Violation) {
 // applyToModel checks an entry that the store has applied. If no store has applied the entry
 // before, the model learns it.
 func (r *replicaState) applyToModel(e *raft.Entry) {
-	c, h := r.p.c, r.history()
+	c := r.p.c
+	h := r.history()
 	before := h.Last()
 	isNew := e.Index == before.Entry.Index+1
 	if isNew && !h.IsMerged() { // after a merge the entry has no effect, and some stores have deleted the log

@@ -13,193 +13,298 @@ import (
 )
 
 var regionBugs = []injectedBug{
-	{"a removed peer counts towards the quorum", Options{Bias: BiasRegions, SpareStores: 2}, faultyStore{
-		turn: func(f *faultyStore, effects effectList) effectList {
-			return replace(effects, func(s store.Send) store.Effect {
-				for _, m := range s.Messages {
-					if removed, ok := f.lastRemoved(m.RegionID); ok && m.Raft.Type == raft.MsgApp {
-						m.To, m.Raft.To = removed, removed.ID
-						s.Messages = append(s.Messages, m)
+	{
+		name:       "a removed peer counts towards the quorum",
+		opts:       Options{Bias: BiasRegions, SpareStores: 2},
+		invariants: []string{"durable-quorum"},
+		store: faultyStore{
+			turn: func(f *faultyStore, effects effectList) effectList {
+				return replace(effects, func(s store.Send) store.Effect {
+					for _, m := range s.Messages {
+						if removed, ok := f.lastRemoved(m.RegionID); ok && m.Raft.Type == raft.MsgApp {
+							m.To = removed
+							m.Raft.To = removed.ID
+							s.Messages = append(s.Messages, m)
+						}
 					}
-				}
-				return s
-			})
-		},
-		event: func(f *faultyStore, e store.Event) eventList {
-			m, ok := e.(store.Receive)
-			if !ok || m.Raft.Type != raft.MsgAppResp || m.Raft.Reject {
-				return eventList{e}
-			}
-			if removed, ok := f.lastRemoved(m.RegionID); ok && m.From == removed {
-				m.From = f.p.c.model.Region(m.RegionID).Last().Peers[0]
-				m.Raft.From = m.From.ID
-			}
-			return eventList{m}
-		}}, []string{"durable-quorum"}},
-
-	{"a destroyed peer returns", Options{Bias: BiasRegions, SpareStores: 2}, faultyStore{
-		turn: func(f *faultyStore, effects effectList) effectList {
-			return replace(effects, func(p store.Publish) store.Effect {
-				if v := p.Views[0]; v.Removed && v.Term == 0 { // its last view
-					v.Removed = false
-					f.extra = effectList{store.Publish{Views: []replica.View{v}}}
-				}
-				return p
-			})
-		}}, []string{"data-removed"}},
-
-	{"a peer sends messages after its log was removed", Options{Bias: BiasRegions, SpareStores: 2}, faultyStore{
-		turn: func(f *faultyStore, effects effectList) effectList {
-			for _, r := range f.p.replicas {
-				if id := r.lastRemoved(); id != 0 {
-					m := replica.Message{
-						RegionID: r.id,
-						From:     region.Peer{ID: id, StoreID: f.p.id},
-						Raft:     raft.Message{Type: raft.MsgPreVote},
-					}
-					return append(effects, store.Send{Messages: []replica.Message{m}})
-				}
-			}
-			return effects
-		}}, []string{"removed-peer"}},
-
-	{"a sync of the data is reported at its start", swarmed,
-		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-			return replace(effects, func(s store.SyncData) store.Effect {
-				f.p.Inbox = append(f.p.Inbox, store.DataSynced(s))
-				return s
-			})
-		}}, []string{"install-alone"}},
-
-	{"readers don't notice that keys are deleted", swarmed,
-		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-			return replace(effects, func(p store.Publish) store.Effect {
-				for i := range p.Views {
-					p.Views[i].Installs = 0
-				}
-				return p
-			})
-		}}, []string{"view-withdrawn"}},
-
-	{"the log of a destroyed peer remains",
-		Options{Bias: BiasRegions, SpareStores: 2, Ticks: 100, Limits: replica.Limits{CompactEntries: 1 << 20}},
-		faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
-			return without[store.SyncData](effects) // without compaction, only destroyed peers wait for it
-		}}, []string{"converge"}},
-
-	{"the published epoch decreases", Options{Bias: BiasRegions, SpareStores: 2}, faultyStore{
-		turn: func(f *faultyStore, effects effectList) effectList {
-			return replace(effects, func(p store.Publish) store.Effect {
-				if f.every(30) && p.Views[0].Region.Epoch.ConfVer > 2 {
-					p.Views[0].Region.Epoch.ConfVer--
-				}
-				return p
-			})
-		}}, []string{"epoch"}},
-
-	{"the id of a peer is used again", Options{Bias: BiasRegions, SpareStores: 2}, faultyStore{
-		event: func(_ *faultyStore, e store.Event) eventList {
-			change, ok := e.(store.ChangePeer)
-			if !ok || change.RegionID != 1 || change.Peer.ID < firstNewID {
-				return eventList{e}
-			}
-			change.Peer.ID = initialPeer(2, 1)
-			return eventList{change}
-		}}, []string{"valid-entry"}},
-
-	{"data of a destroyed peer remains", Options{Bias: BiasRegions, SpareStores: 2}, faultyStore{
-		turn: func(_ *faultyStore, effects effectList) effectList {
-			return replace(effects, func(d store.WriteData) store.Effect {
-				rest, destroys := new(engine.Batch), false
-				for op := range d.Batch.Ops() {
-					destroys = destroys || op.CF == engine.Meta && op.Kind == engine.OpDelete
-					if op.Kind != engine.OpDeleteRange {
-						rest.Take(op)
-					}
-				}
-				if destroys {
-					d.Batch = rest
-				}
-				return d
-			})
-		}}, []string{"data-removed"}},
-
-	{"a voter is replaced without a joint configuration", Options{Bias: BiasAll, SpareStores: 1}, faultyStore{
-		turn: func(_ *faultyStore, effects effectList) effectList {
-			var data *engine.Batch
-			replace(effects, func(d store.WriteData) store.Effect { data = d.Batch; return d })
-			return replace(effects, func(p store.Publish) store.Effect {
-				if v := p.Views[0]; v.Joint != nil && data != nil {
-					conf := raft.ConfState{Voters: v.Joint.Voters, Learners: v.Joint.LearnersNext}
-					replica.PutRecord(data, &replica.Record{Peer: v.Peer, Region: v.Region, ConfState: conf})
-				}
-				return p
-			})
-		}}, []string{"joint"}},
-
-	{"a checksum includes later entries", Options{Bias: BiasAll},
-		faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
-			return moveBehind[store.Checksum, store.WriteData](effects)
-		}}, []string{"checksum"}},
-
-	{"followers serve reads without a read index", Options{NoFaults: true, FollowerReaders: 2}, faultyStore{
-		event: func(f *faultyStore, e store.Event) eventList {
-			if r, ok := e.(store.Read); ok && r.AnyReplica {
-				f.extra = append(f.extra, store.Answer{Answers: answerList{{ID: r.ID, Read: true}}})
-				return nil
-			}
-			return eventList{e}
-		}}, []string{"fresh"}},
-
-	{"data without a peer", Options{NoFaults: true, SpareStores: 1},
-		faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-			if f.p.id == 4 && f.every(10) {
-				f.p.put(engine.Raw, "key01", value(1))
-			}
-			return effects
-		}}, []string{"range"}},
-
-	{"regions overlap after a split", splits, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
-		return changeCreated(effects, func(b *engine.Batch, created replica.Record) {
-			created.Region.Range.Start = nil
-			replica.PutRecord(b, &created)
-		})
-	}}, []string{"coverage"}},
-
-	{"a split leaves a gap", splits, faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
-		return changeCreated(effects, func(b *engine.Batch, created replica.Record) {
-			created.Region.Range.Start = append(slices.Clone(created.Region.Range.Start), 0)
-			replica.PutRecord(b, &created)
-		})
-	}}, []string{"coverage"}},
-
-	{"a write is applied on the wrong side of a split", splits,
-		faultyStore{turn: func(_ *faultyStore, effects effectList) effectList {
-			return changeCreated(effects, func(b *engine.Batch, created replica.Record) {
-				b.Put(engine.Raw, created.Region.Range.Start, value(1))
-			})
-		}}, []string{"replicas-equal"}},
-
-	{"a merge deletes the data of the source",
-		merges, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-			return changeMerges(f, effects, func(b *engine.Batch, source, _ *replicaState) {
-				deleteAll(b, source.dataRange)
-			})
-		}}, []string{"replicas-equal"}},
-
-	{"a merge leaves the keys of the source without a region",
-		merges, faultyStore{turn: func(f *faultyStore, effects effectList) effectList {
-			return changeMerges(f, effects, func(b *engine.Batch, _, target *replicaState) {
-				replica.PutRecord(b, &replica.Record{
-					Peer:      target.view.Peer,
-					Region:    target.record.Region,
-					ConfState: target.record.ConfState,
+					return s
 				})
-			})
-		}}, []string{"coverage"}},
-
-	{"a lease outlives a split",
-		Options{MaxRegions: 12, Bias: BiasRegions, Raft: raft.Config{ReadMode: raft.ReadLease}}, faultyStore{
+			},
+			event: func(f *faultyStore, e store.Event) eventList {
+				m, ok := e.(store.Receive)
+				if !ok || m.Raft.Type != raft.MsgAppResp || m.Raft.Reject {
+					return eventList{e}
+				}
+				if removed, ok := f.lastRemoved(m.RegionID); ok && m.From == removed {
+					m.From = f.p.c.model.Region(m.RegionID).Last().Peers[0]
+					m.Raft.From = m.From.ID
+				}
+				return eventList{m}
+			},
+		},
+	},
+	{
+		name:       "a destroyed peer returns",
+		opts:       Options{Bias: BiasRegions, SpareStores: 2},
+		invariants: []string{"data-removed"},
+		store: faultyStore{
+			turn: func(f *faultyStore, effects effectList) effectList {
+				return replace(effects, func(p store.Publish) store.Effect {
+					if v := p.Views[0]; v.Removed && v.Term == 0 { // its last view
+						v.Removed = false
+						f.extra = effectList{store.Publish{Views: []replica.View{v}}}
+					}
+					return p
+				})
+			},
+		},
+	},
+	{
+		name:       "a peer sends messages after its log was removed",
+		opts:       Options{Bias: BiasRegions, SpareStores: 2},
+		invariants: []string{"removed-peer"},
+		store: faultyStore{
+			turn: func(f *faultyStore, effects effectList) effectList {
+				for _, r := range f.p.replicas {
+					if id := r.lastRemoved(); id != 0 {
+						m := replica.Message{
+							RegionID: r.id,
+							From:     region.Peer{ID: id, StoreID: f.p.id},
+							Raft:     raft.Message{Type: raft.MsgPreVote},
+						}
+						return append(effects, store.Send{Messages: []replica.Message{m}})
+					}
+				}
+				return effects
+			},
+		},
+	},
+	{
+		name:       "a sync of the data is reported at its start",
+		opts:       swarmed,
+		invariants: []string{"install-alone"},
+		store: faultyStore{
+			turn: func(f *faultyStore, effects effectList) effectList {
+				return replace(effects, func(s store.SyncData) store.Effect {
+					f.p.Inbox = append(f.p.Inbox, store.DataSynced(s))
+					return s
+				})
+			},
+		},
+	},
+	{
+		name:       "readers don't notice that keys are deleted",
+		opts:       swarmed,
+		invariants: []string{"view-withdrawn"},
+		store: faultyStore{
+			turn: func(f *faultyStore, effects effectList) effectList {
+				return replace(effects, func(p store.Publish) store.Effect {
+					for i := range p.Views {
+						p.Views[i].Installs = 0
+					}
+					return p
+				})
+			},
+		},
+	},
+	{
+		name: "the log of a destroyed peer remains",
+		opts: Options{
+			Bias:        BiasRegions,
+			SpareStores: 2,
+			Ticks:       100,
+			Limits:      replica.Limits{CompactEntries: 1 << 20},
+		},
+		invariants: []string{"converge"},
+		store: faultyStore{
+			turn: func(_ *faultyStore, effects effectList) effectList {
+				return without[store.SyncData](effects) // without compaction, only destroyed peers wait for it
+			},
+		},
+	},
+	{
+		name:       "the published epoch decreases",
+		opts:       Options{Bias: BiasRegions, SpareStores: 2},
+		invariants: []string{"epoch"},
+		store: faultyStore{
+			turn: func(f *faultyStore, effects effectList) effectList {
+				return replace(effects, func(p store.Publish) store.Effect {
+					if f.every(30) && p.Views[0].Region.Epoch.ConfVer > 2 {
+						p.Views[0].Region.Epoch.ConfVer--
+					}
+					return p
+				})
+			},
+		},
+	},
+	{
+		name:       "the id of a peer is used again",
+		opts:       Options{Bias: BiasRegions, SpareStores: 2},
+		invariants: []string{"valid-entry"},
+		store: faultyStore{
+			event: func(_ *faultyStore, e store.Event) eventList {
+				change, ok := e.(store.ChangePeer)
+				if !ok || change.RegionID != 1 || change.Peer.ID < firstNewID {
+					return eventList{e}
+				}
+				change.Peer.ID = initialPeer(2, 1)
+				return eventList{change}
+			},
+		},
+	},
+	{
+		name:       "data of a destroyed peer remains",
+		opts:       Options{Bias: BiasRegions, SpareStores: 2},
+		invariants: []string{"data-removed"},
+		store: faultyStore{
+			turn: func(_ *faultyStore, effects effectList) effectList {
+				return replace(effects, func(d store.WriteData) store.Effect {
+					rest := new(engine.Batch)
+					destroys := false
+					for op := range d.Batch.Ops() {
+						destroys = destroys || op.CF == engine.Meta && op.Kind == engine.OpDelete
+						if op.Kind != engine.OpDeleteRange {
+							rest.Take(op)
+						}
+					}
+					if destroys {
+						d.Batch = rest
+					}
+					return d
+				})
+			},
+		},
+	},
+	{
+		name:       "a voter is replaced without a joint configuration",
+		opts:       Options{Bias: BiasAll, SpareStores: 1},
+		invariants: []string{"joint"},
+		store: faultyStore{
+			turn: func(_ *faultyStore, effects effectList) effectList {
+				var data *engine.Batch
+				for _, e := range effects {
+					if write, ok := e.(store.WriteData); ok {
+						data = write.Batch
+					}
+				}
+				return replace(effects, func(p store.Publish) store.Effect {
+					if v := p.Views[0]; v.Joint != nil && data != nil {
+						conf := raft.ConfState{Voters: v.Joint.Voters, Learners: v.Joint.LearnersNext}
+						replica.PutRecord(data, &replica.Record{Peer: v.Peer, Region: v.Region, ConfState: conf})
+					}
+					return p
+				})
+			},
+		},
+	},
+	{
+		name:       "a checksum includes later entries",
+		opts:       Options{Bias: BiasAll},
+		invariants: []string{"checksum"},
+		store: faultyStore{
+			turn: func(_ *faultyStore, effects effectList) effectList {
+				return moveBehind[store.Checksum, store.WriteData](effects)
+			},
+		},
+	},
+	{
+		name:       "followers serve reads without a read index",
+		opts:       Options{NoFaults: true, FollowerReaders: 2},
+		invariants: []string{"fresh"},
+		store: faultyStore{
+			event: func(f *faultyStore, e store.Event) eventList {
+				if r, ok := e.(store.Read); ok && r.AnyReplica {
+					f.extra = append(f.extra, store.Answer{Answers: answerList{{ID: r.ID, Read: true}}})
+					return nil
+				}
+				return eventList{e}
+			},
+		},
+	},
+	{
+		name:       "data without a peer",
+		opts:       Options{NoFaults: true, SpareStores: 1},
+		invariants: []string{"range"},
+		store: faultyStore{
+			turn: func(f *faultyStore, effects effectList) effectList {
+				if f.p.id == 4 && f.every(10) {
+					f.p.put(engine.Raw, "key01", value(1))
+				}
+				return effects
+			},
+		},
+	},
+	{
+		name:       "regions overlap after a split",
+		opts:       splits,
+		invariants: []string{"coverage"},
+		store: faultyStore{
+			turn: func(_ *faultyStore, effects effectList) effectList {
+				return changeCreated(effects, func(b *engine.Batch, created replica.Record) {
+					created.Region.Range.Start = nil
+					replica.PutRecord(b, &created)
+				})
+			},
+		},
+	},
+	{
+		name:       "a split leaves a gap",
+		opts:       splits,
+		invariants: []string{"coverage"},
+		store: faultyStore{
+			turn: func(_ *faultyStore, effects effectList) effectList {
+				return changeCreated(effects, func(b *engine.Batch, created replica.Record) {
+					created.Region.Range.Start = append(slices.Clone(created.Region.Range.Start), 0)
+					replica.PutRecord(b, &created)
+				})
+			},
+		},
+	},
+	{
+		name:       "a write is applied on the wrong side of a split",
+		opts:       splits,
+		invariants: []string{"replicas-equal"},
+		store: faultyStore{
+			turn: func(_ *faultyStore, effects effectList) effectList {
+				return changeCreated(effects, func(b *engine.Batch, created replica.Record) {
+					b.Put(engine.Raw, created.Region.Range.Start, value(1))
+				})
+			},
+		},
+	},
+	{
+		name:       "a merge deletes the data of the source",
+		opts:       merges,
+		invariants: []string{"replicas-equal"},
+		store: faultyStore{
+			turn: func(f *faultyStore, effects effectList) effectList {
+				return changeMerges(f, effects, func(b *engine.Batch, source, _ *replicaState) {
+					deleteAll(b, source.dataRange)
+				})
+			},
+		},
+	},
+	{
+		name:       "a merge leaves the keys of the source without a region",
+		opts:       merges,
+		invariants: []string{"coverage"},
+		store: faultyStore{
+			turn: func(f *faultyStore, effects effectList) effectList {
+				return changeMerges(f, effects, func(b *engine.Batch, _, target *replicaState) {
+					replica.PutRecord(b, &replica.Record{
+						Peer:      target.view.Peer,
+						Region:    target.record.Region,
+						ConfState: target.record.ConfState,
+					})
+				})
+			},
+		},
+	},
+	{
+		name:       "a lease outlives a split",
+		opts:       Options{MaxRegions: 12, Bias: BiasRegions, Raft: raft.Config{ReadMode: raft.ReadLease}},
+		invariants: []string{"fresh"},
+		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {
 				return replace(effects, func(p store.Publish) store.Effect {
 					p.Views = slices.DeleteFunc(slices.Clone(p.Views), func(v replica.View) bool {
@@ -209,36 +314,50 @@ var regionBugs = []injectedBug{
 					})
 					return p
 				})
-			}}, []string{"fresh"}},
-
-	{"a lease outlives a merge", merges, faultyStore{
-		event: func(f *faultyStore, e store.Event) eventList {
-			if merge, ok := e.(store.MergeRegion); ok {
-				f.merged = merge.RegionID
-			}
-			return eventList{e}
-		}, turn: func(f *faultyStore, effects effectList) effectList {
-			return replace(effects, func(p store.Publish) store.Effect {
-				p.Views = slices.DeleteFunc(slices.Clone(p.Views), func(v replica.View) bool {
-					return v.Region.ID == f.merged
+			},
+		},
+	},
+	{
+		name:       "a lease outlives a merge",
+		opts:       merges,
+		invariants: []string{"fresh"},
+		store: faultyStore{
+			event: func(f *faultyStore, e store.Event) eventList {
+				if merge, ok := e.(store.MergeRegion); ok {
+					f.merged = merge.RegionID
+				}
+				return eventList{e}
+			},
+			turn: func(f *faultyStore, effects effectList) effectList {
+				return replace(effects, func(p store.Publish) store.Effect {
+					p.Views = slices.DeleteFunc(slices.Clone(p.Views), func(v replica.View) bool {
+						return v.Region.ID == f.merged
+					})
+					return p
 				})
-				return p
-			})
-		}}, []string{"fresh"}},
-
-	{"a region forgets that it is being merged", merges, faultyStore{done: func(f *faultyStore) {
-		for _, r := range f.p.replicas {
-			if r.exists && r.record.Merging != nil {
-				b := new(engine.Batch)
-				replica.PutRecord(b, &replica.Record{
-					Peer:      r.view.Peer,
-					Region:    r.record.Region,
-					ConfState: r.record.ConfState,
-				})
-				_ = f.p.Data.Write(b, engine.Buffered)
-			}
-		}
-	}}, []string{"replicas-equal"}},
+			},
+		},
+	},
+	{
+		name:       "a region forgets that it is being merged",
+		opts:       merges,
+		invariants: []string{"replicas-equal"},
+		store: faultyStore{
+			done: func(f *faultyStore) {
+				for _, r := range f.p.replicas {
+					if r.exists && r.record.Merging != nil {
+						b := new(engine.Batch)
+						replica.PutRecord(b, &replica.Record{
+							Peer:      r.view.Peer,
+							Region:    r.record.Region,
+							ConfState: r.record.ConfState,
+						})
+						_ = f.p.Data.Write(b, engine.Buffered)
+					}
+				}
+			},
+		},
+	},
 }
 
 // lastRemoved returns the peer on another store that the last change of a region has removed.

@@ -144,7 +144,8 @@ func (c *Cluster) report() {
 
 // report sends the report of a region, if its peer here is to do that.
 func (r *replicaState) report() {
-	c, v := r.p.c, r.published()
+	c := r.p.c
+	v := r.published()
 	if v == nil || !v.Reports() {
 		return
 	}

@@ -29,7 +29,8 @@ type stream struct {
 
 // StartStream schedules the first chunk of a snapshot.
 func (p *process) StartStream(ends *simstore.Stream) {
-	c, header := p.c, &ends.Effect.Header
+	c := p.c
+	header := &ends.Effect.Header
 	c.cover("snapshot sent")
 	c.streams++
 	s := &stream{Stream: ends, c: c, from: p, to: c.process(header.To.StoreID), number: c.streams}

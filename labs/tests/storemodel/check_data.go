@@ -93,7 +93,8 @@ func (n *node) readRecords(snap engine.Snapshot) []uint64 {
 // installing returns the header of the snapshot that the store has accepted for a region, unless it
 // is installed.
 func (n *node) installing(id uint64) *snapshot.Header {
-	log, r := n.logs[id], n.records[id]
+	log := n.logs[id]
+	r := n.records[id]
 	if log.Install == nil || r.applied >= log.Truncated.Index {
 		return nil
 	}

@@ -129,7 +129,8 @@ func (n *node) readLogs() {
 		n.Must("reading the state of a log", err)
 	}
 	for _, h := range n.model.All {
-		p, log := n.promised[h.ID], n.logs[h.ID]
+		p := n.promised[h.ID]
+		log := n.logs[h.ID]
 		if h.HasMember(p.peer) && !p.KeptBy(log.Hard, log.Last.Index) {
 			n.failInvariant("durable", "2ba.8 2cc.12 3ba.10 3bb.10",
 				"the log of region %d keeps its promises: term %d, vote %d, entries up to %d",

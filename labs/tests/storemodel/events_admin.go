@@ -48,9 +48,9 @@ func (w *world) changePeer(h *regionmodel.History) {
 	kind := explain.Pick(w.c, raft.ConfChangeAddLearner, raft.ConfChangeAddNode, raft.ConfChangeRemoveNode,
 		raft.ConfChangeRemoveNode)
 	switch odd := w.c.IntN(10); {
-	case odd == 9:
+	case odd == 9: // the id may belong to a peer on another store
 		peer = region.Peer{ID: s.Peers[0].ID, StoreID: on}
-	case odd == 8:
+	case odd == 8: // the store may have a peer already
 		peer = w.newPeer(on)
 	case !member:
 		peer = w.newPeer(on)
@@ -148,15 +148,20 @@ func Drain(w *world) {
 // on its store before it applies the split: they get peers without data, which may vote, be
 // replaced, or restart.
 func Overtake(w *world) {
-	h, n := w.region, w.victim
+	h := w.region
+	n := w.victim
 	if w.leader(h) == nil || w.leader(h) == n || len(w.splitKeys(h)) == 0 {
 		return
 	}
+
+	// The store gets a new peer, but no snapshot for it.
 	w.leader(h).put(h)
 	isolated := link{store: n.ID, delivery: storetest.Drop}
 	noSnapshots := link{store: n.ID, kind: raft.MsgSnap, delivery: storetest.Drop}
 	w.cut(noSnapshots)
 	w.replacePeer(h, 3)
+
+	// The region splits, and the new regions reach the store first.
 	beforeSplit := h.Last()
 	oldRegions := len(w.model.All)
 	if w.c.OneIn(2) {
@@ -181,6 +186,8 @@ func Overtake(w *world) {
 		FirstMessages(w)
 		w.run(untilIdle)
 	}
+
+	// The snapshot from before the split arrives, and then the split itself.
 	w.cut(isolated)
 	w.snapshot(h, beforeSplit)
 	w.run(untilIdle)
@@ -205,7 +212,8 @@ func (w *world) split(h *regionmodel.History) {
 		from = w.keys[1:]
 	}
 	at := []string{explain.Pick(w.c, from...)}
-	if second := explain.Pick(w.c, from...); w.c.OneIn(3) {
+	second := explain.Pick(w.c, from...)
+	if w.c.OneIn(3) {
 		at = append(at, second)
 	}
 	if w.size.keys > 0 && len(w.model.All) < 10 && w.c.OneIn(2) {
@@ -259,6 +267,8 @@ func Merge(w *world) {
 	n := w.asked(h)
 	target := explain.Pick(w.c, targets...)
 	n.merge(h, target)
+
+	// Disturb the source, and then the target.
 	switch w.c.IntN(4) {
 	case 2:
 		n.put(h)

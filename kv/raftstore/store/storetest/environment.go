@@ -34,7 +34,8 @@ func (env environment) Send(m *replica.Message) { env.s.Cluster.send(copyMessage
 // Answer gives an answer to its request. A read that succeeds reads its keys now. It does so with
 // Store.Get, which also works if the store has not marked the answer as a read.
 func (env environment) Answer(a *replica.Answer, _ engine.Snapshot) {
-	s, c := env.s, env.s.Cluster
+	s := env.s
+	c := env.s.Cluster
 	c.T.Helper()
 	r := c.requests[a.ID]
 	if r == nil {
@@ -98,7 +99,8 @@ func (env environment) DiskFailed(err error) {
 }
 
 func (env environment) Stopped(err error) {
-	s, c := env.s, env.s.Cluster
+	s := env.s
+	c := env.s.Cluster
 	c.T.Helper()
 	s.Stopped = true
 	s.Err = err

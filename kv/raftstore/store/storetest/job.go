@@ -81,7 +81,8 @@ var errDisconnected = errors.New("the connection broke")
 // startStream adds a job that sends a snapshot. Network sees each chunk as a message of type
 // MsgSnap: unless the chunk is delivered, the stream fails.
 func (s *Store) startStream(stream *simstore.Stream) {
-	c, header := s.Cluster, &stream.Effect.Header
+	c := s.Cluster
+	header := &stream.Effect.Header
 	to := c.Store(header.To.StoreID)
 	c.Logf("store %d starts to send a snapshot at %s to store %d", s.ID, FormatPosition(header.Position), to.ID)
 	stream.Open(to.Store, c.ChunkBytes)
