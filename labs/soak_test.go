@@ -196,7 +196,7 @@ func TestReplayRejectsOtherFiles(t *testing.T) {
 		"binary":            {"\x00\xff\xfe", "neither a trace nor a failure"},
 		"no test":           {"# trace of tinykv, version 2\n0.0 tick 1\n", "does not name its test"},
 		"a bad test":        {"# trace of tinykv, version 2\n# test: -x; rm Test\n", "does not name its test"},
-		"a bad package":     {"# trace of tinykv, version 2\n# test: kv/sim TestX\n# seed: 3\n", "does not name its test"},
+		"a bad package":     {"# trace of tinykv, version 2\n# test: kv/sim TestX\n", "does not name its test"},
 		"an unknown stage":  {failureHeader + "\n# test: 9z TestX\n# seed: 1\n", "9z"},
 		"without a seed":    {failureHeader + "\n# test: 1a TestPutThenGet\n", "name its seed"},
 		"a trace of itself": {failureHeader + "\n# test: 1a TestX\n# trace: gone.trace\n# seed: x\n", "name its seed"},

@@ -1,10 +1,11 @@
+// A run: its options, its result, and its cluster.
+
 package rafttest
 
 import (
 	"cmp"
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strings"
 
 	"tinykv/kv/sim/simkit"
@@ -250,130 +251,4 @@ func (c *Cluster) drawCrash(n *node) *Crash {
 		crash.Torn = crash.Keep < unsynced && c.rnd.IntN(2) == 0
 	}
 	return crash
-}
-
-// faultPhase runs clients while faults happen.
-func (c *Cluster) faultPhase() {
-	c.faults = !c.opts.NoFaults
-	if c.faults {
-		c.crashes = []uint32{0, 1 << 16, 1 << 19, 1 << 21}[c.rnd.IntN(4)]
-		c.net.drawFaults(c.rnd)
-		c.schedule(tickMicros, event{kind: evNemesis})
-	}
-	c.scheduleClients()
-	for end := c.opts.Ticks * tickMicros; c.now < end; {
-		c.step()
-	}
-	if c.opts.Bias != BiasChanges {
-		return
-	}
-	c.failedLeader = raft.None
-	for end := c.now + 200*tickMicros; c.now < end && c.failedLeader == raft.None; {
-		c.step()
-	}
-}
-
-func (c *Cluster) scheduleClients() {
-	c.schedule(tickMicros, event{kind: evPropose})
-	c.schedule(tickMicros, event{kind: evRead})
-}
-
-// livenessPhase ends the faults. A random minority of nodes stays down. The clients must make
-// progress.
-func (c *Cluster) livenessPhase() {
-	c.do(&Decision{At: c.now, Verb: VerbRecover})
-	if c.opts.PartialNetwork {
-		c.cutRandomLinks()
-	}
-	down := c.choosePermanentlyDown()
-	for i, n := range c.nodes {
-		switch {
-		case down[i]:
-			c.crashNode(n)
-			n.incarnation++ // cancels a pending restart
-		case !n.running():
-			n.incarnation++
-			c.startNode(n)
-		}
-	}
-	c.runUntilProgress()
-}
-
-// runUntilProgress runs until the clients have made progress since the recovery began. It fails if
-// some node has been electable for Options.LivenessTicks without that progress.
-func (c *Cluster) runUntilProgress() {
-	limit := c.opts.LivenessTicks * tickMicros
-	begin := c.now
-	electableSince := c.now
-	for !c.progressed() {
-		if c.opts.Spares > 0 {
-			c.restoreMajorities()
-		}
-		if c.opts.PartialNetwork && !c.electable() {
-			electableSince = c.now
-			if c.now-begin > limit {
-				c.cover("no electable node")
-				return
-			}
-		}
-		if c.now-electableSince > limit {
-			c.fail("liveness", "only %d writes and %d reads in %d ticks after the faults",
-				c.acks-c.acksAtRecovery, c.readsDone-c.readsAtRecovery, c.opts.LivenessTicks)
-		}
-		c.step()
-	}
-	if c.opts.PartialNetwork {
-		c.cover("progress in a partial network")
-	}
-}
-
-// electable reports whether some node can be elected: it reaches, in both directions, a quorum
-// whose logs aren't ahead of its own (§5.4.1).
-func (c *Cluster) electable() bool {
-	return slices.ContainsFunc(c.nodes, func(n *node) bool {
-		votes := 0
-		for _, voter := range c.nodes {
-			if voter.running() && n.running() && c.net.linked(n.index(), voter.index()) && n.upToDate(voter) {
-				votes++
-			}
-		}
-		return votes > len(c.nodes)/2
-	})
-}
-
-// choosePermanentlyDown chooses a minority that doesn't restart, unless restoreMajorities needs it.
-func (c *Cluster) choosePermanentlyDown() []bool {
-	down := make([]bool, len(c.nodes))
-	if c.failedLeader != raft.None {
-		down[c.failedLeader-1] = true
-		return down
-	}
-	for _, i := range c.rnd.Perm(len(c.nodes))[:(len(c.nodes)-1)/2] {
-		down[i] = c.rnd.IntN(3) > 0
-	}
-	return down
-}
-
-// restoreMajorities starts nodes until the configuration of each running node has a running
-// majority. Nodes disagree about the configuration while it changes.
-func (c *Cluster) restoreMajorities() {
-	hasMajority := func(voters []uint64) bool {
-		running := 0
-		for _, id := range voters {
-			if c.nodes[id-1].running() {
-				running++
-			}
-		}
-		return len(voters) == 0 || running > len(voters)/2
-	}
-	lacksMajority := func(n *node) bool {
-		return n.running() && !(hasMajority(n.app.conf.Voters) && hasMajority(n.app.conf.VotersOutgoing))
-	}
-	isMember := func(n *node) bool { return n.running() && len(n.app.conf.Voters) > 0 }
-	for _, n := range c.nodes {
-		if !n.running() && (slices.ContainsFunc(c.nodes, lacksMajority) || !slices.ContainsFunc(c.nodes, isMember)) {
-			n.incarnation++
-			c.startNode(n)
-		}
-	}
 }

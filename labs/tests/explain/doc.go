@@ -17,5 +17,5 @@
 // Generate runs a test on generated cases, and shrinks a failure to a few steps.
 // One case in twenty is large (large.go). Fuzz runs the same test under go test -fuzz.
 //
-// The package imports nothing of the product, so all stages can use it.
+// The package imports nothing of the database, so all stages can use it.
 package explain
