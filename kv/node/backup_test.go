@@ -49,8 +49,8 @@ func withBackupCluster(t *testing.T, seed uint64, test func(c *backupCluster)) {
 		c := &backupCluster{virtualCluster: v, random: v.newRandom()}
 		c.kv, _ = v.connect("10.0.2.1", client.Options{})
 		c.job = backup.Job{Dir: dir, FileBytes: 2 << 10, Out: io.Discard}
-		c.job.Client, _ = v.connect("10.0.2.2",
-			client.Options{DialOptions: []grpc.DialOption{grpc.WithChainUnaryInterceptor(c.count)}})
+		counting := []grpc.DialOption{grpc.WithChainUnaryInterceptor(c.count)}
+		c.job.Client, _ = v.connect("10.0.2.2", client.Options{DialOptions: counting})
 		_, _, err := c.kv.Scheduler().SplitRegions(v.ctx, [][]byte{c.randomKey(), c.randomKey(), c.randomKey()})
 		require.NoError(v.t, err)
 		c.write()
@@ -58,6 +58,8 @@ func withBackupCluster(t *testing.T, seed uint64, test func(c *backupCluster)) {
 	})
 }
 
+// count is an interceptor that counts the writes of the job, and interrupts the job after its last
+// permitted call.
 func (c *backupCluster) count(
 	ctx context.Context,
 	method string,
@@ -71,7 +73,8 @@ func (c *backupCluster) count(
 		c.writes.Add(1)
 	}
 	if strings.HasPrefix(method, "/tikvpb.") && c.callsLeft.Add(-1) == 0 {
-		defer (*c.interrupt.Load())()
+		interrupt := *c.interrupt.Load()
+		defer interrupt()
 	}
 	return send(ctx, method, req, res, conn, opts...)
 }
@@ -196,12 +199,13 @@ func TestInterruptedBackupAndRestoreContinue(t *testing.T) {
 
 				c.deleteAll()
 				calls := 1
-				for ; c.interrupted(calls, c.job.Restore) != nil; calls += 1 + c.random.IntN(40) {
+				for c.interrupted(calls, c.job.Restore) != nil {
 					require.Less(c.t, calls, 1000)
 					_, marked, _ := c.kv.Raw().CF("lock").Get(c.ctx, []byte("\xff\xffunfinished restore"))
 					if !marked && len(c.content()["txn"]) > 0 {
 						break // only the last answer was lost
 					}
+					calls += 1 + c.random.IntN(40)
 				}
 				assert.Equal(c.t, want, c.content())
 			})
@@ -280,8 +284,10 @@ func TestBackupThatDoesNotFitIsRefusedBeforeAnyWrite(t *testing.T) {
 		leaveRoom := func(mib uint64) {
 			c.machines[0].setFree(500)
 			time.Sleep(noticeLimit) // the engine compacts
-			needed := 500 - c.machines[0].node().space.last.Load().Available>>20
-			c.machines[0].setFree(needed + 64 + mib)
+			const reserveMiB = 64
+			availableMiB := c.machines[0].node().space.last.Load().Available >> 20
+			neededMiB := 500 - availableMiB // by the engine, for the data that it has accepted
+			c.machines[0].setFree(neededMiB + reserveMiB + mib)
 			time.Sleep(5 * time.Second)
 		}
 		leaveRoom(2)
@@ -301,10 +307,9 @@ func TestRestoreThatMeetsAForeignKeySaysToDeleteIt(t *testing.T) {
 		for calls := 1; !c.health().Has(cluster.UnfinishedRestore); calls += 5 {
 			require.Error(c.t, c.interrupted(calls, c.job.Restore))
 		}
-		file := m.Files[slices.IndexFunc(m.Files, func(f backup.File) bool {
-			return f.Kind == backup.RawDefault && f.Pairs > 1
-		})]
-		foreign := append(file.First, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0)
+		at := slices.IndexFunc(m.Files, func(f backup.File) bool { return f.Kind == backup.RawDefault && f.Pairs > 1 })
+		// The key is in the range of that file, and longer than any result of randomKey.
+		foreign := append(m.Files[at].First, make([]byte, 11)...)
 		require.NoError(c.t, c.kv.Raw().Put(c.ctx, foreign, nil))
 		_, err := c.job.Restore(c.ctx)
 		require.ErrorContains(c.t, err, "delete the key, and run the command again")

@@ -41,8 +41,8 @@ func startStores(t *testing.T, scheduler string, stores int) (nodes []*Node) {
 // transferLeader makes a node the leader of the first region.
 func transferLeader(t *testing.T, to *Node) {
 	t.Helper()
-	require.NoError(t,
-		admin.Regions{Scheduler: schedulerClient(t, to.SchedulerAddr())}.TransferLeader(step(t), 1, to.StoreID()))
+	regions := admin.Regions{Scheduler: schedulerClient(t, to.SchedulerAddr())}
+	require.NoError(t, regions.TransferLeader(step(t), 1, to.StoreID()))
 }
 
 func TestLostStoreIsReplaced(t *testing.T) {
@@ -107,7 +107,8 @@ func TestDamagedLogSaysHowToReplaceTheStore(t *testing.T) {
 // counter reads a metric.
 func counter(t *testing.T, n *Node, name string) float64 {
 	t.Helper()
-	found := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(name) + ` (\S+)$`).FindStringSubmatch(get(t, n, "/metrics"))
+	line := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(name) + ` (\S+)$`)
+	found := line.FindStringSubmatch(get(t, n, "/metrics"))
 	require.NotNil(t, found, name)
 	value, err := strconv.ParseFloat(found[1], 64)
 	require.NoError(t, err)
@@ -156,8 +157,8 @@ func TestMessagesThatNoPeerSentAreRefused(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, stream.Send(&storepb.Frame{Hello: hello, Messages: []*storepb.Message{message}}))
 		_, _ = stream.CloseAndRecv()
-		assert.Eventually(t, func() bool { return counter(t, n, c.counter) > count }, stepLimit,
-			20*time.Millisecond, c.name)
+		isCounted := func() bool { return counter(t, n, c.counter) > count }
+		assert.Eventually(t, isCounted, stepLimit, 20*time.Millisecond, c.name)
 		assert.Less(t, statusOf(t, n).Regions[0].Term, before.Term+1000, c.name) // an election may have come in between
 	}
 }

@@ -43,8 +43,8 @@ type Config struct {
 	// SchedulerAddr.
 	Schedulers    []string
 	SchedulerAddr string
-	// which clients a new standalone store serves; "": client.TxnAPI. In a cluster, the scheduler
-	// decides
+	// API says which clients a new standalone store serves; "" means client.TxnAPI. In a cluster,
+	// the scheduler decides.
 	API client.API
 
 	SweepInterval time.Duration // between two removals of expired pairs from the disk; 0: none
@@ -160,9 +160,10 @@ func (c *Config) checkAddresses() error {
 			return fmt.Errorf("--scheduler %q: %w; use HOST:PORT, such as 127.0.0.1:2379", addr, err)
 		}
 	}
-	listens := []struct{ flag, addr string }{{"addr", c.Addr}, {"status-addr", c.StatusAddr}}
+	type listenFlag struct{ flag, addr string }
+	listens := []listenFlag{{"addr", c.Addr}, {"status-addr", c.StatusAddr}}
 	if c.standalone() {
-		listens = append(listens, struct{ flag, addr string }{"scheduler-addr", c.SchedulerAddr})
+		listens = append(listens, listenFlag{"scheduler-addr", c.SchedulerAddr})
 	}
 	for _, l := range listens {
 		if _, _, err := net.SplitHostPort(l.addr); err != nil {

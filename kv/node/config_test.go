@@ -21,11 +21,15 @@ func TestConfigThatCannotWorkIsRefused(t *testing.T) {
 	}{
 		{"no directory", "--data-dir", func(c *Config) { c.DataDir = "" }},
 		{"unknown engine", "use one of pebble, badger", func(c *Config) { c.Engine = "rocks" }},
-		{"badger in a cluster", "use pebble", func(c *Config) { c.Engine, c.Schedulers = "badger", []string{"a:1"} }},
+		{"badger in a cluster", "use pebble", func(c *Config) {
+			c.Engine = "badger"
+			c.Schedulers = []string{"a:1"}
+		}},
 		{"negative interval", "--sweep-interval", func(c *Config) { c.SweepInterval = -time.Minute }},
 		{"short tick", "use 1ms to 10s", func(c *Config) { c.TickInterval = 1 }},
 		{"parts larger than regions", "--region-split-size", func(c *Config) {
-			c.RegionMaxSize, c.RegionSplitSize = 10, 11
+			c.RegionMaxSize = 10
+			c.RegionSplitSize = 11
 		}},
 		{"address without port", "--addr \"localhost\": use HOST:PORT", func(c *Config) { c.Addr = "localhost" }},
 		{"all interfaces", "--addr 0.0.0.0:20160: clients can't dial 0.0.0.0; set --advertise-host",
@@ -36,7 +40,8 @@ func TestConfigThatCannotWorkIsRefused(t *testing.T) {
 		{"advertised address of all interfaces", "clients can't dial ::", func(c *Config) { c.AdvertiseHost = "::" }},
 		{"advertised loopback", "other machines can't reach kv1:", func(c *Config) { c.AdvertiseHost = "kv1" }},
 		{"status on loopback", "--status-addr 127.0.0.1:0 listens on", func(c *Config) {
-			c.Addr, c.AdvertiseHost = "0.0.0.0:0", "kv1"
+			c.Addr = "0.0.0.0:0"
+			c.AdvertiseHost = "kv1"
 		}},
 		{"scheduler on another machine", "can't reach this store at 127.0.0.1", func(c *Config) {
 			c.Schedulers = []string{"10.0.0.1:2379"}
@@ -64,7 +69,8 @@ func TestConfigThatCannotWorkIsRefused(t *testing.T) {
 
 func TestAdvertisedHostReplacesThatOfTheAddresses(t *testing.T) {
 	cfg := config(t)
-	cfg.Addr, cfg.AdvertiseHost = "0.0.0.0:0", "localhost"
+	cfg.Addr = "0.0.0.0:0"
+	cfg.AdvertiseHost = "localhost"
 	n := start(t, cfg)
 	assert.Regexp(t, `^localhost:\d+$`, n.Addr())
 	assert.NoError(t, connect(t, n.SchedulerAddr()).Put(step(t), []byte("k"), []byte("v")))

@@ -4,7 +4,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -80,24 +79,19 @@ func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
 		}
 		time.Sleep(5 * time.Second)
 		require.NoError(c.t, kv.Run(c.ctx, func(x *client.Txn) error {
-			return cmp.Or(x.Set([]byte("a"), nil), x.Set([]byte("b"), nil))
+			require.NoError(c.t, x.Set([]byte("a"), nil))
+			return x.Set([]byte("b"), nil)
 		}))
-		before, begun := entries(), time.Now()
+
+		before := entries()
+		begun := time.Now()
 		var clients sync.WaitGroup
 		for range 64 {
 			zipf := rand.NewZipf(c.newRandom(), 1.01, 1, 5000)
 			clients.Go(func() {
 				for range 20 {
 					err := kv.RunWith(c.ctx, client.RunOptions{Attempts: 1}, func(x *client.Txn) error {
-						var keys [][]byte
-						for _, prefix := range "abab" {
-							keys = append(keys, fmt.Appendf(nil, "%c%d", prefix, zipf.Uint64()))
-						}
-						_, err := x.BatchGet(c.ctx, keys)
-						for _, key := range keys {
-							err = cmp.Or(err, x.Set(key, nil))
-						}
-						return err
+						return updateFourKeys(c.ctx, x, zipf)
 					})
 					if client.IsConflict(err) {
 						count("aborts", 1)
@@ -118,4 +112,21 @@ func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
 		counts[what] /= commits
 	}
 	return counts
+}
+
+// updateFourKeys reads and writes two keys in each of the two regions.
+func updateFourKeys(ctx context.Context, x *client.Txn, zipf *rand.Zipf) error {
+	var keys [][]byte
+	for _, prefix := range "abab" {
+		keys = append(keys, fmt.Appendf(nil, "%c%d", prefix, zipf.Uint64()))
+	}
+	if _, err := x.BatchGet(ctx, keys); err != nil {
+		return err
+	}
+	for _, key := range keys {
+		if err := x.Set(key, nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -31,7 +31,9 @@ func clusterMetrics(t *testing.T) []string {
 	require.NoError(t, err)
 	addr := lis.Addr().String()
 	s, err := scheduler.Start(step(t), scheduler.Config{
-		Listener: lis, DataDir: t.TempDir(), AdvertiseClientURLs: []url.URL{{Scheme: "http", Host: addr}},
+		Listener:            lis,
+		DataDir:             t.TempDir(),
+		AdvertiseClientURLs: []url.URL{{Scheme: "http", Host: addr}},
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = s.Close(step(t)) })
@@ -62,20 +64,28 @@ func TestDashboardShowsMetricsThatExist(t *testing.T) {
 			metrics := selector.FindAllStringSubmatch(query.Expr, -1)
 			assert.NotEmpty(t, metrics, panel.Title)
 			for _, metric := range metrics {
-				series := matching(all, "^"+metric[1]+"[{ ]")
-				for _, label := range labelMatcher.FindAllStringSubmatch(metric[2], -1) {
-					series = matching(series, `\b`+label[1]+`="(`+label[2]+`)"`)
-				}
-				for _, label := range legendLabel.FindAllStringSubmatch(query.LegendFormat, -1) {
-					if label[1] != "instance" { // Prometheus adds it
-						series = matching(series, `\b`+label[1]+`="`)
-					}
-				}
+				series := seriesOf(all, metric[1], metric[2], query.LegendFormat)
 				assert.NotEmpty(t, series, "%s: no process has %s with the labels of %q",
 					panel.Title, metric[0], query.LegendFormat)
 			}
 		}
 	}
+}
+
+// seriesOf returns the lines of a metric that fit the label matchers, and have the labels that the
+// legend shows.
+func seriesOf(lines []string, metric, matchers, legend string) []string {
+	series := matching(lines, "^"+metric+"[{ ]")
+	for _, matcher := range labelMatcher.FindAllStringSubmatch(matchers, -1) {
+		label, value := matcher[1], matcher[2]
+		series = matching(series, `\b`+label+`="(`+value+`)"`)
+	}
+	for _, shown := range legendLabel.FindAllStringSubmatch(legend, -1) {
+		if label := shown[1]; label != "instance" { // Prometheus adds that label
+			series = matching(series, `\b`+label+`="`)
+		}
+	}
+	return series
 }
 
 func matching(lines []string, pattern string) []string {

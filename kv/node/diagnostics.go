@@ -1,7 +1,7 @@
 // Diagnostics of a store of a cluster, on its status address. Package admin sends these requests.
 //
-//	POST /check?region=7         start a consistency check of region 7, which this store leads; /status has the
-//	                             checksums
+//	POST /check?region=7         start a consistency check of region 7, which this store leads;
+//	                             /status has the checksums
 //	POST /faults/cut?store=2     with Config.Faults: cut the connection to store 2
 //	POST /faults/heal?store=2    with Config.Faults: restore it
 //	GET /fail, PUT /fail/NAME    with Config.Faults: list the fail points, give one an action (package failpoint)
@@ -26,10 +26,16 @@ func (s *replicatedStore) registerDiagnostics(page *http.ServeMux) {
 	page.HandleFunc("POST /check", withID("region", s.CheckConsistency))
 	if s.failPoints != nil {
 		s.failPoints.Register(page)
-		page.HandleFunc("POST /faults/cut",
-			withID("store", func(_ context.Context, id uint64) error { s.transport.Cut(id); return nil }))
-		page.HandleFunc("POST /faults/heal",
-			withID("store", func(_ context.Context, id uint64) error { s.transport.Heal(id); return nil }))
+		cut := func(_ context.Context, id uint64) error {
+			s.transport.Cut(id)
+			return nil
+		}
+		heal := func(_ context.Context, id uint64) error {
+			s.transport.Heal(id)
+			return nil
+		}
+		page.HandleFunc("POST /faults/cut", withID("store", cut))
+		page.HandleFunc("POST /faults/heal", withID("store", heal))
 	}
 }
 
@@ -39,11 +45,13 @@ func withID(name string, handle func(ctx context.Context, id uint64) error) http
 		id, err := strconv.ParseUint(r.FormValue(name), 10, 64)
 		if err != nil {
 			http.Error(w, fmt.Sprintf("name a %[1]s: ?%[1]s=ID", name), http.StatusBadRequest)
-		} else if err := handle(r.Context(), id); err != nil {
-			http.Error(w, err.Error(), httpStatus(err))
-		} else {
-			fmt.Fprintln(w, "ok")
+			return
 		}
+		if err := handle(r.Context(), id); err != nil {
+			http.Error(w, err.Error(), httpStatus(err))
+			return
+		}
+		fmt.Fprintln(w, "ok")
 	}
 }
 

@@ -42,18 +42,21 @@ func TestStatusAddressTakesOnlyDiagnostics(t *testing.T) {
 // that can start a change.
 func TestOnlyOrdersOfTheSchedulerChangeRegions(t *testing.T) {
 	want := map[string][]string{ // the functions that may use a method
-		"ChangePeer": {"executeOnce"}, "ReplaceVoter": {"executeOnce"}, "TransferLeader": {"executeOnce"},
-		"MergeRegion": {"executeOnce"},
-		"executeOnce": {"execute"},
-		"execute":     {"sendRegionHeartbeats"},
-		"SplitRegion": {"SplitRegion", "splitByLoad", "splitIfLarge"}, // the first one serves gRPC
+		"ChangePeer":     {"executeOnce"},
+		"ReplaceVoter":   {"executeOnce"},
+		"TransferLeader": {"executeOnce"},
+		"MergeRegion":    {"executeOnce"},
+		"executeOnce":    {"execute"},
+		"execute":        {"sendRegionHeartbeats"},
+		"SplitRegion":    {"SplitRegion", "splitByLoad", "splitIfLarge"}, // the first one serves gRPC
 	}
 	files, err := filepath.Glob("*.go")
 	require.NoError(t, err)
 	got := map[string][]string{}
-	for _, name := range slices.DeleteFunc(files, func(name string) bool {
-		return strings.HasSuffix(name, "_test.go")
-	}) {
+	for _, name := range files {
+		if strings.HasSuffix(name, "_test.go") {
+			continue
+		}
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
 		require.NoError(t, err)
 		for _, decl := range file.Decls {
@@ -69,6 +72,7 @@ func TestOnlyOrdersOfTheSchedulerChangeRegions(t *testing.T) {
 		}
 	}
 	for method, users := range want {
-		assert.Equal(t, users, slices.Compact(slices.Sorted(slices.Values(got[method]))), "the users of %s", method)
+		slices.Sort(got[method])
+		assert.Equal(t, users, slices.Compact(got[method]), "the users of %s", method)
 	}
 }

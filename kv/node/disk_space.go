@@ -74,21 +74,21 @@ func (n *Node) checkSpace(bytes int) error {
 
 // checkPut implements server.Options.CheckPut. The leader refuses if its own disk is full, or if
 // the other disks that have room don't make a majority. Otherwise a leader with a large disk would
-// end its followers.
+// fill the disks of its followers, and they would crash.
 func (n *Node) checkPut(regionID uint64, bytes int) error {
-	own := n.checkSpace(bytes)
-	full := n.space.fullStores.Load()
-	if own == nil && full == nil {
+	ownErr := n.checkSpace(bytes)
+	fullStores := n.space.fullStores.Load()
+	if ownErr == nil && fullStores == nil {
 		return nil
 	}
 	v := n.storage.View(regionID)
 	switch {
 	case v == nil || !v.Leads():
 		return nil // the storage names the leader, which may have room
-	case own != nil:
-		return own
+	case ownErr != nil:
+		return ownErr
 	}
-	return checkMajorityHasRoom(v, *full)
+	return checkMajorityHasRoom(v, *fullStores)
 }
 
 func checkMajorityHasRoom(v *replica.View, fullStores []uint64) error {
@@ -135,24 +135,32 @@ func (n *Node) noteFullStores(response client.Health) (own client.Health) {
 func (n *Node) releaseSpare() {
 	var disk client.StoreStats
 	disk.Capacity, disk.Available = n.cfg.system.diskSpace(n.cfg.DataDir)
-	if n.cfg.system.fs.Remove(n.dir.Spare()) == nil && disk.IsLowOnSpace() {
+	err := n.cfg.system.fs.Remove(n.dir.Spare())
+	if err == nil && disk.IsLowOnSpace() {
 		n.cfg.Logger.Warn("the disk is full: deleted the spare file in order to start", "file", n.dir.Spare())
 	}
 }
 
 // keepSpare creates the spare file if it is missing, and if the disk has room for it.
 func (n *Node) keepSpare() {
-	files, disk := n.cfg.system.fs, *n.space.last.Load()
-	size := disk.MinReserve()
-	disk.Available -= min(disk.Available, size)
-	if _, err := files.Stat(n.dir.Spare()); size == 0 || disk.IsLowOnSpace() || !errors.Is(err, fs.ErrNotExist) {
+	files := n.cfg.system.fs
+	if _, err := files.Stat(n.dir.Spare()); !errors.Is(err, fs.ErrNotExist) {
 		return
 	}
+	disk := *n.space.last.Load()
+	size := disk.MinReserve()
+	disk.Available -= min(disk.Available, size) // as it would be with the file
+	if size == 0 || disk.IsLowOnSpace() {
+		return
+	}
+
 	f, err := files.Create(n.dir.Spare(), vfs.WriteCategoryUnspecified)
 	if err != nil {
 		return // the probe of the disk reports it
 	}
-	if err := cmp.Or(f.Preallocate(0, int64(size)), f.Close()); err != nil {
+	allocateErr := f.Preallocate(0, int64(size))
+	closeErr := f.Close()
+	if err := cmp.Or(allocateErr, closeErr); err != nil {
 		_ = files.Remove(n.dir.Spare()) // so that a later call tries again
 		n.cfg.Logger.Warn("cannot allocate the spare file: the store won't start on a full disk", "err", err)
 	}

@@ -33,8 +33,8 @@ func TestFullStoresRefusePutsAndServeReadsAndDeletes(t *testing.T) {
 		assert.ErrorContains(s.t, s.kv.Raw().BatchPut(s.ctx, []client.Pair{{Key: []byte("k")}}), full)
 		_, err := s.kv.Raw().CompareAndSwap(s.ctx, client.Swap{Key: []byte("new")})
 		assert.ErrorContains(s.t, err, full)
-		assert.ErrorContains(s.t,
-			s.kv.Run(s.ctx, func(x *client.Txn) error { return x.Set([]byte("t"), []byte("new")) }), full)
+		err = s.kv.Run(s.ctx, func(x *client.Txn) error { return x.Set([]byte("t"), []byte("new")) })
+		assert.ErrorContains(s.t, err, full)
 
 		assert.Equal(s.t, "old", s.committed())
 		assert.NoError(s.t, s.kv.Run(ctx, func(x *client.Txn) error { return x.Delete([]byte("t")) }))

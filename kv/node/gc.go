@@ -40,12 +40,18 @@ const (
 func (n *Node) advanceSafePoint(ctx context.Context, s storage) {
 	warnings := &repeatedWarning{log: n.cfg.Logger}
 	for every(ctx, min(n.cfg.GCLifeTime, maxGCInterval)) {
-		leadsFirst := func(v replica.View) bool { return v.Leads() && len(v.Region.Range.Start) == 0 }
-		if slices.ContainsFunc(s.Views(), leadsFirst) {
-			warnings.warn(ctx, "cannot advance the safe point of garbage collection, will try again",
-				n.advanceSafePointOnce(ctx))
+		if leadsFirstRegion(s) {
+			err := n.advanceSafePointOnce(ctx)
+			warnings.warn(ctx, "cannot advance the safe point of garbage collection, will try again", err)
 		}
 	}
+}
+
+// leadsFirstRegion reports whether the store leads the region that begins at the empty key.
+func leadsFirstRegion(s storage) bool {
+	return slices.ContainsFunc(s.Views(), func(v replica.View) bool {
+		return v.Leads() && len(v.Region.Range.Start) == 0
+	})
 }
 
 func (n *Node) advanceSafePointOnce(ctx context.Context) error {
@@ -63,7 +69,10 @@ func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = kv.CollectGarbage(ctx, now-min(now>>18, uint64(n.cfg.GCLifeTime.Milliseconds()))<<18)
+	const logicalBits = 18 // a timestamp has its milliseconds above these bits
+	lifeMillis := min(now>>logicalBits, uint64(n.cfg.GCLifeTime.Milliseconds()))
+	safePoint := now - lifeMillis<<logicalBits
+	_, err = kv.CollectGarbage(ctx, safePoint)
 	return err
 }
 
@@ -88,7 +97,8 @@ func (n *Node) collectGarbage(ctx context.Context, service *server.Server, regio
 	defer updates.Wait()
 	updates.Go(func() { n.updateSafePoint(ctx, service, &latest) }) // it goes on during a long collection
 	warnings := &repeatedWarning{log: n.cfg.Logger}
-	for collected := uint64(0); every(ctx, safePointDelay); {
+	var collected uint64 // the safe point of the last collection
+	for every(ctx, safePointDelay) {
 		safePoint := latest.Load()
 		if safePoint <= collected {
 			continue

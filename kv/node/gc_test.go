@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"tinykv/scheduler/client"
 )
 
 func TestSafePointIsTenMinutesOld(t *testing.T) {
@@ -16,7 +18,8 @@ func TestSafePointIsTenMinutesOld(t *testing.T) {
 	require.NoError(t, n.advanceSafePointOnce(step(t)))
 	safePoint, err := n.registration.scheduler.SafePoint(step(t))
 	require.NoError(t, err)
-	age := time.Duration(now>>18-safePoint>>18) * time.Millisecond
+	ageMillis := client.TimestampFromUint64(now).Physical - client.TimestampFromUint64(safePoint).Physical
+	age := time.Duration(ageMillis) * time.Millisecond
 	assert.InDelta(t, 10*time.Minute, age, float64(time.Minute))
 }
 

@@ -21,7 +21,10 @@ import (
 func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 	key := []byte("k")
 	calls := map[string]func(context.Context, *client.Client) error{
-		"get": func(ctx context.Context, kv *client.Client) error { _, _, err := kv.Raw().Get(ctx, key); return err },
+		"get": func(ctx context.Context, kv *client.Client) error {
+			_, _, err := kv.Raw().Get(ctx, key)
+			return err
+		},
 		"put": func(ctx context.Context, kv *client.Client) error { return kv.Raw().Put(ctx, key, nil) },
 		"lock": func(ctx context.Context, kv *client.Client) error {
 			own := fmt.Appendf(nil, "%p %d", kv, time.Now().UnixNano())
@@ -41,11 +44,7 @@ func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 					require.NoError(c.t, call(c.ctx, kv))
 					go func() {
 						time.Sleep(time.Until(pause) + time.Millisecond)
-						for err := assert.AnError; err != nil && time.Since(pause) < time.Minute; {
-							ctx, cancel := context.WithTimeout(c.ctx, deadline)
-							err = call(ctx, kv)
-							cancel()
-						}
+						repeatUntilSuccess(c.ctx, pause.Add(time.Minute), deadline, kv, call)
 						c.t.Logf("%s, deadline %v, batch %t: the first success comes %v after the pause",
 							name, deadline, batch, time.Since(pause))
 						succeeded <- time.Now()
@@ -65,8 +64,24 @@ func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 		elected := time.Now()
 		c.t.Logf("the election ends %v after the pause", elected.Sub(pause))
 		for range clients {
-			assert.Less(c.t, (<-succeeded).Sub(elected), 3*time.Second/2,
+			success := <-succeeded
+			assert.Less(c.t, success.Sub(elected), 1500*time.Millisecond,
 				"from the election to a client's first success")
 		}
 	})
+}
+
+// repeatUntilSuccess repeats a call until it succeeds, or until end. Each attempt has the timeout.
+func repeatUntilSuccess(
+	ctx context.Context, end time.Time, timeout time.Duration,
+	kv *client.Client, call func(context.Context, *client.Client) error,
+) {
+	for time.Now().Before(end) {
+		attempt, cancel := context.WithTimeout(ctx, timeout)
+		err := call(attempt, kv)
+		cancel()
+		if err == nil {
+			return
+		}
+	}
 }

@@ -65,14 +65,21 @@ type diskProbe struct {
 	disagreed int           // how many probes in a row have contradicted slowSync
 }
 
-// noteSync records how long a sync took.
+// noteSync records how long a sync took. The disk changes between slow and fast only after
+// slowProbes probes in a row.
 func (p *diskProbe) noteSync(took time.Duration) {
-	if took < slowSync {
-		took = 0
+	isSlow := took >= slowSync
+	wasSlow := p.slowSync > 0
+	if isSlow != wasSlow {
+		p.disagreed++
+		if p.disagreed < slowProbes {
+			return
+		}
 	}
-	p.disagreed++
-	if (took == 0) == (p.slowSync == 0) || p.disagreed == slowProbes {
-		p.slowSync, p.disagreed = took, 0
+	p.disagreed = 0
+	p.slowSync = 0
+	if isSlow {
+		p.slowSync = took
 	}
 }
 
@@ -110,6 +117,7 @@ func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 		Remedy: "clients retry; add stores if it lasts",
 	}))
 	n.addCheck(n.self.certificate.Load)
+
 	n.measureData() // for the first heartbeat
 	n.measureSpace()
 	n.keepSpare()
@@ -137,11 +145,15 @@ func (n *Node) runChecks() {
 	n.self.update(func(h *selfHealth) { checks = h.checks })
 	for _, c := range checks {
 		if p := c(); p != nil {
-			found = append(found, *p)
-			found[len(found)-1].Store = n.StoreID()
+			problem := *p
+			problem.Store = n.StoreID()
+			found = append(found, problem)
 		}
 	}
-	n.self.update(func(h *selfHealth) { earlier, h.own = h.own, found })
+	n.self.update(func(h *selfHealth) {
+		earlier = h.own
+		h.own = found
+	})
 	found.LogChanges(n.cfg.Logger, earlier) // last, because the log may be on the disk that hangs
 }
 
@@ -151,7 +163,8 @@ func whileCounting(count func() uint64, p client.Problem) check {
 	var grown time.Time
 	return func() *client.Problem {
 		if now := count(); now != last {
-			last, grown = now, time.Now()
+			last = now
+			grown = time.Now()
 		}
 		if time.Since(grown) >= eventMemory {
 			return nil
@@ -165,18 +178,26 @@ func whileCounting(count func() uint64, p client.Problem) check {
 func (n *Node) probeDisk(s storage) {
 	begun := time.Now()
 	n.self.update(func(h *selfHealth) { h.disk.begun = begun })
-	f, err := n.cfg.system.fs.OpenReadWrite(n.dir.Probe(), vfs.WriteCategoryUnspecified)
-	if err == nil {
-		_, err = f.WriteAt([]byte("The store writes this file to see whether the disk works.\n"), 0)
-		err = cmp.Or(err, f.SyncData(), f.Close())
-	}
+	err := n.writeProbe()
 	took := max(time.Since(begun), s.TakeSyncTime())
 	n.measureData()
 	n.keepSpare()
 	n.self.update(func(h *selfHealth) {
-		h.disk.begun, h.disk.err = time.Time{}, err
+		h.disk.begun = time.Time{}
+		h.disk.err = err
 		h.disk.noteSync(took)
 	})
+}
+
+func (n *Node) writeProbe() error {
+	f, err := n.cfg.system.fs.OpenReadWrite(n.dir.Probe(), vfs.WriteCategoryUnspecified)
+	if err != nil {
+		return err
+	}
+	_, writeErr := f.WriteAt([]byte("The store writes this file to see whether the disk works.\n"), 0)
+	syncErr := f.SyncData()
+	closeErr := f.Close()
+	return cmp.Or(writeErr, syncErr, closeErr)
 }
 
 // measureData records how much of the disk the data takes.
@@ -220,8 +241,8 @@ func (n *Node) checkDisk(s storage) *client.Problem {
 		}
 	case disk.slowSync > 0:
 		return &client.Problem{
-			Kind: cluster.SlowDisk, What: fmt.Sprintf("its disk takes %v for a sync",
-				disk.slowSync.Round(time.Millisecond)),
+			Kind: cluster.SlowDisk,
+			What: fmt.Sprintf("its disk takes %v for a sync", disk.slowSync.Round(time.Millisecond)),
 			Remedy: "repair the disk, or stop other programs that use it; " +
 				"until then stores with better disks lead its regions",
 		}
@@ -235,8 +256,10 @@ func (n *Node) checkDamage() *client.Problem {
 		return nil
 	}
 	p := &client.Problem{
-		Kind: cluster.DamagedFile, Critical: true, What: fmt.Sprintf("a file is damaged (%.200v)", e.Damage()),
-		Remedy: strings.Replace(ReplaceAdvice, "drain ID", fmt.Sprint("drain ", n.StoreID()), 1),
+		Kind:     cluster.DamagedFile,
+		Critical: true,
+		What:     fmt.Sprintf("a file is damaged (%.200v)", e.Damage()),
+		Remedy:   strings.Replace(ReplaceAdvice, "drain ID", fmt.Sprint("drain ", n.StoreID()), 1),
 	}
 	if n.cfg.standalone() {
 		p.Remedy = "start a store with an empty --data-dir, and load a backup with kv restore"
@@ -257,7 +280,9 @@ const maxRetiredReported = 64
 // retiredReplicas returns the first replicas that have contradicted their leader.
 func retiredReplicas(views []replica.View) (retired []*replica.View) {
 	for i := range views {
-		if why := views[i].Retired; why != nil && why != replica.ErrSpare && len(retired) < maxRetiredReported {
+		why := views[i].Retired
+		contradicts := why != nil && why != replica.ErrSpare
+		if contradicts && len(retired) < maxRetiredReported {
 			retired = append(retired, &views[i])
 		}
 	}
@@ -270,12 +295,12 @@ func checkRetired(views []replica.View) *client.Problem {
 		return nil
 	}
 	return &client.Problem{
-		Kind: cluster.RetiredPeer, Critical: true,
+		Kind:     cluster.RetiredPeer,
+		Critical: true,
 		What: fmt.Sprintf("its replica of region %d contradicts the leader, and has retired: %v",
 			retired[0].Region.ID, retired[0].Retired),
 		Remedy: "the scheduler replaces such replicas. A disk has lost a synced write, " +
-			"or a directory is an old copy: " +
-			"check the disks of the region",
+			"or a directory is an old copy: check the disks of the region",
 	}
 }
 

@@ -211,7 +211,10 @@ func (s *scene) awaitStores(limit time.Duration, machines ...*machine) {
 	s.t.Helper()
 	s.await(limit, func() error {
 		r := s.regions()[0]
-		lacks := func(m *machine) bool { _, has := r.Region.PeerOn(m.id()); return !has }
+		lacks := func(m *machine) bool {
+			_, has := r.Region.PeerOn(m.id())
+			return !has
+		}
 		if len(r.Learners) > 0 || len(r.Region.Peers) != len(machines) || slices.ContainsFunc(machines, lacks) {
 			return fmt.Errorf("the region is %+v", r)
 		}
@@ -380,9 +383,11 @@ func TestSlowDiskGetsNoLeadersBack(t *testing.T) {
 
 func TestOneSlowSyncIsNoProblem(t *testing.T) {
 	var p diskProbe
-	for i := range 30 {
-		p.noteSync([]time.Duration{time.Second, time.Second, time.Millisecond}[i%3])
-		require.Zero(t, p.slowSync)
+	for range 10 {
+		for _, took := range []time.Duration{time.Second, time.Second, time.Millisecond} {
+			p.noteSync(took)
+			require.Zero(t, p.slowSync)
+		}
 	}
 }
 
@@ -453,29 +458,31 @@ func TestOneOrderChangesTheVotersOfAHibernatingRegion(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		r := s.regions()[0].Region
 		peer, _ := r.PeerOn(s.follower.id())
-		assert.NoError(s.t,
-			s.leader.store().execute(s.ctx, pd.Order{RegionID: r.ID, Epoch: r.Epoch, Kind: pd.Remove, Peer: peer}))
+		order := pd.Order{RegionID: r.ID, Epoch: r.Epoch, Kind: pd.Remove, Peer: peer}
+		assert.NoError(s.t, s.leader.store().execute(s.ctx, order))
 	})
 }
 
 func TestRegionsDoNotMergeIfTheyWouldSplitAgain(t *testing.T) {
 	skipIfShort(t)
-	inScene(t, 3, Config{RegionMaxKeys: 30}, balance.Options{MaxMergeMiB: 20, SplitMergeInterval: 5 * time.Second},
-		func(s *scene) {
-			for i := range 100 {
-				require.NoError(s.t, s.kv.Run(s.ctx, func(x *client.Txn) error {
-					return x.Set(fmt.Append(nil, i), []byte("v"))
-				}))
+	merging := balance.Options{MaxMergeMiB: 20, SplitMergeInterval: 5 * time.Second}
+	inScene(t, 3, Config{RegionMaxKeys: 30}, merging, func(s *scene) {
+		for i := range 100 {
+			require.NoError(s.t, s.kv.Run(s.ctx, func(x *client.Txn) error {
+				return x.Set(fmt.Append(nil, i), []byte("v"))
+			}))
+		}
+		versions := func() (all []uint64) {
+			for _, r := range s.regions() {
+				all = append(all, r.Region.Epoch.Version)
 			}
-			versions := func() (all []uint64) {
-				time.Sleep(90 * time.Second)
-				for _, r := range s.regions() {
-					all = append(all, r.Region.Epoch.Version)
-				}
-				return all
-			}
-			assert.Equal(s.t, versions(), versions())
-		})
+			return all
+		}
+		time.Sleep(90 * time.Second)
+		settled := versions()
+		time.Sleep(90 * time.Second)
+		assert.Equal(s.t, settled, versions())
+	})
 }
 
 func TestSpaceAndSizesFollowDeletions(t *testing.T) {
@@ -493,44 +500,52 @@ func TestSpaceAndSizesFollowDeletions(t *testing.T) {
 	for _, c := range []struct {
 		name string
 		txn  bool
-		left int // pairs
+		left int // the pairs that are not deleted
 	}{
-		{"a range", false, 0},
-		{"half of a range", false, pairs / 2},
-		{"transactions", true, 0},
-		{"half by transactions", true, pairs / 2},
+		{name: "a range"},
+		{name: "half of a range", left: pairs / 2},
+		{name: "transactions", txn: true},
+		{name: "half by transactions", txn: true, left: pairs / 2},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			inScene(t, 3, Config{}, balance.Options{MaxMergeMiB: 1, SplitMergeInterval: 20 * time.Second},
-				func(s *scene) {
-					random := rand.NewChaCha8([32]byte{})
-					value := func() []byte { v := make([]byte, valueBytes); _, _ = random.Read(v); return v }
-					for i := 0; i < pairs && c.txn; i += 100 {
-						inTxn(s, i, i+100, func(x *client.Txn, key []byte) error { return x.Set(key, value()) })
+			merging := balance.Options{MaxMergeMiB: 1, SplitMergeInterval: 20 * time.Second}
+			inScene(t, 3, Config{}, merging, func(s *scene) {
+				random := rand.NewChaCha8([32]byte{})
+				value := func() []byte {
+					v := make([]byte, valueBytes)
+					_, _ = random.Read(v)
+					return v
+				}
+				if c.txn {
+					set := func(x *client.Txn, key []byte) error { return x.Set(key, value()) }
+					for i := 0; i < pairs; i += 100 {
+						inTxn(s, i, i+100, set)
 					}
-					for i := 0; i < pairs && !c.txn; i++ {
+				} else {
+					for i := range pairs {
 						require.NoError(s.t, s.kv.Raw().Put(s.ctx, key(i), value()))
 					}
-					s.splitAt(string(key(pairs * 3 / 4)))
-					time.Sleep(noticeLimit)
-					require.Len(s.t, s.regions(), 2)
+				}
+				s.splitAt(string(key(pairs * 3 / 4)))
+				time.Sleep(noticeLimit)
+				require.Len(s.t, s.regions(), 2)
 
-					if c.txn {
-						inTxn(s, c.left, pairs, (*client.Txn).Delete)
-						time.Sleep(time.Second)
-						now, err := s.kv.Begin(s.ctx)
-						require.NoError(s.t, err)
-						_, err = s.kv.CollectGarbage(s.ctx, now.StartTS())
-						require.NoError(s.t, err)
-					} else {
-						require.NoError(s.t, s.kv.Raw().DeleteRange(s.ctx, region.Range{Start: key(c.left)}))
-					}
-					s.await(time.Minute, func() error { return s.checkSizes(uint64(c.left*valueBytes) + 1<<20) })
-					if c.left == 0 {
-						time.Sleep(time.Minute)
-						assert.Len(s.t, s.regions(), 1, "empty regions merge")
-					}
-				})
+				if c.txn {
+					inTxn(s, c.left, pairs, (*client.Txn).Delete)
+					time.Sleep(time.Second)
+					now, err := s.kv.Begin(s.ctx)
+					require.NoError(s.t, err)
+					_, err = s.kv.CollectGarbage(s.ctx, now.StartTS())
+					require.NoError(s.t, err)
+				} else {
+					require.NoError(s.t, s.kv.Raw().DeleteRange(s.ctx, region.Range{Start: key(c.left)}))
+				}
+				s.await(time.Minute, func() error { return s.checkSizes(uint64(c.left*valueBytes) + 1<<20) })
+				if c.left == 0 {
+					time.Sleep(time.Minute)
+					assert.Len(s.t, s.regions(), 1, "empty regions merge")
+				}
+			})
 		})
 	}
 }
@@ -538,10 +553,11 @@ func TestSpaceAndSizesFollowDeletions(t *testing.T) {
 // checkSizes returns an error if all regions together, or the files of an engine, are larger than
 // limit.
 func (s *scene) checkSizes(limit uint64) error {
-	sizes := []uint64{0}
+	var allRegions uint64
 	for _, r := range s.regions() {
-		sizes[0] += r.ApproximateSize
+		allRegions += r.ApproximateSize
 	}
+	sizes := []uint64{allRegions}
 	for _, m := range s.machines {
 		stats, err := m.store().registration.data.(*pebble.Engine).Stats()
 		if err != nil {

@@ -47,12 +47,12 @@ type regionHeartbeat struct {
 // problems, its free space or the number of its peers change, until ctx ends. It never waits for
 // the disk. It returns an error if the store was removed from the cluster.
 func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
+	m := n.registration
 	var (
-		m        = n.registration
-		last     client.StoreStats
-		sent     time.Time
-		failures uint64
-		lastErr  error
+		last     client.StoreStats // the last heartbeat
+		sent     time.Time         // when it was sent
+		failures uint64            // m.failures at that time
+		lastErr  error             // its error
 		search   highestSearch
 	)
 	defer search.wait()
@@ -61,9 +61,11 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 	for ok := true; ok; ok = every(ctx, heartbeatInterval/10) {
 		stats := n.storeStats(s)
 		stats.HighestMillis = search.take()
-		if time.Since(sent) < heartbeatInterval && failures == m.failures.Load() && !hasNews(&stats, &last) {
+		due := time.Since(sent) >= heartbeatInterval || failures != m.failures.Load()
+		if !due && !hasNews(&stats, &last) {
 			continue
 		}
+
 		last = stats
 		sent = time.Now()
 		failures = m.failures.Load()
@@ -75,18 +77,11 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 			return fmt.Errorf("%w: to start a new store, use an empty --data-dir", err)
 		}
 		if err != nil && ctx.Err() == nil {
-			m.failures.Add(1)
-			health = client.Health{
-				{Kind: cluster.NoScheduler, Store: stats.StoreID, What: m.adviseRecovery(err).Error(),
-					Remedy: "start the schedulers, or check the network; " +
-						"the store goes on serving clients that know it"},
-			}
-			if lastErr == nil || errors.Is(err, client.ErrOtherCluster) && !errors.Is(lastErr, client.ErrOtherCluster) {
-				m.log.Warn("cannot send heartbeats to the scheduler, will keep trying", "err", m.adviseRecovery(err))
-			}
+			health = m.heartbeatFailed(err, lastErr)
 		}
 		lastErr = err
 		n.self.update(func(h *selfHealth) { h.scheduler = health })
+
 		if health.Has(cluster.Recovering) {
 			search.start(ctx, m, s)
 		} else if err == nil && stats.HighestMillis == 0 {
@@ -96,10 +91,30 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 	return nil
 }
 
+// heartbeatFailed counts a failed heartbeat of the store, and returns the problem to show. It logs
+// the first failure of a series, and the first answer from the scheduler of another cluster.
+// lastErr is the error of the previous heartbeat.
+func (m *registration) heartbeatFailed(err, lastErr error) client.Health {
+	m.failures.Add(1)
+	advised := m.adviseRecovery(err)
+	newlyOtherCluster := errors.Is(err, client.ErrOtherCluster) && !errors.Is(lastErr, client.ErrOtherCluster)
+	if lastErr == nil || newlyOtherCluster {
+		m.log.Warn("cannot send heartbeats to the scheduler, will keep trying", "err", advised)
+	}
+	return client.Health{{
+		Kind:   cluster.NoScheduler,
+		Store:  m.dir.Identity().StoreID,
+		What:   advised.Error(),
+		Remedy: "start the schedulers, or check the network; the store goes on serving clients that know it",
+	}}
+}
+
 // hasNews reports whether the scheduler should get stats before the next regular heartbeat.
 func hasNews(stats, last *client.StoreStats) bool {
-	return stats.RegionCount != last.RegionCount || stats.HighestMillis != 0 ||
-		max(stats.Available, last.Available)-min(stats.Available, last.Available) >= newsBytes ||
+	spaceChange := max(stats.Available, last.Available) - min(stats.Available, last.Available)
+	return stats.RegionCount != last.RegionCount ||
+		stats.HighestMillis != 0 ||
+		spaceChange >= newsBytes ||
 		stats.IsOutOfSpace() != last.IsOutOfSpace() ||
 		!slices.Equal(stats.Retired, last.Retired) ||
 		!slices.EqualFunc(stats.Problems, last.Problems, client.Problem.Continues)
@@ -156,28 +171,32 @@ func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage) {
 	defer orders.Wait()
 	var logged atomic.Int64 // when an order last failed, in seconds since 1970
 	execute := func(o client.Order) {
-		orders.Go(func() {
-			ctx, cancel := context.WithTimeout(ctx, orderLimit)
-			defer cancel()
-			if err := s.execute(ctx, o); err != nil && time.Since(time.Unix(logged.Load(), 0)) >= waitingInterval {
-				logged.Store(time.Now().Unix())
-				m.log.Info("cannot execute an order now, the scheduler will repeat it", "region",
-					o.RegionID, "err", err)
-			}
-		})
+		ctx, cancel := context.WithTimeout(ctx, orderLimit)
+		defer cancel()
+		err := s.execute(ctx, o)
+		if err != nil && time.Since(time.Unix(logged.Load(), 0)) >= waitingInterval {
+			logged.Store(time.Now().Unix())
+			m.log.Info("cannot execute an order now, the scheduler will repeat it", "region", o.RegionID, "err", err)
+		}
 	}
-	h := &heartbeats{registration: m, storage: s, stream: m.scheduler.Heartbeats(m.log, execute)}
+	onOrder := func(o client.Order) {
+		orders.Go(func() { execute(o) })
+	}
+	h := &heartbeats{registration: m, storage: s, stream: m.scheduler.Heartbeats(m.log, onOrder)}
 	defer h.stream.Close()
+
 	ticker := time.NewTicker(heartbeatInterval / 10)
 	defer ticker.Stop()
-	for failures := m.failures.Load(); ; {
+	failures := m.failures.Load()
+	for {
 		if now := m.failures.Load(); now != failures {
+			// The scheduler may have lost everything, so report all regions again.
 			failures = now
 			h.regions = nil
 			h.loaded = time.Time{}
 		}
 		changed := s.Changed()
-		if h.send(ctx, s.Views()) != nil {
+		if err := h.send(ctx, s.Views()); err != nil {
 			m.failures.Add(1)
 			changed = nil // wait for the ticker
 		}
@@ -194,11 +213,12 @@ func (h *heartbeats) send(ctx context.Context, views []replica.View) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
 	if time.Since(h.loaded) >= heartbeatInterval {
-		h.loaded, h.stores = time.Now(), map[uint64]bool{}
+		h.loaded = time.Now()
+		h.stores = map[uint64]bool{}
 	}
 	if h.noteStores(views) {
-		// followers don't talk to each other until their leader fails, and then the scheduler may
-		// be down, too
+		// Load the addresses now. Followers don't talk to each other until their leader fails, and
+		// then the scheduler may be down, too.
 		if err := h.loadAddresses(ctx); err != nil {
 			return err
 		}
@@ -240,13 +260,21 @@ func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) (regionHea
 		down:    len(v.Down),
 		sent:    last.sent,
 	}
-	if !v.Reports() || next == last && time.Since(last.sent) < heartbeatInterval {
+	upToDate := next == last && time.Since(last.sent) < heartbeatInterval
+	if !v.Reports() || upToDate {
 		return last, nil
 	}
 	size, _ := h.storage.regionSize(v.Region) // a damaged file must not silence the other regions
 	err := h.stream.Send(ctx, client.RegionInfo{
-		Region: v.Region, Leader: v.Peer, Term: v.Term, ApproximateSize: size.bytes, ApproximateKeys: size.keys,
-		Learners: v.Learners, Pending: v.Pending, Down: v.Down, Flow: h.storage.regionFlow(v),
+		Region:          v.Region,
+		Leader:          v.Peer,
+		Term:            v.Term,
+		ApproximateSize: size.bytes,
+		ApproximateKeys: size.keys,
+		Learners:        v.Learners,
+		Pending:         v.Pending,
+		Down:            v.Down,
+		Flow:            h.storage.regionFlow(v),
 	})
 	next.sent = time.Now()
 	return next, err

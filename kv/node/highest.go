@@ -66,7 +66,11 @@ func awaitApplied(ctx context.Context, s storage) error {
 		ends[v.Region.ID] = v.Last
 	}
 	lags := func(v replica.View) bool {
-		return v.Retired == nil && !v.Removed && (v.Installing || v.Applied.Index < min(ends[v.Region.ID], v.Last))
+		if v.Retired != nil || v.Removed {
+			return false
+		}
+		end := min(ends[v.Region.ID], v.Last) // a new leader may have shortened the log
+		return v.Installing || v.Applied.Index < end
 	}
 	for slices.ContainsFunc(s.Views(), lags) {
 		if !every(ctx, schedulerPause) {

@@ -102,9 +102,10 @@ func TestRecoveryDoesNotDeleteTheLastCopy(t *testing.T) {
 			})
 			_ = r.RemoveFailedStores(ctx, failed)
 			time.Sleep(time.Minute)
-			chosen := s.machines[slices.IndexFunc(s.machines, func(m *machine) bool {
+			isChosen := func(m *machine) bool {
 				return strings.Contains(out.String(), fmt.Sprintf("on store %d:", m.id()))
-			})]
+			}
+			chosen := s.machines[slices.IndexFunc(s.machines, isChosen)]
 			chosen.takeDown(forGood, (*process).kill)
 
 			r.Transport = network
@@ -123,14 +124,16 @@ func TestRecoveryAsksAgainIfItsFinalPlanLosesMore(t *testing.T) {
 		kv, network := s.connectAdministrator()
 		var out bytes.Buffer
 		questions := 0
-		r := admin.Recovery{Scheduler: kv.Scheduler(), Transport: network, Out: &out, Confirm: func() error {
-			if questions++; questions == 2 {
+		r := admin.Recovery{Scheduler: kv.Scheduler(), Transport: network, Out: &out}
+		r.Confirm = func() error {
+			questions++
+			if questions == 2 {
 				return context.Canceled
 			}
 			s.follower.takeDown(forGood, (*process).kill) // another administrator gives this store up
 			time.Sleep(time.Minute)
 			return s.currentScheduler().RemoveFailedStore(s.follower.id())
-		}}
+		}
 		assert.ErrorIs(s.t, r.RemoveFailedStores(s.ctx, []uint64{s.other.id()}), context.Canceled)
 		assert.Contains(s.t, out.String(), "loses more than the one that you have confirmed")
 		assert.NotContains(s.t, out.String(), "rebuilding")

@@ -253,7 +253,10 @@ func (n *Node) listenOn(flag, addr string) (net.Listener, string, error) {
 		return nil, "", fmt.Errorf("%w (%w): set --%s to a free port, or to port 0 for any", ErrListen, err, flag)
 	}
 	lis = n.limit.Wrap(lis)
-	n.onClose(func(context.Context) error { lis.Close(); return nil })
+	n.onClose(func(context.Context) error {
+		lis.Close()
+		return nil
+	})
 	advertised, err := listener.Advertised(flag, addr, n.cfg.AdvertiseHost, lis.Addr())
 	if err != nil {
 		return nil, "", err
@@ -281,11 +284,14 @@ func checkReachable(store string, schedulers []string) error {
 // openDirectory opens the data directory. If Start fails before the scheduler knows the store, a
 // new directory is removed.
 func (n *Node) openDirectory() error {
-	files, path := n.cfg.system.fs, n.cfg.DataDir
-	entries, missing := atomicfile.List(files, path)
+	files := n.cfg.system.fs
+	path := n.cfg.DataDir
+	entries, listErr := atomicfile.List(files, path)
 	tuning, _ := n.cfg.tuning() // check has accepted it
 	dir, err := datadir.Open(files, path, datadir.Wanted{
-		Replicated: !n.cfg.standalone(), Engine: n.cfg.Engine, LogInEngine: tuning.logInEngine,
+		Replicated:  !n.cfg.standalone(),
+		Engine:      n.cfg.Engine,
+		LogInEngine: tuning.logInEngine,
 	})
 	if err != nil {
 		return err
@@ -298,7 +304,7 @@ func (n *Node) openDirectory() error {
 		if n.registration != nil && n.registration.registered {
 			return nil
 		}
-		if missing != nil {
+		if listErr != nil { // the directory did not exist before
 			return files.RemoveAll(path)
 		}
 		return removeContents(files, path)
@@ -323,8 +329,8 @@ func (n *Node) openEngine(path string, options open.Options) (engine.Engine, err
 	return db, nil
 }
 
-// warnWithoutDetector returns a detect that warns when it fails: until it works again, deadlocks
-// across stores end by timeouts.
+// warnWithoutDetector wraps detect, and logs a warning when it fails. Until it works again,
+// deadlocks across stores end by timeouts.
 func (n *Node) warnWithoutDetector(
 	detect func(context.Context, lockwait.Wait) error,
 ) func(context.Context, lockwait.Wait) error {
@@ -343,10 +349,9 @@ func (n *Node) warnWithoutDetector(
 
 // followFirstRegion keeps the detector active while the store leads the first region.
 func followFirstRegion(ctx context.Context, s storage, detector *deadlock.Detector) {
-	leadsFirst := func(v replica.View) bool { return v.Leads() && len(v.Region.Range.Start) == 0 }
 	for ctx.Err() == nil {
 		changed := s.Changed()
-		detector.SetActive(slices.ContainsFunc(s.Views(), leadsFirst))
+		detector.SetActive(leadsFirstRegion(s))
 		select {
 		case <-changed:
 		case <-ctx.Done():
@@ -359,6 +364,30 @@ func (n *Node) serve(s storage, p ports) {
 	metrics := server.NewMetrics()
 	n.registry.MustRegister(metrics)
 	n.watchHealth(s, metrics)
+
+	service := server.New(s, n.serverOptions(metrics))
+	g := n.newGRPCServer(s, service)
+	page := n.statusPage(s)
+	s.register(g, page)
+	if !n.cfg.standalone() {
+		n.registerRecovery(page, s)
+	}
+
+	n.serveGRPC(p.store, g, s, service)
+	n.serveStatus(p.status, page)
+	n.registry.MustRegister(n.cfg.TLS.Metrics()...)
+
+	if n.registration.api == client.TxnAPI {
+		n.goUntilClosed(func(ctx context.Context) { n.advanceSafePoint(ctx, s) })
+	}
+	n.goUntilClosed(func(ctx context.Context) { n.collectGarbage(ctx, service, s.Contexts) })
+	if n.cfg.SweepInterval > 0 {
+		n.goUntilClosed(func(ctx context.Context) { service.SweepEvery(ctx, n.cfg.SweepInterval, s.Contexts) })
+	}
+}
+
+// serverOptions connects the service for clients with the node, and with the other stores.
+func (n *Node) serverOptions(metrics *server.Metrics) server.Options {
 	options := server.Options{
 		Logger:            n.cfg.Logger,
 		Metrics:           metrics,
@@ -380,10 +409,13 @@ func (n *Node) serve(s storage, p ports) {
 		n.onClose(others.close)
 		options.Connect = others.connect
 	}
-	service := server.New(s, options)
-	g := grpc.NewServer(slices.Concat(service.GRPCOptions(), []grpc.ServerOption{
-		grpc.WaitForHandlers(true), grpc.ConnectionTimeout(listener.HandshakeTimeout),
-	})...)
+	return options
+}
+
+// newGRPCServer returns a server with the services that every store has.
+func (n *Node) newGRPCServer(s storage, service *server.Server) *grpc.Server {
+	options := []grpc.ServerOption{grpc.WaitForHandlers(true), grpc.ConnectionTimeout(listener.HandshakeTimeout)}
+	g := grpc.NewServer(slices.Concat(service.GRPCOptions(), options)...)
 	service.Register(g)
 	detector := deadlock.NewDetector()
 	detector.Register(g)
@@ -391,15 +423,15 @@ func (n *Node) serve(s storage, p ports) {
 	n.health.SetServingStatus("", grpc_health_v1.HealthCheckResponse_NOT_SERVING)
 	grpc_health_v1.RegisterHealthServer(g, n.health)
 	reflection.Register(g)
-	page := n.statusPage(s)
-	s.register(g, page)
-	if !n.cfg.standalone() {
-		n.registerRecovery(page, s)
-	}
+	return g
+}
 
+// serveGRPC runs g until Close, which also stops the service and the storage.
+func (n *Node) serveGRPC(lis net.Listener, g *grpc.Server, s storage, service *server.Server) {
 	go func() {
-		if err := g.Serve(n.cfg.TLS.Listener(p.store)); err != nil && !errors.Is(err, grpc.ErrServerStopped) {
-			n.fail(fmt.Errorf("serve the store on %s: %w", p.store.Addr(), err))
+		err := g.Serve(n.cfg.TLS.Listener(lis))
+		if err != nil && !errors.Is(err, grpc.ErrServerStopped) {
+			n.fail(fmt.Errorf("serve the store on %s: %w", lis.Addr(), err))
 		}
 	}()
 	// Other stores must be reachable while requests end, and their streams end only with the
@@ -408,7 +440,10 @@ func (n *Node) serve(s storage, p ports) {
 		n.health.Shutdown()
 		service.Stop()
 		stopped := make(chan struct{})
-		go func() { g.GracefulStop(); close(stopped) }()
+		go func() {
+			g.GracefulStop()
+			close(stopped)
+		}()
 		err := s.stop()
 		select {
 		case <-stopped:
@@ -419,21 +454,13 @@ func (n *Node) serve(s storage, p ports) {
 		}
 		return err
 	})
-	n.serveStatus(p.status, page)
-	n.registry.MustRegister(n.cfg.TLS.Metrics()...)
-	if n.registration.api == client.TxnAPI {
-		n.goUntilClosed(func(ctx context.Context) { n.advanceSafePoint(ctx, s) })
-	}
-	n.goUntilClosed(func(ctx context.Context) { n.collectGarbage(ctx, service, s.Contexts) })
-	if n.cfg.SweepInterval > 0 {
-		n.goUntilClosed(func(ctx context.Context) { service.SweepEvery(ctx, n.cfg.SweepInterval, s.Contexts) })
-	}
 }
 
 func (n *Node) serveStatus(lis net.Listener, handler http.Handler) {
 	page := listener.NewHTTPServer(handler, n.cfg.Logger, n.cfg.hosts(n.cfg.StatusAddr)...)
 	go func() {
-		if err := page.Serve(n.cfg.TLS.Listener(lis)); err != nil && !errors.Is(err, http.ErrServerClosed) {
+		err := page.Serve(n.cfg.TLS.Listener(lis))
+		if err != nil && !errors.Is(err, http.ErrServerClosed) {
 			n.fail(fmt.Errorf("serve the status page on %s: %w", lis.Addr(), err))
 		}
 	}()

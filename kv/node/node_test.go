@@ -47,8 +47,11 @@ func step(t *testing.T) context.Context {
 func config(t *testing.T) Config {
 	t.Helper()
 	return Config{
-		DataDir: filepath.Join(t.TempDir(), "data"), Addr: anyPort, StatusAddr: anyPort, SchedulerAddr: anyPort,
-		TickInterval: 10 * time.Millisecond,
+		DataDir:       filepath.Join(t.TempDir(), "data"),
+		Addr:          anyPort,
+		StatusAddr:    anyPort,
+		SchedulerAddr: anyPort,
+		TickInterval:  10 * time.Millisecond,
 	}
 }
 
@@ -206,9 +209,12 @@ func awaitReplicas(t *testing.T, nodes ...*Node) {
 	for _, n := range nodes {
 		require.Eventually(t, func() bool {
 			regions := statusOf(t, n).Regions
-			return len(regions) == 1 &&
-				assert.ObjectsAreEqual(stores, slices.Sorted(slices.Values(regions[0].Stores))) &&
-				regions[0].LeaderStore != 0 && !regions[0].Installing
+			if len(regions) != 1 {
+				return false
+			}
+			r := regions[0]
+			slices.Sort(r.Stores)
+			return slices.Equal(stores, r.Stores) && r.LeaderStore != 0 && !r.Installing
 		}, stepLimit, 20*time.Millisecond)
 	}
 }
@@ -259,7 +265,8 @@ func TestStoreThatHasLostItsDataIsRefused(t *testing.T) {
 
 	// The address belongs to the lost store, so a new store can't have it. Nothing is left of the
 	// attempt.
-	cfg.DataDir, cfg.Addr = t.TempDir(), addr
+	cfg.DataDir = t.TempDir()
+	cfg.Addr = addr
 	_, err = Start(step(t), cfg)
 	assert.ErrorContains(t, err, "store 1 has address "+addr)
 	left, err := os.ReadDir(cfg.DataDir)
@@ -322,7 +329,8 @@ func TestRequestsOfTooManyPartsAreRefused(t *testing.T) {
 	conn, err := grpc.NewClient(n.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
-	err = conn.Invoke(step(t), tikvpb.Tikv_RawBatchPut_FullMethodName, bytes.Repeat([]byte{2<<3 | 2, 0}, 4<<20), nil,
-		grpc.ForceCodec(rawCodec{}))
+	emptyPair := []byte{2<<3 | 2, 0} // in protobuf: field 2, which has a length, and the length 0
+	request := bytes.Repeat(emptyPair, 4<<20)
+	err = conn.Invoke(step(t), tikvpb.Tikv_RawBatchPut_FullMethodName, request, nil, grpc.ForceCodec(rawCodec{}))
 	assert.ErrorContains(t, err, "send less at once")
 }

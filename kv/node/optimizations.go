@@ -27,12 +27,15 @@ type tuning struct {
 
 // switches turn optimizations off.
 var switches = map[string]func(*tuning){
-	"batching":             func(t *tuning) { t.oneEventPerTurn = true },
-	"coalesced-appends":    func(t *tuning) { t.raft.EagerAppend = true },
-	"pipelining":           func(t *tuning) { t.raft.MaxInflightMessages = 1 },
-	"parallel-append":      func(t *tuning) { t.raft.SequentialAppend = true },
-	"lazy-commit":          func(t *tuning) { t.raft.EagerCommit = true },
-	"batched-apply":        func(t *tuning) { t.raft.MaxApplyBytes, t.noWriteBuffer = 1, true },
+	"batching":          func(t *tuning) { t.oneEventPerTurn = true },
+	"coalesced-appends": func(t *tuning) { t.raft.EagerAppend = true },
+	"pipelining":        func(t *tuning) { t.raft.MaxInflightMessages = 1 },
+	"parallel-append":   func(t *tuning) { t.raft.SequentialAppend = true },
+	"lazy-commit":       func(t *tuning) { t.raft.EagerCommit = true },
+	"batched-apply": func(t *tuning) {
+		t.raft.MaxApplyBytes = 1
+		t.noWriteBuffer = true
+	},
 	"segmented-log":        func(t *tuning) { t.logInEngine = true },
 	"key-value-separation": func(t *tuning) { t.valuesInTables = true },
 	"hibernation":          func(t *tuning) { t.hibernateTicks = 0 },

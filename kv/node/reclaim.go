@@ -59,11 +59,11 @@ func (e *watchedEngine) Write(b *engine.Batch, d engine.Durability) error {
 	for op := range b.Ops() {
 		switch {
 		case op.Kind == engine.OpDeleteRange:
-			// before a snapshot fills it again
+			// Measure the range now, before a snapshot fills it again.
 			r := e.measure(op.CF, region.Range{Start: bytes.Clone(op.Key), End: bytes.Clone(op.Value)})
 			e.note(func(all *deletions) { all.ranges = append(all.ranges, r) })
 		case op.Kind == engine.OpDelete && op.CF != engine.Lock && op.CF != engine.Meta:
-			// most locks never reach the disk
+			// Locks don't count, because most of them never reach the disk.
 			e.note(func(all *deletions) { all.addKey(op.Key) })
 		}
 	}
@@ -76,21 +76,37 @@ func (e *watchedEngine) note(change func(*deletions)) {
 	change(&e.deleted)
 }
 
+// takeDeletions returns the deletions of this round, and begins the next round.
+func (e *watchedEngine) takeDeletions() deletions {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	taken := e.deleted
+	e.deleted = deletions{}
+	return taken
+}
+
 func (e *watchedEngine) measure(cf engine.CF, keys region.Range) deletedRange {
 	size, _ := e.ApproximateSize(cf, keys.Start, keys.End) // after an error nothing is compacted
 	return deletedRange{cf, keys, size}
 }
 
+// addKey counts a deleted key, and adds one of 1<<shift keys to the sample.
 func (d *deletions) addKey(key []byte) {
-	if d.count++; d.count%(1<<d.shift) != 0 {
+	d.count++
+	if d.count%(1<<d.shift) != 0 {
 		return
 	}
-	if d.keys = append(d.keys, bytes.Clone(key)); len(d.keys) == maxDeletedKeys {
-		for i := range maxDeletedKeys / 2 {
-			d.keys[i] = d.keys[2*i+1]
-		}
-		d.keys, d.shift = d.keys[:maxDeletedKeys/2], d.shift+1
+	d.keys = append(d.keys, bytes.Clone(key))
+	if len(d.keys) < maxDeletedKeys {
+		return
 	}
+
+	// The sample is full. Keep every second key, and sample half as often from now on.
+	for i := range maxDeletedKeys / 2 {
+		d.keys[i] = d.keys[2*i+1]
+	}
+	d.keys = d.keys[:maxDeletedKeys/2]
+	d.shift++
 }
 
 // countIn returns about how many single keys of a range were deleted. The sample must be sorted.
@@ -115,13 +131,14 @@ func (n *Node) reclaimSpace(
 	ctx context.Context, e *watchedEngine, views func() []replica.View, resized func(v *replica.View, compacted bool),
 ) {
 	warnings := &repeatedWarning{log: n.cfg.Logger}
-	for counts := map[uint64]tombstones{}; every(ctx, reclaimInterval); {
-		var d deletions
-		e.note(func(all *deletions) { d, *all = *all, deletions{} })
+	counts := map[uint64]tombstones{} // by region
+	for every(ctx, reclaimInterval) {
+		d := e.takeDeletions()
 		counts = e.addSparseRegions(&d, views(), counts)
 		for _, r := range d.ranges {
 			if p, ok := e.Engine.(*pebble.Engine); ok && r.bytes >= minReclaimBytes { // badger can't compact a range
-				warnings.warn(ctx, "cannot compact deleted data", p.Compact(ctx, r.cf, r.keys.Start, r.keys.End))
+				err := p.Compact(ctx, r.cf, r.keys.Start, r.keys.End)
+				warnings.warn(ctx, "cannot compact deleted data", err)
 			}
 		}
 		for _, v := range views() {
@@ -160,7 +177,8 @@ func (e *watchedEngine) addSparseRegions(
 	for i := range views {
 		r := &views[i].Region
 		t := before[r.ID]
-		if t.count += d.countIn(r.Range); t.count == 0 || len(r.Peers) == 0 { // a peer without data has no range
+		t.count += d.countIn(r.Range)
+		if t.count == 0 || len(r.Peers) == 0 { // a peer without data has no range
 			continue
 		}
 		if t.count >= t.limit {

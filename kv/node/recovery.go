@@ -44,36 +44,43 @@ func (n *Node) registerRecovery(page *http.ServeMux, s storage) {
 	page.HandleFunc("GET /recovery", func(w http.ResponseWriter, _ *http.Request) {
 		state := statusapi.RecoveryState{ClusterID: n.ClusterID(), StoreID: n.StoreID()}
 		for _, v := range s.Views() {
-			r := recovery.Replica{
-				Peer:   v.Peer,
-				Region: v.Region,
-				Last:   raftlog.Position{Index: v.Last, Term: v.Applied.Term},
-			}
-			r.Changing = v.Joint != nil || v.Retired != nil
-			for _, p := range v.Region.Peers {
-				if !slices.Contains(v.Learners, p.ID) {
-					r.Conf.Voters = append(r.Conf.Voters, p.ID)
-				}
-			}
 			if len(v.Region.Peers) > 0 {
-				state.Replicas = append(state.Replicas, r)
+				state.Replicas = append(state.Replicas, previewReplica(v))
 			}
 		}
 		writeJSON(w, state)
 	})
-	var once sync.Mutex // stays locked: a second request must not replace the file
-	page.HandleFunc("POST /recovery/stop", n.recoveryRequest(func(req statusapi.RecoveryState) error {
-		if !once.TryLock() {
+
+	var stopping sync.Mutex // stays locked after a success: a second request must not replace the file
+	stop := func(req statusapi.RecoveryState) error {
+		if !stopping.TryLock() {
 			return nil
 		}
-		err := n.saveRecovery(statusapi.RecoveryState{ClusterID: req.ClusterID, StoreID: req.StoreID, Stop: req.Stop})
-		if err == nil {
-			n.fail(ErrRestart)
-		} else {
-			once.Unlock()
+		state := statusapi.RecoveryState{ClusterID: req.ClusterID, StoreID: req.StoreID, Stop: req.Stop}
+		if err := n.saveRecovery(state); err != nil {
+			stopping.Unlock()
+			return err
 		}
-		return err
-	}))
+		n.fail(ErrRestart)
+		return nil
+	}
+	page.HandleFunc("POST /recovery/stop", n.recoveryRequest(stop))
+}
+
+// previewReplica describes a running replica, for the preview of a plan.
+func previewReplica(v replica.View) recovery.Replica {
+	r := recovery.Replica{
+		Peer:     v.Peer,
+		Region:   v.Region,
+		Last:     raftlog.Position{Index: v.Last, Term: v.Applied.Term},
+		Changing: v.Joint != nil || v.Retired != nil,
+	}
+	for _, p := range v.Region.Peers {
+		if !slices.Contains(v.Learners, p.ID) {
+			r.Conf.Voters = append(r.Conf.Voters, p.ID)
+		}
+	}
+	return r
 }
 
 // recoveryRequest returns a handler for requests that name this store.
@@ -102,8 +109,9 @@ func (n *Node) saveRecovery(state statusapi.RecoveryState) error {
 	return atomicfile.Write(n.cfg.system.fs, n.dir.Recovery(), data)
 }
 
-// awaitRecovery returns nil unless the store is stopped and has no plan yet. Then it answers
-// requests until it has one, and returns ErrRestart.
+// awaitRecovery acts on the file RECOVERY at the start of the store. Without that file it does
+// nothing. If the file has a plan, it carries the plan out. Otherwise the store is stopped:
+// awaitRecovery answers requests until it gets a plan, and then returns ErrRestart.
 func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p ports) error {
 	f, err := n.cfg.system.fs.Open(n.dir.Recovery())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -113,18 +121,26 @@ func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p por
 		return err
 	}
 	s := &stoppedStore{n: n}
-	data, err := io.ReadAll(f)
-	if err = errors.Join(err, f.Close(), json.Unmarshal(data, &s.state)); err != nil {
+	data, readErr := io.ReadAll(f)
+	closeErr := f.Close()
+	decodeErr := json.Unmarshal(data, &s.state)
+	if err := errors.Join(readErr, closeErr, decodeErr); err != nil {
 		return fmt.Errorf("%s is damaged (%w): name this store in kv remove-failed-stores, too",
 			n.dir.Recovery(), err)
 	}
 	if s.state.Plan != nil {
 		return n.rebuild(disks, s.state.Plan)
 	}
+
 	p.store.Close() // clients try other stores at once
 	if s.state.Replicas, err = raftstore.Inspect(disks); err != nil {
 		return fmt.Errorf("cannot read the replicas: %w; name this store in kv remove-failed-stores, too", err)
 	}
+	return n.serveStopped(ctx, s, p)
+}
+
+// serveStopped answers the requests of the recovery until the store must restart, or ctx ends.
+func (n *Node) serveStopped(ctx context.Context, s *stoppedStore, p ports) error {
 	replicas := s.state.Replicas
 	page := http.NewServeMux()
 	page.HandleFunc("GET /recovery", s.show)
@@ -165,7 +181,8 @@ func (n *Node) reportStopped(ctx context.Context, replicas []recovery.Replica) {
 
 // rebuild carries out a plan, and ends the stop. After an error, the next start tries again.
 func (n *Node) rebuild(disks raftstore.Options, plan *recovery.Plan) error {
-	files, path := n.cfg.system.fs, n.dir.Recovery()
+	files := n.cfg.system.fs
+	path := n.dir.Recovery()
 	err := raftstore.Rebuild(disks, *plan)
 	if err == nil {
 		err = errors.Join(files.Remove(path), atomicfile.SyncDir(files, filepath.Dir(path)))

@@ -67,7 +67,9 @@ func TestLossOfAMajority(t *testing.T) {
 		passed := t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			log := inVirtualTime(t, seed, func(c *virtualCluster) { newLoss(c).run() })
 			for _, what := range cases {
-				happened[what] += min(1, strings.Count(log, what))
+				if strings.Contains(log, what) {
+					happened[what]++
+				}
 			}
 		})
 		if !passed {
@@ -77,8 +79,11 @@ func TestLossOfAMajority(t *testing.T) {
 		}
 	}
 	t.Logf("of %d runs: %v", *runs, happened)
+	if *runs < coverageRuns {
+		return
+	}
 	for _, what := range cases {
-		assert.False(t, *runs >= coverageRuns && happened[what] == 0, "no run has reached %q", what)
+		assert.NotZero(t, happened[what], "no run has reached %q", what)
 	}
 }
 
@@ -92,7 +97,8 @@ func TestRecoveryIncludesStoresThatJoinWhileItAsks(t *testing.T) {
 		s.other.takeDown(forGood, (*process).kill)
 		kv, network := s.connectAdministrator()
 		var out bytes.Buffer
-		r := admin.Recovery{Scheduler: kv.Scheduler(), Transport: network, Out: &out, Confirm: func() error {
+		r := admin.Recovery{Scheduler: kv.Scheduler(), Transport: network, Out: &out}
+		r.Confirm = func() error {
 			for _, old := range []*machine{s.follower, s.leader} {
 				s.awaitStart(s.addStore())
 				require.NoError(s.t, s.currentScheduler().DrainStore(old.id()))
@@ -100,7 +106,7 @@ func TestRecoveryIncludesStoresThatJoinWhileItAsks(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			require.Empty(s.t, slices.Concat(s.leader.store().Views(), s.follower.store().Views()))
 			return nil
-		}}
+		}
 		require.NoError(s.t, r.RemoveFailedStores(s.ctx, []uint64{s.other.id()}))
 		_, found, err := kv.Raw().Get(s.ctx, []byte("k"))
 		require.NoError(s.t, err)
@@ -180,7 +186,8 @@ func (l *loss) run() {
 func startOnce(m *machine) (*Node, error) {
 	ctx, cancel := context.WithTimeout(m.c.ctx, time.Minute)
 	defer cancel()
-	cfg, sockets := m.cfg, m.c.network.newSockets("10.0.1.99")
+	cfg := m.cfg
+	sockets := m.c.network.newSockets("10.0.1.99")
 	defer sockets.closeAll()
 	listen := func(network, addr string) (net.Listener, error) {
 		return sockets.listen(network, strings.Replace(addr, m.ip, "10.0.1.99", 1))
@@ -237,31 +244,11 @@ func (l *loss) loseThreeStores() []*machine {
 	var actors sync.WaitGroup
 	for _, key := range l.keys {
 		random := l.newRandom()
-		actors.Go(func() {
-			for value := 1; every(ctx, randomTime(random, 2*time.Second)); value++ {
-				err := l.kv.Raw().Put(ctx, []byte(key), fmt.Append(nil, value))
-				l.mu.Lock()
-				l.last[key] = value
-				l.acked[rawPut{key, value}] = err == nil
-				l.mu.Unlock()
-			}
-		})
+		actors.Go(func() { l.keepWriting(ctx, key, random) })
 	}
-	actions := maps.Clone(changeKinds)
-	actions["split"] = func(n *nemesis, _ *machine, _ time.Duration) {
-		key := []byte(oneOf(n.random, l.keys...))
-		actors.Go(func() { _, _, _ = l.kv.Scheduler().SplitRegions(ctx, [][]byte{key}) })
-	}
-	changes := newNemesis(l.simulation, []string{"split", "merge", "merge", "move", "transfer"})
-	changes.kv = l.kv
-	changing := make(chan struct{})
-	go func() {
-		defer close(changing)
-		for every(ctx, randomTime(changes.random, 4*time.Second/time.Duration(*lossRegions))) {
-			actions[oneOf(changes.random, changes.kinds...)](changes, oneOf(changes.random, l.machines...), 0)
-		}
-	}()
+	changing := l.startChanges(ctx, &actors)
 
+	// The first three machines fail.
 	machines := slices.Clone(l.machines)
 	l.random.Shuffle(len(machines), func(i, j int) { machines[i], machines[j] = machines[j], machines[i] })
 	time.Sleep(time.Second + randomTime(l.random, 2*time.Second))
@@ -291,6 +278,40 @@ func (l *loss) loseThreeStores() []*machine {
 	return machines[:3]
 }
 
+// keepWriting puts the values 1, 2, 3 ... into a key, until ctx ends.
+func (l *loss) keepWriting(ctx context.Context, key string, random *rand.Rand) {
+	for value := 1; every(ctx, randomTime(random, 2*time.Second)); value++ {
+		err := l.kv.Raw().Put(ctx, []byte(key), fmt.Append(nil, value))
+		l.mu.Lock()
+		l.last[key] = value
+		l.acked[rawPut{key, value}] = err == nil
+		l.mu.Unlock()
+	}
+}
+
+// startChanges splits, merges and moves regions in the background, until ctx ends. Then it closes
+// the channel.
+func (l *loss) startChanges(ctx context.Context, actors *sync.WaitGroup) <-chan struct{} {
+	actions := maps.Clone(changeKinds)
+	actions["split"] = func(n *nemesis, _ *machine, _ time.Duration) {
+		key := []byte(oneOf(n.random, l.keys...))
+		actors.Go(func() { _, _, _ = l.kv.Scheduler().SplitRegions(ctx, [][]byte{key}) })
+	}
+	changes := newNemesis(l.simulation, []string{"split", "merge", "merge", "move", "transfer"})
+	changes.kv = l.kv
+	maxPause := 4 * time.Second / time.Duration(*lossRegions)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for every(ctx, randomTime(changes.random, maxPause)) {
+			kind := oneOf(changes.random, changes.kinds...)
+			m := oneOf(changes.random, l.machines...)
+			actions[kind](changes, m, 0)
+		}
+	}()
+	return done
+}
+
 // changeAllRegions asks the leaders for splits and merges all at once, so that the failures meet
 // them at every step.
 func (l *loss) changeAllRegions(ctx context.Context, actors *sync.WaitGroup) {
@@ -306,7 +327,8 @@ func (l *loss) changeAllRegions(ctx context.Context, actors *sync.WaitGroup) {
 				continue
 			}
 			actors.Go(func() {
-				if s.MergeRegion(ctx, v.Region.ID, views[next].Region.ID) != nil { // the replicas are on other stores
+				err := s.MergeRegion(ctx, v.Region.ID, views[next].Region.ID)
+				if err != nil { // the replicas are on other stores
 					_, _ = s.SplitRegion(ctx, s.Context(&v), [][]byte{mvcc.NewKey([]byte(l.keys[at]))})
 				}
 			})
@@ -354,7 +376,8 @@ func (l *loss) recover(failed []*machine) {
 				return nil, context.Canceled
 			}
 			if req.Method == http.MethodPost && faultsLeft > 0 && l.random.IntN(3) == 0 {
-				if faultsLeft--; l.random.IntN(2) == 0 {
+				faultsLeft--
+				if l.random.IntN(2) == 0 {
 					defer interrupt()
 				} else {
 					faults.losePowerDuringIO(l.machines[at], 2*time.Second)
@@ -398,28 +421,16 @@ type roundTripper func(*http.Request) (*http.Response, error)
 func (f roundTripper) RoundTrip(req *http.Request) (*http.Response, error) { return f(req) }
 
 // survivingWrites returns the greatest value of each key that each survivor has: in its data, or in
-// its log and acknowledged. Of regions it knows only which ones have left a store.
+// its log and acknowledged. A region that has left a store does not count there.
 func (l *loss) survivingWrites() map[*machine]map[string]int {
 	survived := map[*machine]map[string]int{}
 	var regions []region.Region
 	for _, m := range l.machines {
-		inData, inLog := map[string]int{}, map[string]int{}
-		s := m.store()
-		data, err := s.registration.data.Snapshot()
-		require.NoError(l.t, err)
-		pairs, err := raw.Scan(data, engine.Raw, raw.ScanOptions{Limit: raw.MaxScanLimit}, 0)
-		require.NoError(l.t, err)
-		left := l.removedRanges(data)
-		require.NoError(l.t, data.Close())
-		for _, pair := range pairs {
-			if !slices.ContainsFunc(left, func(r region.Range) bool { return r.Contains(pair.Key) }) {
-				p := parsePut(pair.Key, pair.Value)
-				inData[p.key] = max(inData[p.key], p.value)
-			}
-		}
+		inData := l.valuesInData(m)
+		inLog := map[string]int{}
 		log, err := segment.Open("/data/raft", segment.Options{FS: m.syncedDisk()})
 		require.NoError(l.t, err)
-		for _, v := range s.Views() {
+		for _, v := range m.store().Views() {
 			state, _, _ := log.State(v.Region.ID)
 			for i := state.Truncated.Index + 1; i <= state.Last.Index; i++ {
 				entries, err := log.Entries(v.Region.ID, i, i+1, math.MaxUint64)
@@ -429,14 +440,16 @@ func (l *loss) survivingWrites() map[*machine]map[string]int {
 			if slices.Contains(v.Learners, v.Peer.ID) {
 				l.log.Info("a learner survives")
 			}
-			if len(v.Region.Peers) > 0 && slices.ContainsFunc(regions, func(r region.Region) bool {
+			if len(v.Region.Peers) == 0 {
+				continue // a peer without data has no range
+			}
+			disagrees := func(r region.Region) bool {
 				return r.Range.Overlaps(v.Region.Range) && !r.Range.Equal(v.Region.Range)
-			}) {
+			}
+			if slices.ContainsFunc(regions, disagrees) {
 				l.log.Info("survivors disagree about a range")
 			}
-			if len(v.Region.Peers) > 0 {
-				regions = append(regions, v.Region)
-			}
+			regions = append(regions, v.Region)
 		}
 		require.NoError(l.t, log.Close())
 		for key, value := range inLog {
@@ -448,6 +461,25 @@ func (l *loss) survivingWrites() map[*machine]map[string]int {
 		survived[m] = inData
 	}
 	return survived
+}
+
+// valuesInData returns the value of each key in the data of a machine, except in removed peers.
+func (l *loss) valuesInData(m *machine) map[string]int {
+	data, err := m.store().registration.data.Snapshot()
+	require.NoError(l.t, err)
+	pairs, err := raw.Scan(data, engine.Raw, raw.ScanOptions{Limit: raw.MaxScanLimit}, 0)
+	require.NoError(l.t, err)
+	removed := l.removedRanges(data)
+	require.NoError(l.t, data.Close())
+
+	values := map[string]int{}
+	for _, pair := range pairs {
+		if !slices.ContainsFunc(removed, func(r region.Range) bool { return r.Contains(pair.Key) }) {
+			p := parsePut(pair.Key, pair.Value)
+			values[p.key] = max(values[p.key], p.value)
+		}
+	}
+	return values
 }
 
 // removedRanges returns the ranges of the peers that have applied their own removal. Such a peer

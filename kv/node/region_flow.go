@@ -70,7 +70,10 @@ func (all windows) busy(minQPS uint64) map[uint64]bool {
 	}
 	busy := map[uint64]bool{}
 	for id, w := range all {
-		if minQPS > 0 && w.qps >= minQPS && w.qps*uint64(len(all)-1) >= busyFactor*(total-w.qps) {
+		// Compare with the average of the other regions, without a division by their number.
+		others := uint64(len(all) - 1)
+		standsOut := w.qps*others >= busyFactor*(total-w.qps)
+		if minQPS > 0 && w.qps >= minQPS && standsOut {
 			busy[id] = true
 		}
 	}
@@ -79,7 +82,8 @@ func (all windows) busy(minQPS uint64) map[uint64]bool {
 
 // regionFlow implements storage.
 func (s *replicatedStore) regionFlow(v *replica.View) client.Flow {
-	if w := (*s.windows.Load())[v.Region.ID]; w.describes(v) {
+	all := *s.windows.Load()
+	if w := all[v.Region.ID]; w.describes(v) {
 		return w.flow
 	}
 	return client.Flow{}
@@ -88,22 +92,28 @@ func (s *replicatedStore) regionFlow(v *replica.View) client.Flow {
 // watchFlows measures the regions that this store leads, and splits the busy ones, until ctx ends.
 func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, minQPS uint64) {
 	warnings := &repeatedWarning{log: s.registration.log}
-	sampling := map[uint64]func() []raftstore.Access{}
-	for begun := time.Now(); every(ctx, length); {
-		views, now := s.Views(), time.Now()
+	sampling := map[uint64]func() []raftstore.Access{} // by region; the function ends the sampling
+	begun := time.Now()
+	for every(ctx, length) {
+		views := s.Views()
+		now := time.Now()
 		busy := s.endWindows(views, now.Sub(begun)).busy(minQPS)
 		begun = now
+
 		samples := map[uint64][]raftstore.Access{}
 		for id, stop := range sampling {
 			samples[id] = stop()
 		}
 		clear(sampling)
+
 		for i := range views {
-			if id := views[i].Region.ID; busy[id] {
-				warnings.warn(ctx, "cannot split a busy region, will try again",
-					s.splitByLoad(ctx, &views[i], samples[id]), "region", id)
-				sampling[id] = s.SampleKeys(id)
+			id := views[i].Region.ID
+			if !busy[id] {
+				continue
 			}
+			err := s.splitByLoad(ctx, &views[i], samples[id])
+			warnings.warn(ctx, "cannot split a busy region, will try again", err, "region", id)
+			sampling[id] = s.SampleKeys(id)
 		}
 	}
 }

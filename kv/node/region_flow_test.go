@@ -20,12 +20,13 @@ func TestFlowIsMeasuredWithinOneTerm(t *testing.T) {
 	first := window{}.next(&replica.View{Term: 1}, raftstore.Traffic{ReadBytes: 100}, time.Second)
 	assert.Zero(t, first.flow)
 	total := raftstore.Traffic{ReadBytes: 180, ReadKeys: 6, WrittenBytes: 40, WrittenKeys: 2}
-	assert.Equal(t, client.Flow{
+	second := first.next(&replica.View{Term: 1}, total, 2*time.Second)
+	want := client.Flow{
 		Read:     client.Rate{Bytes: 40, Keys: 3},
 		Written:  client.Rate{Bytes: 20, Keys: 1},
 		Measured: true,
-	},
-		first.next(&replica.View{Term: 1}, total, 2*time.Second).flow)
+	}
+	assert.Equal(t, want, second.flow)
 	assert.Zero(t, first.next(&replica.View{Term: 3}, total, time.Second).flow)
 }
 
@@ -39,7 +40,9 @@ func TestBusyRegionHasManyMoreRequestsThanOthers(t *testing.T) {
 
 func TestLoadIsDividedInTheMiddle(t *testing.T) {
 	for keys, want := range map[string]string{
-		"adbccbda": "c", "aazbabza": "b", "": "",
+		"adbccbda": "c",
+		"aazbabza": "b",
+		"":         "",
 		"mmmmmmmm": "", // one hot key
 		"abcdefgh": "", // all future accesses would go to the right part
 	} {

@@ -89,7 +89,8 @@ func (s *regionSizes) reviseEstimates(views []replica.View) error {
 	for i := range views {
 		r := views[i].Region
 		if m := s.regions[r.ID]; m.estimated && !m.revised {
-			regions, written = append(regions, r), append(written, s.writtenTo(r.ID))
+			regions = append(regions, r)
+			written = append(written, s.writtenTo(r.ID))
 		}
 	}
 	s.mu.Unlock()
@@ -123,16 +124,20 @@ func (s *regionSizes) forgetOthers(views []replica.View) {
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.regions, func(id uint64, _ measuredSize) bool {
 		v := findView(views, id)
-		return v == nil || !v.Leads() && v.Leader != (region.Peer{})
+		if v == nil {
+			return true
+		}
+		return !v.Leads() && v.Leader != (region.Peer{})
 	})
 }
 
 // findView returns the view of a region, or nil. The views are in the order of the region ids.
 func findView(views []replica.View, id uint64) *replica.View {
-	if i, found := sort.Find(len(views), func(i int) int { return cmp.Compare(id, views[i].Region.ID) }); found {
-		return &views[i]
+	i, found := sort.Find(len(views), func(i int) int { return cmp.Compare(id, views[i].Region.ID) })
+	if !found {
+		return nil
 	}
-	return nil
+	return &views[i]
 }
 
 // sampleKeys is how many pairs are sampled to estimate the average size of a pair.
@@ -154,7 +159,8 @@ func estimateSize(db engine.Engine, keys region.Range) (size regionSize, err err
 	defer snap.Close()
 	var sample regionSize
 	for p := range allPairs(context.Background(), snap, keys, &err) {
-		if sample = sample.plus(regionSize{uint64(p.size), 1}); sample.keys == sampleKeys {
+		sample = sample.plus(regionSize{bytes: uint64(p.size), keys: 1})
+		if sample.keys == sampleKeys {
 			break
 		}
 	}
@@ -175,7 +181,7 @@ type pairIterator struct {
 // not read all.
 func allPairs(ctx context.Context, snap engine.Snapshot, keys region.Range, err *error) iter.Seq[pair] {
 	return func(yield func(pair) bool) {
-		var open []pairIterator // all on a pair
+		var open []pairIterator // the iterators that have not reached their end
 		defer func() {
 			for _, it := range open {
 				_ = it.Close()
@@ -193,13 +199,9 @@ func allPairs(ctx context.Context, snap engine.Snapshot, keys region.Range, err 
 				return
 			}
 		}
+
 		for len(open) > 0 && ctx.Err() == nil {
-			least := 0
-			for i, it := range open {
-				if bytes.Compare(it.Key(), open[least].Key()) < 0 {
-					least = i
-				}
-			}
+			least := indexOfLeastKey(open)
 			it := open[least]
 			if !yield(pair{cf: it.cf, key: it.Key(), size: len(it.Key()) + len(it.Value())}) {
 				return
@@ -213,4 +215,15 @@ func allPairs(ctx context.Context, snap engine.Snapshot, keys region.Range, err 
 		}
 		*err = ctx.Err()
 	}
+}
+
+// indexOfLeastKey returns the index of the first iterator that is at the least key.
+func indexOfLeastKey(iterators []pairIterator) int {
+	least := 0
+	for i, it := range iterators {
+		if bytes.Compare(it.Key(), iterators[least].Key()) < 0 {
+			least = i
+		}
+	}
+	return least
 }

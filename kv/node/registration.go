@@ -81,9 +81,15 @@ func (n *Node) newRegistration(kind string, data engine.Engine) (*registration, 
 	}
 	n.onClose(func(context.Context) error { return pd.Close() })
 	m := &registration{
-		scheduler: pd, tls: n.cfg.TLS, system: n.cfg.system, dir: n.dir, data: data, log: n.cfg.Logger,
+		scheduler: pd,
+		tls:       n.cfg.TLS,
+		system:    n.cfg.system,
+		dir:       n.dir,
+		data:      data,
+		log:       n.cfg.Logger,
 		self:      client.Store{Address: n.addr, StatusAddress: n.statusAddr, Version: kind},
-		addresses: map[uint64]string{}, removed: map[uint64]bool{},
+		addresses: map[uint64]string{},
+		removed:   map[uint64]bool{},
 	}
 	for _, key := range slices.Sorted(maps.Keys(n.cfg.Labels)) {
 		m.self.Labels = append(m.self.Labels, client.Label{Key: key, Value: n.cfg.Labels[key]})
@@ -99,7 +105,7 @@ func (m *registration) join(ctx context.Context) (created bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	// It may differ from the address that this store has dialed.
+	// The leader's address may differ from the address that this store has dialed.
 	_, leader, _ := strings.Cut(members.Leader.URLs[0], "://")
 	if err := checkReachable(m.self.Address, []string{leader}); err != nil {
 		return false, err
@@ -189,8 +195,7 @@ func (m *registration) checkCluster(ctx context.Context) error {
 		if s.Store.Version == standaloneKind {
 			return fmt.Errorf(
 				"the scheduler belongs to the standalone store at %s, which has no replicas: "+
-					"start a scheduler for the "+
-					"cluster (kv scheduler)", s.Store.Address)
+					"start a scheduler for the cluster (kv scheduler)", s.Store.Address)
 		}
 	}
 	return err

@@ -160,32 +160,60 @@ var diskFaults = []fault{
 			return p.endsInTime
 		},
 	},
-	{name: "one write hangs", kind: cluster.StuckDisk, says: "repair the disk", cause: func(p *patient) func() {
-		p.faulty.pause("before-write-data", faultTime)
-		p.running.Go(func() { _ = p.put("k") })
-		return p.endsInTime
-	}},
-	{name: "a disk is slow", kind: cluster.SlowDisk, says: "repair the disk", cause: func(p *patient) func() {
-		return p.faulty.slowDown(400 * time.Millisecond)
-	}},
-	{name: "a disk is very slow", kind: cluster.SlowDisk, says: "repair the disk", cause: func(p *patient) func() {
-		return p.faulty.slowDown(3 * time.Second)
-	}},
-	{name: "only the log is slow", kind: cluster.SlowDisk, says: "repair the disk", cause: func(p *patient) func() {
-		repair := p.faulty.slowDown(400 * time.Millisecond)
-		p.faulty.setOnDisk(nil)
-		writing, stop := context.WithCancel(p.ctx)
-		p.running.Go(func() {
-			for every(writing, time.Second) {
-				_ = p.put("k")
+	{
+		name: "one write hangs",
+		kind: cluster.StuckDisk,
+		says: "repair the disk",
+		cause: func(p *patient) func() {
+			p.faulty.pause("before-write-data", faultTime)
+			p.running.Go(func() { _ = p.put("k") })
+			return p.endsInTime
+		},
+	},
+	{
+		name: "a disk is slow",
+		kind: cluster.SlowDisk,
+		says: "repair the disk",
+		cause: func(p *patient) func() {
+			return p.faulty.slowDown(400 * time.Millisecond)
+		},
+	},
+	{
+		name: "a disk is very slow",
+		kind: cluster.SlowDisk,
+		says: "repair the disk",
+		cause: func(p *patient) func() {
+			return p.faulty.slowDown(3 * time.Second)
+		},
+	},
+	{
+		name: "only the log is slow",
+		kind: cluster.SlowDisk,
+		says: "repair the disk",
+		cause: func(p *patient) func() {
+			repair := p.faulty.slowDown(400 * time.Millisecond)
+			p.faulty.setOnDisk(nil)
+			writing, stop := context.WithCancel(p.ctx)
+			p.running.Go(func() {
+				for every(writing, time.Second) {
+					_ = p.put("k")
+				}
+			})
+			return func() {
+				stop()
+				repair()
 			}
-		})
-		return func() { stop(); repair() }
-	}},
-	{name: "no file descriptors", kind: cluster.DiskError, says: "raise the limit", cause: func(p *patient) func() {
-		p.faulty.failWrites("PROBE", syscall.EMFILE)
-		return p.endsInTime
-	}},
+		},
+	},
+	{
+		name: "no file descriptors",
+		kind: cluster.DiskError,
+		says: "raise the limit",
+		cause: func(p *patient) func() {
+			p.faulty.failWrites("PROBE", syscall.EMFILE)
+			return p.endsInTime
+		},
+	},
 	{
 		name: "a file of the engine is damaged",
 		kind: cluster.DamagedFile,
@@ -197,14 +225,24 @@ var diskFaults = []fault{
 			return p.replace
 		},
 	},
-	{name: "a disk fills", kind: cluster.LowSpace, says: "make room", cause: func(p *patient) func() {
-		p.faulty.setFree(100)
-		return func() { p.faulty.setFree(500) }
-	}},
-	{name: "a disk is nearly full", kind: cluster.OutOfSpace, says: "make room", cause: func(p *patient) func() {
-		p.faulty.setFree(25)
-		return func() { p.faulty.setFree(500) }
-	}},
+	{
+		name: "a disk fills",
+		kind: cluster.LowSpace,
+		says: "make room",
+		cause: func(p *patient) func() {
+			p.faulty.setFree(100)
+			return func() { p.faulty.setFree(500) }
+		},
+	},
+	{
+		name: "a disk is nearly full",
+		kind: cluster.OutOfSpace,
+		says: "make room",
+		cause: func(p *patient) func() {
+			p.faulty.setFree(25)
+			return func() { p.faulty.setFree(500) }
+		},
+	},
 	{
 		name:    "a disk forgets",
 		kind:    cluster.RetiredPeer,
@@ -223,27 +261,45 @@ var diskFaults = []fault{
 }
 
 var storeFaults = []fault{
-	{name: "too many requests", kind: cluster.Overloaded, says: "clients retry", cause: func(p *patient) func() {
-		points := p.faulty.store().failPoints
-		require.NoError(p.t, points.Enable(beforeRead, "sleep(1000)"))
-		var calls sync.WaitGroup
-		for range 12 {
-			kv, _ := p.connect("10.0.2.2", client.Options{Batch: true, FollowerReads: p.faulty != p.leader})
-			for range 850 {
-				calls.Go(func() { _, _, _ = kv.Raw().Get(p.ctx, []byte("k")) })
+	{
+		name: "too many requests",
+		kind: cluster.Overloaded,
+		says: "clients retry",
+		cause: func(p *patient) func() {
+			points := p.faulty.store().failPoints
+			require.NoError(p.t, points.Enable(beforeRead, "sleep(1000)"))
+			var calls sync.WaitGroup
+			for range 12 {
+				kv, _ := p.connect("10.0.2.2", client.Options{Batch: true, FollowerReads: p.faulty != p.leader})
+				for range 850 {
+					calls.Go(func() { _, _, _ = kv.Raw().Get(p.ctx, []byte("k")) })
+				}
 			}
-		}
-		return func() { points.Clear(); calls.Wait() }
-	}},
-	{name: "a store is killed", kind: cluster.Disconnected, says: "start it", cause: func(p *patient) func() {
-		p.faulty.takeDown(faultTime, (*process).kill)
-		return p.endsInTime
-	}},
-	{name: "a disk fails", kind: cluster.Disconnected, says: "start it", cause: func(p *patient) func() {
-		p.faulty.failWrites("*.raftlog", errDisk)
-		_ = p.put("k") // it may be undetermined
-		return p.endsInTime
-	}},
+			return func() {
+				points.Clear()
+				calls.Wait()
+			}
+		},
+	},
+	{
+		name: "a store is killed",
+		kind: cluster.Disconnected,
+		says: "start it",
+		cause: func(p *patient) func() {
+			p.faulty.takeDown(faultTime, (*process).kill)
+			return p.endsInTime
+		},
+	},
+	{
+		name: "a disk fails",
+		kind: cluster.Disconnected,
+		says: "start it",
+		cause: func(p *patient) func() {
+			p.faulty.failWrites("*.raftlog", errDisk)
+			_ = p.put("k") // it may be undetermined
+			return p.endsInTime
+		},
+	},
 	{
 		name: "a store doesn't reach the scheduler",
 		kind: cluster.Disconnected,
@@ -253,12 +309,17 @@ var storeFaults = []fault{
 			return p.endsInTime
 		},
 	},
-	{name: "the log is damaged", kind: cluster.Disconnected, says: "look at its log", cause: func(p *patient) func() {
-		require.NoError(p.t, p.put("last"))
-		p.awaitConvergence()
-		p.faulty.restartWith(func(disk *vfs.MemFS) { flipBit(p.t, disk, "/data/raft", "last") })
-		return p.replaceAsItsStartSays
-	}},
+	{
+		name: "the log is damaged",
+		kind: cluster.Disconnected,
+		says: "look at its log",
+		cause: func(p *patient) func() {
+			require.NoError(p.t, p.put("last"))
+			p.awaitConvergence()
+			p.faulty.restartWith(func(disk *vfs.MemFS) { flipBit(p.t, disk, "/data/raft", "last") })
+			return p.replaceAsItsStartSays
+		},
+	},
 	{
 		name: "a store has lost its data",
 		kind: cluster.Disconnected,
@@ -382,16 +443,26 @@ var regionFaults = []fault{
 			return p.endsInTime
 		},
 	},
-	{name: "a store is cut off", kind: cluster.DownPeer, says: "its network", cause: func(p *patient) func() {
-		p.faulty.cutOff(faultTime, p.others...)
-		return p.endsInTime
-	}},
-	{name: "a store can't send", kind: cluster.DownPeer, says: "its network", cause: func(p *patient) func() {
-		for _, other := range p.others {
-			p.network.cut(p.faulty.ip, other.ip, faultTime)
-		}
-		return p.endsInTime
-	}},
+	{
+		name: "a store is cut off",
+		kind: cluster.DownPeer,
+		says: "its network",
+		cause: func(p *patient) func() {
+			p.faulty.cutOff(faultTime, p.others...)
+			return p.endsInTime
+		},
+	},
+	{
+		name: "a store can't send",
+		kind: cluster.DownPeer,
+		says: "its network",
+		cause: func(p *patient) func() {
+			for _, other := range p.others {
+				p.network.cut(p.faulty.ip, other.ip, faultTime)
+			}
+			return p.endsInTime
+		},
+	},
 	{
 		name: "a replica falls behind",
 		kind: cluster.PendingPeer,
@@ -408,10 +479,15 @@ var regionFaults = []fault{
 			return p.wait
 		},
 	},
-	{name: "a store is drained", kind: cluster.OfflinePeer, says: "add a store", cause: func(p *patient) func() {
-		require.NoError(p.t, p.currentScheduler().DrainStore(p.faulty.id()))
-		return func() { p.addSpare() }
-	}},
+	{
+		name: "a store is drained",
+		kind: cluster.OfflinePeer,
+		says: "add a store",
+		cause: func(p *patient) func() {
+			require.NoError(p.t, p.currentScheduler().DrainStore(p.faulty.id()))
+			return func() { p.addSpare() }
+		},
+	},
 	{
 		name:    "stores are missing",
 		kind:    cluster.MissPeer,
@@ -419,7 +495,10 @@ var regionFaults = []fault{
 		subject: wholeCluster,
 		cause: func(p *patient) func() {
 			p.setReplicas(5)
-			return func() { p.addStore(); p.addStore() }
+			return func() {
+				p.addStore()
+				p.addStore()
+			}
 		},
 	},
 	{
@@ -522,11 +601,12 @@ var clusterFaults = []fault{
 		cause: func(p *patient) func() {
 			job := backup.Job{Client: p.kv, Dir: p.t.TempDir(), Out: io.Discard}
 			_, err := job.Backup(p.ctx)
-			require.NoError(p.t, errors.Join(err, p.kv.Raw().DeleteRange(p.ctx, region.Range{})))
+			require.NoError(p.t, err)
+			require.NoError(p.t, p.kv.Raw().DeleteRange(p.ctx, region.Range{}))
 			ctx, interrupt := context.WithCancel(p.ctx)
 			first := job
-			first.Client, _ = p.connect("10.0.2.2",
-				client.Options{DialOptions: []grpc.DialOption{interruptAt("RawBatchPut", interrupt)}})
+			interrupting := []grpc.DialOption{interruptAt("RawBatchPut", interrupt)}
+			first.Client, _ = p.connect("10.0.2.2", client.Options{DialOptions: interrupting})
 			_, err = first.Restore(ctx)
 			require.ErrorContains(p.t, err, "run the command again")
 			return func() {
@@ -573,7 +653,8 @@ func TestRemediesWork(t *testing.T) {
 						begun:  time.Now(),
 					}
 					if role == "follower" {
-						p.faulty, p.others[0] = s.follower, s.leader
+						p.faulty = s.follower
+						p.others = []*machine{s.leader, s.other}
 					}
 					p.cure(f)
 				})
@@ -595,8 +676,8 @@ func (p *patient) cure(f fault) {
 	p.remedy = p.awaitProblem(f.kind, named).Remedy
 	require.Contains(p.t, p.remedy, f.says)
 	time.Sleep(2 * time.Second) // for the log, and for the transfer of a leader
-	if info, err := p.kv.Scheduler().Store(p.ctx, p.faulty.id()); err == nil &&
-		info.Stats.DiskTrouble() != cluster.DiskWorks {
+	info, err := p.kv.Scheduler().Store(p.ctx, p.faulty.id())
+	if err == nil && info.Stats.DiskTrouble() != cluster.DiskWorks {
 		p.await(5*time.Second, func() error { return p.checkLeadsNothing(p.faulty) })
 	}
 

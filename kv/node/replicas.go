@@ -35,7 +35,10 @@ func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
 	// before the scheduler repeats the order.
 	for attempts := 1; ; attempts++ {
 		err := s.executeOnce(ctx, o)
-		if !errors.Is(err, replica.ErrNoQuorum) || attempts == wakeAttempts || !every(ctx, wakePause) {
+		if !errors.Is(err, replica.ErrNoQuorum) || attempts == wakeAttempts {
+			return err
+		}
+		if !every(ctx, wakePause) {
 			return err
 		}
 	}

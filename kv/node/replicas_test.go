@@ -43,8 +43,8 @@ func TestOnlyReplicaMoves(t *testing.T) {
 	cfg := first.cfg
 	cfg.DataDir = t.TempDir()
 	second := start(t, cfg)
-	require.NoError(t, admin.Regions{Scheduler: schedulerClient(t, first.SchedulerAddr())}.Move(step(t), 1,
-		1, second.StoreID()))
+	regions := admin.Regions{Scheduler: schedulerClient(t, first.SchedulerAddr())}
+	require.NoError(t, regions.Move(step(t), 1, first.StoreID(), second.StoreID()))
 	assert.Equal(t, []uint64{second.StoreID()}, statusOf(t, second).Regions[0].Stores)
 	value, _, err := kv.Get(step(t), []byte("k"))
 	require.NoError(t, err)
@@ -99,8 +99,8 @@ func TestReplicaRead(t *testing.T) {
 	})
 	check("a follower evaluates no write",
 		func(c *assert.CollectT, _, follower tikvpb.TikvClient, rc *kvrpcpb.Context) {
-			got, err := follower.RawCompareAndSwap(step(t),
-				&kvrpcpb.RawCASRequest{Context: rc, Key: key, PreviousNotExist: true})
+			swap := &kvrpcpb.RawCASRequest{Context: rc, Key: key, PreviousNotExist: true}
+			got, err := follower.RawCompareAndSwap(step(t), swap)
 			require.NoError(c, err)
 			assert.NotNil(c, got.GetRegionError().GetNotLeader())
 		})
@@ -113,14 +113,19 @@ func TestReplicaRead(t *testing.T) {
 			}
 			commit := func(startTS uint64) uint64 {
 				own := fmt.Append(nil, startTS)
-				written, err := leader.KvPrewrite(step(t),
-					&kvrpcpb.PrewriteRequest{Context: rc, PrimaryLock: own, StartVersion: startTS,
-						Mutations: []*kvrpcpb.Mutation{{Key: own, Value: own}}, TryOnePc: true})
+				written, err := leader.KvPrewrite(step(t), &kvrpcpb.PrewriteRequest{
+					Context:      rc,
+					PrimaryLock:  own,
+					StartVersion: startTS,
+					Mutations:    []*kvrpcpb.Mutation{{Key: own, Value: own}},
+					TryOnePc:     true,
+				})
 				require.NoError(c, err)
 				return written.GetOnePcCommitTs()
 			}
 			require.NotZero(c, commit(now())) // a leader's first fast commit is above all reads anyway
-			startTS, readTS := now(), now()   // the leader can know the second only from the follower
+			startTS := now()
+			readTS := now() // the leader can learn this timestamp only from the follower
 			got, err := follower.KvGet(step(t), &kvrpcpb.GetRequest{Context: rc, Key: key, Version: readTS})
 			require.NoError(c, err)
 			require.True(c, got.GetNotFound(), "%v", got)

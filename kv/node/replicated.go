@@ -74,6 +74,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	if n.registration, err = n.newRegistration(replicatedKind, data); err != nil {
 		return nil, err
 	}
+
 	created, err := n.registration.join(ctx)
 	if err == nil && created {
 		err = store.Bootstrap(log, data, n.registration.firstRegion(), n.StoreID())
@@ -92,6 +93,7 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 		return nil, err
 	}
 	n.measureSpace() // before the first snapshot can arrive
+
 	s := &replicatedStore{registration: n.registration}
 	if n.cfg.Faults {
 		s.failPoints = failpoint.NewSet(FailPoints, n.cfg.Logger, n.cfg.system.crash)
@@ -102,12 +104,23 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	metrics := raftstore.NewMetrics()
 	watched := &watchedEngine{Engine: data}
 	s.RaftStore, err = raftstore.Open(raftstore.Options{
-		ClusterID: n.ClusterID(), StoreID: n.StoreID(), Log: log, Data: watched, Snapshots: snapshots,
-		TickInterval: n.cfg.TickInterval, Raft: tuning.raft, OneEventPerTurn: tuning.oneEventPerTurn,
-		Limits: replica.Limits{CompactEntries: n.cfg.LogEntries}, HibernateTicks: tuning.hibernateTicks,
-		AsyncApply: tuning.asyncApply, SyncLog: syncLog,
-		Clock: n.cfg.system.clock, FailPoints: s.failPoints, Logger: n.cfg.Logger, Metrics: metrics,
-		Failed: func(err error) { n.fail(fmt.Errorf("the disk has failed: %w", err)) },
+		ClusterID:       n.ClusterID(),
+		StoreID:         n.StoreID(),
+		Log:             log,
+		Data:            watched,
+		Snapshots:       snapshots,
+		TickInterval:    n.cfg.TickInterval,
+		Raft:            tuning.raft,
+		OneEventPerTurn: tuning.oneEventPerTurn,
+		Limits:          replica.Limits{CompactEntries: n.cfg.LogEntries},
+		HibernateTicks:  tuning.hibernateTicks,
+		AsyncApply:      tuning.asyncApply,
+		SyncLog:         syncLog,
+		Clock:           n.cfg.system.clock,
+		FailPoints:      s.failPoints,
+		Logger:          n.cfg.Logger,
+		Metrics:         metrics,
+		Failed:          func(err error) { n.fail(fmt.Errorf("the disk has failed: %w", err)) },
 		Connect: func(r *raftstore.RaftStore) raftstore.Transport {
 			s.transport = transport.New(transport.Options{
 				ClusterID:  n.ClusterID(),
@@ -127,18 +140,23 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	s.windows.Store(&windows{})
 	s.sizes = &regionSizes{traffic: s.Traffic, data: data, regions: map[uint64]measuredSize{}}
 	n.registry.MustRegister(metrics, transportMetrics{s.transport}, disks)
+	n.startRegionTasks(s, watched)
+	return s, nil
+}
+
+// startRegionTasks starts the loops that look after the regions of the store, until Close.
+func (n *Node) startRegionTasks(s *replicatedStore, data *watchedEngine) {
+	limits := n.cfg.splitLimits()
 	n.goUntilClosed(s.removeForgottenPeers)
 	n.goUntilClosed(func(ctx context.Context) {
-		n.reclaimSpace(ctx, watched, s.Views, func(v *replica.View, compacted bool) {
-			s.measureAgain(ctx, v, compacted, n.cfg.splitLimits())
-		})
+		resized := func(v *replica.View, compacted bool) { s.measureAgain(ctx, v, compacted, limits) }
+		n.reclaimSpace(ctx, data, s.Views, resized)
 	})
-	n.goUntilClosed(func(ctx context.Context) { s.splitLargeRegions(ctx, n.cfg.splitLimits()) })
+	n.goUntilClosed(func(ctx context.Context) { s.splitLargeRegions(ctx, limits) })
 	n.goUntilClosed(func(ctx context.Context) {
 		s.watchFlows(ctx, windowTicks*n.cfg.TickInterval, n.cfg.RegionSplitQPS)
 	})
 	n.goUntilClosed(func(ctx context.Context) { n.logLeaders(ctx, s.RaftStore) })
-	return s, nil
 }
 
 // openLog opens the raft log, and adds its files to the metrics. It also returns a function that
@@ -217,19 +235,21 @@ const (
 func (n *Node) logLeaders(ctx context.Context, s *raftstore.RaftStore) {
 	leaders := map[uint64]uint64{} // region -> store
 	for {
-		changed, more := s.Changed(), 0
+		changed := s.Changed()
+		changes := 0
 		for _, v := range s.Views() {
 			if old, known := leaders[v.Region.ID]; known && old == v.Leader.StoreID {
 				continue
 			}
 			leaders[v.Region.ID] = v.Leader.StoreID
-			if more++; more <= maxLeadersLogged {
-				n.cfg.Logger.Info("region leader changed", "region", v.Region.ID, "leader_store",
-					v.Leader.StoreID, "term", v.Term)
+			changes++
+			if changes <= maxLeadersLogged {
+				n.cfg.Logger.Info("region leader changed",
+					"region", v.Region.ID, "leader_store", v.Leader.StoreID, "term", v.Term)
 			}
 		}
-		if more > maxLeadersLogged {
-			n.cfg.Logger.Info("the leaders of more regions changed", "regions", more-maxLeadersLogged)
+		if changes > maxLeadersLogged {
+			n.cfg.Logger.Info("the leaders of more regions changed", "regions", changes-maxLeadersLogged)
 		}
 		if !every(ctx, logPause) {
 			return

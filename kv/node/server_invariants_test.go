@@ -106,8 +106,9 @@ func (v *serverInvariants) reads(ctx context.Context, rc *kvrpcpb.Context) func(
 			ts, _ := strconv.ParseUint(text, 10, 64)
 			v.highest[rc.GetRegionId()] = max(v.highest[rc.GetRegionId()], ts)
 			for _, c := range writing {
-				overtakes := c.regionID == rc.GetRegionId() && c.term == term && c.commitTS <= ts &&
-					slices.Contains(metadata.ValueFromIncomingContext(ctx, readKeysKey), c.key)
+				sameLeader := c.regionID == rc.GetRegionId() && c.term == term
+				readsKey := slices.Contains(metadata.ValueFromIncomingContext(ctx, readKeysKey), c.key)
+				overtakes := sameLeader && readsKey && c.commitTS <= ts
 				assert.False(v.t, overtakes, "fast-commit: a read at %d doesn't wait for the commit at %d",
 					ts, c.commitTS)
 			}
@@ -154,7 +155,7 @@ func (v *serverInvariants) fastCommits(rc *kvrpcpb.Context, batch *engine.Batch)
 		switch {
 		case op.Kind != engine.OpPut:
 		case op.CF == engine.Write:
-			end := len(op.Key) - 8
+			end := len(op.Key) - 8 // the key ends with the inverted commit timestamp
 			c.key = string(op.Key[:end])
 			c.commitTS = ^binary.BigEndian.Uint64(op.Key[end:])
 		case op.CF == engine.Lock:

@@ -68,8 +68,9 @@ var faultKinds = map[string]action{
 	// It widens the windows in which goroutines can overtake each other.
 	"slow store": func(n *nemesis, m *machine, d time.Duration) {
 		for _, name := range FailPoints {
-			n.enable(m, d, name, fmt.Sprintf("%d%%sleep(%d)",
-				oneOf(n.random, 0, 10, 50), randomTime(n.random, time.Second).Milliseconds()))
+			percent := oneOf(n.random, 0, 10, 50)
+			delay := randomTime(n.random, time.Second)
+			n.enable(m, d, name, fmt.Sprintf("%d%%sleep(%d)", percent, delay.Milliseconds()))
 		}
 	},
 	"reads fail": func(n *nemesis, _ *machine, d time.Duration) {
@@ -109,7 +110,9 @@ var faultKinds = map[string]action{
 	},
 	"death of a client": func(n *nemesis, _ *machine, _ time.Duration) {
 		c := oneOf(n.random, n.clients...)
-		if sockets, kill := c.sockets.Load(), c.kill.Load(); kill != nil {
+		sockets := c.sockets.Load()
+		kill := c.kill.Load()
+		if kill != nil {
 			sockets.closeAll()
 			(*kill)()
 		}
@@ -142,8 +145,8 @@ var changeKinds = map[string]action{
 		other := oneOf(n.random, n.machines...).id()
 		n.schedule(func(s scheduler.State, r, _ *cluster.RegionInfo) ([]balance.Operator, error) {
 			if _, has := r.Region.PeerOn(victim); !has {
-				return s.Balancer.MoveReplica(s.Cluster, r.Region.ID,
-					oneOf(n.random, r.Region.Peers...).StoreID, victim, s.Now)
+				from := oneOf(n.random, r.Region.Peers...).StoreID
+				return s.Balancer.MoveReplica(s.Cluster, r.Region.ID, from, victim, s.Now)
 			}
 			if _, has := r.Region.PeerOn(other); has {
 				other = 0 // the scheduler adds a replica again, perhaps on the same store
@@ -158,11 +161,13 @@ var changeKinds = map[string]action{
 		})
 	},
 	"collect garbage": func(n *nemesis, _ *machine, _ time.Duration) {
-		age := uint64(randomTime(n.random, 5*time.Second).Milliseconds()) << 18
+		age := randomTime(n.random, 5*time.Second)
 		n.inBackground("safe point advanced", func(ctx context.Context) bool {
 			now, err := n.kv.Scheduler().Timestamp(ctx)
 			if err == nil {
-				err = n.collectGarbage(ctx, now.Uint64()-age)
+				upTo := now
+				upTo.Physical -= age.Milliseconds()
+				err = n.collectGarbage(ctx, upTo.Uint64())
 			}
 			return err == nil
 		})
@@ -212,7 +217,11 @@ func (n *nemesis) onNthWrite(m *machine, d time.Duration, counts func(errorfs.Op
 	left.Store(1 + n.random.Int64N(oneOf[int64](n.random, 5, 50)))
 	end := time.Now().Add(d)
 	m.setOnDisk(func(p *process, op errorfs.Op) error {
-		if op.Kind.ReadOrWrite() != errorfs.OpIsWrite || !counts(op) || !time.Now().Before(end) || left.Add(-1) != 0 {
+		isWrite := op.Kind.ReadOrWrite() == errorfs.OpIsWrite
+		if !isWrite || !counts(op) || !time.Now().Before(end) {
+			return nil
+		}
+		if left.Add(-1) != 0 {
 			return nil
 		}
 		n.log.Info("fault of the disk", "process", m.ip, "operation", op.Kind, "file", op.Path)
@@ -221,7 +230,11 @@ func (n *nemesis) onNthWrite(m *machine, d time.Duration, counts func(errorfs.Op
 }
 
 func (n *nemesis) losePowerDuringIO(m *machine, d time.Duration) {
-	n.onNthWrite(m, d, func(errorfs.Op) bool { return true }, func(p *process) error { p.losePower(); return nil })
+	anyWrite := func(errorfs.Op) bool { return true }
+	n.onNthWrite(m, d, anyWrite, func(p *process) error {
+		p.losePower()
+		return nil
+	})
 	if n.random.IntN(2) == 0 {
 		m.takeDown(0, (*process).losePower)
 	}
@@ -230,10 +243,8 @@ func (n *nemesis) losePowerDuringIO(m *machine, d time.Duration) {
 // failDisk makes an operation on a table, a segment of the raft log or a snapshot fail. After
 // errors in its other files pebble relies on the end of the process, and would panic here.
 func (n *nemesis) failDisk(m *machine, d time.Duration) {
-	n.onNthWrite(m, d, func(op errorfs.Op) bool {
-		return isTableOrSnapshot(op.Path) || filepath.Ext(op.Path) == ".raftlog"
-	},
-		func(*process) error { return errDisk })
+	mayFail := func(op errorfs.Op) bool { return isTableOrSnapshot(op.Path) || filepath.Ext(op.Path) == ".raftlog" }
+	n.onNthWrite(m, d, mayFail, func(*process) error { return errDisk })
 }
 
 func isTableOrSnapshot(path string) bool {
@@ -251,8 +262,8 @@ func (n *nemesis) slowDisk(m *machine, d time.Duration) {
 		}
 		return nil
 	})
-	n.enable(m, d, oneOf(n.random, "before-write-log", "before-sync-log"),
-		fmt.Sprintf("sleep(%d)", delay.Milliseconds()/10))
+	point := oneOf(n.random, "before-write-log", "before-sync-log")
+	n.enable(m, d, point, fmt.Sprintf("sleep(%d)", delay.Milliseconds()/10))
 }
 
 // failPoint gives a random fail point an action.
@@ -302,8 +313,8 @@ func (n *nemesis) collectGarbage(ctx context.Context, upTo uint64) error {
 		if err != nil || s == nil {
 			continue
 		}
-		conn, err := grpc.NewClient("passthrough:///"+m.cfg.Addr,
-			append(n.sockets.dialOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()))...)
+		options := append(n.sockets.dialOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()))
+		conn, err := grpc.NewClient("passthrough:///"+m.cfg.Addr, options...)
 		if err != nil {
 			return err
 		}

@@ -57,7 +57,8 @@ func TestWholeNodes(t *testing.T) {
 		passed := t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			var history workload.History
 			log := inVirtualTime(t, seed, func(c *virtualCluster) {
-				(&simulation{virtualCluster: c, history: &history}).run()
+				s := &simulation{virtualCluster: c, history: &history}
+				s.run()
 			})
 			assert.NoError(t, history.Check(traceDir(t))) // in real time, which bounds the checker
 			for _, what := range mustHappen {
@@ -70,8 +71,11 @@ func TestWholeNodes(t *testing.T) {
 		}
 	}
 	t.Logf("%d runs: %v", *runs, happened)
+	if *runs < coverageRuns {
+		return
+	}
 	for _, what := range mustHappen {
-		assert.False(t, *runs >= coverageRuns && happened[what] == 0, "no run has reached %q", what)
+		assert.NotZero(t, happened[what], "no run has reached %q", what)
 	}
 }
 
@@ -93,6 +97,7 @@ func (s *simulation) run() {
 	s.maxFault = faultTime * 2 / 3
 	ctx, cancel := context.WithTimeout(s.ctx, faultTime)
 	defer cancel()
+
 	var actors sync.WaitGroup
 	s.startClients(ctx, random, &actors)
 	faults := newNemesis(s, someOf(random, faultKinds, 0.4))
@@ -111,6 +116,7 @@ func (s *simulation) run() {
 	}
 	s.log.Info("the faults have ended")
 	s.logWaits()
+
 	if random.IntN(2) == 0 {
 		s.checkMajorityIsEnough(random)
 	}
@@ -170,9 +176,14 @@ func (s *simulation) isNeeded(down *machine) bool {
 				voters = append(voters, p.ID)
 			}
 		}
-		if !hasMajority(v, voters) ||
-			v.Joint != nil && !(hasMajority(v, v.Joint.Voters) && hasMajority(v, v.Joint.VotersOutgoing)) {
-			return true
+		voterSets := [][]uint64{voters}
+		if v.Joint != nil { // it needs a majority of the new voters, and of the old ones
+			voterSets = append(voterSets, v.Joint.Voters, v.Joint.VotersOutgoing)
+		}
+		for _, set := range voterSets {
+			if !hasMajority(v, set) {
+				return true
+			}
 		}
 	}
 	return slices.ContainsFunc(s.regions(), func(r cluster.RegionInfo) bool {
@@ -197,7 +208,8 @@ func (s *simulation) forgetWrites(random *rand.Rand) {
 		}
 	}
 	m := oneOf(random, s.machines...)
-	if leader := s.regions()[0].Leader.StoreID; random.IntN(3) > 0 {
+	leader := s.regions()[0].Leader.StoreID
+	if random.IntN(3) > 0 {
 		m = s.machines[slices.IndexFunc(s.machines, func(m *machine) bool { return m.id() == leader })]
 	}
 	work()
@@ -217,8 +229,8 @@ func (s *simulation) logWaits() {
 	for _, m := range s.machines {
 		if n := m.node(); n != nil {
 			metrics := httptest.NewRecorder()
-			promhttp.HandlerFor(n.registry, promhttp.HandlerOpts{}).ServeHTTP(metrics,
-				httptest.NewRequest("GET", "/metrics", nil))
+			handler := promhttp.HandlerFor(n.registry, promhttp.HandlerOpts{})
+			handler.ServeHTTP(metrics, httptest.NewRequest("GET", "/metrics", nil))
 			for _, kind := range workload.WokenRequests(metrics.Body.String()) {
 				s.log.Info("woken "+kind, "process", m.ip)
 			}
@@ -234,15 +246,16 @@ func (s *simulation) startRandomCluster(random *rand.Rand) {
 		ReadMode:      oneOf(random, raft.ReadLease, raft.ReadQuorum),
 		LogEntries:    oneOf[uint64](random, 8, 32, 128, 0),
 		RegionMaxKeys: oneOf[uint64](random, 0, 0, 30),
-		With:          someOf(random, extras, 0.3), Without: someOf(random, switches, 0.15),
+		With:          someOf(random, extras, 0.3),
+		Without:       someOf(random, switches, 0.15),
 	}
 	if random.IntN(3) == 0 {
 		balancing.MaxMergeMiB = 20
 		balancing.SplitMergeInterval = 5 * time.Second
 	}
 	s.network.maxDelay = oneOf(random, 0, time.Millisecond, 10*time.Millisecond, 40*time.Millisecond)
-	s.log.Info("cluster", "stores", stores, "config", fmt.Sprintf("%+v", cfg), "balance", balancing, "max_delay",
-		s.network.maxDelay)
+	s.log.Info("cluster", "stores", stores, "config", fmt.Sprintf("%+v", cfg), "balance", balancing,
+		"max_delay", s.network.maxDelay)
 	s.start(stores, cfg, balancing)
 }
 
@@ -314,9 +327,8 @@ func (s *simulation) startClients(ctx context.Context, random *rand.Rand, actors
 	}
 	readOld := func(ctx context.Context, c *workload.Client) error { return c.ReadOld(ctx, time.Second) }
 	lossPercent := oneOf(random, 0, 0, 2, 15)
-	for id, work := range []func(context.Context, *workload.Client) error{
-		call, call, transact, transact, transact, readOld, readOld,
-	} {
+	works := []func(context.Context, *workload.Client) error{call, call, transact, transact, transact, readOld, readOld}
+	for id, work := range works {
 		m := &simulatedClient{ip: fmt.Sprint("10.0.2.", id+1)}
 		s.clients = append(s.clients, m)
 		opts := client.Options{Batch: random.IntN(3) == 0, FollowerReads: random.IntN(4) == 0, Seed: random.Uint64()}
@@ -349,8 +361,8 @@ func (s *simulation) runClient(
 	m.kill.Store(&kill)
 	for every(ctx, untilBurst()) {
 		for range 1 + c.Random.IntN(3) {
-			limit, cancel := context.WithTimeout(ctx,
-				oneOf(c.Random, time.Second, 5*time.Second, 30*time.Second, 30*time.Second))
+			timeout := oneOf(c.Random, time.Second, 5*time.Second, 30*time.Second, 30*time.Second)
+			limit, cancel := context.WithTimeout(ctx, timeout)
 			if err := work(limit, c); err != nil {
 				s.log.Info("call failed", "process", m.ip, "err", err)
 			}

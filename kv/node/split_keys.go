@@ -52,8 +52,13 @@ func withStartKeys(api client.API, pairs iter.Seq[pair]) iter.Seq2[[]byte, int] 
 				start = append(start[:0], key...)
 			} else if api == client.RawAPI {
 				start = append(start[:0], p.key...)
-			} else if next := memcomparable.Ceil(append(previous, 0)); bytes.Compare(next, p.key) <= 0 {
-				start = next
+			} else {
+				// A raw pair among encoded keys. A region can begin here only if an encoded key
+				// lies above the previous pair, and not above this one.
+				next := memcomparable.Ceil(append(previous, 0))
+				if bytes.Compare(next, p.key) <= 0 {
+					start = next
+				}
 			}
 			if !yield(start, p.size) {
 				return
@@ -137,7 +142,8 @@ func joinSmallRest(parts []regionPart, limits splitLimits) []regionPart {
 	if n < 2 {
 		return parts
 	}
-	last, both := parts[n-1].size, parts[n-1].size.plus(parts[n-2].size)
+	last := parts[n-1].size
+	both := last.plus(parts[n-2].size)
 	if last.plus(last).exceeds(limits.part) || both.exceeds(limits.max) {
 		return parts
 	}
@@ -152,10 +158,12 @@ func divideLoad(api client.API, accesses []pair) (best []byte) {
 	earlier := accesses[:len(accesses)/2]
 	later := accesses[len(accesses)/2:]
 	sorted := slices.SortedFunc(slices.Values(accesses), func(a, b pair) int { return bytes.Compare(a.key, b.key) })
-	most := len(later) / 5
+	bestSide := len(later) / 5 // a key must give its smaller side more accesses than this
 	for key := range withStartKeys(api, slices.Values(sorted)) {
-		if n := min(smallerSide(earlier, key), smallerSide(later, key)); n > most {
-			best, most = bytes.Clone(key), n
+		side := min(smallerSide(earlier, key), smallerSide(later, key))
+		if side > bestSide {
+			best = bytes.Clone(key)
+			bestSide = side
 		}
 	}
 	return best

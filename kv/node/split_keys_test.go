@@ -30,6 +30,7 @@ func pairsOf(text string) iter.Seq2[[]byte, int] {
 
 func TestRegionIsDividedIntoPartsWithinLimits(t *testing.T) {
 	limits := newSplitLimits(15, 6, 10) // parts have 10 bytes and 4 keys
+	// A part is written as BYTES/KEYS, after its first key unless it is the first part.
 	for pairs, want := range map[string]string{
 		"":                           "0/0",
 		"a9 b6":                      "15/2", // at the limit

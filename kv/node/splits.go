@@ -18,13 +18,12 @@ const (
 	// reviseChecks is the number of checks between two revisions of the estimates, each of which
 	// may flush a memory table.
 	reviseChecks = 5
-	// rescanShare : a region is scanned again only when it has grown by 1/rescanShare of its limit.
+	// A region is scanned again only when it has grown by 1/rescanShare of its limit.
 	// Overwrites count as growth, so each write can cost rescanShare reads. A scan also splits a
 	// region that is within 1/rescanShare of its limit, because the region could exceed the limit
 	// before the next scan.
 	rescanShare = 16
-	// estimateShare : the engine's estimate of a region may be too low by 1/estimateShare of the
-	// limit.
+	// The engine's estimate of a region may be too low by 1/estimateShare of the limit.
 	estimateShare = 4
 )
 
@@ -71,7 +70,8 @@ func (s *replicatedStore) splitLargeRegions(ctx context.Context, limits splitLim
 		views := s.Views()
 		s.sizes.forgetOthers(views)
 		if checks%reviseChecks == 0 {
-			warnings.warn(ctx, "cannot estimate the sizes of regions, will try again", s.sizes.reviseEstimates(views))
+			err := s.sizes.reviseEstimates(views)
+			warnings.warn(ctx, "cannot estimate the sizes of regions, will try again", err)
 		}
 		for i := range views {
 			if !views[i].Leads() {
@@ -130,7 +130,8 @@ func (m *measuredSize) needsScan(grown, limit regionSize) bool {
 	if m.estimated {
 		most = most.plus(limit.share(estimateShare))
 	}
-	return most.exceeds(limit) && (!m.scanned || grown.exceeds(limit.share(rescanShare)))
+	due := !m.scanned || grown.exceeds(limit.share(rescanShare))
+	return due && most.exceeds(limit)
 }
 
 // scanForSplit reads a region, and records and returns the result.
@@ -142,7 +143,8 @@ func (s *replicatedStore) scanForSplit(ctx context.Context, v *replica.View, lim
 		return m, err
 	}
 	defer snap.Close()
-	parts := divide(withStartKeys(s.registration.api, allPairs(ctx, snap, v.Region.Range, &err)), limits)
+	pairs := allPairs(ctx, snap, v.Region.Range, &err) // sets err while divide reads the pairs
+	parts := divide(withStartKeys(s.registration.api, pairs), limits)
 	if err != nil {
 		return m, err
 	}

@@ -69,13 +69,23 @@ func TestRegionIsScannedIfItMayExceedItsLimit(t *testing.T) {
 		grown uint64
 		want  bool
 	}{
-		{"at the limit", measuredSize{size: size(32)}, 16, false},
-		{"above the limit", measuredSize{size: size(32)}, 17, true},
-		{"with the writes during a split", measuredSize{size: size(32), missed: size(10)}, 7, true},
-		{"estimated at the split size", measuredSize{size: size(32), estimated: true}, 0, false},
-		{"estimated near the limit", measuredSize{size: size(40), estimated: true}, 0, true},
-		{"without a split key, little growth", measuredSize{size: size(60), scanned: true}, 3, false},
-		{"without a split key, more growth", measuredSize{size: size(60), scanned: true}, 4, true},
+		{name: "at the limit", m: measuredSize{size: size(32)}, grown: 16},
+		{name: "above the limit", m: measuredSize{size: size(32)}, grown: 17, want: true},
+		{
+			name:  "with the writes during a split",
+			m:     measuredSize{size: size(32), missed: size(10)},
+			grown: 7,
+			want:  true,
+		},
+		{name: "estimated at the split size", m: measuredSize{size: size(32), estimated: true}},
+		{name: "estimated near the limit", m: measuredSize{size: size(40), estimated: true}, want: true},
+		{name: "without a split key, little growth", m: measuredSize{size: size(60), scanned: true}, grown: 3},
+		{
+			name:  "without a split key, more growth",
+			m:     measuredSize{size: size(60), scanned: true},
+			grown: 4,
+			want:  true,
+		},
 	} {
 		assert.Equal(t, tt.want, tt.m.needsScan(size(tt.grown), size(48)), tt.name)
 	}
@@ -96,8 +106,11 @@ func TestRevisedEstimateIncludesMemoryTables(t *testing.T) {
 	}
 	write("a", engine.Synced)
 	write("b", engine.Buffered)
-	sizes := &regionSizes{data: data, regions: map[uint64]measuredSize{},
-		traffic: func(uint64) raftstore.Traffic { return raftstore.Traffic{} }}
+	sizes := &regionSizes{
+		data:    data,
+		regions: map[uint64]measuredSize{},
+		traffic: func(uint64) raftstore.Traffic { return raftstore.Traffic{} },
+	}
 	r := region.Region{ID: 1, Range: region.Range{Start: []byte("b")}}
 	first, err := sizes.of(r)
 	require.NoError(t, err)
@@ -160,7 +173,9 @@ func TestImpossibleSplitsAreRefused(t *testing.T) {
 	}
 	assert.Len(t, split("m").GetRegions(), 2)
 	for name, keys := range map[string][]string{
-		"no key": nil, "the start of the region": {""}, "outside the region": {"x"},
+		"no key":                  nil,
+		"the start of the region": {""},
+		"outside the region":      {"x"},
 	} {
 		assert.NotEmpty(t, split(keys...).GetErrors(), name)
 	}

@@ -156,10 +156,12 @@ type writeMetrics struct {
 func newWriteMetrics() *writeMetrics {
 	return &writeMetrics{
 		bytes: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "tinykv_engine_written_bytes_total", Help: "Bytes in the batches that were written to the engine.",
+			Name: "tinykv_engine_written_bytes_total",
+			Help: "Bytes in the batches that were written to the engine.",
 		}),
 		duration: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "tinykv_engine_write_duration_seconds", Help: "Duration of a write to the engine with its sync.",
+			Name:    "tinykv_engine_write_duration_seconds",
+			Help:    "Duration of a write to the engine with its sync.",
 			Buckets: prometheus.ExponentialBuckets(20e-6, 2, 18), // 20 microseconds to 2.6 seconds
 		}),
 	}

@@ -127,13 +127,19 @@ func writeJSON[T any](w http.ResponseWriter, value T) {
 // newRegistry returns the metrics that every node has.
 func newRegistry(l *listener.Limit) *prometheus.Registry {
 	r := prometheus.NewRegistry()
-	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts{
-			Name: "tinykv_open_connections", Help: "Open connections from clients, other stores and monitors.",
-		}, func() float64 { return float64(l.Open()) }),
-		prometheus.NewCounterFunc(prometheus.CounterOpts{
-			Name: "tinykv_refused_connections_total",
-			Help: "Connections that were refused to save file descriptors for the engines.",
-		}, func() float64 { return float64(l.Refused()) }))
+	open := prometheus.GaugeOpts{
+		Name: "tinykv_open_connections",
+		Help: "Open connections from clients, other stores and monitors.",
+	}
+	refused := prometheus.CounterOpts{
+		Name: "tinykv_refused_connections_total",
+		Help: "Connections that were refused to save file descriptors for the engines.",
+	}
+	r.MustRegister(
+		collectors.NewGoCollector(),
+		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
+		prometheus.NewGaugeFunc(open, func() float64 { return float64(l.Open()) }),
+		prometheus.NewCounterFunc(refused, func() float64 { return float64(l.Refused()) }),
+	)
 	return r
 }

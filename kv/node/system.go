@@ -40,12 +40,19 @@ type storageWatcher interface {
 	writes(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) (ended func(error))
 }
 
-var realSystem = system{fs: vfs.Default, listen: net.Listen, crash: func() {
-	if self, err := os.FindProcess(os.Getpid()); err == nil && self.Kill() == nil {
-		select {} // the signal may take a moment
+var realSystem = system{fs: vfs.Default, listen: net.Listen, crash: killSelf}
+
+// killSelf ends this process as kill -9 does.
+func killSelf() {
+	self, err := os.FindProcess(os.Getpid())
+	if err == nil {
+		err = self.Kill()
 	}
-	os.Exit(1)
-}}
+	if err != nil {
+		os.Exit(1)
+	}
+	select {} // the signal may take a moment
+}
 
 // diskSpace returns the size of the disk that holds path, and its free space, in bytes; zeros if
 // they are unknown.

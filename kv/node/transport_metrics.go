@@ -18,8 +18,7 @@ var (
 		"Bytes of raft messages and snapshots to and from other stores.", []string{"what"}, nil)
 	streamsDesc = prometheus.NewDesc("tinykv_transport_streams_total",
 		"Streams to other stores: opened, lost, refused_by_peers. Streams from other stores: refused, by reason, "+
-			"and superseded "+
-			"by another stream of the same store.", []string{"what"}, nil)
+			"and superseded by another stream of the same store.", []string{"what"}, nil)
 	transfersDesc = prometheus.NewDesc("tinykv_transport_snapshots_total",
 		"Snapshots to and from other stores, by direction and outcome: done, failed, busy (too many at once).",
 		[]string{"direction", "outcome"}, nil)
@@ -47,12 +46,18 @@ func (m transportMetrics) Collect(c chan<- prometheus.Metric) {
 		}
 	}
 	counts(trafficDesc, map[string]uint64{
-		"sent": s.Sent.Messages, "received": s.Received.Messages, "dropped_full": s.Dropped.Full,
-		"dropped_unreachable": s.Dropped.Unreachable, "dropped_cut": s.Dropped.Cut + s.Cut,
-		"dropped_too_large": s.Dropped.TooLarge, "dropped_invalid": s.Dropped.Invalid + s.Dropped.TooMany,
+		"sent":                s.Sent.Messages,
+		"received":            s.Received.Messages,
+		"dropped_full":        s.Dropped.Full,
+		"dropped_unreachable": s.Dropped.Unreachable,
+		"dropped_cut":         s.Dropped.Cut + s.Cut,
+		"dropped_too_large":   s.Dropped.TooLarge,
+		"dropped_invalid":     s.Dropped.Invalid + s.Dropped.TooMany,
 	})
 	counts(trafficBytesDesc, map[string]uint64{
-		"sent": s.Sent.Bytes, "received": s.Received.Bytes, "snapshots_sent": s.SnapshotsSent.Bytes,
+		"sent":               s.Sent.Bytes,
+		"received":           s.Received.Bytes,
+		"snapshots_sent":     s.SnapshotsSent.Bytes,
 		"snapshots_received": s.SnapshotsReceived.Bytes,
 	})
 	counts(streamsDesc, map[string]uint64{
@@ -67,12 +72,15 @@ func (m transportMetrics) Collect(c chan<- prometheus.Metric) {
 		"refused_too_many":  s.Refused.TooMany,
 		"superseded":        s.Refused.Superseded,
 	})
-	for direction, n := range map[string]transport.Transfers{"sent": s.SnapshotsSent, "received": s.SnapshotsReceived} {
-		for outcome, count := range map[string]uint64{"done": n.Done, "failed": n.Failed, "busy": n.Busy} {
-			c <- prometheus.MustNewConstMetric(transfersDesc, prometheus.CounterValue, float64(count),
-				direction, outcome)
-		}
+	snapshots := func(direction, outcome string, n uint64) {
+		c <- prometheus.MustNewConstMetric(transfersDesc, prometheus.CounterValue, float64(n), direction, outcome)
 	}
+	snapshots("sent", "done", s.SnapshotsSent.Done)
+	snapshots("sent", "failed", s.SnapshotsSent.Failed)
+	snapshots("sent", "busy", s.SnapshotsSent.Busy)
+	snapshots("received", "done", s.SnapshotsReceived.Done)
+	snapshots("received", "failed", s.SnapshotsReceived.Failed)
+	snapshots("received", "busy", s.SnapshotsReceived.Busy)
 	c <- prometheus.MustNewConstMetric(openDesc, prometheus.GaugeValue, float64(s.OpenStreams))
 	c <- prometheus.MustNewConstMetric(waitingDesc, prometheus.GaugeValue, float64(s.WaitingMessages))
 }

@@ -89,15 +89,19 @@ type virtualCluster struct {
 // is saved, too.
 func inVirtualTime(t *testing.T, seed uint64, test func(c *virtualCluster)) (log string) {
 	t.Cleanup(func() {
-		if file := filepath.Join(traceDir(t), "log"); t.Failed() {
-			require.NoError(t, errors.Join(os.MkdirAll(traceDir(t), 0o755), os.WriteFile(file, []byte(log), 0o644)))
-			t.Log("the log of all processes and faults:", file)
+		if !t.Failed() {
+			return
 		}
+		file := filepath.Join(traceDir(t), "log")
+		require.NoError(t, os.MkdirAll(traceDir(t), 0o755))
+		require.NoError(t, os.WriteFile(file, []byte(log), 0o644))
+		t.Log("the log of all processes and faults:", file)
 	})
 	virtualtime.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(context.Background())
 		c := &virtualCluster{t: t, ctx: ctx, seed: seed}
-		c.log, c.network = slog.New(slog.NewTextHandler(&c.logText, nil)), newNetwork(c.newRandom())
+		c.log = slog.New(slog.NewTextHandler(&c.logText, nil))
+		c.network = newNetwork(c.newRandom())
 		defer func() {
 			cancel()
 			c.running.Wait()
@@ -240,7 +244,8 @@ func (m *machine) supervise() {
 		p := &process{machine: m, sockets: m.c.network.newSockets(m.ip), stop: make(chan struct{}, 1)}
 		p.alive, p.end = context.WithCancel(context.Background())
 		m.mu.Lock()
-		m.process, m.downtime = p, time.Second
+		m.process = p
+		m.downtime = time.Second
 		disk := m.disk
 		m.mu.Unlock()
 		m.c.running.Go(func() { p.run(disk) })
@@ -259,13 +264,20 @@ func (m *machine) supervise() {
 // run does what "kv serve" does.
 func (p *process) run(disk *vfs.MemFS) {
 	defer p.kill()
-	cfg, started := p.cfg, time.Now()
+	cfg := p.cfg
+	started := time.Now()
 	cfg.Logger = slog.New(whileAlive{p.c.log.With("process", p.ip).Handler(), p.alive})
 	cfg.system = system{
-		fs:     sizedDisk{errorfs.Wrap(disk, errorfs.InjectorFunc(p.beforeDiskOperation)), p.machine},
-		listen: p.sockets.listen, dial: p.sockets.dialOptions(),
-		clock: func() time.Duration { return time.Since(started) }, crash: p.losePower, watcher: p.c.watcher,
-		fatal: func(err error) { p.exit(err); p.losePower() },
+		fs:      sizedDisk{errorfs.Wrap(disk, errorfs.InjectorFunc(p.beforeDiskOperation)), p.machine},
+		listen:  p.sockets.listen,
+		dial:    p.sockets.dialOptions(),
+		clock:   func() time.Duration { return time.Since(started) },
+		crash:   p.losePower,
+		watcher: p.c.watcher,
+		fatal: func(err error) {
+			p.exit(err)
+			p.losePower()
+		},
 	}
 	n, err := Start(p.alive, cfg)
 	if p.alive.Err() == nil {
@@ -298,7 +310,10 @@ type sizedDisk struct {
 }
 
 func (d sizedDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	return *cmp.Or(d.machine.space.Load(), &vfs.DiskUsage{}), nil
+	if space := d.machine.space.Load(); space != nil {
+		return *space, nil
+	}
+	return vfs.DiskUsage{}, nil
 }
 
 // recordStart checks that a machine always has the same store. Start may fail, for example without
@@ -307,7 +322,8 @@ func (p *process) recordStart(n *Node, err error) {
 	p.c.log.Info("store started", "process", p.ip, "err", err)
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.lastErr = err; err == nil {
+	p.lastErr = err
+	if err == nil {
 		p.storeID = cmp.Or(p.storeID, n.StoreID())
 		assert.Equal(p.c.t, p.storeID, n.StoreID(), "machine %s has lost its data directory", p.ip)
 	}
@@ -330,7 +346,7 @@ func (p *process) kill() { p.crash(100) }
 // losePower ends the process. A random part of what it has not synced reaches the disk.
 func (p *process) losePower() {
 	p.mu.Lock()
-	percent := []int{0, 0, 50, 90}[p.random.IntN(4)]
+	percent := oneOf(p.random, 0, 0, 50, 90)
 	p.mu.Unlock()
 	p.crash(percent)
 }
@@ -350,7 +366,8 @@ func (p *process) crash(keptPercent int) {
 
 func (p *process) beforeDiskOperation(op errorfs.Op) error {
 	p.mu.Lock()
-	hook, alive := p.onDisk, p.process == p
+	hook := p.onDisk
+	alive := p.process == p
 	p.mu.Unlock()
 	if hook == nil || !alive {
 		return nil
@@ -419,7 +436,7 @@ func (h whileAlive) WithAttrs(attrs []slog.Attr) slog.Handler {
 // health returns the view of health.
 func (c *virtualCluster) health() cluster.Health {
 	health, err := c.currentScheduler().Health()
-	if err != nil { // a store has to say it
+	if err != nil { // without a scheduler, only the stores know the problems
 		for _, m := range c.machines {
 			if n := m.node(); n != nil {
 				health = append(health, n.self.problems()...)
@@ -433,9 +450,11 @@ func (c *virtualCluster) health() cluster.Health {
 func (c *virtualCluster) await(limit time.Duration, check func() error) {
 	c.t.Helper()
 	err := check()
-	for end := time.Now().Add(limit); err != nil && time.Now().Before(end); err = check() {
+	end := time.Now().Add(limit)
+	for err != nil && time.Now().Before(end) {
 		c.log.Info("waiting", "err", err)
 		time.Sleep(500 * time.Millisecond)
+		err = check()
 	}
 	require.NoError(c.t, err, "after %v; the view of health is:\n%v", limit, c.health())
 }
@@ -486,21 +505,22 @@ func (c *virtualCluster) checkConverged() error {
 			return fmt.Errorf("machine %s: %w", m.ip, err)
 		}
 		for _, s := range states {
-			if !slices.ContainsFunc(regions, func(r cluster.RegionInfo) bool {
-				return slices.Contains(r.Region.Peers, s.Peer)
-			}) {
+			hasPeer := func(r cluster.RegionInfo) bool { return slices.Contains(r.Region.Peers, s.Peer) }
+			if !slices.ContainsFunc(regions, hasPeer) {
 				return fmt.Errorf("machine %s has a peer that the scheduler doesn't know: %+v", m.ip, s.View)
 			}
 			replicas[s.Region.ID] = append(replicas[s.Region.ID], s)
 		}
 	}
+
+	wantReplicas := cmp.Or(c.schedulerOptions.Balance.Replicas, 3)
 	var next []byte
 	for _, r := range regions {
 		if !bytes.Equal(r.Region.Range.Start, next) {
 			return fmt.Errorf("the scheduler knows no region at %q", next)
 		}
 		next = r.Region.Range.End
-		if err := checkReplicas(&r, replicas[r.Region.ID], cmp.Or(c.schedulerOptions.Balance.Replicas, 3)); err != nil {
+		if err := checkReplicas(&r, replicas[r.Region.ID], wantReplicas); err != nil {
 			return fmt.Errorf("%w: the scheduler has %+v, and the stores have %+v", err, r, replicas[r.Region.ID])
 		}
 	}
@@ -518,7 +538,7 @@ func checkReplicas(r *cluster.RegionInfo, replicas []replicaState, want int) err
 		switch {
 		case s.Region.Epoch != r.Region.Epoch || len(s.Learners) > 0 || s.Joint != nil || s.Installing:
 			return fmt.Errorf("region %d is still changing", r.Region.ID)
-		case s.Peer == r.Leader && !s.Leads() || r.Leader == region.Peer{}:
+		case r.Leader == region.Peer{}, s.Peer == r.Leader && !s.Leads():
 			return fmt.Errorf("the scheduler doesn't know the leader of region %d", r.Region.ID)
 		case s.Applied != replicas[0].Applied || s.checksum != replicas[0].checksum:
 			return fmt.Errorf("the replicas of region %d differ", r.Region.ID)

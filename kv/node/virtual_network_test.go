@@ -123,7 +123,8 @@ func (s *sockets) resetAll() {
 	defer s.mu.Unlock()
 	for c := range s.conns {
 		for _, end := range []*virtualConn{c, c.peer} {
-			end.broken, end.inbox = syscall.ECONNRESET, nil
+			end.broken = syscall.ECONNRESET
+			end.inbox = nil
 			end.signal()
 		}
 	}
@@ -152,7 +153,8 @@ func (s *sockets) dial(ctx context.Context, addr string) (net.Conn, error) {
 	near.peer, far.peer = far, near
 	select {
 	case l.backlog <- far:
-		s.conns[near], l.owner.conns[far] = true, true
+		s.conns[near] = true
+		l.owner.conns[far] = true
 		return near, nil
 	default:
 		return nil, syscall.ECONNREFUSED
@@ -228,11 +230,13 @@ func (c *virtualConn) signal() {
 }
 
 func (c *virtualConn) send(data []byte) {
-	if c.broken == nil && c.peer.broken == nil {
-		c.owner.sent[link{c.owner.machine, c.peer.owner.machine}] += len(data)
-		c.peer.inbox = append(c.peer.inbox, packet{data, c.owner.arrival(c.owner.machine, c.peer.owner.machine)})
-		c.peer.signal()
+	if c.broken != nil || c.peer.broken != nil {
+		return
 	}
+	from, to := c.owner.machine, c.peer.owner.machine
+	c.owner.sent[link{from, to}] += len(data)
+	c.peer.inbox = append(c.peer.inbox, packet{data: data, arrives: c.owner.arrival(from, to)})
+	c.peer.signal()
 }
 
 func (c *virtualConn) Write(p []byte) (int, error) {
@@ -267,20 +271,24 @@ func (c *virtualConn) Read(p []byte) (int, error) {
 func (c *virtualConn) tryRead(p []byte) (n int, next time.Time, err error) {
 	c.owner.mu.Lock()
 	defer c.owner.mu.Unlock()
-	switch now := time.Now(); {
+	now := time.Now()
+	hasDeadline := !c.deadline.IsZero()
+	switch {
 	case c.broken != nil:
 		return 0, next, c.broken
-	case !c.deadline.IsZero() && !now.Before(c.deadline):
+	case hasDeadline && !now.Before(c.deadline):
 		return 0, next, os.ErrDeadlineExceeded
-	case len(c.inbox) == 0 || !c.deadline.IsZero() && c.deadline.Before(c.inbox[0].arrives):
+	case len(c.inbox) == 0, hasDeadline && c.deadline.Before(c.inbox[0].arrives):
 		return 0, c.deadline, nil
 	case now.Before(c.inbox[0].arrives):
 		return 0, c.inbox[0].arrives, nil
 	case c.inbox[0].data == nil:
 		return 0, next, io.EOF
 	}
-	n = copy(p, c.inbox[0].data)
-	if c.inbox[0].data = c.inbox[0].data[n:]; len(c.inbox[0].data) == 0 {
+	first := &c.inbox[0]
+	n = copy(p, first.data)
+	first.data = first.data[n:]
+	if len(first.data) == 0 {
 		c.inbox = c.inbox[1:]
 	}
 	return n, next, nil

@@ -36,7 +36,8 @@ func TestNothingStallsWithoutFaults(t *testing.T) {
 		passed := t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			var history workload.History
 			inVirtualTime(t, seed, func(c *virtualCluster) {
-				(&simulation{virtualCluster: c, history: &history}).runWithoutFaults()
+				s := &simulation{virtualCluster: c, history: &history}
+				s.runWithoutFaults()
 				for how, n := range c.lockWaits() {
 					waits[how] += n
 				}
@@ -191,7 +192,7 @@ func timeOf(f func()) time.Duration {
 
 // bank is a mix of clients that transfer between nine accounts in three regions.
 type bank struct {
-	pessimistic int  // so many of the clients are
+	pessimistic int  // the number of clients that are pessimistic
 	sorted      bool // they read the lower account first, and otherwise the sender
 }
 
@@ -218,14 +219,21 @@ func (b bank) run(c *virtualCluster) (rate float64, slowest time.Duration) {
 				err := kv.RunWith(c.ctx, client.RunOptions{Pessimistic: i < b.pessimistic}, func(x *client.Txn) error {
 					_, _, fromErr := x.Get(c.ctx, from)
 					_, _, toErr := x.Get(c.ctx, to)
-					return cmp.Or(fromErr, toErr, x.Set(from, nil), x.Set(to, nil))
+					if err := cmp.Or(fromErr, toErr); err != nil {
+						return err
+					}
+					if err := x.Set(from, nil); err != nil {
+						return err
+					}
+					return x.Set(to, nil)
 				})
 				assert.NoError(c.t, err)
 				longest[i] = max(longest[i], time.Since(begun))
 			}
 		})
 	}
-	return bankClients * transfers / timeOf(clients.Wait).Seconds(), slices.Max(longest)
+	took := timeOf(clients.Wait)
+	return bankClients * transfers / took.Seconds(), slices.Max(longest)
 }
 
 func TestBankInEachMixOfModesAndOrders(t *testing.T) {
@@ -241,7 +249,9 @@ func TestBankInEachMixOfModesAndOrders(t *testing.T) {
 			inVirtualTime(t, *firstSeed, func(c *virtualCluster) {
 				rate, slowest := b.run(c)
 				c.t.Logf("%.0f commits per second, the slowest in %v; waits: %v", rate, slowest, c.lockWaits())
-				optimistic = cmp.Or(optimistic, rate)
+				if optimistic == 0 { // the first bank has only optimistic clients
+					optimistic = rate
+				}
 				assert.Greater(c.t, rate, optimistic/2, "commits per second")
 				assert.Less(c.t, slowest, lockTTL, "the slowest transfer")
 				c.assertNoTimeouts()
@@ -284,7 +294,8 @@ func TestDeadlockIsFoundSoonAfterAChange(t *testing.T) {
 				h := c.begin(kv)
 				v := c.begin(kv)
 				w := c.begin(kv)
-				require.NoError(c.t, cmp.Or(h.LockKeys(c.ctx, a), w.LockKeys(c.ctx, z)))
+				require.NoError(c.t, h.LockKeys(c.ctx, a))
+				require.NoError(c.t, w.LockKeys(c.ctx, z))
 				vLocked, wLocked := make(chan error), make(chan error)
 				go func() { vLocked <- v.LockKeys(c.ctx, a) }()
 				go func() { wLocked <- w.LockKeys(c.ctx, a) }()
@@ -313,7 +324,9 @@ func TestCommitGivesWayToAPessimisticTransaction(t *testing.T) {
 		kv := c.startRegions("m")
 		p, o := c.begin(kv), c.begin(kv)
 		defer p.Rollback()
-		require.NoError(c.t, cmp.Or(p.LockKeys(c.ctx, a), o.Set(a, nil), o.Set(z, nil)))
+		require.NoError(c.t, p.LockKeys(c.ctx, a))
+		require.NoError(c.t, o.Set(a, nil))
+		require.NoError(c.t, o.Set(z, nil))
 		committed := make(chan error, 1)
 		go func() { committed <- o.Commit(c.ctx) }()
 		time.Sleep(8 * time.Millisecond)

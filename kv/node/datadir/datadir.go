@@ -93,11 +93,8 @@ func (d *Dir) create(want Wanted) (*Dir, error) {
 	if err := atomicfile.MakeDir(d.fs, d.path, 0o755); err != nil {
 		return nil, fmt.Errorf("cannot make the data directory: %w; choose another one", err)
 	}
-	if err := d.save(Identity{
-		Replicated:  want.Replicated,
-		Engine:      want.Engine,
-		LogInEngine: want.LogInEngine,
-	}); err != nil {
+	identity := Identity{Replicated: want.Replicated, Engine: want.Engine, LogInEngine: want.LogInEngine}
+	if err := d.save(identity); err != nil {
 		if len(entries) == 0 {
 			_ = d.fs.Remove(d.path)
 		}

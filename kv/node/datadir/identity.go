@@ -84,8 +84,10 @@ func decodeIdentity(data []byte) (Identity, error) {
 		return Identity{}, errDamaged
 	}
 	return Identity{
-		Replicated: file.Replicated, Engine: file.Engine, LogInEngine: file.LogInEngine,
-		IDs: IDs{ClusterID: uint64(file.ClusterID), StoreID: uint64(file.StoreID)},
+		Replicated:  file.Replicated,
+		Engine:      file.Engine,
+		LogInEngine: file.LogInEngine,
+		IDs:         IDs{ClusterID: uint64(file.ClusterID), StoreID: uint64(file.StoreID)},
 	}, nil
 }
 

@@ -2,7 +2,6 @@ package standalone
 
 import (
 	"context"
-	"errors"
 	"math/rand/v2"
 	"testing"
 
@@ -19,8 +18,10 @@ import (
 var (
 	me   = region.Peer{ID: 3, StoreID: 1}
 	held = region.Region{
-		ID: 2, Range: region.Range{Start: []byte("b"), End: []byte("m")},
-		Epoch: region.Epoch{ConfVer: 1, Version: 4}, Peers: []region.Peer{me},
+		ID:    2,
+		Range: region.Range{Start: []byte("b"), End: []byte("m")},
+		Epoch: region.Epoch{ConfVer: 1, Version: 4},
+		Peers: []region.Peer{me},
 	}
 )
 
@@ -42,8 +43,10 @@ func batchOf(key string, size int) *engine.Batch {
 // requestContext returns the context of a valid request, modified by change.
 func requestContext(change func(*kvrpcpb.Context)) *kvrpcpb.Context {
 	rc := &kvrpcpb.Context{
-		ClusterId: 7, RegionId: 2, RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 4},
-		Peer: &metapb.Peer{Id: 3, StoreId: 1},
+		ClusterId:   7,
+		RegionId:    2,
+		RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 4},
+		Peer:        &metapb.Peer{Id: 3, StoreId: 1},
 	}
 	change(rc)
 	return rc
@@ -93,9 +96,18 @@ func TestWritesOutsideTheRegionAreRefused(t *testing.T) {
 		ranged     bool
 		inside     bool
 	}{
-		{start: "b", inside: true}, {start: "lzz", inside: true}, {start: "a"}, {start: "m"}, {start: "z"},
-		{"b", "m", true, true}, {"c", "d", true, true}, {"z", "y", true, true}, {"a", "c", true, false},
-		{"c", "n", true, false}, {"c", "", true, false}, {"", "c", true, false},
+		{start: "b", inside: true},
+		{start: "lzz", inside: true},
+		{start: "a"},
+		{start: "m"},
+		{start: "z"},
+		{start: "b", end: "m", ranged: true, inside: true},
+		{start: "c", end: "d", ranged: true, inside: true},
+		{start: "z", end: "y", ranged: true, inside: true}, // an empty range
+		{start: "a", end: "c", ranged: true},
+		{start: "c", end: "n", ranged: true},
+		{start: "c", end: "", ranged: true},
+		{start: "", end: "c", ranged: true},
 	} {
 		b := &engine.Batch{}
 		b.Put(engine.Default, []byte("c"), nil)
@@ -104,12 +116,12 @@ func TestWritesOutsideTheRegionAreRefused(t *testing.T) {
 		} else {
 			b.Put(engine.Lock, []byte(c.start), nil)
 		}
-		var outside *region.KeyNotInRegionError
-		switch err := s.Write(t.Context(), s.Contexts()[0], b); {
-		case c.inside && err != nil:
-			t.Errorf("[%q, %q): %v, want it written", c.start, c.end, err)
-		case !c.inside && !errors.As(err, &outside):
-			t.Errorf("[%q, %q): %v, want KeyNotInRegionError", c.start, c.end, err)
+		err := s.Write(t.Context(), s.Contexts()[0], b)
+		if c.inside {
+			assert.NoError(t, err, "[%q, %q)", c.start, c.end)
+		} else {
+			var outside *region.KeyNotInRegionError
+			assert.ErrorAs(t, err, &outside, "[%q, %q)", c.start, c.end)
 		}
 	}
 }
