@@ -114,7 +114,8 @@ func appendRecord(b []byte, p Pair) []byte {
 	for _, n := range []uint64{uint64(len(p.Key)) + 1, valueField, p.CommitTS, p.ExpiresAt} {
 		b = binary.AppendUvarint(b, n)
 	}
-	return append(append(b, p.Key...), p.Value...)
+	b = append(b, p.Key...)
+	return append(b, p.Value...)
 }
 
 // Writer writes a data file.
@@ -173,7 +174,8 @@ func NewReader(in io.Reader) *Reader {
 	r := &Reader{tally: tally{digest: sha256.New()}}
 	r.in = bufio.NewReaderSize(io.TeeReader(in, &r.tally), bufferBytes)
 	got := make([]byte, len(magic))
-	if r.err = r.read(got); r.err == nil && string(got) != magic {
+	r.err = r.read(got)
+	if r.err == nil && string(got) != magic {
 		// A client of the import service can name any file of the store's machine, so the error
 		// doesn't quote it.
 		r.err = fmt.Errorf("%w: the file doesn't begin with %q", ErrDamaged, magic)
@@ -195,22 +197,22 @@ func (r *Reader) Next() (p Pair, _ error) {
 func (r *Reader) Summary() Summary { return r.tally.summary() }
 
 func (r *Reader) next() (Pair, error) {
-	var header [4]uint64
-	for i := range header {
-		b, err := r.in.Peek(binary.MaxVarintLen64) // the end of a complete file is longer than this
-		if err != nil {
-			return Pair{}, r.cut(err)
-		}
-		var size int
-		if header[i], size = binary.Uvarint(b); size <= 0 {
-			return Pair{}, r.damaged("a number is too long")
-		}
-		_, _ = r.in.Discard(size)
-		if header[0] == 0 {
-			return Pair{}, r.end()
+	keyField, err := r.number()
+	if err != nil {
+		return Pair{}, err
+	}
+	if keyField == 0 {
+		return Pair{}, r.end()
+	}
+	var valueField, commitTS, expiresAt uint64
+	for _, field := range []*uint64{&valueField, &commitTS, &expiresAt} {
+		if *field, err = r.number(); err != nil {
+			return Pair{}, err
 		}
 	}
-	keySize, valueSize := header[0]-1, max(header[1], 1)-1
+
+	keySize := keyField - 1
+	valueSize := max(valueField, 1) - 1 // 0 for a delete
 	if keySize > maxPairBytes || valueSize > maxPairBytes-keySize {
 		return Pair{}, r.damaged("a pair is too long")
 	}
@@ -222,9 +224,9 @@ func (r *Reader) next() (Pair, error) {
 	p := Pair{
 		Key:       b[:keySize:keySize],
 		Value:     b[keySize:size:size],
-		CommitTS:  header[2],
-		ExpiresAt: header[3],
-		Deleted:   header[1] == 0,
+		CommitTS:  commitTS,
+		ExpiresAt: expiresAt,
+		Deleted:   valueField == 0,
 	}
 	r.record = appendRecord(r.record[:0], p)
 	if crc32.Checksum(r.record, castagnoli) != binary.BigEndian.Uint32(b[size:]) {
@@ -234,6 +236,20 @@ func (r *Reader) next() (Pair, error) {
 		return Pair{}, r.damaged("the keys don't ascend")
 	}
 	return p, nil
+}
+
+// number reads an unsigned varint.
+func (r *Reader) number() (uint64, error) {
+	b, err := r.in.Peek(binary.MaxVarintLen64) // the end of a complete file is longer than this
+	if err != nil {
+		return 0, r.cut(err)
+	}
+	n, size := binary.Uvarint(b)
+	if size <= 0 {
+		return 0, r.damaged("a number is too long")
+	}
+	_, _ = r.in.Discard(size)
+	return n, nil
 }
 
 // end checks what follows the last record, and returns io.EOF if it is right.

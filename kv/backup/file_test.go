@@ -21,8 +21,10 @@ func generatedPairs(seed uint64, n, maxValue int) []backup.Pair {
 	var pairs []backup.Pair
 	for i := range n {
 		pairs = append(pairs, backup.Pair{
-			Key: fmt.Appendf(nil, "%05d", i), Value: bytes.Repeat([]byte{byte(i)}, random.IntN(maxValue)),
-			CommitTS: random.Uint64() >> random.IntN(65), ExpiresAt: random.Uint64() >> random.IntN(65),
+			Key:       fmt.Appendf(nil, "%05d", i),
+			Value:     bytes.Repeat([]byte{byte(i)}, random.IntN(maxValue)),
+			CommitTS:  random.Uint64() >> random.IntN(65),
+			ExpiresAt: random.Uint64() >> random.IntN(65),
 		})
 		pairs[i].Deleted = len(pairs[i].Value) == 0 && i%2 == 0
 	}

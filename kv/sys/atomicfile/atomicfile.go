@@ -54,10 +54,14 @@ func MakeDir(fs vfs.FS, path string, mode os.FileMode) error {
 		return err
 	}
 	parent := filepath.Dir(filepath.Clean(path))
-	if _, err := fs.Stat(path); err == nil {
-		_ = SyncDir(fs, parent) // an earlier call may have crashed here; but the parent of a mount point may refuse
+	_, err := fs.Stat(path)
+	if err == nil {
+		// An earlier call may have crashed before its sync. An error is ignored, because the parent
+		// of a mount point may refuse a sync.
+		_ = SyncDir(fs, parent)
 		return fs.MkdirAll(path, mode)
-	} else if !errors.Is(err, os.ErrNotExist) || parent == path {
+	}
+	if !errors.Is(err, os.ErrNotExist) || parent == path {
 		return err
 	}
 	if err := MakeDir(fs, parent, mode); err != nil {

@@ -69,8 +69,12 @@ func parse(text string) (*action, error) {
 		return missing
 	}
 	return &action{
-		text: text, percent: number(groups[1], 100), limit: number(groups[2], math.MaxInt), task: groups[3],
-		sleep: time.Duration(number(groups[4], 0)) * time.Millisecond, replaced: make(chan struct{}),
+		text:     text,
+		percent:  number(groups[1], 100),
+		limit:    number(groups[2], math.MaxInt),
+		task:     groups[3],
+		sleep:    time.Duration(number(groups[4], 0)) * time.Millisecond,
+		replaced: make(chan struct{}),
 	}, nil
 }
 
@@ -149,7 +153,7 @@ func (s *Set) hit(name string) error {
 		return fmt.Errorf("%w at the fail point %s", ErrInjected, name)
 	case "pause":
 		<-a.replaced
-	default:
+	default: // sleep
 		select {
 		case <-time.After(a.sleep):
 		case <-a.replaced:
@@ -163,7 +167,8 @@ func (s *Set) hit(name string) error {
 func (s *Set) fire(name string) (a *action, first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if a = s.actions[name]; a == nil || a.fired == a.limit || rand.IntN(100) >= a.percent {
+	a = s.actions[name]
+	if a == nil || a.fired == a.limit || rand.IntN(100) >= a.percent {
 		return nil, false
 	}
 	a.fired++

@@ -22,7 +22,9 @@ type Address struct{ reservation net.PacketConn }
 // Reserve returns a free address.
 func Reserve() (a *Address, err error) {
 	for range 100 {
-		if a, err = ReserveAt(fmt.Sprintf("127.0.0.1:%d", firstPort+rand.IntN(lastPort-firstPort+1))); err == nil {
+		port := firstPort + rand.IntN(lastPort-firstPort+1)
+		a, err = ReserveAt(fmt.Sprintf("127.0.0.1:%d", port))
+		if err == nil {
 			return a, nil
 		}
 	}

@@ -126,7 +126,8 @@ func ExitWithParent() {
 
 // wait scans the output for the "ready" line, and then waits for the process to exit.
 func (p *Process) wait(out io.Reader) {
-	for lines := bufio.NewScanner(out); lines.Scan(); {
+	lines := bufio.NewScanner(out)
+	for lines.Scan() {
 		if strings.HasPrefix(lines.Text(), "ready ") {
 			select {
 			case p.ready <- lines.Text():

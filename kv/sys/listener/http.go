@@ -28,16 +28,12 @@ func NewHTTPServer(handler http.Handler, log *slog.Logger, hosts ...string) *htt
 	handler = http.NewCrossOriginProtection().Handler(handler)
 	hosts = append([]string{"localhost"}, hosts...)
 	guard := func(w http.ResponseWriter, r *http.Request) {
-		host := strings.TrimSuffix((&url.URL{Host: r.Host}).Hostname(), ".")
-		address, _, _ := strings.Cut(host, "%") // an IPv6 address may name an interface
-		known := slices.ContainsFunc(hosts, func(h string) bool {
-			return strings.EqualFold(strings.TrimSuffix(h, "."), host)
-		})
-		if !known && net.ParseIP(address) == nil {
-			http.Error(w,
-				fmt.Sprintf(
-					"this server doesn't know the name %q: use its IP address; a store or scheduler accepts the "+
-						"names in --allowed-hosts", host), http.StatusForbidden)
+		target := url.URL{Host: r.Host}
+		host := strings.TrimSuffix(target.Hostname(), ".")
+		if !isAllowed(host, hosts) {
+			reason := fmt.Sprintf("this server doesn't know the name %q: use its IP address; "+
+				"a store or scheduler accepts the names in --allowed-hosts", host)
+			http.Error(w, reason, http.StatusForbidden)
 			return
 		}
 		w.Header().Set("X-Frame-Options", "DENY") // in a frame, a site could trick its visitor into a click
@@ -48,4 +44,15 @@ func NewHTTPServer(handler http.Handler, log *slog.Logger, hosts ...string) *htt
 		ReadHeaderTimeout: HandshakeTimeout,
 		ErrorLog:          slog.NewLogLogger(log.Handler(), slog.LevelWarn),
 	}
+}
+
+// isAllowed reports whether host is an IP address, or one of the names.
+func isAllowed(host string, names []string) bool {
+	address, _, _ := strings.Cut(host, "%") // an IPv6 address may name an interface
+	if net.ParseIP(address) != nil {
+		return true
+	}
+	return slices.ContainsFunc(names, func(name string) bool {
+		return strings.EqualFold(strings.TrimSuffix(name, "."), host)
+	})
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
+// respond returns the status of the response to a request. headers has names and values in turn.
 func respond(method, host string, headers ...string) int {
 	r := httptest.NewRequest(method, "/", nil)
 	w := httptest.NewRecorder()
@@ -15,8 +16,9 @@ func respond(method, host string, headers ...string) int {
 	for i := 0; i < len(headers); i += 2 {
 		r.Header.Set(headers[i], headers[i+1])
 	}
-	NewHTTPServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), nil,
-		"store1.example").Handler.ServeHTTP(w, r)
+	empty := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
+	server := NewHTTPServer(empty, nil, "store1.example")
+	server.Handler.ServeHTTP(w, r)
 	return w.Code
 }
 

@@ -56,7 +56,10 @@ func TestListenersShareTheLimit(t *testing.T) {
 
 	refused := dial(t, status)
 	accepted := make(chan net.Conn, 1)
-	go func() { c, _ := status.Accept(); accepted <- c }()
+	go func() {
+		c, _ := status.Accept()
+		accepted <- c
+	}()
 	_, err := refused.Read(make([]byte, 1))
 	assert.ErrorIs(t, err, io.EOF)
 	assert.Equal(t, uint64(1), limit.Refused())

@@ -20,7 +20,7 @@ const warningTime = 30 * 24 * time.Hour
 type certificates struct {
 	own     tls.Certificate
 	trusted *x509.CertPool
-	first   *x509.Certificate // expires first, of own and the CAs above it
+	first   *x509.Certificate // the certificate that expires first: own, or a CA above it
 }
 
 // read returns an error if other processes would refuse the certificate.
@@ -62,7 +62,10 @@ func (c *certificates) verify(usage x509.ExtKeyUsage, host string) ([]*x509.Cert
 		intermediates.AddCert(link)
 	}
 	chains, err := c.own.Leaf.Verify(x509.VerifyOptions{
-		Roots: c.trusted, Intermediates: intermediates, KeyUsages: []x509.ExtKeyUsage{usage}, DNSName: host,
+		Roots:         c.trusted,
+		Intermediates: intermediates,
+		KeyUsages:     []x509.ExtKeyUsage{usage},
+		DNSName:       host,
 	})
 	if err != nil {
 		return nil, err
@@ -113,8 +116,10 @@ func (t *TLS) Metrics() []prometheus.Collector {
 	if t == nil {
 		return nil
 	}
-	return []prometheus.Collector{prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+	opts := prometheus.GaugeOpts{
 		Name: "tinykv_certificate_expiry_timestamp_seconds",
 		Help: "When the certificate of this process or of its CA expires.",
-	}, func() float64 { return float64(t.last.Load().first.NotAfter.Unix()) })}
+	}
+	expiry := func() float64 { return float64(t.last.Load().first.NotAfter.Unix()) }
+	return []prometheus.Collector{prometheus.NewGaugeFunc(opts, expiry)}
 }

@@ -23,8 +23,12 @@ import (
 func Generate(dir string, hosts ...string) (Files, error) {
 	from := time.Now().Add(-time.Hour) // other clocks may be behind
 	ca := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "TinyKV CA"}, NotBefore: from, NotAfter: from.AddDate(1, 0, 0),
-		KeyUsage: x509.KeyUsageCertSign, IsCA: true, BasicConstraintsValid: true,
+		Subject:               pkix.Name{CommonName: "TinyKV CA"},
+		NotBefore:             from,
+		NotAfter:              from.AddDate(1, 0, 0),
+		KeyUsage:              x509.KeyUsageCertSign,
+		IsCA:                  true,
+		BasicConstraintsValid: true,
 	}
 	cert := &x509.Certificate{
 		Subject:     pkix.Name{CommonName: "TinyKV"},
@@ -59,8 +63,10 @@ func Generate(dir string, hosts ...string) (Files, error) {
 		CertPath: filepath.Join(dir, "cert.pem"),
 		KeyPath:  filepath.Join(dir, "key.pem"),
 	}
-	return f, errors.Join(writePEM(f.CAPath, "CERTIFICATE", caDER), writePEM(f.CertPath, "CERTIFICATE", certDER),
-		writePEM(f.KeyPath, "PRIVATE KEY", keyDER))
+	caErr = writePEM(f.CAPath, "CERTIFICATE", caDER)
+	certErr = writePEM(f.CertPath, "CERTIFICATE", certDER)
+	keyErr = writePEM(f.KeyPath, "PRIVATE KEY", keyDER)
+	return f, errors.Join(caErr, certErr, keyErr)
 }
 
 func writePEM(path, kind string, der []byte) error {

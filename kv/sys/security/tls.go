@@ -102,7 +102,9 @@ func (t *TLS) Config() *tls.Config {
 	}
 	c, _ := t.reload() // Check reports the error
 	return &tls.Config{
-		Certificates: []tls.Certificate{c.own}, RootCAs: c.trusted, ClientCAs: c.trusted,
+		Certificates:           []tls.Certificate{c.own},
+		RootCAs:                c.trusted,
+		ClientCAs:              c.trusted,
 		ClientAuth:             tls.RequireAndVerifyClientCert,
 		SessionTicketsDisabled: true, // a resumed session would outlive its certificate
 	}

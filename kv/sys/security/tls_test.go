@@ -141,6 +141,7 @@ func TestNewConnectionsUseRenewedFiles(t *testing.T) {
 	assert.NoError(t, call(server, client.Transport()))
 }
 
+// check returns the three results of Check as one text. It is "false" if all is well.
 func check(t *TLS) string { return fmt.Sprint(t.Check()) }
 
 func TestRenewedFilesThatCannotBeUsedAreReportedAndIgnored(t *testing.T) {

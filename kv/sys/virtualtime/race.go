@@ -17,13 +17,15 @@ var (
 func protectDetector() (done func()) {
 	mu.Lock()
 	defer mu.Unlock()
-	if running++; running == 1 {
+	running++
+	if running == 1 {
 		threads = runtime.GOMAXPROCS(1)
 	}
 	return func() {
 		mu.Lock()
 		defer mu.Unlock()
-		if running--; running == 0 {
+		running--
+		if running == 0 {
 			runtime.GOMAXPROCS(threads)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 // may call it in parallel.
 func Test(t *testing.T, f func(*testing.T)) {
 	t.Helper()
-	defer protectDetector()()
+	done := protectDetector()
+	defer done()
 	synctest.Test(t, f)
 }
