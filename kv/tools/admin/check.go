@@ -13,7 +13,7 @@ import (
 	"tinykv/kv/node/statusapi"
 )
 
-// ErrInconsistent : the replicas of a region have different data.
+// ErrInconsistent means that the replicas of a region have different data.
 var ErrInconsistent = errors.New("the replicas differ")
 
 // Check makes all replicas of a region compute a checksum, and returns it if they agree. Errors:
@@ -63,7 +63,8 @@ func (r Regions) startCheck(ctx context.Context, regionID uint64) error {
 // compare returns the checksum if all replicas have the same checksum at the same index, and that
 // index is greater than after.
 func compare(stores []uint64, replicas []statusapi.RegionStatus, after uint64) (statusapi.Checksum, error) {
-	first, equal := replicas[0].Checksum, true
+	first := replicas[0].Checksum
+	equal := true
 	var sums []string
 	for i, replica := range replicas {
 		switch c := replica.Checksum; {

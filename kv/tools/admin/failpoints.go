@@ -42,7 +42,8 @@ func (f FailPoints) call(
 	if err != nil {
 		return err
 	}
-	switch err := call(ctx, f.TLS, method, info.Store.StatusAddress+path, body, read); {
+	err = call(ctx, f.TLS, method, info.Store.StatusAddress+path, body, read)
+	switch {
 	case errors.Is(err, errNotFound):
 		return fmt.Errorf("store %d has no fail points: only a store of a cluster that runs with --faults has them",
 			storeID)

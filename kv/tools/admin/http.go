@@ -19,7 +19,8 @@ import (
 // callLimit bounds a request to a store or a scheduler, which may be paused or busy.
 const callLimit = 10 * time.Second
 
-// ErrRetry : the store or the scheduler does not respond, or can't do it at present.
+// ErrRetry means that the store or the scheduler does not respond, or can't serve the request at
+// present.
 var ErrRetry = errors.New("try again")
 
 var errNotFound = errors.New("not found")

@@ -10,7 +10,6 @@ package admin
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -129,10 +128,14 @@ func (r Recovery) allocateIDs(ctx context.Context, plan *recovery.Plan) (err err
 // again after each one: as long as any store runs, replicas may move to one that has joined since
 // the survey.
 func (r Recovery) stopAll(ctx context.Context, stop uint64) (map[uint64]statusapi.RecoveryState, error) {
-	for states := map[uint64]statusapi.RecoveryState{}; ; {
+	states := map[uint64]statusapi.RecoveryState{}
+	for {
 		stores, err := r.Scheduler.Stores(ctx)
-		if err != nil || len(stores) == 0 {
-			return nil, cmp.Or(err, errNoStore)
+		if err != nil {
+			return nil, err
+		}
+		if len(stores) == 0 {
+			return nil, errNoStore
 		}
 		at := slices.IndexFunc(stores, func(s scheduler.StoreInfo) bool { return states[s.Store.ID].Stop == 0 })
 		if at < 0 {
@@ -157,50 +160,93 @@ func (r Recovery) survey(ctx context.Context, failed []uint64) (map[uint64]statu
 	listed := map[uint64]bool{}
 	for _, s := range stores {
 		id := s.Store.ID
-		if listed[id] = true; s.Store.State == scheduler.Tombstone {
+		listed[id] = true
+		if s.Store.State == scheduler.Tombstone {
 			continue
 		}
-		isFailed := slices.Contains(failed, id)
-		state, err := r.state(ctx, id)
-		if !isFailed && err != nil { // an interrupted run may have made it restart, or it has just failed
-			limit, cancel := context.WithTimeout(ctx, silentAfter)
-			err = retry(limit, func() (err error) { state, err = r.state(limit, id); return err })
-			cancel()
+		if slices.Contains(failed, id) {
+			err = r.checkFailed(ctx, id)
+		} else {
+			states[id], err = r.survivorState(ctx, s.Store)
 		}
-		switch {
-		case errors.Is(err, errNotFound):
-			return nil, fmt.Errorf("store %d is a standalone store, which has no replicas: use kv restore", id)
-		case isFailed && err == nil:
-			return nil, fmt.Errorf(
-				"store %d has not failed: it answers. To remove a store that runs, use kv shell drain %[1]d", id)
-		case !isFailed && err != nil && r.sendsHeartbeats(ctx, id):
-			return nil, fmt.Errorf(
-				"store %d still sends heartbeats, but its status address %s does not answer: open that port "+
-					"to this machine (%w)", id, s.Store.StatusAddress, err)
-		case !isFailed && err != nil:
-			return nil, fmt.Errorf("store %d does not answer: start it, or add it to the failed stores (%w)", id, err)
-		case !isFailed:
-			states[id] = state
+		if err != nil {
+			return nil, err
 		}
 	}
 	if len(states) == 0 {
 		return nil, errNoStore
 	}
-	for _, state := range states { // a scheduler that has lost its data doesn't list the failed stores
+	if err := checkStoresKnown(states, listed, failed); err != nil {
+		return nil, err
+	}
+	return states, nil
+}
+
+func standaloneError(id uint64) error {
+	return fmt.Errorf("store %d is a standalone store, which has no replicas: use kv restore", id)
+}
+
+// checkFailed returns an error if a store answers, although the user has named it as failed.
+func (r Recovery) checkFailed(ctx context.Context, id uint64) error {
+	_, err := r.state(ctx, id)
+	if errors.Is(err, errNotFound) {
+		return standaloneError(id)
+	}
+	if err == nil {
+		return fmt.Errorf(
+			"store %d has not failed: it answers. To remove a store that runs, use kv shell drain %[1]d", id)
+	}
+	return nil
+}
+
+// survivorState returns the state of a store that should run.
+func (r Recovery) survivorState(ctx context.Context, store scheduler.Store) (statusapi.RecoveryState, error) {
+	id := store.ID
+	state, err := r.state(ctx, id)
+	if err != nil { // an interrupted run may have made it restart, or it has just failed
+		limit, cancel := context.WithTimeout(ctx, silentAfter)
+		defer cancel()
+		err = retry(limit, func() (err error) {
+			state, err = r.state(limit, id)
+			return err
+		})
+	}
+	switch {
+	case err == nil:
+		return state, nil
+	case errors.Is(err, errNotFound):
+		return state, standaloneError(id)
+	case r.sendsHeartbeats(ctx, id):
+		return state, fmt.Errorf("store %d still sends heartbeats, but its status address %s does not answer: "+
+			"open that port to this machine (%w)", id, store.StatusAddress, err)
+	}
+	return state, fmt.Errorf("store %d does not answer: start it, or add it to the failed stores (%w)", id, err)
+}
+
+// checkStoresKnown returns an error if a store has replicas but is neither listed by the scheduler
+// nor failed, or if a failed store has never existed. A scheduler that has lost its data doesn't
+// list the failed stores, so only the replicas name them.
+func checkStoresKnown(states map[uint64]statusapi.RecoveryState, listed map[uint64]bool, failed []uint64) error {
+	hasReplicas := map[uint64]bool{}
+	for _, state := range states {
 		for _, replica := range state.Replicas {
 			for _, p := range replica.Region.Peers {
-				if !listed[p.StoreID] && !slices.Contains(failed, p.StoreID) {
-					return nil, fmt.Errorf("store %d has replicas, but the scheduler doesn't know it: start it, "+
-						"or add it to the failed stores", p.StoreID)
-				}
-				listed[p.StoreID] = true
+				hasReplicas[p.StoreID] = true
 			}
 		}
 	}
-	if at := slices.IndexFunc(failed, func(id uint64) bool { return !listed[id] }); at >= 0 {
-		return nil, fmt.Errorf("there is no store %d: see kv shell stores", failed[at])
+	for _, id := range slices.Sorted(maps.Keys(hasReplicas)) {
+		if !listed[id] && !slices.Contains(failed, id) {
+			return fmt.Errorf("store %d has replicas, but the scheduler doesn't know it: start it, "+
+				"or add it to the failed stores", id)
+		}
 	}
-	return states, nil
+	for _, id := range failed {
+		if !listed[id] && !hasReplicas[id] {
+			return fmt.Errorf("there is no store %d: see kv shell stores", id)
+		}
+	}
+	return nil
 }
 
 // sendsHeartbeats reports whether the scheduler has heard from a store recently.
@@ -291,7 +337,8 @@ func (r Recovery) awaitLeaders(ctx context.Context, failed []uint64) error {
 			if leader == 0 || slices.Contains(failed, leader) || !bytes.Equal(info.Region.Range.Start, next) {
 				break
 			}
-			if next = info.Region.Range.End; len(next) == 0 {
+			next = info.Region.Range.End
+			if len(next) == 0 {
 				fmt.Fprintln(r.Out,
 					"Done: all regions have a leader. The scheduler now adds their replicas: give it enough stores.")
 				return nil

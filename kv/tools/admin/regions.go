@@ -58,50 +58,46 @@ func (r Regions) AdvanceTimestamps(ctx context.Context, ts uint64) error {
 
 // TransferLeader makes a store the leader of a region.
 func (r Regions) TransferLeader(ctx context.Context, regionID, storeID uint64) error {
-	return r.run(ctx, regionID, operator{"name": "transfer-leader", "region_id": regionID, "to_store_id": storeID},
-		func(_, now *scheduler.RegionInfo) bool { return now.Leader.StoreID == storeID })
+	request := operator{"name": "transfer-leader", "region_id": regionID, "to_store_id": storeID}
+	leads := func(_, now *scheduler.RegionInfo) bool { return now.Leader.StoreID == storeID }
+	return r.run(ctx, regionID, request, leads)
 }
 
 // AddPeer adds a replica of a region on a store, and returns when the replica has the data and a
 // vote.
 func (r Regions) AddPeer(ctx context.Context, regionID, storeID uint64) error {
-	return r.run(ctx, regionID, operator{"name": "add-peer", "region_id": regionID, "store_id": storeID},
-		func(_, now *scheduler.RegionInfo) bool {
-			peer, has := now.Region.PeerOn(storeID)
-			return has && !slices.Contains(now.Learners, peer.ID)
-		})
+	request := operator{"name": "add-peer", "region_id": regionID, "store_id": storeID}
+	votes := func(_, now *scheduler.RegionInfo) bool {
+		peer, has := now.Region.PeerOn(storeID)
+		return has && !slices.Contains(now.Learners, peer.ID)
+	}
+	return r.run(ctx, regionID, request, votes)
 }
 
 // RemovePeer removes the replica of a region from a store. A region that lacks replicas then gets
 // another one, perhaps on the same store.
 func (r Regions) RemovePeer(ctx context.Context, regionID, storeID uint64) error {
-	return r.run(ctx, regionID, operator{"name": "remove-peer", "region_id": regionID, "store_id": storeID},
-		removedFrom(storeID))
+	request := operator{"name": "remove-peer", "region_id": regionID, "store_id": storeID}
+	return r.run(ctx, regionID, request, removedFrom(storeID))
 }
 
 // Move moves a replica from one store to another.
 func (r Regions) Move(ctx context.Context, regionID, from, to uint64) error {
-	return r.run(ctx, regionID, operator{
-		"name":          "transfer-peer",
-		"region_id":     regionID,
-		"from_store_id": from,
-		"to_store_id":   to,
-	},
-		func(before, now *scheduler.RegionInfo) bool {
-			_, arrived := now.Region.PeerOn(to)
-			return arrived && removedFrom(from)(before, now)
-		})
+	request := operator{"name": "transfer-peer", "region_id": regionID, "from_store_id": from, "to_store_id": to}
+	removed := removedFrom(from)
+	moved := func(before, now *scheduler.RegionInfo) bool {
+		_, arrived := now.Region.PeerOn(to)
+		return arrived && removed(before, now)
+	}
+	return r.run(ctx, regionID, request, moved)
 }
 
 // Merge merges a region into its neighbour, the target. First the region's replicas move to the
 // stores of the target.
 func (r Regions) Merge(ctx context.Context, regionID, targetID uint64) error {
-	return r.run(ctx, regionID, operator{
-		"name":             "merge-region",
-		"source_region_id": regionID,
-		"target_region_id": targetID,
-	},
-		func(_, now *scheduler.RegionInfo) bool { return now.Region.ID == 0 })
+	request := operator{"name": "merge-region", "source_region_id": regionID, "target_region_id": targetID}
+	gone := func(_, now *scheduler.RegionInfo) bool { return now.Region.ID == 0 }
+	return r.run(ctx, regionID, request, gone)
 }
 
 // goal reports whether a change is complete. before is the region at the start of the change. now
@@ -136,7 +132,8 @@ func (r Regions) run(ctx context.Context, regionID uint64, o operator, reached g
 		if started {
 			err = r.callScheduler(ctx, http.MethodGet, fmt.Sprint("/operators/", regionID), nil)
 		}
-		if (!started || errors.Is(err, errNotFound)) && !isReached() {
+		hasNoOperator := !started || errors.Is(err, errNotFound)
+		if hasNoOperator && !isReached() {
 			err = r.callScheduler(ctx, http.MethodPost, "/operators", body)
 			started = started || err == nil
 		}
@@ -218,16 +215,21 @@ func (r Regions) find(ctx context.Context, regionID uint64) (scheduler.RegionInf
 func retry(ctx context.Context, try func() error) (last error) {
 	for {
 		err := try()
-		switch {
-		case err == nil || ctx.Err() == nil && !errors.Is(err, ErrRetry):
+		if err == nil {
+			return nil
+		}
+		expired := ctx.Err() != nil
+		if !expired && !errors.Is(err, ErrRetry) {
 			return err
-		case ctx.Err() == nil || last == nil:
+		}
+		if !expired || last == nil {
 			last = err
 		}
 		select {
 		case <-time.After(retryPause):
 		case <-ctx.Done():
-			return fmt.Errorf("%s (%w)", strings.TrimPrefix(last.Error(), ErrRetry.Error()+": "), ctx.Err())
+			reason := strings.TrimPrefix(last.Error(), ErrRetry.Error()+": ")
+			return fmt.Errorf("%s (%w)", reason, ctx.Err())
 		}
 	}
 }

@@ -35,7 +35,8 @@ func newFakeScheduler(t *testing.T, script ...int) *fakeScheduler {
 	s := &fakeScheduler{methods: make(chan string, len(script))}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		code := script[len(s.methods)]
-		if s.methods <- r.Method; len(s.methods) == len(script) && code == http.StatusOK {
+		s.methods <- r.Method
+		if len(s.methods) == len(script) && code == http.StatusOK {
 			s.leader.Store(2)
 		}
 		w.WriteHeader(code)
@@ -84,7 +85,8 @@ func TestRequestForAnOperator(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFakeScheduler(t, c.script...)
-			if err := (Regions{Scheduler: s}).TransferLeader(step(t), 7, 2); c.err == "" {
+			err := Regions{Scheduler: s}.TransferLeader(step(t), 7, 2)
+			if c.err == "" {
 				assert.NoError(t, err)
 			} else {
 				assert.Regexp(t, c.err, err)

@@ -14,6 +14,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -48,14 +49,46 @@ func (j Job) Backup(ctx context.Context) (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, marked, err := j.raw(RawLock).Get(ctx, markKey); err != nil || marked {
-		return nil, cmp.Or(err, errors.New("the cluster is being restored: finish kv restore first"))
+	_, marked, err := j.raw(RawLock).Get(ctx, markKey)
+	if err != nil {
+		return nil, err
 	}
+	if marked {
+		return nil, errors.New("the cluster is being restored: finish kv restore first")
+	}
+
+	lock, err := j.lockDirectory()
+	if err != nil {
+		return nil, err
+	}
+	defer lock.Close()
+	m, err := j.begin(ctx)
+	if err != nil {
+		return nil, err
+	}
+	files, err := j.saveRanges(ctx, m, kinds)
+	if err != nil {
+		return nil, j.adviseBackup(ctx, m, err)
+	}
+
+	m.Complete = true
+	m.Starts = nil
+	m.Files = files
+	if err := errors.Join(atomicfile.SyncDir(vfs.Default, j.Dir), m.save(j.Dir)); err != nil {
+		return nil, err
+	}
+	_ = j.hold(ctx, m, 0) // after an error, the hold expires by itself
+	_ = os.Remove(filepath.Join(j.Dir, lockName))
+	return m, nil
+}
+
+// lockDirectory creates the directory if it is missing, and keeps other backups out of it.
+func (j Job) lockDirectory() (io.Closer, error) {
 	if err := atomicfile.MakeDir(vfs.Default, j.Dir, 0o700); err != nil {
 		return nil, err
 	}
+	// Check first, because the lock would leave a file in a directory that isn't ours.
 	if _, err := j.interrupted(); err != nil {
-		// before the lock, which would leave a file in a directory that isn't ours
 		return nil, err
 	}
 	lock, err := vfs.Default.Lock(filepath.Join(j.Dir, lockName))
@@ -66,34 +99,29 @@ func (j Job) Backup(ctx context.Context) (*Manifest, error) {
 	if err != nil {
 		return nil, fmt.Errorf("another backup may be writing to %s: %w", j.Dir, err)
 	}
-	defer lock.Close()
-	m, err := j.begin(ctx)
-	if err != nil {
-		return nil, err
-	}
+	return lock, nil
+}
+
+// saveRanges saves all ranges, and returns their files, ordered by kind and then by key.
+func (j Job) saveRanges(ctx context.Context, m *Manifest, kinds []Kind) ([]File, error) {
 	// If the hold ends, the stores refuse the scans.
 	stop := every(ctx, renewInterval, func() { _ = j.hold(ctx, m, holdTime) })
-	files := make([][]File, len(kinds)*len(m.Starts))
-	err = j.parallel(ctx, "saved ranges", len(m.Starts),
-		func(ctx context.Context, i int, bytes *atomic.Uint64) (err error) {
-			for k := 0; k < len(kinds) && err == nil; k++ {
-				files[k*len(m.Starts)+i], err = j.saveRange(ctx, m, kinds[k], i, bytes)
+	defer stop()
+
+	ranges := len(m.Starts)
+	files := make([][]File, len(kinds)*ranges)
+	save := func(ctx context.Context, i int, saved *atomic.Uint64) error {
+		for k, kind := range kinds {
+			written, err := j.saveRange(ctx, m, kind, i, saved)
+			if err != nil {
+				return err
 			}
-			return err
-		})
-	stop()
-	if err != nil {
-		return nil, j.adviseBackup(ctx, m, err)
+			files[k*ranges+i] = written
+		}
+		return nil
 	}
-	m.Complete = true
-	m.Starts = nil
-	m.Files = slices.Concat(files...)
-	if err := errors.Join(atomicfile.SyncDir(vfs.Default, j.Dir), m.save(j.Dir)); err != nil {
-		return nil, err
-	}
-	_ = j.hold(ctx, m, 0) // otherwise it expires
-	_ = os.Remove(filepath.Join(j.Dir, lockName))
-	return m, nil
+	err := j.parallel(ctx, "saved ranges", ranges, save)
+	return slices.Concat(files...), err
 }
 
 // adviseBackup adds what to do to an error in the middle of a backup.
@@ -114,9 +142,8 @@ func (j Job) interrupted() (*Manifest, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		names, err := atomicfile.List(vfs.Default, j.Dir)
-		if slices.ContainsFunc(names, func(name string) bool {
-			return name != lockName && name != manifestName+atomicfile.TempSuffix
-		}) {
+		isForeign := func(name string) bool { return name != lockName && name != manifestName+atomicfile.TempSuffix }
+		if slices.ContainsFunc(names, isForeign) {
 			return nil, fmt.Errorf("%s is not empty: choose another directory", j.Dir)
 		}
 		return nil, err
@@ -177,19 +204,17 @@ func (j Job) hold(ctx context.Context, m *Manifest, d time.Duration) error {
 func (j Job) saveRange(
 	ctx context.Context, m *Manifest, kind Kind, i int, saved *atomic.Uint64,
 ) (files []File, err error) {
-	rest := client.ScanOptions{Start: m.Starts[i], TTLs: true}
-	if i+1 < len(m.Starts) {
-		rest.End = m.Starts[i+1]
-	}
-	for _, bound := range []*[]byte{&rest.Start, &rest.End} {
-		if kind == Txn && len(*bound) > 0 {
-			if *bound, err = mvcc.Key(*bound).User(); err != nil {
-				return nil, err
-			}
-		}
+	rest, err := scanOfRange(m, kind, i) // the part of the range that is not saved yet
+	if err != nil {
+		return nil, err
 	}
 	name := func(n int) string { return fmt.Sprintf("%s-%06d-%03d.pairs", kind, i, n) }
-	for more := true; more && (len(rest.End) == 0 || bytes.Compare(rest.Start, rest.End) < 0); {
+	more := true
+	for more {
+		if len(rest.End) > 0 && bytes.Compare(rest.Start, rest.End) >= 0 {
+			break
+		}
+		// Keep the file of an interrupted backup if it is intact. Otherwise write the file.
 		next := File{Name: name(len(files)), Kind: kind}
 		f, err := next.read(j.Dir, func(backupfile.Pair) error { return ctx.Err() })
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, backupfile.ErrDamaged) {
@@ -203,9 +228,31 @@ func (j Job) saveRange(
 			return files, err
 		}
 		saved.Add(f.Bytes)
-		files, rest.Start = append(files, f), f.after()
+		files = append(files, f)
+		rest.Start = f.after()
 	}
 	return files, nil
+}
+
+// scanOfRange returns the scan of the range that begins at m.Starts[i].
+func scanOfRange(m *Manifest, kind Kind, i int) (scan client.ScanOptions, err error) {
+	scan = client.ScanOptions{Start: m.Starts[i], TTLs: true}
+	if i+1 < len(m.Starts) {
+		scan.End = m.Starts[i+1]
+	}
+	if kind != Txn {
+		return scan, nil
+	}
+	// Regions begin at encoded keys, but a transaction scans the user's keys.
+	if len(scan.Start) > 0 {
+		if scan.Start, err = mvcc.Key(scan.Start).User(); err != nil {
+			return scan, err
+		}
+	}
+	if len(scan.End) > 0 {
+		scan.End, err = mvcc.Key(scan.End).User()
+	}
+	return scan, err
 }
 
 // saveFile writes the first pairs of a scan to a file, and reports whether the scan may have more.
@@ -218,20 +265,23 @@ func (j Job) saveFile(ctx context.Context, f File, ts uint64, opts client.ScanOp
 	}
 	defer os.Remove(out.Name())
 	defer out.Close()
-	w, size := backupfile.NewWriter(out), uint64(0)
+
+	w := backupfile.NewWriter(out)
+	var size uint64
 	for p, err := range j.scan(ctx, f.Kind, ts, opts) {
+		if err != nil {
+			return f, false, err
+		}
 		pair := backupfile.Pair{Key: p.Key, Value: p.Value}
 		if p.TTL > 0 {
 			pair.ExpiresAt = uint64(time.Now().Add(p.TTL).Unix())
 		}
-		if err == nil {
-			err = w.Add(pair)
-		}
-		if err != nil {
+		if err := w.Add(pair); err != nil {
 			return f, false, err
 		}
 		f.note(p.Key)
-		if size += uint64(len(p.Key) + len(p.Value)); size >= cmp.Or(j.FileBytes, defaultFileBytes) {
+		size += uint64(len(p.Key) + len(p.Value))
+		if size >= cmp.Or(j.FileBytes, defaultFileBytes) {
 			more = true
 			break
 		}

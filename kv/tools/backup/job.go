@@ -88,13 +88,19 @@ var markKey = []byte("\xff\xffunfinished restore")
 func (j Job) retry(ctx context.Context, try func() error) (err error) {
 	for range attempts {
 		err = try()
-		if err == nil || ctx.Err() != nil || errors.Is(err, client.ErrRefused) ||
-			errors.Is(err, backupfile.ErrDamaged) ||
-			errors.Is(err, errDiffers) || errors.As(err, new(*fs.PathError)) {
+		if err == nil || ctx.Err() != nil || isPermanent(err) {
 			break
 		}
 	}
 	return err
+}
+
+// isPermanent reports whether another attempt would fail in the same way.
+func isPermanent(err error) bool {
+	return errors.Is(err, client.ErrRefused) ||
+		errors.Is(err, backupfile.ErrDamaged) ||
+		errors.Is(err, errDiffers) ||
+		errors.As(err, new(*fs.PathError))
 }
 
 // adviseRetry returns what to do after an error that doesn't concern the backup's own files.
@@ -113,8 +119,8 @@ func (j Job) parallel(
 	begun := time.Now()
 	show := func() {
 		mib := float64(bytes.Load()) / (1 << 20)
-		fmt.Fprintf(j.Out, "%s: %d of %d, %.1f MiB, %.1f MiB/s\n",
-			what, done.Load(), n, mib, mib/max(time.Since(begun).Seconds(), 0.001))
+		seconds := max(time.Since(begun).Seconds(), 0.001)
+		fmt.Fprintf(j.Out, "%s: %d of %d, %.1f MiB, %.1f MiB/s\n", what, done.Load(), n, mib, mib/seconds)
 	}
 	stop := every(ctx, progressInterval, show)
 	g, running := errgroup.WithContext(ctx)
@@ -128,7 +134,10 @@ func (j Job) parallel(
 			return err
 		})
 	}
-	err := cmp.Or(g.Wait(), ctx.Err())
+	err := g.Wait()
+	if err == nil {
+		err = ctx.Err() // the loop may have ended early
+	}
 	stop()
 	show()
 	return err
@@ -148,5 +157,8 @@ func every(ctx context.Context, interval time.Duration, f func()) (stop func()) 
 			}
 		}
 	})
-	return func() { cancel(); running.Wait() }
+	return func() {
+		cancel()
+		running.Wait()
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -30,7 +31,7 @@ type Manifest struct {
 	TS        uint64 `json:"timestamp,string"` // at which the pairs of transactions are read
 	Complete  bool   `json:"complete"`
 
-	// until it is complete: the first keys of the regions when the backup began
+	// Starts has the first keys of the regions when the backup began. A complete backup has none.
 	Starts [][]byte `json:"starts,omitempty"`
 	Files  []File   `json:"files,omitempty"` // once it is complete
 }
@@ -74,10 +75,16 @@ func loadManifest(dir string) (*Manifest, error) {
 		SHA256 string
 		Backup json.RawMessage
 	}
+	damaged := fmt.Errorf("%s: %w", path, backupfile.ErrDamaged)
+	if err := json.Unmarshal(data, &sealed); err != nil {
+		return nil, damaged
+	}
+	if fmt.Sprintf("%x", sha256.Sum256(sealed.Backup)) != sealed.SHA256 {
+		return nil, damaged
+	}
 	m := new(Manifest)
-	if json.Unmarshal(data, &sealed) != nil || fmt.Sprintf("%x", sha256.Sum256(sealed.Backup)) != sealed.SHA256 ||
-		json.Unmarshal(sealed.Backup, m) != nil {
-		return nil, fmt.Errorf("%s: %w", path, backupfile.ErrDamaged)
+	if err := json.Unmarshal(sealed.Backup, m); err != nil {
+		return nil, damaged
 	}
 	if m.Format != manifestFormat {
 		return nil, fmt.Errorf("%s has format %d, and this version reads format %d: use the version that wrote it",
@@ -98,7 +105,8 @@ func (f File) read(dir string, visit func(backupfile.Pair) error) (File, error) 
 		return found, err
 	}
 	defer in.Close()
-	for r := backupfile.NewReader(in); ; {
+	r := backupfile.NewReader(in)
+	for {
 		p, err := r.Next()
 		if errors.Is(err, io.EOF) {
 			found.Summary = r.Summary()
@@ -122,5 +130,5 @@ func (f *File) note(key []byte) {
 	f.Last = append(f.Last[:0], key...)
 }
 
-// after returns the least key above the file's.
-func (f File) after() []byte { return append(f.Last[:len(f.Last):len(f.Last)], 0) }
+// after returns the least key above the file's last key.
+func (f File) after() []byte { return append(slices.Clip(f.Last), 0) }

@@ -10,7 +10,6 @@ package backup
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -122,13 +121,17 @@ func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resume
 	}
 	for _, kind := range kinds {
 		for p, err := range j.scan(ctx, kind, now, client.ScanOptions{KeyOnly: true}) {
-			return false, cmp.Or(err, fmt.Errorf(
-				"the cluster is not empty: it has the key %.60q (%s). Restore into a new cluster", p.Key, kind))
+			if err != nil {
+				return false, err
+			}
+			return false, fmt.Errorf(
+				"the cluster is not empty: it has the key %.60q (%s). Restore into a new cluster", p.Key, kind)
 		}
 	}
 	return false, nil
 }
 
+// load marks the cluster, writes all files to it, and removes the mark.
 func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) error {
 	if resumed {
 		fmt.Fprintln(j.Out, "continuing an interrupted restore")
@@ -139,30 +142,36 @@ func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) e
 		return err
 	}
 	if err := j.split(ctx, m); err != nil {
-		// a standalone store has one region, and other stores split theirs when they grow
+		// Go on: a standalone store can't split, and other stores split their regions when they
+		// grow.
 		fmt.Fprintln(j.Out, "not all regions are split and scattered in advance:", err)
 	}
-	err := j.parallel(ctx, "restored files", len(m.Files),
-		func(ctx context.Context, i int, bytes *atomic.Uint64) error {
-			f := m.Files[i]
-			compare := func() error { return j.retry(ctx, func() error { return j.compare(ctx, f) }) }
-			if resumed {
-				if err := compare(); !errors.Is(err, errDiffers) {
-					return err
-				}
-			}
-			if err := j.writeFile(ctx, f, bytes); err != nil {
-				return err
-			}
-			return compare()
-		})
-	if err != nil {
+
+	restore := func(ctx context.Context, i int, written *atomic.Uint64) error {
+		return j.restoreFile(ctx, m.Files[i], resumed, written)
+	}
+	if err := j.parallel(ctx, "restored files", len(m.Files), restore); err != nil {
 		return err
 	}
 	if err := j.announce(ctx, 0); err != nil { // first, because without the mark no later run could do it
 		return err
 	}
 	return j.retry(ctx, func() error { return j.raw(RawLock).Delete(ctx, markKey) })
+}
+
+// restoreFile writes a file to the cluster, and reads it back. A resumed restore skips the file if
+// the cluster has it already.
+func (j Job) restoreFile(ctx context.Context, f File, resumed bool, written *atomic.Uint64) error {
+	compare := func() error { return j.compare(ctx, f) }
+	if resumed {
+		if err := j.retry(ctx, compare); !errors.Is(err, errDiffers) {
+			return err
+		}
+	}
+	if err := j.writeFile(ctx, f, written); err != nil {
+		return err
+	}
+	return j.retry(ctx, compare)
 }
 
 // announce makes the view of health show an unfinished restore for some seconds; 0 ends that.
@@ -184,17 +193,20 @@ func (j Job) split(ctx context.Context, m *Manifest) error {
 		keys = append(keys, f.First)
 	}
 	slices.SortFunc(keys, bytes.Compare)
-	var scattered error
-	for part := range slices.Chunk(keys[min(1, len(keys)):], splitsAtOnce) {
+	if len(keys) > 0 {
+		keys = keys[1:] // the first file uses the region that exists
+	}
+	var scatterErr error
+	for part := range slices.Chunk(keys, splitsAtOnce) {
 		created, _, err := j.Client.Scheduler().SplitRegions(ctx, part)
 		if err != nil {
 			return err
 		}
-		if len(created) > 0 && scattered == nil {
-			scattered = j.Client.Scheduler().ScatterRegions(ctx, created)
+		if len(created) > 0 && scatterErr == nil {
+			scatterErr = j.Client.Scheduler().ScatterRegions(ctx, created)
 		}
 	}
-	return scattered
+	return scatterErr
 }
 
 // writeFile writes the pairs of a file in batches. A batch may be written twice.
@@ -209,10 +221,12 @@ func (j Job) writeFile(ctx context.Context, f File, written *atomic.Uint64) erro
 	}
 	err := j.readExactly(f, func(p backupfile.Pair) (err error) {
 		n := len(p.Key) + len(p.Value)
-		if len(batch) == batchPairs || len(batch) > 0 && size+n > batchBytes {
+		tooLarge := len(batch) > 0 && size+n > batchBytes
+		if len(batch) == batchPairs || tooLarge {
 			err = flush()
 		}
-		batch, size = append(batch, p), size+n
+		batch = append(batch, p)
+		size += n
 		return err
 	})
 	if err != nil {
@@ -223,11 +237,13 @@ func (j Job) writeFile(ctx context.Context, f File, written *atomic.Uint64) erro
 
 func (j Job) write(ctx context.Context, kind Kind, batch []backupfile.Pair) error {
 	if kind == Txn {
-		return j.Client.Run(ctx, func(t *client.Txn) (err error) {
-			for i := 0; i < len(batch) && err == nil; i++ {
-				err = t.Set(batch[i].Key, batch[i].Value)
+		return j.Client.Run(ctx, func(t *client.Txn) error {
+			for _, p := range batch {
+				if err := t.Set(p.Key, p.Value); err != nil {
+					return err
+				}
 			}
-			return err
+			return nil
 		})
 	}
 	var pairs []client.Pair
@@ -256,10 +272,11 @@ func (j Job) compare(ctx context.Context, f File) error {
 	}
 	pull, stop := iter.Pull2(j.scan(ctx, f.Kind, now, client.ScanOptions{Start: f.First, End: f.after()}))
 	defer stop()
-	var got client.Pair
-	more := false
+	var got client.Pair // the next pair of the cluster
+	more := false       // got is valid
 	advance := func() (err error) {
-		if got, err, more = pull(); f.Kind == RawLock && bytes.Equal(got.Key, markKey) {
+		got, err, more = pull()
+		if f.Kind == RawLock && bytes.Equal(got.Key, markKey) { // the mark is not part of the backup
 			got, err, more = pull()
 		}
 		return err
@@ -279,7 +296,7 @@ func (j Job) compare(ctx context.Context, f File) error {
 		case want.ExpiresAt == 0 || want.ExpiresAt > uint64(time.Now().Add(expirySlack).Unix()):
 			return differs(want.Key)
 		}
-		return nil
+		return nil // the pair is missing because it has expired
 	})
 	if err == nil && more {
 		return differs(got.Key)

@@ -52,8 +52,12 @@ func (c *Cluster) startScheduler(lost *server.Recovery) error {
 	}
 	s := &runningScheduler{log: file, stopped: make(chan struct{})}
 	s.Node, err = node.Start(ctx, node.Config{
-		Listener: lis, Recover: lost, Logger: log, DataDir: filepath.Join(c.cfg.Dir, "scheduler"),
-		AdvertiseClientURLs: []url.URL{{Scheme: "http", Host: c.SchedulerAddr()}}, Balance: c.cfg.Balance,
+		Listener:            lis,
+		Recover:             lost,
+		Logger:              log,
+		DataDir:             filepath.Join(c.cfg.Dir, "scheduler"),
+		AdvertiseClientURLs: []url.URL{{Scheme: "http", Host: c.SchedulerAddr()}},
+		Balance:             c.cfg.Balance,
 	})
 	if err != nil {
 		return errors.Join(err, lis.Close(), file.Close())

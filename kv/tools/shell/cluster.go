@@ -30,10 +30,15 @@ func clusterCommands() []command {
 		{name: "members", short: "list the schedulers", run: runMembers},
 		{name: "stores", short: "list the stores", run: runStores},
 		{
-			name: "drain", args: "ID", min: 1, max: 1, short: "move all replicas to other stores",
+			name:  "drain",
+			args:  "ID",
+			min:   1,
+			max:   1,
+			short: "move all replicas to other stores",
 			long: "It happens in the background, as soon as there are enough other stores. " +
 				"stores shows how many are left.",
-			example: []string{"drain 3"}, run: runDrain,
+			example: []string{"drain 3"},
+			run:     runDrain,
 		},
 		{
 			name:  "undrain",
@@ -44,16 +49,23 @@ func clusterCommands() []command {
 			run:   runUndrain,
 		},
 		{
-			name: "remove-store", args: "ID", min: 1, max: 1, short: "remove a store that has no replicas, permanently",
+			name:    "remove-store",
+			args:    "ID",
+			min:     1,
+			max:     1,
+			short:   "remove a store that has no replicas, permanently",
 			long:    "It can't join again. Another store may have its address.",
-			example: []string{"remove-store 3"}, run: runRemoveStore,
+			example: []string{"remove-store 3"},
+			run:     runRemoveStore,
 		},
 		{
-			name: "tso", args: "[TIMESTAMP]", max: 1, short: "get a timestamp, or decode one",
-			long: "A timestamp is the milliseconds since 1970, shifted left by 18 bits, plus a counter.",
-			example: []string{
-				"tso", "tso 445644800000000000",
-			}, run: runTSO,
+			name:    "tso",
+			args:    "[TIMESTAMP]",
+			max:     1,
+			short:   "get a timestamp, or decode one",
+			long:    "A timestamp is the milliseconds since 1970, shifted left by 18 bits, plus a counter.",
+			example: []string{"tso", "tso 445644800000000000"},
+			run:     runTSO,
 		},
 	}
 }
@@ -107,16 +119,18 @@ func runStatus(ctx context.Context, s *Shell, _ input) (result, error) {
 	if health.Critical() {
 		err = errCritical
 	}
-	return tableResult{Columns: []string{"NAME", "VALUE"}, Problems: health, Rows: [][]string{
+	leader := members.Leader
+	schedulers := fmt.Sprintf("%d, leader %s at %s", len(members.Members), leader.Name, strings.Join(leader.URLs, ","))
+	rows := [][]string{
 		{"cluster", strconv.FormatUint(members.ClusterID, 10)},
-		{"schedulers", fmt.Sprintf("%d, leader %s at %s", len(members.Members), members.Leader.Name,
-			strings.Join(members.Leader.URLs, ","))},
+		{"schedulers", schedulers},
 		{"stores", strconv.Itoa(len(stores))},
 		{"regions", countText(len(regions), maxRegionsShown)},
 		{"timestamp", s.timestampText(ctx)},
 		{"safe point", safePointText(safePoints)},
 		{"health", summary},
-	}}, err
+	}
+	return tableResult{Columns: []string{"NAME", "VALUE"}, Rows: rows, Problems: health}, err
 }
 
 func (s *Shell) timestampText(ctx context.Context) string {
@@ -177,10 +191,8 @@ func runStores(ctx context.Context, s *Shell, _ input) (result, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := tableResult{
-		Columns: []string{"STORE", "ADDRESS", "STATE", "REGIONS", "USED", "FREE", "LAST HEARTBEAT", "VERSION",
-			"LABELS"},
-	}
+	var t tableResult
+	t.Columns = []string{"STORE", "ADDRESS", "STATE", "REGIONS", "USED", "FREE", "LAST HEARTBEAT", "VERSION", "LABELS"}
 	health, err := s.opts.Regions.Health(ctx)
 	if err != nil {
 		return nil, err
@@ -196,10 +208,15 @@ func runStores(ctx context.Context, s *Shell, _ input) (result, error) {
 			labels = append(labels, l.Key+"="+l.Value)
 		}
 		t.Rows = append(t.Rows, []string{
-			strconv.FormatUint(info.Store.ID, 10), info.Store.Address, stateName(info.Store, t.Problems),
-			strconv.FormatUint(uint64(info.Stats.RegionCount), 10), showBytes(info.Stats.UsedSize),
+			strconv.FormatUint(info.Store.ID, 10),
+			info.Store.Address,
+			stateName(info.Store, t.Problems),
+			strconv.FormatUint(uint64(info.Stats.RegionCount), 10),
+			showBytes(info.Stats.UsedSize),
 			showBytes(info.Stats.Available),
-			sinceHeartbeat(info.LastMillis), info.Store.Version, strings.Join(labels, ","),
+			sinceHeartbeat(info.LastMillis),
+			info.Store.Version,
+			strings.Join(labels, ","),
 		})
 	}
 	return t, nil
@@ -244,8 +261,9 @@ func stateName(s scheduler.Store, health scheduler.Health) string {
 		kinds = []string{"offline"}
 	}
 	for _, p := range health {
-		if p.Store == s.ID && (len(p.Regions) == 0 || len(kinds) == 0) {
-			// a store's own problem explains its replicas' problems
+		// A store's own problem explains the problems of its replicas, so they are then left out.
+		explained := len(p.Regions) > 0 && len(kinds) > 0
+		if p.Store == s.ID && !explained {
 			kinds = append(kinds, p.Kind.String())
 		}
 	}
@@ -265,7 +283,8 @@ func showBytes(n uint64) string {
 	if n < 1024 {
 		return fmt.Sprintf("%d B", n)
 	}
-	f, unit := float64(n)/1024, 0
+	f := float64(n) / 1024
+	unit := 0
 	for f >= 1024 {
 		f /= 1024
 		unit++

@@ -63,7 +63,7 @@ func newTable(processes Processes) table {
 	if processes == nil {
 		return slices.Concat(dataCommands(), transactionCommands(), cluster, shellCommands())
 	}
-	// processCommands has a better one
+	// processCommands has a status command that shows more.
 	cluster = slices.DeleteFunc(cluster, func(c command) bool { return c.name == "status" })
 	return slices.Concat(dataCommands(), transactionCommands(), processCommands(processes), cluster, shellCommands())
 }
@@ -140,14 +140,16 @@ func (c command) parse(words []Word) (input, error) {
 		case c.flags[at].value == "" && hasValue:
 			return input{}, fmt.Errorf("--%s takes no value; usage: %s", name, c.usage())
 		case c.flags[at].value != "" && !hasValue:
-			if i++; i == len(words) {
+			i++
+			if i == len(words) {
 				return input{}, fmt.Errorf("--%s needs a value, %s; usage: %s", name, c.flags[at].value, c.usage())
 			}
 			value = words[i].Text
 		}
 		in.flags[name] = value
 	}
-	if len(in.args) < c.min || c.max >= 0 && len(in.args) > c.max {
+	tooMany := c.max >= 0 && len(in.args) > c.max
+	if len(in.args) < c.min || tooMany {
 		return input{}, fmt.Errorf("%s takes %s, not %d; usage: %s", c.name, c.count(), len(in.args), c.usage())
 	}
 	return in, nil
@@ -171,7 +173,8 @@ func (c command) count() string {
 func (all table) nearest(name string) (string, bool) {
 	names := []string{}
 	for _, c := range all {
-		names = append(append(names, c.name), c.aliases...)
+		names = append(names, c.name)
+		names = append(names, c.aliases...)
 	}
 	best := slices.MinFunc(names, func(a, b string) int {
 		return cmp.Or(cmp.Compare(distance(name, a), distance(name, b)), cmp.Compare(a, b))
@@ -183,14 +186,15 @@ func (all table) nearest(name string) (string, bool) {
 // distance returns how many letters to insert, delete, replace or swap with their neighbour to turn
 // a into b.
 func distance(a, b string) int {
-	rows := [3][]int{make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)}
-	for j := range rows[1] {
-		rows[1][j] = j
+	// row[j] is the distance between a[:i] and b[:j]. above and twoAbove are the rows for i-1 and
+	// i-2.
+	var twoAbove []int
+	above := make([]int, len(b)+1)
+	for j := range above {
+		above[j] = j
 	}
 	for i := 1; i <= len(a); i++ {
-		before := rows[0]
-		above := rows[1]
-		row := rows[2]
+		row := make([]int, len(b)+1)
 		row[0] = i
 		for j := 1; j <= len(b); j++ {
 			replace := above[j-1]
@@ -198,11 +202,12 @@ func distance(a, b string) int {
 				replace++
 			}
 			row[j] = min(above[j]+1, row[j-1]+1, replace)
-			if i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1] {
-				row[j] = min(row[j], before[j-2]+1)
+			swapped := i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1]
+			if swapped {
+				row[j] = min(row[j], twoAbove[j-2]+1)
 			}
 		}
-		rows = [3][]int{above, row, before}
+		twoAbove, above = above, row
 	}
-	return rows[1][len(b)]
+	return above[len(b)]
 }

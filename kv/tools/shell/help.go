@@ -9,10 +9,21 @@ import (
 
 func shellCommands() []command {
 	return []command{
-		{name: "help", aliases: []string{"?"}, args: "[COMMAND]", max: 1, short: "list the commands, or describe one",
-			example: []string{"help put"}, run: runHelp},
-		{name: "quit", aliases: []string{"exit"}, short: "leave the shell, as ctrl-D does",
-			run: func(context.Context, *Shell, input) (result, error) { return nil, errQuit }},
+		{
+			name:    "help",
+			aliases: []string{"?"},
+			args:    "[COMMAND]",
+			max:     1,
+			short:   "list the commands, or describe one",
+			example: []string{"help put"},
+			run:     runHelp,
+		},
+		{
+			name:    "quit",
+			aliases: []string{"exit"},
+			short:   "leave the shell, as ctrl-D does",
+			run:     func(context.Context, *Shell, input) (result, error) { return nil, errQuit },
+		},
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -48,21 +49,27 @@ func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 	var once sync.Once
 	closeOnce := func() { once.Do(func() { _ = rl.Close() }) }
 	defer closeOnce()
-	defer context.AfterFunc(ctx, closeOnce)() // interrupts ReadLine
-	interrupts := make(chan os.Signal, 1)     // between two commands ctrl-C has no effect
+	stop := context.AfterFunc(ctx, closeOnce) // interrupts ReadLine
+	defer stop()
+	interrupts := make(chan os.Signal, 1) // between two commands ctrl-C has no effect
 	signal.Notify(interrupts, os.Interrupt)
 	defer signal.Stop(interrupts)
 	defer s.rollback()
+
 	for ctx.Err() == nil {
 		rl.SetPrompt(s.prompt(terminal.Prompt))
 		line, err := rl.ReadLine()
 		switch {
 		case ctx.Err() != nil:
 			return nil
-		case errors.Is(err, readline.ErrInterrupt) &&
-			(s.opts.Language != nil && s.opts.Language.Discard() || typed > 0):
-			continue // discard the line
-		case errors.Is(err, readline.ErrInterrupt), errors.Is(err, io.EOF):
+		case errors.Is(err, readline.ErrInterrupt):
+			// Ctrl-C discards what was typed. If nothing was, it ends the session.
+			hadEarlierLines := s.opts.Language != nil && s.opts.Language.Discard()
+			if hadEarlierLines || typed > 0 {
+				continue
+			}
+			return nil
+		case errors.Is(err, io.EOF):
 			return nil
 		case err != nil:
 			return fmt.Errorf("read from the terminal: %w", err)
@@ -136,29 +143,32 @@ func (all table) complete(line string) (candidates []string, typed string) {
 		typed = fields[len(fields)-1]
 		fields = fields[:len(fields)-1]
 	}
-	switch {
-	case len(fields) == 0 || len(fields) == 1 && fields[0] == "help":
-		for _, c := range all {
-			candidates = append(candidates, c.name)
-		}
-	default:
-		c, err := all.find(fields[0])
-		switch {
-		case err != nil:
-			return nil, typed
-		case strings.HasPrefix(typed, "-"):
-			for _, f := range c.flags {
-				candidates = append(candidates, "--"+f.name)
-			}
-		case len(fields) == 1:
-			candidates = append(candidates, c.choices...)
-		}
-	}
-	matching := candidates[:0]
-	for _, word := range candidates {
+	for _, word := range all.wordsAfter(fields, strings.HasPrefix(typed, "-")) {
 		if strings.HasPrefix(word, typed) {
-			matching = append(matching, word)
+			candidates = append(candidates, word)
 		}
 	}
-	return matching, typed
+	return candidates, typed
+}
+
+// wordsAfter returns the words that can follow fields: commands, flags, or choices of an argument.
+func (all table) wordsAfter(fields []string, wantFlag bool) (words []string) {
+	if len(fields) == 0 || slices.Equal(fields, []string{"help"}) {
+		for _, c := range all {
+			words = append(words, c.name)
+		}
+		return words
+	}
+	c, err := all.find(fields[0])
+	switch {
+	case err != nil:
+		return nil
+	case wantFlag:
+		for _, f := range c.flags {
+			words = append(words, "--"+f.name)
+		}
+	case len(fields) == 1:
+		words = c.choices
+	}
+	return words
 }

@@ -64,6 +64,7 @@ func processCommands(p Processes) []command {
 	for _, id := range p.Stores() {
 		ids = append(ids, strconv.FormatUint(id, 10))
 	}
+	// on makes a command of an action on a store, and now does so for an action without a context.
 	on := func(act func(ctx context.Context, store uint64) error) func(context.Context, *Shell, input) (result, error) {
 		return func(ctx context.Context, _ *Shell, in input) (result, error) {
 			store, err := parseStore(in.args[0], p)
@@ -80,6 +81,7 @@ func processCommands(p Processes) []command {
 		defer time.Sleep(afterKill)
 		return p.Kill(store)
 	}
+	// one gives a command a store as its only argument.
 	one := func(c command) command {
 		c.args = "STORE"
 		c.min = 1
@@ -88,12 +90,15 @@ func processCommands(p Processes) []command {
 		return c
 	}
 	commands := []command{
-		{name: "status", short: "show the stores: leader, term, applied index, entries in the log; and all problems",
+		{
+			name:  "status",
+			short: "show the stores: leader, term, applied index, entries in the log; and all problems",
 			run: func(ctx context.Context, s *Shell, _ input) (result, error) {
 				t := processTable(p.List(ctx))
 				t.Problems = HealthOf(ctx, s.opts.Regions.Health)
 				return t, nil
-			}},
+			},
+		},
 		one(command{
 			name:    "kill",
 			short:   "kill a store, as kill -9 does",
@@ -130,19 +135,32 @@ func processCommands(p Processes) []command {
 			run:       runSleep,
 		},
 	}
-	if len(ids) == 1 {
+	if len(ids) == 1 { // a standalone store
 		return commands
 	}
 	return append(commands,
-		command{name: "add-store", short: "start another store, which gets its share of the replicas",
+		command{
+			name:  "add-store",
+			short: "start another store, which gets its share of the replicas",
 			run: func(ctx context.Context, _ *Shell, _ input) (result, error) {
 				id, err := p.AddStore(ctx)
 				return textResult{fmt.Sprint("store ", id)}, err
-			}},
-		one(command{name: "cut", short: "partition a store from the others",
-			long: "Messages between it and the other stores are lost. Clients still reach it.", run: on(p.Cut)}),
-		command{name: "heal", args: "[STORE]", max: 1, choices: ids, short: "end the partition of a store, or of all",
-			run: runHeal(p)},
+			},
+		},
+		one(command{
+			name:  "cut",
+			short: "partition a store from the others",
+			long:  "Messages between it and the other stores are lost. Clients still reach it.",
+			run:   on(p.Cut),
+		}),
+		command{
+			name:    "heal",
+			args:    "[STORE]",
+			max:     1,
+			choices: ids,
+			short:   "end the partition of a store, or of all",
+			run:     runHeal(p),
+		},
 		one(command{name: "leader", short: "transfer leadership to a store", run: on(p.TransferLeader)}),
 	)
 }
@@ -245,7 +263,9 @@ func processTable(all []Process) tableResult {
 			if r.Leader == p.Store {
 				leads = append(leads, fmt.Sprintf("region %d", r.ID))
 			}
-			if old, known := leaders[r.ID]; !known || r.Term > old.Term || r.Term == old.Term && old.Leader == 0 {
+			old, known := leaders[r.ID]
+			knowsMore := r.Term > old.Term || (r.Term == old.Term && old.Leader == 0)
+			if !known || knowsMore {
 				leaders[r.ID] = r
 			}
 		}

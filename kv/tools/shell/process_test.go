@@ -51,10 +51,22 @@ func (n *fakeProcesses) Heal(_ context.Context, store uint64) (err error) {
 
 func (n *fakeProcesses) List(context.Context) []Process {
 	return []Process{
-		{Store: 1, Address: "a:1", PID: 11, State: "alive", Cut: n.cut[1],
-			Regions: []ProcessRegion{{ID: 4, Leader: 1, Term: 6, Applied: 20, LogEntries: 12}}},
-		{Store: 2, Address: "a:2", PID: 12, State: "alive", Cut: n.cut[2],
-			Regions: []ProcessRegion{{ID: 4, Leader: 2, Term: 7, Applied: 30}}},
+		{
+			Store:   1,
+			Address: "a:1",
+			PID:     11,
+			State:   "alive",
+			Cut:     n.cut[1],
+			Regions: []ProcessRegion{{ID: 4, Leader: 1, Term: 6, Applied: 20, LogEntries: 12}},
+		},
+		{
+			Store:   2,
+			Address: "a:2",
+			PID:     12,
+			State:   "alive",
+			Cut:     n.cut[2],
+			Regions: []ProcessRegion{{ID: 4, Leader: 2, Term: 7, Applied: 30}},
+		},
 		{Store: 3, Address: "a:3", State: "killed"},
 	}
 }

@@ -33,16 +33,37 @@ func regionCommands() []command {
 			run:   runRegions,
 		},
 		{name: "region", args: "KEY", min: 1, max: 1, short: "show the region of a key", run: runRegion},
-		{name: "split", args: "KEY...", min: 1, max: -1, short: "split regions, so that each key begins one",
-			example: []string{"split g p"}, run: runSplit},
-		{name: "merge", args: "REGION [TARGET]", min: 1, max: 2, short: "merge a region into its neighbour, the target",
+		{
+			name:    "split",
+			args:    "KEY...",
+			min:     1,
+			max:     -1,
+			short:   "split regions, so that each key begins one",
+			example: []string{"split g p"},
+			run:     runSplit,
+		},
+		{
+			name:    "merge",
+			args:    "REGION [TARGET]",
+			min:     1,
+			max:     2,
+			short:   "merge a region into its neighbour, the target",
 			long:    "First its replicas move to the stores of the target.\nWithout a target, it is the next region.",
-			example: []string{"merge 7 1"}, run: runMerge},
+			example: []string{"merge 7 1"},
+			run:     runMerge,
+		},
 		onRegion("transfer", "transfer the leadership of a region to a store", Regions.TransferLeader),
 		onRegion("add-peer", "add a replica of a region on a store", Regions.AddPeer),
 		onRegion("remove-peer", "remove the replica of a region from a store", Regions.RemovePeer),
-		{name: "move", args: "REGION FROM TO", min: 3, max: 3, short: "move a replica of a region to another store",
-			example: []string{"move 1 2 4"}, run: runMove},
+		{
+			name:    "move",
+			args:    "REGION FROM TO",
+			min:     3,
+			max:     3,
+			short:   "move a replica of a region to another store",
+			example: []string{"move 1 2 4"},
+			run:     runMove,
+		},
 		{
 			name:    "check",
 			args:    "REGION",
@@ -58,14 +79,20 @@ func regionCommands() []command {
 
 // onRegion returns a command with the arguments REGION and STORE.
 func onRegion(name, short string, act func(r Regions, ctx context.Context, region, store uint64) error) command {
-	return command{name: name, args: "REGION STORE", min: 2, max: 2, short: short,
+	return command{
+		name:  name,
+		args:  "REGION STORE",
+		min:   2,
+		max:   2,
+		short: short,
 		run: func(ctx context.Context, s *Shell, in input) (result, error) {
 			ids, err := parseIDs(in.args)
 			if err != nil {
 				return nil, err
 			}
 			return okResult{true}, act(s.opts.Regions, ctx, ids[0], ids[1])
-		}}
+		},
+	}
 }
 
 func runMerge(ctx context.Context, s *Shell, in input) (result, error) {
@@ -209,16 +236,19 @@ func (s *Shell) regionTable(
 	leaderless := map[uint64]bool{}
 	for _, p := range health {
 		for _, id := range p.Regions {
-			leaderless[id] = leaderless[id] || p.Kind == cluster.NoLeader || p.Kind == cluster.NoMajority
+			if p.Kind == cluster.NoLeader || p.Kind == cluster.NoMajority {
+				leaderless[id] = true
+			}
 		}
 	}
 	t.Columns = []string{"REGION", "START", "END", "SIZE", "EPOCH", "STORES", "LEADER"}
 	for _, info := range infos {
 		r := info.Region
-		end, leader := "(end)", "?"
+		end := "(end)"
 		if len(r.Range.End) > 0 {
 			end = boundaryText(api, r.Range.End)
 		}
+		leader := "?"
 		if leaderless[r.ID] {
 			leader = "none"
 		} else if info.Leader != (region.Peer{}) {

@@ -31,9 +31,13 @@ func (m *memoryCluster) Health(context.Context) (scheduler.Health, error) {
 }
 
 func (m *memoryCluster) SafePoints(context.Context) (cluster.SafePoints, error) {
-	return cluster.SafePoints{Bound: 5, Services: map[string]cluster.ServiceSafePoint{
-		cluster.GCWorker: {At: 9, Expires: math.MaxInt64}, "backup-8": {At: 7, Expires: 1e9},
-	}}, nil
+	return cluster.SafePoints{
+		Bound: 5,
+		Services: map[string]cluster.ServiceSafePoint{
+			cluster.GCWorker: {At: 9, Expires: math.MaxInt64},
+			"backup-8":       {At: 7, Expires: 1e9},
+		},
+	}, nil
 }
 
 func TestStatusShowsWhatHoldsTheSafePoint(t *testing.T) {

@@ -183,9 +183,11 @@ func (s *Shell) RunOnce(ctx context.Context, words []Word) error {
 func (s *Shell) RunSession(ctx context.Context, lines string) error {
 	defer s.rollback()
 	for _, line := range strings.Split(lines, "\n") {
-		if err := s.RunLine(ctx, line); errors.Is(err, errQuit) {
+		err := s.RunLine(ctx, line)
+		if errors.Is(err, errQuit) {
 			break
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -41,7 +41,10 @@ func newMemoryCluster() *memoryCluster {
 func (m *memoryCluster) API(context.Context) (scheduler.API, error) { return m.api, nil }
 
 func (m *memoryCluster) shell(out, errs *bytes.Buffer, asJSON bool) *Shell {
-	kv := func(cf string) KV { m.cfs = append(m.cfs, cf); return m }
+	kv := func(cf string) KV {
+		m.cfs = append(m.cfs, cf)
+		return m
+	}
 	return New(Options{
 		KV:           kv,
 		Transactions: m,
@@ -137,8 +140,12 @@ func (m *memoryCluster) TTL(_ context.Context, key []byte) (time.Duration, bool,
 
 func (m *memoryCluster) CompareAndSwap(_ context.Context, s client.Swap) (client.Swapped, error) {
 	old, ok := m.pairs[string(s.Key)]
-	res := client.Swapped{Existed: ok, Previous: []byte(old), Succeed: s.ExpectAbsent && !ok || !s.ExpectAbsent &&
-		ok && old == string(s.Expected)}
+	res := client.Swapped{Existed: ok, Previous: []byte(old)}
+	if s.ExpectAbsent {
+		res.Succeed = !ok
+	} else {
+		res.Succeed = ok && old == string(s.Expected)
+	}
 	if res.Succeed {
 		m.pairs[string(s.Key)] = string(s.Value)
 	}
@@ -156,8 +163,12 @@ func (m *memoryCluster) Members(context.Context) (scheduler.Members, error) {
 
 func (m *memoryCluster) Store(context.Context, uint64) (scheduler.StoreInfo, error) {
 	return scheduler.StoreInfo{
-		Store: scheduler.Store{ID: 1, Address: "kv:1", Version: "0.1",
-			Labels: []scheduler.Label{{Key: "zone", Value: "eu"}}},
+		Store: scheduler.Store{
+			ID:      1,
+			Address: "kv:1",
+			Version: "0.1",
+			Labels:  []scheduler.Label{{Key: "zone", Value: "eu"}},
+		},
 		Stats: scheduler.StoreStats{RegionCount: 2, UsedSize: 1536, Available: 3 << 30},
 	}, m.failed
 }
@@ -181,8 +192,12 @@ func (m *memoryCluster) RemoveStore(_ context.Context, id uint64) error {
 }
 
 func (m *memoryCluster) regions() []scheduler.RegionInfo {
-	left := region.Region{ID: 2, Range: region.Range{End: []byte("m\x00")}, Epoch: region.Epoch{ConfVer: 1, Version: 2},
-		Peers: []region.Peer{{ID: 3, StoreID: 1}}}
+	left := region.Region{
+		ID:    2,
+		Range: region.Range{End: []byte("m\x00")},
+		Epoch: region.Epoch{ConfVer: 1, Version: 2},
+		Peers: []region.Peer{{ID: 3, StoreID: 1}},
+	}
 	right := left
 	right.ID = 4
 	right.Range = region.Range{Start: []byte("m\x00")}
@@ -433,8 +448,8 @@ func TestJSONOutput(t *testing.T) {
 	m := newMemoryCluster()
 	var out, errs bytes.Buffer
 	s := m.shell(&out, &errs, true)
-	for _, line := range []string{`put \xff "a b"`, `get \xff`, "get no", "scan", "regions", "ttl no", `cas \xff 1 2`,
-		"help"} {
+	typed := []string{`put \xff "a b"`, `get \xff`, "get no", "scan", "regions", "ttl no", `cas \xff 1 2`, "help"}
+	for _, line := range typed {
 		require.NoError(t, s.RunLine(t.Context(), line))
 	}
 	lines := strings.Split(strings.TrimSpace(out.String()), "\n")
@@ -546,8 +561,12 @@ func TestTTLAboveMaximumIsRejected(t *testing.T) {
 func TestCancelledSessionIsNotACommandFailure(t *testing.T) {
 	ctx, end := context.WithCancel(t.Context())
 	var out, errs bytes.Buffer
-	s := New(Options{KV: func(string) KV { end(); return &hanging{} }, Out: &out, Err: &errs})
+	endAndHang := func(string) KV {
+		end()
+		return &hanging{}
+	}
+	s := New(Options{KV: endAndHang, Out: &out, Err: &errs})
 	assert.ErrorIs(t, s.RunPipe(ctx, strings.NewReader("get a\nget b\n")), context.Canceled)
-	assert.True(t, s.runTyped(ctx, "get a"), "the shell must continue without an error: %q", errs.String())
-	assert.LessOrEqual(t, errs.Len(), 0, "the shell must continue without an error: %q", errs.String())
+	assert.True(t, s.runTyped(ctx, "get a"), "the shell must end with its session")
+	assert.Empty(t, errs.String())
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -56,7 +57,8 @@ func (s *screen) String() string {
 
 // read collects output, and responds to requests for the cursor position, as a terminal does.
 func (s *screen) read(tty io.ReadWriter) {
-	for buffer := make([]byte, 4096); ; {
+	buffer := make([]byte, 4096)
+	for {
 		n, err := tty.Read(buffer)
 		if bytes.Contains(buffer[:n], []byte("\x1b[6n")) {
 			_, _ = tty.Write([]byte("\x1b[1;1R"))
@@ -82,9 +84,8 @@ func TestInputDuringACommandIsKept(t *testing.T) {
 	go s.read(tty)
 	await := func(text string) {
 		t.Helper()
-		require.Eventually(t, func() bool { return bytes.Contains([]byte(s.String()), []byte(text)) },
-			time.Minute, time.Millisecond,
-			"%q is not on the screen", text)
+		isShown := func() bool { return strings.Contains(s.String(), text) }
+		require.Eventually(t, isShown, time.Minute, time.Millisecond, "%q is not on the screen", text)
 	}
 	press := func(keys string) {
 		t.Helper()

@@ -13,6 +13,7 @@ import (
 	"tinykv/kv/client"
 	"tinykv/kv/txn"
 	"tinykv/kv/txn/mvcc"
+	scheduler "tinykv/scheduler/client"
 )
 
 // Transactions is the part of the client that the shell uses for transactions.
@@ -27,14 +28,16 @@ var errNoTransaction = errors.New("there is no transaction: type begin first")
 func transactionCommands() []command {
 	return []command{
 		{
-			name: "begin", short: "start a transaction",
+			name:  "begin",
+			short: "start a transaction",
 			long: "get, put, delete, scan and lock then belong to it, until commit or rollback. " +
 				"It reads the keys as they were at begin.\n" +
 				"  Transactions have data of their own: outside of one, get and put use raw pairs.",
 			run: runBegin,
 		},
 		{
-			name: "commit", short: "make all writes of the transaction visible",
+			name:  "commit",
+			short: "make all writes of the transaction visible",
 			flags: []flag{{
 				name:  "die-after",
 				value: "PHASE",
@@ -44,8 +47,13 @@ func transactionCommands() []command {
 		},
 		{name: "rollback", short: "end the transaction without a change", run: runRollback},
 		{
-			name: "lock", args: "KEY...", min: 1, max: -1, short: "lock keys until the transaction ends",
-			long: "Other transactions that lock or write them wait. get then returns the newest value.", run: runLock,
+			name:  "lock",
+			args:  "KEY...",
+			min:   1,
+			max:   -1,
+			short: "lock keys until the transaction ends",
+			long:  "Other transactions that lock or write them wait. get then returns the newest value.",
+			run:   runLock,
 		},
 		{
 			name:    "mvcc",
@@ -256,9 +264,10 @@ func (r mvccResult) text() string {
 
 // formatTS returns a timestamp as a time of day, with the counter if it is not 0.
 func formatTS(ts uint64) string {
-	text := time.UnixMilli(int64(ts >> 18)).Format("15:04:05.000")
-	if counter := ts & (1<<18 - 1); counter > 0 {
-		text += fmt.Sprintf("+%d", counter)
+	parts := scheduler.TimestampFromUint64(ts)
+	text := time.UnixMilli(parts.Physical).Format("15:04:05.000")
+	if parts.Logical > 0 {
+		text += fmt.Sprintf("+%d", parts.Logical)
 	}
 	return text
 }

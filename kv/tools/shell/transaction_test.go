@@ -34,7 +34,10 @@ func newTransactionShells(t *testing.T, out *bytes.Buffer, prompts ...string) ma
 	t.Helper()
 	const anyPort = "127.0.0.1:0"
 	n, err := node.Start(t.Context(), node.Config{
-		DataDir: filepath.Join(t.TempDir(), "data"), Addr: anyPort, StatusAddr: anyPort, SchedulerAddr: anyPort,
+		DataDir:       filepath.Join(t.TempDir(), "data"),
+		Addr:          anyPort,
+		StatusAddr:    anyPort,
+		SchedulerAddr: anyPort,
 	})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = n.Close(t.Context()) })
@@ -95,8 +98,11 @@ func TestCommandsNeedOrRefuseATransaction(t *testing.T) {
 	}
 	require.NoError(t, s.RunLine(t.Context(), "begin"))
 	for line, want := range map[string]string{
-		"begin": "has not ended", "commit --die-after lunch": "use prewrite or primary",
-		"cas a 1 2": "raw pairs", "batch-put a 1": "raw pairs", "put a 1 --ttl 5": "no --ttl",
+		"begin":                    "has not ended",
+		"commit --die-after lunch": "use prewrite or primary",
+		"cas a 1 2":                "raw pairs",
+		"batch-put a 1":            "raw pairs",
+		"put a 1 --ttl 5":          "no --ttl",
 	} {
 		assert.ErrorContains(t, s.RunLine(t.Context(), line), want, line)
 	}

@@ -83,8 +83,18 @@ func parseWord(line string, start int) (word Word, next int, err error) {
 }
 
 // simpleEscapes are the escapes of one character.
-var simpleEscapes = map[byte]byte{'n': '\n', 'r': '\r', 't': '\t', '0': 0, '\\': '\\', '"': '"', '\'': '\'', ' ': ' ',
-	'#': '#', '-': '-'}
+var simpleEscapes = map[byte]byte{
+	'n':  '\n',
+	'r':  '\r',
+	't':  '\t',
+	'0':  0,
+	'\\': '\\',
+	'"':  '"',
+	'\'': '\'',
+	' ':  ' ',
+	'#':  '#',
+	'-':  '-',
+}
 
 // parseEscape parses the escape at the beginning of text, and returns its length.
 func parseEscape(text string) (value byte, size int, err error) {
@@ -140,14 +150,14 @@ func Quote(b []byte) string {
 		return `""`
 	}
 	var text strings.Builder
-	blanks := b[0] == '#' || b[0] == '-'
+	needsQuotes := b[0] == '#' || b[0] == '-' // it would look like a comment or a flag
 	for _, c := range b {
 		switch {
 		case c == '\\' || c == '"' || c == '\'':
 			text.WriteByte('\\')
 			text.WriteByte(c)
 		case c == ' ':
-			blanks = true
+			needsQuotes = true
 			text.WriteByte(c)
 		case c < ' ' || c > '~':
 			fmt.Fprintf(&text, `\x%02x`, c)
@@ -155,7 +165,7 @@ func Quote(b []byte) string {
 			text.WriteByte(c)
 		}
 	}
-	if blanks {
+	if needsQuotes {
 		return `"` + text.String() + `"`
 	}
 	return text.String()

@@ -89,8 +89,8 @@ func checkRoundTrip(t *testing.T, text string) {
 	require.NoError(t, err, "%q is shown as %s", text, shown)
 	require.Len(t, words, 3, "%q is shown as %s", text, shown)
 	assert.Equal(t, text, words[1].Text, "%q is shown as %s", text, shown)
-	if strings.HasPrefix(text, "--") && err == nil && !words[1].Quoted {
-		t.Errorf("%q is shown as %s, which would be parsed as a flag", text, shown)
+	if strings.HasPrefix(text, "--") {
+		assert.True(t, words[1].Quoted, "%q is shown as %s, which would be parsed as a flag", text, shown)
 	}
 	assert.False(t, strings.ContainsFunc(shown, func(r rune) bool { return r < ' ' || r > '~' }),
 		"%q is shown as %q, with invisible characters", text, shown)
@@ -111,15 +111,25 @@ func FuzzNoLinePanics(f *testing.F) {
 
 func TestMisspelledCommandIsSuggested(t *testing.T) {
 	for typed, want := range map[string]string{
-		"gte": "get", "ptu": "put", "sacn": "scan", "delet": "delete", "batchput": "batch-put", "store": "stores",
-		"hlep": "help",
-		"exti": "exit", "xyzzy": "", "": "", "checksums": "checksum",
+		"gte":       "get",
+		"ptu":       "put",
+		"sacn":      "scan",
+		"delet":     "delete",
+		"batchput":  "batch-put",
+		"store":     "stores",
+		"hlep":      "help",
+		"exti":      "exit",
+		"xyzzy":     "",
+		"":          "",
+		"checksums": "checksum",
 	} {
 		_, err := newTable(nil).find(typed)
-		suggests := err != nil && strings.Contains(err.Error(), fmt.Sprintf("did you mean %s?", want))
 		require.Error(t, err, typed)
-		assert.Equal(t, want != "", strings.Contains(err.Error(), "did you mean"), typed)
-		assert.False(t, want != "" && !suggests, typed)
+		if want == "" {
+			assert.NotContains(t, err.Error(), "did you mean", typed)
+		} else {
+			assert.ErrorContains(t, err, fmt.Sprintf("did you mean %s?", want), typed)
+		}
 	}
 }
 

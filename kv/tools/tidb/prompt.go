@@ -3,7 +3,6 @@
 package tidb
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -52,14 +51,16 @@ func (p *Prompt) Prompt() string {
 
 // Discard forgets an unfinished statement, and reports whether there was one.
 func (p *Prompt) Discard() (found bool) {
-	found, p.typed = p.typed != "", ""
+	found = p.typed != ""
+	p.typed = ""
 	return found
 }
 
 // RunLine runs the statements that end on a line, or its command. It returns a command that is for
 // the shell of the cluster.
 func (p *Prompt) RunLine(ctx context.Context, line string) (command string, err error) {
-	if word := strings.TrimSpace(line); p.typed == "" {
+	if p.typed == "" {
+		word := strings.TrimSpace(line)
 		switch strings.ToLower(strings.TrimSuffix(word, ";")) {
 		case "quit", "exit", `\q`:
 			return "quit", nil
@@ -75,14 +76,17 @@ func (p *Prompt) RunLine(ctx context.Context, line string) (command string, err 
 	statements, p.typed = split(p.typed + line + "\n")
 	for _, s := range statements {
 		if ctx.Err() == nil {
-			err = errors.Join(err, p.start(ctx, s), p.session().wait(ctx, p.out))
+			earlierErr := p.start(ctx, s)
+			ownErr := p.session().wait(ctx, p.out)
+			err = errors.Join(err, earlierErr, ownErr)
 		}
 	}
 	return "", err
 }
 
 func (p *Prompt) runCommand(ctx context.Context, command string) (string, error) {
-	switch name, rest, _ := strings.Cut(command, " "); name {
+	name, rest, _ := strings.Cut(command, " ")
+	switch name {
 	case "session":
 		n, err := strconv.Atoi(strings.Trim(rest, " ;"))
 		if err != nil || n < 1 {
@@ -108,7 +112,8 @@ func (p *Prompt) runCommand(ctx context.Context, command string) (string, error)
 // Finish runs a last statement that lacks its semicolon, and waits for all statements in the
 // background.
 func (p *Prompt) Finish(ctx context.Context) (err error) {
-	if last := p.typed; p.Discard() {
+	if last := p.typed; last != "" {
+		p.typed = ""
 		err = p.start(ctx, statement{text: last})
 	}
 	for _, n := range slices.Sorted(maps.Keys(p.sessions)) {
@@ -117,8 +122,12 @@ func (p *Prompt) Finish(ctx context.Context) (err error) {
 	return err
 }
 
+// session returns the current session, which it creates on first use.
 func (p *Prompt) session() *session {
-	p.sessions[p.current] = cmp.Or(p.sessions[p.current], &session{db: p.servers[(p.current-1)%len(p.servers)]})
+	if p.sessions[p.current] == nil {
+		server := p.servers[(p.current-1)%len(p.servers)]
+		p.sessions[p.current] = &session{db: server}
+	}
 	return p.sessions[p.current]
 }
 

@@ -3,7 +3,6 @@
 package tidb
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
@@ -42,9 +41,13 @@ type Server struct {
 func Bootstrap(ctx context.Context, cfg Config, setup string) error {
 	statements := filepath.Join(cfg.Dir, "setup.sql")
 	settings := filepath.Join(cfg.Dir, "bootstrap.toml")
-	err := cmp.Or(os.MkdirAll(cfg.Dir, 0o700), os.WriteFile(statements, []byte(setup), 0o600),
-		os.WriteFile(settings, []byte("split-table = false"), 0o600))
-	if err != nil {
+	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
+		return err
+	}
+	if err := os.WriteFile(statements, []byte(setup), 0o600); err != nil {
+		return err
+	}
+	if err := os.WriteFile(settings, []byte("split-table = false"), 0o600); err != nil {
 		return err
 	}
 	s, err := Start(ctx, cfg, "--initialize-sql-file="+statements, "--config="+settings)
@@ -74,20 +77,35 @@ func Start(ctx context.Context, cfg Config, flags ...string) (_ *Server, err err
 	if err := os.MkdirAll(cfg.Dir, 0o700); err != nil {
 		return nil, err
 	}
+	if s.Process, err = s.launch(cfg, flags); err != nil {
+		return nil, err
+	}
+	if s.DB, err = openDB(s.addr.String()); err != nil {
+		return nil, err
+	}
+	return s, s.await(ctx)
+}
+
+// launch starts the process on the addresses of s.
+func (s *Server) launch(cfg Config, flags []string) (*launcher.Process, error) {
 	log := filepath.Join(cfg.Dir, "tidb.log")
 	host, port := s.Addr()
 	_, statusPort, _ := net.SplitHostPort(s.status.String())
-	s.Process, err = launcher.Start(
-		launcher.Program{Command: []string{cfg.Program}, Env: []string{"TMPDIR=" + cfg.Dir}}, log, append(flags,
-			"--store=tikv", "--path="+cfg.Scheduler, "--host="+host, "-P="+port, "--status-host="+host,
-			"--status="+statusPort, "--socket=",
-			"--temp-dir="+cfg.Dir, "--log-file="+log, "--log-slow-query="+filepath.Join(cfg.Dir, "slow.log"))...)
-	if err != nil {
-		return nil, err
-	}
+	flags = append(flags,
+		"--store=tikv", "--path="+cfg.Scheduler,
+		"--host="+host, "-P="+port,
+		"--status-host="+host, "--status="+statusPort,
+		"--socket=", "--temp-dir="+cfg.Dir,
+		"--log-file="+log, "--log-slow-query="+filepath.Join(cfg.Dir, "slow.log"),
+	)
+	program := launcher.Program{Command: []string{cfg.Program}, Env: []string{"TMPDIR=" + cfg.Dir}}
+	return launcher.Start(program, log, flags...)
+}
+
+func openDB(addr string) (*sql.DB, error) {
 	login := mysql.NewConfig()
 	login.User = "root"
-	login.Addr = s.addr.String()
+	login.Addr = addr
 	login.DBName = "test"
 	login.Logger = &mysql.NopLogger{}
 	login.DialFunc = dial
@@ -95,9 +113,9 @@ func Start(ctx context.Context, cfg Config, flags ...string) (_ *Server, err err
 	if err != nil {
 		return nil, err
 	}
-	s.DB = sql.OpenDB(connector)
-	s.DB.SetMaxIdleConns(0) // each session has to dial, so that it can watch its connection
-	return s, s.await(ctx)
+	db := sql.OpenDB(connector)
+	db.SetMaxIdleConns(0) // each session has to dial, so that it can watch its connection
+	return db, nil
 }
 
 func prefer(addr string) (*launcher.Address, error) {

@@ -41,10 +41,12 @@ type outcome struct {
 func (s *session) start(st statement) {
 	ctx, cancel := context.WithCancel(context.Background())
 	running := make(chan outcome, 1)
-	s.running, s.abandon = running, cancel
+	s.running = running
+	s.abandon = cancel
 	go func() {
 		text, err := s.run(ctx, st)
-		if err != nil && !errors.As(err, new(*mysql.MySQLError)) && s.conn != nil {
+		connectionBroke := err != nil && !errors.As(err, new(*mysql.MySQLError))
+		if connectionBroke && s.conn != nil {
 			_ = s.conn.Close()
 			s.conn = nil
 			err = fmt.Errorf("%w: this session and its transaction have ended, the next statement begins a new one",
@@ -62,18 +64,25 @@ func (s *session) wait(ctx context.Context, out io.Writer) error {
 	}
 	abandon := s.abandon
 	defer abandon()
-	defer context.AfterFunc(ctx, func() {
-		limit, cancel := context.WithTimeout(context.Background(), stopLimit)
-		defer cancel()
-		time.AfterFunc(stopLimit, abandon)
-		// If it fails, abandon stops the statement.
-		_, _ = s.db.ExecContext(limit, fmt.Sprint("KILL QUERY ", s.id.Load()))
-	})()
-	o := <-s.running
-	if s.running = nil; o.err == nil {
-		_, o.err = io.WriteString(out, o.text)
+	stop := context.AfterFunc(ctx, func() { s.kill(abandon) })
+	defer stop()
+
+	result := <-s.running
+	s.running = nil
+	if result.err != nil {
+		return result.err
 	}
-	return o.err
+	_, err := io.WriteString(out, result.text)
+	return err
+}
+
+// kill asks TiDB to stop the running statement. In case that fails, it calls abandon after
+// stopLimit.
+func (s *session) kill(abandon context.CancelFunc) {
+	ctx, cancel := context.WithTimeout(context.Background(), stopLimit)
+	defer cancel()
+	time.AfterFunc(stopLimit, abandon)
+	_, _ = s.db.ExecContext(ctx, fmt.Sprint("KILL QUERY ", s.id.Load()))
 }
 
 func (s *session) run(ctx context.Context, st statement) (_ string, err error) {

@@ -20,8 +20,13 @@ type statement struct {
 
 // token matches the next piece of SQL within which no statement ends. Strings and comments that
 // aren't closed reach to the end.
-var token = regexp.MustCompile(`(?s)^(?:'(?:[^'\\]|\\.)*'?|"(?:[^"\\]|\\.)*"?|` + "`[^`]*`?" +
-	`|/\*.*?(?:\*/|$)|(?:#|--[ \t\r]|--\n)[^\n]*|\\G|\w+|.)`)
+var token = regexp.MustCompile(`(?s)^(?:` +
+	`'(?:[^'\\]|\\.)*'?` + // a string in single quotes
+	`|"(?:[^"\\]|\\.)*"?` + // a string in double quotes
+	"|`[^`]*`?" + // a quoted name
+	`|/\*.*?(?:\*/|$)` + // a block comment
+	`|(?:#|--[ \t\r]|--\n)[^\n]*` + // a line comment
+	`|\\G|\w+|.)`) // \G, a word, or any other character
 
 // split returns the complete statements of a text, and the beginning of the next one. Neither
 // begins with a space or a line comment.
@@ -36,7 +41,7 @@ func split(text string) (statements []statement, rest string) {
 		switch {
 		case t == ";" || t == `\G`:
 			if at > start {
-				statements = append(statements, statement{text[start:at], t != ";"})
+				statements = append(statements, statement{text: text[start:at], vertical: t == `\G`})
 			}
 			start = end
 		case at == start && (strings.TrimSpace(t) == "" || t[0] == '#' || strings.HasPrefix(t, "--")):
@@ -52,13 +57,15 @@ type table [][]string
 
 func readTable(rows *sql.Rows) (table, error) {
 	names, err := rows.Columns()
-	t, values := table{names}, make([]any, len(names))
+	t := table{names}
+	values := make([]any, len(names))
 	for err == nil && rows.Next() {
 		row := make([]string, len(names))
 		for i := range row {
 			values[i] = (*cell)(&row[i])
 		}
-		t, err = append(t, row), rows.Scan(values...)
+		err = rows.Scan(values...)
+		t = append(t, row)
 	}
 	return t, cmp.Or(err, rows.Err())
 }
@@ -72,7 +79,9 @@ func (c *cell) Scan(value any) error {
 	case nil:
 		*c = "NULL"
 	case []byte:
-		if *c = cell(v); !utf8.Valid(v) {
+		if utf8.Valid(v) {
+			*c = cell(v)
+		} else {
 			*c = cell(fmt.Sprintf("0x%X", v))
 		}
 	case float64:
@@ -100,7 +109,7 @@ func (t table) String() string {
 	}
 	var b strings.Builder
 	for n, row := range t {
-		if n <= 1 {
+		if n <= 1 { // above and below the names of the columns
 			b.WriteString(rule + "\n")
 		}
 		for i, text := range row {

@@ -21,7 +21,7 @@ func TestStatementsEndOnlyAtTheirOwnSemicolons(t *testing.T) {
 		var text, rest string
 		var want, got []statement
 		for range 3 {
-			s := statement{"DO", rng.IntN(2) == 0}
+			s := statement{text: "DO", vertical: rng.IntN(2) == 0}
 			for range rng.IntN(6) {
 				s.text += pieces[rng.IntN(len(pieces))]
 			}

@@ -32,7 +32,7 @@ func (p *lastPacket) receive(data []byte) {
 		if !inHeader {
 			p.left--
 		} else if len(p.start) == headerBytes {
-			p.left = int(binary.LittleEndian.Uint32(p.start) & 0xffffff)
+			p.left = int(binary.LittleEndian.Uint32(p.start) & 0xffffff) // the fourth byte is a sequence number
 		}
 	}
 }
@@ -41,14 +41,31 @@ func (p *lastPacket) receive(data []byte) {
 func (p *lastPacket) hasWarnings() bool {
 	var payload [keptBytes]byte
 	n := copy(payload[:], p.start[min(headerBytes, len(p.start)):])
-	at := 1     // after the kind of packet
-	if n != 5 { // only the old form of the end of rows is that short, and it has the count first
-		for range 2 { // the affected rows, and the last id; each has 1, 3, 4 or 9 bytes
-			at += 1 + map[byte]int{0xfc: 2, 0xfd: 3, 0xfe: 8}[payload[at]]
-		}
-		at += 2 // the status
+	const (
+		eofBytes    = 5 // the length of an EOF packet, the old form of the end of rows
+		statusBytes = 2
+	)
+	at := 1 // after the kind of packet
+	// An EOF packet has the count here. An OK packet has three other fields first.
+	if n != eofBytes {
+		at += integerBytes(payload[at]) // the affected rows
+		at += integerBytes(payload[at]) // the last inserted id
+		at += statusBytes
 	}
 	return binary.LittleEndian.Uint16(payload[at:]) > 0
+}
+
+// integerBytes returns the size of a length-encoded integer of MySQL, given its first byte.
+func integerBytes(first byte) int {
+	switch first {
+	case 0xfc:
+		return 3
+	case 0xfd:
+		return 4
+	case 0xfe:
+		return 9
+	}
+	return 1
 }
 
 // lastPacketKey gives dial the lastPacket that the new connection is to fill.

@@ -51,7 +51,7 @@ func (c *testCluster) ScanRegions(context.Context, region.Range, int) ([]schedul
 
 // serve serves the page of a cluster. The command "fail" fails, others print their line.
 func (c *testCluster) serve(t *testing.T) *httptest.Server {
-	server := httptest.NewServer(listener.NewHTTPServer(New(Config{
+	handler := New(Config{
 		Cluster:   c,
 		Scheduler: c,
 		Health:    c.Health,
@@ -61,7 +61,8 @@ func (c *testCluster) serve(t *testing.T) *httptest.Server {
 			}
 			return line + "\n", nil
 		},
-	}), nil).Handler)
+	})
+	server := httptest.NewServer(listener.NewHTTPServer(handler, nil).Handler)
 	t.Cleanup(server.Close)
 	return server
 }

@@ -4,6 +4,7 @@ package page
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -114,37 +115,42 @@ func newState(api scheduler.API, stores []play.Store, regions []scheduler.Region
 	}
 	leaders := leadersOf(stores)
 	for _, info := range regions {
-		keys := region.Range{
-			Start: shell.DecodeBoundary(api, info.Region.Range.Start),
-			End:   shell.DecodeBoundary(api, info.Region.Range.End),
-		}
-		leader := leaders[info.Region.ID]
-		report := reports[replicaID{leader, info.Region.ID}]
-		r := Region{
-			ID:     info.Region.ID,
-			Start:  boundText(keys.Start),
-			End:    boundText(keys.End),
-			Split:  keyText(middle(keys)),
-			Leader: leader,
-			Size:   report.Size,
-			Peers:  []Peer{},
-			keys:   keys,
-		}
-		if key := middle(keys); key != nil {
-			r.Counter = keyText(append(key, ".counter"...))
-		}
-		for _, p := range info.Region.Peers {
-			learner := slices.Contains(report.Learners, p.StoreID)
-			r.Peers = append(r.Peers, Peer{
-				Store:   p.StoreID,
-				Learner: learner,
-				Raft:    raftOf(reports[replicaID{p.StoreID, r.ID}]),
-			})
-		}
-		slices.SortFunc(r.Peers, func(a, b Peer) int { return int(a.Store) - int(b.Store) })
-		s.Regions = append(s.Regions, r)
+		s.Regions = append(s.Regions, newRegion(api, info.Region, leaders[info.Region.ID], reports))
 	}
 	return s
+}
+
+// newRegion describes a region. leader is the id of the store that leads it, or 0.
+func newRegion(
+	api scheduler.API, known region.Region, leader uint64, reports map[replicaID]statusapi.RegionStatus,
+) Region {
+	keys := region.Range{
+		Start: shell.DecodeBoundary(api, known.Range.Start),
+		End:   shell.DecodeBoundary(api, known.Range.End),
+	}
+	leaderReport := reports[replicaID{leader, known.ID}]
+	r := Region{
+		ID:     known.ID,
+		Start:  boundText(keys.Start),
+		End:    boundText(keys.End),
+		Leader: leader,
+		Size:   leaderReport.Size,
+		Peers:  []Peer{},
+		keys:   keys,
+	}
+	if key := middle(keys); key != nil {
+		r.Split = keyText(key)
+		r.Counter = keyText(append(key, ".counter"...))
+	}
+	for _, p := range known.Peers {
+		r.Peers = append(r.Peers, Peer{
+			Store:   p.StoreID,
+			Learner: slices.Contains(leaderReport.Learners, p.StoreID),
+			Raft:    raftOf(reports[replicaID{p.StoreID, r.ID}]),
+		})
+	}
+	slices.SortFunc(r.Peers, func(a, b Peer) int { return cmp.Compare(a.Store, b.Store) })
+	return r
 }
 
 // markDrained marks the stores that are being drained, which only the scheduler knows.

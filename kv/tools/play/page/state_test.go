@@ -51,8 +51,9 @@ func TestLeaderOfTheHighestTermCounts(t *testing.T) {
 func TestLearnerHasNoVote(t *testing.T) {
 	leader := store(1, 7)
 	leader.Status.Regions[0].Learners = []uint64{2}
-	r := newState(scheduler.RawAPI, []play.Store{leader, {ID: 2, State: "killed"}},
-		[]scheduler.RegionInfo{regionOn(7, "", "", 1, 2)}).Regions[0]
+	stores := []play.Store{leader, {ID: 2, State: "killed"}}
+	s := newState(scheduler.RawAPI, stores, []scheduler.RegionInfo{regionOn(7, "", "", 1, 2)})
+	r := s.Regions[0]
 	assert.Equal(t, []Peer{{Store: 1}, {Store: 2, Learner: true}}, r.Peers)
 }
 
