@@ -17,9 +17,8 @@ import (
 	"tinykv/kv/tools/backup"
 )
 
-// jobMemoryBytes is the memory for each range in progress at which Go's collector begins to work
-// harder: with large values, the page of a scan takes 32 MiB, and as much again while it is
-// decoded.
+// jobMemoryBytes is the memory limit of Go's collector for each range in progress. With large
+// values, the page of a scan takes 32 MiB, and as much again while it is decoded.
 const jobMemoryBytes = 96 << 20
 
 func newBackupCommand() *cobra.Command {
@@ -51,16 +50,19 @@ func newVerifyBackupCommand() *cobra.Command {
 		Args:    cobra.ExactArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			begun := time.Now()
-			m, err := backup.Job{Dir: args[0], Out: cmd.ErrOrStderr()}.Verify(cmd.Context())
-			if err == nil {
-				printManifest(cmd.OutOrStdout(), "verified", m, begun)
+			job := backup.Job{Dir: args[0], Out: cmd.ErrOrStderr()}
+			m, err := job.Verify(cmd.Context())
+			if err != nil {
+				return err
 			}
-			return err
+			printManifest(cmd.OutOrStdout(), "verified", m, begun)
+			return nil
 		},
 	}
 }
 
-// withJob makes a command run a backup or a restore.
+// withJob makes a command run a backup or a restore. done is the first word of its report, such as
+// "saved".
 func withJob(
 	run func(backup.Job, context.Context) (*backup.Manifest, error), done string, cmd *cobra.Command,
 ) *cobra.Command {

@@ -9,7 +9,6 @@ import (
 	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -28,6 +27,7 @@ import (
 	"tinykv/kv/tools/admin"
 	"tinykv/kv/tools/backup"
 	"tinykv/kv/tools/play"
+	scheduler "tinykv/scheduler/client"
 )
 
 var backupMiB = flag.Int("backup-mib", 4, "size of the data of TestBackupOfABusyClusterIsRestoredIntoAnother, in MiB")
@@ -38,11 +38,15 @@ const (
 	maxBackupMemory = 512
 )
 
+// bulkPairs returns how many pairs of 1 KiB the data has.
+func bulkPairs() int { return *backupMiB << 10 }
+
 // bulkKey is the key of a pair of 1 KiB. Accounts lie between these keys.
 func bulkKey(i int) []byte { return fmt.Appendf(nil, "%09d", i) }
 
 func backupAccount(i int) []byte {
-	return append(bulkKey(i*(*backupMiB<<10)/backupAccounts), "/account"...)
+	position := i * bulkPairs() / backupAccounts
+	return append(bulkKey(position), "/account"...)
 }
 
 func TestBackupOfABusyClusterIsRestoredIntoAnother(t *testing.T) {
@@ -51,10 +55,11 @@ func TestBackupOfABusyClusterIsRestoredIntoAnother(t *testing.T) {
 	}
 	ctx := t.Context()
 	dir := filepath.Join(t.TempDir(), "backup")
-	source := newCluster(t, slowTicks, fmt.Sprintf("--region-max-size=%dKiB", *backupMiB<<10/8))
+	regionKiB := *backupMiB * 1024 / 8 // for about eight regions
+	source := newCluster(t, slowTicks, fmt.Sprintf("--region-max-size=%dKiB", regionKiB))
 	kv := connectClient(t, source)
 	// Its clock is ahead of the next cluster's.
-	inAnHour := uint64(time.Now().Add(time.Hour).UnixMilli()) << 18
+	inAnHour := scheduler.Timestamp{Physical: time.Now().Add(time.Hour).UnixMilli()}.Uint64()
 	require.NoError(t, admin.Regions{Scheduler: kv.Scheduler()}.AdvanceTimestamps(step(t), inAnHour))
 	loading := loadBulk(t, kv)
 
@@ -64,15 +69,19 @@ func TestBackupOfABusyClusterIsRestoredIntoAnother(t *testing.T) {
 		actors.Go(func() { transferAndSplit(busy, kv, rand.New(rand.NewPCG(seed, 0))) })
 	}
 	victim := leader(t, source)
-	saving, out := measure(t, source, victim, []string{"backup", dir}, func(p *launcher.Process) {
-		for files := []string(nil); len(files) == 0 && p.Running(); time.Sleep(time.Millisecond) {
+	killAfterFirstFile := func(p *launcher.Process) {
+		var files []string
+		for len(files) == 0 && p.Running() {
 			files, _ = filepath.Glob(filepath.Join(dir, "*.pairs"))
+			time.Sleep(time.Millisecond)
 		}
 		require.NoError(t, source.Kill(victim))
-	})
+	}
+	saving, out := measure(t, source, victim, []string{"backup", dir}, killAfterFirstFile)
 	stop()
 	actors.Wait()
-	ts, err := strconv.ParseUint(regexp.MustCompile(`at timestamp (\d+)`).FindStringSubmatch(out)[1], 10, 64)
+	printed := regexp.MustCompile(`at timestamp (\d+)`).FindStringSubmatch(out)
+	ts, err := strconv.ParseUint(printed[1], 10, 64)
 	require.NoError(t, err)
 	want, _ := checksumAndTotal(t, kv, ts)
 	assert.Contains(t, out, fmt.Sprintf("txn: %d pairs, %d bytes, crc64xor %016x", want.Pairs, want.Bytes, want.XOR))
@@ -88,7 +97,7 @@ func TestBackupOfABusyClusterIsRestoredIntoAnother(t *testing.T) {
 	assert.Greater(t, now.Uint64(), ts)
 	got, total := checksumAndTotal(t, kv, now.Uint64())
 	assert.Equal(t, want, got)
-	assert.EqualValues(t, *backupMiB<<10+backupAccounts, got.Pairs)
+	assert.EqualValues(t, bulkPairs()+backupAccounts, got.Pairs)
 	assert.Equal(t, backupAccounts*backupBalance, total)
 	regions, err := kv.Scheduler().AllRegions(step(t))
 	require.NoError(t, err)
@@ -111,36 +120,51 @@ func connectClient(t *testing.T, c *play.Cluster) *client.Client {
 // loadBulk writes the data, with the concurrency and the batches of a restore, and returns how long
 // that took.
 func loadBulk(t *testing.T, kv *client.Client) time.Duration {
-	const batch = 512
-	begun, batches := time.Now(), *backupMiB<<10/batch
+	const workers = backup.DefaultConcurrency
+	begun := time.Now()
+	batches := bulkPairs() / bulkBatchPairs
 	var g errgroup.Group
-	for worker := range backup.DefaultConcurrency {
-		g.Go(func() (err error) {
-			random := rand.New(rand.NewPCG(uint64(worker), 1))
-			for n := worker * batches / backup.DefaultConcurrency; n < (worker+1)*batches/backup.DefaultConcurrency &&
-				err == nil; n++ {
-				err = kv.Run(step(t), func(txn *client.Txn) (err error) {
-					for i := n * batch; i < (n+1)*batch && err == nil; i++ {
-						err = txn.Set(bulkKey(i), randomBytes(random, 1<<10-len(bulkKey(i))))
-					}
+	for worker := range workers {
+		first := worker * batches / workers
+		end := (worker + 1) * batches / workers
+		random := rand.New(rand.NewPCG(uint64(worker), 1))
+		g.Go(func() error {
+			for n := first; n < end; n++ {
+				if err := writeBulkBatch(step(t), kv, random, n); err != nil {
 					return err
-				})
+				}
 			}
-			return err
+			return nil
 		})
 	}
 	require.NoError(t, g.Wait())
 	took := time.Since(begun)
-	require.NoError(t, kv.Run(step(t), func(txn *client.Txn) (err error) {
-		for i := 0; i < backupAccounts && err == nil; i++ {
-			err = txn.Set(backupAccount(i), fmt.Append(nil, backupBalance))
+
+	require.NoError(t, kv.Run(step(t), func(txn *client.Txn) error {
+		for i := range backupAccounts {
+			require.NoError(t, txn.Set(backupAccount(i), fmt.Append(nil, backupBalance)))
 		}
-		return err
+		return nil
 	}))
-	// small data may not have split yet
+	// Small data may not have split yet.
 	_, _, err := kv.Scheduler().SplitRegions(step(t), [][]byte{backupAccount(backupAccounts / 2)})
 	require.NoError(t, err)
 	return took
+}
+
+const bulkBatchPairs = 512
+
+// writeBulkBatch writes batch n of the data in one transaction.
+func writeBulkBatch(ctx context.Context, kv *client.Client, random *rand.Rand, n int) error {
+	return kv.Run(ctx, func(txn *client.Txn) error {
+		for i := range bulkBatchPairs {
+			key := bulkKey(n*bulkBatchPairs + i)
+			if err := txn.Set(key, randomBytes(random, 1024-len(key))); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }
 
 // transferAndSplit moves money and splits regions until ctx ends. Errors don't matter: the total
@@ -176,9 +200,9 @@ func measure(
 	before := map[int]float64{}
 	for _, id := range c.Stores() {
 		if id != except {
-			// forgets the peak
-			require.NoError(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid(t, c, id)), []byte("5"), 0))
-			before[pid(t, c, id)] = memory(t, pid(t, c, id), "VmRSS")
+			store := pid(t, c, id)
+			resetPeakMemory(t, store)
+			before[store] = memory(t, store, "VmRSS")
 		}
 	}
 	begun := time.Now()

@@ -24,11 +24,12 @@ shell need.`,
 				return errors.New("name a new directory and the hosts of the cluster, such as: certs tls 127.0.0.1")
 			}
 			f, err := security.Generate(args[0], args[1:]...)
-			if err == nil {
-				fmt.Fprintf(cmd.OutOrStdout(), "--ca-path %s --cert-path %s --key-path %s\n",
-					f.CAPath, f.CertPath, f.KeyPath)
+			if err != nil {
+				return err
 			}
-			return err
+			fmt.Fprintf(cmd.OutOrStdout(), "--ca-path %s --cert-path %s --key-path %s\n",
+				f.CAPath, f.CertPath, f.KeyPath)
+			return nil
 		},
 	}
 }

@@ -46,12 +46,13 @@ func (f *failPoints) inject(t *testing.T) (fault string) {
 func (f *failPoints) plan() {
 	for _, name := range node.FailPoints {
 		for _, task := range []string{"crash", "pause", "fail"} {
-			if name != "before-read" || task != "fail" { // that would fail a call, and all calls must succeed
-				f.next = append(f.next, func(t *testing.T) string {
-					f.fire(t, name, task)
-					return task + " at a fail point"
-				})
+			if name == "before-read" && task == "fail" {
+				continue // that would fail a call, and all calls must succeed
 			}
+			f.next = append(f.next, func(t *testing.T) string {
+				f.fire(t, name, task)
+				return task + " at a fail point"
+			})
 		}
 	}
 	for _, after := range slices.Repeat([]client.CommitPhase{client.Prewrite, client.CommitPrimary}, 3) {
@@ -70,23 +71,23 @@ func (f *failPoints) fire(t *testing.T, name, task string) {
 	before := f.fired(t, name)
 	limit := step(t)
 	f.random.Shuffle(len(stores), func(i, j int) { stores[i], stores[j] = stores[j], stores[i] })
-	set := 0
-	for ; f.fired(t, name) == before; time.Sleep(chaosFault) {
+	set := 0 // the point is set on stores[:set]
+	for f.fired(t, name) == before {
 		require.NoError(t, limit.Err(), "the fail point %s has not fired", name)
 		if set < len(stores) {
-			if err := f.Set(limit, stores[set], name, "1*"+task); task == "pause" {
-				// otherwise the store may end before it answers
+			err := f.Set(limit, stores[set], name, "1*"+task)
+			if task == "pause" { // after another task, the store may end before it answers
 				require.NoError(t, err)
 			}
 			set++
 		}
+		time.Sleep(chaosFault)
 	}
+
 	if task == "crash" {
-		assert.Eventually(t, func() bool {
-			return slices.ContainsFunc(f.cluster.List(limit), func(s play.Store) bool {
-				return strings.HasPrefix(s.State, "ended")
-			})
-		}, stepLimit, chaosPause, "no store has crashed at %s", name)
+		hasEnded := func(s play.Store) bool { return strings.HasPrefix(s.State, "ended") }
+		anyHasEnded := func() bool { return slices.ContainsFunc(f.cluster.List(limit), hasEnded) }
+		assert.Eventually(t, anyHasEnded, stepLimit, chaosPause, "no store has crashed at %s", name)
 	}
 	time.Sleep(faultDuration(f.random) - chaosFault)
 	for _, id := range stores[:set] {

@@ -78,8 +78,11 @@ func newRegionChanges(t *testing.T, c *play.Cluster) *regionChanges {
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = kv.Close() })
 	return &regionChanges{
-		Regions: admin.Regions{Scheduler: kv.Scheduler()}, scheduler: kv.Scheduler(), stores: c.Stores(),
-		random: rand.New(rand.NewPCG(*seed, 8)), done: map[string]int{},
+		Regions:   admin.Regions{Scheduler: kv.Scheduler()},
+		scheduler: kv.Scheduler(),
+		stores:    c.Stores(),
+		random:    rand.New(rand.NewPCG(*seed, 8)),
+		done:      map[string]int{},
 	}
 }
 
@@ -122,7 +125,8 @@ func (c *regionChanges) change(ctx context.Context) (kind string, err error) {
 			return "", errNothingToDo
 		}
 		neighbour := i + 1
-		if neighbour == len(regions) || i > 0 && c.random.IntN(2) == 0 {
+		isLast := neighbour == len(regions)
+		if isLast || (i > 0 && c.random.IntN(2) == 0) {
 			neighbour = i - 1
 		}
 		return "merged", c.Merge(ctx, one.ID, regions[neighbour].Region.ID)
@@ -140,7 +144,10 @@ func (c *regionChanges) change(ctx context.Context) (kind string, err error) {
 // failed halfway, so move only removes a replica.
 func (c *regionChanges) move(ctx context.Context, one region.Region) error {
 	from := c.peer(one).StoreID
-	to := slices.IndexFunc(c.stores, func(id uint64) bool { _, has := one.PeerOn(id); return !has })
+	to := slices.IndexFunc(c.stores, func(id uint64) bool {
+		_, has := one.PeerOn(id)
+		return !has
+	})
 	if to < 0 {
 		return c.RemovePeer(ctx, one.ID, from)
 	}

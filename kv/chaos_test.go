@@ -63,7 +63,10 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 
 	ctx, end := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
-	stop := func() { end(); clients.Wait() }
+	stop := func() {
+		end()
+		clients.Wait()
+	}
 	defer stop()
 	for id := range rawClients + txnClients {
 		kv := newClient(id)
@@ -108,9 +111,12 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 	require.NoError(t, last.ReadAll(step(t))) // whatever was acknowledged is still there
 	t.Logf("faults %v; changes of regions %v; clients %v", faults, changes.done, history.Counts())
 	t.Logf("how often a store had woken requests that waited for locks: %v", woken)
-	assert.False(t, *rounds >= 50 && len(woken) < 3,
-		"reads, prewrites and requests for locks must have waited in the stores")
-	assert.GreaterOrEqual(t, history.Counts()["raw calls done"], 50**rounds, "too few calls to show anything")
+	if *rounds >= 50 {
+		assert.GreaterOrEqual(t, len(woken), 3,
+			"reads, prewrites and requests for locks must have waited in the stores")
+	}
+	minCalls := *rounds * 50
+	assert.GreaterOrEqual(t, history.Counts()["raw calls done"], minCalls, "too few calls to show anything")
 	assert.NoError(t, history.Check(dir), "go test -artifacts keeps the files; run it again with -seed %d", *seed)
 	for _, kv := range bank {
 		t.Logf("%d transfers, %d of unknown outcome", kv.committed, kv.unknown)
@@ -136,11 +142,12 @@ func countWoken(t *testing.T, c *play.Cluster, woken map[string]int) {
 // repeat makes one call after the other until ctx ends. None may fail, but the outcome of some is
 // unknown.
 func repeat(ctx context.Context, t *testing.T, call func(context.Context) error) {
-	for ; ctx.Err() == nil; time.Sleep(chaosPause) {
+	for ctx.Err() == nil {
 		limit, cancel := context.WithTimeout(t.Context(), chaosTimeout)
 		if err := call(limit); !errors.Is(err, client.ErrUndetermined) {
 			assert.NoError(t, err)
 		}
 		cancel()
+		time.Sleep(chaosPause)
 	}
 }

@@ -42,8 +42,7 @@ func applyConfig(cmd *cobra.Command, path string) error {
 		flag := cmd.Flags().Lookup(name)
 		if flag == nil || name == configFlag || name == "help" {
 			return fmt.Errorf("%s: there is no setting %q: settings have the names of the flags, see %s --help",
-				path, name,
-				cmd.CommandPath())
+				path, name, cmd.CommandPath())
 		}
 		if flag.Changed {
 			continue

@@ -37,6 +37,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
+// step returns the context for one step of a test.
 func step(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeoutCause(t.Context(), stepLimit,
@@ -107,7 +108,10 @@ func newCluster(t *testing.T, flags ...string) *play.Cluster {
 func newClusterIn(t *testing.T, dir string, flags ...string) *play.Cluster {
 	t.Helper()
 	c, err := play.Start(step(t), play.Config{
-		Dir: dir, Stores: 3, Program: program, TickInterval: 20 * time.Millisecond,
+		Dir:          dir,
+		Stores:       3,
+		Program:      program,
+		TickInterval: 20 * time.Millisecond,
 		// The regions must not depend on the speed of the machine.
 		Flags: append([]string{"--region-split-qps", "0"}, flags...),
 	})

@@ -108,11 +108,13 @@ func (p *patient) regions(c require.TestingT) []scheduler.RegionInfo {
 	return regions
 }
 
-// files returns the files of the stores' directories with a name, such as "raft", and their size.
+// files returns the files that all stores have in a subdirectory, such as "raft", and their total
+// size.
 func (p *patient) files(dir string) (paths []string, size int64) {
 	_ = filepath.WalkDir(p.dir, func(path string, d fs.DirEntry, _ error) error {
 		if info, err := os.Stat(path); err == nil && filepath.Base(filepath.Dir(path)) == dir {
-			paths, size = append(paths, path), size+info.Size()
+			paths = append(paths, path)
+			size += info.Size()
 		}
 		return nil
 	})
@@ -153,14 +155,18 @@ func TestDrainEndsAlthoughItsTargetIsDead(t *testing.T) {
 	})
 	require.NoError(t, p.Kill(dead))
 	require.NoError(t, p.kv.Scheduler().DrainStore(step(t), 1))
-	has := func(c *assert.CollectT, store uint64) bool {
+	hasReplica := func(c *assert.CollectT, store uint64) bool {
 		_, has := p.regions(c)[0].Region.PeerOn(store)
 		return has
 	}
-	p.await(func(c *assert.CollectT) { assert.True(c, has(c, dead)) })
+	p.await(func(c *assert.CollectT) { assert.True(c, hasReplica(c, dead)) })
 	spare, err := p.AddStore(step(t))
 	require.NoError(t, err)
-	p.await(func(c *assert.CollectT) { assert.True(c, has(c, spare) && !has(c, 1) && !has(c, dead), p.regions(c)) })
+	p.await(func(c *assert.CollectT) {
+		assert.True(c, hasReplica(c, spare), p.regions(c))
+		assert.False(c, hasReplica(c, 1), p.regions(c))
+		assert.False(c, hasReplica(c, dead), p.regions(c))
+	})
 
 	p.awaitPage(p.SchedulerAddr()+"/metrics", `tinykv_problems{kind="disconnected",severity="warning"} 1`)
 	p.awaitPage(p.SchedulerAddr()+"/pd/api/v1/problems", `"kind": "disconnected"`)
@@ -197,7 +203,10 @@ func TestDeletedRangeFreesTheDisk(t *testing.T) {
 		_, _ = random.Read(value)
 		require.NoError(t, p.kv.Raw().Put(step(t), fmt.Append(nil, "key", i), value))
 	}
-	p.await(func(c *assert.CollectT) { _, size := p.files("engine"); assert.Greater(c, size, int64(16<<20)) })
+	p.await(func(c *assert.CollectT) {
+		_, size := p.files("engine")
+		assert.Greater(c, size, int64(16<<20))
+	})
 	require.NoError(t, p.kv.Raw().DeleteRange(step(t), region.Range{Start: []byte("key"), End: []byte("kez")}))
 	start := time.Now()
 	p.await(func(c *assert.CollectT) {
@@ -259,9 +268,9 @@ func TestStoreWhoseSyncHangsSaysSoAndLosesItsLeaders(t *testing.T) {
 	p.awaitPage(status.Status+"/healthz", "503 Service Unavailable\ncritical: store 1: it has waited")
 	p.awaitPage(p.SchedulerAddr()+"/pd/api/v1/store/1", `"state_name": "Stuck"`)
 	p.await(func(c *assert.CollectT) {
-		assert.False(c, slices.ContainsFunc(p.regions(c), func(r scheduler.RegionInfo) bool {
-			return r.Leader.StoreID == 1
-		}))
+		for _, r := range p.regions(c) {
+			assert.NotEqualValues(c, 1, r.Leader.StoreID)
+		}
 	})
 	require.NoError(t, points.Set(step(t), 1, "before-sync-log", "off"))
 	awaitHealthy(t, nil, p.SchedulerAddr())

@@ -73,7 +73,8 @@ func TestKilledStoreKeepsAcknowledgedWrites(t *testing.T) {
 
 func TestKilledClusterKeepsAcknowledgedWrites(t *testing.T) {
 	t.Parallel() // it mostly waits for the disk
-	c, writers := newCluster(t), newWriters()
+	c := newCluster(t)
+	writers := newWriters()
 	random := rand.New(rand.NewPCG(*seed, 99))
 	for range *kills {
 		victims := c.Stores()
@@ -117,7 +118,10 @@ func (all writers) writeUntil(t *testing.T, scheduler string, writes int, kill f
 		kv := connect(t, scheduler)
 		running.Go(func() { assert.NoError(t, w.write(ctx, kv, acknowledged), w.name) })
 	}
-	go func() { running.Wait(); close(ended) }()
+	go func() {
+		running.Wait()
+		close(ended)
+	}()
 	for range writes {
 		select {
 		case <-acknowledged:
@@ -227,7 +231,8 @@ func (w *writer) expected(n int) (pairs []client.Pair) {
 		pairs = append(pairs, client.Pair{Key: w.latest(i), Value: w.value(n)})
 	}
 	for slot := range numSlots {
-		if last := n - (n-slot+numSlots)%numSlots; last > 0 {
+		writesAgo := (n - slot + numSlots) % numSlots // since the last write to this slot
+		if last := n - writesAgo; last > 0 {
 			pairs = append(pairs, client.Pair{Key: w.slot(last), Value: w.value(last)})
 		}
 	}

@@ -69,7 +69,8 @@ func TestStoreWithAFullDiskStopsAndTheOthersServe(t *testing.T) {
 		key := fmt.Sprint("k", i%5)
 		value := make([]byte, 200<<10)
 		value[0] = i
-		switch err := kv.Put(step(t), []byte(key), value); {
+		err := kv.Put(step(t), []byte(key), value)
+		switch {
 		case err == nil:
 			acknowledged[key] = i
 		case errors.Is(err, client.ErrUndetermined):

@@ -71,10 +71,13 @@ func (l *lan) sh(format string, args ...any) {
 func (l *lan) boot(n int) *machine {
 	l.created++
 	m := &machine{t: l.t, namespace: fmt.Sprint(l.name, "-", l.created), dir: l.t.TempDir()}
-	l.sh(`ip netns add %[1]s; ip -n %[1]s link set lo up
-		ip -n %[2]s link add port%[3]d type veth peer name eth0 netns %[1]s; ip -n %[2]s link set port%[3]d master lan up
-		ip -n %[1]s address add 10.0.0.%[4]d/24 dev eth0; ip -n %[1]s link set eth0 address 02:00:00:00:00:0%[4]d up`,
-		m.namespace, l.name, l.created, n)
+	port := fmt.Sprint("port", l.created)
+	l.sh("ip netns add %s", m.namespace)
+	l.sh("ip -n %s link set lo up", m.namespace)
+	l.sh("ip -n %s link add %s type veth peer name eth0 netns %s", l.name, port, m.namespace)
+	l.sh("ip -n %s link set %s master lan up", l.name, port)
+	l.sh("ip -n %s address add 10.0.0.%d/24 dev eth0", m.namespace, n)
+	l.sh("ip -n %s link set eth0 address 02:00:00:00:00:0%d up", m.namespace, n)
 	l.t.Cleanup(func() { l.sh("ip netns delete %s", m.namespace) })
 	self, err := os.Executable()
 	require.NoError(l.t, err)
@@ -103,7 +106,8 @@ func (m *machine) close(bash *exec.Cmd) {
 	_ = bash.Wait() // the end of the test has killed it
 	logs, _ := filepath.Glob(filepath.Join(m.dir, "*.log"))
 	for _, log := range logs {
-		if text, _ := os.ReadFile(log); m.t.Failed() {
+		if m.t.Failed() {
+			text, _ := os.ReadFile(log)
 			m.t.Logf("%s of %s ends with:\n%s", filepath.Base(log), m.namespace, text[max(0, len(text)-2000):])
 		}
 	}
@@ -122,7 +126,8 @@ func (l *lan) lose(n int) {
 // run types commands, and returns their output. All of them must succeed.
 func (m *machine) run(commands string) string {
 	m.t.Helper()
-	defer time.AfterFunc(stepLimit, m.powerOff).Stop()
+	timeout := time.AfterFunc(stepLimit, m.powerOff)
+	defer timeout.Stop()
 	fmt.Fprintf(m.input, "failed=0\n%s\necho \"failed=$failed\"\n", commands)
 	var out strings.Builder
 	for m.output.Scan() && m.output.Text() != "failed=0" {
@@ -136,13 +141,15 @@ func (m *machine) run(commands string) string {
 // await repeats a command until its output matches a pattern, and returns the pattern's group.
 func (m *machine) await(command, pattern string) string {
 	m.t.Helper()
-	for end := time.Now().Add(stepLimit); ; time.Sleep(time.Second) {
+	end := time.Now().Add(stepLimit)
+	for {
 		out := m.run(command + " || true")
 		if found := regexp.MustCompile(pattern).FindStringSubmatch(out); found != nil {
 			m.t.Logf("%s\n%s", command, out)
 			return found[1]
 		}
 		require.True(m.t, time.Now().Before(end), "%s never printed %s:\n%s", command, pattern, out)
+		time.Sleep(time.Second)
 	}
 }
 
@@ -151,7 +158,7 @@ type reader struct {
 	*lan
 	definitions string
 	blocks      []string
-	variables   string // that the page tells its reader to set
+	variables   string // assignments of the variables that the page tells its reader to set
 }
 
 // next runs the next blocks on the machines that their first lines name, and returns the output.
@@ -209,13 +216,16 @@ func TestMachinesRunTheComposeFile(t *testing.T) {
 	services := regexp.MustCompile(`(?m)^  (\w+):\n.*\n    command: (.*)$`).FindAllStringSubmatch(string(file), -1)
 	require.Len(t, services, 7, "three schedulers, three stores and the shell")
 	l := newLAN(t)
+	const name, command = 1, 2 // the groups of the pattern
 	for i, s := range services {
-		l.hosts += fmt.Sprintf("10.0.0.%d %s\n", i+1, s[1])
+		l.hosts += fmt.Sprintf("10.0.0.%d %s\n", i+1, s[name])
 	}
 	for i, s := range services[:6] {
-		l.boot(i + 1).run("./kv " + strings.Replace(s[2], "/data", "data", 1) + " >kv.log 2>&1 &")
+		args := strings.Replace(s[command], "/data", "data", 1)
+		l.boot(i + 1).run("./kv " + args + " >kv.log 2>&1 &")
 	}
-	client, shell := l.boot(7), "./kv "+services[6][2]
+	client := l.boot(7)
+	shell := "./kv " + services[6][command]
 	client.await(shell+" status", `health +(ok)`)
 	client.run(shell + " put a 1")
 	assert.NotContains(t, client.run(shell+" regions"), "?", "the status addresses answer")

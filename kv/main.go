@@ -1,18 +1,17 @@
 // Command kv is the store, the scheduler, and a shell to talk to them.
 //
-//	go run ./kv serve --data-dir /tmp/tinykv                          a standalone store, with its scheduler, for any
-//	                                                                  client
-//	go run ./kv scheduler --data-dir /tmp/scheduler                   the scheduler of a cluster
-//	go run ./kv serve --data-dir /tmp/store --scheduler HOST:PORT     a store of a cluster
-//	go run ./kv shell                                                 talk to it
-//	go run ./kv play                                                  a cluster of three and a shell, on a temporary
-//	                                                                  directory
-//	go run ./kv sql --tidb-server PATH                                the same with TiDB, and a SQL prompt
-//	go run ./kv certs tls 127.0.0.1                                   certificates for a cluster with TLS
-//	go run ./kv backup DIR, go run ./kv restore DIR                   save a cluster, and load it into an empty one
-//	go run ./kv verify-backup DIR                                     check a backup, without a cluster
-//	go run ./kv remove-failed-stores 2,3                              the last resort after the loss of a majority
-//	go run ./kv blacklist                                             the SQL that prepares a TiDB for these stores
+//	go run ./kv serve --data-dir DIR                        a standalone store, with its scheduler
+//	go run ./kv scheduler --data-dir DIR                    the scheduler of a cluster
+//	go run ./kv serve --data-dir DIR --scheduler HOST:PORT  a store of a cluster
+//	go run ./kv shell                                       talk to a cluster
+//	go run ./kv play                                        a temporary cluster of three, and a shell
+//	go run ./kv sql --tidb-server PATH                      the same with TiDB, and a SQL prompt
+//	go run ./kv certs tls 127.0.0.1                         certificates for a cluster with TLS
+//	go run ./kv backup DIR                                  save a cluster
+//	go run ./kv restore DIR                                 load a backup into an empty cluster
+//	go run ./kv verify-backup DIR                           check a backup, without a cluster
+//	go run ./kv remove-failed-stores 2,3                    the last resort after the loss of a majority
+//	go run ./kv blacklist                                   the SQL that prepares a TiDB for these stores
 //
 // This package has flags and commands only. The server is package node, the cluster of play is
 // package play.
@@ -46,10 +45,11 @@ func newRootCommand() *cobra.Command {
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		return fmt.Errorf("%w: see %s --help", err, cmd.CommandPath())
 	})
-	root.AddCommand(newServeCommand(), newShellCommand(), newCertsCommand(), newBlacklistCommand(),
-		newPlayCommand(), newSQLCommand())
-	root.AddCommand(newBackupCommand(), newRestoreCommand(), newVerifyBackupCommand(), newRemoveFailedStoresCommand())
-	root.AddCommand(newSchedulerCommand())
+	root.AddCommand(
+		newServeCommand(), newSchedulerCommand(), newCertsCommand(),
+		newShellCommand(), newPlayCommand(), newSQLCommand(), newBlacklistCommand(),
+		newBackupCommand(), newRestoreCommand(), newVerifyBackupCommand(), newRemoveFailedStoresCommand(),
+	)
 	for _, cmd := range root.Commands() {
 		cmd.Version = root.Version
 	}

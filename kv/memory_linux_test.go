@@ -63,7 +63,8 @@ func TestLargeReadsTakeBoundedMemory(t *testing.T) {
 		t.Cleanup(func() { _ = c.Close() })
 		return c
 	}
-	c, other := newClient(), newClient().Raw()
+	c := newClient()
+	other := newClient().Raw()
 	kv := c.Raw()
 	for i := range 4 {
 		putPatiently(t, kv, fmt.Append(nil, "large", i), make([]byte, largeValue))
@@ -82,14 +83,15 @@ func TestLargeReadsTakeBoundedMemory(t *testing.T) {
 	require.NoError(t, err)
 	frame := &tikvpb.BatchCommandsRequest{}
 	for id := range uint64(100) {
-		get := &kvrpcpb.RawGetRequest{Key: fmt.Append(nil, "large", id%4), Context: &kvrpcpb.Context{
+		rc := &kvrpcpb.Context{
 			RegionId:    info.Region.ID,
 			RegionEpoch: regionpb.FromEpoch(info.Region.Epoch),
 			Peer:        regionpb.FromPeer(info.Leader),
-		}}
+		}
+		get := &kvrpcpb.RawGetRequest{Context: rc, Key: fmt.Append(nil, "large", id%4)}
 		frame.RequestIds = append(frame.RequestIds, id)
-		frame.Requests = append(frame.Requests,
-			&tikvpb.BatchCommandsRequest_Request{Cmd: &tikvpb.BatchCommandsRequest_Request_RawGet{RawGet: get}})
+		cmd := &tikvpb.BatchCommandsRequest_Request_RawGet{RawGet: get}
+		frame.Requests = append(frame.Requests, &tikvpb.BatchCommandsRequest_Request{Cmd: cmd})
 	}
 	require.NoError(t, stream.Send(frame))
 
@@ -104,7 +106,10 @@ func TestLargeReadsTakeBoundedMemory(t *testing.T) {
 		})
 	}
 	done := make(chan struct{})
-	go func() { wait.Wait(); close(done) }()
+	go func() {
+		wait.Wait()
+		close(done)
+	}()
 	for i := 0; ; i++ { // small requests of another client don't wait
 		require.NoError(t, other.Put(patiently(t), []byte("small"), fmt.Append(nil, i)))
 		_, _, err := other.Get(patiently(t), []byte("small"))

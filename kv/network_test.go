@@ -25,8 +25,8 @@ func TestProxyIsNotUsedInsideTheCluster(t *testing.T) {
 	proxied.Env = append(slices.Clone(program.Env), "HTTP_PROXY=http://127.0.0.1:1",
 		"HTTPS_PROXY=http://127.0.0.1:1", "NO_PROXY=", "no_proxy=")
 	// Go uses a proxy for this name: only the spelling "localhost" is exempt.
-	ready, err := run(t, proxied, append(serveArgs(t.TempDir(), open.Default), "--advertise-host", "LocalHost")...).
-		AwaitReady(step(t))
+	args := append(serveArgs(t.TempDir(), open.Default), "--advertise-host", "LocalHost")
+	ready, err := run(t, proxied, args...).AwaitReady(step(t))
 	require.NoError(t, err)
 	for _, command := range [][]string{{"put", "a", "1"}, {"status"}} {
 		shell := run(t, proxied, append([]string{"shell", "--scheduler", ready["scheduler"]}, command...)...)
@@ -36,8 +36,8 @@ func TestProxyIsNotUsedInsideTheCluster(t *testing.T) {
 
 func TestWebsitesCannotReachAStoreOrAScheduler(t *testing.T) {
 	t.Parallel()
-	ready, err := run(t, program, append(serveArgs(t.TempDir(), open.Default), "--allowed-hosts", "kv.example")...).
-		AwaitReady(step(t))
+	args := append(serveArgs(t.TempDir(), open.Default), "--allowed-hosts", "kv.example")
+	ready, err := run(t, program, args...).AwaitReady(step(t))
 	require.NoError(t, err)
 	for _, url := range []string{ready["status"] + "/config", ready["scheduler"] + "/pd/api/v1/config"} {
 		refused := func(host, origin string) bool {
@@ -65,7 +65,8 @@ func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 	files, err := security.Generate(dir, "127.0.0.1")
 	require.NoError(t, err)
 	flags := []string{"--ca-path", files.CAPath, "--cert-path", files.CertPath, "--key-path", files.KeyPath}
-	ready, err := run(t, program, append(serveArgs(t.TempDir(), open.Default), flags...)...).AwaitReady(step(t))
+	args := append(serveArgs(t.TempDir(), open.Default), flags...)
+	ready, err := run(t, program, args...).AwaitReady(step(t))
 	require.NoError(t, err)
 
 	tls, err := files.Load()
@@ -91,8 +92,8 @@ func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 	awaitRemedy(t, tls, ready["scheduler"], "certificate", "renew the files")
 	_, err = security.Generate(dir, "127.0.0.1") // with another CA, so the old certificate is of no use
 	require.NoError(t, err)
-	shell := run(t, program, slices.Concat([]string{"shell", "--scheduler", ready["scheduler"]},
-		flags, []string{"put", "a", "1"})...)
+	args = slices.Concat([]string{"shell", "--scheduler", ready["scheduler"]}, flags, []string{"put", "a", "1"})
+	shell := run(t, program, args...)
 	assert.Zero(t, awaitExit(t, shell), shell.Log())
 	awaitHealth("^ok")
 	awaitHealthy(t, tls, ready["scheduler"])

@@ -122,7 +122,8 @@ func runPlay(ctx context.Context, f playFlags, t terminal) error {
 				fmt.Fprintf(t.out, clusterGreeting, f.stores, p.cluster.SchedulerAddr(), os.Args[0], url)
 			}
 		}
-		return t.run(ctx, newShell(p.client, nil, t, f.asJSON, defaultCommandTimeout, processes{p.cluster}), nil)
+		s := newShell(p.client, nil, t, f.asJSON, defaultCommandTimeout, processes{p.cluster})
+		return t.run(ctx, s, nil)
 	})
 }
 
@@ -145,30 +146,13 @@ func withPlayground(
 	}
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 
-	cfg := play.Config{
-		Dir:           dir,
-		Stores:        f.stores,
-		Standalone:    f.stores == 1,
-		Flags:         []string{"--engine", f.engine},
-		PreferredAddr: f.addr,
-	}
-	if !cfg.Standalone {
-		cfg.Flags = append(cfg.Flags, "--log-entries", playLogEntries, "--with="+f.with, "--without="+f.without)
-	}
-	cfg.Flags = append(cfg.Flags, serveFlags...)
-	starting, cancelStart := context.WithTimeout(ctx, playStartLimit)
-	defer cancelStart()
-	cluster, err := play.Launch(starting, cfg)
+	cluster, err := launchCluster(ctx, f.clusterConfig(dir, serveFlags), t)
 	if err != nil {
 		return err
 	}
 	defer cluster.Close()
-	awaiting, cancelWait := context.WithTimeout(ctx, playReplicasLimit)
-	defer cancelWait()
-	// Only warn: people who run their own code still want to see what the stores do.
-	if err := cluster.AwaitReplicas(awaiting); err != nil && ctx.Err() == nil {
-		fmt.Fprintf(t.err, "warning: %v after %v; status shows the stores\n", err, playReplicasLimit)
-	}
+
+	// A failure of the scheduler ends ctx, and becomes the result.
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
@@ -191,6 +175,40 @@ func withPlayground(
 	return err
 }
 
+// clusterConfig describes the cluster that the flags ask for.
+func (f playFlags) clusterConfig(dir string, serveFlags []string) play.Config {
+	cfg := play.Config{
+		Dir:           dir,
+		Stores:        f.stores,
+		Standalone:    f.stores == 1,
+		Flags:         []string{"--engine", f.engine},
+		PreferredAddr: f.addr,
+	}
+	if !cfg.Standalone {
+		cfg.Flags = append(cfg.Flags, "--log-entries", playLogEntries, "--with="+f.with, "--without="+f.without)
+	}
+	cfg.Flags = append(cfg.Flags, serveFlags...)
+	return cfg
+}
+
+// launchCluster starts a cluster, and waits for the replicas of its first region.
+func launchCluster(ctx context.Context, cfg play.Config, t terminal) (*play.Cluster, error) {
+	starting, cancelStart := context.WithTimeout(ctx, playStartLimit)
+	defer cancelStart()
+	cluster, err := play.Launch(starting, cfg)
+	if err != nil {
+		return nil, err
+	}
+
+	awaiting, cancelWait := context.WithTimeout(ctx, playReplicasLimit)
+	defer cancelWait()
+	// Only warn: people who run their own code still want to see what the stores do.
+	if err := cluster.AwaitReplicas(awaiting); err != nil && ctx.Err() == nil {
+		fmt.Fprintf(t.err, "warning: %v after %v; status shows the stores\n", err, playReplicasLimit)
+	}
+	return cluster, nil
+}
+
 // servePage serves the page of the cluster until ctx ends, and returns its URL.
 func servePage(ctx context.Context, cluster *play.Cluster, c *client.Client) (url string, err error) {
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
@@ -204,8 +222,8 @@ func servePage(ctx context.Context, cluster *play.Cluster, c *client.Client) (ur
 		return output.String(), err
 	}
 	health := admin.Regions{Scheduler: c.Scheduler()}.Health
-	server := listener.NewHTTPServer(
-		page.New(page.Config{Cluster: cluster, Scheduler: c.Scheduler(), Health: health, Run: run}), nil)
+	handler := page.New(page.Config{Cluster: cluster, Scheduler: c.Scheduler(), Health: health, Run: run})
+	server := listener.NewHTTPServer(handler, nil)
 	context.AfterFunc(ctx, func() { server.Close() })
 	go func() { _ = server.Serve(lis) }() // until Close
 	return "http://" + lis.Addr().String(), nil
@@ -229,7 +247,11 @@ func (p processes) List(ctx context.Context) []shell.Process {
 		process := shell.Process{Store: s.ID, Address: s.Address, PID: s.PID, State: s.State, Cut: s.Cut}
 		for _, r := range s.Status.Regions {
 			process.Regions = append(process.Regions, shell.ProcessRegion{
-				ID: r.ID, Leader: r.LeaderStore, Term: r.Term, Applied: r.Applied, LogEntries: r.Last - r.Truncated,
+				ID:         r.ID,
+				Leader:     r.LeaderStore,
+				Term:       r.Term,
+				Applied:    r.Applied,
+				LogEntries: r.Last - r.Truncated,
 			})
 		}
 		list = append(list, process)

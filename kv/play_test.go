@@ -113,7 +113,8 @@ func (c *command) press(keys string) {
 func (c *command) await(pattern string) []string {
 	c.t.Helper()
 	match := regexp.MustCompile(pattern)
-	for deadline := time.Now().Add(stepLimit); ; time.Sleep(5 * time.Millisecond) {
+	deadline := time.Now().Add(stepLimit)
+	for {
 		text := c.out.String()[c.read:]
 		if found := match.FindStringSubmatchIndex(text); found != nil {
 			submatches := match.FindStringSubmatch(text)[1:]
@@ -122,6 +123,7 @@ func (c *command) await(pattern string) []string {
 		}
 		require.True(c.t, time.Now().Before(deadline), "no %s in %q after %v\n%s",
 			pattern, text, stepLimit, c.err.String())
+		time.Sleep(5 * time.Millisecond)
 	}
 }
 

@@ -34,24 +34,34 @@ interrupted, run it again. See doc/recovery.md.`,
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "don't ask")
 	return withCluster(cmd, func(ctx context.Context, c *client.Client, tls *security.TLS, args []string) error {
-		var failed []uint64
-		for text := range strings.SplitSeq(strings.Join(args, ","), ",") {
-			id, err := strconv.ParseUint(text, 10, 64)
-			if err != nil {
-				return fmt.Errorf("%q is not the id of a store: write 2,3", text)
-			}
-			failed = append(failed, id)
+		failed, err := parseStoreIDs(args)
+		if err != nil {
+			return err
 		}
-		slices.Sort(failed)
-		in := bufio.NewReader(cmd.InOrStdin()) // it may be asked twice
-		r := admin.Recovery{Scheduler: c.Scheduler(), TLS: tls, Out: cmd.OutOrStdout(), Confirm: func() error {
+		in := bufio.NewReader(cmd.InOrStdin()) // shared, because the command may ask twice
+		r := admin.Recovery{Scheduler: c.Scheduler(), TLS: tls, Out: cmd.OutOrStdout()}
+		r.Confirm = func() error {
 			if yes {
 				return nil
 			}
 			return confirm(ctx, in, cmd.OutOrStdout())
-		}}
-		return r.RemoveFailedStores(ctx, slices.Compact(failed))
+		}
+		return r.RemoveFailedStores(ctx, failed)
 	})
+}
+
+// parseStoreIDs returns the ids in arguments such as "2,3", sorted and without duplicates.
+func parseStoreIDs(args []string) ([]uint64, error) {
+	var ids []uint64
+	for text := range strings.SplitSeq(strings.Join(args, ","), ",") {
+		id, err := strconv.ParseUint(text, 10, 64)
+		if err != nil {
+			return nil, fmt.Errorf("%q is not the id of a store: write 2,3", text)
+		}
+		ids = append(ids, id)
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids), nil
 }
 
 // confirm returns an error unless the user types "yes".

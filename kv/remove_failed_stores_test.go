@@ -17,7 +17,8 @@ func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 		t.Skip("the scheduler waits for 20 s of silence: run make stress NAME=recovery")
 	}
 	c := newCluster(t, slowTicks)
-	kv, first := connect(t, c.SchedulerAddr()), leader(t, c)
+	kv := connect(t, c.SchedulerAddr())
+	first := leader(t, c)
 	require.NoError(t, kv.Put(step(t), []byte("a"), []byte("1")))
 	followers := slices.DeleteFunc(c.Stores(), func(id uint64) bool { return id == first })
 	remove := func(ids string, more ...string) []string {
@@ -27,7 +28,7 @@ func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 
 	require.NoError(t, c.Kill(followers[0]))
 	assertRefused(t, fmt.Sprintf("store %d has not failed", first), remove(both, "--yes")...)
-	// The survivor has it, and may not know that it is committed.
+	// The survivor has this write, and may not know that it is committed.
 	require.NoError(t, kv.Put(step(t), []byte("a"), []byte("2")))
 	require.NoError(t, c.Kill(first))
 	assertRefused(t, fmt.Sprintf("store %d does not answer", followers[0]), remove(fmt.Sprint(first), "--yes")...)

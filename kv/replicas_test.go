@@ -59,7 +59,8 @@ func TestReplicasFollowTheStores(t *testing.T) {
 	if *timed {
 		time.Sleep(10 * time.Second) // for enough calls
 	}
-	if normal := l.report(t, "nothing moves"); *timed {
+	normal := l.report(t, "nothing moves")
+	if *timed {
 		assert.Less(t, joining, 5*normal, "99th percentile while a store joins")
 		assert.Less(t, replacing, 5*normal, "99th percentile while a store is replaced")
 	}
@@ -139,13 +140,17 @@ func startLoad(t *testing.T, c *play.Cluster, regions int) *load {
 
 	ctx, cancel := context.WithCancel(t.Context())
 	l := &load{scheduler: kv.Scheduler(), regions: regions}
-	l.end = func() { cancel(); l.clients.Wait() }
+	l.end = func() {
+		cancel()
+		l.clients.Wait()
+	}
 	t.Cleanup(l.end)
 	for id := range 4 {
 		kv := connect(t, c.SchedulerAddr())
 		l.clients.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
-				l.call(t, kv, fmt.Appendf(loadKey(n%regions), "-%d-%d", id, n), fmt.Append(nil, n))
+				key := fmt.Appendf(loadKey(n%regions), "-%d-%d", id, n)
+				l.call(t, kv, key, fmt.Append(nil, n))
 				time.Sleep(chaosPause)
 			}
 		})
@@ -202,17 +207,19 @@ func (l *load) await(t *testing.T, what string, isDone func(r region.Region) boo
 // have about the same number.
 func (l *load) awaitReplicas(t *testing.T, stores ...uint64) {
 	t.Helper()
-	for deadline := time.Now().Add(placementLimit); ; time.Sleep(100 * time.Millisecond) {
-		replicas := l.await(t, "three replicas", func(r region.Region) bool {
-			return len(r.Peers) == 3 &&
-				!slices.ContainsFunc(r.Peers, func(p region.Peer) bool { return !slices.Contains(stores, p.StoreID) })
-		})
-		counts := slices.Sorted(maps.Values(replicas))
-		if len(counts) == len(stores) && 10*counts[len(counts)-1] <= 11*counts[0] {
+	isElsewhere := func(p region.Peer) bool { return !slices.Contains(stores, p.StoreID) }
+	isPlaced := func(r region.Region) bool { return len(r.Peers) == 3 && !slices.ContainsFunc(r.Peers, isElsewhere) }
+	deadline := time.Now().Add(placementLimit)
+	for {
+		replicas := l.await(t, "three replicas", isPlaced)
+		counts := slices.Collect(maps.Values(replicas))
+		withinTenPercent := 10*slices.Max(counts) <= 11*slices.Min(counts)
+		if len(counts) == len(stores) && withinTenPercent {
 			t.Logf("replicas by store: %v", replicas)
 			return
 		}
 		require.True(t, time.Now().Before(deadline), "replicas by store: %v", replicas)
+		time.Sleep(100 * time.Millisecond)
 	}
 }
 
@@ -232,6 +239,7 @@ func (l *load) report(t *testing.T, what string) (p99 time.Duration) {
 	t.Logf("%s: %d writes and reads, median %v, 99 %% %v, slowest %v; %d of unknown outcome",
 		what, n, l.took[n/2], l.took[n*99/100], l.took[n-1], l.unknown)
 	p99 = l.took[n*99/100]
-	l.took, l.unknown = nil, 0
+	l.took = nil
+	l.unknown = 0
 	return p99
 }

@@ -104,8 +104,8 @@ func (f *schedulerFlags) complete(cmd *cobra.Command) (err error) {
 // listen opens the port for clients, and sets the addresses that others dial.
 func (f *schedulerFlags) listen() (err error) {
 	if f.PeerAddr != "" {
-		// etcd listens later. A scheduler that can't must not join a group, whose majority may then
-		// need it.
+		// Try the port now, although etcd listens on it only later. A scheduler that can't listen
+		// must not join a group, because the group may then need it for a majority.
 		peers, err := net.Listen("tcp", f.PeerAddr)
 		if err != nil {
 			return fmt.Errorf("cannot listen (%w): set --peer-addr to a free port of this machine", err)
@@ -117,7 +117,8 @@ func (f *schedulerFlags) listen() (err error) {
 		}
 		f.PeerAddr = peers.Addr().String() // etcd resolves no names
 	}
-	if f.Listener, err = listener.NewLimit(listener.MaxConnections(), f.Logger).Listen(f.process.addr); err != nil {
+	limit := listener.NewLimit(listener.MaxConnections(), f.Logger)
+	if f.Listener, err = limit.Listen(f.process.addr); err != nil {
 		return fmt.Errorf("cannot listen (%w): set --addr to a free port of this machine, or to port 0 for any", err)
 	}
 	advertised, err := listener.Advertised("addr", f.process.addr, f.process.advertiseHost, f.Listener.Addr())

@@ -71,7 +71,8 @@ func TestSilentConnectionDoesNotDelaySIGTERM(t *testing.T) {
 }
 
 func TestTimestampsIncreaseAcrossRestarts(t *testing.T) {
-	dir, last := t.TempDir(), uint64(0)
+	dir := t.TempDir()
+	var last uint64
 	for _, end := range []syscall.Signal{syscall.SIGKILL, syscall.SIGTERM, syscall.SIGINT} {
 		p := launchScheduler(t, "--data-dir", dir, "--addr", anyPort)
 		pd, err := client.New(client.Options{Addrs: []string{awaitAddress(t, p)}})
@@ -84,7 +85,12 @@ func TestTimestampsIncreaseAcrossRestarts(t *testing.T) {
 		}
 		_ = pd.Close()
 		p.Signal(end)
-		assert.Equal(t, end == syscall.SIGKILL, awaitExit(t, p) != 0, "%v\n%s", end, p.Log())
+		status := awaitExit(t, p)
+		if end == syscall.SIGKILL {
+			assert.NotZero(t, status, "%v\n%s", end, p.Log())
+		} else {
+			assert.Zero(t, status, "%v\n%s", end, p.Log())
+		}
 	}
 }
 
@@ -177,7 +183,8 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 			return fmt.Errorf("got timestamp %d after %d, and id %d; is the id a duplicate? %v",
 				ts.Uint64(), before, id, ids[id])
 		}
-		last, ids[id] = max(last, ts.Uint64()), true
+		last = max(last, ts.Uint64())
+		ids[id] = true
 		return nil
 	}
 	done := make(chan struct{})
@@ -262,10 +269,12 @@ func TestAlarmOfEtcdCanBeClearedAfterARestart(t *testing.T) {
 	args := []string{"--data-dir", t.TempDir(), "--addr", addr}
 	p := launchScheduler(t, args...)
 	awaitAddress(t, p)
-	_, err := etcdserverpb.NewMaintenanceClient(connectToEtcd(t, addr).ActiveConnection()).Alarm(ctx,
-		&etcdserverpb.AlarmRequest{
-			Action: etcdserverpb.AlarmRequest_ACTIVATE, MemberID: 1, Alarm: etcdserverpb.AlarmType_NOSPACE,
-		})
+	maintenance := etcdserverpb.NewMaintenanceClient(connectToEtcd(t, addr).ActiveConnection())
+	_, err := maintenance.Alarm(ctx, &etcdserverpb.AlarmRequest{
+		Action:   etcdserverpb.AlarmRequest_ACTIVATE,
+		MemberID: 1,
+		Alarm:    etcdserverpb.AlarmType_NOSPACE,
+	})
 	require.NoError(t, err)
 	p.Kill()
 
@@ -349,7 +358,8 @@ func TestLostDirectoryIsRecovered(t *testing.T) {
 
 func TestDamagedDataSayWhatToDo(t *testing.T) {
 	for file, damage := range map[string]struct{ at, bytes int }{
-		"member/snap/db": {0, 16 << 10}, "member/wal/*.wal": {40, 1},
+		"member/snap/db":   {at: 0, bytes: 16 << 10},
+		"member/wal/*.wal": {at: 40, bytes: 1},
 	} {
 		args := []string{"--data-dir", t.TempDir(), "--addr", anyPort}
 		p := launchScheduler(t, args...)
@@ -439,16 +449,16 @@ func TestNewVolumesAreEmpty(t *testing.T) {
 		return dir
 	}
 	addr := awaitAddress(t, launchScheduler(t, "--data-dir", volume(), "--addr", anyPort))
-	_, err := run(t, program, "serve", "--data-dir", volume(), "--scheduler", addr, "--addr", anyPort,
-		"--status-addr", anyPort).AwaitReady(step(t))
+	args := []string{"serve", "--data-dir", volume(), "--scheduler", addr, "--addr", anyPort, "--status-addr", anyPort}
+	_, err := run(t, program, args...).AwaitReady(step(t))
 	require.NoError(t, err)
 	backup := run(t, program, "backup", volume(), "--scheduler", addr)
 	assert.Zero(t, awaitExit(t, backup), backup.Log())
 }
 
 func TestStoreOnLoopbackIsRefusedByAClusterOfSeveralMachines(t *testing.T) {
-	addr := awaitAddress(t, launchScheduler(t, "--data-dir", t.TempDir(), "--addr", "0.0.0.0:0",
-		"--advertise-host", "kv1"))
+	p := launchScheduler(t, "--data-dir", t.TempDir(), "--addr", "0.0.0.0:0", "--advertise-host", "kv1")
+	port := strings.TrimPrefix(awaitAddress(t, p), "kv1:")
 	assertRefused(t, "set --addr", "serve", "--data-dir", t.TempDir(), "--addr", anyPort, "--status-addr", anyPort,
-		"--scheduler", listener.WithPort(anyPort, strings.TrimPrefix(addr, "kv1:")))
+		"--scheduler", listener.WithPort(anyPort, port))
 }

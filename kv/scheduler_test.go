@@ -67,11 +67,11 @@ func TestLostSchedulerIsRecovered(t *testing.T) {
 
 	// A scheduler with an empty directory starts a new cluster. All logs say what to do.
 	require.NoError(t, c.StartScheduler())
+	advice := fmt.Sprint("--recover-cluster ", old.Scheduler().ClusterID())
 	for _, log := range []string{"scheduler.log", "store1.log", "store2.log", "store3.log"} {
 		require.Eventually(t, func() bool {
 			text, err := os.ReadFile(filepath.Join(dir, log))
-			return err == nil &&
-				strings.Contains(string(text), fmt.Sprint("--recover-cluster ", old.Scheduler().ClusterID()))
+			return err == nil && strings.Contains(string(text), advice)
 		}, stepLimit, 50*time.Millisecond, log)
 	}
 	require.NoError(t, c.StopScheduler())
@@ -103,8 +103,8 @@ func TestRemovedStoreEnds(t *testing.T) {
 	_, err = c.AddStore(step(t))
 	require.NoError(t, err)
 	args := []string{
-		"serve", "--data-dir", t.TempDir(), "--scheduler", c.SchedulerAddr(), "--addr", anyPort, "--status-addr",
-		anyPort,
+		"serve", "--data-dir", t.TempDir(), "--scheduler", c.SchedulerAddr(),
+		"--addr", anyPort, "--status-addr", anyPort,
 	}
 	// With two stores the region keeps one replica, because two replicas would survive no failure.
 	idle := run(t, program, args...)

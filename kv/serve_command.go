@@ -3,7 +3,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -57,7 +56,8 @@ func newServeCommand() *cobra.Command {
 			return err
 		}
 		for {
-			if err := serve(cmd.Context(), flags.Config, cmd.OutOrStdout()); !errors.Is(err, node.ErrRestart) {
+			err := serve(cmd.Context(), flags.Config, cmd.OutOrStdout())
+			if !errors.Is(err, node.ErrRestart) {
 				return err
 			}
 		}
@@ -187,5 +187,8 @@ func serve(ctx context.Context, cfg node.Config, out io.Writer) error {
 	stop()
 	limit, cancel := context.WithTimeout(context.Background(), stopLimit)
 	defer cancel()
-	return cmp.Or(n.Close(limit), err)
+	if err := n.Close(limit); err != nil {
+		return err
+	}
+	return err // nil or node.ErrRestart
 }

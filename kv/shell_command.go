@@ -94,10 +94,17 @@ func newShell(
 	c *client.Client, tls *security.TLS, t terminal, asJSON bool, timeout time.Duration, processes shell.Processes,
 ) *shell.Shell {
 	return shell.New(shell.Options{
-		KV: func(cf string) shell.KV { return c.Raw().CF(cf) }, Transactions: c,
-		Cluster: c.Scheduler(), Regions: admin.Regions{Scheduler: c.Scheduler(), TLS: tls}, Processes: processes,
-		FailPoints: admin.FailPoints{Scheduler: c.Scheduler(), TLS: tls},
-		Out:        t.out, Err: t.err, JSON: asJSON, Timeout: timeout, Language: t.language,
+		KV:           func(cf string) shell.KV { return c.Raw().CF(cf) },
+		Transactions: c,
+		Cluster:      c.Scheduler(),
+		Regions:      admin.Regions{Scheduler: c.Scheduler(), TLS: tls},
+		Processes:    processes,
+		FailPoints:   admin.FailPoints{Scheduler: c.Scheduler(), TLS: tls},
+		Out:          t.out,
+		Err:          t.err,
+		JSON:         asJSON,
+		Timeout:      timeout,
+		Language:     t.language,
 	})
 }
 

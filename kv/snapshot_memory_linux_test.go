@@ -56,9 +56,9 @@ func TestSnapshotMemory(t *testing.T) {
 	defer pd.Close()
 	before := map[uint64]float64{}
 	for _, id := range []uint64{sender, receiver} {
-		// forgets the peak
-		require.NoError(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid(t, c, id)), []byte("5"), 0))
-		before[id] = memory(t, pid(t, c, id), "VmRSS")
+		store := pid(t, c, id)
+		resetPeakMemory(t, store)
+		before[id] = memory(t, store, "VmRSS")
 	}
 	begun := time.Now()
 	require.NoError(t, admin.Regions{Scheduler: pd}.AddPeer(step(t), 1, receiver))
@@ -79,6 +79,13 @@ func pid(t *testing.T, c *play.Cluster, id uint64) int {
 	}
 	t.Fatalf("there is no store %d", id)
 	return 0
+}
+
+// resetPeakMemory makes Linux forget the peak memory (VmHWM) of a process. See
+// proc_pid_clear_refs(5).
+func resetPeakMemory(t *testing.T, pid int) {
+	t.Helper()
+	require.NoError(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0))
 }
 
 // memory returns a line of /proc/PID/status, in MiB.

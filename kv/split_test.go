@@ -22,7 +22,8 @@ func TestCallsOnManyRegionsSucceedWhileALeaderIsKilled(t *testing.T) {
 	connected, err := client.New(client.Options{Scheduler: []string{c.SchedulerAddr()}})
 	require.NoError(t, err)
 	defer connected.Close()
-	kv, scheduler := connected.Raw(), connected.Scheduler()
+	kv := connected.Raw()
+	scheduler := connected.Scheduler()
 	var pairs []client.Pair
 	var keys [][]byte
 	for i := range 900 {
@@ -103,11 +104,13 @@ func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
 	}
 	regions := admin.Regions{Scheduler: connected.Scheduler()}
 	for i := range 4 { // the first region always has its replicas on the first three stores
-		created, _, err := connected.Scheduler().SplitRegions(step(t), [][]byte{fmt.Appendf(nil, "key%d", 7-2*i)})
+		key := fmt.Appendf(nil, "key%d", 7-2*i) // descending, so that the first region splits each time
+		created, _, err := connected.Scheduler().SplitRegions(step(t), [][]byte{key})
 		require.NoError(t, err)
 		require.Len(t, created, 1)
-		require.NoError(t, regions.TransferLeader(step(t), created[0], 1+uint64(i)%3))
-		require.NoError(t, regions.Move(step(t), created[0], 1+uint64(i)%3, fourth))
+		store := 1 + uint64(i)%3
+		require.NoError(t, regions.TransferLeader(step(t), created[0], store))
+		require.NoError(t, regions.Move(step(t), created[0], store, fourth))
 	}
 	infos, err := connected.Scheduler().ScanRegions(step(t), region.Range{}, 10)
 	require.NoError(t, err)

@@ -51,10 +51,10 @@ The prompt takes statements from a pipe, too; then the exit status is 1 if one o
 				return errors.New("--stores 1: use more, because TiDB splits regions and a standalone store can't")
 			}
 			t := terminal{in: os.Stdin, out: cmd.OutOrStdout(), err: cmd.ErrOrStderr()}
-			return withPlayground(cmd.Context(), f, t, append(sqlStoreFlags, serveFlags...),
-				func(ctx context.Context, p playground) error {
-					return runSQL(ctx, p, t, program, servers, coprocessor.BlacklistSQL())
-				})
+			run := func(ctx context.Context, p playground) error {
+				return runSQL(ctx, p, t, program, servers, coprocessor.BlacklistSQL())
+			}
+			return withPlayground(cmd.Context(), f, t, append(sqlStoreFlags, serveFlags...), run)
 		},
 	}
 	cmd.Flags().StringVar(&program, "tidb-server", "", "path of TiDB's server")
@@ -78,6 +78,8 @@ func runSQL(ctx context.Context, p playground, t terminal, program string, serve
 		p.cluster.SchedulerAddr())
 	fmt.Fprintf(t.err, "See it in a browser:  %s\nLogs:  %s\nTiDB creates its own tables, which takes some seconds.\n",
 		url, p.dir)
+
+	// The end of a TiDB server ends ctx. Until the prompt runs, ctrl-C stops the start.
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	starting, started := signal.NotifyContext(ctx, os.Interrupt)
@@ -94,12 +96,21 @@ func runSQL(ctx context.Context, p playground, t terminal, program string, serve
 			return err
 		}
 		defer s.Close()
-		go func() { fail(fmt.Errorf("TiDB has ended (%v); its log ends with: %.500s", s.State(), s.LastLine())) }()
+		go func() {
+			state := s.State() // waits for the end of the server
+			fail(fmt.Errorf("TiDB has ended (%v); its log ends with: %.500s", state, s.LastLine()))
+		}()
 		host, port := s.Addr()
 		fmt.Fprintf(t.err, "Another client:  mysql -h %s -P %s -u root test\n", host, port)
 		databases = append(databases, s.DB)
 	}
 	started()
+
+	return runPrompt(ctx, p, t, databases)
+}
+
+// runPrompt runs the SQL prompt until the user leaves, the input ends, or ctx ends.
+func runPrompt(ctx context.Context, p playground, t terminal, databases []*sql.DB) error {
 	if t.interactive() {
 		fmt.Fprint(t.err,
 			"Try:  CREATE TABLE t (id INT PRIMARY KEY);    SPLIT TABLE t BY (100), (200);    SHOW TABLE t REGIONS\\G\n",
@@ -107,8 +118,10 @@ func runSQL(ctx context.Context, p playground, t terminal, program string, serve
 	}
 	prompt := tidb.NewPrompt(t.out, databases...)
 	t.language = prompt
-	err = t.run(ctx, newShell(p.client, nil, t, false, defaultCommandTimeout, processes{p.cluster}), nil)
-	if !t.interactive() && (err == nil || errors.Is(err, shell.ErrFailed)) {
+	s := newShell(p.client, nil, t, false, defaultCommandTimeout, processes{p.cluster})
+	err := t.run(ctx, s, nil)
+	inputEnded := err == nil || errors.Is(err, shell.ErrFailed)
+	if !t.interactive() && inputEnded {
 		finishing, finished := signal.NotifyContext(ctx, os.Interrupt)
 		defer finished()
 		err = errors.Join(prompt.Finish(finishing), err)

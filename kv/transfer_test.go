@@ -4,7 +4,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -80,11 +79,20 @@ func (c *bankClient) transfer(ctx context.Context) error {
 	err := c.Run(ctx, func(txn *client.Txn) error {
 		txn.Mode = mode
 		if pessimistic {
-			if err := cmp.Or(txn.LockKeys(ctx, from), txn.LockKeys(ctx, to)); err != nil {
+			if err := txn.LockKeys(ctx, from); err != nil {
+				return err
+			}
+			if err := txn.LockKeys(ctx, to); err != nil {
 				return err
 			}
 		}
-		return cmp.Or(add(ctx, txn, from, -amount), add(ctx, txn, to, amount), add(ctx, txn, c.counter, 1))
+		if err := add(ctx, txn, from, -amount); err != nil {
+			return err
+		}
+		if err := add(ctx, txn, to, amount); err != nil {
+			return err
+		}
+		return add(ctx, txn, c.counter, 1)
 	})
 	switch {
 	case err == nil:
