@@ -22,52 +22,175 @@ func TestBadInputHasNoEffect(t *testing.T) {
 		msg  raft.Message
 		want error
 	}{
-		{"for another node", raft.Message{Type: raft.MsgHeartbeat, From: 2, To: 3, Term: 9}, raft.ErrNotForUs},
-		{"without a sender", raft.Message{Type: raft.MsgHeartbeat, To: 1, Term: 9}, raft.ErrBadMessage},
-		{"from the node itself", raft.Message{Type: raft.MsgHeartbeat, From: 1, To: 1, Term: 9}, raft.ErrBadMessage},
-		{"without a type", raft.Message{From: 2, To: 1, Term: 9}, raft.ErrBadMessage},
-		{"of unknown type", raft.Message{Type: 200, From: 2, To: 1, Term: 9}, raft.ErrBadMessage},
-		{"response of an unknown node", raft.Message{Type: raft.MsgAppResp, From: 8, To: 1, Term: 9},
-			raft.ErrUnknownPeer},
-		{"proposal of an unknown node",
-			raft.Message{Type: raft.MsgProp, From: 8, To: 1, Entries: make([]raft.Entry, 1)},
-			raft.ErrUnknownPeer},
-		{"proposal without entries", raft.Message{Type: raft.MsgProp, From: 2, To: 1}, raft.ErrBadMessage},
-		{"append of a term far ahead", raft.Message{Type: raft.MsgApp, From: 2, To: 1, Term: ^uint64(0)},
-			raft.ErrBadMessage},
-		{"vote request of a term far ahead", raft.Message{Type: raft.MsgVote, From: 2, To: 1, Term: 1 << 40},
-			raft.ErrBadMessage},
-		{"candidate whose log is of a term far ahead",
-			raft.Message{Type: raft.MsgVote, From: 2, To: 1, Term: 9, Force: true,
-				Index: 9, LogTerm: 1 << 60}, raft.ErrBadMessage},
-		{"without a term", raft.Message{Type: raft.MsgApp, From: 2, To: 1}, raft.ErrBadMessage},
-		{"proposal with a term", raft.Message{
-			Type:    raft.MsgProp,
-			From:    2,
-			To:      1,
-			Term:    9,
-			Entries: make([]raft.Entry, 1),
+		{
+			name: "for another node",
+			msg:  raft.Message{Type: raft.MsgHeartbeat, From: 2, To: 3, Term: 9},
+			want: raft.ErrNotForUs,
 		},
-			raft.ErrBadMessage},
-		{"append with a gap", raft.Message{Type: raft.MsgApp, From: 2, To: 1, Term: 9, Index: 2, LogTerm: 1,
-			Entries: []raft.Entry{{Term: 9, Index: 4}}}, raft.ErrBadMessage},
-		{"entries out of order", raft.Message{Type: raft.MsgApp, From: 2, To: 1, Term: 9, Index: 2, LogTerm: 1,
-			Entries: []raft.Entry{{Term: 9, Index: 3}, {Term: 9, Index: 5}, {Term: 9, Index: 4}}}, raft.ErrBadMessage},
-		{"entries with falling terms", raft.Message{Type: raft.MsgApp, From: 2, To: 1, Term: 9, Index: 2, LogTerm: 1,
-			Entries: []raft.Entry{{Term: 9, Index: 3}, {Term: 8, Index: 4}}}, raft.ErrBadMessage},
-		{"entry of a higher term than its leader",
-			raft.Message{Type: raft.MsgApp, From: 2, To: 1, Term: 9, Index: 2, LogTerm: 1,
-				Entries: []raft.Entry{{Term: 10, Index: 3}}}, raft.ErrBadMessage},
-		{"index that overflows", raft.Message{Type: raft.MsgApp, From: 2, To: 1, Term: 9, Index: ^uint64(0), LogTerm: 1,
-			Entries: []raft.Entry{{Term: 9, Index: 0}}}, raft.ErrBadMessage},
-		{"snapshot far ahead", raft.Message{Type: raft.MsgSnap, From: 2, To: 1, Term: 9,
-			Snapshot: snapshotAt(1<<60, 9, voters(1, 2, 3))}, raft.ErrBadMessage},
-		{"message without its snapshot", raft.Message{Type: raft.MsgSnap, From: 2, To: 1, Term: 9}, raft.ErrBadMessage},
-		{"proposal of an unknown type",
-			raft.Message{Type: raft.MsgProp, From: 2, To: 1, Entries: []raft.Entry{{Type: 9}}},
-			raft.ErrBadMessage},
-		{"configuration change that doesn't decode", raft.Message{Type: raft.MsgProp, From: 2, To: 1,
-			Entries: []raft.Entry{{Type: raft.EntryConfChange, Data: []byte{77}}}}, raft.ErrBadMessage},
+		{
+			name: "without a sender",
+			msg:  raft.Message{Type: raft.MsgHeartbeat, To: 1, Term: 9},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "from the node itself",
+			msg:  raft.Message{Type: raft.MsgHeartbeat, From: 1, To: 1, Term: 9},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "without a type",
+			msg:  raft.Message{From: 2, To: 1, Term: 9},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "of unknown type",
+			msg:  raft.Message{Type: 200, From: 2, To: 1, Term: 9},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "response of an unknown node",
+			msg:  raft.Message{Type: raft.MsgAppResp, From: 8, To: 1, Term: 9},
+			want: raft.ErrUnknownPeer,
+		},
+		{
+			name: "proposal of an unknown node",
+			msg:  raft.Message{Type: raft.MsgProp, From: 8, To: 1, Entries: make([]raft.Entry, 1)},
+			want: raft.ErrUnknownPeer,
+		},
+		{
+			name: "proposal without entries",
+			msg:  raft.Message{Type: raft.MsgProp, From: 2, To: 1},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "append of a term far ahead",
+			msg:  raft.Message{Type: raft.MsgApp, From: 2, To: 1, Term: ^uint64(0)},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "vote request of a term far ahead",
+			msg:  raft.Message{Type: raft.MsgVote, From: 2, To: 1, Term: 1 << 40},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "candidate whose log is of a term far ahead",
+			msg: raft.Message{
+				Type:    raft.MsgVote,
+				From:    2,
+				To:      1,
+				Term:    9,
+				Force:   true,
+				Index:   9,
+				LogTerm: 1 << 60,
+			},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "without a term",
+			msg:  raft.Message{Type: raft.MsgApp, From: 2, To: 1},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "proposal with a term",
+			msg:  raft.Message{Type: raft.MsgProp, From: 2, To: 1, Term: 9, Entries: make([]raft.Entry, 1)},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "append with a gap",
+			msg: raft.Message{
+				Type:    raft.MsgApp,
+				From:    2,
+				To:      1,
+				Term:    9,
+				Index:   2,
+				LogTerm: 1,
+				Entries: []raft.Entry{{Term: 9, Index: 4}},
+			},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "entries out of order",
+			msg: raft.Message{
+				Type:    raft.MsgApp,
+				From:    2,
+				To:      1,
+				Term:    9,
+				Index:   2,
+				LogTerm: 1,
+				Entries: []raft.Entry{{Term: 9, Index: 3}, {Term: 9, Index: 5}, {Term: 9, Index: 4}},
+			},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "entries with falling terms",
+			msg: raft.Message{
+				Type:    raft.MsgApp,
+				From:    2,
+				To:      1,
+				Term:    9,
+				Index:   2,
+				LogTerm: 1,
+				Entries: []raft.Entry{{Term: 9, Index: 3}, {Term: 8, Index: 4}},
+			},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "entry of a higher term than its leader",
+			msg: raft.Message{
+				Type:    raft.MsgApp,
+				From:    2,
+				To:      1,
+				Term:    9,
+				Index:   2,
+				LogTerm: 1,
+				Entries: []raft.Entry{{Term: 10, Index: 3}},
+			},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "index that overflows",
+			msg: raft.Message{
+				Type:    raft.MsgApp,
+				From:    2,
+				To:      1,
+				Term:    9,
+				Index:   ^uint64(0),
+				LogTerm: 1,
+				Entries: []raft.Entry{{Term: 9, Index: 0}},
+			},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "snapshot far ahead",
+			msg: raft.Message{
+				Type:     raft.MsgSnap,
+				From:     2,
+				To:       1,
+				Term:     9,
+				Snapshot: snapshotAt(1<<60, 9, voters(1, 2, 3)),
+			},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "message without its snapshot",
+			msg:  raft.Message{Type: raft.MsgSnap, From: 2, To: 1, Term: 9},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "proposal of an unknown type",
+			msg:  raft.Message{Type: raft.MsgProp, From: 2, To: 1, Entries: []raft.Entry{{Type: 9}}},
+			want: raft.ErrBadMessage,
+		},
+		{
+			name: "configuration change that doesn't decode",
+			msg: raft.Message{
+				Type:    raft.MsgProp,
+				From:    2,
+				To:      1,
+				Entries: []raft.Entry{{Type: raft.EntryConfChange, Data: []byte{77}}},
+			},
+			want: raft.ErrBadMessage,
+		},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -115,12 +238,23 @@ func TestRandomMessagesAreSafe(t *testing.T) {
 		}
 		before := p.Status().HardState
 		for range 200 {
-			m := raft.Message{Type: raft.MessageType(rnd.IntN(17)), Reject: rnd.IntN(2) == 0, Force: rnd.IntN(4) == 0,
-				From: small(), To: 1, Term: small(), LogTerm: small(), Index: small(), Commit: small(), Hint: small(),
-				Context: small()}
+			m := raft.Message{
+				Type:    raft.MessageType(rnd.IntN(17)),
+				Reject:  rnd.IntN(2) == 0,
+				Force:   rnd.IntN(4) == 0,
+				From:    small(),
+				To:      1,
+				Term:    small(),
+				LogTerm: small(),
+				Index:   small(),
+				Commit:  small(),
+				Hint:    small(),
+				Context: small(),
+			}
 			for range rnd.IntN(4) {
-				m.Entries = append(m.Entries, raft.Entry{Term: small(), Index: m.Index + 1 + uint64(len(m.Entries)),
-					Type: raft.EntryType(rnd.IntN(3))})
+				index := m.Index + 1 + uint64(len(m.Entries))
+				e := raft.Entry{Term: small(), Index: index, Type: raft.EntryType(rnd.IntN(3))}
+				m.Entries = append(m.Entries, e)
 			}
 			if rnd.IntN(3) == 0 {
 				m.Snapshot = snapshotAt(small(), small(), voters(1, 2, 3))

@@ -179,8 +179,9 @@ func (l *raftLog) upToDate(lastIndex, lastTerm uint64) bool {
 // If it lasted, a node that can't win would keep others from winning: in a network where some links
 // are cut, the only electable node may have the smallest id.
 func (r *raft) hasPriority(m *Message) bool {
-	return r.role == StatePreCandidate && r.electionElapsed <= r.cfg.HeartbeatTicks && m.Term == r.term+1 &&
-		r.id > m.From && m.Index == r.log.last() && m.LogTerm == r.log.lastTerm
+	justBegun := r.role == StatePreCandidate && r.electionElapsed <= r.cfg.HeartbeatTicks
+	equalLogs := m.Index == r.log.last() && m.LogTerm == r.log.lastTerm
+	return justBegun && m.Term == r.term+1 && equalLogs && r.id > m.From
 }
 
 // handleVoteResp records the response m in r.candidate. Then it checks whether the election is

@@ -16,7 +16,8 @@ func (r *raft) addCommit(m *Message) {
 		return
 	}
 	if term, err := r.log.term(r.log.committed); err == nil {
-		m.Commit, m.Hint = r.log.committed, term
+		m.Commit = r.log.committed
+		m.Hint = term
 	}
 }
 

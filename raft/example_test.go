@@ -60,7 +60,8 @@ func Example_group() {
 	}
 	var network []raft.Message
 	handleReady := func(id uint64) {
-		for node := nodes[id]; node.HasReady(); node.Advance() {
+		node := nodes[id]
+		for node.HasReady() {
 			rd, err := node.Ready()
 			check(err)
 			network = append(network, rd.Immediate()...)
@@ -74,12 +75,15 @@ func Example_group() {
 					fmt.Printf("node %d applies %s\n", id, e.Data)
 				}
 			}
+			node.Advance()
 		}
 	}
 	// run lets node 1 act, and delivers messages until none is left.
 	run := func() {
-		for handleReady(1); len(network) > 0; network = network[1:] {
+		handleReady(1)
+		for len(network) > 0 {
 			m := network[0]
+			network = network[1:]
 			check(nodes[m.To].Step(m))
 			handleReady(m.To)
 		}

@@ -51,7 +51,9 @@ func (w *inflights) add(last, bytes uint64) {
 }
 
 func (w *inflights) grow() {
-	ring := make([]inflight, min(max(2*len(w.ring), 4), max(w.maxCount, w.count+1)))
+	doubled := max(2*len(w.ring), 4)
+	limit := max(w.maxCount, w.count+1)
+	ring := make([]inflight, min(doubled, limit))
 	for i := range w.count {
 		ring[i] = w.ring[(w.start+i)%len(w.ring)]
 	}

@@ -105,34 +105,30 @@ func TestProgress(t *testing.T) {
 		p.inflights.maxCount, p.inflights.maxBytes = 10, 1000
 		return p
 	}
+	ack := func(index uint64) func(*progress) {
+		return func(p *progress) { p.acked(index) }
+	}
+	reject := func(prev, hint uint64) func(*progress) {
+		return func(p *progress) { p.rejected(prev, hint) }
+	}
+	const probe, replicate = ProgressProbe, ProgressReplicate
 	tests := []struct {
 		name        string
 		p           *progress
 		act         func(p *progress)
-		match, next uint64
-		state       ProgressState
+		match, next uint64        // afterwards
+		state       ProgressState // afterwards
 	}{
-		{"response to a probe", fresh(ProgressProbe, 0, 5), func(p *progress) { p.acked(4) }, 4, 5, ProgressReplicate},
-		{
-			"stale response to a probe", fresh(ProgressProbe, 3, 5), func(p *progress) { p.acked(2) }, 3, 5,
-			ProgressProbe,
-		},
-		{
-			"response in replicate", fresh(ProgressReplicate, 3, 9), func(p *progress) { p.acked(6) }, 6, 9,
-			ProgressReplicate,
-		},
-		{"rejection in replicate", fresh(ProgressReplicate, 3, 9), func(p *progress) { p.rejected(6, 4) },
-			3, 5, ProgressProbe},
-		{"stale rejection in replicate", fresh(ProgressReplicate, 6, 9), func(p *progress) { p.rejected(5, 2) }, 6, 9,
-			ProgressReplicate},
-		{"rejection of a probe", fresh(ProgressProbe, 0, 9),
-			func(p *progress) { p.rejected(8, 3) }, 0, 4, ProgressProbe},
-		{"hint above the probe", fresh(ProgressProbe, 0, 9),
-			func(p *progress) { p.rejected(8, 50) }, 0, 8, ProgressProbe},
-		{"hint below match", fresh(ProgressProbe, 5, 9), func(p *progress) { p.rejected(8, 1) }, 5, 6, ProgressProbe},
-		{"rejection of another probe", fresh(ProgressProbe, 0, 9), func(p *progress) { p.rejected(5, 1) },
-			0, 9, ProgressProbe},
-		{"rejection at zero", fresh(ProgressProbe, 0, 1), func(p *progress) { p.rejected(0, 0) }, 0, 1, ProgressProbe},
+		{"response to a probe", fresh(probe, 0, 5), ack(4), 4, 5, replicate},
+		{"stale response to a probe", fresh(probe, 3, 5), ack(2), 3, 5, probe},
+		{"response in replicate", fresh(replicate, 3, 9), ack(6), 6, 9, replicate},
+		{"rejection in replicate", fresh(replicate, 3, 9), reject(6, 4), 3, 5, probe},
+		{"stale rejection in replicate", fresh(replicate, 6, 9), reject(5, 2), 6, 9, replicate},
+		{"rejection of a probe", fresh(probe, 0, 9), reject(8, 3), 0, 4, probe},
+		{"hint above the probe", fresh(probe, 0, 9), reject(8, 50), 0, 8, probe},
+		{"hint below match", fresh(probe, 5, 9), reject(8, 1), 5, 6, probe},
+		{"rejection of another probe", fresh(probe, 0, 9), reject(5, 1), 0, 9, probe},
+		{"rejection at zero", fresh(probe, 0, 1), reject(0, 0), 0, 1, probe},
 	}
 	for _, tt := range tests {
 		tt.act(tt.p)
@@ -208,7 +204,12 @@ func TestFindConflictByTerm(t *testing.T) {
 	l, err := newRaftLog(s, HardState{}, 0)
 	require.NoError(t, err)
 	for _, tt := range []struct{ from, term, index, there uint64 }{
-		{7, 7, 7, 7}, {7, 6, 6, 5}, {7, 4, 4, 2}, {99, 4, 4, 2}, {3, 9, 3, 2}, {7, 0, 0, 0},
+		{from: 7, term: 7, index: 7, there: 7},
+		{from: 7, term: 6, index: 6, there: 5},
+		{from: 7, term: 4, index: 4, there: 2},
+		{from: 99, term: 4, index: 4, there: 2},
+		{from: 3, term: 9, index: 3, there: 2},
+		{from: 7, term: 0, index: 0, there: 0},
 	} {
 		index, there, err := l.findConflictByTerm(tt.from, tt.term)
 		assert.Equal(t, tt.index, index)

@@ -24,11 +24,15 @@ func (r *raft) renewLease() {
 	q := &r.leader.reads
 	n := 0
 	for n < len(q.begun) && q.begun[n].round <= q.confirmed {
-		q.leaseFrom, q.hasLease = q.begun[n].tick, true
+		q.leaseFrom = q.begun[n].tick
+		q.hasLease = true
 		n++
 	}
 	q.begun = append(q.begun[:0], q.begun[n:]...)
 }
 
 // dropLease drops the lease, because another configuration's quorum granted it.
-func (q *readRounds) dropLease() { q.begun, q.hasLease = q.begun[:0], false }
+func (q *readRounds) dropLease() {
+	q.begun = q.begun[:0]
+	q.hasLease = false
+}

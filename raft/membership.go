@@ -32,8 +32,13 @@ type membership struct {
 // newMembership returns the configuration that c describes, or an error if it violates M1 to M3.
 func newMembership(c ConfState) (membership, error) {
 	c = c.clone()
-	m := membership{voters: c.Voters, outgoing: c.VotersOutgoing, learners: c.Learners, learnersNext: c.LearnersNext,
-		autoLeave: c.AutoLeave}
+	m := membership{
+		voters:       c.Voters,
+		outgoing:     c.VotersOutgoing,
+		learners:     c.Learners,
+		learnersNext: c.LearnersNext,
+		autoLeave:    c.AutoLeave,
+	}
 	return m, m.check()
 }
 
@@ -45,6 +50,7 @@ func (c *membership) check() error {
 			}
 		}
 	}
+	notLeaving := func(id uint64) bool { return !contains(c.outgoing, id) || contains(c.voters, id) }
 	switch {
 	case len(c.voters) == 0:
 		return fmt.Errorf("%w: no voter would remain", ErrBadConfChange)
@@ -52,9 +58,7 @@ func (c *membership) check() error {
 		return fmt.Errorf("%w: LearnersNext or AutoLeave without VotersOutgoing", ErrBadConfChange)
 	case slices.ContainsFunc(c.learners, c.isVoter):
 		return fmt.Errorf("%w: a node is voter and learner", ErrBadConfChange)
-	case slices.ContainsFunc(c.learnersNext, func(id uint64) bool {
-		return !contains(c.outgoing, id) || contains(c.voters, id)
-	}):
+	case slices.ContainsFunc(c.learnersNext, notLeaving):
 		return fmt.Errorf("%w: LearnersNext has a node that is no outgoing voter", ErrBadConfChange)
 	}
 	return nil
@@ -71,8 +75,14 @@ func (c ConfState) clone() ConfState {
 
 // confState returns the configuration as a ConfState.
 func (c *membership) confState() ConfState {
-	return ConfState{Voters: c.voters, VotersOutgoing: c.outgoing, Learners: c.learners,
-		LearnersNext: c.learnersNext, AutoLeave: c.autoLeave}.clone()
+	shared := ConfState{
+		Voters:         c.voters,
+		VotersOutgoing: c.outgoing,
+		Learners:       c.learners,
+		LearnersNext:   c.learnersNext,
+		AutoLeave:      c.autoLeave,
+	}
+	return shared.clone()
 }
 
 func contains(ids []uint64, id uint64) bool {

@@ -25,9 +25,13 @@ func change(cs ...raft.ConfChangeSingle) raft.ConfChange { return raft.ConfChang
 
 // Encode and DecodeConfChange are inverse. Other bytes are rejected.
 func TestConfChangeEncoding(t *testing.T) {
-	for _, cc := range []raft.ConfChange{{}, change(add(1)), change(add(1<<60), removal(2), learner(300)),
+	for _, cc := range []raft.ConfChange{
+		{},
+		change(add(1)),
+		change(add(1<<60), removal(2), learner(300)),
 		{Transition: raft.ConfChangeJointExplicit, Changes: []raft.ConfChangeSingle{add(1)}, Context: []byte("ctx")},
-		{Context: []byte("leave")}} {
+		{Context: []byte("leave")},
+	} {
 		got, err := raft.DecodeConfChange(cc.Encode())
 		require.NoError(t, err)
 		assert.Equal(t, cc, got)

@@ -157,15 +157,15 @@ func (m *Message) checkProposal() error {
 		return fmt.Errorf("%w: proposal without entries", ErrBadMessage)
 	}
 	for i := range m.Entries {
-		switch t := m.Entries[i].Type; t {
-		case EntryNormal:
-			continue
+		e := &m.Entries[i]
+		switch e.Type {
+		case EntryNormal: // any data is valid
 		case EntryConfChange:
+			if _, err := DecodeConfChange(e.Data); err != nil {
+				return fmt.Errorf("%w: %w", ErrBadMessage, err)
+			}
 		default:
-			return fmt.Errorf("%w: entry of unknown type %d", ErrBadMessage, t)
-		}
-		if _, err := DecodeConfChange(m.Entries[i].Data); err != nil {
-			return fmt.Errorf("%w: %w", ErrBadMessage, err)
+			return fmt.Errorf("%w: entry of unknown type %d", ErrBadMessage, e.Type)
 		}
 	}
 	return nil

@@ -92,11 +92,8 @@ func TestFollowerRead(t *testing.T) {
 	for id := range uint64(3) {
 		q.must(q.ReadIndex(id))
 	}
-	if ms := find(q.ready().Messages, raft.MsgReadIndex); len(ms) != 1 {
-		t.Fatalf("read requests: %v", brief(ms))
-	} else {
-		p.must(p.Step(ms[0]))
-	}
+	request := one(t, q.ready().Messages, raft.MsgReadIndex)
+	p.must(p.Step(request))
 	c.settle()
 	require.Len(t, q.reads, 3)
 	assert.Equal(t, uint64(2), q.reads[0].Index)

@@ -85,12 +85,15 @@ func TestAsyncStorageRewrittenEntry(t *testing.T) {
 		p.Advance()
 		return rd
 	}
-	to1 := func(m raft.Message) raft.Message { m.To = 1; return m }
-	p.must(p.Step(to1(app(2, 2, 0, 0, 0, entries(0, 2)...))))
+	receive := func(m raft.Message) {
+		m.To = 1
+		p.must(p.Step(m))
+	}
+	receive(app(2, 2, 0, 0, 0, entries(0, 2)...)) // entry 1 has term 2
 	first := take()
-	p.must(p.Step(to1(app(3, 3, 0, 0, 0, entries(0, 3)...))))
+	receive(app(3, 3, 0, 0, 0, entries(0, 3)...)) // an entry of term 3 replaces it
 	take()
-	p.must(p.Step(to1(app(2, 4, 0, 0, 1, entries(0, 2, 4)...))))
+	receive(app(2, 4, 0, 0, 1, entries(0, 2, 4)...)) // the first entry returns, and is committed
 	take()
 	p.Persisted(first.Number)
 	for p.HasReady() {

@@ -280,7 +280,8 @@ func (r *raft) handleAppendResp(p *progress, m *Message) error {
 		return r.handleRejection(p, m)
 	}
 	before := p.match
-	if p.acked(m.Index); p.match == before {
+	p.acked(m.Index)
+	if p.match == before {
 		return nil
 	}
 	r.maybeCommit()

@@ -21,9 +21,11 @@ func entries(index uint64, terms ...uint64) []raft.Entry {
 	return out
 }
 
+// app returns an append of ents after the entry (index, logTerm).
 func app(from, term, index, logTerm, commit uint64, ents ...raft.Entry) raft.Message {
-	return raft.Message{Type: raft.MsgApp, From: from, Term: term, Index: index, LogTerm: logTerm, Commit: commit,
-		Entries: ents}
+	return raft.Message{
+		Type: raft.MsgApp, From: from, Term: term, Index: index, LogTerm: logTerm, Commit: commit, Entries: ents,
+	}
 }
 
 // All proposals since the last Ready travel in one append for each follower.
@@ -66,12 +68,10 @@ func TestForwarding(t *testing.T) {
 	for _, s := range []string{"a", "b", "c"} {
 		p.must(p.Propose([]byte(s)))
 	}
-	if m := one(t, p.ready().Messages, raft.MsgProp); len(m.Entries) != 3 || m.To != 1 {
-		t.Fatalf("forwarded %v", brief([]raft.Message{m}))
-	} else {
-		m.To = 1
-		c.peers[0].step(m)
-	}
+	m := one(t, p.ready().Messages, raft.MsgProp)
+	require.Len(t, m.Entries, 3)
+	require.Equal(t, uint64(1), m.To)
+	c.peers[0].step(m)
 	c.tick(2)
 	assert.Equal(t, []string{"a", "b", "c"}, c.peers[2].payloads())
 	q := newPeer(t, 1, voters(1, 2, 3))

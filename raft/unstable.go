@@ -55,7 +55,8 @@ func (u *unstable) push(e Entry) {
 // entries even if each one is durable before the next arrives.
 func (u *unstable) grow() {
 	u.chunk = min(max(2*u.chunk, minChunkEntries), maxChunkEntries)
-	entries := make([]Entry, len(u.entries), len(u.entries)+max(u.chunk, len(u.entries)))
+	spare := max(u.chunk, len(u.entries))
+	entries := make([]Entry, len(u.entries), len(u.entries)+spare)
 	copy(entries, u.entries)
 	u.entries = entries
 	u.pinnedBytes = 0
@@ -77,7 +78,8 @@ func (u *unstable) truncate(index uint64) {
 		return
 	}
 	if index <= u.offset {
-		u.entries, u.offset = nil, index
+		u.entries = nil
+		u.offset = index
 	} else {
 		n := index - u.offset
 		u.entries = u.entries[:n:n] // U3: without spare capacity the next push takes a new array
