@@ -21,6 +21,9 @@ const (
 	numReasons
 )
 
+// maxDoublings keeps a delay from overflowing.
+const maxDoublings = 20
+
 // backoffRange is the first and the longest delay for a reason.
 type backoffRange struct{ min, max time.Duration }
 
@@ -51,8 +54,11 @@ func (b *backoff) reset() { b.attempts = [numReasons]int{} }
 // next returns the delay before the next attempt. It is at least hint, the store's suggestion.
 func (b *backoff) next(reason retryReason, hint time.Duration) time.Duration {
 	r := backoffRanges[reason]
-	full := r.min << min(b.attempts[reason], 20)
-	full = min(full, r.max)
+	doublings := min(b.attempts[reason], maxDoublings)
+	full := min(r.min<<doublings, r.max)
 	b.attempts[reason]++
-	return max(hint, full/2+time.Duration(rand.New(&b.source).Int64N(int64(full/2)+1)))
+
+	half := full / 2
+	jitter := rand.New(&b.source).Int64N(int64(half) + 1)
+	return max(hint, half+time.Duration(jitter))
 }

@@ -17,8 +17,8 @@ import (
 // request is a call that can be sent in both ways.
 type request struct {
 	name string
-	// Its time depends on the amount of data or on a queue, so only the caller's deadline bounds
-	// it.
+	// slow says that the time of the call depends on the amount of data or on a queue. Only the
+	// caller's deadline bounds such a call.
 	slow   bool
 	waited time.Duration // how long its call has taken before this attempt
 	unary  func(ctx context.Context, kv tikvpb.TikvClient, opts ...grpc.CallOption) (response, error)
@@ -50,13 +50,24 @@ type (
 	frameResponse = tikvpb.BatchCommandsResponse_Response
 )
 
-// rpc builds the request for a call.
-func rpc[Req any, Res interface {
+// responsePointer is the type of one call's response. Its zero value is nil.
+type responsePointer interface {
 	comparable
 	response
-}](
-	name string, req *Req, unary func(tikvpb.TikvClient, context.Context, *Req, ...grpc.CallOption) (Res, error),
-	frame *frameRequest, unwrap func(*frameResponse) Res,
+}
+
+// unaryMethod is a method of tikvpb.TikvClient.
+type unaryMethod[Req, Res any] = func(tikvpb.TikvClient, context.Context, *Req, ...grpc.CallOption) (Res, error)
+
+// unaryRPC builds the request for a call that can't be sent in a frame.
+func unaryRPC[Req any, Res responsePointer](name string, req *Req, unary unaryMethod[Req, Res]) request {
+	return rpc(name, req, unary, nil, nil)
+}
+
+// rpc builds the request for a call. frame is req as a part of a frame, and unwrap takes the
+// response out of a frame.
+func rpc[Req any, Res responsePointer](
+	name string, req *Req, unary unaryMethod[Req, Res], frame *frameRequest, unwrap func(*frameResponse) Res,
 ) request {
 	r := request{name: name, frame: frame}
 	r.unary = func(ctx context.Context, kv tikvpb.TikvClient, opts ...grpc.CallOption) (response, error) {
@@ -71,46 +82,46 @@ func rpc[Req any, Res interface {
 }
 
 func rawGet(r *kvrpcpb.RawGetRequest) request {
-	return rpc("RawGet", r, tikvpb.TikvClient.RawGet,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_RawGet{RawGet: r}}, (*frameResponse).GetRawGet)
+	cmd := &tikvpb.BatchCommandsRequest_Request_RawGet{RawGet: r}
+	return rpc("RawGet", r, tikvpb.TikvClient.RawGet, &frameRequest{Cmd: cmd}, (*frameResponse).GetRawGet)
 }
 
 func rawBatchGet(r *kvrpcpb.RawBatchGetRequest) request {
-	return rpc("RawBatchGet", r, tikvpb.TikvClient.RawBatchGet,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_RawBatchGet{RawBatchGet: r}},
+	cmd := &tikvpb.BatchCommandsRequest_Request_RawBatchGet{RawBatchGet: r}
+	return rpc("RawBatchGet", r, tikvpb.TikvClient.RawBatchGet, &frameRequest{Cmd: cmd},
 		(*frameResponse).GetRawBatchGet)
 }
 
 func rawPut(r *kvrpcpb.RawPutRequest) request {
-	return rpc("RawPut", r, tikvpb.TikvClient.RawPut,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_RawPut{RawPut: r}}, (*frameResponse).GetRawPut)
+	cmd := &tikvpb.BatchCommandsRequest_Request_RawPut{RawPut: r}
+	return rpc("RawPut", r, tikvpb.TikvClient.RawPut, &frameRequest{Cmd: cmd}, (*frameResponse).GetRawPut)
 }
 
 func rawBatchPut(r *kvrpcpb.RawBatchPutRequest) request {
-	return rpc("RawBatchPut", r, tikvpb.TikvClient.RawBatchPut,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_RawBatchPut{RawBatchPut: r}},
+	cmd := &tikvpb.BatchCommandsRequest_Request_RawBatchPut{RawBatchPut: r}
+	return rpc("RawBatchPut", r, tikvpb.TikvClient.RawBatchPut, &frameRequest{Cmd: cmd},
 		(*frameResponse).GetRawBatchPut)
 }
 
 func rawDelete(r *kvrpcpb.RawDeleteRequest) request {
-	return rpc("RawDelete", r, tikvpb.TikvClient.RawDelete,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_RawDelete{RawDelete: r}}, (*frameResponse).GetRawDelete)
+	cmd := &tikvpb.BatchCommandsRequest_Request_RawDelete{RawDelete: r}
+	return rpc("RawDelete", r, tikvpb.TikvClient.RawDelete, &frameRequest{Cmd: cmd}, (*frameResponse).GetRawDelete)
 }
 
 func rawBatchDelete(r *kvrpcpb.RawBatchDeleteRequest) request {
-	return rpc("RawBatchDelete", r, tikvpb.TikvClient.RawBatchDelete,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_RawBatchDelete{RawBatchDelete: r}},
+	cmd := &tikvpb.BatchCommandsRequest_Request_RawBatchDelete{RawBatchDelete: r}
+	return rpc("RawBatchDelete", r, tikvpb.TikvClient.RawBatchDelete, &frameRequest{Cmd: cmd},
 		(*frameResponse).GetRawBatchDelete)
 }
 
 func rawScan(r *kvrpcpb.RawScanRequest) request {
-	return rpc("RawScan", r, tikvpb.TikvClient.RawScan,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_RawScan{RawScan: r}}, (*frameResponse).GetRawScan)
+	cmd := &tikvpb.BatchCommandsRequest_Request_RawScan{RawScan: r}
+	return rpc("RawScan", r, tikvpb.TikvClient.RawScan, &frameRequest{Cmd: cmd}, (*frameResponse).GetRawScan)
 }
 
 func rawDeleteRange(r *kvrpcpb.RawDeleteRangeRequest) request {
-	req := rpc("RawDeleteRange", r, tikvpb.TikvClient.RawDeleteRange,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_RawDeleteRange{RawDeleteRange: r}},
+	cmd := &tikvpb.BatchCommandsRequest_Request_RawDeleteRange{RawDeleteRange: r}
+	req := rpc("RawDeleteRange", r, tikvpb.TikvClient.RawDeleteRange, &frameRequest{Cmd: cmd},
 		(*frameResponse).GetRawDeleteRange)
 	req.slow = true
 	return req
@@ -119,18 +130,15 @@ func rawDeleteRange(r *kvrpcpb.RawDeleteRangeRequest) request {
 // The protocol has the following calls only as unary calls.
 
 func rawCompareAndSwap(r *kvrpcpb.RawCASRequest) request {
-	return rpc[kvrpcpb.RawCASRequest, *kvrpcpb.RawCASResponse](
-		"RawCompareAndSwap", r, tikvpb.TikvClient.RawCompareAndSwap, nil, nil)
+	return unaryRPC("RawCompareAndSwap", r, tikvpb.TikvClient.RawCompareAndSwap)
 }
 
 func rawGetKeyTTL(r *kvrpcpb.RawGetKeyTTLRequest) request {
-	return rpc[kvrpcpb.RawGetKeyTTLRequest, *kvrpcpb.RawGetKeyTTLResponse](
-		"RawGetKeyTTL", r, tikvpb.TikvClient.RawGetKeyTTL, nil, nil)
+	return unaryRPC("RawGetKeyTTL", r, tikvpb.TikvClient.RawGetKeyTTL)
 }
 
 func rawChecksum(r *kvrpcpb.RawChecksumRequest) request {
-	req := rpc[kvrpcpb.RawChecksumRequest, *kvrpcpb.RawChecksumResponse](
-		"RawChecksum", r, tikvpb.TikvClient.RawChecksum, nil, nil)
+	req := unaryRPC("RawChecksum", r, tikvpb.TikvClient.RawChecksum)
 	req.slow = true
 	return req
 }

@@ -9,78 +9,77 @@ import (
 )
 
 func kvBatchGet(r *kvrpcpb.BatchGetRequest) request {
-	return rpc("KvBatchGet", r, tikvpb.TikvClient.KvBatchGet,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_BatchGet{BatchGet: r}}, (*frameResponse).GetBatchGet)
+	cmd := &tikvpb.BatchCommandsRequest_Request_BatchGet{BatchGet: r}
+	return rpc("KvBatchGet", r, tikvpb.TikvClient.KvBatchGet, &frameRequest{Cmd: cmd}, (*frameResponse).GetBatchGet)
 }
 
 func kvScan(r *kvrpcpb.ScanRequest) request {
-	return rpc("KvScan", r, tikvpb.TikvClient.KvScan,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_Scan{Scan: r}}, (*frameResponse).GetScan)
+	cmd := &tikvpb.BatchCommandsRequest_Request_Scan{Scan: r}
+	return rpc("KvScan", r, tikvpb.TikvClient.KvScan, &frameRequest{Cmd: cmd}, (*frameResponse).GetScan)
 }
 
 func kvScanLock(r *kvrpcpb.ScanLockRequest) request {
-	return rpc("KvScanLock", r, tikvpb.TikvClient.KvScanLock,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_ScanLock{ScanLock: r}}, (*frameResponse).GetScanLock)
+	cmd := &tikvpb.BatchCommandsRequest_Request_ScanLock{ScanLock: r}
+	return rpc("KvScanLock", r, tikvpb.TikvClient.KvScanLock, &frameRequest{Cmd: cmd}, (*frameResponse).GetScanLock)
 }
 
 func kvPrewrite(r *kvrpcpb.PrewriteRequest) request {
-	return rpc("KvPrewrite", r, tikvpb.TikvClient.KvPrewrite,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_Prewrite{Prewrite: r}}, (*frameResponse).GetPrewrite)
+	cmd := &tikvpb.BatchCommandsRequest_Request_Prewrite{Prewrite: r}
+	return rpc("KvPrewrite", r, tikvpb.TikvClient.KvPrewrite, &frameRequest{Cmd: cmd}, (*frameResponse).GetPrewrite)
 }
 
 func kvCommit(r *kvrpcpb.CommitRequest) request {
-	return rpc("KvCommit", r, tikvpb.TikvClient.KvCommit,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_Commit{Commit: r}}, (*frameResponse).GetCommit)
+	cmd := &tikvpb.BatchCommandsRequest_Request_Commit{Commit: r}
+	return rpc("KvCommit", r, tikvpb.TikvClient.KvCommit, &frameRequest{Cmd: cmd}, (*frameResponse).GetCommit)
 }
 
 func kvBatchRollback(r *kvrpcpb.BatchRollbackRequest) request {
-	return rpc("KvBatchRollback", r, tikvpb.TikvClient.KvBatchRollback,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_BatchRollback{BatchRollback: r}},
+	cmd := &tikvpb.BatchCommandsRequest_Request_BatchRollback{BatchRollback: r}
+	return rpc("KvBatchRollback", r, tikvpb.TikvClient.KvBatchRollback, &frameRequest{Cmd: cmd},
 		(*frameResponse).GetBatchRollback)
 }
 
 func kvTxnHeartBeat(r *kvrpcpb.TxnHeartBeatRequest) request {
-	return rpc("KvTxnHeartBeat", r, tikvpb.TikvClient.KvTxnHeartBeat,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_TxnHeartBeat{TxnHeartBeat: r}},
+	cmd := &tikvpb.BatchCommandsRequest_Request_TxnHeartBeat{TxnHeartBeat: r}
+	return rpc("KvTxnHeartBeat", r, tikvpb.TikvClient.KvTxnHeartBeat, &frameRequest{Cmd: cmd},
 		(*frameResponse).GetTxnHeartBeat)
 }
 
 func kvCheckTxnStatus(r *kvrpcpb.CheckTxnStatusRequest) request {
-	return rpc("KvCheckTxnStatus", r, tikvpb.TikvClient.KvCheckTxnStatus,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_CheckTxnStatus{CheckTxnStatus: r}},
+	cmd := &tikvpb.BatchCommandsRequest_Request_CheckTxnStatus{CheckTxnStatus: r}
+	return rpc("KvCheckTxnStatus", r, tikvpb.TikvClient.KvCheckTxnStatus, &frameRequest{Cmd: cmd},
 		(*frameResponse).GetCheckTxnStatus)
 }
 
 func kvCheckSecondaryLocks(r *kvrpcpb.CheckSecondaryLocksRequest) request {
-	return rpc("KvCheckSecondaryLocks", r, tikvpb.TikvClient.KvCheckSecondaryLocks,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_CheckSecondaryLocks{CheckSecondaryLocks: r}},
+	cmd := &tikvpb.BatchCommandsRequest_Request_CheckSecondaryLocks{CheckSecondaryLocks: r}
+	return rpc("KvCheckSecondaryLocks", r, tikvpb.TikvClient.KvCheckSecondaryLocks, &frameRequest{Cmd: cmd},
 		(*frameResponse).GetCheckSecondaryLocks)
 }
 
 func kvResolveLock(r *kvrpcpb.ResolveLockRequest) request {
-	return rpc("KvResolveLock", r, tikvpb.TikvClient.KvResolveLock,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_ResolveLock{ResolveLock: r}},
+	cmd := &tikvpb.BatchCommandsRequest_Request_ResolveLock{ResolveLock: r}
+	return rpc("KvResolveLock", r, tikvpb.TikvClient.KvResolveLock, &frameRequest{Cmd: cmd},
 		(*frameResponse).GetResolveLock)
 }
 
 func kvPessimisticLock(r *kvrpcpb.PessimisticLockRequest) request {
-	req := rpc("KvPessimisticLock", r, tikvpb.TikvClient.KvPessimisticLock,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_PessimisticLock{PessimisticLock: r}},
+	cmd := &tikvpb.BatchCommandsRequest_Request_PessimisticLock{PessimisticLock: r}
+	req := rpc("KvPessimisticLock", r, tikvpb.TikvClient.KvPessimisticLock, &frameRequest{Cmd: cmd},
 		(*frameResponse).GetPessimisticLock)
 	req.slow = true
 	return req
 }
 
 func kvPessimisticRollback(r *kvrpcpb.PessimisticRollbackRequest) request {
-	return rpc("KVPessimisticRollback", r, tikvpb.TikvClient.KVPessimisticRollback,
-		&frameRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_PessimisticRollback{PessimisticRollback: r}},
+	cmd := &tikvpb.BatchCommandsRequest_Request_PessimisticRollback{PessimisticRollback: r}
+	return rpc("KVPessimisticRollback", r, tikvpb.TikvClient.KVPessimisticRollback, &frameRequest{Cmd: cmd},
 		(*frameResponse).GetPessimisticRollback)
 }
 
 // mvccGetByKey is a unary call only.
 func mvccGetByKey(r *kvrpcpb.MvccGetByKeyRequest) request {
-	return rpc[kvrpcpb.MvccGetByKeyRequest, *kvrpcpb.MvccGetByKeyResponse](
-		"MvccGetByKey", r, tikvpb.TikvClient.MvccGetByKey, nil, nil)
+	return unaryRPC("MvccGetByKey", r, tikvpb.TikvClient.MvccGetByKey)
 }
 
 // keyErrors returns the key errors of a transactional response.

@@ -3,6 +3,7 @@
 package client
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -54,7 +55,7 @@ type Options struct {
 	FollowerReads bool
 
 	Seed        uint64            // seeds the backoff; 0: random
-	DialOptions []grpc.DialOption // additional ones, such as those for TLS from package security
+	DialOptions []grpc.DialOption // additional options, for example for TLS from package security
 }
 
 // Errors beyond the errors of the context. Test with errors.Is.
@@ -122,9 +123,14 @@ func New(opts Options) (*Client, error) {
 		opts.Seed = rand.Uint64()
 	}
 	c := &Client{
-		scheduler: pd, stores: newConnections(opts), seeds: rand.New(rand.NewPCG(opts.Seed, 1)),
-		addresses: map[uint64]string{}, moved: map[uint64]bool{}, unfinished: semaphore.NewWeighted(maxUnfinished),
-		followerReads: opts.FollowerReads, failedAt: map[uint64]time.Time{},
+		scheduler:     pd,
+		stores:        newConnections(opts),
+		followerReads: opts.FollowerReads,
+		unfinished:    semaphore.NewWeighted(maxUnfinished),
+		seeds:         rand.New(rand.NewPCG(opts.Seed, 1)),
+		addresses:     map[uint64]string{},
+		moved:         map[uint64]bool{},
+		failedAt:      map[uint64]time.Time{},
 	}
 	c.ctx, c.close = context.WithCancel(context.Background())
 	return c, nil
@@ -138,8 +144,11 @@ func (c *Client) Scheduler() *scheduler.Client { return c.scheduler }
 // release their locks, for at most closeTimeout: other clients would have to wait for them. A
 // second Close does nothing.
 func (c *Client) Close() error {
-	defer time.AfterFunc(closeTimeout, c.close).Stop()
-	_ = c.unfinished.Acquire(context.Background(), maxUnfinished) // they end when c.close cancels them
+	timeout := time.AfterFunc(closeTimeout, c.close)
+	defer timeout.Stop()
+
+	// Taking the whole semaphore waits for all unfinished transactions. The timeout cancels them.
+	_ = c.unfinished.Acquire(context.Background(), maxUnfinished)
 	defer c.unfinished.Release(maxUnfinished)
 	c.close()
 	return errors.Join(c.stores.close(), c.scheduler.Close())
@@ -174,8 +183,9 @@ type regionLocation = routing.Location
 // locate returns the region of a key, from the cache or the scheduler. It returns false if the
 // scheduler has none at present.
 func (c *Client) locate(ctx context.Context, key []byte) (regionLocation, bool, error) {
-	return c.locateWith(ctx, func() (regionLocation, bool) { return c.cache.Find(key) },
-		func(ctx context.Context) (scheduler.RegionInfo, bool, error) { return c.scheduler.Region(ctx, key) })
+	find := func() (regionLocation, bool) { return c.cache.Find(key) }
+	ask := func(ctx context.Context) (scheduler.RegionInfo, bool, error) { return c.scheduler.Region(ctx, key) }
+	return c.locateWith(ctx, find, ask)
 }
 
 // locateWith returns the cached region that find selects. If the region is missing or outdated, it
@@ -190,7 +200,7 @@ func (c *Client) locateWith(
 	if ok && !cached.Outdated {
 		return cached, true, nil
 	}
-	if ok {
+	if ok { // the outdated region will do if the scheduler is slow
 		limited, cancel := context.WithTimeout(ctx, refreshTimeout)
 		defer cancel()
 		ctx = limited
@@ -211,29 +221,24 @@ func (c *Client) locateWith(
 }
 
 // maxKey is greater than all keys that a store accepts.
-var maxKey = func() []byte {
-	key := make([]byte, 8<<10+1)
-	for i := range key {
-		key[i] = 0xff
-	}
-	return key
-}()
+var maxKey = bytes.Repeat([]byte{0xff}, 8<<10+1)
 
 // locateBefore returns the region of the keys right before end. An empty end is beyond the last
 // key.
 func (c *Client) locateBefore(ctx context.Context, end []byte) (regionLocation, bool, error) {
-	return c.locateWith(ctx, func() (regionLocation, bool) { return c.cache.FindBefore(end) },
-		func(ctx context.Context) (scheduler.RegionInfo, bool, error) {
-			key := end
-			if len(key) == 0 {
-				key = maxKey
-			}
-			info, known, err := c.scheduler.Region(ctx, key)
-			if err == nil && known && !routing.HoldsBefore(info.Region.Range, end) { // end is the start of that region
-				return c.scheduler.PrevRegion(ctx, key)
-			}
-			return info, known, err
-		})
+	find := func() (regionLocation, bool) { return c.cache.FindBefore(end) }
+	ask := func(ctx context.Context) (scheduler.RegionInfo, bool, error) {
+		key := end
+		if len(key) == 0 {
+			key = maxKey
+		}
+		info, known, err := c.scheduler.Region(ctx, key)
+		if err == nil && known && !routing.HoldsBefore(info.Region.Range, end) { // end is the start of that region
+			return c.scheduler.PrevRegion(ctx, key)
+		}
+		return info, known, err
+	}
+	return c.locateWith(ctx, find, ask)
 }
 
 // storeAddress returns the address of a store. It asks the scheduler if the address is unknown, or

@@ -113,9 +113,7 @@ func (cluster *testCluster) serve(t testingT, addr string, register func(*grpc.S
 
 func (cluster *testCluster) client(t testingT, opts client.Options) *client.Client {
 	t.Helper()
-	opts.Scheduler, opts.Seed = []string{"pd:1"}, 1
-	opts.DialOptions = append(opts.DialOptions, grpc.WithContextDialer(func(ctx context.Context, addr string) (net.Conn,
-		error) {
+	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		cluster.mu.Lock()
 		lis := cluster.listeners[addr]
 		cluster.mu.Unlock()
@@ -123,7 +121,10 @@ func (cluster *testCluster) client(t testingT, opts client.Options) *client.Clie
 			return nil, fmt.Errorf("connection to %s refused", addr)
 		}
 		return lis.DialContext(ctx)
-	}))
+	}
+	opts.Scheduler = []string{"pd:1"}
+	opts.Seed = 1
+	opts.DialOptions = append(opts.DialOptions, grpc.WithContextDialer(dial))
 	c, err := client.New(opts)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close() })
@@ -143,7 +144,8 @@ func (cluster *testCluster) split(key string, newID uint64) {
 		right.Range.Start = []byte(key)
 		left.Epoch.Version++
 		right.Epoch.Version++
-		right.ID, right.Peers = newID, nil
+		right.ID = newID
+		right.Peers = nil
 		for _, p := range r.Peers {
 			right.Peers = append(right.Peers, region.Peer{ID: newID*10 + p.StoreID, StoreID: p.StoreID})
 		}
@@ -277,7 +279,11 @@ func (f *fakeStore) check(call string, kv *kvrpcpb.Context, keys ...[]byte) (*er
 	return nil, nil
 }
 
-func (f *fakeStore) lock() func() { f.cluster.mu.Lock(); return f.cluster.mu.Unlock }
+// lock locks the cluster, and returns the function that unlocks it.
+func (f *fakeStore) lock() (unlock func()) {
+	f.cluster.mu.Lock()
+	return f.cluster.mu.Unlock
+}
 
 func (f *fakeStore) RawGet(_ context.Context, r *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
 	defer f.lock()()
@@ -312,8 +318,9 @@ func (f *fakeStore) RawDelete(_ context.Context, r *kvrpcpb.RawDeleteRequest) (*
 	return &kvrpcpb.RawDeleteResponse{}, nil
 }
 
-func (f *fakeStore) RawBatchGet(_ context.Context, r *kvrpcpb.RawBatchGetRequest) (*kvrpcpb.RawBatchGetResponse,
-	error) {
+func (f *fakeStore) RawBatchGet(
+	_ context.Context, r *kvrpcpb.RawBatchGetRequest,
+) (*kvrpcpb.RawBatchGetResponse, error) {
 	defer f.lock()()
 	if e, err := f.check("RawBatchGet", r.Context, r.Keys...); e != nil || err != nil {
 		return &kvrpcpb.RawBatchGetResponse{RegionError: e}, err
@@ -338,8 +345,9 @@ func (cluster *testCluster) tooLarge(pairs []*kvrpcpb.KvPair) *errorpb.Error {
 	return &errorpb.Error{Message: "too large", RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{EntrySize: 1 << 20}}
 }
 
-func (f *fakeStore) RawBatchPut(_ context.Context, r *kvrpcpb.RawBatchPutRequest) (*kvrpcpb.RawBatchPutResponse,
-	error) {
+func (f *fakeStore) RawBatchPut(
+	_ context.Context, r *kvrpcpb.RawBatchPutRequest,
+) (*kvrpcpb.RawBatchPutResponse, error) {
 	defer f.lock()()
 	var keys [][]byte
 	for _, p := range r.Pairs {
@@ -357,8 +365,9 @@ func (f *fakeStore) RawBatchPut(_ context.Context, r *kvrpcpb.RawBatchPutRequest
 	return &kvrpcpb.RawBatchPutResponse{}, nil
 }
 
-func (f *fakeStore) RawBatchDelete(_ context.Context,
-	r *kvrpcpb.RawBatchDeleteRequest) (*kvrpcpb.RawBatchDeleteResponse, error) {
+func (f *fakeStore) RawBatchDelete(
+	_ context.Context, r *kvrpcpb.RawBatchDeleteRequest,
+) (*kvrpcpb.RawBatchDeleteResponse, error) {
 	defer f.lock()()
 	if e, err := f.check("RawBatchDelete", r.Context, r.Keys...); e != nil || err != nil {
 		return &kvrpcpb.RawBatchDeleteResponse{RegionError: e}, err
@@ -421,8 +430,9 @@ func (f *fakeStore) RawScan(_ context.Context, r *kvrpcpb.RawScanRequest) (*kvrp
 	return res, nil
 }
 
-func (f *fakeStore) RawDeleteRange(_ context.Context,
-	r *kvrpcpb.RawDeleteRangeRequest) (*kvrpcpb.RawDeleteRangeResponse, error) {
+func (f *fakeStore) RawDeleteRange(
+	_ context.Context, r *kvrpcpb.RawDeleteRangeRequest,
+) (*kvrpcpb.RawDeleteRangeResponse, error) {
 	defer f.lock()()
 	found, e, err := f.inRange("RawDeleteRange", r.Context, region.Range{Start: r.StartKey, End: r.EndKey})
 	for _, k := range found {
@@ -431,8 +441,9 @@ func (f *fakeStore) RawDeleteRange(_ context.Context,
 	return &kvrpcpb.RawDeleteRangeResponse{RegionError: e}, err
 }
 
-func (f *fakeStore) RawChecksum(_ context.Context, r *kvrpcpb.RawChecksumRequest) (*kvrpcpb.RawChecksumResponse,
-	error) {
+func (f *fakeStore) RawChecksum(
+	_ context.Context, r *kvrpcpb.RawChecksumRequest,
+) (*kvrpcpb.RawChecksumResponse, error) {
 	defer f.lock()()
 	res := &kvrpcpb.RawChecksumResponse{}
 	for _, keys := range r.Ranges {
@@ -449,8 +460,9 @@ func (f *fakeStore) RawChecksum(_ context.Context, r *kvrpcpb.RawChecksumRequest
 	return res, nil
 }
 
-func (f *fakeStore) RawGetKeyTTL(_ context.Context, r *kvrpcpb.RawGetKeyTTLRequest) (*kvrpcpb.RawGetKeyTTLResponse,
-	error) {
+func (f *fakeStore) RawGetKeyTTL(
+	_ context.Context, r *kvrpcpb.RawGetKeyTTLRequest,
+) (*kvrpcpb.RawGetKeyTTLResponse, error) {
 	defer f.lock()()
 	if e, err := f.check("RawGetKeyTTL", r.Context, r.Key); e != nil || err != nil {
 		return &kvrpcpb.RawGetKeyTTLResponse{RegionError: e}, err
@@ -466,7 +478,11 @@ func (f *fakeStore) RawCompareAndSwap(_ context.Context, r *kvrpcpb.RawCASReques
 	}
 	old, ok := f.cluster.pairs[string(r.Key)]
 	res := &kvrpcpb.RawCASResponse{PreviousNotExist: !ok, PreviousValue: []byte(old)}
-	if r.PreviousNotExist && !ok || !r.PreviousNotExist && ok && old == string(r.PreviousValue) {
+	matches := ok && old == string(r.PreviousValue)
+	if r.PreviousNotExist {
+		matches = !ok
+	}
+	if matches {
 		res.Succeed = true
 		f.cluster.pairs[string(r.Key)] = string(r.Value)
 	}
@@ -520,15 +536,13 @@ func (f *fakeStore) dispatch(
 		return &answer{Cmd: &tikvpb.BatchCommandsResponse_Response_RawBatchPut{RawBatchPut: res}}, err
 	case *tikvpb.BatchCommandsRequest_Request_RawBatchDelete:
 		res, err := f.RawBatchDelete(ctx, cmd.RawBatchDelete)
-		return &tikvpb.BatchCommandsResponse_Response{
-			Cmd: &tikvpb.BatchCommandsResponse_Response_RawBatchDelete{RawBatchDelete: res}}, err
+		return &answer{Cmd: &tikvpb.BatchCommandsResponse_Response_RawBatchDelete{RawBatchDelete: res}}, err
 	case *tikvpb.BatchCommandsRequest_Request_RawScan:
 		res, err := f.RawScan(ctx, cmd.RawScan)
 		return &answer{Cmd: &tikvpb.BatchCommandsResponse_Response_RawScan{RawScan: res}}, err
 	case *tikvpb.BatchCommandsRequest_Request_RawDeleteRange:
 		res, err := f.RawDeleteRange(ctx, cmd.RawDeleteRange)
-		return &tikvpb.BatchCommandsResponse_Response{
-			Cmd: &tikvpb.BatchCommandsResponse_Response_RawDeleteRange{RawDeleteRange: res}}, err
+		return &answer{Cmd: &tikvpb.BatchCommandsResponse_Response_RawDeleteRange{RawDeleteRange: res}}, err
 	}
 	return nil, status.Errorf(codes.Unimplemented, "%T", req.Cmd)
 }

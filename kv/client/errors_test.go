@@ -42,9 +42,11 @@ var regionErrors = map[string]*errorpb.Error{
 	"an unknown kind":                   {Message: "something new"},
 }
 
+// failFunc is the type of testCluster.fail.
+type failFunc = func(store uint64, call string, kv *kvrpcpb.Context) (*errorpb.Error, error)
+
 // failTimes makes the first n requests fail.
-func failTimes(n int, regionErr *errorpb.Error, err error) func(uint64, string, *kvrpcpb.Context) (*errorpb.Error,
-	error) {
+func failTimes(n int, regionErr *errorpb.Error, err error) failFunc {
 	return func(uint64, string, *kvrpcpb.Context) (*errorpb.Error, error) {
 		if n == 0 {
 			return nil, nil
@@ -61,28 +63,26 @@ func TestTransientRegionErrorsAreRetried(t *testing.T) {
 				t.Parallel() // backoffs take most of the time
 				cluster := newTestCluster(t, "m")
 				c := cluster.client(t, client.Options{Batch: batch})
-				kv, ctx := c.Raw(), t.Context()
-				for what, call := range map[string]func() error{
-					"put": func() error { return kv.Put(ctx, []byte("a"), []byte("1")) },
-					"batch get": func() error {
-						_, err := kv.BatchGet(ctx,
-							[][]byte{[]byte("a"), []byte("z")})
-						return err
-					},
-					"scan back": func() error {
-						_, err := kv.Scan(ctx, client.ScanOptions{Reverse: true},
-							10)
-						return err
-					},
-					"compare&swap": func() error {
-						_, err := kv.CompareAndSwap(ctx,
-							client.Swap{Key: []byte("z")})
-						return err
-					},
-				} {
+				kv := c.Raw()
+				ctx := t.Context()
+				failTwice := func() {
 					cluster.set(func() { cluster.fail = failTimes(2, regionErr, nil) })
-					assert.NoError(t, call(), what)
 				}
+
+				failTwice()
+				assert.NoError(t, kv.Put(ctx, []byte("a"), []byte("1")), "put")
+
+				failTwice()
+				_, err := kv.BatchGet(ctx, [][]byte{[]byte("a"), []byte("z")})
+				assert.NoError(t, err, "batch get")
+
+				failTwice()
+				_, err = kv.Scan(ctx, client.ScanOptions{Reverse: true}, 10)
+				assert.NoError(t, err, "scan back")
+
+				failTwice()
+				_, err = kv.CompareAndSwap(ctx, client.Swap{Key: []byte("z")})
+				assert.NoError(t, err, "compare&swap")
 			})
 		}
 	}
@@ -96,7 +96,11 @@ func TestNotLeaderHintAvoidsTheScheduler(t *testing.T) {
 		require.NoError(t, c.Raw().Put(t.Context(), []byte("a"), nil))
 	}
 	put()
-	cluster.set(func() { cluster.lookups, cluster.calls = 0, map[string]int{}; cluster.leaders[1] = 3 })
+	cluster.set(func() {
+		cluster.lookups = 0
+		clear(cluster.calls)
+		cluster.leaders[1] = 3
+	})
 	put()
 	put()
 	assert.Zero(t, cluster.lookups)
@@ -134,7 +138,8 @@ func TestScanAcrossASplitReturnsEachPairOnce(t *testing.T) {
 		n := 0
 		for _, err := range c.Raw().All(t.Context(), client.ScanOptions{Reverse: reverse}) {
 			require.NoError(t, err)
-			if n++; n%1000 == 500 {
+			n++
+			if n%1000 == 500 { // split at some key, before or after the scan's position
 				cluster.split(fmt.Sprintf("%05d", n*7%3000), uint64(n))
 			}
 		}
@@ -189,10 +194,10 @@ func TestUnsentWriteIsRetriedOnAnotherStore(t *testing.T) {
 		})
 		assert.NoError(t, c.Raw().Put(t.Context(), []byte("a"), []byte("2")), "frames=%v, put", batch)
 		pairs := []client.Pair{{Key: []byte("b")}, {Key: []byte("c")}}
-		assert.NoError(t, cluster.client(t, client.Options{Batch: batch}).Raw().BatchPut(t.Context(), pairs),
-			"frames=%v, batch put", batch)
-		_, err := cluster.client(t, client.Options{Batch: batch}).Raw().CompareAndSwap(t.Context(),
-			client.Swap{Key: []byte("d")})
+		c = cluster.client(t, client.Options{Batch: batch}) // a new client tries the dead store again
+		assert.NoError(t, c.Raw().BatchPut(t.Context(), pairs), "frames=%v, batch put", batch)
+		c = cluster.client(t, client.Options{Batch: batch})
+		_, err := c.Raw().CompareAndSwap(t.Context(), client.Swap{Key: []byte("d")})
 		assert.NoError(t, err, "frames=%v, compare-and-swap", batch)
 	}
 }
@@ -310,10 +315,12 @@ func TestPermanentErrorsAreNotRetried(t *testing.T) {
 	for _, c := range []struct {
 		name  string
 		batch bool
-		fail  func(uint64, string, *kvrpcpb.Context) (*errorpb.Error, error)
+		fail  failFunc
 	}{
-		{"raft_entry_too_large", false, tooLarge}, {"raft_entry_too_large", true, tooLarge},
-		{"Unimplemented", false, unwritten}, {"Unimplemented", true, unwritten},
+		{"raft_entry_too_large", false, tooLarge},
+		{"raft_entry_too_large", true, tooLarge},
+		{"Unimplemented", false, unwritten},
+		{"Unimplemented", true, unwritten},
 		{"InvalidArgument", false, invalid}, // in a frame, a status ends the stream and not one request
 	} {
 		cluster := newTestCluster(t)

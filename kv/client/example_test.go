@@ -43,7 +43,8 @@ func ExampleTxn_LockAtCommit() {
 func ExampleTxn_GetCommitted() {
 	c, stop := connect("page", "draft")
 	defer stop()
-	ctx, page := context.Background(), []byte("page")
+	ctx := context.Background()
+	page := []byte("page")
 
 	var opened uint64
 	check(c.Run(ctx, func(txn *client.Txn) (err error) {
@@ -92,23 +93,24 @@ func ExampleTxn_Scan() {
 func ExampleClient_RunWith() {
 	c, stop := connect("visits", "0")
 	defer stop()
-	ctx, key := context.Background(), []byte("visits")
+	ctx := context.Background()
+	key := []byte("visits")
 
+	visit := func(txn *client.Txn) error {
+		value, _, err := txn.Get(ctx, key)
+		if err != nil {
+			return err
+		}
+		n, err := strconv.Atoi(string(value))
+		if err != nil {
+			return err
+		}
+		return txn.Set(key, []byte(strconv.Itoa(n+1)))
+	}
+	opts := client.RunOptions{Pessimistic: true, Attempts: 1}
 	var clients sync.WaitGroup
 	for range 5 {
-		clients.Go(func() {
-			check(c.RunWith(ctx, client.RunOptions{Pessimistic: true, Attempts: 1}, func(txn *client.Txn) error {
-				value, _, err := txn.Get(ctx, key)
-				if err != nil {
-					return err
-				}
-				n, err := strconv.Atoi(string(value))
-				if err != nil {
-					return err
-				}
-				return txn.Set(key, []byte(strconv.Itoa(n+1)))
-			}))
-		})
+		clients.Go(func() { check(c.RunWith(ctx, opts, visit)) })
 	}
 	clients.Wait()
 	check(c.Run(ctx, func(txn *client.Txn) error {

@@ -55,11 +55,18 @@ type group[T any] struct {
 	bytes int
 }
 
+// accepts reports whether the group has room for one more item, which is located at at.
+func (g *group[T]) accepts(at regionLocation, size, maxKeys int) bool {
+	sameEpoch := g.at.Region.Epoch == at.Region.Epoch
+	return sameEpoch && len(g.items) != maxKeys && g.bytes+size <= maxGroupBytes
+}
+
 // run executes a job in rounds: it groups the items, sends the groups concurrently, and repeats
 // that for the failed ones, whose regions may have changed. The keys of the items must be distinct,
 // since the order of the groups is undefined.
 func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
-	b, begun := c.newBackoff(), time.Now()
+	b := c.newBackoff()
+	begun := time.Now()
 	var last error
 	maxKeys := maxGroupKeys
 	for len(items) > 0 {
@@ -86,7 +93,8 @@ func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 		}
 		if round.progress {
 			// The elections that earlier items have met say nothing about the remaining items. A
-			// transaction that waits too long here holds up all who wait for its first locks.
+			// transaction that waits too long here delays all transactions that wait for its first
+			// locks.
 			b.reset()
 		}
 		if round.slowest.err == nil {
@@ -100,6 +108,7 @@ func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 	return nil
 }
 
+// timeoutOr returns timeoutError if the call must end, and otherwise err.
 func (c *Client) timeoutOr(ctx context.Context, what string, last, err error) error {
 	if c.ended(ctx) != nil {
 		return c.timeoutError(ctx, what, last)
@@ -139,9 +148,9 @@ func split[T any](
 			}
 			item = part
 		}
-		g, size := open[at.Region.ID], j.size(item)
-		if g == nil || g.at.Region.Epoch != at.Region.Epoch || len(g.items) == maxKeys ||
-			g.bytes+size > maxGroupBytes {
+		g := open[at.Region.ID]
+		size := j.size(item)
+		if g == nil || !g.accepts(at, size, maxKeys) {
 			if j.ordered && len(groups) > 0 {
 				return groups, nil, later, nil
 			}
@@ -168,12 +177,14 @@ type round[T any] struct {
 	tooLarge int
 }
 
+// noteRetry keeps o if its reason needs the longest backoff so far.
 func (r *round[T]) noteRetry(o outcome) {
 	if r.slowest.err == nil || o.reason >= r.slowest.reason {
 		r.slowest = o
 	}
 }
 
+// sendGroups sends each group once, concurrently.
 func sendGroups[T any](ctx context.Context, c *Client, begun time.Time, j job[T], groups []*group[T]) *round[T] {
 	var r round[T]
 	var g errgroup.Group
@@ -181,42 +192,44 @@ func sendGroups[T any](ctx context.Context, c *Client, begun time.Time, j job[T]
 	for _, part := range groups {
 		g.Go(func() error {
 			o := c.sendOnce(ctx, begun, part.at, j.build(part.items))
-			r.mu.Lock()
-			defer r.mu.Unlock()
-			if o.undetermined {
-				r.undetermined = fmt.Errorf("%w: %w", ErrUndetermined, o.err)
-			}
-			if o.err == nil {
-				o.err = j.done(part.items, o.res)
-				if errors.Is(o.err, ErrUndetermined) {
-					r.undetermined = o.err
-				}
-			}
-			if j.unanswered != nil && (o.undetermined || errors.Is(o.err, ErrUndetermined)) {
-				j.unanswered(part.items)
-			}
-			if o.diskFull && j.blocksOthers && time.Since(begun) >= diskFullPatience {
-				o.retry = false
-			}
-			switch {
-			case o.err == nil:
-				r.progress = true
-				return nil
-			case o.retry:
-				r.failed = append(r.failed, part.items...)
-				r.noteRetry(o)
-				return nil
-			case errors.Is(o.err, ErrTooLarge) && len(part.items) > 1:
-				r.failed = append(r.failed, part.items...)
-				r.tooLarge = max(r.tooLarge, len(part.items))
-				return nil
-			}
-			if r.permanent == nil {
-				r.permanent = o.err
-			}
+			r.record(&j, begun, part.items, o)
 			return nil
 		})
 	}
 	_ = g.Wait()
 	return &r
+}
+
+// record passes the outcome of one group's request to the job, and adds it to the round.
+func (r *round[T]) record(j *job[T], begun time.Time, items []T, o outcome) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if o.undetermined {
+		r.undetermined = fmt.Errorf("%w: %w", ErrUndetermined, o.err)
+	}
+	if o.err == nil {
+		o.err = j.done(items, o.res)
+		if errors.Is(o.err, ErrUndetermined) {
+			r.undetermined = o.err
+		}
+	}
+	if j.unanswered != nil && (o.undetermined || errors.Is(o.err, ErrUndetermined)) {
+		j.unanswered(items)
+	}
+	if o.diskFull && j.blocksOthers && time.Since(begun) >= diskFullPatience {
+		o.retry = false
+	}
+
+	switch {
+	case o.err == nil:
+		r.progress = true
+	case o.retry:
+		r.failed = append(r.failed, items...)
+		r.noteRetry(o)
+	case errors.Is(o.err, ErrTooLarge) && len(items) > 1:
+		r.failed = append(r.failed, items...)
+		r.tooLarge = max(r.tooLarge, len(items))
+	case r.permanent == nil:
+		r.permanent = o.err
+	}
 }

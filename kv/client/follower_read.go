@@ -25,10 +25,12 @@ var followerCalls = []string{"RawGet", "RawBatchGet", "RawScan", "RawGetKeyTTL",
 
 // readFromFollower returns the response of a follower; false if the request must go to the leader.
 func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build builder) (response, bool) {
-	var found bool
-	if at.Peer, found = c.chooseFollower(at); !found {
+	follower, found := c.chooseFollower(at)
+	if !found {
 		return nil, false
 	}
+	at.Peer = follower
+
 	limit := followerTimeout
 	if deadline, ok := ctx.Deadline(); ok {
 		limit = min(limit, time.Until(deadline)/2)
@@ -47,7 +49,7 @@ func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build 
 	if err == nil {
 		res, err = c.stores.send(attempt, addr, req)
 	}
-	if err != nil && ctx.Err() == nil {
+	if err != nil && ctx.Err() == nil { // the follower has failed; the caller has not given up
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		c.failedAt[at.Peer.StoreID] = time.Now()

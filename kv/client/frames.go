@@ -72,10 +72,11 @@ func newFrames(kv tikvpb.TikvClient) *frames {
 // send queues a request and waits for its response, until ctx ends.
 func (f *frames) send(ctx context.Context, req request) (response, error) {
 	p := &pending{ctx: ctx, req: req, result: make(chan result, 1)}
-	for queue := f.queue; ; {
+	queue := f.queue
+	for {
 		select {
 		case queue <- p:
-			queue = nil
+			queue = nil // a nil channel blocks, so the request is queued only once
 		case a := <-p.result:
 			return a.res, a.err
 		case <-ctx.Done():
@@ -100,7 +101,8 @@ func (f *frames) cancelRequest(p *pending, err error) error {
 
 // write is the writer: it owns the sending side of the stream.
 func (f *frames) write() {
-	for last := 0; ; { // the requests in the last frame
+	last := 0 // the number of requests in the last frame
+	for {
 		var frame tikvpb.BatchCommandsRequest
 		size := 0
 		select {
@@ -114,15 +116,9 @@ func (f *frames) write() {
 			// frame. With 100 clients on two cores, that gives 20 % more gets.
 			runtime.Gosched()
 		}
-		for more := true; more && len(frame.Requests) < maxFrameRequests && size < maxFrameBytes; {
-			select {
-			case p := <-f.queue:
-				size += f.add(&frame, p)
-			default:
-				more = false
-			}
-		}
-		if last = len(frame.Requests); last == 0 {
+		f.addQueued(&frame, size)
+		last = len(frame.Requests)
+		if last == 0 {
 			continue
 		}
 		s, err := f.currentStream()
@@ -132,6 +128,19 @@ func (f *frames) write() {
 		}
 		if s == nil {
 			f.failUnsent(frame.RequestIds, err)
+		}
+	}
+}
+
+// addQueued adds queued requests to a frame of size bytes, until the frame is full or the queue is
+// empty.
+func (f *frames) addQueued(frame *tikvpb.BatchCommandsRequest, size int) {
+	for len(frame.Requests) < maxFrameRequests && size < maxFrameBytes {
+		select {
+		case p := <-f.queue:
+			size += f.add(frame, p)
+		default:
+			return
 		}
 	}
 }
@@ -203,8 +212,8 @@ func (f *frames) deliver(id uint64, res *frameResponse) {
 	}
 	r, ok := p.req.unwrap(res)
 	if !ok {
-		p.result <- result{err: status.Errorf(codes.Unimplemented, "the store answered %s with %T", p.req.name,
-			res.GetCmd())}
+		err := status.Errorf(codes.Unimplemented, "the store answered %s with %T", p.req.name, res.GetCmd())
+		p.result <- result{err: err}
 		return
 	}
 	p.result <- result{res: r}

@@ -39,7 +39,8 @@ func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uin
 	scan := func(ctx context.Context, start []byte, maxTS uint64) ([]*txn.KeyIsLockedError, []byte, bool, error) {
 		return stores.scanLocks(ctx, ScanOptions{Start: start}, maxTS, maxScannedLocks)
 	}
-	if safePoint, err = percolator.SafePoint(ctx, stores, scan, min(upTo, held)); err != nil {
+	safePoint, err = percolator.SafePoint(ctx, stores, scan, min(upTo, held))
+	if err != nil {
 		return 0, err
 	}
 	return safePoint, c.scheduler.AdvanceSafePoint(ctx, safePoint)
@@ -50,15 +51,15 @@ func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uin
 func (s txnStores) scanLocks(
 	ctx context.Context, scan ScanOptions, upTo uint64, limit int,
 ) (locks []*txn.KeyIsLockedError, next []byte, more bool, err error) {
-	res, at, err := s.c.call(ctx, "scan locks", reads, s.findScan(scan),
-		func(_ regionLocation, kv *kvrpcpb.Context) request {
-			return kvScanLock(&kvrpcpb.ScanLockRequest{
-				Context:    kv,
-				StartKey:   scan.Start,
-				MaxVersion: upTo,
-				Limit:      uint32(limit),
-			})
+	build := func(_ regionLocation, kv *kvrpcpb.Context) request {
+		return kvScanLock(&kvrpcpb.ScanLockRequest{
+			Context:    kv,
+			StartKey:   scan.Start,
+			MaxVersion: upTo,
+			Limit:      uint32(limit),
 		})
+	}
+	res, at, err := s.c.call(ctx, "scan locks", reads, s.findScan(scan), build)
 	if err == nil {
 		err = toTxnError(upTo, keyErrors(res)...)
 	}

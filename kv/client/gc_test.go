@@ -29,7 +29,8 @@ func (f *fakePD) UpdateGCSafePoint(
 
 func TestSafePointStaysBelowLiveTransactionsAndEndsDeadOnes(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
-		others, l := cluster.connect(&link{}), &link{}
+		others := cluster.connect(&link{})
+		l := &link{}
 		dead := begin(t, cluster.connect(l))
 		dead.Mode = client.TwoPhase
 		require.NoError(t, set(dead, "a", "new", "x", "new"))
@@ -65,7 +66,9 @@ func TestSafePointStaysBelowLiveTransactionsAndEndsDeadOnes(t *testing.T) {
 
 func TestSafePointIsNeverInTheFuture(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
-		safePoint, err := cluster.connect(&link{}).CollectGarbage(t.Context(), cluster.timestamp(1)+1<<40)
+		c := cluster.connect(&link{})
+		future := cluster.timestamp(1) + 1<<40
+		safePoint, err := c.CollectGarbage(t.Context(), future)
 		require.NoError(t, err)
 		assert.Less(t, safePoint, cluster.timestamp(1))
 	})

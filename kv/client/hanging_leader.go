@@ -25,15 +25,24 @@ const probeInterval = 500 * time.Millisecond
 func (c *Client) sendToLeader(ctx context.Context, at regionLocation, addr string, req request) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, req.timeout(ctx))
 	defer cancel()
-	defer time.AfterFunc(probeInterval, func() {
-		for len(at.Region.Peers) > 1 && c.ended(ctx) == nil { // the attempts at one peer share their probes
-			replaced, _, _ := c.probes.Do(fmt.Sprint(at.Peer), func() (any, error) { return c.replaced(at), nil })
-			if replaced.(bool) {
-				cancel()
-			}
-		}
-	}).Stop()
+	watcher := time.AfterFunc(probeInterval, func() { c.cancelIfReplaced(ctx, cancel, at) })
+	defer watcher.Stop()
 	return c.stores.send(ctx, addr, req)
+}
+
+// cancelIfReplaced probes the region until ctx ends. It calls cancel if at.Peer has been replaced.
+func (c *Client) cancelIfReplaced(ctx context.Context, cancel context.CancelFunc, at regionLocation) {
+	if len(at.Region.Peers) <= 1 {
+		return
+	}
+	check := func() (any, error) { return c.replaced(at), nil }
+	for c.ended(ctx) == nil {
+		// All attempts at one peer share their probes.
+		replaced, _, _ := c.probes.Do(fmt.Sprint(at.Peer), check)
+		if replaced.(bool) {
+			cancel()
+		}
+	}
 }
 
 // replaced reports whether a peer doesn't respond and another one leads. Then it has corrected the
@@ -66,8 +75,8 @@ func (c *Client) probe(at regionLocation) (*errorpb.Error, error) {
 	if err != nil {
 		return nil, err
 	}
-	res, err := c.stores.send(ctx,
-		addr, rawScan(&kvrpcpb.RawScanRequest{Context: c.requestContext(at), StartKey: at.Region.Range.Start}))
+	emptyScan := &kvrpcpb.RawScanRequest{Context: c.requestContext(at), StartKey: at.Region.Range.Start}
+	res, err := c.stores.send(ctx, addr, rawScan(emptyScan))
 	if err != nil {
 		return nil, err
 	}

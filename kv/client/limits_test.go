@@ -99,9 +99,15 @@ func TestGarbageCollectionScansLargeLocksInParts(t *testing.T) {
 		for i := range 6 { // each is the primary of a live transaction
 			key := fmt.Append(nil, i)
 			var batch engine.Batch
-			mvcc.PutLock(&batch, mvcc.NewKey(key),
-				mvcc.Lock{Kind: mvcc.KindDelete, Primary: key, StartTS: start + 6 - uint64(i),
-					TTL: 1 << 30, AsyncCommit: true, Secondaries: [][]byte{make([]byte, txn.MaxValueSize)}})
+			lock := mvcc.Lock{
+				Kind:        mvcc.KindDelete,
+				Primary:     key,
+				StartTS:     start + 6 - uint64(i),
+				TTL:         1 << 30,
+				AsyncCommit: true,
+				Secondaries: [][]byte{make([]byte, txn.MaxValueSize)},
+			}
+			mvcc.PutLock(&batch, mvcc.NewKey(key), lock)
 			require.NoError(t, cluster.engine.Write(&batch, engine.Buffered))
 		}
 		safePoint, err := cluster.connect(&link{}).CollectGarbage(t.Context(), cluster.timestamp(10))

@@ -1,5 +1,5 @@
-// Calls on many regions run in parallel, within a limit. In virtual time each request takes a
-// second.
+// Calls on many regions run in parallel, within a limit. In virtual time each request takes one
+// roundTrip.
 
 package client
 
@@ -70,7 +70,10 @@ func TestCallsOnManyRegionsRunInParallel(t *testing.T) {
 			assert.Equal(t, uint64(regions), sum.Pairs)
 			return err
 		}, 3},
-		"batch get":    {func(ctx context.Context, kv Raw) error { _, err := kv.BatchGet(ctx, keys); return err }, 3},
+		"batch get": {func(ctx context.Context, kv Raw) error {
+			_, err := kv.BatchGet(ctx, keys)
+			return err
+		}, 3},
 		"batch put":    {func(ctx context.Context, kv Raw) error { return kv.BatchPut(ctx, pairs) }, 3},
 		"batch delete": {func(ctx context.Context, kv Raw) error { return kv.BatchDelete(ctx, keys) }, 3},
 		"delete range": {func(ctx context.Context, kv Raw) error { return kv.DeleteRange(ctx, region.Range{}) }, 3},

@@ -16,8 +16,11 @@ func (r Raw) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 	defer cancel()
 	what := fmt.Sprintf("get %d keys", len(keys))
 	found := map[string][]byte{}
-	err := run(ctx, r.c, job[[]byte]{
-		what: what, effect: reads, key: self, size: length,
+	get := job[[]byte]{
+		what:   what,
+		effect: reads,
+		key:    self,
+		size:   length,
 		build: func(keys [][]byte) builder {
 			return func(_ regionLocation, kv *kvrpcpb.Context) request {
 				return rawBatchGet(&kvrpcpb.RawBatchGetRequest{Context: kv, Keys: keys, Cf: r.cf})
@@ -32,8 +35,8 @@ func (r Raw) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 			}
 			return nil
 		},
-	}, distinct(keys, self))
-	if err != nil {
+	}
+	if err := run(ctx, r.c, get, distinct(keys, self)); err != nil {
 		return nil, err
 	}
 	values := make([][]byte, len(keys))
@@ -54,13 +57,17 @@ func (r Raw) BatchPut(ctx context.Context, pairs []Pair) error {
 			return fmt.Errorf("%s: key %s: %w", what, quoteKey(p.Key), err)
 		}
 	}
-	return run(ctx, r.c, job[Pair]{
-		what: what, effect: writes, key: keyOf, size: func(p Pair) int { return len(p.Key) + len(p.Value) },
+	put := job[Pair]{
+		what:   what,
+		effect: writes,
+		key:    keyOf,
+		size:   func(p Pair) int { return len(p.Key) + len(p.Value) },
 		build: func(pairs []Pair) builder {
 			return func(_ regionLocation, kv *kvrpcpb.Context) request { return rawBatchPut(batchPut(kv, r.cf, pairs)) }
 		},
 		done: func(_ []Pair, res response) error { return textError(res.(*kvrpcpb.RawBatchPutResponse).GetError()) },
-	}, distinct(pairs, keyOf))
+	}
+	return run(ctx, r.c, put, distinct(pairs, keyOf))
 }
 
 func batchPut(kv *kvrpcpb.Context, cf string, pairs []Pair) *kvrpcpb.RawBatchPutRequest {
@@ -82,8 +89,11 @@ func batchPut(kv *kvrpcpb.Context, cf string, pairs []Pair) *kvrpcpb.RawBatchPut
 func (r Raw) BatchDelete(ctx context.Context, keys [][]byte) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
-	return run(ctx, r.c, job[[]byte]{
-		what: fmt.Sprintf("delete %d keys", len(keys)), effect: writes, key: self, size: length,
+	remove := job[[]byte]{
+		what:   fmt.Sprintf("delete %d keys", len(keys)),
+		effect: writes,
+		key:    self,
+		size:   length,
 		build: func(keys [][]byte) builder {
 			return func(_ regionLocation, kv *kvrpcpb.Context) request {
 				return rawBatchDelete(&kvrpcpb.RawBatchDeleteRequest{Context: kv, Keys: keys, Cf: r.cf})
@@ -92,8 +102,11 @@ func (r Raw) BatchDelete(ctx context.Context, keys [][]byte) error {
 		done: func(_ [][]byte, res response) error {
 			return textError(res.(*kvrpcpb.RawBatchDeleteResponse).GetError())
 		},
-	}, distinct(keys, self))
+	}
+	return run(ctx, r.c, remove, distinct(keys, self))
 }
+
+// These functions serve as job.key and job.size.
 
 func self(key []byte) []byte { return key }
 func length(key []byte) int  { return len(key) }

@@ -50,7 +50,8 @@ func firstPairs(scan iter.Seq2[Pair, error], limit int) (pairs []Pair, _ error) 
 		if err != nil {
 			return nil, err
 		}
-		if pairs = append(pairs, pair); len(pairs) == limit {
+		pairs = append(pairs, pair)
+		if len(pairs) == limit {
 			break
 		}
 	}
@@ -68,8 +69,10 @@ func (r Raw) All(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, error] {
 func (c *Client) all(ctx context.Context, r pageReader, opts ScanOptions, limit int) iter.Seq2[Pair, error] {
 	return func(yield func(Pair, error) bool) {
 		ctx, cancel := context.WithCancel(ctx)
-		defer cancel() // pages that are read ahead
-		for s, left := newScanner(c, r, opts), limit; left > 0 && s.more(); {
+		defer cancel() // ends the requests for pages that are read ahead
+		s := newScanner(c, r, opts)
+		left := limit
+		for left > 0 && s.more() {
 			page, err := s.next(ctx, left)
 			if err != nil {
 				yield(Pair{}, err)
@@ -103,11 +106,13 @@ func (r Raw) find(opts ScanOptions) locateFunc {
 func (r Raw) page(
 	ctx context.Context, opts ScanOptions, limit int,
 ) (pairs []Pair, next []byte, more bool, err error) {
-	for limit = min(limit, maxRawScanLimit); ; limit /= 2 {
+	limit = min(limit, maxRawScanLimit)
+	for {
 		pairs, next, more, err = r.pageOf(ctx, opts, limit)
 		if limit <= 1 || !errors.Is(err, ErrTooLarge) {
 			return pairs, next, more, err
 		}
+		limit /= 2
 	}
 }
 
@@ -188,12 +193,14 @@ func (r Raw) DeleteRange(ctx context.Context, keys region.Range) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
 	what := fmt.Sprintf("delete the range %v", keys)
-	return r.eachRegion(ctx, what, writes, keys, func(part region.Range, kv *kvrpcpb.Context) request {
-		return rawDeleteRange(&kvrpcpb.RawDeleteRangeRequest{Context: kv, StartKey: part.Start, EndKey: part.End,
-			Cf: r.cf})
-	}, func(res response) error {
+	build := func(part region.Range, kv *kvrpcpb.Context) request {
+		req := &kvrpcpb.RawDeleteRangeRequest{Context: kv, StartKey: part.Start, EndKey: part.End, Cf: r.cf}
+		return rawDeleteRange(req)
+	}
+	done := func(res response) error {
 		return textError(res.(*kvrpcpb.RawDeleteRangeResponse).GetError())
-	})
+	}
+	return r.eachRegion(ctx, what, writes, keys, build, done)
 }
 
 // Checksum is the checksum of a range. It doesn't depend on the order of the pairs or on region
@@ -211,18 +218,18 @@ func (r Raw) Checksum(ctx context.Context, keys region.Range) (Checksum, error) 
 	defer cancel()
 	what := fmt.Sprintf("checksum the range %v", keys)
 	var sum Checksum
-	err := r.eachRegion(ctx, what, reads, keys, func(part region.Range, kv *kvrpcpb.Context) request {
-		return rawChecksum(&kvrpcpb.RawChecksumRequest{
-			Context: kv, Ranges: []*kvrpcpb.KeyRange{{StartKey: part.Start, EndKey: part.End}},
-		})
-	}, func(res response) error {
+	build := func(part region.Range, kv *kvrpcpb.Context) request {
+		ranges := []*kvrpcpb.KeyRange{{StartKey: part.Start, EndKey: part.End}}
+		return rawChecksum(&kvrpcpb.RawChecksumRequest{Context: kv, Ranges: ranges})
+	}
+	add := func(res response) error {
 		got := res.(*kvrpcpb.RawChecksumResponse)
 		sum.XOR ^= got.GetChecksum()
 		sum.Pairs += got.GetTotalKvs()
 		sum.Bytes += got.GetTotalBytes()
 		return textError(got.GetError())
-	})
-	if err != nil {
+	}
+	if err := r.eachRegion(ctx, what, reads, keys, build, add); err != nil {
 		return Checksum{}, err
 	}
 	return sum, nil
@@ -234,14 +241,18 @@ func (r Raw) eachRegion(
 	ctx context.Context, what string, e effect, keys region.Range,
 	build func(part region.Range, kv *kvrpcpb.Context) request, done func(response) error,
 ) error {
-	return run(ctx, r.c, job[region.Range]{
-		what: what, effect: e, key: func(part region.Range) []byte { return part.Start }, clip: clip,
-		size: func(region.Range) int { return maxGroupBytes }, // each part is a request of its own
+	j := job[region.Range]{
+		what:   what,
+		effect: e,
+		key:    func(part region.Range) []byte { return part.Start },
+		clip:   clip,
+		size:   func(region.Range) int { return maxGroupBytes }, // each part is a request of its own
 		build: func(parts []region.Range) builder {
 			return func(_ regionLocation, kv *kvrpcpb.Context) request { return build(parts[0], kv) }
 		},
 		done: func(_ []region.Range, res response) error { return done(res) },
-	}, []region.Range{keys})
+	}
+	return run(ctx, r.c, j, []region.Range{keys})
 }
 
 // clip returns the part of a range in the region that contains its start, and the rest, if there is
@@ -249,5 +260,7 @@ func (r Raw) eachRegion(
 func clip(keys, r region.Range) (part, rest region.Range, more bool) {
 	upwards := ScanOptions{End: keys.End}
 	next, more := upwards.nextRegion(r)
-	return region.Range{Start: keys.Start, End: upwards.clip(r)}, region.Range{Start: next, End: keys.End}, more
+	part = region.Range{Start: keys.Start, End: upwards.clip(r)}
+	rest = region.Range{Start: next, End: keys.End}
+	return part, rest, more
 }

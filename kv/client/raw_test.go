@@ -33,19 +33,18 @@ func eachWay(t *testing.T, test func(t *testing.T, cluster *testCluster, c *clie
 
 func TestGetReturnsWhatWasPut(t *testing.T) {
 	eachWay(t, func(t *testing.T, cluster *testCluster, c *client.Client) {
-		kv, ctx := c.Raw(), t.Context()
+		kv := c.Raw()
+		ctx := t.Context()
 		_, found, err := kv.Get(ctx, []byte("c"))
 		assert.False(t, found)
 		assert.NoError(t, err)
 		for key, value := range map[string]string{"a": "1", "c": "3", "empty": ""} {
 			require.NoError(t, kv.Put(ctx, []byte(key), []byte(value)))
 			got, found, err := kv.Get(ctx, []byte(key))
-			if assert.NoError(t, err, "get %q", key) {
-				if assert.True(t, found, "get %q", key) {
-					assert.NotNil(t, got, "get %q", key)
-					assert.Equal(t, value, string(got), "get %q", key)
-				}
-			}
+			require.NoError(t, err, "get %q", key)
+			require.True(t, found, "get %q", key)
+			assert.NotNil(t, got, "get %q", key)
+			assert.Equal(t, value, string(got), "get %q", key)
 		}
 		require.NoError(t, kv.Delete(ctx, []byte("a")))
 		_, found, err = kv.Get(ctx, []byte("a"))
@@ -56,33 +55,31 @@ func TestGetReturnsWhatWasPut(t *testing.T) {
 
 func TestBatchesAreSplitByRegion(t *testing.T) {
 	eachWay(t, func(t *testing.T, cluster *testCluster, c *client.Client) {
-		kv, ctx := c.Raw(), t.Context()
+		kv := c.Raw()
+		ctx := t.Context()
 		var pairs []client.Pair
 		for i := range 1500 { // more than one request per region
 			pairs = append(pairs, client.Pair{Key: fmt.Appendf(nil, "%c%04d", 'a'+i%5, i), Value: fmt.Append(nil, i)})
 		}
-		pairs = append(pairs, client.Pair{Key: []byte("a0000"), Value: []byte("last")}, client.Pair{Key: []byte("e"),
-			Value: nil})
+		pairs = append(pairs, client.Pair{Key: []byte("a0000"), Value: []byte("last")})
+		pairs = append(pairs, client.Pair{Key: []byte("e"), Value: nil})
 		require.NoError(t, kv.BatchPut(ctx, pairs))
-		got, err := kv.BatchGet(ctx, [][]byte{[]byte("e1499"), []byte("a0000"), []byte("nothing"), []byte("e"),
-			[]byte("a0000")})
-		if assert.NoError(t, err) {
-			if assert.Equal(t, "1499", string(got[0])) {
-				if assert.Equal(t, "last", string(got[1])) {
-					assert.Nil(t, got[2])
-					if assert.NotNil(t, got[3]) {
-						assert.Empty(t, got[3])
-						assert.Equal(t, "last", string(got[4]))
-					}
-				}
-			}
-		}
+
+		keys := [][]byte{[]byte("e1499"), []byte("a0000"), []byte("nothing"), []byte("e"), []byte("a0000")}
+		got, err := kv.BatchGet(ctx, keys)
+		require.NoError(t, err)
+		assert.Equal(t, "1499", string(got[0]))
+		assert.Equal(t, "last", string(got[1]))
+		assert.Nil(t, got[2], "a key without a value")
+		assert.Equal(t, []byte{}, got[3], "an empty value")
+		assert.Equal(t, "last", string(got[4]))
 		require.NoError(t, kv.BatchDelete(ctx, [][]byte{[]byte("a0000"), []byte("e1499"), []byte("nothing")}))
 		assert.Len(t, cluster.pairs, 1499)
 		assert.NoError(t, kv.BatchPut(ctx, nil))
 	})
 }
 
+// fill stores a pair for each letter of keys. The value is the letter in upper case.
 func fill(cluster *testCluster, keys string) {
 	cluster.set(func() {
 		for _, k := range keys {
@@ -100,15 +97,26 @@ func TestScanCrossesRegionsInBothDirections(t *testing.T) {
 			limit      int
 			want       string
 		}{
-			{"", "", false, 100, "abcdefg"}, {"", "", true, 100, "gfedcba"},
-			{"", "", false, 3, "abc"}, {"", "", true, 3, "gfe"}, {"", "", false, 0, ""}, {"", "", true, 0, ""},
-			{"b", "e", false, 100, "bcd"}, {"e", "b", true, 100, "dcb"},
-			{"b", "d", false, 100, "bc"}, {"d", "b", true, 100, "cb"}, // bounds of a region
-			{"aa", "bb", false, 100, "b"}, {"bb", "aa", true, 100, "b"},
-			{"c", "", false, 2, "cd"}, {"c", "", true, 2, "ba"},
-			{"x", "", false, 100, ""}, {"x", "", true, 100, "gfedcba"}, {"a", "", true, 100, ""}, {"b", "", true, 100,
-				"a"},
-			{"c", "c", false, 100, ""}, {"c", "c", true, 100, ""},
+			{limit: 100, want: "abcdefg"},
+			{reverse: true, limit: 100, want: "gfedcba"},
+			{limit: 3, want: "abc"},
+			{reverse: true, limit: 3, want: "gfe"},
+			{limit: 0, want: ""},
+			{reverse: true, limit: 0, want: ""},
+			{start: "b", end: "e", limit: 100, want: "bcd"},
+			{start: "e", end: "b", reverse: true, limit: 100, want: "dcb"},
+			{start: "b", end: "d", limit: 100, want: "bc"}, // the bounds of a region
+			{start: "d", end: "b", reverse: true, limit: 100, want: "cb"},
+			{start: "aa", end: "bb", limit: 100, want: "b"},
+			{start: "bb", end: "aa", reverse: true, limit: 100, want: "b"},
+			{start: "c", limit: 2, want: "cd"},
+			{start: "c", reverse: true, limit: 2, want: "ba"},
+			{start: "x", limit: 100, want: ""},
+			{start: "x", reverse: true, limit: 100, want: "gfedcba"},
+			{start: "a", reverse: true, limit: 100, want: ""},
+			{start: "b", reverse: true, limit: 100, want: "a"},
+			{start: "c", end: "c", limit: 100, want: ""},
+			{start: "c", end: "c", reverse: true, limit: 100, want: ""},
 		} {
 			opts := client.ScanOptions{Start: []byte(q.start), End: []byte(q.end), Reverse: q.reverse}
 			for _, keyOnly := range []bool{false, true} {
@@ -118,7 +126,9 @@ func TestScanCrossesRegionsInBothDirections(t *testing.T) {
 				for _, p := range pairs {
 					got += string(p.Key)
 					assert.Equal(t, p.Value == nil, keyOnly, "%+v", q)
-					assert.False(t, !keyOnly && string(p.Value) != strings.ToUpper(string(p.Key)), "%+v", q)
+					if !keyOnly {
+						assert.Equal(t, strings.ToUpper(string(p.Key)), string(p.Value), "%+v", q)
+					}
 				}
 				if assert.NoError(t, err) {
 					assert.Equal(t, q.want, got)
@@ -142,9 +152,11 @@ func TestScanSpansPages(t *testing.T) {
 			for p, err := range c.Raw().All(t.Context(), client.ScanOptions{Reverse: reverse}) {
 				require.NoError(t, err)
 				if n > 0 {
-					require.NotEqual(t, reverse, string(p.Key) > last)
+					ascends := string(p.Key) > last
+					require.Equal(t, !reverse, ascends)
 				}
-				n, last = n+1, string(p.Key)
+				n++
+				last = string(p.Key)
 			}
 			assert.Equal(t, 2500, n, "reverse=%v", reverse)
 			pairs, err := c.Raw().Scan(t.Context(), client.ScanOptions{Reverse: reverse}, 2049)
@@ -170,8 +182,8 @@ func TestReadsOfLargePairsUseSmallerPages(t *testing.T) {
 		values, err := c.Raw().BatchGet(t.Context(), keys)
 		require.NoError(t, err)
 		require.Len(t, values, 8)
-		for i, action := range values {
-			assert.NotNil(t, action, "no value for %s", keys[i])
+		for i, value := range values {
+			assert.NotNil(t, value, "no value for %s", keys[i])
 		}
 		cluster.set(func() { cluster.maxPairs = -1 }) // no pair at all
 		_, err = c.Raw().Scan(t.Context(), client.ScanOptions{}, 100)
@@ -184,7 +196,8 @@ func TestReadsOfLargePairsUseSmallerPages(t *testing.T) {
 func TestDeleteRangeAndChecksumCrossRegions(t *testing.T) {
 	eachWay(t, func(t *testing.T, cluster *testCluster, c *client.Client) {
 		fill(cluster, "abcdefg")
-		kv, ctx := c.Raw(), t.Context()
+		kv := c.Raw()
+		ctx := t.Context()
 		sum, err := kv.Checksum(ctx, region.Range{})
 		if assert.NoError(t, err) {
 			assert.Equal(t, uint64(7), sum.Pairs)
@@ -204,7 +217,8 @@ func TestDeleteRangeAndChecksumCrossRegions(t *testing.T) {
 
 func TestCompareAndSwapAndTTL(t *testing.T) {
 	eachWay(t, func(t *testing.T, cluster *testCluster, c *client.Client) {
-		kv, ctx := c.Raw(), t.Context()
+		kv := c.Raw()
+		ctx := t.Context()
 		got, err := kv.CompareAndSwap(ctx, client.Swap{Key: []byte("c"), ExpectAbsent: true, Value: []byte("1")})
 		if assert.NoError(t, err) {
 			assert.True(t, got.Succeed, "%+v, %v", got, err)
@@ -218,11 +232,9 @@ func TestCompareAndSwapAndTTL(t *testing.T) {
 			assert.Equal(t, "1", string(got.Previous))
 		}
 		ttl, found, err := kv.TTL(ctx, []byte("c"))
-		if assert.NoError(t, err) {
-			if assert.True(t, found) {
-				assert.Equal(t, 7*time.Second, ttl)
-			}
-		}
+		require.NoError(t, err)
+		assert.True(t, found)
+		assert.Equal(t, 7*time.Second, ttl)
 		_, found, err = kv.TTL(ctx, []byte("none"))
 		if assert.NoError(t, err) {
 			assert.False(t, found)

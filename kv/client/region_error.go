@@ -57,9 +57,8 @@ func classify(e *errorpb.Error) errorAction {
 	case e.GetStoreNotMatch() != nil:
 		return errorAction{cause: errRegionMoved, invalidateStore: true, reason: staleRegion}
 	case e.GetServerIsBusy() != nil:
-		hint := time.Duration(min(e.GetServerIsBusy().GetBackoffMs(),
-			uint64(maxBackoffHint/time.Millisecond))) * time.Millisecond
-		return errorAction{reason: busy, backoffHint: hint}
+		millis := min(e.GetServerIsBusy().GetBackoffMs(), uint64(maxBackoffHint.Milliseconds()))
+		return errorAction{reason: busy, backoffHint: time.Duration(millis) * time.Millisecond}
 	case e.GetRaftEntryTooLarge() != nil:
 		return errorAction{permanent: true, tooLarge: e.GetRaftEntryTooLarge().GetEntrySize() > 0}
 	case e.GetDiskFull() != nil:

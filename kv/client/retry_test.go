@@ -55,19 +55,38 @@ func TestEveryRegionErrorIsClassified(t *testing.T) {
 		err  *errorpb.Error
 		want errorAction
 	}{
-		{&errorpb.Error{NotLeader: &errorpb.NotLeader{}},
-			errorAction{cause: &region.NotLeaderError{}, reason: noLeader}},
-		{&errorpb.Error{EpochNotMatch: hint}, errorAction{cause: &region.EpochNotMatchError{}, reason: staleRegion}},
-		{&errorpb.Error{RegionNotFound: &errorpb.RegionNotFound{}},
-			errorAction{cause: errRegionMoved, reason: staleRegion}},
-		{&errorpb.Error{StoreNotMatch: &errorpb.StoreNotMatch{}},
-			errorAction{cause: errRegionMoved, invalidateStore: true,
-				reason: staleRegion}},
-		{&errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{BackoffMs: 1 << 60}}, errorAction{reason: busy,
-			backoffHint: maxBackoffHint}},
-		{&errorpb.Error{RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{}}, errorAction{permanent: true}},
-		{&errorpb.Error{StaleCommand: &errorpb.StaleCommand{}}, errorAction{reason: noLeader}},
-		{&errorpb.Error{Message: "new"}, errorAction{cause: errRegionMoved, reason: staleRegion}},
+		{
+			err:  &errorpb.Error{NotLeader: &errorpb.NotLeader{}},
+			want: errorAction{cause: &region.NotLeaderError{}, reason: noLeader},
+		},
+		{
+			err:  &errorpb.Error{EpochNotMatch: hint},
+			want: errorAction{cause: &region.EpochNotMatchError{}, reason: staleRegion},
+		},
+		{
+			err:  &errorpb.Error{RegionNotFound: &errorpb.RegionNotFound{}},
+			want: errorAction{cause: errRegionMoved, reason: staleRegion},
+		},
+		{
+			err:  &errorpb.Error{StoreNotMatch: &errorpb.StoreNotMatch{}},
+			want: errorAction{cause: errRegionMoved, invalidateStore: true, reason: staleRegion},
+		},
+		{
+			err:  &errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{BackoffMs: 1 << 60}},
+			want: errorAction{reason: busy, backoffHint: maxBackoffHint},
+		},
+		{
+			err:  &errorpb.Error{RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{}},
+			want: errorAction{permanent: true},
+		},
+		{
+			err:  &errorpb.Error{StaleCommand: &errorpb.StaleCommand{}},
+			want: errorAction{reason: noLeader},
+		},
+		{
+			err:  &errorpb.Error{Message: "new"},
+			want: errorAction{cause: errRegionMoved, reason: staleRegion},
+		},
 	} {
 		assert.Equal(t, c.want, classify(c.err), "%v", c.err)
 	}

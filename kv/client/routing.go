@@ -13,6 +13,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"tinykv/kv/region/regionpb"
+	"tinykv/proto/errorpb"
 	"tinykv/proto/kvrpcpb"
 	scheduler "tinykv/scheduler/client"
 )
@@ -21,7 +22,7 @@ import (
 type effect uint8
 
 const (
-	reads effect = iota // it may
+	reads effect = iota // reads may be sent twice
 	// writes must not be sent again after a lost response: the first copy may still take effect,
 	// and the second one could overwrite what other clients wrote in between.
 	writes
@@ -84,24 +85,33 @@ func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocatio
 		}
 	}
 	if e := res.GetRegionError(); e != nil {
-		action := classify(e)
-		c.updateCache(at, action)
-		err := fmt.Errorf("store %d at %s: %s", at.Peer.StoreID, addr, errorText(e))
-		if action.tooLarge {
-			return outcome{err: fmt.Errorf("%w: %w", ErrTooLarge, err)}
-		}
-		if action.permanent {
-			return outcome{err: fmt.Errorf("%w: %w", ErrRefused, err)}
-		}
-		return outcome{
-			err: err, retry: true, diskFull: action.diskFull,
-			reason: action.reason, backoffHint: action.backoffHint, noBackoff: action.noBackoff,
-		}
+		return c.regionFailed(at, addr, e)
 	}
 	c.mu.Lock()
 	c.cache.Correct(at, nil)
 	c.mu.Unlock()
 	return outcome{res: res}
+}
+
+// regionFailed corrects the cache from a region error, and returns the outcome of the attempt.
+func (c *Client) regionFailed(at regionLocation, addr string, e *errorpb.Error) outcome {
+	action := classify(e)
+	c.updateCache(at, action)
+	err := fmt.Errorf("store %d at %s: %s", at.Peer.StoreID, addr, errorText(e))
+	if action.tooLarge {
+		return outcome{err: fmt.Errorf("%w: %w", ErrTooLarge, err)}
+	}
+	if action.permanent {
+		return outcome{err: fmt.Errorf("%w: %w", ErrRefused, err)}
+	}
+	return outcome{
+		err:         err,
+		retry:       true,
+		diskFull:    action.diskFull,
+		reason:      action.reason,
+		backoffHint: action.backoffHint,
+		noBackoff:   action.noBackoff,
+	}
 }
 
 func (c *Client) requestContext(at regionLocation) *kvrpcpb.Context {
@@ -153,24 +163,30 @@ type locateFunc func(ctx context.Context) (regionLocation, bool, error)
 func (c *Client) call(
 	ctx context.Context, what string, effect effect, find locateFunc, build builder,
 ) (response, regionLocation, error) {
-	b, begun := c.newBackoff(), time.Now()
+	b := c.newBackoff()
+	begun := time.Now()
 	var last error
 	for {
 		at, o := c.locateAndSend(ctx, begun, find, build)
 		if o.err == nil {
 			return o.res, at, nil
 		}
-		if o.err != ctx.Err() && (last == nil || !errors.Is(o.err, ctx.Err())) {
-			// an earlier error explains more than a timeout
+		// An earlier error explains more than a timeout.
+		onlyTimeout := o.err == ctx.Err()
+		hidesEarlier := last != nil && errors.Is(o.err, ctx.Err())
+		if !onlyTimeout && !hidesEarlier {
 			last = o.err
 		}
 		switch {
 		case o.undetermined && effect == writes:
 			return nil, at, fmt.Errorf("%s: %w: %w", what, ErrUndetermined, o.err)
-		case c.ended(ctx) != nil || o.retry && c.wait(ctx, b, o) != nil:
+		case c.ended(ctx) != nil:
 			return nil, at, c.timeoutError(ctx, what, last)
 		case !o.retry:
 			return nil, at, fmt.Errorf("%s: %w", what, o.err)
+		}
+		if err := c.wait(ctx, b, o); err != nil {
+			return nil, at, c.timeoutError(ctx, what, last)
 		}
 	}
 }

@@ -84,7 +84,8 @@ func (s *scanner) next(ctx context.Context, limit int) ([]Pair, error) {
 	case got.err != nil:
 		return nil, got.err
 	case got.more:
-		first.opts.Start, first.page = got.next, nil
+		first.opts.Start = got.next
+		first.page = nil
 	default:
 		s.parts = s.parts[1:]
 		s.window = min(2*s.window, maxGroupsAtOnce)
@@ -111,7 +112,8 @@ func (s *scanner) addPart(ctx context.Context) {
 	if first, known := s.reader.firstRegion(ctx, s.rest); known {
 		part.End = s.rest.clip(first)
 		next, more := s.rest.nextRegion(first)
-		s.rest.Start, s.done = next, !more
+		s.rest.Start = next
+		s.done = !more
 	}
 	s.parts = append(s.parts, scanPart{opts: part})
 }

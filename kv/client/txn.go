@@ -102,10 +102,12 @@ func (c *Client) RunWith(ctx context.Context, opts RunOptions, f func(*Txn) erro
 		err = t.run(ctx, contended, f)
 		// The old values of locked keys count towards the size, so it may fit without these locks.
 		tooLarge := len(contended) > 0 && errors.Is(err, percolator.ErrTooLarge)
-		if !IsConflict(err) && !tooLarge || attempt+1 == opts.Attempts {
+		mayRetry := IsConflict(err) || tooLarge
+		if !mayRetry || attempt+1 == opts.Attempts {
 			return err
 		}
-		// A pessimistic transaction has lost a deadlock. In their sort order its keys lose none.
+		// The next attempt may lock its keys first, in their sort order. Then it can't be the
+		// victim of a deadlock, which is how a pessimistic transaction fails.
 		contended = nil
 		if !tooLarge && (opts.Pessimistic || attempt+1 >= optimisticAttempts) {
 			contended = t.core.Keys()
@@ -307,13 +309,19 @@ func (t *Txn) keepLocks() {
 		return
 	}
 	ctx, cancel := context.WithCancel(t.c.ctx)
-	first := time.AfterFunc(percolator.HeartbeatInterval, func() {
-		ctx, cancel := context.WithTimeout(ctx, maxAge)
-		defer cancel()
-		for ctx.Err() == nil {
-			_ = t.core.Heartbeat(ctx) // if the locks are gone, Commit will say so
-			_ = t.c.sleep(ctx, percolator.HeartbeatInterval)
-		}
-	})
-	t.stopBeats = func() { first.Stop(); cancel() }
+	first := time.AfterFunc(percolator.HeartbeatInterval, func() { t.sendHeartbeats(ctx) })
+	t.stopBeats = func() {
+		first.Stop()
+		cancel()
+	}
+}
+
+// sendHeartbeats sends heartbeats until ctx ends, for at most maxAge.
+func (t *Txn) sendHeartbeats(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, maxAge)
+	defer cancel()
+	for ctx.Err() == nil {
+		_ = t.core.Heartbeat(ctx) // if the locks are gone, Commit will say so
+		_ = t.c.sleep(ctx, percolator.HeartbeatInterval)
+	}
 }

@@ -64,10 +64,9 @@ func newTxnCluster(t testingT, bounds []string) *txnCluster {
 	require.NoError(t, err)
 	cluster := &txnCluster{testCluster: newTestCluster(t, encoded...), t: t, engine: e, terms: map[uint64]uint64{}}
 	cluster.timestamps = cluster.allocate
+	timestamp := func(context.Context) (uint64, error) { return cluster.timestamp(1), nil }
 	for id := uint64(1); id <= 3; id++ {
-		s := server.New(storeStorage{cluster, id}, server.Options{Timestamp: func(context.Context) (uint64, error) {
-			return cluster.timestamp(1), nil
-		}})
+		s := server.New(storeStorage{cluster, id}, server.Options{Timestamp: timestamp})
 		cluster.stop[storeAddr(id)]()
 		cluster.serve(t, storeAddr(id), func(g *grpc.Server) { s.Register(g) }, s.GRPCOptions()...)
 	}
@@ -213,7 +212,9 @@ func (l *link) intercept(
 	if n == l.at {
 		l.event()
 	}
-	if l.last > 0 && (n > l.last || n == l.last && l.lost) || l.arrives != nil && !l.arrives(req) {
+	dead := l.last > 0 && n > l.last
+	lost := l.lost && n == l.last
+	if dead || lost || l.arrives != nil && !l.arrives(req) {
 		time.Sleep(latency)
 		return errDead
 	}

@@ -26,7 +26,8 @@ var errDied = fmt.Errorf("%w: the client has died", ErrUndetermined)
 // been killed there. It returns nil if the commit got that far, and otherwise the errors of Commit.
 // The transaction has ended in any case.
 func (t *Txn) CommitAndDie(ctx context.Context, after CommitPhase) error {
-	t.Mode, t.stores.diesAfter = TwoPhase, after
+	t.Mode = TwoPhase
+	t.stores.diesAfter = after
 	if err := t.Commit(ctx); !errors.Is(err, errDied) {
 		return err
 	}

@@ -72,14 +72,13 @@ func TestOthersFinishTheTransactionOfADeadClient(t *testing.T) {
 				setAll(t, txn, "new")
 				ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 				defer cancel()
-				var err error
 				var readers sync.WaitGroup
 				readers.Go(func() {
 					for range 10 {
 						readAll(t, begin(t, others))
 					}
 				})
-				err = txn.Commit(ctx)
+				err := txn.Commit(ctx)
 				readers.Wait()
 
 				value := readAll(t, begin(t, others))
@@ -120,20 +119,32 @@ func TestOutcomeDependsOnTheLastStepOfADeadClient(t *testing.T) {
 		arrives func(req any) bool
 		want    []string // what others read then, by kind of transaction
 	}{
-		{"the prewrite of the primary", func(req any) bool { return prewrites(req) && primary(req) },
-			[]string{"old", "old", "old"}},
-		{"the prewrite of the secondary", prewrites, []string{"old", "new", "old"}},
-		{"the commit of the primary", func(req any) bool { return prewrites(req) || primary(req) },
-			[]string{"new", "new", "new"}},
+		{
+			after:   "the prewrite of the primary",
+			arrives: func(req any) bool { return prewrites(req) && primary(req) },
+			want:    []string{"old", "old", "old"},
+		},
+		{
+			after:   "the prewrite of the secondary",
+			arrives: prewrites,
+			want:    []string{"old", "new", "old"},
+		},
+		{
+			after:   "the commit of the primary",
+			arrives: func(req any) bool { return prewrites(req) || primary(req) },
+			want:    []string{"new", "new", "new"},
+		},
 	} {
 		for i, kind := range kinds {
 			t.Run(kind+" transaction, after "+dies.after, func(t *testing.T) {
 				inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
-					others, l := cluster.connect(&link{}), &link{}
+					others := cluster.connect(&link{})
+					l := &link{}
 					put(t, others, "a", "old", "x", "old")
 					time.Sleep(time.Second) // and has released its locks
 					txn := begin(t, cluster.connect(l))
-					if txn.Mode = client.TwoPhase; kind == "async" {
+					txn.Mode = client.TwoPhase
+					if kind == "async" {
 						txn.Mode = client.AsyncCommit
 					}
 					if kind == "pessimistic" {
@@ -155,7 +166,10 @@ func TestOutcomeDependsOnTheLastStepOfADeadClient(t *testing.T) {
 	}
 }
 
-func isA[T any](value any) bool { _, ok := value.(T); return ok }
+func isA[T any](value any) bool {
+	_, ok := value.(T)
+	return ok
+}
 
 func TestCommitSurvivesASplitAndANewLeaderAtEachRequest(t *testing.T) {
 	eachRequest(t, func(t *testing.T, cluster *txnCluster, mode client.CommitMode, request int64) bool {
@@ -212,7 +226,8 @@ func TestRunBeginsAgainAfterItsLockHasExpired(t *testing.T) {
 		runs := 0
 		require.NoError(t, c.Run(t.Context(), func(txn *client.Txn) error {
 			require.NoError(t, txn.LockKeys(t.Context(), []byte("count")))
-			if runs++; runs == 1 {
+			runs++
+			if runs == 1 {
 				put(t, cluster.connect(&link{}), "count", "10")
 			}
 			return increment(t, txn, "count")
@@ -241,7 +256,8 @@ func TestTransactionStaysAtomicIfARepeatedCommitFails(t *testing.T) {
 			if !ok || commit.GetRegionError() != nil {
 				return nil
 			}
-			if commits++; commits == 1 {
+			commits++
+			if commits == 1 {
 				return errDead // the primary is committed
 			}
 			commit.Error = &kvrpcpb.KeyError{Abort: "engine: corrupt data"}
@@ -261,9 +277,9 @@ func TestTransactionStaysAtomicIfARepeatedCommitFails(t *testing.T) {
 func TestFallbackToTwoPhasesCommitsAboveAReadOfTheFuture(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
+		stores := map[string]uint64{"a": 1, "x": 2}
 		for key, ahead := range map[string]time.Duration{"a": 50 * time.Second, "x": 5 * time.Second} {
-			store := map[string]uint64{"a": 1, "x": 2}[key]
-			cluster.transfer(key, store)
+			cluster.transfer(key, stores[key])
 			future := cluster.connect(&link{arrives: func(req any) bool {
 				req.(*kvrpcpb.BatchGetRequest).Version = uint64(time.Now().Add(ahead).UnixMilli()) << 18
 				return true

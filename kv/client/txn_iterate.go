@@ -21,14 +21,17 @@ func (t *Txn) Iterate(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, err
 	if err != nil {
 		return func(yield func(Pair, error) bool) { yield(Pair{}, err) }
 	}
-	return merge(opts, changes, t.c.all(ctx, snapshotReader{t.c, t.reader().Snapshot}, opts, math.MaxInt))
+	snapshot := snapshotReader{t.c, t.reader().Snapshot}
+	stored := t.c.all(ctx, snapshot, opts, math.MaxInt)
+	return merge(opts, changes, stored)
 }
 
 // IterateAt yields the pairs of a range as of a timestamp of the scheduler, and ends after an
 // error. The stores refuse it once the safe point has passed the timestamp: see HoldSafePoint of
 // the scheduler's client.
 func (c *Client) IterateAt(ctx context.Context, ts uint64, opts ScanOptions) iter.Seq2[Pair, error] {
-	return c.all(ctx, snapshotReader{c, percolator.Snapshot{Cluster: txnStores{c}, TS: ts}}, opts, math.MaxInt)
+	snapshot := percolator.Snapshot{Cluster: txnStores{c}, TS: ts}
+	return c.all(ctx, snapshotReader{c, snapshot}, opts, math.MaxInt)
 }
 
 // Scan returns the first pairs of a range, at most limit of them, and asks the stores for no more
@@ -40,13 +43,15 @@ func (t *Txn) Scan(ctx context.Context, opts ScanOptions, limit int) ([]Pair, er
 	if err != nil {
 		return nil, err
 	}
-	stored := limit
+	storedLimit := limit
 	for _, c := range changes {
-		if !c.Found && stored < math.MaxInt { // a delete may hide a stored pair
-			stored++
+		if !c.Found && storedLimit < math.MaxInt { // a delete may hide a stored pair
+			storedLimit++
 		}
 	}
-	return firstPairs(merge(opts, changes, t.c.all(ctx, snapshotReader{t.c, t.reader().Snapshot}, opts, stored)), limit)
+	snapshot := snapshotReader{t.c, t.reader().Snapshot}
+	stored := t.c.all(ctx, snapshot, opts, storedLimit)
+	return firstPairs(merge(opts, changes, stored), limit)
 }
 
 // beginScan returns the transaction's changes in a range, in the order of the scan.
@@ -70,6 +75,8 @@ func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair,
 	}
 	return func(yield func(Pair, error) bool) {
 		left := changes
+		// yieldChange takes the next change, and yields it unless it leaves the key without a
+		// value.
 		yieldChange := func() bool {
 			c := left[0]
 			left = left[1:]
@@ -88,8 +95,13 @@ func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair,
 					return
 				}
 			}
-			changed := len(left) > 0 && bytes.Equal(left[0].Key, pair.Key)
-			if changed && !yieldChange() || !changed && !yield(pair, nil) {
+			var more bool
+			if len(left) > 0 && bytes.Equal(left[0].Key, pair.Key) {
+				more = yieldChange() // the change replaces the stored pair
+			} else {
+				more = yield(pair, nil)
+			}
+			if !more {
 				return
 			}
 		}

@@ -46,8 +46,8 @@ func toTxnError(startTS uint64, errs ...*kvrpcpb.KeyError) error {
 		return fmt.Errorf("%w: transaction %d has locked key %s and waits for this one",
 			ErrDeadlock, d.GetLockTs(), quoteKey(d.GetLockKey()))
 	case e.GetRetryable() != "",
-		strings.HasPrefix(e.GetAbort(), "PessimisticLockNotFound"), strings.HasPrefix(e.GetAbort(),
-			"PessimisticLockRolledBack"):
+		strings.HasPrefix(e.GetAbort(), "PessimisticLockNotFound"),
+		strings.HasPrefix(e.GetAbort(), "PessimisticLockRolledBack"):
 		return &txn.TxnLockNotFoundError{StartTS: startTS}
 	case strings.HasPrefix(e.GetAbort(), txn.ErrResultTooLarge.Error()):
 		return fmt.Errorf("%w: %s", ErrTooLarge, e.GetAbort())
@@ -55,7 +55,7 @@ func toTxnError(startTS uint64, errs ...*kvrpcpb.KeyError) error {
 	return keyError(e)
 }
 
-// kinds of locks on the wire.
+// kinds maps the operations of the protocol to the kinds of records.
 var kinds = map[kvrpcpb.Op]mvcc.Kind{
 	kvrpcpb.Op_Put: mvcc.KindPut, kvrpcpb.Op_Del: mvcc.KindDelete, kvrpcpb.Op_Lock: mvcc.KindLock,
 	kvrpcpb.Op_PessimisticLock: mvcc.KindPessimistic, kvrpcpb.Op_Rollback: mvcc.KindRollback,
@@ -104,18 +104,18 @@ func fromPrewrite(kv *kvrpcpb.Context, req txn.PrewriteRequest) *kvrpcpb.Prewrit
 		TryOnePc:       req.OnePC,
 	}
 	for i, mutation := range req.Mutations {
-		m.Mutations = append(m.Mutations,
-			&kvrpcpb.Mutation{Op: operations[mutation.Op], Key: mutation.Key, Value: mutation.Value})
+		op := operations[mutation.Op]
+		m.Mutations = append(m.Mutations, &kvrpcpb.Mutation{Op: op, Key: mutation.Key, Value: mutation.Value})
 		if req.ForUpdateTS > 0 {
-			m.PessimisticActions = append(m.PessimisticActions,
-				kvrpcpb.PrewriteRequest_PessimisticAction(mutation.Check))
+			action := kvrpcpb.PrewriteRequest_PessimisticAction(mutation.Check)
+			m.PessimisticActions = append(m.PessimisticActions, action)
 		}
 		if mutation.ForUpdateTS > 0 {
-			m.ForUpdateTsConstraints = append(m.ForUpdateTsConstraints,
-				&kvrpcpb.PrewriteRequest_ForUpdateTSConstraint{
-					Index:               uint32(i),
-					ExpectedForUpdateTs: mutation.ForUpdateTS,
-				})
+			constraint := &kvrpcpb.PrewriteRequest_ForUpdateTSConstraint{
+				Index:               uint32(i),
+				ExpectedForUpdateTs: mutation.ForUpdateTS,
+			}
+			m.ForUpdateTsConstraints = append(m.ForUpdateTsConstraints, constraint)
 		}
 	}
 	return m

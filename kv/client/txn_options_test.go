@@ -129,7 +129,8 @@ func TestScanRequestsNoMoreThanItsLimit(t *testing.T) {
 
 func TestRunWithStopsAfterItsAttempts(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
-		c, attempts := cluster.connect(&link{}), 0
+		c := cluster.connect(&link{})
+		attempts := 0
 		err := c.RunWith(t.Context(), client.RunOptions{Attempts: 3}, func(txn *client.Txn) error {
 			attempts++
 			put(t, c, "a", "other")
@@ -143,17 +144,16 @@ func TestRunWithStopsAfterItsAttempts(t *testing.T) {
 func TestPessimisticRunNeedsOneAttempt(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
+		opts := client.RunOptions{Pessimistic: true, Attempts: 1}
+		update := func(txn *client.Txn) error {
+			if err := increment(t, txn, "count"); err != nil {
+				return err
+			}
+			return set(txn, "written only", "1")
+		}
 		var all sync.WaitGroup
 		for range 8 {
-			all.Go(func() {
-				assert.NoError(t, c.RunWith(t.Context(), client.RunOptions{Pessimistic: true, Attempts: 1},
-					func(txn *client.Txn) error {
-						if err := increment(t, txn, "count"); err != nil {
-							return err
-						}
-						return set(txn, "written only", "1")
-					}))
-			})
+			all.Go(func() { assert.NoError(t, c.RunWith(t.Context(), opts, update)) })
 		}
 		all.Wait()
 		assert.Equal(t, "8", get(t, begin(t, c), "count"))

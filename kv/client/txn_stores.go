@@ -51,8 +51,11 @@ func (s txnStores) onKeys(
 	build func(keys [][]byte, kv *kvrpcpb.Context) request,
 	done func(response) error,
 ) error {
-	return run(ctx, s.c, job[[]byte]{
-		what: what, effect: repeatable, key: txnKey, size: length,
+	j := job[[]byte]{
+		what:   what,
+		effect: repeatable,
+		key:    txnKey,
+		size:   length,
 		build: func(keys [][]byte) builder {
 			return func(_ regionLocation, kv *kvrpcpb.Context) request { return build(keys, kv) }
 		},
@@ -62,37 +65,42 @@ func (s txnStores) onKeys(
 			}
 			return done(res)
 		},
-	}, distinct(keys, self))
+	}
+	return run(ctx, s.c, j, distinct(keys, self))
 }
 
+// nothing is the argument done of onKeys for a response that has no result.
 func nothing(response) error { return nil }
 
 // BatchGet implements percolator.Cluster.
 func (s txnStores) BatchGet(ctx context.Context, keys [][]byte, read txn.Read) (pairs []txn.Pair, err error) {
-	err = s.onKeys(ctx, fmt.Sprintf("get %s", describeKeys(keys)), read.TS, keys,
-		func(keys [][]byte, kv *kvrpcpb.Context) request {
-			kv.ResolvedLocks = read.Resolved
-			kv.CommittedLocks = read.Committed
-			return kvBatchGet(&kvrpcpb.BatchGetRequest{
-				Context:      kv,
-				Keys:         keys,
-				Version:      read.TS,
-				NeedCommitTs: read.NeedCommitTS,
-			})
-		}, func(res response) error {
-			pairs = append(pairs, toTxnPairs(res.(*kvrpcpb.BatchGetResponse).GetPairs())...)
-			return nil
+	what := fmt.Sprintf("get %s", describeKeys(keys))
+	build := func(keys [][]byte, kv *kvrpcpb.Context) request {
+		kv.ResolvedLocks = read.Resolved
+		kv.CommittedLocks = read.Committed
+		return kvBatchGet(&kvrpcpb.BatchGetRequest{
+			Context:      kv,
+			Keys:         keys,
+			Version:      read.TS,
+			NeedCommitTs: read.NeedCommitTS,
 		})
+	}
+	done := func(res response) error {
+		pairs = append(pairs, toTxnPairs(res.(*kvrpcpb.BatchGetResponse).GetPairs())...)
+		return nil
+	}
+	err = s.onKeys(ctx, what, read.TS, keys, build, done)
 	return pairs, err
 }
 
 // Scan implements percolator.Cluster.
 func (s txnStores) Scan(ctx context.Context, options txn.ScanOptions, read txn.Read) (percolator.Page, error) {
-	for ; ; options.Limit /= 2 {
+	for {
 		page, err := s.scanRegion(ctx, options, read)
 		if options.Limit <= 1 || !errors.Is(err, ErrTooLarge) {
 			return page, err
 		}
+		options.Limit /= 2
 	}
 }
 
@@ -164,10 +172,12 @@ func userBound(bound []byte) ([]byte, error) {
 
 // Prewrite implements percolator.Cluster.
 func (s txnStores) Prewrite(ctx context.Context, req txn.PrewriteRequest) (result percolator.Prewritten, err error) {
-	err = run(ctx, s.c, job[txn.Mutation]{
-		what: fmt.Sprintf("prewrite %d keys", len(req.Mutations)), effect: repeatable, blocksOthers: true,
-		key:  func(m txn.Mutation) []byte { return txnKey(m.Key) },
-		size: func(m txn.Mutation) int { return len(m.Key) + len(m.Value) },
+	prewrite := job[txn.Mutation]{
+		what:         fmt.Sprintf("prewrite %d keys", len(req.Mutations)),
+		effect:       repeatable,
+		blocksOthers: true,
+		key:          func(m txn.Mutation) []byte { return txnKey(m.Key) },
+		size:         func(m txn.Mutation) int { return len(m.Key) + len(m.Value) },
 		build: func(part []txn.Mutation) builder {
 			return func(_ regionLocation, kv *kvrpcpb.Context) request {
 				return kvPrewrite(fromPrewrite(kv, percolator.PrewritePart(req, part)))
@@ -195,7 +205,8 @@ func (s txnStores) Prewrite(ctx context.Context, req txn.PrewriteRequest) (resul
 				result.UnansweredKeys = append(result.UnansweredKeys, m.Key)
 			}
 		},
-	}, req.Mutations)
+	}
+	err = run(ctx, s.c, prewrite, req.Mutations)
 	return result, err
 }
 
@@ -203,81 +214,90 @@ func (s txnStores) Prewrite(ctx context.Context, req txn.PrewriteRequest) (resul
 func (s txnStores) CommitPrimary(
 	ctx context.Context, keys [][]byte, startTS, commitTS uint64,
 ) (rest [][]byte, err error) {
-	primary := txnKey(keys[0])
-	res, _, err := s.c.call(ctx, "commit the primary "+quoteKey(keys[0]), repeatable, s.c.atKey(primary),
-		func(at regionLocation, kv *kvrpcpb.Context) request {
-			var here [][]byte
-			rest = nil
-			size := 0
-			for _, key := range keys {
-				if len(here) < maxGroupKeys && size < maxGroupBytes && at.Region.Range.Contains(txnKey(key)) {
-					here, size = append(here, key), size+len(key)
-				} else {
-					rest = append(rest, key)
-				}
-			}
-			return kvCommit(&kvrpcpb.CommitRequest{
-				Context:       kv,
-				StartVersion:  startTS,
-				Keys:          here,
-				CommitVersion: commitTS,
-			})
-		})
+	build := func(at regionLocation, kv *kvrpcpb.Context) request {
+		var here [][]byte
+		here, rest = firstGroup(keys, at.Region.Range)
+		return kvCommit(&kvrpcpb.CommitRequest{Context: kv, StartVersion: startTS, Keys: here, CommitVersion: commitTS})
+	}
+	primary := keys[0]
+	what := "commit the primary " + quoteKey(primary)
+	res, _, err := s.c.call(ctx, what, repeatable, s.c.atKey(txnKey(primary)), build)
 	if err == nil {
 		err = toTxnError(startTS, keyErrors(res)...)
 	}
 	return rest, err
 }
 
+// firstGroup returns the first keys in a region's range that fit into one request, and the rest.
+func firstGroup(keys [][]byte, r region.Range) (group, rest [][]byte) {
+	size := 0
+	for _, key := range keys {
+		hasRoom := len(group) < maxGroupKeys && size < maxGroupBytes
+		if hasRoom && r.Contains(txnKey(key)) {
+			group = append(group, key)
+			size += len(key)
+		} else {
+			rest = append(rest, key)
+		}
+	}
+	return group, rest
+}
+
 // Commit implements percolator.Cluster.
 func (s txnStores) Commit(ctx context.Context, keys [][]byte, startTS, commitTS uint64) error {
-	return s.onKeys(ctx, "commit "+describeKeys(keys), startTS, keys, func(keys [][]byte, kv *kvrpcpb.Context) request {
+	what := "commit " + describeKeys(keys)
+	build := func(keys [][]byte, kv *kvrpcpb.Context) request {
 		return kvCommit(&kvrpcpb.CommitRequest{Context: kv, StartVersion: startTS, Keys: keys, CommitVersion: commitTS})
-	}, nothing)
+	}
+	return s.onKeys(ctx, what, startTS, keys, build, nothing)
 }
 
 // Rollback implements percolator.Cluster.
 func (s txnStores) Rollback(ctx context.Context, keys [][]byte, startTS uint64) error {
-	return s.onKeys(ctx, "roll back "+describeKeys(keys), startTS, keys,
-		func(keys [][]byte, kv *kvrpcpb.Context) request {
-			return kvBatchRollback(&kvrpcpb.BatchRollbackRequest{Context: kv, StartVersion: startTS, Keys: keys})
-		}, nothing)
+	what := "roll back " + describeKeys(keys)
+	build := func(keys [][]byte, kv *kvrpcpb.Context) request {
+		return kvBatchRollback(&kvrpcpb.BatchRollbackRequest{Context: kv, StartVersion: startTS, Keys: keys})
+	}
+	return s.onKeys(ctx, what, startTS, keys, build, nothing)
 }
 
 // Heartbeat implements percolator.Cluster.
 func (s txnStores) Heartbeat(ctx context.Context, primary []byte, startTS, ttl uint64) error {
-	return s.onKeys(ctx, "keep the lock of "+quoteKey(primary), startTS, [][]byte{primary},
-		func(_ [][]byte, kv *kvrpcpb.Context) request {
-			return kvTxnHeartBeat(&kvrpcpb.TxnHeartBeatRequest{
-				Context: kv, PrimaryLock: primary, StartVersion: startTS, AdviseLockTtl: ttl,
-			})
-		}, nothing)
+	what := "keep the lock of " + quoteKey(primary)
+	build := func(_ [][]byte, kv *kvrpcpb.Context) request {
+		return kvTxnHeartBeat(&kvrpcpb.TxnHeartBeatRequest{
+			Context: kv, PrimaryLock: primary, StartVersion: startTS, AdviseLockTtl: ttl,
+		})
+	}
+	return s.onKeys(ctx, what, startTS, [][]byte{primary}, build, nothing)
 }
 
 // CheckStatus implements percolator.Cluster.
 func (s txnStores) CheckStatus(ctx context.Context, req txn.StatusRequest) (status txn.Status, err error) {
-	err = s.onKeys(ctx, fmt.Sprintf("check transaction %d", req.StartTS), req.StartTS, [][]byte{req.Primary},
-		func(_ [][]byte, kv *kvrpcpb.Context) request {
-			return kvCheckTxnStatus(&kvrpcpb.CheckTxnStatusRequest{
-				Context:                  kv,
-				PrimaryKey:               req.Primary,
-				LockTs:                   req.StartTS,
-				CallerStartTs:            req.CallerStartTS,
-				CurrentTs:                req.CurrentTS,
-				RollbackIfNotExist:       req.RollbackIfNotExist,
-				ForceSyncCommit:          req.ForceSyncCommit,
-				ResolvingPessimisticLock: req.ResolvingPessimisticLock,
-				VerifyIsPrimary:          req.VerifyIsPrimary,
-			})
-		}, func(res response) error {
-			got := res.(*kvrpcpb.CheckTxnStatusResponse)
-			status = txn.Status{Action: txn.Action(got.GetAction()), CommitTS: got.GetCommitVersion()}
-			if l := got.GetLockInfo(); l != nil {
-				lock := toLock(l)
-				status.Lock = &lock
-			}
-			return nil
+	what := fmt.Sprintf("check transaction %d", req.StartTS)
+	build := func(_ [][]byte, kv *kvrpcpb.Context) request {
+		return kvCheckTxnStatus(&kvrpcpb.CheckTxnStatusRequest{
+			Context:                  kv,
+			PrimaryKey:               req.Primary,
+			LockTs:                   req.StartTS,
+			CallerStartTs:            req.CallerStartTS,
+			CurrentTs:                req.CurrentTS,
+			RollbackIfNotExist:       req.RollbackIfNotExist,
+			ForceSyncCommit:          req.ForceSyncCommit,
+			ResolvingPessimisticLock: req.ResolvingPessimisticLock,
+			VerifyIsPrimary:          req.VerifyIsPrimary,
 		})
+	}
+	done := func(res response) error {
+		got := res.(*kvrpcpb.CheckTxnStatusResponse)
+		status = txn.Status{Action: txn.Action(got.GetAction()), CommitTS: got.GetCommitVersion()}
+		if l := got.GetLockInfo(); l != nil {
+			lock := toLock(l)
+			status.Lock = &lock
+		}
+		return nil
+	}
+	err = s.onKeys(ctx, what, req.StartTS, [][]byte{req.Primary}, build, done)
 	return status, err
 }
 
@@ -285,45 +305,50 @@ func (s txnStores) CheckStatus(ctx context.Context, req txn.StatusRequest) (stat
 func (s txnStores) CheckSecondaryLocks(
 	ctx context.Context, keys [][]byte, startTS uint64,
 ) (status txn.SecondaryStatus, err error) {
-	err = s.onKeys(ctx, fmt.Sprintf("check transaction %d", startTS), startTS, keys,
-		func(keys [][]byte, kv *kvrpcpb.Context) request {
-			return kvCheckSecondaryLocks(&kvrpcpb.CheckSecondaryLocksRequest{
-				Context:      kv,
-				StartVersion: startTS,
-				Keys:         keys,
-			})
-		}, func(res response) error {
-			got := res.(*kvrpcpb.CheckSecondaryLocksResponse)
-			status.CommitTS = max(status.CommitTS, got.GetCommitTs())
-			for _, l := range got.GetLocks() {
-				status.Locks = append(status.Locks, &txn.KeyIsLockedError{Key: l.GetKey(), Lock: toLock(l)})
-			}
-			return nil
+	what := fmt.Sprintf("check transaction %d", startTS)
+	build := func(keys [][]byte, kv *kvrpcpb.Context) request {
+		return kvCheckSecondaryLocks(&kvrpcpb.CheckSecondaryLocksRequest{
+			Context:      kv,
+			StartVersion: startTS,
+			Keys:         keys,
 		})
+	}
+	done := func(res response) error {
+		got := res.(*kvrpcpb.CheckSecondaryLocksResponse)
+		status.CommitTS = max(status.CommitTS, got.GetCommitTs())
+		for _, l := range got.GetLocks() {
+			status.Locks = append(status.Locks, &txn.KeyIsLockedError{Key: l.GetKey(), Lock: toLock(l)})
+		}
+		return nil
+	}
+	err = s.onKeys(ctx, what, startTS, keys, build, done)
 	return status, err
 }
 
 // Resolve implements percolator.Cluster.
 func (s txnStores) Resolve(ctx context.Context, keys [][]byte, startTS, commitTS uint64) error {
-	return s.onKeys(ctx, fmt.Sprintf("end transaction %d", startTS), startTS, keys,
-		func(keys [][]byte, kv *kvrpcpb.Context) request {
-			return kvResolveLock(&kvrpcpb.ResolveLockRequest{
-				Context:       kv,
-				StartVersion:  startTS,
-				CommitVersion: commitTS,
-				Keys:          keys,
-			})
-		}, nothing)
+	what := fmt.Sprintf("end transaction %d", startTS)
+	build := func(keys [][]byte, kv *kvrpcpb.Context) request {
+		return kvResolveLock(&kvrpcpb.ResolveLockRequest{
+			Context:       kv,
+			StartVersion:  startTS,
+			CommitVersion: commitTS,
+			Keys:          keys,
+		})
+	}
+	return s.onKeys(ctx, what, startTS, keys, build, nothing)
 }
 
 // LockKeys implements percolator.Cluster.
 func (s txnStores) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
 	found := map[string]txn.LockedKey{}
 	begun := time.Now()
-	err := run(ctx, s.c, job[txn.LockKey]{
-		what: fmt.Sprintf("lock %d keys", len(req.Keys)), effect: repeatable, ordered: true,
-		key:  func(k txn.LockKey) []byte { return txnKey(k.Key) },
-		size: func(k txn.LockKey) int { return len(k.Key) },
+	lock := job[txn.LockKey]{
+		what:    fmt.Sprintf("lock %d keys", len(req.Keys)),
+		effect:  repeatable,
+		ordered: true,
+		key:     func(k txn.LockKey) []byte { return txnKey(k.Key) },
+		size:    func(k txn.LockKey) int { return len(k.Key) },
 		build: func(part []txn.LockKey) builder {
 			return func(_ regionLocation, kv *kvrpcpb.Context) request {
 				// The time to live counts from the transaction's start. A store adds only the time
@@ -348,8 +373,8 @@ func (s txnStores) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.Loc
 			}
 			return nil
 		},
-	}, req.Keys)
-	if err != nil {
+	}
+	if err := run(ctx, s.c, lock, req.Keys); err != nil {
 		return nil, err
 	}
 	values := make([]txn.LockedKey, len(req.Keys))
@@ -361,11 +386,13 @@ func (s txnStores) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.Loc
 
 // UnlockKeys implements percolator.Cluster.
 func (s txnStores) UnlockKeys(ctx context.Context, keys [][]byte, startTS, forUpdateTS uint64) error {
-	return s.onKeys(ctx, "unlock "+describeKeys(keys), startTS, keys, func(keys [][]byte, kv *kvrpcpb.Context) request {
+	what := "unlock " + describeKeys(keys)
+	build := func(keys [][]byte, kv *kvrpcpb.Context) request {
 		return kvPessimisticRollback(&kvrpcpb.PessimisticRollbackRequest{
 			Context: kv, StartVersion: startTS, ForUpdateTs: forUpdateTS, Keys: keys,
 		})
-	}, nothing)
+	}
+	return s.onKeys(ctx, what, startTS, keys, build, nothing)
 }
 
 // describeKeys returns a text for error messages.

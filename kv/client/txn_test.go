@@ -66,13 +66,12 @@ func TestRunRepeatsConflictingTransactions(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
 		const clients, each = 5, 4
+		count := func(txn *client.Txn) error { return increment(t, txn, "count") }
 		var all sync.WaitGroup
 		for range clients {
 			all.Go(func() {
 				for range each {
-					assert.NoError(t, c.Run(t.Context(), func(txn *client.Txn) error {
-						return increment(t, txn, "count")
-					}))
+					assert.NoError(t, c.Run(t.Context(), count))
 				}
 			})
 		}
@@ -137,7 +136,8 @@ func TestCostsOfATransaction(t *testing.T) {
 				put(t, kv, "a", "old", "x", "old") // the client and the stores know the regions
 				time.Sleep(time.Second)            // and the locks are released
 				cluster.set(func() { cluster.allTS, cluster.entries = 0, 0 })
-				before, start := l.sent.Load(), time.Now()
+				before := l.sent.Load()
+				start := time.Now()
 				require.NoError(t, kv.Run(t.Context(), func(txn *client.Txn) error {
 					txn.Mode = c.mode
 					for _, key := range c.keys {

@@ -29,7 +29,8 @@ func TestLockIsGrantedByAgeWithOneRequest(t *testing.T) {
 			}
 			return true
 		}})
-		key, first := []byte("counter"), begin(t, c)
+		key := []byte("counter")
+		first := begin(t, c)
 		require.NoError(t, first.LockKeys(t.Context(), key))
 		require.NoError(t, set(first, "counter", "0"))
 		var done sync.WaitGroup
@@ -63,7 +64,8 @@ func TestLockThatWasLongAwaitedHasItsFullTimeToLive(t *testing.T) {
 				time.Sleep(time.Duration(i) * time.Millisecond)
 				assert.NoError(t, txn.LockKeys(t.Context(), []byte("a")))
 				lock := cluster.locks()[0].Lock
-				assert.Greater(t, time.Until(time.UnixMilli(int64(lock.StartTS>>18+lock.TTL))), 2*time.Second)
+				expiresAt := time.UnixMilli(int64(lock.StartTS>>18 + lock.TTL))
+				assert.Greater(t, time.Until(expiresAt), 2*time.Second)
 				time.Sleep(500 * time.Millisecond)
 			})
 		}
@@ -78,7 +80,10 @@ func meetLock(
 	t *testing.T, cluster *txnCluster, mode client.CommitMode, held time.Duration, f func(*client.Txn),
 ) int64 {
 	commits := make(chan struct{})
-	hold := sync.OnceFunc(func() { close(commits); time.Sleep(held) })
+	hold := sync.OnceFunc(func() {
+		close(commits)
+		time.Sleep(held)
+	})
 	writer := begin(t, cluster.connect(&link{arrives: func(req any) bool {
 		if _, commit := req.(*kvrpcpb.CommitRequest); commit {
 			hold()

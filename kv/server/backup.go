@@ -46,7 +46,10 @@ func (s *Server) ledRegions() []*kvrpcpb.Context {
 // Backup saves the requested keys of each region that this store leads, and reports each range.
 func (b backupService) Backup(req *brpb.BackupRequest, stream grpc.ServerStreamingServer[brpb.BackupResponse]) error {
 	dir, err := backupDir(req.GetStorageBackend())
-	if err := cmp.Or(err, checkBackup(req)); err != nil {
+	if err == nil {
+		err = checkBackup(req)
+	}
+	if err != nil {
 		return b.fail(stream, &brpb.Error{Msg: err.Error()})
 	}
 	wanted := req.GetSubRanges()
@@ -61,15 +64,13 @@ func (b backupService) Backup(req *brpb.BackupRequest, stream grpc.ServerStreami
 		rc.ResolvedLocks = req.GetContext().GetResolvedLocks()
 		rc.CommittedLocks = req.GetContext().GetCommittedLocks()
 		for _, w := range wanted {
-			keys := r.Range.Intersect(region.Range{
-				Start: mvcc.NewBound(w.GetStartKey()),
-				End:   mvcc.NewBound(w.GetEndKey()),
-			})
+			encoded := region.Range{Start: mvcc.NewBound(w.GetStartKey()), End: mvcc.NewBound(w.GetEndKey())}
+			keys := r.Range.Intersect(encoded)
 			if keys.IsEmpty() {
 				continue
 			}
 			res := b.save(stream.Context(), rc, keys, req.GetEndVersion(), dir)
-			if res.Error != nil && res.Error.Detail == nil {
+			if res.Error != nil && res.Error.Detail == nil { // neither a region error nor a lock
 				return b.fail(stream, res.Error)
 			}
 			if err := stream.Send(res); err != nil {
@@ -132,8 +133,8 @@ func (b backupService) save(
 		}
 		// Only the same pairs get the same name, so a repeated request may replace the file. BR
 		// looks for "write" in the name.
-		name := fmt.Sprintf("%d_%.12x_%d_write.data",
-			rc.GetRegionId(), sha256.Sum256(fmt.Appendf(nil, "%x-%x", keys.Start, keys.End)), ts)
+		rangeHash := sha256.Sum256(fmt.Appendf(nil, "%x-%x", keys.Start, keys.End))
+		name := fmt.Sprintf("%d_%.12x_%d_write.data", rc.GetRegionId(), rangeHash, ts)
 		sum, err := writeDataFile(dir, name, func(w *backup.Writer) error {
 			return export(snap, res.StartKey, res.EndKey, read, w)
 		})
@@ -154,14 +155,20 @@ func (b backupService) save(
 		return err
 	})
 	if err != nil {
-		res.Error = &brpb.Error{Msg: err.Error()}
-		if e := regionError(err, nil); e != nil {
-			res.Error.Detail = &brpb.Error_RegionError{RegionError: e}
-		} else if errors.As(err, new(*txn.KeyIsLockedError)) {
-			res.Error.Detail = &brpb.Error_KvError{KvError: keyError(err)}
-		}
+		res.Error = backupError(err)
 	}
 	return res
+}
+
+// backupError returns the message for an error. It has a detail if BR can react to the error.
+func backupError(err error) *brpb.Error {
+	message := &brpb.Error{Msg: err.Error()}
+	if e := regionError(err, nil); e != nil {
+		message.Detail = &brpb.Error_RegionError{RegionError: e}
+	} else if errors.As(err, new(*txn.KeyIsLockedError)) {
+		message.Detail = &brpb.Error_KvError{KvError: keyError(err)}
+	}
+	return message
 }
 
 // userBound undoes mvcc.NewBound.

@@ -151,7 +151,8 @@ func (b *batchSession) start(frame *batchFrame) error {
 			return status.FromContextError(ctx.Err()).Err()
 		}
 		c := commandOf(req)
-		if millis := contextOf(c.message).GetMaxExecutionDurationMs(); limit == nil || limit.millis != millis {
+		millis := contextOf(c.message).GetMaxExecutionDurationMs()
+		if limit == nil || limit.millis != millis {
 			limit.release()
 			limit = newSharedLimit(ctx, millis)
 		}
@@ -229,7 +230,8 @@ func (b *batchSession) send() {
 		}
 		frame, held := b.gather(first)
 		if !broken {
-			broken = b.stream.SendMsg(untilSent(frame, held...)) != nil
+			err := b.stream.SendMsg(untilSent(frame, held...))
+			broken = err != nil
 			b.server.metrics.frame.Observe(float64(len(frame.Responses)))
 		}
 		if broken {

@@ -108,7 +108,10 @@ func TestStopDrainsBatchCommandsStreams(t *testing.T) {
 	send(t, stream, 1, putRequest("slow", "1"))
 	<-g.waiting
 	stopped := make(chan struct{})
-	go func() { srv.stop(); close(stopped) }()
+	go func() {
+		srv.stop()
+		close(stopped)
+	}()
 	<-srv.server.stopping
 	close(g.open)
 	answers, _ := receive(t, stream, 1)
@@ -153,10 +156,8 @@ func TestBatchCommandsRespondsWithMatchingType(t *testing.T) {
 		resp, _ := server.dispatch(t.Context(), commandOf(req))
 		answer := resp.ProtoReflect()
 		answered := answer.WhichOneof(answer.Descriptor().Oneofs().ByName("cmd"))
-		if !assert.NotNil(t, answered, "the response to %s is %v", command.Name(), resp) ||
-			!assert.Equal(t, command.Number(), answered.Number(), "the response to %s is %v", command.Name(), resp) {
-			continue
-		}
+		require.NotNil(t, answered, "the response to %s is %v", command.Name(), resp)
+		require.Equal(t, command.Number(), answered.Number(), "the response to %s is %v", command.Name(), resp)
 		bare := answer.Get(answered).Message()
 		if _, err := server.route(t.Context(), req); status.Code(err) == codes.Unimplemented {
 			unimplemented++
@@ -173,7 +174,8 @@ func TestUnknownCommandIsRefusedByName(t *testing.T) {
 	stream := newTestServer(t, storage, Options{}).stream()
 	for number, name := range map[protowire.Number]string{37: "Flush", 99: "command 99"} {
 		req := &batchRequest{}
-		req.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), nil))
+		tag := protowire.AppendTag(nil, number, protowire.BytesType)
+		req.ProtoReflect().SetUnknown(protowire.AppendBytes(tag, nil))
 		send(t, stream, 1, req)
 		answers, _ := receive(t, stream, 1)
 		field := answers[1].ProtoReflect().GetUnknown()
@@ -278,7 +280,9 @@ func TestMetricsCountUnaryAndBatchedRequestsTogether(t *testing.T) {
 	require.Len(t, families, 1)
 	got := map[string]float64{}
 	for _, m := range families[0].GetMetric() {
-		got[m.GetLabel()[0].GetValue()+" "+m.GetLabel()[1].GetValue()] = m.GetCounter().GetValue()
+		method := m.GetLabel()[0].GetValue()
+		outcome := m.GetLabel()[1].GetValue()
+		got[method+" "+outcome] = m.GetCounter().GetValue()
 	}
 	assert.Equal(t, map[string]float64{"RawGet ok": 2, "RawGet error": 2}, got)
 }

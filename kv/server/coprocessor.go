@@ -3,7 +3,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"time"
 
@@ -30,11 +29,14 @@ func (s *Server) Coprocessor(ctx context.Context, req *coprocessorpb.Request) (*
 	scanned := fastcommit.SpanOfRanges(task.Ranges)
 	err := s.query(ctx, req.GetContext(), txn.Reading(task.Read.TS), scanned, func(snap engine.Snapshot) (err error) {
 		result, err = coprocessor.Run(snap, task)
-		return cmp.Or(checkReadTS(snap, task, result), err)
+		if checkErr := checkReadTS(snap, task, result); checkErr != nil {
+			return checkErr
+		}
+		return err
 	})
 	resp := &coprocessorpb.Response{Data: result.Data}
 	switch {
-	case err != nil || result.Rest == nil:
+	case err != nil || result.Rest == nil: // only a partial result says which keys it covers
 	case result.Descending:
 		resp.Range = &coprocessorpb.KeyRange{Start: result.Rest, End: task.Ranges[len(task.Ranges)-1].End}
 	default:
@@ -53,10 +55,12 @@ func checkReadTS(snap engine.Snapshot, task coprocessor.Request, result coproces
 		done = region.Range{Start: result.Rest}
 	}
 	for _, r := range task.Ranges {
-		if r = r.Intersect(done); !r.IsEmpty() {
-			if err := task.Read.CheckRange(snap, r.Start, r.End); err != nil {
-				return err
-			}
+		r = r.Intersect(done)
+		if r.IsEmpty() {
+			continue
+		}
+		if err := task.Read.CheckRange(snap, r.Start, r.End); err != nil {
+			return err
 		}
 	}
 	return nil

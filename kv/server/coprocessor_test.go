@@ -28,9 +28,9 @@ func rowKey(id byte) []byte {
 func storageWithRows(t *testing.T) engineStorage {
 	storage, _ := newEngineStorage(t)
 	var b engine.Batch
+	emptyRow := mvcc.Write{Kind: mvcc.KindPut, StartTS: 10, ShortValue: []byte{0}}
 	for id := range byte(100) {
-		mvcc.PutWrite(&b, mvcc.NewKey(rowKey(id)),
-			11, mvcc.Write{Kind: mvcc.KindPut, StartTS: 10, ShortValue: []byte{0}})
+		mvcc.PutWrite(&b, mvcc.NewKey(rowKey(id)), 11, emptyRow)
 	}
 	mvcc.PutLock(&b, mvcc.NewKey(rowKey(100)), mvcc.Lock{Kind: mvcc.KindDelete, Primary: rowKey(100), StartTS: 30})
 	require.NoError(t, storage.Engine.Write(&b, engine.Synced))
@@ -65,11 +65,18 @@ func (srv *testServer) coprocess(req *coprocessorpb.Request) *coprocessorpb.Resp
 
 func TestCoprocessorSaysWhichKeysAPageCovers(t *testing.T) {
 	srv := newTestServer(t, storageWithRows(t), Options{})
-	for descending, want := range map[bool][2][]byte{false: {rowKey(0), rowKey(10)}, true: {rowKey(90), rowKey(200)}} {
-		req := scanOfRows(t, nil, descending)
+	for _, test := range []struct {
+		descending bool
+		start, end []byte // the keys that the first page covers
+	}{
+		{descending: false, start: rowKey(0), end: rowKey(10)},
+		{descending: true, start: rowKey(90), end: rowKey(200)},
+	} {
+		req := scanOfRows(t, nil, test.descending)
 		req.PagingSize = 10
 		done := srv.coprocess(req).Range
-		assert.Equal(t, want, [2][]byte{done.GetStart(), done.GetEnd()})
+		assert.Equal(t, test.start, done.GetStart())
+		assert.Equal(t, test.end, done.GetEnd())
 		req.PagingSize = 100
 		assert.Nil(t, srv.coprocess(req).Range, "the last page")
 	}

@@ -28,8 +28,8 @@ func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, 
 	if c.field == nil {
 		return refuseUnknown(c.request), nil
 	}
-	answer, held, err := s.serve(ctx, string(c.field.Name()), c.message,
-		func(ctx context.Context) (any, error) { return s.route(ctx, c.request) })
+	handle := func(ctx context.Context) (any, error) { return s.route(ctx, c.request) }
+	answer, held, err := s.serve(ctx, string(c.field.Name()), c.message, handle)
 	field := responseFields.ByNumber(c.field.Number())
 	switch {
 	case err == nil:
@@ -57,12 +57,14 @@ func refuseUnknown(req *batchRequest) *batchResponse {
 	if n < 0 {
 		return resp
 	}
-	text := fmt.Sprintf("this store doesn't implement the command %s", cmp.Or(leftOut[number], fmt.Sprint(number)))
+	name := cmp.Or(leftOut[number], fmt.Sprint(number))
+	text := fmt.Sprintf("this store doesn't implement the command %s", name)
 	refusal, _ := proto.Marshal(&kvrpcpb.GetResponse{
 		RegionError: &errorpb.Error{Message: text, RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{}},
 	})
-	resp.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType),
-		refusal))
+	field := protowire.AppendTag(nil, number, protowire.BytesType)
+	field = protowire.AppendBytes(field, refusal)
+	resp.ProtoReflect().SetUnknown(field)
 	return resp
 }
 

@@ -141,15 +141,16 @@ func setError(resp protoreflect.Message, err error, req any) {
 		key.Abort = text
 	}
 	if r, ok := resp.Interface().(*coprocessorpb.Response); ok {
-		if r.Locked = key.GetLocked(); r.Locked == nil {
+		r.Locked = key.GetLocked()
+		if r.Locked == nil {
 			r.OtherError = text
 		}
 		return
 	}
-	inField := setText(resp, "error", text, key)
-	inField = setText(resp, "errors", text, key) || inField
+	inError := setText(resp, "error", text, key)
+	inErrors := setText(resp, "errors", text, key)
 	addPairError(resp, key)
-	if !inField {
+	if !inError && !inErrors {
 		// The response consists of pairs. TiKV's Go client doesn't look for errors in pairs and
 		// would return an empty pair. So the text is also in the one region error that no client
 		// retries.

@@ -31,30 +31,70 @@ func TestRegionErrors(t *testing.T) {
 		err  error
 		want *errorpb.Error
 	}{
-		{&region.NotFoundError{RegionID: 9}, &errorpb.Error{RegionNotFound: &errorpb.RegionNotFound{RegionId: 9}}},
-		{&region.NotLeaderError{RegionID: 9}, &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 9}}},
-		{&region.NotLeaderError{RegionID: 9, Leader: region.Peer{ID: 3, StoreID: 2}},
-			&errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 9, Leader: &metapb.Peer{Id: 3, StoreId: 2}}}},
-		{&region.EpochNotMatchError{Current: []region.Region{current}},
-			&errorpb.Error{EpochNotMatch: &errorpb.EpochNotMatch{CurrentRegions: []*metapb.Region{{
-				Id:          4,
-				RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 2},
-				Peers:       []*metapb.Peer{{Id: 5, StoreId: 1}},
-			}}}}},
-		{&region.MissingEpochError{RegionID: 9}, &errorpb.Error{}},
-		{&region.StoreNotMatchError{Requested: 1, Actual: 2},
-			&errorpb.Error{StoreNotMatch: &errorpb.StoreNotMatch{RequestStoreId: 1, ActualStoreId: 2}}},
-		{&region.PeerNotMatchError{Requested: 1, Actual: 2},
-			&errorpb.Error{MismatchPeerId: &errorpb.MismatchPeerId{RequestPeerId: 1, StorePeerId: 2}}},
-		{&region.KeyNotInRegionError{Key: []byte("k"), RegionID: 7, Range: region.Range{End: []byte("e")}},
-			&errorpb.Error{
+		{
+			err:  &region.NotFoundError{RegionID: 9},
+			want: &errorpb.Error{RegionNotFound: &errorpb.RegionNotFound{RegionId: 9}},
+		},
+		{
+			err:  &region.NotLeaderError{RegionID: 9},
+			want: &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 9}},
+		},
+		{
+			err: &region.NotLeaderError{RegionID: 9, Leader: region.Peer{ID: 3, StoreID: 2}},
+			want: &errorpb.Error{
+				NotLeader: &errorpb.NotLeader{RegionId: 9, Leader: &metapb.Peer{Id: 3, StoreId: 2}},
+			},
+		},
+		{
+			err: &region.EpochNotMatchError{Current: []region.Region{current}},
+			want: &errorpb.Error{
+				EpochNotMatch: &errorpb.EpochNotMatch{
+					CurrentRegions: []*metapb.Region{{
+						Id:          4,
+						RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 2},
+						Peers:       []*metapb.Peer{{Id: 5, StoreId: 1}},
+					}},
+				},
+			},
+		},
+		{
+			err:  &region.MissingEpochError{RegionID: 9},
+			want: &errorpb.Error{},
+		},
+		{
+			err:  &region.StoreNotMatchError{Requested: 1, Actual: 2},
+			want: &errorpb.Error{StoreNotMatch: &errorpb.StoreNotMatch{RequestStoreId: 1, ActualStoreId: 2}},
+		},
+		{
+			err:  &region.PeerNotMatchError{Requested: 1, Actual: 2},
+			want: &errorpb.Error{MismatchPeerId: &errorpb.MismatchPeerId{RequestPeerId: 1, StorePeerId: 2}},
+		},
+		{
+			err: &region.KeyNotInRegionError{
+				Key:      []byte("k"),
+				RegionID: 7,
+				Range:    region.Range{End: []byte("e")},
+			},
+			want: &errorpb.Error{
 				KeyNotInRegion: &errorpb.KeyNotInRegion{Key: []byte("k"), RegionId: 7, EndKey: []byte("e")},
-			}},
-		{&region.BusyError{Reason: "r", Backoff: time.Second},
-			&errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{Reason: "r", BackoffMs: 1000}}},
-		{&region.StaleCommandError{}, &errorpb.Error{StaleCommand: &errorpb.StaleCommand{}}},
-		{engine.ErrClosed, &errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{Reason: "the store is stopping"}}},
-		{errDeadlineExceeded, &errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{Reason: "deadline is exceeded"}}},
+			},
+		},
+		{
+			err:  &region.BusyError{Reason: "r", Backoff: time.Second},
+			want: &errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{Reason: "r", BackoffMs: 1000}},
+		},
+		{
+			err:  &region.StaleCommandError{},
+			want: &errorpb.Error{StaleCommand: &errorpb.StaleCommand{}},
+		},
+		{
+			err:  engine.ErrClosed,
+			want: &errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{Reason: "the store is stopping"}},
+		},
+		{
+			err:  errDeadlineExceeded,
+			want: &errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{Reason: "deadline is exceeded"}},
+		},
 	} {
 		got := regionError(fmt.Errorf("attempted: %w", c.err), nil)
 		require.NotNil(t, got, "%T", c.err)

@@ -55,11 +55,12 @@ func (s *Server) announceRead(ctx context.Context, rc *kvrpcpb.Context, leader r
 	if err != nil {
 		return false
 	}
-	resp, err := store.KvScan(ctx, &kvrpcpb.ScanRequest{Version: ts, Context: &kvrpcpb.Context{
+	toLeader := &kvrpcpb.Context{
 		ClusterId:   rc.GetClusterId(),
 		RegionId:    rc.GetRegionId(),
 		RegionEpoch: rc.GetRegionEpoch(),
 		Peer:        regionpb.FromPeer(leader),
-	}})
+	}
+	resp, err := store.KvScan(ctx, &kvrpcpb.ScanRequest{Context: toLeader, Version: ts})
 	return err == nil && resp.GetRegionError() == nil && resp.GetError() == nil
 }

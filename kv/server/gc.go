@@ -27,12 +27,13 @@ func (s *Server) KvGC(ctx context.Context, req *kvrpcpb.GCRequest) (*kvrpcpb.GCR
 	if err := s.checkAllocated(ctx, req.GetSafePoint()); err != nil {
 		return nil, err
 	}
-	return &kvrpcpb.GCResponse{}, s.executeOnRegion(ctx, req.GetContext(), txn.Access{},
-		func(snap engine.Snapshot, start []byte) ([][]byte, []byte, error) {
-			time.Sleep(gcPause)
-			return txn.FindGarbage(snap, start, req.GetSafePoint())
-		},
-		func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, bool, error) {
-			return txn.CollectGarbage(snap, keys, req.GetSafePoint())
-		})
+	find := func(snap engine.Snapshot, start []byte) ([][]byte, []byte, error) {
+		time.Sleep(gcPause)
+		return txn.FindGarbage(snap, start, req.GetSafePoint())
+	}
+	collect := func(snap engine.Snapshot, keys [][]byte) (*engine.Batch, bool, error) {
+		return txn.CollectGarbage(snap, keys, req.GetSafePoint())
+	}
+	err := s.executeOnRegion(ctx, req.GetContext(), txn.Access{}, find, collect)
+	return &kvrpcpb.GCResponse{}, err
 }

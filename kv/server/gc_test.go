@@ -124,8 +124,7 @@ func TestFastCommitsAreAboveAScanOfLocks(t *testing.T) {
 	srv, _ := fastServer(t, storage)
 	_, err := srv.kv.KvScanLock(srv.ctx(), &kvrpcpb.ScanLockRequest{MaxVersion: 2000})
 	require.NoError(t, err)
-	async := onePhase(10, "a")
-	async.TryOnePc, async.UseAsyncCommit = false, true
+	async := asyncCommit(10, "a")
 	resp, err := srv.kv.KvPrewrite(srv.ctx(), async)
 	require.NoError(t, err)
 	assert.Equal(t, uint64(2001), resp.GetMinCommitTs())
@@ -135,8 +134,7 @@ func TestScanOfLocksWaitsForAFastCommitInProgress(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	blocked := blockingStorage{storage, make(chan struct{}, 1), make(chan struct{})}
 	srv, _ := fastServer(t, blocked)
-	async := onePhase(10, "slow")
-	async.TryOnePc, async.UseAsyncCommit = false, true
+	async := asyncCommit(10, "slow")
 	go srv.kv.KvPrewrite(srv.ctx(), async)
 	<-blocked.waiting // it may commit at 1002
 	locks := make(chan int, 1)

@@ -81,7 +81,10 @@ func serve(t *testing.T, server *Server) *testServer {
 		srv.server.Stop()
 		g.GracefulStop()
 	}
-	t.Cleanup(func() { conn.Close(); g.Stop() })
+	t.Cleanup(func() {
+		conn.Close()
+		g.Stop()
+	})
 	return srv
 }
 
@@ -91,7 +94,10 @@ func (srv *testServer) ctx() context.Context {
 	return ctx
 }
 
-func (srv *testServer) stream() grpc.BidiStreamingClient[tikvpb.BatchCommandsRequest, tikvpb.BatchCommandsResponse] {
+// clientStream is the client's side of BatchCommands.
+type clientStream = grpc.BidiStreamingClient[tikvpb.BatchCommandsRequest, tikvpb.BatchCommandsResponse]
+
+func (srv *testServer) stream() clientStream {
 	srv.t.Helper()
 	stream, err := srv.kv.BatchCommands(srv.ctx())
 	require.NoError(srv.t, err)
@@ -99,8 +105,7 @@ func (srv *testServer) stream() grpc.BidiStreamingClient[tikvpb.BatchCommandsReq
 }
 
 // send sends a frame of requests with the ids first, first+1, and so on.
-func send(t *testing.T, stream grpc.BidiStreamingClient[tikvpb.BatchCommandsRequest, tikvpb.BatchCommandsResponse],
-	first uint64, requests ...*batchRequest) {
+func send(t *testing.T, stream clientStream, first uint64, requests ...*batchRequest) {
 	t.Helper()
 	frame := &tikvpb.BatchCommandsRequest{Requests: requests}
 	for i := range requests {
@@ -110,8 +115,7 @@ func send(t *testing.T, stream grpc.BidiStreamingClient[tikvpb.BatchCommandsRequ
 }
 
 // receive returns n responses by id, and the number of their frames.
-func receive(t *testing.T, stream grpc.BidiStreamingClient[tikvpb.BatchCommandsRequest, tikvpb.BatchCommandsResponse],
-	n int) (answers map[uint64]*batchResponse, frames int) {
+func receive(t *testing.T, stream clientStream, n int) (answers map[uint64]*batchResponse, frames int) {
 	t.Helper()
 	answers = map[uint64]*batchResponse{}
 	for len(answers) < n {

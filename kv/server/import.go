@@ -12,7 +12,6 @@ package server
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -95,9 +94,8 @@ func (im *importer) Write(
 	if meta == nil {
 		return status.Error(codes.InvalidArgument, "the first message of a Write must have the meta")
 	}
-	if !slices.ContainsFunc(im.server.ledRegions(), func(rc *kvrpcpb.Context) bool {
-		return rc.GetRegionId() == meta.GetRegionId()
-	}) {
+	isTarget := func(rc *kvrpcpb.Context) bool { return rc.GetRegionId() == meta.GetRegionId() }
+	if !slices.ContainsFunc(im.server.ledRegions(), isTarget) {
 		if _, err := receivePairs(stream, io.Discard, nil); err != nil {
 			return err
 		}
@@ -112,7 +110,8 @@ func (im *importer) Write(
 		release()
 		return err
 	}
-	im.stage(&staged{meta, readVersions(io.NewSectionReader(file, 0, int64(written.Size))), release})
+	versions := readVersions(io.NewSectionReader(file, 0, int64(written.Size)))
+	im.stage(&staged{meta: meta, versions: versions, release: release})
 	return stream.SendAndClose(&importpb.WriteResponse{Metas: []*importpb.SSTMeta{meta}})
 }
 
@@ -125,7 +124,10 @@ func (im *importer) createFile() (_ *os.File, release func(), _ error) {
 			"%d imports wait for MultiIngest: try again", maxStagedFiles)
 	}
 	file, err := os.CreateTemp(im.server.importDir, "import-")
-	release = func() { _ = file.Close(); <-im.files }
+	release = func() {
+		_ = file.Close()
+		<-im.files
+	}
 	if err == nil {
 		err = os.Remove(file.Name())
 	}
@@ -144,7 +146,8 @@ func receivePairs(
 	checkSpace func() error,
 ) (backup.Summary, error) {
 	w := backup.NewWriter(file)
-	for last := []byte(nil); ; {
+	var last []byte // the previous key
+	for {
 		req, err := stream.Recv()
 		if err == io.EOF {
 			return w.Finish()
@@ -179,11 +182,14 @@ func receivePairs(
 // readVersions returns the versions of a data file. An error is the last element.
 func readVersions(file io.Reader) iter.Seq2[txn.Version, error] {
 	return func(yield func(txn.Version, error) bool) {
-		for r := backup.NewReader(file); ; {
+		r := backup.NewReader(file)
+		for {
 			p, err := r.Next()
-			if err == io.EOF ||
-				!yield(txn.Version{Key: p.Key, Value: p.Value, CommitTS: p.CommitTS, Deleted: p.Deleted}, err) ||
-				err != nil {
+			if err == io.EOF {
+				return
+			}
+			v := txn.Version{Key: p.Key, Value: p.Value, CommitTS: p.CommitTS, Deleted: p.Deleted}
+			if !yield(v, err) || err != nil {
 				return
 			}
 		}
@@ -200,17 +206,20 @@ func (im *importer) Download(ctx context.Context, req *importpb.DownloadRequest)
 				Error: &importpb.Error{Message: fmt.Sprintf("restore %q: %v", req.GetName(), err)},
 			}, nil
 		}
-		if last = v; first.Key == nil {
+		last = v
+		if first.Key == nil {
 			first = v
 		}
 	}
 	if first.Key == nil {
 		return &importpb.DownloadResponse{IsEmpty: true}, nil
 	}
-	im.stage(&staged{req.GetSst(), restoredVersions(req), func() {}})
-	return &importpb.DownloadResponse{Range: &importpb.Range{
-		Start: mvcc.NewKey(first.Key).At(first.CommitTS), End: mvcc.NewKey(last.Key).At(last.CommitTS),
-	}}, nil
+	im.stage(&staged{meta: req.GetSst(), versions: restoredVersions(req), release: func() {}})
+	keys := &importpb.Range{
+		Start: mvcc.NewKey(first.Key).At(first.CommitTS),
+		End:   mvcc.NewKey(last.Key).At(last.CommitTS),
+	}
+	return &importpb.DownloadResponse{Range: keys}, nil
 }
 
 // restoredVersions returns the versions that a download asks for, with their new keys. An error is
@@ -231,7 +240,11 @@ func restoredVersions(req *importpb.DownloadRequest) iter.Seq2[txn.Version, erro
 			if ts := rule.GetNewTimestamp(); ts != 0 {
 				v.CommitTS = ts
 			}
-			if (err != nil || matches && wanted.Contains(v.Key)) && !yield(v, err) {
+			isWanted := matches && wanted.Contains(v.Key)
+			if err == nil && !isWanted {
+				continue
+			}
+			if !yield(v, err) {
 				return
 			}
 		}
@@ -267,20 +280,26 @@ func (im *importer) MultiIngest(
 ) (*importpb.IngestResponse, error) {
 	var err error
 	for _, meta := range req.GetSsts() {
+		// After an error, the loop goes on only to release the other pairs.
 		st, ok := im.staged.LoadAndDelete(string(meta.GetUuid()))
-		if err == nil && ok {
+		if !ok {
+			if err == nil {
+				err = fmt.Errorf("no pairs are staged as %x on this store: stage them again", meta.GetUuid())
+			}
+			continue
+		}
+		if err == nil {
 			err = im.ingest(ctx, req.GetContext(), st.(*staged))
-		} else if err == nil {
-			err = fmt.Errorf("no pairs are staged as %x on this store: stage them again", meta.GetUuid())
 		}
-		if ok {
-			st.(*staged).release()
-		}
+		st.(*staged).release()
 	}
 	if err == nil {
 		return &importpb.IngestResponse{}, nil
 	}
-	return &importpb.IngestResponse{Error: cmp.Or(regionError(err, req), &errorpb.Error{Message: err.Error()})}, nil
+	if e := regionError(err, req); e != nil {
+		return &importpb.IngestResponse{Error: e}, nil
+	}
+	return &importpb.IngestResponse{Error: &errorpb.Error{Message: err.Error()}}, nil
 }
 
 // Ingest is MultiIngest for one set of pairs.
@@ -317,9 +336,11 @@ func (s *Server) importVersions(ctx context.Context, rc *kvrpcpb.Context, versio
 	if s.rawOnly {
 		return errRawOnly
 	}
-	keys, newest := make([][]byte, len(versions)), uint64(0)
+	keys := make([][]byte, len(versions))
+	var newest uint64
 	for i, v := range versions {
-		keys[i], newest = v.Key, max(newest, v.CommitTS)
+		keys[i] = v.Key
+		newest = max(newest, v.CommitTS)
 	}
 	if err := s.checkAllocated(ctx, newest); err != nil {
 		return err
@@ -377,7 +398,9 @@ func (b *versionBatches) add(v txn.Version) error {
 
 func (b *versionBatches) finish() error {
 	versions := b.versions
-	if b.versions, b.bytes = nil, 0; len(versions) == 0 {
+	b.versions = nil
+	b.bytes = 0
+	if len(versions) == 0 {
 		return nil
 	}
 	return b.flush(versions)

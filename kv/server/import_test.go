@@ -96,7 +96,8 @@ func (b bulkServer) pairsAt(ts uint64) map[string][]byte {
 }
 
 func receiveAll[T any](t *testing.T, stream grpc.ServerStreamingClient[T], err error) (all []*T) {
-	for require.NoError(t, err); ; {
+	require.NoError(t, err)
+	for {
 		res, err := stream.Recv()
 		if err == io.EOF {
 			return all
@@ -152,12 +153,9 @@ func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 			require.NoError(t, err)
 			imports[ts] = map[string][]byte{}
 			for _, key := range keys[rng.IntN(len(keys)):] {
-				imports[ts][key] = [][]byte{
-					nil,
-					{},
-					fmt.Append(nil, ts),
-					bytes.Repeat([]byte{byte(ts)}, 300),
-				}[rng.IntN(4)]
+				// A delete, an empty value, a short one or a long one.
+				values := [][]byte{nil, {}, fmt.Append(nil, ts), bytes.Repeat([]byte{byte(ts)}, 300)}
+				imports[ts][key] = values[rng.IntN(len(values))]
 			}
 			for range 1 + rng.IntN(2) {
 				b.load(ts, imports[ts])
@@ -165,23 +163,26 @@ func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 			_, err = b.kv.KvResolveLock(b.ctx(), &kvrpcpb.ResolveLockRequest{
 				Context:       b.rc,
 				StartVersion:  ts + 1,
-				CommitVersion: (ts + 2) * rng.Uint64N(2),
+				CommitVersion: (ts + 2) * rng.Uint64N(2), // 0 rolls back
 			})
 			require.NoError(t, err)
 		}
 
 		const minCommitTS = 40
-		// puts has the puts that count as duplicates, the newest first
-		want, puts := map[string][]byte{}, map[string][]string{}
+		want := map[string][]byte{}
+		puts := map[string][]string{} // the puts that count as duplicates, the newest first
 		for _, ts := range slices.Sorted(maps.Keys(imports)) {
 			for key, value := range imports[ts] {
 				if ts <= minCommitTS || value == nil {
 					puts[key] = nil
 				}
-				if delete(want, key); value != nil {
-					want[key], puts[key] = value, slices.Insert(puts[key],
-						0, fmt.Sprintf("%s=%q at %d", key, value, ts))
+				if value == nil {
+					delete(want, key)
+					continue
 				}
+				want[key] = value
+				put := fmt.Sprintf("%s=%q at %d", key, value, ts)
+				puts[key] = slices.Insert(puts[key], 0, put)
 			}
 			require.Equal(t, want, b.pairsAt(ts+5), "seed %d, scan at %d", seed, ts+5)
 			for _, key := range keys {
@@ -238,7 +239,8 @@ func TestStagedPairsAreImportedOnlyAtTheirEpoch(t *testing.T) {
 }
 
 func TestRestoreHasThePairsOfTheBackupUnderTheirNewPrefix(t *testing.T) {
-	b, dir := newBulkServer(t), t.TempDir()
+	b := newBulkServer(t)
+	dir := t.TempDir()
 	old := map[string][]byte{"other": {1}}
 	want := map[string][]byte{}
 	sum := backup.Checksum{}
@@ -267,7 +269,8 @@ func TestRestoreHasThePairsOfTheBackupUnderTheirNewPrefix(t *testing.T) {
 }
 
 func TestBackupReportsALockAndLeavesNoFile(t *testing.T) {
-	b, dir := newBulkServer(t), t.TempDir()
+	b := newBulkServer(t)
+	dir := t.TempDir()
 	_, err := b.kv.KvPrewrite(b.ctx(), &kvrpcpb.PrewriteRequest{
 		Context:      b.rc,
 		StartVersion: 10,
@@ -296,7 +299,8 @@ func TestBackupRefusesWhatItWouldNotDo(t *testing.T) {
 }
 
 func TestDownloadRefusesDamagedFilesAndNamesOutsideItsDirectory(t *testing.T) {
-	b, outside := newBulkServer(t), t.TempDir()
+	b := newBulkServer(t)
+	outside := t.TempDir()
 	b.load(10, map[string][]byte{"old": []byte("1")})
 	name := b.backUp(&brpb.BackupRequest{EndVersion: 20, StorageBackend: local(outside)}).Files[0].Name
 	path := filepath.Join(outside, name)

@@ -71,8 +71,8 @@ func (s *Server) failed(ctx context.Context, method string, req any, err error) 
 	if errors.Is(err, engine.ErrFailed) || errors.Is(err, engine.ErrCorrupt) {
 		s.log.Error("a request failed because of the disk", "method", method, "err", err)
 	}
-	if errors.Is(err, engine.ErrCorrupt) && s.hasOtherReplicas != nil &&
-		s.hasOtherReplicas(contextOf(req).GetRegionId()) {
+	regionID := contextOf(req).GetRegionId()
+	if errors.Is(err, engine.ErrCorrupt) && s.hasOtherReplicas != nil && s.hasOtherReplicas(regionID) {
 		return &region.BusyError{Reason: "another replica must take over: " + err.Error()}
 	}
 	if errors.Is(err, context.DeadlineExceeded) && context.Cause(ctx) == errDeadlineExceeded {

@@ -70,7 +70,8 @@ func (w *lockWaits) timeout(millis int64) time.Duration {
 	if millis == 0 {
 		return w.holder
 	}
-	return time.Duration(min(max(millis, 0), queueWait.Milliseconds())) * time.Millisecond
+	millis = min(max(millis, 0), queueWait.Milliseconds())
+	return time.Duration(millis) * time.Millisecond
 }
 
 // waiter is a request of the table, with the channel that wakes its goroutine.
@@ -106,12 +107,13 @@ func (s *Server) regionChanged(rc *kvrpcpb.Context) <-chan struct{} {
 
 // waitBriefly waits until the lock that a read or a prewrite has met is released, and reports
 // whether the request should run again (doc/optimizations/brief-lock-waits.md). The kind is "read"
-// or "prewrite". All waits of a request count from the time since.
+// or "prewrite". All waits of a request count from the argument since.
 func (s *Server) waitBriefly(
 	ctx context.Context, rc *kvrpcpb.Context, kind string, since time.Time, locked *txn.KeyIsLockedError,
 ) (again bool) {
 	lock := locked.Lock
-	if kind == "read" && !lock.AsyncCommit && lock.MinCommitTS > 0 && lock.TxnSize >= largeCommit {
+	passable := !lock.AsyncCommit && lock.MinCommitTS > 0 // a read can pass it by asking the primary
+	if kind == "read" && passable && lock.TxnSize >= largeCommit {
 		return false
 	}
 	if s.lockWaits.brief == 0 || reservationOf(ctx).held() { // a large read would keep its memory
@@ -182,7 +184,10 @@ func (s *Server) lockKeys(
 			mayWait, err = s.awaitTurn(ctx, w, req.First, begun.Add(timeout), regionChanged)
 		}
 		locked = append(locked, some...)
-		if err := cmp.Or(err, checkLockedValues(locked)); err != nil {
+		if err != nil {
+			return nil, err
+		}
+		if err := checkLockedValues(locked); err != nil {
 			return nil, err
 		}
 		req.Keys = req.Keys[len(some):]
@@ -287,7 +292,8 @@ func (s *Server) reportWait(ctx context.Context, w *waiter) <-chan error {
 	handedOver := make(chan struct{}, 1)
 	s.lockWaits.with(func(*lockwait.Table) { w.HandedOver = func() { signal(handedOver) } })
 	report := func(ctx context.Context, wait lockwait.Wait) {
-		if err := s.deadlock(ctx, wait); errors.As(err, new(*lockwait.DeadlockError)) && ctx.Err() == nil {
+		err := s.deadlock(ctx, wait)
+		if errors.As(err, new(*lockwait.DeadlockError)) && ctx.Err() == nil {
 			select {
 			case deadlock <- err:
 			default:

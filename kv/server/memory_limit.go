@@ -98,7 +98,8 @@ func (m *responseMemory) reserve(ctx context.Context, req any) (context.Context,
 	default:
 		return ctx, nil
 	}
-	r.memory, r.conn = m, conn
+	r.memory = m
+	r.conn = conn
 	return context.WithValue(ctx, reservationKey{}, r), r
 }
 
@@ -118,10 +119,12 @@ func (r *reservation) count(cf engine.CF, key, value []byte) bool {
 	if r.bytes <= smallBytes {
 		return true
 	}
-	if r.conn.slots.TryAcquire(1) {
-		if r.slot = r.memory.slots.TryAcquire(1); !r.slot {
-			r.conn.slots.Release(1)
-		}
+	if !r.conn.slots.TryAcquire(1) {
+		return false
+	}
+	r.slot = r.memory.slots.TryAcquire(1)
+	if !r.slot {
+		r.conn.slots.Release(1)
 	}
 	return r.slot
 }
@@ -148,7 +151,8 @@ func (r *reservation) countReturned(cf engine.CF, value []byte) error {
 	if r == nil || !r.write || cf == engine.Lock {
 		return nil
 	}
-	if r.bytes += len(value); r.bytes <= smallBytes {
+	r.bytes += len(value)
+	if r.bytes <= smallBytes {
 		return nil
 	}
 	r.returned += int64(len(value))
@@ -188,7 +192,11 @@ func untilSent(message proto.Message, held ...*reservation) any {
 		}
 	}
 	stop := context.AfterFunc(held[0].conn.ctx, release) // gRPC drops the messages of a broken connection silently
-	return &codec.Response{Message: message, Release: func() { stop(); release() }}
+	sent := func() {
+		stop()
+		release()
+	}
+	return &codec.Response{Message: message, Release: sent}
 }
 
 // connection is a client's connection. Its ctx ends when it is closed.

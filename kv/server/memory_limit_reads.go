@@ -52,12 +52,15 @@ func (s *limitedSnapshot) probe(fits func() bool) (again bool, err error) {
 	if err := probes.Acquire(s.ctx, 1); err != nil {
 		return false, err
 	}
-	again = !fits()
+	fitted := fits()
 	probes.Release(1)
-	if again {
-		err = s.reservation.wait(s.ctx)
+	if fitted {
+		return false, nil
 	}
-	return again && err == nil, err
+	if err := s.reservation.wait(s.ctx); err != nil {
+		return false, err
+	}
+	return true, nil
 }
 
 // Get implements engine.Snapshot.
@@ -67,7 +70,8 @@ func (s *limitedSnapshot) Get(cf engine.CF, key []byte) (value []byte, err error
 	}
 	if s.reservation.needsSlot() {
 		again, stopped := s.probe(func() bool {
-			if value, err = s.Snapshot.Get(cf, key); err != nil || s.reservation.count(cf, key, value) {
+			value, err = s.Snapshot.Get(cf, key)
+			if err != nil || s.reservation.count(cf, key, value) {
 				return true
 			}
 			value = nil
@@ -92,7 +96,7 @@ func (s *limitedSnapshot) Iterator(cf engine.CF, options engine.IterOptions) (en
 	if err != nil {
 		return nil, err
 	}
-	// move may open it again
+	// Keep copies of the bounds, because move may open the iterator again.
 	options.Lower = bytes.Clone(options.Lower)
 	options.Upper = bytes.Clone(options.Upper)
 	return &limitedIterator{Iterator: it, snapshot: s, cf: cf, options: options}, nil
@@ -142,7 +146,8 @@ func (it *limitedIterator) Close() error { return cmp.Or(it.stopped, it.Iterator
 // waits for a slot.
 func (it *limitedIterator) move(step func(engine.Iterator) bool) (valid bool) {
 	s := it.snapshot
-	if it.steps++; it.stopped == nil && it.steps%checkSteps == 0 {
+	it.steps++
+	if it.stopped == nil && it.steps%checkSteps == 0 {
 		it.stopped = context.Cause(s.ctx)
 	}
 	if it.stopped != nil {
@@ -153,7 +158,8 @@ func (it *limitedIterator) move(step func(engine.Iterator) bool) (valid bool) {
 	}
 	var key []byte
 	again, err := s.probe(func() bool {
-		if valid = step(it.Iterator); !valid || s.reservation.count(it.cf, it.Key(), it.Value()) {
+		valid = step(it.Iterator)
+		if !valid || s.reservation.count(it.cf, it.Key(), it.Value()) {
 			return true
 		}
 		key = bytes.Clone(it.Key())
@@ -161,11 +167,20 @@ func (it *limitedIterator) move(step func(engine.Iterator) bool) (valid bool) {
 		it.Iterator = closedIterator{}
 		return false
 	})
-	if it.stopped = cmp.Or(it.stopped, err); it.stopped != nil || !again {
-		return valid && it.stopped == nil
+	if it.stopped == nil {
+		it.stopped = err
 	}
+	if it.stopped != nil {
+		return false
+	}
+	if !again {
+		return valid
+	}
+
+	// The read has its slot now. Continue at the pair that was dropped.
 	reopened, err := s.Snapshot.Iterator(it.cf, it.options)
-	if it.stopped = err; err != nil {
+	if err != nil {
+		it.stopped = err
 		return false
 	}
 	it.Iterator = reopened

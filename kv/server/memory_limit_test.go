@@ -50,7 +50,8 @@ func withLargeValue(t *testing.T, f func(t *testing.T, srv *testServer, storage 
 		storage := &countingStorage{}
 		storage.engineStorage, _ = newEngineStorage(t)
 		srv := newTestServer(t, storage, Options{Timestamp: func(context.Context) (uint64, error) { return 1, nil }})
-		key, value := []byte("large"), make([]byte, largeBytes)
+		key := []byte("large")
+		value := make([]byte, largeBytes)
 		must(srv.kv.RawPut(srv.ctx(), &kvrpcpb.RawPutRequest{Key: key, Value: value}))
 		must(srv.kv.KvPrewrite(srv.ctx(), &kvrpcpb.PrewriteRequest{
 			StartVersion: 1, PrimaryLock: key, Mutations: []*kvrpcpb.Mutation{{Key: key, Value: value}},
@@ -157,7 +158,8 @@ func TestLargeReadsWaitForASlotAndRunOnce(t *testing.T) {
 		must(srv.kv.KvPrewrite(srv.ctx(), &kvrpcpb.PrewriteRequest{
 			StartVersion: 3, PrimaryLock: make([]byte, txn.MaxKeySize), Mutations: mutations,
 		}))
-		kv, key := srv.kv, []byte("large")
+		kv := srv.kv
+		key := []byte("large")
 		for name, read := range map[string]func() proto.Message{
 			"RawGet":      call(srv, kv.RawGet, &kvrpcpb.RawGetRequest{Key: key}),
 			"RawBatchGet": call(srv, kv.RawBatchGet, &kvrpcpb.RawBatchGetRequest{Keys: [][]byte{key, key}}),
@@ -175,7 +177,8 @@ func TestLargeReadsWaitForASlotAndRunOnce(t *testing.T) {
 			require.Greater(t, proto.Size(want), smallBytes, name)
 			synctest.Wait()
 			storage.snapshots.Store(0)
-			time.AfterFunc(time.Second, srv.takeSlots())
+			release := srv.takeSlots()
+			time.AfterFunc(time.Second, release)
 			begun := time.Now()
 			assert.True(t, proto.Equal(want, read()), "%s has another response after a wait", name)
 			require.Equal(t, time.Second, time.Since(begun), name)
@@ -207,10 +210,22 @@ func TestIteratorContinuesAfterAWait(t *testing.T) {
 			got := must(limited(ctx, snap).Iterator(engine.Raw, bounds))
 			bounds.Lower[0], bounds.Upper[0] = 'a', 'z' // an iterator has its own copies
 			for step := range 40 {
-				target, choice := key(), random.IntN(8)
+				target := key()
+				choice := random.IntN(8)
 				move := func(it engine.Iterator) bool {
-					return []func() bool{it.First, it.Last, it.Next, it.Next, it.Prev, it.Prev,
-						func() bool { return it.SeekGE(target) }, func() bool { return it.SeekLT(target) }}[choice]()
+					switch choice {
+					case 0:
+						return it.First()
+					case 1:
+						return it.Last()
+					case 2, 3:
+						return it.Next()
+					case 4, 5:
+						return it.Prev()
+					case 6:
+						return it.SeekGE(target)
+					}
+					return it.SeekLT(target)
 				}
 				require.Equal(t, move(want), move(got), "seed %d, step %d", seed, step)
 				require.Equal(t, want.Key(), got.Key(), "seed %d, step %d", seed, step)
@@ -285,8 +300,8 @@ func TestUnreadResponsesHoldMemoryUntilTheStreamEnds(t *testing.T) {
 					"the connection has more than its share")
 				assert.False(t, slots.TryAcquire(1), "the responses hold no slots")
 				slots.Release(responseSlots - connectionSlots)
-				assert.True(t,
-					must(srv.kv.RawGet(srv.ctx(), &kvrpcpb.RawGetRequest{Key: []byte("none")})).GetNotFound())
+				small := must(srv.kv.RawGet(srv.ctx(), &kvrpcpb.RawGetRequest{Key: []byte("none")}))
+				assert.True(t, small.GetNotFound())
 				if closes {
 					require.NoError(t, srv.conn.Close())
 				} else {
@@ -327,15 +342,16 @@ func TestLocksCountTowardsTheSizeOfAResponse(t *testing.T) {
 func TestResponseAboveTheLimitOfAMessageIsRefused(t *testing.T) {
 	server := New(nil, Options{})
 	value := make([]byte, 1<<20)
-	_, _, err := server.serve(connectionStats{}.TagConn(t.Context(), nil), "RawScan", &kvrpcpb.RawScanRequest{},
-		func(ctx context.Context) (any, error) {
-			ctx.Value(reservationKey{}).(*reservation).count(engine.Raw, nil, value)
-			resp := &kvrpcpb.RawScanResponse{}
-			for range maxMessageSize / len(value) {
-				resp.Kvs = append(resp.Kvs, &kvrpcpb.KvPair{Value: value})
-			}
-			return resp, nil
-		})
+	handle := func(ctx context.Context) (any, error) {
+		reservationOf(ctx).count(engine.Raw, nil, value) // takes a slot
+		resp := &kvrpcpb.RawScanResponse{}
+		for range maxMessageSize / len(value) {
+			resp.Kvs = append(resp.Kvs, &kvrpcpb.KvPair{Value: value})
+		}
+		return resp, nil
+	}
+	ctx := connectionStats{}.TagConn(t.Context(), nil)
+	_, _, err := server.serve(ctx, "RawScan", &kvrpcpb.RawScanRequest{}, handle)
 	assert.ErrorContains(t, err, txn.ErrResultTooLarge.Error())
 	assert.True(t, server.memory.slots.TryAcquire(responseSlots), "its slot was not freed")
 }

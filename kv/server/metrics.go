@@ -22,7 +22,8 @@ var messageTypes = func() map[string]string {
 	wordEnd := regexp.MustCompile(`([a-z])([A-Z])`)
 	for _, m := range tikvpb.Tikv_ServiceDesc.Methods {
 		label := strings.ToLower(wordEnd.ReplaceAllString(m.MethodName, "${1}_$2"))
-		types[m.MethodName], types[strings.TrimPrefix(m.MethodName, "Kv")] = label, label
+		types[m.MethodName] = label
+		types[strings.TrimPrefix(m.MethodName, "Kv")] = label
 	}
 	return types
 }()

@@ -29,8 +29,8 @@ func TestRandomRequestsAreAnswered(t *testing.T) {
 			fill(random, req.ProtoReflect().Mutable(command).Message())
 			resp, memory := server.dispatch(t.Context(), commandOf(req))
 			memory.release()
-			require.True(t,
-				resp.ProtoReflect().Has(resp.ProtoReflect().Descriptor().Fields().ByNumber(command.Number())),
+			field := responseFields.ByNumber(command.Number())
+			require.True(t, resp.ProtoReflect().Has(field),
 				"seed %d: the response to %s is %s", seed, prototext.Format(req), prototext.Format(resp))
 		}
 	}
@@ -42,11 +42,12 @@ func fill(random *rand.Rand, m protoreflect.Message) {
 	for i := range fields.Len() {
 		field := fields.Get(i)
 		switch {
-		case random.IntN(5) == 0:
-		case field.Name() == "delay_time" || field.Name() == "max_execution_duration_ms":
+		case random.IntN(5) == 0: // the field stays unset
+		case field.Name() == "delay_time" || field.Name() == "max_execution_duration_ms": // no timers
 		case field.IsList():
 			for range random.IntN(3) {
-				if list := m.Mutable(field).List(); field.Message() != nil {
+				list := m.Mutable(field).List()
+				if field.Message() != nil {
 					fill(random, list.AppendMutable().Message())
 				} else {
 					list.Append(randomValue(random, field))
@@ -60,12 +61,15 @@ func fill(random *rand.Rand, m protoreflect.Message) {
 	}
 }
 
+// oneOf returns one of the choices at random.
+func oneOf[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
+
 func randomValue(random *rand.Rand, field protoreflect.FieldDescriptor) protoreflect.Value {
-	number := []uint64{0, 10, 11, 20, 21, 30, math.MaxUint64}[random.IntN(7)]
+	number := oneOf[uint64](random, 0, 10, 11, 20, 21, 30, math.MaxUint64)
 	if random.IntN(20) == 0 {
-		number = []uint64{1, 5 << 18, math.MaxInt64, math.MaxInt64 + 1}[random.IntN(4)]
+		number = oneOf[uint64](random, 1, 5<<18, math.MaxInt64, math.MaxInt64+1)
 	}
-	text := []string{"a", "a", "b", "c", "", strings.Repeat("long", 100)}[random.IntN(6)]
+	text := oneOf(random, "a", "a", "b", "c", "", strings.Repeat("long", 100))
 	switch field.Kind() {
 	case protoreflect.BoolKind:
 		return protoreflect.ValueOfBool(random.IntN(2) == 0)
@@ -78,7 +82,7 @@ func randomValue(random *rand.Rand, field protoreflect.FieldDescriptor) protoref
 	case protoreflect.Int64Kind:
 		return protoreflect.ValueOfInt64(int64(number))
 	case protoreflect.StringKind:
-		return protoreflect.ValueOfString([]string{"", "default", "lock", "nosuch"}[random.IntN(4)])
+		return protoreflect.ValueOfString(oneOf(random, "", "default", "lock", "nosuch"))
 	case protoreflect.BytesKind:
 		return protoreflect.ValueOfBytes([]byte(text))
 	}

@@ -95,15 +95,13 @@ func TestCompareAndSwapExcludesOtherWrites(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			storage, _ := newEngineStorage(t)
 			var server *Server
-			once := sync.Once{}
-			server = New(hookedStorage{storage, func() {
-				once.Do(func() {
-					ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond) // the swap holds the latch
-					defer cancel()
-					assert.ErrorIs(t, write(server, ctx), context.DeadlineExceeded,
-						"another write ran between the read and the write of a swap")
-				})
-			}}, Options{})
+			tryWrite := sync.OnceFunc(func() {
+				ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond) // the swap holds the latch
+				defer cancel()
+				assert.ErrorIs(t, write(server, ctx), context.DeadlineExceeded,
+					"another write ran between the read and the write of a swap")
+			})
+			server = New(hookedStorage{storage, tryWrite}, Options{})
 			resp, err := server.RawCompareAndSwap(t.Context(), &kvrpcpb.RawCASRequest{Key: key, PreviousNotExist: true})
 			require.NoError(t, err)
 			assert.True(t, resp.GetSucceed(), "the swap returned %v, %v", resp, err)
@@ -117,12 +115,14 @@ func TestSweepKeepsRewrittenPairs(t *testing.T) {
 	clk.seconds.Store(1000)
 	snapshots := 0
 	var server *Server
-	server = New(hookedStorage{storage, func() {
-		if snapshots++; snapshots == 1 { // the sweep has found the pair and has not latched it yet
+	rewrite := func() {
+		snapshots++
+		if snapshots == 1 { // the sweep has found the pair and has not latched it yet
 			_, err := server.RawPut(t.Context(), &kvrpcpb.RawPutRequest{Key: []byte("k1"), Value: []byte("fresh")})
 			assert.NoError(t, err)
 		}
-	}}, Options{Now: clk.now})
+	}
+	server = New(hookedStorage{storage, rewrite}, Options{Now: clk.now})
 	for i := range 3 {
 		_, err := server.RawPut(t.Context(), &kvrpcpb.RawPutRequest{Key: fmt.Append(nil, "k", i), Ttl: 5})
 		require.NoError(t, err)
@@ -194,7 +194,8 @@ func TestScanStopsWhenItsContextEnds(t *testing.T) {
 	require.NoError(t, err)
 	seen := 0
 	for ok := it.First(); ok; ok = it.Next() {
-		if seen++; seen == 2 {
+		seen++
+		if seen == 2 {
 			leave(errDeadlineExceeded)
 		}
 	}

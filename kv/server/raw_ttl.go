@@ -21,22 +21,33 @@ func (s *Server) withTTLs(ctx context.Context, req any, next grpc.UnaryHandler) 
 	if !ok || len(metadata.ValueFromIncomingContext(ctx, "tinykv-scan-ttl")) == 0 {
 		return next
 	}
-	return func(ctx context.Context, _ any) (any, error) {
-		resp, now := &kvrpcpb.RawScanResponse{}, s.now()
-		return resp, s.read(ctx, scan.GetContext(), scan.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {
-			pairs, err := raw.Scan(snap, cf, raw.ScanOptions{
-				Start:   scan.GetStartKey(),
-				End:     scan.GetEndKey(),
-				Limit:   scan.GetLimit(),
-				KeyOnly: scan.GetKeyOnly(),
-				Reverse: scan.GetReverse(),
-			}, now)
-			for i := 0; i < len(pairs) && err == nil; i++ {
-				pair := &kvrpcpb.KvPair{Key: pairs[i].Key, Value: pairs[i].Value}
-				pair.CommitTs, _, err = raw.TTL(snap, cf, pair.Key, now)
-				resp.Kvs = append(resp.Kvs, pair)
-			}
-			return err
-		})
+	return func(ctx context.Context, _ any) (any, error) { return s.rawScanWithTTLs(ctx, scan) }
+}
+
+// rawScanWithTTLs is RawScan, with the time to live of each pair in its commit_ts.
+func (s *Server) rawScanWithTTLs(ctx context.Context, req *kvrpcpb.RawScanRequest) (*kvrpcpb.RawScanResponse, error) {
+	options := raw.ScanOptions{
+		Start:   req.GetStartKey(),
+		End:     req.GetEndKey(),
+		Limit:   req.GetLimit(),
+		KeyOnly: req.GetKeyOnly(),
+		Reverse: req.GetReverse(),
 	}
+	now := s.now()
+	resp := &kvrpcpb.RawScanResponse{}
+	err := s.read(ctx, req.GetContext(), req.GetCf(), func(snap engine.Snapshot, cf engine.CF) error {
+		pairs, err := raw.Scan(snap, cf, options, now)
+		if err != nil {
+			return err
+		}
+		for _, pair := range pairs {
+			ttl, _, err := raw.TTL(snap, cf, pair.Key, now)
+			if err != nil {
+				return err
+			}
+			resp.Kvs = append(resp.Kvs, &kvrpcpb.KvPair{Key: pair.Key, Value: pair.Value, CommitTs: ttl})
+		}
+		return nil
+	})
+	return resp, err
 }

@@ -37,7 +37,8 @@ func (s *Server) SplitRegion(
 		}
 		keys = encoded
 	}
-	keys = slices.CompactFunc(slices.SortedFunc(slices.Values(keys), bytes.Compare), bytes.Equal)
+	keys = slices.SortedFunc(slices.Values(keys), bytes.Compare)
+	keys = slices.CompactFunc(keys, bytes.Equal)
 	parts, err := splitter.SplitRegion(ctx, req.GetContext(), keys)
 	if err != nil {
 		return nil, err

@@ -49,7 +49,8 @@ func (s *Server) SweepEvery(ctx context.Context, interval time.Duration, context
 func (s *Server) SweepExpired(ctx context.Context, rc *kvrpcpb.Context) (removed int, err error) {
 	for _, cfName := range []string{"default", "lock", "write"} {
 		n, err := s.sweepCF(ctx, rc, cfName)
-		if removed += n; err != nil {
+		removed += n
+		if err != nil {
 			return removed, err
 		}
 	}
@@ -60,7 +61,8 @@ func (s *Server) SweepExpired(ctx context.Context, rc *kvrpcpb.Context) (removed
 func (s *Server) sweepCF(ctx context.Context, rc *kvrpcpb.Context, cfName string) (removed int, err error) {
 	pause := time.NewTicker(sweepPause)
 	defer pause.Stop()
-	for start := []byte(nil); ; {
+	var start []byte
+	for {
 		n, next, err := s.sweepStep(ctx, rc, cfName, start)
 		removed += n
 		if err != nil || next == nil {

@@ -32,23 +32,7 @@ func (s *Server) MvccGetByStartTs(
 ) (*kvrpcpb.MvccGetByStartTsResponse, error) {
 	resp := &kvrpcpb.MvccGetByStartTsResponse{}
 	err := s.readSnapshot(ctx, req.GetContext(), func(snap engine.Snapshot) error {
-		var first mvcc.Key
-		err := mvcc.WalkLocks(snap, nil, nil, func(key mvcc.Key, l *mvcc.Lock) (bool, error) {
-			if l.StartTS == req.GetStartTs() {
-				first = key
-			}
-			return first == nil, nil
-		})
-		if err != nil {
-			return err
-		}
-		err = mvcc.WalkVersions(snap, nil, first, func(key mvcc.Key, v mvcc.Version) (bool, error) {
-			if v.StartTS != req.GetStartTs() {
-				return true, nil
-			}
-			first = bytes.Clone(key)
-			return false, nil
-		})
+		first, err := firstKeyOf(snap, req.GetStartTs())
 		if err != nil || first == nil {
 			return err
 		}
@@ -58,6 +42,30 @@ func (s *Server) MvccGetByStartTs(
 		return err
 	})
 	return resp, err
+}
+
+// firstKeyOf returns the first key on which a transaction has a lock or a write record, or nil.
+func firstKeyOf(snap engine.Snapshot, startTS uint64) (mvcc.Key, error) {
+	var first mvcc.Key
+	err := mvcc.WalkLocks(snap, nil, nil, func(key mvcc.Key, l *mvcc.Lock) (bool, error) {
+		if l.StartTS == startTS {
+			first = key
+		}
+		return first == nil, nil
+	})
+	if err != nil {
+		return nil, err
+	}
+
+	// A key before the first locked one may have a write record.
+	err = mvcc.WalkVersions(snap, nil, first, func(key mvcc.Key, v mvcc.Version) (bool, error) {
+		if v.StartTS != startTS {
+			return true, nil
+		}
+		first = bytes.Clone(key)
+		return false, nil
+	})
+	return first, err
 }
 
 // recordsOf returns the lock and all versions of a key, the newest first.
@@ -83,8 +91,9 @@ func recordsOf(snap engine.Snapshot, key mvcc.Key) (*kvrpcpb.MvccInfo, error) {
 		}
 	}
 	size := 0
-	return info, mvcc.WalkVersions(snap, key, key.At(0), func(_ mvcc.Key, v mvcc.Version) (bool, error) {
-		if size += len(v.ShortValue); size > txn.MaxResultSize {
+	err = mvcc.WalkVersions(snap, key, key.At(0), func(_ mvcc.Key, v mvcc.Version) (bool, error) {
+		size += len(v.ShortValue)
+		if size > txn.MaxResultSize {
 			return false, fmt.Errorf("%w: the versions of the key have more than %d MiB",
 				txn.ErrResultTooLarge, txn.MaxResultSize>>20)
 		}
@@ -100,4 +109,5 @@ func recordsOf(snap engine.Snapshot, key mvcc.Key) (*kvrpcpb.MvccInfo, error) {
 		info.Values = append(info.Values, &kvrpcpb.MvccValue{StartTs: v.StartTS, Value: value})
 		return true, err
 	})
+	return info, err
 }

@@ -78,7 +78,8 @@ func (s *Server) query(
 		return err
 	}
 
-	for begun := time.Now(); ; {
+	begun := time.Now()
+	for {
 		// 3. Take the snapshot.
 		snap, err := s.snapshotOfAnyReplica(ctx, rc, access.StartTS)
 		if err != nil {
@@ -120,20 +121,31 @@ type keysCommand func(snap engine.Snapshot, keys [][]byte) (batch *engine.Batch,
 func (s *Server) executeOnRegion(
 	ctx context.Context, rc *kvrpcpb.Context, access txn.Access, find finder, f keysCommand,
 ) error {
-	for start := []byte(nil); ; {
-		var keys, next = [][]byte(nil), []byte(nil)
+	var start []byte
+	for {
+		var keys [][]byte
+		var next []byte
 		err := s.readSnapshot(ctx, rc, func(snap engine.Snapshot) (err error) {
 			keys, next, err = find(snap, start)
 			return err
 		})
-		for more := len(keys) > 0; more && err == nil; {
-			err = s.execute(ctx, rc, access, keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
+		if err != nil {
+			return err
+		}
+
+		more := len(keys) > 0
+		for more {
+			err := s.execute(ctx, rc, access, keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
 				batch, more, err = f(snap, keys)
 				return batch, err
 			})
+			if err != nil {
+				return err
+			}
 		}
-		if err != nil || next == nil {
-			return err
+
+		if next == nil {
+			return nil
 		}
 		start = next
 	}

@@ -45,7 +45,10 @@ func (s *Server) batchGet(
 			return err
 		}
 		pairs, err = txn.BatchGet(snap, keys, read)
-		return cmp.Or(err, firstLock(pairs))
+		if err != nil {
+			return err
+		}
+		return firstLock(pairs)
 	})
 	return pairs, err
 }
@@ -64,7 +67,10 @@ func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb
 		if pairs, err = txn.Scan(snap, options, read); err != nil {
 			return err
 		}
-		return cmp.Or(read.CheckScan(snap, options, pairs), firstLock(pairs))
+		if err := read.CheckScan(snap, options, pairs); err != nil {
+			return err
+		}
+		return firstLock(pairs)
 	})
 	return &kvrpcpb.ScanResponse{Pairs: versionsToWire(pairs)}, unlessLocked(err)
 }

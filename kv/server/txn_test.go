@@ -53,10 +53,11 @@ func TestTransactionsAndRawPairsDontSeeEachOther(t *testing.T) {
 	got, err := srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Key: []byte("k"), Version: 20})
 	require.NoError(t, err)
 	assert.Equal(t, "v", string(got.GetValue()))
+	rawPairs := map[string]int{"default": 1, "lock": 0, "write": 0}
 	for _, cf := range []string{"default", "lock", "write"} {
 		scan, err := srv.kv.RawScan(srv.ctx(), &kvrpcpb.RawScanRequest{Limit: 10, Cf: cf})
 		require.NoError(t, err)
-		assert.Len(t, scan.GetKvs(), map[string]int{"default": 1}[cf], cf)
+		assert.Len(t, scan.GetKvs(), rawPairs[cf], cf)
 		_, err = srv.kv.RawDeleteRange(srv.ctx(), &kvrpcpb.RawDeleteRangeRequest{Cf: cf})
 		require.NoError(t, err)
 	}
@@ -304,6 +305,13 @@ func onePhase(startTS uint64, key string) *kvrpcpb.PrewriteRequest {
 	}
 }
 
+func asyncCommit(startTS uint64, key string) *kvrpcpb.PrewriteRequest {
+	req := onePhase(startTS, key)
+	req.TryOnePc = false
+	req.UseAsyncCommit = true
+	return req
+}
+
 func TestFastCommitsAreAboveAllReads(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv, allocated := fastServer(t, storage)
@@ -315,8 +323,7 @@ func TestFastCommitsAreAboveAllReads(t *testing.T) {
 	require.NoError(t, err)
 	_, err = srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Version: 1<<64 - 1, Key: []byte("b")})
 	require.NoError(t, err)
-	async := onePhase(20, "b")
-	async.TryOnePc, async.UseAsyncCommit = false, true
+	async := asyncCommit(20, "b")
 	second, err := srv.kv.KvPrewrite(srv.ctx(), async)
 	require.NoError(t, err)
 	assert.Equal(t, uint64(2001), second.GetMinCommitTs())
@@ -326,8 +333,7 @@ func TestFastCommitsAreAboveAllReads(t *testing.T) {
 // Others may have decided the transaction by its locks, so its client must not go on in two phases.
 func TestRepeatedFastCommitKeepsItsTimestampWithoutTheScheduler(t *testing.T) {
 	storage, _ := newEngineStorage(t)
-	async := onePhase(20, "b")
-	async.TryOnePc, async.UseAsyncCommit = false, true
+	async := asyncCommit(20, "b")
 	prewrite := func(srv *testServer, req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteResponse {
 		resp, err := srv.kv.KvPrewrite(srv.ctx(), req)
 		require.NoError(t, err)
@@ -519,7 +525,10 @@ func (twoRegions) Contexts() []*kvrpcpb.Context {
 
 func (twoRegions) Region(_ context.Context, rc *kvrpcpb.Context) (region.Region, error) {
 	m := mvcc.NewKey([]byte("m"))
-	return region.Region{Range: []region.Range{{End: m}, {Start: m}}[rc.GetRegionId()]}, nil
+	if rc.GetRegionId() == 0 {
+		return region.Region{Range: region.Range{End: m}}, nil
+	}
+	return region.Region{Range: region.Range{Start: m}}, nil
 }
 
 func TestUnsafeDestroyRangeReachesAllRegions(t *testing.T) {

@@ -27,6 +27,17 @@ func (s *Server) KvPrewrite(ctx context.Context, req *kvrpcpb.PrewriteRequest) (
 	if err := checkOperations(req.GetMutations()); err != nil {
 		return nil, err
 	}
+	prewrite, keys := prewriteFromWire(req)
+	result, err := s.prewrite(ctx, req.GetContext(), prewrite, keys)
+	resp := &kvrpcpb.PrewriteResponse{MinCommitTs: result.MinCommitTS, OnePcCommitTs: result.OnePCCommitTS}
+	for _, locked := range result.Locked {
+		resp.Errors = append(resp.Errors, keyError(locked))
+	}
+	return resp, err
+}
+
+// prewriteFromWire returns the prewrite of a message, and its keys. They share the bytes.
+func prewriteFromWire(req *kvrpcpb.PrewriteRequest) (txn.PrewriteRequest, [][]byte) {
 	prewrite := txn.PrewriteRequest{
 		Primary:        req.GetPrimaryLock(),
 		StartTS:        req.GetStartVersion(),
@@ -60,12 +71,7 @@ func (s *Server) KvPrewrite(ctx context.Context, req *kvrpcpb.PrewriteRequest) (
 			prewrite.Mutations[c.GetIndex()].ForUpdateTS = c.GetExpectedForUpdateTs()
 		}
 	}
-	result, err := s.prewrite(ctx, req.GetContext(), prewrite, keys)
-	resp := &kvrpcpb.PrewriteResponse{MinCommitTs: result.MinCommitTS, OnePcCommitTs: result.OnePCCommitTS}
-	for _, locked := range result.Locked {
-		resp.Errors = append(resp.Errors, keyError(locked))
-	}
-	return resp, err
+	return prewrite, keys
 }
 
 // prewrite executes txn.Prewrite, and again after each lock that is released soon. Errors come from
@@ -74,7 +80,8 @@ func (s *Server) prewrite(
 	ctx context.Context, rc *kvrpcpb.Context, req txn.PrewriteRequest, keys [][]byte,
 ) (result txn.Prewritten, err error) {
 	leadership := txn.Leadership{RegionID: rc.GetRegionId(), Version: rc.GetRegionEpoch().GetVersion()}
-	for begun := time.Now(); ; {
+	begun := time.Now()
+	for {
 		err := s.execute(ctx, rc, req.Access(), keys, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
 			leadership.Term = termOf(snap)
 			result, batch, err = s.timestamps.Prewrite(snap, req, leadership, s.scheduler.allocator(ctx), txn.Prewrite)
@@ -100,7 +107,8 @@ func checkOperations(mutations []*kvrpcpb.Mutation) error {
 	return nil
 }
 
-// operations are those that a client may send. Others become 0, which is an invalid mutation.
+// operations has the operations that a client may send. Others become 0, which is an invalid
+// mutation.
 var operations = map[kvrpcpb.Op]txn.Op{
 	kvrpcpb.Op_Put:            txn.OpPut,
 	kvrpcpb.Op_Del:            txn.OpDelete,
@@ -161,7 +169,8 @@ func (s *Server) KvCheckTxnStatus(
 			resp.Action = kvrpcpb.Action(status.Action)
 			resp.CommitVersion = status.CommitTS
 			if status.Lock != nil {
-				resp.LockTtl, resp.LockInfo = status.Lock.TTL, lockToWire(req.GetPrimaryKey(), status.Lock)
+				resp.LockTtl = status.Lock.TTL
+				resp.LockInfo = lockToWire(req.GetPrimaryKey(), status.Lock)
 			}
 			return batch, err
 		})
@@ -192,10 +201,11 @@ func (s *Server) KvResolveLock(
 ) (*kvrpcpb.ResolveLockResponse, error) {
 	start, keys := req.GetStartVersion(), req.GetKeys()
 	if len(keys) > 0 && len(req.GetTxnInfos()) == 0 {
-		return &kvrpcpb.ResolveLockResponse{}, s.execute(ctx, req.GetContext(), txn.Ending(start), keys,
+		err := s.execute(ctx, req.GetContext(), txn.Ending(start), keys,
 			func(snap engine.Snapshot) (*engine.Batch, error) {
 				return txn.ResolveKeys(snap, keys, start, req.GetCommitVersion())
 			})
+		return &kvrpcpb.ResolveLockResponse{}, err
 	}
 	ended := map[uint64]uint64{start: req.GetCommitVersion()}
 	if len(req.GetTxnInfos()) > 0 {
@@ -214,7 +224,8 @@ func (s *Server) KvResolveLock(
 	if len(keys) > 0 {
 		find = func(engine.Snapshot, []byte) ([][]byte, []byte, error) { return keys, nil, nil }
 	}
-	return &kvrpcpb.ResolveLockResponse{}, s.executeOnRegion(ctx, req.GetContext(), txn.Ending(start), find, resolve)
+	err := s.executeOnRegion(ctx, req.GetContext(), txn.Ending(start), find, resolve)
+	return &kvrpcpb.ResolveLockResponse{}, err
 }
 
 // KvTxnHeartBeat prolongs the primary lock of a transaction.
@@ -315,8 +326,8 @@ func (s *Server) KVPessimisticRollback(
 	if keys := req.GetKeys(); len(keys) > 0 {
 		find = func(engine.Snapshot, []byte) ([][]byte, []byte, error) { return keys, nil, nil }
 	}
-	return &kvrpcpb.PessimisticRollbackResponse{}, s.executeOnRegion(ctx, req.GetContext(),
-		txn.Ending(start), find, unlock)
+	err := s.executeOnRegion(ctx, req.GetContext(), txn.Ending(start), find, unlock)
+	return &kvrpcpb.PessimisticRollbackResponse{}, err
 }
 
 // KvDeleteRange atomically removes all versions and locks of a range. No transaction may use the
@@ -359,7 +370,8 @@ func (s *Server) UnsafeDestroyRange(
 	var first error
 	for _, rc := range leader.Contexts() {
 		r, err := leader.Region(ctx, rc)
-		if keys := r.Range.Intersect(whole); err == nil && !keys.IsEmpty() {
+		keys := r.Range.Intersect(whole)
+		if err == nil && !keys.IsEmpty() {
 			err = s.storage.Write(ctx, rc, deleteVersions(keys))
 		}
 		first = cmp.Or(first, err)

@@ -14,8 +14,12 @@ import (
 
 // CheckKeys is CheckRange for single keys.
 func (read Read) CheckKeys(snap engine.Snapshot, keys [][]byte) error {
-	for i := 0; read.CheckTS && i < len(keys); i++ {
-		if err := read.checkRange(snap, keys[i], append(slices.Clip(keys[i]), 0), true); err != nil {
+	if !read.CheckTS {
+		return nil
+	}
+	for _, key := range keys {
+		end := append(slices.Clip(key), 0) // the smallest key after key
+		if err := read.checkRange(snap, key, end, true); err != nil {
 			return err
 		}
 	}
@@ -29,7 +33,8 @@ func (read Read) CheckScan(snap engine.Snapshot, options ScanOptions, pairs []Pa
 	}
 	start, end := options.Start, options.End
 	if len(pairs) == int(options.Limit) {
-		if end = pairs[len(pairs)-1].Key; !options.Reverse {
+		end = pairs[len(pairs)-1].Key // the scan has stopped at its last pair
+		if !options.Reverse {
 			end = append(slices.Clip(end), 0)
 		}
 	}
@@ -53,16 +58,19 @@ func (read Read) CheckRange(snap engine.Snapshot, start, end []byte) error {
 // checkRange is CheckRange. If the range has only one key, its newest record decides.
 func (read Read) checkRange(snap engine.Snapshot, start, end []byte, oneKey bool) error {
 	conflict := func(key mvcc.Key, e WriteConflictError) (more bool, err error) {
-		if e.Key, err = mvcc.Key(bytes.Clone(key)).User(); err != nil {
+		e.Key, err = mvcc.Key(bytes.Clone(key)).User()
+		if err != nil {
 			return false, err
 		}
-		e.StartTS, e.Reason = read.TS, RCCheckTS
+		e.StartTS = read.TS
+		e.Reason = RCCheckTS
 		return false, &e
 	}
 	lower, upper := mvcc.NewBound(start), mvcc.NewBound(end)
 	err := mvcc.WalkLocks(snap, lower, upper, func(key mvcc.Key, lock *mvcc.Lock) (bool, error) {
-		if lock.Kind == mvcc.KindLock || lock.Kind == mvcc.KindPessimistic ||
-			slices.Contains(read.Resolved, lock.StartTS) || slices.Contains(read.Committed, lock.StartTS) {
+		keepsValue := lock.Kind == mvcc.KindLock || lock.Kind == mvcc.KindPessimistic
+		resolved := slices.Contains(read.Resolved, lock.StartTS) || slices.Contains(read.Committed, lock.StartTS)
+		if keepsValue || resolved {
 			return true, nil
 		}
 		return conflict(key, WriteConflictError{Primary: lock.Primary, ConflictStartTS: lock.StartTS})

@@ -10,8 +10,8 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
-// KeyIsLockedError : another transaction is about to commit the key. Wait until it ends, or end it:
-// see CheckStatus and Resolve.
+// KeyIsLockedError means that another transaction is about to commit the key. Wait until it ends,
+// or end it: see CheckStatus and Resolve.
 type KeyIsLockedError struct {
 	Key  []byte
 	Lock mvcc.Lock
@@ -36,7 +36,8 @@ const (
 	LazyUniquenessCheck ConflictReason = 5 // as Optimistic, for a key that a pessimistic transaction did not lock
 )
 
-// WriteConflictError : the transaction can't write the key. Start it again, with a new timestamp.
+// WriteConflictError means that the transaction can't write the key. Start it again, with a new
+// timestamp.
 type WriteConflictError struct {
 	StartTS          uint64
 	Key, Primary     []byte
@@ -58,13 +59,13 @@ func (e *WriteConflictError) Error() string {
 		quote(e.Key), e.StartTS, e.ConflictStartTS, e.ConflictCommitTS)
 }
 
-// AlreadyExistError : the key has a value, but the mutation demands that it has none.
+// AlreadyExistError means that the key has a value, but the mutation demands that it has none.
 type AlreadyExistError struct{ Key []byte }
 
 func (e *AlreadyExistError) Error() string { return fmt.Sprintf("key %s already exists", quote(e.Key)) }
 
-// TxnLockNotFoundError : the transaction can't commit the key because it has no lock on it. Usually
-// it was rolled back.
+// TxnLockNotFoundError means that the transaction can't commit the key because it has no lock on
+// it. Usually it was rolled back.
 type TxnLockNotFoundError struct {
 	StartTS uint64
 	Key     []byte
@@ -75,8 +76,8 @@ func (e *TxnLockNotFoundError) Error() string {
 		e.StartTS, quote(e.Key))
 }
 
-// TxnNotFoundError : the primary has neither a lock nor a record of the transaction. It may still
-// be about to prewrite.
+// TxnNotFoundError means that the primary has neither a lock nor a record of the transaction. It
+// may still be about to prewrite.
 type TxnNotFoundError struct {
 	StartTS uint64
 	Primary []byte
@@ -86,7 +87,7 @@ func (e *TxnNotFoundError) Error() string {
 	return fmt.Sprintf("transaction %d is unknown at its primary %s", e.StartTS, quote(e.Primary))
 }
 
-// CommitTSExpiredError : a read at or above CommitTS has already seen the key without the
+// CommitTSExpiredError means that a read at or above CommitTS has already seen the key without the
 // transaction's value. Commit again, with a new timestamp.
 type CommitTSExpiredError struct {
 	StartTS, CommitTS, MinCommitTS uint64
@@ -98,8 +99,8 @@ func (e *CommitTSExpiredError) Error() string {
 		e.StartTS, quote(e.Key), e.CommitTS, e.MinCommitTS)
 }
 
-// AssertionFailedError : the client was sure that the key exists, or that it doesn't, and is wrong.
-// That is a bug, in the client or here.
+// AssertionFailedError means that the client was sure that the key exists, or that it doesn't, and
+// is wrong. That is a bug, in the client or here.
 type AssertionFailedError struct {
 	StartTS                           uint64
 	Key                               []byte
@@ -115,7 +116,7 @@ func (e *AssertionFailedError) Error() string {
 	return fmt.Sprintf("assertion of transaction %d failed: key %s %s", e.StartTS, quote(e.Key), is)
 }
 
-// CommittedError : the transaction can't be rolled back, because it is committed.
+// CommittedError means that the transaction can't be rolled back, because it is committed.
 type CommittedError struct {
 	StartTS, CommitTS uint64
 	Key               []byte
@@ -125,9 +126,9 @@ func (e *CommittedError) Error() string {
 	return fmt.Sprintf("transaction %d is committed at %d on key %s", e.StartTS, e.CommitTS, quote(e.Key))
 }
 
-// PessimisticLockNotFoundError : a pessimistic transaction has lost its lock on the key, and
-// another one may have written it. Start it again. The protocol has no field for this error and the
-// next one, so clients find their names in the text.
+// PessimisticLockNotFoundError means that a pessimistic transaction has lost its lock on the key,
+// and another one may have written it. Start it again. The protocol has no field for this error and
+// the next one, so clients find their names in the text.
 type PessimisticLockNotFoundError struct {
 	StartTS uint64
 	Key     []byte
@@ -138,8 +139,8 @@ func (e *PessimisticLockNotFoundError) Error() string {
 		e.StartTS, quote(e.Key))
 }
 
-// PessimisticLockRolledBackError : the transaction was rolled back and can't lock the key. Start it
-// again.
+// PessimisticLockRolledBackError means that the transaction was rolled back and can't lock the key.
+// Start it again.
 type PessimisticLockRolledBackError struct {
 	StartTS uint64
 	Key     []byte
@@ -150,8 +151,9 @@ func (e *PessimisticLockRolledBackError) Error() string {
 		e.StartTS, quote(e.Key))
 }
 
-// TooOldError : garbage collection has reached the start of the transaction, so it may miss data,
-// conflicts, and its own outcome. Start it again, unless an earlier commit request got no answer.
+// TooOldError means that garbage collection has reached the start of the transaction, so it may
+// miss data, conflicts, and its own outcome. Start it again, unless an earlier commit request got
+// no answer.
 type TooOldError struct{ StartTS, SafePoint uint64 }
 
 func (e *TooOldError) Error() string {
@@ -160,8 +162,8 @@ func (e *TooOldError) Error() string {
 		e.StartTS, e.SafePoint)
 }
 
-// PrimaryMismatchError : the caller has named a key as the primary, but the key is locked as a
-// secondary. Ask the primary of Lock.
+// PrimaryMismatchError means that the caller has named a key as the primary, but the key is locked
+// as a secondary. Ask the primary of Lock.
 type PrimaryMismatchError struct {
 	Key  []byte
 	Lock mvcc.Lock

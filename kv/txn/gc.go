@@ -36,7 +36,9 @@ func FindGarbage(snap engine.Snapshot, start []byte, safePoint uint64) (keys [][
 				return false, err
 			}
 		}
-		if before := g.found; g.next(v) && !before {
+		listed := g.found
+		isGarbage := g.next(v)
+		if isGarbage && !listed {
 			user, err := key.User()
 			found.add(user)
 			return true, err
@@ -70,7 +72,8 @@ func CollectGarbage(snap engine.Snapshot, keys [][]byte, safePoint uint64) (batc
 			if !g.next(v) {
 				return true, nil
 			}
-			if more = batch.Len() >= maxRemovedRecords || batch.Size() >= maxRemovedBytes; more {
+			more = batch.Len() >= maxRemovedRecords || batch.Size() >= maxRemovedBytes
+			if more {
 				return false, nil
 			}
 			if v.Kind == mvcc.KindDelete && deleted == nil {
@@ -119,7 +122,8 @@ func (g *garbage) next(v mvcc.Version) bool {
 	isGarbage := g.covered || v.Kind != mvcc.KindPut
 	// An imported put may have hidden a duplicate, which FindDuplicates must still find at the end
 	// of a long import.
-	if imported := v.StartTS == v.CommitTS; v.Kind == mvcc.KindPut && !imported || v.Kind == mvcc.KindDelete {
+	imported := v.StartTS == v.CommitTS
+	if v.Kind == mvcc.KindPut && !imported || v.Kind == mvcc.KindDelete {
 		g.covered = true
 	}
 	g.found = g.found || isGarbage

@@ -78,8 +78,8 @@ func TestGarbageOfALongKeyFitsIntoALogEntry(t *testing.T) {
 	key := bytes.Repeat([]byte("k"), txn.MaxKeySize)
 	var versions engine.Batch
 	for ts := uint64(10); ts < 10_000; ts += 10 {
-		mvcc.PutWrite(&versions, mvcc.NewKey(key),
-			ts+5, mvcc.Write{Kind: mvcc.KindPut, StartTS: ts, ShortValue: []byte("v")})
+		put := mvcc.Write{Kind: mvcc.KindPut, StartTS: ts, ShortValue: []byte("v")}
+		mvcc.PutWrite(&versions, mvcc.NewKey(key), ts+5, put)
 		require.NoError(t, s.Engine.Write(&versions, engine.Buffered))
 		versions.Reset()
 	}

@@ -102,26 +102,30 @@ func FindDuplicates(snap engine.Snapshot, start, end []byte, minCommitTS uint64,
 		}
 		return visit(Version{Key: user, Value: value, CommitTS: v.CommitTS})
 	}
-	return mvcc.WalkVersions(snap, mvcc.NewBound(start), mvcc.NewBound(end),
-		func(key mvcc.Key, v mvcc.Version) (bool, error) {
-			if !bytes.Equal(key, current) {
-				current = append(current[:0], key...)
-				puts = 0
-				done = false
+	step := func(key mvcc.Key, v mvcc.Version) (bool, error) {
+		if !bytes.Equal(key, current) {
+			current = append(current[:0], key...)
+			puts = 0
+			done = false
+		}
+		if v.Kind == mvcc.KindDelete {
+			done = true
+		}
+		if done || v.Kind != mvcc.KindPut {
+			return true, nil
+		}
+		done = v.CommitTS <= minCommitTS
+		puts++
+		switch puts {
+		case 1: // it is a duplicate only if a second put follows
+			newest = v
+			return true, nil
+		case 2:
+			if err := report(newest); err != nil {
+				return false, err
 			}
-			if done = done || v.Kind == mvcc.KindDelete; done || v.Kind != mvcc.KindPut {
-				return true, nil
-			}
-			done = v.CommitTS <= minCommitTS
-			switch puts++; puts {
-			case 1:
-				newest = v
-				return true, nil
-			case 2:
-				if err := report(newest); err != nil {
-					return false, err
-				}
-			}
-			return true, report(v)
-		})
+		}
+		return true, report(v)
+	}
+	return mvcc.WalkVersions(snap, mvcc.NewBound(start), mvcc.NewBound(end), step)
 }

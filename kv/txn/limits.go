@@ -35,7 +35,8 @@ type resultSize int
 
 // add counts n bytes. Error: ErrResultTooLarge.
 func (s *resultSize) add(n int) error {
-	if *s += resultSize(n); *s > MaxResultSize {
+	*s += resultSize(n)
+	if *s > MaxResultSize {
 		return fmt.Errorf("%w: more than %d MiB, ask for fewer keys", ErrResultTooLarge, MaxResultSize>>20)
 	}
 	return nil

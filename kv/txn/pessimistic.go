@@ -256,7 +256,8 @@ func (req *LockRequest) forcedTS(reader *mvcc.Reader, key mvcc.Key) (ts uint64, 
 	if !req.Force {
 		return 0, nil, nil
 	}
-	switch held, err := reader.Lock(key); {
+	held, err := reader.Lock(key)
+	switch {
 	case err != nil:
 		return 0, nil, err
 	case held != nil:

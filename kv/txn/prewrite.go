@@ -39,7 +39,7 @@ type Mutation struct {
 	Key, Value []byte
 	Assertion  Assertion // see AssertionFailedError
 
-	// Of a pessimistic transaction:
+	// These fields are for a pessimistic transaction.
 	Check       Check
 	ForUpdateTS uint64 // 0, or the ForUpdateTS of the transaction's pessimistic lock on the key
 }
@@ -85,7 +85,8 @@ type lockList struct {
 // add appends a lock unless the list is full, and returns the list.
 func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 	if l.bytes < maxLockedBytes {
-		l.locks, l.bytes = append(l.locks, locked), l.bytes+locked.size()
+		l.locks = append(l.locks, locked)
+		l.bytes += locked.size()
 	}
 	return l.locks
 }

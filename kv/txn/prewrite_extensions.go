@@ -52,7 +52,8 @@ func (req *PrewriteRequest) review(reader *mvcc.Reader, t *target, held *mvcc.Lo
 		// another request took this lock; others may have written in between
 		return &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: t.Key}
 	default:
-		t.replaced, t.above = held, held.ForUpdateTS
+		t.replaced = held
+		t.above = held.ForUpdateTS
 	}
 	if req.asserts(*t) {
 		t.assertion = checkAssertion(reader, req.StartTS, *t)
@@ -121,9 +122,15 @@ func checkUnlocked(reader *mvcc.Reader, req *PrewriteRequest, t target) (newest 
 // only where TiKV reads the key's history anyway. That is not the case under the transaction's
 // pessimistic lock, nor in the first request for an unchecked key.
 func (req *PrewriteRequest) asserts(t target) bool {
-	unread := req.ForUpdateTS > 0 &&
-		(t.Check == CheckLock && t.replaced != nil || t.Check == CheckNothing && !req.Retry)
-	return t.Assertion != AssertNothing && !(req.FastAssertions && unread)
+	if t.Assertion == AssertNothing {
+		return false
+	}
+	if !req.FastAssertions || req.ForUpdateTS == 0 {
+		return true
+	}
+	underOwnLock := t.Check == CheckLock && t.replaced != nil
+	firstUnchecked := t.Check == CheckNothing && !req.Retry
+	return !underOwnLock && !firstUnchecked
 }
 
 // checkAssertion returns an AssertionFailedError if the client is wrong about the key.
@@ -149,7 +156,9 @@ func (req *PrewriteRequest) putLocks(batch *engine.Batch, targets []target) (Pre
 		if t.lock.Kind == 0 {
 			continue
 		}
-		result.aboveUnseen = result.aboveUnseen || t.above > req.ForUpdateTS && t.above >= req.MinCommitTS
+		if t.above > req.ForUpdateTS && t.above >= req.MinCommitTS {
+			result.aboveUnseen = true
+		}
 		lock := req.extendLock(t, result)
 		if result.OnePCCommitTS == 0 {
 			mvcc.PutLock(batch, t.key, lock)

@@ -7,7 +7,6 @@
 package txn
 
 import (
-	"cmp"
 	"fmt"
 
 	"tinykv/kv/engine"
@@ -21,17 +20,20 @@ import (
 func ScanLocks(snap engine.Snapshot, start, end []byte, maxTS uint64, limit uint32) ([]*KeyIsLockedError, error) {
 	var found []*KeyIsLockedError
 	var size resultSize
-	err := mvcc.WalkLocks(snap, mvcc.NewBound(start), mvcc.NewBound(end),
-		func(key mvcc.Key, lock *mvcc.Lock) (bool, error) {
-			if lock.StartTS > maxTS {
-				return true, nil
-			}
-			user, err := key.User()
-			locked := &KeyIsLockedError{Key: user, Lock: *lock}
-			found = append(found, locked)
-			return limit == 0 || len(found) < int(limit), cmp.Or(err, size.add(locked.size()))
-		})
-	if err != nil {
+	collect := func(key mvcc.Key, lock *mvcc.Lock) (more bool, err error) {
+		if lock.StartTS > maxTS {
+			return true, nil
+		}
+		user, err := key.User()
+		if err != nil {
+			return false, err
+		}
+		locked := &KeyIsLockedError{Key: user, Lock: *lock}
+		found = append(found, locked)
+		more = limit == 0 || len(found) < int(limit)
+		return more, size.add(locked.size())
+	}
+	if err := mvcc.WalkLocks(snap, mvcc.NewBound(start), mvcc.NewBound(end), collect); err != nil {
 		return nil, err
 	}
 	return found, nil
@@ -50,8 +52,12 @@ type keyList struct {
 	bytes int
 }
 
-func (l *keyList) add(key []byte) { l.keys, l.bytes = append(l.keys, key), l.bytes+len(key) }
-func (l *keyList) full() bool     { return len(l.keys) >= maxFoundKeys || l.bytes >= maxFoundBytes }
+func (l *keyList) add(key []byte) {
+	l.keys = append(l.keys, key)
+	l.bytes += len(key)
+}
+
+func (l *keyList) full() bool { return len(l.keys) >= maxFoundKeys || l.bytes >= maxFoundBytes }
 
 // FindLocks returns the first keys from start on that are locked by transactions in ended, and
 // where to continue, or nil at the end of the range. An empty start is the first key. Errors come

@@ -18,7 +18,8 @@ func run(t *testing.T, scripts map[string]string) {
 		t.Run(name, func(t *testing.T) {
 			s := scripttest.New(t)
 			for _, line := range strings.Split(text, "\n") {
-				if line = strings.TrimSpace(line); line == "" || strings.HasPrefix(line, "#") {
+				line = strings.TrimSpace(line)
+				if line == "" || strings.HasPrefix(line, "#") {
 					continue
 				}
 				command, want, found := strings.Cut(line, "->")

@@ -33,9 +33,11 @@ type StatusRequest struct {
 	CallerStartTS uint64 // the start of a read that has met the lock and wants to see past it; 0 for a write
 	CurrentTS     uint64 // for the time to live of the lock
 
-	// roll the transaction back if there is no trace of it, rather than return TxnNotFoundError
+	// RollbackIfNotExist rolls the transaction back if there is no trace of it. Without it, the
+	// error is TxnNotFoundError.
 	RollbackIfNotExist bool
-	// treat an async commit as a commit in two phases, since some key was prewritten for that
+	// ForceSyncCommit treats an async commit as a commit in two phases, because some key was
+	// prewritten for two phases.
 	ForceSyncCommit          bool
 	ResolvingPessimisticLock bool // the lock that the caller has met is pessimistic
 	VerifyIsPrimary          bool // return PrimaryMismatchError if the key is locked as a secondary

@@ -37,9 +37,10 @@ type history uint8
 
 const (
 	noHistory history = iota
-	versions          // that a read at StartTS sees: the safe point may be StartTS
-	// All from StartTS on, including the transaction's own rollback: the safe point must be below
-	// StartTS.
+	// The versions that a read at StartTS sees. The safe point may be StartTS.
+	versions
+	// All records from StartTS on, including the transaction's own rollback. The safe point must be
+	// below StartTS.
 	records
 )
 
@@ -83,8 +84,11 @@ type Leadership struct{ RegionID, Term, Version uint64 }
 
 // raise sets a timestamp to ts, unless it is higher already.
 func raise(v *atomic.Uint64, ts uint64) {
-	for before := v.Load(); ts > before && !v.CompareAndSwap(before, ts); {
-		before = v.Load()
+	for {
+		before := v.Load()
+		if ts <= before || v.CompareAndSwap(before, ts) {
+			return
+		}
 	}
 }
 
@@ -99,7 +103,9 @@ const maxFutureMillis = 60_000
 // Errors: ErrBadTimestamp; any error of allocate.
 func (t *Timestamps) Admit(a Access, expected uint64, allocate func() (uint64, error)) error {
 	const margin = maxFutureMillis << 18
-	if ts := a.Highest(); allocate != nil && ts > max(expected, t.allocated.Load())+margin {
+	ts := a.Highest()
+	present := max(expected, t.allocated.Load())
+	if allocate != nil && ts > present+margin {
 		now, err := allocate()
 		if err != nil {
 			return fmt.Errorf("ask the scheduler whether timestamp %d is in the future: %w", ts, err)
@@ -134,7 +140,7 @@ func (t *Timestamps) SetSafePoint(at uint64) { raise(&t.safePoint, at) }
 
 // Run runs a command on snap and returns its batch, unless garbage collection may have removed
 // records that the command needs.
-// Errors: TooOldError; errors from the command and of the snapshot.
+// Errors: TooOldError; errors from the command and from the snapshot.
 func (t *Timestamps) Run(
 	snap engine.Snapshot, a Access, command func(engine.Snapshot) (*engine.Batch, error),
 ) (*engine.Batch, error) {
@@ -143,8 +149,8 @@ func (t *Timestamps) Run(
 	}
 	batch, err := command(snap)
 	if err != nil && errors.As(err, new(*TxnLockNotFoundError)) {
-		// The client takes this error as the proof of a rollback. It is none if the commit record
-		// may have been collected.
+		// The client takes this error as the proof of a rollback. It is no proof if the commit
+		// record may have been collected.
 		if tooOld := t.CheckSafePoint(snap, Access{StartTS: a.StartTS, needs: records}); tooOld != nil {
 			return nil, tooOld
 		}
@@ -220,7 +226,9 @@ func (t *Timestamps) Prewrite(
 // which would miss it. That happens after a client has read at a timestamp that the scheduler has
 // not allocated.
 func (t *Timestamps) inFuture(req *PrewriteRequest, ts uint64, allocate func() (uint64, error)) bool {
-	if ts <= max(req.StartTS, req.ForUpdateTS, req.MinCommitTS, t.allocated.Load())+uncheckedMillis<<18 {
+	const margin = uncheckedMillis << 18
+	allocated := max(req.StartTS, req.ForUpdateTS, req.MinCommitTS, t.allocated.Load())
+	if ts <= allocated+margin {
 		return false
 	}
 	return allocate == nil || t.CheckAllocated(ts-1, allocate) != nil

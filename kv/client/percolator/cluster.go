@@ -68,7 +68,8 @@ func PrewritePart(whole txn.PrewriteRequest, mutations []txn.Mutation) txn.Prewr
 	part.Mutations = mutations
 	part.TxnSize = uint64(len(mutations))
 	part.OnePC = whole.OnePC && len(mutations) == len(whole.Mutations)
-	if !slices.ContainsFunc(mutations, func(m txn.Mutation) bool { return bytes.Equal(m.Key, whole.Primary) }) {
+	isPrimary := func(m txn.Mutation) bool { return bytes.Equal(m.Key, whole.Primary) }
+	if !slices.ContainsFunc(mutations, isPrimary) {
 		part.Secondaries = nil
 	}
 	return part

@@ -39,7 +39,7 @@ const (
 // commit is the end of a transaction.
 type commit struct {
 	*Transaction
-	Cluster   Cluster // for run: the cluster of the transaction, which Commit watches
+	Cluster   Cluster // the transaction's cluster, wrapped in a watchedCluster
 	primary   []byte
 	mutations []txn.Mutation // the primary's mutation comes first
 
@@ -85,8 +85,10 @@ func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, e
 	watched := &watchedCluster{Cluster: t.Cluster, reached: map[string]bool{}}
 	t.end.Cluster = watched
 	if err := t.end.run(ctx); err != nil {
-		if keys := t.end.keys(); t.end.outcome == unknown && !watched.mayHaveCommitted(keys) {
-			t.end.outcome, t.end.rest = rolledBack, keys
+		keys := t.end.keys()
+		if t.end.outcome == unknown && !watched.mayHaveCommitted(keys) {
+			t.end.outcome = rolledBack
+			t.end.rest = keys
 			err = withoutDoubt(err)
 		}
 		return 0, fmt.Errorf("commit transaction %d: %w", t.TS, err)
@@ -116,6 +118,7 @@ func (t *Transaction) newCommit(mode Mode) *commit {
 		c.mutations = append(c.mutations, m)
 		size += len(key)
 	}
+	// Move the primary to the front.
 	at := slices.IndexFunc(c.mutations, func(m txn.Mutation) bool { return bytes.Equal(m.Key, c.primary) })
 	c.mutations[0], c.mutations[at] = c.mutations[at], c.mutations[0]
 	c.async = mode != TwoPhase && len(keys) <= maxAsyncKeys && size <= maxAsyncBytes
@@ -299,8 +302,13 @@ func (c *commit) checkWait(ctx context.Context, attempt int, locks []*txn.KeyIsL
 // request returns the prewrite of some of the mutations.
 func (c *commit) request(mutations []txn.Mutation) txn.PrewriteRequest {
 	req := txn.PrewriteRequest{
-		Mutations: mutations, Primary: c.primary, StartTS: c.TS, TTL: c.ttl(lockTTL), TxnSize: uint64(len(c.mutations)),
-		MinCommitTS: c.minCommitTS, ForUpdateTS: c.forUpdateTS,
+		Mutations:   mutations,
+		Primary:     c.primary,
+		StartTS:     c.TS,
+		TTL:         c.ttl(lockTTL),
+		TxnSize:     uint64(len(c.mutations)),
+		MinCommitTS: c.minCommitTS,
+		ForUpdateTS: c.forUpdateTS,
 	}
 	req.AsyncCommit = c.async
 	req.OnePC = c.onePhase && len(mutations) == len(c.mutations)
@@ -371,14 +379,14 @@ func (t *Transaction) Unfinished() bool {
 // Finish releases the locks that Commit or Rollback has left. It may run in the background. If it
 // never does, the next clients that meet the locks do its work.
 func (t *Transaction) Finish(ctx context.Context) error {
-	switch c := t.end; {
-	case !t.Unfinished():
+	if !t.Unfinished() {
 		return nil
-	case c.outcome == committed:
-		return t.Cluster.Commit(ctx, c.rest, c.TS, c.commitTS)
-	default:
-		return c.rollBack(ctx)
 	}
+	c := t.end
+	if c.outcome == committed {
+		return t.Cluster.Commit(ctx, c.rest, c.TS, c.commitTS)
+	}
+	return c.rollBack(ctx)
 }
 
 // rollBack rolls back the keys that may be locked. The primary goes first, because it decides: if

@@ -15,7 +15,8 @@ func (t *Transaction) GetCommitted(ctx context.Context, key []byte) (value []byt
 		return nil, 0, t.failed
 	}
 	reader := &commitTSReader{Cluster: t.Cluster}
-	values, err := Snapshot{reader, t.TS}.BatchGet(ctx, [][]byte{key})
+	snapshot := Snapshot{Cluster: reader, TS: t.TS}
+	values, err := snapshot.BatchGet(ctx, [][]byte{key})
 	return values[string(key)], reader.commitTS, err
 }
 

@@ -5,7 +5,6 @@ package percolator
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"tinykv/kv/txn"
 )
@@ -21,8 +20,11 @@ type watchedCluster struct {
 func (w *watchedCluster) Prewrite(ctx context.Context, req txn.PrewriteRequest) (Prewritten, error) {
 	result, err := w.Cluster.Prewrite(ctx, req)
 	for _, part := range result.Parts {
+		if len(part.Locked) > 0 {
+			continue // a blocked part has locked none of its keys
+		}
 		for _, m := range part.Mutations {
-			w.reached[string(m.Key)] = w.reached[string(m.Key)] || len(part.Locked) == 0
+			w.reached[string(m.Key)] = true
 		}
 	}
 	for _, key := range result.UnansweredKeys {
@@ -32,17 +34,31 @@ func (w *watchedCluster) Prewrite(ctx context.Context, req txn.PrewriteRequest) 
 	return result, err
 }
 
-// mayHaveCommitted reports whether no key is known to lack its prewrite. A transaction commits only
-// with all its keys, however many of its other requests are unanswered.
+// mayHaveCommitted reports whether every key may have been prewritten. If one key certainly was
+// not, the transaction has not committed, however many of its other requests are unanswered.
 func (w *watchedCluster) mayHaveCommitted(keys [][]byte) bool {
-	return !w.named || !slices.ContainsFunc(keys, func(key []byte) bool { return !w.reached[string(key)] })
+	if !w.named {
+		return true // an unanswered request may have had any key
+	}
+	for _, key := range keys {
+		if !w.reached[string(key)] {
+			return false
+		}
+	}
+	return true
 }
 
 // withoutDoubt returns the cause that an error of commit.run wraps beside ErrUndetermined.
 func withoutDoubt(err error) error {
-	if both, ok := err.(interface{ Unwrap() []error }); ok {
-		undetermined := func(e error) bool { return e == ErrUndetermined }
-		return errors.Join(slices.DeleteFunc(slices.Clone(both.Unwrap()), undetermined)...)
+	both, ok := err.(interface{ Unwrap() []error })
+	if !ok {
+		return err
 	}
-	return err
+	var causes []error
+	for _, cause := range both.Unwrap() {
+		if cause != ErrUndetermined {
+			causes = append(causes, cause)
+		}
+	}
+	return errors.Join(causes...)
 }

@@ -32,8 +32,8 @@ const (
 //
 // The keys are locked in their sort order, so two calls never wait for each other.
 //
-// The request has Force. Otherwise the commit that ends its wait would be a conflict, and it would
-// lose its turn.
+// The request sets Force. Without Force, the commit of the previous holder would be a conflict, and
+// the request would lose its turn.
 //
 // After an error the transaction can only be rolled back. Errors: KeyIsLockedError, if ctx ends
 // during the wait; errors of the cluster, such as a deadlock; ErrTooLarge, because the values of
@@ -88,7 +88,8 @@ func (t *Transaction) lockKeys(ctx context.Context, req txn.LockRequest) ([]txn.
 			return nil, err
 		}
 		t.forUpdateTS = ts
-		req.ForUpdateTS, req.TTL = ts, t.ttl(lockTTL)
+		req.ForUpdateTS = ts
+		req.TTL = t.ttl(lockTTL)
 		values, err := t.Cluster.LockKeys(ctx, req)
 		var locked *txn.KeyIsLockedError
 		if !errors.As(err, &locked) {
@@ -134,5 +135,6 @@ func (t *Transaction) Heartbeat(ctx context.Context) error {
 // ttl returns the TTL, in milliseconds, of a lock that expires fromNow after the current time. A
 // TTL counts from the start of the transaction.
 func (t *Transaction) ttl(fromNow time.Duration) uint64 {
-	return uint64((t.Cluster.Now().Sub(t.began) + fromNow).Milliseconds())
+	age := t.Cluster.Now().Sub(t.began)
+	return uint64((age + fromNow).Milliseconds())
 }

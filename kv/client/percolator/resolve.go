@@ -77,9 +77,10 @@ type LockScanner func(
 // older transaction is alive. The scheduler must have reached upTo.
 //
 // It ends the transactions of dead clients. Their outcome is recorded in a version of the primary
-// key, and the collection may delete that version. Errors come from scan and of the cluster.
+// key, and the collection may delete that version. Errors come from scan and from the cluster.
 func SafePoint(ctx context.Context, cluster Cluster, scan LockScanner, upTo uint64) (uint64, error) {
-	for start := []byte(nil); ; {
+	var start []byte
+	for {
 		locks, next, more, err := scan(ctx, start, upTo)
 		if err != nil {
 			return 0, err
@@ -88,7 +89,8 @@ func SafePoint(ctx context.Context, cluster Cluster, scan LockScanner, upTo uint
 		if err != nil {
 			return 0, err
 		}
-		if upTo = min(upTo, oldest-1); !more {
+		upTo = min(upTo, oldest-1)
+		if !more {
 			return upTo, nil
 		}
 		start = next
@@ -156,7 +158,8 @@ func byTransaction(locks []*txn.KeyIsLockedError) (groups [][]*txn.KeyIsLockedEr
 			return group[0].Lock.StartTS == l.Lock.StartTS && group[0].Lock.Kind == l.Lock.Kind
 		})
 		if at < 0 {
-			at, groups = len(groups), append(groups, nil)
+			at = len(groups)
+			groups = append(groups, nil)
 		}
 		groups[at] = append(groups[at], l)
 	}

@@ -148,6 +148,7 @@ func (t *Transaction) change(c Change) error {
 		return err
 	}
 	c.locked, c.lockedAt = before.locked, before.lockedAt
-	t.changes[string(c.Key)], t.bytes = c, size
+	t.changes[string(c.Key)] = c
+	t.bytes = size
 	return nil
 }

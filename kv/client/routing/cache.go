@@ -59,8 +59,9 @@ func HoldsBefore(r region.Range, end []byte) bool {
 	return bytes.Compare(r.Start, end) < 0 && (len(r.End) == 0 || bytes.Compare(end, r.End) <= 0)
 }
 
-// Insert adds a region and removes those that overlap with it. If one of those is newer, it changes
-// nothing and returns false: after a split, the scheduler can return outdated regions for a moment.
+// Insert adds a region and removes the regions that overlap with it. If one of them is newer,
+// Insert changes nothing and returns false: after a split, the scheduler can return outdated
+// regions for a moment.
 func (c *Cache) Insert(r region.Region, leader region.Peer) bool {
 	if len(r.Peers) == 0 || r.Range.IsEmpty() {
 		return false
@@ -68,11 +69,8 @@ func (c *Cache) Insert(r region.Region, leader region.Peer) bool {
 	from := c.firstEndingAfter(r.Range.Start)
 	to := from
 	for ; to < len(c.entries) && c.entries[to].Region.Range.Overlaps(r.Range); to++ {
-		old := c.entries[to].Region
-		if c.entries[to].Outdated {
-			continue
-		}
-		if old.ID == r.ID && r.Epoch.OlderThan(old.Epoch) || old.ID != r.ID && r.Epoch.Version < old.Epoch.Version {
+		old := c.entries[to]
+		if !old.Outdated && olderThan(r, old.Region) {
 			return false
 		}
 	}
@@ -81,6 +79,15 @@ func (c *Cache) Insert(r region.Region, leader region.Peer) bool {
 	}
 	c.entries = slices.Replace(c.entries, from, to, &entry{Location: Location{Region: r, Peer: leader}})
 	return true
+}
+
+// olderThan reports whether r is older than a region that overlaps with it. Between two different
+// regions, only the versions can be compared.
+func olderThan(r, other region.Region) bool {
+	if r.ID == other.ID {
+		return r.Epoch.OlderThan(other.Epoch)
+	}
+	return r.Epoch.Version < other.Epoch.Version
 }
 
 // SetOutdated marks a region as outdated or not, unless the cache has it with another epoch.
@@ -100,7 +107,8 @@ func (c *Cache) SetLeader(r region.Region, peer region.Peer) {
 		c.entries[i].Outdated = true
 		return
 	}
-	c.entries[i].Peer, c.entries[i].failures = peer, 0
+	c.entries[i].Peer = peer
+	c.entries[i].failures = 0
 }
 
 // MarkUnreachable records that a peer didn't respond, and selects the next one, which may return
@@ -113,7 +121,8 @@ func (c *Cache) MarkUnreachable(at Location) {
 	e := c.entries[i]
 	e.failures++
 	if e.failures >= len(at.Region.Peers) {
-		e.failures, e.Outdated = 0, true
+		e.failures = 0
+		e.Outdated = true
 	}
 	next := slices.Index(at.Region.Peers, at.Peer) + 1
 	e.Peer = at.Region.Peers[next%len(at.Region.Peers)]
@@ -137,11 +146,17 @@ func (c *Cache) Correct(at Location, err error) {
 			leader, _ := r.PeerOn(at.Peer.StoreID) // it probably leads, since it led the region before
 			c.Insert(r, leader)
 		}
-	} else if is[*region.NotFoundError](err) || is[*region.KeyNotInRegionError](err) ||
-		is[*region.PeerNotMatchError](err) ||
-		is[*region.StoreNotMatchError](err) {
+	} else if regionHasMoved(err) {
 		c.SetOutdated(at.Region, true)
 	}
+}
+
+// regionHasMoved reports whether err says that only the scheduler knows where the region is.
+func regionHasMoved(err error) bool {
+	return is[*region.NotFoundError](err) ||
+		is[*region.KeyNotInRegionError](err) ||
+		is[*region.PeerNotMatchError](err) ||
+		is[*region.StoreNotMatchError](err)
 }
 
 func is[E error](err error) bool {

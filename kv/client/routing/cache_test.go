@@ -68,7 +68,14 @@ func TestCacheFindsRegionByKeyAndByEndKey(t *testing.T) {
 		key          string
 		find, before uint64
 	}{
-		{"", 1, 3}, {"a", 1, 1}, {"g", 2, 1}, {"h", 2, 2}, {"p", 0, 2}, {"q", 0, 0}, {"t", 3, 0}, {"u", 3, 3},
+		{key: "", find: 1, before: 3},
+		{key: "a", find: 1, before: 1},
+		{key: "g", find: 2, before: 1},
+		{key: "h", find: 2, before: 2},
+		{key: "p", find: 0, before: 2},
+		{key: "q", find: 0, before: 0},
+		{key: "t", find: 3, before: 0},
+		{key: "u", find: 3, before: 3},
 	} {
 		at, ok := c.Find([]byte(q.key))
 		assert.Equal(t, q.find, at.Region.ID, "find %q", q.key)

@@ -94,8 +94,13 @@ func (d *Detector) add(wait lockwait.Wait) report {
 	// can overtake each other, so here each one gets a key of its own.
 	wait.Key = strconv.AppendUint(nil, wait.ID, 10)
 	for {
-		deadlock, found := errors.AsType[*lockwait.DeadlockError](d.waits.Add(wait))
-		if !found || d.breakCycle(deadlock.Cycle) == wait.ID {
+		err := d.waits.Add(wait)
+		deadlock, found := errors.AsType[*lockwait.DeadlockError](err)
+		if !found {
+			return added
+		}
+		victim := d.breakCycle(deadlock.Cycle)
+		if victim == wait.ID {
 			return added
 		}
 	}
@@ -109,7 +114,8 @@ func (d *Detector) breakCycle(cycle []lockwait.Wait) uint64 {
 	at := lockwait.Victim(cycle)
 	id := cycle[at].ID
 	d.waits.Remove(id)
-	d.reports[id].refused <- slices.Concat(cycle[at+1:], cycle[:at+1])
+	victimLast := slices.Concat(cycle[at+1:], cycle[:at+1])
+	d.reports[id].refused <- victimLast
 	return id
 }
 

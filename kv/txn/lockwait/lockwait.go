@@ -18,8 +18,8 @@ type Wait struct {
 	Tag      []byte // from the client, for reports
 }
 
-// DeadlockError : the transaction waits for a transaction that waits for it. Roll it back and start
-// it again.
+// DeadlockError means that the transaction waits for a transaction that waits for it. Roll it back
+// and start it again.
 type DeadlockError struct {
 	// Cycle has the waits, each for the transaction of the next one, which is its LockedBy. The
 	// last is the wait that was refused.
@@ -175,7 +175,8 @@ func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 	}
 	l := q.keys[string(w.Key)]
 	woken := l.free && same(l.waiting[0])
-	if l.waiting = slices.DeleteFunc(l.waiting, same); len(l.waiting) == 0 {
+	l.waiting = slices.DeleteFunc(l.waiting, same)
+	if len(l.waiting) == 0 {
 		delete(q.keys, string(w.Key))
 	}
 	if woken {
@@ -189,7 +190,8 @@ func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 // transaction is the holder.
 func (q *Queue) Waits() (waits []Wait) {
 	for _, w := range q.requests {
-		if w.LockedBy = q.keys[string(w.Key)].holder; w.LockedBy != w.StartTS {
+		w.LockedBy = q.keys[string(w.Key)].holder
+		if w.LockedBy != w.StartTS {
 			waits = append(waits, w)
 		}
 	}

@@ -17,83 +17,116 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
+// transaction is a transaction of TestAllTransactionsEnd.
+type transaction struct {
+	Request
+	wants []txn.LockKey
+	held  int   // the number of its locks
+	wait  *Wait // its place in the queue
+	woken bool
+}
+
+// lockHolders has the start timestamp of each locked key's holder.
+type lockHolders map[string]uint64
+
+// check returns the error that txn.LockKeys would return for the keys that tx wants.
+func (locks lockHolders) check(tx *transaction) (result error) {
+	for _, k := range tx.wants {
+		holder := locks[string(k.Key)]
+		if holder != 0 && holder != tx.StartTS {
+			result = &txn.KeyIsLockedError{Key: k.Key, Lock: mvcc.Lock{StartTS: holder}}
+		}
+	}
+	return result
+}
+
+// release removes all locks of tx, and adds that to the batch.
+func (locks lockHolders) release(tx *transaction, batch *engine.Batch) {
+	for _, key := range slices.Sorted(maps.Keys(locks)) {
+		if locks[key] == tx.StartTS {
+			delete(locks, key)
+			mvcc.DeleteLock(batch, mvcc.NewKey([]byte(key)))
+		}
+	}
+}
+
+// randomKeys returns one or two of five keys.
+func randomKeys(random *rand.Rand) []txn.LockKey {
+	keys := []txn.LockKey{
+		{Key: []byte{byte('a' + random.IntN(5))}},
+		{Key: []byte{byte('a' + random.IntN(5))}},
+	}
+	return keys[random.IntN(2):]
+}
+
 // Transactions lock one or two random keys at a time, and some woken requests fail. All
 // transactions end, although none gives up waiting: every deadlock is found, and no released lock
 // is forgotten. No transaction takes a key for which an older one waits.
 func TestAllTransactionsEnd(t *testing.T) {
-	type transaction struct {
-		Request
-		wants []txn.LockKey
-		held  int
-		wait  *Wait // its place in the queue
-		woken bool
-	}
 	for seed := range uint64(500) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		table := NewTable()
-		locks := map[string]uint64{}
-		var running []*transaction
+		locks := lockHolders{}
+		var running []*transaction // the oldest first
 		for ts := range uint64(8) {
-			x := &transaction{}
-			x.Request = Request{StartTS: ts + 1, Wake: func() { x.woken = true }}
-			running = append(running, x)
+			tx := &transaction{}
+			tx.Request = Request{StartTS: ts + 1, Wake: func() { tx.woken = true }}
+			running = append(running, tx)
 		}
 		for step := 0; len(running) > 0; step++ {
 			require.Less(t, step, 10000, "seed %d: transactions wait forever", seed)
 			at := random.IntN(len(running))
-			x := running[at]
-			if x.wait != nil && !x.woken {
+			tx := running[at]
+			if tx.wait != nil && !tx.woken {
 				continue
 			}
-			if x.woken = false; x.wait == nil {
-				x.wants = []txn.LockKey{
-					{Key: []byte{byte('a' + random.IntN(5))}},
-					{Key: []byte{byte('a' + random.IntN(5))}},
-				}[random.IntN(2):]
+			tx.woken = false
+			if tx.wait == nil {
+				tx.wants = randomKeys(random)
 			}
-			var result error
-			for _, k := range x.wants {
-				if holder := locks[string(k.Key)]; holder != 0 && holder != x.StartTS {
-					result = &txn.KeyIsLockedError{Key: k.Key, Lock: mvcc.Lock{StartTS: holder}}
-				}
-			}
+
+			// The request runs, and may have to wait.
+			result := locks.check(tx)
 			if random.IntN(20) == 0 {
 				result = assert.AnError
 			}
 			var err error
-			if x.wait, err = table.Enqueue(&x.Request, x.wants, result); x.wait != nil {
+			tx.wait, err = table.Enqueue(&tx.Request, tx.wants, result)
+			if tx.wait != nil {
 				continue
 			}
+
+			// It takes its locks, unless it has failed.
 			batch := &engine.Batch{}
 			failed := err != nil || result != nil
-			for _, k := range x.wants {
-				if !failed && locks[string(k.Key)] == 0 {
-					for _, older := range running[:at] {
-						require.False(t, older.wait != nil && bytes.Equal(older.wait.Key, k.Key),
-							"seed %d: transaction %d overtakes %d", seed, x.StartTS, older.StartTS)
-					}
-					locks[string(k.Key)], x.held = x.StartTS, x.held+1
-					mvcc.PutLock(batch, mvcc.NewKey(k.Key), mvcc.Lock{Kind: mvcc.KindPessimistic})
+			for _, k := range tx.wants {
+				if failed || locks[string(k.Key)] != 0 {
+					continue
 				}
+				for _, older := range running[:at] {
+					waitsForKey := older.wait != nil && bytes.Equal(older.wait.Key, k.Key)
+					require.False(t, waitsForKey, "seed %d: transaction %d overtakes %d",
+						seed, tx.StartTS, older.StartTS)
+				}
+				locks[string(k.Key)] = tx.StartTS
+				tx.held++
+				mvcc.PutLock(batch, mvcc.NewKey(k.Key), mvcc.Lock{Kind: mvcc.KindPessimistic})
 			}
-			if failed || x.held >= 3 { // it rolls back, or commits
+
+			if failed || tx.held >= 3 { // it rolls back, or commits
 				running = slices.Delete(running, at, at+1)
-				for _, key := range slices.Sorted(maps.Keys(locks)) {
-					if locks[key] == x.StartTS {
-						delete(locks, key)
-						mvcc.DeleteLock(batch, mvcc.NewKey([]byte(key)))
-					}
-				}
+				locks.release(tx, batch)
 			}
-			table.Written(batch, x.StartTS)
-			table.Leave(&x.Request)
+			table.Written(batch, tx.StartTS)
+			table.Leave(&tx.Request)
 		}
 		assert.Empty(t, table.queued)
 	}
 }
 
 func TestAllWatchersAreWokenOnce(t *testing.T) {
-	table, wakes := NewTable(), 0
+	table := NewTable()
+	wakes := 0
 	requests := make([]Request, 3)
 	for i := range requests {
 		requests[i].Wake = func() { wakes++ }

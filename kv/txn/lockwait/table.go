@@ -60,7 +60,8 @@ func (t *Table) Enqueue(r *Request, keys []txn.LockKey, result error) (*Wait, er
 	if err := t.add(w); err != nil {
 		return nil, err
 	}
-	r.wait, r.queued = w, true
+	r.wait = w
+	r.queued = true
 	t.queued[string(w.Key)] = append(t.queued[string(w.Key)], r)
 	return &w, nil
 }
@@ -80,7 +81,8 @@ func (t *Table) add(w Wait) error {
 			return err
 		}
 		requests := t.queued[string(victim.Key)]
-		r := requests[slices.IndexFunc(requests, func(r *Request) bool { return r.wait.ID == victim.ID })]
+		at := slices.IndexFunc(requests, func(r *Request) bool { return r.wait.ID == victim.ID })
+		r := requests[at]
 		t.Leave(r)
 		r.Wake()
 	}

@@ -33,8 +33,8 @@ type Lock struct {
 	ShortValue []byte
 
 	ForUpdateTS uint64 // the key had no newer version at this timestamp; 0 in an optimistic transaction
-	// number of keys that the transaction locks in this region, a hint for clients that resolve its
-	// locks
+	// TxnSize is the number of keys that the transaction locks in this region. It is a hint for
+	// clients that resolve its locks.
 	TxnSize     uint64
 	MinCommitTS uint64 // the transaction must not commit below it; 0 is no limit
 	LastChange  LastChange

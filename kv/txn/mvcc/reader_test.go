@@ -39,8 +39,15 @@ type countingIterator struct {
 	snapshot *countingSnapshot
 }
 
-func (it *countingIterator) Next() bool { it.snapshot.moves++; return it.Iterator.Next() }
-func (it *countingIterator) Prev() bool { it.snapshot.moves++; return it.Iterator.Prev() }
+func (it *countingIterator) Next() bool {
+	it.snapshot.moves++
+	return it.Iterator.Next()
+}
+
+func (it *countingIterator) Prev() bool {
+	it.snapshot.moves++
+	return it.Iterator.Prev()
+}
 func (it *countingIterator) SeekGE(key []byte) bool {
 	it.snapshot.moves++
 	return it.Iterator.SeekGE(key)
@@ -171,7 +178,8 @@ type modelKey struct {
 // the last change.
 func (m *modelKey) fill(random *rand.Rand, batch *engine.Batch, key Key) {
 	last := LastChange{Records: 1}
-	for ts, n := uint64(1), random.IntN(60); n > 0; n-- {
+	ts := uint64(1)
+	for range random.IntN(60) {
 		ts += 1 + uint64(random.IntN(3))
 		v := Version{CommitTS: ts, Write: Write{Kind: KindPut, StartTS: ts - 1}}
 		switch random.IntN(12) {
@@ -182,7 +190,10 @@ func (m *modelKey) fill(random *rand.Rand, batch *engine.Batch, key Key) {
 		case 2:
 			v.ShortValue = fmt.Append(nil, ts-1)
 		default:
-			v.Kind = []Kind{KindLock, KindRollback}[random.IntN(2)]
+			v.Kind = KindLock
+			if random.IntN(2) == 1 {
+				v.Kind = KindRollback
+			}
 			if random.IntN(2) == 0 {
 				v.LastChange = last
 			}

@@ -88,7 +88,9 @@ func appendLastChange(b []byte, c LastChange) []byte {
 	if !c.known() {
 		return b
 	}
-	return binary.AppendUvarint(binary.BigEndian.AppendUint64(append(b, fieldLastChange), c.CommitTS), c.Records)
+	b = append(b, fieldLastChange)
+	b = binary.BigEndian.AppendUint64(b, c.CommitTS)
+	return binary.AppendUvarint(b, c.Records)
 }
 
 // appendBytes appends a length and the bytes. TiKV's lengths are signed.

@@ -11,24 +11,32 @@ import (
 )
 
 func TestRecordsAreTiKVs(t *testing.T) {
-	assert.Equal(t, "P\x05v\x01x", string(encodeWrite(Write{Kind: KindPut, StartTS: 5, ShortValue: []byte("x")})))
-	assert.Equal(t, "D\xac\x02R", string(encodeWrite(Write{Kind: KindDelete, StartTS: 300, OverlappedRollback: true})))
-	assert.Equal(t, "L\x05l\x00\x00\x00\x00\x00\x00\x00\x03\x02",
-		string(encodeWrite(Write{Kind: KindLock, StartTS: 5, LastChange: LastChange{CommitTS: 3, Records: 2}})))
-	assert.Equal(t, "P\x04pk\x05\x0av\x00f\x00\x00\x00\x00\x00\x00\x00\x06t\x00\x00\x00\x00\x00\x00\x00\x07"+
-		"c\x00\x00\x00\x00\x00\x00\x00\x08a\x02\x02x\x02y",
-		string(encodeLock(Lock{
-			Kind:        KindPut,
-			Primary:     []byte("pk"),
-			StartTS:     5,
-			TTL:         10,
-			ShortValue:  []byte{},
-			ForUpdateTS: 6,
-			TxnSize:     7,
-			MinCommitTS: 8,
-			AsyncCommit: true,
-			Secondaries: [][]byte{[]byte("x"), []byte("y")},
-		})))
+	put := Write{Kind: KindPut, StartTS: 5, ShortValue: []byte("x")}
+	assert.Equal(t, "P\x05v\x01x", string(encodeWrite(put)))
+	overlapped := Write{Kind: KindDelete, StartTS: 300, OverlappedRollback: true}
+	assert.Equal(t, "D\xac\x02R", string(encodeWrite(overlapped)))
+	unchanged := Write{Kind: KindLock, StartTS: 5, LastChange: LastChange{CommitTS: 3, Records: 2}}
+	assert.Equal(t, "L\x05l\x00\x00\x00\x00\x00\x00\x00\x03\x02", string(encodeWrite(unchanged)))
+
+	lock := Lock{
+		Kind:        KindPut,
+		Primary:     []byte("pk"),
+		StartTS:     5,
+		TTL:         10,
+		ShortValue:  []byte{},
+		ForUpdateTS: 6,
+		TxnSize:     7,
+		MinCommitTS: 8,
+		AsyncCommit: true,
+		Secondaries: [][]byte{[]byte("x"), []byte("y")},
+	}
+	want := "P\x04pk\x05\x0a" + // Kind, Primary, StartTS, TTL
+		"v\x00" + // ShortValue
+		"f\x00\x00\x00\x00\x00\x00\x00\x06" + // ForUpdateTS
+		"t\x00\x00\x00\x00\x00\x00\x00\x07" + // TxnSize
+		"c\x00\x00\x00\x00\x00\x00\x00\x08" + // MinCommitTS
+		"a\x02\x02x\x02y" // Secondaries
+	assert.Equal(t, want, string(encodeLock(lock)))
 }
 
 func TestRecordsSurviveEncoding(t *testing.T) {

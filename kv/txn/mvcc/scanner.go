@@ -100,7 +100,8 @@ func (s *Scanner) Next() (entry Entry, ok bool) {
 
 // nearest returns a copy of the next key that has a lock or a write record, or nil at the end.
 func (s *Scanner) nearest() Key {
-	if s.err = s.locks.Err(); s.err == nil {
+	s.err = s.locks.Err()
+	if s.err == nil {
 		s.err = s.writes.Err()
 	}
 	locked := s.locks.Key()
@@ -112,7 +113,11 @@ func (s *Scanner) nearest() Key {
 		s.err = err
 		return nil
 	}
-	if locked != nil && (bytes.Compare(locked, written) < 0) != s.options.Reverse {
+	lockFirst := bytes.Compare(locked, written) < 0
+	if s.options.Reverse {
+		lockFirst = !lockFirst
+	}
+	if locked != nil && lockFirst {
 		return bytes.Clone(locked)
 	}
 	return bytes.Clone(written)
@@ -149,7 +154,8 @@ func (s *Scanner) readVersion(entry *Entry) {
 // findForward returns the newest put or delete of a key at the scanner's timestamp. The iterator is
 // on the newest record of the key.
 func (s *Scanner) findForward(key Key) (Version, bool, error) {
-	for ts := s.options.TS; ; {
+	ts := s.options.TS
+	for {
 		s.target = key.appendAt(s.target[:0], ts)
 		s.forwardTo(s.target)
 		if !key.hasVersion(s.writes.Key()) {

@@ -95,7 +95,8 @@ func parseTS(s string) (uint64, error) {
 
 // FormatTS returns a timestamp as a result has it: a small number, or a time and a counter.
 func FormatTS(ts uint64) string {
-	switch millis, logical := ts>>18, ts&(1<<18-1); {
+	millis, logical := ts>>18, ts&(1<<18-1)
+	switch {
 	case millis == 0:
 		return strconv.FormatUint(ts, 10)
 	case millis%3_600_000 == 0:
@@ -110,7 +111,10 @@ func (c command) ts(option string) uint64 {
 	return ts
 }
 
-func (c command) has(option string) bool { _, ok := c.options[option]; return ok }
+func (c command) has(option string) bool {
+	_, ok := c.options[option]
+	return ok
+}
 
 func (c command) keys() [][]byte {
 	var keys [][]byte
@@ -176,8 +180,13 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 		pairs, err := txn.BatchGet(snap, c.keys(), c.read())
 		return PairsText(pairs), nil, cmp.Or(err, c.read().CheckKeys(snap, c.keys()))
 	case "scan":
-		options := txn.ScanOptions{Limit: 100, Reverse: c.has("reverse"), KeyOnly: c.has("keys"),
-			Start: []byte(c.options["from"]), End: []byte(c.options["to"])}
+		options := txn.ScanOptions{
+			Start:   []byte(c.options["from"]),
+			End:     []byte(c.options["to"]),
+			Limit:   100,
+			KeyOnly: c.has("keys"),
+			Reverse: c.has("reverse"),
+		}
 		if c.has("limit") {
 			options.Limit = uint32(c.ts("limit"))
 		}
@@ -213,8 +222,9 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 		require.NoError(s.t, findErr)
 		batch, err = txn.Resolve(snap, keys, ended)
 	case "locks":
-		locks, err := txn.ScanLocks(snap, []byte(c.options["from"]), []byte(c.options["to"]),
-			start, uint32(c.ts("limit")))
+		from := []byte(c.options["from"])
+		to := []byte(c.options["to"])
+		locks, err := txn.ScanLocks(snap, from, to, start, uint32(c.ts("limit")))
 		return locksText(locks), nil, err
 	case "gc":
 		keys, _, findErr := txn.FindGarbage(snap, nil, start)
@@ -228,12 +238,20 @@ func (s *Store) evaluate(c command) (result string, batch *engine.Batch, err err
 	case "records":
 		return s.records(snap, c.words[0]), nil, nil
 	case "long-values":
-		return fmt.Sprint(strings.Count("\n"+s.Dump(), fmt.Sprintf("\n%v ", engine.Default))), nil, nil
+		lineStart := fmt.Sprintf("\n%v ", engine.Default)
+		count := strings.Count("\n"+s.Dump(), lineStart)
+		return fmt.Sprint(count), nil, nil
 	default:
 		require.Fail(s.t, "unknown command", c.name)
 	}
 	return result, batch, err
 }
+
+// opOfPrefix has the prefixes of mutations that are not puts.
+var opOfPrefix = map[string]txn.Op{"-": txn.OpDelete, "=": txn.OpLock, "+": txn.OpInsert, "!": txn.OpCheckNotExists}
+
+// assertions has the values of the option --assert.
+var assertions = map[string]txn.Assertion{"exists": txn.AssertExists, "none": txn.AssertNotExists}
 
 // prewriteRequest reads mutations: a=1 puts, -a deletes, =a locks, +a=1 inserts, !a checks that a
 // doesn't exist. A question mark after the key says that the transaction has a pessimistic lock on
@@ -256,12 +274,7 @@ func prewriteRequest(c command) txn.PrewriteRequest {
 	}
 	for _, word := range c.words {
 		m := txn.Mutation{Op: txn.OpPut}
-		for prefix, op := range map[string]txn.Op{
-			"-": txn.OpDelete,
-			"=": txn.OpLock,
-			"+": txn.OpInsert,
-			"!": txn.OpCheckNotExists,
-		} {
+		for prefix, op := range opOfPrefix {
 			if rest, ok := strings.CutPrefix(word, prefix); ok {
 				m.Op, word = op, rest
 			}
@@ -269,12 +282,10 @@ func prewriteRequest(c command) txn.PrewriteRequest {
 		key, value, _ := strings.Cut(word, "=")
 		key, held := strings.CutSuffix(key, "?")
 		if held {
-			m.Check, m.ForUpdateTS = txn.CheckLock, c.ts("expect")
+			m.Check = txn.CheckLock
+			m.ForUpdateTS = c.ts("expect")
 		}
-		m.Assertion = map[string]txn.Assertion{
-			"exists": txn.AssertExists,
-			"none":   txn.AssertNotExists,
-		}[c.options["assert"]]
+		m.Assertion = assertions[c.options["assert"]]
 		if c.has("check") {
 			m.Check = txn.CheckConflict
 		}
@@ -296,7 +307,8 @@ func prewriteRequest(c command) txn.PrewriteRequest {
 // Value returns the value that a word of a script stands for: long has 400 bytes, 255-bytes has
 // 255, and other words are themselves.
 func Value(word string) string {
-	if n, err := strconv.Atoi(strings.TrimSuffix(word, "-bytes")); err == nil && strings.HasSuffix(word, "-bytes") {
+	digits, isSize := strings.CutSuffix(word, "-bytes")
+	if n, err := strconv.Atoi(digits); isSize && err == nil {
 		return strings.Repeat("v", n)
 	}
 	if word == "long" {

@@ -61,11 +61,12 @@ func TestDecodeRejectsOtherBytes(t *testing.T) {
 // prefixes of others.
 func keys() [][]byte {
 	random := rand.New(rand.NewPCG(1, 0))
+	alphabet := []byte{0, 1, 0xff}
 	all := [][]byte{{}}
 	for range 150 {
 		key := make([]byte, random.IntN(18))
 		for i := range key {
-			key[i] = []byte{0, 1, 0xff}[random.IntN(3)]
+			key[i] = alphabet[random.IntN(len(alphabet))]
 		}
 		all = append(all, key)
 	}
@@ -85,7 +86,8 @@ func TestCeilIsTheFirstEncodingAtOrAfterTheBytes(t *testing.T) {
 		assert.GreaterOrEqual(t, string(first), string(b))
 		for _, encoded := range encodings {
 			if len(encoded) > groupSize+1 || encoded[groupSize] > fullMarker-groupSize { // the key is not empty
-				assert.False(t, string(b) <= string(encoded) && string(encoded) < string(first),
+				between := string(b) <= string(encoded) && string(encoded) < string(first)
+				assert.False(t, between,
 					"%q: %q comes before %q", b, encoded, first)
 			}
 		}
