@@ -7,8 +7,6 @@
 package coprocessor
 
 import (
-	"slices"
-
 	"tinykv/kv/coprocessor/expr"
 	"tinykv/kv/coprocessor/table"
 	"tinykv/proto/tipb"
@@ -43,7 +41,7 @@ func newAggregation(input *stage, env *expr.Env, plan *tipb.Aggregation) (*stage
 			return nil, err
 		}
 		a.functions = append(a.functions, f)
-		results = f.AppendResult(results, expr.Partial{})
+		results = f.AppendResult(results, expr.Partial{}) // only to count the columns
 	}
 	return &stage{executor: a, width: len(results) + len(groupBy)}, nil
 }
@@ -66,7 +64,8 @@ func (a *aggregation) next() (table.Row, bool, error) {
 // fill reads rows until the input ends or the groups take executorBytes.
 func (a *aggregation) fill() error {
 	groups := map[string]*group{}
-	var values, args table.Row
+	args := make(table.Row, len(a.functions))
+	var values table.Row
 	var key []byte
 	for size := 0; size < executorBytes; {
 		row, ok, err := a.input.next()
@@ -76,8 +75,8 @@ func (a *aggregation) fill() error {
 		if values, err = expr.EvalAll(values[:0], a.groupBy, row); err != nil {
 			return err
 		}
+		// Build the key of the row's group.
 		key = key[:0]
-		args = slices.Grow(args[:0], len(a.functions))[:len(a.functions)]
 		for _, d := range values {
 			key = d.Append(key)
 		}
@@ -94,7 +93,8 @@ func (a *aggregation) fill() error {
 		if g == nil {
 			kept, keptSize := values.Clone()
 			g = &group{kept, make([]expr.Partial, len(a.functions))}
-			groups[string(key)], a.ready = g, append(a.ready, g)
+			groups[string(key)] = g
+			a.ready = append(a.ready, g)
 			size += len(key) + keptSize + partialBytes*(1+len(a.functions))
 		}
 		for i := range a.functions {

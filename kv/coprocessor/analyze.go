@@ -97,7 +97,8 @@ func sampleRows(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*ti
 			}
 			counters[width+i].add(joined, plan.GetSketchSize())
 		}
-		if sampler.offer(columns); sampler.bytes >= MaxResponseBytes {
+		sampler.offer(columns)
+		if sampler.bytes >= MaxResponseBytes {
 			c.stop()
 		}
 	})
@@ -113,7 +114,8 @@ func sampleRows(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*ti
 // sampleColumns is for statistics of version 1. An integer handle gets a histogram, and each other
 // column samples and sketches.
 func sampleColumns(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*tipb.AnalyzeColumnsResp, error) {
-	infos, first := plan.GetColumnsInfo(), 0
+	infos := plan.GetColumnsInfo()
+	first := 0 // the first column that is not the integer handle
 	if len(infos) > 0 && infos[0].GetPkHandle() {
 		first = 1
 	}
@@ -133,7 +135,8 @@ func sampleColumns(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (
 		}
 		size := 0
 		for i := first; i < len(columns); i++ {
-			if counters[i].add(columns[i], plan.GetSketchSize()) {
+			notNull := counters[i].add(columns[i], plan.GetSketchSize())
+			if notNull {
 				samplers[i].offer(columns[i : i+1])
 				sketches[i].add(columns[i])
 			}
@@ -159,13 +162,14 @@ func sampleColumns(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (
 func handleInKey(key []byte, column *tipb.ColumnInfo) []byte {
 	datum := append([]byte{byte(table.FlagInt)}, key[table.RowPrefixSize:]...)
 	if column.GetFlag()&table.UnsignedFlag != 0 {
-		datum[0], datum[1] = byte(table.FlagUint), datum[1]^0x80
+		datum[0] = byte(table.FlagUint)
+		datum[1] ^= 0x80 // the key has the handle as a signed integer, with the top bit flipped
 	}
 	return datum
 }
 
-// analyzeKeys makes a histogram of the datums that follow a prefix in the keys: of an index, or of
-// a common handle.
+// analyzeKeys makes a histogram of the datums that follow a prefix in the keys. These datums are
+// the columns of an index or of a common handle.
 func analyzeKeys(c *cursor, plan *tipb.AnalyzeIndexReq, prefixSize int) (*tipb.AnalyzeIndexResp, error) {
 	sketches, err := newCountMins(1, plan.GetCmsketchDepth(), plan.GetCmsketchWidth())
 	if err != nil {
@@ -182,8 +186,9 @@ func analyzeKeys(c *cursor, plan *tipb.AnalyzeIndexReq, prefixSize int) (*tipb.A
 			}
 			sketches[0].add(key[:len(key)-len(rest)]) // a query may name only the first columns
 		}
-		h.add(key[:len(key)-len(rest)])
-		values.add(key[:len(key)-len(rest)], plan.GetSketchSize())
+		datums := key[:len(key)-len(rest)]
+		h.add(datums)
+		values.add(datums, plan.GetSketchSize())
 		return nil
 	})
 	return &tipb.AnalyzeIndexResp{Hist: h.Histogram, Cms: sketches[0].CMSketch, Collector: values.collector()}, err

@@ -21,16 +21,19 @@ func runChecksum(c *cursor, req Request) (*tipb.ChecksumResponse, error) {
 	}
 	oldPrefix := plan.Rule.GetOldPrefix()
 	newPrefix := plan.Rule.GetNewPrefix()
-	ofPrefix := crc64.Checksum(oldPrefix, ecma)
+	prefixCRC := crc64.Checksum(oldPrefix, ecma)
 	sum := &tipb.ChecksumResponse{}
-	return sum, c.each(func(key, value []byte) error {
+	err := c.each(func(key, value []byte) error {
+		// The key counts as if it had oldPrefix in place of newPrefix.
 		suffix, ok := bytes.CutPrefix(key, newPrefix)
 		if !ok {
 			return fmt.Errorf("%w: the key %x lacks the prefix %x of the rewrite rule", expr.ErrInvalid, key, newPrefix)
 		}
-		sum.Checksum ^= crc64.Update(crc64.Update(ofPrefix, ecma, suffix), ecma, value)
+		keyCRC := crc64.Update(prefixCRC, ecma, suffix)
+		sum.Checksum ^= crc64.Update(keyCRC, ecma, value)
 		sum.TotalKvs++
 		sum.TotalBytes += uint64(len(oldPrefix) + len(suffix) + len(value))
 		return nil
 	})
+	return sum, err
 }

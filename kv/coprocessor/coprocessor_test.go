@@ -132,9 +132,10 @@ func request(t testing.TB, kind int64, plan proto.Message) Request {
 
 // selecting returns a request for the first columns of a plan.
 func selecting(t testing.TB, width int, steps ...*tipb.Executor) Request {
+	offsets := []uint32{0, 1, 2}
 	return request(t, Select, &tipb.DAGRequest{
 		Executors:                 steps,
-		OutputOffsets:             []uint32{0, 1, 2}[:width],
+		OutputOffsets:             offsets[:width],
 		CollectExecutionSummaries: true,
 	})
 }
@@ -162,7 +163,8 @@ func pages(t *testing.T, snap engine.Snapshot, req Request, width int) (rows [][
 				for i := range row {
 					d, rest, err := table.Decode(b)
 					require.NoError(t, err)
-					row[i], b = d.Int(), rest
+					row[i] = d.Int()
+					b = rest
 				}
 				rows = append(rows, row)
 			}
@@ -254,8 +256,8 @@ func TestCountReturnsOneRowHoweverSmallThePage(t *testing.T) {
 
 func TestSummariesCountTheRowsOfEachExecutor(t *testing.T) {
 	var resp tipb.SelectResponse
-	run(t, snapshotOf(t, sequence(100, 0)),
-		selecting(t, 1, scanStep(false), where(function(greater, column(1), 7)), first(3)), &resp)
+	req := selecting(t, 1, scanStep(false), where(function(greater, column(1), 7)), first(3))
+	run(t, snapshotOf(t, sequence(100, 0)), req, &resp)
 	var rows []uint64
 	for _, s := range resp.ExecutionSummaries {
 		rows = append(rows, s.GetNumProducedRows())
@@ -278,7 +280,8 @@ func liveBytes() uint64 {
 }
 
 func (w *watched) Get(cf engine.CF, key []byte) ([]byte, error) {
-	if w.values++; w.values%16 == 0 {
+	w.values++
+	if w.values%16 == 0 {
 		w.most = max(w.most, liveBytes())
 	}
 	return w.Snapshot.Get(cf, key)
@@ -292,7 +295,8 @@ func TestMemoryDoesNotGrowWithTheTable(t *testing.T) {
 		"a large value per group": grouped(tipb.ExprType_Max, column(2), column(0)),
 		"top N with a large N":    largest(1<<30, column(2)),
 	} {
-		w, before := &watched{Snapshot: snap}, liveBytes()
+		w := &watched{Snapshot: snap}
+		before := liveBytes()
 		req := selecting(t, 0, scanStep(false), step) // without columns, so that the response is small
 		var resp tipb.SelectResponse
 		run(t, w, req, &resp)
@@ -310,9 +314,10 @@ func TestMemoryDoesNotGrowWithTheTable(t *testing.T) {
 // costlyCount counts the rows that pass a condition, which takes the given work for each of them.
 func costlyCount(t *testing.T, rows, work int) (engine.Snapshot, Request) {
 	const isNull, rowBytes = 3116, 1 << 20
-	conditions := slices.Repeat([]*tipb.Expr{function(greater, &tipb.Expr{
-		Tp: tipb.ExprType_ScalarFunc, Sig: isNull, Children: []*tipb.Expr{column(2)},
-	}, -1)}, work/(rowBytes/16))
+	const workOfCondition = rowBytes / 16 // it reads the string of the row
+	stringIsNull := &tipb.Expr{Tp: tipb.ExprType_ScalarFunc, Sig: isNull, Children: []*tipb.Expr{column(2)}}
+	alwaysTrue := function(greater, stringIsNull, -1)
+	conditions := slices.Repeat([]*tipb.Expr{alwaysTrue}, work/workOfCondition)
 	selection := &tipb.Executor{Tp: tipb.ExecType_TypeSelection, Selection: &tipb.Selection{Conditions: conditions}}
 	req := selecting(t, 1, scanStep(false), selection, grouped(tipb.ExprType_Count, column(0)))
 	return snapshotOf(t, sequence(rows, rowBytes)), req
@@ -378,8 +383,8 @@ func TestMaxInAnUnknownCollationLeavesTheChoiceToTiDB(t *testing.T) {
 
 func TestOverflowIsAnErrorOfSQLWithoutRows(t *testing.T) {
 	var resp tipb.SelectResponse
-	run(t, snapshotOf(t, sequence(10, 0)),
-		selecting(t, 1, scanStep(false), where(function(plus, column(0), 1<<63-5))), &resp)
+	req := selecting(t, 1, scanStep(false), where(function(plus, column(0), 1<<63-5)))
+	run(t, snapshotOf(t, sequence(10, 0)), req, &resp)
 	assert.EqualValues(t, 1690, resp.Error.GetCode())
 	assert.Empty(t, resp.Chunks)
 }

@@ -39,7 +39,8 @@ func (c *cursor) next() (*txn.Pair, error) {
 				return nil, err
 			}
 		}
-		switch pair, ok := c.pairs.Next(); {
+		pair, ok := c.pairs.Next()
+		switch {
 		case !ok:
 			if err := c.close(); err != nil {
 				return nil, err
@@ -47,9 +48,9 @@ func (c *cursor) next() (*txn.Pair, error) {
 		case !c.stopping || pair.Key == nil: // a pair without a key has an error
 			c.last = pair
 			return &c.last, pair.Err
-		case c.descending:
+		case c.descending: // stopped: the keys before the last pair are left
 			c.rest = c.last.Key
-		default:
+		default: // stopped: the keys from this pair on are left
 			c.rest = pair.Key
 		}
 	}
@@ -59,7 +60,8 @@ func (c *cursor) next() (*txn.Pair, error) {
 // beginRange opens the iterator of the next range.
 func (c *cursor) beginRange() (err error) {
 	var options txn.ScanOptions
-	if last := len(c.ranges) - 1; c.descending {
+	if c.descending {
+		last := len(c.ranges) - 1
 		options = txn.ScanOptions{Start: c.ranges[last].End, End: c.ranges[last].Start, Reverse: true}
 		c.ranges = c.ranges[:last]
 	} else {
@@ -73,7 +75,8 @@ func (c *cursor) beginRange() (err error) {
 // close ends the current range, if there is one, and returns the error that cut it short.
 func (c *cursor) close() error {
 	pairs := c.pairs
-	if c.pairs = nil; pairs == nil {
+	c.pairs = nil
+	if pairs == nil {
 		return nil
 	}
 	return pairs.Close()

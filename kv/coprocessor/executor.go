@@ -52,7 +52,8 @@ func (s *scan) next() (table.Row, bool, error) {
 		return nil, false, err
 	}
 	row, err := s.decode(pair.Key, pair.Value)
-	if s.env.Work += 1 + len(row); s.env.Work >= s.workLimit {
+	s.env.Work += 1 + len(row)
+	if s.env.Work >= s.workLimit {
 		s.cursor.stop()
 	}
 	return row, err == nil, err
@@ -92,8 +93,9 @@ func (s *selection) next() (table.Row, bool, error) {
 		if !ok {
 			return nil, false, err
 		}
-		if ok, err = expr.AllHold(s.conditions, row); ok || err != nil {
-			return row, ok, err
+		holds, err := expr.AllHold(s.conditions, row)
+		if holds || err != nil {
+			return row, holds, err
 		}
 	}
 }

@@ -68,7 +68,9 @@ type Result struct {
 // expr.ErrInvalid, table.ErrMalformed; any error from the snapshot.
 func Run(snap engine.Snapshot, req Request) (Result, error) {
 	if !ascend(req.Ranges) || req.Kind != Select {
-		req.PageRows = 0 // one key couldn't say what is done, or TiDB wouldn't ask for the rest
+		// No pages: with unsorted ranges, one key can't say what has been read. And TiDB asks for
+		// the rest only after a Select.
+		req.PageRows = 0
 	}
 	c := newCursor(snap, req)
 	defer c.close() // an error before the last pair that was read has come from next
@@ -95,7 +97,8 @@ func Run(snap engine.Snapshot, req Request) (Result, error) {
 		// TiDB takes a response without data for the end of all responses, and would miss the other
 		// regions. So the checksum of an empty region, whose fields are all 0, gets a field that
 		// TiDB skips.
-		data = protowire.AppendVarint(protowire.AppendTag(data, protowire.MaxValidNumber, protowire.VarintType), 0)
+		data = protowire.AppendTag(data, protowire.MaxValidNumber, protowire.VarintType)
+		data = protowire.AppendVarint(data, 0)
 	}
 	return Result{Data: data, Rest: c.rest, Descending: c.descending}, err
 }

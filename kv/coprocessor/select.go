@@ -52,7 +52,7 @@ func runSelect(c *cursor, req Request) (*tipb.SelectResponse, error) {
 		return nil, err
 	}
 	data, err := pull(chain[len(chain)-1], plan.OutputOffsets, c, limits)
-	if failure := (*expr.Error)(nil); errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*expr.Error](err); ok {
 		c.rest = nil
 		return &tipb.SelectResponse{Error: errorToWire(failure)}, nil
 	}
@@ -82,7 +82,8 @@ func pull(top *stage, columns []uint32, c *cursor, limits responseLimits) (data 
 			return data, err
 		}
 		for _, i := range columns {
-			if data = row[i].Append(data); len(data) > limits.bytes+maxOverrun {
+			data = row[i].Append(data)
+			if len(data) > limits.bytes+maxOverrun {
 				return nil, fmt.Errorf("%w rows this large: select fewer columns", expr.ErrUnsupported)
 			}
 		}
@@ -119,7 +120,8 @@ func build(c *cursor, env *expr.Env, steps []*tipb.Executor, work int) ([]*stage
 		if err != nil {
 			break
 		}
-		if slices.ContainsFunc(steps[:i+1], isPartial) && step.GetTp() != tipb.ExecType_TypeProjection {
+		afterPartial := slices.ContainsFunc(steps[:i+1], isPartial)
+		if afterPartial && step.GetTp() != tipb.ExecType_TypeProjection {
 			return nil, fmt.Errorf("%w %v after a partial result", expr.ErrUnsupported, step.GetTp())
 		}
 		switch step.GetTp() {

@@ -40,14 +40,18 @@ type sampler struct {
 
 func (s *sampler) offer(row [][]byte) {
 	s.seen++
-	i := int64(len(s.samples))
+	i := int64(len(s.samples)) // the position of the new sample
 	switch {
-	case s.size <= 0 && s.random.Float64() >= s.rate:
-		return
-	case s.size <= 0 || i < s.size:
+	case s.size <= 0: // sampling by rate
+		if s.random.Float64() >= s.rate {
+			return
+		}
 		s.samples = append(s.samples, nil)
-	default:
-		if i = s.random.Int64N(s.seen); i >= s.size {
+	case i < s.size: // the reservoir has room
+		s.samples = append(s.samples, nil)
+	default: // the row may replace a sample
+		i = s.random.Int64N(s.seen)
+		if i >= s.size {
 			return
 		}
 	}
@@ -108,7 +112,8 @@ func newCountMins(n int, depth, width int32) ([]countMin, error) {
 	if depth <= 0 || width <= 0 {
 		return sketches, nil
 	}
-	if int64(depth)*int64(max(width, 64)) > maxCounters/int64(max(n, 1)) {
+	counters := int64(depth) * int64(max(width, 64)) // in each sketch; a short row has overhead
+	if counters > maxCounters/int64(max(n, 1)) {
 		return nil, fmt.Errorf("%w %d sketches of %d by %d counters: analyze fewer columns",
 			expr.ErrUnsupported, n, depth, width)
 	}
@@ -124,7 +129,8 @@ func newCountMins(n int, depth, width int32) ([]countMin, error) {
 func (s countMin) add(value []byte) {
 	h1, h2 := murmur3.Sum128(value)
 	for i, row := range s.GetRows() {
-		row.Counters[(h1+h2*uint64(i))%uint64(len(row.Counters))]++
+		at := (h1 + h2*uint64(i)) % uint64(len(row.Counters))
+		row.Counters[at]++
 	}
 }
 
@@ -159,7 +165,8 @@ func (h *histogram) add(value []byte) {
 		})
 	}
 	last := h.Buckets[len(h.Buckets)-1]
-	last.UpperBound, last.Repeats = value, 1
+	last.UpperBound = value
+	last.Repeats = 1
 	last.Count++
 	*last.Ndv++
 	h.Ndv++
@@ -186,5 +193,6 @@ func (h *histogram) mergeNeighbours() {
 		}
 		merged = append(merged, pair[len(pair)-1])
 	}
-	h.Buckets, h.depth = merged, 2*h.depth
+	h.Buckets = merged
+	h.depth *= 2
 }

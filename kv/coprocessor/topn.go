@@ -35,7 +35,8 @@ func newTopN(input *stage, env *expr.Env, plan *tipb.TopN) (*stage, error) {
 		if !e.Ordered() {
 			return passAll(input), nil
 		}
-		t.orderBy, t.descending = append(t.orderBy, e), append(t.descending, item.GetDesc())
+		t.orderBy = append(t.orderBy, e)
+		t.descending = append(t.descending, item.GetDesc())
 	}
 	if len(plan.GetPartitionBy()) > 0 {
 		return passAll(input), nil
@@ -57,7 +58,8 @@ func (t *topN) next() (table.Row, bool, error) {
 // fill reads rows until the input ends or the candidates take executorBytes.
 func (t *topN) fill() error {
 	defer t.trim()
-	var values, bar table.Row
+	var values table.Row
+	var bar table.Row // the last row that trim has kept; a new row must sort before it
 	for size := 0; size < executorBytes && t.n > 0; {
 		row, ok, err := t.input.next()
 		if !ok {
@@ -84,7 +86,8 @@ func (t *topN) fill() error {
 // trim sorts the candidates, keeps the first n, and returns their size.
 func (t *topN) trim() (size int) {
 	slices.SortStableFunc(t.best, func(a, b candidate) int { return t.compare(a.row, b.row) })
-	t.best = slices.Delete(t.best, int(min(t.n, uint64(len(t.best)))), len(t.best))
+	keep := int(min(t.n, uint64(len(t.best))))
+	t.best = slices.Delete(t.best, keep, len(t.best))
 	for _, c := range t.best {
 		size += c.size
 	}
@@ -93,7 +96,8 @@ func (t *topN) trim() (size int) {
 
 func (t *topN) compare(a, b table.Row) int {
 	for i := range t.orderBy {
-		switch order := t.orderBy[i].Compare(a[i], b[i]); {
+		order := t.orderBy[i].Compare(a[i], b[i])
+		switch {
 		case order != 0 && t.descending[i]:
 			return -order
 		case order != 0:

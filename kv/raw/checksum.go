@@ -41,7 +41,8 @@ func ChecksumOf(snap engine.Snapshot, cf engine.CF, ranges []region.Range, now u
 }
 
 func (c *Checksum) add(key, value []byte) {
-	c.XOR ^= crc64.Update(crc64.Update(0, ecma, key), ecma, value)
+	keyCRC := crc64.Checksum(key, ecma)
+	c.XOR ^= crc64.Update(keyCRC, ecma, value)
 	c.Pairs++
 	c.Bytes += uint64(len(key) + len(value))
 }

@@ -86,36 +86,40 @@ func TestKeyAndValueSizeLimits(t *testing.T) {
 	// The largest of everything is legal, on every engine.
 	s.write(raw.Put(engine.Default, long, huge, math.MaxUint32, now))
 	snap := s.snapshot()
-	for name, c := range map[string]struct {
-		err, want error
-	}{
-		"get without key":       {third(raw.Get(snap, engine.Default, nil, now)), raw.ErrEmptyKey},
-		"get with a long key":   {third(raw.Get(snap, engine.Default, append(long, 'k'), now)), raw.ErrKeyTooLarge},
-		"put without key":       {second(raw.Put(engine.Default, nil, nil, 0, now)), raw.ErrEmptyKey},
-		"put of a large value":  {second(raw.Put(engine.Default, long, append(huge, 0), 0, now)), raw.ErrValueTooLarge},
-		"negative time to live": {second(raw.Put(engine.Default, long, nil, math.MaxUint64, now)), raw.ErrBadTTL},
-		"delete without key":    {second(raw.Delete(engine.Default, nil)), raw.ErrEmptyKey},
-		"inverted range": {second(raw.DeleteRange(engine.Default, []byte("b"), []byte("a"))),
-			raw.ErrInvertedRange},
-		"long bound": {second(raw.DeleteRange(engine.Default, nil, make([]byte, raw.MaxBoundSize+1))),
-			raw.ErrKeyTooLarge},
-		"bound behind the longest key": {second(raw.DeleteRange(engine.Default, nil, append(long, 0))), nil},
-		"two times to live for three": {second(raw.BatchPut(engine.Default, make([]raw.Pair, 3), []uint64{1, 2}, now)),
-			raw.ErrBadTTL},
-		"one bad key of many": {second(raw.BatchDelete(engine.Default, [][]byte{{1}, {}})), raw.ErrEmptyKey},
-		"negative limit": {second(raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: math.MaxUint32}, now)),
-			raw.ErrBadLimit},
-		"inverted scan": {second(raw.Scan(snap, engine.Default, raw.ScanOptions{Start: []byte("b"), End: []byte("a"),
-			Limit: 1}, now)), raw.ErrInvertedRange},
-		"inverted reverse scan": {second(raw.Scan(snap, engine.Default, raw.ScanOptions{Start: []byte("a"),
-			End: []byte("b"), Limit: 1, Reverse: true}, now)), raw.ErrInvertedRange},
-	} {
-		assert.ErrorIs(t, c.err, c.want, name)
-	}
-}
+	const cf = engine.Default
+	_, _, err := raw.Get(snap, cf, nil, now)
+	assert.ErrorIs(t, err, raw.ErrEmptyKey, "get without key")
+	_, _, err = raw.Get(snap, cf, append(long, 'k'), now)
+	assert.ErrorIs(t, err, raw.ErrKeyTooLarge, "get with a long key")
 
-func second[A any](_ A, err error) error        { return err }
-func third[A, B any](_ A, _ B, err error) error { return err }
+	_, err = raw.Put(cf, nil, nil, 0, now)
+	assert.ErrorIs(t, err, raw.ErrEmptyKey, "put without key")
+	_, err = raw.Put(cf, long, append(huge, 0), 0, now)
+	assert.ErrorIs(t, err, raw.ErrValueTooLarge, "put of a large value")
+	_, err = raw.Put(cf, long, nil, math.MaxUint64, now)
+	assert.ErrorIs(t, err, raw.ErrBadTTL, "negative time to live")
+	_, err = raw.BatchPut(cf, make([]raw.Pair, 3), []uint64{1, 2}, now)
+	assert.ErrorIs(t, err, raw.ErrBadTTL, "two times to live for three")
+
+	a, b := []byte("a"), []byte("b")
+	_, err = raw.Delete(cf, nil)
+	assert.ErrorIs(t, err, raw.ErrEmptyKey, "delete without key")
+	_, err = raw.BatchDelete(cf, [][]byte{{1}, {}})
+	assert.ErrorIs(t, err, raw.ErrEmptyKey, "one bad key of many")
+	_, err = raw.DeleteRange(cf, b, a)
+	assert.ErrorIs(t, err, raw.ErrInvertedRange, "inverted range")
+	_, err = raw.DeleteRange(cf, nil, make([]byte, raw.MaxBoundSize+1))
+	assert.ErrorIs(t, err, raw.ErrKeyTooLarge, "long bound")
+	_, err = raw.DeleteRange(cf, nil, append(long, 0))
+	assert.NoError(t, err, "bound behind the longest key")
+
+	_, err = raw.Scan(snap, cf, raw.ScanOptions{Limit: math.MaxUint32}, now)
+	assert.ErrorIs(t, err, raw.ErrBadLimit, "negative limit")
+	_, err = raw.Scan(snap, cf, raw.ScanOptions{Start: b, End: a, Limit: 1}, now)
+	assert.ErrorIs(t, err, raw.ErrInvertedRange, "inverted scan")
+	_, err = raw.Scan(snap, cf, raw.ScanOptions{Start: a, End: b, Limit: 1, Reverse: true}, now)
+	assert.ErrorIs(t, err, raw.ErrInvertedRange, "inverted reverse scan")
+}
 
 func TestScan(t *testing.T) {
 	s := newStore(t)
@@ -130,22 +134,24 @@ func TestScan(t *testing.T) {
 		keyOnly, reverse bool
 		want             string
 	}{
-		{"", "", 10, false, false, "a=aa b=bb c=cc d=dd"},
-		{"", "", 0, false, false, ""},
-		{"", "", 3, false, false, "a=aa b=bb c=cc"},
-		{"b", "d", 10, false, false, "b=bb c=cc"},
-		{"b", "b", 10, false, false, ""},
-		{"b\x00", "", 10, false, false, "c=cc d=dd"},
-		{"b", "", 2, true, false, "b= c="},
-		{"", "", 10, false, true, "d=dd c=cc b=bb a=aa"},
-		{"", "", 2, false, true, "d=dd c=cc"},
-		{"c", "", 10, false, true, "b=bb a=aa"},
-		{"d", "b", 10, true, true, "c= b="},
-		{"", "c", 10, false, true, "d=dd c=cc"},
-		{"z", "e", 10, false, true, ""},
+		{limit: 10, want: "a=aa b=bb c=cc d=dd"},
+		{limit: 0, want: ""},
+		{limit: 3, want: "a=aa b=bb c=cc"},
+		{start: "b", end: "d", limit: 10, want: "b=bb c=cc"},
+		{start: "b", end: "b", limit: 10, want: ""},
+		{start: "b\x00", limit: 10, want: "c=cc d=dd"},
+		{start: "b", limit: 2, keyOnly: true, want: "b= c="},
+		{limit: 10, reverse: true, want: "d=dd c=cc b=bb a=aa"},
+		{limit: 2, reverse: true, want: "d=dd c=cc"},
+		{start: "c", limit: 10, reverse: true, want: "b=bb a=aa"},
+		{start: "d", end: "b", limit: 10, keyOnly: true, reverse: true, want: "c= b="},
+		{end: "c", limit: 10, reverse: true, want: "d=dd c=cc"},
+		{start: "z", end: "e", limit: 10, reverse: true, want: ""},
 	} {
-		pairs, err := raw.Scan(snap, engine.Default, raw.ScanOptions{Start: []byte(c.start), End: []byte(c.end),
-			Limit: c.limit, KeyOnly: c.keyOnly, Reverse: c.reverse}, now+10)
+		options := raw.ScanOptions{
+			Start: []byte(c.start), End: []byte(c.end), Limit: c.limit, KeyOnly: c.keyOnly, Reverse: c.reverse,
+		}
+		pairs, err := raw.Scan(snap, engine.Default, options, now+10)
 		require.NoError(t, err)
 		assert.Equal(t, c.want, text(pairs))
 	}
@@ -190,9 +196,16 @@ func TestTTL(t *testing.T) {
 		ttl   uint64
 		found bool
 	}{
-		{"mortal", now, 10, true}, {"mortal", now + 9, 1, true}, {"mortal", now + 10, 0, false},
-		{"mortal", now + 11, 0, false}, {"immortal", math.MaxUint64, 0, true}, {"renewed", now + 99, 0, true},
-		{"x", now, 3, true}, {"y", now + 2, 1, true}, {"y", now + 3, 0, false}, {"missing", now, 0, false},
+		{key: "mortal", now: now, ttl: 10, found: true},
+		{key: "mortal", now: now + 9, ttl: 1, found: true},
+		{key: "mortal", now: now + 10, ttl: 0, found: false},
+		{key: "mortal", now: now + 11, ttl: 0, found: false},
+		{key: "immortal", now: math.MaxUint64, ttl: 0, found: true},
+		{key: "renewed", now: now + 99, ttl: 0, found: true},
+		{key: "x", now: now, ttl: 3, found: true},
+		{key: "y", now: now + 2, ttl: 1, found: true},
+		{key: "y", now: now + 3, ttl: 0, found: false},
+		{key: "missing", now: now, ttl: 0, found: false},
 	} {
 		ttl, found, err := raw.TTL(snap, engine.Default, []byte(c.key), c.now)
 		assert.Equal(t, c.ttl, ttl, "%s after %d s", c.key, c.now-now)
@@ -259,8 +272,9 @@ func TestCompareAndSwap(t *testing.T) {
 			require.Equal(t, c.succeed, got.Succeed)
 			require.Equal(t, c.succeed, batch != nil)
 			require.Equal(t, c.present != nil, got.Existed)
-			assert.False(t, c.present != nil && string(got.Previous) != *c.present,
-				"it reports %+v as what was there", got)
+			if c.present != nil {
+				assert.Equal(t, *c.present, string(got.Previous))
+			}
 		})
 	}
 	t.Run("expired is absent", func(t *testing.T) {
@@ -324,7 +338,8 @@ func TestRandomOperationsMatchModel(t *testing.T) {
 		s := newStore(t)
 		model := map[string]string{}
 		key := func() []byte {
-			return []byte{'a' + byte(random.IntN(5)), 'a' + byte(random.IntN(5))}[:1+random.IntN(2)]
+			letters := []byte{'a' + byte(random.IntN(5)), 'a' + byte(random.IntN(5))}
+			return letters[:1+random.IntN(2)]
 		}
 		for step := range 400 {
 			k, v := key(), fmt.Append(nil, step)

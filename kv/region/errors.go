@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// NotFoundError : the store has no peer of the region. Ask the scheduler where the region is.
+// NotFoundError means that the store has no peer of the region. Ask the scheduler where the region
+// is.
 type NotFoundError struct {
 	RegionID uint64
 }
@@ -21,8 +22,8 @@ func (e *NotFoundError) Error() string {
 	return fmt.Sprintf("this store has no peer of region %d", e.RegionID)
 }
 
-// NotLeaderError : the peer on this store is not the leader. Send the request to Leader, or ask the
-// scheduler if Leader is zero.
+// NotLeaderError means that the peer on this store is not the leader. Send the request to Leader,
+// or ask the scheduler if Leader is zero.
 type NotLeaderError struct {
 	RegionID uint64
 	Leader   Peer // zero if unknown
@@ -35,8 +36,9 @@ func (e *NotLeaderError) Error() string {
 	return fmt.Sprintf("region %d is led by peer %d on store %d", e.RegionID, e.Leader.ID, e.Leader.StoreID)
 }
 
-// EpochNotMatchError : the region was split, merged, or changed its peers since the request's
-// epoch. Current has the regions that now cover the old range, as far as this store knows them:
+// EpochNotMatchError means that the region was split, merged, or changed its peers since the
+// request's epoch. Current has the regions that now cover the old range, as far as this store knows
+// them:
 // cache them and route the request again. If Current is empty, forget the region and ask the
 // scheduler.
 type EpochNotMatchError struct {
@@ -47,8 +49,8 @@ func (e *EpochNotMatchError) Error() string {
 	return fmt.Sprintf("the region has another epoch; current regions: %v", e.Current)
 }
 
-// MissingEpochError : the request has no epoch, so the store can't tell whether the client knows
-// the region's range. Send the epoch of the cached region.
+// MissingEpochError means that the request has no epoch, so the store can't tell whether the client
+// knows the region's range. Send the epoch of the cached region.
 type MissingEpochError struct {
 	RegionID uint64
 }
@@ -57,8 +59,8 @@ func (e *MissingEpochError) Error() string {
 	return fmt.Sprintf("missing epoch! Set region_epoch in the context of the request to region %d", e.RegionID)
 }
 
-// APIVersionError : the request uses another version of TiKV's API, which encodes keys and values
-// differently. Configure the client for version 1.
+// APIVersionError means that the request uses another version of TiKV's API, which encodes keys and
+// values differently. Configure the client for version 1.
 type APIVersionError struct {
 	Requested string
 }
@@ -67,8 +69,8 @@ func (e *APIVersionError) Error() string {
 	return "Api version in request does not match with TiKV storage, storage: V1ttl, request: " + e.Requested
 }
 
-// StoreNotMatchError : the request is for another store, which had this address before. Look up the
-// store's address again.
+// StoreNotMatchError means that the request is for another store, which had this address before.
+// Look up the store's address again.
 type StoreNotMatchError struct {
 	Requested, Actual uint64
 }
@@ -77,8 +79,8 @@ func (e *StoreNotMatchError) Error() string {
 	return fmt.Sprintf("the request is for store %d, this is store %d", e.Requested, e.Actual)
 }
 
-// PeerNotMatchError : the store's peer of the region is not the peer that the request names: the
-// region left the store and came back. Forget the region and ask the scheduler.
+// PeerNotMatchError means that the store's peer of the region is not the peer that the request
+// names: the region left the store and came back. Forget the region and ask the scheduler.
 type PeerNotMatchError struct {
 	Requested, Actual uint64
 }
@@ -87,7 +89,8 @@ func (e *PeerNotMatchError) Error() string {
 	return fmt.Sprintf("the request is for peer %d, the region's peer on this store is %d", e.Requested, e.Actual)
 }
 
-// KeyNotInRegionError : the region does not contain the key. Route the request again by its key.
+// KeyNotInRegionError means that the region does not contain the key. Route the request again by
+// its key.
 type KeyNotInRegionError struct {
 	Key      []byte
 	RegionID uint64
@@ -98,8 +101,8 @@ func (e *KeyNotInRegionError) Error() string {
 	return fmt.Sprintf("key %q is not in region %d [%q, %q)", e.Key, e.RegionID, e.Range.Start, e.Range.End)
 }
 
-// BusyError : the store is overloaded or stopping. Retry after Backoff, or after a pause of your
-// choice if it is 0.
+// BusyError means that the store is overloaded or stopping. Retry after Backoff, or after a pause
+// of your choice if it is 0.
 type BusyError struct {
 	Reason  string
 	Backoff time.Duration
@@ -116,14 +119,14 @@ func (e *DiskFullError) Error() string {
 	return fmt.Sprintf("the disk is full on stores %v: make room there, delete data, or add stores", e.StoreIDs)
 }
 
-// StaleCommandError : leadership changed before the command was committed, and it never will be.
-// Retry.
+// StaleCommandError means that leadership changed before the command was committed, and it never
+// will be. Retry.
 type StaleCommandError struct{}
 
 func (e *StaleCommandError) Error() string { return "the command is stale: leadership has changed" }
 
-// UndeterminedError : the write was proposed, but its outcome is unknown: it may take effect now,
-// later, or never. Read before you decide whether to repeat it.
+// UndeterminedError means that the write was proposed, but its outcome is unknown: it may take
+// effect now, later, or never. Read before you decide whether to repeat it.
 type UndeterminedError struct {
 	Reason string // may be empty
 }

@@ -38,16 +38,22 @@ func TestRangeContainsItsStartAndNotItsEnd(t *testing.T) {
 func TestOverlapAndIntersectionAgreeWithContains(t *testing.T) {
 	bounds := []string{"", "a", "b", "c"}
 	keys := []string{"", "0", "a", "aa", "b", "bb", "c", "cc"}
-	for i := range 256 {
-		a := span(bounds[i%4], bounds[i/4%4])
-		b := span(bounds[i/16%4], bounds[i/64%4])
-		overlap := false
-		for _, k := range keys {
-			both := a.Contains([]byte(k)) && b.Contains([]byte(k))
-			overlap = overlap || both
-			assert.Equal(t, both, a.Intersect(b).Contains([]byte(k)), "%v intersect %v contains %q", a, b, k)
+	var ranges []region.Range
+	for _, start := range bounds {
+		for _, end := range bounds {
+			ranges = append(ranges, span(start, end))
 		}
-		assert.Equal(t, overlap, a.Overlaps(b), "%v overlaps %v", a, b)
+	}
+	for _, a := range ranges {
+		for _, b := range ranges {
+			overlap := false
+			for _, k := range keys {
+				both := a.Contains([]byte(k)) && b.Contains([]byte(k))
+				overlap = overlap || both
+				assert.Equal(t, both, a.Intersect(b).Contains([]byte(k)), "%v intersect %v contains %q", a, b, k)
+			}
+			assert.Equal(t, overlap, a.Overlaps(b), "%v overlaps %v", a, b)
+		}
 	}
 }
 

@@ -28,7 +28,8 @@ type Partial struct {
 // CompileAggregate is Compile for an aggregate function.
 func (env *Env) CompileAggregate(node *tipb.Expr, width int) (Aggregate, error) {
 	a := Aggregate{kind: node.GetTp()}
-	switch f, known := aggregates[a.kind]; {
+	f, known := aggregates[a.kind]
+	switch {
 	case !known:
 		return a, notEvaluated(fmt.Sprintf("the aggregate function number %d", a.kind))
 	case !f.evaluated:
@@ -72,7 +73,8 @@ func (a *Aggregate) Argument(row table.Row) (table.Datum, error) { return a.arg.
 // Merges reports whether Add accepts different arguments for one Partial. MIN and MAX don't if we
 // don't know the order.
 func (a *Aggregate) Merges() bool {
-	return a.kind != tipb.ExprType_Min && a.kind != tipb.ExprType_Max || a.arg.Ordered()
+	compares := a.kind == tipb.ExprType_Min || a.kind == tipb.ExprType_Max
+	return !compares || a.arg.Ordered()
 }
 
 // Add adds an argument to p, and returns by how many bytes p has grown. Error: *Error.
@@ -81,8 +83,9 @@ func (a *Aggregate) Add(p *Partial, d table.Datum) (grown int, err error) {
 		return 0, nil
 	}
 	p.count++
-	switch sums := a.kind == tipb.ExprType_Sum || a.kind == tipb.ExprType_Avg; {
-	case a.kind == tipb.ExprType_Count:
+	sums := a.kind == tipb.ExprType_Sum || a.kind == tipb.ExprType_Avg
+	switch {
+	case a.kind == tipb.ExprType_Count: // it needs only p.count
 	case sums && d.Kind == table.Float:
 		p.value = table.NewFloat(p.value.Float() + d.Float())
 	case sums:

@@ -119,7 +119,8 @@ func decimalOperator(operator string) func(*call) evaluator {
 
 // fitDecimal returns the result of an operator, if TiDB's decimals can hold it.
 func fitDecimal(result *apd.Decimal, a datum, operator string, b datum) (datum, error) {
-	switch whole := table.Words(table.WholeDigits(result)); {
+	whole := table.Words(table.WholeDigits(result))
+	switch {
 	case whole > table.MaxWords:
 		return null, overflow("DECIMAL", a, operator, b)
 	case whole+table.Words(scale(result)) > table.MaxWords:
@@ -133,7 +134,7 @@ func fitDecimal(result *apd.Decimal, a datum, operator string, b datum) (datum, 
 func multiplyDecimals(_ *call, a, b datum) (datum, error) {
 	const maxScale = 4 * table.WordDigits
 	x, y := a.Decimal, b.Decimal
-	whole := table.Words(int(a.Bits + b.Bits))
+	whole := table.Words(int(a.Bits + b.Bits)) // Bits is the room for digits before the point
 	xWords := table.Words(scale(x))
 	yWords := table.Words(scale(y))
 	if whole > table.MaxWords {

@@ -54,8 +54,16 @@ func (e *Expr) Compare(a, b table.Datum) int {
 // comparison makes an operator that is true if the first argument is less than, equal to or greater
 // than the second, as chosen.
 func comparison(less, equal, greater bool) func(*call) evaluator {
-	outcomes := [...]datum{boolean(less), boolean(equal), boolean(greater)}
-	return binary(func(_ *call, a, b datum) (datum, error) { return outcomes[compare(a, b)+1], nil })
+	return binary(func(_ *call, a, b datum) (datum, error) {
+		order := compare(a, b)
+		switch {
+		case order < 0:
+			return boolean(less), nil
+		case order > 0:
+			return boolean(greater), nil
+		}
+		return boolean(equal), nil
+	})
 }
 
 // nullSafeEqual is a <=> b, for which NULL is a value like any other.
@@ -95,7 +103,8 @@ func in(c *call) evaluator {
 		}
 		result := notFound
 		for i := range others {
-			switch b, err := others[i].Eval(row); {
+			b, err := others[i].Eval(row)
+			switch {
 			case err != nil:
 				return null, err
 			case b.Kind == table.Null:
@@ -115,7 +124,8 @@ func connective(decisive bool) func(*call) evaluator {
 		return func(row table.Row) (datum, error) {
 			result := boolean(!decisive)
 			for i := range c.args {
-				switch d, err := c.args[i].Eval(row); {
+				d, err := c.args[i].Eval(row)
+				switch {
 				case err != nil:
 					return null, err
 				case d.Kind == table.Null:
@@ -179,8 +189,8 @@ func (c *call) match(s, pattern []byte, escape rune) bool {
 	if c.typ.Collation == table.Bytewise {
 		next = func(b []byte) (rune, int) { return rune(b[0]), 1 }
 	}
-	i, j := 0, 0            // in s and in the pattern
-	retryI, retryJ := 0, -1 // after the last %
+	i, j := 0, 0            // the positions in s and in the pattern
+	retryI, retryJ := 0, -1 // the positions after the last %; retryJ is -1 before the first %
 	for i < len(s) || j < len(pattern) {
 		c.env.Work++
 		if j < len(pattern) {
@@ -196,12 +206,15 @@ func (c *call) match(s, pattern []byte, escape rune) bool {
 				continue
 			}
 			if i < len(s) {
-				if got, n := next(s[i:]); want == '_' && !literal || c.typ.Collation.SameCharacter(want, got) {
+				got, n := next(s[i:])
+				matchesAny := want == '_' && !literal
+				if matchesAny || c.typ.Collation.SameCharacter(want, got) {
 					i += n
 					continue
 				}
 			}
 		}
+		// A mismatch: let the last % take one more character.
 		if retryJ < 0 || retryI == len(s) {
 			return false
 		}

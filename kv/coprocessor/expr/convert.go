@@ -75,7 +75,8 @@ func (e *Expr) convert(d datum, c class) (datum, error) {
 		unsigned := Expr{env: e.env, typ: table.Type{Code: table.TypeLongLong, Unsigned: true}}
 		return unsigned.convert(number, c)
 	case c == integers && isInteger:
-		if d.Kind = table.Int; e.typ.Unsigned { // the type decides, not the encoding
+		d.Kind = table.Int
+		if e.typ.Unsigned { // the type decides, not the encoding
 			d.Kind = table.Uint
 		}
 		return d, nil
@@ -95,8 +96,10 @@ func (e *Expr) convert(d datum, c class) (datum, error) {
 		}
 		return table.NewString(nil), nil // the value 0 stands for an invalid one
 	case c == texts && isInteger && e.typ.Code == table.TypeBit:
+		bits := max(0, min(e.field.GetFlen(), 64))
+		size := (bits + 7) / 8
 		var b []byte
-		for shift := (max(0, min(e.field.GetFlen(), 64)) - 1) &^ 7; shift >= 0; shift -= 8 {
+		for shift := 8 * (size - 1); shift >= 0; shift -= 8 {
 			b = append(b, byte(d.Bits>>shift))
 		}
 		return table.NewString(b), nil
@@ -116,7 +119,8 @@ func (e *Expr) isBinaryLiteral() bool {
 // literalNumber returns the number of a binary literal, or the largest one if it has too many
 // bytes.
 func (env *Env) literalNumber(b []byte) (datum, error) {
-	if b = bytes.TrimLeft(b, "\x00"); len(b) > 8 {
+	b = bytes.TrimLeft(b, "\x00")
+	if len(b) > 8 {
 		message := fmt.Sprintf("Truncated incorrect BINARY value: '0x%.64x'", b)
 		return table.NewUint(math.MaxUint64), env.truncated(&Error{codeTruncatedValue, message})
 	}
@@ -141,7 +145,8 @@ func setInteger(z *apd.BigInt, d datum) *apd.BigInt {
 // toFloat returns a value of e as a number. The date 2024-02-29 is 20240229, and the time 12:30:00
 // is 123000.
 func (e *Expr) toFloat(d datum) (float64, error) {
-	switch code := e.typ.Code; {
+	code := e.typ.Code
+	switch {
 	case d.Kind == table.Float:
 		return d.Float(), nil
 	case d.Kind == table.Decimal:
@@ -163,12 +168,13 @@ func (e *Expr) toFloat(d datum) (float64, error) {
 		return float64(t.Year*1e4 + t.Month*100 + t.Day), nil
 	case code == table.TypeDatetime, code == table.TypeTimestamp:
 		t := e.local(d).Time()
-		return strconv.ParseFloat(fmt.Sprintf("%d%02d%02d%02d%02d%02d.%06d",
-			t.Year, t.Month, t.Day, t.Hour, t.Minute, t.Second, t.Microsecond), 64)
+		digits := fmt.Sprintf("%d%02d%02d%02d%02d%02d.%06d",
+			t.Year, t.Month, t.Day, t.Hour, t.Minute, t.Second, t.Microsecond)
+		return strconv.ParseFloat(digits, 64)
 	case code == table.TypeDuration:
 		t := time.Duration(d.Int()).Abs()
-		f, err := strconv.ParseFloat(fmt.Sprintf("%d%02d%02d.%09d",
-			t/time.Hour, t/time.Minute%60, t/time.Second%60, t%time.Second), 64)
+		digits := fmt.Sprintf("%d%02d%02d.%09d", t/time.Hour, t/time.Minute%60, t/time.Second%60, t%time.Second)
+		f, err := strconv.ParseFloat(digits, 64)
 		return math.Copysign(f, float64(d.Int())), err
 	case d.Kind == table.Uint:
 		return float64(d.Bits), nil
@@ -209,7 +215,10 @@ func AllHold(conditions []Expr, row table.Row) (bool, error) {
 		}
 		if d.Kind == table.Null && e.typ.Integer() {
 			all = false
-		} else if holds, err := e.env.truth(d); !holds || err != nil {
+			continue
+		}
+		holds, err := e.env.truth(d)
+		if !holds || err != nil {
 			return false, err
 		}
 	}
@@ -226,7 +235,9 @@ func (env *Env) truth(d datum) (bool, error) {
 		f, err := env.parseFloat(d.Bytes)
 		return f != 0, err
 	case table.JSON: // only the number 0 is false
-		if scalar, literal := d.JSONScalar(); !literal && scalar.Kind != table.Null && scalar.Kind != table.String {
+		scalar, literal := d.JSONScalar()
+		isNumber := !literal && scalar.Kind != table.Null && scalar.Kind != table.String
+		if isNumber {
 			return env.truth(scalar)
 		}
 		return true, nil
@@ -267,8 +278,8 @@ func castIntToDecimal(c *call, a datum) (_ datum, err error) {
 	}
 	value := rescale(a.Decimal, int(scale))
 	if table.WholeDigits(value) > int(precision-scale) {
-		one := apd.NewBigInt(1)
-		value.Coeff.Sub(&rescale(apd.New(1, 0), int(precision)).Coeff, one)
+		tooLarge := rescale(apd.New(1, 0), int(precision)) // its coefficient is 10^precision
+		value.Coeff.Sub(&tooLarge.Coeff, apd.NewBigInt(1))
 		err = c.env.truncated(outOfRange("DECIMAL", fmt.Sprintf("(%d, %d)", precision, scale)))
 	}
 	return table.NewDecimal(value), err

@@ -12,7 +12,7 @@ import (
 const (
 	ignoreTruncation    = 1 << 0
 	truncationIsWarning = 1 << 1
-	divisionIsWarning   = 1 << 8 // by zero
+	divisionIsWarning   = 1 << 8 // a division by zero is a warning
 )
 
 // MySQL's numbers of errors.

@@ -102,7 +102,8 @@ var constantFlags = map[tipb.ExprType]table.Flag{
 
 func constant(node *tipb.Expr) (_ evaluator, err error) {
 	var d datum
-	switch flag, known := constantFlags[node.GetTp()]; {
+	flag, known := constantFlags[node.GetTp()]
+	switch {
 	case known:
 		d, _, err = table.DecodeBody(flag, node.GetVal())
 	case node.GetTp() == tipb.ExprType_String, node.GetTp() == tipb.ExprType_Bytes:
@@ -130,7 +131,8 @@ func (e Expr) function(node *tipb.Expr, width int) (evaluator, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(args) != s.arity && (s.arity != variadic || len(args) == 0) {
+	arityFits := len(args) == s.arity || s.arity == variadic && len(args) > 0
+	if !arityFits {
 		return nil, fmt.Errorf("%w: %s with %d arguments", ErrInvalid, s.name, len(args))
 	}
 	if s.collates && !e.typ.Collation.Known() {

@@ -74,14 +74,16 @@ func evaluate(env *Env, number int32, result *tipb.FieldType, args ...value) (da
 }
 
 func numberOf(name string) int32 {
-	return signatures[slices.IndexFunc(signatures, func(s signature) bool { return s.name == name })].number
+	at := slices.IndexFunc(signatures, func(s signature) bool { return s.name == name })
+	return signatures[at].number
 }
 
 // outcome returns a result with its warnings, or an error, as text.
 func outcome(env *Env, d datum, err error) string {
-	if failure := (*Error)(nil); errors.As(err, &failure) {
+	if failure, ok := errors.AsType[*Error](err); ok {
 		return fmt.Sprint("error ", failure.Code)
-	} else if err != nil {
+	}
+	if err != nil {
 		return err.Error()
 	}
 	result := "NULL"
@@ -189,18 +191,22 @@ func TestOnlyAFalseConditionSparesTheLaterOnes(t *testing.T) {
 func TestLikeAgreesWithARegularExpression(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	like := &call{Expr: Expr{env: &Env{}}}
-	tokens := [][2]string{{"a", "a"}, {"é", "é"}, {"%", ".*"}, {"_", "."}, {`\%`, "%"}, {`\\`, `\\`}, {`\a`, "a"}}
+	tokens := []struct{ like, regexp string }{
+		{"a", "a"}, {"é", "é"}, {"%", ".*"}, {"_", "."}, {`\%`, "%"}, {`\\`, `\\`}, {`\a`, "a"},
+	}
+	characters := []string{"a", "a", "é", "%", `\`}
 	for range 1000 {
 		var pattern, model string
 		for range random.IntN(6) {
 			token := tokens[random.IntN(len(tokens))]
-			pattern, model = pattern+token[0], model+token[1]
+			pattern += token.like
+			model += token.regexp
 		}
 		want := regexp.MustCompile("^" + model + "$")
 		for range 20 {
 			s := ""
 			for range random.IntN(6) {
-				s += []string{"a", "a", "é", "%", `\`}[random.IntN(5)]
+				s += characters[random.IntN(len(characters))]
 			}
 			require.Equal(t, want.MatchString(s), like.match([]byte(s), []byte(pattern), '\\'),
 				"%q LIKE %q", s, pattern)
@@ -215,7 +221,8 @@ func TestWhatWeRefuseIsNamedAndInTheBlacklist(t *testing.T) {
 		args := slices.Repeat([]value{none}, max(s.arity, 1))
 		_, err := evaluate(&Env{}, s.number, caseless, args...)
 		listed := slices.Contains(blacklist, s.function+"."+strings.ToLower(s.name))
-		if assert.Equal(t, listed, errors.Is(err, ErrUnsupported), "%s: %v", s.name, err) && listed {
+		assert.Equal(t, listed, errors.Is(err, ErrUnsupported), "%s: %v", s.name, err)
+		if listed {
 			assert.ErrorContains(t, err, s.name)
 		}
 	}
@@ -297,8 +304,8 @@ func aggregateOf(t *testing.T, node *tipb.Expr, rows ...table.Row) datum {
 
 func TestCountOfSeveralArgumentsCountsRowsWithoutNull(t *testing.T) {
 	node, full := apply(&tipb.Expr{Tp: tipb.ExprType_Count}, []value{signed(1), signed(0)})
-	assert.Equal(t, table.NewInt(2),
-		aggregateOf(t, node, full, table.Row{full[0], null}, table.Row{null, full[1]}, full))
+	got := aggregateOf(t, node, full, table.Row{full[0], null}, table.Row{null, full[1]}, full)
+	assert.Equal(t, table.NewInt(2), got)
 }
 
 func TestBinaryLiteralIsSummedAsANumber(t *testing.T) {
@@ -344,7 +351,8 @@ func TestNoArgumentsMakeAFunctionPanic(t *testing.T) {
 	env := &Env{Flags: ignoreTruncation, Zone: time.FixedZone("", 3600)}
 	for _, s := range signatures {
 		for range 200 {
-			args := []value{pick(), pick(), pick()}[:max(s.arity, 1)]
+			args := []value{pick(), pick(), pick()}
+			args = args[:max(s.arity, 1)]
 			result := &tipb.FieldType{
 				Flen:    random.Int32N(70) - 1,
 				Decimal: random.Int32N(70) - 1,

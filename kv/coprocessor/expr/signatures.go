@@ -268,7 +268,8 @@ func casts(evaluated map[string]signature) (all []signature) {
 	targets := []string{"Int", "Real", "String", "Decimal", "Time", "Duration", "Json"}
 	for i, from := range []string{"Int", "Real", "Decimal", "String", "Time", "Duration", "Json"} {
 		for j, to := range targets {
-			add(from, to, max(1, 10*i)+j)
+			first := max(1, 10*i) // the casts from one type are numbered from 1, 10, 20 and so on
+			add(from, to, first+j)
 		}
 	}
 	add("String", "VectorFloat32", 5180)

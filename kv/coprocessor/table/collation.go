@@ -72,19 +72,22 @@ func (c Collation) Known() bool { return c.binary() || weightsOf[c] != nil }
 
 // SortKey returns bytes that compare as s does. They may share memory with s.
 func (c Collation) SortKey(s []byte) []byte {
-	if c.Pads() || !c.binary() && c != utf8mb4Caseless0900 {
+	ignoresTrailingSpaces := c.Pads() || !c.binary() && c != utf8mb4Caseless0900
+	if ignoresTrailingSpaces {
 		s = bytes.TrimRight(s, " ")
 	}
 	if c.binary() {
 		return s
 	}
-	w, key := weightsOf[c](), make([]byte, 0, 2*len(s))
+	w := weightsOf[c]()
+	key := make([]byte, 0, 2*len(s))
 	for len(s) > 0 {
 		r, size := utf8.DecodeRune(s)
 		if r == utf8.RuneError && size == 1 { // as in TiDB's indexes, the key ends here
 			break
 		}
-		key, s = w.append(key, r), s[size:]
+		key = w.append(key, r)
+		s = s[size:]
 	}
 	return key
 }
@@ -121,8 +124,10 @@ func (w *weights) append(key []byte, r rune) []byte {
 	if r < utf8.RuneSelf && w.ascii[r] != nil {
 		return append(key, w.ascii[r]...)
 	}
-	run := w.runs[sort.Search(len(w.runs), func(i int) bool { return w.runs[i].first > r })-1]
-	if key = append(key, run.weight...); run.step > 0 {
+	after := sort.Search(len(w.runs), func(i int) bool { return w.runs[i].first > r })
+	run := w.runs[after-1]
+	key = append(key, run.weight...)
+	if run.step > 0 {
 		key[len(key)-1] += run.step * byte(r-run.first)
 	}
 	return key
@@ -132,12 +137,14 @@ func (w *weights) append(key []byte, r rune) []byte {
 func lazyWeights(name string) func() *weights {
 	return sync.OnceValue(func() *weights {
 		w := &weights{}
-		lines := bufio.NewScanner(must(gzip.NewReader(must(weightFiles.Open("weights/" + name + ".txt.gz")))))
+		file := must(weightFiles.Open("weights/" + name + ".txt.gz"))
+		lines := bufio.NewScanner(must(gzip.NewReader(file)))
 		for lines.Scan() {
 			fields := strings.Split(lines.Text(), " ")
 			first := must(strconv.ParseInt(fields[0], 16, 32))
 			step := must(strconv.ParseUint(fields[1], 16, 8))
-			w.runs = append(w.runs, run{rune(first), byte(step), must(hex.DecodeString(fields[2]))})
+			weight := must(hex.DecodeString(fields[2]))
+			w.runs = append(w.runs, run{first: rune(first), step: byte(step), weight: weight})
 		}
 		for r := range w.ascii {
 			w.ascii[r] = w.append(nil, rune(r))

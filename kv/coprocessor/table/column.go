@@ -6,11 +6,25 @@ import "slices"
 
 // The types of SQL that we have to tell apart.
 const (
-	TypeTiny, TypeShort, TypeLong, TypeLongLong, TypeInt24, TypeYear = 1, 2, 3, 8, 9, 13
-	TypeFloat, TypeDouble, TypeDecimal                               = 4, 5, 246
-	TypeTimestamp, TypeDate, TypeDuration, TypeDatetime              = 7, 10, 11, 12
-	TypeBit, TypeEnum, TypeSet                                       = 16, 247, 248
-	TypeVector, TypeJSON, TypeVarString                              = 225, 245, 253
+	TypeTiny      = 1
+	TypeShort     = 2
+	TypeLong      = 3
+	TypeFloat     = 4
+	TypeDouble    = 5
+	TypeTimestamp = 7
+	TypeLongLong  = 8
+	TypeInt24     = 9
+	TypeDate      = 10
+	TypeDuration  = 11
+	TypeDatetime  = 12
+	TypeYear      = 13
+	TypeBit       = 16
+	TypeVector    = 225
+	TypeJSON      = 245
+	TypeDecimal   = 246
+	TypeEnum      = 247
+	TypeSet       = 248
+	TypeVarString = 253
 )
 
 // UnsignedFlag is the flag of a type that says UNSIGNED.
@@ -69,7 +83,8 @@ type Column struct {
 // fit gives a datum the kind and the precision of its column. A handle is stored signed even if its
 // column is unsigned.
 func (c *Column) fit(d Datum) Datum {
-	switch kind := c.Kind(); {
+	kind := c.Kind()
+	switch {
 	case (d.Kind == Int || d.Kind == Uint) && (kind == Int || kind == Uint):
 		d.Kind = kind
 	case d.Kind == Float && c.Code == TypeFloat:

@@ -127,7 +127,9 @@ func (d Datum) Append(b []byte) []byte {
 	case Decimal:
 		return appendDecimal(append(b, byte(FlagDecimal)), d)
 	case String:
-		return append(binary.AppendVarint(append(b, byte(FlagBytes)), int64(len(d.Bytes))), d.Bytes...)
+		b = append(b, byte(FlagBytes))
+		b = binary.AppendVarint(b, int64(len(d.Bytes)))
+		return append(b, d.Bytes...)
 	case JSON:
 		return append(append(b, byte(FlagJSON)), d.Bytes...)
 	case Vector:
@@ -146,7 +148,7 @@ func Decode(b []byte) (d Datum, rest []byte, err error) {
 
 // DecodeBody is Decode for a datum whose flag is known and left out.
 func DecodeBody(flag Flag, b []byte) (d Datum, rest []byte, err error) {
-	size := -1 // the body's size
+	size := -1 // the size of the body; it stays negative if the body is malformed
 	switch flag {
 	case FlagNull:
 		size = 0
@@ -210,7 +212,8 @@ func decodeAll(row Row, b []byte) (Row, error) {
 		if err != nil {
 			return nil, err
 		}
-		row, b = append(row, d), rest
+		row = append(row, d)
+		b = rest
 	}
 	return row, nil
 }

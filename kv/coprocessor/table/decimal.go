@@ -42,7 +42,8 @@ func WholeDigits(d *apd.Decimal) int {
 // NewDecimal returns a computed decimal, whose exponent must not be positive. Like TiDB's, it has
 // room for whole words.
 func NewDecimal(d *apd.Decimal) Datum {
-	return Datum{Kind: Decimal, Decimal: d, Bits: uint64(max(1, Words(WholeDigits(d))) * WordDigits)}
+	words := max(1, Words(WholeDigits(d)))
+	return Datum{Kind: Decimal, Decimal: d, Bits: uint64(words * WordDigits)}
 }
 
 // groups appends the number of digits in each group.
@@ -62,16 +63,20 @@ func groups(sizes []int, whole, scale int) []int {
 // decodeDecimal returns the decimal at the beginning of b and its size, or a negative size. The
 // datum keeps its encoding in Bytes.
 func decodeDecimal(b []byte) (d Datum, size int) {
-	if len(b) < 3 || b[0] == 0 || b[0] < b[1] || b[0] > MaxWords*WordDigits {
+	if len(b) < 3 {
 		return Datum{}, -1
 	}
-	whole, scale := int(b[0]-b[1]), int(b[1])
+	precision, scale := int(b[0]), int(b[1])
+	if precision == 0 || precision < scale || precision > MaxWords*WordDigits {
+		return Datum{}, -1
+	}
+	whole := precision - scale
 	value := &apd.Decimal{Negative: b[2] < 0x80, Exponent: int32(-scale)}
 	var invert byte
 	if value.Negative {
 		invert = 0xFF
 	}
-	flip := byte(0x80)
+	flip := byte(0x80) // only for the first byte
 	size = 2
 	var n apd.BigInt
 	for _, digits := range groups(make([]int, 0, MaxWords+2), whole, scale) {
@@ -81,7 +86,8 @@ func decodeDecimal(b []byte) (d Datum, size int) {
 		var group uint64
 		for range groupBytes[digits] {
 			group = group<<8 | uint64(b[size]^invert^flip)
-			size, flip = size+1, 0
+			size++
+			flip = 0
 		}
 		if group >= powersOf10[digits] {
 			return Datum{}, -1

@@ -103,7 +103,8 @@ func parseIndexValue(value []byte) (v indexValue, err error) {
 	b := value[1:tail]
 	v.intHandle = value[tail:]
 	if len(b) >= 2 && b[0] == markVersion {
-		v.countsSpaces, b = true, b[2:]
+		v.countsSpaces = true
+		b = b[2:]
 	}
 	if len(b) >= 3 && b[0] == markCommonHandle {
 		if end := 3 + int(binary.BigEndian.Uint16(b[1:])); end <= len(b) {
@@ -141,5 +142,6 @@ func (v *indexValue) restore(c *Column, inKey Datum) (Datum, error) {
 	case d.Bits > maxPadding:
 		return Datum{}, malformed("number of trailing spaces", v.restored.data)
 	}
-	return NewString(append(bytes.Clone(inKey.Bytes), bytes.Repeat([]byte{' '}, int(d.Bits))...)), nil
+	spaces := bytes.Repeat([]byte{' '}, int(d.Bits))
+	return NewString(append(bytes.Clone(inKey.Bytes), spaces...)), nil
 }

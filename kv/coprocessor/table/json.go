@@ -36,7 +36,10 @@ func jsonSize(b []byte) int64 {
 	case jsonDuration:
 		return 13
 	case jsonString, jsonOpaque:
-		start := 1 + int(b[0]-jsonString)
+		start := 1
+		if b[0] == jsonOpaque {
+			start++ // the type of SQL
+		}
 		if length, n := binary.Uvarint(b[start:]); n > 0 && length <= uint64(len(b)) {
 			return int64(start+n) + int64(length)
 		}
@@ -47,14 +50,21 @@ func jsonSize(b []byte) int64 {
 // JSONScalar returns the number or the string in a decoded JSON datum, and otherwise NULL. With
 // literal, the value was true or false, and the result is 1 or 0.
 func (d Datum) JSONScalar() (scalar Datum, literal bool) {
-	switch tp, body := d.Bytes[0], d.Bytes[1:]; {
-	case tp == jsonInt, tp == jsonUint, tp == jsonFloat:
-		return Datum{Kind: Int + Kind(tp-jsonInt), Bits: binary.LittleEndian.Uint64(body)}, false
-	case tp == jsonString:
+	body := d.Bytes[1:]
+	switch d.Bytes[0] {
+	case jsonInt:
+		return Datum{Kind: Int, Bits: binary.LittleEndian.Uint64(body)}, false
+	case jsonUint:
+		return Datum{Kind: Uint, Bits: binary.LittleEndian.Uint64(body)}, false
+	case jsonFloat:
+		return Datum{Kind: Float, Bits: binary.LittleEndian.Uint64(body)}, false
+	case jsonString:
 		_, n := binary.Uvarint(body)
 		return NewString(body[n:]), false
-	case tp == jsonLiteral && body[0] != 0:
-		return NewInt(int64(body[0] & 1)), true
+	case jsonLiteral:
+		if body[0] != 0 {
+			return NewInt(int64(body[0] & 1)), true // true is stored as 1, and false as 2
+		}
 	}
 	return Datum{}, false
 }

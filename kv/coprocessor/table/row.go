@@ -64,7 +64,8 @@ func (r *RowDecoder) Decode(key, value []byte) (Row, error) {
 // absent returns a column that is not in the value of the row: it is in the key, or it was added
 // after the row was written.
 func (r *RowDecoder) absent(c *Column, key []byte) (d Datum, err error) {
-	switch position := slices.Index(r.PrimaryKey, c.ID); {
+	position := slices.Index(r.PrimaryKey, c.ID)
+	switch {
 	case c.ID == PartitionColumn:
 		d, _, err = DecodeBody(FlagInt, key[1:])
 	case position >= 0:
@@ -102,7 +103,8 @@ func parseRow(b []byte) (storedRow, error) {
 	if b[1]&flagLarge != 0 {
 		r.idSize, r.offsetSize = 4, 4
 	}
-	offsets := headerSize + (r.values+int(binary.LittleEndian.Uint16(b[4:])))*r.idSize
+	nulls := int(binary.LittleEndian.Uint16(b[4:]))
+	offsets := headerSize + (r.values+nulls)*r.idSize
 	data := offsets + r.values*r.offsetSize
 	if len(b) < data {
 		return storedRow{}, malformed("row", b)
@@ -160,9 +162,10 @@ func decodeValue(b []byte, kind Kind) (Datum, error) {
 		if n := len(b); n != 1 && n != 2 && n != 4 && n != 8 {
 			return Datum{}, malformed("integer", b)
 		}
-		bits, unused := element(b, 0, len(b)), 64-8*len(b)
+		bits := element(b, 0, len(b))
 		if kind == Int {
-			return NewInt(int64(bits<<unused) >> unused), nil
+			unused := 64 - 8*len(b)
+			return NewInt(int64(bits<<unused) >> unused), nil // the shifts extend the sign
 		}
 		return NewUint(bits), nil
 	}

@@ -83,9 +83,13 @@ func TestDecimalsOfAllSizesSurviveEncoding(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	for digits := 1; digits <= 72; digits++ {
 		for scale := range 37 {
-			text := []byte("-")[:random.IntN(2)]
+			const someDigits = "0019"
+			var text []byte
+			if random.IntN(2) == 1 {
+				text = append(text, '-')
+			}
 			for range digits {
-				text = append(text, "0019"[random.IntN(4)])
+				text = append(text, someDigits[random.IntN(len(someDigits))])
 			}
 			want, _, err := apd.NewFromString(string(text))
 			require.NoError(t, err)
@@ -125,7 +129,8 @@ var rowValues = map[string]string{
 
 func TestRowsTakeColumnsFromValueKeyAndDefault(t *testing.T) {
 	for name, value := range rowValues {
-		row, err := (&RowDecoder{Columns: rowColumns}).Decode(unhex(t, rowOf7+"7fffffffffffffff"), unhex(t, value))
+		decoder := RowDecoder{Columns: rowColumns}
+		row, err := decoder.Decode(unhex(t, rowOf7+"7fffffffffffffff"), unhex(t, value))
 		require.NoError(t, err, name)
 		assert.Equal(t, Row{NewUint(math.MaxUint64), NewInt(-2), str("ab"), {}, NewInt(9), NewInt(7)}, row, name)
 	}
@@ -161,7 +166,8 @@ func indexColumns(first Type) []Column {
 
 func TestIndexEntriesGiveColumnsHandleAndPartition(t *testing.T) {
 	for name, e := range indexEntries {
-		row, err := (&IndexDecoder{Columns: indexColumns(e.column)}).Decode(unhex(t, indexOf7+e.key), unhex(t, e.value))
+		decoder := IndexDecoder{Columns: indexColumns(e.column)}
+		row, err := decoder.Decode(unhex(t, indexOf7+e.key), unhex(t, e.value))
 		require.NoError(t, err, name)
 		assert.Equal(t, Row{str(e.want), NewInt(5), NewInt(e.partition)}, row, name)
 	}

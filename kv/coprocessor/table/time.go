@@ -17,13 +17,26 @@ type Time struct{ Year, Month, Day, Hour, Minute, Second, Microsecond int }
 func (d Datum) Time() Time {
 	field := func(shift, bits int) int { return int(d.Bits >> shift & (1<<bits - 1)) }
 	months := field(46, 18)
-	return Time{months / 13, months % 13, field(41, 5), field(36, 5), field(30, 6), field(24, 6), field(0, 24)}
+	return Time{
+		Year:        months / 13,
+		Month:       months % 13,
+		Day:         field(41, 5),
+		Hour:        field(36, 5),
+		Minute:      field(30, 6),
+		Second:      field(24, 6),
+		Microsecond: field(0, 24),
+	}
 }
 
 // Datum undoes Datum.Time.
 func (t Time) Datum() Datum {
-	seconds := ((int64(t.Year*13+t.Month)<<5|int64(t.Day))<<5|int64(t.Hour))<<12 | int64(t.Minute<<6|t.Second)
-	return NewUint(uint64(seconds<<24 | int64(t.Microsecond)))
+	bits := int64(t.Year*13 + t.Month)
+	bits = bits<<5 | int64(t.Day)
+	bits = bits<<5 | int64(t.Hour)
+	bits = bits<<6 | int64(t.Minute)
+	bits = bits<<6 | int64(t.Second)
+	bits = bits<<24 | int64(t.Microsecond)
+	return NewUint(uint64(bits))
 }
 
 // In returns what a clock in zone shows at the time t in UTC. The zero time is the same in all

@@ -93,7 +93,9 @@ func (d *Decoder) Region() (r region.Region, c raft.ConfState) {
 			r.Merged = append(r.Merged, d.Number())
 		}
 	}
-	if flags > flagAutoLeave|flagMerged || flags&flagMerged != 0 && len(r.Merged) == 0 {
+	unknownFlags := flags > flagAutoLeave|flagMerged
+	emptyMerged := flags&flagMerged != 0 && len(r.Merged) == 0
+	if unknownFlags || emptyMerged {
 		d.fail()
 	}
 	return r, c
@@ -146,4 +148,7 @@ func (d *Decoder) count() int {
 
 func (d *Decoder) copyBytes() []byte { return append([]byte(nil), d.Bytes(d.Number())...) }
 
-func (d *Decoder) fail() { d.failed, d.rest = true, nil }
+func (d *Decoder) fail() {
+	d.failed = true
+	d.rest = nil
+}

@@ -2,13 +2,13 @@
 // that against the promises of the cluster. The simulation of whole nodes and the chaos test of
 // real processes share it.
 //
-//	Client.Call      raw gets, scans, puts, deletes, swaps ──┐                ┌──► linearizable? (porcupine)
-//	Client.Transact  all commit modes, with locks or without ├──► History ──► Check
-//	Client.Die       a commit that stops between its phases  │                │
-//	Client.ReadOld   one snapshot, read again and again    ──┘                └──► snapshot isolation? (kv/sim/isolation)
+//	Client.Call      raw gets, scans, puts, deletes, swaps ──┐               ┌─► linearizable? (porcupine)
+//	Client.Transact  all commit modes, with locks or without ├─► History ─► Check
+//	Client.Die       a commit that stops between its phases  │               │
+//	Client.ReadOld   one snapshot, read again and again    ──┘               └─► snapshot isolation? (sim/isolation)
 //
 // All clients share a few keys, and every written value is unique, so a read identifies its write.
-// The check takes a client at its word: a write that fails with another error than
+// The check trusts the errors of a client: a write that fails with an error other than
 // client.ErrUndetermined must never be read.
 //
 // # Example

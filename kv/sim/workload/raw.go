@@ -27,10 +27,13 @@ type operation struct {
 
 // Call makes a random raw call.
 func (c *Client) Call(ctx context.Context) error {
-	key, kv := c.Random.IntN(Keys), c.KV.Raw()
+	kv := c.KV.Raw()
+	key := c.Random.IntN(Keys)
 	put := operation{key: key, writes: true, written: fmt.Sprint(c.next())}
 	var err error
-	switch called, n := c.next(), c.Random.IntN(20); {
+	called := c.next()
+	n := c.Random.IntN(20)
+	switch {
 	case n < 7:
 		err = c.record(called, kv.Put(ctx, rawKey(key), []byte(put.written)), put)
 	case n < 8:
@@ -52,7 +55,8 @@ func (c *Client) record(called int64, err error, ops ...operation) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, op := range ops {
-		if op.unknown = op.writes && errors.Is(err, client.ErrUndetermined); op.unknown {
+		op.unknown = op.writes && errors.Is(err, client.ErrUndetermined)
+		if op.unknown {
 			returned = math.MaxInt64
 		} else if err != nil {
 			continue
@@ -79,7 +83,8 @@ func (c *Client) swap(ctx context.Context, put operation) error {
 	got, err := c.KV.Raw().CompareAndSwap(ctx, client.Swap{
 		Key: rawKey(put.key), ExpectAbsent: expected == "", Expected: []byte(expected), Value: []byte(put.written),
 	})
-	put.reads, put.read = true, expected
+	put.reads = true
+	put.read = expected
 	if err == nil && !got.Succeed {
 		put = operation{key: put.key, reads: true, read: string(got.Previous)}
 	}
@@ -143,8 +148,10 @@ func (h *History) checkCalls(dir string) error {
 		case porcupine.Illegal:
 			_, info := porcupine.CheckOperationsVerbose(register, ops, checkLimit)
 			page := filepath.Join(dir, "history.html")
-			return errors.Join(fmt.Errorf("the calls on %s are not linearizable: see %s", rawKey(key), page),
-				os.MkdirAll(dir, 0o755), porcupine.VisualizePath(register, info, page))
+			illegal := fmt.Errorf("the calls on %s are not linearizable: see %s", rawKey(key), page)
+			dirErr := os.MkdirAll(dir, 0o755)
+			drawErr := porcupine.VisualizePath(register, info, page)
+			return errors.Join(illegal, dirErr, drawErr)
 		}
 	}
 	return nil

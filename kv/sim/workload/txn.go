@@ -6,7 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -73,7 +72,8 @@ func outcomeOf(err error) isolation.Outcome {
 }
 
 func (t *transaction) end(outcome isolation.Outcome) {
-	t.record.Outcome, t.record.End = outcome, t.history.next()
+	t.record.Outcome = outcome
+	t.record.End = t.history.next()
 	t.history.mu.Lock()
 	defer t.history.mu.Unlock()
 	t.history.transactions = append(t.history.transactions, t.record)
@@ -99,7 +99,7 @@ func (c *Client) run(ctx context.Context, ops func(*transaction) error) error {
 // Transact reads and writes up to four keys in a transaction with a random commit mode. The first
 // attempt waits for delay before it commits.
 func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
-	return c.count("transactions", c.run(ctx, func(t *transaction) error {
+	err := c.run(ctx, func(t *transaction) error {
 		t.Mode = client.CommitMode(c.Random.IntN(3))
 		t.locks = c.Random.IntN(4) == 0
 		keys := txnKeys(c.generation())
@@ -120,7 +120,8 @@ func (c *Client) Transact(ctx context.Context, delay time.Duration) error {
 		time.Sleep(delay)
 		delay = 0
 		return nil
-	}))
+	})
+	return c.count("transactions", err)
 }
 
 // LockInOrder locks some keys in one call, and rolls back. It makes only one attempt, because such
@@ -156,7 +157,8 @@ func (c *Client) dieOnce(ctx context.Context, after client.CommitPhase) error {
 	}
 	defer t.Rollback()
 	t.locks = c.Random.IntN(2) == 0
-	for keys := txnKeys(c.generation()); err == nil && len(t.record.Ops) < 4; {
+	keys := txnKeys(c.generation())
+	for err == nil && len(t.record.Ops) < 4 {
 		err = t.write(ctx, keys[c.Random.IntN(Keys)])
 	}
 	if err == nil {
@@ -191,7 +193,8 @@ func (c *Client) ReadOld(ctx context.Context, interval time.Duration) error {
 // readSome reads up to three consecutive keys.
 func (c *Client) readSome(ctx context.Context, t *transaction, keys []string) error {
 	first := c.Random.IntN(Keys)
-	keys = keys[first:min(Keys, first+1+c.Random.IntN(3))]
+	count := 1 + c.Random.IntN(3)
+	keys = keys[first:min(Keys, first+count)]
 	if !t.locks && c.Random.IntN(3) == 0 {
 		return t.scan(ctx, keys, c.Random.IntN(2) == 0)
 	}
@@ -265,7 +268,12 @@ func (t *transaction) write(ctx context.Context, key string) error {
 // WokenRequests returns the kinds of requests that have waited for a lock until it was released,
 // according to the text of a store's metrics: read, prewrite, lock.
 func WokenRequests(metrics string) []string {
-	return slices.DeleteFunc([]string{"read", "prewrite", "lock"}, func(kind string) bool {
-		return !strings.Contains(metrics, fmt.Sprintf(`tinykv_lock_waits_total{outcome="released",request=%q}`, kind))
-	})
+	woken := []string{}
+	for _, kind := range []string{"read", "prewrite", "lock"} {
+		metric := fmt.Sprintf(`tinykv_lock_waits_total{outcome="released",request=%q}`, kind)
+		if strings.Contains(metrics, metric) {
+			woken = append(woken, kind)
+		}
+	}
+	return woken
 }
