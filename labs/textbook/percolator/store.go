@@ -94,7 +94,9 @@ type (
 // versionKey sorts the versions of a key together, the newest first. The length keeps a longer
 // key's versions from falling in between.
 func versionKey(key string, ts uint64) []byte {
-	return binary.BigEndian.AppendUint64(append(binary.AppendUvarint(nil, uint64(len(key))), key...), ^ts)
+	encoded := binary.AppendUvarint(nil, uint64(len(key)))
+	encoded = append(encoded, key...)
+	return binary.BigEndian.AppendUint64(encoded, ^ts)
 }
 
 // row is a command, together with what the store knows about its key.

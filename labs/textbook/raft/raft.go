@@ -104,7 +104,8 @@ func (n *node) Status() (uint64, bool) { return n.Term, n.role == leader }
 
 // Tick implements Node.
 func (n *node) Tick() {
-	if n.timer--; n.timer > 0 {
+	n.timer--
+	if n.timer > 0 {
 		return
 	}
 	if n.role == leader {
@@ -272,7 +273,10 @@ func (n *node) onAppendReply(from int, m message) {
 		n.match[from] = max(n.match[from], m.Index)
 		n.next[from] = n.match[from] + 1
 		n.advanceCommit()
-	} else if next := max(m.Index, n.match[from]) + 1; next < n.next[from] { // otherwise the refusal is an old one
+		return
+	}
+	next := max(m.Index, n.match[from]) + 1
+	if next < n.next[from] { // otherwise the refusal is an old one
 		n.next[from] = next
 		n.replicate(from)
 	}
@@ -306,7 +310,9 @@ func (n *node) commitTo(index int) {
 
 // Compact implements Node.
 func (n *node) Compact(data string) {
-	n.Snapshot, n.Log = snapshot{n.applied, n.termAt(n.applied), data}, n.after(n.applied)
+	rest := n.after(n.applied)
+	n.Snapshot = snapshot{n.applied, n.termAt(n.applied), data}
+	n.Log = rest
 	n.save()
 }
 

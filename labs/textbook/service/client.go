@@ -42,9 +42,12 @@ func (c Client) Status(ctx context.Context, id int) string {
 
 func (c Client) execute(ctx context.Context, method, key, value string) (string, error) {
 	for i := 0; ctx.Err() == nil; i++ {
-		status, text, err := request(ctx, method, "http://"+c[i%len(c)]+"/kv?key="+url.QueryEscape(key), value)
+		server := i % len(c)
+		target := "http://" + c[server] + "/kv?key=" + url.QueryEscape(key)
+		status, text, err := request(ctx, method, target, value)
 		network, _ := errors.AsType[*net.OpError](err)
-		notProposed := status == http.StatusMisdirectedRequest || network != nil && network.Op == "dial"
+		notConnected := network != nil && network.Op == "dial"
+		notProposed := notConnected || status == http.StatusMisdirectedRequest
 		switch {
 		case status == http.StatusOK:
 			return text, nil
@@ -52,7 +55,7 @@ func (c Client) execute(ctx context.Context, method, key, value string) (string,
 			return "", errors.New(strings.TrimSpace(text))
 		case method == http.MethodPut && !notProposed:
 			return "", ErrUndetermined
-		case i%len(c) == len(c)-1:
+		case server == len(c)-1: // no server leads, so wait for an election
 			time.Sleep(tick)
 		}
 	}

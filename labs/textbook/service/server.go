@@ -133,7 +133,8 @@ func (s *server) execute(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	text, _ := json.Marshal(c) // strings can't fail
-	result, accepted := make(chan string, 1), false
+	result := make(chan string, 1)
+	accepted := false
 	s.call(func() {
 		s.waiting[c.ID] = result
 		accepted = s.node.Propose(string(text))
@@ -187,7 +188,8 @@ func (s *server) Apply(text string) {
 	if err := json.Unmarshal([]byte(text), &c); err != nil {
 		log.Fatalf("Raft has applied %q, which no server has proposed", text)
 	}
-	if s.commands++; c.Put {
+	s.commands++
+	if c.Put {
 		s.pairs[c.Key] = c.Value
 	}
 	if result := s.waiting[c.ID]; result != nil {
@@ -198,7 +200,8 @@ func (s *server) Apply(text string) {
 
 // Restore implements raft.Host.
 func (s *server) Restore(snapshot string) {
-	s.pairs, s.commands = map[string]string{}, 0
+	s.pairs = map[string]string{}
+	s.commands = 0
 	if err := json.Unmarshal([]byte(snapshot), &s.pairs); err != nil {
 		log.Fatalf("Raft has restored %q, which is no snapshot of a server", snapshot)
 	}
