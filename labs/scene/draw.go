@@ -89,9 +89,9 @@ type layout struct {
 
 func newLayout(f Figure) *layout {
 	l := &layout{Figure: f, heights: map[string]float64{}, left: 76, first: 1 << 30}
-	talks := map[string]bool{}
+	talks := map[string]bool{} // the rows that send or receive a message
 	for _, s := range f.Steps {
-		l.arrowsHeight = max(l.arrowsHeight, 58+arrowHeight*float64(len(arrowsOf(s.Messages))))
+		l.arrowsHeight = max(l.arrowsHeight, heightOfArrows(s.Messages))
 		for _, m := range s.Messages {
 			talks[m.From], talks[m.To] = true, true
 		}
@@ -121,6 +121,11 @@ func newLayout(f Figure) *layout {
 	return l
 }
 
+// heightOfArrows returns the height of a panel with these messages, and the names of the lanes.
+func heightOfArrows(messages []Message) float64 {
+	return 58 + arrowHeight*float64(len(arrowsOf(messages)))
+}
+
 // x returns the position of a column.
 func (l *layout) x(column float64) float64 {
 	return l.left + (column-float64(l.first))*(panelWidth-5-l.left)/float64(max(1, l.last-l.first))
@@ -128,8 +133,10 @@ func (l *layout) x(column float64) float64 {
 
 // state draws the rows of step i and the legend, and returns their height.
 func (l *layout) state(c *canvas, i int) (y float64) {
-	step, before := l.Steps[i], l.before(i)
-	if y = 6; len(step.Axis) > 0 {
+	step := l.Steps[i]
+	before := l.before(i)
+	y = 6
+	if len(step.Axis) > 0 {
 		y = 20
 	}
 	for _, label := range step.Axis {
@@ -153,8 +160,14 @@ func (l *layout) state(c *canvas, i int) (y float64) {
 		c.add(`</g>`)
 		y += height + rowGap
 	}
+	return l.legend(c, y)
+}
+
+// legend draws the legend at height y, and returns the height of its lower edge.
+func (l *layout) legend(c *canvas, y float64) float64 {
+	changed := Box{Look: "mark", Lines: []string{"changed"}}
 	x := 4.0
-	for _, sample := range append(slices.Clip(l.Legend), Box{Look: "mark", Lines: []string{"changed"}}) {
+	for _, sample := range append(slices.Clip(l.Legend), changed) {
 		if x+18+widthOf(sample.Lines[0]) > panelWidth {
 			x, y = 4, y+17
 		}
@@ -187,7 +200,9 @@ func (l *layout) drawRow(c *canvas, r, old Row, top float64) float64 {
 		c.text(class, 14, top+38, r.Role)
 		height = 49
 	}
-	y, end := top+7, l.first
+
+	y := top + 7
+	end := l.first // the column at which the previous box ends
 	for _, b := range r.Boxes {
 		if b.From < end { // only a wrong program has regions that overlap
 			y += l.boxHeight + 5
@@ -232,12 +247,17 @@ func arrowsOf(messages []Message) (arrows []arrow) {
 	return arrows
 }
 
+// takes reports whether the arrow can stand for m too.
 func (a arrow) takes(m Message) bool {
-	all := func(same func(other Message) bool) bool {
-		return !slices.ContainsFunc(a, func(o Message) bool { return o == m || o.Text != m.Text || !same(o) })
+	sameSender, sameReceiver := true, true
+	for _, other := range a {
+		if other == m || other.Text != m.Text {
+			return false
+		}
+		sameSender = sameSender && other.From == m.From
+		sameReceiver = sameReceiver && other.To == m.To && other.Fate == m.Fate
 	}
-	return all(func(o Message) bool { return o.From == m.From }) ||
-		all(func(o Message) bool { return o.To == m.To && o.Fate == m.Fate })
+	return sameSender || sameReceiver
 }
 
 // messages draws the messages of step i between lanes, in which time runs down.
@@ -265,7 +285,9 @@ func (l *layout) messages(c *canvas, i int, height float64) {
 			}
 		}
 		text := a[0].Text
-		if fate := a[0].Fate; !slices.ContainsFunc(a, func(m Message) bool { return m.Fate != fate }) && fate != "" {
+		fate := a[0].Fate
+		fatesDiffer := slices.ContainsFunc(a, func(m Message) bool { return m.Fate != fate })
+		if fate != "" && !fatesDiffer {
 			text += " (" + fate + ")"
 		}
 		text = clip(text, panelWidth-14)

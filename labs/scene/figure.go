@@ -129,14 +129,7 @@ func (f Figure) Compare(run []Step) (Figure, string) {
 	f.Steps = nil
 	for i, got := range run[:min(len(run), len(reference))] {
 		want := reference[i]
-		var lines []string
-		for _, row := range want.Rows {
-			if own := got.row(row.Name); got.Failure == "" && !own.equal(row) {
-				lines = append(lines, row.Name+", your code:  "+cmp.Or(f.describe(own, row), "lacks it"),
-					row.Name+", reference:  "+cmp.Or(f.describe(row, own), "lacks it"))
-			}
-		}
-		difference := join(append(lines, got.Failure), "\n")
+		difference := f.difference(got, want)
 		if difference == "" {
 			f.Steps = append(f.Steps, got)
 			continue
@@ -146,10 +139,28 @@ func (f Figure) Compare(run []Step) (Figure, string) {
 		got.against = &want.State
 		want.Program = "The reference. The marks show what differs from your code"
 		want.against = &got.State
-		f.Steps, f.First = append(f.Steps, got, want), i
+		f.Steps = append(f.Steps, got, want)
+		f.First = i
 		return f, fmt.Sprintf("step %d: %s\n%s", got.Number, got.Sentence, difference)
 	}
 	return f, ""
+}
+
+// difference describes how a learner's step differs from the reference's, or returns "".
+func (f Figure) difference(got, want Step) string {
+	if got.Failure != "" {
+		return got.Failure
+	}
+	var lines []string
+	for _, row := range want.Rows {
+		own := got.row(row.Name)
+		if own.equal(row) {
+			continue
+		}
+		lines = append(lines, row.Name+", your code:  "+cmp.Or(f.describe(own, row), "lacks it"))
+		lines = append(lines, row.Name+", reference:  "+cmp.Or(f.describe(row, own), "lacks it"))
+	}
+	return strings.Join(lines, "\n")
 }
 
 // before returns the state with which step i is compared.

@@ -113,15 +113,18 @@ func (f Figure) SVG() []byte {
 	c.text("heading", margin, 28, f.Title)
 	c.text("aside end", width-margin, 28, fmt.Sprintf("step %d; make book shows each step", f.Steps[shown].Number))
 	c.add("\n"+`<g transform="translate(%v 42)">`, margin)
-	y := max(l.state(&c, shown), 58+arrowHeight*float64(len(arrowsOf(f.Steps[shown].Messages))))
+	y := max(l.state(&c, shown), heightOfArrows(f.Steps[shown].Messages))
 	c.add("</g>\n"+`<g transform="translate(%v 42)">`, panelWidth+2*margin)
 	l.messages(&c, shown, y)
 	c.add("</g>\n")
 	y += 52
 	for _, sentence := range f.Story() {
-		class, indent := "story", 0.0
-		if sentence[0] > '9' {
-			class, y = "story name", y+6
+		class := "story"
+		indent := 0.0
+		isProgramName := sentence[0] > '9' // a step begins with its number
+		if isProgramName {
+			class = "story name"
+			y += 6
 		}
 		for _, line := range wrap(sentence, (width-3*margin)*.9) { // this font is larger
 			y += 17
@@ -145,5 +148,6 @@ func (f Figure) SVG() []byte {
 func Read(svg []byte) (f Figure, ok bool) {
 	_, data, _ := bytes.Cut(svg, []byte("<metadata>"))
 	data, _, _ = bytes.Cut(data, []byte("</metadata>"))
-	return f, json.Unmarshal(data, &f) == nil && len(f.Steps) > 0
+	err := json.Unmarshal(data, &f)
+	return f, err == nil && len(f.Steps) > 0
 }

@@ -53,7 +53,8 @@ func Parse(text string) (Script, error) {
 				next.sentence = strings.TrimSpace(next.sentence + " " + line)
 			}
 			if next.sentence != "" {
-				s.steps, next.sentence = append(s.steps, next), ""
+				s.steps = append(s.steps, next)
+				next.sentence = ""
 			}
 			last := &s.steps[len(s.steps)-1]
 			last.commands = append(last.commands, rest)
@@ -95,7 +96,8 @@ func (s Script) Play(p Player, branch string) (steps []Step) {
 		}
 	}()
 	for _, written := range s.steps {
-		if len(written.commands) == 0 || written.branch != "" && written.branch != branch {
+		inOtherBranch := written.branch != "" && written.branch != branch
+		if len(written.commands) == 0 || inOtherBranch {
 			continue
 		}
 		step = Step{Number: len(steps) + 1, Sentence: cmp.Or(written.sentence, "The scene is being prepared.")}
@@ -106,7 +108,8 @@ func (s Script) Play(p Player, branch string) (steps []Step) {
 				}
 			}
 		}
-		if step.State = p.State(); written.sentence != "" {
+		step.State = p.State()
+		if written.sentence != "" {
 			steps = append(steps, step)
 		}
 	}

@@ -75,14 +75,15 @@ func (e *Experiment) Simulate(s request.Setting) (Comparison, error) {
 		}
 		figures[i] = Timings(m.Latencies, m.Elapsed)
 		figures[i][LongestPause] = millis(m.LongestPause)
-		for metric, total := range map[Metric]int{
+		totals := map[Metric]int{
 			Messages:   m.Messages,
 			Frames:     m.Frames,
 			Bytes:      m.Bytes,
 			Syncs:      m.LogSyncs,
 			Entries:    m.Entries,
 			DataWrites: m.DataWrites,
-		} {
+		}
+		for metric, total := range totals {
 			figures[i][metric] = float64(total) / float64(len(m.Latencies))
 		}
 	}
@@ -98,7 +99,8 @@ func (e *Experiment) draw(r *request.Request) error {
 	off, w := e.Workloads(r.Setting)
 	title := "One operation with " + e.Name
 	if r.Off {
-		w, title = off, "One operation without "+e.Name
+		w = off
+		title = "One operation without " + e.Name
 	}
 	w.Clients = 1
 	w.Operations = 1

@@ -144,7 +144,8 @@ var Experiments = []Experiment{
 	{
 		Name: "async-log-writes", What: "puts",
 		Workload: workload(sim.OpPut, 64, zones, func(w *sim.Workload) {
-			w.AsyncLogWrites, w.Sync = true, 5*time.Millisecond
+			w.AsyncLogWrites = true
+			w.Sync = 5 * time.Millisecond
 		}),
 		Off:    func(w *sim.Workload) { w.AsyncLogWrites = false },
 		Better: []Metric{Throughput, P50, P99}, Worse: []Metric{Messages},
@@ -166,7 +167,8 @@ var Experiments = []Experiment{
 		// charges their time.
 		Name: "follower-reads", What: "gets without leases, which keep a store busy",
 		Workload: workload(sim.OpGet, 64, rack, readIndex, func(w *sim.Workload) {
-			w.FollowerReads, w.Read = true, 200*time.Microsecond
+			w.FollowerReads = true
+			w.Read = 200 * time.Microsecond
 		}),
 		Off:    func(w *sim.Workload) { w.FollowerReads = false },
 		Better: []Metric{Throughput, P50}, Worse: []Metric{Messages},

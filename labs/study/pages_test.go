@@ -33,9 +33,9 @@ func TestExperiments(t *testing.T) {
 			})
 			t.Run("page shows the result", func(t *testing.T) {
 				checkFile(t, "charts/"+e.Name+".svg", chart(c))
-				checkGenerated(t, e.Name+".md",
-					fmt.Sprintf("%s\n\n`make study NAME=%s`: %s.\n\n%s\n![The table as bars](charts/%[2]s.svg)\n",
-						prediction(&e), e.Name, c.Setting, markdown(c.cells())))
+				const format = "%s\n\n`make study NAME=%s`: %s.\n\n%s\n![The table as bars](charts/%[2]s.svg)\n"
+				want := fmt.Sprintf(format, prediction(&e), e.Name, c.Setting, markdown(c.cells()))
+				checkGenerated(t, e.Name+".md", want)
 				assert.Contains(t, readPage(t, "README.md"), "]("+e.Name+".md)")
 			})
 		})
@@ -78,8 +78,9 @@ func TestGuideShowsTheCostsOfOperations(t *testing.T) {
 		m, err := sim.Measure(w)
 		require.NoError(t, err)
 		took := m.Latencies[0].Microseconds()
-		return append([]string{what, "TinyKV" + how},
-			strings.Fields(fmt.Sprint(took/1000, took%1000, m.LogSyncs, m.Messages))...)
+		roundTrips, syncsInARow := took/1000, took%1000
+		figures := strings.Fields(fmt.Sprint(roundTrips, syncsInARow, m.LogSyncs, m.Messages))
+		return append([]string{what, "TinyKV" + how}, figures...)
 	}
 	checkGenerated(t, "README.md", markdown([][]string{
 		{"operation", "system", "round trips", "syncs in a row", "syncs in all", "messages"},

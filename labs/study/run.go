@@ -34,7 +34,8 @@ func (m Mode) Main() {
 	if err == nil {
 		err = m.run(ctx, os.Stdout, &r)
 	}
-	if stop(); err != nil {
+	stop()
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "study:", err)
 		os.Exit(1)
 	}
@@ -66,7 +67,8 @@ func (m Mode) run(ctx context.Context, w io.Writer, r *request.Request) error {
 			errs = append(errs, fmt.Errorf("%s: %w", chosen[i].Name, err))
 			continue
 		}
-		switch results = append(results, c); {
+		results = append(results, c)
+		switch {
 		case summary:
 			fmt.Fprintln(w, term.line(&chosen[i], &c))
 		case text:

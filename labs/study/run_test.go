@@ -40,14 +40,16 @@ func TestWithoutANameEachOptimizationGetsOneLine(t *testing.T) {
 		"nothing": {{Throughput, 100, 105}, {Messages, 0, 0}},
 		"harm":    {{Throughput, 100, 50}, {P50, 10, 1}},
 	}
-	mode := Mode{[]Experiment{
-		{Name: "trade", Better: []Metric{P50}},
-		{Name: "nothing"},
-		{Name: "harm", Better: []Metric{Throughput}},
-	},
-		func(_ context.Context, e *Experiment, _ *request.Request) (Comparison, error) {
+	mode := Mode{
+		Experiments: []Experiment{
+			{Name: "trade", Better: []Metric{P50}},
+			{Name: "nothing"},
+			{Name: "harm", Better: []Metric{Throughput}},
+		},
+		Compare: func(_ context.Context, e *Experiment, _ *request.Request) (Comparison, error) {
 			return Comparison{Name: e.Name, Rows: rows[e.Name]}, nil
-		}}
+		},
+	}
 	var out strings.Builder
 	require.NoError(t, mode.run(t.Context(), &out, &request.Request{}))
 	assert.Contains(t, out.String(), `
@@ -97,6 +99,7 @@ func TestUnknownNameListsTheExperiments(t *testing.T) {
 
 func TestZeroSettingIsRefused(t *testing.T) {
 	for _, flag := range []string{"network", "disk", "clients"} {
-		assert.ErrorContains(t, new(request.Request).Check(func(given string) bool { return given == flag }), "--"+flag)
+		isGiven := func(name string) bool { return name == flag }
+		assert.ErrorContains(t, new(request.Request).Check(isGiven), "--"+flag)
 	}
 }

@@ -31,16 +31,18 @@ func (r Row) gain() float64 {
 func (r Row) better() bool { return r.gain() > clearly }
 func (r Row) worse() bool  { return r.gain() < 1/clearly }
 
+// plainNames are the words for those metrics whose names don't suit a summary.
+var plainNames = map[Metric]string{
+	Throughput:   "throughput",
+	P50:          "latency",
+	LongestPause: "pause",
+	Entries:      "entries",
+}
+
 // change describes a figure that has changed: "syncs -98%", "messages +35%" or "throughput ×9.1".
 func (r Row) change() string {
 	name := strings.TrimSuffix(strings.TrimSuffix(string(r.Metric), "/op"), " ms")
-	name = cmp.Or(
-		map[Metric]string{
-			Throughput:   "throughput",
-			P50:          "latency",
-			LongestPause: "pause",
-			Entries:      "entries",
-		}[r.Metric], name)
+	name = cmp.Or(plainNames[r.Metric], name)
 	switch factor := r.On / r.Off; {
 	case r.Off == 0:
 		return name + " from 0"
@@ -99,20 +101,24 @@ func (t terminal) columns(name, gains, costs string) string {
 // line returns the two main gains of an optimization and its main cost, as measured. Figures that
 // the experiment is about come first, then the largest changes.
 func (t terminal) line(e *Experiment, c *Comparison) string {
-	main := func(n int, counts func(Row) bool, predicted []Metric) string {
-		rows := slices.DeleteFunc(slices.Clone(c.Rows), func(r Row) bool { return !counts(r) })
-		rank := func(r Row) uint { return uint(slices.Index(predicted, r.Metric)) } // the index -1 comes last
-		size := func(r Row) float64 { return math.Abs(math.Log(r.gain())) }
-		slices.SortStableFunc(rows, func(a, b Row) int {
-			return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(size(b), size(a)))
-		})
-		var changes []string
-		for _, r := range rows[:min(n, len(rows))] {
-			changes = append(changes, r.change())
-		}
-		return cmp.Or(strings.Join(changes, ", "), "-")
+	gains := mainChanges(c, 2, Row.better, e.Better)
+	costs := mainChanges(c, 1, Row.worse, e.Worse)
+	return t.columns(c.Name, gains, costs)
+}
+
+// mainChanges describes at most n of the rows that count, or returns "-" if none does.
+func mainChanges(c *Comparison, n int, counts func(Row) bool, predicted []Metric) string {
+	rows := slices.DeleteFunc(slices.Clone(c.Rows), func(r Row) bool { return !counts(r) })
+	rank := func(r Row) uint { return uint(slices.Index(predicted, r.Metric)) } // the index -1 comes last
+	size := func(r Row) float64 { return math.Abs(math.Log(r.gain())) }
+	slices.SortStableFunc(rows, func(a, b Row) int {
+		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(size(b), size(a)))
+	})
+	var changes []string
+	for _, r := range rows[:min(n, len(rows))] {
+		changes = append(changes, r.change())
 	}
-	return t.columns(c.Name, main(2, Row.better, e.Better), main(1, Row.worse, e.Worse))
+	return cmp.Or(strings.Join(changes, ", "), "-")
 }
 
 // conclusion returns what follows the lines: the largest gain in each figure that a client notices,

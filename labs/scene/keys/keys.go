@@ -65,8 +65,12 @@ func (p *Player) Do(line string) []scene.Message {
 func (p *Player) keysOf(command string) (keys []string) {
 	for _, word := range strings.Fields(command)[1:] {
 		key, _, _ := strings.Cut(strings.TrimLeft(word, "-=+!"), "=")
-		if key = strings.TrimSuffix(key, "?"); !strings.HasPrefix(word, "--") && key >= "A" && key != "latest" {
-			keys, p.keys[key] = append(keys, key), true
+		key = strings.TrimSuffix(key, "?")
+		isOption := strings.HasPrefix(word, "--")
+		isTimestamp := key < "A" || key == "latest" // digits sort before letters
+		if !isOption && !isTimestamp {
+			keys = append(keys, key)
+			p.keys[key] = true
 		}
 	}
 	if keys == nil {
@@ -85,7 +89,9 @@ func (p *Player) run(r request) {
 		p.requests = append(p.requests, r)
 		w := lockwait.Wait{ID: uint64(len(p.requests)), Key: []byte(keys[0]), LockedBy: p.lock(keys[0]).StartTS}
 		w.StartTS, _ = strconv.ParseUint(words[1], 10, 64)
-		if result, waits = "Deadlock", p.queue.Add(w) == nil; waits {
+		waits = p.queue.Add(w) == nil
+		result = "Deadlock"
+		if waits {
 			result = fmt.Sprint("waits for ", w.LockedBy)
 		}
 	}
@@ -99,6 +105,11 @@ func (p *Player) run(r request) {
 			p.sent = append(p.sent, scene.Message{From: "key " + key, To: to, Text: result})
 		}
 	}
+	p.wake(keys)
+}
+
+// wake runs the next waiting request of each key that has no lock.
+func (p *Player) wake(keys []string) {
 	for _, key := range keys {
 		if p.lock(key) != nil {
 			continue
@@ -123,7 +134,8 @@ func (p *Player) client(name string) *client {
 func (p *Player) Tell(name, result string) {
 	c := p.client(name)
 	if c.shown {
-		c.results, c.shown = nil, false
+		c.results = nil
+		c.shown = false
 	}
 	c.results = append(c.results, result)
 }
@@ -163,7 +175,8 @@ func must(err error) {
 func (p *Player) State() (s scene.State) {
 	for _, c := range p.clients {
 		row := scene.Row{Name: c.name, Note: strings.Join(c.results, "; ")}
-		if c.shown = true; c.dead {
+		c.shown = true
+		if c.dead {
 			row.Fault = "dead"
 		}
 		s.Rows = append(s.Rows, row)

@@ -42,7 +42,7 @@ type call struct {
 func (p *clientPlayer) Do(line string) []scene.Message {
 	name, command, _ := strings.Cut(line, ": ")
 	words, options := parse(command)
-	if len(words) == 0 || words[0] >= "a" {
+	if len(words) == 0 || words[0] >= "a" { // the commands of package keys begin with a small letter
 		return p.Player.Do(line)
 	}
 	if words[0] != "Continue" {
@@ -53,7 +53,8 @@ func (p *clientPlayer) Do(line string) []scene.Message {
 		})
 		p.calls[name] = c
 	}
-	p.sent, p.calls[name].options = nil, options
+	p.sent = nil
+	p.calls[name].options = options
 	p.calls[name].resume()
 	return p.sent
 }

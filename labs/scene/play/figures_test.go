@@ -88,8 +88,8 @@ func wrongProgram(t *testing.T, name string, args ...string) *exec.Cmd {
 		mounted, err := overlay.Mount(root, changes)
 		require.NoError(t, err)
 		defer mounted.Close()
-		output, err := exec.Command("go", "build", "-trimpath",
-			"-buildvcs=false", mounted.Flag(), "-o", w.path).CombinedOutput()
+		build := exec.Command("go", "build", "-trimpath", "-buildvcs=false", mounted.Flag(), "-o", w.path)
+		output, err := build.CombinedOutput()
 		require.NoError(t, err, "%s", output)
 	})
 	cmd := exec.Command(w.path, args...)

@@ -34,7 +34,8 @@ func main() {
 	if len(os.Args) < 3 {
 		log.Fatal("run make scenes STAGE=2ab in a workspace, or go run ./labs scenes 2ab")
 	}
-	page, status := os.Args[1], 0
+	page := os.Args[1]
+	status := 0
 	var figures []scene.Figure
 	for _, file := range os.Args[2:] {
 		script, text, err := load(file)

@@ -26,16 +26,13 @@ var (
 // Do implements scene.Player. It finds the messages in the output of the command.
 func (p *raftPlayer) Do(command string) []scene.Message {
 	var n network
-	if words := strings.Fields(command); slices.Contains([]string{"crash", "restart", "propose"}, words[0]) {
+	words := strings.Fields(command)
+	if slices.Contains([]string{"crash", "restart", "propose"}, words[0]) {
 		n.event("node "+words[1], strings.Join(append([]string{words[0]}, words[2:]...), " "))
 	}
 	for _, line := range p.script.Do(command) {
 		if m := messageLine.FindStringSubmatch(line); m != nil {
-			isDown := func(n rafttest.ScriptNode) bool { return n.ID == number(m[3]) && n.Node == nil }
-			if slices.ContainsFunc(p.script.Nodes(), isDown) {
-				m[1] = "lost"
-			}
-			n.send("node "+m[2], "node "+m[3], m[4], m[1])
+			p.showMessage(&n, m)
 		} else if m := nodeLine.FindStringSubmatch(line); m != nil {
 			if strings.HasPrefix(m[2], "raft: ") {
 				n.event("node "+m[1], strings.TrimPrefix(m[2], "raft: "))
@@ -47,6 +44,18 @@ func (p *raftPlayer) Do(command string) []scene.Message {
 		}
 	}
 	return n.sent
+}
+
+// showMessage adds the message in a match of messageLine. A message to a node that is down is lost.
+func (p *raftPlayer) showMessage(n *network, match []string) {
+	fate := match[1]
+	from, to := match[2], match[3]
+	text := match[4]
+	isDown := func(node rafttest.ScriptNode) bool { return node.ID == number(to) && node.Node == nil }
+	if slices.ContainsFunc(p.script.Nodes(), isDown) {
+		fate = "lost"
+	}
+	n.send("node "+from, "node "+to, text, fate)
 }
 
 // State implements scene.Player. Of a node that is down it shows the disk.
@@ -61,7 +70,8 @@ func (p *raftPlayer) State() (s scene.State) {
 			row.Role = status.SoftState.State.String()
 			hard = status.HardState
 		}
-		row.Term, row.Note = hard.Term, noteOf(status, hard.Vote, len(p.script.Nodes()))
+		row.Term = hard.Term
+		row.Note = noteOf(status, hard.Vote, len(p.script.Nodes()))
 		first, _ := n.Disk.FirstIndex()
 		last, _ := n.Disk.LastIndex()
 		entries, _ := n.Disk.Entries(first, last+1, math.MaxUint64) // an empty log has an error
@@ -118,7 +128,8 @@ func logBoxes(start, compacted, commit uint64, log []raft.Entry, format func(*ra
 	short := strings.NewReplacer(`"`, "", "{", "", "}", "", " ", "")
 	for _, e := range log {
 		position, content, _ := strings.Cut(format(&e), " ")
-		if content = short.Replace(content); content == "-" {
+		content = short.Replace(content)
+		if content == "-" {
 			content = "no-op"
 		} else if strings.HasPrefix(content, "CompactLog") {
 			content = "compact"

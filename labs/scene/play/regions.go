@@ -73,8 +73,9 @@ func (p *storePlayer) State() (s scene.State) {
 }
 
 func (p *storePlayer) addLog(row *scene.Row, s *storetest.Store) {
-	view, log := s.View(), s.LogState()
-	row.Role, row.Term = view.State.String(), log.Hard.Term
+	log := s.LogState()
+	row.Role = s.View().State.String()
+	row.Term = log.Hard.Term
 	commit := max(log.Hard.Commit, s.Applied().Index)
 	row.Boxes = logBoxes(storetest.FirstIndex-1, log.Truncated.Index, commit, s.Entries(), storetest.FormatEntry)
 	row.Note = fmt.Sprintf("applied %d; data: %s", s.Applied().Index, cmp.Or(pairsOf(s, region.Range{}), "none"))
@@ -85,7 +86,8 @@ func (p *storePlayer) addLog(row *scene.Row, s *storetest.Store) {
 
 func (p *storePlayer) addRegions(row *scene.Row, s *storetest.Store) {
 	for _, id := range slices.Sorted(maps.Keys(s.Views)) {
-		v, look := s.Views[id], scene.Outlined
+		v := s.Views[id]
+		look := scene.Outlined
 		switch {
 		case len(v.Region.Peers) == 0 && !v.Removed:
 			row.Note += fmt.Sprintf("a peer of region %d without data ", id)
@@ -108,15 +110,17 @@ func (p *storePlayer) addRegions(row *scene.Row, s *storetest.Store) {
 // pairsOf returns the pairs that a store has in a range.
 func pairsOf(s *storetest.Store, keys region.Range) string {
 	pairs := strings.Fields(strings.TrimPrefix(s.Pairs(), "default:"))
-	return strings.Join(slices.DeleteFunc(pairs, func(pair string) bool {
+	pairs = slices.DeleteFunc(pairs, func(pair string) bool {
 		key, _, _ := strings.Cut(pair, "=")
 		return !keys.Contains([]byte(key))
-	}), " ")
+	})
+	return strings.Join(pairs, " ")
 }
 
 // bounds returns the keys between the columns: the first regions' bounds, and the key of a split.
 func (p *storePlayer) bounds() (keys []string) {
-	for i := range number(cmp.Or(p.options["regions"], "1")) - 1 {
+	regions := number(cmp.Or(p.options["regions"], "1"))
+	for i := range regions - 1 {
 		keys = append(keys, string(rune('b'+i)))
 	}
 	return append(keys, strings.Fields(p.options["splits"])...)
@@ -130,9 +134,15 @@ func (p *storePlayer) regionBox(r region.Region, look scene.Look, content string
 		i, _ := slices.BinarySearch(p.bounds(), string(key))
 		return i + 1
 	}
-	box := scene.Box{From: column(r.Range.Start, 0), To: column(r.Range.End, len(p.bounds())+1), Look: look,
-		Colour: 2*r.ID - 1, Lines: []string{fmt.Sprint("region ", r.ID), fmt.Sprint("epoch ", r.Epoch)}}
-	if box.Place = r.Range.String(); content != "" {
+	box := scene.Box{
+		From:   column(r.Range.Start, 0),
+		To:     column(r.Range.End, len(p.bounds())+1),
+		Look:   look,
+		Colour: 2*r.ID - 1,
+		Lines:  []string{fmt.Sprint("region ", r.ID), fmt.Sprint("epoch ", r.Epoch)},
+		Place:  r.Range.String(),
+	}
+	if content != "" {
 		box.Lines = append(box.Lines, content)
 	}
 	return box

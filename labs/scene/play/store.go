@@ -66,7 +66,8 @@ func (p *storePlayer) Do(command string) []scene.Message {
 	case "deliver", "drop", "delay":
 		p.take(verb, args)
 	case "late":
-		p.Held, p.delayed = append(p.Held, p.delayed...), nil
+		p.Held = append(p.Held, p.delayed...)
+		p.delayed = nil
 		p.take("deliver", nil)
 		p.deliverReports()
 	case "heal":
@@ -139,7 +140,8 @@ func (p *storePlayer) onStore(verb string, s *storetest.Store, args []string, op
 		p.event(name, "the power fails")
 		s.Crash(storetest.LoseUnsynced)
 	case "restart":
-		if s.HoldJobs = nil; s.TryStart() != nil {
+		s.HoldJobs = nil
+		if err := s.TryStart(); err != nil {
 			p.event(name, "can't start")
 		} else {
 			p.event(name, "starts")
@@ -175,9 +177,12 @@ func (p *storePlayer) change(leader *storetest.Store, regionID uint64, sign byte
 		p.lastPeer++
 		peer = region.Peer{ID: p.lastPeer, StoreID: storeID}
 	}
-	leader.ChangePeer(map[byte]raft.ConfChangeType{
-		'~': raft.ConfChangeAddLearner, '+': raft.ConfChangeAddNode, '-': raft.ConfChangeRemoveNode,
-	}[sign], peer, regionID)
+	changeOfSign := map[byte]raft.ConfChangeType{
+		'~': raft.ConfChangeAddLearner,
+		'+': raft.ConfChangeAddNode,
+		'-': raft.ConfChangeRemoveNode,
+	}
+	leader.ChangePeer(changeOfSign[sign], peer, regionID)
 }
 
 func (p *storePlayer) request(s *storetest.Store, verb, pair string) {
@@ -213,7 +218,8 @@ func (p *storePlayer) after(s *storetest.Store, e store.Effect) {
 		}
 		r.result = cmp.Or(strings.Join(r.Values, " "), "ok")
 		for err := r.Err(); err != nil; err = errors.Unwrap(err) { // a learner's code may wrap it
-			r.result = strings.TrimSuffix(reflect.Indirect(reflect.ValueOf(err)).Type().Name(), "Error")
+			errorType := reflect.Indirect(reflect.ValueOf(err)).Type()
+			r.result = strings.TrimSuffix(errorType.Name(), "Error")
 		}
 		if stale, ok := storetest.ErrorAs[*region.EpochNotMatchError](r.Request); ok {
 			p.cache = stale.Current
@@ -245,7 +251,8 @@ func (p *storePlayer) take(verb string, filter []string) {
 		fate := ""
 		switch {
 		case verb == "delay":
-			fate, p.delayed = "delayed", append(p.delayed, m)
+			fate = "delayed"
+			p.delayed = append(p.delayed, m)
 		case verb == "drop" || !p.reaches(&m):
 			fate = "lost"
 		default:

@@ -51,15 +51,12 @@ func (p *textbookRaft) Do(command string) []scene.Message {
 	}
 	switch h := p.hosts[n-1]; words[0] {
 	case "campaign":
-		h.tickUntil(func() bool { _, leads := h.node.Status(); return leads })
+		h.tickUntil(h.leads)
 	case "propose":
 		h.node.Propose(words[2])
 		h.tickUntil(func() bool { return slices.Contains(h.applied, words[2]) })
 	case "heartbeat":
-		h.tickUntil(func() bool {
-			lags := func(other *host) bool { return other.node != nil && len(other.applied) < len(h.applied) }
-			return !slices.ContainsFunc(p.hosts, lags)
-		})
+		h.tickUntil(h.othersHaveCaughtUp)
 	case "crash":
 		h.node, h.applied = nil, nil
 	case "restart":
@@ -72,6 +69,17 @@ func (p *textbookRaft) Do(command string) []scene.Message {
 
 func (h *host) name() string { return fmt.Sprint("node ", h.id) }
 
+func (h *host) leads() bool {
+	_, leads := h.node.Status()
+	return leads
+}
+
+// othersHaveCaughtUp reports whether each running node has applied as much as this one.
+func (h *host) othersHaveCaughtUp() bool {
+	lags := func(other *host) bool { return other.node != nil && len(other.applied) < len(h.applied) }
+	return !slices.ContainsFunc(h.hosts, lags)
+}
+
 func (h *host) start() {
 	random := rand.New(rand.NewPCG(uint64(h.id), 0))
 	h.node = raft.New(raft.Config{ID: h.id, Size: len(h.hosts), Saved: h.saved, Rand: random, Host: h})
@@ -83,7 +91,8 @@ func (h *host) tickUntil(done func() bool) {
 		for i := 0; i < min(len(h.inTransit), 1000); i++ {
 			h.inTransit[i]()
 		}
-		if h.inTransit = nil; done() {
+		h.inTransit = nil
+		if done() {
 			return
 		}
 		h.node.Tick()
@@ -96,7 +105,8 @@ func (h *host) Save(state []byte) {
 }
 
 func (h *host) Send(id int, message []byte) {
-	to, message := h.hosts[id-1], slices.Clone(message)
+	to := h.hosts[id-1]
+	message = slices.Clone(message)
 	if to.node == nil {
 		h.send(h.name(), to.name(), "Send", "lost")
 		return
@@ -229,7 +239,9 @@ func (p *textbookPercolator) State() scene.State {
 		for ts := uint64(9); ts < p.clock+10; ts += 10 {
 			value, found, err := percolator.Begin(p, ts).Get(key)
 			must(err)
-			if n := len(row.Boxes); found && (n == 0 || row.Boxes[n-1].Lines[0] != value) {
+			n := len(row.Boxes)
+			isNew := n == 0 || row.Boxes[n-1].Lines[0] != value
+			if found && isNew {
 				row.Boxes = append(row.Boxes, scene.Box{From: n, To: n + 1, Look: scene.Filled, Colour: 1,
 					Lines: []string{value, fmt.Sprint("from ", ts-9)}})
 			}

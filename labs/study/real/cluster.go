@@ -35,7 +35,7 @@ const (
 
 // serveFlags returns the flags of kv serve for a workload.
 func serveFlags(w *sim.Workload) (flags []string) {
-	for flag, needed := range map[string]bool{
+	isNeeded := map[string]bool{
 		"--reads=index":                  w.Raft.ReadMode == raft.ReadQuorum,
 		"--with=async-apply":             w.AsyncApply,
 		"--with=async-log-writes":        w.AsyncLogWrites,
@@ -47,7 +47,8 @@ func serveFlags(w *sim.Workload) (flags []string) {
 		"--without=batched-apply":        w.Raft.MaxApplyBytes == 1,
 		"--without=hibernation":          w.HibernateTicks == 0,
 		"--without=coalesced-heartbeats": w.OneMessagePerFrame,
-	} {
+	}
+	for flag, needed := range isNeeded {
 		if needed {
 			flags = append(flags, flag)
 		}
@@ -143,7 +144,8 @@ func (l *load) measure(ctx context.Context, length time.Duration) (figures, erro
 	for store := range after {
 		for metric, total := range after[store] {
 			perOp := (total - before[store][metric]) / float64(len(latencies))
-			if result[metric] += perOp; metric == storeCPU {
+			result[metric] += perOp
+			if metric == storeCPU {
 				result[busiestCPU] = max(result[busiestCPU], perOp)
 			}
 		}
@@ -164,7 +166,8 @@ func (l *load) run(ctx context.Context, length time.Duration) ([]time.Duration, 
 				if err := l.operate(ctx, i); err != nil {
 					return err
 				}
-				if latencies[i] = append(latencies[i], time.Since(began)); l.isIdle() {
+				latencies[i] = append(latencies[i], time.Since(began))
+				if l.isIdle() {
 					time.Sleep(time.Until(began.Add(l.Think / 2)))
 				}
 			}
@@ -241,6 +244,6 @@ func scrape(ctx context.Context, addr string) (figures, error) {
 			return nil, fmt.Errorf("%s is missing", name)
 		}
 	}
-	found[storeCPU] *= 1e6
+	found[storeCPU] *= 1e6 // from seconds to microseconds
 	return found, nil
 }

@@ -44,10 +44,13 @@ func compare(ctx context.Context, e *study.Experiment, r *request.Request) (stud
 	off, on := e.Workloads(r.Setting)
 	c := study.Comparison{Name: e.Name, Setting: fmt.Sprintf("%s; clients %d, real processes", e.What, on.Clients)}
 	both, err := measureBoth(func(side int, dir string) (figures, error) {
-		if e.Name == segmentedLog.Name && side == 0 {
+		if side == 1 {
+			return measureCluster(ctx, r.Server, dir, &on)
+		}
+		if e.Name == segmentedLog.Name {
 			return measureCluster(ctx, r.Server, dir, &off, "--without="+e.Name)
 		}
-		return measureCluster(ctx, r.Server, dir, []*sim.Workload{&off, &on}[side])
+		return measureCluster(ctx, r.Server, dir, &off)
 	})
 	c.Add(both, study.Throughput, study.P50, study.P99, study.Messages, study.Bytes, study.Syncs, study.DataWrites,
 		storeCPU, busiestCPU)

@@ -85,8 +85,12 @@ func measureEngine(ctx context.Context, dir string, separate bool) (_ figures, e
 		return nil, err
 	}
 	m := db.Metrics()
-	return figures{written: float64(disk.written.Load()) / totalBytes,
-		stored: float64(uint64(m.Total().TablesSize)+m.BlobFiles.LiveSize) / float64(len(live)*valueBytes)}, nil
+	storedBytes := uint64(m.Total().TablesSize) + m.BlobFiles.LiveSize
+	liveBytes := len(live) * valueBytes
+	return figures{
+		written: float64(disk.written.Load()) / totalBytes,
+		stored:  float64(storedBytes) / float64(liveBytes),
+	}, nil
 }
 
 // countingDisk counts the bytes that are written to new files.
