@@ -61,7 +61,8 @@ func searchBugs(cmd *cobra.Command, root string, bugs []mutant.Bug, limit time.D
 			fmt.Fprintln(out, "no search finds it:", b.Survives)
 			continue
 		}
-		switch f, err := b.Search(cmd.Context(), root, limit); {
+		f, err := b.Search(cmd.Context(), root, limit)
+		switch {
 		case err != nil:
 			fmt.Fprintln(out)
 			return err

@@ -126,8 +126,9 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	if err != nil {
 		return nil, err
 	}
-	progress := report.NewProgress(w, stages,
-		nil, report.ProgressOptions{Live: canMoveCursor(w), Verbose: job.flags.verbose})
+
+	display := report.ProgressOptions{Live: canMoveCursor(w), Verbose: job.flags.verbose}
+	progress := report.NewProgress(w, stages, nil, display)
 	reference, learner, err := stageFiles(job, root)
 	if err != nil {
 		return nil, err
@@ -135,7 +136,8 @@ func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report,
 	// The reference's files that complete the learner's code, and the hidden tests.
 	changes := map[string]overlay.Files{}
 	for _, s := range stages {
-		changes[s.ID] = hidden[s.ID].Over(starter.Complete(learner, reference, job.table, grade.AboutStage(s.ID)))
+		fromReference := starter.Complete(learner, reference, job.table, grade.AboutStage(s.ID))
+		changes[s.ID] = hidden[s.ID].Over(fromReference)
 	}
 	fallback, err := ownCode(root, changes)
 	if err != nil {

@@ -48,7 +48,7 @@ have seen, or the nudge.`,
 
 // showHint lists the questions for "1a", and shows a hint for "1a.2".
 func showHint(w io.Writer, root, word string, tier int) error {
-	id, _, one := strings.Cut(word, ".")
+	id, _, hasNumber := strings.Cut(word, ".")
 	stage, ok := course.ByID(id)
 	if !ok {
 		_, err := course.Select(id)
@@ -68,7 +68,7 @@ func showHint(w io.Writer, root, word string, tier int) error {
 	if err != nil {
 		return err
 	}
-	if !one {
+	if !hasNumber {
 		return listHints(w, stage, hints, seen)
 	}
 	for _, h := range hints {
@@ -102,7 +102,7 @@ func listHints(w io.Writer, stage course.Stage, hints []hint.Hint, seen hint.See
 	var b strings.Builder
 	fmt.Fprintf(&b, "Hints for %s, %s\n\n", stage.ID, stage.Title)
 	for _, h := range hints {
-		const margin = 2 + 6 + 1 + len(hint.Tiers) + 2
+		const margin = 2 + 6 + 1 + len(hint.Tiers) + 2 // the columns before the question
 		question := report.Wrap(h.Question, min(hintColumns, report.Columns(w)-4)-margin)
 		fmt.Fprintf(&b, "  %-6s %s  %s\n", h.ID(), seenTiers(seen[h.ID()]),
 			strings.Join(question, "\n"+strings.Repeat(" ", margin)))

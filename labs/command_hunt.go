@@ -68,7 +68,8 @@ none. The exit status is 1 while a test fails after your repair.`,
 				return err
 			}
 			h, err := findHunt(here)
-			switch out := cmd.OutOrStdout(); {
+			out := cmd.OutOrStdout()
+			switch {
 			case err != nil:
 				return err
 			case answer && (h == nil || len(args) > 0):
@@ -116,7 +117,8 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 	}
 	given := givenStages(here)
 	finished := slices.DeleteFunc(slices.Clone(stages), func(s course.Stage) bool {
-		return here.Learner && !given[s.ID] && !last.Finished[s.ID] && !last.Passed(s)
+		solved := given[s.ID] || last.Finished[s.ID] || last.Passed(s)
+		return here.Learner && !solved
 	})
 	if len(finished) == 0 {
 		return fmt.Errorf("a hunt shows the reference's solution, so finish the stage first: make project%s",
@@ -147,7 +149,8 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 		if err != nil {
 			return fmt.Errorf("plant a mistake: %w", err)
 		}
-		failed, err := h.firstFailure(ctx, huntOrder(h.stage, i == len(mistakes)-1))
+		isLastTry := i == len(mistakes)-1
+		failed, err := h.firstFailure(ctx, huntOrder(h.stage, isLastTry))
 		if err != nil {
 			return err
 		}
@@ -157,8 +160,10 @@ func beginHunt(ctx context.Context, out io.Writer, here *workspace.Tree, stages 
 		h.Stage = h.stage.ID
 		h.Test = failed.Test
 		h.Mistake = hashOf(e)
-		if err := cmp.Or(jsonfile.Write(filepath.Join(h.scratch.Root, huntFile), h),
-			h.scratch.Commit(ctx)); err != nil {
+		if err := jsonfile.Write(filepath.Join(h.scratch.Root, huntFile), h); err != nil {
+			return err
+		}
+		if err := h.scratch.Commit(ctx); err != nil {
 			return err
 		}
 		h.printRun(out, failed)
@@ -273,11 +278,15 @@ func (h *hunt) printAnswer(out io.Writer) error {
 	fmt.Fprintf(out, "The mistake: %s.\nIts consequence: %s.\n", mistakes[i].Bug, mistakes[i].Consequence)
 	for _, edit := range mistakes[i].Edits {
 		fmt.Fprintf(out, "\nThe repair in %s:\n", edit.File)
-		for _, side := range [][2]string{{"-", edit.New}, {"+", edit.Old}} {
-			for line := range strings.Lines(side[1]) {
-				fmt.Fprintln(out, side[0], strings.TrimSuffix(line, "\n"))
-			}
-		}
+		printLines(out, "-", edit.New)
+		printLines(out, "+", edit.Old)
 	}
 	return nil
+}
+
+// printLines prints each line of a text after a sign, as a diff does.
+func printLines(out io.Writer, sign, text string) {
+	for line := range strings.Lines(text) {
+		fmt.Fprintln(out, sign, strings.TrimSuffix(line, "\n"))
+	}
 }

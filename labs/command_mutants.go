@@ -116,30 +116,11 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 	var all []mutant.Result
 	found := false
 	for _, s := range stages {
-		entries, err := mutant.Load(c.root, c.kind, s)
-		if err == nil && c.kind == mutant.Variants {
-			var wrapped mutant.Entry
-			wrapped, err = mutant.WrappedErrors(c.root, course.Stages())
-			wrapped.Stage = s.ID
-			entries = append(entries, wrapped)
-		}
-		if c.mechanical {
-			var tree overlay.Files
-			if tree, err = overlay.Read(c.root); err == nil {
-				entries, err = mutant.Mechanical(tree, s)
-			}
-			// Each clause needs a direct test: a failed seed says little about the mistake.
-			s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool {
-				return c.tests == "" &&
-					(t.Seeded || strings.HasPrefix(t.Name, "TestRandom") || t.Name == "TestSmallWorlds")
-			})
-		}
+		entries, err := c.entries(s)
 		if err != nil {
 			return nil, err
 		}
-		s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), func(t course.Test) bool {
-			return !strings.HasPrefix(t.Name, c.tests)
-		})
+		s.Tests = slices.DeleteFunc(slices.Clone(s.Tests), c.skips)
 		if len(s.Tests) == 0 {
 			return nil, fmt.Errorf("stage %s has no test whose name begins with %q", s.ID, c.tests)
 		}
@@ -160,7 +141,10 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 			return nil, err
 		}
 		all = append(all, results...)
-		if idle := mutant.UnusedTests(s, results); c.allTests && c.only == "" && len(idle) > 0 && len(entries) > 0 {
+
+		ranEverything := c.allTests && c.only == "" && len(entries) > 0
+		idle := mutant.UnusedTests(s, results)
+		if ranEverything && len(idle) > 0 {
 			fmt.Fprintf(c.cmd.OutOrStdout(), "tests of %s that fail for none: %s\n", s.ID, strings.Join(idle, ", "))
 		}
 	}
@@ -171,6 +155,34 @@ func (c corpusRun) all(stages []course.Stage) ([]mutant.Result, error) {
 		return nil, errors.New("these stages have no entries")
 	}
 	return all, nil
+}
+
+// entries returns all programs of the run's kind for a stage.
+func (c corpusRun) entries(s course.Stage) ([]mutant.Entry, error) {
+	if c.mechanical {
+		tree, err := overlay.Read(c.root)
+		if err != nil {
+			return nil, err
+		}
+		return mutant.Mechanical(tree, s)
+	}
+	entries, err := mutant.Load(c.root, c.kind, s)
+	if err != nil || c.kind != mutant.Variants {
+		return entries, err
+	}
+	wrapped, err := mutant.WrappedErrors(c.root, course.Stages())
+	wrapped.Stage = s.ID
+	return append(entries, wrapped), err
+}
+
+// skips reports whether the run leaves out a test.
+func (c corpusRun) skips(t course.Test) bool {
+	if c.tests != "" {
+		return !strings.HasPrefix(t.Name, c.tests)
+	}
+	// A mechanical mutant needs a direct test: a failed seed says little about the mistake.
+	searches := t.Seeded || strings.HasPrefix(t.Name, "TestRandom") || t.Name == "TestSmallWorlds"
+	return c.mechanical && searches
 }
 
 // stage runs the entries of a stage and prints progress to stderr.
@@ -186,9 +198,8 @@ func (c corpusRun) stage(s course.Stage, entries []mutant.Entry) ([]mutant.Resul
 			defer mu.Unlock()
 			done++
 			c.killers.note(r)
-			c.progress(out,
-				fmt.Sprintf("%s %d/%d  %s: %s %s", s.ID, done, len(entries), r.Entry.Name, r.Status, r.Test),
-				done == len(entries))
+			line := fmt.Sprintf("%s %d/%d  %s: %s %s", s.ID, done, len(entries), r.Entry.Name, r.Status, r.Test)
+			c.progress(out, line, done == len(entries))
 		},
 	})
 }
@@ -199,9 +210,9 @@ func (c corpusRun) progress(out io.Writer, line string, last bool) {
 	case !canMoveCursor(out):
 		fmt.Fprintln(out, line)
 	case last:
-		fmt.Fprint(out, "\r\x1b[2K")
+		fmt.Fprint(out, clearLine)
 	default:
-		fmt.Fprint(out, "\r\x1b[2K"+line)
+		fmt.Fprint(out, clearLine+line)
 	}
 }
 
@@ -221,7 +232,8 @@ const killersFile = ".labs/killers.json"
 
 func readKillers(root string) killers {
 	k := killers{}
-	if _, err := jsonfile.Read(filepath.Join(root, filepath.FromSlash(killersFile)), &k); err != nil || k == nil {
+	_, err := jsonfile.Read(filepath.Join(root, filepath.FromSlash(killersFile)), &k)
+	if err != nil || k == nil {
 		return killers{}
 	}
 	return k

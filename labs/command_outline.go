@@ -5,7 +5,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -80,7 +79,7 @@ func addOutline(out io.Writer, root string, reference overlay.Files, s course.St
 func printSizes(out io.Writer, reference overlay.Files, stages []course.Stage, withNames bool) error {
 	const row = "%-5s %5v %7v %5v %5v\n"
 	fmt.Fprintf(out, row, "stage", "stubs", "helpers", "lines", "words")
-	var all [4]int
+	var all struct{ stubs, helpers, lines, words int }
 	for _, s := range stages {
 		declarations, err := starter.Declarations(reference, s)
 		if err != nil {
@@ -100,24 +99,43 @@ func printSizes(out io.Writer, reference overlay.Files, stages []course.Stage, w
 			case d.IsFunction:
 				helpers++
 			}
-			lines += len(slices.DeleteFunc(strings.Split(d.Text, "\n"), func(line string) bool {
-				line = strings.TrimSpace(line)
-				return line == "" || strings.HasPrefix(line, "//")
-			}))
+			lines += countCodeLines(d.Text)
 		}
 		fmt.Fprintf(out, row, s.ID, len(s.Functions), helpers, lines, words)
-		all = [4]int{all[0] + len(s.Functions), all[1] + helpers, all[2] + lines, all[3] + words}
-		for role, title := range []string{
-			starter.Given:    "given",
-			starter.Entry:    "entry points",
-			starter.Uncalled: "stubs that only the stage calls",
-			starter.Helper:   "helpers",
-		} {
-			if list := names[starter.Role(role)]; withNames && list != nil {
-				fmt.Fprintf(out, "  %s: %s\n", title, strings.Join(list, " "))
-			}
+		if withNames {
+			printNamesByRole(out, names)
+		}
+		all.stubs += len(s.Functions)
+		all.helpers += helpers
+		all.lines += lines
+		all.words += words
+	}
+	fmt.Fprintf(out, row, "all", all.stubs, all.helpers, all.lines, all.words)
+	return nil
+}
+
+// countCodeLines counts the lines that are neither blank nor comments.
+func countCodeLines(text string) int {
+	count := 0
+	for line := range strings.Lines(text) {
+		line = strings.TrimSpace(line)
+		if line != "" && !strings.HasPrefix(line, "//") {
+			count++
 		}
 	}
-	fmt.Fprintf(out, row, "all", all[0], all[1], all[2], all[3])
-	return nil
+	return count
+}
+
+func printNamesByRole(out io.Writer, names map[starter.Role][]string) {
+	titles := []string{
+		starter.Given:    "given",
+		starter.Entry:    "entry points",
+		starter.Uncalled: "stubs that only the stage calls",
+		starter.Helper:   "helpers",
+	}
+	for role, title := range titles {
+		if list := names[starter.Role(role)]; list != nil {
+			fmt.Fprintf(out, "  %s: %s\n", title, strings.Join(list, " "))
+		}
+	}
 }

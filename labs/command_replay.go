@@ -4,9 +4,7 @@ package main
 
 import (
 	"bufio"
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"os"
@@ -85,7 +83,7 @@ func listRuns(w io.Writer, root string) error {
 		for _, name := range names {
 			info, err := os.Stat(name)
 			rel, relErr := filepath.Rel(root, name)
-			if cmp.Or(err, relErr) == nil {
+			if err == nil && relErr == nil {
 				all = append(all, file{rel, info.ModTime()})
 			}
 		}
@@ -142,7 +140,8 @@ func readRun(root, file string) (*failedRun, error) {
 	}
 	for _, s := range course.Stages() {
 		if "./"+s.TestDir == kept.pkg {
-			kept.stage, kept.pkg = s, ""
+			kept.stage = s
+			kept.pkg = ""
 		}
 	}
 	return kept, nil
@@ -267,10 +266,5 @@ func (k *failedRun) goTest(ctx context.Context, w io.Writer, here *workspace.Tre
 	cmd.Dir = here.Root
 	cmd.Stdout = w
 	cmd.Stderr = w
-	err = cmd.Run()
-	var failed *exec.ExitError
-	if errors.As(err, &failed) {
-		return errSilent
-	}
-	return err
+	return silentIfExited(cmd.Run())
 }

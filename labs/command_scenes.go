@@ -3,7 +3,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -33,17 +32,8 @@ A FILE is a scene of your own, or a script of raft/rafttest/testdata.`,
 			if err != nil {
 				return err
 			}
-			stage, scripts := "", args
-			if _, ok := course.ByID(args[0]); ok {
-				stage = args[0]
-				names, _ := fs.Glob(os.DirFS(here.Root), "labs/handouts/scenes/"+stage+"-*.txt") // the pattern is valid
-				scripts = nil
-				for _, name := range names {
-					scripts = append(scripts, filepath.Join(here.Root, name))
-				}
-			} else if _, err := os.Stat(args[0]); err != nil {
-				return fmt.Errorf("%s is neither a stage nor a file: make status lists all stages", args[0])
-			} else if stage, err = here.Current(); err != nil {
+			stage, scripts, err := findScenes(here, args[0])
+			if err != nil {
 				return err
 			}
 			if len(scripts) == 0 {
@@ -58,10 +48,24 @@ A FILE is a scene of your own, or a script of raft/rafttest/testdata.`,
 			run := exec.CommandContext(cmd.Context(), program, append([]string{page}, scripts...)...)
 			run.Stdout = cmd.OutOrStdout()
 			run.Stderr = cmd.ErrOrStderr()
-			if err = run.Run(); errors.As(err, new(*exec.ExitError)) {
-				return errSilent
-			}
-			return err
+			return silentIfExited(run.Run())
 		},
 	})
+}
+
+// findScenes returns the scripts that a word selects, and the stage whose code they run on. The
+// word is the id of a stage, or the name of a file.
+func findScenes(here *workspace.Tree, word string) (stage string, scripts []string, err error) {
+	if _, isStage := course.ByID(word); isStage {
+		names, _ := fs.Glob(os.DirFS(here.Root), "labs/handouts/scenes/"+word+"-*.txt") // the pattern is valid
+		for _, name := range names {
+			scripts = append(scripts, filepath.Join(here.Root, name))
+		}
+		return word, scripts, nil
+	}
+	if _, err := os.Stat(word); err != nil {
+		return "", nil, fmt.Errorf("%s is neither a stage nor a file: make status lists all stages", word)
+	}
+	stage, err = here.Current()
+	return stage, []string{word}, err
 }

@@ -114,7 +114,8 @@ func soakStages(ctx context.Context, w io.Writer, here *workspace.Tree, stages [
 	if len(stages) == 0 {
 		return f.noTests()
 	}
-	good, left := true, f.limit
+	good := true
+	left := f.limit
 	for i, s := range stages {
 		if f.limit > 0 {
 			f.share = max(left/time.Duration(len(stages)-i), 1) // 0 would mean no limit
@@ -313,6 +314,10 @@ func tracesOf(f soak.Failure) []string {
 	own := fmt.Sprintf("seed%d", f.Seed)
 	return slices.DeleteFunc(slices.Clone(f.Result.Traces), func(name string) bool {
 		rest, ok := strings.CutSuffix(strings.TrimSuffix(name, path.Ext(name)), own)
-		return !ok || rest == "" || rest[len(rest)-1] >= '0' && rest[len(rest)-1] <= '9'
+		if !ok || rest == "" {
+			return true
+		}
+		last := rest[len(rest)-1]
+		return '0' <= last && last <= '9'
 	})
 }

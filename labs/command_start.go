@@ -44,17 +44,17 @@ that you implement. It needs no network later.`,
 			}
 			ready := fmt.Sprintf("Your workspace is ready. It begins with stage %s: %s.", first.ID, first.Title)
 			logf("\n%s\n", strings.Join(report.Wrap(ready, report.Columns(out)), "\n"))
-			steps := [][2]string{
+			steps := []struct{ command, comment string }{
 				{"cd " + dir, "all commands work from there"},
 				{"make read STAGE=" + first.ID, first.Handout + " without its answers: begin here"},
 				{"make project" + first.ID, "shows your points, and what is left to do"},
 			}
 			wide := 0
 			for _, step := range steps {
-				wide = max(wide, len(step[0]))
+				wide = max(wide, len(step.command))
 			}
 			for _, step := range steps {
-				logf("  %-*s  # %s", min(wide, 28), step[0], step[1])
+				logf("  %-*s  # %s", min(wide, 28), step.command, step.comment)
 			}
 			return nil
 		},

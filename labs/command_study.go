@@ -3,7 +3,6 @@
 package main
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -46,10 +45,7 @@ cluster runs the stages that you have completed.`,
 			run.Stderr = cmd.ErrOrStderr()
 			run.Cancel = func() error { return run.Process.Signal(os.Interrupt) }
 			run.WaitDelay = 10 * time.Second
-			if err = run.Run(); errors.As(err, new(*exec.ExitError)) {
-				return errSilent
-			}
-			return err
+			return silentIfExited(run.Run())
 		},
 	}
 	flags := command.Flags()
@@ -99,7 +95,8 @@ func buildProgram(cmd *cobra.Command, stage, pkg, name string) (string, error) {
 	program := filepath.Join(here.Root, "bin", name)
 	build := exec.CommandContext(cmd.Context(), "go", "build", "-trimpath",
 		"-buildvcs=false", mounted.Flag(), "-o", program, pkg)
-	build.Dir, build.Stderr = here.Root, cmd.ErrOrStderr()
+	build.Dir = here.Root
+	build.Stderr = cmd.ErrOrStderr()
 	if err := build.Run(); err != nil {
 		return "", fmt.Errorf("build %s: %w", pkg, err)
 	}

@@ -41,8 +41,11 @@ func TestHintShowsOneTierAtATime(t *testing.T) {
 	assert.Contains(t, got, "think", "without a tier, what was seen is shown; it is\n%s", got)
 	assert.NotContains(t, got, "write", "without a tier, what was seen is shown; it is\n%s", got)
 	assert.Contains(t, show(stage.ID, 0), "●●○")
-	for word, want := range map[string]string{stage.ID + ".9": "has no hint", "9z": "there is no stage",
-		"1": "several stages"} {
+	for word, want := range map[string]string{
+		stage.ID + ".9": "has no hint",
+		"9z":            "there is no stage",
+		"1":             "several stages",
+	} {
 		assert.ErrorContains(t, showHint(&bytes.Buffer{}, root, word, 0), want, "hint %s", word)
 	}
 	assert.Error(t, showHint(&bytes.Buffer{}, root, one, 4), "--tier 4: no error")

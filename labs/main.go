@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"os/signal"
 	"syscall"
 
@@ -29,6 +30,15 @@ func register(command *cobra.Command) { root.AddCommand(command) }
 // errSilent ends the program with status 1 without a message, because the command has printed its
 // result. Other errors end it with status 2.
 var errSilent = errors.New("failed")
+
+// silentIfExited returns errSilent if a child process has ended with a status other than 0. That
+// process has printed the reason. Other errors stay as they are.
+func silentIfExited(err error) error {
+	if _, exited := errors.AsType[*exec.ExitError](err); exited {
+		return errSilent
+	}
+	return err
+}
 
 // exitStatus is the help text about the exit status, for instructors.
 const exitStatus = `The exit status is 0 if every test passes, 1 if not, and 2 without a grade:

@@ -76,12 +76,34 @@ func (f *runFlags) only(stages []course.Stage) (*regexp.Regexp, error) {
 	return re, nil
 }
 
+// applyTo sets the options that say how the tests are built and run.
+func (f *runFlags) applyTo(opts *grade.Options) {
+	opts.Jobs = f.jobs
+	opts.Race = f.race
+	if f.race {
+		opts.Replay = func(stage, test string) string {
+			return fmt.Sprintf("make project%s RUN=%s RACE=1", stage, test)
+		}
+	}
+	if f.seed != 0 {
+		opts.Args = append(opts.Args, fmt.Sprintf("-seed=%d", f.seed))
+	}
+	if f.seeds != 0 {
+		opts.Args = append(opts.Args, fmt.Sprintf("-seeds=%d", f.seeds))
+	}
+}
+
 // writeReports writes the files that the flags ask for.
 func (f *runFlags) writeReports(r *grade.Report) error {
-	for _, format := range []struct {
+	formats := []struct {
 		file  string
 		write func(io.Writer, *grade.Report) error
-	}{{f.json, report.JSON}, {f.junit, report.JUnit}, {f.gradescope, report.Gradescope}} {
+	}{
+		{f.json, report.JSON},
+		{f.junit, report.JUnit},
+		{f.gradescope, report.Gradescope},
+	}
+	for _, format := range formats {
 		if format.file == "" {
 			continue
 		}
@@ -160,21 +182,9 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 		Saved: func(stage, test string, t grade.TestResult) string { return saveOutput(root, stage, test, t.Output) },
 	})
 	opts.Only = only
-	opts.Jobs = f.jobs
-	opts.Race = f.race
 	opts.Observe = progress.Observe
-	if f.race {
-		opts.Replay = func(stage, test string) string {
-			return fmt.Sprintf("make project%s RUN=%s RACE=1", stage, test)
-		}
-	}
-	if f.seed != 0 {
-		opts.Args = append(opts.Args, fmt.Sprintf("-seed=%d", f.seed))
-	}
-	if f.seeds != 0 {
-		opts.Args = append(opts.Args, fmt.Sprintf("-seeds=%d", f.seeds))
-	}
 	opts.TraceDir = traceDir
+	f.applyTo(&opts)
 	r, err := grade.Run(ctx, opts)
 	if err != nil {
 		progress.Finish(&grade.Report{})
@@ -239,7 +249,10 @@ func withReference(here *workspace.Tree, stages []course.Stage, opts grade.Optio
 func saveOutput(root, stage, test, output string) string {
 	name := filepath.Join(filepath.FromSlash(outputDir), stage, test+".txt")
 	path := filepath.Join(root, name)
-	if os.MkdirAll(filepath.Dir(path), 0o755) != nil || os.WriteFile(path, []byte(output+"\n"), 0o644) != nil {
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return ""
+	}
+	if err := os.WriteFile(path, []byte(output+"\n"), 0o644); err != nil {
 		return ""
 	}
 	return name

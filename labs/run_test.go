@@ -144,7 +144,10 @@ func TestFallbackIsUsedIfTheOverlayDoesNotCompile(t *testing.T) {
 	// The fallback is not used if the overlay compiles.
 	fits := overlay.Files{"sum/reference_sum.go": []byte("package sum\n\nvar X = 1\n")}
 	opts.Overlay = func(string) overlay.Files { return fits }
-	opts.Fallback = func(string) overlay.Files { t.Error("the other way was tried"); return nil }
+	opts.Fallback = func(string) overlay.Files {
+		t.Error("the other way was tried")
+		return nil
+	}
 	opts.Root = sumTree(t, sumRight).Root
 	r, err = grade.Run(t.Context(), opts)
 	require.NoError(t, err)
@@ -184,8 +187,11 @@ func TestRunWithASeedDoesNotChangeThePoints(t *testing.T) {
 
 func TestRunFlagSelectsByNameOrPattern(t *testing.T) {
 	stages := []course.Stage{sumStage}
-	for pattern, want := range map[string][]string{"": {"TestTwo", "TestNone", "TestSlow"}, "TestTwo": {"TestTwo"},
-		"o": {"TestTwo", "TestNone", "TestSlow"}} {
+	for pattern, want := range map[string][]string{
+		"":        {"TestTwo", "TestNone", "TestSlow"},
+		"TestTwo": {"TestTwo"},
+		"o":       {"TestTwo", "TestNone", "TestSlow"},
+	} {
 		f := runFlags{run: pattern}
 		re, err := f.only(stages)
 		require.NoError(t, err)

@@ -6,7 +6,6 @@ import (
 	"bytes"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -156,8 +155,10 @@ func TestSoakedStagesShareTheTime(t *testing.T) {
 	}
 	here := clusterTree(t, "0")
 	plain, broken := seededStage, seededStage
-	plain.ID, plain.Tests = "9b", seededStage.Tests[:1]
-	broken.ID, broken.TestDir = "9c", "labs/tests/9c"
+	plain.ID = "9b"
+	plain.Tests = seededStage.Tests[:1]
+	broken.ID = "9c"
+	broken.TestDir = "labs/tests/9c"
 	source := overlay.Files{"labs/tests/9c/broken_test.go": []byte("package stage9c_test\n\nvar x int = \"x\"\n")}
 	require.NoError(t, source.WriteTo(here.Root))
 	second := seededStage
@@ -170,7 +171,7 @@ func TestSoakedStagesShareTheTime(t *testing.T) {
 	text := out.String()
 	for _, want := range []string{"broken_test.go:3:13", "✗ 9c  the tests of stage 9c do not compile",
 		`9a  [1-9]\d* seeds run`, `9d  [1-9]\d* seeds run`} {
-		assert.True(t, regexp.MustCompile(want).MatchString(text))
+		assert.Regexp(t, want, text)
 	}
 	assert.NotContains(t, text, "9b", "not the stages with seeds, in their order:\n%s", text)
 	assert.LessOrEqual(t, strings.Index(text, "9c A cluster"), strings.Index(text, "9a A cluster"),

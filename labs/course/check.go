@@ -32,7 +32,8 @@ func Check(table []Stage) []string {
 		} else if s.ID < last {
 			report(s, "comes after %s", last)
 		}
-		seen[s.ID], last = true, s.ID
+		seen[s.ID] = true
+		last = s.ID
 		if s.Title == "" || s.Handout == "" || s.TestDir == "" {
 			report(s, "lacks a title, a handout or a directory of tests")
 		}

@@ -136,7 +136,8 @@ func SelectFrom(table []Stage, words ...string) ([]Stage, error) {
 		known := false
 		for i, s := range table {
 			if word != "" && strings.HasPrefix(s.ID, word) {
-				wanted[i], known = true, true
+				wanted[i] = true
+				known = true
 			}
 		}
 		if !known {

@@ -50,17 +50,15 @@ func TestSelectAcceptsIDsAndPrefixes(t *testing.T) {
 
 func TestBeforeFromAndAfter(t *testing.T) {
 	table := stagesNamed("1a", "1b", "2aa")
-	for id, want := range map[string][2]string{
-		"1a": {"", "1a 1b 2aa"},
-		"1b": {"1a", "1b 2aa"},
-		"9":  {"1a 1b 2aa", ""},
+	names := func(stages []Stage) string { return strings.Join(ids(stages), " ") }
+	for _, c := range []struct{ id, before, from, after string }{
+		{id: "1a", from: "1a 1b 2aa", after: "1b 2aa"},
+		{id: "1b", before: "1a", from: "1b 2aa", after: "2aa"},
+		{id: "9", before: "1a 1b 2aa"},
 	} {
-		before := strings.Join(ids(Before(table, id)), " ")
-		from := strings.Join(ids(From(table, id)), " ")
-		require.Equal(t, want[0], before, id)
-		assert.Equal(t, want[1], from, id)
-		_, later, _ := strings.Cut(want[1]+" ", " ")
-		assert.Equal(t, strings.TrimSpace(later), strings.Join(ids(After(table, id)), " "), id)
+		assert.Equal(t, c.before, names(Before(table, c.id)), c.id)
+		assert.Equal(t, c.from, names(From(table, c.id)), c.id)
+		assert.Equal(t, c.after, names(After(table, c.id)), c.id)
 	}
 }
 
@@ -102,8 +100,9 @@ func TestStubPanicMatchesPanicText(t *testing.T) {
 
 func TestPointsAndTimeouts(t *testing.T) {
 	s := Stage{Tests: []Test{{Name: "TestA", Points: 2}, {Name: "TestB", Points: 3, TimeoutSeconds: 30}}}
-	got := []any{s.Points(), s.Tests[0].Timeout(), s.Tests[1].Timeout()}
-	assert.Equal(t, []any{5, 10 * time.Second, 30 * time.Second}, got)
+	assert.Equal(t, 5, s.Points())
+	assert.Equal(t, 10*time.Second, s.Tests[0].Timeout())
+	assert.Equal(t, 30*time.Second, s.Tests[1].Timeout())
 }
 
 func TestStepwiseStagesPairFunctionsAndTestsAsTheirHandoutsDo(t *testing.T) {

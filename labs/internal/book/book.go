@@ -77,7 +77,8 @@ type builder struct {
 // index.html. The error lists every dead link.
 func Build(tree fs.FS) (Files, error) {
 	b := &builder{tree: tree, out: Files{}, sources: map[string]bool{}}
-	b.out["style.css"], b.out["script.js"] = []byte(style.CSS+ownStyle+scene.CSS), []byte(script+scene.JS)
+	b.out["style.css"] = []byte(style.CSS + ownStyle + scene.CSS)
+	b.out["script.js"] = []byte(script + scene.JS)
 	chapters, err := b.chapters()
 	if err != nil {
 		return nil, err
@@ -140,8 +141,9 @@ func (b *builder) chapters() ([]chapter, error) {
 	list := []chapter{{Source: "README.md", URL: "index.html"}}
 	add := func(part string, sources ...string) {
 		for _, source := range sources {
-			if !slices.ContainsFunc(list, func(c chapter) bool { return c.Source == source }) && b.has(source) &&
-				original(source) == source {
+			listed := slices.ContainsFunc(list, func(c chapter) bool { return c.Source == source })
+			isTranslation := original(source) != source
+			if !listed && !isTranslation && b.has(source) {
 				list = append(list, chapter{Source: source, URL: pageURL(source), Part: part})
 			}
 		}
@@ -240,17 +242,11 @@ type menuItem struct {
 // addLanguage adds all pages of a language and their index for the search.
 func (b *builder) addLanguage(l language, all []language, chapters []chapter) error {
 	for i := range chapters {
-		c := &chapters[i]
-		if c.File = translated(c.Source, l); !b.has(c.File) {
-			c.File = c.Source
-		}
-		var err error
-		if c.Text, err = fs.ReadFile(b.tree, c.File); err != nil {
+		if err := b.readChapter(&chapters[i], l); err != nil {
 			return err
 		}
-		c.Title = title(c.Text)
-		c.Outdated = c.File != c.Source && isOutdated(b.tree, c.Source, c.Text)
 	}
+
 	var index []entry
 	for i, c := range chapters {
 		url := l.directory() + c.URL
@@ -288,6 +284,21 @@ func (b *builder) addLanguage(l language, all []language, chapters []chapter) er
 		return err
 	}
 	b.out[l.directory()+"search.js"] = slices.Concat([]byte("const searchIndex = "), encoded, []byte(";\n"))
+	return nil
+}
+
+// readChapter sets the fields of a chapter that depend on the language. Without a translation it
+// reads the English page.
+func (b *builder) readChapter(c *chapter, l language) (err error) {
+	c.File = translated(c.Source, l)
+	if !b.has(c.File) {
+		c.File = c.Source
+	}
+	if c.Text, err = fs.ReadFile(b.tree, c.File); err != nil {
+		return err
+	}
+	c.Title = title(c.Text)
+	c.Outdated = c.File != c.Source && isOutdated(b.tree, c.Source, c.Text)
 	return nil
 }
 

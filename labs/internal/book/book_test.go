@@ -143,7 +143,7 @@ func TestDiagramIsDrawn(t *testing.T) {
 }
 
 func TestTextWithoutLinesStaysText(t *testing.T) {
-	page := string(
-		build(t, map[string]string{"doc/first.md": "# First\n\n```\nleader 1/1 2/1\n```\n"})["doc/first.html"])
+	pages := build(t, map[string]string{"doc/first.md": "# First\n\n```\nleader 1/1 2/1\n```\n"})
+	page := string(pages["doc/first.html"])
 	assert.Contains(t, page, "<pre>leader 1/1 2/1\n</pre>")
 }

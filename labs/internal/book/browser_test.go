@@ -42,9 +42,10 @@ func TestPagesFitPhoneAndDesktop(t *testing.T) {
 	for _, width := range []int{390, 1280} {
 		t.Run(fmt.Sprint(width), func(t *testing.T) {
 			for _, name := range slices.Sorted(maps.Keys(site)) {
-				if path.Ext(name) != ".html" || strings.HasPrefix(name, "source/") ||
-					bytes.Contains(site[name], []byte(`class="note"`)) {
-					continue // not a page of the book, or the English page once more
+				isPage := path.Ext(name) == ".html" && !strings.HasPrefix(name, "source/")
+				repeatsEnglishPage := bytes.Contains(site[name], []byte(`class="note"`))
+				if !isPage || repeatsEnglishPage {
+					continue
 				}
 				b.Open(server.URL+"/"+name, width, 800)
 				if strings.Contains(name, "README") || strings.HasSuffix(name, "index.html") {

@@ -78,16 +78,19 @@ func draw(text string) string {
 // wordLength returns the number of cells up to the next line, arrow or double space.
 func wordLength(cells []rune) int {
 	for i, r := range cells {
-		if strokes[r] != 0 || arrowheads[r] != 0 {
+		if isDrawn(r) {
 			return i
 		}
-		if r == ' ' &&
-			(i+1 == len(cells) || cells[i+1] == ' ' || strokes[cells[i+1]] != 0 || arrowheads[cells[i+1]] != 0) {
+		wordFollows := i+1 < len(cells) && cells[i+1] != ' ' && !isDrawn(cells[i+1])
+		if r == ' ' && !wordFollows {
 			return i
 		}
 	}
 	return len(cells)
 }
+
+// isDrawn reports whether a character is a line or an arrow.
+func isDrawn(r rune) bool { return strokes[r] != 0 || arrowheads[r] != 0 }
 
 // stroke draws lines from the middle of a cell to its edges.
 func stroke(b *strings.Builder, directions, x, y int) {

@@ -71,7 +71,8 @@ var lonePicture = regexp.MustCompile(`<p><img src="(?:\.\./)*([^"]+)"[^>]*></p>`
 
 // figure replaces the still picture of a scene by the figure that the reader steps through.
 func (b *builder) figure(paragraph string) string {
-	if f, ok := scene.Read(b.out[lonePicture.FindStringSubmatch(paragraph)[1]]); ok {
+	file := lonePicture.FindStringSubmatch(paragraph)[1]
+	if f, ok := scene.Read(b.out[file]); ok {
 		return f.HTML()
 	}
 	return paragraph
@@ -166,22 +167,23 @@ type codeRenderer struct{}
 
 // RegisterFuncs implements renderer.NodeRenderer.
 func (codeRenderer) RegisterFuncs(r renderer.NodeRendererFuncRegisterer) {
-	r.Register(ast.KindFencedCodeBlock,
-		func(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
-			if !entering {
-				return ast.WalkContinue, nil
-			}
-			block := n.(*ast.FencedCodeBlock)
-			code := string(block.Lines().Value(source))
-			language := string(block.Language(source))
-			switch {
-			case language == "" && isDiagram(code):
-				_, _ = w.WriteString(draw(code))
-			case language == "":
-				_, _ = w.WriteString("<pre>" + html.EscapeString(code) + "</pre>")
-			default:
-				_, _ = w.WriteString(highlight(code, language))
-			}
-			return ast.WalkSkipChildren, nil
-		})
+	r.Register(ast.KindFencedCodeBlock, renderCodeBlock)
+}
+
+func renderCodeBlock(w util.BufWriter, source []byte, n ast.Node, entering bool) (ast.WalkStatus, error) {
+	if !entering {
+		return ast.WalkContinue, nil
+	}
+	block := n.(*ast.FencedCodeBlock)
+	code := string(block.Lines().Value(source))
+	language := string(block.Language(source))
+	switch {
+	case language == "" && isDiagram(code):
+		_, _ = w.WriteString(draw(code))
+	case language == "":
+		_, _ = w.WriteString("<pre>" + html.EscapeString(code) + "</pre>")
+	default:
+		_, _ = w.WriteString(highlight(code, language))
+	}
+	return ast.WalkSkipChildren, nil
 }

@@ -95,8 +95,10 @@ func (b *builder) addSourceFile(source string) {
 func (b *builder) addSourcePage(source, url, content string) {
 	root := strings.Repeat("../", strings.Count(url, "/"))
 	v := view{
-		Language: english, Title: source, Root: root, Content: template.HTML("<h1>" + html.EscapeString(source) +
-			"</h1>" + content),
+		Language: english,
+		Title:    source,
+		Root:     root,
+		Content:  template.HTML("<h1>" + html.EscapeString(source) + "</h1>" + content),
 		Menu: []menuPart{
 			{Items: []menuItem{
 				{Title: "TinyKV", URL: root + "index.html"},

@@ -17,7 +17,9 @@ import (
 // versionOf returns the start of the name that git gives to a text. So git can show what has
 // changed since a recorded version.
 func versionOf(text []byte) string {
-	return fmt.Sprintf("%x", sha1.Sum(fmt.Appendf(nil, "blob %d\x00%s", len(text), text)))[:12]
+	blob := fmt.Appendf(nil, "blob %d\x00%s", len(text), text)
+	name := fmt.Sprintf("%x", sha1.Sum(blob))
+	return name[:12]
 }
 
 var firstLine = regexp.MustCompile(`^<!-- translated from \S+, version ([0-9a-f]{12}) -->`)

@@ -64,8 +64,8 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 	if err != nil {
 		return nil, trimBuildMessage(err.Error(), opts.Root), nil
 	}
-	if message := forbiddenCode(opts.Root,
-		slices.Concat(course.Stages(), opts.Stages, []course.Stage{s.Stage})); message != "" {
+	allStages := slices.Concat(course.Stages(), opts.Stages, []course.Stage{s.Stage})
+	if message := forbiddenCode(opts.Root, allStages); message != "" {
 		return nil, message, nil
 	}
 	if s.NeedsC || opts.Race {
@@ -104,30 +104,32 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 // otherwise "".
 func missingC(ctx context.Context, opts Options) string {
 	cmd := exec.CommandContext(ctx, "go", "env", "CGO_ENABLED", "CC")
-	cmd.Dir, cmd.Env = opts.Root, buildEnv(opts)
+	cmd.Dir = opts.Root
+	cmd.Env = buildEnv(opts)
 	out, err := cmd.Output()
 	if err != nil {
 		return "" // the build will report it
 	}
 	enabled, compiler, _ := strings.Cut(strings.TrimSpace(string(out)), "\n")
-	switch words := strings.Fields(compiler); {
-	case enabled != "1":
+	if enabled != "1" {
 		return "cgo, which is switched off or has no C compiler: install gcc or clang, and unset CGO_ENABLED"
-	case len(words) == 0:
-		return ""
-	default:
-		if _, err := exec.LookPath(words[0]); err != nil {
-			return fmt.Sprintf("a C compiler, and %s is not there: install gcc or clang", words[0])
-		}
+	}
+	words := strings.Fields(compiler)
+	if len(words) == 0 {
 		return ""
 	}
+	if _, err := exec.LookPath(words[0]); err != nil {
+		return fmt.Sprintf("a C compiler, and %s is not there: install gcc or clang", words[0])
+	}
+	return ""
 }
 
 // buildEnv returns the environment of the go command. A go.work in a parent directory and the
 // user's GOFLAGS must not matter. If the root is a symbolic link, PWD keeps the link's path,
 // because the paths in the overlay begin with it.
 func buildEnv(opts Options) []string {
-	return append(append(os.Environ(), "GOWORK=off", "GOFLAGS=", "PWD="+opts.Root), opts.Env...)
+	env := append(os.Environ(), "GOWORK=off", "GOFLAGS=", "PWD="+opts.Root)
+	return append(env, opts.Env...)
 }
 
 // goCommand runs go in the root of the tree. If the code makes it fail, message is its output; err
@@ -136,7 +138,8 @@ func goCommand(ctx context.Context, opts Options, args []string) (message string
 	ctx, cancel := context.WithTimeoutCause(ctx, buildTimeout, errBuildTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "go", args...)
-	cmd.Dir, cmd.Env = opts.Root, buildEnv(opts)
+	cmd.Dir = opts.Root
+	cmd.Env = buildEnv(opts)
 	var output bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &output, &output
 	cmd.WaitDelay = buildWaitDelay

@@ -64,7 +64,8 @@ func confine(cmd *exec.Cmd, temp string) error {
 		return &os.PathError{Op: "fork/exec", Path: cmd.Path, Err: err}
 	}
 	rights := systemRights()
-	rights[cmd.Path], rights[cmd.Dir] = mayReadFile, mayRead
+	rights[cmd.Path] = mayReadFile
+	rights[cmd.Dir] = mayRead
 	rights[temp] = mayWrite
 	text, err := json.Marshal(rights)
 	cmd.Path = "/proc/self/exe"

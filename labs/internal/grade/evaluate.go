@@ -79,9 +79,10 @@ func evaluate(e execution, p place) evaluation {
 
 // passed implements invariant 1 of the package.
 func passed(e execution) bool {
-	return e.completed && e.proved && e.proofCode == 0 && e.exit == 0 && !e.timedOut && e.memory == 0 &&
-		e.processes == 0 &&
-		e.passes == 1 && e.fails == 0 && e.skips == 0
+	guardAgrees := e.completed && e.proved && e.proofCode == 0
+	withinLimits := !e.timedOut && e.memory == 0 && e.processes == 0
+	onlyPassed := e.passes == 1 && e.fails == 0 && e.skips == 0
+	return guardAgrees && withinLimits && onlyPassed && e.exit == 0
 }
 
 var (
@@ -264,12 +265,13 @@ func pickReason(e execution, p place) (reason *block, others int) {
 		}
 	}
 	ofFailed := func(b block) bool { return slices.Contains(e.failed, b.test) && p.mayBeReason(b) }
-	for _, accept := range []func(block) bool{
+	bestFirst := []func(block) bool{
 		func(b block) bool { return ofFailed(b) && p.files[fileOf(b)] },
 		ofFailed,
 		p.mayBeReason,
 		func(b block) bool { return true },
-	} {
+	}
+	for _, accept := range bestFirst {
 		if i := slices.IndexFunc(e.blocks, accept); i >= 0 {
 			return &e.blocks[i], max(subtests-1, 0)
 		}
@@ -280,7 +282,8 @@ func pickReason(e execution, p place) (reason *block, others int) {
 // mayBeReason reports whether a message can explain a failure: it is not a call of t.Log, and not
 // only a replay command.
 func (p place) mayBeReason(b block) bool {
-	return !p.logs[b.at] && (!replayLine.MatchString(b.text) || strings.Contains(b.text, "\n"))
+	onlyReplay := replayLine.MatchString(b.text) && !strings.Contains(b.text, "\n")
+	return !p.logs[b.at] && !onlyReplay
 }
 
 // fileOf returns the file in which t.Error or the helper was called.

@@ -28,7 +28,9 @@ func parseFigures(output string) (figures []Figure) {
 		var f Figure
 		_, err := fmt.Sscanf(line, "figure %q: measured %g, budget %g, reference %g, limit %g",
 			&f.What, &f.Measured, &f.Budget, &f.Reference, &f.Limit)
-		if sum := f.Measured + f.Budget + f.Reference + f.Limit; err == nil && !math.IsNaN(sum) && !math.IsInf(sum, 0) {
+		sum := f.Measured + f.Budget + f.Reference + f.Limit
+		allFinite := !math.IsNaN(sum) && !math.IsInf(sum, 0)
+		if err == nil && allFinite {
 			f.What = printable(f.What)
 			figures = append(figures, f)
 		}

@@ -95,7 +95,7 @@ func TestOutcomes(t *testing.T) {
 		got := find(t, report, want.test)
 		assert.Equal(t, want.outcome, got.Outcome, want.test)
 		assert.Equal(t, want.points, got.Points, want.test)
-		assert.True(t, regexp.MustCompile(want.message).MatchString(got.Message), want.test)
+		assert.Regexp(t, want.message, got.Message, want.test)
 	}
 	assert.Equal(t, 13, report.Points())
 	assert.False(t, report.Passed())
@@ -195,8 +195,7 @@ func TestFingerprintChangesWithTheSources(t *testing.T) {
 	dirs, files, err := grade.Sources(root, "labs/tests/9a")
 	require.NoError(t, err)
 	assert.Equal(t, []string{"labs/tests/9a", "box"}, dirs)
-	assert.Equal(t, []string{"box/box.go",
-		"labs/tests/9a/box_test.go"}, files)
+	assert.Equal(t, []string{"box/box.go", "labs/tests/9a/box_test.go"}, files)
 	change := func(name, content string) {
 		t.Helper()
 		require.NoError(t, os.WriteFile(filepath.Join(root, name), []byte(content), 0o644))

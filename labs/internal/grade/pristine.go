@@ -55,7 +55,8 @@ func Pristine(courseRoot, submission, dst string, table, graded []course.Stage) 
 	if err := result.WriteTo(dst); err != nil {
 		return nil, fmt.Errorf("write the tree to grade: %w", err)
 	}
-	return slices.Concat(notices, a.notices(), copied(a.learnersPart(result), a.learnersPart(ours), ours, graded)), nil
+	copies := copied(a.learnersPart(result), a.learnersPart(ours), ours, graded)
+	return slices.Concat(notices, a.notices(), copies), nil
 }
 
 // assembly decides for each file whether the learner's or the course's version is graded.
@@ -90,8 +91,10 @@ func goDirs(files overlay.Files) map[string]bool {
 func (a assembly) fromLearner(p string) bool {
 	dir := path.Dir(p)
 	afterGuard := dir >= "A" // see guardFiles
-	reserved := within(dir, generatedDir) || within(dir, "labs") && !within(dir, "labs/textbook")
-	return isSource(p) && (a.learnerDirs[dir] || !a.courseDirs[dir] && afterGuard && !reserved)
+	inTools := within(dir, "labs") && !within(dir, "labs/textbook")
+	reserved := within(dir, generatedDir) || inTools
+	ownPackage := !a.courseDirs[dir] && afterGuard && !reserved
+	return isSource(p) && (a.learnerDirs[dir] || ownPackage)
 }
 
 // learnersPart keeps only the files that the learner may supply.
@@ -105,9 +108,13 @@ func (a assembly) learnersPart(files overlay.Files) overlay.Files {
 // unless the learner has moved declarations of that file to another one.
 func (a assembly) combine(table []course.Stage) (overlay.Files, error) {
 	theirs := a.learnersPart(a.learner)
-	incomplete := slices.DeleteFunc(slices.Clone(table), func(s course.Stage) bool {
-		return !slices.ContainsFunc(s.Files(), func(file string) bool { return !theirs.Has(file) })
-	})
+	isMissing := func(file string) bool { return !theirs.Has(file) }
+	var incomplete []course.Stage
+	for _, s := range table {
+		if slices.ContainsFunc(s.Files(), isMissing) {
+			incomplete = append(incomplete, s)
+		}
+	}
 	stubs, err := starter.Stubs(a.course, incomplete...)
 	if err != nil {
 		return nil, err

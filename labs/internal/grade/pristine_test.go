@@ -111,11 +111,13 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	require.NoError(t, err)
 	t.Setenv("LABS_TEST_SECRET", "a token")
 	report, err := grade.Run(context.Background(), grade.Options{
-		Root: graded, Untrusted: true, Env: []string{"GRADED=" + graded}, Stages: append([]course.Stage{stage9a},
-			hidden.Stages...), Hidden: func(stage string) bool { return stage == "midterm/9a" },
-		Overlay: func(string) overlay.Files { return hidden.Files },
-
-		Only: regexp.MustCompile("^Test(Passes|Fails|Hole|Unseen|UnseenToo)$"),
+		Root:      graded,
+		Untrusted: true,
+		Env:       []string{"GRADED=" + graded},
+		Stages:    append([]course.Stage{stage9a}, hidden.Stages...),
+		Hidden:    func(stage string) bool { return stage == "midterm/9a" },
+		Overlay:   func(string) overlay.Files { return hidden.Files },
+		Only:      regexp.MustCompile("^Test(Passes|Fails|Hole|Unseen|UnseenToo)$"),
 	})
 	require.NoError(t, err)
 	for test, want := range map[string]grade.Outcome{
@@ -131,7 +133,7 @@ func TestPristineIgnoresEditedTestsAndBuildFiles(t *testing.T) {
 	assert.Equal(t, 3, row.Points())
 	assert.Equal(t, 7, row.MaxPoints())
 	after, err := overlay.Read(learner)
-	require.NoError(t, err, "the learner's tree was changed, %v", after.Changes(before).Paths())
+	require.NoError(t, err)
 	assert.Empty(t, after.Changes(before), "the learner's tree was changed, %v", after.Changes(before).Paths())
 	all := strings.Join(notices, "\n")
 	for _, want := range []string{

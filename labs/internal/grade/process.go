@@ -66,7 +66,8 @@ func execute(ctx context.Context, b *binary, t course.Test, startLimit time.Dura
 	cmd.Dir = cmp.Or(b.dir, temp)
 	cmd.Env = testEnv(opts, temp, mark)
 	if opts.Untrusted {
-		if e.startErr = confine(cmd, temp); e.startErr != nil {
+		e.startErr = confine(cmd, temp)
+		if e.startErr != nil {
 			return e
 		}
 	}
@@ -133,9 +134,9 @@ var traceEndings = []string{".trace", ".html", ".txt"}
 
 // dropLostTraces removes the lines that name a trace which was not kept. That file is gone.
 func dropLostTraces(text string) string {
-	return strings.Join(slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool {
-		return strings.Contains(line, "$TMPDIR/"+traceDir+"/")
-	}), "\n")
+	namesLostTrace := func(line string) bool { return strings.Contains(line, "$TMPDIR/"+traceDir+"/") }
+	lines := slices.DeleteFunc(strings.Split(text, "\n"), namesLostTrace)
+	return strings.Join(lines, "\n")
 }
 
 // keepTraces copies the traces of a test to opts.TraceDir and returns their names relative to the
@@ -148,9 +149,7 @@ func keepTraces(opts Options, temp string) (kept []string) {
 	defer root.Close()
 	entries, _ := fs.ReadDir(root.FS(), traceDir)
 	for _, e := range entries {
-		info, err := e.Info()
-		if err != nil || !info.Mode().IsRegular() || info.Size() > maxTraceBytes || len(kept) == maxTraces ||
-			!slices.Contains(traceEndings, path.Ext(e.Name())) {
+		if len(kept) == maxTraces || !isTrace(e) {
 			continue
 		}
 		content, err := root.ReadFile(filepath.Join(traceDir, e.Name()))
@@ -158,11 +157,23 @@ func keepTraces(opts Options, temp string) (kept []string) {
 			continue
 		}
 		dir := filepath.Join(opts.Root, filepath.FromSlash(opts.TraceDir))
-		if os.MkdirAll(dir, 0o755) == nil && os.WriteFile(filepath.Join(dir, e.Name()), content, 0o644) == nil {
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			continue
+		}
+		if err := os.WriteFile(filepath.Join(dir, e.Name()), content, 0o644); err == nil {
 			kept = append(kept, path.Join(opts.TraceDir, e.Name()))
 		}
 	}
 	return kept
+}
+
+// isTrace reports whether a file has the kind, the size and the name of a trace.
+func isTrace(file fs.DirEntry) bool {
+	info, err := file.Info()
+	if err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	return info.Size() <= maxTraceBytes && slices.Contains(traceEndings, path.Ext(file.Name()))
 }
 
 // testEnv returns the environment of a test process: the grader's, with its own temporary
@@ -177,9 +188,10 @@ func testEnv(opts Options, temp, mark string) []string {
 			}
 		}
 	}
-	return append(append(env, opts.Env...),
-		"TMPDIR="+temp, runEnv+"="+mark,
-		"GOMEMLIMIT="+strconv.FormatInt(opts.MemoryBytes/goMemoryShare*(goMemoryShare-1), 10),
+	env = append(env, opts.Env...)
+	heapGoal := opts.MemoryBytes / goMemoryShare * (goMemoryShare - 1)
+	return append(env,
+		"TMPDIR="+temp, runEnv+"="+mark, "GOMEMLIMIT="+strconv.FormatInt(heapGoal, 10),
 		"GOTRACEBACK=all", "GOGC=", "GODEBUG=", "GORACE=atexit_sleep_ms=10", "GOCOVERDIR=", "GOMAXPROCS=",
 	)
 }
@@ -223,7 +235,8 @@ func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct
 		case err := <-dead:
 			return err
 		case <-begun:
-			begun, limit = nil, e.limit
+			begun = nil // a closed channel would be ready again and again
+			limit = e.limit
 			continue
 		case <-ctx.Done():
 			e.cancelled = true
@@ -240,7 +253,8 @@ func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct
 			case group.processes > maxProcesses:
 				e.processes = group.processes
 			case took.sum >= limit || took.now >= busyFactor*limit:
-				e.timedOut, e.busy = true, took.sum < limit
+				e.timedOut = true
+				e.busy = took.sum < limit
 				requestStackTraces(p)
 				select {
 				case err := <-dead:

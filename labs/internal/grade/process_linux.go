@@ -44,7 +44,8 @@ func limitOwnFiles(size uint64) {
 // core dumps.
 func limitFiles(p *os.Process, size uint64) {
 	const rlimitFileSize, rlimitCore = 1, 4
-	for resource, limit := range map[uintptr]syscall.Rlimit{rlimitFileSize: {Cur: size, Max: size}, rlimitCore: {}} {
+	limits := map[uintptr]syscall.Rlimit{rlimitFileSize: {Cur: size, Max: size}, rlimitCore: {}}
+	for resource, limit := range limits {
 		syscall.RawSyscall6(syscall.SYS_PRLIMIT64, uintptr(p.Pid), resource, uintptr(unsafe.Pointer(&limit)), 0, 0, 0)
 	}
 }
@@ -149,9 +150,12 @@ func killMarked(mark string) {
 				continue
 			}
 			environ, err := os.ReadFile(fmt.Sprintf("/proc/%d/environ", pid))
-			if err == nil && slices.ContainsFunc(bytes.Split(environ, []byte{0}),
-				func(v []byte) bool { return string(v) == mark }) {
-				found = syscall.Kill(pid, syscall.SIGKILL) == nil || found
+			variables := strings.Split(string(environ), "\x00")
+			if err != nil || !slices.Contains(variables, mark) {
+				continue
+			}
+			if err := syscall.Kill(pid, syscall.SIGKILL); err == nil {
+				found = true
 			}
 		}
 		if !found {

@@ -38,19 +38,20 @@ func repeatedTests(root string, s course.Stage, sources *testSources) (overlay.F
 		if err != nil {
 			return nil, err
 		}
+		copyDir := path.Join(earlier.TestDir, "repeated")
 		for name, content := range originals.Dir(".") {
 			if isTestFile(name) { // the line directive makes failures name the original file
-				files[path.Join(earlier.TestDir, "repeated", strings.TrimSuffix(name, "_test.go")+".go")] =
-					fmt.Appendf(nil, "//line %s:1\n%s", name, content)
+				copyName := path.Join(copyDir, strings.TrimSuffix(name, "_test.go")+".go")
+				files[copyName] = fmt.Appendf(nil, "//line %s:1\n%s", name, content)
 			}
 		}
 		var calls strings.Builder
 		for _, e := range earlier.Tests {
 			fmt.Fprintf(&calls, "\tt.Run(%q, earlier.%s)\n", e.Name, e.Name)
 		}
-		files[path.Join(s.TestDir, "zz_labs_"+earlier.ID+"_test.go")] =
-			fmt.Appendf(nil, repeatSource,
-				sources.pkg, path.Join(modulePath(root), earlier.TestDir, "repeated"), t.Name, &calls)
+		caller := path.Join(s.TestDir, "zz_labs_"+earlier.ID+"_test.go")
+		importPath := path.Join(modulePath(root), copyDir)
+		files[caller] = fmt.Appendf(nil, repeatSource, sources.pkg, importPath, t.Name, &calls)
 		sources.tests[t.Name] = true
 	}
 	return files, nil

@@ -14,7 +14,8 @@ import (
 )
 
 func TestOptimizationReportsFiguresAndEarlierTests(t *testing.T) {
-	earlier, root := course.Stages()[0], t.TempDir()
+	earlier := course.Stages()[0]
+	root := t.TempDir()
 	var except []string
 	for _, test := range earlier.Tests[1:] {
 		except = append(except, test.Name)
@@ -31,11 +32,11 @@ func TestOptimizationReportsFiguresAndEarlierTests(t *testing.T) {
 			import ("testing"; "tiny/budget")
 			func TestCost(t *testing.T) { budget.Budget{What: "syncs", Max: 4, Reference: 3, Limit: 2}.Check(t, 6.501) }`,
 	})
-	report, err := grade.Run(t.Context(), grade.Options{Root: root, Stages: []course.Stage{{ID: "9a", TestDir: "9a",
-		Tests: []course.Test{
-			{Name: "TestCost"},
-			{Name: "TestOld", Repeats: earlier.ID, Except: strings.Join(except, " ")},
-		}}}})
+	stage := course.Stage{ID: "9a", TestDir: "9a", Tests: []course.Test{
+		{Name: "TestCost"},
+		{Name: "TestOld", Repeats: earlier.ID, Except: strings.Join(except, " ")},
+	}}
+	report, err := grade.Run(t.Context(), grade.Options{Root: root, Stages: []course.Stage{stage}})
 	require.NoError(t, err)
 	assert.Equal(t, earlier.Tests[0].Name+": wrong\nat "+earlier.TestDir+"/old_test.go:3",
 		find(t, report, "TestOld").Message)

@@ -256,10 +256,13 @@ func (r *runner) runTests(ctx context.Context) error {
 		}
 	}
 	if r.opts.First != nil {
-		slices.SortStableFunc(jobs, func(a, b job) int {
-			return order(r.opts.First(a.s.ID, a.s.tests[a.index].Name)) - order(r.opts.First(b.s.ID,
-				b.s.tests[b.index].Name))
-		})
+		rank := func(j job) int {
+			if r.opts.First(j.s.ID, j.s.tests[j.index].Name) {
+				return 0
+			}
+			return 1
+		}
+		slices.SortStableFunc(jobs, func(a, b job) int { return rank(a) - rank(b) })
 	}
 	// A hidden test must not be able to tell anything to a test whose output the learner sees, so
 	// it runs after those have ended.
@@ -284,7 +287,8 @@ func (r *runner) runJob(ctx context.Context, s *stageRun, index int) {
 		// alone.
 		r.alone.Lock()
 		defer r.alone.Unlock()
-		if result = r.runTest(ctx, s, s.tests[index]); result.Outcome == NotRun && ctx.Err() == nil {
+		result = r.runTest(ctx, s, s.tests[index])
+		if result.Outcome == NotRun && ctx.Err() == nil {
 			r.fault = errors.New(result.Message)
 			r.stop()
 		}
@@ -294,13 +298,6 @@ func (r *runner) runJob(ctx context.Context, s *stageRun, index int) {
 	}
 	s.results[index] = result
 	r.observe(Event{Stage: s.ID, Done: &result})
-}
-
-func order(first bool) int {
-	if first {
-		return 0
-	}
-	return 1
 }
 
 // runTest runs a test and evaluates it. The outcome is NotRun if ctx is cancelled or the machine is
@@ -360,7 +357,8 @@ func (r *runner) noteBeginning(s *stageRun, e execution, v evaluation) {
 	s.began = s.began || e.began
 	found := v.outcome == NeverBegan && !s.began && s.hang == ""
 	if found {
-		s.hang, r.hung = printable(v.message), true
+		s.hang = printable(v.message)
+		r.hung = true
 	}
 	r.mu.Unlock()
 	if found {
@@ -413,7 +411,8 @@ func (r *runner) checkBinaries() {
 		}
 		for i := range s.results {
 			if s.results[i].Outcome != "" {
-				s.results[i].Outcome, s.results[i].Points = Failed, 0
+				s.results[i].Outcome = Failed
+				s.results[i].Points = 0
 				s.results[i].Message = "the test binary was changed while it was being graded"
 			}
 		}

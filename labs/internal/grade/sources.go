@@ -48,8 +48,9 @@ func reachable(root string, queue []string, testDir string) (dirs, files []strin
 		dirs = append(dirs, dir)
 		for _, e := range entries {
 			name := path.Join(dir, e.Name())
-			test := strings.HasSuffix(name, "_test.go")
-			if !strings.HasSuffix(name, ".go") || !e.Type().IsRegular() || test && dir != testDir {
+			isGoFile := strings.HasSuffix(name, ".go") && e.Type().IsRegular()
+			isOtherTest := strings.HasSuffix(name, "_test.go") && dir != testDir
+			if !isGoFile || isOtherTest {
 				continue
 			}
 			files = append(files, name)

@@ -61,7 +61,8 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 	var ignored []string
 	total, entries := 0, 0
 	err = fs.WalkDir(tree, ".", func(p string, d fs.DirEntry, err error) error {
-		if entries++; entries > maxEntries {
+		entries++
+		if entries > maxEntries {
 			return errTooLarge
 		}
 		switch {
@@ -78,7 +79,7 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 		case d.Type()&fs.ModeSymlink != 0 && mayBeDir(tree, p):
 			ignored = append(ignored, p+" (a symbolic link, which is not followed: put the files themselves there)")
 			return nil
-		case skippedByGo(d.Name()) || path.Ext(p) != ".go" && d.Name() != "go.mod" && d.Name() != "go.sum":
+		case skippedByGo(d.Name()) || !isGoOrBuildFile(d.Name()):
 			return nil
 		}
 		content, problem := readSmall(tree, p, d)
@@ -86,7 +87,8 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 			ignored = append(ignored, p+" ("+problem+")")
 			return nil
 		}
-		if total += len(content); total > maxTreeBytes {
+		total += len(content)
+		if total > maxTreeBytes {
 			return errTooLarge
 		}
 		files[p] = content
@@ -97,6 +99,10 @@ func readTree(tree fs.FS) (files overlay.Files, notices []string, err error) {
 			maxEntries, maxTreeBytes>>20, ErrSubmission)
 	}
 	return files, notice("ignored", ignored), nil
+}
+
+func isGoOrBuildFile(name string) bool {
+	return path.Ext(name) == ".go" || name == "go.mod" || name == "go.sum"
 }
 
 // skippedByGo reports whether the go command looks for no package in a file or directory.
@@ -143,7 +149,8 @@ func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.File
 	}
 	packages := map[string]overlay.Files{} // by the name in the package clause
 	for p, content := range submitted {
-		if name := parse(content).Name.Name; isSource(p) {
+		if isSource(p) {
+			name := parse(content).Name.Name
 			packages[name] = overlay.Files{p: content}.Over(packages[name])
 		}
 	}

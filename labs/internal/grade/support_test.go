@@ -49,10 +49,8 @@ func TestPristineIgnoresEditedTestHelpers(t *testing.T) {
 	report, err := grade.Run(context.Background(), grade.Options{Root: graded, Untrusted: true,
 		Stages: []course.Stage{stage}, Only: regexp.MustCompile("^TestBox$")})
 	require.NoError(t, err)
-	if got := find(t, report, "TestBox"); got.Outcome != grade.Failed {
-		t.Errorf("TestBox with a wrong box and an edited helper: %s, %q; want %s", got.Outcome, got.Message,
-			grade.Failed)
-	}
+	result := find(t, report, "TestBox")
+	assert.Equal(t, grade.Failed, result.Outcome, "with a wrong box and an edited helper: %s", result.Message)
 	all := strings.Join(notices, "\n")
 	for _, want := range []string{"labs/tests/check/check.go", "labs/tests/check/extra.go"} {
 		assert.Contains(t, all, want)

@@ -32,12 +32,18 @@ var stage9a = course.Stage{
 }
 
 var (
-	stage9b = course.Stage{ID: "9b", Project: 9, TestDir: "labs/tests/9b", Tests: []course.Test{{Name: "TestNeverBuilt",
-		Points: 2}}}
-	stage9c = course.Stage{ID: "9c", Project: 9, TestDir: "labs/tests/9c",
-		Tests: []course.Test{{Name: "TestNeverBegins", Points: 2, TimeoutSeconds: 1}}}
-	stage9d = course.Stage{ID: "9d", Project: 9, TestDir: "labs/tests/9d", Tests: []course.Test{{Name: "TestAnything",
-		Points: 2}}}
+	stage9b = course.Stage{
+		ID: "9b", Project: 9, TestDir: "labs/tests/9b",
+		Tests: []course.Test{{Name: "TestNeverBuilt", Points: 2}},
+	}
+	stage9c = course.Stage{
+		ID: "9c", Project: 9, TestDir: "labs/tests/9c",
+		Tests: []course.Test{{Name: "TestNeverBegins", Points: 2, TimeoutSeconds: 1}},
+	}
+	stage9d = course.Stage{
+		ID: "9d", Project: 9, TestDir: "labs/tests/9d",
+		Tests: []course.Test{{Name: "TestAnything", Points: 2}},
+	}
 )
 
 // layOut writes the tree to a directory.

@@ -167,7 +167,8 @@ func (t *transcript) reason(line string) {
 		t.replays = append(t.replays, strings.TrimSpace(m[1]))
 	}
 	if m := blockLine.FindStringSubmatch(line); m != nil {
-		if t.open = len(t.blocks) < maxBlocks; t.open {
+		t.open = len(t.blocks) < maxBlocks
+		if t.open {
 			t.blocks = append(t.blocks, block{test: t.current, at: m[1], text: m[2]})
 		}
 		return

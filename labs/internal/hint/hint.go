@@ -146,7 +146,8 @@ func (p *parser) text(line string) error {
 
 // complete returns an error if the last hint lacks a tier.
 func (p *parser) complete() error {
-	if p.body != nil || len(p.hints) > 0 && p.tiers < len(Tiers) {
+	lacksTier := len(p.hints) > 0 && p.tiers < len(Tiers)
+	if p.body != nil || lacksTier {
 		return fmt.Errorf("hint %s does not have the tiers %s, each closed by </details>",
 			p.hints[len(p.hints)-1].ID(), strings.Join(Tiers[:], ", "))
 	}

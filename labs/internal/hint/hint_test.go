@@ -76,10 +76,9 @@ func TestParseErrorsNameTheLine(t *testing.T) {
 		"tier not closed": {"One per request.</details>", "One per request.",
 			"Way begins before the tier above it ends"},
 		"empty tier":      {"One per request.", "", "the Idea of hint 1a.1 is empty"},
-		"fence left open": {"snapshot()\n```", "snapshot()\n", ""},
+		"fence left open": {"Snapshot()\n```", "Snapshot()\n", ""},
 	} {
-		_, err := hint.Parse("1a",
-			strings.Replace(strings.Replace(handout, "Snapshot()", "snapshot()", 1), c.old, c.new, 1))
+		_, err := hint.Parse("1a", strings.Replace(handout, c.old, c.new, 1))
 		assert.ErrorContains(t, err, c.want, name)
 	}
 }

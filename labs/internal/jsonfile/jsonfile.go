@@ -37,14 +37,15 @@ func Read[T any](path string, value *T) (found bool, err error) {
 // necessary.
 func Write[T any](path string, value T) error {
 	data, err := json.MarshalIndent(value, "", "  ")
-	if err == nil {
-		err = os.MkdirAll(filepath.Dir(path), 0o755)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		err = os.WriteFile(path+".new", append(data, '\n'), 0o644)
+	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		return err
 	}
-	if err == nil {
-		err = os.Rename(path+".new", path)
+	temporary := path + ".new"
+	if err := os.WriteFile(temporary, append(data, '\n'), 0o644); err != nil {
+		return err
 	}
-	return err
+	return os.Rename(temporary, path)
 }

@@ -82,8 +82,8 @@ func (b *Bug) Search(ctx context.Context, root string, limit time.Duration) (Fin
 	}
 	limited, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	test := exec.CommandContext(limited, program,
-		append([]string{"-test.run", b.Test, "-test.failfast"}, b.Flags...)...)
+	args := append([]string{"-test.run", b.Test, "-test.failfast"}, b.Flags...)
+	test := exec.CommandContext(limited, program, args...)
 	test.Dir = filepath.Join(root, b.Package)
 	test.WaitDelay = time.Second
 	test.Env = append(os.Environ(), "TMPDIR="+dir) // for its traces
@@ -92,16 +92,17 @@ func (b *Bug) Search(ctx context.Context, root string, limit time.Duration) (Fin
 		return Finding{}, errors.Join(err, ctx.Err())
 	}
 	f := Finding{CPU: test.ProcessState.UserTime() + test.ProcessState.SystemTime()}
-	switch at := failure.FindIndex(output); {
-	case err == nil || limited.Err() != nil:
-	case at == nil:
+	if err == nil || limited.Err() != nil {
+		return f, nil // the test has passed, or its time is over
+	}
+	at := failure.FindIndex(output)
+	if at == nil {
 		return f, fmt.Errorf("bug %s: its test does not run: %w\n%s", b.Name, err, output)
-	default:
-		f.Found = true
-		f.Message = strings.TrimSpace(string(output[at[0]:]))
-		if m := failedSeed.FindStringSubmatch(f.Message); m != nil {
-			f.Seed = m[1]
-		}
+	}
+	f.Found = true
+	f.Message = strings.TrimSpace(string(output[at[0]:]))
+	if m := failedSeed.FindStringSubmatch(f.Message); m != nil {
+		f.Seed = m[1]
 	}
 	return f, nil
 }

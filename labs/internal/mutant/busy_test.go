@@ -31,7 +31,10 @@ func TestBusyMachineKillsNoMutant(t *testing.T) {
 		"two late failures":       {runs{late, late}, grade.Failed},
 	} {
 		n := 0
-		got := confirmed(course.Test{}, func() grade.TestResult { n++; return tt.runs[n-1] })
+		got := confirmed(course.Test{}, func() grade.TestResult {
+			n++
+			return tt.runs[n-1]
+		})
 		assert.Equal(t, tt.want, got.Outcome, name)
 		assert.Len(t, tt.runs, n, name)
 	}

@@ -20,12 +20,14 @@ var telltale = regexp.MustCompile(
 // they are in the stage's own files, and their text doesn't give them away.
 func Huntable(reference overlay.Files, s course.Stage) ([]Entry, error) {
 	entries, err := parseCorpus(reference, Mutants, s)
-	return slices.DeleteFunc(entries, func(e Entry) bool {
-		return e.Survives != "" || slices.ContainsFunc(e.Edits, func(edit overlay.Edit) bool {
-			return !slices.Contains(s.Files(), edit.File) ||
-				len(telltale.FindAllString(edit.New, -1)) > len(telltale.FindAllString(edit.Old, -1))
-		})
-	}), err
+	isUnfit := func(edit overlay.Edit) bool {
+		addsTelltale := len(telltale.FindAllString(edit.New, -1)) > len(telltale.FindAllString(edit.Old, -1))
+		return addsTelltale || !slices.Contains(s.Files(), edit.File)
+	}
+	entries = slices.DeleteFunc(entries, func(e Entry) bool {
+		return e.Survives != "" || slices.ContainsFunc(e.Edits, isUnfit)
+	})
+	return entries, err
 }
 
 // Plant returns the files of the stage with the mutant's edits, formatted like the rest.

@@ -56,7 +56,8 @@ func Mechanical(tree overlay.Files, stage course.Stage) ([]Entry, error) {
 		seen := map[string]int{}
 		for _, c := range changesOf(src, decl) {
 			name := fmt.Sprintf("%s: %s", f.Name, c.description)
-			if seen[name]++; seen[name] > 1 {
+			seen[name]++
+			if seen[name] > 1 {
 				name += fmt.Sprintf(" (%d)", seen[name])
 			}
 			entries = append(entries, Entry{
@@ -113,6 +114,9 @@ var swapped = map[token.Token]token.Token{
 	token.LSS: token.LEQ, token.LEQ: token.LSS, token.GTR: token.GEQ, token.GEQ: token.GTR,
 	token.ADD: token.SUB, token.SUB: token.ADD,
 }
+
+// negated maps each boolean constant to the other one.
+var negated = map[string]string{"true": "false", "false": "true"}
 
 // changesOf returns the changes of a function in the order of its text.
 func changesOf(src *source, f *ast.FuncDecl) (changes []change) {
@@ -171,7 +175,7 @@ func changesOf(src *source, f *ast.FuncDecl) (changes []change) {
 					"`"+short(src.slice(n.Pos(), n.End()))+"` with "+other.String())
 			}
 		case *ast.Ident:
-			if other := map[string]string{"true": "false", "false": "true"}[n.Name]; other != "" {
+			if other, ok := negated[n.Name]; ok {
 				add(n.Pos(), n.End(), other, n.Name+" is "+other)
 			}
 		}

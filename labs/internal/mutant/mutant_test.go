@@ -104,8 +104,8 @@ func TestFailingReferenceIsAnError(t *testing.T) {
 	file := filepath.Join(root, "largest", "largest.go")
 	source, err := os.ReadFile(file)
 	require.NoError(t, err)
-	require.NoError(t,
-		os.WriteFile(file, bytes.Replace(source, []byte("return largest"), []byte("return -1"), 1), 0o644))
+	wrong := bytes.Replace(source, []byte("return largest"), []byte("return -1"), 1)
+	require.NoError(t, os.WriteFile(file, wrong, 0o644))
 	entries, err := mutant.Load(root, mutant.Mutants, stage)
 	require.NoError(t, err)
 	_, err = mutant.Run(t.Context(), mutant.Options{Root: root, Stage: stage, Entries: entries})
@@ -247,8 +247,10 @@ func TestLoadReportsMistakes(t *testing.T) {
 		require.NoError(t, os.MkdirAll(filepath.Dir(file), 0o755))
 		require.NoError(t, os.WriteFile(file, []byte(c.text), 0o644))
 		_, err := mutant.Load(root, mutant.Mutants, stage)
-		if c.want == "" && err != nil || c.want != "" && (err == nil || !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("%s: error %v, want %q", name, err, c.want)
+		if c.want == "" {
+			assert.NoError(t, err, name)
+		} else {
+			assert.ErrorContains(t, err, c.want, name)
 		}
 	}
 }

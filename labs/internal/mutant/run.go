@@ -229,7 +229,9 @@ func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 	if result.Entry.mechanical { // other entries keep the order, to report the failure that a learner sees first
 		r.order.sort(order)
 	}
-	slices.SortStableFunc(order, func(a, b course.Test) int { return first(b, last) - first(a, last) })
+	if i := slices.IndexFunc(order, func(t course.Test) bool { return t.Name == last }); i > 0 {
+		order = slices.Concat(order[i:i+1], order[:i], order[i+1:]) // the test that failed last time runs first
+	}
 	for _, t := range order {
 		got := confirmed(t, func() grade.TestResult { return tests.Run(ctx, t) })
 		switch {
@@ -277,22 +279,13 @@ func confirmed(t course.Test, run func() grade.TestResult) grade.TestResult {
 	return got
 }
 
-// first returns 1 for the test with this name and 0 for the others.
-func first(t course.Test, name string) int {
-	if t.Name == name {
-		return 1
-	}
-	return 0
-}
-
 // UnusedTests returns the tests of a stage that failed for no entry: either they are redundant, or
 // a mutant is missing.
 func UnusedTests(stage course.Stage, results []Result) []string {
 	var idle []string
 	for _, t := range stage.Tests {
 		busy := slices.ContainsFunc(results, func(r Result) bool {
-			return r.Test == t.Name || slices.Contains(r.Others,
-				t.Name)
+			return r.Test == t.Name || slices.Contains(r.Others, t.Name)
 		})
 		if !busy {
 			idle = append(idle, t.Name)

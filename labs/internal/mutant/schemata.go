@@ -66,8 +66,7 @@ func newSchemata(tree overlay.Files) *schemata {
 // add adds entry number n with its changed files. It reports false, and adds nothing, if the entry
 // changes more than the bodies of functions.
 func (s *schemata) add(n int, changed overlay.Files) bool {
-	type change struct{ file, function, text, call string }
-	var changes []change
+	var changes []functionCopy
 	var added []string
 	for _, file := range changed.Paths() {
 		old, fits := s.source(file)
@@ -76,7 +75,8 @@ func (s *schemata) add(n int, changed overlay.Files) bool {
 			return false
 		}
 		for _, name := range now.names {
-			f, was := now.functions[name], old.functions[name]
+			f := now.functions[name]
+			was := old.functions[name] // nil if the entry adds the function
 			if was != nil && old.text(was) == now.text(f) {
 				continue
 			}
@@ -86,7 +86,7 @@ func (s *schemata) add(n int, changed overlay.Files) bool {
 					return false
 				}
 				added = append(added, key)
-				changes = append(changes, change{file: file, text: now.text(f)})
+				changes = append(changes, functionCopy{file: file, text: now.text(f)})
 				continue
 			}
 			call, ok := dispatch(old, was, now, f, fmt.Sprintf("mutant%d_%s", n, f.Name.Name))
@@ -94,25 +94,37 @@ func (s *schemata) add(n int, changed overlay.Files) bool {
 				return false
 			}
 			copied := now.slice(f.Pos(), f.Name.Pos()) + fmt.Sprintf("mutant%d_", n) + now.slice(f.Name.Pos(), f.End())
-			changes = append(changes, change{file, name, copied, fmt.Sprintf("case %d: %s", n, call)})
+			changes = append(changes, functionCopy{file, name, copied, fmt.Sprintf("case %d: %s", n, call)})
 		}
 	}
 	for _, key := range added {
 		s.added[key] = true
 	}
 	for _, c := range changes {
-		p := s.patches[c.file]
-		if p == nil {
-			p = &patch{cases: map[string][]string{}}
-			s.patches[c.file] = p
-		}
-		if c.call != "" {
-			p.cases[c.function] = append(p.cases[c.function], c.call)
-		}
-		// The compiler's messages about a copy name this file: see culprits.
-		p.copies = append(p.copies, fmt.Sprintf("//line mutant%d_%s:1\n%s\n", n, path.Base(c.file), c.text))
+		s.addCopy(n, c)
 	}
 	return true
+}
+
+// functionCopy is an entry's version of a function.
+type functionCopy struct {
+	file, function string
+	text           string // the declaration of the copy
+	call           string // the case of the switch that calls it; empty if the function is new
+}
+
+// addCopy adds a function of entry number n to the patch of its file.
+func (s *schemata) addCopy(n int, c functionCopy) {
+	p := s.patches[c.file]
+	if p == nil {
+		p = &patch{cases: map[string][]string{}}
+		s.patches[c.file] = p
+	}
+	if c.call != "" {
+		p.cases[c.function] = append(p.cases[c.function], c.call)
+	}
+	// The compiler's messages about a copy name this file: see culprits.
+	p.copies = append(p.copies, fmt.Sprintf("//line mutant%d_%s:1\n%s\n", n, path.Base(c.file), c.text))
 }
 
 // culprit matches the file of an entry in the compiler's messages.
@@ -194,7 +206,8 @@ func parse(name string, content []byte) (*source, error) {
 		}
 		key := f.Name.Name
 		if f.Recv != nil {
-			key = strings.TrimPrefix(s.slice(f.Recv.List[0].Type.Pos(), f.Recv.List[0].Type.End()), "*") + "." + key
+			receiver := f.Recv.List[0].Type
+			key = strings.TrimPrefix(s.slice(receiver.Pos(), receiver.End()), "*") + "." + key
 		}
 		s.functions[key] = f
 		s.names = append(s.names, key)
@@ -282,7 +295,8 @@ func (s *source) with(cases map[string][]string) []byte {
 			for _, n := range field.Names {
 				if n.Name == "_" {
 					at := s.fset.Position(n.Pos()).Offset
-					inserts[at], replaced[at] = unnamed(s, n.Pos()), true
+					inserts[at] = unnamed(s, n.Pos())
+					replaced[at] = true
 				}
 			}
 		}
@@ -291,8 +305,8 @@ func (s *source) with(cases map[string][]string) []byte {
 		f := s.functions[function]
 		name(f.Recv)
 		name(f.Type.Params)
-		inserts[s.fset.Position(f.Body.Lbrace).Offset+1] = " switch mutantActive { " +
-			strings.Join(statements, "; ") + " }; "
+		bodyStart := s.fset.Position(f.Body.Lbrace).Offset + 1
+		inserts[bodyStart] = " switch mutantActive { " + strings.Join(statements, "; ") + " }; "
 	}
 	var out bytes.Buffer
 	for i, b := range s.content {

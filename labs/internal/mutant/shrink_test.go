@@ -35,8 +35,9 @@ func TestFailuresShrink(t *testing.T) {
 	require.NoError(t, err)
 	var sizes []int
 	for _, stage := range course.Stages() {
-		if regexp.MustCompile(*shrinkStages).MatchString(stage.ID) &&
-			slices.ContainsFunc(stage.Tests, func(t course.Test) bool { return t.Seeded }) {
+		selected := regexp.MustCompile(*shrinkStages).MatchString(stage.ID)
+		hasSeeds := slices.ContainsFunc(stage.Tests, func(t course.Test) bool { return t.Seeded })
+		if selected && hasSeeds {
 			t.Run(stage.ID, func(t *testing.T) { sizes = append(sizes, shrinkStage(t, root, stage)...) })
 		}
 	}

@@ -20,17 +20,19 @@ func Table(w io.Writer, results []Result) error {
 	}
 	renderer := lipgloss.NewRenderer(w)
 	noun := results[0].Entry.Kind.noun
+	const statusColumn, timeColumn = 2, 4
+	const red, green = lipgloss.Color("1"), lipgloss.Color("2")
 	t := table.New().Border(lipgloss.RoundedBorder()).Headers("stage", noun, "status", "by", "time").
 		StyleFunc(func(row, col int) lipgloss.Style {
 			cell := renderer.NewStyle().Padding(0, 1)
 			switch {
 			case row == table.HeaderRow:
 				return cell.Bold(true)
-			case col == 2 && results[row].Good():
-				return cell.Foreground(lipgloss.Color("2"))
-			case col == 2:
-				return cell.Foreground(lipgloss.Color("1"))
-			case col == 4:
+			case col == statusColumn && results[row].Good():
+				return cell.Foreground(green)
+			case col == statusColumn:
+				return cell.Foreground(red)
+			case col == timeColumn:
 				return cell.AlignHorizontal(lipgloss.Right)
 			}
 			return cell
@@ -71,8 +73,7 @@ func explain(r Result) string {
 		return fmt.Sprintf("✗ %s survives: %s\n  consequence: %s\n", name, r.Entry.Bug, r.Entry.Consequence)
 	case r.Status == Killed && r.Entry.Survives != "":
 		return fmt.Sprintf("! %s is killed by %s, although the corpus says that it survives (%s): remove the reason\n",
-			name, r.Test,
-			r.Entry.Survives)
+			name, r.Test, r.Entry.Survives)
 	case r.Status == Rejected:
 		return fmt.Sprintf("✗ %s is rejected by %s, but it is correct: %s\n%s",
 			name, r.Test, r.Entry.Why, indent(r.Message))

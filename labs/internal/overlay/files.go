@@ -44,7 +44,7 @@ func (f Files) Over(base Files) Files {
 func (f Files) Changes(base Files) Files {
 	changes := Files{}
 	for p, content := range f {
-		if old := base[p]; (old == nil) != (content == nil) || !bytes.Equal(old, content) {
+		if base.Has(p) != f.Has(p) || !bytes.Equal(base[p], content) {
 			changes[p] = content
 		}
 	}
@@ -166,7 +166,8 @@ func ReadFiles(root string, names []string) (Files, error) {
 const maxSourceBytes = 4 << 20
 
 func skipDir(p, rel, name string, withModules bool) error {
-	if strings.HasPrefix(name, ".") && name != ".ci" || rel == "bin" {
+	hidden := strings.HasPrefix(name, ".") && name != ".ci"
+	if hidden || rel == "bin" {
 		return fs.SkipDir
 	}
 	if _, err := os.Stat(filepath.Join(p, "go.mod")); err == nil && !withModules {

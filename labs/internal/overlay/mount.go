@@ -43,12 +43,13 @@ func MountIn(dir, root string, changes Files) (*Mounted, error) {
 	if err := os.RemoveAll(dir); err != nil {
 		return nil, fmt.Errorf("mount an overlay: %w", err)
 	}
+	// The go command prints relative paths if they are shorter; both forms have the last element of
+	// dir.
+	treePrefix := filepath.Join(filepath.Base(dir), "tree") + string(filepath.Separator)
 	m := &Mounted{
-		JSON: filepath.Join(dir, "overlay.json"), dir: dir,
-		// The go command prints relative paths if they are shorter; both forms have the last
-		// element of dir.
-		origin: regexp.MustCompile(`[^\s:"]*` + regexp.QuoteMeta(filepath.Base(dir)+string(filepath.Separator)+"tree"+
-			string(filepath.Separator))),
+		JSON:   filepath.Join(dir, "overlay.json"),
+		dir:    dir,
+		origin: regexp.MustCompile(`[^\s:"]*` + regexp.QuoteMeta(treePrefix)),
 	}
 	replace := map[string]string{}
 	present := Files{}

@@ -98,6 +98,6 @@ func TestMountDoesNotWriteToTheTree(t *testing.T) {
 	left, _ := os.ReadDir(temporary)
 	assert.Empty(t, left)
 	after, err := Read(root)
-	require.NoError(t, err, "the tree changed, %v", after.Changes(before).Paths())
+	require.NoError(t, err)
 	assert.Empty(t, after.Changes(before), "the tree changed, %v", after.Changes(before).Paths())
 }

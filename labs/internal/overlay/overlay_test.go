@@ -12,7 +12,8 @@ import (
 func texts(f Files) map[string]string {
 	m := map[string]string{}
 	for p, content := range f {
-		if m[p] = string(content); content == nil {
+		m[p] = string(content)
+		if content == nil {
 			m[p] = "<gone>"
 		}
 	}

@@ -139,9 +139,12 @@ func checkFirst(ctx context.Context, p *prover, s course.Stage) ([]string, error
 			continue
 		}
 		rest := s
-		rest.Functions = slices.DeleteFunc(slices.Clone(s.Functions), func(f course.Function) bool {
-			return slices.ContainsFunc(words, func(w word) bool { return w.line < b.line && w.names(f) })
-		})
+		rest.Functions = slices.Clone(s.Functions)
+		for _, w := range words {
+			if w.line < b.line {
+				rest.Functions = slices.DeleteFunc(rest.Functions, w.names)
+			}
+		}
 		if len(rest.Functions) == len(s.Functions) {
 			return []string{fmt.Sprintf("%s:%d: no function is named before its first test", s.Handout, b.line)}, nil
 		}
@@ -198,9 +201,10 @@ const figureTolerance = 0.03
 // the handout has the same tests run there.
 func checkGreen(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	blocks, _ := parseHandout(string(p.Reference[s.Handout]))
-	if p.Only == nil && !s.IsOptimization() && slices.ContainsFunc(blocks, func(b block) bool {
+	handoutRunsTests := slices.ContainsFunc(blocks, func(b block) bool {
 		return b.info == "sh done" && b.text == "make project"+s.ID+"\n"
-	}) {
+	})
+	if p.Only == nil && !s.IsOptimization() && handoutRunsTests {
 		return nil, nil
 	}
 	return p.runTests(ctx, nil, s, func(t grade.TestResult) string {

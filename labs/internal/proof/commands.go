@@ -9,6 +9,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,30 +33,30 @@ func checkCommands(ctx context.Context, p *prover, s course.Stage) (problems []s
 		return []string{err.Error()}, nil
 	}
 	defer os.RemoveAll(dir)
-	for _, phase := range []struct {
-		done  bool
-		kinds []string
-	}{{false, []string{"sh", "sh fails"}}, {true, []string{"sh done"}}} {
-		if phase.done {
-			if problem := p.solve(dir, s); problem != "" {
-				return append(problems, problem), nil
-			}
+
+	problems = runBlocks(ctx, dir, s, blocks, "sh", "sh fails")
+	if err := ctx.Err(); err != nil {
+		return problems, err
+	}
+	if problem := p.solve(dir, s); problem != "" {
+		return append(problems, problem), nil
+	}
+	problems = append(problems, runBlocks(ctx, dir, s, blocks, "sh done")...)
+	return problems, ctx.Err()
+}
+
+// runBlocks runs the blocks of the given kinds in dir, in the order of the stage's handout.
+func runBlocks(ctx context.Context, dir string, s course.Stage, blocks []block, kinds ...string) (problems []string) {
+	for _, b := range blocks {
+		if !slices.Contains(kinds, b.info) {
+			continue
 		}
-		for _, b := range blocks {
-			for _, kind := range phase.kinds {
-				if b.info != kind {
-					continue
-				}
-				if problem := runBlock(ctx, dir, b.text, kind != "sh fails"); problem != "" {
-					problems = append(problems, fmt.Sprintf("%s:%d: %s", s.Handout, b.line, problem))
-				}
-			}
-		}
-		if err := ctx.Err(); err != nil {
-			return problems, err
+		succeeds := b.info != "sh fails"
+		if problem := runBlock(ctx, dir, b.text, succeeds); problem != "" {
+			problems = append(problems, fmt.Sprintf("%s:%d: %s", s.Handout, b.line, problem))
 		}
 	}
-	return problems, nil
+	return problems
 }
 
 // solve replaces the files of the stage by the reference's.
@@ -95,7 +96,8 @@ func runScript(ctx context.Context, dir, script, input string) (output []byte, e
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, "sh", "-eu", "-c", script)
-	cmd.Dir, cmd.Stdin = dir, strings.NewReader(input)
+	cmd.Dir = dir
+	cmd.Stdin = strings.NewReader(input)
 	// A learner may be offline, and does not run inside our make.
 	cmd.Env = append(os.Environ(), "GOPROXY=off", "MAKEFLAGS=", "MAKELEVEL=")
 	cmd.WaitDelay = 5 * time.Second

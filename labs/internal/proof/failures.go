@@ -61,7 +61,8 @@ func checkFailures(ctx context.Context, p *prover, s course.Stage) (problems []s
 	}
 	f := &follower{dir: dir, done: map[string]bool{}}
 	for i, e := range entries {
-		f.environment, f.problems = mutant.Selection(i), nil
+		f.environment = mutant.Selection(i)
+		f.problems = nil
 		f.grade(ctx, "make project"+s.ID)
 		if err := f.gradeSeededTests(ctx, s); err != nil {
 			return nil, err
@@ -77,7 +78,9 @@ func checkFailures(ctx context.Context, p *prover, s course.Stage) (problems []s
 // in different functions.
 func sample(reference overlay.Files, entries []mutant.Entry) (chosen []mutant.Entry) {
 	for part := range wrongPrograms {
-		for _, e := range entries[part*len(entries)/wrongPrograms : (part+1)*len(entries)/wrongPrograms] {
+		from := part * len(entries) / wrongPrograms
+		to := (part + 1) * len(entries) / wrongPrograms
+		for _, e := range entries[from:to] {
 			with := append(slices.Clone(chosen), e)
 			if _, err := mutant.Combine(reference, with); err == nil && e.Survives == "" {
 				chosen = with
@@ -122,7 +125,8 @@ func (f *follower) gradeSeededTests(ctx context.Context, s course.Stage) error {
 	for _, t := range s.Tests {
 		generated := strings.HasPrefix(t.Name, "TestGenerated")
 		kind := fmt.Sprint("generated: ", generated)
-		switch timedOut := last.Tests[s.ID][t.Name].Outcome == grade.TimedOut; {
+		timedOut := last.Tests[s.ID][t.Name].Outcome == grade.TimedOut
+		switch {
 		case !t.Seeded || !last.Failed(s.ID, t.Name):
 		case timedOut && !generated: // a generated test may have goroutines, and a deadlock ends in no other way
 			f.problems = append(f.problems, t.Name+" runs to its time limit: give it a budget of events")

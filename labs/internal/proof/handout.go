@@ -42,8 +42,9 @@ func parseHandout(text string) (blocks []block, words []word) {
 		case open != nil:
 			open.text += line
 		case strings.HasPrefix(trimmed, "```"):
-			fence = trimmed[:len(trimmed)-len(strings.TrimLeft(trimmed, "`"))]
-			open = &block{line: n + 1, info: strings.Join(strings.Fields(strings.TrimLeft(trimmed, "`")), " ")}
+			info := strings.TrimLeft(trimmed, "`")
+			fence = strings.TrimSuffix(trimmed, info)
+			open = &block{line: n + 1, info: strings.Join(strings.Fields(info), " ")}
 		default:
 			for _, m := range inlineCode.FindAllStringSubmatch(line, -1) {
 				words = append(words, word{n, strings.TrimSpace(m[1])})
@@ -102,7 +103,8 @@ func checkHandout(_ context.Context, p *prover, s course.Stage) (problems []stri
 		problems = append(problems, fmt.Sprintf("%s:%d: ", s.Handout, line)+fmt.Sprintf(format, args...))
 	}
 	for _, w := range words {
-		name := strings.TrimSuffix(w.text[strings.LastIndex(w.text, ".")+1:], "()")
+		unqualified := w.text[strings.LastIndex(w.text, ".")+1:]
+		name := strings.TrimSuffix(unqualified, "()")
 		if names.absent[name] && name == strings.ToLower(name) {
 			report(w.line, namesAHelper, name)
 		} else if problem := names.Unknown(w.text); problem != "" && !names.absent[name] {
@@ -178,7 +180,8 @@ func (p *prover) starterNames() (*nameTable, error) {
 		}
 		for _, d := range solution {
 			dirs[path.Dir(d.File)] = true
-			if name := d.Name[strings.Index(d.Name, ".")+1:]; d.Role == starter.Helper && !token.IsExported(name) {
+			name := d.Name[strings.Index(d.Name, ".")+1:] // without the receiver
+			if d.Role == starter.Helper && !token.IsExported(name) {
 				p.names.absent[name] = true
 			}
 		}

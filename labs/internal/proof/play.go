@@ -111,8 +111,9 @@ func checkPlay(ctx context.Context, p *prover, s course.Stage) (problems []strin
 		return []string{problem}, nil
 	}
 	sessions := p.sessions(s)
-	for _, broken := range []bool{false, true} {
-		if !slices.ContainsFunc(sessions, func(shown session) bool { return (shown.mistake != "") == broken }) {
+	for _, withMistake := range []bool{false, true} {
+		isOfKind := func(shown session) bool { return (shown.mistake != "") == withMistake }
+		if !slices.ContainsFunc(sessions, isOfKind) {
 			problems = append(problems, s.Handout+" needs a session with make play, and one with a mistake in the code")
 		}
 	}
@@ -180,7 +181,8 @@ func unmatched(output, expected []string) string {
 		if at < 0 || at > 0 && !skip {
 			return want
 		}
-		output, skip = output[at+1:], false
+		output = output[at+1:]
+		skip = false
 	}
 	return ""
 }
@@ -212,5 +214,11 @@ func matchesWord(got, want string) bool {
 	}
 	n, notNumber := strconv.Atoi(got)
 	bound, notBound := strconv.Atoi(want[1:])
-	return notNumber == nil && notBound == nil && (want[0] == '<' && n < bound || want[0] == '>' && n > bound)
+	if notNumber != nil || notBound != nil {
+		return false
+	}
+	if want[0] == '<' {
+		return n < bound
+	}
+	return n > bound
 }

@@ -97,7 +97,9 @@ func testFunctions(files overlay.Files) ([]string, error) {
 			if !ok || f.Recv != nil || !strings.HasPrefix(f.Name.Name, "Test") || f.Name.Name == "TestMain" {
 				continue
 			}
-			if rest := strings.TrimPrefix(f.Name.Name, "Test"); rest == "" || rest[0] < 'a' || rest[0] > 'z' {
+			rest := strings.TrimPrefix(f.Name.Name, "Test")
+			continuesWord := rest != "" && 'a' <= rest[0] && rest[0] <= 'z' // as in Testify
+			if !continuesWord {
 				names = append(names, f.Name.Name)
 			}
 		}

@@ -83,21 +83,33 @@ func (l Line) counts() bool { return !l.Given || l.Points > 0 }
 // Board writes a table of stages with a sum, not wider than w. It shortens titles.
 func Board(w io.Writer, lines []Line) error { return boardWithin(w, lines, Columns(w)) }
 
+// The columns of the board.
+const (
+	stageColumn = iota
+	titleColumn
+	pointsColumn
+	timeColumn
+	stateColumn
+)
+
 func boardWithin(w io.Writer, lines []Line, columns int) error {
 	st := newStyle(w)
 	t := table.New().Border(lipgloss.RoundedBorder()).BorderRow(false).
 		Headers("stage", "", "points", "time", "").
 		StyleFunc(func(row, col int) lipgloss.Style {
-			cell := st.renderer.NewStyle().Padding(0, 1)
+			cell := st.renderer.NewStyle().Padding(0, 1).AlignHorizontal(align(col))
+			isSum := row == len(lines)
 			switch {
-			case row == table.HeaderRow || row == len(lines):
-				return cell.Bold(true).AlignHorizontal(align(col))
-			case lines[row].Given && col != 1, col == 4 && lines[row].Note != "":
-				return cell.Faint(true).AlignHorizontal(align(col))
-			case col == 2 || col == 4:
-				return cell.Foreground(st.stateColour(lines[row]).GetForeground()).AlignHorizontal(align(col))
+			case row == table.HeaderRow || isSum:
+				return cell.Bold(true)
+			case lines[row].Given && col != titleColumn:
+				return cell.Faint(true)
+			case col == stateColumn && lines[row].Note != "":
+				return cell.Faint(true)
+			case col == pointsColumn || col == stateColumn:
+				return cell.Foreground(st.stateColour(lines[row]).GetForeground())
 			}
-			return cell.AlignHorizontal(align(col))
+			return cell
 		})
 	rows := boardRows(lines)
 	cutTitles(rows, columns)
@@ -147,13 +159,13 @@ func cutTitles(rows [][]string, columns int) {
 	room := columns - 1 // the left border
 	for i, width := range widths {
 		room -= 3 // the padding and a border
-		if i != 1 {
+		if i != titleColumn {
 			room -= width
 		}
 	}
 	room = max(room, leastTitle)
 	for _, row := range rows {
-		row[1] = Cut(row[1], room)
+		row[titleColumn] = Cut(row[titleColumn], room)
 	}
 }
 
@@ -165,7 +177,7 @@ func boardTime(d time.Duration) string {
 }
 
 func align(col int) lipgloss.Position {
-	if col == 2 || col == 3 {
+	if col == pointsColumn || col == timeColumn {
 		return lipgloss.Right
 	}
 	return lipgloss.Left

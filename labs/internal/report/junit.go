@@ -69,36 +69,7 @@ func JUnit(w io.Writer, r *grade.Report) error {
 		out.Suites = []junitSuite{{Name: "labs", Tests: 1, Errors: 1, Time: out.Time, Cases: []junitCase{c}}}
 	}
 	for _, s := range r.Stages {
-		suite := junitSuite{
-			Name:       s.Stage.ID,
-			Time:       junitSeconds(seconds(s.Duration())),
-			Properties: junitPoints(s.Points(), s.MaxPoints()),
-		}
-		for _, t := range s.Tests {
-			c := junitCase{
-				Class: "labs." + s.Stage.ID, Name: t.Test, Time: junitSeconds(seconds(t.Duration)),
-				Properties: junitPoints(t.Points, t.MaxPoints), Output: t.Output,
-			}
-			problem := &junitProblem{Message: t.Message, Type: string(t.Outcome), Text: t.Message}
-			suite.Tests++
-			switch t.Outcome {
-			case grade.Passed:
-			case grade.NotRun:
-				suite.Skipped++
-				c.Skipped = &junitProblem{Message: t.Message}
-			case grade.Crashed, grade.NeverBegan:
-				suite.Errors++
-				c.Error = problem
-			case grade.NotBuilt:
-				suite.Errors++
-				problem.Text = s.BuildError
-				c.Error = problem
-			default:
-				suite.Failures++
-				c.Failure = problem
-			}
-			suite.Cases = append(suite.Cases, c)
-		}
+		suite := junitStage(s)
 		out.Tests += suite.Tests
 		out.Failures += suite.Failures
 		out.Errors += suite.Errors
@@ -122,6 +93,41 @@ func JUnit(w io.Writer, r *grade.Report) error {
 	}
 	_, err := io.WriteString(w, "\n")
 	return err
+}
+
+// junitStage returns the suite of a stage, with a case for each test.
+func junitStage(s grade.StageResult) junitSuite {
+	suite := junitSuite{
+		Name:       s.Stage.ID,
+		Time:       junitSeconds(seconds(s.Duration())),
+		Properties: junitPoints(s.Points(), s.MaxPoints()),
+	}
+	for _, t := range s.Tests {
+		c := junitCase{
+			Class: "labs." + s.Stage.ID, Name: t.Test, Time: junitSeconds(seconds(t.Duration)),
+			Properties: junitPoints(t.Points, t.MaxPoints), Output: t.Output,
+		}
+		problem := &junitProblem{Message: t.Message, Type: string(t.Outcome), Text: t.Message}
+		suite.Tests++
+		switch t.Outcome {
+		case grade.Passed:
+		case grade.NotRun:
+			suite.Skipped++
+			c.Skipped = &junitProblem{Message: t.Message}
+		case grade.Crashed, grade.NeverBegan:
+			suite.Errors++
+			c.Error = problem
+		case grade.NotBuilt:
+			suite.Errors++
+			problem.Text = s.BuildError
+			c.Error = problem
+		default:
+			suite.Failures++
+			c.Failure = problem
+		}
+		suite.Cases = append(suite.Cases, c)
+	}
+	return suite
 }
 
 func junitPoints(points, maximum int) []junitProperty {

@@ -145,11 +145,8 @@ func (p *Progress) Observe(e grade.Event) {
 }
 
 func (p *Progress) done(r *grade.TestResult) {
-	for i, name := range p.running {
-		if name == r.Test {
-			p.running = append(p.running[:i:i], p.running[i+1:]...)
-			break
-		}
+	if i := slices.Index(p.running, r.Test); i >= 0 {
+		p.running = slices.Delete(p.running, i, i+1)
 	}
 	p.ended++
 	for _, s := range p.waiting {
@@ -235,10 +232,14 @@ func (p *Progress) print(s *section, lines int) {
 	p.printTrouble(&b, "it does not compile", p.failed[id])
 	p.printTrouble(&b, "it never gets to a test", p.hangs[id])
 	results = slices.DeleteFunc(results, func(t grade.TestResult) bool { // their reason is printed once
-		return p.failed[id] != "" && t.Outcome == grade.NotBuilt || p.hangs[id] != "" && t.Outcome == grade.NeverBegan
+		notBuilt := p.failed[id] != "" && t.Outcome == grade.NotBuilt
+		neverBegan := p.hangs[id] != "" && t.Outcome == grade.NeverBegan
+		return notBuilt || neverBegan
 	})
 	open := slices.ContainsFunc(results, func(t grade.TestResult) bool { return t.Outcome != grade.Passed })
-	if !p.opts.Verbose && (slices.ContainsFunc(results, hasFailed) || open && len(results) >= lines) {
+	tooManyRows := open && len(results) >= lines
+	summarize := tooManyRows || slices.ContainsFunc(results, hasFailed)
+	if summarize && !p.opts.Verbose {
 		p.printFailures(&b, results, lines)
 	} else {
 		for _, t := range results {

@@ -20,9 +20,13 @@ import (
 )
 
 var shown = []course.Stage{{ID: "1a", Title: "The engine", Tests: []course.Test{
-	{Name: "TestRight", Points: 5}, {Name: "TestWrong", Points: 4}, {Name: "TestHole", Points: 2}, {Name: "TestLate",
-		Points: 1},
-	{Name: "TestBoom", Points: 1}, {Name: "TestNever", Points: 3}}}}
+	{Name: "TestRight", Points: 5},
+	{Name: "TestWrong", Points: 4},
+	{Name: "TestHole", Points: 2},
+	{Name: "TestLate", Points: 1},
+	{Name: "TestBoom", Points: 1},
+	{Name: "TestNever", Points: 3},
+}}}
 
 const plainProgress = `1a  The engine
   ✓ 1 test passed
@@ -42,12 +46,13 @@ func TestProgressIsInTheOrderOfTheCourse(t *testing.T) {
 	r := sample()
 	var out bytes.Buffer
 	var saved []string
-	p := report.NewProgress(&out, append(shown, course.Stage{ID: "1z"}),
-		func(test string) bool { return test != "TestNever" },
-		report.ProgressOptions{Saved: func(stage, test string, _ grade.TestResult) string {
-			saved = append(saved, test)
-			return "out/" + stage + "/" + test
-		}})
+	save := func(stage, test string, _ grade.TestResult) string {
+		saved = append(saved, test)
+		return "out/" + stage + "/" + test
+	}
+	selected := func(test string) bool { return test != "TestNever" }
+	stages := append(shown, course.Stage{ID: "1z"})
+	p := report.NewProgress(&out, stages, selected, report.ProgressOptions{Saved: save})
 	for _, i := range []int{1, 0, 4, 2, 3} {
 		assert.Empty(t, out.String())
 		result := r.Stages[0].Tests[i]
@@ -180,8 +185,8 @@ func TestFinishRemovesTheLastLine(t *testing.T) {
 	p.Observe(grade.Event{Stage: "1a", Started: "TestRight"})
 	p.Finish(r)
 	assert.Contains(t, out.String(), "0/6")
-	assert.NotContains(t, out.String()[strings.LastIndex(out.String(),
-		"\x1b[2K"):], "0/6")
+	lastErase := strings.LastIndex(out.String(), "\x1b[2K")
+	assert.NotContains(t, out.String()[lastErase:], "0/6")
 }
 
 func TestBuildErrorIsPrintedOnce(t *testing.T) {
@@ -251,11 +256,15 @@ func TestStoredResultsGiveTheSameBoard(t *testing.T) {
 	last, err := report.ReadLast(root)
 	require.NoError(t, err)
 	stage := r.Stages[0].Stage
+	outcomes := []grade.Outcome{grade.Passed, grade.NotBuilt, grade.Failed}
 	for i := range r.Stages[0].Tests {
 		test := &r.Stages[0].Tests[i]
 		test.Duration = time.Duration(i*i) * 7 * time.Millisecond
-		test.Outcome = []grade.Outcome{grade.Passed, grade.NotBuilt, grade.Failed}[i%3]
-		test.Points = (3 - i%3) / 3 * test.MaxPoints
+		test.Outcome = outcomes[i%len(outcomes)]
+		test.Points = 0
+		if test.Outcome == grade.Passed {
+			test.Points = test.MaxPoints
+		}
 		stage.Tests = append(stage.Tests, course.Test{Name: test.Test, Points: test.MaxPoints})
 	}
 	last.Add(r, nil, time.Unix(1, 0))

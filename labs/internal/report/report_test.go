@@ -226,9 +226,12 @@ func TestWithoutAGradeThereAreNoPoints(t *testing.T) {
 	assert.NotContains(t, cases, "points")
 }
 
+// score is the points that a format states, or a sum of them.
+type score struct{ earned, possible float64 }
+
 func TestAllFormatsHaveTheSamePoints(t *testing.T) {
 	r := sample()
-	sums := map[string][2]float64{}
+	sums := map[string]score{}
 	var ours struct {
 		Points    float64
 		MaxPoints float64 `json:"max_points"`
@@ -240,11 +243,12 @@ func TestAllFormatsHaveTheSamePoints(t *testing.T) {
 		}
 	}
 	decode(t, text(t, report.JSON, r), &ours)
-	sums["json, stated"] = [2]float64{ours.Points, ours.MaxPoints}
-	sum := [2]float64{}
+	sums["json, stated"] = score{ours.Points, ours.MaxPoints}
+	sum := score{}
 	for _, s := range ours.Stages {
 		for _, test := range s.Tests {
-			sum[0], sum[1] = sum[0]+test.Points, sum[1]+test.MaxPoints
+			sum.earned += test.Points
+			sum.possible += test.MaxPoints
 		}
 	}
 	sums["json"] = sum
@@ -257,16 +261,17 @@ func TestAllFormatsHaveTheSamePoints(t *testing.T) {
 		}
 	}
 	decode(t, text(t, report.Gradescope, r), &scope)
-	sum = [2]float64{}
+	sum = score{}
 	for _, test := range scope.Tests {
-		sum[0], sum[1] = sum[0]+test.Score, sum[1]+test.MaxScore
+		sum.earned += test.Score
+		sum.possible += test.MaxScore
 	}
 	sums["gradescope"] = sum
-	sums["gradescope, stated"] = [2]float64{scope.Score, sum[1]}
+	sums["gradescope, stated"] = score{scope.Score, sum.possible}
 
 	var j junit
 	require.NoError(t, xml.Unmarshal([]byte(text(t, report.JUnit, r)), &j))
-	suites, cases := [2]float64{}, [2]float64{}
+	suites, cases := score{}, score{}
 	for _, s := range j.Suites {
 		suites = add(t, suites, s.Properties)
 		for _, c := range s.Cases {
@@ -279,10 +284,10 @@ func TestAllFormatsHaveTheSamePoints(t *testing.T) {
 	for name, pattern := range map[string]string{"board": `all +│ +(\d+)/(\d+)`, "last line": `(\d+) of (\d+) points`} {
 		m := regexp.MustCompile(pattern).FindStringSubmatch(summary)
 		require.NotNil(t, m)
-		sums[name] = [2]float64{number(t, m[1]), number(t, m[2])}
+		sums[name] = score{number(t, m[1]), number(t, m[2])}
 	}
 	for name, got := range sums {
-		assert.Equal(t, [2]float64{12, 29}, got, name)
+		assert.Equal(t, score{12, 29}, got, name)
 	}
 }
 
@@ -292,14 +297,14 @@ func decode(t *testing.T, doc string, into any) {
 	require.NoError(t, err)
 }
 
-func add(t *testing.T, sum [2]float64, properties []property) [2]float64 {
+func add(t *testing.T, sum score, properties []property) score {
 	t.Helper()
 	for _, p := range properties {
 		switch p.Name {
 		case "points":
-			sum[0] += number(t, p.Value)
+			sum.earned += number(t, p.Value)
 		case "max_points":
-			sum[1] += number(t, p.Value)
+			sum.possible += number(t, p.Value)
 		}
 	}
 	return sum

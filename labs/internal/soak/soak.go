@@ -75,11 +75,12 @@ func (r Result) Good() bool { return r.Failures == 0 && !r.Interrupted }
 // cancelled.
 func Run(ctx context.Context, opts Options) Result {
 	r := newRun(opts)
-	defer context.AfterFunc(ctx, func() {
+	stopWaking := context.AfterFunc(ctx, func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
 		r.changed.Broadcast()
-	})()
+	})
+	defer stopWaking()
 	var workers sync.WaitGroup
 	for range cmp.Or(opts.Jobs, 2) {
 		workers.Go(func() {
@@ -208,9 +209,11 @@ func (r *run) finish(ctx context.Context, span Span, result grade.TestResult, to
 	defer r.mu.Unlock()
 	defer r.changed.Broadcast()
 	r.running--
-	p := r.tests[slices.IndexFunc(r.tests, func(p *progress) bool { return p.test.Name == span.Test.Name })]
+	i := slices.IndexFunc(r.tests, func(p *progress) bool { return p.test.Name == span.Test.Name })
+	p := r.tests[i]
 	p.running--
-	if p.givenUp || result.Outcome == grade.NotRun && ctx.Err() != nil {
+	interrupted := result.Outcome == grade.NotRun && ctx.Err() != nil
+	if p.givenUp || interrupted {
 		return
 	}
 	switch result.Outcome {

@@ -104,11 +104,12 @@ func TestEverySeedRunsOnce(t *testing.T) {
 		for _, test := range two {
 			slices.Sort(reported[test.Name])
 			assert.Equal(t, []uint64{7, 8, 20, 333, 700, 1000}, reported[test.Name], test.Name)
-			for seed := range uint64(1000) {
-				bad := slices.Contains(reported[test.Name], seed+1)
-				n := fake.passed[test.Name][seed+1]
-				assert.False(t, bad && n > 0, test.Name)
-				assert.False(t, !bad && n != 1, test.Name)
+			for seed := uint64(1); seed <= 1000; seed++ {
+				wantPasses := 1
+				if slices.Contains(reported[test.Name], seed) {
+					wantPasses = 0
+				}
+				assert.Equal(t, wantPasses, fake.passed[test.Name][seed], "%s, seed %d", test.Name, seed)
 			}
 		}
 	})
@@ -172,7 +173,9 @@ func TestFailureIsReportedFromARunOfItsSeedAlone(t *testing.T) {
 			time.Sleep(time.Duration(span.Seeds) * 10 * time.Millisecond)
 			result := grade.TestResult{Outcome: grade.Passed}
 			for _, bad := range []uint64{30, 25, 70} {
-				if bad < span.First || bad >= span.First+span.Seeds || bad == 70 && once[bad] {
+				inSpan := span.First <= bad && bad < span.First+span.Seeds
+				passesNow := bad == 70 && once[bad]
+				if !inSpan || passesNow {
 					continue
 				}
 				once[bad] = true
@@ -198,7 +201,8 @@ func TestFailureIsReportedFromARunOfItsSeedAlone(t *testing.T) {
 		assert.Equal(t, uint64(100), result.Done)
 
 		clear(reported)
-		o.Seeds, o.For = 0, 10*time.Millisecond // ends during the first span
+		o.Seeds = 0
+		o.For = 10 * time.Millisecond // ends during the first span
 		o.First = 24
 		result = Run(t.Context(), o)
 		assert.Equal(t, 2, result.Failures)

@@ -101,8 +101,10 @@ func takenNames(tree overlay.Files, dir string) (map[string]bool, error) {
 // type that it needs is a type there, or fits in its turn. A type of the learner's is as good as
 // the reference's, since a stub doesn't look inside.
 func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []ast.Node) bool {
-	if slices.ContainsFunc(own, func(key string) bool { _, ok := taken[key]; return ok }) {
-		return false
+	for _, key := range own {
+		if _, isTaken := taken[key]; isTaken {
+			return false
+		}
 	}
 	fits := true
 	inspectOutline(n, func(id *ast.Ident) {
@@ -111,11 +113,13 @@ func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []a
 			if f, _ := d.(*ast.FuncDecl); f != nil && f.Name.IsExported() {
 				continue // it is listed under the name of its type
 			}
-			if !ok || other == n || slices.Contains(visiting, other) ||
-				!slices.ContainsFunc(names, func(name *ast.Ident) bool { return p.refers(id, name) }) {
+			if !ok || other == n || slices.Contains(visiting, other) {
 				continue
 			}
-			fits = fits && (taken[id.Name] || isOutlined(d) && p.fits(d, keys(d), taken, append(visiting, n)))
+			if !p.refersToAny(id, names) || taken[id.Name] {
+				continue
+			}
+			fits = fits && isOutlined(d) && p.fits(d, keys(d), taken, append(visiting, n))
 		}
 	})
 	return fits
@@ -177,6 +181,12 @@ func (p *pkg) outline(name, text string, taken map[string]bool, result *Outlined
 	if len(added) == 0 {
 		return nil
 	}
+	return p.writeWithImports(name, text, added, result.Changes)
+}
+
+// writeWithImports puts the formatted text of a file into changes, with the imports that the added
+// nodes need.
+func (p *pkg) writeWithImports(name, text string, added []ast.Node, changes overlay.Files) error {
 	fset := token.NewFileSet()
 	file, err := parser.ParseFile(fset, name, text, parser.ParseComments)
 	if err != nil {
@@ -201,6 +211,6 @@ func (p *pkg) outline(name, text string, taken map[string]bool, result *Outlined
 	}
 	var out bytes.Buffer
 	err = format.Node(&out, fset, file)
-	result.Changes[name] = out.Bytes()
+	changes[name] = out.Bytes()
 	return err
 }

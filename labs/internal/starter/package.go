@@ -44,7 +44,8 @@ func load(reference overlay.Files, s course.Stage) ([]*pkg, error) {
 			if err != nil {
 				return nil, fmt.Errorf("make the starter: stage %s: %w", s.ID, err)
 			}
-			packages, dirs = append(packages, p), append(dirs, dir)
+			packages = append(packages, p)
+			dirs = append(dirs, dir)
 		}
 	}
 	return packages, nil
@@ -156,24 +157,9 @@ func structOf(d ast.Decl) (string, *ast.FieldList) {
 // findAbsent begins with everything private in the stage's files. It then gives back what given
 // code uses, and what a contract or a slow version names.
 func (p *pkg) findAbsent() {
-	public := func(id *ast.Ident) bool { return id.IsExported() || id.Name == "_" || id.Name == "init" }
 	for _, name := range p.own {
 		for _, d := range p.files[name].Decls {
-			f, _ := d.(*ast.FuncDecl)
-			if names := declared(d); len(names) > 0 && p.entries[f] == "" && !slices.ContainsFunc(names, public) {
-				p.absent[d] = names
-			}
-			if _, fields := structOf(d); fields != nil {
-				var names []*ast.Ident
-				embeds := false
-				for _, field := range fields.List {
-					names = append(names, field.Names...)
-					embeds = embeds || field.Names == nil
-				}
-				if len(names) > 0 && !embeds && !slices.ContainsFunc(names, public) {
-					p.absent[fields] = names
-				}
-			}
+			p.leaveOutIfPrivate(d)
 		}
 	}
 	p.bindMethods()
@@ -196,6 +182,35 @@ func (p *pkg) findAbsent() {
 			delete(p.absent, fields)
 		}
 	}
+}
+
+// leaveOutIfPrivate makes a declaration absent if all its names are private. It does the same for
+// the fields of a struct.
+func (p *pkg) leaveOutIfPrivate(d ast.Decl) {
+	f, _ := d.(*ast.FuncDecl)
+	if names := declared(d); p.entries[f] == "" && allPrivate(names) {
+		p.absent[d] = names
+	}
+	_, fields := structOf(d)
+	if fields == nil {
+		return
+	}
+	var names []*ast.Ident
+	for _, field := range fields.List {
+		if field.Names == nil {
+			return // an embedded type may bring public names
+		}
+		names = append(names, field.Names...)
+	}
+	if allPrivate(names) {
+		p.absent[fields] = names
+	}
+}
+
+// allPrivate reports whether there are names, and none of them has an effect outside its package.
+func allPrivate(names []*ast.Ident) bool {
+	public := func(id *ast.Ident) bool { return id.IsExported() || id.Name == "_" || id.Name == "init" }
+	return len(names) > 0 && !slices.ContainsFunc(names, public)
 }
 
 // bindMethods makes the exported methods of an absent type absent under the name of that type, so
@@ -228,8 +243,9 @@ func mentions(contract string, n ast.Node, name string) bool {
 	if f, ok := n.(*ast.FuncDecl); ok && f.Recv != nil && strings.Contains(contract, functionName(f)) {
 		return true
 	}
-	return strings.Contains(contract, "["+name+"]") ||
-		strings.ToLower(name) != name && slices.Contains(Words(contract), name)
+	isLinked := strings.Contains(contract, "["+name+"]")
+	isCamelCase := strings.ToLower(name) != name
+	return isLinked || isCamelCase && slices.Contains(Words(contract), name)
 }
 
 // inspectGiven is like [ast.Inspect] for the parts of a node that the starter keeps.
@@ -288,6 +304,10 @@ func (p *pkg) refers(id, name *ast.Ident) bool {
 	}
 }
 
+func (p *pkg) refersToAny(id *ast.Ident, names []*ast.Ident) bool {
+	return slices.ContainsFunc(names, func(name *ast.Ident) bool { return p.refers(id, name) })
+}
+
 // brokenTests returns the test files that don't compile in the starter: they use something absent,
 // or such a file.
 func (p *pkg) brokenTests() (broken []string) {
@@ -301,7 +321,8 @@ func (p *pkg) brokenTests() (broken []string) {
 			if !isTest(name) || slices.Contains(broken, name) || !p.usesAny(file, gone) {
 				continue
 			}
-			broken, more = append(broken, name), true
+			broken = append(broken, name)
+			more = true
 			for _, d := range file.Decls {
 				gone = append(gone, declared(d)...)
 			}
@@ -313,7 +334,7 @@ func (p *pkg) brokenTests() (broken []string) {
 func (p *pkg) usesAny(file *ast.File, names []*ast.Ident) bool {
 	for n := range ast.Preorder(file) {
 		id, ok := n.(*ast.Ident)
-		if ok && slices.ContainsFunc(names, func(name *ast.Ident) bool { return p.refers(id, name) }) {
+		if ok && p.refersToAny(id, names) {
 			return true
 		}
 	}

@@ -74,7 +74,8 @@ func Declarations(reference overlay.Files, s course.Stage) ([]Declaration, error
 				}
 				f, isFunction := d.(*ast.FuncDecl)
 				if isFunction {
-					next.IsFunction, next.Doc = true, f.Doc.Text()
+					next.IsFunction = true
+					next.Doc = f.Doc.Text()
 				}
 				switch {
 				case p.absent[d] != nil:
@@ -128,8 +129,10 @@ func Complete(learner, reference overlay.Files, table []course.Stage, stage stri
 	changes := overlay.Files{}
 	later := course.After(table, stage)
 	for i, s := range table {
-		replaced := i >= len(table)-len(later) || s.IsOptimization() && stage != ""
-		if s.ID == stage || !replaced && len(Unimplemented(learner, s)) == 0 {
+		isLater := i >= len(table)-len(later)
+		mustBeFast := s.IsOptimization() && stage != ""
+		staysOwn := !isLater && !mustBeFast && len(Unimplemented(learner, s)) == 0
+		if s.ID == stage || staysOwn {
 			continue
 		}
 		for _, file := range s.Files() {

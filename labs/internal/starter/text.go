@@ -54,7 +54,8 @@ func (p *pkg) stub(name string) ([]byte, error) {
 	}
 	for _, d := range file.Decls {
 		f, _ := d.(*ast.FuncDecl)
-		switch _, fields := structOf(d); {
+		_, fields := structOf(d)
+		switch {
 		case p.entries[f] != "":
 			replace(p.offset(f.Body.Lbrace), p.offset(f.Body.Rbrace), "{\n"+stubBody(p.stage, p.entries[f])+"\n")
 		case p.absent[d] != nil:

@@ -44,9 +44,17 @@ func script(t *testing.T, takes time.Duration, steps func(save func(string), wai
 		ctx, cancel := context.WithCancel(t.Context())
 		changes := make(chan string)
 		ended := make(chan struct{})
-		go func() { watch.Loop(ctx, changes, r.run); close(ended) }()
+		go func() {
+			watch.Loop(ctx, changes, r.run)
+			close(ended)
+		}()
 		synctest.Wait()
-		steps(func(name string) { changes <- name }, func(d time.Duration) { time.Sleep(d); synctest.Wait() })
+		save := func(name string) { changes <- name }
+		wait := func(d time.Duration) {
+			time.Sleep(d)
+			synctest.Wait()
+		}
+		steps(save, wait)
 		time.Sleep(time.Minute)
 		cancel()
 		<-ended

@@ -49,10 +49,14 @@ func Files(reference overlay.Files, stages []course.Stage, from string) (overlay
 	}
 	files[recordFile] = fmt.Appendf(nil, "{\n  \"format\": %d,\n  \"from\": %q\n}\n", format, from)
 	// The template of .gitignore has another name, so that git does not apply it to the clone.
-	for template, file := range map[string]string{
-		"Makefile": "Makefile", "README.md": "README.md", "gitignore": ".gitignore",
-		"vscode.json": ".vscode/settings.json", "goland.xml": ".run/tests.run.xml",
-	} {
+	fileOfTemplate := map[string]string{
+		"Makefile":    "Makefile",
+		"README.md":   "README.md",
+		"gitignore":   ".gitignore",
+		"vscode.json": ".vscode/settings.json",
+		"goland.xml":  ".run/tests.run.xml",
+	}
+	for template, file := range fileOfTemplate {
 		if files[file], err = render("template/"+template, rest); err != nil {
 			return nil, err
 		}
@@ -74,7 +78,8 @@ import _ "tinykv/labs/tests/editor"
 func addEditorFiles(files overlay.Files, stages []course.Stage) {
 	for _, s := range stages {
 		for _, f := range s.Functions {
-			if dir := path.Dir(f.File); s.InDatabase() {
+			if s.InDatabase() {
+				dir := path.Dir(f.File)
 				files[path.Join(dir, EditorFile)] = fmt.Appendf(nil, editorSource, path.Base(dir))
 			}
 		}

@@ -48,13 +48,15 @@ func (t *Tree) Own(stage string) ([]course.Stage, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(slices.Clone(t.stages), func(s course.Stage) bool {
-		files := s.Files()
-		given := func(file string) bool { return bytes.Equal(learner[file], reference[file]) }
-		replaced := func(file string) bool { return changes.Has(file) }
-		return slices.ContainsFunc(files, replaced) ||
-			!slices.ContainsFunc(files, func(f string) bool { return !given(f) })
-	}), nil
+	isEdited := func(file string) bool { return !bytes.Equal(learner[file], reference[file]) }
+	var own []course.Stage
+	for _, s := range t.stages {
+		replaced := slices.ContainsFunc(s.Files(), changes.Has)
+		if !replaced && slices.ContainsFunc(s.Files(), isEdited) {
+			own = append(own, s)
+		}
+	}
+	return own, nil
 }
 
 // Current returns the last stage of which some functions are implemented and some are not, or "".

@@ -44,9 +44,11 @@ func (t *Tree) Update(ctx context.Context, dir string, logf func(format string, 
 		return fmt.Errorf("update the workspace: %w", err)
 	}
 	repo := repository{ctx, w.Root}
-	if changed, err := repo.git("status", "--porcelain", "--untracked-files=no"); err != nil {
+	changed, err := repo.git("status", "--porcelain", "--untracked-files=no")
+	if err != nil {
 		return fmt.Errorf("update the workspace: it needs git, which merges your work with the new version: %w", err)
-	} else if changed != "" {
+	}
+	if changed != "" {
 		return errors.New(
 			"the workspace has changes that are not committed: run git commit -am 'my work' there first, so that " +
 				"nothing can get lost")

@@ -89,13 +89,13 @@ func git(t *testing.T, dir string, args ...string) string {
 }
 
 func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
-	// The person's own configuration must not matter: no name, signing on, hooks that refuse.
-	// their defaults depend on HOME, and a cold cache would only cost time
+	// The defaults of the caches depend on HOME, and a cold cache would only cost time.
 	for _, name := range []string{"GOCACHE", "GOMODCACHE"} {
 		value, err := exec.Command("go", "env", name).Output()
 		require.NoError(t, err)
 		t.Setenv(name, strings.TrimSpace(string(value)))
 	}
+	// The person's own configuration must not matter: no name, signing on, hooks that refuse.
 	home := t.TempDir()
 	t.Setenv("HOME", home)
 	t.Setenv("XDG_CONFIG_HOME", home)
@@ -127,7 +127,7 @@ func TestWorkspaceContainsStarterAndPackedReference(t *testing.T) {
 	reference, err := w.Reference()
 	require.NoError(t, err)
 	original, err := clone.Reference()
-	require.NoError(t, err, "the packed reference differs in %v", reference.Changes(original).Paths())
+	require.NoError(t, err)
 	assert.Empty(t, reference.Changes(original), "the packed reference differs in %v",
 		reference.Changes(original).Paths())
 	output, err := goVet(w.Root)
@@ -320,7 +320,8 @@ func TestErrorsAboutDamagedFilesNameTheRemedy(t *testing.T) {
 				recordFile:    []byte("{\"format\": 2, \"from\": \"1a\"}"),
 				referenceFile: {},
 			}
-			if files[c.file] = []byte(c.content); c.content == "" {
+			files[c.file] = []byte(c.content)
+			if c.content == "" {
 				delete(files, c.file)
 			}
 			require.NoError(t, files.WriteTo(root))

@@ -165,7 +165,9 @@ func (t *Declarations) Unknown(text string) string {
 		left, right := m[1], m[2]
 		pkg, isPackage := t.packages[left]
 		members, isType := t.members[left]
-		if t.libraries[left] || !isPackage && !isType || pkg[right] || members[right] || members["*"] {
+		isOurs := !t.libraries[left] && (isPackage || isType)
+		exists := pkg[right] || members[right] || members["*"]
+		if !isOurs || exists {
 			return ""
 		}
 		return fmt.Sprintf("names %s.%s, but %s has no %s", left, right, left, right)

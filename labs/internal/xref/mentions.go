@@ -94,8 +94,9 @@ func (r *renamer) decide(m mention) verdict {
 		return r.agree([]use{{function: f}})
 	}
 	if m.kind == edit {
-		if quoted := closest(m, r.name, r.quotable(editedFile(m))); r.agree(quoted) != undecided {
-			return r.agree(quoted)
+		quoted := closest(m, r.name, r.quotable(editedFile(m)))
+		if v := r.agree(quoted); v != undecided {
+			return v
 		}
 	}
 	if declaration, ok := r.documented(m); ok {
@@ -193,7 +194,8 @@ func (r *renamer) documented(m mention) (function, bool) {
 	if bytes.HasPrefix(bytes.TrimSpace(previousLine), []byte("//")) {
 		return function{}, false
 	}
-	f, ok := r.resolved[position{m.file, m.offset + len(docComment.Find(m.text[m.offset:]))}]
+	declaredAt := m.offset + len(docComment.Find(m.text[m.offset:]))
+	f, ok := r.resolved[position{m.file, declaredAt}]
 	return f, ok
 }
 

@@ -35,8 +35,9 @@ func (t Tree) vocabulary(parts map[string][]passage) *vocabulary {
 		suffixes: map[string]bool{}, foreign: map[string]bool{},
 	}
 	for file := range t.Files {
-		for rest, more := file, true; more; _, rest, more = strings.Cut(rest, "/") {
-			v.suffixes[rest] = true
+		elements := strings.Split(file, "/")
+		for i := range elements {
+			v.suffixes[strings.Join(elements[i:], "/")] = true
 		}
 		if path.Ext(file) != ".md" {
 			v.add(file, parts[file])

@@ -116,7 +116,8 @@ func tie(f function, all map[function]use, tied map[function]bool) {
 // renameIn adds the changes of one file to result.
 func (r *renamer) renameIn(file, to string, result *Renaming) error {
 	text := r.Files[file]
-	if !describesThePresentCode(file) && path.Ext(file) != ".go" || !bytes.Contains(text, []byte(r.name)) {
+	mayChange := describesThePresentCode(file) || path.Ext(file) == ".go"
+	if !mayChange || !bytes.Contains(text, []byte(r.name)) {
 		return nil
 	}
 	var renamed []byte
@@ -124,7 +125,8 @@ func (r *renamer) renameIn(file, to string, result *Renaming) error {
 	for _, m := range r.mentionsIn(file) {
 		switch r.decide(m) {
 		case yes:
-			renamed = append(append(renamed, text[end:m.offset]...), to...)
+			renamed = append(renamed, text[end:m.offset]...)
+			renamed = append(renamed, to...)
 			end = m.offset + len(r.name)
 		case undecided:
 			result.Undecided = append(result.Undecided, m.String())

@@ -12,9 +12,11 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// smallTree writes the course of testdata to a directory. Each triple of edits is a file, a text
-// that it has, and what replaces that text everywhere in the file.
-func smallTree(t *testing.T, edits ...[3]string) Tree {
+// replacement replaces a text everywhere in a file.
+type replacement struct{ file, old, new string }
+
+// smallTree writes the course of testdata to a directory, with the edits.
+func smallTree(t *testing.T, edits ...replacement) Tree {
 	t.Helper()
 	archive, err := txtar.ParseFile("testdata/tree.txtar")
 	require.NoError(t, err)
@@ -23,8 +25,8 @@ func smallTree(t *testing.T, edits ...[3]string) Tree {
 		files[f.Name] = f.Data
 	}
 	for _, e := range edits {
-		require.Contains(t, string(files[e[0]]), e[1])
-		files[e[0]] = []byte(strings.ReplaceAll(string(files[e[0]]), e[1], e[2]))
+		require.Contains(t, string(files[e.file]), e.old)
+		files[e.file] = []byte(strings.ReplaceAll(string(files[e.file]), e.old, e.new))
 	}
 	tree := Tree{Root: t.TempDir(), Files: files, Stages: []course.Stage{{
 		ID: "1a", Handout: "labs/handouts/1a.md", TestDir: "labs/tests/1a",
@@ -50,8 +52,8 @@ func TestSoundTreeHasNoProblems(t *testing.T) { assertProblems(t, smallTree(t)) 
 
 func TestRenameByHandIsReportedAtEveryReference(t *testing.T) {
 	tree := smallTree(t,
-		[3]string{"log/log.go", "countEntries(", "entryCount("},
-		[3]string{"log/queue.go", "countEntries(", "entryCount("})
+		replacement{"log/log.go", "countEntries(", "entryCount("},
+		replacement{"log/queue.go", "countEntries(", "entryCount("})
 	assertProblems(t, tree,
 		"labs/mutants/1a.toml: subtracts does not compile: log/log.go:13:31: undefined: countEntries",
 		"labs/variants/1a.toml: with_a_variable does not compile",
@@ -66,7 +68,7 @@ func TestRenameByHandIsReportedAtEveryReference(t *testing.T) {
 
 func TestEachBrokenReferenceIsReported(t *testing.T) {
 	const handout = "labs/handouts/1a.md"
-	for want, edit := range map[string][3]string{
+	for want, edit := range map[string]replacement{
 		"subtracts: edit of log/log.go: the text occurs 0":   {"labs/mutants/1a.toml", "old = '''l.", "old = '''k."},
 		"1a.md:3: names the file log/sum.go":                 {handout, "log/log.go", "log/sum.go"},
 		"1a.md:3: names Sum, which is not in log/queue.go":   {handout, "log/log.go", "log/queue.go"},
@@ -84,8 +86,8 @@ func TestEachBrokenReferenceIsReported(t *testing.T) {
 
 func TestNameOfATestsModelDoesNotJustifyAHint(t *testing.T) {
 	tree := smallTree(t,
-		[3]string{"labs/tests/1a/sum_test.go", "const message", "const addItems"},
-		[3]string{"labs/handouts/1a.md", "countEntries", "addItems"})
+		replacement{"labs/tests/1a/sum_test.go", "const message", "const addItems"},
+		replacement{"labs/handouts/1a.md", "countEntries", "addItems"})
 	assertProblems(t, tree, "1a.md:5: names addItems, which the packages of stage 1a do not have")
 }
 
@@ -120,7 +122,7 @@ func TestSharedNameIsRenamedOnlyWhereItMeansTheFunction(t *testing.T) {
 	renaming, texts := rename(t, "log.log.last", "end")
 	assert.Equal(t, []string{"m/log.log.last"}, renaming.Functions)
 	assert.NotContains(t, renaming.Changes, "log/queue.go")
-	for _, want := range [][2]string{
+	for _, want := range []struct{ file, text string }{
 		{"log/log.go", "// end returns the last entry."},
 		{"log/log.go", "what [log.end] documents, and it is not like [queue.last]."},
 		{"log/log.go", "return l.end() + q.last()"},
@@ -132,7 +134,7 @@ func TestSharedNameIsRenamedOnlyWhereItMeansTheFunction(t *testing.T) {
 		{"labs/handouts/1a.md", "the last entry from `log.end`, and the last item from `queue.last`"},
 		{"labs/handouts/1a.md", "`l.end() + q.last()`"},
 	} {
-		assert.Contains(t, texts[want[0]], want[1], want[0])
+		assert.Contains(t, texts[want.file], want.text, want.file)
 	}
 }
 
@@ -157,14 +159,14 @@ func TestInterfaceTiesItsMethodsTogether(t *testing.T) {
 
 func TestRefusedRenameSaysWhy(t *testing.T) {
 	tree := smallTree(t)
-	for want, names := range map[string][2]string{
+	for want, names := range map[string]struct{ from, to string }{
 		"Name one of them:\nlog.log.last\nlog.queue.last": {"last", "end"},
 		"there is no function or method entries":          {"entries", "items"},
 		"would not compile with the name size":            {"queue.last", "size"},
 		"would not compile with the name sum":             {"Sum", "sum"},
 		"a new name without a dot":                        {"queue.last", "queue.end"},
 	} {
-		_, err := tree.Rename(t.Context(), names[0], names[1])
+		_, err := tree.Rename(t.Context(), names.from, names.to)
 		assert.ErrorContains(t, err, want)
 	}
 }
