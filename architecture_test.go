@@ -59,7 +59,8 @@ func folderImports(t *testing.T) graph {
 		imports := g[from]
 		for _, imported := range importsOf(t, file) {
 			own, isOurs := strings.CutPrefix(imported, module)
-			if to := topFolder(own); isOurs && to != from && shown(to) && !slices.Contains(imports, to) {
+			to := topFolder(own)
+			if isOurs && to != from && shown(to) && !slices.Contains(imports, to) {
 				require.False(t, g.reaches(to, from), "%s: the folders %s and %s import each other", file, from, to)
 				imports = append(imports, to)
 			}
@@ -106,8 +107,8 @@ rect { fill: var(--box) } text { fill: var(--text) } circle { fill: var(--accent
 		fmt.Fprintf(&b, `<rect x="%d" y="%d" width="%d" height="%d" rx="5"/><text x="%d" y="%d">%s</text>`+"\n",
 			x(i), y(i), boxWidth, boxHeight, x(i)+7, y(i)+17, from)
 		for j, to := range folders {
-			if slices.Contains(g[from], to) &&
-				!slices.ContainsFunc(g[from], func(via string) bool { return g.reaches(via, to) }) {
+			implied := slices.ContainsFunc(g[from], func(via string) bool { return g.reaches(via, to) })
+			if slices.Contains(g[from], to) && !implied {
 				fmt.Fprintf(&b,
 					`<path d="M%[1]d %[2]dV%[3]dH%[4]dm-5-4l5 4l-5 4"/><circle cx="%[1]d" cy="%[3]d" r="3"/>`+"\n",
 					x(i)+6, y(i)+boxHeight, y(j)+boxHeight/2, x(j)-1)

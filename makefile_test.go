@@ -115,7 +115,8 @@ func TestToolsPrintOnlyMakeCommands(t *testing.T) {
 
 func TestCIRunsEveryCheck(t *testing.T) {
 	makefile := readFile(t, "Makefile")
-	scripts := readFile(t, ".ci/run") + readFile(t, ".ci/long") + findAll(t, `(?s)\ntest:.*?\n\n`, makefile)[0][0]
+	testRule := findAll(t, `(?s)\ntest:.*?\n\n`, makefile)[0][0]
+	scripts := readFile(t, ".ci/run") + readFile(t, ".ci/long") + testRule
 	checks := findAll(t, `(?s)## Checks of the code\n.*## Changing the tree\n`, makefile)[0][0]
 	for _, verb := range findAll(t, `(?m)^([a-z]+):.* ## `, checks) {
 		if verb[1] != "bench" { // a measurement has no verdict

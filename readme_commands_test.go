@@ -46,8 +46,8 @@ func newClone(t *testing.T) string {
 		t.Skip("builds and runs the programs: make readme")
 	}
 	dir := filepath.Join(t.TempDir(), "tinykv")
-	output, err := script(t, ".", fmt.Sprintf("mkdir %[1]q; git ls-files | tar -cT - | tar -xC %[1]q",
-		dir)).CombinedOutput()
+	copyFiles := fmt.Sprintf("mkdir %[1]q; git ls-files | tar -cT - | tar -xC %[1]q", dir)
+	output, err := script(t, ".", copyFiles).CombinedOutput()
 	require.NoError(t, err, "%s", output)
 	return dir
 }
@@ -131,8 +131,8 @@ func TestReadmeClientCodeWritesBothKeys(t *testing.T) {
 	scheduler := findAll(t, `scheduler=(\S+)`, ready)[0][1]
 
 	code := strings.ReplaceAll(strings.Join(blocks(t, "go"), "\n"), "127.0.0.1:2379", scheduler)
-	require.NoError(t, os.WriteFile(filepath.Join(dir, "main.go"),
-		fmt.Appendf(nil, clientProgram, module+"kv/client", code), 0o644))
+	program := fmt.Appendf(nil, clientProgram, module+"kv/client", code)
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "main.go"), program, 0o644))
 	cmd := script(t, dir, "go run main.go; go run ./kv shell --scheduler "+scheduler)
 	cmd.Stdin = strings.NewReader("begin\nget name/ada\nget mail/ada@example.com\ncommit\n")
 	output, err := cmd.CombinedOutput()

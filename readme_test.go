@@ -62,28 +62,30 @@ func TestReadmeHasTheHoursOfTheHandouts(t *testing.T) {
 	numbers := []string{
 		"zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine", "ten", "eleven", "twelve",
 	}
-	hours := map[int][2]int{} // by project: least and most
+	type span struct{ least, most int }
+	add := func(a, b span) span { return span{a.least + b.least, a.most + b.most} }
+	hours := map[int]span{} // by project
 	for _, s := range course.Stages() {
-		estimate := strings.Fields(strings.ToLower(
-			findAll(t, `\*\*Time\.\*\* (\w+(?: to \w+)?) hours`, readFile(t, s.Handout))[0][1]))
+		stated := findAll(t, `\*\*Time\.\*\* (\w+(?: to \w+)?) hours`, readFile(t, s.Handout))[0][1]
+		estimate := strings.Fields(strings.ToLower(stated))
 		least := slices.Index(numbers, estimate[0])
 		most := slices.Index(numbers, estimate[len(estimate)-1])
 		require.Positive(t, min(least, most), "%s: %v hours", s.Handout, estimate)
-		hours[s.Project] = [2]int{hours[s.Project][0] + least, hours[s.Project][1] + most}
+		hours[s.Project] = add(hours[s.Project], span{least, most})
 	}
 	readme := readFile(t, "README.md")
 	for project, sum := range hours {
 		row := findAll(t, fmt.Sprintf(`(?m)^\| \[%d\. .* \| (\S+) \|$`, project), readme)[0]
-		assert.Equal(t, fmt.Sprintf("%d–%d", sum[0], sum[1]), row[1], "the hours of project %d", project)
+		assert.Equal(t, fmt.Sprintf("%d–%d", sum.least, sum.most), row[1], "the hours of project %d", project)
 	}
-	var whole [2]int
+	var whole span
 	for project := 1; project <= 4; project++ {
-		whole = [2]int{whole[0] + hours[project][0], whole[1] + hours[project][1]}
+		whole = add(whole, hours[project])
 	}
-	for _, way := range [][2]int{whole, hours[6]} {
-		assert.Contains(t, readFile(t, "labs/handouts/README.md"), fmt.Sprintf("| %d–%d |", way[0], way[1]))
+	for _, way := range []span{whole, hours[6]} {
+		assert.Contains(t, readFile(t, "labs/handouts/README.md"), fmt.Sprintf("| %d–%d |", way.least, way.most))
 	}
-	assert.Contains(t, readme, fmt.Sprintf("in %d to %d hours", hours[6][0], hours[6][1]))
+	assert.Contains(t, readme, fmt.Sprintf("in %d to %d hours", hours[6].least, hours[6].most))
 	assert.Equal(t, fmt.Sprint(len(course.Stages())), findAll(t, `(\d+) stages`, readme)[0][1], "the number of stages")
 }
 

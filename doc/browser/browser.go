@@ -50,10 +50,7 @@ func Start(t testing.TB) *Browser {
 		if t.Context().Err() != nil {
 			return // the test has ended, and its servers are stopping
 		}
-		call, _ := event.(*runtime.EventConsoleAPICalled)
-		added, _ := event.(*log.EventEntryAdded)
-		_, thrown := event.(*runtime.EventExceptionThrown)
-		if thrown || call != nil && call.Type == "error" || added != nil && added.Entry.Level == "error" {
+		if isError(event) {
 			text, _ := json.Marshal(event) // it was decoded from JSON
 			t.Errorf("the page reports an error: %s", text)
 		}
@@ -66,6 +63,19 @@ func Start(t testing.TB) *Browser {
 	// The first action starts Chromium, which lives as long as that action's context.
 	require.NoError(t, chromedp.Do(tab))
 	return &Browser{t, tab}
+}
+
+// isError reports whether an event of the page is an exception, or an error in its console or log.
+func isError(event any) bool {
+	switch event := event.(type) {
+	case *runtime.EventExceptionThrown:
+		return true
+	case *runtime.EventConsoleAPICalled:
+		return event.Type == "error"
+	case *log.EventEntryAdded:
+		return event.Entry.Level == "error"
+	}
+	return false
 }
 
 func run[T any](b *Browser, what string, action chromedp.Action[T]) T {
@@ -93,7 +103,8 @@ func (b *Browser) Resize(width, height int) {
 // Eval evaluates JavaScript in the page, and decodes its value into result.
 func (b *Browser) Eval(script string, result any) {
 	b.t.Helper()
-	require.NoError(b.t, json.Unmarshal(run(b, script, chromedp.Evaluate[[]byte](script)), result), script)
+	value := run(b, script, chromedp.Evaluate[[]byte](script))
+	require.NoError(b.t, json.Unmarshal(value, result), script)
 }
 
 // Await waits until a condition in JavaScript is true.
@@ -131,13 +142,14 @@ func (b *Browser) Screenshot(name string) {
 func (b *Browser) Save(prefix string) {
 	b.t.Helper()
 	for _, scheme := range []string{"dark", "light"} {
+		media := emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{
+			{Name: "prefers-color-scheme", Value: scheme},
+			{Name: "prefers-reduced-motion", Value: "reduce"},
+		}}
 		run(b, scheme, func(ctx context.Context, _ *chromedp.Target) (any, error) {
-			return chromedp.Call(ctx, emulation.SetEmulatedMedia,
-				emulation.SetEmulatedMediaParams{Features: []*emulation.MediaFeature{
-					{Name: "prefers-color-scheme", Value: scheme}, {Name: "prefers-reduced-motion", Value: "reduce"},
-				}})
+			return chromedp.Call(ctx, emulation.SetEmulatedMedia, media)
 		})
-		require.NoError(b.t,
-			os.WriteFile(prefix+"-"+scheme+".png", run(b, prefix, chromedp.CaptureScreenshot()), 0o644))
+		picture := run(b, prefix, chromedp.CaptureScreenshot())
+		require.NoError(b.t, os.WriteFile(prefix+"-"+scheme+".png", picture, 0o644))
 	}
 }
