@@ -92,17 +92,21 @@ func changeFiles(t *testing.T, dir string, value []byte, change func(value []byt
 			return err
 		}
 		content, err := os.ReadFile(path)
-		at := bytes.Index(content, value)
-		if err != nil || at < 0 {
+		if err != nil {
 			return err
 		}
+		at := bytes.Index(content, value)
+		if at < 0 {
+			return nil
+		}
 		changed = true
-		change(content[at : at+len(value)])
+		stored := content[at : at+len(value)]
+		change(stored)
 		f, err := os.OpenFile(path, os.O_WRONLY, 0)
 		if err != nil {
 			return err
 		}
-		_, err = f.WriteAt(content[at:at+len(value)], int64(at))
+		_, err = f.WriteAt(stored, int64(at))
 		return errors.Join(err, f.Close())
 	})
 	if err != nil || !changed {

@@ -55,7 +55,9 @@ func TestLargeDeleteRange(t *testing.T) {
 func TestClosedSnapshotDiscardsItsTransaction(t *testing.T) {
 	h := suite.Begin(t, enginetest.SnapshotHoldsEngine)
 	s := h.Snapshot()
-	txn := reflect.ValueOf(s.Raw).Elem().FieldByName("txn").Elem().FieldByName("raw").Elem()
+	// The field snapshot.txn.raw is not exported, so only reflection can read it.
+	snapshot := reflect.ValueOf(s.Raw).Elem()
+	txn := snapshot.FieldByName("txn").Elem().FieldByName("raw").Elem()
 	s.Close()
 	if !txn.FieldByName("discarded").Bool() {
 		h.Fail("the snapshot's transaction is discarded", "it is still open, so badger can never delete old versions")

@@ -25,121 +25,148 @@ func (h *harness) withSnapshot(f func(snap engine.Snapshot)) {
 	f(snap)
 }
 
+// secondZero is the time at which TestExpiredPairsAreNotFound writes its pairs.
+const secondZero = 1_000_000
+
 func TestExpiredPairsAreNotFound(t *testing.T) {
 	h := newHarness(t, expires)
-	const now = 1_000_000
+	writeExpiringPairs(h)
+	for _, c := range []struct {
+		second uint64
+		live   string // the keys that have not expired
+	}{
+		{0, "abcdefg"}, {4, "abcdefg"},
+		{5, "abcdg"}, {9, "abcdg"},
+		{10, "bcdg"}, {19, "bcdg"},
+		{20, "bg"}, {1 << 40, "bg"},
+	} {
+		h.withSnapshot(func(snap engine.Snapshot) { checkLiveKeys(h, snap, c.second, c.live) })
+	}
+	h.withSnapshot(func(snap engine.Snapshot) { checkRemainingTimes(h, snap) })
+	h.withSnapshot(func(snap engine.Snapshot) { checkSwapsOfExpiredPairs(h, snap) })
+}
+
+// writeExpiringPairs writes the keys a to g. The keys e and f expire at second 5, a at second 10,
+// and c and d at second 20. The keys b and g never expire.
+func writeExpiringPairs(h *harness) {
+	h.t.Helper()
 	write := func(b *engine.Batch, err error) {
-		t.Helper()
+		h.t.Helper()
 		if err != nil {
 			h.fail("a batch", err.Error())
 		}
 		if err := h.store.e.Write(b, engine.Synced); err != nil {
-			t.Fatal(err)
+			h.t.Fatal(err)
 		}
 	}
-	pairs := []raw.Pair{{Key: []byte("a"), Value: []byte("10s")}, {Key: []byte("b"), Value: []byte("stays")},
-		{Key: []byte("c"), Value: []byte("20s")}, {Key: []byte("d"), Value: nil}}
+	pairs := []raw.Pair{
+		{Key: []byte("a"), Value: []byte("10s")},
+		{Key: []byte("b"), Value: []byte("stays")},
+		{Key: []byte("c"), Value: []byte("20s")},
+		{Key: []byte("d"), Value: nil},
+	}
 	h.step(`raw.BatchPut(a b c d, ttls 10 0 20 20) at second 0`)
-	write(raw.BatchPut(engine.Default, pairs, []uint64{10, raw.NoTTL, 20, 20}, now))
+	write(raw.BatchPut(engine.Default, pairs, []uint64{10, raw.NoTTL, 20, 20}, secondZero))
 	h.step(`raw.BatchPut(e f, ttls 5) at second 0: one time to live for all pairs`)
-	write(raw.BatchPut(engine.Default, []raw.Pair{{Key: []byte("e")}, {Key: []byte("f")}}, []uint64{5}, now))
+	write(raw.BatchPut(engine.Default, []raw.Pair{{Key: []byte("e")}, {Key: []byte("f")}}, []uint64{5}, secondZero))
 	h.step(`raw.Put(g, ttl 3), then raw.Put(g, no ttl) at second 0`)
-	write(raw.Put(engine.Default, []byte("g"), []byte("x"), 3, now))
-	write(raw.Put(engine.Default, []byte("g"), []byte("y"), raw.NoTTL, now))
+	write(raw.Put(engine.Default, []byte("g"), []byte("x"), 3, secondZero))
+	write(raw.Put(engine.Default, []byte("g"), []byte("y"), raw.NoTTL, secondZero))
+}
 
-	for _, c := range []struct {
-		second uint64
-		live   string
-	}{
-		{0, "abcdefg"}, {4, "abcdefg"}, {5, "abcdg"}, {9, "abcdg"}, {10, "bcdg"}, {19, "bcdg"}, {20, "bg"},
-		{1 << 40, "bg"},
-	} {
-		h.withSnapshot(func(snap engine.Snapshot) {
-			when := fmt.Sprintf("at second %d", c.second)
-			var keys [][]byte
-			for _, k := range "abcdefg" {
-				keys = append(keys, []byte(string(k)))
-			}
-			live := ""
-			for _, k := range keys {
-				if _, found, err := raw.Get(snap, engine.Default, k, now+c.second); err != nil {
-					h.fail("no error", err.Error())
-				} else if found {
-					live += string(k)
-				}
-			}
-			check := func(what, live string) {
-				h.t.Helper()
-				if live != c.live {
-					h.step("%s %s", what, when)
-					h.fail("the keys "+c.live, "the keys "+live)
-				}
-			}
-			check("raw.Get of each key", live)
-			found, err := raw.BatchGet(snap, engine.Default, keys, now+c.second)
-			check("raw.BatchGet", names(h, found, err))
-			up, err := raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: 100}, now+c.second)
-			check("raw.Scan", names(h, up, err))
-			down, err := raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: 100, Reverse: true}, now+c.second)
-			check("raw.Scan in reverse (its result in ascending order)", reversed(names(h, down, err)))
-			// Expired pairs don't count toward the limit.
-			some, err := raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: 2}, now+c.second)
-			if got := names(h, some, err); got != c.live[:2] {
-				h.step("raw.Scan with limit 2 %s", when)
-				h.fail("the keys "+c.live[:2], "the keys "+got)
-			}
-			sum, err := raw.ChecksumOf(snap, engine.Default, []region.Range{{}}, now+c.second)
-			if err != nil || sum.Pairs != uint64(len(c.live)) {
-				h.step("raw.ChecksumOf %s", when)
-				h.fail(fmt.Sprintf("%d pairs", len(c.live)), fmt.Sprintf("%d pairs, error %v", sum.Pairs, err))
-			}
-		})
-	}
-
-	ttl := func(key string, second uint64, want uint64, exists bool) {
-		t.Helper()
-		h.withSnapshot(func(snap engine.Snapshot) {
-			got, found, err := raw.TTL(snap, engine.Default, []byte(key), now+second)
-			if err != nil || found != exists || got != want {
-				h.step("raw.TTL(%s) at second %d", key, second)
-				h.fail(fmt.Sprintf("%d seconds, found %v", want, exists),
-					fmt.Sprintf("%d seconds, found %v, error %v", got,
-						found, err))
-			}
-		})
-	}
-	ttl("a", 0, 10, true)
-	ttl("a", 9, 1, true)
-	ttl("a", 10, 0, false)
-	ttl("b", 99, raw.NoTTL, true)
-	ttl("nope", 0, 0, false)
-
-	// Compare-and-swap treats an expired pair as missing.
-	h.withSnapshot(func(snap engine.Snapshot) {
-		for _, c := range []struct {
-			swap    raw.Swap
-			second  uint64
-			succeed bool
-		}{
-			{raw.Swap{Key: []byte("a"), Expected: []byte("10s")}, 9, true},
-			{raw.Swap{Key: []byte("a"), Expected: []byte("10s")}, 10, false},
-			{raw.Swap{Key: []byte("a"), ExpectAbsent: true}, 9, false},
-			{raw.Swap{Key: []byte("a"), ExpectAbsent: true}, 10, true},
-			// An expired pair with an empty value is missing, too.
-			{raw.Swap{Key: []byte("d"), Expected: nil}, 20, false},
-		} {
-			r, b, err := raw.CompareAndSwap(snap, engine.Default, c.swap, now+c.second)
-			if err != nil || r.Succeed != c.succeed || (b != nil) != c.succeed {
-				h.step("raw.CompareAndSwap(%s, expect absent %v) at second %d",
-					c.swap.Key, c.swap.ExpectAbsent, c.second)
-				h.fail(fmt.Sprintf("succeed %v", c.succeed), fmt.Sprintf("succeed %v, a batch %v, error %v", r.Succeed,
-					b != nil, err))
-			}
-			if gone := c.second >= 10; r.Existed == gone {
-				h.fail(fmt.Sprintf("existed %v", !gone), fmt.Sprintf("existed %v", r.Existed))
-			}
+// checkLiveKeys checks that each kind of read finds exactly the keys in live, one letter each.
+func checkLiveKeys(h *harness, snap engine.Snapshot, second uint64, live string) {
+	h.t.Helper()
+	now := secondZero + second
+	check := func(read, want, got string) {
+		h.t.Helper()
+		if got != want {
+			h.step("%s at second %d", read, second)
+			h.fail("the keys "+want, "the keys "+got)
 		}
-	})
+	}
+
+	keys := bytesOf([]string{"a", "b", "c", "d", "e", "f", "g"})
+	foundKeys := ""
+	for _, key := range keys {
+		_, found, err := raw.Get(snap, engine.Default, key, now)
+		if err != nil {
+			h.fail("no error", err.Error())
+		}
+		if found {
+			foundKeys += string(key)
+		}
+	}
+	check("raw.Get of each key", live, foundKeys)
+
+	pairs, err := raw.BatchGet(snap, engine.Default, keys, now)
+	check("raw.BatchGet", live, names(h, pairs, err))
+	pairs, err = raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: 100}, now)
+	check("raw.Scan", live, names(h, pairs, err))
+	pairs, err = raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: 100, Reverse: true}, now)
+	check("raw.Scan in reverse (its result in ascending order)", live, reversed(names(h, pairs, err)))
+
+	// Expired pairs don't count toward the limit.
+	pairs, err = raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: 2}, now)
+	check("raw.Scan with limit 2", live[:2], names(h, pairs, err))
+
+	sum, err := raw.ChecksumOf(snap, engine.Default, []region.Range{{}}, now)
+	if err != nil || sum.Pairs != uint64(len(live)) {
+		h.step("raw.ChecksumOf at second %d", second)
+		h.fail(fmt.Sprintf("%d pairs", len(live)), fmt.Sprintf("%d pairs, error %v", sum.Pairs, err))
+	}
+}
+
+// checkRemainingTimes checks the results of raw.TTL.
+func checkRemainingTimes(h *harness, snap engine.Snapshot) {
+	h.t.Helper()
+	for _, c := range []struct {
+		key          string
+		second, want uint64
+		exists       bool
+	}{
+		{key: "a", second: 0, want: 10, exists: true},
+		{key: "a", second: 9, want: 1, exists: true},
+		{key: "a", second: 10},
+		{key: "b", second: 99, want: raw.NoTTL, exists: true},
+		{key: "nope", second: 0},
+	} {
+		got, found, err := raw.TTL(snap, engine.Default, []byte(c.key), secondZero+c.second)
+		if err != nil || found != c.exists || got != c.want {
+			h.step("raw.TTL(%s) at second %d", c.key, c.second)
+			h.fail(fmt.Sprintf("%d seconds, found %v", c.want, c.exists),
+				fmt.Sprintf("%d seconds, found %v, error %v", got, found, err))
+		}
+	}
+}
+
+// checkSwapsOfExpiredPairs checks that compare-and-swap treats an expired pair as missing.
+func checkSwapsOfExpiredPairs(h *harness, snap engine.Snapshot) {
+	h.t.Helper()
+	for _, c := range []struct {
+		swap    raw.Swap
+		second  uint64
+		succeed bool
+	}{
+		{raw.Swap{Key: []byte("a"), Expected: []byte("10s")}, 9, true},
+		{raw.Swap{Key: []byte("a"), Expected: []byte("10s")}, 10, false},
+		{raw.Swap{Key: []byte("a"), ExpectAbsent: true}, 9, false},
+		{raw.Swap{Key: []byte("a"), ExpectAbsent: true}, 10, true},
+		// An expired pair with an empty value is missing, too.
+		{raw.Swap{Key: []byte("d"), Expected: nil}, 20, false},
+	} {
+		r, batch, err := raw.CompareAndSwap(snap, engine.Default, c.swap, secondZero+c.second)
+		hasBatch := batch != nil
+		if err != nil || r.Succeed != c.succeed || hasBatch != c.succeed {
+			h.step("raw.CompareAndSwap(%s, expect absent %v) at second %d", c.swap.Key, c.swap.ExpectAbsent, c.second)
+			h.fail(fmt.Sprintf("succeed %v", c.succeed),
+				fmt.Sprintf("succeed %v, a batch %v, error %v", r.Succeed, hasBatch, err))
+		}
+		existed := c.second < 10
+		if r.Existed != existed {
+			h.fail(fmt.Sprintf("existed %v", existed), fmt.Sprintf("existed %v", r.Existed))
+		}
+	}
 }
 
 // names returns the keys of pairs, joined.
@@ -170,25 +197,26 @@ func TestTTL(t *testing.T) {
 	h.requireOK(failureOf(r, err))
 	h.requireValue("", "k", "v")
 	h.step(`RawBatchPut("l" "m", ttls 2000 0)`)
-	rb, err := h.kv.RawBatchPut(h.ctx(), &kvrpcpb.RawBatchPutRequest{Ttls: []uint64{2000, 0}, Pairs: []*kvrpcpb.KvPair{
-		{Key: []byte("l"), Value: []byte("v")}, {Key: []byte("m"), Value: []byte("v")}}})
+	lAndM := kvPairs(pair{"l", "v"}, pair{"m", "v"})
+	rb, err := h.kv.RawBatchPut(h.ctx(), &kvrpcpb.RawBatchPutRequest{Pairs: lAndM, Ttls: []uint64{2000, 0}})
 	h.requireOK(failureOf(rb, err))
 	h.step(`RawBatchPut("n" "o", ttl 500)`)
-	rb, err = h.kv.RawBatchPut(h.ctx(), &kvrpcpb.RawBatchPutRequest{Ttl: 500, Pairs: []*kvrpcpb.KvPair{
-		{Key: []byte("n"), Value: []byte("v")}, {Key: []byte("o"), Value: []byte("v")}}})
+	nAndO := kvPairs(pair{"n", "v"}, pair{"o", "v"})
+	rb, err = h.kv.RawBatchPut(h.ctx(), &kvrpcpb.RawBatchPutRequest{Pairs: nAndO, Ttl: 500})
 	h.requireOK(failureOf(rb, err))
 	s, failed := h.swap(swap{key: "p", absent: true, value: "v", ttl: 700})
 	h.requireOK(failed)
 	if !s.GetSucceed() {
 		h.fail("succeed true", "succeed false")
 	}
+
 	for key, most := range map[string]uint64{"k": 1000, "l": 2000, "m": 0, "n": 500, "o": 500, "p": 700} {
 		h.step("RawGetKeyTTL(%q)", key)
 		r, err := h.kv.RawGetKeyTTL(h.ctx(), &kvrpcpb.RawGetKeyTTLRequest{Key: []byte(key)})
 		h.requireOK(failureOf(r, err))
 		if r.GetNotFound() || r.GetTtl() > most || r.GetTtl()+60 < most {
-			h.fail(fmt.Sprintf("%d seconds, or a few fewer", most), fmt.Sprintf("%d seconds, not_found %v", r.GetTtl(),
-				r.GetNotFound()))
+			h.fail(fmt.Sprintf("%d seconds, or a few fewer", most),
+				fmt.Sprintf("%d seconds, not_found %v", r.GetTtl(), r.GetNotFound()))
 		}
 	}
 	h.step(`RawGetKeyTTL("missing")`)
@@ -197,6 +225,7 @@ func TestTTL(t *testing.T) {
 	if !rt.GetNotFound() {
 		h.fail("not_found true", "not_found false")
 	}
+
 	k := pair{"k", "v"}
 	l := pair{"l", "v"}
 	m := pair{"m", "v"}
@@ -216,6 +245,7 @@ func TestTTL(t *testing.T) {
 	got, failed := h.batchGet("", "k", "l", "m", "n", "p")
 	h.requireOK(failed)
 	h.requirePairs([]pair{l, m}, got)
+
 	s, failed = h.swap(swap{key: "l", previous: "v", value: "v", ttl: 9000})
 	h.requireOK(failed)
 	h.step(`RawGetKeyTTL("l")`)

@@ -24,16 +24,22 @@ func TestGeneratedRequests(t *testing.T) {
 		}
 		for range c.Steps(70) {
 			if c.OneIn(6) {
-				g.step("second %d", g.clockOffset.Add(1))
+				second := g.clockOffset.Add(1)
+				g.step("second %d", second)
 			}
 			g.cf = explain.Pick(c, "", "", "", "", "", "", "lock", "write")
 			g.invalid = false
 			g.injectFault()
-			explain.Pick(c, g.put, g.get, g.batchPut, g.batchPut, g.batchGet, g.scan, g.scan, g.scan, g.swap,
-				g.swap, g.delete, g.ttl)()
+			// A kind of request that is listed more often is drawn more often.
+			sendRequest := explain.Pick(c,
+				g.put, g.get, g.batchPut, g.batchPut, g.batchGet, g.scan, g.scan, g.scan,
+				g.swap, g.swap, g.delete, g.ttl)
+			sendRequest()
 		}
+
 		g.store.heal()
-		for _, g.cf = range slices.Sorted(maps.Keys(g.model)) {
+		for _, cf := range slices.Sorted(maps.Keys(g.model)) {
+			g.cf = cf
 			all := query{cf: g.cf, limit: raw.MaxScanLimit}
 			want, _ := g.pairs(all)
 			g.rule = roundTrip
@@ -50,7 +56,7 @@ type generator struct {
 
 	// The current request.
 	cf      string
-	invalid bool // one of its arguments is
+	invalid bool // one of the request's arguments is invalid
 }
 
 type entry struct {
@@ -58,11 +64,14 @@ type entry struct {
 	expires int64 // 0: never
 }
 
+// live returns the model's entry for a key, unless the key is missing or has expired.
 func (g *generator) live(key string) (entry, bool) {
-	if e, has := g.model[g.cf][key]; has && (e.expires == 0 || g.clockOffset.Load() < e.expires) {
-		return e, true
+	e, has := g.model[g.cf][key]
+	expired := e.expires != 0 && g.clockOffset.Load() >= e.expires
+	if !has || expired {
+		return entry{}, false
 	}
-	return entry{}, false
+	return e, true
 }
 
 func (g *generator) set(key, value string, ttl uint64) {
@@ -102,7 +111,8 @@ func (g *generator) repeatedKeys() (keys []string) {
 			small = append(small, key)
 		}
 	}
-	for n := g.c.Scale(0, raw.MaxScanLimit+1); len(small) > 0 && len(keys) < n; {
+	n := g.c.Scale(0, raw.MaxScanLimit+1)
+	for len(small) > 0 && len(keys) < n {
 		keys = append(keys, small...)
 	}
 	return keys
@@ -110,13 +120,22 @@ func (g *generator) repeatedKeys() (keys []string) {
 
 // bounds returns a range, which is seldom inverted.
 func (g *generator) bounds() (lower, upper string) {
-	bound := func() string { return explain.Pick(g.c, "", explain.Pick(g.c, generatedKeys...)) }
-	if lower, upper = bound(), bound(); upper != "" && lower > upper {
-		if g.invalid = g.c.OneIn(4); !g.invalid {
-			return upper, lower
-		}
+	lower = g.bound()
+	upper = g.bound()
+	if upper == "" || lower <= upper {
+		return lower, upper
 	}
-	return lower, upper
+	g.invalid = g.c.OneIn(4)
+	if g.invalid {
+		return lower, upper
+	}
+	return upper, lower
+}
+
+// bound returns a key, or "" for a range without that bound.
+func (g *generator) bound() string {
+	key := explain.Pick(g.c, generatedKeys...)
+	return explain.Pick(g.c, "", key)
 }
 
 // value returns one of few values. Some look like the end of the stored form.
@@ -135,20 +154,13 @@ func (g *generator) timeToLive() uint64 {
 	return explain.Pick[uint64](g.c, raw.NoTTL, raw.NoTTL, 1, 2, raw.MaxTTL)
 }
 
-func (s *spy) heal() {
-	s.reset()
-	s.snapErr = nil
-	s.getErr = nil
-	s.itErr = nil
-	s.writeErr = nil
-	s.breakAt = 0
-}
-
+// injectFault ends the previous fault. For one request in eight, it starts a new one.
 func (g *generator) injectFault() {
-	if g.store.heal(); !g.c.OneIn(8) {
+	g.store.heal()
+	if !g.c.OneIn(8) {
 		return
 	}
-	switch what := g.c.IntN(4); what {
+	switch g.c.IntN(4) {
 	case 0:
 		g.store.getErr, g.store.itErr = errDisk, errDisk
 		g.step("all reads of the next request fail")
@@ -165,15 +177,23 @@ func (g *generator) injectFault() {
 func (g *generator) succeeded(f failure, rule explain.Rule) bool {
 	count, _ := g.store.counted()
 	check := func(rule explain.Rule, ok bool, want string, got any) {
-		if g.rule = rule; !ok {
+		g.rule = rule
+		if !ok {
 			g.fail(want, fmt.Sprint(got))
 		}
 	}
-	fault := count.faults > 0 || count.writes > 0 && g.store.writeErr != nil
-	check(bounded, !g.invalid || f.any() && count.writes == 0,
-		"an error, and no write", fmt.Sprintf("%v, %d writes", f, count.writes))
-	check(reported, !fault || f.any(), "an error", f)
-	check(rule, g.invalid || fault || !f.any(), "no error", f)
+	writeFailed := count.writes > 0 && g.store.writeErr != nil
+	storageFailed := count.faults > 0 || writeFailed
+	if g.invalid {
+		refused := f.any() && count.writes == 0
+		check(bounded, refused, "an error, and no write", fmt.Sprintf("%v, %d writes", f, count.writes))
+	}
+	if storageFailed {
+		check(reported, f.any(), "an error", f)
+	}
+	if !g.invalid && !storageFailed {
+		check(rule, !f.any(), "no error", f)
+	}
 	check(oneSnapshot, count.snapshots <= 1, "at most 1 snapshot", count.snapshots)
 	check(oneBatch, count.writes <= 1, "at most 1 write", count.writes)
 	g.requireAllClosed()
@@ -197,44 +217,77 @@ func (g *generator) batchPut() {
 	for _, key := range g.keys() {
 		request.Pairs = append(request.Pairs, &kvrpcpb.KvPair{Key: []byte(key), Value: []byte(g.value())})
 	}
+
+	// A valid request has no time to live, one for all pairs, or one for each pair.
 	n := len(request.Pairs)
 	count := explain.Pick(g.c, 0, 0, 1, 1, n, n, n, 2, n+1)
 	for i := range count {
-		if i < count-5 { // one of so many would be invalid
-			request.Ttls = append(request.Ttls, uint64(1+i/(n/2)))
+		// Only the last five are drawn. If all were drawn, a long list would almost always contain
+		// an invalid one.
+		if i < count-5 {
+			half := n / 2
+			request.Ttls = append(request.Ttls, uint64(1+i/half))
 		} else {
 			request.Ttls = append(request.Ttls, g.timeToLive())
 		}
 	}
-	g.invalid = g.invalid || len(request.Ttls) > 1 && len(request.Ttls) != n
+	if count > 1 && count != n {
+		g.invalid = true
+	}
+
 	g.step("RawBatchPut(%s%s, ttls %v)", inCF(g.cf), list(plain(request.Pairs)), request.Ttls)
-	if g.succeeded(failureOf(g.kv.RawBatchPut(g.ctx(), request)), oneBatch) {
-		ttls := request.Ttls
-		if len(ttls) == 0 {
-			ttls = []uint64{raw.NoTTL}
-		}
-		for i, p := range plain(request.Pairs) {
-			g.set(p.k, p.v, ttls[i%len(ttls)])
-		}
+	r, err := g.kv.RawBatchPut(g.ctx(), request)
+	if !g.succeeded(failureOf(r, err), oneBatch) {
+		return
+	}
+	ttls := request.Ttls
+	if len(ttls) == 0 {
+		ttls = []uint64{raw.NoTTL}
+	}
+	for i, p := range plain(request.Pairs) {
+		g.set(p.k, p.v, ttls[i%len(ttls)])
 	}
 }
 
 func (g *generator) delete() {
 	if g.c.OneIn(3) {
-		if lower, upper := g.bounds(); g.succeeded(g.tryDeleteRange(g.cf, lower, upper), roundTrip) {
-			maps.DeleteFunc(g.model[g.cf], func(k string, _ entry) bool {
-				return k >= lower && (upper == "" || k < upper)
-			})
-		}
-	} else if keys := g.keys(); g.succeeded(g.tryBatchDelete(g.cf, keys...), roundTrip) {
-		maps.DeleteFunc(g.model[g.cf], func(k string, _ entry) bool { return slices.Contains(keys, k) })
+		g.deleteRange()
+	} else {
+		g.batchDelete()
 	}
+}
+
+func (g *generator) deleteRange() {
+	lower, upper := g.bounds()
+	f := g.tryDeleteRange(g.cf, lower, upper)
+	if g.succeeded(f, roundTrip) {
+		maps.DeleteFunc(g.model[g.cf], func(key string, _ entry) bool { return inRange(key, lower, upper) })
+	}
+}
+
+func (g *generator) batchDelete() {
+	keys := g.keys()
+	f := g.tryBatchDelete(g.cf, keys...)
+	if g.succeeded(f, roundTrip) {
+		for _, key := range keys {
+			delete(g.model[g.cf], key)
+		}
+	}
+}
+
+// inRange reports whether key is in [lower, upper). An empty upper means no upper bound.
+func inRange(key, lower, upper string) bool {
+	return key >= lower && (upper == "" || key < upper)
 }
 
 func (g *generator) get() {
 	key := g.key()
 	want, has := g.live(key)
-	if got, found, f := g.harness.get(g.cf, key); g.succeeded(f, roundTrip) && (got != want.value || found != has) {
+	got, found, f := g.harness.get(g.cf, key)
+	if !g.succeeded(f, roundTrip) {
+		return
+	}
+	if got != want.value || found != has {
 		g.fail(describe(want.value, has, f), describe(got, found, f))
 	}
 }
@@ -245,7 +298,10 @@ func (g *generator) ttl() {
 	want := uint64(max(0, e.expires-g.clockOffset.Load()))
 	g.step("RawGetKeyTTL(%s%s)", inCF(g.cf), q(key))
 	r, err := g.kv.RawGetKeyTTL(g.ctx(), &kvrpcpb.RawGetKeyTTLRequest{Cf: g.cf, Key: []byte(key)})
-	if g.succeeded(failureOf(r, err), expires) && (r.GetTtl() != want || r.GetNotFound() == has) {
+	if !g.succeeded(failureOf(r, err), expires) {
+		return
+	}
+	if r.GetTtl() != want || r.GetNotFound() == has {
 		g.fail(fmt.Sprintf("ttl %d, not_found %v", want, !has),
 			fmt.Sprintf("ttl %d, not_found %v", r.GetTtl(), r.GetNotFound()))
 	}
@@ -259,13 +315,14 @@ func (g *generator) batchGet() {
 			want = append(want, pair{key, e.value})
 		}
 	}
-	if got, f := g.harness.batchGet(g.cf, keys...); g.succeeded(f, roundTrip) {
+	got, f := g.harness.batchGet(g.cf, keys...)
+	if g.succeeded(f, roundTrip) {
 		g.requirePairs(want, got)
 	}
 }
 
-// pairs returns the result of a scan, and how many stored pairs it may look at: it may check its
-// limit at the next live one.
+// pairs returns the result of a scan, and how many stored pairs the scan may visit. A scan may
+// notice that it has reached its limit only at the next live pair.
 func (g *generator) pairs(s query) (result []pair, visited int) {
 	keys := slices.Sorted(maps.Keys(g.model[s.cf]))
 	lower := s.start
@@ -275,15 +332,18 @@ func (g *generator) pairs(s query) (result []pair, visited int) {
 		slices.Reverse(keys)
 	}
 	for _, key := range keys {
-		if key < lower || upper != "" && key >= upper || len(result) > int(s.limit) {
+		if !inRange(key, lower, upper) || len(result) > int(s.limit) {
 			continue
 		}
 		visited++
-		if e, has := g.live(key); has && s.keyOnly {
-			result = append(result, pair{key, ""})
-		} else if has {
-			result = append(result, pair{key, e.value})
+		e, has := g.live(key)
+		if !has {
+			continue
 		}
+		if s.keyOnly {
+			e.value = ""
+		}
+		result = append(result, pair{key, e.value})
 	}
 	if len(result) > int(s.limit) {
 		return result[:s.limit], visited
@@ -293,21 +353,27 @@ func (g *generator) pairs(s query) (result []pair, visited int) {
 
 func (g *generator) scan() {
 	s := query{cf: g.cf, keyOnly: g.c.OneIn(4), reverse: g.c.OneIn(2)}
-	if s.start, s.end = g.bounds(); s.reverse {
+	s.start, s.end = g.bounds()
+	if s.reverse {
 		s.start, s.end = s.end, s.start
 	}
 	s.limit = explain.Pick[uint32](g.c, 9, 1, 2, 3, 1, 2, 9, 0, raw.MaxScanLimit, raw.MaxScanLimit+1)
 	if s.limit < raw.MaxScanLimit {
 		s.limit += uint32(g.c.Scale(0, 1090))
 	}
-	g.invalid = g.invalid || s.limit > raw.MaxScanLimit
+	if s.limit > raw.MaxScanLimit {
+		g.invalid = true
+	}
+
 	want, visited := g.pairs(s)
-	if got, f := g.harness.scan(s); g.succeeded(f, exactScan) {
-		g.requirePairs(want, got)
-		if count, _ := g.store.counted(); count.moves > visited {
-			g.rule = cheap
-			g.fail(fmt.Sprintf("at most %d moves of the iterator", visited), fmt.Sprint(count.moves))
-		}
+	got, f := g.harness.scan(s)
+	if !g.succeeded(f, exactScan) {
+		return
+	}
+	g.requirePairs(want, got)
+	if count, _ := g.store.counted(); count.moves > visited {
+		g.rule = cheap
+		g.fail(fmt.Sprintf("at most %d moves of the iterator", visited), fmt.Sprint(count.moves))
 	}
 }
 
@@ -317,7 +383,9 @@ func (g *generator) swap() {
 	e, _ := g.live(s.key)
 	s.previous = explain.Pick(g.c, e.value, g.value())
 	g.checkSwap(s)
-	if e, _ := g.live(s.key); len(e.value) > 100 { // the expected value differs only at its end
+
+	// For a long value, also try an expected value that differs only in its last byte.
+	if e, _ := g.live(s.key); len(e.value) > 100 {
 		g.store.heal()
 		g.invalid = false
 		g.checkSwap(swap{key: s.key, previous: e.value[:len(e.value)-1] + "?"})
@@ -326,7 +394,10 @@ func (g *generator) swap() {
 
 func (g *generator) checkSwap(s swap) {
 	e, has := g.live(s.key)
-	holds := s.absent != has && (s.absent || e.value == s.previous)
+	holds := has && e.value == s.previous
+	if s.absent {
+		holds = !has
+	}
 	const text = "succeed %v, previous_not_exist %v, previous_value %s"
 	r, f := g.harness.swap(s)
 	if !g.succeeded(f, atomicSwap) {

@@ -80,13 +80,13 @@ func newHarness(t testing.TB, rule explain.Rule) *harness {
 	t.Helper()
 	h := &harness{t: t, rule: rule, store: newSpy()}
 	lis := bufconn.Listen(1 << 20)
-	service := newService(h.store, func() time.Time {
-		return time.Unix(1_800_000_000, 0).Add(time.Duration(h.clockOffset.Load()) * time.Second)
-	})
+	clock := func() time.Time { return time.Unix(1_800_000_000+h.clockOffset.Load(), 0) }
+	service := newService(h.store, clock)
 	h.sweep = service.SweepExpired
 	g := grpc.NewServer(service.GRPCOptions()...)
 	service.Register(g)
 	go g.Serve(lis)
+
 	conn, err := grpc.NewClient("passthrough:///store",
 		grpc.WithContextDialer(func(ctx context.Context, _ string) (net.Conn, error) { return lis.DialContext(ctx) }),
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
@@ -94,7 +94,11 @@ func newHarness(t testing.TB, rule explain.Rule) *harness {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { conn.Close(); service.Stop(); g.Stop() })
+	t.Cleanup(func() {
+		conn.Close()
+		service.Stop()
+		g.Stop()
+	})
 	h.kv = tikvpb.NewTikvClient(conn)
 	return h
 }
@@ -129,23 +133,27 @@ type failure struct {
 
 // final reports whether a client gives up at this error instead of retrying. Of the region errors,
 // only raft_entry_too_large is final.
-func (t failure) final() bool {
-	return t.any() && (t.region == nil || t.region.GetRaftEntryTooLarge() != nil)
+func (f failure) final() bool {
+	return f.any() && (f.region == nil || f.region.GetRaftEntryTooLarge() != nil)
 }
 
-func (t failure) any() bool { return t.region != nil || t.text != "" || t.status != nil }
+// any reports whether the request failed.
+func (f failure) any() bool { return f.region != nil || f.text != "" || f.status != nil }
 
-func (t failure) String() string {
+func (f failure) String() string {
 	switch {
-	case t.status != nil:
-		return "gRPC status: " + t.status.Error()
-	case t.region != nil:
-		return fmt.Sprintf("region_error: %s", strings.Join(strings.Fields(t.region.String()), " "))
-	case t.text != "":
-		return "error: " + t.text
+	case f.status != nil:
+		return "gRPC status: " + f.status.Error()
+	case f.region != nil:
+		return "region_error: " + oneLine(f.region)
+	case f.text != "":
+		return "error: " + f.text
 	}
 	return "no error"
 }
+
+// oneLine formats a message with single spaces.
+func oneLine(message any) string { return strings.Join(strings.Fields(fmt.Sprint(message)), " ") }
 
 // anyResponse is the response to any raw request.
 type anyResponse interface{ GetRegionError() *errorpb.Error }
@@ -155,10 +163,12 @@ func failureOf(r anyResponse, err error) failure {
 	if err != nil {
 		return failure{status: err}
 	}
-	t := failure{region: r.GetRegionError()}
+	f := failure{region: r.GetRegionError()}
 	if e, ok := r.(interface{ GetError() string }); ok {
-		t.text = e.GetError()
+		f.text = e.GetError()
 	}
+
+	// A response with a list of pairs reports an error in one of the pairs.
 	var listed []*kvrpcpb.KvPair
 	switch r := r.(type) {
 	case *kvrpcpb.RawScanResponse:
@@ -169,11 +179,11 @@ func failureOf(r anyResponse, err error) failure {
 		listed = r.GetPairs()
 	}
 	for _, p := range listed {
-		if p.GetError() != nil && t.text == "" {
-			t.text = strings.Join(strings.Fields(p.GetError().String()), " ")
+		if p.GetError() != nil && f.text == "" {
+			f.text = oneLine(p.GetError())
 		}
 	}
-	return t
+	return f
 }
 
 // ctx is the context of one call.
@@ -184,20 +194,24 @@ func (h *harness) ctx() context.Context {
 }
 
 // requireOK fails the test if a call returned an error.
-func (h *harness) requireOK(t failure) {
+func (h *harness) requireOK(f failure) {
 	h.t.Helper()
-	if t.any() {
-		h.fail("no error", t.String())
+	if f.any() {
+		h.fail("no error", f.String())
 	}
 }
 
 // pair is a key and its value.
 type pair struct{ k, v string }
 
+// q quotes a key or a value for a message.
 func q(s string) string { return explain.Bytes([]byte(s)) }
 
 // put writes one pair, which must succeed.
-func (h *harness) put(key, value string) { h.t.Helper(); h.requireOK(h.tryPut("", key, value)) }
+func (h *harness) put(key, value string) {
+	h.t.Helper()
+	h.requireOK(h.tryPut("", key, value))
+}
 
 func (h *harness) tryPut(cf, key, value string) failure {
 	h.step("RawPut(%s%s, %s)", inCF(cf), q(key), q(value))
@@ -213,33 +227,35 @@ func inCF(cf string) string {
 }
 
 // get reads one key. found is the opposite of not_found.
-func (h *harness) get(cf, key string) (value string, found bool, t failure) {
+func (h *harness) get(cf, key string) (value string, found bool, f failure) {
 	h.step("RawGet(%s%s)", inCF(cf), q(key))
 	r, err := h.kv.RawGet(h.ctx(), &kvrpcpb.RawGetRequest{Cf: cf, Key: []byte(key)})
-	return string(r.GetValue()), err == nil && !r.GetNotFound(), failureOf(r, err)
+	found = err == nil && !r.GetNotFound()
+	return string(r.GetValue()), found, failureOf(r, err)
 }
 
 // requireValue checks the value of a key.
 func (h *harness) requireValue(cf, key, want string) {
 	h.t.Helper()
-	got, found, t := h.get(cf, key)
-	if t.any() || !found || got != want {
-		h.fail("the value "+q(want)+", not_found false, no error", describe(got, found, t))
+	got, found, f := h.get(cf, key)
+	if f.any() || !found || got != want {
+		h.fail("the value "+q(want)+", not_found false, no error", describe(got, found, f))
 	}
 }
 
 // requireNotFound checks that a key is missing.
 func (h *harness) requireNotFound(cf, key string) {
 	h.t.Helper()
-	got, found, t := h.get(cf, key)
-	if t.any() || found || got != "" {
-		h.fail("not_found true, no value, no error", describe(got, found, t))
+	got, found, f := h.get(cf, key)
+	if f.any() || found || got != "" {
+		h.fail("not_found true, no value, no error", describe(got, found, f))
 	}
 }
 
-func describe(value string, found bool, t failure) string {
-	if t.any() {
-		return t.String()
+// describe formats the results of get.
+func describe(value string, found bool, f failure) string {
+	if f.any() {
+		return f.String()
 	}
 	return fmt.Sprintf("the value %s, not_found %v, no error", q(value), !found)
 }
@@ -252,16 +268,23 @@ func (h *harness) del(key string) {
 }
 
 func (h *harness) tryBatchPut(cf string, pairs ...pair) failure {
-	req := &kvrpcpb.RawBatchPutRequest{Cf: cf}
-	for _, p := range pairs {
-		req.Pairs = append(req.Pairs, &kvrpcpb.KvPair{Key: []byte(p.k), Value: []byte(p.v)})
-	}
 	h.step("RawBatchPut(%s%s)", inCF(cf), list(pairs))
-	r, err := h.kv.RawBatchPut(h.ctx(), req)
+	r, err := h.kv.RawBatchPut(h.ctx(), &kvrpcpb.RawBatchPutRequest{Cf: cf, Pairs: kvPairs(pairs...)})
 	return failureOf(r, err)
 }
 
-func (h *harness) batchPut(pairs ...pair) { h.t.Helper(); h.requireOK(h.tryBatchPut("", pairs...)) }
+func (h *harness) batchPut(pairs ...pair) {
+	h.t.Helper()
+	h.requireOK(h.tryBatchPut("", pairs...))
+}
+
+// kvPairs converts pairs for a request.
+func kvPairs(pairs ...pair) (kvs []*kvrpcpb.KvPair) {
+	for _, p := range pairs {
+		kvs = append(kvs, &kvrpcpb.KvPair{Key: []byte(p.k), Value: []byte(p.v)})
+	}
+	return kvs
+}
 
 func bytesOf(keys []string) (list [][]byte) {
 	for _, k := range keys {
@@ -284,8 +307,8 @@ func (h *harness) batchGet(cf string, keys ...string) ([]pair, failure) {
 
 func (h *harness) tryDeleteRange(cf, start, end string) failure {
 	h.step("RawDeleteRange(%s[%s, %s))", inCF(cf), q(start), q(end))
-	r, err := h.kv.RawDeleteRange(h.ctx(), &kvrpcpb.RawDeleteRangeRequest{Cf: cf, StartKey: []byte(start),
-		EndKey: []byte(end)})
+	req := &kvrpcpb.RawDeleteRangeRequest{Cf: cf, StartKey: []byte(start), EndKey: []byte(end)}
+	r, err := h.kv.RawDeleteRange(h.ctx(), req)
 	return failureOf(r, err)
 }
 
@@ -322,8 +345,8 @@ func (h *harness) scan(s query) ([]pair, failure) {
 // requireScan checks that a scan returns exactly these pairs.
 func (h *harness) requireScan(s query, want ...pair) {
 	h.t.Helper()
-	got, t := h.scan(s)
-	h.requireOK(t)
+	got, f := h.scan(s)
+	h.requireOK(f)
 	h.requirePairs(want, got)
 }
 
@@ -334,6 +357,7 @@ func (h *harness) requirePairs(want, got []pair) {
 	}
 }
 
+// plain converts the pairs of a response.
 func plain(kvs []*kvrpcpb.KvPair) []pair {
 	var out []pair
 	for _, p := range kvs {

@@ -34,56 +34,69 @@ func untilDone(ctx context.Context) error {
 func TestRequestsEndWithTheirContext(t *testing.T) {
 	h := newHarness(t, reported)
 	rc := &kvrpcpb.Context{MaxExecutionDurationMs: 20}
-	get := call{`RawGet("k")`, func(h *harness) (anyResponse, error) {
-		return h.kv.RawGet(h.ctx(), &kvrpcpb.RawGetRequest{Context: rc, Key: []byte("k")})
-	}}
+	get := call{`RawGet("k")`, rawGet(&kvrpcpb.RawGetRequest{Context: rc, Key: []byte("k")})}
 	scan := call{`RawScan(limit 5000)`, func(h *harness) (anyResponse, error) {
 		return h.kv.RawScan(h.ctx(), &kvrpcpb.RawScanRequest{Context: rc, Limit: 5000})
 	}}
-	put := call{`RawPut("k", "put")`, func(h *harness) (anyResponse, error) {
-		return h.kv.RawPut(h.ctx(), &kvrpcpb.RawPutRequest{Context: rc, Key: []byte("k"), Value: []byte("put")})
-	}}
-	cas := call{`RawCompareAndSwap("k": if "old" then "swapped")`, func(h *harness) (anyResponse, error) {
-		return h.kv.RawCompareAndSwap(h.ctx(), &kvrpcpb.RawCASRequest{Context: rc, Key: []byte("k"),
-			PreviousValue: []byte("old"), Value: []byte("swapped")})
-	}}
-	ends := func(c call, meanwhile string) {
-		t.Helper()
-		h.step("%s with max_execution_duration_ms 20, while %s", c.name, meanwhile)
-		start := time.Now()
-		r, err := c.do(h)
-		took := time.Since(start)
-		if failed := failureOf(r, err); !failed.any() || took > stall {
-			h.fail("an error soon after 20 ms: the context that the service passes to the storage, "+
-				"the latches and the iterators ends then",
-				fmt.Sprintf("%v, after %v", failed, took.Round(time.Millisecond)))
-		}
-		if cas, ok := r.(*kvrpcpb.RawCASResponse); ok && cas.GetSucceed() {
-			h.fail("succeed false", "succeed true")
-		}
-	}
+	put := call{`RawPut("k", "put")`,
+		rawPut(&kvrpcpb.RawPutRequest{Context: rc, Key: []byte("k"), Value: []byte("put")})}
+	casRequest := swap{key: "k", previous: "old", value: "swapped"}.request()
+	casRequest.Context = rc
+	cas := call{`RawCompareAndSwap("k": if "old" then "swapped")`, rawSwap(casRequest)}
+
 	h.put("k", "old")
 	h.store.reset()
 	h.store.onContext = untilDone
 	for _, c := range []call{get, scan, put, cas} {
-		ends(c, "the storage takes longer")
+		h.requireTimeout(c, "the storage takes longer")
 	}
 	h.store.onContext = nil
 	h.requireAllClosed()
 
-	// A compare-and-swap that gets its snapshot at once, but whose write blocks.
+	checkSlowWrite(h, cas)
+	checkSlowIterator(h, scan)
+	checkWaitForLatch(h, put, cas)
+	checkWaitForLatch(h, cas, put)
+	checkCancellation(h)
+}
+
+// requireTimeout checks that a request fails soon after its deadline. meanwhile says what delays
+// the request.
+func (h *harness) requireTimeout(c call, meanwhile string) {
+	h.t.Helper()
+	h.step("%s with max_execution_duration_ms 20, while %s", c.name, meanwhile)
+	start := time.Now()
+	r, err := c.do(h)
+	took := time.Since(start)
+	if failed := failureOf(r, err); !failed.any() || took > stall {
+		h.fail("an error soon after 20 ms: the context that the service passes to the storage, "+
+			"the latches and the iterators ends then",
+			fmt.Sprintf("%v, after %v", failed, took.Round(time.Millisecond)))
+	}
+	if cas, ok := r.(*kvrpcpb.RawCASResponse); ok && cas.GetSucceed() {
+		h.fail("succeed false", "succeed true")
+	}
+}
+
+// checkSlowWrite gives a compare-and-swap its snapshot at once, but blocks its write.
+func checkSlowWrite(h *harness, cas call) {
+	h.t.Helper()
 	calls := 0
 	h.store.onContext = func(ctx context.Context) error {
-		if calls++; calls == 1 {
+		calls++
+		if calls == 1 {
 			return nil
 		}
 		return untilDone(ctx)
 	}
-	ends(cas, "the storage takes longer to write")
+	h.requireTimeout(cas, "the storage takes longer to write")
 	h.store.onContext = nil
 	h.requireValue("", "k", "old")
+}
 
-	// A long scan: the storage returns a snapshot at once, but the iterator is slow.
+// checkSlowIterator gives a long scan its snapshot at once, but delays a move of its iterator.
+func checkSlowIterator(h *harness, scan call) {
+	h.t.Helper()
 	const many, slowAt = 3000, 10
 	var pairs []pair
 	for i := range many {
@@ -91,25 +104,29 @@ func TestRequestsEndWithTheirContext(t *testing.T) {
 	}
 	h.batchPut(pairs...)
 	h.store.reset()
-	var ctx context.Context
-	h.store.onContext = func(c context.Context) error { ctx = c; return nil }
+
+	var scanContext context.Context
+	h.store.onContext = func(ctx context.Context) error {
+		scanContext = ctx
+		return nil
+	}
 	h.store.onRead = func(n int) {
 		if n == slowAt {
-			_ = untilDone(ctx)
+			_ = untilDone(scanContext)
 		}
 	}
-	ends(scan, fmt.Sprintf("the storage takes longer for pair %d of %d", slowAt, many))
+	h.requireTimeout(scan, fmt.Sprintf("the storage takes longer for pair %d of %d", slowAt, many))
 	h.store.onContext, h.store.onRead = nil, nil
 	if c, _ := h.store.counted(); c.moves > many/2 {
 		h.fail("the scan ends soon after its request, at most some hundred pairs later: see limited",
 			fmt.Sprintf("%d more moves of the iterator", c.moves-slowAt))
 	}
 	h.requireAllClosed()
+}
 
-	waitForLatch(h, put, ends, cas)
-	waitForLatch(h, cas, ends, put)
-
-	// A client that cancels its request ends it as well, without a deadline.
+// checkCancellation checks that a request without a deadline ends when its client cancels it.
+func checkCancellation(h *harness) {
+	h.t.Helper()
 	for _, c := range []struct {
 		name string
 		do   func(ctx context.Context)
@@ -142,9 +159,9 @@ func TestRequestsEndWithTheirContext(t *testing.T) {
 	}
 }
 
-// waitForLatch blocks the write of a first request, which holds the latch of a key. A second
+// checkWaitForLatch blocks the write of a first request, which holds the latch of a key. A second
 // request for that key must end at its deadline, too.
-func waitForLatch(h *harness, first call, ends func(c call, meanwhile string), second call) {
+func checkWaitForLatch(h *harness, first, second call) {
 	h.t.Helper()
 	h.put("k", "old")
 	h.store.reset()
@@ -163,7 +180,7 @@ func waitForLatch(h *harness, first call, ends func(c call, meanwhile string), s
 	}()
 	select {
 	case <-reached:
-		ends(second, first.name+" holds the latch of the key")
+		h.requireTimeout(second, first.name+" holds the latch of the key")
 		close(release)
 	case <-time.After(testTimeout):
 		close(release)
@@ -188,28 +205,29 @@ func TestResultSizeLimit(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
+
+	// check checks the result of a read of n pairs.
+	check := func(what string, n int, pairs []raw.Pair, err error) {
+		t.Helper()
+		h.step("%s of %d pairs of %d MiB each", what, n, raw.MaxValueSize>>20)
+		got := fmt.Sprintf("%d pairs, error %v", len(pairs), err)
+		if n == most && (err != nil || len(pairs) != n) {
+			h.fail(fmt.Sprintf("%d pairs: their size is below raw.MaxResultSize", n), got)
+		}
+		if n > most && (!errors.Is(err, raw.ErrResultTooLarge) || pairs != nil) {
+			h.fail("no pairs, and an error that is raw.ErrResultTooLarge: their size exceeds raw.MaxResultSize", got)
+		}
+	}
 	h.withSnapshot(func(snap engine.Snapshot) {
 		for n := most; n <= most+1; n++ {
-			check := func(what string, pairs []raw.Pair, err error) {
-				t.Helper()
-				h.step("%s of %d pairs of %d MiB each", what, n, raw.MaxValueSize>>20)
-				if n == most && (err != nil || len(pairs) != n) {
-					h.fail(fmt.Sprintf("%d pairs: their size is below raw.MaxResultSize", n),
-						fmt.Sprintf("%d pairs, error %v", len(pairs), err))
-				}
-				if n > most && (!errors.Is(err, raw.ErrResultTooLarge) || pairs != nil) {
-					h.fail("no pairs, and an error that is raw.ErrResultTooLarge: their size exceeds raw.MaxResultSize",
-						fmt.Sprintf("%d pairs, error %v", len(pairs), err))
-				}
-			}
 			var keys [][]byte
 			for i := range n {
 				keys = append(keys, fmt.Appendf(nil, "%d", i))
 			}
 			pairs, err := raw.BatchGet(snap, engine.Default, keys, 0)
-			check("raw.BatchGet", pairs, err)
+			check("raw.BatchGet", n, pairs, err)
 			pairs, err = raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: uint32(n)}, 0)
-			check("raw.Scan", pairs, err)
+			check("raw.Scan", n, pairs, err)
 		}
 		h.step("raw.Scan of the keys only")
 		pairs, err := raw.Scan(snap, engine.Default, raw.ScanOptions{Limit: most + 1, KeyOnly: true}, 0)

@@ -82,26 +82,30 @@ func TestColumnFamilies(t *testing.T) {
 	r, err := h.kv.RawDelete(h.ctx(), &kvrpcpb.RawDeleteRequest{Cf: "lock", Key: []byte("m")})
 	h.requireOK(failureOf(r, err))
 	h.requireNotFound("lock", "m")
+
 	h.step(`RawCompareAndSwap(lock, "k": if missing then "swapped")`)
-	cas, err := h.kv.RawCompareAndSwap(h.ctx(), &kvrpcpb.RawCASRequest{Cf: "lock", Key: []byte("k"),
-		PreviousNotExist: true, Value: []byte("swapped"), Ttl: 1000})
+	casRequest := swap{key: "k", absent: true, value: "swapped", ttl: 1000}.request()
+	casRequest.Cf = "lock"
+	cas, err := h.kv.RawCompareAndSwap(h.ctx(), casRequest)
 	h.requireOK(failureOf(cas, err))
 	if !cas.GetSucceed() {
 		h.fail("succeed true: the key is missing in lock", "succeed false")
 	}
 	h.requireValue("lock", "k", "swapped")
 	h.requireValue("", "k", "in ")
-	for cf, has := range map[string]bool{"lock": true, "default": false} {
+	for cf, wantTTL := range map[string]bool{"lock": true, "default": false} {
 		h.step(`RawGetKeyTTL(%s, "k")`, cf)
 		r, err := h.kv.RawGetKeyTTL(h.ctx(), &kvrpcpb.RawGetKeyTTLRequest{Cf: cf, Key: []byte("k")})
 		h.requireOK(failureOf(r, err))
-		if r.GetNotFound() || r.GetTtl() > 0 != has {
-			h.fail(fmt.Sprintf("found, with a time to live: %v", has), fmt.Sprint(r))
+		hasTTL := r.GetTtl() > 0
+		if r.GetNotFound() || hasTTL != wantTTL {
+			h.fail(fmt.Sprintf("found, with a time to live: %v", wantTTL), fmt.Sprint(r))
 		}
 	}
+
 	h.step("RawBatchScan(lock, everything)")
-	rs, err := h.kv.RawBatchScan(h.ctx(), &kvrpcpb.RawBatchScanRequest{Cf: "lock", Ranges: []*kvrpcpb.KeyRange{{}},
-		EachLimit: 9})
+	everything := []*kvrpcpb.KeyRange{{}}
+	rs, err := h.kv.RawBatchScan(h.ctx(), &kvrpcpb.RawBatchScanRequest{Cf: "lock", Ranges: everything, EachLimit: 9})
 	h.requireOK(failureOf(rs, err))
 	h.requirePairs([]pair{{"k", "swapped"}}, plain(rs.GetKvs()))
 }

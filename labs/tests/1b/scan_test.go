@@ -156,57 +156,71 @@ func TestRequestsReadNoMoreThanNeeded(t *testing.T) {
 	}
 	moves := func(c counts) int { return c.moves }
 	gets := func(c counts) int { return c.gets }
+	reads := func(c counts) int { return c.gets + c.moves }
 	for _, s := range []query{
-		{limit: 3}, {start: "100", limit: 3}, {limit: 3, reverse: true}, {start: "100", limit: 3, reverse: true},
-		{start: "010", end: "012", limit: 100}, {start: "012", end: "010", limit: 100, reverse: true}, {limit: 0},
+		{limit: 3},
+		{start: "100", limit: 3},
+		{limit: 3, reverse: true},
+		{start: "100", limit: 3, reverse: true},
+		{start: "010", end: "012", limit: 100},
+		{start: "012", end: "010", limit: 100, reverse: true},
+		{limit: 0},
 	} {
 		h.store.reset()
-		if _, failed := h.scan(s); failed.any() {
-			h.requireOK(failed)
-		}
+		_, failed := h.scan(s)
+		h.requireOK(failed)
 		n := int(s.limit)
-		if s.limit == 100 {
+		if s.limit == 100 { // the range has only two pairs
 			n = 2
 		}
 		within("moves of iterators: one for each pair, and one to find the end", n+1, moves)
 		within("calls of Get: the iterator has the values", 0, gets)
 		within("snapshots", 1, func(c counts) int { return c.snapshots })
 	}
+
 	h.store.reset()
 	h.requireValue("", "007", "v")
-	within("reads for one key", 2, func(c counts) int { return c.gets + c.moves })
+	within("reads for one key", 2, reads)
+
 	h.store.reset()
-	if _, failed := h.batchGet("", "000", "050", "100", "150"); failed.any() {
-		h.requireOK(failed)
-	}
-	within("reads for four distant keys", 8, func(c counts) int { return c.gets + c.moves })
+	_, failed := h.batchGet("", "000", "050", "100", "150")
+	h.requireOK(failed)
+	within("reads for four distant keys", 8, reads)
+
 	h.store.reset()
 	h.put("new", "1")
 	h.batchPut(pair{"new 1", "1"}, pair{"new 2", "2"})
 	h.requireOK(h.tryBatchDelete("", "new", "new 1"))
 	h.requireOK(h.tryDeleteRange("", "a", "z"))
-	within("reads: a write does not read", 0, func(c counts) int { return c.gets + c.moves })
+	within("reads: a write does not read", 0, reads)
 	within("batches for four writes", 4, func(c counts) int { return c.writes })
 	h.requireAllClosed()
 }
 
 func TestBatchScan(t *testing.T) {
 	h := newScanHarness(t)
-	ranges := []*kvrpcpb.KeyRange{{StartKey: []byte("a"), EndKey: []byte("e")}, {StartKey: []byte("g")},
-		{StartKey: []byte("c"), EndKey: []byte("g")}}
+	ranges := []*kvrpcpb.KeyRange{
+		{StartKey: []byte("a"), EndKey: []byte("e")},
+		{StartKey: []byte("g")},
+		{StartKey: []byte("c"), EndKey: []byte("g")},
+	}
 	h.step(`RawBatchScan([a,e) [g,) [c,g), each_limit 2)`)
 	r, err := h.kv.RawBatchScan(h.ctx(), &kvrpcpb.RawBatchScanRequest{Ranges: ranges, EachLimit: 2})
 	h.requireOK(failureOf(r, err))
 	h.requirePairs([]pair{pairB, pairD, pairH, pairD, pairF}, plain(r.GetKvs()))
+
 	h.step(`RawBatchScan([a,e) [g,) [c,g), each_limit 1)`)
 	r, err = h.kv.RawBatchScan(h.ctx(), &kvrpcpb.RawBatchScanRequest{Ranges: ranges, EachLimit: 1})
 	h.requireOK(failureOf(r, err))
 	h.requirePairs([]pair{pairB, pairH, pairD}, plain(r.GetKvs()))
+
 	h.step(`RawBatchScan([a,e) [b,z), each_limit 2, reverse, key_only)`)
-	ranges = []*kvrpcpb.KeyRange{{StartKey: []byte("e"), EndKey: []byte("a")}, {StartKey: []byte("z"),
-		EndKey: []byte("b")}}
-	r, err = h.kv.RawBatchScan(h.ctx(), &kvrpcpb.RawBatchScanRequest{Ranges: ranges, EachLimit: 2, Reverse: true,
-		KeyOnly: true})
+	ranges = []*kvrpcpb.KeyRange{
+		{StartKey: []byte("e"), EndKey: []byte("a")},
+		{StartKey: []byte("z"), EndKey: []byte("b")},
+	}
+	req := &kvrpcpb.RawBatchScanRequest{Ranges: ranges, EachLimit: 2, Reverse: true, KeyOnly: true}
+	r, err = h.kv.RawBatchScan(h.ctx(), req)
 	h.requireOK(failureOf(r, err))
 	h.requirePairs([]pair{{"d", ""}, {"b", ""}, {"h", ""}, {"f", ""}}, plain(r.GetKvs()))
 	h.requireAllClosed()

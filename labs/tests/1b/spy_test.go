@@ -63,10 +63,27 @@ func (s *spy) start() {
 	s.e = e
 }
 
+// reset forgets the counts and the batches.
 func (s *spy) reset() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.count, s.writes = counts{}, nil
+	s.count = counts{}
+	s.writes = nil
+}
+
+// clearFaults makes all calls succeed again.
+func (s *spy) clearFaults() {
+	s.snapErr = nil
+	s.getErr = nil
+	s.itErr = nil
+	s.writeErr = nil
+	s.breakAt = 0
+}
+
+// heal is reset and clearFaults.
+func (s *spy) heal() {
+	s.reset()
+	s.clearFaults()
 }
 
 // counted returns the counts and the batches so far.
@@ -79,21 +96,25 @@ func (s *spy) counted() (counts, [][]engine.Op) {
 func (s *spy) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
 	s.mu.Lock()
 	s.contexts = append(s.contexts, rc)
-	err, hook := s.snapErr, s.onSnap
+	err := s.snapErr
 	if err == nil {
 		s.count.snapshots++
 	}
-	n, wait := s.count.snapshots, s.onContext
+	n := s.count.snapshots
+	hook := s.onSnap
+	wait := s.onContext
 	s.mu.Unlock()
-	if wait != nil && err == nil {
-		if err = wait(ctx); err != nil {
+
+	if err != nil {
+		return nil, err
+	}
+	if wait != nil {
+		if err := wait(ctx); err != nil {
 			s.mu.Lock()
 			s.count.snapshots--
 			s.mu.Unlock()
+			return nil, err
 		}
-	}
-	if err != nil {
-		return nil, err
 	}
 	if hook != nil {
 		hook(n)
@@ -111,8 +132,9 @@ func (s *spy) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batc
 	s.count.writes++
 	var ops []engine.Op
 	for op := range batch.Ops() {
-		ops = append(ops, engine.Op{Kind: op.Kind, CF: op.CF, Key: append([]byte{}, op.Key...), Value: append([]byte{},
-			op.Value...)})
+		key := append([]byte{}, op.Key...)
+		value := append([]byte{}, op.Value...)
+		ops = append(ops, engine.Op{Kind: op.Kind, CF: op.CF, Key: key, Value: value})
 	}
 	s.writes = append(s.writes, ops)
 	n := s.count.writes
@@ -138,7 +160,8 @@ func (s *spy) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batc
 func (s *spy) read(count *int) {
 	s.mu.Lock()
 	*count++
-	n, hook := s.count.gets+s.count.moves, s.onRead
+	n := s.count.gets + s.count.moves
+	hook := s.onRead
 	s.mu.Unlock()
 	if hook != nil {
 		hook(n)
@@ -215,11 +238,13 @@ func (i *spyIterator) move(step func() bool) bool {
 	ok := i.err == nil && step()
 	i.spoil()
 	if ok {
-		i.key, i.value = append(i.key[:0], i.it.Key()...), append(i.value[:0], i.it.Value()...)
+		i.key = append(i.key[:0], i.it.Key()...)
+		i.value = append(i.value[:0], i.it.Value()...)
 	}
 	return ok
 }
 
+// spoil overwrites the memory that Key and Value have returned.
 func (i *spyIterator) spoil() {
 	for _, p := range [][]byte{i.key[:cap(i.key)], i.value[:cap(i.value)]} {
 		for at := range p {
@@ -266,7 +291,8 @@ func (i *spyIterator) Close() error {
 	i.s.count.closedIterators++
 	i.s.mu.Unlock()
 	i.spoil()
-	if err := i.it.Close(); i.err == nil {
+	err := i.it.Close()
+	if i.err == nil {
 		i.err = err
 	}
 	return i.err

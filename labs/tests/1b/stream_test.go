@@ -43,8 +43,8 @@ func (h *harness) frame(stream tikvpb.Tikv_BatchCommandsClient, ids []uint64, re
 			h.fail(fmt.Sprintf("responses to the requests %v", ids), "the stream ended: "+err.Error())
 		}
 		if len(r.GetRequestIds()) != len(r.GetResponses()) {
-			h.fail("one id for each response of a frame", fmt.Sprintf("%d ids, %d responses", len(r.GetRequestIds()),
-				len(r.GetResponses())))
+			h.fail("one id for each response of a frame",
+				fmt.Sprintf("%d ids, %d responses", len(r.GetRequestIds()), len(r.GetResponses())))
 		}
 		for i, id := range r.GetRequestIds() {
 			if !waiting[id] {
@@ -71,10 +71,8 @@ func TestBatchCommandsAnswersEachRequest(t *testing.T) {
 		{Cmd: &inRawGet{RawGet: &kvrpcpb.RawGetRequest{Key: []byte("a")}}},
 		{Cmd: &inRawGet{RawGet: &kvrpcpb.RawGetRequest{Key: []byte("missing")}}},
 		{Cmd: &inRawBatchGet{RawBatchGet: &kvrpcpb.RawBatchGetRequest{Keys: bytesOf([]string{"b", "c?", "a"})}}},
-		{Cmd: &inRawPut{RawPut: &kvrpcpb.RawPutRequest{Key: []byte("p"),
-			Value: []byte("put")}}},
-		{Cmd: &inRawBatchPut{RawBatchPut: &kvrpcpb.RawBatchPutRequest{Pairs: []*kvrpcpb.KvPair{{Key: []byte("q"),
-			Value: []byte("bp")}}}}},
+		{Cmd: &inRawPut{RawPut: &kvrpcpb.RawPutRequest{Key: []byte("p"), Value: []byte("put")}}},
+		{Cmd: &inRawBatchPut{RawBatchPut: &kvrpcpb.RawBatchPutRequest{Pairs: kvPairs(pair{"q", "bp"})}}},
 		{Cmd: &inRawDelete{RawDelete: &kvrpcpb.RawDeleteRequest{Key: []byte("x")}}},
 		{Cmd: &inRawBatchDelete{RawBatchDelete: &kvrpcpb.RawBatchDeleteRequest{Keys: bytesOf([]string{"y"})}}},
 		{Cmd: &inRawScan{RawScan: &kvrpcpb.RawScanRequest{EndKey: []byte("c"), Limit: 5}}},
@@ -84,34 +82,40 @@ func TestBatchCommandsAnswersEachRequest(t *testing.T) {
 			Ranges: []*kvrpcpb.KeyRange{{StartKey: []byte("a"), EndKey: []byte("b")}}, EachLimit: 3}}},
 		{Cmd: &inEmpty{Empty: &tikvpb.BatchCommandsEmptyRequest{TestId: 21}}},
 	})
-	type check struct { // the expected response for an id
-		id    uint64
-		what  string
-		right bool
-	}
-	for _, c := range []check{
-		{900, `RawGet: "1"`, string(got[900].GetRawGet().GetValue()) == "1" && !got[900].GetRawGet().GetNotFound()},
-		{3, `RawGet: not_found`, got[3].GetRawGet() != nil && got[3].GetRawGet().GetNotFound()},
-		{77, `RawBatchGet: "b"="" "a"="1"`, list(plain(got[77].GetRawBatchGet().GetPairs())) == list([]pair{{"b", ""},
-			{"a", "1"}})},
-		{1 << 60, "RawPut: no error", got[1<<60].GetRawPut() != nil && !failureOf(got[1<<60].GetRawPut(), nil).any()},
-		{5, "RawBatchPut: no error", got[5].GetRawBatchPut() != nil && !failureOf(got[5].GetRawBatchPut(), nil).any()},
-		{42, "RawDelete: no error", got[42].GetRawDelete() != nil && !failureOf(got[42].GetRawDelete(), nil).any()},
-		{6, "RawBatchDelete: no error", got[6].GetRawBatchDelete() != nil && !failureOf(got[6].GetRawBatchDelete(),
-			nil).any()},
-		{8, `RawScan: "a"="1" "b"=""`,
-			list(plain(got[8].GetRawScan().GetKvs())) == list([]pair{{"a", "1"}, {"b", ""}})},
-		{1000, "RawDeleteRange: no error",
-			got[1000].GetRawDeleteRange() != nil && !failureOf(got[1000].GetRawDeleteRange(), nil).any()},
-		{12, `RawBatchScan: "a"="1"`, list(plain(got[12].GetRawBatchScan().GetKvs())) == list([]pair{{"a", "1"}})},
-		{13, "Empty: test_id 21", got[13].GetEmpty().GetTestId() == 21},
-		{11, "RawPut: an error, the key is empty",
-			got[11].GetRawPut() != nil && failureOf(got[11].GetRawPut(), nil).any()},
-	} {
-		if !c.right {
-			h.fail(fmt.Sprintf("for id %d, %s", c.id, c.what), fmt.Sprint(got[c.id]))
+
+	// A response of the wrong type is nil.
+	want := func(id uint64, what string, right bool) {
+		t.Helper()
+		if !right {
+			h.fail(fmt.Sprintf("for id %d, %s", id, what), fmt.Sprint(got[id]))
 		}
 	}
+	ok := func(r anyResponse) bool { return !failureOf(r, nil).any() }
+	same := func(kvs []*kvrpcpb.KvPair, pairs ...pair) bool { return list(plain(kvs)) == list(pairs) }
+
+	get := got[900].GetRawGet()
+	want(900, `RawGet: "1"`, string(get.GetValue()) == "1" && !get.GetNotFound())
+	want(3, `RawGet: not_found`, got[3].GetRawGet().GetNotFound())
+	batchGet := got[77].GetRawBatchGet()
+	want(77, `RawBatchGet: "b"="" "a"="1"`, same(batchGet.GetPairs(), pair{"b", ""}, pair{"a", "1"}))
+	put := got[1<<60].GetRawPut()
+	want(1<<60, "RawPut: no error", put != nil && ok(put))
+	batchPut := got[5].GetRawBatchPut()
+	want(5, "RawBatchPut: no error", batchPut != nil && ok(batchPut))
+	del := got[42].GetRawDelete()
+	want(42, "RawDelete: no error", del != nil && ok(del))
+	batchDelete := got[6].GetRawBatchDelete()
+	want(6, "RawBatchDelete: no error", batchDelete != nil && ok(batchDelete))
+	scan := got[8].GetRawScan()
+	want(8, `RawScan: "a"="1" "b"=""`, same(scan.GetKvs(), pair{"a", "1"}, pair{"b", ""}))
+	deleteRange := got[1000].GetRawDeleteRange()
+	want(1000, "RawDeleteRange: no error", deleteRange != nil && ok(deleteRange))
+	batchScan := got[12].GetRawBatchScan()
+	want(12, `RawBatchScan: "a"="1"`, same(batchScan.GetKvs(), pair{"a", "1"}))
+	want(13, "Empty: test_id 21", got[13].GetEmpty().GetTestId() == 21)
+	invalidPut := got[11].GetRawPut()
+	want(11, "RawPut: an error, the key is empty", invalidPut != nil && !ok(invalidPut))
+
 	h.rule = roundTrip
 	h.requireScan(query{limit: 10}, pair{"a", "1"}, pair{"b", ""}, pair{"p", "put"}, pair{"q", "bp"})
 	h.requireAllClosed()
@@ -147,16 +151,16 @@ func TestBatchCommandsRunsRequestsConcurrently(t *testing.T) {
 		}
 		for i, id := range r.GetRequestIds() {
 			if id == 1 || seen[id] || string(r.GetResponses()[i].GetRawGet().GetValue()) != "1" {
-				h.fail(`one response "1" to each RawGet, and none to the RawPut yet`, fmt.Sprintf("id %d: %v", id,
-					r.GetResponses()[i]))
+				h.fail(`one response "1" to each RawGet, and none to the RawPut yet`,
+					fmt.Sprintf("id %d: %v", id, r.GetResponses()[i]))
 			}
 			seen[id] = true
 		}
 	}
 	close(release)
 	r, err := stream.Recv()
-	if err != nil || len(r.GetRequestIds()) != 1 || r.GetRequestIds()[0] != 1 ||
-		r.GetResponses()[0].GetRawPut() == nil {
+	onlyThePut := err == nil && len(r.GetRequestIds()) == 1 && r.GetRequestIds()[0] == 1
+	if !onlyThePut || r.GetResponses()[0].GetRawPut() == nil {
 		h.fail("the response to the RawPut after its write has finished", fmt.Sprint(r, err))
 	}
 }

@@ -76,43 +76,39 @@ func TestCompareAndSwap(t *testing.T) {
 	}
 }
 
+// blockFirstWrite makes the first Write of the storage wait until the test closes release. It
+// closes reached when that Write begins.
+func (h *harness) blockFirstWrite() (reached, release chan struct{}) {
+	reached = make(chan struct{})
+	release = make(chan struct{})
+	var once sync.Once
+	h.store.onWrite = func(n int) {
+		if n == 1 {
+			once.Do(func() { close(reached) })
+			<-release
+		}
+	}
+	return reached, release
+}
+
 // TestCompareAndSwapIsAtomic blocks the write of a compare-and-swap until a second request for its
 // key has started.
 func TestCompareAndSwapIsAtomic(t *testing.T) {
 	for _, second := range []call{
-		{`RawCompareAndSwap("k": if "old" then "second")`, func(h *harness) (anyResponse, error) {
-			return h.kv.RawCompareAndSwap(h.ctx(), swap{key: "k", previous: "old", value: "second"}.request())
-		}},
-		{`RawPut("k", "second")`, func(h *harness) (anyResponse, error) {
-			return h.kv.RawPut(h.ctx(), &kvrpcpb.RawPutRequest{Key: []byte("k"), Value: []byte("second")})
-		}},
-		{`RawBatchPut("a"="" "k"="second")`, func(h *harness) (anyResponse, error) {
-			return h.kv.RawBatchPut(h.ctx(), &kvrpcpb.RawBatchPutRequest{Pairs: []*kvrpcpb.KvPair{{Key: []byte("a")},
-				{Key: []byte("k"), Value: []byte("second")}}})
-		}},
-		{`RawDelete("k")`, func(h *harness) (anyResponse, error) {
-			return h.kv.RawDelete(h.ctx(), &kvrpcpb.RawDeleteRequest{Key: []byte("k")})
-		}},
-		{`RawBatchDelete("a" "k")`, func(h *harness) (anyResponse, error) {
-			return h.kv.RawBatchDelete(h.ctx(), &kvrpcpb.RawBatchDeleteRequest{Keys: bytesOf([]string{"a", "k"})})
-		}},
-		{`RawDeleteRange("a", "z")`, func(h *harness) (anyResponse, error) {
-			return h.kv.RawDeleteRange(h.ctx(),
-				&kvrpcpb.RawDeleteRangeRequest{StartKey: []byte("a"), EndKey: []byte("z")})
-		}},
+		{`RawCompareAndSwap("k": if "old" then "second")`,
+			rawSwap(swap{key: "k", previous: "old", value: "second"}.request())},
+		{`RawPut("k", "second")`, rawPut(&kvrpcpb.RawPutRequest{Key: []byte("k"), Value: []byte("second")})},
+		{`RawBatchPut("a"="" "k"="second")`, rawBatchPut(pair{"a", ""}, pair{"k", "second"})},
+		{`RawDelete("k")`, rawDelete("", "k")},
+		{`RawBatchDelete("a" "k")`, rawBatchDelete("a", "k")},
+		{`RawDeleteRange("a", "z")`, rawDeleteRange("a", "z")},
 	} {
 		h := newHarness(t, atomicSwap)
 		h.put("k", "old")
-		reached := make(chan struct{})
-		release := make(chan struct{})
-		var once sync.Once
 		h.store.reset()
-		h.store.onWrite = func(n int) {
-			if n == 1 {
-				once.Do(func() { close(reached) })
-				<-release
-			}
-		}
+		reached, release := h.blockFirstWrite()
+
+		// Start the compare-and-swap, and wait until its write blocks.
 		first := make(chan *kvrpcpb.RawCASResponse, 1)
 		h.step(`RawCompareAndSwap("k": if "old" then "first"); the storage is writing its batch`)
 		go func() {
@@ -125,46 +121,43 @@ func TestCompareAndSwapIsAtomic(t *testing.T) {
 			close(release)
 			h.fail("the first compare-and-swap writes a batch to the storage", "no batch")
 		}
-		type result struct {
-			r   anyResponse
-			err error
-		}
-		other := make(chan result, 1)
+
+		// Start the second request, and give it the time to overtake the first one.
+		var secondResponse anyResponse
+		var secondErr error
+		secondDone := make(chan struct{})
 		h.step("%s at the same time", second.name)
 		go func() {
-			r, err := second.do(h)
-			other <- result{r, err}
+			secondResponse, secondErr = second.do(h)
+			close(secondDone)
 		}()
-		var early *result
 		select {
-		case e := <-other: // no latch stopped it
-			early = &e
+		case <-secondDone: // no latch stopped it
 		case <-time.After(30 * time.Millisecond):
 		}
+
+		// Let both requests end.
 		close(release)
 		h.step("the storage has written the first batch")
 		r := <-first
-		e := early
-		if e == nil {
-			select {
-			case got := <-other:
-				e = &got
-			case <-time.After(testTimeout):
-				h.fail("the second request continues after the first one has ended",
-					fmt.Sprintf("it still waits after %v", testTimeout))
-			}
+		select {
+		case <-secondDone:
+		case <-time.After(testTimeout):
+			h.fail("the second request continues after the first one has ended",
+				fmt.Sprintf("it still waits after %v", testTimeout))
 		}
-		h.requireOK(failureOf(e.r, e.err))
+		h.requireOK(failureOf(secondResponse, secondErr))
+
 		final, found, failed := h.get("", "k")
 		h.requireOK(failed)
-		if cas, ok := e.r.(*kvrpcpb.RawCASResponse); ok {
+		if cas, ok := secondResponse.(*kvrpcpb.RawCASResponse); ok {
 			if r.GetSucceed() && cas.GetSucceed() {
-				h.fail("only one of the two compare-and-swaps finds \"old\" and succeeds", "both succeeded",
-					"the value is now "+q(final))
+				h.fail("only one of the two compare-and-swaps finds \"old\" and succeeds",
+					"both succeeded", "the value is now "+q(final))
 			}
 			if !r.GetSucceed() || final != "first" {
-				h.fail(`succeed true for the first one, and the value "first"`, fmt.Sprintf("succeed %v, the value %s",
-					r.GetSucceed(), q(final)))
+				h.fail(`succeed true for the first one, and the value "first"`,
+					fmt.Sprintf("succeed %v, the value %s", r.GetSucceed(), q(final)))
 			}
 			continue
 		}
@@ -183,24 +176,16 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 		call
 		left string // the value after the write; "" means missing
 	}{
-		{call{`RawPut("k", "put")`, func(h *harness) (anyResponse, error) {
-			return h.kv.RawPut(h.ctx(), &kvrpcpb.RawPutRequest{Key: []byte("k"), Value: []byte("put")})
-		}}, "put"},
-		{call{`RawBatchPut("a"="" "k"="put")`, func(h *harness) (anyResponse, error) {
-			return h.kv.RawBatchPut(h.ctx(), &kvrpcpb.RawBatchPutRequest{Pairs: []*kvrpcpb.KvPair{{Key: []byte("a")},
-				{Key: []byte("k"), Value: []byte("put")}}})
-		}}, "put"},
-		{call{`RawDelete("k")`, func(h *harness) (anyResponse, error) {
-			return h.kv.RawDelete(h.ctx(), &kvrpcpb.RawDeleteRequest{Key: []byte("k")})
-		}}, ""},
-		{call{`RawDeleteRange("a", "z")`, func(h *harness) (anyResponse, error) {
-			return h.kv.RawDeleteRange(h.ctx(),
-				&kvrpcpb.RawDeleteRangeRequest{StartKey: []byte("a"), EndKey: []byte("z")})
-		}}, ""},
+		{call{`RawPut("k", "put")`, rawPut(&kvrpcpb.RawPutRequest{Key: []byte("k"), Value: []byte("put")})}, "put"},
+		{call{`RawBatchPut("a"="" "k"="put")`, rawBatchPut(pair{"a", ""}, pair{"k", "put"})}, "put"},
+		{call{`RawDelete("k")`, rawDelete("", "k")}, ""},
+		{call{`RawDeleteRange("a", "z")`, rawDeleteRange("a", "z")}, ""},
 	} {
 		h := newHarness(t, atomicSwap)
 		h.put("k", "old")
 		h.store.reset()
+
+		// The first batch is the plain write. A second batch is the write of the swap.
 		reached := make(chan struct{})
 		compared := make(chan struct{})
 		letWrite := make(chan struct{})
@@ -215,6 +200,7 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 				<-letSwap
 			}
 		}
+
 		written := make(chan failure, 1)
 		swapped := make(chan failure, 1)
 		h.step("%s; the storage is writing its batch", c.name)
@@ -234,24 +220,27 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 			close(letWrite)
 			h.fail("the service writes a batch to the storage", "no batch")
 		}
+
 		h.step(`RawCompareAndSwap("k": if "old" then "swapped") at the same time`)
-		go func() {
-			swapped <- failureOf(h.kv.RawCompareAndSwap(h.ctx(),
-				swap{key: "k", previous: "old", value: "swapped"}.request()))
-		}()
+		sendSwap := rawSwap(swap{key: "k", previous: "old", value: "swapped"}.request())
+		go func() { swapped <- failureOf(sendSwap(h)) }()
 		select {
 		case <-compared: // no latch stopped it: it has read "old"
 			h.step(`the swap has read "old", and the storage is writing its batch`)
 		case <-time.After(50 * time.Millisecond):
 		}
+
 		close(letWrite)
 		h.step("the storage has written the first batch")
 		wait("the write is acknowledged", written)
 		close(letSwap)
 		wait("the compare-and-swap continues after the write has ended", swapped)
+
 		final, found, failed := h.get("", "k")
 		h.requireOK(failed)
-		if want := c.left; final != want || found != (want != "") {
+		want := c.left
+		wantFound := want != ""
+		if final != want || found != wantFound {
 			left := "the key is missing"
 			if want != "" {
 				left = "the value " + q(want)
@@ -267,74 +256,78 @@ func TestCompareAndSwapWaitsForWrites(t *testing.T) {
 // TestSweepKeepsRewrittenPairs: the sweep reads and then deletes expired pairs, so it needs latches
 // as compare-and-swap does.
 func TestSweepKeepsRewrittenPairs(t *testing.T) {
-	expired := func() *harness {
-		h := newHarness(t, atomicSwap)
-		for _, k := range []string{"a", "b", "c"} {
-			h.step("RawPut(%q, ttl 10)", k)
-			r, err := h.kv.RawPut(h.ctx(), &kvrpcpb.RawPutRequest{Key: []byte(k), Value: []byte("old"), Ttl: 10})
-			h.requireOK(failureOf(r, err))
-		}
-		h.step("set the store's clock 100 seconds ahead")
-		h.clockOffset.Store(100)
-		h.store.reset()
-		return h
+	for _, key := range []string{"a", "b", "c"} {
+		checkPutDuringSweep(withExpiredPairs(t), key)
 	}
+	checkSweepAfterRewrite(withExpiredPairs(t))
+}
+
+// withExpiredPairs returns a service whose pairs a, b and c have expired.
+func withExpiredPairs(t *testing.T) *harness {
+	h := newHarness(t, atomicSwap)
+	for _, k := range []string{"a", "b", "c"} {
+		h.step("RawPut(%q, ttl 10)", k)
+		r, err := h.kv.RawPut(h.ctx(), &kvrpcpb.RawPutRequest{Key: []byte(k), Value: []byte("old"), Ttl: 10})
+		h.requireOK(failureOf(r, err))
+	}
+	h.step("set the store's clock 100 seconds ahead")
+	h.clockOffset.Store(100)
+	h.store.reset()
+	return h
+}
+
+// checkPutDuringSweep checks that a pair remains if it is rewritten while the sweep deletes it.
+func checkPutDuringSweep(h *harness, key string) {
 	type result struct {
 		removed int
 		err     error
 	}
-	// A pair that is rewritten while the sweep deletes it remains.
-	for _, key := range []string{"a", "b", "c"} {
-		h := expired()
-		reached := make(chan struct{})
-		release := make(chan struct{})
-		h.store.onWrite = func(n int) {
-			if n == 1 {
-				close(reached)
-				<-release
-			}
-		}
-		sweep := make(chan result, 1)
-		put := make(chan failure, 1)
-		h.step("SweepExpired; the storage is writing its batch, which deletes a, b and c")
-		go func() {
-			n, err := h.sweep(h.ctx(), nil)
-			sweep <- result{n, err}
-		}()
-		select {
-		case <-reached:
-		case <-time.After(testTimeout):
-			close(release)
-			h.fail("the service writes a batch to the storage", "no batch")
-		}
-		h.step("RawPut(%q, \"new\") at the same time", key)
-		go func() {
-			put <- failureOf(h.kv.RawPut(h.ctx(), &kvrpcpb.RawPutRequest{Key: []byte(key), Value: []byte("new")}))
-		}()
-		select {
-		case failed := <-put: // no latch stopped it
-			put <- failed
-		case <-time.After(50 * time.Millisecond):
-		}
+	reached, release := h.blockFirstWrite()
+	sweep := make(chan result, 1)
+	h.step("SweepExpired; the storage is writing its batch, which deletes a, b and c")
+	go func() {
+		n, err := h.sweep(h.ctx(), nil)
+		sweep <- result{n, err}
+	}()
+	select {
+	case <-reached:
+	case <-time.After(testTimeout):
 		close(release)
-		h.step("the storage has written the first batch")
-		for range 2 {
-			select {
-			case failed := <-put:
-				h.requireOK(failed)
-			case e := <-sweep:
-				if e.err != nil || e.removed != 3 {
-					h.fail("3 pairs deleted, no error", fmt.Sprintf("%d pairs, error %v", e.removed, e.err))
-				}
-			case <-time.After(testTimeout):
-				h.fail("both requests end", fmt.Sprintf("one still waits after %v", testTimeout))
-			}
-		}
-		h.requireValue("", key, "new") // the sweep latches all of its keys, not only the first
-		h.requireAllClosed()
+		h.fail("the service writes a batch to the storage", "no batch")
 	}
-	// If all pairs are rewritten before the second read, the sweep writes nothing.
-	h := expired()
+
+	put := make(chan failure, 1)
+	h.step("RawPut(%q, \"new\") at the same time", key)
+	sendPut := rawPut(&kvrpcpb.RawPutRequest{Key: []byte(key), Value: []byte("new")})
+	go func() { put <- failureOf(sendPut(h)) }()
+	select {
+	case failed := <-put: // no latch stopped it
+		put <- failed // for the loop below
+	case <-time.After(50 * time.Millisecond):
+	}
+
+	close(release)
+	h.step("the storage has written the first batch")
+	for range 2 {
+		select {
+		case failed := <-put:
+			h.requireOK(failed)
+		case e := <-sweep:
+			if e.err != nil || e.removed != 3 {
+				h.fail("3 pairs deleted, no error", fmt.Sprintf("%d pairs, error %v", e.removed, e.err))
+			}
+		case <-time.After(testTimeout):
+			h.fail("both requests end", fmt.Sprintf("one still waits after %v", testTimeout))
+		}
+	}
+	h.requireValue("", key, "new") // the sweep latches all of its keys, not only the first
+	h.requireAllClosed()
+}
+
+// checkSweepAfterRewrite checks that the sweep writes nothing if all pairs are rewritten before its
+// second read.
+func checkSweepAfterRewrite(h *harness) {
+	t := h.t
 	h.rule = cheap
 	h.store.onSnap = func(n int) {
 		if n != 2 {
@@ -378,20 +371,21 @@ func TestConcurrentCompareAndSwapLosesNoUpdate(t *testing.T) {
 	failures := make(chan string, clients)
 	for range clients {
 		wg.Go(func() {
-			now := "0"
+			current := "0"
 			for done := 0; done < times; {
 				n := 0
-				fmt.Sscan(now, &n)
+				fmt.Sscan(current, &n)
 				next := fmt.Sprint(n + 1)
-				r, err := h.kv.RawCompareAndSwap(ctx, swap{key: "n", previous: now, value: next}.request())
+				r, err := h.kv.RawCompareAndSwap(ctx, swap{key: "n", previous: current, value: next}.request())
 				if failed := failureOf(r, err); failed.any() {
 					failures <- failed.String()
 					return
 				}
 				if r.GetSucceed() {
-					done, now = done+1, next
+					done++
+					current = next
 				} else {
-					now = string(r.GetPreviousValue())
+					current = string(r.GetPreviousValue())
 				}
 			}
 		})

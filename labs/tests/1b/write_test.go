@@ -93,34 +93,33 @@ func TestWritesAreAtomicAcrossACrash(t *testing.T) {
 	for round := range 8 {
 		h := newHarness(t, durable)
 		const keys = 6
-		acked := 0
-		h.store.onWrite = func(n int) {}
-		for n := 1; n <= 5+round; n++ {
-			var pairs []pair
+		numbered := func(n int) (pairs []pair) {
 			for k := range keys {
-				pairs = append(pairs, pair{fmt.Sprintf("%d", k), fmt.Sprint(n)})
+				pairs = append(pairs, pair{fmt.Sprint(k), fmt.Sprint(n)})
 			}
-			if n == 5+round { // the process crashes during the last write, which is not synced
-				h.store.writeErr = errDisk
-				h.store.onWrite = func(int) {
-					var b engine.Batch
-					h.store.mu.Lock()
-					for _, op := range h.store.writes[len(h.store.writes)-1] {
-						b.Put(op.CF, op.Key, op.Value)
-					}
-					h.store.mu.Unlock()
-					h.store.e.Write(&b, engine.Buffered)
-				}
-				if failed := h.tryBatchPut("", pairs...); !failed.any() {
-					h.rule = reported
-					h.fail("an error: the write failed", "no error")
-				}
-				break
+			return pairs
+		}
+		acked := 4 + round
+		for n := 1; n <= acked; n++ {
+			h.batchPut(numbered(n)...)
+		}
+
+		// The last write reaches the engine, but the process crashes before it is synced.
+		h.store.writeErr = errDisk
+		h.store.onWrite = func(int) {
+			_, batches := h.store.counted()
+			var b engine.Batch
+			for _, op := range batches[len(batches)-1] {
+				b.Put(op.CF, op.Key, op.Value)
 			}
-			h.batchPut(pairs...)
-			acked = n
+			h.store.e.Write(&b, engine.Buffered)
+		}
+		if failed := h.tryBatchPut("", numbered(acked+1)...); !failed.any() {
+			h.rule = reported
+			h.fail("an error: the write failed", "no error")
 		}
 		h.store.writeErr, h.store.onWrite = nil, nil
+
 		h.step("crash during the last request, and restart")
 		h.store.disk.Crash()
 		h.store.start()
