@@ -39,7 +39,8 @@ func TestPreCandidateKeepsTermAndVote(t *testing.T) {
 	ms := n.MustCampaign()
 	for _, to := range []uint64{2, 3} {
 		got := find(ms, raft.MsgPreVote, to)
-		if len(got) == 0 || got[0].Term != 4 || got[0].Index != 3 || got[0].LogTerm != 3 || got[0].Force {
+		right := len(got) > 0 && got[0].Term == 4 && got[0].Index == 3 && got[0].LogTerm == 3 && !got[0].Force
+		if !right {
 			c.Broken(fmt.Sprintf("a MsgPreVote to node %d for term 4, log ends at 3/3, without Force", to), format(ms))
 		}
 	}
@@ -160,7 +161,8 @@ func TestQuorumOfVotesElectsLeader(t *testing.T) {
 					refused++
 				}
 				want := raft.StateCandidate
-				switch quorum := size/2 + 1; {
+				quorum := size/2 + 1
+				switch {
 				case granted >= quorum:
 					want = raft.StateLeader
 				case size-refused < quorum:
@@ -168,7 +170,8 @@ func TestQuorumOfVotesElectsLeader(t *testing.T) {
 				}
 				if n.Role() != want {
 					c.Broken(fmt.Sprintf("with %d of %d votes granted and %d refused: %v",
-						granted, size, refused, want), n.Describe())
+						granted, size, refused, want),
+						n.Describe())
 				}
 				if want != raft.StateCandidate {
 					break
@@ -268,15 +271,16 @@ func TestLostElectionIsRetried(t *testing.T) {
 	for _, opts := range [][]option{{noPreVote}, nil} {
 		c := newCluster(t, stepDown)
 		n := c.Start(1, logOf(votersUpTo(3), 1), opts...)
-		no := voteResp(0, 2, false)
-		if ms := n.MustCampaign(); len(find(ms, raft.MsgPreVote)) > 0 {
-			no = raft.Message{Type: raft.MsgPreVoteResp, Term: 1, Reject: true}
+		rejection := voteResp(0, 2, false)
+		ms := n.MustCampaign()
+		if len(find(ms, raft.MsgPreVote)) > 0 {
+			rejection = raft.Message{Type: raft.MsgPreVoteResp, Term: 1, Reject: true}
 		}
 		for _, from := range []uint64{2, 3} {
-			no.From = from
-			n.Receive(no)
+			rejection.From = from
+			n.Receive(rejection)
 		}
-		n.MustBe(raft.StateFollower, no.Term)
+		n.MustBe(raft.StateFollower, rejection.Term)
 		if ticks := ticksUntilCampaign(n, 19); ticks > 19 || ticks < 10 {
 			c.Broken("the next campaign after 10 to 19 ticks", fmt.Sprintf("after %d ticks (20: none)", ticks))
 		}

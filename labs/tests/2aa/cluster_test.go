@@ -21,7 +21,8 @@ func TestNewLeaderAppendsEmptyEntry(t *testing.T) {
 		c.Broken("a leader that knows itself as the leader", n.Describe())
 	}
 	ents, err := n.Disk.Entries(3, 4, 1<<20)
-	if err != nil || len(ents) != 1 || ents[0].Term != 2 || ents[0].Type != raft.EntryNormal || len(ents[0].Data) > 0 {
+	hasEntry := err == nil && len(ents) == 1 && ents[0].Term == 2
+	if !hasEntry || ents[0].Type != raft.EntryNormal || len(ents[0].Data) > 0 {
 		c.Broken("the leader appends an empty entry 3 of term 2", fmt.Sprintf("entries %v, %v", ents, err))
 	}
 	if last := n.Status().LastIndex; last != 3 {
@@ -29,8 +30,8 @@ func TestNewLeaderAppendsEmptyEntry(t *testing.T) {
 	}
 	for _, to := range []uint64{2, 3, 4} {
 		if apps := find(ms, raft.MsgApp, to); len(apps) == 0 || apps[0].Index != 2 || len(apps[0].Entries) != 1 {
-			c.Broken(fmt.Sprintf("the first MsgApp to member %d has exactly the entry 3/2", to), format(ms),
-				"a new progress starts after the last entry that the log has at that moment")
+			c.Broken(fmt.Sprintf("the first MsgApp to member %d has exactly the entry 3/2", to),
+				format(ms), "a new progress starts after the last entry that the log has at that moment")
 		}
 	}
 }
@@ -112,9 +113,11 @@ func TestFailedLeaderIsReplaced(t *testing.T) {
 func TestSplitVoteIsResolved(t *testing.T) {
 	for seed := uint64(1); seed <= 20; seed++ {
 		c := newCluster(t, liveness)
-		own := func(cfg *raft.Config) { cfg.Rand = rand.New(rand.NewPCG(seed, cfg.ID)) }
-		c.StartAll(votersUpTo(2), noPreVote, own)
-		c.Run(append(c.Nodes[0].MustCampaign(), c.Nodes[1].MustCampaign()...)...)
+		ownRand := func(cfg *raft.Config) { cfg.Rand = rand.New(rand.NewPCG(seed, cfg.ID)) }
+		c.StartAll(votersUpTo(2), noPreVote, ownRand)
+		requests := c.Nodes[0].MustCampaign()
+		requests = append(requests, c.Nodes[1].MustCampaign()...)
+		c.Run(requests...)
 		if len(c.Leaders()) > 0 {
 			oneVote.Broken(t, c.LastSteps(), "no leader: the two candidates have one vote each", c.Describe())
 		}
@@ -171,17 +174,29 @@ var rules = map[string]string{
 
 // Delay, loss, duplication, partitions, crashes and restarts.
 func TestElectionsUnderFaults(t *testing.T) {
-	rafttest.RunSeeds(t, rafttest.Scenario{Name: "three nodes", Seeds: 30, Rules: rules,
-		MustCover: []string{"crash", "partition", "message duplicated", "stepped down"}})
-	rafttest.RunSeeds(t, rafttest.Scenario{Name: "five nodes, no pre-vote", Seeds: 30, Rules: rules,
+	rafttest.RunSeeds(t, rafttest.Scenario{
+		Name:      "three nodes",
+		Seeds:     30,
+		Rules:     rules,
+		MustCover: []string{"crash", "partition", "message duplicated", "stepped down"},
+	})
+	rafttest.RunSeeds(t, rafttest.Scenario{
+		Name:      "five nodes, no pre-vote",
+		Seeds:     30,
+		Rules:     rules,
 		Options:   rafttest.Options{Nodes: 5, Config: raft.Config{DisablePreVote: true, DisableCheckQuorum: true}},
-		MustCover: []string{"crash", "one-way cut", "stepped down"}})
+		MustCover: []string{"crash", "one-way cut", "stepped down"},
+	})
 }
 
 // A restart within a term may lose a vote that isn't durable.
 func TestElectionsUnderRestarts(t *testing.T) {
-	rafttest.RunSeeds(t, rafttest.Scenario{Seeds: 30, Rules: rules, MustCover: []string{"crash"},
-		Options: rafttest.Options{Bias: rafttest.BiasRestarts, Config: raft.Config{DisablePreVote: true}}})
+	rafttest.RunSeeds(t, rafttest.Scenario{
+		Seeds:     30,
+		Rules:     rules,
+		MustCover: []string{"crash"},
+		Options:   rafttest.Options{Bias: rafttest.BiasRestarts, Config: raft.Config{DisablePreVote: true}},
+	})
 }
 
 func TestNewLeaderServesItsForwardedReads(t *testing.T) {

@@ -57,14 +57,18 @@ func checkVotesAreDurable(n *node, ms []raft.Message) {
 	hard, _, _ := n.Disk.InitialState()
 	for i := range ms {
 		m := &ms[i]
-		kept := true
+		var candidate uint64 // the node that gets the vote in m
 		switch {
 		case m.Type == raft.MsgVote:
-			kept = hard.Term > m.Term || hard.Term == m.Term && hard.Vote == n.ID
+			candidate = n.ID
 		case m.Type == raft.MsgVoteResp && !m.Reject:
-			kept = hard.Term > m.Term || hard.Term == m.Term && hard.Vote == m.To
+			candidate = m.To
+		default:
+			continue
 		}
-		if !kept {
+		termIsOver := hard.Term > m.Term
+		voteIsDurable := hard.Term == m.Term && hard.Vote == candidate
+		if !termIsOver && !voteIsDurable {
 			oneVote.Broken(n.Cluster.T, n.Cluster.LastSteps()+"\n     would send "+rafttest.FormatMessage(m),
 				"the vote in this message is durable first", "the durable hard state is "+formatHardState(hard))
 		}

@@ -137,7 +137,7 @@ func TestOnlyVotersCampaign(t *testing.T) {
 	if ms := voteRequests(n.TickN(60)); len(ms) > 0 {
 		c.Broken("a learner never campaigns", format(ms))
 	}
-	if grantsVote(n, raft.MsgVote, 1, 1, 0, 0) == false {
+	if !grantsVote(n, raft.MsgVote, 1, 1, 0, 0) {
 		c.Broken("a learner grants votes: it may be a voter already without knowing it (§6)", "rejected")
 	}
 }

@@ -91,8 +91,8 @@ func TestVoteNeedsUpToDateLog(t *testing.T) {
 			n := c.Start(1, logOf(votersUpTo(3), 1, 1, 2))
 			if got := grantsVote(n, kind, 2, 5, tt.index, tt.term); got != tt.want {
 				c.Broken(fmt.Sprintf("granted: %v. The voter's log ends at 3/2, the candidate's at %d/%d: %s",
-					tt.want, tt.index, tt.term,
-					tt.why), fmt.Sprintf("granted: %v", got))
+					tt.want, tt.index, tt.term, tt.why),
+					fmt.Sprintf("granted: %v", got))
 			}
 			if kind == raft.MsgVote && n.Term() != 5 {
 				terms.Broken(t, c.LastSteps(), "term 5, whether the vote is granted or not", n.Describe())
@@ -131,7 +131,9 @@ func TestLeaderOfEarlierTermIsRejected(t *testing.T) {
 	asked := false
 	for range 19 {
 		n.Tick()
-		asked = asked || len(voteRequests(n.Drain())) > 0
+		if !asked {
+			asked = len(voteRequests(n.Drain())) > 0
+		}
 		n.Receive(heartbeat(2, 3))
 	}
 	if !asked {
@@ -153,8 +155,8 @@ func TestHigherTermMakesFollower(t *testing.T) {
 		{raft.Message{Type: raft.MsgPreVoteResp, From: 2, Term: 7, Reject: true}, raft.None},
 		{raft.Message{Type: raft.MsgHeartbeatResp, From: 2, Term: 7}, raft.None},
 	}
-	for _, role := range []raft.StateType{raft.StateFollower, raft.StatePreCandidate, raft.StateCandidate,
-		raft.StateLeader} {
+	roles := []raft.StateType{raft.StateFollower, raft.StatePreCandidate, raft.StateCandidate, raft.StateLeader}
+	for _, role := range roles {
 		for _, tt := range messages {
 			c := newCluster(t, terms)
 			var n *node

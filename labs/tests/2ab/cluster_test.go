@@ -16,7 +16,11 @@ func linear(cfg *raft.Config) { cfg.LinearBacktrack = true }
 func pair(c *cluster, mine, theirs []uint64, opts ...option) {
 	c.T.Helper()
 	own := logOf(votersUpTo(3), mine...)
-	own.SetHardState(raft.HardState{Term: max(slices.Max(mine), slices.Max(append(theirs, 1)))})
+	lastTerm := slices.Max(mine)
+	for _, term := range theirs {
+		lastTerm = max(lastTerm, term)
+	}
+	own.SetHardState(raft.HardState{Term: lastTerm})
 	c.Start(1, own, opts...)
 	c.Start(2, logOf(votersUpTo(3), theirs...), opts...)
 	c.Start(3, logOf(votersUpTo(3)), opts...)
@@ -50,18 +54,9 @@ func TestFigure7(t *testing.T) {
 
 // A hundred conflicting entries of one term cost one round trip (end of §5.3).
 func TestRejectionsSkipTerms(t *testing.T) {
-	var mine, theirs []uint64
-	for term, n := range map[uint64]int{1: 100} {
-		for range n {
-			mine, theirs = append(mine, term), append(theirs, term)
-		}
-	}
-	for range 100 {
-		mine, theirs = append(mine, 4), append(theirs, 2)
-	}
-	for range 100 {
-		theirs = append(theirs, 3)
-	}
+	hundred := func(term uint64) []uint64 { return slices.Repeat([]uint64{term}, 100) }
+	mine := slices.Concat(hundred(1), hundred(4))
+	theirs := slices.Concat(hundred(1), hundred(2), hundred(3))
 	c := newCluster(t, convergence)
 	pair(c, mine, theirs)
 	rejected := slices.DeleteFunc(c.SentOf(raft.MsgAppResp), func(m raft.Message) bool { return !m.Reject })
@@ -145,15 +140,28 @@ var rules = map[string]string{
 
 // Delay, loss, duplication, partitions, crashes and restarts.
 func TestReplicationUnderFaults(t *testing.T) {
-	rafttest.RunSeeds(t, rafttest.Scenario{Name: "three nodes", Seeds: 40, Rules: rules,
-		MustCover: []string{"crash", "partition", "message duplicated", "log truncated"}})
-	rafttest.RunSeeds(t, rafttest.Scenario{Name: "five nodes", Seeds: 25, Rules: rules,
-		Options: rafttest.Options{Nodes: 5}, MustCover: []string{"crash", "log truncated"}})
+	rafttest.RunSeeds(t, rafttest.Scenario{
+		Name:      "three nodes",
+		Seeds:     40,
+		Rules:     rules,
+		MustCover: []string{"crash", "partition", "message duplicated", "log truncated"},
+	})
+	rafttest.RunSeeds(t, rafttest.Scenario{
+		Name:      "five nodes",
+		Seeds:     25,
+		Rules:     rules,
+		Options:   rafttest.Options{Nodes: 5},
+		MustCover: []string{"crash", "log truncated"},
+	})
 }
 
 func TestReplicationWithSmallLimits(t *testing.T) {
-	rafttest.RunSeeds(t, rafttest.Scenario{Seeds: 30, Rules: rules, MustCover: []string{"log truncated"},
+	rafttest.RunSeeds(t, rafttest.Scenario{
+		Seeds:     30,
+		Rules:     rules,
+		MustCover: []string{"log truncated"},
 		Options: rafttest.Options{
 			Config: raft.Config{MaxInflightMessages: 1, MaxMessageBytes: 30, LinearBacktrack: true},
-		}})
+		},
+	})
 }

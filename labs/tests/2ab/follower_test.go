@@ -11,6 +11,7 @@ import (
 	"tinykv/raft"
 )
 
+// follower starts node 1 of three, with a log of these terms.
 func follower(c *cluster, logTerms ...uint64) *node {
 	c.T.Helper()
 	return c.Start(1, logOf(votersUpTo(3), logTerms...))
@@ -24,12 +25,12 @@ func TestAppendNeedsMatchingPreviousEntry(t *testing.T) {
 		accept bool
 		want   []uint64
 	}{
-		{nil, app(3, 0, 0, 0, 1, 2), true, []uint64{1, 2}},
-		{[]uint64{1, 2}, app(3, 2, 2, 0, 3), true, []uint64{1, 2, 3}},
-		{[]uint64{1, 2}, app(3, 2, 2, 0), true, []uint64{1, 2}},
-		{[]uint64{1}, app(3, 2, 2, 0, 3), false, []uint64{1}},
-		{[]uint64{1, 1}, app(3, 2, 2, 0, 3), false, []uint64{1, 1}},
-		{[]uint64{1, 3}, app(3, 2, 2, 0, 3), false, []uint64{1, 3}},
+		{have: nil, m: app(3, 0, 0, 0, 1, 2), accept: true, want: []uint64{1, 2}},
+		{have: []uint64{1, 2}, m: app(3, 2, 2, 0, 3), accept: true, want: []uint64{1, 2, 3}},
+		{have: []uint64{1, 2}, m: app(3, 2, 2, 0), accept: true, want: []uint64{1, 2}},
+		{have: []uint64{1}, m: app(3, 2, 2, 0, 3), accept: false, want: []uint64{1}},
+		{have: []uint64{1, 1}, m: app(3, 2, 2, 0, 3), accept: false, want: []uint64{1, 1}},
+		{have: []uint64{1, 3}, m: app(3, 2, 2, 0, 3), accept: false, want: []uint64{1, 3}},
 	} {
 		c := newCluster(t, matching)
 		n := follower(c, tt.have...)
@@ -58,11 +59,11 @@ func TestConflictingEntriesAreReplaced(t *testing.T) {
 		m    raft.Message
 		want []uint64
 	}{
-		{[]uint64{1, 1, 1}, app(3, 1, 1, 0, 2, 2), []uint64{1, 2, 2}},
-		{[]uint64{1, 1, 1, 1}, app(3, 1, 1, 0, 2), []uint64{1, 2}},
-		{[]uint64{1, 1, 1}, app(3, 0, 0, 0, 1, 1, 2, 2), []uint64{1, 1, 2, 2}},
-		{[]uint64{1}, app(3, 0, 0, 0, 2), []uint64{2}},
-		{[]uint64{1, 1, 1}, app(3, 1, 1, 0, 1, 1, 3), []uint64{1, 1, 1, 3}},
+		{have: []uint64{1, 1, 1}, m: app(3, 1, 1, 0, 2, 2), want: []uint64{1, 2, 2}},
+		{have: []uint64{1, 1, 1, 1}, m: app(3, 1, 1, 0, 2), want: []uint64{1, 2}},
+		{have: []uint64{1, 1, 1}, m: app(3, 0, 0, 0, 1, 1, 2, 2), want: []uint64{1, 1, 2, 2}},
+		{have: []uint64{1}, m: app(3, 0, 0, 0, 2), want: []uint64{2}},
+		{have: []uint64{1, 1, 1}, m: app(3, 1, 1, 0, 1, 1, 3), want: []uint64{1, 1, 1, 3}},
 	} {
 		c := newCluster(t, conflicts)
 		n := follower(c, tt.have...)
@@ -117,17 +118,20 @@ func TestAckCoversOnlyTheMessage(t *testing.T) {
 		m    raft.Message
 		want uint64
 	}{
-		{app(2, 2, 1, 0), 2}, {app(2, 1, 1, 0, 1), 2}, {app(2, 0, 0, 0), 0}, {app(2, 4, 1, 0, 2), 5},
-		{app(2, 3, 1, 0, 2, 2), 5}, {app(2, 4, 1, 0), 4},
+		// The arguments of app are: term, previous index, previous term, commit, terms of entries.
+		{m: app(2, 2, 1, 0), want: 2},
+		{m: app(2, 1, 1, 0, 1), want: 2},
+		{m: app(2, 0, 0, 0), want: 0},
+		{m: app(2, 4, 1, 0, 2), want: 5},
+		{m: app(2, 3, 1, 0, 2, 2), want: 5},
+		{m: app(2, 4, 1, 0), want: 4},
 	} {
 		c := newCluster(t, ackedPrefix)
 		n := follower(c, 1, 1, 1, 1)
 		if m := responseTo(n, tt.m); m.Reject || m.Index != tt.want {
-			c.Broken(
-				fmt.Sprintf("an acknowledgement of %d: the message covers the log only up to there, "+
-					"although it has four entries",
-					tt.want),
-				format([]raft.Message{m}))
+			want := fmt.Sprintf("an acknowledgement of %d: the message covers the log only up to there, "+
+				"although it has four entries", tt.want)
+			c.Broken(want, format([]raft.Message{m}))
 		}
 	}
 }
@@ -150,8 +154,12 @@ func TestFollowerCommitsWhatTheMessageCovers(t *testing.T) {
 		m    raft.Message
 		want uint64
 	}{
-		{app(2, 1, 1, 3), 1}, {app(2, 3, 1, 2), 2}, {app(2, 1, 1, 9, 1), 2}, {app(2, 4, 1, 9, 2), 5},
-		{app(2, 0, 0, 4), 0}, {app(2, 2, 1, 1<<60), 2},
+		{m: app(2, 1, 1, 3), want: 1},
+		{m: app(2, 3, 1, 2), want: 2},
+		{m: app(2, 1, 1, 9, 1), want: 2},
+		{m: app(2, 4, 1, 9, 2), want: 5},
+		{m: app(2, 0, 0, 4), want: 0},
+		{m: app(2, 2, 1, 1<<60), want: 2},
 	} {
 		c := newCluster(t, followerCommit)
 		n := follower(c, 1, 1, 1, 1)
@@ -200,31 +208,30 @@ func TestRejectionCarriesHint(t *testing.T) {
 	for _, tt := range []struct {
 		have []uint64
 		m    raft.Message
-		most uint64 // the hint is at most this
-		best uint64 // and at least this
+		hint uint64
 	}{
-		{[]uint64{1, 1}, app(3, 9, 3, 0), 2, 2},
-		{[]uint64{1, 1, 2, 2, 2}, app(4, 4, 1, 0, 4), 2, 2},
-		{[]uint64{1, 1, 3, 3, 3}, app(5, 5, 2, 0, 5), 2, 2},
-		{[]uint64{2, 2, 2}, app(3, 3, 1, 0, 3), 0, 0},
+		{have: []uint64{1, 1}, m: app(3, 9, 3, 0), hint: 2},
+		{have: []uint64{1, 1, 2, 2, 2}, m: app(4, 4, 1, 0, 4), hint: 2},
+		{have: []uint64{1, 1, 3, 3, 3}, m: app(5, 5, 2, 0, 5), hint: 2},
+		{have: []uint64{2, 2, 2}, m: app(3, 3, 1, 0, 3), hint: 0},
 	} {
 		c := newCluster(t, convergence)
 		n := follower(c, tt.have...)
 		m := responseTo(n, tt.m)
-		var term uint64
-		if m.Hint > 0 && m.Hint <= uint64(len(tt.have)) {
-			term = tt.have[m.Hint-1]
+		var hintTerm uint64
+		if tt.hint > 0 {
+			hintTerm = tt.have[tt.hint-1]
 		}
-		if !m.Reject || m.Hint > tt.most || m.Hint < tt.best || m.LogTerm != term {
-			c.Broken(fmt.Sprintf("a log with the terms %v rejects an append after %d/%d with the hint %d",
-				tt.have, tt.m.Index, tt.m.LogTerm,
-				tt.best), format([]raft.Message{m}))
+		if !m.Reject || m.Hint != tt.hint || m.LogTerm != hintTerm {
+			want := fmt.Sprintf("a log with the terms %v rejects an append after %d/%d with the hint %d",
+				tt.have, tt.m.Index, tt.m.LogTerm, tt.hint)
+			c.Broken(want, format([]raft.Message{m}))
 		}
 	}
 }
 
-// An index beyond the end of the log can't be committed. A heartbeat that names one is ignored; a
-// caller that does has a bug.
+// An index beyond the end of the log can't be committed. A heartbeat with such an index is ignored.
+// A call of CommitTo with such an index is a bug, and panics.
 func TestCommitBeyondLog(t *testing.T) {
 	c := newCluster(t, followerCommit)
 	n := follower(c, 1, 1, 1)
@@ -262,7 +269,10 @@ func (d *failingDisk) Entries(lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 }
 
 // use is an option that puts d between a node and its disk.
-func (d *failingDisk) use(cfg *raft.Config) { d.Storage, cfg.Storage = cfg.Storage, d }
+func (d *failingDisk) use(cfg *raft.Config) {
+	d.Storage = cfg.Storage
+	cfg.Storage = d
+}
 
 // A follower that can't read its log neither accepts nor rejects an append.
 func TestStorageErrorsAreReturned(t *testing.T) {
@@ -309,7 +319,8 @@ func TestAppendBeforeCompactedEntriesIsAcknowledged(t *testing.T) {
 	}
 	n := c.Start(1, disk)
 	c.Logf("node 1 has a snapshot at 4/1 and the entry 5/1")
-	if m := responseTo(n, app(2, 1, 1, 4, 1, 1)); m.Reject || m.Index != 3 && m.Index != 4 {
+	m := responseTo(n, app(2, 1, 1, 4, 1, 1))
+	if m.Reject || (m.Index != 3 && m.Index != 4) {
 		c.Broken("an acknowledgement of 3, the end of the append, or of 4, the commit index", format([]raft.Message{m}))
 	}
 }

@@ -32,12 +32,13 @@ func TestQuorumOfAcksCommits(t *testing.T) {
 		c := newCluster(t, quorum)
 		n, _ := leader(c, size, nil)
 		n.Drain()
+		majority := size/2 + 1
 		for id := 2; id <= size; id++ {
-			if copies := id - 1; copies < size/2+1 {
+			if copies := id - 1; copies < majority {
 				committed(n, 0)
 			}
 			n.Receive(ack(uint64(id), 1, 1))
-			if id >= size/2+1 {
+			if id >= majority {
 				committed(n, 1)
 			}
 		}
@@ -66,7 +67,12 @@ func TestCommitIsHighestIndexOfMajority(t *testing.T) {
 	}
 	n.Drain()
 	for _, tt := range []struct{ from, index, want uint64 }{
-		{2, 9, 0}, {3, 4, 4}, {4, 6, 6}, {5, 7, 7}, {3, 10, 9}, {5, 10, 10},
+		{from: 2, index: 9, want: 0},
+		{from: 3, index: 4, want: 4},
+		{from: 4, index: 6, want: 6},
+		{from: 5, index: 7, want: 7},
+		{from: 3, index: 10, want: 9},
+		{from: 5, index: 10, want: 10},
 	} {
 		n.Receive(ack(tt.from, 1, tt.index))
 		committed(n, tt.want)
@@ -132,8 +138,10 @@ func TestStaleResponsesDoNotLowerMatch(t *testing.T) {
 	n.Drain()
 	n.Receive(ack(2, 1, 5))
 	committed(n, 5)
-	for _, m := range []raft.Message{ack(2, 1, 2), ack(2, 1, 5), ack(2, 1, 0), reject(2, 1, 3, 1, 1),
-		reject(2, 1, 5, 0, 0), ack(2, 1, 4)} {
+	stale := []raft.Message{
+		ack(2, 1, 2), ack(2, 1, 5), ack(2, 1, 0), reject(2, 1, 3, 1, 1), reject(2, 1, 5, 0, 0), ack(2, 1, 4),
+	}
+	for _, m := range stale {
 		n.Receive(m)
 		p := n.ProgressOf(2)
 		if p.Match != 5 || p.Next <= p.Match || p.State != raft.ProgressReplicate {
@@ -193,7 +201,8 @@ func TestHeartbeatsReachAllOthers(t *testing.T) {
 	for _, m := range find(n.TickN(1), raft.MsgHeartbeat) {
 		got = append(got, m.To)
 	}
-	if slices.Sort(got); !slices.Equal(got, []uint64{2, 3, 4}) {
+	slices.Sort(got)
+	if !slices.Equal(got, []uint64{2, 3, 4}) {
 		c.Broken("a heartbeat to each of the other members: 2, 3 and 4", fmt.Sprintf("heartbeats to %v", got))
 	}
 }
@@ -272,8 +281,11 @@ func TestOnlyMissingEntriesAreSent(t *testing.T) {
 	c := newCluster(t, bounds)
 	const has, all = 197, 201 // the last one is the first of the leader's term
 	n, ms := leader(c, 3, slices.Repeat([]uint64{1}, all-1))
+
+	// The test plays node 2. It answers each append, until its log matches the whole log of node 1.
 	sent := 0
-	for match, round := 0, 0; match < all && round < 3*all; round++ {
+	match := 0
+	for round := 0; match < all && round < 3*all; round++ {
 		apps := find(ms, raft.MsgApp, 2)
 		ms = nil
 		if len(apps) == 0 {
@@ -311,8 +323,7 @@ func TestAppendSizeIsBounded(t *testing.T) {
 	for _, m := range find(ms, raft.MsgApp) {
 		if len(m.Entries) > 2 {
 			c.Broken("with MaxMessageBytes 250, at most two entries of 100 bytes in an append",
-				fmt.Sprintf("%d entries",
-					len(m.Entries)))
+				fmt.Sprintf("%d entries", len(m.Entries)))
 		}
 	}
 	if got := sentTo(ms, 2); !slices.Equal(got, []uint64{2, 3, 4, 5, 6}) {

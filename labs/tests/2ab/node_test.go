@@ -35,10 +35,15 @@ func checkAppends(n *node, ms []raft.Message) {
 		if m.Type != raft.MsgApp || n.Role() != raft.StateLeader || m.Term != n.Term() {
 			continue
 		}
+		// The entry before the append is checked like the entries in it.
+		previous := raft.Entry{Index: m.Index, Term: m.LogTerm}
 		ok := true
-		for j, e := range append([]raft.Entry{{Index: m.Index, Term: m.LogTerm}}, m.Entries...) {
+		for j, e := range append([]raft.Entry{previous}, m.Entries...) {
 			term, err := n.Disk.Term(e.Index)
-			ok = ok && (err != nil || term == e.Term) && e.Index == m.Index+uint64(j)
+			otherTerm := err == nil && term != e.Term
+			if otherTerm || e.Index != m.Index+uint64(j) {
+				ok = false
+			}
 		}
 		if !ok {
 			matching.Broken(n.Cluster.T, n.Cluster.LastSteps()+"\n     would send "+rafttest.FormatMessage(m),
@@ -102,7 +107,9 @@ func app(term, index, logTerm, commit uint64, logTerms ...uint64) raft.Message {
 // next term. No follower has responded to it. leader also returns its messages.
 func leader(c *cluster, size int, logTerms []uint64, opts ...option) (*node, []raft.Message) {
 	c.T.Helper()
-	return elect(c.Start(1, logOf(votersUpTo(size), logTerms...), append(opts, noPreVote)...), size)
+	opts = append(opts, noPreVote)
+	n := c.Start(1, logOf(votersUpTo(size), logTerms...), opts...)
+	return elect(n, size)
 }
 
 // elect makes a node the leader of the next term, and returns it with its messages.

@@ -13,7 +13,7 @@ import (
 	"tinykv/raft/rafttest"
 )
 
-// inSequence checks that the node has applied the entries from to to, in order and once each.
+// inSequence checks that the node has applied the entries in [from, to], in order and once each.
 func inSequence(n *node, from, to uint64) {
 	n.Cluster.T.Helper()
 	want := fmt.Sprintf("entries %d to %d are applied in order, once each", from, to)
@@ -67,8 +67,7 @@ func TestApplyIsBatched(t *testing.T) {
 		}
 		if len(rd.CommittedEntries) > 1 && bytes > 100 {
 			c.Brokenf("at most MaxApplyBytes = 100 bytes to apply in one Ready, or a single entry",
-				"%d entries with %d bytes",
-				len(rd.CommittedEntries), bytes)
+				"%d entries with %d bytes", len(rd.CommittedEntries), bytes)
 		}
 	}
 	inSequence(n, 1, 10)
@@ -82,7 +81,8 @@ func TestPausedNodeAppliesNothing(t *testing.T) {
 	n.PauseApply(true)
 	c.Logf("node 1: PauseApply(true)")
 	n.MustStep(app(2, 1, 0, 0, 2, entries(0, 1, 1)...))
-	if n.HandleReadies(); len(n.Applied) > 0 {
+	n.HandleReadies()
+	if len(n.Applied) > 0 {
 		c.Broken("no entries to apply during the pause", formatEntries(n.Applied))
 	}
 	n.PauseApply(false)
@@ -178,8 +178,8 @@ func TestRestartResumesFromAppliedIndex(t *testing.T) {
 	want := n.HardState()
 	p := c.Start(1, n.Disk, func(cfg *raft.Config) { cfg.Applied = 4 })
 	if got := p.HardState(); got.Term != want.Term || got.Vote != want.Vote || p.LastIndex() != 6 {
-		c.Brokenf(fmt.Sprintf("term %d, vote %d, the log up to 6", want.Term, want.Vote), "%+v, log up to %d", got,
-			p.LastIndex())
+		c.Brokenf(fmt.Sprintf("term %d, vote %d, the log up to 6", want.Term, want.Vote),
+			"%+v, log up to %d", got, p.LastIndex())
 	}
 	if got := p.Status(); got.Applied != 4 || got.SoftState != (raft.SoftState{}) {
 		c.Brokenf("a follower that has applied entry 4", "%+v, applied %d", got.SoftState, got.Applied)
@@ -190,7 +190,9 @@ func TestRestartResumesFromAppliedIndex(t *testing.T) {
 		}
 	}
 	inSequence(p, 5, 6)
-	if q := c.Start(1, n.Disk, func(cfg *raft.Config) { cfg.Applied = 6 }); q.HasReady() {
+
+	upToDate := c.Start(1, n.Disk, func(cfg *raft.Config) { cfg.Applied = 6 })
+	if upToDate.HasReady() {
 		c.Broken("no Ready: all entries are applied", "HasReady is true")
 	}
 }
@@ -216,12 +218,15 @@ func TestRestartFromTornWrites(t *testing.T) {
 		name         string
 		hard         raft.HardState
 		applied      uint64
-		term, commit uint64
+		term, commit uint64 // expected after the restart
 	}{
-		{"the commit index wasn't synced, and the application is ahead of it",
-			raft.HardState{Term: 2, Commit: 1}, 2, 2, 2},
-		{"the commit index is lost", raft.HardState{Term: 2}, 0, 2, 0},
-		{"the hard state of the last entries is lost", raft.HardState{Term: 1, Vote: 3}, 0, 2, 0},
+		{
+			name: "the commit index wasn't synced, and the application is ahead of it",
+			hard: raft.HardState{Term: 2, Commit: 1}, applied: 2,
+			term: 2, commit: 2,
+		},
+		{name: "the commit index is lost", hard: raft.HardState{Term: 2}, term: 2},
+		{name: "the hard state of the last entries is lost", hard: raft.HardState{Term: 1, Vote: 3}, term: 2},
 	} {
 		c := newCluster(t, restart)
 		c.Logf("%s", tt.name)
@@ -232,14 +237,15 @@ func TestRestartFromTornWrites(t *testing.T) {
 			c.Brokenf(fmt.Sprintf("term %d, commit %d, applied %d", tt.term, tt.commit, tt.applied),
 				"term %d, commit %d, applied %d", n.Term(), n.HardState().Commit, n.Status().Applied)
 		}
-		if n.HandleReadies(); len(n.Applied) != 0 {
+		n.HandleReadies()
+		if len(n.Applied) != 0 {
 			c.Broken("no entries to apply", formatEntries(n.Applied))
 		}
 		n.MustStep(heartbeat(2, 2, 2))
 		n.HandleReadies()
 		if want := int(2 - tt.applied); len(n.Applied) != want {
-			c.Brokenf(fmt.Sprintf("%d entries to apply after a heartbeat with commit index 2", want), "%s",
-				formatEntries(n.Applied))
+			c.Brokenf(fmt.Sprintf("%d entries to apply after a heartbeat with commit index 2", want),
+				"%s", formatEntries(n.Applied))
 		}
 	}
 }
@@ -272,10 +278,11 @@ func TestInvalidStatesAreRejected(t *testing.T) {
 // failingStorage is a Storage in which one method fails.
 type failingStorage struct {
 	raft.Storage
-	at  string
+	at  string // the name of the method that fails
 	err error
 }
 
+// fails returns the error of the method with this name, or nil.
 func fails(s *failingStorage, at string) error {
 	if s.at == at {
 		return s.err
@@ -332,8 +339,7 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 		c.Logf("node 1: Ready, while Storage.Entries fails: %v", err)
 		if !errors.Is(err, fire) || rd.Number != 0 || len(rd.Messages) > 0 {
 			c.Brokenf("an empty Ready and the error, wrapped: nothing was taken, so Ready may be called again",
-				"%s, error %v",
-				formatReady(&rd), err)
+				"%s, error %v", formatReady(&rd), err)
 		}
 	}
 	storage.at = ""
@@ -347,9 +353,10 @@ func TestStorageErrorsAreReturned(t *testing.T) {
 // Ready also reads the entries that a leader sends.
 func TestUnreadableEntriesAreSentLater(t *testing.T) {
 	c := newCluster(t, storageErrors)
-	storage := &failingStorage{Storage: logOf(voters(1, 2, 3), 1, 1, 1), err: errors.New("the disk is on fire")}
-	n := c.Start(1, storage.Storage.(*raft.MemoryStorage),
-		func(cfg *raft.Config) { cfg.Storage = storage }).WinElection(2, 3)
+	disk := logOf(voters(1, 2, 3), 1, 1, 1)
+	storage := &failingStorage{Storage: disk, err: errors.New("the disk is on fire")}
+	n := c.Start(1, disk, func(cfg *raft.Config) { cfg.Storage = storage })
+	n.WinElection(2, 3)
 	n.HandleReadies()
 	n.MustStep(raft.Message{
 		Type:    raft.MsgAppResp,
@@ -385,16 +392,19 @@ var rules = map[string]string{
 
 func TestClusterSurvivesCrashes(t *testing.T) {
 	rafttest.RunSeeds(t, rafttest.Scenario{
-		Seeds: 40,
-		Rules: rules,
-		MustCover: []string{"crash", "writes lost in a crash",
-			"log truncated"},
+		Seeds:     40,
+		Rules:     rules,
+		MustCover: []string{"crash", "writes lost in a crash", "log truncated"},
 	})
 }
 
 func TestClusterSurvivesQuickRestarts(t *testing.T) {
-	rafttest.RunSeeds(t, rafttest.Scenario{Seeds: 30, Rules: rules, MustCover: []string{"crash"},
-		Options: rafttest.Options{Bias: rafttest.BiasRestarts}})
+	rafttest.RunSeeds(t, rafttest.Scenario{
+		Seeds:     30,
+		Rules:     rules,
+		MustCover: []string{"crash"},
+		Options:   rafttest.Options{Bias: rafttest.BiasRestarts},
+	})
 }
 
 // With AsyncStorage, Advance only accepts a Ready, and Persisted reports that it is durable.
@@ -404,8 +414,8 @@ func TestAsyncStorage(t *testing.T) {
 	take := func() raft.Ready {
 		rd := n.TakeReady()
 		if len(rd.CommittedEntries) > 0 {
-			c.Brokenf("no entries to apply: their last write isn't durable yet", "%s",
-				formatEntries(rd.CommittedEntries))
+			c.Brokenf("no entries to apply: their last write isn't durable yet",
+				"%s", formatEntries(rd.CommittedEntries))
 		}
 		n.Advance()
 		return rd
@@ -422,13 +432,17 @@ func TestAsyncStorage(t *testing.T) {
 		take()
 	}
 	checkWritesEndTogether(t)
-	rafttest.RunSeeds(t, rafttest.Scenario{Seeds: 20, Rules: rules, MustCover: []string{"crash", "log truncated"},
-		Options: rafttest.Options{Config: raft.Config{AsyncStorage: true}}})
+	rafttest.RunSeeds(t, rafttest.Scenario{
+		Seeds:     20,
+		Rules:     rules,
+		MustCover: []string{"crash", "log truncated"},
+		Options:   rafttest.Options{Config: raft.Config{AsyncStorage: true}},
+	})
 }
 
 // checkWritesEndTogether checks that one call of Persisted for the writes of two terms makes the
-// later term durable. A node may defer more messages than it must, so the measure is another node
-// that gets one call for each write.
+// later term durable. A node may defer more messages than it must. So the test compares the node
+// with another node, which gets one call for each write.
 func checkWritesEndTogether(t *testing.T) {
 	c := newCluster(t, promises)
 	immediate := func(id uint64, oneCall bool) int {
@@ -450,7 +464,8 @@ func checkWritesEndTogether(t *testing.T) {
 		rd := n.TakeReady()
 		return len(rd.Immediate())
 	}
-	want, got := immediate(1, false), immediate(2, true)
+	want := immediate(1, false)
+	got := immediate(2, true)
 	c.Check(got == want, fmt.Sprintf("term 3 is durable on both nodes, so both have %d in Immediate", want),
 		"node 2 has %d", got)
 }
@@ -466,9 +481,8 @@ func TestAsyncStorageWritesSnapshotOnce(t *testing.T) {
 	second := n.TakeReady()
 	n.Advance()
 	if first.Snapshot == nil || second.Snapshot != nil {
-		c.Brokenf("the snapshot is in the first Ready, and not in the second", "in the first: %t, in the second: %t",
-			first.Snapshot != nil,
-			second.Snapshot != nil)
+		c.Brokenf("the snapshot is in the first Ready, and not in the second",
+			"in the first: %t, in the second: %t", first.Snapshot != nil, second.Snapshot != nil)
 	}
 	n.WriteReady(first)
 	n.WriteReady(second)
@@ -491,8 +505,8 @@ func TestAsyncStorageAppliesOnlyPersistedEntries(t *testing.T) {
 		n.MustStep(app(2, 1, i, i, i+1, entries(i, 1)...))
 		rd := n.TakeReady()
 		c.Check(len(rd.CommittedEntries) == 0,
-			"no entry to apply: with AsyncStorage only Persisted reports a durable write", "%s",
-			formatEntries(rd.CommittedEntries))
+			"no entry to apply: with AsyncStorage only Persisted reports a durable write",
+			"%s", formatEntries(rd.CommittedEntries))
 		n.WriteReady(rd)
 		n.Advance()
 		numbers = append(numbers, rd.Number)

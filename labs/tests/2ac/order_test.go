@@ -48,6 +48,7 @@ func TestVotesAndAcksWaitForTheWrite(t *testing.T) {
 	if len(find(rd.Deferred(), raft.MsgAppResp)) != 1 || rd.Snapshot == nil {
 		c.Broken("one Ready with the snapshot and, in Deferred, its acknowledgement", formatReady(&rd))
 	}
+
 	c.Logf("node 1 is the leader, proposes, and rejects a vote request")
 	p := c.StartEmpty(1, voters(1, 2, 3), func(cfg *raft.Config) { cfg.DisableCheckQuorum = true }).WinElection(2, 3)
 	p.AckAll(2, 3)
@@ -85,6 +86,7 @@ func TestNewTermIsDurableBeforeItIsSent(t *testing.T) {
 		c.Rule = once
 		c.Broken("an append to the learner", "none")
 	}
+
 	c.Logf("another node 1, of three, campaigns")
 	p := c.StartEmpty(1, voters(1, 2, 3), func(cfg *raft.Config) { cfg.DisablePreVote = true })
 	if err := p.Campaign(); err != nil {
@@ -92,8 +94,8 @@ func TestNewTermIsDurableBeforeItIsSent(t *testing.T) {
 	}
 	rd := p.HandleReady()
 	if len(find(rd.Immediate(), raft.MsgVote)) > 0 || rd.HardState.Vote != 1 {
-		c.Brokenf("its own vote in HardState, and the requests for votes of term 1 in Deferred", "%s; immediate: %d",
-			formatReady(&rd), len(rd.Immediate()))
+		c.Brokenf("its own vote in HardState, and the requests for votes of term 1 in Deferred",
+			"%s; immediate: %d", formatReady(&rd), len(rd.Immediate()))
 	}
 }
 
@@ -105,8 +107,7 @@ func TestSequentialAppendDefersAllMessages(t *testing.T) {
 	rd := n.HandleReady()
 	if len(rd.Immediate()) != 0 || len(find(rd.Deferred(), raft.MsgApp)) == 0 {
 		c.Brokenf("with SequentialAppend, Immediate is empty and the appends are in Deferred",
-			"%d immediate, %d deferred",
-			len(rd.Immediate()), len(rd.Deferred()))
+			"%d immediate, %d deferred", len(rd.Immediate()), len(rd.Deferred()))
 	}
 }
 
@@ -125,8 +126,8 @@ func TestLeaderCountsItselfAfterAdvance(t *testing.T) {
 	}
 	n.FinishReady(rd)
 	if got := n.Status().HardState.Commit; got != n.LastIndex() {
-		c.Brokenf(fmt.Sprintf("commit %d: the entry is durable on nodes 1 and 2 of three", n.LastIndex()), "commit %d",
-			got)
+		c.Brokenf(fmt.Sprintf("commit %d: the entry is durable on nodes 1 and 2 of three", n.LastIndex()),
+			"commit %d", got)
 	}
 	n.HandleReadies()
 	if got := n.Applied[len(n.Applied)-1]; string(got.Data) != "x" {
@@ -185,6 +186,7 @@ func TestInputBetweenReadyAndAdvance(t *testing.T) {
 	if last, _ := n.Disk.LastIndex(); last != n.LastIndex() {
 		c.Brokenf(fmt.Sprintf("the durable log ends at %d, like the node's", n.LastIndex()), "it ends at %d", last)
 	}
+
 	c.Logf("a follower receives a message between Ready and Advance")
 	f := c.StartEmpty(1, voters(1, 2, 3))
 	f.MustStep(app(2, 1, 0, 0, 0, entries(0, 1)...))
@@ -206,6 +208,7 @@ func TestTruncationBetweenReadyAndAdvance(t *testing.T) {
 	n.FinishReady(rd)
 	n.HandleReadies()
 	onDisk(n, 1, 2)
+
 	c.Logf("the same with a longer log")
 	n = c.StartEmpty(1, voters(1, 2, 3))
 	n.MustStep(app(2, 1, 0, 0, 0, entries(0, 1)...))
@@ -281,7 +284,9 @@ func TestReadyIsImmutable(t *testing.T) {
 	sent = formatReady(&rd)
 	p.MustPropose("b")
 	p.MustStep(raft.Message{Type: raft.MsgVoteResp, From: 3, Term: 9, Reject: true})
-	p.MustStep(app(3, 9, rd.Entries[0].Index-1, p.Term()-8, 0, entries(rd.Entries[0].Index-1, 9)...))
+	previous := rd.Entries[0].Index - 1
+	previousTerm := p.Term() - 8 // the node is in term 9 now, and has led term 1
+	p.MustStep(app(3, 9, previous, previousTerm, 0, entries(previous, 9)...))
 	same("the loss of leadership and a truncation")
 	_ = append(rd.Entries, raft.Entry{Term: 99, Index: 99})
 	p.FinishReady(rd)
@@ -310,7 +315,8 @@ func TestWrongCallOrderPanics(t *testing.T) {
 		c.Logf("node 1: Advance again")
 		c.Brokenf("a panic with raft.ErrAdvanceWithoutReady", "%v", got)
 	}
-	if n.HandleReadies(); n.LastIndex() != 1 {
+	n.HandleReadies()
+	if n.LastIndex() != 1 {
 		c.Brokenf("the node continues, with its log up to 1", "its log ends at %d", n.LastIndex())
 	}
 }

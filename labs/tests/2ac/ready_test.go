@@ -105,6 +105,7 @@ func TestHasReadyReportsEachEffect(t *testing.T) {
 	c.Logf("node 1: BroadcastCommit")
 	due(n, "appends with the commit index are due")
 	n.HandleReadies()
+
 	c.Logf("node 1: ReadIndex(8)")
 	if err := n.ReadIndex(8); err != nil {
 		c.Brokenf("a leader accepts the read", "%v", err)
@@ -120,6 +121,7 @@ func TestHasReadyReportsEachEffect(t *testing.T) {
 	if len(n.Reads) != 1 || n.Reads[0].RequestID != 8 {
 		c.Brokenf("the response to read 8", "%+v", n.Reads)
 	}
+
 	c.Logf("node 1: ticks without responses")
 	for range 200 {
 		n.Tick()
@@ -206,8 +208,8 @@ func TestReadyReturnsMessagesOnce(t *testing.T) {
 	n.MustStep(app(2, 1, 1, 1, 0, entries(1, 1)...))
 	got = n.HandleReadies()
 	if acks := find(got, raft.MsgAppResp); len(got) != 1 || len(acks) != 1 || acks[0].Index != 2 {
-		c.Brokenf("one acknowledgement of entry 2, and no other message", "%d messages, %d acknowledgements",
-			len(got), len(acks))
+		c.Brokenf("one acknowledgement of entry 2, and no other message",
+			"%d messages, %d acknowledgements", len(got), len(acks))
 	}
 }
 
@@ -220,16 +222,15 @@ func TestReadyHoldsImmediateAndDeferredMessages(t *testing.T) {
 	n.MustStep(raft.Message{Type: raft.MsgPreVote, From: 3, Term: n.Term() + 1})
 	rd := n.HandleReady()
 	if len(rd.Immediate())+len(rd.Deferred()) != len(rd.Messages) {
-		c.Brokenf("Messages consist of Immediate and Deferred", "%d and %d of %d", len(rd.Immediate()),
-			len(rd.Deferred()), len(rd.Messages))
+		c.Brokenf("Messages consist of Immediate and Deferred",
+			"%d and %d of %d", len(rd.Immediate()), len(rd.Deferred()), len(rd.Messages))
 	}
 	all := append(rd.Messages, n.HandleReadies()...)
 	answers := find(all, raft.MsgPreVoteResp)
 	appends := find(all, raft.MsgApp)
 	if len(answers) != 1 || !answers[0].Reject || len(appends) != 2 {
 		c.Brokenf("a rejected pre-vote for node 3, and one append for each of two followers",
-			"%d responses and %d appends",
-			len(answers), len(appends))
+			"%d responses and %d appends", len(answers), len(appends))
 	}
 }
 
@@ -338,8 +339,7 @@ func TestReadyReturnsSnapshotOnce(t *testing.T) {
 	if st := n.Status(); st.Applied != 10 || st.LastIndex != 11 {
 		c.Rule = durable
 		c.Brokenf("applied index 10: the snapshot at 9 and entry 10; the log ends at 11",
-			"applied %d, last %d", st.Applied,
-			st.LastIndex)
+			"applied %d, last %d", st.Applied, st.LastIndex)
 	}
 	if got := n.Applied; len(got) != 1 || got[0].Index != 10 {
 		c.Rule = inOrder

@@ -122,9 +122,11 @@ func TestAppendWithGapIsRefused(t *testing.T) {
 			continue
 		}
 		l.Check(p != nil, "a panic, because the log contains only the entries 8/6 and 9/6", "no panic")
-		for _, part := range []string{"1", fmt.Sprint(first), "8", "9"} {
-			l.Check(regexp.MustCompile(`(^|\D)`+part+`(\D|$)`).MatchString(fmt.Sprint(p)),
-				fmt.Sprintf("the panic's message has the region's id 1 and the indexes %d, 8 and 9", first), "%v", p)
+		for _, number := range []string{"1", fmt.Sprint(first), "8", "9"} {
+			wholeNumber := regexp.MustCompile(`(^|\D)` + number + `(\D|$)`)
+			l.Check(wholeNumber.MatchString(fmt.Sprint(p)),
+				fmt.Sprintf("the panic's message has the region's id 1 and the indexes %d, 8 and 9", first),
+				"%v", p)
 		}
 	}
 }
@@ -142,10 +144,10 @@ func TestLargeAppendIsWrittenInParts(t *testing.T) {
 	l.Write(engine.Synced, func(b *raftlog.Batch) { b.Append(1, logtest.Entries(7, 7)) })
 	l.Reopen(storetest.LoseUnsynced)
 	state, _, err := l.Log.State(1)
-	l.Check(err == nil && state.Last == raftlog.Position{Index: 7, Term: 7}, "the last entry is 7/7", "%s, %s",
-		storetest.FormatPosition(state.Last), explain.Error(err))
+	l.Check(err == nil && state.Last == raftlog.Position{Index: 7, Term: 7}, "the last entry is 7/7",
+		"%s, %s", storetest.FormatPosition(state.Last), explain.Error(err))
 	got, err := l.Log.Entries(1, 6, 8, 20<<20)
 	l.Check(err == nil && len(got) == 2 && len(got[0].Data) == 6<<20 && got[1].Term == 7,
-		"Entries(region 1, 6, 8) returns 6/6, with 6 MiB of data, and 7/7", "%s, %s",
-		storetest.FormatEntries(got), explain.Error(err))
+		"Entries(region 1, 6, 8) returns 6/6, with 6 MiB of data, and 7/7",
+		"%s, %s", storetest.FormatEntries(got), explain.Error(err))
 }

@@ -24,8 +24,8 @@ func watchPromises(c *storetest.Cluster) {
 	durable := map[*storetest.Store]map[uint64]raftlog.State{}
 	record := func(s *storetest.Store) {
 		durable[s] = map[uint64]raftlog.State{}
-		for i := range c.Regions() {
-			durable[s][c.Regions()[i].ID] = s.LogState(c.Regions()[i].ID)
+		for _, r := range c.Regions() {
+			durable[s][r.ID] = s.LogState(r.ID)
 		}
 	}
 	for _, s := range c.Stores {
@@ -34,7 +34,8 @@ func watchPromises(c *storetest.Cluster) {
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if send, ok := e.(store.Send); ok {
 			for i := range send.Messages {
-				checkPromise(c, s, &send.Messages[i], durable[s][send.Messages[i].RegionID])
+				m := &send.Messages[i]
+				checkPromise(c, s, m, durable[s][m.RegionID])
 			}
 		}
 	}
@@ -45,8 +46,10 @@ func watchPromises(c *storetest.Cluster) {
 	}
 }
 
+// checkPromise ends the test if m promises more than the durable state of the log.
 func checkPromise(c *storetest.Cluster, s *storetest.Store, m *replica.Message, durable raftlog.State) {
-	r, hard := &m.Raft, durable.Hard
+	r := &m.Raft
+	hard := durable.Hard
 	want := ""
 	switch {
 	case r.Type == raft.MsgPreVote || r.Type == raft.MsgPreVoteResp:
@@ -60,8 +63,9 @@ func checkPromise(c *storetest.Cluster, s *storetest.Store, m *replica.Message, 
 	default:
 		return
 	}
-	c.Fail(want, "store %d sends [%s] when %s and the entries up to %s are durable", s.ID, storetest.FormatMessage(m),
-		storetest.FormatHard(hard), storetest.FormatPosition(durable.Last))
+	c.Fail(want,
+		"store %d sends [%s] when %s and the entries up to %s are durable",
+		s.ID, storetest.FormatMessage(m), storetest.FormatHard(hard), storetest.FormatPosition(durable.Last))
 }
 
 // granted returns the responses of a store that are not rejections.
@@ -71,15 +75,17 @@ func granted(c *storetest.Cluster, s *storetest.Store, t raft.MessageType) []rep
 
 func TestVoteIsDurableBeforeItIsSent(t *testing.T) {
 	vote := raft.Message{Type: raft.MsgVote, Term: 6, Index: 5, LogTerm: 5}
-	storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
+	create := func() (*storetest.Cluster, *storetest.Store) {
 		c := storetest.New(t, storetest.Options{Rule: promises})
 		c.Network = storetest.DropAll
 		return c, c.Store(2)
-	}, func(c *storetest.Cluster, s *storetest.Store) {
+	}
+	run := func(c *storetest.Cluster, s *storetest.Store) {
 		c.Logf("store 3 requests the vote of store 2 in term 6")
 		c.Deliver(storetest.Message(3, 2, vote))
 		c.Run()
-	}, func(c *storetest.Cluster, s *storetest.Store) {
+	}
+	check := func(c *storetest.Cluster, s *storetest.Store) {
 		before := granted(c, s, raft.MsgVoteResp)
 		c.Logf("store 1 requests the vote of store 2 in term 6")
 		c.Deliver(storetest.Message(1, 2, vote))
@@ -87,26 +93,30 @@ func TestVoteIsDurableBeforeItIsSent(t *testing.T) {
 		if all := granted(c, s, raft.MsgVoteResp); len(before) > 0 && len(all) > len(before) {
 			c.Fail("store 2 votes once in term 6", "it votes for store 3 and, after the restart, for store 1")
 		}
-	})
+	}
+	storetest.EachCrash(create, run, check)
 }
 
+// appendOf returns an append of entries that follow the entry after/afterTerm.
 func appendOf(term, after, afterTerm, commit uint64, list ...raft.Entry) raft.Message {
 	return raft.Message{Type: raft.MsgApp, Term: term, Index: after, LogTerm: afterTerm, Commit: commit, Entries: list}
 }
 
 func TestEntriesAreDurableBeforeTheyAreAcknowledged(t *testing.T) {
-	storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
+	create := func() (*storetest.Cluster, *storetest.Store) {
 		c := storetest.New(t, storetest.Options{Rule: promises})
 		c.Network = storetest.DropAll
 		watchPromises(c)
 		return c, c.Store(2)
-	}, func(c *storetest.Cluster, s *storetest.Store) {
-		c.Deliver(storetest.Message(1, 2,
-			appendOf(6, 5, 5, 5, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "1"))))
+	}
+	run := func(c *storetest.Cluster, s *storetest.Store) {
+		list := []raft.Entry{{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "1")}
+		c.Deliver(storetest.Message(1, 2, appendOf(6, 5, 5, 5, list...)))
 		c.Run()
 		c.Deliver(storetest.Message(1, 2, appendOf(6, 7, 6, 6, storetest.PutEntry(8, 6, "b", "2"))))
 		c.Run()
-	}, func(c *storetest.Cluster, s *storetest.Store) {
+	}
+	check := func(c *storetest.Cluster, s *storetest.Store) {
 		for _, m := range granted(c, s, raft.MsgAppResp) {
 			if last := s.LogState().Last; last.Index < m.Raft.Index {
 				c.Fail(fmt.Sprintf("the log of store 2 has the entries up to %d, which it has acknowledged",
@@ -114,7 +124,8 @@ func TestEntriesAreDurableBeforeTheyAreAcknowledged(t *testing.T) {
 					"the log ends at %s", storetest.FormatPosition(last))
 			}
 		}
-	})
+	}
+	storetest.EachCrash(create, run, check)
 }
 
 // Elections, writes, and a new leader that replaces entries which only the old one has.
@@ -144,9 +155,13 @@ func TestFollowerReplacesConflictingEntries(t *testing.T) {
 		c := storetest.New(t, storetest.Options{Rule: replaced})
 		c.Network = storetest.DropAll
 		s := c.Store(2)
-		c.Deliver(storetest.Message(1, 2,
-			appendOf(6, 5, 5, 5, raft.Entry{Index: 6, Term: 6}, storetest.PutEntry(7, 6, "a", "1"),
-				storetest.PutEntry(8, 6, "b", "1"), storetest.PutEntry(9, 6, "c", "1"))))
+		old := []raft.Entry{
+			{Index: 6, Term: 6},
+			storetest.PutEntry(7, 6, "a", "1"),
+			storetest.PutEntry(8, 6, "b", "1"),
+			storetest.PutEntry(9, 6, "c", "1"),
+		}
+		c.Deliver(storetest.Message(1, 2, appendOf(6, 5, 5, 5, old...)))
 		c.Run()
 		c.Deliver(storetest.Message(3, 2, appendOf(7, 6, 6, 5, raft.Entry{Index: 7, Term: 7})))
 		c.Run()
@@ -157,8 +172,8 @@ func TestFollowerReplacesConflictingEntries(t *testing.T) {
 		}
 		c.Deliver(storetest.Message(3, 2, appendOf(7, 7, 7, 8, storetest.PutEntry(8, 7, "d", "1"))))
 		c.Run()
-		c.Check(s.Pairs() == "default: d=1",
-			"store 2 applies d=1, and no entry that was replaced", "it has %s", s.Pairs())
+		c.Check(s.Pairs() == "default: d=1", "store 2 applies d=1, and no entry that was replaced",
+			"it has %s", s.Pairs())
 	}
 }
 
@@ -192,8 +207,8 @@ func TestRestartAppliesCommittedEntries(t *testing.T) {
 	leader.MustPut("b", "2")
 	c.Tick(2)
 	for _, s := range c.Stores {
-		c.Check(s.LogState().Hard.Commit == 8, fmt.Sprintf("the log of store %d contains commit index 8", s.ID), "%s",
-			storetest.FormatHard(s.LogState().Hard))
+		c.Check(s.LogState().Hard.Commit == 8, fmt.Sprintf("the log of store %d contains commit index 8", s.ID),
+			"%s", storetest.FormatHard(s.LogState().Hard))
 	}
 	s := c.Store(3)
 	s.LoseData()
@@ -235,8 +250,7 @@ func TestSnapshotIsWrittenBeforeEntries(t *testing.T) {
 	c.Run()
 	state, list := s.LogOnDisk()
 	c.Check(state.Truncated.Index == 20 && len(list) == 1, want,
-		"after %s it has %s", storetest.FormatPosition(state.Truncated),
-		storetest.FormatEntries(list))
+		"after %s it has %s", storetest.FormatPosition(state.Truncated), storetest.FormatEntries(list))
 }
 
 // failsWhenSynced is an engine that refuses synced writes. Of a write in several parts, only the

@@ -66,6 +66,8 @@ func TestLimitedReadHasNoGap(t *testing.T) {
 	l.Write(engine.Synced, func(b *raftlog.Batch) { b.Append(1, list[:3]) })
 	l.Reopen(storetest.LoseUnsynced)
 	l.Write(engine.Synced, func(b *raftlog.Batch) { b.Append(1, list[3:]) })
+
+	// An entry counts with 16 bytes more than its data: 116 for entries 7 and 10, 216 for entry 8.
 	l.CheckEntries(1, 6, 12, logtest.EntryBytes+116+100, list[:2])
 	l.CheckEntries(1, 7, 12, 200, list[1:2])
 	l.CheckEntries(1, 8, 12, 30, list[2:3])
@@ -83,11 +85,24 @@ func TestMissingEntriesAreRefused(t *testing.T) {
 			region, lo, hi uint64
 			want           error // nil if the log has all entries
 		}{
-			{1, 6, 8, raft.ErrCompacted}, {1, 7, 8, raft.ErrCompacted}, {1, 7, 11, raft.ErrCompacted},
-			{1, 1, 2, raft.ErrCompacted}, {1, 5, 99, raft.ErrCompacted}, {1, 8, 9, nil}, {1, 8, 11, nil},
-			{1, 10, 11, nil}, {1, 8, 12, raft.ErrUnavailable}, {1, 10, 12, raft.ErrUnavailable},
-			{1, 11, 12, raft.ErrUnavailable}, {1, 12, 13, raft.ErrUnavailable}, {2, 6, 7, raft.ErrUnavailable},
-			{2, 5, 6, raft.ErrCompacted}, {9, 1, 2, raft.ErrUnavailable},
+			// Region 1 has the entries 8 to 10.
+			{1, 6, 8, raft.ErrCompacted},
+			{1, 7, 8, raft.ErrCompacted},
+			{1, 7, 11, raft.ErrCompacted},
+			{1, 1, 2, raft.ErrCompacted},
+			{1, 5, 99, raft.ErrCompacted},
+			{1, 8, 9, nil},
+			{1, 8, 11, nil},
+			{1, 10, 11, nil},
+			{1, 8, 12, raft.ErrUnavailable},
+			{1, 10, 12, raft.ErrUnavailable},
+			{1, 11, 12, raft.ErrUnavailable},
+			{1, 12, 13, raft.ErrUnavailable},
+			// Region 2 has an empty log after entry 5.
+			{2, 6, 7, raft.ErrUnavailable},
+			{2, 5, 6, raft.ErrCompacted},
+			// Region 9 has no log.
+			{9, 1, 2, raft.ErrUnavailable},
 		} {
 			got, err := l.Log.Entries(tt.region, tt.lo, tt.hi, math.MaxUint64)
 			l.Check(errors.Is(err, tt.want),
@@ -122,14 +137,12 @@ func TestTermFromTruncatedToLast(t *testing.T) {
 			} {
 				term, err := l.Log.Term(1, index)
 				l.Check(errors.Is(err, want), fmt.Sprintf("Term(region 1, %d) returns %s", index, nameOf(want)),
-					"%d, %s", term,
-					explain.Error(err))
+					"%d, %s", term, explain.Error(err))
 			}
 			term, err := l.Log.Term(9, 1)
 			l.Check(errors.Is(err, raft.ErrUnavailable),
-				"Term(region 9, 1) returns "+nameOf(raft.ErrUnavailable)+", because the region is unknown", "%d, %s",
-				term,
-				explain.Error(err))
+				"Term(region 9, 1) returns "+nameOf(raft.ErrUnavailable)+", because the region is unknown",
+				"%d, %s", term, explain.Error(err))
 			if restarted == 0 {
 				l.Reopen(storetest.KeepAll)
 			}
@@ -178,8 +191,7 @@ func TestReturnedEntriesNeverChange(t *testing.T) {
 		for i := range returned {
 			if !reflect.DeepEqual(returned[i], copies[i]) {
 				l.Check(false, "entries that were returned earlier are still "+storetest.FormatEntries(copies[i]),
-					"they are %s",
-					storetest.FormatEntries(returned[i]))
+					"they are %s", storetest.FormatEntries(returned[i]))
 			}
 		}
 	}
@@ -212,8 +224,7 @@ func TestRecentEntriesComeFromCache(t *testing.T) {
 			l.CheckTerm(1, e.Index, e.Term)
 		}
 		l.Check(l.Engine.Snapshots == 0, "the cache serves entries that were just appended",
-			"the engine serves them: %d snapshots",
-			l.Engine.Snapshots)
+			"the engine serves them: %d snapshots", l.Engine.Snapshots)
 	}
 	l.Append(1, 6, 6, 6, 6)
 	l.Append(1, 9, 6, 6)
@@ -329,7 +340,8 @@ func TestDamagedEntryIsAnError(t *testing.T) {
 			damageEntry(l, index)
 			for lo := uint64(6); lo <= index; lo++ {
 				for _, hi := range []uint64{index + 1, 14} {
-					for _, limit := range []uint64{math.MaxUint64, (index - lo + 1) * logtest.EntryBytes} {
+					upToDamage := (index - lo + 1) * logtest.EntryBytes
+					for _, limit := range []uint64{math.MaxUint64, upToDamage} {
 						got, err := l.Log.Entries(1, lo, hi, limit)
 						l.Check(errors.Is(err, raftlog.ErrCorrupt),
 							fmt.Sprintf("Entries(region 1, %d, %d, %s) returns ErrCorrupt",
@@ -345,9 +357,8 @@ func TestDamagedEntryIsAnError(t *testing.T) {
 				l.CheckEntries(1, 6, index, math.MaxUint64, halfEntries[:index-6])
 			}
 			term, err := l.Log.Term(1, index)
-			l.Check(errors.Is(err, raftlog.ErrCorrupt),
-				fmt.Sprintf("Term(region 1, %d) returns ErrCorrupt", index), "%d, %s", term,
-				explain.Error(err))
+			l.Check(errors.Is(err, raftlog.ErrCorrupt), fmt.Sprintf("Term(region 1, %d) returns ErrCorrupt", index),
+				"%d, %s", term, explain.Error(err))
 		}
 	}
 }
@@ -365,12 +376,12 @@ func TestDiskErrorsAreReturned(t *testing.T) {
 		for _, hi := range []uint64{7, 10, 14} {
 			got, err := l.Log.Entries(1, 6, hi, math.MaxUint64)
 			l.Check(errors.Is(err, diskError),
-				fmt.Sprintf("Entries(region 1, 6, %d) returns the error of the disk", hi), "%s, %s",
-				storetest.FormatEntries(got), explain.Error(err))
+				fmt.Sprintf("Entries(region 1, 6, %d) returns the error of the disk", hi),
+				"%s, %s", storetest.FormatEntries(got), explain.Error(err))
 		}
 		term, err := l.Log.Term(1, 7)
-		l.Check(errors.Is(err, diskError), "Term(region 1, 7) returns the error of the disk", "%d, %s",
-			term, explain.Error(err))
+		l.Check(errors.Is(err, diskError), "Term(region 1, 7) returns the error of the disk",
+			"%d, %s", term, explain.Error(err))
 		l.CheckEntries(1, 10, 14, math.MaxUint64, halfEntries[4:])
 		set(nil)
 		l.Logf("the disk works again")
@@ -382,10 +393,12 @@ func TestDiskErrorsAreReturned(t *testing.T) {
 // memory.
 func TestRandomLogsMatchTheModel(t *testing.T) {
 	explain.Generate(t, "2ba", 30, func(c *explain.Case) {
-		cache := []uint64{none, 5 * logtest.EntryBytes, 40 * logtest.EntryBytes, large}[c.IntN(4)]
-		l := logtest.New(c, replaced, cache)
+		caches := []uint64{none, 5 * logtest.EntryBytes, 40 * logtest.EntryBytes, large}
+		l := logtest.New(c, replaced, caches[c.IntN(len(caches))])
+
+		// The model: the log is truncated up to at, and list has its entries.
 		at := logtest.Start
-		list := []raft.Entry(nil)
+		var list []raft.Entry
 		term := uint64(6)
 		for range c.Steps(60) {
 			switch c.IntN(8) {
@@ -403,15 +416,16 @@ func TestRandomLogsMatchTheModel(t *testing.T) {
 					keep = c.IntN(len(list) + 1)
 					term++
 				}
-				terms := make([]uint64, c.Scale(1+c.IntN(6), 1100/(1+keep/100)))
-				for i := range terms {
-					terms[i] = term
-				}
+				most := 1100 / (1 + keep/100) // a long log grows more slowly
+				count := c.Scale(1+c.IntN(6), most)
+				terms := slices.Repeat([]uint64{term}, count)
 				first := at.Index + uint64(keep) + 1
 				l.Append(1, first, terms...)
 				list = slices.Concat(list[:keep], logtest.Entries(first, terms...))
 			}
 			l.CheckLog(1, at, list)
+
+			// Read list[i:j], with a limit of n entries.
 			for range 5 {
 				if len(list) == 0 {
 					break
@@ -422,9 +436,12 @@ func TestRandomLogsMatchTheModel(t *testing.T) {
 				l.CheckEntries(1, list[i].Index, list[j-1].Index+1, uint64(n*logtest.EntryBytes), list[i:min(j, i+n)])
 			}
 		}
+
 		// At last one entry replaces the whole log, however long. Only a restart shows what is left
 		// on the disk.
-		l.Append(1, at.Index+uint64(len(list))+1, slices.Repeat([]uint64{term}, 1+explain.Grows(c, 4400))...)
+		next := at.Index + uint64(len(list)) + 1
+		count := 1 + explain.Grows(c, 4400)
+		l.Append(1, next, slices.Repeat([]uint64{term}, count)...)
 		list = l.Append(1, at.Index+1, term+1)
 		l.Reopen(storetest.LoseUnsynced)
 		l.CheckLog(1, at, list)

@@ -13,12 +13,9 @@ var (
 		Says: "a log contains what was appended last. Replaced entries are gone, from memory and from disk"}
 	portions = explain.Rule{ID: "INV-2ba.2",
 		Says: "entries are read in portions: always the first, then as many as fit, without a gap"}
-	absent = explain.Rule{
-		ID: "INV-2ba.3",
+	absent = explain.Rule{ID: "INV-2ba.3",
 		Says: "for a missing entry, the error says whether it is compacted or not there yet. " +
-			"The term before the first entry is " +
-			"known",
-	}
+			"The term before the first entry is known"}
 	immutable = explain.Rule{ID: "INV-2ba.4",
 		Says: "an entry that was handed out never changes"}
 	damage = explain.Rule{ID: "INV-2ba.5",

@@ -15,12 +15,13 @@ import (
 func TestAcknowledgedWritesSurviveCrashes(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
 		var acked []*storetest.Request
-		storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
+		create := func() (*storetest.Cluster, *storetest.Store) {
 			c := storetest.New(t, storetest.Options{Rule: together})
 			c.Elect(1)
 			watchPromises(c)
 			return c, c.Store(id)
-		}, func(c *storetest.Cluster, s *storetest.Store) {
+		}
+		run := func(c *storetest.Cluster, s *storetest.Store) {
 			acked = nil
 			for i := range 3 {
 				if c.Store(1).Running() {
@@ -29,7 +30,8 @@ func TestAcknowledgedWritesSurviveCrashes(t *testing.T) {
 				}
 			}
 			c.Tick(1)
-		}, func(c *storetest.Cluster, s *storetest.Store) {
+		}
+		check := func(c *storetest.Cluster, s *storetest.Store) {
 			leader := c.WaitForLeader()
 			c.Tick(3)
 			for i, r := range acked {
@@ -43,7 +45,8 @@ func TestAcknowledgedWritesSurviveCrashes(t *testing.T) {
 					fmt.Sprintf("store %d has the pairs of the leader: %s", o.ID, leader.Pairs()),
 					"%s", o.Pairs())
 			}
-		})
+		}
+		storetest.EachCrash(create, run, check)
 	}
 }
 
@@ -73,16 +76,28 @@ var rules = map[string]string{
 }
 
 func TestStoresSurviveCrashesBetweenEffects(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 15, Rules: rules, Options: sim.Options{Ticks: 250},
-		MustCover: []string{"crash before WriteLog", "crash before Send", "elected"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds:     15,
+		Rules:     rules,
+		Options:   sim.Options{Ticks: 250},
+		MustCover: []string{"crash before WriteLog", "crash before Send", "elected"},
+	})
 }
 
 func TestStoresSurviveLeadersThatCrash(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 10, Rules: rules, Options: sim.Options{Ticks: 250, Bias: sim.BiasLeaderFaults},
-		MustCover: []string{"crash", "leader isolated"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds:     10,
+		Rules:     rules,
+		Options:   sim.Options{Ticks: 250, Bias: sim.BiasLeaderFaults},
+		MustCover: []string{"crash", "leader isolated"},
+	})
 }
 
 func TestStoresSurviveSlowDisks(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 10, Rules: rules, Options: sim.Options{Ticks: 250, Bias: sim.BiasSlowDisks},
-		MustCover: []string{"crash"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds:     10,
+		Rules:     rules,
+		Options:   sim.Options{Ticks: 250, Bias: sim.BiasSlowDisks},
+		MustCover: []string{"crash"},
+	})
 }

@@ -45,8 +45,8 @@ func (m *costs) checkSyncs(want int, why string) {
 		got := s.LogSyncs() - m.logSyncs[s.ID]
 		m.c.Check(got == want, fmt.Sprintf("log syncs of store %d: %d. %s", s.ID, want, why), "%d", got)
 		got = s.DataSyncs() - m.dataSyncs[s.ID]
-		m.c.Check(got == 0, fmt.Sprintf("data syncs of store %d: 0. The log is the redo log of the data", s.ID), "%d",
-			got)
+		m.c.Check(got == 0, fmt.Sprintf("data syncs of store %d: 0. The log is the redo log of the data", s.ID),
+			"%d", got)
 	}
 }
 
@@ -99,6 +99,8 @@ func TestOnePromiseSyncsTheWholeTurn(t *testing.T) {
 		leader.Put("a", "1")
 		c.Tick(1)
 		needsPromise := func(m *replica.Message) bool { return m.RegionID == 1 && m.Raft.Type == raft.MsgApp }
+
+		// Store 2 gets the messages that need a promise before the others, or after them.
 		var first, second []replica.Message
 		for _, m := range c.Held {
 			switch {
@@ -112,6 +114,7 @@ func TestOnePromiseSyncsTheWholeTurn(t *testing.T) {
 		c.Held = append(first, second...)
 		c.Heal()
 		c.DeliverHeld()
+
 		s := c.Store(2)
 		s.Turn()
 		var writes []engine.Durability
@@ -136,10 +139,12 @@ func TestCommitIndexAloneIsNotSynced(t *testing.T) {
 	commits := map[*storetest.Store]int{}
 	c.Before = func(s *storetest.Store, _ store.Effect) { before[s] = s.LogState() }
 	c.After = func(s *storetest.Store, e store.Effect) {
-		was, is := before[s], s.LogState()
-		was.Hard.Commit = is.Hard.Commit
 		w, ok := e.(store.WriteLog)
-		if !ok || was != is || before[s] == is {
+		was, is := before[s], s.LogState()
+		withNewCommit := was
+		withNewCommit.Hard.Commit = is.Hard.Commit
+		onlyCommitChanged := is != was && is == withNewCommit
+		if !ok || !onlyCommitChanged {
 			return
 		}
 		commits[s]++
@@ -151,8 +156,7 @@ func TestCommitIndexAloneIsNotSynced(t *testing.T) {
 	for _, s := range c.Stores {
 		c.Check(s.LogState().Hard.Commit == 7 && commits[s] > 0,
 			fmt.Sprintf("store %d writes commit index 7 in a write of its own", s.ID),
-			"%d such writes; the log has %s", commits[s],
-			storetest.FormatHard(s.LogState().Hard))
+			"%d such writes; the log has %s", commits[s], storetest.FormatHard(s.LogState().Hard))
 	}
 }
 
@@ -174,8 +178,7 @@ func TestAnswersAndViewsFollowDataWrites(t *testing.T) {
 				applied := s.Applied(v.Region.ID)
 				c.Check(applied.Index >= v.Applied.Index,
 					fmt.Sprintf("the data store has applied entry %d before a view says so", v.Applied.Index),
-					"it has applied up to %d",
-					applied.Index)
+					"it has applied up to %d", applied.Index)
 			}
 		}
 	}
@@ -197,8 +200,9 @@ func TestAllDataOfATurnIsWritten(t *testing.T) {
 	c.Network = storetest.DropAll
 	s := c.Store(2)
 	list := []raft.Entry{{Index: 6, Term: 6}}
-	for _, key := range []string{"a", "b", "c", "d"} {
-		list = append(list, storetest.PutEntry(list[len(list)-1].Index+1, 6, key, string(make([]byte, 6<<20))))
+	value := string(make([]byte, 6<<20))
+	for i, key := range []string{"a", "b", "c", "d"} {
+		list = append(list, storetest.PutEntry(7+uint64(i), 6, key, value))
 	}
 	c.Deliver(storetest.Message(1, 2, appendOf(6, 5, 5, 10, list...)))
 	c.Run()
@@ -314,7 +318,8 @@ func TestMessagesNamePeersAndEpoch(t *testing.T) {
 			}
 			from := storetest.Peer(m.RegionID, m.From.StoreID)
 			to := storetest.Peer(m.RegionID, m.To.StoreID)
-			if m.From != from || m.To != to || m.Raft.From != from.ID || m.Raft.To != to.ID || m.Epoch != epoch {
+			rightPeers := m.From == from && m.To == to && m.Raft.From == from.ID && m.Raft.To == to.ID
+			if !rightPeers || m.Epoch != epoch {
 				c.Fail(fmt.Sprintf("a message from peer %v to peer %v with epoch %v", from, to, epoch),
 					"from peer %v to peer %v with epoch %v: %s", m.From, m.To, m.Epoch, storetest.FormatMessage(m))
 			}
@@ -326,14 +331,14 @@ func TestMessagesNamePeersAndEpoch(t *testing.T) {
 	c.Tick(5)
 	c.MustSucceed(r)
 	c.Check(len(c.SentBy(leader, raft.MsgSnap)) == 0, "the snapshot is streamed", "it is sent as a message")
-	c.Check(c.Store(4).Get("a") == "1", "the new peer on store 4 receives a snapshot with a=1", "a=%s",
-		c.Store(4).Get("a"))
+	c.Check(c.Store(4).Get("a") == "1", "the new peer on store 4 receives a snapshot with a=1",
+		"a=%s", c.Store(4).Get("a"))
 	c.Sent = nil
 	leader.MustPut("a", "2")
 	c.Tick(1)
 	check(2)
-	c.Check(len(c.SentBy(leader, raft.MsgHeartbeat, raft.MsgApp)) > 0,
-		"store 1 sends appends or heartbeats", "it sends none")
+	c.Check(len(c.SentBy(leader, raft.MsgHeartbeat, raft.MsgApp)) > 0, "store 1 sends appends or heartbeats",
+		"it sends none")
 }
 
 // The peer cache holds only a few non-members. By the time the turn builds the responses, it has

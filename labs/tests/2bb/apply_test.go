@@ -77,23 +77,25 @@ func TestAppliedPositionAdvancesWithEachEntry(t *testing.T) {
 func TestCrashesNeitherLoseNorRepeatEntries(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
 		var acked []*storetest.Request
-		storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
+		create := func() (*storetest.Cluster, *storetest.Store) {
 			c := storetest.New(t, storetest.Options{Rule: once})
 			c.Elect(1)
 			return c, c.Store(id)
-		}, func(c *storetest.Cluster, s *storetest.Store) {
+		}
+		run := func(c *storetest.Cluster, s *storetest.Store) {
 			acked = nil
 			leader := c.Store(1)
 			for i := range 3 {
 				if !leader.Running() {
 					break
 				}
-				acked = append(acked, leader.Write(batch(deleteRangeOp("", ""),
-					putOp(engine.Default, fmt.Sprint("k", i), fmt.Sprint(i)))))
+				b := batch(deleteRangeOp("", ""), putOp(engine.Default, fmt.Sprint("k", i), fmt.Sprint(i)))
+				acked = append(acked, leader.Write(b))
 				c.Run()
 			}
 			c.Tick(1)
-		}, func(c *storetest.Cluster, s *storetest.Store) {
+		}
+		check := func(c *storetest.Cluster, s *storetest.Store) {
 			checkData(c, s)
 			leader := c.WaitForLeader()
 			c.Tick(3)
@@ -106,14 +108,15 @@ func TestCrashesNeitherLoseNorRepeatEntries(t *testing.T) {
 			for _, o := range c.Stores {
 				checkData(c, o)
 				if o.Pairs() != leader.Pairs() {
-					c.Fail(fmt.Sprintf("store %d has the pairs of the leader: %s", o.ID, leader.Pairs()), "%s",
-						o.Pairs())
+					c.Fail(fmt.Sprintf("store %d has the pairs of the leader: %s", o.ID, leader.Pairs()),
+						"%s", o.Pairs())
 				}
 			}
 			c.Check(want == storetest.NoValue || leader.Pairs() >= want,
 				"the leader has the last acknowledged write or a later one: "+want,
 				"%s", leader.Pairs())
-		})
+		}
+		storetest.EachCrash(create, run, check)
 	}
 }
 
@@ -157,7 +160,10 @@ func TestLargeEntriesNeedSeveralBatches(t *testing.T) {
 		s := c.Store(2)
 		deliverAppend(c, s, 6, 5, 5, 5, raft.Entry{Index: 6, Term: 6}, large(7, "a"), large(8, "b"), large(9, "c"),
 			storetest.PutEntry(10, 6, "d", "d"))
-		batches, check := 0, checkBatches(c)
+
+		// Store 2 crashes when it has written this many batches of the committed entries.
+		batches := 0
+		check := checkBatches(c)
 		c.Before = func(o *storetest.Store, e store.Effect) {
 			check(o, e)
 			if _, ok := e.(store.WriteData); !ok {
@@ -170,10 +176,12 @@ func TestLargeEntriesNeedSeveralBatches(t *testing.T) {
 		}
 		deliverAppend(c, s, 6, 10, 6, 10)
 		c.Before = nil
+
 		if !s.Running() {
 			s.Start()
 			applied := s.Applied().Index
-			want := map[uint64]string{5: "", 6: "", 7: "a", 8: "b", 9: "c", 10: "c"}[applied]
+			keyAtIndex := map[uint64]string{5: "", 6: "", 7: "a", 8: "b", 9: "c", 10: "c"}
+			want := keyAtIndex[applied]
 			got := ""
 			for _, key := range []string{"a", "b", "c"} {
 				if s.Get(key) != storetest.NoValue {
@@ -181,15 +189,15 @@ func TestLargeEntriesNeedSeveralBatches(t *testing.T) {
 				}
 			}
 			c.Check(got == want,
-				fmt.Sprintf("with applied index %d, store 2 has %q of the keys a, b and c", applied, want), "%q", got)
+				fmt.Sprintf("with applied index %d, store 2 has %q of the keys a, b and c", applied, want),
+				"%q", got)
 			deliverAppend(c, s, 6, 10, 6, 10)
 		} else if batches < 2 {
 			c.Fail("store 2 writes the entries in several batches", "%d", batches)
 		}
 		c.Check(s.Applied().Index == 10 && s.Get("c") == "c" && s.Get("d") == "d" && s.Get("b") == storetest.NoValue,
 			"store 2 applies the entries up to 10: c=c d=d, and a and b are deleted",
-			"applied up to %d: b=%s c=%s d=%s",
-			s.Applied().Index, s.Get("b"), s.Get("c"), s.Get("d"))
+			"applied up to %d: b=%s c=%s d=%s", s.Applied().Index, s.Get("b"), s.Get("c"), s.Get("d"))
 	}
 }
 
@@ -236,15 +244,15 @@ func TestEpochIsCheckedAgainWhenApplied(t *testing.T) {
 		op    engine.Op
 		fits  bool
 	}{
-		{"a write that was proposed at an earlier Version", region.Epoch{ConfVer: 1},
-			putOp(engine.Default, "a", "x"), false},
-		{"a write that was proposed at a later Version", region.Epoch{ConfVer: 1, Version: 2},
-			putOp(engine.Default, "a", "x"), false},
+		{"a write that was proposed at an earlier Version",
+			region.Epoch{ConfVer: 1}, putOp(engine.Default, "a", "x"), false},
+		{"a write that was proposed at a later Version",
+			region.Epoch{ConfVer: 1, Version: 2}, putOp(engine.Default, "a", "x"), false},
 		{"a write of a key outside the region", firstEpoch, putOp(engine.Default, "b", "x"), false},
 		{"a delete of a range that ends outside the region", firstEpoch, deleteRangeOp("a", ""), false},
 		{"a write to the column family meta", firstEpoch, putOp(engine.Meta, "a", "x"), false},
-		{"a write that was proposed at another ConfVer", region.Epoch{ConfVer: 7, Version: 1},
-			putOp(engine.Default, "a", "y"), true},
+		{"a write that was proposed at another ConfVer",
+			region.Epoch{ConfVer: 7, Version: 1}, putOp(engine.Default, "a", "y"), true},
 	} {
 		index++
 		c.Logf("the next entry is %s", tt.name)
@@ -259,8 +267,8 @@ func TestEpochIsCheckedAgainWhenApplied(t *testing.T) {
 			want = "y"
 			why = "the entry is applied, because ConfVer doesn't say which keys are in the region"
 		}
-		c.Check(s.Get("a") == want && s.Get("b") == storetest.NoValue, why+": a="+want, "a=%s b=%s",
-			s.Get("a"), s.Get("b"))
+		c.Check(s.Get("a") == want && s.Get("b") == storetest.NoValue, why+": a="+want,
+			"a=%s b=%s", s.Get("a"), s.Get("b"))
 	}
 }
 
@@ -290,8 +298,8 @@ func TestCorruptEntryStopsStore(t *testing.T) {
 		s.MayFail = true
 		s.Restart(storetest.LoseUnsynced)
 		c.Run()
-		c.Check(s.Stopped, "store 2 stops with replica.ErrCorrupt", "it runs, and has applied up to %s",
-			storetest.FormatPosition(s.Applied()))
+		c.Check(s.Stopped, "store 2 stops with replica.ErrCorrupt",
+			"it runs, and has applied up to %s", storetest.FormatPosition(s.Applied()))
 		c.Check(errors.Is(s.Err, replica.ErrCorrupt), "store 2 stops with replica.ErrCorrupt",
 			"it stops with another error: %v", s.Err)
 		c.Check(s.Get("b") == storetest.NoValue, "store 2 applies no entry after 7/6",
@@ -323,18 +331,30 @@ var rules = map[string]string{
 }
 
 func TestWritersUnderFaults(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 15, Rules: rules, Options: sim.Options{Ticks: 250},
-		MustCover: []string{"crash", "unknown outcome"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds:     15,
+		Rules:     rules,
+		Options:   sim.Options{Ticks: 250},
+		MustCover: []string{"crash", "unknown outcome"},
+	})
 }
 
 func TestWritersWhileLeadersFail(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 12, Rules: rules, Options: sim.Options{Ticks: 250, Bias: sim.BiasLeaderFaults},
-		MustCover: []string{"leader isolated", "unknown outcome"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds:     12,
+		Rules:     rules,
+		Options:   sim.Options{Ticks: 250, Bias: sim.BiasLeaderFaults},
+		MustCover: []string{"leader isolated", "unknown outcome"},
+	})
 }
 
 func TestWritersDuringSnapshots(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 8, Rules: rules, Options: sim.Options{Ticks: 250, Bias: sim.BiasSnapshots},
-		MustCover: []string{"snapshot installed"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds:     8,
+		Rules:     rules,
+		Options:   sim.Options{Ticks: 250, Bias: sim.BiasSnapshots},
+		MustCover: []string{"snapshot installed"},
+	})
 }
 
 func TestTurnWithoutEntriesWritesNoData(t *testing.T) {

@@ -26,8 +26,7 @@ func TestWriteIsAcknowledgedWhenApplied(t *testing.T) {
 				id := fmt.Sprint(answer.ID)
 				if answer.Err == nil && s.Get("k"+id) != id {
 					c.Fail(fmt.Sprintf("the data store has k%s=%s before that write is acknowledged", id, id),
-						"applied up to %d: k%s=%s",
-						s.Applied().Index, id, s.Get("k"+id))
+						"applied up to %d: k%s=%s", s.Applied().Index, id, s.Get("k"+id))
 				}
 			}
 		}
@@ -46,8 +45,8 @@ func TestNoAcknowledgementWithoutAQuorum(t *testing.T) {
 	r := leader.Put("a", "1")
 	c.Run()
 	c.MustWait(r, "the leader has not received the followers' acknowledgements")
-	c.Check(leader.Get("a") == storetest.NoValue,
-		"store 1 does not apply an entry before it is committed", "a=%s", leader.Get("a"))
+	c.Check(leader.Get("a") == storetest.NoValue, "store 1 does not apply an entry before it is committed",
+		"a=%s", leader.Get("a"))
 	c.DeliverHeld()
 	c.MustSucceed(r)
 }
@@ -63,8 +62,8 @@ func TestEachCallerWaitsForItsOwnEntry(t *testing.T) {
 	outside := leader.Write(storetest.PutBatch("b", "outside"))
 	c.MustSucceed(all...)
 	mustFail[*region.KeyNotInRegionError](c, outside, "the key b is in region 2")
-	c.Check(leader.Get("a") == "8" && leader.Get("b") == "9",
-		"store 1 has the last values: a=8 b=9", "%s", leader.Pairs())
+	c.Check(leader.Get("a") == "8" && leader.Get("b") == "9", "store 1 has the last values: a=8 b=9",
+		"%s", leader.Pairs())
 }
 
 // Two leaders propose different entries at one index. The first leader must not mistake the other's
@@ -289,8 +288,8 @@ func TestSnapshotDecidesPendingWrites(t *testing.T) {
 		"its log starts after %d", covered)
 	for i, r := range all {
 		if indexes[i] <= covered {
-			mustFail[*region.UndeterminedError](c,
-				r, fmt.Sprintf("its index %d is covered by the snapshot at %d", indexes[i], covered))
+			why := fmt.Sprintf("its index %d is covered by the snapshot at %d", indexes[i], covered)
+			mustFail[*region.UndeterminedError](c, r, why)
 			continue
 		}
 		mustFail[*region.StaleCommandError](c, r,

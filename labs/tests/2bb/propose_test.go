@@ -83,7 +83,8 @@ func TestEpochNotMatchNamesCurrentRegion(t *testing.T) {
 	r := leader.Write(storetest.PutBatch("a", "1"), func(w *store.Write) { w.Epoch.Version = 9 })
 	c.Run()
 	e := mustFail[*region.EpochNotMatchError](c, r, "the request names Version 9, and the region has Version 1")
-	if len(e.Current) != 1 || e.Current[0].ID != 1 || e.Current[0].Epoch != firstEpoch || len(e.Current[0].Peers) != 3 {
+	right := len(e.Current) == 1 && e.Current[0].ID == 1 && e.Current[0].Epoch == firstEpoch
+	if !right || len(e.Current[0].Peers) != 3 {
 		c.Fail("EpochNotMatchError contains region 1 with epoch 1/1 and three peers", "%+v", e.Current)
 	}
 }
@@ -149,8 +150,8 @@ func TestDeposedLeaderNamesNewLeader(t *testing.T) {
 	r := old.Put("a", "1")
 	c.Run()
 	e := mustFail[*region.NotLeaderError](c, r, "store 2 leads now")
-	c.Check(e.Leader == storetest.Peer(1, 2),
-		"NotLeaderError contains the leader, peer 12 on store 2", "peer %v", e.Leader)
+	c.Check(e.Leader == storetest.Peer(1, 2), "NotLeaderError contains the leader, peer 12 on store 2",
+		"peer %v", e.Leader)
 	next.MustPut("a", "2")
 }
 
@@ -164,7 +165,13 @@ func TestWriteWithWrongTermIsRefused(t *testing.T) {
 		for _, tt := range []struct {
 			term uint64
 			ok   bool
-		}{{term, true}, {term - 1, false}, {term + 1, false}, {1, false}, {0, true}} {
+		}{
+			{term: term, ok: true},
+			{term: term - 1, ok: false},
+			{term: term + 1, ok: false},
+			{term: 1, ok: false},
+			{term: 0, ok: true}, // the write requires no term
+		} {
 			before := lastIndex(leader)
 			r := leader.Write(storetest.PutBatch("a", "1"), func(w *store.Write) { w.Term = tt.term })
 			c.Run()
@@ -198,6 +205,8 @@ func TestBatchOutsideRegionIsRefused(t *testing.T) {
 	value := func(size int) engine.Op {
 		return engine.Op{Kind: engine.OpPut, Key: []byte("b"), Value: make([]byte, size)}
 	}
+	outside := is[*region.KeyNotInRegionError]
+	emptyKey := func(err error) bool { return errors.Is(err, engine.ErrEmptyKey) }
 	for _, tt := range []struct {
 		name string
 		op   engine.Op
@@ -205,25 +214,20 @@ func TestBatchOutsideRegionIsRefused(t *testing.T) {
 	}{
 		{"a put of the first key", putOp(engine.Default, "b", "1"), nil},
 		{"a put of a key in the region", putOp(engine.Write, "bz", "1"), nil},
-		{"a put of the end key, which is in region 3", putOp(engine.Default, "c", "1"),
-			is[*region.KeyNotInRegionError]},
-		{"a put of a key before the region", putOp(engine.Default, "a", "1"), is[*region.KeyNotInRegionError]},
-		{"a put of a key after the region", putOp(engine.Lock, "d", "1"), is[*region.KeyNotInRegionError]},
-		{"a delete of a key after the region", deleteOp("d"), is[*region.KeyNotInRegionError]},
+		{"a put of the end key, which is in region 3", putOp(engine.Default, "c", "1"), outside},
+		{"a put of a key before the region", putOp(engine.Default, "a", "1"), outside},
+		{"a put of a key after the region", putOp(engine.Lock, "d", "1"), outside},
+		{"a delete of a key after the region", deleteOp("d"), outside},
 		{"a delete of the whole region", deleteRangeOp("b", "c"), nil},
 		{"a delete of a range in the region", deleteRangeOp("b1", "b2"), nil},
-		{"a delete of a range that starts before the region", deleteRangeOp("a", "bb"),
-			is[*region.KeyNotInRegionError]},
-		{"a delete of a range that ends after the region", deleteRangeOp("bb", "c1"), is[*region.KeyNotInRegionError]},
-		{"a delete of a range without an end", deleteRangeOp("bb", ""), is[*region.KeyNotInRegionError]},
-		{"a delete of all keys", deleteRangeOp("", ""), is[*region.KeyNotInRegionError]},
-		{"a delete of a range that starts before and ends after the region", deleteRangeOp("a", "d"),
-			is[*region.KeyNotInRegionError]},
+		{"a delete of a range that starts before the region", deleteRangeOp("a", "bb"), outside},
+		{"a delete of a range that ends after the region", deleteRangeOp("bb", "c1"), outside},
+		{"a delete of a range without an end", deleteRangeOp("bb", ""), outside},
+		{"a delete of all keys", deleteRangeOp("", ""), outside},
+		{"a delete of a range that starts before and ends after the region", deleteRangeOp("a", "d"), outside},
 		{"a delete of an empty range in the region", deleteRangeOp("bb", "b1"), nil},
 		{"a delete of an empty range outside the region", deleteRangeOp("z", "d"), nil},
-		{"a put of the empty key", putOp(engine.Default, "", "1"), func(err error) bool {
-			return errors.Is(err, engine.ErrEmptyKey)
-		}},
+		{"a put of the empty key", putOp(engine.Default, "", "1"), emptyKey},
 		{"a put in the column family meta", putOp(engine.Meta, "b", "1"), unknownCF},
 		{"a delete of a range in the column family meta", ownRange, unknownCF},
 		{"the operation that raises the safe point", raiseSafePointOp(), nil},
@@ -271,19 +275,24 @@ func TestFirstAndLastRegionHaveOpenEnds(t *testing.T) {
 		op     engine.Op
 		ok     bool
 	}{
-		{1, deleteRangeOp("", "b"), true}, {1, deleteRangeOp("", "a"), true},
-		{1, deleteRangeOp("", ""), false}, {1, deleteRangeOp("a", ""), false},
-		{2, deleteRangeOp("b", ""), true}, {2, deleteRangeOp("x", ""), true},
-		{2, deleteRangeOp("", ""), false}, {2, deleteRangeOp("a", ""), false},
-		{2, putOp(engine.Default, "\xff\xff", "1"), true}, {1, putOp(engine.Default, "\x00", "1"), true},
+		{1, deleteRangeOp("", "b"), true},
+		{1, deleteRangeOp("", "a"), true},
+		{1, deleteRangeOp("", ""), false},
+		{1, deleteRangeOp("a", ""), false},
+		{2, deleteRangeOp("b", ""), true},
+		{2, deleteRangeOp("x", ""), true},
+		{2, deleteRangeOp("", ""), false},
+		{2, deleteRangeOp("a", ""), false},
+		{2, putOp(engine.Default, "\xff\xff", "1"), true},
+		{1, putOp(engine.Default, "\x00", "1"), true},
 	} {
 		r := leader.Write(batch(tt.op), func(w *store.Write) { w.RegionID = tt.region })
 		c.Run()
 		if tt.ok {
 			c.MustSucceed(r)
 		} else {
-			mustFail[*region.KeyNotInRegionError](c,
-				r, fmt.Sprintf("region %d does not contain all its keys", tt.region))
+			why := fmt.Sprintf("region %d does not contain all its keys", tt.region)
+			mustFail[*region.KeyNotInRegionError](c, r, why)
 		}
 	}
 }
@@ -310,11 +319,15 @@ func TestBatchLeavesRoomForAppliedPosition(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: fits, Stores: 1})
 	leader := c.Elect(1)
 	before := lastIndex(leader)
-	const each = engine.OpOverhead + 4 // key and value of 2 bytes each
+	const each = engine.OpOverhead + 4 // key and value have 4 bytes together
+	ops := []engine.Op{
+		{Kind: engine.OpPut, Key: []byte("a"), Value: []byte("111")},
+		{Kind: engine.OpPut, Key: []byte("aa"), Value: []byte("11")},
+	}
 	b := new(engine.Batch)
 	b.Grow(engine.MaxBatchSize / each)
 	for i := range engine.MaxBatchSize / each {
-		b.Take(engine.Op{Kind: engine.OpPut, Key: []byte("aa")[:1+i%2], Value: []byte("111")[:3-i%2]})
+		b.Take(ops[i%2])
 	}
 	c.Logf("a batch of %d operations, %d bytes", b.Len(), b.Size())
 	r := leader.Write(b)
@@ -422,13 +435,13 @@ func TestMembershipChangeWaitsForItsEntry(t *testing.T) {
 	c.MustWait(r, "its entry is not committed")
 	second := leader.ChangePeer(raft.ConfChangeAddNode, storetest.Peer(1, 5))
 	c.Run()
-	c.Check(errors.Is(second.Err(), raft.ErrConfChangePending),
-		second.Name+" fails with raft.ErrConfChangePending", "%s", second)
+	c.Check(errors.Is(second.Err(), raft.ErrConfChangePending), second.Name+" fails with raft.ErrConfChangePending",
+		"%s", second)
 	c.Heal()
 	c.Tick(2)
 	c.MustSucceed(r)
-	c.Check(leader.View().Region.Epoch == region.Epoch{ConfVer: 2, Version: 1}, "the region has epoch 2/1", "%v",
-		leader.View().Region.Epoch)
+	c.Check(leader.View().Region.Epoch == region.Epoch{ConfVer: 2, Version: 1}, "the region has epoch 2/1",
+		"%v", leader.View().Region.Epoch)
 	w := leader.Write(storetest.PutBatch("a", "1"), func(w *store.Write) { w.Epoch = firstEpoch })
 	c.Run()
 	mustFail[*region.EpochNotMatchError](c, w, "ConfVer has changed with the members")

@@ -6,7 +6,6 @@
 package stage2bb_test
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -28,12 +27,9 @@ var (
 			"and proposes nothing"}
 	leads = explain.Rule{ID: "INV-2bb.2",
 		Says: "only the leader proposes, and only in the demanded term. Any other peer names the leader"}
-	fits = explain.Rule{
-		ID: "INV-2bb.3",
+	fits = explain.Rule{ID: "INV-2bb.3",
 		Says: "a batch is accepted as a whole or not at all: no key outside the region, " +
-			"only column families of clients, no " +
-			"size above the limits",
-	}
+			"only column families of clients, no size above the limits"}
 	bounded = explain.Rule{ID: "INV-2bb.4",
 		Says: "a write that can't be accepted now is refused as busy and has no effect"}
 	acknowledged = explain.Rule{ID: "INV-2bb.5",
@@ -46,18 +42,12 @@ var (
 	cancelled = explain.Rule{ID: "INV-2bb.8",
 		Says: "a cancelled write gets its outcome while the peer leads in the term of the proposal, " +
 			"and otherwise Undetermined"}
-	once = explain.Rule{
-		ID: "INV-2bb.9",
+	once = explain.Rule{ID: "INV-2bb.9",
 		Says: "the changes of an entry and the applied index are one batch. " +
-			"Each entry is applied exactly once, whatever a " +
-			"crash leaves",
-	}
-	again = explain.Rule{
-		ID: "INV-2bb.10",
+			"Each entry is applied exactly once, whatever a crash leaves"}
+	again = explain.Rule{ID: "INV-2bb.10",
 		Says: "version, keys and column families are checked again at apply. " +
-			"A write that doesn't fit changes nothing, on any " +
-			"replica",
-	}
+			"A write that doesn't fit changes nothing, on any replica"}
 	corrupt = explain.Rule{ID: "INV-2bb.11",
 		Says: "an entry that can't be applied stops the store. No entry is skipped"}
 	covered = explain.Rule{ID: "INV-2bb.12",
@@ -138,8 +128,9 @@ func (m *model) apply(e *raft.Entry) {
 		case engine.OpDelete:
 			delete(pairs, string(op.Key))
 		case engine.OpDeleteRange:
+			start, end := string(op.Key), string(op.Value)
 			for key := range pairs {
-				if bytes.Compare([]byte(key), op.Key) >= 0 && (len(op.Value) == 0 || key < string(op.Value)) {
+				if key >= start && (end == "" || key < end) {
 					delete(pairs, key)
 				}
 			}
@@ -195,6 +186,7 @@ func checkBatches(c *storetest.Cluster) func(s *storetest.Store, e store.Effect)
 		}
 		positions := 0
 		for op := range w.Batch.Ops() {
+			// The key of an applied position is 'a' and the 8 bytes of the region's id.
 			if op.CF == engine.Meta && len(op.Key) == 9 && op.Key[0] == 'a' {
 				positions++
 			}

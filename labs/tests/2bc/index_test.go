@@ -129,7 +129,8 @@ func TestReadWaitsForEntryOfOwnTerm(t *testing.T) {
 	var r *storetest.Request
 	next := c.Store(2)
 	c.After = func(s *storetest.Store, e store.Effect) {
-		if _, ok := e.(store.Publish); ok && s == next && next.Leads() && r == nil {
+		_, publishes := e.(store.Publish)
+		if publishes && s == next && next.Leads() && r == nil {
 			r = next.Read("a")
 		}
 	}
@@ -161,7 +162,8 @@ func TestReadWaitsUntilItsIndexIsApplied(t *testing.T) {
 		}
 	})
 	c.Check(r.OK() && r.Values[0] == "v",
-		fmt.Sprintf("%s is answered when index %d is applied, and returns %q", r.Name, index, "v"), "%s", got)
+		fmt.Sprintf("%s is answered when index %d is applied, and returns %q", r.Name, index, "v"),
+		"%s", got)
 }
 
 // After an election, the new leader has not yet applied every write that the old one acknowledged.
@@ -172,7 +174,8 @@ func TestNewLeaderAppliesBeforeItServes(t *testing.T) {
 	next := c.Store(2)
 	var r *storetest.Request
 	c.After = func(s *storetest.Store, e store.Effect) {
-		if _, ok := e.(store.Publish); ok && s == next && next.Leads() && r == nil {
+		_, publishes := e.(store.Publish)
+		if publishes && s == next && next.Leads() && r == nil {
 			r = next.Read("key11")
 		}
 	}

@@ -27,9 +27,8 @@ func TestLeaderPublishesALease(t *testing.T) {
 				fmt.Sprintf("store 1 has a lease of region %d, because a quorum follows it", id),
 				"%s at %v", formatLease(v.LeaseUntil), leader.Clock())
 			for _, s := range c.Stores[1:] {
-				c.Check(s.View(id).LeaseUntil == 0,
-					fmt.Sprintf("store %d has no lease, because it doesn't lead", s.ID), "%s",
-					formatLease(s.View(id).LeaseUntil))
+				c.Check(s.View(id).LeaseUntil == 0, fmt.Sprintf("store %d has no lease, because it doesn't lead", s.ID),
+					"%s", formatLease(s.View(id).LeaseUntil))
 			}
 		}
 	}
@@ -39,8 +38,8 @@ func TestNoLeaseWithReadIndexMode(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: leaseEnds})
 	leader := c.Elect(1)
 	c.Tick(5)
-	c.Check(leader.View().LeaseUntil == 0, "store 1 has no lease, because ReadMode is ReadIndex", "%s",
-		formatLease(leader.View().LeaseUntil))
+	c.Check(leader.View().LeaseUntil == 0, "store 1 has no lease, because ReadMode is ReadIndex",
+		"%s", formatLease(leader.View().LeaseUntil))
 }
 
 func TestReadsWithinALeaseSendNothing(t *testing.T) {
@@ -76,8 +75,8 @@ func TestLeaseEndsWithQuorumPromise(t *testing.T) {
 		c.Check(v.LeaseUntil <= last, fmt.Sprintf("the lease ends by %v", last), "%s", formatLease(v.LeaseUntil))
 		c.Tick(1, leader)
 	}
-	c.Check(leader.View().LeaseUntil == 0, "store 1 has no lease, because no quorum has answered it for 30 ticks", "%s",
-		formatLease(leader.View().LeaseUntil))
+	c.Check(leader.View().LeaseUntil == 0, "store 1 has no lease, because no quorum has answered it for 30 ticks",
+		"%s", formatLease(leader.View().LeaseUntil))
 }
 
 // The leader's loop stands still for several ticks and then processes them late. The lease counts
@@ -132,8 +131,8 @@ func TestAllDueTicksAreProcessed(t *testing.T) {
 	before := len(c.Sent)
 	c.Run()
 	campaigns := map[uint64]bool{}
-	for i := range c.Sent[before:] {
-		if m := &c.Sent[before+i]; m.Raft.Type == raft.MsgPreVote {
+	for _, m := range c.Sent[before:] {
+		if m.Raft.Type == raft.MsgPreVote {
 			campaigns[m.RegionID] = true
 		}
 	}
@@ -156,13 +155,13 @@ func TestOldTicksAreSkipped(t *testing.T) {
 	c.Run()
 	sent := len(c.Sent) - before
 	c.Check(sent <= 40, "store 1 sends at most 40 messages, because it processes only the last 20 of 1000 ticks",
-		"%d messages",
-		sent)
+		"%d messages", sent)
 	s.Pause(10 * 365 * 24 * time.Hour)
 	c.Run()
 	next := s.Core.NextTick()
 	c.Check(next > s.Clock() && next <= s.Clock()+tick,
-		fmt.Sprintf("at %v, NextTick returns a time within the next %v", s.Clock(), tick), "%v", next)
+		fmt.Sprintf("at %v, NextTick returns a time within the next %v", s.Clock(), tick),
+		"%v", next)
 	c.Check(!hasLease(s), "store 1 has no lease after the pause", "%s", formatLease(s.View().LeaseUntil))
 
 	// A single store is its own quorum, so its lease shows the time of the last tick that it got.
@@ -204,8 +203,8 @@ func TestLeaseWaitsForEntryOfOwnTerm(t *testing.T) {
 	c.ElectBehind(old, next)
 	c.Tick(2, next, c.Store(3))
 	c.Rule = leaseRead
-	c.Check(hasLease(next), "store 2 has a lease after it has applied an entry of its term", "%s",
-		formatLease(next.View().LeaseUntil))
+	c.Check(hasLease(next), "store 2 has a lease after it has applied an entry of its term",
+		"%s", formatLease(next.View().LeaseUntil))
 }
 
 // checkRevocation ends the test if a store has a lease while it sends a message that can make
@@ -216,15 +215,17 @@ func checkRevocation(c *storetest.Cluster) {
 		case store.Send:
 			for i := range e.Messages {
 				m := &e.Messages[i].Raft
-				if v := s.View(); hasLease(s) && (m.Type == raft.MsgTimeoutNow || m.Term > v.Term) {
+				v := s.View()
+				canMakeLeader := m.Type == raft.MsgTimeoutNow || m.Term > v.Term
+				if canMakeLeader && hasLease(s) {
 					c.Fail("the lease is revoked before this message leaves: "+storetest.FormatMessage(&e.Messages[i]),
 						"store %d has a lease of term %d until %v, and sends the message at %v",
 						s.ID, v.Term, v.LeaseUntil, s.Clock())
 				}
 			}
 		case store.Stopped:
-			c.Check(!hasLease(s), "the lease is revoked before the store stops", "store %d has a lease until %v",
-				s.ID, s.View().LeaseUntil)
+			c.Check(!hasLease(s), "the lease is revoked before the store stops",
+				"store %d has a lease until %v", s.ID, s.View().LeaseUntil)
 		}
 	}
 }
@@ -259,8 +260,8 @@ func TestFailedTransferDoesNotRestoreLease(t *testing.T) {
 	c.Run()
 	for range 25 {
 		c.Check(!hasLease(leader) || len(c.Held) == 0,
-			"store 1 has no lease, because it has sent TimeoutNow to store 2", "%s",
-			formatLease(leader.View().LeaseUntil))
+			"store 1 has no lease, because it has sent TimeoutNow to store 2",
+			"%s", formatLease(leader.View().LeaseUntil))
 		c.Tick(1)
 	}
 }
@@ -273,8 +274,8 @@ func TestLeaseIsRevokedByLaterTerm(t *testing.T) {
 	mustHaveLease(c, leader)
 	depose(c, leader)
 	c.Run()
-	c.Check(leader.View().LeaseUntil == 0, "store 1 has no lease, because store 2 leads in a later term", "%s",
-		formatLease(leader.View().LeaseUntil))
+	c.Check(leader.View().LeaseUntil == 0, "store 1 has no lease, because store 2 leads in a later term",
+		"%s", formatLease(leader.View().LeaseUntil))
 }
 
 func TestStoppedStoreHasNoLease(t *testing.T) {
@@ -287,8 +288,8 @@ func TestStoppedStoreHasNoLease(t *testing.T) {
 	leader.Deliver(store.Stop{})
 	c.Run()
 	for id := uint64(1); id <= 2; id++ {
-		c.Check(leader.View(id).LeaseUntil == 0, "a stopped store has no lease", "region %d: %s", id,
-			formatLease(leader.View(id).LeaseUntil))
+		c.Check(leader.View(id).LeaseUntil == 0, "a stopped store has no lease",
+			"region %d: %s", id, formatLease(leader.View(id).LeaseUntil))
 	}
 }
 
@@ -303,8 +304,8 @@ func TestViewsMatchDisk(t *testing.T) {
 		for _, v := range p.Views {
 			c.Check(v.Applied.Index <= s.Applied().Index, "the published applied index is in the data store",
 				"store %d publishes applied index %d; its data has %d", s.ID, v.Applied.Index, s.Applied().Index)
-			c.Check(v.Peer == storetest.Peer(1, s.ID),
-				fmt.Sprintf("the view of store %d names its own peer", s.ID), "%v", v.Peer)
+			c.Check(v.Peer == storetest.Peer(1, s.ID), fmt.Sprintf("the view of store %d names its own peer", s.ID),
+				"%v", v.Peer)
 		}
 	}
 	leader := c.Elect(1)
@@ -318,8 +319,9 @@ func TestViewsMatchDisk(t *testing.T) {
 	for _, s := range c.Stores {
 		v := s.View()
 		c.Check(v.Applied == s.Applied() && v.Leader.StoreID == 3 && v.Term == s.LogState().Hard.Term,
-			fmt.Sprintf("store %d publishes: term %d, leader on store 3, applied %d", s.ID, s.LogState().Hard.Term,
-				s.Applied().Index), "%s", s)
+			fmt.Sprintf("store %d publishes: term %d, leader on store 3, applied %d",
+				s.ID, s.LogState().Hard.Term, s.Applied().Index),
+			"%s", s)
 	}
 }
 

@@ -36,8 +36,8 @@ func blockLoop(s *server) <-chan error {
 func poll(c <-chan readResult) (readResult, bool) {
 	synctest.Wait()
 	select {
-	case l := <-c:
-		return l, true
+	case result := <-c:
+		return result, true
 	default:
 		return readResult{}, false
 	}
@@ -50,10 +50,10 @@ func TestLeaseReadDoesNotWaitForLoop(t *testing.T) {
 		written := blockLoop(s)
 		read := func(with string, rc *kvrpcpb.Context) {
 			s.logf("store 1 receives a read with %s", with)
-			l, ok := poll(s.startRead(rc))
+			result, ok := poll(s.startRead(rc))
 			s.check(ok, "the read is served by the lease at once", "it waits for the loop")
-			s.check(l.get("a") == "1", "the read returns a=1", "a=%s", l.get("a"))
-			l.close()
+			s.check(result.get("a") == "1", "the read returns a=1", "a=%s", result.get("a"))
+			result.close()
 		}
 		read("the right cluster, store, peer and epoch", s.context())
 		rc := s.context()
@@ -67,21 +67,23 @@ func TestLeaseReadDoesNotWaitForLoop(t *testing.T) {
 }
 
 func TestExpiredLeaseServesNoRead(t *testing.T) {
-	for _, late := range []time.Duration{leaseTicks * tick, time.Minute} {
+	for _, beyond := range []time.Duration{0, time.Minute - leaseTicks*tick} {
 		onServer(t, readerRule, 1, func(s *server) {
 			s.waitForLease()
 			s.mustPut("a", "1")
 			written := blockLoop(s)
-			s.pauseLoop(s.view().LeaseUntil - s.clock() + late - leaseTicks*tick)
+			// The clock moves exactly to the end of the lease, or far beyond it.
+			untilLeaseEnds := s.view().LeaseUntil - s.clock()
+			s.pauseLoop(untilLeaseEnds + beyond)
 			read := s.startRead(s.context())
-			l, ok := poll(read)
+			result, ok := poll(read)
 			s.check(!ok, "the read waits for the loop, because the lease has ended and another store may lead",
-				"it is served: a=%s", l.get("a"))
+				"it is served: a=%s", result.get("a"))
 			s.log.gate.open()
 			s.must(<-written)
-			l = <-read
-			s.check(l.get("b") == "2", "when the loop continues, the read returns b=2", "b=%s", l.get("b"))
-			l.close()
+			result = <-read
+			s.check(result.get("b") == "2", "when the loop continues, the read returns b=2", "b=%s", result.get("b"))
+			result.close()
 		})
 	}
 }
@@ -121,15 +123,15 @@ func TestLeaseReadChecksRequest(t *testing.T) {
 			rc := s.context()
 			tt.change(rc)
 			s.logf("store 1 receives a read %s", tt.what)
-			l := <-s.startRead(rc)
+			result := <-s.startRead(rc)
 			if tt.want == nil {
-				s.check(l.get("a") == "1", "the read returns a=1", "a=%s", l.get("a"))
+				s.check(result.get("a") == "1", "the read returns a=1", "a=%s", result.get("a"))
 			} else {
 				want := "the read fails with " + fmt.Sprintf("%T", tt.want)[1:] // without the * of the pointer
-				s.check(l.err != nil, want, "it is served: a=%s", l.get("a"))
-				s.check(errors.As(l.err, tt.want), want, "%v (%T)", l.err, l.err)
+				s.check(result.err != nil, want, "it is served: a=%s", result.get("a"))
+				s.check(errors.As(result.err, tt.want), want, "%v (%T)", result.err, result.err)
 			}
-			l.close()
+			result.close()
 		}
 	})
 }
@@ -139,18 +141,17 @@ func TestReaderSeesOnlyItsRegion(t *testing.T) {
 		s.waitForLease()
 		s.mustPut("a", "1")
 		s.must(s.data.Engine.Write(storetest.PutBatch("z", "2"), engine.Buffered))
-		l := <-s.startRead(s.context())
-		s.must(l.err)
-		defer l.close()
-		_, err := l.snap.Get(engine.Default, []byte("z"))
+		result := <-s.startRead(s.context())
+		s.must(result.err)
+		defer result.close()
+		_, err := result.snap.Get(engine.Default, []byte("z"))
 		var outside *region.KeyNotInRegionError
-		s.check(errors.As(err, &outside),
-			"reading key z, which is outside the region, fails with KeyNotInRegionError", "%v", err)
-		termed, ok := l.snap.(interface{ Term() uint64 })
-		s.check(ok, "the snapshot has a method Term", "%T", l.snap)
-		s.check(termed.Term() == s.view().Term,
-			fmt.Sprintf("the snapshot has the leader's term %d", s.view().Term), "%d",
-			termed.Term())
+		s.check(errors.As(err, &outside), "reading key z, which is outside the region, fails with KeyNotInRegionError",
+			"%v", err)
+		termed, ok := result.snap.(interface{ Term() uint64 })
+		s.check(ok, "the snapshot has a method Term", "%T", result.snap)
+		s.check(termed.Term() == s.view().Term, fmt.Sprintf("the snapshot has the leader's term %d", s.view().Term),
+			"%d", termed.Term())
 	})
 }
 
@@ -161,9 +162,9 @@ func TestReaderAsksLoopWhenSnapshotFails(t *testing.T) {
 		s.mustPut("a", "1")
 		s.data.snapshotErr = errors.New("too many open files")
 		s.logf("the engine fails to take the next snapshot: too many open files")
-		l := <-s.startRead(s.context())
-		s.check(l.get("a") == "1", "the reader asks the loop and returns a=1", "a=%s", l.get("a"))
-		l.close()
+		result := <-s.startRead(s.context())
+		s.check(result.get("a") == "1", "the reader asks the loop and returns a=1", "a=%s", result.get("a"))
+		result.close()
 	})
 }
 
@@ -180,13 +181,13 @@ func TestInstallationDuringLeaseRead(t *testing.T) {
 			s.receive(raft.Message{Type: raft.MsgHeartbeat, Term: term})
 			s.data.gate.close(1)
 			large := strings.Repeat("x", 3<<20)
-			s.receiveSnapshot(raftlog.Position{Index: 100, Term: term}, [2]string{"a", "2"}, [2]string{"b", large},
-				[2]string{"c", large}, [2]string{"d", large}, [2]string{"m", "1"})
+			pairs := [][2]string{{"a", "2"}, {"b", large}, {"c", large}, {"d", large}, {"m", "1"}}
+			s.receiveSnapshot(raftlog.Position{Index: 100, Term: term}, pairs...)
 			s.logf("store 1 has installed a part of the snapshot; the reader continues")
 		}
-		l := <-s.startRead(s.context())
-		s.check(l.err != nil, "the read fails, because the data contains only a part of the snapshot",
-			"it is served: a=%s, m=%s", l.get("a"), l.get("m"))
+		result := <-s.startRead(s.context())
+		s.check(result.err != nil, "the read fails, because the data contains only a part of the snapshot",
+			"it is served: a=%s, m=%s", result.get("a"), result.get("m"))
 		s.data.gate.open()
 		s.waitUntil("store 1 has installed the snapshot", func() bool { return s.view().Applied.Index >= 100 })
 		open := s.data.count()
@@ -211,9 +212,10 @@ func TestSplitDuringLeaseRead(t *testing.T) {
 			s.logf("the region splits at g, and store 1 deletes m, as if the new region had moved away; " +
 				"the reader continues")
 		}
-		l := <-s.startRead(s.context())
-		s.check(l.err != nil, "the read fails, because the region has another epoch", "it is served: m=%s", l.get("m"))
-		l.close()
+		result := <-s.startRead(s.context())
+		s.check(result.err != nil, "the read fails, because the region has another epoch",
+			"it is served: m=%s", result.get("m"))
+		result.close()
 	})
 }
 
@@ -230,12 +232,11 @@ func TestViewIsCheckedBeforeEngineSnapshot(t *testing.T) {
 			s.receive(raft.Message{Type: raft.MsgTimeoutNow, Term: 6})
 			s.waitForLease()
 		}
-		l := <-s.startRead(s.context())
-		s.check(l.err != nil || l.get("a") == "2",
+		result := <-s.startRead(s.context())
+		s.check(result.err != nil || result.get("a") == "2",
 			"the read fails or returns a=2, which was acknowledged before store 1 became the leader",
-			"it is served: a=%s",
-			l.get("a"))
-		l.close()
+			"it is served: a=%s", result.get("a"))
+		result.close()
 	})
 }
 
@@ -252,14 +253,18 @@ func TestLeaderWithoutQuorumServesNoRead(t *testing.T) {
 		for range 30 {
 			began := s.clock()
 			c := s.startRead(s.context())
-			l, ok := poll(c)
-			s.check(!ok || l.err != nil || began < end,
+			result, ok := poll(c)
+			served := ok && result.err == nil
+			s.check(!served || began < end,
 				fmt.Sprintf("no read that starts after %v is served: the other peers stopped 8 ticks before", end),
 				"a read that started at %v is served", began)
 			if ok {
-				l.close()
+				result.close()
 			} else {
-				go func() { l := <-c; l.close() }()
+				go func() {
+					late := <-c
+					late.close()
+				}()
 			}
 			time.Sleep(tick / 2)
 		}
@@ -281,8 +286,9 @@ func TestPeerIsDestroyedDuringLeaseRead(t *testing.T) {
 			s.logf("a message for a newer peer destroys the peer and its data, so the region has no view; " +
 				"the reader continues")
 		}
-		l := <-s.startRead(s.context())
-		defer l.close()
-		s.check(l.err != nil, "the read fails, because the region's data is deleted", "it is served: a=%s", l.get("a"))
+		result := <-s.startRead(s.context())
+		defer result.close()
+		s.check(result.err != nil, "the read fails, because the region's data is deleted",
+			"it is served: a=%s", result.get("a"))
 	})
 }

@@ -135,8 +135,8 @@ func mustHaveLease(c *storetest.Cluster, s *storetest.Store) {
 	c.T.Helper()
 	rule := c.Rule
 	c.Rule = leaseRead
-	c.Check(hasLease(s), fmt.Sprintf("store %d has a lease, because a quorum follows it", s.ID), "%s at %v",
-		formatLease(s.View().LeaseUntil), s.Clock())
+	c.Check(hasLease(s), fmt.Sprintf("store %d has a lease, because a quorum follows it", s.ID),
+		"%s at %v", formatLease(s.View().LeaseUntil), s.Clock())
 	c.Rule = rule
 }
 

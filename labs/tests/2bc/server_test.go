@@ -43,9 +43,9 @@ type server struct {
 	data   *hookedData
 	began  time.Time
 
-	mu     sync.Mutex // guards the fields below
-	ahead  time.Duration
-	silent bool // the other peers don't answer
+	mu     sync.Mutex    // guards the fields below
+	ahead  time.Duration // how far pauseLoop has set the clock forward
+	silent bool          // the other peers don't answer
 }
 
 // onServer runs a test, in virtual time, on a server whose region has this many peers.
@@ -83,15 +83,19 @@ func (s *server) open() {
 	s.log = &blockableLog{Log: log}
 	s.must(store.Bootstrap(log, s.data, s.region, 1))
 	_, err = raftstore.Open(raftstore.Options{
-		ClusterID: storetest.ClusterID, StoreID: 1, Log: s.log, Data: s.data,
+		ClusterID: storetest.ClusterID,
+		StoreID:   1,
+		Log:       s.log,
+		Data:      s.data,
 		Snapshots: snapshot.NewMemory(rand.New(rand.NewPCG(3, 1))),
 		Connect: func(opened *raftstore.RaftStore) raftstore.Transport { // before anything runs
 			s.store = opened
 			return s
 		},
-		TickInterval: tick, Raft: raft.Config{ReadMode: raft.ReadLease, ElectionTicks: 10, LeaseTicks: leaseTicks},
-		Seed:  1,
-		Clock: s.clock,
+		TickInterval: tick,
+		Raft:         raft.Config{ReadMode: raft.ReadLease, ElectionTicks: 10, LeaseTicks: leaseTicks},
+		Seed:         1,
+		Clock:        s.clock,
 	})
 	s.must(err)
 }
@@ -151,14 +155,16 @@ func (s *server) hasLease() bool {
 func (s *server) waitUntil(what string, holds func() bool) {
 	s.t.Helper()
 	for range 100 {
-		if synctest.Wait(); holds() {
+		synctest.Wait()
+		if holds() {
 			return
 		}
 		time.Sleep(tick)
 	}
 	v := s.view()
-	s.check(false, what, "term %d, leader on store %d, applied %d/%d, %s", v.Term, v.Leader.StoreID, v.Applied.Index,
-		v.Applied.Term, formatLease(v.LeaseUntil))
+	s.check(false, what,
+		"term %d, leader on store %d, applied %d/%d, %s",
+		v.Term, v.Leader.StoreID, v.Applied.Index, v.Applied.Term, formatLease(v.LeaseUntil))
 }
 
 // waitForLease waits until the store leads and has a lease.
@@ -209,14 +215,14 @@ func (s *server) startRead(rc *kvrpcpb.Context) <-chan readResult {
 }
 
 // get returns the value of a key, or the text of the error.
-func (l *readResult) get(key string) string {
+func (r *readResult) get(key string) string {
 	switch {
-	case l.err != nil:
-		return l.err.Error()
-	case l.snap == nil:
+	case r.err != nil:
+		return r.err.Error()
+	case r.snap == nil:
 		return "(no answer)"
 	}
-	value, err := l.snap.Get(engine.Default, []byte(key))
+	value, err := r.snap.Get(engine.Default, []byte(key))
 	switch {
 	case errors.Is(err, engine.ErrNotFound):
 		return storetest.NoValue
@@ -226,9 +232,9 @@ func (l *readResult) get(key string) string {
 	return string(value)
 }
 
-func (l *readResult) close() {
-	if l.snap != nil {
-		_ = l.snap.Close()
+func (r *readResult) close() {
+	if r.snap != nil {
+		_ = r.snap.Close()
 	}
 }
 
@@ -326,7 +332,8 @@ type gate struct {
 func (g *gate) close(letPass int) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.blocked, g.letPass = make(chan struct{}), letPass
+	g.blocked = make(chan struct{})
+	g.letPass = letPass
 }
 
 func (g *gate) open() {
@@ -393,7 +400,8 @@ func (e *hookedData) Snapshot() (engine.Snapshot, error) {
 		before()
 	}
 	snap, err := e.Engine.Snapshot()
-	if err = errors.Join(err, snapshotErr); err != nil {
+	err = errors.Join(err, snapshotErr)
+	if err != nil {
 		if snap != nil {
 			_ = snap.Close()
 		}

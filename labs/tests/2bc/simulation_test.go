@@ -37,16 +37,28 @@ func TestReadsWhileLeadersFail(t *testing.T) {
 }
 
 func TestLeasesWhileLeadersFail(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 20, Rules: rules, MustCover: []string{"lease read"},
-		Options: sim.Options{Bias: sim.BiasLeaderFaults, Raft: byLease, Ticks: 300}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds:     20,
+		Rules:     rules,
+		MustCover: []string{"lease read"},
+		Options:   sim.Options{Bias: sim.BiasLeaderFaults, Raft: byLease, Ticks: 300},
+	})
 }
 
 func TestLeasesWithClockDrift(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 20, Rules: rules, MustCover: []string{"lease read", "paused"},
-		Options: sim.Options{Bias: sim.BiasClocks, Raft: byLease, Ticks: 300}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds:     20,
+		Rules:     rules,
+		MustCover: []string{"lease read", "paused"},
+		Options:   sim.Options{Bias: sim.BiasClocks, Raft: byLease, Ticks: 300},
+	})
 }
 
 func TestLeasesDuringInstallations(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 15, Rules: rules, MustCover: []string{"lease read"},
-		Options: sim.Options{Bias: sim.BiasSnapshots, Raft: byLease, Ticks: 300}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds:     15,
+		Rules:     rules,
+		MustCover: []string{"lease read"},
+		Options:   sim.Options{Bias: sim.BiasSnapshots, Raft: byLease, Ticks: 300},
+	})
 }

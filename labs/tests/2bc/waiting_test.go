@@ -67,6 +67,8 @@ func TestTooManyReadsAreRefused(t *testing.T) {
 		Config: func(cfg *store.Config) { cfg.Limits.MaxReads = 3 },
 	})
 	leader := c.Elect(1)
+
+	// fill starts MaxReads reads that stay pending, and checks that the next read is refused.
 	fill := func(why string) []*storetest.Request {
 		t.Helper()
 		holdResponses(c)
@@ -83,12 +85,14 @@ func TestTooManyReadsAreRefused(t *testing.T) {
 		c.Check(ok, r.Name+" fails with BusyError, because three reads are pending", "%s", r)
 		return reads
 	}
+
 	reads := fill("no other read is pending")
 	healAndDeliver(c)
 	for _, r := range reads {
 		checkValue(c, r, storetest.NoValue)
 	}
 	leader.Cancel(reads[0]) // it is no longer pending, so this makes no room
+
 	reads = fill("the earlier reads were answered")
 	for _, r := range reads {
 		leader.Cancel(r)
@@ -98,6 +102,7 @@ func TestTooManyReadsAreRefused(t *testing.T) {
 		checkCancelled(c, r)
 	}
 	healAndDeliver(c)
+
 	reads = fill("the earlier reads were cancelled")
 	depose(c, leader)
 	c.Run()
@@ -107,6 +112,7 @@ func TestTooManyReadsAreRefused(t *testing.T) {
 	healAndDeliver(c)
 	c.Isolate(c.Store(2))
 	c.Elect(1)
+
 	reads = fill("the earlier reads failed when leadership was lost")
 	healAndDeliver(c)
 	for _, r := range reads {
@@ -120,11 +126,7 @@ func TestLostLeadershipFailsPendingReads(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: oneAnswer, Config: applyOnePerTurn})
 	leader := c.Elect(1)
 	var reads []*storetest.Request
-	c.Logf("two reads wait for their turn")
-	reads = append(reads, leader.Read("a"), leader.Read("a"))
-	depose(c, leader)
-	c.Run()
-	again := func() {
+	checkFailedAndReelect := func() {
 		t.Helper()
 		for _, r := range reads {
 			checkNotLeader(c, r, 2)
@@ -137,7 +139,14 @@ func TestLostLeadershipFailsPendingReads(t *testing.T) {
 		c.Run()
 		c.Check(r.OK(), r.Name+" succeeds, because store 1 leads again", "%s", r)
 	}
-	again()
+
+	c.Logf("two reads wait for their turn")
+	reads = append(reads, leader.Read("a"), leader.Read("a"))
+	depose(c, leader)
+	c.Run()
+	checkFailedAndReelect()
+
+	// Reads wait for a quorum.
 	holdResponses(c)
 	reads = []*storetest.Request{leader.Read("a"), leader.Read("a")}
 	c.Run()
@@ -149,7 +158,9 @@ func TestLostLeadershipFailsPendingReads(t *testing.T) {
 	reads = append(reads, leader.Read("a"))
 	depose(c, leader)
 	c.Run()
-	again()
+	checkFailedAndReelect()
+
+	// Reads wait for their index to be applied.
 	reads = nil
 	whileApplying(t, c, leader, 20, func(written int) {
 		switch written {
@@ -164,7 +175,7 @@ func TestLostLeadershipFailsPendingReads(t *testing.T) {
 			depose(c, leader)
 		}
 	})
-	again()
+	checkFailedAndReelect()
 }
 
 func TestStopFailsPendingReads(t *testing.T) {
@@ -186,11 +197,11 @@ func TestCancelledReadIsRemoved(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Rule: oneAnswer, Config: applyOnePerTurn})
 	leader := c.Elect(1)
 	leader.MustPut("a", "1")
-	three := func(before, after func()) {
+	readThreeTimes := func() []*storetest.Request {
+		return []*storetest.Request{leader.Read("a"), leader.Read("a"), leader.Read("a")}
+	}
+	cancelSecond := func(reads []*storetest.Request) {
 		t.Helper()
-		before()
-		reads := []*storetest.Request{leader.Read("a"), leader.Read("a"), leader.Read("a")}
-		after()
 		leader.Cancel(reads[1])
 		c.Run()
 		checkCancelled(c, reads[1])
@@ -201,12 +212,18 @@ func TestCancelledReadIsRemoved(t *testing.T) {
 		leader.Cancel(reads[1])
 		c.Run()
 	}
+
 	c.Logf("the client cancels a read that waits for its turn")
-	three(func() {}, func() {})
+	cancelSecond(readThreeTimes())
+
 	c.Logf("the client cancels a read that waits for a quorum")
-	three(func() { holdResponses(c) }, c.Run)
+	holdResponses(c)
+	reads := readThreeTimes()
+	c.Run()
+	cancelSecond(reads)
+
 	c.Logf("the client cancels a read that waits for its index to be applied")
-	var reads []*storetest.Request
+	reads = nil
 	whileApplying(t, c, leader, 20, func(written int) {
 		switch written {
 		case 1:

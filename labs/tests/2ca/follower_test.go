@@ -17,6 +17,7 @@ func snapshotAt(index, term uint64, conf raft.ConfState) *raft.Snapshot {
 	return &raft.Snapshot{Data: []byte("state"), Metadata: meta}
 }
 
+// snap returns the message in which a leader sends a snapshot.
 func snap(from, term uint64, s *raft.Snapshot) raft.Message {
 	return raft.Message{Type: raft.MsgSnap, From: from, Term: term, Snapshot: s}
 }
@@ -30,7 +31,8 @@ func ack(n *node, messages []raft.Message, index uint64) {
 	}
 }
 
-// keeps checks that the log is unchanged, and the commit index.
+// keeps checks that the node has installed no snapshot, and has this commit index and a log of
+// these terms.
 func keeps(n *node, commit uint64, terms ...uint64) {
 	n.Cluster.T.Helper()
 	if n.Installed != nil {
@@ -39,8 +41,7 @@ func keeps(n *node, commit uint64, terms ...uint64) {
 	last := uint64(len(terms))
 	if n.LastIndex() != last || n.HardState().Commit != commit {
 		n.Cluster.Brokenf(fmt.Sprintf("the log up to %d, commit %d", last, commit),
-			"the log up to %d, commit %d", n.LastIndex(),
-			n.HardState().Commit)
+			"the log up to %d, commit %d", n.LastIndex(), n.HardState().Commit)
 	}
 	for i, want := range terms {
 		if got, err := n.TermOf(uint64(i) + 1); err == nil && got != want {
@@ -57,16 +58,16 @@ func TestSnapshotIsInstalled(t *testing.T) {
 	n.MustStep(snap(2, 3, snapshotAt(9, 3, voters(1, 2, 4, 5))))
 	st := n.Status()
 	if st.LastIndex != 9 || st.LastTerm != 3 || st.HardState.Commit != 9 {
-		c.Brokenf("the log ends at 9/3, and is committed up to there", "it ends at %d/%d, commit %d",
-			st.LastIndex, st.LastTerm,
-			st.HardState.Commit)
+		c.Brokenf("the log ends at 9/3, and is committed up to there",
+			"it ends at %d/%d, commit %d", st.LastIndex, st.LastTerm, st.HardState.Commit)
 	}
 	if !slices.Equal(st.ConfState.Voters, []uint64{1, 2, 4, 5}) {
 		c.Broken("the snapshot's configuration: 1 2 4 5", rafttest.FormatConf(st.ConfState))
 	}
+
 	rd := n.TakeReady()
-	if rd.Snapshot == nil || rd.Snapshot.Metadata.Index != 9 || string(rd.Snapshot.Data) != "state" ||
-		len(rd.Entries) != 0 {
+	hasSnapshot := rd.Snapshot != nil && rd.Snapshot.Metadata.Index == 9 && string(rd.Snapshot.Data) == "state"
+	if !hasSnapshot || len(rd.Entries) != 0 {
 		c.Broken("a Ready with the snapshot and no entries", formatReady(&rd))
 	}
 	if len(rd.CommittedEntries) != 0 {
@@ -79,6 +80,7 @@ func TestSnapshotIsInstalled(t *testing.T) {
 	if got := n.Status().Applied; got != 0 {
 		c.Brokenf("applied index 0 until Advance", "applied %d", got)
 	}
+
 	n.FinishReady(rd)
 	ack(n, append(rd.Messages, n.HandleReadies()...), 9)
 	if got := n.Status().Applied; got != 9 {
@@ -132,8 +134,7 @@ func TestLogContinuesAfterSnapshot(t *testing.T) {
 	p := c.Start(1, n.Disk)
 	if st := p.Status(); st.LastIndex != 10 || st.HardState.Commit != 9 || st.Applied != 8 {
 		c.Brokenf("the log up to 10, commit 9, applied 8, the snapshot's index",
-			"up to %d, commit %d, applied %d", st.LastIndex,
-			st.HardState.Commit, st.Applied)
+			"up to %d, commit %d, applied %d", st.LastIndex, st.HardState.Commit, st.Applied)
 	}
 }
 
@@ -155,9 +156,8 @@ func TestSnapshotSupersedesPendingWrite(t *testing.T) {
 		c.Brokenf("the durable log has the snapshot at 5/2 and entries up to 7/2", "up to %d/%d (%v)", last, term, err)
 	}
 	if n.Installed == nil || len(n.Applied) != 2 || n.Status().Applied != 7 {
-		c.Brokenf("the node installs the snapshot and applies entries 6 and 7", "installed %v, applied %s",
-			n.Installed != nil,
-			formatEntries(n.Applied))
+		c.Brokenf("the node installs the snapshot and applies entries 6 and 7",
+			"installed %v, applied %s", n.Installed != nil, formatEntries(n.Applied))
 	}
 }
 
@@ -191,15 +191,15 @@ func TestStaleSnapshotIsAcknowledgedNotInstalled(t *testing.T) {
 
 // If the log holds the snapshot's last entry, the entries that follow it stay, since they may be
 // acknowledged (§7). Any other log is replaced, even if its entry there has a later term (figure
-// 8). All logs of three entries meet all snapshots.
+// 8). The test tries all logs of three entries with all snapshots up to 4/3.
 func TestSnapshotOfMatchingEntryKeepsLog(t *testing.T) {
-	for code := range uint64(3 * 3 * 3) {
-		terms := []uint64{1 + code/9, 1 + code/3%3, 1 + code%3}
-		if !slices.IsSorted(terms) {
-			continue
-		}
+	logs := [][]uint64{
+		{1, 1, 1}, {1, 1, 2}, {1, 1, 3}, {1, 2, 2}, {1, 2, 3}, {1, 3, 3}, {2, 2, 2}, {2, 2, 3}, {2, 3, 3}, {3, 3, 3},
+	}
+	for _, terms := range logs {
 		for position := range uint64(4 * 3) {
-			index, term := 1+position/3, 1+position%3
+			index := 1 + position/3 // 1 to 4
+			term := 1 + position%3  // 1 to 3
 			c := newCluster(t, onlyForward)
 			n := c.Start(1, logOf(voters(1, 2, 3), terms...))
 			n.MustStep(snap(2, 4, snapshotAt(index, term, voters(1, 2, 3))))
@@ -240,7 +240,8 @@ func TestUnreadableLogIsNotReplaced(t *testing.T) {
 	c := newCluster(t, asksAgain)
 	disk := &unreadableLog{}
 	n := c.Start(1, logOf(voters(1, 2, 3), 1, 1, 1, 1), func(cfg *raft.Config) {
-		disk.Storage, cfg.Storage = cfg.Storage, disk
+		disk.Storage = cfg.Storage
+		cfg.Storage = disk
 	})
 	m := snap(2, 1, snapshotAt(3, 1, voters(1, 2, 3)))
 	m.To = 1
@@ -266,7 +267,8 @@ func TestSnapshotOfEarlierTermIsRejected(t *testing.T) {
 		c.Brokenf("term 5, without a known leader", "term %d, leader %d", n.Term(), n.Lead())
 	}
 	for _, m := range out {
-		if m.Term != 5 || m.Type == raft.MsgAppResp && !m.Reject {
+		acknowledges := m.Type == raft.MsgAppResp && !m.Reject
+		if m.Term != 5 || acknowledges {
 			c.Broken("at most a rejection with term 5", list(out))
 		}
 	}
@@ -290,20 +292,21 @@ func TestInvalidSnapshotIsRejected(t *testing.T) {
 	} {
 		c.Logf("node 1 receives %s from node 2", tt.name)
 		var err error
-		if got := panics(func() {
+		deliver := func() {
 			err = n.Step(raft.Message{Type: raft.MsgSnap, From: 2, To: 1, Term: 7, Snapshot: tt.s})
-			if tt.s != nil && tt.s.Metadata.Term == 9 {
+			if tt.s != nil && tt.s.Metadata.Term == 9 { // also from a leader whose term is only one too low
 				err = n.Step(raft.Message{Type: raft.MsgSnap, From: 2, To: 1, Term: 8, Snapshot: tt.s})
 			}
-		}); got != nil {
+		}
+		if got := panics(deliver); got != nil {
 			c.Brokenf("Step returns ErrBadMessage", "a panic: %v", got)
 		}
 		if !errors.Is(err, raft.ErrBadMessage) {
 			c.Brokenf("Step returns ErrBadMessage", "%v", err)
 		}
 		if n.HasReady() || n.Term() != 0 || n.LastIndex() != 0 {
-			c.Brokenf("no change, not even of the term", "HasReady %v, term %d, log up to %d", n.HasReady(), n.Term(),
-				n.LastIndex())
+			c.Brokenf("no change, not even of the term",
+				"HasReady %v, term %d, log up to %d", n.HasReady(), n.Term(), n.LastIndex())
 		}
 	}
 	c.Logf("node 1 receives a valid snapshot from node 2")
@@ -335,8 +338,8 @@ func TestSnapshotOlderThanMembershipIsInstalled(t *testing.T) {
 	n.MustStep(snap(2, 1, snapshotAt(9, 1, voters(1, 2, 3))))
 	ack(n, n.HandleReadies(), 9)
 	if n.Installed == nil || !slices.Equal(n.Status().ConfState.Voters, []uint64{1, 2, 3}) {
-		c.Brokenf("installed, with voters 1 2 3", "installed %v, voters %v",
-			n.Installed != nil, n.Status().ConfState.Voters)
+		c.Brokenf("installed, with voters 1 2 3",
+			"installed %v, voters %v", n.Installed != nil, n.Status().ConfState.Voters)
 	}
 	if err := n.Campaign(); !errors.Is(err, raft.ErrNotPromotable) {
 		c.Brokenf("ErrNotPromotable: the node is no voter yet", "%v", err)
@@ -355,13 +358,14 @@ func TestSnapshotSharesNoMemory(t *testing.T) {
 	c.Logf("the sender changes its snapshot: voters 1 2 99")
 	meta := rd.Snapshot.Metadata
 	if meta.Index != 9 || meta.ConfState.Voters[2] != 3 || meta.ConfState.Learners[0] != 7 {
-		c.Brokenf("the Ready is unchanged: at 9, voters [1 2 3] learners [7]", "at %d, voters %s", meta.Index,
-			rafttest.FormatConf(meta.ConfState))
+		c.Brokenf("the Ready is unchanged: at 9, voters [1 2 3] learners [7]",
+			"at %d, voters %s", meta.Index, rafttest.FormatConf(meta.ConfState))
 	}
 	n.FinishReady(rd)
 	if got := n.Status().ConfState; got.Voters[2] != 3 || got.Learners[0] != 7 {
 		c.Broken("the node's configuration: [1 2 3] learners [7]", rafttest.FormatConf(got))
 	}
+
 	conf := voters(1, 2, 3)
 	disk := logOf(conf, 1, 1, 1)
 	c.Logf("CreateSnapshot(2, voters 1 2 3), then the caller changes its list to 1 2 99")

@@ -83,6 +83,7 @@ func to(id uint64, messages []raft.Message) []raft.Message {
 	return list
 }
 
+// list formats messages, one on each line.
 func list(messages []raft.Message) string {
 	s := ""
 	for i := range messages {
@@ -92,6 +93,12 @@ func list(messages []raft.Message) string {
 		return "no message"
 	}
 	return s
+}
+
+// rejectionBy3 returns node 3's rejection of an append after index. Its log matches up to hint.
+func rejectionBy3(leader *node, index, hint uint64) raft.Message {
+	const hintTerm = 1
+	return raftharness.Reject(3, leader.Term(), index, hint, hintTerm)
 }
 
 // untilSnapshot returns the snapshot that the leader sends to node 3, after node 3 has rejected its
@@ -104,16 +111,9 @@ func untilSnapshot(n *node) raft.Message {
 			if m.Type == raft.MsgSnap {
 				return m
 			}
-			n.MustStep(raft.Message{
-				Type:    raft.MsgAppResp,
-				From:    3,
-				Term:    n.Term(),
-				Reject:  true,
-				Index:   m.Index,
-				Hint:    1,
-				LogTerm: 1,
-				Context: m.Context,
-			})
+			rejection := rejectionBy3(n, m.Index, 1)
+			rejection.Context = m.Context
+			n.MustStep(rejection)
 			for _, m := range to(3, n.HandleReadies()) {
 				if m.Type == raft.MsgSnap {
 					return m
@@ -133,11 +133,11 @@ func TestLaggingFollowerGetsSnapshot(t *testing.T) {
 	if m.Term != n.Term() || m.From != 1 || m.Snapshot == nil {
 		c.Broken("a MsgSnap of the leader's term", rafttest.FormatMessage(&m))
 	}
-	if meta := m.Snapshot.Metadata; meta.Index != 8 || meta.Term != 1 || len(meta.ConfState.Voters) != 3 ||
-		string(m.Snapshot.Data) != "state at 8" {
-		c.Brokenf("the snapshot in Storage: at 8/1, voters 1 2 3, with its state", "%s with %q",
-			rafttest.FormatMessage(&m),
-			m.Snapshot.Data)
+	meta := m.Snapshot.Metadata
+	rightMeta := meta.Index == 8 && meta.Term == 1 && len(meta.ConfState.Voters) == 3
+	if !rightMeta || string(m.Snapshot.Data) != "state at 8" {
+		c.Brokenf("the snapshot in Storage: at 8/1, voters 1 2 3, with its state",
+			"%s with %q", rafttest.FormatMessage(&m), m.Snapshot.Data)
 	}
 	if p := n.ProgressOf(3); p.State != raft.ProgressSnapshot || p.Snapshot != 8 {
 		c.Brokenf("progress of node 3: snapshot, at 8", "%v, at %d", p.State, p.Snapshot)
@@ -176,23 +176,15 @@ func TestEntriesRightAfterSnapshotAreAppended(t *testing.T) {
 	c.Logf("node 3 has the entries up to 8, and the later ones got lost")
 	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Index: 8})
 	rejected := func(index uint64) []raft.Message {
-		n.MustStep(raft.Message{
-			Type:    raft.MsgAppResp,
-			From:    3,
-			Term:    n.Term(),
-			Reject:  true,
-			Index:   index,
-			Hint:    8,
-			LogTerm: 1,
-		})
+		n.MustStep(rejectionBy3(n, index, 8))
 		return to(3, append(n.HandleReadies(), answersHeartbeats(n, 2, 3)...))
 	}
 	got := rejected(10)
 	if len(got) > 0 && got[0].Index == 9 {
 		got = rejected(9) // the leader steps back by one entry each time
 	}
-	if len(got) == 0 || got[0].Type != raft.MsgApp || got[0].Index != 8 || got[0].LogTerm != 1 ||
-		len(got[0].Entries) == 0 {
+	isAppend := len(got) > 0 && got[0].Type == raft.MsgApp && len(got[0].Entries) > 0
+	if !isAppend || got[0].Index != 8 || got[0].LogTerm != 1 {
 		c.Broken("an append after 8/1 for node 3", list(got))
 	}
 }
@@ -249,7 +241,8 @@ func TestNoAppendsWhileSnapshotIsInFlight(t *testing.T) {
 	if len(got) != 0 {
 		c.Broken("no append and no further snapshot for node 3", list(got))
 	}
-	if n.HandleReadies(); n.HasReady() {
+	n.HandleReadies()
+	if n.HasReady() {
 		c.Broken("no Ready", "HasReady is true")
 	}
 }
@@ -274,15 +267,7 @@ func TestStaleResponsesKeepSnapshotPending(t *testing.T) {
 	n := behind(c)
 	untilSnapshot(n)
 	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Index: 1})
-	n.MustStep(raft.Message{
-		Type:    raft.MsgAppResp,
-		From:    3,
-		Term:    n.Term(),
-		Reject:  true,
-		Index:   5,
-		Hint:    1,
-		LogTerm: 1,
-	})
+	n.MustStep(rejectionBy3(n, 5, 1))
 	got := to(3, append(n.HandleReadies(), answersHeartbeats(n, 2, 3)...))
 	if len(got) != 0 {
 		c.Broken("no message to node 3: the snapshot is still in flight", list(got))
@@ -300,8 +285,7 @@ func TestFailedSnapshotIsResent(t *testing.T) {
 	}
 	if p := n.ProgressOf(3); p.State != raft.ProgressProbe || p.Next <= p.Match || p.Next > 8 || p.Snapshot != 0 {
 		c.Brokenf("progress of node 3: probe, next a compacted entry that it lacks",
-			"%v, match %d, next %d, snapshot %d", p.State, p.Match,
-			p.Next, p.Snapshot)
+			"%v, match %d, next %d, snapshot %d", p.State, p.Match, p.Next, p.Snapshot)
 	}
 	untilSnapshot(n)
 }
@@ -338,15 +322,16 @@ func TestUnexpectedReportsAreIgnored(t *testing.T) {
 		c.Logf("node 1: ReportSnapshot(%d, failure), without a snapshot in flight to that node", id)
 		if got := n.ProgressOf(2); got != before {
 			c.Brokenf(fmt.Sprintf("unchanged progress of node 2: %v, next %d", before.State, before.Next),
-				"%v, next %d",
-				got.State, got.Next)
+				"%v, next %d", got.State, got.Next)
 		}
 	}
+
 	f := c.StartEmpty(2, voters(1, 2, 3))
 	c.Logf("node 2, a follower: ReportSnapshot(3, failure)")
 	if got := panics(func() { f.ReportSnapshot(3, raft.SnapshotFailure) }); got != nil {
 		c.Brokenf("no effect", "a panic: %v", got)
 	}
+
 	c.Logf("node 3 acknowledges more than the snapshot; then the transport reports a failure")
 	untilSnapshot(n)
 	n.MustStep(raft.Message{Type: raft.MsgAppResp, From: 3, Term: n.Term(), Index: 9})
@@ -394,15 +379,7 @@ func TestUnavailableSnapshotIsRetried(t *testing.T) {
 			if m.Type == raft.MsgSnap {
 				c.Broken("no MsgSnap: there is no snapshot yet", rafttest.FormatMessage(&m))
 			}
-			n.MustStep(raft.Message{
-				Type:    raft.MsgAppResp,
-				From:    3,
-				Term:    n.Term(),
-				Reject:  true,
-				Index:   m.Index,
-				Hint:    1,
-				LogTerm: 1,
-			})
+			n.MustStep(rejectionBy3(n, m.Index, 1))
 			n.HandleReadies()
 		}
 	}
@@ -415,65 +392,62 @@ func TestUnavailableSnapshotIsRetried(t *testing.T) {
 	untilSnapshot(n)
 }
 
+// tickUntilReadyFails ticks the leader six times, and returns the first error of Ready. Both
+// followers answer heartbeats, and node 3 rejects all appends. The leader must send no snapshot.
+func tickUntilReadyFails(n *node) error {
+	n.Cluster.T.Helper()
+	for range 6 {
+		n.Tick()
+		for n.HasReady() {
+			rd, err := n.Ready()
+			if err != nil {
+				return err
+			}
+			n.FinishReady(rd)
+			for _, m := range rd.Messages {
+				switch {
+				case m.Type == raft.MsgSnap:
+					n.Cluster.Broken("no snapshot is sent", rafttest.FormatMessage(&m))
+				case m.Type == raft.MsgHeartbeat:
+					n.MustStep(raft.Message{
+						Type:    raft.MsgHeartbeatResp,
+						From:    m.To,
+						Term:    n.Term(),
+						Context: m.Context,
+					})
+				case m.To == 3 && m.Type == raft.MsgApp:
+					n.MustStep(rejectionBy3(n, m.Index, 1))
+				}
+			}
+		}
+	}
+	return nil
+}
+
 func TestSnapshotErrorsAreReturned(t *testing.T) {
 	c := newCluster(t, asksAgain)
-	fire := errors.New("the disk is on fire")
 	for _, tt := range []struct {
 		name string
-		set  func(f *failingStorage)
-		is   func(err error) bool
+		err  error          // the error of Storage.Snapshot
+		snap *raft.Snapshot // or else its result
 	}{
-		{"Storage.Snapshot fails", func(f *failingStorage) { f.err = fire }, func(err error) bool {
-			return errors.Is(err, fire)
-		}},
-		{"Storage.Snapshot returns an empty snapshot", func(f *failingStorage) { f.snap = &raft.Snapshot{} },
-			func(err error) bool { return err != nil }},
+		{name: "Storage.Snapshot fails", err: errors.New("the disk is on fire")},
+		{name: "Storage.Snapshot returns an empty snapshot", snap: &raft.Snapshot{}},
 		{
-			"Storage.Snapshot returns a snapshot at 1, although entry 2 is compacted",
-			func(f *failingStorage) { f.snap = snapshotAt(1, 1, voters(1, 2, 3)) },
-			func(err error) bool { return err != nil },
+			name: "Storage.Snapshot returns a snapshot at 1, although entry 2 is compacted",
+			snap: snapshotAt(1, 1, voters(1, 2, 3)),
 		},
 	} {
 		n, f := behindOn(c)
 		c.Logf("%s", tt.name)
-		tt.set(f)
-		var got error
-		for i := 0; i < 6 && got == nil; i++ {
-			n.Tick()
-			for n.HasReady() && got == nil {
-				rd, err := n.Ready()
-				if got = err; err != nil {
-					break
-				}
-				n.FinishReady(rd)
-				for _, m := range rd.Messages {
-					switch {
-					case m.Type == raft.MsgSnap:
-						c.Broken("no snapshot is sent", rafttest.FormatMessage(&m))
-					case m.Type == raft.MsgHeartbeat:
-						n.MustStep(raft.Message{
-							Type:    raft.MsgHeartbeatResp,
-							From:    m.To,
-							Term:    n.Term(),
-							Context: m.Context,
-						})
-					case m.To == 3 && m.Type == raft.MsgApp:
-						n.MustStep(raft.Message{
-							Type:    raft.MsgAppResp,
-							From:    3,
-							Term:    n.Term(),
-							Reject:  true,
-							Index:   m.Index,
-							Hint:    1,
-							LogTerm: 1,
-						})
-					}
-				}
-			}
-		}
-		if !tt.is(got) {
+		f.err = tt.err
+		f.snap = tt.snap
+		got := tickUntilReadyFails(n)
+		otherError := tt.err != nil && !errors.Is(got, tt.err)
+		if got == nil || otherError {
 			c.Brokenf("Ready returns the error", "%v", got)
 		}
+
 		*f = failingStorage{MemoryStorage: f.MemoryStorage}
 		c.Logf("Storage works again")
 		n.HandleReadies()

@@ -24,8 +24,8 @@ func holds(c *cluster, disk *raft.MemoryStorage, first, last uint64) {
 	if first <= last {
 		list, err := disk.Entries(first, last+1, ^uint64(0))
 		if err != nil || uint64(len(list)) != last+1-first || list[0].Index != first {
-			c.Brokenf(fmt.Sprintf("entries %d to %d can be read", first, last), "%s, error %v",
-				formatEntries(list), err)
+			c.Brokenf(fmt.Sprintf("entries %d to %d can be read", first, last),
+				"%s, error %v", formatEntries(list), err)
 		}
 	}
 	if first > 1 {
@@ -35,6 +35,7 @@ func holds(c *cluster, disk *raft.MemoryStorage, first, last uint64) {
 	}
 }
 
+// term checks the term of an entry on a disk.
 func term(c *cluster, disk *raft.MemoryStorage, index, want uint64) {
 	c.T.Helper()
 	if got, err := disk.Term(index); err != nil || got != want {
@@ -88,7 +89,8 @@ func TestInvalidCompactionIsRejected(t *testing.T) {
 	c.Logf("a log with the terms 1 1 2 2 3, a snapshot at 3, compacted up to 2")
 	refused := func(what string, err, kind error) {
 		t.Helper()
-		if err == nil || kind != nil && !errors.Is(err, kind) {
+		otherError := kind != nil && !errors.Is(err, kind) // a nil kind allows any error
+		if err == nil || otherError {
 			c.Logf("%s", what)
 			c.Brokenf(fmt.Sprintf("an error (%v)", kind), "%v", err)
 		}
@@ -121,8 +123,12 @@ func TestCompactionKeepsReturnedEntries(t *testing.T) {
 	before := formatEntries(read)
 	clone := disk.Clone()
 	c.Logf("Entries(1, 6), then CreateSnapshot(4), Compact(4), and another tail")
-	if err := errors.Join(disk.CreateSnapshot(4, voters(1, 2, 3), nil), disk.Compact(4),
-		disk.Append(entries(4, 7, 7, 7))); err != nil {
+	err = errors.Join(
+		disk.CreateSnapshot(4, voters(1, 2, 3), nil),
+		disk.Compact(4),
+		disk.Append(entries(4, 7, 7, 7)),
+	)
+	if err != nil {
 		c.Brokenf("no error", "%v", err)
 	}
 	if got := formatEntries(read); got != before {
@@ -177,14 +183,21 @@ func TestSnapshotsOfFiveNodesUnderFaults(t *testing.T) {
 
 // A new member first receives a snapshot.
 func TestNewMembersGetSnapshots(t *testing.T) {
-	rafttest.RunSeeds(t, rafttest.Scenario{Seeds: 15, Rules: rules,
+	rafttest.RunSeeds(t, rafttest.Scenario{
+		Seeds:     15,
+		Rules:     rules,
 		MustCover: []string{"snapshot installed", "configuration changed"},
-		Options:   rafttest.Options{Spares: 2, Ticks: 600}})
+		Options:   rafttest.Options{Spares: 2, Ticks: 600},
+	})
 }
 
 func TestSnapshotsWithAsyncStorage(t *testing.T) {
-	rafttest.RunSeeds(t, rafttest.Scenario{Seeds: 20, Rules: rules, MustCover: snapshots,
-		Options: rafttest.Options{Config: raft.Config{AsyncStorage: true}}})
+	rafttest.RunSeeds(t, rafttest.Scenario{
+		Seeds:     20,
+		Rules:     rules,
+		MustCover: snapshots,
+		Options:   rafttest.Options{Config: raft.Config{AsyncStorage: true}},
+	})
 }
 
 func TestSnapshotHasTheGivenConfiguration(t *testing.T) {
@@ -196,5 +209,6 @@ func TestSnapshotHasTheGivenConfiguration(t *testing.T) {
 	s, _ := disk.Snapshot()
 	got := s.Metadata.ConfState
 	c.Check(slices.Equal(got.Voters, []uint64{1, 2, 4}) && slices.Equal(got.Learners, []uint64{5}),
-		"a snapshot with the voters [1 2 4] and the learners [5]", "voters %v, learners %v", got.Voters, got.Learners)
+		"a snapshot with the voters [1 2 4] and the learners [5]",
+		"voters %v, learners %v", got.Voters, got.Learners)
 }

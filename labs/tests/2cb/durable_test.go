@@ -59,8 +59,7 @@ func TestDataSyncCoversEntriesAppliedBefore(t *testing.T) {
 	c.Run()
 	c.Check(leader.LogState().Truncated.Index <= applied,
 		fmt.Sprintf("the log is truncated up to index %d at most, which was applied when the sync began", applied),
-		"it has %s",
-		logRange(leader))
+		"it has %s", logRange(leader))
 	checkTruncated(c, leader, "the sync covers its first entries")
 	c.Logf("from now on, every data sync ends within a tick")
 	leader.HoldJobs = nil
@@ -93,8 +92,7 @@ func TestOneSyncForAllRegions(t *testing.T) {
 		for r := range uint64(regions) {
 			c.Check(logLength(s, r+1) <= manyEntries+slack,
 				fmt.Sprintf("the log of region %d on store %d has at most %d entries", r+1, s.ID, manyEntries+slack),
-				"it has %s",
-				logRange(s, r+1))
+				"it has %s", logRange(s, r+1))
 		}
 		rounds := uint64(len(compactions(c)))
 		c.Check(dataSyncs(s) <= rounds+1,
@@ -125,8 +123,8 @@ func TestWaitingRegionsShareNextSync(t *testing.T) {
 		c.Run()
 		for r := range uint64(regions) {
 			truncated := leader.LogState(r+1).Truncated.Index >= storetest.FirstIndex
-			c.Check(truncated == (r == 0 || n > 0),
-				"region 1 truncates its log after the first sync, all others after the second",
+			want := r == 0 || n > 0
+			c.Check(truncated == want, "region 1 truncates its log after the first sync, all others after the second",
 				"after sync %d, region %d has %s", n+1, r+1, logRange(leader, r+1))
 		}
 	}
@@ -172,6 +170,7 @@ func TestDataSyncedNeedsMatchingToken(t *testing.T) {
 	one.Finish()
 	c.Run()
 	checkTruncated(c, leader, "the data sync has ended")
+
 	writePairs(c, leader, 30, 30)
 	c.Tick(3)
 	two := runningSync(c, leader)
@@ -180,15 +179,14 @@ func TestDataSyncedNeedsMatchingToken(t *testing.T) {
 		two.Effect.(store.SyncData).Token)
 	leader.Deliver(store.DataSynced{Token: token})
 	c.Tick(1)
-	c.Check(leader.LogState().Truncated == mark,
-		"the log stays as it is, because the first sync covers no more", "it has %s",
-		logRange(leader))
+	c.Check(leader.LogState().Truncated == mark, "the log stays as it is, because the first sync covers no more",
+		"it has %s", logRange(leader))
 	c.Check(runningSync(c, leader) == two, "the second data sync is still running", "another one is running")
 	two.Finish()
 	c.Tick(1)
-	c.Check(leader.LogState().Truncated.Index > mark.Index,
-		"the log is truncated further after the second sync", "it has %s",
-		logRange(leader))
+	c.Check(leader.LogState().Truncated.Index > mark.Index, "the log is truncated further after the second sync",
+		"it has %s", logRange(leader))
+
 	mark = leader.LogState().Truncated
 	leader.Deliver(store.DataSynced{Token: two.Effect.(store.SyncData).Token})
 	c.Tick(1)
@@ -202,19 +200,19 @@ func TestTruncationNeedsNoLogSync(t *testing.T) {
 	holdSyncs(leader)
 	writePairs(c, leader, 0, 30)
 	c.Tick(3)
-	job, before := runningSync(c, leader), leader.LogSyncs()
+	job := runningSync(c, leader)
+	before := leader.LogSyncs()
 	job.Finish()
 	c.Run()
 	checkTruncated(c, leader, "its data is durable")
-	c.Check(leader.LogSyncs() == before, "the truncation is written without a sync of the log", "%d syncs of the log",
-		leader.LogSyncs()-before)
+	c.Check(leader.LogSyncs() == before, "the truncation is written without a sync of the log",
+		"%d syncs of the log", leader.LogSyncs()-before)
 	writesBefore := leader.Core.Stats().LogWrites
 	c.Tick(1)
 	leader.Read("k000")
 	c.Run()
 	c.Check(leader.Core.Stats().LogWrites == writesBefore, "the truncation is written once",
-		"%d more writes of the log",
-		leader.Core.Stats().LogWrites-writesBefore)
+		"%d more writes of the log", leader.Core.Stats().LogWrites-writesBefore)
 }
 
 // The last entry whose data is durable may have an earlier term than the target of the compaction.
@@ -236,8 +234,8 @@ func TestTruncatedHasTermOfItsEntry(t *testing.T) {
 		"the log is truncated up to 9/6: the target is 12/8, but the data is durable only up to 9/6",
 		"it has %s", logRange(s))
 	_, list := s.LogOnDisk()
-	c.Check(len(list) > 0 && list[0].Index == 10, "the first entry on disk is 10/7", "%s",
-		storetest.FormatEntries(list))
+	c.Check(len(list) > 0 && list[0].Index == 10, "the first entry on disk is 10/7",
+		"%s", storetest.FormatEntries(list))
 	runningSync(c, s).Finish()
 	c.Run()
 	c.Check(s.LogState().Truncated == logtest.At(12, 8), "after the next data sync, the log is truncated up to 12/8",
@@ -316,8 +314,7 @@ func TestUnreadableTermStopsTruncation(t *testing.T) {
 	job.Finish()
 	c.Run()
 	c.Check(errors.Is(leader.Err, diskErr), "store 1 stops with the error of its log disk",
-		"stopped: %v, error: %v", leader.Stopped,
-		leader.Err)
+		"stopped: %v, error: %v", leader.Stopped, leader.Err)
 	checkNotTruncated(c, leader, "the store can't read the term of the last entry to truncate")
 }
 

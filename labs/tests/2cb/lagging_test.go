@@ -39,9 +39,9 @@ func TestCompactionWaitsForFollower(t *testing.T) {
 				s.ID, has),
 			"%s", logRange(s))
 	}
-	c.Check(rejoin(c, leader, late, lagEntries-3) == 0,
-		"store 3 catches up from the log, without a snapshot", "%d snapshots",
-		snapshotsSent(leader))
+	snapshots := rejoin(c, leader, late, lagEntries-3)
+	c.Check(snapshots == 0, "store 3 catches up from the log, without a snapshot",
+		"%d snapshots", snapshotsSent(leader))
 	c.Tick(3)
 	for _, s := range c.Stores {
 		checkShort(c, s)
@@ -59,10 +59,12 @@ func TestLogIsCompactedUpToSlowestFollower(t *testing.T) {
 	for _, s := range []*storetest.Store{leader, c.Store(2)} {
 		checkTruncated(c, s, "all stores have the first 30 entries")
 		c.Check(s.LogState().Truncated.Index <= has,
-			fmt.Sprintf("store %d keeps the entries after %d, which store 3 lacks", s.ID, has), "%s", logRange(s))
+			fmt.Sprintf("store %d keeps the entries after %d, which store 3 lacks", s.ID, has),
+			"%s", logRange(s))
 	}
-	c.Check(rejoin(c, leader, late, 33) == 0, "store 3 catches up from the log, without a snapshot", "%d snapshots",
-		snapshotsSent(leader))
+	snapshots := rejoin(c, leader, late, 33)
+	c.Check(snapshots == 0, "store 3 catches up from the log, without a snapshot",
+		"%d snapshots", snapshotsSent(leader))
 }
 
 // The last entry that all stores have can be of an earlier term than the leader's.
@@ -77,19 +79,21 @@ func TestLogIsCompactedInEarlierTerm(t *testing.T) {
 	c.Run()
 	c.Isolate()
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.To.StoreID == late.ID && m.Raft.Type == raft.MsgApp && late.LogState().Last == border &&
-			m.Raft.Index == border.Index {
+		isAppendToLate := m.To.StoreID == late.ID && m.Raft.Type == raft.MsgApp
+		if isAppendToLate && late.LogState().Last == border && m.Raft.Index == border.Index {
 			return storetest.Drop
 		}
 		return storetest.Deliver
 	}
 	c.Tick(5)
 	c.Check(next.Leads() && late.LogState().Last == border,
-		"store 2 leads in the next term, and the log of store 3 ends at "+storetest.FormatPosition(border), "%s", c)
+		"store 2 leads in the next term, and the log of store 3 ends at "+storetest.FormatPosition(border),
+		"%s", c)
 	for _, s := range []*storetest.Store{leader, next} {
 		checkTruncated(c, s, "all stores have most of its entries")
 		c.Check(s.LogState().Truncated.Index <= border.Index && s.LogState().Truncated.Term == border.Term,
-			"the log is truncated up to "+storetest.FormatPosition(border)+" or less", "it has %s", logRange(s))
+			"the log is truncated up to "+storetest.FormatPosition(border)+" or less",
+			"it has %s", logRange(s))
 	}
 	rejoin(c, next, late, 28)
 }
@@ -107,9 +111,9 @@ func TestLaggingFollowerDoesNotDelayCompaction(t *testing.T) {
 	writePairs(c, leader, lagEntries+23, 30)
 	c.Tick(5)
 	checkShort(c, leader)
-	c.Check(rejoin(c, leader, late, lagEntries+53) == 1,
-		"store 3 catches up with one snapshot and the log", "%d snapshots",
-		snapshotsSent(leader))
+	snapshots := rejoin(c, leader, late, lagEntries+53)
+	c.Check(snapshots == 1, "store 3 catches up with one snapshot and the log",
+		"%d snapshots", snapshotsSent(leader))
 	for _, s := range c.Stores {
 		checkShort(c, s)
 	}
@@ -125,12 +129,12 @@ func TestLagInBytesDoesNotDelayCompaction(t *testing.T) {
 	c.Tick(5)
 	checkTruncated(c, leader, "it had 26 KiB, and store 3 has the first 6 KiB")
 	c.Check(leader.LogState().Truncated.Index <= late.LogState().Last.Index,
-		"store 1 keeps the 20 KiB that store 3 lacks, because MaxLagBytes is 32 KiB", "%s", logRange(leader))
+		"store 1 keeps the 20 KiB that store 3 lacks, because MaxLagBytes is 32 KiB",
+		"%s", logRange(leader))
 	writeLarge(c, leader, 16, 1<<10)
 	c.Tick(5)
-	c.Check(logBytes(leader) <= 9<<10,
-		"the log has at most 9 KiB, because store 3 lacks 36 KiB and lags too far", "%d bytes: %s",
-		logBytes(leader), logRange(leader))
+	c.Check(logBytes(leader) <= 9<<10, "the log has at most 9 KiB, because store 3 lacks 36 KiB and lags too far",
+		"%d bytes: %s", logBytes(leader), logRange(leader))
 	c.Heal()
 	c.Tick(30)
 	c.Check(snapshotsSent(leader) == 1, "store 3 receives one snapshot", "%d snapshots", snapshotsSent(leader))
@@ -149,12 +153,11 @@ func TestLagCountsMissingBytes(t *testing.T) {
 	c.Tick(10)
 	c.Check(leader.LogState().Truncated.Index <= late.LogState().Last.Index,
 		fmt.Sprintf("store 1 keeps the entries after %d: store 3 lacks them, 5 KiB of 12", late.LogState().Last.Index),
-		"%s",
-		logRange(leader))
+		"%s", logRange(leader))
 	c.Heal()
 	c.Tick(20)
-	c.Check(snapshotsSent(leader) == 0, "store 3 catches up from the log, without a snapshot", "%d snapshots",
-		snapshotsSent(leader))
+	c.Check(snapshotsSent(leader) == 0, "store 3 catches up from the log, without a snapshot",
+		"%d snapshots", snapshotsSent(leader))
 	c.Check(late.Pairs() == leader.Pairs(), "store 3 has the leader's data", "%s", late)
 }
 
@@ -176,20 +179,20 @@ func TestCompactionWaitsForSnapshot(t *testing.T) {
 		leader.HoldJobs = simstore.Is[store.Stream]
 		c.Heal()
 		c.Tick(5)
-		c.Check(snapshotsSent(leader) == 1, "the leader sends store 3 a snapshot", "%d snapshots",
-			snapshotsSent(leader))
+		c.Check(snapshotsSent(leader) == 1, "the leader sends store 3 a snapshot",
+			"%d snapshots", snapshotsSent(leader))
 		job := runningStream(c, leader)
 		at := job.Effect.(store.Stream).Header.Position
 		c.Logf("the leader sends the snapshot at %s slowly", storetest.FormatPosition(at))
 		writePairs(c, leader, lagEntries+33, 30)
 		c.Tick(10)
-		c.Check(leader.LogState().Truncated.Index <= at.Index,
-			"the leader keeps the 30 entries after the snapshot", "%s",
-			logRange(leader))
+		c.Check(leader.LogState().Truncated.Index <= at.Index, "the leader keeps the 30 entries after the snapshot",
+			"%s", logRange(leader))
 		leader.HoldJobs = nil
 		job.Finish()
 		c.Run()
-		c.Check(rejoin(c, leader, late, lagEntries+63) == 0, "store 3 catches up from the log after the first snapshot",
+		snapshots := rejoin(c, leader, late, lagEntries+63)
+		c.Check(snapshots == 0, "store 3 catches up from the log after the first snapshot",
 			"%d more snapshots", snapshotsSent(leader)-1)
 		checkShort(c, leader)
 	}
@@ -247,8 +250,9 @@ func TestNewLeaderWaitsForSilentFollower(t *testing.T) {
 				s.ID, has),
 			"%s", logRange(s))
 	}
-	c.Check(rejoin(c, next, late, 90) == 0, "store 3 catches up from the log, without a snapshot", "%d snapshots",
-		snapshotsSent(next))
+	snapshots := rejoin(c, next, late, 90)
+	c.Check(snapshots == 0, "store 3 catches up from the log, without a snapshot",
+		"%d snapshots", snapshotsSent(next))
 	c.Tick(3)
 	checkShort(c, next)
 }
@@ -291,6 +295,6 @@ func TestCompactionWaitsForLearner(t *testing.T) {
 		fmt.Sprintf("store 1 keeps the entries after %d, which the learner on store 4 lacks", has),
 		"%s", logRange(leader))
 	rejoin(c, leader, late, 28)
-	c.Check(snapshotsSent(leader) == sent, "the learner catches up from the log, without a snapshot", "%d snapshots",
-		snapshotsSent(leader)-sent)
+	c.Check(snapshotsSent(leader) == sent, "the learner catches up from the log, without a snapshot",
+		"%d snapshots", snapshotsSent(leader)-sent)
 }

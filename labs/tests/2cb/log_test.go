@@ -85,9 +85,8 @@ func TestCompactAndAppendInOneBatch(t *testing.T) {
 		l := logtest.New(t, logStart, cache)
 		old := l.Append(1, 6, 6, 6, 6, 6)
 		more := logtest.Entries(10, 7, 7, 7)
-		l.Logf("in one batch: Append(region 1, %s), Compact(region 1, 11/7), Compact(region 1, "+
-			"8/6), Append(region 1, [12/8])",
-			storetest.FormatEntries(more))
+		l.Logf("in one batch: Append(region 1, %s), Compact(region 1, 11/7), "+
+			"Compact(region 1, 8/6), Append(region 1, [12/8])", storetest.FormatEntries(more))
 		tail := logtest.Entries(12, 8)
 		l.Write(engine.Synced, func(b *raftlog.Batch) {
 			b.Append(1, more)
@@ -137,10 +136,13 @@ func TestCompactAfterLastEntryPanics(t *testing.T) {
 		}()
 		text := fmt.Sprint(panicked)
 		l.Check(panicked != nil && !strings.Contains(text, "runtime error"),
-			"Compact panics with a message, because the last entry is 11", "%v", panicked)
-		for _, part := range []string{"1", fmt.Sprint(beyond), "11"} {
-			l.Check(regexp.MustCompile(`(^|\D)`+part+`(\D|$)`).MatchString(text),
-				fmt.Sprintf("the panic's message has the region's id 1 and the indexes %d and 11", beyond), "%s", text)
+			"Compact panics with a message, because the last entry is 11",
+			"%v", panicked)
+		for _, number := range []string{"1", fmt.Sprint(beyond), "11"} {
+			wholeNumber := regexp.MustCompile(`(^|\D)` + number + `(\D|$)`)
+			l.Check(wholeNumber.MatchString(text),
+				fmt.Sprintf("the panic's message has the region's id 1 and the indexes %d and 11", beyond),
+				"%s", text)
 		}
 		l.Reopen(storetest.KeepAll)
 		l.CheckLog(1, logtest.Start, list)
@@ -208,29 +210,35 @@ func TestTruncatedEntriesLeaveCache(t *testing.T) {
 func TestRandomCompactionsMatchTheModel(t *testing.T) {
 	explain.Generate(t, "2cb", 30, func(c *explain.Case) {
 		l := logtest.New(c, logStart, caches[c.IntN(len(caches))])
+
+		// The model: list has the entries after truncated.
 		truncated := logtest.Start
-		list := []raft.Entry(nil)
+		var list []raft.Entry
 		term := uint64(6)
 		for range c.Steps(50) {
-			switch n := c.IntN(len(list) + 1); c.IntN(5) {
+			n := c.IntN(len(list) + 1) // how many entries a compaction deletes, or a conflict keeps
+			switch c.IntN(5) {
 			case 0:
-				l.Reopen([]storetest.Keep{storetest.LoseUnsynced, storetest.KeepAll, storetest.KeepSome}[c.IntN(3)])
+				l.Reopen(keeps[c.IntN(len(keeps))])
 			case 1:
 				if n > 0 {
 					truncated = logtest.At(list[n-1].Index, list[n-1].Term)
 					list = list[n:]
 				}
 				l.Compact(1, truncated)
-			case 2:
-				l.Compact(1, logtest.At(truncated.Index-uint64(c.IntN(5)), truncated.Term+uint64(c.IntN(2))))
+			case 2: // an old compaction, which changes nothing
+				oldIndex := truncated.Index - uint64(c.IntN(5))
+				anyTerm := truncated.Term + uint64(c.IntN(2))
+				l.Compact(1, logtest.At(oldIndex, anyTerm))
 			default:
 				kept := len(list)
 				if c.IntN(3) == 0 {
 					kept = n
 					term++
 				}
-				more := l.Append(1, truncated.Index+uint64(kept)+1,
-					terms(c.Scale(1+c.IntN(6), 2200/(1+kept/100)), term)...)
+				most := 2200 / (1 + kept/100) // a long log grows more slowly
+				count := c.Scale(1+c.IntN(6), most)
+				more := l.Append(1, truncated.Index+uint64(kept)+1, terms(count, term)...)
 				list = slices.Concat(list[:kept], more)
 			}
 			l.CheckLog(1, truncated, list)

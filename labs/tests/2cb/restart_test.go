@@ -35,16 +35,16 @@ func TestTruncatedLogSurvivesRestart(t *testing.T) {
 		for i, s := range c.Stores {
 			s.Start()
 			c.Check(s.LogState().Truncated == truncated[i],
-				fmt.Sprintf("after the restart, the log of store %d has the entries after %s", s.ID,
-					storetest.FormatPosition(truncated[i])), "%s", logRange(s))
+				fmt.Sprintf("after the restart, the log of store %d has the entries after %s",
+					s.ID, storetest.FormatPosition(truncated[i])),
+				"%s", logRange(s))
 		}
 		leader = c.WaitForLeader()
 		c.Tick(2)
 		for i, s := range c.Stores {
 			c.Check(s.View().Truncated == truncated[i],
 				fmt.Sprintf("the view of store %d has Truncated %s", s.ID, storetest.FormatPosition(truncated[i])),
-				"%s",
-				storetest.FormatPosition(s.View().Truncated))
+				"%s", storetest.FormatPosition(s.View().Truncated))
 			checkPairs(c, s, 41)
 		}
 		writePairs(c, leader, 41, 40)
@@ -112,7 +112,8 @@ func TestAppendAfterTruncatedEntry(t *testing.T) {
 	receiveAppend(c, s, 7, logtest.At(10, 7), 11, storetest.PutEntry(11, 7, "k003", "3"))
 	sent := c.SentBy(s, raft.MsgAppResp)
 	c.Check(len(sent) > 0 && !sent[len(sent)-1].Raft.Reject && sent[len(sent)-1].Raft.Index == 11,
-		"store 2 acknowledges the append after 10/7, because it still knows the term of that entry", "%v", sent)
+		"store 2 acknowledges the append after 10/7, because it still knows the term of that entry",
+		"%v", sent)
 	checkPairs(c, s, 4)
 }
 
@@ -120,7 +121,9 @@ func TestAppendAfterTruncatedEntry(t *testing.T) {
 func TestCrashesDuringCompaction(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
 		for _, keep := range keeps {
-			for n := 0; crashAt(t, id, keep, n); n++ {
+			n := 0
+			for crashAt(t, id, keep, n) {
+				n++
 			}
 		}
 	}
@@ -132,13 +135,15 @@ func crashAt(t *testing.T, id uint64, keep storetest.Keep, n int) bool {
 	t.Helper()
 	c, leader := newCluster(t, restarts)
 	writePairs(c, leader, 0, manyEntries+4)
-	s, check := c.Store(id), c.Before
+	s := c.Store(id)
+	check := c.Before
 	c.Before = func(o *storetest.Store, e store.Effect) {
 		check(o, e)
 		if o != s || n < 0 {
 			return
 		}
-		if n--; n < 0 {
+		n--
+		if n < 0 {
 			c.Logf("before %s:", simstore.Name(e))
 			s.Crash(keep)
 		}
@@ -161,6 +166,7 @@ func crashAt(t *testing.T, id uint64, keep storetest.Keep, n int) bool {
 		checkTruncated(c, s, "it had more than 10 entries")
 		return false
 	}
+
 	s.Start()
 	leader = c.WaitForLeader()
 	c.Tick(3)
@@ -170,8 +176,8 @@ func crashAt(t *testing.T, id uint64, keep storetest.Keep, n int) bool {
 	writePairs(c, leader, acked+1, manyEntries)
 	c.Tick(5)
 	for _, o := range c.Stores {
-		c.Check(o.Pairs() == leader.Pairs(),
-			fmt.Sprintf("store %d has the leader's data: %s", o.ID, leader.Pairs()), "%s", o.Pairs())
+		c.Check(o.Pairs() == leader.Pairs(), fmt.Sprintf("store %d has the leader's data: %s", o.ID, leader.Pairs()),
+			"%s", o.Pairs())
 	}
 	checkShort(c, leader)
 	return true
@@ -201,16 +207,28 @@ func broken(r explain.Rule) string { return r.ID + " is broken: " + r.Says + "."
 var tinyLimits = replica.Limits{CompactEntries: 5, MaxLagEntries: 25}
 
 func TestCompactingStoresSurviveCrashes(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 20, Rules: rules, Options: sim.Options{Ticks: 250, Limits: tinyLimits},
-		MustCover: []string{"log compacted", "crash before WriteLog"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds:     20,
+		Rules:     rules,
+		Options:   sim.Options{Ticks: 250, Limits: tinyLimits},
+		MustCover: []string{"log compacted", "crash before WriteLog"},
+	})
 }
 
 func TestCompactingStoresSurviveSlowDisks(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 20, Rules: rules, MustCover: []string{"log compacted"},
-		Options: sim.Options{Ticks: 250, Limits: tinyLimits, Bias: sim.BiasSlowDisks}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds:     20,
+		Rules:     rules,
+		MustCover: []string{"log compacted"},
+		Options:   sim.Options{Ticks: 250, Limits: tinyLimits, Bias: sim.BiasSlowDisks},
+	})
 }
 
 func TestLaggingStoresCatchUp(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 15, Rules: rules, Options: sim.Options{Ticks: 250, Bias: sim.BiasSnapshots},
-		MustCover: []string{"log compacted", "snapshot installed"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds:     15,
+		Rules:     rules,
+		Options:   sim.Options{Ticks: 250, Bias: sim.BiasSnapshots},
+		MustCover: []string{"log compacted", "snapshot installed"},
+	})
 }

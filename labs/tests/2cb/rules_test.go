@@ -25,12 +25,9 @@ import (
 
 // The rules of the handout 2cb.
 var (
-	logStart = explain.Rule{
-		ID: "INV-2cb.1",
+	logStart = explain.Rule{ID: "INV-2cb.1",
 		Says: "a compacted log begins in the middle. Deleted entries are reported as compacted, " +
-			"the term before the first entry " +
-			"is known, and the other entries are unchanged",
-	}
+			"the term before the first entry is known, and the other entries are unchanged"}
 	monotonic = explain.Rule{ID: "INV-2cb.2",
 		Says: "the first index of a log never falls"}
 	deletion = explain.Rule{ID: "INV-2cb.3",
@@ -54,12 +51,9 @@ var (
 		Says: "a finished sync covers what was applied when it began. Only its own token reports it"}
 	restarts = explain.Rule{ID: "INV-2cb.12",
 		Says: "a restarted store continues with the log that it has, and loses no acknowledged write"}
-	together = explain.Rule{
-		ID: "INV-2cb.13",
+	together = explain.Rule{ID: "INV-2cb.13",
 		Says: "a cluster that compacts its logs keeps all acknowledged writes, " +
-			"whichever stores lag or crash between two " +
-			"effects",
-	}
+			"whichever stores lag or crash between two effects"}
 )
 
 // Limits of most tests: a log is too long if it has more than 10 entries. A follower lags too far
@@ -113,9 +107,8 @@ func checkPairs(c *storetest.Cluster, s *storetest.Store, n int) {
 	c.T.Helper()
 	for i := range n {
 		key := fmt.Sprintf("k%03d", i)
-		c.Check(s.Get(key) == fmt.Sprint(i),
-			fmt.Sprintf("store %d has %s=%d, which was acknowledged", s.ID, key, i), "%s=%s",
-			key, s.Get(key))
+		c.Check(s.Get(key) == fmt.Sprint(i), fmt.Sprintf("store %d has %s=%d, which was acknowledged", s.ID, key, i),
+			"%s=%s", key, s.Get(key))
 	}
 }
 
@@ -145,9 +138,8 @@ func checkShort(c *storetest.Cluster, s *storetest.Store) {
 func checkNotTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 	c.T.Helper()
 	at := raftlog.Position{Index: storetest.FirstIndex - 1, Term: storetest.FirstTerm}
-	c.Check(s.LogState().Truncated == at,
-		fmt.Sprintf("the log of store %d is not truncated: %s", s.ID, why), "it has %s",
-		logRange(s))
+	c.Check(s.LogState().Truncated == at, fmt.Sprintf("the log of store %d is not truncated: %s", s.ID, why),
+		"it has %s", logRange(s))
 }
 
 // checkTruncated ends the test unless the log of a store has lost its first entry. why says why it
@@ -155,7 +147,8 @@ func checkNotTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 func checkTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 	c.T.Helper()
 	c.Check(s.LogState().Truncated.Index >= storetest.FirstIndex,
-		fmt.Sprintf("the log of store %d is truncated: %s", s.ID, why), "it has %s", logRange(s))
+		fmt.Sprintf("the log of store %d is truncated: %s", s.ID, why),
+		"it has %s", logRange(s))
 }
 
 // compactions returns all CompactLog commands that any append has carried, by position.
@@ -178,10 +171,12 @@ func addCompactions(found map[raftlog.Position]command.CompactLog, entries []raf
 		if e.Type != raft.EntryNormal || len(e.Data) == 0 {
 			continue
 		}
-		if cmd, err := command.Decode(e.Data); err == nil {
-			if cmd, ok := cmd.(command.CompactLog); ok {
-				found[raftlog.Position{Index: e.Index, Term: e.Term}] = cmd
-			}
+		cmd, err := command.Decode(e.Data)
+		if err != nil {
+			continue
+		}
+		if compact, ok := cmd.(command.CompactLog); ok {
+			found[raftlog.Position{Index: e.Index, Term: e.Term}] = compact
 		}
 	}
 }
@@ -240,38 +235,52 @@ type durableData struct {
 // when it started, and what was applied when the last finished sync began.
 func checkTruncations(c *storetest.Cluster) {
 	stores := map[*storetest.Store]*durableData{}
+
+	// update returns what is known about the data of a store. A sync that has left s.Jobs has
+	// finished.
 	update := func(s *storetest.Store) *durableData {
-		l := stores[s]
-		if l == nil || l.core != s.Core {
-			l = &durableData{core: s.Core, durable: appliedOf(c, s), running: map[*storetest.Job]map[uint64]uint64{}}
-			stores[s] = l
+		data := stores[s]
+		if data == nil || data.core != s.Core { // the store has started, or restarted
+			data = &durableData{
+				core:    s.Core,
+				durable: appliedOf(c, s),
+				running: map[*storetest.Job]map[uint64]uint64{},
+			}
+			stores[s] = data
 		}
-		for j, applied := range l.running {
-			if !slices.Contains(s.Jobs, j) {
-				l.durable = applied
-				delete(l.running, j)
+		for job, applied := range data.running {
+			if !slices.Contains(s.Jobs, job) {
+				data.durable = applied
+				delete(data.running, job)
 			}
 		}
-		return l
+		return data
 	}
 	c.Before = func(s *storetest.Store, e store.Effect) { update(s) }
 	c.After = func(s *storetest.Store, e store.Effect) {
-		l := update(s)
+		data := update(s)
 		switch e.(type) {
 		case store.SyncData:
-			l.running[s.Jobs[len(s.Jobs)-1]] = appliedOf(c, s)
+			newest := s.Jobs[len(s.Jobs)-1]
+			data.running[newest] = appliedOf(c, s)
 		case store.WriteLog:
 			for _, r := range c.Regions() {
-				state := s.LogState(r.ID)
-				if state.Install == nil && state.Truncated.Index > max(l.durable[r.ID], installed(s, r.ID)) {
-					want := fmt.Sprintf("the log of region %d on store %d is truncated up to index %d at most, "+
-						"where its data is durable",
-						r.ID, s.ID, l.durable[r.ID])
-					durable.Broken(c.T, c.History(), want, "it has "+logRange(s, r.ID))
-				}
+				checkTruncation(c, s, r.ID, data.durable[r.ID])
 			}
 		}
 	}
+}
+
+// checkTruncation ends the test if the log of a region is truncated beyond durableIndex, unless a
+// snapshot has truncated it.
+func checkTruncation(c *storetest.Cluster, s *storetest.Store, regionID, durableIndex uint64) {
+	state := s.LogState(regionID)
+	if state.Install != nil || state.Truncated.Index <= max(durableIndex, installed(s, regionID)) {
+		return
+	}
+	want := fmt.Sprintf("the log of region %d on store %d is truncated up to index %d at most, "+
+		"where its data is durable", regionID, s.ID, durableIndex)
+	durable.Broken(c.T, c.History(), want, "it has "+logRange(s, regionID))
 }
 
 // installed returns the index of the last snapshot that a region has installed, or 0. An installed

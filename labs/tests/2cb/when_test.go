@@ -36,8 +36,8 @@ func TestLongLogIsCompactedOnAllStores(t *testing.T) {
 			checkShort(c, s)
 			checkPairs(c, s, 30*(round+1))
 			c.Check(s.LogState().Truncated == leader.LogState().Truncated,
-				fmt.Sprintf("the logs of stores %d and %d start "+
-					"at the same index", leader.ID, s.ID), "%s, and %s", logRange(leader), logRange(s))
+				fmt.Sprintf("the logs of stores %d and %d start at the same index", leader.ID, s.ID),
+				"%s, and %s", logRange(leader), logRange(s))
 		}
 	}
 }
@@ -107,8 +107,7 @@ func TestLargeLogIsCompacted(t *testing.T) {
 		c.Tick(3)
 		for _, s := range c.Stores {
 			c.Check(logBytes(s) <= 9<<10, fmt.Sprintf("the log of store %d has at most 9 KiB", s.ID),
-				"%d bytes: %s", logBytes(s),
-				logRange(s))
+				"%d bytes: %s", logBytes(s), logRange(s))
 		}
 	}
 	c.Check(len(compactions(c)) <= 6, "store 1 proposes at most 6 compactions for 36 KiB with a limit of 8 KiB",
@@ -131,8 +130,8 @@ func TestLogIsCompactedOnRequest(t *testing.T) {
 	before := len(compactions(c))
 	leader.MustPut("a", "small")
 	c.Tick(5)
-	c.Check(len(compactions(c)) == before, "store 1 proposes no more CompactLog: target has reached requested", "%s",
-		formatCompactions(compactions(c)))
+	c.Check(len(compactions(c)) == before, "store 1 proposes no more CompactLog: target has reached requested",
+		"%s", formatCompactions(compactions(c)))
 }
 
 // Followers track the size of their log, too, so a new leader knows it.
@@ -176,9 +175,8 @@ func TestUnreadableTermDelaysCompaction(t *testing.T) {
 	leader.LogEngine.FailRead = errors.New("the log disk fails")
 	before := len(compactions(c))
 	c.Tick(2)
-	c.Check(len(compactions(c)) == before,
-		"store 1 proposes no CompactLog while it can't read the term of the entry", "%s",
-		formatCompactions(compactions(c)))
+	c.Check(len(compactions(c)) == before, "store 1 proposes no CompactLog while it can't read the term of the entry",
+		"%s", formatCompactions(compactions(c)))
 	leader.LogEngine.FailRead = nil
 	c.Tick(3)
 	checkTruncated(c, leader, "it can read the term again, and all stores have the older entries")
@@ -232,11 +230,10 @@ func TestOneCompactionAtATime(t *testing.T) {
 		return storetest.Deliver
 	}
 	c.Tick(30)
-	c.Check(len(compactions(c)) == 1, "store 1 proposes one compaction and waits until it is applied", "%s",
-		formatCompactions(compactions(c)))
-	c.Check(leader.LogState().Last.Index == mark+1,
-		"the log grows by one entry, the CompactLog, in 30 ticks", "%d entries",
-		leader.LogState().Last.Index-mark)
+	c.Check(len(compactions(c)) == 1, "store 1 proposes one compaction and waits until it is applied",
+		"%s", formatCompactions(compactions(c)))
+	c.Check(leader.LogState().Last.Index == mark+1, "the log grows by one entry, the CompactLog, in 30 ticks",
+		"%d entries", leader.LogState().Last.Index-mark)
 	c.Heal()
 	c.Tick(5)
 	checkShort(c, leader)
@@ -263,13 +260,13 @@ func TestIdleLeaderProposesNoCompaction(t *testing.T) {
 		writePairs(c, leader, 0, 30)
 		c.Tick(5)
 		n := len(compactions(c))
-		c.Check(n >= 1 && n <= 3, "store 1 proposes one to three compactions for 30 entries", "%s",
-			formatCompactions(compactions(c)))
+		c.Check(n >= 1 && n <= 3, "store 1 proposes one to three compactions for 30 entries",
+			"%s", formatCompactions(compactions(c)))
 		mark := leader.LogState().Last
 		c.Tick(60)
 		c.Check(leader.LogState().Last == mark,
-			"the log of an idle region still ends at "+storetest.FormatPosition(mark), "%s",
-			logRange(leader))
+			"the log of an idle region still ends at "+storetest.FormatPosition(mark),
+			"%s", logRange(leader))
 	}
 }
 
@@ -325,7 +322,9 @@ func TestLostCompactionIsReplaced(t *testing.T) {
 	c.Isolate()
 	c.Logf("store 3 catches up; the network drops store 1's appends of entries after %d", border)
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		if e := m.Raft.Entries; m.From.StoreID == 1 && len(e) > 0 && e[len(e)-1].Index > border {
+		entries := m.Raft.Entries
+		crossesBorder := len(entries) > 0 && entries[len(entries)-1].Index > border
+		if m.From.StoreID == 1 && crossesBorder {
 			return storetest.Drop
 		}
 		return storetest.Deliver
@@ -336,8 +335,9 @@ func TestLostCompactionIsReplaced(t *testing.T) {
 	c.Run()
 	c.Tick(4)
 	lost := compactions(c)
-	c.Check(len(lost) == 1, "store 1 proposes one compaction, because the logs have more than 10 entries", "%s",
-		formatCompactions(lost))
+	c.Check(len(lost) == 1, "store 1 proposes one compaction, because the logs have more than 10 entries",
+		"%s", formatCompactions(lost))
+
 	c.ElectBehind(leader, next)
 	c.Heal()
 	c.Tick(3)
@@ -348,8 +348,8 @@ func TestLostCompactionIsReplaced(t *testing.T) {
 	for p := range lost {
 		writePairs(c, leader, manyEntries+5, manyEntries+slack+5)
 		c.Check(leader.LogState().Last.Index < p.Index,
-			fmt.Sprintf("the log ends before the lost proposal at %d", p.Index), "%s",
-			logRange(leader))
+			fmt.Sprintf("the log ends before the lost proposal at %d", p.Index),
+			"%s", logRange(leader))
 	}
 	c.Tick(3)
 	for _, s := range c.Stores {
@@ -419,13 +419,11 @@ func TestOldCompactionIsIgnored(t *testing.T) {
 		c.Check(s.LogState().Truncated == want,
 			fmt.Sprintf("the log is truncated up to %s", storetest.FormatPosition(want)),
 			"it has %s", logRange(s))
-		c.Check(s.View().Truncated == want,
-			fmt.Sprintf("the view has Truncated %s", storetest.FormatPosition(want)), "%s",
-			storetest.FormatPosition(s.View().Truncated))
+		c.Check(s.View().Truncated == want, fmt.Sprintf("the view has Truncated %s", storetest.FormatPosition(want)),
+			"%s", storetest.FormatPosition(s.View().Truncated))
 	}
 	c.Check(dataSyncs(s) == 1, "Stats counts one data sync, which also covers the entries of the later commands",
-		"%d data syncs",
-		dataSyncs(s))
+		"%d data syncs", dataSyncs(s))
 }
 
 // A later CompactLog with a lower index doesn't lower the target, even if the log is not truncated
@@ -480,15 +478,15 @@ func TestRegionsAreCompactedIndependently(t *testing.T) {
 		for _, r := range c.Regions() {
 			truncated := s.LogState(r.ID).Truncated.Index >= storetest.FirstIndex
 			c.Check(truncated == (r.ID == 2), "only the log of region 2 is too long and truncated",
-				"region %d on store %d has %s",
-				r.ID, s.ID, logRange(s, r.ID))
+				"region %d on store %d has %s", r.ID, s.ID, logRange(s, r.ID))
 		}
 		c.Check(logLength(s, 2) <= manyEntries+slack,
-			fmt.Sprintf("the log of region 2 has at most %d entries", manyEntries+slack), "it has %s", logRange(s, 2))
+			fmt.Sprintf("the log of region 2 has at most %d entries", manyEntries+slack),
+			"it has %s", logRange(s, 2))
 	}
 	for i := range 25 {
-		c.Check(c.Store(3).Get(fmt.Sprint("b", i)) == fmt.Sprint(i), fmt.Sprintf("store 3 has b%d=%d", i, i), "%s",
-			c.Store(3).Get(fmt.Sprint("b", i)))
+		c.Check(c.Store(3).Get(fmt.Sprint("b", i)) == fmt.Sprint(i), fmt.Sprintf("store 3 has b%d=%d", i, i),
+			"%s", c.Store(3).Get(fmt.Sprint("b", i)))
 	}
 }
 

@@ -26,19 +26,19 @@ var keeps = []storetest.Keep{storetest.LoseUnsynced, storetest.KeepAll, storetes
 // the snapshot.
 func checkRestart(c *storetest.Cluster, s *storetest.Store, after string) {
 	c.T.Helper()
-	in, at := s.LogState().Install, s.LogState().Truncated
+	in := s.LogState().Install
+	at := s.LogState().Truncated
 	switch {
 	case s.Applied().Index >= at.Index && strings.Contains(s.Pairs(), "k0="):
 		c.Check(s.Pairs() == after, "a store with the snapshot's applied index has its data: "+after, "%s", s.Pairs())
 	case in == nil:
 		c.Check(!strings.Contains(s.Pairs(), "k0="),
-			"a store without an install record and with an older applied index has no data of the snapshot", "%s",
-			s.Pairs())
+			"a store without an install record and with an older applied index has no data of the snapshot",
+			"%s", s.Pairs())
 	}
 	for _, name := range s.Core.SnapshotFiles() {
-		c.Check(slices.Contains(s.SnapshotFiles(), name),
-			"the snapshot file of the installation exists: "+name, "files: %v",
-			s.SnapshotFiles())
+		c.Check(slices.Contains(s.SnapshotFiles(), name), "the snapshot file of the installation exists: "+name,
+			"files: %v", s.SnapshotFiles())
 	}
 }
 
@@ -49,15 +49,16 @@ func TestCrashBeforeEachEffect(t *testing.T) {
 		for n := 0; ; n++ {
 			c, leader, s := laggingCluster(t, crashIsSafe, storetest.Options{})
 			c.Check(n < 1000, "store 3 catches up with a few effects", "%d effects, and another one", n)
-			left, next := n, c.Before
+			next := c.Before
 			after := leader.Pairs()
+			effects := 0 // counts the effects of store 3
 			c.Before = func(o *storetest.Store, e store.Effect) {
-				if o == s && left == 0 {
-					c.Logf("store %d crashes before %s:", s.ID, simstore.Name(e))
-					s.Crash(keep)
-				}
 				if o == s {
-					left--
+					if effects == n {
+						c.Logf("store %d crashes before %s:", s.ID, simstore.Name(e))
+						s.Crash(keep)
+					}
+					effects++
 				}
 				if s.Running() {
 					next(o, e)
@@ -87,7 +88,8 @@ func TestCrashBeforeEachEffect(t *testing.T) {
 // sync at the end. It crashes again during the second installation.
 func TestCrashAtEachStepOfInstallation(t *testing.T) {
 	for _, keep := range keeps {
-		for n, last := 0, false; !last; n++ {
+		last := false // the installation has reached its last step
+		for n := 0; !last; n++ {
 			c, leader, s, install := installingCluster(t, crashIsSafe, storetest.Options{})
 			in := install.Effect.(store.Install)
 			for range n {
@@ -102,10 +104,12 @@ func TestCrashAtEachStepOfInstallation(t *testing.T) {
 			if s.Applied() != in.Header.Position {
 				c.Run()
 				c.Check(len(jobs[store.Install](s)) == 1 && s.View().Installing,
-					"store 3 starts the installation again", "%s", s)
+					"store 3 starts the installation again",
+					"%s", s)
 				again := jobs[store.Install](s)[0].Effect.(store.Install)
 				c.Check(again.File == in.File && again.Header.Position == in.Header.Position,
-					"store 3 installs the same file, "+in.File, "%s", again.File)
+					"store 3 installs the same file, "+in.File,
+					"%s", again.File)
 				jobs[store.Install](s)[0].Step()
 				s.Crash(keep)
 				s.Start()
@@ -133,7 +137,8 @@ func TestInstalledSnapshotIsNotInstalledAgain(t *testing.T) {
 	install.Finish()
 	c.Run()
 	c.Check(s.Get("meanwhile") == "1" && s.Applied().Index > in.Header.Position.Index,
-		"store 3 applies meanwhile=1 after the snapshot", "%s", s)
+		"store 3 applies meanwhile=1 after the snapshot",
+		"%s", s)
 	s.CrashDisks(storetest.LoseUnsynced, storetest.KeepAll)
 	s.Start()
 	c.Logf("its install record: %+v", s.LogState().Install) // nil if the store cleared it with a sync
@@ -160,10 +165,11 @@ func TestInstallationCompleteBeforeCrashIsKept(t *testing.T) {
 	s.Start()
 	c.Run()
 	c.Check(len(jobs[store.Install](s)) == 0 && s.LogState().Install == nil && !s.View().Installing,
-		"store 3 finds the snapshot installed, and only clears the install record", "%s, install record %+v", s,
-		s.LogState().Install)
-	c.Check(s.View().Applied.Index >= in.Header.Position.Index, "the applied index is at least the snapshot's, "+
-		storetest.FormatPosition(in.Header.Position), "%s", storetest.FormatPosition(s.View().Applied))
+		"store 3 finds the snapshot installed, and only clears the install record",
+		"%s, install record %+v", s, s.LogState().Install)
+	c.Check(s.View().Applied.Index >= in.Header.Position.Index,
+		"the applied index is at least the snapshot's, "+storetest.FormatPosition(in.Header.Position),
+		"%s", storetest.FormatPosition(s.View().Applied))
 	s.HoldJobs = nil
 	waitUntilEqual(c, leader, s)
 	checkNothingLeft(c)
@@ -198,8 +204,8 @@ func TestFirstSnapshotSurvivesCrashes(t *testing.T) {
 			waitUntilEqual(c, leader, s)
 			leader.MustPut("a", fmt.Sprint(steps))
 			c.Tick(2)
-			c.Check(s.Get("a") == fmt.Sprint(steps),
-				"store 4 applies later entries: a="+fmt.Sprint(steps), "a=%s", s.Get("a"))
+			c.Check(s.Get("a") == fmt.Sprint(steps), "store 4 applies later entries: a="+fmt.Sprint(steps),
+				"a=%s", s.Get("a"))
 			checkNothingLeft(c)
 		}
 	}
@@ -215,6 +221,6 @@ func TestDamagedInstallRecordIsAnError(t *testing.T) {
 	c.Must("writing the log", s.Log.Write(&b, engine.Synced))
 	s.Crash(storetest.KeepAll)
 	err := s.TryStart()
-	c.Check(errors.Is(err, snapshot.ErrCorrupt), "store 3 doesn't start, with the error of snapshot.DecodeHeader", "%s",
-		explain.Error(err))
+	c.Check(errors.Is(err, snapshot.ErrCorrupt), "store 3 doesn't start, with the error of snapshot.DecodeHeader",
+		"%s", explain.Error(err))
 }

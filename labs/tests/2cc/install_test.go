@@ -20,8 +20,8 @@ func TestInstallingPeerServesNothing(t *testing.T) {
 	c, leader, s, install := installingCluster(t, installingServesNothing, storetest.Options{})
 	in := install.Effect.(store.Install)
 	before := s.Applied()
-	c.Check(s.View().Installing && s.View().Installs == 1,
-		"the view of store 3 shows its first installation", "%+v", s.View())
+	c.Check(s.View().Installing && s.View().Installs == 1, "the view of store 3 shows its first installation",
+		"%+v", s.View())
 	c.Isolate(c.Store(2))
 	for step := 0; ; step++ {
 		c.Check(step < 100, "the installation ends after a few batches", "%d batches, and another one", step)
@@ -34,16 +34,14 @@ func TestInstallingPeerServesNothing(t *testing.T) {
 		c.Check(busy, "store 3 answers a read with BusyError during the installation", "%s", r)
 		c.Check(s.View().Installing && s.View().Applied == before,
 			fmt.Sprintf("the view has Installing true and the applied index %d", before.Index),
-			"Installing %v, applied index %d",
-			s.View().Installing, s.View().Applied.Index)
+			"Installing %v, applied index %d", s.View().Installing, s.View().Applied.Index)
 		c.Check(s.Get("meanwhile") == storetest.NoValue, "store 3 applies no later entries during the installation",
 			"meanwhile=%s", s.Get("meanwhile"))
 		if s.Applied() == in.Header.Position {
 			break // the last batch is written, but not synced
 		}
-		c.Check(s.Applied() == before,
-			fmt.Sprintf("the applied index stays %d until the last batch", before.Index), "%d",
-			s.Applied().Index)
+		c.Check(s.Applied() == before, fmt.Sprintf("the applied index stays %d until the last batch", before.Index),
+			"%d", s.Applied().Index)
 		c.Check(!install.Step(), "the last batch contains the applied position", "the installation ended without it")
 	}
 	install.Finish()
@@ -79,8 +77,8 @@ func TestViewShowsInstallationBeforeItStarts(t *testing.T) {
 			started++
 			c.Check(o.View().Installing && o.View().Installs == uint64(started),
 				fmt.Sprintf("the published view has Installing true and Installs %d before installation %d starts",
-					started,
-					started), "Installing %v, Installs %d", o.View().Installing, o.View().Installs)
+					started, started),
+				"Installing %v, Installs %d", o.View().Installing, o.View().Installs)
 		}
 		next(o, e)
 	}
@@ -107,8 +105,8 @@ func TestEntriesAreAppliedAfterInstallation(t *testing.T) {
 		c.Check(!install.Step(), "the last batch contains the applied position", "the installation ended without it")
 	}
 	c.Run()
-	c.Check(s.View().Installing && s.LogState().Install != nil,
-		"the installation lasts until the data is durable", "%s", s)
+	c.Check(s.View().Installing && s.LogState().Install != nil, "the installation lasts until the data is durable",
+		"%s", s)
 	next := c.Before
 	discards := 0
 	c.Before = func(o *storetest.Store, e store.Effect) {
@@ -122,16 +120,16 @@ func TestEntriesAreAppliedAfterInstallation(t *testing.T) {
 	install.Finish()
 	c.Run()
 	c.Check(s.Get("meanwhile") == "1" && s.Get("k0") == "newer",
-		"store 3 applies the entries that were committed meanwhile: meanwhile=1, k0=newer", "meanwhile=%s, k0=%s",
-		s.Get("meanwhile"), s.Get("k0"))
+		"store 3 applies the entries that were committed meanwhile: meanwhile=1, k0=newer",
+		"meanwhile=%s, k0=%s", s.Get("meanwhile"), s.Get("k0"))
 	v := s.View()
 	c.Check(!v.Installing && v.Applied == s.Applied() && v.Applied.Index > in.Header.Position.Index,
 		"the view has Installing false and the applied position "+storetest.FormatPosition(s.Applied()),
 		"Installing %v, applied %s", v.Installing, storetest.FormatPosition(v.Applied))
 	c.Tick(1)
 	c.Check(discards > 0 && s.LogState().Install == nil && len(s.SnapshotFiles()) == 0,
-		"store 3 clears the install record and deletes the file", "install record %+v, files %v", s.LogState().Install,
-		s.SnapshotFiles())
+		"store 3 clears the install record and deletes the file",
+		"install record %+v, files %v", s.LogState().Install, s.SnapshotFiles())
 	c.Heal()
 	c.Tick(12)
 	c.Check(discards == 1, "store 3 deletes the file once", "%d times", discards)
@@ -143,19 +141,23 @@ func TestEndOfOtherInstallationIsIgnored(t *testing.T) {
 	c, leader, s, install := installingCluster(t, logContinues, storetest.Options{})
 	in := install.Effect.(store.Install)
 	before := s.View()
-	for _, e := range []store.InstallEnded{{RegionID: 1, File: in.File + "x"}, {RegionID: 1},
-		{RegionID: 9, File: in.File}} {
+	others := []store.InstallEnded{
+		{RegionID: 1, File: in.File + "x"},
+		{RegionID: 1},
+		{RegionID: 9, File: in.File},
+	}
+	for _, e := range others {
 		c.Logf("store 3 receives InstallEnded for file %q of region %d", e.File, e.RegionID)
 		s.Deliver(e)
 		c.Run()
 		v := s.View()
 		c.Check(v.Installing && v.Applied == before.Applied, "store 3 still installs "+in.File,
-			"Installing %v, applied %s",
-			v.Installing, storetest.FormatPosition(v.Applied))
+			"Installing %v, applied %s", v.Installing, storetest.FormatPosition(v.Applied))
 		c.Check(slices.Contains(s.SnapshotFiles(), in.File) && s.LogState().Install != nil,
-			"store 3 keeps the file and the install record", "files %v, install record %+v", s.SnapshotFiles(),
-			s.LogState().Install)
+			"store 3 keeps the file and the install record",
+			"files %v, install record %+v", s.SnapshotFiles(), s.LogState().Install)
 	}
+
 	install.Finish()
 	waitUntilEqual(c, leader, s)
 	at := s.Applied()
@@ -164,7 +166,8 @@ func TestEndOfOtherInstallationIsIgnored(t *testing.T) {
 	leader.MustPut("a", "2")
 	c.Tick(2)
 	c.Check(s.Get("a") == "2" && s.Applied().Index > at.Index && s.View().Installs == 1,
-		"store 3 ignores the repeated event and applies a=2", "a=%s, %s", s.Get("a"), s)
+		"store 3 ignores the repeated event and applies a=2",
+		"a=%s, %s", s.Get("a"), s)
 	checkNothingLeft(c)
 }
 
@@ -195,12 +198,12 @@ func TestInstallationChangesOneRegion(t *testing.T) {
 	sent := recordStreams(c, leader)
 	waitUntil(c, "store 3 has the data of store 1: "+leader.Pairs(), func() bool { return s.Pairs() == leader.Pairs() })
 	for _, stream := range sent.list {
-		c.Check(stream.Header.RegionID == 2, "store 1 sends a snapshot of region 2 only", "one of region %d",
-			stream.Header.RegionID)
+		c.Check(stream.Header.RegionID == 2, "store 1 sends a snapshot of region 2 only",
+			"one of region %d", stream.Header.RegionID)
 	}
 	c.Check(s.View(1).Installs == 0 && s.View(3).Installs == 0 && s.View(2).Installs == 1,
-		"store 3 installs region 2 only", "%s",
-		s)
+		"store 3 installs region 2 only",
+		"%s", s)
 	checkNothingLeft(c)
 }
 
@@ -220,7 +223,8 @@ func TestRegionsInstallIndependently(t *testing.T) {
 				"%+v", s.View(other))
 		}
 		c.Check(!s.View(id).Installing && len(jobs[store.Install](s)) == 2-i,
-			fmt.Sprintf("the installation of region %d has ended", id), "%+v", s.View(id))
+			fmt.Sprintf("the installation of region %d has ended", id),
+			"%+v", s.View(id))
 	}
 	waitUntil(c, "store 3 has the data of store 1", func() bool { return s.Pairs() == leader.Pairs() })
 	checkNothingLeft(c)
@@ -237,7 +241,8 @@ func TestInstalledPeerCanLead(t *testing.T) {
 	r := s.Read("a", "k0")
 	c.Run()
 	c.Check(r.OK() && r.Values[0] == "by store 3" && r.Values[1] == c.Store(2).Get("k0"),
-		"store 3 serves reads: a=\"by store 3\" and the installed k0", "%s %v", r, r.Values)
+		"store 3 serves reads: a=\"by store 3\" and the installed k0",
+		"%s %v", r, r.Values)
 	c.Heal()
 	c.Tick(3)
 	c.Check(leader.Get("a") == "by store 3", "store 1 follows store 3 and applies its write", "a=%s", leader.Get("a"))

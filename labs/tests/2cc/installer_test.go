@@ -87,7 +87,8 @@ func TestBatchesAreBounded(t *testing.T) {
 		f.check(batches < 100, "about one batch for each MiB of the snapshot", "%d batches, and another one", batches)
 		f.logf("batch %d: %d operations of %d bytes", batches, batch.Len(), batch.Size())
 		f.check(batch.Size() <= snapshot.DefaultBatchBytes+engine.MaxKeySize+1024,
-			fmt.Sprintf("a batch has at most about %d bytes", snapshot.DefaultBatchBytes), "%d bytes", batch.Size())
+			fmt.Sprintf("a batch has at most about %d bytes", snapshot.DefaultBatchBytes),
+			"%d bytes", batch.Size())
 		f.must("writing a batch", e.Write(batch, engine.Buffered))
 	}
 	f.check(batches >= 5, "about one batch for each MiB of the snapshot", "%d batches", batches)
@@ -160,8 +161,8 @@ func TestFileOfOtherSnapshotIsNotInstalled(t *testing.T) {
 		old := pairsAround("old")
 		e := f.engineWith(old...)
 		batches, err := f.install(e, h, joined(chunks))
-		f.check(errors.Is(err, snapshot.ErrMismatch), "the installer refuses the file with ErrMismatch", "%s",
-			explain.Error(err))
+		f.check(errors.Is(err, snapshot.ErrMismatch), "the installer refuses the file with ErrMismatch",
+			"%s", explain.Error(err))
 		f.check(batches == 0, "the installer refuses the file before it returns a batch", "%d batches", batches)
 		f.samePairs("the unchanged engine", f.pairsOf(e), old)
 	}
@@ -178,7 +179,8 @@ func TestInstallationCanStartAgain(t *testing.T) {
 	file := joined(f.chunks(f.engineWith(fresh...), h, 0))
 	want := inside(fresh, testRange)
 	around := outside(old, testRange)
-	for stop, finished := 0, false; !finished; stop++ {
+	finished := false
+	for stop := 0; !finished; stop++ {
 		f.steps = nil
 		disk := mem.NewDisk(rand.New(rand.NewPCG(uint64(stop), 3)), mem.Options{})
 		e := f.mount(disk)
@@ -208,8 +210,9 @@ func TestInstallationCanStartAgain(t *testing.T) {
 		f.must("installing the snapshot again", err)
 		got = f.pairsOf(e)
 		f.samePairs("inside the region, after the second installation", inside(got, testRange), want)
-		f.samePairs("outside of the region", slices.DeleteFunc(outside(got, testRange),
-			func(p pair) bool { return p.key == recordKey }), slices.Clone(around))
+		isRecord := func(p pair) bool { return p.key == recordKey }
+		gotAround := slices.DeleteFunc(outside(got, testRange), isRecord)
+		f.samePairs("outside of the region", gotAround, slices.Clone(around))
 	}
 }
 

@@ -59,16 +59,15 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 			h.Region.Peers = h.Region.Peers[:2]
 		}, replica.StaleEpoch},
 		{"with the description of another region", func(h *snapshot.Header) { h.Region.ID = 9 }, replica.BadSnapshot},
-		{"of a region without the receiver", func(h *snapshot.Header) { h.Region.Peers = h.Region.Peers[:2] },
-			replica.BadSnapshot},
+		{"of a region without the receiver", func(h *snapshot.Header) {
+			h.Region.Peers = h.Region.Peers[:2]
+		}, replica.BadSnapshot},
 		{"with a voter that is no peer of the region", func(h *snapshot.Header) {
 			h.ConfState.Voters = []uint64{11, 12, 13, 14}
-		},
-			replica.BadSnapshot},
+		}, replica.BadSnapshot},
 		{"with an empty range", func(h *snapshot.Header) {
 			h.Region.Range = region.Range{Start: []byte("b"), End: []byte("a")}
-		},
-			replica.BadSnapshot},
+		}, replica.BadSnapshot},
 		{"at position 0/0", func(h *snapshot.Header) { h.Position = raftlog.Position{} }, replica.BadMessage},
 		{"at a position of a later term than the sender's", func(h *snapshot.Header) { h.Position.Term = h.Term + 1 },
 			replica.BadMessage},
@@ -79,13 +78,16 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 		leader.MustPut("a", "1")
 		c.Tick(2)
 		c.Isolate(s)
-		before, refused := stateOf(s), refusals(s, tt.reason)
+		before := stateOf(s)
+		refused := refusals(s, tt.reason)
+
 		h := newHeader(c, 50, 6)
 		h.Region.Peers = slices.Clone(h.Region.Peers)
 		h.ConfState.Voters = slices.Clone(h.ConfState.Voters)
 		tt.change(&h)
 		c.Logf("store 3 receives a snapshot %s", tt.name)
-		discards, next := 0, c.Before
+		discards := 0
+		next := c.Before
 		c.Before = func(o *storetest.Store, e store.Effect) {
 			if _, ok := e.(store.Discard); ok {
 				discards++
@@ -94,6 +96,7 @@ func TestWrongSnapshotsAreRefused(t *testing.T) {
 		}
 		s.ReceiveSnapshot(h, storetest.PutBatch("a", "wrong"))
 		c.Run()
+
 		if got := stateOf(s); !reflect.DeepEqual(got, before) {
 			c.Fail(fmt.Sprintf("store 3 ignores a snapshot %s and keeps its state: %+v", tt.name, before), "%+v", got)
 		}
@@ -161,8 +164,8 @@ func checkDeposedLeader(t *testing.T) {
 	s.ReceiveSnapshot(h, storetest.PutBatch("a", "of a deposed leader"))
 	c.Run()
 	if got := stateOf(s); !reflect.DeepEqual(got, before) {
-		c.Fail(fmt.Sprintf("store 3 ignores a snapshot of term %d and keeps its state: %+v", h.Term, before), "%+v",
-			got)
+		c.Fail(fmt.Sprintf("store 3 ignores a snapshot of term %d and keeps its state: %+v", h.Term, before),
+			"%+v", got)
 	}
 	c.Check(len(jobs[store.Install](s)) == 0, "store 3 installs nothing",
 		"%d installations", len(jobs[store.Install](s)))
@@ -190,13 +193,13 @@ func TestOldSnapshotIsIgnored(t *testing.T) {
 	c.Run()
 	if got := stateOf(away); !reflect.DeepEqual(got, before) {
 		c.Fail(fmt.Sprintf("store 3 ignores a snapshot at %s and keeps its state: %+v",
-			storetest.FormatPosition(h.Position),
-			before), "%+v", got)
+			storetest.FormatPosition(h.Position), before),
+			"%+v", got)
 	}
 	answers := c.SentBy(away, raft.MsgAppResp)
 	c.Tick(1)
-	c.Check(!slices.Contains(away.SnapshotFiles(), name), "store 3 deletes the file "+name, "files: %v",
-		away.SnapshotFiles())
+	c.Check(!slices.Contains(away.SnapshotFiles(), name), "store 3 deletes the file "+name,
+		"files: %v", away.SnapshotFiles())
 	c.Check(len(answers) == 1 && answers[0].Raft.Index >= h.Position.Index,
 		fmt.Sprintf("store 3 sends one MsgAppResp, with an index of at least %d", h.Position.Index),
 		"%d messages", len(answers))
@@ -214,31 +217,30 @@ func TestOneOfTwoSnapshotsIsAccepted(t *testing.T) {
 		c.Isolate(s)
 		s.HoldJobs = isEffect[store.Install]
 		older, newer := newHeader(c, 50, 6), newHeader(c, 60, 6)
-		var files [2]string
-		for i := range 2 {
-			if (i == 0) == newerFirst {
-				files[1] = s.ReceiveSnapshot(newer, storetest.PutBatch("a", "newer"))
-			} else {
-				files[0] = s.ReceiveSnapshot(older, storetest.PutBatch("a", "older"))
-			}
+		var olderFile, newerFile string
+		if newerFirst {
+			newerFile = s.ReceiveSnapshot(newer, storetest.PutBatch("a", "newer"))
+			olderFile = s.ReceiveSnapshot(older, storetest.PutBatch("a", "older"))
+		} else {
+			olderFile = s.ReceiveSnapshot(older, storetest.PutBatch("a", "older"))
+			newerFile = s.ReceiveSnapshot(newer, storetest.PutBatch("a", "newer"))
 		}
 		c.Run()
 		running := jobs[store.Install](s)
 		c.Check(len(running) == 1, "store 3 installs one of the two snapshots", "%d installations", len(running))
 		in := running[0].Effect.(store.Install)
-		c.Check(in.File == files[1] && in.Header.Position == newer.Position,
-			"store 3 installs the snapshot at 60/6, file "+files[1], "the one at %s, file %s",
-			storetest.FormatPosition(in.Header.Position), in.File)
+		c.Check(in.File == newerFile && in.Header.Position == newer.Position,
+			"store 3 installs the snapshot at 60/6, file "+newerFile,
+			"the one at %s, file %s", storetest.FormatPosition(in.Header.Position), in.File)
 		c.Tick(1)
-		c.Check(slices.Equal(s.SnapshotFiles(), files[1:]), "store 3 deletes the other file "+files[0], "files: %v",
-			s.SnapshotFiles())
-		c.Check(s.LogState().Truncated == newer.Position, "the log is truncated up to 60/6", "up to %s",
-			storetest.FormatPosition(s.LogState().Truncated))
+		c.Check(slices.Equal(s.SnapshotFiles(), []string{newerFile}), "store 3 deletes the other file "+olderFile,
+			"files: %v", s.SnapshotFiles())
+		c.Check(s.LogState().Truncated == newer.Position, "the log is truncated up to 60/6",
+			"up to %s", storetest.FormatPosition(s.LogState().Truncated))
 		running[0].Finish()
 		c.Run()
 		c.Check(s.Get("a") == "newer" && s.Applied() == newer.Position, "a=newer, applied 60/6",
-			"a=%s, applied %s", s.Get("a"),
-			storetest.FormatPosition(s.Applied()))
+			"a=%s, applied %s", s.Get("a"), storetest.FormatPosition(s.Applied()))
 		checkNothingLeft(c)
 	}
 }
@@ -256,26 +258,28 @@ func TestSnapshotDuringInstallationIsRefused(t *testing.T) {
 	c.Run()
 	running := jobs[store.Install](s)
 	c.Check(len(running) == 1, "store 3 installs the first snapshot", "%d installations", len(running))
+
 	refused := refusals(s, replica.Installing)
 	second := s.ReceiveSnapshot(newHeader(c, 60, 6), storetest.PutBatch("a", "second"))
 	c.Tick(2)
 	c.Check(refusals(s, replica.Installing) == refused+1,
-		"store 3 refuses the second snapshot for the reason Installing", "%v",
-		s.Core.Stats().Refused)
-	c.Check(slices.Equal(s.SnapshotFiles(), []string{first}),
-		"store 3 deletes the second file and keeps "+first, "files: %v",
-		s.SnapshotFiles())
-	c.Check(s.LogState().Truncated.Index == 50, "the log is truncated up to 50/6, as before", "up to %s",
-		storetest.FormatPosition(s.LogState().Truncated))
+		"store 3 refuses the second snapshot for the reason Installing",
+		"%v", s.Core.Stats().Refused)
+	c.Check(slices.Equal(s.SnapshotFiles(), []string{first}), "store 3 deletes the second file and keeps "+first,
+		"files: %v", s.SnapshotFiles())
+	c.Check(s.LogState().Truncated.Index == 50, "the log is truncated up to 50/6, as before",
+		"up to %s", storetest.FormatPosition(s.LogState().Truncated))
 	running[0].Finish()
 	c.Tick(1)
-	c.Check(s.Get("a") == "first" && s.Applied().Index == 50, "a=first, applied 50/6", "a=%s, applied %s", s.Get("a"),
-		storetest.FormatPosition(s.Applied()))
+	c.Check(s.Get("a") == "first" && s.Applied().Index == 50, "a=first, applied 50/6",
+		"a=%s, applied %s", s.Get("a"), storetest.FormatPosition(s.Applied()))
+
 	third := s.ReceiveSnapshot(newHeader(c, 60, 6), storetest.PutBatch("a", "third"))
 	c.Run()
 	running = jobs[store.Install](s)
 	c.Check(len(running) == 1 && running[0].Effect.(store.Install).File == third,
-		"store 3 installs the next snapshot after the first", "%d installations", len(running))
+		"store 3 installs the next snapshot after the first",
+		"%d installations", len(running))
 	running[0].Finish()
 	c.Tick(1)
 	c.Check(s.Get("a") == "third" && second != third, "a=third", "a=%s", s.Get("a"))
@@ -311,18 +315,21 @@ func TestSnapshotIsAcceptedByOneSyncedWrite(t *testing.T) {
 		}
 	}
 	c.After = func(s *storetest.Store, e store.Effect) {
-		if w, ok := e.(store.WriteLog); ok && s == away && s.LogState().Install != nil && len(order) == 0 {
+		w, writesLog := e.(store.WriteLog)
+		if writesLog && s == away && s.LogState().Install != nil && len(order) == 0 {
 			order = append(order, "write")
-			c.Check(w.Durability == engine.Synced,
-				"the log write that accepts the snapshot is synced", "it is buffered")
+			c.Check(w.Durability == engine.Synced, "the log write that accepts the snapshot is synced",
+				"it is buffered")
 		}
 	}
+
 	away.HoldJobs = isEffect[store.Install]
 	waitUntil(c, "store 3 accepts a snapshot", func() bool { return len(jobs[store.Install](away)) > 0 })
 	c.Before, c.After = next, nil
 	c.Check(slices.Equal(order, []string{"write", "acknowledge", "install"}),
 		"store 3 writes, then acknowledges, then installs",
 		"%v", order)
+
 	state := durableState(away)
 	at := install.Header.Position
 	c.Check(state.Truncated == at && state.Last == at,
@@ -330,15 +337,16 @@ func TestSnapshotIsAcceptedByOneSyncedWrite(t *testing.T) {
 		"truncated up to %s, last entry %s",
 		storetest.FormatPosition(state.Truncated), storetest.FormatPosition(state.Last))
 	c.Check(state.Hard.Term >= install.Header.Term && state.Hard.Commit >= at.Index,
-		fmt.Sprintf("the same write contains the hard state: term at least %d, commit at least %d", install.Header.Term,
-			at.Index), "%s", storetest.FormatHard(state.Hard))
+		fmt.Sprintf("the same write contains the hard state: term at least %d, commit at least %d",
+			install.Header.Term, at.Index),
+		"%s", storetest.FormatHard(state.Hard))
 	c.Check(state.Install != nil && state.Install.File == install.File,
 		"the install record names the file "+install.File,
 		"%+v", state.Install)
 	h, err := snapshot.DecodeHeader(state.Install.Header)
 	c.Must("decoding the header in the install record", err)
-	c.Check(h.Position == at && h.To == install.Header.To,
-		"the install record contains the snapshot's header", "%+v", h)
+	c.Check(h.Position == at && h.To == install.Header.To, "the install record contains the snapshot's header",
+		"%+v", h)
 	v := away.View()
 	c.Check(v.Installing && v.Truncated == at,
 		"the view has Installing true and Truncated "+storetest.FormatPosition(at),
@@ -373,17 +381,19 @@ func TestAcceptedSnapshotDecidesPendingWrites(t *testing.T) {
 	install := awaitInstall(c, old)
 	at := install.Effect.(store.Install).Header.Position
 	c.Check(at.Index > indexes[0] && at.Index < indexes[59],
-		fmt.Sprintf("the snapshot's index lies between the proposals %d and %d", indexes[0], indexes[59]), "%d",
-		at.Index)
+		fmt.Sprintf("the snapshot's index lies between the proposals %d and %d", indexes[0], indexes[59]),
+		"%d", at.Index)
 	for i, r := range all {
 		_, undetermined := storetest.ErrorAs[*region.UndeterminedError](r)
 		_, stale := storetest.ErrorAs[*region.StaleCommandError](r)
-		c.Check(undetermined && indexes[i] <= at.Index || stale && indexes[i] > at.Index,
-			fmt.Sprintf(
-				"store 1 accepts a snapshot at %s and answers the write at %d: up to the snapshot's index with "+
-					"UndeterminedError, after it with StaleCommandError", storetest.FormatPosition(at), indexes[i]),
-			"%s",
-			r)
+		right := stale
+		if indexes[i] <= at.Index {
+			right = undetermined
+		}
+		want := fmt.Sprintf("store 1 accepts a snapshot at %s and answers the write at %d: "+
+			"up to the snapshot's index with UndeterminedError, after it with StaleCommandError",
+			storetest.FormatPosition(at), indexes[i])
+		c.Check(right, want, "%s", r)
 	}
 	install.Finish()
 	waitUntilEqual(c, next, old)
@@ -404,7 +414,8 @@ func TestNewPeerStartsWithSnapshot(t *testing.T) {
 	s.Restart(storetest.LoseUnsynced)
 	c.Tick(2)
 	c.Check(s.Get("a") == "1" && s.View().Peer == storetest.Peer(1, 4) && len(s.View().Region.Peers) == 4,
-		"after a restart, store 4 has its peer, a region with four peers, and a=1", "%s, a=%s", s, s.Get("a"))
+		"after a restart, store 4 has its peer, a region with four peers, and a=1",
+		"%s, a=%s", s, s.Get("a"))
 	checkNothingLeft(c)
 }
 
@@ -426,7 +437,8 @@ func TestSnapshotCreatesPeer(t *testing.T) {
 	c.Tick(1)
 	v := s.View()
 	c.Check(s.Get("a") == "first" && v.Peer == h.To && v.Applied == h.Position && len(v.Region.Peers) == 4,
-		"store 4 has peer 14, a=first, applied 50/6", "%s, a=%s", s, s.Get("a"))
+		"store 4 has peer 14, a=first, applied 50/6",
+		"%s, a=%s", s, s.Get("a"))
 	checkNothingLeft(c)
 }
 
@@ -463,5 +475,6 @@ func TestRemovedPeerRefusesSnapshot(t *testing.T) {
 	s.ReceiveSnapshot(h, storetest.PutBatch("a", "wrong"))
 	c.Run()
 	c.Check(refusals(s, replica.StalePeer) == 1,
-		"store 3 refuses the snapshot with StalePeer, because its peer was removed", "%s", s)
+		"store 3 refuses the snapshot with StalePeer, because its peer was removed",
+		"%s", s)
 }

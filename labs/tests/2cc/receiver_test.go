@@ -26,8 +26,9 @@ func TestFileExistsWhenComplete(t *testing.T) {
 		for i, c := range chunks[:n] {
 			complete, err := r.Accept(slices.Clone(c))
 			f.must(fmt.Sprintf("accepting chunk %d", i), err)
-			f.check(complete == (i == len(chunks)-1), fmt.Sprintf("Accept returns true for the last of %d chunks only",
-				len(chunks)), "%v for chunk %d", complete, i)
+			isLast := i == len(chunks)-1
+			f.check(complete == isLast, fmt.Sprintf("Accept returns true for the last of %d chunks only", len(chunks)),
+				"%v for chunk %d", complete, i)
 			names, _ := storage.List()
 			f.check((len(names) > 0) == complete, "the file exists when the stream is complete, and not before",
 				"files after chunk %d: %v", i, names)
@@ -45,6 +46,7 @@ func TestFileExistsWhenComplete(t *testing.T) {
 			f.check(len(names) == 1, "Close keeps a complete file", "files: %v", names)
 		}
 	}
+
 	storage := f.newStorage()
 	r := snapshot.NewReceiver(storage, expected)
 	for _, c := range chunks[:3] {
@@ -67,7 +69,8 @@ func TestFileHoldsTheStream(t *testing.T) {
 		if i == 0 {
 			got := r.Header()
 			f.check(got.Position == h.Position && got.To == h.To && r.Name() != "",
-				"after the first chunk, Header returns the header and Name a name", "%+v, name %q", got, r.Name())
+				"after the first chunk, Header returns the header and Name a name",
+				"%+v, name %q", got, r.Name())
 		}
 	}
 	file, err := storage.Open(r.Name())
@@ -115,6 +118,7 @@ func TestChunksOutOfOrderAreRefused(t *testing.T) {
 		f.checkRefused(fmt.Sprintf("a stream with chunks %d and %d exchanged", i, i+1), expected, swapped,
 			snapshot.ErrOutOfOrder)
 	}
+
 	storage := f.newStorage()
 	r := snapshot.NewReceiver(storage, expected)
 	for _, c := range chunks {
@@ -123,8 +127,8 @@ func TestChunksOutOfOrderAreRefused(t *testing.T) {
 	}
 	for _, c := range []snapshot.Chunk{chunks[last], chunks[0], chunks[1]} {
 		complete, err := r.Accept(slices.Clone(c))
-		f.check(!complete && err != nil, "the receiver refuses a chunk after the last one", "complete %v, %s", complete,
-			explain.Error(err))
+		f.check(!complete && err != nil, "the receiver refuses a chunk after the last one",
+			"complete %v, %s", complete, explain.Error(err))
 	}
 	names, _ := storage.List()
 	f.check(len(names) == 1, "the refused chunks don't affect the complete file", "files: %v", names)
@@ -161,6 +165,7 @@ func TestMixedStreamsAreRefused(t *testing.T) {
 			expected, repeated,
 			snapshot.ErrOutOfOrder)
 	}
+
 	changed := slices.Clone(chunks)
 	changed[2] = slices.Clone(chunks[2])
 	changed[2][len(changed[2])-5] ^= 1 // the last byte of a value
@@ -188,9 +193,8 @@ func TestKeysOutsideAreRefused(t *testing.T) {
 		f.checkRefused("a stream with keys outside of the region", expected, mixed, snapshot.ErrKeyNotInRange)
 		e := f.engineWith(pairsAround("old")...)
 		_, err := f.install(e, h, joined(mixed))
-		f.check(errors.Is(err, snapshot.ErrKeyNotInRange),
-			"the installer refuses the same file with ErrKeyNotInRange", "%s",
-			explain.Error(err))
+		f.check(errors.Is(err, snapshot.ErrKeyNotInRange), "the installer refuses the same file with ErrKeyNotInRange",
+			"%s", explain.Error(err))
 		f.check(!hasRecords(f.pairsOf(e)), "the installer doesn't return the records", "they are written")
 	}
 }
@@ -211,8 +215,7 @@ func TestStreamForOtherStoreIsRefused(t *testing.T) {
 	_, complete, err := receive(f.newStorage(),
 		snapshot.Expected{ClusterID: 7, StoreID: 3, RegionID: 1, PeerID: 13}, chunks...)
 	f.check(complete && err == nil, "the receiver accepts a stream for this cluster, store, region and peer",
-		"complete %v, %s",
-		complete, explain.Error(err))
+		"complete %v, %s", complete, explain.Error(err))
 }
 
 // A faulty sender must not fill the disk.
@@ -223,14 +226,20 @@ func TestLargeStreamIsRefused(t *testing.T) {
 	for _, tt := range []struct {
 		most uint64
 		fits bool
-	}{{size, true}, {size - 1, false}, {size + 1, true}, {size / 2, false}, {1, false}} {
+	}{
+		{most: size, fits: true},
+		{most: size - 1, fits: false},
+		{most: size + 1, fits: true},
+		{most: size / 2, fits: false},
+		{most: 1, fits: false},
+	} {
 		w := expected
 		w.MaxBytes = tt.most
 		if tt.fits {
 			_, complete, err := receive(f.newStorage(), w, chunks...)
 			f.check(complete && err == nil,
-				fmt.Sprintf("the receiver accepts %d bytes with a limit of %d", size, tt.most), "%s",
-				explain.Error(err))
+				fmt.Sprintf("the receiver accepts %d bytes with a limit of %d", size, tt.most),
+				"%s", explain.Error(err))
 			continue
 		}
 		storage := f.newStorage()
@@ -244,9 +253,8 @@ func TestLargeStreamIsRefused(t *testing.T) {
 			if _, err = r.Accept(slices.Clone(chunk)); err != nil {
 				break
 			}
-			f.check(uint64(storage.Used()) <= tt.most,
-				fmt.Sprintf("the receiver stores at most %d bytes", tt.most), "%d bytes",
-				storage.Used())
+			f.check(uint64(storage.Used()) <= tt.most, fmt.Sprintf("the receiver stores at most %d bytes", tt.most),
+				"%d bytes", storage.Used())
 		}
 		f.check(errors.Is(err, snapshot.ErrTooLarge) && storage.Used() == 0,
 			"a chunk that exceeds the limit is ErrTooLarge, even if it is damaged, and the file is discarded",
@@ -273,14 +281,13 @@ func TestReceiverStopsAfterRefusal(t *testing.T) {
 		for _, c := range chunks[i:] {
 			complete, err := r.Accept(slices.Clone(c))
 			f.check(!complete && err != nil && err.Error() == first.Error(),
-				"Accept returns the first error for each further chunk", "complete %v, %s",
-				complete, explain.Error(err))
+				"Accept returns the first error for each further chunk",
+				"complete %v, %s", complete, explain.Error(err))
 		}
 		f.must("closing the receiver", r.Close())
 		names, _ := storage.List()
 		f.check(len(names) == 0 && storage.Used() == 0, "the receiver has discarded the file",
-			"files %v, %d bytes", names,
-			storage.Used())
+			"files %v, %d bytes", names, storage.Used())
 	}
 }
 
@@ -298,22 +305,22 @@ func TestFailedFileIsDeleted(t *testing.T) {
 				storage.Fail(diskErr)
 			}
 			complete, err := r.Accept(slices.Clone(c))
-			f.check((j >= i) == errors.Is(err, diskErr) && !complete,
+			diskHasFailed := j >= i
+			f.check(errors.Is(err, diskErr) == diskHasFailed && !complete,
 				fmt.Sprintf("Accept returns the disk's error from chunk %d on", i),
-				"chunk %d: complete %v, %s", j, complete,
-				explain.Error(err))
+				"chunk %d: complete %v, %s", j, complete, explain.Error(err))
 		}
 		names, _ := storage.List()
 		f.check(len(names) == 0 && storage.Used() == 0, "the receiver has discarded the file",
-			"files %v, %d bytes", names,
-			storage.Used())
+			"files %v, %d bytes", names, storage.Used())
 	}
+
 	storage := f.newStorage()
 	storage.failCommit = diskErr
 	f.logf("the disk stores all chunks, and fails at Commit")
 	_, complete, err := receive(storage, expected, chunks...)
-	f.check(errors.Is(err, diskErr) && !complete, "Accept returns the error of Commit", "complete %v, %s", complete,
-		explain.Error(err))
+	f.check(errors.Is(err, diskErr) && !complete, "Accept returns the error of Commit",
+		"complete %v, %s", complete, explain.Error(err))
 }
 
 // A repeated snapshot gets a file name of its own, because the store may be installing the first

@@ -26,26 +26,17 @@ var (
 		Says: "index, region and members of a snapshot are read from the engine snapshot that is sent"}
 	snapshotsAreClosed = explain.Rule{ID: "INV-2cc.2",
 		Says: "the number of open engine snapshots is limited, and each is closed, however its stream ends"}
-	streamIsReported = explain.Rule{
-		ID: "INV-2cc.3",
+	streamIsReported = explain.Rule{ID: "INV-2cc.3",
 		Says: "Raft learns how each stream ended. After a complete one, the log continues after the snapshot. " +
-			"After a broken " +
-			"one, another snapshot is sent",
-	}
+			"After a broken one, another snapshot is sent"}
 	streamIsComplete = explain.Rule{ID: "INV-2cc.4",
 		Says: "a stream contains all pairs of the region in one state and nothing else, in chunks of limited size"}
-	badStreamIsRefused = explain.Rule{
-		ID: "INV-2cc.5",
-		Says: "a stream that is damaged, incomplete, out of order, too large or for another store is refused, " +
-			"and nothing of it " +
-			"is kept",
-	}
-	wrongSnapshotIsRefused = explain.Rule{
-		ID: "INV-2cc.6",
+	badStreamIsRefused = explain.Rule{ID: "INV-2cc.5",
+		Says: "a stream that is damaged, incomplete, out of order, " +
+			"too large or for another store is refused, and nothing of it is kept"}
+	wrongSnapshotIsRefused = explain.Rule{ID: "INV-2cc.6",
 		Says: "a snapshot for another peer, of an older epoch or an earlier term, " +
-			"or one that contradicts itself, changes " +
-			"nothing",
-	}
+			"or one that contradicts itself, changes nothing"}
 	acceptedByOneWrite = explain.Rule{ID: "INV-2cc.7",
 		Says: "one synced write accepts a snapshot: it drops the log and writes the install record. " +
 			"The acknowledgement follows"}
@@ -54,29 +45,20 @@ var (
 	installingServesNothing = explain.Rule{ID: "INV-2cc.9",
 		Says: "during an installation the peer applies, serves and sends nothing. " +
 			"It still votes and acknowledges entries"}
-	onlyRegionChanges = explain.Rule{
-		ID: "INV-2cc.10",
-		Says: "an installation changes only the region's range. The records come with the last batch, " +
-			"after the whole " +
-			"snapshot was verified",
-	}
-	logContinues = explain.Rule{
-		ID: "INV-2cc.11",
+	onlyRegionChanges = explain.Rule{ID: "INV-2cc.10",
+		Says: "an installation changes only the region's range. " +
+			"The records come with the last batch, after the whole snapshot was verified"}
+	logContinues = explain.Rule{ID: "INV-2cc.11",
 		Says: "when the data is durable, the snapshot's index is the applied one, " +
-			"later committed entries are applied, the " +
-			"install record is cleared, and the file deleted",
-	}
+			"later committed entries are applied, the install record is cleared, and the file deleted"}
 	crashIsSafe = explain.Rule{ID: "INV-2cc.12",
 		Says: "a crash at any point leaves the state before the snapshot, one that is installed again, " +
 			"or the state after it"}
 	writesAreAnswered = explain.Rule{ID: "INV-2cc.13",
 		Says: "when a snapshot replaces the log, pending writes get their outcome, as far as it is known"}
-	clusterKeepsWrites = explain.Rule{
-		ID: "INV-2cc.14",
+	clusterKeepsWrites = explain.Rule{ID: "INV-2cc.14",
 		Says: "a cluster of these stores keeps all acknowledged writes and behaves like a single store, " +
-			"whichever stores are " +
-			"away or crash",
-	}
+			"whichever stores are away or crash"}
 )
 
 // shortLogs makes a follower that misses a few entries need a snapshot.
@@ -137,15 +119,15 @@ func checkHeader(c *storetest.Cluster, s *storetest.Store, e *store.Stream) {
 	c.Must("reading the region's record from the engine snapshot", err)
 	h := &e.Header
 	checkRule(c, headerMatchesData, h.Position == applied,
-		"the header has the applied position of the engine snapshot, "+
-			storetest.FormatPosition(applied), "it has %s", storetest.FormatPosition(h.Position))
+		"the header has the applied position of the engine snapshot, "+storetest.FormatPosition(applied),
+		"it has %s", storetest.FormatPosition(h.Position))
 	checkRule(c, headerMatchesData, sameRegion(h, &rec),
 		fmt.Sprintf("the header has the region and the configuration of the engine snapshot: %v, %v",
 			rec.Region, rec.ConfState),
 		"%v, %v", h.Region, h.ConfState)
 	from, _ := rec.Region.PeerOn(s.ID)
-	checkRule(c, headerMatchesData,
-		h.ClusterID == storetest.ClusterID && h.From == from && h.To.ID != 0 && h.To.ID != from.ID,
+	toOtherPeer := h.To.ID != 0 && h.To.ID != from.ID
+	checkRule(c, headerMatchesData, h.ClusterID == storetest.ClusterID && h.From == from && toOtherPeer,
 		fmt.Sprintf("the header names cluster %d, the sender %v and another peer as the receiver",
 			storetest.ClusterID, from),
 		"cluster %d, sender %v, receiver %v", h.ClusterID, h.From, h.To)
@@ -153,9 +135,10 @@ func checkHeader(c *storetest.Cluster, s *storetest.Store, e *store.Stream) {
 
 func sameRegion(h *snapshot.Header, rec *replica.Record) bool {
 	a, b := &h.Region, &rec.Region
-	return a.ID == b.ID && a.Epoch == b.Epoch && a.Range.Equal(b.Range) && slices.Equal(a.Peers, b.Peers) &&
-		slices.Equal(h.ConfState.Voters, rec.ConfState.Voters) &&
-		slices.Equal(h.ConfState.Learners, rec.ConfState.Learners)
+	sameDescription := a.ID == b.ID && a.Epoch == b.Epoch && a.Range.Equal(b.Range) && slices.Equal(a.Peers, b.Peers)
+	sameVoters := slices.Equal(h.ConfState.Voters, rec.ConfState.Voters)
+	sameLearners := slices.Equal(h.ConfState.Learners, rec.ConfState.Learners)
+	return sameDescription && sameVoters && sameLearners
 }
 
 // checkRule is Cluster.Check for a rule that is not the test's own.
@@ -250,8 +233,7 @@ func laggingCluster(
 // the installation.
 func installingCluster(
 	t *testing.T, rule explain.Rule, o storetest.Options,
-) (c *storetest.Cluster, leader, away *storetest.Store,
-	install *storetest.Job) {
+) (c *storetest.Cluster, leader, away *storetest.Store, install *storetest.Job) {
 	t.Helper()
 	c, leader, away = laggingCluster(t, rule, o)
 	return c, leader, away, awaitInstall(c, away)
@@ -272,11 +254,10 @@ func awaitInstall(c *storetest.Cluster, s *storetest.Store) *storetest.Job {
 // nothing.
 func waitUntilEqual(c *storetest.Cluster, leader, s *storetest.Store) {
 	c.T.Helper()
-	waitUntil(c,
-		fmt.Sprintf("store %d has the data and the applied index of store %d: %s", s.ID, leader.ID, leader.Pairs()),
-		func() bool {
-			return s.Pairs() == leader.Pairs() && s.Applied() == leader.Applied() && !s.View().Installing
-		})
+	what := fmt.Sprintf("store %d has the data and the applied index of store %d: %s", s.ID, leader.ID, leader.Pairs())
+	waitUntil(c, what, func() bool {
+		return s.Pairs() == leader.Pairs() && s.Applied() == leader.Applied() && !s.View().Installing
+	})
 }
 
 // checkNothingLeft ends the test if a snapshot left something behind: an open engine snapshot, a

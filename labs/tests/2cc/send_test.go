@@ -24,14 +24,14 @@ func TestLaggingStoreGetsSnapshot(t *testing.T) {
 	sent := recordStreams(c, leader)
 	waitUntilEqual(c, leader, away)
 	c.Check(away.Get("overwritten") == "after" && away.Get("old") == storetest.NoValue,
-		"store 3 has overwritten=after, and no key old", "overwritten=%s, old=%s",
-		away.Get("overwritten"), away.Get("old"))
+		"store 3 has overwritten=after, and no key old",
+		"overwritten=%s, old=%s", away.Get("overwritten"), away.Get("old"))
 	c.Check(len(sent.list) == 1, "store 1 sends one snapshot", "%d snapshots", len(sent.list))
 	leader.MustPut("new", "1")
 	c.Tick(2)
 	waitUntilEqual(c, leader, away)
-	c.Check(len(sent.list) == 1, "store 1 sends entries after the snapshot, and no second snapshot", "%d snapshots",
-		len(sent.list))
+	c.Check(len(sent.list) == 1, "store 1 sends entries after the snapshot, and no second snapshot",
+		"%d snapshots", len(sent.list))
 	checkNothingLeft(c)
 }
 
@@ -44,7 +44,8 @@ func eagerAppend(cfg *store.Config) { cfg.Raft.EagerAppend = true }
 // in memory is ahead of the data store.
 func proposeDuringTurn(c *storetest.Cluster, leader *storetest.Store) {
 	c.T.Helper()
-	next, done := c.Before, false
+	next := c.Before
+	done := false
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if _, writes := e.(store.WriteData); writes && s == leader && !done {
 			done = true
@@ -84,11 +85,10 @@ func TestSnapshotPositionMatchesItsData(t *testing.T) {
 	at := sent.list[0].Header.Position
 	c.Check(at == before,
 		"the snapshot has the applied position before the data write of the turn: "+storetest.FormatPosition(before),
-		"%s",
-		storetest.FormatPosition(at))
+		"%s", storetest.FormatPosition(at))
 	waitUntilEqual(c, leader, away)
-	c.Check(away.Get("late") == "1",
-		"store 3 applies the entry after the snapshot: late=1", "late=%s", away.Get("late"))
+	c.Check(away.Get("late") == "1", "store 3 applies the entry after the snapshot: late=1",
+		"late=%s", away.Get("late"))
 	checkNothingLeft(c)
 }
 
@@ -107,13 +107,12 @@ func TestSnapshotMembersMatchItsData(t *testing.T) {
 	h := sent.list[0].Header
 	c.Check(len(h.Region.Peers) == 3 && len(h.ConfState.Voters) == 3 && len(h.ConfState.Learners) == 0,
 		"the header has three peers, three voters and no learner: the membership change comes after the snapshot",
-		"%v, %v", h.Region,
-		h.ConfState)
+		"%v, %v", h.Region, h.ConfState)
 	waitUntilEqual(c, leader, away)
 	waitUntilEqual(c, leader, c.Store(4))
 	for _, s := range c.Stores {
-		c.Check(len(s.View().Region.Peers) == 4, fmt.Sprintf("the region has four peers on store %d", s.ID), "%v",
-			s.View().Region)
+		c.Check(len(s.View().Region.Peers) == 4, fmt.Sprintf("the region has four peers on store %d", s.ID),
+			"%v", s.View().Region)
 	}
 	checkNothingLeft(c)
 }
@@ -128,8 +127,7 @@ func TestSnapshotCarriesLeadersTerm(t *testing.T) {
 	waitUntil(c, "store 2 sends a snapshot", func() bool { return len(sent.list) > 0 })
 	h := sent.list[0].Header
 	c.Check(h.Position.Term < next.View().Term, "store 2 has not applied an entry of its term yet",
-		"the snapshot is of %s",
-		storetest.FormatPosition(h.Position))
+		"the snapshot is of %s", storetest.FormatPosition(h.Position))
 	c.Check(h.Term == next.View().Term, fmt.Sprintf("the header has the leader's term, %d", next.View().Term),
 		"term %d", h.Term)
 	c.Heal()
@@ -174,11 +172,12 @@ func TestOutgoingSnapshotsAreBounded(t *testing.T) {
 	for range 20 {
 		c.Tick(4)
 		checkRule(c, snapshotsAreClosed, leader.Data.OpenSnapshots <= limit,
-			fmt.Sprintf("store 1 has at most %d engine snapshots open", limit), "%d", leader.Data.OpenSnapshots)
+			fmt.Sprintf("store 1 has at most %d engine snapshots open", limit),
+			"%d", leader.Data.OpenSnapshots)
 		held := jobs[store.Stream](leader)
 		if len(sent) == 0 {
-			c.Check(len(held) == limit, fmt.Sprintf("store 1 sends snapshots of %d regions first", limit), "%d streams",
-				len(held))
+			c.Check(len(held) == limit, fmt.Sprintf("store 1 sends snapshots of %d regions first", limit),
+				"%d streams", len(held))
 		}
 		if len(held) == 0 {
 			break
@@ -206,9 +205,11 @@ func TestFailedStreamIsRepeated(t *testing.T) {
 		if send, ok := e.(store.Send); ok && s == leader && len(sent.list) > 0 {
 			for i := range send.Messages {
 				m := &send.Messages[i]
-				c.Check(m.To.StoreID != away.ID || m.Raft.Type != raft.MsgApp ||
-					m.Raft.Index <= away.LogState().Last.Index,
-					"store 1 sends no entries after a snapshot that did not arrive", "%s", storetest.FormatMessage(m))
+				if m.To.StoreID == away.ID && m.Raft.Type == raft.MsgApp {
+					c.Check(m.Raft.Index <= away.LogState().Last.Index,
+						"store 1 sends no entries after a snapshot that did not arrive",
+						"%s", storetest.FormatMessage(m))
+				}
 			}
 		}
 		next(s, e)
@@ -220,13 +221,13 @@ func TestFailedStreamIsRepeated(t *testing.T) {
 		return storetest.Deliver
 	}
 	waitUntil(c, fmt.Sprintf("store 1 sends %d snapshots, all of which fail", 3*limit), func() bool {
-		c.Check(leader.Data.OpenSnapshots <= limit,
-			fmt.Sprintf("store 1 has at most %d engine snapshots open", limit), "%d",
-			leader.Data.OpenSnapshots)
+		c.Check(leader.Data.OpenSnapshots <= limit, fmt.Sprintf("store 1 has at most %d engine snapshots open", limit),
+			"%d", leader.Data.OpenSnapshots)
 		return len(sent.list) >= 3*limit
 	})
 	checkRule(c, snapshotsAreClosed, leader.Data.OpenSnapshots == len(jobs[store.Stream](leader)),
-		"store 1 closes the engine snapshots of failed streams", "%d engine snapshots are open, %d streams are running",
+		"store 1 closes the engine snapshots of failed streams",
+		"%d engine snapshots are open, %d streams are running",
 		leader.Data.OpenSnapshots, len(jobs[store.Stream](leader)))
 	c.Before = next
 	c.Network = nil
@@ -241,9 +242,9 @@ func TestReceivedSnapshotIsNotSentAgain(t *testing.T) {
 	sent := recordStreams(c, leader)
 	lost := 0
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject && m.From.StoreID == away.ID &&
-			len(sent.list) > 0 && lost == 0 &&
-			m.Raft.Index >= sent.list[0].Header.Position.Index {
+		isAck := m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject && m.From.StoreID == away.ID
+		coversSnapshot := len(sent.list) > 0 && m.Raft.Index >= sent.list[0].Header.Position.Index
+		if isAck && coversSnapshot && lost == 0 {
 			lost++
 			return storetest.Drop
 		}
@@ -274,8 +275,8 @@ func TestEntriesFollowTheSnapshot(t *testing.T) {
 		c.Tick(1)
 	}
 	for _, m := range c.SentBy(leader, raft.MsgApp) {
-		c.Check(m.To.StoreID != away.ID, "store 1 sends no entries to store 3 while it sends a snapshot", "%s",
-			storetest.FormatMessage(&m))
+		c.Check(m.To.StoreID != away.ID, "store 1 sends no entries to store 3 while it sends a snapshot",
+			"%s", storetest.FormatMessage(&m))
 	}
 	c.Sent = nil
 	j.Finish()
@@ -284,8 +285,8 @@ func TestEntriesFollowTheSnapshot(t *testing.T) {
 	for _, m := range c.SentBy(leader, raft.MsgApp) {
 		if m.To.StoreID == away.ID {
 			c.Check(m.Raft.Index == at.Index && m.Raft.LogTerm == at.Term,
-				"the first entries follow the snapshot at "+storetest.FormatPosition(at), "%s",
-				storetest.FormatMessage(&m))
+				"the first entries follow the snapshot at "+storetest.FormatPosition(at),
+				"%s", storetest.FormatMessage(&m))
 			break
 		}
 	}
@@ -309,11 +310,11 @@ func TestUnreadableSnapshotIsClosed(t *testing.T) {
 		c.Logf("from now on, %s fail in the data store of store 1", name)
 		inject(leader.Data)
 		waitUntil(c, "store 1 can't make a snapshot and stops", func() bool { return leader.Stopped })
-		c.Check(errors.Is(leader.Err, diskErr), "store 1 stops with the error of its data store", "%s",
-			explain.Error(leader.Err))
+		c.Check(errors.Is(leader.Err, diskErr), "store 1 stops with the error of its data store",
+			"%s", explain.Error(leader.Err))
 		c.Check(len(sent.list) == 0, "store 1 starts no stream", "%d streams", len(sent.list))
-		c.Check(leader.Data.OpenSnapshots == 0, "store 1 closes the engine snapshot", "%d are open",
-			leader.Data.OpenSnapshots)
+		c.Check(leader.Data.OpenSnapshots == 0, "store 1 closes the engine snapshot",
+			"%d are open", leader.Data.OpenSnapshots)
 	}
 }
 
@@ -382,9 +383,8 @@ func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 		c.Run()
 		c.Tick(1)
 		c.Check(leader.Data.Snapshots > made, "store 1 makes a snapshot for learner 14", "no engine snapshot")
-		c.Check(leader.Data.OpenSnapshots == 0,
-			"store 1 closes the engine snapshot, because it can't send it", "%d are open",
-			leader.Data.OpenSnapshots)
+		c.Check(leader.Data.OpenSnapshots == 0, "store 1 closes the engine snapshot, because it can't send it",
+			"%d are open", leader.Data.OpenSnapshots)
 	}
 	checkNothingLeft(c)
 }

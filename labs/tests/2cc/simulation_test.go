@@ -40,8 +40,12 @@ var rules = map[string]string{
 }
 
 func TestStoresFallBehindAndCatchUp(t *testing.T) {
-	sim.RunSeeds(t, sim.Scenario{Seeds: 20, Rules: rules, Options: sim.Options{Ticks: 250, Bias: sim.BiasSnapshots},
-		MustCover: []string{"snapshot installed", "stream broken", "crash"}})
+	sim.RunSeeds(t, sim.Scenario{
+		Seeds:     20,
+		Rules:     rules,
+		Options:   sim.Options{Ticks: 250, Bias: sim.BiasSnapshots},
+		MustCover: []string{"snapshot installed", "stream broken", "crash"},
+	})
 }
 
 // Five stores, each of which sends at most one snapshot at a time.

@@ -19,8 +19,15 @@ import (
 // A stream contains all pairs of the region's range in the transactional and raw column families,
 // and nothing of other regions or of the store.
 func TestStreamHoldsTheRegion(t *testing.T) {
-	for _, keys := range []region.Range{testRange, {}, {Start: testRange.Start}, {End: testRange.End},
-		{Start: []byte("d"), End: []byte("d\x00")}, {Start: []byte("f"), End: []byte("g")}} {
+	ranges := []region.Range{
+		testRange,
+		{},
+		{Start: testRange.Start},
+		{End: testRange.End},
+		{Start: []byte("d"), End: []byte("d\x00")},
+		{Start: []byte("f"), End: []byte("g")},
+	}
+	for _, keys := range ranges {
 		for _, chunkBytes := range []int{1, 40, 100, 0} {
 			f := newFixture(t, streamIsComplete)
 			f.logf("a source streams a region with the range %v, in chunks of %d bytes (0: the default)",
@@ -90,17 +97,15 @@ func TestChunksAreBounded(t *testing.T) {
 	for i, c := range chunks {
 		if len(c) > most {
 			larger++
-			f.check(strings.Contains(string(c), "large"),
-				fmt.Sprintf("chunk %d has at most %d bytes", i, most), "%d bytes",
-				len(c))
+			f.check(strings.Contains(string(c), "large"), fmt.Sprintf("chunk %d has at most %d bytes", i, most),
+				"%d bytes", len(c))
 			f.check(len(c) < 10*most+200, "a pair that is larger than the limit has a chunk of its own",
-				"a chunk of %d bytes",
-				len(c))
+				"a chunk of %d bytes", len(c))
 		}
 	}
 	f.check(larger == 1, "one chunk exceeds the limit, because its pair does", "%d chunks exceed it", larger)
-	f.check(len(chunks) <= 3*total/most+12,
-		fmt.Sprintf("the chunks are well filled: at most %d chunks", 3*total/most+12),
+	mostChunks := 3*total/most + 12
+	f.check(len(chunks) <= mostChunks, fmt.Sprintf("the chunks are well filled: at most %d chunks", mostChunks),
 		"%d chunks", len(chunks))
 	to := f.engineWith()
 	_, err := f.install(to, headerOf(testRange), joined(chunks))
@@ -147,11 +152,17 @@ func TestRandomRegionsArrive(t *testing.T) {
 	for seed := range uint64(60) {
 		rng := rand.New(rand.NewPCG(seed, 7))
 		f := newFixture(t, streamIsComplete)
-		keys := []region.Range{testRange, {}, {Start: testRange.Start}, {End: testRange.End}}[rng.IntN(4)]
+		ranges := []region.Range{testRange, {}, {Start: testRange.Start}, {End: testRange.End}}
+		keys := ranges[rng.IntN(len(ranges))]
 		h := headerOf(keys)
-		middle := "" // long keys differ only in their first and last bytes
+
+		// Every tenth seed has long keys, which differ only in their first and last bytes. They get
+		// four times as long each time, and have the largest size at seed 59.
+		middle := ""
 		if seed%10 == 9 {
-			middle = strings.Repeat("-", (engine.MaxKeySize-3)>>(2*(5-seed/10)))
+			const longest = engine.MaxKeySize - 3
+			quarterings := 5 - seed/10
+			middle = strings.Repeat("-", longest>>(2*quarterings))
 		}
 		random := func(n int) (all []pair) {
 			seen := map[string]bool{}
@@ -173,6 +184,7 @@ func TestRandomRegionsArrive(t *testing.T) {
 			seed, len(sent), chunkBytes, len(old),
 			keys)
 		f.logf("the keys have up to %d bytes", len(middle)+3)
+
 		chunks := f.chunks(f.engineWith(sent...), h, chunkBytes)
 		storage := f.newStorage()
 		name, complete, err := receive(storage, expected, chunks...)
@@ -182,6 +194,7 @@ func TestRandomRegionsArrive(t *testing.T) {
 		f.must("opening the snapshot file", err)
 		bytes, err := io.ReadAll(file)
 		f.must("reading the snapshot file", err)
+
 		to := f.engineWith(old...)
 		_, err = f.install(to, h, bytes)
 		f.must("installing the file", err)

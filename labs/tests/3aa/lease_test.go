@@ -15,10 +15,10 @@ import (
 func newLeaseCluster(t *testing.T) (*cluster, *node) {
 	t.Helper()
 	c := bootstrap(t, lease, votersUpTo(3), with(raft.Config{ReadMode: raft.ReadLease}))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	c.Tick(2)
-	c.Check(p.InLease(), "a lease: a quorum has just responded to heartbeats", "InLease is false")
-	return c, p
+	c.Check(leader.InLease(), "a lease: a quorum has just responded to heartbeats", "InLease is false")
+	return c, leader
 }
 
 // readsAlone requests a read and reports whether the node serves it without responses from others.
@@ -32,52 +32,52 @@ func readsAlone(n *node, id uint64) bool {
 
 // A lease lasts LeaseTicks from the round that a quorum answered.
 func TestLeaseExpires(t *testing.T) {
-	c, p := newLeaseCluster(t)
-	c.Check(readsAlone(p, 1), "during the lease a read is served at once", "it waits")
+	c, leader := newLeaseCluster(t)
+	c.Check(readsAlone(leader, 1), "during the lease a read is served at once", "it waits")
 	c.Isolate(1)
 	c.Tick(8) // LeaseTicks; the last confirmed round began one tick earlier
-	c.Check(!p.InLease() && !readsAlone(p, 2), "no lease 8 ticks after the last confirmed round",
-		"InLease is %v", p.InLease())
+	c.Check(!leader.InLease() && !readsAlone(leader, 2), "no lease 8 ticks after the last confirmed round",
+		"InLease is %v", leader.InLease())
 }
 
 // With ReadQuorum there is no lease.
 func TestNoLeaseWithoutLeaseMode(t *testing.T) {
 	c := bootstrap(t, lease, votersUpTo(3))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	c.Tick(2)
-	c.Check(!p.InLease() && !readsAlone(p, 1), "with ReadQuorum each read waits for a quorum",
-		"InLease is %v", p.InLease())
+	c.Check(!leader.InLease() && !readsAlone(leader, 1), "with ReadQuorum each read waits for a quorum",
+		"InLease is %v", leader.InLease())
 	newLeaseCluster(t) // the same steps give a lease in the other mode
 }
 
 // A new configuration needs a quorum of its own.
 func TestNewConfigurationEndsLease(t *testing.T) {
-	c, p := newLeaseCluster(t)
-	p.MustChange(add(4))
+	c, leader := newLeaseCluster(t)
+	leader.MustChange(add(4))
 	c.Run()
-	c.Check(!p.InLease(), "no lease until the new quorum has confirmed a round", "InLease is true")
+	c.Check(!leader.InLease(), "no lease until the new quorum has confirmed a round", "InLease is true")
 	c.Tick(2)
-	c.Check(p.InLease(), "a lease again", "InLease is false")
+	c.Check(leader.InLease(), "a lease again", "InLease is false")
 }
 
 // During a transfer reads wait for a quorum, because the target may win before the lease ends.
 func TestNoLeaseDuringTransfer(t *testing.T) {
-	c, p := newLeaseCluster(t)
+	c, leader := newLeaseCluster(t)
 	c.Isolate(3)
-	p.MustPropose("makes node 3 lag")
+	leader.MustPropose("makes node 3 lag")
 	c.Run()
-	transfer(p, 3)
-	c.Check(!p.InLease(), "no lease once the transfer begins", "InLease is true")
-	c.Check(!readsAlone(p, 1), "the read waits for a quorum", "it was served at once")
+	transfer(leader, 3)
+	c.Check(!leader.InLease(), "no lease once the transfer begins", "InLease is true")
+	c.Check(!readsAlone(leader, 1), "the read waits for a quorum", "it was served at once")
 	c.Tick(1)
-	c.Check(!p.InLease(), "still no lease after responses to heartbeats", "InLease is true")
+	c.Check(!leader.InLease(), "still no lease after responses to heartbeats", "InLease is true")
 }
 
 // TimeoutNow may arrive after the leader has aborted the transfer. The target can then win while
 // the old leader's lease would still be valid.
 func TestTimeoutNowRevokesLease(t *testing.T) {
-	c, p := newLeaseCluster(t)
-	term := p.Term()
+	c, leader := newLeaseCluster(t)
+	term := leader.Term()
 	var late []raft.Message
 	c.Drop = func(m raft.Message) bool {
 		if m.Type == raft.MsgTimeoutNow {
@@ -85,63 +85,63 @@ func TestTimeoutNowRevokesLease(t *testing.T) {
 		}
 		return m.Type == raft.MsgTimeoutNow
 	}
-	transfer(p, 3)
+	transfer(leader, 3)
 	c.Tick(12)
 	leads(c, 1, term)
 	c.Check(len(late) > 0, "the leader sends TimeoutNow", "it doesn't")
-	c.Check(!p.InLease() && !readsAlone(p, 1), "no lease in this term, even after the transfer was aborted",
-		"InLease is %v", p.InLease())
+	c.Check(!leader.InLease() && !readsAlone(leader, 1), "no lease in this term, even after the transfer was aborted",
+		"InLease is %v", leader.InLease())
 	c.Drop = nil
 	c.Isolate(1) // the old leader is isolated, and the delayed TimeoutNow arrives
 	c.Node(3).Receive(late[0])
 	c.Run()
-	c.Check(!p.InLease(), "no lease: the old leader may be deposed", "InLease is true")
+	c.Check(!leader.InLease(), "no lease: the old leader may be deposed", "InLease is true")
 }
 
 // Another transfer doesn't restore the lease, because the first target has received TimeoutNow.
 func TestRevokedLeaseIsNotRestoredByNextTransfer(t *testing.T) {
-	c, p := newLeaseCluster(t)
+	c, leader := newLeaseCluster(t)
 	c.Isolate(2)
-	p.MustPropose("x")
+	leader.MustPropose("x")
 	c.Tick(1)
-	c.Check(p.InLease(), "a lease, granted by node 3", "InLease is false")
+	c.Check(leader.InLease(), "a lease, granted by node 3", "InLease is false")
 	c.Drop = func(m raft.Message) bool { return m.Type == raft.MsgTimeoutNow }
-	transfer(p, 3)
+	transfer(leader, 3)
 	c.Run()
-	transfer(p, 2) // lacks an entry, so it gets no TimeoutNow
+	transfer(leader, 2) // lacks an entry, so it gets no TimeoutNow
 	c.Tick(12)
-	c.Check(p.Role() == raft.StateLeader && !p.InLease() && !readsAlone(p, 1),
-		"a leader without a lease: node 3 may have campaigned and won", "it is a %v, InLease is %v", p.Role(),
-		p.InLease())
+	c.Check(leader.Role() == raft.StateLeader && !leader.InLease() && !readsAlone(leader, 1),
+		"a leader without a lease: node 3 may have campaigned and won",
+		"it is a %v, InLease is %v", leader.Role(), leader.InLease())
 }
 
 // The revocation ends with the term: the next leader has a lease.
 func TestNewTermHasLeaseAgain(t *testing.T) {
-	c, p := newLeaseCluster(t)
-	transfer(p, 3)
+	c, leader := newLeaseCluster(t)
+	transfer(leader, 3)
 	c.Tick(2)
-	p = c.Node(3)
-	leads(c, 3, p.Term())
+	leader = c.Node(3)
+	leads(c, 3, leader.Term())
 	c.Tick(2)
-	c.Check(p.InLease(), "the new leader has a lease", "InLease is false")
-	transfer(p, 1)
+	c.Check(leader.InLease(), "the new leader has a lease", "InLease is false")
+	transfer(leader, 1)
 	c.Tick(3)
 	c.Check(c.Node(1).InLease(), "node 1 has a lease when it leads again", "InLease is false")
 }
 
 // removeLeader makes the leader remove itself, and delivers all messages.
-func removeLeader(c *cluster, p *node) {
+func removeLeader(c *cluster, leader *node) {
 	c.T.Helper()
-	p.MustChange(removal(p.ID))
+	leader.MustChange(removal(leader.ID))
 	c.Run()
 }
 
 // A removed leader transfers leadership as soon as possible (dissertation §4.2.2).
 func TestRemovedLeaderTransfersLeadership(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(3))
-	p := c.Elect(1)
-	term := p.Term()
-	removeLeader(c, p)
+	leader := c.Elect(1)
+	term := leader.Term()
+	removeLeader(c, leader)
 	lead := c.Node(2).Lead()
 	c.Check(lead == 2 || lead == 3, "node 2 or 3 is the leader without a tick", "the leader is %d", lead)
 	leads(c, lead, term+1)
@@ -150,13 +150,14 @@ func TestRemovedLeaderTransfersLeadership(t *testing.T) {
 // A leader without a vote drops proposals, even before it finds a successor.
 func TestRemovedLeaderDropsProposals(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(3))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	c.Drop = func(m raft.Message) bool { return m.Type == raft.MsgTimeoutNow }
-	removeLeader(c, p)
-	c.Check(p.Role() == raft.StateLeader, "node 1 stays the leader until another node wins", "it is a %v", p.Role())
-	dropsProposals(p)
+	removeLeader(c, leader)
+	c.Check(leader.Role() == raft.StateLeader, "node 1 stays the leader until another node wins",
+		"it is a %v", leader.Role())
+	dropsProposals(leader)
 	c.Tick(5)
-	dropsProposals(p)
+	dropsProposals(leader)
 	c.Heal()
 	c.Tick(12)
 	c.Check(len(c.SentOf(raft.MsgTimeoutNow)) > 0, "a TimeoutNow for its successor", "none")
@@ -165,22 +166,22 @@ func TestRemovedLeaderDropsProposals(t *testing.T) {
 // The successor must have the whole log. A voter that lags first receives the missing entries.
 func TestSuccessorHasWholeLog(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(3))
-	p := c.Elect(1)
-	p.MustChange(removal(1))
-	removed := p.LastIndex()
-	p.MustPropose("tail")
-	checkTimeoutNow(p, c, 2)
-	ms := p.Drain()
+	leader := c.Elect(1)
+	leader.MustChange(removal(1))
+	removed := leader.LastIndex()
+	leader.MustPropose("tail")
+	checkTimeoutNow(leader, c, 2)
+	ms := leader.Drain()
 	c.Logf("nodes 2 and 3 receive the change, but not the last entry")
 	for _, m := range find(ms, raft.MsgApp) {
 		if len(m.Entries) > 0 && m.Index < removed {
 			m.Entries = m.Entries[:removed-m.Index]
 			for _, answer := range c.Node(m.To).Receive(m) {
-				p.Receive(answer)
+				leader.Receive(answer)
 			}
 		}
 	}
-	dropsProposals(p) // there is no successor yet
+	dropsProposals(leader) // there is no successor yet
 	c.Run()
 	c.Tick(30)
 	lead := c.Node(2).Lead()
@@ -192,7 +193,7 @@ func TestSuccessorHasWholeLog(t *testing.T) {
 // If TimeoutNow is lost, the leader sends another one after an election timeout.
 func TestRemovedLeaderResendsTimeoutNow(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(3))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	sent := 0
 	c.Drop = func(m raft.Message) bool {
 		if m.Type == raft.MsgTimeoutNow {
@@ -200,9 +201,9 @@ func TestRemovedLeaderResendsTimeoutNow(t *testing.T) {
 		}
 		return m.Type == raft.MsgTimeoutNow && sent == 1
 	}
-	removeLeader(c, p)
-	c.Check(sent == 1 && p.Role() == raft.StateLeader, "one TimeoutNow, and node 1 stays the leader",
-		"%d of them, node 1 is a %v", sent, p.Role())
+	removeLeader(c, leader)
+	c.Check(sent == 1 && leader.Role() == raft.StateLeader, "one TimeoutNow, and node 1 stays the leader",
+		"%d of them, node 1 is a %v", sent, leader.Role())
 	c.Tick(12)
 	c.Check(sent >= 2, "another TimeoutNow after an election timeout", "%d in total", sent)
 	lead := c.Node(2).Lead()
@@ -212,10 +213,10 @@ func TestRemovedLeaderResendsTimeoutNow(t *testing.T) {
 // Neither a learner nor an inactive voter can be the successor.
 func TestSuccessorIsActiveVoter(t *testing.T) {
 	c := bootstrap(t, successor, raft.ConfState{Voters: []uint64{2, 3, 4}, Learners: []uint64{1}})
-	p := c.Elect(3)
+	leader := c.Elect(3)
 	c.Tick(1)
 	c.Isolate(2)
-	removeLeader(c, p)
+	removeLeader(c, leader)
 	c.Tick(2)
 	sent := c.SentOf(raft.MsgTimeoutNow)
 	c.Check(len(sent) > 0, "node 3 sends TimeoutNow", "it doesn't")
@@ -228,7 +229,7 @@ func TestSuccessorIsActiveVoter(t *testing.T) {
 // the whole log.
 func TestSilentSuccessorIsReplaced(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(4))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	first := raft.None
 	c.Drop = func(m raft.Message) bool {
 		if m.Type == raft.MsgTimeoutNow && first == raft.None {
@@ -236,27 +237,29 @@ func TestSilentSuccessorIsReplaced(t *testing.T) {
 		}
 		return first != raft.None && (m.To == first || m.From == first)
 	}
-	removeLeader(c, p)
+	removeLeader(c, leader)
 	c.Check(first != raft.None, "node 1 sends TimeoutNow", "it doesn't")
 	c.Logf("node %d no longer gets or sends any message", first)
 	c.Tick(50)
-	lead := c.Node(2 + first%3).Lead()
+	otherVoter := 2 + first%3 // node 2, 3 or 4, but not first
+	lead := c.Node(otherVoter).Lead()
 	c.Check(lead > 1 && lead != first, "another voter leads", "the leader is %d", lead)
 }
 
 // Two candidates would split the votes.
 func TestRemovedLeaderHasOneSuccessor(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(3))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	slow := true // node 2, the first voter, acknowledges the removal later than node 3
 	var targets []uint64
 	c.Drop = func(m raft.Message) bool {
 		if m.Type == raft.MsgTimeoutNow {
 			targets = append(targets, m.To)
+			return true
 		}
-		return m.Type == raft.MsgTimeoutNow || slow && m.Type == raft.MsgAppResp && m.From == 2
+		return slow && m.Type == raft.MsgAppResp && m.From == 2
 	}
-	removeLeader(c, p)
+	removeLeader(c, leader)
 	c.Check(len(targets) == 1 && targets[0] == 3, "one TimeoutNow, to node 3", "to the nodes %v", targets)
 	slow = false
 	c.Tick(2)
@@ -267,15 +270,15 @@ func TestRemovedLeaderHasOneSuccessor(t *testing.T) {
 // A leader with a vote transfers leadership only on request.
 func TestVotingLeaderDoesNotTransfer(t *testing.T) {
 	c := bootstrap(t, successor, votersUpTo(3))
-	p := c.Elect(1)
-	term := p.Term()
-	p.MustChange(removal(3))
-	p.MustPropose("x")
+	leader := c.Elect(1)
+	term := leader.Term()
+	leader.MustChange(removal(3))
+	leader.MustPropose("x")
 	c.Tick(25)
 	leads(c, 1, term)
-	c.Check(len(c.SentOf(raft.MsgTimeoutNow)) == 0, "no TimeoutNow", "%d of them",
-		len(c.SentOf(raft.MsgTimeoutNow)))
-	removeLeader(c, p)
+	c.Check(len(c.SentOf(raft.MsgTimeoutNow)) == 0, "no TimeoutNow",
+		"%d of them", len(c.SentOf(raft.MsgTimeoutNow)))
+	removeLeader(c, leader)
 	c.Tick(2)
 	c.Check(len(c.SentOf(raft.MsgTimeoutNow)) > 0, "a TimeoutNow, now that the leader has no vote", "none")
 }
@@ -290,10 +293,20 @@ func TestTransfersUnderFaults(t *testing.T) {
 			Options:   rafttest.Options{Bias: rafttest.BiasTransfers},
 			MustCover: []string{"leadership handed over"},
 		},
-		{Name: "lease", Options: rafttest.Options{Bias: rafttest.BiasTransfers, Ticks: 600,
-			Config: raft.Config{ReadMode: raft.ReadLease}}, MustCover: []string{"leadership handed over"}},
-		{Name: "changing", Options: rafttest.Options{Bias: rafttest.BiasTransfers, Spares: 2, Ticks: 600},
-			MustCover: []string{"leadership handed over"}},
+		{
+			Name: "lease",
+			Options: rafttest.Options{
+				Bias:   rafttest.BiasTransfers,
+				Ticks:  600,
+				Config: raft.Config{ReadMode: raft.ReadLease},
+			},
+			MustCover: []string{"leadership handed over"},
+		},
+		{
+			Name:      "changing",
+			Options:   rafttest.Options{Bias: rafttest.BiasTransfers, Spares: 2, Ticks: 600},
+			MustCover: []string{"leadership handed over"},
+		},
 	} {
 		w.Seeds, w.Rules = 30, rules
 		rafttest.RunSeeds(t, w)

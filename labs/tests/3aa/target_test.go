@@ -13,11 +13,11 @@ import (
 // alive.
 func TestTimeoutNowForcesElection(t *testing.T) {
 	c := bootstrap(t, overrides, votersUpTo(5))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	c.Tick(1) // all nodes have just received a heartbeat
-	term := p.Term()
+	term := leader.Term()
 	c.Sent = nil
-	transfer(p, 4)
+	transfer(leader, 4)
 	c.Run()
 	c.Check(len(c.SentOf(raft.MsgPreVote)) == 0, "no PreVote", "%d of them", len(c.SentOf(raft.MsgPreVote)))
 	asked := c.SentOf(raft.MsgVote)
@@ -56,8 +56,10 @@ func TestTimeoutNowNeedsCurrentLeader(t *testing.T) {
 		c.Logf("TimeoutNow %s", tt.name)
 		n := follower(c, tt.id, 5)
 		asked := find(n.Receive(tt.call), raft.MsgVote)
-		c.Check((len(asked) > 0) == tt.want && (n.Term() == 6) == tt.want,
-			fmt.Sprintf("node %d campaigns: %v", tt.id, tt.want), "%d vote requests, term %d", len(asked), n.Term())
+		requestsVotes := len(asked) > 0
+		inNextTerm := n.Term() == 6
+		c.Check(requestsVotes == tt.want && inNextTerm == tt.want, fmt.Sprintf("node %d campaigns: %v", tt.id, tt.want),
+			"%d vote requests, term %d", len(asked), n.Term())
 	}
 }
 
@@ -89,8 +91,8 @@ func TestTimeoutNowNeedsVoter(t *testing.T) {
 	n := c.Start(9, disk)
 	follower(c, 9, 5)
 	n.Receive(raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: 5})
-	c.Check(n.Role() == raft.StateFollower && n.Term() == 5, "node 9 follows in term 5", "it is a %v in term %d",
-		n.Role(), n.Term())
+	c.Check(n.Role() == raft.StateFollower && n.Term() == 5, "node 9 follows in term 5",
+		"it is a %v in term %d", n.Role(), n.Term())
 	obeys(c, 1)
 }
 
@@ -106,8 +108,8 @@ func TestRemovedNodeIgnoresTimeoutNow(t *testing.T) {
 	n.MustStep(raft.Message{Type: raft.MsgApp, From: 2, Term: 5, Index: 1, LogTerm: 1, Commit: 2, Entries: list})
 	n.MustStep(raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: 5})
 	asked := find(n.Drain(), raft.MsgVote)
-	c.Check(len(asked) == 0 && n.Term() == 5, "no campaign: the change removes node 1", "%d vote requests, term %d",
-		len(asked), n.Term())
+	c.Check(len(asked) == 0 && n.Term() == 5, "no campaign: the change removes node 1",
+		"%d vote requests, term %d", len(asked), n.Term())
 	obeys(c, 3)
 }
 
@@ -137,12 +139,12 @@ func TestTimeoutNowWaitsForConfChange(t *testing.T) {
 		c.Check(early == raft.StateFollower, "no campaign before the change is applied", "it is a %v", early)
 		asked := find(n.Drain(), raft.MsgVote)
 		if overtaken {
-			c.Check(len(asked) == 0 && n.Term() == 6, "node 1 follows node 3 in term 6", "%d vote requests, term %d",
-				len(asked), n.Term())
+			c.Check(len(asked) == 0 && n.Term() == 6, "node 1 follows node 3 in term 6",
+				"%d vote requests, term %d", len(asked), n.Term())
 			continue
 		}
-		c.Check(len(asked) == 3 && asked[0].Force, "then three vote requests with Force", "%d vote requests",
-			len(asked))
+		c.Check(len(asked) == 3 && asked[0].Force, "then three vote requests with Force",
+			"%d vote requests", len(asked))
 	}
 }
 
@@ -153,8 +155,8 @@ func TestTimeoutNowExpiresWithItsTerm(t *testing.T) {
 	n := follower(c, 1, 5)
 	n.Receive(raft.Message{Type: raft.MsgTimeoutNow, From: 2, Term: 5})
 	e := raft.Entry{Term: 6, Index: 2}
-	asked := find(n.Receive(raft.Message{Type: raft.MsgApp, From: 3, Term: 6, Index: 1, LogTerm: 1, Commit: 2,
-		Entries: []raft.Entry{e}}), raft.MsgVote)
+	app := raft.Message{Type: raft.MsgApp, From: 3, Term: 6, Index: 1, LogTerm: 1, Commit: 2, Entries: []raft.Entry{e}}
+	asked := find(n.Receive(app), raft.MsgVote)
 	c.Check(len(asked) == 0 && n.Term() == 6 && n.Lead() == 3, "node 1 follows node 3, the winner of term 6",
 		"%d vote requests, term %d, follows %d", len(asked), n.Term(), n.Lead())
 	obeys(c, 1)

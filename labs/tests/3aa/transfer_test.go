@@ -40,34 +40,33 @@ func dropsProposals(n *node) {
 // A target with the whole log wins without a tick (dissertation §3.10).
 func TestTransferElectsTarget(t *testing.T) {
 	c := bootstrap(t, electsTarget, votersUpTo(3))
-	p := c.Elect(1)
-	term := p.Term()
-	p.MustPropose("x")
+	leader := c.Elect(1)
+	term := leader.Term()
+	leader.MustPropose("x")
 	c.Run()
-	transfer(p, 3)
+	transfer(leader, 3)
 	c.Run()
 	leads(c, 3, term+1)
-	c.Check(p.Role() == raft.StateFollower && p.Lead() == 3, "node 1 follows node 3",
-		"it is a %v, and its leader is %d",
-		p.Role(), p.Lead())
+	c.Check(leader.Role() == raft.StateFollower && leader.Lead() == 3, "node 1 follows node 3",
+		"it is a %v, and its leader is %d", leader.Role(), leader.Lead())
 	c.Node(3).MustPropose("y")
 	c.Tick(2)
 	for _, n := range c.Nodes {
-		c.Check(slices.Equal(n.Payloads(), []string{"x", "y"}), "every node applies x and y", "node %d applied %q",
-			n.ID, n.Payloads())
+		c.Check(slices.Equal(n.Payloads(), []string{"x", "y"}), "every node applies x and y",
+			"node %d applied %q", n.ID, n.Payloads())
 	}
 }
 
 // The last append was lost. The leader resends it at once, without waiting for a heartbeat.
 func TestTransferResendsLostAppends(t *testing.T) {
 	c := bootstrap(t, wholeLog, votersUpTo(3))
-	p := c.Elect(1)
-	term := p.Term()
+	leader := c.Elect(1)
+	term := leader.Term()
 	c.Isolate(3)
-	p.MustPropose("lost")
+	leader.MustPropose("lost")
 	c.Run()
 	c.Heal()
-	transfer(p, 3)
+	transfer(leader, 3)
 	c.Run()
 	leads(c, 3, term+1)
 }
@@ -75,16 +74,16 @@ func TestTransferResendsLostAppends(t *testing.T) {
 // A target that lacks entries can't win, so it receives them before TimeoutNow.
 func TestLaggingTargetCatchesUpFirst(t *testing.T) {
 	c := bootstrap(t, wholeLog, votersUpTo(3))
-	p := c.Elect(1)
-	term := p.Term()
+	leader := c.Elect(1)
+	term := leader.Term()
 	c.Isolate(3)
 	for i := range 5 {
-		p.MustPropose(fmt.Sprint("entry ", i))
+		leader.MustPropose(fmt.Sprint("entry ", i))
 		c.Run()
 	}
-	transfer(p, 3)
+	transfer(leader, 3)
 	c.Run()
-	checkTimeoutNow(p, c, 3)
+	checkTimeoutNow(leader, c, 3)
 	c.Heal()
 	c.Tick(3)
 	leads(c, 3, term+1)
@@ -94,7 +93,8 @@ func TestLaggingTargetCatchesUpFirst(t *testing.T) {
 
 // checkTimeoutNow checks that only nodes with the whole log receive TimeoutNow.
 func checkTimeoutNow(n *node, c *cluster, target uint64) {
-	lost, last := c.Drop, n.LastIndex()
+	lost := c.Drop
+	last := n.LastIndex()
 	c.Drop = func(m raft.Message) bool {
 		if m.Type == raft.MsgTimeoutNow && c.Node(m.To).LastIndex() < last {
 			c.Broken(fmt.Sprintf("no TimeoutNow before node %d has the log up to %d", target, last),
@@ -107,29 +107,37 @@ func checkTimeoutNow(n *node, c *cluster, target uint64) {
 // Only the target's acknowledgement of the last entry triggers TimeoutNow.
 func TestTimeoutNowWaitsForLastAck(t *testing.T) {
 	c := bootstrap(t, wholeLog, votersUpTo(3))
-	p := c.Elect(1)
-	p.MustPropose("a")
-	p.MustPropose("b")
+	leader := c.Elect(1)
+	leader.MustPropose("a")
+	leader.MustPropose("b")
 	c.Logf("node 1 sends both entries; the responses are in flight")
-	p.Drain()
-	last := p.LastIndex()
-	transfer(p, 3)
-	ms := p.Drain()
-	c.Check(len(find(ms, raft.MsgTimeoutNow)) == 0, "no TimeoutNow before node 3 has acknowledged the log", "%s",
-		raftharness.FormatMessages(ms))
+	leader.Drain()
+	last := leader.LastIndex()
+	transfer(leader, 3)
+	ms := leader.Drain()
+	c.Check(len(find(ms, raft.MsgTimeoutNow)) == 0, "no TimeoutNow before node 3 has acknowledged the log",
+		"%s", raftharness.FormatMessages(ms))
 	for _, step := range []struct {
 		from, index uint64
 		want        int
-	}{{3, last - 1, 0}, {2, last, 0}, {3, last, 1}} {
-		ms = p.Receive(raft.Message{Type: raft.MsgAppResp, From: step.from, Term: p.Term(), Index: step.index})
+	}{
+		{from: 3, index: last - 1, want: 0},
+		{from: 2, index: last, want: 0},
+		{from: 3, index: last, want: 1},
+	} {
+		ms = leader.Receive(raft.Message{
+			Type:  raft.MsgAppResp,
+			From:  step.from,
+			Term:  leader.Term(),
+			Index: step.index,
+		})
 		got := find(ms, raft.MsgTimeoutNow)
 		c.Check(len(got) == step.want,
 			fmt.Sprintf("%d TimeoutNow after this response; the log ends at %d", step.want, last),
 			"%d", len(got))
 		if len(got) > 0 {
-			c.Check(got[0].To == 3 && got[0].Term == p.Term(), "TimeoutNow to node 3, in the leader's term",
-				"to %d in term %d",
-				got[0].To, got[0].Term)
+			c.Check(got[0].To == 3 && got[0].Term == leader.Term(), "TimeoutNow to node 3, in the leader's term",
+				"to %d in term %d", got[0].To, got[0].Term)
 		}
 	}
 }
@@ -138,102 +146,104 @@ func TestTimeoutNowWaitsForLastAck(t *testing.T) {
 // that the target can catch up.
 func TestNoProposalsDuringTransfer(t *testing.T) {
 	c := bootstrap(t, noProposals, votersUpTo(3))
-	p := c.Elect(1)
-	p.MustPropose("before")
+	leader := c.Elect(1)
+	leader.MustPropose("before")
 	c.Run()
 	c.Isolate(3)
-	transfer(p, 3)
-	dropsProposals(p)
-	last := p.LastIndex()
-	err := p.ProposeConfChange(change(add(4)))
+	transfer(leader, 3)
+	dropsProposals(leader)
+	last := leader.LastIndex()
+	err := leader.ProposeConfChange(change(add(4)))
 	c.Logf("node 1: ProposeConfChange(add 4)")
 	c.Check(errors.Is(err, raft.ErrProposalDropped), "ErrProposalDropped", "%s", explain.Error(err))
 	c.Node(2).MustPropose("forwarded")
 	c.Run()
-	c.Check(p.LastIndex() == last, fmt.Sprintf("the leader's log ends at %d", last), "it ends at %d", p.LastIndex())
+	c.Check(leader.LastIndex() == last, fmt.Sprintf("the leader's log ends at %d", last),
+		"it ends at %d", leader.LastIndex())
 }
 
 // Without a transfer the leader accepts proposals.
 func TestProposalsWithoutTransfer(t *testing.T) {
 	c := bootstrap(t, noProposals, votersUpTo(3))
-	p := c.Elect(1)
-	p.MustPropose("a")
+	leader := c.Elect(1)
+	leader.MustPropose("a")
 	c.Run()
 	c.Node(2).MustPropose("b")
 	c.Tick(2)
-	c.Check(slices.Equal(p.Payloads(), []string{"a", "b"}), "the leader accepts proposals",
-		"applied %q",
-		p.Payloads())
-	transfer(p, 3)
-	dropsProposals(p)
+	c.Check(slices.Equal(leader.Payloads(), []string{"a", "b"}), "the leader accepts proposals",
+		"applied %q", leader.Payloads())
+	transfer(leader, 3)
+	dropsProposals(leader)
 }
 
 // An unreachable target blocks proposals for an election timeout at most.
 func TestTransferTimesOut(t *testing.T) {
 	for _, ticks := range []int{10, 16} {
 		c := bootstrap(t, timesOut, votersUpTo(3), with(raft.Config{ElectionTicks: ticks}))
-		p := c.Elect(1)
+		leader := c.Elect(1)
 		c.Isolate(3)
-		transfer(p, 3)
+		transfer(leader, 3)
 		c.Tick(ticks - 1)
-		dropsProposals(p)
+		dropsProposals(leader)
 		c.Tick(1)
-		c.Check(p.Role() == raft.StateLeader, "node 1 is still the leader", "it is a %v", p.Role())
-		p.MustPropose("after")
+		c.Check(leader.Role() == raft.StateLeader, "node 1 is still the leader", "it is a %v", leader.Role())
+		leader.MustPropose("after")
 		c.Tick(1)
-		c.Check(slices.Contains(p.Payloads(), "after"), "proposals are committed again", "applied %q", p.Payloads())
+		c.Check(slices.Contains(leader.Payloads(), "after"), "proposals are committed again",
+			"applied %q", leader.Payloads())
 		c.Heal()
 		c.Tick(3)
-		c.Check(p.Role() == raft.StateLeader && p.Status().Transferee == raft.None,
-			"no change of leadership after the transfer was aborted", "node 1 is a %v", p.Role())
+		c.Check(leader.Role() == raft.StateLeader && leader.Status().Transferee == raft.None,
+			"no change of leadership after the transfer was aborted",
+			"node 1 is a %v", leader.Role())
 	}
 }
 
 // The second transfer has a full timeout too.
 func TestEachTransferHasItsOwnTimeout(t *testing.T) {
 	c := bootstrap(t, timesOut, votersUpTo(5))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	c.Isolate(4, 5)
-	transfer(p, 4)
+	transfer(leader, 4)
 	c.Tick(10)
-	p.MustPropose("between")
+	leader.MustPropose("between")
 	c.Run()
-	transfer(p, 5)
+	transfer(leader, 5)
 	c.Tick(9)
-	dropsProposals(p)
+	dropsProposals(leader)
 	c.Tick(1)
-	p.MustPropose("after")
+	leader.MustPropose("after")
 }
 
 // A repeated request doesn't extend the timeout. Otherwise a client that retries could block the
 // cluster.
 func TestRepeatedTransferKeepsTimeout(t *testing.T) {
 	c := bootstrap(t, latestRequest, votersUpTo(3))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	c.Isolate(3)
-	transfer(p, 3)
+	transfer(leader, 3)
 	for range 9 {
 		c.Tick(1)
-		transfer(p, 3)
+		transfer(leader, 3)
 	}
-	dropsProposals(p)
+	dropsProposals(leader)
 	c.Tick(1)
-	p.MustPropose("after")
+	leader.MustPropose("after")
 }
 
 // A request for another target replaces the transfer, with a full timeout.
 func TestNewTargetReplacesTransfer(t *testing.T) {
 	c := bootstrap(t, latestRequest, votersUpTo(5))
-	p := c.Elect(1)
-	term := p.Term()
+	leader := c.Elect(1)
+	term := leader.Term()
 	c.Isolate(4, 5)
-	transfer(p, 4)
+	transfer(leader, 4)
 	c.Tick(5)
-	transfer(p, 5)
+	transfer(leader, 5)
 	c.Tick(9)
-	c.Check(p.Status().Transferee == 5, "the second transfer is still in progress", "the target is %d",
-		p.Status().Transferee)
-	transfer(p, 2)
+	c.Check(leader.Status().Transferee == 5, "the second transfer is still in progress",
+		"the target is %d", leader.Status().Transferee)
+	transfer(leader, 2)
 	c.Run()
 	leads(c, 2, term+1)
 	c.Heal()
@@ -244,41 +254,43 @@ func TestNewTargetReplacesTransfer(t *testing.T) {
 // A request for the leader itself cancels the transfer.
 func TestTransferToLeaderCancelsTransfer(t *testing.T) {
 	c := bootstrap(t, latestRequest, votersUpTo(3))
-	p := c.Elect(1)
-	term := p.Term()
-	transfer(p, 1)
-	p.MustPropose("a")
+	leader := c.Elect(1)
+	term := leader.Term()
+	transfer(leader, 1)
+	leader.MustPropose("a")
 	c.Run()
 	c.Isolate(3)
-	p.MustPropose("makes node 3 lag")
+	leader.MustPropose("makes node 3 lag")
 	c.Run()
-	transfer(p, 3)
-	c.Check(p.Status().Transferee == 3, "a transfer to node 3", "its target is %d (0: none)", p.Status().Transferee)
-	transfer(p, 1)
-	p.MustPropose("b")
+	transfer(leader, 3)
+	c.Check(leader.Status().Transferee == 3, "a transfer to node 3",
+		"its target is %d (0: none)", leader.Status().Transferee)
+	transfer(leader, 1)
+	leader.MustPropose("b")
 	c.Heal()
 	c.Tick(3)
 	leads(c, 1, term)
-	c.Check(slices.Contains(p.Payloads(), "b"), "node 1 accepts proposals", "applied %q", p.Payloads())
+	c.Check(slices.Contains(leader.Payloads(), "b"), "node 1 accepts proposals", "applied %q", leader.Payloads())
 }
 
 // Learners and unknown nodes can't be targets. Such a request doesn't affect a transfer in
 // progress.
 func TestTransferTargetMustBeVoter(t *testing.T) {
 	c := bootstrap(t, targets, raft.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}})
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	for _, id := range []uint64{4, 9, raft.None} {
-		err := p.TransferLeader(id)
+		err := leader.TransferLeader(id)
 		c.Logf("node 1: TransferLeader(%d)", id)
 		c.Check(errors.Is(err, raft.ErrBadTransfer), "ErrBadTransfer: the target has no vote", "%s", explain.Error(err))
-		p.MustPropose("goes on")
+		leader.MustPropose("goes on")
 	}
 	c.Run()
 	c.Isolate(3)
-	transfer(p, 3)
-	_ = p.TransferLeader(4)
+	transfer(leader, 3)
+	_ = leader.TransferLeader(4)
 	c.Logf("node 1: TransferLeader(4)")
-	c.Check(p.Status().Transferee == 3, "the transfer to node 3 continues", "the target is %d", p.Status().Transferee)
+	c.Check(leader.Status().Transferee == 3, "the transfer to node 3 continues",
+		"the target is %d", leader.Status().Transferee)
 }
 
 // Without a known leader the request fails.
@@ -310,7 +322,8 @@ func TestFollowerForwardsTransfer(t *testing.T) {
 		c.Run()
 		asked := c.SentOf(raft.MsgTransferLeader)
 		c.Check(len(asked) == 1 && asked[0].To == 1 && asked[0].Context == to,
-			fmt.Sprintf("one TransferLeader to node 1, for node %d", to), "%d of them: %+v", len(asked), asked)
+			fmt.Sprintf("one TransferLeader to node 1, for node %d", to),
+			"%d of them: %+v", len(asked), asked)
 		leads(c, to, term+1)
 	}
 }

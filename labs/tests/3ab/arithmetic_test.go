@@ -32,6 +32,12 @@ func show(conf raft.ConfState) string {
 	return fmt.Sprintf("%s auto leave %v", rafttest.FormatConf(conf), conf.AutoLeave)
 }
 
+// The last argument of leadsTo says whether the node must reject the change.
+const (
+	accepted = false
+	rejected = true
+)
+
 // leadsTo checks the configuration after a change, or that the node rejects the change.
 func leadsTo(t *testing.T, rule explain.Rule, from raft.ConfState, cc raft.ConfChange, want raft.ConfState, bad bool) {
 	t.Helper()
@@ -44,64 +50,83 @@ func leadsTo(t *testing.T, rule explain.Rule, from raft.ConfState, cc raft.ConfC
 		n.Cluster.Check(err == nil, "no error", "%s", explain.Error(err))
 	}
 	n.Cluster.Check(same(got, want), show(want), "%s", show(got))
-	n.Cluster.Check(same(n.Status().ConfState, want), "the node's status has the same configuration", "%s",
-		show(n.Status().ConfState))
+	n.Cluster.Check(same(n.Status().ConfState, want), "the node's status has the same configuration",
+		"%s", show(n.Status().ConfState))
 }
+
+func ids(list ...uint64) []uint64 { return list }
 
 var base = raft.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}
 
 // Simple changes: at most one voter is added or removed.
 func TestSimpleChanges(t *testing.T) {
-	l := func(ids ...uint64) []uint64 { return ids }
 	for _, tt := range []struct {
 		cc   raft.ConfChange
 		want raft.ConfState
 	}{
-		{change(add(5)), raft.ConfState{Voters: l(1, 2, 3, 5), Learners: l(4)}},
+		{change(add(5)), raft.ConfState{Voters: ids(1, 2, 3, 5), Learners: ids(4)}},
 		{change(add(3)), base},
 		{change(add(4)), voters(1, 2, 3, 4)},
-		{change(learner(3)), raft.ConfState{Voters: l(1, 2), Learners: l(3, 4)}},
+		{change(learner(3)), raft.ConfState{Voters: ids(1, 2), Learners: ids(3, 4)}},
 		{change(learner(4)), base},
-		{change(learner(5)), raft.ConfState{Voters: l(1, 2, 3), Learners: l(4, 5)}},
-		{change(removal(2)), raft.ConfState{Voters: l(1, 3), Learners: l(4)}},
+		{change(learner(5)), raft.ConfState{Voters: ids(1, 2, 3), Learners: ids(4, 5)}},
+		{change(removal(2)), raft.ConfState{Voters: ids(1, 3), Learners: ids(4)}},
 		{change(removal(4)), voters(1, 2, 3)},
 		{change(removal(9)), base},
-		{change(learner(5), learner(6), removal(4)), raft.ConfState{Voters: l(1, 2, 3), Learners: l(5, 6)}},
-		{change(add(5), learner(5)), raft.ConfState{Voters: l(1, 2, 3), Learners: l(4, 5)}},
+		{change(learner(5), learner(6), removal(4)), raft.ConfState{Voters: ids(1, 2, 3), Learners: ids(5, 6)}},
+		{change(add(5), learner(5)), raft.ConfState{Voters: ids(1, 2, 3), Learners: ids(4, 5)}},
 		{change(removal(3), add(3)), base},
 	} {
-		leadsTo(t, arithmetic, base, tt.cc, tt.want, false)
+		leadsTo(t, arithmetic, base, tt.cc, tt.want, accepted)
 	}
 }
 
 // Larger changes, or an explicit Transition, enter a joint configuration.
 func TestEnterJoint(t *testing.T) {
-	l := func(ids ...uint64) []uint64 { return ids }
 	trans := func(tr raft.ConfChangeTransition, cs ...raft.ConfChangeSingle) raft.ConfChange {
 		return raft.ConfChange{Transition: tr, Changes: cs}
 	}
-	old := l(1, 2, 3)
+	old := ids(1, 2, 3)
 	for _, tt := range []struct {
 		cc   raft.ConfChange
 		want raft.ConfState
 	}{
-		{change(add(5), removal(3)), raft.ConfState{Voters: l(1, 2, 5), VotersOutgoing: old, Learners: l(4),
-			AutoLeave: true}},
-		{change(add(4), add(5)), raft.ConfState{Voters: l(1, 2, 3, 4, 5), VotersOutgoing: old, AutoLeave: true}},
-		{change(removal(1), removal(2)),
-			raft.ConfState{Voters: l(3), VotersOutgoing: old, Learners: l(4), AutoLeave: true}},
-		{change(add(4), learner(3)), raft.ConfState{Voters: l(1, 2, 4), VotersOutgoing: old, LearnersNext: l(3),
-			AutoLeave: true}},
-		{change(learner(2), learner(3)),
-			raft.ConfState{Voters: l(1), VotersOutgoing: old, Learners: l(4), LearnersNext: l(2, 3),
-				AutoLeave: true}},
-		{trans(raft.ConfChangeJointImplicit, add(5)), raft.ConfState{Voters: l(1, 2, 3, 5), VotersOutgoing: old,
-			Learners: l(4), AutoLeave: true}},
-		{trans(raft.ConfChangeJointExplicit, learner(3), learner(6)),
-			raft.ConfState{Voters: l(1, 2), VotersOutgoing: old,
-				Learners: l(4, 6), LearnersNext: l(3)}},
+		{
+			change(add(5), removal(3)),
+			raft.ConfState{Voters: ids(1, 2, 5), VotersOutgoing: old, Learners: ids(4), AutoLeave: true},
+		},
+		{
+			change(add(4), add(5)),
+			raft.ConfState{Voters: ids(1, 2, 3, 4, 5), VotersOutgoing: old, AutoLeave: true},
+		},
+		{
+			change(removal(1), removal(2)),
+			raft.ConfState{Voters: ids(3), VotersOutgoing: old, Learners: ids(4), AutoLeave: true},
+		},
+		{
+			change(add(4), learner(3)),
+			raft.ConfState{Voters: ids(1, 2, 4), VotersOutgoing: old, LearnersNext: ids(3), AutoLeave: true},
+		},
+		{
+			change(learner(2), learner(3)),
+			raft.ConfState{
+				Voters:         ids(1),
+				VotersOutgoing: old,
+				Learners:       ids(4),
+				LearnersNext:   ids(2, 3),
+				AutoLeave:      true,
+			},
+		},
+		{
+			trans(raft.ConfChangeJointImplicit, add(5)),
+			raft.ConfState{Voters: ids(1, 2, 3, 5), VotersOutgoing: old, Learners: ids(4), AutoLeave: true},
+		},
+		{
+			trans(raft.ConfChangeJointExplicit, learner(3), learner(6)),
+			raft.ConfState{Voters: ids(1, 2), VotersOutgoing: old, Learners: ids(4, 6), LearnersNext: ids(3)},
+		},
 	} {
-		leadsTo(t, oneStep, base, tt.cc, tt.want, false)
+		leadsTo(t, oneStep, base, tt.cc, tt.want, accepted)
 	}
 }
 
@@ -109,24 +134,25 @@ func TestEnterJoint(t *testing.T) {
 func TestLeaveJoint(t *testing.T) {
 	joint := raft.ConfState{Voters: []uint64{1, 2, 5}, VotersOutgoing: []uint64{1, 2, 3}, Learners: []uint64{4, 6},
 		LearnersNext: []uint64{3}, AutoLeave: true}
-	leadsTo(t, oneStep, joint, change(), raft.ConfState{Voters: []uint64{1, 2, 5}, Learners: []uint64{3, 4, 6}}, false)
-	leadsTo(t, oneStep, joint, change(add(7)), joint, true)
-	leadsTo(t, oneStep, joint, change(removal(3)), joint, true)
-	leadsTo(t, oneStep, base, change(), base, true)
+	leadsTo(t, oneStep, joint, change(),
+		raft.ConfState{Voters: []uint64{1, 2, 5}, Learners: []uint64{3, 4, 6}}, accepted)
+	leadsTo(t, oneStep, joint, change(add(7)), joint, rejected)
+	leadsTo(t, oneStep, joint, change(removal(3)), joint, rejected)
+	leadsTo(t, oneStep, base, change(), base, rejected)
 	joint = raft.ConfState{Voters: []uint64{1}, VotersOutgoing: []uint64{1, 2, 3}, LearnersNext: []uint64{2, 3}}
-	leadsTo(t, oneStep, joint, change(), raft.ConfState{Voters: []uint64{1}, Learners: []uint64{2, 3}}, false)
+	leadsTo(t, oneStep, joint, change(), raft.ConfState{Voters: []uint64{1}, Learners: []uint64{2, 3}}, accepted)
 }
 
 // Changes without a valid result, and changes of an unknown configuration.
 func TestInvalidChanges(t *testing.T) {
 	single := voters(1)
-	leadsTo(t, arithmetic, single, change(removal(1)), single, true)
-	leadsTo(t, arithmetic, single, change(learner(1)), single, true)
-	leadsTo(t, arithmetic, base, change(removal(1), removal(2), removal(3)), base, true)
-	leadsTo(t, arithmetic, base, change(add(raft.None)), base, true)
-	leadsTo(t, arithmetic, base, change(removal(raft.None)), base, true)
-	leadsTo(t, arithmetic, base, change(add(5), raft.ConfChangeSingle{Type: 9, NodeID: 6}), base, true)
-	leadsTo(t, arithmetic, raft.ConfState{}, change(add(1)), raft.ConfState{}, true)
+	leadsTo(t, arithmetic, single, change(removal(1)), single, rejected)
+	leadsTo(t, arithmetic, single, change(learner(1)), single, rejected)
+	leadsTo(t, arithmetic, base, change(removal(1), removal(2), removal(3)), base, rejected)
+	leadsTo(t, arithmetic, base, change(add(raft.None)), base, rejected)
+	leadsTo(t, arithmetic, base, change(removal(raft.None)), base, rejected)
+	leadsTo(t, arithmetic, base, change(add(5), raft.ConfChangeSingle{Type: 9, NodeID: 6}), base, rejected)
+	leadsTo(t, arithmetic, raft.ConfState{}, change(add(1)), raft.ConfState{}, rejected)
 }
 
 // model is a configuration of sets.
@@ -150,9 +176,11 @@ func TestRandomChangesMatchModel(t *testing.T) {
 		var shown, kept []raft.ConfState
 		for range c.Steps(40) {
 			cc := raft.ConfChange{Transition: raft.ConfChangeTransition(c.IntN(3))}
-			for range c.Scale(c.IntN(4), nodes) {
-				cc.Changes = append(cc.Changes, raft.ConfChangeSingle{Type: raft.ConfChangeType(1 + c.IntN(3)),
-					NodeID: uint64(1 + c.IntN(nodes))})
+			count := c.Scale(c.IntN(4), nodes)
+			for range count {
+				kind := raft.ConfChangeType(1 + c.IntN(3))
+				id := uint64(1 + c.IntN(nodes))
+				cc.Changes = append(cc.Changes, raft.ConfChangeSingle{Type: kind, NodeID: id})
 			}
 			want, ok := expect(now, cc)
 			n.Cluster.Logf("ApplyConfChange(%v, transition %d)", cc.Changes, cc.Transition)
@@ -160,7 +188,8 @@ func TestRandomChangesMatchModel(t *testing.T) {
 			n.Cluster.Check((err == nil) == ok, fmt.Sprintf("valid: %v", ok), "%s", explain.Error(err))
 			n.Cluster.Check(same(got, want), show(want), "%s", show(got))
 			now = want
-			shown, kept = append(shown, got), append(kept, want)
+			shown = append(shown, got)
+			kept = append(kept, want)
 		}
 		n.Cluster.Rule = frozen
 		for i := range shown {
@@ -177,11 +206,14 @@ func set(ids []uint64) map[uint64]bool {
 	return m
 }
 
-// expect returns the model's result of a change.
+// expect returns the model's result of a change, and reports whether the change is valid.
 func expect(conf raft.ConfState, cc raft.ConfChange) (raft.ConfState, bool) {
 	m := model{set(conf.Voters), set(conf.VotersOutgoing), set(conf.Learners), set(conf.LearnersNext)}
+
+	// An empty change leaves a joint configuration, and a joint configuration allows no other one.
 	joint := len(m.outgoing) > 0
-	if joint != (len(cc.Changes) == 0) {
+	leavesJoint := len(cc.Changes) == 0
+	if joint != leavesJoint {
 		return conf, false
 	}
 	if joint {
@@ -190,6 +222,7 @@ func expect(conf raft.ConfState, cc raft.ConfChange) (raft.ConfState, bool) {
 			Learners: keys(set(slices.Concat(conf.Learners, conf.LearnersNext))),
 		}, true
 	}
+
 	for _, s := range cc.Changes {
 		delete(m.voters, s.NodeID)
 		delete(m.learners, s.NodeID)
@@ -204,6 +237,8 @@ func expect(conf raft.ConfState, cc raft.ConfChange) (raft.ConfState, bool) {
 		return conf, false
 	}
 	next := raft.ConfState{Voters: keys(m.voters), Learners: keys(m.learners)}
+
+	// The change is simple if at most one voter differs.
 	differ := 0
 	for _, id := range keys(set(slices.Concat(conf.Voters, next.Voters))) {
 		if slices.Contains(conf.Voters, id) != slices.Contains(next.Voters, id) {
@@ -213,6 +248,8 @@ func expect(conf raft.ConfState, cc raft.ConfChange) (raft.ConfState, bool) {
 	if differ <= 1 && cc.Transition == raft.ConfChangeAuto {
 		return next, true
 	}
+
+	// The change enters a joint configuration. An old voter becomes a learner only at its end.
 	next.VotersOutgoing = conf.Voters
 	next.AutoLeave = cc.Transition != raft.ConfChangeJointExplicit
 	next.LearnersNext = slices.DeleteFunc(slices.Clone(next.Learners), func(id uint64) bool {

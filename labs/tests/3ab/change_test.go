@@ -47,114 +47,116 @@ func refuses(n *node, want error, cc raft.ConfChange) {
 // A new voter receives the log and counts in quorums (dissertation §4.1).
 func TestAddVoter(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(3))
-	p := c.Elect(1)
-	p.MustPropose("before")
+	leader := c.Elect(1)
+	leader.MustPropose("before")
 	join(c, 4)
-	p.MustChange(add(4))
+	leader.MustChange(add(4))
 	c.Run()
-	p.MustPropose("after")
+	leader.MustPropose("after")
 	c.Tick(2)
 	checkConf(c, voters(1, 2, 3, 4), 1, 2, 3, 4)
 	c.Check(slices.Equal(c.Node(4).Payloads(), []string{"after"}) || len(c.Node(4).Payloads()) == 2,
-		"node 4 applies the commands", "it applied %q", c.Node(4).Payloads())
+		"node 4 applies the commands",
+		"it applied %q", c.Node(4).Payloads())
 	c.Isolate(3)
-	p.MustPropose("with 4")
+	leader.MustPropose("with 4")
 	c.Tick(1)
-	c.Check(slices.Contains(p.Payloads(), "with 4"), "1, 2 and 4 are a majority of four", "applied %q", p.Payloads())
+	c.Check(slices.Contains(leader.Payloads(), "with 4"), "1, 2 and 4 are a majority of four",
+		"applied %q", leader.Payloads())
 }
 
 // The old configuration commits the change, and counts until the change is applied.
 func TestChangeTakesEffectWhenApplied(t *testing.T) {
 	c := bootstrap(t, whenApplied, votersUpTo(3))
-	p := c.Elect(1)
-	p.MustChange(add(4))
+	leader := c.Elect(1)
+	leader.MustChange(add(4))
 	checkConf(c, voters(1, 2, 3), 1)
-	index := p.LastIndex()
-	p.Drain()
-	p.Receive(raft.Message{Type: raft.MsgAppResp, From: 2, Term: p.Term(), Index: index})
-	c.Check(committed(p) == index, "nodes 1 and 2, a majority of three, commit the change",
-		"committed %d of %d", committed(p),
-		index)
+	index := leader.LastIndex()
+	leader.Drain()
+	leader.Receive(raft.Message{Type: raft.MsgAppResp, From: 2, Term: leader.Term(), Index: index})
+	c.Check(committed(leader) == index, "nodes 1 and 2, a majority of three, commit the change",
+		"committed %d of %d", committed(leader), index)
 	checkConf(c, voters(1, 2, 3, 4), 1)
 
 	c = bootstrap(t, whenApplied, votersUpTo(3))
-	p = c.Elect(1)
-	p.MustChange(removal(3))
-	p.MustPropose("x")
-	p.Drain()
+	leader = c.Elect(1)
+	leader.MustChange(removal(3))
+	leader.MustPropose("x")
+	leader.Drain()
 	checkConf(c, voters(1, 2, 3), 1)
-	c.Check(len(p.Payloads()) == 0, "no entry is committed: node 1 alone is no majority", "applied %q",
-		p.Payloads())
+	c.Check(len(leader.Payloads()) == 0, "no entry is committed: node 1 alone is no majority",
+		"applied %q", leader.Payloads())
 }
 
 // After the change 2 of 4 nodes are not a majority.
 func TestAppliedChangeNeedsNewMajority(t *testing.T) {
 	c := bootstrap(t, whenApplied, votersUpTo(3))
-	p := c.Elect(1)
-	p.MustChange(add(4))
+	leader := c.Elect(1)
+	leader.MustChange(add(4))
 	c.Run()
-	before := committed(p)
+	before := committed(leader)
 	c.Isolate(3)
-	p.MustPropose("x")
+	leader.MustPropose("x")
 	c.Run()
-	c.Check(committed(p) == before, "an unchanged commit index: 2 of 4 are no majority", "committed %d, was %d",
-		committed(p), before)
+	c.Check(committed(leader) == before, "an unchanged commit index: 2 of 4 are no majority",
+		"committed %d, was %d", committed(leader), before)
 }
 
 // The previous change must be applied, not only committed (§6).
 func TestOneChangeAtATime(t *testing.T) {
 	c := bootstrap(t, oneAtATime, votersUpTo(3))
-	p := c.Elect(1)
-	p.MustChange(add(4))
-	refuses(p, raft.ErrConfChangePending, change(add(5)))
-	index := p.LastIndex()
-	p.Drain()
-	if err := p.Step(raft.Message{Type: raft.MsgAppResp, From: 2, To: 1, Term: p.Term(), Index: index}); err != nil {
+	leader := c.Elect(1)
+	leader.MustChange(add(4))
+	refuses(leader, raft.ErrConfChangePending, change(add(5)))
+	index := leader.LastIndex()
+	leader.Drain()
+	err := leader.Step(raft.Message{Type: raft.MsgAppResp, From: 2, To: 1, Term: leader.Term(), Index: index})
+	if err != nil {
 		c.Broken("the node accepts the response", explain.Error(err))
 	}
 	c.Logf("node 2 acknowledges the change: it is committed, but not applied")
-	refuses(p, raft.ErrConfChangePending, change(add(5)))
-	p.MustPropose("a command")
+	refuses(leader, raft.ErrConfChangePending, change(add(5)))
+	leader.MustPropose("a command")
 	c.Run()
-	p.MustChange(add(5))
+	leader.MustChange(add(5))
 }
 
 // A new leader's log may contain a change that isn't applied. It accepts no other change until its
 // log is applied.
 func TestNewLeaderWaitsForPendingChange(t *testing.T) {
 	c := bootstrap(t, oneAtATime, votersUpTo(3))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	c.Drop = func(m raft.Message) bool { return m.Type == raft.MsgAppResp } // so no entry is committed
-	p.MustChange(removal(3))
+	leader.MustChange(removal(3))
 	c.Run()
 	c.Logf("node 1 restarts with the uncommitted change in its log")
-	c.Start(1, p.Disk)
+	c.Start(1, leader.Disk)
 	c.Drop = func(m raft.Message) bool { return m.Type == raft.MsgAppResp }
 	c.Tick(20)
-	p = nil
+	leader = nil
 	for _, n := range c.Nodes {
 		if n.Role() == raft.StateLeader {
-			p = n
+			leader = n
 		}
 	}
-	if p == nil {
-		p = c.Elect(2)
+	if leader == nil {
+		leader = c.Elect(2)
 	}
-	refuses(p, raft.ErrConfChangePending, change(removal(2)))
+	refuses(leader, raft.ErrConfChangePending, change(removal(2)))
 	c.Heal()
 	c.Tick(3)
-	c.Check(p.Role() != raft.StateLeader || same(conf(p), voters(1, 2)),
+	c.Check(leader.Role() != raft.StateLeader || same(conf(leader), voters(1, 2)),
 		"the change of the earlier leader is applied",
-		"%s", show(conf(p)))
+		"%s", show(conf(leader)))
 }
 
 // A leader that has applied its whole log accepts a change.
 func TestNewLeaderProposesChange(t *testing.T) {
 	c := bootstrap(t, oneAtATime, votersUpTo(3))
-	p := c.Elect(1)
-	p.MustPropose("x")
+	leader := c.Elect(1)
+	leader.MustPropose("x")
 	c.Run()
-	p.MustChange(removal(3))
+	leader.MustChange(removal(3))
 	c.Tick(2)
 	checkConf(c, voters(1, 2), 1, 2)
 }
@@ -162,42 +164,42 @@ func TestNewLeaderProposesChange(t *testing.T) {
 // A leader doesn't append invalid changes.
 func TestInvalidChangeIsNotAppended(t *testing.T) {
 	c := bootstrap(t, refused, votersUpTo(1))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	for _, cc := range []raft.ConfChange{change(removal(1)), change(learner(1)), change(add(raft.None)), change()} {
-		refuses(p, raft.ErrBadConfChange, cc)
+		refuses(leader, raft.ErrBadConfChange, cc)
 	}
-	err := p.Step(raft.Message{Type: raft.MsgProp, From: 2, To: 1, Entries: []raft.Entry{{Type: raft.EntryConfChange,
-		Data: change(removal(1)).Encode()}}})
+	forwarded := raft.Entry{Type: raft.EntryConfChange, Data: change(removal(1)).Encode()}
+	err := leader.Step(raft.Message{Type: raft.MsgProp, From: 2, To: 1, Entries: []raft.Entry{forwarded}})
 	c.Check(err != nil, "an error for a forwarded change too", "none")
-	p.MustChange(add(2)) // the rejected changes are not pending
+	leader.MustChange(add(2)) // the rejected changes are not pending
 }
 
 // With fewer voters, pending entries may have a quorum.
 func TestRemovalCommitsPendingEntries(t *testing.T) {
 	c := bootstrap(t, follows, votersUpTo(2))
-	p := c.Elect(1)
-	p.MustChange(removal(2))
-	index := p.LastIndex()
-	p.MustPropose("x")
-	p.Drain()
+	leader := c.Elect(1)
+	leader.MustChange(removal(2))
+	index := leader.LastIndex()
+	leader.MustPropose("x")
+	leader.Drain()
 	c.Logf("node 2 acknowledges its removal, but not the entry after it")
-	p.Receive(raft.Message{Type: raft.MsgAppResp, From: 2, Term: p.Term(), Index: index})
-	c.Check(slices.Equal(p.Payloads(), []string{"x"}),
-		"x is committed: node 1 is the only voter", "applied %q", p.Payloads())
+	leader.Receive(raft.Message{Type: raft.MsgAppResp, From: 2, Term: leader.Term(), Index: index})
+	c.Check(slices.Equal(leader.Payloads(), []string{"x"}), "x is committed: node 1 is the only voter",
+		"applied %q", leader.Payloads())
 }
 
 // With fewer voters, pending reads may have a quorum.
 func TestRemovalConfirmsPendingReads(t *testing.T) {
 	c := bootstrap(t, follows, votersUpTo(2))
-	p := c.Elect(1)
-	p.MustChange(removal(2))
-	index := p.LastIndex()
-	p.Drain()
-	p.Must("ReadIndex(7)", p.ReadIndex(7))
-	p.Drain()
-	c.Check(len(p.Reads) == 0, "the read waits for node 2", "it was served")
-	p.Receive(raft.Message{Type: raft.MsgAppResp, From: 2, Term: p.Term(), Index: index})
-	c.Check(len(p.Reads) == 1, "the read is served: node 1 is the only voter", "it still waits")
+	leader := c.Elect(1)
+	leader.MustChange(removal(2))
+	index := leader.LastIndex()
+	leader.Drain()
+	leader.Must("ReadIndex(7)", leader.ReadIndex(7))
+	leader.Drain()
+	c.Check(len(leader.Reads) == 0, "the read waits for node 2", "it was served")
+	leader.Receive(raft.Message{Type: raft.MsgAppResp, From: 2, Term: leader.Term(), Index: index})
+	c.Check(len(leader.Reads) == 1, "the read is served: node 1 is the only voter", "it still waits")
 }
 
 // With fewer voters, a candidate may have a quorum. A candidate that loses its vote becomes a
@@ -229,16 +231,21 @@ func TestJointElection(t *testing.T) {
 	for _, tt := range []struct {
 		from []uint64
 		want bool
-	}{{[]uint64{2, 3}, false}, {[]uint64{4, 5}, false}, {[]uint64{2, 4}, true}, {[]uint64{5, 3}, true}} {
+	}{
+		{from: []uint64{2, 3}, want: false},
+		{from: []uint64{4, 5}, want: false},
+		{from: []uint64{2, 4}, want: true},
+		{from: []uint64{5, 3}, want: true},
+	} {
 		n := alone(t, both, joint, with(raft.Config{DisablePreVote: true}))
 		n.Must("Campaign()", n.Campaign())
 		n.Drain()
 		for _, id := range tt.from {
 			n.Receive(raft.Message{Type: raft.MsgVoteResp, From: id, Term: n.Term()})
 		}
-		n.Cluster.Check((n.Role() == raft.StateLeader) == tt.want,
-			fmt.Sprintf("elected by %v: %v", tt.from, tt.want), "it is a %v",
-			n.Role())
+		elected := n.Role() == raft.StateLeader
+		n.Cluster.Check(elected == tt.want, fmt.Sprintf("elected by %v: %v", tt.from, tt.want),
+			"it is a %v", n.Role())
 	}
 }
 
@@ -247,16 +254,21 @@ func TestJointCommit(t *testing.T) {
 	for _, tt := range []struct {
 		cut  []uint64
 		want bool
-	}{{[]uint64{2, 3}, false}, {[]uint64{4, 5}, false}, {[]uint64{3, 5}, true}, {[]uint64{2}, true}} {
+	}{
+		{cut: []uint64{2, 3}, want: false},
+		{cut: []uint64{4, 5}, want: false},
+		{cut: []uint64{3, 5}, want: true},
+		{cut: []uint64{2}, want: true},
+	} {
 		c := bootstrap(t, both, joint)
-		p := c.Elect(1)
-		before := committed(p)
+		leader := c.Elect(1)
+		before := committed(leader)
 		c.Isolate(tt.cut...)
-		p.MustPropose("x")
+		leader.MustPropose("x")
 		c.Run()
-		c.Check((committed(p) > before) == tt.want, fmt.Sprintf("committed without %v: %v", tt.cut, tt.want),
-			"committed %d, was %d",
-			committed(p), before)
+		commits := committed(leader) > before
+		c.Check(commits == tt.want, fmt.Sprintf("committed without %v: %v", tt.cut, tt.want),
+			"committed %d, was %d", committed(leader), before)
 	}
 }
 
@@ -275,26 +287,27 @@ func countLeaves(n *node) int {
 // Two voters replace two others. The leader leaves the joint configuration once.
 func TestReplaceTwoVoters(t *testing.T) {
 	c := bootstrap(t, leaves, votersUpTo(3))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	join(c, 4, 5)
-	p.MustChange(add(4), add(5), removal(2), removal(3))
+	leader.MustChange(add(4), add(5), removal(2), removal(3))
 	c.Tick(4)
 	checkConf(c, voters(1, 4, 5), 1, 4, 5)
-	c.Check(countLeaves(p) == 1, "the joint configuration is left once", "%d times", countLeaves(p))
+	c.Check(countLeaves(leader) == 1, "the joint configuration is left once", "%d times", countLeaves(leader))
 	c.Isolate(2, 3, 5)
-	p.MustPropose("x")
+	leader.MustPropose("x")
 	c.Tick(1)
-	c.Check(slices.Contains(p.Payloads(), "x"), "1 and 4 are a majority of the new voters", "applied %q", p.Payloads())
+	c.Check(slices.Contains(leader.Payloads(), "x"), "1 and 4 are a majority of the new voters",
+		"applied %q", leader.Payloads())
 }
 
 // A new leader leaves the joint configuration of its predecessor.
 func TestNextLeaderLeavesJoint(t *testing.T) {
 	conf := raft.ConfState{Voters: []uint64{1, 2, 4}, VotersOutgoing: []uint64{1, 2, 3}, AutoLeave: true}
 	c := bootstrap(t, leaves, conf)
-	p := c.Elect(2)
+	leader := c.Elect(2)
 	c.Tick(3)
 	checkConf(c, voters(1, 2, 4), 1, 2, 4)
-	c.Check(countLeaves(p) == 1, "the joint configuration is left once", "%d times", countLeaves(p))
+	c.Check(countLeaves(leader) == 1, "the joint configuration is left once", "%d times", countLeaves(leader))
 }
 
 // The leader doesn't leave the joint configuration again while the first attempt is pending.
@@ -304,29 +317,28 @@ func TestJointIsLeftOnce(t *testing.T) {
 	c.Drop = func(m raft.Message) bool { // configuration changes are lost
 		return slices.ContainsFunc(m.Entries, func(e raft.Entry) bool { return e.Type == raft.EntryConfChange })
 	}
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	for range 5 {
 		c.Tick(1)
-		p.MustPropose("a command")
-		refuses(p, raft.ErrConfChangePending, change(add(7)))
+		leader.MustPropose("a command")
+		refuses(leader, raft.ErrConfChangePending, change(add(7)))
 	}
 	c.Heal()
 	c.Tick(3)
 	checkConf(c, voters(1, 2, 4), 1, 2)
-	c.Check(countLeaves(p) == 1, "the joint configuration is left once", "%d times", countLeaves(p))
+	c.Check(countLeaves(leader) == 1, "the joint configuration is left once", "%d times", countLeaves(leader))
 }
 
 // An explicit joint configuration lasts until an empty change.
 func TestExplicitJointNeedsExplicitLeave(t *testing.T) {
 	c := bootstrap(t, leaves, votersUpTo(3))
-	p := c.Elect(1)
-	p.Must("ProposeConfChange(explicit joint, make 3 a learner)", p.ProposeConfChange(raft.ConfChange{
-		Transition: raft.ConfChangeJointExplicit, Changes: []raft.ConfChangeSingle{learner(3)}}))
+	leader := c.Elect(1)
+	cc := raft.ConfChange{Transition: raft.ConfChangeJointExplicit, Changes: []raft.ConfChangeSingle{learner(3)}}
+	leader.Must("ProposeConfChange(explicit joint, make 3 a learner)", leader.ProposeConfChange(cc))
 	c.Tick(5)
-	checkConf(c, raft.ConfState{Voters: []uint64{1, 2}, VotersOutgoing: []uint64{1, 2, 3}, LearnersNext: []uint64{3}},
-		1,
-		2, 3)
-	p.MustChange()
+	want := raft.ConfState{Voters: []uint64{1, 2}, VotersOutgoing: []uint64{1, 2, 3}, LearnersNext: []uint64{3}}
+	checkConf(c, want, 1, 2, 3)
+	leader.MustChange()
 	c.Tick(2)
 	checkConf(c, raft.ConfState{Voters: []uint64{1, 2}, Learners: []uint64{3}}, 1, 2, 3)
 }
@@ -334,45 +346,47 @@ func TestExplicitJointNeedsExplicitLeave(t *testing.T) {
 // A learner receives the log, and counts in quorums only after its promotion (dissertation §4.2.1).
 func TestLearner(t *testing.T) {
 	c := bootstrap(t, noVote, votersUpTo(3))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	join(c, 4)
-	p.MustChange(learner(4))
+	leader.MustChange(learner(4))
 	c.Tick(2)
 	c.Isolate(2, 3)
-	p.MustPropose("x")
+	leader.MustPropose("x")
 	c.Tick(1)
-	c.Check(len(p.Payloads()) == 0, "no commit: node 1 and a learner are no majority", "applied %q", p.Payloads())
-	c.Check(c.Node(4).LastIndex() == p.LastIndex(), "the learner has the log",
+	c.Check(len(leader.Payloads()) == 0, "no commit: node 1 and a learner are no majority",
+		"applied %q", leader.Payloads())
+	c.Check(c.Node(4).LastIndex() == leader.LastIndex(), "the learner has the log",
 		"its log ends at %d", c.Node(4).LastIndex())
 	err := c.Node(4).Campaign()
-	c.Check(errors.Is(err, raft.ErrNotPromotable), "ErrNotPromotable: a learner may not campaign", "%s",
-		explain.Error(err))
+	c.Check(errors.Is(err, raft.ErrNotPromotable), "ErrNotPromotable: a learner may not campaign",
+		"%s", explain.Error(err))
 	c.Heal()
 	c.Tick(2)
-	p.MustChange(add(4))
+	leader.MustChange(add(4))
 	c.Run()
 	c.Isolate(3)
-	p.MustPropose("y")
+	leader.MustPropose("y")
 	c.Tick(1)
-	c.Check(slices.Equal(p.Payloads(), []string{"x", "y"}), "three of four voters commit", "applied %q", p.Payloads())
+	c.Check(slices.Equal(leader.Payloads(), []string{"x", "y"}), "three of four voters commit",
+		"applied %q", leader.Payloads())
 }
 
 // The leader sends nothing to a removed member, and aborts a transfer to it.
 func TestRemovedMemberIsSentNothing(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(3))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	c.Isolate(3)
-	p.MustChange(removal(3))
-	p.Must("TransferLeader(3)", p.TransferLeader(3))
+	leader.MustChange(removal(3))
+	leader.Must("TransferLeader(3)", leader.TransferLeader(3))
 	c.Run()
-	p.MustPropose("after the transfer")
+	leader.MustPropose("after the transfer")
 	c.Heal()
 	c.Sent = nil
 	c.Tick(3)
 	for _, m := range c.Sent {
 		c.Check(m.From != 1 || m.To != 3, "no message to node 3", "%s", rafttest.FormatMessage(&m))
 	}
-	for _, s := range p.Status().Progress {
+	for _, s := range leader.Status().Progress {
 		c.Check(s.ID != 3, "progress of nodes 1 and 2", "progress of node %d", s.ID)
 	}
 }
@@ -380,28 +394,28 @@ func TestRemovedMemberIsSentNothing(t *testing.T) {
 // A change keeps the leader's progress of the other members.
 func TestChangeKeepsProgressOfOthers(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(3))
-	p := c.Elect(1)
-	p.MustPropose("x")
+	leader := c.Elect(1)
+	leader.MustPropose("x")
 	c.Run()
-	before := p.Status().Progress
-	_, err := p.ApplyConfChange(change(add(4)))
-	p.Must("ApplyConfChange(add 4)", err)
-	after := p.Status().Progress
+	before := leader.Status().Progress
+	_, err := leader.ApplyConfChange(change(add(4)))
+	leader.Must("ApplyConfChange(add 4)", err)
+	after := leader.Status().Progress
 	c.Check(len(after) == 4 && slices.Equal(after[:3], before), fmt.Sprintf("%+v and one more", before), "%+v", after)
 	c.Check(after[3].ID == 4 && after[3].Match == 0, "match 0 for node 4", "%+v", after[3])
 
 	// The progress also says that a member is silent. No change may hide that from the quorum
 	// check.
 	c = bootstrap(t, outside, votersUpTo(3))
-	p = c.Elect(1)
+	leader = c.Elect(1)
 	c.Isolate(1)
-	for id := uint64(4); id < 34 && p.Role() == raft.StateLeader; id++ {
+	for id := uint64(4); id < 34 && leader.Role() == raft.StateLeader; id++ {
 		c.Logf("node 1: ApplyConfChange(add learner %d)", id)
-		_, err = p.ApplyConfChange(change(learner(id)))
-		p.Must("ApplyConfChange", err)
-		p.TickN(1)
+		_, err = leader.ApplyConfChange(change(learner(id)))
+		leader.Must("ApplyConfChange", err)
+		leader.TickN(1)
 	}
-	c.Check(p.Role() != raft.StateLeader,
+	c.Check(leader.Role() != raft.StateLeader,
 		"node 1 steps down: nodes 2 and 3 have been silent for three election timeouts",
 		"it is still the leader")
 }
@@ -410,39 +424,40 @@ func TestChangeKeepsProgressOfOthers(t *testing.T) {
 // before it responds.
 func TestNewMemberCountsAsActiveAtFirst(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(1))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	c.Tick(5)
-	p.MustChange(add(2))
+	leader.MustChange(add(2))
 	c.Tick(8)
-	c.Check(p.Role() == raft.StateLeader, "node 1 stays the leader while node 2 starts", "it is a %v", p.Role())
+	c.Check(leader.Role() == raft.StateLeader, "node 1 stays the leader while node 2 starts",
+		"it is a %v", leader.Role())
 }
 
 // A change drops the lease, which the old configuration's quorum granted.
 func TestChangeDropsLease(t *testing.T) {
 	c := bootstrap(t, follows, votersUpTo(3), with(raft.Config{ReadMode: raft.ReadLease}))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	c.Tick(2)
-	c.Check(p.InLease(), "node 1 has a lease", "InLease is false")
-	_, err := p.ApplyConfChange(change(add(4)))
-	p.Must("ApplyConfChange(add 4)", err)
-	c.Check(!p.InLease(), "no lease: another quorum counts now", "InLease is true")
+	c.Check(leader.InLease(), "node 1 has a lease", "InLease is false")
+	_, err := leader.ApplyConfChange(change(add(4)))
+	leader.Must("ApplyConfChange(add 4)", err)
+	c.Check(!leader.InLease(), "no lease: another quorum counts now", "InLease is true")
 }
 
 // A leader that removes itself commits the change, and then another node leads
 // (dissertation §4.2.2).
 func TestLeaderRemovesItself(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(3))
-	p := c.Elect(1)
-	p.MustChange(removal(1))
+	leader := c.Elect(1)
+	leader.MustChange(removal(1))
 	c.Run()
 	lead := c.Node(2).Lead()
 	c.Check(lead == 2 || lead == 3, "node 2 or 3 is the leader at once", "the leader is %d", lead)
 	c.Tick(3)
 	checkConf(c, voters(2, 3), 2, 3)
 	c.Tick(40)
-	c.Check(p.Role() == raft.StateFollower && p.Term() <= c.Node(2).Term(),
+	c.Check(leader.Role() == raft.StateFollower && leader.Term() <= c.Node(2).Term(),
 		"node 1 stays a follower and starts no election",
-		"it is a %v in term %d", p.Role(), p.Term())
+		"it is a %v in term %d", leader.Role(), leader.Term())
 }
 
 // Continuous changes while nodes crash and the network fails.
@@ -450,15 +465,20 @@ func TestChangesUnderFaults(t *testing.T) {
 	rules := map[string]string{"": safety.Headline()}
 	for _, w := range []rafttest.Scenario{
 		{
-			Name:    "changing",
-			Options: rafttest.Options{Spares: 3, Ticks: 800},
-			MustCover: []string{"configuration changed",
-				"joint configuration"},
+			Name:      "changing",
+			Options:   rafttest.Options{Spares: 3, Ticks: 800},
+			MustCover: []string{"configuration changed", "joint configuration"},
 		},
-		{Name: "restarts", Options: rafttest.Options{Nodes: 4, Spares: 2, Bias: rafttest.BiasRestarts},
-			MustCover: []string{"configuration changed"}},
-		{Name: "lease", Options: rafttest.Options{Spares: 2, Ticks: 600, Config: raft.Config{ReadMode: raft.ReadLease}},
-			MustCover: []string{"configuration changed"}},
+		{
+			Name:      "restarts",
+			Options:   rafttest.Options{Nodes: 4, Spares: 2, Bias: rafttest.BiasRestarts},
+			MustCover: []string{"configuration changed"},
+		},
+		{
+			Name:      "lease",
+			Options:   rafttest.Options{Spares: 2, Ticks: 600, Config: raft.Config{ReadMode: raft.ReadLease}},
+			MustCover: []string{"configuration changed"},
+		},
 	} {
 		w.Seeds, w.Rules = 40, rules
 		rafttest.RunSeeds(t, w)
@@ -467,26 +487,29 @@ func TestChangesUnderFaults(t *testing.T) {
 
 func TestTransferToVoterContinuesAfterChange(t *testing.T) {
 	c := bootstrap(t, outside, votersUpTo(5))
-	p := c.Elect(1)
+	leader := c.Elect(1)
 	c.Isolate(3)
-	p.MustChange(removal(5))
-	p.Must("TransferLeader(3)", p.TransferLeader(3))
+	leader.MustChange(removal(5))
+	leader.Must("TransferLeader(3)", leader.TransferLeader(3))
 	c.Run()
 	checkConf(c, voters(1, 2, 3, 4), 1)
 	c.Heal()
 	c.Tick(3)
-	c.Check(c.Node(3).Role() == raft.StateLeader,
-		"node 3 leads: it is still a voter, so the transfer continues", "%s", c.Describe())
+	c.Check(c.Node(3).Role() == raft.StateLeader, "node 3 leads: it is still a voter, so the transfer continues",
+		"%s", c.Describe())
 }
 
 // The others may not know that the removal is committed, and may need the entries of this node.
 func TestRemovedNodeWithUncommittedEntriesCampaigns(t *testing.T) {
 	n := alone(t, whenApplied, votersUpTo(3))
 	change := raft.ConfChange{Changes: []raft.ConfChangeSingle{removal(1)}}
-	n.Receive(raftharness.App(2, 1, 0, 0,
-		1, raft.Entry{Index: 1, Term: 1, Type: raft.EntryConfChange, Data: change.Encode()},
-		raft.Entry{Index: 2, Term: 1}))
+	list := []raft.Entry{
+		{Index: 1, Term: 1, Type: raft.EntryConfChange, Data: change.Encode()},
+		{Index: 2, Term: 1},
+	}
+	n.Receive(raftharness.App(2, 1, 0, 0, 1, list...))
 	checkConf(n.Cluster, voters(2, 3), 1)
 	n.Cluster.Check(len(n.TickN(20)) > 0,
-		"node 1 campaigns: it has lost its vote (removed), and its entry 2/1 is not committed", "no campaign")
+		"node 1 campaigns: it has lost its vote (removed), and its entry 2/1 is not committed",
+		"no campaign")
 }
