@@ -37,5 +37,6 @@ func Measure(t testing.TB, w sim.Workload) Result {
 
 // Millis returns a percentile of the latencies in milliseconds: 50 is the median.
 func (r Result) Millis(percentile int) float64 {
-	return float64(r.Latencies[(len(r.Latencies)-1)*percentile/100]) / float64(time.Millisecond)
+	rank := (len(r.Latencies) - 1) * percentile / 100
+	return float64(r.Latencies[rank]) / float64(time.Millisecond)
 }

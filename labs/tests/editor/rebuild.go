@@ -22,8 +22,8 @@ func init() {
 	if !found || os.Getenv("LABS_GRADE_PROCESS") != "" {
 		return
 	}
-	stage, graded := strings.CutPrefix(pkg, "labs/tests/")
-	graded = graded && '0' <= stage[0] && stage[0] <= '9'
+	stage, inTests := strings.CutPrefix(pkg, "labs/tests/")
+	graded := inTests && '0' <= stage[0] && stage[0] <= '9' // the name of a stage begins with a digit
 	inEditor := os.Getenv(editorEnv) != ""
 	if !graded && !inEditor { // the test may need no other stage, so it runs
 		fmt.Fprintf(os.Stderr, "note: if a test stops at a stub of another stage, run make unit PKG=./%s\n", pkg)
@@ -32,16 +32,24 @@ func init() {
 	if !graded {
 		stage = "--current"
 	}
+
 	overlay, needed, err := overlayFor(root, stage)
-	switch {
-	case err == nil && !needed:
+	if err == nil && !needed {
 		return
-	case !inEditor:
-		err = fmt.Errorf("go test alone lacks the reference's code for the other stages: "+
-			"run make project%s in the root of the workspace", stage)
-	case err == nil:
-		err = runWith(overlay)
 	}
+	if !inEditor {
+		exit(fmt.Errorf("go test alone lacks the reference's code for the other stages: "+
+			"run make project%s in the root of the workspace", stage))
+	}
+	if err != nil {
+		exit(err)
+	}
+	exit(runWith(overlay))
+}
+
+// exit ends the process, with status 1 if there is an error. It prints the error, unless the error
+// is the status of a program that has printed its own.
+func exit(err error) {
 	if err == nil {
 		os.Exit(0)
 	}
@@ -75,12 +83,14 @@ func overlayFor(root, stage string) (file string, needed bool, err error) {
 		return "", false, fmt.Errorf("complete your code with the reference: %v\n%s", err, &messages)
 	}
 	file = strings.TrimSpace(string(out))
-	var overlay struct{ Replace map[string]string }
 	text, err := os.ReadFile(file)
-	if err == nil {
-		err = json.Unmarshal(text, &overlay)
+	if err != nil {
+		return file, false, err
 	}
-	return file, len(overlay.Replace) > 1, err // one entry removes this file
+	var overlay struct{ Replace map[string]string }
+	err = json.Unmarshal(text, &overlay)
+	needed = len(overlay.Replace) > 1 // one entry is always there: it removes rebuild.go
+	return file, needed, err
 }
 
 // runWith builds the tests again with the overlay, and runs them with the arguments of this
@@ -93,8 +103,9 @@ func runWith(overlay string) error {
 		return err
 	}
 	defer os.Remove(binary)
-	// The new program measures no coverage. Without the log, go test doesn't cache a result whose
-	// sources it doesn't know.
+
+	// The new program measures no coverage. It also writes no test log: go test must not cache the
+	// result, because it doesn't know the sources of the new program.
 	args := slices.DeleteFunc(slices.Clone(os.Args[1:]), func(arg string) bool {
 		name, _, _ := strings.Cut(arg, "=")
 		return slices.Contains([]string{"-test.testlogfile", "-test.coverprofile", "-test.gocoverdir"}, name)

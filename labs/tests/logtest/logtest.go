@@ -109,11 +109,13 @@ func (l *Log) CheckLog(region uint64, truncated raftlog.Position, want []raft.En
 	l.Must(fmt.Sprintf("State(region %d)", region), err)
 	l.Check(state.Truncated == truncated && state.Last == last,
 		fmt.Sprintf("the log of region %d has the entries after %s up to %s",
-			region, storetest.FormatPosition(truncated),
-			storetest.FormatPosition(last)),
+			region, storetest.FormatPosition(truncated), storetest.FormatPosition(last)),
 		"after %s up to %s", storetest.FormatPosition(state.Truncated), storetest.FormatPosition(state.Last))
 	l.CheckTerm(region, truncated.Index, truncated.Term)
-	for index := truncated.Index; index > max(truncated.Index, 8)-8; index-- {
+
+	// Try the last eight compacted entries, or all of them if there are fewer.
+	lowest := truncated.Index - min(truncated.Index, 8)
+	for index := truncated.Index; index > lowest; index-- {
 		l.checkRefused(region, index, index+1, raft.ErrCompacted)
 		l.checkRefused(region, index, last.Index+1, raft.ErrCompacted)
 		if _, err := l.Log.Term(region, index-1); !errors.Is(err, raft.ErrCompacted) {
@@ -155,8 +157,8 @@ func (l *Log) CheckEntries(region, lo, hi, maxBytes uint64, want []raft.Entry) {
 func (l *Log) CheckTerm(region, index, want uint64) {
 	l.T.Helper()
 	got, err := l.Log.Term(region, index)
-	l.Check(err == nil && got == want, fmt.Sprintf("Term(region %d, %d) returns %d", region, index, want), "%d, %s",
-		got, explain.Error(err))
+	l.Check(err == nil && got == want, fmt.Sprintf("Term(region %d, %d) returns %d", region, index, want),
+		"%d, %s", got, explain.Error(err))
 }
 
 // FormatLimit shows a limit in bytes.

@@ -22,11 +22,12 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
-// Play runs a script on an empty store. Empty lines and those that begin with # are skipped.
+// Play runs a script on an empty store. It skips empty lines, and lines that begin with #.
 func Play(t *testing.T, rule explain.Rule, script string) {
 	t.Helper()
 	h := explain.History{T: t, Rule: rule}
-	s, done := scripttest.New(t), ""
+	s := scripttest.New(t)
+	done := "" // the commands so far, as a script of package scene
 	// t.Helper doesn't cover the body of a loop over an iterator: a failure would name this file
 	// instead of the test.
 	for _, line := range strings.Split(script, "\n") {
@@ -62,8 +63,12 @@ func draw(t *testing.T, commands, failure string) (notes []string) {
 		First:  last,
 	})
 	file := filepath.Join(os.TempDir(), "tinykv-traces", strings.ReplaceAll(t.Name(), "/", "-")+".html")
-	if os.MkdirAll(filepath.Dir(file), 0o755) != nil || os.WriteFile(file, page, 0o644) != nil {
-		return nil // the failure is useful without the page
+	// The failure is useful without the page, so errors are not reported.
+	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+		return nil
+	}
+	if err := os.WriteFile(file, page, 0o644); err != nil {
+		return nil
 	}
 	return []string{"page: " + file}
 }

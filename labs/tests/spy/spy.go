@@ -20,8 +20,8 @@ var (
 type Snapshot struct {
 	engine.Snapshot
 	Moves int // the moves of its iterators
-	// The number of the read at which the disk fails: a move, a Get, or the opening of an iterator;
-	// 0: it doesn't.
+	// FailAt is the number of the read at which the disk fails, or 0 for none. A read is a move, a
+	// Get, or the opening of an iterator.
 	FailAt int
 	Once   bool // the disk works again after that read
 	Failed bool // that read has happened
@@ -33,7 +33,8 @@ type Snapshot struct {
 
 // read counts a read and returns its error.
 func (s *Snapshot) read() error {
-	if s.reads++; s.reads == s.FailAt {
+	s.reads++
+	if s.reads == s.FailAt {
 		s.Failed = true
 		if s.Once {
 			return ErrDisk
@@ -73,16 +74,19 @@ func (i *iterator) move(step func() bool) bool {
 	if i.err == nil {
 		i.err = i.snapshot.read()
 	}
-	if i.snapshot.Moves++; i.snapshot.Moves > 100_000 {
+	i.snapshot.Moves++
+	if i.snapshot.Moves > 100_000 {
 		i.err = ErrEndless
 	}
 	if i.err != nil || !step() {
 		return false
 	}
-	i.key, i.value = append([]byte{}, i.Iterator.Key()...), append([]byte{}, i.Iterator.Value()...)
+	i.key = append([]byte{}, i.Iterator.Key()...)
+	i.value = append([]byte{}, i.Iterator.Value()...)
 	return true
 }
 
+// spoil overwrites the memory that Key and Value have returned.
 func (i *iterator) spoil() {
 	for _, p := range [][]byte{i.key, i.value} {
 		for at := range p {
