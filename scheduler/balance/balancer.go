@@ -29,14 +29,15 @@ const (
 // Options of a Balancer, with PD's names in parentheses.
 type Options struct {
 	Replicas int // for each region, an odd number (max-replicas); 0: 3
-	// keys of the labels that locate a store, from the largest failure domain to the smallest
-	// (location-labels)
+	// LocationLabels are the keys of the labels that locate a store, from the largest failure
+	// domain to the smallest (location-labels)
 	LocationLabels []string
 	DownAfter      time.Duration // a store that is silent for this long is lost (max-store-down-time); 0: 30 minutes
 	AddLimit       int           // replicas that a store receives at a time (max-snapshot-count); 0: 2
 
 	MaxMergeMiB uint64 // two neighbours below this size merge (max-merge-region-size); 0: no merges
-	// how long after its split a region does not merge (split-merge-interval); 0: an hour
+	// SplitMergeInterval is how long after its split a region does not merge
+	// (split-merge-interval); 0: an hour
 	SplitMergeInterval time.Duration
 }
 
@@ -48,7 +49,7 @@ type Balancer struct {
 	running map[uint64]*Operator // by region
 	seen    map[uint64]seen      // regions
 	next    []byte               // where the next patrol begins
-	nextHot int                  // the same among the hot regions
+	nextHot int                  // where the next patrol begins among the hot regions
 	targets map[uint64]uint64    // the source of a merge, by its target
 	small   []uint64             // regions that wait until fewer merges run
 
@@ -75,9 +76,17 @@ type seen struct {
 
 // New returns a balancer without operators. The silence of a store counts from now at the earliest.
 func New(opts Options, now int64) *Balancer {
-	b := &Balancer{started: now, patrol: now, running: map[uint64]*Operator{}, seen: map[uint64]seen{},
-		targets: map[uint64]uint64{}, groups: map[string]map[uint64]bool{},
-		timeouts: map[uint64]timeout{}, doubts: map[uint64]doubt{}, avoided: map[uint64]int64{}}
+	b := &Balancer{
+		started:  now,
+		patrol:   now,
+		running:  map[uint64]*Operator{},
+		seen:     map[uint64]seen{},
+		targets:  map[uint64]uint64{},
+		groups:   map[string]map[uint64]bool{},
+		timeouts: map[uint64]timeout{},
+		doubts:   map[uint64]doubt{},
+		avoided:  map[uint64]int64{},
+	}
 	b.SetOptions(opts)
 	return b
 }
@@ -121,6 +130,7 @@ func (b *Balancer) Patrol(c *cluster.Cluster, now int64) (started []Operator) {
 	b.forgetFailures(now)
 	maps.DeleteFunc(b.running, func(_ uint64, o *Operator) bool { return b.hasEnded(c, o, now) })
 	maps.DeleteFunc(b.targets, func(_, source uint64) bool { return b.running[source] == nil })
+
 	all := b.survey(c, now)
 	for _, r := range all.fullestFirst(b.nextRegions(c)) {
 		if all.waitsForBadDisk(r, b.running[r.Region.ID]) {
@@ -130,14 +140,21 @@ func (b *Balancer) Patrol(c *cluster.Cluster, now int64) (started []Operator) {
 			started = b.start(started, all, r, b.choose(c, all, r, now), now)
 		}
 	}
+	started = append(started, b.patrolHot(c, all, now)...)
+	return append(started, b.resumeMerges(c, all, now)...)
+}
+
+// patrolHot looks at the next hot regions, and returns the operators that it starts for them.
+func (b *Balancer) patrolHot(c *cluster.Cluster, all *stores, now int64) (started []Operator) {
 	for range min(len(all.hot), patrolHotRegions) {
 		b.nextHot %= len(all.hot)
-		if r, _ := c.RegionByID(all.hot[b.nextHot].ID); !b.isBusy(r.Region.ID) && b.isSettled(&r, now) {
+		r, _ := c.RegionByID(all.hot[b.nextHot].ID)
+		if !b.isBusy(r.Region.ID) && b.isSettled(&r, now) {
 			started = b.start(started, all, &r, all.spreadHeat(&r), now)
 		}
 		b.nextHot++
 	}
-	return append(started, b.resumeMerges(c, all, now)...)
+	return started
 }
 
 // nextRegions returns the regions for a patrol. At the end of the key space it forgets the regions
@@ -149,7 +166,10 @@ func (b *Balancer) nextRegions(c *cluster.Cluster) []cluster.RegionInfo {
 		b.next = regions[patrolRegions-1].Region.Range.End
 	}
 	if len(b.next) == 0 && len(b.seen) > c.RegionCount() {
-		maps.DeleteFunc(b.seen, func(id uint64, _ seen) bool { _, known := c.RegionByID(id); return !known })
+		maps.DeleteFunc(b.seen, func(id uint64, _ seen) bool {
+			_, known := c.RegionByID(id)
+			return !known
+		})
 	}
 	return regions
 }
@@ -193,23 +213,32 @@ func (b *Balancer) isSettled(r *cluster.RegionInfo, now int64) bool {
 	if r.Term == 0 {
 		return false // its leader has not reported since it was split
 	}
+	last := b.observe(r, now)
+	changedRecently := last.changed != 0 && now-last.changed < handsOff.Milliseconds()
+	return !b.IsPaused(now) && !changedRecently
+}
+
+// observe records the elections and splits of a region, and returns the updated record.
+func (b *Balancer) observe(r *cluster.RegionInfo, now int64) seen {
 	s, known := b.seen[r.Region.ID]
-	if s.term != r.Term || s.version != r.Region.Epoch.Version {
-		if known && s.term != r.Term {
-			if r.Leader.StoreID != s.transferee {
-				s.changed = now
-			}
-			s.transferee = 0
-		}
-		if s.version == 0 || !r.Region.Range.Intersect(s.keys).Equal(s.keys) {
-			s.split = now
-		}
-		s.term = r.Term
-		s.version = r.Region.Epoch.Version
-		s.keys = r.Region.Range
-		b.seen[r.Region.ID] = s
+	if s.term == r.Term && s.version == r.Region.Epoch.Version {
+		return s
 	}
-	return !b.IsPaused(now) && (s.changed == 0 || now-s.changed >= handsOff.Milliseconds())
+	if known && s.term != r.Term {
+		if r.Leader.StoreID != s.transferee { // the balancer has not ordered this election
+			s.changed = now
+		}
+		s.transferee = 0
+	}
+	lostKeys := !r.Region.Range.Intersect(s.keys).Equal(s.keys)
+	if s.version == 0 || lostKeys {
+		s.split = now
+	}
+	s.term = r.Term
+	s.version = r.Region.Epoch.Version
+	s.keys = r.Region.Range
+	b.seen[r.Region.ID] = s
+	return s
 }
 
 // Order returns what the leader of a region has to do now, or false. Call it after each heartbeat
@@ -224,13 +253,16 @@ func (b *Balancer) Order(c *cluster.Cluster, regionID uint64, now int64) (Step, 
 		delete(b.running, regionID)
 		return Step{}, false
 	}
+	// While the operator runs, a new term doesn't count as an unexpected election.
 	last := b.seen[regionID]
-	last.term, last.transferee = r.Term, 0
+	last.term = r.Term
+	last.transferee = 0
 	b.seen[regionID] = last
 	if !o.advance(&r, now) {
 		delete(b.running, regionID)
 		return Step{}, false
 	}
+
 	step := o.Steps[0]
 	if step.changed(&r) || !b.isSafe(c, &r, step, now) {
 		o.repeat = 0
@@ -266,13 +298,14 @@ func (b *Balancer) isSafe(c *cluster.Cluster, r *cluster.RegionInfo, step Step, 
 	for _, p := range r.Region.Peers {
 		concerned := p.StoreID == step.Store || step.Kind == Merge
 		info, err := c.Store(p.StoreID)
-		isHealthy := err == nil && b.responds(&info, now) && !info.Stats.IsStuck() && !slices.Contains(r.Down, p.ID) &&
-			!slices.Contains(r.Pending, p.ID)
+		storeWorks := err == nil && b.responds(&info, now) && !info.Stats.IsStuck()
+		isHealthy := storeWorks && keepsUp(r, p)
+		willVote := isVoter(r, p) || (concerned && step.Kind == Promote)
 		switch {
-		case concerned && step.Kind == Remove:
+		case concerned && step.Kind == Remove: // it doesn't count after the step
 		case concerned && !isHealthy:
 			return false
-		case concerned && step.Kind == Promote, !slices.Contains(r.Learners, p.ID):
+		case willVote:
 			voters++
 			if isHealthy {
 				healthy++
@@ -280,6 +313,14 @@ func (b *Balancer) isSafe(c *cluster.Cluster, r *cluster.RegionInfo, step Step, 
 		}
 	}
 	return healthy > voters/2
+}
+
+// isVoter reports whether a peer of the region has a vote.
+func isVoter(r *cluster.RegionInfo, p region.Peer) bool { return !slices.Contains(r.Learners, p.ID) }
+
+// keepsUp reports whether a peer responds to its leader and has the data.
+func keepsUp(r *cluster.RegionInfo, p region.Peer) bool {
+	return !slices.Contains(r.Down, p.ID) && !slices.Contains(r.Pending, p.ID)
 }
 
 // silence is the time since the last heartbeat of a store.

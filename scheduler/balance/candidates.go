@@ -50,19 +50,27 @@ func (all *stores) checkCandidates(r *cluster.RegionInfo, settled bool) *Operato
 	if all.candidates == nil {
 		all.findCandidates()
 	}
-	few, peers := *all, all.peersOf(r)
+	few := *all
 	few.accepting = all.candidates
-	if !slices.ContainsFunc(peers, func(s *store) bool { return s.lost || shared(s, s, peers) > 0 }) {
-		// only an emptier store is better
-		few.accepting = few.accepting[:sort.Search(len(few.accepting), func(i int) bool {
-			return !slices.ContainsFunc(peers, func(s *store) bool {
-				return s.load() > few.accepting[i].load()*(1+tolerance)
-			})
-		})]
+	peers := all.peersOf(r)
+	isMisplaced := func(s *store) bool { return s.lost || shared(s, s, peers) > 0 }
+	if !slices.ContainsFunc(peers, isMisplaced) {
+		few.accepting = emptierThanAny(all.candidates, peers) // only an emptier store is better
 	}
 	return few.check(r, settled)
 }
 
+// emptierThanAny returns the candidates that are clearly emptier than at least one of the peers.
+// The candidates must be sorted by rising load.
+func emptierThanAny(candidates, peers []*store) []*store {
+	fullest := slices.MaxFunc(peers, func(a, b *store) int { return cmp.Compare(a.load(), b.load()) })
+	end := sort.Search(len(candidates), func(i int) bool {
+		return candidates[i].load()*(1+tolerance) >= fullest.load()
+	})
+	return candidates[:end]
+}
+
+// findCandidates sets all.candidates to the stores that can be the best target for some replica.
 func (all *stores) findCandidates() {
 	if all.byLoad == nil {
 		all.byLoad = slices.Clone(all.accepting)

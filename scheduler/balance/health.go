@@ -48,8 +48,10 @@ func (b *Balancer) Health(c *cluster.Cluster, now int64) cluster.Health {
 // IsLed reports whether a region is believed to have a leader: one has reported recently, and its
 // store works. A leader without a majority steps down, and stops reporting.
 func (b *Balancer) IsLed(c *cluster.Cluster, r *cluster.RegionInfo, now int64) bool {
-	return now-max(r.Reported, b.started) < disconnectedAfter.Milliseconds() &&
-		(r.Leader.StoreID == 0 || !b.isFailing(c, r.Leader.StoreID, now))
+	if now-max(r.Reported, b.started) >= disconnectedAfter.Milliseconds() {
+		return false
+	}
+	return r.Leader.StoreID == 0 || !b.isFailing(c, r.Leader.StoreID, now)
 }
 
 // healthView collects the result of Health.
@@ -73,7 +75,7 @@ func (v *healthView) add(regionID uint64, p cluster.Problem) {
 	i, known := v.shared[key]
 	if !known {
 		i = len(v.found)
-		v.shared[key] = len(v.found)
+		v.shared[key] = i
 		v.found = append(v.found, p)
 	}
 	if regionID != 0 {
@@ -88,7 +90,7 @@ func (v *healthView) checkStore(s *cluster.StoreInfo) {
 	add := func(kind cluster.Kind, critical bool, what, remedy string) {
 		v.add(0, cluster.Problem{Kind: kind, Critical: critical, Store: id, What: what, Remedy: remedy})
 	}
-	if s.Store.State == cluster.Tombstone || s.Store.State == cluster.Offline && empty {
+	if s.Store.State == cluster.Tombstone || (s.Store.State == cluster.Offline && empty) {
 		return // the cluster doesn't need it
 	}
 	if silence := v.silence(s, v.now); silence >= min(disconnectedAfter, v.opts.DownAfter) {
@@ -107,8 +109,8 @@ func (v *healthView) checkStore(s *cluster.StoreInfo) {
 	for _, p := range stats.Problems {
 		add(p.Kind, p.Critical, p.What, p.Remedy)
 	}
-	switch free := fmt.Sprintf("its disk has %d MiB free, and it needs %d",
-		stats.Available>>20, 2*stats.Reserve()>>20); {
+	free := fmt.Sprintf("its disk has %d MiB free, and it needs %d", stats.Available>>20, 2*stats.Reserve()>>20)
+	switch {
 	case stats.IsOutOfSpace():
 		add(cluster.OutOfSpace, true, free, "make room, delete data, or add a store; "+
 			"it refuses puts, and its leaders and replicas move to stores that have room")
@@ -128,7 +130,8 @@ func (v *healthView) checkRegion(r *cluster.RegionInfo) {
 		v.add(r.Region.ID, cluster.Problem{Kind: kind, Critical: critical, What: what, Remedy: remedy})
 	}
 	voters := len(r.Region.Peers) - len(r.Learners)
-	switch failing := v.failingVoters(r); {
+	failing := v.failingVoters(r)
+	switch {
 	case 2*len(failing) >= voters:
 		add(cluster.NoMajority, true, "no majority without store "+strings.Join(failing, ", store "),
 			"start these stores; if they are lost for good, the last resort is kv remove-failed-stores "+
@@ -150,7 +153,8 @@ func (v *healthView) checkRegion(r *cluster.RegionInfo) {
 	if voters == v.opts.Replicas {
 		return
 	}
-	switch what := fmt.Sprintf("%d of %d replicas", voters, v.opts.Replicas); {
+	what := fmt.Sprintf("%d of %d replicas", voters, v.opts.Replicas)
+	switch {
 	case voters > v.opts.Replicas && v.running[r.Region.ID] == nil:
 		add(cluster.ExtraPeer, false, what,
 			"the scheduler removes one; after an election or a change by hand it waits a minute")
@@ -168,8 +172,8 @@ func (v *healthView) failingVoters(r *cluster.RegionInfo) (names []string) {
 	led := v.IsLed(v.c, r, v.now)
 	var ids []uint64
 	for _, p := range r.Region.Peers {
-		if !slices.Contains(r.Learners, p.ID) && (!led || slices.Contains(r.Down, p.ID)) &&
-			v.isFailing(v.c, p.StoreID, v.now) {
+		heardByLeader := led && !slices.Contains(r.Down, p.ID)
+		if isVoter(r, p) && !heardByLeader && v.isFailing(v.c, p.StoreID, v.now) {
 			ids = append(ids, p.StoreID)
 		}
 	}
@@ -191,7 +195,7 @@ func (v *healthView) checkPeer(r *cluster.RegionInfo, p region.Peer) {
 		})
 	}
 	s := v.all.get(p.StoreID)
-	votes := !slices.Contains(r.Learners, p.ID)
+	votes := isVoter(r, p)
 	if s.lost || s.outOfSpace {
 		remedy := "the scheduler moves it"
 		if votes && len(r.Region.Peers) <= v.opts.Replicas && !v.all.hasSpare(r) {
@@ -215,11 +219,16 @@ func (v *healthView) checkOperator(regionID uint64) {
 		v.add(regionID, cluster.Problem{Kind: cluster.SlowOperator, What: what, Remedy: remedy})
 	}
 	o := v.running[regionID]
-	switch t, late := v.timeouts[regionID]; {
-	case o != nil && v.now-o.deadline+o.Steps[0].limit().Milliseconds() >= slowStep.Milliseconds():
+	if o == nil {
+		return
+	}
+	stepBegan := o.deadline - o.Steps[0].limit().Milliseconds()
+	t, timedOut := v.timeouts[regionID]
+	switch {
+	case v.now-stepBegan >= slowStep.Milliseconds():
 		add(fmt.Sprintf("the step %q takes longer than %v", o.Steps[0], slowStep),
 			"the scheduler repeats it; the log of the leader may say why")
-	case o != nil && late:
+	case timedOut:
 		add(fmt.Sprintf("the step %q has timed out", t.step),
 			"the scheduler tries again; the log of the leader may say why")
 	}

@@ -41,13 +41,20 @@ func (all *stores) spreadHeat(r *cluster.RegionInfo) *Operator {
 // spreadWrites moves a replica between the two stores whose writes differ most.
 func (all *stores) spreadWrites(r *cluster.RegionInfo) *Operator {
 	var from, to *store
-	peers, heat := all.peersOf(r), all.heat[r.Region.ID]
-	for _, f := range peers {
-		for _, t := range all.accepting {
-			if relieves(f.heat.Write, t.heat.Write, heat.Write) &&
-				(to == nil || f.heat.Write-t.heat.Write > from.heat.Write-to.heat.Write) &&
-				f.policy != cluster.GrantLeaders && all.canReplace(f, t, peers) {
-				from, to = f, t
+	peers := all.peersOf(r)
+	heat := all.heat[r.Region.ID]
+	for _, source := range peers {
+		if source.policy == cluster.GrantLeaders {
+			continue
+		}
+		for _, target := range all.accepting {
+			if !relieves(source.heat.Write, target.heat.Write, heat.Write) {
+				continue
+			}
+			difference := source.heat.Write - target.heat.Write
+			isLargest := to == nil || difference > from.heat.Write-to.heat.Write
+			if isLargest && all.canReplace(source, target, peers) {
+				from, to = source, target
 			}
 		}
 	}
@@ -77,8 +84,9 @@ func (all *stores) spreadReads(r *cluster.RegionInfo) *Operator {
 		return transfer(r, reason, to)
 	}
 	for _, t := range all.accepting {
-		if isBest(t) && t.policy >= from.policy && !overheats(from.heat.Write, t.heat.Write, heat.Write) &&
-			all.canReplace(from, t, peers) {
+		mayLead := t.policy >= from.policy
+		tooManyWrites := overheats(from.heat.Write, t.heat.Write, heat.Write)
+		if isBest(t) && mayLead && !tooManyWrites && all.canReplace(from, t, peers) {
 			to = t
 		}
 	}

@@ -27,8 +27,11 @@ func leaderPolicy(info *cluster.StoreInfo) cluster.LeaderPolicy {
 // waitsForBadDisk reports whether an operator waits for a snapshot from a disk that is in trouble,
 // although a better store could lead. A snapshot of a damaged file would never arrive.
 func (all *stores) waitsForBadDisk(r *cluster.RegionInfo, o *Operator) bool {
-	return o != nil && o.Steps[0].Kind == AddLearner &&
-		all.get(r.Leader.StoreID).policy < cluster.EvictLeaders && all.followPolicy(r) != nil
+	if o == nil || o.Steps[0].Kind != AddLearner {
+		return false
+	}
+	hasBadDisk := all.get(r.Leader.StoreID).policy < cluster.EvictLeaders // see leaderPolicy
+	return hasBadDisk && all.followPolicy(r) != nil
 }
 
 // followPolicy returns the transfer that the leader policies of a region's stores ask for, or nil.
@@ -39,7 +42,9 @@ func (all *stores) followPolicy(r *cluster.RegionInfo) *Operator {
 	leader := all.get(r.Leader.StoreID)
 	to := leader
 	for _, s := range all.successors(r) {
-		if s.policy > to.policy || to != leader && s.policy == to.policy && s.leaders < to.leaders {
+		// The number of leaders only breaks a tie between followers.
+		winsTie := to != leader && s.policy == to.policy && s.leaders < to.leaders
+		if s.policy > to.policy || winsTie {
 			to = s
 		}
 	}
@@ -72,8 +77,7 @@ func (all *stores) successors(r *cluster.RegionInfo) (found []*store) {
 
 func (all *stores) isHealthyVoter(r *cluster.RegionInfo, p region.Peer) bool {
 	s := all.get(p.StoreID)
-	return s.responds && !s.lost && !slices.Contains(r.Learners, p.ID) && !slices.Contains(r.Pending, p.ID) &&
-		!slices.Contains(r.Down, p.ID)
+	return s.responds && !s.lost && isVoter(r, p) && keepsUp(r, p)
 }
 
 func transfer(r *cluster.RegionInfo, reason string, to *store) *Operator {

@@ -6,7 +6,6 @@ package balance
 
 import (
 	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -16,8 +15,8 @@ import (
 
 const manualReason = "ordered by an administrator"
 
-// ErrNotNow : the region is changing, or a replica or store is not healthy. The same request may
-// succeed later.
+// ErrNotNow means that the region is changing, or a replica or store is not healthy. The same
+// request may succeed later.
 var ErrNotNow = errors.New("not possible now")
 
 // MoveLeader transfers the leadership of a region to a store. It starts no operator if that store
@@ -28,7 +27,8 @@ func (b *Balancer) MoveLeader(c *cluster.Cluster, regionID, to uint64, now int64
 		return nil, err
 	}
 	all := b.survey(c, now)
-	switch target := all.get(to); {
+	target := all.get(to)
+	switch {
 	case !slices.Contains(all.peersOf(r), target):
 		return nil, noReplica(regionID, to)
 	case target.lost || target.policy < all.get(r.Leader.StoreID).policy:
@@ -38,7 +38,7 @@ func (b *Balancer) MoveLeader(c *cluster.Cluster, regionID, to uint64, now int64
 		return nil, notNow("store %d can't lead region %d: it needs a healthy voter, and a leader that responds",
 			to, regionID)
 	}
-	return b.startManual(c, all, r, transfer(r, manualReason, all.get(to)), now)
+	return b.startManual(c, all, r, transfer(r, manualReason, target), now)
 }
 
 // MoveReplica adds a replica on the store to, and then removes the replica on the store from. One
@@ -57,15 +57,18 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 	all := b.survey(c, now)
 	var source, target *store
 	if from != 0 {
-		if source = all.get(from); !slices.Contains(all.peersOf(r), source) {
+		source = all.get(from)
+		if !slices.Contains(all.peersOf(r), source) {
 			return nil, noReplica(regionID, from)
 		}
 	}
 	added, has := r.Region.PeerOn(to)
 	if to != 0 {
-		_, unknown := c.Store(to)
-		switch target = all.get(to); {
-		case unknown != nil || target.lost || has && !slices.Contains(r.Learners, added.ID):
+		_, err := c.Store(to)
+		target = all.get(to)
+		hasVoter := has && isVoter(r, added)
+		switch {
+		case err != nil || target.lost || hasVoter:
 			return nil, invalid("store %d can't take a replica of region %d: use a store that is up, and has none yet",
 				to, regionID)
 		case !target.accepts:
@@ -73,7 +76,8 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 				"or a learner has just failed there", to)
 		}
 	}
-	if from == r.Leader.StoreID && slices.ContainsFunc(r.Learners, func(id uint64) bool { return id != added.ID }) {
+	hasOtherLearner := slices.ContainsFunc(r.Learners, func(id uint64) bool { return id != added.ID })
+	if from == r.Leader.StoreID && hasOtherLearner {
 		return nil, notNow("region %d has a learner, which can't be the next leader: transfer the leadership first",
 			regionID)
 	}
@@ -82,9 +86,12 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 
 // MergeInto moves a region to the stores of a neighbour, and merges it into the neighbour.
 func (b *Balancer) MergeInto(c *cluster.Cluster, sourceID, targetID uint64, now int64) ([]Operator, error) {
-	r, sourceErr := b.idleRegion(c, sourceID)
-	target, targetErr := b.idleRegion(c, targetID)
-	if err := cmp.Or(sourceErr, targetErr); err != nil {
+	r, err := b.idleRegion(c, sourceID)
+	if err != nil {
+		return nil, err
+	}
+	target, err := b.idleRegion(c, targetID)
+	if err != nil {
 		return nil, err
 	}
 	if !precedes(r, target) && !precedes(target, r) {
@@ -98,8 +105,8 @@ func (b *Balancer) MergeInto(c *cluster.Cluster, sourceID, targetID uint64, now 
 			"regions %d and %d each need %d healthy replicas, and the stores of the second must accept more",
 			sourceID, targetID, all.replicas)
 	}
-	return b.startManual(c, all, r,
-		&Operator{RegionID: sourceID, Reason: manualReason, Steps: steps, Target: target.Region}, now)
+	merge := &Operator{RegionID: sourceID, Reason: manualReason, Steps: steps, Target: target.Region}
+	return b.startManual(c, all, r, merge, now)
 }
 
 func precedes(left, right *cluster.RegionInfo) bool {
@@ -129,12 +136,14 @@ func (b *Balancer) IsPaused(now int64) bool { return now < b.pausedUntil }
 // Other steps end soon.
 func (b *Balancer) idleRegion(c *cluster.Cluster, id uint64) (*cluster.RegionInfo, error) {
 	r, known := c.RegionByID(id)
-	switch o := b.running[id]; {
+	o := b.running[id]
+	waitsForLearner := o != nil && o.Steps[0].Kind == AddLearner && o.Steps[0].changed(&r)
+	switch {
 	case !known:
 		return nil, invalid("region %d is unknown: correct the id", id)
 	case r.Term == 0:
 		return nil, notNow("no leader has reported region %d yet", id)
-	case b.targets[id] != 0 || o != nil && (o.Steps[0].Kind != AddLearner || !o.Steps[0].changed(&r)):
+	case b.targets[id] != 0 || (o != nil && !waitsForLearner):
 		return nil, notNow("region %d is changing: wait, or cancel its operator", id)
 	}
 	return &r, nil
@@ -143,9 +152,7 @@ func (b *Balancer) idleRegion(c *cluster.Cluster, id uint64) (*cluster.RegionInf
 func (b *Balancer) startManual(
 	c *cluster.Cluster, all *stores, r *cluster.RegionInfo, o *Operator, now int64,
 ) ([]Operator, error) {
-	// The steps after a new replica depend on it. Order checks them when their turn comes.
-	isSafe := func(s Step) bool { return s.changed(r) || b.isSafe(c, r, s, now) }
-	if o == nil || !isSafe(o.Steps[0]) || o.Steps[0].Kind != AddLearner && !isSafe(o.Steps[len(o.Steps)-1]) {
+	if o == nil || !b.isSafeToStart(c, r, o, now) {
 		return nil, notNow("region %d would have no majority of healthy replicas: repair it first", r.Region.ID)
 	}
 	if replaced := b.running[r.Region.ID]; replaced != nil {
@@ -153,6 +160,17 @@ func (b *Balancer) startManual(
 	}
 	b.leaveAlone(r.Region.ID, now)
 	return b.start(nil, all, r, o, now), nil
+}
+
+// isSafeToStart reports whether the first and the last step of an operator are safe now.
+func (b *Balancer) isSafeToStart(c *cluster.Cluster, r *cluster.RegionInfo, o *Operator, now int64) bool {
+	isSafe := func(s Step) bool { return s.changed(r) || b.isSafe(c, r, s, now) }
+	first, last := o.Steps[0], o.Steps[len(o.Steps)-1]
+	if first.Kind == AddLearner {
+		// The later steps depend on the new replica. Order checks them when their turn comes.
+		return isSafe(first)
+	}
+	return isSafe(first) && isSafe(last)
 }
 
 // leaveAlone counts a region as changed by hand, so that the next patrol doesn't undo the change.

@@ -39,7 +39,8 @@ func (b *Balancer) checkMerge(c *cluster.Cluster, all *stores, r *cluster.Region
 		if target.ApproximateSize < r.ApproximateSize || !b.mayMerge(all, target, now) || wouldSplit(c, r, target) {
 			continue // the smaller region moves
 		}
-		if steps := all.mergeSteps(r, target); steps != nil && (best == nil || len(steps) < len(best.Steps)) {
+		steps := all.mergeSteps(r, target)
+		if steps != nil && (best == nil || len(steps) < len(best.Steps)) {
 			best = &Operator{RegionID: r.Region.ID, Reason: "merge small regions", Steps: steps, Target: target.Region}
 		}
 	}
@@ -70,11 +71,15 @@ func (b *Balancer) resumeMerges(c *cluster.Cluster, all *stores, now int64) (sta
 // mayMerge reports whether a region is small, and there is no reason to keep it. A fresh split may
 // be meant for data that has yet to come, and a hot region may have split because of its load.
 func (b *Balancer) mayMerge(all *stores, r *cluster.RegionInfo, now int64) bool {
-	id, limit := r.Region.ID, b.opts.MaxMergeMiB
-	return r.ApproximateSize>>20 < limit && r.ApproximateKeys/mergeKeysPerMiB < limit &&
-		all.heat[id] == cluster.Heat{} &&
-		!b.isBusy(id) && b.isSettled(r, now) &&
-		now-b.seen[id].split >= b.opts.SplitMergeInterval.Milliseconds() && all.isHealthy(r)
+	id := r.Region.ID
+	limitMiB := b.opts.MaxMergeMiB
+	isSmall := r.ApproximateSize>>20 < limitMiB && r.ApproximateKeys/mergeKeysPerMiB < limitMiB
+	isHot := all.heat[id] != cluster.Heat{}
+	if !isSmall || isHot || b.isBusy(id) || !b.isSettled(r, now) {
+		return false
+	}
+	sinceSplit := now - b.seen[id].split // isSettled has just updated b.seen
+	return sinceSplit >= b.opts.SplitMergeInterval.Milliseconds() && all.isHealthy(r)
 }
 
 // mergeSteps returns the steps that move a region to the stores of the target, and merge it. It

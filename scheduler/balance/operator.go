@@ -32,12 +32,18 @@ type Step struct {
 
 // String returns a phrase such as "add a learner on store 4".
 func (s Step) String() string {
-	if s.Kind == Merge {
+	switch s.Kind {
+	case AddLearner:
+		return fmt.Sprintf("add a learner on store %d", s.Store)
+	case Promote:
+		return fmt.Sprintf("promote the learner on store %d", s.Store)
+	case TransferLeader:
+		return fmt.Sprintf("transfer the leadership to store %d", s.Store)
+	case Remove:
+		return fmt.Sprintf("remove the replica on store %d", s.Store)
+	default:
 		return "merge into the neighbour"
 	}
-	return fmt.Sprintf(
-		[]string{"add a learner on store %d", "promote the learner on store %d", "transfer the leadership to store %d",
-			"remove the replica on store %d"}[s.Kind], s.Store)
 }
 
 // Operator is a change of a region, in steps.
@@ -99,32 +105,42 @@ func (s Step) done(r *cluster.RegionInfo) bool {
 // left, or if the next step would remove the leader. That happens if the leadership has moved
 // meanwhile; the next operator then transfers it.
 func (o *Operator) advance(r *cluster.RegionInfo, now int64) bool {
-	started := len(o.Steps)
+	isNewStep := o.deadline == 0
 	for len(o.Steps) > 0 && o.Steps[0].done(r) {
 		o.Steps = o.Steps[1:]
+		isNewStep = true
 	}
-	if len(o.Steps) > 0 && (len(o.Steps) < started || o.deadline == 0) {
-		o.version = r.Region.Epoch.Version
-		o.confVer = r.Region.Epoch.ConfVer
-		o.demoting = o.Demotes(r)
-		if o.Steps[0].changed(r) {
-			o.confVer--
-		}
-		o.deadline = now + o.Steps[0].limit().Milliseconds()
-		o.ordered = 0
+	if len(o.Steps) == 0 {
+		return false
 	}
-	return len(o.Steps) > 0 && (o.Steps[0].Kind != Remove || o.Steps[0].Store != r.Leader.StoreID)
+	if isNewStep {
+		o.beginStep(r, now)
+	}
+	removesLeader := o.Steps[0] == Step{Remove, r.Leader.StoreID}
+	return !removesLeader
+}
+
+// beginStep records the epoch from which the first step starts, and sets its deadline.
+func (o *Operator) beginStep(r *cluster.RegionInfo, now int64) {
+	o.version = r.Region.Epoch.Version
+	o.confVer = r.Region.Epoch.ConfVer
+	o.demoting = o.Demotes(r)
+	if o.Steps[0].changed(r) {
+		o.confVer-- // the epoch already includes the change of this step
+	}
+	o.deadline = now + o.Steps[0].limit().Milliseconds()
+	o.ordered = 0
 }
 
 // isVoid reports whether the region was changed by anyone else, or the step takes too long. A merge
 // ends in this way, too: it changes the epoch.
 func (o *Operator) isVoid(r *cluster.RegionInfo, now int64) bool {
-	step, confVer := o.Steps[0], o.confVer
-	if step.changed(r) {
+	confVer := o.confVer // what the region has if only this operator has changed it
+	if o.Steps[0].changed(r) {
 		confVer++
 	}
 	if o.demoting && !o.Demotes(r) && r.Region.Epoch.ConfVer > confVer {
-		confVer++
+		confVer++ // the demotion before a removal is a change of its own
 	}
 	return r.Region.Epoch.Version != o.version || r.Region.Epoch.ConfVer != confVer || now > o.deadline
 }

@@ -61,7 +61,8 @@ func TestMoveThatASplitInterruptsIsCompletedAtOnce(t *testing.T) {
 		s.Drain(from)
 		for range 20 {
 			s.Step()
-			if r, _ := s.View.RegionByID(id); s.Random.IntN(3) == 0 {
+			if s.Random.IntN(3) == 0 {
+				r, _ := s.View.RegionByID(id)
 				r.Region.Epoch.Version++
 				s.Report(r)
 			}
@@ -181,7 +182,8 @@ func TestRequestsOfAdministratorsAreSafeAtAnyTime(t *testing.T) {
 			id := regions[s.Random.IntN(len(regions))].Region.ID
 			other := regions[s.Random.IntN(len(regions))].Region.ID
 			from, to := s.Random.Uint64N(7), s.Random.Uint64N(7) // 0 is no store, and 6 an unknown one
-			before, kind := s.Balancer.Operators(), s.Random.IntN(3)
+			before := s.Balancer.Operators()
+			kind := s.Random.IntN(3)
 			var err error
 			switch kind {
 			case 0:

@@ -62,10 +62,18 @@ func (b *Balancer) hasEnded(c *cluster.Cluster, o *Operator, now int64) bool {
 	if now > o.deadline && !o.Steps[0].done(&r) {
 		b.timeouts[o.RegionID] = timeout{o.Steps[0], now}
 	}
-	return o.isVoid(&r, now) || o.hasLostTarget(c) || slices.ContainsFunc(o.Steps, func(s Step) bool {
-		return s.Kind == Promote && b.isHopeless(c, &r, s.Store, now) ||
-			s.Kind == TransferLeader && b.isFailing(c, s.Store, now)
-	})
+	if o.isVoid(&r, now) || o.hasLostTarget(c) {
+		return true
+	}
+	for _, step := range o.Steps {
+		if step.Kind == Promote && b.isHopeless(c, &r, step.Store, now) {
+			return true
+		}
+		if step.Kind == TransferLeader && b.isFailing(c, step.Store, now) {
+			return true
+		}
+	}
+	return false
 }
 
 func (b *Balancer) forgetFailures(now int64) {
@@ -88,24 +96,29 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 			b.avoided[s.id] = now
 			return all.operator(r, reason, s, nil)
 		}
+		// Ask what would happen to the region if this store were lost.
 		s.lost = true
 		o := all.checkCandidates(r, settled)
 		s.lost = false
-		switch {
-		case o != nil && slices.Contains(o.Steps, Step{Remove, s.id}):
+		removal := Step{Remove, s.id}
+		if o != nil && slices.Contains(o.Steps, removal) {
 			o.Reason = reason
 			return o
-		case s.accepts && !all.hasSpare(r) && len(r.Learners) == 0 && b.isSafe(c, r, Step{Remove, s.id}, now):
-			if b.failsSecondLeader(r, p) || isRetired(c, p) {
-				// An exception to B4: the new replica can only be on the same store.
-				return all.operator(r, reason, s, nil)
-			}
-			// If only a link is broken, the replica is good, and the region needs it as soon as
-			// this leader fails.
-			if others := all.successors(r); len(others) > 0 {
-				b.doubts[p.ID] = doubt{r.Leader.StoreID, now}
-				return transfer(r, "try a replica that doesn't respond with another leader", others[0])
-			}
+		}
+
+		isOnlyPlace := s.accepts && !all.hasSpare(r)
+		if !isOnlyPlace || len(r.Learners) > 0 || !b.isSafe(c, r, removal, now) {
+			continue
+		}
+		if b.failsSecondLeader(r, p) || isRetired(c, p) {
+			// An exception to B4: the new replica can only be on the same store.
+			return all.operator(r, reason, s, nil)
+		}
+		// If only a link is broken, the replica is good, and the region needs it as soon as this
+		// leader fails.
+		if others := all.successors(r); len(others) > 0 {
+			b.doubts[p.ID] = doubt{r.Leader.StoreID, now}
+			return transfer(r, "try a replica that doesn't respond with another leader", others[0])
 		}
 	}
 	return nil
@@ -126,9 +139,11 @@ func isRetired(c *cluster.Cluster, p region.Peer) bool {
 
 // whyLeave returns why a replica must leave its store, or "".
 func (b *Balancer) whyLeave(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, p region.Peer, now int64) string {
-	switch t, late := b.timeouts[r.Region.ID]; {
+	switch {
 	case slices.Contains(r.Learners, p.ID):
-		if b.isHopeless(c, r, p.StoreID, now) || late && t.step == (Step{AddLearner, p.StoreID}) && all.hasSpare(r) {
+		t, ok := b.timeouts[r.Region.ID]
+		timedOut := ok && t.step == Step{AddLearner, p.StoreID}
+		if b.isHopeless(c, r, p.StoreID, now) || (timedOut && all.hasSpare(r)) {
 			return "remove a learner that doesn't catch up"
 		}
 	case isRetired(c, p):
@@ -143,5 +158,8 @@ func (b *Balancer) whyLeave(c *cluster.Cluster, all *stores, r *cluster.RegionIn
 
 // hasSpare reports whether a store without a replica of the region accepts one.
 func (all *stores) hasSpare(r *cluster.RegionInfo) bool {
-	return slices.ContainsFunc(all.accepting, func(s *store) bool { _, has := r.Region.PeerOn(s.id); return !has })
+	return slices.ContainsFunc(all.accepting, func(s *store) bool {
+		_, has := r.Region.PeerOn(s.id)
+		return !has
+	})
 }

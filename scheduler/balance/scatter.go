@@ -27,12 +27,17 @@ func (b *Balancer) Scatter(
 	}
 	g := groupLoad{replicas: map[uint64]int{}, leaders: map[uint64]int{}}
 	for id := range b.groups[group] {
-		if r, known := c.RegionByID(id); !known {
+		r, known := c.RegionByID(id)
+		if !known {
 			delete(b.groups[group], id) // it was merged
-		} else if g.add(&r); b.running[id] != nil {
-			g.plan(&r, b.running[id].Steps)
+			continue
+		}
+		g.add(&r)
+		if o := b.running[id]; o != nil {
+			g.plan(&r, o.Steps)
 		}
 	}
+
 	all := b.survey(c, now)
 	for _, id := range ids {
 		r, known := c.RegionByID(id)
@@ -61,15 +66,7 @@ func (all *stores) scatter(r *cluster.RegionInfo, g *groupLoad) (steps []Step, o
 	}
 	var removals []Step
 	for i, from := range peers {
-		var to *store
-		for _, s := range all.accepting {
-			// also true for a store that an earlier move leaves: its replica is removed at the end
-			_, has := r.Region.PeerOn(s.id)
-			if !has && !slices.Contains(peers, s) && shared(s, from, peers) <= shared(from, from, peers) &&
-				(to == nil || g.replicas[s.id] < g.replicas[to.id]) {
-				to = s
-			}
-		}
+		to := all.scatterTarget(r, from, peers, g)
 		if to == nil || g.replicas[from.id] < g.replicas[to.id]+2 {
 			continue
 		}
@@ -80,19 +77,26 @@ func (all *stores) scatter(r *cluster.RegionInfo, g *groupLoad) (steps []Step, o
 		steps = append(steps, Step{AddLearner, to.id}, Step{Promote, to.id})
 		removals = append(removals, Step{Remove, from.id})
 	}
-	g.leaders[leader.id]--
-	defer func() { g.leaders[leader.id]++ }()
-	next := leader
-	for _, s := range peers {
-		isBetter := s.policy > next.policy || s.policy == next.policy && g.leaders[s.id] < g.leaders[next.id]
-		if s.responds && !s.lost && (!slices.Contains(peers, next) || isBetter) {
-			next = s
-		}
-	}
-	if next != leader {
+	if next := g.bestLeader(leader, peers); next != leader {
 		steps = append(steps, Step{TransferLeader, next.id})
 	}
 	return append(steps, removals...), true
+}
+
+// scatterTarget returns the store with the fewest replicas of the group that can take over the
+// replica on the store from, or nil. peers are the region's stores after the moves so far.
+func (all *stores) scatterTarget(r *cluster.RegionInfo, from *store, peers []*store, g *groupLoad) (to *store) {
+	for _, s := range all.accepting {
+		// A store that an earlier move leaves still has its replica, which is removed at the end.
+		if _, has := r.Region.PeerOn(s.id); has || slices.Contains(peers, s) {
+			continue
+		}
+		keepsIsolation := shared(s, from, peers) <= shared(from, from, peers)
+		if keepsIsolation && (to == nil || g.replicas[s.id] < g.replicas[to.id]) {
+			to = s
+		}
+	}
+	return to
 }
 
 // groupLoad counts a group's replicas and leaders on each store.
@@ -103,6 +107,25 @@ func (g *groupLoad) add(r *cluster.RegionInfo) {
 		g.replicas[p.StoreID]++
 	}
 	g.leaders[r.Leader.StoreID]++
+}
+
+// bestLeader returns the store among peers that should lead a region. The leader policy decides
+// first, and then the number of the group's other regions that the store leads.
+func (g *groupLoad) bestLeader(leader *store, peers []*store) *store {
+	g.leaders[leader.id]-- // this region doesn't count during the comparison
+	best := leader
+	for _, s := range peers {
+		if !s.responds || s.lost {
+			continue
+		}
+		leadsFewer := s.policy == best.policy && g.leaders[s.id] < g.leaders[best.id]
+		bestLeaves := !slices.Contains(peers, best)
+		if bestLeaves || s.policy > best.policy || leadsFewer {
+			best = s
+		}
+	}
+	g.leaders[leader.id]++
+	return best
 }
 
 // plan changes the load as the steps will.

@@ -54,7 +54,7 @@ func (s simulation) heat(flow cluster.Flow, regions ...cluster.RegionInfo) {
 	for _, r := range regions {
 		r.Flow = flow
 		s.Report(r)
-		s.Report(r)
+		s.Report(r) // a region is hot only after two heartbeats
 	}
 }
 
@@ -215,9 +215,11 @@ func TestMergeEndsWhenItsTargetChanges(t *testing.T) {
 
 func TestAllSchedulersTogetherComeToRest(t *testing.T) {
 	for seed := range uint64(40) {
-		s := settled(t, seed, balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}, "a", "a",
-			"b", "b", "c", "c", "d")
-		rate := func() cluster.Rate { return cluster.Rate{Keys: s.Random.Uint64N(2) * s.Random.Uint64N(9000)} }
+		opts := balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}
+		s := settled(t, seed, opts, "a", "a", "b", "b", "c", "c", "d")
+		rate := func() cluster.Rate { // half of all rates are zero
+			return cluster.Rate{Keys: s.Random.Uint64N(2) * s.Random.Uint64N(9000)}
+		}
 		for _, r := range s.Regions() {
 			if s.Random.IntN(3) == 0 {
 				s.shrink(r)
@@ -227,15 +229,16 @@ func TestAllSchedulersTogetherComeToRest(t *testing.T) {
 		}
 		s.Join("a", 1<<40)
 		for range 4 {
-			s.commit(s.View.SetLeaderPolicy(1+s.Random.Uint64N(7), cluster.LeaderPolicy(s.Random.IntN(3)-1)))
+			store := 1 + s.Random.Uint64N(7)
+			policy := cluster.EvictLeaders + cluster.LeaderPolicy(s.Random.IntN(3))
+			s.commit(s.View.SetLeaderPolicy(store, policy))
 		}
 	}
 }
 
 func TestMergesContinueWhileThePatrolIsElsewhere(t *testing.T) {
-	s := simulation{
-		balancetest.New(test{t}, 1, balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}, "", "", ""),
-	}
+	opts := balance.Options{MaxMergeMiB: 20, SplitMergeInterval: time.Second}
+	s := simulation{balancetest.New(test{t}, 1, opts, "", "", "")}
 	s.AddRegions(3000, 3) // three patrols
 	s.shrink(s.Regions()[:100]...)
 	for range 6 {

@@ -45,7 +45,7 @@ type stores struct {
 
 	hasPolicy bool                    // leaders are evicted from a store, or granted to one
 	hot       []cluster.HotRegion     // the hottest first
-	heat      map[uint64]cluster.Heat // the same, by region
+	heat      map[uint64]cluster.Heat // the heat of the hot regions, by region
 
 	byLoad     []*store // accepting, as findCandidates has last sorted it
 	candidates []*store // the emptiest first; nil after a load has changed
@@ -57,19 +57,16 @@ func (b *Balancer) survey(c *cluster.Cluster, now int64) *stores {
 	for _, info := range c.Stores() {
 		isUp := info.Store.State == cluster.Up
 		s := &store{
-			id: info.Store.ID, capacity: int64(cmp.Or(info.Stats.Capacity, unknownCapacity)),
-			bytes: info.Load.Bytes + int64(info.Load.Replicas)*replicaCost, leaders: info.Load.Leaders,
-			responds: b.responds(&info, now), lost: !isUp || b.silence(&info, now) >= b.opts.DownAfter,
+			id:       info.Store.ID,
+			location: b.locationOf(&info.Store),
+			capacity: int64(cmp.Or(info.Stats.Capacity, unknownCapacity)),
+			bytes:    info.Load.Bytes + int64(info.Load.Replicas)*replicaCost,
+			leaders:  info.Load.Leaders,
+			policy:   leaderPolicy(&info),
+			responds: b.responds(&info, now),
+			lost:     !isUp || b.silence(&info, now) >= b.opts.DownAfter,
 		}
-		for _, key := range b.opts.LocationLabels {
-			i := slices.IndexFunc(info.Store.Labels, func(l cluster.Label) bool { return l.Key == key })
-			value := ""
-			if i >= 0 {
-				value = info.Store.Labels[i].Value
-			}
-			s.location = append(s.location, value)
-		}
-		if s.policy = leaderPolicy(&info); s.policy <= cluster.EvictLeaders {
+		if s.policy <= cluster.EvictLeaders {
 			s.leaders += evictedLeaders
 		}
 		all.hasPolicy = all.hasPolicy || s.policy != cluster.BalanceLeaders
@@ -87,6 +84,19 @@ func (b *Balancer) survey(c *cluster.Cluster, now int64) *stores {
 		}
 	}
 	return all
+}
+
+// locationOf returns the store's value of each location label. A missing label has the value "".
+func (b *Balancer) locationOf(s *cluster.Store) (location []string) {
+	for _, key := range b.opts.LocationLabels {
+		i := slices.IndexFunc(s.Labels, func(l cluster.Label) bool { return l.Key == key })
+		value := ""
+		if i >= 0 {
+			value = s.Labels[i].Value
+		}
+		location = append(location, value)
+	}
+	return location
 }
 
 // addHeat adds the heat of the hot regions to their stores.
@@ -121,7 +131,7 @@ func (all *stores) isHealthy(r *cluster.RegionInfo) bool {
 		}
 	}
 	n := len(r.Region.Peers)
-	return n == all.replicas || n < all.replicas && !all.lacksReplica(all.peersOf(r))
+	return n == all.replicas || (n < all.replicas && !all.lacksReplica(all.peersOf(r)))
 }
 
 // get returns a store. A store that is not a member, as after the scheduler has lost its data,
@@ -166,7 +176,8 @@ func (all *stores) plan(r *cluster.RegionInfo, steps []Step) {
 		_, has := r.Region.PeerOn(step.Store)
 		switch {
 		case step.Kind == AddLearner:
-			if s.adding++; s.adding == all.addLimit && s.accepts {
+			s.adding++
+			if s.adding == all.addLimit && s.accepts {
 				all.saturated = append(all.saturated, s)
 			}
 			if !has {

@@ -16,6 +16,7 @@ import (
 //   - It only evens out bytes or leaders, at the cost of something more important: even heat, or a
 //     leader policy.
 func (all *stores) isWasteful(r *cluster.RegionInfo, o *Operator) bool {
+	// The store of each kind of step that has yet to change the region.
 	var byKind [Merge + 1]*store
 	for _, step := range o.Steps {
 		if !step.changed(r) {
@@ -33,11 +34,16 @@ func (all *stores) isWasteful(r *cluster.RegionInfo, o *Operator) bool {
 	if to == nil {
 		return from == nil && misplacesLeader
 	}
+
 	crowding := shared(to, from, peers)
 	repairs := from == nil || from.lost || crowding < shared(from, from, peers)
 	for _, s := range all.saturated {
-		c := shared(s, from, peers)
-		if !slices.Contains(peers, s) && (c < crowding || c == crowding && !repairs && staysFuller(to, s, 0)) {
+		if slices.Contains(peers, s) {
+			continue
+		}
+		crowdingThere := shared(s, from, peers)
+		isEmptier := crowdingThere == crowding && staysFuller(to, s, 0)
+		if crowdingThere < crowding || (isEmptier && !repairs) {
 			return true
 		}
 	}

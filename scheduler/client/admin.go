@@ -15,12 +15,15 @@ const regionsAtOnce = 1024
 // AllRegions returns the regions that the scheduler knows, in key order. They are read in pages, so
 // they may overlap if they change meanwhile.
 func (c *Client) AllRegions(ctx context.Context) (all []RegionInfo, err error) {
-	for keys := (region.Range{}); ; {
+	var keys region.Range
+	for {
 		page, err := c.ScanRegions(ctx, keys, regionsAtOnce)
-		if all = append(all, page...); err != nil || len(page) == 0 {
+		all = append(all, page...)
+		if err != nil || len(page) == 0 {
 			return all, err
 		}
-		if keys.Start = page[len(page)-1].Region.Range.End; len(keys.Start) == 0 {
+		keys.Start = page[len(page)-1].Region.Range.End
+		if len(keys.Start) == 0 {
 			return all, nil
 		}
 	}

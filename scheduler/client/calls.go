@@ -20,11 +20,11 @@ import (
 // Members returns the schedulers and the cluster id.
 func (c *Client) Members(ctx context.Context) (Members, error) {
 	var res *pdpb.GetMembersResponse
-	err := c.call(ctx, "list the schedulers", func(ctx context.Context, _ pdpb.PDClient,
-		_ *pdpb.RequestHeader) (err error) {
+	try := func(ctx context.Context, _ pdpb.PDClient, _ *pdpb.RequestHeader) (err error) {
 		res, err = c.discover(ctx)
 		return err
-	})
+	}
+	err := c.call(ctx, "list the schedulers", try)
 	if err != nil {
 		return Members{}, err
 	}
@@ -74,12 +74,12 @@ func (c *Client) AllocID(ctx context.Context) (id uint64, err error) {
 
 // IsBootstrapped reports whether the cluster has its first store and region.
 func (c *Client) IsBootstrapped(ctx context.Context) (yes bool, err error) {
-	err = c.call(ctx, "check whether the cluster is bootstrapped",
-		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
-			res, err := pd.IsBootstrapped(ctx, &pdpb.IsBootstrappedRequest{Header: h})
-			yes = res.GetBootstrapped()
-			return callError(err, res.GetHeader())
-		})
+	what := "check whether the cluster is bootstrapped"
+	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
+		res, err := pd.IsBootstrapped(ctx, &pdpb.IsBootstrappedRequest{Header: h})
+		yes = res.GetBootstrapped()
+		return callError(err, res.GetHeader())
+	})
 	return yes, err
 }
 
@@ -87,10 +87,10 @@ func (c *Client) IsBootstrapped(ctx context.Context) (yes bool, err error) {
 // the cluster exists already: another store, or an earlier attempt whose response was lost, has
 // created it. Then look up the region and join with PutStore.
 func (c *Client) Bootstrap(ctx context.Context, s Store, first region.Region) (created bool, err error) {
-	err = c.call(ctx, "bootstrap the cluster", func(ctx context.Context, pd pdpb.PDClient,
-		h *pdpb.RequestHeader) error {
-		res, err := pd.Bootstrap(ctx, &pdpb.BootstrapRequest{Header: h, Store: fromStore(s),
-			Region: regionpb.FromRegion(first)})
+	const what = "bootstrap the cluster"
+	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
+		req := &pdpb.BootstrapRequest{Header: h, Store: fromStore(s), Region: regionpb.FromRegion(first)}
+		res, err := pd.Bootstrap(ctx, req)
 		if err == nil && res.GetHeader().GetError().GetType() == pdpb.ErrorType_ALREADY_BOOTSTRAPPED {
 			return nil
 		}
@@ -120,41 +120,47 @@ func (c *Client) DrainStore(ctx context.Context, id uint64) error {
 }
 
 func (c *Client) putStore(ctx context.Context, verb string, s Store) error {
-	return c.call(ctx, fmt.Sprintf("%s store %d", verb, s.ID),
-		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
-			res, err := pd.PutStore(ctx, &pdpb.PutStoreRequest{Header: h, Store: fromStore(s)})
-			return callError(err, res.GetHeader())
-		})
+	what := fmt.Sprintf("%s store %d", verb, s.ID)
+	return c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
+		res, err := pd.PutStore(ctx, &pdpb.PutStoreRequest{Header: h, Store: fromStore(s)})
+		return callError(err, res.GetHeader())
+	})
 }
 
 // StoreHeartbeat reports the statistics of a store, and returns the problems of that store which
 // only the scheduler sees. Errors: ErrNotBootstrapped, ErrUnknownStore, ErrTombstone.
 func (c *Client) StoreHeartbeat(ctx context.Context, stats StoreStats) (health Health, err error) {
 	report, _ := json.Marshal(stats.StoreReport) // it has only strings and numbers
-	err = c.call(metadata.AppendToOutgoingContext(ctx, cluster.HealthKey, string(report)),
-		fmt.Sprintf("report on store %d", stats.StoreID),
-		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
-			var trailer metadata.MD
-			res, err := pd.StoreHeartbeat(ctx, &pdpb.StoreHeartbeatRequest{Header: h, Stats: &pdpb.StoreStats{
-				StoreId: stats.StoreID, Capacity: stats.Capacity, Available: stats.Available, UsedSize: stats.UsedSize,
-				RegionCount: stats.RegionCount, IsBusy: stats.Busy,
-			}}, grpc.Trailer(&trailer))
-			for _, value := range trailer.Get(cluster.HealthKey) {
-				_ = json.Unmarshal([]byte(value), &health) // the heartbeat has arrived all the same
-			}
-			return callError(err, res.GetHeader())
-		})
+	ctx = metadata.AppendToOutgoingContext(ctx, cluster.HealthKey, string(report))
+	wireStats := &pdpb.StoreStats{
+		StoreId:     stats.StoreID,
+		Capacity:    stats.Capacity,
+		Available:   stats.Available,
+		UsedSize:    stats.UsedSize,
+		RegionCount: stats.RegionCount,
+		IsBusy:      stats.Busy,
+	}
+	what := fmt.Sprintf("report on store %d", stats.StoreID)
+	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
+		var trailer metadata.MD
+		req := &pdpb.StoreHeartbeatRequest{Header: h, Stats: wireStats}
+		res, err := pd.StoreHeartbeat(ctx, req, grpc.Trailer(&trailer))
+		for _, value := range trailer.Get(cluster.HealthKey) {
+			_ = json.Unmarshal([]byte(value), &health) // the heartbeat has arrived all the same
+		}
+		return callError(err, res.GetHeader())
+	})
 	return health, err
 }
 
 // Store returns the store with an id. Errors: ErrNotBootstrapped, ErrUnknownStore.
 func (c *Client) Store(ctx context.Context, id uint64) (info StoreInfo, err error) {
-	err = c.call(ctx, fmt.Sprintf("look up store %d", id),
-		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
-			res, err := pd.GetStore(ctx, &pdpb.GetStoreRequest{Header: h, StoreId: id})
-			info = toStoreInfo(res.GetStore(), res.GetStats())
-			return callError(err, res.GetHeader())
-		})
+	what := fmt.Sprintf("look up store %d", id)
+	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
+		res, err := pd.GetStore(ctx, &pdpb.GetStoreRequest{Header: h, StoreId: id})
+		info = toStoreInfo(res.GetStore(), res.GetStats())
+		return callError(err, res.GetHeader())
+	})
 	return info, err
 }
 
@@ -228,17 +234,17 @@ func toRegionInfo(r *metapb.Region, leader *metapb.Peer) RegionInfo {
 // ScanRegions returns the regions that overlap keys, in key order, at most limit. If limit is not
 // positive, the scheduler chooses.
 func (c *Client) ScanRegions(ctx context.Context, keys region.Range, limit int) (infos []RegionInfo, err error) {
-	err = c.call(ctx, fmt.Sprintf("list the regions of %v", keys),
-		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
-			res, err := pd.ScanRegions(ctx, &pdpb.ScanRegionsRequest{
-				Header: h, StartKey: keys.Start, EndKey: keys.End, Limit: int32(max(0, min(limit, 1<<20))),
-			})
-			infos = nil
-			for _, r := range res.GetRegions() {
-				infos = append(infos, toRegionInfo(r.GetRegion(), r.GetLeader()))
-			}
-			return callError(err, res.GetHeader())
+	what := fmt.Sprintf("list the regions of %v", keys)
+	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
+		res, err := pd.ScanRegions(ctx, &pdpb.ScanRegionsRequest{
+			Header: h, StartKey: keys.Start, EndKey: keys.End, Limit: int32(max(0, min(limit, 1<<20))),
 		})
+		infos = nil
+		for _, r := range res.GetRegions() {
+			infos = append(infos, toRegionInfo(r.GetRegion(), r.GetLeader()))
+		}
+		return callError(err, res.GetHeader())
+	})
 	return infos, err
 }
 
@@ -246,16 +252,16 @@ func (c *Client) ScanRegions(ctx context.Context, keys region.Range, limit int) 
 // leader knows it. Errors: ErrNotBootstrapped; ErrInvalid; others if the scheduler knows a newer
 // epoch.
 func (c *Client) AskBatchSplit(ctx context.Context, r region.Region, count int) (ids []SplitIDs, err error) {
-	err = c.call(ctx, fmt.Sprintf("get ids for a split of region %d", r.ID),
-		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
-			res, err := pd.AskBatchSplit(ctx, &pdpb.AskBatchSplitRequest{Header: h, Region: regionpb.FromRegion(r),
-				SplitCount: uint32(count)})
-			ids = nil
-			for _, id := range res.GetIds() {
-				ids = append(ids, SplitIDs{Region: id.GetNewRegionId(), Peers: id.GetNewPeerIds()})
-			}
-			return callError(err, res.GetHeader())
-		})
+	what := fmt.Sprintf("get ids for a split of region %d", r.ID)
+	err = c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
+		req := &pdpb.AskBatchSplitRequest{Header: h, Region: regionpb.FromRegion(r), SplitCount: uint32(count)}
+		res, err := pd.AskBatchSplit(ctx, req)
+		ids = nil
+		for _, id := range res.GetIds() {
+			ids = append(ids, SplitIDs{Region: id.GetNewRegionId(), Peers: id.GetNewPeerIds()})
+		}
+		return callError(err, res.GetHeader())
+	})
 	return ids, err
 }
 
@@ -298,11 +304,11 @@ func (c *Client) SafePoint(ctx context.Context) (at uint64, err error) {
 // AdvanceSafePoint advances the safe point. All locks of transactions that began at or below it
 // must have been resolved, and no service may hold it back: see HoldSafePoint.
 func (c *Client) AdvanceSafePoint(ctx context.Context, to uint64) error {
-	return c.call(ctx, "advance the safe point",
-		func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
-			res, err := pd.UpdateGCSafePoint(ctx, &pdpb.UpdateGCSafePointRequest{Header: h, SafePoint: to})
-			return callError(err, res.GetHeader())
-		})
+	what := "advance the safe point"
+	return c.call(ctx, what, func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) error {
+		res, err := pd.UpdateGCSafePoint(ctx, &pdpb.UpdateGCSafePointRequest{Header: h, SafePoint: to})
+		return callError(err, res.GetHeader())
+	})
 }
 
 // HoldSafePoint holds the safe point back for a service that reads at timestamps from at on, for
@@ -350,11 +356,14 @@ func toStoreInfo(m *metapb.Store, stats *pdpb.StoreStats) StoreInfo {
 	}
 	return StoreInfo{
 		Store:      s,
-		LastMillis: m.GetLastHeartbeat() / 1e6,
+		LastMillis: m.GetLastHeartbeat() / 1e6, // from nanoseconds
 		Stats: StoreStats{
-			StoreID: m.GetId(), Capacity: stats.GetCapacity(), Available: stats.GetAvailable(),
+			StoreID:     m.GetId(),
+			Capacity:    stats.GetCapacity(),
+			Available:   stats.GetAvailable(),
 			UsedSize:    stats.GetUsedSize(),
-			RegionCount: stats.GetRegionCount(), Busy: stats.GetIsBusy(),
+			RegionCount: stats.GetRegionCount(),
+			Busy:        stats.GetIsBusy(),
 		},
 	}
 }

@@ -53,7 +53,7 @@ var (
 type Options struct {
 	Addrs       []string          // required: addresses of schedulers, host:port or http://host:port
 	ClusterID   uint64            // 0: use the id from the first scheduler that responds
-	DialOptions []grpc.DialOption // additional ones, such as those for TLS from package security
+	DialOptions []grpc.DialOption // additional ones, such as the TLS options from package security
 }
 
 // Client calls the schedulers of one cluster. All methods may be called from any goroutine.
@@ -121,7 +121,8 @@ type attempt func(ctx context.Context, pd pdpb.PDClient, h *pdpb.RequestHeader) 
 func (c *Client) call(ctx context.Context, what string, try attempt) error {
 	ctx, cancel := c.withDeadline(ctx)
 	defer cancel()
-	pause, begun := minBackoff, time.Now()
+	pause := minBackoff
+	begun := time.Now()
 	var last error
 	for {
 		err := c.tryOnce(ctx, try)
@@ -145,7 +146,11 @@ func (c *Client) withDeadline(ctx context.Context) (context.Context, context.Can
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(c.ctx, func() { cancel(ErrClosed) })
-	return ctx, func() { stop(); cancel(nil); cancelTimeout() }
+	return ctx, func() {
+		stop()
+		cancel(nil)
+		cancelTimeout()
+	}
 }
 
 func (c *Client) tryOnce(ctx context.Context, try attempt) error {
@@ -157,8 +162,11 @@ func (c *Client) tryOnce(ctx context.Context, try attempt) error {
 	}
 	limited, giveUp := context.WithCancel(ctx)
 	defer giveUp()
-	defer c.watch(leader, giveUp)()
-	if err = try(limited, pd, h); err != nil && limited.Err() != nil && ctx.Err() == nil {
+	stopWatching := c.watch(leader, giveUp)
+	defer stopWatching()
+	err = try(limited, pd, h)
+	gaveUp := limited.Err() != nil && ctx.Err() == nil
+	if err != nil && gaveUp {
 		return status.Errorf(codes.Unavailable, "the scheduler at %s doesn't respond", leader)
 	}
 	return err
@@ -209,7 +217,8 @@ func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error)
 				res, err := c.membersAt(ctx, addr)
 				answers <- answer{addr, res, err}
 			}()
-			asked, silent = asked+1, time.After(hedgeDelay)
+			asked++
+			silent = time.After(hedgeDelay)
 		}
 		select {
 		case <-silent:
@@ -220,9 +229,10 @@ func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error)
 			if a.err == nil {
 				return a.res, nil
 			}
+			failed++
 			// Another cluster may have taken the address of a former member. That is final only if
 			// nothing else has responded.
-			if failed++; !errors.Is(last, ErrOtherCluster) {
+			if !errors.Is(last, ErrOtherCluster) {
 				last = moreTelling(last, a.err)
 			}
 		}
@@ -259,7 +269,8 @@ func (c *Client) updateMembers(addr string, res *pdpb.GetMembersResponse) error 
 		return fmt.Errorf("%w: %d at %s instead of %d", ErrOtherCluster, id, addr, c.clusterID)
 	}
 	c.clusterID = id
-	c.addrs = slices.Insert(slices.DeleteFunc(c.addrs, func(a string) bool { return a == addr }), 0, addr)
+	others := slices.DeleteFunc(c.addrs, func(a string) bool { return a == addr })
+	c.addrs = slices.Insert(others, 0, addr)
 	c.setMembers(res.GetMembers())
 	c.leader = ""
 	for _, u := range res.GetLeader().GetClientUrls() {

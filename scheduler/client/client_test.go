@@ -84,7 +84,10 @@ func (n *network) scheduler(t testing.TB, addr string, m server.Member) (stop fu
 	t.Cleanup(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		once.Do(func() { _ = s.Close(ctx); <-served })
+		once.Do(func() {
+			_ = s.Close(ctx)
+			<-served
+		})
 	})
 	return stop
 }
@@ -131,7 +134,8 @@ func TestAnotherClusterAtOneAddressIsSkipped(t *testing.T) {
 }
 
 func TestStoreLifecycle(t *testing.T) {
-	n, ctx := newNetwork(), t.Context()
+	n := newNetwork()
+	ctx := t.Context()
 	n.scheduler(t, addr, newMember())
 	c := n.client(t, "http://"+addr)
 
@@ -152,8 +156,8 @@ func TestStoreLifecycle(t *testing.T) {
 	created, err := c.Bootstrap(ctx, client.Store{ID: 9, Address: "kv9:1"}, firstRegion())
 	assert.False(t, created)
 	assert.NoError(t, err)
-	store := client.Store{ID: 1, Address: "kv1:20161", Labels: []client.Label{{Key: "zone", Value: "eu1"}},
-		Version: "0.1"}
+	labels := []client.Label{{Key: "zone", Value: "eu1"}}
+	store := client.Store{ID: 1, Address: "kv1:20161", Labels: labels, Version: "0.1"}
 	require.NoError(t, c.PutStore(ctx, store))
 	_, err = c.StoreHeartbeat(ctx, client.StoreStats{StoreID: 1, Capacity: 1000, Available: 900})
 	require.NoError(t, err)
@@ -172,7 +176,8 @@ func TestStoreLifecycle(t *testing.T) {
 }
 
 func TestRegionHeartbeatsUpdateLookups(t *testing.T) {
-	n, ctx := newNetwork(), t.Context()
+	n := newNetwork()
+	ctx := t.Context()
 	n.scheduler(t, addr, newMember())
 	c := n.client(t, addr)
 	bootstrap(t, c)
@@ -215,8 +220,10 @@ func TestRegionHeartbeatsUpdateLookups(t *testing.T) {
 // eventually waits for what another goroutine is about to do.
 func eventually(t *testing.T, ok func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !ok(); time.Sleep(time.Millisecond) {
+	deadline := time.Now().Add(time.Minute)
+	for !ok() {
 		require.False(t, time.Now().After(deadline), "it did not come about within a minute")
+		time.Sleep(time.Millisecond)
 	}
 }
 
@@ -263,8 +270,8 @@ func (f *slowTSO) Tso(stream grpc.BidiStreamingServer[pdpb.TsoRequest, pdpb.TsoR
 		}
 		f.requests.Add(1)
 		<-f.let
-		err = stream.Send(&pdpb.TsoResponse{Count: req.Count, Timestamp: &pdpb.Timestamp{Physical: 1000,
-			Logical: int64(req.Count)}})
+		last := &pdpb.Timestamp{Physical: 1000, Logical: int64(req.Count)}
+		err = stream.Send(&pdpb.TsoResponse{Count: req.Count, Timestamp: last})
 		if err != nil {
 			return err
 		}
@@ -279,8 +286,8 @@ type leads struct {
 
 func (f leads) GetMembers(context.Context, *pdpb.GetMembersRequest) (*pdpb.GetMembersResponse, error) {
 	m := &pdpb.Member{Name: "fake", MemberId: 1, ClientUrls: []string{f.url}}
-	return &pdpb.GetMembersResponse{Header: &pdpb.ResponseHeader{ClusterId: 42}, Members: []*pdpb.Member{m},
-		Leader: m}, nil
+	header := &pdpb.ResponseHeader{ClusterId: 42}
+	return &pdpb.GetMembersResponse{Header: header, Members: []*pdpb.Member{m}, Leader: m}, nil
 }
 
 func TestTimestampRequestsAreBatched(t *testing.T) {
@@ -323,7 +330,8 @@ func TestCancelledTimestampDoesNotBlockOthers(t *testing.T) {
 }
 
 func TestTimestampsIncreaseAcrossRestart(t *testing.T) {
-	n, member := newNetwork(), newMember()
+	n := newNetwork()
+	member := newMember()
 	stop := n.scheduler(t, addr, member)
 	c := n.client(t, addr)
 	before, err := c.Timestamp(t.Context())
@@ -372,9 +380,10 @@ func (leader) AllocID(_ context.Context, r *pdpb.AllocIDRequest) (*pdpb.AllocIDR
 
 func TestClientFollowsLeader(t *testing.T) {
 	n := newNetwork()
-	n.fake(t, "pd1:2379", &moving{deposed: deposed{leads{url: "http://pd1:2379"}},
-		second: leads{url: "http://pd2:2379"}})
-	n.fake(t, "pd2:2379", leader{leads{url: "http://pd2:2379"}})
+	first := leads{url: "http://pd1:2379"}
+	second := leads{url: "http://pd2:2379"}
+	n.fake(t, "pd1:2379", &moving{deposed: deposed{first}, second: second})
+	n.fake(t, "pd2:2379", leader{second})
 	c := n.client(t, "pd1:2379")
 	id, err := c.AllocID(t.Context())
 	require.NoError(t, err)

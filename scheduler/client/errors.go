@@ -80,7 +80,7 @@ func wrap(what string, err error) error {
 	return fmt.Errorf("%s: %w", what, err)
 }
 
-// isTimeout reports whether an attempt has ended only because its time has.
+// isTimeout reports whether an attempt has ended only because its time was over.
 func isTimeout(err error) bool {
 	code := status.Code(err)
 	return code == codes.DeadlineExceeded || code == codes.Canceled ||
@@ -97,8 +97,9 @@ func isExplanation(err error) bool {
 // moreTelling returns the error that tells more about why a call fails, or else the later one.
 // earlier may be nil.
 func moreTelling(earlier, later error) error {
+	isPermanent := !retryable(later) && !isTimeout(later)
 	switch {
-	case earlier == nil || isExplanation(later) || !retryable(later) && !isTimeout(later):
+	case earlier == nil || isExplanation(later) || isPermanent:
 		return later
 	case isExplanation(earlier) || isTimeout(later):
 		return earlier

@@ -30,7 +30,8 @@ func (m member) hang(ctx context.Context) {
 }
 
 func (m member) GetMembers(ctx context.Context, r *pdpb.GetMembersRequest) (*pdpb.GetMembersResponse, error) {
-	if m.hang(ctx); time.Now().Before(m.elected) {
+	m.hang(ctx)
+	if time.Now().Before(m.elected) {
 		return leads{url: "http://pd1:2379"}.GetMembers(ctx, r)
 	}
 	return leads{url: "http://pd2:2379"}.GetMembers(ctx, r)
@@ -44,13 +45,12 @@ func (m member) AllocID(ctx context.Context, _ *pdpb.AllocIDRequest) (*pdpb.Allo
 func (m member) Tso(stream pdpb.PD_TsoServer) error {
 	for {
 		req, err := stream.Recv()
-		if m.hang(stream.Context()); err != nil || stream.Context().Err() != nil {
+		m.hang(stream.Context())
+		if err != nil || stream.Context().Err() != nil {
 			return err
 		}
-		if err := stream.Send(&pdpb.TsoResponse{
-			Count:     req.GetCount(),
-			Timestamp: &pdpb.Timestamp{Physical: 1, Logical: 1000},
-		}); err != nil {
+		res := &pdpb.TsoResponse{Count: req.GetCount(), Timestamp: &pdpb.Timestamp{Physical: 1, Logical: 1000}}
+		if err := stream.Send(res); err != nil {
 			return err
 		}
 	}
@@ -65,25 +65,36 @@ func TestClientLeavesAHangingScheduler(t *testing.T) {
 			for election := 100 * time.Millisecond; election < 10*time.Second; election += 700 * time.Millisecond {
 				t.Run(fmt.Sprintf("%s, deadline %v, election after %v", name, deadline, election), func(t *testing.T) {
 					virtualtime.Test(t, func(t *testing.T) {
-						n, hangs := newNetwork(), time.Now().Add(time.Second)
-						for _, addr := range []string{"pd1:2379", "pd2:2379"} {
-							n.fake(t, addr, member{url: "http://" + addr, hangs: hangs, elected: hangs.Add(election)})
-						}
-						c := n.client(t, "pd1:2379", "pd2:2379")
-						require.NoError(t, call(t.Context(), c))
-						time.Sleep(time.Until(hangs))
-						for err := assert.AnError; err != nil && time.Since(hangs) < time.Minute; {
-							ctx, cancel := context.WithTimeout(t.Context(), deadline)
-							err = call(ctx, c)
-							cancel()
-						}
-						assert.WithinRange(t, time.Now(), hangs.Add(election), hangs.Add(election+time.Second),
-							"the first success")
+						checkFailover(t, call, deadline, election)
 					})
 				})
 			}
 		}
 	}
+}
+
+// checkFailover lets the leader hang, and repeats a call with a deadline until it succeeds. That
+// must happen within a second after the election of the next leader.
+func checkFailover(t *testing.T, call func(context.Context, *client.Client) error, deadline, election time.Duration) {
+	n := newNetwork()
+	hangs := time.Now().Add(time.Second)
+	elected := hangs.Add(election)
+	for _, addr := range []string{"pd1:2379", "pd2:2379"} {
+		n.fake(t, addr, member{url: "http://" + addr, hangs: hangs, elected: elected})
+	}
+	c := n.client(t, "pd1:2379", "pd2:2379")
+	require.NoError(t, call(t.Context(), c))
+
+	time.Sleep(time.Until(hangs))
+	for time.Since(hangs) < time.Minute {
+		ctx, cancel := context.WithTimeout(t.Context(), deadline)
+		err := call(ctx, c)
+		cancel()
+		if err == nil {
+			break
+		}
+	}
+	assert.WithinRange(t, time.Now(), elected, elected.Add(time.Second), "the first success")
 }
 
 func TestOnlyASilentSchedulerIsBlamedForADeadline(t *testing.T) {

@@ -53,9 +53,12 @@ func (h *Heartbeats) Send(ctx context.Context, report RegionInfo) error {
 		}
 	}
 	req := &pdpb.RegionHeartbeatRequest{
-		Header: h.header, Region: regionpb.FromRegion(report.Region), Leader: regionpb.FromPeer(report.Leader),
+		Header:          h.header,
+		Region:          regionpb.FromRegion(report.Region),
+		Leader:          regionpb.FromPeer(report.Leader),
 		Term:            report.Term,
-		ApproximateSize: report.ApproximateSize, ApproximateKeys: report.ApproximateKeys,
+		ApproximateSize: report.ApproximateSize,
+		ApproximateKeys: report.ApproximateKeys,
 	}
 	if f := report.Flow; f.Measured { // send each rate as the total of a one-second interval
 		now := uint64(time.Now().Unix())
@@ -87,7 +90,8 @@ func (h *Heartbeats) Send(ctx context.Context, report RegionInfo) error {
 // open opens the stream. The caller holds mu.
 func (h *Heartbeats) open(attempt context.Context, pd pdpb.PDClient, header *pdpb.RequestHeader) error {
 	ctx, cancel := context.WithCancel(h.client.ctx)
-	defer context.AfterFunc(attempt, cancel)() // the attempt limits the opening, but not the stream
+	detach := context.AfterFunc(attempt, cancel) // the attempt limits the opening, but not the stream
+	defer detach()
 	stream, err := pd.RegionHeartbeat(ctx)
 	if err != nil {
 		cancel()
@@ -128,7 +132,8 @@ func toOrder(res *pdpb.RegionHeartbeatResponse) (Order, bool) {
 		return order, true
 	}
 	if m := res.GetMerge(); m != nil {
-		order.Kind, order.Target = Merge, m.GetTarget().GetId()
+		order.Kind = Merge
+		order.Target = m.GetTarget().GetId()
 		return order, true
 	}
 	if joint := res.GetChangePeerV2().GetChanges(); len(joint) == 2 {

@@ -39,15 +39,25 @@ func (c *Client) watch(leader string, giveUp func()) (stop func()) {
 	var stopped atomic.Bool
 	deadline := time.Now().Add(attemptTimeout)
 	timer := time.AfterFunc(checkInterval, func() {
-		for replaced := any(false); !stopped.Load() && c.ctx.Err() == nil; {
-			if replaced.(bool) || !time.Now().Before(deadline) {
+		replaced := false
+		for !stopped.Load() && c.ctx.Err() == nil {
+			if replaced || !time.Now().Before(deadline) {
 				giveUp()
 				return
 			}
-			replaced, _, _ = c.checks.Do(leader, func() (any, error) { return c.replaced(leader), nil })
+			replaced = c.sharedReplaced(leader)
 		}
 	})
-	return func() { timer.Stop(); stopped.Store(true) }
+	return func() {
+		timer.Stop()
+		stopped.Store(true)
+	}
+}
+
+// sharedReplaced calls replaced once for all attempts that wait for the same leader.
+func (c *Client) sharedReplaced(leader string) bool {
+	replaced, _, _ := c.checks.Do(leader, func() (any, error) { return c.replaced(leader), nil })
+	return replaced.(bool)
 }
 
 // replaced reports whether the members name another leader. If not, it returns after checkInterval.
@@ -55,17 +65,16 @@ func (c *Client) replaced(leader string) bool {
 	ctx, cancel := context.WithTimeout(c.ctx, checkInterval)
 	defer cancel()
 	res, err := c.discover(ctx)
-	if err == nil && !slices.ContainsFunc(res.GetLeader().GetClientUrls(), func(url string) bool {
-		return hostPort(url) == leader
-	}) {
+	isOldLeader := func(url string) bool { return hostPort(url) == leader }
+	if err == nil && !slices.ContainsFunc(res.GetLeader().GetClientUrls(), isOldLeader) {
 		return true
 	}
 	<-ctx.Done()
 	return false
 }
 
-// setMembers replaces the addresses of former members. Those from Options stay: they may be other
-// names of members. The addresses that remain keep their order. It needs mu.
+// setMembers replaces the addresses of former members. The addresses from Options stay: they may be
+// other names of members. The addresses that remain keep their order. The caller holds mu.
 func (c *Client) setMembers(members []*pdpb.Member) {
 	var current []string
 	for _, a := range c.opts.Addrs {

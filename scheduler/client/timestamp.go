@@ -171,7 +171,8 @@ func (s *tsoStream) request(c *Client, count uint32) (Timestamp, error) {
 			return Timestamp{}, err
 		}
 	}
-	defer c.watch(s.leader, s.cancel)()
+	stopWatching := c.watch(s.leader, s.cancel)
+	defer stopWatching()
 	if err := s.tso.Send(&pdpb.TsoRequest{Header: s.header, Count: count}); err != nil {
 		_, err = s.tso.Recv() // Recv returns the reason
 		return Timestamp{}, streamError(err)
@@ -181,8 +182,8 @@ func (s *tsoStream) request(c *Client, count uint32) (Timestamp, error) {
 		return Timestamp{}, streamError(err)
 	}
 	if res.GetCount() != count || res.GetTimestamp().GetLogical() < int64(count)-1 {
-		return Timestamp{}, status.Errorf(codes.Internal, "requested %d timestamps, the scheduler returned %v", count,
-			res)
+		err := status.Errorf(codes.Internal, "requested %d timestamps, the scheduler returned %v", count, res)
+		return Timestamp{}, err
 	}
 	last := res.GetTimestamp()
 	return Timestamp{Physical: last.GetPhysical(), Logical: last.GetLogical() - int64(count) + 1}, nil
@@ -196,7 +197,8 @@ func (s *tsoStream) open(c *Client) error {
 		return err
 	}
 	ctx, cancel := context.WithCancel(c.ctx)
-	defer c.watch(leader, cancel)()
+	stopWatching := c.watch(leader, cancel)
+	defer stopWatching()
 	tso, err := pd.Tso(ctx)
 	if err != nil {
 		cancel()

@@ -90,8 +90,8 @@ func TestPutStore(t *testing.T) {
 		}
 		return err
 	}
-	err := put(cluster.Store{ID: 2, Address: "b:2", Labels: []cluster.Label{{Key: "zone",
-		Value: "eu1"}}})
+	labels := []cluster.Label{{Key: "zone", Value: "eu1"}}
+	err := put(cluster.Store{ID: 2, Address: "b:2", Labels: labels})
 	require.NoError(t, err)
 	require.NoError(t, c.StoreHeartbeat(cluster.StoreStats{StoreID: 2, Capacity: 100, RegionCount: 3}, 5000))
 	require.NoError(t, put(cluster.Store{ID: 2, Address: "b:3", State: cluster.Tombstone}))

@@ -36,7 +36,8 @@ type HotRegion struct {
 // heat returns 0 for a rate that is not worth a move. The upper limits keep sums of forged rates
 // from overflowing.
 func (r Rate) heat() int64 {
-	if h := int64(min(r.Bytes, 1<<40) + keyCost*min(r.Keys, 1<<32)); h >= minHeat {
+	h := int64(min(r.Bytes, 1<<40) + keyCost*min(r.Keys, 1<<32))
+	if h >= minHeat {
 		return h
 	}
 	return 0
@@ -55,7 +56,8 @@ func (h recentHeat) median() Heat {
 // measured it: otherwise a hot region would look idle after each transfer. After a split or a merge
 // the flow is unknown.
 func (c *Cluster) updateWithFlow(info RegionInfo) (HeartbeatResult, error) {
-	id, reported := info.Region.ID, info.Flow
+	id := info.Region.ID
+	reported := info.Flow
 	var recent recentHeat
 	if old := c.regions.byID[id]; old != nil && old.Region.Epoch.Version == info.Region.Epoch.Version {
 		recent = c.hot[id]
@@ -71,7 +73,8 @@ func (c *Cluster) updateWithFlow(info RegionInfo) (HeartbeatResult, error) {
 		delete(c.hot, removed)
 	}
 	if reported.Measured {
-		recent = recentHeat{{reported.Read.heat(), reported.Written.heat()}, recent[0], recent[1]}
+		newest := Heat{Read: reported.Read.heat(), Write: reported.Written.heat()}
+		recent = recentHeat{newest, recent[0], recent[1]}
 	}
 	if recent == (recentHeat{}) {
 		delete(c.hot, id)

@@ -10,8 +10,8 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// Each letter is a heartbeat: hot, cold, unmeasured, after a split, or of a neighbour after a
-// merge.
+// Each letter is a heartbeat: h is hot, c is cold, u is unmeasured, s comes after a split, and m
+// comes from a neighbour after a merge.
 func TestRegionIsHotInTwoOfThreeHeartbeats(t *testing.T) {
 	for heartbeats, want := range map[string]int{
 		"h":     0,

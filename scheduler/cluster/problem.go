@@ -25,7 +25,7 @@ type Problem struct {
 	Store     uint64   `json:"store,omitempty"`
 	Regions   []uint64 `json:"regions,omitempty"`
 
-	What string `json:"what"` // is wrong
+	What string `json:"what"` // what is wrong
 	// Remedy is what the scheduler does about it, or what a person must do. It has no figures that
 	// change while the problem lasts.
 	Remedy string `json:"remedy"`
@@ -91,7 +91,7 @@ func (h Health) Has(kind Kind) bool {
 // Sorted returns a copy with the critical problems first. The order is otherwise the same.
 func (h Health) Sorted() Health {
 	return slices.SortedStableFunc(slices.Values(h), func(a, b Problem) int {
-		return cmp.Compare(a.Severity(), b.Severity())
+		return cmp.Compare(a.Severity(), b.Severity()) // "critical" sorts before "warning"
 	})
 }
 
@@ -120,7 +120,7 @@ func (h Health) LogChanges(log *slog.Logger, earlier Health) {
 
 // StoreReport is the part of a store's heartbeat for which PD's protocol has no fields.
 type StoreReport struct {
-	Problems    Health // that the store finds in itself
+	Problems    Health // the problems that the store finds in itself
 	ClockMillis int64  // its clock, in milliseconds since 1970; 0: unknown
 	// A region with more bytes or keys splits; 0: unknown.
 	MaxRegionBytes, MaxRegionKeys uint64
@@ -166,7 +166,8 @@ func (s *StoreStats) MinReserve() uint64 { return min(s.Capacity/10, 64<<20) }
 func (s *StoreStats) IsLowOnSpace() bool { return s.Capacity > 0 && s.Available < 2*s.Reserve() }
 
 // IsOutOfSpace reports whether the store refuses puts, and its replicas should leave. Between this
-// limit and the one of IsLowOnSpace, no replica comes or must go. So none goes back and forth.
+// limit and the limit of IsLowOnSpace, the store neither gets nor loses replicas. So no replica
+// moves back and forth.
 func (s *StoreStats) IsOutOfSpace() bool { return s.Capacity > 0 && s.Available < s.Reserve() }
 
 // DiskTrouble says how badly a store's disk works. A greater value is worse.

@@ -22,12 +22,14 @@ func TestServicesHoldTheSafePointBack(t *testing.T) {
 		least   string
 		leastAt uint64
 	}{
-		{"backup", 20, 100, cluster.GCWorker, 0},
-		{cluster.GCWorker, 30, math.MaxInt64, "backup", 20},
-		{"late", 10, 100, "backup", 20}, // refused: the versions that it needs may be deleted already
-		{"feed", 25, 50, "backup", 20},
-		{"backup", 0, 0, "feed", 25},
-		{cluster.GCWorker, 0, 0, "feed", 25}, // the GC worker's safe point can't be removed
+		{service: "backup", at: 20, ttl: 100, least: cluster.GCWorker, leastAt: 0},
+		{service: cluster.GCWorker, at: 30, ttl: math.MaxInt64, least: "backup", leastAt: 20},
+		// Refused: the versions that it needs may be deleted already.
+		{service: "late", at: 10, ttl: 100, least: "backup", leastAt: 20},
+		{service: "feed", at: 25, ttl: 50, least: "backup", leastAt: 20},
+		{service: "backup", ttl: 0, least: "feed", leastAt: 25},
+		// The GC worker's safe point can't be removed.
+		{service: cluster.GCWorker, ttl: 0, least: "feed", leastAt: 25},
 	} {
 		p = p.Hold(step.service, step.at, step.ttl, 1000)
 		service, at := least(1000)

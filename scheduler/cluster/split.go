@@ -50,7 +50,8 @@ func (c *Cluster) ReportSplit(parts []region.Region) (changed bool, err error) {
 		info := RegionInfo{Region: r, Reported: before.Reported}
 		info.Leader, _ = r.PeerOn(before.Leader.StoreID)
 		for _, p := range r.Peers {
-			if old, _ := before.Region.PeerOn(p.StoreID); slices.Contains(before.Learners, old.ID) {
+			old, _ := before.Region.PeerOn(p.StoreID)
+			if slices.Contains(before.Learners, old.ID) {
 				info.Learners = append(info.Learners, p.ID)
 			}
 		}
@@ -73,20 +74,25 @@ type Split struct {
 // left: their region is unknown, or must split more than once. A key that already starts a region
 // appears in neither result.
 func (c *Cluster) SplitsAt(keys [][]byte) (splits []Split, left [][]byte) {
-	keys = slices.CompactFunc(slices.SortedFunc(slices.Values(keys), bytes.Compare), bytes.Equal)
+	keys = slices.SortedFunc(slices.Values(keys), bytes.Compare)
+	keys = slices.CompactFunc(keys, bytes.Equal)
 	for _, key := range keys {
-		info, ok := c.regions.byKey(key)
-		if ok && bytes.Equal(info.Region.Range.Start, key) {
-			continue
-		}
-		if ok && (len(splits) == 0 || splits[len(splits)-1].Region.ID != info.Region.ID) {
-			splits = append(splits, Split{RegionInfo: info})
-		}
-		if !ok || len(splits[len(splits)-1].Keys) == MaxNewRegions {
+		info, known := c.regions.byKey(key)
+		if !known {
 			left = append(left, key)
 			continue
 		}
+		if bytes.Equal(info.Region.Range.Start, key) {
+			continue
+		}
+		if len(splits) == 0 || splits[len(splits)-1].Region.ID != info.Region.ID {
+			splits = append(splits, Split{RegionInfo: info})
+		}
 		last := &splits[len(splits)-1]
+		if len(last.Keys) == MaxNewRegions {
+			left = append(left, key)
+			continue
+		}
 		last.Keys = append(last.Keys, key)
 	}
 	return splits, left

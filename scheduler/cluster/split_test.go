@@ -29,8 +29,8 @@ func TestSplitOfAnOutdatedRegionIsRefused(t *testing.T) {
 		{"2 g-p 1/3 21 21 5", cluster.MaxNewRegions + 1, "invalid"},
 		{"2 g-p 1/0 21 21 5", 1, "invalid"},
 	} {
-		assert.Equal(t, q.want, errorKind(c.CheckSplit(report(t, q.text).Region, q.count)),
-			"%s into %d", q.text, q.count)
+		err := c.CheckSplit(report(t, q.text).Region, q.count)
+		assert.Equal(t, q.want, errorKind(err), "%s into %d", q.text, q.count)
 	}
 }
 
@@ -40,8 +40,11 @@ func TestReportedSplitReplacesTheRegion(t *testing.T) {
 	before.Learners = []uint64{11}
 	_, err := c.RegionHeartbeat(before)
 	require.NoError(t, err)
-	parts := []region.Region{report(t, "1 .-g 2/3 11,12 0 0").Region, report(t, "2 g-p 2/3 21,22 0 0").Region,
-		report(t, "3 p-. 2/3 31,32 0 0").Region}
+	parts := []region.Region{
+		report(t, "1 .-g 2/3 11,12 0 0").Region,
+		report(t, "2 g-p 2/3 21,22 0 0").Region,
+		report(t, "3 p-. 2/3 31,32 0 0").Region,
+	}
 	changed, err := c.ReportSplit(parts)
 	require.NoError(t, err)
 	assert.True(t, changed)

@@ -120,7 +120,8 @@ func (c *Cluster) RemoveFailedStore(id uint64) (Change, error) {
 		return Change{}, fmt.Errorf("%w: store id 0", ErrInvalid)
 	}
 	s := c.stores[id].Store
-	s.ID, s.State = id, Tombstone
+	s.ID = id
+	s.State = Tombstone
 	return c.changeStore(s), nil
 }
 
@@ -160,7 +161,8 @@ func (c *Cluster) editStore(id uint64, edit func(*Store)) (Change, error) {
 // changeStore returns the change that adds or replaces s.
 func (c *Cluster) changeStore(s Store) Change {
 	meta := c.meta
-	meta.Stores = append(slices.DeleteFunc(slices.Clone(meta.Stores), func(o Store) bool { return o.ID == s.ID }), s)
+	others := slices.DeleteFunc(slices.Clone(meta.Stores), func(o Store) bool { return o.ID == s.ID })
+	meta.Stores = append(others, s)
 	slices.SortFunc(meta.Stores, func(a, b Store) int { return cmp.Compare(a.ID, b.ID) })
 	return Change{Meta: meta, LastID: s.ID}
 }
@@ -178,7 +180,8 @@ func (c *Cluster) StoreHeartbeat(stats StoreStats, now int64) error {
 	case info.Store.State == Tombstone:
 		return fmt.Errorf("heartbeat of store %d: %w", stats.StoreID, ErrTombstone)
 	}
-	info.Stats, info.LastMillis = stats, now
+	info.Stats = stats
+	info.LastMillis = now
 	c.stores[stats.StoreID] = info
 	return nil
 }
@@ -216,8 +219,7 @@ func (c *Cluster) checkStore(s Store) error {
 		return fmt.Errorf("%w: store id 0: use AllocID", ErrInvalid)
 	}
 	if _, port, err := net.SplitHostPort(s.Address); err != nil || port == "" || port == "0" {
-		return fmt.Errorf("%w: address %q of store %d is not host:port", ErrInvalid,
-			s.Address, s.ID)
+		return fmt.Errorf("%w: address %q of store %d is not host:port", ErrInvalid, s.Address, s.ID)
 	}
 	for _, o := range c.stores {
 		switch {

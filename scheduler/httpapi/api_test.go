@@ -70,7 +70,9 @@ func TestHotWritesCountForAllReplicas(t *testing.T) {
 		})
 	}
 	hot := get[map[string]hotStores](h, "/hotspot/regions/write")
-	assert.Equal(t, hotStores{1: {1 << 20, 9, 1, []hotPeerJSON{{1, 20, true, 1 << 20, 9}}}}, hot["as_leader"])
+	leader := hotPeerJSON{StoreID: 1, RegionID: 20, IsLeader: true, Bytes: 1 << 20, Keys: 9}
+	want := hotStores{1: {Bytes: 1 << 20, Keys: 9, Count: 1, Peers: []hotPeerJSON{leader}}}
+	assert.Equal(t, want, hot["as_leader"])
 	assert.Len(t, hot["as_peer"], 3)
 	assert.Empty(t, get[map[string]hotStores](h, "/hotspot/regions/read")["as_leader"])
 }

@@ -52,11 +52,13 @@ func (a *api) configure(r *http.Request) (any, error) {
 	}
 	changes := server.Settings{}
 	for name, value := range values {
-		changes[strings.TrimPrefix(strings.TrimPrefix(name, "schedule."), "replication.")] = fmt.Sprint(value)
+		name = strings.TrimPrefix(name, "schedule.")
+		name = strings.TrimPrefix(name, "replication.")
+		changes[name] = fmt.Sprint(value)
 	}
 	if r.URL.Query().Has("ttlSecond") {
-		return fmt.Sprintf("the settings hold for %d seconds",
-			ttl), a.server.ConfigureFor(changes, time.Duration(ttl)*time.Second)
+		err := a.server.ConfigureFor(changes, time.Duration(ttl)*time.Second)
+		return fmt.Sprintf("the settings hold for %d seconds", ttl), err
 	}
 	return "the settings are saved", a.server.Configure(changes)
 }

@@ -40,7 +40,21 @@ type endpoint func(*http.Request) (any, error)
 func New(s *server.Server, transport http.RoundTripper) http.Handler {
 	a := &api{server: s, others: &http.Client{Transport: transport, Timeout: pingLimit}}
 	mux := http.NewServeMux()
-	for route, e := range map[string]endpoint{
+	for _, routes := range []map[string]endpoint{a.routes(), a.tidbRoutes()} {
+		for route, e := range routes {
+			method, path, _ := strings.Cut(route, " ")
+			mux.Handle(method+" "+prefix+path, a.serve(e))
+		}
+	}
+	mux.HandleFunc("GET /healthz", a.healthz)
+	mux.Handle("GET /metrics", metricsHandler(s))
+	mux.Handle("/", a.serve(unknownRoute))
+	return mux
+}
+
+// routes returns the endpoints by their method and their path below prefix.
+func (a *api) routes() map[string]endpoint {
+	return map[string]endpoint{
 		"GET /ping":    ping,
 		"GET /health":  a.health,
 		"GET /members": a.members,
@@ -85,16 +99,7 @@ func New(s *server.Server, transport http.RoundTripper) http.Handler {
 		"POST /config":           a.configure,
 		"POST /config/schedule":  a.configure,
 		"POST /config/replicate": a.configure,
-	} {
-		mux.Handle(strings.Replace(route, " ", " "+prefix, 1), a.serve(e))
 	}
-	for route, e := range a.tidbRoutes() {
-		mux.Handle(strings.Replace(route, " ", " "+prefix, 1), a.serve(e))
-	}
-	mux.HandleFunc("GET /healthz", a.healthz)
-	mux.Handle("GET /metrics", metricsHandler(s))
-	mux.Handle("/", a.serve(unknownRoute))
-	return mux
 }
 
 func unknownRoute(r *http.Request) (any, error) {

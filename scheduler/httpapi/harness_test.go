@@ -34,21 +34,23 @@ func newHarness(t *testing.T) *harness {
 	h := &harness{T: t, member: server.NewMemory("http://127.0.0.1:1")}
 	h.start()
 	header := &pdpb.RequestHeader{ClusterId: 42}
-	_, err := h.server.Bootstrap(t.Context(),
-		&pdpb.BootstrapRequest{Header: header, Store: &metapb.Store{Id: 1, Address: "kv:1"},
-			Region: &metapb.Region{
-				Id:          10,
-				RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1},
-				Peers:       []*metapb.Peer{{Id: 11, StoreId: 1}},
-			}})
+	_, err := h.server.Bootstrap(t.Context(), &pdpb.BootstrapRequest{
+		Header: header,
+		Store:  &metapb.Store{Id: 1, Address: "kv:1"},
+		Region: &metapb.Region{
+			Id:          10,
+			RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1},
+			Peers:       []*metapb.Peer{{Id: 11, StoreId: 1}},
+		},
+	})
 	require.NoError(t, err)
 	h.ok(`POST /schedulers/all {"delay": 86400}`)
 	for id := uint64(1); id <= 4; id++ {
-		_, err = h.server.PutStore(t.Context(),
-			&pdpb.PutStoreRequest{Header: header, Store: &metapb.Store{Id: id, Address: fmt.Sprint("kv:", id)}})
+		store := &metapb.Store{Id: id, Address: fmt.Sprint("kv:", id)}
+		_, err = h.server.PutStore(t.Context(), &pdpb.PutStoreRequest{Header: header, Store: store})
 		require.NoError(t, err)
-		_, err = h.server.StoreHeartbeat(t.Context(), &pdpb.StoreHeartbeatRequest{Header: header,
-			Stats: &pdpb.StoreStats{StoreId: id, Capacity: 1 << 40, Available: 3 << 29}})
+		stats := &pdpb.StoreStats{StoreId: id, Capacity: 1 << 40, Available: 3 << 29}
+		_, err = h.server.StoreHeartbeat(t.Context(), &pdpb.StoreHeartbeatRequest{Header: header, Stats: stats})
 		require.NoError(t, err)
 	}
 	for _, id := range []uint64{10, 20, 30} {

@@ -34,8 +34,8 @@ func (a *api) view(r *http.Request) (cluster.Health, error) {
 		// It ends with what to do, for example about an alarm of etcd.
 		remedy = strings.TrimPrefix(err.Error(), cluster.ErrNoScheduler.Error()+": ")
 	}
-	return slices.Insert(health, 0,
-		cluster.Problem{Kind: cluster.NoScheduler, Critical: true, What: "no scheduler leads", Remedy: remedy}), nil
+	noLeader := cluster.Problem{Kind: cluster.NoScheduler, Critical: true, What: "no scheduler leads", Remedy: remedy}
+	return slices.Insert(health, 0, noLeader), nil
 }
 
 func (a *api) problems(r *http.Request) (any, error) { return a.view(r) }
@@ -49,7 +49,8 @@ func (a *api) healthz(w http.ResponseWriter, r *http.Request) {
 		health, _ = a.server.Health() // another scheduler leads
 	}
 	health = slices.DeleteFunc(health, func(p cluster.Problem) bool {
-		return p.Kind != cluster.NoScheduler && (p.Scheduler == "" || p.Scheduler != a.server.Name())
+		isOwn := p.Scheduler != "" && p.Scheduler == a.server.Name()
+		return !isOwn && p.Kind != cluster.NoScheduler
 	})
 	if health.Critical() {
 		w.WriteHeader(http.StatusServiceUnavailable)
@@ -104,10 +105,13 @@ func CheckOthers(m server.Member, self string, transport http.RoundTripper) serv
 func askScheduler(ctx context.Context, client *http.Client, name string, urls []string) cluster.Health {
 	health, err := getLocalProblems(ctx, client, urls)
 	if err != nil {
-		return cluster.Health{
-			{Kind: cluster.SchedulerDown, Critical: true, Scheduler: name, What: "it doesn't respond: " + err.Error(),
-				Remedy: "start it; if its data is lost, start it with an empty --data-dir"},
-		}
+		return cluster.Health{{
+			Kind:      cluster.SchedulerDown,
+			Critical:  true,
+			Scheduler: name,
+			What:      "it doesn't respond: " + err.Error(),
+			Remedy:    "start it; if its data is lost, start it with an empty --data-dir",
+		}}
 	}
 	return slices.DeleteFunc(health, func(p cluster.Problem) bool { return p.Scheduler != name })
 }

@@ -101,12 +101,14 @@ func collectRegions(c chan<- prometheus.Metric, s server.State, health cluster.H
 }
 
 func collectProblems(c chan<- prometheus.Metric, health cluster.Health) {
-	counts := map[[2]string]uint64{}
+	type labels struct{ kind, severity string }
+	counts := map[labels]uint64{}
 	for _, p := range health {
-		counts[[2]string{p.Kind.String(), p.Severity()}] += uint64(max(1, len(p.Regions)))
+		subjects := max(1, len(p.Regions))
+		counts[labels{p.Kind.String(), p.Severity()}] += uint64(subjects)
 	}
-	for labels, count := range counts {
-		c <- gauge(problemsDesc, count, labels[:]...)
+	for l, count := range counts {
+		c <- gauge(problemsDesc, count, l.kind, l.severity)
 	}
 }
 

@@ -149,6 +149,6 @@ func (a *api) split(r *http.Request, req *operatorRequest) (any, error) {
 	if e := res.GetHeader().GetError(); e != nil {
 		err = errors.New(e.GetMessage())
 	}
-	return fmt.Sprintf("split at %d%% of the keys; new regions: %v",
-		res.GetFinishedPercentage(), res.GetRegionsId()), err
+	result := fmt.Sprintf("split at %d%% of the keys; new regions: %v", res.GetFinishedPercentage(), res.GetRegionsId())
+	return result, err
 }

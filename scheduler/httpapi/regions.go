@@ -62,10 +62,16 @@ type downPeerJSON struct {
 func fromRegion(s server.State, info *cluster.RegionInfo) regionJSON {
 	r, flow := info.Region, info.Flow
 	out := regionJSON{
-		ID: r.ID, StartKey: fmt.Sprintf("%X", r.Range.Start), EndKey: fmt.Sprintf("%X", r.Range.End),
-		Epoch: epochJSON{r.Epoch.ConfVer, r.Epoch.Version}, MiB: info.ApproximateSize >> 20, Keys: info.ApproximateKeys,
-		WrittenBytes: flow.Written.Bytes * flowSeconds, WrittenKeys: flow.Written.Keys * flowSeconds,
-		ReadBytes: flow.Read.Bytes * flowSeconds, ReadKeys: flow.Read.Keys * flowSeconds,
+		ID:           r.ID,
+		StartKey:     fmt.Sprintf("%X", r.Range.Start),
+		EndKey:       fmt.Sprintf("%X", r.Range.End),
+		Epoch:        epochJSON{r.Epoch.ConfVer, r.Epoch.Version},
+		MiB:          info.ApproximateSize >> 20,
+		Keys:         info.ApproximateKeys,
+		WrittenBytes: flow.Written.Bytes * flowSeconds,
+		WrittenKeys:  flow.Written.Keys * flowSeconds,
+		ReadBytes:    flow.Read.Bytes * flowSeconds,
+		ReadKeys:     flow.Read.Keys * flowSeconds,
 	}
 	for _, p := range r.Peers {
 		peer := peerJSON{ID: p.ID, StoreID: p.StoreID, RoleName: "Voter"}
@@ -114,8 +120,8 @@ func regionByID(s server.State, r *http.Request) (any, error) {
 
 func regionByKey(s server.State, r *http.Request) (any, error) {
 	// PD's clients escape the key as in a query, where + is a space.
-	// An escaped path is valid.
-	text, _ := url.QueryUnescape(strings.TrimPrefix(r.URL.EscapedPath(), prefix+"/region/key/"))
+	escaped := strings.TrimPrefix(r.URL.EscapedPath(), prefix+"/region/key/")
+	text, _ := url.QueryUnescape(escaped) // EscapedPath returns only valid escapes
 	key, err := toKey(text, r.URL.Query().Get("format"))
 	if err != nil {
 		return nil, err
@@ -163,10 +169,11 @@ func regionsOnStore(s server.State, r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return fromRegions(s, slices.DeleteFunc(allRegions(s), func(info cluster.RegionInfo) bool {
+	onStore := slices.DeleteFunc(allRegions(s), func(info cluster.RegionInfo) bool {
 		_, has := info.Region.PeerOn(id)
 		return !has
-	})), nil
+	})
+	return fromRegions(s, onStore), nil
 }
 
 // checks are the names of PD's checks of regions. Most are kinds of problems in the view of health.
@@ -205,7 +212,8 @@ func checkRegions(s server.State, r *http.Request) (any, error) {
 	if !slices.Contains(checks, check) {
 		return nil, fmt.Errorf("check %q: %w: use one of %v", check, errNotFound, checks)
 	}
-	return fromRegions(s, failedChecks(s, s.Balancer.Health(s.Cluster, s.Now))[check]), nil
+	failed := failedChecks(s, s.Balancer.Health(s.Cluster, s.Now))
+	return fromRegions(s, failed[check]), nil
 }
 
 // orders are the figures by which regions can be ranked.
@@ -252,7 +260,11 @@ func (h hotStores) add(r *cluster.RegionInfo, rate cluster.Rate, peers ...region
 	for _, p := range peers {
 		s := h[p.StoreID]
 		peer := hotPeerJSON{p.StoreID, r.Region.ID, p == r.Leader, rate.Bytes, rate.Keys}
-		h[p.StoreID] = hotStoreJSON{s.Bytes + rate.Bytes, s.Keys + rate.Keys, s.Count + 1, append(s.Peers, peer)}
+		s.Bytes += rate.Bytes
+		s.Keys += rate.Keys
+		s.Count++
+		s.Peers = append(s.Peers, peer)
+		h[p.StoreID] = s
 	}
 }
 
@@ -260,7 +272,8 @@ func (h hotStores) add(r *cluster.RegionInfo, rate cluster.Rate, peers ...region
 func hotReads(s server.State, _ *http.Request) (any, error) {
 	leaders := hotStores{}
 	for _, hot := range s.Cluster.HotRegions() {
-		if r, _ := s.Cluster.RegionByID(hot.ID); hot.Read > 0 {
+		if hot.Read > 0 {
+			r, _ := s.Cluster.RegionByID(hot.ID)
 			leaders.add(&r, r.Flow.Read, r.Leader)
 		}
 	}
@@ -270,7 +283,8 @@ func hotReads(s server.State, _ *http.Request) (any, error) {
 func hotWrites(s server.State, _ *http.Request) (any, error) {
 	leaders, peers := hotStores{}, hotStores{}
 	for _, hot := range s.Cluster.HotRegions() {
-		if r, _ := s.Cluster.RegionByID(hot.ID); hot.Write > 0 {
+		if hot.Write > 0 {
+			r, _ := s.Cluster.RegionByID(hot.ID)
 			leaders.add(&r, r.Flow.Written, r.Leader)
 			peers.add(&r, r.Flow.Written, r.Region.Peers...)
 		}

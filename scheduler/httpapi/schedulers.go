@@ -82,7 +82,8 @@ func (a *api) addScheduler(r *http.Request) (any, error) {
 		return nil, err
 	}
 	name := cmp.Or(r.PathValue("name"), req.Name)
-	switch policy, isPolicy := policies[name]; {
+	policy, isPolicy := policies[name]
+	switch {
 	case isPolicy && req.Store == 0:
 		return nil, invalid("name one store in store_id")
 	case isPolicy:
@@ -109,7 +110,10 @@ func (a *api) scatterLeaders(req *schedulerRequest) (any, error) {
 func (a *api) removeScheduler(r *http.Request) (any, error) {
 	name := r.PathValue("name")
 	var ids []uint64
-	err := a.server.Inspect(func(s server.State) (err error) { ids, err = storesOf(s, name); return err })
+	err := a.server.Inspect(func(s server.State) (err error) {
+		ids, err = storesOf(s, name)
+		return err
+	})
 	if err != nil {
 		return nil, err
 	}
@@ -141,11 +145,12 @@ func (a *api) pause(r *http.Request) (any, error) {
 		return nil, err
 	}
 	name := r.PathValue("name")
-	if name != "all" && !slices.Contains(builtIn, name) || req.Seconds == nil {
+	canPause := name == "all" || slices.Contains(builtIn, name)
+	if !canPause || req.Seconds == nil {
 		return nil, invalid("schedulers pause together: use the name all, and a delay in seconds")
 	}
-	return fmt.Sprintf("this pause of all balancing ends in %d seconds",
-		*req.Seconds), a.pauseFor(name, time.Duration(*req.Seconds)*time.Second)
+	err = a.pauseFor(name, time.Duration(*req.Seconds)*time.Second)
+	return fmt.Sprintf("this pause of all balancing ends in %d seconds", *req.Seconds), err
 }
 
 // pauses are the requests to pause the balancer. Each has a name, so that the end of one import
@@ -166,7 +171,8 @@ func (a *api) pauseFor(name string, d time.Duration) error {
 		}
 		maps.DeleteFunc(p.ends, func(_ string, end int64) bool { return end <= s.Now })
 		p.ends[name] = s.Now + d.Milliseconds()
-		s.Balancer.PauseUntil(slices.Max(slices.Collect(maps.Values(p.ends))))
+		lastEnd := slices.Max(slices.Collect(maps.Values(p.ends)))
+		s.Balancer.PauseUntil(lastEnd)
 		return nil, nil
 	})
 	return err

@@ -75,7 +75,8 @@ func byteSize(bytes uint64) string {
 	size := float64(bytes)
 	units := []string{"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"}
 	for size >= 1024 {
-		size, units = size/1024, units[1:]
+		size /= 1024
+		units = units[1:]
 	}
 	return fmt.Sprintf("%.4g%s", size, units[0])
 }

@@ -116,15 +116,18 @@ func (a *api) patchLabelRules(r *http.Request) (any, error) {
 		Sets    []labelRule
 		Deletes []string
 	}](r)
-	if err == nil && len(patch.Sets) > 0 {
-		err = invalid(noLabels)
+	if err != nil {
+		return nil, err
+	}
+	if len(patch.Sets) > 0 {
+		return nil, invalid(noLabels)
 	}
 	for _, id := range patch.Deletes {
-		if err == nil {
-			err = a.pauseFor("rule "+id, 0)
+		if err := a.pauseFor("rule "+id, 0); err != nil {
+			return nil, err
 		}
 	}
-	return "the rules are removed", err
+	return "the rules are removed", nil
 }
 
 // removePlacementRules accepts groups without rules, and deletions of single rules. TiDB sends both

@@ -67,8 +67,8 @@ func TestResetRaisesTheSavedBoundOfTimestamps(t *testing.T) {
 	const inAnHour = (1e9 + 3600) * 1000
 	h.ok(fmt.Sprintf(`POST /admin/reset-ts {"tso": "%d"}`, uint64(inAnHour)<<18))
 	h.ok(`POST /admin/reset-ts {"tso": "1"}`)
-	assert.Equal(t, http.StatusBadRequest,
-		h.send(fmt.Sprintf(`POST /admin/reset-ts {"tso": "%d"}`, uint64(inAnHour)<<19)).Code)
+	tooFarAhead := fmt.Sprintf(`POST /admin/reset-ts {"tso": "%d"}`, uint64(inAnHour)<<19)
+	assert.Equal(t, http.StatusBadRequest, h.send(tooFarAhead).Code)
 	records, err := h.member.Load(t.Context(), "timestamp")
 	require.NoError(t, err)
 	var saved struct{ Bound int64 }

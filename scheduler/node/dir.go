@@ -43,14 +43,13 @@ func CheckDir(dir string) (hasData bool, err error) {
 	if hasFormat && string(found) != format {
 		return false, fmt.Errorf(
 			"the scheduler's directory %s has another format: run the version of TinyKV that wrote it, "+
-				"or choose another "+
-				"directory", dir)
+				"or choose another directory", dir)
 	}
 	for _, name := range entries {
 		switch {
 		case hasFormat: // the directory is ours, and a kill may have left any temporary file of etcd
 			hasData = hasData || name == memberName
-		case name == lockName, name == formatName+atomicfile.TempSuffix:
+		case name == lockName, name == formatName+atomicfile.TempSuffix: // left by an interrupted first start
 		default:
 			return false, fmt.Errorf(
 				"%s is not a scheduler's directory, it contains %s: choose another one, or an empty one", dir, name)

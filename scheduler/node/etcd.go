@@ -3,7 +3,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,7 +66,8 @@ func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 		err = cfg.checkLost(ctx, cfg.Peers)
 	case !hasData && !cfg.alone():
 		var members []string
-		if members, err = cfg.join(ctx); members != nil {
+		members, err = cfg.join(ctx)
+		if members != nil {
 			c.InitialCluster = initialCluster(cfg, members)
 			c.ClusterState = embed.ClusterStateFlagExisting
 		} else {
@@ -101,9 +101,13 @@ func checkSurvivor(ctx context.Context, cfg *Config) (hadOthers bool, err error)
 	if err != nil {
 		return false, err
 	}
-	others, meta := e.others(), localMeta(e.Server)
+	others := e.others()
+	meta := localMeta(e.Server)
 	e.stop()
-	return len(others) > 0, cmp.Or(cfg.Recover.Check(meta), cfg.checkLost(ctx, slices.Concat(others, cfg.Peers)))
+	if err := cfg.Recover.Check(meta); err != nil {
+		return false, err
+	}
+	return len(others) > 0, cfg.checkLost(ctx, slices.Concat(others, cfg.Peers))
 }
 
 func initialCluster(cfg *Config, peers []string) string {
@@ -117,7 +121,8 @@ func initialCluster(cfg *Config, peers []string) string {
 // etcdConfig returns the configuration of a member that founds a group of one, unless it has data.
 func etcdConfig(cfg *Config) *embed.Config {
 	c := embed.NewConfig()
-	c.Dir, c.Name = cfg.DataDir, cfg.name()
+	c.Dir = cfg.DataDir
+	c.Name = cfg.name()
 	c.ListenClientUrls = nil
 	c.AdvertiseClientUrls = cfg.AdvertiseClientURLs
 	c.ListenPeerUrls = nil
@@ -126,7 +131,8 @@ func etcdConfig(cfg *Config) *embed.Config {
 		c.AdvertisePeerUrls = []url.URL{*cfg.peerURL(cfg.AdvertisePeerAddr)}
 	}
 	if cfg.TLS != nil {
-		files, peer := cfg.TLS.Files(), &c.PeerTLSInfo
+		files := cfg.TLS.Files()
+		peer := &c.PeerTLSInfo
 		peer.TrustedCAFile = files.CAPath
 		peer.CertFile = files.CertPath
 		peer.KeyFile = files.KeyPath
@@ -219,7 +225,8 @@ func newEtcdLog(cfg *Config) *etcdLog {
 
 func (l *etcdLog) zap() *zap.Logger {
 	format := zapcore.NewConsoleEncoder(zapcore.EncoderConfig{MessageKey: "message", ConsoleSeparator: " "})
-	out := zapcore.AddSync(slog.NewLogLogger(l.to.With("from", "etcd").Handler(), slog.LevelWarn).Writer())
+	warnings := slog.NewLogLogger(l.to.With("from", "etcd").Handler(), slog.LevelWarn)
+	out := zapcore.AddSync(warnings.Writer())
 	return zap.New(zapcore.NewCore(format, out, l.level), zap.WithFatalHook(l), zap.WithPanicHook(l))
 }
 

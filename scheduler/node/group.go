@@ -81,7 +81,8 @@ func (c *Config) askPeer(ctx context.Context, addr string) (members []groupMembe
 	if err != nil {
 		return nil, err
 	}
-	res, err := (&http.Client{Transport: c.TLS.Transport(), Timeout: askLimit}).Do(req)
+	client := &http.Client{Transport: c.TLS.Transport(), Timeout: askLimit}
+	res, err := client.Do(req)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +103,9 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 	}
 	defer stop()
 	others := slices.DeleteFunc(slices.Clone(c.Peers), func(addr string) bool { return addr == c.AdvertisePeerAddr })
-	for warned, hasGroup := time.Now(), false; ; {
+	warned := time.Now()
+	hasGroup := false
+	for {
 		answers := c.askPeers(ctx, others)
 		for addr, known := range answers {
 			if !slices.ContainsFunc(known, groupMember.hasServed) {
@@ -115,7 +118,8 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 		}
 		// Silence doesn't prove that there is no group. As a founder, a replacement would take the
 		// id of the old member without its votes and its log.
-		if !hasGroup && 2*(len(answers)+1) > len(c.Peers) {
+		running := len(answers) + 1 // with this scheduler
+		if !hasGroup && running > len(c.Peers)/2 {
 			return nil, ctx.Err()
 		}
 		if time.Since(warned) >= joinWarningInterval {

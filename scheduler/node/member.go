@@ -224,8 +224,9 @@ func (m *member) lead(ctx context.Context, revision int64) (server.Leadership, e
 	if err != nil {
 		return nil, etcdError("get a lease from etcd", err)
 	}
-	res, err := m.client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(leaderKey), "=", revision)).
-		Then(clientv3.OpPut(leaderKey, m.name, clientv3.WithLease(lease.ID))).Commit()
+	unchanged := clientv3.Compare(clientv3.ModRevision(leaderKey), "=", revision)
+	claim := clientv3.OpPut(leaderKey, m.name, clientv3.WithLease(lease.ID))
+	res, err := m.client.Txn(ctx).If(unchanged).Then(claim).Commit()
 	if err != nil {
 		return nil, etcdError("write to etcd", err)
 	}
@@ -257,7 +258,7 @@ type leadership struct {
 	revision int64 // the revision of leaderKey
 	now      func() time.Duration
 
-	expires atomic.Int64 // by now
+	expires atomic.Int64 // when the lease ends, by the clock l.now
 	end     sync.Once
 	done    chan struct{} // closed by end
 }
@@ -318,9 +319,8 @@ func (l *leadership) Save(records map[string][]byte) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), l.ttl)
 	defer cancel()
-	res, err := l.client.Txn(ctx).If(clientv3.Compare(clientv3.ModRevision(leaderKey), "=", l.revision)).Then(
-		writes...).
-		Commit()
+	stillLeads := clientv3.Compare(clientv3.ModRevision(leaderKey), "=", l.revision)
+	res, err := l.client.Txn(ctx).If(stillLeads).Then(writes...).Commit()
 	if err != nil {
 		l.stop()
 		return etcdError("write to etcd", err)

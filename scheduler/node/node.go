@@ -60,7 +60,10 @@ func (c *Config) peerURL(addr string) *url.URL { return &url.URL{Scheme: c.TLS.S
 // checkAddresses returns an error if clients or other schedulers can't use an address.
 func (c *Config) checkAddresses() error {
 	for _, u := range c.AdvertiseClientURLs {
-		if err := cmp.Or(server.CheckURL(u.String()), c.TLS.CheckHost(u.Hostname())); err != nil {
+		if err := server.CheckURL(u.String()); err != nil {
+			return err
+		}
+		if err := c.TLS.CheckHost(u.Hostname()); err != nil {
 			return err
 		}
 	}
@@ -131,12 +134,20 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	g := v3rpc.Server(n.etcd.Server, nil, nil, options...)
 	reflection.Register(g)
 	n.server = server.Start(server.Options{
-		Name: cfg.name(), Member: m, GRPC: g, Logger: cfg.Logger, Recover: cfg.Recover, API: cfg.API,
-		Balance: cfg.Balance, DialOptions: cfg.TLS.DialOptions(), HasTiDB: m.hasTiDB,
-		Checks: []server.Check{httpapi.CheckOthers(m, cfg.name(), cfg.TLS.Transport()), cfg.checkCertificate},
+		Name:        cfg.name(),
+		Member:      m,
+		GRPC:        g,
+		Logger:      cfg.Logger,
+		Recover:     cfg.Recover,
+		API:         cfg.API,
+		Balance:     cfg.Balance,
+		DialOptions: cfg.TLS.DialOptions(),
+		HasTiDB:     m.hasTiDB,
+		Checks:      []server.Check{httpapi.CheckOthers(m, cfg.name(), cfg.TLS.Transport()), cfg.checkCertificate},
 	})
-	// It serves first. While no scheduler leads, this port tells why, and an administrator clears
-	// etcd's alarms there.
+
+	// The node serves before a leader is elected. While no scheduler leads, this port tells why,
+	// and an administrator clears etcd's alarms there.
 	n.serve(&cfg)
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

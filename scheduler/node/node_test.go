@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/url"
@@ -243,8 +242,10 @@ func TestLeaderWithoutAMajorityOfEtcdStopsServing(t *testing.T) {
 		return err == nil
 	}
 	leader := -1
-	require.Eventually(t, func() bool { leader = slices.IndexFunc(nodes, leads); return leader >= 0 }, stepLimit,
-		50*time.Millisecond)
+	require.Eventually(t, func() bool {
+		leader = slices.IndexFunc(nodes, leads)
+		return leader >= 0
+	}, stepLimit, 50*time.Millisecond)
 	require.NoError(t, nodes[(leader+1)%3].Close(step(t)))
 	require.NoError(t, nodes[(leader+2)%3].Close(step(t)))
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -301,7 +302,8 @@ func TestSurvivorOfThreeContinuesFromItsOwnDirectory(t *testing.T) {
 	_, err := pd.Bootstrap(step(t), client.Store{ID: 1, Address: "kv:1"}, first)
 	require.NoError(t, err)
 	_, err = nodes[0].client.Get(step(t), "k") // its copy has all records then
-	require.NoError(t, errors.Join(err, nodes[0].Close(step(t))))
+	require.NoError(t, err)
+	require.NoError(t, nodes[0].Close(step(t)))
 	survivor := func(recovery *server.Recovery, peers ...string) Config {
 		cfg := inGroup(config(t, configs[0].DataDir), configs[0].PeerAddr, peers...)
 		cfg.Recover = recovery

@@ -38,7 +38,10 @@ func (s *Server) checkCluster(h *pdpb.RequestHeader) error {
 // logOtherCluster logs the first request for another cluster. That cluster's scheduler may have run
 // at this address and lost its data.
 func (s *Server) logOtherCluster(id uint64) {
-	if id == 0 || s.ClusterID() == 0 || id == s.ClusterID() || s.otherCluster.Swap(id) == id {
+	if id == 0 || s.ClusterID() == 0 || id == s.ClusterID() {
+		return
+	}
+	if lastLogged := s.otherCluster.Swap(id); lastLogged == id {
 		return
 	}
 	s.log.Warn(fmt.Sprintf(

@@ -28,7 +28,8 @@ type Check func(ctx context.Context) cluster.Health
 
 // watchHealth runs the checks, and logs what begins and ends, until the server closes.
 func (s *Server) watchHealth() {
-	for logged := (cluster.Health{}); sleep(s.ctx, healthInterval); {
+	var logged cluster.Health
+	for sleep(s.ctx, healthInterval) {
 		var found cluster.Health
 		for _, check := range s.opts.Checks {
 			ctx, cancel := context.WithTimeout(s.ctx, checkLimit)
@@ -93,8 +94,8 @@ func (s *Server) sendHealth(
 	ctx context.Context, stores []cluster.StoreInfo, previous *cluster.StoreInfo, mustReport bool,
 ) {
 	health := slices.DeleteFunc(slices.Clone(*s.health.Load()), func(p cluster.Problem) bool {
-		return p.Store != previous.Store.ID || p.Kind == cluster.Disconnected || p.Kind == cluster.Down ||
-			previous.Stats.Problems.Has(p.Kind)
+		isSilence := p.Kind == cluster.Disconnected || p.Kind == cluster.Down
+		return p.Store != previous.Store.ID || isSilence || previous.Stats.Problems.Has(p.Kind)
 	})
 	for i, p := range health {
 		if len(p.Regions) > 0 { // the list may be too long for metadata

@@ -89,11 +89,16 @@ func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*l
 	if len(found.settings) > 0 {
 		opts.Logger.Info("saved settings have priority over flags", "settings", found.settings)
 	}
-	err = save(l, map[string]any{RecordCluster: found.meta, recordTimestamp: found.timestamp, recordIDs: found.ids,
-		recordRecovering: found.recovering})
+	err = save(l, map[string]any{
+		RecordCluster:    found.meta,
+		recordTimestamp:  found.timestamp,
+		recordIDs:        found.ids,
+		recordRecovering: found.recovering,
+	})
 	if err != nil {
 		return nil, err
 	}
+
 	s := &leader{
 		Leadership:     l,
 		clusterID:      c.ID(),
@@ -112,8 +117,8 @@ func newLeader(ctx context.Context, l Leadership, opts *Options, m *metrics) (*l
 		regionsChanged: make(chan struct{}, 1),
 		savedRegions:   map[uint64]region.Epoch{},
 		stopping:       make(chan struct{}),
+		reported:       map[uint64]bool{},
 	}
-	s.reported = map[uint64]bool{}
 	s.recovering.Store(found.recovering)
 	s.idsKnown.Store(!found.recovering)
 	for _, r := range found.regions {

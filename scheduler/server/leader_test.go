@@ -127,7 +127,8 @@ func TestFollowerSendsClientsToTheLeader(t *testing.T) {
 func TestNextLeaderContinues(t *testing.T) {
 	g := runGroup(t)
 	bootstrap(t, g.servers[0])
-	id, last := allocID(t, g.servers[0]), int64(0)
+	id := allocID(t, g.servers[0])
+	last := int64(0)
 	for next := range 4 {
 		deposed := g.servers[next%2]
 		leader := g.servers[(next+1)%2]

@@ -50,7 +50,8 @@ func (r *Recovery) apply(found *records, now time.Time) error {
 	if found.meta.ClusterID != r.ClusterID {
 		*found = records{meta: cluster.Meta{ClusterID: r.ClusterID}}
 	}
-	found.meta.Bootstrapped, found.recovering = true, true
+	found.meta.Bootstrapped = true
+	found.recovering = true
 	least := uint64(now.Add(recoveryMargin).UnixMilli())
 	found.timestamp.Bound = max(least, found.timestamp.Bound)
 	found.ids.Bound = max(least, found.ids.Bound)

@@ -20,7 +20,7 @@ func (s *Server) GetMembers(ctx context.Context, req *pdpb.GetMembersRequest) (*
 	switch {
 	case err != nil:
 		return nil, toStatus(fmt.Errorf("%w: %w", cluster.ErrNoScheduler, err))
-	case s.ClusterID() == 0 || leader == nil && s.noElection.Load() != nil:
+	case s.ClusterID() == 0 || (leader == nil && s.noElection.Load() != nil):
 		return nil, toStatus(s.noLeader(errors.New("the schedulers are starting")))
 	case leader != nil:
 		s.noElection.Store(nil) // a follower's campaign returns only when it leads

@@ -64,7 +64,8 @@ func (l *leader) startOperators(started []balance.Operator) {
 		l.log.Info("operator started", "region", o.RegionID, "reason", o.Reason, "steps", o.Steps)
 		l.metrics.operators.WithLabelValues(o.Reason).Inc()
 		l.mu.Lock()
-		l.history = append(l.history[max(0, len(l.history)+1-maxHistory):], StartedOperator{o, l.now()})
+		dropped := max(0, len(l.history)+1-maxHistory)
+		l.history = append(l.history[dropped:], StartedOperator{o, l.now()})
 		l.mu.Unlock()
 		l.sendOrder(o.RegionID)
 	}
@@ -93,7 +94,9 @@ func (l *leader) sendOrder(regionID uint64) {
 	res := toOrder(&r, &o, regionpb.FromPeer(peer))
 	if voter, joint := o.Replaced(&r); joint {
 		demote := &pdpb.ChangePeer{Peer: regionpb.FromPeer(voter), ChangeType: eraftpb.ConfChangeType_AddLearnerNode}
-		res.ChangePeer, res.ChangePeerV2 = nil, &pdpb.ChangePeerV2{Changes: []*pdpb.ChangePeer{res.ChangePeer, demote}}
+		promote := res.ChangePeer
+		res.ChangePeer = nil
+		res.ChangePeerV2 = &pdpb.ChangePeerV2{Changes: []*pdpb.ChangePeer{promote, demote}}
 	}
 	res.Header = &pdpb.ResponseHeader{ClusterId: l.clusterID}
 	store.add(res)
@@ -136,8 +139,9 @@ func (s *Server) ScatterRegion(
 		ids = []uint64{req.GetRegionId()}
 	}
 	left := ids
-	for pause, retries := firstSplitPause, cmp.Or(req.GetRetryLimit(),
-		defaultSplitRetries); ; pause, retries = 2*pause, retries-1 {
+	pause := firstSplitPause
+	retries := cmp.Or(req.GetRetryLimit(), defaultSplitRetries)
+	for {
 		l.mu.Lock()
 		started, rest := l.balancer.Scatter(l.cluster, req.GetGroup(), left, l.now().UnixMilli())
 		l.mu.Unlock()
@@ -146,6 +150,8 @@ func (s *Server) ScatterRegion(
 		if len(left) == 0 || retries == 0 || !sleep(ctx, pause) {
 			break
 		}
+		pause *= 2
+		retries--
 	}
 	res := &pdpb.ScatterRegionResponse{
 		Header:             s.header(),

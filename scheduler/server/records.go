@@ -22,7 +22,7 @@ const (
 	recordSafePoint  = "safepoint"  // cluster.SafePoints
 	recordSettings   = "settings"   // Settings
 	recordRecovering = "recovering" // bool: see lost_records.go
-	regionPrefix     = "region/"    // region.Region, by id; about as of a second ago
+	regionPrefix     = "region/"    // region.Region, by id; may be a second out of date
 )
 
 type boundRecord struct{ Bound uint64 }
@@ -59,7 +59,8 @@ func loadRecords(ctx context.Context, m Member) (*records, error) {
 		into, known := fixed[name]
 		if strings.HasPrefix(name, regionPrefix) {
 			r.regions = append(r.regions, region.Region{})
-			into, known = &r.regions[len(r.regions)-1], true
+			into = &r.regions[len(r.regions)-1]
+			known = true
 		}
 		if !known {
 			continue // other programs may use the same etcd

@@ -72,9 +72,13 @@ func (l *leader) handleHeartbeat(req *pdpb.RegionHeartbeatRequest, out responses
 		return err
 	}
 	info := cluster.RegionInfo{
-		Region: regionpb.ToRegion(req.GetRegion()), Leader: regionpb.ToPeer(req.GetLeader()), Term: req.GetTerm(),
-		ApproximateSize: req.GetApproximateSize(), ApproximateKeys: req.GetApproximateKeys(), Flow: toFlow(req),
-		Reported: l.now().UnixMilli(),
+		Region:          regionpb.ToRegion(req.GetRegion()),
+		Leader:          regionpb.ToPeer(req.GetLeader()),
+		Term:            req.GetTerm(),
+		ApproximateSize: req.GetApproximateSize(),
+		ApproximateKeys: req.GetApproximateKeys(),
+		Flow:            toFlow(req),
+		Reported:        l.now().UnixMilli(),
 	}
 	for _, p := range req.GetRegion().GetPeers() {
 		if p.GetRole() == metapb.PeerRole_Learner {
@@ -327,21 +331,25 @@ func fromRegion(info *cluster.RegionInfo) *metapb.Region {
 // coversAll reports whether the regions, which are in key order, cover the ranges.
 func coversAll(found []*pdpb.Region, ranges []region.Range) bool {
 	for _, keys := range ranges {
-		left := keys
-		for _, f := range found {
-			r := regionpb.ToRegion(f.GetRegion()).Range
-			if left.IsEmpty() || !r.Contains(left.Start) {
-				continue
-			}
-			if len(r.End) == 0 {
-				left = region.Range{Start: []byte{0}, End: []byte{0}}
-				break
-			}
-			left.Start = r.End
-		}
-		if !left.IsEmpty() {
+		if !covers(found, keys) {
 			return false
 		}
 	}
 	return true
+}
+
+// covers reports whether the regions, which are in key order, cover one range.
+func covers(found []*pdpb.Region, keys region.Range) bool {
+	uncovered := keys
+	for _, f := range found {
+		r := regionpb.ToRegion(f.GetRegion()).Range
+		if !r.Contains(uncovered.Start) {
+			continue
+		}
+		if len(r.End) == 0 {
+			return true // the region reaches the end of the key space
+		}
+		uncovered.Start = r.End
+	}
+	return uncovered.IsEmpty()
 }

@@ -26,11 +26,13 @@ func TestBatchScanWithALimitSkipsNoRegion(t *testing.T) {
 	_, err := r.ReportBatchSplit(t.Context(), split)
 	require.NoError(t, err)
 
-	res, err := r.BatchScanRegions(t.Context(),
-		&pdpb.BatchScanRegionsRequest{Header: header(), Limit: 3, Ranges: []*pdpb.KeyRange{
-			// Two begin in region 10.
-			{EndKey: []byte("a")}, {StartKey: []byte("b"), EndKey: []byte("f")}, {StartKey: []byte("h")},
-		}})
+	ranges := []*pdpb.KeyRange{ // the first two begin in region 10
+		{EndKey: []byte("a")},
+		{StartKey: []byte("b"), EndKey: []byte("f")},
+		{StartKey: []byte("h")},
+	}
+	req := &pdpb.BatchScanRegionsRequest{Header: header(), Limit: 3, Ranges: ranges}
+	res, err := r.BatchScanRegions(t.Context(), req)
 	require.NoError(t, err)
 	var ids []uint64
 	for _, found := range res.GetRegions() {

@@ -120,7 +120,8 @@ func Start(opts Options) *Server {
 		failed:  make(chan struct{}),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
-	s.log, s.grpc = s.opts.Logger, s.opts.GRPC
+	s.log = s.opts.Logger
+	s.grpc = s.opts.GRPC
 	if s.grpc == nil {
 		s.grpc = grpc.NewServer(GRPCOptions()...)
 		grpc_health_v1.RegisterHealthServer(s.grpc, health.NewServer())
@@ -246,8 +247,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 // remedy.
 func CheckURL(text string) error {
 	u, err := url.Parse(text)
-	if err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Hostname() == "" ||
-		u.Port() == "" || u.Port() == "0" {
+	if err != nil || !isHTTPWithPort(u) {
 		return fmt.Errorf("%q cannot be advertised to clients: use http://host:port", text)
 	}
 	if ip := net.ParseIP(u.Hostname()); ip != nil && ip.IsUnspecified() {
@@ -256,6 +256,14 @@ func CheckURL(text string) error {
 			text, ip)
 	}
 	return nil
+}
+
+// isHTTPWithPort reports whether a URL has the scheme http or https, a host, and a port other
+// than 0.
+func isHTTPWithPort(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	hasPort := u.Port() != "" && u.Port() != "0"
+	return isHTTP && u.Hostname() != "" && hasPort
 }
 
 // Serve serves lis, which it owns, until Close. Then it returns nil. It also ends if this server is
@@ -286,7 +294,10 @@ func (s *Server) Close(ctx context.Context) error {
 		ctx, cancel := context.WithTimeout(ctx, drainLimit)
 		defer cancel()
 		stopped := make(chan struct{})
-		go func() { s.grpc.GracefulStop(); close(stopped) }()
+		go func() {
+			s.grpc.GracefulStop()
+			close(stopped)
+		}()
 		select {
 		case <-stopped:
 		case <-ctx.Done():

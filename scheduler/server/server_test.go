@@ -70,8 +70,7 @@ func bootstrap(t *testing.T, r *running) {
 	res, err := r.Bootstrap(t.Context(), &pdpb.BootstrapRequest{
 		Header: header(),
 		Store:  &metapb.Store{Id: 1, Address: "kv:1"},
-		Region: &metapb.Region{Id: 2, RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1},
-			Peers: []*metapb.Peer{{Id: 3, StoreId: 1}}},
+		Region: firstRegion(),
 	})
 	require.NoError(t, err)
 	require.Nil(t, res.GetHeader().GetError())
@@ -133,10 +132,8 @@ func TestClusterErrorsAreInHeader(t *testing.T) {
 	require.NoError(t, err, "%v", store)
 	assert.Contains(t, text, "invalid store ID", "%v", store)
 	assert.Contains(t, text, "not found", "%v", store)
-	put, err := r.PutStore(t.Context(), &pdpb.PutStoreRequest{Header: header(),
-		Store: &metapb.Store{Id: 9, Address: "nonsense"}})
-	require.NoError(t, err)
-	assert.Equal(t, pdpb.ErrorType_INVALID_VALUE, put.Header.Error.GetType())
+	refusal := putStore(t, r, &metapb.Store{Id: 9, Address: "nonsense"})
+	assert.Equal(t, pdpb.ErrorType_INVALID_VALUE, refusal.GetType())
 	again, err := r.Bootstrap(t.Context(), &pdpb.BootstrapRequest{Header: header()})
 	require.NoError(t, err)
 	assert.Equal(t, pdpb.ErrorType_ALREADY_BOOTSTRAPPED, again.Header.Error.GetType())
@@ -192,9 +189,10 @@ func TestScanRegions(t *testing.T) {
 	hb, err := r.RegionHeartbeat(t.Context())
 	require.NoError(t, err)
 	peer := &metapb.Peer{Id: 3, StoreId: 1}
-	for i, end := range []string{"g", "p", ""} {
+	bounds := []string{"", "g", "p", ""}
+	for i := range 3 {
 		m := &metapb.Region{
-			Id: uint64(i + 2), StartKey: []byte([]string{"", "g", "p"}[i]), EndKey: []byte(end),
+			Id: uint64(i + 2), StartKey: []byte(bounds[i]), EndKey: []byte(bounds[i+1]),
 			RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 5}, Peers: []*metapb.Peer{peer},
 		}
 		require.NoError(t, hb.Send(&pdpb.RegionHeartbeatRequest{Header: header(), Region: m, Leader: peer}))
@@ -218,13 +216,15 @@ func TestScanRegions(t *testing.T) {
 		want       int
 		complete   bool
 	}{
-		{"a", "h", 10, true, 2, true}, {"a", "h", 1, true, 0, false}, {"a", "h", 1, false, 1, true}, {"", "", 10,
-			true, 3, true},
+		{start: "a", end: "h", limit: 10, all: true, want: 2, complete: true},
+		{start: "a", end: "h", limit: 1, all: true, want: 0, complete: false},
+		{start: "a", end: "h", limit: 1, all: false, want: 1, complete: true},
+		{start: "", end: "", limit: 10, all: true, want: 3, complete: true},
 	} {
+		keys := &pdpb.KeyRange{StartKey: []byte(q.start), EndKey: []byte(q.end)}
 		res, err := r.BatchScanRegions(t.Context(), &pdpb.BatchScanRegionsRequest{
 			Header: header(), Limit: q.limit, ContainAllKeyRange: q.all,
-			Ranges: []*pdpb.KeyRange{{StartKey: []byte(q.start), EndKey: []byte(q.end)}, {StartKey: []byte(q.start),
-				EndKey: []byte(q.end)}},
+			Ranges: []*pdpb.KeyRange{keys, keys}, // each region is returned only once
 		})
 		require.NoError(t, err)
 		assert.Len(t, res.Regions, q.want)
@@ -263,8 +263,8 @@ func TestRestartKeepsAcknowledgedChanges(t *testing.T) {
 		require.NoError(t, err, "safe point %d", before.GetSafePoint())
 		assert.Equal(t, safePoint, before.SafePoint, "safe point %d", before.GetSafePoint())
 		for _, at := range []uint64{safePoint + 100, safePoint} { // the second one is earlier
-			after, err := r.UpdateGCSafePoint(t.Context(), &pdpb.UpdateGCSafePointRequest{Header: header(),
-				SafePoint: at})
+			req := &pdpb.UpdateGCSafePointRequest{Header: header(), SafePoint: at}
+			after, err := r.UpdateGCSafePoint(t.Context(), req)
 			require.NoError(t, err, "safe point %d", after.GetNewSafePoint())
 			assert.Equal(t, safePoint+100, after.NewSafePoint, "safe point %d", after.GetNewSafePoint())
 		}
@@ -285,7 +285,8 @@ type failing struct {
 func (f *failing) Campaign(ctx context.Context) (server.Leadership, error) { return f, ctx.Err() }
 
 func (f *failing) Save(records map[string][]byte) error {
-	if _, affected := records[f.only]; f.err != nil && (f.only == "" || affected) {
+	_, affected := records[f.only]
+	if f.err != nil && (f.only == "" || affected) {
 		return f.err
 	}
 	return f.Memory.Save(records)
@@ -297,15 +298,13 @@ func TestFailedSaveChangesNothing(t *testing.T) {
 	disk.err = errors.New("no space left")
 	_, err := r.Bootstrap(t.Context(), &pdpb.BootstrapRequest{
 		Header: header(), Store: &metapb.Store{Id: 1, Address: "kv:1"},
-		Region: &metapb.Region{Id: 2, RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1},
-			Peers: []*metapb.Peer{{Id: 3, StoreId: 1}}},
+		Region: firstRegion(),
 	})
 	assert.Equal(t, codes.Unavailable, status.Code(err))
 	assert.ErrorContains(t, err, "no space left")
 	_, err = r.AllocID(t.Context(), &pdpb.AllocIDRequest{Header: header()})
 	assert.Equal(t, codes.Unavailable, status.Code(err))
-	_, err = r.UpdateGCSafePoint(t.Context(), &pdpb.UpdateGCSafePointRequest{Header: header(),
-		SafePoint: 9})
+	_, err = r.UpdateGCSafePoint(t.Context(), &pdpb.UpdateGCSafePointRequest{Header: header(), SafePoint: 9})
 	assert.Equal(t, codes.Unavailable, status.Code(err))
 	yes, err := r.IsBootstrapped(t.Context(), &pdpb.IsBootstrappedRequest{Header: header()})
 	require.NoError(t, err)
@@ -385,9 +384,6 @@ func TestAllocIDSkipsIDsOfStores(t *testing.T) {
 		return res.GetId()
 	}
 	assert.Greater(t, next(r), uint64(7), "ids up to 7 are in use")
-	put, err := r.PutStore(t.Context(), &pdpb.PutStoreRequest{Header: header(),
-		Store: &metapb.Store{Id: 5000, Address: "kv3:1"}})
-	require.NoError(t, err)
-	require.Nil(t, put.GetHeader().GetError())
+	require.Nil(t, putStore(t, r, &metapb.Store{Id: 5000, Address: "kv3:1"}))
 	assert.Greater(t, next(run(t, member)), uint64(5000))
 }

@@ -4,7 +4,6 @@
 package server
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"regexp"
@@ -90,7 +89,10 @@ func (s Settings) apply(o balance.Options) (balance.Options, error) {
 // check returns cluster.ErrInvalid for an unknown name or a bad value.
 func (s Settings) check() error {
 	changed, err := s.apply(DefaultBalance())
-	if err := cmp.Or(err, CheckBalance(changed)); err != nil {
+	if err == nil {
+		err = CheckBalance(changed)
+	}
+	if err != nil {
 		return fmt.Errorf("%w: %w", cluster.ErrInvalid, err)
 	}
 	return nil

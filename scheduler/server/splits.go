@@ -60,12 +60,13 @@ func (l *leader) splitIDs(r region.Region, count int) ([]*pdpb.SplitID, error) {
 	if err != nil {
 		return nil, err
 	}
-	take := func() uint64 { next++; return next - 1 }
 	ids := make([]*pdpb.SplitID, count)
 	for i := range ids {
-		ids[i] = &pdpb.SplitID{NewRegionId: take()}
+		ids[i] = &pdpb.SplitID{NewRegionId: next}
+		next++
 		for range r.Peers {
-			ids[i].NewPeerIds = append(ids[i].NewPeerIds, take())
+			ids[i].NewPeerIds = append(ids[i].NewPeerIds, next)
+			next++
 		}
 	}
 	return ids, nil
@@ -117,17 +118,19 @@ func (s *Server) SplitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest
 	pause := firstSplitPause
 	retries := cmp.Or(req.GetRetryLimit(), defaultSplitRetries)
 	var last error
-	for before := total; len(left) > 0; before = len(left) {
+	for len(left) > 0 {
+		before := len(left)
 		var created []uint64
 		created, left, last = l.splitAt(ctx, left)
 		res.RegionsId = append(res.RegionsId, created...)
 		if len(left) < before {
-			continue
+			continue // an attempt that makes progress doesn't count as a retry
 		}
 		if status.Code(last) == codes.Unimplemented || retries == 0 || !sleep(ctx, pause) {
 			break
 		}
-		pause, retries = 2*pause, retries-1
+		pause *= 2
+		retries--
 	}
 	if total > 0 {
 		res.FinishedPercentage = uint64(100 * (total - len(left)) / total)
@@ -151,7 +154,8 @@ func (l *leader) splitAt(ctx context.Context, keys [][]byte) (created []uint64, 
 		ids, err := l.splitRegion(ctx, split)
 		if err != nil {
 			l.log.Warn("could not split a region", "region", split.Region.ID, "err", err)
-			left, last = append(left, split.Keys...), err
+			left = append(left, split.Keys...)
+			last = err
 		}
 		created = append(created, ids...)
 	}
@@ -190,8 +194,8 @@ func (l *leader) splitRegion(ctx context.Context, split cluster.Split) ([]uint64
 	if e := res.GetRegionError(); e != nil {
 		return nil, errors.New(e.GetMessage())
 	}
-	for _, e := range res.GetErrors() {
-		return nil, errors.New(e.GetAbort())
+	if keyErrors := res.GetErrors(); len(keyErrors) > 0 {
+		return nil, errors.New(keyErrors[0].GetAbort())
 	}
 	var created []uint64
 	for _, part := range res.GetRegions() {

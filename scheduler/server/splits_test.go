@@ -58,7 +58,8 @@ type splittingStore struct {
 func (s *splittingStore) SplitRegion(
 	ctx context.Context, req *kvrpcpb.SplitRegionRequest,
 ) (*kvrpcpb.SplitRegionResponse, error) {
-	if s.requests++; s.requests == 1 {
+	s.requests++
+	if s.requests == 1 {
 		return &kvrpcpb.SplitRegionResponse{RegionError: &errorpb.Error{Message: "busy"}}, nil
 	}
 	parts := []*metapb.Region{firstRegion()}

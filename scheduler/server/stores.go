@@ -3,7 +3,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -97,12 +96,13 @@ func (s *Server) Bootstrap(_ context.Context, req *pdpb.BootstrapRequest) (*pdpb
 	}
 	store := toStore(req.GetStore())
 	first := regionpb.ToRegion(req.GetRegion())
-	h, err := s.reply(l.updateMeta(func() (cluster.Change, error) {
-		if err := cmp.Or(checkSize(store), l.checkLabels(store)); err != nil {
+	err = l.updateMeta(func() (cluster.Change, error) {
+		if err := l.checkStore(store); err != nil {
 			return cluster.Change{}, err
 		}
 		return l.cluster.Bootstrap(store, first)
-	}))
+	})
+	h, err := s.reply(err)
 	if err != nil {
 		return nil, err
 	}
@@ -120,14 +120,14 @@ func (s *Server) PutStore(_ context.Context, req *pdpb.PutStoreRequest) (*pdpb.P
 		return nil, err
 	}
 	store := toStore(req.GetStore())
-	h, err := s.reply(l.updateMeta(func() (cluster.Change, error) {
+	err = l.updateMeta(func() (cluster.Change, error) {
 		switch state := req.GetStore().GetState(); state { // store.State has only the lowest byte
 		case metapb.StoreState_Tombstone:
 			return l.removeStore(store.ID)
 		case metapb.StoreState_Offline:
 			return l.cluster.DrainStore(store.ID)
 		case metapb.StoreState_Up:
-			if err := cmp.Or(checkSize(store), l.checkLabels(store)); err != nil {
+			if err := l.checkStore(store); err != nil {
 				return cluster.Change{}, err
 			}
 			return l.cluster.PutStore(store)
@@ -135,7 +135,8 @@ func (s *Server) PutStore(_ context.Context, req *pdpb.PutStoreRequest) (*pdpb.P
 			return cluster.Change{}, fmt.Errorf("%w: state %d of store %d: use Up, Offline or Tombstone",
 				cluster.ErrInvalid, state, store.ID)
 		}
-	}))
+	})
+	h, err := s.reply(err)
 	if err != nil {
 		return nil, err
 	}
@@ -152,6 +153,14 @@ func (l *leader) removeStore(id uint64) (cluster.Change, error) {
 		}
 	}
 	return l.cluster.RemoveStore(id)
+}
+
+// checkStore checks the size and the labels of a store that registers. The caller holds mu.
+func (l *leader) checkStore(s cluster.Store) error {
+	if err := checkSize(s); err != nil {
+		return err
+	}
+	return l.checkLabels(s)
 }
 
 func checkSize(s cluster.Store) error {

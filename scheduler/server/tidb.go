@@ -76,9 +76,8 @@ func (g *resourceGroups) AcquireTokenBuckets(
 
 // Get finds no saved settings, so TiDB uses its defaults.
 func (g *resourceGroups) Get(_ context.Context, req *meta_storagepb.GetRequest) (*meta_storagepb.GetResponse, error) {
-	return &meta_storagepb.GetResponse{
-		Header: &meta_storagepb.ResponseHeader{ClusterId: g.server.ClusterID()},
-	}, checkGroupKey(req.GetKey())
+	header := &meta_storagepb.ResponseHeader{ClusterId: g.server.ClusterID()}
+	return &meta_storagepb.GetResponse{Header: header}, checkGroupKey(req.GetKey())
 }
 
 // Watch sends nothing until the client or the server leaves.

@@ -67,7 +67,7 @@ func (r *run) printCosts(out io.Writer) {
 	for range patrols {
 		r.Balancer.Patrol(r.View, r.Now)
 	}
-	fmt.Fprintf(out, "\n%d bytes per region, %v per heartbeat, %v per patrol\n",
-		memory.HeapAlloc/uint64(len(regions)), heartbeat,
-		(time.Since(begun) / patrols).Round(10*time.Microsecond))
+	patrol := (time.Since(begun) / patrols).Round(10 * time.Microsecond)
+	regionBytes := memory.HeapAlloc / uint64(len(regions))
+	fmt.Fprintf(out, "\n%d bytes per region, %v per heartbeat, %v per patrol\n", regionBytes, heartbeat, patrol)
 }

@@ -10,8 +10,11 @@ import (
 
 // The layout, in pixels.
 const (
-	left, width             = 60, 720
-	top, height, chartSpace = 90, 100, 150
+	left       = 60
+	width      = 720
+	top        = 90
+	height     = 100 // the height of one chart
+	chartSpace = 150 // from the top of one chart to the top of the next
 )
 
 var colors = []string{"#0072b2", "#d55e00"}
@@ -78,6 +81,8 @@ func (r *run) drawChart(b *bytes.Buffer, c chart, y int) {
 		}
 	}
 	b.WriteString("</text>\n")
+
+	// The axis ends at a round number, and has three lines.
 	unit := math.Pow10(int(math.Log10(limit)))
 	limit = unit * math.Ceil(limit/unit)
 	for i := range 3 {
@@ -88,8 +93,9 @@ func (r *run) drawChart(b *bytes.Buffer, c chart, y int) {
 	for i, curve := range c.curves {
 		fmt.Fprintf(b, `<polyline fill="none" stroke="%s" stroke-width="2" points="`, colors[i])
 		for _, s := range r.samples {
-			fmt.Fprintf(b, "%.1f,%.1f ", left+width*s.hours/r.elapsed().Hours(),
-				float64(y+height)-height*curve.value(s)/limit)
+			pointX := left + width*s.hours/r.elapsed().Hours()
+			pointY := float64(y+height) - height*curve.value(s)/limit
+			fmt.Fprintf(b, "%.1f,%.1f ", pointX, pointY)
 		}
 		b.WriteString("\"/>\n")
 	}

@@ -62,24 +62,27 @@ func (r *run) play(out io.Writer) (violations error) {
 	fmt.Fprintf(out, row, "event", "moves", "minimal", "ratio", "transfers", "regions", "GiB per store")
 	var made, needed int // moves for changes of the stores
 	for i, e := range events {
-		moves := r.Moves
-		transfers := r.Transfers
+		movesBefore, transfersBefore := r.Moves, r.Transfers
 		end := time.Duration(i+1) * r.phase
 		minimal := e.apply(r)
 		r.passUntil(end - r.phase/10)
 		early := r.Moves + r.Transfers
 		r.passUntil(end)
-		moves, transfers = r.Moves-moves, r.Transfers-transfers
+		moves := r.Moves - movesBefore
+		transfers := r.Transfers - transfersBefore
+
 		s := r.sample()
 		least := "-"
 		ratio := "-"
 		if minimal > 0 {
-			made, needed = made+moves, needed+minimal
+			made += moves
+			needed += minimal
 			least = fmt.Sprint(minimal)
 			ratio = fmt.Sprintf("%.2f", float64(moves)/float64(minimal))
 		}
 		fmt.Fprintf(out, row, e.name, moves, least, ratio, transfers, r.View.RegionCount(),
 			fmt.Sprintf("%.1f to %.1f", s.emptiest, s.fullest))
+
 		check := func(ok bool, format string, args ...any) {
 			if !ok {
 				violations = errors.Join(violations, fmt.Errorf("after %s: %s", e.name, fmt.Sprintf(format, args...)))
@@ -87,7 +90,7 @@ func (r *run) play(out io.Writer) (violations error) {
 		}
 		late := r.Moves + r.Transfers - early
 		misplaced := r.misplaced()
-		// sizes keep changing
+		// A few late moves are normal, because sizes keep changing.
 		check(late <= 2+r.stores/100, "%d moves and transfers in the last tenth of the time (S2)", late)
 		check(misplaced == 0 && s.stranded == 0,
 			"%d regions are not in three zones, and %v replicas are on lost stores (S2)", misplaced, s.stranded)
@@ -108,11 +111,13 @@ func (r *run) play(out io.Writer) (violations error) {
 func (r *run) passUntil(end time.Duration) {
 	for r.elapsed() < end {
 		r.reportLoad()
-		if r.elapsed() >= time.Duration(len(r.samples))*r.phase/samplesPerPhase+10*time.Second {
+		nextSample := time.Duration(len(r.samples))*r.phase/samplesPerPhase + 10*time.Second
+		if r.elapsed() >= nextSample {
 			r.samples = append(r.samples, r.sample())
 		}
 		next := r.Now + 10*balancetest.Tick
-		for r.Step(); r.Now < next && len(r.Balancer.Operators()) > 0; {
+		r.Step()
+		for r.Now < next && len(r.Balancer.Operators()) > 0 {
 			r.Step()
 		}
 		r.Now = next
@@ -147,7 +152,8 @@ func (r *run) sample() sample {
 		s.fullest = max(s.fullest, gib)
 		s.reads = max(s.reads, reads[id])
 		s.writes = max(s.writes, writes[id])
-		total, serving = total+gib, serving+1
+		total += gib
+		serving++
 	}
 	s.average = total / serving
 	return s
@@ -162,7 +168,8 @@ func (r *run) misplaced() (count int) {
 			used[r.zone[p.StoreID]] = true
 		}
 		_, moving := r.Balancer.Operator(info.Region.ID)
-		if len(used) < replicas || len(info.Region.Peers) > replicas && !moving {
+		hasExtra := len(info.Region.Peers) > replicas && !moving
+		if len(used) < replicas || hasExtra {
 			count++
 		}
 	}

@@ -39,7 +39,7 @@ var events = []event{
 	{"a store dies", func(r *run) int { return r.kill(2) }},
 	{"a tenth more join", (*run).grow},
 	{"a rack fails", (*run).failRack},
-	{"a store is drained", func(r *run) int { r.Drain(4); return r.replicasOn(4) }},
+	{"a store is drained", func(r *run) int { return r.drain(4) }},
 	{"a table is deleted", (*run).deleteTable},
 }
 
@@ -48,7 +48,9 @@ func (r *run) addStores(count int) {
 	for range count {
 		i := len(r.zone)
 		rack := cluster.Label{Key: "rack", Value: fmt.Sprint(i / zones / r.storesPerRack)}
-		r.zone[r.Join(fmt.Sprint(i%zones), 1<<40, rack)] = i % zones
+		zone := i % zones
+		id := r.Join(fmt.Sprint(zone), 1<<40, rack)
+		r.zone[id] = zone
 	}
 }
 
@@ -70,8 +72,8 @@ func (r *run) addRegions() {
 			if len(next[zone]) == 0 {
 				next[zone] = r.Random.Perm(r.stores / zones)
 			}
-			created.Peers = append(created.Peers,
-				region.Peer{ID: r.NewID(), StoreID: uint64(1 + zone + zones*next[zone][0])})
+			store := uint64(1 + zone + zones*next[zone][0]) // addStores goes through the zones in turn
+			created.Peers = append(created.Peers, region.Peer{ID: r.NewID(), StoreID: store})
 			next[zone] = next[zone][1:]
 		}
 		r.Report(cluster.RegionInfo{
@@ -102,14 +104,16 @@ func (r *run) reportLoad() {
 	for i, id := range r.hot {
 		info, _ := r.View.RegionByID(id)
 		rate := cluster.Rate{Bytes: uint64((1 << 20) * daily * (0.9 + 0.2*r.Random.Float64()))}
-		if info.Flow = (cluster.Flow{Measured: true}); i%2 == 0 {
+		info.Flow = cluster.Flow{Measured: true}
+		if i%2 == 0 {
 			info.Flow.Read = rate
 		} else {
 			info.Flow.Written = rate
 		}
 		r.Report(info)
 	}
-	for _, info := range r.View.ScanRegions(region.Range{Start: r.nextReport}, r.regions/360) {
+	const periodsPerHour = 360
+	for _, info := range r.View.ScanRegions(region.Range{Start: r.nextReport}, r.regions/periodsPerHour) {
 		percent := info.ApproximateSize / 100
 		info.ApproximateSize = info.ApproximateSize - percent + r.Random.Uint64N(2*percent+1)
 		r.Report(info)
@@ -125,6 +129,11 @@ func (r *run) replicasOn(store uint64) int {
 
 func (r *run) kill(store uint64) (lost int) {
 	r.Kill(store)
+	return r.replicasOn(store)
+}
+
+func (r *run) drain(store uint64) (leaving int) {
+	r.Drain(store)
 	return r.replicasOn(store)
 }
 

@@ -153,7 +153,8 @@ func (o *Oracle) allocate(count uint32) (physical, logical int64) {
 
 // extend saves a new bound if requests wait for it, or if half of the window is used.
 func (o *Oracle) extend() []Effect {
-	if o.saving != 0 || len(o.waiting) == 0 && o.physical+o.window/2 < o.saved {
+	isNeeded := len(o.waiting) > 0 || o.physical+o.window/2 >= o.saved
+	if o.saving != 0 || !isNeeded {
 		return nil
 	}
 	// At least 2 ahead, so that the next millisecond is below the bound even with the smallest

@@ -51,9 +51,15 @@ const (
 	numEvents
 )
 
-var eventNames = [numEvents]string{"a grant", "a refusal", "a crash during a persist",
-	"a failed persist that was durable",
-	"a clock going back", "a clock jumping ahead", "a logical part that overflows"}
+var eventNames = [numEvents]string{
+	granted:                "a grant",
+	refused:                "a refusal",
+	crashedWhilePersisting: "a crash during a persist",
+	failedButDurable:       "a failed persist that was durable",
+	clockBack:              "a clock going back",
+	clockAhead:             "a clock jumping ahead",
+	logicalOverflow:        "a logical part that overflows",
+}
 
 // testRun is an Oracle with a simulated clock and disk.
 type testRun struct {
@@ -80,7 +86,8 @@ func newTestRun(seed uint64, reached *[numEvents]int) *testRun {
 }
 
 func (w *testRun) restart() {
-	window := []int64{0, 1, 2, 10, 3000}[w.rng.IntN(5)]
+	windows := []int64{0, 1, 2, 10, 3000}
+	window := windows[w.rng.IntN(len(windows))]
 	w.oracle = tso.New(w.durable, tso.Options{WindowMillis: window})
 	w.open = map[uint64]uint32{}
 	w.inFlight = 0

@@ -108,8 +108,8 @@ func (s *Simulation) ReportStores() {
 	s.reported = s.Now
 	for id, capacity := range s.capacity {
 		if !s.Dead[id] {
-			s.Must("StoreHeartbeat",
-				s.View.StoreHeartbeat(cluster.StoreStats{StoreID: id, Capacity: capacity, Available: capacity}, s.Now))
+			stats := cluster.StoreStats{StoreID: id, Capacity: capacity, Available: capacity}
+			s.Must("StoreHeartbeat", s.View.StoreHeartbeat(stats, s.Now))
 		}
 	}
 }
@@ -130,6 +130,7 @@ func (s *Simulation) AddRegions(count, replicas int) {
 		if i == count-1 {
 			r.Range.End = nil
 		}
+		// The region goes to the stores with the fewest replicas. Chance breaks ties.
 		s.Random.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
 		slices.SortStableFunc(all, func(a, b cluster.StoreInfo) int { return a.Load.Replicas - b.Load.Replicas })
 		for j := range replicas {
@@ -162,9 +163,10 @@ func (s *Simulation) Kill(id uint64) {
 	s.Dead[id] = true
 	for _, r := range s.Regions() {
 		if r.Leader.StoreID == id {
-			r.Leader = r.Region.Peers[slices.IndexFunc(r.Region.Peers, func(p region.Peer) bool {
+			next := slices.IndexFunc(r.Region.Peers, func(p region.Peer) bool {
 				return !s.Dead[p.StoreID] && !slices.Contains(r.Learners, p.ID)
-			})]
+			})
+			r.Leader = r.Region.Peers[next]
 			r.Term++
 			s.Report(r)
 		}
@@ -216,17 +218,21 @@ func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 		return
 	}
 	peer, has := r.Region.PeerOn(order.Store)
+	minute := float64(s.Now)/60_000 - 60 // the clock starts at one hour
 	s.Logf("minute %.1f, region %d on %v, led by store %d: %v",
-		float64(s.Now)/60_000-60, r.Region.ID, stores(&r), r.Leader.StoreID, order)
-	s.check("orders", (order.Kind == balance.AddLearner) != has,
+		minute, r.Region.ID, stores(&r), r.Leader.StoreID, order)
+	needsReplica := order.Kind != balance.AddLearner
+	s.check("orders", has == needsReplica,
 		"a replica is added on another store, and changed where there is one", "%v", order)
+
 	r.Region.Epoch.ConfVer++
 	r.Region.Peers = slices.Clone(r.Region.Peers)
 	r.Learners = slices.Clone(r.Learners)
 	switch order.Kind {
 	case balance.AddLearner:
 		peer = region.Peer{ID: s.NewID(), StoreID: order.Store}
-		if s.caughtUp[peer.ID] = s.Now + Tick + s.Random.Int64N(5*Tick); s.Dead[order.Store] {
+		s.caughtUp[peer.ID] = s.Now + Tick + s.Random.Int64N(5*Tick)
+		if s.Dead[order.Store] {
 			s.caughtUp[peer.ID] = math.MaxInt64
 		}
 		r.Region.Peers = append(r.Region.Peers, peer)
@@ -244,9 +250,8 @@ func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 		s.check("orders", !slices.Contains(r.Learners, peer.ID), "a voter becomes the leader",
 			"%v, which has a learner", order)
 		s.check("orders", !slices.Contains(r.Pending, peer.ID) && !slices.Contains(r.Down, peer.ID),
-			"the next leader responds, and has the data",
-			"%v", order)
-		r.Region.Epoch.ConfVer--
+			"the next leader responds, and has the data", "%v", order)
+		r.Region.Epoch.ConfVer-- // a transfer changes no members
 		r.Leader = peer
 		r.Term++
 		s.Transfers++
@@ -257,6 +262,12 @@ func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 		r.Learners = slices.DeleteFunc(r.Learners, func(id uint64) bool { return id == peer.ID })
 		s.left[placement{r.Region.ID, order.Store}] = true
 	}
+	s.checkMajority(&r)
+	s.Report(r)
+}
+
+// checkMajority checks that a majority of the region's voters is alive.
+func (s *Simulation) checkMajority(r *cluster.RegionInfo) {
 	voters, alive := 0, 0
 	for _, p := range r.Region.Peers {
 		if !slices.Contains(r.Learners, p.ID) {
@@ -268,7 +279,6 @@ func (s *Simulation) execute(r cluster.RegionInfo, order balance.Step) {
 	}
 	s.check("orders", alive > voters/2,
 		"a majority of the region's voters is alive after each order", "%d of %d", alive, voters)
-	s.Report(r)
 }
 
 // merge lets the target of a region's operator take over the region.
@@ -279,7 +289,9 @@ func (s *Simulation) merge(source cluster.RegionInfo) {
 	from := slices.Sorted(slices.Values(stores(&source)))
 	to := slices.Sorted(slices.Values(stores(&target)))
 	s.check("orders", slices.Equal(from, to), "regions that merge are on the same stores", "%v and %v", from, to)
-	if keys, more := &target.Region.Range, source.Region.Range; len(keys.End) > 0 && bytes.Equal(keys.End, more.Start) {
+	keys := &target.Region.Range
+	more := source.Region.Range
+	if len(keys.End) > 0 && bytes.Equal(keys.End, more.Start) {
 		keys.End = more.End
 	} else {
 		s.check("orders", len(more.End) > 0 && bytes.Equal(more.End, keys.Start),
