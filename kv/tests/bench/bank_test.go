@@ -3,7 +3,6 @@
 package bench
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -69,6 +68,7 @@ func (t *table) measureBank(b *testing.B, round int, name string, move transfer)
 	for _, k := range banks {
 		b.Run(fmt.Sprintf("%s/%d/%d", name, k.accounts, k.clients), func(b *testing.B) {
 			var attempts atomic.Int64
+			countAttempt := func() { attempts.Add(1) }
 			times := make([][]time.Duration, k.clients)
 			begun := time.Now()
 			var done sync.WaitGroup
@@ -79,8 +79,8 @@ func (t *table) measureBank(b *testing.B, round int, name string, move transfer)
 						from := random.IntN(k.accounts)
 						to := (from + 1 + random.IntN(k.accounts-1)) % k.accounts
 						start := time.Now()
-						if !assert.NoError(b, move(b.Context(), c, account(from), account(to),
-							func() { attempts.Add(1) })) {
+						err := move(b.Context(), c, account(from), account(to), countAttempt)
+						if !assert.NoError(b, err) {
 							return
 						}
 						times[c] = append(times[c], time.Since(start))
@@ -113,7 +113,10 @@ func transferWith(c *client.Client, opts client.RunOptions) transfer {
 			if err != nil {
 				return err
 			}
-			return cmp.Or(t.Set(from, plus(balances[0], -1)), t.Set(to, plus(balances[1], 1)))
+			if err := t.Set(from, plus(balances[0], -1)); err != nil {
+				return err
+			}
+			return t.Set(to, plus(balances[1], 1))
 		})
 	}
 }

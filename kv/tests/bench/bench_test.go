@@ -64,9 +64,11 @@ func everyLayer(b *testing.B, do func(s store, c, n int) error) {
 func everyCount(b *testing.B, s store, do func(s store, c, n int) error) {
 	for _, clients := range clientCounts {
 		b.Run(fmt.Sprint(clients), func(b *testing.B) {
-			before, own := s.used(), ownCPU()
+			before := s.used()
+			own := ownCPU()
 			run(b, clients, func(c, n int) error { return do(s, c, n) })
-			after, n := s.used(), float64(b.N)
+			after := s.used()
+			n := float64(b.N)
 			b.ReportMetric(micros(ownCPU()-own)/n, "client-cpu-µs")
 			if after != (used{}) {
 				b.ReportMetric(micros(after.cpu-before.cpu)/n, "server-cpu-µs")

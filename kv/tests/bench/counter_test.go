@@ -87,7 +87,8 @@ func (t *table) measureCounter(b *testing.B, round int, name string, add increme
 						start := time.Now()
 						ctx, cancel := context.WithTimeout(b.Context(), client.DefaultTimeout)
 						value, err := add(ctx, c, key, attempt)
-						if cancel(); errors.Is(err, errOver) || !assert.NoError(b, err) {
+						cancel()
+						if errors.Is(err, errOver) || !assert.NoError(b, err) {
 							return
 						}
 						times[c] = append(times[c], time.Since(start))
@@ -185,9 +186,10 @@ func etcdLocked(b *testing.B, clients []*clientv3.Client) increment {
 			return 0, err
 		}
 		read, err := etcd.Get(ctx, key)
-		if n = 1; err != nil {
+		if err != nil {
 			return 0, err
 		}
+		n = 1
 		if len(read.Kvs) > 0 {
 			n = next(read.Kvs[0].Value)
 		}

@@ -79,7 +79,8 @@ func beMember() {
 // startEtcd runs three members until the benchmark ends, and loads the keys.
 func startEtcd(b *testing.B) *system {
 	b.Helper()
-	dir, addrs := b.TempDir(), freeAddrs(b, 6)
+	dir := b.TempDir()
+	addrs := freeAddrs(b, 6) // three for clients, then three for peers
 	var peers []string
 	for i := range 3 {
 		peers = append(peers, fmt.Sprintf("m%d=http://%s", i, addrs[3+i]))

@@ -93,7 +93,8 @@ func BenchmarkIdleRegions(b *testing.B) {
 	percent := func(used time.Duration) float64 { return 100 * used.Seconds() / time.Since(begun).Seconds() }
 	b.ReportMetric(percent(cpuOf(b, smallPIDs)-one), "core-%-of-one-region")
 	b.ReportMetric(percent(cpuOf(b, pids)-many), fmt.Sprintf("core-%%-of-%d", manyRegions))
-	b.ReportMetric((heapOf(b, c)-heapOf(b, small))/(3*manyRegions), "KiB/replica")
+	extraHeap := heapOf(b, c) - heapOf(b, small)
+	b.ReportMetric(extraHeap/(3*manyRegions), "KiB/replica")
 
 	ready, firstRead := restart(b, c, s)
 	b.ReportMetric(ready.Seconds(), "s-until-ready")
@@ -208,6 +209,11 @@ func BenchmarkPutRegions(b *testing.B) {
 			}
 		}
 	}
+	t.printRegions(ways, layouts)
+}
+
+// printRegions prints a Markdown table that compares each layout with a single region.
+func (t *table) printRegions(ways []string, layouts []layout) {
 	fmt.Println("| calls | clients | regions | leaders | puts/s | of one region | CPU µs, all stores | CPU µs, " +
 		"busiest store |")
 	fmt.Println("|---|---|---|---|---|---|---|---|")
@@ -219,16 +225,13 @@ func BenchmarkPutRegions(b *testing.B) {
 				if r == nil || one == nil {
 					continue // left out by -bench
 				}
-				both := func(cpu func(p pace) time.Duration) string {
-					return fmt.Sprintf("%.0f (%.0f)",
-						r.median(func(round int) float64 { return micros(cpu(r.paces[round])) }),
-						one.median(func(round int) float64 { return micros(cpu(one.paces[round])) }))
-				}
-				fmt.Printf("| %s | %d | %d | %s | %.0f | %.2f | %s | %s |\n", way, clients, l.regions, l.leaders,
-					r.median(func(round int) float64 { return r.paces[round].rate }),
-					r.median(func(round int) float64 { return r.paces[round].rate / one.paces[round].rate }),
-					both(func(p pace) time.Duration { return p.servers }),
-					both(func(p pace) time.Duration { return p.busiest }))
+				rate := r.medianOf(func(p pace) float64 { return p.rate })
+				ratio := r.median(func(round int) float64 { return r.paces[round].rate / one.paces[round].rate })
+				servers := func(p pace) float64 { return micros(p.servers) }
+				busiest := func(p pace) float64 { return micros(p.busiest) }
+				fmt.Printf("| %s | %d | %d | %s | %.0f | %.2f |", way, clients, l.regions, l.leaders, rate, ratio)
+				fmt.Printf(" %.0f (%.0f) |", r.medianOf(servers), one.medianOf(servers))
+				fmt.Printf(" %.0f (%.0f) |\n", r.medianOf(busiest), one.medianOf(busiest))
 			}
 		}
 	}

@@ -80,18 +80,13 @@ func (t *table) String() string {
 				return r.paces[round].rate / peer.paces[round].rate
 			}))
 		}
-		get := func(what func(pace) float64) float64 {
-			return r.median(func(round int) float64 { return what(r.paces[round]) })
-		}
+		rate := r.medianOf(func(p pace) float64 { return p.rate })
+		p50 := r.medianOf(func(p pace) float64 { return micros(p.p50) / 1000 })
+		p99 := r.medianOf(func(p pace) float64 { return micros(p.p99) / 1000 })
+		serversCPU := r.medianOf(func(p pace) float64 { return micros(p.servers) })
+		clientCPU := r.medianOf(func(p pace) float64 { return micros(p.client) })
 		fmt.Fprintf(&text, "| %s | %d | %s | %.0f | %s | %.2f | %.1f | %.0f + %.0f |\n",
-			r.operation, r.clients, r.system,
-			get(func(p pace) float64 { return p.rate }), of,
-			get(func(p pace) float64 { return micros(p.p50) / 1000 }), get(func(p pace) float64 {
-				return micros(p.p99) / 1000
-			}),
-			get(func(p pace) float64 { return micros(p.servers) }), get(func(p pace) float64 {
-				return micros(p.client)
-			}))
+			r.operation, r.clients, r.system, rate, of, p50, p99, serversCPU, clientCPU)
 	}
 	return text.String()
 }
@@ -102,6 +97,11 @@ func (r *row) kind() string {
 		return "put"
 	}
 	return "get"
+}
+
+// medianOf is median for a figure that depends only on this row's pace.
+func (r *row) medianOf(figure func(pace) float64) float64 {
+	return r.median(func(round int) float64 { return figure(r.paces[round]) })
 }
 
 // median returns the median of a figure over all rounds. For an even number of rounds it returns

@@ -28,7 +28,11 @@ type workload struct {
 
 var (
 	workloads = []workload{
-		{1, "uniform", false}, {1, "uniform", true}, {1, "zipfian", true}, {4, "uniform", true}, {4, "zipfian", true},
+		{keys: 1, distribution: "uniform"},
+		{keys: 1, distribution: "uniform", reads: true},
+		{keys: 1, distribution: "zipfian", reads: true},
+		{keys: 4, distribution: "uniform", reads: true},
+		{keys: 4, distribution: "zipfian", reads: true},
 	}
 	txnClients = []int{1, 16, 64}
 	modes      = []struct {
@@ -55,7 +59,8 @@ func (w workload) chooser(seed int, all [][]byte) func() [][]byte {
 	}
 	return func() (keys [][]byte) {
 		for len(keys) < w.keys {
-			k := all[uint64(len(keys)%2)*half+draw()]
+			region := uint64(len(keys) % 2)
+			k := all[region*half+draw()]
 			if !slices.ContainsFunc(keys, func(other []byte) bool { return bytes.Equal(k, other) }) {
 				keys = append(keys, k)
 			}
@@ -94,8 +99,8 @@ func BenchmarkTransactions(b *testing.B) {
 						if m.mode == client.OnePhase && w.keys > 1 {
 							continue // keys of two regions can't commit in one phase
 						}
-						t.measureTransactions(b, round, m.name, w, clients,
-							all, &system{pids: pidsOf(cluster), transact: transactWith(ctx, c, m.mode)})
+						s := &system{pids: pidsOf(cluster), transact: transactWith(ctx, c, m.mode)}
+						t.measureTransactions(b, round, m.name, w, clients, all, s)
 					}
 				}
 			}

@@ -64,13 +64,14 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 		}
 	}
 	forAll(func(i, first int, writes bool) {
-		death, keys := deaths[i], keys(i, first, writes)
+		death := deaths[i]
+		keys := keys(i, first, writes)
 		commitPairs(t, store, keys[0], "old", keys[1], "old", keys[2], "old")
 		txn := begin(t, dying)
 		txn.SetPessimistic(death.pessimistic)
 		if death.pessimistic {
-			check(t, txn.LockKeys(t.Context(), kv.NewLockCtx(txn.StartTS(), kv.LockAlwaysWait, time.Now()),
-				keysOf(keys...)...))
+			lock := kv.NewLockCtx(txn.StartTS(), kv.LockAlwaysWait, time.Now())
+			check(t, txn.LockKeys(t.Context(), lock, keysOf(keys...)...))
 		}
 		for _, key := range keys {
 			check(t, txn.Set([]byte(key), []byte("new")))
@@ -82,7 +83,8 @@ func TestOthersFinishTheWorkOfDeadClients(t *testing.T) {
 		die(t, dying, txn, death.async, keys[0], prewritten, death.committed)
 	})
 	forAll(func(i, first int, writes bool) {
-		death, keys := deaths[i], keys(i, first, writes)
+		death := deaths[i]
+		keys := keys(i, first, writes)
 		want := "old"
 		if death.visible {
 			want = "new"

@@ -35,8 +35,8 @@ func TestEtcdClient(t *testing.T) {
 	_, err = etcd.Put(ctx, "k", "v", clientv3.WithLease(lease.ID))
 	check(t, err)
 	assert.Equal(t, "v", string((<-changes).Events[0].Kv.Value))
-	swap, err := etcd.Txn(ctx).If(clientv3.Compare(clientv3.Value("k"), "=", "v")).Then(clientv3.OpPut("k", "w")).
-		Commit()
+	unchanged := clientv3.Compare(clientv3.Value("k"), "=", "v")
+	swap, err := etcd.Txn(ctx).If(unchanged).Then(clientv3.OpPut("k", "w")).Commit()
 	check(t, err)
 	assert.True(t, swap.Succeeded)
 	got, err := etcd.Get(ctx, "k")

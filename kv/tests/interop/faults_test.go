@@ -200,7 +200,8 @@ func TestCompareAndSwapIsAtomicDuringTransfers(t *testing.T) {
 		if _, err := fmt.Sscan(string(old), &n); err != nil {
 			return err
 		}
-		switch _, done, err := client.CompareAndSwap(t.Context(), key, old, fmt.Append(nil, n+1)); {
+		_, done, err := client.CompareAndSwap(t.Context(), key, old, fmt.Append(nil, n+1))
+		switch {
 		case err != nil && strings.Contains(err.Error(), undetermined):
 			unknown.Add(1)
 		case err != nil:
@@ -215,7 +216,8 @@ func TestCompareAndSwapIsAtomicDuringTransfers(t *testing.T) {
 		defer close(moved)
 		defer stop.Store(true)
 		for range moves {
-			for wanted := swapped.Load() + 50; swapped.Load() < wanted && !stop.Load(); {
+			wanted := swapped.Load() + 50
+			for swapped.Load() < wanted && !stop.Load() {
 				time.Sleep(5 * time.Millisecond)
 			}
 			transfer(t, cluster)

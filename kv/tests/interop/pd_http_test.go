@@ -18,7 +18,8 @@ import (
 )
 
 func TestPDHTTPClient(t *testing.T) {
-	certificates, ctx := newCertificates(t), t.Context()
+	certificates := newCertificates(t)
+	ctx := t.Context()
 	cluster := startClusterWith(t, launcher.ClusterConfig{
 		Schedulers:     3,
 		SchedulerFlags: []string{"--api", "raw"},
@@ -29,9 +30,8 @@ func TestPDHTTPClient(t *testing.T) {
 	defer pd.Close()
 	leader, err := pd.GetLeader(ctx)
 	require.NoError(t, err)
-	follower := slices.DeleteFunc(cluster.SchedulerAddrs(), func(a string) bool {
-		return cluster.URL(a) == leader.ClientUrls[0]
-	})[0]
+	isLeader := func(addr string) bool { return cluster.URL(addr) == leader.ClientUrls[0] }
+	follower := slices.DeleteFunc(cluster.SchedulerAddrs(), isLeader)[0]
 	// PD's client has no method for operators. This plain client offers HTTP/2, as curl does.
 	curl := &http.Client{
 		Transport: &http.Transport{TLSClientConfig: certificates.Config(), ForceAttemptHTTP2: true},
@@ -39,8 +39,8 @@ func TestPDHTTPClient(t *testing.T) {
 	}
 	addOperator := func(t *testing.T, format string, args ...any) {
 		eventually(t, recovery, "the operator starts", func() bool { // the balancer may have one for the region
-			res, err := curl.Post(cluster.URL(follower)+"/pd/api/v1/operators",
-				"", strings.NewReader(fmt.Sprintf(format, args...)))
+			body := strings.NewReader(fmt.Sprintf(format, args...))
+			res, err := curl.Post(cluster.URL(follower)+"/pd/api/v1/operators", "", body)
 			check(t, err)
 			defer res.Body.Close()
 			text, _ := io.ReadAll(res.Body)

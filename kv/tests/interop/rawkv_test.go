@@ -321,14 +321,14 @@ func compareAndSwap(t *testing.T, c *rawkv.Client) {
 		swapped         bool
 		previous        []byte
 	}{
-		{[]byte("1"), []byte("x"), false, nil},
-		{nil, []byte("1"), true, nil},
-		{nil, []byte("x"), false, []byte("1")},
-		{[]byte("0"), []byte("x"), false, []byte("1")},
-		{[]byte("1"), []byte("2"), true, []byte("1")},
-		{[]byte("2"), []byte{}, true, []byte("2")},
-		{nil, []byte("x"), false, []byte{}},
-		{[]byte{}, []byte("3"), true, []byte{}},
+		{expected: []byte("1"), value: []byte("x"), swapped: false, previous: nil},
+		{expected: nil, value: []byte("1"), swapped: true, previous: nil},
+		{expected: nil, value: []byte("x"), swapped: false, previous: []byte("1")},
+		{expected: []byte("0"), value: []byte("x"), swapped: false, previous: []byte("1")},
+		{expected: []byte("1"), value: []byte("2"), swapped: true, previous: []byte("1")},
+		{expected: []byte("2"), value: []byte{}, swapped: true, previous: []byte("2")},
+		{expected: nil, value: []byte("x"), swapped: false, previous: []byte{}},
+		{expected: []byte{}, value: []byte("3"), swapped: true, previous: []byte{}},
 	} {
 		previous, swapped, err := c.CompareAndSwap(t.Context(), key, step.expected, step.value)
 		check(t, err)

@@ -64,7 +64,11 @@ func newSender(t *testing.T, scheduler string, l *outdatedPD) *sender {
 		rpc:   tikv.NewRPCClient(tikv.WithCodec(encoded.GetCodec())),
 		errs:  map[string]int{},
 	}
-	t.Cleanup(func() { s.cache.Close(); s.rpc.Close(); plain.Close() })
+	t.Cleanup(func() {
+		s.cache.Close()
+		s.rpc.Close()
+		plain.Close()
+	})
 	return s
 }
 
@@ -96,12 +100,15 @@ func (s *sender) send(ctx context.Context, key []byte, request *tikvrpc.Request)
 }
 
 func (s *sender) put(ctx context.Context, key, value []byte) error {
-	response, err := s.send(ctx, key,
-		tikvrpc.NewRequest(tikvrpc.CmdRawPut, &kvrpcpb.RawPutRequest{Key: key, Value: value}))
-	if err == nil && response.Resp.(*kvrpcpb.RawPutResponse).Error != "" {
-		err = fmt.Errorf("%s", response.Resp.(*kvrpcpb.RawPutResponse).Error)
+	request := tikvrpc.NewRequest(tikvrpc.CmdRawPut, &kvrpcpb.RawPutRequest{Key: key, Value: value})
+	response, err := s.send(ctx, key, request)
+	if err != nil {
+		return err
 	}
-	return err
+	if text := response.Resp.(*kvrpcpb.RawPutResponse).Error; text != "" {
+		return fmt.Errorf("%s", text)
+	}
+	return nil
 }
 
 func TestRegionErrorsUpdateTheCache(t *testing.T) {
@@ -114,32 +121,39 @@ func TestRegionErrorsUpdateTheCache(t *testing.T) {
 	}
 	var moved atomic.Bool // the first answer gives the leader's store the follower's address
 	for name, test := range map[string]struct {
-		pd   *outdatedPD
-		want string // the client's name of the error
+		region func(*pd.Region)
+		store  func(*metapb.Store)
+		want   string // the client's name of the error
 	}{
-		"another_leader": {&outdatedPD{region: func(r *pd.Region) { r.Leader = peerOn(r, follower) }}, "not_leader"},
-		"an_old_epoch":   {&outdatedPD{region: func(r *pd.Region) { r.Meta.RegionEpoch.Version-- }}, "epoch_not_match"},
-		"an_old_configuration": {&outdatedPD{region: func(r *pd.Region) { r.Meta.RegionEpoch.ConfVer-- }},
-			"epoch_not_match"},
-		"a_future_epoch": {&outdatedPD{region: func(r *pd.Region) { r.Meta.RegionEpoch.Version += 5 }},
-			"epoch_not_match"},
-		"another_region": {&outdatedPD{region: func(r *pd.Region) { r.Meta.Id += 1000 }}, "region_not_found"},
-		"peers_that_were_replaced": {&outdatedPD{region: func(r *pd.Region) {
-			for _, p := range r.Meta.Peers {
-				p.Id += 1000
-			}
-			r.Leader = peerOn(r, leader)
-		}}, "mismatch_peer_id"},
-		"a_store_at_another's_address": {&outdatedPD{
+		"another_leader":       {region: func(r *pd.Region) { r.Leader = peerOn(r, follower) }, want: "not_leader"},
+		"an_old_epoch":         {region: func(r *pd.Region) { r.Meta.RegionEpoch.Version-- }, want: "epoch_not_match"},
+		"an_old_configuration": {region: func(r *pd.Region) { r.Meta.RegionEpoch.ConfVer-- }, want: "epoch_not_match"},
+		"a_future_epoch": {
+			region: func(r *pd.Region) { r.Meta.RegionEpoch.Version += 5 },
+			want:   "epoch_not_match",
+		},
+		"another_region": {region: func(r *pd.Region) { r.Meta.Id += 1000 }, want: "region_not_found"},
+		"peers_that_were_replaced": {
+			region: func(r *pd.Region) {
+				for _, p := range r.Meta.Peers {
+					p.Id += 1000
+				}
+				r.Leader = peerOn(r, leader)
+			},
+			want: "mismatch_peer_id",
+		},
+		"a_store_at_another's_address": {
 			region: func(r *pd.Region) { r.Leader = peerOn(r, leader) },
 			store: func(s *metapb.Store) {
 				if s.Id == leader && moved.CompareAndSwap(false, true) {
 					s.Address = cluster.Addr(follower)
 				}
-			}}, "store_not_match"},
+			},
+			want: "store_not_match",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newSender(t, cluster.SchedulerAddr(), test.pd)
+			s := newSender(t, cluster.SchedulerAddr(), &outdatedPD{region: test.region, store: test.store})
 			ctx, cancel := context.WithTimeout(t.Context(), prompt)
 			defer cancel()
 			begun := time.Now()

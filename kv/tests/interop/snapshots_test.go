@@ -109,7 +109,8 @@ func TestAssertions(t *testing.T) {
 
 func TestBatchGetOverRegions(t *testing.T) {
 	store := transactional(t, startCluster(t).SchedulerAddr())
-	txn, keys := begin(t, store), [][]byte(nil)
+	txn := begin(t, store)
+	var keys [][]byte
 	for i := range 3000 {
 		keys = append(keys, fmt.Appendf(nil, "batch/%04d", i))
 		if i%3 > 0 {

@@ -55,8 +55,8 @@ func TestTransactionsSurviveFaults(t *testing.T) {
 				txn := begin(t, store)
 				txn.SetPessimistic(before == "prewrite") // its locks must outlive the fault
 				if txn.IsPessimistic() {
-					check(t, txn.LockKeys(t.Context(),
-						kv.NewLockCtx(txn.StartTS(), kv.LockAlwaysWait, time.Now()), written...))
+					lock := kv.NewLockCtx(txn.StartTS(), kv.LockAlwaysWait, time.Now())
+					check(t, txn.LockKeys(t.Context(), lock, written...))
 				}
 				for _, key := range written {
 					check(t, txn.Set(key, []byte("new")))

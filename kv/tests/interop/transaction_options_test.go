@@ -3,7 +3,6 @@
 package interop_test
 
 import (
-	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -52,20 +51,25 @@ func TestTransactionOptions(t *testing.T) {
 func testCommitWithoutQuorum(t *testing.T, cluster *launcher.Cluster, store *tikv.KVStore) {
 	followers := othersOf(cluster, leaderOf(t, cluster))
 	var paused atomic.Bool
-	txn := begin(t, store)
-	txn.SetRPCInterceptor(interceptor.NewRPCInterceptor("pause",
-		func(next interceptor.RPCInterceptorFunc) interceptor.RPCInterceptorFunc {
-			return func(target string, req *tikvrpc.Request) (*tikvrpc.Response, error) {
-				if req.Type == tikvrpc.CmdCommit && !paused.Swap(true) {
-					req.MaxExecutionDurationMs = 2000
-					for _, id := range followers {
-						assert.NoError(t, cluster.Pause(id))
-						defer func() { assert.NoError(t, cluster.Resume(id)) }()
-					}
-				}
+	// The followers are paused while the first request to commit runs.
+	pauseDuringCommit := func(next interceptor.RPCInterceptorFunc) interceptor.RPCInterceptorFunc {
+		return func(target string, req *tikvrpc.Request) (*tikvrpc.Response, error) {
+			if req.Type != tikvrpc.CmdCommit || paused.Swap(true) {
 				return next(target, req)
 			}
-		}))
+			req.MaxExecutionDurationMs = 2000
+			for _, id := range followers {
+				assert.NoError(t, cluster.Pause(id))
+			}
+			response, err := next(target, req)
+			for _, id := range followers {
+				assert.NoError(t, cluster.Resume(id))
+			}
+			return response, err
+		}
+	}
+	txn := begin(t, store)
+	txn.SetRPCInterceptor(interceptor.NewRPCInterceptor("pause", pauseDuringCommit))
 	check(t, txn.Set([]byte("quorum"), []byte("new")))
 	assert.NoError(t, txn.Commit(t.Context()))
 	assert.Equal(t, "new", get(t, begin(t, store), "quorum"))
@@ -110,7 +114,8 @@ func testLockOnlyIfExists(t *testing.T, store *tikv.KVStore) {
 	lock.InitCheckExistence(1)
 	check(t, other.LockKeys(t.Context(), lock, []byte("exists/no")))
 	assert.Equal(t, map[string]kv.ReturnedValue{"exists/no": {}}, lock.Values)
-	check(t, errors.Join(txn.Commit(t.Context()), other.Commit(t.Context())))
+	check(t, txn.Commit(t.Context()))
+	check(t, other.Commit(t.Context()))
 }
 
 func testFairLocking(t *testing.T, store *tikv.KVStore) {
@@ -120,8 +125,8 @@ func testFairLocking(t *testing.T, store *tikv.KVStore) {
 	check(t, txn.LockKeys(t.Context(), lock, []byte("fair")))
 	assert.Greater(t, lock.MaxLockedWithConflictTS, txn.StartTS())
 	txn.RetryAggressiveLocking(t.Context())
-	check(t, txn.LockKeys(t.Context(),
-		kv.NewLockCtx(begin(t, store).StartTS(), kv.LockAlwaysWait, time.Now()), []byte("fair")))
+	laterLock := kv.NewLockCtx(begin(t, store).StartTS(), kv.LockAlwaysWait, time.Now())
+	check(t, txn.LockKeys(t.Context(), laterLock, []byte("fair")))
 	txn.DoneAggressiveLocking(t.Context())
 	check(t, txn.Set([]byte("fair"), []byte("2")))
 	check(t, txn.Commit(t.Context()))

@@ -74,8 +74,9 @@ func get(t *testing.T, txn *transaction.KVTxn, key string) string {
 func testCommit(t *testing.T, store *tikv.KVStore) {
 	before := begin(t, store)
 	for name, keys := range map[string]int{
-		"two phases": 300,                      // more than the client scans at once
-		"one phase":  300, "async commit": 200, // the client's limit is 256
+		"two phases":   300, // more than the client scans at once
+		"one phase":    300,
+		"async commit": 200, // the client's limit is 256
 	} {
 		txn := begin(t, store)
 		txn.SetEnableAsyncCommit(name == "async commit")
@@ -159,35 +160,42 @@ func testPessimistic(t *testing.T, store *tikv.KVStore) {
 	for range clients {
 		all.Go(func() {
 			for range each {
-				txn, err := store.Begin()
-				if !assert.NoError(t, err) {
-					return
-				}
-				txn.SetPessimistic(true)
-				lock := kv.NewLockCtx(txn.StartTS(), kv.LockAlwaysWait, time.Now())
-				lock.InitReturnValues(1)
-				for {
-					err = txn.LockKeys(t.Context(), lock, []byte("count"))
-					var conflict *tikverr.ErrWriteConflict
-					if !errors.As(err, &conflict) {
-						break
-					}
-					lock.ForUpdateTS, err = store.CurrentTimestamp("global")
-					assert.NoError(t, err)
-				}
-				if !assert.NoError(t, err) {
-					return
-				}
-				count := 0
-				_, err = fmt.Sscan(string(lock.Values["count"].Value), &count)
-				assert.NoError(t, err)
-				assert.NoError(t, txn.Set([]byte("count"), fmt.Append(nil, count+1)))
-				assert.NoError(t, txn.Commit(t.Context()))
+				incrementUnderLock(t, store)
 			}
 		})
 	}
 	all.Wait()
 	assert.Equal(t, fmt.Sprint(clients*each), get(t, begin(t, store), "count"))
+}
+
+// incrementUnderLock adds 1 to the key "count" in a pessimistic transaction.
+func incrementUnderLock(t *testing.T, store *tikv.KVStore) {
+	txn, err := store.Begin()
+	if !assert.NoError(t, err) {
+		return
+	}
+	txn.SetPessimistic(true)
+	lock := kv.NewLockCtx(txn.StartTS(), kv.LockAlwaysWait, time.Now())
+	lock.InitReturnValues(1)
+	for {
+		err = txn.LockKeys(t.Context(), lock, []byte("count"))
+		var conflict *tikverr.ErrWriteConflict
+		if !errors.As(err, &conflict) {
+			break
+		}
+		// Another client has committed meanwhile. Try again at a later timestamp.
+		lock.ForUpdateTS, err = store.CurrentTimestamp("global")
+		assert.NoError(t, err)
+	}
+	if !assert.NoError(t, err) {
+		return
+	}
+
+	count := 0
+	_, err = fmt.Sscan(string(lock.Values["count"].Value), &count)
+	assert.NoError(t, err)
+	assert.NoError(t, txn.Set([]byte("count"), fmt.Append(nil, count+1)))
+	assert.NoError(t, txn.Commit(t.Context()))
 }
 
 func testDeadlock(t *testing.T, store *tikv.KVStore) {
@@ -263,7 +271,7 @@ const accounts, money = 5, 500
 type bank struct {
 	t         *testing.T
 	store     *tikv.KVStore
-	transfers atomic.Int64 // that were acknowledged
+	transfers atomic.Int64 // counts the acknowledged transfers
 	closing   atomic.Bool
 	clients   sync.WaitGroup
 }
@@ -276,7 +284,8 @@ func openBank(t *testing.T, store *tikv.KVStore) *bank {
 	for from := range accounts {
 		b.clients.Go(func() {
 			for to := from; !b.closing.Load(); {
-				if to = (to + 1) % accounts; to != from {
+				to = (to + 1) % accounts
+				if to != from {
 					b.transfer(from, to)
 				}
 			}

@@ -43,7 +43,8 @@ func TestTiDBDecidesWhatIsGarbage(t *testing.T) {
 	require.Equal(t, 1, queryOne[int](t, old, "SELECT n FROM kept"))
 	execute(t, db, "UPDATE kept SET n = 2")
 
-	// until then it is in their memory, and in the raft log
+	// Rows are at first only in the engines' memory and in the raft log. Write until the files have
+	// them.
 	await(t, "the table is in the engines' files", func() bool {
 		noise := make([]byte, 4<<20)
 		_, _ = rand.Read(noise)

@@ -99,7 +99,8 @@ func ask(ctx context.Context, conn *sql.Conn, statement string) (a answer, err e
 	ctx, cancel := context.WithTimeout(ctx, waitLimit)
 	defer cancel()
 	a.Rows, err = rowsOf(ctx, conn, statement)
-	if failure := (*mysql.MySQLError)(nil); errors.As(err, &failure) {
+	var failure *mysql.MySQLError
+	if errors.As(err, &failure) {
 		return answer{Code: failure.Number, message: failure.Message}, nil
 	}
 	return a, err
@@ -123,7 +124,8 @@ func rowsOf(ctx context.Context, conn *sql.Conn, statement string) (lines []stri
 		err = rows.Scan(targets...)
 		fields := make([]string, len(values))
 		for i, v := range values {
-			if fields[i] = "NULL"; v.Valid {
+			fields[i] = "NULL"
+			if v.Valid {
 				fields[i] = strconv.Quote(v.String)
 			}
 			f, err := strconv.ParseFloat(v.String, 64)
@@ -190,9 +192,10 @@ func differences(answers pair[answer]) string {
 	}
 	for i := range max(len(ours.Rows), len(reference.Rows)) {
 		if i >= min(len(ours.Rows), len(reference.Rows)) || ours.Rows[i] != reference.Rows[i] {
-			return fmt.Sprintf("from row %d on:\nours, of %d: %.200s\nreference, of %d: %.200s", i+1,
-				len(ours.Rows), ours.Rows[i:min(i+2, len(ours.Rows))], len(reference.Rows),
-				reference.Rows[i:min(i+2, len(reference.Rows))])
+			ourNext := ours.Rows[i:min(i+2, len(ours.Rows))]
+			referenceNext := reference.Rows[i:min(i+2, len(reference.Rows))]
+			return fmt.Sprintf("from row %d on:\nours, of %d: %.200s\nreference, of %d: %.200s",
+				i+1, len(ours.Rows), ourNext, len(reference.Rows), referenceNext)
 		}
 	}
 	return ""
@@ -269,28 +272,46 @@ func (c *tally) compare(t *testing.T, dbs pair[*sql.DB], n int) error {
 		t.Errorf("%s;\n%s;\n%s\nreplay: go test -C kv/tests/tidb -run GeneratedQueries -seed %d -query %d",
 			q.settings, q.text, d, *querySeed, n)
 	}
-	pushed := 0
-	for _, line := range plans[0].Rows {
-		if m := pushedStep.FindStringSubmatch(line); m != nil {
-			c.steps[m[1]]++
-			pushed = 1
-		}
-	}
-	c.pushed += pushed
-	c.withRows += min(1, len(answers[0].Rows))
-	c.warned += min(1, len(answers[0].Warnings))
-	c.failed += min(1, int(answers[0].Code))
-	if c.ran++; c.ran%500 == 0 {
+	c.count(answers[0], plans[0])
+	if c.ran%500 == 0 {
 		t.Logf("%d queries so far", c.ran)
 	}
 	return nil
+}
+
+// count counts a query by our server's answer and plan. The caller holds the lock.
+func (c *tally) count(ours, plan answer) {
+	c.ran++
+	isPushed := false
+	for _, line := range plan.Rows {
+		if m := pushedStep.FindStringSubmatch(line); m != nil {
+			c.steps[m[1]]++
+			isPushed = true
+		}
+	}
+	if isPushed {
+		c.pushed++
+	}
+	if len(ours.Rows) > 0 {
+		c.withRows++
+	}
+	if len(ours.Warnings) > 0 {
+		c.warned++
+	}
+	if ours.Code != 0 {
+		c.failed++
+	}
 }
 
 // forEachQuery calls f with the numbers of the queries that the flags select, several at a time.
 func forEachQuery(t *testing.T, f func(n int) error) {
 	var g errgroup.Group
 	g.SetLimit(8)
-	for n := max(*onlyQuery, 0); n < cmp.Or(*onlyQuery+1, *queryCount, size(600, 5000)); n++ {
+	first, end := 0, cmp.Or(*queryCount, size(600, 5000))
+	if *onlyQuery >= 0 {
+		first, end = *onlyQuery, *onlyQuery+1
+	}
+	for n := first; n < end; n++ {
 		g.Go(func() error { return f(n) })
 	}
 	require.NoError(t, g.Wait())
@@ -382,7 +403,8 @@ func TestAnalyzeCountsAsOnUnistore(t *testing.T) {
 	var answers pair[[]string]
 	for side, addr := range startPair(t) {
 		conn := connect(t, open(t, addr, "test"))
-		for _, key := range []string{"id", "id, n"}[:size(1, 2)] {
+		primaryKeys := []string{"id", "id, n"}
+		for _, key := range primaryKeys[:size(1, 2)] {
 			execute(t, conn, "DROP TABLE IF EXISTS analyzed",
 				"CREATE TABLE analyzed (id INT, n INT, d DECIMAL(5,1), s VARBINARY(9), PRIMARY KEY ("+key+
 					") CLUSTERED, KEY (s(2), d))",

@@ -46,8 +46,9 @@ func (b *bank) transfer(ctx context.Context, db *sql.DB, rng *rand.Rand) {
 	from := rng.IntN(b.accounts)
 	to := rng.IntN(b.accounts)
 	amount := 1 + rng.IntN(9)
+	mode := pick(rng, "OPTIMISTIC", "PESSIMISTIC")
 	for _, s := range []string{
-		"BEGIN " + []string{"OPTIMISTIC", "PESSIMISTIC"}[rng.IntN(2)],
+		"BEGIN " + mode,
 		fmt.Sprintf("UPDATE accounts SET balance = balance - %d, card = card + %d WHERE id = %d",
 			amount, b.accounts, from),
 		fmt.Sprintf("UPDATE accounts SET balance = balance + %d WHERE id = %d", amount, to),
@@ -68,7 +69,8 @@ func (b *bank) transfer(ctx context.Context, db *sql.DB, rng *rand.Rand) {
 func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 	c := startCluster(t, "--servers 2 --stores 4 -- --region-max-size 256KiB")
 	servers := []*sql.DB{open(t, c.servers[0], "test"), open(t, c.servers[1], "test")}
-	db, b := servers[0], &bank{accounts: size(5000, 20000)}
+	db := servers[0]
+	b := &bank{accounts: size(5000, 20000)}
 	execute(t, db,
 		"CREATE TABLE accounts (id INT PRIMARY KEY, balance INT, card BIGINT, phone INT, note VARCHAR(200))",
 		"CREATE TABLE ledger (account INT, amount INT)")
@@ -78,8 +80,7 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 
 	var workers sync.WaitGroup
 	var stopped, resting atomic.Bool
-	stop := func() { stopped.Store(true); workers.Wait() }
-	defer func() { stopped.Store(true) }()
+	defer stopped.Store(true)
 	for i := range 4 {
 		rng := rand.New(rand.NewPCG(uint64(i), 0))
 		workers.Go(func() {
@@ -139,7 +140,8 @@ func TestIndexesAreBuiltWhileStoresCrash(t *testing.T) {
 		t.Logf("ADD %s with a crash of store %d: %d transfers in %v",
 			change.index, store, b.confirmed.Load()-before, time.Since(start).Round(time.Second))
 	}
-	stop()
+	stopped.Store(true)
+	workers.Wait()
 
 	execute(t, db, "ADMIN CHECK TABLE accounts")
 	assert.Equal(t, b.accounts*initialBalance, queryOne[int](t, db, "SELECT SUM(balance) FROM accounts USE INDEX ()"))

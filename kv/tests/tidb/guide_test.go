@@ -29,14 +29,16 @@ func followPage(t *testing.T, c *cluster, page string) {
 	defer c.enter(t, `\session 1`)
 	typed := 0
 	for _, block := range consoleBlock.FindAllStringSubmatch(string(text), -1) {
-		for _, step := range promptText.Split(continuation.ReplaceAllString(block[1], " "), -1)[1:] {
+		session := continuation.ReplaceAllString(block[1], " ")
+		for _, step := range promptText.Split(session, -1)[1:] {
 			input, shown, _ := strings.Cut(step, "\n")
 			want := regexp.MustCompile("(?s)^" + strings.ReplaceAll(regexp.QuoteMeta(shown), `\.\.\.`, ".*") + "$")
 			got := c.enter(t, input)
 			if strings.Contains(input, "-- wait") {
-				for start := time.Now(); !want.MatchString(got) &&
-					time.Since(start) < waitLimit/5; got = c.enter(t, input) {
+				start := time.Now()
+				for !want.MatchString(got) && time.Since(start) < waitLimit/5 {
 					time.Sleep(100 * time.Millisecond)
+					got = c.enter(t, input)
 				}
 				// As a person would: TiDB shows a new state of the schema just before it has loaded
 				// it.

@@ -155,11 +155,12 @@ func (c *cluster) command(t testing.TB, format string, args ...any) {
 	require.NotContains(t, c.enter(t, `\`+fmt.Sprintf(format, args...)), "error: ")
 }
 
+var httpClient = &http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitLimit}
+
 // ask decodes an answer of the scheduler's HTTP API.
 func (c *cluster) ask(t testing.TB, path string, answer any) {
 	t.Helper()
-	res, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitLimit}).Get("http://" +
-		c.scheduler + "/pd/api/v1" + path)
+	res, err := httpClient.Get("http://" + c.scheduler + "/pd/api/v1" + path)
 	require.NoError(t, err)
 	defer res.Body.Close()
 	require.NoError(t, json.NewDecoder(res.Body).Decode(answer))
@@ -185,10 +186,8 @@ func startUnistore(t testing.TB) string {
 	host, port, _ := net.SplitHostPort(addr.String())
 	dir := t.TempDir()
 	log := filepath.Join(dir, "tidb.log")
-	p, err := launcher.Start(launcher.Program{
-		Command: []string{program(t, "tidb-server")},
-		Env:     []string{"TMPDIR=" + dir},
-	}, log,
+	server := launcher.Program{Command: []string{program(t, "tidb-server")}, Env: []string{"TMPDIR=" + dir}}
+	p, err := launcher.Start(server, log,
 		"--store=unistore", "--path="+filepath.Join(dir, "data"), "--host="+host, "-P="+port,
 		"--report-status=false", "--socket=",
 		"--temp-dir="+dir, "--log-file="+log, "--log-slow-query="+filepath.Join(dir, "slow.log"))
@@ -241,8 +240,11 @@ func queryOne[T any](t testing.TB, db connection, query string, args ...any) (va
 // await waits until a condition holds.
 func await(t testing.TB, what string, holds func() bool) {
 	t.Helper()
-	for start := time.Now(); !holds(); time.Sleep(min(time.Second, 50*time.Millisecond+time.Since(start)/20)) {
-		require.Less(t, time.Since(start), waitLimit, "waited in vain until %s", what)
+	start := time.Now()
+	for !holds() {
+		waited := time.Since(start)
+		require.Less(t, waited, waitLimit, "waited in vain until %s", what)
+		time.Sleep(min(time.Second, 50*time.Millisecond+waited/20))
 	}
 }
 

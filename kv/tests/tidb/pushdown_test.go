@@ -6,7 +6,6 @@ import (
 	"database/sql"
 	"fmt"
 	"io"
-	"net/http"
 	"regexp"
 	"strconv"
 	"strings"
@@ -71,8 +70,7 @@ func (c *cluster) metric(t testing.TB, name string) (sum float64) {
 	}
 	c.ask(t, "/stores", &answer)
 	for _, s := range answer.Stores {
-		res, err := (&http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: waitLimit}).Get(
-			"http://" + s.Store.Status + "/metrics")
+		res, err := httpClient.Get("http://" + s.Store.Status + "/metrics")
 		require.NoError(t, err)
 		page, err := io.ReadAll(res.Body)
 		res.Body.Close()
@@ -91,7 +89,8 @@ func (c *cluster) metric(t testing.TB, name string) (sum float64) {
 var firstInStore = regexp.MustCompile(`(?m)^"[^"]*?([A-Za-z]+)_\d+" "[^"]*" "(\d+)" "cop\[tikv\]"`)
 
 func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
-	c, rows := shared(t), size(10_000, *importedRows)
+	c := shared(t)
+	rows := size(10_000, *importedRows)
 	db := loadItems(t, c.servers[0], rows)
 	defer execute(t, db, "DROP DATABASE tpch")
 	conn := connect(t, db)
@@ -126,7 +125,8 @@ func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 	}
 
 	// The goal of Go's collector is twice the memory that was in use at its last run.
-	const goal, allowed = "go_memstats_next_gc_bytes", 3 * 2 * 8 << 20 // for three stores
+	const goal = "go_memstats_next_gc_bytes"
+	const allowed = 3 * 2 * 8 << 20 // 8 MiB of live memory on each of three stores
 	before := c.metric(t, goal)
 	most := 0.0
 	done := make(chan error, 1)
@@ -134,8 +134,9 @@ func TestAggregatesReturnAFewRowsForEachRegion(t *testing.T) {
 		_, err := rowsOf(t.Context(), conn, itemQueries[2].text)
 		done <- err
 	}()
-	for ; len(done) == 0; time.Sleep(100 * time.Millisecond) {
+	for len(done) == 0 {
 		most = max(most, c.metric(t, goal))
+		time.Sleep(100 * time.Millisecond)
 	}
 	require.NoError(t, <-done)
 	t.Logf("during Q1 the live memory of all stores grew by at most %.1f MiB", max(0, most-before)/2/(1<<20))

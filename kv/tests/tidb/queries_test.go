@@ -155,8 +155,8 @@ func (table sqlTable) setup(r *rand.Rand) []string {
 			row[2] = "REPEAT('x', 70000)" // needs the large form of a row
 		}
 		for _, c := range columns {
-			row = append(row, pick(r, pick(r, c.values...), pick(r, c.values...), pick(r, c.values...),
-				pick(r, pick(r, c.values...), "NULL")))
+			value := func() string { return pick(r, c.values...) }
+			row = append(row, pick(r, value(), value(), value(), pick(r, value(), "NULL"))) // one in eight is NULL
 		}
 		rows = append(rows, "("+strings.Join(row, ", ")+", DEFAULT)")
 	}
@@ -176,11 +176,12 @@ func (table sqlTable) setup(r *rand.Rand) []string {
 		fmt.Sprintf("UPDATE %s SET later = 2, later_en = NULL WHERE i8 = 1", table.name),
 		fmt.Sprintf("DELETE FROM %s WHERE i32 = 5", table.name),
 	}
-	if at, splits := map[string]string{
+	splitPoints := map[string]string{
 		"int_key":      "(-20), (33)",
 		"unsigned_key": "(40)",
 		"string_key":   "('a', 0), ('b', 0)",
-	}[table.name]; splits {
+	}
+	if at, splits := splitPoints[table.name]; splits {
 		statements = append(statements, fmt.Sprintf("SPLIT TABLE %s BY %s", table.name, at),
 			fmt.Sprintf("SPLIT TABLE %s INDEX x0 BY (2, 0)", table.name))
 	}
@@ -229,13 +230,17 @@ func generate(seed uint64, n int) query {
 		}
 	}
 	q := g.statement(from, table.name)
+	zone := pick(g.Rand, "UTC", "+05:30", "-08:00", "Europe/Berlin", "America/New_York")
+	mode := pick(g.Rand,
+		"", "STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO", "ERROR_FOR_DIVISION_BY_ZERO", "NO_UNSIGNED_SUBTRACTION")
+	paging := pick(g.Rand, 0, 1, 1, 1, 1)
+	pageSize := pick(g.Rand, 1, 7, 128)
+	pruning := pick(g.Rand, "dynamic", "dynamic", "static")
+	pushProjections := pick(g.Rand, 0, 1, 1, 1, 1)
 	q.settings = fmt.Sprintf(
 		"SET time_zone = '%s', sql_mode = '%s', tidb_enable_paging = %d, tidb_min_paging_size = %d, "+
 			"tidb_partition_prune_mode = '%s', tidb_opt_projection_push_down = %d, tidb_opt_derive_topn = 1",
-		pick(g.Rand, "UTC", "+05:30", "-08:00", "Europe/Berlin", "America/New_York"),
-		pick(g.Rand, "", "STRICT_ALL_TABLES,ERROR_FOR_DIVISION_BY_ZERO", "ERROR_FOR_DIVISION_BY_ZERO",
-			"NO_UNSIGNED_SUBTRACTION"),
-		min(1, g.IntN(5)), pick(g.Rand, 1, 7, 128), pick(g.Rand, "dynamic", "dynamic", "static"), min(1, g.IntN(5)))
+		zone, mode, paging, pageSize, pruning, pushProjections)
 	return q
 }
 
@@ -244,8 +249,11 @@ func (g *generator) statement(from, table string) query {
 	case kind < 6:
 		return query{text: fmt.Sprintf("SELECT %s FROM %s WHERE %s", g.list(g.anyColumn), from, g.condition(2))}
 	case kind < 9:
-		return query{text: fmt.Sprintf("SELECT %s FROM %s%s",
-			g.list(func() string { return pick(g.Rand, g.arithmetic, g.condition)(2) }), from, g.where())}
+		expression := func() string {
+			draw := pick(g.Rand, g.arithmetic, g.condition)
+			return draw(2)
+		}
+		return query{text: fmt.Sprintf("SELECT %s FROM %s%s", g.list(expression), from, g.where())}
 	case kind < 14:
 		hint := pick(g.Rand, "", "HASH_AGG(), ", "STREAM_AGG(), ")
 		selected := g.list(g.aggregate)
@@ -360,7 +368,7 @@ func (g *generator) aggregate() string {
 func (g *generator) arithmetic(depth int) string {
 	c := g.column(number)
 	switch n := g.IntN(12); {
-	case g.tame || depth == 0 && n < 8:
+	case g.tame || (depth == 0 && n < 8):
 		return c.name
 	case depth == 0:
 		return pick(g.Rand, c.values...)
@@ -394,7 +402,7 @@ func (g *generator) condition(depth int) string {
 		return "(" + c.name + not + " IN (" + g.list(constant) + pick(g.Rand, "", "", ", NULL") + "))"
 	case n == 7:
 		return "(" + c.name + not + " BETWEEN " + constant() + " AND " + constant() + ")"
-	case n == 8 || n == 9 && c.family == text:
+	case n == 8 || (n == 9 && c.family == text):
 		name := g.column(text).name
 		pattern := pick(g.Rand, patterns...)
 		if name == "v9" { // in a copy of such an expression, TiDB takes _ for a byte

@@ -44,7 +44,10 @@ func TestTiDBsOwnSQLTestsAnswerAsWithoutPushdown(t *testing.T) {
 	dir := filepath.Join(strings.TrimSpace(string(module)), "tests", "integrationtest", "t")
 	patterns := *sqlFiles
 	if patterns == "" {
-		patterns = []string{shortSQLFiles, fullSQLFiles}[size(0, 1)]
+		patterns = fullSQLFiles
+		if testing.Short() {
+			patterns = shortSQLFiles
+		}
 	}
 	addrs := startPair(t)
 	for _, pattern := range strings.Fields(patterns) {
@@ -89,7 +92,9 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 	for i, line := range strings.Split(string(script), "\n") {
 		line = strings.TrimSpace(line)
 		if m := sessionCommand.FindStringSubmatch(line); m != nil && statement == "" {
-			switch args := append(strings.Split(strings.ReplaceAll(m[2], " ", ""), ","), "", "", "", ""); m[1] {
+			args := strings.Split(strings.ReplaceAll(m[2], " ", ""), ",")
+			args = append(args, "", "", "", "") // a missing argument is empty
+			switch m[1] {
 			case "connect":
 				conns = login(args[0], args[2], args[3], args[4])
 			case "connection":
@@ -104,7 +109,8 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 		if line == "" || strings.HasPrefix(line, "--") || strings.HasPrefix(line, "#") {
 			continue
 		}
-		if statement += line + "\n"; !strings.HasSuffix(line, ";") {
+		statement += line + "\n"
+		if !strings.HasSuffix(line, ";") {
 			continue
 		}
 		if strings.HasPrefix(strings.ToLower(statement), "load stats") { // it reads a file that only changes plans
@@ -115,7 +121,8 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 		comparable := !incomparable.MatchString(statement)
 		onBoth(t, func(side int) (err error) {
 			answers[side], err = ask(t.Context(), conns[side], statement)
-			if slices.Sort(answers[side].Rows); !comparable { // few of these queries define the order of all rows
+			slices.Sort(answers[side].Rows) // few of these queries define the order of all rows
+			if !comparable {
 				answers[side].Rows = nil
 			}
 			return err
@@ -125,8 +132,12 @@ func runSQLFile(t *testing.T, addrs pair[string], name, file string) {
 				i+1, statement, d, name)
 		}
 		ran++
-		compared += min(1, len(answers[0].Rows))
-		failed += min(1, int(answers[0].Code))
+		if len(answers[0].Rows) > 0 {
+			compared++
+		}
+		if answers[0].Code != 0 {
+			failed++
+		}
 		statement = ""
 	}
 	t.Logf("%d statements; %d with rows to compare, %d with errors", ran, compared, failed)

@@ -14,6 +14,8 @@ import (
 
 var sysbenchSeconds = flag.Int("sysbench-seconds", 15, "how long each workload of sysbench runs")
 
+var sysbenchRate = regexp.MustCompile(`transactions: .*\((\S+) per sec`)
+
 // BenchmarkSysbench prints the table of doc/sql.md. Only one TiDB runs at a time, because an idle
 // one takes processor time too.
 func BenchmarkSysbench(b *testing.B) {
@@ -23,38 +25,40 @@ func BenchmarkSysbench(b *testing.B) {
 	rates := map[string][]float64{} // transactions per second, for each workload
 	measure := func(b *testing.B, storage, addr string) {
 		host, port, _ := net.SplitHostPort(addr)
+		flags := []string{
+			"--mysql-host=" + host,
+			"--mysql-port=" + port,
+			"--mysql-user=root",
+			"--mysql-db=test",
+			"--table-size=20000",
+			"--rand-type=uniform",
+			"--threads=16",
+			fmt.Sprint("--time=", *sysbenchSeconds),
+		}
 		sysbench := func(args ...string) []byte {
-			output, err := exec.Command("sysbench",
-				append([]string{
-					"--mysql-host=" + host,
-					"--mysql-port=" + port,
-					"--mysql-user=root",
-					"--mysql-db=test",
-					"--table-size=20000",
-					"--rand-type=uniform",
-					"--threads=16",
-					fmt.Sprint("--time=", *sysbenchSeconds),
-				}, args...)...).CombinedOutput()
+			output, err := exec.Command("sysbench", append(flags, args...)...).CombinedOutput()
 			require.NoError(b, err, "%s", output)
 			return output
 		}
 		sysbench("oltp_read_write", "prepare")
 		execute(b, open(b, addr, "test"), "ANALYZE TABLE sbtest1")
 		for _, workload := range workloads {
-			rate, err := strconv.ParseFloat(
-				string(
-					regexp.MustCompile(`transactions: .*\((\S+) per sec`).FindSubmatch(sysbench(workload, "run"))[1]),
-				64)
+			match := sysbenchRate.FindSubmatch(sysbench(workload, "run"))
+			rate, err := strconv.ParseFloat(string(match[1]), 64)
 			require.NoError(b, err)
 			rates[storage] = append(rates[storage], rate)
 		}
 	}
-	if b.Run("stores", func(b *testing.B) { measure(b, "stores", startCluster(b, "").servers[0]) }) &&
-		b.Run("unistore", func(b *testing.B) { measure(b, "unistore", startUnistore(b)) }) {
-		fmt.Println("\n| transactions per second | three stores | unistore | ratio |\n|---|--:|--:|--:|")
-		for i, workload := range workloads {
-			ours, theirs := rates["stores"][i], rates["unistore"][i]
-			fmt.Printf("| `%s` | %.0f | %.0f | %.2f |\n", workload, ours, theirs, ours/theirs)
-		}
+	if !b.Run("stores", func(b *testing.B) { measure(b, "stores", startCluster(b, "").servers[0]) }) {
+		return
+	}
+	if !b.Run("unistore", func(b *testing.B) { measure(b, "unistore", startUnistore(b)) }) {
+		return
+	}
+
+	fmt.Println("\n| transactions per second | three stores | unistore | ratio |\n|---|--:|--:|--:|")
+	for i, workload := range workloads {
+		ours, theirs := rates["stores"][i], rates["unistore"][i]
+		fmt.Printf("| `%s` | %.0f | %.0f | %.2f |\n", workload, ours, theirs, ours/theirs)
 	}
 }

@@ -74,9 +74,8 @@ func (c *checkedDB) retryConflicts(ctx context.Context, write func() error) erro
 func (c *checkedDB) Update(ctx context.Context, table, key string, values map[string][]byte) error {
 	c.updates.Add(1)
 	if c.transactional {
-		return c.record("update", key, c.retryConflicts(ctx, func() error {
-			return c.DB.Update(ctx, table, key, values)
-		}))
+		err := c.retryConflicts(ctx, func() error { return c.DB.Update(ctx, table, key, values) })
+		return c.record("update", key, err)
 	}
 	row, err := c.find(ctx, table, key, nil)
 	if err == nil && row == nil {

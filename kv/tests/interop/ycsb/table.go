@@ -89,7 +89,8 @@ const scanRows = 2000
 func (t *table) verify(ctx context.Context) error {
 	m := t.model
 	codec := util.NewRowCodec(properties.NewProperties())
-	found, sum := 0, uint64(0)
+	found := 0
+	sum := uint64(0)
 	start := []byte(tablePrefix)
 	for {
 		keys, values, err := t.scan(ctx, start)
@@ -139,7 +140,8 @@ func (t *table) awaitSplits(ctx context.Context, s settings, out io.Writer) erro
 	defer pd.Close()
 	type state struct{ region, version uint64 }
 	known := map[state]uint64{} // sizes, each of which takes a scan
-	for limit := uint64(s.maxRegionMiB()) << 20; ; {
+	limit := uint64(s.maxRegionMiB()) << 20
+	for {
 		regions, err := pd.ScanRegions(ctx, nil, nil, 1<<20)
 		if err != nil {
 			return fmt.Errorf("list the regions: %w", err)

@@ -108,8 +108,8 @@ func phase(
 		}
 		defer database.Close()
 		checked := &checkedDB{DB: database, model: t.model, transactional: t.txn != nil}
-		databases, clients = append(databases, checked), append(clients,
-			client.NewClient(p, workload, client.DbWrapper{DB: checked}))
+		databases = append(databases, checked)
+		clients = append(clients, client.NewClient(p, workload, client.DbWrapper{DB: checked}))
 	}
 
 	seconds := make([]float64, len(clients))
