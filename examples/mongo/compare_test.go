@@ -81,8 +81,9 @@ func (g generator) path() string {
 }
 
 func (g generator) operators(operand func() any) bson.D {
-	switch op := pick(g, "$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$in", "$nin", "$all", "$exists", "$size",
-		"$regex", "$not", "range"); op {
+	op := pick(g, "$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$in", "$nin", "$all",
+		"$exists", "$size", "$regex", "$not", "range")
+	switch op {
 	case "$in", "$nin", "$all":
 		return document(op, g.list(0, operand))
 	case "$exists":
@@ -138,14 +139,23 @@ func (g generator) update() bson.D {
 }
 
 func (g generator) order() bson.D {
-	return append(pick(g, bson.D{}, document(pick(g, "a", "b", "a.b", "b.a"), pick(g, 1, -1))),
-		document("_id", pick(g, 1, -1))...)
+	byField := document(pick(g, "a", "b", "a.b", "b.a"), pick(g, 1, -1))
+	first := pick(g, bson.D{}, byField)
+	byID := document("_id", pick(g, 1, -1)) // breaks ties
+	return append(first, byID...)
 }
 
 func (g generator) projection() bson.D {
-	return pick(g, bson.D{}, bson.D{}, document("a", 1), document("b", 0, "c", false), document("_id", 0),
+	return pick(g,
+		bson.D{},
+		bson.D{},
+		document("a", 1),
+		document("b", 0, "c", false),
+		document("_id", 0),
 		document("_id", 1),
-		document("c", true, "_id", 0, "a", 1), document("_id", 1, "a", 0))
+		document("c", true, "_id", 0, "a", 1),
+		document("_id", 1, "a", 0),
+	)
 }
 
 // target returns a filter for an update, and whether it upserts. An upsert names its _id, because
@@ -154,8 +164,9 @@ func (g generator) target() (bson.D, bool) {
 	if g.IntN(4) > 0 {
 		return g.filter(1), false
 	}
-	return append(document("_id", g.id()),
-		pick(g, bson.D{}, document(g.path(), g.value(1)), document("a", document("$gt", 0)))...), true
+	byID := document("_id", g.id())
+	more := pick(g, bson.D{}, document(g.path(), g.value(1)), document("a", document("$gt", 0)))
+	return append(byID, more...), true
 }
 
 func (g generator) command() bson.D {
@@ -165,15 +176,15 @@ func (g generator) command() bson.D {
 		docs := g.list(1, func() any { return append(g.document(2), document("_id", g.id())...) })
 		return document("insert", "c", "documents", docs, "ordered", pick(g, true, false))
 	case kind < 8:
-		return document("update", "c", "updates",
-			bson.A{document("q", filter, "u", g.update(), "upsert", upsert, "multi", g.IntN(4) == 0)})
+		statement := document("q", filter, "u", g.update(), "upsert", upsert, "multi", g.IntN(4) == 0)
+		return document("update", "c", "updates", bson.A{statement})
 	case kind == 8:
-		return document("findAndModify", "c", "query", filter, "sort", g.order(), "update",
-			g.update(), "upsert", upsert,
-			"new", pick(g, true, false), "fields", g.projection())
+		return document("findAndModify", "c", "query", filter, "sort", g.order(), "update", g.update(),
+			"upsert", upsert, "new", pick(g, true, false), "fields", g.projection())
 	case kind == 9:
-		return pick(g, document("delete", "c", "deletes", bson.A{document("q", filter, "limit", pick(g, 0, 1, 1))}),
-			document("findAndModify", "c", "query", filter, "sort", g.order(), "remove", true))
+		statement := document("q", filter, "limit", pick(g, 0, 1, 1))
+		findAndRemove := document("findAndModify", "c", "query", filter, "sort", g.order(), "remove", true)
+		return pick(g, document("delete", "c", "deletes", bson.A{statement}), findAndRemove)
 	case kind == 10:
 		return document("count", "c", "query", filter, "skip", g.IntN(2), "limit", pick(g, 0, 3))
 	}
@@ -196,7 +207,8 @@ func result(ctx context.Context, db *mongo.Database, command bson.D) (lines []st
 	if command[0].Key == "find" {
 		var cursor *mongo.Cursor
 		if cursor, err = db.RunCommandCursor(ctx, command); err == nil {
-			for cursor.SetBatchSize(3); cursor.Next(ctx); {
+			cursor.SetBatchSize(3)
+			for cursor.Next(ctx) {
 				lines = append(lines, asJSON(cursor.Current))
 			}
 			err = cursor.Err()
@@ -220,16 +232,16 @@ func result(ctx context.Context, db *mongo.Database, command bson.D) (lines []st
 
 func TestGeneratedCommandsGetTheResultsOfMongoDB(t *testing.T) {
 	const streamCount = 8
-	original := connect(t, testcluster.StartOriginal(t, "mongod", "--dbpath", "--bind_ip", "127.0.0.1",
-		"--nounixsocket"))
+	mongod := testcluster.StartOriginal(t, "mongod", "--dbpath", "--bind_ip", "127.0.0.1", "--nounixsocket")
+	original := connect(t, mongod)
 	front := connect(t, startFront(t, testcluster.Start(t, 1)))
 	var streams sync.WaitGroup
 	for stream := range uint64(streamCount) {
 		name := fmt.Sprint("db", stream)
 		streams.Go(func() {
 			t.Run(name, func(t *testing.T) {
-				compareStream(t, front.Database(name), original.Database(name),
-					generator{rand.New(rand.NewPCG(*seed, stream))}, *commandCount/streamCount)
+				g := generator{rand.New(rand.NewPCG(*seed, stream))}
+				compareStream(t, front.Database(name), original.Database(name), g, *commandCount/streamCount)
 			})
 		})
 	}
@@ -241,8 +253,8 @@ func compareStream(t *testing.T, ours, theirs *mongo.Database, g generator, comm
 	findAll := document("find", "c", "sort", document("_id", 1))
 	// A clustered collection is stored in the order of _id, as ours. So both servers update the
 	// same "first" document.
-	require.Empty(t, result(ctx, theirs,
-		document("create", "c", "clusteredIndex", document("key", document("_id", 1), "unique", true))))
+	clustered := document("key", document("_id", 1), "unique", true)
+	require.Empty(t, result(ctx, theirs, document("create", "c", "clusteredIndex", clustered)))
 	var docs []string
 	for i := range commands {
 		command := g.command()
@@ -254,8 +266,8 @@ func compareStream(t *testing.T, ours, theirs *mongo.Database, g generator, comm
 		if name := command[0].Key; name == "find" || name == "count" {
 			continue
 		}
-		if strings.Contains(story, `"multi":true`) &&
-			slices.ContainsFunc(want, func(s string) bool { return strings.HasPrefix(s, "error") }) {
+		failed := slices.ContainsFunc(want, func(s string) bool { return strings.HasPrefix(s, "error") })
+		if failed && strings.Contains(story, `"multi":true`) {
 			// MongoDB keeps what it had updated before the error, and we don't
 			for _, db := range []*mongo.Database{ours, theirs} {
 				_, err := db.Collection("c").DeleteMany(ctx, bson.D{})

@@ -17,7 +17,8 @@ import (
 type missing struct{}
 
 func field(doc bson.D, name string) any {
-	if i := slices.IndexFunc(doc, func(e bson.E) bool { return e.Key == name }); i >= 0 {
+	i := slices.IndexFunc(doc, func(e bson.E) bool { return e.Key == name })
+	if i >= 0 {
 		return doc[i].Value
 	}
 	return missing{}
@@ -49,8 +50,11 @@ func valuesAt(value any, path []string) (values []any) {
 			if isDoc {
 				values = append(values, valuesAt(doc, path)...)
 			}
-			switch array, isArray := element.(bson.A); {
-			case !isIndex || i != index:
+			if !isIndex || i != index {
+				continue
+			}
+			array, isArray := element.(bson.A)
+			switch {
 			case isArray && len(path) == 1:
 				values = append(values, indexed{array})
 			case isDoc || isArray || len(path) == 1:
@@ -88,11 +92,25 @@ func compileFilter(spec bson.D) (filter, error) {
 }
 
 func allOf[T any](tests []func(T) bool) func(T) bool {
-	return func(v T) bool { return !slices.ContainsFunc(tests, func(test func(T) bool) bool { return !test(v) }) }
+	return func(v T) bool {
+		for _, test := range tests {
+			if !test(v) {
+				return false
+			}
+		}
+		return true
+	}
 }
 
 func anyOf[T any](tests []func(T) bool) func(T) bool {
-	return func(v T) bool { return slices.ContainsFunc(tests, func(test func(T) bool) bool { return test(v) }) }
+	return func(v T) bool {
+		for _, test := range tests {
+			if test(v) {
+				return true
+			}
+		}
+		return false
+	}
 }
 
 func not[T any](test func(T) bool) func(T) bool { return func(v T) bool { return !test(v) } }
@@ -115,22 +133,30 @@ func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
 		if err != nil {
 			return nil, err
 		}
-		if op == "$and" || op == "$or" && len(clauses) == 1 {
+		mustHold := op == "$and" || (op == "$or" && len(clauses) == 1)
+		if mustHold {
 			f.start = max(f.start, inner.start)
 			f.end = min(f.end, inner.end)
 			f.equalities = append(f.equalities, inner.equalities...)
 		}
 		tests = append(tests, inner.matches)
 	}
-	return map[string]func(bson.D) bool{"$and": allOf(tests), "$or": anyOf(tests), "$nor": not(anyOf(tests))}[op], nil
+	switch op {
+	case "$and":
+		return allOf(tests), nil
+	case "$or":
+		return anyOf(tests), nil
+	}
+	return not(anyOf(tests)), nil
 }
 
 func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 	operators := operatorsOf(operand)
 	test, err := compileOperators(operators)
 	for _, op := range operators {
-		if list, _ := op.Value.(bson.A); (op.Key == "$in" || op.Key == "$all") && len(list) == 1 {
-			op = operatorsOf(list[0])[0]
+		list, _ := op.Value.(bson.A)
+		if len(list) == 1 && (op.Key == "$in" || op.Key == "$all") {
+			op = operatorsOf(list[0])[0] // a list of one value stands for that value
 		}
 		if op.Key == "$eq" {
 			f.equalities = append(f.equalities, bson.E{Key: path, Value: op.Value})
@@ -180,8 +206,9 @@ func compileOperators(operators bson.D) (condition, error) {
 
 func compileOperator(op string, operand any, siblings bson.D) (condition, error) {
 	_, isRegex := operand.(bson.Regex)
+	isRange := op == "$gt" || op == "$gte" || op == "$lt" || op == "$lte"
 	switch {
-	case op == "$eq", !isRegex && (op == "$gt" || op == "$gte" || op == "$lt" || op == "$lte"):
+	case op == "$eq", isRange && !isRegex:
 		return comparison(op, operand), nil
 	case op == "$ne" && !isRegex:
 		return not(comparison("$eq", operand)), nil
@@ -191,17 +218,10 @@ func compileOperator(op string, operand any, siblings bson.D) (condition, error)
 		test, err := compileOperators(operatorsOf(operand))
 		return not(test), err
 	case op == "$exists":
-		return func(values []any) bool {
-			return slices.ContainsFunc(values, func(v any) bool { return v != missing{} }) == isTrue(operand)
-		}, nil
+		return exists(isTrue(operand)), nil
 	case op == "$size":
 		if n, whole := wholeNumber(operand); whole && n >= 0 {
-			return func(values []any) bool {
-				return slices.ContainsFunc(values, func(v any) bool {
-					a, isArray := unwrap(v).(bson.A)
-					return isArray && int64(len(a)) == n
-				})
-			}, nil
+			return hasSize(n), nil
 		}
 	case op == "$regex":
 		return compileRegex(operand, field(siblings, "$options"))
@@ -209,6 +229,21 @@ func compileOperator(op string, operand any, siblings bson.D) (condition, error)
 		return func([]any) bool { return true }, nil
 	}
 	return nil, badValue.errorf("unknown or unsupported operator, or an invalid operand: %s", op)
+}
+
+// exists returns the condition that a path has a value, or that it has none if want is false.
+func exists(want bool) condition {
+	isPresent := func(v any) bool { return v != missing{} }
+	return func(values []any) bool { return slices.ContainsFunc(values, isPresent) == want }
+}
+
+// hasSize returns the condition that one of the values is an array of n elements.
+func hasSize(n int64) condition {
+	fits := func(v any) bool {
+		array, isArray := unwrap(v).(bson.A)
+		return isArray && int64(len(array)) == n
+	}
+	return func(values []any) bool { return slices.ContainsFunc(values, fits) }
 }
 
 func compileList(op string, operand any) (condition, error) {
@@ -244,12 +279,13 @@ func compileRegex(operand, options any) (condition, error) {
 		valid = true
 	}
 	re, err := regexp.Compile("(?" + flags + ")" + pattern)
-	if !valid || err != nil || strings.Trim(flags, "ims") != "" || !hasFlags && options != (missing{}) {
+	validFlags := strings.Trim(flags, "ims") == "" && (hasFlags || options == missing{})
+	if !valid || !validFlags || err != nil {
 		return nil, badValue.errorf("invalid or unsupported regular expression /%.100s/%.10s", pattern, flags)
 	}
 	return anyValue(func(v any) bool {
 		text, isString := v.(string)
-		return isString && re.MatchString(text) || v == bson.Regex{Pattern: pattern, Options: flags}
+		return (isString && re.MatchString(text)) || v == bson.Regex{Pattern: pattern, Options: flags}
 	}), nil
 }
 
@@ -263,8 +299,10 @@ func comparison(op string, operand any) condition {
 			return op != "$gt" && op != "$lt"
 		case op == "$eq" || got[0] != want[0] || got == nan || want == nan:
 			return false
+		case op == "$gt" || op == "$gte":
+			return got > want
 		default:
-			return got > want == strings.HasPrefix(op, "$g")
+			return got < want
 		}
 	})
 }

@@ -3,7 +3,6 @@
 package main
 
 import (
-	"cmp"
 	"math"
 	"math/big"
 	"math/rand/v2"
@@ -36,7 +35,10 @@ func FuzzMessage(f *testing.F) {
 
 func FuzzFilterAndUpdate(f *testing.F) {
 	g := generator{rand.New(rand.NewPCG(1, 1))}
-	raw := func(doc bson.D) []byte { b, _ := bson.Marshal(doc); return b }
+	raw := func(doc bson.D) []byte {
+		b, _ := bson.Marshal(doc)
+		return b
+	}
 	for range 50 {
 		f.Add(raw(withID(g.document(2), g.id())), raw(g.filter(2)), raw(g.update()))
 	}
@@ -48,7 +50,7 @@ func FuzzFilterAndUpdate(f *testing.F) {
 		_, docErr := collection("c").encode(doc)
 		filter, filterErr := compileFilter(filterSpec)
 		update, updateErr := compileUpdate(updateSpec)
-		if cmp.Or(docErr, filterErr, updateErr) != nil {
+		if docErr != nil || filterErr != nil || updateErr != nil {
 			return
 		}
 		id, before := sortKey(idOf(doc)), sortKey(doc)
@@ -69,7 +71,8 @@ func FuzzNumbersOfBothTypesAreOrdered(f *testing.F) {
 	f.Add(int64(math.MinInt64+1), float64(math.MinInt64))
 	f.Fuzz(func(t *testing.T, n int64, x float64) {
 		if !math.IsNaN(x) {
-			require.Equal(t, new(big.Float).SetInt64(n).Cmp(big.NewFloat(x)), strings.Compare(sortKey(n), sortKey(x)))
+			exact := new(big.Float).SetInt64(n).Cmp(big.NewFloat(x))
+			require.Equal(t, exact, strings.Compare(sortKey(n), sortKey(x)))
 		}
 	})
 }

@@ -153,14 +153,16 @@ func (r *request) matching(c collection, f filter) iter.Seq2[stored, error] {
 		if len(end) > maxIDBytes {
 			end = afterAll
 		}
-		for pair, err := range r.txn.Iterate(r.ctx,
-			client.ScanOptions{Start: []byte(string(c) + start), End: []byte(string(c) + end)}) {
+		keys := client.ScanOptions{Start: []byte(string(c) + start), End: []byte(string(c) + end)}
+		for pair, err := range r.txn.Iterate(r.ctx, keys) {
 			var doc bson.D
 			if err == nil {
 				doc, _, err = cutDocument(pair.Value)
 			}
-			if (err != nil || sortKey(idOf(doc)) >= f.start && f.matches(doc)) &&
-				!yield(stored{doc, len(pair.Value)}, err) {
+			if err == nil && (sortKey(idOf(doc)) < f.start || !f.matches(doc)) {
+				continue
+			}
+			if !yield(stored{doc, len(pair.Value)}, err) {
 				return
 			}
 		}
@@ -170,13 +172,14 @@ func (r *request) matching(c collection, f filter) iter.Seq2[stored, error] {
 // names returns the names that follow a prefix: the databases, or the collections of one. It reads
 // one key of each.
 func (r *request) names(prefix string) (names []string, _ error) {
-	for start := prefix; ; {
-		pairs, err := r.txn.Scan(r.ctx,
-			client.ScanOptions{Start: []byte(start), End: []byte(prefix + afterAll), KeyOnly: true}, 1)
+	keys := client.ScanOptions{Start: []byte(prefix), End: []byte(prefix + afterAll), KeyOnly: true}
+	for {
+		pairs, err := r.txn.Scan(r.ctx, keys, 1)
 		if len(pairs) == 0 {
 			return names, err
 		}
 		name, _, _ := strings.Cut(string(pairs[0].Key[len(prefix):]), "\x00")
-		names, start = append(names, name), prefix+name+"\x01"
+		names = append(names, name)
+		keys.Start = []byte(prefix + name + "\x01") // after all keys of this name
 	}
 }

@@ -51,7 +51,11 @@ func countAll(t *testing.T, c *mongo.Collection) int {
 }
 
 func TestBankKeepsItsTotalWhenAStoreIsKilled(t *testing.T) {
-	const accountCount, tellers, opening = 10, 8, 100
+	const (
+		accountCount = 10
+		tellers      = 8
+		opening      = 100 // the first balance of each account
+	)
 	cluster := testcluster.Start(t, 3)
 	c := connect(t, startFront(t, cluster))
 	accounts := c.Database("bank").Collection("accounts")
@@ -63,18 +67,19 @@ func TestBankKeepsItsTotalWhenAStoreIsKilled(t *testing.T) {
 	checkTotal := func(ctx context.Context) (any, error) {
 		var all []struct{ Balance int }
 		cursor, err := accounts.Find(ctx, bson.D{}, options.Find().SetBatchSize(3))
-		if err == nil {
-			err = cursor.All(ctx, &all)
+		if err != nil {
+			return nil, err
+		}
+		if err := cursor.All(ctx, &all); err != nil {
+			return nil, err
 		}
 		total := 0
 		for _, account := range all {
 			total += account.Balance
 			assert.GreaterOrEqual(t, account.Balance, 0)
 		}
-		if err == nil {
-			assert.Equal(t, accountCount*opening, total)
-		}
-		return nil, err
+		assert.Equal(t, accountCount*opening, total)
+		return nil, nil
 	}
 
 	var started, attempts, committed, unknown atomic.Int64
@@ -88,23 +93,24 @@ func TestBankKeepsItsTotalWhenAStoreIsKilled(t *testing.T) {
 			from := random.IntN(accountCount)
 			to := random.IntN(accountCount)
 			amount := 1 + random.IntN(opening)
-			debit, err := accounts.UpdateOne(ctx, document("_id", from, "balance", document("$gte", amount)),
-				document("$inc", document("balance", -amount)))
+			ifCovered := document("_id", from, "balance", document("$gte", amount))
+			debit, err := accounts.UpdateOne(ctx, ifCovered, document("$inc", document("balance", -amount)))
 			if err == nil && debit.MatchedCount == 1 {
 				_, err = accounts.UpdateByID(ctx, to, document("$inc", document("balance", amount)))
 			}
 			if err != nil {
 				return nil, err
 			}
-			return journal.InsertOne(ctx, document("from", from, "to", to, "amount", amount,
-				"covered", debit.MatchedCount == 1))
+			entry := document("from", from, "to", to, "amount", amount, "covered", debit.MatchedCount == 1)
+			return journal.InsertOne(ctx, entry)
 		}
 		all.Go(func() {
 			for n := started.Add(1); n <= *transferCount; n = started.Add(1) {
 				if n == *transferCount/2 {
 					assert.NoError(t, cluster.KillLeader(t.Context()))
 				}
-				if _, err := session.WithTransaction(t.Context(), transfer); hasLabel(err, labelUnknown) {
+				_, err := session.WithTransaction(t.Context(), transfer)
+				if hasLabel(err, labelUnknown) {
 					unknown.Add(1)
 				} else if assert.NoError(t, err) {
 					committed.Add(1)
@@ -132,8 +138,8 @@ func hasLabel(err error, label string) bool {
 
 // inTransaction returns a command as a driver sends it in the only transaction of a session.
 func inTransaction(session string, pairs ...any) bson.D {
-	return document(append(pairs, "$db", "test", "lsid", document("id", session), "txnNumber",
-		int64(1), "autocommit", false)...)
+	general := document("$db", "test", "lsid", document("id", session), "txnNumber", int64(1), "autocommit", false)
+	return append(document(pairs...), general...)
 }
 
 func startWithInsert(session string, id any) bson.D {
@@ -155,7 +161,8 @@ func TestTransactionsMapOntoOurs(t *testing.T) {
 	ctx := t.Context()
 	success := document("ok", 1.0)
 	exists := func(id string) bool {
-		return field(s.handle(ctx, document("count", "c", "query", document("_id", id), "$db", "test")), "n") == 1
+		reply := s.handle(ctx, document("count", "c", "query", document("_id", id), "$db", "test"))
+		return field(reply, "n") == 1
 	}
 	t.Run("a repeated commit gets the same answer", func(t *testing.T) {
 		s.handle(ctx, startWithInsert("repeated", "r"))

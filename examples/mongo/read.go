@@ -3,7 +3,6 @@
 package main
 
 import (
-	"cmp"
 	"iter"
 	"math"
 	"math/rand/v2"
@@ -37,8 +36,13 @@ type cursor struct {
 
 func find(r *request) (bson.D, error) {
 	c := &cursor{
-		collection: r.collection(r.name), filter: r.filter(optional(r.arguments, "filter", bson.D{})), order: r.order(),
-		project: r.projection("projection"), skip: r.count("skip", 0), limit: r.limit(), owner: r.owner,
+		collection: r.collection(r.name),
+		filter:     r.filter(optional(r.arguments, "filter", bson.D{})),
+		order:      r.order(),
+		project:    r.projection("projection"),
+		skip:       r.count("skip", 0),
+		limit:      r.limit(),
+		owner:      r.owner,
 	}
 	size := r.count("batchSize", firstBatchSize)
 	single := optional(r.arguments, "singleBatch", false)
@@ -79,7 +83,8 @@ func getMore(r *request) (bson.D, error) {
 func killCursors(r *request) (bson.D, error) {
 	killed := bson.A{}
 	for _, value := range required[bson.A](r.arguments, "cursors") {
-		if id, _ := wholeNumber(value); r.server.takeCursor(id) != nil {
+		id, _ := wholeNumber(value)
+		if r.server.takeCursor(id) != nil {
 			killed = append(killed, id)
 		}
 	}
@@ -89,8 +94,9 @@ func killCursors(r *request) (bson.D, error) {
 func (s *server) takeCursor(id int64) *cursor {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer delete(s.cursors, id)
-	return s.cursors[id]
+	c := s.cursors[id]
+	delete(s.cursors, id)
+	return c
 }
 
 // nextBatch returns the reply with up to size documents, and keeps the cursor if it has more.
@@ -99,9 +105,11 @@ func (r *request) nextBatch(c *cursor, id int64, name string, size int64) (bson.
 		return nil, err
 	}
 	batch := bson.A{}
-	for bytes := 0; len(c.ready) > 0 && int64(len(batch)) < size && bytes < maxBatchBytes; c.ready = c.ready[1:] {
+	bytes := 0
+	for len(c.ready) > 0 && int64(len(batch)) < size && bytes < maxBatchBytes {
 		batch = append(batch, c.project(c.ready[0].doc))
 		bytes += c.ready[0].bytes
+		c.ready = c.ready[1:]
 	}
 	if len(c.ready) == 0 && c.limit == 0 {
 		return cursorReply(0, c.collection.namespace(), name, batch), nil
@@ -111,7 +119,8 @@ func (r *request) nextBatch(c *cursor, id int64, name string, size int64) (bson.
 	if len(r.server.cursors) >= maxCursors {
 		return nil, exceededMemoryLimit.errorf("there are %d open cursors: close some", maxCursors)
 	}
-	r.server.cursors[id], c.used = c, time.Now()
+	c.used = time.Now()
+	r.server.cursors[id] = c
 	return cursorReply(id, c.collection.namespace(), name, batch), nil
 }
 
@@ -143,7 +152,8 @@ func (r *request) fill(c *cursor, size int64) error {
 		}
 		c.ready = append(c.ready, found)
 		bytes += found.bytes
-		if c.limit--; c.limit == 0 {
+		c.limit--
+		if c.limit == 0 {
 			break
 		}
 	}
@@ -156,7 +166,8 @@ func (r *request) fill(c *cursor, size int64) error {
 func (r *request) order() (order bson.D) {
 	for _, e := range optional(r.arguments, "sort", bson.D{}) {
 		n, whole := wholeNumber(e.Value)
-		if !whole || n != 1 && n != -1 || slices.ContainsFunc(strings.Split(e.Key, "."), isSpecial) {
+		isDirection := whole && (n == 1 || n == -1)
+		if !isDirection || slices.ContainsFunc(strings.Split(e.Key, "."), isSpecial) {
 			r.fail(badValue.errorf("sort takes names of fields with 1 or -1: %.100s", e.Key))
 		}
 		order = append(order, bson.E{Key: e.Key, Value: int(n)})
@@ -174,34 +185,57 @@ func isSpecial(part string) bool {
 
 // sorted yields documents in an order.
 func sorted(source iter.Seq2[stored, error], order bson.D) iter.Seq2[stored, error] {
-	type keyed struct {
-		stored
-		keys []string
-	}
 	return func(yield func(stored, error) bool) {
-		var all []keyed
-		bytes := 0
-		for found, err := range source {
-			keys, keyErr := orderKeys(found.doc, order)
-			if bytes += found.bytes; bytes > maxSortBytes {
-				err = exceededMemoryLimit.errorf("a sort takes at most %d bytes of documents: narrow the filter",
-					maxSortBytes)
-			}
-			if err = cmp.Or(err, keyErr); err != nil {
-				yield(stored{}, err)
+		all, err := readKeyed(source, order)
+		if err != nil {
+			yield(stored{}, err)
+			return
+		}
+		slices.SortStableFunc(all, func(a, b keyed) int { return compareKeys(a.keys, b.keys, order) })
+		for _, found := range all {
+			if !yield(found.stored, nil) {
 				return
 			}
-			all = append(all, keyed{found, keys})
-		}
-		slices.SortStableFunc(all, func(a, b keyed) (result int) {
-			for i := 0; i < len(order) && result == 0; i++ {
-				result = strings.Compare(a.keys[i], b.keys[i]) * order[i].Value.(int)
-			}
-			return result
-		})
-		for i := 0; i < len(all) && yield(all[i].stored, nil); i++ {
 		}
 	}
+}
+
+// keyed is a document with its sort key for each path of an order.
+type keyed struct {
+	stored
+	keys []string
+}
+
+// readKeyed reads all documents of a sort into memory.
+func readKeyed(source iter.Seq2[stored, error], order bson.D) (all []keyed, _ error) {
+	bytes := 0
+	for found, err := range source {
+		if err != nil {
+			return nil, err
+		}
+		bytes += found.bytes
+		if bytes > maxSortBytes {
+			return nil, exceededMemoryLimit.errorf(
+				"a sort takes at most %d bytes of documents: narrow the filter", maxSortBytes)
+		}
+		keys, err := orderKeys(found.doc, order)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, keyed{found, keys})
+	}
+	return all, nil
+}
+
+// compareKeys compares the sort keys of two documents. The first path that differs decides.
+func compareKeys(a, b []string, order bson.D) int {
+	for i, path := range order {
+		if a[i] != b[i] {
+			direction := path.Value.(int)
+			return direction * strings.Compare(a[i], b[i])
+		}
+	}
+	return 0
 }
 
 // orderKeys returns a document's sort key for each path. An array counts as its first element in
@@ -228,7 +262,8 @@ func orderKeys(doc bson.D, order bson.D) (result []string, _ error) {
 // leafKeys returns the sort keys at a path, at least one, and whether the path meets an array.
 func leafKeys(value any, path []string) (keys []string, inArray bool) {
 	array, isArray := value.(bson.A)
-	switch doc, _ := value.(bson.D); {
+	doc, _ := value.(bson.D)
+	switch {
 	case !isArray && len(path) == 0:
 		return []string{sortKey(value)}, false
 	case !isArray:
@@ -240,7 +275,8 @@ func leafKeys(value any, path []string) (keys []string, inArray bool) {
 	}
 	for _, element := range array {
 		inner := []string{sortKey(element)}
-		if doc, _ := element.(bson.D); len(path) > 0 {
+		if len(path) > 0 {
+			doc, _ := element.(bson.D)
 			inner, _ = leafKeys(doc, path)
 		}
 		keys = append(keys, inner...)
@@ -252,24 +288,32 @@ func leafKeys(value any, path []string) (keys []string, inArray bool) {
 // command lists.
 func (r *request) projection(name string) func(bson.D) bson.D {
 	keep := map[string]bool{"_id": true}
-	modes := map[bool]bool{}
+	var includes, excludes bool
 	spec := optional(r.arguments, name, bson.D{})
 	for _, e := range spec {
 		rank := sortKey(e.Value)[0]
-		if rank != rankNumber && rank != rankBool || e.Key == "" || strings.ContainsAny(e.Key, ".$") {
+		isFlag := rank == rankNumber || rank == rankBool
+		if !isFlag || e.Key == "" || strings.ContainsAny(e.Key, ".$") {
 			r.fail(notImplemented.errorf("a projection takes only top-level fields with 1 or 0: %.100s", e.Key))
 		}
-		if keep[e.Key] = isTrue(e.Value); e.Key != "_id" || len(spec) == 1 {
-			modes[keep[e.Key]] = true
+		keep[e.Key] = isTrue(e.Value)
+		switch {
+		case e.Key == "_id" && len(spec) > 1: // _id may differ from the other fields
+		case keep[e.Key]:
+			includes = true
+		default:
+			excludes = true
 		}
 	}
-	if len(modes) > 1 {
+	if includes && excludes {
 		r.fail(badValue.errorf("a projection can't both include and exclude fields"))
 	}
 	return func(doc bson.D) bson.D {
 		return slices.DeleteFunc(slices.Clone(doc), func(e bson.E) bool {
-			kept, listed := keep[e.Key]
-			return listed && !kept || !listed && modes[true]
+			if kept, listed := keep[e.Key]; listed {
+				return !kept
+			}
+			return includes // a projection that includes fields removes all others
 		})
 	}
 }
@@ -305,12 +349,14 @@ func aggregate(r *request) (bson.D, error) {
 		if len(stages) == 0 {
 			break
 		}
-		if stage, _ := stages[0].(bson.D); len(stage) == 1 && stage[0].Key == "$"+name {
+		stage, _ := stages[0].(bson.D)
+		if len(stage) == 1 && stage[0].Key == "$"+name {
 			r.left = append(r.left, bson.E{Key: name, Value: stage[0].Value})
 			stages = stages[1:]
 		}
 	}
-	if len(stages) > 0 || sortKey(r.take("group")) != sortKey(document("_id", 1.0, "n", document("$sum", 1.0))) {
+	countAll := document("_id", 1.0, "n", document("$sum", 1.0))
+	if len(stages) > 0 || sortKey(r.take("group")) != sortKey(countAll) {
 		return nil, notImplemented.errorf("aggregate supports only the pipeline of countDocuments")
 	}
 	n, err := r.countMatches(c, optional(r.arguments, "match", bson.D{}))
@@ -342,7 +388,8 @@ func (r *request) listNames(prefix string, details bson.D) (bson.A, error) {
 	names, err := r.names(prefix)
 	docs := bson.A{}
 	for _, name := range names {
-		if doc := append(document("name", name), details...); f.matches(doc) {
+		doc := append(document("name", name), details...)
+		if f.matches(doc) {
 			docs = append(docs, doc)
 		}
 	}

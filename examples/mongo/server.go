@@ -44,7 +44,11 @@ type handler func(*request) (bson.D, error)
 
 // localCommands don't touch the data.
 var localCommands = map[string]handler{
-	"hello": hello, "isMaster": hello, "ismaster": hello, "buildInfo": buildInfo, "buildinfo": buildInfo,
+	"hello":       hello,
+	"isMaster":    hello,
+	"ismaster":    hello,
+	"buildInfo":   buildInfo,
+	"buildinfo":   buildInfo,
 	"ping":        func(*request) (bson.D, error) { return nil, nil },
 	"endSessions": endSessions,
 	"killCursors": killCursors,
@@ -113,7 +117,8 @@ func checkGeneralFields(command bson.D) error {
 // handle returns the reply to a command.
 func (s *server) handle(ctx context.Context, command bson.D) bson.D {
 	timeout := client.DefaultTimeout
-	if millis, _ := wholeNumber(field(command, "maxTimeMS")); millis > 0 && millis < timeout.Milliseconds() {
+	millis, _ := wholeNumber(field(command, "maxTimeMS"))
+	if millis > 0 && millis < timeout.Milliseconds() {
 		timeout = time.Duration(millis) * time.Millisecond
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
@@ -130,7 +135,10 @@ func (s *server) handle(ctx context.Context, command bson.D) bson.D {
 	case field(command, "txnNumber") != missing{}:
 		err = s.inSession(ctx, command, run)
 	case dataCommands[command[0].Key] != nil:
-		err = s.client.Run(ctx, func(txn *client.Txn) error { _, err := run(txn); return err })
+		err = s.client.Run(ctx, func(txn *client.Txn) error {
+			_, err := run(txn)
+			return err
+		})
 	default:
 		_, err = run(nil)
 	}
@@ -170,10 +178,18 @@ func isName(name string) bool {
 // hello describes a single server. As a member of a replica set the front would have to support
 // retryable writes.
 func hello(*request) (bson.D, error) {
-	return document("helloOk", true, "isWritablePrimary", true, "ismaster", true, "minWireVersion", 0,
+	return document(
+		"helloOk", true,
+		"isWritablePrimary", true,
+		"ismaster", true,
+		"minWireVersion", 0,
 		"maxWireVersion", 21,
-		"maxBsonObjectSize", maxDocumentBytes, "maxMessageSizeBytes", maxMessageBytes, "maxWriteBatchSize", 100_000,
-		"logicalSessionTimeoutMinutes", int(sessionLifetime.Minutes()), "localTime", time.Now()), nil
+		"maxBsonObjectSize", maxDocumentBytes,
+		"maxMessageSizeBytes", maxMessageBytes,
+		"maxWriteBatchSize", 100_000,
+		"logicalSessionTimeoutMinutes", int(sessionLifetime.Minutes()),
+		"localTime", time.Now(),
+	), nil
 }
 
 func buildInfo(*request) (bson.D, error) {

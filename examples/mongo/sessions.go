@@ -8,7 +8,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"maps"
 	"sync"
@@ -71,11 +70,12 @@ func (s *server) inSession(ctx context.Context, command bson.D, run func(*client
 	}
 	ses.mu.Lock()
 	defer ses.mu.Unlock()
-	defer func(open *client.Txn) {
-		if open != nil && open != ses.txn {
+	open := ses.txn
+	defer func() {
+		if open != nil && open != ses.txn { // this command has ended the open transaction
 			s.closeCursors(open)
 		}
-	}(ses.txn)
+	}()
 	switch {
 	case number < ses.number, number == ses.number && start:
 		return transactionTooOld.errorf("the session has started transaction %d already", ses.number)
@@ -106,7 +106,8 @@ func (ses *session) run(ctx context.Context, name string, run func(*client.Txn) 
 		return errAborted
 	case name == "commitTransaction":
 		ses.result = ses.txn.Commit(ctx)
-		ses.txn, ses.committed = nil, true
+		ses.txn = nil
+		ses.committed = true
 		return ses.result
 	case name == "abortTransaction":
 		ses.abort()
@@ -137,11 +138,15 @@ func (s *server) closeCursors(owner *client.Txn) {
 func (s *server) session(id string) (*session, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.sessions[id] == nil && len(s.sessions) >= maxSessions {
-		return nil, exceededMemoryLimit.errorf("there are %d sessions: end some", maxSessions)
+	ses := s.sessions[id]
+	if ses == nil {
+		if len(s.sessions) >= maxSessions {
+			return nil, exceededMemoryLimit.errorf("there are %d sessions: end some", maxSessions)
+		}
+		ses = &session{number: -1}
+		s.sessions[id] = ses
 	}
-	ses := cmp.Or(s.sessions[id], &session{number: -1})
-	s.sessions[id], ses.used = ses, time.Now()
+	ses.used = time.Now()
 	return ses, nil
 }
 

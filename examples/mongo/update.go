@@ -13,6 +13,8 @@ import (
 // maxPadding bounds the index to which an update may extend an array, as in MongoDB.
 const maxPadding = 1_500_000
 
+var updateOperators = []string{"$set", "$setOnInsert", "$unset", "$inc", "$push", "$addToSet"}
+
 // update is a compiled update.
 type update struct {
 	replacement bson.D // nil: it has operators
@@ -36,8 +38,7 @@ func compileUpdate(spec bson.D) (update, error) {
 	var u update
 	for _, op := range spec {
 		fields, isDoc := op.Value.(bson.D)
-		if !isDoc ||
-			!slices.Contains([]string{"$set", "$setOnInsert", "$unset", "$inc", "$push", "$addToSet"}, op.Key) {
+		if !isDoc || !slices.Contains(updateOperators, op.Key) {
 			return update{}, failedToParse.errorf("unknown or unsupported update operator, or an invalid operand: %s",
 				op.Key)
 		}
@@ -49,11 +50,12 @@ func compileUpdate(spec bson.D) (update, error) {
 			u.changes = append(u.changes, c)
 		}
 	}
-	// MongoDB adds fields in the order of their names. In this order a path is also followed by
-	// those that it contains.
+	// MongoDB adds fields in the order of their names. In this order a path is also followed by the
+	// paths that it contains.
 	slices.SortFunc(u.changes, func(a, b change) int { return slices.Compare(a.path, b.path) })
 	for i := 1; i < len(u.changes); i++ {
-		if a, b := u.changes[i-1].path, u.changes[i].path; len(a) <= len(b) && slices.Equal(a, b[:len(a)]) {
+		a, b := u.changes[i-1].path, u.changes[i].path
+		if len(a) <= len(b) && slices.Equal(a, b[:len(a)]) {
 			return update{}, conflictingUpdate.errorf("the update changes %s twice", strings.Join(b, "."))
 		}
 	}
@@ -70,12 +72,13 @@ func compileChange(op, path string, operand any) (change, error) {
 			"positional operators and paths of more than %d parts are not supported: %.100s", maxDepth, path)
 	case op == "$inc" && sortKey(operand)[0] != rankNumber:
 		return c, typeMismatch.errorf("$inc needs a number for %s", path)
-	case op != "$push" && op != "$addToSet":
+	case op != "$push" && op != "$addToSet": // the operand stays as it is
 	case !isOperators(operand):
 		c.operand = bson.A{operand}
 	default:
 		each, isArray := field(operand.(bson.D), "$each").(bson.A)
-		if c.operand = each; !isArray || len(operand.(bson.D)) > 1 {
+		c.operand = each
+		if !isArray || len(operand.(bson.D)) > 1 {
 			return c, badValue.errorf("%s supports only $each, with an array", op)
 		}
 	}
@@ -100,7 +103,9 @@ func (u update) apply(old bson.D, inserts bool) (bson.D, error) {
 		}
 	}
 	doc := value.(bson.D)
-	if now := field(doc, "_id"); id != (missing{}) && (now == missing{} || sortKey(now) != sortKey(id)) {
+	newID := field(doc, "_id")
+	hadID := id != missing{}
+	if hadID && (newID == missing{} || sortKey(newID) != sortKey(id)) {
 		return nil, immutableField.errorf("the update would change _id")
 	}
 	return withID(doc, missing{}), nil
@@ -114,8 +119,8 @@ func withID(doc bson.D, id any) bson.D {
 	} else if id == (missing{}) {
 		id = bson.NewObjectID()
 	}
-	return append(document("_id", id),
-		slices.DeleteFunc(slices.Clone(doc), func(e bson.E) bool { return e.Key == "_id" })...)
+	others := slices.DeleteFunc(slices.Clone(doc), func(e bson.E) bool { return e.Key == "_id" })
+	return append(document("_id", id), others...)
 }
 
 // upsert returns the document to insert if none matches a filter.
@@ -165,10 +170,12 @@ func (c change) apply(value any, path []string) (any, error) {
 		inner = array[index]
 	}
 	inner, err := c.apply(inner, path[1:])
-	array = slices.Concat(array, make(bson.A, max(index+1-len(array), 0)))
-	if array[index] = inner; inner == (missing{}) {
-		array[index] = nil
+	if inner == (missing{}) {
+		inner = nil // a removed element becomes null, so the others keep their indexes
 	}
+	padding := make(bson.A, max(index+1-len(array), 0))
+	array = slices.Concat(array, padding)
+	array[index] = inner
 	return array, err
 }
 
@@ -177,11 +184,13 @@ func withField(doc bson.D, name string, value any) bson.D {
 	doc = append(bson.D{}, doc...)
 	i := slices.IndexFunc(doc, func(e bson.E) bool { return e.Key == name })
 	if i < 0 {
-		doc, i = append(doc, bson.E{Key: name}), len(doc)
+		i = len(doc)
+		doc = append(doc, bson.E{Key: name})
 	}
-	if doc[i].Value = value; value == (missing{}) {
+	if value == (missing{}) {
 		return slices.Delete(doc, i, i+1)
 	}
+	doc[i].Value = value
 	return doc
 }
 

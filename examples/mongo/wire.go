@@ -40,16 +40,19 @@ var (
 // ServeConn implements front.Server. It returns if a header is invalid, because the start of the
 // next message is unknown then.
 func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
-	for header := make([]byte, headerBytes); ; {
+	header := make([]byte, headerBytes)
+	for {
 		if _, err := io.ReadFull(conn, header); err != nil {
 			return
 		}
 		length := int64(int32(little.Uint32(header))) - headerBytes
 		id := little.Uint32(header[4:])
 		opcode := little.Uint32(header[12:])
-		if length < 4 || opcode != opMsg && opcode != opQuery {
+		if length < 4 || (opcode != opMsg && opcode != opQuery) {
 			return
 		}
+		// A message that is too large is read only far enough for parseMessage to refuse it. The
+		// rest is skipped.
 		body, err := io.ReadAll(io.LimitReader(conn, min(length, maxMessageBytes+1)))
 		if err != nil {
 			return
@@ -97,10 +100,10 @@ func parseMessage(opcode uint32, body []byte) (command bson.D, err error) {
 	case len(body) > maxMessageBytes:
 		return nil, objectTooLarge.errorf("the message has more than %d bytes", maxMessageBytes)
 	case opcode == opQuery:
-		_, rest, _ = bytes.Cut(rest, []byte{0})
+		_, rest, _ = bytes.Cut(rest, []byte{0}) // the collection; 8 bytes for skip and limit follow
 		command, _, err = cutDocument(rest[min(8, len(rest)):])
 		return command, err
-	case flags&0xffff&^(flagChecksum|flagMoreToCome) != 0:
+	case flags&0xffff&^(flagChecksum|flagMoreToCome) != 0: // an unknown flag among the 16 mandatory ones
 		return nil, errMalformed
 	case flags&flagChecksum != 0: // TCP has one, too
 		rest = rest[:max(len(rest)-4, 0)]
@@ -126,10 +129,15 @@ func parseMessage(opcode uint32, body []byte) (command bson.D, err error) {
 
 // cutSized splits b after the part that begins with its length.
 func cutSized(b []byte) (part, rest []byte, err error) {
-	if len(b) < 5 || little.Uint32(b) < 5 || int64(little.Uint32(b)) > int64(len(b)) {
+	const minBytes = 5 // the length and a final zero
+	if len(b) < minBytes {
 		return nil, nil, errMalformed
 	}
-	return b[:little.Uint32(b)], b[little.Uint32(b):], nil
+	size := int64(little.Uint32(b))
+	if size < minBytes || size > int64(len(b)) {
+		return nil, nil, errMalformed
+	}
+	return b[:size], b[size:], nil
 }
 
 func cutArray(b []byte) (array bson.E, rest []byte, err error) {
@@ -155,7 +163,8 @@ func cutDocument(b []byte) (doc bson.D, rest []byte, err error) {
 	if err := checkDocument(raw, 2*maxDepth); err != nil {
 		return nil, nil, err
 	}
-	if doc = (bson.D{}); bson.Unmarshal(raw, &doc) != nil {
+	doc = bson.D{}
+	if bson.Unmarshal(raw, &doc) != nil {
 		return nil, nil, errMalformed
 	}
 	return doc, rest, nil
@@ -177,8 +186,7 @@ func checkDocument(raw bson.Raw, depth int) error {
 				return err
 			}
 		case bson.TypeNull, bson.TypeInt32, bson.TypeInt64, bson.TypeDouble, bson.TypeString, bson.TypeBinary,
-			bson.TypeObjectID,
-			bson.TypeBoolean, bson.TypeDateTime, bson.TypeTimestamp, bson.TypeRegex:
+			bson.TypeObjectID, bson.TypeBoolean, bson.TypeDateTime, bson.TypeTimestamp, bson.TypeRegex:
 		default:
 			return notImplemented.errorf("values of type %v are not supported", v.Type)
 		}

@@ -30,12 +30,18 @@ func (r *request) statements(name string) (docs []bson.D, ordered bool, _ error)
 // An error of the cluster fails the whole command.
 func runStatements(n int, ordered bool, run func(i int) error) (bson.D, error) {
 	var failures bson.A
-	for i := 0; i < n && (!ordered || failures == nil); i++ {
+	for i := range n {
+		err := run(i)
+		if err == nil {
+			continue
+		}
 		var failure *commandError
-		if err := run(i); errors.As(err, &failure) {
-			failures = append(failures, document("index", i, "code", failure.code, "errmsg", failure.message))
-		} else if err != nil {
+		if !errors.As(err, &failure) {
 			return nil, err
+		}
+		failures = append(failures, document("index", i, "code", failure.code, "errmsg", failure.message))
+		if ordered {
+			break
 		}
 	}
 	if failures == nil {
@@ -194,7 +200,9 @@ func updateCommand(r *request) (bson.D, error) {
 		if err != nil {
 			return err
 		}
-		if matched, modified = matched+result.matched, modified+result.modified; result.inserted {
+		matched += result.matched
+		modified += result.modified
+		if result.inserted {
 			upserted = append(upserted, document("index", i, "_id", idOf(result.last)))
 		}
 		return nil
@@ -216,7 +224,7 @@ func deleteCommand(r *request) (bson.D, error) {
 	failures, err := runStatements(len(statements), ordered, func(i int) error {
 		args := newArguments(statements[i])
 		f := args.filter(required[bson.D](args, "q"))
-		limit := args.count("limit", 2)
+		limit := args.count("limit", 2) // so a missing limit is refused, too
 		if limit > 1 {
 			args.fail(failedToParse.errorf("the limit of a delete must be 0 or 1"))
 		}
@@ -297,8 +305,8 @@ func drop(r *request) (bson.D, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	for pair, err := range r.txn.Iterate(r.ctx,
-		client.ScanOptions{Start: []byte(prefix), End: []byte(prefix + afterAll), KeyOnly: true}) {
+	keys := client.ScanOptions{Start: []byte(prefix), End: []byte(prefix + afterAll), KeyOnly: true}
+	for pair, err := range r.txn.Iterate(r.ctx, keys) {
 		if err == nil {
 			err = r.txn.Delete(pair.Key)
 		}

@@ -60,17 +60,28 @@ func (c Cluster) Open(ctx context.Context, account int, cents int64) error {
 
 // Transfer implements Service.
 func (c Cluster) Transfer(ctx context.Context, t Transfer) error {
-	return c.run(ctx, func(r records) error { return errors.Join(r.debit(t), r.credit(t)) })
+	return c.run(ctx, func(r records) error {
+		if err := r.debit(t); err != nil {
+			return err
+		}
+		return r.credit(t)
+	})
 }
 
 // Orders implements Service.
 func (c Cluster) Orders(ctx context.Context) (orders []Order, err error) {
-	err = c.run(ctx, func(r records) (err error) { orders, err = list[Order](r, "order/"); return err })
+	err = c.run(ctx, func(r records) (err error) {
+		orders, err = list[Order](r, "order/")
+		return err
+	})
 	return orders, err
 }
 
 // Sum implements Service.
 func (c Cluster) Sum(ctx context.Context) (cents int64, err error) {
-	err = c.run(ctx, func(r records) (err error) { cents, err = r.sum(); return err })
+	err = c.run(ctx, func(r records) (err error) {
+		cents, err = r.sum()
+		return err
+	})
 	return cents, err
 }

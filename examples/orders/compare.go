@@ -49,8 +49,8 @@ type design struct {
 type comparison struct {
 	rate    int           // buyers per second
 	timeout time.Duration // bounds one call
-	// ignore the clock: a second ends when its calls have. Then the counts don't depend on the
-	// machine's speed.
+	// lockstep ignores the clock: a second ends when its calls have. Then the counts don't depend
+	// on the machine's speed.
 	lockstep bool
 	progress io.Writer
 }
@@ -84,10 +84,14 @@ func (c comparison) runDesign(ctx context.Context, d design, progress io.Writer)
 	for second, p := range schedule {
 		if second == 0 || p != schedule[second-1] {
 			fmt.Fprintf(progress, "%2d s of %d: %s\n", second, len(schedule), p)
-			err := errors.Join(end(), ctx.Err())
-			if err == nil {
-				end, err = d.faults(ctx, p)
+			if err := end(); err != nil {
+				return outcome{}, err
 			}
+			if err := ctx.Err(); err != nil {
+				return outcome{}, err
+			}
+			var err error
+			end, err = d.faults(ctx, p)
 			if err != nil {
 				return outcome{}, err
 			}
@@ -95,16 +99,23 @@ func (c comparison) runDesign(ctx context.Context, d design, progress io.Writer)
 		c.runSecond(ctx, l, second, &calls)
 	}
 	calls.Wait()
-	var o outcome
-	err := errors.Join(end(), persist(ctx, func() (err error) {
-		if units, isUnits := d.service.(*Units); isUnits {
-			err = units.Relay(ctx)
+	if err := end(); err != nil {
+		return outcome{}, err
+	}
+	return finalOutcome(ctx, l)
+}
+
+// finalOutcome completes the transfers that are still on their way, and counts.
+func finalOutcome(ctx context.Context, l *load) (o outcome, err error) {
+	err = persist(ctx, func() (err error) {
+		if units, isUnits := l.service.(*Units); isUnits {
+			if err := units.Relay(ctx); err != nil {
+				return err
+			}
 		}
-		if err == nil {
-			o, err = l.outcome(ctx)
-		}
+		o, err = l.outcome(ctx)
 		return err
-	}))
+	})
 	return o, err
 }
 
@@ -115,7 +126,10 @@ func (c comparison) runSecond(ctx context.Context, l *load, second int, calls *s
 		if schedule[second] == proberCut {
 			cut()
 		}
-		calls.Go(func() { units.Probe(probes); cut() })
+		calls.Go(func() {
+			defer cut()
+			units.Probe(probes)
+		})
 		calls.Go(func() { _ = units.Relay(ctx) }) // the next second tries again
 	}
 	began := time.Now()
@@ -125,7 +139,8 @@ func (c comparison) runSecond(ctx context.Context, l *load, second int, calls *s
 			calls.Go(func() { l.audit(ctx, second) })
 		}
 		if !c.lockstep && ctx.Err() == nil {
-			time.Sleep(time.Until(began.Add(time.Second * time.Duration(i+1) / time.Duration(c.rate))))
+			nextBuyer := time.Second * time.Duration(i+1) / time.Duration(c.rate)
+			time.Sleep(time.Until(began.Add(nextBuyer)))
 		}
 	}
 	if c.lockstep {
@@ -136,9 +151,12 @@ func (c comparison) runSecond(ctx context.Context, l *load, second int, calls *s
 // persist repeats f until it succeeds, for up to a minute. It is for the steps before and after the
 // load.
 func persist(ctx context.Context, f func() error) error {
-	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		if err := f(); err == nil || ctx.Err() != nil || time.Since(began) > time.Minute {
+	began := time.Now()
+	for {
+		err := f()
+		if err == nil || ctx.Err() != nil || time.Since(began) > time.Minute {
 			return err
 		}
+		time.Sleep(100 * time.Millisecond)
 	}
 }

@@ -67,7 +67,8 @@ func cartOf(buyer int) Cart {
 func (l *load) step(ctx context.Context, buyer int, lossy bool) {
 	failed := &l.seconds[buyer/l.rate]
 	random := rand.New(rand.NewPCG(1, uint64(buyer)))
-	lose, payer := lossy && buyer%4 == 0, buyer-2*l.rate
+	lose := lossy && buyer%4 == 0
+	payer := buyer - 2*l.rate
 	older := random.IntN(max(payer, 1))
 	from := random.IntN(accountCount)
 	to := random.IntN(accountCount)
@@ -92,7 +93,7 @@ func (l *load) step(ctx context.Context, buyer int, lossy bool) {
 		})
 	}
 	if buyer%5 == 0 {
-		t := Transfer{fmt.Sprint(buyer), from, to, 1 + random.Int64N(50)}
+		t := Transfer{ID: fmt.Sprint(buyer), From: from, To: to, Cents: 1 + random.Int64N(50)}
 		l.call(ctx, &failed.transfers, false, func(ctx context.Context) error { return l.service.Transfer(ctx, t) })
 	}
 }
@@ -138,11 +139,11 @@ type outcome struct {
 func (l *load) outcome(ctx context.Context) (outcome, error) {
 	o := outcome{seconds: l.seconds}
 	for _, c := range l.seconds {
-		f := o.failed
-		o.failed = counts{
-			f.creations + c.creations, f.queries + c.queries, f.payments + c.payments, f.transfers + c.transfers,
-			f.wrongSums + c.wrongSums,
-		}
+		o.failed.creations += c.creations
+		o.failed.queries += c.queries
+		o.failed.payments += c.payments
+		o.failed.transfers += c.transfers
+		o.failed.wrongSums += c.wrongSums
 	}
 	orders, err := l.service.Orders(ctx)
 	if err != nil {
@@ -153,13 +154,15 @@ func (l *load) outcome(ctx context.Context) (outcome, error) {
 		if order.Cart.Merchant == probeMerchant {
 			continue
 		}
-		if created[order.Cart]++; created[order.Cart] > 1 {
+		created[order.Cart]++
+		if created[order.Cart] > 1 {
 			o.duplicates++
 		}
 		if order.State != Paid {
 			continue
 		}
-		if paid[order.Cart]++; paid[order.Cart] > 1 {
+		paid[order.Cart]++
+		if paid[order.Cart] > 1 {
 			o.doublePayments++
 		}
 	}
@@ -176,7 +179,8 @@ type lossyDatabase struct{ Database }
 
 func (db lossyDatabase) Run(ctx context.Context, f func(*client.Txn) error) error {
 	err := db.Database.Run(ctx, f)
-	if lost, _ := ctx.Value(lostReplyKey{}).(*atomic.Bool); err == nil && lost != nil && !lost.Swap(true) {
+	lost, _ := ctx.Value(lostReplyKey{}).(*atomic.Bool)
+	if err == nil && lost != nil && !lost.Swap(true) {
 		return client.ErrUndetermined
 	}
 	return err

@@ -64,9 +64,11 @@ func (m *machines) close() {
 func (db database) disturb(ctx context.Context, p phase, store uint64) (end func() error, _ error) {
 	switch p {
 	case hang:
-		return func() error { return db.Resume(store) }, db.Pause(store)
+		resume := func() error { return db.Resume(store) }
+		return resume, db.Pause(store)
 	case crash:
-		return func() error { return db.Restart(ctx, store) }, db.Kill(store)
+		restart := func() error { return db.Restart(ctx, store) }
+		return restart, db.Kill(store)
 	}
 	return noEnd, nil
 }
@@ -101,7 +103,8 @@ func (m *machines) startUnits(ctx context.Context, timeout time.Duration) (desig
 		if err != nil {
 			return design{}, err
 		}
-		if dbs = append(dbs, db.client); i == 0 {
+		dbs = append(dbs, db.client)
+		if i == 0 {
 			first = db
 		}
 	}
@@ -115,7 +118,7 @@ func clusterDesign(db database) design {
 	service := Cluster{lossyDatabase{db.client}, fmt.Sprintf("orders/run/%d/", time.Now().UnixMilli())}
 	return design{service, func(ctx context.Context, p phase) (func() error, error) {
 		switch {
-		case db.Cluster == nil:
+		case db.Cluster == nil: // the user makes the faults
 		case p == growth:
 			_, err := db.AddStore(ctx)
 			return noEnd, err

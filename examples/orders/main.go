@@ -10,7 +10,7 @@
 //
 // # Invariants
 //
-//  1. In both designs an order's number is unique, and of a payment and a closing that race one
+//  1. In both designs an order's number is unique, and if a payment races with a closing, only one
 //     wins.
 //  2. In both designs no money is lost or made. With units the sum is right only when the outboxes
 //     are empty.
@@ -93,5 +93,6 @@ func run(ctx context.Context, cfg config, progress io.Writer) (none [2]outcome, 
 	if err != nil {
 		return none, err
 	}
-	return comparison{rate: cfg.rate, timeout: cfg.timeout, progress: progress}.run(ctx, units, clusterDesign(db))
+	c := comparison{rate: cfg.rate, timeout: cfg.timeout, progress: progress}
+	return c.run(ctx, units, clusterDesign(db))
 }

@@ -58,8 +58,8 @@ func printReport(w io.Writer, rate int, outcomes [2]outcome) {
 	row("double payments", units.doublePayments, cluster.doublePayments)
 	row("audits that saw a wrong sum", units.failed.wrongSums, cluster.failed.wrongSums)
 	row(fmt.Sprint("sum of money, at first ", accountCount*openingBalance), units.cents, cluster.cents)
-	row(fmt.Sprintf("lines of code, beside %d shared", linesOfCode("service.go")), linesOfCode("units*.go"),
-		linesOfCode("cluster.go"))
+	shared := linesOfCode("service.go")
+	row(fmt.Sprintf("lines of code, beside %d shared", shared), linesOfCode("units*.go"), linesOfCode("cluster.go"))
 
 	const width = 10 // the width of a bar at which all calls of a second fail
 	bar := func(failed int) string {

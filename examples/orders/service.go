@@ -12,8 +12,8 @@ import (
 	"tinykv/kv/client"
 )
 
-// Service is an order system. After an error other than those below, the call may or may not have
-// taken effect.
+// Service is an order system. After an error other than the three below, the call may or may not
+// have taken effect.
 type Service interface {
 	// Create returns the number of an order for a cart.
 	Create(ctx context.Context, cart Cart) (number string, err error)
@@ -154,7 +154,11 @@ func (r records) change(number string, to State) error {
 		return fmt.Errorf("%w: order %s is %s, and can't become %s", ErrState, number, order.State, to)
 	}
 	order.State = to
-	if err := r.put("payment/"+number, map[State]int64{Paid: order.Cart.Cents}[to]); err != nil {
+	var paid int64 // 0 after a closing or a refund
+	if to == Paid {
+		paid = order.Cart.Cents
+	}
+	if err := r.put("payment/"+number, paid); err != nil {
 		return err
 	}
 	return r.put("order/"+number, order)
@@ -190,7 +194,10 @@ func (r records) book(entry string, account int, cents int64) error {
 	if balance+cents < 0 {
 		return ErrAmount
 	}
-	return errors.Join(r.put(entry, cents), r.put(accountKey(account), balance+cents))
+	if err := r.put(entry, cents); err != nil {
+		return err
+	}
+	return r.put(accountKey(account), balance+cents)
 }
 
 func (r records) sum() (cents int64, _ error) {

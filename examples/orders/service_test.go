@@ -46,7 +46,11 @@ func TestOfARacingPaymentAndClosingOneWins(t *testing.T) {
 			both.Go(func() { closeErr = s.Change(t.Context(), number, Closed) })
 			both.Wait()
 			require.ErrorIs(t, errors.Join(payErr, closeErr), ErrState)
-			require.NoError(t, map[State]error{Paid: payErr, Closed: closeErr}[stateOf(t, s, number)])
+			winnerErr := closeErr
+			if stateOf(t, s, number) == Paid {
+				winnerErr = payErr
+			}
+			require.NoError(t, winnerErr)
 		}
 	})
 }
@@ -54,7 +58,9 @@ func TestOfARacingPaymentAndClosingOneWins(t *testing.T) {
 func TestInvalidRequestsChangeNothing(t *testing.T) {
 	inBothDesigns(t, func(t *testing.T, s Service) {
 		ctx := t.Context()
-		require.NoError(t, errors.Join(s.Open(ctx, 0, 100), s.Open(ctx, 1, 100), s.Open(ctx, 1, 500)))
+		require.NoError(t, s.Open(ctx, 0, 100))
+		require.NoError(t, s.Open(ctx, 1, 100))
+		require.NoError(t, s.Open(ctx, 1, 500)) // has no effect: the account exists
 		for _, number := range []string{"", "x", "1-1-5", "1-99-5", "1--1-5"} {
 			assert.ErrorIs(t, s.Change(ctx, number, Paid), ErrNotFound, number)
 		}
@@ -71,10 +77,12 @@ func TestInvalidRequestsChangeNothing(t *testing.T) {
 func TestRepeatedTransferMovesMoneyOnce(t *testing.T) {
 	inBothDesigns(t, func(t *testing.T, s Service) {
 		ctx := t.Context()
-		require.NoError(t, errors.Join(s.Open(ctx, 0, 100), s.Open(ctx, 1, 0)))
-		require.NoError(t, errors.Join(s.Transfer(ctx, Transfer{"a", 0, 1, 60}),
-			s.Transfer(ctx, Transfer{"a", 0, 1, 60})))
-		assert.NoError(t, s.Transfer(ctx, Transfer{"rest", 0, 1, 40}))
+		require.NoError(t, s.Open(ctx, 0, 100))
+		require.NoError(t, s.Open(ctx, 1, 0))
+		repeated := Transfer{ID: "a", From: 0, To: 1, Cents: 60}
+		require.NoError(t, s.Transfer(ctx, repeated))
+		require.NoError(t, s.Transfer(ctx, repeated))
+		assert.NoError(t, s.Transfer(ctx, Transfer{ID: "rest", From: 0, To: 1, Cents: 40}))
 		assert.EqualValues(t, 100, sum(t, s))
 	})
 }
@@ -119,8 +127,8 @@ func TestComparisonInRealTime(t *testing.T) {
 	if !*realTime {
 		t.Skip("it takes 40 seconds: -real-time runs it")
 	}
-	outcomes, err := run(t.Context(),
-		config{program: testcluster.Program(t), rate: 20, timeout: 3 * time.Second}, io.Discard)
+	cfg := config{program: testcluster.Program(t), rate: 20, timeout: 3 * time.Second}
+	outcomes, err := run(t.Context(), cfg, io.Discard)
 	require.NoError(t, err)
 	assertInvariants(t, outcomes)
 }

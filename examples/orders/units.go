@@ -48,7 +48,8 @@ func (u *Units) Create(ctx context.Context, cart Cart) (number string, err error
 			break
 		}
 		tried[unit] = true
-		if number, err = u.createIn(ctx, unit, cart); err == nil || errors.Is(err, ErrAmount) {
+		number, err = u.createIn(ctx, unit, cart)
+		if err == nil || errors.Is(err, ErrAmount) {
 			break
 		}
 	}

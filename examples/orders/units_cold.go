@@ -40,7 +40,8 @@ func (u *Units) read(ctx context.Context, unit int, f func(records) error) error
 	ctx, cancel := context.WithTimeout(ctx, u.timeout)
 	defer cancel()
 	return units[unit-1].DB.Run(ctx, func(txn *client.Txn) error {
-		switch _, fenced, err := txn.Get(ctx, fenceKey(unit, txn.StartTS())); {
+		_, fenced, err := txn.Get(ctx, fenceKey(unit, txn.StartTS()))
+		switch {
 		case err != nil:
 			return err
 		case fenced:
@@ -53,7 +54,10 @@ func (u *Units) read(ctx context.Context, unit int, f func(records) error) error
 // write runs a transaction that writes in a unit. It can't commit after the fence is set.
 func (u *Units) write(ctx context.Context, unit int, f func(records) error) error {
 	return u.read(ctx, unit, func(r records) error {
-		return errors.Join(f(r), r.txn.LockAtCommit(fenceKey(unit, r.txn.StartTS())))
+		if err := f(r); err != nil {
+			return err
+		}
+		return r.txn.LockAtCommit(fenceKey(unit, r.txn.StartTS()))
 	})
 }
 
@@ -65,33 +69,39 @@ func (u *Units) MoveToCold(ctx context.Context, unit int, cold Database) error {
 		return nil
 	}
 	u.routes.Edit(unit, func(r *Route) { r.Full = true })
+	var fence []client.Pair
+	for n := range uint64(fenceKeys) {
+		fence = append(fence, client.Pair{Key: fenceKey(unit, n)})
+	}
+	if err := setAll(ctx, hot, fence); err != nil {
+		return err
+	}
+
 	var pairs []client.Pair
 	err := hot.Run(ctx, func(txn *client.Txn) (err error) {
-		for n := range uint64(fenceKeys) {
-			err = errors.Join(err, txn.Set(fenceKey(unit, n), nil))
-		}
+		pairs, err = txn.Scan(ctx, below(unitPrefix(unit)), math.MaxInt)
 		return err
 	})
-	if err == nil {
-		err = hot.Run(ctx, func(txn *client.Txn) (err error) {
-			pairs, err = txn.Scan(ctx, below(unitPrefix(unit)), math.MaxInt)
-			return err
-		})
-	}
 	if err != nil {
 		return err
 	}
 	for batch := range slices.Chunk(pairs, copyBatch) {
-		err := cold.Run(ctx, func(txn *client.Txn) (err error) {
-			for _, pair := range batch {
-				err = errors.Join(err, txn.Set(pair.Key, pair.Value))
-			}
-			return err
-		})
-		if err != nil {
+		if err := setAll(ctx, cold, batch); err != nil {
 			return err
 		}
 	}
 	u.routes.Edit(unit, func(r *Route) { r.DB = cold })
 	return nil
+}
+
+// setAll writes pairs in one transaction.
+func setAll(ctx context.Context, db Database, pairs []client.Pair) error {
+	return db.Run(ctx, func(txn *client.Txn) error {
+		for _, pair := range pairs {
+			if err := txn.Set(pair.Key, pair.Value); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
 }

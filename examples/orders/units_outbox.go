@@ -23,15 +23,20 @@ func (u *Units) Transfer(ctx context.Context, t Transfer) error {
 	// Without this check a transfer to a missing account would have to be compensated. Accounts are
 	// never closed.
 	err := u.read(ctx, u.home(t.To), func(r records) error { return r.get(accountKey(t.To), new(int64)) })
-	if err == nil {
-		err = u.write(ctx, u.home(t.From), func(r records) error {
-			return errors.Join(r.debit(t), r.put("outbox/"+t.ID, t))
-		})
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		_ = u.deliver(ctx, t) // if it fails, Relay does it
+	err = u.write(ctx, u.home(t.From), func(r records) error {
+		if err := r.debit(t); err != nil {
+			return err
+		}
+		return r.put("outbox/"+t.ID, t)
+	})
+	if err != nil {
+		return err
 	}
-	return err
+	_ = u.deliver(ctx, t) // if it fails, Relay does it
+	return nil
 }
 
 func (u *Units) deliver(ctx context.Context, t Transfer) error {
@@ -47,11 +52,12 @@ func (u *Units) deliver(ctx context.Context, t Transfer) error {
 // again.
 func (u *Units) Relay(ctx context.Context) error {
 	var pending []Transfer
-	errs := []error{u.inEachUnit(ctx, func(r records) error {
+	readErr := u.inEachUnit(ctx, func(r records) error {
 		transfers, err := list[Transfer](r, "outbox/")
 		pending = append(pending, transfers...)
 		return err
-	})}
+	})
+	errs := []error{readErr} // a unit that is down doesn't delay the transfers of the others
 	for _, t := range pending {
 		errs = append(errs, u.deliver(ctx, t))
 	}

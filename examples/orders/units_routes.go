@@ -48,7 +48,10 @@ func (r *Routes) change(f func(*Table)) {
 
 // Add adds a unit and returns its id. That is all that growth takes: no order moves.
 func (r *Routes) Add(route Route) (unit int) {
-	r.change(func(t *Table) { t.Units, unit = append(t.Units, route), len(t.Units)+1 })
+	r.change(func(t *Table) {
+		t.Units = append(t.Units, route)
+		unit = len(t.Units)
+	})
 	return unit
 }
 

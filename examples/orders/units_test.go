@@ -28,7 +28,8 @@ type link struct {
 var errDown = errors.New("the unit is down")
 
 func (l *link) Run(ctx context.Context, f func(*client.Txn) error) error {
-	if l.calls.Add(1); l.down.Load() {
+	l.calls.Add(1)
+	if l.down.Load() {
 		return errDown
 	}
 	if l.before != nil {
@@ -251,10 +252,12 @@ func TestMoveToColdStorageLosesNoPayment(t *testing.T) {
 func TestCrashWithinATransferLosesAndDoublesNothing(t *testing.T) {
 	for steps, sumAfterCrash := range map[int]int64{1: 200, 2: 170, 3: 200} { // the check, the debit, the credit
 		f := newFixture(t, 3)
-		require.NoError(t, errors.Join(f.Open(t.Context(), 0, 100), f.Open(t.Context(), 1, 100)))
+		require.NoError(t, f.Open(t.Context(), 0, 100))
+		require.NoError(t, f.Open(t.Context(), 1, 100))
 		left := steps
 		crash := func() error {
-			if left--; left < 0 {
+			left--
+			if left < 0 {
 				return errors.New("the service has crashed")
 			}
 			return nil
@@ -263,7 +266,8 @@ func TestCrashWithinATransferLosesAndDoublesNothing(t *testing.T) {
 		_ = f.Transfer(t.Context(), Transfer{"t", 0, 1, 30})
 		f.links[0].before, f.links[1].before = nil, nil
 		assert.Equal(t, sumAfterCrash, sum(t, f), "after %d steps", steps)
-		require.NoError(t, errors.Join(f.Relay(t.Context()), f.Relay(t.Context())))
+		require.NoError(t, f.Relay(t.Context()))
+		require.NoError(t, f.Relay(t.Context())) // a second relay credits nothing twice
 		assert.EqualValues(t, 200, sum(t, f), "after %d steps and the relay", steps)
 	}
 }

@@ -105,7 +105,8 @@ func (c *call) collection(key string, k kind) *object {
 func (c *call) replace(o *object, m meta) {
 	if c.refusal == "" && (o.exists() || m.kind != kindNone) {
 		c.t.discard(o.meta)
-		o.meta, o.changed = m, true
+		o.meta = m
+		o.changed = true
 	}
 }
 
@@ -175,7 +176,10 @@ func length(k kind) handler {
 
 // hasField returns HEXISTS or SISMEMBER.
 func hasField(k kind) handler {
-	return func(c *call) reply { return integer(len(c.getFields(c.collection(c.args[0], k), c.args[1]))) }
+	return func(c *call) reply {
+		found := c.getFields(c.collection(c.args[0], k), c.args[1])
+		return integer(len(found))
+	}
 }
 
 // removeFields returns HDEL or SREM.

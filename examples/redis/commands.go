@@ -185,19 +185,24 @@ func parseRequest(words []string) (request, error) {
 	req := request{cmd, name, words[1:]}
 	switch {
 	case !known:
-		const limit = 128
-		quoted := ""
-		for _, arg := range req.args {
-			if len(quoted) < limit {
-				quoted += "'" + arg[:min(len(arg), limit-len(quoted))] + "' "
-			}
-		}
-		return req, errors.New("ERR unknown command '" + words[0][:min(len(words[0]), limit)] +
-			"', with args beginning with: " + quoted)
+		return req, errors.New(errUnknownCommand(words[0], req.args))
 	case len(words) < -cmd.arity, cmd.arity > 0 && len(words) != cmd.arity:
 		return req, errors.New(errArity(name))
 	}
 	return req, nil
+}
+
+// errUnknownCommand quotes the start of the name and of the arguments, as Redis does.
+func errUnknownCommand(name string, args []string) string {
+	const limit = 128
+	quoted := ""
+	for _, arg := range args {
+		if room := limit - len(quoted); room > 0 {
+			quoted += "'" + arg[:min(len(arg), room)] + "' "
+		}
+	}
+	name = name[:min(len(name), limit)]
+	return "ERR unknown command '" + name + "', with args beginning with: " + quoted
 }
 
 func errArity(name string) string {

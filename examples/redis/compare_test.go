@@ -135,7 +135,9 @@ func (g generator) expand(template string) (words []string) {
 // command returns a command. One in eight has an argument too few, too many, or a wrong one.
 func (g generator) command(templates []string) []string {
 	words := g.expand(g.pick(templates))
-	switch junk, last := g.pick([]string{"junk", "", "nx", " 1"}), len(words)-1; {
+	junk := g.pick([]string{"junk", "", "nx", " 1"})
+	last := len(words) - 1
+	switch {
 	case slices.Contains([]string{"hello", "client", "config"}, words[0]): // the front has only a part of these
 		return words
 	case strings.HasSuffix(words[0], "scan") || g.IntN(8) > 0: // without its COUNT a scan returns any part
@@ -169,13 +171,15 @@ func (c *comparison) run(words []string) (got, want any) {
 		words = []string{"eval", "return #redis.call('keys', '*')", "0"}
 	}
 	want = c.theirs.do(words...)
-	switch results, executed := want.([]any); {
+	switch {
 	case name == "multi" && want == "+OK":
 		c.queued = []string{}
 	case want == "+QUEUED":
 		c.queued = append(c.queued, name)
-	case name == "exec" || name == "discard" && want == "+OK":
-		if ours, _ := got.([]any); executed && len(ours) == len(results) {
+	case name == "exec" || (name == "discard" && want == "+OK"):
+		results, executed := want.([]any)
+		ours, _ := got.([]any)
+		if executed && len(ours) == len(results) {
 			for i, name := range c.queued {
 				ours[i], results[i] = normalize(name, ours[i], results[i])
 			}
@@ -222,18 +226,28 @@ func normalize(name string, got, want any) (any, any) {
 	case "hello":
 		return withoutID(got), withoutID(want)
 	case "ttl", "pttl", "expiretime", "pexpiretime":
-		var a, b int64
-		fmt.Sscanf(fmt.Sprint(got, " ", want), ":%d :%d", &a, &b)
-		slack := int64(testcluster.Patience.Seconds())
-		if name[0] == 'p' {
-			slack *= 1000
-		}
-		absolute := strings.HasSuffix(name, "time") && b/slack == map[byte]int64{'p': 9e12, 'e': 9e9}[name[0]]/slack
-		if a > 0 && b > 0 && max(a-b, b-a) < slack && !absolute {
+		if differOnlyByDelay(name, got, want) {
 			return want, want
 		}
 	}
 	return got, want
+}
+
+// differOnlyByDelay reports whether the time between the two servers explains the difference of
+// their replies to TTL or a similar command.
+func differOnlyByDelay(name string, got, want any) bool {
+	var ours, theirs int64
+	fmt.Sscanf(fmt.Sprint(got, " ", want), ":%d :%d", &ours, &theirs)
+	slack := int64(testcluster.Patience.Seconds())
+	fixedTime := int64(9e9) // from ATSECONDS
+	if name[0] == 'p' {     // in milliseconds
+		slack *= 1000
+		fixedTime *= 1000
+	}
+	if strings.HasSuffix(name, "time") && theirs/slack == fixedTime/slack {
+		return false // an expiry that was given as an absolute time must be exact
+	}
+	return ours > 0 && theirs > 0 && max(ours-theirs, theirs-ours) < slack
 }
 
 var connectionID = regexp.MustCompile(`"\$id", ":\d+"`)
@@ -268,27 +282,12 @@ func TestGeneratedCommandsGetTheRepliesOfRedis(t *testing.T) {
 		t.Skipf("this test needs Redis 7.0, as in Debian 12: other versions have other options and error texts")
 	}
 	cluster := testcluster.Start(t, 1)
-	addr, all := startFront(t, cluster), allTemplates()
+	addr := startFront(t, cluster)
 	var streams sync.WaitGroup
 	for db := range databases { // each database has its own sequence of commands
 		streams.Go(func() {
 			t.Run(fmt.Sprint("db", db), func(t *testing.T) {
-				c := comparison{ours: dial(t, addr), theirs: dial(t, original)}
-				g := generator{rand.New(rand.NewPCG(*seed, uint64(db)))}
-				c.run([]string{"select", strconv.Itoa(db)})
-				var recent []string
-				for i := 0; i < *commandCount/databases; {
-					words := g.command(all)
-					if words[0] == "spop" && c.queued != nil {
-						continue
-					}
-					i++
-					recent = append(recent[max(len(recent)-30, 0):], fmt.Sprintf("%q", words))
-					got, want := c.run(words)
-					require.Equal(t, want, got,
-						"command %d, after\n%s\nreplay: go test ./redis -run '%s$' -commands %d -seed %d",
-						i, strings.Join(recent, "\n"), t.Name(), *commandCount, *seed)
-				}
+				compareStream(t, comparison{ours: dial(t, addr), theirs: dial(t, original)}, db)
 			})
 		})
 	}
@@ -299,6 +298,26 @@ func TestGeneratedCommandsGetTheRepliesOfRedis(t *testing.T) {
 	assert.Empty(t, storedPairs(t, cluster.Client, elementPrefix), "elements after FLUSHALL and a sweep")
 	assert.Len(t, storedPairs(t, cluster.Client, expiryPrefix), len(storedPairs(t, cluster.Client, metaPrefix)),
 		"only placeholders are left, each with one expiry")
+}
+
+// compareStream sends generated commands to one database of both servers, and compares the replies.
+func compareStream(t *testing.T, c comparison, db int) {
+	g := generator{rand.New(rand.NewPCG(*seed, uint64(db)))}
+	all := allTemplates()
+	c.run([]string{"select", strconv.Itoa(db)})
+	var recent []string
+	for sent := 0; sent < *commandCount/databases; {
+		words := g.command(all)
+		if words[0] == "spop" && c.queued != nil {
+			continue // popTheSame can't work inside a MULTI block
+		}
+		sent++
+		recent = append(recent[max(len(recent)-30, 0):], fmt.Sprintf("%q", words))
+		got, want := c.run(words)
+		require.Equal(t, want, got,
+			"command %d, after\n%s\nreplay: go test ./redis -run '%s$' -commands %d -seed %d",
+			sent, strings.Join(recent, "\n"), t.Name(), *commandCount, *seed)
+	}
 }
 
 func TestHelloChoosesTheTypesOfReplies(t *testing.T) {

@@ -56,8 +56,8 @@ func FuzzNumbers(f *testing.F) {
 		if x, y := c.score(a), c.score(b); c.refusal == "" {
 			require.False(t, math.IsNaN(x))
 			require.Equal(t, x < y, encodeScore(x) < encodeScore(y), "the order of the index")
-			require.True(t, x == c.score(formatScore(decodeScore(encodeScore(x)))),
-				"a score survives storage and printing")
+			printed := formatScore(decodeScore(encodeScore(x)))
+			require.True(t, x == c.score(printed), "a score survives storage and printing")
 		}
 	})
 }

@@ -105,7 +105,8 @@ func hincrBy(c *call) reply {
 func hincrByFloat(c *call) reply {
 	delta := c.longDouble(c.args[2], errNotFloat)
 	c.refuseIf(delta.IsInf(), "ERR value is NaN or Infinity")
-	return bulk(c.updateNumber(func(old string) string {
+	sum := c.updateNumber(func(old string) string {
 		return c.addFloats(c.longDouble(old, "ERR hash value is not a float"), delta)
-	}))
+	})
+	return bulk(sum)
 }

@@ -89,8 +89,10 @@ func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 		unknown, atLast atomic.Int64
 		all             sync.WaitGroup
 	)
+	addrs := []string{victimAddr, survivorAddr}
+	kinds := []string{"get", "incr", "getset", "multi"}
 	for id := range clients {
-		c := connect(t, []string{victimAddr, survivorAddr}[id%2])
+		c := connect(t, addrs[id%2])
 		random := rand.New(rand.NewPCG(*seed, uint64(id)))
 		all.Go(func() {
 			for n := started.Add(1); n <= *operationCount; n = started.Add(1) {
@@ -101,10 +103,10 @@ func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 					victim.Kill()
 				}
 				op := operation{
-					[]string{"get", "incr", "getset", "multi"}[random.IntN(4)],
-					random.IntN(pairs),
-					random.IntN(2),
-					n * 1e6,
+					kind:  kinds[random.IntN(len(kinds))],
+					pair:  random.IntN(pairs),
+					side:  random.IntN(2),
+					value: n * 1e6,
 				}
 				record := porcupine.Operation{ClientId: id, Input: op, Call: clock.Add(1)}
 				seen, err := op.send(t.Context(), c)

@@ -40,7 +40,8 @@ func rename(c *call) reply {
 	}
 	if from != to {
 		c.replace(to, from.meta)
-		from.meta, from.changed = meta{}, true
+		from.meta = meta{}
+		from.changed = true
 	}
 	if c.name == "renamenx" {
 		return integer(1)
@@ -71,9 +72,10 @@ func (f timeFormat) origin(now int64) int64 {
 
 // time returns an argument as Unix time in milliseconds. The argument must be at least lowest.
 func (c *call) time(text string, f timeFormat, lowest int64) int64 {
-	n, origin := c.int(text), f.origin(c.t.now)
-	c.refuseIf(n < lowest || n < math.MinInt64/f.unitMillis || n > (math.MaxInt64-origin)/f.unitMillis,
-		fmt.Sprintf("ERR invalid expire time in '%s' command", c.name))
+	n := c.int(text)
+	origin := f.origin(c.t.now)
+	overflows := n < math.MinInt64/f.unitMillis || n > (math.MaxInt64-origin)/f.unitMillis
+	c.refuseIf(n < lowest || overflows, fmt.Sprintf("ERR invalid expire time in '%s' command", c.name))
 	return origin + n*f.unitMillis
 }
 
@@ -82,7 +84,8 @@ func (c *call) setExpiry(o *object, at int64) {
 	if at <= c.t.now {
 		c.replace(o, meta{})
 	} else {
-		o.expiry, o.changed = at, true
+		o.expiry = at
+		o.changed = true
 	}
 }
 
@@ -99,14 +102,28 @@ func expire(f timeFormat) handler {
 		c.refuseIf(has["gt"] && has["lt"], "ERR GT and LT options at the same time are not compatible")
 		at := c.time(c.args[1], f, math.MinInt64)
 		o := c.lookup(c.args[0])
-		never := o.expiry == 0
-		if !o.exists() || has["nx"] && !never || has["xx"] && never ||
-			has["gt"] && (never || at <= o.expiry) || has["lt"] && !never && at >= o.expiry {
+		if !o.exists() || !allowsExpiry(has, o.expiry, at) {
 			return integer(0)
 		}
 		c.setExpiry(o, at)
 		return integer(1)
 	}
+}
+
+// allowsExpiry reports whether the options of EXPIRE allow a change of the expiry from old to at.
+func allowsExpiry(has map[string]bool, old, at int64) bool {
+	if old == 0 { // the key never expires, which is later than any time
+		return !has["xx"] && !has["gt"]
+	}
+	switch {
+	case has["nx"]:
+		return false
+	case has["gt"]:
+		return at > old
+	case has["lt"]:
+		return at < old
+	}
+	return true
 }
 
 func ttl(f timeFormat) handler {
@@ -125,7 +142,8 @@ func ttl(f timeFormat) handler {
 func persist(c *call) reply {
 	o := c.lookup(c.args[0])
 	if o.exists() && o.expiry != 0 {
-		o.expiry, o.changed = 0, true
+		o.expiry = 0
+		o.changed = true
 	}
 	return boolean(o.changed)
 }

@@ -42,8 +42,19 @@ const (
 	kindSortedSet
 )
 
+// kindNames are the replies of TYPE.
+var kindNames = [...]string{
+	kindNone:        "none",
+	kindPlaceholder: "none",
+	kindString:      "string",
+	kindHash:        "hash",
+	kindSet:         "set",
+	kindList:        "list",
+	kindSortedSet:   "zset",
+}
+
 func (k kind) String() string {
-	return [...]string{"none", "none", "string", "hash", "set", "list", "zset"}[k]
+	return kindNames[k]
 }
 
 // meta is the value of a meta pair. The zero value is a missing key.
@@ -71,7 +82,13 @@ func (t *transaction) decodeMeta(b []byte) meta {
 		t.abort(fmt.Errorf("another program has written a pair below %q", metaPrefix))
 		return meta{}
 	}
-	return meta{kind(b[0]), decodeInt(b[1:]), decodeInt(b[9:]), decodeInt(b[17:]), string(b[metaHeaderBytes:])}
+	return meta{
+		kind:   kind(b[0]),
+		expiry: decodeInt(b[1:]),
+		count:  decodeInt(b[9:]),
+		head:   decodeInt(b[17:]),
+		value:  string(b[metaHeaderBytes:]),
+	}
 }
 
 // encodeInt returns 8 bytes that are ordered as the numbers are.
@@ -108,7 +125,9 @@ func expiryKey(at int64, metaKey string) string { return expiryPrefix + encodeIn
 // newID returns an id that no other collection has: timestamps never repeat.
 func (t *transaction) newID() string {
 	t.ids++
-	return string(binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, t.txn.StartTS()), t.ids))
+	id := binary.BigEndian.AppendUint64(nil, t.txn.StartTS())
+	id = binary.BigEndian.AppendUint32(id, t.ids)
+	return string(id)
 }
 
 func (t *transaction) isPast(expiry int64) bool { return expiry != 0 && expiry < t.now }

@@ -33,7 +33,8 @@ func (c *call) push(o *object, s side, values ...string) {
 	for _, value := range values {
 		index := o.count
 		if s == left {
-			o.head, index = o.head-1, 0
+			o.head--
+			index = 0
 		}
 		o.count++
 		c.put(o, o.position(index), value)
@@ -185,13 +186,15 @@ func linsert(c *call) reply {
 func lrem(c *call) reply {
 	n := c.int(c.args[1])
 	o := c.collection(c.args[0], kindList)
-	values, removed := c.elements(o, 0, o.count), int64(0)
+	values := c.elements(o, 0, o.count)
+	removed := int64(0)
 	if n < 0 {
 		slices.Reverse(values)
 	}
 	var kept []string
 	for _, value := range values {
-		if value == c.args[2] && (n == 0 || removed != n && removed != -n) {
+		reachedLimit := n != 0 && (removed == n || removed == -n)
+		if value == c.args[2] && !reachedLimit {
 			removed++
 		} else {
 			kept = append(kept, value)

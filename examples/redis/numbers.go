@@ -51,7 +51,8 @@ func indexRange(start, stop, length int64) (first, count int64) {
 	if stop < 0 {
 		stop += length
 	}
-	if stop = min(stop, length-1); start > stop {
+	stop = min(stop, length-1)
+	if start > stop {
 		return 0, 0
 	}
 	return start, stop - start + 1
@@ -73,14 +74,17 @@ func goFloat(text string) (translated string, ordinary, valid bool) {
 	if groups[2] != "" && !strings.Contains(text, "p") {
 		text += "p0"
 	}
-	return strings.TrimSuffix(text, "inity"), strings.Trim(groups[1]+groups[2], "0.") != "", true
+	digits := groups[1] + groups[2]
+	ordinary = strings.Trim(digits, "0.") != ""
+	return strings.TrimSuffix(text, "inity"), ordinary, true // "infinity" becomes "inf"
 }
 
 // score returns an argument that must be a score.
 func (c *call) score(text string) float64 {
 	text, ordinary, valid := goFloat(text)
 	f, err := strconv.ParseFloat(text, 64)
-	c.refuseIf(!valid || err != nil || ordinary && f == 0, errNotFloat)
+	underflows := ordinary && f == 0
+	c.refuseIf(!valid || err != nil || underflows, errNotFloat)
 	return f
 }
 
@@ -113,7 +117,7 @@ func (c *call) longDouble(text, errText string) *big.Float {
 	if len(text) < longDoubleBytes {
 		text, ordinary, valid := goFloat(text)
 		f, _, err := big.ParseFloat(text, 0, longDoubleBits, big.ToNearestEven)
-		if valid && err == nil && (!ordinary || isLongDouble(f) && f.Sign() != 0) {
+		if valid && err == nil && (!ordinary || (isLongDouble(f) && f.Sign() != 0)) {
 			return f
 		}
 	}

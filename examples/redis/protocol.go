@@ -48,7 +48,8 @@ func readCommand(r *bufio.Reader) ([]string, error) {
 		return nil, protocolError("invalid multibulk length")
 	}
 	var words []string
-	size, tooLarge := int64(0), false
+	size := int64(0)
+	tooLarge := false
 	for range count {
 		length, err := readBulkLength(r)
 		if err != nil {

@@ -29,8 +29,9 @@ func TestMirroredBlocksNeverBothSeeTheOldState(t *testing.T) {
 			second.doAll("multi; " + strings.NewReplacer("OWN", "y", "OTHER", "x").Replace(block))
 			first.send("exec\r\n")
 			second.send("exec\r\n")
-			require.ElementsMatch(t, []any{":0", ":1"},
-				[]any{first.receive().([]any)[0], second.receive().([]any)[0]}, block)
+			firstSaw := first.receive().([]any)[0]
+			secondSaw := second.receive().([]any)[0]
+			require.ElementsMatch(t, []any{":0", ":1"}, []any{firstSaw, secondSaw}, block)
 		}
 	}
 }
@@ -42,7 +43,10 @@ func TestCommandsOnAHotKeyNeedOneAttemptEach(t *testing.T) {
 	require.NoError(t, err)
 	var attempts atomic.Int64
 	run := incr.run
-	incr.run = func(c *call) reply { attempts.Add(1); return run(c) }
+	incr.run = func(c *call) reply {
+		attempts.Add(1)
+		return run(c)
+	}
 	var all sync.WaitGroup
 	for range clients {
 		all.Go(func() {

@@ -45,7 +45,8 @@ func keys(c *call) reply {
 
 // flush is FLUSHDB and FLUSHALL.
 func flush(c *call) reply {
-	if mode := strings.ToLower(strings.Join(c.args, " ")); len(c.args) > 0 && mode != "sync" && mode != "async" {
+	mode := strings.ToLower(strings.Join(c.args, " "))
+	if len(c.args) > 0 && mode != "sync" && mode != "async" {
 		return c.refuse(errSyntax)
 	}
 	prefix := keysOf(c.db)
@@ -99,7 +100,8 @@ func (c *call) page(names table, cursor, count int64) (pairs []client.Pair, next
 	if int64(len(pairs)) <= count {
 		return pairs, bulk("0")
 	}
-	return pairs[:count], bulk(strconv.FormatInt(hashOf(names.name(pairs[count].Key)), 10))
+	firstLeft := names.name(pairs[count].Key)
+	return pairs[:count], bulk(strconv.FormatInt(hashOf(firstLeft), 10))
 }
 
 func scanKeys(c *call) reply {
@@ -195,7 +197,9 @@ func matchByte(pattern string, b byte) (rest string, matched bool) {
 			length = 3
 		}
 		class = class[length:]
-		matched = matched || low <= b && b <= high
+		if low <= b && b <= high {
+			matched = true
+		}
 	}
 	return strings.TrimPrefix(class, "]"), matched != negated
 }

@@ -55,9 +55,15 @@ func hello(c *call) reply {
 	if c.refusal == "" {
 		*c.options = chosen
 	}
-	return c.asMap(array(bulk("server"), bulk("redis"), bulk("version"), bulk(redisVersion),
-		bulk("proto"), c.choose(integer(2), integer(3)), bulk("id"), integer(0),
-		bulk("mode"), bulk("standalone"), bulk("role"), bulk("master"), bulk("modules"), array()))
+	return c.asMap(array(
+		bulk("server"), bulk("redis"),
+		bulk("version"), bulk(redisVersion),
+		bulk("proto"), c.choose(integer(2), integer(3)),
+		bulk("id"), integer(0),
+		bulk("mode"), bulk("standalone"),
+		bulk("role"), bulk("master"),
+		bulk("modules"), array(),
+	))
 }
 
 func clientCommand(c *call) reply {
@@ -144,9 +150,8 @@ func config(c *call) reply {
 			if value, changed := c.t.server.config.Load(name); changed {
 				all[name] = value.(string)
 			}
-			if slices.ContainsFunc(c.args[1:], func(pattern string) bool {
-				return matches(strings.ToLower(pattern), name)
-			}) {
+			selects := func(pattern string) bool { return matches(strings.ToLower(pattern), name) }
+			if slices.ContainsFunc(c.args[1:], selects) {
 				found = append(found, name, all[name])
 			}
 		}

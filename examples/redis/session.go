@@ -48,14 +48,16 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 		case errors.Is(err, errTooLarge):
 			answer = session.refuse(err.Error())
 		case errors.As(err, new(protocolError)):
-			answer, last = errorReply(err.Error()), true
+			answer = errorReply(err.Error())
+			last = true
 		case err != nil:
 			return
 		case len(words) == 0:
 		case isHTTP(words[0]):
 			return
 		case strings.EqualFold(words[0], "quit"):
-			answer, last = ok, true
+			answer = ok
+			last = true
 		default:
 			answer = session.handle(ctx, words)
 		}
@@ -130,7 +132,8 @@ func (s *session) enqueue(req request) reply {
 	for _, arg := range req.args {
 		s.queueBytes += len(arg) + argumentBytes
 	}
-	if s.queueBytes += argumentBytes; s.queueBytes > maxCommandBytes {
+	s.queueBytes += argumentBytes // for the name
+	if s.queueBytes > maxCommandBytes {
 		return s.refuse(fmt.Sprintf("ERR the commands of a MULTI block have more than %d bytes", maxCommandBytes))
 	}
 	s.queue = append(s.queue, req)

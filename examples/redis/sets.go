@@ -10,7 +10,8 @@ func sadd(c *call) reply {
 
 // addMembers returns how many members were new.
 func (c *call) addMembers(o *object, members ...string) int64 {
-	before, known := o.count, c.getFields(o, members...)
+	before := o.count
+	known := c.getFields(o, members...)
 	for _, member := range members {
 		if _, found := known[member]; !found {
 			c.setField(o, known, member, "")
@@ -37,7 +38,8 @@ func spop(c *call) reply {
 	count = min(count, o.count)
 	tail := o.fields().from(hashOf(c.t.newID()))
 	pairs := c.t.scan(tail, ascending, count)
-	pairs = append(pairs, c.t.scan(span{string(o.fields()), tail.start}, ascending, count-int64(len(pairs)))...)
+	head := span{string(o.fields()), tail.start} // if the tail has too few, continue at the start
+	pairs = append(pairs, c.t.scan(head, ascending, count-int64(len(pairs)))...)
 	var members []string
 	for _, pair := range pairs {
 		members = append(members, o.fields().name(pair.Key))
@@ -73,11 +75,17 @@ type setOperation func(members, next map[string]string)
 func union(members, next map[string]string) { maps.Copy(members, next) }
 
 func intersection(members, next map[string]string) {
-	maps.DeleteFunc(members, func(member, _ string) bool { _, found := next[member]; return !found })
+	maps.DeleteFunc(members, func(member, _ string) bool {
+		_, found := next[member]
+		return !found
+	})
 }
 
 func difference(members, next map[string]string) {
-	maps.DeleteFunc(members, func(member, _ string) bool { _, found := next[member]; return found })
+	maps.DeleteFunc(members, func(member, _ string) bool {
+		_, found := next[member]
+		return found
+	})
 }
 
 func (c *call) combineSets(keys []string, op setOperation) []string {

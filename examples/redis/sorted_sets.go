@@ -23,7 +23,10 @@ func encodeScore(f float64) string {
 
 func decodeScore(encoded string) float64 {
 	bits := decodeInt([]byte(encoded))
-	return math.Copysign(math.Float64frombits(uint64(max(bits, -bits))), float64(bits))
+	if bits < 0 {
+		return -math.Float64frombits(uint64(-bits))
+	}
+	return math.Float64frombits(uint64(bits))
 }
 
 // member is a member with its encoded score.
@@ -69,11 +72,12 @@ func (c *call) zaddArguments() (has map[string]bool, scores []float64, names []s
 	has = map[string]bool{"incr": c.name == "zincrby"}
 	args := c.args[1:]
 	for len(args) > 0 && slices.Contains([]string{"nx", "xx", "gt", "lt", "ch", "incr"}, strings.ToLower(args[0])) {
-		has[strings.ToLower(args[0])], args = true, args[1:]
+		has[strings.ToLower(args[0])] = true
+		args = args[1:]
 	}
 	c.refuseIf(len(args) == 0 || len(args)%2 != 0, errSyntax)
 	c.refuseIf(has["nx"] && has["xx"], "ERR XX and NX options at the same time are not compatible")
-	c.refuseIf(has["nx"] && (has["gt"] || has["lt"]) || has["gt"] && has["lt"],
+	c.refuseIf((has["nx"] && (has["gt"] || has["lt"])) || (has["gt"] && has["lt"]),
 		"ERR GT, LT, and/or NX options at the same time are not compatible")
 	c.refuseIf(has["incr"] && len(args) > 2, "ERR INCR option supports a single increment-element pair")
 	for i := 1; i < len(args); i += 2 {
@@ -88,11 +92,12 @@ func zadd(c *call) reply {
 	has, scores, names := c.zaddArguments()
 	o := c.collection(c.args[0], kindSortedSet)
 	known := c.getFields(o, names...)
-	counted, lastScore := 0, c.null()
+	counted := 0
+	lastScore := c.null()
 	for i, name := range names {
 		score := scores[i]
 		encoded, found := known[name]
-		if found && has["nx"] || !found && has["xx"] {
+		if (found && has["nx"]) || (!found && has["xx"]) {
 			continue
 		}
 		if found {
@@ -101,7 +106,7 @@ func zadd(c *call) reply {
 				score += old
 			}
 			c.refuseIf(math.IsNaN(score), "ERR resulting score is not a number (NaN)")
-			if has["gt"] && score <= old || has["lt"] && score >= old {
+			if (has["gt"] && score <= old) || (has["lt"] && score >= old) {
 				continue
 			}
 		}
@@ -158,7 +163,8 @@ func zrank(d direction) handler {
 		if !found {
 			return c.null()
 		}
-		before := int64(len(c.members(o, span{o.scorePrefix(), o.indexKey(member{score, name})}, ascending, o.count)))
+		lower := span{o.scorePrefix(), o.indexKey(member{score, name})}
+		before := int64(len(c.members(o, lower, ascending, o.count)))
 		if d == descending {
 			return integer(o.count - 1 - before)
 		}
@@ -212,7 +218,8 @@ func (c *call) scoreBound(text string, upper bool) bound {
 	text, _, valid := goFloat(strings.TrimLeft(cmp.Or(text, "0"), " \t\r\n\v\f"))
 	c.refuseIf(!valid, "ERR min or max is not a float")
 	score, _ := strconv.ParseFloat(text, 64)
-	return bound{encodeScore(score), exclusive != upper}
+	// An exclusive lower bound and an inclusive upper bound lie after the entries with this score.
+	return bound{prefix: encodeScore(score), after: exclusive != upper}
 }
 
 // lexBound parses "[a", the exclusive "(a", or "-" and "+" for the two ends.
@@ -220,10 +227,10 @@ func (c *call) lexBound(text string, upper bool) bound {
 	switch {
 	case text == "-" || text == "+":
 		return bound{after: text == "+"}
-	case text == "" || text[0] != '(' && text[0] != '[':
+	case text == "" || (text[0] != '(' && text[0] != '['):
 		c.refuse("ERR min or max not valid string range item")
 		return bound{}
-	case (text[0] == '(') != upper:
+	case (text[0] == '(') != upper: // an exclusive lower or an inclusive upper bound: just after the name
 		return bound{prefix: text[1:] + "\x00"}
 	}
 	return bound{prefix: text[1:]}
@@ -300,7 +307,7 @@ func walkByLex(members []member, low, high bound, s selection) []member {
 // options.
 func zrange(by rangeKind, d direction) handler {
 	return func(c *call) reply {
-		s := selection{by, d, 0, -1}
+		s := selection{by: by, direction: d, limit: -1}
 		withScores := false
 		modern := c.name == "zrange"
 		for i := 3; i < len(c.args); i++ {

@@ -28,7 +28,7 @@ func strlen(c *call) reply { return integer(len(c.lookupString(c.args[0]).value)
 func getRange(c *call) reply {
 	start, stop := c.int(c.args[1]), c.int(c.args[2])
 	value := c.lookupString(c.args[0]).value
-	if stop < 0 && start <= stop || start >= 0 { // unlike in a list, a stop before the first byte means that byte
+	if start >= 0 || (stop < 0 && start <= stop) { // unlike in a list, a stop before the first byte means that byte
 		stop = max(stop, -int64(len(value)))
 	}
 	first, count := indexRange(start, stop, int64(len(value)))
@@ -68,7 +68,8 @@ func (c *call) setOptions(args []string, allowed ...string) (opts setOptions) {
 	}
 	for i := 0; i < len(args); i++ {
 		option := strings.ToLower(args[i])
-		switch _, timed := expiryOptions[option]; {
+		_, timed := expiryOptions[option]
+		switch {
 		case timed && i+1 < len(args):
 			choose(&opts.expiry, option)
 			i++
@@ -96,8 +97,9 @@ func (c *call) expiryOf(opts setOptions) int64 {
 
 func set(c *call) reply {
 	opts := c.setOptions(c.args[2:], "nx", "xx", "get", "keepttl")
-	expiry, o := c.expiryOf(opts), c.lookup(c.args[0])
-	skipped := opts.condition == "nx" && o.exists() || opts.condition == "xx" && !o.exists()
+	expiry := c.expiryOf(opts)
+	o := c.lookup(c.args[0])
+	skipped := (opts.condition == "nx" && o.exists()) || (opts.condition == "xx" && !o.exists())
 	answer := ok
 	if opts.get {
 		answer = get(c)
@@ -155,7 +157,8 @@ func getDel(c *call) reply {
 
 func getEx(c *call) reply {
 	opts := c.setOptions(c.args[1:], "persist")
-	value, o := get(c), c.lookup(c.args[0])
+	value := get(c)
+	o := c.lookup(c.args[0])
 	switch {
 	case !o.exists():
 	case opts.expiry == "persist":

@@ -56,7 +56,8 @@ func (s *session) execute(
 	}
 	var changed options
 	attempt := func(t *transaction) {
-		replies, changed = nil, s.options
+		replies = nil
+		changed = s.options
 		t.checkWatched(watched)
 		for _, req := range requests {
 			replies = append(replies, t.newCall(&changed).run(req))
@@ -153,16 +154,20 @@ func (t *transaction) get(keys ...string) [][]byte {
 			raw[i] = []byte(key)
 		}
 		values, err := t.txn.BatchGet(t.ctx, raw)
-		if t.abort(err); err == nil {
+		if err == nil {
 			return values
 		}
+		t.abort(err)
 	}
 	return make([][]byte, len(keys))
 }
 
 // readMetas reads those meta pairs into t.metas that aren't there yet.
 func (t *transaction) readMetas(keys ...string) {
-	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool { _, known := t.metas[key]; return known })
+	keys = slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
+		_, known := t.metas[key]
+		return known
+	})
 	for i, value := range t.get(keys...) {
 		t.metas[keys[i]] = value
 		t.read = append(t.read, []byte(keys[i]))
@@ -216,13 +221,15 @@ func (t *transaction) scan(s span, d direction, limit int64) []client.Pair {
 }
 
 func (t *transaction) set(key, value string) {
-	if t.wrote = true; t.usable(key) {
+	t.wrote = true
+	if t.usable(key) {
 		t.abort(t.txn.Set([]byte(key), []byte(value)))
 	}
 }
 
 func (t *transaction) delete(key string) {
-	if t.wrote = true; t.usable(key) {
+	t.wrote = true
+	if t.usable(key) {
 		t.abort(t.txn.Delete([]byte(key)))
 	}
 }

@@ -90,17 +90,7 @@ func Serve(ctx context.Context, listener net.Listener, s Server) {
 	var running sync.WaitGroup
 	defer running.Wait()
 	context.AfterFunc(ctx, func() { listener.Close() })
-	running.Go(func() {
-		for ctx.Err() == nil {
-			more, err := s.Sweep(ctx)
-			if err != nil && ctx.Err() == nil {
-				log.Printf("sweep, will try again: %v", err)
-			}
-			if !more || err != nil {
-				pause(ctx)
-			}
-		}
-	})
+	running.Go(func() { sweep(ctx, s) })
 	for {
 		conn, err := listener.Accept()
 		switch {
@@ -110,13 +100,30 @@ func Serve(ctx context.Context, listener net.Listener, s Server) {
 			log.Print(err)
 			pause(ctx)
 		default:
-			running.Go(func() {
-				defer conn.Close()
-				defer context.AfterFunc(ctx, func() { conn.Close() })()
-				s.ServeConn(ctx, timedConn{conn})
-			})
+			running.Go(func() { serveConn(ctx, s, conn) })
 		}
 	}
+}
+
+// sweep does the server's background work until ctx ends.
+func sweep(ctx context.Context, s Server) {
+	for ctx.Err() == nil {
+		more, err := s.Sweep(ctx)
+		if err != nil && ctx.Err() == nil {
+			log.Printf("sweep, will try again: %v", err)
+		}
+		if !more || err != nil {
+			pause(ctx)
+		}
+	}
+}
+
+// serveConn serves a connection until it ends or ctx ends, and closes it.
+func serveConn(ctx context.Context, s Server, conn net.Conn) {
+	defer conn.Close()
+	stop := context.AfterFunc(ctx, func() { conn.Close() })
+	defer stop()
+	s.ServeConn(ctx, timedConn{conn})
 }
 
 func pause(ctx context.Context) {

@@ -117,8 +117,8 @@ func StartOriginal(t testing.TB, program, dirFlag string, args ...string) string
 	t.Cleanup(addr.Release)
 	_, port, _ := net.SplitHostPort(addr.String())
 	dir := t.TempDir()
-	process, err := launcher.Start(launcher.Program{Command: []string{program}}, filepath.Join(dir, "log"),
-		append(args, dirFlag, dir, "--port", port)...)
+	args = append(args, dirFlag, dir, "--port", port)
+	process, err := launcher.Start(launcher.Program{Command: []string{program}}, filepath.Join(dir, "log"), args...)
 	require.NoError(t, err)
 	t.Cleanup(process.Kill)
 	require.Eventually(t, func() bool {
