@@ -15,7 +15,7 @@
 //
 // What is better? Placements are compared by four numbers, in this order:
 //
-//  1. the replicas that are missing, or on lost stores: those that are offline, or down for
+//  1. the replicas that are missing, or on lost stores: stores that are offline, or down for
 //     DownAfter
 //  2. the pairs of replicas that share a failure domain, by the labels of their stores
 //  3. the sum, over all stores, of heat², which is smallest when hot regions are spread evenly;

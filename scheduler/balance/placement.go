@@ -101,7 +101,8 @@ func (all *stores) lacksReplica(peers []*store) bool {
 		}
 	}
 	possible = min(possible, all.replicas)
-	return len(peers) < possible-1+possible%2
+	largestOdd := possible - 1 + possible%2
+	return len(peers) < largestOdd
 }
 
 // operator returns an Operator that moves a replica of the region r. The argument named "from" is
