@@ -5,11 +5,11 @@ import "fmt"
 // Batching (dissertation §10.2.2). No message leaves before the caller takes a Ready. So everything
 // that happens between two Readies can share messages, and no timer delays any of it.
 
-// maybeSendProposal runs after the leader has appended a proposal to its log.
-//
-// With Config.EagerAppend, maybeSendProposal builds the appends at once (sendAppends). Otherwise it
-// sends nothing. The next Ready then builds one append for each follower, and all proposals since
-// the last Ready share that append.
+// maybeSendProposal decides whether the leader sends a new proposal at once. It runs after the
+// leader has appended the proposal to its log.
+//   - If Config.EagerAppend is set, build the appends at once (sendAppends).
+//   - Otherwise send nothing. The next Ready builds one append for each follower, and all proposals
+//     since the last Ready share that append.
 func (r *raft) maybeSendProposal() {
 	if r.cfg.EagerAppend {
 		_ = r.sendAppends() // the entry is appended; Ready repeats a read that fails here, and returns its error
@@ -41,14 +41,18 @@ func (r *raft) forwardProposal(t EntryType, data []byte) error {
 	return nil
 }
 
-// ackAppend answers the append m with a MsgAppResp that has Index = index and Context = m.Context.
-// The response acknowledges all entries up to index, so the response goes to outbox.deferred, and
-// leaves only after the write to disk.
+// ackAppend acknowledges the append m: it tells the leader m.From that this node has all entries up
+// to index. The acknowledgement is a MsgAppResp with Index = index and Context = m.Context. It must
+// leave only after the write to disk, so it goes to outbox.deferred.
 //
-// Consecutive acknowledgements share one message. If the last message in outbox.deferred is an
-// acknowledgement to m.From in r.term, no message is added. Instead, the Index of that message
-// becomes max(its Index, index), and its Context becomes max(its Context, m.Context). Rejections
-// and other messages never change.
+// Consecutive acknowledgements share one message. Let prev be the last message in outbox.deferred,
+// if there is one. Add no new message if all these conditions hold:
+//   - prev is a MsgAppResp with Reject = false.
+//   - prev.To == m.From.
+//   - prev.Term == r.term.
+//
+// Instead set prev.Index = max(prev.Index, index) and prev.Context = max(prev.Context, m.Context).
+// No other message ever changes.
 //
 // Example: (Index 7, Context 2) and then (Index 5, Context 3) become (Index 7, Context 3).
 func (r *raft) ackAppend(m *Message, index uint64) {
@@ -68,13 +72,14 @@ func (r *raft) ackAppend(m *Message, index uint64) {
 //
 // You may assume that this node is the leader.
 //
-// If r.log.committed > before, the leader broadcasts the commit index (broadcastCommit) in each of
-// these cases:
+// If r.log.committed == before, nothing happens. Otherwise the leader broadcasts the commit index
+// (broadcastCommit) in each of these cases:
 //   - Config.EagerCommit is set.
-//   - The pending configuration change has just been committed: r.leader.pendingConfIndex is above
-//     the old commit index, and at most r.log.committed.
+//   - A configuration change has just been committed:
+//     before < r.leader.pendingConfIndex <= r.log.committed.
 //
-// Otherwise nothing happens. The next append or heartbeat carries the commit index.
+// In all other cases the leader sends nothing now. The next append or heartbeat carries the commit
+// index.
 func (r *raft) maybeBroadcastCommit(before uint64) {
 	if r.log.committed == before {
 		return

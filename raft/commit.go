@@ -8,10 +8,12 @@ import "fmt"
 //
 // You may assume that this node is the leader. The leader has a progress for itself too.
 //
-// Let n be the highest index that a quorum has on disk: the quorumValue of the members' match. If
-// n >= r.leader.termStart, entry n is of the leader's own term, and all entries up to n are
-// committed. Otherwise nothing changes, because a later leader can still replace an entry of an
-// earlier term (§5.4.2, figure 8). The commit index never falls.
+// Let n be the highest index that a quorum has on disk. quorumValue computes n from the field match
+// of each member's progress. r.leader.termStart is the index of the first entry of the leader's own
+// term.
+//   - If n >= r.leader.termStart, the commit index rises to n. The commit index never falls.
+//   - If n < r.leader.termStart, nothing changes. Entry n is of an earlier term, and a later leader
+//     can still replace such an entry (§5.4.2, figure 8).
 //
 // If the commit index rises, pass the old commit index to maybeBroadcastCommit, which decides when
 // the followers learn the new commit index.

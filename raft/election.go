@@ -51,12 +51,11 @@ func (r *raft) neededAfterRemoval() bool { return r.removed && r.log.last() > r.
 //
 // You may assume that this node is allowed to campaign.
 //
-// If the argument force or Config.DisablePreVote is true, the node becomes a candidate. A candidate
-// enters the next term (enterTerm), votes for itself, and sends MsgVote with Force = force.
-//
-// Otherwise the node becomes a pre-candidate, because a node that can't win should not raise the
-// terms of other nodes. A pre-candidate keeps r.term and r.vote, and sends MsgPreVote with
-// Term = r.term+1.
+// The node takes one of two roles:
+//   - Candidate, if the argument force or Config.DisablePreVote is true. The node enters the next
+//     term (enterTerm), votes for itself, and sends MsgVote with Force = force.
+//   - Pre-candidate, in all other cases. The node only asks whether it would win. The node keeps
+//     r.term and r.vote, and sends MsgPreVote with Term = r.term+1.
 //
 // In both roles:
 //   - The node knows no leader, and has a new r.candidate and a new election timeout.
@@ -118,9 +117,9 @@ func (r *raft) heardFromLeader() bool { return r.role == StateLeader || r.now < 
 // DisableCheckQuorum turns stickiness off too.
 func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.heardFromLeader() }
 
-// handleVote answers a MsgVote with a MsgVoteResp, and a MsgPreVote with a MsgPreVoteResp. The
-// response must leave only after the write to disk (sendDeferred), because a crash must not undo a
-// vote.
+// handleVote decides whether this node grants a request for a vote, and answers the request. A
+// MsgVote gets a MsgVoteResp, and a MsgPreVote gets a MsgPreVoteResp. Send the response with
+// sendDeferred, which waits for the write to disk: a crash must not undo a vote.
 //
 // You may assume that m.Term == r.term for a MsgVote, and m.Term >= r.term for a MsgPreVote.
 //
@@ -130,22 +129,26 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 //
 //	m.LogTerm > r.log.lastTerm || m.LogTerm == r.log.lastTerm && m.Index >= r.log.last()
 //
-// A node has one vote per term, so that a term has at most one leader (§5.2). The node grants a
-// MsgVote if the log is up to date and one of these conditions holds:
-//   - The node has already voted for m.From. A candidate can ask twice, because the first response
-//     can get lost.
-//   - The node has not voted in this term, and knows no leader of this term.
-//
-// In one case you can choose: the log is up to date, and the node has not voted, but knows a leader
-// of this term. The candidate can't win then, so both a grant and a rejection are correct.
+// For a MsgVote with an up-to-date log, r.vote decides. A node has one vote per term, so that a
+// term has at most one leader (§5.2):
+//   - The node has voted for m.From: grant again. The first response was perhaps lost.
+//   - The node has voted for another node: reject.
+//   - The node has not voted, and knows no leader of this term: grant.
+//   - The node has not voted, but knows a leader of this term: you can grant or reject. The
+//     candidate can't win anyway.
 //
 // A granted MsgVote sets r.vote and restarts the election timer. A rejected MsgVote does neither.
 //
-// A MsgPreVote changes no state. The node grants a MsgPreVote if the log is up to date,
-// m.Term > r.term, and no leader is alive (heardFromLeader). A grant has the term m.Term. A
-// rejection has the term max(r.term, m.Term-1). Here m.Term-1 is the sender's own term. If r.term
-// is higher, the sender learns r.term from the rejection. If r.term is lower, the rejection has the
-// sender's term, because the sender would ignore a term below its own.
+// A MsgPreVote changes no state. The node grants a MsgPreVote if all these conditions hold:
+//   - The candidate's log is up to date.
+//   - m.Term > r.term.
+//   - heardFromLeader reports false: this node knows of no leader that is alive.
+//
+// The Term of the MsgPreVoteResp is m.Term for a grant, and max(r.term, m.Term-1) for a rejection.
+// m.Term-1 is the candidate's own term, and the candidate would ignore a lower term.
+//
+// Example: a MsgPreVote with Term 6 is rejected. If r.term is 8, the response has Term 8. If r.term
+// is 3, the response has Term 5.
 func (r *raft) handleVote(m *Message) {
 	grant := r.log.upToDate(m.Index, m.LogTerm)
 	if m.Type == MsgPreVote {
@@ -184,16 +187,16 @@ func (r *raft) hasPriority(m *Message) bool {
 	return justBegun && m.Term == r.term+1 && equalLogs && r.id > m.From
 }
 
-// handleVoteResp records the response m in r.candidate. Then it checks whether the election is
-// decided (countVotes).
+// handleVoteResp counts m, the response to a request for a vote or a pre-vote. Responses can arrive
+// late or twice. m belongs to the present campaign in these three cases:
+//   - This node is a candidate, m is a MsgVoteResp, and m.Term == r.term.
+//   - This node is a pre-candidate, and m is a MsgPreVoteResp that rejects.
+//   - This node is a pre-candidate, m is a MsgPreVoteResp that grants, and m.Term == r.term+1.
 //
-// Responses can arrive late or twice. Only the first response of each voter counts, and only if the
-// response belongs to the present campaign:
-//   - A candidate counts a MsgVoteResp with m.Term == r.term.
-//   - A pre-candidate counts every MsgPreVoteResp that rejects.
-//   - A pre-candidate counts a MsgPreVoteResp that grants only if m.Term == r.term+1.
+// In these cases, record m in r.candidate, and check whether the election is decided (countVotes).
+// If a voter responds twice, only its first response counts.
 //
-// Any other response changes nothing. Followers and leaders ignore all responses.
+// In all other cases nothing changes. So followers and leaders ignore all responses.
 func (r *raft) handleVoteResp(m *Message) {
 	asking := r.role == StateCandidate && m.Type == MsgVoteResp && m.Term == r.term ||
 		r.role == StatePreCandidate && m.Type == MsgPreVoteResp && (m.Reject || m.Term == r.term+1)
@@ -217,15 +220,17 @@ func (r *raft) recordVote(id uint64, granted bool) {
 // You may assume that this node is a candidate or a pre-candidate.
 //
 // There are four cases:
-//   - If a quorum has granted pre-votes, the node becomes a candidate of the next term and asks for
-//     votes, without Force.
-//   - If a quorum has granted votes, the node becomes the leader of r.term. Afterwards the node has
-//     the state of a leader (initLeader), no r.candidate, and new timers (enterTerm). The log ends
-//     with a new, empty entry (appendEntry). Entries of earlier terms will be committed together
-//     with the new entry (§5.4.2, §8).
-//   - If the voters that have not rejected are too few for a quorum, the node has lost
+//   - A quorum has granted pre-votes. The node becomes a candidate of the next term, and asks for
+//     votes with Force = false.
+//   - A quorum has granted votes. The node becomes the leader of r.term.
+//   - No quorum is possible any more, even if all missing responses are grants. The node has lost
 //     (loseElection).
 //   - Otherwise nothing changes.
+//
+// When the node has become the leader:
+//   - The node has the state of a leader (initLeader), no r.candidate, and new timers (enterTerm).
+//   - The log ends with a new, empty entry (appendEntry). Entries of earlier terms will be
+//     committed together with this entry (§5.4.2, §8).
 //
 // Example: with 4 voters, 3 grants win the election, and 2 rejections lose the election.
 func (r *raft) countVotes() {
@@ -249,20 +254,23 @@ func (r *raft) loseElection() {
 	r.becomeFollower(r.term, None)
 }
 
-// enterLaterTerm is the first step for a message m of a later term. Despite its name, it doesn't
-// always enter that term. It reports whether the caller should go on to process m.
+// enterLaterTerm decides whether the message m moves this node to the later term m.Term. The result
+// is true if the caller should go on to process m.
 //
 // You may assume that m.Term > r.term.
 //
-// Usually the later term shows that this node is out of date. The node becomes a follower in m.Term
-// (becomeFollower; §5.1), and the result is true. If m.Type is a type that only leaders send
-// (fromLeader), the node's leader is m.From. Otherwise the node knows no leader.
+// The first case that fits applies:
+//  1. m is a MsgPreVote, or m is a MsgPreVoteResp with Reject = false. No state changes, and the
+//     result is true. In these messages, m.Term is only the term that a pre-candidate would like to
+//     begin (dissertation §9.6).
+//  2. m is a MsgVote with Force = false, and this node still trusts its present leader
+//     (sticksToLeader; §6). No state changes, and the result is false.
+//  3. m is any other message. The node becomes a follower in m.Term (becomeFollower; §5.1), and the
+//     result is true.
 //
-// There are two exceptions, in which no state changes:
-//   - m is a MsgPreVote, or a MsgPreVoteResp without Reject. In such a message, m.Term is only the
-//     term that a pre-candidate would like to begin (dissertation §9.6). The result is true.
-//   - m is a MsgVote without Force, and this node still trusts its present leader (sticksToLeader;
-//     §6). The result is false.
+// In case 3, the node's leader depends on m.Type:
+//   - If only leaders send this type (fromLeader), the node's leader is m.From.
+//   - Otherwise the node knows no leader.
 func (r *raft) enterLaterTerm(m *Message) bool {
 	switch m.Type {
 	case MsgPreVote:

@@ -26,9 +26,9 @@ func (w *inflights) reset() {
 	w.bytes = 0
 }
 
-// full reports whether the next append must wait. The window is full if w.count is at least
-// w.maxCount, or if w.bytes is at least w.maxBytes. An empty window is never full, so an entry that
-// is larger than maxBytes can be sent too.
+// full reports whether the window is full, so that the next append must wait.
+//   - An empty window is never full. So an entry that is larger than w.maxBytes can be sent too.
+//   - Any other window is full if w.count >= w.maxCount, or if w.bytes >= w.maxBytes.
 func (w *inflights) full() bool {
 	return w.count >= w.maxCount || w.count > 0 && w.bytes >= w.maxBytes
 }

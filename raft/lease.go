@@ -7,12 +7,15 @@ package raft
 //
 // You may assume that this node is the leader.
 //
-// The result is true if all these conditions hold, with the fields of r.leader.reads:
-//   - hasLease is set: a quorum has confirmed a round. Only ReadMode ReadLease sets hasLease.
-//   - r.now - leaseFrom < Config.LeaseTicks. leaseFrom is the tick at which that round began.
+// The result is true if all these conditions hold. hasLease, leaseFrom and leaseRevoked are fields
+// of r.leader.reads.
+//   - hasLease is true: a quorum has answered a round of heartbeats. (Given code sets hasLease only
+//     with the ReadMode ReadLease.)
+//   - r.now - leaseFrom < Config.LeaseTicks. r.now is the present tick, and leaseFrom is the tick
+//     at which that round began.
 //   - No leadership transfer is in progress.
-//   - leaseRevoked is not set. A leader that has told a node to campaign has no lease for the rest
-//     of its term, because that node can win before the lease ends.
+//   - leaseRevoked is false. The field is true if the leader has told a node to campaign in this
+//     term. That node can win before the lease ends.
 func (r *raft) inLease() bool {
 	q := &r.leader.reads
 	return q.hasLease && !q.leaseRevoked &&

@@ -108,23 +108,24 @@ func (c *membership) members() []uint64 {
 	return slices.Compact(all)
 }
 
-// apply computes the configuration that results from the change cc, and returns it. Despite the
-// function's name, the old configuration c and its lists don't change (M4). insertSorted and
-// [remove] return new lists.
+// apply returns the configuration that results from the change cc. The old configuration c and its
+// lists must not change (M4). The helpers insertSorted and [remove] return new lists.
 //
-// If cc has no Changes, cc is the request to leave a joint configuration. The result has c.voters
-// as voters, and c.learners and c.learnersNext as learners.
+// If cc.Changes is empty, cc asks to leave a joint configuration. The voters of the result are
+// c.voters. The learners of the result are c.learners together with c.learnersNext.
 //
-// Otherwise the Changes take effect in their order. Each change makes its node a voter, makes its
-// node a learner, or removes its node. Old and new majorities must overlap, so the result is joint
-// in each of these cases:
-//   - The old and the new voters differ in two or more nodes. Each added voter and each removed
-//     voter counts as one.
+// Otherwise the elements of cc.Changes take effect in their order. Each element makes one node a
+// voter, makes one node a learner, or removes one node. The result is a joint configuration in each
+// of these cases:
+//   - The number of added voters plus the number of removed voters is at least 2. An old and a new
+//     majority could then have no node in common.
 //   - cc.Transition is not ConfChangeAuto.
 //
-// In a joint result, the field outgoing is c.voters, and autoLeave is true unless cc.Transition is
-// ConfChangeJointExplicit. An outgoing voter that becomes a learner still votes, so that node is in
-// learnersNext and not in learners.
+// A joint result has these fields:
+//   - outgoing is c.voters, the old voters.
+//   - autoLeave is (cc.Transition != ConfChangeJointExplicit).
+//   - An old voter that becomes a learner is in learnersNext, not in learners. That node still
+//     votes until the joint configuration ends.
 //
 // Example: the voters are 1, 2 and 3. cc adds the voter 4 and makes 3 a learner. The result has the
 // voters 1, 2, 4, the outgoing voters 1, 2, 3, and 3 in learnersNext.
@@ -224,13 +225,14 @@ func symmetricDifference(a, b []uint64) int {
 	return n
 }
 
-// assumedConfIndex returns the initial value of pendingConfIndex for a new leader.
+// assumedConfIndex returns the highest index at which the log could have a configuration change,
+// without a search of the log. A new leader uses the result as its first pendingConfIndex, and
+// accepts no new change until that index is applied.
 //
 // You may assume that the leader has not yet appended the empty entry with which its term begins.
 //
-// It is possible that the log has a configuration change from an earlier leader, at any index,
-// committed or not. Two changes in progress would allow two leaders. assumedConfIndex doesn't
-// search the log for such a change. It returns the highest index at which the log could have one.
+// Any entry in the log, committed or not, could be a change from an earlier leader. The new leader
+// must wait for such a change, because two changes in progress would allow two leaders.
 func (r *raft) assumedConfIndex() uint64 { return r.log.last() }
 
 // checkProposedConf checks a proposed configuration change. The argument data is the encoded change
@@ -270,9 +272,9 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 // switchToConfig changes the configuration of this node to next. First call noteRemoval with next,
 // while r.members is still the old configuration. Then set r.members = next.
 //
-// The new configuration has other quorums, and it is possible that no further message arrives. So
-// switchToConfig must check at once whether the responses that have already arrived are enough for
-// a new quorum.
+// The responses that have already arrived can be enough for a quorum of the new configuration.
+// Perhaps no further message arrives, so switchToConfig must check that at once. What to do depends
+// on the node's role.
 //
 // On a leader, afterwards:
 //   - Each member of the new configuration has a progress, and no other node has one (progressOf).
@@ -284,9 +286,10 @@ func (r *raft) applyConfChange(cc ConfChange) error {
 //   - If the leader is no longer a voter, it has tried to transfer its leadership
 //     (maybeTransferAfterRemoval).
 //
-// A candidate or pre-candidate that is no longer [raft.promotable] becomes a follower without a
-// leader, in the same term. Any other candidate or pre-candidate counts its votes again
-// (countVotes).
+// On a candidate or pre-candidate:
+//   - If the node is still [raft.promotable] (allowed to campaign), it counts its votes again
+//     (countVotes).
+//   - Otherwise the node becomes a follower without a leader, in the same term.
 func (r *raft) switchToConfig(next membership) {
 	r.noteRemoval(&next)
 	r.members = next
@@ -341,12 +344,14 @@ func (r *raft) leaderAfterSwitch() {
 // maybeLeaveJoint ends a joint configuration that is meant to end automatically. It runs on every
 // node whenever entries have been applied.
 //
-// The node appends an EntryConfChange (appendEntry), whose data is the encoding of an empty
-// ConfChange, if all these conditions hold:
+// If all these conditions hold, the node appends an entry (appendEntry):
 //   - The node is the leader.
 //   - r.members.autoLeave is set.
 //   - No configuration change is pending: r.leader.pendingConfIndex <= r.log.applied. So the leader
 //     appends the entry only once.
+//
+// The entry has the type EntryConfChange. Its data is the encoding of an empty ConfChange, which
+// means "leave the joint configuration".
 //
 // The limits for proposals don't apply to this entry, because a busy cluster must not stay in a
 // joint configuration.

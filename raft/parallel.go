@@ -7,8 +7,10 @@ package raft
 // send adds m to outbox.immediate. Messages in that list are allowed to leave before this node's
 // state is durable.
 //
-// m.From becomes r.id. m.Term becomes r.term, except if m.Term is already set, or if messages of
-// m.Type have no term (isTermless).
+// send also sets two fields of m:
+//   - m.From becomes r.id.
+//   - m.Term becomes r.term if m.Term is 0 and messages of m.Type have a term (isTermless reports
+//     false). Otherwise m.Term doesn't change.
 func (r *raft) send(m Message) {
 	m.From = r.id
 	if !m.Type.isTermless() && m.Term == 0 {
@@ -29,19 +31,20 @@ func (rd *Ready) Immediate() []Message { return rd.Messages[:rd.immediate:rd.imm
 // report a state that a crash must not undo.
 func (rd *Ready) Deferred() []Message { return rd.Messages[rd.immediate:] }
 
-// persisted updates a leader's own progress, so that the leader's durable entries count for the
-// quorum. It runs on every node after a write has become durable.
+// persisted lets a leader count its own durable entries for the quorum. It runs on every node after
+// a write has become durable.
 //
-// Afterwards the leader's own progress has these values, even while later entries are still being
+// In two cases nothing changes:
+//   - This node is not the leader.
+//   - The leader has no progress for itself, because it was removed from the configuration.
+//
+// Otherwise the leader's own progress gets these values, even while later entries are still being
 // written:
 //
-//	match = the index of the last durable entry (U1 in unstable.go)
+//	match = the index of the last durable entry (see the invariant U1 in unstable.go)
 //	next  = match + 1
 //
 // Entries that now have a quorum are committed (maybeCommit).
-//
-// On other nodes nothing changes. A leader that was removed from the configuration has no progress
-// of its own, so nothing changes there either.
 func (r *raft) persisted() {
 	if r.role != StateLeader {
 		return

@@ -23,10 +23,12 @@ func majorityValue(values, voters []uint64, value func(id uint64) uint64) uint64
 	return values[len(values)-majority(len(values))]
 }
 
-// quorumValue returns the largest v such that value(id) >= v for all nodes of some quorum. In other
-// words, v is the highest value that a quorum has reached. If value returns each node's match
-// index, v is the highest index that a quorum has stored. If value returns the last round of
-// heartbeats that each node has answered, v is the newest confirmed round.
+// quorumValue returns the highest value that a quorum has reached. The argument named "value" is a
+// function that gives a number for each node. The result is the largest v such that the nodes with
+// value(id) >= v form a quorum.
+//
+// For example, value can return each node's match index. The result is then the highest index that
+// a quorum has stored.
 //
 // A quorum has a majority of c.voters. In a joint configuration the quorum also has a majority of
 // c.outgoing. A majority of n nodes is n/2+1 nodes. If one of the two lists is empty, only the

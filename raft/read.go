@@ -64,8 +64,9 @@ func (r *raft) readIndex(id uint64) error {
 // entries are committed (§8).
 func (r *raft) readsDue() bool { return len(r.leader.reads.asked) > 0 && r.committedInTerm() }
 
-// serveReads handles all requests in r.leader.reads.asked, and empties that list. If readsDue
-// reports false, nothing changes.
+// serveReads handles the requests for a read index that have collected in r.leader.reads.asked, and
+// empties that list. The given method readsDue reports whether the leader should do so now. If
+// readsDue reports false, nothing changes.
 //
 // You may assume that this node is the leader.
 //
@@ -151,11 +152,11 @@ func (r *raft) confirmReads() {
 // If req.from is None, the request is this node's own. The outbox gets a ReadState with
 // RequestID = req.id and Index = req.index.
 //
-// Otherwise the node req.from gets a MsgReadIndexResp with Context = req.id and Index = req.index.
-// That node needs the commit index to apply the entries, and should not wait for a heartbeat. So
-// set progress.sendCommit for req.from, and for no other node. The leader will then send an append
-// to that node. It is possible that req.from has left the configuration since its request. Then
-// req.from has no progress, and gets only the response.
+// Otherwise the request comes from the node req.from:
+//   - Send that node a MsgReadIndexResp with Context = req.id and Index = req.index.
+//   - Set progress.sendCommit for that node, and for no other node. The leader will then send that
+//     node an append with the commit index, so that the read doesn't wait for a heartbeat.
+//   - If that node has no progress, it has left the configuration. Then send only the response.
 func (r *raft) answerRead(req readRequest) {
 	if req.from == None {
 		r.outbox.readStates = append(r.outbox.readStates, ReadState{RequestID: req.id, Index: req.index})
@@ -184,12 +185,17 @@ func (r *raft) forwardReadsDue() bool {
 	return r.role != StateLeader && r.lead != None && len(f.collected) > 0 && len(f.sent) == 0
 }
 
-// forwardReads sends all requests in r.forwarded.collected to the leader as one batch
-// (sendReadBatch). If forwardReadsDue reports false, nothing changes.
+// forwardReads sends a follower's requests for a read index to the leader, as one batch. The given
+// method forwardReadsDue reports whether it is time to do so. If forwardReadsDue reports false,
+// nothing changes.
 //
-// Afterwards the requests are in r.forwarded.sent, and r.forwarded.collected is empty.
-// r.forwarded.batch is a number that no earlier batch had, not even a batch from before a restart.
 // You may assume that r.forwarded.batch has a random value when the node starts.
+//
+// To send a batch:
+//   - Move all requests from r.forwarded.collected to r.forwarded.sent.
+//   - Give r.forwarded.batch a number that no earlier batch had, not even a batch from before a
+//     restart.
+//   - Send the message with sendReadBatch.
 //
 // No request joins a batch that is in flight, because the leader has perhaps chosen the index of
 // that batch before the request arrived.
@@ -225,9 +231,12 @@ func (r *raft) tickForwardedReads() {
 // handleReadIndexResp handles the leader's response to a batch of reads. m.Context is the number of
 // the batch that m answers.
 //
-// If a batch is in flight and m.Context == r.forwarded.batch, each request in r.forwarded.sent gets
-// one ReadState with Index = m.Index. Afterwards no batch is in flight. Any other response is a
-// duplicate or answers another batch, and changes nothing.
+// r.forwarded.sent has the requests of the batch that is in flight, and r.forwarded.batch is the
+// number of that batch.
+//   - If r.forwarded.sent is empty, or if m.Context != r.forwarded.batch, nothing changes. m is a
+//     duplicate, or answers another batch.
+//   - Otherwise add one ReadState with Index = m.Index to the outbox for each request in
+//     r.forwarded.sent. Afterwards r.forwarded.sent is empty.
 func (r *raft) handleReadIndexResp(m *Message) {
 	f := &r.forwarded
 	if len(f.sent) == 0 || m.Context != f.batch {

@@ -51,13 +51,15 @@ type write struct {
 	snapshot *Snapshot // the pending snapshot, even if an earlier Ready has returned it
 }
 
-// HasReady reports whether Ready would return any work: whether any field of the Ready except
-// Number would be set. Messages that don't exist yet, but that Ready would build, count too
-// (outputDue). The answer must be exact. If HasReady wrongly returns false, the node makes no
-// progress. If it wrongly returns true, the caller loops forever.
+// HasReady reports whether Ready would return any work:
+//   - Between a call of Ready and the next call of Advance, the result is false.
+//   - At other times, the result is true if Ready would set any field other than Number.
 //
-// Between Ready and Advance the result is false. HasReady changes no state and doesn't read
-// Storage.
+// Ready builds some messages itself, so these messages are not in the outbox yet. They count as
+// work too, and outputDue reports whether there are any.
+//
+// The answer must be exact. After a wrong false, the node makes no progress. After a wrong true,
+// the caller loops forever. HasReady changes no state and doesn't read Storage.
 func (rn *RawNode) HasReady() bool {
 	r := rn.r
 	if rn.outstanding {
@@ -85,36 +87,37 @@ func (r *raft) outputDue() bool {
 	return false
 }
 
-// Ready returns the work that is new since the last Ready. Each piece of work is in exactly one
-// Ready:
-//   - HardState and SoftState, each only if it differs from the value that was returned last
-//     (lastHard, lastSoft).
-//   - The entries and the snapshot in the log's unstable part, unless an earlier Ready has returned
-//     them.
-//   - The messages and read states in the outbox, including the messages that buildOutput adds. The
-//     outbox is empty afterwards.
-//   - The committed entries from log.applying+1 up to and including applyLimit.
-//     Config.MaxApplyBytes limits their total size in one Ready. log.applying moves to the last
-//     returned entry. The returned entries no longer count towards the leader's limit for
-//     uncommitted entries (releaseUncommitted).
+// Ready returns the work that is new since the last Ready. No piece of work is returned twice. The
+// result has:
+//   - HardState, if the hard state differs from lastHard, the value that was returned last.
+//   - SoftState, if the soft state differs from lastSoft in the same way.
+//   - The entries and the snapshot in the log's unstable part that no earlier Ready has returned.
+//   - The messages and read states in the outbox. Call buildOutput first, which adds messages to
+//     the outbox. The outbox is empty afterwards.
+//   - The committed entries with log.applying < index <= applyLimit. Config.MaxApplyBytes limits
+//     their total size in one Ready.
+//
+// If the result has committed entries, log.applying becomes the index of the last one. A leader
+// limits the size of its uncommitted entries: releaseUncommitted takes the returned entries out of
+// that count.
 //
 // The caller owns the result, and is allowed to append to its slices. Such an append must not
 // change the node. The entries are shared with the log, not copied (U3).
 //
-// Ready.Messages begins with the messages of outbox.immediate. Only these messages are allowed to
-// leave before the write to disk. Ready.immediate says how many messages can leave so early.
-// Normally that is the number of messages from outbox.immediate. But in two cases all messages must
-// wait for the write, and Ready.immediate is 0:
-//   - The term is not durable yet: durableTerm != term. If messages left now, the node could become
-//     the leader of the same term a second time after a crash.
-//   - Config.SequentialAppend is set.
+// Ready.Messages begins with the messages of outbox.immediate. The field Ready.immediate is the
+// number of messages that can leave before the write to disk:
+//   - 0 if durableTerm != term, so the term is not on disk yet. If messages left now, the node
+//     could lead the same term a second time after a crash.
+//   - 0 if Config.SequentialAppend is set.
+//   - Otherwise the number of messages from outbox.immediate.
 //
-// The node's state can change while the caller writes a Ready to disk. So each Ready adds a record
-// of its write to log.writes.
+// Each Ready also adds one record to log.writes. The record says what the caller will write for
+// this Ready. The node needs the record later, because its state can change during the write.
 //
-// The caller must call Advance before the next Ready. Otherwise Ready panics with ErrReadyTwice. If
-// Storage fails, Ready returns the wrapped error and loses no work: the next call returns all the
-// work.
+// There are two failures:
+//   - If the caller has not called Advance for the previous Ready, Ready panics with ErrReadyTwice.
+//   - If Storage fails, Ready returns the wrapped error. No work is lost: the next call returns all
+//     the work.
 func (rn *RawNode) Ready() (Ready, error) {
 	if rn.outstanding {
 		panic(ErrReadyTwice)
@@ -244,17 +247,18 @@ func (u *unstable) takeSnapshot() *Snapshot {
 	return u.snapshot
 }
 
-// Advance reports that the caller is done with the last Ready. Afterwards the caller is allowed to
-// call Ready again. If there was no Ready since the last Advance, Advance panics with
-// ErrAdvanceWithoutReady.
+// Advance tells the node that the caller is done with the last Ready. Afterwards the caller is
+// allowed to call Ready again.
 //
-// With AsyncStorage, Advance means nothing more: the caller has only accepted the Ready.
+// If Config.AsyncStorage is set, Advance does nothing more. Otherwise Advance also records two
+// facts:
+//  1. The write of the last Ready is durable (persistedTo).
+//  2. The entries up to log.applying are applied (appliedTo).
 //
-// Without AsyncStorage, Advance also means:
-//   - The write of the Ready is durable (persistedTo).
-//   - The entries up to log.applying are applied (appliedTo). There is one exception. If a snapshot
-//     has arrived after the Ready, the applied index must not change. In that case log.applying is
-//     already the index of the snapshot, but the snapshot is still pending.
+// Skip step 2 if a snapshot has arrived after the last Ready, and so is still pending. log.applying
+// is then already the index of that snapshot, but the caller has not applied the snapshot yet.
+//
+// If there was no Ready since the last Advance, Advance panics with ErrAdvanceWithoutReady.
 func (rn *RawNode) Advance() {
 	if !rn.outstanding {
 		panic(ErrAdvanceWithoutReady)
@@ -292,20 +296,21 @@ func (rn *RawNode) Applied(index uint64) {
 	rn.r.appliedTo(index)
 }
 
-// persistedTo records that the write of every Ready with Number <= number has ended. log.writes has
-// one record for each unfinished write. Remove the records of the ended writes. Mark as durable
-// what these records contain, and nothing newer:
-//   - The term (durableTerm).
-//   - The entries (stableTo).
-//   - The snapshot, if a record has one. That snapshot is no longer pending, and its index counts
-//     as applied (appliedTo).
+// persistedTo records that the caller has finished the write of every Ready with Number <= number.
 //
-// You may assume that no record has an entry or a snapshot that has been replaced in the meantime:
-// other code shortens the records when the log is truncated, and drops the records when a newer
-// snapshot arrives.
+// log.writes has one record for each Ready whose write was unfinished. You may assume that the
+// entries and the snapshot of each record are still current: other code corrects the records when
+// the log is truncated, or when a newer snapshot arrives.
 //
-// Every call ends with [raft.persisted], because a leader's own copy of an entry counts for the
-// quorum only when that copy is durable.
+// For each record whose write has now finished:
+//   - The record's term is durable (durableTerm).
+//   - The record's entries are durable (stableTo). Newer entries of the log are not durable yet.
+//   - If the record has a snapshot, that snapshot is no longer pending, and its index counts as
+//     applied (appliedTo).
+//   - The record is removed from log.writes.
+//
+// At the end, always call [raft.persisted]. That function lets a leader count its own durable
+// entries for the quorum.
 func (r *raft) persistedTo(number uint64) {
 	writes := r.log.writes
 	n := 0

@@ -83,11 +83,12 @@ func (r *raft) sendAppends() error {
 //   - Context: the number of the present round of heartbeats, r.leader.reads.round.
 //
 // What changes in p depends on p.state:
-//   - ProgressProbe: p.next is a guess, and doesn't change. p.probeSent becomes true, so no other
-//     append follows before a response.
-//   - ProgressReplicate: the leader expects success. p.next becomes the index after the last sent
-//     entry, and the append is added to the window of appends in flight (inflights.add,
-//     totalBytes). An append without entries changes nothing in p.
+//   - ProgressProbe: p.next is a guess, and doesn't change. p.probeSent becomes true, so that the
+//     leader waits for a response before the next append.
+//   - ProgressReplicate, and the append has entries: p.next becomes the index after the last sent
+//     entry. Record the append in the window, which lists the appends that are not acknowledged yet
+//     (inflights.add, with the size from totalBytes).
+//   - ProgressReplicate, and the append has no entries: nothing changes.
 //
 // If the log returns ErrCompacted for the term or for the entries, the follower gets a snapshot
 // instead (sendSnapshot). After any other error of Storage, sendAppend sends nothing and returns
@@ -130,26 +131,33 @@ func (p *progress) sent(entries []Entry) {
 //
 // You may assume that m comes from the leader of r.term.
 //
-// If the log has the entry m.Index with the term m.LogTerm ([raftLog.matches]), the two logs are
-// equal up to m.Index, and the follower accepts the append. Let end = m.Index + len(m.Entries).
-//   - Afterwards the log has all of m.Entries ([raftLog.push]). An entry of the log conflicts with
-//     an entry of m if both have the same index but different terms. Remove entries
-//     ([unstable.truncate]) only if there is a conflict, because m can be an old message.
-//   - The commit index rises to min(m.Commit, end) (commitTo), and the follower acknowledges the
-//     index end (ackAppend). Neither index goes beyond end, because the log's entries after end
-//     could be from another leader.
+// First check whether the log has an entry with the index m.Index and the term m.LogTerm
+// ([raftLog.matches]).
 //
-// One shortcut is allowed, and not required: if m.Index < r.log.committed, the follower can leave
-// its log unchanged, and acknowledge r.log.committed. Committed entries are known to be equal.
+// If the log has that entry, the follower accepts the append. Let end = m.Index + len(m.Entries).
+//   - Afterwards the log has all of m.Entries ([raftLog.push]).
+//   - Two entries conflict if they have the same index but different terms. Remove entries from the
+//     log ([unstable.truncate]) only if an entry of m conflicts with the log. m can be an old
+//     message, and the log can have correct entries after end.
+//   - The commit index rises to min(m.Commit, end) (commitTo).
+//   - The follower acknowledges the index end (ackAppend), even if its log is longer. The entries
+//     after end could be from another leader.
 //
-// If the log has no entry m.Index with the term m.LogTerm, the follower rejects the append
-// (sendDeferred). The rejection has Index = m.Index and Context = m.Context. The rejection also
-// gives the leader a hint: the last index k at which the two logs can still be equal. With term(k)
-// for the term of the follower's entry k, k is the highest index of the follower's log with
-// k <= m.Index and term(k) <= m.LogTerm. The rejection has Hint = k and LogTerm = term(k). With
-// this hint, the leader needs one round trip for each differing term, not for each entry (end of
-// §5.3). If the search for k reaches an index whose term is compacted, Hint is that index and
-// LogTerm is 0.
+// If the log lacks that entry, the follower rejects the append (sendDeferred). The rejection has
+// these fields, where term(k) is the term of the follower's entry k:
+//   - Index = m.Index, and Context = m.Context.
+//   - Hint = k, the highest index in the follower's log with k <= m.Index and term(k) <= m.LogTerm.
+//     After k the two logs can't be equal, so the leader can skip whole terms (end of §5.3).
+//   - LogTerm = term(k).
+//
+// Example: the follower's entries 1 to 5 have the terms 1 1 2 4 4. m has Index 5 and LogTerm 3. The
+// rejection has Hint 3 and LogTerm 2.
+//
+// The search for k can reach an index whose term is compacted, which means deleted from the log.
+// Then Hint is that index, and LogTerm is 0.
+//
+// One shortcut is optional. If m.Index < r.log.committed, the follower can leave its log unchanged,
+// and acknowledge r.log.committed. Committed entries are equal in both logs.
 //
 // After an error of Storage, handleAppend sends nothing and returns the error.
 func (r *raft) handleAppend(m *Message) error {
@@ -243,7 +251,7 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 
 // handleAppendResp updates p, the progress of the follower that has sent the MsgAppResp m.
 // Responses can arrive late, twice or out of order, so p.match never falls, and p.next > p.match
-// always holds (P1). [progress.become] changes p.state.
+// always holds (P1). To change p.state, call [progress.become].
 //
 // You may assume that this node is the leader of m.Term.
 //
@@ -261,15 +269,12 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 //   - The state is ProgressProbe, and m.Index != p.next-1.
 //   - The state is ProgressSnapshot.
 //
-// After any other rejection the state is ProgressProbe, and the leader tries an earlier index. Let
-// k be the last index at which the two logs can still be equal. The next append begins after k, but
-// no later than at the rejected index m.Index, and always after p.match:
-//
-//	p.next = max(p.match+1, min(m.Index, k+1))
-//
-// k is the highest index in the leader's log with k <= m.Hint and term(k) <= m.LogTerm, where
-// term(k) is the term of the leader's entry k. If the search for k reaches an index whose term is
-// compacted, k is that index.
+// Any other rejection sets the state to ProgressProbe, and lowers p.next in two steps:
+//  1. Find k, the last index at which the two logs can still be equal. k is the highest index in
+//     the leader's log with k <= m.Hint and term(k) <= m.LogTerm. Here term(k) is the term of the
+//     leader's entry k. If the search reaches an index whose term is compacted (deleted from the
+//     log), k is that index.
+//  2. Set p.next = max(p.match+1, min(m.Index, k+1)).
 //
 // Example: the leader's entries 1 to 5 have the terms 1 1 4 4 5, and p.match is 0. A rejection has
 // Index 5, Hint 4 and LogTerm 2. Then k is 2, and p.next becomes 3.
@@ -332,10 +337,12 @@ func (p *progress) rejected(prev, hint uint64) {
 //
 // You may assume that this node is the leader.
 //
-// Context is the number of the present round of heartbeats, r.leader.reads.round. For a member with
-// the progress p, Commit is min(p.match, r.log.committed). A higher Commit would not be safe: the
-// member's entries after p.match can differ from the leader's entries, and a member does not check
-// its log when a heartbeat arrives.
+// For a member with the progress p, the message has these fields:
+//   - Context = r.leader.reads.round. The leader numbers its rounds of heartbeats for reads (stage
+//     2bc).
+//   - Commit = min(p.match, r.log.committed). After p.match, the member's entries can differ from
+//     the leader's entries. With a higher Commit, the member would commit such entries without a
+//     check.
 func (r *raft) broadcastHeartbeat() {
 	for i := range r.leader.progress {
 		p := &r.leader.progress[i]

@@ -8,19 +8,25 @@ import "fmt"
 // stored hard state. The argument applied is the index of the last entry that the application has
 // applied.
 //
-// In the result, the invariants of raftLog and unstable hold, and:
-//   - All entries are durable, so the log's unstable part has no entries.
-//   - The log's fields applied and applying both have the value of the argument applied, but at
-//     least storage's FirstIndex-1. The entries before FirstIndex are in the snapshot, so the
-//     application has them already. An entry must not be applied twice.
-//   - The field committed is max(hard.Commit, applied, FirstIndex-1). hard.Commit can be the lowest
-//     of the three, because the caller doesn't always sync a new commit index.
-//   - lastConfIndex is the last index. newRaftLog doesn't search the log, so it must assume that
-//     the last entry is a configuration change.
+// Below, first is storage's FirstIndex, and last is storage's LastIndex. The entries before first
+// are in the snapshot, so the application has them already, and must not apply them again. The
+// result has these fields:
 //
-// If storage fails, the returned error wraps the error of storage and says which read failed. If
-// the commit or applied index is beyond the last entry, the error is ErrBadConfig: no crash can
-// cause such a state.
+//	applied        max(the argument applied, first-1)
+//	applying       the same value as the field applied
+//	committed      max(hard.Commit, the argument applied, first-1)
+//	lastConfIndex  last
+//
+// hard.Commit can be too low, because the caller doesn't always sync a new commit index.
+// lastConfIndex is last because any entry could be a configuration change, and newRaftLog doesn't
+// search the log.
+//
+// All entries are durable, so the log's unstable part has no entries. Set the other fields so that
+// the invariants in the comments of the types raftLog and unstable hold.
+//
+// The errors are:
+//   - If storage fails, an error that wraps the error of storage and says which read failed.
+//   - ErrBadConfig if hard.Commit > last or applied > last. No crash can cause such a state.
 func newRaftLog(storage Storage, hard HardState, applied uint64) (raftLog, error) {
 	first, err := storage.FirstIndex()
 	if err != nil {

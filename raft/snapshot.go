@@ -15,15 +15,16 @@ import (
 // You may assume that this node is the leader, and that the follower needs a compacted entry.
 //
 // In two cases sendSnapshot sends nothing and returns nil:
-//   - The follower has not responded lately: p.active is false. A snapshot is expensive, so don't
-//     ask Storage for one.
-//   - Storage is still creating the snapshot, and returns ErrSnapshotTemporarilyUnavailable.
+//   - p.active is false: the follower has not responded lately. Don't even ask Storage for a
+//     snapshot, because a snapshot is expensive.
+//   - Storage returns ErrSnapshotTemporarilyUnavailable: the snapshot is not ready yet.
 //
-// In both cases p.state becomes ProgressProbe, and p.probeSent becomes true. The follower's next
-// response to a heartbeat then leads to another attempt.
+// In both cases p.state becomes ProgressProbe, and p.probeSent becomes true. The leader then tries
+// again after the follower's next response to a heartbeat.
 //
-// sendSnapshot returns all other errors of Storage. It also returns an error if the index of the
-// snapshot is below p.next. After an error nothing has changed.
+// In two other cases sendSnapshot returns an error and changes nothing:
+//   - Storage returns any other error.
+//   - The index of the snapshot is below p.next.
 func (r *raft) sendSnapshot(p *progress) error {
 	if !p.active {
 		p.probeAfterSnapshot(false)
@@ -119,19 +120,22 @@ func (l *raftLog) restore(s *Snapshot) {
 }
 
 // reportSnapshot tells the leader whether its snapshot has arrived at the member with this id.
-// Without the report, the leader would wait forever for a lost snapshot.
+// Without the report, the leader would wait forever for a lost snapshot. Below, p is the progress
+// of that member.
 //
-// The call changes nothing if this node is not the leader, if id is not a member, or if the
-// member's state is not ProgressSnapshot.
+// In each of these cases nothing changes:
+//   - This node is not the leader.
+//   - id is not a member.
+//   - p.state is not ProgressSnapshot.
 //
-// Otherwise the member's state becomes ProgressProbe with probeSent set, so the next append waits
-// for a response to a heartbeat. With p as the member's progress, p.next depends on status:
-//   - SnapshotFinish: the snapshot has arrived, and p.next becomes p.pendingSnapshot+1.
+// Otherwise p.state becomes ProgressProbe, and p.probeSent becomes true. So the next append waits
+// for a response to a heartbeat. p.next depends on status:
+//   - SnapshotFinish: the snapshot has arrived. p.next becomes p.pendingSnapshot+1, with the value
+//     that p.pendingSnapshot had before this call.
 //   - Any other status: p.next doesn't change. The entry at p.next is compacted, so the leader will
 //     send another snapshot.
 //
-// p.match never changes here, because it is possible that the member has not installed the snapshot
-// yet.
+// p.match never changes here, because the member perhaps has not installed the snapshot yet.
 func (r *raft) reportSnapshot(id uint64, status SnapshotStatus) {
 	if r.role != StateLeader {
 		return

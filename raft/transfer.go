@@ -7,12 +7,14 @@ import "fmt"
 // timeout, the leader aborts the transfer.
 
 // transferLeader handles a request to move the leadership to another node, the target. The argument
-// named "to" is the id of the target. While a transfer is in progress, the leader calls the target
-// of that transfer its transferee, and counts the ticks of the transfer in transferElapsed.
+// named "to" is the id of the target.
 //
-// A node that is not the leader forwards the request to its leader, in a MsgTransferLeader with
-// Context = to. If the node knows no leader, or if Config.DisableForwarding is set, the error is
-// ErrNoLeader.
+// The leader has two fields for a transfer in progress: transferee is the target of that transfer,
+// and transferElapsed counts its ticks.
+//
+// On a node that is not the leader:
+//   - If the node knows no leader, or if Config.DisableForwarding is set, the error is ErrNoLeader.
+//   - Otherwise the node sends its leader a MsgTransferLeader with Context = to.
 //
 // On the leader, the first case that fits applies:
 //  1. The target is not a voter. The error is ErrBadTransfer, and nothing changes.
@@ -22,9 +24,11 @@ import "fmt"
 //  4. Otherwise the target becomes the transferee, and replaces any earlier transferee.
 //     transferElapsed becomes 0.
 //
-// In case 4, if the target has the leader's whole log, tell the target to campaign now
-// (maybeSendTimeoutNow). Otherwise set sendIfEmpty in the target's progress. The leader will then
-// send an append even without new entries, because earlier appends can be lost.
+// In case 4 there is one more step:
+//   - If the target has the leader's whole log, tell the target to campaign now
+//     (maybeSendTimeoutNow).
+//   - Otherwise set sendIfEmpty in the target's progress. The leader will then send an append even
+//     without new entries, because earlier appends can be lost.
 func (r *raft) transferLeader(to uint64) error {
 	switch {
 	case r.role != StateLeader && (r.lead == None || r.cfg.DisableForwarding):
@@ -67,9 +71,9 @@ func (r *raft) transferring() bool {
 //
 // You may assume that this node is the leader. The function runs whenever p.match has risen.
 //
-// The message can arrive at any time, even after the transfer was aborted. The transferee then
-// campaigns, and doesn't wait for the end of a lease. So set reads.leaseRevoked when you send the
-// message. The leader then has no lease for the rest of its term.
+// When you send the message, also set r.leader.reads.leaseRevoked. The leader then has no lease for
+// the rest of its term. The reason: the message can arrive at any later time, even after the
+// transfer was aborted. The transferee can then become the leader while a lease still runs.
 func (r *raft) maybeSendTimeoutNow(p *progress) {
 	if p.id != r.leader.transferee || p.match != r.log.last() {
 		return
@@ -130,9 +134,11 @@ func (r *raft) handleTimeoutNow(m *Message) {
 //   - This node is a follower and a voter.
 //   - This node is [raft.promotable].
 //
-// Without force, the other nodes would ignore the vote requests, because they still trust the old
-// leader. Sometimes a node becomes promotable only when it has applied a configuration change, so
-// this function also runs whenever entries have been applied.
+// force is needed because the other nodes still trust the old leader, and would ignore normal vote
+// requests.
+//
+// Given code also calls this function whenever entries have been applied. A node that is not
+// promotable now can become promotable when it applies a configuration change.
 func (r *raft) maybeCampaignForTransfer() {
 	called := r.timeoutNowTerm != 0 && r.timeoutNowTerm == r.term && r.role == StateFollower
 	if !called || !r.members.isVoter(r.id) || !r.promotable() {

@@ -83,9 +83,12 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 	return a, a.err
 }
 
-// byLease serves a read without the store's loop, if the newest view of the read's region (s.views)
-// allows such a read. replica.View describes the steps. [RaftStore.now] is the clock of leases, and
-// contextOf converts rc.
+// byLease tries to serve a read with the leader's lease, without the store's loop. s.views has the
+// newest view of each region, and the view of the read's region decides whether the read is
+// allowed.
+//
+// Follow the steps in the comment of the type replica.View. For these steps, [RaftStore.now]
+// returns the present time, and contextOf converts rc to the type that the view needs.
 //
 // On success byLease returns true and a [regionSnapshot] with the region and the term of the view.
 //

@@ -22,9 +22,12 @@ func Get(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (value []by
 	return value, found, err
 }
 
-// BatchGet returns the pairs of the given keys, in the order of the list keys. A key is skipped if
-// it has no pair, or if its pair has expired. A key that is listed twice is returned twice. The
-// total size of the returned pairs has a limit, which the method add of the type result checks.
+// BatchGet returns the pairs of the given keys, in the order of the list keys.
+//   - A key without a pair is skipped. So is a key whose pair has expired at the time now.
+//   - A key that is listed twice is returned twice.
+//
+// The total size of the returned pairs has a limit. Collect the pairs in a value of the given type
+// named "result": its method add checks that limit.
 //
 // Example: a and c have pairs, and b has none. For the keys c, b, a, c the result has the pairs of
 // c, a and c.
@@ -60,12 +63,15 @@ func TTL(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (ttl uint64
 	return expiresAt - now, true, nil
 }
 
-// lookup reads the pair of key in the column family cf. It returns the value and the expiry time of
-// the pair. The expiry time is in seconds, or is noExpiry. decodeValue gets both results from the
-// stored bytes. The value belongs to the caller.
+// lookup reads the pair of key in the column family cf, and returns its value and its expiry time.
+// The expiry time is the time at which the pair expires, in seconds, or the constant noExpiry.
+// decodeValue gets both results from the stored bytes. The caller is allowed to keep and change the
+// value.
 //
-// now is the present time, in seconds. If key has no pair, or if the pair has expired by that time,
-// lookup returns found = false and err = nil.
+// The argument now is the present time, in seconds. In two cases lookup returns found = false and
+// err = nil:
+//   - key has no pair.
+//   - The pair has expired at the time now.
 //
 // The errors are:
 //   - ErrEmptyKey or ErrKeyTooLarge if key is invalid (checkKey). Then lookup reads nothing.

@@ -57,9 +57,11 @@ func ttlOf(i int, ttls []uint64) uint64 {
 	}
 }
 
-// addPut checks key and value (checkPair), and adds a put of the pair to batch. The batch gets the
-// stored form of the value (encodeValue). The stored form includes the expiry time of the pair. The
-// function [expiry] computes that time from the arguments ttl and now.
+// addPut adds to batch a put of key with value. checkPair checks key and value.
+//
+// ttl is the pair's time to live, and now is the present time. From ttl and now, the function
+// [expiry] computes the time at which the pair expires. encodeValue combines value and that time
+// into the bytes that the batch stores.
 //
 // After an error batch is unchanged. The errors are ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge
 // and ErrBadTTL.

@@ -35,12 +35,13 @@ func (o ScanOptions) bounds() (lower, upper []byte) {
 	return o.Start, o.End
 }
 
-// Scan returns the first options.Limit live pairs of the range, in the direction of the scan. The
-// argument now is the present time, in seconds. A pair is live if it has not expired by that time.
-//   - Keys and values are copies. With KeyOnly every value is nil.
-//   - The total size of the returned pairs has a limit, which the method add of the type result
-//     checks.
-//   - When the result has options.Limit pairs, Scan must not move the iterator again.
+// Scan returns the first options.Limit pairs of the range, in the direction of the scan.
+//   - A pair that has expired is skipped. The argument now is the present time, in seconds.
+//   - Keys and values are copies. With options.KeyOnly every value is nil.
+//   - When Scan has options.Limit pairs, Scan must not move the iterator again.
+//
+// The total size of the returned pairs has a limit. Collect the pairs in a value of the given type
+// named "result": its method add checks that limit.
 //
 // After an error there is no result. The errors are:
 //   - ErrInvertedRange or ErrKeyTooLarge if the range is invalid.
@@ -75,18 +76,18 @@ func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) (
 	return found.pairs, nil
 }
 
-// walk calls the function visit for each live pair with lower <= key < upper. The argument now is
-// the present time, in seconds. A pair is live if it has not expired by that time. The keys come in
-// ascending order, or in descending order if reverse is true. The walk ends at the end of the
-// range, or when visit returns false or an error.
+// walk calls the function visit for each pair of cf with lower <= key < upper.
+//   - A pair that has expired is skipped. The argument now is the present time, in seconds.
+//   - The keys come in ascending order, or in descending order if reverse is true.
+//   - The walk ends early if visit returns false or an error.
 //
 // visit gets the key, and the value without its expiry (decodeValue). You may assume that visit
 // doesn't keep the two slices after the call.
 //
-// walk closes its iterator on every path. The errors are:
+// walk closes its iterator before it returns, also after an error. The errors are:
 //   - Any error of visit or of the snapshot.
-//   - The error of the iterator. Check that error when the iterator has no more pairs, because a
-//     failed iterator has no more pairs either.
+//   - The error of the iterator. A failed iterator looks like an iterator at the end of the range.
+//     So check its error when the iterator has no more pairs.
 //   - engine.ErrCorrupt if a stored value doesn't decode.
 func walk(snap engine.Snapshot, cf engine.CF, lower, upper []byte, reverse bool, now uint64,
 	visit func(key, value []byte) (more bool, err error)) (err error) {

@@ -30,12 +30,15 @@ type Swapped struct {
 	Previous []byte // its value
 }
 
-// CompareAndSwap reads swap.Key and tests the condition of swap. If the condition is true, the
-// returned batch writes swap.Value with swap.TTL. If the condition is false, the batch is nil. In
-// both cases the result of type Swapped says what the key had before.
+// CompareAndSwap builds the write of a new value for swap.Key, but only if the key is in the state
+// that swap expects. This test is the condition of swap.
+//   - If the condition is true, the returned batch writes swap.Value with swap.TTL.
+//   - If the condition is false, the returned batch is nil.
+//
+// In both cases the returned Swapped says what the key had before.
 //
 // You may assume that no other request writes the key between the snapshot and the write of the
-// batch. The caller must make sure of that.
+// batch.
 //
 // The errors are:
 //   - ErrEmptyKey, ErrKeyTooLarge, ErrValueTooLarge or ErrBadTTL if the new pair is invalid, even
@@ -57,11 +60,13 @@ func CompareAndSwap(snap engine.Snapshot, cf engine.CF, swap Swap, now uint64) (
 	return swapped, batch, nil
 }
 
-// matches reports whether the condition of s is true. The argument existed says whether the key has
-// a pair, and the argument previous is the value of that pair.
+// matches reports whether a key's present state is the state that the compare-and-swap s expects.
+// The argument existed says whether the key has a pair. The argument previous is the value of that
+// pair.
+//   - If s.ExpectAbsent is true, the key must have no pair.
+//   - Otherwise the key must have a pair, and previous must equal s.Expected.
 //
-// With s.ExpectAbsent, the key must have no pair. Otherwise the key must have a pair with the value
-// s.Expected. A missing pair is not the same as a pair with an empty value.
+// A missing pair is not the same as a pair with an empty value.
 func (s Swap) matches(previous []byte, existed bool) bool {
 	if s.ExpectAbsent {
 		return !existed

@@ -21,11 +21,12 @@ type writer func(cf engine.CF) (*engine.Batch, error)
 // nothing.
 type evaluator func(snap engine.Snapshot, cf engine.CF) (*engine.Batch, error)
 
-// read calls f on one snapshot of s.storage. f also gets the column family that cfName names
-// (engine.ParseCF).
+// read runs the function f, which reads for one request. f gets two things:
+//   - One snapshot of s.storage. Wrap the snapshot with the given function [limited], so that a
+//     long scan ends when its request ends.
+//   - The column family with the name cfName (engine.ParseCF).
 //
-// Wrap the snapshot with [limited] before you pass it to f, so that a long scan ends when its
-// request ends. read closes the snapshot on every path, and ignores the error of Close.
+// read closes the snapshot before it returns, also after an error. read ignores the error of Close.
 //
 // read returns engine.ErrUnknownCF for an unknown cfName, and any error of the storage or of f.
 func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f reader) error {
@@ -41,11 +42,11 @@ func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f
 	return f(limited(ctx, snap), cf)
 }
 
-// write calls f with the column family that cfName names. f returns a batch. write then stores that
-// batch with one Write of s.storage.
+// write runs the function f, which builds a batch for one request, and stores that batch. f gets
+// the column family with the name cfName. The batch is stored with one Write of s.storage.
 //
-// write takes shared latches on the batch's keys (latchShared) before the Write, and holds them
-// until the Write has returned. write releases the latches on every path.
+// Before the Write, take shared latches on the batch's keys (latchShared). Hold the latches until
+// the Write has returned. Then release them, also after an error.
 //
 // write returns engine.ErrUnknownCF for an unknown cfName, and any error of f, of ctx or of the
 // storage.
@@ -66,16 +67,17 @@ func (s *Server) write(ctx context.Context, rc *kvrpcpb.Context, cfName string, 
 	return s.storage.Write(ctx, rc, batch)
 }
 
-// readModifyWrite runs f on a snapshot (evaluate), and writes the batch that f returns. A nil or
-// empty batch is not written.
+// readModifyWrite runs a request that reads and then writes, as one atomic step. The argument keys
+// lists the keys that other requests must not write during this step.
+//  1. Take exclusive latches on keys (latches.Exclusive).
+//  2. Call the given helper evaluate. It runs f on a snapshot, and returns the batch of f and a new
+//     rc.
+//  3. Write the batch to s.storage, unless the batch is nil or empty. Pass the new rc to Write, not
+//     the argument rc.
+//  4. Release the latches, also after an error.
 //
-// The read and the write are one step: between the snapshot and the end of the Write, other
-// requests must not write any key in the list keys. So:
-//   - readModifyWrite takes exclusive latches on these keys (latches.Exclusive) before the
-//     snapshot, and holds them until the Write has returned. It releases the latches on every path.
-//   - evaluate also returns a new rc, which records the term in which the snapshot was taken. Pass
-//     the new rc to the Write, instead of the argument rc. The Write then fails if another peer has
-//     been the region's leader since the snapshot.
+// The new rc matters from project 2 on: it makes the Write fail if another peer has been the
+// region's leader since the snapshot.
 //
 // readModifyWrite returns engine.ErrUnknownCF for an unknown cfName, and any error of f, of ctx or
 // of the storage.

@@ -40,10 +40,10 @@ func Commit(snap engine.Snapshot, keys [][]byte, startTS, commitTS uint64) (*eng
 // commitKey adds the commit of userKey to batch, for the transaction that began at startTS.
 //
 // If the key has a lock of this transaction:
-//   - If commitTS < lock.MinCommitTS, the error is CommitTSExpiredError. Such a commit would change
-//     what a reader has seen.
-//   - Otherwise the lock is deleted, and the key gets a write record at commitTS. Build the record
-//     with the function [committed], and then pass the record to extendCommit.
+//   - If commitTS < lock.MinCommitTS, the error is CommitTSExpiredError. MinCommitTS is the lowest
+//     allowed commit timestamp: a lower one would change what a reader has seen.
+//   - Otherwise delete the lock, and add a write record at commitTS. Build the record with the
+//     function [committed]. Before you add the record, pass it to the given helper extendCommit.
 //
 // If the key has no lock of this transaction, batch stays unchanged:
 //   - If the transaction is already committed on the key, the result is nil. This client or another
@@ -77,8 +77,12 @@ func commitKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS
 }
 
 // committed returns the write record that replaces the given lock when its transaction commits. The
-// commit deletes the lock. So the record must have all that readers need from the lock: the kind of
-// the change, the start timestamp, the short value, and LastChange.
+// commit deletes the lock, so the record must keep what readers need. Copy these fields from the
+// lock:
+//   - Kind, the kind of the change.
+//   - StartTS.
+//   - ShortValue, a value that is small enough to be stored in the lock itself.
+//   - LastChange, which says where the last put or delete of the key is.
 func committed(lock mvcc.Lock) mvcc.Write {
 	return mvcc.Write{Kind: lock.Kind, StartTS: lock.StartTS, ShortValue: lock.ShortValue, LastChange: lock.LastChange}
 }

@@ -48,8 +48,8 @@ func Get(snap engine.Snapshot, key []byte, read Read) (value []byte, found bool,
 //
 // The first case that fits applies:
 //  1. userKey is invalid. get returns the error of checkKey.
-//  2. The key has a lock that blocks the read. The value then depends on the transaction of that
-//     lock, and get returns the results of valueOfLock.
+//  2. The key has a lock that blocks the read. get returns the results of the given helper
+//     valueOfLock, which decides what such a lock means for the reader.
 //  3. Otherwise get returns the key's value at read.TS.
 //
 // get returns the errors of reader.
@@ -72,12 +72,13 @@ func get(reader *mvcc.Reader, userKey []byte, read Read) (value []byte, found bo
 // commit of the lock could change the result.
 //
 // The result is false in each of these cases:
-//   - lock.Kind is KindLock, so the commit changes no value.
-//   - lock.StartTS or lock.MinCommitTS is above read.TS. The transaction can't commit at or
-//     below read.TS.
-//   - lock.StartTS is in read.Resolved. The transactions in that list can't commit at or below
-//     read.TS either.
-//   - [Read.exempts] reports true for the lock.
+//   - lock.Kind is KindLock. The commit of such a lock changes no value.
+//   - lock.StartTS > read.TS. The transaction will commit after the read.
+//   - lock.MinCommitTS > read.TS. MinCommitTS is the lowest timestamp at which the transaction can
+//     commit.
+//   - lock.StartTS is in read.Resolved. That list has transactions that are known not to commit at
+//     or below read.TS.
+//   - The given helper [Read.exempts] reports true. It handles the cases of later stages.
 //
 // Every other lock blocks the read.
 func (read Read) blockedBy(key []byte, lock *mvcc.Lock) bool {

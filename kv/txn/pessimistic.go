@@ -94,15 +94,13 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 // ForUpdateTS, TTL and MinCommitTS from req. In the result, Found says whether the key has a value
 // at req.ForUpdateTS. If req.ReturnValues is set, Value is that value.
 //
-// If the key already has a lock, there are four cases:
-//   - The lock belongs to another transaction. The error is KeyIsLockedError.
-//   - This transaction has prewritten the key. The error is ErrBadMutation, because the value in
-//     the lock must not be lost.
-//   - The lock is this transaction's pessimistic lock, with ForUpdateTS >= req.ForUpdateTS. The
-//     lock stays as it is, and lockKey succeeds.
-//   - The lock is this transaction's pessimistic lock, with a lower ForUpdateTS. The new lock
-//     replaces the old lock. TTL and MinCommitTS are each the maximum of the old and the new value,
-//     because other requests can raise these fields.
+// If the key already has a lock, the first case that fits applies:
+//  1. The lock belongs to another transaction. The error is KeyIsLockedError.
+//  2. The lock is not pessimistic: this transaction has prewritten the key. The error is
+//     ErrBadMutation, because the value in the lock must not be lost.
+//  3. The lock has ForUpdateTS >= req.ForUpdateTS. The lock stays as it is, and lockKey succeeds.
+//  4. Otherwise the new lock replaces the old lock. TTL and MinCommitTS must not fall: each is the
+//     maximum of its old value and the value in req.
 //
 // If the key has no lock, lockKey checks the key's write records. The first case that fits applies:
 //  1. The transaction is rolled back on the key. The error is PessimisticLockRolledBackError.

@@ -98,15 +98,15 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 // First check req with [PrewriteRequest.check]. Prewrite returns the error of that check, and any
 // error of the snapshot. After any error there is no batch and no result.
 //
-// Each key gets a verdict: an error, or nil if nothing is wrong with the key. The client reacts
-// differently to each error, so the order of the cases matters. The first case that fits applies:
+// Then give each key a verdict: an error, or nil if nothing is wrong with the key. "This
+// transaction" is the one that began at req.StartTS. The first case that fits gives the verdict:
 //  1. The key has a lock of this transaction: nil. The request can arrive twice.
-//  2. The transaction is committed on the key: CommittedError. The request is late.
-//  3. The transaction is rolled back on the key: WriteConflictError with the reason SelfRolledBack.
-//     Both conflict timestamps are req.StartTS.
-//  4. Another transaction has locked the key, with a lock of any kind or age: KeyIsLockedError.
-//  5. The key has a write record of any kind with CommitTS > req.StartTS, so an update could be
-//     lost: WriteConflictError with the reason Optimistic. The error describes the newest record.
+//  2. This transaction is committed on the key: CommittedError. The request is late.
+//  3. This transaction is rolled back on the key: WriteConflictError with the reason
+//     SelfRolledBack. Set both timestamps that describe the conflicting write to req.StartTS.
+//  4. The key has a lock of another transaction, of any kind or age: KeyIsLockedError.
+//  5. The key has a write record of any kind with CommitTS > req.StartTS: WriteConflictError with
+//     the reason Optimistic. The error describes the key's newest record.
 //  6. The key has a value, and the mutation is OpInsert or OpCheckNotExists: AlreadyExistError.
 //  7. Otherwise: nil.
 //
@@ -114,15 +114,17 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 // what review returns.
 //
 // The verdicts of all keys together decide the answer. Again the first case that fits applies:
-//  1. Some key has a CommittedError. The whole request has succeeded before, and the result is
-//     [PrewriteRequest.repeated]. This is so even if another key, with OpCheckNotExists, has a
-//     conflict now.
+//  1. Some key has a CommittedError. The whole request has succeeded before, so the verdicts of the
+//     other keys don't matter. The result is [PrewriteRequest.repeated].
 //  2. Some key has an error other than KeyIsLockedError. Prewrite returns the first such error.
 //  3. Some keys have a KeyIsLockedError. The returned Prewritten lists these keys ([lockList.add]),
 //     and Prewrite returns no error.
-//  4. All verdicts are nil. Each key gets a lock (target.lock, putLocks). There are two exceptions:
-//     a key with OpCheckNotExists, and a key that the transaction has prewritten before
-//     (target.existing).
+//  4. All verdicts are nil. The given method putLocks writes the locks. It takes one value of the
+//     type target for each key.
+//
+// For case 4, put the key's new lock into target.lock. Two kinds of keys get no new lock:
+//   - A key with OpCheckNotExists.
+//   - A key that this transaction has prewritten before (target.existing).
 //
 // In the cases 1 to 3 nothing is written, and the batch can be nil or empty.
 //

@@ -57,8 +57,9 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 //   - If the transaction is already rolled back on the key, nothing changes, and the result is nil.
 //
 // Otherwise, once batch is written:
-//   - The key has no lock and no long value of this transaction. A lock of another transaction
-//     stays.
+//   - The key has no lock of this transaction. A lock of another transaction stays.
+//   - The key has no long value of this transaction. A long value is a value that the prewrite has
+//     stored outside the lock.
 //   - The key has a record of the rollback (recordRollback), even if the key had no lock. The
 //     record stops a prewrite that arrives later.
 //

@@ -50,13 +50,17 @@ func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterato
 
 // Next returns the next pair. If the scan's options have KeyOnly set, the pair's Value is nil.
 //
-// Next treats each key as Get does (blockedBy, valueOfLock), and skips a key without a value. If
-// Get would return an error for a key, such as a KeyIsLockedError, Next returns a pair for that key
-// with the error in Pair.Err. If a stored key doesn't decode, Next also returns a pair with the
-// error in Pair.Err.
+// Next takes the keys from the iterator's scanner, and treats each key as Get does (blockedBy,
+// valueOfLock):
+//   - Get would return a value: Next returns the key with that value.
+//   - Get would find no value: Next skips the key.
+//   - Get would return an error, such as a KeyIsLockedError: Next returns the key with that error
+//     in Pair.Err.
 //
-// ok is false at the end of the range. ok is also false if the iterator's scanner has failed. Close
-// then returns the scanner's error.
+// If a stored key doesn't decode, Next also returns a pair with the error in Pair.Err.
+//
+// ok is false at the end of the range. ok is also false if the scanner has failed. The caller then
+// gets the scanner's error from Close.
 func (it *Iterator) Next() (pair Pair, ok bool) {
 	for {
 		entry, ok := it.scanner.Next()

@@ -84,38 +84,39 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 	return status, batch, nil
 }
 
-// primaryStatus returns the status of the transaction that began at req.StartTS. The state of the
-// transaction's primary key decides the status. primaryStatus doesn't only read: some cases below
-// change that state. Add the writes of such a case to batch.
+// primaryStatus returns the status of the transaction that began at req.StartTS, from the state of
+// its primary key req.Primary. Some cases below also change that key. Add their writes to batch.
 //
 // You may assume that lock is the transaction's own lock on req.Primary, or nil if there is no such
 // lock.
 //
-// If lock has [expired] at req.CurrentTS, the transaction's client counts as dead. The transaction
-// is rolled back on the primary, and the action is TTLExpireRollback.
+// Case 1: lock has [expired] at req.CurrentTS. The transaction's client counts as dead. Roll the
+// transaction back on the primary. The action (Status.Action) is TTLExpireRollback.
 //
-// If lock has not expired, the transaction is alive. The lock stays, and the status has the lock. A
-// reader should not have to wait for the transaction. So primaryStatus tries to raise
-// lock.MinCommitTS above the reader's timestamp:
-//   - If req.CallerStartTS is 0, the caller is a writer, and a higher MinCommitTS would not help a
-//     writer. The action is NoAction.
-//   - If lock.MinCommitTS is 0, the transaction's client doesn't support a raised MinCommitTS. The
+// Case 2: lock has not expired. The transaction is alive, the lock stays, and the status has the
+// lock. If the caller is a reader, req.CallerStartTS is the timestamp of its read. The reader need
+// not wait if the transaction can only commit above that timestamp. The first line that fits
+// applies:
+//   - req.CallerStartTS is 0: the caller is a writer. The action is NoAction.
+//   - lock.MinCommitTS is 0: the transaction's client doesn't support a raised MinCommitTS. The
 //     action is NoAction.
-//   - Otherwise the action is MinCommitTSPushed, and the lock has MinCommitTS > req.CallerStartTS
-//     afterwards. If MinCommitTS is already that high, don't change it.
+//   - lock.MinCommitTS > req.CallerStartTS: the lock doesn't change. The action is
+//     MinCommitTSPushed.
+//   - Otherwise raise the lock's MinCommitTS. The action is MinCommitTSPushed.
 //
-// The transaction will need a commit timestamp >= MinCommitTS, so the new MinCommitTS must not be
-// far in the future. It must be above the reader's timestamp, but not above the present time,
-// req.CurrentTS. Only if no such value exists, it is the reader's timestamp plus one:
+// The transaction will need a commit timestamp >= MinCommitTS, so the raised value must not be far
+// in the future. Choose any value in this range:
 //
 //	req.CallerStartTS < MinCommitTS <= max(req.CallerStartTS+1, req.CurrentTS)
 //
-// If lock is nil:
-//   - If the transaction has ended on the key, the status says whether it was committed or rolled
+// Example: with CallerStartTS 20 and CurrentTS 25, each value from 21 to 25 is correct.
+//
+// Case 3: lock is nil. The first line that fits applies:
+//   - The transaction has ended on the key. The status says whether it was committed or rolled
 //     back. The action is NoAction.
-//   - Otherwise the prewrite can still arrive. With req.RollbackIfNotExist, roll the transaction
-//     back on the key, so that this prewrite will fail. The action is then LockNotExistRollback.
-//     Without req.RollbackIfNotExist the error is TxnNotFoundError.
+//   - req.RollbackIfNotExist is set. Roll the transaction back on the key, so that a late prewrite
+//     will fail. The action is LockNotExistRollback.
+//   - Otherwise the error is TxnNotFoundError. The prewrite can still arrive.
 //
 // primaryStatus also returns the errors of reader.
 func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {

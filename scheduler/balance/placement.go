@@ -21,35 +21,42 @@ const tolerance = 0.02
 // If r's leader has sent no heartbeat yet (r.Term is 0), or if the leader's store doesn't respond,
 // the result is nil. No store could execute an operator.
 //
-// To compare two stores as places for a replica, use the first rule in which the two stores differ:
+// Below, a "place" is a store for a replica. To compare two places, use the first rule in which
+// they differ:
 //  1. A store that is not lost is better than a lost store.
-//  2. Compare the location of each store with the locations of the region's other replicas
-//     ([shared]). The store that has less in common with these locations is better.
+//  2. A store is better if its location (zone and rack) has less in common with the locations of
+//     the region's other replicas. [shared] measures how much is in common.
 //  3. The store with the lower load is better.
 //
 // A store can get a new replica only if the store is in all.accepting, has no replica of r, and is
 // at present receiving fewer than all.addLimit replicas.
 //
-// A region can have the following five needs. The most urgent need is first. check handles only the
-// first need that r has. If no operator for that need is possible now, the result is nil.
-//  1. r has a learner that remains from an unfinished operator. The learner is promoted, or removed
-//     if its store is lost.
-//  2. r has more than all.replicas replicas. The replica in the worst place is removed.
-//  3. r lacks a replica (lacksReplica). A replica is added in the best place.
-//  4. A replica can move to a better place. Of all possible moves, check chooses the move with the
-//     greatest improvement, according to the three rules above.
-//  5. The leadership can move, in a single step, to the follower that [stores.operator] would
-//     choose. Let a and b be the numbers of regions that the old store and the new store would lead
-//     after the move. The move is allowed only if the old store would still lead clearly more
-//     regions than the new store: a > (1+tolerance)*b.
+// A region can have five needs, listed here with the most urgent need first. Find the first need
+// that r has, and return an operator for that need. If no such operator is possible now, return
+// nil.
+//  1. r has a learner, left from an unfinished operator. If the learner's store is lost, remove the
+//     learner. Otherwise promote the learner.
+//  2. r has more than all.replicas replicas. Remove the replica in the worst place.
+//  3. r lacks a replica (lacksReplica). Add a replica in the best place.
+//  4. A replica can move to a better place. Choose the move with the greatest improvement, by the
+//     three rules above.
+//  5. The leader's store leads too many regions. Move the leadership, in a single step, to the
+//     follower that [stores.operator] would choose.
 //
-// If the new store is better only by rule 3, the load, a move needs two more conditions. First, the
-// old store responds, because a store that is silent now can come back. Second, after the move the
-// old store is still fuller than the new store (staysFuller).
+// For need 4: if the new store is better only by its load (rule 3), the move needs two more
+// conditions:
+//   - The old store responds. A store that is silent now can come back.
+//   - After the move, the old store is still fuller than the new store (staysFuller).
+//
+// For need 5: let x and y be the numbers of regions that the old store and the new store would lead
+// after the move. The move is allowed only if x > (1+tolerance)*y. Example: the stores lead 10 and
+// 4 regions now, so x is 9 and y is 5.
 //
 // The argument settled is false for a minute after an administrator has changed r by hand. check
-// must not undo such a change. So if settled is false, check handles only the needs 1 and 3, and
-// need 4 for a replica on a lost store.
+// must not undo such a change. So if settled is false, check returns an operator only for:
+//   - Need 1.
+//   - Need 3.
+//   - Need 4, if the replica moves away from a lost store.
 func (all *stores) check(r *cluster.RegionInfo, settled bool) *Operator {
 	if r.Term == 0 || !all.get(r.Leader.StoreID).responds {
 		return nil // there is no leader to execute it
@@ -105,24 +112,24 @@ func (all *stores) lacksReplica(peers []*store) bool {
 	return len(peers) < largestOdd
 }
 
-// operator returns an Operator that moves a replica of the region r. The argument named "from" is
-// the source store, and the argument named "to" is the target store. The Operator adds a voter on
-// the target store, and removes the replica on the source store. If to == nil, nothing is added. If
-// from == nil, nothing is removed. The Operator has RegionID, Steps and Reason set. reason is free
-// text for the log.
+// operator returns an Operator, a list of steps, that adds, removes or moves one replica of the
+// region r. The Operator has RegionID, Steps and Reason set. reason is free text for the log.
 //
-// After each step, a majority of the voters must have the data. So a new replica begins as a
-// learner. If to != nil, the first two steps are AddLearner and Promote, even if the target store
-// already has a learner.
+// The argument named "to" is the target store, which gets a voter. The argument named "from" is the
+// source store, which loses its replica. Each of the two can be nil. The steps are, in this order:
+//  1. If to != nil: AddLearner and then Promote, even if the target store already has a learner. A
+//     new replica begins as a learner, so that a majority of the voters always has the data.
+//  2. If the leader is on the source store: move the leadership to another store. A leader can't
+//     remove itself.
+//  3. If from != nil: remove the replica on the source store.
 //
-// A leader can't remove itself. If the leader is on the source store, the leadership must move
-// before the removal. The candidates are:
-//   - The target store, if there is one.
-//   - The store of each follower that could become the leader at once. That means: the store
-//     responds and is not lost, and the follower is in neither r.Pending nor r.Down.
+// The candidates for the leadership in step 2 are:
+//   - The target store, if to != nil.
+//   - The store of each follower that is ready to lead: the store responds and is not lost, and the
+//     follower is in neither r.Pending nor r.Down.
 //
-// The candidate store that leads the fewest regions gets the leadership. If there is no candidate,
-// operator returns nil.
+// Choose the candidate that leads the fewest regions. If step 2 has no candidate, operator returns
+// nil.
 func (all *stores) operator(r *cluster.RegionInfo, reason string, from, to *store) *Operator {
 	o := &Operator{RegionID: r.Region.ID, Reason: reason}
 	if to != nil {

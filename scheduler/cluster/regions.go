@@ -21,8 +21,8 @@ type regions struct {
 
 func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads: map[uint64]Load{}} }
 
-// update applies one heartbeat, the argument info, to rs. rs is the view: all that the scheduler
-// knows about the regions. It returns what has changed. Heartbeats can arrive in any order, and the
+// update applies one heartbeat, the argument info, to rs, and returns what has changed. rs is the
+// view: all that the scheduler knows about the regions. Heartbeats can arrive in any order, and the
 // view must never go back to an older state.
 //
 // Below, "the record" means the RegionInfo that the view already has for the same region id. An
@@ -38,14 +38,17 @@ func newRegions() regions { return regions{byID: map[uint64]*RegionInfo{}, loads
 //   - Both have the same ConfVer, but different sets of peers. The order of the peers doesn't
 //     matter.
 //
-// Otherwise info replaces the record and all other regions that info overlaps. Make this change in
-// rs.byID, rs.ordered and rs.loads. Every peer counts for the load of its store, also a learner.
-// Most heartbeats don't change a range, and such a heartbeat should not move the elements of
-// rs.ordered.
+// Without an error, the view changes:
+//   - info replaces the record, and all other regions that info overlaps. Make this change in
+//     rs.byID, rs.ordered and rs.loads.
+//   - In rs.loads, every peer counts for the load of its store, even a learner.
+//   - If info has the same range as the record, the elements of rs.ordered should not move. Most
+//     heartbeats are of this kind, so they should be cheap.
 //
-// In the result, Meta is true if the epoch has changed, and Leader is true if the leader has
-// changed. Both are true if the view had no record. Removed has the ids of the other regions that
-// info has replaced, in the order of their keys.
+// The result has these fields:
+//   - Meta is true if the epoch has changed, or if the view had no record.
+//   - Leader is true if the leader has changed, or if the view had no record.
+//   - Removed has the ids of the other regions that info has replaced, in the order of their keys.
 func (rs *regions) update(info RegionInfo) (HeartbeatResult, error) {
 	r := info.Region
 	old := rs.byID[r.ID]
@@ -184,9 +187,12 @@ func (rs *regions) byKey(key []byte) (RegionInfo, bool) {
 	return RegionInfo{}, false
 }
 
-// previous returns the region just before the region that contains key: the End of the result is
-// the Start of key's region. previous returns false if the view has no region for key, or if no
-// region ends at the Start of key's region.
+// previous returns the left neighbour of the region that contains key. The left neighbour is the
+// region whose End is the Start of key's region.
+//
+// previous returns false in two cases:
+//   - The view has no region that contains key.
+//   - The view has no left neighbour of that region.
 //
 // Example: the view has [a, c), [c, f) and [m, z). For the key d the result is [a, c). For the keys
 // b, g and n, previous returns false.
@@ -217,9 +223,12 @@ func (rs *regions) firstEndingAfter(key []byte) int {
 	})
 }
 
-// scan returns the regions that overlap the given range, in the order of their keys. scan returns
-// only the first limit regions. If limit <= 0, the result is empty. The result has gaps where the
-// view knows no region.
+// scan returns the regions that overlap the range keys, in the order of their keys. If there are
+// more than limit such regions, scan returns only the first limit regions. If limit <= 0, the
+// result is empty. A part of the range for which the view knows no region is skipped.
+//
+// Example: the view has [a, c), [c, f) and [m, z). For the range [d, p) and limit 5, the result is
+// [c, f) and [m, z).
 func (rs *regions) scan(keys region.Range, limit int) []RegionInfo {
 	var found []RegionInfo
 	for i := rs.firstEndingAfter(keys.Start); i < len(rs.ordered) && len(found) < limit &&

@@ -139,15 +139,16 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 	return keys
 }
 
-// run prewrites all keys, and commits the transaction.
+// run prewrites all keys, and commits the transaction. c.async is true if the transaction tries an
+// async commit, and c.onePhase is true if it tries a commit in one phase.
 //
 // # The result
 //
-// c.outcome, c.commitTS and c.rest tell Finish what to do. c.outcome is one of these three:
-//   - committed: the error is nil. c.rest has the keys that are still locked.
-//   - rolledBack: the transaction can certainly never commit. c.rest has the keys that are perhaps
-//     locked. If any prewrite was Unanswered (a request got no response, and can still arrive),
-//     c.rest has all keys.
+// run reports its result in c.outcome, c.commitTS and c.rest. The given method Finish later commits
+// or rolls back the keys in c.rest. c.outcome is one of these three:
+//   - committed: run returns nil. c.rest has the keys that are still locked.
+//   - rolledBack: the transaction can never commit. c.rest has the keys that are perhaps locked. If
+//     c.unanswered is true (see below), c.rest has all keys.
 //   - unknown: run has sent a request that would commit the transaction, and has no answer. The
 //     error wraps ErrUndetermined and the cause.
 //
@@ -158,19 +159,20 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 //
 // Send the prewrite that [commit.request] builds from c.minCommitTS, c.async and c.onePhase. The
 // answer consists of parts. A part is a piece of the prewrite that one store has executed
-// atomically. If locks block some parts of the prewrite, repeat these steps until no part is
-// blocked:
-//  1. Update c.async (see below), and c.unanswered, which says whether any prewrite so far was
-//     Unanswered.
-//  2. Call checkWait. An error of checkWait means that the prewrite has failed.
+// atomically. The answer also says whether a request was Unanswered: that request got no response,
+// and can still arrive. c.unanswered must be true if any prewrite so far was Unanswered.
+//
+// If locks block some parts, repeat these steps until no part is blocked:
+//  1. Update c.unanswered, and update c.async (see "Fast commits").
+//  2. Call checkWait. If checkWait returns an error, the prewrite has failed.
 //  3. Pass the locks to [resolve].
 //  4. Send only the blocked parts again.
 //
-// If the prewrite fails, the outcome is usually rolledBack. But the outcome is unknown if all these
-// conditions hold:
+// If the prewrite fails, the outcome is unknown if all three conditions below hold, and rolledBack
+// otherwise:
 //   - c.async or c.onePhase is still true.
 //   - c.unanswered is true, so a copy of the request can still commit the transaction.
-//   - The error is not a refusal (isRefusal).
+//   - isRefusal reports false for the error.
 //
 // # Fast commits
 //
@@ -184,10 +186,13 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // # The second phase
 //
 // The second phase follows if the prewrite has succeeded, but has not committed the transaction.
-// The commit timestamp is at least c.minCommitTS, so raise c.minCommitTS whenever a store returns a
-// higher MinCommitTS. Get the commit timestamp (commitTimestamp) only after the prewrite, so that
-// it is above the timestamp of every read that came before the locks existed. If commitTimestamp
-// fails, the outcome is rolledBack.
+//
+// Whenever a store returns a MinCommitTS above c.minCommitTS, raise c.minCommitTS to that value.
+// The commit timestamp must be at least c.minCommitTS.
+//
+// Get the commit timestamp from commitTimestamp, and only after the prewrite. The timestamp is then
+// above every read that came before the locks existed. If commitTimestamp fails, the outcome is
+// rolledBack.
 //
 // Then call Cluster.CommitPrimary with [commit.keys]. Its error decides:
 //   - nil: the outcome is committed.

@@ -24,13 +24,14 @@ import (
 // request is a write, *read is the zero value.
 //
 // If locks is empty, resolve makes no call to the cluster. Otherwise resolve gets exactly one
-// timestamp from the cluster. byTransaction divides the locks into groups, and all locks of a group
-// belong to one transaction. For each group, in the order of the groups, resolve checks the status
-// of that transaction once. For the transaction of each group:
-//   - If the transaction is committed, is rolled back or has expired, resolve commits or rolls back
-//     the locks of the group.
-//   - If the transaction will commit above read.TS (MinCommitTSPushed), resolve adds its start
-//     timestamp to read.Resolved.
+// timestamp from the cluster, as the present time.
+//
+// byTransaction divides the locks into groups. All locks of a group belong to one transaction. Take
+// the groups in their order, and check the status of each group's transaction once:
+//   - The transaction is committed: commit the locks of the group.
+//   - The transaction is rolled back or has expired: roll back the locks of the group.
+//   - The transaction will commit above read.TS (MinCommitTSPushed): add its start timestamp to
+//     read.Resolved, so that the next read ignores its locks.
 //   - Otherwise the transaction still blocks the request.
 //
 // If any transaction still blocks the request, resolve calls Cluster.Wait once at the end, with the
@@ -121,9 +122,11 @@ func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError
 	return oldest, nil
 }
 
-// endDead returns the status of the transaction that owns the given locks (statusOf), and whether
-// that transaction is alive. If the transaction is not alive, endDead commits or rolls back these
-// locks, as the status says (endOther).
+// endDead finishes the given locks if their transaction is no longer alive. It gets the status of
+// that transaction with statusOf, and returns the status and whether the transaction is alive.
+//
+// If the transaction is not alive, endDead calls endOther, which commits or rolls back the locks,
+// as the status says.
 //
 // callerTS is the timestamp of the read that the locks have blocked, or 0 for a write. The argument
 // now is a recent timestamp, which decides whether a lock has expired.

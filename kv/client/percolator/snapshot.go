@@ -20,14 +20,14 @@ type Snapshot struct {
 // BatchGet returns the values that the given keys have at the timestamp s.TS. A key without a value
 // is not in the map.
 //
-// A key can be locked by a transaction that can still commit at or below s.TS. The value then
-// depends on the outcome of that transaction. BatchGet resolves such locks, and reads the locked
-// keys again, until no lock blocks a key.
+// If a lock blocks the read of a key, the cluster returns a KeyIsLockedError in that key's
+// Pair.Err. BatchGet then resolves these locks, and reads only the locked keys again. BatchGet
+// repeats this until no lock blocks a key.
 //
 // The errors are:
-//   - KeyIsLockedError if such a transaction is still undecided when ctx ends.
-//   - Any error of the cluster. A Pair.Err that is not a KeyIsLockedError counts as an error of the
-//     cluster.
+//   - KeyIsLockedError if a lock still blocks a key when ctx ends.
+//   - Any other error in a Pair.Err.
+//   - Any error of the cluster.
 func (s Snapshot) BatchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	values := map[string][]byte{}
 	read := txn.Read{TS: s.TS}

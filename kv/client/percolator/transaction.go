@@ -63,8 +63,10 @@ func Begin(ctx context.Context, cluster Cluster) (*Transaction, error) {
 // BatchGet returns the values of keys as this transaction sees them. A key without a value is not
 // in the map.
 //
-// For a key in t.changes, the result comes from that change. If the change is a delete, the key has
-// no value. Only the other keys are read from the snapshot.
+// t.changes has the transaction's own writes, which are not committed yet. For each key:
+//   - t.changes has a delete of the key: the key has no value.
+//   - t.changes has another change of the key: the result comes from that change.
+//   - Otherwise the key is read from the snapshot.
 //
 // If t.failed is set, for example to ErrEnded, BatchGet returns t.failed. Other errors come from
 // Snapshot.BatchGet.

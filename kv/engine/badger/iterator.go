@@ -58,8 +58,12 @@ func (it *iterator) SeekLT(key []byte) bool { return it.seekLT(EncodeKey(it.cf, 
 //	onPair                 to the first pair whose key is > it.key
 //	offHigh, stopped       no move
 //
-// The cursor it.forward is on the current pair only if it.reversed is false. Otherwise it.forward
-// can be nil, or at any position. After you move a cursor, call it.land.
+// it.forward is the cursor that moves forwards. If it.at is onPair, its position depends on
+// it.reversed:
+//   - false: it.forward is on the current pair.
+//   - true: the last move was backwards. it.forward can be nil, or at any position.
+//
+// After you move a cursor, call it.land.
 func (it *iterator) Next() bool {
 	switch it.at {
 	case unpositioned, offLow:
@@ -81,8 +85,12 @@ func (it *iterator) Next() bool {
 //	onPair                 to the last pair whose key is < it.key
 //	offLow, stopped        no move
 //
-// The cursor it.reverse is on the current pair only if it.reversed is true. Otherwise it.reverse
-// can be nil, or at any position. After you move a cursor, call it.land.
+// it.reverse is the cursor that moves backwards. If it.at is onPair, its position depends on
+// it.reversed:
+//   - true: it.reverse is on the current pair.
+//   - false: the last move was forwards. it.reverse can be nil, or at any position.
+//
+// After you move a cursor, call it.land.
 func (it *iterator) Prev() bool {
 	switch it.at {
 	case unpositioned, offHigh:
@@ -114,12 +122,14 @@ func (it *iterator) seekGE(key []byte) bool {
 	return it.land(it.forward)
 }
 
-// seekLT moves to the last pair whose encoded key is < min(key, it.upper), and reports whether the
-// range has such a pair. A stopped iterator doesn't move.
+// seekLT moves the iterator to the last pair whose encoded key is < min(key, it.upper). It reports
+// whether the iterator's range has such a pair. A stopped iterator doesn't move.
 //
-// seekLT works like seekGE, but backwards: seekLT uses the cursor it.reverse, and sets it.reversed
-// to true. There is one more difference. When a reverse cursor seeks a key k, the cursor can land
-// on k itself. seekLT must not stay on k, because seekLT looks for a smaller key.
+// The given method seekGE does the same job forwards. seekLT differs from seekGE in three ways:
+//   - seekLT uses the cursor it.reverse.
+//   - seekLT sets it.reversed to true.
+//   - A seek of a reverse cursor for the key k can end on k itself. seekLT must then move on,
+//     because seekLT looks for a key below k.
 //
 // Example: with the keys b and d, seekLT(d) moves to b, and seekLT(b) finds no pair.
 func (it *iterator) seekLT(key []byte) bool {
@@ -140,16 +150,17 @@ func (it *iterator) seekLT(key []byte) bool {
 	return it.land(it.reverse)
 }
 
-// land copies the position of the cursor c into the iterator, and reports whether the iterator is
-// on a pair. There are three cases:
+// land updates the iterator (the receiver, named "it") after the cursor c has moved. land reports
+// whether the iterator is on a pair afterwards.
 //
-//   - c is not valid, or c.key() is outside [it.lower, it.upper). Then it.at becomes offLow if
-//     it.reversed is true, and offHigh otherwise.
-//   - c.key() is in the range, and c.value() returns an error. Then the iterator stops with that
-//     error (it.stop).
-//   - Otherwise it.at becomes onPair, and it.key and it.value become copies of the cursor's pair.
+// You may assume that it.reversed is true if c moves backwards, and false if c moves forwards.
 //
-// You may assume that c has just moved, and that it.reversed is the direction of c.
+// The first case that fits applies:
+//  1. c is not valid, or c.key() is outside [it.lower, it.upper). The iterator has left its range.
+//     it.at becomes offLow (before the range) if it.reversed is true, and offHigh (after the range)
+//     otherwise.
+//  2. c.value() returns an error. The iterator stops with that error (it.stop).
+//  3. Otherwise it.at becomes onPair. it.key and it.value become copies of the cursor's pair.
 func (it *iterator) land(c *cursor) bool {
 	inside := c.valid()
 	if inside {

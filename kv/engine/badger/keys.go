@@ -38,12 +38,13 @@ func EncodeKey(cf engine.CF, key []byte) []byte {
 // copy.
 func decodeKey(encoded []byte) []byte { return encoded[1:] }
 
-// EncodeRange returns the bounds in badger of the range [start, end) of cf. An empty end means that
-// the range has no upper limit within cf. For each key k of cf:
+// EncodeRange translates the range [start, end) of the column family cf into a range [lower, upper)
+// of badger's keys. Both results are new slices.
+//   - If end is not empty, [lower, upper) contains EncodeKey(cf, k) for each key k with
+//     start <= k < end.
+//   - If end is empty, [lower, upper) contains EncodeKey(cf, k) for each key k with start <= k.
 //
-//	lower <= EncodeKey(cf, k) < upper   exactly if   start <= k and (k < end or end is empty)
-//
-// No key of another column family is in [lower, upper). Both results are new slices.
+// [lower, upper) contains no other key of cf, and no key of another column family. Example:
 //
 //	EncodeRange(engine.Lock, "a", "c") = "la", "lc"
 func EncodeRange(cf engine.CF, start, end []byte) (lower, upper []byte) {

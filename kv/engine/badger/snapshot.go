@@ -27,9 +27,10 @@ type snapshot struct {
 // Snapshot implements engine.Engine. It returns a *snapshot with a new read-only transaction
 // (e.beginRead) and no open iterators.
 //
-// e.gate counts the users of the engine, and Engine.Close waits until all users have left. An open
-// snapshot is a user: call e.gate.Enter first. If the engine is closed, Enter returns
-// engine.ErrClosed, and Snapshot returns that error.
+// e.gate counts the users of the engine, so that Engine.Close can wait for them. An open snapshot
+// is such a user. So call e.gate.Enter before you begin the transaction.
+//
+// If the engine is closed, Enter returns engine.ErrClosed, and Snapshot returns that error.
 func (e *Engine) Snapshot() (engine.Snapshot, error) {
 	if err := e.gate.Enter(); err != nil {
 		return nil, err
@@ -37,8 +38,11 @@ func (e *Engine) Snapshot() (engine.Snapshot, error) {
 	return &snapshot{e: e, txn: e.beginRead(), iters: map[*iterator]struct{}{}}, nil
 }
 
-// Get implements engine.Snapshot. It returns the value of key in cf, as s.txn sees it (s.txn.get).
-// Other goroutines can call Get, Iterator and Close at the same time: see s.mu.
+// Get implements engine.Snapshot. It returns the value of key in the column family cf, as the
+// transaction s.txn sees it (s.txn.get).
+//
+// Other goroutines can call Get, Iterator and Close at the same time. The comment of the mutex s.mu
+// says what to lock.
 //
 // Errors:
 //   - engine.ErrUnknownCF if cf doesn't exist (checkCF);
@@ -60,8 +64,10 @@ func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 // upper are set. lower and upper are the encoded bounds of [opts.Lower, opts.Upper): see
 // EncodeRange.
 //
-// Iterator adds the result to s.iters, so that Close can stop it. Other goroutines can call Get,
-// Iterator and Close at the same time: see s.mu and s.itersMu.
+// Iterator adds the new iterator to s.iters, so that Close can stop the iterator.
+//
+// Other goroutines can call Get, Iterator and Close at the same time. The comments of the mutexes
+// s.mu and s.itersMu say what to lock.
 //
 // Errors:
 //   - engine.ErrUnknownCF if cf doesn't exist (checkCF);
@@ -90,7 +96,8 @@ func (s *snapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Itera
 //  2. s.txn is discarded, and set to nil.
 //  3. The snapshot leaves the engine's gate (s.e.gate.Leave).
 //
-// Other goroutines can call Get, Iterator and Close at the same time: see s.mu.
+// Other goroutines can call Get, Iterator and Close at the same time. The comment of the mutex s.mu
+// says what to lock.
 func (s *snapshot) Close() error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -39,9 +39,12 @@ func stageBatch(txn *transaction, b *engine.Batch) error {
 	return nil
 }
 
-// stageRangeDelete deletes each key k of cf with start <= k < end from txn. That includes the keys
-// that txn has put itself. If end is empty, the range has no upper limit within cf. Otherwise, if
-// start >= end, the range has no keys.
+// stageRangeDelete adds to txn the deletion of a range of keys of cf:
+//   - If end is empty, the range has each key k of cf with start <= k.
+//   - Otherwise the range has each key k of cf with start <= k < end. With start >= end there is no
+//     such key.
+//
+// Keys that were put earlier in the same txn are deleted too.
 //
 // Badger has no range delete: find the keys with txn.forwardCursor, and delete each key.
 //

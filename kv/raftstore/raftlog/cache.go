@@ -35,12 +35,12 @@ func (r *regionLog) cacheFrom() uint64 { return r.state.Last.Index + 1 - uint64(
 // You may assume that entries is not empty, and that r.cache is empty or ends at lastBefore.
 //
 // Afterwards:
-//   - r.cache has the cached entries below entries[0].Index, followed by the new entries. The old
-//     cached entries with an index >= entries[0].Index are dropped.
-//   - Callers can still hold slices of the old cache. The elements of these slices must not change
-//     (G4).
-//   - r.cacheBytes and l.cacheBytes equal the size of the cached entries again (cacheCount,
-//     cacheDrop).
+//   - r.cache has the old entries with an index < entries[0].Index, followed by the new entries.
+//     The other old entries are dropped.
+//   - No element of the old cache has been overwritten (G4). Callers of Entries can still hold
+//     slices of the old array.
+//   - r.cacheBytes (for this region) and l.cacheBytes (for all regions) are again the size of the
+//     cached entries. The helpers cacheCount and cacheDrop update both counters.
 //
 // Example: the cache has 6 to 10. After an append of 7 and 8, the cache has the old 6 and the new 7
 // and 8.

@@ -27,17 +27,21 @@ func (l *engineLog) Bytes(region uint64) uint64 {
 	return 0
 }
 
-// Entries implements Log. It returns consecutive entries of the region, with lo <= index < hi. The
-// result always has entry lo, even if that entry is larger than maxBytes. Further entries follow as
-// long as the total size (sizeOf) is at most maxBytes. If the log doesn't have the range, Entries
-// returns the error of regionWith.
+// Entries implements Log. It returns consecutive entries of the region, with lo <= index < hi:
+//   - The result always has entry lo, even if that entry is larger than maxBytes.
+//   - Further entries follow as long as the total size (sizeOf) is at most maxBytes.
+//
+// regionWith finds the region's log, and checks that the log has the range. If regionWith fails,
+// Entries returns its error.
 //
 // Example: the entries 5, 6 and 7 have the sizes 40, 80 and 10. With maxBytes 100 the result is
 // only entry 5. With maxBytes 120 the result is 5 and 6.
 //
-// A healthy cluster needs only the newest entries. So Entries must not read an entry from the
-// engine if the cache has that entry (cacheFrom). If the whole result is in the cache, the result
-// is not copied (limitSize). Older entries come from the engine (entryKey, decodeEntry).
+// The newest entries are in a cache in memory, which begins at the index cacheFrom.
+//   - Take each entry with index >= cacheFrom from the cache, not from the engine.
+//   - Read each older entry from the engine (entryKey, decodeEntry).
+//   - If the whole result is in the cache, return a part of the cache's slice (limitSize), not a
+//     copy.
 //
 // A result must never change later (G4). So Entries never writes to the array of the cache, and an
 // entry from the engine must not point to bytes that the engine can reuse.

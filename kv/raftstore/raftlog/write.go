@@ -104,15 +104,18 @@ func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 //
 // You may assume that entries is not empty and has consecutive indexes.
 //
-// r.staged.Last becomes the position of the last new entry. Once the batch is written, the engine
-// has each new entry under its key, and no entry of the region after the last new one. Otherwise a
-// restart would find old entries of an earlier leader (G2).
+// r.staged is the state that the region's log will have when the batch is written. Set
+// r.staged.Last to the position (index and term) of the last new entry.
+//
+// Once the batch is written:
+//   - The engine has each new entry under its key.
+//   - The engine has no entry of the region after the last new entry. Otherwise a restart would
+//     find old entries of an earlier leader (G2).
 //
 // Example: the log has the entries 6 to 10. After an append of 7 and 8, the log has 6 to 8.
 //
 // The first new entry must come after the compacted entries, and must leave no gap after the log's
-// last entry. The caller must make sure of this condition. If the condition is false, stageAppend
-// panics. As a formula:
+// last entry. Check this condition, and panic if it is false:
 //
 //	r.staged.Truncated.Index < entries[0].Index <= r.staged.Last.Index+1
 //

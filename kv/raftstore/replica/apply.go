@@ -40,19 +40,22 @@ func (r *Replica) newApplier(w *Work) applier {
 // on every replica (R1), so both must depend only on the log.
 //
 // There are four kinds of entries:
-//   - Pass a configuration change to applyConfChange.
-//   - An entry without data has no effect. A new leader appends such an entry (Raft §8).
-//   - Any other entry has a command (command.Decode). Pass a write to applyWrite.
-//   - Pass every other command to applyAdmin.
+//   - A configuration change. Pass it to applyConfChange.
+//   - An entry without data. It has no effect. A new leader appends such an entry (Raft §8).
+//   - An entry whose command (command.Decode) is a write. Pass the write to applyWrite.
+//   - An entry with any other command. Pass the command to applyAdmin.
 //
 // Each entry has a result of the type error, which is the answer for the client that proposed the
 // entry. nil means success. Pass each result to entryApplied, which answers the waiting proposals.
 //
-// A crash must neither lose an entry nor repeat an entry (R4). So:
-//   - After each entry, r.applied is the position of that entry, even if the entry changes no data.
-//   - The last operation in every batch of data stores the applied position, which is the position
-//     of the batch's last entry. batchFor adds that operation to each batch that becomes full.
-//     apply must finish the last batch (finishBatch), even if that batch has no operation.
+// A crash must neither lose an entry nor repeat an entry (R4). So the data is stored together with
+// the applied position, which is the index and the term of the last applied entry:
+//   - After each entry, set r.applied to the position of that entry, even if the entry changes no
+//     data.
+//   - Every batch of data must end with an operation that stores the applied position. For a batch
+//     that becomes full, batchFor already adds this operation.
+//   - For the last batch, you add this operation with finishBatch. Do so even if the last batch is
+//     empty.
 //
 // At the end r.inProgress.applied is the index of the last entry. Raft learns the applied index
 // from that field.
@@ -123,8 +126,11 @@ func (a *applier) applyAdmin(c command.Command, e *raft.Entry) (result, err erro
 	return nil, nil
 }
 
-// applyWrite adds all operations of the write c to one batch (batchFor, engine.Batch.Append). Never
-// add only some of them. The returned error is the answer for the client.
+// applyWrite applies the committed write c. The returned error is the answer for the client, and
+// nil means success.
+//
+// Add all operations of c to one batch of data (batchFor, engine.Batch.Append). Never add only some
+// of the operations.
 //
 // The region can change between the proposal of a write and this call. The write has no effect in
 // two cases:

@@ -72,21 +72,24 @@ func (r *Replica) CompactableBytes() uint64 {
 	return r.compact.bytes
 }
 
-// applyCompactLog applies the command cmd. The argument own is the index of the entry that contains
-// cmd. Despite its name, the command deletes nothing: it only allows a later compaction up to
-// cmd.Index. Below, c is r.compact, and c.target is the index up to which compaction is allowed so
-// far.
+// applyCompactLog applies cmd, a command that allows a later compaction of the log up to cmd.Index.
+// applyCompactLog itself deletes no entry. The argument own is the index of the entry that contains
+// cmd.
+//
+// Below, c is r.compact. c.target is the index up to which compaction is allowed so far. c.bytes
+// estimates the size of the entries after c.target.
 //
 // The command has an effect only if both conditions hold:
 //   - c.target < cmd.Index < own: the command allows more than before, and covers only entries
 //     before its own entry.
 //   - In this log, the entry at cmd.Index has the term cmd.Term (TermOf).
 //
-// Then c.target becomes cmd.Index. c.bytes estimates the size of the entries after c.target, so
-// c.bytes shrinks in the same proportion as the number of these entries. In this formula, last is
-// the last index of the log:
+// Then c.target becomes cmd.Index, and c.bytes shrinks in proportion. With last as the last index
+// of the log:
 //
 //	new bytes = old bytes * (last - new target) / (last - old target)
+//
+// Example: last is 100, and c.target rises from 20 to 80. c.bytes falls from 4000 to 1000.
 //
 // applyCompactLog returns the errors of the log.
 func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
@@ -107,12 +110,13 @@ func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
 // tickCompaction lets a leader propose a compaction. It runs at each tick, and does nothing on a
 // peer that is not the leader.
 //
-// On a leader every call begins with [compaction.enterTerm], because a proposal of an earlier term
-// can be lost. The leader then proposes a command.CompactLog for the entry at compactionIndex if
-// all these conditions hold:
+// On a leader, first call [compaction.enterTerm]. In a new term, that call forgets the proposal of
+// an earlier term, which can be lost.
+//
+// Then propose a command.CompactLog for the entry at compactionIndex, if all these conditions hold:
 //   - The log is too long (logTooLong).
 //   - compactionIndex is not 0.
-//   - No earlier proposal is pending: r.compact.proposed <= r.applied.Index. Without this
+//   - The last proposed CompactLog is applied: r.compact.proposed <= r.applied.Index. Without this
 //     condition, the leader would propose again at each tick.
 //
 // r.compact.proposed becomes the index of the new entry. If raft drops the proposal, or if the log
@@ -157,17 +161,18 @@ func (r *Replica) logTooLong() bool {
 // You may assume that this peer is the leader. leaderStatus has the last index and the members'
 // progress.
 //
-// Compute the result in four steps:
-//  1. For each member, let m = max(Match, Snapshot). The member has the entries up to m, or will
-//     get these entries in a snapshot. If m is 0, the member has not responded in this term. Then
-//     let m = r.compact.floor instead, which is the value that r.compact.target had at the leader's
-//     first tick in this term.
-//  2. Ignore each member whose m is too far below the last index (lagsTooFar).
+// Below, last is the last index, and target is r.compact.target. Compute the result in four steps:
+//  1. For each member, let m = max(Match, Snapshot), from the member's progress. The member has the
+//     entries up to m, or is receiving them in a snapshot. If m is 0, the member has not responded
+//     in this term: use m = r.compact.floor instead. (floor is the value of target at the leader's
+//     first tick in this term.)
+//  2. Ignore each member whose m is too far below last (lagsTooFar).
 //  3. Let n be the minimum of r.applied.Index and the m of each remaining member.
-//  4. Each compaction adds an entry to the log, so a small compaction is not useful. A compaction
-//     must delete at least one eighth of the entries after r.compact.target. Let target be
-//     r.compact.target, and let last be the last index. The result is n if n >= target and
-//     8*(n - target) >= last - target. Otherwise the result is 0.
+//  4. The result is n if n >= target and 8*(n - target) >= last - target. Otherwise the result is
+//     0: a compaction of less than one eighth of the entries is not worth its own log entry.
+//
+// Example: target is 20, last and r.applied.Index are 100, and no member is ignored. If the lowest
+// m is 60, the result is 60. If the lowest m is 25, the result is 0.
 func (r *Replica) compactionIndex() uint64 {
 	status := r.leaderStatus()
 	last, target := status.LastIndex, r.compact.target
@@ -213,11 +218,11 @@ func (r *Replica) DataSynced(applied uint64) {
 
 // truncateLog removes the entries that the log no longer needs. It runs in each turn.
 //
-// An entry can be removed if the leader has allowed its removal, and if its effect is durable in
-// the data store (R6). Both conditions hold for the entries up to and including
-// min(r.compact.target, r.compact.durable). Add their removal to w.Log (Batch.Compact).
-// r.compact.truncated becomes the position of the last removed entry. If these entries are gone
-// already, truncateLog writes nothing.
+// Let n = min(r.compact.target, r.compact.durable). The leader has allowed the removal of the
+// entries up to n, and their effects are durable in the data store (R6).
+//   - If n <= r.compact.truncated.Index, these entries are gone already, and nothing changes.
+//   - Otherwise add the removal of the entries up to and including n to w.Log (Batch.Compact).
+//     r.compact.truncated becomes the position (index and term) of entry n.
 //
 // The removal needs no sync. A crash that undoes the removal leaves a longer log, which does no
 // harm.

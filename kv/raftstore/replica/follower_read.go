@@ -28,17 +28,17 @@ type followerReads struct {
 // ReplicaRead accepts a read from a client that allows any replica to serve the read. On a leader,
 // ReplicaRead does the same as the method Read.
 //
-// Any other peer adds the read to r.reads.queued and counts it in r.reads.count, as Read does. The
-// peer also stores its current term in followerReads.asFollower. Later answerReads answers the
-// read, with the term 0.
+// On any other peer, the first case that fits applies:
+//  1. The request fails [Replica.check]. Return the error of the check.
+//  2. The peer knows no leader. Return a NotLeaderError.
+//  3. Reads of an earlier term are still pending. Return a NotLeaderError. The next turn must fail
+//     those old reads, and a new read would make them look valid.
+//  4. Limits.MaxReads reads are pending. Return a region.BusyError.
+//  5. Otherwise the peer accepts the read.
 //
-// Such a peer refuses the read in these cases. The first case that fits gives the error:
-//  1. The request fails [Replica.check]: the error of the check.
-//  2. The peer knows no leader: NotLeaderError.
-//  3. Reads of an earlier term are pending: NotLeaderError. The next turn must answer those reads
-//     with an error. A new read would set followerReads.asFollower to the current term, and the old
-//     reads would then look valid.
-//  4. Limits.MaxReads reads are pending: region.BusyError.
+// To accept the read, add it to r.reads.queued and count it in r.reads.count, as Read does. Also
+// set followerReads.asFollower, the term of the pending reads, to the current term. Later
+// answerReads answers the read, with the term 0.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)
@@ -58,9 +58,10 @@ func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	return nil
 }
 
-// servesFollowerReads reports whether a peer that is not the leader is still allowed to answer its
-// pending reads. The result is true if both conditions hold:
-//   - The peer has accepted a follower read in the current term (followerReads.asFollower).
+// servesFollowerReads reports whether this peer, which is not the leader, is still allowed to
+// answer its pending reads. The result is true if both conditions hold:
+//   - followerReads.asFollower is the current term. That field has the term in which the peer last
+//     accepted a follower read.
 //   - The peer knows the leader.
 //
 // If the result is false, the next turn answers the pending reads with an error. The reason is that
@@ -81,11 +82,12 @@ func (r *Replica) failFollowerReads(w *Work) {
 	}
 }
 
-// followersMayShow reports whether it is possible that a follower of this leader has shown a client
-// the effect of an entry after the given index. The result is true if both conditions hold:
-//   - A follower has asked this leader for a read index in the current term
-//     (followerReads.asLeader). Without such a request, no follower serves reads in this term.
-//   - Raft's commit index is above index. Followers apply whatever raft has committed.
+// followersMayShow reports whether a follower could be ahead of this leader's readers. That means:
+// a client could have read, on a follower, the effect of an entry after the given index. The result
+// is true if both conditions hold:
+//   - followerReads.asLeader is the current term. That field has the last term in which a follower
+//     asked this leader for a read index. Without such a request, no follower serves reads.
+//   - Raft's commit index > index. Followers apply whatever raft has committed.
 //
 // The caller passes the applied index that readers on the leader see. While the result is true,
 // these readers have no lease. Otherwise a client could read a new value on a follower, and then an

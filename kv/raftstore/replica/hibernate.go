@@ -129,8 +129,10 @@ func (r *Replica) addIncarnation(messages []Message) {
 // You may assume that the peer has just processed m.
 //
 // The result is true if all these conditions hold:
-//   - m is a MsgApp of the current term from this peer's present leader, and m.Incarnation is not
-//     0.
+//   - m is a MsgApp of the current term.
+//   - m comes from this peer's present leader.
+//   - m.Incarnation is not 0. A leader sets that field in an append to tell its followers to
+//     hibernate.
 //   - The peer's log ends at m.Raft.Index. No further message will bring entries.
 //   - The peer has no work left (isSettled).
 func (r *Replica) CanFollow(m *Message) bool {
@@ -139,12 +141,19 @@ func (r *Replica) CanFollow(m *Message) bool {
 		m.Raft.Index == r.node.LastIndex() && r.isSettled()
 }
 
-// Wakes reports whether the message m ends the hibernation of this peer. The result is true, except
-// in two cases:
-//   - checkMessage refuses m, so m can have no effect.
-//   - This peer is the leader, m has the current term, and m is a MsgHeartbeatResp or a MsgAppResp
-//     without Reject. The followers always send such responses to the leader's last messages before
-//     the hibernation. If they woke the leader, no region could hibernate for long.
+// Wakes reports whether the message m ends the hibernation of this peer. The first case that fits
+// applies:
+//  1. checkMessage refuses m: false. m can have no effect.
+//  2. m is an expected response: false.
+//  3. Otherwise: true.
+//
+// m is an expected response if all these conditions hold:
+//   - This peer is the leader.
+//   - m has the current term.
+//   - m is a MsgHeartbeatResp, or a MsgAppResp with Reject = false.
+//
+// Followers always send such responses to the leader's last messages before the hibernation. If
+// these responses woke the leader, no region could hibernate for long.
 func (r *Replica) Wakes(m *Message) bool {
 	response := m.Raft.Type == raft.MsgHeartbeatResp || m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject
 	return !(response && r.node.IsLeader() && m.Raft.Term == r.node.Term()) && r.checkMessage(m) == nil
@@ -156,11 +165,16 @@ func (r *Replica) Wakes(m *Message) bool {
 //
 // You may assume that at >= r.tickedAt, and that Wake runs before the peer processes anything else.
 //
-// Tell raft how many ticks have passed, with SkipTicks(n). Let missed = (at - r.tickedAt) /
-// Config.TickInterval.
+// The peer has missed some ticks while it hibernated:
+//
+//	missed = (at - r.tickedAt) / Config.TickInterval
+//
+// Tell raft how many ticks have passed, with SkipTicks(n):
 //   - On a leader, n = missed. With a smaller n the leader would trust an old lease.
 //   - On any other peer, n = min(silent, missed). A follower's timeouts start at the last message
 //     from the leader's store.
+//
+// Example: missed is 100, and silent is 3. A leader skips 100 ticks, and a follower skips 3.
 //
 // Afterwards r.tickedAt = at. In r.idle, the fields ticks and incarnation are 0, so appends no
 // longer tell the followers to hibernate.

@@ -133,20 +133,25 @@ func checkHeader(header *snapshot.Header) error {
 	return nil
 }
 
-// acceptSnapshot handles the snapshots in r.install.received, which have arrived since the last
-// turn, and empties that list. The argument taken is the snapshot that raft has accepted, or nil.
-// taken.Data is the name of that snapshot's file.
+// acceptSnapshot begins the installation of the snapshot that raft has accepted, and discards all
+// other received snapshots.
 //
-// The file of every other received snapshot goes to w.Discards.
+// r.install.received lists the snapshots that have arrived since the last turn. The argument taken
+// is the snapshot that raft has accepted, or nil. taken.Data is the name of that snapshot's file.
 //
-// If taken is not nil, then afterwards:
-//   - w.Log has the installation (Batch.Install with snapshot.EncodeHeader, after ensureLogExists).
-//     Once w.Log is written, a restart finds the snapshot instead of the old log.
-//   - r.proposals.snapshotAccepted has been called with the snapshot's position. That call answers
-//     the waiting proposals whose entries this peer will now never apply.
-//   - The replica has the snapshot's region ([Replica.adopt]), but not yet the data. So raft is
-//     paused (PauseApply), and applies no entries until the installation has ended.
-//   - The installation starts in this turn (startPending, startInstall).
+// Add the file of each received snapshot other than taken to w.Discards. r.install.received is
+// empty afterwards.
+//
+// If taken is not nil, begin its installation:
+//   - Make sure that the region has a log (ensureLogExists). Then add the install record to w.Log
+//     (Batch.Install), with the header from snapshot.EncodeHeader. Once w.Log is written, a restart
+//     finds the snapshot instead of the old log.
+//   - Call r.proposals.snapshotAccepted with the snapshot's position. That call answers the waiting
+//     proposals whose entries this peer will now never apply.
+//   - Give the replica the snapshot's region ([Replica.adopt]).
+//   - Pause raft (PauseApply). The replica doesn't have the data yet, so it must apply no entries
+//     until the installation has ended.
+//   - Start the installation in this turn: set startPending, and call startInstall.
 //
 // acceptSnapshot returns the error of snapshot.EncodeHeader.
 func (r *Replica) acceptSnapshot(taken *raft.Snapshot, w *Work) error {
@@ -186,9 +191,9 @@ func (r *Replica) adopt(in *Install) {
 	r.compact = compactedTo(header.Position)
 }
 
-// startInstall asks the store to install the snapshot r.install.current. It runs in each turn, but
-// acts only if r.install.startPending is set, and then clears startPending. So each snapshot starts
-// once.
+// startInstall asks the store to install the snapshot r.install.current. It runs in each turn. If
+// r.install.startPending is false, nothing happens. Otherwise set startPending to false, so that
+// each snapshot starts only once, and do the following.
 //
 // Append a copy of r.install.current to w.Installs. In the copy, set Install.Records to a new
 // batch. The store writes that batch after all data of the snapshot, to mark the data as valid. The
@@ -250,13 +255,14 @@ func (r *Replica) clearInstalled(w *Work) {
 // You may assume that r.applied comes from the data store. The raft node doesn't exist yet, and
 // will start paused if r.install.current is not nil.
 //
-// It is possible that the installation has finished, but the record still exists. A second
-// installation would then overwrite the effects of later entries. An installation writes the
-// applied position last, so there are two cases:
-//   - r.applied.Index >= the index of the snapshot. The installation has finished, and only its
-//     cleanup remains: r.install.installed becomes recorded.File.
-//   - Otherwise the installation is unfinished. The snapshot becomes r.install.current again
-//     ([Replica.adopt]), and the installation will start from the beginning (startPending).
+// The record can still exist although the installation has finished. A second installation would
+// then overwrite the effects of later entries. An installation writes the applied position last, so
+// r.applied shows whether the installation has finished. recorded.Header, once decoded, has the
+// index of the snapshot:
+//   - If r.applied.Index >= that index, the installation has finished. Set r.install.installed to
+//     recorded.File, so that a later turn cleans up.
+//   - Otherwise the installation must start again from the beginning. Make the snapshot
+//     r.install.current ([Replica.adopt]), and set r.install.startPending.
 //
 // resumeInstall returns the errors of snapshot.DecodeHeader.
 func (r *Replica) resumeInstall(recorded *raftlog.Install) error {

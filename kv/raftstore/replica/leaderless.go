@@ -66,16 +66,18 @@ func (r *Replica) Leaderless() bool {
 	return r.removed == nil && r.silence.ticks > leaderlessElections*r.cfg.Raft.ElectionTicks
 }
 
-// RemovedFrom reports whether the argument current proves that this peer was removed. current
-// describes this peer's region, and can be older or newer than r.region. The result is true if both
-// conditions hold:
-//   - current.Peers doesn't contain this peer.
-//   - current.Epoch.ConfVer is higher than r.region.Epoch.ConfVer, and higher than
-//     r.silence.confVer. An older description proves nothing, because the peer was perhaps added
-//     later.
+// RemovedFrom reports whether the argument current proves that this peer was removed. current is a
+// description of this peer's region, and can be older or newer than r.region. Only a newer
+// description proves anything, because the peer was perhaps added after an older one.
 //
-// A peer without data has no ConfVer in r.region. So r.silence.confVer records the highest ConfVer
-// in the messages that this peer has received while it had no data.
+// The result is true if all these conditions hold:
+//   - current.Peers doesn't contain this peer.
+//   - current.Epoch.ConfVer > r.region.Epoch.ConfVer.
+//   - current.Epoch.ConfVer > r.silence.confVer.
+//
+// The last condition is for a peer without data, which has no ConfVer in r.region.
+// r.silence.confVer is the highest ConfVer in the messages that this peer has received while it had
+// no data.
 func (r *Replica) RemovedFrom(current region.Region) bool {
 	return current.Epoch.ConfVer > max(r.region.Epoch.ConfVer, r.silence.confVer) &&
 		!slices.Contains(current.Peers, r.peer)

@@ -105,9 +105,12 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 	return r.node.TransferLeader(to)
 }
 
-// applyConfChange applies the entry e, which changes the members (decodeConfChange). Raft and the
-// region then agree on the members at this index, on every replica. result is the answer for the
-// proposer. err is not nil only if e doesn't decode, and the store then stops.
+// applyConfChange applies the entry e, which changes the region's members. Afterwards raft and
+// a.region have the same members, on every replica.
+//
+// decodeConfChange returns two things from e: raft's ConfChange, and the change of the region,
+// which has the peer and the epoch of the proposal. If e doesn't decode, return that error as err,
+// and the store stops. In all other cases err is nil, and result is the answer for the proposer.
 //
 // In two cases nothing changes:
 //   - The ConfVer of the change differs from the region's ConfVer: the members have changed since
@@ -115,7 +118,7 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //   - Raft refuses the change. result is raft's error.
 //
 // Otherwise, afterwards:
-//   - a.conf is the new configuration of raft, which is a.replica.node.
+//   - Raft (a.replica.node) has applied the change, and a.conf is its new configuration.
 //   - a.region has each member exactly once, and its ConfVer has grown by one. Build a new slice of
 //     peers. Don't modify the old slice, because copies of the region share that slice.
 //   - The peer's Record on disk has a.conf and a.region. The record is in the same batch as the
@@ -126,8 +129,8 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 // You may assume that a second change only turns a voter into a learner (joint.go), so a second
 // change neither adds nor removes a peer.
 //
-// An entry without Changes comes from raft itself, and ends a joint configuration. For such an
-// entry ConfVer is not checked, and a.region stays as it is. The other rules above apply.
+// If Changes is empty, raft itself has proposed the entry, to end a joint configuration. Two things
+// are different for such an entry: don't check ConfVer, and don't change a.region.
 func (a *applier) applyConfChange(e *raft.Entry) (result, err error) {
 	cc, change, err := decodeConfChange(e.Data)
 	if err != nil {
@@ -209,8 +212,9 @@ const removalElections = 4
 // ReadyToDestroy reports whether the store is allowed to destroy this peer. The result is true if
 // all these conditions hold:
 //   - The peer was removed: r.removed is not nil.
-//   - r.removed.ticks > removalElections * ElectionTicks. After so many election timeouts the other
-//     peers no longer need this peer's vote.
+//   - r.removed.ticks > removalElections * ElectionTicks. r.removed.ticks counts the ticks since
+//     the removal, and removalElections is a constant. For that long, the other peers can still
+//     need this peer's vote.
 //   - The peer is not installing a snapshot. An installation would write data after the deletion.
 func (r *Replica) ReadyToDestroy() bool {
 	return r.removed != nil && r.removed.ticks > removalElections*r.cfg.Raft.ElectionTicks && !r.installing()
@@ -230,13 +234,15 @@ const removedReason = "the peer was removed from its region"
 
 // Destroy adds to w all the work that deletes this peer. Afterwards no request waits for the peer,
 // and a restart doesn't start the peer again:
-//   - Destroy answers all pending requests with an error (FailPending with removedReason).
-//   - The received snapshots are discarded (discardSnapshots).
-//   - One batch deletes the peer's data ([Replica.deleteRange]), deletes its applied position
-//     (appliedKey in engine.Meta), and makes its record a tombstone.
-//   - Other regions keep their data. So don't delete a range if the peer is not Initialized. Such a
-//     peer has no data, and its empty range would mean all keys.
+//   - Answer all pending requests with an error (FailPending with removedReason).
+//   - Discard the received snapshots (discardSnapshots).
 //   - Append a View to w.Views in which only Region, Peer and Removed are set.
+//
+// Make these three changes to the data store, all in one batch:
+//   - Delete the peer's data ([Replica.deleteRange]), but only if the peer is Initialized. A peer
+//     that is not Initialized has no data, and its empty range would mean all keys.
+//   - Delete the peer's applied position (appliedKey in engine.Meta).
+//   - Make the peer's record a tombstone.
 //
 // Don't delete the peer's log. If the store crashes before the batch is durable, the peer starts
 // again and needs its log.

@@ -88,15 +88,16 @@ type mergeProgress struct {
 //
 // You may assume that this peer is the leader.
 //
-// If Merge returns nil, the request with this id waits, and gets its answer when the merge has
-// ended on this store. As with a split, readers must have no lease after the proposal. For that
-// purpose, store the position of the new entry in r.split.
+// If the proposal succeeds, Merge returns nil, and:
+//   - The request with this id waits. It gets its answer when the merge has ended on this store.
+//   - r.split is the position (index and term) of the new entry. As with a split, given code then
+//     gives readers no lease.
 //
 // After an error nothing was proposed, and the client gets the error. The first case that fits
 // gives the error:
 //  1. The merge is impossible: the error of checkMerge.
-//  2. Some peer, voter or learner, lacks entries of this leader's log (raft.Status): BusyError.
-//     After the merge no leader would be left to send these entries.
+//  2. Any peer of this region, even a learner, lacks entries of this leader's log (raft.Status):
+//     BusyError. After the merge no leader would be left to send these entries.
 //  3. The proposal fails: the error of the proposal.
 func (r *Replica) Merge(id uint64, target *region.Region) error {
 	if err := checkMerge(&r.region, target); err != nil {
@@ -157,11 +158,13 @@ func (r *Replica) allHaveLog() bool {
 // The error is then an EpochNotMatchError with a.region.
 //
 // Otherwise, afterwards:
-//   - a.region.Epoch is the result of frozenEpoch, and a.merging describes the merge. The
-//     peer's Record on disk has both values, so the region is still frozen after a restart.
+//   - a.region.Epoch is the result of frozenEpoch.
+//   - a.merging describes the merge: the target and its epoch from c, and the position at.
+//   - The peer's Record on disk has the new a.region and a.merging, so the region is still frozen
+//     after a restart.
 //   - The pending reads have failed with the error of CheckMerging.
-//   - The request for this merge has moved from a.replica.proposals to a.replica.merge.requests,
-//     where the request waits for the outcome.
+//   - The request that proposed this entry has moved from a.replica.proposals to
+//     a.replica.merge.requests. There the request waits until the merge ends.
 //   - The followers learn at once that the entry is committed (BroadcastCommit), because the
 //     target's leader can be on a follower's store.
 func (a *applier) applyPrepareMerge(c *command.PrepareMerge, at raftlog.Position) error {
@@ -195,19 +198,25 @@ func (s *appliedState) CheckMerging() error {
 //     Without this rule the source could never know that a rollback is safe.
 //  2. This peer is no longer a member (isMember). result is nil, although nothing was merged here.
 //
-// Otherwise you may assume that the source's peer on this store (Config.Peer) is readyToMerge. It
-// is possible that the PrepareMerge never reaches that peer. So applyCommitMerge freezes the source
-// ([appliedState.freeze]). Afterwards:
+// Otherwise the target takes over the source. Config.Peer returns the source's peer on this store.
+// You may assume that readyToMerge is true for that peer.
+//
+// First freeze the source ([appliedState.freeze]), because its peer perhaps never gets the
+// PrepareMerge. Freezing raises the source's epoch, and the rules below use the raised epoch.
+// Afterwards:
 //   - a.region has the keys of both regions. No data is copied or deleted.
-//   - The Version of a.region is max(the target's Version, the frozen source's Version) + 1. So the
-//     merged region replaces both regions in every cache.
-//   - The list Merged of a.region has the ids in the source's Merged, then the ids in the target's
-//     Merged, then the source's id. Only the last maxMerged ids stay. The old lists have not
-//     changed, because copies of the regions share them.
-//   - One batch does three things: it writes the target's record, writes a tombstone with the
-//     source's region, and deletes the source's applied position (appliedKey). So a restart finds
-//     the whole merge, or nothing of the merge.
+//   - The Version of a.region is max(the target's Version, the source's Version) + 1. So the merged
+//     region replaces both regions in every cache.
+//   - a.region.Merged is a new slice: the source's Merged, then the target's Merged, then the
+//     source's id. Only the last maxMerged ids stay. Don't modify the old slices, because copies of
+//     the regions share them.
+//   - One batch writes the target's record, writes a tombstone with the source's region, and
+//     deletes the source's applied position (appliedKey). So a restart finds the whole merge, or
+//     nothing of the merge.
 //   - The source's peer has ended (endMerged).
+//
+// Example: the source has the id 7 and Merged [3], and the target has Merged [5]. Afterwards
+// a.region.Merged is [3, 5, 7].
 //
 // err is the error of freeze, or ErrCorrupt if the two regions fail checkMerge.
 func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
@@ -233,20 +242,17 @@ func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	return nil, nil
 }
 
-// readyToMerge reports whether this peer, the source of a merge, has applied all entries up to
-// index-1. The argument index is the index of the source's PrepareMerge. The target calls
-// readyToMerge again and again until the result is true.
+// readyToMerge prepares this peer, the source of a merge, and reports whether the peer has applied
+// all entries up to index-1. The argument index is the index of the source's PrepareMerge. The
+// target calls readyToMerge again and again until the result is true.
 //
 // You may assume that the entries up to index-1 are in this log and are committed: the target's
-// CommitMerge proves both. Don't assume that this log has the PrepareMerge: the entry at index can
-// be missing, or can be another entry.
+// CommitMerge proves both. The entry at index itself can be missing, or can be another entry.
 //
-// Despite its name, readyToMerge is not only a test. It is possible that the source has no leader
-// any more. So readyToMerge itself tells raft that the entries up to index-1 are committed
-// (CommitTo).
-//
-// If the peer is not Initialized, or is installing a snapshot, the result is false, and
-// readyToMerge must not call CommitTo.
+// There are two cases:
+//   - The peer is not Initialized, or is installing a snapshot. Change nothing, and return false.
+//   - Otherwise tell raft that the entries up to index-1 are committed (CommitTo). The source
+//     perhaps has no leader that could do so. Then report whether these entries are applied.
 func (r *Replica) readyToMerge(index uint64) bool {
 	if r.installing() || !r.Initialized() {
 		return false
@@ -306,11 +312,12 @@ func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *W
 // written this peer's tombstone.
 func (r *Replica) Ended() bool { return r.merge.ended }
 
-// applyRollbackMerge applies the RollbackMerge c in the source.
+// applyRollbackMerge applies the RollbackMerge c in the source. The command cancels a merge.
+// c.Index and c.Term are the position of the PrepareMerge that began that merge.
 //
-// c.Index and c.Term are the position of the PrepareMerge that c cancels. If the region is not
-// frozen, or if a.merging.Prepared is another position, nothing changes. A late rollback must
-// not cancel a newer merge.
+// In two cases nothing changes:
+//   - The region is not frozen: a.merging is nil.
+//   - a.merging.Prepared is another position. A late rollback must not cancel a newer merge.
 //
 // Otherwise, afterwards:
 //   - The region is no longer frozen, and its Version has grown by one. The peer's record on disk

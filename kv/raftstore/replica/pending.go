@@ -35,12 +35,11 @@ func (q *proposalQueue) push(p proposal) { q.queue = append(q.queue, p) }
 // the result (err) of that entry. entryApplied answers the proposals whose outcome is now known
 // (Work.answer), and removes them from the queue.
 //
-// For a proposal p:
-//   - If p.index == index and p.term == term, the applied entry is the entry of p. Answer p with
-//     the arguments err and term.
-//   - If p.term < term, p is lost: its entry will never be committed. p.index doesn't matter,
-//     because all later entries of the log have at least this term. The answer is a
-//     region.StaleCommandError.
+// For each proposal p in the queue:
+//   - p.index == index and p.term == term: the applied entry is the entry of p. Answer p with the
+//     arguments err and term.
+//   - p.term < term, with any p.index: answer p with a region.StaleCommandError. Terms never fall
+//     along the log, so the entry of p can't be committed any more: p is lost.
 //   - Otherwise p keeps waiting.
 //
 // Example: the proposals (index 7, term 2), (9, 2) and (10, 4) wait, and entry (7, 3) is applied.
@@ -68,6 +67,9 @@ func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
 //  2. p.term < upTo.Term. p's entry can't follow the snapshot's last entry, so p is lost. The
 //     answer is a region.StaleCommandError.
 //  3. Otherwise p keeps waiting.
+//
+// Example: upTo has index 10 and term 4. The proposal (index 9, term 3) is case 1, (12, 3) is case
+// 2, and (12, 4) is case 3.
 func (q *proposalQueue) snapshotAccepted(upTo raftlog.Position, w *Work) {
 	kept := q.queue[:0]
 	for _, p := range q.queue {
@@ -121,14 +123,16 @@ func (q *proposalQueue) cancel(id uint64) bool {
 	return false
 }
 
-// expireCancelled answers cancelled proposals with UndeterminedError, and removes them from the
-// queue. leadTerm is the term in which this peer is the leader, or 0 if the peer is not the leader.
+// expireCancelled answers the proposals whose clients have cancelled their requests. leadTerm is
+// the term in which this peer is the leader, or 0 if the peer is not the leader.
 //
-// Two kinds of proposals keep waiting:
-//   - A proposal that is not cancelled.
-//   - A cancelled proposal p with p.term == leadTerm. The outcome of p will be known soon, and the
-//     code that has proposed p perhaps holds latches until then. A later call of expireCancelled
-//     with another leadTerm must answer p.
+// For each proposal p in the queue:
+//   - p is not cancelled: p keeps waiting.
+//   - p is cancelled, and p.term != leadTerm: answer p with UndeterminedError, and remove p from
+//     the queue.
+//   - p is cancelled, and p.term == leadTerm: p keeps waiting. The outcome of p will be known soon,
+//     and the request perhaps holds latches until then. If a later call has another leadTerm, that
+//     call must answer p.
 //
 // Each turn of each peer calls expireCancelled. So the call must be cheap when no proposal is
 // cancelled.

@@ -16,13 +16,14 @@ import (
 //  1. The snapshot (acceptSnapshot). acceptSnapshot must run even if rd has no snapshot, because it
 //     also discards the received snapshots that raft has refused.
 //  2. The entries (appendEntries).
-//  3. The hard state, if rd has one. It is possible that the region has no log yet
-//     (ensureLogExists).
+//  3. The hard state, if rd has one. The region perhaps has no log yet, so call ensureLogExists
+//     first.
 //
-// A message such as a vote must leave only after the state that it reports is on disk. So the
-// immediate messages of rd go to w.Immediate, and the deferred messages go to w.Deferred
-// (buildMessages). w.Durability is engine.Synced if and only if rd or an earlier Ready of the turn
-// needs a sync.
+// A message such as a vote must leave only after the state that it reports is on disk. So:
+//   - The immediate messages of rd go to w.Immediate (buildMessages).
+//   - The deferred messages of rd go to w.Deferred (buildMessages).
+//   - If rd needs a sync, w.Durability becomes engine.Synced. Otherwise w.Durability doesn't
+//     change, because another peer's Ready can need the sync.
 //
 // persist returns the error of acceptSnapshot.
 func (r *Replica) persist(rd *raft.Ready, w *Work) error {

@@ -15,15 +15,17 @@ import (
 // Propose asks raft to replicate batch as a command.Write. The command carries the region's present
 // epoch, because the region can change before the entry is applied.
 //
+// id identifies the client's request. checkWrite checks the request with the arguments rc, term and
+// batch.
+//
 // You may assume that the caller doesn't change batch afterwards.
 //
 // There are three outcomes:
-//   - err is not nil. The write never takes effect, and the client gets err. The error comes from
-//     checkWrite or from propose, or is engine.ErrTooLarge if the command can't be encoded.
-//   - done is true. This happens if the batch passes checkWrite and is empty. There is nothing to
-//     replicate, so the write has succeeded without an entry.
-//   - Otherwise the request with this id waits until its entry is applied ([Replica.propose]). The
-//     answer will be in the Work of a later turn.
+//   - The write is refused: err is not nil, and the write never takes effect. err is the error of
+//     checkWrite, or engine.ErrTooLarge if the command can't be encoded, or the error of propose.
+//   - batch passes checkWrite and is empty: done is true. The write has succeeded without an entry.
+//   - The command is proposed: done is false and err is nil. The request waits until its entry is
+//     applied ([Replica.propose]). The answer will be in the Work of a later turn.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {
 	if err := r.checkWrite(rc, term, batch); err != nil || batch.Len() == 0 {
 		return err == nil, err
@@ -62,8 +64,8 @@ func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batc
 	return nil
 }
 
-// propose makes the request with this id wait for its entry. propose doesn't call raft. The caller
-// has just proposed an entry of any kind to raft, and the argument err is raft's answer.
+// propose records that the request with this id waits for its entry. The caller has just proposed
+// that entry to raft, and the argument err is raft's answer. propose itself proposes nothing.
 //
 // You may assume that, if err is nil, this peer is the leader and the new entry is the last one in
 // its log.

@@ -51,16 +51,17 @@ func (r *Replica) Read(id uint64, rc *RequestContext) error {
 	return nil
 }
 
-// requestReadIndex asks raft for one read index for all reads in r.reads.queued. These reads become
-// one new batch in r.reads.requested. The function runs in each turn, and does nothing if no read
-// is queued.
+// requestReadIndex asks raft for one read index for all reads in r.reads.queued. The function runs
+// in each turn, and does nothing if no read is queued.
 //
-// The queued reads never join an earlier batch, because raft has perhaps chosen the read index of
-// that batch before these reads arrived. The new batch has a number that no earlier batch had, so
-// that a late answer to an earlier batch can't confirm the new batch.
+// The queued reads move to r.reads.requested, as one new batch:
+//   - Never add the reads to an earlier batch. Raft has perhaps chosen the read index of that batch
+//     before these reads arrived.
+//   - Give the new batch a number that no earlier batch had, and pass that number to raft. Raft's
+//     answer carries the number, so a late answer can't confirm the wrong batch.
 //
-// If raft returns an error, this peer is no longer the leader. The reads then stay queued, and
-// handleRoleChange refuses them in the next turn.
+// If raft returns an error, this peer is no longer the leader. Then leave the reads in
+// r.reads.queued. Given code (handleRoleChange) refuses them in the next turn.
 func (r *Replica) requestReadIndex() {
 	q := &r.reads
 	if len(q.queued) == 0 {
@@ -77,10 +78,11 @@ func (r *Replica) requestReadIndex() {
 // confirmReads handles raft's answers to requestReadIndex. Each element of states is one answer.
 // Answers can come in any order.
 //
-// An answer confirms the batch in r.reads.requested whose number is the answer's RequestID. That
-// batch moves to r.reads.confirmed, and gets the answer's Index as its index. The batch waits there
-// until that index is applied. An answer without such a batch is ignored: the reads of that batch
-// were refused or cancelled.
+// For each answer, look in r.reads.requested for the batch of reads whose number is the answer's
+// RequestID:
+//   - If there is such a batch, set its index to the answer's Index. Move the batch to
+//     r.reads.confirmed, where the batch waits until that index is applied.
+//   - If there is no such batch, ignore the answer. The reads were refused or cancelled.
 func (r *Replica) confirmReads(states []raft.ReadState) {
 	q := &r.reads
 	for _, state := range states {
@@ -97,10 +99,13 @@ func (r *Replica) confirmReads(states []raft.ReadState) {
 	}
 }
 
-// answerReads answers reads from r.reads.confirmed, oldest first (Work.answerRead, with
-// r.leadTerm). Each element of that queue is a batch of reads with one read index. The reads of a
-// batch are answered if this peer has applied that index: index <= r.applied.Index. The answered
-// reads leave the queue and no longer count in r.reads.count.
+// answerReads answers the reads whose read index this peer has applied.
+//
+// Each element of r.reads.confirmed is a batch of reads with one read index. Take the batches in
+// their order, oldest first. For a batch with index <= r.applied.Index:
+//   - Answer each read of the batch (Work.answerRead, with the term r.leadTerm).
+//   - Subtract these reads from r.reads.count.
+//   - Remove the batch from r.reads.confirmed.
 //
 // You may assume two things:
 //   - The data store has all applied entries when the answers leave, because Data comes before

@@ -78,15 +78,16 @@ func (t *OutgoingSnapshots) Release() {
 	t.live = nil
 }
 
-// makeSnapshot implements raft's Storage.Snapshot. It opens one new engine snapshot of the data
-// store, and reads no client data.
+// makeSnapshot implements raft's Storage.Snapshot: it returns a raft.Snapshot for a follower. The
+// result doesn't contain the region's pairs. Other code sends the pairs later, from an engine
+// snapshot that makeSnapshot opens.
 //
-// The result has two parts:
-//   - Metadata has the applied position and the configuration in the engine snapshot (readState).
-//     Don't take these values from the fields of r, which can be newer than the data store. The
-//     metadata must describe exactly the data that will be sent.
-//   - Data is an id, as 8 bytes in big endian. The engine snapshot stays open, and is stored under
-//     that id in cfg.Outgoing (OutgoingSnapshots.add).
+// Open one new engine snapshot of the data store, and leave it open. Store it in cfg.Outgoing with
+// OutgoingSnapshots.add, which returns an id. The result has two fields:
+//   - Data is that id, as 8 bytes in big endian.
+//   - Metadata has the applied position and the configuration. Read both from the engine snapshot
+//     (readState), so that they describe exactly the data that will be sent. The fields of r can be
+//     newer.
 //
 // The error is raft.ErrSnapshotTemporarilyUnavailable in each of these cases:
 //   - cfg.Outgoing has reached its limit of snapshots.

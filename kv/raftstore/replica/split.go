@@ -45,11 +45,13 @@ type NewRegion struct {
 //
 // You may assume that this peer is the leader.
 //
-// If Split returns nil, the request with this id waits ([Replica.propose]), and gets its answer
-// when this peer applies the split. Other stores can apply the split earlier, and accept writes for
-// the new regions. So readers must have no lease from the proposal until this peer has applied the
-// split. For that purpose, store the position of the new entry in r.split. splitPending reads that
-// field.
+// If the proposal succeeds, Split returns nil, and:
+//   - The request with this id waits ([Replica.propose]). It gets its answer when this peer applies
+//     the split.
+//   - r.split is the position (index and term) of the new entry.
+//
+// Given code (splitPending) reads r.split, and gives readers no lease until this peer has applied
+// the split. Other stores can apply the split earlier, and accept writes for the new regions.
 //
 // After an error nothing was proposed, and the client gets the error:
 //   - ErrBadSplit if the split is impossible (checkSplit), or if the command is too large to
@@ -123,12 +125,14 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 // You may assume that the split passes checkSplit.
 //
 // In the result:
-//   - The first region is a copy of the region old, with the first part of the range. Only its
-//     range and its epoch change.
-//   - Each key of the old range is in exactly one region.
-//   - Peer n of a new region has the id PeerIDs[n], and is on the store of old.Peers[n].
-//   - All regions have the same epoch: the old ConfVer, and Version = old Version + len(regions).
-//     If two regions overlap, clients and the scheduler keep the one with the higher Version.
+//   - The first region is a copy of old, with the first part of the range. Only its range and its
+//     epoch change.
+//   - One new region follows for each element of regions. Each key of the old range is in exactly
+//     one region.
+//   - For the new region of regions[i], peer n has the id regions[i].PeerIDs[n], and is on the same
+//     store as old.Peers[n].
+//   - All regions have the same epoch: ConfVer stays, and Version = old Version + len(regions). So
+//     clients and the scheduler can tell that these regions are newer than old.
 //
 // Example: [a, z) with Version 4 is split at g and p. The result is [a, g), [g, p) and [p, z), all
 // with Version 6.
@@ -159,30 +163,36 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 //   - c.Epoch differs from the region's epoch. The error is an EpochNotMatchError.
 //   - The split is impossible. The error comes from checkSplit.
 //
-// Otherwise, afterwards:
-//   - a.region is what remains of the region. The next entry applies to that smaller region.
-//   - Each resulting region has a record for its peer on this store (PutRecord). Each new region
-//     has the applied position InitialPosition (PutApplied). No data moves.
-//   - All these writes are in one batch, so a restart finds all regions, or only the old region.
-//     Ask batchFor for a batch with enough room.
-//   - Each new peer has the same role (voter or learner) as the old region's peer on the same
-//     store. a.conf has the old roles. If a.conf is joint, the new configurations are joint too.
-//   - a.w.Created has this store's new peers, so that the store runs them. Campaign is set if this
-//     peer is the leader of the old region.
-//   - The followers learn at once that the split is committed (BroadcastCommit), because the new
-//     peers need a quorum for their campaigns.
-//   - The pending reads (a.replica.reads) have failed with an EpochNotMatchError, because their
-//     keys are perhaps in a new region now.
+// Otherwise the region becomes a smaller region and one or more new regions. No data moves. For the
+// smaller region:
+//   - a.region becomes the smaller region, so the next entry applies to the smaller region.
+//   - Write the record of this peer (PutRecord).
+//   - Fail the pending reads (a.replica.reads) with an EpochNotMatchError. Their keys are perhaps
+//     in a new region now.
+//   - Tell the followers at once that the split is committed (BroadcastCommit). The new peers need
+//     a quorum for their campaigns.
 //
-// Each EpochNotMatchError names only a.region. The store adds the neighbours.
-//
-// There is an exception to the list above, because a removed peer must not be created again. For
-// each new region, don't create this store's peer if one of these conditions holds:
+// Each new region has one new peer for this store. The new peer counts as removed in each of these
+// cases:
 //   - a.peer is not among the peers of the old region.
 //   - Config.Superseded reports true for the new peer.
 //
-// For such a new region, the batch deletes the data ([Replica.deleteRange]) and doesn't touch the
-// record.
+// A removed peer must not be created again. So for such a peer, only delete the new region's data
+// ([Replica.deleteRange]), and don't touch the region's record.
+//
+// For each new peer that doesn't count as removed:
+//   - Write its record (PutRecord), and the applied position InitialPosition (PutApplied).
+//   - The configuration in the record is like a.conf, but has the ids of the new peers. Each new
+//     peer has the role (voter or learner) of the old peer on the same store. If a.conf is joint,
+//     the new configuration is joint too.
+//   - Add the peer to a.w.Created, so that the store runs the peer. Set Campaign if this peer is
+//     the leader of the old region.
+//
+// Put all writes and deletions into one batch, so that a restart finds the whole split or nothing
+// of it. Ask batchFor for a batch with enough room.
+//
+// Each EpochNotMatchError names only a.region. Given code in the store adds the neighbouring
+// regions.
 func (a *applier) applySplit(c *command.Split) error {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}

@@ -10,13 +10,13 @@ import (
 	"tinykv/raft"
 )
 
-// publish runs at the end of a turn, and prepares the present view of this peer ([Replica.view])
-// for readers. The readers see the view only later, when the store carries out the work in w.
-//   - Store the present view in r.next. Don't change r.published: only Done changes that field.
-//   - The view is added to w.Views only if readers would see a difference from r.published
-//     (sameView).
-//   - If r.next.LeaseUntil < r.published.LeaseUntil, the lease has become shorter or is gone. Then
-//     the lease is also revoked (RevokeLease).
+// publish prepares a new view of this peer for the readers outside the store's loop. publish runs
+// at the end of a turn. r.published is the view that the readers have now. Don't change
+// r.published: Done does that later.
+//   - Store the present view ([Replica.view]) in r.next.
+//   - If r.next differs from r.published (sameView reports false), add r.next to w.Views.
+//   - If r.next.LeaseUntil < r.published.LeaseUntil, also revoke the lease (RevokeLease): the lease
+//     has become shorter or is gone.
 //
 // The revocation is necessary because of the order in a turn: first the revocations are published,
 // then the messages leave, and then w.Views is published. A message can make another peer the

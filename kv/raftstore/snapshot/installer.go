@@ -45,30 +45,32 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 	return &Installer{file: bufio.NewReader(file), header: h, records: records, limit: batchBytes}
 }
 
-// Next returns the next batch of the installation, or io.EOF after the last batch. A batch is valid
-// until the next call.
+// Next returns the next batch of writes that install the snapshot's file in the data store. After
+// the last batch, Next returns io.EOF. A batch is valid until the next call.
 //
-// The caller writes the batches in their order, with engine.Buffered. Afterwards the region's range
-// has exactly the snapshot's pairs, in each column family of snapshotCFs. The only other change
-// comes from in.records, the operations that mark the installed data as valid.
+// You may assume that the caller does the following:
+//   - The caller writes the batches in their order, with engine.Buffered.
+//   - After io.EOF, the caller makes everything durable with an empty engine.Synced batch.
+//   - After a crash, the caller starts again with a new Installer, unless the installation was
+//     complete.
 //
-// The batches follow these rules:
-//   - The first batch begins with the deletion of the region's range in each of these column
+// When all batches are written, the region's range has exactly the snapshot's pairs, in each column
+// family of snapshotCFs. The batches contain these operations, in this order, and no others:
+//  1. The first batch begins with the deletion of the region's range in each of these column
 //     families.
+//  2. The pairs of the file follow. Installer.begin starts to read the file, and Installer.read
+//     returns its next chunk. openPairs gives the pairs of a chunk.
+//  3. The last batch ends with in.records, the operations that mark the installation as complete.
+//     Add in.records only after the whole file has been read and verified.
+//
+// These rules limit the size of a batch:
 //   - Each batch has as many pairs as fit into in.limit bytes. For the size of a pair, see
-//     engine.OpOverhead. No batch is empty: a pair that is larger than the limit must be installed
-//     too.
-//   - The file consists of chunks of pairs (openPairs). If only some pairs of a chunk fit into the
-//     batch, keep the other pairs in the field in.rest for the next batch.
-//   - The last batch ends with in.records, even if the batch then exceeds the limit. The records
-//     make the data valid, so they come only after the whole file is verified (Installer.begin,
-//     Installer.read).
+//     engine.OpOverhead.
+//   - If only some pairs of a chunk fit, keep the other pairs in in.rest for the next batch.
+//   - No batch is empty. So a pair that is larger than in.limit is installed too.
+//   - in.records goes into the last batch even if that batch then exceeds in.limit.
 //
-// After io.EOF the caller makes everything durable with an empty engine.Synced batch. After a crash
-// the caller starts again with a new Installer. If the data store has the records, the installation
-// was complete and doesn't start again.
-//
-// The other errors are:
+// Besides io.EOF, the errors are:
 //   - ErrMismatch if the file's header differs from in.header.
 //   - ErrCorrupt, ErrVersion, ErrOutOfOrder, ErrKeyNotInRange or ErrTooLarge if the file is
 //     damaged.

@@ -45,13 +45,15 @@ func (s *Store) takeWaiting() []*peer {
 	return slices.DeleteFunc(waiting, func(p *peer) bool { return s.peer(p.RegionID()) != p })
 }
 
-// startApply adds an Apply effect for s.applying.job to list, the effects of a turn, and returns
-// the new list.
+// startApply starts a job with the tasks of the waiting peers. list has the effects of this turn,
+// and startApply returns the new list.
 //
-// Call Replica.StartApply for each waiting peer (takeWaiting). If the peer returns a task, add that
-// task to the job. s.applying.running becomes the list of the peers that returned a task. If no
-// peer has a task, list stays unchanged. If a job is already running, list stays unchanged and the
-// peers keep waiting.
+// If a job is already running, return list unchanged. The peers keep waiting. Otherwise:
+//  1. Call Replica.StartApply for each waiting peer (takeWaiting).
+//  2. If a peer returns a task, add the task to s.applying.job, and add the peer to
+//     s.applying.running.
+//  3. If no peer has returned a task, return list unchanged. Otherwise add an Apply effect for
+//     s.applying.job to list.
 //
 // The driver carries out the effects in their order, so the place of Apply in list matters:
 //   - If list has a WriteData, Apply comes after every WriteData. These writes have earlier entries

@@ -121,12 +121,13 @@ func (s *Store) wakeFollowers(storeID uint64) {
 	}
 }
 
-// heardFrom records that the store msg.From.StoreID is alive, because that store has sent msg. In
-// the record of that store ([Store.remote]), the field silent becomes 0.
+// heardFrom records that the store msg.From.StoreID is alive, because that store has sent msg.
+// [Store.remote] returns the record of that store. Set the record's field silent, the number of
+// ticks without a message, to 0.
 //
-// If msg.Incarnation differs from the known incarnation of that store, the store has restarted and
-// its peers are no longer leaders. Then wake each hibernating peer whose leaderStore is that store
-// ([Store.wake]). No other peer wakes up.
+// If msg.Incarnation differs from the incarnation in the record, the other store has restarted, and
+// its peers are no longer leaders. Then wake ([Store.wake]) each hibernating peer whose leader was
+// on that store (leaderStore). No other peer wakes up.
 //
 // Other code stores the known incarnation when an append arrives, so heardFrom doesn't have to
 // update that value.
@@ -142,19 +143,26 @@ func (s *Store) heardFrom(msg *replica.Message) {
 // Hibernating regions need both, because they have no heartbeats and no election timeouts of their
 // own.
 //
-// tickRemotes runs in every turn, but counts only one tick for each value of s.nextTick.
-// s.remotesAt has the value that was counted last. So after a pause of this store, all missed ticks
-// count as one tick. The other stores are perhaps alive, and their heartbeats still wait in this
-// store's queue.
+// tickRemotes runs in every turn, but most turns have no new tick:
+//   - If s.remotesAt == s.nextTick, nothing changes.
+//   - Otherwise set s.remotesAt = s.nextTick, and count exactly one tick. Do so even if this store
+//     was paused and has missed many ticks. The heartbeats of the other stores perhaps still wait
+//     in this store's queue.
 //
-// Each counted tick does two things:
-//   - s.heartbeatElapsed grows by one, even if no region hibernates. When it reaches
-//     StoreHeartbeatTicks, it becomes 0, and each remote store with followers > 0 gets one message
-//     in w.Immediate. The message is a raft.MsgHeartbeat with this store's incarnation and without
-//     a region. Its From and To have only a StoreID.
-//   - For each remote store with leaders > 0, the field silent grows by one. If
+// s.remotes has a record for each other store, with two counters:
+//   - followers counts the followers on that store whose leaders hibernate on this store.
+//   - leaders counts the leaders on that store whose followers hibernate on this store.
+//
+// A counted tick does two things:
+//  1. s.heartbeatElapsed grows by one, even if no region hibernates. When it reaches
+//     StoreHeartbeatTicks, set it to 0, and add one heartbeat to w.Immediate for each store with
+//     followers > 0.
+//  2. For each store with leaders > 0, the record's field silent grows by one. If
 //     silent >= ElectionTicks, that store is perhaps dead. Then wake each hibernating peer whose
 //     leader is on that store.
+//
+// The heartbeat is a raft.MsgHeartbeat with this store's incarnation and without a region. Its From
+// and To have only a StoreID.
 func (s *Store) tickRemotes(w *replica.Work) {
 	if s.remotesAt == s.nextTick {
 		return

@@ -17,29 +17,33 @@ import (
 	"tinykv/raft"
 )
 
-// targetPeer returns the peer that handles msg, and creates the peer if necessary (replica.New,
-// [Store.add]). targetPeer never creates a removed peer again, because that peer could vote a
-// second time in a term.
+// targetPeer returns the peer on this store that handles msg, and creates that peer if necessary. A
+// removed peer is never created again, because that peer could vote a second time in a term.
 //
-// First check msg with checkAddress.
+// First check msg with checkAddress. The next step depends on whether msg's region has a peer on
+// this store.
 //
-// If the region has a peer on this store, targetPeer returns that peer, even if msg is for another
-// peer id. The peer checks the id later. There is one exception: msg proves that a newer peer has
-// replaced the old peer. That is the case if all these conditions hold:
-//   - msg can create a peer (isInitialMessage).
+// If the region has a peer, call it the old peer. Test whether msg proves that a newer peer has
+// replaced the old peer. The proof needs all these conditions:
+//   - msg is of a type that can create a peer (isInitialMessage).
 //   - The id of msg's receiver is higher than the id of the old peer.
 //   - The old peer is marked as removed, or has a lower ConfVer than msg.
 //
-// Then targetPeer removes the old peer (removeStale), and refuses msg with the reason StalePeer.
+// With the proof, remove the old peer (removeStale), and refuse msg with the reason StalePeer.
+// Without the proof, return the old peer. Do so even if msg is for another peer id: the peer checks
+// the id later.
 //
-// If the region has no peer on this store, the first case that fits applies:
-//  1. The store still has the log of a destroyed peer (slot.occupied), or the receiver was removed
-//     (slot.removed). targetPeer refuses msg with the reason StalePeer.
-//  2. msg can't create a peer. targetPeer refuses msg with the reason UnknownRegion.
-//  3. Otherwise targetPeer creates the peer, if the store has room (checkRoom).
+// If the region has no peer, look at the region's slot, which is what the store remembers about the
+// region (state.go). The first case that fits applies:
+//  1. The store still has the log of a destroyed peer (slot.occupied). Refuse msg with the reason
+//     StalePeer.
+//  2. msg's receiver was removed (slot.removed). Refuse msg with the reason StalePeer.
+//  3. msg can't create a peer. Refuse msg with the reason UnknownRegion.
+//  4. The store has no room for the peer. Return the error of checkRoom.
+//  5. Otherwise create the peer (replica.New, [Store.add]), and return it.
 //
-// An error is a [refusal], or comes from checkAddress, from checkRoom or from the log. The sender
-// will repeat a refused message.
+// To refuse msg, return a [refusal] as the error. The sender will repeat the message. targetPeer
+// also returns the errors of checkAddress and of the log.
 func (s *Store) targetPeer(msg *replica.Message) (*peer, error) {
 	if err := s.checkAddress(msg); err != nil {
 		return nil, err
@@ -167,11 +171,13 @@ func (s *Store) destroyPeer(p *peer, w *replica.Work) {
 	s.setState(sl, destroyed)
 }
 
-// gcLogs removes the logs of the peers whose slots are in the state tombstone. Such a peer is
-// destroyed, and its tombstone is durable, so no restart needs its log. Every turn calls gcLogs.
+// gcLogs removes the logs of destroyed peers. Every turn calls gcLogs.
 //
-// For each such slot, add the removal of the region's log to w.Log, and move the slot to the state
-// logRemoved. state.go describes the states of a slot.
+// A slot is what the store remembers about one region, and state.go describes the states of a slot.
+// In the state tombstone, the peer is destroyed and its tombstone is durable, so no restart needs
+// its log. For each slot in that state:
+//   - Add the removal of the region's log to w.Log.
+//   - Move the slot to the state logRemoved.
 func (s *Store) gcLogs(w *replica.Work) {
 	for _, sl := range s.inState(tombstone) {
 		w.Log.Remove(sl.regionID)

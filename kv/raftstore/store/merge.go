@@ -80,25 +80,29 @@ func (s *Store) advanceMergeIfSafe(p *peer) error {
 	return s.advanceMerge(p)
 }
 
-// advanceMerge takes the next step of the merge whose source is p. Every store calls advanceMerge
-// after each turn of p, and decides from what the store knows of the target ([Store.peer],
-// lastRegion).
+// advanceMerge takes the next step of a merge: commit the merge, roll it back, or wait. p is this
+// store's peer of the source. The store calls advanceMerge after each turn of p.
+//
+// [Store.peer] returns the target's peer on this store, if there is one. lastRegion returns the
+// last state of the target that this store knows, with its epoch and its list Merged.
 //
 // You may assume that p is frozen. Below, m is p.Merging(). m.TargetEpoch is the epoch that the
 // target had when the merge was proposed.
 //
 // The first case that fits applies:
-//  1. If the target has a peer on this store, and that peer's epoch is m.TargetEpoch, take three
-//     steps. First wake the target's peer ([Store.wake]), because it is perhaps hibernating. Then
-//     ask the target's peer to commit the merge (Replica.CommitMerge). Finally queue the target's
-//     peer for a turn (enqueueReady).
-//  2. If the target's epoch is newer than m.TargetEpoch, and the target's Merged doesn't contain
-//     the source, the merge can never be committed. So p rolls the merge back
-//     (Replica.RollbackMerge).
-//  3. If the target has no peer on this store, and the target's last known epoch is not newer than
-//     m.TargetEpoch, only another store can decide. So p gives its leadership to a peer on another
+//  1. The target has a peer on this store, and that peer's epoch is m.TargetEpoch: commit the
+//     merge, as described below.
+//  2. The target's epoch is newer than m.TargetEpoch, and the target's Merged doesn't contain the
+//     source. The merge can never be committed, so p rolls it back (Replica.RollbackMerge).
+//  3. The target has no peer on this store, and its last known epoch is not newer than
+//     m.TargetEpoch. Only another store can decide, so p gives its leadership to a peer on another
 //     store (Replica.PassLeadership).
 //  4. Otherwise nothing happens.
+//
+// To commit the merge, do three things with the target's peer:
+//  1. Wake the peer ([Store.wake]), because it is perhaps hibernating (stage 5e).
+//  2. Ask the peer to commit the merge (Replica.CommitMerge).
+//  3. Queue the peer for a turn (enqueueReady).
 //
 // You may assume that CommitMerge, RollbackMerge and PassLeadership do nothing on a follower, and
 // that a repeated call does no harm.

@@ -91,28 +91,25 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 	return view
 }
 
-// createLog makes sure that the region with the id regionID has a log after w.Log is written. A
-// split of this turn has created the region. It is possible that the region's peer already exists
-// on this store. Then the peer must not lose its term, its vote or its entries.
+// createLog gives a log to the region regionID, which a split has created in this turn. Add the
+// necessary write to w.Log. The region's peer can already exist on this store, and must then keep
+// its term, its vote and its entries.
 //
-// createLog returns the peer's term, or 0 if the peer has no term. Errors come from the log
-// (Config.Log).
-//
-// There are three cases:
-//  1. If the store doesn't know the region, the region gets a new log.
-//  2. If the region has a log, and the field Last of the log's state is zero, then a message has
-//     created a peer without data. The region gets a new log, which keeps the term and the vote of
-//     that peer. If the peer is running ([Store.peer]), take the term and the vote from
-//     Replica.HardState, because the values on disk can be older.
-//  3. If Last is not zero, then a crash has lost the region's record, and the split is applied
-//     again. Other peers rely on the whole log, so the log stays as it is.
+// Read the state of the region's log from Config.Log. There are three cases:
+//  1. The store doesn't know the region. Create a new log with the term 0. With a higher term, the
+//     peer would have to wait for the end of an earlier leader's lease before it campaigns.
+//  2. The region has a log, and the field Last of the state is zero. (A message has created a peer
+//     without data.) Create a new log with the term and the vote of that peer. If the peer is
+//     running ([Store.peer]), take both values from Replica.HardState, because the values on disk
+//     can be older.
+//  3. Last is not zero. (The split is applied a second time, after a crash.) Leave the log as it
+//     is, because other peers rely on its entries.
 //
 // A new log starts at replica.InitialPosition, and that position is committed. The write of a new
 // log must be synced (Work.Durability). Otherwise a crash could leave the region's record without a
 // log.
 //
-// In case 1, give the new log the term 0, so that the peer can campaign at once. With a higher term
-// the peer would have to wait until a lease of an earlier leader has ended.
+// createLog returns the peer's term, or 0 if the peer has no term. Errors come from Config.Log.
 func (s *Store) createLog(regionID uint64, w *replica.Work) (term uint64, err error) {
 	state, _, err := s.cfg.Log.State(regionID)
 	if err != nil {
@@ -145,17 +142,17 @@ func (s *Store) runCreated() {
 	}
 }
 
-// runPeer starts the peer of c, a region that the last turn has created. The peer starts in the
-// same way as after a restart (replica.Open with s.shared, [Store.add]), at
-// replica.InitialPosition.
+// runPeer starts this store's peer of c, a region that a split has created in the last turn. As
+// after a restart, open the peer with replica.Open, and add it to the store with [Store.add]. Pass
+// s.shared to Open, and replica.InitialPosition as the applied position.
 //
 // You may assume that the region's record and log are written.
 //
-// Clients wait for the region, so the region must get a leader before an election timeout has
-// passed:
-//   - The peer campaigns if c.Campaign is set.
-//   - The peer handles the requests that keepEarlyVote has kept for its region (Replica.Step).
-//     Remove these requests from s.earlyVotes. Pass an error of Step to countRefusal.
+// Clients wait for the region, so its election must not wait for a timeout:
+//   - If c.Campaign is set, the peer campaigns.
+//   - s.earlyVotes has vote requests that arrived before their peers existed (keepEarlyVote). Pass
+//     each request for this region to the peer (Replica.Step), and remove that request from
+//     s.earlyVotes. If Step returns an error, pass the error to countRefusal.
 //
 // runPeer returns the errors of replica.Open.
 func (s *Store) runPeer(c *replica.NewRegion) error {
@@ -185,9 +182,11 @@ func (s *Store) checkWaiting() error {
 // maxEarlyVotes bounds the vote requests that are kept for regions whose split is pending.
 const maxEarlyVotes = 16
 
-// keepEarlyVote keeps msg in s.earlyVotes if msg is a MsgVote or a MsgPreVote. The request waits
-// there until its peer runs. Other messages are not kept: a leader repeats its messages soon, but a
-// candidate repeats a request only after an election timeout.
+// keepEarlyVote keeps a vote request that has arrived before a split has created its peer. When
+// that peer starts, it gets the request.
+//   - If msg is a MsgVote or a MsgPreVote, add msg to s.earlyVotes. A candidate would repeat its
+//     request only after an election timeout.
+//   - Any other message is not kept. A leader repeats its messages soon.
 //
 // You may assume that the store has refused msg because a split is pending.
 //

@@ -32,20 +32,23 @@ func (s *Store) requestDataSync(p *peer) {
 	}
 }
 
-// startDataSync begins a sync of the data store if both conditions hold:
-//   - No sync is running.
-//   - s.syncing.waiting is not empty, or the store itself needs a sync (changesNeedSync).
-//
-// Otherwise startDataSync returns list unchanged.
-//
-// To begin a sync, increase s.syncing.token by one, and append a SyncData effect with that token to
-// list. Set s.syncing.running, and count the sync in stats.DataSyncs.
-//
-// One sync serves all waiting peers. Move them from s.syncing.waiting to s.syncing.covered. Store
-// each peer with its present applied index, which NeedsDataSync returns. Entries that a peer
-// applies later are not part of this sync.
+// startDataSync begins a sync of the data store, if one is needed. list has the effects of this
+// turn, and startDataSync returns the new list. s.syncing.waiting has the peers that wait for a
+// sync.
 //
 // You may assume that the sync runs after the data writes of this turn.
+//
+// In two cases startDataSync returns list unchanged:
+//   - A sync is already running.
+//   - No peer waits, and the store itself needs no sync (changesNeedSync is false).
+//
+// Otherwise one sync begins, for all waiting peers:
+//   - Increase s.syncing.token by one. The token is the number that identifies this sync.
+//   - Append a SyncData effect with that token to list.
+//   - Set s.syncing.running, and count the sync in stats.DataSyncs.
+//   - Move each peer from s.syncing.waiting to s.syncing.covered, together with its present applied
+//     index (NeedsDataSync returns that index). Entries that the peer applies later are not part of
+//     this sync.
 func (s *Store) startDataSync(list []Effect) []Effect {
 	q := &s.syncing
 	if q.running || len(q.waiting) == 0 && !s.changesNeedSync() {

@@ -12,15 +12,16 @@ import (
 // or Turn.
 func (s *Store) NextTick() time.Duration { return s.nextTick }
 
-// tick gives every awake peer all ticks with a due time <= now, where now is the present time.
-// Ticks are due at s.nextTick, s.nextTick+TickInterval, s.nextTick+2*TickInterval, and so on. A
-// peer gets the oldest tick first. Each tick carries the time at which that tick was due.
-// Afterwards s.nextTick is the first due time > now, and the awake peers are queued for a turn.
+// tick gives the peers the ticks that have become due. The argument now is the present time. Ticks
+// are due at s.nextTick, s.nextTick+TickInterval, s.nextTick+2*TickInterval, and so on.
 //
-// After a long pause the peers get only the last maxTicks ticks. Every lease and every timeout ends
-// within maxTicks ticks.
-//
-// If now < s.nextTick, or if the store has ended, nothing happens.
+// If now < s.nextTick, or if the store has ended, nothing happens. Otherwise:
+//   - Each awake peer gets all ticks with a due time <= now, the oldest tick first. A peer is awake
+//     unless it hibernates (stage 5e). Each tick carries its due time.
+//   - If more than maxTicks ticks are due, the peers get only the last maxTicks ticks. That is
+//     enough to end every lease and every timeout.
+//   - s.nextTick becomes the first due time > now.
+//   - The awake peers are queued for a turn.
 //
 // Example: nextTick is 100, TickInterval is 10, and now is 125. Each awake peer gets ticks with the
 // times 100, 110 and 120, and nextTick becomes 130.

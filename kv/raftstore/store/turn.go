@@ -228,9 +228,12 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 	return list
 }
 
-// effects turns w, the work of all regions, into a list of effects. The driver carries out one
-// effect after the other, and the store can crash between any two effects. So the order matters.
-// The effects have the order of the fields of replica.Work, whose comments give the reasons.
+// effects returns the list of effects for w, the work of all regions in this turn. An effect is one
+// action for the driver, such as a write or a send.
+//
+// The driver carries out the effects in their order, and the store can crash between any two
+// effects. Put the effects in the order in which the struct replica.Work declares its fields. The
+// comments of these fields give the reasons.
 //
 // Each kind of work has its effect:
 //   - A list of views becomes one Publish.

@@ -65,14 +65,13 @@ func New() *Queue {
 // The holder of a key is the transaction for which the key's requests wait. Add makes w.LockedBy
 // the holder of w.Key, even if Add returns an error.
 //
-// It is possible that Released has reserved the key for a transaction, so that this transaction can
-// lock the key next. If the key is reserved for a transaction other than w.LockedBy, the
-// reservation ends. If the key is reserved for w.LockedBy, the reservation stays. In that case you
-// may assume that w's transaction is younger than the holder: w.StartTS > w.LockedBy.
+// w.Key can be reserved: Released has chosen a transaction that should lock the key next.
+//   - If the key is reserved for w.LockedBy, the reservation stays. In this case you may assume
+//     that w.StartTS > w.LockedBy.
+//   - If the key is reserved for another transaction, the reservation ends.
 //
-// It is possible that the holder itself waits for w's transaction, directly or through other
-// transactions. Then none of these transactions could ever continue. In that case Add doesn't add
-// w, and returns a DeadlockError with one such cycle.
+// A deadlock arises if the holder itself waits for w's transaction, directly or through other
+// transactions. Then Add doesn't add w, and returns a DeadlockError with one such cycle of waits.
 //
 // Example: transaction 10 waits for 20, and 20 waits for 30. A request with StartTS 30 and LockedBy
 // 10 gets a DeadlockError. The cycle has the waits of 10, 20 and 30, in this order.
@@ -134,6 +133,9 @@ func (q *Queue) Locked(key []byte, startTS uint64) {
 // Released chooses the request with the lowest StartTS, so that no transaction waits forever. Among
 // requests with the same StartTS, Released chooses the lowest ID.
 //
+// Example: the requests (ID 1, StartTS 20), (ID 2, StartTS 10) and (ID 3, StartTS 10) wait for key.
+// Released returns 2.
+//
 // The chosen request stays in the queue. The key is now reserved for the transaction of that
 // request, and that transaction is the key's holder.
 func (q *Queue) Released(key []byte) (wake uint64, ok bool) {
@@ -156,9 +158,12 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 
 // Remove removes the request with this id from the queue. An unknown id changes nothing.
 //
-// It is possible that Released chose the removed request, and that the key is still reserved for
-// that request. In that case choose the next request for the key in the same way as Released, and
-// return what Released would return. Without this step, nothing would wake the remaining requests.
+// Remove must wake another request if both conditions hold:
+//   - Released has chosen the removed request.
+//   - The key is still reserved for that request.
+//
+// Then choose the next request for the key as Released does, and return what Released would return.
+// Without this step, nothing would wake the remaining requests.
 //
 // In all other cases ok is false.
 func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
@@ -185,9 +190,11 @@ func (q *Queue) Remove(id uint64) (wake uint64, ok bool) {
 	return 0, false
 }
 
-// Waits returns the requests that wait for another transaction, in the order of their IDs. In each
-// returned request, LockedBy is the present holder of the key. A request is left out if its own
-// transaction is the holder.
+// Waits returns the requests in the queue, in the order of their IDs.
+//   - In each returned request, LockedBy is the present holder of the key. That can differ from the
+//     value that was passed to Add.
+//   - A request is left out if its own transaction is the holder, because that request waits for no
+//     other transaction.
 func (q *Queue) Waits() (waits []Wait) {
 	for _, w := range q.requests {
 		w.LockedBy = q.keys[string(w.Key)].holder

@@ -50,9 +50,11 @@ func (k Key) User() ([]byte, error) {
 // for a value it is the start timestamp of its transaction. Newer versions have smaller keys.
 func (k Key) At(ts uint64) []byte { return k.appendAt(make([]byte, 0, len(k)+timestampSize), ts) }
 
-// appendAt builds the stored key for the version of k with the timestamp ts. It appends that stored
-// key to b, and returns the extended slice. The top of this file shows the format. Stored keys sort
-// so that a seek to this stored key finds the newest version of k with a timestamp <= ts.
+// appendAt appends to b the stored key for the version of k with the timestamp ts, and returns the
+// extended slice. The top of this file shows the format.
+//
+// In this format a higher timestamp gives a smaller stored key. So a seek to the stored key for ts
+// finds the newest version of k with a timestamp <= ts.
 //
 // Example: for ts 1, appendAt appends k and then the bytes FF FF FF FF FF FF FF FE.
 func (k Key) appendAt(b []byte, ts uint64) []byte {

@@ -50,8 +50,10 @@ func (r *Reader) Get(key Key, ts uint64) (value []byte, found bool, err error) {
 // Newest returns the newest write record of key with CommitTS <= ts (decodeVersion). The record can
 // be of any kind, even a rollback. If key has no such record, found is false.
 //
-// The cost must not depend on the number of versions. All reads share one iterator: see
-// [Reader.iterator].
+// Example: key has records at 10, 20 and 30. For ts 25, Newest returns the record at 20.
+//
+// The cost must not depend on the number of versions. Don't open a new iterator: [Reader.iterator]
+// returns the one that all reads share.
 //
 // Newest returns engine.ErrCorrupt for a record that doesn't decode, and any error of the snapshot.
 func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err error) {
@@ -69,9 +71,12 @@ func (r *Reader) Newest(key Key, ts uint64) (version Version, found bool, err er
 // Change returns the newest put or delete of key with CommitTS <= ts. If key has no such record,
 // found is false.
 //
-// Change skips records of the kinds lock and rollback. A key that many transactions use can have
-// thousands of such records. So don't visit them one by one: for such a record, [Version.before]
-// says where the search continues.
+// Records of the kinds lock and rollback change no value, so Change skips them. A key can have
+// thousands of such records, so don't visit them one by one. When you find such a record,
+// [Version.before] returns the timestamp at which the search continues.
+//
+// Example: key has a put at 10, and rollbacks at 20 and 30. For ts 35, Change returns the put at
+// 10.
 //
 // Change returns engine.ErrCorrupt for a record that doesn't decode, and any error of the snapshot.
 func (r *Reader) Change(key Key, ts uint64) (version Version, found bool, err error) {
@@ -153,20 +158,20 @@ const (
 	RolledBack                // the transaction can't write the key
 )
 
-// Outcome returns how the transaction that began at startTS has ended on key:
-//   - RolledBack if key has a rollback record at startTS. If another transaction has committed at
-//     startTS, the rollback is only a flag in the record of that commit (Write.OverlappedRollback).
-//     That flag counts as a rollback record too.
-//   - Committed and the record's commit timestamp, if key has a write record with
-//     StartTS == startTS that is not a rollback.
-//   - Unknown otherwise. Outcome looks only at write records, so the transaction can still have a
-//     lock on key.
+// Outcome returns how the transaction that began at startTS has ended on key. The write records of
+// key decide:
+//   - RolledBack: the record with CommitTS == startTS is a rollback.
+//   - RolledBack: the record with CommitTS == startTS has the flag Write.OverlappedRollback. That
+//     record is the commit of another transaction, and the flag stands for the rollback.
+//   - Committed: a record has StartTS == startTS and is not a rollback. commitTS is the CommitTS of
+//     that record.
+//   - Unknown: there is no such record. The transaction can still have a lock on key.
 //
-// Most transactions end soon after they begin, so the transaction's own record is usually close to
-// startTS. But a client can ask much later, when key has many newer records. So when Outcome
-// searches with an iterator, it must visit only the records from startTS up to the transaction's
-// own record. Outcome must not step through records that are older than startTS, or newer than the
-// transaction's own record.
+// A key can have very many records, and the transaction's own record is usually close to startTS.
+// So an iterator must visit only the records from startTS up to the transaction's own record.
+//
+// Example: key has records at 5, 12, 15 and 40. The transaction began at 10 and committed at 15.
+// Outcome can visit the records at 12 and 15, but must not step through the records at 5 and 40.
 //
 // Outcome returns engine.ErrCorrupt for a record that doesn't decode, and any error of the
 // snapshot.

@@ -36,8 +36,11 @@ const (
 var ErrInvalid = errors.New("not a memcomparable key")
 
 // Encode returns the encoding of key, in new memory. The documentation of the package shows the
-// format. The last group always has padding, so the encoding has len(key)/8+1 groups of 9 bytes.
-// The empty key has an encoding too.
+// format: groups of 8 bytes, each followed by one marker byte. The last group always has at least
+// one byte of padding. So the encoding has len(key)/8+1 groups.
+//
+// Example: keys of 0 to 7 bytes have one group (9 bytes). A key of 8 bytes has two groups (18
+// bytes).
 func Encode(key []byte) []byte {
 	encoded := make([]byte, 0, (len(key)/groupSize+1)*(groupSize+1))
 	for {
