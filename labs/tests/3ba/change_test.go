@@ -123,15 +123,17 @@ func TestPublishedRegionNeverChanges(t *testing.T) {
 // Store 2 crashes before each of its effects in turn. Afterwards the record has the change if and
 // only if its entry is applied.
 func TestChangeAndPositionAreOneBatch(t *testing.T) {
-	storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
+	create := func() (*storetest.Cluster, *storetest.Store) {
 		c := newCluster(t, recorded, storetest.Options{})
 		c.Elect(1)
 		c.Tick(1)
 		return c, c.Store(2)
-	}, func(c *storetest.Cluster, s *storetest.Store) {
+	}
+	run := func(c *storetest.Cluster, s *storetest.Store) {
 		change(c.Store(1), addLearner, storetest.Peer(1, 4))
 		c.Tick(2)
-	}, func(c *storetest.Cluster, s *storetest.Store) {
+	}
+	afterCrash := func(c *storetest.Cluster, s *storetest.Store) {
 		index := changeEntry(c.Store(1)).Index
 		check := func() {
 			has := record(s).Region.Epoch.ConfVer == 2
@@ -147,7 +149,8 @@ func TestChangeAndPositionAreOneBatch(t *testing.T) {
 		c.Tick(60)
 		check()
 		c.Check(s.View().Region.Epoch.ConfVer == 2, "store 2 applies the change after its restart", "%s", s)
-	})
+	}
+	storetest.EachCrash(create, run, afterCrash)
 }
 
 // changeEntry returns the last membership change of a store's log.

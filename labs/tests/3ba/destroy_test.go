@@ -110,15 +110,17 @@ func TestPeerWithoutDataDeletesNothing(t *testing.T) {
 // Store 3 crashes before each of its effects in turn. Afterwards its peer is either intact or
 // completely gone.
 func TestCrashWhilePeerIsDestroyed(t *testing.T) {
-	storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
+	create := func() (*storetest.Cluster, *storetest.Store) {
 		c := newCluster(t, logGoesLast, storetest.Options{})
 		leader := c.Elect(1)
 		putMany(leader, 3)
 		change(leader, removeNode, storetest.Peer(1, 3))
 		return c, c.Store(3)
-	}, func(c *storetest.Cluster, s *storetest.Store) {
+	}
+	run := func(c *storetest.Cluster, s *storetest.Store) {
 		c.Tick(destroyTicks)
-	}, func(c *storetest.Cluster, s *storetest.Store) {
+	}
+	afterCrash := func(c *storetest.Cluster, s *storetest.Store) {
 		c.Tick(destroyTicks)
 		if s.Core.Stats().Peers == 1 { // it has lost the removal, and no message repeats it
 			c.Check(s.Pairs() == c.Store(1).Pairs(),
@@ -127,7 +129,8 @@ func TestCrashWhilePeerIsDestroyed(t *testing.T) {
 		}
 		c.Check(s.Pairs() == "" && len(logs(s)) == 0, "nothing of the destroyed peer is left",
 			"data %q, logs of regions %v", s.Pairs(), logs(s))
-	})
+	}
+	storetest.EachCrash(create, run, afterCrash)
 }
 
 // The data store loses the deletion: the peer is back. It needs the log that goes with its old

@@ -23,8 +23,7 @@ var (
 	possible = explain.Rule{
 		ID: "INV-3ba.1",
 		Says: "the leader proposes a change only if it is possible: one peer for each store, " +
-			"one store for each peer, and the " +
-			"leader stays a voter",
+			"one store for each peer, and the leader stays a voter",
 	}
 	sameEverywhere = explain.Rule{ID: "INV-3ba.2",
 		Says: "an applied change gives the region the same members on every replica, and raises ConfVer by one"}
@@ -36,8 +35,7 @@ var (
 	created = explain.Rule{
 		ID: "INV-3ba.5",
 		Says: "only a leader or a candidate of the region creates a peer, within the store's limits, " +
-			"and where no other region has " +
-			"its keys",
+			"and where no other region has its keys",
 	}
 	neverReturns = explain.Rule{ID: "INV-3ba.6",
 		Says: "a removed peer is never created again, whatever arrives late and whatever crashes"}
@@ -82,10 +80,14 @@ func putMany(s *storetest.Store, n int) {
 	}
 }
 
-// record returns what the data store of s has recorded about a region's peer.
+// record returns what the data store of s has recorded about a region's peer. The default is
+// region 1.
 func record(s *storetest.Store, regionID ...uint64) replica.Record {
 	s.Cluster.T.Helper()
-	id := append(regionID, 1)[0]
+	id := uint64(1)
+	if len(regionID) > 0 {
+		id = regionID[0]
+	}
 	snap, err := s.Data.Uncounted()
 	s.Cluster.Must("taking a snapshot of the data", err)
 	defer snap.Close()

@@ -123,14 +123,16 @@ func TestSplitCostsOneEntryAndNoData(t *testing.T) {
 func TestCrashLeavesWholeSplitOrNothing(t *testing.T) {
 	const before, after = `1 ["", end)`, `1 ["", "g"), 2 ["g", "p"), 3 ["p", end)`
 	for _, id := range []uint64{1, 2} {
-		storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
+		create := func() (*storetest.Cluster, *storetest.Store) {
 			c := newCluster(t, atomic, storetest.Options{})
 			putKeys(c.Elect(1), "a", "h", "q")
 			return c, c.Store(id)
-		}, func(c *storetest.Cluster, s *storetest.Store) {
+		}
+		run := func(c *storetest.Cluster, s *storetest.Store) {
 			c.Store(1).Split(1, "g", "p")
 			c.Run()
-		}, func(c *storetest.Cluster, s *storetest.Store) {
+		}
+		afterCrash := func(c *storetest.Cluster, s *storetest.Store) {
 			got := recorded(s)
 			c.Check(got == before || got == after,
 				"after the crash the disk has all of the split or nothing", "regions %s", got)
@@ -143,7 +145,8 @@ func TestCrashLeavesWholeSplitOrNothing(t *testing.T) {
 				mustHave(s, want)
 			}
 			mustWork(c)
-		})
+		}
+		storetest.EachCrash(create, run, afterCrash)
 	}
 }
 
@@ -175,7 +178,7 @@ func TestRecordsAreOneBatch(t *testing.T) {
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if w, ok := e.(store.WriteData); ok {
 			for op := range w.Batch.Ops() {
-				if op.CF == engine.Meta && op.Key[0] == 'r' {
+				if op.CF == engine.Meta && op.Key[0] == 'r' { // the key of a record
 					records[w.Batch]++
 				}
 			}
@@ -230,8 +233,9 @@ func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 	sent := false
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if send, ok := e.(store.Send); ok && s == leader {
-			sent = sent ||
-				slices.ContainsFunc(send.Messages, func(m replica.Message) bool { return len(m.Raft.Entries) > 0 })
+			for _, m := range send.Messages {
+				sent = sent || len(m.Raft.Entries) > 0
+			}
 		}
 		c.Check(!sent || request.Answered() || leader.View().LeaseUntil == 0,
 			"the lease is revoked before the split is sent",
@@ -247,6 +251,10 @@ func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 	}
 }
 
+func hasRoles(rec replica.Record, voters, learners []uint64) bool {
+	return slices.Equal(rec.ConfState.Voters, voters) && slices.Equal(rec.ConfState.Learners, learners)
+}
+
 func TestNewPeersKeepTheirRoles(t *testing.T) {
 	c := newCluster(t, sameStores, storetest.Options{Spares: 1})
 	leader := c.Elect(1)
@@ -259,13 +267,11 @@ func TestNewPeersKeepTheirRoles(t *testing.T) {
 		rec := record(s, 2)
 		c.Check(rec.Peer == storetest.Peer(2, s.ID),
 			fmt.Sprintf("store %d has peer %v of region 2", s.ID, storetest.Peer(2, s.ID)), "%v", rec.Peer)
-		c.Check(slices.Equal(rec.ConfState.Voters, []uint64{21, 23}) &&
-			slices.Equal(rec.ConfState.Learners, []uint64{22, 24}),
+		c.Check(hasRoles(rec, []uint64{21, 23}, []uint64{22, 24}),
 			fmt.Sprintf("region 2 has the voters 21 and 23 and the learners 22 and 24 on store %d", s.ID),
 			"%+v", rec.ConfState)
 		rec = record(s, 1)
-		c.Check(slices.Equal(rec.ConfState.Voters, []uint64{11, 13}) &&
-			slices.Equal(rec.ConfState.Learners, []uint64{12, 14}),
+		c.Check(hasRoles(rec, []uint64{11, 13}, []uint64{12, 14}),
 			fmt.Sprintf("region 1 keeps the voters 11 and 13 and the learners 12 and 14 on store %d", s.ID),
 			"%+v", rec.ConfState)
 	}
@@ -283,8 +289,9 @@ func TestRemovedPeerGetsNoNewRegion(t *testing.T) {
 	c.Tick(1)
 	c.Network = storetest.DropAll
 	c.Logf("the next entries of region 1 remove peer 13 and split the region at ag and ap")
-	appendTo(s, removal, splitEntry(c, region.Epoch{ConfVer: 2, Version: 1}, newRegion(8, "ag", 81, 82),
-		newRegion(9, "ap", 91, 92)))
+	afterRemoval := region.Epoch{ConfVer: 2, Version: 1}
+	entry := splitEntry(c, afterRemoval, newRegion(8, "ag", 81, 82), newRegion(9, "ap", 91, 92))
+	appendTo(s, removal, entry)
 	c.Check(s.Core.Stats().Peers == 2 && len(s.Views) == 2, "store 3 has no peer of a new region", "%s", s)
 	c.Check(s.Pairs() == "default: a=1 b=1",
 		"store 3 deletes the data of the new regions, and no other", "it has %s", s.Pairs())

@@ -19,7 +19,8 @@ import (
 	"tinykv/raft"
 )
 
-// hasRecord reports whether an effect writes the record of a region.
+// hasRecord reports whether an effect writes the record of a region. The key of a record is 'r' and
+// the region's id in eight bytes, big-endian.
 func hasRecord(e store.Effect, regionID byte) bool {
 	w, ok := e.(store.WriteData)
 	if !ok {
@@ -69,10 +70,11 @@ func TestNewRegionKeepsItsLogWhenDataIsLost(t *testing.T) {
 		s.LoseData()
 		c.Run()
 		after := s.LogState(2)
-		c.Check(after.Last == before.Last && after.Hard.Term == before.Hard.Term && after.Hard.Vote == before.Hard.Vote,
-			fmt.Sprintf(
-				"store %d applies the split again, and region 2 still has its log up to %s, term %d and vote %d", s.ID,
-				storetest.FormatPosition(before.Last), before.Hard.Term, before.Hard.Vote),
+		kept := after.Last == before.Last && after.Hard.Term == before.Hard.Term && after.Hard.Vote == before.Hard.Vote
+		want := fmt.Sprintf(
+			"store %d applies the split again, and region 2 still has its log up to %s, term %d and vote %d",
+			s.ID, storetest.FormatPosition(before.Last), before.Hard.Term, before.Hard.Vote)
+		c.Check(kept, want,
 			"up to %s, term %d, vote %d", storetest.FormatPosition(after.Last), after.Hard.Term, after.Hard.Vote)
 	}
 	c.Tick(60)
@@ -171,7 +173,8 @@ func testVoteOfPeerWithoutData(t *testing.T, restarts bool) {
 func splitBehind(leader, s *storetest.Store) {
 	c := leader.Cluster
 	c.T.Helper()
-	request, network := leader.Split(1, "g"), c.Network
+	request := leader.Split(1, "g")
+	network := c.Network
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.RegionID == 1 && m.To.StoreID == s.ID && request.Answered() {
 			return storetest.Hold
@@ -395,7 +398,7 @@ func TestLogErrorDuringSplitStopsStore(t *testing.T) {
 	for i, when := range []string{"its log is created", "its peer is opened"} {
 		c := newCluster(t, ownLog, storetest.Options{
 			Stores: 1,
-			Config: func(cfg *store.Config) { cfg.Log = failingLog{cfg.Log, i == 1} },
+			Config: func(cfg *store.Config) { cfg.Log = failingLog{Log: cfg.Log, ifExists: i == 1} },
 		})
 		s := c.Elect(1)
 		s.MayFail = true

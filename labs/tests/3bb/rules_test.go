@@ -82,14 +82,16 @@ func diagnose(c *storetest.Cluster, lastBootstrapped uint64) {
 			c.Check(id <= lastBootstrapped || v.Region.Epoch.Version > 1,
 				fmt.Sprintf("region %d has a Version above 1 on store %d", id, s.ID),
 				"epoch %v", v.Region.Epoch)
-			if views = append(views, v.Region); len(rec.Region.Peers) == 0 {
+			views = append(views, v.Region)
+			if len(rec.Region.Peers) == 0 {
 				continue
 			}
 			records = append(records, rec.Region)
 			c.Rule = sameStores
-			c.Check(slices.ContainsFunc(rec.Region.Peers, func(p region.Peer) bool {
+			hasVoter := slices.ContainsFunc(rec.Region.Peers, func(p region.Peer) bool {
 				return slices.Contains(rec.ConfState.Voters, p.ID)
-			}),
+			})
+			c.Check(hasVoter,
 				fmt.Sprintf("the voters of region %d on store %d are its peers %v", id, s.ID, rec.Region.Peers), "%v",
 				rec.ConfState.Voters)
 		}
@@ -109,7 +111,8 @@ func partitions(regions []region.Region) bool {
 		if r.Epoch.ConfVer > 1 {
 			return true
 		}
-		if !bytes.Equal(r.Range.Start, end) || i > 0 && len(end) == 0 {
+		afterLastKey := i > 0 && len(end) == 0
+		if afterLastKey || !bytes.Equal(r.Range.Start, end) {
 			return false
 		}
 		end = r.Range.End
@@ -150,10 +153,10 @@ func splitInto(s *storetest.Store, rc store.RequestContext, regions ...command.N
 	if len(regions) > 3 {
 		at = append(at, fmt.Sprintf("%d more", len(regions)-3))
 	}
-	return s.Request(fmt.Sprintf("split region %d at %s", rc.RegionID, strings.Join(at, ", ")),
-		func(id uint64) store.Event {
-			return store.SplitRegion{ID: id, RequestContext: rc, Regions: regions}
-		})
+	name := fmt.Sprintf("split region %d at %s", rc.RegionID, strings.Join(at, ", "))
+	return s.Request(name, func(id uint64) store.Event {
+		return store.SplitRegion{ID: id, RequestContext: rc, Regions: regions}
+	})
 }
 
 // record returns what the data store of s has recorded about a region's peer.
@@ -225,7 +228,8 @@ func mustNameAll(r *storetest.Request) {
 	c := r.Store.Cluster
 	c.T.Helper()
 	defer c.Cite(rerouted)()
-	want, got := format(c.Regions()), "no region"
+	want := format(c.Regions())
+	got := "no region"
 	if mismatch, ok := storetest.ErrorAs[*region.EpochNotMatchError](r); ok {
 		got = format(mismatch.Current)
 	}

@@ -199,7 +199,7 @@ func TestMergeReachesAllStores(t *testing.T) {
 		{2, 3, `1 ["", "b"), 3 ["b", end)`}, {3, 2, `1 ["", "b"), 2 ["b", end)`},
 	} {
 		c, leader := newCluster(t, covered, storetest.Options{Regions: 3})
-		// another epoch and order of the peers
+		// This gives region 2 another epoch, and another order of its peers.
 		c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(2, 2), 2))
 		c.MustSucceed(leader.Merge(tt.source, tt.target))
 		leader.MustPut("bb", "3")
@@ -236,13 +236,15 @@ func TestHibernatingTargetWakesUp(t *testing.T) {
 // A store crashes before each of its effects in turn.
 func TestCrashLeavesWholeMergeOrNothing(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
-		storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
+		create := func() (*storetest.Cluster, *storetest.Store) {
 			c, _ := newCluster(t, atomic, storetest.Options{})
 			return c, c.Store(id)
-		}, func(c *storetest.Cluster, _ *storetest.Store) {
+		}
+		run := func(c *storetest.Cluster, _ *storetest.Store) {
 			c.Store(1).Merge(1, 2)
 			c.Tick(1)
-		}, func(c *storetest.Cluster, s *storetest.Store) {
+		}
+		afterCrash := func(c *storetest.Cluster, s *storetest.Store) {
 			source, target := record(s, 1), record(s, 2)
 			c.Check(source.Tombstone == target.Region.Range.Contains([]byte("a")),
 				`exactly one region has recorded the key "a"`,
@@ -258,7 +260,8 @@ func TestCrashLeavesWholeMergeOrNothing(t *testing.T) {
 				mustHave(other, ranges(s))
 				mustHold(other, "a=1 aa=3 b=2")
 			}
-		})
+		}
+		storetest.EachCrash(create, run, afterCrash)
 	}
 	mergesOtherwise(t)
 }

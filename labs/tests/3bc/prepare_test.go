@@ -16,13 +16,15 @@ import (
 func TestImpossibleMergesAreRefused(t *testing.T) {
 	refused := func(leader *storetest.Store, source, target uint64, why string) {
 		t.Helper()
-		c, last := leader.Cluster, leader.LogState(source).Last
+		c := leader.Cluster
+		last := leader.LogState(source).Last
 		r := leader.Merge(source, target)
 		c.Run()
 		c.Check(errors.Is(r.Err(), store.ErrBadMerge), "ErrBadMerge: "+why, "%s", r)
 		c.Check(leader.LogState(source).Last == last, "the leader proposes nothing", "%s", leader)
 	}
-	refused(storetest.New(t, storetest.Options{Rule: possible}).Elect(1), 1, 1, "the only region has no neighbour")
+	single := storetest.New(t, storetest.Options{Rule: possible})
+	refused(single.Elect(1), 1, 1, "the only region has no neighbour")
 
 	c, leader := newCluster(t, possible, storetest.Options{Regions: 3})
 	refused(leader, 1, 3, "region 2 is between them")

@@ -63,7 +63,8 @@ func epoch(confVer, version uint64) region.Epoch {
 // and region 2 has b=2.
 func newCluster(t *testing.T, rule explain.Rule, o storetest.Options) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
-	o.Rule, o.Regions = rule, max(o.Regions, 2)
+	o.Rule = rule
+	o.Regions = max(o.Regions, 2)
 	c := storetest.New(t, o)
 	leader := c.Elect(1)
 	leader.MustPut("a", "1")
@@ -91,7 +92,8 @@ func commit(s *storetest.Store, regionID uint64, commands ...command.Command) {
 
 // replicate is commit with any commit index.
 func replicate(s *storetest.Store, regionID, committed uint64, commands ...command.Command) {
-	c, last := s.Cluster, s.LogState(regionID).Last
+	c := s.Cluster
+	last := s.LogState(regionID).Last
 	c.T.Helper()
 	m := replica.Message{
 		RegionID: regionID,
@@ -186,12 +188,12 @@ func mustHold(s *storetest.Store, want string) {
 func mustBe(s *storetest.Store, e region.Epoch, isFrozen bool) {
 	s.Cluster.T.Helper()
 	rec := record(s, 1)
-	s.Cluster.Check(s.View().Region.Epoch == e && rec.Region.Epoch == e && (rec.Merging != nil) == isFrozen &&
-		len(rec.ConfState.Voters) > 0,
+	rightEpoch := s.View().Region.Epoch == e && rec.Region.Epoch == e
+	merging := rec.Merging != nil
+	s.Cluster.Check(rightEpoch && merging == isFrozen && len(rec.ConfState.Voters) > 0,
 		fmt.Sprintf("region 1 on store %d has epoch %v and its voters; frozen: %t", s.ID, e, isFrozen),
 		"it has published epoch %v, and recorded epoch %v, voters %v and the merge %+v",
-		s.View().Region.Epoch, rec.Region.Epoch,
-		rec.ConfState.Voters, rec.Merging)
+		s.View().Region.Epoch, rec.Region.Epoch, rec.ConfState.Voters, rec.Merging)
 }
 
 // mustFail calls Run, and ends the test unless the request has failed with an E.

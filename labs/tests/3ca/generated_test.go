@@ -52,23 +52,23 @@ func (m *model) vary(c *explain.Case, info cluster.RegionInfo) cluster.RegionInf
 		info.ApproximateSize = explain.Pick[uint64](c, 0, 1, 10, 1<<33)
 	case 1:
 		info.Term = uint64(4 + c.IntN(3))
-		info.Leader = explain.Pick(c, append(slices.Clone(r.Peers), region.Peer{})...)
+		peersOrNone := append(slices.Clone(r.Peers), region.Peer{})
+		info.Leader = explain.Pick(c, peersOrNone...)
 	case 2:
 		r.Epoch = region.Epoch{ConfVer: uint64(1 + c.IntN(4)), Version: uint64(1 + c.IntN(6))}
 	case 3:
-		r.Epoch.ConfVer += uint64(1 - c.IntN(4)/3)
-		r.Peers = nil
-		for first, i := c.IntN(stores), c.Scale(c.IntN(3), stores-3); i >= 0; i-- {
-			store := uint64(1 + (first+i)%stores)
-			r.Peers = append(r.Peers, region.Peer{ID: explain.Pick[uint64](c, 10, 10, 20) + store, StoreID: store})
+		if !c.OneIn(4) {
+			r.Epoch.ConfVer++
 		}
+		r.Peers = drawPeers(c, stores)
 		if !slices.Contains(r.Peers, info.Leader) {
 			info.Leader = r.Peers[0]
 		}
 	case 4:
-		r.Peers = slices.Concat(r.Peers[1:], r.Peers[:1])
+		r.Peers = slices.Concat(r.Peers[1:], r.Peers[:1]) // the same peers in another order
 	case 5:
-		*explain.Pick(c, &info.Learners, &info.Pending, &info.Down) = explain.Pick(c, nil, []uint64{r.Peers[0].ID})
+		list := explain.Pick(c, &info.Learners, &info.Pending, &info.Down)
+		*list = explain.Pick(c, nil, []uint64{r.Peers[0].ID})
 		info.ApproximateKeys = uint64(c.IntN(2))
 	case 6, 7:
 		r.ID = uint64(1 + c.IntN(5))
@@ -80,6 +80,18 @@ func (m *model) vary(c *explain.Case, info cluster.RegionInfo) cluster.RegionInf
 		r.Range = region.Range{Start: []byte(bounds[from]), End: []byte(bounds[to%len(bounds)])}
 	}
 	return info
+}
+
+// drawPeers draws peers on consecutive stores. A store may get either of two peer ids.
+func drawPeers(c *explain.Case, stores int) (peers []region.Peer) {
+	first := c.IntN(stores)
+	last := c.Scale(c.IntN(3), stores-3)
+	for i := last; i >= 0; i-- {
+		store := uint64(1 + (first+i)%stores)
+		id := explain.Pick[uint64](c, 10, 10, 20) + store
+		peers = append(peers, region.Peer{ID: id, StoreID: store})
+	}
+	return peers
 }
 
 // Regions split, merge and change their members as real ones do. Their heartbeats arrive late,
@@ -115,10 +127,11 @@ func TestGeneratedHistoriesConverge(t *testing.T) {
 }
 
 // change splits the first region, merges it with the second, or changes its members. It returns the
-// results, and how many regions they replace. id is unused so far.
+// results, and how many regions they replace. The caller passes an id that no region has yet.
 func change(c *explain.Case, regions []region.Region, id uint64) ([]region.Region, int) {
 	r := regions[0]
-	switch at := []byte(explain.Pick(c, bounds...)); {
+	at := []byte(explain.Pick(c, bounds...))
+	switch {
 	case r.Range.Contains(at) && !bytes.Equal(at, r.Range.Start):
 		r.Epoch.Version++
 		parts := []region.Region{r, r}
@@ -131,8 +144,9 @@ func change(c *explain.Case, regions []region.Region, id uint64) ([]region.Regio
 		merged.Epoch.Version = max(r.Epoch.Version, regions[1].Epoch.Version) + 1
 		return []region.Region{merged}, 2
 	}
-	store := r.Peers[len(r.Peers)-1].StoreID%stores + 1
-	r.Peers = []region.Peer{r.Peers[len(r.Peers)-1], {ID: 10*id + store, StoreID: store}}
+	last := r.Peers[len(r.Peers)-1]
+	store := last.StoreID%stores + 1
+	r.Peers = []region.Peer{last, {ID: 10*id + store, StoreID: store}}
 	r.Epoch.ConfVer++
 	return []region.Region{r}, 1
 }
@@ -147,7 +161,12 @@ type model struct {
 
 func newModel(c *explain.Case) *model {
 	first := cluster.RegionInfo{Region: parse(c, "1 .-. 1/1 11 11 5").Region}
-	return &model{newHarness(c, newest), map[uint64]cluster.RegionInfo{1: first}, bounds, stores}
+	return &model{
+		harness: newHarness(c, newest),
+		view:    map[uint64]cluster.RegionInfo{1: first},
+		bounds:  bounds,
+		stores:  stores,
+	}
 }
 
 // fill gives a large case more stores, and many regions between the bounds g and t. It returns the
@@ -171,16 +190,20 @@ func (m *model) fill(c *explain.Case) (some []cluster.RegionInfo) {
 	m.bounds = slices.Clone(bounds)
 	for i := range n {
 		peer := region.Peer{ID: uint64(11 + i%m.stores), StoreID: uint64(1 + i%m.stores)}
-		info := cluster.RegionInfo{
-			Leader: peer,
-			Term:   5,
-			Region: region.Region{ID: uint64(100 + i), Peers: []region.Peer{peer},
-				Epoch: region.Epoch{ConfVer: 1, Version: 2 + uint64(i/(n-2))},
-				Range: region.Range{Start: fmt.Appendf(nil, "h%04d", i), End: fmt.Appendf(nil, "h%04d", i+1)}},
+		r := region.Region{
+			ID:    uint64(100 + i),
+			Peers: []region.Peer{peer},
+			Epoch: region.Epoch{ConfVer: 1, Version: 2},
+			Range: region.Range{Start: fmt.Appendf(nil, "h%04d", i), End: fmt.Appendf(nil, "h%04d", i+1)},
 		}
+		if i >= n-2 {
+			r.Epoch.Version = 3
+		}
+		info := cluster.RegionInfo{Region: r, Leader: peer, Term: 5}
 		_, got := m.send(info)
 		m.Check(got == "ok", "ok", "%s", got)
-		if m.view[info.Region.ID] = info; i == 1 || i == n-3 {
+		m.view[r.ID] = info
+		if i == 1 || i == n-3 {
 			some = append(some, info)
 			m.bounds = append(m.bounds, string(info.Region.Range.Start))
 		}
@@ -197,15 +220,16 @@ func (m *model) within(keys region.Range) []cluster.RegionInfo {
 	return slices.DeleteFunc(all, func(info cluster.RegionInfo) bool { return !info.Region.Range.Overlaps(keys) })
 }
 
-// deliver delivers a heartbeat to the view and the model, and compares them.
-func (m *model) deliver(info cluster.RegionInfo) {
+// predict returns the result of a heartbeat if the view accepts it, and the refusals that are right
+// if the view must not. It sets m.Rule to the rule that decides.
+func (m *model) predict(info cluster.RegionInfo) (want cluster.HeartbeatResult, refusals []string) {
 	r := info.Region
 	old, known := m.view[r.ID]
-	want := cluster.HeartbeatResult{
+	want = cluster.HeartbeatResult{
 		Meta:   !known || r.Epoch != old.Region.Epoch,
 		Leader: !known || info.Leader != old.Leader,
 	}
-	var refusals []string // if a heartbeat is both stale and invalid, either error is right
+
 	m.Rule = newest
 	for _, other := range m.within(r.Range) {
 		if o := other.Region; o.ID != r.ID {
@@ -216,14 +240,36 @@ func (m *model) deliver(info cluster.RegionInfo) {
 			}
 		}
 	}
-	if o := old.Region; known && (r.Epoch.OlderThan(o.Epoch) || r.Epoch == o.Epoch && info.Term < old.Term) {
-		m.Rule, refusals = newest, []string{"stale"}
-	} else if known && (r.Epoch.Version == o.Epoch.Version && !r.Range.Equal(o.Range) ||
-		r.Epoch.ConfVer == o.Epoch.ConfVer &&
-			!slices.Equal(slices.Sorted(slices.Values(peerIDs(r))), slices.Sorted(slices.Values(peerIDs(o))))) {
-		m.Rule = consistent
-		refusals = append(refusals, "invalid")
+	if !known {
+		return want, refusals
 	}
+
+	olderTerm := r.Epoch == old.Region.Epoch && info.Term < old.Term
+	switch {
+	case r.Epoch.OlderThan(old.Region.Epoch) || olderTerm:
+		m.Rule = newest
+		refusals = []string{"stale"}
+	case contradicts(r, old.Region):
+		m.Rule = consistent
+		refusals = append(refusals, "invalid") // if it is also stale, either error is right
+	}
+	return want, refusals
+}
+
+// contradicts reports whether two states of a region differ in a way that their epochs rule out.
+func contradicts(a, b region.Region) bool {
+	if a.Epoch.Version == b.Epoch.Version && !a.Range.Equal(b.Range) {
+		return true
+	}
+	peersOfA, peersOfB := peerIDs(a), peerIDs(b)
+	slices.Sort(peersOfA)
+	slices.Sort(peersOfB)
+	return a.Epoch.ConfVer == b.Epoch.ConfVer && !slices.Equal(peersOfA, peersOfB)
+}
+
+// deliver delivers a heartbeat to the view and the model, and compares them.
+func (m *model) deliver(info cluster.RegionInfo) {
+	want, refusals := m.predict(info)
 
 	m.Logf("heartbeat %s", format(info))
 	unchanged := m.Unchanged("the heartbeat", info)
@@ -236,10 +282,13 @@ func (m *model) deliver(info cluster.RegionInfo) {
 		for _, id := range want.Removed {
 			delete(m.view, id)
 		}
-		m.view[r.ID] = info
+		m.view[info.Region.ID] = info
 	}
-	m.same(func() string { return "the view" }, m.within(region.Range{}), m.ScanRegions(region.Range{}, 9999))
-	if m.Rule = reported; refusals == nil {
+
+	allKeys := region.Range{}
+	m.same(m.within(allKeys), m.ScanRegions(allKeys, 9999), "the view")
+	m.Rule = reported
+	if refusals == nil {
 		m.Check(fmt.Sprint(result) == fmt.Sprint(want), fmt.Sprintf("%+v", want), "%+v", result)
 	}
 	m.checkLookups(m.T.(*explain.Case))
@@ -256,25 +305,43 @@ func (m *model) checkLookups(c *explain.Case) {
 	}
 	for id := range uint64(6) {
 		info, ok := m.view[id]
-		m.same(func() string { return fmt.Sprintf("RegionByID(%d)", id) }, one(info, ok), one(m.RegionByID(id)))
+		m.same(one(info, ok), one(m.RegionByID(id)), "RegionByID(%d)", id)
 	}
 	m.Check(m.RegionCount() == len(m.view), fmt.Sprint(len(m.view), " regions"), "%d", m.RegionCount())
-	key := func() []byte { return []byte(explain.Pick(c, m.bounds...) + explain.Pick(c, "", "", "\x00", "\xff")) }
-	at := key()
-	here := m.within(region.Range{Start: at, End: append(slices.Clip(at), 0)})
-	before := []cluster.RegionInfo(nil)
-	for _, info := range m.view {
-		if end := info.Region.Range.End; len(here) > 0 && len(end) > 0 && bytes.Equal(end, here[0].Region.Range.Start) {
-			before = append(before, info)
-		}
+
+	at := m.drawKey(c)
+	onlyThisKey := region.Range{Start: at, End: append(slices.Clip(at), 0)}
+	here := m.within(onlyThisKey)
+	var before []cluster.RegionInfo
+	if len(here) > 0 {
+		before = m.endingAt(here[0].Region.Range.Start)
 	}
-	m.same(func() string { return fmt.Sprintf("RegionByKey(%q)", at) }, here, one(m.RegionByKey(at)))
-	m.same(func() string { return fmt.Sprintf("PreviousRegion(%q)", at) }, before, one(m.PreviousRegion(at)))
-	keys := region.Range{Start: at, End: key()}
+	m.same(here, one(m.RegionByKey(at)), "RegionByKey(%q)", at)
+	m.same(before, one(m.PreviousRegion(at)), "PreviousRegion(%q)", at)
+
+	keys := region.Range{Start: at, End: m.drawKey(c)}
 	limit := c.Scale(explain.Pick(c, 9, 1, 2, 3, 0, -1), 1100)
 	want := m.within(keys)
-	m.same(func() string { return fmt.Sprintf("ScanRegions(%q to %q, limit %d)", keys.Start, keys.End, limit) },
-		want[:max(0, min(limit, len(want)))], m.ScanRegions(keys, limit))
+	want = want[:max(0, min(limit, len(want)))]
+	m.same(want, m.ScanRegions(keys, limit), "ScanRegions(%q to %q, limit %d)", keys.Start, keys.End, limit)
+}
+
+// drawKey draws a bound, or a key shortly after one.
+func (m *model) drawKey(c *explain.Case) []byte {
+	bound := explain.Pick(c, m.bounds...)
+	suffix := explain.Pick(c, "", "", "\x00", "\xff")
+	return []byte(bound + suffix)
+}
+
+// endingAt returns the regions of the model that end at a key. An open end doesn't count.
+func (m *model) endingAt(key []byte) (infos []cluster.RegionInfo) {
+	for _, info := range m.view {
+		end := info.Region.Range.End
+		if len(end) > 0 && bytes.Equal(end, key) {
+			infos = append(infos, info)
+		}
+	}
+	return infos
 }
 
 func (m *model) checkLoads() {
@@ -296,8 +363,8 @@ func (m *model) checkLoads() {
 	}
 }
 
-// same checks the regions that a call has returned.
-func (m *model) same(call func() string, want, got []cluster.RegionInfo) {
+// same checks the regions that a call has returned. call and args describe it, as in fmt.Sprintf.
+func (m *model) same(want, got []cluster.RegionInfo, call string, args ...any) {
 	if len(want)+len(got) == 0 || reflect.DeepEqual(want, got) {
 		return
 	}
@@ -306,7 +373,7 @@ func (m *model) same(call func() string, want, got []cluster.RegionInfo) {
 		for _, info := range infos {
 			lines = append(lines, format(info))
 		}
-		return call() + ": " + cmp.Or(strings.Join(lines, "; "), "no region")
+		return fmt.Sprintf(call, args...) + ": " + cmp.Or(strings.Join(lines, "; "), "no region")
 	}
 	m.Check(list(want) == list(got), list(want), "%s", list(got))
 }

@@ -71,8 +71,9 @@ func parse(t testing.TB, text string) cluster.RegionInfo {
 	var info cluster.RegionInfo
 	var leader uint64
 	r := &info.Region
-	if _, err := fmt.Sscanf(strings.ReplaceAll(text, "/", " "), "%d %s %d %d %s %d %d",
-		&r.ID, &bounds, &r.Epoch.ConfVer, &r.Epoch.Version, &peers, &leader, &info.Term); err != nil {
+	_, err := fmt.Sscanf(strings.ReplaceAll(text, "/", " "), "%d %s %d %d %s %d %d",
+		&r.ID, &bounds, &r.Epoch.ConfVer, &r.Epoch.Version, &peers, &leader, &info.Term)
+	if err != nil {
 		t.Fatalf("bad heartbeat %q: %v", text, err)
 	}
 	start, end, _ := strings.Cut(strings.ReplaceAll(bounds, ".", ""), "-")

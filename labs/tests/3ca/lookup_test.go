@@ -99,7 +99,8 @@ func TestLookupAmongManyRegions(t *testing.T) {
 	h.Must("cluster.New", err)
 	h.Logf("%d lookups among %d regions", lookups, regions)
 	for i := range lookups {
-		if info, _ := c.RegionByKey(key(i % regions)); info.Region.ID != uint64(i%regions+1) {
+		info, _ := c.RegionByKey(key(i % regions))
+		if info.Region.ID != uint64(i%regions+1) {
 			h.Check(false, fmt.Sprintf("region %d", i+1), "region %d", info.Region.ID)
 		}
 	}

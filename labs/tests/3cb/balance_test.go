@@ -165,8 +165,8 @@ func TestLargeStoreGetsMore(t *testing.T) {
 	stores := h.View.Stores()
 	small := stores[0].Load.Bytes
 	large := stores[4].Load.Bytes
-	h.require(even, float64(large) > 1.7*float64(small) && float64(large) < 2.3*float64(small),
-		"a store of twice the size has about twice the data",
+	aboutTwice := float64(large) > 1.7*float64(small) && float64(large) < 2.3*float64(small)
+	h.require(even, aboutTwice, "a store of twice the size has about twice the data",
 		"%d and %d MiB", small>>20, large>>20)
 }
 
@@ -218,7 +218,8 @@ func TestNextLeaderRespondsAndHasTheData(t *testing.T) {
 	for i, r := range h.Regions() {
 		r.Leader, _ = r.Region.PeerOn(1)
 		r.Term++
-		if other, _ := r.Region.PeerOn(3); i%2 == 0 {
+		other, _ := r.Region.PeerOn(3)
+		if i%2 == 0 {
 			r.Down = []uint64{other.ID}
 		} else {
 			r.Pending = []uint64{other.ID}
@@ -312,7 +313,8 @@ func TestRegionWithoutALeaderGetsNoOperator(t *testing.T) {
 	for _, silent := range []bool{true, false} {
 		h := newHarness(t, 1, balance.Options{}, "")
 		h.AddRegions(1, 1)
-		if r := h.Regions()[0]; silent {
+		r := h.Regions()[0]
+		if silent {
 			h.Logf("store 1, which leads the region, dies")
 			h.Dead[1] = true
 			h.Pass(2 * time.Minute)

@@ -20,21 +20,13 @@ func TestGeneratedPatrols(t *testing.T) {
 	explain.Generate(t, "3cb", 1000, func(c *explain.Case) {
 		m := newModel(c)
 		fates := map[string][]uint64{}
-		for range c.Steps(2 + c.IntN(7) + explain.Grows(c, 10, 18, 10, 70)) {
+		stores := 2 + c.IntN(7) + explain.Grows(c, 10, 18, 10, 70)
+		for range c.Steps(stores) {
 			fate := explain.Pick(c, "", "", "", "", "", "", "lost", "silent", "drained", "busy")
 			fates[fate] = append(fates[fate], m.join(c))
 		}
-		for i, fate := range []string{"lost", "silent"} {
-			for _, id := range fates[fate] {
-				m.Kill(id)
-			}
-			for end := m.Now + []int64{m.opts.DownAfter.Milliseconds(), 20_000}[i]; m.Now < end &&
-				len(fates[fate]) > 0; {
-				m.Now += 15_000
-				m.ReportStores()
-				m.Balancer.Patrol(m.View, m.Now)
-			}
-		}
+		m.killAndWait(fates["lost"], m.opts.DownAfter.Milliseconds())
+		m.killAndWait(fates["silent"], silentMillis)
 		for _, id := range fates["drained"] {
 			m.Drain(id)
 		}
@@ -43,7 +35,8 @@ func TestGeneratedPatrols(t *testing.T) {
 			info.Stats.Busy = true
 			m.Must("StoreHeartbeat", m.View.StoreHeartbeat(info.Stats, m.Now))
 		}
-		if m.paused = c.OneIn(5); m.paused {
+		m.paused = c.OneIn(5)
+		if m.paused {
 			m.Logf("no region is settled")
 			m.Balancer.PauseUntil(m.Now + 1)
 		}
@@ -54,8 +47,24 @@ func TestGeneratedPatrols(t *testing.T) {
 	})
 }
 
-// Stores join, die and are drained, also while replicas are moving. In the end no region may have a
-// need.
+// killAndWait kills stores, and lets at least millis pass. Without stores, no time passes.
+func (m *model) killAndWait(stores []uint64, millis int64) {
+	if len(stores) == 0 {
+		return
+	}
+	for _, id := range stores {
+		m.Kill(id)
+	}
+	end := m.Now + millis
+	for m.Now < end {
+		m.Now += 15_000
+		m.ReportStores()
+		m.Balancer.Patrol(m.View, m.Now)
+	}
+}
+
+// Stores join, die and are drained, also while replicas are moving. In the end no region may need
+// an operator.
 func TestGeneratedClustersComeToRest(t *testing.T) {
 	explain.Generate(t, "3cb", 60, func(c *explain.Case) {
 		m := newModel(c)
@@ -69,7 +78,9 @@ func TestGeneratedClustersComeToRest(t *testing.T) {
 			m.join(c)
 		}
 		for range c.Steps(8) {
-			switch victim, event := uint64(1+c.IntN(6)), c.IntN(7); {
+			victim := uint64(1 + c.IntN(6))
+			event := c.IntN(7)
+			switch {
 			case event < 3:
 				m.addRegions(c, false)
 			case event < 5 || m.stores[victim] == nil:
@@ -83,13 +94,16 @@ func TestGeneratedClustersComeToRest(t *testing.T) {
 				step()
 			}
 		}
-		for quiet, patrols := 0, 0; quiet < 14; patrols++ { // more than a minute
+
+		quiet := 0                                // patrols in a row without an operator
+		for patrols := 0; quiet < 14; patrols++ { // more than a minute
 			running := m.Balancer.Operators()
 			if patrols == 2000 {
 				m.require(rests, false, "the cluster comes to rest",
 					"these operators run after %d patrols: %v", patrols, running)
 			}
-			if quiet++; len(running) > 0 {
+			quiet++
+			if len(running) > 0 {
 				quiet = 0
 			}
 			step()
@@ -100,33 +114,53 @@ func TestGeneratedClustersComeToRest(t *testing.T) {
 
 func (m *model) join(c *explain.Case) uint64 {
 	rack := cluster.Label{Key: "rack", Value: explain.Pick(c, "1", "2")}
-	id := m.Join(explain.Pick(c, "a", "b", "c", "a", "d"),
-		explain.Pick[uint64](c, 1<<40, 1<<40, 1<<40, 1<<41, 1<<38), rack)
+	zone := explain.Pick(c, "a", "b", "c", "a", "d")
+	capacity := explain.Pick[uint64](c, 1<<40, 1<<40, 1<<40, 1<<41, 1<<38)
+	id := m.Join(zone, capacity, rack)
 	m.survey()
 	return id
+}
+
+// flaw says why a peer isn't a healthy voter.
+type flaw int
+
+const (
+	healthy flaw = iota
+	pending      // for a leader: the region is in term 0
+	down
+	learner
+	pendingLearner
+)
+
+// drawStores draws the stores of a region. There may be too few or too many of them.
+func (m *model) drawStores(c *explain.Case, mayBeDead bool) (stores []uint64) {
+	var free []uint64
+	for _, s := range m.View.Stores() {
+		if mayBeDead || !m.Dead[s.Store.ID] {
+			free = append(free, s.Store.ID)
+		}
+	}
+	wanted := max(1, m.opts.Replicas+explain.Pick(c, 0, 0, 0, -1, -2, 1, 2))
+	for len(stores) < wanted && len(free) > 0 {
+		i := c.IntN(len(free))
+		stores = append(stores, free[i])
+		free = slices.Delete(free, i, i+1)
+	}
+	return stores
 }
 
 // addRegions adds regions that are all alike. If odd is set, they may be on dead stores, and have
 // peers that aren't healthy voters.
 func (m *model) addRegions(c *explain.Case, odd bool) {
-	var free, on []uint64
-	for _, s := range m.View.Stores() {
-		if odd || !m.Dead[s.Store.ID] {
-			free = append(free, s.Store.ID)
-		}
-	}
-	for n := max(1, m.opts.Replicas+explain.Pick(c, 0, 0, 0, -1, -2, 1, 2)); n > 0 && len(free) > 0; n-- {
-		i := c.IntN(len(free))
-		on = append(on, free[i])
-		free = slices.Delete(free, i, i+1)
-	}
-	if len(on) == 0 {
+	stores := m.drawStores(c, odd)
+	if len(stores) == 0 {
 		return
 	}
-	flaws := make([]int, len(on))
+	flaws := make([]flaw, len(stores))
 	for i := range flaws {
+		flaws[i] = healthy
 		if odd && c.OneIn(6) {
-			flaws[i] = 1 + c.IntN(4)
+			flaws[i] = explain.Pick(c, pending, down, learner, pendingLearner)
 		}
 	}
 	count := explain.Pick(c, 1, 1, 2, 5, 12)
@@ -135,36 +169,47 @@ func (m *model) addRegions(c *explain.Case, odd bool) {
 		count = c.Scale(count, 70)
 	}
 	for i := range count {
-		id := m.NewID()
-		r := cluster.RegionInfo{
-			Term:            1,
-			ApproximateSize: size,
-			Region: region.Region{ID: id, Epoch: region.Epoch{ConfVer: 1, Version: 1},
-				Range: region.Range{Start: fmt.Appendf(nil, "%06d", id), End: fmt.Appendf(nil, "%06d", id+1)}},
-		}
-		for j, store := range on {
-			p := region.Peer{ID: m.NewID(), StoreID: store}
-			r.Region.Peers = slices.Insert(r.Region.Peers, int(store)%(j+1), p)
-			switch flaw := flaws[j]; {
-			case j == 0 && flaw == 1:
-				r.Leader, r.Term = p, 0
-			case j == 0:
-				r.Leader = p
-			case flaw == 1:
-				r.Pending = append(r.Pending, p.ID)
-			case flaw == 2:
-				r.Down = append(r.Down, p.ID)
-			case flaw == 3:
-				r.Learners = append(r.Learners, p.ID)
-			case flaw == 4:
-				r.Learners = append(r.Learners, p.ID)
-				r.Pending = append(r.Pending, p.ID)
-			}
-		}
-		if m.Report(r); i == 0 {
+		r := m.newRegion(stores, flaws, size)
+		m.Report(r)
+		if i == 0 {
 			m.Logf("%d × %s", count, describe(r))
 		}
 	}
+}
+
+// newRegion returns a region with a peer on each of the stores. The first store leads it.
+func (m *model) newRegion(stores []uint64, flaws []flaw, size uint64) cluster.RegionInfo {
+	id := m.NewID()
+	r := cluster.RegionInfo{Term: 1, ApproximateSize: size}
+	r.Region = region.Region{
+		ID:    id,
+		Epoch: region.Epoch{ConfVer: 1, Version: 1},
+		Range: region.Range{Start: fmt.Appendf(nil, "%06d", id), End: fmt.Appendf(nil, "%06d", id+1)},
+	}
+	for i, store := range stores {
+		p := region.Peer{ID: m.NewID(), StoreID: store}
+		position := int(store) % (i + 1) // so that the leader isn't always the first peer
+		r.Region.Peers = slices.Insert(r.Region.Peers, position, p)
+		if i == 0 {
+			r.Leader = p
+			if flaws[i] == pending {
+				r.Term = 0
+			}
+			continue
+		}
+		switch flaws[i] {
+		case pending:
+			r.Pending = append(r.Pending, p.ID)
+		case down:
+			r.Down = append(r.Down, p.ID)
+		case learner:
+			r.Learners = append(r.Learners, p.ID)
+		case pendingLearner:
+			r.Learners = append(r.Learners, p.ID)
+			r.Pending = append(r.Pending, p.ID)
+		}
+	}
+	return r
 }
 
 // survives reports whether each region keeps a majority without a store.
@@ -176,9 +221,12 @@ func (m *model) survives(store uint64) bool {
 }
 
 func newModel(c *explain.Case) *model {
+	labels := []string{"zone", "rack"}
 	opts := balance.Options{
-		Replicas: explain.Pick(c, 3, 3, 3, 5, 1), AddLimit: explain.Pick(c, 100, 2, 1), DownAfter: time.Minute,
-		LocationLabels: []string{"zone", "rack"}[:c.IntN(3)],
+		Replicas:       explain.Pick(c, 3, 3, 3, 5, 1),
+		AddLimit:       explain.Pick(c, 100, 2, 1),
+		DownAfter:      time.Minute,
+		LocationLabels: labels[:c.IntN(3)],
 	}
 	if c.Large() {
 		opts.Replicas = explain.Pick(c, 3, 5, 7, 11)

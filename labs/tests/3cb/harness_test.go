@@ -53,7 +53,8 @@ type reporter struct{ *explain.History }
 
 func (r reporter) Broken(invariant, want, got string) {
 	r.T.Helper()
-	r.Rule = map[string]explain.Rule{"orders": safe, "rest": rests}[invariant]
+	rules := map[string]explain.Rule{"orders": safe, "rest": rests}
+	r.Rule = rules[invariant]
 	r.Check(false, want, "%s", got)
 }
 
@@ -93,12 +94,14 @@ func (h harness) requireEven() {
 			leaders = append(leaders, info.Load.Leaders)
 		}
 	}
-	h.require(even, float64(slices.Max(replicas)) <= 1.1*float64(slices.Min(replicas))+1,
-		"numbers of replicas that differ by at most a tenth",
-		"%v", replicas)
-	h.require(even, float64(slices.Max(leaders)) <= 1.1*float64(slices.Min(leaders))+2,
-		"numbers of leaders that differ by at most a tenth",
-		"%v", leaders)
+	h.require(even, withinATenth(replicas, 1), "numbers of replicas that differ by at most a tenth", "%v", replicas)
+	h.require(even, withinATenth(leaders, 2), "numbers of leaders that differ by at most a tenth", "%v", leaders)
+}
+
+// withinATenth reports whether the largest count exceeds the smallest by at most a tenth plus
+// slack.
+func withinATenth(counts []int, slack float64) bool {
+	return float64(slices.Max(counts)) <= 1.1*float64(slices.Min(counts))+slack
 }
 
 // requireZones checks that the replicas of each region are in the given number of zones.

@@ -19,6 +19,9 @@ import (
 // notice.
 const clearly = 1.1
 
+// silentMillis is the time without a heartbeat after which a store doesn't count as responding.
+const silentMillis = 20_000
+
 // model is a cluster under test, and what its stores will be when the running operators are done.
 type model struct {
 	harness
@@ -27,6 +30,7 @@ type model struct {
 	stores map[uint64]*store
 }
 
+// store is the model's view of a store. adding counts the replicas that are on their way to it.
 type store struct {
 	id                      uint64
 	location                []string
@@ -38,9 +42,17 @@ type store struct {
 func (s *store) load() float64 { return s.bytes / s.capacity }
 
 func (s *store) String() string {
+	var state string
+	switch {
+	case s.lost:
+		state = ", lost"
+	case !s.responds:
+		state = ", silent"
+	case !s.accepts:
+		state = ", busy"
+	}
 	return fmt.Sprintf("store %d in %v: %.0f MiB of %.0f GiB, leads %d, receives %d%s",
-		s.id, s.location, s.bytes/(1<<20), s.capacity/(1<<30),
-		s.leaders, s.adding, cmp.Or(when(s.lost, ", lost"), when(!s.responds, ", silent"), when(!s.accepts, ", busy")))
+		s.id, s.location, s.bytes/(1<<20), s.capacity/(1<<30), s.leaders, s.adding, state)
 }
 
 func when(ok bool, text string) string {
@@ -53,9 +65,12 @@ func when(ok bool, text string) string {
 func describe(r cluster.RegionInfo) string {
 	var peers []string
 	for _, p := range r.Region.Peers {
-		peers = append(peers, fmt.Sprint(p.StoreID)+when(p == r.Leader,
-			" (leader)")+when(slices.Contains(r.Learners, p.ID), " (learner)")+
-			when(slices.Contains(r.Pending, p.ID), " (pending)")+when(slices.Contains(r.Down, p.ID), " (down)"))
+		text := fmt.Sprint(p.StoreID)
+		text += when(p == r.Leader, " (leader)")
+		text += when(slices.Contains(r.Learners, p.ID), " (learner)")
+		text += when(slices.Contains(r.Pending, p.ID), " (pending)")
+		text += when(slices.Contains(r.Down, p.ID), " (down)")
+		peers = append(peers, text)
 	}
 	return fmt.Sprintf("region of %d MiB on the stores %s%s",
 		r.ApproximateSize>>20, strings.Join(peers, ", "), when(r.Term == 0, ", in term 0"))
@@ -64,6 +79,7 @@ func describe(r cluster.RegionInfo) string {
 // cost is the size of a replica, with what the balancer adds for an empty one.
 func cost(r cluster.RegionInfo) float64 { return float64(r.ApproximateSize + 1<<20) }
 
+// survey rebuilds m.stores from the scheduler's view.
 func (m *model) survey() {
 	m.stores = map[uint64]*store{}
 	for _, info := range m.View.Stores() {
@@ -74,7 +90,7 @@ func (m *model) survey() {
 			capacity: float64(info.Stats.Capacity),
 			bytes:    float64(info.Load.Bytes + int64(info.Load.Replicas)<<20),
 			leaders:  info.Load.Leaders,
-			responds: silence < 20_000,
+			responds: silence < silentMillis,
 			lost:     !isUp || silence >= m.opts.DownAfter.Milliseconds(),
 		}
 		s.accepts = isUp && s.responds && !info.Stats.Busy
@@ -90,9 +106,11 @@ func (m *model) plan(o balance.Operator) {
 	r, _ := m.View.RegionByID(o.RegionID)
 	for _, step := range o.Steps {
 		s := m.stores[step.Store]
-		switch _, has := r.Region.PeerOn(s.id); {
+		_, has := r.Region.PeerOn(s.id)
+		switch {
 		case step.Kind == balance.AddLearner:
-			if s.adding++; !has {
+			s.adding++
+			if !has {
 				s.bytes += cost(r)
 			}
 		case step.Kind == balance.Remove && has:
@@ -122,10 +140,14 @@ func (m *model) patrol(thorough bool) {
 		m.placement(o.RegionID).checkOperator(o.Steps)
 		m.plan(o)
 	}
-	if !thorough || slices.ContainsFunc(slices.Collect(maps.Values(m.stores)), func(s *store) bool {
-		return s.adding >= m.opts.AddLimit
-	}) {
-		return // a region may wait for a store that is at its limit
+	if !thorough {
+		return
+	}
+
+	for _, s := range m.stores {
+		if s.adding >= m.opts.AddLimit {
+			return // a region may wait for a store that is at its limit
+		}
 	}
 	for _, r := range m.Regions() {
 		if _, has := m.Balancer.Operator(r.Region.ID); !has {
@@ -134,14 +156,17 @@ func (m *model) patrol(thorough bool) {
 	}
 }
 
-// placement is a region, and the stores by what they can do for it.
+// placement is a region, with the stores grouped by what they can do for it.
 type placement struct {
 	*model
-	r                                 cluster.RegionInfo
-	leader                            *store
-	peers, learners, canLead, targets []*store
-	missing                           bool // it lacks a replica
-	got                               []balance.Step
+	r        cluster.RegionInfo
+	leader   *store
+	peers    []*store       // have a voter
+	learners []*store       // have a learner
+	canLead  []*store       // have a voter that could become the leader
+	targets  []*store       // could receive a new replica now
+	missing  bool           // the region lacks a replica
+	got      []balance.Step // the steps of the operator that is being checked
 }
 
 func (m *model) placement(id uint64) *placement {
@@ -150,26 +175,29 @@ func (m *model) placement(id uint64) *placement {
 	possible := len(r.Region.Peers)
 	for _, id := range slices.Sorted(maps.Keys(m.stores)) {
 		s := m.stores[id]
-		switch peer, has := r.Region.PeerOn(id); {
+		peer, has := r.Region.PeerOn(id)
+		switch {
 		case has && slices.Contains(r.Learners, peer.ID):
 			p.learners = append(p.learners, s)
 		case has:
 			p.peers = append(p.peers, s)
-			if s != p.leader && s.responds && !s.lost && !slices.Contains(r.Pending, peer.ID) &&
-				!slices.Contains(r.Down, peer.ID) {
+			upToDate := !slices.Contains(r.Pending, peer.ID) && !slices.Contains(r.Down, peer.ID)
+			if s != p.leader && s.responds && !s.lost && upToDate {
 				p.canLead = append(p.canLead, s)
 			}
 		case s.accepts:
-			if possible++; s.adding < m.opts.AddLimit {
+			possible++
+			if s.adding < m.opts.AddLimit {
 				p.targets = append(p.targets, s)
 			}
 		}
 	}
-	p.missing = len(p.peers) < (min(possible, m.opts.Replicas)-1)|1 // the greatest odd number that is possible
+	wanted := (min(possible, m.opts.Replicas) - 1) | 1 // the greatest odd number that is possible
+	p.missing = len(p.peers) < wanted
 	return p
 }
 
-// forbid fails the test if broken is set. want has a verb for each store.
+// forbid fails the test if broken is set. want is a format with one %d for each of the stores.
 func (p *placement) forbid(rule explain.Rule, broken bool, want string, stores ...*store) {
 	if !broken {
 		return
@@ -189,12 +217,19 @@ func (p *placement) forbid(rule explain.Rule, broken bool, want string, stores .
 	p.require(rule, false, fmt.Sprintf(want, ids...), "%s", got)
 }
 
-// crowding counts the replicas in the zone of s, each as 100, and those in its rack. It leaves out
-// one replica, and lost ones.
+// crowding counts the replicas in the zone of s, each as 100, and adds 1 for each of them that is
+// in its rack. It leaves out the replica on the store without, and replicas on lost stores.
 func (p *placement) crowding(s, without *store) (n int) {
+	weights := []int{100, 1} // for the same zone, and for the same rack
 	for _, other := range p.peers {
-		for i := 0; i < len(s.location) && other != without && !other.lost && s.location[i] == other.location[i]; i++ {
-			n += []int{100, 1}[i]
+		if other == without || other.lost {
+			continue
+		}
+		for i, label := range s.location {
+			if label != other.location[i] {
+				break
+			}
+			n += weights[i]
 		}
 	}
 	return n
@@ -208,17 +243,20 @@ type move struct {
 }
 
 func (p *placement) move(from, to *store) move {
+	fromLoad := (from.bytes - cost(p.r)) / from.capacity
+	toLoad := (to.bytes + cost(p.r)) / to.capacity
 	return move{
-		from,
-		to,
-		p.crowding(from, from) - p.crowding(to, from),
-		(from.bytes - cost(p.r)) / from.capacity / ((to.bytes + cost(p.r)) / to.capacity),
+		from:  from,
+		to:    to,
+		apart: p.crowding(from, from) - p.crowding(to, from),
+		ratio: fromLoad / toLoad,
 	}
 }
 
 // useful reports whether a move improves the placement, if loads count from the given ratio on.
 func (v move) useful(ratio float64) bool {
-	return v.from.lost || v.apart > 0 || v.apart == 0 && v.from.responds && v.ratio > ratio
+	evensLoads := v.apart == 0 && v.from.responds && v.ratio > ratio
+	return v.from.lost || v.apart > 0 || evensLoads
 }
 
 // usefulMoves returns the moves that every balancer must consider.
@@ -233,9 +271,10 @@ func (p *placement) usefulMoves() (moves []move) {
 	return moves
 }
 
+// checkOperator checks the steps of an operator that has just started for the region.
 func (p *placement) checkOperator(steps []balance.Step) {
 	p.got = steps
-	var by [balance.Merge + 1]*store
+	var by [balance.Merge + 1]*store // the store of each kind of step, or nil
 	for i, step := range steps {
 		p.forbid(safe, i > 0 && step.Kind <= steps[i-1].Kind, "the steps in the order: add, promote, transfer, remove")
 		by[step.Kind] = p.stores[step.Store]
@@ -246,28 +285,31 @@ func (p *placement) checkOperator(steps []balance.Step) {
 	p.forbid(safe, p.r.Term == 0 || !p.leader.responds, "no operator, because no leader could execute it")
 	p.forbid(complete, by[balance.AddLearner] != nil && by[balance.AddLearner] != to, "the new learner is promoted")
 	if len(p.learners) > 0 {
-		s := cmp.Or(to, from) // the given code removes a learner from a silent store before check runs
-		p.forbid(complete, !slices.Contains(p.learners, s) ||
-			(s.lost || !s.responds) != (s == from) && s.lost != (s == from) || to != nil && from != nil || next != nil,
-			"a learner is promoted, or removed if its store is lost")
+		p.checkLearner(from, to, next)
 		return
 	}
+
 	if to != nil {
 		p.forbid(limited, to.adding >= p.opts.AddLimit, "no further replica for store %d", to)
 		p.forbid(complete, !slices.Contains(p.targets, to),
 			"a new replica goes to a store that accepts replicas and has none of this region")
 		p.canLead = append(p.canLead, to)
 	}
-	p.forbid(safe, from != nil && (!slices.Contains(p.peers, from) || (from == p.leader) != (next != nil)),
-		"a replica is removed where there is one, after a transfer if and only if it leads")
+	if from != nil {
+		leads := from == p.leader
+		transfers := next != nil
+		p.forbid(safe, !slices.Contains(p.peers, from) || leads != transfers,
+			"a replica is removed where there is one, after a transfer if and only if it leads")
+	}
 	p.forbid(safe, next != nil && !slices.Contains(p.canLead, next),
 		"the next leader responds, has the data, and is on no lost store")
 	for _, s := range p.canLead {
 		p.forbid(even, next != nil && float64(s.leaders)*clearly < float64(next.leaders),
 			"store %d leads next: it leads fewer regions", s)
 	}
-	p.forbid(settled, p.paused && (to == nil || from != nil && !from.lost),
-		"only a missing or lost replica is replaced while a region isn't settled")
+	repairs := to != nil && (from == nil || from.lost)
+	p.forbid(settled, p.paused && !repairs, "only a missing or lost replica is replaced while a region isn't settled")
+
 	switch {
 	case len(p.peers) > p.opts.Replicas:
 		p.forbid(complete, from == nil || to != nil, "an extra replica is removed")
@@ -285,10 +327,26 @@ func (p *placement) checkOperator(steps []balance.Step) {
 	}
 }
 
+// checkLearner checks the operator of a region that has a learner. It must either promote the
+// learner on the store to, or remove the learner on the store from.
+func (p *placement) checkLearner(from, to, next *store) {
+	const want = "a learner is promoted, or removed if its store is lost"
+	s := cmp.Or(to, from)
+	p.forbid(complete, !slices.Contains(p.learners, s), want)
+	p.forbid(complete, to != nil && from != nil, want)
+	p.forbid(complete, next != nil, want)
+
+	// Either is right for a silent store: the given code removes its learner before check runs.
+	removed := s == from
+	p.forbid(complete, s.lost && !removed, want)
+	p.forbid(complete, !s.lost && s.responds && removed, want)
+}
+
 func (p *placement) checkRemoval(from *store) {
 	for _, s := range p.peers {
 		p.forbid(complete, s.lost && !from.lost, "the replica on the lost store %d is removed", s)
-		if more := p.crowding(s, s) - p.crowding(from, from); !from.lost {
+		if !from.lost {
+			more := p.crowding(s, s) - p.crowding(from, from)
 			p.forbid(apart, more > 0, "the replica on store %d is removed: it shares more of its location", s)
 			p.forbid(even, more == 0 && s.load() > from.load()*clearly,
 				"the replica on store %d is removed: that store is fuller", s)
@@ -314,7 +372,8 @@ func (p *placement) checkMove(got move) {
 			p.forbid(apart, v.apart > got.apart,
 				"a move from store %d to store %d: it separates the replicas better", v.from, v.to)
 			gain := v.from.load() - v.to.load() - got.from.load() + got.to.load()
-			p.forbid(even, v.apart == got.apart && gain > (clearly-1)*max(v.from.load(), got.to.load()),
+			clearGain := (clearly - 1) * max(v.from.load(), got.to.load())
+			p.forbid(even, v.apart == got.apart && gain > clearGain,
 				"a move from store %d to store %d: their loads differ more", v.from, v.to)
 		}
 	}
@@ -339,7 +398,7 @@ func (p *placement) checkNoNeed(atRest bool) {
 		p.forbid(even, !p.paused && atRest, "a move such as from store %d to the emptier store %d", v.from, v.to)
 	}
 	for _, s := range p.canLead {
-		p.forbid(even, !p.paused && atRest && float64(p.leader.leaders-1) > float64(s.leaders+1)*clearly,
-			"store %d gets the leadership", s)
+		leadsFewer := float64(p.leader.leaders-1) > float64(s.leaders+1)*clearly
+		p.forbid(even, !p.paused && atRest && leadsFewer, "store %d gets the leadership", s)
 	}
 }

@@ -43,7 +43,11 @@ func TestGeneratedKeys(t *testing.T) {
 			checkEncoding(c, h, key)
 			checkOrder(h, key, ts, last, lastTS)
 			last, lastTS = key, ts
-			key = key[:len(key)-c.IntN(min(len(key), 2)+1)] + strings.Repeat(explain.Pick(c, pieces...), c.Scale(1, 17))
+
+			// The next key shares all but the last few bytes with this one.
+			dropped := c.IntN(min(len(key), 2) + 1)
+			piece := explain.Pick(c, pieces...)
+			key = key[:len(key)-dropped] + strings.Repeat(piece, c.Scale(1, 17))
 		}
 	})
 }
@@ -54,7 +58,9 @@ func checkEncoding(c *explain.Case, h *explain.History, key string) {
 	unchanged := h.Unchanged("the buffer with the key", input)
 	encoded := memcomparable.Encode(input)
 	h.Rule = sorted
-	h.Check(len(encoded) == len(key)/8*9+9 && int(encoded[len(encoded)-1]) == 0xf7+len(key)%8,
+	groups := len(key)/8 + 1
+	lastMarker := 0xf7 + len(key)%8
+	h.Check(len(encoded) == 9*groups && int(encoded[len(encoded)-1]) == lastMarker,
 		"nine bytes for each group, and a last marker that counts the padding", "%x", encoded)
 	rest := explain.Pick(c, "", "\x00", "\xff", "12345678\xff", "\x00\x00\x00\x00\x00\x00\x00\x00\xf7")
 	stored := string(encoded) + rest
@@ -78,12 +84,15 @@ func checkEncoding(c *explain.Case, h *explain.History, key string) {
 	k, r, err := decode(stored)
 	h.Check(err == nil && k == key && r == rest, fmt.Sprintf("the key %q and the rest %q", key, rest),
 		"%q and %q, %s", k, r, explain.Error(err))
+
+	// Replace or remove one byte, and perhaps everything after it.
 	at := len(stored) - 1 - c.IntN(min(len(stored), 30))
-	stored = stored[:at] + explain.Pick(c, "", "\x00", "\x01", "\x80", "\xf6", "\xf7", "\xfa",
-		"\xfe", "\xff") + explain.Pick(c, stored[at+1:], "")
+	replacement := explain.Pick(c, "", "\x00", "\x01", "\x80", "\xf6", "\xf7", "\xfa", "\xfe", "\xff")
+	tail := explain.Pick(c, stored[at+1:], "")
+	stored = stored[:at] + replacement + tail
 	k, r, err = decode(stored)
-	h.Check(errors.Is(err, memcomparable.ErrInvalid) ||
-		err == nil && string(memcomparable.Encode([]byte(k)))+r == stored,
+	stillValid := err == nil && string(memcomparable.Encode([]byte(k)))+r == stored
+	h.Check(errors.Is(err, memcomparable.ErrInvalid) || stillValid,
 		"ErrInvalid, or a key that has this encoding", "%q and the rest %q, %s", k, r, explain.Error(err))
 }
 
@@ -121,6 +130,23 @@ func (r record) changes() bool { return r.Kind == mvcc.KindPut || r.Kind == mvcc
 
 func (r record) age() uint64 { return r.CommitTS - r.StartTS }
 
+func (r record) hasLastChange() bool { return r.LastChange.Records > 0 }
+
+// allowsSkip reports whether a reader can go from this record straight to the last change.
+func (r record) allowsSkip() bool { return r.hasLastChange() && r.LastChange.CommitTS < r.CommitTS }
+
+// drawTimestamp draws a timestamp that is at most 1 away from a record, or from an extreme value.
+func drawTimestamp(c *explain.Case, records []record, first uint64) uint64 {
+	near := []uint64{first, math.MaxUint64 - 1, 1}
+	for _, r := range records {
+		near = append(near, r.CommitTS, r.StartTS)
+	}
+	if c.Large() && len(records) > 0 && c.OneIn(2) { // the ends of the history
+		near = []uint64{records[0].CommitTS, records[len(records)-1].StartTS, first}
+	}
+	return explain.Pick(c, near...) + explain.Pick[uint64](c, 1, 1, 0, 2) - 1
+}
+
 // Transactions overlap in time, and their timestamps are next to each other. One reader makes all
 // reads, in any order.
 func TestGeneratedHistories(t *testing.T) {
@@ -141,14 +167,7 @@ func TestGeneratedHistories(t *testing.T) {
 		var kept, want []byte // the last value that Get has returned
 		for range c.Steps(30) {
 			key := explain.Pick(c, keys[0], keys[0], keys[1], keys[2])
-			near := []uint64{first, math.MaxUint64 - 1, 1}
-			for _, r := range model[key] {
-				near = append(near, r.CommitTS, r.StartTS)
-			}
-			if c.Large() && len(near) > 4 && c.OneIn(2) { // the ends of the history
-				near = []uint64{near[3], near[len(near)-1], first}
-			}
-			ts := explain.Pick(c, near...) + explain.Pick[uint64](c, 1, 1, 0, 2) - 1
+			ts := drawTimestamp(c, model[key], first)
 			call := explain.Pick(c, "Get", "Newest", "Change", "Outcome", "Outcome", "LastChange")
 			value := h.checkRead(c, call, key, model[key], ts)
 			h.Rule = copies
@@ -170,18 +189,22 @@ func TestGeneratedHistories(t *testing.T) {
 	})
 }
 
-// addRecords stores a record above those that the key has, or a run of similar ones. The last
-// transaction of a run has begun as early as it can.
+// addRecords stores a record above the existing records of the key, or a run of similar records.
+// The last transaction of a run has begun as early as it can.
 func (h *harness) addRecords(c *explain.Case, key string, records []record, first uint64) []record {
 	kind := explain.Pick(c, mvcc.KindPut, mvcc.KindPut, mvcc.KindDelete, mvcc.KindLock, mvcc.KindLock,
 		mvcc.KindRollback)
 	gap := explain.Pick[uint64](c, 1, 1, 2, 5)
 	age := explain.Pick[uint64](c, 1, 2, 4, 9)
-	hint := c.IntN(8)
+	hint := c.IntN(8) // decides which LastChange a lock or a rollback gets
 	size := explain.Pick(c, 1, 0, 300)
 	overlapped := c.OneIn(5)
 	damaged := c.OneIn(40)
-	count, steps := 1+c.IntN(8)/7*14, h.Steps()
+	count := 1
+	if c.OneIn(8) {
+		count = 15
+	}
+	steps := h.Steps()
 	if len(records) > 0 && len(records) < 70 { // a long run hides the records below it
 		count += explain.Grows(c, 270, 70, 270, 1100)
 	}
@@ -190,7 +213,8 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 		if len(records) > 0 {
 			r.CommitTS = records[0].CommitTS + gap
 		}
-		if r.StartTS = r.CommitTS; kind != mvcc.KindRollback {
+		r.StartTS = r.CommitTS
+		if kind != mvcc.KindRollback {
 			r.StartTS = r.CommitTS - min(age, r.CommitTS-1)
 			r.OverlappedRollback = overlapped
 			if i > 0 && i == count-1 {
@@ -211,7 +235,7 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 		case kind == mvcc.KindPut:
 			r.value = []byte(strings.Repeat(fmt.Sprint("v", len(records)), size))
 			r.ShortValue = r.value
-		case r.changes() || hint < 3:
+		case r.changes() || hint < 3: // no LastChange
 		case hint < 7:
 			r.LastChange.Records = uint64(hint - 2) // an estimate
 			if at := slices.IndexFunc(records, record.changes); at >= 0 {
@@ -220,11 +244,13 @@ func (h *harness) addRecords(c *explain.Case, key string, records []record, firs
 		default:
 			r.LastChange = mvcc.LastChange{CommitTS: r.CommitTS + age - 1, Records: 1} // counts as unknown
 		}
-		if h.write(key, r.CommitTS, r.Write); damaged {
+		h.write(key, r.CommitTS, r.Write)
+		if damaged {
 			h.Logf("that record is damaged")
 			h.store(func(b *engine.Batch) { b.Put(engine.Write, mvcc.NewKey([]byte(key)).At(r.CommitTS), []byte("X")) })
 		}
-		if records = slices.Insert(records, 0, r); i > 0 {
+		records = slices.Insert(records, 0, r)
+		if i > 0 {
 			h.ForgetSteps(steps + 1)
 			h.Logf("%d more like it, up to %d; the last one has begun at %d", i, r.CommitTS, r.StartTS)
 		}
@@ -246,7 +272,8 @@ func (h *harness) checkRead(c *explain.Case, call, user string, records []record
 		ts = max(ts, 1) // no transaction starts at 0
 	}
 	h.Logf("%s(%s, %d)", call, name(user), ts)
-	if h.disk.Moves = 0; c.OneIn(8) {
+	h.disk.Moves = 0
+	if c.OneIn(8) {
 		h.close()
 		reader = h.read()
 		h.disk.FailAt, h.disk.Once = 1+c.IntN(5), true
@@ -254,97 +281,137 @@ func (h *harness) checkRead(c *explain.Case, call, user string, records []record
 		defer h.close()
 	}
 
-	// needed are the records that no algorithm can skip. The last one has the answer, if there is
-	// one.
-	needed := slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.CommitTS > ts })
-	answer := func(is func(record) bool) (r record, found bool) {
-		if at := slices.IndexFunc(needed, is); at >= 0 {
-			r = needed[at]
-			found = true
-			needed = needed[:at+1]
-		}
-		if at := slices.IndexFunc(needed, func(r record) bool {
-			return r.LastChange.Records > 0 && r.LastChange.CommitTS < r.CommitTS
-		}); at >= 0 && call != "Outcome" {
-			if needed = needed[:at+1]; found {
-				needed = append(needed, r)
-			}
-		}
-		return r, found
-	}
-	version := func(v mvcc.Version, found bool) string {
-		if !found {
-			return "nothing"
-		}
-		return fmt.Sprintf("%+v", v)
-	}
-	var want, got string
-	var err error
-	switch h.Rule = asOf; call {
+	var read comparison
+	h.Rule = asOf
+	switch call {
 	case "Get":
-		r, _ := answer(record.changes)
-		var found bool
-		value, found, err = reader.Get(key, ts)
-		want, got = describe(r.value, r.value != nil, nil), describe(value, found, nil)
-		if want == got && !bytes.Equal(value, r.value) {
-			got = fmt.Sprintf("the value %q", value)
-		}
-	case "Newest", "Change":
-		r, ok := answer(func(r record) bool { return call == "Newest" || r.changes() })
-		v, found, e := map[string]func(mvcc.Key, uint64) (mvcc.Version, bool, error){
-			"Newest": reader.Newest,
-			"Change": reader.Change,
-		}[call](key, ts)
-		want = version(r.Version, ok)
-		got = version(v, found)
-		err = e
+		value, read = compareGet(reader, key, records, ts)
+	case "Newest":
+		read = compareVersion(reader.Newest, key, records, ts, func(record) bool { return true })
+	case "Change":
+		read = compareVersion(reader.Change, key, records, ts, record.changes)
 	case "LastChange":
-		r, _ := answer(record.changes)
-		last, e := reader.LastChange(key, ts)
-		const text = "commit timestamp %d, Records above 0: %v"
 		h.Rule = lastChange
-		want = fmt.Sprintf(text, r.CommitTS, true)
-		got = fmt.Sprintf(text, last.CommitTS, last.Records > 0)
-		err = e
-		if slices.ContainsFunc(needed, func(r record) bool {
-			return r.LastChange.CommitTS == last.CommitTS && last.CommitTS >= r.CommitTS
-		}) {
-			want = got // a wrong LastChange may be passed on: it leads readers to the same version
-		}
-		if at := slices.IndexFunc(needed, func(r record) bool { return r.LastChange.Records > 0 }); at >= 0 {
-			for i := at + 1; i < len(needed); i++ {
-				needed[i].damaged = false // that LastChange may be the answer
-			}
-		}
+		read = compareLastChange(reader, key, records, ts)
 	case "Outcome":
-		needed = slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.CommitTS < ts })
-		slices.Reverse(needed)
-		r, found := answer(func(r record) bool { return r.ended(ts) })
-		if want = fmt.Sprint("Committed at ", r.CommitTS); !found {
-			want = "Unknown at 0"
-		} else if r.CommitTS == ts {
-			want = "RolledBack at 0"
-		}
-		outcome, commitTS, e := reader.Outcome(key, ts)
 		h.Rule = ended
-		got = fmt.Sprint([]string{"Unknown", "Committed", "RolledBack"}[min(outcome, 2)], " at ", commitTS)
-		err = e
+		read = compareOutcome(reader, key, records, ts)
 	}
+	h.checkComparison(read, records)
+	h.Rule = copies
+	unchanged()
+	return value
+}
+
+// checkComparison checks the result of a read, its error and its cost.
+func (h *harness) checkComparison(read comparison, records []record) {
+	want := read.want
+	got := read.got
+	err := read.err
 	isDamaged := func(r record) bool { return r.damaged }
+	mustMeetDamage := slices.ContainsFunc(read.needed, isDamaged)
+	mayMeetDamage := slices.ContainsFunc(records, isDamaged)
 	switch {
 	case h.disk.Failed:
 		h.Rule = reported
 		h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk", "%s, %s", got, explain.Error(err))
-	case slices.ContainsFunc(needed, isDamaged) ||
-		errors.Is(err, engine.ErrCorrupt) && slices.ContainsFunc(records, isDamaged):
+	case mustMeetDamage, mayMeetDamage && errors.Is(err, engine.ErrCorrupt):
 		h.Rule = reported
 		h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "%s, %s", got, explain.Error(err))
 	default:
 		h.Check(err == nil && got == want, want, "%s, %s", got, explain.Error(err))
 		h.Rule = cheap
-		h.requireMoves(2*len(needed) + 4)
+		h.requireMoves(2*len(read.needed) + 4)
 	}
-	h.Rule = copies
-	unchanged()
-	return value
+}
+
+// comparison is what the model and the reader say about one read.
+type comparison struct {
+	want, got string
+	err       error    // the reader's error
+	needed    []record // the records that no algorithm can skip
+}
+
+// search returns the newest record at or below ts that matches, and the records that a reader must
+// visit to find it.
+func search(records []record, ts uint64, matches func(record) bool) (answer record, found bool, needed []record) {
+	needed = slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.CommitTS > ts })
+	if at := slices.IndexFunc(needed, matches); at >= 0 {
+		answer, found = needed[at], true
+		needed = needed[:at+1]
+	}
+	if at := slices.IndexFunc(needed, record.allowsSkip); at >= 0 {
+		needed = needed[:at+1]
+		if found {
+			needed = append(needed, answer)
+		}
+	}
+	return answer, found, needed
+}
+
+func compareGet(reader *mvcc.Reader, key mvcc.Key, records []record, ts uint64) ([]byte, comparison) {
+	r, _, needed := search(records, ts, record.changes)
+	value, found, err := reader.Get(key, ts)
+	want := describe(r.value, r.value != nil, nil)
+	got := describe(value, found, nil)
+	if want == got && !bytes.Equal(value, r.value) { // describe shortens long values
+		got = fmt.Sprintf("the value %q", value)
+	}
+	return value, comparison{want: want, got: got, err: err, needed: needed}
+}
+
+// versionRead is Reader.Newest or Reader.Change.
+type versionRead func(mvcc.Key, uint64) (mvcc.Version, bool, error)
+
+func compareVersion(read versionRead, key mvcc.Key, records []record, ts uint64, matches func(record) bool) comparison {
+	text := func(v mvcc.Version, found bool) string {
+		if !found {
+			return "nothing"
+		}
+		return fmt.Sprintf("%+v", v)
+	}
+	r, exists, needed := search(records, ts, matches)
+	v, found, err := read(key, ts)
+	return comparison{want: text(r.Version, exists), got: text(v, found), err: err, needed: needed}
+}
+
+func compareLastChange(reader *mvcc.Reader, key mvcc.Key, records []record, ts uint64) comparison {
+	r, _, needed := search(records, ts, record.changes)
+	last, err := reader.LastChange(key, ts)
+	const text = "commit timestamp %d, Records above 0: %v"
+	want := fmt.Sprintf(text, r.CommitTS, true)
+	got := fmt.Sprintf(text, last.CommitTS, last.Records > 0)
+
+	passedOn := slices.ContainsFunc(needed, func(r record) bool {
+		return r.LastChange.CommitTS == last.CommitTS && last.CommitTS >= r.CommitTS
+	})
+	if passedOn {
+		want = got // a wrong LastChange may be passed on: it leads readers to the same version
+	}
+	if at := slices.IndexFunc(needed, record.hasLastChange); at >= 0 {
+		for i := at + 1; i < len(needed); i++ {
+			needed[i].damaged = false // that LastChange may be the answer
+		}
+	}
+	return comparison{want: want, got: got, err: err, needed: needed}
+}
+
+// compareOutcome expects a search that goes upwards from the start timestamp.
+func compareOutcome(reader *mvcc.Reader, key mvcc.Key, records []record, startTS uint64) comparison {
+	needed := slices.DeleteFunc(slices.Clone(records), func(r record) bool { return r.CommitTS < startTS })
+	slices.Reverse(needed)
+	want := "Unknown at 0"
+	at := slices.IndexFunc(needed, func(r record) bool { return r.ended(startTS) })
+	if at >= 0 {
+		needed = needed[:at+1]
+		want = fmt.Sprint("Committed at ", needed[at].CommitTS)
+		if needed[at].CommitTS == startTS {
+			want = "RolledBack at 0"
+		}
+	}
+
+	outcome, commitTS, err := reader.Outcome(key, startTS)
+	names := []string{"Unknown", "Committed", "RolledBack"}
+	got := fmt.Sprint(names[min(outcome, 2)], " at ", commitTS)
+	return comparison{want: want, got: got, err: err, needed: needed}
 }

@@ -132,9 +132,9 @@ func (h *harness) requireValue(key string, ts uint64, want []byte) {
 	if want != nil {
 		expected = "the value " + explain.Bytes(want)
 	}
-	h.Check(err == nil && found == (want != nil) && string(value) == string(want) && (value == nil) == (want == nil),
-		expected, "%s",
-		describe(value, found, err))
+	exists := want != nil
+	rightValue := string(value) == string(want) && (value != nil) == exists
+	h.Check(err == nil && found == exists && rightValue, expected, "%s", describe(value, found, err))
 }
 
 func describe(value []byte, found bool, err error) string {

@@ -98,6 +98,7 @@ func TestNewestRecordIsOfAnyKind(t *testing.T) {
 	}
 }
 
+// requireVersion returns a function that checks the results of Newest or Change.
 func (h *harness) requireVersion(want string) func(mvcc.Version, bool, error) {
 	return func(v mvcc.Version, found bool, err error) {
 		h.T.Helper()
@@ -146,8 +147,8 @@ func TestRollbacksCostNoSteps(t *testing.T) {
 			mvcc.PutWrite(b, mvcc.NewKey([]byte("a")), ts,
 				mvcc.Write{Kind: mvcc.KindRollback, StartTS: ts, LastChange: last})
 			last.CommitTS = 0 // there is none
-			mvcc.PutWrite(b, mvcc.NewKey([]byte("never")),
-				ts, mvcc.Write{Kind: mvcc.KindRollback, StartTS: ts, LastChange: last})
+			mvcc.PutWrite(b, mvcc.NewKey([]byte("never")), ts,
+				mvcc.Write{Kind: mvcc.KindRollback, StartTS: ts, LastChange: last})
 		}
 	})
 	h.requireValue("a", 3000, []byte("old"))
@@ -236,7 +237,8 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			h.disk.FailAt, h.disk.Once = failAt, true
 			h.Logf("%s; read %d of the disk fails", what, failAt)
 			found, err := call(reader, mvcc.NewKey([]byte("a")))
-			if failed = h.disk.Failed; failed {
+			failed = h.disk.Failed
+			if failed {
 				h.Check(errorIs(err, spy.ErrDisk), "the error of the disk", "found %v, %s", found, explain.Error(err))
 			}
 		}

@@ -20,8 +20,8 @@ func TestReadWithoutLocks(t *testing.T) {
 	s := scripttest.New(t)
 	h.Logf("the store has a=1, committed at 15")
 	batch := new(engine.Batch)
-	mvcc.PutWrite(batch, mvcc.NewKey([]byte("a")),
-		15, mvcc.Write{Kind: mvcc.KindPut, StartTS: 10, ShortValue: []byte("1")})
+	write := mvcc.Write{Kind: mvcc.KindPut, StartTS: 10, ShortValue: []byte("1")}
+	mvcc.PutWrite(batch, mvcc.NewKey([]byte("a")), 15, write)
 	h.Must("a write to the engine", s.Engine.Write(batch, engine.Buffered))
 	for _, read := range []struct{ command, want string }{
 		{"get 20 a", "1"}, {"get 14 a", "none"}, {"get 20 b", "none"},

@@ -81,7 +81,8 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			h.Logf("%s; read %d of the disk fails", what, failAt)
 			h.Check(open == 0, "the command closes its iterators", "%d are open", open)
 			h.Check(disk.Failed || failAt > 1, "the command reads the disk", "it reads nothing")
-			if failed = disk.Failed; failed {
+			failed = disk.Failed
+			if failed {
 				h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk, and nothing else", "%s",
 					explain.Error(err))
 			}
@@ -115,6 +116,7 @@ func TestDamagedKeyIsReported(t *testing.T) {
 	h.Check(got == "ErrCorrupt", "ErrCorrupt", "%s", got)
 }
 
+// noBatch returns err. If a failed command also has a batch, it returns a different error.
 func noBatch(batch *engine.Batch, err error) error {
 	if err != nil && batch != nil {
 		return fmt.Errorf("a batch, and the error %v", err)

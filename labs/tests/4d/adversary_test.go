@@ -4,6 +4,7 @@
 package stage4d_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,7 +25,7 @@ var generatedKeys = []string{"a", "aa", "b", "c"}
 // size says what is large in a case. It is zero in a small one.
 type size struct {
 	keys     int // more keys, in up to 20 more regions, and as many transactions that lock them
-	attempts int // that meet a lock, and commits that come too early
+	attempts int // how many attempts meet a lock, and how many commits come too early
 }
 
 var sizes = []size{
@@ -35,7 +36,8 @@ var sizes = []size{
 // moreKeys returns the additional keys of a large case, in their order.
 func (a *adversary) moreKeys() (keys []string) {
 	for i := range a.size.keys {
-		keys = append(keys, fmt.Sprintf("%c%c%c", 'd'+i*20/a.size.keys, '0'+i%60/10, '0'+i%10))
+		region := 'd' + i*20/a.size.keys
+		keys = append(keys, fmt.Sprintf("%c%c%c", region, '0'+i%60/10, '0'+i%10))
 	}
 	slices.Sort(keys)
 	return keys
@@ -55,7 +57,7 @@ type adversary struct {
 	now, startTS uint64
 	fresh        uint64   // a timestamp that was allocated after the last answer of a store, or 0
 	mayFail      bool     // false while the test prepares the transaction
-	failure      error    // that the client must return, without another call
+	failure      error    // the error that the client must return, without another call
 	left         []string // keys that are not yet read or prewritten
 	attempt      int      // the number of the last read or prewrite
 
@@ -64,28 +66,31 @@ type adversary struct {
 	resolved uint64 // the timestamp for their status
 	waited   bool
 
-	// Of a read.
+	// The state of a read.
 	readTS uint64
 	values map[string]string
 	passed []uint64 // transactions that will commit later
 
-	// Of a commit.
-	keys, locked          []string // all, the primary first; those that may be locked
-	async, onePhase       bool     // are still possible
-	unanswered            bool
-	mustFence             bool   // checkWait has to stop the copy of an unanswered prewrite
-	firstTS               uint64 // the first timestamp of a fast commit
+	// The state of a commit.
+	keys                  []string // all keys, the primary first
+	locked                []string // the keys that may be locked
+	async                 bool     // an async commit is still possible
+	onePhase              bool     // a commit in one phase is still possible
+	unanswered            bool     // a prewrite got no answer, and may still arrive
+	mustFence             bool     // checkWait has to stop the copy of an unanswered prewrite
+	firstTS               uint64   // the first timestamp of a fast commit
 	minCommitTS, commitTS uint64
-	prewritten            bool // a part is
+	prewritten            bool // at least one part is prewritten
 	allPrewritten         bool
-	primaryFailed         bool
-	tooEarly              int    // commits of the primary
+	primaryFailed         bool   // CommitPrimary has returned an error that ends the commit
+	tooEarly              int    // how many commits of the primary got CommitTSExpiredError
 	outcome               string // what Commit has said
 }
 
 func newAdversary(c *explain.Case) *adversary {
 	a := &adversary{History: explain.History{T: c, Rule: reported}, c: c, now: 9, attempt: -1}
-	if a.size = explain.Grows(c, sizes...); c.Large() {
+	a.size = explain.Grows(c, sizes...)
+	if c.Large() {
 		a.now = 9999
 	}
 	return a
@@ -128,10 +133,11 @@ func (a *adversary) fail(oneIn int, errs ...error) error {
 // checkError checks the error that the client has returned.
 func (a *adversary) checkError(err error) {
 	a.Rule = reported
-	switch conflict, ok := errors.AsType[*txn.WriteConflictError](a.failure); {
+	conflict, isConflict := errors.AsType[*txn.WriteConflictError](a.failure)
+	switch {
 	case a.failure == nil:
 		a.Check(err == nil, "no error", "%s", explain.Error(err))
-	case ok && conflict.StartTS == 0:
+	case isConflict && conflict.StartTS == 0:
 		a.Check(errors.As(err, new(*txn.WriteConflictError)), "the WriteConflictError of checkWait", "%s",
 			explain.Error(err))
 	default:
@@ -139,8 +145,10 @@ func (a *adversary) checkError(err error) {
 	}
 	if a.failure != nil && a.waited {
 		locked, ok := errors.AsType[*txn.KeyIsLockedError](err)
-		a.Check(
-			ok && slices.ContainsFunc(a.met, func(m *met) bool { return m.blocks && m.startTS == locked.Lock.StartTS }),
+		namesBlocker := ok && slices.ContainsFunc(a.met, func(m *met) bool {
+			return m.blocks && m.startTS == locked.Lock.StartTS
+		})
+		a.Check(namesBlocker,
 			"the error also wraps the KeyIsLockedError of a transaction that is alive", "%s", explain.Error(err))
 	}
 }
@@ -172,9 +180,12 @@ func list(keys []string) string {
 	return strings.Trim(fmt.Sprintf("%.3s", keys), "[]")
 }
 
-func sameKeys(a, b []string) bool {
-	return slices.Equal(slices.Compact(slices.Sorted(slices.Values(a))),
-		slices.Compact(slices.Sorted(slices.Values(b))))
+// sameSet reports whether two lists have the same elements, in any order and number.
+func sameSet[T cmp.Ordered](a, b []T) bool { return slices.Equal(sortedSet(a), sortedSet(b)) }
+
+func sortedSet[T cmp.Ordered](list []T) []T {
+	sorted := slices.Sorted(slices.Values(list))
+	return slices.Compact(sorted)
 }
 
 // met are the locks of one transaction and one kind, and what the client has done about them.
@@ -188,12 +199,16 @@ type met struct {
 	commitTS uint64
 }
 
+// blocked reports whether the last attempt has met a transaction that the client must wait for.
+func (a *adversary) blocked() bool {
+	return slices.ContainsFunc(a.met, func(m *met) bool { return m.blocks })
+}
+
 // nextAttempt checks that a read or a prewrite comes at the right time, and has the right keys.
 func (a *adversary) nextAttempt(keys []string) {
 	a.checkResolved()
-	a.require(patient, a.waited || !slices.ContainsFunc(a.met, func(m *met) bool { return m.blocks }),
-		"a wait before the next attempt")
-	a.require(resolves, sameKeys(keys, a.left), "a request for the keys that are left: "+list(a.left))
+	a.require(patient, a.waited || !a.blocked(), "a wait before the next attempt")
+	a.require(resolves, sameSet(keys, a.left), "a request for the keys that are left: "+list(a.left))
 	a.attempt++
 	a.left = nil
 	a.met = nil
@@ -204,8 +219,9 @@ func (a *adversary) nextAttempt(keys []string) {
 func (a *adversary) checkResolved() {
 	for _, m := range a.met {
 		if !m.checked || m.toEnd {
-			a.require(resolves, false, fmt.Sprintf(
-				"transaction %d is checked first, and ended on %s unless it is alive", m.startTS, list(m.keys)))
+			want := fmt.Sprintf("transaction %d is checked first, and ended on %s unless it is alive",
+				m.startTS, list(m.keys))
+			a.require(resolves, false, want)
 		}
 	}
 }
@@ -214,7 +230,11 @@ func (a *adversary) checkResolved() {
 func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
 	start := explain.Pick(a.c, starts...)
 	if a.c.Large() { // few transactions with many locks each, or many with few
-		start = uint64(100 + a.attempt + a.c.IntN(1+a.size.keys*int(start%2)))
+		transactions := 1
+		if start%2 == 1 {
+			transactions += a.size.keys
+		}
+		start = uint64(100 + a.attempt + a.c.IntN(transactions))
 	}
 	if slices.Contains(a.passed, start) {
 		return nil
@@ -251,8 +271,8 @@ func (a *adversary) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.S
 	if err := a.fail(20); err != nil {
 		return txn.Status{}, err
 	}
-	switch answer := explain.Pick(a.c, "rolled back", "committed",
-		"committed late", "expired", "alive", "unknown", "pushed"); {
+	answer := explain.Pick(a.c, "rolled back", "committed", "committed late", "expired", "alive", "unknown", "pushed")
+	switch {
 	case answer == "unknown":
 		a.Logf("  -> TxnNotFoundError")
 		m.blocks = true
@@ -268,15 +288,21 @@ func (a *adversary) CheckStatus(_ context.Context, req txn.StatusRequest) (txn.S
 		a.Logf("  -> alive")
 		m.blocks = true
 		return txn.Status{Lock: &mvcc.Lock{StartTS: m.startTS, TTL: 3000}}, nil
-	default:
-		m.toEnd = true
-		m.commitTS = map[string]uint64{"committed": m.startTS + 1, "committed late": m.startTS + 100}[answer]
-		a.Logf("  -> %s, commit timestamp %d", answer, m.commitTS)
-		return txn.Status{
-			CommitTS: m.commitTS,
-			Action:   map[string]txn.Action{"expired": txn.TTLExpireRollback}[answer],
-		}, nil
 	}
+
+	var status txn.Status
+	switch answer {
+	case "committed":
+		status.CommitTS = m.startTS + 1
+	case "committed late":
+		status.CommitTS = m.startTS + 100
+	case "expired":
+		status.Action = txn.TTLExpireRollback
+	}
+	m.toEnd = true
+	m.commitTS = status.CommitTS
+	a.Logf("  -> %s, commit timestamp %d", answer, m.commitTS)
+	return status, nil
 }
 
 func (a *adversary) Resolve(_ context.Context, keys [][]byte, startTS, commitTS uint64) error {
@@ -291,7 +317,7 @@ func (a *adversary) UnlockKeys(_ context.Context, keys [][]byte, startTS, _ uint
 
 func (a *adversary) end(keys [][]byte, startTS uint64, right func(*met) bool) error {
 	at := slices.IndexFunc(a.met, func(m *met) bool {
-		return m.startTS == startTS && m.toEnd && right(m) && sameKeys(m.keys, names(keys))
+		return m.startTS == startTS && m.toEnd && right(m) && sameSet(m.keys, names(keys))
 	})
 	a.require(patient, at >= 0, "locks that the client has met are ended as the status of their transaction says")
 	a.met[at].toEnd = false
@@ -306,8 +332,7 @@ func (a *adversary) Wait(_ context.Context, attempt int) error {
 		return a.fail(10)
 	}
 	a.checkResolved()
-	a.require(patient, !a.waited && slices.ContainsFunc(a.met, func(m *met) bool { return m.blocks }),
-		"one wait, and only for a transaction that is alive")
+	a.require(patient, !a.waited && a.blocked(), "one wait, and only for a transaction that is alive")
 	a.require(patient, attempt == a.attempt, fmt.Sprint("a wait for attempt ", a.attempt))
 	a.waited = true
 	return a.fail(4)
@@ -318,24 +343,26 @@ func (a *adversary) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (p
 	a.nextAttempt(names(keys))
 	a.require(ownWrites, read.TS == a.readTS && !read.IgnoreLocks,
 		fmt.Sprint("a read at ", a.readTS, " that sees locks"))
-	a.require(patient, slices.Equal(slices.Compact(slices.Sorted(slices.Values(read.Resolved))),
-		slices.Compact(slices.Sorted(slices.Values(a.passed)))),
-		fmt.Sprint("a read past the locks of ", a.passed))
+	a.require(patient, sameSet(read.Resolved, a.passed), fmt.Sprint("a read past the locks of ", a.passed))
 	a.mayFail = true
 	if err := a.fail(20); err != nil {
 		return nil, err
 	}
-	for _, key := range slices.Compact(slices.Sorted(slices.Values(names(keys)))) {
+	for _, key := range sortedSet(names(keys)) {
 		pair := txn.Pair{Key: []byte(key)}
-		answer := a.c.IntN(6)
-		if a.attempt < a.size.attempts || a.attempt == 0 && a.size.keys > 0 && answer > 0 {
-			answer = 5
+		answer := explain.Pick(a.c, "no value", "value", "empty value", "lock", "lock", "lock")
+		firstOfLargeRead := a.attempt == 0 && a.size.keys > 0
+		if a.attempt < a.size.attempts || firstOfLargeRead && answer != "no value" {
+			answer = "lock"
 		}
-		switch {
-		case answer == 0:
+		switch answer {
+		case "no value":
 			continue
-		case answer < 3:
-			a.values[key] = []string{"", "of " + key, ""}[answer]
+		case "value", "empty value":
+			a.values[key] = ""
+			if answer == "value" {
+				a.values[key] = "of " + key
+			}
 			pair.Value = []byte(a.values[key])
 			a.Logf("  -> %s=%s", key, pair.Value)
 		default:
@@ -372,21 +399,13 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 	}
 	a.call("prewrite %s, async %v, one phase %v, at least at %d",
 		list(keys), req.AsyncCommit, req.OnePC, req.MinCommitTS)
-	a.require(primaryFirst, len(a.left) > 0 && len(keys) == len(a.left),
-		"one prewrite for each key that is left: "+list(a.left))
-	a.nextAttempt(keys)
-	a.require(fast, req.AsyncCommit == a.async, fmt.Sprint("async ", a.async))
-	if a.attempt == 0 && (a.async || a.onePhase) {
-		a.require(fast, req.OnePC == a.onePhase, fmt.Sprint("one phase ", a.onePhase))
-		a.require(later, a.fresh > 0 && req.MinCommitTS >= a.fresh,
-			"a fast commit begins with a new timestamp, and commits at least there")
-		a.minCommitTS, a.firstTS = a.fresh, a.fresh
-	}
-	a.require(later, !req.AsyncCommit && !req.OnePC || req.MinCommitTS >= a.firstTS,
-		"a repeated prewrite keeps the new timestamp")
-	if result.Unanswered = a.c.OneIn(4 * (1 + a.size.attempts)); result.Unanswered {
+	a.checkPrewrite(req, keys)
+
+	result.Unanswered = a.c.OneIn(4 * (1 + a.size.attempts))
+	if result.Unanswered {
 		a.Logf("  -> a request got no answer, and may still arrive")
-		a.unanswered, a.locked = true, slices.Clone(a.keys)
+		a.unanswered = true
+		a.locked = slices.Clone(a.keys)
 	}
 	regions := slices.Sorted(maps.Keys(byRegion))
 	if a.c.OneIn(2) {
@@ -412,6 +431,22 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 		}
 	}
 	return result, err
+}
+
+// checkPrewrite checks that a prewrite has the right keys, mode and timestamp.
+func (a *adversary) checkPrewrite(req txn.PrewriteRequest, keys []string) {
+	a.require(primaryFirst, len(a.left) > 0 && len(keys) == len(a.left),
+		"one prewrite for each key that is left: "+list(a.left))
+	a.nextAttempt(keys)
+	a.require(fast, req.AsyncCommit == a.async, fmt.Sprint("async ", a.async))
+	if a.attempt == 0 && (a.async || a.onePhase) {
+		a.require(fast, req.OnePC == a.onePhase, fmt.Sprint("one phase ", a.onePhase))
+		a.require(later, a.fresh > 0 && req.MinCommitTS >= a.fresh,
+			"a fast commit begins with a new timestamp, and commits at least there")
+		a.minCommitTS, a.firstTS = a.fresh, a.fresh
+	}
+	isFast := req.AsyncCommit || req.OnePC
+	a.require(later, !isFast || req.MinCommitTS >= a.firstTS, "a repeated prewrite keeps the new timestamp")
 }
 
 // forbidsWait reports whether checkWait refuses to wait for a lock.
@@ -441,7 +476,9 @@ func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutati
 	var keys []string
 	for _, m := range mutations {
 		keys = append(keys, string(m.Key))
-		if a.seldom(3) || a.attempt < a.size.attempts || a.attempt == 0 && a.size.keys > 0 && m.Key[0]%2 == 0 {
+		// The first attempt of a large commit meets locks in every second region.
+		crowded := a.attempt == 0 && a.size.keys > 0 && m.Key[0]%2 == 0
+		if a.seldom(3) || a.attempt < a.size.attempts || crowded {
 			part.Locked = append(part.Locked, a.lock(string(m.Key), 7, 8, 7, 50))
 		}
 	}
@@ -472,13 +509,14 @@ func (a *adversary) prewritePart(req txn.PrewriteRequest, mutations []txn.Mutati
 
 func (a *adversary) CommitPrimary(_ context.Context, keys [][]byte, startTS, commitTS uint64) (rest [][]byte, _ error) {
 	a.call("commit the primary: %s at %d", list(names(keys)), commitTS)
-	a.require(primaryFirst, len(a.left) == 0 && startTS == a.startTS && sameKeys(names(keys), a.keys) &&
-		string(keys[0]) == a.keys[0],
+	rightKeys := sameSet(names(keys), a.keys) && string(keys[0]) == a.keys[0]
+	a.require(primaryFirst, len(a.left) == 0 && startTS == a.startTS && rightKeys,
 		"all keys are prewritten, and then passed with the primary first")
 	a.require(fast, a.commitTS == 0 && !a.async, "no second phase, because the transaction is committed")
 	a.require(later, commitTS == a.fresh && commitTS >= a.minCommitTS,
 		fmt.Sprint("a new timestamp of at least ", a.minCommitTS))
-	if a.fresh = 0; a.c.OneIn(3) || a.tooEarly < a.size.attempts {
+	a.fresh = 0
+	if a.c.OneIn(3) || a.tooEarly < a.size.attempts {
 		a.tooEarly++
 		a.minCommitTS = commitTS + explain.Pick[uint64](a.c, 1, 10)
 		a.Logf("  -> CommitTSExpiredError, at least %d", a.minCommitTS)
@@ -512,8 +550,9 @@ func (a *adversary) checkOutcome(commitTS uint64, err error) {
 		a.require(honest, lostCommit || mayArrive && (a.async || a.onePhase),
 			"no ErrUndetermined: the transaction can't commit")
 	} else {
-		a.require(honest, !lostCommit && !(mayArrive && (a.async || a.onePhase && !a.prewritten)),
-			"ErrUndetermined: the transaction may be committed")
+		prewriteCommits := a.async || a.onePhase && !a.prewritten
+		mayBeCommitted := lostCommit || mayArrive && prewriteCommits
+		a.require(honest, !mayBeCommitted, "ErrUndetermined: the transaction may be committed")
 	}
 }
 
@@ -521,8 +560,9 @@ func (a *adversary) Commit(_ context.Context, keys [][]byte, startTS, commitTS u
 	a.call("commit %s at %d", list(names(keys)), commitTS)
 	a.require(primaryFirst, a.outcome == "committed" && startTS == a.startTS && commitTS == a.commitTS,
 		"only Finish commits the other keys of a committed transaction, at its commit timestamp")
-	a.require(fast, !slices.ContainsFunc(names(keys), func(key string) bool { return !slices.Contains(a.locked, key) }),
-		"only keys that are still locked are committed")
+	for _, key := range names(keys) {
+		a.require(fast, slices.Contains(a.locked, key), "only keys that are still locked are committed")
+	}
 	return a.release(keys)
 }
 

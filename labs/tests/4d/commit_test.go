@@ -147,9 +147,8 @@ func TestCommitWaitsForTheMinimumOfItsLocks(t *testing.T) {
 func TestConflictRollsBackTheKeysThatAreLocked(t *testing.T) {
 	r := newRecorder(t, cleansUp)
 	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
-		return percolator.Prewritten{
-			Parts: []percolator.Part{{Mutations: req.Mutations[:1]}},
-		}, &txn.WriteConflictError{}
+		firstKey := percolator.Part{Mutations: req.Mutations[:1]}
+		return percolator.Prewritten{Parts: []percolator.Part{firstKey}}, &txn.WriteConflictError{}
 	}
 	err := r.write(percolator.TwoPhase, "a", "b")
 	r.require(errors.As(err, new(*txn.WriteConflictError)), "WriteConflictError", "%s", explain.Error(err))
@@ -322,10 +321,12 @@ func TestPrewriteResolvesLocksAndTriesTheRestAgain(t *testing.T) {
 
 func TestCommitDoesNotWaitForAYoungerTransaction(t *testing.T) {
 	r := newRecorder(t, resolves)
-	younger, prewrites := lockOf(7, "b", mvcc.KindPut), 0
+	younger := lockOf(7, "b", mvcc.KindPut)
+	prewrites := 0
 	r.status = always(txn.Status{Lock: &younger.Lock})
 	r.prewritten = func(req txn.PrewriteRequest) (percolator.Prewritten, error) {
-		if prewrites++; prewrites <= 3 {
+		prewrites++
+		if prewrites <= 3 {
 			r.locks = []*txn.KeyIsLockedError{younger}
 		}
 		return r.prewriteAll(req), nil

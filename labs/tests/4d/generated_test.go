@@ -25,7 +25,8 @@ func TestGeneratedReads(t *testing.T) {
 		for range c.Steps(c.IntN(3)) {
 			key := explain.Pick(c, generatedKeys...)
 			value := explain.Pick(c, "own", "")
-			if own[key] = &value; c.OneIn(2) {
+			own[key] = &value
+			if c.OneIn(2) {
 				a.Logf("Delete(%s)", key)
 				a.Must("Delete", core.Delete([]byte(key)))
 				own[key] = nil
@@ -58,7 +59,8 @@ func TestGeneratedReads(t *testing.T) {
 			unchanged := a.Unchanged("the list of keys", keys)
 			got, err := core.BatchGet(c.Context(), keys)
 			a.Logf("BatchGet returns")
-			if a.checkError(err); err != nil {
+			a.checkError(err)
+			if err != nil {
 				return
 			}
 			a.require(ownWrites, len(a.left) == 0, "the client reads "+list(a.left))
@@ -91,7 +93,9 @@ func TestGeneratedCommits(t *testing.T) {
 			a.Must("LockKeys", core.LockKeys(c.Context(), []byte(a.keys[0])))
 			a.locked = []string{a.keys[0]}
 		}
-		a.Logf("Commit of %s, %s", list(a.keys), []string{"OnePhase", "AsyncCommit", "TwoPhase"}[mode])
+
+		modeNames := []string{"OnePhase", "AsyncCommit", "TwoPhase"}
+		a.Logf("Commit of %s, %s", list(a.keys), modeNames[mode])
 		a.left = slices.Clone(a.keys)
 		a.mayFail = true
 		a.fresh = 0
@@ -99,7 +103,9 @@ func TestGeneratedCommits(t *testing.T) {
 		a.Logf("Commit returns %d, %.80s", commitTS, explain.Error(err))
 		a.checkError(err)
 		a.checkOutcome(commitTS, err)
-		a.failure, a.outcome = nil, "rolled back"
+
+		a.failure = nil
+		a.outcome = "rolled back"
 		if err == nil {
 			a.outcome = "committed"
 		} else if errors.Is(err, percolator.ErrUndetermined) {

@@ -64,7 +64,7 @@ type recorder struct {
 	commitPrimary func(commitTS uint64) error
 
 	// What the client learns about another transaction.
-	locks       []*txn.KeyIsLockedError // which the first read or prewrite meets
+	locks       []*txn.KeyIsLockedError // the first read or prewrite meets these locks
 	status      func(check int) (txn.Status, error)
 	secondaries txn.SecondaryStatus
 	checks      int
@@ -162,11 +162,13 @@ func (r *recorder) BatchGet(_ context.Context, keys [][]byte, read txn.Read) (pa
 	}
 	for _, key := range keys {
 		at := slices.IndexFunc(r.locks, func(l *txn.KeyIsLockedError) bool { return bytes.Equal(l.Key, key) })
-		if string(key) == r.damaged {
+		value, found := r.values[string(key)]
+		switch {
+		case string(key) == r.damaged:
 			pairs = append(pairs, txn.Pair{Key: key, Err: errCluster})
-		} else if value, found := r.values[string(key)]; at >= 0 {
+		case at >= 0:
 			pairs = append(pairs, txn.Pair{Key: key, Err: r.locks[at]})
-		} else if found {
+		case found:
 			pairs = append(pairs, txn.Pair{Key: key, Value: []byte(value)})
 		}
 	}

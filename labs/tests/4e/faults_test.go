@@ -21,9 +21,9 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	a := []byte("a")
 	for what, command := range map[string]func(engine.Snapshot) (*engine.Batch, error){
 		"lock 10 30 a --values": func(snap engine.Snapshot) (*engine.Batch, error) {
-			_, batch, err := txn.LockKeys(snap,
-				txn.LockRequest{Keys: []txn.LockKey{{Key: a}}, Primary: a, StartTS: 10, ForUpdateTS: 30,
-					ReturnValues: true})
+			_, batch, err := txn.LockKeys(snap, txn.LockRequest{
+				Keys: []txn.LockKey{{Key: a}}, Primary: a, StartTS: 10, ForUpdateTS: 30, ReturnValues: true,
+			})
 			return batch, err
 		},
 		"unlock 10 30 a": func(snap engine.Snapshot) (*engine.Batch, error) {
@@ -43,8 +43,10 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			h.Check(open == 0, "the command closes its iterators", "%d are open", open)
 			h.Check(disk.Failed || failAt > 1, "the command reads the disk", "it reads nothing")
 			failed = disk.Failed
-			h.Check(!failed || errors.Is(err, spy.ErrDisk) && batch == nil, "the error of the disk, and no batch", "%s",
-				explain.Error(err))
+			if failed {
+				h.Check(errors.Is(err, spy.ErrDisk) && batch == nil, "the error of the disk, and no batch",
+					"%s", explain.Error(err))
+			}
 		}
 	}
 }

@@ -3,7 +3,6 @@
 package stage4e_test
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"testing"
@@ -29,7 +28,8 @@ type model struct {
 // waits returns the requests that wait for another transaction.
 func (m *model) waits() (waits []lockwait.Wait) {
 	for _, w := range m.requests {
-		if w.LockedBy = m.holder[string(w.Key)]; w.LockedBy != w.StartTS {
+		w.LockedBy = m.holder[string(w.Key)]
+		if w.LockedBy != w.StartTS {
 			waits = append(waits, w)
 		}
 	}
@@ -43,8 +43,11 @@ func (m *model) cycles(path ...lockwait.Wait) (all [][]lockwait.Wait) {
 	if next == path[0].StartTS {
 		return [][]lockwait.Wait{slices.Concat(path[1:], path[:1])}
 	}
+	if slices.ContainsFunc(path, func(w lockwait.Wait) bool { return w.StartTS == next }) {
+		return nil // the path has run into a cycle of other transactions
+	}
 	for _, w := range m.waits() {
-		if w.StartTS == next && !slices.ContainsFunc(path, func(p lockwait.Wait) bool { return p.StartTS == next }) {
+		if w.StartTS == next {
 			all = append(all, m.cycles(append(slices.Clone(path), w)...)...)
 		}
 	}
@@ -62,12 +65,37 @@ func (m *model) release(key string) string {
 	return wakeText(m.woken[key], m.woken[key] > 0)
 }
 
+// addLargeQueue gives a large case many requests to start with. It adds nothing in a small case.
+func addLargeQueue(c *explain.Case, add func(ts uint64, key string, holder uint64)) {
+	shape := explain.Grows(c, "a chain", "one key", "one transaction", "a chain")
+	n := uint64(c.Scale(0, 270))
+	for i := range n {
+		key := fmt.Sprint("k", i)
+		switch {
+		case shape == "one key": // the oldest transaction comes last
+			add(1000-i, "a", 10)
+		case shape == "one transaction" && i < n-1:
+			add(10, key, 100+i)
+		case shape == "one transaction":
+			add(10, key, 20)
+		case i == 0: // the chain leads from transaction 10 to transaction 20
+			add(10, key, 101)
+		case i < n-1:
+			add(100+i, key, 101+i)
+		default:
+			add(100+i, key, 20)
+		}
+	}
+}
+
 func TestGeneratedQueues(t *testing.T) {
 	explain.Generate(t, "4e", 1000, func(c *explain.Case) {
 		h := newHarness(c, cycles)
 		m := &model{holder: map[string]uint64{}, woken: map[string]uint64{}}
-		keys := []string{"a", "b", "c", "d"}[:2+c.IntN(3)]
-		transactions := []uint64{10, 20, 30, 40, 50}[:3+c.IntN(3)]
+		keys := []string{"a", "b", "c", "d"}
+		keys = keys[:2+c.IntN(3)]
+		transactions := []uint64{10, 20, 30, 40, 50}
+		transactions = transactions[:3+c.IntN(3)]
 		var lastID uint64
 		add := func(ts uint64, key string, holder uint64) {
 			if holder != m.holder[key] {
@@ -81,7 +109,8 @@ func TestGeneratedQueues(t *testing.T) {
 				LockedBy: holder,
 				Tag:      fmt.Append(nil, lastID),
 			}
-			h.Rule, h.added[w.ID] = cycles, w
+			h.Rule = cycles
+			h.added[w.ID] = w
 			var wants []string
 			for _, cycle := range m.cycles(w) {
 				wants = append(wants, "Deadlock("+h.waitsText(cycle)+")")
@@ -92,31 +121,20 @@ func TestGeneratedQueues(t *testing.T) {
 			}
 			h.expect(fmt.Sprintf("add %d %d %s %d", w.ID, ts, key, holder), wants...)
 		}
-		shape := explain.Grows(c, "a chain", "one key", "one transaction", "a chain")
-		n := uint64(c.Scale(0, 270))
-		for i := range n {
-			switch key := fmt.Sprint("k", i); {
-			case shape == "one key": // the oldest transaction comes last
-				add(1000-i, "a", 10)
-			case shape == "one transaction" && i < n-1:
-				add(10, key, 100+i)
-			case shape == "one transaction":
-				add(10, key, 20)
-			case i == 0:
-				add(10, key, 101)
-			case i < n-1:
-				add(100+i, key, 101+i)
-			default:
-				add(100+i, key, 20)
-			}
-		}
+		addLargeQueue(c, add)
+
 		for range c.Steps(30) {
 			key := explain.Pick(c, keys...)
 			ts := explain.Pick(c, transactions...)
 			switch explain.Pick(c, "add", "add", "add", "released", "remove", "remove", "locked") {
 			case "add":
-				holder := cmp.Or(explain.Pick(c, m.holder[key], m.holder[key], 0), explain.Pick(c, transactions...))
-				if ts == holder || m.woken[key] > 0 && holder == m.holder[key] && ts < holder {
+				holder := explain.Pick(c, m.holder[key], m.holder[key], 0)
+				anyTransaction := explain.Pick(c, transactions...)
+				if holder == 0 {
+					holder = anyTransaction
+				}
+				reserved := m.woken[key] > 0 && holder == m.holder[key]
+				if ts == holder || reserved && ts < holder {
 					continue // an older transaction doesn't wait for a reserved key
 				}
 				add(ts, key, holder)

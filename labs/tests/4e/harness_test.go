@@ -43,7 +43,8 @@ func play(t *testing.T, rule explain.Rule, script string) {
 	t.Helper()
 	h := newHarness(t, rule)
 	for _, line := range strings.Split(script, "\n") {
-		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
+		line = strings.TrimSpace(line)
+		if line != "" && !strings.HasPrefix(line, "#") {
 			command, want, _ := strings.Cut(line, "->")
 			h.expect(strings.TrimSpace(command), cmp.Or(strings.TrimSpace(want), "ok"))
 		}

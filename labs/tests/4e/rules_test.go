@@ -2,7 +2,7 @@
 // them, and deadlocks.
 //
 // Most tests are scripts in the protocol's own words. Package scripttest has the commands on keys,
-// harness_test.go those on a queue.
+// and harness_test.go has the commands on a queue.
 package stage4e_test
 
 import "tinykv/labs/tests/explain"

@@ -58,19 +58,33 @@ func (s *counters) execute(x *increment, command func(engine.Snapshot) (*engine.
 // lock sends the request for the next key, and reports whether the transaction must roll back.
 func (s *counters) lock(x *increment, force bool) (deadlock bool) {
 	key := []byte(x.wants[0])
-	req := txn.LockRequest{Keys: []txn.LockKey{{Key: key}}, Primary: append(x.keys(), key)[0], StartTS: x.StartTS,
-		ForUpdateTS: x.forUpdateTS, TTL: 1000, ReturnValues: true, Force: force}
+	primary := key
+	if len(x.mutations) > 0 {
+		primary = x.mutations[0].Key
+	}
+	req := txn.LockRequest{
+		Keys:         []txn.LockKey{{Key: key}},
+		Primary:      primary,
+		StartTS:      x.StartTS,
+		ForUpdateTS:  x.forUpdateTS,
+		TTL:          1000,
+		ReturnValues: true,
+		Force:        force,
+	}
 	var locked []txn.LockedKey
 	var wait *lockwait.Wait
 	err := s.execute(x, func(snap engine.Snapshot) (batch *engine.Batch, err error) {
 		var refused error
 		locked, batch, err = txn.LockKeys(snap, req)
-		if wait, refused = s.table.Enqueue(&x.Request, req.Keys, err); wait != nil || refused != nil {
+		wait, refused = s.table.Enqueue(&x.Request, req.Keys, err)
+		if wait != nil || refused != nil {
 			return nil, refused
 		}
 		return batch, err
 	})
-	if x.asleep = wait != nil; x.asleep {
+
+	x.asleep = wait != nil
+	if x.asleep {
 		s.Logf("%d waits for %d on %s", x.StartTS, wait.LockedBy, key)
 		return false
 	}
@@ -102,14 +116,15 @@ func (s *counters) lock(x *increment, force bool) (deadlock bool) {
 func (s *counters) commit(x *increment) {
 	s.now++
 	s.Logf("%d commits at %d", x.StartTS, s.now)
-	err := s.execute(x, func(snap engine.Snapshot) (*engine.Batch, error) {
+	prewriteErr := s.execute(x, func(snap engine.Snapshot) (*engine.Batch, error) {
 		_, batch, err := txn.Prewrite(snap, txn.PrewriteRequest{
 			Mutations: x.mutations, Primary: x.mutations[0].Key, StartTS: x.StartTS, ForUpdateTS: x.forUpdateTS})
 		return batch, err
 	})
-	err = errors.Join(err, s.execute(x, func(snap engine.Snapshot) (*engine.Batch, error) {
+	commitErr := s.execute(x, func(snap engine.Snapshot) (*engine.Batch, error) {
 		return txn.Commit(snap, x.keys(), x.StartTS, s.now)
-	}))
+	})
+	err := errors.Join(prewriteErr, commitErr)
 	s.Check(err == nil, "a transaction that has its locks can commit", "%s", explain.Error(err))
 	for _, key := range x.keys() {
 		s.counts[string(key)]++
@@ -119,9 +134,10 @@ func (s *counters) commit(x *increment) {
 func (s *counters) rollBack(x *increment) {
 	s.Logf("%d releases its locks", x.StartTS)
 	s.table.Leave(&x.Request)
-	s.Must("UnlockKeys", s.execute(x, func(snap engine.Snapshot) (*engine.Batch, error) {
+	err := s.execute(x, func(snap engine.Snapshot) (*engine.Batch, error) {
 		return txn.UnlockKeys(snap, x.keys(), x.StartTS, x.forUpdateTS)
-	}))
+	})
+	s.Must("UnlockKeys", err)
 }
 
 // No wait has a timeout here, so a deadlock that isn't found, or a released lock that is forgotten,
@@ -150,16 +166,29 @@ func TestGeneratedTransactionsEnd(t *testing.T) {
 		for steps := 0; len(running) > 0; steps++ {
 			awake := slices.DeleteFunc(slices.Clone(running), func(x *increment) bool { return x.asleep })
 			s.Check(len(awake) > 0 && steps < 1000, "all transactions end", "%d of them wait forever", len(running))
-			switch x := explain.Pick(c, awake...); {
-			case len(x.wants) == 0:
-				s.commit(x)
-				running = slices.DeleteFunc(running, func(other *increment) bool { return other == x })
-			case c.OneIn(15) || s.lock(x, force): // its client gives up, or it is in a deadlock
-				s.rollBack(x)
+			x := explain.Pick(c, awake...)
+			if ended := s.step(c, x, force); ended {
 				running = slices.DeleteFunc(running, func(other *increment) bool { return other == x })
 			}
 		}
 	})
+}
+
+// step lets a transaction send its next request, and reports whether the transaction has ended.
+func (s *counters) step(c *explain.Case, x *increment, force bool) (ended bool) {
+	if len(x.wants) == 0 {
+		s.commit(x)
+		return true
+	}
+	if c.OneIn(15) { // its client gives up
+		s.rollBack(x)
+		return true
+	}
+	deadlock := s.lock(x, force)
+	if deadlock {
+		s.rollBack(x)
+	}
+	return deadlock
 }
 
 // TestTransactionsUnderFaults runs clients that die, on a network that loses, repeats and delays

@@ -158,7 +158,9 @@ func TestAckReplacesNoOtherResponse(t *testing.T) {
 // Node 1 is elected again, with another log.
 func TestAcksOfTwoTermsStayApart(t *testing.T) {
 	c, n := follower(t, acks)
-	checkAcked(c, n.Receive(app(1, 1, 0, 0, 0, entries(0, 1, 1)...), app(1, 3, 0, 0, 0, entries(0, 3)...)), 3, 1, 0)
+	inTerm1 := app(1, 1, 0, 0, 0, entries(0, 1, 1)...)
+	inTerm3 := app(1, 3, 0, 0, 0, entries(0, 3)...)
+	checkAcked(c, n.Receive(inTerm1, inTerm3), 3, 1, 0)
 }
 
 func TestCommittedConfChangeIsBroadcast(t *testing.T) {

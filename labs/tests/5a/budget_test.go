@@ -62,8 +62,13 @@ func TestBudgetOfAcks(t *testing.T) {
 	}
 	ms := find(n.Drain(), raft.MsgAppResp)
 	checkAcked(c, ms, 1, 16, 0)
-	budget.Budget{What: "responses to 16 appends at once", Max: 1, Reference: 1, Limit: 1,
-		Advice: "One acknowledgement covers all earlier entries: see ackAppend."}.Count(t, len(ms))
+	budget.Budget{
+		What:      "responses to 16 appends at once",
+		Max:       1,
+		Reference: 1,
+		Limit:     1,
+		Advice:    "One acknowledgement covers all earlier entries: see ackAppend.",
+	}.Count(t, len(ms))
 }
 
 func TestBudgetOfSyncs(t *testing.T) {
@@ -86,7 +91,11 @@ func TestBudgetOfSyncs(t *testing.T) {
 }
 
 func TestBudgetOfWindow(t *testing.T) {
-	budget.Budget{What: "steps with room and unsent entries", Max: 0, Reference: 0, Limit: 0,
+	budget.Budget{
+		What:      "steps with room and unsent entries",
+		Max:       0,
+		Reference: 0,
+		Limit:     0,
 		Advice: "Only maxCount and maxBytes may stop an append, and acknowledged appends no longer count: " +
 			"see inflights.",
 	}.Count(t, driveWindow(t, 11, 1<<20)+driveWindow(t, 256, 1500))
@@ -94,6 +103,11 @@ func TestBudgetOfWindow(t *testing.T) {
 
 func TestBudgetOfLatency(t *testing.T) {
 	m := budget.Measure(t, budget.Workload(sim.OpPut, 32, 10*time.Millisecond))
-	budget.Budget{What: "ms of a put, 32 clients, p99", Max: 26, Reference: 23.62, Limit: 21,
-		Advice: "A new entry needn't wait for the round trip of an earlier one: see inflights."}.Check(t, m.Millis(99))
+	budget.Budget{
+		What:      "ms of a put, 32 clients, p99",
+		Max:       26,
+		Reference: 23.62,
+		Limit:     21,
+		Advice:    "A new entry needn't wait for the round trip of an earlier one: see inflights.",
+	}.Check(t, m.Millis(99))
 }

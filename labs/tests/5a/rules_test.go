@@ -13,14 +13,12 @@ var (
 	forwards = explain.Rule{
 		ID: "INV-5a.2",
 		Says: "A follower forwards each proposal once, unchanged and in order, " +
-			"to the leader that it knows at that time, or it " +
-			"returns an error",
+			"to the leader that it knows at that time, or it returns an error",
 	}
 	acks = explain.Rule{
 		ID: "INV-5a.3",
 		Says: "An acknowledgement waits for the write, and has the highest index and round of those that it " +
-			"replaces. It replaces " +
-			"only acknowledgements of its own term",
+			"replaces. It replaces only acknowledgements of its own term",
 	}
 	commits = explain.Rule{ID: "INV-5a.4",
 		Says: "Followers learn at once that a configuration change is committed. " +
@@ -30,8 +28,7 @@ var (
 	window = explain.Rule{
 		ID: "INV-5a.6",
 		Says: "An append is in flight until its last entry is acknowledged. A full window admits no append, " +
-			"and an empty one admits " +
-			"any",
+			"and an empty one admits any",
 	}
 	recovers = explain.Rule{ID: "INV-5a.7",
 		Says: "A heartbeat response frees one append of a full window, " +

@@ -54,7 +54,8 @@ func driveWindow(t *testing.T, maxCount int, maxBytes uint64) (waits int) {
 				c.Check(hasRoom(),
 					fmt.Sprintf("no append while %d appends or %d bytes are in flight", maxCount, maxBytes),
 					"one more after %d appends with %d bytes", len(flying), size())
-				flying, sent = append(flying, m), last(m)
+				flying = append(flying, m)
+				sent = last(m)
 			}
 		}
 		counted := leader.ProgressOf(2).Inflight

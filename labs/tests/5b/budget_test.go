@@ -23,23 +23,38 @@ func TestBudgetOfDeferredMessages(t *testing.T) {
 	endWrite(n, stepDown)
 	n.Must("ReadIndex(1)", n.ReadIndex(1))
 	following := propose(n, 1)
-	budget.Budget{What: "messages of 7 that wait for a write", Max: 1, Reference: 1, Limit: 1,
-		Advice: sendEarly}.Count(t, len(leading.Deferred())+len(following.Deferred()))
+	budget.Budget{
+		What:      "messages of 7 that wait for a write",
+		Max:       1,
+		Reference: 1,
+		Limit:     1,
+		Advice:    sendEarly,
+	}.Count(t, len(leading.Deferred())+len(following.Deferred()))
 }
 
 func TestBudgetOfSyncsInARow(t *testing.T) {
 	// The network is so fast that only syncs count.
 	m := budget.Measure(t, budget.Workload(sim.OpPut, 1, time.Microsecond))
-	budget.Budget{What: "syncs that a put waits for", Max: 1.1, Reference: 1, Limit: 1, Advice: sendEarly}.Check(t,
-		m.Millis(50))
+	budget.Budget{
+		What:      "syncs that a put waits for",
+		Max:       1.1,
+		Reference: 1,
+		Limit:     1,
+		Advice:    sendEarly,
+	}.Check(t, m.Millis(50))
 }
 
 func TestBudgetOfLatency(t *testing.T) {
 	w := budget.Workload(sim.OpPut, 4, 10*time.Millisecond)
 	w.Sync = 4 * time.Millisecond
 	w.Think = 200 * time.Millisecond
-	budget.Budget{What: "ms of a put, slow disks, median", Max: 26, Reference: 24, Limit: 24,
-		Advice: sendEarly}.Check(t, budget.Measure(t, w).Millis(50))
+	budget.Budget{
+		What:      "ms of a put, slow disks, median",
+		Max:       26,
+		Reference: 24,
+		Limit:     24,
+		Advice:    sendEarly,
+	}.Check(t, budget.Measure(t, w).Millis(50))
 }
 
 // Node 3 is down, so every quorum needs the leader. Its disk is always one write behind.
@@ -63,7 +78,14 @@ func TestBudgetOfOverlappingWrites(t *testing.T) {
 
 func TestBudgetOfReplacedEntries(t *testing.T) {
 	applied := replaceWhileWriting(t)
-	budget.Budget{What: "durable entries that apply late", Max: 0, Reference: 0, Limit: 0,
-		Advice: "A pending write still counts for the entries that weren't replaced: see clipWrites.",
-	}.Count(t, int(4-applied[0]+7-max(applied[1], 4)))
+	// The log is durable up to entry 4 after the first write, and up to entry 7 after the second.
+	lateAfterFirst := 4 - applied[0]
+	lateAfterSecond := 7 - max(applied[1], 4)
+	budget.Budget{
+		What:      "durable entries that apply late",
+		Max:       0,
+		Reference: 0,
+		Limit:     0,
+		Advice:    "A pending write still counts for the entries that weren't replaced: see clipWrites.",
+	}.Count(t, int(lateAfterFirst+lateAfterSecond))
 }

@@ -37,12 +37,21 @@ func TestBudgetOfLeaderReads(t *testing.T) {
 }
 
 func TestBudgetOfLeaseReads(t *testing.T) {
-	budget.Budget{What: "messages of 64 reads, lease", Max: 0, Reference: 0, Limit: 0,
-		Advice: "A leader with a lease needs no round: see serveReads."}.Count(t, messagesOfReads(t, 1, raft.ReadLease))
+	budget.Budget{
+		What:      "messages of 64 reads, lease",
+		Max:       0,
+		Reference: 0,
+		Limit:     0,
+		Advice:    "A leader with a lease needs no round: see serveReads.",
+	}.Count(t, messagesOfReads(t, 1, raft.ReadLease))
 }
 
 func TestBudgetOfForwardedReads(t *testing.T) {
-	budget.Budget{What: "messages of 64 reads, follower", Max: 8, Reference: 8, Limit: 2,
+	budget.Budget{
+		What:      "messages of 64 reads, follower",
+		Max:       8,
+		Reference: 8,
+		Limit:     2,
 		Advice: "All collected reads can share one request, and only their node needs an append: " +
 			"see forwardReads and answerRead.",
 	}.Count(t, messagesOfReads(t, 2, raft.ReadQuorum))
@@ -59,8 +68,12 @@ func TestBudgetOfCommitIndex(t *testing.T) {
 	ask(c.Node(2), 1, 1)
 	c.Run()
 	checkAnswered(c.Node(2), 1)
-	budget.Budget{What: "entries that wait for a heartbeat", Max: 0, Reference: 0, Limit: 0,
-		Advice: "The follower can't apply its read index until it learns the commit index: see answerRead.",
+	budget.Budget{
+		What:      "entries that wait for a heartbeat",
+		Max:       0,
+		Reference: 0,
+		Limit:     0,
+		Advice:    "The follower can't apply its read index until it learns the commit index: see answerRead.",
 	}.Count(t, int(leader.Commit()-c.Node(2).Commit()))
 }
 
@@ -77,14 +90,24 @@ func TestBudgetOfRefusedReads(t *testing.T) {
 			}
 		}
 	}
-	budget.Budget{What: "follower reads of 8 not served", Max: 0, Reference: 0, Limit: 0,
-		Advice: "Followers and learners can serve reads: see ReplicaRead and servesFollowerReads."}.Count(t, refused)
+	budget.Budget{
+		What:      "follower reads of 8 not served",
+		Max:       0,
+		Reference: 0,
+		Limit:     0,
+		Advice:    "Followers and learners can serve reads: see ReplicaRead and servesFollowerReads.",
+	}.Count(t, refused)
 }
 
 func TestBudgetOfBusyLeader(t *testing.T) {
 	w := budget.Workload(sim.OpGet, 60, 200*time.Microsecond)
-	w.FollowerReads, w.Read = true, time.Millisecond
-	budget.Budget{What: "ms of 600 gets that take 1 ms each", Max: 400, Reference: 306, Limit: 200,
-		Advice: "Two followers can read twice as much as one leader: see ReplicaRead.",
+	w.FollowerReads = true
+	w.Read = time.Millisecond
+	budget.Budget{
+		What:      "ms of 600 gets that take 1 ms each",
+		Max:       400,
+		Reference: 306,
+		Limit:     200,
+		Advice:    "Two followers can read twice as much as one leader: see ReplicaRead.",
 	}.Count(t, int(budget.Measure(t, w).Elapsed.Milliseconds()))
 }

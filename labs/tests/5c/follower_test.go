@@ -74,10 +74,10 @@ func TestFollowerChecksEpoch(t *testing.T) {
 	c, _, follower := stores(t, refusals)
 	rc := follower.Context()
 	rc.Epoch = region.Epoch{ConfVer: 1, Version: 9}
-	checkFails[*region.EpochNotMatchError](c,
-		follower.Request("a follower read with another epoch", func(id uint64) store.Event {
-			return store.Read{ID: id, RequestContext: rc, AnyReplica: true}
-		}))
+	read := follower.Request("a follower read with another epoch", func(id uint64) store.Event {
+		return store.Read{ID: id, RequestContext: rc, AnyReplica: true}
+	})
+	checkFails[*region.EpochNotMatchError](c, read)
 }
 
 func TestFollowerReadsAreBounded(t *testing.T) {

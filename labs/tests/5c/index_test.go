@@ -100,7 +100,9 @@ func TestReadJoinsNoRoundInFlight(t *testing.T) {
 	ask(leader, 2, 2)
 	leader.Drain()
 	c.Logf("only the heartbeats from before read 2 arrive")
-	leader.Receive(c.Node(2).Receive(raftharness.Find(round, raft.MsgHeartbeat, 2)...)...)
+	heartbeats := raftharness.Find(round, raft.MsgHeartbeat, 2)
+	responses := c.Node(2).Receive(heartbeats...)
+	leader.Receive(responses...)
 	checkAnswered(leader, 1)
 }
 

@@ -25,7 +25,6 @@ var (
 	lease = explain.Rule{
 		ID: "INV-5c.7",
 		Says: "In a term with follower reads, the leader has no lease while it has committed more than it " +
-			"has applied. Otherwise it " +
-			"keeps its lease",
+			"has applied. Otherwise it keeps its lease",
 	}
 )

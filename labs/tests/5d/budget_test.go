@@ -55,8 +55,10 @@ func TestBudgetOfMixedEntries(t *testing.T) {
 	commit(s, 1, put("a", "1"), compact, put("a", "2"), put("a", "3"), compact, put("a", "4"))
 	finishJobs(s)
 	mustHold(s, "a=4")
-	budget.Budget{What: "puts in the loop, mixed entries",
-		Advice: "A task can take the writes before an entry for the loop: see countForTask."}.Count(t, puts)
+	budget.Budget{
+		What:   "puts in the loop, mixed entries",
+		Advice: "A task can take the writes before an entry for the loop: see countForTask.",
+	}.Count(t, puts)
 }
 
 func TestBudgetOfBatches(t *testing.T) {
@@ -97,8 +99,10 @@ func TestBudgetOfSyncsBeforeApply(t *testing.T) {
 	for range start {
 		s.Next()
 	}
-	budget.Budget{What: "syncs between commit and apply",
-		Advice: "The job can run while the loop syncs later entries: see startApply."}.Count(t, s.LogSyncs()-before)
+	budget.Budget{
+		What:   "syncs between commit and apply",
+		Advice: "The job can run while the loop syncs later entries: see startApply.",
+	}.Count(t, s.LogSyncs()-before)
 }
 
 func TestBudgetOfLatency(t *testing.T) {
@@ -106,6 +110,11 @@ func TestBudgetOfLatency(t *testing.T) {
 	w.AsyncApply = true
 	w.Apply = 4 * time.Millisecond
 	w.Sync = 100 * time.Microsecond
-	budget.Budget{What: "ms of a put, slow engine, median", Max: 16, Reference: 14.07, Limit: 12.1,
-		Advice: useJobs}.Check(t, budget.Measure(t, w).Millis(50))
+	budget.Budget{
+		What:      "ms of a put, slow engine, median",
+		Max:       16,
+		Reference: 14.07,
+		Limit:     12.1,
+		Advice:    useJobs,
+	}.Check(t, budget.Measure(t, w).Millis(50))
 }

@@ -115,7 +115,8 @@ func TestSlowEngineMakesLeaderRefuseWrites(t *testing.T) {
 	var waiting []*storetest.Request
 	for range 30 {
 		request := s.Put("a", "1")
-		if c.Run(); !request.Answered() {
+		c.Run()
+		if !request.Answered() {
 			waiting = append(waiting, request)
 		}
 	}

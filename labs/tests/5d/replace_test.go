@@ -9,6 +9,7 @@ import (
 	"tinykv/kv/raftstore/command"
 	"tinykv/kv/raftstore/raftlog"
 	"tinykv/kv/raftstore/replica"
+	"tinykv/kv/raftstore/snapshot"
 	"tinykv/kv/raftstore/store"
 	"tinykv/kv/raftstore/store/storetest"
 	"tinykv/kv/region"
@@ -23,6 +24,17 @@ func receiveSnapshot(s *storetest.Store, index uint64, value string) {
 	s.Cluster.Run()
 }
 
+// headerOf returns the header of a snapshot of any region, at index 20, for a follower.
+func headerOf(s *storetest.Store, regionID uint64) snapshot.Header {
+	h := s.Cluster.SnapshotHeader(1, s.ID, raftlog.Position{Index: 20, Term: 7})
+	h.RegionID = regionID
+	h.Region = s.Cluster.Region(regionID)
+	h.From = storetest.Peer(regionID, 1)
+	h.To = storetest.Peer(regionID, s.ID)
+	h.ConfState.Voters = []uint64{h.From.ID, storetest.Peer(regionID, 2).ID, storetest.Peer(regionID, 3).ID}
+	return h
+}
+
 func TestSnapshotWithoutJobIsInstalledAtOnce(t *testing.T) {
 	_, s := newFollower(t, reported, 1)
 	receiveSnapshot(s, 20, "snapshot")
@@ -33,13 +45,7 @@ func TestSnapshotsWaitForJob(t *testing.T) {
 	c, s := newFollower(t, exclusive, 2)
 	commit(s, 1, put("a", "running"))
 	commit(s, 1, put("a", "queued"))
-	second := c.SnapshotHeader(1, s.ID, raftlog.Position{Index: 20, Term: 7})
-	second.RegionID = 2
-	second.Region = c.Region(2)
-	second.From = storetest.Peer(2, 1)
-	second.To = storetest.Peer(2, s.ID)
-	second.ConfState.Voters = []uint64{storetest.Peer(2, 1).ID, storetest.Peer(2, 2).ID, storetest.Peer(2, 3).ID}
-	s.ReceiveSnapshot(second, storetest.PutBatch("b", "snapshot"))
+	s.ReceiveSnapshot(headerOf(s, 2), storetest.PutBatch("b", "snapshot"))
 	receiveSnapshot(s, 20, "older")
 	receiveSnapshot(s, 30, "snapshot")
 	c.Check(len(s.SnapshotFiles()) <= 2, "at most one snapshot of each region waits", "the files %v", s.SnapshotFiles())
@@ -56,16 +62,10 @@ func TestSnapshotsWaitForJob(t *testing.T) {
 
 	// Any number of snapshots must wait. The one that meets the job comes last.
 	const regions = 70
-	c, s = newFollower(t, exclusive, regions)
+	_, s = newFollower(t, exclusive, regions)
 	commit(s, 1, put("a", "running"))
 	for id := uint64(2); id <= regions; id++ {
-		other := c.SnapshotHeader(1, s.ID, raftlog.Position{Index: 20, Term: 7})
-		other.RegionID = id
-		other.Region = c.Region(id)
-		other.From = storetest.Peer(id, 1)
-		other.To = storetest.Peer(id, s.ID)
-		other.ConfState.Voters = []uint64{storetest.Peer(id, 1).ID, storetest.Peer(id, 2).ID, storetest.Peer(id, 3).ID}
-		s.ReceiveSnapshot(other, new(engine.Batch))
+		s.ReceiveSnapshot(headerOf(s, id), new(engine.Batch))
 	}
 	receiveSnapshot(s, 20, "snapshot")
 	finishJobs(s)
@@ -103,7 +103,8 @@ func TestRemovedPeersLeaveNoData(t *testing.T) {
 	commit(s, 2, put("b", "queued"))
 	for _, r := range c.Regions() {
 		c.Logf("store 2 learns that it is no member of region %d", r.ID)
-		r.Epoch.ConfVer, r.Peers = 9, r.Peers[:1]
+		r.Epoch.ConfVer = 9
+		r.Peers = r.Peers[:1]
 		s.Deliver(store.CurrentRegion{Region: r})
 	}
 	finishJobs(s)

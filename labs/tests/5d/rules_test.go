@@ -102,7 +102,8 @@ func finishJobs(s *storetest.Store) {
 // commit appends commands to a follower's log of a region, in term 7, and commits them. The first
 // entry of a log has index 6.
 func commit(s *storetest.Store, regionID uint64, commands ...command.Command) {
-	c, last := s.Cluster, s.LogState(regionID).Last
+	c := s.Cluster
+	last := s.LogState(regionID).Last
 	c.T.Helper()
 	m := replica.Message{
 		RegionID: regionID,

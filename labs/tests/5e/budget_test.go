@@ -19,7 +19,11 @@ func TestBudgetOfIdleLeader(t *testing.T) {
 	c.MustSucceed(leader.Read("k"))
 	before := leader.Core.Stats().PeerTicks
 	c.Tick(hibernateTicks + 5)
-	budget.Budget{What: "ticks of a leader after a request", Max: hibernateTicks, Reference: 15, Limit: hibernateTicks,
+	budget.Budget{
+		What:      "ticks of a leader after a request",
+		Max:       hibernateTicks,
+		Reference: 15,
+		Limit:     hibernateTicks,
 		Advice: "It can hibernate after HibernateTicks, and responses needn't wake it: see CanHibernate, " +
 			"hibernateLeader and Wakes.",
 	}.Count(t, int(leader.Core.Stats().PeerTicks-before))
@@ -45,9 +49,13 @@ func TestBudgetOfOneBusyRegion(t *testing.T) {
 		leader.MustPut("k", "v")
 		c.Tick(1)
 	}
-	budget.Budget{What: "awake peers, 1 of 20 regions in use", Max: 3, Reference: 3, Limit: 3,
-		Advice: "The other regions can go on hibernating, and still need their store's heartbeats: see wake."}.Count(t,
-		awake(c.Stores...))
+	budget.Budget{
+		What:      "awake peers, 1 of 20 regions in use",
+		Max:       3,
+		Reference: 3,
+		Limit:     3,
+		Advice:    "The other regions can go on hibernating, and still need their store's heartbeats: see wake.",
+	}.Count(t, awake(c.Stores...))
 	c.Rule = failover
 	heartbeats := slices.DeleteFunc(c.Sent, func(m replica.Message) bool { return !m.IsStoreHeartbeat() })
 	c.Check(len(heartbeats) == 20,
@@ -63,8 +71,13 @@ func TestBudgetOfSecondHibernation(t *testing.T) {
 	c.Tick(4 * hibernateTicks)
 	c.Sent = nil
 	c.Tick(40)
-	budget.Budget{What: "messages, 40 ticks, after a failover", Max: 80, Reference: 40, Limit: 8,
-		Advice: "Regions can hibernate again with their new leaders: see wake and Wake."}.Count(t, len(c.Sent))
+	budget.Budget{
+		What:      "messages, 40 ticks, after a failover",
+		Max:       80,
+		Reference: 40,
+		Limit:     8,
+		Advice:    "Regions can hibernate again with their new leaders: see wake and Wake.",
+	}.Count(t, len(c.Sent))
 	c.Check(len(c.SentBy(leader)) == 0, "no heartbeats from store 1: it leads no region", "%d", len(c.SentBy(leader)))
 }
 
@@ -72,8 +85,13 @@ func TestBudgetOfHarmlessMessages(t *testing.T) {
 	c, leader := idle(t, wakes, 1)
 	deliver(c, storetest.Message(2, 1, raft.Message{Type: raft.MsgHeartbeatResp, Term: leader.View().Term}))
 	deliver(c, storetest.Message(2, 3, raft.Message{Type: raft.MsgProp}))
-	budget.Budget{What: "awake peers after stray messages", Max: 0, Reference: 0, Limit: 0,
-		Advice: "A late response and a refused message needn't wake a peer: see Wakes."}.Count(t, awake(c.Stores...))
+	budget.Budget{
+		What:      "awake peers after stray messages",
+		Max:       0,
+		Reference: 0,
+		Limit:     0,
+		Advice:    "A late response and a refused message needn't wake a peer: see Wakes.",
+	}.Count(t, awake(c.Stores...))
 }
 
 func TestBudgetOfOneRestart(t *testing.T) {
@@ -81,8 +99,13 @@ func TestBudgetOfOneRestart(t *testing.T) {
 	c.MustSucceed(leader.TransferLeader(c.Store(3), 4))
 	c.Tick(2 * hibernateTicks)
 	deliver(c, storeHeartbeat(3, 2, 99))
-	budget.Budget{What: "awake peers, 1 of 4 leaders lost", Max: 1, Reference: 1, Limit: 1,
-		Advice: "Only the followers of the restarted store must wake up: see heardFrom."}.Count(t, awake(c.Store(2)))
+	budget.Budget{
+		What:      "awake peers, 1 of 4 leaders lost",
+		Max:       1,
+		Reference: 1,
+		Limit:     1,
+		Advice:    "Only the followers of the restarted store must wake up: see heardFrom.",
+	}.Count(t, awake(c.Store(2)))
 }
 
 func TestBudgetOfShortSilence(t *testing.T) {
@@ -92,7 +115,11 @@ func TestBudgetOfShortSilence(t *testing.T) {
 	paused.Pause(3 * electionTicks * storetest.TickInterval)
 	c.Run()
 	c.Tick(electionTicks-1, c.Store(3))
-	budget.Budget{What: "awake peers after a pause", Max: 0, Reference: 0, Limit: 0,
-		Advice: "Late ticks count as one, and a store may be silent for less than ElectionTicks: see tickRemotes.",
+	budget.Budget{
+		What:      "awake peers after a pause",
+		Max:       0,
+		Reference: 0,
+		Limit:     0,
+		Advice:    "Late ticks count as one, and a store may be silent for less than ElectionTicks: see tickRemotes.",
 	}.Count(t, awake(c.Stores...))
 }

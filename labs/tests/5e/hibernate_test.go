@@ -58,13 +58,14 @@ func awake(stores ...*storetest.Store) (n int) {
 func checkAwake(s *storetest.Store, ticks int, why string) {
 	c := s.Cluster
 	c.T.Helper()
-	for c.Run(); ; c.Tick(1) {
+	c.Run()
+	for tick := 0; tick <= ticks; tick++ {
+		if tick > 0 {
+			c.Tick(1)
+		}
 		peers := s.Core.Stats().Peers
 		c.Check(awake(s) == peers, fmt.Sprintf("no peer of store %d hibernates: %s", s.ID, why), "%d of %d do",
 			peers-awake(s), peers)
-		if ticks--; ticks < 0 {
-			return
-		}
 	}
 }
 
@@ -206,7 +207,10 @@ func TestFollowerHibernatesOnlyAtLastAppend(t *testing.T) {
 	}{
 		{"the append has no incarnation", func(m *replica.Message) { m.Incarnation = 0 }},
 		{"the message is no append", func(m *replica.Message) { m.Raft.Type = raft.MsgHeartbeat }},
-		{"the append is of an earlier term", func(m *replica.Message) { m.Raft.Term--; m.Raft.LogTerm-- }},
+		{"the append is of an earlier term", func(m *replica.Message) {
+			m.Raft.Term--
+			m.Raft.LogTerm--
+		}},
 		{"the leader's log is longer", func(m *replica.Message) { m.Raft.Index++ }},
 		{"the append is older than its last entry", func(m *replica.Message) { m.Raft.Index-- }},
 	} {

@@ -22,14 +22,12 @@ var (
 	clock = explain.Rule{
 		ID: "INV-5e.6",
 		Says: "Time passes during hibernation: a lease ends when it would have ended, " +
-			"and a follower's timeout runs from the last " +
-			"sign of life",
+			"and a follower's timeout runs from the last sign of life",
 	}
 	failover = explain.Rule{
 		ID: "INV-5e.7",
 		Says: "A store sends heartbeats for its hibernating leaders. " +
-			"Their followers wake up when it restarts or is silent for an " +
-			"election timeout",
+			"Their followers wake up when it restarts or is silent for an election timeout",
 	}
 	safety = explain.Rule{ID: "INV-5e.8",
 		Says: "Whatever fails, clients see what a single copy of the data could have shown, " +

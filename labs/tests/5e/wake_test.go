@@ -58,9 +58,11 @@ func TestWakingDoesNotMoveLease(t *testing.T) {
 	c.Tick(2)
 	before := leader.View().LeaseUntil
 	leader.Read("k")
-	for c.Run(); leader.Clock() < before; c.Tick(1) {
+	c.Run()
+	for leader.Clock() < before {
 		c.Check(leader.View().LeaseUntil == before, fmt.Sprintf("the lease still ends at %v", before), "at %v",
 			leader.View().LeaseUntil)
+		c.Tick(1)
 	}
 }
 
@@ -86,8 +88,8 @@ func TestSilentStoreWakesItsFollowers(t *testing.T) {
 	c.Tick(electionTicks)
 	checkAwake(c.Store(2), 0, "store 1 has been silent for an election timeout")
 	c.Tick(electionTicks)
-	c.Check(len(c.SentBy(c.Store(2), raft.MsgPreVote))+len(c.SentBy(c.Store(3), raft.MsgPreVote)) > 0,
-		"a campaign within two election timeouts of the crash, as without hibernation", "none")
+	requests := len(c.SentBy(c.Store(2), raft.MsgPreVote)) + len(c.SentBy(c.Store(3), raft.MsgPreVote))
+	c.Check(requests > 0, "a campaign within two election timeouts of the crash, as without hibernation", "none")
 	c.WaitForLeader().MustPut("k", "v")
 
 	// Two stores fall silent in the same tick, and each leads a region.

@@ -98,11 +98,17 @@ func (c *cluster) deliver(m message) {
 func (c *cluster) take(groups ...group) []message {
 	all := c.flying
 	c.flying = nil
-	return slices.DeleteFunc(all, func(m message) bool {
-		return !slices.ContainsFunc(groups, func(g group) bool {
-			return slices.Contains(g, c.hosts[m.from-1]) && slices.Contains(g, c.hosts[m.to-1])
-		})
-	})
+	return slices.DeleteFunc(all, func(m message) bool { return !c.withinAGroup(m, groups) })
+}
+
+// withinAGroup reports whether one of the groups has both the sender and the receiver of a message.
+func (c *cluster) withinAGroup(m message, groups []group) bool {
+	for _, g := range groups {
+		if slices.Contains(g, c.hosts[m.from-1]) && slices.Contains(g, c.hosts[m.to-1]) {
+			return true
+		}
+	}
+	return false
 }
 
 // pass lets time pass for the groups, each with a healthy network of its own.
@@ -125,7 +131,8 @@ func (c *cluster) round(g group) {
 		c.deliver(m)
 	}
 	for _, h := range g {
-		if slices.ContainsFunc(messages, func(m message) bool { return m.to == h.id }) && !c.sends(h) {
+		received := slices.ContainsFunc(messages, func(m message) bool { return m.to == h.id })
+		if received && !c.sends(h) {
 			h.tick()
 		}
 	}
@@ -138,14 +145,16 @@ func (c *cluster) sends(h *host) bool {
 // timeout lets time pass for one node until it sends something: a heartbeat, or a request for
 // votes.
 func (c *cluster) timeout(h *host) {
-	for ticks, before := 0, len(c.flying); ticks <= raft.MaxElectionTicks && len(c.flying) == before; ticks++ {
+	before := len(c.flying)
+	for ticks := 0; ticks <= raft.MaxElectionTicks && len(c.flying) == before; ticks++ {
 		h.tick()
 	}
 }
 
 // exchange is a round in a group whose first node keeps the conversation going.
 func (c *cluster) exchange(g group) {
-	if c.flying = c.take(g); len(c.flying) == 0 {
+	c.flying = c.take(g)
+	if len(c.flying) == 0 {
 		c.timeout(g[0])
 	}
 	c.round(g)
@@ -180,17 +189,21 @@ func (c *cluster) mustElect(g group) {
 func (c *cluster) stand(g group) {
 	c.say("node %d becomes a candidate, but its requests are delayed", g[0].id)
 	term := g[0].term
-	if c.campaign(g, func() bool { return g[0].term > term }); !c.sends(g[0]) {
+	c.campaign(g, func() bool { return g[0].term > term })
+	if !c.sends(g[0]) {
 		g[0].tick()
 	}
 	c.flying = nil
 }
 
+// campaign lets the first node of a group time out and talk to the others, until done reports true.
+// It gives up after five attempts.
 func (c *cluster) campaign(g group, done func() bool) {
 	for attempt := 0; attempt < 5 && !done(); attempt++ {
 		if attempt == 3 { // voters may refuse as long as they believe in a leader (dissertation §4.2.3)
 			for _, voter := range g[1:] {
-				for i := 0; i == 0 || voter.leader && i < raft.MaxElectionTicks; i++ {
+				c.timeout(voter)
+				for i := 1; voter.leader && i < raft.MaxElectionTicks; i++ {
 					c.timeout(voter)
 				}
 			}
@@ -218,7 +231,8 @@ func (c *cluster) stream(leader *host, g group, commands int) {
 		c.say("clients call Propose on node %d, %d times, and the network is healthy for %v", leader.id, commands, g)
 	}
 	for i := range commands {
-		if leader.propose(""); i%4 == 3 {
+		leader.propose("")
+		if i%4 == 3 {
 			c.pass(1, g)
 		}
 	}
@@ -251,17 +265,12 @@ func (c *cluster) await(g group, enough int) *host {
 			command, term = leader.propose(""), leader.term
 		}
 		c.pass(1, g)
-		if at, done := slices.Index(c.committed, command), 0; at >= 0 {
-			for _, h := range g {
-				if h.applied > at {
-					done++
-				}
-			}
-			if leader := g.leader(); done >= enough && leader != nil {
-				return leader
-			}
+		leader = g.leader()
+		if leader != nil && c.countApplied(g, command) >= enough {
+			return leader
 		}
 	}
+
 	var got []string
 	for _, h := range g {
 		got = append(got, fmt.Sprintf("node %d: term %d, leader: %t, commands applied: %d",
@@ -272,10 +281,32 @@ func (c *cluster) await(g group, enough int) *host {
 	return nil
 }
 
+// countApplied returns how many nodes of a group have applied a command.
+func (c *cluster) countApplied(g group, command string) (n int) {
+	at := slices.Index(c.committed, command)
+	if at < 0 {
+		return 0
+	}
+	for _, h := range g {
+		if h.applied > at {
+			n++
+		}
+	}
+	return n
+}
+
 // fork returns a copy of the cluster in which all nodes have crashed, and all messages are lost.
 func (c *cluster) fork() *cluster {
-	f := &cluster{t: c.t, seed: c.seed, leaders: maps.Clone(c.leaders), probed: c.probed, padding: c.padding,
-		accepted: slices.Clip(c.accepted), committed: slices.Clip(c.committed), trace: slices.Clip(c.trace)}
+	f := &cluster{
+		t:         c.t,
+		seed:      c.seed,
+		leaders:   maps.Clone(c.leaders),
+		probed:    c.probed,
+		padding:   c.padding,
+		accepted:  slices.Clip(c.accepted),
+		committed: slices.Clip(c.committed),
+		trace:     slices.Clip(c.trace),
+	}
 	for _, h := range c.hosts {
 		f.hosts = append(f.hosts, &host{c: f, id: h.id, disk: h.disk})
 	}
@@ -286,7 +317,8 @@ func (c *cluster) fork() *cluster {
 func (g group) fingerprint(facts ...any) [sha256.Size]byte {
 	text := fmt.Append(nil, facts...)
 	for _, h := range g {
-		text = append(fmt.Append(text, h.id, len(h.disk)), h.disk...)
+		text = fmt.Append(text, h.id, len(h.disk))
+		text = append(text, h.disk...)
 	}
 	return sha256.Sum256(text)
 }
@@ -324,13 +356,15 @@ func (c *cluster) probeWeakest() {
 // probeAll probes each smallest majority.
 func (c *cluster) probeAll() {
 	for bits := range 1 << len(c.hosts) {
-		if g := c.hosts.subset(bits); len(g) == len(c.hosts)/2+1 {
+		g := c.hosts.subset(bits)
+		if len(g) == len(c.hosts)/2+1 {
 			slices.SortStableFunc(g, func(a, b *host) int { return len(a.disk) - len(b.disk) })
 			c.probe(g)
 		}
 	}
 }
 
+// subset returns the nodes whose bit is set. Bit 0 stands for the first node.
 func (g group) subset(bits int) (some group) {
 	for i, h := range g {
 		if bits>>i&1 == 1 {

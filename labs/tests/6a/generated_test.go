@@ -25,72 +25,7 @@ func TestGeneratedFaultsWithSnapshots(t *testing.T) {
 func simulate(t *explain.Case, size int, compacts bool) {
 	c := newCluster(t, size)
 	for range t.Steps(24) {
-		// Each step draws the same choices, so that shrinking one of them leaves the others alone.
-		kind := t.IntN(16)
-		h := explain.Pick(t, c.hosts...)
-		bits := t.IntN(1 << size)
-		a := t.IntN(60)
-		b := t.IntN(12)
-		if kind < 6 { // a step for a leader, which may be a deposed one
-			i := slices.IndexFunc(slices.Concat(c.hosts[h.id-1:], c.hosts), func(h *host) bool { return h.leader })
-			if i >= 0 {
-				h = c.hosts[(h.id-1+i)%size]
-			} else {
-				kind = 6
-			}
-		}
-		commands := 1 + a%3
-		if len(c.accepted) < 40 { // each step probes the whole log; the scenarios have longer ones
-			commands = t.Scale(commands, 20)
-		}
-		others := c.hosts.without(h)
-		g := append(group{h}, others.subset(bits)...)
-		switch {
-		case kind < 4:
-			if kind > 0 {
-				c.propose(h, commands)
-			}
-			if len(g) > 1 {
-				if c.replicate(g, 1+b/2); a >= 48 { // has it saved what it has just acknowledged?
-					c.restart(g[1])
-				}
-			}
-		case kind < 5:
-			c.propose(h, commands)
-		case kind < 6:
-			c.restart(h)
-		case kind < 8 && size > 1:
-			for len(g) <= size/2 {
-				rest := c.hosts.without(g...)
-				g = append(g, rest[a%len(rest)])
-			}
-			switch {
-			case h.leader:
-			case b < 10:
-				c.elect(g)
-			default:
-				c.stand(g)
-			}
-		case kind < 9:
-			c.say("time passes for node %d until it sends something", h.id)
-			c.timeout(h)
-			c.repeatSome(h, a, b)
-		case kind < 12:
-			c.repeatSome(h, a, b)
-		case kind < 13:
-			c.restart(h)
-		case kind < 14:
-			c.arm(h, 1+b%3)
-		case kind < 15:
-			c.say("%d ticks pass, with a partition around %v", 1+a/2, g)
-			c.pass(1+a/2, g, c.hosts.without(g...))
-		default:
-			c.say("%d ticks pass in a network that loses, delays and reorders messages", 1+a/2)
-			for i := range 1 + a/2 {
-				c.disturb(i + b)
-				c.pass(1, c.hosts)
-			}
-		}
+		h := c.takeStep()
 		if compacts && t.OneIn(3) && h.applied > 0 {
 			c.compact(h)
 		}
@@ -100,6 +35,121 @@ func simulate(t *explain.Case, size int, compacts bool) {
 		h.fuse = 0
 	}
 	c.agree(c.hosts)
+}
+
+// stepKind is a kind of step in a simulation.
+type stepKind int
+
+const (
+	stepReplicate stepKind = iota
+	stepProposeAndReplicate
+	stepPropose
+	stepRestartLeader
+	stepElect
+	stepTimeout
+	stepRepeat
+	stepRestart
+	stepArm
+	stepPartition
+	stepDisturb
+)
+
+// stepKinds repeats a kind to make it more likely.
+var stepKinds = []stepKind{
+	stepReplicate, stepProposeAndReplicate, stepProposeAndReplicate, stepProposeAndReplicate, stepPropose,
+	stepRestartLeader, stepElect, stepElect, stepTimeout, stepRepeat, stepRepeat, stepRepeat, stepRestart, stepArm,
+	stepPartition, stepDisturb,
+}
+
+func (k stepKind) needsLeader() bool { return k <= stepRestartLeader }
+
+// takeStep draws a step and takes it. It returns the node that the step is about.
+func (c *cluster) takeStep() *host {
+	// Each step draws the same choices, so that shrinking one of them leaves the others alone.
+	// Each kind of step derives its own parameters from amount and variant.
+	size := len(c.hosts)
+	kind := explain.Pick(c.t, stepKinds...)
+	h := explain.Pick(c.t, c.hosts...)
+	bits := c.t.IntN(1 << size)
+	amount := c.t.IntN(60)
+	variant := c.t.IntN(12)
+
+	if kind.needsLeader() {
+		if leader := c.leaderFrom(h); leader != nil {
+			h = leader
+		} else {
+			kind = stepElect
+		}
+	}
+	if kind == stepElect && size == 1 { // a single node has no voters
+		kind = stepTimeout
+	}
+	commands := 1 + amount%3
+	if len(c.accepted) < 40 { // each step probes the whole log; the scenarios have longer ones
+		commands = c.t.Scale(commands, 20)
+	}
+	ticks := 1 + amount/2
+	others := c.hosts.without(h)
+	g := append(group{h}, others.subset(bits)...)
+
+	switch kind {
+	case stepProposeAndReplicate:
+		c.propose(h, commands)
+		fallthrough
+	case stepReplicate:
+		if len(g) == 1 {
+			break
+		}
+		c.replicate(g, 1+variant/2)
+		if amount >= 48 { // has the follower saved what it has just acknowledged?
+			c.restart(g[1])
+		}
+	case stepPropose:
+		c.propose(h, commands)
+	case stepRestartLeader, stepRestart:
+		c.restart(h)
+	case stepElect:
+		for len(g) <= size/2 { // until g is a majority
+			rest := c.hosts.without(g...)
+			g = append(g, rest[amount%len(rest)])
+		}
+		switch {
+		case h.leader:
+		case variant < 10:
+			c.elect(g)
+		default:
+			c.stand(g)
+		}
+	case stepTimeout:
+		c.say("time passes for node %d until it sends something", h.id)
+		c.timeout(h)
+		c.repeatSome(h, amount, variant)
+	case stepRepeat:
+		c.repeatSome(h, amount, variant)
+	case stepArm:
+		c.arm(h, 1+variant%3)
+	case stepPartition:
+		c.say("%d ticks pass, with a partition around %v", ticks, g)
+		c.pass(ticks, g, c.hosts.without(g...))
+	case stepDisturb:
+		c.say("%d ticks pass in a network that loses, delays and reorders messages", ticks)
+		for i := range ticks {
+			c.disturb(i + variant)
+			c.pass(1, c.hosts)
+		}
+	}
+	return h
+}
+
+// leaderFrom returns the first leader, starting at h and wrapping around, or nil. It may be a
+// deposed leader.
+func (c *cluster) leaderFrom(h *host) *host {
+	for _, other := range slices.Concat(c.hosts[h.id-1:], c.hosts) {
+		if other.leader {
+			return other
+		}
+	}
+	return nil
 }
 
 // Nodes 1 and 3 are candidates at once. Node 3 then sleeps while the others go on, and its requests
@@ -122,7 +172,7 @@ func TestGeneratedElections(t *testing.T) {
 			kind := t.IntN(8)
 			first := t.IntN(2)
 			n := t.IntN(6)
-			g := c.nodes(1+first, 2-first)
+			g := c.nodes(1+first, 2-first) // nodes 1 and 2, in either order
 			switch {
 			case kind < 2:
 				c.resend(c.hosts[0], c.hosts[1])
@@ -163,8 +213,10 @@ func (c *cluster) resend(from, to *host) {
 
 // arm lets a node crash within a call, before its nth Save from now. It does nothing if n is 0.
 func (c *cluster) arm(h *host, n int) {
-	if h.fuse = n; n > 0 {
-		c.say("node %d will crash before its %s Save from now", h.id, []string{"first", "second", "third"}[n-1])
+	h.fuse = n
+	if n > 0 {
+		ordinals := []string{"first", "second", "third"}
+		c.say("node %d will crash before its %s Save from now", h.id, ordinals[n-1])
 	}
 }
 
@@ -176,12 +228,14 @@ func (c *cluster) repeatSome(h *host, position, kind int) {
 	}
 	if len(old) > 0 {
 		old = old[position%len(old):]
-		c.repeat(old[:min(len(old), []int{1, 3, 30}[kind/4])])
+		counts := []int{1, 3, 30}
+		count := min(len(old), counts[kind/4])
+		c.repeat(old[:count])
 	}
 }
 
-// disturb loses one of the messages in flight, reverses the others, and adds the one that was sent
-// before the last to its receiver.
+// disturb loses one of the messages in flight, and reverses the others. It also repeats the second
+// newest message that was ever sent to the receiver of the lost one.
 func (c *cluster) disturb(choice int) {
 	if len(c.flying) == 0 {
 		return
@@ -204,68 +258,93 @@ func TestSmallWorldsWithSnapshots(t *testing.T) { search(t, 3, true) }
 // its voter. Then all nodes crash. So a state is just the three disks, and needs no knowledge of a
 // node's types. Figure 8 has three leaders and a probe.
 func search(t *testing.T, leaders int, compacts bool) {
-	const maxRounds = 8
-	maxStates := explain.Cases(500) // that are continued: another design may have far more states than the reference
+	maxStates := explain.Cases(500) // limits continued: another design may have far more states than the reference
 	var states, continued int
 	run(t, 1, func(t *explain.Case) {
+		s := &searcher{compacts: compacts, seen: map[[sha256.Size]byte]bool{}}
 		level := []*cluster{newSeededCluster(t, 3, 1).fork()}
-		seen := map[[sha256.Size]byte]bool{}
-		var next []*cluster
-		commits := 0 // states in which a node has applied a command
-		reign := func(from *cluster, leader, voter, commands int) {
-			c := from.fork()
-			g := c.nodes(leader, voter)
-			g[0].start()
-			g[1].start()
-			if len(c.leaders) == 0 {
-				c.mustElect(g)
-			} else if !c.elect(g) {
-				return
-			}
-			c.propose(g[0], commands)
-			for round := 0; round <= maxRounds; round++ {
-				if round == 1 {
-					c.say("messages pass between %v", g)
-				}
-				if round > 0 {
-					c.exchange(g)
-				}
-				for _, h := range g {
-					if compacts && h.applied > 0 && round%4 == 0 {
-						h.compact()
-					}
-				}
-				if id := c.hosts.fingerprint(c.committed, len(c.accepted), c.leaders); !seen[id] {
-					seen[id] = true
-					c.probeAll()
-					if len(c.committed) > 0 {
-						commits++
-					}
-					state := c.fork()
-					state.say("all nodes crash and restart")
-					next = append(next, state)
-				}
-			}
-		}
 		continued = 0
 		for depth := range leaders {
 			level = level[:min(len(level), maxStates-continued)]
 			continued += len(level)
-			for _, state := range level {
-				for i, pair := range [][2]int{{1, 2}, {1, 3}, {2, 1}, {2, 3}, {3, 1}, {3, 2}} {
-					if depth > 0 || i == 0 { // at first all nodes are alike
-						reign(state, pair[0], pair[1], 0)
-						reign(state, pair[0], pair[1], 1)
-					}
-				}
-			}
-			level, next = next, nil
+			level = s.expand(level, depth)
 		}
-		states = len(seen)
-		if commits == 0 { // the search has shown nothing; this explains why, unless the node is only slow
+		states = len(s.seen)
+		if s.commits == 0 { // the search has shown nothing; this explains why, unless the node is only slow
 			c := newSeededCluster(t, 3, 1)
 			c.agree(c.hosts)
 		}
 	})
 	t.Logf("%d states, of which %d were continued", states, continued)
+}
+
+// searcher has the states that a search has found.
+type searcher struct {
+	compacts bool
+	seen     map[[sha256.Size]byte]bool
+	next     []*cluster // the new states of the next level
+	commits  int        // counts the states in which a node has applied a command
+}
+
+// expand returns the new states that one more leader can reach from the states of a level.
+func (s *searcher) expand(level []*cluster, depth int) []*cluster {
+	pairs := []struct{ leader, voter int }{{1, 2}, {1, 3}, {2, 1}, {2, 3}, {3, 1}, {3, 2}}
+	if depth == 0 { // at first all nodes are alike
+		pairs = pairs[:1]
+	}
+	s.next = nil
+	for _, state := range level {
+		for _, pair := range pairs {
+			s.lead(state, pair.leader, pair.voter, 0)
+			s.lead(state, pair.leader, pair.voter, 1)
+		}
+	}
+	return s.next
+}
+
+// lead elects a leader in a copy of a state, gives it commands, and visits the state after each
+// round of messages.
+func (s *searcher) lead(from *cluster, leader, voter, commands int) {
+	const maxRounds = 8
+	c := from.fork()
+	g := c.nodes(leader, voter)
+	g[0].start()
+	g[1].start()
+	if len(c.leaders) == 0 {
+		c.mustElect(g)
+	} else if !c.elect(g) {
+		return
+	}
+	c.propose(g[0], commands)
+
+	for round := 0; round <= maxRounds; round++ {
+		if round == 1 {
+			c.say("messages pass between %v", g)
+		}
+		if round > 0 {
+			c.exchange(g)
+		}
+		for _, h := range g {
+			if s.compacts && h.applied > 0 && round%4 == 0 {
+				h.compact()
+			}
+		}
+		s.visit(c)
+	}
+}
+
+// visit probes a state and adds it to the next level, unless the search has seen it before.
+func (s *searcher) visit(c *cluster) {
+	id := c.hosts.fingerprint(c.committed, len(c.accepted), c.leaders)
+	if s.seen[id] {
+		return
+	}
+	s.seen[id] = true
+	c.probeAll()
+	if len(c.committed) > 0 {
+		s.commits++
+	}
+	state := c.fork()
+	state.say("all nodes crash and restart")
+	s.next = append(s.next, state)
 }

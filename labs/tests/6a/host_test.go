@@ -45,7 +45,8 @@ func (h *host) start() {
 
 // call runs a method of the node, and checks its status afterwards.
 func (h *host) call(method func()) {
-	c, returned := h.c, false
+	c := h.c
+	returned := false
 	defer func() {
 		if !returned { // the report of a panic needs the story too
 			c.t.Logf("%s", c.report())
@@ -73,7 +74,8 @@ func (h *host) call(method func()) {
 }
 
 func (h *host) Save(state []byte) {
-	if h.fuse--; h.fuse == 0 {
+	h.fuse--
+	if h.fuse == 0 {
 		h.crashed = true
 		h.c.note(event{verb: "crashes before a Save, and restarts", node: h.id})
 	}
@@ -87,7 +89,8 @@ func (h *host) Save(state []byte) {
 const maxFlying = 5000
 
 func (h *host) Send(to int, data []byte) {
-	c, m := h.c, message{h.id, to, string(data)}
+	c := h.c
+	m := message{from: h.id, to: to, data: string(data)}
 	switch {
 	case h.crashed:
 		return
@@ -110,7 +113,8 @@ func (h *host) Apply(command string) {
 		return
 	}
 	c.note(event{verb: "applies", node: h.id, text: command})
-	switch at := slices.Index(c.committed, command); {
+	at := slices.Index(c.committed, command)
+	switch {
 	case !slices.Contains(c.accepted, command):
 		c.fail(sameOrder,
 			"only commands that a leader has accepted; entries of your own, such as a no-op, stay inside the node",
@@ -163,7 +167,8 @@ func (h *host) compact() {
 
 // propose proposes a new command that ends with the suffix, and returns it.
 func (h *host) propose(suffix string) string {
-	c, wasLeader := h.c, h.leader
+	c := h.c
+	wasLeader := h.leader
 	command := "c" + strconv.Itoa(len(c.accepted)+1) + suffix
 	verb := "accepts"
 	if wasLeader {

@@ -13,12 +13,13 @@ import (
 	"tinykv/labs/textbook/raft"
 )
 
-// awaitLeader needs no replication.
+// awaitLeader lets time pass until a group has a leader. Unlike agree, it needs no replication.
 func (c *cluster) awaitLeader(g group) *host {
 	const limit = 20 * raft.MaxElectionTicks
 	c.say("the network is healthy for %v", g)
 	for i := 0; g.leader() == nil; i++ {
-		if c.pass(1, g); i == limit {
+		c.pass(1, g)
+		if i == limit {
 			c.fail(progress, fmt.Sprintf("a leader within %d ticks", limit), "none; node %d is in term %d",
 				g[0].id, g[0].term)
 		}
@@ -40,7 +41,8 @@ func TestLeaderStaysInAHealthyNetwork(t *testing.T) {
 		c.pass(4*raft.MaxElectionTicks, c.hosts) // another election may have been under way
 		leader := c.awaitLeader(c.hosts)
 		term := leader.term
-		if c.pass(6*raft.MaxElectionTicks, c.hosts); !leader.leader || leader.term != term {
+		c.pass(6*raft.MaxElectionTicks, c.hosts)
+		if !leader.leader || leader.term != term {
 			c.fail(stable, fmt.Sprintf("node %d still leads term %d", leader.id, term), "it is in term %d", leader.term)
 		}
 	})
@@ -49,7 +51,8 @@ func TestLeaderStaysInAHealthyNetwork(t *testing.T) {
 func TestMajorityReplacesItsLeader(t *testing.T) {
 	run(t, 100, func(t *explain.Case) {
 		c := newCluster(t, explain.Pick(t, 3, 5))
-		c.awaitLeader(c.hosts.without(c.awaitLeader(c.hosts)))
+		old := c.awaitLeader(c.hosts)
+		c.awaitLeader(c.hosts.without(old))
 	})
 }
 
@@ -65,7 +68,8 @@ func TestMinorityElectsNoLeader(t *testing.T) {
 				c.deliver(m)
 			}
 			for _, h := range g {
-				if h.tick(); h.leader {
+				h.tick()
+				if h.leader {
 					c.fail(oneLeader, fmt.Sprintf("no leader without a majority of the %d nodes", len(c.hosts)),
 						"node %d leads", h.id)
 				}
@@ -86,7 +90,8 @@ func TestVoteSurvivesARestart(t *testing.T) {
 			}
 		}
 		crash := t.IntN(4)
-		if c.arm(c.hosts[t.IntN(2)], crash); crash > 0 {
+		c.arm(c.hosts[t.IntN(2)], crash)
+		if crash > 0 {
 			c.elect(c.nodes(1, 2))
 		} else {
 			c.mustElect(c.nodes(1, 2))
@@ -123,7 +128,8 @@ func TestFollowerCatchesUp(t *testing.T) {
 	run(t, 10, func(t *explain.Case) {
 		c := newCluster(t, 3)
 		leader := c.agree(c.hosts)
-		rest := c.hosts.without(c.hosts.without(leader)[0])
+		behind := c.hosts.without(leader)[0]
+		rest := c.hosts.without(behind)
 		c.propose(leader, 30)
 		c.stream(leader, rest, explain.Grows(t, 1100))
 		c.agree(rest)
@@ -181,7 +187,8 @@ func TestFigure8(t *testing.T) {
 		for _, backlog := range []int{1, 130} {
 			c := newCluster(t, 3)
 			for _, step := range []struct{ leader, commands int }{{1, backlog}, {3, 1}, {1, 0}} {
-				if c.mustElect(c.nodes(step.leader, 2)); step.commands > 0 {
+				c.mustElect(c.nodes(step.leader, 2))
+				if step.commands > 0 {
 					c.propose(c.hosts[step.leader-1], step.commands)
 					c.restart(c.hosts...)
 				}
@@ -223,14 +230,16 @@ func TestOldMessagesDoNoHarm(t *testing.T) {
 	run(t, 15, func(t *explain.Case) {
 		c := newCluster(t, 3)
 		leader := c.agree(c.hosts)
-		g := c.hosts.without(c.hosts.without(leader)[0])
+		absent := c.hosts.without(leader)[0]
+		g := c.hosts.without(absent)
 		for range 3 {
 			c.agree(g)
 		}
 		for _, h := range g {
 			for _, m := range slices.Backward(slices.Clone(c.sent[h.id])) {
 				before := h.disk
-				if c.deliver(m); h.disk != before {
+				c.deliver(m)
+				if h.disk != before {
 					c.say("node %d has got an old message of node %d, and saves: %.120s",
 						m.to, m.from, explain.Text(m.data))
 					c.probeAll()
@@ -305,7 +314,8 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 		c.compact(rest...)
 		if t.OneIn(2) {
 			c.say("messages pass between %v, until the second applies something", group{leader, behind})
-			for i, was := 0, behind.applied; i < 100 && behind.applied == was; i++ {
+			was := behind.applied
+			for i := 0; i < 100 && behind.applied == was; i++ {
 				c.exchange(group{leader, behind})
 			}
 			c.restart(behind)
@@ -350,11 +360,13 @@ func TestSameSeedGivesTheSameRun(t *testing.T) {
 		seed := uint64(t.IntN(1000))
 		for i := range runs {
 			c := newSeededCluster(t, 3, seed)
-			c.agree(c.hosts.without(c.agree(c.hosts)))
+			old := c.agree(c.hosts)
+			c.agree(c.hosts.without(old))
 			runs[i] = c
 		}
 		for i, e := range runs[0].trace {
-			if other := runs[1].trace[min(i, len(runs[1].trace)-1)]; e != other {
+			other := runs[1].trace[min(i, len(runs[1].trace)-1)]
+			if e != other {
 				runs[0].fail(repeatable, fmt.Sprintf("a second run has the same event number %d: %.200s", i, e),
 					"%.200s", other)
 			}

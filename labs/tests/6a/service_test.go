@@ -121,7 +121,8 @@ func (p *processes) work() {
 
 func (p *processes) access(ctx context.Context, put bool) {
 	call := p.clock.Add(1)
-	value, err := fmt.Sprint(call), error(nil)
+	value := fmt.Sprint(call)
+	var err error
 	if put {
 		err = p.client.Put(ctx, "k", value)
 	} else {
@@ -131,10 +132,11 @@ func (p *processes) access(ctx context.Context, put bool) {
 	if err != nil {
 		operation.Return = math.MaxInt64 // it may take effect at any later time
 	}
-	if p.mu.Lock(); put || err == nil {
+	if put || err == nil { // a failed get says nothing
+		p.mu.Lock()
 		p.operations = append(p.operations, operation)
+		p.mu.Unlock()
 	}
-	p.mu.Unlock()
 }
 
 // leader returns the leader, or any server during an election.

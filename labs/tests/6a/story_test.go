@@ -38,19 +38,23 @@ func (c *cluster) note(e event) {
 	c.trace = append(c.trace, e)
 }
 
-// report returns the story, and arranges for the file.
-func (c *cluster) report() string {
-	c.t.Reported = func() {
-		var all strings.Builder
-		for _, e := range c.trace {
-			if e.node != 0 {
-				all.WriteString("    ")
-			}
-			fmt.Fprintln(&all, e)
+// writeFile writes all events to the file. It ignores errors, because the story is useful without
+// the file.
+func (c *cluster) writeFile() {
+	var all strings.Builder
+	for _, e := range c.trace {
+		if e.node != 0 {
+			all.WriteString("    ")
 		}
-		_ = os.MkdirAll(filepath.Dir(c.file()), 0o755) // the story is useful without the file
-		_ = os.WriteFile(c.file(), []byte(all.String()), 0o644)
+		fmt.Fprintln(&all, e)
 	}
+	_ = os.MkdirAll(filepath.Dir(c.file()), 0o755)
+	_ = os.WriteFile(c.file(), []byte(all.String()), 0o644)
+}
+
+// report returns the story. The file is written only if the test reports this failure.
+func (c *cluster) report() string {
+	c.t.Reported = c.writeFile
 	var lines, effects []string
 	flush := func() {
 		if len(effects) > 0 {
@@ -67,8 +71,11 @@ func (c *cluster) report() string {
 			flush()
 			lines = append(lines, e.text)
 		case e.node == previous.node && e.verb == previous.verb && e.text != "":
-			list := strings.Split(fmt.Sprintf("%s, %.40s", effects[len(effects)-1], explain.Text(e.text)), ", ")
-			effects[len(effects)-1] = strings.Join(shorten(list), ", ")
+			// A repeated action extends the last effect: "node 1 applies c1, c2".
+			last := len(effects) - 1
+			extended := fmt.Sprintf("%s, %.40s", effects[last], explain.Text(e.text))
+			items := shorten(strings.Split(extended, ", "))
+			effects[last] = strings.Join(items, ", ")
 		default:
 			effects = append(effects, fmt.Sprintf("%.70s", e))
 		}

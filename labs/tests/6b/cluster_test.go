@@ -110,6 +110,13 @@ const (
 	twice // the client gets the second reply
 )
 
+// faultEndings end the line about a request in the story.
+var faultEndings = map[fault]string{
+	requestLost: "the request is lost",
+	replyLost:   ", but the reply is lost",
+	twice:       ", from the second of two copies",
+}
+
 // client implements percolator.Cluster for one transaction.
 type client struct {
 	c       *cluster
@@ -149,7 +156,8 @@ func (k *client) count() {
 
 func (k *client) Timestamp() uint64 {
 	k.wantsTime = true
-	if k.count(); k.pause != nil {
+	k.count()
+	if k.pause != nil {
 		k.pause()
 	}
 	k.c.clock++
@@ -159,16 +167,19 @@ func (k *client) Timestamp() uint64 {
 func (k *client) Wait() error {
 	k.count()
 	k.c.Logf("  %s waits", k.name)
-	if k.waits++; k.waits > patience {
+	k.waits++
+	if k.waits > patience {
 		return errPatience
 	}
 	return nil
 }
 
 func (k *client) Send(key string, data []byte) (reply []byte, err error) {
-	c, r := k.c, request{k.name, key, string(data)}
+	c := k.c
+	r := request{client: k.name, key: key, data: string(data)}
 	c.require(progress, key != "", "Send gets the key whose store is meant", "an empty key")
-	if k.count(); k.pause != nil {
+	k.count()
+	if k.pause != nil {
 		k.pause()
 	}
 	c.sent = append(c.sent, r)
@@ -180,12 +191,7 @@ func (k *client) Send(key string, data []byte) (reply []byte, err error) {
 		reply, err = c.execute(r)
 	}
 	if !k.quiet {
-		ending := [...]string{
-			"",
-			"the request is lost",
-			", but the reply is lost",
-			", from the second of two copies",
-		}[fault]
+		ending := faultEndings[fault]
 		c.Logf("  %s: %s -> %s%s", k.name, explain.Text(r.data), explain.Text(string(reply)), ending)
 	}
 	if err != nil || fault == requestLost || fault == replyLost {
@@ -195,13 +201,18 @@ func (k *client) Send(key string, data []byte) (reply []byte, err error) {
 	return reply, nil
 }
 
-func (k *client) nextFault(key string) (f fault) {
-	if k.fault == none || k.faultyKey != "" && k.faultyKey != key {
+// nextFault returns what happens to a request for a key. An outage concerns only its first key.
+func (k *client) nextFault(key string) fault {
+	otherKey := k.faultyKey != "" && k.faultyKey != key
+	if k.fault == none || otherKey {
 		return none
 	}
-	f, k.faultyKey = k.fault, key
-	if k.outage--; k.outage < 0 {
-		k.fault, k.faultyKey = none, ""
+	f := k.fault
+	k.faultyKey = key
+	k.outage--
+	if k.outage < 0 {
+		k.fault = none
+		k.faultyKey = ""
 	}
 	return f
 }
@@ -219,8 +230,11 @@ func (k *client) background(work func()) (step func() bool) {
 			}
 		}()
 		k.pause = func() {
-			if dead = dead || !yield(true); dead {
-				panic(death{})
+			if !dead {
+				dead = !yield(true)
+			}
+			if dead {
+				panic(death{}) // ends work, wherever it is
 			}
 		}
 		work()
@@ -245,7 +259,8 @@ type pairs map[string]string
 func (k *client) write(words ...string) *client {
 	var calls []string
 	for pair := range slices.Chunk(words, 2) {
-		if k.keys++; pair[1] == absent {
+		k.keys++
+		if pair[1] == absent {
 			calls = append(calls, fmt.Sprintf("Delete(%.40q)", pair[0]))
 			k.txn.Delete(pair[0])
 		} else {
@@ -332,7 +347,9 @@ func (c *cluster) crowd(key string, n int, commit bool) {
 			c.load(key, fmt.Sprint(i+1))
 		} else {
 			k := c.begin().write(key, "never")
-			for step := k.background(func() { _, _ = k.commit() }); !k.wantsTime && step(); {
+			step := k.background(func() { _, _ = k.commit() })
+			for more := true; more && !k.wantsTime; {
+				more = step()
 			}
 			c.expire()
 			c.require(atomic, c.begin().read(key) != "never",

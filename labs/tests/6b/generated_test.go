@@ -37,134 +37,192 @@ var awkwardKeys = []string{
 
 // Calls don't overlap here, so a map is an exact model.
 func TestGeneratedCalls(t *testing.T) {
-	type open struct {
-		*client
-		view    pairs
-		written map[string]bool
-	}
 	run(t, 600, func(c *cluster) {
-		keys := []string{"a", "b", explain.Pick(c.t, awkwardKeys...), explain.Pick(c.t, awkwardKeys...)}
-		grows := explain.Grows(c.t, "keys", "versions", "bytes")
-		for i := 0; grows == "bytes" && i < 2; i++ { // they differ only at the end
-			keys[i] = strings.Repeat("k", 1100) + keys[i]
-		}
-		var more []string // keys that only large transactions write
-		newest := pairs{}
-		// The last commit of each key, and the last attempt.
-		committedAt := map[string]uint64{}
-		triedAt := map[string]uint64{}
-		for _, key := range keys {
-			newest[key] = absent
-		}
+		m := newModel(c)
 		var slots [3]*open
 		for i := range c.t.Steps(30) {
 			slot := c.t.IntN(len(slots))
-			kind := c.t.IntN(7)
-			key := explain.Pick(c.t, keys...)
+			call := explain.Pick(c.t, "crowd and get", "get", "write", "write", "write", "commit", "commit")
+			key := explain.Pick(c.t, m.keys...)
 			value := explain.Pick(c.t, fmt.Sprint("v", i), absent, "", "\x00\"é")
-			if grows == "bytes" && value != absent {
+			if m.grows == "bytes" && value != absent {
 				value = strings.Repeat("v", c.t.Scale(0, 70_000)) + value
 			}
-			if grows == "versions" && c.clients < 70 && kind == 0 {
-				n := c.t.Scale(1, 70)
-				if committedAt[key] > 0 { // a design may leave locks to readers
-					c.begin().expect(snapshot, key, newest[key])
-				}
-				c.crowd(key, n, true)
-				newest[key] = fmt.Sprint(n)
-				committedAt[key] = c.clock
-				triedAt[key] = c.clock
+			if m.grows == "versions" && c.clients < 70 && call == "crowd and get" {
+				m.addVersions(key)
 			}
+
 			if slots[slot] == nil {
-				slots[slot] = &open{c.begin(), maps.Clone(newest), map[string]bool{}}
+				slots[slot] = &open{client: c.begin(), view: maps.Clone(m.newest), written: map[string]bool{}}
 			}
-			switch k := slots[slot]; {
-			case kind < 2:
+			k := slots[slot]
+			switch call {
+			case "crowd and get", "get":
 				k.expect(snapshot, key, k.view[key])
-			case kind < 5:
-				k.write(key, value)
-				k.view[key], k.written[key] = value, true
-				if grows == "keys" && len(more) == 0 {
-					steps := c.Steps()
-					for j := range c.t.Scale(0, 1100) {
-						key := fmt.Sprintf("%c-%d", "ab"[j%2], j)
-						k.write(key, key)
-						k.view[key] = key
-						k.written[key] = true
-						newest[key] = absent
-						more = append(more, key)
-						c.ForgetSteps(steps)
-						c.Logf("%s: Set for %d more keys", k.name, j+1)
-					}
-					k.quiet = len(more) > 0
+			case "write":
+				k.set(key, value)
+				if m.grows == "keys" && len(m.more) == 0 {
+					m.writeMoreKeys(k)
 				}
-			default:
-				_, err := k.commit()
-				mayFail := false
-				for _, key := range slices.Sorted(maps.Keys(k.written)) {
-					c.require(conflicts, err != nil || committedAt[key] < k.startTS,
-						fmt.Sprintf("Commit fails, because %.40q has changed", key), "no error")
-					mayFail = mayFail || triedAt[key] >= k.startTS
-					triedAt[key] = c.clock
-					if err == nil {
-						newest[key], committedAt[key] = k.view[key], c.clock
-					}
-				}
-				c.require(progress, err == nil || mayFail, "Commit succeeds", "%s", explain.Error(err))
+			case "commit":
+				m.commit(k)
 				slots[slot] = nil
 			}
 		}
+
 		last := c.begin()
 		steps := c.Steps()
-		for _, key := range slices.Concat(keys, more) {
+		for _, key := range slices.Concat(m.keys, m.more) {
 			c.ForgetSteps(steps)
-			last.expect(snapshot, key, newest[key])
+			last.expect(snapshot, key, m.newest[key])
 		}
 	})
+}
+
+// open is a transaction that has not called Commit yet.
+type open struct {
+	*client
+	view    pairs // what it must read
+	written map[string]bool
+}
+
+func (k *open) set(key, value string) {
+	k.write(key, value)
+	k.view[key] = value
+	k.written[key] = true
+}
+
+// model is what the stores of a cluster must contain.
+type model struct {
+	c           *cluster
+	grows       string // what is large in this case
+	keys        []string
+	more        []string // keys that only large transactions write
+	newest      pairs
+	committedAt map[string]uint64 // the last commit of each key
+	triedAt     map[string]uint64 // the last attempt to commit each key
+}
+
+func newModel(c *cluster) *model {
+	m := &model{c: c, newest: pairs{}, committedAt: map[string]uint64{}, triedAt: map[string]uint64{}}
+	m.keys = []string{"a", "b", explain.Pick(c.t, awkwardKeys...), explain.Pick(c.t, awkwardKeys...)}
+	m.grows = explain.Grows(c.t, "keys", "versions", "bytes")
+	if m.grows == "bytes" { // two long keys that differ only at the end
+		prefix := strings.Repeat("k", 1100)
+		m.keys[0], m.keys[1] = prefix+"a", prefix+"b"
+	}
+	for _, key := range m.keys {
+		m.newest[key] = absent
+	}
+	return m
+}
+
+// addVersions commits many versions of a key.
+func (m *model) addVersions(key string) {
+	c := m.c
+	n := c.t.Scale(1, 70)
+	if m.committedAt[key] > 0 { // a design may leave locks to readers
+		c.begin().expect(snapshot, key, m.newest[key])
+	}
+	c.crowd(key, n, true)
+	m.newest[key] = fmt.Sprint(n)
+	m.committedAt[key] = c.clock
+	m.triedAt[key] = c.clock
+}
+
+// writeMoreKeys lets a transaction write many new keys on both stores, in one line of the story.
+func (m *model) writeMoreKeys(k *open) {
+	c := m.c
+	steps := c.Steps()
+	for i := range c.t.Scale(0, 1100) {
+		key := fmt.Sprintf("%c-%d", 'a'+i%2, i)
+		k.set(key, key)
+		m.newest[key] = absent
+		m.more = append(m.more, key)
+		c.ForgetSteps(steps)
+		c.Logf("%s: Set for %d more keys", k.name, i+1)
+	}
+	k.quiet = len(m.more) > 0
+}
+
+// commit commits a transaction. That must fail if another one has committed one of its keys since
+// its start, and may fail if another one has tried to.
+func (m *model) commit(k *open) {
+	c := m.c
+	_, err := k.commit()
+	mayFail := false
+	for _, key := range slices.Sorted(maps.Keys(k.written)) {
+		c.require(conflicts, err != nil || m.committedAt[key] < k.startTS,
+			fmt.Sprintf("Commit fails, because %.40q has changed", key), "no error")
+		mayFail = mayFail || m.triedAt[key] >= k.startTS
+		m.triedAt[key] = c.clock
+		if err == nil {
+			m.newest[key] = k.view[key]
+			m.committedAt[key] = c.clock
+		}
+	}
+	c.require(progress, err == nil || mayFail, "Commit succeeds", "%s", explain.Error(err))
+}
+
+// history records what transactions have read and written.
+type history struct {
+	records []*isolation.Transaction
+	now     int64
+}
+
+// transact reads some of the keys a, b and c, and then writes some. Each bit of reads and writes
+// stands for a key.
+func (h *history) transact(k *client, reads, writes int) {
+	h.now++
+	record := &isolation.Transaction{Name: k.name, Begin: h.now}
+	h.records = append(h.records, record)
+	value := len(h.records)
+
+	for _, key := range keysOf(reads) {
+		got, err := k.get(key)
+		mayFail := k.unanswered || k.waits > patience
+		k.c.require(progress, err == nil || mayFail, "Get succeeds", "%s", explain.Error(err))
+		if err != nil {
+			return
+		}
+		op := isolation.Op{Kind: isolation.Read, Key: key}
+		if got != absent {
+			n, _ := strconv.Atoi(got)
+			op.Values = []int{n}
+		}
+		record.Ops = append(record.Ops, op)
+	}
+	for _, key := range keysOf(writes) {
+		k.write(key, strconv.Itoa(value))
+		record.Ops = append(record.Ops, isolation.Op{Kind: isolation.Write, Key: key, Values: []int{value}})
+	}
+
+	_, err := k.commit()
+	if err == nil {
+		record.Outcome = isolation.Committed
+	} else if !errors.Is(err, percolator.ErrUndetermined) {
+		record.Outcome = isolation.Aborted
+	}
+	h.now++
+	record.End = h.now
+}
+
+// keysOf returns the keys whose bit is set.
+func keysOf(bits int) (keys []string) {
+	for i, key := range []string{"a", "b", "c"} {
+		if bits>>i&1 == 1 {
+			keys = append(keys, key)
+		}
+	}
+	return keys
 }
 
 // Three clients at a time, with lost and late requests, deaths and expiry. Package isolation judges
 // what they saw.
 func TestGeneratedHistories(t *testing.T) {
-	keys := []string{"a", "b", "c"}
+	faultOfKind := map[int]fault{9: twice, 10: replyLost, 11: requestLost} // the other kinds have none
 	run(t, 1500, func(c *cluster) {
-		var history []*isolation.Transaction
-		var now int64
-		// transact reads some keys, and then writes some. Each bit is a key.
-		transact := func(k *client, reads, writes int) {
-			now++
-			record := &isolation.Transaction{Name: k.name, Begin: now}
-			history = append(history, record)
-			value := len(history)
-			for i, key := range keys {
-				if reads>>i&1 == 1 {
-					got, err := k.get(key)
-					c.require(progress, err == nil || k.unanswered || k.waits > patience, "Get succeeds", "%s",
-						explain.Error(err))
-					if err != nil {
-						return
-					}
-					op := isolation.Op{Kind: isolation.Read, Key: key}
-					if n, _ := strconv.Atoi(got); got != absent {
-						op.Values = []int{n}
-					}
-					record.Ops = append(record.Ops, op)
-				}
-			}
-			for i, key := range keys {
-				if writes>>i&1 == 1 {
-					k.write(key, strconv.Itoa(value))
-					record.Ops = append(record.Ops, isolation.Op{Kind: isolation.Write, Key: key, Values: []int{value}})
-				}
-			}
-			if _, err := k.commit(); err == nil {
-				record.Outcome = isolation.Committed
-			} else if !errors.Is(err, percolator.ErrUndetermined) {
-				record.Outcome = isolation.Aborted
-			}
-			now++
-			record.End = now
-		}
+		var h history
 		var clients [3]*client
 		var steps [3]func() bool
 		for range c.t.Steps(25) {
@@ -177,16 +235,18 @@ func TestGeneratedHistories(t *testing.T) {
 			case kind == 15:
 				c.expire()
 			case kind >= 13 && len(c.sent) > 0:
-				c.repeat(c.sent[len(c.sent)-1-n%min(len(c.sent), 12)])
+				age := n % min(len(c.sent), 12)
+				c.repeat(c.sent[len(c.sent)-1-age])
 			case kind == 12 && clients[slot] != nil:
 				c.Logf("the client of %s dies", clients[slot].name)
 				clients[slot] = nil
 			default:
 				if clients[slot] == nil {
 					k := c.begin()
-					clients[slot], steps[slot] = k, k.background(func() { transact(k, reads, writes) })
+					clients[slot] = k
+					steps[slot] = k.background(func() { h.transact(k, reads, writes) })
 				}
-				clients[slot].fault = []fault{9: twice, 10: replyLost, 11: requestLost, 15: none}[kind]
+				clients[slot].fault = faultOfKind[kind]
 				clients[slot].outage = n / 20
 				for range 1 + n%5 {
 					if !steps[slot]() {
@@ -197,11 +257,11 @@ func TestGeneratedHistories(t *testing.T) {
 		}
 		c.expire()
 		last := c.begin()
-		transact(last, 7, 0)
-		c.require(progress, history[len(history)-1].Outcome == isolation.Committed,
+		h.transact(last, 0b111, 0)
+		c.require(progress, h.records[len(h.records)-1].Outcome == isolation.Committed,
 			"the last transaction can read", "it can't")
 		var all []isolation.Transaction
-		for _, record := range history {
+		for _, record := range h.records {
 			all = append(all, *record)
 		}
 		for _, anomaly := range isolation.Check(all) {
@@ -287,7 +347,8 @@ type network struct {
 }
 
 func (n *network) Send(key string, data []byte) ([]byte, error) {
-	if n.calls++; n.calls > maxCalls {
+	n.calls++
+	if n.calls > maxCalls {
 		panic("the transaction sends requests on and on, although they fail")
 	}
 	request := string(data)
@@ -306,8 +367,8 @@ func (n *network) Send(key string, data []byte) ([]byte, error) {
 			Writes:  true,
 			Execute: execute,
 		})
+		// After ErrRetry the loop repeats the request, so that each design meets two copies.
 		if !errors.Is(err, smallworld.ErrRetry) {
-			// the network repeats the request, so that each design meets two copies
 			return []byte(reply.ID), err
 		}
 	}

@@ -110,7 +110,7 @@ func (w *transfer) finish() {
 // the transfer, and reports which.
 func (c *cluster) outcome(k *client, first int) (committed bool) {
 	for i := range 3 {
-		at := (first + i) % 3 * 2
+		at := 2 * ((first + i) % 3) // keys and values alternate
 		got := k.read(before[at])
 		if i == 0 {
 			committed = got == after[at+1]
@@ -159,6 +159,7 @@ func TestWriterDoesNotEndALiveTransaction(t *testing.T) {
 	// the other one must lose.
 	var lost [6]bool
 	atEachStep(t, len(lost), func(c *cluster, w *transfer, variant int) {
+		// The variants cover each key, with an older and with a younger writer.
 		startTS := w.startTS - 1
 		if variant >= 3 {
 			c.clock++
@@ -171,7 +172,9 @@ func TestWriterDoesNotEndALiveTransaction(t *testing.T) {
 		now := c.clock
 		w.finish()
 		c.require(conflicts, err != nil || w.err != nil || startTS > w.commitTS, "one of the two fails", "both commit")
-		lost[variant] = lost[variant] || err != nil && w.commitTS > now
+		if err != nil && w.commitTS > now {
+			lost[variant] = true
+		}
 		c.require(alive, !done || lost[variant],
 			fmt.Sprintf("at some earlier step of %s, its lock stops the other writer of %s", w.name, key),
 			"at each step before its commit timestamp, the other writer makes %s fail", w.name)
@@ -203,7 +206,9 @@ func TestWriterFinishesForADeadClient(t *testing.T) {
 func TestSlowClientLearnsOfItsRollback(t *testing.T) {
 	atEachStep(t, 6, func(c *cluster, w *transfer, variant int) {
 		c.expire()
-		reader, key := c.begin(), before[variant%3*2]
+		// The variants cover each key, without and with a repetition of the requests.
+		reader := c.begin()
+		key := before[variant%3*2]
 		got := reader.read(key)
 		if variant >= 3 {
 			for _, r := range slices.Clone(c.sent) {
@@ -221,12 +226,20 @@ func TestSlowClientLearnsOfItsRollback(t *testing.T) {
 
 func TestCommitWithoutAReply(t *testing.T) {
 	atEachStep(t, 8, func(c *cluster, w *transfer, variant int) {
-		// The outage is for a client that tries again.
-		w.fault = []fault{requestLost, replyLost}[variant%2]
-		w.outage = variant / 4 * 20
+		// Each bit of the variant is one choice.
+		losesReply := variant&1 != 0
+		arrivesLate := variant&2 != 0
+		lasts := variant&4 != 0
+		w.fault = requestLost
+		if losesReply {
+			w.fault = replyLost
+		}
+		if lasts { // for a client that tries again
+			w.outage = 20
+		}
 		lost := len(c.sent)
 		w.finish()
-		if variant%4 >= 2 && lost < len(c.sent) {
+		if arrivesLate && lost < len(c.sent) {
 			c.repeat(c.sent[lost])
 		}
 		c.expire()
@@ -274,7 +287,8 @@ func outliveCrowd(c *cluster) {
 	commit := c.t.OneIn(2)
 	resolvesLate := c.t.OneIn(2)
 	if c.t.Large() {
-		n, commit = 270, explain.Grows(c.t, false, true)
+		n = 270
+		commit = explain.Grows(c.t, false, true)
 		resolvesLate = commit
 	}
 	type stopped struct {
@@ -313,7 +327,8 @@ func outliveCrowd(c *cluster) {
 		w.reader = c.begin()
 		w.reader.quiet = true
 		w.seen = w.reader.read("a")
-		if w.reader.read("c"); !resolvesLate {
+		w.reader.read("c")
+		if !resolvesLate {
 			resolve(w)
 		}
 		all = append(all, w)
@@ -346,7 +361,7 @@ func outliveCrowd(c *cluster) {
 // failing is a snapshot of which one call fails.
 type failing struct {
 	engine.Snapshot
-	calls *int // that are left before that one
+	calls *int // counts the calls that succeed before the failure
 }
 
 func (f failing) fails() bool {
@@ -397,10 +412,14 @@ func TestErrorsOfTheEngineAreReturned(t *testing.T) {
 		c.load(before...)
 		c.begin().expect(snapshot, "a", "old")
 		for _, r := range c.sent {
-			for n, left := 0, -1; left < 0; n++ {
-				left = n
+			for n := 0; ; n++ {
+				left := n
 				c.wrap = func(s engine.Snapshot) engine.Snapshot { return failing{s, &left} }
-				if _, err := c.execute(r); left < 0 && err == nil {
+				_, err := c.execute(r)
+				if left >= 0 { // the request has ended before the read that fails
+					break
+				}
+				if err == nil {
 					c.Logf("Execute of %s, whose read number %d fails: a Get, or the creation or a move of an iterator",
 						explain.Text(r.data), n+1)
 					c.require(reported, false, "an error", "none")
