@@ -9,9 +9,11 @@ import (
 )
 
 func TestFollowerIsDownAndPendingUntilItCatchesUp(t *testing.T) {
-	runCluster(t, func(o *Options) { o.Limits.CompactEntries, o.Limits.MaxLagEntries = 8, 16 }, func(c *cluster) {
+	smallLog := func(o *Options) { o.Limits.CompactEntries, o.Limits.MaxLagEntries = 8, 16 }
+	runCluster(t, smallLog, func(c *cluster) {
 		n := c.leader(1, 2, 3)
-		away, _ := n.view().Region.PeerOn(c.others(n.view().Peer.StoreID)[0])
+		follower := c.others(n.id)[0]
+		away, _ := n.view().Region.PeerOn(follower)
 		c.cut(away.StoreID)
 		for i := range 50 {
 			require.NoError(c, n.write(fmt.Sprint(i), "v"))

@@ -15,8 +15,8 @@ import (
 	"tinykv/raft"
 )
 
-// slowReader delays one call of Snapshot until a range has been deleted. Then the loop is slower
-// than that reader.
+// slowReader delays one call of Snapshot until a range has been deleted. It then delays the loop,
+// so that the reader continues first.
 type slowReader struct {
 	engine.Engine
 	armed   atomic.Bool
@@ -51,7 +51,8 @@ func TestLeaseReadDoesNotSeeTheDestructionOfItsPeer(t *testing.T) {
 		old := c.leader(1, 2, 3)
 		require.NoError(c, old.write("k", "v"))
 		time.Sleep(5 * tick)
-		peer, done := old.view().Peer, make(chan struct{})
+		peer := old.view().Peer
+		done := make(chan struct{})
 		engines[old.id].armed.Store(true)
 		go func() {
 			defer close(done)

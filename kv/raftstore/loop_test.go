@@ -105,7 +105,8 @@ func runScript(t *testing.T, s *script, requests func(t *testing.T, r *RaftStore
 	virtualtime.Test(t, func(t *testing.T) {
 		e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 1)), mem.Options{}))
 		require.NoError(t, err)
-		log, begun := scriptLog{script: s}, time.Now()
+		log := scriptLog{script: s}
+		begun := time.Now()
 		r = newRaftStore(Options{
 			Log: log, Data: scriptData{e, s}, Clock: func() time.Duration { return time.Since(begun) },
 			Failed: func(err error) { failure = err },

@@ -29,7 +29,7 @@ type Metrics struct {
 	sent, received                                    prometheus.Counter
 	taken, logDuration, dataDuration                  prometheus.Histogram
 	reads, answers, snapshots                         *prometheus.CounterVec
-	byLease, byIndex, answeredOK                      prometheus.Counter // the frequent ones of reads and answers
+	byLease, byIndex, answeredOK                      prometheus.Counter // frequent labels of reads and answers
 }
 
 // NewMetrics returns metrics that start from zero.
@@ -52,11 +52,11 @@ func NewMetrics() *Metrics {
 			"way"),
 		answers: vector("answers_total",
 			"Answers of the loop, by outcome: ok, not_leader, stale, undetermined, busy, epoch_not_match, "+
-				"bad_split, bad_merge, "+
-				"bad_change, no_quorum, other.", "outcome"),
+				"bad_split, bad_merge, bad_change, no_quorum, other.", "outcome"),
 		snapshots: vector("snapshots_total", "Snapshots: sent, send_failed, received, installed.", "what"),
 	}
-	m.byLease, m.byIndex = m.reads.WithLabelValues("lease"), m.reads.WithLabelValues("index")
+	m.byLease = m.reads.WithLabelValues("lease")
+	m.byIndex = m.reads.WithLabelValues("index")
 	m.answeredOK = m.answers.WithLabelValues("ok")
 	return m
 }
@@ -104,9 +104,8 @@ func (m *Metrics) Describe(c chan<- *prometheus.Desc) {
 	for _, each := range m.collectors() {
 		each.Describe(c)
 	}
-	for _, d := range []*prometheus.Desc{
-		regionsDesc, termDesc, appliedDesc, lastDesc, leadsDesc, refusedDesc, coreDesc,
-	} {
+	descs := []*prometheus.Desc{regionsDesc, termDesc, appliedDesc, lastDesc, leadsDesc, refusedDesc, coreDesc}
+	for _, d := range descs {
 		c <- d
 	}
 }
@@ -129,10 +128,15 @@ func collectStats(c chan<- prometheus.Metric, stats *store.Stats) {
 		c <- prometheus.MustNewConstMetric(refusedDesc, prometheus.CounterValue, float64(n),
 			replica.Reason(reason).String())
 	}
-	for what, n := range map[string]uint64{
-		"events": stats.Events, "proposals": stats.Proposals, "reads": stats.Reads, "peer_ticks": stats.PeerTicks,
-		"snapshots_begun": stats.SnapshotsSent, "snapshots_taken": stats.SnapshotsTaken,
-	} {
+	work := map[string]uint64{
+		"events":          stats.Events,
+		"proposals":       stats.Proposals,
+		"reads":           stats.Reads,
+		"peer_ticks":      stats.PeerTicks,
+		"snapshots_begun": stats.SnapshotsSent,
+		"snapshots_taken": stats.SnapshotsTaken,
+	}
+	for what, n := range work {
 		c <- prometheus.MustNewConstMetric(coreDesc, prometheus.CounterValue, float64(n), what)
 	}
 }

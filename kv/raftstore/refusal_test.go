@@ -16,11 +16,13 @@ import (
 
 func TestRefusedChangesAreCountedByReason(t *testing.T) {
 	runCluster(t, nil, func(c *cluster) {
-		n, ctx := c.leader(1, 2, 3), c.Context()
+		n := c.leader(1, 2, 3)
+		ctx := c.Context()
 		others := c.others(n.id)
 		c.cut(others[0])
 		time.Sleep(5 * time.Second)
-		before, stale := n.view(), n.rc()
+		before := n.view()
+		stale := n.rc()
 		stale.RegionEpoch.ConfVer++
 		alive, _ := before.Region.PeerOn(others[1])
 		for reason, err := range map[string]error{

@@ -51,7 +51,7 @@ func TestLeaseReadNoticesASplit(t *testing.T) {
 		n := c.leader(1, 2, 3)
 		require.NoError(c, n.write("m", "1"))
 		require.Eventually(c, func() bool { return n.view().LeaseUntil > n.store.now()+tick }, stepLimit, tick)
-		before.Store(new(func() {
+		splitAndMoveAway := func() {
 			n.split()
 			next := c.nodes[c.others(n.id)[0]]
 			require.Eventually(c, func() bool {
@@ -60,13 +60,14 @@ func TestLeaseReadNoticesASplit(t *testing.T) {
 			}, stepLimit, tick)
 			peer := region.Peer{ID: rightID + n.id, StoreID: n.id}
 			require.Eventually(c, func() bool {
-				return next.store.ChangePeer(c.Context(), next.store.Contexts()[0],
-					raft.ConfChangeRemoveNode, peer) == nil
+				rc := next.store.Contexts()[0]
+				return next.store.ChangePeer(c.Context(), rc, raft.ConfChangeRemoveNode, peer) == nil
 			}, stepLimit, tick)
 			// The peer may miss its removal, and this cluster has no scheduler.
 			n.store.ReportRegion(next.store.views.of(rightID).Region)
 			require.Eventually(c, func() bool { return n.dump() == "" }, stepLimit, tick)
-		}))
+		}
+		before.Store(&splitAndMoveAway)
 		value, err := n.read("m")
 		assert.ErrorAs(c, err, new(*region.EpochNotMatchError), "it has read %q", value)
 	})

@@ -184,12 +184,15 @@ func TestCloseAnswersAllRequestsAndTransfersLeadership(t *testing.T) {
 		for i := range 100 {
 			for _, request := range []func() error{
 				func() error { return closing.write(fmt.Sprint("k", i), "v") },
-				func() error { _, err := closing.read("k"); return err },
+				func() error {
+					_, err := closing.read("k")
+					return err
+				},
 			} {
 				requests.Go(func() {
 					err := request()
-					assert.True(c, err == nil || isNotLeader(err) || isUndetermined(err) || isBusy(err) || isStale(err),
-						"%v", err)
+					documented := isNotLeader(err) || isUndetermined(err) || isBusy(err) || isStale(err)
+					assert.True(c, err == nil || documented, "%v", err)
 				})
 			}
 		}

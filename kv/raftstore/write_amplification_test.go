@@ -157,7 +157,8 @@ func TestWriteAmplification(t *testing.T) {
 	// The end of the subtest closes the store, so the count includes the last flush and the running
 	// compactions.
 	t.Run("load", func(t *testing.T) {
-		clientBytes = float64(putRandomKeys(t, singleStore(t, log, data), *mebibytes<<20))
+		s := singleStore(t, log, data)
+		clientBytes = float64(putRandomKeys(t, s, *mebibytes<<20))
 	})
 	ofLog := float64(log.bytes.Load()) / clientBytes
 	ofData := float64(data.bytes.Load()) / clientBytes

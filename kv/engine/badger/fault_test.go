@@ -26,7 +26,10 @@ import (
 func fatalError(t *testing.T, e *Engine, bytes int) error {
 	t.Helper()
 	end := make(chan error, 1)
-	e.fatal = func(err error) { end <- err; select {} }
+	e.fatal = func(err error) {
+		end <- err
+		select {} // as if the process had ended
+	}
 	done := make(chan error, 1)
 	go func() { done <- e.Write(oneForTest("lost", strings.Repeat("x", bytes)), engine.Synced) }()
 	select {
@@ -67,13 +70,20 @@ func TestFailedFlushEndsTheProcess(t *testing.T) {
 	skipIfNeverClosed(t)
 	end := make(chan error, 1)
 	dir := t.TempDir()
-	e, err := Open(dir, Options{NoCompaction: true, Fatal: func(err error) { end <- err; select {} }})
+	e, err := Open(dir, Options{NoCompaction: true, Fatal: func(err error) {
+		end <- err
+		select {} // as if the process had ended
+	}})
 	require.NoError(t, err)
 	for id := range 10 {
 		require.NoError(t, os.Mkdir(filepath.Join(dir, fmt.Sprintf("%08x.sst", id)), 0o755))
 	}
 	go func() {
-		for i := 0; e.Write(oneForTest(fmt.Sprint(i), strings.Repeat("x", 1<<20)), engine.Synced) == nil; i++ {
+		value := strings.Repeat("x", 1<<20)
+		for i := 0; ; i++ {
+			if err := e.Write(oneForTest(fmt.Sprint(i), value), engine.Synced); err != nil {
+				return
+			}
 		}
 	}()
 	assert.ErrorContains(t, <-end, "opening file")
@@ -105,8 +115,8 @@ func TestOldSnapshotFindsItsKeys(t *testing.T) {
 	}
 	missed := 0
 	for i := range keys {
-		if _, err := s.(*snapshot).txn.raw.Get(EncodeKey(engine.Default, key(i))); errors.Is(err,
-			badger.ErrKeyNotFound) {
+		_, err := s.(*snapshot).txn.raw.Get(EncodeKey(engine.Default, key(i)))
+		if errors.Is(err, badger.ErrKeyNotFound) {
 			missed++
 		}
 		got, err := s.Get(engine.Default, key(i))

@@ -29,7 +29,8 @@ func TestGroupShares(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range 10 {
 			var b engine.Batch
-			if b.Put(engine.Default, []byte{1}, nil); i == 5 {
+			b.Put(engine.Default, []byte{1}, nil)
+			if i == 5 {
 				b.DeleteRange(engine.Default, nil, nil)
 			}
 			all.Go(func() {
@@ -51,7 +52,8 @@ func TestGroupErrorReachesEveryMember(t *testing.T) {
 		round := 0
 		commit := func([]*engine.Batch) error {
 			time.Sleep(time.Second)
-			if round++; round == 2 {
+			round++
+			if round == 2 {
 				return broken
 			}
 			return nil

@@ -86,7 +86,10 @@ func TestTornManifestIsAccepted(t *testing.T) {
 
 // Pebble distinguishes a damaged log from a torn one, except in the last 32 KiB.
 func TestDamagedLogIsRefused(t *testing.T) {
-	dir, _ := damagedStore(t, "*.log", func(content []byte) []byte { content[5000] ^= 1; return content })
+	dir, _ := damagedStore(t, "*.log", func(content []byte) []byte {
+		content[5000] ^= 1
+		return content
+	})
 	_, err := pebble.Open(dir, pebble.Options{})
 	assert.ErrorIs(t, err, engine.ErrCorrupt)
 }

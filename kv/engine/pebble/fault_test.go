@@ -87,7 +87,8 @@ func TestDiskErrorEndsTheProcess(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			f := &faults{err: syscall.ENOSPC, match: match}
-			disk, p := vfs.NewCrashableMem(), newProcess()
+			disk := vfs.NewCrashableMem()
+			p := newProcess()
 			e, err := pebble.Open("store", pebble.Options{FS: f.wrap(disk), Fatal: p.fatal})
 			require.NoError(t, err)
 			acknowledged := 0
@@ -97,7 +98,8 @@ func TestDiskErrorEndsTheProcess(t *testing.T) {
 			f.on.Store(true)
 			var failure error
 			for ; acknowledged < 400; acknowledged++ { // up to 40 MiB: several logs, tables and compactions
-				if failure = p.run(t, func() error { return write(e, acknowledged, 100<<10) }); failure != nil {
+				failure = p.run(t, func() error { return write(e, acknowledged, 100<<10) })
+				if failure != nil {
 					break
 				}
 			}
@@ -129,14 +131,18 @@ func TestPowerFailureDuringAStartLosesNothing(t *testing.T) {
 
 	var mu sync.Mutex // guards images and rng
 	var images []*vfs.MemFS
-	e, err = pebble.Open("store", pebble.Options{FS: errorfs.Wrap(disk, errorfs.InjectorFunc(func(op errorfs.Op) error {
+	crashAtSyncs := errorfs.InjectorFunc(func(op errorfs.Op) error {
+		if !isSync(op.Kind) {
+			return nil
+		}
 		mu.Lock()
 		defer mu.Unlock()
-		for i := 0; i < 16 && isSync(op.Kind); i++ {
+		for range 16 {
 			images = append(images, disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rng}))
 		}
 		return nil
-	}))})
+	})
+	e, err = pebble.Open("store", pebble.Options{FS: errorfs.Wrap(disk, crashAtSyncs)})
 	require.NoError(t, err)
 	require.NoError(t, e.Close())
 	for _, image := range images {
@@ -211,7 +217,8 @@ func TestReadErrorEndsTheProcess(t *testing.T) {
 	f := &faults{err: syscall.EIO, match: func(op errorfs.Op) bool {
 		return isTable(op.Path) && op.Kind == errorfs.OpFileReadAt
 	}}
-	disk, p := vfs.NewMem(), newProcess()
+	disk := vfs.NewMem()
+	p := newProcess()
 	for range 2 { // the second time, the log becomes a table
 		e, err := pebble.Open("store", pebble.Options{FS: disk})
 		require.NoError(t, err)
@@ -221,13 +228,14 @@ func TestReadErrorEndsTheProcess(t *testing.T) {
 	e, err := pebble.Open("store", pebble.Options{FS: f.wrap(disk), Fatal: p.fatal})
 	require.NoError(t, err)
 	f.on.Store(true)
-	assert.ErrorIs(t, p.run(t, func() error {
+	diskErr := p.run(t, func() error {
 		s, err := e.Snapshot()
 		if err == nil {
 			_, err = s.Get(engine.Default, key(7))
 		}
 		return err
-	}), syscall.EIO)
+	})
+	assert.ErrorIs(t, diskErr, syscall.EIO)
 }
 
 func isSync(k errorfs.OpKind) bool {

@@ -63,7 +63,9 @@ func (l *diskCounter) want(t *testing.T, after string, tables int) {
 		return n
 	}
 	ofTables, ofManifest := count(".sst"), count("MANIFEST")
-	if ofTables != tables || (ofManifest > 0) != (tables > 0) || ofTables+ofManifest != len(l.syncs) {
+	manifestIsRight := (ofManifest > 0) == (tables > 0) // only new tables change the manifest
+	ofOthers := len(l.syncs) - ofTables - ofManifest
+	if ofTables != tables || !manifestIsRight || ofOthers != 0 {
 		t.Errorf("%s: syncs of %v; want syncs of %d tables and of their manifest", after, l.syncs, tables)
 	}
 	if len(l.writes) > 0 && tables == 0 || slices.ContainsFunc(l.writes, isLog) {
@@ -108,7 +110,8 @@ func TestUnloggedCrashKeepsAPrefix(t *testing.T) {
 			for i := range writes {
 				d := engine.Buffered
 				if rng.IntN(60) == 0 {
-					d, synced = engine.Synced, i+1
+					d = engine.Synced
+					synced = i + 1
 				}
 				must(t, writeSized(e, i, 100<<10, d))
 			}
@@ -157,7 +160,8 @@ func TestUnloggedDiskErrorEndsTheProcess(t *testing.T) {
 			f := &faults{err: syscall.ENOSPC, match: func(op errorfs.Op) bool {
 				return match(op.Path) && (isSync(op.Kind) || op.Kind == errorfs.OpFileWrite)
 			}}
-			disk, p := vfs.NewCrashableMem(), newProcess()
+			disk := vfs.NewCrashableMem()
+			p := newProcess()
 			e, err := pebble.Open("store", pebble.Options{FS: f.wrap(disk), Unlogged: true, Fatal: p.fatal})
 			require.NoError(t, err)
 			require.NoError(t, writeSized(e, 0, 10, engine.Synced))

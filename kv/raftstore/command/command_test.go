@@ -121,7 +121,9 @@ func TestLargestCommandFitsAndLargerIsRefused(t *testing.T) {
 	put := func(size int) Write {
 		return Write{Batch: batch(engine.Op{Kind: engine.OpPut, Key: []byte("k"), Value: make([]byte, size)})}
 	}
-	most := MaxSize - (len(encode(t, put(MaxSize-100))) - (MaxSize - 100))
+	const sample = MaxSize - 100
+	overhead := len(encode(t, put(sample))) - sample
+	most := MaxSize - overhead
 	data := encode(t, put(most))
 	require.Equal(t, MaxSize, len(data))
 	_, err := Decode(data)

@@ -43,11 +43,14 @@ func (w logModel) step(rng *rand.Rand, b *raftlog.Batch) {
 	id := 1 + rng.Uint64N(3)
 	k := w[id]
 	s := &k.state
-	switch n := rng.IntN(20); {
-	case n < 10:
-		first := s.Last.Index + 1 - min(s.Last.Index-max(s.Truncated.Index, s.Hard.Commit), rng.Uint64N(4))
+	n := rng.IntN(20)
+	switch {
+	case n < 10: // an append, which may replace a few uncommitted entries
+		uncommitted := s.Last.Index - max(s.Truncated.Index, s.Hard.Commit)
+		first := s.Last.Index + 1 - min(uncommitted, rng.Uint64N(4))
 		term := s.Last.Term + rng.Uint64N(2) + 1
-		es := entries(first, slices.Repeat([]uint64{term}, 1+rng.IntN(5))...)
+		terms := slices.Repeat([]uint64{term}, 1+rng.IntN(5))
+		es := entries(first, terms...)
 		b.Append(id, es)
 		k.entries = append(slices.Clone(k.entries[:first-s.Truncated.Index-1]), es...)
 	case n == 10:
@@ -149,12 +152,15 @@ func TestRandomChangesAndCrashes(t *testing.T) {
 func recovered(t *testing.T, l raftlog.Log, possible []logModel, when string) logModel {
 	t.Helper()
 	var diffs []string
-	i := slices.IndexFunc(possible, func(w logModel) bool {
-		diffs = append(diffs, w.diff(t, l))
-		return diffs[len(diffs)-1] == ""
-	})
-	require.GreaterOrEqual(t, i, 0, "%s: no possible state after a crash:\n%s", when, strings.Join(diffs, "\n"))
-	return possible[i].clone()
+	for _, w := range possible {
+		diff := w.diff(t, l)
+		if diff == "" {
+			return w.clone()
+		}
+		diffs = append(diffs, diff)
+	}
+	t.Fatalf("%s: no possible state after a crash:\n%s", when, strings.Join(diffs, "\n"))
+	return nil
 }
 
 // TestSegmentsWithRandomChangesAndCrashes crashes between any two operations of the file system,
@@ -163,10 +169,10 @@ func TestSegmentsWithRandomChangesAndCrashes(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		var disk *vfs.MemFS
-		afterCrash := vfs.NewCrashableMem()
+		afterCrash := vfs.NewCrashableMem() // the disk that a crash has left; nil while the log runs
 		mayCrash := errorfs.InjectorFunc(func(op errorfs.Op) error {
-			if afterCrash == nil && op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose &&
-				rng.IntN(60) == 0 {
+			writes := op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose
+			if afterCrash == nil && writes && rng.IntN(60) == 0 {
 				afterCrash = disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100 * rng.IntN(2), RNG: rng})
 			}
 			return nil
@@ -189,7 +195,10 @@ func TestSegmentsWithRandomChangesAndCrashes(t *testing.T) {
 			for range 1 + rng.IntN(2) {
 				now.step(rng, &b)
 			}
-			d := []engine.Durability{engine.Buffered, engine.Synced}[rng.IntN(2)]
+			d := engine.Buffered
+			if rng.IntN(2) == 1 {
+				d = engine.Synced
+			}
 			require.NoError(t, l.Write(&b, d), when)
 			if d == engine.Synced && afterCrash == nil {
 				possible = nil

@@ -81,7 +81,8 @@ func generatedSurvivors(random *rand.Rand) (replicas []recovery.Replica) {
 	for id := uint64(2); id < 20; id++ {
 		at := random.IntN(len(regions))
 		key := []byte{byte(1 + random.IntN(9))}
-		switch r := &regions[at]; {
+		r := &regions[at]
+		switch {
 		case r.Range.Contains(key) && !bytes.Equal(key, r.Range.Start):
 			r.Epoch.Version++
 			right := region.Region{ID: id, Range: region.Range{Start: key, End: r.Range.End}, Epoch: r.Epoch}
@@ -96,9 +97,11 @@ func generatedSurvivors(random *rand.Rand) (replicas []recovery.Replica) {
 			r := regions[random.IntN(len(regions))]
 			next := on(1+random.Uint64N(3), r.ID, r.Epoch.Version, r.Range)
 			next.Last = raftlog.Position{Index: random.Uint64N(3), Term: random.Uint64N(3)}
-			replicas = append(slices.DeleteFunc(replicas, func(old recovery.Replica) bool {
+			// The new replica replaces the replicas on its store that have its region or its keys.
+			replicas = slices.DeleteFunc(replicas, func(old recovery.Replica) bool {
 				return old.Peer == next.Peer && (old.Region.ID == r.ID || old.Region.Range.Overlaps(r.Range))
-			}), next)
+			})
+			replicas = append(replicas, next)
 		}
 	}
 	return replicas
@@ -113,32 +116,46 @@ func TestEachKeyGetsOneRegionWithItsNewestCopy(t *testing.T) {
 		random.Shuffle(len(replicas), func(i, j int) { replicas[i], replicas[j] = replicas[j], replicas[i] })
 		require.Equal(t, plan, recovery.NewPlan(stores, replicas, nil), "seed %d, in another order", seed)
 		for k := range byte(10) {
-			key := []byte{k}
-			copies := slices.DeleteFunc(slices.Clone(replicas), func(r recovery.Replica) bool {
-				return !r.Region.Range.Contains(key)
-			})
-			owners := slices.DeleteFunc(slices.Clone(plan.Rebuild), func(n recovery.NewRegion) bool {
-				return !n.Range.Contains(key)
-			})
-			kept := slices.DeleteFunc(slices.Clone(plan.Keep), func(id uint64) bool {
-				return !slices.ContainsFunc(copies, func(r recovery.Replica) bool { return r.Region.ID == id })
-			})
-			require.Equal(t, 1, len(owners)+len(kept), "seed %d, key %d: %+v", seed, k, plan)
-			chosen := slices.IndexFunc(copies, func(r recovery.Replica) bool {
-				return slices.Contains(kept, r.Region.ID) ||
-					len(owners) == 1 && r.Region.ID == owners[0].From && r.Peer.StoreID == owners[0].StoreID
-			})
-			require.Equal(t, len(copies) > 0, chosen >= 0, "seed %d, key %d has a copy", seed, k)
-			for _, other := range copies {
-				best := copies[chosen]
-				version := other.Region.Epoch.Version
-				require.Greater(t, plan.Version, version, "seed %d", seed)
-				require.GreaterOrEqual(t, best.Region.Epoch.Version, version, "seed %d, key %d", seed, k)
-				newerLog := other.Last.Term > best.Last.Term ||
-					other.Last.Term == best.Last.Term && other.Last.Index > best.Last.Index
-				require.False(t, len(owners) == 1 && version == best.Region.Epoch.Version && newerLog,
-					"seed %d, key %d", seed, k)
-			}
+			checkKey(t, plan, replicas, seed, k)
+		}
+	}
+}
+
+// checkKey checks that a plan gives the key k to exactly one region, with the newest copy of it.
+func checkKey(t *testing.T, plan recovery.Plan, replicas []recovery.Replica, seed uint64, k byte) {
+	key := []byte{k}
+	copies := slices.DeleteFunc(slices.Clone(replicas), func(r recovery.Replica) bool {
+		return !r.Region.Range.Contains(key)
+	})
+	rebuilt := slices.DeleteFunc(slices.Clone(plan.Rebuild), func(n recovery.NewRegion) bool {
+		return !n.Range.Contains(key)
+	})
+	var kept []uint64
+	for _, id := range plan.Keep {
+		if slices.ContainsFunc(copies, func(r recovery.Replica) bool { return r.Region.ID == id }) {
+			kept = append(kept, id)
+		}
+	}
+	require.Equal(t, 1, len(rebuilt)+len(kept), "seed %d, key %d: %+v", seed, k, plan)
+
+	isRebuilt := len(rebuilt) == 1
+	chosen := slices.IndexFunc(copies, func(r recovery.Replica) bool {
+		if isRebuilt {
+			return r.Region.ID == rebuilt[0].From && r.Peer.StoreID == rebuilt[0].StoreID
+		}
+		return r.Region.ID == kept[0]
+	})
+	require.Equal(t, len(copies) > 0, chosen >= 0, "seed %d, key %d has a copy", seed, k)
+
+	for _, other := range copies {
+		best := copies[chosen]
+		version := other.Region.Epoch.Version
+		require.Greater(t, plan.Version, version, "seed %d", seed)
+		require.GreaterOrEqual(t, best.Region.Epoch.Version, version, "seed %d, key %d", seed, k)
+		if isRebuilt && version == best.Region.Epoch.Version {
+			laterTerm := other.Last.Term > best.Last.Term
+			longerLog := other.Last.Term == best.Last.Term && other.Last.Index > best.Last.Index
+			require.False(t, laterTerm || longerLog, "seed %d, key %d", seed, k)
 		}
 	}
 }

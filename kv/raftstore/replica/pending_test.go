@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 
@@ -26,7 +27,7 @@ var errResult = errors.New("the result of the entry")
 
 // outcomes returns the outcome of n proposals: "result", "stale", "undetermined" or "pending".
 func outcomes(w *Work, n int) string {
-	all := strings.Split(strings.Repeat("pending ", n), " ")[:n]
+	all := slices.Repeat([]string{"pending"}, n)
 	for _, a := range w.Answers {
 		switch {
 		case errors.Is(a.Err, errResult):
@@ -54,7 +55,8 @@ func TestAppliedEntryDecidesProposals(t *testing.T) {
 		{"an earlier term at its index", []position{{7, 3}}, position{7, 2}, "pending"},
 		{"one of two terms at one index", []position{{7, 2}, {7, 3}}, position{7, 3}, "stale result"},
 	} {
-		q, w := queueOf(tt.proposals...), new(Work)
+		q := queueOf(tt.proposals...)
+		w := new(Work)
 		q.entryApplied(tt.applied.index, tt.applied.term, errResult, w)
 		assert.Equal(t, tt.want, outcomes(w, len(tt.proposals)), tt.name)
 		assert.Equal(t, strings.Count(tt.want, "pending"), q.len(), tt.name)
@@ -73,7 +75,8 @@ func TestSnapshotDecidesProposals(t *testing.T) {
 		{position{10, 2}, position{9, 2}, "pending"},
 		{position{8, 4}, position{9, 3}, "pending"},
 	} {
-		q, w := queueOf(tt.proposal), new(Work)
+		q := queueOf(tt.proposal)
+		w := new(Work)
 		q.snapshotAccepted(raftlog.Position{Index: tt.snapshot.index, Term: tt.snapshot.term}, w)
 		assert.Equal(t, tt.want, outcomes(w, 1), "proposal %v, snapshot at %v", tt.proposal, tt.snapshot)
 	}

@@ -38,7 +38,8 @@ func newFaultyFiles() *faultyFiles {
 func (f *faultyFiles) step(what string) error {
 	f.ops++
 	f.counts[what]++
-	if f.failAt > 0 && (f.ops == f.failAt || f.stays && f.ops > f.failAt) {
+	stillFails := f.stays && f.ops > f.failAt
+	if f.failAt > 0 && (f.ops == f.failAt || stillFails) {
 		return fmt.Errorf("%s: %w", what, errDisk)
 	}
 	return nil

@@ -24,13 +24,15 @@ func randomHeader(rng *rand.Rand) Header {
 		}
 		return list
 	}
-	h := Header{ClusterID: number(), RegionID: number(), From: peer(), To: peer(), Term: number(),
-		Position: raftlog.Position{Index: number(), Term: number()},
-		Region: region.Region{ID: number(), Range: region.Range{Start: key(), End: key()},
-			Epoch: region.Epoch{ConfVer: number(), Version: number()}},
-		ConfState: raft.ConfState{Voters: ids(), VotersOutgoing: ids(), Learners: ids(), LearnersNext: ids(),
-			AutoLeave: rng.IntN(2) == 0},
+	h := Header{ClusterID: number(), RegionID: number(), From: peer(), To: peer(), Term: number()}
+	h.Position = raftlog.Position{Index: number(), Term: number()}
+	h.Region = region.Region{
+		ID:    number(),
+		Range: region.Range{Start: key(), End: key()},
+		Epoch: region.Epoch{ConfVer: number(), Version: number()},
 	}
+	h.ConfState = raft.ConfState{Voters: ids(), VotersOutgoing: ids(), Learners: ids(), LearnersNext: ids()}
+	h.ConfState.AutoLeave = rng.IntN(2) == 0
 	for range rng.IntN(4) {
 		h.Region.Peers = append(h.Region.Peers, peer())
 	}

@@ -8,6 +8,7 @@ import (
 	"encoding/binary"
 	"io"
 	"runtime"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
@@ -89,7 +90,8 @@ func TestLargestPairIsTransferred(t *testing.T) {
 	require.Len(t, chunks, 3)
 	assert.LessOrEqual(t, len(chunks[1]), MaxChunkBytes)
 	to := newEngine(t, &engine.Batch{})
-	require.NoError(t, install(t, bytes.NewReader(bytes.Join([][]byte{chunks[0], chunks[1], chunks[2]}, nil)), h, to))
+	file := slices.Concat(chunks...)
+	require.NoError(t, install(t, bytes.NewReader(file), h, to))
 	got, err := snapshotOf(t, to).Get(engine.Write, key)
 	require.NoError(t, err)
 	assert.True(t, bytes.Equal(value, got))
@@ -103,7 +105,8 @@ func FuzzStream(f *testing.F) {
 	for _, c := range chunks[1:] {
 		k, _, body, err := c.open()
 		require.NoError(f, err)
-		seed = append(append(seed, byte(k), byte(len(body))), body...)
+		seed = append(seed, byte(k), byte(len(body)))
+		seed = append(seed, body...)
 	}
 	f.Add(seed)
 	f.Add([]byte{byte(kindPairs), 3, 0, 1, 0, byte(kindEnd), 0})
@@ -195,31 +198,36 @@ func TestMemoryIsBounded(t *testing.T) {
 		source := NewSource(&generated{pairs: uint64(64 << 20 / valueBytes), value: make([]byte, valueBytes)}, h, 0)
 		receiver := NewReceiver(discarding{}, expected())
 		reader, writer := io.Pipe()
-		go func() {
-			var err error
-			for err == nil {
-				var c Chunk
-				if c, err = source.Next(); err == nil {
-					_, err = receiver.Accept(c)
-				}
-				if err == nil {
-					_, err = writer.Write(c)
-				}
-			}
-			writer.CloseWithError(err)
-		}()
+		go func() { writer.CloseWithError(transfer(source, receiver, writer)) }()
 		in := NewInstaller(reader, h, records(), 0)
 		before := liveBytes()
 		most := int64(0)
 		batches := 0
 		for _, err := in.Next(); err != io.EOF; _, err = in.Next() {
 			require.NoError(t, err)
-			if batches++; batches%8 == 0 {
+			batches++
+			if batches%8 == 0 {
 				most = max(most, liveBytes()-before)
 			}
 		}
 		assert.GreaterOrEqual(t, batches, 60)
 		assert.LessOrEqual(t, most, int64(limit), "values of %d bytes", valueBytes)
+	}
+}
+
+// transfer passes each chunk of a source to a receiver and to w. At the end it returns io.EOF.
+func transfer(source *Source, receiver *Receiver, w io.Writer) error {
+	for {
+		c, err := source.Next()
+		if err != nil {
+			return err
+		}
+		if _, err := receiver.Accept(c); err != nil {
+			return err
+		}
+		if _, err := w.Write(c); err != nil {
+			return err
+		}
 	}
 }
 

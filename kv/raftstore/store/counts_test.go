@@ -88,9 +88,9 @@ func TestSyncsAndMessagesOfPut(t *testing.T) {
 	for range 10 {
 		leader.MustPut("k", "v")
 	}
-	s, m, dataSyncs := total()
-	assert.Equal(t, 10*3, s-syncs, "each store syncs its log once for each put")
-	assert.Equal(t, 10*4, m-messages, "each follower gets an append and acknowledges it")
+	syncsAfter, messagesAfter, dataSyncs := total()
+	assert.Equal(t, 10*3, syncsAfter-syncs, "each store syncs its log once for each put")
+	assert.Equal(t, 10*4, messagesAfter-messages, "each follower gets an append and acknowledges it")
 	assert.Zero(t, dataSyncs)
 }
 
@@ -124,8 +124,9 @@ func TestCostsOfPutsInManyRegions(t *testing.T) {
 	for range rounds {
 		putEverywhere(leader)
 	}
-	s, m := total()
-	assert.Equal(t, rounds*3, s-syncs, "each store syncs its log once for a put in each region")
-	assert.Equal(t, rounds*regions*4, m-messages, "each follower gets an append for each region and acknowledges it")
+	syncsAfter, messagesAfter := total()
+	assert.Equal(t, rounds*3, syncsAfter-syncs, "each store syncs its log once for a put in each region")
+	assert.Equal(t, rounds*regions*4, messagesAfter-messages,
+		"each follower gets an append for each region and acknowledges it")
 	assert.LessOrEqual(t, float64(count)/(regions*rounds), 9.5, "allocations of the leader for a put")
 }

@@ -41,8 +41,10 @@ func TestPendingFollowerReadFails(t *testing.T) {
 		happen func(c *storetest.Cluster, leader *storetest.Store)
 		want   error
 	}{
-		"without a leader": {func(c *storetest.Cluster, s *storetest.Store) { c.Isolate(s); c.Tick(20) },
-			&region.NotLeaderError{}},
+		"without a leader": {func(c *storetest.Cluster, s *storetest.Store) {
+			c.Isolate(s)
+			c.Tick(20)
+		}, &region.NotLeaderError{}},
 		"in a new term": {func(c *storetest.Cluster, s *storetest.Store) { s.TransferLeader(c.Store(2)) },
 			&region.NotLeaderError{}},
 		"at a split": {func(_ *storetest.Cluster, s *storetest.Store) { s.Split(1, "g") },

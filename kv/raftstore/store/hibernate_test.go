@@ -60,9 +60,9 @@ func TestIdleRegionsCostOneHeartbeatPerStore(t *testing.T) {
 		c, _ := idleCluster(t, storetest.Options{Stores: 2, Regions: regions})
 		messages, ticks := cost(c)
 		c.Tick(100)
-		m, n := cost(c)
-		assert.Equal(t, uint64(100), m-messages, "%d regions, led by one of two stores", regions)
-		assert.Zero(t, n-ticks, "%d regions", regions)
+		messagesAfter, ticksAfter := cost(c)
+		assert.Equal(t, uint64(100), messagesAfter-messages, "%d regions, led by one of two stores", regions)
+		assert.Zero(t, ticksAfter-ticks, "%d regions", regions)
 	}
 }
 
@@ -76,9 +76,9 @@ func TestRarerStoreHeartbeatsTolerateOneLoss(t *testing.T) {
 	c.Tick(4)
 	c.Heal()
 	c.Tick(96)
-	m, n := cost(c)
-	assert.Equal(t, uint64(25), m-messages)
-	assert.Zero(t, n-ticks, "no peer wakes up")
+	messagesAfter, ticksAfter := cost(c)
+	assert.Equal(t, uint64(25), messagesAfter-messages)
+	assert.Zero(t, ticksAfter-ticks, "no peer wakes up")
 }
 
 func TestRequestsWakeRegion(t *testing.T) {
@@ -289,7 +289,10 @@ func TestHibernatingPeerIsRemoved(t *testing.T) {
 
 // A log compaction that is in progress when the region hibernates still finishes.
 func TestHibernatingRegionTruncatesLog(t *testing.T) {
-	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) { hibernates(cfg); shortLogs(cfg) }})
+	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) {
+		hibernates(cfg)
+		shortLogs(cfg)
+	}})
 	leader := c.Elect(1)
 	leader.HoldJobs = simstore.Is[store.SyncData]
 	putMany(leader, 60)

@@ -125,18 +125,20 @@ func TestDemotedLeaderTransfersLeadership(t *testing.T) {
 }
 
 func TestCrashDuringJointChange(t *testing.T) {
-	storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) { return withLearner(t) },
-		func(c *storetest.Cluster, s *storetest.Store) {
-			s.ReplaceVoter(3, 4)
-			c.Run()
-		}, func(c *storetest.Cluster, _ *storetest.Store) {
-			leader := c.Elect(2)
-			c.Tick(2)
-			for _, s := range c.Stores {
-				assert.Nil(t, s.View().Joint)
-				assert.Equal(t, roles(leader.View()), roles(s.View()))
-			}
-		})
+	create := func() (*storetest.Cluster, *storetest.Store) { return withLearner(t) }
+	run := func(c *storetest.Cluster, s *storetest.Store) {
+		s.ReplaceVoter(3, 4)
+		c.Run()
+	}
+	afterCrash := func(c *storetest.Cluster, _ *storetest.Store) {
+		leader := c.Elect(2)
+		c.Tick(2)
+		for _, s := range c.Stores {
+			assert.Nil(t, s.View().Joint)
+			assert.Equal(t, roles(leader.View()), roles(s.View()))
+		}
+	}
+	storetest.EachCrash(create, run, afterCrash)
 }
 
 func TestJointChangeNeedsLearnerAndVoter(t *testing.T) {

@@ -250,7 +250,8 @@ func TestVoteOfUninitializedPeerSurvivesCrash(t *testing.T) {
 	assert.True(t, responses[1].Raft.Reject)
 }
 
-// The peer knows of its removal after a crash before any write, so it ends without data and log.
+// The store crashes before each of its writes in turn. Afterwards the peer still knows of its
+// removal, so it ends without data and log.
 func TestCrashWhileDestroyingPeer(t *testing.T) {
 	for write := range 6 {
 		c := storetest.New(t, storetest.Options{})
@@ -259,8 +260,9 @@ func TestCrashWhileDestroyingPeer(t *testing.T) {
 		change(leader, removeNode, storetest.Peer(1, 3))
 		c.Tick(2)
 		c.Before = func(o *storetest.Store, e store.Effect) {
-			if o != s || !simstore.Is[store.WriteData](e) && !simstore.Is[store.SyncData](e) &&
-				!simstore.Is[store.WriteLog](e) {
+			writes := simstore.Is[store.WriteData](e) || simstore.Is[store.SyncData](e) ||
+				simstore.Is[store.WriteLog](e)
+			if o != s || !writes {
 				return
 			}
 			if write == 0 {

@@ -37,13 +37,17 @@ func TestRegionElectsALeaderIfANewVoterDoesNotKnowOfItsPromotion(t *testing.T) {
 	for _, change := range []string{"a move", "a promotion"} {
 		t.Run(change, func(t *testing.T) {
 			c := storetest.New(t, storetest.Options{Spares: 1})
-			s1, learner := c.Elect(1), storetest.Peer(1, 4)
+			s1 := c.Elect(1)
+			learner := storetest.Peer(1, 4)
 			c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, learner))
 			c.Tick(30)
 			at := s1.Applied().Index + 1
 			c.Network = func(m *replica.Message) storetest.Delivery {
-				beyond := len(m.Raft.Entries) > 0 && m.Raft.Entries[len(m.Raft.Entries)-1].Index > at
-				if to := m.To.StoreID; to == 2 || to == 3 && beyond || to == 4 && m.Raft.Commit >= at {
+				entries := m.Raft.Entries
+				hasLaterEntries := len(entries) > 0 && entries[len(entries)-1].Index > at
+				commitsChange := m.Raft.Commit >= at
+				to := m.To.StoreID
+				if to == 2 || (to == 3 && hasLaterEntries) || (to == 4 && commitsChange) {
 					return storetest.Drop
 				}
 				return storetest.Deliver

@@ -170,7 +170,7 @@ func TestSourceStaysAfterItsKeysHaveLeftTheStore(t *testing.T) {
 
 // A crash between any two effects while a snapshot of the target replaces the source.
 func TestCrashWhileSnapshotReplacesMerge(t *testing.T) {
-	storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
+	create := func() (*storetest.Cluster, *storetest.Store) {
 		c, leader := newMergeCluster(t, storetest.Options{Config: shortLogs})
 		c.Isolate(c.Store(3))
 		c.MustSucceed(leader.Merge(1, 2))
@@ -179,12 +179,15 @@ func TestCrashWhileSnapshotReplacesMerge(t *testing.T) {
 		}
 		c.Tick(3)
 		return c, c.Store(3)
-	}, func(c *storetest.Cluster, s *storetest.Store) {
+	}
+	run := func(c *storetest.Cluster, s *storetest.Store) {
 		c.Heal()
 		c.Tick(5)
-	}, func(c *storetest.Cluster, s *storetest.Store) {
+	}
+	afterCrash := func(c *storetest.Cluster, s *storetest.Store) {
 		c.Tick(60)
 		requireWhole(t, c)
 		require.Equal(t, "1", s.Get("a"))
-	})
+	}
+	storetest.EachCrash(create, run, afterCrash)
 }

@@ -46,7 +46,10 @@ func TestWrongMessagesAreRefused(t *testing.T) {
 		{"of a member, from another store", raft.Message{Type: raft.MsgHeartbeat, Term: 90},
 			func(m *replica.Message) { m.From.StoreID = 9 }, replica.BadMessage},
 		{"of a removed peer", raft.Message{Type: raft.MsgPreVote, Term: 90},
-			func(m *replica.Message) { unknown(m); m.Epoch.ConfVer = 0 }, replica.StaleEpoch},
+			func(m *replica.Message) {
+				unknown(m)
+				m.Epoch.ConfVer = 0
+			}, replica.StaleEpoch},
 		{"a response of an unknown peer", raft.Message{Type: raft.MsgAppResp, Term: term},
 			unknown, replica.UnknownSender},
 		{"a snapshot", raft.Message{Type: raft.MsgSnap, Term: 90, Snapshot: new(raft.Snapshot)},
@@ -134,18 +137,18 @@ func (r random) entry(index, term uint64) raft.Entry {
 
 func (r random) message() replica.Message {
 	state := r.s.LogState()
-	m := storetest.Message(1+r.Uint64N(3),
-		r.s.ID, raft.Message{
-			Type:    raft.MessageType(r.IntN(16)),
-			Reject:  r.IntN(2) == 0,
-			Force:   r.IntN(3) == 0,
-			Term:    r.number(state.Hard.Term),
-			LogTerm: r.number(state.Last.Term),
-			Index:   r.number(state.Last.Index),
-			Commit:  r.number(state.Hard.Commit),
-			Hint:    r.number(state.Last.Index),
-			Context: r.number(3),
-		})
+	from := 1 + r.Uint64N(3)
+	m := storetest.Message(from, r.s.ID, raft.Message{
+		Type:    raft.MessageType(r.IntN(16)),
+		Reject:  r.IntN(2) == 0,
+		Force:   r.IntN(3) == 0,
+		Term:    r.number(state.Hard.Term),
+		LogTerm: r.number(state.Last.Term),
+		Index:   r.number(state.Last.Index),
+		Commit:  r.number(state.Hard.Commit),
+		Hint:    r.number(state.Last.Index),
+		Context: r.number(3),
+	})
 	m.Epoch = r.epoch()
 	if r.IntN(10) == 0 {
 		m.RegionID = r.number(1)

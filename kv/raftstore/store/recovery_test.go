@@ -31,13 +31,19 @@ func TestSplitDoesNotReviveDestroyedPeerAfterCrash(t *testing.T) {
 	s1 := c.Elect(1)
 	s2 := c.Store(2)
 	s4 := c.Store(4)
-	do := func(r *storetest.Request) { c.MustSucceed(r); c.Tick(10) }
+	do := func(r *storetest.Request) {
+		c.MustSucceed(r)
+		c.Tick(10)
+	}
 	move := func(from, to uint64) {
 		do(s1.ReplaceVoter(from, to, 2))
 		do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, from), 2))
 	}
 	s1.MustPut("h", "old")
-	s1.HoldJobs = func(e store.Effect) bool { s, ok := e.(store.Stream); return ok && s.Header.RegionID == 1 }
+	s1.HoldJobs = func(e store.Effect) bool {
+		stream, ok := e.(store.Stream)
+		return ok && stream.Header.RegionID == 1
+	}
 	do(s1.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 4))) // its snapshot is slow
 	do(s1.Split(1, "g"))
 	move(3, 4)
@@ -50,7 +56,7 @@ func TestSplitDoesNotReviveDestroyedPeerAfterCrash(t *testing.T) {
 	c.After = func(s *storetest.Store, e store.Effect) { // crash when the split is written
 		if w, ok := e.(store.WriteData); ok && s == s4 {
 			for op := range w.Batch.Ops() {
-				if op.CF == engine.Meta && op.Key[0] == 'r' && op.Key[8] == 2 {
+				if op.CF == engine.Meta && op.Key[0] == 'r' && op.Key[8] == 2 { // the record of region 2
 					s.Crash(storetest.KeepAll)
 				}
 			}
@@ -89,7 +95,10 @@ func fill(c *storetest.Cluster, leader *storetest.Store, key string) {
 func TestReplayDoesNotDeleteTheSnapshotOfAReturningRegion(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2, Config: tinyLogs}) // 1: [, b), 2: [b, )
 	s1, s3 := c.Elect(1), c.Store(3)
-	do := func(r *storetest.Request) { c.MustSucceed(r); c.Tick(10) }
+	do := func(r *storetest.Request) {
+		c.MustSucceed(r)
+		c.Tick(10)
+	}
 	s1.MustPut("a7", "precious")
 	do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, 3), 2))
 	c.Tick(50) // store 3 has a tombstone of region 2
@@ -157,14 +166,18 @@ func TestKeysThatAnAcceptedSnapshotFreesAreNotFreeRightAfterARestart(t *testing.
 func TestStoreStartsAfterItsPeerIsRemovedDuringTheReplayOfAMerge(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	s1, s3 := c.Elect(1), c.Store(3)
-	do := func(r *storetest.Request) { c.MustSucceed(r); c.Tick(10) }
+	do := func(r *storetest.Request) {
+		c.MustSucceed(r)
+		c.Tick(10)
+	}
 	s3.HoldJobs = simstore.Is[store.SyncData] // a slow flush
 	do(s1.Merge(2, 1))
 	do(s1.Split(1, "a5"))
 	s3.CrashDisks(storetest.KeepAll, storetest.LoseUnsynced)
 	do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 3), 1))
 
-	s3.HoldJobs, s3.MayFail = nil, true
+	s3.HoldJobs = nil
+	s3.MayFail = true
 	s3.Start()
 	s3.Deliver(store.CurrentRegion{Region: c.Region(1)}) // before the replay has ended
 	c.Tick(30)
@@ -176,7 +189,10 @@ func TestStoreStartsAfterItsPeerIsRemovedDuringTheReplayOfAMerge(t *testing.T) {
 func TestFrozenSourceIsDestroyedAlthoughItsTargetNeverGotData(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	s1, s3 := c.Elect(1), c.Store(3)
-	do := func(r *storetest.Request) { c.MustSucceed(r); c.Tick(50) }
+	do := func(r *storetest.Request) {
+		c.MustSucceed(r)
+		c.Tick(50)
+	}
 	s1.MustPut("a", "v")
 	do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, 3), 2))
 	do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(3, 3), 3))
@@ -400,7 +416,10 @@ func TestPeerWithoutDataDoesNotKeepAMergedRegionAlive(t *testing.T) {
 func TestViewIsWithdrawnBeforeItsKeysAreDeleted(t *testing.T) {
 	for _, bySnapshot := range []bool{false, true} {
 		c := storetest.New(t, storetest.Options{
-			Config: func(cfg *store.Config) { tinyLogs(cfg); cfg.Raft.ReadMode = raft.ReadLease },
+			Config: func(cfg *store.Config) {
+				tinyLogs(cfg)
+				cfg.Raft.ReadMode = raft.ReadLease
+			},
 		})
 		old := c.Elect(3)
 		old.MustPut("h", "1")
@@ -417,7 +436,8 @@ func TestViewIsWithdrawnBeforeItsKeysAreDeleted(t *testing.T) {
 		}
 		if bySnapshot { // the left part comes by a snapshot, before the old leader has had another turn
 			left := leased.Region
-			left.Epoch.Version, left.Range.End = 2, []byte("g")
+			left.Epoch.Version = 2
+			left.Range.End = []byte("g")
 			header := snapshot.Header{
 				ClusterID: storetest.ClusterID,
 				RegionID:  1,

@@ -158,8 +158,12 @@ func TestSpareStaysUntilItsStoreAcceptsASnapshot(t *testing.T) {
 	require.NoError(t, s2.Log.Write(&logs, engine.Synced))
 	var b engine.Batch
 	b.Put(engine.Default, []byte("a"), []byte("spare"))
-	replica.PutRecord(&b, &replica.Record{Peer: peer, ConfState: raft.ConfState{Voters: []uint64{900}}, SpareUntil: 5,
-		Region: region.Region{ID: 900, Epoch: region.Epoch{ConfVer: 1, Version: 1}, Peers: []region.Peer{peer}}})
+	replica.PutRecord(&b, &replica.Record{
+		Peer:       peer,
+		Region:     region.Region{ID: 900, Epoch: region.Epoch{ConfVer: 1, Version: 1}, Peers: []region.Peer{peer}},
+		ConfState:  raft.ConfState{Voters: []uint64{900}},
+		SpareUntil: 5,
+	})
 	replica.PutApplied(&b, 900, start)
 	require.NoError(t, s2.Data.Write(&b, engine.Synced))
 	s2.Restart(storetest.KeepAll)

@@ -342,17 +342,20 @@ func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 // A crash between any two effects leaves all of a split or nothing, and the log brings it back.
 func TestCrashDuringSplit(t *testing.T) {
 	for _, id := range []uint64{1, 2} {
-		storetest.EachCrash(func() (*storetest.Cluster, *storetest.Store) {
+		create := func() (*storetest.Cluster, *storetest.Store) {
 			c := storetest.New(t, storetest.Options{})
 			putAlphabet(c.Elect(1))
 			return c, c.Store(id)
-		}, func(c *storetest.Cluster, s *storetest.Store) {
+		}
+		run := func(c *storetest.Cluster, s *storetest.Store) {
 			c.Store(1).Split(1, "g", "p")
 			c.Run()
-		}, func(c *storetest.Cluster, s *storetest.Store) {
+		}
+		afterCrash := func(c *storetest.Cluster, s *storetest.Store) {
 			c.Tick(60)
 			requireWhole(t, c)
-		})
+		}
+		storetest.EachCrash(create, run, afterCrash)
 	}
 }
 

@@ -110,7 +110,10 @@ func (cluster *testCluster) startHandler(o Options, h Handler) *store {
 		serving.Go(func() {
 			assert.NoError(cluster.t, server.Serve(listener))
 		})
-		stopServer = func() { server.Stop(); serving.Wait() }
+		stopServer = func() {
+			server.Stop()
+			serving.Wait()
+		}
 		s.addr = listener.Addr().String()
 		cluster.setAddress(o.StoreID, s.addr)
 	}
@@ -180,13 +183,19 @@ func (in *inbox) block() (unblock func()) {
 // waitFor waits until a condition on the inbox holds.
 func (in *inbox) waitFor(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	late := time.AfterFunc(testTimeout, func() { in.mu.Lock(); in.changed.Broadcast(); in.mu.Unlock() })
+	late := time.AfterFunc(testTimeout, func() { // wakes the loop below, so that it notices the deadline
+		in.mu.Lock()
+		defer in.mu.Unlock()
+		in.changed.Broadcast()
+	})
 	defer late.Stop()
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	for deadline := time.Now().Add(testTimeout); !condition(); in.changed.Wait() {
+	deadline := time.Now().Add(testTimeout)
+	for !condition() {
 		require.False(t, time.Now().After(deadline),
 			"no %s, %d messages in %d calls, unreachable %v", what, len(in.messages), in.calls, in.unreachable)
+		in.changed.Wait()
 	}
 }
 

@@ -110,7 +110,11 @@ func TestConversionAllocatesPerFrame(t *testing.T) {
 	frame := toFrame(messages)
 	// The frame and the pointers to its messages. A stream reuses the rest.
 	var arena frameArena
-	assert.Equal(t, float64(2), testing.AllocsPerRun(100, func() { arena.build(messages); arena.reset() }))
+	allocations := testing.AllocsPerRun(100, func() {
+		arena.build(messages)
+		arena.reset()
+	})
+	assert.Equal(t, float64(2), allocations)
 	// The messages and their entries.
 	assert.Equal(t, float64(2), testing.AllocsPerRun(100, func() { _, _ = toMessages(frame, 1, 2) }))
 }
@@ -180,8 +184,7 @@ func TestMalformedFrameErrorsNameTheField(t *testing.T) {
 			"messages[0]: entries[1]: type: unknown, -1"},
 		{"absurdly_many_entries", func(f *storepb.Frame) {
 			f.Messages[0].Entries = make([]*storepb.Entry, maxEntries+1)
-		},
-			"messages[0]: entries: 65537 of them, at most 65536"},
+		}, "messages[0]: entries: 65537 of them, at most 65536"},
 		{"absurdly_many_messages", func(f *storepb.Frame) { f.Messages = make([]*storepb.Message, maxFrameMessages+1) },
 			"messages: 65537 in a frame, at most 65536"},
 	} {
@@ -255,8 +258,8 @@ func FuzzRoundTrip(f *testing.F) {
 
 // The conversion never panics, and every message that it accepts can be sent.
 func FuzzFramesFromAnywhere(f *testing.F) {
-	good, err := proto.Marshal(toFrame([]replica.Message{messageOf(raft.MsgApp, raft.Entry{Term: 6, Index: 8}),
-		messageOf(raft.MsgHeartbeat)}))
+	messages := []replica.Message{messageOf(raft.MsgApp, raft.Entry{Term: 6, Index: 8}), messageOf(raft.MsgHeartbeat)}
+	good, err := proto.Marshal(toFrame(messages))
 	require.NoError(f, err)
 	f.Add(good)
 	f.Add(good[:len(good)-3])
@@ -306,7 +309,7 @@ func (d *fuzzInput) message() replica.Message {
 		kind = raft.MsgApp
 	}
 	flags := d.number()
-	from, to := d.number()|1, d.number()|2
+	from, to := d.number()|1, d.number()|2 // no id may be 0
 	m := replica.Message{
 		RegionID: d.number() | 1,
 		From:     region.Peer{ID: from, StoreID: 1},

@@ -79,7 +79,8 @@ func memoryRefusal(store uint64, err error) error {
 
 func (s *memoryStream) send(messages []replica.Message) error {
 	// The sender reuses its slice.
-	if !s.session.receive(append([]replica.Message(nil), messages...)) {
+	copied := append([]replica.Message(nil), messages...)
+	if !s.session.receive(copied) {
 		return s.err()
 	}
 	return nil
@@ -146,14 +147,14 @@ func (s *memorySnapshot) send(chunk snapshot.Chunk) error {
 func (s *memorySnapshot) finish() error {
 	close(s.chunks)
 	<-s.done
-	switch answer := toAnswer(s.answer); {
-	case s.answer == nil:
+	if s.answer == nil {
 		return nil
-	case answer == nil:
-		return s.answer
-	default:
-		return toRefusal(s.to, answer)
 	}
+	answer := toAnswer(s.answer)
+	if answer == nil { // the error is no refusal
+		return s.answer
+	}
+	return toRefusal(s.to, answer)
 }
 
 func (s *memorySnapshot) close() {

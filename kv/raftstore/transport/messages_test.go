@@ -90,7 +90,10 @@ func TestReconnectsToANewAddress(t *testing.T) {
 		one, two := cluster.start(1), cluster.start(2)
 		one.connectTo(t, two)
 		two.close()
-		await(t, "loss of the stream", func() bool { one.sendOne(2, 1); return one.losses(2) > 0 })
+		await(t, "loss of the stream", func() bool {
+			one.sendOne(2, 1)
+			return one.losses(2) > 0
+		})
 		again := cluster.start(2) // at another port
 		one.connectTo(t, again)
 		one.sendOne(2, 42)
@@ -129,7 +132,10 @@ func TestCutAndHeal(t *testing.T) {
 		one.Cut(2)
 		one.sendOne(2, 1)
 		two.sendOne(1, 2)
-		await(t, "dropped message", func() bool { two.sendOne(1, 2); return one.Stats().Cut > 0 })
+		await(t, "dropped message", func() bool {
+			two.sendOne(1, 2)
+			return one.Stats().Cut > 0
+		})
 		one.sendOne(3, 3)
 		three.waitForMessages(t, 1)
 		assert.Zero(t, len(one.waitForMessages(t, 0))+len(two.waitForMessages(t, 0)))
@@ -176,8 +182,8 @@ func TestSlowReceiverDoesNotBlockOthers(t *testing.T) {
 		for i := range uint64(n) {
 			one.sendOne(3, i)
 			if i%50 == 0 {
-				// its own queue has 100 places, and a message may keep its place for a moment after
-				// it has arrived
+				// The queue for store 3 has 100 places, and a message may keep its place for a
+				// moment after it has arrived.
 				await(t, "room in the queue", func() bool { return one.waiting(3) == 0 })
 			}
 			one.sendOne(2, i)

@@ -27,6 +27,9 @@ import (
 	"tinykv/raft"
 )
 
+// messagesTag is the protobuf tag of the messages in a frame: field 2, with a length.
+const messagesTag = 2<<3 | 2
+
 // dialStore returns a client that can send anything to a store.
 func dialStore(t *testing.T, addr string) (*grpc.ClientConn, storepb.StoreClient) {
 	t.Helper()
@@ -197,7 +200,7 @@ func TestRandomBytesAreRejected(t *testing.T) {
 			noise[i] = byte(rng.Uint32())
 		}
 		if rng.IntN(2) == 0 { // random bytes in a field of a frame
-			noise = protowire.AppendBytes([]byte{2<<3 | 2}, noise)
+			noise = protowire.AppendBytes([]byte{messagesTag}, noise)
 		}
 		for _, bytes := range [][]byte{hello, noise} {
 			err := stream.SendMsg(bytes)
@@ -235,14 +238,14 @@ func (rawCodec) Name() string { return "proto" }
 // A small frame can contain very many empty messages, whose decoding would take a hundred times the
 // memory. The store rejects it before decoding, even without a hello.
 func TestOversizedFrameIsRejectedBeforeDecoding(t *testing.T) {
-	messages := func(n int) []byte { return bytes.Repeat([]byte{2<<3 | 2, 0}, n) }
+	messages := func(n int) []byte { return bytes.Repeat([]byte{messagesTag, 0}, n) }
 	for name, c := range map[string]struct {
 		frame []byte
 		want  string
 	}{
 		"messages":              {messages(4 << 20), "too many parts"},
 		"bytes":                 {protowire.AppendBytes([]byte{5<<3 | 2}, make([]byte, 65<<20)), "larger than max"},
-		"ends within a message": {append(messages(1<<16), 2<<3|2, 9), "unexpected EOF"},
+		"ends within a message": {append(messages(1<<16), messagesTag, 9), "unexpected EOF"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cluster := newTestCluster(t, nil)

@@ -49,14 +49,17 @@ func chunksOf(data ...string) *chunkList {
 }
 
 // onSnapshot sets the function that receives snapshots.
-func (in *inbox) onSnapshot(f func(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error) {
+func (in *inbox) onSnapshot(f snapshotHandler) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
 	in.snapshots = f
 }
 
+// snapshotHandler has the signature of Handler.ReceiveSnapshot.
+type snapshotHandler = func(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error
+
 // readAll returns a function for onSnapshot that copies all chunks.
-func readAll(into *bytes.Buffer) func(context.Context, uint64, func() (snapshot.Chunk, error)) error {
+func readAll(into *bytes.Buffer) snapshotHandler {
 	return func(_ context.Context, _ uint64, next func() (snapshot.Chunk, error)) error {
 		for {
 			chunk, err := next()
@@ -72,9 +75,7 @@ func readAll(into *bytes.Buffer) func(context.Context, uint64, func() (snapshot.
 }
 
 // receiveInto returns a function for onSnapshot that stores the snapshot, as a store does.
-func receiveInto(
-	storage snapshot.Storage, id uint64,
-) func(context.Context, uint64, func() (snapshot.Chunk, error)) error {
+func receiveInto(storage snapshot.Storage, id uint64) snapshotHandler {
 	return func(_ context.Context, _ uint64, next func() (snapshot.Chunk, error)) error {
 		r := snapshot.NewReceiver(storage, snapshot.Expected{ClusterID: 7, StoreID: id})
 		defer r.Close()
@@ -100,7 +101,8 @@ func regionOf(t *testing.T, size int) *snapshot.Source {
 	t.Cleanup(func() { e.Close() })
 	value := make([]byte, 4000)
 	for written := 0; written < size; written += len(value) {
-		b, key := new(engine.Batch), make([]byte, 16)
+		b := new(engine.Batch)
+		key := make([]byte, 16)
 		noise.Read(key)
 		noise.Read(value)
 		b.Put(engine.Default, key, value)
@@ -231,11 +233,13 @@ func TestCancelledSnapshotLeavesNothing(t *testing.T) {
 			eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 				one, two := cluster.start(1), cluster.start(2)
 				storage := snapshot.NewMemory(rand.New(rand.NewPCG(1, 2)))
-				begun, keep := make(chan bool), receiveInto(storage, 2)
+				begun := make(chan bool)
+				keep := receiveInto(storage, 2)
 				two.onSnapshot(func(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error {
 					n := 0
 					return keep(ctx, from, func() (snapshot.Chunk, error) {
-						if n++; n == 3 {
+						n++
+						if n == 3 {
 							close(begun)
 							<-ctx.Done() // wait for the interruption
 						}

@@ -35,10 +35,11 @@ func open(t *testing.T, fs vfs.FS) *Log {
 // counted returns a file system that counts its operations.
 func counted() (vfs.FS, map[errorfs.OpKind]int) {
 	counts := map[errorfs.OpKind]int{}
-	return errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
+	count := errorfs.InjectorFunc(func(op errorfs.Op) error {
 		counts[op.Kind]++
 		return nil
-	})), counts
+	})
+	return errorfs.Wrap(vfs.NewMem(), count), counts
 }
 
 func entry(index, term uint64) raft.Entry {
@@ -196,7 +197,8 @@ func TestTurnCostsOneSyncAndNoRead(t *testing.T) {
 
 func TestFailedSyncIsFinal(t *testing.T) {
 	var failure error
-	l := open(t, errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(errorfs.Op) error { return failure })))
+	fail := errorfs.InjectorFunc(func(errorfs.Op) error { return failure })
+	l := open(t, errorfs.Wrap(vfs.NewMem(), fail))
 	require.NoError(t, l.Write(batchOf(7, entry(1, 1)), engine.Buffered))
 	failure = errorfs.ErrInjected
 	require.ErrorIs(t, l.Sync(), errorfs.ErrInjected)
@@ -214,5 +216,6 @@ func TestSyncBesideWrites(t *testing.T) {
 		syncs.Go(func() { assert.NoError(t, l.Sync()) })
 	}
 	syncs.Wait()
-	assert.Len(t, read(t, open(t, disk.CrashClone(vfs.CrashCloneCfg{})), 7, 1, 301), 300)
+	afterCrash := open(t, disk.CrashClone(vfs.CrashCloneCfg{}))
+	assert.Len(t, read(t, afterCrash, 7, 1, 301), 300)
 }
