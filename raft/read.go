@@ -189,12 +189,10 @@ func (r *raft) forwardReadsDue() bool {
 // method forwardReadsDue reports whether it is time to do so. If forwardReadsDue reports false,
 // nothing changes.
 //
-// You may assume that r.forwarded.batch has a random value when the node starts.
-//
 // To send a batch:
 //   - Move all requests from r.forwarded.collected to r.forwarded.sent.
-//   - Give r.forwarded.batch a number that no earlier batch had, not even a batch from before a
-//     restart.
+//   - Increase r.forwarded.batch by one, so that each batch has its own number. The field starts at
+//     a random value, so the numbers also differ from the numbers before a restart.
 //   - Send the message with sendReadBatch.
 //
 // No request joins a batch that is in flight, because the leader has perhaps chosen the index of

@@ -84,7 +84,7 @@ func (s *Source) first() (Chunk, error) {
 }
 
 // fillChunk appends pairs to s.chunk, the chunk under construction (appendPair), and returns the
-// number of these pairs.
+// number of these pairs. You may assume that s.chunk has no pairs yet.
 //
 // The pairs come from the column family snapshotCFs[s.family], in the order of their keys, from
 // s.next up to the end of the region's range. The first pair is always taken, even if it is too
