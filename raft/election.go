@@ -137,7 +137,8 @@ func (r *raft) sticksToLeader() bool { return !r.cfg.DisableCheckQuorum && r.hea
 //   - The node has not voted, but knows a leader of this term: you can grant or reject. The
 //     candidate can't win anyway.
 //
-// A granted MsgVote sets r.vote and restarts the election timer. A rejected MsgVote does neither.
+// A granted MsgVote sets r.vote, and restarts the election timer: r.electionElapsed becomes 0. A
+// rejected MsgVote does neither.
 //
 // A MsgPreVote changes no state. The node grants a MsgPreVote if all these conditions hold:
 //   - The candidate's log is up to date.
@@ -228,7 +229,8 @@ func (r *raft) recordVote(id uint64, granted bool) {
 //   - Otherwise nothing changes.
 //
 // When the node has become the leader:
-//   - The node has the state of a leader (initLeader), no r.candidate, and new timers (enterTerm).
+//   - The timers are reset (enterTerm, with the present term), and r.candidate is nil.
+//   - The node has the state of a leader (initLeader).
 //   - The log ends with a new, empty entry (appendEntry). Entries of earlier terms will be
 //     committed together with this entry (§5.4.2, §8).
 //

@@ -98,11 +98,12 @@ func (r *raft) outputDue() bool {
 //     their total size in one Ready.
 //
 // If the result has committed entries, log.applying becomes the index of the last one. A leader
-// limits the size of its uncommitted entries: releaseUncommitted takes the returned entries out of
-// that count.
+// counts the bytes of its uncommitted entries, in order to limit them. releaseUncommitted subtracts
+// the returned committed entries from that count.
 //
 // The caller owns the result, and is allowed to append to its slices. Such an append must not
-// change the node. The entries are shared with the log, not copied (U3).
+// change the node. The entries are shared with the log, not copied (U3). So a slice that shares an
+// array with the node must have no spare capacity.
 //
 // Ready.Messages begins with the messages of outbox.immediate. The field Ready.immediate is the
 // number of messages that can leave before the write to disk:

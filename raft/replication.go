@@ -136,15 +136,17 @@ func (p *progress) sent(entries []Entry) {
 //
 // If the log has that entry, the follower accepts the append. Let end = m.Index + len(m.Entries).
 //   - Afterwards the log has all of m.Entries ([raftLog.push]).
-//   - Two entries conflict if they have the same index but different terms. Remove entries from the
-//     log ([unstable.truncate]) only if an entry of m conflicts with the log. m can be an old
-//     message, and the log can have correct entries after end.
+//   - Two entries conflict if they have the same index but different terms. If an entry of the log
+//     conflicts with an entry of m, remove that entry and all later entries from the log
+//     ([unstable.truncate]). Without a conflict, remove nothing: m can be an old message, and the
+//     log can have correct entries after end.
 //   - The commit index rises to min(m.Commit, end) (commitTo).
 //   - The follower acknowledges the index end (ackAppend), even if its log is longer. The entries
 //     after end could be from another leader.
 //
-// If the log lacks that entry, the follower rejects the append (sendDeferred). The rejection has
-// these fields, where term(k) is the term of the follower's entry k:
+// If the log has no entry with m.Index and m.LogTerm, the follower rejects the append
+// (sendDeferred). The rejection has these fields, where term(k) is the term of the follower's entry
+// k:
 //   - Index = m.Index, and Context = m.Context.
 //   - Hint = k, the highest index in the follower's log with k <= m.Index and term(k) <= m.LogTerm.
 //     After k the two logs can't be equal, so the leader can skip whole terms (end of §5.3).
@@ -340,9 +342,9 @@ func (p *progress) rejected(prev, hint uint64) {
 // For a member with the progress p, the message has these fields:
 //   - Context = r.leader.reads.round. The leader numbers its rounds of heartbeats for reads (stage
 //     2bc).
-//   - Commit = min(p.match, r.log.committed). After p.match, the member's entries can differ from
-//     the leader's entries. With a higher Commit, the member would commit such entries without a
-//     check.
+//   - Commit = min(p.match, r.log.committed). The member's entries with an index > p.match can
+//     differ from the leader's entries. With a higher Commit, the member would commit such entries
+//     without a check.
 func (r *raft) broadcastHeartbeat() {
 	for i := range r.leader.progress {
 		p := &r.leader.progress[i]

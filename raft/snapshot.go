@@ -66,7 +66,7 @@ func (m *Message) checkSnapshot() error {
 //
 // You may assume that m comes from the leader of r.term, and that the snapshot is valid.
 //
-// There are three cases:
+// The first case that fits applies:
 //  1. meta.Index <= r.log.committed. Nothing changes.
 //  2. The log has an entry with meta.Index and meta.Term ([raftLog.matches]). The commit index
 //     becomes meta.Index. All entries stay, because the follower has perhaps acknowledged the
@@ -78,8 +78,8 @@ func (m *Message) checkSnapshot() error {
 //     and its last term is meta.Term. r.log.applied doesn't change.
 //   - The snapshot is pending in the log's unstable part, and the next Ready returns the snapshot
 //     in place of the entries that it covers.
-//   - r.log.writes, the list of unfinished writes, is empty. A write that began before the snapshot
-//     can still end, but must then mark nothing as durable.
+//   - r.log.writes, the list of unfinished writes, is empty. The reason: a write that began before
+//     the snapshot arrived can still end, and must then mark nothing as durable.
 //   - meta.ConfState is the node's configuration (newMembership, switchToConfig), even if this node
 //     is not a member of that configuration.
 //   - The log has its own copy of the metadata (ConfState.clone), because other nodes can share m.

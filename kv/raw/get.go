@@ -26,8 +26,8 @@ func Get(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (value []by
 //   - A key without a pair is skipped. So is a key whose pair has expired at the time now.
 //   - A key that is listed twice is returned twice.
 //
-// The total size of the returned pairs has a limit. Collect the pairs in a value of the given type
-// named "result": its method add checks that limit.
+// The total size of the returned pairs has a limit. Collect the pairs with [result.add], which
+// checks that limit.
 //
 // Example: a and c have pairs, and b has none. For the keys c, b, a, c the result has the pairs of
 // c, a and c.

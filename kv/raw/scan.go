@@ -40,8 +40,8 @@ func (o ScanOptions) bounds() (lower, upper []byte) {
 //   - Keys and values are copies. With options.KeyOnly every value is nil.
 //   - When Scan has options.Limit pairs, Scan must not move the iterator again.
 //
-// The total size of the returned pairs has a limit. Collect the pairs in a value of the given type
-// named "result": its method add checks that limit.
+// The total size of the returned pairs has a limit. Collect the pairs with [result.add], which
+// checks that limit.
 //
 // After an error there is no result. The errors are:
 //   - ErrInvertedRange or ErrKeyTooLarge if the range is invalid.

@@ -31,7 +31,7 @@ type Swapped struct {
 }
 
 // CompareAndSwap builds the write of a new value for swap.Key, but only if the key is in the state
-// that swap expects. This test is the condition of swap.
+// that swap expects. Below, "the condition" means that the key is in that state.
 //   - If the condition is true, the returned batch writes swap.Value with swap.TTL.
 //   - If the condition is false, the returned batch is nil.
 //

@@ -58,8 +58,8 @@ func (it *iterator) SeekLT(key []byte) bool { return it.seekLT(EncodeKey(it.cf, 
 //	onPair                 to the first pair whose key is > it.key
 //	offHigh, stopped       no move
 //
-// it.forward is the cursor that moves forwards. If it.at is onPair, its position depends on
-// it.reversed:
+// it.forward is the cursor that moves forwards. If it.at is onPair, the position of it.forward
+// depends on it.reversed:
 //   - false: it.forward is on the current pair.
 //   - true: the last move was backwards. it.forward can be nil, or at any position.
 //
@@ -85,8 +85,8 @@ func (it *iterator) Next() bool {
 //	onPair                 to the last pair whose key is < it.key
 //	offLow, stopped        no move
 //
-// it.reverse is the cursor that moves backwards. If it.at is onPair, its position depends on
-// it.reversed:
+// it.reverse is the cursor that moves backwards. If it.at is onPair, the position of it.reverse
+// depends on it.reversed:
 //   - true: it.reverse is on the current pair.
 //   - false: the last move was forwards. it.reverse can be nil, or at any position.
 //

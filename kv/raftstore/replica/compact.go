@@ -110,8 +110,8 @@ func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
 // tickCompaction lets a leader propose a compaction. It runs at each tick, and does nothing on a
 // peer that is not the leader.
 //
-// On a leader, first call [compaction.enterTerm]. In a new term, that call forgets the proposal of
-// an earlier term, which can be lost.
+// On a leader, first call [compaction.enterTerm]. In a new term, that call resets
+// r.compact.proposed, because a proposal of an earlier term is perhaps lost.
 //
 // Then propose a command.CompactLog for the entry at compactionIndex, if all these conditions hold:
 //   - The log is too long (logTooLong).

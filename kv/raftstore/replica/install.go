@@ -148,7 +148,8 @@ func checkHeader(header *snapshot.Header) error {
 //     finds the snapshot instead of the old log.
 //   - Call r.proposals.snapshotAccepted with the snapshot's position. That call answers the waiting
 //     proposals whose entries this peer will now never apply.
-//   - Give the replica the snapshot's region ([Replica.adopt]).
+//   - Pass the snapshot to [Replica.adopt], which sets r.install.current and gives the replica the
+//     snapshot's region.
 //   - Pause raft (PauseApply). The replica doesn't have the data yet, so it must apply no entries
 //     until the installation has ended.
 //   - Start the installation in this turn: set startPending, and call startInstall.
@@ -216,9 +217,9 @@ func (r *Replica) startInstall(w *Work) {
 	w.Installs = append(w.Installs, in)
 }
 
-// Installed tells the peer that the snapshot with the file name file is installed and durable in
-// the data store. If the peer is not installing that file, Installed changes nothing and returns
-// false.
+// Installed tells the peer that a snapshot is installed and durable in the data store. The argument
+// file is the name of that snapshot's file. If the peer is not installing that file, Installed
+// changes nothing and returns false.
 //
 // Otherwise Installed returns true, and afterwards:
 //   - r.applied is the position of the snapshot.
@@ -261,8 +262,8 @@ func (r *Replica) clearInstalled(w *Work) {
 // index of the snapshot:
 //   - If r.applied.Index >= that index, the installation has finished. Set r.install.installed to
 //     recorded.File, so that a later turn cleans up.
-//   - Otherwise the installation must start again from the beginning. Make the snapshot
-//     r.install.current ([Replica.adopt]), and set r.install.startPending.
+//   - Otherwise the installation must start again from the beginning. Pass the recorded snapshot to
+//     [Replica.adopt], which sets r.install.current. Set r.install.startPending to true.
 //
 // resumeInstall returns the errors of snapshot.DecodeHeader.
 func (r *Replica) resumeInstall(recorded *raftlog.Install) error {

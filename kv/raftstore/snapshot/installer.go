@@ -67,7 +67,8 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 //   - Each batch has as many pairs as fit into in.limit bytes. For the size of a pair, see
 //     engine.OpOverhead.
 //   - If only some pairs of a chunk fit, keep the other pairs in in.rest for the next batch.
-//   - No batch is empty. So a pair that is larger than in.limit is installed too.
+//   - If the batch is still empty, add the next pair even if that pair is larger than in.limit. So
+//     no batch is empty.
 //   - in.records goes into the last batch even if that batch then exceeds in.limit.
 //
 // Besides io.EOF, the errors are:
