@@ -117,8 +117,8 @@ func (c *membership) members() []uint64 {
 // Otherwise the elements of cc.Changes take effect in their order. Each element makes one node a
 // voter, makes one node a learner, or removes one node. The result is a joint configuration in each
 // of these cases:
-//   - The number of added voters plus the number of removed voters is at least 2. An old and a new
-//     majority could then have no node in common.
+//   - Compared with c.voters, the number of added voters plus the number of removed voters is at
+//     least 2. An old and a new majority could then have no node in common.
 //   - cc.Transition is not ConfChangeAuto.
 //
 // A joint result has these fields:

@@ -124,7 +124,8 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 //
 // For case 4, put the key's new lock into target.lock. Two kinds of keys get no new lock:
 //   - A key with OpCheckNotExists.
-//   - A key that this transaction has prewritten before (target.existing).
+//   - A key that this transaction has prewritten before. For such a key, review has set
+//     target.existing.
 //
 // In the cases 1 to 3 nothing is written, and the batch can be nil or empty.
 //

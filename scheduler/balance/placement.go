@@ -40,8 +40,8 @@ const tolerance = 0.02
 //  3. r lacks a replica (lacksReplica). Add a replica in the best place.
 //  4. A replica can move to a better place. Choose the move with the greatest improvement, by the
 //     three rules above.
-//  5. The leader's store leads too many regions. Move the leadership, in a single step, to the
-//     follower that [stores.operator] would choose.
+//  5. The leader's store leads too many regions (see the formula below). Move the leadership, in a
+//     single step, to the follower that [stores.operator] would choose in its step 2.
 //
 // For need 4: if the new store is better only by its load (rule 3), the move needs two more
 // conditions:

@@ -147,10 +147,11 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 // run reports its result in c.outcome, c.commitTS and c.rest. The given method Finish later commits
 // or rolls back the keys in c.rest. c.outcome is one of these three:
 //   - committed: run returns nil. c.rest has the keys that are still locked.
-//   - rolledBack: the transaction can never commit. c.rest has the keys that are perhaps locked. If
-//     c.unanswered is true (see below), c.rest has all keys.
-//   - unknown: run has sent a request that would commit the transaction, and has no answer. The
-//     error wraps ErrUndetermined and the cause.
+//   - rolledBack: the transaction can never commit, and run returns the error that says why. c.rest
+//     has the keys that are perhaps locked. If c.unanswered is true (see below), c.rest has all
+//     keys.
+//   - unknown: run has sent a request that would commit the transaction, and doesn't know whether
+//     that request has succeeded. The error wraps ErrUndetermined and the cause.
 //
 // # The first phase
 //

@@ -131,8 +131,8 @@ func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError
 // callerTS is the timestamp of the read that the locks have blocked, or 0 for a write. The argument
 // now is a recent timestamp, which decides whether a lock has expired.
 //
-// You may assume that locks is not empty, and that all locks are of one transaction and of one
-// kind.
+// You may assume that locks is not empty, and that all locks have the same Lock.StartTS and the
+// same Lock.Kind.
 //
 // The transaction is alive in each of these cases:
 //   - The status has a lock.

@@ -37,8 +37,9 @@ type followerReads struct {
 //  5. Otherwise the peer accepts the read.
 //
 // To accept the read, add it to r.reads.queued and count it in r.reads.count, as Read does. Also
-// set followerReads.asFollower, the term of the pending reads, to the current term. Later
-// answerReads answers the read, with the term 0.
+// set followerReads.asFollower, the term of the pending reads, to the current term. ReplicaRead
+// doesn't answer the read. answerReads does that later, and on a follower its answer has the
+// term 0.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)

@@ -172,15 +172,15 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 //   - Tell the followers at once that the split is committed (BroadcastCommit). The new peers need
 //     a quorum for their campaigns.
 //
-// Each new region has one new peer for this store. The new peer counts as removed in each of these
-// cases:
-//   - a.peer is not among the peers of the old region.
-//   - Config.Superseded reports true for the new peer.
+// Below, "the new peer" is a new region's peer on this store. A removed peer must not be created
+// again, so this store doesn't get the new region in each of these cases:
+//   - a.peer is not among the peers of the old region. Then there is no new peer.
+//   - Config.Superseded reports true for the new peer. The new peer counts as removed.
 //
-// A removed peer must not be created again. So for such a peer, only delete the new region's data
-// ([Replica.deleteRange]), and don't touch the region's record.
+// In both cases, only delete the new region's data ([Replica.deleteRange]), and don't touch the new
+// region's record.
 //
-// For each new peer that doesn't count as removed:
+// In all other cases, for each new peer:
 //   - Write its record (PutRecord), and the applied position InitialPosition (PutApplied).
 //   - The configuration in the record is like a.conf, but has the ids of the new peers. Each new
 //     peer has the role (voter or learner) of the old peer on the same store. If a.conf is joint,

@@ -37,7 +37,7 @@ import (
 // region (state.go). The first case that fits applies:
 //  1. The store still has the log of a destroyed peer (slot.occupied). Refuse msg with the reason
 //     StalePeer.
-//  2. msg's receiver was removed (slot.removed). Refuse msg with the reason StalePeer.
+//  2. msg's receiver was removed: its id is <= slot.removed. Refuse msg with the reason StalePeer.
 //  3. msg can't create a peer. Refuse msg with the reason UnknownRegion.
 //  4. The store has no room for the peer. Return the error of checkRoom.
 //  5. Otherwise create the peer (replica.New, [Store.add]), and return it.

@@ -160,7 +160,7 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 //
 // Remove must wake another request if both conditions hold:
 //   - Released has chosen the removed request.
-//   - The key is still reserved for that request.
+//   - The reservation that Released made for that request has not ended.
 //
 // Then choose the next request for the key as Released does, and return what Released would return.
 // Without this step, nothing would wake the remaining requests.
