@@ -25,7 +25,8 @@ func init() {
 	stage, inTests := strings.CutPrefix(pkg, "labs/tests/")
 	graded := inTests && '0' <= stage[0] && stage[0] <= '9' // the name of a stage begins with a digit
 	inEditor := os.Getenv(editorEnv) != ""
-	if !graded && !inEditor { // the test may need no other stage, so it runs
+	if !graded && !inEditor {
+		// The learner's own test may pass without the other stages, so let it run as it is.
 		fmt.Fprintf(os.Stderr, "note: if a test stops at a stub of another stage, run make unit PKG=./%s\n", pkg)
 		return
 	}
@@ -35,7 +36,7 @@ func init() {
 
 	overlay, needed, err := overlayFor(root, stage)
 	if err == nil && !needed {
-		return
+		return // this program already has all the code that the test needs
 	}
 	if !inEditor {
 		exit(fmt.Errorf("go test alone lacks the reference's code for the other stages: "+
@@ -88,9 +89,11 @@ func overlayFor(root, stage string) (file string, needed bool, err error) {
 		return file, false, err
 	}
 	var overlay struct{ Replace map[string]string }
-	err = json.Unmarshal(text, &overlay)
+	if err := json.Unmarshal(text, &overlay); err != nil {
+		return file, false, err
+	}
 	needed = len(overlay.Replace) > 1 // one entry is always there: it removes rebuild.go
-	return file, needed, err
+	return file, needed, nil
 }
 
 // runWith builds the tests again with the overlay, and runs them with the arguments of this

@@ -39,7 +39,9 @@ func Generate(t *testing.T, stage string, n int, test func(c *Case)) {
 		if !c.fails(test) {
 			continue
 		}
-		if !strings.Contains(fmt.Sprint(c.panicked), "is not implemented") { // the panic of a stub says all
+		// A case that has reached a stub needs no shrinking: the panic names the missing function.
+		reachedStub := strings.Contains(fmt.Sprint(c.panicked), "is not implemented")
+		if !reachedStub {
 			c = c.shrink(test, 300+3*n) // a few times the cost of a test that passes
 		}
 		if c.Reported != nil {
@@ -148,11 +150,13 @@ type choices struct {
 // IntN draws a number from 0 to n-1. It shrinks towards 0.
 func (c *Case) IntN(n int) int {
 	current := &c.made[len(c.made)-1]
-	v := 0
-	if c.rng != nil {
+	drawn := len(current.values)
+	v := 0 // a replay chooses 0 when the given choices have run out
+	switch {
+	case c.rng != nil:
 		v = c.rng.IntN(n)
-	} else if i := len(current.values); len(c.given) > 0 && i < len(c.given[0].values) {
-		v = c.given[0].values[i] % n
+	case len(c.given) > 0 && drawn < len(c.given[0].values):
+		v = c.given[0].values[drawn] % n
 	}
 	current.values = append(current.values, v)
 	return v
@@ -170,12 +174,17 @@ func Pick[T any](c *Case, alternatives ...T) T { return alternatives[c.IntN(len(
 func (c *Case) Steps(n int) iter.Seq[int] {
 	return func(yield func(int) bool) {
 		moreGiven := func() bool { return len(c.given) > 1 && c.given[1].step }
-		for i := 0; i < n && (c.rng != nil || moreGiven()); i++ {
+		for i := range n {
+			if c.rng == nil && !moreGiven() {
+				break // the replay has no more steps
+			}
 			c.begin(true)
 			if !yield(i) {
 				break
 			}
 		}
+
+		// Skip the given steps that the loop has not reached.
 		for moreGiven() {
 			c.given = c.given[1:]
 		}

@@ -29,7 +29,8 @@ func putThenDelete(c *Case) {
 		op := Pick(c, "get", "put", "delete")
 		key := Pick(c, "a", "b")
 		h.Logf("%s %s %d", op, key, c.IntN(1000))
-		h.Check(op != "delete" || key == "a" || !has[key], "ok", "lost")
+		hitsBug := op == "delete" && key != "a" && has[key]
+		h.Check(!hitsBug, "ok", "lost")
 		has[key] = has[key] || op == "put"
 	}
 }

@@ -61,7 +61,9 @@ func dump(b []byte, v reflect.Value) []byte {
 	case reflect.Map:
 		var pairs []string
 		for key, value := range v.Seq2() {
-			pairs = append(pairs, string(dump(append(dump(nil, key), ':'), value)))
+			pair := append(dump(nil, key), ':')
+			pair = dump(pair, value)
+			pairs = append(pairs, string(pair))
 		}
 		slices.Sort(pairs)
 		return fmt.Append(b, pairs)

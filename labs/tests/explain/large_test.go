@@ -17,7 +17,9 @@ func grown(t *testing.T, n int) (all []string) {
 }
 
 func TestOneCaseInTwentyIsLargeAndComesLast(t *testing.T) {
-	require.Equal(t, append(make([]string, 57), "keys", "log", "keys"), grown(t, 57))
+	small := make([]string, 57) // nothing grows in a small case
+	want := append(small, "keys", "log", "keys")
+	require.Equal(t, want, grown(t, 57))
 }
 
 func TestNoLargeCaseRunsUnlessTheTestAsks(t *testing.T) {
@@ -35,7 +37,9 @@ func TestLargeCaseShrinksToTheSmallestSizeThatFails(t *testing.T) {
 			h.Check(n <= 64, "ok", "lost")
 		}
 	}
-	c := &Case{TB: t, large: 1, given: []choices{{}, {true, []int{0}}, {true, []int{3}}}}
+	// The first step appends 1, and the second one 1101.
+	given := []choices{{}, {step: true, values: []int{0}}, {step: true, values: []int{3}}}
+	c := &Case{TB: t, large: 1, given: given}
 	require.True(t, c.fails(atMost64))
 	require.Equal(t, []string{"append 69"}, c.shrink(atMost64, 500).logged)
 }

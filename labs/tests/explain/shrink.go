@@ -42,7 +42,11 @@ func (s *shrinker) try(given []choices) bool {
 	}
 	s.budget--
 	next := s.smallest.replay(given)
-	if !next.fails(s.test) || slices.Compare(next.size(), s.smallest.size()) >= 0 {
+	if !next.fails(s.test) {
+		return false
+	}
+	smaller := slices.Compare(next.size(), s.smallest.size()) < 0
+	if !smaller {
 		return false
 	}
 	s.smallest = next

@@ -46,11 +46,12 @@ func (c *Cluster) Logf(format string, args ...any) {
 	c.Steps = append(c.Steps, fmt.Sprintf(format, args...))
 }
 
-// request matches the steps with which a test begins something; the other ones follow from them.
+// request matches the steps that the test itself causes: a call of a node's method, a crash, or an
+// isolation. All other steps follow from these.
 var request = regexp.MustCompile(`^node \d+: \w+\(|^node \d+ crashes|^nodes .* isolated`)
 
-// LastSteps returns the last steps, one for each line. If there are more, the last requests come
-// first.
+// LastSteps returns the last steps, one for each line. If it leaves out earlier steps, it begins
+// with the test's last three requests.
 func (c *Cluster) LastSteps() string {
 	const last, requests = 20, 3
 	n := len(c.Steps)

@@ -160,7 +160,8 @@ func SlowDisk(w *world) {
 	case 5:
 		w.sayf("node %d repeats old reports", m.id)
 		if w.cfg.AsyncStorage {
-			m.reportPersisted(uint64(w.IntN(1 + int(m.number) - len(m.writes))))
+			lastDurable := int(m.number) - len(m.writes) // the number of a Ready
+			m.reportPersisted(uint64(w.IntN(1 + lastDurable)))
 			m.reportApplied(uint64(w.IntN(1 + int(m.reported))))
 		}
 	default:
@@ -230,8 +231,7 @@ func (m *member) createSnapshot() error {
 func Snapshot(w *world) {
 	from := w.leader()
 	to := w.anyNode()
-	if from == nil || from == to || from.durableTerm != from.term || !from.conf.members().has(to.id) ||
-		from.applied == 0 {
+	if from == nil || !from.maySendSnapshot(to) {
 		w.sayf("nothing happens")
 		return
 	}
@@ -244,6 +244,12 @@ func Snapshot(w *world) {
 		Snapshot: &raft.Snapshot{Data: fmt.Append(nil, meta.Index), Metadata: meta}}
 	w.sayf("unrequested: %s", rafttest.FormatMessage(&msg))
 	to.receive(msg)
+}
+
+// maySendSnapshot reports whether Raft permits this leader to send a snapshot to a node.
+func (m *member) maySendSnapshot(to *member) bool {
+	isOtherMember := to != m && m.conf.members().has(to.id)
+	return isOtherMember && m.durableTerm == m.term && m.applied > 0
 }
 
 // Transfer requests a leadership transfer.
@@ -264,7 +270,7 @@ func Reconfigure(w *world) {
 		n = w.Scale(n, 20)
 	}
 	if m.conf.outgoing != 0 && !w.OneIn(3) {
-		n = 0
+		n = 0 // an empty change leaves the joint configuration
 	}
 	for range n {
 		change := explain.Pick(w.Case, AddVoter, Remove, AddLearner, AddVoter)

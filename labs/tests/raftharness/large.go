@@ -31,7 +31,8 @@ func withLargeEvents(events []Event) []Event {
 
 // burst makes n requests, or many more in a large case. what names them in the story.
 func (w *world) burst(what string, n int, request func()) {
-	switch w.grows { // the longest bursts end, so that the case stays fast
+	// The longest burst gets shorter as the requests add up, so that the case stays fast.
+	switch w.grows {
 	case longLog:
 		n += explain.Pick(w.Case, 0, 70, 130, 270, 1100/(1+int(w.serial)/1000))
 	case manyReadies:
@@ -68,12 +69,16 @@ func diverge(w *world) {
 
 func (w *world) electOtherThan(old *member) {
 	w.sayf("ticks until a new leader is elected")
-	for i := 0; i < 4*w.cfg.ElectionTicks && (w.leader() == nil || w.leader() == old); i++ {
+	for range 4 * w.cfg.ElectionTicks {
+		if leader := w.leader(); leader != nil && leader != old {
+			return
+		}
 		w.tickAll()
 	}
 }
 
-// restartLeader waits for a new term. The leader of that term is not old, which may be nil.
+// restartLeader restarts the leader, and waits until a node other than old leads. If old is nil,
+// any node may lead.
 func (w *world) restartLeader(leader, old *member) {
 	w.sayf("node %d restarts", leader.id)
 	leader.start()

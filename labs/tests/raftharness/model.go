@@ -144,10 +144,11 @@ func (m *member) started() {
 // nothing is an argument of do.
 func nothing() {}
 
-// mayCampaign reports whether the contracts let the node campaign, and whether they make sure that
-// it can.
+// mayCampaign reports what the contracts say about a campaign now. If may is true, the node is
+// allowed to campaign. If can is true as well, the node must not refuse to campaign.
 func (m *member) mayCampaign() (may, can bool) {
-	change := slices.ContainsFunc(m.log[min(m.reported, m.commit)+1:m.commit+1], isChange)
+	unapplied := m.log[min(m.reported, m.commit)+1 : m.commit+1]
+	change := slices.ContainsFunc(unapplied, isChange)
 	mayBeNeeded := m.wasVoter && m.last() > m.commit // others may lack its last entries
 	may = !change && m.snapshot == nil && (m.conf.isVoter(m.id) || mayBeNeeded)
 	can = may && m.conf.isVoter(m.id) && m.reported == m.commit
@@ -229,6 +230,7 @@ func (m *member) receive(msg raft.Message) {
 func (m *member) received(msg *raft.Message, err error) {
 	switch {
 	case errors.Is(err, raft.ErrUnknownPeer), errors.Is(err, raft.ErrNoLeader):
+		// The node has refused the message, so nothing changes.
 	case msg.Type == raft.MsgProp:
 		m.proposed(msg.Entries[0], err)
 	case msg.Type == raft.MsgTransferLeader:
@@ -250,7 +252,8 @@ func (m *member) learnCommit(msg *raft.Message) {
 	ofElection := slices.Contains([]raft.MessageType{
 		raft.MsgVote, raft.MsgVoteResp, raft.MsgPreVote, raft.MsgPreVoteResp,
 	}, msg.Type)
-	if !ofElection || msg.Commit <= m.commit || msg.Commit > m.last() || m.log[msg.Commit].Term != msg.Hint {
+	namesNewCommit := ofElection && msg.Commit > m.commit && m.holds(msg.Commit, msg.Hint)
+	if !namesNewCommit {
 		return
 	}
 	if m.now.HardState.Commit == msg.Commit {
@@ -442,9 +445,12 @@ func (m *member) followAppend(msg *raft.Message, response raft.Message) {
 	}
 }
 
-// obeyCall follows a call in which a node that has got TimeoutNow campaigns as soon as it can.
+// obeyCall checks that a follower which has received TimeoutNow in this term campaigns as soon as
+// it can.
 func (m *member) obeyCall(role raft.StateType) {
-	if m.calledIn == 0 || m.calledIn != m.term || role != raft.StateFollower || !m.conf.isVoter(m.id) {
+	gotTimeoutNow := m.calledIn != 0 && m.calledIn == m.term
+	isVotingFollower := role == raft.StateFollower && m.conf.isVoter(m.id)
+	if !gotTimeoutNow || !isVotingFollower {
 		return
 	}
 	m.cause = called

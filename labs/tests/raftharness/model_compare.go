@@ -3,8 +3,6 @@
 package raftharness
 
 import (
-	"cmp"
-
 	"tinykv/raft"
 )
 
@@ -84,7 +82,8 @@ func (m *member) followCampaign(forVotes bool) {
 func (m *member) followElection() {
 	votes := m.yes | setOf(m.id)
 	m.check(m.vote == m.id && m.conf.quorum(votes), "2aa.4 3ab.6", "no leader: it has the votes of %v only", votes)
-	m.check(cmp.Or(m.leaders[m.term], m.id) == m.id, "2aa.5", "no second leader of term %d", m.term)
+	earlier := m.leaders[m.term]
+	m.check(earlier == raft.None || earlier == m.id, "2aa.5", "no second leader of term %d", m.term)
 	m.leaders[m.term] = m.id
 	m.leadership = leadership{
 		termStart: m.last() + 1,

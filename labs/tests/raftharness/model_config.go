@@ -88,7 +88,7 @@ func (s set) isMajorityOf(voters set) bool { return 2*(s&voters).count() > voter
 
 // after returns the configuration after a change, and whether the change is possible.
 func (c config) after(cc raft.ConfChange) (config, bool) {
-	if len(cc.Changes) == 0 {
+	if len(cc.Changes) == 0 { // an empty change leaves the joint configuration
 		return config{voters: c.voters, learners: c.learners | c.learnersNext}, c.outgoing != 0
 	}
 	next := c
@@ -104,7 +104,8 @@ func (c config) after(cc raft.ConfChange) (config, bool) {
 		}
 	}
 	changedVoters := c.voters ^ next.voters
-	if joint := cc.Transition != raft.ConfChangeAuto || changedVoters.count() > 1; joint {
+	joint := cc.Transition != raft.ConfChangeAuto || changedVoters.count() > 1
+	if joint {
 		next = config{
 			voters:       next.voters,
 			outgoing:     c.voters,

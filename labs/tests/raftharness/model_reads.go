@@ -13,10 +13,11 @@ type pendingRead struct {
 	id        uint64
 	committed uint64 // the commit index of the cluster when the read began
 
-	// If the read began while its node led in term, the answer needs a round above after.
+	// If the read began on a leader, term is the leader's term and after is its newest round at
+	// that time. The answer needs a later round. Otherwise both are 0.
 	term, after uint64
-	// While the node leads in dueTerm, the answer must come when a quorum has responded to round
-	// due.
+	// The answer is due when a quorum has responded to the round with the number due. That holds
+	// only while the node leads in dueTerm.
 	dueTerm, due uint64
 }
 
@@ -81,7 +82,8 @@ func (m *member) batchAnswered(msg *raft.Message) {
 	}
 }
 
-// confirmed reports whether a quorum has responded to a round above after, or need not.
+// confirmed reports whether a quorum has responded to a later round than the given one. With a
+// lease, or right after a configuration change, the model doesn't demand that.
 func (m *member) confirmed(after uint64) bool {
 	if m.changed || m.cfg.ReadMode == raft.ReadLease {
 		return true
@@ -120,7 +122,8 @@ func (m *member) compareReads(answers []raft.ReadState) {
 		responds := func(o readResponse) bool { return r.id <= o.upTo && a.Index == o.index }
 		m.check(r.id <= m.ledUpTo || slices.ContainsFunc(m.responses, responds), "5c.3",
 			"read %d gets its index from the response to a batch that left after the read began", r.id)
-		m.check(!m.leads() || r.term != m.term || m.confirmed(r.after), "5c.3",
+		needsRound := m.leads() && r.term == m.term
+		m.check(!needsRound || m.confirmed(r.after), "5c.3",
 			"no answer for read %d: no quorum has responded to a round that began after the read", r.id)
 	}
 	m.check(!m.answerDue || len(answers) > 0, "2ac.2 5c.1", "the response to its batch answers the reads of that batch")

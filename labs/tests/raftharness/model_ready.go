@@ -103,7 +103,7 @@ func (m *member) takeReady() bool {
 		m.compareMessages(&rd)
 	})
 	if !has {
-		m.details = m.details[:len(m.details)-1]
+		m.details = m.details[:len(m.details)-1] // the report leaves out an empty Ready
 	}
 	m.readies = append(m.readies, handedOut{by: m, rd: rd, sum: fingerprint(&rd)})
 	// The contracts let a caller append to these slices, which must overwrite nothing.
@@ -133,7 +133,8 @@ func (m *member) compareReady(rd *raft.Ready, has bool) {
 	first, _ := m.FirstIndex()
 	needsSnapshot := func(p raft.ProgressStatus) bool { return p.Next < first }
 	mayBeEmpty := slices.ContainsFunc(m.before.Progress, needsSnapshot) // the snapshot may be unavailable
-	m.check(has != empty || (has && mayBeEmpty), "2ac.1", "HasReady is %v before this Ready", !empty)
+	hasContent := !empty
+	m.check(has == hasContent || (has && mayBeEmpty), "2ac.1", "HasReady is %v before this Ready", hasContent)
 	m.compareWrite(rd)
 	m.compareCommitted(rd.CommittedEntries)
 }
@@ -419,8 +420,8 @@ func (m *member) persisted(number uint64) {
 	}
 }
 
-// appliedTo follows a report of the applied index, at which the work that has waited for a
-// configuration change continues.
+// appliedTo follows a report of the applied index. The report resumes work that has waited for a
+// configuration change: a campaign, or leaving a joint configuration.
 func (m *member) appliedTo(index uint64) {
 	m.reported = max(m.reported, index)
 	m.obeyCall(m.before.SoftState.State)

@@ -33,7 +33,8 @@ func Bootstrap(t *testing.T, rule explain.Rule, conf raft.ConfState, options ...
 		o(&probe)
 	}
 	for _, id := range members(conf) {
-		if probe.ReadMode == raft.ReadLease { // after a bootstrap a node grants no vote at first
+		if probe.ReadMode == raft.ReadLease {
+			// With leases, a bootstrapped node would refuse to vote for an election timeout.
 			c.StartEmpty(id, conf)
 			continue
 		}

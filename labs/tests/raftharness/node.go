@@ -200,16 +200,15 @@ func (n *Node) WinElection(others ...uint64) *Node {
 	n.Must("Campaign()", n.Campaign())
 	for range 2 { // pre-votes and votes
 		for _, m := range n.HandleReadies() {
-			answer := raft.Message{Type: raft.MsgVoteResp, From: m.To, Term: m.Term}
-			switch {
-			case !slices.Contains(others, m.To):
-				continue
-			case m.Type == raft.MsgPreVote:
-				answer.Type = raft.MsgPreVoteResp
-			case m.Type != raft.MsgVote:
+			if !slices.Contains(others, m.To) {
 				continue
 			}
-			n.MustStep(answer)
+			switch m.Type {
+			case raft.MsgPreVote:
+				n.MustStep(raft.Message{Type: raft.MsgPreVoteResp, From: m.To, Term: m.Term})
+			case raft.MsgVote:
+				n.MustStep(raft.Message{Type: raft.MsgVoteResp, From: m.To, Term: m.Term})
+			}
 		}
 	}
 	if !n.IsLeader() {

@@ -107,7 +107,7 @@ func (g *group) respond(response func(from uint64) raft.Message, next func() boo
 		msg.To = g.id
 		msg.Term = 1
 		g.story = fmt.Sprintf("%s\n%d voters respond, the last one with %s", story, i+1, rafttest.FormatMessage(&msg))
-		for range 1 + i%2 {
+		for range 1 + i%2 { // every second response arrives twice
 			err := g.node.Step(msg)
 			g.check(err == nil, "", "Step accepts the message", err)
 		}

@@ -231,7 +231,10 @@ func (w *world) startMembers(conf raft.ConfState) {
 
 func (w *world) electFirstLeader() {
 	w.sayf("ticks until a leader is elected")
-	for i := 0; i < 4*w.cfg.ElectionTicks && w.leader() == nil; i++ {
+	for range 4 * w.cfg.ElectionTicks {
+		if w.leader() != nil {
+			return
+		}
 		for _, m := range w.members {
 			m.tick()
 		}
@@ -283,10 +286,11 @@ func (w *world) run(rounds int) {
 			w.deliver(msg)
 		}
 	}
+	// The nodes are still busy. That is a failure only if they were to run until they are idle.
 	w.members[0].check(rounds < untilIdle, "", "the nodes become idle without further input")
 }
 
-// deliver delivers or loses a message. The sender of a snapshot learns which of the two happened.
+// deliver delivers or loses a message. The sender of a snapshot learns whether it has arrived.
 func (w *world) deliver(msg raft.Message) {
 	status := raft.SnapshotFinish
 	if w.isolated.has(msg.From) || w.isolated.has(msg.To) || msg.Type == w.muted {

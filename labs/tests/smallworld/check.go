@@ -87,7 +87,8 @@ func (r *reader) read(tick int) values {
 // bisect finds the versions between two ticks, at which the keys have the values first and last. It
 // relies on this: no value comes back after it was replaced.
 func (r *reader) bisect(from, to int, first, last values) {
-	if middle := (from + to) / 2; first != last && middle > from {
+	middle := (from + to) / 2
+	if first != last && middle > from {
 		between := r.read(middle)
 		r.bisect(from, middle, first, between)
 		r.bisect(middle, to, between, last)
@@ -112,7 +113,8 @@ func (s *search) historyOf(all [regions]*region) history {
 	newest := r.read(lastTick)
 	ended := r.network.regions
 	h, known := s.histories[ended]
-	if known && r.history.err == nil && newest == (values{h.valueAt(0, lastTS), h.valueAt(1, lastTS)}) {
+	sameEnd := newest == values{h.valueAt(0, lastTS), h.valueAt(1, lastTS)}
+	if known && r.history.err == nil && sameEnd {
 		s.histories[all] = h
 		return h
 	}
@@ -129,7 +131,8 @@ func (s *search) historyOf(all [regions]*region) history {
 	return r.history
 }
 
-// tickTS numbers the timestamps that clients can get.
+// tickTS returns the timestamp of a tick. The first ticks stand for the timestamps before the hour
+// passes, and the others for the timestamps after it.
 func tickTS(tick int) uint64 {
 	if tick >= ticks {
 		return uint64(hour + tick - ticks)

@@ -26,7 +26,8 @@ type effect struct {
 	next  *region
 }
 
-// regionWith returns the state after the batches, the same one for the same pairs.
+// regionWith returns the state of a region that has written the batches. States with equal pairs
+// share one pointer.
 func (s *search) regionWith(batches ...*engine.Batch) *region {
 	e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
 	s.Must("opening an engine", err)
@@ -192,7 +193,8 @@ func (s *search) runProgram(n Network, p Program, value string, k *knowledge) {
 	if p.Writes == "" {
 		return
 	}
-	switch commitTS, err := t.Commit(strings.Split(p.Writes, ""), value); {
+	commitTS, err := t.Commit(strings.Split(p.Writes, ""), value)
+	switch {
 	case err == nil:
 		k.commitTS = commitTS
 	case errors.Is(err, ErrUndetermined):

@@ -119,8 +119,8 @@ func (s *search) run() (states int, path []step, want, got string) {
 	for i := 0; i < len(queue) && i < maxStates; i++ {
 		want, got = s.check(&queue[i].state)
 		if want != "" {
-			for ; i > 0; i = queue[i].parent {
-				path = append(path, queue[i].step)
+			for at := i; at > 0; at = queue[at].parent {
+				path = append(path, queue[at].step)
 			}
 			slices.Reverse(path)
 			break
@@ -180,7 +180,9 @@ func (s *search) proceed(st *state, client int8) bool {
 // timeOut ends a client's request with an error, and reports whether the world allows that.
 func (s *search) timeOut(st *state, client int8, err error) bool {
 	c := st.clients[client]
-	if !s.Timeout || st.timedOut || c.done || c.request == nil || !c.request.Writes {
+	timeoutLeft := s.Timeout && !st.timedOut
+	sendsWrite := !c.done && c.request != nil && c.request.Writes
+	if !timeoutLeft || !sendsWrite {
 		return false
 	}
 	if s.requests[c.request.ID] == nil {

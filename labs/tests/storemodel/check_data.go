@@ -25,7 +25,8 @@ func (n *node) checkDataWrite() {
 	n.checkData()
 	for _, h := range n.model.All {
 		r, exists := n.records[h.ID]
-		if !exists || r.Tombstone || r.Peer == before[h.ID].Peer || n.installing(h.ID) != nil {
+		isNewPeer := exists && !r.Tombstone && r.Peer != before[h.ID].Peer
+		if !isNewPeer || n.installing(h.ID) != nil {
 			continue
 		}
 		from := n.records[h.Parent.ID].Peer
@@ -122,7 +123,8 @@ func (n *node) acceptedSnapshots() (headers []*snapshot.Header) {
 	return headers
 }
 
-// checkNotOverwritten checks that no snapshot has keys of a region, unless it has taken it over.
+// checkNotOverwritten checks that no accepted snapshot overlaps the region s, unless s was merged
+// into the snapshot's region.
 func (n *node) checkNotOverwritten(s *regionmodel.State, installs []*snapshot.Header) {
 	for _, header := range installs {
 		if header.Region.Range.Overlaps(s.Range) && !slices.Contains(header.Region.Merged, s.ID) {
@@ -165,7 +167,7 @@ func (n *node) checkRecord(id uint64, old record) *regionmodel.State {
 	return s
 }
 
-// findOwners finds the state that the store has of each key. The states must not overlap.
+// findOwners records in n.owners which of the states holds each key. The states must not overlap.
 func (n *node) findOwners(states []*regionmodel.State, undefined []region.Range) {
 	n.owners = make([]*regionmodel.State, len(n.keys))
 	for _, s := range states {

@@ -39,7 +39,9 @@ func (n *node) checkMessage(m *replica.Message) {
 		return
 	}
 	// A destroyed peer may still send what it has promised before its log was removed.
-	if log, exists := n.durableLogs[m.RegionID]; exists || m.From.ID > n.gone[m.RegionID] {
+	log, hasLog := n.durableLogs[m.RegionID]
+	isDestroyed := m.From.ID <= n.gone[m.RegionID]
+	if hasLog || !isDestroyed {
 		if v := h.RecordMessage(&m.Raft, log.Hard, log.Last.Index); v != nil {
 			v.Got = fmt.Sprintf("[%s] leaves, but %s", storetest.FormatMessage(m), v.Got)
 			n.require(v, "2ba.7 2cc.7 3bb.10")

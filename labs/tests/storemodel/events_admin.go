@@ -111,7 +111,8 @@ func (n *node) mayChange(h *regionmodel.History, kind raft.ConfChangeType, peer 
 // ReplacePeer removes the region's peer from a store, if it has one, and adds a new one there.
 func ReplacePeer(w *world) { w.replacePeer(w.region, 0, 1, 3) }
 
-// replacePeer ends with one of the given numbers of ticks.
+// replacePeer is ReplacePeer for a given region. Afterwards some ticks pass: their number is drawn
+// from waits.
 func (w *world) replacePeer(h *regionmodel.History, waits ...int) {
 	n := w.leader(h)
 	if n == nil || n == w.victim {
@@ -144,8 +145,8 @@ func Drain(w *world) {
 	Idle(w)
 }
 
-// Overtake lets a split overtake the first snapshot of a new peer. So the new regions have a life
-// on its store before it applies the split: they get peers without data, which may vote, be
+// Overtake lets a split overtake the first snapshot of a new peer. So the new regions reach the
+// peer's store before that store applies the split: they get peers without data, which may vote, be
 // replaced, or restart.
 func Overtake(w *world) {
 	h := w.region

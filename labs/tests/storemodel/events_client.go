@@ -54,7 +54,9 @@ func (n *node) write(rc store.RequestContext, term uint64, b *engine.Batch) *req
 		if op.Kind == engine.OpPut && len(op.Value) > 0 {
 			n.writes[string(op.Value)] = w
 		}
-		if keys := regionmodel.KeysOf(&op); !held.Contains(op.Key) || !held.Intersect(keys).Equal(keys) {
+		keys := regionmodel.KeysOf(&op)
+		inRegion := held.Contains(op.Key) && held.Intersect(keys).Equal(keys)
+		if !inRegion {
 			q.impossible = refuseAs[*region.KeyNotInRegionError]("2bb.3")
 		}
 	}
@@ -154,17 +156,21 @@ func (n *node) confirmedAfter(h *regionmodel.History, old promise) bool {
 // Cancel cancels the oldest or the newest request that has no answer. That may be a new one, whose
 // messages are under way, and the client may try again at once.
 func Cancel(w *world) {
-	if ask := explain.Pick(w.c, nil, Read, Write); ask != nil {
+	ask := explain.Pick(w.c, nil, Read, Write)
+	asksAgain := false
+	if ask != nil {
 		ask(w)
 		w.add("; then only 1 turn")
 		w.run(1)
-		if w.c.OneIn(2) {
-			defer ask(w)
-		}
+		asksAgain = w.c.OneIn(2)
 	}
+
 	if pending := w.pending(); len(pending) > 0 {
 		r := explain.Pick(w.c, pending[0], pending[len(pending)-1])
 		w.sayf("store %d: cancel request %d", r.node.ID, r.ID)
 		r.cancel()
+	}
+	if asksAgain {
+		ask(w)
 	}
 }

@@ -96,7 +96,7 @@ func (w *world) holders(keys region.Range) (regions []region.Region) {
 	return regions
 }
 
-// unfinished is the goal that the stores have nothing left to do.
+// unfinished is a goal. It returns a store that has work left, and what that store must still do.
 func (w *world) unfinished() (*node, string) {
 	if n, want := w.lacksLeader(); want != "" {
 		return n, want
@@ -143,7 +143,7 @@ func (n *node) unfinishedIn(h *regionmodel.History, leader *node) string {
 	return ""
 }
 
-// refusesWrites is the goal that a write succeeds in each region.
+// refusesWrites is a goal. It writes to each region, and returns the first store that refuses.
 func (w *world) refusesWrites() (*node, string) {
 	for _, h := range w.live() {
 		n := w.leader(h)

@@ -73,8 +73,9 @@ func (w *world) withLargeEvents(events []Event) []Event {
 
 // repeat makes n requests, or many more in a large case.
 func (w *world) repeat(n int, request func()) {
-	if most := w.size.requests + w.size.turns; most > 0 && !w.c.OneIn(4) {
-		if len(w.requests) > most { // the longest bursts end, so that the case stays fast
+	most := w.size.requests + w.size.turns
+	if most > 0 && !w.c.OneIn(4) {
+		if len(w.requests) > most { // only the first burst is long, so that the case stays fast
 			most = min(w.size.requests, 70) + min(w.size.turns, 20)
 		}
 		n += most
@@ -173,7 +174,7 @@ func everywhere(w *world) {
 	})
 }
 
-// serveAll gives all regions their largest number of writes at once, and then of reads. In a
+// serveAll gives all regions a burst of writes, and then a burst of reads. In a
 // cluster without faults, all of them must succeed without a tick.
 func (w *world) serveAll() {
 	w.serveMany((*node).put)

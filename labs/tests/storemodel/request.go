@@ -20,10 +20,10 @@ import (
 type request struct {
 	*storetest.Request
 	node     *node
-	starts   int
+	starts   int // node.starts when the request was sent, or -1 if the store was down
 	regionID uint64
-	refusal  *refusal // if the store must refuse it, unless a tick comes first
-	at       time.Duration
+	refusal  *refusal      // the error that is due if the answer comes before the next tick; or nil
+	at       time.Duration // the store's clock when the request was sent
 	answered func(a *replica.Answer)
 
 	write      *write // nil for other requests
@@ -75,8 +75,8 @@ type question struct {
 	impossible *refusal // what even a leader must answer; nil if the request is possible
 }
 
-// request sends a request. event returns it, given its id. If the store is idle, its view says
-// which refusal is due.
+// request sends a request. The function event builds the store's event from the request's id. If
+// the store is idle, its view says which refusal is due.
 func (n *node) request(q question, event func(id uint64) store.Event) *request {
 	r := &request{
 		Request:  n.Request(q.name, event),

@@ -139,11 +139,14 @@ func (w *world) focus() {
 			n.start()
 		}
 	}
-	if n := explain.Pick(w.c, w.nodes...); w.c.OneIn(6) {
-		w.victim = n
+
+	otherNode := explain.Pick(w.c, w.nodes...)
+	if w.c.OneIn(6) {
+		w.victim = otherNode
 	}
-	if h := explain.Pick(w.c, w.live()...); w.c.OneIn(3) || w.region.IsMerged() {
-		w.region = h
+	otherRegion := explain.Pick(w.c, w.live()...)
+	if w.c.OneIn(3) || w.region.IsMerged() {
+		w.region = otherRegion
 	}
 }
 
@@ -200,6 +203,7 @@ func (w *world) run(turns int) {
 			return
 		}
 	}
+	// The stores are still busy. That is a failure only if they were to run until they are idle.
 	w.victim.checkInvariant("rest", turns < untilIdle, "2ba.11", "the stores become idle while no time passes")
 }
 

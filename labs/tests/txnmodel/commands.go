@@ -240,6 +240,8 @@ func (s *store) endedTransactions(names []string) (ended map[uint64]uint64, text
 	var pairs []string
 	for i, key := range names {
 		if isBulk(key) && i > 0 {
+			// The other additional keys draw nothing: transactions with an even start timestamp are
+			// rolled back, and the rest are committed.
 			lock := s.now[key].Lock
 			if lock == nil || s.now[names[0]].lockedBy(lock.StartTS) {
 				continue

@@ -121,6 +121,7 @@ func (o outcome) obstacle(req txn.PrewriteRequest, m txn.Mutation) error {
 	value, _ := o.read(string(m.Key), txn.Read{TS: txn.Latest, IgnoreLocks: true})
 	switch {
 	case k.lockedBy(req.StartTS):
+		return nil // the transaction already holds the key
 	case k.rolledBack(req.StartTS):
 		conflict.Reason = txn.SelfRolledBack
 		conflict.ConflictStartTS = req.StartTS
@@ -135,6 +136,7 @@ func (o outcome) obstacle(req txn.PrewriteRequest, m txn.Mutation) error {
 		}
 		return locked
 	case pessimistic && m.Check != txn.CheckConflict:
+		return nil // a pessimistic transaction looks for conflicts only on request
 	case newest.CommitTS > 0:
 		if pessimistic {
 			conflict.Reason = txn.LazyUniquenessCheck
@@ -173,7 +175,7 @@ func (o outcome) obstacles(req txn.PrewriteRequest) (found obstacles) {
 // latePrewrite returns the result of a prewrite whose transaction is committed. A wrong client has
 // committed at several timestamps, and got may have any of them.
 func latePrewrite(req txn.PrewriteRequest, commits []uint64, got txn.Prewritten) txn.Prewritten {
-	ts := got.OnePCCommitTS + got.MinCommitTS
+	ts := got.OnePCCommitTS + got.MinCommitTS // a correct result sets at most one of them
 	if !slices.Contains(commits, ts) {
 		ts = commits[0]
 	}
@@ -192,7 +194,8 @@ func (s *store) checkPrewrite(got outcome, req txn.PrewriteRequest) {
 	want := txn.Prewritten{Locked: found.locked}
 	failure := found.failure
 	committed := len(found.commits) > 0
-	commitIsHidden := got.diskFailed && got.err != nil && failure != nil // by the read that has failed
+	// A failed read of the disk may have kept the command from seeing the commit.
+	commitIsHidden := got.diskFailed && got.err != nil && failure != nil
 	if committed && !commitIsHidden {
 		want = latePrewrite(req, found.commits, result)
 		failure = nil
@@ -312,6 +315,7 @@ func (o outcome) rollback(key string, start uint64) (keyState, error) {
 	w := k.at(start)
 	switch {
 	case k.rolledBack(start):
+	// The record stays as it is.
 	case w.Kind != 0:
 		w.OverlappedRollback = true
 	case k.Lock != nil || omitsLastChange:
@@ -328,6 +332,7 @@ func (o outcome) resolve(key string, ended map[uint64]uint64) (keyState, error) 
 	for start, commitTS := range ended {
 		switch {
 		case !k.lockedBy(start):
+			continue
 		case commitTS == 0:
 			return o.rollback(key, start)
 		case k.Lock.Kind == mvcc.KindPessimistic && start < commitTS && commitTS <= txn.MaxTimestamp:

@@ -3,7 +3,6 @@
 package txnmodel
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -29,8 +28,10 @@ func (s *store) read(command string, keys ...string) (txn.Read, *line) {
 		}
 	}
 	for range explain.Pick(s.c, 0, 0, 1, 2, 4) {
-		switch start := s.start(explain.Pick(s.c, s.names...)); {
+		start := s.start(explain.Pick(s.c, s.names...))
+		switch {
 		case slices.Contains(read.Resolved, start) || slices.Contains(read.Committed, start):
+			// The read already names this transaction.
 		case s.c.OneIn(2):
 			read.Committed = append(read.Committed, l.ts("committed", start))
 		default:
@@ -107,18 +108,26 @@ func firstPairs(snap engine.Snapshot, options txn.ScanOptions, read txn.Read) (p
 	if err != nil {
 		return nil, err
 	}
-	for len(pairs) < limit && err == nil {
+	var readErr error
+	for len(pairs) < limit {
 		pair, ok := it.Next()
 		if !ok {
 			break
 		}
-		pairs = append(pairs, pair)
-		if !errors.As(pair.Err, new(*txn.KeyIsLockedError)) {
-			err = pair.Err
+		locked := errors.As(pair.Err, new(*txn.KeyIsLockedError))
+		if pair.Err != nil && !locked {
+			readErr = pair.Err
+			break
 		}
+		pairs = append(pairs, pair)
 	}
-	if err := cmp.Or(err, it.Close()); err != nil {
-		return nil, err
+
+	closeErr := it.Close()
+	if readErr != nil {
+		return nil, readErr
+	}
+	if closeErr != nil {
+		return nil, closeErr
 	}
 	return pairs, nil
 }

@@ -103,7 +103,7 @@ func (s *store) loadLongValues() {
 	s.Must("an iterator", err)
 	for ok := it.First(); ok; ok = it.Next() {
 		key, _ := mvcc.KeyOf(engine.Default, it.Key())
-		startTS := ^binary.BigEndian.Uint64(it.Key()[len(key):]) // a stored key ends with its inverse
+		startTS := ^binary.BigEndian.Uint64(it.Key()[len(key):]) // a stored key ends with ^startTS
 		value := longValue{StartTS: startTS, Value: slices.Clone(it.Value())}
 		err := s.now.change(key, func(k *keyState) { k.Values = append(k.Values, value) })
 		s.Must("reading the long values", err)
@@ -158,7 +158,9 @@ func (s *store) run(
 // result and leave these records.
 func (s *store) expect(got outcome, errs []error, result any, after state) {
 	errs = slices.DeleteFunc(errs, func(err error) bool { return err == nil })
-	if got.diskFailed { // the right answer is fine, too: another key may have decided it
+	if got.diskFailed {
+		// The command may return the disk's error. It may also return the usual answer, because
+		// another key may have decided that answer.
 		s.Rule = s.rules.Reported
 		if errors.Is(got.err, spy.ErrDisk) {
 			errs = []error{spy.ErrDisk}
