@@ -88,8 +88,11 @@ func changeFiles(t *testing.T, dir string, value []byte, change func(value []byt
 	t.Helper()
 	changed := false
 	err := filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error {
-		if err != nil || !e.Type().IsRegular() {
+		if err != nil {
 			return err
+		}
+		if !e.Type().IsRegular() {
+			return nil
 		}
 		content, err := os.ReadFile(path)
 		if err != nil {

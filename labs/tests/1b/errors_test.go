@@ -162,7 +162,8 @@ func TestReadErrorsAreReported(t *testing.T) {
 			if n.faults > 0 && !failed.any() {
 				h.fail("an error", "a result: "+oneLine(r))
 			}
-			if got, ok := r.(*kvrpcpb.RawGetResponse); ok && failed.any() {
+			got, isGet := r.(*kvrpcpb.RawGetResponse)
+			if isGet && failed.any() {
 				if got.GetNotFound() || got.GetValue() != nil {
 					h.fail("only an error: the service does not know whether the key has a value", fmt.Sprint(got))
 				}

@@ -6,6 +6,7 @@ package stage1b_test
 import (
 	"fmt"
 	"hash/crc64"
+	"slices"
 	"testing"
 
 	"tinykv/kv/engine"
@@ -214,7 +215,8 @@ func TestTTL(t *testing.T) {
 		h.step("RawGetKeyTTL(%q)", key)
 		r, err := h.kv.RawGetKeyTTL(h.ctx(), &kvrpcpb.RawGetKeyTTLRequest{Key: []byte(key)})
 		h.requireOK(failureOf(r, err))
-		if r.GetNotFound() || r.GetTtl() > most || r.GetTtl()+60 < most {
+		nearlyAllLeft := r.GetTtl() <= most && r.GetTtl()+60 >= most
+		if r.GetNotFound() || !nearlyAllLeft {
 			h.fail(fmt.Sprintf("%d seconds, or a few fewer", most),
 				fmt.Sprintf("%d seconds, not_found %v", r.GetTtl(), r.GetNotFound()))
 		}
@@ -278,11 +280,9 @@ func TestChecksum(t *testing.T) {
 	} {
 		var xor, size uint64
 		for _, p := range all {
-			for _, k := range c.keys {
-				if string(k) == p.k {
-					xor ^= crc64.Checksum([]byte(p.k+p.v), table)
-					size += uint64(len(p.k) + len(p.v))
-				}
+			if slices.Contains([]byte(c.keys), p.k[0]) { // each key is one letter
+				xor ^= crc64.Checksum([]byte(p.k+p.v), table)
+				size += uint64(len(p.k) + len(p.v))
 			}
 		}
 		h.step("RawChecksum over the keys %q", c.keys)

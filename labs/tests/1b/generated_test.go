@@ -301,7 +301,8 @@ func (g *generator) ttl() {
 	if !g.succeeded(failureOf(r, err), expires) {
 		return
 	}
-	if r.GetTtl() != want || r.GetNotFound() == has {
+	found := !r.GetNotFound()
+	if r.GetTtl() != want || found != has {
 		g.fail(fmt.Sprintf("ttl %d, not_found %v", want, !has),
 			fmt.Sprintf("ttl %d, not_found %v", r.GetTtl(), r.GetNotFound()))
 	}
@@ -332,7 +333,10 @@ func (g *generator) pairs(s query) (result []pair, visited int) {
 		slices.Reverse(keys)
 	}
 	for _, key := range keys {
-		if !inRange(key, lower, upper) || len(result) > int(s.limit) {
+		if len(result) > int(s.limit) {
+			break
+		}
+		if !inRange(key, lower, upper) {
 			continue
 		}
 		visited++
@@ -398,6 +402,7 @@ func (g *generator) checkSwap(s swap) {
 	if s.absent {
 		holds = !has
 	}
+	// The texts shorten long values, so the values are also compared in full.
 	const text = "succeed %v, previous_not_exist %v, previous_value %s"
 	r, f := g.harness.swap(s)
 	if !g.succeeded(f, atomicSwap) {

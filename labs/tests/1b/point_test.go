@@ -160,7 +160,8 @@ func TestRequestReadsOneSnapshot(t *testing.T) {
 			t.Helper()
 			h.requireOK(failed)
 			for _, p := range got {
-				if len(got) != n || p.v != got[0].v {
+				complete := len(got) == n
+				if !complete || p.v != got[0].v {
 					h.fail("the same number in all "+fmt.Sprint(n)+" keys: each batch sets all of them to one number",
 						list(got),
 						"while the request ran, another client wrote a new number to all keys before each "+hook)

@@ -79,9 +79,12 @@ func TestScanLimit(t *testing.T) {
 		n := min(int(limit), 4)
 		h.requireScan(query{limit: limit}, up[:n]...)
 		h.requireScan(query{limit: limit, reverse: true}, down[:n]...)
-		h.requireScan(query{start: "c", limit: limit}, up[1:min(1+int(limit), 4)]...)
-		h.requireScan(query{start: "g", limit: limit, reverse: true}, down[1:min(1+int(limit), 4)]...)
-		h.requireScan(query{start: "c", end: "g", limit: limit}, up[1:min(1+int(limit), 3)]...)
+
+		// These ranges leave out the first pair in their direction.
+		end := 1 + int(limit)
+		h.requireScan(query{start: "c", limit: limit}, up[1:min(end, 4)]...)
+		h.requireScan(query{start: "g", limit: limit, reverse: true}, down[1:min(end, 4)]...)
+		h.requireScan(query{start: "c", end: "g", limit: limit}, up[1:min(end, 3)]...)
 	}
 	h.requireScan(query{limit: raw.MaxScanLimit}, up...)
 	h.requireAllClosed()
@@ -117,7 +120,8 @@ func TestScanByPages(t *testing.T) {
 	}
 	h.batchPut(all...)
 	var got []pair
-	for start := ""; len(got) <= len(all); {
+	start := ""
+	for len(got) <= len(all) { // the condition stops a scan that never ends
 		page, failed := h.scan(query{start: start, limit: 5})
 		h.requireOK(failed)
 		got = append(got, page...)
@@ -128,7 +132,8 @@ func TestScanByPages(t *testing.T) {
 	}
 	h.requirePairs(all, got)
 	got = nil
-	for start := ""; len(got) <= len(all); {
+	start = ""
+	for len(got) <= len(all) {
 		page, failed := h.scan(query{start: start, limit: 5, reverse: true})
 		h.requireOK(failed)
 		got = append(got, page...)

@@ -53,8 +53,9 @@ func TestCompareAndSwap(t *testing.T) {
 				fmt.Sprintf("succeed %v", r.GetSucceed()))
 		}
 		// The response has the previous value whether or not the swap succeeds.
-		if r.GetPreviousNotExist() != (c.present == missing) {
-			h.fail(fmt.Sprintf("previous_not_exist %v: the key is %s", c.present == missing, c.present),
+		wasMissing := c.present == missing
+		if r.GetPreviousNotExist() != wasMissing {
+			h.fail(fmt.Sprintf("previous_not_exist %v: the key is %s", wasMissing, c.present),
 				fmt.Sprintf("previous_not_exist %v", r.GetPreviousNotExist()))
 		}
 		if c.present != missing && string(r.GetPreviousValue()) != c.present {

@@ -26,7 +26,7 @@ func TestCandidateRequestsVotesFromAllVoters(t *testing.T) {
 			c.Broken("a vote request for term 4 by a node whose log ends at 3/3, without Force", format(got))
 		}
 	}
-	if got := append(find(ms, raft.MsgVote, 1), find(ms, raft.MsgVote, 4)...); len(got) > 0 {
+	if got := find(ms, raft.MsgVote, 1, 4); len(got) > 0 {
 		c.Broken("no request to itself or to learner 4", format(got))
 	}
 }
@@ -153,7 +153,7 @@ func TestQuorumOfVotesElectsLeader(t *testing.T) {
 			n.MustCampaign()
 			granted, refused := 1, 0
 			for id := 2; id <= size; id++ {
-				grant := id > 1+refusals
+				grant := id > 1+refusals // the refusals arrive first
 				n.Receive(voteResp(uint64(id), 1, grant))
 				if grant {
 					granted++
@@ -204,11 +204,11 @@ func TestInvalidVotesAreIgnored(t *testing.T) {
 	n.MustCampaign()
 	n.MustCampaign()
 	n.MustBe(raft.StateCandidate, 2)
-	n.Receive(voteResp(2, 1, true))
+	n.Receive(voteResp(2, 1, true)) // a vote of the earlier term
 	n.MustBe(raft.StateCandidate, 2)
-	n.Receive(voteResp(4, 2, true), voteResp(9, 2, true))
+	n.Receive(voteResp(4, 2, true), voteResp(9, 2, true)) // a learner, and a node that is no member
 	n.MustBe(raft.StateCandidate, 2)
-	n.Receive(voteResp(1, 2, true))
+	n.Receive(voteResp(1, 2, true)) // the candidate's own vote, again
 	n.MustBe(raft.StateCandidate, 2)
 	n.Receive(voteResp(2, 2, true))
 	n.MustBe(raft.StateLeader, 2)

@@ -41,6 +41,7 @@ func checkHardState(n *node, next raft.HardState) {
 	before, _, _ := n.Disk.InitialState()
 	switch {
 	case next.IsEmpty():
+		// The hard state has not changed.
 	case next.Term < before.Term:
 		terms.Broken(n.Cluster.T, n.Cluster.LastSteps(),
 			"a term that isn't lower than in "+formatHardState(before), formatHardState(next))

@@ -105,16 +105,14 @@ func TestRejectedVoteKeepsElectionTimer(t *testing.T) {
 	c := newCluster(t, timeouts)
 	n := c.Start(1, logOf(votersUpTo(3), 1, 1), noPreVote)
 	n.Receive(voteResp(2, 2, false)) // this node learns of term 2
-	for i := range 19 {
+	for range 19 {
 		n.Tick()
 		if len(voteRequests(n.Drain())) > 0 {
-			return
+			return // the node campaigns in time
 		}
-		grantsVote(n, raft.MsgVote, 3, 2, 1, 1)
-		if i == 18 {
-			c.Broken("a campaign within 19 ticks, although node 3 requests votes that it can't get", "no campaign")
-		}
+		grantsVote(n, raft.MsgVote, 3, 2, 1, 1) // rejected, because the log of node 3 is too short
 	}
+	c.Broken("a campaign within 19 ticks, although node 3 requests votes that it can't get", "no campaign")
 }
 
 // A single node is a majority.
@@ -161,7 +159,7 @@ func TestGrantedPreVoteKeepsElectionTimer(t *testing.T) {
 	n := c.StartEmpty(1, votersUpTo(3))
 	for range 19 {
 		if len(find(n.TickN(1), raft.MsgPreVote)) > 0 {
-			return
+			return // the node campaigns in time
 		}
 		c.Check(grantsVote(n, raft.MsgPreVote, 3, 1, 0, 0), "a pre-vote for node 3", "refused")
 	}

@@ -35,7 +35,8 @@ func TestAppendNeedsMatchingPreviousEntry(t *testing.T) {
 		c := newCluster(t, matching)
 		n := follower(c, tt.have...)
 		m := responseTo(n, tt.m)
-		if m.Reject == tt.accept {
+		accepted := !m.Reject
+		if accepted != tt.accept {
 			want := fmt.Sprintf("a rejection (no …): a log with the terms %v has no entry %d/%d",
 				tt.have, tt.m.Index, tt.m.LogTerm)
 			if tt.accept {

@@ -117,11 +117,11 @@ func TestEntriesOfEarlierTermsCommitIndirectly(t *testing.T) {
 func TestResponsesOfEarlierTermsAreIgnored(t *testing.T) {
 	c := newCluster(t, staleMessages)
 	n, _ := leader(c, 3, []uint64{1, 2})
-	n.Receive(ack(2, 2, 3), ack(3, 1, 3))
+	n.Receive(ack(2, 2, 3), ack(3, 1, 3)) // the leader is in term 3
 	committed(n, 0)
-	n.Receive(ack(9, n.Term(), 3))
+	n.Receive(ack(9, n.Term(), 3)) // node 9 is no member
 	committed(n, 0)
-	n.Receive(ack(2, n.Term(), 99))
+	n.Receive(ack(2, n.Term(), 99)) // the log has no entry 99
 	committed(n, 0)
 	n.Receive(ack(2, n.Term(), 3))
 	committed(n, 3)
@@ -152,7 +152,7 @@ func TestStaleResponsesDoNotLowerMatch(t *testing.T) {
 		committed(n, 5)
 	}
 	n.MustPropose("y")
-	if got := sentTo(n.Drain(), 2); len(got) == 0 || !slices.Contains(got, 7) {
+	if got := sentTo(n.Drain(), 2); !slices.Contains(got, 7) {
 		c.Broken("node 2 receives entry 7", formatIndexes(got))
 	}
 }
@@ -279,7 +279,7 @@ func TestEachEntryIsSentOnce(t *testing.T) {
 // gigabytes after each election. (It may search further back than necessary.)
 func TestOnlyMissingEntriesAreSent(t *testing.T) {
 	c := newCluster(t, bounds)
-	const has, all = 197, 201 // the last one is the first of the leader's term
+	const has, all = 197, 201 // the last entry is the empty entry of the leader's term
 	n, ms := leader(c, 3, slices.Repeat([]uint64{1}, all-1))
 
 	// The test plays node 2. It answers each append, until its log matches the whole log of node 1.

@@ -32,7 +32,8 @@ func checkAppends(n *node, ms []raft.Message) {
 	n.Cluster.T.Helper()
 	for i := range ms {
 		m := &ms[i]
-		if m.Type != raft.MsgApp || n.Role() != raft.StateLeader || m.Term != n.Term() {
+		stillLeads := n.Role() == raft.StateLeader && m.Term == n.Term()
+		if m.Type != raft.MsgApp || !stillLeads {
 			continue
 		}
 		// The entry before the append is checked like the entries in it.

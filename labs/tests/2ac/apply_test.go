@@ -502,7 +502,8 @@ func TestAsyncStorageAppliesOnlyPersistedEntries(t *testing.T) {
 	n := c.StartEmpty(1, voters(1, 2, 3), func(cfg *raft.Config) { cfg.AsyncStorage = true })
 	var numbers []uint64
 	for i := range uint64(2) {
-		n.MustStep(app(2, 1, i, i, i+1, entries(i, 1)...))
+		previousTerm := i // 0 for the empty log, and then 1
+		n.MustStep(app(2, 1, i, previousTerm, i+1, entries(i, 1)...))
 		rd := n.TakeReady()
 		c.Check(len(rd.CommittedEntries) == 0,
 			"no entry to apply: with AsyncStorage only Persisted reports a durable write",

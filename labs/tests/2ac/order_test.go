@@ -6,7 +6,6 @@ package stage2ac_test
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"tinykv/raft"
@@ -66,21 +65,21 @@ func TestNewTermIsDurableBeforeItIsSent(t *testing.T) {
 	if err := n.Campaign(); err != nil {
 		c.Brokenf("a voter may campaign", "%v", err)
 	}
-	before := uint64(0) // the durable term
+	durableTerm := uint64(0)
 	sent := 0
 	for i := 0; n.HasReady() && i < 20; i++ {
 		rd := n.TakeReady()
 		for _, m := range rd.Immediate() {
-			if m.Term > before {
+			if m.Term > durableTerm {
 				c.Brokenf(fmt.Sprintf("the durable term is %d, so this message is deferred: %s",
-					before, rafttest.FormatMessage(&m)),
+					durableTerm, rafttest.FormatMessage(&m)),
 					"it is in Immediate")
 			}
 		}
 		sent += len(find(rd.Messages, raft.MsgApp))
 		n.FinishReady(rd)
 		hard, _, _ := n.Disk.InitialState()
-		before = hard.Term
+		durableTerm = hard.Term
 	}
 	if sent == 0 {
 		c.Rule = once
@@ -180,7 +179,7 @@ func TestInputBetweenReadyAndAdvance(t *testing.T) {
 			got = append(got, string(e.Data))
 		}
 	}
-	if strings.Join(got, "") != "ab" {
+	if !slices.Equal(got, []string{"a", "b"}) {
 		c.Brokenf("a and b are stored and applied once each", "applied %q", got)
 	}
 	if last, _ := n.Disk.LastIndex(); last != n.LastIndex() {
@@ -285,7 +284,7 @@ func TestReadyIsImmutable(t *testing.T) {
 	p.MustPropose("b")
 	p.MustStep(raft.Message{Type: raft.MsgVoteResp, From: 3, Term: 9, Reject: true})
 	previous := rd.Entries[0].Index - 1
-	previousTerm := p.Term() - 8 // the node is in term 9 now, and has led term 1
+	const previousTerm = 1 // the term in which the node has led
 	p.MustStep(app(3, 9, previous, previousTerm, 0, entries(previous, 9)...))
 	same("the loss of leadership and a truncation")
 	_ = append(rd.Entries, raft.Entry{Term: 99, Index: 99})

@@ -160,7 +160,8 @@ func TestReadyReturnsEntriesOnce(t *testing.T) {
 	var got []raft.Entry
 	at := uint64(0)
 	for range 4 {
-		n.MustStep(app(2, 1, at, min(at, 1), 0, entries(at, 1, 1)...))
+		previousTerm := min(at, 1) // 0 while the log is empty
+		n.MustStep(app(2, 1, at, previousTerm, 0, entries(at, 1, 1)...))
 		at += 2
 		got = append(got, n.HandleReady().Entries...)
 	}
@@ -390,7 +391,9 @@ func TestReadiesAreNumbered(t *testing.T) {
 	c := newCluster(t, once)
 	n := c.StartEmpty(1, voters(1, 2, 3))
 	for want := uint64(1); want <= 3; want++ {
-		n.MustStep(app(2, 1, want-1, min(want-1, 1), 0, entries(want-1, 1)...))
+		previous := want - 1
+		previousTerm := min(previous, 1) // 0 while the log is empty
+		n.MustStep(app(2, 1, previous, previousTerm, 0, entries(previous, 1)...))
 		if rd := n.HandleReady(); rd.Number != want {
 			c.Brokenf("Readies are numbered from 1", "Ready %d has Number %d", want, rd.Number)
 		}

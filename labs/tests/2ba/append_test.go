@@ -5,6 +5,7 @@ package stage2ba_test
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"testing"
 
 	"tinykv/kv/engine"
@@ -109,7 +110,7 @@ func TestEntriesAreReplacedWithinABatch(t *testing.T) {
 // A correct replica never appends after a gap, or in place of a compacted entry. If one does, a
 // panic protects the log.
 func TestAppendWithGapIsRefused(t *testing.T) {
-	for _, first := range []uint64{5, 7, 9, 11} {
+	for _, first := range []uint64{5, 7, 9, 11} { // only 9 is a valid index
 		l := logtest.New(t, replaced, large)
 		l.Append(1, 6, 6, 6, 6, 6)
 		l.Compact(1, logtest.At(7, 6))
@@ -122,9 +123,9 @@ func TestAppendWithGapIsRefused(t *testing.T) {
 			continue
 		}
 		l.Check(p != nil, "a panic, because the log contains only the entries 8/6 and 9/6", "no panic")
+		numbers := regexp.MustCompile(`\d+`).FindAllString(fmt.Sprint(p), -1)
 		for _, number := range []string{"1", fmt.Sprint(first), "8", "9"} {
-			wholeNumber := regexp.MustCompile(`(^|\D)` + number + `(\D|$)`)
-			l.Check(wholeNumber.MatchString(fmt.Sprint(p)),
+			l.Check(slices.Contains(numbers, number),
 				fmt.Sprintf("the panic's message has the region's id 1 and the indexes %d, 8 and 9", first),
 				"%v", p)
 		}

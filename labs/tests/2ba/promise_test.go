@@ -90,7 +90,9 @@ func TestVoteIsDurableBeforeItIsSent(t *testing.T) {
 		c.Logf("store 1 requests the vote of store 2 in term 6")
 		c.Deliver(storetest.Message(1, 2, vote))
 		c.Run()
-		if all := granted(c, s, raft.MsgVoteResp); len(before) > 0 && len(all) > len(before) {
+		votedBefore := len(before) > 0
+		votesAgain := len(granted(c, s, raft.MsgVoteResp)) > len(before)
+		if votedBefore && votesAgain {
 			c.Fail("store 2 votes once in term 6", "it votes for store 3 and, after the restart, for store 1")
 		}
 	}

@@ -35,7 +35,8 @@ func TestAcknowledgedWritesSurviveCrashes(t *testing.T) {
 			leader := c.WaitForLeader()
 			c.Tick(3)
 			for i, r := range acked {
-				if got := leader.Get(fmt.Sprint("k", i)); r.OK() && got != fmt.Sprint(i) {
+				got := leader.Get(fmt.Sprint("k", i))
+				if r.OK() && got != fmt.Sprint(i) {
 					c.Fail(fmt.Sprintf("the leader, store %d, has k%d=%d, which was acknowledged", leader.ID, i, i),
 						"k%d=%s", i, got)
 				}

@@ -105,6 +105,7 @@ func TestOnePromiseSyncsTheWholeTurn(t *testing.T) {
 		for _, m := range c.Held {
 			switch {
 			case m.To.StoreID != 2:
+				// The message is lost.
 			case needsPromise(&m) == promiseFirst:
 				first = append(first, m)
 			default:
@@ -140,11 +141,14 @@ func TestCommitIndexAloneIsNotSynced(t *testing.T) {
 	c.Before = func(s *storetest.Store, _ store.Effect) { before[s] = s.LogState() }
 	c.After = func(s *storetest.Store, e store.Effect) {
 		w, ok := e.(store.WriteLog)
+		if !ok {
+			return
+		}
 		was, is := before[s], s.LogState()
 		withNewCommit := was
 		withNewCommit.Hard.Commit = is.Hard.Commit
 		onlyCommitChanged := is != was && is == withNewCommit
-		if !ok || !onlyCommitChanged {
+		if !onlyCommitChanged {
 			return
 		}
 		commits[s]++
@@ -168,6 +172,7 @@ func TestAnswersAndViewsFollowDataWrites(t *testing.T) {
 		switch e := e.(type) {
 		case store.Answer:
 			for _, a := range e.Answers {
+				// The values are single digits that rise, so a lower one is an older one.
 				if a.Err == nil && s.Get("a") < values[a.ID] {
 					c.Fail("the data store has a="+values[a.ID]+" before that write is acknowledged",
 						"a=%s", s.Get("a"))

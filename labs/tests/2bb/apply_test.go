@@ -57,13 +57,12 @@ func TestAppliedPositionAdvancesWithEachEntry(t *testing.T) {
 	compact, err := command.Encode(command.CompactLog{Index: 6, Term: 6})
 	c.Must("encoding a CompactLog", err)
 	noOp := raft.Entry{Term: 6}
-	for index, e := range []raft.Entry{noOp, {Term: 6, Data: compact}, noOp, storetest.PutEntry(0, 6, "a", "1"), noOp} {
-		e.Index = uint64(index) + 6
-		after := raftlog.Position{Index: e.Index - 1, Term: 6}
-		if index == 0 {
-			after.Term = 5
-		}
-		deliverAppend(c, s, 6, after.Index, after.Term, e.Index, e)
+	entries := []raft.Entry{noOp, {Term: 6, Data: compact}, noOp, storetest.PutEntry(0, 6, "a", "1"), noOp}
+	last := raftlog.Position{Index: 5, Term: 5} // the end of the log of store 2
+	for _, e := range entries {
+		e.Index = last.Index + 1
+		deliverAppend(c, s, 6, last.Index, last.Term, e.Index, e)
+		last = raftlog.Position{Index: e.Index, Term: e.Term}
 		c.Check(s.Applied() == raftlog.Position{Index: e.Index, Term: 6},
 			fmt.Sprintf("the applied position of store 2 is %d/6 after the entry %s",
 				e.Index, storetest.FormatEntry(&e)),
@@ -112,6 +111,7 @@ func TestCrashesNeitherLoseNorRepeatEntries(t *testing.T) {
 						"%s", o.Pairs())
 				}
 			}
+			// Each write leaves one pair, and the text of a later pair sorts after an earlier one.
 			c.Check(want == storetest.NoValue || leader.Pairs() >= want,
 				"the leader has the last acknowledged write or a later one: "+want,
 				"%s", leader.Pairs())

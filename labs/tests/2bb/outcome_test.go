@@ -32,7 +32,7 @@ func TestWriteIsAcknowledgedWhenApplied(t *testing.T) {
 		}
 	}
 	for i := range uint64(5) {
-		id := fmt.Sprint(i + 1)
+		id := fmt.Sprint(i + 1) // the id that the request will get
 		c.MustSucceed(leader.Put("k"+id, id))
 	}
 }

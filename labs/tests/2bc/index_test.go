@@ -157,7 +157,7 @@ func TestReadWaitsUntilItsIndexIsApplied(t *testing.T) {
 			index = leader.LogState().Last.Index
 			r = leader.Read("key19")
 		}
-		if r != nil && r.OK() && got == never {
+		if r != nil && r.OK() && got == never { // the first moment at which the read has its answer
 			got = fmt.Sprintf("it is answered at applied index %d and returns %q", leader.Applied().Index, r.Values)
 		}
 	})

@@ -127,7 +127,8 @@ func TestLeaseReadChecksRequest(t *testing.T) {
 			if tt.want == nil {
 				s.check(result.get("a") == "1", "the read returns a=1", "a=%s", result.get("a"))
 			} else {
-				want := "the read fails with " + fmt.Sprintf("%T", tt.want)[1:] // without the * of the pointer
+				errorType := strings.TrimPrefix(fmt.Sprintf("%T", tt.want), "*")
+				want := "the read fails with " + errorType
 				s.check(result.err != nil, want, "it is served: a=%s", result.get("a"))
 				s.check(errors.As(result.err, tt.want), want, "%v (%T)", result.err, result.err)
 			}

@@ -148,18 +148,18 @@ func formatLease(until time.Duration) string {
 	return fmt.Sprintf("a lease until %v", until)
 }
 
-// whileApplying writes n keys at once to a store that applies one entry per turn, and calls now
-// after each data write. All entries are committed by then, so a read that arrives meanwhile waits
-// for the rest. It returns the last key. All values are "v".
+// whileApplying writes n keys at once to a store that applies one entry per turn, and calls
+// afterWrite after each data write. All entries are committed by then, so a read that arrives
+// meanwhile waits for the rest. It returns the last key. All values are "v".
 func whileApplying(
-	t *testing.T, c *storetest.Cluster, leader *storetest.Store, n int, now func(written int),
+	t *testing.T, c *storetest.Cluster, leader *storetest.Store, n int, afterWrite func(written int),
 ) (last string) {
 	t.Helper()
 	written := 0
 	c.After = func(s *storetest.Store, e store.Effect) {
 		if _, ok := e.(store.WriteData); ok && s == leader {
 			written++
-			now(written)
+			afterWrite(written)
 		}
 	}
 	for i := range n {

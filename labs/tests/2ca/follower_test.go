@@ -197,27 +197,35 @@ func TestSnapshotOfMatchingEntryKeepsLog(t *testing.T) {
 		{1, 1, 1}, {1, 1, 2}, {1, 1, 3}, {1, 2, 2}, {1, 2, 3}, {1, 3, 3}, {2, 2, 2}, {2, 2, 3}, {2, 3, 3}, {3, 3, 3},
 	}
 	for _, terms := range logs {
-		for position := range uint64(4 * 3) {
-			index := 1 + position/3 // 1 to 4
-			term := 1 + position%3  // 1 to 3
-			c := newCluster(t, onlyForward)
-			n := c.Start(1, logOf(voters(1, 2, 3), terms...))
-			n.MustStep(snap(2, 4, snapshotAt(index, term, voters(1, 2, 3))))
-			out := n.HandleReadies()
-			if index <= 3 && terms[index-1] == term {
-				keeps(n, index, terms...)
-				c.Check(len(n.Applied) == int(index), fmt.Sprintf("entries 1 to %d are applied from the log", index),
-					"%s", formatEntries(n.Applied))
-			} else {
-				c.Rule = replaces
-				c.Check(n.Installed != nil && n.LastIndex() == index,
-					fmt.Sprintf("the snapshot at %d/%d replaces the log with the terms %v", index, term, terms),
-					"installed %v, log up to %d", n.Installed != nil, n.LastIndex())
+		for index := uint64(1); index <= 4; index++ {
+			for term := uint64(1); term <= 3; term++ {
+				checkSnapshotOnLog(t, terms, index, term)
 			}
-			c.Rule = answers
-			ack(n, out, index)
 		}
 	}
+}
+
+// checkSnapshotOnLog gives a snapshot at index/term to a follower whose log has these terms.
+func checkSnapshotOnLog(t *testing.T, terms []uint64, index, term uint64) {
+	t.Helper()
+	c := newCluster(t, onlyForward)
+	n := c.Start(1, logOf(voters(1, 2, 3), terms...))
+	n.MustStep(snap(2, 4, snapshotAt(index, term, voters(1, 2, 3))))
+	out := n.HandleReadies()
+
+	logHoldsEntry := int(index) <= len(terms) && terms[index-1] == term
+	if logHoldsEntry {
+		keeps(n, index, terms...)
+		c.Check(len(n.Applied) == int(index), fmt.Sprintf("entries 1 to %d are applied from the log", index),
+			"%s", formatEntries(n.Applied))
+	} else {
+		c.Rule = replaces
+		c.Check(n.Installed != nil && n.LastIndex() == index,
+			fmt.Sprintf("the snapshot at %d/%d replaces the log with the terms %v", index, term, terms),
+			"installed %v, log up to %d", n.Installed != nil, n.LastIndex())
+	}
+	c.Rule = answers
+	ack(n, out, index)
 }
 
 var errDisk = errors.New("the disk fails")

@@ -5,6 +5,7 @@ package stage2ca_test
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"testing"
 
 	"tinykv/labs/tests/raftharness"
@@ -63,10 +64,8 @@ func answersHeartbeats(n *node, ids ...uint64) []raft.Message {
 			out = append(out, m)
 			continue
 		}
-		for _, id := range ids {
-			if m.To == id {
-				n.MustStep(raft.Message{Type: raft.MsgHeartbeatResp, From: id, Term: n.Term(), Context: m.Context})
-			}
+		if slices.Contains(ids, m.To) {
+			n.MustStep(raft.Message{Type: raft.MsgHeartbeatResp, From: m.To, Term: n.Term(), Context: m.Context})
 		}
 	}
 	return append(out, n.HandleReadies()...)
@@ -196,7 +195,7 @@ func TestInactiveFollowerGetsNoSnapshot(t *testing.T) {
 	var got []raft.Message
 	for range 25 {
 		got = append(got, to(3, answersHeartbeats(n, 2))...)
-		c.Steps = c.Steps[:3]
+		c.Steps = c.Steps[:3] // keeps the report short
 	}
 	n.ReportUnreachable(3)
 	c.Logf("node 1: ReportUnreachable(3)")
@@ -283,7 +282,9 @@ func TestFailedSnapshotIsResent(t *testing.T) {
 	if got := to(3, n.HandleReadies()); len(got) != 0 {
 		c.Broken("no message to node 3 until it responds", list(got))
 	}
-	if p := n.ProgressOf(3); p.State != raft.ProgressProbe || p.Next <= p.Match || p.Next > 8 || p.Snapshot != 0 {
+	p := n.ProgressOf(3)
+	nextIsCompacted := p.Match < p.Next && p.Next <= 8
+	if p.State != raft.ProgressProbe || !nextIsCompacted || p.Snapshot != 0 {
 		c.Brokenf("progress of node 3: probe, next a compacted entry that it lacks",
 			"%v, match %d, next %d, snapshot %d", p.State, p.Match, p.Next, p.Snapshot)
 	}

@@ -138,9 +138,9 @@ func TestCompactAfterLastEntryPanics(t *testing.T) {
 		l.Check(panicked != nil && !strings.Contains(text, "runtime error"),
 			"Compact panics with a message, because the last entry is 11",
 			"%v", panicked)
+		numbers := regexp.MustCompile(`\d+`).FindAllString(text, -1)
 		for _, number := range []string{"1", fmt.Sprint(beyond), "11"} {
-			wholeNumber := regexp.MustCompile(`(^|\D)` + number + `(\D|$)`)
-			l.Check(wholeNumber.MatchString(text),
+			l.Check(slices.Contains(numbers, number),
 				fmt.Sprintf("the panic's message has the region's id 1 and the indexes %d and 11", beyond),
 				"%s", text)
 		}

@@ -129,21 +129,22 @@ func TestCrashesDuringCompaction(t *testing.T) {
 	}
 }
 
-// crashAt crashes a store before its n-th effect after its log became too long. It reports whether
-// there were that many effects.
+// crashAt makes the log of a store too long, lets the store carry out n effects, and crashes it
+// before the next one. It reports false if the store has no further effect, and so doesn't crash.
 func crashAt(t *testing.T, id uint64, keep storetest.Keep, n int) bool {
 	t.Helper()
 	c, leader := newCluster(t, restarts)
 	writePairs(c, leader, 0, manyEntries+4)
 	s := c.Store(id)
 	check := c.Before
+	effects := 0 // counts the effects of s
 	c.Before = func(o *storetest.Store, e store.Effect) {
 		check(o, e)
-		if o != s || n < 0 {
+		if o != s {
 			return
 		}
-		n--
-		if n < 0 {
+		effects++
+		if effects == n+1 {
 			c.Logf("before %s:", simstore.Name(e))
 			s.Crash(keep)
 		}

@@ -133,8 +133,8 @@ func checkShort(c *storetest.Cluster, s *storetest.Store) {
 		"it has %d: %s", logLength(s), logRange(s))
 }
 
-// checkNotTruncated ends the test if the log of a store has lost its first entry. why says why it
-// must not.
+// checkNotTruncated ends the test if the log of a store has lost its first entry. The argument why
+// gives the reason for the report.
 func checkNotTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 	c.T.Helper()
 	at := raftlog.Position{Index: storetest.FirstIndex - 1, Term: storetest.FirstTerm}
@@ -142,8 +142,8 @@ func checkNotTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 		"it has %s", logRange(s))
 }
 
-// checkTruncated ends the test unless the log of a store has lost its first entry. why says why it
-// must.
+// checkTruncated ends the test unless the log of a store has lost its first entry. The argument why
+// gives the reason for the report.
 func checkTruncated(c *storetest.Cluster, s *storetest.Store, why string) {
 	c.T.Helper()
 	c.Check(s.LogState().Truncated.Index >= storetest.FirstIndex,

@@ -5,6 +5,8 @@ package stage2cb_test
 import (
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"testing"
 
 	"tinykv/kv/raftstore/command"
@@ -130,7 +132,8 @@ func TestLogIsCompactedOnRequest(t *testing.T) {
 	before := len(compactions(c))
 	leader.MustPut("a", "small")
 	c.Tick(5)
-	c.Check(len(compactions(c)) == before, "store 1 proposes no more CompactLog: target has reached requested",
+	c.Check(len(compactions(c)) == before,
+		"store 1 proposes no more CompactLog: the log is already compacted as far as the store has requested",
 		"%s", formatCompactions(compactions(c)))
 }
 
@@ -239,7 +242,8 @@ func TestOneCompactionAtATime(t *testing.T) {
 	checkShort(c, leader)
 }
 
-// holdsCompaction reports whether a CompactLog was sent at or before an index.
+// holdsCompaction reports whether the log up to index holds a CompactLog, as far as the appends
+// show that have been sent.
 func holdsCompaction(c *storetest.Cluster, index uint64) bool {
 	for p := range compactions(c) {
 		if p.Index <= index {
@@ -345,12 +349,13 @@ func TestLostCompactionIsReplaced(t *testing.T) {
 	c.Run()
 	c.Tick(2)
 	c.Check(leader.Leads(), "store 1 leads again", "%s", leader)
-	for p := range lost {
-		writePairs(c, leader, manyEntries+5, manyEntries+slack+5)
-		c.Check(leader.LogState().Last.Index < p.Index,
-			fmt.Sprintf("the log ends before the lost proposal at %d", p.Index),
-			"%s", logRange(leader))
-	}
+
+	// The log grows too long again, but stays shorter than the log that held the lost proposal.
+	lostAt := slices.Collect(maps.Keys(lost))[0]
+	writePairs(c, leader, manyEntries+5, manyEntries+slack+5)
+	c.Check(leader.LogState().Last.Index < lostAt.Index,
+		fmt.Sprintf("the log ends before the lost proposal at %d", lostAt.Index),
+		"%s", logRange(leader))
 	c.Tick(3)
 	for _, s := range c.Stores {
 		checkShort(c, s)

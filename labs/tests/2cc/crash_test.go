@@ -22,17 +22,18 @@ import (
 var keeps = []storetest.Keep{storetest.LoseUnsynced, storetest.KeepAll, storetest.KeepSome}
 
 // checkRestart ends the test unless a restarted store has the state before the snapshot, the state
-// after it, or an incomplete one with an install record. after is the leader's data at the time of
-// the snapshot.
+// after it, or an incomplete one with an install record. The argument after is the leader's data at
+// the time of the snapshot.
 func checkRestart(c *storetest.Cluster, s *storetest.Store, after string) {
 	c.T.Helper()
 	in := s.LogState().Install
 	at := s.LogState().Truncated
+	hasSnapshotData := strings.Contains(s.Pairs(), "k0=") // k0 was written while the store was away
 	switch {
-	case s.Applied().Index >= at.Index && strings.Contains(s.Pairs(), "k0="):
+	case s.Applied().Index >= at.Index && hasSnapshotData:
 		c.Check(s.Pairs() == after, "a store with the snapshot's applied index has its data: "+after, "%s", s.Pairs())
 	case in == nil:
-		c.Check(!strings.Contains(s.Pairs(), "k0="),
+		c.Check(!hasSnapshotData,
 			"a store without an install record and with an older applied index has no data of the snapshot",
 			"%s", s.Pairs())
 	}
@@ -71,7 +72,7 @@ func TestCrashBeforeEachEffect(t *testing.T) {
 				}
 			}
 			c.Before = next
-			if s.Running() {
+			if s.Running() { // the store has no more than n effects, so it has not crashed
 				c.Check(n >= 8 && s.Pairs() == after, "store 3 installs the snapshot, in at least 8 effects",
 					"%d effects, data %s", n, s.Pairs())
 				break

@@ -104,15 +104,15 @@ func TestRecordsComeWithTheLastBatch(t *testing.T) {
 	in := f.startInstall(e, h, file)
 	for batches := 0; ; batches++ {
 		f.check(batches < 100, "about one batch for each MiB of the snapshot", "%d batches, and another one", batches)
-		had := hasRecords(f.pairsOf(e))
+		hadRecords := hasRecords(f.pairsOf(e))
 		more, err := in.step()
 		f.must("writing the next batch", err)
 		if !more {
-			f.check(had && batches > 2, "the last of several batches contains the records",
-				"records written: %v, after %d batches", had, batches)
+			f.check(hadRecords && batches > 2, "the last of several batches contains the records",
+				"records written: %v, after %d batches", hadRecords, batches)
 			break
 		}
-		f.check(!had, "the last batch contains the records", "another batch follows the one with the records")
+		f.check(!hadRecords, "the last batch contains the records", "another batch follows the one with the records")
 	}
 }
 

@@ -31,7 +31,7 @@ type storeState struct {
 func stateOf(s *storetest.Store) storeState {
 	v := s.View()
 	state := s.LogState()
-	state.Hard.Commit = 0
+	state.Hard.Commit = 0 // the commit index is not compared
 	return storeState{state, s.Pairs(), s.Applied(), v.Region, v.Term}
 }
 

@@ -30,7 +30,8 @@ func TestFileExistsWhenComplete(t *testing.T) {
 			f.check(complete == isLast, fmt.Sprintf("Accept returns true for the last of %d chunks only", len(chunks)),
 				"%v for chunk %d", complete, i)
 			names, _ := storage.List()
-			f.check((len(names) > 0) == complete, "the file exists when the stream is complete, and not before",
+			exists := len(names) > 0
+			f.check(exists == complete, "the file exists when the stream is complete, and not before",
 				"files after chunk %d: %v", i, names)
 		}
 		storage.Crash()
@@ -75,10 +76,11 @@ func TestFileHoldsTheStream(t *testing.T) {
 	}
 	file, err := storage.Open(r.Name())
 	f.must("opening the snapshot file", err)
-	got := make([]byte, len(joined(chunks))+1)
+	want := joined(chunks)
+	got := make([]byte, len(want)+1) // the extra byte shows a file that is too long
 	n, _ := file.Read(got)
-	f.check(string(got[:n]) == string(joined(chunks)),
-		fmt.Sprintf("the file contains the %d bytes of the chunks", len(got)-1),
+	f.check(string(got[:n]) == string(want),
+		fmt.Sprintf("the file contains the %d bytes of the chunks", len(want)),
 		"%d bytes that differ from them", n)
 }
 

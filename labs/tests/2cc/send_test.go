@@ -92,7 +92,8 @@ func TestSnapshotPositionMatchesItsData(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// The same with a membership change, which the peer has in memory before it is in the data store.
+// Raft asks for a snapshot in the middle of a turn, when the peer has a membership change in memory
+// that is not in the data store yet.
 func TestSnapshotMembersMatchItsData(t *testing.T) {
 	c, leader, away := laggingCluster(t, headerMatchesData, storetest.Options{Spares: 1, Config: eagerAppend})
 	sent := recordStreams(c, leader)
@@ -389,8 +390,8 @@ func TestSnapshotToUnknownPeerIsClosed(t *testing.T) {
 	checkNothingLeft(c)
 }
 
-// Store 2 is elected while its removal is in the log, and leads for a while after it has applied
-// it.
+// Store 2 is elected while its removal is in the log, and leads for a while after applying the
+// removal.
 func TestRemovedPeerSendsNoSnapshot(t *testing.T) {
 	c := newCluster(t, headerMatchesData, storetest.Options{Stores: 5})
 	old, away := c.Elect(1), c.Store(5)

@@ -137,8 +137,10 @@ func TestEngineErrorEndsStream(t *testing.T) {
 			e.FailIterator = diskErr
 		}
 		var failed error
-		for n := 0; n < clean && failed == nil; n++ {
-			_, failed = source.Next()
+		for range clean {
+			if _, failed = source.Next(); failed != nil {
+				break
+			}
 		}
 		e.FailRead, e.FailIterator = nil, nil
 		f.check(errors.Is(failed, diskErr), "Next returns the disk's error", "%s", explain.Error(failed))

@@ -196,10 +196,11 @@ func TestRemovedLeaderResendsTimeoutNow(t *testing.T) {
 	leader := c.Elect(1)
 	sent := 0
 	c.Drop = func(m raft.Message) bool {
-		if m.Type == raft.MsgTimeoutNow {
-			sent++
+		if m.Type != raft.MsgTimeoutNow {
+			return false
 		}
-		return m.Type == raft.MsgTimeoutNow && sent == 1
+		sent++
+		return sent == 1 // only the first one is lost
 	}
 	removeLeader(c, leader)
 	c.Check(sent == 1 && leader.Role() == raft.StateLeader, "one TimeoutNow, and node 1 stays the leader",

@@ -91,7 +91,8 @@ func TestLaggingTargetCatchesUpFirst(t *testing.T) {
 	c.Check(len(got) == 5, "the new leader has all five entries", "it applied %q", got)
 }
 
-// checkTimeoutNow checks that only nodes with the whole log receive TimeoutNow.
+// checkTimeoutNow watches the network from now on: only a node that has the whole present log of
+// the leader n may receive TimeoutNow.
 func checkTimeoutNow(n *node, c *cluster, target uint64) {
 	lost := c.Drop
 	last := n.LastIndex()

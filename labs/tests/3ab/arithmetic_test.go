@@ -185,7 +185,8 @@ func TestRandomChangesMatchModel(t *testing.T) {
 			want, ok := expect(now, cc)
 			n.Cluster.Logf("ApplyConfChange(%v, transition %d)", cc.Changes, cc.Transition)
 			got, err := n.ApplyConfChange(cc)
-			n.Cluster.Check((err == nil) == ok, fmt.Sprintf("valid: %v", ok), "%s", explain.Error(err))
+			succeeded := err == nil
+			n.Cluster.Check(succeeded == ok, fmt.Sprintf("valid: %v", ok), "%s", explain.Error(err))
 			n.Cluster.Check(same(got, want), show(want), "%s", show(got))
 			now = want
 			shown = append(shown, got)
@@ -210,7 +211,8 @@ func set(ids []uint64) map[uint64]bool {
 func expect(conf raft.ConfState, cc raft.ConfChange) (raft.ConfState, bool) {
 	m := model{set(conf.Voters), set(conf.VotersOutgoing), set(conf.Learners), set(conf.LearnersNext)}
 
-	// An empty change leaves a joint configuration, and a joint configuration allows no other one.
+	// An empty change is valid only in a joint configuration, and any other change only outside
+	// one.
 	joint := len(m.outgoing) > 0
 	leavesJoint := len(cc.Changes) == 0
 	if joint != leavesJoint {

@@ -55,9 +55,9 @@ func TestAddVoter(t *testing.T) {
 	leader.MustPropose("after")
 	c.Tick(2)
 	checkConf(c, voters(1, 2, 3, 4), 1, 2, 3, 4)
-	c.Check(slices.Equal(c.Node(4).Payloads(), []string{"after"}) || len(c.Node(4).Payloads()) == 2,
-		"node 4 applies the commands",
-		"it applied %q", c.Node(4).Payloads())
+	applied := c.Node(4).Payloads() // the command "before" may have come in a snapshot
+	c.Check(slices.Equal(applied, []string{"after"}) || len(applied) == 2,
+		"node 4 applies the commands", "it applied %q", applied)
 	c.Isolate(3)
 	leader.MustPropose("with 4")
 	c.Tick(1)
@@ -409,7 +409,10 @@ func TestChangeKeepsProgressOfOthers(t *testing.T) {
 	c = bootstrap(t, outside, votersUpTo(3))
 	leader = c.Elect(1)
 	c.Isolate(1)
-	for id := uint64(4); id < 34 && leader.Role() == raft.StateLeader; id++ {
+	for id := uint64(4); id < 34; id++ { // one change and one tick each, for three election timeouts
+		if leader.Role() != raft.StateLeader {
+			break
+		}
 		c.Logf("node 1: ApplyConfChange(add learner %d)", id)
 		_, err = leader.ApplyConfChange(change(learner(id)))
 		leader.Must("ApplyConfChange", err)

@@ -141,7 +141,8 @@ func TestChangeAndPositionAreOneBatch(t *testing.T) {
 			c.Check(has == (applied >= index),
 				fmt.Sprintf("store 2 has recorded the change exactly if it has applied entry %d", index),
 				"it has applied %d, and its record has epoch %v", applied, record(s).Region.Epoch)
-			c.Check(slices.Equal(record(s).ConfState.Learners, []uint64{14}) == has,
+			hasLearner := slices.Equal(record(s).ConfState.Learners, []uint64{14})
+			c.Check(hasLearner == has,
 				"region and configuration are recorded together",
 				"%+v", record(s))
 		}
@@ -273,8 +274,9 @@ func TestCorruptChangeStopsStore(t *testing.T) {
 
 // Raft's own entry ends a joint configuration. It names no member.
 func TestLeavingJointConfigurationKeepsRegion(t *testing.T) {
-	joint, err := raft.DecodeConfChange(changeData(t, addNode, storetest.Peer(1, 4)))
+	data := changeData(t, addNode, storetest.Peer(1, 4))
 	c := newCluster(t, sameEverywhere, storetest.Options{})
+	joint, err := raft.DecodeConfChange(data)
 	c.Must("decoding a change", err)
 	joint.Transition = raft.ConfChangeJointExplicit
 	c.Network = storetest.DropAll

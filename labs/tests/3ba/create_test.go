@@ -40,10 +40,10 @@ func TestMessagesForOtherStoresAreRefused(t *testing.T) {
 	c := newCluster(t, created, storetest.Options{})
 	c.Network = storetest.DropAll
 	s := c.Store(3)
-	mustBe(c, accepted, refused(s, heartbeat(storetest.Peer(1, 3), firstEpoch)), "a message for the peer of store 3")
-	mustBe(c, replica.OtherStore, refused(s, heartbeat(storetest.Peer(1, 2), firstEpoch)),
+	mustBe(c, accepted, deliver(s, heartbeat(storetest.Peer(1, 3), firstEpoch)), "a message for the peer of store 3")
+	mustBe(c, replica.OtherStore, deliver(s, heartbeat(storetest.Peer(1, 2), firstEpoch)),
 		"a message for a peer of store 2")
-	mustBe(c, replica.OtherStore, refused(s, heartbeat(region.Peer{ID: 13, StoreID: 2}, firstEpoch)),
+	mustBe(c, replica.OtherStore, deliver(s, heartbeat(region.Peer{ID: 13, StoreID: 2}, firstEpoch)),
 		"a message for store 2")
 }
 
@@ -56,7 +56,7 @@ func TestEpochFarAheadIsRefused(t *testing.T) {
 	c.Network = storetest.DropAll
 	for _, to := range []region.Peer{storetest.Peer(1, 3), {ID: 99, StoreID: 3}} {
 		for _, epoch := range []region.Epoch{{ConfVer: 1 << 60, Version: 1}, {ConfVer: 1, Version: 1 << 60}} {
-			mustBe(c, replica.BadMessage, refused(s, heartbeat(to, epoch)),
+			mustBe(c, replica.BadMessage, deliver(s, heartbeat(to, epoch)),
 				fmt.Sprintf("a message with epoch %v", epoch))
 		}
 	}
@@ -81,7 +81,7 @@ func TestOnlyLeadersAndCandidatesCreatePeers(t *testing.T) {
 		m := heartbeat(storetest.Peer(1, 4), nextEpoch)
 		m.RegionID, m.Raft.Type = 50+uint64(i), tt.kind
 		peers := s.Core.Stats().Peers
-		mustBe(c, tt.want, refused(s, m), fmt.Sprintf("%v of a region that store 4 doesn't have", tt.kind))
+		mustBe(c, tt.want, deliver(s, m), fmt.Sprintf("%v of a region that store 4 doesn't have", tt.kind))
 		if tt.want == accepted {
 			peers++
 		}
@@ -116,7 +116,7 @@ func TestNewPeersAreBounded(t *testing.T) {
 			if i >= tt.more {
 				want = replica.TooMany
 			}
-			mustBe(c, want, refused(s, m), fmt.Sprintf("the first message of region %d", m.RegionID))
+			mustBe(c, want, deliver(s, m), fmt.Sprintf("the first message of region %d", m.RegionID))
 		}
 		c.Check(s.Core.Stats().Peers == 1+tt.more, fmt.Sprintf("store 3 has %d peers", 1+tt.more), "%d",
 			s.Core.Stats().Peers)
@@ -132,7 +132,7 @@ func TestPeerIsNotCreatedWhereAnotherRegionIs(t *testing.T) {
 	m := heartbeat(storetest.Peer(1, 3), nextEpoch)
 	m.RegionID = 50
 	m.Range = &region.Range{Start: []byte("x")}
-	mustBe(c, replica.SplitPending, refused(s, m), "a message of region 50, whose keys region 2 has here,")
+	mustBe(c, replica.SplitPending, deliver(s, m), "a message of region 50, whose keys region 2 has here,")
 	c.Check(s.Core.Stats().Peers == 2, "store 3 has the peers of regions 1 and 2 only", "%d peers",
 		s.Core.Stats().Peers)
 }
@@ -146,13 +146,13 @@ func TestRemovedPeerIsNotCreatedAgain(t *testing.T) {
 	for range 2 {
 		c.Check(s.Core.Stats().Peers == 0, "store 3 has no peer", "%s", s)
 		for _, id := range []uint64{13, 12, 1} {
-			mustBe(c, replica.StalePeer, refused(s, heartbeat(region.Peer{ID: id, StoreID: 3}, firstEpoch)),
+			mustBe(c, replica.StalePeer, deliver(s, heartbeat(region.Peer{ID: id, StoreID: 3}, firstEpoch)),
 				fmt.Sprintf("a late message for peer %d", id))
 		}
 		s.Restart(storetest.LoseUnsynced)
 	}
 	c.Tick(2) // the log is removed again
-	mustBe(c, accepted, refused(s, heartbeat(region.Peer{ID: 14, StoreID: 3}, nextEpoch)),
+	mustBe(c, accepted, deliver(s, heartbeat(region.Peer{ID: 14, StoreID: 3}, nextEpoch)),
 		"a message for peer 14, which is newer,")
 	c.Check(s.Core.Stats().Peers == 1, "store 3 has peer 14", "%d peers", s.Core.Stats().Peers)
 }
@@ -169,12 +169,12 @@ func TestPeerIsNotCreatedWhereDeletionIsNotDurable(t *testing.T) {
 	m := heartbeat(storetest.Peer(1, 3), nextEpoch)
 	m.RegionID = 50
 	m.Range = &region.Range{Start: []byte("x")}
-	mustBe(c, replica.SplitPending, refused(s, m), "a message of region 50, while a crash may restore region 1,")
+	mustBe(c, replica.SplitPending, deliver(s, m), "a message of region 50, while a crash may restore region 1,")
 	for _, j := range s.Jobs {
 		j.Finish()
 	}
 	c.Run()
-	mustBe(c, accepted, refused(s, m), "the same message, when the deletion is durable,")
+	mustBe(c, accepted, deliver(s, m), "the same message, when the deletion is durable,")
 }
 
 // The log of the region still has the old peer's entries.
@@ -187,11 +187,11 @@ func TestNewPeerWaitsUntilOldLogIsRemoved(t *testing.T) {
 	c.Tick(destroyTicks)
 	c.Network = storetest.DropAll
 	next := heartbeat(region.Peer{ID: 99, StoreID: 3}, nextEpoch)
-	mustBe(c, replica.StalePeer, refused(s, next), "a message for peer 99, while store 3 has the log of peer 13,")
+	mustBe(c, replica.StalePeer, deliver(s, next), "a message for peer 99, while store 3 has the log of peer 13,")
 	for _, j := range s.Jobs {
 		j.Finish()
 	}
 	c.Run()
 	c.Check(len(logs(s)) == 0, "the log of peer 13 is removed", "logs of regions %v", logs(s))
-	mustBe(c, accepted, refused(s, next), "a message for peer 99, when the old log is removed,")
+	mustBe(c, accepted, deliver(s, next), "a message for peer 99, when the old log is removed,")
 }

@@ -99,11 +99,11 @@ func TestPeerWithoutDataDeletesNothing(t *testing.T) {
 	m := heartbeat(region.Peer{ID: 51, StoreID: 3}, firstEpoch)
 	m.RegionID = 50
 	m.Range = &region.Range{Start: []byte("b")}
-	mustBe(c, accepted, refused(s, m), "the first message of region 50")
+	mustBe(c, accepted, deliver(s, m), "the first message of region 50")
 	m.To.ID, m.Raft.To = 52, 52
-	mustBe(c, replica.StalePeer, refused(s, m), "a message for the next peer of region 50, while peer 51 is destroyed,")
+	mustBe(c, replica.StalePeer, deliver(s, m), "a message for the next peer of region 50, while peer 51 is destroyed,")
 	c.Tick(2)
-	mustBe(c, accepted, refused(s, m), "the same message, a little later,")
+	mustBe(c, accepted, deliver(s, m), "the same message, a little later,")
 	c.Check(s.Get("a") == "1", "store 3 keeps the data of region 1: a=1", "a=%s", s.Get("a"))
 }
 

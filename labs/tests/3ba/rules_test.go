@@ -117,11 +117,11 @@ func members(r region.Region) string {
 	return text
 }
 
-// accepted is what refused returns for a message that was not refused.
+// accepted is what deliver returns for a message that was not refused.
 const accepted = replica.NumReasons
 
-// refused delivers a message to a store and returns why it was refused.
-func refused(s *storetest.Store, m replica.Message) replica.Reason {
+// deliver delivers a message to a store. It returns why the store refused it, or accepted.
+func deliver(s *storetest.Store, m replica.Message) replica.Reason {
 	s.Cluster.T.Helper()
 	before := s.Core.Stats().Refused
 	s.Cluster.Logf("%s, for peer %v", storetest.FormatMessage(&m), m.To)

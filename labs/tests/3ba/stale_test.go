@@ -56,7 +56,7 @@ func TestOnlyProofReplacesPeer(t *testing.T) {
 		c.Network = storetest.DropAll
 		m := heartbeat(region.Peer{ID: tt.to, StoreID: 3}, tt.epoch)
 		m.Raft.Type = tt.kind
-		mustBe(c, replica.StalePeer, refused(s, m), tt.name)
+		mustBe(c, replica.StalePeer, deliver(s, m), tt.name)
 		want := "v"
 		what := "doesn't prove that peer 13 was removed: store 3 keeps k=v"
 		if tt.gone {
@@ -77,12 +77,12 @@ func TestRemovedOrEmptyPeerIsReplacedAtOnce(t *testing.T) {
 	c.Check(s.View().Removed && s.Core.Stats().Peers == 1, "store 3 knows that its peer was removed", "%s", s)
 	c.Network = storetest.DropAll
 	empty := c.Store(4)
-	mustBe(c, accepted, refused(empty, heartbeat(storetest.Peer(1, 4), nextEpoch)), "the first message for peer 14")
+	mustBe(c, accepted, deliver(empty, heartbeat(storetest.Peer(1, 4), nextEpoch)), "the first message for peer 14")
 	for _, s := range []*storetest.Store{s, empty} {
 		m := heartbeat(region.Peer{ID: 99, StoreID: s.ID}, nextEpoch)
-		mustBe(c, replica.StalePeer, refused(s, m), "a message for peer 99, while the old peer is destroyed,")
+		mustBe(c, replica.StalePeer, deliver(s, m), "a message for peer 99, while the old peer is destroyed,")
 		c.Tick(2)
-		mustBe(c, accepted, refused(s, m), "the same message, a little later,")
+		mustBe(c, accepted, deliver(s, m), "the same message, a little later,")
 	}
 }
 

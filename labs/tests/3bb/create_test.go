@@ -90,7 +90,8 @@ func TestNewRegionKeepsItsVoteWhenDataIsLost(t *testing.T) {
 	c := newCluster(t, ownLog, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.RegionID == 2 && m.To.StoreID == s.ID && m.Raft.Type != raft.MsgVote && m.Raft.Type != raft.MsgPreVote {
+		asksForVote := m.Raft.Type == raft.MsgVote || m.Raft.Type == raft.MsgPreVote
+		if m.RegionID == 2 && m.To.StoreID == s.ID && !asksForVote {
 			return storetest.Drop
 		}
 		return storetest.Deliver
@@ -108,8 +109,8 @@ func TestNewRegionKeepsItsVoteWhenDataIsLost(t *testing.T) {
 		"%s", storetest.FormatHard(after))
 }
 
-// A candidate of region 2 has asked store 4 for its vote before the store had region 1. So the
-// store has a peer of region 2, without data.
+// earlyPeer delivers vote requests of region 2 to store 4, and only then adds store 4 to region 1.
+// So store 4 has a peer of region 2, without data. Afterwards the messages of region 2 are lost.
 func earlyPeer(t *testing.T, requests ...replica.Message) (c *storetest.Cluster, leader, s *storetest.Store) {
 	t.Helper()
 	c = newCluster(t, ownLog, storetest.Options{Spares: 1})
@@ -203,8 +204,8 @@ func TestSplitKeepsVoteOfTheSameTurn(t *testing.T) {
 }
 
 // Region 2 has replaced its peer on store 4, while store 4 had no data of either region. Then store
-// 4 applies the split, which names the old peer. It does so before or in the turn that may remove
-// the log of the destroyed peers.
+// 4 applies the split, which names the old peer. The store applies the split either in the turn
+// that may remove the log of the destroyed peers, or before that turn.
 func TestPeerRemovedBeforeSplitDoesNotReturn(t *testing.T) {
 	next := vote(raft.MsgVote, 1, 4, 9)
 	next.To.ID = 99
@@ -360,7 +361,8 @@ func TestNewestVoteRequestsAreKept(t *testing.T) {
 		if tt.kept {
 			what = "it answers the request when it has applied the split"
 		}
-		c.Check((len(answers(s)) > 0) == tt.kept, what, "%d answers", len(answers(s)))
+		answered := len(answers(s)) > 0
+		c.Check(answered == tt.kept, what, "%d answers", len(answers(s)))
 	}
 }
 
@@ -395,14 +397,20 @@ func (l failingLog) State(regionID uint64) (raftlog.State, bool, error) {
 }
 
 func TestLogErrorDuringSplitStopsStore(t *testing.T) {
-	for i, when := range []string{"its log is created", "its peer is opened"} {
+	for _, tt := range []struct {
+		when      string
+		logExists bool
+	}{
+		{when: "its log is created", logExists: false},
+		{when: "its peer is opened", logExists: true},
+	} {
 		c := newCluster(t, ownLog, storetest.Options{
 			Stores: 1,
-			Config: func(cfg *store.Config) { cfg.Log = failingLog{Log: cfg.Log, ifExists: i == 1} },
+			Config: func(cfg *store.Config) { cfg.Log = failingLog{Log: cfg.Log, ifExists: tt.logExists} },
 		})
 		s := c.Elect(1)
 		s.MayFail = true
-		c.Logf("Log.State fails for region 2 when %s", when)
+		c.Logf("Log.State fails for region 2 when %s", tt.when)
 		s.Split(1, "g")
 		c.Run()
 		c.Check(errors.Is(s.Err, errDisk), "store 1 stops with the error of the log", "%s", explain.Error(s.Err))

@@ -165,8 +165,9 @@ func TestEpochAfterSplit(t *testing.T) {
 		before := c.Regions()
 		split(leader, 1, tt.keys...)
 		for _, r := range c.Regions() {
-			if r.ID != 1 && slices.ContainsFunc(before, func(old region.Region) bool { return old.ID == r.ID }) {
-				continue
+			existed := slices.ContainsFunc(before, func(old region.Region) bool { return old.ID == r.ID })
+			if existed && r.ID != 1 {
+				continue // this split doesn't concern the region
 			}
 			for _, s := range []*storetest.Store{leader, c.Store(2)} {
 				c.Check(s.View(r.ID).Region.Epoch == tt.epoch && record(s, r.ID).Region.Epoch == tt.epoch,

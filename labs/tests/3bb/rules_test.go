@@ -109,7 +109,7 @@ func partitions(regions []region.Region) bool {
 	var end []byte
 	for i, r := range regions {
 		if r.Epoch.ConfVer > 1 {
-			return true
+			return true // the peers have changed, so a gap proves nothing
 		}
 		afterLastKey := i > 0 && len(end) == 0
 		if afterLastKey || !bytes.Equal(r.Range.Start, end) {

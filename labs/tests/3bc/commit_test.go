@@ -44,8 +44,8 @@ func TestTargetNamesMergedRegions(t *testing.T) {
 		restartWith(s, 1, func(rec *replica.Record) { rec.Region.Merged = []uint64{50} })
 		commit(s, 2, takeOver(6))
 		want := slices.Concat([]uint64{50}, ids, []uint64{1})
+		want = want[max(0, len(want)-1024):] // a record keeps only the newest ids
 		got := record(s, 2).Region.Merged
-		want = want[max(0, len(want)-1024):]
 		c.Check(slices.Equal(got, want), "the record of region 2 has Merged "+shortList(want), "%s", shortList(got))
 	}
 }
@@ -246,7 +246,9 @@ func TestCrashLeavesWholeMergeOrNothing(t *testing.T) {
 		}
 		afterCrash := func(c *storetest.Cluster, s *storetest.Store) {
 			source, target := record(s, 1), record(s, 2)
-			c.Check(source.Tombstone == target.Region.Range.Contains([]byte("a")),
+			sourceHasKey := !source.Tombstone
+			targetHasKey := target.Region.Range.Contains([]byte("a"))
+			c.Check(sourceHasKey != targetHasKey,
 				`exactly one region has recorded the key "a"`,
 				"%+v and %+v", source, target)
 			c.Tick(15, s) // so that the election timeouts of the stores end at different times

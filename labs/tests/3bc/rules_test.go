@@ -73,7 +73,7 @@ func newCluster(t *testing.T, rule explain.Rule, o storetest.Options) (*storetes
 	return c, leader
 }
 
-// newFollower returns store 2 of a cluster without leaders. The test plays them: see commit.
+// newFollower returns store 2 of a cluster without leaders. The test plays the leaders: see commit.
 func newFollower(t *testing.T, rule explain.Rule, regions int) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	c := storetest.New(t, storetest.Options{Rule: rule, Regions: regions})

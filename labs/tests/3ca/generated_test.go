@@ -77,7 +77,11 @@ func (m *model) vary(c *explain.Case, info cluster.RegionInfo) cluster.RegionInf
 		r.Epoch.Version += explain.Pick[uint64](c, 1, 0, 1, 2)
 		from := c.IntN(len(bounds))
 		to := min(from+explain.Pick(c, 1, 1, 2, 3, 7), len(bounds))
-		r.Range = region.Range{Start: []byte(bounds[from]), End: []byte(bounds[to%len(bounds)])}
+		end := "" // after the last bound, the range is open
+		if to < len(bounds) {
+			end = bounds[to]
+		}
+		r.Range = region.Range{Start: []byte(bounds[from]), End: []byte(end)}
 	}
 	return info
 }
@@ -220,8 +224,9 @@ func (m *model) within(keys region.Range) []cluster.RegionInfo {
 	return slices.DeleteFunc(all, func(info cluster.RegionInfo) bool { return !info.Region.Range.Overlaps(keys) })
 }
 
-// predict returns the result of a heartbeat if the view accepts it, and the refusals that are right
-// if the view must not. It sets m.Rule to the rule that decides.
+// predict says what the view must do with a heartbeat. If refusals is nil, the view must accept the
+// heartbeat with the result want. Otherwise it must return one of the refusals. It sets m.Rule to
+// the rule that decides.
 func (m *model) predict(info cluster.RegionInfo) (want cluster.HeartbeatResult, refusals []string) {
 	r := info.Region
 	old, known := m.view[r.ID]

@@ -20,11 +20,11 @@ func TestMissingReplicasAreAdded(t *testing.T) {
 
 // Four replicas tolerate only one failure, just as three do. Two replicas tolerate none.
 func TestFewStoresHaveOddNumbersOfReplicas(t *testing.T) {
-	for i, replicas := range []int{1, 1, 3, 3} {
-		h := newHarness(t, 1, balance.Options{}, make([]string, i+1)...)
+	for _, tt := range []struct{ stores, replicas int }{{1, 1}, {2, 1}, {3, 3}, {4, 3}} {
+		h := newHarness(t, 1, balance.Options{}, make([]string, tt.stores)...)
 		h.AddRegions(1, 1)
 		h.Settle()
-		h.requireReplicas(replicas)
+		h.requireReplicas(tt.replicas)
 	}
 }
 

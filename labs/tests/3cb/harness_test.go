@@ -41,7 +41,8 @@ type harness struct {
 	*explain.History
 }
 
-// newHarness returns a cluster with stores in the given zones.
+// newHarness returns a cluster with one store for each element of zones. Tests in which zones don't
+// matter pass "" for each store.
 func newHarness(t testing.TB, seed uint64, opts balance.Options, zones ...string) harness {
 	t.Helper()
 	h := &explain.History{T: t}

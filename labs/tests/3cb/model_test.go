@@ -192,7 +192,10 @@ func (m *model) placement(id uint64) *placement {
 			}
 		}
 	}
-	wanted := (min(possible, m.opts.Replicas) - 1) | 1 // the greatest odd number that is possible
+	wanted := min(possible, m.opts.Replicas)
+	if wanted%2 == 0 { // an even number of replicas tolerates no more failures than one less
+		wanted--
+	}
 	p.missing = len(p.peers) < wanted
 	return p
 }
@@ -217,12 +220,13 @@ func (p *placement) forbid(rule explain.Rule, broken bool, want string, stores .
 	p.require(rule, false, fmt.Sprintf(want, ids...), "%s", got)
 }
 
-// crowding counts the replicas in the zone of s, each as 100, and adds 1 for each of them that is
-// in its rack. It leaves out the replica on the store without, and replicas on lost stores.
-func (p *placement) crowding(s, without *store) (n int) {
+// crowding measures how close the region's replicas are to the store s. Each replica in the same
+// zone adds 100, and 1 more if it is also in the same rack. Replicas on lost stores and on the
+// store ignored don't count.
+func (p *placement) crowding(s, ignored *store) (n int) {
 	weights := []int{100, 1} // for the same zone, and for the same rack
 	for _, other := range p.peers {
-		if other == without || other.lost {
+		if other == ignored || other.lost {
 			continue
 		}
 		for i, label := range s.location {

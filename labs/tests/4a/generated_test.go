@@ -116,7 +116,8 @@ func checkOrder(h *explain.History, a string, aTS uint64, b string, bTS uint64) 
 	h.Logf("KeyOf(the first %d bytes of the first one)", n)
 	_, ok = mvcc.KeyOf(engine.Write, first[:n])
 	h.Rule = reported
-	h.Check(ok == (n > 8), "true if and only if that is longer than a timestamp", "%v", ok)
+	longerThanTimestamp := n > 8
+	h.Check(ok == longerThanTimestamp, "true if and only if that is longer than a timestamp", "%v", ok)
 }
 
 // record is a write record of the model.
@@ -144,7 +145,8 @@ func drawTimestamp(c *explain.Case, records []record, first uint64) uint64 {
 	if c.Large() && len(records) > 0 && c.OneIn(2) { // the ends of the history
 		near = []uint64{records[0].CommitTS, records[len(records)-1].StartTS, first}
 	}
-	return explain.Pick(c, near...) + explain.Pick[uint64](c, 1, 1, 0, 2) - 1
+	ts := explain.Pick(c, near...)
+	return explain.Pick(c, ts, ts, ts-1, ts+1)
 }
 
 // Transactions overlap in time, and their timestamps are next to each other. One reader makes all

@@ -4,6 +4,7 @@ package stage4a_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"math"
 	"math/rand/v2"
@@ -122,7 +123,7 @@ func TestDecodeRefusesWhatEncodeNeverReturns(t *testing.T) {
 		h := newHarness(t, decoded)
 		h.Logf("Decode(%x), which is %s", encoded, name)
 		key, _, err := memcomparable.Decode([]byte(encoded))
-		h.Check(errorIs(err, memcomparable.ErrInvalid), "ErrInvalid",
+		h.Check(errors.Is(err, memcomparable.ErrInvalid), "ErrInvalid",
 			"the key %s, %s", explain.Bytes(key), explain.Error(err))
 	}
 }
@@ -193,6 +194,6 @@ func TestStoredKeyWithoutATimestampIsCorrupt(t *testing.T) {
 		h.Logf("WalkVersions")
 		h.read()
 		err := mvcc.WalkVersions(h.disk, nil, nil, func(mvcc.Key, mvcc.Version) (bool, error) { return true, nil })
-		h.Check(errorIs(err, engine.ErrCorrupt), "engine.ErrCorrupt", "%s", explain.Error(err))
+		h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "%s", explain.Error(err))
 	}
 }

@@ -15,8 +15,6 @@ import (
 	"tinykv/labs/tests/spy"
 )
 
-func errorIs(err, target error) bool { return errors.Is(err, target) }
-
 func TestGetReturnsTheNewestPutAtItsTimestamp(t *testing.T) {
 	h := newHarness(t, asOf)
 	h.put("a", 10, 12, "first")
@@ -211,7 +209,7 @@ func TestDamagedRecordsAreReported(t *testing.T) {
 			h.store(func(b *engine.Batch) { b.Put(engine.Write, mvcc.NewKey([]byte("a")).At(12), []byte(record)) })
 			h.Logf("%s", what)
 			found, err := call(h.read(), mvcc.NewKey([]byte("a")))
-			h.Check(errorIs(err, engine.ErrCorrupt), "engine.ErrCorrupt", "found %v, %s", found, explain.Error(err))
+			h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "found %v, %s", found, explain.Error(err))
 		}
 	}
 }
@@ -222,13 +220,13 @@ func TestMissingValueIsReported(t *testing.T) {
 	h.Logf("the value isn't in the record, nor in the column family default")
 	h.Logf("Get(a, 20)")
 	value, found, err := h.read().Get(mvcc.NewKey([]byte("a")), 20)
-	h.Check(errorIs(err, engine.ErrCorrupt), "engine.ErrCorrupt", "%s", describe(value, found, err))
+	h.Check(errors.Is(err, engine.ErrCorrupt), "engine.ErrCorrupt", "%s", describe(value, found, err))
 }
 
 // TestErrorsOfTheStorageAreReported lets the disk fail at each read that a call makes.
 func TestErrorsOfTheStorageAreReported(t *testing.T) {
 	for what, call := range calls {
-		for failAt, failed := 1, true; failed; failAt++ {
+		for failAt := 1; ; failAt++ {
 			h := newHarness(t, reported)
 			h.store(func(b *engine.Batch) { mvcc.PutValue(b, mvcc.NewKey([]byte("a")), 10, []byte("a long value")) })
 			h.write("a", 12, mvcc.Write{Kind: mvcc.KindPut, StartTS: 10})
@@ -237,10 +235,10 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			h.disk.FailAt, h.disk.Once = failAt, true
 			h.Logf("%s; read %d of the disk fails", what, failAt)
 			found, err := call(reader, mvcc.NewKey([]byte("a")))
-			failed = h.disk.Failed
-			if failed {
-				h.Check(errorIs(err, spy.ErrDisk), "the error of the disk", "found %v, %s", found, explain.Error(err))
+			if !h.disk.Failed {
+				break // the call makes fewer than failAt reads
 			}
+			h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk", "found %v, %s", found, explain.Error(err))
 		}
 	}
 }

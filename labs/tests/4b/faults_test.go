@@ -106,7 +106,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 		"Commit of d, an async commit":   commit(20, []byte("d")),
 		"Commit of b, which has ended":   commit(10, b),
 	} {
-		for failAt, failed := 1, true; failed; failAt++ {
+		for failAt := 1; ; failAt++ {
 			snap, err := s.Engine.Snapshot()
 			if err != nil {
 				t.Fatal(err)
@@ -120,10 +120,10 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			h.Logf("%s; read %d of the disk fails", what, failAt)
 			h.Check(open == 0, "the command closes its iterators", "%d are open", open)
 			h.Check(disk.Failed || failAt > 1, "the command reads the disk", "it reads nothing")
-			failed = disk.Failed
-			if failed {
-				h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk, and no batch", "%s", explain.Error(err))
+			if !disk.Failed {
+				break // the call makes fewer than failAt reads
 			}
+			h.Check(errors.Is(err, spy.ErrDisk), "the error of the disk, and no batch", "%s", explain.Error(err))
 		}
 	}
 }

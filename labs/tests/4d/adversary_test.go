@@ -188,7 +188,8 @@ func sortedSet[T cmp.Ordered](list []T) []T {
 	return slices.Compact(sorted)
 }
 
-// met are the locks of one transaction and one kind, and what the client has done about them.
+// met records the locks of one kind that the client has met for one transaction, and what the
+// client has done about them.
 type met struct {
 	startTS  uint64
 	kind     mvcc.Kind
@@ -226,7 +227,8 @@ func (a *adversary) checkResolved() {
 	}
 }
 
-// lock draws a lock of another transaction on a key, or nil. Its primary tells its kind.
+// lock draws a lock of another transaction on a key, or nil. The second byte of the lock's primary
+// is the lock's kind, so that CheckStatus can tell which lock a request is about.
 func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
 	start := explain.Pick(a.c, starts...)
 	if a.c.Large() { // few transactions with many locks each, or many with few
@@ -241,7 +243,9 @@ func (a *adversary) lock(key string, starts ...uint64) *txn.KeyIsLockedError {
 	}
 	kind := explain.Pick(a.c, mvcc.KindPut, mvcc.KindPut, mvcc.KindDelete, mvcc.KindPessimistic)
 	// A pessimistic lock blocks no read, and would end a large commit after its first attempts.
-	if kind == mvcc.KindPessimistic && (a.readTS > 0 || a.c.Large() && a.attempt > 0) {
+	isRead := a.readTS > 0
+	retriesLargeCommit := a.c.Large() && a.attempt > 0
+	if kind == mvcc.KindPessimistic && (isRead || retriesLargeCommit) {
 		kind = mvcc.KindPut
 	}
 	a.Logf("  -> %.3s has a lock (%v) of transaction %d", key, kind, start)
@@ -412,7 +416,7 @@ func (a *adversary) Prewrite(_ context.Context, req txn.PrewriteRequest) (result
 		slices.Reverse(regions)
 	}
 	for _, region := range regions {
-		if err == nil {
+		if err == nil { // only one region fails; the others still get their parts
 			conflict := &txn.WriteConflictError{StartTS: a.startTS, Key: []byte{region}, ConflictCommitTS: 99}
 			err = a.fail(8, conflict, &txn.PessimisticLockNotFoundError{StartTS: a.startTS}, context.DeadlineExceeded)
 			if err != nil {

@@ -105,12 +105,12 @@ func (r *recorder) Prewrite(_ context.Context, req txn.PrewriteRequest) (result 
 // prewriteAll returns the result of a prewrite that has locked all keys, or committed them in one
 // phase. It reports the locks of other transactions only once.
 func (r *recorder) prewriteAll(req txn.PrewriteRequest) (result percolator.Prewritten) {
-	whole := req
-	for len(req.Mutations) > 0 {
-		letter := req.Mutations[0].Key[0]
+	left := req.Mutations
+	for len(left) > 0 { // each round takes the mutations of one region
+		letter := left[0].Key[0]
 		var part percolator.Part
-		rest := req.Mutations[:0:0]
-		for _, m := range req.Mutations {
+		var rest []txn.Mutation
+		for _, m := range left {
 			if m.Key[0] == letter {
 				part.Mutations = append(part.Mutations, m)
 			} else {
@@ -124,20 +124,21 @@ func (r *recorder) prewriteAll(req txn.PrewriteRequest) (result percolator.Prewr
 		}
 		switch {
 		case len(part.Locked) > 0:
-		case percolator.PrewritePart(whole, part.Mutations).OnePC:
+		// The part is not prewritten, so it gets no timestamp.
+		case percolator.PrewritePart(req, part.Mutations).OnePC:
 			part.OnePCCommitTS = req.MinCommitTS
 		case req.AsyncCommit:
 			part.MinCommitTS = req.MinCommitTS
 		}
 		result.Parts = append(result.Parts, part)
-		req.Mutations = rest
+		left = rest
 	}
 	r.locks = nil
 	return result
 }
 
 func (r *recorder) CommitPrimary(_ context.Context, keys [][]byte, _, commitTS uint64) (rest [][]byte, err error) {
-	n := 0
+	n := 0 // counts the keys in the primary's region
 	for n < len(keys) && keys[n][0] == keys[0][0] {
 		n++
 	}

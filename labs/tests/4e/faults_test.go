@@ -30,7 +30,7 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			return txn.UnlockKeys(snap, [][]byte{a}, 10, 30)
 		},
 	} {
-		for failAt, failed := 1, true; failed; failAt++ {
+		for failAt := 1; ; failAt++ {
 			h := explain.History{T: t, Rule: reported}
 			h.Logf("prewrite 20 a=long; commit 20 25 a; %s; read %d of the disk fails", what, failAt)
 			snap, err := s.Engine.Snapshot()
@@ -42,11 +42,11 @@ func TestErrorsOfTheStorageAreReported(t *testing.T) {
 			_ = disk.Close()
 			h.Check(open == 0, "the command closes its iterators", "%d are open", open)
 			h.Check(disk.Failed || failAt > 1, "the command reads the disk", "it reads nothing")
-			failed = disk.Failed
-			if failed {
-				h.Check(errors.Is(err, spy.ErrDisk) && batch == nil, "the error of the disk, and no batch",
-					"%s", explain.Error(err))
+			if !disk.Failed {
+				break // the call makes fewer than failAt reads
 			}
+			h.Check(errors.Is(err, spy.ErrDisk) && batch == nil, "the error of the disk, and no batch",
+				"%s", explain.Error(err))
 		}
 	}
 }

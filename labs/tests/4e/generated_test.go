@@ -58,7 +58,8 @@ func (m *model) cycles(path ...lockwait.Wait) (all [][]lockwait.Wait) {
 func (m *model) release(key string) string {
 	m.woken[key] = 0
 	for _, w := range m.requests {
-		if string(w.Key) == key && (m.woken[key] == 0 || w.StartTS < m.holder[key]) {
+		oldestSoFar := m.woken[key] == 0 || w.StartTS < m.holder[key]
+		if string(w.Key) == key && oldestSoFar {
 			m.woken[key], m.holder[key] = w.ID, w.StartTS
 		}
 	}
@@ -145,8 +146,9 @@ func TestGeneratedQueues(t *testing.T) {
 				id := explain.Pick(c, m.woken[key], uint64(c.IntN(int(lastID)+1)))
 				want := wakeText(0, false)
 				m.requests = slices.DeleteFunc(m.requests, func(w lockwait.Wait) bool { return w.ID == id })
-				if key := string(h.added[id].Key); id > 0 && m.woken[key] == id {
-					want = m.release(key)
+				itsKey := string(h.added[id].Key)
+				if id > 0 && m.woken[itsKey] == id { // a woken request passes its key on
+					want = m.release(itsKey)
 				}
 				h.Rule = passedOn
 				h.expect(fmt.Sprint("remove ", id), want)

@@ -78,7 +78,8 @@ func (h *harness) do(words []string) string {
 		err := h.queue.Add(w)
 		if deadlock, ok := errors.AsType[*lockwait.DeadlockError](err); ok {
 			return "Deadlock(" + h.waitsText(deadlock.Cycle) + ")"
-		} else if err != nil {
+		}
+		if err != nil {
 			return explain.Error(err)
 		}
 	case "locked":

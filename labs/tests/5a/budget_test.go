@@ -58,7 +58,8 @@ func TestBudgetOfAcks(t *testing.T) {
 	c, n := follower(t, acks)
 	n.MustStep(heartbeat(1, 1, 0))
 	for i := range uint64(16) {
-		n.MustStep(app(1, 1, i, min(i, 1), 0, entries(i, 1)...))
+		previousTerm := min(i, 1) // 0 while the log is empty
+		n.MustStep(app(1, 1, i, previousTerm, 0, entries(i, 1)...))
 	}
 	ms := find(n.Drain(), raft.MsgAppResp)
 	checkAcked(c, ms, 1, 16, 0)

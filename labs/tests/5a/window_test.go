@@ -42,8 +42,11 @@ func driveWindow(t *testing.T, maxCount int, maxBytes uint64) (waits int) {
 	rnd := rand.New(rand.NewPCG(1, 2))
 	acked, sent := leader.LastIndex(), leader.LastIndex()
 	for step := range 300 {
-		if rnd.IntN(2+step/20) > 0 { // acknowledgements become rarer, so the window grows after it has been in use
-			leader.MustPropose(strings.Repeat("x", 100*(1+rnd.IntN(3))-entryOverhead))
+		// Acknowledgements become rarer, so the window grows after it has been in use.
+		proposes := rnd.IntN(2+step/20) > 0
+		if proposes {
+			entryBytes := 100 * (1 + rnd.IntN(3))
+			leader.MustPropose(strings.Repeat("x", entryBytes-entryOverhead))
 		} else {
 			acked += rnd.Uint64N(sent - acked + 1)
 			leader.MustStep(ack(2, leader.Term(), acked))

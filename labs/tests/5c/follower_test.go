@@ -143,7 +143,9 @@ func TestLeaseIsNeverBehindFollower(t *testing.T) {
 	c.Run()
 	putThree(c, leader, func() {
 		for _, m := range c.SentBy(leader) {
-			c.Check(redirected(read) || m.Raft.Commit <= leader.Applied().Index || leader.View().LeaseUntil == 0,
+			followerMayBeAhead := !redirected(read) && m.Raft.Commit > leader.Applied().Index
+			hasLease := leader.View().LeaseUntil != 0
+			c.Check(!followerMayBeAhead || !hasLease,
 				"no lease while followers may show more than the leader",
 				"a lease with the entries up to %d; followers may apply %d",
 				leader.Applied().Index, m.Raft.Commit)

@@ -65,8 +65,8 @@ func newLeader(
 	return c, s
 }
 
-// newFollower returns store 2 of a cluster without leaders. The test plays them: see commit. The
-// store's jobs wait for the test.
+// newFollower returns store 2 of a cluster without leaders. The test plays the leaders: see commit.
+// The store's jobs wait for the test.
 func newFollower(t *testing.T, rule explain.Rule, regions int) (*storetest.Cluster, *storetest.Store) {
 	t.Helper()
 	c := newCluster(t, rule, regions)

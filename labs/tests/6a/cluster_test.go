@@ -93,8 +93,8 @@ func (c *cluster) deliver(m message) {
 	h.call(func() { h.node.Step(m.from, []byte(m.data)) })
 }
 
-// take empties the network, and returns the messages within each of the groups. The others are
-// lost.
+// take empties the network. It returns the messages whose sender and receiver are in the same one
+// of the groups. All other messages are lost.
 func (c *cluster) take(groups ...group) []message {
 	all := c.flying
 	c.flying = nil
@@ -146,8 +146,11 @@ func (c *cluster) sends(h *host) bool {
 // votes.
 func (c *cluster) timeout(h *host) {
 	before := len(c.flying)
-	for ticks := 0; ticks <= raft.MaxElectionTicks && len(c.flying) == before; ticks++ {
+	for range raft.MaxElectionTicks + 1 {
 		h.tick()
+		if len(c.flying) != before {
+			return
+		}
 	}
 }
 
@@ -199,28 +202,44 @@ func (c *cluster) stand(g group) {
 // campaign lets the first node of a group time out and talk to the others, until done reports true.
 // It gives up after five attempts.
 func (c *cluster) campaign(g group, done func() bool) {
-	for attempt := 0; attempt < 5 && !done(); attempt++ {
+	const attempts, maxRounds = 5, 12
+	for attempt := range attempts {
+		if done() {
+			return
+		}
 		if attempt == 3 { // voters may refuse as long as they believe in a leader (dissertation §4.2.3)
 			for _, voter := range g[1:] {
-				c.timeout(voter)
-				for i := 1; voter.leader && i < raft.MaxElectionTicks; i++ {
-					c.timeout(voter)
-				}
+				c.forgetLeader(voter)
 			}
 		}
+
 		c.flying = nil
 		c.timeout(g[0])
-		for i := 0; i < 12 && len(c.flying) > 0 && !done(); i++ {
+		for range maxRounds {
+			if len(c.flying) == 0 || done() {
+				break
+			}
 			c.round(g)
 		}
 	}
 }
 
-func (c *cluster) propose(h *host, commands int) {
-	for i := range commands {
-		if i == 0 {
-			c.say("a client calls Propose on node %d", h.id)
+// forgetLeader lets a node time out. A node that leads gets more timeouts, so that it can step
+// down.
+func (c *cluster) forgetLeader(h *host) {
+	for range raft.MaxElectionTicks {
+		c.timeout(h)
+		if !h.leader {
+			return
 		}
+	}
+}
+
+func (c *cluster) propose(h *host, commands int) {
+	if commands > 0 {
+		c.say("a client calls Propose on node %d", h.id)
+	}
+	for range commands {
 		h.propose("")
 	}
 }

@@ -115,6 +115,7 @@ func (c *cluster) takeStep() *host {
 		}
 		switch {
 		case h.leader:
+		// It needs no election.
 		case variant < 10:
 			c.elect(g)
 		default:
@@ -258,7 +259,7 @@ func TestSmallWorldsWithSnapshots(t *testing.T) { search(t, 3, true) }
 // its voter. Then all nodes crash. So a state is just the three disks, and needs no knowledge of a
 // node's types. Figure 8 has three leaders and a probe.
 func search(t *testing.T, leaders int, compacts bool) {
-	maxStates := explain.Cases(500) // limits continued: another design may have far more states than the reference
+	maxStates := explain.Cases(500) // another design may have far more states than the reference
 	var states, continued int
 	run(t, 1, func(t *explain.Case) {
 		s := &searcher{compacts: compacts, seen: map[[sha256.Size]byte]bool{}}
@@ -270,7 +271,9 @@ func search(t *testing.T, leaders int, compacts bool) {
 			level = s.expand(level, depth)
 		}
 		states = len(s.seen)
-		if s.commits == 0 { // the search has shown nothing; this explains why, unless the node is only slow
+		if s.commits == 0 {
+			// Without a commit the search has shown nothing. In a healthy network, a node that is
+			// only slow passes, and one that can't commit fails with an explanation.
 			c := newSeededCluster(t, 3, 1)
 			c.agree(c.hosts)
 		}

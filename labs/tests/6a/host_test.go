@@ -14,8 +14,8 @@ import (
 	"tinykv/labs/textbook/raft"
 )
 
-// host implements raft.Host. Its state machine is a number: since all nodes apply the same
-// commands, that says which ones it has.
+// host implements raft.Host. Its state machine is just the number of applied commands. That is
+// enough, because all nodes apply the same commands in the same order.
 type host struct {
 	c       *cluster
 	id      int

@@ -104,7 +104,8 @@ func (p *processes) work() {
 	for range 3 {
 		clients.Go(func() {
 			for i := 0; i < 8 && ctx.Err() == nil; i++ {
-				p.access(ctx, i%2 == 1)
+				put := i%2 == 1
+				p.access(ctx, put)
 			}
 		})
 	}
@@ -170,7 +171,8 @@ func TestServiceOnThreeProcesses(t *testing.T) {
 	second := first%3 + 1
 	p.kill(second) // now the first must catch up, from a snapshot
 	p.work()
-	p.kill(first, second%3+1)
+	third := second%3 + 1
+	p.kill(first, third)
 	p.start(1, 2, 3)
 	p.work()
 	var history []string

@@ -348,8 +348,10 @@ func (c *cluster) crowd(key string, n int, commit bool) {
 		} else {
 			k := c.begin().write(key, "never")
 			step := k.background(func() { _, _ = k.commit() })
-			for more := true; more && !k.wantsTime; {
-				more = step()
+			for !k.wantsTime { // the client dies when it asks for its commit timestamp
+				if more := step(); !more {
+					break
+				}
 			}
 			c.expire()
 			c.require(atomic, c.begin().read(key) != "never",

@@ -81,7 +81,8 @@ var (
 // to n-1.
 func atEachStep(t *testing.T, n int, test func(c *cluster, w *transfer, variant int)) {
 	t.Helper()
-	for steps, ended := 0, false; !ended; steps++ {
+	ended := false // the commit has ended within this number of steps
+	for steps := 0; !ended; steps++ {
 		for variant := range n {
 			run(t, 1, func(c *cluster) {
 				c.load(before...)
@@ -129,6 +130,7 @@ func (c *cluster) outcome(k *client, first int) (committed bool) {
 func (c *cluster) checkAnswer(w *transfer, committed bool) {
 	switch {
 	case !w.done || errors.Is(w.err, percolator.ErrUndetermined):
+		// The client was told nothing, so either outcome is right.
 	case w.err == nil:
 		c.require(truthful, committed, w.name+" is committed, as it was told", "the old values")
 		c.beginAt(w.commitTS).expect(atomic, after...)
@@ -307,11 +309,15 @@ func outliveCrowd(c *cluster) {
 	}
 	resolve := func(w stopped) {
 		got := w.reader.read(w.own)
-		c.require(atomic, (got == w.name) == (w.seen == w.name), "all writes of "+w.name+" or none",
+		wroteOwnKey := got == w.name
+		wroteSharedKey := w.seen == w.name
+		c.require(atomic, wroteOwnKey == wroteSharedKey, "all writes of "+w.name+" or none",
 			"%s, and a is %s", quote(got), quote(w.seen))
 	}
+	// A first transaction runs to its end, to count the steps of a commit.
 	steps := 0
-	for first := begin(); first.step(); {
+	first := begin()
+	for first.step() {
 		steps++
 	}
 	c.expire()
@@ -361,7 +367,7 @@ func outliveCrowd(c *cluster) {
 // failing is a snapshot of which one call fails.
 type failing struct {
 	engine.Snapshot
-	calls *int // counts the calls that succeed before the failure
+	calls *int // how many more calls succeed before one fails
 }
 
 func (f failing) fails() bool {
