@@ -48,9 +48,12 @@ func newAggregation(input *stage, env *expr.Env, plan *tipb.Aggregation) (*stage
 
 func (a *aggregation) next() (table.Row, bool, error) {
 	if len(a.ready) == 0 {
-		if err := a.fill(); err != nil || len(a.ready) == 0 {
+		if err := a.fill(); err != nil {
 			return nil, false, err
 		}
+	}
+	if len(a.ready) == 0 { // the input has ended
+		return nil, false, nil
 	}
 	var row table.Row
 	g := a.ready[0]

@@ -1,8 +1,7 @@
 // Analyze: the statistics from which TiDB's optimizer estimates how many rows a condition selects.
 // TiDB merges the regions' results.
-//
-// They decide which plan runs, never what it returns. So it is acceptable that we count strings as
-// different if their bytes are.
+// Statistics decide which plan runs, but never what the plan returns. So they may be inexact: we
+// ignore collations, and count two strings as different whenever their bytes differ.
 
 package coprocessor
 
@@ -39,8 +38,13 @@ func runAnalyze(c *cursor, req Request) (proto.Message, error) {
 		return sampleColumns(c, plan.ColReq, random)
 	case tipb.AnalyzeType_TypeMixed:
 		columns, err := sampleColumns(c, plan.ColReq, random)
-		if err != nil || c.rest != nil {
-			return &tipb.AnalyzeMixedResp{}, err
+		if err != nil {
+			return nil, err
+		}
+		if c.rest != nil {
+			// The samples were too large, so the cursor has stopped early. Run will return
+			// ErrTooLarge.
+			return &tipb.AnalyzeMixedResp{}, nil
 		}
 		again := newCursor(c.snap, req)
 		defer again.close()
@@ -111,8 +115,8 @@ func sampleRows(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*ti
 	return &tipb.AnalyzeColumnsResp{RowCollector: collector}, err
 }
 
-// sampleColumns is for statistics of version 1. An integer handle gets a histogram, and each other
-// column samples and sketches.
+// sampleColumns is for statistics of version 1. It makes a histogram of an integer handle. For each
+// other column it collects samples and sketches.
 func sampleColumns(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*tipb.AnalyzeColumnsResp, error) {
 	infos := plan.GetColumnsInfo()
 	first := 0 // the first column that is not the integer handle
@@ -130,7 +134,7 @@ func sampleColumns(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (
 	}
 	handles := newHistogram(plan.GetBucketSize())
 	err = eachRow(c, plan, func(key []byte, columns [][]byte) {
-		if first == 1 {
+		if first > 0 { // column 0 is the integer handle
 			handles.add(handleInKey(key, infos[0]))
 		}
 		size := 0

@@ -39,7 +39,8 @@ var columns = []*tipb.ColumnInfo{
 	{ColumnId: 1, Tp: table.TypeLongLong, PkHandle: true}, {ColumnId: 2, Tp: table.TypeLongLong}, {ColumnId: 3, Tp: 15},
 }
 
-func sortable(i int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(i)^1<<63) }
+// sortable encodes an integer as keys have it: big-endian, with the sign bit flipped.
+func sortable(i int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(i)^(1<<63)) }
 func keyOf(id int64) []byte {
 	return slices.Concat([]byte("t"), sortable(7), []byte("_r"), sortable(id))
 }
@@ -172,6 +173,8 @@ func pages(t *testing.T, snap engine.Snapshot, req Request, width int) (rows [][
 		if result.Rest == nil {
 			return rows, sizes
 		}
+
+		// Ask for the parts of the ranges that were not read.
 		rest := region.Range{Start: result.Rest}
 		ranges := req.Ranges
 		if result.Descending {
@@ -237,10 +240,10 @@ func TestPagesOfGeneratedPlansAddUpToTheResult(t *testing.T) {
 		req.Ranges = ranges
 		req.PageRows = uint64(random.IntN(12))
 		got, sizes := pages(t, snap, req, 2)
-		if len(sizes) == 1 {
+		if len(sizes) == 1 { // with a single page, nothing is left for TiDB to do
 			require.Len(t, got, len(finish(slices.Clone(want))), "plan %d returns more than it has to", i)
 		}
-		if i%4 == 0 && req.PageRows > 0 {
+		if i%4 == 0 && req.PageRows > 0 { // this plan only selects, so each page has at most PageRows rows
 			require.GreaterOrEqual(t, len(sizes), len(want)/int(req.PageRows), "the pages of plan %d", i)
 		}
 		require.Equal(t, fmt.Sprint(finish(want)), fmt.Sprint(finish(got)), "plan %d", i)

@@ -40,18 +40,22 @@ func (c *cursor) next() (*txn.Pair, error) {
 			}
 		}
 		pair, ok := c.pairs.Next()
-		switch {
-		case !ok:
+		if !ok { // the range has ended
 			if err := c.close(); err != nil {
 				return nil, err
 			}
-		case !c.stopping || pair.Key == nil: // a pair without a key has an error
+			continue
+		}
+		if !c.stopping || pair.Key == nil { // a pair without a key has an error
 			c.last = pair
 			return &c.last, pair.Err
-		case c.descending: // stopped: the keys before the last pair are left
-			c.rest = c.last.Key
-		default: // stopped: the keys from this pair on are left
-			c.rest = pair.Key
+		}
+
+		// The cursor was stopped. Record which keys are left.
+		if c.descending {
+			c.rest = c.last.Key // the keys before the last returned pair
+		} else {
+			c.rest = pair.Key // the keys from this pair on
 		}
 	}
 	return nil, nil

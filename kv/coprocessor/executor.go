@@ -94,8 +94,11 @@ func (s *selection) next() (table.Row, bool, error) {
 			return nil, false, err
 		}
 		holds, err := expr.AllHold(s.conditions, row)
-		if holds || err != nil {
-			return row, holds, err
+		if err != nil {
+			return nil, false, err
+		}
+		if holds {
+			return row, true, nil
 		}
 	}
 }
@@ -142,5 +145,6 @@ func (l *limit) next() (table.Row, bool, error) {
 	return l.input.next()
 }
 
-// passAll replaces a step that only saves work for TiDB, which repeats it (invariant 2).
+// passAll returns a stage that passes all rows on. It can replace a limit or a topN, because TiDB
+// repeats those steps anyway (invariant 2).
 func passAll(input *stage) *stage { return &stage{executor: input, width: input.width} }

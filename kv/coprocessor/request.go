@@ -73,7 +73,7 @@ func Run(snap engine.Snapshot, req Request) (Result, error) {
 		req.PageRows = 0
 	}
 	c := newCursor(snap, req)
-	defer c.close() // an error before the last pair that was read has come from next
+	defer c.close() // c.next has already returned every error that affects the result
 	var resp proto.Message
 	var err error
 	switch req.Kind {
@@ -93,6 +93,9 @@ func Run(snap engine.Snapshot, req Request) (Result, error) {
 		return Result{}, err
 	}
 	data, err := proto.Marshal(resp)
+	if err != nil {
+		return Result{}, err
+	}
 	if len(data) == 0 {
 		// TiDB takes a response without data for the end of all responses, and would miss the other
 		// regions. So the checksum of an empty region, whose fields are all 0, gets a field that
@@ -100,7 +103,7 @@ func Run(snap engine.Snapshot, req Request) (Result, error) {
 		data = protowire.AppendTag(data, protowire.MaxValidNumber, protowire.VarintType)
 		data = protowire.AppendVarint(data, 0)
 	}
-	return Result{Data: data, Rest: c.rest, Descending: c.descending}, err
+	return Result{Data: data, Rest: c.rest, Descending: c.descending}, nil
 }
 
 // ascend reports whether each range ends before the next one begins.

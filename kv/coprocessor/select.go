@@ -53,7 +53,7 @@ func runSelect(c *cursor, req Request) (*tipb.SelectResponse, error) {
 	}
 	data, err := pull(chain[len(chain)-1], plan.OutputOffsets, c, limits)
 	if failure, ok := errors.AsType[*expr.Error](err); ok {
-		c.rest = nil
+		c.rest = nil // the error of SQL is the complete response
 		return &tipb.SelectResponse{Error: errorToWire(failure)}, nil
 	}
 	resp := &tipb.SelectResponse{}
@@ -69,9 +69,9 @@ func runSelect(c *cursor, req Request) (*tipb.SelectResponse, error) {
 	return resp, err
 }
 
-// pull returns some columns of all rows of top, encoded. When the response is full it stops the
-// cursor, not itself: the executors may hold rows of keys that the cursor has passed, and those
-// belong to this response.
+// pull returns some columns of all rows of top, encoded. When the response is full, pull stops
+// the cursor but goes on pulling. The executors may hold rows of keys that the cursor has passed,
+// and those belong to this response.
 func pull(top *stage, columns []uint32, c *cursor, limits responseLimits) (data []byte, err error) {
 	if len(columns) > 0 && uint64(slices.Max(columns)) >= uint64(top.width) {
 		return nil, fmt.Errorf("%w: output column %d of %d", expr.ErrInvalid, slices.Max(columns), top.width)
@@ -115,11 +115,12 @@ func build(c *cursor, env *expr.Env, steps []*tipb.Executor, work int) ([]*stage
 		return nil, fmt.Errorf("%w: it has %d executors", expr.ErrInvalid, len(steps))
 	}
 	top, err := newScan(&scan{cursor: c, env: env, workLimit: work}, steps[0])
+	if err != nil {
+		return nil, err
+	}
+
 	chain := []*stage{top}
 	for i, step := range steps[1:] {
-		if err != nil {
-			break
-		}
 		afterPartial := slices.ContainsFunc(steps[:i+1], isPartial)
 		if afterPartial && step.GetTp() != tipb.ExecType_TypeProjection {
 			return nil, fmt.Errorf("%w %v after a partial result", expr.ErrUnsupported, step.GetTp())
@@ -138,9 +139,12 @@ func build(c *cursor, env *expr.Env, steps []*tipb.Executor, work int) ([]*stage
 		default:
 			err = fmt.Errorf("%w the executor %v after a scan", expr.ErrUnsupported, step.GetTp())
 		}
+		if err != nil {
+			return nil, err
+		}
 		chain = append(chain, top)
 	}
-	return chain, err
+	return chain, nil
 }
 
 // isPartial reports whether a step may leave work to TiDB (invariant 2). A later step must not

@@ -46,9 +46,12 @@ func newTopN(input *stage, env *expr.Env, plan *tipb.TopN) (*stage, error) {
 
 func (t *topN) next() (table.Row, bool, error) {
 	if len(t.best) == 0 {
-		if err := t.fill(); err != nil || len(t.best) == 0 {
+		if err := t.fill(); err != nil {
 			return nil, false, err
 		}
+	}
+	if len(t.best) == 0 { // the input has ended
+		return nil, false, nil
 	}
 	row := t.best[0].row[len(t.orderBy):]
 	t.best = t.best[1:]
@@ -57,10 +60,13 @@ func (t *topN) next() (table.Row, bool, error) {
 
 // fill reads rows until the input ends or the candidates take executorBytes.
 func (t *topN) fill() error {
+	if t.n == 0 {
+		return nil
+	}
 	defer t.trim()
 	var values table.Row
 	var bar table.Row // the last row that trim has kept; a new row must sort before it
-	for size := 0; size < executorBytes && t.n > 0; {
+	for size := 0; size < executorBytes; {
 		row, ok, err := t.input.next()
 		if !ok {
 			return err
@@ -75,7 +81,7 @@ func (t *topN) fill() error {
 		kept, keptSize := values.Clone()
 		t.best = append(t.best, candidate{kept, keptSize})
 		size += keptSize
-		if uint64(len(t.best))/2 >= t.n {
+		if uint64(len(t.best))/2 >= t.n { // there are 2n candidates; 2*t.n could overflow
 			size = t.trim()
 			bar = t.best[t.n-1].row
 		}

@@ -224,7 +224,8 @@ func TestSweepDeletesExpiredPairsOnly(t *testing.T) {
 	const later = now + 20
 	var expired [][]byte
 	steps := 0
-	for start := []byte(nil); ; steps++ {
+	var start []byte
+	for {
 		keys, next, err := raw.FindExpired(s.snapshot(), engine.Default, start, 6, later)
 		require.NoError(t, err)
 		expired = append(expired, keys...)
@@ -232,6 +233,7 @@ func TestSweepDeletesExpiredPairsOnly(t *testing.T) {
 			break
 		}
 		start = next
+		steps++
 	}
 	assert.Len(t, expired, 10)
 	assert.Equal(t, 3, steps)

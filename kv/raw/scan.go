@@ -59,7 +59,7 @@ func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) (
 	}
 	var found result
 	err := walk(snap, cf, lower, upper, options.Reverse, now, func(key, value []byte) (more bool, err error) {
-		if len(found.pairs) == int(options.Limit) { // it is 0
+		if len(found.pairs) == int(options.Limit) { // this happens only with a limit of 0
 			return false, nil
 		}
 		if options.KeyOnly {

@@ -43,6 +43,11 @@ func (env *Env) CompileAggregate(node *tipb.Expr, width int) (Aggregate, error) 
 			ErrUnsupported, f.name, len(node.GetChildren()))
 	}
 	arg, err := env.Compile(node.GetChildren()[0], width)
+	if err != nil {
+		return a, err
+	}
+
+	// SUM and AVG add decimals or reals, as the type of their result says.
 	switch {
 	case a.kind != tipb.ExprType_Sum && a.kind != tipb.ExprType_Avg:
 		a.arg = arg
@@ -51,7 +56,7 @@ func (env *Env) CompileAggregate(node *tipb.Expr, width int) (Aggregate, error) 
 	default:
 		a.arg = arg.as(reals)
 	}
-	return a, err
+	return a, nil
 }
 
 // nullIfAnyIs is the argument of COUNT(a, b), which counts the rows in which neither is NULL. TiDB
@@ -70,8 +75,8 @@ func nullIfAnyIs(args []Expr) evaluator {
 // Argument returns the function's argument for a row. Errors come from Expr.Eval.
 func (a *Aggregate) Argument(row table.Row) (table.Datum, error) { return a.arg.Eval(row) }
 
-// Merges reports whether Add accepts different arguments for one Partial. MIN and MAX don't if we
-// don't know the order.
+// Merges reports whether Add accepts different arguments for one Partial. It is false only for MIN
+// and MAX of a type whose order we don't know.
 func (a *Aggregate) Merges() bool {
 	compares := a.kind == tipb.ExprType_Min || a.kind == tipb.ExprType_Max
 	return !compares || a.arg.Ordered()
@@ -88,7 +93,7 @@ func (a *Aggregate) Add(p *Partial, d table.Datum) (grown int, err error) {
 	case a.kind == tipb.ExprType_Count: // it needs only p.count
 	case sums && d.Kind == table.Float:
 		p.value = table.NewFloat(p.value.Float() + d.Float())
-	case sums:
+	case sums: // d is a decimal
 		if p.count == 1 {
 			p.value = table.NewDecimal(new(apd.Decimal))
 		}
@@ -98,6 +103,7 @@ func (a *Aggregate) Add(p *Partial, d table.Datum) (grown int, err error) {
 	case p.count == 1,
 		a.kind == tipb.ExprType_Min && a.arg.Compare(d, p.value) < 0,
 		a.kind == tipb.ExprType_Max && a.arg.Compare(d, p.value) > 0:
+		// d is the first value, or a new minimum or maximum.
 		grown = len(d.Bytes) - len(p.value.Bytes)
 		d.Bytes = bytes.Clone(d.Bytes)
 		p.value = d

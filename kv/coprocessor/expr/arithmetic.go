@@ -47,7 +47,7 @@ func integerOperator(operator string) func(*call) evaluator {
 			x.Sub(&x, &y)
 		case operator == "*":
 			x.Mul(&x, &y)
-		case b.Bits == 0:
+		case b.Bits == 0: // the remaining operators, DIV and %, divide by b
 			return null, c.env.dividedByZero()
 		case operator == "DIV":
 			x.Quo(&x, &y)
@@ -76,7 +76,7 @@ func realOperator(operator string) func(*call) evaluator {
 			x -= y
 		case operator == "*":
 			x *= y
-		case y == 0:
+		case y == 0: // the remaining operators, / and %, divide by y
 			return null, c.env.dividedByZero()
 		case operator == "/":
 			x /= y
@@ -90,8 +90,8 @@ func realOperator(operator string) func(*call) evaluator {
 	})
 }
 
-// exact has room for every result, so it never rounds unless it is asked to. Then it cuts digits
-// off.
+// exact has room for every result, so its arithmetic never rounds. Only rescale rounds, by
+// cutting digits off.
 var exact = apd.Context{
 	Precision: 4 * table.MaxWords * table.WordDigits, Rounding: apd.RoundDown,
 	MaxExponent: apd.MaxExponent, MinExponent: apd.MinExponent, Traps: apd.DefaultTraps,
@@ -105,7 +105,7 @@ func decimalOperator(operator string) func(*call) evaluator {
 			_, err = exact.Add(result, a.Decimal, b.Decimal)
 		case operator == "-":
 			_, err = exact.Sub(result, a.Decimal, b.Decimal)
-		case b.Decimal.IsZero():
+		case b.Decimal.IsZero(): // the remaining operator, %, divides by b
 			return null, c.env.dividedByZero()
 		default:
 			_, err = exact.Rem(result, a.Decimal, b.Decimal)

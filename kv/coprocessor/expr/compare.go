@@ -89,6 +89,8 @@ func in(c *call) evaluator {
 		others = append(others, arg)
 	}
 	slices.SortFunc(constants, compare)
+
+	// If a is not found and the list has a NULL, the result is NULL. A NULL sorts first.
 	notFound := boolean(false)
 	if len(constants) > 0 && constants[0].Kind == table.Null {
 		notFound = null

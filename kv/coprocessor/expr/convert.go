@@ -45,13 +45,16 @@ func (e Expr) sortKeys(collation table.Collation) Expr {
 // then returns e with f applied to its values other than NULL. For a constant, f runs only once.
 func (e Expr) then(f func(datum) (datum, error)) Expr {
 	result := e
+
+	// The last result. For a constant it is known after the first row, and serves all other rows.
 	var d datum
 	var err error
 	var known bool
 	result.Eval = func(row table.Row) (datum, error) {
 		e.env.Work++
 		if !known {
-			if d, err = e.Eval(row); err == nil && d.Kind != table.Null {
+			d, err = e.Eval(row)
+			if err == nil && d.Kind != table.Null {
 				d, err = f(d)
 			}
 			known = e.constant
@@ -91,7 +94,8 @@ func (e *Expr) convert(d datum, c class) (datum, error) {
 		value.Coeff.Abs(&value.Coeff)
 		return table.NewDecimal(value), nil
 	case c == texts && isInteger && e.typ.Code == table.TypeEnum:
-		if names := e.field.GetElems(); d.Bits-1 < uint64(len(names)) {
+		names := e.field.GetElems() // the values of an ENUM count from 1
+		if d.Bits >= 1 && d.Bits <= uint64(len(names)) {
 			return table.NewString(names[d.Bits-1]), nil
 		}
 		return table.NewString(nil), nil // the value 0 stands for an invalid one

@@ -175,9 +175,11 @@ func binary(f func(c *call, a, b datum) (datum, error)) func(*call) evaluator {
 }
 
 func (c *call) both(row table.Row) (a, b datum, err error) {
-	if a, err = c.args[0].Eval(row); err == nil {
-		b, err = c.args[1].Eval(row)
+	a, err = c.args[0].Eval(row)
+	if err != nil {
+		return a, null, err
 	}
+	b, err = c.args[1].Eval(row)
 	return a, b, err
 }
 

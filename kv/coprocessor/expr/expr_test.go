@@ -176,15 +176,22 @@ func TestFlagsOfTheStatementChooseErrorWarningOrSilence(t *testing.T) {
 }
 
 func TestOnlyAFalseConditionSparesTheLaterOnes(t *testing.T) {
-	for warnings, first := range []value{signed(0), none} {
+	// The second condition gives a warning if it is evaluated.
+	for _, test := range []struct {
+		first    value
+		warnings int
+	}{
+		{first: signed(0), warnings: 0},
+		{first: none, warnings: 1},
+	} {
 		env := &Env{Flags: truncationIsWarning}
-		node, row := apply(&tipb.Expr{}, []value{first, str("1x")})
+		node, row := apply(&tipb.Expr{}, []value{test.first, str("1x")})
 		conditions, err := env.CompileAll(node.Children, len(row))
 		require.NoError(t, err)
 		holds, err := AllHold(conditions, row)
 		require.NoError(t, err)
 		assert.False(t, holds)
-		assert.Len(t, env.Warnings, warnings)
+		assert.Len(t, env.Warnings, test.warnings)
 	}
 }
 
@@ -309,7 +316,9 @@ func TestCountOfSeveralArgumentsCountsRowsWithoutNull(t *testing.T) {
 }
 
 func TestBinaryLiteralIsSummedAsANumber(t *testing.T) {
-	for decimals, want := range map[int32]float64{0: 130, -1: 0} { // 0x41, and _binary 'A'
+	// The sum has two rows. With 0 decimals, the constant is the literal 0x41, which is 65. With -1
+	// it is the string _binary 'A', which counts as 0.
+	for decimals, want := range map[int32]float64{0: 130, -1: 0} {
 		field := &tipb.FieldType{Tp: table.TypeVarString, Collate: int32(table.Bytewise), Decimal: decimals}
 		node := &tipb.Expr{Tp: tipb.ExprType_Sum, Children: []*tipb.Expr{
 			{Tp: tipb.ExprType_String, Val: []byte{0x41}, FieldType: field},
@@ -372,10 +381,13 @@ func TestNoArgumentsMakeAFunctionPanic(t *testing.T) {
 			a, err := env.CompileAggregate(node, 1)
 			require.NoError(t, err)
 			var p Partial
-			for i := 0; i < 3 && err == nil; i++ {
-				var d datum
-				if d, err = a.Argument(table.Row{pick().datum}); err == nil {
-					_, err = a.Add(&p, d)
+			for range 3 { // an error is allowed, and ends the group
+				d, err := a.Argument(table.Row{pick().datum})
+				if err != nil {
+					break
+				}
+				if _, err := a.Add(&p, d); err != nil {
+					break
 				}
 			}
 		}

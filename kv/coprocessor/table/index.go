@@ -59,7 +59,7 @@ func (x *IndexDecoder) Decode(key, value []byte) (Row, error) {
 		x.datums = append(x.datums, NewInt(int64(binary.BigEndian.Uint64(v.intHandle))))
 	}
 	if v.partition == nil {
-		v.partition = key[1:]
+		v.partition = key[1:] // the index is not global, so the table id in the key is the partition
 	}
 
 	x.row = x.row[:0]
@@ -131,7 +131,7 @@ func (v *indexValue) restore(c *Column, inKey Datum) (Datum, error) {
 	}
 	kind := c.Kind()
 	if v.countsSpaces && c.Collation.Pads() {
-		kind = Uint
+		kind = Uint // the restored data has the number of trailing spaces, not the string
 	}
 	d, found, err := v.restored.find(c.ID, kind)
 	switch {

@@ -50,11 +50,14 @@ func (r *RowDecoder) Decode(key, value []byte) (Row, error) {
 	for i := range r.Columns {
 		c := &r.Columns[i]
 		d, found, err := stored.find(c.ID, c.Kind())
-		if err == nil && (!found || c.Handle) {
-			d, err = r.absent(c, key)
-		}
 		if err != nil {
 			return nil, err
+		}
+		if !found || c.Handle {
+			d, err = r.absent(c, key)
+			if err != nil {
+				return nil, err
+			}
 		}
 		r.row = append(r.row, c.fit(d))
 	}
@@ -117,16 +120,19 @@ func parseRow(b []byte) (storedRow, error) {
 
 // find returns the value of a column, if the row has the column.
 func (r *storedRow) find(id int64, kind Kind) (d Datum, found bool, err error) {
+	// Format 1: ids and values alternate.
 	for i := 0; i+1 < len(r.datums); i += 2 {
 		if r.datums[i].Int() == id {
 			return r.datums[i+1], true, nil
 		}
 	}
+
+	// Format 2: the ids of the values come first, and then the ids of the NULLs.
 	for i := 0; i*r.idSize < len(r.ids); i++ {
 		if int64(element(r.ids, i, r.idSize)) != id {
 			continue
 		}
-		if i >= r.values {
+		if i >= r.values { // the column is NULL
 			return Datum{}, true, nil
 		}
 		start := uint64(0)
