@@ -114,8 +114,8 @@ func (c *backupCluster) setAll(pairs []client.Pair) {
 	}))
 }
 
-// content returns all pairs by kind. The times to live are read one by one, and shown as the ten
-// minutes in which they end.
+// content returns all pairs by kind. A time to live shrinks between two calls. So the field TTL
+// holds the time of the expiry instead, rounded to ten minutes.
 func (c *backupCluster) content() map[string][]client.Pair {
 	all := map[string][]client.Pair{}
 	require.NoError(c.t, c.kv.Run(c.ctx, func(t *client.Txn) (err error) {
@@ -218,7 +218,7 @@ func TestContinuedRestoreWritesOnlyWhatIsMissing(t *testing.T) {
 		c.job.Concurrency = 1
 		m := c.mustBackUp()
 		c.deleteAll()
-		for calls := 1; len(c.content()["write"]) == 0; calls += 20 { // the last kind
+		for calls := 1; len(c.content()["write"]) == 0; calls += 20 { // this kind of pairs is restored last
 			_ = c.interrupted(calls, c.job.Restore)
 		}
 		assert.Less(c.t, c.writes.Load(), int64(2*len(m.Files)+20))

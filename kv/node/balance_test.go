@@ -44,7 +44,7 @@ func startBalanced(t *testing.T, opts balance.Options, regions int) *balancedClu
 	}
 	require.Eventually(t, func() bool {
 		_, done, _ := c.pd.SplitRegions(step(t), keys)
-		return done == 100
+		return done == 100 // percent
 	}, stepLimit, 10*time.Millisecond)
 	return c
 }
@@ -113,6 +113,7 @@ func TestHotRegionsMoveApart(t *testing.T) {
 			c.addStore()
 			c.addStore()
 			c.await("different leaders", func(r []client.RegionInfo) bool {
+				// Each check also makes the load that keeps both regions hot.
 				for i := range 2 {
 					if name == "reads" {
 						_, _, _ = kv.Get(step(t), keyOfRegion(i))

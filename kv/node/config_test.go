@@ -78,7 +78,8 @@ func TestAdvertisedHostReplacesThatOfTheAddresses(t *testing.T) {
 
 func TestOtherAddressesFollowTheHostOfTheFirst(t *testing.T) {
 	cfg := Config{Addr: "0.0.0.0:20160"}.withDefaults()
-	assert.Equal(t, []string{"0.0.0.0:20180", "0.0.0.0:2379"}, []string{cfg.StatusAddr, cfg.SchedulerAddr})
+	assert.Equal(t, "0.0.0.0:20180", cfg.StatusAddr)
+	assert.Equal(t, "0.0.0.0:2379", cfg.SchedulerAddr)
 }
 
 func TestFailedStartLeavesANewVolumeAsItWas(t *testing.T) {

@@ -30,8 +30,8 @@ const (
 	gcLimit = 5 * time.Minute
 	// safePointInterval is the time between two requests for the safe point.
 	safePointInterval = 2 * time.Second
-	// safePointDelay is the time between two checks for a safe point to which the store has not
-	// collected yet.
+	// safePointDelay is how often the store checks whether the safe point has advanced since its
+	// last collection.
 	safePointDelay = 5 * safePointInterval
 )
 
@@ -57,8 +57,12 @@ func leadsFirstRegion(s storage) bool {
 func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, gcLimit)
 	defer cancel()
-	if has, err := n.registration.scheduler.HasTiDB(ctx); has || err != nil {
+	hasTiDB, err := n.registration.scheduler.HasTiDB(ctx)
+	if err != nil {
 		return err
+	}
+	if hasTiDB {
+		return nil // TiDB advances the safe point
 	}
 	kv, err := kvclient.New(kvclient.Options{Scheduler: n.schedulers, Connections: 1, DialOptions: n.cfg.dialOptions()})
 	if err != nil {
@@ -71,7 +75,7 @@ func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 	}
 	const logicalBits = 18 // a timestamp has its milliseconds above these bits
 	lifeMillis := min(now>>logicalBits, uint64(n.cfg.GCLifeTime.Milliseconds()))
-	safePoint := now - lifeMillis<<logicalBits
+	safePoint := now - (lifeMillis << logicalBits)
 	_, err = kv.CollectGarbage(ctx, safePoint)
 	return err
 }

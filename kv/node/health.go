@@ -33,8 +33,9 @@ const (
 	// stuckAfter is how long an operation of the disk may take. A flush on a busy disk takes a few
 	// seconds.
 	stuckAfter = 10 * time.Second
-	// A disk is slow when slowProbes probes in a row have found a sync that took slowSync, and it
-	// stays slow until as many have found none. A spinning disk takes about 10 ms.
+	// A sync is slow if it takes at least slowSync. A disk counts as slow after slowProbes probes
+	// in a row have found a slow sync. It counts as fast again after the same number of fast
+	// probes. A spinning disk takes about 10 ms.
 	slowSync   = 200 * time.Millisecond
 	slowProbes = 3
 	// eventMemory is how long an event, such as a refused connection, counts as a problem.

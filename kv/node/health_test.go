@@ -74,13 +74,14 @@ func (s *scene) put(key string) error {
 	return s.kv.Raw().Put(ctx, []byte(key), []byte("v"))
 }
 
-// awaitProblem returns a problem of this kind, which the view of health must have soon. It is on
-// the store of m, unless that is nil.
+// awaitProblem waits until the view of health has a problem of this kind, and returns it. If m is
+// not nil, the problem must be on the store of m.
 func (c *virtualCluster) awaitProblem(kind cluster.Kind, m *machine) (found cluster.Problem) {
 	c.t.Helper()
 	c.await(noticeLimit, func() error {
-		for _, found = range c.health() {
-			if found.Kind == kind && (m == nil || found.Store == m.id()) {
+		for _, p := range c.health() {
+			if p.Kind == kind && (m == nil || p.Store == m.id()) {
+				found = p
 				return nil
 			}
 		}

@@ -27,8 +27,8 @@ type heartbeats struct {
 	storage storage
 	stream  *client.Heartbeats
 	regions map[uint64]regionHeartbeat
-	stores  map[uint64]bool // the stores that have had a peer of its regions since loaded
-	loaded  time.Time       // when stores was last cleared
+	stores  map[uint64]bool // the stores that were seen in this store's regions since the time loaded
+	loaded  time.Time       // when the map stores was last cleared
 }
 
 // orderLimit bounds the execution of an order.
@@ -85,7 +85,9 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 		if health.Has(cluster.Recovering) {
 			search.start(ctx, m, s)
 		} else if err == nil && stats.HighestMillis == 0 {
-			_, _ = m.timestamp(ctx) // for highestMillis: clients may get timestamps that no store ever sees
+			// Keep m.last recent for highestMillis: clients may get timestamps that no store ever
+			// sees.
+			_, _ = m.timestamp(ctx)
 		}
 	}
 	return nil

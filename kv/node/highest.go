@@ -61,12 +61,12 @@ func (m *registration) expectedTimestamp() uint64 {
 // awaitApplied waits until the data has all entries that the logs have now. It doesn't wait for
 // replicas that will never apply them. It fails only if ctx ends.
 func awaitApplied(ctx context.Context, s storage) error {
-	ends := map[uint64]uint64{}
+	ends := map[uint64]uint64{} // by region: the index of the last entry at the time of the call
 	for _, v := range s.Views() {
 		ends[v.Region.ID] = v.Last
 	}
 	lags := func(v replica.View) bool {
-		if v.Retired != nil || v.Removed {
+		if v.Retired != nil || v.Removed { // such a replica applies nothing more
 			return false
 		}
 		end := min(ends[v.Region.ID], v.Last) // a new leader may have shortened the log

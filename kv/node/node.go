@@ -298,7 +298,7 @@ func (n *Node) openDirectory() error {
 	}
 	n.dir = dir
 	if len(entries) > 0 {
-		return nil
+		return nil // the directory is not new, so it is never removed
 	}
 	n.onClose(func(context.Context) error {
 		if n.registration != nil && n.registration.registered {

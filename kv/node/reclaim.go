@@ -43,7 +43,7 @@ type watchedEngine struct {
 type deletions struct {
 	ranges []deletedRange
 	count  uint64   // the number of single keys deleted
-	keys   [][]byte // a sample of them: one of 1<<shift
+	keys   [][]byte // a sample of the deleted keys: one out of every 1<<shift
 	shift  int
 }
 
@@ -125,8 +125,9 @@ type tombstones struct {
 	limit uint64 // at this count the region's size is estimated again
 }
 
-// reclaimSpace compacts the ranges in which much is deleted, until ctx ends. Then it calls resized
-// for each region there, and says whether it was compacted.
+// reclaimSpace compacts the ranges in which much is deleted, until ctx ends. After each round it
+// calls resized for each region that overlaps such a range, and says whether the range was
+// compacted.
 func (n *Node) reclaimSpace(
 	ctx context.Context, e *watchedEngine, views func() []replica.View, resized func(v *replica.View, compacted bool),
 ) {

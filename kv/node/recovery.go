@@ -54,7 +54,7 @@ func (n *Node) registerRecovery(page *http.ServeMux, s storage) {
 	var stopping sync.Mutex // stays locked after a success: a second request must not replace the file
 	stop := func(req statusapi.RecoveryState) error {
 		if !stopping.TryLock() {
-			return nil
+			return nil // another request is stopping the store
 		}
 		state := statusapi.RecoveryState{ClusterID: req.ClusterID, StoreID: req.StoreID, Stop: req.Stop}
 		if err := n.saveRecovery(state); err != nil {

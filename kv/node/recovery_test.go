@@ -366,7 +366,7 @@ func (l *loss) recover(failed []*machine) {
 				untilFourthFails--
 			}
 			if untilFourthFails == 0 {
-				untilFourthFails--
+				untilFourthFails = -1 // it happens only once
 				l.log.Info("a fourth store fails")
 				fourth := l.random.IntN(len(l.machines))
 				l.machines[fourth].takeDown(forGood, (*process).losePower)
@@ -498,9 +498,9 @@ func (l *loss) removedRanges(data engine.Snapshot) (ranges []region.Range) {
 	return ranges
 }
 
-// noteEntry adds the acknowledged puts of an entry to greatest, unless it is applied: their region
-// may have left the store since. A put that was sent twice doesn't count: this entry may be the
-// request that failed.
+// noteEntry adds the acknowledged puts of an entry to greatest. It skips the puts of an applied
+// entry, because their region may have left the store since. A put that was sent twice doesn't
+// count: this entry may be the request that failed.
 func (l *loss) noteEntry(e *raft.Entry, applied uint64, greatest map[string]int) {
 	if e.Type != raft.EntryNormal || len(e.Data) == 0 {
 		return

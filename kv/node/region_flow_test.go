@@ -39,6 +39,7 @@ func TestBusyRegionHasManyMoreRequestsThanOthers(t *testing.T) {
 }
 
 func TestLoadIsDividedInTheMiddle(t *testing.T) {
+	// Each letter is one access to that key, the oldest first. An empty split key means no split.
 	for keys, want := range map[string]string{
 		"adbccbda": "c",
 		"aazbabza": "b",

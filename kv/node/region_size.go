@@ -39,9 +39,9 @@ type measuredSize struct {
 	size      regionSize   // at that time
 	written   regionSize   // the region's write counters at that time
 	missed    regionSize   // writes that may be in the region, but not in size
-	estimated bool         // by the engine
-	revised   bool         // estimated after a sync of the engine
-	scanned   bool         // by a scan that looked for split keys
+	estimated bool         // size is an estimate of the engine
+	revised   bool         // the estimate was made after a sync of the engine
+	scanned   bool         // size comes from a scan that looked for split keys
 	parts     []regionPart // found by that scan; nil: the region need not split
 }
 
@@ -177,8 +177,8 @@ type pairIterator struct {
 	cf engine.CF
 }
 
-// allPairs yields the pairs of a range, in the order of keys. At the end it sets err if it could
-// not read all.
+// allPairs yields the pairs of a range, in the order of keys. If it can't read all pairs, it ends
+// early and stores the reason in *err. The caller checks *err after the loop.
 func allPairs(ctx context.Context, snap engine.Snapshot, keys region.Range, err *error) iter.Seq[pair] {
 	return func(yield func(pair) bool) {
 		var open []pairIterator // the iterators that have not reached their end

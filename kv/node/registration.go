@@ -36,8 +36,8 @@ const (
 	waitingInterval   = 10 * time.Second // between two log lines about the same trouble
 )
 
-// The kinds of stores, as the scheduler shows them: in their versions, after the part that TiDB's
-// tools compare.
+// The versions that the two kinds of stores report to the scheduler. The kind is a suffix, because
+// TiDB's tools compare only the part before the plus sign.
 const (
 	standaloneKind = proto.Version + "+standalone"
 	replicatedKind = proto.Version + "+replicated"
@@ -224,11 +224,13 @@ func (m *registration) register(ctx context.Context) (created bool, err error) {
 		err = m.scheduler.PutStore(ctx, m.store())
 	}
 	if errors.Is(err, client.ErrInvalid) {
-		m.registered = false
+		m.registered = false // the scheduler has refused the store
 	}
 	if err != nil || created {
 		return created, err
 	}
+
+	// This store may have created the cluster in an earlier run. Then the first region has its id.
 	info, found, err := m.scheduler.RegionByID(ctx, m.firstRegion().ID)
 	return found && info.Region.Epoch == firstEpoch, err
 }

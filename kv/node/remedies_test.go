@@ -726,6 +726,7 @@ func TestEachKindOfProblemIsInTheGuide(t *testing.T) {
 	page, err := os.ReadFile("../../doc/when-something-breaks.md")
 	require.NoError(t, err)
 	for _, kind := range cluster.Kinds() {
-		assert.Regexp(t, fmt.Sprintf("(?m)^\\|[^|]*`%s`", kind), string(page), "the table of problems lacks a row")
+		inFirstCell := fmt.Sprintf("(?m)^\\|[^|]*`%s`", kind) // matches a row of a Markdown table
+		assert.Regexp(t, inFirstCell, string(page), "the table of problems lacks a row")
 	}
 }

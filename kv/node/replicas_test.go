@@ -83,7 +83,8 @@ func TestReplicaRead(t *testing.T) {
 			require.NoError(c, err)
 			leader, err := stores.connect(step(t), info.Leader.StoreID)
 			require.NoError(c, err)
-			follower, err := stores.connect(step(t), 1+info.Leader.StoreID%3)
+			nextStore := 1 + info.Leader.StoreID%3 // the stores are 1, 2 and 3
+			follower, err := stores.connect(step(t), nextStore)
 			require.NoError(c, err)
 			test(c, leader, follower, &kvrpcpb.Context{
 				RegionId:    1,

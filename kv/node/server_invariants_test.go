@@ -153,7 +153,7 @@ func (v *serverInvariants) fastCommits(rc *kvrpcpb.Context, batch *engine.Batch)
 	for op := range batch.Ops() {
 		c := &fastCommit{key: string(op.Key), term: rc.GetTerm(), regionID: rc.GetRegionId()}
 		switch {
-		case op.Kind != engine.OpPut:
+		case op.Kind != engine.OpPut: // a delete commits nothing
 		case op.CF == engine.Write:
 			end := len(op.Key) - 8 // the key ends with the inverted commit timestamp
 			c.key = string(op.Key[:end])

@@ -308,9 +308,12 @@ func (n *nemesis) inBackground(success string, change func(context.Context) bool
 // clients may: by themselves they do it only every ten seconds.
 func (n *nemesis) collectGarbage(ctx context.Context, upTo uint64) error {
 	safePoint, err := n.kv.CollectGarbage(ctx, upTo)
+	if err != nil {
+		return err
+	}
 	for _, m := range n.machines {
 		s := m.store()
-		if err != nil || s == nil {
+		if s == nil {
 			continue
 		}
 		options := append(n.sockets.dialOptions(), grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -324,7 +327,7 @@ func (n *nemesis) collectGarbage(ctx context.Context, upTo uint64) error {
 			_, _ = tikvpb.NewTikvClient(conn).KvGC(ctx, &kvrpcpb.GCRequest{Context: rc, SafePoint: safePoint})
 		}
 	}
-	return err
+	return nil
 }
 
 // loseCalls makes some unary calls to stores fail as if their connection had broken. The store has

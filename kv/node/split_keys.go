@@ -25,8 +25,11 @@ import (
 
 // checkSplitKeys returns an error if no region can begin at one of the keys.
 func checkSplitKeys(api client.API, keys [][]byte) error {
+	if api != client.TxnAPI {
+		return nil // a region of raw pairs can begin anywhere
+	}
 	for _, key := range keys {
-		if first := memcomparable.Ceil(key); api == client.TxnAPI && !bytes.Equal(first, key) {
+		if first := memcomparable.Ceil(key); !bytes.Equal(first, key) {
 			return fmt.Errorf(
 				"no region can begin at key %q in a cluster for transactions, whose regions begin at encoded keys: "+
 					"the next one is %q", key, first)
@@ -42,8 +45,8 @@ type pair struct {
 	size int    // the size of key and value, in bytes
 }
 
-// withStartKeys yields, for each pair, the last valid region start key at or before the pair, and
-// the size of the pair.
+// withStartKeys yields a start key and a size for each pair. The start key is the last key, at or
+// before the pair, at which a region can begin.
 func withStartKeys(api client.API, pairs iter.Seq[pair]) iter.Seq2[[]byte, int] {
 	return func(yield func([]byte, int) bool) {
 		var start, previous []byte

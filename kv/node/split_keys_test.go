@@ -71,7 +71,7 @@ func TestRegionsBeginWhereTheirClientsCanDecodeIt(t *testing.T) {
 			keys = append(keys, string(key))
 		}
 		require.NoError(t, err)
-		return keys[1:]
+		return keys[1:] // no region can begin at the first pair
 	}
 	var raw, versions engine.Batch
 	for _, key := range []string{"a", "d", "usertable:1", "usertable:2", "v"} {

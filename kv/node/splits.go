@@ -99,8 +99,12 @@ func (s *replicatedStore) splitIfLarge(ctx context.Context, v *replica.View, lim
 	ctx, cancel := context.WithTimeout(ctx, splitLimit)
 	defer cancel()
 	if m.parts == nil { // a split that failed is tried again without a scan
-		if m, err = s.scanForSplit(ctx, v, limits); err != nil || m.parts == nil {
+		m, err = s.scanForSplit(ctx, v, limits)
+		if err != nil {
 			return err
+		}
+		if m.parts == nil {
+			return nil // the scan shows that the region is small enough
 		}
 	}
 	var keys [][]byte

@@ -242,8 +242,11 @@ func (c *virtualConn) send(data []byte) {
 func (c *virtualConn) Write(p []byte) (int, error) {
 	c.owner.mu.Lock()
 	defer c.owner.mu.Unlock()
-	if c.broken != nil || len(p) == 0 {
+	if c.broken != nil {
 		return 0, c.broken
+	}
+	if len(p) == 0 {
+		return 0, nil // an empty packet would end the connection
 	}
 	c.send(bytes.Clone(p))
 	return len(p), nil

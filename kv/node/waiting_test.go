@@ -193,7 +193,7 @@ func timeOf(f func()) time.Duration {
 // bank is a mix of clients that transfer between nine accounts in three regions.
 type bank struct {
 	pessimistic int  // the number of clients that are pessimistic
-	sorted      bool // they read the lower account first, and otherwise the sender
+	sorted      bool // a transfer reads the lower account first; if false, the order is random
 }
 
 const bankClients = 32

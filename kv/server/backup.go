@@ -211,8 +211,12 @@ func writeDataFile(dir, name string, fill func(*backup.Writer) error) (sum backu
 	if err := fill(w); err != nil {
 		return sum, err
 	}
-	if sum, err = w.Finish(); err != nil || sum.Pairs == 0 {
+	sum, err = w.Finish()
+	if err != nil {
 		return sum, err
+	}
+	if sum.Pairs == 0 {
+		return sum, nil // the deferred Remove deletes the empty file
 	}
 	if err := file.Sync(); err != nil {
 		return sum, err

@@ -247,7 +247,8 @@ func (b *batchSession) send() {
 func (b *batchSession) gather(first pendingResponse) (frame *tikvpb.BatchCommandsResponse, held []*reservation) {
 	frame = &tikvpb.BatchCommandsResponse{}
 	size := 0
-	for next, more := first, true; more; {
+	next := first
+	for {
 		frame.Responses = append(frame.Responses, next.response)
 		frame.RequestIds = append(frame.RequestIds, next.id)
 		if feedback := next.response.GetGetHealthFeedback().GetHealthFeedback(); feedback != nil {
@@ -258,13 +259,17 @@ func (b *batchSession) gather(first pendingResponse) (frame *tikvpb.BatchCommand
 		}
 		size += proto.Size(next.response)
 		if len(frame.Responses) == frameResponses || size >= frameBytes {
-			break
+			return frame, held
 		}
+
+		var open bool
 		select {
-		case next, more = <-b.responses:
-		default:
-			more = false
+		case next, open = <-b.responses:
+			if !open {
+				return frame, held
+			}
+		default: // no other response is ready
+			return frame, held
 		}
 	}
-	return frame, held
 }

@@ -51,7 +51,8 @@ func scanOfRows(t *testing.T, datum []byte, descending bool) *coprocessorpb.Requ
 	}
 }
 
-// coprocess sends a request as a unary call and in a frame, and returns the response of both.
+// coprocess sends a request as a unary call and in a frame, checks that both responses are equal,
+// and returns one of them.
 func (srv *testServer) coprocess(req *coprocessorpb.Request) *coprocessorpb.Response {
 	srv.t.Helper()
 	resp, err := srv.kv.Coprocessor(srv.ctx(), req)
@@ -104,7 +105,7 @@ func TestCoprocessorReturnsALargeResultAtOnceWithoutPages(t *testing.T) {
 	mebibyte := append([]byte{2, 0x80, 0x80, 0x80, 1}, make([]byte, 1<<20)...) // a string with its length
 	req := scanOfRows(t, mebibyte, false)
 	srv := newTestServer(t, storageWithRows(t), Options{})
-	req.Ranges[0].End = rowKey(maxMessageSize>>20 + 1)
+	req.Ranges[0].End = rowKey(maxMessageSize>>20 + 1) // one row more than fits into a message
 	resp, err := srv.kv.Coprocessor(srv.ctx(), req, grpc.MaxCallRecvMsgSize(maxSendSize))
 	require.NoError(t, err)
 	assert.Greater(t, len(resp.Data), maxMessageSize)

@@ -47,10 +47,12 @@ var leftOut = map[protowire.Number]string{
 	37: "Flush (pipelined transactions)", 38: "BufferBatchGet (pipelined transactions)", 40: "BroadcastTxnStatus",
 }
 
-// refuseUnknown returns the response to a command that tikvpb doesn't have. TiKV's client would
-// retry after an empty response as after a network fault. But a response has the field number of
-// its request, and begins with a region error. So it gets the one region error that no client
-// retries.
+// refuseUnknown returns the response to a command that tikvpb doesn't have. An empty response won't
+// do: TiKV's client would take it for a network fault, and retry.
+//
+// We don't know the type of the response, but we can still encode it. Every response has the field
+// number of its request, and its first field is a region error. refuseUnknown sets the one region
+// error that no client retries.
 func refuseUnknown(req *batchRequest) *batchResponse {
 	resp := &batchResponse{}
 	number, _, n := protowire.ConsumeTag(req.ProtoReflect().GetUnknown())

@@ -45,7 +45,8 @@ func TestTransactionsBelowTheSafePointAreRefused(t *testing.T) {
 	assert.Contains(t, srv.get(29, "a").GetError().GetAbort(), tooOld)
 	assert.Equal(t, "v", string(srv.get(30, "a").GetValue()))
 	assert.Contains(t, srv.prewrite(29, "a").GetErrors()[0].GetAbort(), tooOld)
-	assert.Contains(t, (<-srv.lock(srv.ctx(), 29, "a", -1)).GetErrors()[0].GetAbort(), tooOld)
+	lock := <-srv.lock(srv.ctx(), 29, "a", noWait)
+	assert.Contains(t, lock.GetErrors()[0].GetAbort(), tooOld)
 }
 
 // A scheduler that was recovered says that the safe point is 0.
@@ -95,7 +96,7 @@ func TestTransactionAtTheSafePointCannotLock(t *testing.T) {
 	srv.collect(10)
 	for _, errs := range [][]*kvrpcpb.KeyError{
 		srv.prewrite(10, "a").GetErrors(),
-		(<-srv.lock(srv.ctx(), 10, "a", -1)).GetErrors(),
+		(<-srv.lock(srv.ctx(), 10, "a", noWait)).GetErrors(),
 	} {
 		require.Len(t, errs, 1)
 		assert.Contains(t, errs[0].GetAbort(), tooOld)

@@ -280,18 +280,17 @@ func (im *importer) MultiIngest(
 ) (*importpb.IngestResponse, error) {
 	var err error
 	for _, meta := range req.GetSsts() {
-		// After an error, the loop goes on only to release the other pairs.
-		st, ok := im.staged.LoadAndDelete(string(meta.GetUuid()))
-		if !ok {
-			if err == nil {
-				err = fmt.Errorf("no pairs are staged as %x on this store: stage them again", meta.GetUuid())
-			}
-			continue
+		value, found := im.staged.LoadAndDelete(string(meta.GetUuid()))
+		switch {
+		case err != nil: // the loop goes on only to release the other pairs
+		case !found:
+			err = fmt.Errorf("no pairs are staged as %x on this store: stage them again", meta.GetUuid())
+		default:
+			err = im.ingest(ctx, req.GetContext(), value.(*staged))
 		}
-		if err == nil {
-			err = im.ingest(ctx, req.GetContext(), st.(*staged))
+		if found {
+			value.(*staged).release()
 		}
-		st.(*staged).release()
 	}
 	if err == nil {
 		return &importpb.IngestResponse{}, nil
@@ -320,10 +319,10 @@ func (im *importer) ingest(ctx context.Context, rc *kvrpcpb.Context, st *staged)
 		flush: func(versions []txn.Version) error { return im.server.importVersions(ctx, rc, versions) },
 	}
 	for v, err := range st.versions {
-		if err == nil {
-			err = batches.add(v)
-		}
 		if err != nil {
+			return err
+		}
+		if err := batches.add(v); err != nil {
 			return err
 		}
 	}

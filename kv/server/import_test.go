@@ -160,21 +160,26 @@ func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 			for range 1 + rng.IntN(2) {
 				b.load(ts, imports[ts])
 			}
+			commitTS := ts + 2
+			if rng.Uint64N(2) == 0 {
+				commitTS = 0 // the transaction rolls back
+			}
 			_, err = b.kv.KvResolveLock(b.ctx(), &kvrpcpb.ResolveLockRequest{
 				Context:       b.rc,
 				StartVersion:  ts + 1,
-				CommitVersion: (ts + 2) * rng.Uint64N(2), // 0 rolls back
+				CommitVersion: commitTS,
 			})
 			require.NoError(t, err)
 		}
 
+		// Replay the imports on the model, the oldest first, and compare the reads after each one.
 		const minCommitTS = 40
 		want := map[string][]byte{}
 		puts := map[string][]string{} // the puts that count as duplicates, the newest first
 		for _, ts := range slices.Sorted(maps.Keys(imports)) {
 			for key, value := range imports[ts] {
 				if ts <= minCommitTS || value == nil {
-					puts[key] = nil
+					puts[key] = nil // the search for duplicates ends here, so older puts don't count
 				}
 				if value == nil {
 					delete(want, key)

@@ -24,8 +24,8 @@ const (
 	// tens of them in a busy store, and a hundred if its client has to follow new leaders. A lock
 	// that stays longer may belong to a dead client: the request's client has to ask the primary.
 	briefWait = 300 * time.Millisecond
-	// largeCommit is the number of keys in a region from which a commit takes too long for a read
-	// that can pass its locks by asking the primary (txn.MinCommitTSPushed).
+	// A commit of largeCommit or more keys in a region takes long. A read doesn't wait for it if
+	// the read can pass its locks by asking the primary (txn.MinCommitTSPushed).
 	largeCommit = 256
 	// holderWait is how long a request for a pessimistic lock waits for the same transaction, as in
 	// TiKV. The client then checks whether that transaction is alive, and sends the request again.
@@ -129,7 +129,8 @@ func (s *Server) waitBriefly(
 
 	// The lock may have been released before the request was in the table.
 	stays, err := s.stillLocked(ctx, rc, locked)
-	if err != nil && ctx.Err() == nil { // such as on a follower, where no command wakes the request
+	if err != nil && ctx.Err() == nil {
+		// For example, this peer is a follower. No command would wake the request here.
 		return false
 	}
 	if err == nil && !stays {
@@ -268,6 +269,7 @@ func (s *Server) awaitTurn(
 			s.metrics.waited("lock", waitTimeout)
 			return false, context.Cause(ctx)
 		case <-time.After(min(s.lockWaits.holder, time.Until(deadline))):
+			// Go on waiting only if the queue moves, which means that the lock has a new holder.
 			before := holder
 			holder = s.currentWait(w).LockedBy
 			if holder == before || !time.Now().Before(deadline) {

@@ -6,8 +6,9 @@
 // machine has. So only a few large responses exist at a time, each in a slot. A read waits for its
 // slot in place and keeps its snapshot: no handler runs twice.
 //
-// A write never waits here, because it holds latches. Two writes can return values. They are
-// refused before they write anything if clients have yet to receive too many such values.
+// A write never waits here, because it holds latches. Two writes can return values:
+// compare-and-swap and the pessimistic lock. If too many such values are still on their way to
+// clients, these writes are refused before they write anything.
 
 package server
 
@@ -37,8 +38,8 @@ const (
 	// connectionSlots is the share of one connection, so that a client that doesn't receive its
 	// responses leaves slots to others.
 	connectionSlots = 2
-	// maxProbes bounds the calls to the engine by reads without a slot. Each may load a large
-	// value: only then its size is known.
+	// maxProbes bounds the calls to the engine by reads without a slot. Each call may load a large
+	// value, because the size of a value is known only after it is loaded.
 	maxProbes = 16
 	// maxWaiting bounds the reads that wait for a slot, so that they leave room for other requests.
 	maxWaiting = defaultMaxRequests / 2

@@ -45,8 +45,9 @@ type limitedSnapshot struct {
 	reservation *reservation // may be nil
 }
 
-// probe makes one call to the engine for a read without a slot. If fits returns false, it has
-// dropped what it loaded: then probe waits for a slot, and the caller must load it again.
+// probe runs fits, which loads one pair for a read that has no slot. fits returns false if the pair
+// makes the response too large, and must drop the pair in that case. Then probe waits for a slot
+// and returns true: the caller must load the pair once more.
 func (s *limitedSnapshot) probe(fits func() bool) (again bool, err error) {
 	probes := s.reservation.memory.probes
 	if err := probes.Acquire(s.ctx, 1); err != nil {
@@ -77,8 +78,11 @@ func (s *limitedSnapshot) Get(cf engine.CF, key []byte) (value []byte, err error
 			value = nil
 			return false
 		})
+		if stopped != nil {
+			return nil, stopped
+		}
 		if !again {
-			return value, cmp.Or(stopped, err)
+			return value, err
 		}
 	}
 	if value, err = s.Snapshot.Get(cf, key); err != nil {

@@ -23,8 +23,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// largeBytes is the size of a value that needs a slot, and that is more than a client receives
-// without reading it.
+// largeBytes is the size of a value that needs a slot. It also exceeds the window of gRPC's flow
+// control, so the server keeps such a response until the client reads it.
 const largeBytes = 4 * smallBytes
 
 // countingStorage counts snapshots and writes.

@@ -38,8 +38,10 @@ func TestConcurrentCompareAndSwapLosesNoUpdate(t *testing.T) {
 					Key: key, PreviousNotExist: now.GetNotFound(), PreviousValue: now.GetValue(),
 					Value: fmt.Append(nil, count+1),
 				})
-				if !assert.NoError(t, err) ||
-					!assert.Empty(t, swapped.GetError()) {
+				if !assert.NoError(t, err) {
+					return
+				}
+				if !assert.Empty(t, swapped.GetError()) {
 					return
 				}
 				if swapped.GetSucceed() {

@@ -88,8 +88,11 @@ func (s *Server) sweepStep(
 		keys, next, err = raw.FindExpired(snap, cf, start, sweepPairs, now)
 		return err
 	})
-	if err != nil || len(keys) == 0 {
-		return 0, next, err
+	if err != nil {
+		return 0, nil, err
+	}
+	if len(keys) == 0 {
+		return 0, next, nil
 	}
 	err = s.readModifyWrite(ctx, rc, cfName, keys, func(snap engine.Snapshot, cf engine.CF) (*engine.Batch, error) {
 		batch, err := raw.DeleteExpired(snap, cf, keys, now)

@@ -33,12 +33,17 @@ func (s *Server) MvccGetByStartTs(
 	resp := &kvrpcpb.MvccGetByStartTsResponse{}
 	err := s.readSnapshot(ctx, req.GetContext(), func(snap engine.Snapshot) error {
 		first, err := firstKeyOf(snap, req.GetStartTs())
-		if err != nil || first == nil {
+		if err != nil {
 			return err
 		}
-		if resp.Key, err = first.User(); err == nil {
-			resp.Info, err = recordsOf(snap, first)
+		if first == nil {
+			return nil // the response stays empty
 		}
+		resp.Key, err = first.User()
+		if err != nil {
+			return err
+		}
+		resp.Info, err = recordsOf(snap, first)
 		return err
 	})
 	return resp, err

@@ -20,7 +20,7 @@ func (s *Server) KvGet(ctx context.Context, req *kvrpcpb.GetRequest) (*kvrpcpb.G
 	read := readOptions(req.GetContext(), req.GetVersion())
 	read.NeedCommitTS = req.GetNeedCommitTs()
 	pairs, err := s.batchGet(ctx, req.GetContext(), [][]byte{req.GetKey()}, read)
-	if len(pairs) == 0 {
+	if len(pairs) == 0 { // the key has no value, or the read has failed
 		return &kvrpcpb.GetResponse{NotFound: true}, err
 	}
 	return &kvrpcpb.GetResponse{Value: pairs[0].Value, CommitTs: pairs[0].CommitTS}, cmp.Or(err, pairs[0].Err)
@@ -35,8 +35,8 @@ func (s *Server) KvBatchGet(ctx context.Context, req *kvrpcpb.BatchGetRequest) (
 	return &kvrpcpb.BatchGetResponse{Pairs: versionsToWire(pairs)}, unlessLocked(err)
 }
 
-// batchGet reads keys. If the error is a txn.KeyIsLockedError, the pairs are valid, and have it
-// too.
+// batchGet reads keys. After a txn.KeyIsLockedError the pairs are still valid, and the pair of the
+// locked key has the same error.
 func (s *Server) batchGet(
 	ctx context.Context, rc *kvrpcpb.Context, keys [][]byte, read txn.Read,
 ) (pairs []txn.Pair, err error) {

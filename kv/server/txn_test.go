@@ -3,6 +3,7 @@ package server
 import (
 	"context"
 	"fmt"
+	"math"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -163,7 +164,14 @@ func TestGarbageCollectionOfARegion(t *testing.T) {
 	assert.False(t, it.Next(), "one version is left")
 }
 
-// lock sends a request for a pessimistic lock and returns its response when there is one.
+// Special values of a request's wait_timeout.
+const (
+	noWait      = -1
+	defaultWait = 0
+)
+
+// lock sends a request for a pessimistic lock in the background. The channel gets the response.
+// wait is the request's wait_timeout, in milliseconds.
 func (srv *testServer) lock(
 	ctx context.Context, startTS uint64, key string, wait int64,
 ) <-chan *kvrpcpb.PessimisticLockResponse {
@@ -195,13 +203,13 @@ func TestRequestWaitsForALock(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
 	srv.server.lockWaits.holder = testTimeout
-	require.Empty(t, (<-srv.lock(srv.ctx(), 10, "a", -1)).GetErrors())
-	assert.NotNil(t, (<-srv.lock(srv.ctx(), 20, "a", -1)).GetErrors()[0].GetLocked(), "no wait")
+	require.Empty(t, (<-srv.lock(srv.ctx(), 10, "a", noWait)).GetErrors())
+	assert.NotNil(t, (<-srv.lock(srv.ctx(), 20, "a", noWait)).GetErrors()[0].GetLocked(), "no wait")
 	assert.NotNil(t, (<-srv.lock(srv.ctx(), 20, "a", 1)).GetErrors()[0].GetLocked(), "timeout")
 
-	younger := srv.lock(srv.ctx(), 30, "a", 0)
+	younger := srv.lock(srv.ctx(), 30, "a", defaultWait)
 	srv.waiting(1)
-	older := srv.lock(srv.ctx(), 20, "a", 0)
+	older := srv.lock(srv.ctx(), 20, "a", defaultWait)
 	srv.waiting(2)
 	_, err := srv.kv.KVPessimisticRollback(srv.ctx(),
 		&kvrpcpb.PessimisticRollbackRequest{StartVersion: 10, ForUpdateTs: 10})
@@ -254,7 +262,7 @@ func TestWokenRequestsPassTheLockOn(t *testing.T) {
 	srv.prewrite(10, "a")
 	var answers []<-chan *kvrpcpb.PessimisticLockResponse
 	for i := range 5 {
-		answers = append(answers, srv.lock(srv.ctx(), uint64(20+i), "a", 0))
+		answers = append(answers, srv.lock(srv.ctx(), uint64(20+i), "a", defaultWait))
 		srv.waiting(i + 1)
 	}
 	require.Nil(t, srv.commit(10, 100, "a").GetError())
@@ -267,12 +275,12 @@ func TestDeadlockIsReported(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
 	srv.server.lockWaits.holder = testTimeout
-	require.Empty(t, (<-srv.lock(srv.ctx(), 10, "a", 0)).GetErrors())
-	require.Empty(t, (<-srv.lock(srv.ctx(), 20, "b", 0)).GetErrors())
+	require.Empty(t, (<-srv.lock(srv.ctx(), 10, "a", defaultWait)).GetErrors())
+	require.Empty(t, (<-srv.lock(srv.ctx(), 20, "b", defaultWait)).GetErrors())
 	ctx, leave := context.WithCancel(srv.ctx())
-	waits := srv.lock(ctx, 10, "b", 0)
+	waits := srv.lock(ctx, 10, "b", defaultWait)
 	srv.waiting(1)
-	deadlock := (<-srv.lock(srv.ctx(), 20, "a", 0)).GetErrors()[0].GetDeadlock()
+	deadlock := (<-srv.lock(srv.ctx(), 20, "a", defaultWait)).GetErrors()[0].GetDeadlock()
 	assert.Equal(t, uint64(10), deadlock.GetLockTs())
 	assert.Equal(t, "a", string(deadlock.GetLockKey()))
 	assert.Equal(t, farm.Fingerprint64([]byte("b")), deadlock.GetDeadlockKeyHash())
@@ -321,7 +329,7 @@ func TestFastCommitsAreAboveAllReads(t *testing.T) {
 
 	_, err = srv.kv.KvScan(srv.ctx(), &kvrpcpb.ScanRequest{Version: 2000, Limit: 1})
 	require.NoError(t, err)
-	_, err = srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Version: 1<<64 - 1, Key: []byte("b")})
+	_, err = srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Version: math.MaxUint64, Key: []byte("b")})
 	require.NoError(t, err)
 	async := asyncCommit(20, "b")
 	second, err := srv.kv.KvPrewrite(srv.ctx(), async)
@@ -364,12 +372,12 @@ func TestFastCommitsAreAboveReadersThatCheckedTheirStatus(t *testing.T) {
 	assert.Equal(t, uint64(2001), resp.GetOnePcCommitTs())
 }
 
-// unlockedKey returns the prewrite of transaction 10, which has locked "row", and writes "k"
-// without a lock. Meanwhile transaction 20 has committed "k" in one phase, at 1002.
+// unlockedKey returns the prewrite of transaction 10. That transaction has locked "row", and writes
+// "k" without a lock. Meanwhile transaction 20 has committed "k" in one phase, at 1002.
 func unlockedKey(t *testing.T) (srv *testServer, allocated *atomic.Uint64, req *kvrpcpb.PrewriteRequest) {
 	storage, _ := newEngineStorage(t)
 	srv, allocated = fastServer(t, storage)
-	require.Empty(t, (<-srv.lock(srv.ctx(), 10, "row", -1)).GetErrors())
+	require.Empty(t, (<-srv.lock(srv.ctx(), 10, "row", noWait)).GetErrors())
 	other, err := srv.kv.KvPrewrite(srv.ctx(), onePhase(20, "k"))
 	require.NoError(t, err)
 	require.Equal(t, uint64(1002), other.GetOnePcCommitTs())
@@ -408,7 +416,7 @@ func TestRepeatedPrewriteOfAnUnlockedKeyFindsANewerCommit(t *testing.T) {
 	assert.Contains(t, resp.GetErrors()[0].GetAbort(), "PessimisticLockNotFound")
 }
 
-// With the lock back, it could commit the key a second time.
+// If the transaction got its lock back, it could commit the key a second time.
 func TestCommittedTransactionCannotLockAgain(t *testing.T) {
 	srv, _ := twoVersions(t)
 	resp, err := srv.kv.KvPessimisticLock(srv.ctx(), &kvrpcpb.PessimisticLockRequest{

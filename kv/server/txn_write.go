@@ -3,7 +3,6 @@
 package server
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -350,9 +349,9 @@ var errOpenRange = status.Error(codes.InvalidArgument, "UnsafeDestroyRange needs
 
 // UnsafeDestroyRange removes all versions and locks of a range in the regions that this store
 // leads. The client calls it on every store. No transaction may use the range ever again. TiKV
-// bypasses the log; we don't, so the other replicas of a region do the same. A region that has no
-// leader during the call keeps its data. An error of one region doesn't stop the others. Both
-// bounds are required.
+// bypasses the log. We write through the log, so the other replicas remove the range, too. A region
+// that has no leader during the call keeps its data. An error of one region doesn't stop the
+// others. Both bounds are required.
 func (s *Server) UnsafeDestroyRange(
 	ctx context.Context, req *kvrpcpb.UnsafeDestroyRangeRequest,
 ) (*kvrpcpb.UnsafeDestroyRangeResponse, error) {
@@ -370,11 +369,14 @@ func (s *Server) UnsafeDestroyRange(
 	var first error
 	for _, rc := range leader.Contexts() {
 		r, err := leader.Region(ctx, rc)
-		keys := r.Range.Intersect(whole)
-		if err == nil && !keys.IsEmpty() {
-			err = s.storage.Write(ctx, rc, deleteVersions(keys))
+		if err == nil {
+			if keys := r.Range.Intersect(whole); !keys.IsEmpty() {
+				err = s.storage.Write(ctx, rc, deleteVersions(keys))
+			}
 		}
-		first = cmp.Or(first, err)
+		if first == nil {
+			first = err
+		}
 	}
 	return &kvrpcpb.UnsafeDestroyRangeResponse{}, first
 }

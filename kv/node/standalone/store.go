@@ -49,10 +49,13 @@ func (s *Storage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Sna
 		return nil, err
 	}
 	snap, err := s.engine.Snapshot()
-	if err != nil || s.writing.Load() == 0 {
-		return snap, err
+	if err != nil {
+		return nil, err
 	}
-	// Pebble shows a write before its sync has ended.
+	if s.writing.Load() == 0 {
+		return snap, nil // all writes in the snapshot are durable
+	}
+	// Pebble shows a write before its sync has ended. An empty synced write waits for that sync.
 	if err := s.engine.Write(&engine.Batch{}, engine.Synced); err != nil {
 		return nil, errors.Join(err, snap.Close())
 	}
@@ -72,8 +75,11 @@ func (s *Storage) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.
 	if err := batch.Check(); err != nil {
 		return err
 	}
-	if batch.Len() == 0 || ctx.Err() != nil {
-		return ctx.Err()
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	if batch.Len() == 0 {
+		return nil
 	}
 	s.writing.Add(1)
 	defer s.writing.Add(-1)

@@ -86,7 +86,8 @@ func (t *Table) insert(r *request) (earlier []chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	await := func(other *request) {
-		if other == r || !r.exclusive && !other.exclusive {
+		bothShared := !r.exclusive && !other.exclusive
+		if other == r || bothShared {
 			return
 		}
 		if other.released == nil {
