@@ -26,9 +26,9 @@ type request struct {
 	unwrap func(*frameResponse) (response, bool) // false: the response has another type
 }
 
-// timeout returns the time for one attempt. It grows with the time that the call has taken: a store
-// that is merely slow would otherwise serve only requests that their clients have given up, while
-// the retries wait at the end of its line.
+// timeout returns the time for one attempt. It grows with the time that the call has taken. With a
+// fixed time, every attempt at a slow store would end before its turn, and its retry would join the
+// end of the queue. The store would then serve only requests that their clients have given up.
 func (r *request) timeout(ctx context.Context) time.Duration {
 	left := DefaultTimeout
 	if deadline, ok := ctx.Deadline(); ok {

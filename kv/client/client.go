@@ -213,7 +213,7 @@ func (c *Client) locateWith(
 		c.cache.Insert(info.Region, info.Leader)
 		at, ok := find()
 		return at, ok, nil
-	case ok:
+	case ok: // the scheduler has nothing better than the outdated region
 		c.cache.SetOutdated(cached.Region, false) // until a store reports it as outdated again
 		return cached, true, nil
 	}

@@ -118,8 +118,8 @@ func TestEpochNotMatchUpdatesTheCache(t *testing.T) {
 	cluster.split("y", 3)
 	cluster.set(func() { cluster.lookups = 0 })
 	got, err := c.Raw().BatchGet(t.Context(), [][]byte{[]byte("a"), []byte("x"), []byte("z")})
-	require.NoError(t, err, "%s", got)
-	assert.Equal(t, "[A X Z]", fmt.Sprintf("%s", got), "%s", got)
+	require.NoError(t, err)
+	assert.Equal(t, [][]byte{[]byte("A"), []byte("X"), []byte("Z")}, got)
 	pairs, err := c.Raw().Scan(t.Context(), client.ScanOptions{Reverse: true}, 100)
 	require.NoError(t, err)
 	assert.Len(t, pairs, 5)
@@ -362,6 +362,7 @@ func withHangingStore(t *testing.T, f func(t *testing.T, c *client.Client)) {
 			t.Logf("frames=%v", batch)
 			cluster := newTestCluster(t)
 			cluster.fail = func(uint64, string, *kvrpcpb.Context) (*errorpb.Error, error) {
+				// The store calls fail with the mutex held. Release it while this request hangs.
 				cluster.mu.Unlock()
 				defer cluster.mu.Lock()
 				<-t.Context().Done()

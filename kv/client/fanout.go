@@ -124,18 +124,18 @@ func split[T any](
 ) (groups []*group[T], unlocated, later []T, err error) {
 	open := map[uint64]*group[T]{} // by region: the group that is not full
 	for len(items) > 0 {
-		later = items
+		later = items // what is left if an ordered job stops at this item
 		item := items[0]
 		items = items[1:]
 		at, known, err := c.locate(ctx, j.key(item))
 		if err != nil {
 			return nil, nil, nil, err
 		}
-		if !known && j.ordered && len(groups) > 0 {
-			return groups, nil, later, nil
-		}
-		if !known && j.ordered {
-			return nil, later, nil, nil
+		if !known && j.ordered { // no later item may overtake this one
+			if len(groups) > 0 {
+				return groups, nil, later, nil
+			}
+			return nil, later, nil, nil // all items wait for the region of the first one
 		}
 		if !known {
 			unlocated = append(unlocated, item)
@@ -177,7 +177,7 @@ type round[T any] struct {
 	tooLarge int
 }
 
-// noteRetry keeps o if its reason needs the longest backoff so far.
+// noteRetry records o in r.slowest if its reason needs the longest backoff so far.
 func (r *round[T]) noteRetry(o outcome) {
 	if r.slowest.err == nil || o.reason >= r.slowest.reason {
 		r.slowest = o

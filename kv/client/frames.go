@@ -122,13 +122,11 @@ func (f *frames) write() {
 			continue
 		}
 		s, err := f.currentStream()
-		if err == nil {
-			// If this fails, the reader gets the reason and returns it to the callers.
-			err = s.Send(&frame)
-		}
-		if s == nil {
+		if err != nil {
 			f.failUnsent(frame.RequestIds, err)
+			continue
 		}
+		_ = s.Send(&frame) // if this fails, the reader gets the reason and returns it to the callers
 	}
 }
 

@@ -72,10 +72,13 @@ func (s txnStores) scanLocks(
 	for _, l := range res.(*kvrpcpb.ScanLockResponse).GetLocks() {
 		locks = append(locks, &txn.KeyIsLockedError{Key: l.GetKey(), Lock: toLock(l)})
 	}
-	if n := len(locks); n == limit {
+	if n := len(locks); n == limit { // the region can have more
 		return locks, scan.after(locks[n-1].Key), true, nil
 	}
 	keys, err := userRange(at.Region.Range)
+	if err != nil {
+		return nil, nil, false, err
+	}
 	next, more = scan.nextRegion(keys)
-	return locks, next, more, err
+	return locks, next, more, nil
 }

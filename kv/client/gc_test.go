@@ -13,7 +13,8 @@ import (
 	"tinykv/proto/pdpb"
 )
 
-// UpdateServiceGCSafePoint holds nothing back, and never goes back.
+// UpdateServiceGCSafePoint returns the highest safe point that was requested so far. No other
+// service holds the safe point back.
 func (f *fakePD) UpdateServiceGCSafePoint(
 	_ context.Context, q *pdpb.UpdateServiceGCSafePointRequest,
 ) (*pdpb.UpdateServiceGCSafePointResponse, error) {

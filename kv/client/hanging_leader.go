@@ -16,12 +16,12 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// probeInterval is how long an attempt takes before the first probe, how long a probe may take, and
-// the time between two probes.
+// probeInterval is the time from the start of an attempt to the first probe, and between two
+// probes. It is also the timeout of a probe.
 const probeInterval = 500 * time.Millisecond
 
-// sendToLeader is transport.send, within the request's timeout and until the peer is replaced as
-// the leader.
+// sendToLeader sends a request with transport.send. It gives up after the request's timeout, or
+// when another peer has replaced at.Peer as the leader.
 func (c *Client) sendToLeader(ctx context.Context, at regionLocation, addr string, req request) (response, error) {
 	ctx, cancel := context.WithTimeout(ctx, req.timeout(ctx))
 	defer cancel()
@@ -45,8 +45,8 @@ func (c *Client) cancelIfReplaced(ctx context.Context, cancel context.CancelFunc
 	}
 }
 
-// replaced reports whether a peer doesn't respond and another one leads. Then it has corrected the
-// cache. Otherwise it returns after probeInterval or later.
+// replaced reports whether a peer doesn't respond and another one leads. If so, it stores the new
+// leader in the cache. If not, it takes at least probeInterval, which paces the caller's loop.
 func (c *Client) replaced(at regionLocation) bool {
 	next := time.Now().Add(probeInterval)
 	if _, err := c.probe(at); err != nil {
@@ -54,7 +54,8 @@ func (c *Client) replaced(at regionLocation) bool {
 			if peer == at.Peer {
 				continue
 			}
-			// A newer epoch means that the attempt would fail anyway.
+			// Only a leader responds without a region error. A newer epoch counts too, because the
+			// attempt would fail anyway.
 			e, err := c.probe(regionLocation{Region: at.Region, Peer: peer})
 			if err == nil && (e == nil || e.GetEpochNotMatch() != nil) {
 				c.updateCache(at, errorAction{cause: &region.NotLeaderError{RegionID: at.Region.ID, Leader: peer}})

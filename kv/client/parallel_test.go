@@ -22,8 +22,10 @@ const roundTrip = 100 * time.Millisecond
 
 // slowTransport answers each request after a roundTrip. Regions are empty.
 type slowTransport struct {
-	mu                      sync.Mutex
-	requests, running, most int
+	mu       sync.Mutex
+	requests int // so far
+	running  int
+	most     int // the highest value of running
 }
 
 func (s *slowTransport) send(_ context.Context, _ string, req request) (response, error) {

@@ -42,8 +42,11 @@ func (r Raw) Get(ctx context.Context, key []byte) (value []byte, found bool, err
 		return nil, false, err
 	}
 	got := res.(*kvrpcpb.RawGetResponse)
-	if err := responseError(what, got.GetError()); err != nil || got.GetNotFound() {
+	if err := responseError(what, got.GetError()); err != nil {
 		return nil, false, err
+	}
+	if got.GetNotFound() {
+		return nil, false, nil
 	}
 	return nonNil(got.GetValue()), true, nil
 }
@@ -98,8 +101,11 @@ func (r Raw) TTL(ctx context.Context, key []byte) (ttl time.Duration, found bool
 		return 0, false, err
 	}
 	got := res.(*kvrpcpb.RawGetKeyTTLResponse)
-	if err := responseError(what, got.GetError()); err != nil || got.GetNotFound() {
+	if err := responseError(what, got.GetError()); err != nil {
 		return 0, false, err
+	}
+	if got.GetNotFound() {
+		return 0, false, nil
 	}
 	return time.Duration(got.GetTtl()) * time.Second, true, nil
 }

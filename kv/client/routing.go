@@ -129,8 +129,9 @@ func (c *Client) sendFailed(ctx context.Context, at regionLocation, addr string,
 		<-ctx.Done() // the store may cancel the call just before the timer of ctx fires
 	}
 	if err := c.ended(ctx); err != nil {
-		// The store may hang. Callers whose deadline is shorter than an attempt would otherwise
-		// never leave it. If it is only slow, the next store names it as the leader.
+		// The store may hang, so send the next call to another store. Otherwise a caller whose
+		// deadline is shorter than an attempt would never try another one. If this store is only
+		// slow, the other store names it as the leader again.
 		if errors.Is(err, context.DeadlineExceeded) {
 			c.markUnreachable(at)
 		}

@@ -25,6 +25,7 @@ func (r endlessRegion) page(_ context.Context, _ ScanOptions, limit int) ([]Pair
 func TestPagesOfAScanGrowWhileTheyAreSmall(t *testing.T) {
 	c, _ := newScriptedClient(t)
 	defer c.Close()
+	// For each size of a value: the numbers of pairs in the first pages.
 	for valueBytes, want := range map[int][]int{
 		1:    {1024, 2048, 4096, 8192, 16384, 32768, 65536, 65536},
 		500:  {1024, 2048, 4096, 4096},

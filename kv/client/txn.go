@@ -46,7 +46,7 @@ type Txn struct {
 	released  bool   // finish has released the locks, or does so in the background
 
 	pessimistic  bool // see RunOptions
-	readUnlocked bool // it has read keys without locking them, which Commit must not hide by locking them late
+	readUnlocked bool // it has read keys without locks, so a late lock in Commit could hide a conflict
 }
 
 // Begin starts a transaction. It must be ended with Commit or Rollback.
@@ -100,7 +100,8 @@ func (c *Client) RunWith(ctx context.Context, opts RunOptions, f func(*Txn) erro
 		}
 		t.pessimistic = opts.Pessimistic
 		err = t.run(ctx, contended, f)
-		// The old values of locked keys count towards the size, so it may fit without these locks.
+		// The old values of locked keys count towards the size, so a transaction that is too large
+		// may fit without these locks.
 		tooLarge := len(contended) > 0 && errors.Is(err, percolator.ErrTooLarge)
 		mayRetry := IsConflict(err) || tooLarge
 		if !mayRetry || attempt+1 == opts.Attempts {

@@ -153,10 +153,13 @@ func (s storeStorage) Write(_ context.Context, rc *kvrpcpb.Context, batch *engin
 		}
 	}
 	s.entries++
-	if err := s.engine.Write(batch, engine.Buffered); err != nil || s.afterWrite == nil {
+	if err := s.engine.Write(batch, engine.Buffered); err != nil {
 		return err
 	}
-	return s.afterWrite()
+	if s.afterWrite != nil {
+		return s.afterWrite()
+	}
+	return nil
 }
 
 // region returns the region of a request, if this store leads it. Needs mu.
@@ -214,7 +217,7 @@ func (l *link) intercept(
 	}
 	dead := l.last > 0 && n > l.last
 	lost := l.lost && n == l.last
-	if dead || lost || l.arrives != nil && !l.arrives(req) {
+	if dead || lost || (l.arrives != nil && !l.arrives(req)) {
 		time.Sleep(latency)
 		return errDead
 	}

@@ -48,7 +48,8 @@ func eachRequest(
 	t *testing.T, test func(t *testing.T, cluster *txnCluster, mode client.CommitMode, request int64) (reached bool),
 ) {
 	for name, mode := range modes {
-		for request, reached := int64(1), true; reached; request++ {
+		reached := true
+		for request := int64(1); reached; request++ {
 			inVirtualTime(t, []string{"g", "p"}, func(t *testing.T, cluster *txnCluster) {
 				reached = test(t, cluster, mode, request)
 			})
@@ -141,7 +142,7 @@ func TestOutcomeDependsOnTheLastStepOfADeadClient(t *testing.T) {
 					others := cluster.connect(&link{})
 					l := &link{}
 					put(t, others, "a", "old", "x", "old")
-					time.Sleep(time.Second) // and has released its locks
+					time.Sleep(time.Second) // the put releases its locks in the background
 					txn := begin(t, cluster.connect(l))
 					txn.Mode = client.TwoPhase
 					if kind == "async" {
@@ -188,7 +189,7 @@ func TestCommitSurvivesASplitAndANewLeaderAtEachRequest(t *testing.T) {
 		txn.Mode = mode
 		setAll(t, txn, "new")
 		require.NoError(t, txn.Commit(t.Context()))
-		time.Sleep(time.Second) // and has released all locks
+		time.Sleep(time.Second) // the commit releases its locks in the background
 		assert.Empty(t, cluster.locks())
 		last := l.sent.Load()
 		assert.Equal(t, "new", readAll(t, begin(t, c)))
@@ -281,6 +282,7 @@ func TestFallbackToTwoPhasesCommitsAboveAReadOfTheFuture(t *testing.T) {
 		for key, ahead := range map[string]time.Duration{"a": 50 * time.Second, "x": 5 * time.Second} {
 			cluster.transfer(key, stores[key])
 			future := cluster.connect(&link{arrives: func(req any) bool {
+				// Move the timestamp of the read into the future.
 				req.(*kvrpcpb.BatchGetRequest).Version = uint64(time.Now().Add(ahead).UnixMilli()) << 18
 				return true
 			}})
@@ -288,6 +290,7 @@ func TestFallbackToTwoPhasesCommitsAboveAReadOfTheFuture(t *testing.T) {
 		}
 		put(t, c, "a", "new", "x", "new")
 		reader := begin(t, c)
-		assert.Equal(t, []string{"new", "new"}, []string{get(t, reader, "a"), get(t, reader, "x")})
+		assert.Equal(t, "new", get(t, reader, "a"))
+		assert.Equal(t, "new", get(t, reader, "x"))
 	})
 }

@@ -76,14 +76,17 @@ func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair,
 	return func(yield func(Pair, error) bool) {
 		left := changes
 		// yieldChange takes the next change, and yields it unless it leaves the key without a
-		// value.
+		// value. It reports whether the iteration goes on.
 		yieldChange := func() bool {
 			c := left[0]
 			left = left[1:]
 			if opts.KeyOnly {
 				c.Value = nil
 			}
-			return !c.Found || yield(Pair{Key: c.Key, Value: c.Value}, nil)
+			if !c.Found {
+				return true
+			}
+			return yield(Pair{Key: c.Key, Value: c.Value}, nil)
 		}
 		for pair, err := range stored {
 			if err != nil {

@@ -73,9 +73,9 @@ func TestLockThatWasLongAwaitedHasItsFullTimeToLive(t *testing.T) {
 	})
 }
 
-// meetLock lets f send a request that meets the lock of an older transaction on the key a. That one
-// commits when the request has been in the store for the time held. It returns how many requests f
-// has sent.
+// meetLock lets f send a request that meets the lock of an older transaction on the key a. The
+// older transaction commits when the request has been in the store for the duration held. meetLock
+// returns how many requests f has sent.
 func meetLock(
 	t *testing.T, cluster *txnCluster, mode client.CommitMode, held time.Duration, f func(*client.Txn),
 ) int64 {

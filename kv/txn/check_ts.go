@@ -1,6 +1,6 @@
 // Reads at the isolation level RCCheckTS. Under "read committed" each statement needs a new
-// timestamp. A client can save that round trip by using its last one, if the store says when that
-// makes a difference.
+// timestamp. A client can save that round trip by using its last timestamp again. The store then
+// refuses the read if a newer timestamp could give another result.
 
 package txn
 
@@ -44,10 +44,11 @@ func (read Read) CheckScan(snap engine.Snapshot, options ScanOptions, pairs []Pa
 	return read.CheckRange(snap, start, end)
 }
 
-// CheckRange returns a WriteConflictError with RCCheckTS if the read has CheckTS, and a later
-// timestamp might see something else from start, inclusive, to end, exclusive: a key has a record
-// above TS, or a lock that changes its value and that the client has not resolved. An empty key is
-// no bound. Other errors come from the snapshot.
+// CheckRange checks that a read at a later timestamp would see the same values from start,
+// inclusive, to end, exclusive. An empty key is no bound. Without read.CheckTS it checks nothing.
+//
+// The error is a WriteConflictError with RCCheckTS if a key has a record above read.TS, or a lock
+// that changes its value and that the client has not resolved. Other errors come from the snapshot.
 func (read Read) CheckRange(snap engine.Snapshot, start, end []byte) error {
 	if !read.CheckTS {
 		return nil
@@ -80,7 +81,7 @@ func (read Read) checkRange(snap engine.Snapshot, start, end []byte, oneKey bool
 	}
 	return mvcc.WalkVersions(snap, lower, upper, func(key mvcc.Key, v mvcc.Version) (bool, error) {
 		if v.CommitTS <= read.TS {
-			return !oneKey, nil
+			return !oneKey, nil // the other records of this key are older still
 		}
 		return conflict(key, WriteConflictError{ConflictStartTS: v.StartTS, ConflictCommitTS: v.CommitTS})
 	})

@@ -59,8 +59,11 @@ func commitKey(reader *mvcc.Reader, batch *engine.Batch, userKey []byte, startTS
 	}
 	if lock == nil || lock.StartTS != startTS {
 		outcome, _, err := reader.Outcome(key, startTS)
-		if err != nil || outcome == mvcc.Committed {
+		if err != nil {
 			return err
+		}
+		if outcome == mvcc.Committed {
+			return nil // the commit has arrived before
 		}
 		return &TxnLockNotFoundError{StartTS: startTS, Key: userKey}
 	}
@@ -87,9 +90,11 @@ func committed(lock mvcc.Lock) mvcc.Write {
 	return mvcc.Write{Kind: lock.Kind, StartTS: lock.StartTS, ShortValue: lock.ShortValue, LastChange: lock.LastChange}
 }
 
-// extendCommit completes write, the record of a lock, before it is written at commitTS. The key may
-// have a record there already. A rollback record becomes a flag of write: a timestamp that a store
-// has chosen may be the start of another transaction. A commit record must stay.
+// extendCommit completes the record *write, which will replace lock at commitTS.
+//
+// The key may already have a record at commitTS, because a commit timestamp that a store has chosen
+// may be the start of another transaction. If that record is a rollback, *write replaces it and
+// gets the flag OverlappedRollback. If it is a commit, it must stay, and extendCommit fails.
 //
 // Errors: ErrBadTimestamp if another transaction has committed the key at commitTS; any error of
 // the reader.
@@ -98,8 +103,11 @@ func extendCommit(reader *mvcc.Reader, key mvcc.Key, lock *mvcc.Lock, commitTS u
 		write.Kind = mvcc.KindLock
 	}
 	other, found, err := reader.At(key, commitTS)
-	if err != nil || !found {
+	if err != nil {
 		return err
+	}
+	if !found {
+		return nil
 	}
 	if other.Kind != mvcc.KindRollback {
 		return fmt.Errorf(

@@ -29,11 +29,13 @@ type FastCommit struct {
 	MaxCommitTS uint64
 }
 
-// commitTimestamps returns the result of a prewrite that locks the targets. Both timestamps are 0
-// if the transaction needs two phases: if the client wants that; if the timestamp would be above
-// MaxCommitTS; if a part of the transaction was prewritten for two phases; if the request locks
-// some keys and only checks others. A check leaves no record, so its repetition may fail although
-// the first request has committed the transaction.
+// commitTimestamps returns the result of a prewrite that locks the targets. Both timestamps of the
+// result are 0 if the transaction needs two phases. It needs them in each of these cases:
+//   - The client has asked for no fast commit.
+//   - The commit timestamp would be above MaxCommitTS.
+//   - A part of the transaction was prewritten for two phases.
+//   - The request locks some keys and only checks others. A check leaves no record, so a repeated
+//     check may fail although the first request has committed the transaction.
 //
 // Keys that were prewritten before keep their timestamp: others may have acted on it.
 func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
@@ -41,9 +43,9 @@ func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 		return Prewritten{}
 	}
 	ts := req.StartTS + 1
-	repeated := false
-	added := false
-	checks := false
+	repeated := false // some key was prewritten before
+	added := false    // some key gets a new lock
+	checks := false   // some key is only checked
 	for _, t := range targets {
 		switch {
 		case t.Op == OpCheckNotExists:
@@ -58,20 +60,23 @@ func (req *PrewriteRequest) commitTimestamps(targets []target) Prewritten {
 		case t.existing.AsyncCommit:
 			repeated = true
 			ts = max(ts, t.existing.MinCommitTS)
-		default:
+		default: // the key was prewritten for two phases
 			return Prewritten{}
 		}
 	}
 	if added {
 		ts = max(ts, req.MinCommitTS, req.ForUpdateTS+1, req.MaxReadTS+1)
-		if checks || req.MaxCommitTS > 0 && ts > req.MaxCommitTS {
+		tooHigh := req.MaxCommitTS > 0 && ts > req.MaxCommitTS
+		if checks || tooHigh {
 			return Prewritten{}
 		}
 	}
 	switch {
-	case !req.OnePC, repeated && !added: // with all of its locks, it is an async commit already
+	case !req.OnePC:
 		return Prewritten{MinCommitTS: ts}
-	case repeated: // others may have seen its locks
+	case repeated && !added: // all keys are locked, so the transaction is an async commit already
+		return Prewritten{MinCommitTS: ts}
+	case repeated: // other clients may have seen the earlier locks, so one phase is not enough
 		return Prewritten{}
 	}
 	return Prewritten{OnePCCommitTS: ts}

@@ -36,12 +36,14 @@ func FindGarbage(snap engine.Snapshot, start []byte, safePoint uint64) (keys [][
 				return false, err
 			}
 		}
-		listed := g.found
+		listed := g.found // a newer version has already put the key into the list
 		isGarbage := g.next(v)
 		if isGarbage && !listed {
 			user, err := key.User()
+			if err != nil {
+				return false, err
+			}
 			found.add(user)
-			return true, err
 		}
 		return true, nil
 	})
@@ -51,11 +53,14 @@ func FindGarbage(snap engine.Snapshot, start []byte, safePoint uint64) (keys [][
 	return found.keys, next, nil
 }
 
-// CollectGarbage returns the batch that removes what no reader at or above safePoint sees: of each
-// key, all versions below the newest one at or below safePoint, that version as well if it is a
-// delete, and all lock and rollback records at or below safePoint. Only a put directly below an
-// imported put stays: see FindDuplicates. Every lock of a transaction that began at or below
-// safePoint must have been resolved before: see ScanLocks.
+// CollectGarbage returns the batch that removes the records that no reader at or above safePoint
+// sees. Of a key's records at or below safePoint, only the newest put or delete matters. It stays
+// if it is a put, and all other such records are removed. There is one exception: a put directly
+// below an imported put stays, for FindDuplicates.
+//
+// Every lock of a transaction that began at or below safePoint must have been resolved before: see
+// ScanLocks.
+//
 // A batch that removes something also raises the safe point of each store that applies it: see
 // Timestamps.Run.
 //
@@ -123,7 +128,8 @@ func (g *garbage) next(v mvcc.Version) bool {
 	// An imported put may have hidden a duplicate, which FindDuplicates must still find at the end
 	// of a long import.
 	imported := v.StartTS == v.CommitTS
-	if v.Kind == mvcc.KindPut && !imported || v.Kind == mvcc.KindDelete {
+	hidesOlder := v.Kind == mvcc.KindDelete || (v.Kind == mvcc.KindPut && !imported)
+	if hidesOlder {
 		g.covered = true
 	}
 	g.found = g.found || isGarbage

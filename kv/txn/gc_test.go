@@ -59,7 +59,9 @@ func TestGarbageCollectionInBatches(t *testing.T) {
 		require.Equal(t, "ok", s.Do(fmt.Sprintf("commit %d %d hot", 10*i+10, 10*i+15)))
 	}
 	batches := 0
-	for more := true; more; batches++ {
+	more := true
+	for more {
+		batches++
 		snap, err := s.Engine.Snapshot()
 		require.NoError(t, err)
 		var batch *engine.Batch
@@ -112,7 +114,8 @@ func TestWorkOnARangeIsSplit(t *testing.T) {
 		require.NoError(t, err)
 		rest, end, err := find(next)
 		require.NoError(t, err)
-		assert.Equal(t, []int{256, 44}, []int{len(first), len(rest)}, name)
+		assert.Len(t, first, 256, name)
+		assert.Len(t, rest, 44, name)
 		assert.Equal(t, "key256", string(next), name)
 		assert.Nil(t, end, name)
 	}

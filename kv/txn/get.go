@@ -14,8 +14,9 @@ import (
 type Read struct {
 	TS uint64 // or Latest
 
-	// What the client has learned about locks from CheckStatus: start timestamps of transactions
-	// that are rolled back or will commit above TS, and of those that are committed at or below it.
+	// What the client has learned about locks from CheckStatus. Both lists have start timestamps.
+	// Resolved has transactions that are rolled back, or that will commit above TS. Committed has
+	// transactions that are committed at or below TS.
 	Resolved, Committed []uint64
 
 	// With IgnoreLocks a read never fails because of a lock. It may miss a transaction that commits
@@ -96,8 +97,8 @@ func (read Read) exempts(key []byte, lock *mvcc.Lock) bool {
 	if read.IgnoreLocks || lock.Kind == mvcc.KindPessimistic { // a pessimistic lock has no value yet
 		return true
 	}
-	// A locked primary shows that the transaction was not committed when the read began. An async
-	// commit may be.
+	// A locked primary shows that the transaction was not committed when the read began. That
+	// doesn't hold for an async commit, which can be committed while its primary is still locked.
 	return read.TS == Latest && !lock.AsyncCommit && bytes.Equal(key, lock.Primary)
 }
 

@@ -51,8 +51,11 @@ func Import(snap engine.Snapshot, versions []Version) (*engine.Batch, error) {
 	}
 
 	// Locks and rollbacks point to the last change below them. A read that follows such a pointer
-	// would skip the new version.
-	skips := func(key mvcc.Key, c mvcc.LastChange) bool { return c.Records > 0 && c.CommitTS < imported[string(key)] }
+	// would skip the new version. So clear these pointers.
+	skips := func(key mvcc.Key, c mvcc.LastChange) bool {
+		isPointer := c.Records > 0
+		return isPointer && c.CommitTS < imported[string(key)]
+	}
 	lower := mvcc.NewKey(versions[0].Key)
 	upper := mvcc.NewKey(versions[len(versions)-1].Key).At(0)
 	err := mvcc.WalkLocks(snap, lower, upper, func(key mvcc.Key, l *mvcc.Lock) (bool, error) {
@@ -120,7 +123,7 @@ func FindDuplicates(snap engine.Snapshot, start, end []byte, minCommitTS uint64,
 		case 1: // it is a duplicate only if a second put follows
 			newest = v
 			return true, nil
-		case 2:
+		case 2: // now the first put is known to be a duplicate
 			if err := report(newest); err != nil {
 				return false, err
 			}

@@ -19,7 +19,7 @@ const (
 	// maxLockedBytes is the size at which a prewrite reports no more locks. The client learns the
 	// others when it tries again.
 	maxLockedBytes = 1 << 20
-	// lockBytes is what the timestamps and other numbers of a lock count.
+	// lockBytes is the size that a result counts for the timestamps and other numbers of a lock.
 	lockBytes = 64
 )
 
@@ -42,7 +42,7 @@ func (s *resultSize) add(n int) error {
 	return nil
 }
 
-// size returns what a lock counts in a result. e may be nil.
+// size returns how many bytes the lock adds to a result. e may be nil.
 func (e *KeyIsLockedError) size() int {
 	if e == nil {
 		return 0

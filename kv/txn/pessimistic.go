@@ -38,9 +38,9 @@ type LockRequest struct {
 	ReturnValues bool // return the values of the keys
 	OnlyIfExists bool // don't lock keys without a value
 
-	// Force locks keys that have a version above ForUpdateTS, too. Their locks and results are as
-	// of that version. The version remains a conflict if NotExists or OnlyIfExists forbids the
-	// lock.
+	// Force locks keys that have a version above ForUpdateTS, too. Such a key is locked and read at
+	// the commit timestamp of that version. The version remains a conflict if NotExists or
+	// OnlyIfExists forbids the lock.
 	Force bool
 }
 
@@ -112,8 +112,10 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, userKey []byte) (LockedKey, error) {
 	key := mvcc.NewKey(userKey)
 	held, err := reader.Lock(key)
+	if err != nil {
+		return LockedKey{}, err
+	}
 	switch {
-	case err != nil:
 	case held == nil:
 		err = checkLockable(reader, req, key, userKey)
 	case held.StartTS != req.StartTS:
@@ -134,8 +136,11 @@ func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, userKey
 // checkLockable returns an error if the transaction can't lock a key that has no lock.
 func checkLockable(reader *mvcc.Reader, req *LockRequest, key mvcc.Key, userKey []byte) error {
 	newest, found, err := reader.Newest(key, Latest)
-	if err != nil || !found || newest.CommitTS < min(req.StartTS, req.ForUpdateTS) {
+	if err != nil {
 		return err
+	}
+	if !found || newest.CommitTS < min(req.StartTS, req.ForUpdateTS) {
+		return nil // no record is new enough to be a conflict, or to be the end of this transaction
 	}
 	outcome, _, err := reader.Outcome(key, req.StartTS)
 	switch {
@@ -229,18 +234,24 @@ func lockWithOptions(reader *mvcc.Reader, batch *engine.Batch, req LockRequest, 
 		req.ForUpdateTS = forcedTS
 		req.ReturnValues = true
 	}
-	var lock engine.Batch
+	var lock engine.Batch // kept apart until the options have allowed the lock
 	result, err := lockKey(reader, &lock, &req, k.Key)
+	if err != nil {
+		return LockedKey{}, err
+	}
+
+	// NotExists and OnlyIfExists can forbid the lock. If a version above the client's ForUpdateTS
+	// has decided that, the version is a conflict even with Force.
 	exists := result.Found && k.NotExists
 	missing := !result.Found && req.OnlyIfExists
-	switch {
-	case err != nil:
-		return LockedKey{}, err
-	case (exists || missing) && conflictTS > 0 && newest != nil:
+	forcedPastVersion := conflictTS > 0 && newest != nil
+	if (exists || missing) && forcedPastVersion {
 		return LockedKey{}, req.conflict(k.Key, *newest)
-	case exists:
+	}
+	if exists {
 		return LockedKey{}, &AlreadyExistError{Key: k.Key}
-	case !missing:
+	}
+	if !missing {
 		batch.Append(&lock)
 	}
 	result.ConflictTS = conflictTS

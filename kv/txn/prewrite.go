@@ -46,7 +46,7 @@ type Mutation struct {
 
 // PrewriteRequest is a part of a transaction: the mutations of one region.
 type PrewriteRequest struct {
-	Mutations []Mutation // each has another key
+	Mutations []Mutation // no two have the same key
 	Primary   []byte     // a key of the transaction, the same in all its requests
 	StartTS   uint64
 	TTL       uint64 // milliseconds: see mvcc.Lock
@@ -171,16 +171,22 @@ func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Ba
 func prewriteKey(reader *mvcc.Reader, batch *engine.Batch, req *PrewriteRequest, m Mutation) (target, error) {
 	t := target{Mutation: m, key: mvcc.NewKey(m.Key)}
 	held, err := reader.Lock(t.key)
-	switch {
-	case err != nil:
+	if err != nil {
 		return t, err
-	case held == nil:
-		err = checkHistory(reader, req, t)
-	case held.StartTS != req.StartTS:
-		err = req.unlessEnded(reader, t, &KeyIsLockedError{Key: m.Key, Lock: *held})
 	}
-	if err := req.review(reader, &t, held, err); err != nil || t.existing != nil || m.Op == OpCheckNotExists {
+
+	var verdict error // stays nil if this transaction has locked the key
+	switch {
+	case held == nil:
+		verdict = checkHistory(reader, req, t)
+	case held.StartTS != req.StartTS:
+		verdict = req.unlessEnded(reader, t, &KeyIsLockedError{Key: m.Key, Lock: *held})
+	}
+	if err := req.review(reader, &t, held, verdict); err != nil {
 		return t, err
+	}
+	if t.existing != nil || m.Op == OpCheckNotExists {
+		return t, nil // the key gets no new lock
 	}
 	t.lock = mvcc.Lock{
 		Kind:        mvcc.KindPut,
@@ -229,8 +235,9 @@ func checkHistory(reader *mvcc.Reader, req *PrewriteRequest, t target) error {
 	return err
 }
 
-// unlessEnded returns the verdict on a late request if the transaction has ended on the key, and
-// otherwise err, which may be nil.
+// unlessEnded checks whether the transaction has already ended on the key. If so, the request is
+// late, and the result says how the transaction has ended. Otherwise the result is the argument
+// err, which may be nil.
 func (req *PrewriteRequest) unlessEnded(reader *mvcc.Reader, t target, err error) error {
 	outcome, commitTS, readErr := reader.Outcome(t.key, req.StartTS)
 	switch {

@@ -24,37 +24,51 @@ type target struct {
 	// review sets these:
 	existing *mvcc.Lock // the transaction has prewritten the key before: its lock and its value stay as they are
 	replaced *mvcc.Lock // the pessimistic lock that the new one replaces, or nil
-	// The key may have a record up to here that is no conflict: the commit must land above it.
+	// The key may have records up to this timestamp that are no conflict. The commit timestamp must
+	// be higher.
 	above      uint64
 	lastChange mvcc.LastChange // for OpLock
 	assertion  error           // the result of checkAssertion
 }
 
-// review returns the final verdict on a target whose Mutation and key are set. held is the lock
-// that the key has, or nil. verdict is nil, or why an optimistic transaction couldn't lock the key.
-// A pessimistic one may be refused for other reasons, or not at all. Other errors are returned as
-// they are.
-func (req *PrewriteRequest) review(reader *mvcc.Reader, t *target, held *mvcc.Lock, verdict error) (err error) {
-	if verdict != nil && req.ForUpdateTS > 0 {
-		verdict = req.pessimisticVerdict(t.Mutation, verdict)
+// review returns the final verdict on a key: nil if the transaction may prewrite it, and otherwise
+// the error that refuses it. The arguments are:
+//   - t, the target. Its Mutation and key must be set. review sets the fields that putLocks needs.
+//   - held, the lock that the key has, or nil.
+//   - paperVerdict, the verdict by Percolator's rules. It may be nil.
+//
+// For an optimistic transaction, a refusal in paperVerdict is final. For a pessimistic transaction,
+// review may replace the refusal by another error, or accept the key. An error of the snapshot in
+// paperVerdict is returned unchanged.
+func (req *PrewriteRequest) review(reader *mvcc.Reader, t *target, held *mvcc.Lock, paperVerdict error) (err error) {
+	refusal := paperVerdict
+	if refusal != nil && req.ForUpdateTS > 0 {
+		refusal = req.pessimisticVerdict(t.Mutation, refusal)
 	}
-	switch {
-	case verdict != nil:
-		return verdict
-	case held == nil:
-		if t.above, err = checkUnlocked(reader, req, *t); err != nil {
-			return err
-		}
-	case held.Kind != mvcc.KindPessimistic:
+	if refusal != nil {
+		return refusal
+	}
+
+	// From here on, a lock on the key belongs to this transaction.
+	if held != nil && held.Kind != mvcc.KindPessimistic { // the request has arrived before
 		t.existing = held
 		return nil
-	case t.ForUpdateTS > 0 && held.ForUpdateTS != t.ForUpdateTS:
-		// another request took this lock; others may have written in between
-		return &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: t.Key}
-	default:
+	}
+
+	if held == nil {
+		t.above, err = checkUnlocked(reader, req, *t)
+		if err != nil {
+			return err
+		}
+	} else {
+		if t.ForUpdateTS > 0 && held.ForUpdateTS != t.ForUpdateTS {
+			// Another request has taken this lock. Other transactions may have written in between.
+			return &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: t.Key}
+		}
 		t.replaced = held
 		t.above = held.ForUpdateTS
 	}
+
 	if req.asserts(*t) {
 		t.assertion = checkAssertion(reader, req.StartTS, *t)
 	}
@@ -75,47 +89,71 @@ func PrewriteMayWait(startTS uint64, lock mvcc.Lock) bool {
 	return lock.StartTS < startTS && lock.Kind != mvcc.KindPessimistic && lock.MinCommitTS <= startTS
 }
 
-// pessimisticVerdict returns what the refusal of a key means for a pessimistic transaction that has
-// no lock on it.
+// pessimisticVerdict returns the verdict for a pessimistic transaction on a key that Percolator's
+// rules refuse. The transaction has no lock on the key. The verdict depends on m.Check.
 func (req *PrewriteRequest) pessimisticVerdict(m Mutation, refusal error) error {
 	locked, isLocked := errors.AsType[*KeyIsLockedError](refusal)
 	conflict, isConflict := errors.AsType[*WriteConflictError](refusal)
-	isNewer := isConflict && conflict.Reason == Optimistic
-	switch {
-	case m.Check == CheckLock && (isLocked || isNewer): // it has lost its lock, and another transaction has used that
-		return &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: m.Key}
-	case m.Check == CheckNothing && isLocked:
-		// Another lock protects the key, so the other transaction can't be about to commit. This
-		// tells the client to end it at once.
-		locked.Lock.TTL = 0
-	case m.Check == CheckNothing && isNewer:
-		return nil
-	case isNewer:
-		conflict.Reason = LazyUniquenessCheck
-	case m.Check != CheckConflict && errors.As(refusal, new(*AlreadyExistError)): // LockKeys has checked that
-		return nil
+	isNewer := isConflict && conflict.Reason == Optimistic // the key has a record above StartTS
+	exists := errors.As(refusal, new(*AlreadyExistError))
+
+	switch m.Check {
+	case CheckLock:
+		if isLocked || isNewer {
+			// The transaction has lost its lock, and another transaction has used the key since.
+			return &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: m.Key}
+		}
+	case CheckNothing:
+		// The transaction's lock on another key protects this key.
+		if isNewer {
+			return nil
+		}
+		if isLocked {
+			// The holder can't be about to commit. A TTL of 0 tells the client to end it at once.
+			locked.Lock.TTL = 0
+		}
+	default:
+		if isNewer {
+			conflict.Reason = LazyUniquenessCheck
+		}
+	}
+
+	if exists && m.Check != CheckConflict {
+		return nil // LockKeys has already checked whether the key exists
 	}
 	return refusal
 }
 
-// checkUnlocked returns the timestamp of the newest record of a key that a pessimistic transaction
-// writes with CheckNothing, or 0.
+// checkUnlocked checks a key that a pessimistic transaction writes with CheckNothing. Such a key
+// has no lock, because the transaction's lock on another key protects it. The result is the
+// timestamp of the key's newest record. It is 0 if there is no record, and for all other keys.
 //
-// A commit above ForUpdateTS shows that the other lock has not protected the key. As in TiKV, that
-// is an error only for a repeated request: PessimisticLockNotFoundError.
+// A commit above ForUpdateTS shows that the protection has failed. As in TiKV, only a repeated
+// request looks for such a commit. The error is then PessimisticLockNotFoundError.
 func checkUnlocked(reader *mvcc.Reader, req *PrewriteRequest, t target) (newest uint64, err error) {
 	if req.ForUpdateTS == 0 || t.Check != CheckNothing {
 		return 0, nil
 	}
 	v, _, err := reader.Newest(t.key, Latest)
+	if err != nil {
+		return 0, err
+	}
 	newest = v.CommitTS
-	for req.Retry && err == nil && v.CommitTS > req.ForUpdateTS {
+	if !req.Retry {
+		return newest, nil
+	}
+
+	// Visit the records above ForUpdateTS, the newest first. After the oldest record, v is zero.
+	for v.CommitTS > req.ForUpdateTS {
 		if v.Kind != mvcc.KindRollback { // any transaction may leave a rollback, without a lock
 			return 0, &PessimisticLockNotFoundError{StartTS: req.StartTS, Key: t.Key}
 		}
 		v, _, err = reader.Newest(t.key, v.CommitTS-1)
+		if err != nil {
+			return 0, err
+		}
 	}
-	return newest, err
+	return newest, nil
 }
 
 // asserts reports whether Prewrite checks the assertion of a key. With FastAssertions it does so
@@ -136,9 +174,13 @@ func (req *PrewriteRequest) asserts(t target) bool {
 // checkAssertion returns an AssertionFailedError if the client is wrong about the key.
 func checkAssertion(reader *mvcc.Reader, startTS uint64, t target) error {
 	change, found, err := reader.Change(t.key, Latest)
-	exists := found && change.Kind == mvcc.KindPut
-	if err != nil || exists == (t.Assertion == AssertExists) {
+	if err != nil {
 		return err
+	}
+	exists := found && change.Kind == mvcc.KindPut
+	expected := t.Assertion == AssertExists
+	if exists == expected {
+		return nil
 	}
 	return &AssertionFailedError{StartTS: startTS, Key: t.Key, Assertion: t.Assertion,
 		ExistingStartTS: change.StartTS, ExistingCommitTS: change.CommitTS}
@@ -153,9 +195,10 @@ func (req *PrewriteRequest) putLocks(batch *engine.Batch, targets []target) (Pre
 		if t.assertion != nil {
 			return Prewritten{}, nil, t.assertion
 		}
-		if t.lock.Kind == 0 {
+		if t.lock.Kind == 0 { // the key gets no new lock
 			continue
 		}
+		// If a record is above all timestamps of the request, the client hasn't seen that record.
 		if t.above > req.ForUpdateTS && t.above >= req.MinCommitTS {
 			result.aboveUnseen = true
 		}

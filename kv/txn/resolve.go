@@ -69,12 +69,15 @@ func FindLocks(snap engine.Snapshot, start []byte, ended map[uint64]uint64) (key
 			return true, nil
 		}
 		user, err := key.User()
-		if found.full() {
-			next = user
+		if err != nil {
 			return false, err
 		}
+		if found.full() {
+			next = user
+			return false, nil
+		}
 		found.add(user)
-		return true, err
+		return true, nil
 	})
 	if err != nil {
 		return nil, nil, err
@@ -108,7 +111,7 @@ func Resolve(snap engine.Snapshot, keys [][]byte, ended map[uint64]uint64) (*eng
 		}
 		commitTS, known := ended[lock.StartTS]
 		switch {
-		case !known:
+		case !known: // the lock belongs to another transaction, and stays
 		case commitTS == 0:
 			err = rollbackKey(reader, batch, key, lock.StartTS)
 		default:

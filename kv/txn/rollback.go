@@ -101,8 +101,11 @@ func removeLock(batch *engine.Batch, key mvcc.Key, lock *mvcc.Lock) {
 // A fast commit may have a version at startTS. Then that record stays, and gets OverlappedRollback.
 func recordRollback(reader *mvcc.Reader, batch *engine.Batch, key mvcc.Key, startTS uint64, lockedByOther bool) error {
 	other, found, err := reader.At(key, startTS)
-	if err != nil || found && other.Kind == mvcc.KindRollback {
+	if err != nil {
 		return err
+	}
+	if found && other.Kind == mvcc.KindRollback {
+		return nil // the rollback is recorded already
 	}
 	if found {
 		other.OverlappedRollback = true

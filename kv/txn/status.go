@@ -74,7 +74,7 @@ func CheckStatus(snap engine.Snapshot, req StatusRequest) (Status, *engine.Batch
 		return Status{}, nil, err
 	}
 	if lock != nil && (lock.StartTS != req.StartTS || req.outdates(lock)) {
-		lock = nil
+		lock = nil // the transaction has no valid lock on its primary
 	}
 	batch := &engine.Batch{}
 	status, err := extendedStatus(reader, batch, req, lock)
@@ -140,8 +140,10 @@ func primaryStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, 
 func statusWithoutLock(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest) (Status, error) {
 	outcome, commitTS, err := reader.Outcome(mvcc.NewKey(req.Primary), req.StartTS)
 	switch {
-	case err != nil || outcome != mvcc.Unknown:
-		return Status{CommitTS: commitTS}, err
+	case err != nil:
+		return Status{}, err
+	case outcome != mvcc.Unknown: // commitTS is 0 after a rollback
+		return Status{CommitTS: commitTS}, nil
 	case !req.RollbackIfNotExist:
 		return Status{}, &TxnNotFoundError{StartTS: req.StartTS, Primary: req.Primary}
 	}
@@ -151,16 +153,14 @@ func statusWithoutLock(reader *mvcc.Reader, batch *engine.Batch, req StatusReque
 // extendedStatus decides the cases that Percolator doesn't have, and leaves the others to
 // primaryStatus.
 func extendedStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest, lock *mvcc.Lock) (Status, error) {
-	switch {
-	case lock == nil && req.RollbackIfNotExist && req.ResolvingPessimisticLock:
-		// the caller's lock has no value that a record must stop
-		req.RollbackIfNotExist = false
-		status, err := primaryStatus(reader, batch, req, nil)
-		if errors.As(err, new(*TxnNotFoundError)) {
-			return Status{Action: LockNotExistDoNothing}, nil
+	if lock == nil {
+		if req.RollbackIfNotExist && req.ResolvingPessimisticLock {
+			return statusWithoutRollback(reader, batch, req)
 		}
-		return status, err
-	case lock == nil:
+		return primaryStatus(reader, batch, req, nil)
+	}
+
+	switch {
 	case req.VerifyIsPrimary && !bytes.Equal(lock.Primary, req.Primary):
 		return Status{}, &PrimaryMismatchError{Key: req.Primary, Lock: *lock}
 	case lock.AsyncCommit && !req.ForceSyncCommit: // its secondaries decide
@@ -169,10 +169,22 @@ func extendedStatus(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest,
 		mvcc.DeleteLock(batch, mvcc.NewKey(req.Primary))
 		return Status{Action: TTLExpirePessimisticRollback}, nil
 	case req.CallerStartTS > MaxTimestamp && !expired(lock, req.CurrentTS):
-		// this read passes a primary that is not committed yet
+		// A read at Latest may pass a transaction whose primary is not committed yet.
 		return Status{Action: MinCommitTSPushed, Lock: lock}, nil
 	}
 	return primaryStatus(reader, batch, req, lock)
+}
+
+// statusWithoutRollback is primaryStatus for a primary without a lock, if the caller has met a
+// pessimistic lock. Such a lock has no value that could be committed, so no rollback record is
+// needed.
+func statusWithoutRollback(reader *mvcc.Reader, batch *engine.Batch, req StatusRequest) (Status, error) {
+	req.RollbackIfNotExist = false
+	status, err := primaryStatus(reader, batch, req, nil)
+	if errors.As(err, new(*TxnNotFoundError)) {
+		return Status{Action: LockNotExistDoNothing}, nil
+	}
+	return status, err
 }
 
 // outdates reports whether the transaction's lock on req.Primary counts as none. A pessimistic
@@ -243,6 +255,9 @@ func CheckSecondaryLocks(snap engine.Snapshot, keys [][]byte, startTS uint64) (S
 			status.Locks = append(status.Locks, locked)
 			continue
 		}
+
+		// The key is not prewritten, so it decides the outcome. Either the transaction has
+		// committed it, or this rollback prevents the commit.
 		err = rollbackKey(reader, batch, key, startTS)
 		var committed *CommittedError
 		switch {

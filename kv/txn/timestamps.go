@@ -93,7 +93,7 @@ func raise(v *atomic.Uint64, ts uint64) {
 }
 
 // maxFutureMillis is how far a command's timestamps may be ahead of the scheduler. One wrong client
-// can turn the fast commits of a store off for as long.
+// can turn the fast commits of a store off for at most this time.
 const maxFutureMillis = 60_000
 
 // Admit calls Observe, unless the command is far in the future: the store could then make no fast
@@ -169,7 +169,8 @@ func (t *Timestamps) CheckSafePoint(snap engine.Snapshot, a Access) error {
 		return err
 	}
 	safePoint := max(collected, t.safePoint.Load())
-	if a.StartTS < safePoint || a.needs == records && a.StartTS == safePoint && safePoint > 0 {
+	atSafePoint := a.StartTS == safePoint && safePoint > 0
+	if a.StartTS < safePoint || (a.needs == records && atSafePoint) {
 		return &TooOldError{StartTS: a.StartTS, SafePoint: safePoint}
 	}
 	return nil
@@ -213,8 +214,9 @@ func (t *Timestamps) Prewrite(
 		result, batch, err = prewrite(snap, req)
 	}
 	if err == nil && result.aboveUnseen && scheduler.Allocate != nil {
-		// That record may be of a fast commit, at the very timestamp that the scheduler allocates
-		// next. Use that timestamp up, or this transaction could commit there, too.
+		// A key has a record above the timestamps of the request. A fast commit may have written
+		// it, at the very timestamp that the scheduler allocates next. Use that timestamp up, or
+		// this transaction could commit there, too.
 		if _, err := scheduler.Allocate(); err != nil {
 			return Prewritten{}, nil, fmt.Errorf("allocate a timestamp for transaction %d: %w", req.StartTS, err)
 		}

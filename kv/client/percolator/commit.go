@@ -87,6 +87,7 @@ func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, e
 	if err := t.end.run(ctx); err != nil {
 		keys := t.end.keys()
 		if t.end.outcome == unknown && !watched.mayHaveCommitted(keys) {
+			// Some key was certainly never prewritten, so the outcome is known after all.
 			t.end.outcome = rolledBack
 			t.end.rest = keys
 			err = withoutDoubt(err)
@@ -277,8 +278,9 @@ func (c *commit) prewrite(ctx context.Context) error {
 // has met (txn.PrewriteMayWait). Attempts count from 0. Other errors come from the cluster.
 func (c *commit) checkWait(ctx context.Context, attempt int, locks []*txn.KeyIsLockedError) error {
 	at := slices.IndexFunc(locks, func(l *txn.KeyIsLockedError) bool {
-		// The holder may be dead. The transaction that replaces this one may wait for a prewritten
-		// lock, and so resolves it. A pessimistic lock must get its check now.
+		// The holder of the lock may be dead. After a conflict the client begins a new transaction,
+		// which may wait for a prewritten lock and so resolves it. No prewrite ever waits for a
+		// pessimistic lock, so the first attempt must let resolve check such a lock.
 		if attempt == 0 && l.Lock.Kind == mvcc.KindPessimistic {
 			return false
 		}
@@ -292,8 +294,11 @@ func (c *commit) checkWait(ctx context.Context, attempt int, locks []*txn.KeyIsL
 		// A copy of the prewrite could still commit the transaction. This check either finds that
 		// the copy has locked the key, or leaves a rollback record that stops the copy.
 		status, err := c.Cluster.CheckSecondaryLocks(ctx, [][]byte{locked.Key}, c.TS)
-		if err != nil || len(status.Locks) > 0 || status.CommitTS > 0 {
+		if err != nil {
 			return err
+		}
+		if len(status.Locks) > 0 || status.CommitTS > 0 {
+			return nil // the copy has prewritten the key, so there is no conflict
 		}
 	}
 	return &txn.WriteConflictError{
@@ -359,8 +364,11 @@ func (c *commit) commitPrimary(ctx context.Context) error {
 func (c *commit) commitTimestamp(ctx context.Context) (uint64, error) {
 	for attempt := 0; ; attempt++ {
 		ts, err := c.Cluster.Timestamp(ctx)
-		if err != nil || ts >= c.minCommitTS && ts > c.newestLock {
-			return ts, err
+		if err != nil {
+			return 0, err
+		}
+		if ts >= c.minCommitTS && ts > c.newestLock {
+			return ts, nil
 		}
 		if err := c.Cluster.Wait(ctx, attempt); err != nil {
 			return 0, fmt.Errorf("wait for timestamp %d, which a read of the future demands: %w", c.minCommitTS, err)
@@ -399,10 +407,14 @@ func (t *Transaction) Finish(ctx context.Context) error {
 // it can't be rolled back, neither may any other key.
 func (c *commit) rollBack(ctx context.Context) error {
 	others := slices.DeleteFunc(slices.Clone(c.rest), func(key []byte) bool { return bytes.Equal(key, c.primary) })
-	if len(others) < len(c.rest) {
-		if err := c.Transaction.Cluster.Rollback(ctx, [][]byte{c.primary}, c.TS); err != nil || len(others) == 0 {
+	hasPrimary := len(others) < len(c.rest)
+	if hasPrimary {
+		if err := c.Transaction.Cluster.Rollback(ctx, [][]byte{c.primary}, c.TS); err != nil {
 			return err
 		}
+	}
+	if len(others) == 0 {
+		return nil
 	}
 	return c.Transaction.Cluster.Rollback(ctx, others, c.TS)
 }

@@ -12,8 +12,8 @@ import (
 // watchedCluster is the Cluster of a commit. It remembers which keys the prewrites may have locked.
 type watchedCluster struct {
 	Cluster
-	reached map[string]bool
-	named   bool // the cluster has named the keys of an unanswered request
+	reached map[string]bool // the keys that a prewrite has locked, or may have locked
+	named   bool            // the cluster has named the keys of an unanswered request
 }
 
 // Prewrite implements Cluster.
@@ -48,7 +48,8 @@ func (w *watchedCluster) mayHaveCommitted(keys [][]byte) bool {
 	return true
 }
 
-// withoutDoubt returns the cause that an error of commit.run wraps beside ErrUndetermined.
+// withoutDoubt removes ErrUndetermined from an error of commit.run. Such an error wraps both
+// ErrUndetermined and a cause, and the result wraps only the cause.
 func withoutDoubt(err error) error {
 	both, ok := err.(interface{ Unwrap() []error })
 	if !ok {

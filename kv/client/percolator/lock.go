@@ -51,7 +51,7 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 		if !known {
 			c = Change{Key: bytes.Clone(key), op: txn.OpLock}
 		}
-		c.locked = true // or about to be: a rollback must release it
+		c.locked = true // set before the request: even after an error, a rollback must release the key
 		t.changes[string(key)] = c
 		req.Keys = append(req.Keys, txn.LockKey{Key: c.Key})
 	}

@@ -201,8 +201,14 @@ func statusOf(ctx context.Context, cluster Cluster, lock mvcc.Lock, callerTS, no
 	if errors.As(err, new(*txn.PrimaryMismatchError)) && lock.Kind == mvcc.KindPessimistic {
 		return txn.Status{}, nil // the transaction has another primary now, and has forgotten this lock
 	}
-	if err != nil || status.Lock == nil || !status.Lock.AsyncCommit || !expired(*status.Lock, now) {
+	if err != nil {
 		return status, err
+	}
+
+	// The primary alone can't decide an async commit, even after its lock has expired.
+	expiredAsync := status.Lock != nil && status.Lock.AsyncCommit && expired(*status.Lock, now)
+	if !expiredAsync {
+		return status, nil
 	}
 	return endAsyncCommit(ctx, cluster, *status.Lock, now)
 }
@@ -230,7 +236,7 @@ func endAsyncCommit(ctx context.Context, cluster Cluster, primary mvcc.Lock, now
 	case secondaries.CommitTS > 0:
 		commitTS = secondaries.CommitTS
 	case len(secondaries.Locks) < len(primary.Secondaries):
-		commitTS = 0
+		commitTS = 0 // a lock is missing, so the transaction is rolled back
 	}
 	return txn.Status{CommitTS: commitTS}, cluster.Resolve(ctx, [][]byte{primary.Primary}, primary.StartTS, commitTS)
 }

@@ -69,8 +69,13 @@ func (s Snapshot) Scan(ctx context.Context, options txn.ScanOptions) (Page, erro
 			locked = append(locked, pair.Key)
 		}
 	}
+	if len(locked) == 0 {
+		return page, nil
+	}
+
+	// Read the locked keys again, and replace their pairs. A key without a value is left out.
 	values, err := s.BatchGet(ctx, locked)
-	if err != nil || len(locked) == 0 {
+	if err != nil {
 		return page, err
 	}
 	stored := page.Pairs

@@ -24,6 +24,8 @@ func reg(text string) region.Region {
 	return r
 }
 
+// String writes each region as "id:start-end@store". The store has the peer that gets the requests.
+// A question mark follows a region that is outdated.
 func (c *Cache) String() string {
 	var words []string
 	for _, e := range c.entries {
@@ -99,7 +101,7 @@ func TestRegionIsOutdatedWhenEachPeerHasFailed(t *testing.T) {
 		tried = append(tried, at.Peer.StoreID)
 		c.MarkUnreachable(at)
 	}
-	assert.Equal(t, "[2 3 1]", fmt.Sprint(tried))
+	assert.Equal(t, []uint64{2, 3, 1}, tried)
 
 	c.Insert(r, r.Peers[0])
 	stale := Location{Region: r, Peer: r.Peers[2]}

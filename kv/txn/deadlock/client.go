@@ -52,12 +52,12 @@ func (c *Client) Detect(ctx context.Context, w lockwait.Wait) error {
 			return err
 		}
 		c.mu.Lock()
-		c.found = time.Time{}
+		c.found = time.Time{} // the next attempt asks for the address again
 		c.mu.Unlock()
-		if time.Since(begun) > lastPause { // that detector has worked for a while
+		if time.Since(begun) > lastPause { // the detector worked for a while, so this is a new failure
 			pause = firstPause
 		}
-		if pause > lastPause {
+		if pause > lastPause { // all pauses are used up
 			return err
 		}
 		select {

@@ -45,14 +45,16 @@ func NewTable() *Table {
 	return &Table{queue: New(), queued: map[string][]*Request{}, watchers: map[string][]*Request{}}
 }
 
-// Enqueue decides whether a request for pessimistic locks waits. result is the error of
-// txn.LockKeys, and the keys are still latched. The request waits for its first key that is locked,
-// or reserved for an older transaction; then its batch must not be written. Otherwise the Wait is
-// nil. Error: DeadlockError.
+// Enqueue decides whether a request for pessimistic locks waits. The argument result is the error
+// that txn.LockKeys has returned. The keys must still be latched.
+//
+// The request waits for its first key that is locked, or that is reserved for an older transaction.
+// Enqueue returns that wait, and the caller must not write the batch of txn.LockKeys. If there is
+// no such key, Enqueue returns nil. Error: DeadlockError.
 func (t *Table) Enqueue(r *Request, keys []txn.LockKey, result error) (*Wait, error) {
 	at, holder := t.firstBlocked(r, keys, result)
 	if at == len(keys) {
-		return nil, nil // it keeps its reservation until its locks are written
+		return nil, nil // the request keeps its reservation until its locks are written
 	}
 	t.Leave(r)
 	t.lastID++
@@ -66,8 +68,9 @@ func (t *Table) Enqueue(r *Request, keys []txn.LockKey, result error) (*Wait, er
 	return &w, nil
 }
 
-// add adds a wait to the queue. If that closes a cycle whose victim is another request, that
-// request is woken: it will then close the cycle itself.
+// add adds a wait to the queue. The wait may close a cycle whose victim is another request. Then
+// add takes the victim out of the queue and wakes it. When the victim tries again, it closes the
+// cycle itself, and gets the DeadlockError.
 func (t *Table) add(w Wait) error {
 	for {
 		err := t.queue.Add(w)

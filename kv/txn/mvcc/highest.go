@@ -24,16 +24,20 @@ func HighestTimestamp(ctx context.Context, snap engine.Snapshot, limit uint64) (
 	}
 	lockErr := visitAll(ctx, snap, engine.Lock, func(it engine.Iterator) error {
 		lock, err := decodeLock(it.Value())
-		if err == nil {
-			note(max(lock.StartTS, lock.ForUpdateTS))
-			note(lock.MinCommitTS)
+		if err != nil {
+			return err
 		}
-		return err
+		note(max(lock.StartTS, lock.ForUpdateTS))
+		note(lock.MinCommitTS)
+		return nil
 	})
 	writeErr := visitAll(ctx, snap, engine.Write, func(it engine.Iterator) error {
 		_, commitTS, err := splitVersion(it.Key())
+		if err != nil {
+			return err
+		}
 		note(commitTS)
-		return err
+		return nil
 	})
 	return highest, errors.Join(lockErr, writeErr)
 }
@@ -44,8 +48,12 @@ func visitAll(ctx context.Context, snap engine.Snapshot, cf engine.CF, visit fun
 	if err != nil {
 		return err
 	}
-	for ok := it.First(); ok && err == nil; ok = it.Next() {
-		err = errors.Join(visit(it), ctx.Err())
+	for ok := it.First(); ok; ok = it.Next() {
+		visitErr := visit(it)
+		err = errors.Join(visitErr, ctx.Err())
+		if err != nil {
+			break
+		}
 	}
 	return errors.Join(err, it.Close())
 }

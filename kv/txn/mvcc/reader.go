@@ -134,13 +134,15 @@ func (r *Reader) LastChange(key Key, ts uint64) (LastChange, error) {
 	switch {
 	case err != nil:
 		return LastChange{}, err
-	case !found:
+	case !found: // the key has no records
 		return LastChange{Records: 1}, nil
 	case newest.Kind.changes():
 		return LastChange{CommitTS: newest.CommitTS, Records: 1}, nil
 	case newest.LastChange.known():
 		return LastChange{CommitTS: newest.LastChange.CommitTS, Records: newest.LastChange.Records + 1}, nil
 	}
+
+	// The newest record doesn't know the last change, so search for it.
 	change, found, err := r.Change(key, newest.CommitTS)
 	if err != nil || !found {
 		return LastChange{Records: 1}, err

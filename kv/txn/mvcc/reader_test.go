@@ -214,7 +214,7 @@ func (m *modelKey) fill(random *rand.Rand, batch *engine.Batch, key Key) {
 func (m *modelKey) at(ts uint64) (value string, found bool) {
 	for _, v := range slices.Backward(m.changes) {
 		switch {
-		case v.CommitTS > ts:
+		case v.CommitTS > ts: // too new: look at the next older version
 		case v.Kind == KindDelete:
 			return "", false
 		case v.ShortValue != nil:

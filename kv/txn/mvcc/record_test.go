@@ -84,11 +84,11 @@ func TestDamagedRecordsAreCorrupt(t *testing.T) {
 		assert.ErrorIs(t, err, engine.ErrCorrupt, "%q", stored)
 	}
 	for _, stored := range []string{
-		"R\x00\x05\x00",
-		"P\x03",
-		"P\x7fpk",
-		"P\x00\x05\x00a\xff\xff\xff\xff\x0f",
-		"P\x00\x05\x00?",
+		"R\x00\x05\x00",                      // no lock has the kind rollback
+		"P\x03",                              // the length of the primary is negative
+		"P\x7fpk",                            // the same, and some bytes follow
+		"P\x00\x05\x00a\xff\xff\xff\xff\x0f", // billions of secondaries, which are missing
+		"P\x00\x05\x00?",                     // an unknown field
 	} {
 		_, err := decodeLock([]byte(stored))
 		assert.ErrorIs(t, err, engine.ErrCorrupt, "%q", stored)

@@ -105,7 +105,7 @@ func (s *Scanner) nearest() Key {
 		s.err = s.writes.Err()
 	}
 	locked := s.locks.Key()
-	if s.err != nil || !s.writes.Valid() {
+	if s.err != nil || !s.writes.Valid() { // only locks can be left; locked is nil after the last one
 		return bytes.Clone(locked)
 	}
 	written, _, err := splitVersion(s.writes.Key())
@@ -162,8 +162,11 @@ func (s *Scanner) findForward(key Key) (Version, bool, error) {
 			return Version{}, false, s.writes.Err()
 		}
 		version, err := decodeVersion(s.writes)
-		if err != nil || version.Kind.changes() {
-			return version, err == nil, err
+		if err != nil {
+			return Version{}, false, err
+		}
+		if version.Kind.changes() {
+			return version, true, nil
 		}
 		before, more := version.before()
 		if !more {
@@ -207,7 +210,7 @@ func (s *Scanner) findReverse(key Key) (visible Version, found bool, err error) 
 		}
 		s.writes.Prev()
 	}
-	return s.reader.Change(key, s.options.TS)
+	return s.reader.Change(key, s.options.TS) // the key has many records, so a seek is faster
 }
 
 // leaveReverse moves before the newest record of a key.

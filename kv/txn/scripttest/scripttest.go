@@ -75,7 +75,7 @@ func parse(t testing.TB, fields []string) command {
 		}
 	}
 	if c.name == "records" || c.name == "long-values" {
-		c.numbers = []uint64{0}
+		c.numbers = []uint64{0} // these commands need no timestamp
 	}
 	require.NotEmpty(t, c.numbers, "no timestamp in %q", fields)
 	return c
@@ -88,7 +88,7 @@ func parseTS(s string) (uint64, error) {
 	seconds, isTime := strings.CutSuffix(s, "s")
 	n, err := strconv.ParseUint(seconds, 10, 64)
 	if isTime {
-		n = n * 1000 << 18
+		n = (n * 1000) << 18 // a timestamp has its milliseconds above the lowest 18 bits
 	}
 	return n, err
 }
@@ -153,7 +153,8 @@ func (s *Store) Do(line string) string {
 		return result
 	}
 	before := s.Dump()
-	if _, again, err := s.evaluate(c); err == nil && again != nil {
+	_, again, err := s.evaluate(c) // the repetition may fail, but it must change nothing
+	if err == nil && again != nil {
 		require.NoError(s.t, s.Engine.Write(again, engine.Buffered))
 	}
 	if s.Dump() != before {

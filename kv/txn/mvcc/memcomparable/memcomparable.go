@@ -98,17 +98,21 @@ func Ceil(b []byte) []byte {
 		if len(b) > groupSize {
 			marker, rest = int(b[groupSize]), b[groupSize+1:]
 		}
-		// The fewest key bytes if this is the last group; the rest is padding.
+		// Try to end the key in this group, with n bytes of key and then padding. Only the zeros
+		// at the end of the group can be padding. The first n whose encoding is not below b wins.
 		least := len(bytes.TrimRight(group[:], "\x00"))
 		if len(key) == 0 {
 			least = max(least, 1)
 		}
 		for n := least; n < groupSize; n++ {
-			last := fullMarker - groupSize + n
-			if last > marker || last == marker && len(rest) == 0 {
+			last := fullMarker - groupSize + n // the marker of that encoding
+			equalsB := last == marker && len(rest) == 0
+			if last > marker || equalsB {
 				return Encode(append(key, group[:n]...))
 			}
 		}
+
+		// The key needs the whole group. Unless b has the full marker too, the key can end here.
 		key = append(key, group[:]...)
 		if marker < fullMarker {
 			return Encode(key)

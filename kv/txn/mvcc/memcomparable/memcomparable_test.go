@@ -38,9 +38,10 @@ func TestSuffixesKeepTheOrderOfKeys(t *testing.T) {
 			if bytes.Equal(a, b) {
 				continue
 			}
-			low := append(Encode(a), 0xff)
-			high := append(Encode(b), 0)
-			assert.Equal(t, bytes.Compare(a, b), bytes.Compare(low, high), "%q and %q", a, b)
+			// The suffixes would put a after b, if they could change the order.
+			longA := append(Encode(a), 0xff)
+			longB := append(Encode(b), 0)
+			assert.Equal(t, bytes.Compare(a, b), bytes.Compare(longA, longB), "%q and %q", a, b)
 		}
 	}
 }
@@ -85,11 +86,11 @@ func TestCeilIsTheFirstEncodingAtOrAfterTheBytes(t *testing.T) {
 		assert.Empty(t, rest)
 		assert.GreaterOrEqual(t, string(first), string(b))
 		for _, encoded := range encodings {
-			if len(encoded) > groupSize+1 || encoded[groupSize] > fullMarker-groupSize { // the key is not empty
-				between := string(b) <= string(encoded) && string(encoded) < string(first)
-				assert.False(t, between,
-					"%q: %q comes before %q", b, encoded, first)
+			if bytes.Equal(encoded, Encode(nil)) {
+				continue // Ceil never returns the encoding of the empty key
 			}
+			between := string(b) <= string(encoded) && string(encoded) < string(first)
+			assert.False(t, between, "%q: %q comes before %q", b, encoded, first)
 		}
 	}
 	for b, key := range map[string]string{
