@@ -99,7 +99,8 @@ func DecodeConfChange(b []byte) (ConfChange, error) {
 			return ConfChange{}, fmt.Errorf("%w: truncated encoding", ErrBadConfChange)
 		}
 		c.Type = ConfChangeType(rest[0])
-		if c.NodeID, rest, ok = takeUvarint(rest[1:]); !ok {
+		c.NodeID, rest, ok = takeUvarint(rest[1:])
+		if !ok {
 			return ConfChange{}, fmt.Errorf("%w: truncated encoding", ErrBadConfChange)
 		}
 		cc.Changes = append(cc.Changes, c)

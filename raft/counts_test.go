@@ -58,7 +58,8 @@ func TestAllocationsPerEntry(t *testing.T) {
 			for range 100 {
 				c.propose(t, tt.batch, data)
 			}
-			got := testing.AllocsPerRun(200, func() { c.propose(t, tt.batch, data) }) / float64(tt.batch)
+			perBatch := testing.AllocsPerRun(200, func() { c.propose(t, tt.batch, data) })
+			got := perBatch / float64(tt.batch)
 			t.Logf("%.3f allocations per entry", got)
 			assert.LessOrEqual(t, got, tt.max)
 		})

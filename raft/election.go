@@ -36,7 +36,8 @@ func (r *raft) resetElectionTimer() {
 // configuration is outdated then, nor a snapshot to install.
 func (r *raft) promotable() bool {
 	confPending := r.log.lastConfIndex > r.log.applied && r.log.applied < r.log.committed
-	return (r.members.isVoter(r.id) || r.neededAfterRemoval()) && !confPending && r.log.snapshot == nil
+	eligible := r.members.isVoter(r.id) || r.neededAfterRemoval()
+	return eligible && !confPending && r.log.snapshot == nil
 }
 
 // neededAfterRemoval reports whether this node must campaign although it has lost its vote
@@ -107,7 +108,7 @@ func (r *raft) requestVotes(t MessageType, term uint64, force bool) {
 }
 
 // heardFromLeader reports whether this node is the leader or has heard from one within the last
-// ElectionTicks. After a restart it may have to assume that it has.
+// ElectionTicks. With ReadLease, a restarted node assumes that it has just heard from a leader.
 func (r *raft) heardFromLeader() bool { return r.role == StateLeader || r.now < r.noVoteBefore }
 
 // sticksToLeader reports whether this node ignores vote requests because a leader is alive.
@@ -161,7 +162,8 @@ func (r *raft) handleVote(m *Message) {
 		r.sendDeferred(answer)
 		return
 	}
-	grant = grant && (r.vote == m.From || r.vote == None && r.lead == None)
+	voteIsFree := r.vote == None && r.lead == None
+	grant = grant && (r.vote == m.From || voteIsFree)
 	if grant {
 		r.vote = m.From
 		r.electionElapsed = 0
@@ -199,15 +201,23 @@ func (r *raft) hasPriority(m *Message) bool {
 //
 // In all other cases nothing changes. So followers and leaders ignore all responses.
 func (r *raft) handleVoteResp(m *Message) {
-	asking := r.role == StateCandidate && m.Type == MsgVoteResp && m.Term == r.term ||
-		r.role == StatePreCandidate && m.Type == MsgPreVoteResp && (m.Reject || m.Term == r.term+1)
-	if asking {
-		r.recordVote(m.From, !m.Reject)
-		r.countVotes()
+	var ofThisCampaign bool
+	switch r.role {
+	case StateCandidate:
+		ofThisCampaign = m.Type == MsgVoteResp && m.Term == r.term
+	case StatePreCandidate:
+		// A granted pre-vote has the term that this node would like to begin.
+		ofThisCampaign = m.Type == MsgPreVoteResp && (m.Reject || m.Term == r.term+1)
 	}
+	if !ofThisCampaign {
+		return
+	}
+
+	r.recordVote(m.From, !m.Reject)
+	r.countVotes()
 }
 
-// recordVote stores a voter's response, unless it has one already.
+// recordVote stores a voter's response, unless that voter has responded before.
 func (r *raft) recordVote(id uint64, granted bool) {
 	if findBallot(r.candidate.votes, id) < 0 {
 		r.candidate.votes = append(r.candidate.votes, ballot{id: id, granted: granted})

@@ -18,8 +18,8 @@ package raft
 //     term. That node can win before the lease ends.
 func (r *raft) inLease() bool {
 	q := &r.leader.reads
-	return q.hasLease && !q.leaseRevoked &&
-		r.leader.transferee == None && r.now-q.leaseFrom < uint64(r.cfg.LeaseTicks)
+	unexpired := r.now-q.leaseFrom < uint64(r.cfg.LeaseTicks)
+	return q.hasLease && unexpired && !q.leaseRevoked && r.leader.transferee == None
 }
 
 // renewLease counts the lease from the start of the newest confirmed round.

@@ -152,8 +152,10 @@ func (c *membership) apply(cc ConfChange) (membership, error) {
 			return *c, err
 		}
 	}
-	if cc.Transition != ConfChangeAuto || symmetricDifference(c.voters, next.voters) > 1 {
-		return c.enterJoint(next, cc.Transition != ConfChangeJointExplicit)
+	changedVoters := symmetricDifference(c.voters, next.voters)
+	if cc.Transition != ConfChangeAuto || changedVoters > 1 {
+		autoLeave := cc.Transition != ConfChangeJointExplicit
+		return c.enterJoint(next, autoLeave)
 	}
 	return next, next.check()
 }
@@ -309,7 +311,11 @@ func (r *raft) switchToConfig(next membership) {
 // noteRemoval updates removed: it is set when this node loses its vote, and reset when it becomes a
 // voter again.
 func (r *raft) noteRemoval(next *membership) {
-	r.removed = !next.isVoter(r.id) && (r.removed || r.members.isVoter(r.id))
+	if next.isVoter(r.id) {
+		r.removed = false
+	} else if r.members.isVoter(r.id) {
+		r.removed = true
+	}
 }
 
 // progressOf returns a list with one progress for each id in members, in the order of members. A

@@ -63,6 +63,7 @@ func TestRemovedNodeCampaigns(t *testing.T) {
 	c.cut = func(m raft.Message) bool { // node 2 receives the change, but doesn't learn that it is committed
 		return m.To == 2 && (m.Commit > 1 || len(m.Entries) > 1 || m.Type == raft.MsgTimeoutNow)
 	}
+	// Deliver only the change to node 2, so that "tail" stays in the log of node 1 alone.
 	ms := p.drain()
 	short := find(ms, raft.MsgApp)[0]
 	short.Entries = short.Entries[:1]

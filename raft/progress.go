@@ -84,7 +84,8 @@ func (p *progress) due(last uint64) bool {
 	if p.snapshotRequested {
 		return true
 	}
-	return (p.next <= last || p.sendIfEmpty || p.sendCommit) && !p.paused()
+	hasNews := p.next <= last || p.sendIfEmpty || p.sendCommit
+	return hasNews && !p.paused()
 }
 
 // totalBytes returns the size of the entries, as limits count it.

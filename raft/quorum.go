@@ -43,10 +43,11 @@ func (c *membership) quorumValue(value func(id uint64) uint64) uint64 {
 
 // hasQuorum reports whether yes holds for a quorum.
 func (c *membership) hasQuorum(yes func(id uint64) bool) bool {
-	return c.quorumValue(func(id uint64) uint64 {
+	oneIfYes := func(id uint64) uint64 {
 		if yes(id) {
 			return 1
 		}
 		return 0
-	}) > 0
+	}
+	return c.quorumValue(oneIfYes) > 0
 }

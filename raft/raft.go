@@ -48,7 +48,7 @@ type raft struct {
 	timeoutNowTerm uint64 // the term whose leader sent MsgTimeoutNow, or 0
 
 	wantsSnapshot  bool   // see RawNode.RequestSnapshot
-	noAppendBefore uint64 // while it wants one, the tick before which it takes no entries
+	noAppendBefore uint64 // if wantsSnapshot: the tick before which this node takes no entries
 
 	forwarded forwardedReads
 	outbox    outbox
@@ -209,8 +209,10 @@ func (r *raft) step(m *Message) error {
 	case m.Term < r.term:
 		r.refuse(m)
 		return nil
-	case m.Term > r.term && !r.enterLaterTerm(m):
-		return nil
+	case m.Term > r.term:
+		if proceed := r.enterLaterTerm(m); !proceed {
+			return nil
+		}
 	}
 	return r.stepInTerm(m)
 }
@@ -225,25 +227,28 @@ func (r *raft) validate(m *Message) error {
 		return fmt.Errorf("%v to %d: %w", m.Type, m.To, ErrNotForUs)
 	case m.From == r.id:
 		return fmt.Errorf("%w: %v from the node itself", ErrBadMessage, m.Type)
-	case m.Term > r.term && m.Term-r.term > maxTermJump:
+	case isFarAhead(m.Term, r.term, maxTermJump):
 		return fmt.Errorf("%w: %v of term %d, but the current term is %d", ErrBadMessage, m.Type, m.Term, r.term)
-	case m.Type == MsgSnap && m.Snapshot.Metadata.Index > r.log.last() &&
-		m.Snapshot.Metadata.Index-r.log.last() > maxIndexJump:
+	case m.Type == MsgSnap && isFarAhead(m.Snapshot.Metadata.Index, r.log.last(), maxIndexJump):
 		return fmt.Errorf("%w: snapshot at %d, but the log ends at %d",
 			ErrBadMessage, m.Snapshot.Metadata.Index, r.log.last())
 	case m.Type == MsgHeartbeat && m.Term >= r.term && m.Commit > r.log.last():
 		// A heartbeat commits only what this node has acknowledged, so its disk has lost a synced
 		// write.
 		return fmt.Errorf("%w: heartbeat commits %d, but the log ends at %d", ErrBadMessage, m.Commit, r.log.last())
-	case r.members.isMember(m.From):
-		return r.validateInTerm(m)
-	case m.Type.isResponse() || m.Type.isTermless():
+	}
+
+	// Requests of unknown candidates and leaders are served: their configuration may be newer than
+	// ours (§6). All other messages must come from a member.
+	needsMember := m.Type.isResponse() || m.Type.isTermless()
+	if needsMember && !r.members.isMember(m.From) {
 		return fmt.Errorf("%v from %d: %w", m.Type, m.From, ErrUnknownPeer)
 	}
-	// Serve requests of unknown candidates and leaders: their configuration may be newer than ours
-	// (§6).
 	return r.validateInTerm(m)
 }
+
+// isFarAhead reports whether value exceeds current by more than limit.
+func isFarAhead(value, current, limit uint64) bool { return value > current && value-current > limit }
 
 // validateInTerm rejects messages of a second leader in the current term, and acknowledgements of
 // entries that don't exist.
@@ -280,8 +285,9 @@ func (r *raft) refuse(m *Message) {
 func (r *raft) stepInTerm(m *Message) error {
 	switch m.Type {
 	case MsgVote:
-		// A response may have taken this node to the candidate's term. Its promise to the leader of
-		// the last term, whose lease depends on it, still holds.
+		// A response may have taken this node to the candidate's term. This node must still keep
+		// its promise not to vote, because the lease of the last term's leader depends on that
+		// promise.
 		if m.Force || !r.sticksToLeader() {
 			r.handleVote(m)
 		}

@@ -56,9 +56,9 @@ func (rn *RawNode) ProposeConfChange(cc ConfChange) error {
 // ApplyConfChange puts a configuration change into effect. Call it while applying the committed
 // entry that holds the change (DecodeConfChange), before Advance. It returns the new configuration,
 // which the application stores with the applied index. With ErrBadConfChange the configuration is
-// unchanged, here and on every other node. Apply the changes that a Ready has returned before
-// stepping a MsgSnap, or drop them if the node takes the snapshot: it has the snapshot's
-// configuration at once.
+// unchanged, here and on every other node. A node that accepts a MsgSnap has the snapshot's
+// configuration at once. So apply the changes that a Ready has returned before you step a MsgSnap,
+// or drop those changes if the node accepts the snapshot.
 func (rn *RawNode) ApplyConfChange(cc ConfChange) (ConfState, error) {
 	err := rn.r.applyConfChange(cc)
 	return rn.r.members.confState(), err
@@ -96,9 +96,9 @@ func (rn *RawNode) BroadcastCommit() {
 	}
 }
 
-// CommitTo tells this node that its entries up to index are committed, although no leader has told
-// it. It is for an application that learned it from another group. The entries must be in this
-// node's log, and committed.
+// CommitTo tells this node that its entries up to index are committed, although no leader has said
+// so. It is for an application that has learned the commit index from another group. The entries
+// must be in this node's log, and committed.
 func (rn *RawNode) CommitTo(index uint64) { rn.r.log.commitTo(index) }
 
 func (r *raft) softState() SoftState { return SoftState{Lead: r.lead, State: r.role} }

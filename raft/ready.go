@@ -65,9 +65,21 @@ func (rn *RawNode) HasReady() bool {
 	if rn.outstanding {
 		return false
 	}
-	return len(r.outbox.immediate) > 0 || len(r.outbox.deferred) > 0 || len(r.outbox.readStates) > 0 ||
-		r.log.inProgress < r.log.last() || r.log.applying < r.log.applyLimit(r.cfg.AsyncStorage) ||
-		rn.hardState() != rn.lastHard || r.softState() != rn.lastSoft || r.outputDue()
+	hasMessages := len(r.outbox.immediate) > 0 || len(r.outbox.deferred) > 0
+	hasReadStates := len(r.outbox.readStates) > 0
+	if hasMessages || hasReadStates {
+		return true
+	}
+
+	hasEntriesToWrite := r.log.inProgress < r.log.last()
+	hasEntriesToApply := r.log.applying < r.log.applyLimit(r.cfg.AsyncStorage)
+	if hasEntriesToWrite || hasEntriesToApply {
+		return true
+	}
+
+	// A received snapshot needs no check of its own: its response is among the messages.
+	stateChanged := rn.hardState() != rn.lastHard || r.softState() != rn.lastSoft
+	return stateChanged || r.outputDue()
 }
 
 // outputDue reports whether buildOutput would build messages. It changes no state.
@@ -157,9 +169,9 @@ func (r *raft) nextCommitted() ([]Entry, error) {
 
 // applyLimit returns the index up to which committed entries may be applied. They must be durable
 // by then. In a synchronous Ready the write comes first, so the limit is the commit index. With
-// async storage only entries before unstable.offset are durable. The limit is applying while a
-// snapshot is pending, since there is no state to apply entries to, and while the application has
-// paused (applyPaused).
+// async storage only entries before unstable.offset are durable. Nothing more may be applied while
+// a snapshot is pending, since there is no state to apply entries to, or while the application has
+// paused (applyPaused). The limit is then l.applying.
 func (l *raftLog) applyLimit(async bool) uint64 {
 	switch {
 	case l.snapshot != nil || l.applyPaused:
@@ -205,8 +217,8 @@ func (rn *RawNode) take(committed []Entry) Ready {
 	return rd
 }
 
-// releaseUncommitted runs when a Ready returns committed entries. A leader's own no longer count as
-// uncommitted bytes.
+// releaseUncommitted runs when a Ready returns committed entries. On a leader, the entries of its
+// own term then no longer count as uncommitted bytes.
 func (r *raft) releaseUncommitted(committed []Entry) {
 	if r.role != StateLeader {
 		return

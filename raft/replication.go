@@ -214,8 +214,11 @@ func (l *raftLog) matches(index, term uint64) (bool, error) {
 // 2). It replaces the log from the first conflict on, and without one removes nothing.
 func (l *raftLog) maybeAppend(entries []Entry) error {
 	n, err := l.countMatching(entries)
-	if err != nil || n == len(entries) {
+	if err != nil {
 		return err
+	}
+	if n == len(entries) {
+		return nil // the log already has all entries
 	}
 	l.truncate(entries[n].Index)
 	for _, e := range entries[n:] {
@@ -228,25 +231,31 @@ func (l *raftLog) maybeAppend(entries []Entry) error {
 func (l *raftLog) countMatching(entries []Entry) (int, error) {
 	for i := range entries {
 		ok, err := l.matches(entries[i].Index, entries[i].Term)
-		if err != nil || !ok {
+		if err != nil {
 			return i, err
+		}
+		if !ok {
+			return i, nil
 		}
 	}
 	return len(entries), nil
 }
 
 // findConflictByTerm returns the last entry whose index is at most from and whose term is at most
-// term. Terms never fall along a log, so one that holds the entry (from, term) can match this one
-// only up to there. from may be after the end of this log. A compacted entry ends the search, with
-// term 0.
+// term. Terms never fall along a log, so another log that holds the entry (from, term) can match
+// this log only up to the returned entry. The index from may be after the end of this log. A
+// compacted entry ends the search, with term 0.
 func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64, err error) {
 	for index = min(from, l.last()); ; index-- {
 		termThere, err = l.term(index)
 		if errors.Is(err, ErrCompacted) {
 			return index, 0, nil
 		}
-		if err != nil || termThere <= term {
+		if err != nil {
 			return index, termThere, err
+		}
+		if termThere <= term {
+			return index, termThere, nil
 		}
 	}
 }
@@ -295,8 +304,8 @@ func (r *raft) handleAppendResp(p *progress, m *Message) error {
 	return nil
 }
 
-// acked records that the member has all entries up to index, and ends a probe or a snapshot that
-// this answers.
+// acked records that the member has all entries up to index. If the acknowledgement answers
+// the probe or covers the pending snapshot, the leader begins to replicate.
 func (p *progress) acked(index uint64) {
 	p.match = max(p.match, index)
 	p.next = max(p.next, p.match+1)
@@ -327,7 +336,8 @@ func (r *raft) handleRejection(p *progress, m *Message) error {
 // rejected records that the member lacks the entry prev, and that the logs match at most up to
 // hint. A stale rejection changes nothing.
 func (p *progress) rejected(prev, hint uint64) {
-	stale := prev <= p.match || p.state == ProgressProbe && prev != p.next-1 || p.state == ProgressSnapshot
+	answersOtherProbe := p.state == ProgressProbe && prev != p.next-1
+	stale := prev <= p.match || answersOtherProbe || p.state == ProgressSnapshot
 	if stale {
 		return
 	}

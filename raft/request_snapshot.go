@@ -8,13 +8,13 @@ import (
 // Snapshots on request, as in TiKV: for an application that has the log, but can't apply it.
 //
 // A snapshot replaces the whole log, and the follower must not lose an entry that it has
-// acknowledged. So it takes only a snapshot that covers its last entry. To let the leader apply
-// that entry, it appends only once in an election timeout. It can't stop altogether, because the
-// leader may need its acknowledgements before it can make a snapshot.
+// acknowledged. So it takes only a snapshot that covers its last entry. To give the leader time
+// to apply that entry, the follower appends only once in an election timeout. The follower can't
+// stop altogether, because the leader may need its acknowledgements in order to make a snapshot.
 
 // RequestSnapshot says whether the application needs a snapshot although the log is complete. While
-// it does, a follower asks for one after each heartbeat. A leader gets none: it should transfer its
-// leadership. The request ends when a Ready has a snapshot.
+// wanted is true, a follower asks for a snapshot after each heartbeat. A leader gets none: it
+// should transfer its leadership. The request ends when a Ready has a snapshot.
 func (rn *RawNode) RequestSnapshot(wanted bool) { rn.r.wantsSnapshot = wanted }
 
 // stepWhileWantingSnapshot processes a message from the leader of the term.
@@ -51,19 +51,22 @@ func (r *raft) takeRequestedSnapshot(snap Snapshot) {
 // handleSnapshotRequest makes a snapshot due for a follower whose log ends at last, if the snapshot
 // would cover that log. Otherwise the follower asks again after the next heartbeat.
 func (r *raft) handleSnapshotRequest(p *progress, last uint64) {
-	p.snapshotRequested = p.state != ProgressSnapshot && p.match <= last && last <= r.log.applied
+	coversLog := p.match <= last && last <= r.log.applied
+	p.snapshotRequested = p.state != ProgressSnapshot && coversLog
 }
 
 // sendRequestedSnapshot answers the request of a follower. It returns errors of Storage.
 func (r *raft) sendRequestedSnapshot(p *progress) error {
 	snap, err := r.cfg.Storage.Snapshot()
-	if err != nil && !errors.Is(err, ErrSnapshotTemporarilyUnavailable) {
-		return fmt.Errorf("requested snapshot: %w", err)
-	}
-	p.snapshotRequested = false
-	if err != nil {
+	if errors.Is(err, ErrSnapshotTemporarilyUnavailable) {
+		p.snapshotRequested = false // the follower asks again after the next heartbeat
 		return nil
 	}
+	if err != nil {
+		return fmt.Errorf("requested snapshot: %w", err)
+	}
+
+	p.snapshotRequested = false
 	r.send(Message{Type: MsgSnap, To: p.id, Snapshot: &snap})
 	if snap.Metadata.Index >= p.match {
 		p.become(ProgressSnapshot)

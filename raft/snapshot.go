@@ -147,8 +147,8 @@ func (r *raft) reportSnapshot(id uint64, status SnapshotStatus) {
 	p.probeAfterSnapshot(status == SnapshotFinish)
 }
 
-// probeAfterSnapshot changes the state to a probe that waits for a response. It follows the pending
-// snapshot if that has arrived.
+// probeAfterSnapshot changes the state to a probe that waits for a response. If the pending
+// snapshot has arrived, the probe begins after that snapshot.
 func (p *progress) probeAfterSnapshot(arrived bool) {
 	if arrived {
 		p.next = p.pendingSnapshot + 1

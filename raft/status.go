@@ -91,10 +91,11 @@ func (rn *RawNode) LeaseTicks() int {
 	switch {
 	case !rn.InLease():
 		return 0
-	case r.cfg.ReadMode == ReadLease && r.selfIsQuorum():
+	case r.cfg.ReadMode != ReadLease:
+		return 0
+	case r.selfIsQuorum():
 		return r.cfg.LeaseTicks
-	case r.cfg.ReadMode == ReadLease:
-		return r.cfg.LeaseTicks - int(r.now-r.leader.reads.leaseFrom)
 	}
-	return 0
+	elapsed := int(r.now - r.leader.reads.leaseFrom)
+	return r.cfg.LeaseTicks - elapsed
 }

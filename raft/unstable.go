@@ -72,7 +72,7 @@ func (u *unstable) release() {
 }
 
 // truncate removes the entries from index on, if there are any, including durable entries. Storage
-// removes these when their replacements are written.
+// removes the durable entries when their replacements are written.
 func (u *unstable) truncate(index uint64) {
 	if index > u.last() {
 		return

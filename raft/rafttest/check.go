@@ -106,6 +106,7 @@ func (c *Cluster) checkNode(n *node) {
 // noteCommit records that the leader of a term has committed up to index. The leader's commit index
 // always rises before any follower's.
 func (c *Cluster) noteCommit(term, index uint64) {
+	// A leader of an earlier term may report its commit late. Each index keeps the lowest term.
 	known := min(index+1, uint64(len(c.commits)))
 	for i := known; i > 0 && c.commits[i-1] > term; i-- {
 		c.commits[i-1] = term
@@ -144,14 +145,14 @@ func (c *Cluster) checkHas(n *node, last uint64) {
 // checkDurableQuorum checks that an entry is durable on a majority when any node first applies it.
 func (c *Cluster) checkDurableQuorum(e *raft.Entry) {
 	if uint64(len(c.terms)) > e.Index {
-		return
+		return // another node has applied the entry before
 	}
 	for uint64(len(c.terms)) < e.Index {
 		c.terms = append(c.terms, 0)
 	}
 	c.terms = append(c.terms, e.Term)
 	if c.opts.Spares > 0 {
-		return
+		return // the configuration changes, so a majority of all nodes is not the quorum
 	}
 	copies := 0
 	for _, n := range c.nodes {

@@ -82,7 +82,7 @@ type Cluster struct {
 	faults       bool
 	leasePhase   int                // the phase of BiasLeases
 	horizons     map[uint64]horizon // with BiasChanges, by node
-	failedLeader uint64             // with BiasChanges: the leader of the follower that has last applied a change
+	failedLeader uint64             // with BiasChanges: the leader that stays down after the faults
 	crashes      uint32             // probability of a crash between two effects, in units of 2^-32
 
 	recovering                      bool

@@ -84,7 +84,7 @@ func (n *node) handle(e *event) {
 	case evSnapReport:
 		d.Verb = VerbReport
 		d.To = e.msg.To
-		if e.msg.Reject {
+		if e.msg.Reject { // decideFate marks a lost snapshot in this way
 			d.Value = uint64(raft.SnapshotFailure)
 		}
 	case evUnreachable:

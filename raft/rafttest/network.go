@@ -20,9 +20,10 @@ func newNetwork(n int) network { return network{n: n, cut: make([]bool, n*n)} }
 
 // drawFaults chooses how unreliable the network is.
 func (w *network) drawFaults(rnd *rand.Rand) {
-	w.lossPerMille = []int{0, 10, 100, 300}[rnd.IntN(4)]
-	w.duplicatePerMille = []int{0, 20, 100}[rnd.IntN(3)]
-	w.delayPerMille = []int{0, 10, 100}[rnd.IntN(3)]
+	oneOf := func(rates ...int) int { return rates[rnd.IntN(len(rates))] }
+	w.lossPerMille = oneOf(0, 10, 100, 300)
+	w.duplicatePerMille = oneOf(0, 20, 100)
+	w.delayPerMille = oneOf(0, 10, 100)
 }
 
 func (w *network) heal() {

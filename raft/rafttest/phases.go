@@ -18,7 +18,8 @@ func (c *Cluster) faultPhase() {
 		c.schedule(tickMicros, event{kind: evNemesis})
 	}
 	c.scheduleClients()
-	for end := c.opts.Ticks * tickMicros; c.now < end; {
+	end := c.opts.Ticks * tickMicros
+	for c.now < end {
 		c.step()
 	}
 	if c.opts.Bias != BiasChanges {
@@ -26,7 +27,8 @@ func (c *Cluster) faultPhase() {
 	}
 	// The faults continue until a follower applies the next change.
 	c.failedLeader = raft.None
-	for end := c.now + 200*tickMicros; c.now < end && c.failedLeader == raft.None; {
+	end = c.now + 200*tickMicros
+	for c.now < end && c.failedLeader == raft.None {
 		c.step()
 	}
 }
@@ -126,11 +128,16 @@ func (c *Cluster) restoreMajorities() {
 		return len(voters) == 0 || running > len(voters)/2
 	}
 	lacksMajority := func(n *node) bool {
-		return n.running() && !(hasMajority(n.app.conf.Voters) && hasMajority(n.app.conf.VotersOutgoing))
+		hasQuorum := hasMajority(n.app.conf.Voters) && hasMajority(n.app.conf.VotersOutgoing)
+		return n.running() && !hasQuorum
 	}
 	isMember := func(n *node) bool { return n.running() && len(n.app.conf.Voters) > 0 }
 	for _, n := range c.nodes {
-		if !n.running() && (slices.ContainsFunc(c.nodes, lacksMajority) || !slices.ContainsFunc(c.nodes, isMember)) {
+		if n.running() {
+			continue
+		}
+		noMemberRuns := !slices.ContainsFunc(c.nodes, isMember)
+		if noMemberRuns || slices.ContainsFunc(c.nodes, lacksMajority) {
 			n.incarnation++
 			c.startNode(n)
 		}

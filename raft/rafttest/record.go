@@ -69,8 +69,9 @@ func (c *Cluster) messageDecision(verb Verb, m *raft.Message) Decision {
 }
 
 // takeMessage removes from inTransit the message that the decision concerns. If d.msg is set, that
-// is the message, and takeMessage sets Nth. Otherwise it is the Nth newest of its type on its link,
-// or the oldest if there are fewer. It returns nil if there is none.
+// is the message. Otherwise it is the d.Nth newest message of its type on its link, or the oldest
+// if there are fewer. takeMessage returns the message, and stores its position in d.Nth for the
+// trace. It returns nil if there is no such message.
 func (c *Cluster) takeMessage(d *Decision) *raft.Message {
 	at := -1
 	nth := -1

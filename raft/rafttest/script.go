@@ -107,7 +107,9 @@ func (s *Script) command(f []string) {
 			s.printf("PANIC %v", p)
 		}
 	}()
-	if !s.onNetwork(name, args) && !s.onCluster(name, args) && !s.onNode(name, args) {
+	// Each method runs the command if it knows the name, and reports whether it did.
+	known := s.onNetwork(name, args) || s.onCluster(name, args) || s.onNode(name, args)
+	if !known {
 		s.printf("unknown command %s", name)
 	}
 	s.handleReadies()

@@ -47,11 +47,7 @@ func (s *Script) onNetwork(name string, args []string) bool {
 func (s *Script) take(filter []string) []raft.Message {
 	var taken, kept []raft.Message
 	for _, m := range s.inTransit {
-		match := true
-		for _, f := range filter {
-			match = match && (f == fmt.Sprintf("%d->%d", m.From, m.To) || f == m.Type.String())
-		}
-		if match {
+		if matchesFilter(&m, filter) {
 			taken = append(taken, m)
 		} else {
 			kept = append(kept, m)
@@ -59,6 +55,17 @@ func (s *Script) take(filter []string) []raft.Message {
 	}
 	s.inTransit = kept
 	return taken
+}
+
+// matchesFilter reports whether each word of the filter is the link or the type of the message.
+func matchesFilter(m *raft.Message, filter []string) bool {
+	link := fmt.Sprintf("%d->%d", m.From, m.To)
+	for _, word := range filter {
+		if word != link && word != m.Type.String() {
+			return false
+		}
+	}
+	return true
 }
 
 func (s *Script) deliver(filter []string) {
@@ -81,7 +88,8 @@ func (s *Script) deliver(filter []string) {
 
 func parseMessage(args []string) raft.Message {
 	from, to, _ := strings.Cut(args[0], "->")
-	m := raft.Message{Type: messageType(args[1]), From: number(from), To: number(to), Term: number(args[2][1:])}
+	term := args[2][1:] // without the "t" of "t3"
+	m := raft.Message{Type: messageType(args[1]), From: number(from), To: number(to), Term: number(term)}
 	var terms string
 	for _, a := range args[3:] {
 		key, value, _ := strings.Cut(a, "=")
@@ -100,7 +108,8 @@ func parseMessage(args []string) raft.Message {
 			terms = value
 		}
 	}
-	for i, t := range strings.FieldsFunc(terms, func(r rune) bool { return r == ',' }) {
+	isComma := func(r rune) bool { return r == ',' }
+	for i, t := range strings.FieldsFunc(terms, isComma) {
 		m.Entries = append(m.Entries, raft.Entry{Index: m.Index + uint64(i) + 1, Term: number(t)})
 	}
 	return m

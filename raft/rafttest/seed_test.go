@@ -14,39 +14,109 @@ var scenarios = []struct {
 	opts      Options
 	mustCover []string // coverage points that some seed must reach
 }{
-	{"three", Options{}, []string{"crash", "writes lost in a crash", "partition", "one-way cut",
-		"message lost", "message duplicated", "log truncated", "snapshot installed", "stepped down",
-		"read served by a follower", "transfer requested"}},
-	{"five", Options{Nodes: 5}, []string{"crash", "log truncated", "snapshot installed"}},
-	{"calm", Options{NoFaults: true}, []string{"read served"}},
-	{"async", Options{Config: raft.Config{AsyncStorage: true}},
-		[]string{"log truncated", "snapshot installed"}},
-	{"lease", Options{Config: raft.Config{ReadMode: raft.ReadLease}}, []string{"read served"}},
-	{"lease transfers", Options{Config: raft.Config{ReadMode: raft.ReadLease}, Ticks: 600,
-		Bias: BiasTransfers}, []string{"transfer requested"}},
-	{"lease restarts", Options{Config: raft.Config{ReadMode: raft.ReadLease}, Ticks: 600,
-		Bias: BiasRestarts}, []string{"crash"}},
-	{"lease stressed", Options{Config: raft.Config{ReadMode: raft.ReadLease}, Ticks: 800,
-		Bias: BiasLeases}, []string{"lease stressed", "stepped down", "crash"}},
-	{"changing", Options{Spares: 3, Ticks: 800},
-		[]string{"joint configuration", "configuration changed", "snapshot installed"}},
-	{"changing async lease", Options{Spares: 3, Ticks: 800,
-		Config: raft.Config{AsyncStorage: true, ReadMode: raft.ReadLease}}, []string{"joint configuration"}},
-	{"changing restarts", Options{Nodes: 4, Spares: 2, Bias: BiasRestarts},
-		[]string{"configuration changed", "log truncated"}},
-	{"changing leader fails", Options{Spares: 2, Ticks: 60, Bias: BiasChanges},
-		[]string{"configuration changed"}},
-	{"five narrow async", Options{Nodes: 5, Bias: BiasTransfers, Config: raft.Config{
-		AsyncStorage: true, MaxInflightMessages: 2, MaxMessageBytes: 60, MaxApplyBytes: 60}},
-		[]string{"log truncated", "snapshot installed"}},
-	{"leaders deposed", Options{Bias: BiasLeaderFaults, Ticks: 800,
-		Config: raft.Config{MaxMessageBytes: 1, DisablePreVote: true, DisableCheckQuorum: true}},
-		[]string{"log truncated", "leader isolated"}},
-	{"plain", Options{Config: raft.Config{DisablePreVote: true, DisableCheckQuorum: true, EagerCommit: true,
-		EagerAppend: true, SequentialAppend: true, LinearBacktrack: true, DisableForwarding: true}},
-		[]string{"log truncated"}},
-	{"narrow", Options{Config: raft.Config{MaxInflightMessages: 1, MaxMessageBytes: 30, MaxApplyBytes: 30,
-		MaxUncommittedBytes: 200}}, []string{"log truncated", "snapshot installed"}},
+	{
+		name: "three",
+		opts: Options{},
+		mustCover: []string{"crash", "writes lost in a crash", "partition", "one-way cut",
+			"message lost", "message duplicated", "log truncated", "snapshot installed", "stepped down",
+			"read served by a follower", "transfer requested"},
+	},
+	{
+		name:      "five",
+		opts:      Options{Nodes: 5},
+		mustCover: []string{"crash", "log truncated", "snapshot installed"},
+	},
+	{
+		name:      "calm",
+		opts:      Options{NoFaults: true},
+		mustCover: []string{"read served"},
+	},
+	{
+		name:      "async",
+		opts:      Options{Config: raft.Config{AsyncStorage: true}},
+		mustCover: []string{"log truncated", "snapshot installed"},
+	},
+	{
+		name:      "lease",
+		opts:      Options{Config: raft.Config{ReadMode: raft.ReadLease}},
+		mustCover: []string{"read served"},
+	},
+	{
+		name:      "lease transfers",
+		opts:      Options{Config: raft.Config{ReadMode: raft.ReadLease}, Ticks: 600, Bias: BiasTransfers},
+		mustCover: []string{"transfer requested"},
+	},
+	{
+		name:      "lease restarts",
+		opts:      Options{Config: raft.Config{ReadMode: raft.ReadLease}, Ticks: 600, Bias: BiasRestarts},
+		mustCover: []string{"crash"},
+	},
+	{
+		name:      "lease stressed",
+		opts:      Options{Config: raft.Config{ReadMode: raft.ReadLease}, Ticks: 800, Bias: BiasLeases},
+		mustCover: []string{"lease stressed", "stepped down", "crash"},
+	},
+	{
+		name:      "changing",
+		opts:      Options{Spares: 3, Ticks: 800},
+		mustCover: []string{"joint configuration", "configuration changed", "snapshot installed"},
+	},
+	{
+		name:      "changing async lease",
+		opts:      Options{Spares: 3, Ticks: 800, Config: raft.Config{AsyncStorage: true, ReadMode: raft.ReadLease}},
+		mustCover: []string{"joint configuration"},
+	},
+	{
+		name:      "changing restarts",
+		opts:      Options{Nodes: 4, Spares: 2, Bias: BiasRestarts},
+		mustCover: []string{"configuration changed", "log truncated"},
+	},
+	{
+		name:      "changing leader fails",
+		opts:      Options{Spares: 2, Ticks: 60, Bias: BiasChanges},
+		mustCover: []string{"configuration changed"},
+	},
+	{
+		name: "five narrow async",
+		opts: Options{
+			Nodes:  5,
+			Bias:   BiasTransfers,
+			Config: raft.Config{AsyncStorage: true, MaxInflightMessages: 2, MaxMessageBytes: 60, MaxApplyBytes: 60},
+		},
+		mustCover: []string{"log truncated", "snapshot installed"},
+	},
+	{
+		name: "leaders deposed",
+		opts: Options{
+			Bias:   BiasLeaderFaults,
+			Ticks:  800,
+			Config: raft.Config{MaxMessageBytes: 1, DisablePreVote: true, DisableCheckQuorum: true},
+		},
+		mustCover: []string{"log truncated", "leader isolated"},
+	},
+	{
+		name: "plain",
+		opts: Options{Config: raft.Config{
+			DisablePreVote:     true,
+			DisableCheckQuorum: true,
+			EagerCommit:        true,
+			EagerAppend:        true,
+			SequentialAppend:   true,
+			LinearBacktrack:    true,
+			DisableForwarding:  true,
+		}},
+		mustCover: []string{"log truncated"},
+	},
+	{
+		name: "narrow",
+		opts: Options{Config: raft.Config{
+			MaxInflightMessages: 1,
+			MaxMessageBytes:     30,
+			MaxApplyBytes:       30,
+			MaxUncommittedBytes: 200,
+		}},
+		mustCover: []string{"log truncated", "snapshot installed"},
+	},
 }
 
 // TestSeeds simulates clusters under faults, and checks the invariants after every step.

@@ -21,9 +21,9 @@ func isCause(d Decision) bool {
 
 func isDelivery(d Decision) bool { return d.Verb == VerbDeliver }
 
-// shrinkTrace shrinks a trace whose replay fails. Correct code must pass the shrunk trace, so that
-// trace keeps the invariant's assumptions: running clocks for leases, and running nodes for
-// liveness.
+// shrinkTrace shrinks a trace whose replay fails. Correct code must pass the shrunk trace.
+// Therefore shrinking preserves what the broken invariant assumes: running clocks for leases, and
+// running nodes for liveness.
 func shrinkTrace(trace simkit.Trace, opts Options, stop func() bool) simkit.Shrunk {
 	decisions, _ := simkit.ParseDecisions(trace, parseDecision) // the replay has checked them
 	original := replay(trace.Seed, decisions, opts)

@@ -81,7 +81,8 @@ func (d *Decision) withoutCrash() string {
 
 // parseDecision is the inverse of Decision.String.
 func parseDecision(at simkit.Time, words *simkit.Words) Decision {
-	d := Decision{At: int64(at / microsecond), Verb: VerbStart + Verb(words.Index(verbNames[VerbStart:]...))}
+	position := words.Index(verbNames[VerbStart:]...)
+	d := Decision{At: int64(at / microsecond), Verb: VerbStart + Verb(position)}
 	switch d.Verb {
 	case VerbHeal, VerbRecover:
 	case VerbDeliver, VerbDrop, VerbDuplicate, VerbReport, VerbUnreachable, VerbCut:
@@ -110,7 +111,8 @@ func (d *Decision) parseArguments(words *simkit.Words) {
 			words.Reject("the type of a message", name)
 		}
 		if strings.HasPrefix(words.Peek(), "~") {
-			d.Nth = int(words.ParseNumber(words.Next()[1:]))
+			digits := strings.TrimPrefix(words.Next(), "~")
+			d.Nth = int(words.ParseNumber(digits))
 		}
 	case VerbPropose:
 		d.Value = words.NumberAfter("command")

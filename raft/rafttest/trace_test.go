@@ -115,9 +115,9 @@ func TestReplayContinuesToLiveness(t *testing.T) {
 			return d.Verb == VerbRecover
 		})
 		upTo := replay(1, run.Decisions[:calm], w.opts)
-		after := run.Decisions[:calm+1]
+		after := slices.Clone(run.Decisions[:calm+1])
 		for id := range uint64(8) { // all nodes are back
-			after = append(after[:len(after):len(after)], Decision{Verb: VerbStart, Node: id + 1})
+			after = append(after, Decision{Verb: VerbStart, Node: id + 1})
 		}
 		p := replay(1, after, w.opts)
 		require.NoError(t, upTo.Err, w.name)
