@@ -78,7 +78,11 @@ func (b *Batch) Check() error {
 }
 
 // Reset removes all operations and keeps the memory.
-func (b *Batch) Reset() { clear(b.ops); b.ops = b.ops[:0]; b.size = 0 }
+func (b *Batch) Reset() {
+	clear(b.ops)
+	b.ops = b.ops[:0]
+	b.size = 0
+}
 
 // Ops yields the operations in order. Their slices belong to the batch: don't change or keep them.
 func (b *Batch) Ops() iter.Seq[Op] {

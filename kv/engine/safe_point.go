@@ -1,11 +1,11 @@
-// The safe point of a store: the highest one to which garbage was collected in any of its data.
+// The safe point of a store: the highest timestamp up to which garbage was collected in its data.
 //
 //	meta    "safe point" │ ^safe point (8 bytes, big-endian)    no value
 //
-// A collection writes this record in the batch that deletes versions, so whatever has the deletions
-// has the record: each replica, each snapshot of the engine, and the engine after a crash. The
-// number is in the key, because then a put can only raise the safe point, in whatever order regions
-// apply their logs. The price is one small key for each safe point.
+// A collection writes this record in the batch that deletes versions, so every copy with the
+// deletions also has the record: each replica, each snapshot of the engine, and the engine after a
+// crash. The number is in the key, because then a put can only raise the safe point, in whatever
+// order regions apply their logs. The price is one small key for each safe point.
 
 package engine
 

@@ -31,9 +31,12 @@ func encodeValue(encodedKey, value []byte) []byte {
 
 // decodeValue undoes encodeValue. The result is a subslice of stored. Error: engine.ErrCorrupt.
 func decodeValue(encodedKey, stored []byte) ([]byte, error) {
-	if len(stored) >= checksumBytes &&
-		binary.LittleEndian.Uint32(stored) == valueChecksum(encodedKey, stored[checksumBytes:]) {
-		return stored[checksumBytes:], nil
+	if len(stored) >= checksumBytes {
+		sum := binary.LittleEndian.Uint32(stored)
+		value := stored[checksumBytes:]
+		if sum == valueChecksum(encodedKey, value) {
+			return value, nil
+		}
 	}
 	return nil, fmt.Errorf("%w: the value of key %q fails its checksum", engine.ErrCorrupt, encodedKey)
 }

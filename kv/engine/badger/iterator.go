@@ -217,7 +217,8 @@ func (it *iterator) Close() error {
 
 // stop closes the cursors and sets the error that Err returns. Every later move returns false.
 func (it *iterator) stop(err error) {
-	it.at, it.err = stopped, err
+	it.at = stopped
+	it.err = err
 	for _, c := range []*cursor{it.forward, it.reverse} {
 		if c != nil {
 			c.close()

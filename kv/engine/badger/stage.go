@@ -60,7 +60,8 @@ func stageRangeDelete(txn *transaction, cf engine.CF, start, end []byte) error {
 		if bytes.Compare(key, upper) >= 0 {
 			break
 		}
-		if size += len(key) + engine.OpOverhead; size > engine.MaxBatchSize {
+		size += len(key) + engine.OpOverhead
+		if size > engine.MaxBatchSize {
 			return fmt.Errorf("%w: the range [%q, %q) of %v holds too many keys to delete at once, delete it in parts",
 				engine.ErrTooLarge, start, end, cf)
 		}

@@ -91,7 +91,7 @@ func (suite Suite) TestDeleteRangeIsHalfOpen(t *testing.T) {
 	}
 	for _, c := range []struct {
 		start, end string
-		left       string
+		left       string // the keys that remain, one letter each
 	}{
 		{"b", "d", "ade"}, // the range includes its start and excludes its end
 		{"b", "c\x00", "ade"},

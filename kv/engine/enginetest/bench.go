@@ -99,7 +99,7 @@ func (suite Suite) benchScan(b *testing.B) {
 	defer it.Close()
 	meter := startMeter(b)
 	for range b.N {
-		if !it.Next() && !it.First() {
+		if !it.Next() && !it.First() { // after the last pair, the scan begins again
 			b.Fatal("no pairs")
 		}
 	}

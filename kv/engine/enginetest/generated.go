@@ -48,7 +48,8 @@ func (suite Suite) histories(t testing.TB) func(*explain.Case) {
 }
 
 // replaceEngine deletes the engine, and opens an empty one in a directory with the given name. It
-// reports a failure to running, because a fuzz target must not call the methods of its testing.F.
+// reports failures to the test named running instead of h.t, because h.t may be a testing.F, whose
+// methods a fuzz target must not call.
 func (h *Harness) replaceEngine(running testing.TB, name string) {
 	owner := h.t
 	h.t = running
@@ -214,7 +215,8 @@ const maxViews = 3
 
 // view returns an open snapshot, which may be a new one.
 func (g *generator) view() view {
-	if age := g.c.IntN(len(g.views) + 1); age > 0 {
+	age := g.c.IntN(len(g.views) + 1) // 0: a new snapshot; 1: the newest open one; and so on
+	if age > 0 {
 		return g.views[len(g.views)-age]
 	}
 	if len(g.views) == maxViews {

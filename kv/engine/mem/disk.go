@@ -72,7 +72,8 @@ func (d *Disk) SetOptions(opts Options) {
 // Needs mu.
 func (d *Disk) append(rec []byte) error {
 	d.stats.Writes++
-	if free := d.opts.Capacity - d.stats.BytesUsed; d.opts.Capacity > 0 && int64(len(rec)) > free {
+	free := d.opts.Capacity - d.stats.BytesUsed
+	if d.opts.Capacity > 0 && int64(len(rec)) > free {
 		d.put(rec[:max(free, 0)])
 		return fmt.Errorf("write %d bytes: %w (capacity %d)", len(rec), ErrDiskFull, d.opts.Capacity)
 	}

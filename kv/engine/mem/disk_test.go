@@ -175,9 +175,7 @@ func TestFailedSync(t *testing.T) {
 	assert.ErrorIs(t, put(e, engine.Buffered, "3"), engine.ErrFailed, "write after a failed sync")
 	must(t, e.Close())
 	got := values(t, open(t, disk))
-	if got != "1 1 1 1" {
-		assert.Equal(t, "2 2 2 2", got)
-	}
+	assert.Contains(t, []string{"1 1 1 1", "2 2 2 2"}, got) // the failed write may or may not survive
 }
 
 // TestFlippedBit flips random bits of synced records. Open finds each, and changes nothing.

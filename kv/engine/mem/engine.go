@@ -91,8 +91,9 @@ func (e *Engine) StartSync() (finish func() error) {
 			return engine.ErrClosed
 		case e.failed != nil:
 			return fmt.Errorf("%w: %w", engine.ErrFailed, e.failed)
-		case d.checkpoints != checkpoints:
-			covered = 0 // a checkpoint has made them durable
+		}
+		if d.checkpoints != checkpoints {
+			covered = 0 // a checkpoint has made the covered records durable
 		}
 		e.failed = d.syncUpTo(covered)
 		return e.failed
@@ -199,7 +200,8 @@ func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error
 		return 0, engine.ErrClosed
 	}
 	var size uint64
-	for v := e.versions.atOrAfter(cf, start, e.seq); v != nil; v = e.versions.atOrAfter(cf, successor(v.key), e.seq) {
+	at := func(key []byte) *version { return e.versions.atOrAfter(cf, key, e.seq) }
+	for v := at(start); v != nil; v = at(successor(v.key)) {
 		if len(end) > 0 && string(v.key) >= string(end) {
 			break
 		}

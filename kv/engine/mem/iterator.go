@@ -53,6 +53,8 @@ func (it *iterator) SeekLT(key []byte) bool {
 	return it.seekLT(key, false)
 }
 
+// seekLT moves to the last pair before key. If end is set, it ignores key and moves to the last
+// pair of the column family.
 func (it *iterator) seekLT(key []byte, end bool) bool {
 	return it.land(offLow, func(t *versions) *version { return t.before(it.cf, key, end, it.s.seq) })
 }
@@ -91,7 +93,7 @@ func (it *iterator) land(off position, search func(*versions) *version) bool {
 		return false
 	}
 	v := search(e.versions)
-	if v == nil || bytes.Compare(v.key, it.lower) < 0 || len(it.upper) > 0 && bytes.Compare(v.key, it.upper) >= 0 {
+	if v == nil || !it.inBounds(v.key) {
 		it.at = off
 		return false
 	}
@@ -104,6 +106,11 @@ func (it *iterator) land(off position, search func(*versions) *version) bool {
 	it.key = bytes.Clone(v.key)
 	it.value = value
 	return true
+}
+
+func (it *iterator) inBounds(key []byte) bool {
+	belowUpper := len(it.upper) == 0 || bytes.Compare(key, it.upper) < 0
+	return bytes.Compare(key, it.lower) >= 0 && belowUpper
 }
 
 // stop makes all later moves fail. err is nil if the iterator is closed.

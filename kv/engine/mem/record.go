@@ -41,8 +41,12 @@ func encodeRecord(ops iter.Seq[engine.Op]) []byte {
 
 // intact reports whether rec is a whole record with a correct checksum.
 func intact(rec []byte) bool {
-	return len(rec) >= recordHeader && int(binary.LittleEndian.Uint32(rec)) == len(rec) &&
-		binary.LittleEndian.Uint32(rec[4:]) == recordSum(rec)
+	if len(rec) < recordHeader {
+		return false
+	}
+	length := int(binary.LittleEndian.Uint32(rec))
+	sum := binary.LittleEndian.Uint32(rec[4:])
+	return length == len(rec) && sum == recordSum(rec)
 }
 
 // recordOps yields the operations of an intact record. Their slices point into it.

@@ -97,7 +97,9 @@ func (t *versions) put(v *version) {
 // collect removes the versions that no snapshot numbered >= oldest sees.
 func (t *versions) collect(oldest uint64) {
 	for len(t.garbage) > 0 && t.garbage[0].since <= oldest {
-		if v := t.garbage[0].v; t.tree.Get(v) == llrb.Item(v) { // else a later operation of its batch replaced it
+		v := t.garbage[0].v
+		inTree := t.tree.Get(v) == llrb.Item(v) // a later operation of its batch may have replaced it
+		if inTree {
 			t.tree.Delete(v)
 		}
 		t.garbage[0].v = nil
@@ -119,14 +121,16 @@ func (t *versions) newest(cf engine.CF, key []byte, seq uint64) (found *version)
 
 // atOrAfter returns the first pair at or after key that a snapshot numbered seq sees, or nil.
 func (t *versions) atOrAfter(cf engine.CF, key []byte, seq uint64) (found *version) {
-	var decided *version // the newest visible version of the current key; older ones don't count
+	var decided *version // the last visible deletion; older versions of its key don't count
 	t.tree.AscendGreaterOrEqual(&version{cf: cf, key: key, seq: math.MaxUint64}, func(i llrb.Item) bool {
 		v := i.(*version)
 		switch {
 		case v.cf != cf:
 			return false
-		case v.seq > seq || decided != nil && bytes.Equal(v.key, decided.key):
-			return true
+		case v.seq > seq:
+			return true // too new for the snapshot
+		case decided != nil && bytes.Equal(v.key, decided.key):
+			return true // hidden by a deletion
 		case v.deleted:
 			decided = v
 			return true

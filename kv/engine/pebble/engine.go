@@ -52,15 +52,17 @@ func Open(dir string, opts Options) (*Engine, error) {
 		return nil, fmt.Errorf("open %s: %w", dir, err)
 	}
 	e := &Engine{disk: opts.FS.(*disk), dir: dir, lock: lock, unlogged: opts.Unlogged, buffers: opts.WriteBuffer}
-	if err = checkManifest(opts.FS, dir); err == nil {
+	err = checkManifest(opts.FS, dir)
+	if err == nil {
 		e.db, err = pebble.Open(dir, pebbleOptions(opts, lock, &e.stalls))
 	}
-	switch {
-	case err == nil:
+	if err == nil {
 		return e, nil
-	case pebble.IsCorruptionError(err), errors.Is(err, fs.ErrNotExist):
+	}
+
+	if pebble.IsCorruptionError(err) || errors.Is(err, fs.ErrNotExist) {
 		err = faults.Damaged(dir, err, opts.Advice)
-	default:
+	} else {
 		err = fmt.Errorf("open %s: %w", dir, err)
 	}
 	return nil, errors.Join(err, lock.Close())
@@ -99,7 +101,9 @@ func (e *Engine) apply(b *engine.Batch, d engine.Durability) error {
 		return err
 	}
 	if d == engine.Synced && e.unlogged {
-		return errors.Join(e.commit(b, pebble.NoSync), e.sync())
+		commitErr := e.commit(b, pebble.NoSync)
+		syncErr := e.sync()
+		return errors.Join(commitErr, syncErr)
 	}
 	if d == engine.Synced && b.Len() == 0 {
 		return e.sync()

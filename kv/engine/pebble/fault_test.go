@@ -197,7 +197,8 @@ func TestCrashLosesNothingSynced(t *testing.T) {
 	}()
 	rng := rand.New(rand.NewPCG(2, 2))
 	for seed := range 12 {
-		for next := int64(seed * writes / 12); written.Load() < next; {
+		crashAt := int64(seed * writes / 12)
+		for written.Load() < crashAt {
 			time.Sleep(time.Millisecond) // the writer runs in real time
 		}
 		acknowledged := int(written.Load())

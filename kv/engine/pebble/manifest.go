@@ -42,8 +42,11 @@ const (
 // store yet.
 func checkManifest(fs vfs.FS, dir string) error {
 	desc, err := pebble.Peek(dir, fs)
-	if err != nil || !desc.Exists {
+	if err != nil {
 		return err
+	}
+	if !desc.Exists {
+		return nil
 	}
 	f, err := fs.Open(desc.ManifestFilename)
 	if err != nil {

@@ -50,9 +50,12 @@ func (e *Engine) approximateSize(lower, upper []byte) (uint64, error) {
 		return e.walk(lower, upper)
 	}
 	inTables, err := e.pairBytes(lower, upper)
+	if err != nil {
+		return 0, err
+	}
 	inMemory := e.db.Metrics().WAL.Size // the size of the memory tables
 	shareOfMemory := uint64(float64(inMemory) * float64(onDisk) / float64(total))
-	return max(inTables, onDisk) + shareOfMemory, err
+	return max(inTables, onDisk) + shareOfMemory, nil
 }
 
 // Compact rewrites the tables of a range without their deleted pairs, and returns when that is
@@ -62,9 +65,12 @@ func (e *Engine) Compact(ctx context.Context, cf engine.CF, start, end []byte) e
 		return err
 	}
 	defer e.gate.Leave()
-	lower, upper, ok := encodeRange(cf, start, end)
-	if err := e.drainBuffer(); err != nil || !ok {
+	if err := e.drainBuffer(); err != nil {
 		return err
+	}
+	lower, upper, ok := encodeRange(cf, start, end)
+	if !ok {
+		return nil // the range is empty
 	}
 	return e.db.Compact(ctx, lower, upper, false)
 }
@@ -73,13 +79,16 @@ func (e *Engine) Compact(ctx context.Context, cf engine.CF, start, end []byte) e
 // table statistics shortly after it opens; until then a table counts as empty.
 func (e *Engine) pairBytes(lower, upper []byte) (size uint64, err error) {
 	levels, err := e.db.SSTables(pebble.WithKeyRangeFilter(lower, upper), pebble.WithApproximateSpanBytes())
+	if err != nil {
+		return 0, err
+	}
 	for _, tables := range levels {
 		for _, t := range tables {
 			share := float64(t.ApproximateSpanBytes) / float64(t.Size)
 			size += uint64(share * float64(t.TableStats.RawKeySize+t.TableStats.RawValueSize))
 		}
 	}
-	return size, err
+	return size, nil
 }
 
 // walk adds up the sizes of keys and values.

@@ -33,7 +33,7 @@ func (l *diskCounter) wrap(fs vfs.FS) vfs.FS {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		switch {
-		case op.Path == "store":
+		case op.Path == "store": // the directory doesn't count
 		case isSync(op.Kind):
 			l.syncs = append(l.syncs, op.Path)
 		case op.Kind == errorfs.OpFileWrite:
@@ -68,7 +68,8 @@ func (l *diskCounter) want(t *testing.T, after string, tables int) {
 	if ofTables != tables || !manifestIsRight || ofOthers != 0 {
 		t.Errorf("%s: syncs of %v; want syncs of %d tables and of their manifest", after, l.syncs, tables)
 	}
-	if len(l.writes) > 0 && tables == 0 || slices.ContainsFunc(l.writes, isLog) {
+	unexpectedWrites := len(l.writes) > 0 && tables == 0
+	if unexpectedWrites || slices.ContainsFunc(l.writes, isLog) {
 		t.Errorf("%s: writes to %v", after, l.writes)
 	}
 }

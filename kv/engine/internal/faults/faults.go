@@ -15,10 +15,9 @@ import (
 // this disk can be trusted. Engines report missing files in the same way; advice is the remedy for
 // that case, as in Damaged.
 func Stop(log *slog.Logger, dir string, err error, advice string) {
-	log.Error(
-		"the disk failed, the process stops: repair the disk or make room on it, then start again; "+
-			"if files are damaged, "+
-			remedy(advice), "dir", dir, "err", oneLine(err))
+	message := "the disk failed, the process stops: repair the disk or make room on it, then start again; " +
+		"if files are damaged, " + remedy(advice)
+	log.Error(message, "dir", dir, "err", oneLine(err))
 	os.Exit(1)
 }
 
