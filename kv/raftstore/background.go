@@ -91,10 +91,11 @@ func (s *RaftStore) apply(e store.Apply) error {
 func (s *RaftStore) sendSnapshot(e store.Stream) {
 	defer e.Source.Close()
 	log := s.log.With("region", e.Header.RegionID, "to_store", e.Header.To.StoreID, "index", e.Header.Position.Index)
-	err := s.between(beforeStream, func() error {
-		return s.transport.SendSnapshot(s.background.ctx, e.Header.To.StoreID,
-			snapshot.NewSource(e.Source, e.Header, 0))
-	}, afterStream)
+	send := func() error {
+		source := snapshot.NewSource(e.Source, e.Header, 0)
+		return s.transport.SendSnapshot(s.background.ctx, e.Header.To.StoreID, source)
+	}
+	err := s.between(beforeStream, send, afterStream)
 	if err != nil {
 		s.metrics.snapshots.WithLabelValues("send_failed").Inc()
 		log.Warn("cannot send a snapshot, will send a new one", "err", err)
@@ -166,15 +167,16 @@ func (s *RaftStore) saveSnapshot(next func() (snapshot.Chunk, error)) (header sn
 		snapshot.Expected{ClusterID: s.opts.ClusterID, StoreID: s.opts.StoreID})
 	defer func() { err = errors.Join(err, receiver.Close()) }()
 	complete, err := acceptAll(receiver, next)
-	switch {
-	case err == nil && complete:
-		return receiver.Header(), receiver.Name(), nil
-	case err == nil:
-		err = errors.New("the snapshot ended before its last chunk")
-	case complete: // the sender treats the stream as failed, and sends a new snapshot
-		err = errors.Join(err, s.opts.Snapshots.Remove(receiver.Name()))
+	if err != nil {
+		if complete { // the sender treats the stream as failed, and sends a new snapshot
+			err = errors.Join(err, s.opts.Snapshots.Remove(receiver.Name()))
+		}
+		return snapshot.Header{}, "", err
 	}
-	return snapshot.Header{}, "", err
+	if !complete {
+		return snapshot.Header{}, "", errors.New("the snapshot ended before its last chunk")
+	}
+	return receiver.Header(), receiver.Name(), nil
 }
 
 // acceptAll passes chunks to the receiver until next returns io.EOF. It reports whether the file is

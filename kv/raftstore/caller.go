@@ -107,8 +107,11 @@ func (s *regionSnapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine
 	}
 	within := s.region.Range.Intersect(region.Range{Start: opts.Lower, End: opts.Upper})
 	it, err := s.Snapshot.Iterator(cf, engine.IterOptions{Lower: within.Start, Upper: within.End})
-	if err != nil || s.meter == nil {
-		return it, err
+	if err != nil {
+		return nil, err
+	}
+	if s.meter == nil {
+		return it, nil
 	}
 	return &meteredIterator{Iterator: it, meter: s.meter, cf: cf}, nil
 }

@@ -59,7 +59,8 @@ func (l *loop) startChecksum(e store.Checksum) error {
 	l.background.start(func() {
 		defer cancel()
 		defer data.Close()
-		if sum, err := replica.ChecksumOf(ctx, data, e.Range); ctx.Err() == nil {
+		sum, err := replica.ChecksumOf(ctx, data, e.Range)
+		if ctx.Err() == nil { // a cancelled job has no result
 			job.result.Store(&Checksum{Index: e.Index, Sum: sum, Err: err})
 		}
 	})

@@ -18,6 +18,7 @@ func TestFollowerIsDownAndPendingUntilItCatchesUp(t *testing.T) {
 		for i := range 50 {
 			require.NoError(c, n.write(fmt.Sprint(i), "v"))
 		}
+		// await waits until exactly these peers are down and pending.
 		await := func(ids ...uint64) {
 			c.Helper()
 			require.Eventually(c, func() bool {

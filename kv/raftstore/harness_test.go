@@ -64,8 +64,8 @@ type node struct {
 
 	store     *RaftStore // nil: it does not run
 	transport *transport.Transport
-	engines   [2]*mem.Engine
-	failed    chan error // gets the error of Options.Failed
+	engines   [2]*mem.Engine // for the log and for the data
+	failed    chan error     // gets the error of Options.Failed
 }
 
 // runCluster runs a test on three stores.
@@ -225,12 +225,14 @@ func (n *node) assertValue(key, want string) {
 // leader waits until the stores agree on a leader among them.
 func (c *cluster) leader(ids ...uint64) *node {
 	c.Helper()
-	for deadline := time.Now().Add(stepLimit); time.Now().Before(deadline); time.Sleep(tick) {
+	deadline := time.Now().Add(stepLimit)
+	for time.Now().Before(deadline) {
 		for _, id := range ids {
 			if c.agree(id, ids) {
 				return c.nodes[id]
 			}
 		}
+		time.Sleep(tick)
 	}
 	c.Fatalf("stores %v have no leader after %v", ids, stepLimit)
 	return nil
@@ -246,10 +248,11 @@ func (c *cluster) agree(leader uint64, ids []uint64) bool {
 	return true
 }
 
+// view returns the view of the store's first region, or the zero View if there is none.
 func (n *node) view() replica.View {
 	if n.store != nil {
-		for _, v := range n.store.Views() {
-			return v
+		if views := n.store.Views(); len(views) > 0 {
+			return views[0]
 		}
 	}
 	return replica.View{}

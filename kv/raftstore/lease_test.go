@@ -44,10 +44,11 @@ func (e *slowReader) Write(b *engine.Batch, d engine.Durability) error {
 
 func TestLeaseReadDoesNotSeeTheDestructionOfItsPeer(t *testing.T) {
 	engines := map[uint64]*slowReader{}
-	runCluster(t, func(o *Options) {
+	useSlowReader := func(o *Options) {
 		engines[o.StoreID] = &slowReader{Engine: o.Data, deleted: make(chan struct{})}
 		o.Data = engines[o.StoreID]
-	}, func(c *cluster) {
+	}
+	runCluster(t, useSlowReader, func(c *cluster) {
 		old := c.leader(1, 2, 3)
 		require.NoError(c, old.write("k", "v"))
 		time.Sleep(5 * tick)

@@ -30,6 +30,9 @@ const tailBytes = 4 << 20
 // Snapshots count.
 func Inspect(disks Options) (replicas []recovery.Replica, err error) {
 	peers, err := applyLogs(disks, nil)
+	if err != nil {
+		return nil, err
+	}
 	for _, p := range peers {
 		changing := p.Merging != nil || p.SpareUntil != 0 || p.rangeChange > 0 || p.confChange
 		replicas = append(replicas, recovery.Replica{
@@ -40,7 +43,7 @@ func Inspect(disks Options) (replicas []recovery.Replica, err error) {
 			Changing: changing,
 		})
 	}
-	return replicas, err
+	return replicas, nil
 }
 
 // Rebuild carries out the store's part of a plan, durably. It uses the same options as Inspect.
@@ -112,8 +115,12 @@ func ownRegions(plan recovery.Plan, storeID uint64) (own []ownRegion) {
 func completeSources(disks Options, own []ownRegion) error {
 	sources := map[uint64]bool{}
 	for _, r := range own {
-		if _, begun, err := disks.Log.State(r.ID); begun || err != nil {
+		_, hasLog, err := disks.Log.State(r.ID)
+		if err != nil {
 			return err
+		}
+		if hasLog {
+			return nil // an interrupted Rebuild has completed the sources
 		}
 		sources[r.From] = true
 	}
@@ -236,7 +243,7 @@ func (p *storedPeer) commitIndex() uint64 {
 	case p.rangeChange == 0:
 		return p.log.Last.Index
 	case p.rangeChange == p.applied+1 && p.changeEpoch != p.Region.Epoch:
-		return p.rangeChange // it has no effect, and later writes have
+		return p.rangeChange // the change has no effect, so the writes after it still count
 	}
 	return p.rangeChange - 1
 }
@@ -302,6 +309,9 @@ func (p *storedPeer) note(e *raft.Entry) error {
 		return nil
 	}
 	c, err := command.Decode(e.Data)
+	if err != nil {
+		return err
+	}
 	var epoch region.Epoch
 	switch c := c.(type) {
 	case command.Split:
@@ -311,7 +321,7 @@ func (p *storedPeer) note(e *raft.Entry) error {
 	case command.CommitMerge:
 		epoch = c.Epoch
 	default:
-		return err
+		return nil // the command doesn't change the range
 	}
 	if p.rangeChange == 0 {
 		p.rangeChange = e.Index

@@ -25,14 +25,15 @@ func TestRefusedChangesAreCountedByReason(t *testing.T) {
 		stale := n.rc()
 		stale.RegionEpoch.ConfVer++
 		alive, _ := before.Region.PeerOn(others[1])
-		for reason, err := range map[string]error{
-			"bad_split": n.store.SplitRegion(ctx, n.rc(),
-				[]command.NewRegion{{ID: 9, PeerIDs: []uint64{91, 92, 93}}}),
+		withoutKey := []command.NewRegion{{ID: 9, PeerIDs: []uint64{91, 92, 93}}}
+		refusals := map[string]error{
+			"bad_split":       n.store.SplitRegion(ctx, n.rc(), withoutKey),
 			"bad_merge":       n.store.MergeRegion(ctx, before.Region.ID, 9),
 			"bad_change":      n.store.ChangePeer(ctx, n.rc(), raft.ConfChangeRemoveNode, before.Peer),
 			"no_quorum":       n.store.ChangePeer(ctx, n.rc(), raft.ConfChangeRemoveNode, alive),
 			"epoch_not_match": n.store.ChangePeer(ctx, stale, raft.ConfChangeRemoveNode, alive),
-		} {
+		}
+		for reason, err := range refusals {
 			assert.Equal(c, 1.0, n.answers(reason), "%s: %v", reason, err)
 		}
 		assert.Equal(c, before.Applied, n.view().Applied)

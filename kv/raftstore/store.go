@@ -247,7 +247,11 @@ func (s *RaftStore) transferLeaders(ctx context.Context) {
 		changed := s.Changed()
 		leads := false
 		for _, v := range s.Views() {
-			if to, ok := successor(v); ok && s.TransferLeader(ctx, v.Region.ID, to.ID) == nil {
+			to, ok := successor(v)
+			if !ok {
+				continue
+			}
+			if err := s.TransferLeader(ctx, v.Region.ID, to.ID); err == nil {
 				leads = true
 			}
 		}

@@ -182,13 +182,12 @@ func TestCloseAnswersAllRequestsAndTransfersLeadership(t *testing.T) {
 		closing := *leader // stop forgets the store
 		var requests sync.WaitGroup
 		for i := range 100 {
-			for _, request := range []func() error{
-				func() error { return closing.write(fmt.Sprint("k", i), "v") },
-				func() error {
-					_, err := closing.read("k")
-					return err
-				},
-			} {
+			write := func() error { return closing.write(fmt.Sprint("k", i), "v") }
+			read := func() error {
+				_, err := closing.read("k")
+				return err
+			}
+			for _, request := range []func() error{write, read} {
 				requests.Go(func() {
 					err := request()
 					documented := isNotLeader(err) || isUndetermined(err) || isBusy(err) || isStale(err)
@@ -346,7 +345,7 @@ func TestSplitRegionServesBothParts(t *testing.T) {
 			require.NoError(t, err)
 			for k, key := range []string{"a", "m"} {
 				value, err := snap.Get(engine.Default, []byte(key))
-				if k == i {
+				if k == i { // the first region has "a", and the second has "m"
 					assert.Equal(t, fmt.Sprint(k+1), string(value))
 				} else {
 					var outside *region.KeyNotInRegionError

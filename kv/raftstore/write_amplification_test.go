@@ -39,7 +39,7 @@ var mebibytes = flag.Int64("mib", 96, "how much TestWriteAmplification writes")
 type countingFS struct {
 	vfs.FS
 	bytes atomic.Int64
-	wal   atomic.Int64 // counts what pebble's write-ahead log gets; not in bytes
+	wal   atomic.Int64 // the bytes of pebble's write-ahead log, which the field above leaves out
 }
 
 func (f *countingFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {

@@ -180,6 +180,11 @@ func Decode(data []byte) (Command, error) {
 		}
 		return c, d.err
 	}
+	return d.write(epoch) // open has checked the kind, so only kindWrite is left
+}
+
+// write decodes the operations of a Write, and checks them.
+func (d *decoder) write(epoch region.Epoch) (Command, error) {
 	w := Write{Epoch: epoch, Batch: &engine.Batch{}}
 	w.Batch.Grow(d.count())
 	for len(d.rest) > 0 && d.err == nil {

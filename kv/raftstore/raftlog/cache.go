@@ -46,13 +46,15 @@ func (r *regionLog) cacheFrom() uint64 { return r.state.Last.Index + 1 - uint64(
 // and 8.
 func (l *engineLog) cacheAppend(r *regionLog, lastBefore uint64, entries []raft.Entry) {
 	from := lastBefore + 1 - uint64(len(r.cache))
-	switch first := entries[0].Index; {
-	case first <= from:
+	first := entries[0].Index
+	switch {
+	case first <= from: // all cached entries are replaced
 		l.cacheDrop(r)
-	case first <= lastBefore:
+	case first <= lastBefore: // some cached entries are replaced
 		kept := r.cache[:first-from]
-		for i := range r.cache[first-from:] {
-			l.cacheCount(r, &r.cache[first-from:][i], -1)
+		replaced := r.cache[first-from:]
+		for i := range replaced {
+			l.cacheCount(r, &replaced[i], -1)
 		}
 		r.cache = slices.Clip(slices.Clone(kept))
 	}

@@ -107,7 +107,8 @@ func (w logModel) diff(t *testing.T, l raftlog.Log) string {
 			return fmt.Sprintf("region %d: state %+v, %v; want %+v (%v)", id, got, err, want.state, ok)
 		}
 		es := readAll(t, l, id)
-		if len(es) != len(want.entries) || len(es) > 0 && !reflect.DeepEqual(es, want.entries) {
+		bothEmpty := len(es) == 0 && len(want.entries) == 0
+		if !bothEmpty && !reflect.DeepEqual(es, want.entries) {
 			return fmt.Sprintf("region %d: entries %v, want %v", id, es, want.entries)
 		}
 	}
@@ -182,7 +183,7 @@ func TestSegmentsWithRandomChangesAndCrashes(t *testing.T) {
 		possible := []logModel{{}}
 		for step := range 200 {
 			when := fmt.Sprintf("seed %d, step %d", seed, step)
-			for afterCrash != nil {
+			for afterCrash != nil { // Open may crash, too
 				disk, afterCrash = afterCrash, nil
 				var err error
 				l, err = segment.Open("/raft",

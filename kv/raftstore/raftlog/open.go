@@ -83,25 +83,33 @@ func (l *engineLog) loadRegion(snap engine.Snapshot, key, value []byte) error {
 		return err
 	}
 	r := l.region(regionOf(key))
-	installKey := regionKey(installPrefix, r.id)
-	switch value, err := snap.Get(engine.Default, installKey); {
-	case err == nil:
-		if state.Install, err = decodeInstall(installKey, value); err != nil {
-			return err
-		}
-	case !errors.Is(err, engine.ErrNotFound):
+	state.Install, err = loadInstall(snap, r.id)
+	if err != nil {
 		return err
 	}
-	r.state, r.stored = state, true
+	r.state = state
+	r.stored = true
 	if err := r.loadEntries(snap); err != nil {
 		return err
 	}
 	if commit, last := r.state.Hard.Commit, r.state.Last.Index; commit > last {
 		return fmt.Errorf("%w: region %d has committed entry %d, but its log ends at %d: entries were lost",
-			ErrCorrupt, r.id, commit,
-			last)
+			ErrCorrupt, r.id, commit, last)
 	}
 	return nil
+}
+
+// loadInstall returns the pending snapshot of a region, or nil if there is none.
+func loadInstall(snap engine.Snapshot, region uint64) (*Install, error) {
+	key := regionKey(installPrefix, region)
+	value, err := snap.Get(engine.Default, key)
+	if errors.Is(err, engine.ErrNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return decodeInstall(key, value)
 }
 
 // loadEntries finds the ends of the log and checks every entry between them.

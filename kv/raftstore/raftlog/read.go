@@ -65,9 +65,15 @@ func (l *engineLog) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, erro
 	if err != nil {
 		return nil, err
 	}
-	for i := lo + uint64(len(entries)); i >= cacheFrom && i < hi; i++ {
+	next := lo + uint64(len(entries))
+	if next < cacheFrom {
+		return entries, nil // hi or maxBytes has ended the result before the cache
+	}
+
+	for i := next; i < hi; i++ {
 		e := &r.cache[i-cacheFrom]
-		if size += sizeOf(e); size > maxBytes {
+		size += sizeOf(e)
+		if size > maxBytes {
 			break
 		}
 		entries = append(entries, *e)
@@ -97,7 +103,8 @@ func (l *engineLog) regionWith(region, lo, hi uint64) (*regionLog, error) {
 func limitSize(entries []raft.Entry, maxBytes uint64) []raft.Entry {
 	n, size := 0, uint64(0)
 	for n < len(entries) {
-		if size += sizeOf(&entries[n]); n > 0 && size > maxBytes {
+		size += sizeOf(&entries[n])
+		if n > 0 && size > maxBytes {
 			break
 		}
 		n++
@@ -128,11 +135,10 @@ func (l *engineLog) readEntries(region, lo, hi, maxBytes uint64) (entries []raft
 		if e.Index != index {
 			return nil, 0, corruptEntry(region, index, "is missing")
 		}
-		if s := sizeOf(&e); len(entries) > 0 && size+s > maxBytes {
+		if len(entries) > 0 && size+sizeOf(&e) > maxBytes {
 			return entries, size, nil
-		} else {
-			size += s
 		}
+		size += sizeOf(&e)
 		entries = append(entries, e)
 		index++
 	}

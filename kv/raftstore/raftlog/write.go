@@ -49,7 +49,8 @@ func (l *engineLog) stage(updates []update) (touched []*regionLog) {
 		u := &updates[i]
 		r := l.region(u.region)
 		if !r.touched {
-			r.touched, r.staged = true, r.state
+			r.touched = true
+			r.staged = r.state
 			touched = append(touched, r)
 		}
 		l.stageUpdate(r, u)
@@ -95,7 +96,8 @@ func (l *engineLog) stageUpdate(r *regionLog, u *update) {
 	case remove:
 		l.stageRemove(r)
 		l.batch.Delete(engine.Default, regionKey(statePrefix, r.id))
-		r.staged, r.stored = State{Last: removedLast}, false
+		r.staged = State{Last: removedLast}
+		r.stored = false
 	}
 }
 
@@ -162,8 +164,9 @@ func (l *engineLog) deleteEntries(region, first, last uint64) {
 }
 
 func (l *engineLog) stageState(r *regionLog) {
-	if r.stored && r.staged.Hard == r.state.Hard && r.staged.Truncated == r.state.Truncated &&
-		r.staged.Owner == r.state.Owner {
+	before, after := &r.state, &r.staged
+	unchanged := after.Hard == before.Hard && after.Truncated == before.Truncated && after.Owner == before.Owner
+	if r.stored && unchanged {
 		return
 	}
 	r.stored = true

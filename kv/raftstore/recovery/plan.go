@@ -73,7 +73,8 @@ func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
 	}
 	plan.Version += versionMargin
 	for i, p := range bestCopies(replicas) {
-		switch best := p.best; {
+		best := p.best
+		switch {
 		case best == nil:
 			plan.Rebuild = append(plan.Rebuild, NewRegion{Range: p.keys, StoreID: stores[i%len(stores)]})
 		case p.keys.Equal(best.Region.Range) && intact(byRegion[best.Region.ID]) && !superseded(&best.Region, known):

@@ -33,7 +33,7 @@ func on(store, id, version uint64, r region.Range) recovery.Replica {
 
 func TestRegionStaysOnlyIfItNeedsNothingFromTheFailedStores(t *testing.T) {
 	for name, change := range map[string]func(r *recovery.Replica){
-		"":                           func(*recovery.Replica) {},
+		"nothing is missing":         func(*recovery.Replica) {},
 		"one has no vote":            func(r *recovery.Replica) { r.Peer.ID = 4 },
 		"one has an unapplied split": func(r *recovery.Replica) { r.Changing = true },
 		"one has missed a merge": func(r *recovery.Replica) {
@@ -46,7 +46,7 @@ func TestRegionStaysOnlyIfItNeedsNothingFromTheFailedStores(t *testing.T) {
 		second := on(2, 7, 3, keys("", ""))
 		change(&second)
 		plan := recovery.NewPlan([]uint64{1, 2}, []recovery.Replica{on(1, 7, 3, keys("", "")), second}, nil)
-		if name == "" {
+		if name == "nothing is missing" {
 			assert.Equal(t, []uint64{7}, plan.Keep)
 			continue
 		}

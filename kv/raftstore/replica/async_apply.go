@@ -97,8 +97,8 @@ func (r *Replica) countForTask() int {
 	return len(r.queue.entries)
 }
 
-// nextIsForLoop reports whether the loop must apply the entry at the head of the queue now: it is
-// its turn, and no task may take it.
+// nextIsForLoop reports whether the loop must apply the entry at the head of the queue now: all
+// earlier entries are applied, and no task may take this entry.
 func (r *Replica) nextIsForLoop() bool {
 	return len(r.queue.entries) > 0 && r.queue.task == nil && r.merge.postponed == nil && r.countForTask() == 0
 }
@@ -149,7 +149,8 @@ func (r *Replica) applyQueued(w *Work) error {
 		return nil
 	}
 	for r.nextIsForLoop() {
-		if err := r.apply(r.postponeMerges(r.queue.pop(1)), w); err != nil {
+		entries := r.postponeMerges(r.queue.pop(1))
+		if err := r.apply(entries, w); err != nil {
 			return err
 		}
 		if err := r.applyPostponed(w); err != nil {

@@ -9,7 +9,8 @@ func (r *Replica) TermChanged() bool { return r.next.Term != r.published.Term }
 // DelayPersisted keeps Done from telling raft that the Ready of the current turn is durable. It
 // returns the number of that Ready, for Persisted; 0 if the turn has none.
 func (r *Replica) DelayPersisted() (number uint64) {
-	number, r.inProgress.number = r.inProgress.number, 0
+	number = r.inProgress.number
+	r.inProgress.number = 0
 	return number
 }
 

@@ -32,8 +32,8 @@ type compaction struct {
 	requested uint64           // the store wants target to reach this index, to limit all its logs together
 
 	term     uint64 // the last term in which this peer led and ticked
-	floor    uint64 // target at its first tick in that term
-	proposed uint64 // index of the entry that holds its last CompactLog of that term; 0 if none
+	floor    uint64 // the value of target at the peer's first tick in that term
+	proposed uint64 // index of the entry that holds the peer's last CompactLog of that term; 0 if none
 }
 
 // entryOverheadBytes is what an entry takes in the log besides its data.
@@ -98,11 +98,16 @@ func (r *Replica) applyCompactLog(cmd *command.CompactLog, own uint64) error {
 		return nil
 	}
 	term, err := r.node.TermOf(cmd.Index)
-	if err != nil || term != cmd.Term {
+	if err != nil {
 		return err
 	}
+	if term != cmd.Term {
+		return nil // the command names an entry that this log doesn't have
+	}
 	last := r.node.LastIndex()
-	c.bytes = uint64(float64(c.bytes) * float64(last-cmd.Index) / float64(last-c.target))
+	entriesBefore := last - c.target
+	entriesAfter := last - cmd.Index
+	c.bytes = uint64(float64(c.bytes) * float64(entriesAfter) / float64(entriesBefore))
 	c.target = cmd.Index
 	return nil
 }
@@ -139,14 +144,18 @@ func (r *Replica) tickCompaction() {
 		return // raft reads the log, too, and reports the error
 	}
 	data, err := command.Encode(command.CompactLog{Index: index, Term: term})
-	if err == nil && r.node.Propose(data) == nil {
+	if err != nil {
+		return
+	}
+	if err := r.node.Propose(data); err == nil {
 		c.proposed = r.node.LastIndex()
 	}
 }
 
-// logTooLong reports whether the log after target exceeds a limit: more than CompactEntries applied
-// entries, or more than CompactBytes in all. The log is also too long until target has reached
-// requested ([Replica.RequestCompaction]).
+// logTooLong reports whether the log after r.compact.target exceeds a limit: more than
+// CompactEntries applied entries, or more than CompactBytes in all. The log also counts as too long
+// while a requested compaction is outstanding: r.compact.target < r.compact.requested
+// ([Replica.RequestCompaction]).
 func (r *Replica) logTooLong() bool {
 	if r.compact.target < r.compact.requested {
 		return true
@@ -198,20 +207,20 @@ func (r *Replica) compactionIndex() uint64 {
 // with the average size of the entries after target. There may be no entries after target.
 func (r *Replica) lagsTooFar(entries uint64) bool {
 	after := max(1, r.node.LastIndex()-r.compact.target)
-	return entries > r.cfg.Limits.MaxLagEntries ||
-		float64(r.compact.bytes)*float64(entries)/float64(after) > float64(r.cfg.Limits.MaxLagBytes)
+	lagBytes := float64(r.compact.bytes) * float64(entries) / float64(after)
+	return entries > r.cfg.Limits.MaxLagEntries || lagBytes > float64(r.cfg.Limits.MaxLagBytes)
 }
 
 // NeedsDataSync reports whether a sync of the data store would let the log be truncated further:
-// target is after both durable and truncated. It also returns the applied index, which becomes
-// durable if such a sync starts after this turn's writes.
+// the index r.compact.target is above both the durable index and the truncated index. It also
+// returns the applied index, which becomes durable if such a sync starts after this turn's writes.
 func (r *Replica) NeedsDataSync() (applied uint64, wants bool) {
 	c := &r.compact
 	return r.applied.Index, c.target > max(c.durable, c.truncated.Index)
 }
 
-// DataSynced reports that everything applied up to an index is durable in the data store. durable
-// never decreases.
+// DataSynced reports that everything applied up to an index is durable in the data store.
+// r.compact.durable never decreases.
 func (r *Replica) DataSynced(applied uint64) {
 	r.compact.durable = max(r.compact.durable, applied)
 }

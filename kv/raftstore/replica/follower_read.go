@@ -44,13 +44,14 @@ func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)
 	}
-	switch err := r.check(rc); {
-	case err != nil:
+	if err := r.check(rc); err != nil {
 		return err
-	case r.node.Lead() == raft.None, r.reads.waits() && !r.servesFollowerReads():
-		// reads of an earlier term must fail first
+	}
+	hasReadsOfEarlierTerm := r.reads.waits() && !r.servesFollowerReads() // they must fail first
+	if r.node.Lead() == raft.None || hasReadsOfEarlierTerm {
 		return r.notLeader()
-	case r.reads.count >= r.cfg.Limits.MaxReads:
+	}
+	if r.reads.count >= r.cfg.Limits.MaxReads {
 		return &region.BusyError{Reason: "too many reads are pending"}
 	}
 	r.followerReads.asFollower = r.node.Term()

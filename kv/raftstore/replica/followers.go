@@ -91,9 +91,9 @@ func (r *Replica) pendingPeers() []uint64 {
 }
 
 // withholdAcks drops the acknowledgements in messages[from:] if this peer is a learner that
-// installs a snapshot. No quorum needs them, and the leader must not take the learner for ready: it
-// might get the leadership next, and could serve nothing. The leader keeps probing, so it gets an
-// acknowledgement soon after the installation.
+// installs a snapshot. No quorum needs them, and the leader must not think that the learner is
+// ready: the learner might get the leadership next, and could serve nothing. The leader keeps
+// probing, so it gets an acknowledgement soon after the installation.
 func (r *Replica) withholdAcks(messages []Message, from int) []Message {
 	if !r.installing() || !slices.Contains(r.conf.Learners, r.peer.ID) {
 		return messages
@@ -104,10 +104,10 @@ func (r *Replica) withholdAcks(messages []Message, from int) []Message {
 	return messages[:from+len(kept)]
 }
 
-// leaderStatus returns raft's status, but a learner that is probed counts as getting a Snapshot
-// that ends where the probe begins. Raft forgets a snapshot that has arrived. Yet the learner
-// acknowledges nothing while it installs that (withholdAcks), and needs the following entries
-// afterwards.
+// leaderStatus returns raft's status with one correction: for a learner in ProgressProbe, Snapshot
+// is the index before the probe. Raft forgets a snapshot as soon as it has arrived. But the learner
+// acknowledges nothing while it installs the snapshot (withholdAcks), and will need the entries
+// that follow the snapshot.
 func (r *Replica) leaderStatus() raft.Status {
 	status := r.node.Status()
 	for i := range status.Progress {

@@ -78,7 +78,8 @@ func (r *Replica) Touch() { r.idle.ticks = 0 }
 //   - The leader needs no compaction now: logTooLong is false, or compactionIndex is 0. Only a tick
 //     starts a compaction.
 func (r *Replica) CanHibernate() bool {
-	if r.cfg.HibernateTicks == 0 || r.idle.ticks < r.cfg.HibernateTicks || !r.node.IsLeader() || !r.isSettled() {
+	idleLongEnough := r.cfg.HibernateTicks != 0 && r.idle.ticks >= r.cfg.HibernateTicks
+	if !idleLongEnough || !r.node.IsLeader() || !r.isSettled() {
 		return false
 	}
 	status := r.node.Status()
@@ -86,14 +87,17 @@ func (r *Replica) CanHibernate() bool {
 		return false
 	}
 	for i := range status.Progress {
-		if p := &status.Progress[i]; p.ID != r.peer.ID && (!p.Active || p.Match != status.LastIndex) {
+		p := &status.Progress[i]
+		caughtUp := p.Active && p.Match == status.LastIndex
+		if p.ID != r.peer.ID && !caughtUp {
 			return false
 		}
 	}
 	if len(r.followers.down)+len(r.followers.pending) > 0 { // only ticks correct them
 		return false
 	}
-	return status.Transferee == raft.None && !(r.logTooLong() && r.compactionIndex() > 0) // the next tick compacts it
+	needsCompaction := r.logTooLong() && r.compactionIndex() > 0 // only a tick starts it
+	return status.Transferee == raft.None && !needsCompaction
 }
 
 // isSettled reports whether this peer has applied its whole log and has nothing else to do.
@@ -136,9 +140,9 @@ func (r *Replica) addIncarnation(messages []Message) {
 //   - The peer's log ends at m.Raft.Index. The leader would not send missing entries later.
 //   - The peer has no work left (isSettled).
 func (r *Replica) CanFollow(m *Message) bool {
-	return m.Incarnation != 0 && m.Raft.Type == raft.MsgApp && m.Raft.Term == r.node.Term() &&
-		r.node.Lead() == m.From.ID &&
-		m.Raft.Index == r.node.LastIndex() && r.isSettled()
+	isLastAppend := m.Incarnation != 0 && m.Raft.Type == raft.MsgApp
+	fromLeader := m.Raft.Term == r.node.Term() && r.node.Lead() == m.From.ID
+	return isLastAppend && fromLeader && m.Raft.Index == r.node.LastIndex() && r.isSettled()
 }
 
 // Wakes reports whether the message m ends the hibernation of this peer. The first case that fits
@@ -156,7 +160,8 @@ func (r *Replica) CanFollow(m *Message) bool {
 // these responses woke the leader, no region could hibernate for long.
 func (r *Replica) Wakes(m *Message) bool {
 	response := m.Raft.Type == raft.MsgHeartbeatResp || m.Raft.Type == raft.MsgAppResp && !m.Raft.Reject
-	return !(response && r.node.IsLeader() && m.Raft.Term == r.node.Term()) && r.checkMessage(m) == nil
+	expected := response && r.node.IsLeader() && m.Raft.Term == r.node.Term()
+	return !expected && r.checkMessage(m) == nil
 }
 
 // Wake ends the hibernation of this peer. The argument at is the time at which the store's last

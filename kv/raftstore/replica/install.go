@@ -82,9 +82,9 @@ func (r *Replica) ReceiveSnapshot(header *snapshot.Header, file string) error {
 		return refuse(BadSnapshot, err)
 	}
 	r.peers.insert(header.From)
-	err := r.node.Step(raft.Message{Type: raft.MsgSnap, From: header.From.ID, To: header.To.ID, Term: header.Term,
-		Snapshot: &raft.Snapshot{Data: []byte(file), Metadata: metadata(header)}})
-	if err != nil {
+	snap := &raft.Snapshot{Data: []byte(file), Metadata: metadata(header)}
+	m := raft.Message{Type: raft.MsgSnap, From: header.From.ID, To: header.To.ID, Term: header.Term, Snapshot: snap}
+	if err := r.node.Step(m); err != nil {
 		return r.convertStepError(err)
 	}
 	r.install.received = append(r.install.received, Install{RegionID: r.id, File: file, Header: *header})
@@ -184,7 +184,8 @@ func (r *Replica) acceptSnapshot(taken *raft.Snapshot, w *Work) error {
 // old region for clearReplaced, and resets the merge state.
 func (r *Replica) adopt(in *Install) {
 	header := &in.Header
-	r.install.current, r.install.replaced = in, r.region
+	r.install.current = in
+	r.install.replaced = r.region
 	r.region, r.conf = header.Region, header.ConfState
 	r.merging = nil
 	r.merge = mergeProgress{requests: r.merge.requests}
@@ -232,7 +233,8 @@ func (r *Replica) Installed(file string) bool {
 		return false
 	}
 	r.applied = in.Header.Position
-	r.install.current, r.install.installed = nil, file
+	r.install.current = nil
+	r.install.installed = file
 	r.node.PauseApply(false)
 	return true
 }

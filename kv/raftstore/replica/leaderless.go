@@ -92,17 +92,21 @@ func (r *Replica) RemovedFrom(current region.Region) bool {
 // costs one replica, like a lost disk.
 func (r *Replica) ReplacedBy(holders []region.Region) bool {
 	longFrozen := r.removed == nil && r.silence.frozen > leaderlessElections*r.cfg.Raft.ElectionTicks
-	if !r.Leaderless() && !longFrozen || !r.Initialized() {
+	abandoned := r.Leaderless() || longFrozen
+	if !abandoned || !r.Initialized() {
 		return false
 	}
-	next := r.region.Range.Start
+	next := r.region.Range.Start // the first key that no holder covers yet
+	end := r.region.Range.End
 	for _, h := range holders {
 		newer := h.Epoch.Version > r.region.Epoch.Version && h.Epoch.Version >= r.spareUntil
 		if h.ID == r.id || !newer || !h.Range.Contains(next) {
 			return false
 		}
 		next = h.Range.End
-		if len(next) == 0 || len(r.region.Range.End) > 0 && bytes.Compare(next, r.region.Range.End) >= 0 {
+		holderIsUnbounded := len(next) == 0
+		reachesEnd := len(end) > 0 && bytes.Compare(next, end) >= 0
+		if holderIsUnbounded || reachesEnd {
 			return true
 		}
 	}

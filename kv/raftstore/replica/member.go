@@ -45,10 +45,13 @@ func decodeConfChange(data []byte) (raft.ConfChange, memberChange, error) {
 		return cc, memberChange{}, nil
 	}
 	change, err := decodeMemberChange(cc.Context)
-	if err == nil && (len(cc.Changes) > 2 || cc.Changes[0].NodeID != change.peer.ID) {
-		err = fmt.Errorf("%w: %d changes for peer %v", ErrCorrupt, len(cc.Changes), change.peer)
+	if err != nil {
+		return cc, change, err
 	}
-	return cc, change, err
+	if len(cc.Changes) > 2 || cc.Changes[0].NodeID != change.peer.ID {
+		return cc, change, fmt.Errorf("%w: %d changes for peer %v", ErrCorrupt, len(cc.Changes), change.peer)
+	}
+	return cc, change, nil
 }
 
 // ChangePeer proposes a membership change. If it returns nil, the request with this id is answered
@@ -174,7 +177,8 @@ func (r *Replica) syncCommittedChange(commit uint64, w *Work, immediate int) {
 		return
 	}
 	if r.commit < r.node.LastConfIndex() {
-		w.Durability, w.CommitsChange = engine.Synced, true
+		w.Durability = engine.Synced
+		w.CommitsChange = true
 		w.Deferred = append(w.Deferred, w.Immediate[immediate:]...)
 		w.Immediate = w.Immediate[:immediate]
 	}

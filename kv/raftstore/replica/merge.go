@@ -128,16 +128,18 @@ func checkMerge(source, target *region.Region) error {
 	if bytes.Compare(left.Start, right.Start) > 0 {
 		left, right = right, left
 	}
-	switch {
-	case len(left.End) == 0 || !bytes.Equal(left.End, right.Start):
+	if len(left.End) == 0 || !bytes.Equal(left.End, right.Start) {
 		return fmt.Errorf("%w: region %d %v and region %d %v are not neighbours",
-			ErrBadMerge, source.ID, source.Range, target.ID,
-			target.Range)
-	case len(source.Peers) != len(target.Peers) ||
-		slices.ContainsFunc(source.Peers, func(p region.Peer) bool { _, has := target.PeerOn(p.StoreID); return !has }):
+			ErrBadMerge, source.ID, source.Range, target.ID, target.Range)
+	}
+
+	lacksTargetPeer := func(p region.Peer) bool {
+		_, has := target.PeerOn(p.StoreID)
+		return !has
+	}
+	if len(source.Peers) != len(target.Peers) || slices.ContainsFunc(source.Peers, lacksTargetPeer) {
 		return fmt.Errorf("%w: region %d has peers %v, region %d has %v; they must be on the same stores",
-			ErrBadMerge, source.ID,
-			source.Peers, target.ID, target.Peers)
+			ErrBadMerge, source.ID, source.Peers, target.ID, target.Peers)
 	}
 	return nil
 }
@@ -377,10 +379,10 @@ func (r *Replica) proposeOnce(c command.Command) {
 		return
 	}
 	data, err := command.Encode(c)
-	if err == nil {
-		err = r.node.Propose(data)
+	if err != nil {
+		return
 	}
-	if err == nil {
+	if err := r.node.Propose(data); err == nil {
 		r.merge.proposed = raftlog.Position{Index: r.node.LastIndex(), Term: r.node.Term()}
 	}
 }
@@ -408,7 +410,7 @@ func countBeforeMerge(entries []raft.Entry) int {
 // ready.
 func (r *Replica) applyPostponed(w *Work) error {
 	if r.merge.postponed == nil {
-		if r.merging == nil {
+		if r.merging == nil { // a request still waits here only if a snapshot has ended the merge
 			r.merge.requests.failAll("a snapshot replaced the log", w)
 		}
 		return nil
@@ -434,11 +436,16 @@ func (r *Replica) applyPostponed(w *Work) error {
 // has not applied its log before PrepareMerge. A CommitMerge without an effect doesn't wait.
 func (r *Replica) waitsForSource(e *raft.Entry) bool {
 	decoded, err := command.Decode(e.Data)
-	c, ok := decoded.(command.CommitMerge)
-	if err != nil || !ok || c.Epoch != r.region.Epoch || !r.isMember() {
+	if err != nil {
 		return false // apply returns the error
 	}
-	if source := r.cfg.Peer(c.Source); source != nil && source.hasLogBefore(c.Index) && source.readyToMerge(c.Index) {
+	c, ok := decoded.(command.CommitMerge)
+	if !ok || c.Epoch != r.region.Epoch || !r.isMember() {
+		return false // the entry merges nothing
+	}
+
+	source := r.cfg.Peer(c.Source)
+	if source != nil && source.hasLogBefore(c.Index) && source.readyToMerge(c.Index) {
 		return false
 	}
 	r.merge.awaited = c.Source

@@ -143,14 +143,15 @@ func (q *proposalQueue) expireCancelled(leadTerm uint64, w *Work) {
 	q.cancelled = 0
 	kept := q.queue[:0]
 	for _, p := range q.queue {
-		if !p.cancelled || p.term == leadTerm {
+		switch {
+		case !p.cancelled:
 			kept = append(kept, p)
-			if p.cancelled {
-				q.cancelled++
-			}
-			continue
+		case p.term == leadTerm:
+			kept = append(kept, p)
+			q.cancelled++
+		default:
+			w.answer(p.id, &region.UndeterminedError{Reason: "the request was cancelled"}, 0)
 		}
-		w.answer(p.id, &region.UndeterminedError{Reason: "the request was cancelled"}, 0)
 	}
 	q.queue = kept
 }

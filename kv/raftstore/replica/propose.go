@@ -27,8 +27,11 @@ import (
 //   - The command is proposed: done is false and err is nil. The request waits until its entry is
 //     applied ([Replica.propose]). The answer will be in the Work of a later turn.
 func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *engine.Batch) (done bool, err error) {
-	if err := r.checkWrite(rc, term, batch); err != nil || batch.Len() == 0 {
-		return err == nil, err
+	if err := r.checkWrite(rc, term, batch); err != nil {
+		return false, err
+	}
+	if batch.Len() == 0 {
+		return true, nil // an empty write needs no entry
 	}
 	data, err := command.Encode(command.Write{Epoch: r.region.Epoch, Batch: batch})
 	if err != nil {

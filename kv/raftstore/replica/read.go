@@ -127,15 +127,16 @@ func (r *Replica) answerReads(w *Work) {
 	q.confirmed = slices.Delete(q.confirmed, 0, n)
 }
 
-// failAll answers all pending reads with an error and empties the queues. number stays: raft may
+// failAll answers all pending reads with an error and empties the queues. q.number stays: raft may
 // still confirm an old batch, which must not be mistaken for a new batch.
 func (q *pendingReads) failAll(err error, w *Work) {
-	for _, list := range [][]readBatch{q.confirmed, q.requested, {{ids: q.queued}}} {
-		for _, batch := range list {
-			for _, id := range batch.ids {
-				w.answerRead(id, err, 0)
-			}
+	for _, batch := range slices.Concat(q.confirmed, q.requested) {
+		for _, id := range batch.ids {
+			w.answerRead(id, err, 0)
 		}
+	}
+	for _, id := range q.queued {
+		w.answerRead(id, err, 0)
 	}
 	*q = pendingReads{number: q.number}
 }

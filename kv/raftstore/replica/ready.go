@@ -58,9 +58,9 @@ func (r *Replica) advance(w *Work) error {
 	return r.truncateLog(w)
 }
 
-// completeMessages corrects the messages of this peer for what raft doesn't know. They begin at the
-// given indexes of Work.Immediate and Work.Deferred. The list is settled first, and then each
-// message gets its fields.
+// completeMessages corrects the messages of this peer for what raft doesn't know. This peer's
+// messages are w.Immediate[immediate:] and w.Deferred[deferred:]. completeMessages first adds and
+// drops messages, and then fills in the fields of each one.
 func (r *Replica) completeMessages(w *Work, immediate, deferred int) {
 	r.wakeMembers(w)
 	if len(w.Deferred) > deferred {
@@ -137,8 +137,9 @@ func (r *Replica) handleRoleChange(w *Work) {
 	if r.node.IsLeader() {
 		r.leadTerm = r.node.Term()
 	}
-	deposed := r.leadTerm == 0 && !r.servesFollowerReads() || before != 0 && before != r.leadTerm
-	if deposed && r.reads.waits() {
+	cannotServe := r.leadTerm == 0 && !r.servesFollowerReads()
+	deposed := before != 0 && before != r.leadTerm
+	if (cannotServe || deposed) && r.reads.waits() {
 		r.reads.failAll(r.notLeader(), w)
 	}
 	r.proposals.expireCancelled(r.leadTerm, w)

@@ -72,12 +72,20 @@ func ReadApplied(s engine.Snapshot, id uint64) (raftlog.Position, bool, error) {
 	if err != nil {
 		return raftlog.Position{}, false, fmt.Errorf("applied position of region %d: %w", id, err)
 	}
-	d, err := unseal(value)
-	p := raftlog.Position{Index: d.Number(), Term: d.Number()}
-	if err = errors.Join(err, checkComplete(d)); err != nil {
+	p, err := decodeApplied(value)
+	if err != nil {
 		return p, false, fmt.Errorf("applied position of region %d: %w", id, err)
 	}
 	return p, true, nil
+}
+
+func decodeApplied(value []byte) (raftlog.Position, error) {
+	d, err := unseal(value)
+	if err != nil {
+		return raftlog.Position{}, err
+	}
+	p := raftlog.Position{Index: d.Number(), Term: d.Number()}
+	return p, checkComplete(d)
 }
 
 // ReadRecord returns the record of a region's peer; false if there is none. Errors: ErrCorrupt,
@@ -91,11 +99,11 @@ func ReadRecord(s engine.Snapshot, id uint64) (Record, bool, error) {
 		return Record{}, false, fmt.Errorf("record of region %d: %w", id, err)
 	}
 	rec, err := decodeRecord(value)
-	if err == nil && rec.Region.ID != id {
-		err = fmt.Errorf("%w: it describes region %d", ErrCorrupt, rec.Region.ID)
-	}
 	if err != nil {
 		return rec, false, fmt.Errorf("record of region %d: %w", id, err)
+	}
+	if rec.Region.ID != id {
+		return rec, false, fmt.Errorf("record of region %d: %w: it describes region %d", id, ErrCorrupt, rec.Region.ID)
 	}
 	return rec, true, nil
 }
@@ -130,7 +138,8 @@ func (rec *Record) encode() []byte {
 	}
 	b := regionbin.AppendNumbers([]byte{recordVersion}, state, rec.Peer.ID, rec.Peer.StoreID)
 	b = regionbin.Append(b, rec.Region, rec.ConfState)
-	if m := rec.Merging; state == stateMerging {
+	if state == stateMerging {
+		m := rec.Merging
 		b = regionbin.AppendNumbers(b, m.Target, m.TargetEpoch.ConfVer, m.TargetEpoch.Version,
 			m.Prepared.Index, m.Prepared.Term)
 	}
@@ -177,16 +186,16 @@ func seal(b []byte) []byte {
 
 // unseal checks the checksum and the version of a value, and returns a decoder of the rest.
 func unseal(b []byte) (*regionbin.Decoder, error) {
-	if len(b) < 5 {
-		return regionbin.NewDecoder(nil), fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
+	if len(b) < 1+crc32.Size {
+		return nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
 	}
-	body := b[:len(b)-4]
-	sum := binary.LittleEndian.Uint32(b[len(b)-4:])
+	body := b[:len(b)-crc32.Size]
+	sum := binary.LittleEndian.Uint32(b[len(body):])
 	if crc32.Checksum(body, castagnoli) != sum {
-		return regionbin.NewDecoder(nil), fmt.Errorf("%w: wrong checksum", ErrCorrupt)
+		return nil, fmt.Errorf("%w: wrong checksum", ErrCorrupt)
 	}
 	if body[0] != recordVersion {
-		return regionbin.NewDecoder(nil), fmt.Errorf("%w: version %d, not %d", ErrCorrupt, body[0], recordVersion)
+		return nil, fmt.Errorf("%w: version %d, not %d", ErrCorrupt, body[0], recordVersion)
 	}
 	return regionbin.NewDecoder(body[1:]), nil
 }

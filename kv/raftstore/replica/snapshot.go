@@ -126,13 +126,15 @@ func readState(s engine.Snapshot, id uint64) (raftlog.Position, Record, error) {
 		return applied, Record{}, err
 	}
 	rec, found, err := ReadRecord(s, id)
-	if err == nil && !(ok && found) {
-		err = fmt.Errorf("%w: region %d has no record in the data store", ErrCorrupt, id)
+	switch {
+	case err != nil:
+		return applied, rec, err
+	case !ok || !found:
+		return applied, rec, fmt.Errorf("%w: region %d has no record in the data store", ErrCorrupt, id)
+	case rec.Merging != nil:
+		return applied, rec, raft.ErrSnapshotTemporarilyUnavailable
 	}
-	if err == nil && rec.Merging != nil {
-		err = raft.ErrSnapshotTemporarilyUnavailable
-	}
-	return applied, rec, err
+	return applied, rec, nil
 }
 
 // stream adds the outgoing snapshot that raft's MsgSnap names to Work.Streams; its id is in
@@ -157,10 +159,17 @@ func (r *Replica) stream(m *raft.Message, to region.Peer, w *Work) {
 		return
 	}
 	meta := m.Snapshot.Metadata
-	w.Streams = append(w.Streams, Stream{ID: t.id, Source: t.source, Header: snapshot.Header{
-		ClusterID: r.cfg.ClusterID, RegionID: r.id, From: r.peer, To: to, Region: t.record.Region,
-		Position: raftlog.Position{Index: meta.Index, Term: meta.Term}, ConfState: meta.ConfState, Term: m.Term,
-	}})
+	header := snapshot.Header{
+		ClusterID: r.cfg.ClusterID,
+		RegionID:  r.id,
+		From:      r.peer,
+		To:        to,
+		Region:    t.record.Region,
+		Position:  raftlog.Position{Index: meta.Index, Term: meta.Term},
+		ConfState: meta.ConfState,
+		Term:      m.Term,
+	}
+	w.Streams = append(w.Streams, Stream{ID: t.id, Source: t.source, Header: header})
 }
 
 // SnapshotSent reports the end of a stream to a peer; ok if the whole snapshot has arrived. Raft

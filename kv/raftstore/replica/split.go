@@ -105,10 +105,10 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 			return fmt.Errorf("%w: region id %d is 0 or used already", ErrBadSplit, n.ID)
 		case len(n.PeerIDs) != len(reg.Peers):
 			return fmt.Errorf("%w: %d peers for region %d, but region %d has %d",
-				ErrBadSplit, len(n.PeerIDs), n.ID, reg.ID,
-				len(reg.Peers))
+				ErrBadSplit, len(n.PeerIDs), n.ID, reg.ID, len(reg.Peers))
 		}
-		previous, regionIDs[n.ID] = n.Start, true
+		previous = n.Start
+		regionIDs[n.ID] = true
 		for _, id := range n.PeerIDs {
 			if peerIDs[id] {
 				return fmt.Errorf("%w: peer id %d of region %d is 0 or used already", ErrBadSplit, id, n.ID)

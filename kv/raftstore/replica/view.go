@@ -43,7 +43,7 @@ func (r *Replica) RevokeLease(w *Work) {
 
 // withdrawView stops all reads that rely on the published view, before this turn writes data. To
 // revoke the lease is not enough: a reader may have checked it long ago, and take its engine
-// snapshot only now. It notices the new Installs.
+// snapshot only now. Such a reader notices that View.Installs has changed.
 func (r *Replica) withdrawView(w *Work) {
 	if r.published.Peer.ID == raft.None || r.published.Installs != r.next.Installs {
 		return // there is no view, or this turn has withdrawn it

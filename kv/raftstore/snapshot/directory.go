@@ -97,7 +97,8 @@ func (d *Directory) create(name string) (*fileWriter, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if err == nil || d.writers[name] {
+	exists := err == nil
+	if exists || d.writers[name] {
 		return nil, fmt.Errorf("%s: %w", d.file(name), fs.ErrExist)
 	}
 	f, err := d.files.Create(d.file(name)+tempSuffix, vfs.WriteCategoryUnspecified)

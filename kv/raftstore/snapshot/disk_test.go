@@ -184,7 +184,8 @@ func TestCrashLeavesCompleteFileOrNone(t *testing.T) {
 	h, chunks := smallStream(t)
 	outcomes := map[string]int{}
 	for seed := range uint64(30) {
-		for failAt, ended := 1, false; !ended; failAt++ {
+		ended := false // true when failAt is past the last operation
+		for failAt := 1; !ended; failAt++ {
 			f := newFaultyFiles()
 			f.failAt = failAt
 			f.stays = true

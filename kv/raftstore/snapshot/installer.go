@@ -116,16 +116,19 @@ func (in *Installer) begin() error {
 		return err
 	}
 	want, err := EncodeHeader(in.header)
-	if err == nil && !bytes.Equal(body, want) {
-		err = fmt.Errorf("%w: the file is of region %d for peer %d at index %d",
-			ErrMismatch, in.verifier.header.RegionID,
-			in.verifier.header.To.ID, in.verifier.header.Position.Index)
+	if err != nil {
+		return err
 	}
-	return err
+	if !bytes.Equal(body, want) {
+		found := &in.verifier.header
+		return fmt.Errorf("%w: the file is of region %d for peer %d at index %d",
+			ErrMismatch, found.RegionID, found.To.ID, found.Position.Index)
+	}
+	return nil
 }
 
-// read returns the next chunk of the file after verifying it. It must not be called after the end,
-// at which it adds the sender's safe point to in.records.
+// read returns the next chunk of the file after verifying it. When it reads the end chunk, it
+// adds the sender's safe point to in.records. It must not be called after the end chunk.
 func (in *Installer) read() (kind, []byte, error) {
 	chunk, err := readChunk(in.file)
 	if err == io.EOF {

@@ -118,7 +118,8 @@ func (s *Source) fillChunk() (count int, err error) {
 		s.chunk = appendPair(s.chunk, key, value)
 		count++
 	}
-	s.family, s.next = s.family+1, keys.Start
+	s.family++
+	s.next = keys.Start
 	return count, it.Err()
 }
 

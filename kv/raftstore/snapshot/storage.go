@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 )
 
 // Storage keeps received snapshots as named files. Its methods may be called from any goroutine.
@@ -50,11 +51,12 @@ const maxNameBytes = 128
 // checkName restricts names to letters, digits and dashes, so they can't leave the directory or
 // look like a temporary file.
 func checkName(name string) error {
-	ok := len(name) > 0 && len(name) <= maxNameBytes
-	for _, c := range []byte(name) {
-		ok = ok && (c >= 'a' && c <= 'z' || c >= '0' && c <= '9' || c == '-')
+	isForbidden := func(c rune) bool {
+		isLetter := 'a' <= c && c <= 'z'
+		isDigit := '0' <= c && c <= '9'
+		return !isLetter && !isDigit && c != '-'
 	}
-	if !ok {
+	if name == "" || len(name) > maxNameBytes || strings.ContainsFunc(name, isForbidden) {
 		return fmt.Errorf("%w, not %.140q", ErrInvalidName, name)
 	}
 	return nil

@@ -36,6 +36,8 @@ func TestInvalidStreamsAreRefused(t *testing.T) {
 	encoded, err := EncodeHeader(testHeader(keyRange("b", "m")))
 	require.NoError(t, err)
 	header := newChunk(kindHeader, 0, encoded)
+	// second returns a stream whose second chunk is given, and pairs a stream whose second chunk
+	// has these keys and values. next adds a third chunk to such a stream.
 	second := func(k kind, body []byte) []Chunk { return []Chunk{header, newChunk(k, 1, body)} }
 	pairs := func(cf engine.CF, pairs ...string) []Chunk { return second(kindPairs, pairsBody(cf, pairs...)) }
 	next := func(stream []Chunk, body []byte) []Chunk { return append(stream, newChunk(kindPairs, 2, body)) }
@@ -133,7 +135,11 @@ func FuzzStream(f *testing.F) {
 		file, err := storage.Open(r.Name())
 		require.NoError(t, err)
 		in := NewInstaller(file, h, records(), 0)
-		for b, err := in.Next(); err != io.EOF; b, err = in.Next() {
+		for {
+			b, err := in.Next()
+			if err == io.EOF {
+				break
+			}
 			require.NoError(t, err)
 			require.NoError(t, b.Check())
 			for op := range b.Ops() {
@@ -203,7 +209,11 @@ func TestMemoryIsBounded(t *testing.T) {
 		before := liveBytes()
 		most := int64(0)
 		batches := 0
-		for _, err := in.Next(); err != io.EOF; _, err = in.Next() {
+		for {
+			_, err := in.Next()
+			if err == io.EOF {
+				break
+			}
 			require.NoError(t, err)
 			batches++
 			if batches%8 == 0 {

@@ -99,9 +99,9 @@ func (s *Store) applied() {
 	q.snapshots = nil
 }
 
-// dropDelayedSnapshot deletes a region's snapshot that waits for the running job, because the next
-// one has come. The leader sends one after another as long as none is accepted, so a slow job would
-// otherwise fill the disk.
+// dropDelayedSnapshot deletes a region's snapshot that waits for the running job, because a newer
+// snapshot has come. The leader sends one snapshot after another as long as none is accepted, so a
+// slow job would otherwise fill the disk.
 func (s *Store) dropDelayedSnapshot(regionID uint64) {
 	q := &s.applying
 	at := slices.IndexFunc(q.snapshots, func(e SnapshotReceived) bool { return e.Header.RegionID == regionID })

@@ -59,7 +59,7 @@ func (s *Store) delayPromises(w *replica.Work) {
 			q.next = new(afterSync)
 		}
 	}
-	after := cmp.Or(q.next, q.covered)
+	after := cmp.Or(q.next, q.covered) // the last pending sync
 	if after == nil {
 		return
 	}
@@ -99,7 +99,8 @@ func (s *Store) startLogSync(list []Effect) []Effect {
 	q.next = nil
 	q.started = s.nextTick
 	s.stats.LogSyncs++
-	return slices.Insert(list, 1+slices.IndexFunc(list, is[WriteLog]), Effect(SyncLog{}))
+	write := slices.IndexFunc(list, is[WriteLog]) // -1 if there is none
+	return slices.Insert(list, write+1, Effect(SyncLog{}))
 }
 
 // logSynced handles the end of the running sync.

@@ -33,8 +33,12 @@ func Bootstrap(log raftlog.Log, data engine.Engine, r region.Region, storeID uin
 }
 
 func bootstrapLog(log raftlog.Log, id uint64) error {
-	if _, there, err := log.State(id); err != nil || there {
+	_, exists, err := log.State(id)
+	if err != nil {
 		return err
+	}
+	if exists {
+		return nil // an earlier Bootstrap has created the log
 	}
 	start := replica.InitialPosition
 	var b raftlog.Batch
@@ -48,8 +52,12 @@ func bootstrapData(data engine.Engine, r region.Region, peer region.Peer) error 
 		return err
 	}
 	defer s.Close()
-	if _, there, err := replica.ReadRecord(s, r.ID); err != nil || there {
+	_, exists, err := replica.ReadRecord(s, r.ID)
+	if err != nil {
 		return err
+	}
+	if exists {
+		return nil // an earlier Bootstrap has written the record
 	}
 	rec := replica.Record{Peer: peer, Region: r}
 	for _, p := range r.Peers {

@@ -4,8 +4,8 @@
 
 package store
 
-// logChecks is how often the logs are added up while they grow by their limit. Idle stores never
-// add them up.
+// logChecks says how often limitLogs adds up the sizes of the logs: once for every
+// StoreCompactBytes/logChecks bytes that are written. So an idle store never adds them up.
 const logChecks = 8
 
 // limitLogs is called after each write with its size. If the logs that this store leads exceed
@@ -31,8 +31,9 @@ func (s *Store) limitLogs(written int) {
 	if total <= limit {
 		return
 	}
+	average := total / logs
 	for _, p := range s.peers {
-		if p.CompactableBytes() > total/logs/2 {
+		if p.CompactableBytes() > average/2 {
 			s.wake(p)
 			p.RequestCompaction()
 		}

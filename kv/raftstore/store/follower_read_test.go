@@ -41,20 +41,30 @@ func TestPendingFollowerReadFails(t *testing.T) {
 		happen func(c *storetest.Cluster, leader *storetest.Store)
 		want   error
 	}{
-		"without a leader": {func(c *storetest.Cluster, s *storetest.Store) {
-			c.Isolate(s)
-			c.Tick(20)
-		}, &region.NotLeaderError{}},
-		"in a new term": {func(c *storetest.Cluster, s *storetest.Store) { s.TransferLeader(c.Store(2)) },
-			&region.NotLeaderError{}},
-		"at a split": {func(_ *storetest.Cluster, s *storetest.Store) { s.Split(1, "g") },
-			&region.EpochNotMatchError{}},
-		"at a snapshot": {func(c *storetest.Cluster, s *storetest.Store) {
-			c.Isolate(c.Store(3))
-			putMany(s, 50)
-			c.Tick(3)
-			c.Isolate()
-		}, &region.BusyError{}},
+		"without a leader": {
+			happen: func(c *storetest.Cluster, leader *storetest.Store) {
+				c.Isolate(leader)
+				c.Tick(20)
+			},
+			want: &region.NotLeaderError{},
+		},
+		"in a new term": {
+			happen: func(c *storetest.Cluster, leader *storetest.Store) { leader.TransferLeader(c.Store(2)) },
+			want:   &region.NotLeaderError{},
+		},
+		"at a split": {
+			happen: func(_ *storetest.Cluster, leader *storetest.Store) { leader.Split(1, "g") },
+			want:   &region.EpochNotMatchError{},
+		},
+		"at a snapshot": {
+			happen: func(c *storetest.Cluster, leader *storetest.Store) {
+				c.Isolate(c.Store(3))
+				putMany(leader, 50)
+				c.Tick(3)
+				c.Isolate() // ends the isolation, and keeps c.Network
+			},
+			want: &region.BusyError{},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := storetest.New(t, storetest.Options{Config: shortLogs})

@@ -54,7 +54,9 @@ func (s *Store) checkFollowerStores(w *replica.Work) {
 // wakeLeaders wakes the leaders that have a follower on a store.
 func (s *Store) wakeLeaders(storeID uint64) {
 	for _, p := range s.peers {
-		if _, has := p.Region().PeerOn(storeID); has && !p.awake && p.leaderStore == s.cfg.StoreID {
+		_, hasFollowerThere := p.Region().PeerOn(storeID)
+		isHibernatingLeader := !p.awake && p.leaderStore == s.cfg.StoreID
+		if hasFollowerThere && isHibernatingLeader {
 			s.wake(p)
 		}
 	}

@@ -49,11 +49,11 @@ func (s *Store) targetPeer(msg *replica.Message) (*peer, error) {
 		return nil, err
 	}
 	p := s.peer(msg.RegionID)
-	if p != nil && !s.isStalePeer(p, msg) {
-		return p, nil // Replica.Step refuses a message for another peer
-	}
 	if p != nil {
-		s.removeStale(p)
+		if !s.isStalePeer(p, msg) {
+			return p, nil // Replica.Step refuses a message for another peer
+		}
+		s.removeStale(p) // createPeer refuses the message until the stale peer is gone
 	}
 	return s.createPeer(msg)
 }
@@ -93,7 +93,8 @@ func (s *Store) isStalePeer(p *peer, msg *replica.Message) bool {
 
 // createPeer creates the peer that a message is for, or refuses the message.
 func (s *Store) createPeer(msg *replica.Message) (*peer, error) {
-	switch sl := s.slot(msg.RegionID); {
+	sl := s.slot(msg.RegionID)
+	switch {
 	case sl.occupied():
 		return nil, refusal(replica.StalePeer, errors.New("the previous peer is still being destroyed"))
 	case msg.To.ID <= sl.removed:
@@ -130,8 +131,9 @@ func (sl *slot) occupied() bool { return sl.peer != nil || sl.state >= destroyed
 // isInitialMessage reports whether a message can be the first one for a new peer: it comes from a
 // leader or a candidate, and has the range of the region.
 func isInitialMessage(msg *replica.Message) bool {
-	if msg.Range == nil || msg.RegionID == 0 || msg.To.ID == raft.None || msg.From.ID == raft.None ||
-		msg.From.StoreID == 0 {
+	namesRegion := msg.RegionID != 0 && msg.Range != nil
+	namesPeers := msg.To.ID != raft.None && msg.From.ID != raft.None && msg.From.StoreID != 0
+	if !namesRegion || !namesPeers {
 		return false
 	}
 	switch msg.Raft.Type {
@@ -213,7 +215,8 @@ func (s *Store) currentRegion(current *region.Region) {
 
 // unknownRegion handles the scheduler's word that other regions hold the keys of a peer's region.
 // If that region was merged away (ReplacedBy), the peer is destroyed in the next turn, unless a
-// holder has a peer here. That one gets the keys by the merge, or by a snapshot (offerSnapshot).
+// holder has a peer here. The holder's peer gets the keys by the merge, or by a snapshot
+// (offerSnapshot).
 //
 // The target of the merge may be another peer here, and lag. It asks for a snapshot (resumeMerge).
 func (s *Store) unknownRegion(e *UnknownRegion) {
@@ -232,8 +235,11 @@ func (s *Store) unknownRegion(e *UnknownRegion) {
 // removeReplaced destroys the replaced peers whose keys a newer region needs on this store.
 func (s *Store) removeReplaced(newer *region.Region) {
 	for _, p := range s.peers {
-		if p.replaced && !p.IsSpareOf(newer) && p.Overlaps(newer.Range) &&
-			p.Region().Epoch.Version < newer.Epoch.Version {
+		if !p.replaced || p.IsSpareOf(newer) {
+			continue
+		}
+		isOlder := p.Region().Epoch.Version < newer.Epoch.Version
+		if isOlder && p.Overlaps(newer.Range) {
 			s.removeStale(p)
 		}
 	}

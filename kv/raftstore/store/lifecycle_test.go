@@ -304,6 +304,8 @@ func TestLogOfDestroyedPeerWaitsForDataSync(t *testing.T) {
 // A crash may restore the install record of a snapshot after its peer was destroyed. The snapshot
 // is installed only if it is for a newer peer.
 func TestSnapshotOfDestroyedPeerIsNotInstalled(t *testing.T) {
+	// The receiver's id is higher than the destroyed peer's by later. So later is also the number
+	// of peers, jobs and logs that the store must have after the restart.
 	for _, later := range []int{0, 1} {
 		c := storetest.New(t, storetest.Options{Spares: 1})
 		s := c.Store(4)

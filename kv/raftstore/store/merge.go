@@ -118,9 +118,11 @@ func (s *Store) advanceMerge(p *peer) error {
 		return nil
 	}
 	current, err := s.lastRegion(m.Target)
-	switch outdated := m.TargetEpoch.OlderThan(current.Epoch); {
-	case err != nil:
+	if err != nil {
 		return err
+	}
+	outdated := m.TargetEpoch.OlderThan(current.Epoch)
+	switch {
 	case outdated && !slices.Contains(current.Merged, p.RegionID()):
 		p.RollbackMerge()
 	case target == nil && !outdated:
@@ -142,7 +144,7 @@ func (s *Store) resumeMerge(p *peer) {
 	}
 	source := s.slot(id)
 	if source.peer == nil || source.peer.Stuck() {
-		p.RequestSnapshot(!source.pending())
+		p.RequestSnapshot(!source.pending()) // a pending source will run soon, so p can wait for it
 		return
 	}
 	if source.peer.HasReady() {
@@ -179,8 +181,9 @@ func (s *Store) removeMerged(p *peer, w *replica.Work) {
 		replaced = s.replacedBySnapshot(p.Region())
 	}
 	for _, id := range replaced {
-		switch sl := s.slot(id); {
-		case sl.peer == nil:
+		sl := s.slot(id)
+		switch {
+		case sl.peer == nil: // this store has no peer to end
 		case sl.peer.Ended(): // p has taken over its data, and written its tombstone
 			s.rangeChanged(sl.peer.Region().Range)
 			s.rangeChanged(p.Region().Range)

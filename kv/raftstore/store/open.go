@@ -141,11 +141,17 @@ func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
 // been removed does not count: a crash may have undone the clearing of the install record and the
 // removal of the log.
 func installs(state *raftlog.State, rec *replica.Record) (bool, error) {
-	if state.Install == nil || !rec.Tombstone {
-		return state.Install != nil, nil
+	if state.Install == nil {
+		return false, nil
+	}
+	if !rec.Tombstone {
+		return true, nil
 	}
 	header, err := snapshot.DecodeHeader(state.Install.Header)
-	return header.To.ID > rec.Peer.ID, err
+	if err != nil {
+		return false, err
+	}
+	return header.To.ID > rec.Peer.ID, nil
 }
 
 func (s *Store) openPeer(data engine.Snapshot, rec replica.Record) error {
@@ -159,6 +165,7 @@ func (s *Store) openPeer(data engine.Snapshot, rec replica.Record) error {
 	return s.opened(replica.Open(&s.shared, rec, applied))
 }
 
+// opened takes the results of a function that opens a replica, and runs that replica.
 func (s *Store) opened(r *replica.Replica, err error) error {
 	if err != nil {
 		return err

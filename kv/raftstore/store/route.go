@@ -77,7 +77,8 @@ func (s *Store) route(e Event) {
 // has no peer of the region, region.NotLeaderError if that peer does not run yet (slot.pending),
 // and region.BusyError if the region is being merged into another one.
 func (s *Store) find(rc *RequestContext) (*peer, error) {
-	switch p := s.peer(rc.RegionID); {
+	p := s.peer(rc.RegionID)
+	switch {
 	case rc.ClusterID != 0 && rc.ClusterID != s.cfg.ClusterID:
 		return nil, &ClusterError{Requested: rc.ClusterID, Actual: s.cfg.ClusterID}
 	case rc.StoreID != 0 && rc.StoreID != s.cfg.StoreID:
@@ -86,10 +87,9 @@ func (s *Store) find(rc *RequestContext) (*peer, error) {
 		return nil, &region.NotLeaderError{RegionID: rc.RegionID}
 	case p == nil:
 		return nil, &region.NotFoundError{RegionID: rc.RegionID}
-	default:
-		s.wake(p)
-		return p, p.CheckMerging()
 	}
+	s.wake(p)
+	return p, p.CheckMerging()
 }
 
 func (s *Store) answer(id uint64, err error) {
@@ -193,24 +193,26 @@ func (s *Store) receive(msg *replica.Message) {
 	}
 }
 
-// countRefusal counts a RefusedError by its reason and returns true. Any other error means that the
-// store can't read its own disk, and stops it.
+// countRefusal counts a RefusedError by its reason. Any other error means that the store can't
+// read its own disk, and stops the store. The result is true for every error, and false for nil.
 func (s *Store) countRefusal(err error) (refused bool) {
+	if err == nil {
+		return false
+	}
 	var refusal *replica.RefusedError
 	if errors.As(err, &refusal) {
 		s.stats.Refused[refusal.Reason]++
-		return true
-	}
-	if err != nil {
+	} else {
 		s.fail(err)
 	}
-	return err != nil
+	return true
 }
 
 // receiveSnapshot passes a snapshot to its peer, which it may create. The file of a refused
 // snapshot is deleted.
 func (s *Store) receiveSnapshot(e *SnapshotReceived) {
-	if s.countRefusal(s.offerSnapshot(&e.Header, e.File)) {
+	err := s.offerSnapshot(&e.Header, e.File)
+	if s.countRefusal(err) {
 		s.turn.discard(e.File)
 	}
 }
@@ -254,7 +256,8 @@ func (s *Store) checkDurable(header *snapshot.Header) error {
 		return refusal(replica.SplitPending, errors.New("splits must be applied again first"))
 	}
 	p := s.peer(header.RegionID)
-	if p != nil && p.Initialized() && !s.isDurable(p.Region().Range) || !s.isDurable(header.Region.Range) {
+	oldKeysDurable := p == nil || !p.Initialized() || s.isDurable(p.Region().Range)
+	if !oldKeysDurable || !s.isDurable(header.Region.Range) {
 		return refusal(replica.SplitPending, errors.New("the last change of its keys' owner is not durable"))
 	}
 	return nil

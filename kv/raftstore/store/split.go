@@ -227,7 +227,8 @@ func (s *Store) checkSplitPending(msg *replica.Message) error {
 	if s.slot(msg.RegionID).pending() {
 		return refusal(replica.SplitPending, fmt.Errorf("region %d does not run yet", msg.RegionID))
 	}
-	if other, found := s.overlappingRegion(msg.RegionID, *msg.Range); found && !s.peer(other).maybeStale() {
+	other, found := s.overlappingRegion(msg.RegionID, *msg.Range)
+	if found && !s.peer(other).maybeStale() {
 		return refusal(replica.SplitPending, fmt.Errorf("region %d has keys of %v", other, *msg.Range))
 	}
 	if !s.isDurable(*msg.Range) {

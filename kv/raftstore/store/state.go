@@ -140,12 +140,13 @@ func (s *Store) setState(sl *slot, to peerState) {
 	}
 }
 
-// superseded reports whether a split must not create a peer, because the region is past that peer's
-// beginning on this store: the peer was removed, or has got a snapshot. Otherwise the peer would
-// come back with an empty log and without its votes. The answer for a waiting region is always no:
-// its log shows that the split has created the peer before the crash (P1).
+// superseded reports whether a split must not create a peer, because this store has already
+// removed that peer, or has given it a snapshot. Otherwise the peer would come back with an empty
+// log and without its votes. The answer for a waiting region is always no: its log shows that the
+// split has created the peer before the crash (P1).
 func (s *Store) superseded(regionID, peerID uint64) bool {
-	switch sl := s.slot(regionID); {
+	sl := s.slot(regionID)
+	switch {
 	case sl.state == waiting:
 		return false
 	case sl.peer != nil && sl.peer.Peer().ID == peerID:

@@ -23,8 +23,8 @@ type Stats struct {
 	// Refused counts refused messages and snapshots by reason.
 	Refused [replica.NumReasons]uint64
 
-	PeerTicks uint64 // given to peers; those that hibernate get none
+	PeerTicks uint64 // given to peers; hibernating peers get none
 
 	Peers      int // on this store at the moment
-	AwakePeers int // those that don't hibernate
+	AwakePeers int // the peers that don't hibernate
 }

@@ -51,7 +51,8 @@ func (s *Store) requestDataSync(p *peer) {
 //     this sync.
 func (s *Store) startDataSync(list []Effect) []Effect {
 	q := &s.syncing
-	if q.running || len(q.waiting) == 0 && !s.changesNeedSync() {
+	needed := len(q.waiting) > 0 || s.changesNeedSync()
+	if q.running || !needed {
 		return list
 	}
 	q.running = true

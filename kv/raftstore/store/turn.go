@@ -121,7 +121,7 @@ func (s *Store) gather() []Effect {
 		s.abortTurn()
 		return nil
 	}
-	s.queue = append(queue[:0], s.queue...)
+	s.queue = append(queue[:0], s.queue...) // reuses the memory of the old queue
 	s.checkAnswers(w.Answers[refused:])
 	s.delayPromises(w)
 	list := s.effects(w)
@@ -142,12 +142,17 @@ func (s *Store) takePending(w *replica.Work) {
 
 // endPeers ends the queued peers whose time has come (endPeer), and returns the others.
 func (s *Store) endPeers(queue []*peer, w *replica.Work) []*peer {
-	return slices.DeleteFunc(queue, func(p *peer) bool { return s.peer(p.RegionID()) != p || s.endPeer(p, w) })
+	return slices.DeleteFunc(queue, func(p *peer) bool {
+		if s.peer(p.RegionID()) != p {
+			return true // the peer has ended already
+		}
+		return s.endPeer(p, w)
+	})
 }
 
 // takeReadies takes the Ready of each peer. Peers with a snapshot come first: the snapshot was
-// checked against the ranges before this turn, and the peers that it replaces must not change them
-// any more.
+// checked against the ranges before this turn, and the peers that it replaces must not change
+// their ranges any more.
 func (s *Store) takeReadies(queue []*peer, w *replica.Work) error {
 	first := 0
 	for i, p := range queue {

@@ -162,16 +162,17 @@ func (p *peer) connect() error {
 	}
 	timer := time.AfterFunc(p.t.options.ConnectTimeout, cancel)
 	stream, err := p.open(ctx)
-	switch {
-	case err != nil && timer.Stop():
-		return err
-	case err != nil:
+	inTime := timer.Stop()
+	if err != nil {
+		if inTime {
+			return err
+		}
 		return fmt.Errorf("connect to store %d: no answer within %v: %w", p.store, p.t.options.ConnectTimeout, err)
 	}
 	p.stream = stream
 	p.opened = time.Now()
 	p.warned = false
-	if !timer.Stop() {
+	if !inTime { // the timer has cancelled the new stream; fail closes it
 		return fmt.Errorf("connect to store %d: no answer within %v", p.store, p.t.options.ConnectTimeout)
 	}
 	p.t.count(func(s *Stats) { s.Connected++ })

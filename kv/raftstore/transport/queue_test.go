@@ -29,7 +29,11 @@ func TestQueueIsBoundedInMessagesAndBytes(t *testing.T) {
 		m    replica.Message
 		want bool
 	}{
-		{small, true}, {large, false /* too many bytes */}, {small, true}, {small, true}, {small, false /* too many */},
+		{small, true},
+		{large, false}, // too many bytes
+		{small, true},
+		{small, true},
+		{small, false}, // too many messages
 	} {
 		assert.Equal(t, step.want, q.add(&step.m), "step %d", i)
 	}

@@ -100,11 +100,11 @@ func (t *Transport) receiveFrames(
 	stop := t.startHelloTimeout(cancel, t.options.HelloTimeout)
 	frame, err := stream.Recv()
 	stop()
-	if err == io.EOF || err == nil && frame.Hello == nil {
-		return 0, t.malformed("hello: missing in the first frame")
-	}
-	if err != nil {
+	if err != nil && err != io.EOF {
 		return 0, t.receiveError(err)
+	}
+	if err == io.EOF || frame.Hello == nil {
+		return 0, t.malformed("hello: missing in the first frame")
 	}
 	s, err := t.acceptSession(ctx, cancel, toHello(frame.Hello))
 	if err != nil {
@@ -129,10 +129,11 @@ func (t *Transport) receiveFrames(
 
 // startHelloTimeout cancels a stream that has not sent its hello in time. stop ends the timeout.
 func (t *Transport) startHelloTimeout(cancel context.CancelCauseFunc, timeout time.Duration) (stop func() bool) {
-	return time.AfterFunc(timeout, func() {
+	timer := time.AfterFunc(timeout, func() {
 		t.count(func(s *Stats) { s.Refused.HelloTimeout++ })
 		cancel(errHelloTimeout)
-	}).Stop
+	})
+	return timer.Stop
 }
 
 func (t *Transport) receiveFrame(s *session, frame *storepb.Frame) error {
@@ -156,11 +157,11 @@ func (t *Transport) receiveChunks(
 	stop := t.startHelloTimeout(cancel, t.options.SnapshotStallTimeout) // the hello comes with the first chunk
 	first, err := stream.Recv()
 	stop()
-	if err == io.EOF || err == nil && first.Hello == nil {
-		return t.malformed("hello: missing in the first chunk")
-	}
-	if err != nil {
+	if err != nil && err != io.EOF {
 		return t.receiveError(err)
+	}
+	if err == io.EOF || first.Hello == nil {
+		return t.malformed("hello: missing in the first chunk")
 	}
 	h := toHello(first.Hello)
 	if err := t.checkHello(h); err != nil {

@@ -95,7 +95,8 @@ func (s *session) receive(messages []replica.Message) bool {
 	for i := range messages {
 		bytes += sizeOf(&messages[i])
 	}
-	if s.countFrame(len(messages), bytes) && len(messages) > 0 {
+	accepted := s.countFrame(len(messages), bytes)
+	if accepted && len(messages) > 0 {
 		s.t.handler.Receive(s.ctx, s.from, messages)
 	}
 	return true

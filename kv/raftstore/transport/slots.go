@@ -63,7 +63,8 @@ func (s *slots) release(store uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.taken--
-	if s.stores[store]--; s.stores[store] == 0 {
+	s.stores[store]--
+	if s.stores[store] == 0 {
 		delete(s.stores, store)
 	}
 	close(s.changed)

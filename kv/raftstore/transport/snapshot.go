@@ -167,14 +167,19 @@ func (t *Transport) awaitSnapshotBackoff(ctx context.Context, store uint64) erro
 func (t *Transport) updateSnapshotBackoff(store uint64, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r := t.snapshotBackoffs[store]
-	switch {
-	case err == nil:
+	if err == nil {
 		delete(t.snapshotBackoffs, store)
 		return
-	case errors.Is(err, ErrCut) || r == nil && len(t.snapshotBackoffs) >= maxPeers:
-		return
-	case r == nil:
+	}
+	if errors.Is(err, ErrCut) {
+		return // the store has refused nothing
+	}
+
+	r := t.snapshotBackoffs[store]
+	if r == nil {
+		if len(t.snapshotBackoffs) >= maxPeers {
+			return
+		}
 		first := t.options.SnapshotMinBackoff
 		most := t.options.SnapshotMaxBackoff
 		r = &snapshotBackoff{

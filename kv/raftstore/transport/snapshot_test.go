@@ -376,6 +376,7 @@ func TestStalledSnapshotIsCancelled(t *testing.T) {
 // sendStalledSnapshot sends a snapshot between two new stores, of which the "sender" or the
 // "receiver" stalls.
 func sendStalledSnapshot(t *testing.T, cluster *testCluster, slow string) (helloInTime bool, err error) {
+	// Store 1 sends and store 2 receives. The store that doesn't stall gets the short timeout.
 	normal, short := cluster.options(1), cluster.options(2)
 	if slow == "receiver" {
 		normal, short = cluster.options(2), cluster.options(1)

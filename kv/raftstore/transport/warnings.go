@@ -32,10 +32,11 @@ func newRateLimitedLog(log *slog.Logger) *rateLimitedLog {
 
 // warn logs a warning about a store. err may be nil.
 func (w *rateLimitedLog) warn(text string, from uint64, err error) {
-	level, args := slog.LevelDebug, []any{"from", from}
+	level := slog.LevelDebug
 	if w.allow(fmt.Sprint(from, text, err)) {
 		level = slog.LevelWarn
 	}
+	args := []any{"from", from}
 	if err != nil {
 		args = append(args, "err", err)
 	}

@@ -184,6 +184,9 @@ func (f *files) syncDir(path string) error {
 // list returns the numbers of the segments on disk in ascending order.
 func (f *files) list() (segments []uint32, err error) {
 	names, err := f.fs.List(f.dir)
+	if err != nil {
+		return nil, err
+	}
 	for _, name := range names {
 		var n uint32
 		if _, err := fmt.Sscanf(name, nameFormat, &n); err == nil && name == fmt.Sprintf(nameFormat, n) {
@@ -191,7 +194,7 @@ func (f *files) list() (segments []uint32, err error) {
 		}
 	}
 	slices.Sort(segments)
-	return segments, err
+	return segments, nil
 }
 
 // content returns a whole segment.

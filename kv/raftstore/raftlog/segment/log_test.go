@@ -90,7 +90,7 @@ func TestTornLastBlockIsDropped(t *testing.T) {
 		offset := l.files.offset + torn
 		require.NoError(t, l.Write(batchOf(7, entry(2, 1)), engine.Synced))
 		if offset == l.files.offset {
-			return
+			return // each byte of the block has had its turn
 		}
 		flip(t, l, 1, offset)
 		flip(t, l, 1, l.files.offset) // the sync has not ended, so no empty block follows

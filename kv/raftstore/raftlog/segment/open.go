@@ -80,7 +80,8 @@ func (l *Log) recover() error {
 	return f.rotate() // no new block mixes with the remains of a torn one
 }
 
-// loadSegment reads the blocks of a segment, and returns where its records end.
+// loadSegment reads the blocks of a segment, and returns where its records end. It adds the entry
+// records to found, and applies the other records to l.regions.
 func (l *Log) loadSegment(segment uint32, isLast bool, found map[uint64][]foundEntry) (offset int, err error) {
 	content, err := l.files.content(segment)
 	if err != nil {
@@ -88,11 +89,16 @@ func (l *Log) loadSegment(segment uint32, isLast bool, found map[uint64][]foundE
 	}
 	for {
 		records, ok := blockAt(content, segment, offset)
-		if !ok && (!isLast || hasBlockFrom(content, segment, offset)) { // no crash leaves that (S1, S2)
-			return 0, l.damaged(segment, offset)
+		if !ok {
+			// A crash can tear only the last block of the last segment (S1, S2).
+			torn := isLast && !hasBlockFrom(content, segment, offset)
+			if !torn {
+				return 0, l.damaged(segment, offset)
+			}
+			return offset, nil
 		}
 		if len(records) == 0 {
-			return offset, nil
+			return offset, nil // an empty block ends the segment
 		}
 		offset += headerBytes
 		for len(records) > 0 {

@@ -30,8 +30,8 @@ func (l *Log) purge() error {
 	if err := l.copyLive(f.oldestSealed()); err != nil {
 		return err
 	}
-	// A removal record is not copied: the older records of its region disappear no later than it
-	// does (S3).
+	// A removal record is not copied: when its segment disappears, all older records of its region
+	// are gone too (S3).
 	f.sealed = f.sealed[1:]
 	f.spare++
 	if f.spare <= maxSpare {
@@ -63,11 +63,12 @@ func (l *Log) copyLive(segment uint32) error {
 	if err != nil {
 		return err
 	}
-	return l.write(func() {
+	addCopies := func() {
 		for i := range records {
 			live[i].location = l.files.add(&records[i])
 		}
-	}, engine.Synced)
+	}
+	return l.write(addCopies, engine.Synced)
 }
 
 // readSlots returns the records of slots in a segment, with at most one read.

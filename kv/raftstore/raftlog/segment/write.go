@@ -76,7 +76,11 @@ func (l *Log) addStates() {
 func (l *Log) shrinkCaches() {
 	for _, r := range l.regions {
 		n := len(r.cache)
-		for n > 0 && r.slots[len(r.slots)-n].segment+cachedSegments < l.files.active {
+		for n > 0 {
+			oldestCached := r.slots[len(r.slots)-n]
+			if oldestCached.segment+cachedSegments >= l.files.active {
+				break
+			}
 			n--
 		}
 		r.limitCache(n)

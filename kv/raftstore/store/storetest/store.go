@@ -159,9 +159,9 @@ func EachCrash(create func() (*Cluster, *Store), run, check func(c *Cluster, s *
 			s.CrashAt(Crash{Effect: n, Keep: keep})
 			run(c, s)
 			if s.Running() {
-				c.Check(n > 0, fmt.Sprintf("store %d writes, sends or publishes something in this time", s.ID),
-					"it does nothing")
-				break
+				want := fmt.Sprintf("store %d writes, sends or publishes something in this time", s.ID)
+				c.Check(n > 0, want, "it does nothing")
+				break // the store has no effect number n, so every point of a crash is covered
 			}
 			c.Before = nil
 			s.Start()
