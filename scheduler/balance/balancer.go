@@ -47,7 +47,7 @@ type Balancer struct {
 	started int64                // when it began to count the silence of stores
 	patrol  int64                // when the last patrol ran
 	running map[uint64]*Operator // by region
-	seen    map[uint64]seen      // regions
+	seen    map[uint64]seen      // by region
 	next    []byte               // where the next patrol begins
 	nextHot int                  // where the next patrol begins among the hot regions
 	targets map[uint64]uint64    // the source of a merge, by its target
@@ -63,7 +63,7 @@ type Balancer struct {
 }
 
 // seen is what a balancer remembers of a region, to notice the elections that it has not ordered.
-// Members change only by its orders, although the result may arrive after the operator has ended.
+// It need not remember the members: they change only by the balancer's orders.
 type seen struct {
 	term       uint64
 	transferee uint64 // the store that should lead after this term, by the last order; 0: none
@@ -166,10 +166,11 @@ func (b *Balancer) nextRegions(c *cluster.Cluster) []cluster.RegionInfo {
 		b.next = regions[patrolRegions-1].Region.Range.End
 	}
 	if len(b.next) == 0 && len(b.seen) > c.RegionCount() {
-		maps.DeleteFunc(b.seen, func(id uint64, _ seen) bool {
-			_, known := c.RegionByID(id)
-			return !known
-		})
+		for id := range b.seen {
+			if _, known := c.RegionByID(id); !known {
+				delete(b.seen, id)
+			}
+		}
 	}
 	return regions
 }
@@ -301,11 +302,13 @@ func (b *Balancer) isSafe(c *cluster.Cluster, r *cluster.RegionInfo, step Step, 
 		storeWorks := err == nil && b.responds(&info, now) && !info.Stats.IsStuck()
 		isHealthy := storeWorks && keepsUp(r, p)
 		willVote := isVoter(r, p) || (concerned && step.Kind == Promote)
-		switch {
-		case concerned && step.Kind == Remove: // it doesn't count after the step
-		case concerned && !isHealthy:
+		if concerned && step.Kind == Remove {
+			continue // the peer is gone after the step
+		}
+		if concerned && !isHealthy {
 			return false
-		case willVote:
+		}
+		if willVote {
 			voters++
 			if isHealthy {
 				healthy++

@@ -23,8 +23,11 @@ var ErrNotNow = errors.New("not possible now")
 // leads already.
 func (b *Balancer) MoveLeader(c *cluster.Cluster, regionID, to uint64, now int64) ([]Operator, error) {
 	r, err := b.idleRegion(c, regionID)
-	if err != nil || r.Leader.StoreID == to {
+	if err != nil {
 		return nil, err
+	}
+	if r.Leader.StoreID == to {
+		return nil, nil
 	}
 	all := b.survey(c, now)
 	target := all.get(to)
@@ -41,8 +44,9 @@ func (b *Balancer) MoveLeader(c *cluster.Cluster, regionID, to uint64, now int64
 	return b.startManual(c, all, r, transfer(r, manualReason, target), now)
 }
 
-// MoveReplica adds a replica on the store to, and then removes the replica on the store from. One
-// of the two may be 0, for none. If the store to has a learner already, the operator promotes that.
+// MoveReplica adds a replica on the target store (to), and then removes the replica on the source
+// store (from). One of the two ids may be 0, for none. If the target has a learner already, the
+// operator promotes that learner.
 func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, now int64) ([]Operator, error) {
 	r, err := b.idleRegion(c, regionID)
 	if err != nil {
@@ -131,9 +135,9 @@ func (b *Balancer) PauseUntil(end int64) { b.pausedUntil = end }
 // IsPaused reports whether a pause lasts.
 func (b *Balancer) IsPaused(now int64) bool { return now < b.pausedUntil }
 
-// idleRegion returns a region that can get an administrator's operator. That replaces a running
-// operator only while this waits for a learner, which takes minutes if the learner's store is dead.
-// Other steps end soon.
+// idleRegion returns a region that can get an administrator's operator. The new operator may
+// replace a running one only while the running one waits for a learner. That wait takes minutes if
+// the learner's store is dead. Other steps end soon.
 func (b *Balancer) idleRegion(c *cluster.Cluster, id uint64) (*cluster.RegionInfo, error) {
 	r, known := c.RegionByID(id)
 	o := b.running[id]

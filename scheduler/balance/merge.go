@@ -60,8 +60,10 @@ func wouldSplit(c *cluster.Cluster, r, target *cluster.RegionInfo) bool {
 // lie side by side. Without resumeMerges, only a few of them would merge each time the patrol
 // passes by.
 func (b *Balancer) resumeMerges(c *cluster.Cluster, all *stores, now int64) (started []Operator) {
-	for ; len(b.small) > 0 && len(b.targets) < mergeLimit; b.small = b.small[1:] {
-		if r, known := c.RegionByID(b.small[0]); known {
+	for len(b.small) > 0 && len(b.targets) < mergeLimit {
+		id := b.small[0]
+		b.small = b.small[1:]
+		if r, known := c.RegionByID(id); known {
 			started = b.start(started, all, &r, b.checkMerge(c, all, &r, now), now)
 		}
 	}

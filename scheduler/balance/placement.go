@@ -108,7 +108,10 @@ func (all *stores) lacksReplica(peers []*store) bool {
 		}
 	}
 	possible = min(possible, all.replicas)
-	largestOdd := possible - 1 + possible%2
+	largestOdd := possible
+	if possible%2 == 0 {
+		largestOdd--
+	}
 	return len(peers) < largestOdd
 }
 
@@ -224,9 +227,13 @@ func (all *stores) bestTarget(peers []*store) (best *store) {
 		if s.adding >= all.addLimit || slices.Contains(peers, s) {
 			continue
 		}
-		if best == nil ||
-			cmp.Or(cmp.Compare(shared(s, nil, peers), shared(best, nil, peers)),
-				cmp.Compare(s.load(), best.load())) < 0 {
+		if best == nil {
+			best = s
+			continue
+		}
+		common := shared(s, nil, peers)
+		bestCommon := shared(best, nil, peers)
+		if common < bestCommon || (common == bestCommon && s.load() < best.load()) {
 			best = s
 		}
 	}
@@ -246,8 +253,9 @@ func (all *stores) worst(peers []*store) *store {
 	return slices.MaxFunc(peers, func(a, b *store) int { return badness(a).compare(badness(b)) })
 }
 
-// shared says how much of its location a store has in common with the peers, except for one peer
-// and lost stores. A common zone counts more than any number of common racks.
+// shared measures how much of its location the store s has in common with the stores in peers. The
+// store except and lost stores don't count. Each label weighs 100 times as much as the next one, so
+// a common zone counts more than any number of common racks.
 func shared(s, except *store, peers []*store) (total int) {
 	if len(s.location) == 0 {
 		return 0

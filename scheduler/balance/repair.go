@@ -16,17 +16,17 @@ import (
 // no replicas for that time, so that another store is chosen.
 const failureMemory = time.Minute
 
-// timeout is an operator whose first step has taken too long.
+// timeout records that a step of an operator has taken too long.
 type timeout struct {
 	step Step
 	at   int64
 }
 
-// doubt is a peer that has not responded to one leader for DownAfter. Perhaps only the link between
-// their stores is broken.
+// doubt records that a peer has not responded to one leader for DownAfter. The peer may still be
+// good: perhaps only the link between the two stores is broken.
 type doubt struct {
-	leader uint64
-	at     int64
+	leader uint64 // the store of that leader
+	at     int64  // when the doubt began
 }
 
 // isFailing reports whether a step can't rely on a store: it is silent, stuck or removed. Silence
@@ -83,39 +83,40 @@ func (b *Balancer) forgetFailures(now int64) {
 	maps.DeleteFunc(b.avoided, func(_ uint64, at int64) bool { return at <= before })
 }
 
-// repair returns the operator for a region with a replica that must leave, or nil. That replica is
-// treated as if its store were lost.
+// repair returns the operator for a region with a replica that must leave, or nil.
 func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, settled bool, now int64) *Operator {
+	if r.Term == 0 || !all.get(r.Leader.StoreID).responds {
+		return nil // no leader could execute an operator
+	}
 	for _, p := range r.Region.Peers {
 		s := all.get(p.StoreID)
 		reason := b.whyLeave(c, all, r, p, now)
-		if reason == "" || s.lost || r.Term == 0 || !all.get(r.Leader.StoreID).responds {
+		if reason == "" || s.lost { // check moves the replicas of a lost store
 			continue
 		}
 		if slices.Contains(r.Learners, p.ID) {
 			b.avoided[s.id] = now
 			return all.operator(r, reason, s, nil)
 		}
-		// Ask what would happen to the region if this store were lost.
-		s.lost = true
-		o := all.checkCandidates(r, settled)
-		s.lost = false
-		removal := Step{Remove, s.id}
-		if o != nil && slices.Contains(o.Steps, removal) {
+
+		// The best repair is a move to another store.
+		o := all.checkAsIfLost(r, s, settled)
+		if o != nil && slices.Contains(o.Steps, Step{Remove, s.id}) {
 			o.Reason = reason
 			return o
 		}
 
-		isOnlyPlace := s.accepts && !all.hasSpare(r)
-		if !isOnlyPlace || len(r.Learners) > 0 || !b.isSafe(c, r, removal, now) {
+		// Without another store, the replica must be removed first, and then added again on the
+		// same store. This is the exception to B4.
+		if !b.canReplaceInPlace(c, all, r, s, now) {
 			continue
 		}
 		if b.failsSecondLeader(r, p) || isRetired(c, p) {
-			// An exception to B4: the new replica can only be on the same store.
 			return all.operator(r, reason, s, nil)
 		}
-		// If only a link is broken, the replica is good, and the region needs it as soon as this
-		// leader fails.
+
+		// Perhaps only the link to this leader is broken. Then the replica is good, and the region
+		// needs it as soon as this leader fails. So another leader tries to reach it first.
 		if others := all.successors(r); len(others) > 0 {
 			b.doubts[p.ID] = doubt{r.Leader.StoreID, now}
 			return transfer(r, "try a replica that doesn't respond with another leader", others[0])
@@ -124,8 +125,23 @@ func (b *Balancer) repair(c *cluster.Cluster, all *stores, r *cluster.RegionInfo
 	return nil
 }
 
-// failsSecondLeader reports whether a peer that an earlier leader has given up doesn't respond to
-// the present one either.
+// checkAsIfLost returns the operator that r would need if the store s, which is not lost, were
+// lost.
+func (all *stores) checkAsIfLost(r *cluster.RegionInfo, s *store, settled bool) *Operator {
+	s.lost = true
+	defer func() { s.lost = false }()
+	return all.checkCandidates(r, settled)
+}
+
+// canReplaceInPlace reports whether s is the only store that could take a new replica of r, and
+// whether r can safely lose its present replica on s.
+func (b *Balancer) canReplaceInPlace(c *cluster.Cluster, all *stores, r *cluster.RegionInfo, s *store, now int64) bool {
+	isOnlyPlace := s.accepts && !all.hasSpare(r)
+	return isOnlyPlace && len(r.Learners) == 0 && b.isSafe(c, r, Step{Remove, s.id}, now)
+}
+
+// failsSecondLeader reports whether a peer has responded neither to an earlier leader nor to the
+// present leader.
 func (b *Balancer) failsSecondLeader(r *cluster.RegionInfo, p region.Peer) bool {
 	d, doubted := b.doubts[p.ID]
 	return doubted && d.leader != r.Leader.StoreID && slices.Contains(r.Down, p.ID)
@@ -158,8 +174,10 @@ func (b *Balancer) whyLeave(c *cluster.Cluster, all *stores, r *cluster.RegionIn
 
 // hasSpare reports whether a store without a replica of the region accepts one.
 func (all *stores) hasSpare(r *cluster.RegionInfo) bool {
-	return slices.ContainsFunc(all.accepting, func(s *store) bool {
-		_, has := r.Region.PeerOn(s.id)
-		return !has
-	})
+	for _, s := range all.accepting {
+		if _, has := r.Region.PeerOn(s.id); !has {
+			return true
+		}
+	}
+	return false
 }

@@ -112,19 +112,23 @@ func (g *groupLoad) add(r *cluster.RegionInfo) {
 // bestLeader returns the store among peers that should lead a region. The leader policy decides
 // first, and then the number of the group's other regions that the store leads.
 func (g *groupLoad) bestLeader(leader *store, peers []*store) *store {
-	g.leaders[leader.id]-- // this region doesn't count during the comparison
+	othersLed := func(s *store) int { // this region doesn't count
+		if s == leader {
+			return g.leaders[s.id] - 1
+		}
+		return g.leaders[s.id]
+	}
 	best := leader
 	for _, s := range peers {
 		if !s.responds || s.lost {
 			continue
 		}
-		leadsFewer := s.policy == best.policy && g.leaders[s.id] < g.leaders[best.id]
+		leadsFewer := s.policy == best.policy && othersLed(s) < othersLed(best)
 		bestLeaves := !slices.Contains(peers, best)
 		if bestLeaves || s.policy > best.policy || leadsFewer {
 			best = s
 		}
 	}
-	g.leaders[leader.id]++
 	return best
 }
 

@@ -195,7 +195,7 @@ func TestSmallRegionsThatDoNotMerge(t *testing.T) {
 		s.Pass(5 * time.Minute)
 		r := s.Regions()[0]
 		change(&r)
-		s.shrink(r, r, s.Regions()[1])
+		s.shrink(r, r, s.Regions()[1]) // r reports twice, so that it can become hot
 		s.Settle()
 		assert.Len(t, s.Regions(), 36, name)
 	}

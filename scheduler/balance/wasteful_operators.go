@@ -31,7 +31,7 @@ func (all *stores) isWasteful(r *cluster.RegionInfo, o *Operator) bool {
 	heat := all.heat[r.Region.ID]
 	misplacesLeader := next != nil &&
 		(next.policy < leader.policy || overheats(leader.heat.Read, next.heat.Read, heat.Read))
-	if to == nil {
+	if to == nil { // without a new replica, only a plain transfer can be wasteful
 		return from == nil && misplacesLeader
 	}
 

@@ -19,8 +19,11 @@ func (c *Client) AllRegions(ctx context.Context) (all []RegionInfo, err error) {
 	for {
 		page, err := c.ScanRegions(ctx, keys, regionsAtOnce)
 		all = append(all, page...)
-		if err != nil || len(page) == 0 {
+		if err != nil {
 			return all, err
+		}
+		if len(page) == 0 {
+			return all, nil
 		}
 		keys.Start = page[len(page)-1].Region.Range.End
 		if len(keys.Start) == 0 {

@@ -311,9 +311,9 @@ func (c *Client) AdvanceSafePoint(ctx context.Context, to uint64) error {
 	})
 }
 
-// HoldSafePoint holds the safe point back for a service that reads at timestamps from at on, for
-// some seconds. It returns the earliest timestamp at which any service reads. If that is above at,
-// versions that the service needs may be deleted already.
+// HoldSafePoint holds the safe point back for some seconds, so that a service can read at the
+// timestamp at and later. It returns the earliest timestamp at which any service reads. If the
+// result is greater than at, versions that the service needs may be deleted already.
 func (c *Client) HoldSafePoint(
 	ctx context.Context, service string, at uint64, seconds int64,
 ) (least uint64, err error) {

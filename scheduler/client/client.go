@@ -230,8 +230,8 @@ func (c *Client) discover(ctx context.Context) (*pdpb.GetMembersResponse, error)
 				return a.res, nil
 			}
 			failed++
-			// Another cluster may have taken the address of a former member. That is final only if
-			// nothing else has responded.
+			// Another cluster may have taken the address of a former member. So the search goes on,
+			// and returns ErrOtherCluster only if all other addresses fail, too.
 			if !errors.Is(last, ErrOtherCluster) {
 				last = moreTelling(last, a.err)
 			}

@@ -231,9 +231,12 @@ func (rs *regions) firstEndingAfter(key []byte) int {
 // [c, f) and [m, z).
 func (rs *regions) scan(keys region.Range, limit int) []RegionInfo {
 	var found []RegionInfo
-	for i := rs.firstEndingAfter(keys.Start); i < len(rs.ordered) && len(found) < limit &&
-		rs.ordered[i].Region.Range.Overlaps(keys); i++ {
-		found = append(found, *rs.ordered[i])
+	first := rs.firstEndingAfter(keys.Start)
+	for _, info := range rs.ordered[first:] {
+		if len(found) >= limit || !info.Region.Range.Overlaps(keys) {
+			break
+		}
+		found = append(found, *info)
 	}
 	return found
 }

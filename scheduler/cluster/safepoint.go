@@ -44,9 +44,10 @@ func (p SafePoints) Least(now int64) (service string, least ServiceSafePoint) {
 	return service, least
 }
 
-// Hold returns the safe points after a service has asked to read at timestamps from at on, for ttl
-// seconds. A ttl of 0 or less ends an earlier request. It changes nothing if some of these versions
-// may be deleted already, because at is below Least.
+// Hold returns the safe points after a service has asked to keep the versions that it needs for ttl
+// seconds. The argument at is the earliest timestamp at which the service reads. A ttl of 0 or less
+// ends an earlier request. It changes nothing if some of these versions may be deleted already,
+// because at is below Least.
 func (p SafePoints) Hold(service string, at uint64, ttl, now int64) SafePoints {
 	p = p.WithoutExpired(now)
 	if ttl <= 0 {

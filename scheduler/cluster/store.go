@@ -135,13 +135,16 @@ func (c *Cluster) DrainStore(id uint64) (Change, error) {
 // another store has taken its address.
 func (c *Cluster) UndrainStore(id uint64) (Change, error) {
 	change, err := c.editStore(id, func(s *Store) { s.State = Up })
-	if err == nil && c.checkStore(c.stores[id].Store) != nil {
+	if err != nil {
+		return Change{}, err
+	}
+	if c.checkStore(c.stores[id].Store) != nil {
 		return Change{}, fmt.Errorf("%w: another store has replaced store %d at its address", ErrInvalid, id)
 	}
-	return change, err
+	return change, nil
 }
 
-// SetLeaderPolicy sets the leader policy of a store. Errors come from DrainStore.
+// SetLeaderPolicy sets the leader policy of a store. It has the same errors as DrainStore.
 func (c *Cluster) SetLeaderPolicy(id uint64, policy LeaderPolicy) (Change, error) {
 	return c.editStore(id, func(s *Store) { s.Leaders = policy })
 }

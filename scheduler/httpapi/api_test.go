@@ -1,8 +1,8 @@
 package httpapi
 
 import (
-	"fmt"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
@@ -172,38 +172,44 @@ func TestBadRequestsSayWhatToDoAndChangeNothing(t *testing.T) {
 		return h.ok("GET /stores") + h.ok("GET /operators") + h.ok("GET /schedulers") + h.ok("GET /config")
 	}
 	before := state()
-	for _, c := range []struct{ request, want string }{
-		{"GET /config/rules", "404 .*doc/pd-api.md"},
-		{"GET /store/x", "400 .*use a number"},
-		{"DELETE /store/9", "404 .*invalid store ID"},
-		{"POST /store/1/state?state=Tombstone", "400 .*use Up or Offline"},
-		{"GET /region/id/9", "404 .*lists all"},
-		{"GET /region/key/x?format=hex", "400 .*hexadecimal"},
-		{"GET /regions/check/x", "404 .*miss-peer"},
-		{"DELETE /operators/10", "404 .*earlier ones"},
-		{"POST /operators {", "400 .*send a JSON object"},
-		{`POST /operators {"name": "x"}`, "400 .*use transfer-leader"},
-		{`POST /operators {"name": "add-peer", "region_id": 9, "store_id": 4}`, "400 .*correct the id"},
-		{`POST /operators {"name": "add-peer", "region_id": 10}`, "400 .*name a store"},
-		{`POST /operators {"name": "add-peer", "region_id": 10, "store_id": 2}`, "400 .*has none yet"},
-		{`POST /operators {"name": "add-peer", "region_id": 10, "store_id": 9}`, "400 .*that is up"},
-		{`POST /operators {"name": "remove-peer", "region_id": 20, "store_id": 3}`, "503 .*no majority"},
-		{`POST /operators {"name": "remove-peer", "region_id": 20, "store_id": 1}`, "503 .*no majority"},
-		{`POST /operators {"name": "transfer-peer", "region_id": 10, "from_store_id": 2}`, "400 .*to_store_id"},
-		{`POST /operators {"name": "transfer-leader", "region_id": 20, "to_store_id": 2}`, "503 .*healthy voter"},
+	for _, c := range []struct {
+		request string
+		status  int
+		advice  string
+	}{
+		{"GET /config/rules", 404, "doc/pd-api.md"},
+		{"GET /store/x", 400, "use a number"},
+		{"DELETE /store/9", 404, "invalid store ID"},
+		{"POST /store/1/state?state=Tombstone", 400, "use Up or Offline"},
+		{"GET /region/id/9", 404, "lists all"},
+		{"GET /region/key/x?format=hex", 400, "hexadecimal"},
+		{"GET /regions/check/x", 404, "miss-peer"},
+		{"DELETE /operators/10", 404, "earlier ones"},
+		{"POST /operators {", 400, "send a JSON object"},
+		{`POST /operators {"name": "x"}`, 400, "use transfer-leader"},
+		{`POST /operators {"name": "add-peer", "region_id": 9, "store_id": 4}`, 400, "correct the id"},
+		{`POST /operators {"name": "add-peer", "region_id": 10}`, 400, "name a store"},
+		{`POST /operators {"name": "add-peer", "region_id": 10, "store_id": 2}`, 400, "has none yet"},
+		{`POST /operators {"name": "add-peer", "region_id": 10, "store_id": 9}`, 400, "that is up"},
+		{`POST /operators {"name": "remove-peer", "region_id": 20, "store_id": 3}`, 503, "no majority"},
+		{`POST /operators {"name": "remove-peer", "region_id": 20, "store_id": 1}`, 503, "no majority"},
+		{`POST /operators {"name": "transfer-peer", "region_id": 10, "from_store_id": 2}`, 400, "to_store_id"},
+		{`POST /operators {"name": "transfer-leader", "region_id": 20, "to_store_id": 2}`, 503, "healthy voter"},
 		{`POST /operators {"name": "merge-region", "source_region_id": 30, "target_region_id": 10}`,
-			"400 .*not neighbours"},
-		{`POST /operators {"name": "split-region", "region_id": 10, "keys": ["7A"]}`, "400 .*outside region 10"},
-		{`POST /schedulers {"name": "evict-leader-scheduler", "store_id": 9}`, "404 .*invalid store ID"},
-		{"DELETE /schedulers/balance-leader-scheduler", "400 .*pause all"},
-		{`POST /config {"max-replicas": 4, "location-labels": "zone"}`, "400 .*odd number"},
-		{`POST /config {"max-replicas": 5, "x": 1}`, "400 .*no setting"},
-		{`POST /config {"max-snapshot-count": 0}`, "400 .*at least 1"},
-		{`POST /config {"max-store-down-time": 5}`, "400 .*duration"},
-		{`POST /config {"location-labels": ["zone"]}`, "400 .*zone,host"},
+			400, "not neighbours"},
+		{`POST /operators {"name": "split-region", "region_id": 10, "keys": ["7A"]}`, 400, "outside region 10"},
+		{`POST /schedulers {"name": "evict-leader-scheduler", "store_id": 9}`, 404, "invalid store ID"},
+		{"DELETE /schedulers/balance-leader-scheduler", 400, "pause all"},
+		{`POST /config {"max-replicas": 4, "location-labels": "zone"}`, 400, "odd number"},
+		{`POST /config {"max-replicas": 5, "x": 1}`, 400, "no setting"},
+		{`POST /config {"max-snapshot-count": 0}`, 400, "at least 1"},
+		{`POST /config {"max-store-down-time": 5}`, 400, "duration"},
+		{`POST /config {"location-labels": ["zone"]}`, 400, "zone,host"},
 	} {
 		w := h.send(c.request)
-		assert.Regexp(t, "^"+c.want+".*\n$", fmt.Sprint(w.Code, " ", w.Body), c.request)
+		assert.Equal(t, c.status, w.Code, c.request)
+		assert.Contains(t, w.Body.String(), c.advice, c.request)
+		assert.Equal(t, 1, strings.Count(w.Body.String(), "\n"), "%s: want one line", c.request)
 	}
 	assert.Equal(t, before, state())
 }

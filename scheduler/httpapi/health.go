@@ -20,11 +20,14 @@ import (
 // pingLimit is how long a healthy scheduler may take to respond.
 const pingLimit = 3 * time.Second
 
-// view returns the view of health. It returns server.ErrNotLeader if another scheduler has it.
+// view returns the view of health. It returns server.ErrNotLeader if another scheduler leads: only
+// the leader has the view.
 func (a *api) view(r *http.Request) (cluster.Health, error) {
 	health, err := a.server.Health()
 	if err == nil || r.URL.Query().Has("local") {
-		return append(cluster.Health{}, health...), nil // a list, also in JSON
+		// With "local", the caller wants only the problems of this scheduler, which need no leader.
+		// The list is never nil, because JSON would show null.
+		return append(cluster.Health{}, health...), nil
 	}
 	if _, known := a.otherLeader(r); known {
 		return nil, err

@@ -30,13 +30,16 @@ func describe(operators []balance.Operator) []string {
 
 func operatorHistory(s server.State, r *http.Request) (any, error) {
 	from, err := number(r, "from", 0)
+	if err != nil {
+		return nil, err
+	}
 	lines := []string{}
 	for _, started := range s.History {
 		if started.At.Unix() >= int64(from) {
 			lines = append(lines, started.At.UTC().Format(time.RFC3339)+" "+started.Operator.String())
 		}
 	}
-	return lines, err
+	return lines, nil
 }
 
 func operatorOfRegion(s server.State, r *http.Request) (any, error) {

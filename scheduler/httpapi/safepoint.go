@@ -16,9 +16,12 @@ type serviceSafePointJSON struct {
 
 func (a *api) safePoint(*http.Request) (any, error) {
 	points, err := a.server.SafePoints()
+	if err != nil {
+		return nil, err
+	}
 	services := []serviceSafePointJSON{}
 	for _, name := range slices.Sorted(maps.Keys(points.Services)) {
 		services = append(services, serviceSafePointJSON{name, points.Services[name].Expires, points.Services[name].At})
 	}
-	return map[string]any{"gc_safe_point": points.Bound, "service_gc_safe_points": services}, err
+	return map[string]any{"gc_safe_point": points.Bound, "service_gc_safe_points": services}, nil
 }

@@ -62,11 +62,14 @@ func schedulers(s server.State, r *http.Request) (any, error) {
 
 func schedulerConfig(s server.State, r *http.Request) (any, error) {
 	ids, err := storesOf(s, r.PathValue("name"))
+	if err != nil {
+		return nil, err
+	}
 	ranges := map[uint64][]map[string]string{}
 	for _, id := range ids {
 		ranges[id] = []map[string]string{{"start-key": "", "end-key": ""}} // a policy is for all keys
 	}
-	return map[string]any{"store-id-ranges": ranges}, err
+	return map[string]any{"store-id-ranges": ranges}, nil
 }
 
 type schedulerRequest struct {

@@ -108,7 +108,10 @@ func storeByID(s server.State, r *http.Request) (any, error) {
 		return nil, err
 	}
 	info, err := s.Cluster.Store(id)
-	return fromStore(s, &info), err
+	if err != nil {
+		return nil, err
+	}
+	return fromStore(s, &info), nil
 }
 
 func (a *api) drain(r *http.Request) (any, error) {

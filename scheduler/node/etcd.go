@@ -56,30 +56,16 @@ type etcd struct {
 // startEtcd starts the member, as group.go describes. Clients reach it through the scheduler's gRPC
 // server. A member of a group may not have reached a majority yet.
 func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
-	hasData := wal.Exist(datadir.ToWALDir(cfg.DataDir))
-	c := etcdConfig(cfg)
-	var err error
-	switch {
-	case cfg.Recover != nil && hasData:
-		c.ForceNewCluster, err = checkSurvivor(ctx, cfg)
-	case cfg.Recover != nil:
-		err = cfg.checkLost(ctx, cfg.Peers)
-	case !hasData && !cfg.alone():
-		var members []string
-		members, err = cfg.join(ctx)
-		if members != nil {
-			c.InitialCluster = initialCluster(cfg, members)
-			c.ClusterState = embed.ClusterStateFlagExisting
-		} else {
-			c.InitialCluster = initialCluster(cfg, cfg.Peers)
-		}
-	}
+	c, err := startConfig(ctx, cfg)
 	if err != nil {
 		return nil, err
 	}
 	e, err := launchEtcd(cfg, c)
-	if err != nil || !cfg.alone() {
-		return e, err
+	if err != nil {
+		return nil, err
+	}
+	if !cfg.alone() {
+		return e, nil // the caller serves while this member waits for a majority
 	}
 	if others := e.others(); len(others) > 0 && !c.ForceNewCluster {
 		err = fmt.Errorf("%s belongs to a group with the schedulers %s: set --peers%s",
@@ -92,6 +78,37 @@ func startEtcd(ctx context.Context, cfg *Config) (*etcd, error) {
 		return nil, err
 	}
 	return e, nil
+}
+
+// startConfig returns the configuration with which the member continues, recovers, joins a group or
+// founds one.
+func startConfig(ctx context.Context, cfg *Config) (*embed.Config, error) {
+	hasData := wal.Exist(datadir.ToWALDir(cfg.DataDir))
+	c := etcdConfig(cfg)
+	switch {
+	case cfg.Recover != nil && hasData:
+		hadOthers, err := checkSurvivor(ctx, cfg)
+		if err != nil {
+			return nil, err
+		}
+		c.ForceNewCluster = hadOthers
+	case cfg.Recover != nil:
+		if err := cfg.checkLost(ctx, cfg.Peers); err != nil {
+			return nil, err
+		}
+	case !hasData && !cfg.alone():
+		members, err := cfg.join(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if members == nil { // there is no group yet
+			c.InitialCluster = initialCluster(cfg, cfg.Peers)
+		} else {
+			c.InitialCluster = initialCluster(cfg, members)
+			c.ClusterState = embed.ClusterStateFlagExisting
+		}
+	}
+	return c, nil
 }
 
 // checkSurvivor returns an error unless this scheduler may recover the cluster from its own data.

@@ -120,7 +120,7 @@ func (c *Config) join(ctx context.Context) (members []string, err error) {
 		// id of the old member without its votes and its log.
 		running := len(answers) + 1 // with this scheduler
 		if !hasGroup && running > len(c.Peers)/2 {
-			return nil, ctx.Err()
+			return nil, ctx.Err() // a majority runs and has no group, so this scheduler is a founder
 		}
 		if time.Since(warned) >= joinWarningInterval {
 			warned = time.Now()
@@ -212,9 +212,12 @@ func (c *Config) replaces(ctx context.Context, m groupMember) bool {
 // checkLost returns an error if one of the other schedulers runs. Two groups of one cluster would
 // allocate the same ids.
 func (c *Config) checkLost(ctx context.Context, others []string) error {
-	for addr := range c.askPeers(ctx, others) {
-		return fmt.Errorf("the scheduler at %s runs: leave out --recover-cluster, or stop all other schedulers first",
-			addr)
+	answers := c.askPeers(ctx, others)
+	for _, addr := range others {
+		if _, runs := answers[addr]; runs {
+			return fmt.Errorf(
+				"the scheduler at %s runs: leave out --recover-cluster, or stop all other schedulers first", addr)
+		}
 	}
 	return nil
 }

@@ -190,7 +190,7 @@ func (m *member) Campaign(ctx context.Context) (server.Leadership, error) {
 		if err != nil {
 			return nil, err
 		}
-		revision := int64(0)
+		revision := int64(0) // the revision of the leader key; 0: there is no key
 		if len(res.Kvs) > 0 {
 			if string(res.Kvs[0].Value) != m.name {
 				m.awaitDeletion(ctx, res.Header.Revision+1)
@@ -200,8 +200,11 @@ func (m *member) Campaign(ctx context.Context) (server.Leadership, error) {
 			revision = res.Kvs[0].ModRevision
 		}
 		l, err := m.lead(ctx, revision)
-		if l != nil || err != nil {
-			return l, err
+		if err != nil {
+			return nil, err
+		}
+		if l != nil { // nil means that another member was faster
+			return l, nil
 		}
 	}
 }

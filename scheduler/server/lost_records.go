@@ -28,7 +28,8 @@ type Recovery struct {
 	ClusterID uint64
 }
 
-// Check returns an error if the recovery would overwrite another cluster, which has this record.
+// Check returns an error if the recovery would overwrite another cluster. found is the record that
+// the directory has now.
 func (r *Recovery) Check(found cluster.Meta) error {
 	if found.ClusterID != r.ClusterID && len(found.Stores) > 0 {
 		return fmt.Errorf("cannot recover cluster %d in the directory of cluster %d, which has stores: "+
@@ -38,8 +39,8 @@ func (r *Recovery) Check(found cluster.Meta) error {
 	return nil
 }
 
-// apply recovers the cluster in found. found may be empty, an old copy of the lost records, or the
-// records of a new cluster without stores.
+// apply changes the loaded records, found, so that they continue the lost cluster. found may be
+// empty, an old copy of the lost records, or the records of a new cluster without stores.
 //
 // Timestamps and ids continue no lower than at the present time in milliseconds. That also covers
 // the ids of stores that never report, unless a thousand ids were allocated in every second.

@@ -40,13 +40,18 @@ func newTimestamps(records Leadership, opts *Options, saved int64) *timestamps {
 	return t
 }
 
-// skip makes all later timestamps greater than every timestamp of a millisecond, durably.
+// skip makes sure that all later timestamps have a physical part above millis, also after a
+// restart.
 func (t *timestamps) skip(ctx context.Context, millis int64) error {
 	t.clock.advance(millis + 1)
-	for { // the oracle doesn't jump while it saves a bound
+	// One request may not be enough: the oracle doesn't jump ahead while it saves a bound.
+	for {
 		grant, err := t.get(ctx, 1)
-		if err != nil || grant.Last.Physical > millis {
+		if err != nil {
 			return err
+		}
+		if grant.Last.Physical > millis {
+			return nil
 		}
 	}
 }
@@ -160,9 +165,9 @@ func (s *Server) Tso(stream grpc.BidiStreamingServer[pdpb.TsoRequest, pdpb.TsoRe
 	})
 }
 
-// handleStream calls handle for every message of a stream, until the client ends it, handle fails,
-// or ctx, the server's, ends. Otherwise a stream could delay the shutdown of the server
-// indefinitely.
+// handleStream calls handle for every message of a stream, until the client ends the stream, handle
+// fails, or ctx ends. ctx is the context of the server. Without it, a stream could delay the
+// shutdown of the server indefinitely.
 func handleStream[Req, Res any](
 	ctx context.Context, stream grpc.BidiStreamingServer[Req, Res], handle func(*Req) error,
 ) error {

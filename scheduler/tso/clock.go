@@ -13,7 +13,8 @@ const slewDivisor = 100
 // All times are in milliseconds. wall counts from 1970. elapsed is a monotonic clock with any
 // origin. The zero value is ready. A Clock is not safe for concurrent use.
 type Clock struct {
-	set, setAt int64 // the Clock showed set when elapsed was setAt
+	set   int64 // the time to which the Clock was last set
+	setAt int64 // the value of elapsed at that moment
 }
 
 // Now returns the later of two times: wall, and the last time that was set plus the time since.
