@@ -40,10 +40,11 @@ func findRoot() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+	for dir != filepath.Dir(dir) { // the root of the file system is its own parent
 		if _, err := os.Stat(filepath.Join(dir, "kv", "main.go")); err == nil {
 			return dir, nil
 		}
+		dir = filepath.Dir(dir)
 	}
 	return "", errors.New("cannot find the source of kv: run this inside TinyKV's tree")
 }

@@ -32,7 +32,7 @@ type StoreState struct {
 	Address string
 	PID     int             // 0: it does not run
 	State   string          // alive, paused, killed, or what else happened to it
-	Cut     bool            // from all other stores
+	Cut     bool            // it is cut off from all other stores
 	Status  json.RawMessage // its status page (package statusapi); nil unless it is alive
 
 	replicas []replicaStatus
@@ -194,8 +194,8 @@ func checkReplicas(states []StoreState) error {
 	return errors.New(problem)
 }
 
-// Poll repeats try until it succeeds. When ctx ends, Poll returns the last error from before that
-// moment.
+// Poll repeats try until it succeeds. When ctx ends, Poll returns the last error that try has
+// returned before the end of ctx, because a later error would only say that ctx has ended.
 func Poll(ctx context.Context, try func() error) (last error) {
 	for {
 		err := try()

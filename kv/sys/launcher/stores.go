@@ -21,9 +21,9 @@ type store struct {
 	flags   []string // in addition to ClusterConfig.StoreFlags
 
 	process *Process // the last one
-	stopped bool     // by Kill or Stop
+	stopped bool     // Kill or Stop has ended the process
 	paused  bool
-	cut     bool // from all other stores
+	cut     bool // it is cut off from all other stores
 }
 
 // reserve gives a new store its addresses.

@@ -49,9 +49,10 @@ func WithPort(addr, port string) string {
 	return net.JoinHostPort(host, port)
 }
 
-// Advertised returns the address that others dial to reach a listener. The flag with this name has
-// the value addr, and the listener is bound to bound. advertiseHost replaces the host of addr,
-// unless it is empty. It is an error if others could not connect to the result.
+// Advertised returns the address that others dial to reach a listener. addr is the address that the
+// user has given, and flag is the name of its flag, for errors. bound is the address that the
+// listener really has. advertiseHost replaces the host of addr, unless it is empty. It is an error
+// if others could not connect to the result.
 func Advertised(flag, addr, advertiseHost string, bound net.Addr) (string, error) {
 	host, _, _ := net.SplitHostPort(addr)
 	if err := CheckHost(host); err != nil && advertiseHost == "" {

@@ -2,7 +2,6 @@ package security
 
 import (
 	"crypto/tls"
-	"fmt"
 	"io"
 	"log"
 	"net"
@@ -141,13 +140,21 @@ func TestNewConnectionsUseRenewedFiles(t *testing.T) {
 	assert.NoError(t, call(server, client.Transport()))
 }
 
-// check returns the three results of Check as one text. It is "false" if all is well.
-func check(t *TLS) string { return fmt.Sprint(t.Check()) }
+// assertNoProblem asserts that Check finds nothing.
+func assertNoProblem(t *testing.T, ours *TLS) {
+	t.Helper()
+	what, remedy, critical := ours.Check()
+	assert.Empty(t, what)
+	assert.Empty(t, remedy)
+	assert.False(t, critical)
+}
 
 func TestRenewedFilesThatCannotBeUsedAreReportedAndIgnored(t *testing.T) {
 	for want, damage := range map[string]func(f Files){
 		"correct --cert-path or --key-path": func(f Files) {
-			replace(t, f, Files{f.CAPath, generate(t, "a").Files().CertPath, f.KeyPath})
+			mismatched := f
+			mismatched.CertPath = generate(t, "a").Files().CertPath
+			replace(t, f, mismatched)
 		},
 		"correct --ca-path":    func(f Files) { require.NoError(t, os.Remove(f.CAPath)) },
 		"that names 127.0.0.1": func(f Files) { replace(t, f, generate(t, "another.example").Files()) },
@@ -155,7 +162,8 @@ func TestRenewedFilesThatCannotBeUsedAreReportedAndIgnored(t *testing.T) {
 		ours := generate(t, "127.0.0.1")
 		require.NoError(t, ours.CheckHost("127.0.0.1"))
 		damage(ours.Files())
-		assert.Contains(t, check(ours), want)
+		what, _, _ := ours.Check()
+		assert.Contains(t, what, want)
 		assert.NoError(t, call(ours, ours.Transport()), want)
 	}
 }
@@ -174,15 +182,21 @@ func TestCertificateWarnsBeforeItExpires(t *testing.T) {
 		end := expiry()
 		assert.WithinDuration(t, time.Now().AddDate(1, 0, 0), end, day)
 		time.Sleep(time.Until(end) - 31*day)
-		require.Equal(t, "false", check(ours))
+		assertNoProblem(t, ours)
 
 		time.Sleep(2 * day)
-		assert.Regexp(t, "expires on .*renew.*false", check(ours))
+		what, remedy, critical := ours.Check()
+		assert.Contains(t, what, "expires on")
+		assert.Contains(t, remedy, "renew")
+		assert.False(t, critical)
 
 		time.Sleep(30 * day)
-		assert.Regexp(t, "has expired.*true", check(ours))
+		what, _, critical = ours.Check()
+		assert.Contains(t, what, "has expired")
+		assert.True(t, critical)
+
 		replace(t, ours.Files(), generate(t, "a").Files())
-		assert.Equal(t, "false", check(ours))
+		assertNoProblem(t, ours)
 		assert.Greater(t, expiry(), end)
 	})
 }

@@ -90,8 +90,11 @@ func (s *sender) send(ctx context.Context, key []byte, request *tikvrpc.Request)
 			return nil, err
 		}
 		refused, err := response.GetRegionError()
-		if err != nil || refused == nil {
-			return response, err
+		if err != nil {
+			return nil, err
+		}
+		if refused == nil {
+			return response, nil
 		}
 		if err := b.Backoff(tikv.BoRegionMiss(), fmt.Errorf("%v", refused)); err != nil {
 			return nil, err

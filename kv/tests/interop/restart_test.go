@@ -80,13 +80,15 @@ func writeUntil(t *testing.T, client *rawkv.Client, end func()) int {
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
-		for ; ctx.Err() == nil; acknowledged++ {
-			if err := client.Put(ctx, numbered(acknowledged), numbered(acknowledged)); err != nil {
+		for ctx.Err() == nil {
+			key := numbered(acknowledged)
+			if err := client.Put(ctx, key, key); err != nil {
 				return
 			}
 			if acknowledged == enough {
 				close(warm)
 			}
+			acknowledged++
 		}
 	}()
 	select {

@@ -159,8 +159,12 @@ func (q query) run(ctx context.Context, conn *sql.Conn) (a answer, err error) {
 		}
 		defer conn.ExecContext(ctx, "ROLLBACK")
 	}
-	if a, err = ask(ctx, conn, q.text); err != nil || a.Code != 0 {
+	a, err = ask(ctx, conn, q.text)
+	if err != nil {
 		return a, err
+	}
+	if a.Code != 0 {
+		return a, nil // an error of TiDB is the whole answer
 	}
 	warnings, err := rowsOf(ctx, conn, "SHOW WARNINGS")
 	for _, w := range warnings {
