@@ -153,6 +153,11 @@ func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
 func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 	operators := operatorsOf(operand)
 	test, err := compileOperators(operators)
+	if err != nil {
+		return nil, err
+	}
+
+	// Some operators also narrow the range of ids, or give an upsert a value.
 	for _, op := range operators {
 		list, _ := op.Value.(bson.A)
 		if len(list) == 1 && (op.Key == "$in" || op.Key == "$all") {
@@ -169,7 +174,7 @@ func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 		}
 	}
 	parts := strings.Split(path, ".")
-	return func(doc bson.D) bool { return test(valuesAt(doc, parts)) }, err
+	return func(doc bson.D) bool { return test(valuesAt(doc, parts)) }, nil
 }
 
 // isOperators reports whether a value is a document of operators.
@@ -297,7 +302,7 @@ func comparison(op string, operand any) condition {
 		switch got := sortKey(v); {
 		case got == want:
 			return op != "$gt" && op != "$lt"
-		case op == "$eq" || got[0] != want[0] || got == nan || want == nan:
+		case op == "$eq" || got[0] != want[0] || got == nan || want == nan: // the first byte is the type
 			return false
 		case op == "$gt" || op == "$gte":
 			return got > want

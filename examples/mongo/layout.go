@@ -48,7 +48,9 @@ func sortKey(value any) string {
 		return key(rankNull)
 	case int32:
 		return sortKey(int64(v))
-	case int64: // the float below it, and the rest that a float can't hold
+	case int64:
+		// A float can't hold every int64. So the key has the greatest float that is not above v,
+		// and then the difference.
 		f := float64(v)
 		if f >= math.MaxInt64 || int64(f) > v {
 			f = math.Nextafter(f, math.Inf(-1))
@@ -175,8 +177,11 @@ func (r *request) names(prefix string) (names []string, _ error) {
 	keys := client.ScanOptions{Start: []byte(prefix), End: []byte(prefix + afterAll), KeyOnly: true}
 	for {
 		pairs, err := r.txn.Scan(r.ctx, keys, 1)
+		if err != nil {
+			return nil, err
+		}
 		if len(pairs) == 0 {
-			return names, err
+			return names, nil
 		}
 		name, _, _ := strings.Cut(string(pairs[0].Key[len(prefix):]), "\x00")
 		names = append(names, name)

@@ -128,8 +128,8 @@ func cursorReply(id int64, namespace, name string, batch bson.A) bson.D {
 	return document("cursor", document(name, batch, "id", id, "ns", namespace))
 }
 
-// fill reads documents until size of them are ready, or all if they must be sorted. At the end of
-// the query limit is 0.
+// fill reads documents until size of them are ready, or all if they must be sorted. When the query
+// has no more documents to read, fill sets c.limit to 0.
 func (r *request) fill(c *cursor, size int64) error {
 	if c.limit == 0 {
 		return nil
@@ -140,14 +140,16 @@ func (r *request) fill(c *cursor, size int64) error {
 	}
 	bytes := 0
 	for found, err := range source {
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case c.skip > 0:
+		}
+		if c.skip > 0 {
 			c.skip--
 			continue
-		case len(c.order) == 0 && (int64(len(c.ready)) >= size || bytes >= maxBatchBytes):
-			c.filter.start = sortKey(idOf(found.doc))
+		}
+		batchIsFull := int64(len(c.ready)) >= size || bytes >= maxBatchBytes
+		if batchIsFull && len(c.order) == 0 {
+			c.filter.start = sortKey(idOf(found.doc)) // the next batch begins with this document
 			return nil
 		}
 		c.ready = append(c.ready, found)
@@ -161,8 +163,8 @@ func (r *request) fill(c *cursor, size int64) error {
 	return nil
 }
 
-// order returns the paths of the field sort, each with 1 or -1. It is empty for the order in which
-// documents are stored.
+// order returns the paths in the command's field "sort", each with 1 or -1. It is empty for the
+// order in which documents are stored.
 func (r *request) order() (order bson.D) {
 	for _, e := range optional(r.arguments, "sort", bson.D{}) {
 		n, whole := wholeNumber(e.Value)

@@ -4,6 +4,7 @@ package main
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"strings"
 
@@ -72,21 +73,27 @@ func compileChange(op, path string, operand any) (change, error) {
 			"positional operators and paths of more than %d parts are not supported: %.100s", maxDepth, path)
 	case op == "$inc" && sortKey(operand)[0] != rankNumber:
 		return c, typeMismatch.errorf("$inc needs a number for %s", path)
-	case op != "$push" && op != "$addToSet": // the operand stays as it is
-	case !isOperators(operand):
-		c.operand = bson.A{operand}
-	default:
-		each, isArray := field(operand.(bson.D), "$each").(bson.A)
-		c.operand = each
-		if !isArray || len(operand.(bson.D)) > 1 {
-			return c, badValue.errorf("%s supports only $each, with an array", op)
-		}
 	}
+	if op != "$push" && op != "$addToSet" {
+		return c, nil
+	}
+
+	// The operand of these two operators becomes the array of the elements to add.
+	if !isOperators(operand) {
+		c.operand = bson.A{operand}
+		return c, nil
+	}
+	modifiers := operand.(bson.D)
+	each, isArray := field(modifiers, "$each").(bson.A)
+	if !isArray || len(modifiers) > 1 {
+		return c, badValue.errorf("%s supports only $each, with an array", op)
+	}
+	c.operand = each
 	return c, nil
 }
 
-// apply returns the updated document. old is not changed. It is what the filter requires if the
-// update inserts.
+// apply returns the updated document. old is not changed. If the update inserts a document, old has
+// the fields that the filter requires.
 func (u update) apply(old bson.D, inserts bool) (bson.D, error) {
 	id := field(old, "_id")
 	var value any = old
@@ -111,8 +118,8 @@ func (u update) apply(old bson.D, inserts bool) (bson.D, error) {
 	return withID(doc, missing{}), nil
 }
 
-// withID returns a document with _id as its first field. If it has none, it gets id; if that is
-// missing, too, a new one.
+// withID returns a document with _id as its first field. The document keeps its own _id. If it has
+// none, it gets the argument id. If id is missing, too, it gets a new ObjectID.
 func withID(doc bson.D, id any) bson.D {
 	if own := field(doc, "_id"); own != (missing{}) {
 		id = own
@@ -233,6 +240,8 @@ func (c change) add(old any) (any, error) {
 	b, _ := wholeNumber(c.operand)
 	x, oldIsFloat := old.(float64)
 	y, operandIsFloat := c.operand.(float64)
+	_, oldIsInt32 := old.(int32)
+	_, operandIsInt32 := c.operand.(int32)
 	switch sum := a + b; {
 	case oldIsFloat && operandIsFloat:
 		return x + y, nil
@@ -240,9 +249,9 @@ func (c change) add(old any) (any, error) {
 		return x + float64(b), nil
 	case operandIsFloat:
 		return float64(a) + y, nil
-	case cmp.Compare(sum, a) != cmp.Compare(b, 0):
+	case cmp.Compare(sum, a) != cmp.Compare(b, 0): // the sum has wrapped around
 		return nil, badValue.errorf("$inc overflows at %s", strings.Join(c.path, "."))
-	case old == int32(a) && c.operand == int32(b) && sum == int64(int32(sum)):
+	case oldIsInt32 && operandIsInt32 && math.MinInt32 <= sum && sum <= math.MaxInt32:
 		return int32(sum), nil
 	default:
 		return sum, nil

@@ -74,8 +74,8 @@ func insert(r *request) (bson.D, error) {
 	return append(document("n", n), failures...), err
 }
 
-// takenIDs returns those keys of documents that exist. If another transaction inserts one
-// meanwhile, one of the two conflicts.
+// takenIDs says for the key of each document whether the collection has that key already. If
+// another transaction inserts the same key meanwhile, one of the two transactions gets a conflict.
 func (r *request) takenIDs(c collection, docs ...bson.D) (map[string]bool, error) {
 	var keys [][]byte
 	for _, doc := range docs {

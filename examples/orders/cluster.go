@@ -28,7 +28,7 @@ func (c Cluster) Create(ctx context.Context, cart Cart) (number string, err erro
 	for range createAttempts {
 		err = c.run(ctx, func(r records) (err error) {
 			if err := r.get(key, &number); !errors.Is(err, ErrNotFound) {
-				return err
+				return err // nil if the cart has an order already, whose number is now set
 			}
 			if number, err = r.create("", cart); err != nil {
 				return err

@@ -147,8 +147,11 @@ func (r records) create(numberPrefix string, cart Cart) (number string, _ error)
 // change changes an order and its payment together.
 func (r records) change(number string, to State) error {
 	var order Order
-	if err := r.get("order/"+number, &order); err != nil || order.State == to {
+	if err := r.get("order/"+number, &order); err != nil {
 		return err
+	}
+	if order.State == to {
+		return nil // the call is a retry
 	}
 	if order.State != stateBefore[to] {
 		return fmt.Errorf("%w: order %s is %s, and can't become %s", ErrState, number, order.State, to)
@@ -168,7 +171,7 @@ func accountKey(account int) string { return fmt.Sprint("account/", account) }
 
 func (r records) open(account int, cents int64) error {
 	if err := r.get(accountKey(account), new(int64)); !errors.Is(err, ErrNotFound) {
-		return err
+		return err // nil if the account exists already
 	}
 	return r.put(accountKey(account), cents)
 }
@@ -182,11 +185,12 @@ func (r records) debit(t Transfer) error {
 
 func (r records) credit(t Transfer) error { return r.book("credit/"+t.ID, t.To, t.Cents) }
 
-// book changes a balance, unless the record entry says that this was done before.
+// book changes a balance, unless that was done before. entry is the key of the record that marks
+// the change as done.
 func (r records) book(entry string, account int, cents int64) error {
 	var balance int64
 	if err := r.get(entry, new(int64)); !errors.Is(err, ErrNotFound) {
-		return err
+		return err // nil if the amount is booked already
 	}
 	if err := r.get(accountKey(account), &balance); err != nil {
 		return err

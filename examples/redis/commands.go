@@ -186,10 +186,18 @@ func parseRequest(words []string) (request, error) {
 	switch {
 	case !known:
 		return req, errors.New(errUnknownCommand(words[0], req.args))
-	case len(words) < -cmd.arity, cmd.arity > 0 && len(words) != cmd.arity:
+	case !cmd.accepts(len(words)):
 		return req, errors.New(errArity(name))
 	}
 	return req, nil
+}
+
+// accepts reports whether the command may have this number of words, with its name.
+func (c command) accepts(words int) bool {
+	if c.arity < 0 {
+		return words >= -c.arity
+	}
+	return words == c.arity
 }
 
 // errUnknownCommand quotes the start of the name and of the arguments, as Redis does.

@@ -130,11 +130,12 @@ func ttl(f timeFormat) handler {
 	return func(c *call) reply {
 		switch o := c.lookup(c.args[0]); {
 		case !o.exists():
-			return integer(-2)
+			return integer(-2) // Redis's reply for a missing key
 		case o.expiry == 0:
-			return integer(-1)
+			return integer(-1) // Redis's reply for a key that never expires
 		default:
-			return integer((o.expiry - f.origin(c.t.now) + f.unitMillis/2) / f.unitMillis)
+			millis := o.expiry - f.origin(c.t.now)
+			return integer((millis + f.unitMillis/2) / f.unitMillis) // rounded to the nearest unit
 		}
 	}
 }

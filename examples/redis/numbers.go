@@ -38,7 +38,8 @@ func (c *call) optionalCount() (n int64, given bool) {
 
 // add returns a + b, which must not overflow.
 func (c *call) add(a, b int64) int64 {
-	c.refuseIf((a+b > a) != (b > 0), "ERR increment or decrement would overflow")
+	overflows := (b > 0 && a > math.MaxInt64-b) || (b < 0 && a < math.MinInt64-b)
+	c.refuseIf(overflows, "ERR increment or decrement would overflow")
 	return a + b
 }
 

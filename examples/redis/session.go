@@ -61,7 +61,10 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 		default:
 			answer = session.handle(ctx, words)
 		}
-		if _, err := out.WriteString(string(answer)); err != nil || last {
+		if _, err := out.WriteString(string(answer)); err != nil {
+			return
+		}
+		if last {
 			return
 		}
 	}

@@ -103,8 +103,11 @@ func (s *server) transact(ctx context.Context, keys []string, f func(*transactio
 			metas:  map[string][]byte{},
 		}
 		f(t)
-		if t.err != nil || !t.wrote {
+		if t.err != nil {
 			return t.err
+		}
+		if !t.wrote {
+			return nil // a transaction that only reads needs no locks
 		}
 		// Snapshot isolation detects conflicts only between writes. Without these locks, "EXISTS x;
 		// SET y 1" and its mirror image could both see 0.
