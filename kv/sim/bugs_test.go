@@ -353,8 +353,10 @@ var storeBugs = []injectedBug{
 		store: faultyStore{
 			event: func(f *faultyStore, e store.Event) eventList {
 				m, ok := e.(store.Receive)
-				if !ok || m.RegionID != 1 || len(m.Raft.Entries) == 0 ||
-					len(m.Raft.Entries[0].Data) == 0 || f.turns < 50 {
+				if !ok || m.RegionID != 1 || f.turns < 50 {
+					return eventList{e}
+				}
+				if len(m.Raft.Entries) == 0 || len(m.Raft.Entries[0].Data) == 0 {
 					return eventList{e}
 				}
 				other := new(engine.Batch)
@@ -565,7 +567,9 @@ var storeBugs = []injectedBug{
 			event: func(f *faultyStore, e store.Event) eventList {
 				m, ok := e.(store.Receive)
 				leader := f.p.c.leader(1)
-				if ok && m.RegionID == 1 && len(m.Raft.Entries) > 0 && leader != nil && f.p.id == 1+leader.p.id%3 {
+				hasEntries := ok && m.RegionID == 1 && len(m.Raft.Entries) > 0
+				isStoreAfterLeader := leader != nil && f.p.id == 1+leader.p.id%3
+				if hasEntries && isStoreAfterLeader {
 					return nil
 				}
 				return eventList{e}

@@ -64,17 +64,19 @@ func (p *process) checkAfterFailure(e store.Effect) {
 
 func (p *process) checkAnswer(a *attempt, ans *replica.Answer) {
 	c := p.c
-	switch {
-	case ans.Err != nil && !documented(ans.Err):
+	if ans.Err != nil && !documented(ans.Err) {
 		c.fail("answers", "store %d answers request %d with an undocumented error: %v", p.id, ans.ID, ans.Err)
-	case a.call == nil:
+	}
+	if a.call == nil { // the request of an operator needs no further checks
 		if ans.Err == nil {
 			c.cover("operator served")
 		}
 		return
-	case ans.Read != a.reads:
+	}
+	if ans.Read != a.reads {
 		c.fail("answers", "store %d answers request %d as another kind of request", p.id, ans.ID)
-	case ans.Err == nil && p.Failed():
+	}
+	if ans.Err == nil && p.Failed() {
 		c.fail("fail-stop", "store %d acknowledges %s after its disk has failed", p.id, c.describeCall(a))
 	}
 	c.hashEvent(p, "answer", ans.ID, ans.Term)
@@ -140,11 +142,12 @@ func (r *replicaState) checkWaiting() {
 	limits := &r.p.c.limits
 	reads, writes := 0, 0
 	for _, a := range r.p.waiting {
-		switch {
-		case a.call == nil || a.atServer || a.region != r.id:
-		case a.reads:
+		if a.call == nil || a.atServer || a.region != r.id {
+			continue
+		}
+		if a.reads {
 			reads++
-		default:
+		} else {
 			writes++
 		}
 	}

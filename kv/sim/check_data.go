@@ -48,9 +48,10 @@ func (p *process) loadData() {
 	p.checkData(p.replicas)
 }
 
-// resumeInstall finds out whether the store will install a snapshot again. It won't if the snapshot
-// was for a peer that is destroyed. If it has no record of the region, but another region has its
-// keys, that one is the source of a merge, and must be destroyed again first.
+// resumeInstall finds out whether the store will install a snapshot again. The store won't if the
+// snapshot was for a peer that is destroyed. The store also waits if it has no record of the
+// region, and another region has the snapshot's keys: that other region is the source of a merge,
+// and must be destroyed again first.
 func (r *replicaState) resumeInstall() {
 	if !r.accepted() {
 		return
@@ -171,6 +172,7 @@ func (p *process) checkData(changed []*replicaState) {
 	if sum == p.pairs.Checksum() {
 		return
 	}
+	// Compare all regions with the model, to find the one that has changed unexpectedly.
 	if len(changed) < len(p.replicas) {
 		p.checkData(p.replicas)
 		return
@@ -184,7 +186,7 @@ func (r *replicaState) compareWithModel() {
 		r.fail("coverage", "has the keys %v, but region %d on the same store has %v", r.dataRange, o.id, o.dataRange)
 	}
 	if r.accepted() {
-		return
+		return // a snapshot is about to replace the data
 	}
 	want := r.history().At(r.applied)
 	if want == nil {

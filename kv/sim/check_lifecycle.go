@@ -1,6 +1,5 @@
-// Three invariants about the life of a peer that need no luck. Each fails as soon as a store takes
-// a step that is unsafe, whether or not the crash or the slow reader follows that would make it
-// harmful.
+// Three invariants about the life of a peer. Each fails as soon as a store takes
+// a step that is unsafe, even if no crash or slow reader follows to make that step harmful.
 
 package sim
 
@@ -22,7 +21,9 @@ func (r *replicaState) logRemoved() {
 	if r.durable == (durable{}) {
 		return
 	}
-	if id := max(r.tombstone, r.peer); id > r.lastRemoved() { // a crash may undo a removal, which is then repeated
+	id := max(r.tombstone, r.peer)
+	// A crash may undo a removal, and the store then repeats it. Record each peer only once.
+	if id > r.lastRemoved() {
 		r.removed = append(r.removed, removedPeer{id, r.durable})
 	}
 	r.durable = durable{}

@@ -3,7 +3,6 @@
 package sim
 
 import (
-	"cmp"
 	"errors"
 	"slices"
 
@@ -45,8 +44,12 @@ func (r *replicaState) checkVotes(term uint64) {
 		return
 	}
 	hasVoted := func(q *replicaState, removed *durable) bool {
-		hard := cmp.Or(removed, &q.durable).hard
-		return hard.Term > term || hard.Term == term && hard.Vote == r.view.Peer.ID
+		hard := q.durable.hard
+		if removed != nil {
+			hard = removed.hard
+		}
+		votedForLeader := hard.Term == term && hard.Vote == r.view.Peer.ID
+		return votedForLeader || hard.Term > term
 	}
 	if !r.hasQuorum(state, hasVoted) {
 		r.fail("election-quorum", "peer %d leads term %d without the votes of a majority of %v", r.view.Peer.ID, term,

@@ -51,8 +51,8 @@ func (c *Cluster) route(call *call) (routing.Location, bool) {
 	return c.locate(call.client, c.keyspace.name(call.keys[0]))
 }
 
-// locate returns the region of a key's name. If the client has none, or an outdated one, it asks
-// the scheduler, which may know none either.
+// locate returns the region of a key's name. If the client's cache has no such region, or an
+// outdated one, the client asks the scheduler. The scheduler may not know the region either.
 func (c *Cluster) locate(cl *client, name []byte) (routing.Location, bool) {
 	if at, ok := cl.cache.Find(name); ok && !at.Outdated {
 		return at, true
@@ -163,7 +163,8 @@ func (c *Cluster) nextCall(cl *client) {
 		d.What = "get"
 	}
 	d.Store = known.Peer.StoreID
-	if d.Store == 0 || cl.rnd.IntN(8) == 0 || cl.followerReads && d.What == "get" {
+	followerRead := cl.followerReads && d.What == "get"
+	if d.Store == 0 || cl.rnd.IntN(8) == 0 || followerRead {
 		d.Store = 1 + cl.rnd.Uint64N(uint64(len(c.processes)))
 	}
 	c.do(d)
@@ -286,8 +287,10 @@ func (c *Cluster) retry(call *call) {
 	}
 	known, _ := c.route(call)
 	to := known.Peer.StoreID
-	if chance := c.draw(drawStore, call.id, uint64(call.tries)); to == 0 || chance.oneIn(6) {
-		to = pick(chance/6, c.processes...).id
+	chance := c.draw(drawStore, call.id, uint64(call.tries))
+	if to == 0 || chance.oneIn(6) {
+		rest := chance / 6 // the part of the number that oneIn has not used
+		to = pick(rest, c.processes...).id
 	}
 	c.sendRequest(call, to)
 }
@@ -341,6 +344,19 @@ func (c *Cluster) completeCall(call *call, end time.Duration) {
 		call.unknown = call.kind != callGet
 		call.err = errTimeout
 	}
+	readWithoutResult := call.kind == callGet && end == never
+	if !readWithoutResult {
+		c.addToHistory(call, end)
+	}
+	if call.unknown {
+		c.counts.Unknown++
+		c.cover("unknown outcome")
+	}
+	c.endCall(call)
+}
+
+// addToHistory adds an operation for each key of a call.
+func (c *Cluster) addToHistory(call *call, end time.Duration) {
 	a := call.attempt
 	for i, key := range call.keys {
 		op := operation{
@@ -352,24 +368,18 @@ func (c *Cluster) completeCall(call *call, end time.Duration) {
 			end:    end,
 			store:  a.process.id,
 		}
-		switch {
-		case call.kind == callGet && end == never:
-			continue
-		case call.kind == callGet:
+		switch call.kind {
+		case callGet:
 			op.value = a.reply.values[i]
-		case call.kind == callSwap:
+		case callSwap:
 			op.swap = a
-		case call.kind != callPut:
+		case callPut: // op.value is the value of the attempt
+		default: // a delete of keys or of a range
 			op.kind = callDelete
 			op.value = 0
 		}
 		c.history.add(op)
 	}
-	if call.unknown {
-		c.counts.Unknown++
-		c.cover("unknown outcome")
-	}
-	c.endCall(call)
 }
 
 // endCall ends a call, and lets its client continue.

@@ -185,9 +185,9 @@ func (c *Cluster) endCommand(call *call, answer reply) {
 	}
 }
 
-// latchCommand is latch for the commands of transactions. It reports false where a real server
-// would wait: for the latch of a key, or for a fast commit. The client then sends the command
-// again.
+// latchCommand does for a command of a transaction what process.latch does for a raw call. It
+// reports false where a real server would wait: for the latch of a key, or for a fast commit. The
+// client then sends the command again.
 func (p *process) latchCommand(a *attempt) bool {
 	cmd := a.call.command
 	p.timestamps.Observe(cmd.Access)
@@ -222,7 +222,7 @@ func (cmd *txnCommand) sharesKeyWith(other *attempt) bool {
 	return false
 }
 
-// release lets reads pass, if the command has kept them away.
+// release withdraws the announcement of a fast commit, so that reads of its keys can continue.
 func (cmd *txnCommand) release() {
 	if cmd.withdraw != nil {
 		cmd.withdraw()

@@ -72,7 +72,8 @@ func (p *process) stepEffect(e store.Effect) {
 }
 
 // delayEffect reports whether time must pass before an effect, or, if e is nil, before the end of
-// the turn. It schedules resumeEffects.
+// the turn. If so, it schedules resumeEffects, and the next call returns false because the time has
+// passed.
 func (p *process) delayEffect(e store.Effect) bool {
 	if p.waited {
 		p.waited = false

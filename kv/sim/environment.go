@@ -86,7 +86,7 @@ func (p *process) Answer(ans *replica.Answer, data engine.Snapshot) {
 		return
 	}
 	a.term = ans.Term
-	if a.term == 0 {
+	if a.term == 0 { // only the answer of a leader has a term
 		p.c.cover("follower read")
 	}
 	p.checkFresh(a)

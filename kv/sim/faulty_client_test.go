@@ -16,10 +16,10 @@ type faultyClient struct {
 	read    func(*txn.Read)
 	pairs   func([]txn.Pair)
 	request func(*txn.PrewriteRequest)
-	commits bool // it says that it has committed the primary, but hasn't
-	keeps   bool // it doesn't end the transactions of others
+	commits bool // the client reports that it has committed the primary, but sends no commit
+	keeps   bool // the client doesn't resolve the locks of other clients
 
-	anomalies []string // that it may cause
+	anomalies []string // the anomalies that the bug may cause
 }
 
 func (f *faultyClient) BatchGet(ctx context.Context, keys [][]byte, read txn.Read) ([]txn.Pair, error) {

@@ -195,7 +195,7 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 	if testing.Short() {
 		t.Skip("searches for each bug: make sim")
 	}
-	broken := map[string]bool{"history-undecided": true} // which is about the checker
+	broken := map[string]bool{"history-undecided": true} // no bug of a store can break this one
 	for i := range injectedBugs {
 		b := &injectedBugs[i]
 		t.Run(b.name, func(t *testing.T) {

@@ -3,7 +3,6 @@
 package sim
 
 import (
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -87,7 +86,10 @@ func (p *process) forgeSnapshot(what string) {
 	if err == nil {
 		_, err = w.Write([]byte("forged"))
 	}
-	if err = errors.Join(err, w.Commit()); err != nil {
+	if err == nil {
+		err = w.Commit()
+	}
+	if err != nil {
 		p.c.fail("disk", "store %d: snapshot file %s: %v", p.id, name, err)
 	}
 	p.c.cover("forged snapshot")

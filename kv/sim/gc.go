@@ -56,6 +56,7 @@ func (c *Cluster) recordCollection(b *engine.Batch, after *regionmodel.State) {
 	for op := range b.Ops() {
 		if op.RaisesSafePoint() {
 			c.cover("garbage collected")
+			// The key ends with the safe point, with all bits inverted.
 			safePoint = ^binary.BigEndian.Uint64(op.Key[len(op.Key)-8:])
 		}
 	}

@@ -40,8 +40,8 @@ func (p *process) heldFor(what string, regionID uint64) (d time.Duration) {
 	return d
 }
 
-// postpone schedules a job of this process again, and reports true, if the job is held for d. It
-// looks again soon, because the end of the faults ends all holds.
+// postpone reports whether a job must wait. d is how much longer the job is held. A job that waits
+// runs again after at most 10 ticks, because the end of the faults may end the hold early.
 func (p *process) postpone(j job, d time.Duration) bool {
 	if d > 0 {
 		p.later(min(d, 10*tick), j)

@@ -172,13 +172,14 @@ func (m *meter) call(t *transactor, i int) {
 		c.clients[i].followerReads = true
 		d.Store = (d.Store+uint64(i%2))%3 + 1 // one of the two stores after the leader's
 	}
-	for ; !t.stopped; d.Store = d.Store%3 + 1 {
+	for !t.stopped {
 		d.Value = c.lastCall + 1
 		call := c.startCall(&d)
 		t.wait(0) // until the call ends
 		if call.err == nil {
 			return
 		}
+		d.Store = d.Store%3 + 1 // the next of the three stores
 	}
 }
 
@@ -199,13 +200,15 @@ func (m *meter) transact(t *transactor) {
 	for i := range m.Regions {
 		check(core.Set(fmt.Appendf(nil, "%s %d", m.c.keyspace.name(m.keyIn(i)), core.TS), []byte("value")))
 	}
-	if _, err = core.Commit(ctx, m.Commit); !t.stopped {
+	_, err = core.Commit(ctx, m.Commit)
+	if !t.stopped { // the error of a stopped client means nothing
 		check(err)
 	}
 	if core.Unfinished() {
 		m.spawn(func(background *transactor) {
 			core.Cluster = background.cluster
-			if err := core.Finish(ctx); !background.stopped {
+			err := core.Finish(ctx)
+			if !background.stopped {
 				check(err)
 			}
 		})

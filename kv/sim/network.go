@@ -141,5 +141,6 @@ func (w *network) toClient(id uint64) (delay time.Duration, lost bool) {
 // less to check.
 func (w *network) clientLink(purpose uint64, id uint64) (time.Duration, bool) {
 	chance := w.c.draw(purpose, id)
-	return w.latency(chance), chance.below(1000)*8 < w.lossPerMille
+	lost := chance.below(1000)*8 < w.lossPerMille // an eighth of the loss between stores
+	return w.latency(chance), lost
 }

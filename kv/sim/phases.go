@@ -17,8 +17,9 @@ import (
 
 // decideLiveness ends the faults and chooses a minority of the stores that stays down.
 //
-// Some runs of the swarm end with a removal, an idle time and a power failure. Writes would make
-// durable what the removal has left unsynced.
+// Some runs of the swarm end with a removal, an idle time and a power failure. Clients pause during
+// the idle time, because their writes would sync what the removal has left unsynced. In such a run
+// decideLiveness is called a second time after the idle time.
 func (c *Cluster) decideLiveness() {
 	if c.idle {
 		c.idle = false
@@ -59,9 +60,9 @@ func (c *Cluster) restoreMajorities() {
 	}
 }
 
-// hasMajority reports whether the stores that run are enough for the region. They are if they have
-// a majority of its voters. A change of the members is in progress until one of these voters has
-// applied it, and until then the members before the change need their majority, too.
+// hasMajority reports whether a majority of the region's voters is running. Until a running voter
+// has applied the last change of the members, a majority of the voters before that change must be
+// running, too.
 func (c *Cluster) hasMajority(state *regionmodel.State) bool {
 	runs := func(peer region.Peer) bool {
 		p := c.process(peer.StoreID)
@@ -148,7 +149,8 @@ func (c *Cluster) serves(state *regionmodel.State) bool {
 // has no calls left, clients make new ones, with a new time limit.
 func (c *Cluster) checkLiveness() {
 	limit := tick * time.Duration(c.opts.LivenessTicks)
-	for end := c.now + limit; c.unavailable() != ""; c.step() {
+	end := c.now + limit
+	for c.unavailable() != "" {
 		c.restoreMajorities()
 		if c.replaying && c.now > c.replayEnd {
 			c.replaying = false
@@ -158,6 +160,7 @@ func (c *Cluster) checkLiveness() {
 		if c.now > end {
 			c.fail("liveness", "%s in %d ticks after the faults", c.unavailable(), c.opts.LivenessTicks)
 		}
+		c.step()
 	}
 }
 
@@ -179,10 +182,12 @@ func (c *Cluster) converge() {
 
 // await runs until missing returns "", or fails with its text after a time limit.
 func (c *Cluster) await(invariant string, missing func() string) {
-	for end := c.now + tick*time.Duration(c.opts.LivenessTicks); missing() != ""; c.step() {
+	end := c.now + tick*time.Duration(c.opts.LivenessTicks)
+	for missing() != "" {
 		if c.now > end {
 			c.fail(invariant, "after %d ticks: %s", c.opts.LivenessTicks, missing())
 		}
+		c.step()
 	}
 }
 

@@ -94,7 +94,8 @@ func newProcess(c *Cluster, id uint64) *process {
 		Configure:  p.configure,
 	}
 	// Eight consecutive seeds have all combinations of the two logs with the two switches.
-	bit0, bit2 := c.seed&1, c.seed>>2&1
+	bit0 := c.seed & 1
+	bit2 := (c.seed >> 2) & 1
 	if c.opts.OtherLog != nil && bit0 != bit2 {
 		c.cover("other log")
 		machine.OtherLog = c.opts.OtherLog()

@@ -162,7 +162,9 @@ var regionBugs = []injectedBug{
 					rest := new(engine.Batch)
 					destroys := false
 					for op := range d.Batch.Ops() {
-						destroys = destroys || op.CF == engine.Meta && op.Kind == engine.OpDelete
+						if op.CF == engine.Meta && op.Kind == engine.OpDelete {
+							destroys = true
+						}
 						if op.Kind != engine.OpDeleteRange {
 							rest.Take(op)
 						}
@@ -372,7 +374,8 @@ func (f *faultyStore) lastRemoved(regionID uint64) (region.Peer, bool) {
 	return region.Peer{}, false
 }
 
-// splits and merges are options with many of these. swarmed has both, and no log is compacted.
+// The options splits and merges cause many splits or many merges. The options swarmed cause both,
+// and compact no log.
 var (
 	swarmed = Options{
 		Bias:        BiasOneStore,
@@ -386,7 +389,8 @@ var (
 	merges = Options{Regions: 8, MaxRegions: 9, Bias: BiasRegions, Raft: raft.Config{ReadMode: raft.ReadLease}}
 )
 
-// changeCreated lets change add to a write that creates regions, for each new one.
+// changeCreated calls change for each region that a split creates. change may add operations to the
+// batch of the split.
 func changeCreated(effects effectList, change func(b *engine.Batch, created replica.Record)) effectList {
 	var data *engine.Batch
 	for _, e := range effects {
@@ -408,7 +412,7 @@ func changeCreated(effects effectList, change func(b *engine.Batch, created repl
 	return effects
 }
 
-// changeMerges lets change add to a write that merges a region into another one.
+// changeMerges calls change for each merge. change may add operations to the batch of the merge.
 func changeMerges(
 	f *faultyStore, effects effectList, change func(b *engine.Batch, source, target *replicaState),
 ) effectList {

@@ -34,7 +34,7 @@ type scheduler struct {
 	oracle      *tso.Oracle
 	clock       tso.Clock
 	savedBound  int64         // the saved bound of the timestamps
-	clockOffset time.Duration // the clock's error of the machine on which the scheduler runs
+	clockOffset time.Duration // how wrong the clock of the scheduler's machine is
 }
 
 // firstNewID is greater than the ids of the initial regions and peers.
@@ -88,7 +88,8 @@ func (s *scheduler) millis() int64 { return began + s.c.now.Milliseconds() }
 // timestamp allocates a timestamp.
 func (s *scheduler) timestamp() (ts uint64) {
 	now := s.clock.Now(s.millis()+s.clockOffset.Milliseconds(), s.c.now.Milliseconds())
-	for effects := s.oracle.Request(now, 0, 1); len(effects) > 0; {
+	effects := s.oracle.Request(now, 0, 1)
+	for len(effects) > 0 {
 		var following []tso.Effect
 		for _, e := range effects {
 			switch e := e.(type) {
@@ -142,7 +143,7 @@ func (c *Cluster) report() {
 	c.at(c.now+reportTicks*tick, event{kind: evReports})
 }
 
-// report sends the report of a region, if its peer here is to do that.
+// report sends the report of a region, if the peer on this store is the one that reports.
 func (r *replicaState) report() {
 	c := r.p.c
 	v := r.published()

@@ -8,6 +8,9 @@ import (
 	"strings"
 )
 
+// changeWords has the words for each What of VerbChangePeer.
+var changeWords = map[string]string{"add": "add voter", "learner": "add learner", "remove": "remove peer"}
+
 // sentence returns what a decision does. Decision.String is the notation of traces.
 func (c *Cluster) sentence(d *Decision) string {
 	store := fmt.Sprint("store ", d.Store)
@@ -53,7 +56,7 @@ func (c *Cluster) sentence(d *Decision) string {
 	case VerbTransferLeader:
 		return fmt.Sprintf("%shand region %d to store %d", asks, d.Region, d.To)
 	case VerbChangePeer:
-		what := map[string]string{"add": "add voter", "learner": "add learner", "remove": "remove peer"}[d.What]
+		what := changeWords[d.What]
 		return fmt.Sprintf("%s%s %d of region %d on store %d", asks, what, d.Value, d.Region, d.To)
 	case VerbReplaceVoter:
 		return fmt.Sprintf("%sreplace region %d's voter on store %d by the learner on store %d",

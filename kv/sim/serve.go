@@ -195,7 +195,8 @@ func (p *process) leaseRead(a *attempt) {
 // afterRead sends the result of a read to the client, or continues a swap or a command.
 func (p *process) afterRead(a *attempt, r reply) {
 	a.reads = false
-	writes := a.call.kind == callSwap || a.batch != nil && a.batch.Len() > 0
+	commandWrites := a.batch != nil && a.batch.Len() > 0
+	writes := a.call.kind == callSwap || commandWrites
 	if !writes || r.lost || r.err != nil {
 		p.unlatch(a)
 		p.c.sendReply(a, r)
@@ -259,8 +260,11 @@ func (p *process) serve(snap engine.Snapshot, a *attempt) reply {
 func (p *process) get(snap engine.Snapshot, key int) (uint32, error) {
 	places := p.c.keyspace.places(key)
 	n, err := p.getAt(snap, places[0])
-	if key != pairKey || err != nil {
-		return n, err
+	if err != nil {
+		return 0, err
+	}
+	if key != pairKey {
+		return n, nil
 	}
 	second, err := p.getAt(snap, places[1])
 	if err == nil && second != n {

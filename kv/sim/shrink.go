@@ -55,7 +55,10 @@ func shrink(seed uint64, decisions []Decision, cluster func(seed uint64) *Cluste
 		Stop:   stop,
 	}
 	list := search.Shrink(decisions)
-	for s.otherSeeds = 4; s.otherSeeds <= maxOtherSeeds && simkit.Count(list, isCause) > fewCauses; s.otherSeeds *= 4 {
+	for s.otherSeeds = 4; s.otherSeeds <= maxOtherSeeds; s.otherSeeds *= 4 {
+		if simkit.Count(list, isCause) <= fewCauses {
+			break
+		}
 		list = search.Shrink(list)
 	}
 
@@ -89,6 +92,9 @@ func (s *shrinker) fails(list []Decision) ([]Decision, bool) {
 	return nil, false
 }
 
+// failsWith reports whether a list breaks the same invariant with a seed. If so, it returns the
+// list to continue with, which omits the decisions that didn't apply if the failure doesn't need
+// them.
 func (s *shrinker) failsWith(seed uint64, list []Decision) ([]Decision, bool) {
 	res := s.replay(seed, list)
 	switch {

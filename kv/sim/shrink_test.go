@@ -9,9 +9,8 @@ import (
 )
 
 func TestShrunkTraceFailsOnlyWithTheBug(t *testing.T) {
-	bug := &injectedBugs[slices.IndexFunc(injectedBugs, func(b injectedBug) bool {
-		return b.name == "answers precede the data"
-	})]
+	i := slices.IndexFunc(injectedBugs, func(b injectedBug) bool { return b.name == "answers precede the data" })
+	bug := &injectedBugs[i]
 	res := bug.detect(t)
 	shrunk := shrink(res.Seed, res.Decisions, bug.cluster, func() bool { return false })
 	assert.Less(t, len(shrunk.Causes), shrunk.CausesBefore)

@@ -19,7 +19,8 @@ import (
 //
 //	go test ./kv/sim -run '^$' -bench Simulator
 func BenchmarkSimulator(b *testing.B) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	cores := runtime.GOMAXPROCS(1)
+	defer runtime.GOMAXPROCS(cores)
 	for _, test := range []struct {
 		name string
 		opts sim.Options

@@ -19,9 +19,9 @@ import (
 // swarm is what a seed has chosen.
 type swarm struct {
 	victim   uint64
-	faults   []func(*Cluster, *process) // each as often as it is likely
+	faults   []func(*Cluster, *process) // a more likely fault is in the list more often
 	pause    time.Duration              // the longest time between two faults
-	slowAdds int                        // so many of four new peers get their first snapshot late
+	slowAdds int                        // a new peer's first snapshot is late with the chance slowAdds/4
 	longest  time.Duration              // the longest hold
 }
 

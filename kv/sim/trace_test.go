@@ -60,7 +60,8 @@ func TestPartialTraceKeepsInvariants(t *testing.T) {
 		for _, n := range []int{2, 5} {
 			var some []sim.Decision
 			for i, d := range run.Decisions {
-				if i%n != 0 || d.Verb == sim.VerbStart && d.At == 0 {
+				isFirstStart := d.Verb == sim.VerbStart && d.At == 0
+				if i%n != 0 || isFirstStart {
 					some = append(some, d)
 				}
 			}

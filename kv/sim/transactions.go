@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	txnKeys     = 4          // that all transactions share
+	txnKeys     = 4          // the number of keys that all transactions share
 	txnTime     = 100 * tick // how long a client gives one transaction
 	commandTime = 20 * tick  // how long a client waits before it sends a command again
 )
@@ -90,7 +90,8 @@ func (c *Cluster) newTransactor(body func(*transactor)) *transactor {
 
 // resume runs a client until it waits.
 func (t *transactor) resume() {
-	if wait, running := t.next(); !running {
+	wait, running := t.next()
+	if !running {
 		t.stopped = true
 	} else if wait > 0 {
 		t.c.at(t.c.now+wait, event{kind: evTransactor, transactor: t})
@@ -160,7 +161,7 @@ func (t *transactor) runTransaction(
 	if t.c.opts.LogEvents {
 		t.c.logf(nil, "%v: %v", &record, errText(err))
 	}
-	_ = core.Finish(ctx) // otherwise others do it
+	_ = core.Finish(ctx) // if this fails, other clients resolve the locks
 	return err == nil
 }
 

@@ -93,7 +93,8 @@ type place struct {
 // next calls yield for each link that may continue a walk.
 func (g *graph) next(p place, f filter, yield func(link, place)) {
 	for _, l := range g.links[p.node] {
-		if slices.Contains(f.kinds, l.kind) && !(p.afterRW && l.kind == rw) {
+		secondRW := p.afterRW && l.kind == rw
+		if slices.Contains(f.kinds, l.kind) && !secondRW {
 			yield(l, place{node: l.to, afterRW: l.kind == rw && !f.writeSkew})
 		}
 	}
@@ -107,7 +108,7 @@ func (g *graph) shortestCycle(f filter) []link {
 			shortest = cycle
 		}
 		if len(shortest) == 2 {
-			break
+			break // no cycle is shorter
 		}
 	}
 	return shortest

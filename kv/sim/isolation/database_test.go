@@ -19,7 +19,7 @@ type database struct {
 	// orders the versions of a key; replaces the time of the commit
 	timestamp       func(r record) int64
 	ignoreConflicts bool
-	flipBits        int // so many bits of each stored value are flipped
+	flipBits        int // a mask of the bits that are flipped in each stored value
 
 	records []record
 }
@@ -76,11 +76,11 @@ var bugs = []struct {
 		}}},
 	{"fractured read", "reads ignore the locks of secondary keys",
 		database{visible: func(reader *Transaction, r record) bool {
-			return r.committedBefore(reader.Begin-lag) || inSnapshot(reader, r) && r.Key == r.txn.Ops[0].Key
+			return r.committedBefore(reader.Begin-lag) || (inSnapshot(reader, r) && r.Key == r.txn.Ops[0].Key)
 		}}},
 	{"long fork", "two servers replicate to each other asynchronously",
 		database{visible: func(reader *Transaction, r record) bool {
-			return r.committedBefore(reader.Begin-lag) || inSnapshot(reader, r) && site(reader) == site(r.txn)
+			return r.committedBefore(reader.Begin-lag) || (inSnapshot(reader, r) && site(reader) == site(r.txn))
 		}}},
 	{"stale read", "a lagging follower serves the reads", database{visible: func(reader *Transaction, r record) bool {
 		return r.committedBefore(reader.Begin - lag)
@@ -122,6 +122,7 @@ func TestSnapshotIsolationHasNoForbiddenAnomaly(t *testing.T) {
 // returns their history.
 func (d database) run(seed uint64, steps int64) (history []Transaction) {
 	random := rand.New(rand.NewPCG(seed, 0))
+	keys := []string{"r1", "r2", "l1", "l2"}
 	var running []*Transaction
 	for now := int64(1); now <= steps || len(running) > 0; now++ {
 		if now <= steps && len(running) < 4 {
@@ -130,7 +131,7 @@ func (d database) run(seed uint64, steps int64) (history []Transaction) {
 		}
 		i := random.IntN(len(running))
 		txn := running[i]
-		key := []string{"r1", "r2", "l1", "l2"}[random.IntN(4)]
+		key := keys[random.IntN(len(keys))]
 		switch {
 		case len(txn.Ops) == 4:
 			d.commit(txn, now)

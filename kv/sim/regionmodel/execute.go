@@ -100,7 +100,7 @@ func (m *Model) changeMembers(h *History, s *State) error {
 	proposedAt := region.Epoch{ConfVer: context.Number(), Version: context.Number()}
 	peer := context.Peer()
 	if proposedAt.ConfVer != s.Epoch.ConfVer || s.IsJoint() {
-		return nil
+		return nil // the change is stale, or another one is in progress: it has no effect
 	}
 	if err := m.checkPeer(s, peer); err != nil {
 		return err

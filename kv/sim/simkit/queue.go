@@ -20,7 +20,10 @@ func (q *Queue[E]) Len() int { return len(q.heap) }
 
 func (q *Queue[E]) less(i, j int) bool {
 	a, b := &q.heap[i], &q.heap[j]
-	return a.at < b.at || a.at == b.at && a.seq < b.seq
+	if a.at != b.at {
+		return a.at < b.at
+	}
+	return a.seq < b.seq
 }
 
 // Push queues an event.

@@ -68,9 +68,9 @@ type Shrunk struct {
 
 const (
 	defaultSeeds = 40
-	// coverageTries is how many times its number of seeds a test runs at most, to reach all of
-	// MustCover. Correct code with another timing has other runs, and must not fail because a rare
-	// event happens a few seeds later.
+	// To reach all of MustCover, a test runs at most coverageTries * Scenario.Seeds seeds. Correct
+	// code with another timing has other runs, and must not fail because a rare event happens a few
+	// seeds later.
 	coverageTries = 5
 	// shrinkTime limits the shrinking of a trace. The result is the shortest failing run that was
 	// found in that time.

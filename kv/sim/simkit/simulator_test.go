@@ -35,12 +35,16 @@ func setFlag[T any](t *testing.T, flag *T, value T) {
 
 func TestSeedsObeyTheFlags(t *testing.T) {
 	for _, c := range []struct{ seed, seeds, first, count uint64 }{
-		{0, 0, 1, 3}, {7, 0, 7, 1}, {0, 2, 1, 2}, {7, 2, 7, 2},
+		{first: 1, count: 3},
+		{seed: 7, first: 7, count: 1},
+		{seeds: 2, first: 1, count: 2},
+		{seed: 7, seeds: 2, first: 7, count: 2},
 	} {
 		setFlag(t, seedFlag, c.seed)
 		setFlag(t, seedsFlag, c.seeds)
 		first, count := Seeds(3)
-		assert.Equal(t, []uint64{c.first, c.count}, []uint64{first, count}, "-seed=%d -seeds=%d", c.seed, c.seeds)
+		assert.Equal(t, c.first, first, "-seed=%d -seeds=%d", c.seed, c.seeds)
+		assert.Equal(t, c.count, count, "-seed=%d -seeds=%d", c.seed, c.seeds)
 	}
 }
 

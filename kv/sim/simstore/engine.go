@@ -131,8 +131,9 @@ func (it *iterator) Close() error {
 		it.closed = true
 		it.e.OpenIterators--
 	}
-	if err := it.Iterator.Close(); it.err == nil {
-		return err
+	closeErr := it.Iterator.Close()
+	if it.err != nil {
+		return it.err
 	}
-	return it.err
+	return closeErr
 }

@@ -73,8 +73,11 @@ func (s *Store) applyJob(e store.Apply) *Job {
 		if batches == nil {
 			batches, err = e.Job.Batches()
 		}
-		if err != nil || len(batches) == 0 {
+		if err != nil {
 			return true, err
+		}
+		if len(batches) == 0 {
+			return true, nil
 		}
 		next := batches[0]
 		batches = batches[1:]

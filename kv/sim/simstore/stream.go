@@ -40,8 +40,11 @@ func (s *Stream) Accept(chunk snapshot.Chunk) (*store.SnapshotReceived, error) {
 		s.receiver = snapshot.NewReceiver(s.to.Snapshots, expected)
 	}
 	complete, err := s.receiver.Accept(chunk)
-	if err != nil || !complete {
+	if err != nil {
 		return nil, err
+	}
+	if !complete {
+		return nil, nil
 	}
 	received := &store.SnapshotReceived{Header: s.receiver.Header(), File: s.receiver.Name()}
 	s.closeReceiver()

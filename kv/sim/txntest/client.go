@@ -221,7 +221,8 @@ func (c *client) read(key []byte, ts uint64) bool {
 	return true
 }
 
-// scan is read for all keys of the transaction's snapshot.
+// scan reads all keys of the transaction's snapshot, and records what it sees. It reports whether
+// that has succeeded.
 func (c *client) scan() bool {
 	values := map[string][]byte{}
 	options := txn.ScanOptions{Limit: 100, Reverse: c.chance(50)}
@@ -294,7 +295,8 @@ func (c *client) endLocks() {
 	ctx := context.Background()
 	locks, _, _, err := c.cluster.ScanLocks(ctx, nil, txn.Latest)
 	if err == nil && len(locks) == 0 {
-		c.stopped = c.begin() != nil && c.scan()
+		hasReadAll := c.begin() != nil && c.scan()
+		c.stopped = hasReadAll // otherwise the client calls endLocks again
 		return
 	}
 	_, _ = percolator.EndDead(ctx, c.cluster, locks) // the next scan shows whether it has succeeded

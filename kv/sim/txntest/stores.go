@@ -109,7 +109,8 @@ func (s *simulation) restartStore() {
 
 // readAhead reads a key at a timestamp that the scheduler has not allocated yet.
 func (s *simulation) readAhead() {
-	ahead := []uint64{10, slowMillis}[s.random.IntN(2)] // stores notice only the second kind
+	limitsMillis := []uint64{10, slowMillis} // stores notice only a read that is far ahead
+	ahead := limitsMillis[s.random.IntN(len(limitsMillis))]
 	r := s.regions[s.random.IntN(len(s.regions))]
 	ts := s.lastTS + s.random.Uint64N(ahead*millisecond)
 	s.event("a client reads %s at %d", r.keys, ts)

@@ -7,7 +7,7 @@ import "math/rand/v2"
 // swarm says what happens in a run. The zero value has no faults.
 type swarm struct {
 	// Percentages of requests.
-	slow         int // it, or its client, is delayed by seconds
+	slow         int // the request, or its client, is delayed by seconds
 	lostRequest  int
 	lostResponse int
 	repeated     int // the network delivers it again

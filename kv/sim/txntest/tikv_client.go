@@ -67,7 +67,7 @@ func (c *client) adjustPrewrite(part *txn.PrewriteRequest, repeated bool) {
 	for i := range part.Mutations {
 		m := &part.Mutations[i]
 		switch w := c.transaction.writeOf(m.Key); {
-		case w.locked:
+		case w.locked: // the mutation stays as it is
 		case w.readTS == txn.MaxTimestamp:
 			c.cover("unchecked key")
 			m.Check = txn.CheckNothing

@@ -116,7 +116,9 @@ var register = porcupine.Model{
 	Step: func(state, input, _ any) (bool, any) {
 		switch op := input.(operation); {
 		case op.reads && op.read != state:
-			return op.unknown, state // the swap has failed
+			// The key has another value than op expects. That is legal only for a swap with an
+			// unknown outcome, which has then failed.
+			return op.unknown, state
 		case op.writes:
 			return true, op.written
 		}

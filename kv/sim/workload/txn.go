@@ -165,7 +165,7 @@ func (c *Client) dieOnce(ctx context.Context, after client.CommitPhase) error {
 		err = t.CommitAndDie(ctx, after)
 	}
 	if err == nil && after == client.Prewrite {
-		t.end(isolation.Aborted)
+		t.end(isolation.Aborted) // the client has died before it committed the primary
 	} else {
 		t.end(outcomeOf(err))
 	}
