@@ -32,9 +32,10 @@ func (r Regions) Check(ctx context.Context, regionID uint64) (agreed statusapi.C
 	}
 	err = retry(ctx, func() error {
 		stores, replicas, err := r.replicas(ctx, regionID)
-		if err == nil {
-			agreed, err = compare(stores, replicas, applied)
+		if err != nil {
+			return err
 		}
+		agreed, err = compare(stores, replicas, applied)
 		return err
 	})
 	return agreed, err
@@ -67,14 +68,16 @@ func compare(stores []uint64, replicas []statusapi.RegionStatus, after uint64) (
 	equal := true
 	var sums []string
 	for i, replica := range replicas {
-		switch c := replica.Checksum; {
-		case c.Index <= after || c.Index != first.Index:
+		c := replica.Checksum
+		if c.Index <= after || c.Index != first.Index {
 			return statusapi.Checksum{}, fmt.Errorf("%w: store %d has no checksum yet", ErrRetry, stores[i])
-		case c.Error != "":
+		}
+		if c.Error != "" {
 			return statusapi.Checksum{}, fmt.Errorf("store %d can't read its replica: %s", stores[i], c.Error)
-		default:
-			sums = append(sums, fmt.Sprintf("store %d has %s", stores[i], c.Sum))
-			equal = equal && c == first
+		}
+		sums = append(sums, fmt.Sprintf("store %d has %s", stores[i], c.Sum))
+		if c != first {
+			equal = false
 		}
 	}
 	if !equal {

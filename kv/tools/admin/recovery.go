@@ -79,7 +79,7 @@ func (r Recovery) run(ctx context.Context, failed []uint64, confirmed recovery.P
 			return err
 		}
 	}
-	stop, err := r.Scheduler.AllocID(ctx)
+	stop, err := r.Scheduler.AllocID(ctx) // identifies this run to the stores that it stops
 	if err != nil {
 		return err
 	}
@@ -301,14 +301,19 @@ func (r Recovery) show(plan recovery.Plan) {
 func (r Recovery) drive(
 	ctx context.Context, id uint64, path string, req statusapi.RecoveryState, want uint64,
 ) (state statusapi.RecoveryState, err error) {
-	req.ClusterID, req.StoreID = r.Scheduler.ClusterID(), id
+	req.ClusterID = r.Scheduler.ClusterID()
+	req.StoreID = id
 	body, err := json.Marshal(req)
 	if err != nil {
 		return state, err
 	}
 	err = retryStep(ctx, func(ctx context.Context) (err error) {
-		if state, err = r.state(ctx, id); err != nil || state.Stop == want {
+		state, err = r.state(ctx, id)
+		if err != nil {
 			return err
+		}
+		if state.Stop == want {
+			return nil
 		}
 		if state.Stop > req.Stop {
 			return errors.New("another removal of failed stores has taken over")

@@ -116,8 +116,11 @@ func removedFrom(storeID uint64) goal {
 // early if their region splits. So run repeats the request when the region has no operator.
 func (r Regions) run(ctx context.Context, regionID uint64, o operator, reached goal) error {
 	before, err := r.find(ctx, regionID)
-	if err != nil || reached(&before, &before) {
+	if err != nil {
 		return err
+	}
+	if reached(&before, &before) {
+		return nil // the region is as the caller wants it already
 	}
 	body, err := json.Marshal(o)
 	if err != nil {
@@ -135,7 +138,9 @@ func (r Regions) run(ctx context.Context, regionID uint64, o operator, reached g
 		hasNoOperator := !started || errors.Is(err, errNotFound)
 		if hasNoOperator && !isReached() {
 			err = r.callScheduler(ctx, http.MethodPost, "/operators", body)
-			started = started || err == nil
+			if err == nil {
+				started = true
+			}
 		}
 		switch {
 		case isReached():
@@ -177,11 +182,14 @@ func (r Regions) SafePoints(ctx context.Context) (cluster.SafePoints, error) {
 	err := r.askScheduler(ctx, http.MethodGet, "/gc/safepoint", nil, func(body io.Reader) error {
 		return json.NewDecoder(body).Decode(&res)
 	})
+	if err != nil {
+		return cluster.SafePoints{}, err
+	}
 	points := cluster.SafePoints{Bound: res.Bound, Services: map[string]cluster.ServiceSafePoint{}}
 	for _, s := range res.Services {
 		points.Services[s.Name] = cluster.ServiceSafePoint{At: s.At, Expires: s.Expires}
 	}
-	return points, err
+	return points, nil
 }
 
 func (r Regions) askScheduler(ctx context.Context, method, path string, body []byte, read func(io.Reader) error) error {
@@ -210,8 +218,8 @@ func (r Regions) find(ctx context.Context, regionID uint64) (scheduler.RegionInf
 	return info, err
 }
 
-// retry repeats try while it returns ErrRetry. When ctx ends, the error has the last reason from
-// before that.
+// retry repeats try while it returns ErrRetry. When ctx ends, the error has the reason of the last
+// attempt that failed while ctx was still valid.
 func retry(ctx context.Context, try func() error) (last error) {
 	for {
 		err := try()

@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"net/http"
 	"net/http/httptest"
-	"strings"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -73,29 +72,46 @@ func step(t *testing.T) context.Context {
 
 func TestRequestForAnOperator(t *testing.T) {
 	for name, c := range map[string]struct {
-		script       []int
-		methods, err string
+		script     []int
+		methods    []string
+		errPattern string // a regular expression; empty if the request succeeds
 	}{
-		"is not repeated while the operator runs":     {[]int{200, 200, 200}, "POST GET GET", ""},
-		"is repeated while the region is changing":    {[]int{503, 503, 200}, "POST POST POST", ""},
-		"is repeated if the operator has ended early": {[]int{200, 404, 200}, "POST GET POST", ""},
-		"is not repeated if it is invalid":            {[]int{400}, "POST", "^the reason$"},
-		"can become invalid": {[]int{200, 404, 400}, "POST GET POST",
-			"ended early.*the reason$"},
+		"is not repeated while the operator runs": {
+			script:  []int{200, 200, 200},
+			methods: []string{"POST", "GET", "GET"},
+		},
+		"is repeated while the region is changing": {
+			script:  []int{503, 503, 200},
+			methods: []string{"POST", "POST", "POST"},
+		},
+		"is repeated if the operator has ended early": {
+			script:  []int{200, 404, 200},
+			methods: []string{"POST", "GET", "POST"},
+		},
+		"is not repeated if it is invalid": {
+			script:     []int{400},
+			methods:    []string{"POST"},
+			errPattern: "^the reason$",
+		},
+		"can become invalid": {
+			script:     []int{200, 404, 400},
+			methods:    []string{"POST", "GET", "POST"},
+			errPattern: "ended early.*the reason$",
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := newFakeScheduler(t, c.script...)
 			err := Regions{Scheduler: s}.TransferLeader(step(t), 7, 2)
-			if c.err == "" {
+			if c.errPattern == "" {
 				assert.NoError(t, err)
 			} else {
-				assert.Regexp(t, c.err, err)
+				assert.Regexp(t, c.errPattern, err)
 			}
 			var methods []string
 			for len(s.methods) > 0 {
 				methods = append(methods, <-s.methods)
 			}
-			assert.Equal(t, c.methods, strings.Join(methods, " "))
+			assert.Equal(t, c.methods, methods)
 		})
 	}
 }

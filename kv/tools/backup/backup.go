@@ -193,10 +193,13 @@ func (j Job) hold(ctx context.Context, m *Manifest, d time.Duration) error {
 		return err
 	}
 	safePoint, err := j.Client.Scheduler().SafePoint(ctx)
-	if err == nil && max(least, safePoint) >= m.TS {
+	if err != nil {
+		return err
+	}
+	if max(least, safePoint) >= m.TS {
 		return fmt.Errorf("the versions at timestamp %d %w: remove %s, and begin again", m.TS, errCollected, j.Dir)
 	}
-	return err
+	return nil
 }
 
 // saveRange saves the pairs of one kind in the range that begins at m.Starts[i], and returns their
@@ -218,14 +221,18 @@ func (j Job) saveRange(
 		next := File{Name: name(len(files)), Kind: kind}
 		f, err := next.read(j.Dir, func(backupfile.Pair) error { return ctx.Err() })
 		if errors.Is(err, fs.ErrNotExist) || errors.Is(err, backupfile.ErrDamaged) {
-			_ = os.Remove(filepath.Join(j.Dir, name(len(files)+1))) // it may not begin where the new file ends
+			// Remove the following file, which may not begin where the new file will end.
+			_ = os.Remove(filepath.Join(j.Dir, name(len(files)+1)))
 			err = j.retry(ctx, func() (err error) {
 				f, more, err = j.saveFile(ctx, next, m.TS, rest)
 				return err
 			})
 		}
-		if err != nil || f.Pairs == 0 {
+		if err != nil {
 			return files, err
+		}
+		if f.Pairs == 0 {
+			break // the range has no more pairs
 		}
 		saved.Add(f.Bytes)
 		files = append(files, f)
@@ -256,7 +263,8 @@ func scanOfRange(m *Manifest, kind Kind, i int) (scan client.ScanOptions, err er
 }
 
 // saveFile writes the first pairs of a scan to a file, and reports whether the scan may have more.
-// Without pairs it leaves no file.
+// Without pairs it leaves no file. f has only a name and a kind, and the result is the complete
+// description.
 func (j Job) saveFile(ctx context.Context, f File, ts uint64, opts client.ScanOptions) (_ File, more bool, err error) {
 	path := filepath.Join(j.Dir, f.Name)
 	out, err := os.Create(path + atomicfile.TempSuffix)
@@ -286,8 +294,12 @@ func (j Job) saveFile(ctx context.Context, f File, ts uint64, opts client.ScanOp
 			break
 		}
 	}
-	if f.Summary, err = w.Finish(); err != nil || f.Pairs == 0 {
+	f.Summary, err = w.Finish()
+	if err != nil {
 		return f, false, err
+	}
+	if f.Pairs == 0 {
+		return f, false, nil // the deferred call removes the empty file
 	}
 	if err := errors.Join(out.Sync(), out.Close()); err != nil {
 		return f, false, err

@@ -57,10 +57,13 @@ const (
 // kinds returns the kinds that the cluster has.
 func (j Job) kinds(ctx context.Context) ([]Kind, error) {
 	api, err := j.Client.Scheduler().API(ctx)
-	if api == scheduler.RawAPI {
-		return []Kind{RawDefault, RawLock, RawWrite}, err
+	if err != nil {
+		return nil, err
 	}
-	return []Kind{Txn, RawDefault, RawLock, RawWrite}, err
+	if api == scheduler.RawAPI {
+		return []Kind{RawDefault, RawLock, RawWrite}, nil
+	}
+	return []Kind{Txn, RawDefault, RawLock, RawWrite}, nil
 }
 
 func (j Job) raw(kind Kind) client.Raw {

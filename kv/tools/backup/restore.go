@@ -62,13 +62,16 @@ func (j Job) Restore(ctx context.Context) (*Manifest, error) {
 	return m, nil
 }
 
-// prepare does all that can refuse a backup. resumed says that the cluster has the mark.
+// prepare makes all checks that can refuse a backup, and advances the cluster's timestamps beyond
+// the backup's. resumed says that the cluster has the mark.
 func (j Job) prepare(ctx context.Context, m *Manifest, mark []byte) (resumed bool, err error) {
 	stored, err := j.checkFiles(ctx, m)
 	if err != nil {
 		return false, err
 	}
-	if resumed, err = j.checkCluster(ctx, m, mark); err != nil { // again, because that took long
+	// Check the cluster again, because it may have changed while the files were read.
+	resumed, err = j.checkCluster(ctx, m, mark)
+	if err != nil {
 		return false, err
 	}
 	if !resumed { // otherwise an unknown part of the backup already takes its room
@@ -108,10 +111,13 @@ func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resume
 			"create one with --api txn")
 	}
 	found, marked, err := j.raw(RawLock).Get(ctx, markKey)
-	switch {
-	case err != nil || bytes.Equal(found, mark):
-		return true, err
-	case marked:
+	if err != nil {
+		return false, err
+	}
+	if bytes.Equal(found, mark) {
+		return true, nil
+	}
+	if marked {
 		return false, fmt.Errorf("the cluster is not empty: it has a part of another backup, of %s. Finish that, "+
 			"or use a new cluster", found)
 	}
@@ -120,6 +126,7 @@ func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resume
 		return false, err
 	}
 	for _, kind := range kinds {
+		// One key is enough to refuse the cluster, so this loop ends at its first pair.
 		for p, err := range j.scan(ctx, kind, now, client.ScanOptions{KeyOnly: true}) {
 			if err != nil {
 				return false, err
@@ -153,7 +160,8 @@ func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) e
 	if err := j.parallel(ctx, "restored files", len(m.Files), restore); err != nil {
 		return err
 	}
-	if err := j.announce(ctx, 0); err != nil { // first, because without the mark no later run could do it
+	// End the announcement first: once the mark is gone, no later run could end it.
+	if err := j.announce(ctx, 0); err != nil {
 		return err
 	}
 	return j.retry(ctx, func() error { return j.raw(RawLock).Delete(ctx, markKey) })
@@ -164,7 +172,11 @@ func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) e
 func (j Job) restoreFile(ctx context.Context, f File, resumed bool, written *atomic.Uint64) error {
 	compare := func() error { return j.compare(ctx, f) }
 	if resumed {
-		if err := j.retry(ctx, compare); !errors.Is(err, errDiffers) {
+		err := j.retry(ctx, compare)
+		if err == nil {
+			return nil // the interrupted restore has written this file
+		}
+		if !errors.Is(err, errDiffers) {
 			return err
 		}
 	}

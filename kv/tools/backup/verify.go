@@ -35,10 +35,12 @@ func (j Job) loadComplete() (*Manifest, error) {
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, fmt.Errorf("%s holds no backup: it has no %s", j.Dir, manifestName)
-	case err == nil && !m.Complete:
+	case err != nil:
+		return nil, err
+	case !m.Complete:
 		return nil, fmt.Errorf("the backup in %s is incomplete: finish it with kv backup, or use another one", j.Dir)
 	}
-	return m, err
+	return m, nil
 }
 
 // byteCounter is a writer that only counts.

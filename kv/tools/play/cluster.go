@@ -29,7 +29,7 @@ type Config struct {
 	PreferredAddr string // the address of the scheduler; if it is empty or in use, any free one
 }
 
-// Cluster is a scheduler and stores. Its methods may be called from any goroutine. Errors are of
+// Cluster is a scheduler and stores. Its methods may be called from any goroutine. Each error has
 // one line.
 type Cluster struct {
 	*launcher.Cluster

@@ -65,7 +65,8 @@ func (c *Cluster) TransferLeader(ctx context.Context, to uint64) error {
 		}
 		// The scheduler's view is old if the store has just restarted or resumed.
 		leaders := slices.Collect(maps.Values(c.Leaders(ctx)))
-		if !slices.Equal(slices.Compact(leaders), []uint64{to}) {
+		leadsAll := slices.Equal(slices.Compact(leaders), []uint64{to})
+		if !leadsAll {
 			return errors.New("it may be paused, cut off, or behind the others")
 		}
 		return nil

@@ -116,9 +116,7 @@ func runStatus(ctx context.Context, s *Shell, _ input) (result, error) {
 	if len(health) > 0 {
 		summary = health[0].Severity()
 	}
-	if health.Critical() {
-		err = errCritical
-	}
+
 	leader := members.Leader
 	schedulers := fmt.Sprintf("%d, leader %s at %s", len(members.Members), leader.Name, strings.Join(leader.URLs, ","))
 	rows := [][]string{
@@ -130,7 +128,11 @@ func runStatus(ctx context.Context, s *Shell, _ input) (result, error) {
 		{"safe point", safePointText(safePoints)},
 		{"health", summary},
 	}
-	return tableResult{Columns: []string{"NAME", "VALUE"}, Rows: rows, Problems: health}, err
+	t := tableResult{Columns: []string{"NAME", "VALUE"}, Rows: rows, Problems: health}
+	if health.Critical() {
+		return t, errCritical // the shell prints the table nevertheless
+	}
+	return t, nil
 }
 
 func (s *Shell) timestampText(ctx context.Context) string {

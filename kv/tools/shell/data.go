@@ -295,7 +295,8 @@ func runCAS(ctx context.Context, s *Shell, in input) (result, error) {
 		return nil, errors.New("--absent and EXPECTED exclude each other; usage: cas KEY --absent VALUE")
 	case !swap.ExpectAbsent && len(in.args) == 2:
 		return nil, errors.New("EXPECTED is missing; usage: cas KEY EXPECTED VALUE, or cas KEY --absent VALUE")
-	case !swap.ExpectAbsent:
+	}
+	if !swap.ExpectAbsent {
 		swap.Expected = in.args[1]
 	}
 	swapped, err := s.kv().CompareAndSwap(ctx, swap)
@@ -375,12 +376,7 @@ func (in input) ttl() (time.Duration, error) {
 	if !ok {
 		return 0, nil
 	}
-	ttl, err := time.ParseDuration(text)
-	if seconds, e := strconv.ParseUint(text, 10, 64); e == nil {
-		// a number above maxTTL may not fit into a Duration
-		ttl = time.Duration(min(seconds, maxTTL+1)) * time.Second
-		err = nil
-	}
+	ttl, err := parseTTL(text)
 	switch {
 	case err != nil || ttl < time.Second:
 		return 0, fmt.Errorf("invalid --ttl %s: use at least one second, as 60, 90s, 5m or 2h", text)
@@ -390,6 +386,16 @@ func (in input) ttl() (time.Duration, error) {
 			text, maxTTL)
 	}
 	return ttl, nil
+}
+
+// parseTTL parses a number of seconds, or a duration with a unit.
+func parseTTL(text string) (time.Duration, error) {
+	seconds, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return time.ParseDuration(text)
+	}
+	// A number far above maxTTL would not fit into a Duration.
+	return time.Duration(min(seconds, maxTTL+1)) * time.Second, nil
 }
 
 func (in input) limit() (int, error) {

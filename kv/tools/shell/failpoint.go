@@ -41,9 +41,12 @@ func runFailPoint(ctx context.Context, s *Shell, in input) (result, error) {
 		return okResult{true}, s.opts.FailPoints.Set(ctx, ids[0], string(in.args[1]), string(in.args[2]))
 	}
 	states, err := s.opts.FailPoints.List(ctx, ids[0])
+	if err != nil {
+		return nil, err
+	}
 	table := tableResult{Columns: []string{"NAME", "ACTION", "FIRED"}}
 	for _, p := range states {
 		table.Rows = append(table.Rows, []string{p.Name, p.Action, strconv.Itoa(p.Fired)})
 	}
-	return table, err
+	return table, nil
 }

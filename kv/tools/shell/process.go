@@ -64,7 +64,8 @@ func processCommands(p Processes) []command {
 	for _, id := range p.Stores() {
 		ids = append(ids, strconv.FormatUint(id, 10))
 	}
-	// on makes a command of an action on a store, and now does so for an action without a context.
+	// on turns an action on a store into the run function of a command. withoutContext does the
+	// same for an action that takes no context.
 	on := func(act func(ctx context.Context, store uint64) error) func(context.Context, *Shell, input) (result, error) {
 		return func(ctx context.Context, _ *Shell, in input) (result, error) {
 			store, err := parseStore(in.args[0], p)
@@ -74,7 +75,7 @@ func processCommands(p Processes) []command {
 			return okResult{true}, act(ctx, store)
 		}
 	}
-	now := func(act func(store uint64) error) func(context.Context, *Shell, input) (result, error) {
+	withoutContext := func(act func(store uint64) error) func(context.Context, *Shell, input) (result, error) {
 		return on(func(_ context.Context, store uint64) error { return act(store) })
 	}
 	kill := func(store uint64) error {
@@ -104,16 +105,16 @@ func processCommands(p Processes) []command {
 			short:   "kill a store, as kill -9 does",
 			example: []string{"kill 2"},
 			long:    "Acknowledged writes are on the disks of a majority of the stores, so nothing is lost.",
-			run:     now(kill),
+			run:     withoutContext(kill),
 		}),
 		one(command{name: "restart", short: "start a store again", run: on(p.Restart)}),
 		one(command{
 			name:  "pause",
 			short: "pause a store, as SIGSTOP does",
 			long:  "A leader that is resumed still believes that it leads, until it hears from the others.",
-			run:   now(p.Pause),
+			run:   withoutContext(p.Pause),
 		}),
-		one(command{name: "resume", short: "resume a paused store", run: now(p.Resume)}),
+		one(command{name: "resume", short: "resume a paused store", run: withoutContext(p.Resume)}),
 		{
 			name:      "fill",
 			args:      "N",

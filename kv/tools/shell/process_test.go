@@ -88,8 +88,8 @@ func TestProcessCommandsReachTheirStore(t *testing.T) {
 	n := &fakeProcesses{cut: map[uint64]bool{}}
 	said := runProcessCommands(t, n, "kill 1", "restart 1", "pause 2", "resume 2", "cut 3",
 		"cut 2", "heal 3", "leader 2")
-	want := "kill 1, restart 1, pause 2, resume 2, cut 3, cut 2, heal 3, lead 2"
-	assert.Equal(t, want, strings.Join(n.commands, ", "))
+	want := []string{"kill 1", "restart 1", "pause 2", "resume 2", "cut 3", "cut 2", "heal 3", "lead 2"}
+	assert.Equal(t, want, n.commands)
 	assert.Equal(t, strings.Repeat("OK\n", 8), said)
 }
 
@@ -100,7 +100,7 @@ func TestAddedStoreIsNamed(t *testing.T) {
 func TestHealWithoutStoreHealsEveryCutStore(t *testing.T) {
 	n := &fakeProcesses{cut: map[uint64]bool{1: true, 2: true}}
 	assert.Equal(t, "OK\n", runProcessCommands(t, n, "heal"))
-	assert.Equal(t, "[heal 1 heal 2]", fmt.Sprint(n.commands))
+	assert.Equal(t, []string{"heal 1", "heal 2"}, n.commands)
 }
 
 func TestProcessCommandErrorsAreOneLine(t *testing.T) {
@@ -146,7 +146,7 @@ func TestProcessCommandsNeedProcesses(t *testing.T) {
 		assert.True(t, strings.HasPrefix(got, c.usage()+"\n"), "help %s", c.name)
 	}
 	candidates, _ := with.complete("pause ")
-	assert.Equal(t, "[1 2 3]", fmt.Sprint(candidates))
+	assert.Equal(t, []string{"1", "2", "3"}, candidates)
 }
 
 func TestSleepWaits(t *testing.T) {

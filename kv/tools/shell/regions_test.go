@@ -104,7 +104,8 @@ func (m *memoryCluster) Check(_ context.Context, region uint64) (statusapi.Check
 
 func (m *memoryCluster) SplitRegions(_ context.Context, keys [][]byte) (created []uint64, done int, err error) {
 	m.splitKeys = keys
-	return []uint64{11, 12}[:len(keys)-1], 100, m.failed
+	newIDs := []uint64{11, 12}
+	return newIDs[:len(keys)-1], 100, m.failed // one of the keys begins a region already
 }
 
 func TestRegionsAreListedInKeyOrder(t *testing.T) {

@@ -127,6 +127,7 @@ func (s *Shell) Run(ctx context.Context, words []Word) error {
 		defer cancel()
 	}
 	res, err := c.run(ctx, s, in)
+	// With errCritical, a command has a result that must be printed.
 	if err != nil && !errors.Is(err, errCritical) {
 		return err
 	}

@@ -496,7 +496,7 @@ func TestRunArgs(t *testing.T) {
 func TestColumnFamilyIsKeptForTheSession(t *testing.T) {
 	m := newMemoryCluster()
 	runLines(t, m, "get a", "cf write", "get a", "cf default", "get a")
-	assert.Equal(t, ",write,default", strings.Join(m.cfs, ","))
+	assert.Equal(t, []string{"", "write", "default"}, m.cfs)
 }
 
 func TestCommandTimeout(t *testing.T) {

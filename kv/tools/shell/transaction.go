@@ -186,8 +186,11 @@ func (t transactional) Scan(ctx context.Context, opts client.ScanOptions, limit 
 	defer stop()
 	for len(pairs) < limit {
 		pair, err, more := next()
-		if err != nil || !more {
+		if err != nil {
 			return pairs, explain(err)
+		}
+		if !more {
+			break
 		}
 		pairs = append(pairs, pair)
 	}

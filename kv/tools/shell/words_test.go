@@ -10,32 +10,32 @@ import (
 )
 
 func TestParseWords(t *testing.T) {
-	for line, want := range map[string]string{
-		``:                          ``,
-		`   `:                       ``,
-		`get a`:                     `get|a`,
-		"  put\ta  1 \r":            `put|a|1`,
-		`put "hello world" 'a"b'`:   `put|hello world|a"b`,
-		`put "" ''`:                 `put||`,
-		`a"b c"d`:                   `ab cd`,
-		`\x00\xff`:                  "\x00\xff",
-		`"\x41\n\t\\\"" \'`:         "A\n\t\\\"|'",
-		`a\ b`:                      `a b`,
-		`get a # a comment`:         `get|a`,
-		`# put a 1`:                 ``,
-		`get a#b "#c" \#d`:          `get|a#b|#c|#d`,
-		"put k \"line\nbreak\"":     "put|k|line\nbreak",
-		`put schlüssel "日本"`:        `put|schlüssel|日本`,
-		"put raw \xfe":              "put|raw|\xfe",
-		`scan --limit=3 --keys "a"`: `scan|--limit=3|--keys|a`,
+	for line, want := range map[string][]string{
+		``:                          nil,
+		`   `:                       nil,
+		`get a`:                     {"get", "a"},
+		"  put\ta  1 \r":            {"put", "a", "1"},
+		`put "hello world" 'a"b'`:   {"put", "hello world", `a"b`},
+		`put "" ''`:                 {"put", "", ""},
+		`a"b c"d`:                   {"ab cd"},
+		`\x00\xff`:                  {"\x00\xff"},
+		`"\x41\n\t\\\"" \'`:         {"A\n\t\\\"", "'"},
+		`a\ b`:                      {"a b"},
+		`get a # a comment`:         {"get", "a"},
+		`# put a 1`:                 nil,
+		`get a#b "#c" \#d`:          {"get", "a#b", "#c", "#d"},
+		"put k \"line\nbreak\"":     {"put", "k", "line\nbreak"},
+		`put schlüssel "日本"`:        {"put", "schlüssel", "日本"},
+		"put raw \xfe":              {"put", "raw", "\xfe"},
+		`scan --limit=3 --keys "a"`: {"scan", "--limit=3", "--keys", "a"},
 	} {
 		words, err := ParseWords(line)
+		require.NoError(t, err, "%q", line)
 		var got []string
 		for _, w := range words {
 			got = append(got, w.Text)
 		}
-		require.NoError(t, err, "%q, %q", line, got)
-		assert.Equal(t, want, strings.Join(got, "|"), "%q, %q", line, got)
+		assert.Equal(t, want, got, "%q", line)
 	}
 }
 

@@ -38,13 +38,14 @@ func split(text string) (statements []statement, rest string) {
 			t = "--" // an empty comment
 		}
 		end := at + len(t)
+		isBlankOrComment := strings.TrimSpace(t) == "" || t[0] == '#' || strings.HasPrefix(t, "--")
 		switch {
 		case t == ";" || t == `\G`:
 			if at > start {
 				statements = append(statements, statement{text: text[start:at], vertical: t == `\G`})
 			}
 			start = end
-		case at == start && (strings.TrimSpace(t) == "" || t[0] == '#' || strings.HasPrefix(t, "--")):
+		case at == start && isBlankOrComment: // the statement has not begun yet
 			start = end
 		}
 		at = end

@@ -73,11 +73,14 @@ type lastPacketKey struct{}
 
 func dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
-	if last, watched := ctx.Value(lastPacketKey{}).(*lastPacket); watched && err == nil {
+	if err != nil {
+		return nil, err
+	}
+	if last, watched := ctx.Value(lastPacketKey{}).(*lastPacket); watched {
 		*last = lastPacket{}
 		return watchedConn{conn, last}, nil
 	}
-	return conn, err
+	return conn, nil
 }
 
 type watchedConn struct {

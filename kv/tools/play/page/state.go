@@ -162,8 +162,8 @@ func (s State) markDrained(stores []scheduler.StoreInfo) {
 	}
 }
 
-// remember gives the replicas of stores that don't answer the Raft state that they had before. So
-// one sees them fall behind.
+// remember copies the Raft state from before to each replica whose store doesn't answer. So the
+// page shows how such a replica falls behind.
 func (s State) remember(before State) {
 	known := map[replicaID]Raft{}
 	for _, r := range before.Regions {
