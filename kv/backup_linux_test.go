@@ -227,7 +227,8 @@ func checksumAndTotal(t *testing.T, kv *client.Client, ts uint64) (sum backupfil
 	for p, err := range kv.IterateAt(t.Context(), ts, client.ScanOptions{}) {
 		require.NoError(t, err)
 		sum.Add(p.Key, p.Value)
-		if len(p.Key) > len(bulkKey(0)) {
+		isAccount := len(p.Key) > len(bulkKey(0))
+		if isAccount {
 			balance, err := strconv.Atoi(string(p.Value))
 			require.NoError(t, err)
 			total += balance

@@ -104,8 +104,11 @@ var errNothingToDo = errors.New("nothing to do")
 // change makes a random change.
 func (c *regionChanges) change(ctx context.Context) (kind string, err error) {
 	regions, err := c.scheduler.ScanRegions(ctx, region.Range{}, 100)
-	if err != nil || len(regions) == 0 {
-		return "", errors.Join(err, errNothingToDo)
+	if err != nil {
+		return "", err
+	}
+	if len(regions) == 0 {
+		return "", errNothingToDo
 	}
 	i := c.random.IntN(len(regions))
 	one := regions[i].Region

@@ -209,7 +209,9 @@ func (w *writer) slot(n int) []byte   { return fmt.Appendf(nil, "%s/slot/%02d", 
 // verify compares the writer's keys with the state that its last write must have left.
 func (w *writer) verify(t *testing.T, kv client.Raw) {
 	t.Helper()
-	pairs, err := kv.Scan(step(t), client.ScanOptions{Start: []byte(w.name + "/"), End: []byte(w.name + "0")}, 1000)
+	// "0" is the byte after "/", so the range has all keys of this writer.
+	ownKeys := client.ScanOptions{Start: []byte(w.name + "/"), End: []byte(w.name + "0")}
+	pairs, err := kv.Scan(step(t), ownKeys, 1000)
 	require.NoError(t, err)
 	n := 0
 	if len(pairs) > 0 {

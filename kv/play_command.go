@@ -169,7 +169,8 @@ func withPlayground(
 	defer c.Close()
 
 	err = use(ctx, playground{dir, cluster, c})
-	if cause := context.Cause(ctx); ctx.Err() != nil && !errors.Is(cause, context.Canceled) {
+	cause := context.Cause(ctx)
+	if cause != nil && !errors.Is(cause, context.Canceled) {
 		return cause
 	}
 	return err

@@ -205,13 +205,20 @@ func TestPlayEndedByASignalLeavesNothing(t *testing.T) {
 	})
 }
 
+// leaderInSummary finds the leader in the summary that ends the output of "status".
+var leaderInSummary = regexp.MustCompile(`^region 1: leader is store (\d)`)
+
 // leader waits until a store other than old leads, and returns that store.
 func (c *command) leader(old string) string {
 	c.t.Helper()
 	for {
-		found := c.do("status", `\((?:region 1: leader is store (\d)|.*).*\)\n`)
-		if found[0] != "" && found[0] != old {
-			return found[0]
+		summary := c.do("status", `\((.*)\)\n`)[0] // the last line, which is in parentheses
+		match := leaderInSummary.FindStringSubmatch(summary)
+		if match == nil {
+			continue // the region has no leader now
+		}
+		if leader := match[1]; leader != old {
+			return leader
 		}
 	}
 }
@@ -281,23 +288,33 @@ func TestPlayChangesRegionsThroughTheScheduler(t *testing.T) {
 		t.Helper()
 		return c.do(fmt.Sprintf(format, args...), `^(.*)\n`)[0]
 	}
-	// change runs a command, and checks the stores and the leader of region 1 when the command has
-	// returned.
-	change := func(line, stores, leader string) {
+	// change runs a command, and checks that region 1 is on wantStores as soon as the command has
+	// returned. It returns the store that leads the region.
+	change := func(line, wantStores string) string {
 		t.Helper()
 		require.Equal(t, "OK", do("%s", line), line)
-		row := c.do("region a", `^REGION.*\n.*/\d+ +(.*\S)  +(\S+)\n`)
-		require.Equal(t, stores, row[0], line)
-		require.Regexp(t, leader, row[1], line)
+		// The row of the region ends with its epoch (such as 1/1), its stores and its leader.
+		columns := c.do("region a", `^REGION.*\n.*/\d+ +(.*\S)  +(\S+)\n`)
+		stores, leader := columns[0], columns[1]
+		require.Equal(t, wantStores, stores, line)
+		return leader
 	}
+
 	require.Equal(t, "OK", do("put z 1"))
 	added := c.do("add-store", `^store (\d+)\n`)[0]
-	change("transfer 1 2", "1 2 3", "2")
-	change("add-peer 1 "+added, "1 2 3 "+added, ".")
-	change("leader "+added, "1 2 3 "+added, added)
-	change("remove-peer 1 "+added, "1 2 3", "^[123]$")
-	change("transfer 1 3", "1 2 3", "3")
-	change("move 1 3 "+added, "1 2 "+added, ".")
+	leader := change("transfer 1 2", "1 2 3")
+	require.Equal(t, "2", leader)
+
+	change("add-peer 1 "+added, "1 2 3 "+added)
+	leader = change("leader "+added, "1 2 3 "+added)
+	require.Equal(t, added, leader)
+
+	leader = change("remove-peer 1 "+added, "1 2 3")
+	require.Contains(t, []string{"1", "2", "3"}, leader)
+
+	leader = change("transfer 1 3", "1 2 3")
+	require.Equal(t, "3", leader)
+	change("move 1 3 "+added, "1 2 "+added)
 
 	assert.Contains(t, do("move 1 3 2"), "no replica on store 3")
 	assert.Contains(t, do("move 1 1 2"), "has none yet")
@@ -308,7 +325,7 @@ func TestPlayChangesRegionsThroughTheScheduler(t *testing.T) {
 
 	created := c.do("split m", `^new regions: (\d+)\n`)[0]
 	require.Equal(t, "OK", do("move %s 1 3", created))
-	change("merge 1 "+created, "2 3 "+added, ".")
+	change("merge 1 "+created, "2 3 "+added)
 	assert.Equal(t, "1", do("get z"))
 	assert.Contains(t, do("check %s", created), "all replicas have the checksum")
 	assert.Equal(t, "OK", do("drain 1"))

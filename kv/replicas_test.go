@@ -163,16 +163,16 @@ func (l *load) call(t *testing.T, kv client.Raw, key, value []byte) {
 	ctx, cancel := context.WithTimeout(t.Context(), chaosTimeout)
 	defer cancel()
 	begun := time.Now()
-	written := kv.Put(ctx, key, value)
+	putErr := kv.Put(ctx, key, value)
 	read, _, err := kv.Get(ctx, key)
 	took := time.Since(begun)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.took = append(l.took, took)
 	assert.NoError(t, err)
-	if errors.Is(written, client.ErrUndetermined) {
+	if errors.Is(putErr, client.ErrUndetermined) {
 		l.unknown++
-	} else if assert.NoError(t, written) {
+	} else if assert.NoError(t, putErr) {
 		assert.Equal(t, string(value), string(read))
 	}
 }

@@ -90,7 +90,8 @@ func (f *schedulerFlags) complete(cmd *cobra.Command) (err error) {
 		return fmt.Errorf("--addr %q: use HOST:PORT, such as 127.0.0.1:2379; port 0 is any free port", f.process.addr)
 	case len(f.Peers) == 0 && f.PeerAddr != "":
 		return errors.New("--peer-addr is for a group of schedulers: set --peers too")
-	case len(f.Peers) > 0 && f.PeerAddr == "":
+	}
+	if len(f.Peers) > 0 && f.PeerAddr == "" {
 		f.PeerAddr = listener.WithPort(f.process.addr, defaultPeerPort)
 	}
 	f.DataDir = f.process.dataDir
@@ -122,8 +123,11 @@ func (f *schedulerFlags) listen() (err error) {
 		return fmt.Errorf("cannot listen (%w): set --addr to a free port of this machine, or to port 0 for any", err)
 	}
 	advertised, err := listener.Advertised("addr", f.process.addr, f.process.advertiseHost, f.Listener.Addr())
+	if err != nil {
+		return err
+	}
 	f.AdvertiseClientURLs = []url.URL{{Scheme: f.TLS.Scheme(), Host: advertised}}
-	return err
+	return nil
 }
 
 // run serves until a signal or a failure.
@@ -148,7 +152,7 @@ func (f *schedulerFlags) run(ctx context.Context, out io.Writer) error {
 	case err = <-n.Err():
 	case <-ctx.Done():
 	}
-	stop()
+	stop() // a second signal now ends the process at once
 	limit, cancel := context.WithTimeout(context.Background(), schedulerStopLimit)
 	defer cancel()
 	return errors.Join(err, n.Close(limit))

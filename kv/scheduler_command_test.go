@@ -58,8 +58,8 @@ func awaitAddress(t testing.TB, p *launcher.Process) string {
 	return fields["scheduler"]
 }
 
-// gRPC waits two minutes for a client that has connected and sends nothing. The scheduler has one
-// minute.
+// gRPC waits two minutes for a client that has connected and sends nothing. The scheduler must stop
+// within one minute.
 func TestSilentConnectionDoesNotDelaySIGTERM(t *testing.T) {
 	p := launchScheduler(t, "--data-dir", t.TempDir(), "--addr", anyPort)
 	silent, err := net.Dial("tcp", awaitAddress(t, p))

@@ -139,7 +139,8 @@ func (f *serveFlags) complete(cmd *cobra.Command) (err error) {
 	if f.Logger, f.TLS, err = f.process.load(cmd); err != nil {
 		return err
 	}
-	f.DataDir, f.Addr = f.process.dataDir, f.process.addr
+	f.DataDir = f.process.dataDir
+	f.Addr = f.process.addr
 	f.AdvertiseHost = f.process.advertiseHost
 	f.AllowedHosts = f.process.allowedHosts
 	mode, ok := readModes[f.reads]
@@ -187,8 +188,8 @@ func serve(ctx context.Context, cfg node.Config, out io.Writer) error {
 	stop()
 	limit, cancel := context.WithTimeout(context.Background(), stopLimit)
 	defer cancel()
-	if err := n.Close(limit); err != nil {
-		return err
+	if closeErr := n.Close(limit); closeErr != nil {
+		return closeErr
 	}
 	return err // nil or node.ErrRestart
 }

@@ -58,7 +58,8 @@ status 1.`,
 				return err
 			}
 			defer c.Close()
-			if len(args) == 0 || args[0] != "help" {
+			onlyHelp := len(args) > 0 && args[0] == "help" // help needs no cluster
+			if !onlyHelp {
 				if err := checkScheduler(ctx, c, min(timeout, connectTimeout)); err != nil {
 					return err
 				}

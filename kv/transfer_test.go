@@ -200,7 +200,8 @@ func changeLeader(t *testing.T, kv *client.Client, call int) {
 	regions, err := kv.Scheduler().ScanRegions(step(t), region.Range{}, 10)
 	if assert.NoError(t, err) && assert.Len(t, regions, 3) {
 		r := regions[call%3].Region
-		store := uint64(1 + (call+call/3)%3)
+		round := call / 3 // each round moves every region on by one store
+		store := uint64(1 + (call+round)%3)
 		assert.NoError(t, admin.Regions{Scheduler: kv.Scheduler()}.TransferLeader(step(t), r.ID, store))
 	}
 }
