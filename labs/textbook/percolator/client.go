@@ -1,4 +1,4 @@
-// The client: reads, the two phases of a commit, and what it does about the locks of others.
+// The client: reads, the two phases of a commit, and how it resolves other transactions' locks.
 
 package percolator
 
@@ -88,8 +88,8 @@ func (t *transaction) Commit() (uint64, error) {
 	return commitTS, nil
 }
 
-// finish releases the transaction's locks once its outcome is certain. Errors don't matter: others
-// resolve what is left.
+// finish releases the transaction's locks once its outcome is certain. It commits the keys, or
+// rolls them back if commitTS is 0. Errors don't matter: other clients resolve the remaining locks.
 func (t *transaction) finish(keys []string, commitTS uint64) {
 	for _, key := range keys {
 		_ = t.release(key, t.startTS, commitTS)
@@ -124,9 +124,9 @@ func (t *transaction) sendPastLocks(c command) (result, error) {
 	}
 }
 
-// resolve removes an expired lock. Its owner may be slow and not dead, so merely asking the primary
-// would not do: the answer could change. The rollback makes it final, or finds the commit. Then the
-// key follows its primary.
+// resolve removes an expired lock. The lock's owner may be slow and not dead, so it could still
+// commit after a mere look at its primary key. Therefore resolve tries to roll the primary back.
+// Either that succeeds, or the reply has the commit timestamp. Then key gets the same outcome.
 func (t *transaction) resolve(key string, l lock) error {
 	res, err := t.send(command{Op: opRollback, Key: l.Primary, StartTS: l.StartTS})
 	if err != nil || key == l.Primary {

@@ -85,14 +85,14 @@ type (
 		Primary string // the key whose record decides the transaction
 	}
 	record struct {
-		TS       uint64 // the one in its key
+		TS       uint64 // the timestamp in the record's key
 		StartTS  uint64
 		Rollback bool `json:",omitzero"`
 	}
 )
 
-// versionKey sorts the versions of a key together, the newest first. The length keeps a longer
-// key's versions from falling in between.
+// versionKey encodes a key and a timestamp so that the versions of a key sort together, the newest
+// first. The key's length comes first, so that the versions of a longer key can't fall in between.
 func versionKey(key string, ts uint64) []byte {
 	encoded := binary.AppendUvarint(nil, uint64(len(key)))
 	encoded = append(encoded, key...)
@@ -108,8 +108,8 @@ type row struct {
 	records  []record // the newest first
 }
 
-// get must not pass the lock of an older transaction, which may have a commit timestamp below this
-// snapshot already.
+// get returns the newest value that was committed at or before r.StartTS. If an older transaction
+// has locked the key, get returns that lock: its owner may still commit below r.StartTS.
 func (r *row) get() (result, error) {
 	if r.lock != nil && r.lock.StartTS <= r.StartTS {
 		return result{Lock: r.lock}, nil

@@ -219,8 +219,8 @@ func (n *node) Propose(command string) bool {
 	return true
 }
 
-// broadcast sends each follower what it lacks. That is also the heartbeat, and repeats what was
-// lost.
+// broadcast sends each follower the entries that it lacks. These messages also serve as heartbeats,
+// and they replace messages that were lost.
 func (n *node) broadcast() {
 	n.timer = heartbeatTicks
 	for _, peer := range n.peers() {
@@ -228,8 +228,8 @@ func (n *node) broadcast() {
 	}
 }
 
-// replicate sends a follower the entries from its next index on, or the snapshot if that has
-// replaced the first of them.
+// replicate sends a follower the entries from its next index on. If the first of these entries has
+// been compacted, replicate sends the snapshot instead.
 func (n *node) replicate(to int) {
 	prev := n.next[to] - 1
 	if prev < n.Snapshot.Index {
@@ -282,9 +282,9 @@ func (n *node) onAppendReply(from int, m message) {
 	}
 }
 
-// advanceCommit commits the last entry of this term that a majority has, and with it all before. An
-// entry of an earlier term isn't safe on a majority: a node whose last entry has a higher term can
-// still win an election, and replace it (figure 8).
+// advanceCommit commits the last entry of this term that a majority has, and so all entries before
+// it. An entry of an earlier term isn't safe even if a majority has it: a node whose last entry has
+// a higher term can still win an election, and replace that entry (figure 8).
 func (n *node) advanceCommit() {
 	for index := n.last(); index > n.commit && n.termAt(index) == n.Term; index-- {
 		replicas := 1
@@ -337,10 +337,10 @@ func (n *node) restore() {
 
 func (n *node) last() int { return n.Snapshot.Index + len(n.Log) }
 
-// after returns the entries after an index, which is between the snapshot's and the last.
+// after returns the entries after index. It requires n.Snapshot.Index <= index <= n.last().
 func (n *node) after(index int) []entry { return n.Log[index-n.Snapshot.Index:] }
 
-// termAt returns the term at an index, which is between the snapshot's and the last.
+// termAt returns the term at index. It requires n.Snapshot.Index <= index <= n.last().
 func (n *node) termAt(index int) uint64 {
 	if index == n.Snapshot.Index {
 		return n.Snapshot.Term
@@ -348,8 +348,8 @@ func (n *node) termAt(index int) uint64 {
 	return n.after(index - 1)[0].Term
 }
 
-// has reports whether this node has an entry of the current leader. Entries in the snapshot are
-// committed, so they match.
+// has reports whether this node has the entry that the current leader has at this index, with this
+// term. Entries in the snapshot are committed, so they always match the leader's.
 func (n *node) has(index int, term uint64) bool {
 	return index <= n.Snapshot.Index || index <= n.last() && n.termAt(index) == term
 }

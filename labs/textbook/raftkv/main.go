@@ -38,7 +38,9 @@ func main() {
 func run(client service.Client, dir string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	switch verb, arguments := flag.Arg(0), flag.NArg()-1; {
+	verb := flag.Arg(0)
+	arguments := flag.NArg() - 1
+	switch {
 	case verb == "serve" && arguments == 1:
 		id, err := strconv.Atoi(flag.Arg(1))
 		if err != nil {
@@ -49,10 +51,10 @@ func run(client service.Client, dir string) error {
 		return client.Put(ctx, flag.Arg(1), flag.Arg(2))
 	case verb == "get" && arguments == 1:
 		value, err := client.Get(ctx, flag.Arg(1))
-		if err == nil {
-			fmt.Println(value)
+		if err != nil {
+			return err
 		}
-		return err
+		fmt.Println(value)
 	case verb == "status" && arguments == 0:
 		for i := range client {
 			fmt.Println(i+1, client.Status(ctx, i+1))

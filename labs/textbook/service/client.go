@@ -40,6 +40,8 @@ func (c Client) Status(ctx context.Context, id int) string {
 	return "down"
 }
 
+// execute tries the servers in turn until one executes the request. It repeats a put only if the
+// last attempt has certainly not been proposed.
 func (c Client) execute(ctx context.Context, method, key, value string) (string, error) {
 	for i := 0; ctx.Err() == nil; i++ {
 		server := i % len(c)

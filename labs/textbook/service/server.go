@@ -49,7 +49,7 @@ type server struct {
 
 // command is an entry of the log.
 type command struct {
-	ID         string // finds the request that waits for it
+	ID         string // identifies the request that waits for this command
 	Put        bool
 	Key, Value string
 }
@@ -97,8 +97,9 @@ func Serve(id int, addrs []string, dir string) error {
 	return listener.NewHTTPServer(mux, nil, host).Serve(lis)
 }
 
-// call runs a method of the node. If it panics, the process ends: net/http would recover, and go on
-// with a damaged node.
+// call runs a method of the node under s.mu, and then takes a snapshot if one is due. The method
+// runs in a goroutine of its own, so that a panic ends the process. In the goroutine of a handler,
+// net/http would recover from the panic, and the server would go on with a damaged node.
 func (s *server) call(method func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -161,7 +162,8 @@ func (s *server) status(w http.ResponseWriter, _ *http.Request) {
 	_, _ = io.WriteString(w, text) // the client may have gone
 }
 
-// Save implements raft.Host. A node that can't keep its promises must stop.
+// Save implements raft.Host. If the write fails, the process ends: the node must not go on as if
+// its state were durable.
 func (s *server) Save(state []byte) {
 	if err := atomicfile.Write(vfs.Default, s.file, state); err != nil {
 		log.Fatalf("cannot save the state of Raft: %v", err)
