@@ -66,8 +66,10 @@ func clip(text string, room float64) string {
 // wrap breaks a text into lines that fit the room.
 func wrap(text string, room float64) (lines []string) {
 	for word := range strings.FieldsSeq(text) {
-		if n := len(lines) - 1; n >= 0 && widthOf(lines[n]+" "+word) <= room {
-			lines[n] += " " + word
+		last := len(lines) - 1
+		fitsLastLine := last >= 0 && widthOf(lines[last]+" "+word) <= room
+		if fitsLastLine {
+			lines[last] += " " + word
 		} else {
 			lines = append(lines, clip(word, room))
 		}
@@ -113,7 +115,7 @@ func newLayout(f Figure) *layout {
 	for _, s := range f.Steps {
 		for _, r := range s.Rows {
 			if !s.Wrong { // a wrong step may make a row higher, but only while it is shown
-				l.heights[r.Name] = max(l.heights[r.Name], l.drawRow(new(canvas), r, r, 0))
+				l.heights[r.Name] = max(l.heights[r.Name], l.rowHeight(r))
 			}
 		}
 	}
@@ -146,7 +148,7 @@ func (l *layout) state(c *canvas, i int) (y float64) {
 	}
 	for _, name := range l.names {
 		r, old := step.row(name), before.row(name)
-		height := max(l.heights[name], l.drawRow(new(canvas), r, r, 0))
+		height := max(l.heights[name], l.rowHeight(r))
 		if r.Fault == "" {
 			c.rect("card", 1, y, panelWidth-2, height)
 			c.add(`<g>`)
@@ -180,6 +182,9 @@ func (l *layout) legend(c *canvas, y float64) float64 {
 	}
 	return y + 17
 }
+
+// rowHeight measures a row by drawing it on a canvas that is thrown away.
+func (l *layout) rowHeight(r Row) float64 { return l.drawRow(new(canvas), r, r, 0) }
 
 // drawRow draws the content of a row, marks what the old row lacks, and returns the height.
 func (l *layout) drawRow(c *canvas, r, old Row, top float64) float64 {
@@ -232,17 +237,21 @@ func (l *layout) drawRow(c *canvas, r, old Row, top float64) float64 {
 // arrow stands for equal messages that follow each other, from one sender or to one receiver.
 type arrow []Message
 
+// arrowsOf groups messages into at most maxArrows arrows. If there are more, the last arrow only
+// says how many are left out.
 func arrowsOf(messages []Message) (arrows []arrow) {
 	for _, m := range messages {
-		if n := len(arrows) - 1; n >= 0 && arrows[n].takes(m) {
-			arrows[n] = append(arrows[n], m)
+		last := len(arrows) - 1
+		if last >= 0 && arrows[last].takes(m) {
+			arrows[last] = append(arrows[last], m)
 		} else {
 			arrows = append(arrows, arrow{m})
 		}
 	}
 	if more := len(arrows) - maxArrows; more > 0 {
 		from := arrows[maxArrows-1][0].From
-		arrows = append(arrows[:maxArrows-1], arrow{{From: from, To: from, Text: fmt.Sprintf("… and %d more", more+1)}})
+		summary := Message{From: from, To: from, Text: fmt.Sprintf("… and %d more", more+1)}
+		arrows = append(arrows[:maxArrows-1], arrow{summary})
 	}
 	return arrows
 }
@@ -293,7 +302,7 @@ func (l *layout) messages(c *canvas, i int, height float64) {
 		text = clip(text, panelWidth-14)
 		half := widthOf(text)/2 + 5
 		middle := min(max((low+high)/2, half+1), panelWidth-half-1)
-		if low == high {
+		if low == high { // an event within one lane has no arrow
 			c.rect("event", middle-half, y-16, 2*half, 19)
 			y += 4.5
 		} else {

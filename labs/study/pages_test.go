@@ -79,8 +79,10 @@ func TestGuideShowsTheCostsOfOperations(t *testing.T) {
 		require.NoError(t, err)
 		took := m.Latencies[0].Microseconds()
 		roundTrips, syncsInARow := took/1000, took%1000
-		figures := strings.Fields(fmt.Sprint(roundTrips, syncsInARow, m.LogSyncs, m.Messages))
-		return append([]string{what, "TinyKV" + how}, figures...)
+		return []string{
+			what, "TinyKV" + how,
+			fmt.Sprint(roundTrips), fmt.Sprint(syncsInARow), fmt.Sprint(m.LogSyncs), fmt.Sprint(m.Messages),
+		}
 	}
 	checkGenerated(t, "README.md", markdown([][]string{
 		{"operation", "system", "round trips", "syncs in a row", "syncs in all", "messages"},

@@ -82,9 +82,10 @@ func (t terminal) table(c *Comparison) string {
 	for i, row := range c.cells() {
 		line := fmt.Sprintf("  %-18s %9s %9s %9s", row[0], row[1], row[2], row[3])
 		switch {
-		case i > 0 && c.Rows[i-1].better():
+		case i == 0: // the headings
+		case c.Rows[i-1].better():
 			line = t.paint(blue, line+"  ▲ better")
-		case i > 0 && c.Rows[i-1].worse():
+		case c.Rows[i-1].worse():
 			line = t.paint(orange, line+"  ▼ worse")
 		}
 		b.WriteString(line + "\n")
@@ -109,7 +110,12 @@ func (t terminal) line(e *Experiment, c *Comparison) string {
 // mainChanges describes at most n of the rows that count, or returns "-" if none does.
 func mainChanges(c *Comparison, n int, counts func(Row) bool, predicted []Metric) string {
 	rows := slices.DeleteFunc(slices.Clone(c.Rows), func(r Row) bool { return !counts(r) })
-	rank := func(r Row) uint { return uint(slices.Index(predicted, r.Metric)) } // the index -1 comes last
+	rank := func(r Row) int {
+		if i := slices.Index(predicted, r.Metric); i >= 0 {
+			return i
+		}
+		return len(predicted) // after all predicted metrics
+	}
 	size := func(r Row) float64 { return math.Abs(math.Log(r.gain())) }
 	slices.SortStableFunc(rows, func(a, b Row) int {
 		return cmp.Or(cmp.Compare(rank(a), rank(b)), cmp.Compare(size(b), size(a)))

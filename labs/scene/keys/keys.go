@@ -22,7 +22,7 @@ type Player struct {
 	clients  []*client
 	keys     map[string]bool
 	queue    *lockwait.Queue
-	requests []request // that have waited; the id in the queue is the index plus 1
+	requests []request // the requests that have waited; a request's id in the queue is its index plus 1
 	sent     []scene.Message
 }
 
@@ -61,7 +61,8 @@ func (p *Player) Do(line string) []scene.Message {
 	return p.sent
 }
 
-// keysOf returns the keys that a command names, or all keys if it names none.
+// keysOf returns the keys that a command names, and adds them to p.keys. If the command names no
+// key, keysOf returns all of p.keys.
 func (p *Player) keysOf(command string) (keys []string) {
 	for _, word := range strings.Fields(command)[1:] {
 		key, _, _ := strings.Cut(strings.TrimLeft(word, "-=+!"), "=")

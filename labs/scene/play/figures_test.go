@@ -30,8 +30,8 @@ const (
 	maxSteps = 15
 )
 
-// typicalMistakes are mutants beside those that the scenes show. The scenes of their stages must
-// find them.
+// typicalMistakes are mutants that no figure shows. Each must still make a scene of its stage
+// differ from the reference.
 var typicalMistakes = []string{
 	"2ab/previous_is_not_checked", "2ab/heartbeats_and_appends_tell_no_commit",
 	"3bb/version_stays", "3bb/nobody_campaigns", "4b/lock_stays", "4b/version_at_the_start",
@@ -131,8 +131,8 @@ func TestFiguresMatchTheCode(t *testing.T) {
 			if script.Mutant != "" {
 				wrong := wrongSteps(t, file, script)
 				figure.Steps = script.Fork(wrong, figure.Steps)
-				// With the same commands, the mutant must part from the reference, but not in a
-				// common step.
+				// With the same commands, the mutant must differ from the reference, but only after
+				// the common steps.
 				compared, difference := play(script, "wrong").Compare(wrong)
 				assert.NotEmpty(t, difference, "the wrong program does what the reference does")
 				assert.True(t, figure.Steps[compared.First].Wrong,
@@ -155,7 +155,8 @@ func TestFiguresMatchTheCode(t *testing.T) {
 func TestEachHandoutShowsTheScenesOfItsStage(t *testing.T) {
 	for _, stage := range course.Stages() {
 		files := scripts(t, stage.ID)
-		assert.Equal(t, stage.Project != 1 && stage.Project != 5, len(files) > 0, "scenes of %s", stage.ID)
+		needsScenes := stage.Project != 1 && stage.Project != 5
+		assert.Equal(t, needsScenes, len(files) > 0, "scenes of %s", stage.ID)
 		for _, page := range []string{stage.Handout, "doc/scenes.md"} {
 			text, err := os.ReadFile(filepath.Join(root, page))
 			require.NoError(t, err)

@@ -94,7 +94,9 @@ func check(file, text string, run scene.Figure) (scene.Figure, string) {
 		return reference.Compare(run.Steps)
 	}
 	run.Title = cmp.Or(run.Title, filepath.Base(file))
-	if strings.Contains(text, "\n  ") {
+	hasExpectedOutput := strings.Contains(text, "\n  ") // such lines are indented
+	if hasExpectedOutput {
+		// Each part is a command with its output.
 		want := strings.Split("\n"+text, "\n> ")[1:]
 		got := strings.Split("\n"+rafttest.RunScript(text), "\n> ")[1:]
 		for i := range min(len(want), len(run.Steps)) {

@@ -58,7 +58,7 @@ func (p *raftPlayer) showMessage(n *network, match []string) {
 	n.send("node "+from, "node "+to, text, fate)
 }
 
-// State implements scene.Player. Of a node that is down it shows the disk.
+// State implements scene.Player. For a node that is down, it shows the state on the disk.
 func (p *raftPlayer) State() (s scene.State) {
 	for _, n := range p.script.Nodes() {
 		hard, _, err := n.Disk.InitialState()
@@ -81,8 +81,8 @@ func (p *raftPlayer) State() (s scene.State) {
 	return s
 }
 
-// noteOf returns what a leader knows of its followers, or another node's vote. It adds the voters
-// unless all nodes are.
+// noteOf returns the note in a node's row. If not all nodes are voters, the note lists the voters.
+// Otherwise it has a leader's match indexes, or another node's vote.
 func noteOf(status raft.Status, vote uint64, nodes int) string {
 	var parts []string
 	if conf := status.ConfState; len(conf.Voters) > 0 && len(conf.Voters) != nodes {
@@ -110,8 +110,8 @@ func fault(down, cut bool) string {
 	return ""
 }
 
-// logBoxes returns the boxes of a log. Every log begins with a snapshot at start, which is not
-// shown.
+// logBoxes returns the boxes of a log. Every log begins with an initial snapshot at the index
+// start, which is not shown. The entries up to the index compacted share one box.
 func logBoxes(start, compacted, commit uint64, log []raft.Entry, format func(*raft.Entry) string) (boxes []scene.Box) {
 	if compacted > start {
 		label := "compacted"

@@ -87,13 +87,15 @@ func (p *storePlayer) addLog(row *scene.Row, s *storetest.Store) {
 func (p *storePlayer) addRegions(row *scene.Row, s *storetest.Store) {
 	for _, id := range slices.Sorted(maps.Keys(s.Views)) {
 		v := s.Views[id]
-		look := scene.Outlined
-		switch {
-		case len(v.Region.Peers) == 0 && !v.Removed:
+		if v.Removed {
+			continue
+		}
+		if len(v.Region.Peers) == 0 {
 			row.Note += fmt.Sprintf("a peer of region %d without data ", id)
 			continue
-		case v.Removed:
-			continue
+		}
+		look := scene.Outlined
+		switch {
 		case v.Leads():
 			look = scene.Filled
 		case v.Role(v.Peer.ID) == replica.Learner:

@@ -39,15 +39,18 @@ func (p *storePlayer) report(s *storetest.Store, options map[string]string) {
 	must(p.view.StoreHeartbeat(cluster.StoreStats{StoreID: s.ID, Capacity: storeBytes, Available: storeBytes}, p.now))
 	for _, id := range slices.Sorted(maps.Keys(s.Views)) {
 		v := s.Views[id]
+		if !v.Reports() || v.Removed {
+			continue
+		}
+		if options["region"] != "" && number(options["region"]) != id {
+			continue
+		}
 		info := cluster.RegionInfo{Region: v.Region, Leader: v.Peer, Term: v.Term, Learners: v.Learners,
 			Pending: v.Pending, ApproximateSize: regionBytes}
-		switch {
-		case !v.Reports() || v.Removed:
-		case options["region"] != "" && number(options["region"]) != id:
-		case options["late"] != "":
+		if options["late"] != "" {
 			p.late = append(p.late, info)
 			p.sendReport(info, "delayed")
-		default:
+		} else {
 			p.sendReport(info, "")
 		}
 	}

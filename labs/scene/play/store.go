@@ -115,6 +115,8 @@ func (p *storePlayer) onStore(verb string, s *storetest.Store, args []string, op
 	name := storeName(s.ID)
 	switch verb {
 	case "elect":
+		// The election runs on a network that holds no messages, and the figure shows only its
+		// result.
 		hold := p.Network
 		p.Network = nil
 		if p.cut == 0 {
@@ -217,7 +219,8 @@ func (p *storePlayer) after(s *storetest.Store, e store.Effect) {
 			continue
 		}
 		r.result = cmp.Or(strings.Join(r.Values, " "), "ok")
-		for err := r.Err(); err != nil; err = errors.Unwrap(err) { // a learner's code may wrap it
+		// The result of a failure is the type of the innermost error: a learner's code may wrap it.
+		for err := r.Err(); err != nil; err = errors.Unwrap(err) {
 			errorType := reflect.Indirect(reflect.ValueOf(err)).Type()
 			r.result = strings.TrimSuffix(errorType.Name(), "Error")
 		}
@@ -245,8 +248,10 @@ func (p *storePlayer) take(verb string, filter []string) {
 		words := []string{
 			fmt.Sprintf("%d->%d", m.From.StoreID, m.To.StoreID), m.Raft.Type.String(), fmt.Sprint("r", m.RegionID),
 		}
-		if slices.ContainsFunc(filter, func(word string) bool { return !slices.Contains(words, word) }) {
-			return false
+		for _, wanted := range filter {
+			if !slices.Contains(words, wanted) {
+				return false
+			}
 		}
 		fate := ""
 		switch {

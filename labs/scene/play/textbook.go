@@ -88,6 +88,7 @@ func (h *host) start() {
 // tickUntil delivers all messages after each tick, for at most two election timeouts.
 func (h *host) tickUntil(done func() bool) {
 	for range 2 * raft.MaxElectionTicks {
+		// A delivery may send more messages. The limit ends an exchange that would never stop.
 		for i := 0; i < min(len(h.inTransit), 1000); i++ {
 			h.inTransit[i]()
 		}
@@ -172,8 +173,8 @@ func newTextbookPercolator() scene.Player {
 	}
 }
 
-// Do implements scene.Player. Each command has ten timestamps, so that they don't depend on the
-// design.
+// Do implements scene.Player. Each command begins at the next multiple of ten on the clock, so the
+// timestamps in a figure don't depend on how many the learner's code takes.
 func (p *textbookPercolator) Do(line string) []scene.Message {
 	name, command, _ := strings.Cut(line, ": ")
 	first := p.clock/10*10 + 10
@@ -236,6 +237,7 @@ func (p *textbookPercolator) State() scene.State {
 	s := scene.State{Rows: slices.Clone(p.rows[min(1, len(p.rows)):])} // the first client has prepared the keys
 	for _, key := range []string{"a", "b"} {
 		row := scene.Row{Name: "key " + key}
+		// Read at the last of the ten timestamps of each command.
 		for ts := uint64(9); ts < p.clock+10; ts += 10 {
 			value, found, err := percolator.Begin(p, ts).Get(key)
 			must(err)

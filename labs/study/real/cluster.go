@@ -107,15 +107,18 @@ func key(i int, n uint64) []byte { return fmt.Appendf(nil, "%02d/%016d", i, n) }
 var value = []byte(strings.Repeat("v", 50))
 
 // prepare splits the regions, and writes the keys that clients read.
-func (l *load) prepare(ctx context.Context) (err error) {
+func (l *load) prepare(ctx context.Context) error {
 	var boundaries [][]byte
 	for i := 1; i < l.Regions; i++ {
 		boundaries = append(boundaries, memcomparable.Encode(fmt.Appendf(nil, "%02d", i)))
 	}
-	for percent := 0; len(boundaries) > 0 && percent < 100; {
-		if _, percent, err = l.client.Scheduler().SplitRegions(ctx, boundaries); err != nil {
+	isSplit := len(boundaries) == 0
+	for !isSplit {
+		_, percent, err := l.client.Scheduler().SplitRegions(ctx, boundaries)
+		if err != nil {
 			return fmt.Errorf("split the regions: %w", err)
 		}
+		isSplit = percent >= 100
 	}
 	for i := range l.Regions {
 		if err := l.client.Raw().Put(ctx, key(i, 0), value); err != nil {
@@ -141,6 +144,9 @@ func (l *load) measure(ctx context.Context, length time.Duration) (figures, erro
 	}
 	result := study.Timings(latencies, time.Since(began))
 	after, err := l.counters(ctx)
+	if err != nil {
+		return nil, err
+	}
 	for store := range after {
 		for metric, total := range after[store] {
 			perOp := (total - before[store][metric]) / float64(len(latencies))
@@ -150,7 +156,7 @@ func (l *load) measure(ctx context.Context, length time.Duration) (figures, erro
 			}
 		}
 	}
-	return result, err
+	return result, nil
 }
 
 // run runs the clients for a time, and returns the latencies in ascending order. Each client

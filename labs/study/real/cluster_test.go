@@ -65,7 +65,8 @@ func TestLoadReadsTheCountersOfAStore(t *testing.T) {
 
 	l := &load{Workload: &sim.Workload{Regions: 2, Clients: 1}, client: c}
 	require.NoError(t, l.prepare(ctx))
-	for _, l.Operation = range []sim.Operation{sim.OpGet, sim.OpPut, sim.OpTransaction} {
+	for _, op := range []sim.Operation{sim.OpGet, sim.OpPut, sim.OpTransaction} {
+		l.Operation = op
 		got, err := l.measure(ctx, 0)
 		require.NoError(t, err)
 		assert.Positive(t, got[study.Throughput])
