@@ -41,7 +41,7 @@ them.`,
 			bugs = slices.DeleteFunc(bugs, func(b mutant.Bug) bool {
 				return only != nil && !slices.Contains(only, b.Name)
 			})
-			if len(bugs) < max(1, len(only)) {
+			if len(bugs) == 0 || len(bugs) < len(only) {
 				return errors.New("no such bug: run this in a clone of TinyKV, with names from labs/bugs")
 			}
 			return searchBugs(cmd, here.Root, bugs, time.Duration(minutes)*time.Minute, verbose)
@@ -53,6 +53,8 @@ them.`,
 	return command
 }
 
+// searchBugs searches for each bug and prints the result. It returns errSilent if a search fails to
+// find its bug.
 func searchBugs(cmd *cobra.Command, root string, bugs []mutant.Bug, limit time.Duration, verbose bool) (missed error) {
 	out := cmd.OutOrStdout()
 	for _, b := range bugs {

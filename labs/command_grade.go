@@ -67,10 +67,13 @@ doc/grading.md says what the grader prevents, and when you need a container.`,
 				course: here.Root, learner: args[0], table: course.Stages(), stages: stages, packs: packs, flags: f,
 				limit: limit,
 			})
-			if err == nil && !r.Passed() {
-				err = errSilent
+			if err != nil {
+				return err
 			}
-			return err
+			if !r.Passed() {
+				return errSilent
+			}
+			return nil
 		},
 	}
 	f.add(command)
@@ -98,7 +101,7 @@ type gradeJob struct {
 // tree.
 func gradeTree(ctx context.Context, w io.Writer, job gradeJob) (r *grade.Report, err error) {
 	defer func() {
-		if r == nil {
+		if r == nil { // an error has prevented the grade, and the report files must say so
 			err = job.flags.notGraded(err)
 		}
 	}()

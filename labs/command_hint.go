@@ -51,11 +51,10 @@ func showHint(w io.Writer, root, word string, tier int) error {
 	id, _, hasNumber := strings.Cut(word, ".")
 	stage, ok := course.ByID(id)
 	if !ok {
-		_, err := course.Select(id)
-		if err == nil {
-			err = fmt.Errorf("%q selects several stages: name one, as in make hint STAGE=1a", id)
+		if _, err := course.Select(id); err != nil {
+			return err
 		}
-		return err
+		return fmt.Errorf("%q selects several stages: name one, as in make hint STAGE=1a", id)
 	}
 	if tier < 0 || tier > len(hint.Tiers) {
 		return fmt.Errorf("TIER=%d: use 1 for the nudge, 2 for the idea, 3 for the way", tier)
@@ -119,6 +118,8 @@ func seenTiers(seen int) string {
 	return strings.Repeat("●", seen) + strings.Repeat("○", len(hint.Tiers)-seen)
 }
 
+// showTiers prints one tier of a hint, and records that the learner has seen it. If tier is 0, it
+// prints all tiers that the learner has seen, or else the first.
 func showTiers(w io.Writer, root string, h hint.Hint, seen hint.Seen, tier int) error {
 	first, last := tier, tier
 	if tier == 0 {

@@ -29,11 +29,11 @@ func init() { register(huntCommand()) }
 // huntFile is the record of a hunt, in its scratch copy.
 const huntFile = ".labs/hunt.json"
 
-// huntTries is how many mistakes are tried for one that a seeded test finds. The name of any other
-// test says much about the mistake.
+// huntTries limits how many mistakes a hunt plants until a seeded test fails. Only the last try
+// also runs the other tests, because their names give the mistake away.
 const huntTries = 5
 
-// huntLines is what a hunt prints beside the message of the failure.
+// huntLines is the number of lines that a hunt prints in addition to the message of the failure.
 const huntLines = 14
 
 // hunt is a search for a mistake in a scratch copy.
@@ -93,7 +93,8 @@ none. The exit status is 1 while a test fails after your repair.`,
 	return command
 }
 
-// findHunt returns the hunt whose scratch copy is this tree or belongs to it, or nil.
+// findHunt returns the current hunt, or nil if there is none. The tree here can be the scratch copy
+// itself, or the tree that contains the scratch copy.
 func findHunt(here *workspace.Tree) (*hunt, error) {
 	for _, root := range []string{here.Root, filepath.Join(here.Root, workspace.ScratchDir)} {
 		var h hunt
@@ -186,7 +187,8 @@ func huntOrder(s course.Stage, all bool) []course.Test {
 			runs = append(runs, t)
 		}
 	}
-	if !all && len(rest) < len(s.Tests) {
+	hasSeededTest := len(runs) > 0 || len(generated) > 0
+	if hasSeededTest && !all {
 		rest = nil
 	}
 	return slices.Concat(runs, generated, rest)
@@ -200,19 +202,22 @@ func (h *hunt) firstFailure(ctx context.Context, order []course.Test) (*grade.Te
 		return nil, err
 	}
 	tests, buildErr, err := grade.Build(ctx, opts, h.stage)
-	if err != nil || ctx.Err() != nil {
-		return nil, cmp.Or(ctx.Err(), err)
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	if err != nil {
+		return nil, err
 	}
 	if buildErr != "" {
 		return nil, fmt.Errorf("the code in %s does not compile:\n%s", workspace.ScratchDir, buildErr)
 	}
 	defer tests.Close()
 	for _, t := range order {
-		switch result := tests.Run(ctx, t); result.Outcome {
-		case grade.Passed:
-		case grade.NotRun:
+		result := tests.Run(ctx, t)
+		if result.Outcome == grade.NotRun {
 			return nil, cmp.Or(ctx.Err(), errors.New(result.Message))
-		default:
+		}
+		if result.Outcome != grade.Passed {
 			return &result, nil
 		}
 	}
@@ -271,9 +276,12 @@ func (h *hunt) printAnswer(out io.Writer) error {
 		return err
 	}
 	mistakes, err := mutant.Huntable(reference, h.stage)
+	if err != nil {
+		return err
+	}
 	i := slices.IndexFunc(mistakes, func(e mutant.Entry) bool { return hashOf(e) == h.Mistake })
 	if i < 0 {
-		return cmp.Or(err, fmt.Errorf("%s names no mistake of the stage: begin a new hunt", huntFile))
+		return fmt.Errorf("%s names no mistake of the stage: begin a new hunt", huntFile)
 	}
 	fmt.Fprintf(out, "The mistake: %s.\nIts consequence: %s.\n", mistakes[i].Bug, mistakes[i].Consequence)
 	for _, edit := range mistakes[i].Edits {

@@ -75,10 +75,13 @@ func corpusCommand(name string, kind mutant.Kind, short, long string) *cobra.Com
 			if jsonFile != "" {
 				err = cmp.Or(err, writeCorpusJSON(jsonFile, kind, results))
 			}
-			if err == nil && !mutant.Good(results) {
-				err = errSilent
+			if err != nil {
+				return err
 			}
-			return err
+			if !mutant.Good(results) {
+				return errSilent
+			}
+			return nil
 		},
 	}
 	command.Flags().StringVar(&only, "name", "", "run only the entry with this `name`")
@@ -167,12 +170,18 @@ func (c corpusRun) entries(s course.Stage) ([]mutant.Entry, error) {
 		return mutant.Mechanical(tree, s)
 	}
 	entries, err := mutant.Load(c.root, c.kind, s)
-	if err != nil || c.kind != mutant.Variants {
-		return entries, err
+	if err != nil {
+		return nil, err
+	}
+	if c.kind != mutant.Variants {
+		return entries, nil
 	}
 	wrapped, err := mutant.WrappedErrors(c.root, course.Stages())
+	if err != nil {
+		return nil, err
+	}
 	wrapped.Stage = s.ID
-	return append(entries, wrapped), err
+	return append(entries, wrapped), nil
 }
 
 // skips reports whether the run leaves out a test.

@@ -91,15 +91,16 @@ func printSizes(out io.Writer, reference overlay.Files, stages []course.Stage, w
 		words := 0
 		for _, d := range declarations {
 			names[d.Role] = append(names[d.Role], d.Name)
-			switch {
-			case d.Role == starter.Given:
+			if d.Role == starter.Given {
 				continue
-			case d.Role != starter.Helper:
-				words += len(strings.Fields(d.Doc))
-			case d.IsFunction:
-				helpers++
 			}
 			lines += countCodeLines(d.Text)
+			isStub := d.Role != starter.Helper
+			if isStub {
+				words += len(strings.Fields(d.Doc))
+			} else if d.IsFunction {
+				helpers++
+			}
 		}
 		fmt.Fprintf(out, row, s.ID, len(s.Functions), helpers, lines, words)
 		if withNames {

@@ -35,11 +35,13 @@ The file describes your code as it is now. Run the command again after changes.
 				return fmt.Errorf("there is no stage %q", id)
 			}
 			here, err := workspace.Find(".")
-			if err == nil && current {
-				id, err = here.Current()
-			}
 			if err != nil {
 				return err
+			}
+			if current {
+				if id, err = here.Current(); err != nil {
+					return err
+				}
 			}
 			path, err := here.OverlayFile(id)
 			if err != nil {

@@ -41,7 +41,7 @@ the commands in the handouts work. go doc ./labs/internal/proof lists the checks
 			}
 			if len(problems) > 0 {
 				for _, p := range problems {
-					if p.Stage == "course" {
+					if p.Stage == "course" { // Logf has printed the problems of single stages
 						fmt.Fprintln(out, p)
 					}
 				}

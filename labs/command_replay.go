@@ -124,10 +124,10 @@ func readRun(root, file string) (*failedRun, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read the run to replay: %w", err)
 	}
-	switch {
-	case header == failureHeader:
+	if header == failureHeader {
 		return readFailure(root, file, fields)
-	case !traceHeader.MatchString(header):
+	}
+	if !traceHeader.MatchString(header) {
 		return nil, fmt.Errorf("%s is neither a trace nor a failure of make soak", file)
 	}
 	m := testOfRun.FindStringSubmatch(fields["test"])
@@ -156,6 +156,8 @@ func visualizationOf(trace string) string {
 	return page
 }
 
+// readFailure returns the run in a failure file of labs soak. The run is replayed from its trace if
+// that file still exists, and otherwise from its seed.
 func readFailure(root, file string, fields map[string]string) (*failedRun, error) {
 	if trace := fields["trace"]; trace != "" {
 		path := filepath.Join(root, filepath.FromSlash(trace))
@@ -198,7 +200,7 @@ func readFields(file string) (header string, fields map[string]string, err error
 			fields[key] = value
 		}
 	}
-	return header, fields, nil // a long line is not a header
+	return header, fields, nil // Scan fails at a very long line, which just ends the fields
 }
 
 // replay runs the test again.

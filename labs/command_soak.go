@@ -65,7 +65,7 @@ status is 0 if all seeds have run and none failed.`,
 			}
 			f.limit = time.Duration(f.minutes * float64(time.Minute))
 			if !cmd.Flags().Changed("seeds") && f.minutes > 0 {
-				f.seeds = 0
+				f.seeds = 0 // only the time limits the run
 			} else if f.seeds == 0 {
 				return errors.New("set SEEDS or MINUTES to a number above 0")
 			}
@@ -229,7 +229,7 @@ func (s *soakScreen) text(r soak.Result) string {
 	}
 	rate := float64(r.Done) / max(r.Took.Seconds(), 0.001)
 	text := fmt.Sprintf("%s  %s  %.0f/s  %d failures", s.stage, seeds, rate, r.Failures)
-	left := time.Duration(-1)
+	left := time.Duration(-1) // negative: unknown
 	if r.Total > 0 && rate > 0 {
 		left = time.Duration(float64(r.Total-r.Done) / rate * float64(time.Second))
 	}
@@ -318,6 +318,7 @@ func tracesOf(f soak.Failure) []string {
 			return true
 		}
 		last := rest[len(rest)-1]
-		return '0' <= last && last <= '9'
+		followsDigit := '0' <= last && last <= '9'
+		return followsDigit
 	})
 }

@@ -25,10 +25,11 @@ that you implement. It needs no network later.`,
 		Example: "  labs start --dir ../my-tinykv\n  labs start --dir ../my-tinykv --from 2ab",
 		Args:    cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			stages, err := course.Select(from)
-			if from == "" {
-				stages, err = course.Select()
+			var words []string // without words, Select returns all stages
+			if from != "" {
+				words = []string{from}
 			}
+			stages, err := course.Select(words...)
 			if err != nil {
 				return err
 			}

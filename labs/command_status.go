@@ -67,17 +67,19 @@ func printStubs(out io.Writer, stages []course.Stage, stubs func(course.Stage) (
 	count := 0
 	for _, s := range stages {
 		functions, err := stubs(s)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
-		case len(functions) == 0:
-		case first:
+		}
+		if len(functions) == 0 {
+			continue
+		}
+		if first {
 			first = false
 			fmt.Fprintf(out, "not implemented in %s:\n", s.ID)
 			for _, f := range functions {
 				fmt.Fprintf(out, "  %s\n", f)
 			}
-		default:
+		} else {
 			later = append(later, s.ID)
 			count += len(functions)
 		}
@@ -105,8 +107,11 @@ func givenStages(here *workspace.Tree) map[string]bool {
 // the learner implements.
 func selectedStages(here *workspace.Tree, words []string) ([]course.Stage, error) {
 	stages, err := course.Select(words...)
-	if err != nil || len(words) > 0 {
-		return stages, err
+	if err != nil {
+		return nil, err
+	}
+	if len(words) > 0 {
+		return stages, nil
 	}
 	given := givenStages(here)
 	return slices.DeleteFunc(stages, func(s course.Stage) bool { return given[s.ID] }), nil

@@ -16,7 +16,8 @@ func TestHelpFitsTheTerminal(t *testing.T) {
 	for _, c := range root.Commands() {
 		words = append(words, []string{c.Name(), "--help"})
 	}
-	for _, columns = range []int{80, 100} {
+	for _, width := range []int{80, 100} {
+		columns = width // the templates read it
 		for _, w := range words {
 			out, err := typed(t, root, "", w...)
 			require.NoError(t, err, "%s", out)

@@ -48,7 +48,7 @@ func TestHuntFromFailingRunToRepair(t *testing.T) {
 
 	last, err := report.ReadLast(".")
 	require.NoError(t, err)
-	last.Finished[stage.ID] = true // and no test passes now, as after a mistake that a handout asks for
+	last.Finished[stage.ID] = true // it stays finished even though no test passes now
 	require.NoError(t, last.Write("."))
 	run, err := typed(t, huntCommand(), "", stage.ID, "--seed", "1")
 	require.NoError(t, err, run)

@@ -199,23 +199,27 @@ func runStages(ctx context.Context, w io.Writer, here *workspace.Tree, f runFlag
 	return r, cmp.Or(report.Summary(w, r), last.Write(root), f.writeReports(r))
 }
 
-// ownCode returns a [grade.Options.Fallback] for a tree without stubs that panic, or nil. Such a
-// tree may declare different types than the reference, so that the two don't compile together; then
-// all stages are tested with the learner's code. The overlays then keep only hidden tests and the
-// optimizations that the learner has not begun.
+// ownCode returns a [grade.Options.Fallback] if the learner has implemented all stages, except
+// perhaps for optimizations. Otherwise it returns nil.
+//
+// A learner's code may declare different types than the reference, so that the two don't compile
+// together. The fallback then tests all stages with the learner's code. Its overlays keep only the
+// hidden tests and the optimizations that the learner has not implemented.
 func ownCode(root string, overlays map[string]overlay.Files) (func(stage string) overlay.Files, error) {
 	var own []string
 	for _, s := range course.Stages() {
 		files, err := overlay.ReadFiles(root, s.Files())
-		switch {
-		case err == nil && len(starter.Unimplemented(files, s)) == 0:
-			own = append(own, s.Files()...)
-		case err != nil || !s.IsOptimization():
+		if err != nil {
 			return nil, err
+		}
+		if len(starter.Unimplemented(files, s)) == 0 {
+			own = append(own, s.Files()...)
+		} else if !s.IsOptimization() {
+			return nil, nil // this stage needs the reference
 		}
 	}
 	return func(stage string) overlay.Files {
-		changes := overlays[stage].Over(nil)
+		changes := overlays[stage].Over(nil) // a copy
 		for _, file := range own {
 			delete(changes, file)
 		}

@@ -282,7 +282,7 @@ func TestReportsWithoutAGradeHaveNoPoints(t *testing.T) {
 	}
 }
 
-// The test injects the changes.
+// The test sends the names of changed files itself, so it needs no notifications of the system.
 func TestWatchRunsAgainAfterASave(t *testing.T) {
 	here := sumTree(t, sumWrong)
 	out := &syncBuffer{}
@@ -337,7 +337,7 @@ func TestInterruptedRunReportsFinishedTests(t *testing.T) {
 	t.Setenv("SLOW", slow)
 	ctx, cancel := context.WithCancel(t.Context())
 	out := &syncBuffer{}
-	go func() { // the first two have ended when the third is running
+	go func() { // interrupts the run in the third test, when the first two have ended
 		for ctx.Err() == nil {
 			if _, err := os.Stat(slow + ".began"); err == nil {
 				break

@@ -148,7 +148,7 @@ func TestReplayOfASoakFailure(t *testing.T) {
 	assert.True(t, result.Good(), out.String())
 }
 
-// One of the three stages has no seeded tests, and one does not compile.
+// Two of the four stages have seeded tests. One has none, and one does not compile.
 func TestSoakedStagesShareTheTime(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds and runs two stages: make proof")
@@ -169,10 +169,10 @@ func TestSoakedStagesShareTheTime(t *testing.T) {
 	err := soakStages(t.Context(), &out, here, stages, soakFlags{limit: 3 * time.Second, jobs: 2})
 	assert.Error(t, err, "a stage did not compile, and the soak counts as good")
 	text := out.String()
-	for _, want := range []string{"broken_test.go:3:13", "✗ 9c  the tests of stage 9c do not compile",
-		`9a  [1-9]\d* seeds run`, `9d  [1-9]\d* seeds run`} {
-		assert.Regexp(t, want, text)
-	}
+	assert.Contains(t, text, "broken_test.go:3:13")
+	assert.Contains(t, text, "✗ 9c  the tests of stage 9c do not compile")
+	assert.Regexp(t, `9a  [1-9]\d* seeds run`, text)
+	assert.Regexp(t, `9d  [1-9]\d* seeds run`, text)
 	assert.NotContains(t, text, "9b", "not the stages with seeds, in their order:\n%s", text)
 	assert.LessOrEqual(t, strings.Index(text, "9c A cluster"), strings.Index(text, "9a A cluster"),
 		"not the stages with seeds, in their order:\n%s", text)

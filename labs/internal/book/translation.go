@@ -14,8 +14,8 @@ import (
 	"slices"
 )
 
-// versionOf returns the start of the name that git gives to a text. So git can show what has
-// changed since a recorded version.
+// versionOf returns the first 12 digits of git's hash of a text. With this hash, git diff can show
+// what has changed since a recorded version.
 func versionOf(text []byte) string {
 	blob := fmt.Appendf(nil, "blob %d\x00%s", len(text), text)
 	name := fmt.Sprintf("%x", sha1.Sum(blob))
@@ -76,8 +76,8 @@ func howToUpdate(page, followed, current string) string {
 // the end of a table's row.
 var kept = regexp.MustCompile(`(?m)\]\([^)]*\)|\bmake \w+( [A-Z]+=[\w./]+)+|\| [\d,–]+ \|$`)
 
-// untranslated returns the matches of kept, sorted. A link to a translation counts as a link to its
-// English page.
+// untranslated returns the parts of a text that the pattern kept matches, sorted. A link to a
+// translation counts as a link to its English page.
 func untranslated(text []byte) []string {
 	for _, l := range translations {
 		text = bytes.ReplaceAll(text, []byte("."+l.Code+".md"), []byte(".md"))

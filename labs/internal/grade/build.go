@@ -84,8 +84,11 @@ func compile(ctx context.Context, opts Options, s *stageRun, out string) (b *bin
 		args = append(args, "-race")
 	}
 	message, err := goCommand(ctx, opts, append(args, "./"+s.TestDir))
-	if err != nil || message != "" {
-		return nil, trimBuildMessage(mounted.Origin(message), opts.Root), err
+	if err != nil {
+		return nil, "", err
+	}
+	if message != "" {
+		return nil, trimBuildMessage(mounted.Origin(message), opts.Root), nil
 	}
 	if _, err := os.Stat(dir); err != nil {
 		dir = "" // the tests are in the overlay only
@@ -203,7 +206,8 @@ func newTestSources() *testSources {
 // they have a TestMain, because the grader adds its own.
 func readTestSources(root, dir string, changes overlay.Files) (*testSources, error) {
 	files := overlay.Files{}
-	entries, err := os.ReadDir(filepath.Join(root, filepath.FromSlash(dir)))
+	// The directory may be missing if all tests are in changes.
+	entries, dirErr := os.ReadDir(filepath.Join(root, filepath.FromSlash(dir)))
 	for _, e := range entries {
 		if !isTestFile(e.Name()) || !e.Type().IsRegular() {
 			continue
@@ -212,7 +216,7 @@ func readTestSources(root, dir string, changes overlay.Files) (*testSources, err
 		if err != nil {
 			return nil, fmt.Errorf("the tests can't be read: %w", err)
 		}
-		files[e.Name()] = append([]byte{}, content...)
+		files[e.Name()] = append([]byte{}, content...) // never nil, which would mean a deleted file
 	}
 	for p, content := range changes {
 		if name := path.Base(p); path.Dir(p) == dir && isTestFile(name) {
@@ -228,7 +232,7 @@ func readTestSources(root, dir string, changes overlay.Files) (*testSources, err
 		}
 	}
 	if s.pkg == "" {
-		return nil, errors.Join(fmt.Errorf("there are no tests in %s", dir), err)
+		return nil, errors.Join(fmt.Errorf("there are no tests in %s", dir), dirErr)
 	}
 	return s, nil
 }

@@ -22,7 +22,7 @@ const confineEnv = "LABS_GRADE_CONFINE"
 const (
 	mayReadFile = unix.LANDLOCK_ACCESS_FS_READ_FILE | unix.LANDLOCK_ACCESS_FS_EXECUTE
 	mayRead     = mayReadFile | unix.LANDLOCK_ACCESS_FS_READ_DIR
-	// A device would open the disk.
+	// A test may not create device files, because it could reach the whole disk through one.
 	mayWrite = ^uint64(unix.LANDLOCK_ACCESS_FS_MAKE_BLOCK | unix.LANDLOCK_ACCESS_FS_MAKE_CHAR)
 )
 
@@ -73,7 +73,8 @@ func confine(cmd *exec.Cmd, temp string) error {
 	return err
 }
 
-// An init function runs on the main thread, and in every program that has this package.
+// init confines this process and replaces it by the test, if confine has started the process. This
+// is an init function because those run on the main thread, in every program with this package.
 func init() {
 	text := os.Getenv(confineEnv)
 	if text == "" {
@@ -92,7 +93,7 @@ func init() {
 	os.Exit(2)
 }
 
-// restrictThread takes all other rights to files from the calling thread. Paths that don't exist
+// restrictThread leaves the calling thread only the given rights to files. Paths that don't exist
 // are skipped.
 func restrictThread(rights map[string]uint64) error {
 	attr := unix.LandlockRulesetAttr{Handled_access_fs: unix.LANDLOCK_ACCESS_FS_REFER<<1 - 1} // all rights of version 2

@@ -86,12 +86,12 @@ func passed(e execution) bool {
 }
 
 var (
-	panicLine  = regexp.MustCompile(`(?m)^(panic|fatal error): (.*)$`)
-	raceLine   = regexp.MustCompile(`(?m)^WARNING: DATA RACE$`)
-	recovered  = regexp.MustCompile(` \[recovered[^\]]*\]$`) // package testing recovers a panic and panics again
-	traceFile  = regexp.MustCompile(`(?m)^\s+(\S+\.go):(\d+)`)
-	outOfMemo  = "runtime: out of memory"
-	quitHeader = "SIGQUIT: quit"
+	panicLine   = regexp.MustCompile(`(?m)^(panic|fatal error): (.*)$`)
+	raceLine    = regexp.MustCompile(`(?m)^WARNING: DATA RACE$`)
+	recovered   = regexp.MustCompile(` \[recovered[^\]]*\]$`) // package testing recovers a panic and panics again
+	traceFile   = regexp.MustCompile(`(?m)^\s+(\S+\.go):(\d+)`)
+	outOfMemory = "runtime: out of memory"
+	quitHeader  = "SIGQUIT: quit"
 )
 
 // findStubs returns the stubs whose panics are in the output, in that order.
@@ -148,6 +148,11 @@ func (p place) at(trace string) string {
 	return at
 }
 
+// wasAt is like at, for a process that was stopped.
+func (p place) wasAt(trace string) string {
+	return strings.Replace(p.at(trace), "\nat", "\nit was at", 1)
+}
+
 func timeoutMessage(e execution, p place) string {
 	message := fmt.Sprintf("still running after %v, so it was stopped", e.limit)
 	switch {
@@ -162,16 +167,16 @@ func timeoutMessage(e execution, p place) string {
 	}
 	for _, goroutine := range strings.Split(dump, "\n\n") {
 		if strings.Contains(goroutine, "."+e.test+"(") {
-			return message + strings.Replace(p.at(goroutine), "\nat", "\nit was at", 1)
+			return message + p.wasAt(goroutine)
 		}
 	}
-	return message + strings.Replace(p.at(dump), "\nat", "\nit was at", 1)
+	return message + p.wasAt(dump)
 }
 
 func neverBeganMessage(e execution, p place) string {
 	message := fmt.Sprintf("the program hangs before any test begins: none had begun after %v", e.startLimit)
 	if _, dump, found := strings.Cut(e.output, quitHeader); found {
-		message += strings.Replace(p.at(dump), "\nat", "\nit was at", 1)
+		message += p.wasAt(dump)
 	}
 	return message + "\nlook for an init function or the initial value of a package variable that loops or waits"
 }
@@ -184,7 +189,7 @@ func crashMessage(e execution, p place) (string, bool) {
 	if e.proved {
 		return "", false // the tests ran to the end, so the program only printed text that looks like a crash
 	}
-	if strings.Contains(e.output, outOfMemo) {
+	if strings.Contains(e.output, outOfMemory) {
 		return "out of memory", true
 	}
 	// A log line may begin with "panic:", too. After a panic, the runtime prints a stack trace.
@@ -200,8 +205,8 @@ func crashMessage(e execution, p place) (string, bool) {
 	return "", false
 }
 
-// stepsBeforePanic returns the steps and the replay command that a generated test logs last before
-// it lets a panic through, as a suffix of a message.
+// stepsBeforePanic returns a suffix for the message of a crash. A generated test logs its steps and
+// its replay command just before it passes a panic on. The suffix is that log message, if any.
 func stepsBeforePanic(e execution) string {
 	if len(e.blocks) == 0 {
 		return ""

@@ -159,6 +159,7 @@ func TestTranscriptDoesNotDependOnHowOutputIsSplit(t *testing.T) {
 	const text = "\x16=== RUN   TestX\nno end of line\x16=== RUN   TestX/sub\n    x_test.go:5: " +
 		"first\n        second\n" +
 		"\x16--- FAIL: TestX/sub (0.00s)\n\x16--- FAIL: TestX (0.00s)\n\x16FAIL\n\nN0NCE 1\n"
+		// read parses the text in two writes, the second of which begins at the offset cut.
 	read := func(cut int) (t transcript, out string) {
 		t = transcript{test: "TestX", nonce: "N0NCE", headMax: outputHeadBytes}
 		t.Write([]byte(text[:cut]))

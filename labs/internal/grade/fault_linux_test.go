@@ -53,6 +53,7 @@ func TestWithoutAToolThereIsNoGrade(t *testing.T) {
 // TMPDIR on a file system with these mount options.
 const limitedTemp = "LABS_TEST_TMPDIR_OPTIONS"
 
+// Each case runs this test again in a child process, which may mount a file system of its own.
 func TestWithoutResourcesThereIsNoGrade(t *testing.T) {
 	if options, set := os.LookupEnv(limitedTemp); set {
 		gradeInLimitedTemp(t, options)
@@ -90,11 +91,18 @@ func TestWithoutResourcesThereIsNoGrade(t *testing.T) {
 func gradeInLimitedTemp(t *testing.T, options string) {
 	layOut(t, shared.root)
 	dir := t.TempDir()
-	flags := map[string]uintptr{"noexec": syscall.MS_NOEXEC, "ro": syscall.MS_RDONLY}[options]
-	if flags != 0 {
-		options = ""
+	// The system call takes two of the options as flags, and the others as text.
+	var flags uintptr
+	var text string
+	switch options {
+	case "noexec":
+		flags = syscall.MS_NOEXEC
+	case "ro":
+		flags = syscall.MS_RDONLY
+	default:
+		text = options
 	}
-	if err := syscall.Mount("tmpfs", dir, "tmpfs", flags, options); err != nil {
+	if err := syscall.Mount("tmpfs", dir, "tmpfs", flags, text); err != nil {
 		t.Skip(err)
 	}
 	t.Cleanup(func() { syscall.Unmount(dir, syscall.MNT_DETACH) })

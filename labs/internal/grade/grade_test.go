@@ -210,7 +210,7 @@ func TestFingerprintChangesWithTheSources(t *testing.T) {
 		"the fingerprint did not change with box/box.go")
 }
 
-// The time limits of the tests would be minutes each.
+// Otherwise each test of the stage would wait for its time limit, which is five minutes here.
 func TestHangBeforeTheFirstTestStopsTheStage(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for a time limit: make proof")

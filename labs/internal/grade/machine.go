@@ -103,6 +103,7 @@ const (
 func checkResources(dir string) error {
 	name := filepath.Join(dir, "resources")
 	defer os.Remove(name)
+	// The same file is opened many times, and all descriptors stay open until the function returns.
 	for open := range testOpenFiles {
 		file, err := os.Create(name)
 		if err != nil {

@@ -90,7 +90,7 @@ func goDirs(files overlay.Files) map[string]bool {
 // fromLearner reports whether the learner may supply the file.
 func (a assembly) fromLearner(p string) bool {
 	dir := path.Dir(p)
-	afterGuard := dir >= "A" // see guardFiles
+	afterGuard := dir >= "A" // Go initializes this package after the guard: see guardFiles
 	inTools := within(dir, "labs") && !within(dir, "labs/textbook")
 	reserved := within(dir, generatedDir) || inTools
 	ownPackage := !a.courseDirs[dir] && afterGuard && !reserved

@@ -263,9 +263,10 @@ func watch(ctx context.Context, p *os.Process, e *execution, begun <-chan struct
 				case <-time.After(quitGrace):
 				}
 			default:
-				continue
+				continue // the process is within all limits
 			}
 		}
+		// The run is cancelled, or the process has exceeded a limit.
 		killGroup(p)
 		return <-dead
 	}
@@ -282,7 +283,7 @@ type groupState struct {
 // ownTime is the time that counts against a test's limit. It doesn't grow while the test waits for
 // a processor or the disk, so a busy machine fails no test.
 type ownTime struct {
-	sum  time.Duration
+	sum  time.Duration // the time that counts
 	now  time.Duration // since the start of the process, at the last call of add
 	used time.Duration // processor time until then
 }

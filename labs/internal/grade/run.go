@@ -188,19 +188,19 @@ func (r *runner) build(ctx context.Context) error {
 // compile compiles a stage's tests with opts.Overlay or, if that fails, with opts.Fallback.
 func (r *runner) compile(ctx context.Context, s *stageRun, out string) (*binary, string, error) {
 	binary, buildErr, err := compile(ctx, r.opts, s, out)
-	if err != nil || buildErr == "" || ctx.Err() != nil {
+	codeIsAtFault := err == nil && buildErr != "" && ctx.Err() == nil
+	if !codeIsAtFault {
 		return binary, buildErr, err
 	}
 	explained := explainBuild(buildErr, s)
 	if r.opts.Fallback == nil {
 		return nil, explained, nil
 	}
-	overlaid := s.changes
-	s.changes = r.opts.Fallback(s.ID)
-	if s.changes == nil || len(s.changes.Changes(overlaid)) == 0 {
-		s.changes = overlaid
-		return nil, explained, nil
+	fallback := r.opts.Fallback(s.ID)
+	if fallback == nil || len(fallback.Changes(s.changes)) == 0 {
+		return nil, explained, nil // a second attempt would compile the same files
 	}
+	s.changes = fallback
 	binary, again, err := compile(ctx, r.opts, s, out)
 	if err == nil && again == "" {
 		s.note = fmt.Sprintf(

@@ -46,9 +46,10 @@ func readSubmission(name string) (files overlay.Files, notices []string, err err
 		return readTree(root.FS())
 	}
 	archive, err := zip.OpenReader(name)
-	if _, ours := errors.AsType[*fs.PathError](err); ours {
+	if _, machineIsAtFault := errors.AsType[*fs.PathError](err); machineIsAtFault {
 		return nil, nil, fmt.Errorf("read the submission: %w", err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return nil, nil, fmt.Errorf("the submission can't be unpacked (%v): %w", err, ErrSubmission)
 	}
 	defer archive.Close()
@@ -171,8 +172,9 @@ func locate(submitted, course overlay.Files, dirs map[string]bool) (overlay.File
 	return located, nil
 }
 
-// topFolder returns the prefix, "" or "alice/", below which most files are in one of dirs. Of equal
-// prefixes it returns the first in the order of strings, so a folder comes before its subfolders.
+// topFolder returns the prefix, "" or "alice/", below which most files are in one of dirs. If
+// several prefixes have equally many files, the first in sorted order wins, so a folder wins over
+// its subfolders.
 func topFolder(files overlay.Files, dirs map[string]bool) (top string, ok bool) {
 	counts := map[string]int{}
 	for p := range files {
@@ -199,8 +201,9 @@ func dropNestedModules(files overlay.Files) {
 	}
 }
 
-// packageDir returns the one of dirs to which files of the named package belong. If several have
-// the name, it is the one in which the course declares most of the names that the files declare.
+// packageDir returns the directory in dirs to which the files of the named package belong. If
+// several directories have that name, it chooses the one whose declarations in the course share the
+// most names with the files. ok is false if there is no such directory, or if there is a tie.
 func packageDir(name string, files, course overlay.Files, dirs map[string]bool) (best string, ok bool) {
 	theirs := namesIn(files)
 	most := -1

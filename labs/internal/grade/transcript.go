@@ -35,7 +35,7 @@ type transcript struct {
 	dropped int
 
 	current string // the test or subtest that is writing
-	passes  int    // PASS events of the test itself
+	passes  int    // counts the PASS events of the test itself, not of its subtests
 	fails   int
 	skips   int
 	began   bool
@@ -113,7 +113,8 @@ func (t *transcript) flush() {
 	t.keep(line)
 }
 
-// parseMarked parses a marked line and reports whether the text omits it.
+// parseMarked parses a line that began with the framing byte. It reports whether it has handled the
+// line. If not, the caller treats the line as ordinary output.
 func (t *transcript) parseMarked(line string) bool {
 	t.open = false
 	if line == "PASS" || line == "FAIL" || strings.TrimSpace(line) == "=== NAME" {

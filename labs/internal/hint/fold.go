@@ -24,6 +24,7 @@ func Fold(stage, handout string) (string, error) {
 	}
 	list.WriteString("\n")
 	handout = hints.ReplaceAllStringFunc(handout, func(section string) string {
+		// The match includes the "## " of the next heading, if there is one. That part must stay.
 		if i := strings.LastIndex(section, "\n## "); i >= 0 {
 			return list.String() + section[i+1:]
 		}

@@ -78,11 +78,13 @@ func (p *parser) line(line string) error {
 		p.fenced = !p.fenced
 	}
 	switch {
-	case p.fenced || !p.inside && !section.MatchString(line):
+	case p.fenced:
 		return p.text(line)
 	case section.MatchString(line):
 		p.inside = strings.TrimSpace(line[3:]) == "Hints"
 		return p.complete()
+	case !p.inside:
+		return p.text(line)
 	case strings.HasPrefix(line, "### "):
 		return p.begin(line)
 	}

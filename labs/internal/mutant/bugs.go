@@ -31,6 +31,9 @@ type Bug struct {
 // reference.
 func LoadBugs(root string) (bugs []Bug, err error) {
 	names, err := filepath.Glob(filepath.Join(root, "labs", "bugs", "*.toml"))
+	if err != nil {
+		return nil, err
+	}
 	for _, name := range names {
 		var file struct{ Bug []Bug }
 		meta, err := toml.DecodeFile(name, &file)
@@ -52,7 +55,7 @@ func LoadBugs(root string) (bugs []Bug, err error) {
 			bugs = append(bugs, b)
 		}
 	}
-	return bugs, err
+	return bugs, nil
 }
 
 // Finding is the result of the search for a bug.

@@ -20,6 +20,9 @@ var telltale = regexp.MustCompile(
 // they are in the stage's own files, and their text doesn't give them away.
 func Huntable(reference overlay.Files, s course.Stage) ([]Entry, error) {
 	entries, err := parseCorpus(reference, Mutants, s)
+	if err != nil {
+		return nil, err
+	}
 	isUnfit := func(edit overlay.Edit) bool {
 		addsTelltale := len(telltale.FindAllString(edit.New, -1)) > len(telltale.FindAllString(edit.Old, -1))
 		return addsTelltale || !slices.Contains(s.Files(), edit.File)
@@ -27,7 +30,7 @@ func Huntable(reference overlay.Files, s course.Stage) ([]Entry, error) {
 	entries = slices.DeleteFunc(entries, func(e Entry) bool {
 		return e.Survives != "" || slices.ContainsFunc(e.Edits, isUnfit)
 	})
-	return entries, err
+	return entries, nil
 }
 
 // Plant returns the files of the stage with the mutant's edits, formatted like the rest.

@@ -123,8 +123,10 @@ func TestAllRunsEveryTest(t *testing.T) {
 		r := results[0]
 		assert.Equal(t, mutant.Killed, r.Status)
 		assert.Equal(t, "TestSome", r.Test)
-		assert.Equal(t, len(r.Others) == 1, all)
-		assert.Equal(t, len(mutant.UnusedTests(stage, results)) == 0, all)
+		secondTestFailed := len(r.Others) == 1
+		assert.Equal(t, all, secondTestFailed)
+		everyTestKilled := len(mutant.UnusedTests(stage, results)) == 0
+		assert.Equal(t, all, everyTestKilled)
 	}
 }
 

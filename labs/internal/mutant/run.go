@@ -93,12 +93,18 @@ func Run(ctx context.Context, opts Options) ([]Result, error) {
 			r.results[i].Message = err.Error()
 		}
 	}
-	if err := r.buildCommon(ctx, tree); err != nil || ctx.Err() != nil {
+	if err := r.buildCommon(ctx, tree); err != nil {
 		return results, err
 	}
+	if ctx.Err() != nil {
+		return results, nil
+	}
 	defer r.common.Close()
-	if err := r.checkReference(ctx); err != nil || ctx.Err() != nil {
+	if err := r.checkReference(ctx); err != nil {
 		return results, err
+	}
+	if ctx.Err() != nil {
+		return results, nil
 	}
 	err = r.each(func(i int) error {
 		start := time.Now()
@@ -148,8 +154,11 @@ func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 		options := r.options(s.files())
 		options.Env = []string{"GOFLAGS=" + s.allErrors()}
 		tests, buildErr, err := grade.Build(ctx, options, r.Stage)
-		if err != nil || ctx.Err() != nil {
+		if err != nil {
 			return err
+		}
+		if ctx.Err() != nil {
+			return nil
 		}
 		if buildErr == "" {
 			r.common = tests
@@ -159,11 +168,12 @@ func (r *run) buildCommon(ctx context.Context, tree overlay.Files) error {
 		if len(found) == 0 {
 			return fmt.Errorf("the tests of stage %s do not compile on the reference: %s", r.Stage.ID, buildErr)
 		}
-		for n := range found {
-			excluded[n-1] = true
-			if r.Entries[n-1].mechanical {
-				r.results[n-1].Status = Broken
-				r.results[n-1].Message = "it does not compile"
+		for number := range found {
+			i := number - 1 // the schemata number the entries from 1
+			excluded[i] = true
+			if r.Entries[i].mechanical { // any other entry gets a build of its own
+				r.results[i].Status = Broken
+				r.results[i].Message = "it does not compile"
 			}
 		}
 	}
@@ -200,8 +210,11 @@ func (r *run) entry(ctx context.Context, i int) error {
 	tests := r.common.WithEnv(Selection(i))
 	if !r.inCommon[i] {
 		own, buildErr, err := grade.Build(ctx, r.options(r.changes[i]), r.Stage)
-		if err != nil || ctx.Err() != nil {
+		if err != nil {
 			return err
+		}
+		if ctx.Err() != nil {
+			return nil
 		}
 		if buildErr != "" {
 			result.Status = Broken
@@ -217,9 +230,9 @@ func (r *run) entry(ctx context.Context, i int) error {
 
 // test runs the tests of the stage until one fails, or with All every test.
 func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
-	good, bad := Accepted, Rejected
+	ifAllPass, ifOneFails := Accepted, Rejected
 	if result.Entry.Kind == Mutants {
-		good, bad = Survived, Killed
+		ifAllPass, ifOneFails = Survived, Killed
 	}
 	last := ""
 	if r.LastKill != nil {
@@ -242,10 +255,10 @@ func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 			return
 		case got.Outcome == grade.Passed:
 			r.order.passed(t.Name, got.Duration)
-		case result.Test != "":
+		case result.Test != "": // an earlier test has failed too
 			result.Others = append(result.Others, t.Name)
 		default:
-			result.Status = bad
+			result.Status = ifOneFails
 			result.Test = t.Name
 			result.Outcome = got.Outcome
 			result.Message = got.Message
@@ -256,7 +269,7 @@ func (r *run) test(ctx context.Context, tests *grade.Tests, result *Result) {
 		}
 	}
 	if result.Test == "" {
-		result.Status = good
+		result.Status = ifAllPass
 	}
 }
 
@@ -267,7 +280,7 @@ const harmlessDelay = time.Second
 // is NotRun if the second run is starved of processor or disk time.
 func confirmed(t course.Test, run func() grade.TestResult) grade.TestResult {
 	got := run()
-	// seeded tests have virtual time
+	// A delay can't make a seeded test fail, because such a test runs in virtual time.
 	mayBeLate := got.Outcome == grade.Failed && got.Delayed > harmlessDelay && !t.Seeded
 	if got.Starved || mayBeLate {
 		got = run()

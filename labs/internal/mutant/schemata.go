@@ -69,9 +69,9 @@ func (s *schemata) add(n int, changed overlay.Files) bool {
 	var changes []functionCopy
 	var added []string
 	for _, file := range changed.Paths() {
-		old, fits := s.source(file)
+		old, parsed := s.source(file)
 		now, err := parse(file, changed[file])
-		if !fits || err != nil || old.rest != now.rest {
+		if !parsed || err != nil || old.rest != now.rest {
 			return false
 		}
 		for _, name := range now.names {
@@ -280,7 +280,8 @@ func unnamed(s *source, pos token.Pos) string {
 	return fmt.Sprintf("mutantArgument%d", s.fset.Position(pos).Offset)
 }
 
-// with returns the file with the cases in its functions. Lines keep their numbers.
+// with returns the text of the file, in which each function in cases begins with a switch over its
+// cases. Unnamed parameters get names, so that a case can pass them on. Lines keep their numbers.
 func (s *source) with(cases map[string][]string) []byte {
 	inserts := map[int]string{} // by offset
 	replaced := map[int]bool{}  // offsets of the blank identifiers that get a name

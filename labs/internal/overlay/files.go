@@ -123,8 +123,11 @@ func read(root string, withModules bool) (Files, error) {
 			return err
 		}
 		rel, err := filepath.Rel(root, p)
-		if err != nil || rel == "." {
+		if err != nil {
 			return err
+		}
+		if rel == "." {
+			return nil
 		}
 		if d.IsDir() {
 			return skipDir(p, rel, d.Name(), withModules)
@@ -132,14 +135,19 @@ func read(root string, withModules bool) (Files, error) {
 		if !d.Type().IsRegular() {
 			return nil
 		}
-		if info, err := d.Info(); err != nil || info.Size() > maxSourceBytes {
+		info, err := d.Info()
+		if err != nil {
 			return ignoreVanished(err)
 		}
-		content, err := os.ReadFile(p)
-		if err == nil {
-			files[filepath.ToSlash(rel)] = append([]byte{}, content...)
+		if info.Size() > maxSourceBytes {
+			return nil
 		}
-		return ignoreVanished(err)
+		content, err := os.ReadFile(p)
+		if err != nil {
+			return ignoreVanished(err)
+		}
+		files[filepath.ToSlash(rel)] = append([]byte{}, content...) // never nil, even if the file is empty
+		return nil
 	})
 	if err != nil {
 		return nil, fmt.Errorf("read the tree at %s: %w", root, err)

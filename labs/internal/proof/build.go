@@ -20,13 +20,15 @@ import (
 	"tinykv/labs/internal/starter"
 )
 
-// checkStarter vets the starter of all stages to check at once, tests included, and compiles it
-// with their outlines. Other starters consist of the same stubs and of files of the reference.
-// Exported declarations stay, so only the packages of the stages can break. An outline only adds
-// what nothing calls, so the other checks hold for both forms.
+// checkStarter runs go vet on one starter that has the stubs of all of p.Stages, tests included.
+// Then it compiles that starter with the outlines of these stages.
+//
+// One starter is enough, because every other starter consists of the same stubs and of files of the
+// reference. Exported declarations stay, so only the packages of the stages can break. An outline
+// only adds code that nothing calls, so the other checks hold with and without it.
 func checkStarter(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	if s.ID != p.Stages[0].ID {
-		return nil, nil
+		return nil, nil // the call for the first stage has checked all stages
 	}
 	stubs, err := starter.Stubs(p.Reference, p.Stages...)
 	if err != nil {
@@ -197,8 +199,8 @@ func checkSteps(ctx context.Context, p *prover, s course.Stage) (problems []stri
 const figureTolerance = 0.03
 
 // checkGreen runs the stage's tests on the reference, and checks that it measures the figures that
-// the budgets state for it. In a whole proof it leaves a stage without budgets to checkCommands, if
-// the handout has the same tests run there.
+// the budgets state for it. If all checks run, it skips a stage without budgets whose handout runs
+// all its tests: checkCommands then runs the same tests.
 func checkGreen(ctx context.Context, p *prover, s course.Stage) ([]string, error) {
 	blocks, _ := parseHandout(string(p.Reference[s.Handout]))
 	handoutRunsTests := slices.ContainsFunc(blocks, func(b block) bool {

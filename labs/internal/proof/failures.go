@@ -111,7 +111,7 @@ func (p *prover) writeWrongPrograms(dir string, s course.Stage, entries []mutant
 type follower struct {
 	dir         string
 	environment string          // selects the wrong program
-	done        map[string]bool // commands, and kinds of seeded tests
+	done        map[string]bool // the commands, and the kinds of seeded tests, that have run
 	problems    []string
 }
 
@@ -123,12 +123,14 @@ func (f *follower) gradeSeededTests(ctx context.Context, s course.Stage) error {
 		return err
 	}
 	for _, t := range s.Tests {
+		if !t.Seeded || !last.Failed(s.ID, t.Name) {
+			continue
+		}
 		generated := strings.HasPrefix(t.Name, "TestGenerated")
 		kind := fmt.Sprint("generated: ", generated)
 		timedOut := last.Tests[s.ID][t.Name].Outcome == grade.TimedOut
 		switch {
-		case !t.Seeded || !last.Failed(s.ID, t.Name):
-		case timedOut && !generated: // a generated test may have goroutines, and a deadlock ends in no other way
+		case timedOut && !generated: // only a generated test may time out: its goroutines can deadlock
 			f.problems = append(f.problems, t.Name+" runs to its time limit: give it a budget of events")
 		case !timedOut && !f.done[kind]:
 			f.done[kind] = true

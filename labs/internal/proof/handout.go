@@ -186,7 +186,7 @@ func (p *prover) starterNames() (*nameTable, error) {
 			}
 		}
 	}
-	// A name that the packages of the stages have for something else is no helper's.
+	// If given code in the stages' packages declares the same name, a text may use that name.
 	tree = maps.Clone(tree)
 	maps.DeleteFunc(tree, func(file string, _ []byte) bool { return !dirs[path.Dir(file)] })
 	given := xref.DeclarationsOf(tree)

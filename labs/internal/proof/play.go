@@ -168,21 +168,22 @@ func (g *playground) play(ctx context.Context, shown session) string {
 	return ""
 }
 
-// unmatched returns the first expected line that the output lacks, or "". The output may have more
-// lines before the first one and after the last one.
+// unmatched returns the first expected line that the output lacks, or "". The expected lines must
+// follow each other directly, except where a line "…" stands for any number of lines. The output
+// may have more lines before the first expected line and after the last.
 func unmatched(output, expected []string) string {
-	skip := true
+	maySkip := true
 	for _, want := range expected {
 		if want == "…" {
-			skip = true
+			maySkip = true
 			continue
 		}
 		at := slices.IndexFunc(output, func(line string) bool { return matches(line, want) })
-		if at < 0 || at > 0 && !skip {
+		if at < 0 || (at > 0 && !maySkip) {
 			return want
 		}
 		output = output[at+1:]
-		skip = false
+		maySkip = false
 	}
 	return ""
 }
@@ -205,6 +206,8 @@ func matches(line, want string) bool {
 	return len(got) == len(words)
 }
 
+// matchesWord compares one word. "…" matches any word, and "<N" and ">N" match numbers below or
+// above N.
 func matchesWord(got, want string) bool {
 	if want == "…" {
 		return true

@@ -111,8 +111,8 @@ func testFunctions(files overlay.Files) ([]string, error) {
 // chance.
 const minSecretTokens = 20
 
-// checkSecret searches what a workspace hands out for the bodies of the stage's functions. It takes
-// the workspace that begins with the stage, in which most is given.
+// checkSecret searches what a workspace hands out for the bodies of the stage's functions. It
+// searches the workspace that begins with this stage, because that one hands out the most code.
 func checkSecret(_ context.Context, p *prover, s course.Stage) (problems []string, err error) {
 	stubs, err := p.stubsFrom(s)
 	if err != nil {

@@ -86,6 +86,7 @@ func TestWrapBreaksBetweenWords(t *testing.T) {
 			assert.LessOrEqual(t, len(line), columns)
 		}
 		assert.Equal(t, text, strings.Join(lines, " "))
-		assert.Equal(t, len(lines) > 1, columns < len(text))
+		needsBreak := columns < len(text)
+		assert.Equal(t, needsBreak, len(lines) > 1)
 	}
 }

@@ -16,10 +16,11 @@ import (
 const ScreenLines = 60
 
 const (
-	// TrailerLines is what a command may print after a failure: the next steps, and make's error.
+	// TrailerLines counts the lines that a command may print after a failure: the next steps, and
+	// make's error.
 	TrailerLines = 6
-	// otherLines is what a stage needs beside a message and the names: the heading, two counts, the
-	// failure's row, its commands and its file.
+	// otherLines counts the lines of a stage apart from the message and the names: the heading, two
+	// counts, the failure's row, its commands and its file.
 	otherLines   = 7
 	namesColumns = 100 // the width of a list of names, unless the terminal is wider
 )
@@ -88,7 +89,9 @@ func MostTelling(results []grade.TestResult) grade.TestResult {
 func (p *Progress) printNames(b *strings.Builder, names []string, lines int) {
 	columns := max(namesColumns, Columns(p.w)) - len(margin)
 	list := Wrap(strings.Join(names, " "), columns)
-	for shown := len(names) - 1; len(list) > max(lines, 1); shown-- {
+	shown := len(names)
+	for len(list) > max(lines, 1) {
+		shown--
 		list = Wrap(fmt.Sprintf("%s and %d others", strings.Join(names[:shown], " "), len(names)-shown), columns)
 	}
 	b.WriteString(indent(strings.Join(list, "\n"), margin) + "\n")

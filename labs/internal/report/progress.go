@@ -236,8 +236,8 @@ func (p *Progress) print(s *section, lines int) {
 		neverBegan := p.hangs[id] != "" && t.Outcome == grade.NeverBegan
 		return notBuilt || neverBegan
 	})
-	open := slices.ContainsFunc(results, func(t grade.TestResult) bool { return t.Outcome != grade.Passed })
-	tooManyRows := open && len(results) >= lines
+	anyNotPassed := slices.ContainsFunc(results, func(t grade.TestResult) bool { return t.Outcome != grade.Passed })
+	tooManyRows := anyNotPassed && len(results) >= lines
 	summarize := tooManyRows || slices.ContainsFunc(results, hasFailed)
 	if summarize && !p.opts.Verbose {
 		p.printFailures(&b, results, lines)

@@ -218,11 +218,11 @@ func (r *run) finish(ctx context.Context, span Span, result grade.TestResult, to
 	}
 	switch result.Outcome {
 	case grade.Passed:
-		if r.passedWithSuspects(p, span) {
-			break
+		suspects := r.failSuspectsIn(p, span)
+		r.result.Done += span.Seeds - suspects // failedWith has counted the suspects
+		if suspects == 0 {
+			p.rate = float64(span.Seeds) / took.Seconds()
 		}
-		p.rate = float64(span.Seeds) / took.Seconds()
-		r.result.Done += span.Seeds
 	case grade.NotImplemented, grade.NotBuilt, grade.NeverBegan, grade.NotRun:
 		r.fail(Failure{Test: p.test, Result: result})
 		p.giveUp(&r.result)
@@ -272,9 +272,10 @@ func (r *run) failedWith(p *progress, seed uint64, result grade.TestResult) {
 	}
 }
 
-// passedWithSuspects reports seeds that failed in a longer span but passed alone: the test is not
-// deterministic.
-func (r *run) passedWithSuspects(p *progress, span Span) bool {
+// failSuspectsIn is called for a span that has passed. It reports each suspect in the span as a
+// failure, and returns their number. Such a seed has failed once and passed once, so the test is
+// not deterministic.
+func (r *run) failSuspectsIn(p *progress, span Span) uint64 {
 	var again []uint64
 	for seed := range p.suspects {
 		if seed >= span.First && seed-span.First < span.Seeds {
@@ -285,10 +286,7 @@ func (r *run) passedWithSuspects(p *progress, span Span) bool {
 	for _, seed := range again {
 		r.failedWith(p, seed, p.suspects[seed])
 	}
-	if len(again) > 0 {
-		r.result.Done += span.Seeds - uint64(len(again))
-	}
-	return len(again) > 0
+	return uint64(len(again))
 }
 
 // reportSuspects reports failures whose seeds did not run again before the end.

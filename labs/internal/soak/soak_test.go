@@ -20,7 +20,8 @@ import (
 // fakeTests simulates tests. Each seed takes ten milliseconds; some seeds fail, some crash the
 // process, some hang.
 type fakeTests struct {
-	named, crash, hang []uint64
+	named       []uint64 // the seeds that fail with a replay command that names them
+	crash, hang []uint64
 
 	mu     sync.Mutex
 	passed map[string]map[uint64]int // by seed, how often it passed
@@ -168,17 +169,17 @@ func TestRunEndsAtItsTimeLimitOrWhenCancelled(t *testing.T) {
 // Seeds 25 and 30 fail in every run. Seed 70 fails only once, in a run together with other seeds.
 func TestFailureIsReportedFromARunOfItsSeedAlone(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
-		once := map[uint64]bool{} // fails only together with others
+		hasFailed := map[uint64]bool{} // by seed
 		runSpan := func(_ context.Context, span Span) grade.TestResult {
 			time.Sleep(time.Duration(span.Seeds) * 10 * time.Millisecond)
 			result := grade.TestResult{Outcome: grade.Passed}
 			for _, bad := range []uint64{30, 25, 70} {
 				inSpan := span.First <= bad && bad < span.First+span.Seeds
-				passesNow := bad == 70 && once[bad]
+				passesNow := bad == 70 && hasFailed[bad]
 				if !inSpan || passesNow {
 					continue
 				}
-				once[bad] = true
+				hasFailed[bad] = true
 				result.Outcome = grade.Failed
 				result.Message += fmt.Sprintf("seed %d is bad;", bad)
 				result.TestReplays = append(result.TestReplays, fmt.Sprintf("go test -seed=%d", bad))

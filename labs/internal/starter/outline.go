@@ -97,9 +97,12 @@ func takenNames(tree overlay.Files, dir string) (map[string]bool, error) {
 	return taken, nil
 }
 
-// fits reports whether a node compiles beside the taken names: its own are free, and each absent
-// type that it needs is a type there, or fits in its turn. A type of the learner's is as good as
-// the reference's, since a stub doesn't look inside.
+// fits reports whether the node n would compile in the learner's package. Two things must hold:
+//   - None of the names in own, which n declares, is taken.
+//   - For each absent declaration that n needs, the learner has a type of that name, or the
+//     declaration fits too. The learner's type is good enough, since a stub doesn't look inside it.
+//
+// visiting holds the nodes whose check is under way, so that a cycle of declarations ends.
 func (p *pkg) fits(n ast.Node, own []string, taken map[string]bool, visiting []ast.Node) bool {
 	for _, key := range own {
 		if _, isTaken := taken[key]; isTaken {
@@ -194,7 +197,9 @@ func (p *pkg) writeWithImports(name, text string, added []ast.Node, changes over
 	}
 	for _, n := range added {
 		inspectOutline(n, func(id *ast.Ident) {
-			if _, imported := p.info.Uses[id].(*types.PkgName); !imported && p.info.ObjectOf(id) != nil {
+			_, isPackage := p.info.Uses[id].(*types.PkgName)
+			mayBePackage := isPackage || p.info.ObjectOf(id) == nil
+			if !mayBePackage {
 				return
 			}
 			for _, s := range p.files[name].Imports {

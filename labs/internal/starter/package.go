@@ -154,8 +154,9 @@ func structOf(d ast.Decl) (string, *ast.FieldList) {
 	return "", nil
 }
 
-// findAbsent begins with everything private in the stage's files. It then gives back what given
-// code uses, and what a contract or a slow version names.
+// findAbsent fills p.absent. At first, everything private in the stage's files is absent. Then
+// findAbsent removes from p.absent what given code uses, and what a contract or a slow version
+// names.
 func (p *pkg) findAbsent() {
 	for _, name := range p.own {
 		for _, d := range p.files[name].Decls {
@@ -263,7 +264,7 @@ func (p *pkg) inspectGiven(root ast.Node, visit func(ast.Node)) {
 	})
 }
 
-// keep gives back each absent node that declares a matching name, and all that it uses.
+// keep removes from p.absent each node that declares a matching name, and all that this node uses.
 func (p *pkg) keep(matches func(ast.Node, *ast.Ident) bool) {
 	for n, names := range p.absent {
 		if slices.ContainsFunc(names, func(id *ast.Ident) bool { return matches(n, id) }) {
@@ -273,7 +274,7 @@ func (p *pkg) keep(matches func(ast.Node, *ast.Ident) bool) {
 	}
 }
 
-// keepUsed gives back all that the given parts of a node use.
+// keepUsed removes from p.absent all that is used by the parts of root that the starter keeps.
 func (p *pkg) keepUsed(root ast.Node) {
 	p.inspectGiven(root, func(n ast.Node) {
 		id, ok := n.(*ast.Ident)
@@ -309,7 +310,7 @@ func (p *pkg) refersToAny(id *ast.Ident, names []*ast.Ident) bool {
 }
 
 // brokenTests returns the test files that don't compile in the starter: they use something absent,
-// or such a file.
+// or something that another broken test file declares.
 func (p *pkg) brokenTests() (broken []string) {
 	var gone []*ast.Ident
 	for _, names := range p.absent {

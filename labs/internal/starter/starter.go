@@ -103,25 +103,33 @@ func Solution(reference overlay.Files, s course.Stage) ([]Declaration, error) {
 // of an optimization work, and a learner may keep some of them. So an optimization counts as
 // implemented once any of its functions has changed.
 func Unimplemented(tree overlay.Files, s course.Stage) []course.Function {
-	stubs := slices.DeleteFunc(slices.Clone(s.Functions), func(f course.Function) bool {
-		if s.IsOptimization() {
-			return !strings.Contains(withoutSpaces(string(tree[f.File])), withoutSpaces("{"+stubBody(s, f.Name)+"}"))
-		}
-		return !strings.Contains(string(tree[f.File]), stubBody(s, f.Name))
-	})
+	stubs := slices.DeleteFunc(slices.Clone(s.Functions), func(f course.Function) bool { return !isStub(tree, s, f) })
 	if s.IsOptimization() && len(stubs) < len(s.Functions) {
 		return nil
 	}
 	return stubs
 }
 
+// isStub reports whether a function still has the body that it has in the starter.
+func isStub(tree overlay.Files, s course.Stage, f course.Function) bool {
+	text := string(tree[f.File])
+	body := stubBody(s, f.Name)
+	if s.IsOptimization() {
+		return strings.Contains(withoutSpaces(text), withoutSpaces("{"+body+"}"))
+	}
+	return strings.Contains(text, body)
+}
+
 func withoutSpaces(text string) string { return strings.Join(strings.Fields(text), "") }
 
 // Complete returns the files of the reference that are compiled in place of a learner's when a
-// stage is tested: the files of all later stages, so that its tests may use the whole system and a
-// mistake in later code costs it no points; and the files of earlier stages that are not
-// implemented in full. With stage "" it completes the learner's program: every stage that is not
-// implemented in full comes from the reference.
+// stage is tested. These are:
+//   - The files of all later stages. So the stage's tests may use the whole system, and a mistake
+//     in later code costs no points.
+//   - The files of earlier stages that are not implemented in full.
+//
+// With stage "" it completes the learner's program: every stage that is not implemented in full
+// comes from the reference.
 //
 // While a stage is tested, all other optimizations come from the reference too: a slow version
 // would make the stage miss its budgets.

@@ -17,9 +17,11 @@ import (
 	"tinykv/labs/internal/overlay"
 )
 
-// Each testdata/*.txtar is a tree. Lines "stage ID FILE FUNCTION..." of its comment are the course
-// table, and files below want/ are the expected stubs, and files below gone/ are in the tree and
-// not in the starter; or the comment has a line "error TEXT".
+// Each testdata/*.txtar is a tree, with these additions:
+//   - The lines "stage ID FILE FUNCTION..." of its comment are the course table.
+//   - A line "error TEXT" of its comment says that Stubs must fail with this text.
+//   - The files below want/ are the expected stubs.
+//   - The files below gone/ belong to the tree, and the starter must lack them.
 func TestStubs(t *testing.T) {
 	cases, err := filepath.Glob("testdata/*.txtar")
 	require.NoError(t, err)

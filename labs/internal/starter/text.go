@@ -34,9 +34,12 @@ func (p *pkg) stub(name string) ([]byte, error) {
 			}
 		}
 	})
-	for _, f := range p.stage.Functions {
+	for _, f := range p.stage.Functions { // the slow bodies in this file need their imports too
+		if f.File != name {
+			continue
+		}
 		for _, m := range qualifier.FindAllStringSubmatch(p.stage.Slow[f.Name], -1) {
-			used[m[1]] = used[m[1]] || f.File == name
+			used[m[1]] = true
 		}
 	}
 	var out bytes.Buffer

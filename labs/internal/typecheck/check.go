@@ -65,19 +65,21 @@ func (c *check) reaches(importPath string) bool {
 
 // Import implements types.Importer. A package that the change reaches can't come from export data,
 // because that refers to the types of the unchanged packages.
-func (c *check) Import(importPath string) (_ *types.Package, err error) {
+func (c *check) Import(importPath string) (*types.Package, error) {
 	if !c.reaches(importPath) {
 		return c.compiled.Import(importPath)
 	}
 	pkg, begun := c.checked[importPath]
-	if begun && pkg == nil {
+	if pkg != nil {
+		return pkg, nil
+	}
+	if begun {
 		return nil, errors.New("import cycle")
 	}
-	if !begun {
-		c.checked[importPath] = nil
-		c.checked[importPath], err = c.checkPackage(importPath)
-	}
-	return c.checked[importPath], err
+	c.checked[importPath] = nil // marks the check as begun
+	pkg, err := c.checkPackage(importPath)
+	c.checked[importPath] = pkg
+	return pkg, err
 }
 
 func (c *check) checkPackage(importPath string) (*types.Package, error) {

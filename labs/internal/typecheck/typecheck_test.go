@@ -72,7 +72,8 @@ func TestCheckAgreesWithTheCompiler(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			changes, err := overlay.Apply(tree, c.edits)
 			require.NoError(t, err)
-			if err := module.Check(changes, nil); c.want == "" {
+			err = module.Check(changes, nil)
+			if c.want == "" {
 				assert.NoError(t, err)
 			} else {
 				assert.ErrorContains(t, err, c.want)

@@ -38,7 +38,7 @@ func tracked(root string) (overlay.Files, error) {
 		}
 		names = files.Paths()
 	}
-	for _, name := range slices.Clone(names) {
+	for _, name := range slices.Clone(names) { // leave out the nested modules
 		if module := path.Dir(name); path.Base(name) == "go.mod" && module != "." {
 			names = slices.DeleteFunc(names, func(n string) bool { return strings.HasPrefix(n, module+"/") })
 		}

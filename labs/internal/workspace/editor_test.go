@@ -15,7 +15,8 @@ import (
 )
 
 // editorWorkspace returns a workspace in which the test of a package calls a stub of stage 1b, and
-// a function that runs that test with a variable. Here labs overlay only prints a file that exists.
+// a function that runs that test with an environment variable. The workspace has a fake labs
+// program, which only prints the path of an overlay file that was written beforehand.
 func editorWorkspace(t *testing.T, pkg string) (w *Tree, goTest func(variable string) (string, error)) {
 	w = made(t, clone(t), "1a")
 	file, err := w.OverlayFile("1a")

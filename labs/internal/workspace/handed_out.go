@@ -47,8 +47,9 @@ var link = regexp.MustCompile(`\[([^\[\]]*)\]\(([^)#:\s]+)(?:#[^)]*)?\)`)
 func removeDeadLinks(files overlay.Files) {
 	exists := map[string]bool{}
 	for name := range files {
-		for ; !exists[name]; name = path.Dir(name) {
+		for !exists[name] { // the file, and each directory above it
 			exists[name] = true
+			name = path.Dir(name)
 		}
 	}
 	for page, text := range files {

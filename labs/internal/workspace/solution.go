@@ -36,8 +36,11 @@ func (t *Tree) Overlay(stage string) (overlay.Files, error) {
 // Own returns the stages whose code is the learner's when Overlay(stage) is laid over the
 // workspace.
 func (t *Tree) Own(stage string) ([]course.Stage, error) {
+	if !t.Learner {
+		return nil, nil
+	}
 	changes, err := t.Overlay(stage)
-	if err != nil || !t.Learner {
+	if err != nil {
 		return nil, err
 	}
 	learner, err := t.stageFiles(t.stages)
@@ -73,7 +76,7 @@ func (t *Tree) Current() (string, error) {
 	return "", nil
 }
 
-// plainTestFile builds tests again that were built without an overlay.
+// plainTestFile is the file whose code rebuilds tests that were built without an overlay.
 const plainTestFile = "labs/tests/editor/rebuild.go"
 
 // OverlayFile writes Overlay for the flag -overlay of the go command and returns the path of its
@@ -167,8 +170,10 @@ func (s *Solution) newBackup() (string, error) {
 	}
 	for n := 1; ; n++ {
 		dir := fmt.Sprintf("%s/%s-%d", backupDir, s.name, n)
-		if err := os.Mkdir(filepath.Join(s.tree.Root, dir), 0o755); err == nil || !os.IsExist(err) {
-			return dir, err
+		err := os.Mkdir(filepath.Join(s.tree.Root, dir), 0o755)
+		if os.IsExist(err) {
+			continue
 		}
+		return dir, err
 	}
 }

@@ -374,9 +374,9 @@ func TestOwnAndCurrentStages(t *testing.T) {
 	assert.Equal(t, []string{"1a", "1b"}, own("1b"), "the tested stage is the learner's, stubs included")
 	assert.Empty(t, current(), "1a is implemented in full")
 
+	// Stage 1a gets a second function, which is still a stub.
 	w.stages = slices.Clone(table)
-	w.stages[0].Functions = append([]course.Function{{File: "kv/b/b.go", Name: "T.B"}}, table[0].Functions...)
-	w.stages[0].Functions[0].File = "kv/a/b.go"
+	w.stages[0].Functions = append([]course.Function{{File: "kv/a/b.go", Name: "T.B"}}, table[0].Functions...)
 	stub := []byte("package a\n\nfunc B() { panic(\"1a: T.B is not implemented\") }\n")
 	require.NoError(t, os.WriteFile(filepath.Join(w.Root, "kv/a/b.go"), stub, 0o644))
 	assert.Equal(t, "1a", current(), "one of its functions is a stub")

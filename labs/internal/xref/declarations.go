@@ -106,7 +106,7 @@ func (t *Declarations) addSpec(pkg string, s ast.Spec) {
 			fields = typ.Methods
 		}
 		if fields == nil {
-			put(t.members, s.Name.Name, "")
+			put(t.members, s.Name.Name, "") // records that the type exists
 			return
 		}
 		for _, f := range fields.List {
@@ -148,16 +148,16 @@ func (t *Declarations) Has(name string) bool { return t.all[name] }
 func (t *Declarations) Unknown(text string) string {
 	if m := pathWord.FindStringSubmatch(text); m != nil {
 		name := strings.TrimSuffix(m[1], "/")
-		top, _, below := strings.Cut(name, "/")
+		top, _, hasSlash := strings.Cut(name, "/")
 		switch {
-		case t.tree.Has(name) || t.dirs[name] || !below && t.bases[name]:
+		case t.tree.Has(name) || t.dirs[name] || !hasSlash && t.bases[name]:
 			return ""
-		case below && (t.dirs[top] || top == "cmd"):
+		case hasSlash && (t.dirs[top] || top == "cmd"):
 			if dir, symbol, ok := cutSymbol(name); ok && t.dirs[dir] {
 				return t.Unknown(path.Base(dir) + "." + symbol)
 			}
 			return fmt.Sprintf("names %s, which does not exist", name)
-		case !below && strings.HasSuffix(name, ".go"):
+		case !hasSlash && strings.HasSuffix(name, ".go"):
 			return fmt.Sprintf("names the file %s, which does not exist", name)
 		}
 	}

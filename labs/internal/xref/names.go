@@ -230,7 +230,8 @@ func (t Tree) checkPlaces(text []byte, report reporter) {
 
 // checkPrivateNames reports each private name in a handout that the stage's packages lack, even if
 // another package has it. The models of graded tests often use the reference's names, and would
-// hide a rename. A name that a file follows in its line may belong to another package.
+// hide a rename. If the path of a Go file follows a name in the same line, that name may belong to
+// another package.
 func (v *vocabulary) checkPrivateNames(s course.Stage, parts map[string][]passage, text []byte, report reporter) {
 	inStage := map[string]bool{}
 	dirs := packagesOf(s)

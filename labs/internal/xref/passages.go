@@ -55,8 +55,8 @@ var (
 	tomlParts = regexp.MustCompile(`(?m)^ *(?:old|new) = ('''(?s:.*?)'''|"""(?s:.*?)"""|.*)`)
 )
 
-// split gives the text of the pattern's group i the kind groups[i-1], and the text between the
-// matches the kind rest.
+// split divides a text at the matches of a pattern. The text between two matches is a passage of
+// the kind rest. In a match, the first group is a passage of the kind groups[0], and so on.
 func split(text string, pattern *regexp.Regexp, rest kind, groups ...kind) (list []passage) {
 	end := 0
 	for _, match := range pattern.FindAllStringSubmatchIndex(text, -1) {
@@ -76,7 +76,8 @@ func goPassages(text []byte) (list []passage) {
 	var s scanner.Scanner
 	s.Init(file, text, nil, scanner.ScanComments)
 	for {
-		switch pos, tok, lit := s.Scan(); tok {
+		pos, tok, lit := s.Scan()
+		switch tok {
 		case token.EOF:
 			return list
 		case token.IDENT:
@@ -97,18 +98,20 @@ type word struct {
 
 // words returns the words of a passage. In a string, "\n" and "%s" are no part of a word.
 func (p passage) words() (list []word) {
-	for i := 0; i < len(p.text); i++ {
-		if (p.kind == literal || p.kind == edit) && (p.text[i] == '\\' || p.text[i] == '%') {
-			i++
-			continue
-		}
-		start := i
-		for i < len(p.text) && isWordByte(p.text[i]) {
-			i++
-		}
-		if i > start {
+	hasEscapes := p.kind == literal || p.kind == edit
+	i := 0
+	for i < len(p.text) {
+		switch b := p.text[i]; {
+		case hasEscapes && (b == '\\' || b == '%'):
+			i += 2
+		case isWordByte(b):
+			start := i
+			for i < len(p.text) && isWordByte(p.text[i]) {
+				i++
+			}
 			list = append(list, word{p.offset + start, p.text[start:i]})
-			i--
+		default:
+			i++
 		}
 	}
 	return list

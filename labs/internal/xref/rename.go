@@ -95,7 +95,8 @@ func (t Tree) findTargets(from string, uses []use) (map[function]bool, error) {
 	}
 	targets := map[function]bool{}
 	tie(matches[names[0]], byFunction, targets)
-	if slices.ContainsFunc(names, func(name string) bool { return !targets[matches[name]] }) {
+	isUnrelated := func(name string) bool { return !targets[matches[name]] }
+	if slices.ContainsFunc(names, isUnrelated) {
 		list := strings.ReplaceAll("\n"+strings.Join(names, "\n"), "\n"+t.importPrefix(), "\n")
 		return nil, fmt.Errorf("%s fits several functions. Name one of them:%s", from, list)
 	}
