@@ -258,8 +258,8 @@ func TestImportsFollowTheDirections(t *testing.T) {
 	}
 }
 
-// A connection that is made in another way would obey HTTPS_PROXY, and such a server would obey any
-// website.
+// A connection that kv/sys has not made would go through HTTPS_PROXY. A server that kv/sys has not
+// made would accept requests from any website that the user has open.
 func TestConnectionsAndServersAreMadeInOnePlace(t *testing.T) {
 	instead := map[string]string{
 		"grpc.NewClient(":       "dial.GRPC",
@@ -285,7 +285,8 @@ func TestConnectionsAndServersAreMadeInOnePlace(t *testing.T) {
 	}
 }
 
-// The race detector would crash in such a test, but so seldom that its author wouldn't see it.
+// A test that calls package synctest directly can crash the race detector, but so seldom that its
+// author wouldn't see it.
 func TestVirtualTimeIsStartedInOnePlace(t *testing.T) {
 	for _, f := range goFiles(t) {
 		if slices.Contains(importsOf(t, f), "testing/synctest") && path.Dir(f) != "kv/sys/virtualtime" {

@@ -118,10 +118,14 @@ func TestCIRunsEveryCheck(t *testing.T) {
 	testRule := findAll(t, `(?s)\ntest:.*?\n\n`, makefile)[0][0]
 	scripts := readFile(t, ".ci/run") + readFile(t, ".ci/long") + testRule
 	checks := findAll(t, `(?s)## Checks of the code\n.*## Changing the tree\n`, makefile)[0][0]
-	for _, verb := range findAll(t, `(?m)^([a-z]+):.* ## `, checks) {
-		if verb[1] != "bench" { // a measurement has no verdict
-			assert.Regexp(t, `(?m)^[^#]*(make|MAKE\)) (.* )?`+verb[1]+`\b`, scripts, "add it to .ci/run or to .ci/long")
+	for _, match := range findAll(t, `(?m)^([a-z]+):.* ## `, checks) {
+		verb := match[1]
+		if verb == "bench" {
+			continue // a measurement has no verdict
 		}
+		// A call of make or $(MAKE) with this verb, outside of a comment.
+		callsVerb := `(?m)^[^#]*(make|MAKE\)) (.* )?` + verb + `\b`
+		assert.Regexp(t, callsVerb, scripts, "add it to .ci/run or to .ci/long")
 	}
 	for _, name := range findAll(t, `(?m)^stress/([a-z]+):`, makefile) {
 		assert.Contains(t, readFile(t, ".ci/long"), "make stress NAME="+name[1])

@@ -56,6 +56,7 @@ func TestStyleOfAllGoFiles(t *testing.T) {
 }
 
 func TestStyleCheckFindsEachFault(t *testing.T) {
+	// words returns a text of exactly this width.
 	words := func(columns int) string { return strings.Repeat("x ", columns)[:columns-1] + "." }
 	for code, faults := range map[string]int{
 		"// " + words(93):                     0,
