@@ -144,9 +144,9 @@ func (p *progress) sent(entries []Entry) {
 //   - The follower acknowledges the index end (ackAppend), even if its log is longer. The entries
 //     after end could be from another leader.
 //
-// If the log has no entry with m.Index and m.LogTerm, the follower rejects the append
-// (sendDeferred). The rejection has these fields, where term(k) is the term of the follower's entry
-// k:
+// A compacted entry at m.Index counts as a match, because it was committed. If the log has no match
+// for m.Index and m.LogTerm, the follower rejects the append (sendDeferred). The rejection has
+// these fields, where term(k) is the term of the follower's entry k:
 //   - Index = m.Index, and Context = m.Context.
 //   - Hint = k, the highest index in the follower's log with k <= m.Index and term(k) <= m.LogTerm.
 //     After k the two logs can't be equal, so the leader can skip whole terms (end of §5.3).

@@ -129,8 +129,8 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 //   - If this peer is no longer a member, it is marked as removed ([Replica.detectRemoval]).
 //
 // Raft's ConfChange has a list, Changes. Compute the new peers of a.region from Changes[0] alone.
-// You may assume that a second change only turns a voter into a learner (joint.go), so a second
-// change neither adds nor removes a peer.
+// You may assume that Changes[1], if it exists, only turns a voter into a learner (joint.go). It
+// neither adds nor removes a peer.
 //
 // If Changes is empty, raft itself has proposed the entry, to end a joint configuration. Two things
 // are different for such an entry: don't check ConfVer, and don't change a.region.

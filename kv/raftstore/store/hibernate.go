@@ -149,9 +149,9 @@ func (s *Store) heardFrom(msg *replica.Message) {
 //     was paused and has missed many ticks. The heartbeats of the other stores perhaps still wait
 //     in this store's queue.
 //
-// s.remotes has a record for each other store, with two counters:
-//   - followers counts the followers on that store whose leaders hibernate on this store.
-//   - leaders counts the leaders on that store whose followers hibernate on this store.
+// s.remotes has a record for each remote store. Its two counters count hibernating regions:
+//   - followers: the leader is here, and a follower is on the remote store.
+//   - leaders: a follower is here, and the leader is on the remote store.
 //
 // A counted tick does two things:
 //  1. s.heartbeatElapsed grows by one, even if no region hibernates. When it reaches
