@@ -96,18 +96,19 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 // are prewritten, only a rollback can prevent the commit.
 //
 // First check req with [PrewriteRequest.check]. Prewrite returns the error of that check, and any
-// error of the snapshot. After any error there is no batch and no result.
+// error of the snapshot. Whenever Prewrite returns an error, it returns no batch and no result.
 //
 // Then give each key a verdict: an error, or nil if nothing is wrong with the key. "This
 // transaction" is the one that began at req.StartTS. The first case that fits gives the verdict:
 //  1. The key has a lock of this transaction: nil. The request can arrive twice.
 //  2. This transaction is committed on the key: CommittedError. The request is late.
 //  3. This transaction is rolled back on the key: WriteConflictError with the reason
-//     SelfRolledBack. Set both timestamps that describe the conflicting write to req.StartTS.
+//     SelfRolledBack. Set ConflictStartTS and ConflictCommitTS to req.StartTS.
 //  4. The key has a lock of another transaction, of any kind or age: KeyIsLockedError.
 //  5. The key has a write record of any kind with CommitTS > req.StartTS: WriteConflictError with
 //     the reason Optimistic. The error describes the key's newest record.
-//  6. The key has a value, and the mutation is OpInsert or OpCheckNotExists: AlreadyExistError.
+//  6. The mutation is OpInsert or OpCheckNotExists, and the key's newest put or delete is a put:
+//     AlreadyExistError.
 //  7. Otherwise: nil.
 //
 // Pass the verdict of each key to [PrewriteRequest.review], even if the verdict is nil, and use
@@ -122,16 +123,18 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 //  4. All verdicts are nil. The given method putLocks writes the locks. It takes one value of the
 //     type target for each key.
 //
-// For case 4, put the key's new lock into target.lock. Two kinds of keys get no new lock:
+// Before you call putLocks, put each key's new lock into target.lock. Two kinds of keys get no new
+// lock:
 //   - A key with OpCheckNotExists.
 //   - A key that this transaction has prewritten before. For such a key, review has set
 //     target.existing.
 //
-// In the cases 1 to 3 nothing is written, and the batch can be nil or empty.
+// If some verdict is not nil, nothing is written, and the batch can be nil or empty.
 //
-// A new lock has the kind of its mutation, and has Primary, StartTS, TTL, TxnSize and MinCommitTS
-// from req. For a put or an insert the lock also holds the value. A value that is longer than
-// mvcc.MaxShortValue is stored outside the lock (mvcc.PutValue).
+// The Kind of a new lock is KindPut for OpPut and OpInsert, KindDelete for OpDelete, and KindLock
+// for OpLock. The lock has Primary, StartTS, TTL, TxnSize and MinCommitTS from req. For a put or an
+// insert the lock also holds the value. A value that is longer than mvcc.MaxShortValue is stored
+// outside the lock (mvcc.PutValue).
 func Prewrite(snap engine.Snapshot, req PrewriteRequest) (Prewritten, *engine.Batch, error) {
 	if err := req.check(); err != nil {
 		return Prewritten{}, nil, err

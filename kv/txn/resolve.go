@@ -86,7 +86,7 @@ func FindLocks(snap engine.Snapshot, start []byte, ended map[uint64]uint64) (key
 }
 
 // Resolve returns a batch that commits or rolls back the locks on the given keys. The argument
-// ended has the outcomes of transactions: it maps the start timestamp of a transaction to its
+// "ended" says how transactions have ended. It maps the start timestamp of a transaction to its
 // commit timestamp, or to 0 if the transaction was rolled back.
 //
 // For each key:

@@ -56,7 +56,7 @@ func Cleanup(snap engine.Snapshot, key []byte, startTS, currentTS uint64) (*engi
 //   - If the transaction is committed on the key, the error is CommittedError.
 //   - If the transaction is already rolled back on the key, nothing changes, and the result is nil.
 //
-// Otherwise, once batch is written:
+// Otherwise add writes to batch. After batch is written, all of the following must be true:
 //   - The key has no lock of this transaction. A lock of another transaction stays.
 //   - The key has no long value of this transaction. A long value is a value that the prewrite has
 //     stored outside the lock.

@@ -50,8 +50,8 @@ func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterato
 
 // Next returns the next pair. If the scan's options have KeyOnly set, the pair's Value is nil.
 //
-// Next takes the keys from the iterator's scanner, and treats each key as Get does (blockedBy,
-// valueOfLock):
+// Next takes the keys from the iterator's scanner, and treats each key as the function [Get] does
+// (blockedBy, valueOfLock):
 //   - Get would return a value: Next returns the key with that value.
 //   - Get would find no value: Next skips the key.
 //   - Get would return an error, such as a KeyIsLockedError: Next returns the key with that error
@@ -92,7 +92,9 @@ func (it *Iterator) Close() error {
 // Example: a has a value, b is deleted, c is locked, and d has a value. With Limit 2 the result has
 // a with its value, and c with a KeyIsLockedError.
 //
-// After an error there is no result. Errors come from [result.add] and from the iterator.
+// A KeyIsLockedError stays in Pair.Err, and is not an error of Scan. Scan returns the errors of the
+// iterator and of [result.add], which refuses a pair with any other error. If Scan returns an
+// error, it returns no pairs.
 func Scan(snap engine.Snapshot, options ScanOptions, read Read) (pairs []Pair, err error) {
 	it, err := NewIterator(snap, options, read)
 	if err != nil {

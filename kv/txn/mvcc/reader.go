@@ -167,11 +167,12 @@ const (
 //     record is the commit of another transaction, and the flag stands for the rollback.
 //   - Committed: a record has StartTS == startTS and is not a rollback. commitTS is the CommitTS of
 //     that record.
-//   - Unknown: there is no such record. The transaction can still have a lock on key.
+//   - Unknown: none of the cases above applies. The transaction can still have a lock on key.
 //
 // A key can have very many records, and the transaction's own record is usually close to startTS.
 // So visit only records with CommitTS >= startTS, the oldest first, and stop at the transaction's
-// own record. If there is no such record, the search ends after the newest record of key.
+// own record. If the transaction has no record on key, the search ends after the newest record of
+// key.
 //
 // Example: key has records at 5, 12, 15 and 40. The transaction began at 10 and committed at 15.
 // Outcome can visit the records at 12 and 15, but must not step through the records at 5 and 40.

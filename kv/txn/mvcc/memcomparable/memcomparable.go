@@ -56,9 +56,9 @@ func Encode(key []byte) []byte {
 	}
 }
 
-// Decode decodes the key at the beginning of the slice encoded. It returns the decoded key, in new
-// memory, and the slice rest, which has the bytes that follow the encoded key. So
-// Decode(Encode(k) + suffix) returns k and suffix.
+// Decode decodes the key at the beginning of its input. It returns the decoded key, in new memory.
+// The second result, rest, has the bytes that follow the encoded key. So Decode(Encode(k) + suffix)
+// returns k and suffix.
 //
 // The error is ErrInvalid in each of these cases:
 //   - The input ends before the last group is complete.
