@@ -224,9 +224,9 @@ func (r *raft) recordVote(id uint64, granted bool) {
 	}
 }
 
-// countVotes ends the campaign if the responses in r.candidate decide the election. countVotes also
-// runs when the set of voters has changed. Use hasQuorum to test whether a set of nodes is a
-// quorum.
+// countVotes ends the campaign if the responses in r.candidate decide the election. Code outside
+// this file also calls countVotes, when the set of voters has changed. Use hasQuorum to test
+// whether a set of nodes is a quorum.
 //
 // You may assume that this node is a candidate or a pre-candidate.
 //

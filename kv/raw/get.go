@@ -22,7 +22,7 @@ func Get(snap engine.Snapshot, cf engine.CF, key []byte, now uint64) (value []by
 	return value, found, err
 }
 
-// BatchGet returns the pairs of the given keys, in the order of the list keys.
+// BatchGet returns the pair of each key in the argument keys, in the same order.
 //   - A key without a pair is skipped. So is a key whose pair has expired at the time now.
 //   - A key that is listed twice is returned twice.
 //

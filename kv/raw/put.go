@@ -57,7 +57,7 @@ func ttlOf(i int, ttls []uint64) uint64 {
 	}
 }
 
-// addPut adds to batch a put of key with value. checkPair checks key and value.
+// addPut adds one put to batch. The put sets key to value. Check key and value with checkPair.
 //
 // ttl is the pair's time to live, and now is the present time. From ttl and now, the function
 // [expiry] computes the time at which the pair expires. encodeValue combines value and that time

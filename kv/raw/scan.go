@@ -38,7 +38,8 @@ func (o ScanOptions) bounds() (lower, upper []byte) {
 // Scan returns the first options.Limit pairs of the range, in the direction of the scan.
 //   - A pair that has expired is skipped. The argument now is the present time, in seconds.
 //   - Keys and values are copies. With options.KeyOnly every value is nil.
-//   - When Scan has options.Limit pairs, Scan must not move the iterator again.
+//   - As soon as Scan has collected options.Limit pairs, it must stop: the snapshot's iterator must
+//     not move to another pair.
 //
 // The total size of the returned pairs has a limit. Collect the pairs with [result.add], which
 // checks that limit.
@@ -76,7 +77,8 @@ func Scan(snap engine.Snapshot, cf engine.CF, options ScanOptions, now uint64) (
 	return found.pairs, nil
 }
 
-// walk calls the function visit for each pair of cf with lower <= key < upper.
+// walk calls the function visit for each pair of cf with lower <= key < upper. An empty bound means
+// no limit.
 //   - A pair that has expired is skipped. The argument now is the present time, in seconds.
 //   - The keys come in ascending order, or in descending order if reverse is true.
 //   - The walk ends early if visit returns false or an error.

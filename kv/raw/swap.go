@@ -35,7 +35,8 @@ type Swapped struct {
 //   - If the condition is true, the returned batch writes swap.Value with swap.TTL.
 //   - If the condition is false, the returned batch is nil.
 //
-// In both cases the returned Swapped says what the key had before.
+// In both cases the returned Swapped describes the key's pair in snap. A pair that has expired at
+// the time now counts as missing, also for the condition.
 //
 // You may assume that no other request writes the key between the snapshot and the write of the
 // batch.

@@ -42,8 +42,8 @@ func (s *Server) read(ctx context.Context, rc *kvrpcpb.Context, cfName string, f
 	return f(limited(ctx, snap), cf)
 }
 
-// write runs the function f, which builds a batch for one request, and stores that batch. f gets
-// the column family with the name cfName. The batch is stored with one Write of s.storage.
+// write calls the function f with the column family that has the name cfName. f builds the batch of
+// one request. Then write stores that batch, with one Write of s.storage.
 //
 // Before the Write, take shared latches on the batch's keys (latchShared). Hold the latches until
 // the Write has returned. Then release them, also after an error.

@@ -123,7 +123,8 @@ func (it *iterator) seekGE(key []byte) bool {
 }
 
 // seekLT moves the iterator to the last pair whose encoded key is < min(key, it.upper). It reports
-// whether the iterator's range has such a pair. A stopped iterator doesn't move.
+// whether the iterator's range has such a pair. The argument key is encoded already. A stopped
+// iterator doesn't move.
 //
 // The given method seekGE does the same job forwards. seekLT differs from seekGE in three ways:
 //   - seekLT uses the cursor it.reverse.

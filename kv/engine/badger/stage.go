@@ -44,7 +44,7 @@ func stageBatch(txn *transaction, b *engine.Batch) error {
 //   - Otherwise the range has each key k of cf with start <= k < end. With start >= end there is no
 //     such key.
 //
-// Keys that were put earlier in the same txn are deleted too.
+// A key in the range is also deleted if it was put earlier in the same txn.
 //
 // Badger has no range delete: find the keys with txn.forwardCursor, and delete each key.
 //
