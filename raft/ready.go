@@ -113,14 +113,14 @@ func (r *raft) outputDue() bool {
 // counts the bytes of its uncommitted entries, in order to limit them. releaseUncommitted subtracts
 // the returned committed entries from that count.
 //
-// The caller owns the result, and is allowed to append to its slices. Such an append must not
-// change the node. The entries are shared with the log, not copied (U3). So a slice that shares an
-// array with the node must have no spare capacity.
+// The caller owns the result, and is allowed to add elements to its slices with Go's append. Adding
+// elements must not change the node. The entries are shared with the log, not copied (U3). So a
+// slice that shares an array with the node must have no spare capacity.
 //
 // Ready.Messages begins with the messages of outbox.immediate. The field Ready.immediate is the
 // number of messages that can leave before the write to disk:
-//   - 0 if durableTerm != term, so the term is not on disk yet. If messages left now, the node
-//     could lead the same term a second time after a crash.
+//   - 0 if durableTerm != term, which means that the term is not on disk yet. If messages left now,
+//     the node could lead the same term a second time after a crash.
 //   - 0 if Config.SequentialAppend is set.
 //   - Otherwise the number of messages from outbox.immediate.
 //
@@ -311,9 +311,9 @@ func (rn *RawNode) Applied(index uint64) {
 
 // persistedTo records that the caller has finished the write of every Ready with Number <= number.
 //
-// log.writes has one record for each Ready whose write was unfinished. You may assume that the
-// entries and the snapshot of each record are still current: other code corrects the records when
-// the log is truncated, or when a newer snapshot arrives.
+// log.writes has one record for each Ready whose write has not been reported as finished before
+// this call. You may assume that the entries and the snapshot of each record are still current:
+// other code corrects the records when the log is truncated, or when a newer snapshot arrives.
 //
 // For each record whose write has now finished:
 //   - The record's term is durable (durableTerm).

@@ -132,7 +132,8 @@ func (p *progress) sent(entries []Entry) {
 // You may assume that m comes from the leader of r.term.
 //
 // First check whether the log has an entry with the index m.Index and the term m.LogTerm
-// ([raftLog.matches]).
+// ([raftLog.matches]). If the term of entry m.Index is compacted, which means deleted from the log,
+// the log counts as having that entry.
 //
 // If the log has that entry, the follower accepts the append. Let end = m.Index + len(m.Entries).
 //   - Afterwards the log has all of m.Entries ([raftLog.push]).
@@ -155,8 +156,8 @@ func (p *progress) sent(entries []Entry) {
 // Example: the follower's entries 1 to 5 have the terms 1 1 2 4 4. m has Index 5 and LogTerm 3. The
 // rejection has Hint 3 and LogTerm 2.
 //
-// The search for k can reach an index whose term is compacted, which means deleted from the log.
-// Then Hint is that index, and LogTerm is 0.
+// The search for k can reach an index whose term is compacted. Then Hint is that index, and LogTerm
+// is 0.
 //
 // One shortcut is optional. If m.Index < r.log.committed, the follower can leave its log unchanged,
 // and acknowledge r.log.committed. Committed entries are equal in both logs.
@@ -269,6 +270,7 @@ func (l *raftLog) findConflictByTerm(from, term uint64) (index, termThere uint64
 // An acknowledgement (m.Reject is false) proves that the two logs are equal up to m.Index:
 //   - p.match becomes max(p.match, m.Index). If p.match has risen, the leader tries to commit more
 //     entries (maybeCommit).
+//   - If p.next <= p.match now, p.next must rise too, to keep P1.
 //   - The appends up to m.Index are removed from the window of appends in flight
 //     (inflights.freeTo).
 //   - In ProgressProbe, the state becomes ProgressReplicate if m.Index >= p.next-1.

@@ -74,8 +74,8 @@ func (m *Message) checkSnapshot() error {
 //  3. Otherwise the snapshot replaces the log.
 //
 // After case 3:
-//   - The log has no entries. Its last index, r.log.committed and r.log.applying are meta.Index,
-//     and its last term is meta.Term. r.log.applied doesn't change.
+//   - The log has no entries. Its last index is meta.Index, and its last term is meta.Term.
+//   - r.log.committed and r.log.applying are meta.Index. r.log.applied doesn't change.
 //   - The snapshot is pending in the log's unstable part, and the next Ready returns the snapshot
 //     in place of the entries that it covers.
 //   - r.log.writes, the list of unfinished writes, is empty. The reason: a write that began before

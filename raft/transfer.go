@@ -69,7 +69,8 @@ func (r *raft) transferring() bool {
 //   - p.id is the transferee.
 //   - p.match == r.log.last(), so no voter will reject the transferee because of its log.
 //
-// You may assume that this node is the leader. The function runs whenever p.match has risen.
+// You may assume that this node is the leader. Given code calls this function whenever p.match has
+// risen.
 //
 // When you send the message, also set r.leader.reads.leaseRevoked. The leader then has no lease for
 // the rest of its term. The reason: the message can arrive at any later time, even after the
@@ -129,8 +130,8 @@ func (r *raft) handleTimeoutNow(m *Message) {
 }
 
 // maybeCampaignForTransfer begins a campaign with force = true if all these conditions hold:
-//   - The leader of the current term has asked for the campaign: r.timeoutNowTerm == r.term. The
-//     value 0 means that no leader has asked.
+//   - The leader of the current term has asked for the campaign: r.timeoutNowTerm == r.term and
+//     r.timeoutNowTerm != 0. The value 0 means that no leader has asked.
 //   - This node is a follower and a voter.
 //   - This node is [raft.promotable].
 //
