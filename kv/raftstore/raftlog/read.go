@@ -37,7 +37,8 @@ func (l *engineLog) Bytes(region uint64) uint64 {
 // Example: the entries 5, 6 and 7 have the sizes 40, 80 and 10. With maxBytes 100 the result is
 // only entry 5. With maxBytes 120 the result is 5 and 6.
 //
-// The newest entries are in a cache in memory, which begins at the index cacheFrom.
+// The newest entries are in a cache in memory, which begins at the index that regionLog.cacheFrom
+// returns.
 //   - Take each entry with index >= cacheFrom from the cache, not from the engine.
 //   - Read each older entry from the engine (entryKey, decodeEntry).
 //   - If the whole result is in the cache, return a part of the cache's slice (limitSize), not a

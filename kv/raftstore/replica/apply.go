@@ -47,6 +47,8 @@ func (r *Replica) newApplier(w *Work) applier {
 //
 // Each entry has a result of the type error, which is the answer for the client that proposed the
 // entry. nil means success. Pass each result to entryApplied, which answers the waiting proposals.
+// A result that is not nil doesn't stop apply. applyWrite returns only a result. applyConfChange
+// and applyAdmin return a result and a second value, err.
 //
 // A crash must neither lose an entry nor repeat an entry (R4). So the data is stored together with
 // the applied position, which is the index and the term of the last applied entry:
@@ -54,8 +56,8 @@ func (r *Replica) newApplier(w *Work) applier {
 //     data.
 //   - Every batch of data must end with an operation that stores the applied position. For a batch
 //     that becomes full, batchFor already adds this operation.
-//   - For the last batch, you add this operation with finishBatch. Do so even if the last batch is
-//     empty.
+//   - After the last entry, you add this operation to the last batch, with finishBatch. Do so even
+//     if no entry has changed any data.
 //
 // At the end r.inProgress.applied is the index of the last entry. Raft learns the applied index
 // from that field.
@@ -64,7 +66,7 @@ func (r *Replica) newApplier(w *Work) applier {
 // stops, because a replica that skipped an entry would differ from the other replicas. The errors:
 //   - The entry is not the next one: the error of checkNext.
 //   - The command doesn't decode: an error that wraps both ErrCorrupt and the error of the decoder.
-//   - The return value named err of applyConfChange or applyAdmin.
+//   - applyConfChange or applyAdmin returns an err that is not nil: that err.
 func (r *Replica) apply(entries []raft.Entry, w *Work) error {
 	if len(entries) == 0 {
 		return nil

@@ -15,8 +15,8 @@ import (
 // r.published: Done does that later.
 //   - Store the present view ([Replica.view]) in r.next.
 //   - If r.next differs from r.published (sameView reports false), add r.next to w.Views.
-//   - If r.next.LeaseUntil < r.published.LeaseUntil, also revoke the lease (RevokeLease): the lease
-//     has become shorter or is gone.
+//   - If r.next.LeaseUntil < r.published.LeaseUntil, the lease has become shorter or is gone. Then
+//     also revoke the published lease (RevokeLease).
 //
 // The revocation is necessary because of the order in a turn: first the revocations are published,
 // then the messages leave, and then w.Views is published. A message can make another peer the
@@ -84,13 +84,14 @@ func (r *Replica) view() View {
 }
 
 // leaseUntil returns the time until which readers are allowed to use the data store without asking
-// this peer. No other peer can become the leader before this time. Raft's lease lasts LeaseTicks
-// more ticks, counted from the last tick, so the time is:
+// this peer. No other peer can become the leader before this time, unless this peer transfers its
+// leadership. (In that case [Replica.publish] revokes the lease first.) Raft's lease lasts
+// LeaseTicks more ticks, counted from the last tick, so the time is:
 //
 //	r.tickedAt + r.node.LeaseTicks() * Config.TickInterval
 //
-// r.tickedAt is the time at which the last tick was due. Don't use the present time instead. If the
-// peer has processed that tick late, the lease would then be too long.
+// r.tickedAt is the time at which the last tick was due. Don't use the present time instead: the
+// present time can be later than r.tickedAt, and the lease would be too long.
 //
 // In each of these cases there is no lease, and the result is 0:
 //   - Raft has no lease: LeaseTicks returns 0.

@@ -241,7 +241,7 @@ func insertChecksums(list []Effect, checksums []replica.Checksum) []Effect {
 // comments of these fields give the reasons.
 //
 // Each kind of work has its effect:
-//   - A list of views becomes one Publish.
+//   - Each list of views (w.Revoked, w.Views) becomes its own Publish.
 //   - A list of messages is passed to [Store.send], which adds the effects for these messages.
 //   - w.Log becomes one WriteLog with w.Durability. countLogWrite counts the write.
 //   - Each batch of w.Data becomes one WriteData. stats.DataWrites counts each write.
