@@ -353,8 +353,8 @@ func (r *raft) leaderAfterSwitch() {
 // If all these conditions hold, the node appends an entry (appendEntry):
 //   - The node is the leader.
 //   - r.members.autoLeave is set.
-//   - No configuration change is pending: r.leader.pendingConfIndex <= r.log.applied. So the leader
-//     appends the entry only once.
+//   - No configuration change is pending: r.leader.pendingConfIndex <= r.log.applied. appendEntry
+//     raises pendingConfIndex, so the leader appends the entry only once.
 //
 // The entry has the type EntryConfChange. Its data is the encoding of an empty ConfChange, which
 // means "leave the joint configuration".

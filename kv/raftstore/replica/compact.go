@@ -165,7 +165,8 @@ func (r *Replica) logTooLong() bool {
 }
 
 // compactionIndex returns the index up to which the leader should compact its log, or 0 for no
-// compaction. The compaction should not delete entries that a member still needs.
+// compaction. The compaction should not delete entries that a member still needs, unless that
+// member lags too far.
 //
 // You may assume that this peer is the leader. leaderStatus has the last index and the members'
 // progress.
@@ -175,7 +176,8 @@ func (r *Replica) logTooLong() bool {
 //     entries up to m, or is receiving them in a snapshot. If m is 0, the member has not responded
 //     in this term: use m = r.compact.floor instead. (floor is the value of target at the leader's
 //     first tick in this term.)
-//  2. Ignore each member whose m is too far below last (lagsTooFar).
+//  2. Ignore each member that lacks too many entries (lagsTooFar). A member lacks last - m entries,
+//     or none if m > last.
 //  3. Let n be the minimum of r.applied.Index and the m of each remaining member.
 //  4. The result is n if n >= target and 8*(n - target) >= last - target. Otherwise the result is
 //     0: a compaction of less than one eighth of the entries is not worth its own log entry.

@@ -150,8 +150,8 @@ func checkHeader(header *snapshot.Header) error {
 //     proposals whose entries this peer will now never apply.
 //   - Pass the snapshot to [Replica.adopt], which sets r.install.current and gives the replica the
 //     snapshot's region.
-//   - Pause raft (PauseApply). The replica doesn't have the data yet, so it must apply no entries
-//     until the installation has ended.
+//   - Stop raft from returning committed entries (PauseApply). The replica doesn't have the data
+//     yet, so it must apply no entries until the installation has ended.
 //   - Start the installation in this turn: set startPending, and call startInstall.
 //
 // acceptSnapshot returns the error of snapshot.EncodeHeader.

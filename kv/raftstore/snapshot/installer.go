@@ -64,11 +64,11 @@ func NewInstaller(file io.Reader, h Header, records *engine.Batch, batchBytes in
 //     Add in.records only after the whole file has been read and verified.
 //
 // These rules limit the size of a batch:
-//   - Each batch has as many pairs as fit into in.limit bytes. For the size of a pair, see
-//     engine.OpOverhead.
+//   - Each batch has as many pairs as fit into in.limit bytes. A pair needs
+//     len(key) + len(value) + engine.OpOverhead bytes.
 //   - If only some pairs of a chunk fit, keep the other pairs in in.rest for the next batch.
-//   - If the batch is still empty, add the next pair even if that pair is larger than in.limit. So
-//     no batch is empty.
+//   - If the batch has no operation yet (no pair and no deletion), add the next pair even if that
+//     pair is larger than in.limit. So no batch is empty.
 //   - in.records goes into the last batch even if that batch then exceeds in.limit.
 //
 // Besides io.EOF, the errors are:

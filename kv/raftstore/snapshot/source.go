@@ -95,8 +95,8 @@ func (s *Source) first() (Chunk, error) {
 //
 // Afterwards s.family and s.next say where the next chunk begins:
 //   - If a pair did not fit, s.next is the key of that pair.
-//   - If all pairs fitted, s.family is the next column family, and s.next is the start of the
-//     range.
+//   - If no pair of this column family is left, s.family increases by one, and s.next is the start
+//     of the region's range.
 //
 // When fillChunk returns, no iterator is open, and s.next shares no memory with an iterator.
 //

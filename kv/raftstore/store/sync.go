@@ -76,8 +76,8 @@ func (s *Store) changesNeedSync() bool { return s.syncing.wanted > s.syncing.tok
 // dataSynced handles the end of the sync with this token. If token is not the token of the running
 // sync, nothing changes.
 //
-// Afterwards no sync is running, and s.syncing.covered is empty. For each peer that was in
-// s.syncing.covered:
+// Otherwise that sync has ended: afterwards s.syncing.running is false, and s.syncing.covered is
+// empty. For each peer that was in s.syncing.covered:
 //   - Call Replica.DataSynced with the applied index that startDataSync has stored with the peer.
 //   - Queue the peer for a turn ([Store.enqueue]), so that the peer can truncate its log.
 //   - Set the peer's syncWanted to false, so that the peer can ask for another sync.
