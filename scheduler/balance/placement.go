@@ -48,12 +48,15 @@ const tolerance = 0.02
 //   - The old store responds. A store that is silent now can come back.
 //   - After the move, the old store is still fuller than the new store (staysFuller).
 //
-// For need 5: let x and y be the numbers of regions that the old store and the new store would lead
-// after the move. The move is allowed only if x > (1+tolerance)*y. Example: the stores lead 10 and
-// 4 regions now, so x is 9 and y is 5.
+// For need 5: after the transfer of the leadership, the present leader's store would lead x
+// regions, and the follower's store would lead y regions.
+// The transfer is allowed only if x > (1+tolerance)*y.
+//
+// Example: the two stores lead 10 and 4 regions now, so x is 9 and y is 5.
 //
 // The argument settled is false for a minute after an administrator has changed r by hand. check
-// must not undo such a change. So if settled is false, check returns an operator only for:
+// must not undo such a change. So if settled is false, check returns nil unless the first need that
+// r has is one of these:
 //   - Need 1.
 //   - Need 3.
 //   - Need 4, if the replica moves away from a lost store.

@@ -111,17 +111,18 @@ func (r *Replica) TransferLeader(rc *RequestContext, to uint64) error {
 // applyConfChange applies the entry e, which changes the region's members. Afterwards raft and
 // a.region have the same members, on every replica.
 //
-// decodeConfChange returns two things from e: raft's ConfChange, and the change of the region,
-// which has the peer and the epoch of the proposal. If e doesn't decode, return that error as err,
-// and the store stops. In all other cases err is nil, and result is the answer for the proposer.
+// decodeConfChange returns two things from e: raft's ConfChange, and a memberChange. The
+// memberChange has the peer that the proposal is about, and the region's epoch at the time of the
+// proposal. If e doesn't decode, return that error as err, and the store stops. In all other cases
+// err is nil, and result is the answer for the proposer.
 //
 // In two cases nothing changes:
-//   - The ConfVer of the change differs from the region's ConfVer: the members have changed since
-//     the proposal was checked. result is an EpochNotMatchError.
-//   - Raft refuses the change. result is raft's error.
+//   - The ConfVer in the memberChange differs from the region's ConfVer: the members have changed
+//     since the proposal was checked. result is an EpochNotMatchError.
+//   - Raft refuses the ConfChange. result is raft's error.
 //
 // Otherwise, afterwards:
-//   - Raft (a.replica.node) has applied the change, and a.conf is its new configuration.
+//   - Raft (a.replica.node) has applied the ConfChange, and a.conf is its new configuration.
 //   - a.region has each member exactly once, and its ConfVer has grown by one. Build a new slice of
 //     peers. Don't modify the old slice, because copies of the region share that slice.
 //   - The peer's Record on disk has a.conf and a.region. The record is in the same batch as the

@@ -204,8 +204,11 @@ func (s *appliedState) CheckMerging() error {
 // You may assume that readyToMerge is true for that peer.
 //
 // First freeze the source ([appliedState.freeze]), because its peer perhaps never gets the
-// PrepareMerge. Freezing raises the source's epoch, and the rules below use the raised epoch.
-// Afterwards:
+// PrepareMerge. Freezing raises the source's epoch, and the rules below use the raised epoch. If
+// freeze fails, return its error as err. If the frozen source and the target fail checkMerge, err
+// is ErrCorrupt.
+//
+// Then merge the two regions. After the merge:
 //   - a.region has the keys of both regions. No data is copied or deleted.
 //   - The Version of a.region is max(the target's Version, the source's Version) + 1. So the merged
 //     region replaces both regions in every cache.
@@ -219,8 +222,6 @@ func (s *appliedState) CheckMerging() error {
 //
 // Example: the source has the id 7 and Merged [3], and the target has Merged [5]. Afterwards
 // a.region.Merged is [3, 5, 7].
-//
-// err is the error of freeze, or ErrCorrupt if the two regions fail checkMerge.
 func (a *applier) applyCommitMerge(c *command.CommitMerge) (result, err error) {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}, nil

@@ -177,11 +177,12 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 //   - a.peer is not among the peers of the old region. Then there is no new peer.
 //   - Config.Superseded reports true for the new peer. The new peer counts as removed.
 //
-// In both cases, only delete the new region's data ([Replica.deleteRange]), and don't touch the new
-// region's record.
+// If this store doesn't get a new region, only delete that region's data ([Replica.deleteRange]),
+// and don't touch the new region's record.
 //
-// In all other cases, for each new peer:
-//   - Write its record (PutRecord), and the applied position InitialPosition (PutApplied).
+// For each new region that this store gets:
+//   - Write the new peer's record (PutRecord), and the applied position InitialPosition
+//     (PutApplied).
 //   - The configuration in the record is like a.conf, but has the ids of the new peers. Each new
 //     peer has the role (voter or learner) of the old peer on the same store. If a.conf is joint,
 //     the new configuration is joint too.

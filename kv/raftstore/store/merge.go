@@ -92,8 +92,9 @@ func (s *Store) advanceMergeIfSafe(p *peer) error {
 // The first case that fits applies:
 //  1. The target has a peer on this store, and that peer's epoch is m.TargetEpoch: commit the
 //     merge, as described below.
-//  2. The target's epoch is newer than m.TargetEpoch, and the target's Merged doesn't contain the
-//     source. The merge can never be committed, so p rolls it back (Replica.RollbackMerge).
+//  2. The target's last known epoch (lastRegion) is newer than m.TargetEpoch, and the target's
+//     Merged doesn't contain the source's id. The merge can never be committed, so p rolls it back
+//     (Replica.RollbackMerge).
 //  3. The target has no peer on this store, and its last known epoch is not newer than
 //     m.TargetEpoch. Only another store can decide, so p gives its leadership to a peer on another
 //     store (Replica.PassLeadership).

@@ -96,11 +96,12 @@ func firstView(rec *replica.Record, term uint64) replica.View {
 // its term, its vote and its entries.
 //
 // Read the state of the region's log from Config.Log. There are three cases:
-//  1. The store doesn't know the region. Create a new log with the term 0. With a higher term, the
-//     peer would have to wait for the end of an earlier leader's lease before it campaigns.
-//  2. The region has a log, and the field Last of the state is zero. (A message has created a peer
-//     without data.) Create a new log with the term and the vote of that peer. If the peer is
-//     running ([Store.peer]), take both values from Replica.HardState, because the values on disk
+//  1. The region has no log and no running peer ([Store.peer]). Create a new log with the term 0.
+//     With a higher term, the peer would have to wait for the end of an earlier leader's lease
+//     before it campaigns.
+//  2. The region has a log or a running peer, and the field Last of the state is zero. (A message
+//     has created a peer without data.) Create a new log with the term and the vote of that peer.
+//     If the peer is running, take both values from Replica.HardState, because the values on disk
 //     can be older.
 //  3. Last is not zero. (The split is applied a second time, after a crash.) Leave the log as it
 //     is, because other peers rely on its entries.
