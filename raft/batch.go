@@ -52,7 +52,7 @@ func (r *raft) forwardProposal(t EntryType, data []byte) error {
 //   - prev.Term == r.term.
 //
 // Instead set prev.Index = max(prev.Index, index) and prev.Context = max(prev.Context, m.Context).
-// No other message ever changes.
+// ackAppend changes no other message in the outbox.
 //
 // Example: (Index 7, Context 2) and then (Index 5, Context 3) become (Index 7, Context 3).
 func (r *raft) ackAppend(m *Message, index uint64) {

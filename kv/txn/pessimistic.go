@@ -90,15 +90,15 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 	return results, batch, nil
 }
 
-// lockKey adds the pessimistic lock of userKey to batch. The lock has Primary, StartTS,
+// lockKey adds a new pessimistic lock of userKey to batch. The new lock has Primary, StartTS,
 // ForUpdateTS, TTL and MinCommitTS from req. In the result, Found says whether the key has a value
 // at req.ForUpdateTS. If req.ReturnValues is set, Value is that value.
 //
-// If the key already has a lock, the first case that fits applies:
-//  1. The lock belongs to another transaction. The error is KeyIsLockedError.
-//  2. The lock is not pessimistic: this transaction has prewritten the key. The error is
-//     ErrBadMutation, because the value in the lock must not be lost.
-//  3. The lock has ForUpdateTS >= req.ForUpdateTS. The lock stays as it is, and lockKey succeeds.
+// If the key already has a lock (the old lock), the first case that fits applies:
+//  1. The old lock belongs to another transaction. The error is KeyIsLockedError.
+//  2. The old lock is not pessimistic: this transaction has prewritten the key. The error is
+//     ErrBadMutation, because the value in the old lock must not be lost.
+//  3. The old lock has ForUpdateTS >= req.ForUpdateTS. The old lock stays, and lockKey succeeds.
 //  4. Otherwise the new lock replaces the old lock. TTL and MinCommitTS must not fall: each is the
 //     maximum of its old value and the value in req.
 //
@@ -106,7 +106,7 @@ func LockKeys(snap engine.Snapshot, req LockRequest) ([]LockedKey, *engine.Batch
 //  1. The transaction is rolled back on the key. The error is PessimisticLockRolledBackError.
 //  2. The transaction is committed on the key, or the key has a write record of any kind with
 //     CommitTS > req.ForUpdateTS. The error is [LockRequest.conflict].
-//  3. Otherwise the key gets the lock.
+//  3. Otherwise the key gets the new lock.
 //
 // lockKey also returns the errors of reader.
 func lockKey(reader *mvcc.Reader, batch *engine.Batch, req *LockRequest, userKey []byte) (LockedKey, error) {

@@ -156,8 +156,8 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 //
 // # The first phase
 //
-// With c.async or c.onePhase, first set c.minCommitTS to a new timestamp. The transaction must not
-// commit below a transaction that has already finished.
+// With c.async or c.onePhase, first set c.minCommitTS to a new timestamp. The commit timestamp is
+// then not below the commit timestamp of any transaction that has already finished.
 //
 // Send the prewrite that [commit.request] builds from c.minCommitTS, c.async and c.onePhase. The
 // answer consists of parts. A part is a piece of the prewrite that one store has executed
@@ -172,7 +172,7 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 //
 // If the prewrite fails, the outcome is unknown if all three conditions below hold, and rolledBack
 // otherwise:
-//   - c.async or c.onePhase is still true.
+//   - c.async is still true, or c.onePhase is true.
 //   - c.unanswered is true, so a copy of the request can still commit the transaction.
 //   - isRefusal reports false for the error.
 //
@@ -189,8 +189,9 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 //
 // The second phase follows if the prewrite has succeeded, but has not committed the transaction.
 //
-// Whenever a store returns a MinCommitTS above c.minCommitTS, raise c.minCommitTS to that value.
-// The commit timestamp must be at least c.minCommitTS.
+// A part of the prewrite can have a MinCommitTS, and so can a CommitTSExpiredError (see below).
+// Whenever such a MinCommitTS is above c.minCommitTS, raise c.minCommitTS to that value. The commit
+// timestamp must be at least c.minCommitTS.
 //
 // Get the commit timestamp from commitTimestamp, and only after the prewrite. The timestamp is then
 // above every read that came before the locks existed. If commitTimestamp fails, the outcome is
@@ -198,7 +199,8 @@ func keysOf(mutations []txn.Mutation) [][]byte {
 //
 // Then call Cluster.CommitPrimary with [commit.keys]. Its error decides:
 //   - nil: the outcome is committed.
-//   - CommitTSExpiredError: the error has a higher MinCommitTS. Try again with a new timestamp.
+//   - CommitTSExpiredError: the error has a higher MinCommitTS. Get a new commit timestamp, and
+//     call CommitPrimary again.
 //   - TxnLockNotFoundError: the outcome is rolledBack.
 //   - Any other error: the outcome is unknown. The cluster repeats requests, so an earlier copy of
 //     the request has perhaps succeeded.

@@ -68,7 +68,7 @@ func New() *Queue {
 // w.Key can be reserved: Released has chosen a transaction that should lock the key next.
 //   - If the key is reserved for w.LockedBy, the reservation stays. In this case you may assume
 //     that w.StartTS > w.LockedBy.
-//   - If the key is reserved for another transaction, the reservation ends.
+//   - If the key is reserved, but not for w.LockedBy, the reservation ends.
 //
 // A deadlock arises if the holder itself waits for w's transaction, directly or through other
 // transactions. Then Add doesn't add w, and returns a DeadlockError with one such cycle of waits.
@@ -159,8 +159,8 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 // Remove removes the request with this id from the queue. An unknown id changes nothing.
 //
 // Remove must wake another request if both conditions hold:
-//   - Released has chosen the removed request.
-//   - The reservation that Released made for that request has not ended.
+//   - The removed request was chosen to be woken, by Released or by an earlier call of Remove.
+//   - The reservation that was made for the removed request has not ended.
 //
 // Then choose the next request for the key as Released does, and return what Released would return.
 // Without this step, nothing would wake the remaining requests.
