@@ -20,8 +20,9 @@ func (r *raft) send(m Message) {
 }
 
 // Immediate returns the first rd.immediate messages of rd.Messages. The caller is allowed to send
-// these messages in parallel with the write (dissertation §10.2.1). They are forwarded requests,
-// and the appends and heartbeats of a leader whose term is durable.
+// these messages while it writes rd to the disk (dissertation §10.2.1). They are forwarded
+// requests, and a leader's appends and heartbeats. While this node's term is not durable,
+// rd.immediate is 0.
 //
 // The caller is allowed to append to the result. Appending must not change rd.Messages.
 func (rd *Ready) Immediate() []Message { return rd.Messages[:rd.immediate:rd.immediate] }

@@ -86,7 +86,8 @@ func (r *Replica) Applying() bool { return r.queue.task != nil && !r.queue.task.
 //   - r.queue.task or r.merge.postponed is not nil. These fields have earlier entries, which must
 //     be applied first.
 //   - A merge has frozen the region (r.merging is not nil). The merge's target can delete this
-//     peer's records in any turn, and a task would write the applied position again.
+//     peer's records, including the applied position, in any turn. A running task would then put
+//     the applied position back into the data store.
 func (r *Replica) countForTask() int {
 	if r.queue.task != nil || r.merge.postponed != nil || r.merging != nil {
 		return 0

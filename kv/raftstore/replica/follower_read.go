@@ -38,8 +38,8 @@ type followerReads struct {
 //
 // To accept the read, add it to r.reads.queued and count it in r.reads.count, as Read does. Also
 // set followerReads.asFollower, the term of the pending reads, to the current term. ReplicaRead
-// doesn't answer the read. answerReads does that later, and on a follower its answer has the
-// term 0.
+// doesn't answer the read. The method answerReads does that later. On a follower, the term in the
+// answer is 0.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)
@@ -92,8 +92,8 @@ func (r *Replica) failFollowerReads(w *Work) {
 //   - Raft's commit index > index. Followers apply whatever raft has committed.
 //
 // The caller passes the applied index that readers on the leader see. While the result is true,
-// these readers have no lease. Otherwise a client could read a new value on a follower, and then an
-// older value on the leader.
+// these readers have no lease. If they kept the lease, a client could read a new value on a
+// follower, and then an older value on the leader.
 func (r *Replica) followersMayShow(index uint64) bool {
 	return r.followerReads.asLeader == r.node.Term() && r.node.HardState().Commit > index
 }

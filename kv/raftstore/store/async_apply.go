@@ -56,8 +56,8 @@ func (s *Store) takeWaiting() []*peer {
 //     s.applying.job to list.
 //
 // The driver carries out the effects in their order, so the place of Apply in list matters:
-//   - If list has a WriteData, Apply comes after every WriteData. These writes have earlier entries
-//     of the same regions.
+//   - If list has a WriteData, Apply comes after every WriteData. A WriteData can contain
+//     entries that the loop has applied, and a task can have the next entries of the same region.
 //   - Otherwise Apply comes before the WriteLog, so that the job doesn't wait for the sync of the
 //     log.
 func (s *Store) startApply(list []Effect) []Effect {

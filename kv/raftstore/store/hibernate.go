@@ -125,6 +125,9 @@ func (s *Store) wakeFollowers(storeID uint64) {
 // [Store.remote] returns the record of that store. Set the record's field silent, the number of
 // ticks without a message, to 0.
 //
+// You may assume that msg.Incarnation is not 0: msg is the heartbeat of a store, or a leader's last
+// append before hibernation.
+//
 // If msg.Incarnation differs from the incarnation in the record, the other store has restarted, and
 // its peers are no longer leaders. Then wake ([Store.wake]) each hibernating peer whose leader was
 // on that store (leaderStore). No other peer wakes up.
