@@ -57,24 +57,28 @@ func TestNoCampaignWithUnappliedChange(t *testing.T) {
 // (dissertation §4.2.2, figure 4.6).
 func TestRemovedNodeCampaigns(t *testing.T) {
 	c := newCluster(t, 2)
-	p := c.elect(1)
-	p.must(p.ProposeConfChange(change(removal(1))))
-	p.must(p.Propose([]byte("tail")))
-	c.cut = func(m raft.Message) bool { // node 2 receives the change, but doesn't learn that it is committed
-		return m.To == 2 && (m.Commit > 1 || len(m.Entries) > 1 || m.Type == raft.MsgTimeoutNow)
+	removed := c.elect(1)
+	survivor := c.peers[1]
+	removed.must(removed.ProposeConfChange(change(removal(1))))
+	removed.must(removed.Propose([]byte("tail")))
+
+	// The survivor receives the change, but doesn't learn that it is committed.
+	c.cut = func(m raft.Message) bool {
+		revealsCommit := m.Commit > 1
+		carriesTail := len(m.Entries) > 1
+		transfersLeadership := m.Type == raft.MsgTimeoutNow
+		return m.To == 2 && (revealsCommit || carriesTail || transfersLeadership)
 	}
-	// Deliver only the change to node 2, so that "tail" stays in the log of node 1 alone.
-	ms := p.drain()
-	short := find(ms, raft.MsgApp)[0]
-	short.Entries = short.Entries[:1]
-	ack := one(t, c.peers[1].step(short), raft.MsgAppResp)
-	p.step(ack)
+	changeOnly := find(removed.drain(), raft.MsgApp)[0]
+	changeOnly.Entries = changeOnly.Entries[:1]
+	ack := one(t, survivor.step(changeOnly), raft.MsgAppResp)
+	removed.step(ack)
 	c.tick(21) // no leader remains
-	require.NotEqual(t, raft.StateLeader, p.role())
-	require.Equal(t, uint64(1), c.peers[1].Status().HardState.Commit)
+	require.NotEqual(t, raft.StateLeader, removed.role())
+	require.Equal(t, uint64(1), survivor.Status().HardState.Commit)
+
 	c.heal()
 	c.tick(60)
-	q := c.peers[1]
-	assert.Equal(t, raft.StateLeader, q.role())
-	assert.Equal(t, []string{"tail"}, q.payloads())
+	assert.Equal(t, raft.StateLeader, survivor.role())
+	assert.Equal(t, []string{"tail"}, survivor.payloads())
 }

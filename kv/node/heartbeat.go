@@ -263,7 +263,7 @@ func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) (regionHea
 		sent:    last.sent,
 	}
 	upToDate := next == last && time.Since(last.sent) < heartbeatInterval
-	if !v.Reports() || upToDate {
+	if !v.ShouldReport() || upToDate {
 		return last, nil
 	}
 	size, _ := h.storage.regionSize(v.Region) // a damaged file must not silence the other regions

@@ -11,12 +11,37 @@ import (
 	"tinykv/raft"
 )
 
+// peerCondition is a condition on the peer that a store has or had. beforeRemoval is nil unless the
+// log of that peer was removed.
+type peerCondition func(q *replicaState, beforeRemoval *durable) bool
+
+// hasQuorum reports whether a majority satisfies a condition, in the given configuration or in the
+// one before the last change. Only the peers that the configuration names count, and no later or
+// earlier peer on the same store.
+//
+// If a peer's log was removed, the condition gets what the peer had made durable until then: a slow
+// leader may act on its votes and acknowledgements much later. That is safe only because such a
+// peer never takes part in another quorum (checkNotRemoved).
+func (r *replicaState) hasQuorum(state *regionmodel.State, condition peerCondition) bool {
+	satisfies := func(peer region.Peer) bool {
+		q := r.p.c.process(peer.StoreID).replica(r.id)
+		if i := slices.IndexFunc(q.removed, func(p removedPeer) bool { return p.id == peer.ID }); i >= 0 {
+			return condition(q, &q.removed[i].durable)
+		}
+		return q.peer == peer.ID && condition(q, nil)
+	}
+	if state.Quorum(satisfies) {
+		return true
+	}
+	return state.BeforeChange != nil && state.BeforeChange.Quorum(satisfies)
+}
+
 // checkDurableQuorum checks, before an entry is applied for the first time, that a majority has it
 // durably. The leader may not have applied the last change of the members yet.
 func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionmodel.State) {
-	hasEntry := func(q *replicaState, removed *durable) bool {
-		if removed != nil {
-			return removed.last.Index >= e.Index && removed.last.Term >= e.Term
+	hasEntry := func(q *replicaState, beforeRemoval *durable) bool {
+		if beforeRemoval != nil {
+			return beforeRemoval.last.Index >= e.Index && beforeRemoval.last.Term >= e.Term
 		}
 		if q.durable.last.Index < e.Index {
 			return false
@@ -43,10 +68,10 @@ func (r *replicaState) checkVotes(term uint64) {
 	if state == nil || r.history().IsMerged() {
 		return
 	}
-	hasVoted := func(q *replicaState, removed *durable) bool {
+	hasVoted := func(q *replicaState, beforeRemoval *durable) bool {
 		hard := q.durable.hard
-		if removed != nil {
-			hard = removed.hard
+		if beforeRemoval != nil {
+			hard = beforeRemoval.hard
 		}
 		votedForLeader := hard.Term == term && hard.Vote == r.view.Peer.ID
 		return votedForLeader || hard.Term > term
@@ -55,29 +80,4 @@ func (r *replicaState) checkVotes(term uint64) {
 		r.fail("election-quorum", "peer %d leads term %d without the votes of a majority of %v", r.view.Peer.ID, term,
 			state.Peers)
 	}
-}
-
-// peerCondition is a condition on the peer that a store has or had. removed is nil unless the log
-// of that peer was removed.
-type peerCondition func(q *replicaState, removed *durable) bool
-
-// hasQuorum reports whether a majority satisfies a condition, in the given configuration or in the
-// one before the last change. Only the peers that the configuration names count, and no later or
-// earlier peer on the same store.
-//
-// If a peer's log was removed, the condition gets what the peer had made durable until then: a slow
-// leader may act on its votes and acknowledgements much later. That is safe only because such a
-// peer never takes part in another quorum (checkNotRemoved).
-func (r *replicaState) hasQuorum(state *regionmodel.State, condition peerCondition) bool {
-	named := func(peer region.Peer) bool {
-		q := r.p.c.process(peer.StoreID).replica(r.id)
-		if i := slices.IndexFunc(q.removed, func(p removedPeer) bool { return p.id == peer.ID }); i >= 0 {
-			return condition(q, &q.removed[i].durable)
-		}
-		return q.peer == peer.ID && condition(q, nil)
-	}
-	if state.Quorum(named) {
-		return true
-	}
-	return state.BeforeChange != nil && state.BeforeChange.Quorum(named)
 }

@@ -56,7 +56,7 @@ func (r *replicaState) publish(v *replica.View) {
 	ledBefore := last.Peer == v.Peer && last.Leads() && last.Term == v.Term
 	elected := v.Leads() && !ledBefore
 	isNews := elected || v.Region.Epoch != last.Region.Epoch || len(v.Pending) != len(last.Pending) ||
-		v.Reports() != last.Reports()
+		v.ShouldReport() != last.ShouldReport()
 	r.view = *v
 	if v.LeaseUntil > 0 {
 		r.leased = *v

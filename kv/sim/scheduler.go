@@ -147,7 +147,7 @@ func (c *Cluster) report() {
 func (r *replicaState) report() {
 	c := r.p.c
 	v := r.published()
-	if v == nil || !v.Reports() {
+	if v == nil || !v.ShouldReport() {
 		return
 	}
 	c.scheduler.reports++

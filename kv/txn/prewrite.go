@@ -111,8 +111,8 @@ func (l *lockList) add(locked *KeyIsLockedError) []*KeyIsLockedError {
 //     AlreadyExistError.
 //  7. Otherwise: nil.
 //
-// Pass the verdict of each key to [PrewriteRequest.review], even if the verdict is nil, and use
-// what review returns.
+// Pass the verdict of each key to [PrewriteRequest.review], even if the verdict is nil, and take
+// what review returns as the key's new verdict.
 //
 // The verdicts of all keys together decide the answer. Again the first case that fits applies:
 //  1. Some key has a CommittedError. The whole request has succeeded before, so the verdicts of the

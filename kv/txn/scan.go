@@ -28,11 +28,12 @@ type Iterator struct {
 	keyOnly bool
 }
 
-// NewIterator returns an Iterator over the range of options. The first call of Next returns the
-// first pair of the range, in the direction of the scan.
+// NewIterator returns an Iterator over the key range that the argument options describes. The first
+// call of Next returns the first pair of the range, in the direction of the scan.
 //
 // The iterator reads the values at the timestamp read.TS, and ignores options.Limit. The caller
-// must close the iterator first, and snap afterwards. Errors come from the snapshot.
+// must close both the iterator and the snapshot, and the iterator first. Errors come from the
+// snapshot.
 func NewIterator(snap engine.Snapshot, options ScanOptions, read Read) (*Iterator, error) {
 	lower := mvcc.NewBound(options.Start)
 	upper := mvcc.NewBound(options.End)

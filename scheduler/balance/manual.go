@@ -66,11 +66,11 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 			return nil, noReplica(regionID, from)
 		}
 	}
-	added, has := r.Region.PeerOn(to)
+	existing, onTarget := r.Region.PeerOn(to)
 	if to != 0 {
 		_, err := c.Store(to)
 		target = all.get(to)
-		hasVoter := has && isVoter(r, added)
+		hasVoter := onTarget && isVoter(r, existing)
 		switch {
 		case err != nil || target.lost || hasVoter:
 			return nil, invalid("store %d can't take a replica of region %d: use a store that is up, and has none yet",
@@ -80,7 +80,8 @@ func (b *Balancer) MoveReplica(c *cluster.Cluster, regionID, from, to uint64, no
 				"or a learner has just failed there", to)
 		}
 	}
-	hasOtherLearner := slices.ContainsFunc(r.Learners, func(id uint64) bool { return id != added.ID })
+	// If the target has no peer, existing.ID is 0, and every learner counts.
+	hasOtherLearner := slices.ContainsFunc(r.Learners, func(id uint64) bool { return id != existing.ID })
 	if from == r.Leader.StoreID && hasOtherLearner {
 		return nil, notNow("region %d has a learner, which can't be the next leader: transfer the leadership first",
 			regionID)

@@ -27,8 +27,8 @@ import (
 // timestamp from the cluster, as the present time.
 //
 // byTransaction divides the locks into groups. All locks of a group belong to one transaction. Take
-// the groups in their order. Make one status check for each group, even if two groups belong to the
-// same transaction:
+// the groups in their order. Make one status check for each group, even if a transaction has two
+// groups because its locks are of different kinds:
 //   - The transaction is committed: commit the locks of the group.
 //   - The transaction is rolled back or has expired: roll back the locks of the group.
 //   - The transaction will commit above read.TS (MinCommitTSPushed): add its start timestamp to

@@ -38,8 +38,8 @@ type followerReads struct {
 //
 // To accept the read, add it to r.reads.queued and count it in r.reads.count, as Read does. Also
 // set followerReads.asFollower, the term of the pending reads, to the current term. ReplicaRead
-// doesn't answer the read. The method answerReads does that later. On a follower, the term in the
-// answer is 0.
+// doesn't answer the read. The method answerReads does that later. On a follower, answerReads puts
+// the term 0 into the answer; you need no code for that.
 func (r *Replica) ReplicaRead(id uint64, rc *RequestContext) error {
 	if r.node.IsLeader() {
 		return r.Read(id, rc)

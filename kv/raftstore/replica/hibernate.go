@@ -137,7 +137,8 @@ func (r *Replica) addIncarnation(messages []Message) {
 //   - m comes from this peer's present leader.
 //   - m.Incarnation is not 0. A leader sets that field in an append to tell its followers to
 //     hibernate.
-//   - The peer's log ends at m.Raft.Index. The leader would not send missing entries later.
+//   - The peer's log ends at m.Raft.Index. A hibernating leader sends nothing, so missing entries
+//     would never arrive.
 //   - The peer has no work left (isSettled).
 func (r *Replica) CanFollow(m *Message) bool {
 	isLastAppend := m.Incarnation != 0 && m.Raft.Type == raft.MsgApp

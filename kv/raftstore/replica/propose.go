@@ -22,7 +22,8 @@ import (
 //
 // There are three outcomes:
 //   - The write is refused: err is not nil, and the write never takes effect. err is the error of
-//     checkWrite, or engine.ErrTooLarge if the command can't be encoded, or the error of propose.
+//     checkWrite, or engine.ErrTooLarge if the command can't be encoded, or the error of
+//     [Replica.propose].
 //   - batch passes checkWrite and is empty: done is true. The write has succeeded without an entry.
 //   - The command is proposed: done is false and err is nil. The request waits until its entry is
 //     applied ([Replica.propose]). The answer will be in the Work of a later turn.

@@ -128,10 +128,12 @@ type View struct {
 // Leads reports whether the peer led when the view was made.
 func (v *View) Leads() bool { return v.Leader != region.Peer{} && v.Leader == v.Peer }
 
-// Reports reports whether the peer is to tell the scheduler about its region. A joint change ends
-// by itself, and until then the region could execute no order. That includes the time until a
-// leader that has lost its vote has a successor.
-func (v *View) Reports() bool { return v.Leads() && v.Joint == nil && v.Role(v.Peer.ID) != Learner }
+// ShouldReport reports whether the peer is to tell the scheduler about its region. Only a leader
+// does that. It pauses while the configuration is joint, and after it has lost its own vote: it
+// could execute no order then, and both states end by themselves.
+func (v *View) ShouldReport() bool {
+	return v.Leads() && v.Joint == nil && v.Role(v.Peer.ID) != Learner
+}
 
 // Stream requests to send a snapshot: read Source through a snapshot.Source, send it to the store
 // of Header.To, close Source, and report the result to SnapshotSent, also after a failure.

@@ -61,7 +61,11 @@ func TestTargetThatLacksItsSourceGetsASnapshotWhileItIsNeededForEachWrite(t *tes
 	assert.Equal(t, "new", s3.Get("b"))
 }
 
-// forgetMerges makes a store's region look as if it had taken over many others, and none of ours.
+// rememberedMerges is how many of its last sources a region lists.
+const rememberedMerges = 1024
+
+// forgetMerges makes a store's region look as if it had absorbed many other regions. Afterwards the
+// region doesn't list the source of the test's own merge.
 func forgetMerges(t *testing.T, s *storetest.Store, regionID, merges uint64) {
 	s.Crash(storetest.KeepAll)
 	s.Start()
@@ -71,7 +75,7 @@ func forgetMerges(t *testing.T, s *storetest.Store, regionID, merges uint64) {
 	require.NoError(t, err)
 	require.NoError(t, data.Close())
 	rec.Region.Merged = nil
-	for id := range min(merges, 1024) {
+	for id := range min(merges, rememberedMerges) {
 		rec.Region.Merged = append(rec.Region.Merged, 1000+id)
 	}
 	rec.Region.Epoch.Version += merges
@@ -104,9 +108,10 @@ func TestSnapshotReplacesASourceThatItsRegionHasForgotten(t *testing.T) {
 	assert.Equal(t, s1.Pairs(), s3.Pairs())
 }
 
-// The silent store may have ended its peer of the source, because the merge was committed.
+// If the target has forgotten some of its sources, the merge may have been committed. A store that
+// doesn't respond may then have ended its peer of the source, so the rollback must wait for it.
 func TestMergeThatTheTargetMayHaveForgottenIsRolledBackOnlyIfAllPeersRespond(t *testing.T) {
-	for merges, atOnce := range map[uint64]bool{1024: true, 1025: false} {
+	for _, merges := range []uint64{rememberedMerges, rememberedMerges + 1} {
 		c := storetest.New(t, storetest.Options{Regions: 2})
 		s1 := c.Elect(1)
 		c.Network = func(m *replica.Message) storetest.Delivery {
@@ -123,7 +128,9 @@ func TestMergeThatTheTargetMayHaveForgottenIsRolledBackOnlyIfAllPeersRespond(t *
 		}
 		c.Isolate(c.Store(3))
 		c.Tick(150)
-		assert.Equal(t, atOnce, c.Region(1).Epoch != frozen, "after %d merges", merges)
+		remembersAll := merges <= rememberedMerges
+		rolledBack := c.Region(1).Epoch != frozen
+		assert.Equal(t, remembersAll, rolledBack, "rolled back without store 3, after %d merges", merges)
 		c.Heal()
 		c.Tick(100)
 		assert.NotEqual(t, frozen, c.Region(1).Epoch, "after %d merges", merges)
@@ -146,29 +153,44 @@ func TestTargetGetsASnapshotIfItsSourceWaitsForOne(t *testing.T) {
 	assert.Equal(t, "new", s3.Get("b"))
 }
 
+// The ids of the replica that plantSpare writes.
+const (
+	spareRegion = 900
+	sparePeer   = 900
+)
+
+// plantSpare restarts a store with a spare replica that covers all keys, and has a value of "a".
+func plantSpare(t *testing.T, s *storetest.Store) {
+	peer := region.Peer{ID: sparePeer, StoreID: s.ID}
+	start := replica.InitialPosition
+	var logs raftlog.Batch
+	logs.Create(spareRegion, start, raft.HardState{Term: start.Term, Commit: start.Index})
+	require.NoError(t, s.Log.Write(&logs, engine.Synced))
+	var b engine.Batch
+	b.Put(engine.Default, []byte("a"), []byte("spare"))
+	replica.PutRecord(&b, &replica.Record{
+		Peer: peer,
+		Region: region.Region{
+			ID:    spareRegion,
+			Epoch: region.Epoch{ConfVer: 1, Version: 1},
+			Peers: []region.Peer{peer},
+		},
+		ConfState:  raft.ConfState{Voters: []uint64{sparePeer}},
+		SpareUntil: 5,
+	})
+	replica.PutApplied(&b, spareRegion, start)
+	require.NoError(t, s.Data.Write(&b, engine.Synced))
+	s.Restart(storetest.KeepAll)
+}
+
 func TestSpareStaysUntilItsStoreAcceptsASnapshot(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 1, Spares: 1})
 	s1, s2 := c.Elect(1), c.Store(2)
 	s1.MustPut("a", "new")
 	forgetMerges(t, s1, 1, 10)
-	peer := region.Peer{ID: 900, StoreID: 2}
-	start := replica.InitialPosition
-	var logs raftlog.Batch
-	logs.Create(900, start, raft.HardState{Term: start.Term, Commit: start.Index})
-	require.NoError(t, s2.Log.Write(&logs, engine.Synced))
-	var b engine.Batch
-	b.Put(engine.Default, []byte("a"), []byte("spare"))
-	replica.PutRecord(&b, &replica.Record{
-		Peer:       peer,
-		Region:     region.Region{ID: 900, Epoch: region.Epoch{ConfVer: 1, Version: 1}, Peers: []region.Peer{peer}},
-		ConfState:  raft.ConfState{Voters: []uint64{900}},
-		SpareUntil: 5,
-	})
-	replica.PutApplied(&b, 900, start)
-	require.NoError(t, s2.Data.Write(&b, engine.Synced))
-	s2.Restart(storetest.KeepAll)
+	plantSpare(t, s2)
 	c.Tick(150)
-	s2.Deliver(store.UnknownRegion{RegionID: 900, Holders: []region.Region{c.Region(1)}})
+	s2.Deliver(store.UnknownRegion{RegionID: spareRegion, Holders: []region.Region{c.Region(1)}})
 	c.Tick(5)
 	require.Equal(t, "spare", s2.Get("a"))
 

@@ -160,7 +160,8 @@ func (q *Queue) Reserved(key []byte) (startTS uint64) {
 //
 // Remove must wake another request if both conditions hold:
 //   - The removed request was chosen to be woken, by Released or by an earlier call of Remove.
-//   - The reservation that was made for the removed request has not ended.
+//   - The key is still reserved for the removed request. A reservation ends when Locked or Add
+//     tells the queue that a transaction has locked the key.
 //
 // Then choose the next request for the key as Released does, and return what Released would return.
 // Without this step, nothing would wake the remaining requests.

@@ -39,7 +39,7 @@ func (p *storePlayer) report(s *storetest.Store, options map[string]string) {
 	must(p.view.StoreHeartbeat(cluster.StoreStats{StoreID: s.ID, Capacity: storeBytes, Available: storeBytes}, p.now))
 	for _, id := range slices.Sorted(maps.Keys(s.Views)) {
 		v := s.Views[id]
-		if !v.Reports() || v.Removed {
+		if !v.ShouldReport() || v.Removed {
 			continue
 		}
 		if options["region"] != "" && number(options["region"]) != id {

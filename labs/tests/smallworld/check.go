@@ -16,6 +16,21 @@ const (
 	endTS   = 2 * hour
 )
 
+// The third client reads at ticks, which number the timestamps without the gap of an hour.
+const (
+	firstTick = firstTS
+	lastTick  = 2 * ticks
+)
+
+// tickTS returns the timestamp of a tick. The first ticks stand for the timestamps before the hour
+// passes, and the others for the timestamps after it.
+func tickTS(tick int) uint64 {
+	if tick >= ticks {
+		return uint64(hour + tick - ticks)
+	}
+	return uint64(tick)
+}
+
 // history is what the third client reads.
 type history struct {
 	versions [len(allKeys)][]version // the versions of each key, the oldest first
@@ -106,38 +121,29 @@ func (s *search) historyOf(all [regions]*region) history {
 	if h, known := s.histories[all]; known {
 		return h
 	}
-	const lastTick = 2 * ticks
 	r := &reader{network: &alone{search: s, regions: all, clock: endTS}}
 
-	// The first read ends all transactions, and many states end alike.
+	// The first read resolves all locks. States that resolve to the same regions share a history.
 	newest := r.read(lastTick)
 	ended := r.network.regions
-	h, known := s.histories[ended]
-	sameEnd := newest == values{h.valueAt(0, lastTS), h.valueAt(1, lastTS)}
-	if known && r.history.err == nil && sameEnd {
-		s.histories[all] = h
-		return h
+	if h, known := s.histories[ended]; known && r.history.err == nil {
+		knownNewest := values{h.valueAt(0, lastTS), h.valueAt(1, lastTS)}
+		if newest == knownNewest {
+			s.histories[all] = h
+			return h
+		}
 	}
 
-	oldest := r.read(firstTS)
+	oldest := r.read(firstTick)
 	for key, value := range oldest {
 		r.history.versions[key] = []version{{firstTS, value}}
 	}
-	r.bisect(firstTS, lastTick, oldest, newest)
+	r.bisect(firstTick, lastTick, oldest, newest)
 	s.histories[all] = r.history
 	if r.history.err == nil {
 		s.histories[ended] = r.history
 	}
 	return r.history
-}
-
-// tickTS returns the timestamp of a tick. The first ticks stand for the timestamps before the hour
-// passes, and the others for the timestamps after it.
-func tickTS(tick int) uint64 {
-	if tick >= ticks {
-		return uint64(hour + tick - ticks)
-	}
-	return uint64(tick)
 }
 
 // check returns what should hold in a state and what holds instead, or two empty strings.
