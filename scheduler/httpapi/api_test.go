@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -17,10 +18,13 @@ import (
 )
 
 func TestStoreHasTheShapeOfPD(t *testing.T) {
+	// The scheduler's clock advances even while the wall clock stands still, so the seconds vary.
+	seconds := regexp.MustCompile(`T01:46:[\d.]+Z`)
+	store := seconds.ReplaceAllString(newHarness(t).ok("GET /store/1"), "T01:46:40Z")
 	assert.JSONEq(t, `{
 		"store": {"id": 1, "address": "kv:1", "status_address": "", "version": "", "state": 0, "state_name": "Up"},
 		"status": {"capacity": "1TiB", "available": "1.5GiB", "used_size": "0B", "leader_count": 3, "region_count": 3, "region_size": 60,
-			"last_heartbeat_ts": "2001-09-09T01:46:40Z"}}`, newHarness(t).ok("GET /store/1"))
+			"last_heartbeat_ts": "2001-09-09T01:46:40Z"}}`, store)
 }
 
 func TestDrainCanBeUndone(t *testing.T) {
