@@ -24,12 +24,6 @@ var (
 		"also shrink the failure of every n-th mutant, even if a test without seeds kills it")
 )
 
-// noSmallFailure has the mutants that are correct in every small run, with the reasons. Their
-// failures must shrink, too, but the sizes don't count.
-var noSmallFailure = map[string]string{
-	"log_lengths_are_compared_in_a_byte": "a log needs 256 entries before the byte overflows",
-}
-
 // TestFailuresShrink takes the mutants that only seeded tests kill. Nine of ten failures must
 // shrink to at most 20 faults and client calls. Each shrunk trace must pass with the reference. The
 // pages stay in .labs/shrunk.
@@ -81,8 +75,7 @@ func shrinkStage(t *testing.T, root string, stage course.Stage) (sizes []int) {
 		if !onlySeeded && (*shrinkEvery == 0 || i%*shrinkEvery != 0) {
 			continue
 		}
-		size, ok := shrinkFailure(t, r, mutant, fmt.Sprintf("%s (only seeded: %t)", e.Name, onlySeeded))
-		if ok && noSmallFailure[e.Name] == "" {
+		if size, ok := shrinkFailure(t, r, mutant, fmt.Sprintf("%s (only seeded: %t)", e.Name, onlySeeded)); ok {
 			sizes = append(sizes, size)
 		}
 	}
