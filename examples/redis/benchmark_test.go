@@ -23,7 +23,7 @@ var printTable = flag.Bool("table", false, "run redis-benchmark, and print the t
 
 func TestBenchmarkTable(t *testing.T) {
 	if !*printTable {
-		t.Skip("a measurement: make redis-bench runs it")
+		t.Skip("a measurement: make bench NAME=redis runs it")
 	}
 	original := testcluster.StartOriginal(t, "redis-server", "--dir", "--bind", "127.0.0.1", "--save", "",
 		"--appendonly", "yes", "--appendfsync", "always")
