@@ -87,6 +87,7 @@ func (m *Model) Apply(h *History, e *raft.Entry) *Violation {
 	next.Entry.Data = bytes.Clone(e.Data) // a store with a bug may overwrite its own copy
 	next.Command = nil
 	next.Effective = false
+	next.recordedPeers = nil
 	if err := m.execute(h, &next); err != nil {
 		return violation("valid-entry", fmt.Sprintf("entry %d/%d is possible in %v", e.Index, e.Term, last), "%v", err)
 	}

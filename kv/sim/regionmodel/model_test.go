@@ -11,6 +11,7 @@ import (
 
 	"tinykv/kv/engine"
 	"tinykv/kv/raftstore/command"
+	"tinykv/kv/raftstore/replica"
 	"tinykv/kv/region"
 	"tinykv/raft"
 )
@@ -111,4 +112,22 @@ func TestCheckPairsNamesTheKeyThatDiffers(t *testing.T) {
 		require.NotNil(t, v, key)
 		assert.Contains(t, v.Want, key)
 	}
+}
+
+func TestReplicasMustAgreeOnTheOrderOfPeers(t *testing.T) {
+	first := region.Peer{ID: 11, StoreID: 1}
+	second := region.Peer{ID: 12, StoreID: 2}
+	m := New([]region.Region{{ID: 1, Epoch: firstEpoch, Peers: []region.Peer{first, second}}})
+	h := m.Region(1)
+	check := func(peers ...region.Peer) *Violation {
+		record := &replica.Record{Region: h.Last().Region, ConfState: h.Last().Conf}
+		record.Region.Peers = peers
+		return h.CheckRecord(replica.InitialPosition.Index, record)
+	}
+
+	require.Nil(t, check(second, first), "the first replica may have any order")
+	assert.Nil(t, check(second, first), "a replica with the same order")
+	v := check(first, second)
+	require.NotNil(t, v, "a replica with another order")
+	assert.Equal(t, "replicas-equal", v.Invariant)
 }

@@ -29,6 +29,9 @@ type State struct {
 	LastWrite int
 	// BeforeChange is the state before the last change of the members; nil if there was none.
 	BeforeChange *State
+
+	// recordedPeers is Peers in the order of the first replica that was compared with this state.
+	recordedPeers []region.Peer
 }
 
 // IsJoint reports whether decisions need two majorities.
@@ -75,15 +78,11 @@ func (s *State) hasMerging(m *replica.Merging) bool {
 
 // CheckRecord compares the record of a replica with the state at its applied index.
 //
-// The contracts leave the order of a region's peers open, but a split depends on it. So the last
-// state adopts the order of a record that matches it.
+// The contracts don't prescribe an order of a region's peers, but all replicas must have the same.
 func (h *History) CheckRecord(applied uint64, record *replica.Record) *Violation {
 	s := h.At(applied)
 	if s.IsRegion(&record.Region) && s.HasConf(&record.ConfState) && s.hasMerging(record.Merging) {
-		if s == h.Last() {
-			s.Peers = record.Region.Peers
-		}
-		return nil
+		return h.checkPeerOrder(s, record.Region.Peers)
 	}
 	want := fmt.Sprintf("after entry %d/%d: %v", s.Entry.Index, s.Entry.Term, s)
 	got := &State{Region: record.Region, Conf: record.ConfState, Merging: record.Merging}
@@ -94,6 +93,24 @@ func (h *History) CheckRecord(applied uint64, record *replica.Record) *Violation
 		return violation("joint", want, "%v", got)
 	}
 	return violation("replicas-equal", want, "%v", got)
+}
+
+// checkPeerOrder compares the order of a replica's peers with the order that other replicas had in
+// the same state. A split assigns the new ids in this order, so replicas that disagree would create
+// different regions. For the same reason, the last state adopts the order.
+func (h *History) checkPeerOrder(s *State, peers []region.Peer) *Violation {
+	if s.recordedPeers == nil {
+		s.recordedPeers = slices.Clone(peers)
+	}
+	if !slices.Equal(s.recordedPeers, peers) {
+		want := fmt.Sprintf("after entry %d/%d, all replicas of region %d list the peers in one order: %v",
+			s.Entry.Index, s.Entry.Term, s.ID, s.recordedPeers)
+		return violation("replicas-equal", want, "%v", peers)
+	}
+	if s == h.Last() {
+		s.Peers = s.recordedPeers
+	}
+	return nil
 }
 
 // CheckPairs compares the pairs of a store with the state. It ignores keys outside the region, and
