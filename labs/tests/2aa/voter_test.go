@@ -2,6 +2,7 @@ package stage2aa_test
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"tinykv/raft"
@@ -73,25 +74,29 @@ func TestVoteSurvivesRestart(t *testing.T) {
 // Which log is more up to date (§5.4.1): the higher last term, and with equal terms the longer log.
 func TestVoteNeedsUpToDateLog(t *testing.T) {
 	tests := []struct {
-		index, term uint64
+		voterIndex  int    // the voter's last entry has this index, and term 2
+		index, term uint64 // the candidate's last entry
 		want        bool
 		why         string
 	}{
-		{3, 2, true, "the same end"},
-		{4, 2, true, "longer, same last term"},
-		{2, 2, false, "shorter, same last term"},
-		{1, 3, true, "shorter, but a higher last term"},
-		{3, 1, false, "equally long, but a lower last term"},
-		{9, 1, false, "longer, but a lower last term"},
-		{0, 0, false, "empty"},
+		{3, 3, 2, true, "the same end"},
+		{3, 4, 2, true, "longer, same last term"},
+		{3, 2, 2, false, "shorter, same last term"},
+		{3, 1, 3, true, "shorter, but a higher last term"},
+		{3, 3, 1, false, "equally long, but a lower last term"},
+		{3, 9, 1, false, "longer, but a lower last term"},
+		{3, 0, 0, false, "empty"},
+		{3, 1 << 32, 2, true, "far longer, same last term"},
+		{256, 255, 2, false, "long, but shorter, same last term"},
 	}
 	for _, kind := range []raft.MessageType{raft.MsgVote, raft.MsgPreVote} {
 		for _, tt := range tests {
 			c := newCluster(t, upToDate)
-			n := c.Start(1, logOf(votersUpTo(3), 1, 1, 2))
+			entryTerms := append(slices.Repeat([]uint64{1}, tt.voterIndex-1), 2)
+			n := c.Start(1, logOf(votersUpTo(3), entryTerms...))
 			if got := grantsVote(n, kind, 2, 5, tt.index, tt.term); got != tt.want {
-				c.Broken(fmt.Sprintf("granted: %v. The voter's log ends at 3/2, the candidate's at %d/%d: %s",
-					tt.want, tt.index, tt.term, tt.why),
+				c.Broken(fmt.Sprintf("granted: %v. The voter's log ends at %d/2, the candidate's at %d/%d: %s",
+					tt.want, tt.voterIndex, tt.index, tt.term, tt.why),
 					fmt.Sprintf("granted: %v", got))
 			}
 			if kind == raft.MsgVote && n.Term() != 5 {
