@@ -78,6 +78,9 @@ func New(opts Options) (*Client, error) {
 	if len(opts.Addrs) == 0 {
 		return nil, errors.New("no scheduler address: use one such as 127.0.0.1:2379")
 	}
+	// The Client reads these in the background, while the caller may change its own slices.
+	opts.Addrs = slices.Clone(opts.Addrs)
+	opts.DialOptions = slices.Clone(opts.DialOptions)
 	c := &Client{opts: opts, conns: map[string]*grpc.ClientConn{}, clusterID: opts.ClusterID}
 	for _, a := range opts.Addrs {
 		addr := hostPort(a)
