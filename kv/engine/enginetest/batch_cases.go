@@ -172,6 +172,7 @@ func (suite Suite) TestLargeDeleteRange(t *testing.T) {
 	s := h.Snapshot()
 	s.WantPairs(engine.Default, "", "", Pair{"0000", "x"}, Pair{"2999", "x"})
 	s.Close()
+	h.Close() // stage 1a goes on with another engine
 }
 
 // TestDeleteRangeInANewStore is for badger. Its iterator reaches its end only in a new store,

@@ -40,16 +40,15 @@ func (h *Harness) start() {
 	})
 }
 
-// OpenCopy opens a second engine in dir, which has a copy of this engine's files. The record of the
-// new harness has the calls so far, followed by steps.
-func (h *Harness) OpenCopy(dir string, steps ...string) *Harness {
-	h.t.Helper()
-	second := &Harness{Rule: h.Rule, Dir: dir, t: h.t, suite: h.suite, steps: slices.Concat(h.steps, steps)}
-	second.start()
-	return second
+// Copy returns a harness for dir, which has a copy of this engine's files. The record of the new
+// harness has the calls so far, followed by steps. Its engine is closed: the caller opens it with
+// Reopen, and closes it.
+func (h *Harness) Copy(dir string, steps ...string) *Harness {
+	return &Harness{Rule: h.Rule, Dir: dir, t: h.t, suite: h.suite, steps: slices.Concat(h.steps, steps)}
 }
 
-// Reopen opens the engine after Close.
+// Reopen opens the engine after Close. A test has only one engine open at a time: badger.Open
+// writes a global variable that an open badger reads, and the race detector would report that.
 func (h *Harness) Reopen() {
 	h.t.Helper()
 	e, err := h.suite.Open(h.t, h.Dir)

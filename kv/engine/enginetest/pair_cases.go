@@ -134,6 +134,7 @@ func (suite Suite) TestIteratorStaysInItsColumnFamily(t *testing.T) {
 		w.WantPair(w.Next(), "\x00", "l")
 		w.Close()
 		s.Close()
+		h.Close()
 	}
 }
 

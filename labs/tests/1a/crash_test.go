@@ -30,16 +30,24 @@ func copyFiles(t *testing.T, dir string) string {
 func TestSyncedWritesSurviveACrash(t *testing.T) {
 	h := suite.Begin(t, enginetest.Durable)
 	model := enginetest.Model{}
-	wantModelAfterCrash := func() {
-		t.Helper()
-		restarted := h.OpenCopy(copyFiles(t, h.Dir), "kill the process", "open the directory again")
-		s := restarted.Snapshot()
-		for _, cf := range engine.CFs {
-			s.WantPairs(cf, "", "", model.Pairs(cf, "", "")...)
-		}
-		s.Close()
-		restarted.Close()
+
+	// A crash is a copy of the files, taken while the engine is open. The copies are opened at the
+	// end.
+	type crash struct {
+		restarted *enginetest.Harness
+		want      map[engine.CF][]enginetest.Pair
 	}
+	var crashes []crash
+	crashNow := func() {
+		t.Helper()
+		want := map[engine.CF][]enginetest.Pair{}
+		for _, cf := range engine.CFs {
+			want[cf] = model.Pairs(cf, "", "")
+		}
+		restarted := h.Copy(copyFiles(t, h.Dir), "kill the process", "open the directory again")
+		crashes = append(crashes, crash{restarted, want})
+	}
+
 	for i := range 5 {
 		ops := []engine.Op{
 			enginetest.Put(engine.Default, fmt.Sprint("key ", i), "v"),
@@ -50,7 +58,7 @@ func TestSyncedWritesSurviveACrash(t *testing.T) {
 		}
 		h.WriteSynced(ops...)
 		model.Apply(ops...)
-		wantModelAfterCrash()
+		crashNow()
 	}
 
 	// An empty synced batch makes earlier buffered writes durable.
@@ -60,7 +68,18 @@ func TestSyncedWritesSurviveACrash(t *testing.T) {
 	if err := h.TryWrite(engine.Synced); err != nil {
 		h.Fail("no error: an empty batch with Synced is a sync", explain.Error(err))
 	}
-	wantModelAfterCrash()
+	crashNow()
+	h.Close()
+
+	for _, c := range crashes {
+		c.restarted.Reopen()
+		s := c.restarted.Snapshot()
+		for _, cf := range engine.CFs {
+			s.WantPairs(cf, "", "", c.want[cf]...)
+		}
+		s.Close()
+		c.restarted.Close()
+	}
 }
 
 // TestTornBatchIsDropped tears the last batch in the engine's log, as a crash can.
@@ -88,16 +107,23 @@ func TestTornBatchIsDropped(t *testing.T) {
 	}
 
 	const cuts = 6
-	dropped := 0
+	var copies []*enginetest.Harness
 	for i := range int64(cuts + 1) {
 		kept := (to - from) * i / cuts
 		dir := copyFiles(t, h.Dir)
 		zeroRange(t, filepath.Join(dir, log), from+kept, to)
-		torn := h.OpenCopy(dir,
+		torn := h.Copy(dir,
 			"copy the files of the engine as a crash would leave them",
 			fmt.Sprintf("keep %d of the %d bytes that the last batch added to the log, "+
 				"as if the rest had not been written", kept, to-from),
 			"open the copy")
+		copies = append(copies, torn)
+	}
+	h.Close()
+
+	dropped := 0
+	for _, torn := range copies {
+		torn.Reopen()
 		if !hasLastBatch(t, torn, puts) {
 			dropped++
 		}
