@@ -142,8 +142,11 @@ func dropLostTraces(text string) string {
 // keepTraces copies the traces of a test to opts.TraceDir and returns their names relative to the
 // root of the tree.
 func keepTraces(opts Options, temp string) (kept []string) {
+	if opts.TraceDir == "" {
+		return nil
+	}
 	root, err := os.OpenRoot(temp) // os.Root does not follow links that point outside
-	if err != nil || opts.TraceDir == "" {
+	if err != nil {
 		return nil
 	}
 	defer root.Close()
