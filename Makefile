@@ -111,7 +111,7 @@ unit: ## the short tests of the database, and the graded tests
 		./kv ./scheduler/... ./raft/... $$($(GO) list ./... | grep -vxF "$$($(GO) list $(TOOLS))")
 
 race: ## the tests with goroutines, under the race detector | SHORT=1 PKG=./kv/server/...
-	$(GO) test -race $(short) -timeout 40m $$($(GO) list $(or $(PKG),./kv/... ./scheduler/...) | grep -vE '$(PURE)')
+	$(GO) test -race $(short) -timeout 40m $$($(GO) list $(or $(PKG),./kv/... ./scheduler/... ./labs/tests/1a ./labs/tests/1b) | grep -vE '$(PURE)')
 
 interop: ## an unmodified TiKV client and go-ycsb against our server | SHORT=1
 	cd kv/tests/interop && $(GO) test $(short) -count=1 -timeout 40m ./...
@@ -121,11 +121,18 @@ tidb: $(if $(TIDB),,bin/tidb-server) ## unmodified TiDB, Lightning and BR on our
 	$(GO) test -C kv/tests/tidb -count=1 -timeout 90m -v $(short) -run '$(RUN)' .
 
 # A target is found by its signature. go test fuzzes only one at a time.
+# Go 1.26 sometimes reports the end of -fuzztime as a failure (golang/go#75804). Then the target runs again, and must pass.
 fuzz: ## run each fuzz target for a while | TIME=10s PKG=kv/raftstore
 	@targets=$$(git grep -oE '^func Fuzz[[:alnum:]_]*\(' -- '$(or $(PKG),.)/*_test.go') || { echo "no fuzz targets in $(PKG)" >&2; exit 1; }; \
+	log=$$(mktemp) && trap 'rm -f "$$log"' EXIT; \
+	fuzz() { \
+		$(GO) test -C "$$1" -vet=off -run '^$$' -fuzz "^$$2\$$" -fuzztime $(or $(TIME),10s) </dev/null 2>&1 | tee "$$log"; \
+		grep -q '^ok' "$$log"; \
+	}; \
 	echo "$$targets" | sed -E 's/:func (.*)\(/ \1/' | while read -r file target; do \
 		echo "$$target in $${file%/*}"; \
-		$(GO) test -C "$${file%/*}" -vet=off -run '^$$' -fuzz "^$$target\$$" -fuzztime $(or $(TIME),10s) </dev/null || exit 1; \
+		fuzz "$${file%/*}" "$$target" && continue; \
+		grep -qx '    context deadline exceeded' "$$log" && fuzz "$${file%/*}" "$$target" || exit 1; \
 	done
 
 # Without a C compiler for macOS, vet skips the files that need cgo. So we look up the system calls that they use.
@@ -136,7 +143,7 @@ macos: ## vet the modules for macOS, tests included
 		GOOS=darwin GOARCH=arm64 $(GO) doc -c "$$name" >/dev/null 2>&1 || { echo "macOS has no $$name" >&2; exit 1; }; \
 	done
 	@for mod in $$(git ls-files go.mod '*/go.mod' ':!kv/tests/tidb'); do \
-		packages=./...; [ $$mod != kv/tests/interop/go.mod ] || packages=./process; \
+		packages=./...; [ $$mod != kv/tests/interop/go.mod ] || packages=./guard; \
 		echo "vet $$(dirname $$mod)"; GOOS=darwin GOARCH=arm64 $(GO) vet -C "$$(dirname $$mod)" $$packages || exit 1; \
 	done
 
