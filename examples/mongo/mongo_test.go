@@ -244,6 +244,23 @@ func TestCursorServesOnlyItsTransaction(t *testing.T) {
 	}
 }
 
+func TestRefusedGetMoreLeavesTheCursorToItsOwner(t *testing.T) {
+	s := newServer(testcluster.Start(t, 1).Client)
+	ctx := t.Context()
+	s.handle(ctx, startWithInsert("owner", "document"))
+	// With a first batch of size 0, the one document stays in the cursor.
+	reply := s.handle(ctx, inTransaction("owner", "find", "c", "batchSize", int32(0)))
+	id := field(field(reply, "cursor").(bson.D), "id")
+
+	outsideTheTransaction := document("getMore", id, "collection", "c", "$db", "test")
+	assertError(t, s.handle(ctx, outsideTheTransaction), cursorNotFound)
+
+	reply = s.handle(ctx, inTransaction("owner", "getMore", id, "collection", "c"))
+	cursor, served := field(reply, "cursor").(bson.D)
+	require.True(t, served, "wanted a batch for the owner, got %v", reply)
+	assert.Len(t, field(cursor, "nextBatch"), 1)
+}
+
 func TestCursorReturnsMoreThanFitsIntoAMessage(t *testing.T) {
 	const count = 4
 	c := newCollection(t)

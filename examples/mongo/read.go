@@ -69,8 +69,9 @@ func getMore(r *request) (bson.D, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	c := r.server.takeCursor(id)
-	if c == nil || c.collection != in || c.owner != r.owner {
+	mayContinue := func(c *cursor) bool { return c.collection == in && c.owner == r.owner }
+	c := r.server.takeCursor(id, mayContinue)
+	if c == nil {
 		return nil, cursorNotFound.errorf(
 			"cursor id %d not found: it may belong to another transaction, or have ended with it", id)
 	}
@@ -82,19 +83,25 @@ func getMore(r *request) (bson.D, error) {
 
 func killCursors(r *request) (bson.D, error) {
 	killed := bson.A{}
+	anyCursor := func(*cursor) bool { return true }
 	for _, value := range required[bson.A](r.arguments, "cursors") {
 		id, _ := wholeNumber(value)
-		if r.server.takeCursor(id) != nil {
+		if r.server.takeCursor(id, anyCursor) != nil {
 			killed = append(killed, id)
 		}
 	}
 	return document("cursorsKilled", killed), r.err
 }
 
-func (s *server) takeCursor(id int64) *cursor {
+// takeCursor removes a cursor from the server and returns it. It returns nil, and removes nothing,
+// if there is no such cursor or if allowed refuses it.
+func (s *server) takeCursor(id int64, allowed func(*cursor) bool) *cursor {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.cursors[id]
+	if c == nil || !allowed(c) {
+		return nil
+	}
 	delete(s.cursors, id)
 	return c
 }
