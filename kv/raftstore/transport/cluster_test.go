@@ -183,7 +183,9 @@ func (in *inbox) block() (unblock func()) {
 // waitFor waits until a condition on the inbox holds.
 func (in *inbox) waitFor(t testing.TB, what string, condition func() bool) {
 	t.Helper()
-	late := time.AfterFunc(testTimeout, func() { // wakes the loop below, so that it notices the deadline
+	// The timer wakes the loop below. It starts after the deadline is set, so it never fires early.
+	deadline := time.Now().Add(testTimeout)
+	late := time.AfterFunc(testTimeout, func() {
 		in.mu.Lock()
 		defer in.mu.Unlock()
 		in.changed.Broadcast()
@@ -191,7 +193,6 @@ func (in *inbox) waitFor(t testing.TB, what string, condition func() bool) {
 	defer late.Stop()
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	deadline := time.Now().Add(testTimeout)
 	for !condition() {
 		require.False(t, time.Now().After(deadline),
 			"no %s, %d messages in %d calls, unreachable %v", what, len(in.messages), in.calls, in.unreachable)
