@@ -52,7 +52,9 @@ func faultsAndLastStates(rows []row) (kept []row) {
 	for _, r := range rows {
 		switch r.Kind {
 		case "state":
-			kept = slices.DeleteFunc(kept, func(old row) bool { return old.Lane == r.Lane && old.Region == r.Region })
+			kept = slices.DeleteFunc(kept, func(old row) bool {
+				return old.Kind == "state" && old.Lane == r.Lane && old.Region == r.Region
+			})
 			kept = append(kept, r)
 		case "fault":
 			kept = append(kept, r)

@@ -17,6 +17,14 @@ func TestLongTimelineKeepsTheLastState(t *testing.T) {
 	assert.NotContains(t, page, "is Candidate t1")
 }
 
+func TestLongTimelineKeepsEarlyFaults(t *testing.T) {
+	log := []string{"1.0 n1 crashes before its first vote", "2.0 n1 is Follower t1 commit 0 log from 1:"}
+	laterEvents := slices.Repeat([]string{"3.0 heal"}, maxRows)
+	timeline := Timeline{EventLog: append(log, laterEvents...)}
+	shown := strings.Contains(string(timeline.HTML()), "crashes before its first vote")
+	assert.True(t, shown, "the page shows the fault, although a state of the same node follows it")
+}
+
 func TestTextCannotEndTheScript(t *testing.T) {
 	timeline := Timeline{Failure: "</script>"}
 	page := string(timeline.HTML())
