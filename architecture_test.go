@@ -1,4 +1,5 @@
-// The graph of the top folders is drawn from the code's imports.
+// This test draws doc/pictures/folders.svg from the code's imports, and fails if the saved picture
+// differs. The picture shows which top folders, such as raft or kv/txn, import which others.
 
 package tinykv_test
 
@@ -32,8 +33,8 @@ func TestFolderGraphShowsTheImports(t *testing.T) {
 // graph maps each top folder to the top folders that it imports.
 type graph map[string][]string
 
-// topFolder returns the folder that stands for a package in the graph: a folder of kv, or one of
-// the root.
+// topFolder returns the folder that stands for a package in the graph. That is the first element of
+// the package's path, or the first two below kv: raft for raft/rafttest, kv/txn for kv/txn/mvcc.
 func topFolder(pkg string) string {
 	parts := strings.Split(pkg, "/")
 	if parts[0] == "kv" && len(parts) > 1 {
@@ -42,8 +43,9 @@ func topFolder(pkg string) string {
 	return parts[0]
 }
 
-// folderImports returns the imports between the top folders of the product, without the generated
-// code of proto.
+// folderImports returns the imports between the top folders of the product. It leaves out the
+// course, the guide, the generated code of proto, and test helpers. It fails the test if the
+// imports form a cycle.
 func folderImports(t *testing.T) graph {
 	t.Helper()
 	shown := func(folder string) bool {
@@ -58,9 +60,10 @@ func folderImports(t *testing.T) graph {
 		}
 		imports := g[from]
 		for _, imported := range importsOf(t, file) {
-			own, isOurs := strings.CutPrefix(imported, module)
-			to := topFolder(own)
-			if isOurs && to != from && shown(to) && !slices.Contains(imports, to) {
+			importedPkg, isOurs := strings.CutPrefix(imported, module)
+			to := topFolder(importedPkg)
+			isEdge := isOurs && to != from && shown(to)
+			if isEdge && !slices.Contains(imports, to) {
 				require.False(t, g.reaches(to, from), "%s: the folders %s and %s import each other", file, from, to)
 				imports = append(imports, to)
 			}
@@ -83,14 +86,22 @@ func (g graph) depth(folder string) (n int) {
 	return n
 }
 
-// draw returns the graph as stairs, each folder above those that it imports. A line runs down from
-// each folder, and branches off to each of its imports that no other import implies. Lines of this
-// shape never cross a name.
+// draw returns the graph as an SVG picture. Each folder is a box in its own row, above the folders
+// that it imports. Each row begins further right than the row above. A line runs down from each
+// box, and an arrow branches off to the right for each import. So no line crosses a name. An import
+// that also follows from a chain of other imports gets no arrow.
 func (g graph) draw() string {
-	const stepX, stepY, boxWidth, boxHeight, margin = 19, 32, 132, 24, 12
+	const (
+		stepX, stepY        = 19, 32 // from one box to the next
+		boxWidth, boxHeight = 132, 24
+		nameX, nameY        = 7, 17 // where the name begins within its box
+		lineX               = 6     // where the line leaves the bottom of a box
+		margin              = 12
+	)
 	folders := slices.SortedFunc(maps.Keys(g), func(a, b string) int {
 		return cmp.Or(g.depth(b)-g.depth(a), cmp.Compare(a, b))
 	})
+	// x and y return the top left corner of the box in a row.
 	x := func(row int) int { return margin + row*stepX }
 	y := func(row int) int { return margin + row*stepY }
 	var b strings.Builder
@@ -102,16 +113,19 @@ svg { --page: #fff; --text: #1b2430; --box: #e8f1fa; --accent: #1f6bb0; backgrou
 @media (prefers-color-scheme: dark) { svg { --page: #12161d; --text: #e0e6ee; --box: #1d2f43; --accent: #6cb2f0 } }
 rect { fill: var(--box) } text { fill: var(--text) } circle { fill: var(--accent) } path { fill: none; stroke: var(--accent) }
 </style>
-`, width, height, width*6/5)
+`, width, height, width*6/5) // a browser shows the picture at 120% of its size
+
 	for i, from := range folders {
 		fmt.Fprintf(&b, `<rect x="%d" y="%d" width="%d" height="%d" rx="5"/><text x="%d" y="%d">%s</text>`+"\n",
-			x(i), y(i), boxWidth, boxHeight, x(i)+7, y(i)+17, from)
+			x(i), y(i), boxWidth, boxHeight, x(i)+nameX, y(i)+nameY, from)
 		for j, to := range folders {
 			implied := slices.ContainsFunc(g[from], func(via string) bool { return g.reaches(via, to) })
 			if slices.Contains(g[from], to) && !implied {
+				// The path goes down (V), goes right (H), and ends in an arrowhead. The circle
+				// marks the corner.
 				fmt.Fprintf(&b,
 					`<path d="M%[1]d %[2]dV%[3]dH%[4]dm-5-4l5 4l-5 4"/><circle cx="%[1]d" cy="%[3]d" r="3"/>`+"\n",
-					x(i)+6, y(i)+boxHeight, y(j)+boxHeight/2, x(j)-1)
+					x(i)+lineX, y(i)+boxHeight, y(j)+boxHeight/2, x(j)-1)
 			}
 		}
 	}

@@ -1,4 +1,6 @@
-// Two functions carry out the store's effects: the real one and the simulated one.
+// The core of a store (kv/raftstore/store) does no I/O. It returns effects, which a driver carries
+// out. These tests check that there are only two drivers, the real one and the simulated one, and
+// that both handle every effect.
 
 package tinykv_test
 
@@ -15,15 +17,18 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// driverFiles are the files with a function carryOut.
+// driverFiles are the files of the two drivers. Each has a function carryOut with a case for each
+// type of effect.
 var driverFiles = []string{"kv/raftstore/loop.go", "kv/sim/simstore/loop.go"}
 
-// A driver panics at an unknown effect, but only if some test reaches that effect.
+// A driver panics at an unknown effect, but only when some test produces that effect. This test
+// reads the source instead, so it finds every missing case.
 func TestBothDriversKnowEveryEffect(t *testing.T) {
 	text, err := os.ReadFile("kv/raftstore/store/effect.go")
 	require.NoError(t, err)
 	var effects []string
-	for _, match := range regexp.MustCompile(`func \((\w+)\) effect\(\)`).FindAllStringSubmatch(string(text), -1) {
+	markerMethod := regexp.MustCompile(`func \((\w+)\) effect\(\)`) // finds T in "func (T) effect()"
+	for _, match := range markerMethod.FindAllStringSubmatch(string(text), -1) {
 		effects = append(effects, match[1])
 	}
 	require.NotEmpty(t, effects)
@@ -32,13 +37,16 @@ func TestBothDriversKnowEveryEffect(t *testing.T) {
 	}
 }
 
-// A third driver would have to open a store, and to tell it that a turn is done.
+// Every driver calls store.Open, and calls the core's Done after each turn. So a file that has
+// one of these calls outside of the two drivers' folders is a third driver.
 func TestOnlyTheTwoDriversRunAStore(t *testing.T) {
 	drives := regexp.MustCompile(`\bstore\.Open\(|\b[cC]ore\.Done\(`)
 	allowed := []string{path.Dir(driverFiles[0]), path.Dir(driverFiles[1])}
 	for _, file := range goFiles(t) {
 		if file == "kv/raftstore/store/doc.go" || file == "kv/sim/faulty_test.go" {
-			continue // the first describes the loop, and the second puts bugs between loop and core
+			// doc.go only describes a driver. faulty_test.go injects bugs between the simulated
+			// driver and the core.
+			continue
 		}
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)

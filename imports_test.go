@@ -224,7 +224,9 @@ var goMod []byte
 // module is the prefix of our import paths.
 var module = modfile.ModulePath(goMod) + "/"
 
-// A line of the table could allow such an import by accident, with a name that ends in "/...".
+// Only the main program kv, the course and the tools themselves may import a package below
+// kv/tools. This test checks the table and not the code, because a name such as "kv/..." would
+// allow these imports by accident.
 func TestDatabaseMayNotImportTheTools(t *testing.T) {
 	for pkg, allowed := range directions {
 		if pkg == "kv" || strings.HasPrefix(pkg, "kv/tools/") || strings.HasPrefix(pkg, "labs/") {
@@ -258,9 +260,11 @@ func TestImportsFollowTheDirections(t *testing.T) {
 	}
 }
 
-// A connection that kv/sys has not made would go through HTTPS_PROXY. A server that kv/sys has not
-// made would accept requests from any website that the user has open.
+// All network connections and HTTP servers must come from the helpers of kv/sys. The libraries'
+// defaults are wrong for a cluster: a connection would go through the proxy in HTTPS_PROXY, and a
+// server would accept requests from any website that the user has open.
 func TestConnectionsAndServersAreMadeInOnePlace(t *testing.T) {
+	// instead maps each forbidden piece of code to the helper that replaces it.
 	instead := map[string]string{
 		"grpc.NewClient(":       "dial.GRPC",
 		"http.DefaultClient":    "TLS.Transport",
@@ -274,7 +278,8 @@ func TestConnectionsAndServersAreMadeInOnePlace(t *testing.T) {
 	}
 	for _, f := range sourceFiles(t) {
 		if strings.HasPrefix(f, "kv/sys/") || strings.HasPrefix(f, "labs/study/") {
-			// a study connects only to 127.0.0.1
+			// kv/sys implements the helpers. A study connects only to 127.0.0.1, for which Go
+			// never uses a proxy.
 			continue
 		}
 		text, err := os.ReadFile(f)
@@ -285,8 +290,8 @@ func TestConnectionsAndServersAreMadeInOnePlace(t *testing.T) {
 	}
 }
 
-// A test that calls package synctest directly can crash the race detector, but so seldom that its
-// author wouldn't see it.
+// A test that calls synctest.Test directly can crash the race detector, but so seldom that its
+// author wouldn't see it. virtualtime.Test prevents the crash, so all tests must use it.
 func TestVirtualTimeIsStartedInOnePlace(t *testing.T) {
 	for _, f := range goFiles(t) {
 		if slices.Contains(importsOf(t, f), "testing/synctest") && path.Dir(f) != "kv/sys/virtualtime" {
@@ -298,6 +303,8 @@ func TestVirtualTimeIsStartedInOnePlace(t *testing.T) {
 	}
 }
 
+// checkImport fails the test if a file of package pkg has an import that the tables forbid. allowed
+// is the package's entry in directions.
 func checkImport(t *testing.T, file, pkg, imported string, allowed []string) {
 	t.Helper()
 	own, isOurs := strings.CutPrefix(imported, module)
@@ -315,7 +322,8 @@ func sourceFiles(t *testing.T) []string {
 	return slices.DeleteFunc(goFiles(t), func(f string) bool { return strings.HasSuffix(f, "_test.go") })
 }
 
-// goFiles lists the Go files in the folders of this module.
+// goFiles lists the Go files of this module, with tests. It leaves out the files directly in the
+// root, hidden folders, testdata, and nested modules.
 func goFiles(t *testing.T) []string {
 	t.Helper()
 	var files []string
@@ -324,7 +332,11 @@ func goFiles(t *testing.T) []string {
 			return err
 		}
 		if d.IsDir() {
-			if p != "." && (strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata" || hasOwnModule(p)) {
+			if p == "." {
+				return nil
+			}
+			ignoredByGo := strings.HasPrefix(d.Name(), ".") || d.Name() == "testdata"
+			if ignoredByGo || hasOwnModule(p) {
 				return filepath.SkipDir
 			}
 			return nil
@@ -335,7 +347,7 @@ func goFiles(t *testing.T) []string {
 		return nil
 	})
 	require.NoError(t, err)
-	require.GreaterOrEqual(t, len(files), 20)
+	require.GreaterOrEqual(t, len(files), 20) // a walk that finds next to nothing would check nothing
 	return files
 }
 
@@ -357,8 +369,8 @@ func importsOf(t *testing.T, file string) []string {
 	return paths
 }
 
-// entryOf finds the line of the table for a package: its own, or the line of a parent ending in
-// "/...".
+// entryOf returns the key in directions that applies to a package, and whether there is one. The
+// key is the package's own path, or else the nearest enclosing name that ends in "/...".
 func entryOf(pkg string) (string, bool) {
 	if _, ok := directions[pkg]; ok {
 		return pkg, true
@@ -371,10 +383,12 @@ func entryOf(pkg string) (string, bool) {
 	return "", false
 }
 
+// matches reports whether one of the allowed names stands for pkg.
 func matches(allowed []string, pkg string) bool {
-	for _, a := range allowed {
-		prefix, tree := strings.CutSuffix(a, "/...")
-		if pkg == prefix || tree && strings.HasPrefix(pkg, prefix+"/") {
+	for _, name := range allowed {
+		prefix, isTree := strings.CutSuffix(name, "/...")
+		inTree := isTree && strings.HasPrefix(pkg, prefix+"/")
+		if pkg == prefix || inTree {
 			return true
 		}
 	}

@@ -13,12 +13,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// link finds the target of a Markdown link, without its anchor.
+// link finds the target of a Markdown link, without its anchor: doc/raft.md in
+// "[Raft](doc/raft.md#log)".
 var link = regexp.MustCompile(`\]\(([^)#\s]+)[^)]*\)`)
 
-// readPages returns the text of each page of the guide and of the course, by its path. It leaves
-// out translations: one that is up to date has the links and commands of its English page (labs
-// check), and one that is out of date must not fail a test.
+// readPages returns the text of each page of the guide and of the course, by its path.
+//
+// It leaves out translations. "labs check" verifies that an up-to-date translation has the same
+// links and commands as its English page. An outdated translation must not fail a test.
 func readPages(t *testing.T) map[string]string {
 	t.Helper()
 	pages := map[string]string{}
@@ -48,13 +50,14 @@ func TestLinksHaveTargets(t *testing.T) {
 	checked := 0
 	for page, text := range readPages(t) {
 		for _, found := range link.FindAllStringSubmatch(text, -1) {
-			if strings.Contains(found[1], "://") {
+			target := found[1]
+			if strings.Contains(target, "://") {
 				continue // another site
 			}
 			checked++
-			_, err := os.Stat(resolve(page, found[1]))
-			assert.NoError(t, err, "%s links to %s, which doesn't exist", page, found[1])
+			_, err := os.Stat(resolve(page, target))
+			assert.NoError(t, err, "%s links to %s, which doesn't exist", page, target)
 		}
 	}
-	require.GreaterOrEqual(t, checked, 10)
+	require.GreaterOrEqual(t, checked, 10) // fewer would mean that the pattern misses the links
 }

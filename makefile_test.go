@@ -1,5 +1,6 @@
-// The verbs of make: their list is short and readable, the pages name only those, and CI runs the
-// checks.
+// Tests of the Makefile. A verb is a target that people type, such as "make test". The list of
+// verbs must be short and readable, pages may name only verbs that exist, and CI must run every
+// verb that checks the code.
 
 package tinykv_test
 
@@ -25,6 +26,7 @@ func runMake(t *testing.T, args ...string) (string, error) {
 	readFile(t, "Makefile")
 	readFile(t, "labs/help.awk")
 	cmd := exec.CommandContext(t.Context(), "make", args...)
+	// This test may itself run under make. The inner make must not inherit from the outer one.
 	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=")
 	output, err := cmd.CombinedOutput()
 	return string(output), err
@@ -33,8 +35,9 @@ func runMake(t *testing.T, args ...string) (string, error) {
 func TestMakeListsFewVerbs(t *testing.T) {
 	help, err := runMake(t)
 	require.NoError(t, err, help)
+	const maxVerbs = 33 // a limit that keeps the list from growing unnoticed
 	verbs := findAll(t, `(?m)^  make `, help)
-	assert.LessOrEqual(t, len(verbs), 33, "give a new test a NAME of make stress, not a verb")
+	assert.LessOrEqual(t, len(verbs), maxVerbs, "give a new test a NAME of make stress, not a verb")
 }
 
 func TestListsFitATerminal(t *testing.T) {
@@ -54,29 +57,32 @@ func TestUnknownNameFailsAndListsTheNames(t *testing.T) {
 	assert.Contains(t, output, "\n  chaos ")
 }
 
-// command finds a command of make where "make" can't be English: in backticks, in a block of
-// commands, and in the reason for skipping a test.
+// command finds "make VERB" or "make VERB NAME=name", and captures the verb and the name. It looks
+// only where "make" can't be the English word: after a backtick, in an indented block of a Go
+// comment, and in the reason for skipping a test, as in t.Skip("slow: run make stress NAME=chaos").
 var command = regexp.MustCompile("(?m)(?:`|^//\t|Skip\\(\".*[:,] (?:run )?)make ([a-z-]+)(?: NAME=([a-z]+))?[ `\"\n,]")
 
 func TestTextsNameRulesThatMakeHas(t *testing.T) {
 	makefiles := readFile(t, "Makefile") + readFile(t, "labs/internal/workspace/template/Makefile")
 	texts := readPages(t)
-	delete(texts, "CHANGELOG.md") // it names what is gone
+	delete(texts, "CHANGELOG.md") // it also names verbs that were removed
 	for _, file := range goFiles(t) {
 		texts[file] = readFile(t, file)
 	}
 	for file, text := range texts {
 		for _, found := range command.FindAllStringSubmatch(text, -1) {
-			rule := found[1]
-			if found[2] != "" && (rule == "stress" || rule == "bench") {
-				rule += "/" + found[2]
+			rule, name := found[1], found[2]
+			hasRuleForEachName := rule == "stress" || rule == "bench"
+			if name != "" && hasRuleForEachName {
+				rule += "/" + name // such as stress/chaos
 			}
 			assert.True(t, strings.Contains(makefiles, "\n"+rule+":"), "%s: make has no rule %s", file, rule)
 		}
 	}
 }
 
-// labsCommand finds a learner's command that is written without make.
+// labsCommand finds a learner's command that is written without make, such as "bin/labs hint" or
+// "go run ./labs test".
 var labsCommand = regexp.MustCompile(`(go run \./|bin/|\b)labs (test|read|hint|watch|status|soak|replay|hunt|` +
 	`outline|solution|catchup|study|overlay|book|start|update)\b`)
 
@@ -90,6 +96,8 @@ func TestHandoutsUseOnlyMake(t *testing.T) {
 	}
 }
 
+// No string literal that a learner may see tells the learner to run labs directly. Learners see the
+// output of the programs and of the graded tests in labs/tests.
 func TestToolsPrintOnlyMakeCommands(t *testing.T) {
 	for _, file := range goFiles(t) {
 		if strings.HasSuffix(file, "_test.go") && !strings.HasPrefix(file, "labs/tests/") {
@@ -103,7 +111,9 @@ func TestToolsPrintOnlyMakeCommands(t *testing.T) {
 		require.NoError(t, err)
 		ast.Inspect(syntax, func(node ast.Node) bool {
 			switch node := node.(type) {
-			case *ast.KeyValueExpr: // Only a reader who calls labs directly sees its --help.
+			case *ast.KeyValueExpr:
+				// Skip the help texts of a cobra.Command. Only a user who already calls labs
+				// directly sees them.
 				return !slices.Contains([]string{"Short", "Long", "Example"}, types.ExprString(node.Key))
 			case *ast.BasicLit:
 				assert.Empty(t, labsCommand.FindString(node.Value), "%s: print a verb of make", file)
@@ -113,10 +123,16 @@ func TestToolsPrintOnlyMakeCommands(t *testing.T) {
 	}
 }
 
+// The scripts of CI must call every verb that checks the code, and every stress test.
 func TestCIRunsEveryCheck(t *testing.T) {
 	makefile := readFile(t, "Makefile")
+	// CI runs "make test", so the verbs in that rule count as called. The rule ends at an empty
+	// line.
 	testRule := findAll(t, `(?s)\ntest:.*?\n\n`, makefile)[0][0]
 	scripts := readFile(t, ".ci/run") + readFile(t, ".ci/long") + testRule
+
+	// The verbs to look for stand between these two headings of the Makefile. The rule of a verb
+	// has a help text, as in "race: ## the tests with goroutines".
 	checks := findAll(t, `(?s)## Checks of the code\n.*## Changing the tree\n`, makefile)[0][0]
 	for _, match := range findAll(t, `(?m)^([a-z]+):.* ## `, checks) {
 		verb := match[1]
@@ -127,7 +143,8 @@ func TestCIRunsEveryCheck(t *testing.T) {
 		callsVerb := `(?m)^[^#]*(make|MAKE\)) (.* )?` + verb + `\b`
 		assert.Regexp(t, callsVerb, scripts, "add it to .ci/run or to .ci/long")
 	}
-	for _, name := range findAll(t, `(?m)^stress/([a-z]+):`, makefile) {
-		assert.Contains(t, readFile(t, ".ci/long"), "make stress NAME="+name[1])
+
+	for _, match := range findAll(t, `(?m)^stress/([a-z]+):`, makefile) {
+		assert.Contains(t, readFile(t, ".ci/long"), "make stress NAME="+match[1])
 	}
 }

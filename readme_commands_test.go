@@ -33,6 +33,7 @@ func script(t *testing.T, dir, code string) *exec.Cmd {
 	t.Cleanup(cancel)
 	cmd := exec.CommandContext(ctx, "sh", "-ec", code)
 	cmd.Dir = dir
+	// This test may itself run under make. The inner make must not inherit from the outer one.
 	cmd.Env = append(os.Environ(), "MAKEFLAGS=", "MAKELEVEL=")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
@@ -52,7 +53,8 @@ func newClone(t *testing.T) string {
 	return dir
 }
 
-// blocks returns the lines of all blocks of the README in a language.
+// blocks returns the lines of all fenced code blocks of the README that are marked with a language,
+// such as "sh".
 func blocks(t *testing.T, language string) (lines []string) {
 	t.Helper()
 	for _, block := range findAll(t, "(?s)```"+language+"\n(.*?)\n```", readFile(t, "README.md")) {
@@ -61,9 +63,14 @@ func blocks(t *testing.T, language string) (lines []string) {
 	return lines
 }
 
+// The test runs each line of the README's "sh" blocks. A command must succeed, unless the README
+// has the comment "# fails" after it.
 func TestReadmeCommandsRun(t *testing.T) {
 	dir := newClone(t)
-	var typed, printed strings.Builder // in the shell of make play
+
+	// The "console" block shows a session in the shell of "make play". Split it into what the user
+	// types and what the shell prints.
+	var typed, printed strings.Builder
 	for _, line := range blocks(t, "console") {
 		if command, ok := strings.CutPrefix(line, "tinykv> "); ok {
 			fmt.Fprintln(&typed, command)
@@ -71,7 +78,9 @@ func TestReadmeCommandsRun(t *testing.T) {
 			fmt.Fprintln(&printed, line)
 		}
 	}
-	// The last command finds links to files that a workspace lacks.
+
+	// The README's commands end in a new workspace of a learner. The test adds one command there:
+	// the export of the book fails if a page links to a file that the workspace lacks.
 	for _, line := range append(blocks(t, "sh"), "bin/labs book --export site") {
 		t.Log(line)
 		command, comment, _ := strings.Cut(line, "#")
@@ -80,14 +89,14 @@ func TestReadmeCommandsRun(t *testing.T) {
 			dir = filepath.Join(dir, target)
 			continue
 		}
-		if command == "make test" { // CI has just run it
+		if command == "make test" { // too slow to repeat here, so only check that CI runs it
 			assert.Contains(t, readFile(t, ".ci/run"), "\nstep make test\n")
 			continue
 		}
 		cmd := script(t, dir, command)
 		cmd.Stdin = strings.NewReader(typed.String())
 		output, err := cmd.CombinedOutput()
-		if strings.HasPrefix(comment, " fails") {
+		if strings.HasPrefix(comment, " fails") { // an exercise that the learner has yet to solve
 			require.Error(t, err, "%s", output)
 			assert.Contains(t, string(output), "not implemented")
 			continue
@@ -100,7 +109,8 @@ func TestReadmeCommandsRun(t *testing.T) {
 	}
 }
 
-// clientProgram surrounds the README's code.
+// clientProgram is the format of a program around the README's Go code. Its arguments are the
+// import path of the client and that code.
 const clientProgram = `package main
 
 import ("context"; "errors"; "log"; %q)
@@ -116,10 +126,14 @@ func run(ctx context.Context) error {
 }
 `
 
+// The README's Go code writes two keys, each with the other key as its value. The test runs that
+// code against a server, and reads both keys back with the shell.
 func TestReadmeClientCodeWritesBothKeys(t *testing.T) {
 	dir := newClone(t)
+
+	// Start the server with the README's command. Its first line names the scheduler's address.
 	serve := findAll(t, "`(go run ./kv serve[^`]*)`", readFile(t, "README.md"))[0][1]
-	// The usual ports may be taken.
+	// The usual ports may be taken. With port 0 the system chooses free ones.
 	server := script(t, dir, serve+" --addr 127.0.0.1:0 --scheduler-addr 127.0.0.1:0 --status-addr 127.0.0.1:0")
 	server.Stderr = t.Output()
 	stdout, err := server.StdoutPipe()
@@ -130,7 +144,9 @@ func TestReadmeClientCodeWritesBothKeys(t *testing.T) {
 	require.NoError(t, err)
 	scheduler := findAll(t, `scheduler=(\S+)`, ready)[0][1]
 
-	code := strings.ReplaceAll(strings.Join(blocks(t, "go"), "\n"), "127.0.0.1:2379", scheduler)
+	// Run the README's code against that address, and then the shell.
+	code := strings.Join(blocks(t, "go"), "\n")
+	code = strings.ReplaceAll(code, "127.0.0.1:2379", scheduler)
 	program := fmt.Appendf(nil, clientProgram, module+"kv/client", code)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "main.go"), program, 0o644))
 	cmd := script(t, dir, "go run main.go; go run ./kv shell --scheduler "+scheduler)

@@ -34,8 +34,12 @@ func findAll(t *testing.T, pattern, text string) [][]string {
 	return found
 }
 
+// The README has tables of folders with their lines of code. Each figure must be near the true one.
 func TestReadmeHasTheSizesOfFolders(t *testing.T) {
 	const tolerance = 0.1 // so that few changes of the code need a change of the README
+
+	// A row looks like "| [`raft`](raft/doc.go) | one Raft group | 4,800 |". The pattern captures
+	// the folder and the figure.
 	claimed := map[string]int{}
 	for _, row := range findAll(t, "(?m)^\\| \\[`([a-z/]+)`\\].* \\| ([\\d,]+) \\|$", readFile(t, "README.md")) {
 		lines, err := strconv.Atoi(strings.ReplaceAll(row[2], ",", ""))
@@ -43,7 +47,8 @@ func TestReadmeHasTheSizesOfFolders(t *testing.T) {
 		claimed[row[1]] = lines
 	}
 
-	// A file counts for the innermost folder that has a row, so no harness counts as the database.
+	// A file counts only for the innermost folder that has a row. So the lines of a test harness,
+	// such as raft/rafttest, are not added to the folder around it.
 	counted := map[string]int{}
 	for _, file := range sourceFiles(t) {
 		folder := path.Dir(filepath.ToSlash(file))
@@ -58,12 +63,17 @@ func TestReadmeHasTheSizesOfFolders(t *testing.T) {
 	}
 }
 
+// Each handout estimates the hours of its stage. The hours of a project in the README, and the
+// totals in the overview of the handouts, must be the sums of these estimates.
 func TestReadmeHasTheHoursOfTheHandouts(t *testing.T) {
+	// Handouts spell their numbers out. The index of a word is its value.
 	numbers := []string{
 		"zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine", "ten", "eleven", "twelve",
 	}
 	type span struct{ least, most int }
 	add := func(a, b span) span { return span{a.least + b.least, a.most + b.most} }
+
+	// Add up the estimates, which read "**Time.** Three hours" or "**Time.** Two to four hours".
 	hours := map[int]span{} // by project
 	for _, s := range course.Stages() {
 		stated := findAll(t, `\*\*Time\.\*\* (\w+(?: to \w+)?) hours`, readFile(t, s.Handout))[0][1]
@@ -73,11 +83,16 @@ func TestReadmeHasTheHoursOfTheHandouts(t *testing.T) {
 		require.Positive(t, min(least, most), "%s: %v hours", s.Handout, estimate)
 		hours[s.Project] = add(hours[s.Project], span{least, most})
 	}
+
+	// A project's row in the README looks like "| [1. Storage](...) | ... | 4–8 |".
 	readme := readFile(t, "README.md")
 	for project, sum := range hours {
 		row := findAll(t, fmt.Sprintf(`(?m)^\| \[%d\. .* \| (\S+) \|$`, project), readme)[0]
 		assert.Equal(t, fmt.Sprintf("%d–%d", sum.least, sum.most), row[1], "the hours of project %d", project)
 	}
+
+	// There are two ways through the course: the whole system is projects 1 to 4, and the short
+	// course is project 6.
 	var whole span
 	for project := 1; project <= 4; project++ {
 		whole = add(whole, hours[project])

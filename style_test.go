@@ -1,4 +1,4 @@
-// The habits of the code that a program can check. CONTRIBUTING.md has the others.
+// The style rules that a program can check. CONTRIBUTING.md has the other rules.
 
 package tinykv_test
 
@@ -26,7 +26,7 @@ const (
 // lostNoun matches a comment in which a reader has to guess the noun before "of".
 var lostNoun = regexp.MustCompile(`^of |\b([Tt]hose|[Tt]hat) of\b`)
 
-// fault is a place that breaks a habit, and what to do about it.
+// fault is a line that breaks a style rule, and what to do about it.
 type fault struct {
 	line   int
 	advice string
@@ -55,9 +55,14 @@ func TestStyleOfAllGoFiles(t *testing.T) {
 	assert.Greater(t, files, 100, "the number of files that were checked")
 }
 
+// The table maps a line of code to the number of faults that the check must find in it.
 func TestStyleCheckFindsEachFault(t *testing.T) {
 	// words returns a text of exactly this width.
 	words := func(columns int) string { return strings.Repeat("x ", columns)[:columns-1] + "." }
+
+	// The code gets one tab of 4 columns before it. The first three pairs of cases are a line that
+	// just fits and a line that is one column wider: 4+3+93 = 100 for a comment, 4+4+112 = 120 for
+	// an indented block in a comment, and 4+5+110+1 = 120 for code.
 	for code, faults := range map[string]int{
 		"// " + words(93):                     0,
 		"// " + words(94):                     1,
@@ -99,7 +104,8 @@ func styleFaults(t *testing.T, source string) (faults []fault) {
 		}
 	}
 
-	// A line break in a raw string would change its value.
+	// Check the statements and expressions. Also note the lines that continue a raw string: they
+	// have no limit on their width, because wrapping them would change the string.
 	inRawString := map[int]bool{}
 	for node := range ast.Preorder(file) {
 		switch n := node.(type) {

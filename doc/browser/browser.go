@@ -3,7 +3,7 @@
 // waitLimit, fails the test.
 //
 //	b := browser.Start(t)
-//	b.Open(server.URL, 390, 844)
+//	b.Open(server.URL, 390, 844) // the screen of a phone
 //	b.Click("button")
 //	b.Await(`document.title === "done"`)
 package browser
@@ -55,12 +55,14 @@ func Start(t testing.TB) *Browser {
 			t.Errorf("the page reports an error: %s", text)
 		}
 	}
-	// chromedp turns the sandbox off only for root, whom Chromium refuses otherwise.
+	// No option turns the sandbox off here. chromedp does that itself for the user root, because
+	// Chromium refuses to run as root with its sandbox.
 	tab, cancel := chromedp.NewContext(context.Background(), chromedp.WithListener(failOnError),
 		chromedp.WithAllocatorOptions(chromedp.ExecPath(program), chromedp.DisableGPU,
 			chromedp.Flag("hide-scrollbars", true)))
 	t.Cleanup(cancel)
-	// The first action starts Chromium, which lives as long as that action's context.
+	// The first action starts Chromium, which lives as long as that action's context. Later actions
+	// have a timeout, so start Chromium here with an empty action that has none.
 	require.NoError(t, chromedp.Do(tab))
 	return &Browser{t, tab}
 }
@@ -78,6 +80,8 @@ func isError(event any) bool {
 	return false
 }
 
+// run performs an action in the tab and returns its result. If the action fails or takes longer
+// than waitLimit, the test fails with the message what.
 func run[T any](b *Browser, what string, action chromedp.Action[T]) T {
 	b.t.Helper()
 	ctx, cancel := context.WithTimeout(b.tab, waitLimit)
@@ -110,7 +114,8 @@ func (b *Browser) Eval(script string, result any) {
 // Await waits until a condition in JavaScript is true.
 func (b *Browser) Await(condition string) {
 	b.t.Helper()
-	// chromedp.Poll compiles the condition in the page, which a content security policy forbids.
+	// Poll every 20 ms with a loop in the page. chromedp.Poll would compile the condition in the
+	// page, which a content security policy forbids.
 	run(b, condition, chromedp.Evaluate[bool](`(async () => {
 		while (!(`+condition+`)) await new Promise((wake) => setTimeout(wake, 20));
 		return true;

@@ -1,6 +1,6 @@
 // Package style holds the look that all web pages share: the book, the page of a cluster, and the
-// page of a failed run. Each page puts its own rules after CSS, and takes colours and fonts from
-// its variables.
+// page of a failed run. Each page includes the style sheet [CSS] before its own rules, and takes
+// colours and fonts from the variables of that sheet.
 package style
 
 import _ "embed"

@@ -26,11 +26,14 @@ var (
 	seed         = flag.Uint64("seed", 1, "of the generated commands")
 )
 
-// generator draws commands. It has few names and values, so that filters often match.
+// generator draws random commands. It has few names and values, so that filters often match. The
+// numbers in its methods only set how often each form occurs.
 type generator struct{ *rand.Rand }
 
 func pick[T any](g generator, items ...T) T { return items[g.IntN(len(items))] }
 
+// scalar returns a value that is neither a document nor an array. One in four is an edge case or
+// has a rare type.
 func (g generator) scalar() any {
 	if g.IntN(4) > 0 {
 		return pick[any](g, int32(0), int32(1), int32(2), int64(1), 1.0, 2.5, int32(-1), "a", "ab", "B", "", nil, true)
@@ -41,6 +44,7 @@ func (g generator) scalar() any {
 		bson.Binary{Data: []byte("aaa")}, bson.Timestamp{T: 1})
 }
 
+// value returns any value. Documents and arrays in it are nested at most depth levels deep.
 func (g generator) value(depth int) any {
 	switch kind := g.IntN(5); {
 	case depth > 0 && kind == 0:
@@ -51,6 +55,7 @@ func (g generator) value(depth int) any {
 	return g.scalar()
 }
 
+// list returns an array of least to least+2 items.
 func (g generator) list(least int, item func() any) bson.A {
 	list := bson.A{}
 	for range least + g.IntN(3) {
@@ -59,10 +64,14 @@ func (g generator) list(least int, item func() any) bson.A {
 	return list
 }
 
+// document returns a document with some of the fields a, b and c, in a random order.
 func (g generator) document(depth int) bson.D {
+	names := [...]string{"a", "b", "c"}
+	shuffled := g.Perm(len(names))
+	count := g.IntN(len(names) + 1)
 	doc := bson.D{}
-	for _, i := range g.Perm(3)[:g.IntN(4)] {
-		doc = append(doc, bson.E{Key: "abc"[i : i+1], Value: g.value(depth)})
+	for _, i := range shuffled[:count] {
+		doc = append(doc, bson.E{Key: names[i], Value: g.value(depth)})
 	}
 	return doc
 }
@@ -71,7 +80,8 @@ func (g generator) id() any {
 	if g.IntN(4) > 0 {
 		return int32(g.IntN(12))
 	}
-	// No fractions: for a duplicate one in a clustered collection, mongod 8 has an internal error.
+	// No _id is a fraction, such as 2.5. If such an _id is inserted twice into a clustered
+	// collection, mongod 8 fails with an internal error.
 	return pick[any](g, 1.0, int64(2), "a", "ab", nil, true, document("a", int32(1)),
 		bson.ObjectID{1}, bson.DateTime(7))
 }
@@ -80,6 +90,7 @@ func (g generator) path() string {
 	return pick(g, "a", "b", "c", "a", "b", "a.b", "b.a", "c.c", "a.b.c", "a.0", "b.1", "a.0.b", "a.b.1")
 }
 
+// operators returns a condition on one field, such as {$gt: 1}. operand draws the values in it.
 func (g generator) operators(operand func() any) bson.D {
 	op := pick(g, "$eq", "$ne", "$gt", "$gte", "$lt", "$lte", "$in", "$nin", "$all",
 		"$exists", "$size", "$regex", "$not", "range")
@@ -101,6 +112,7 @@ func (g generator) operators(operand func() any) bson.D {
 	}
 }
 
+// filter returns a filter in which $and, $or and $nor are nested at most depth levels deep.
 func (g generator) filter(depth int) bson.D {
 	operand := func() any { return g.value(1) }
 	switch kind := g.IntN(12); {
@@ -118,6 +130,7 @@ func (g generator) filter(depth int) bson.D {
 	return document(g.path(), g.operators(operand))
 }
 
+// update returns a replacement document, or an update with one or two operators.
 func (g generator) update() bson.D {
 	if g.IntN(6) == 0 {
 		return g.document(2)
@@ -158,8 +171,9 @@ func (g generator) projection() bson.D {
 	)
 }
 
-// target returns a filter for an update, and whether it upserts. An upsert names its _id, because
-// new ones are random.
+// target returns a filter for an update, and whether the update is an upsert. The filter of an
+// upsert always has an _id. Otherwise the two servers would give the new document different random
+// ids.
 func (g generator) target() (bson.D, bool) {
 	if g.IntN(4) > 0 {
 		return g.filter(1), false
@@ -169,6 +183,7 @@ func (g generator) target() (bson.D, bool) {
 	return append(byID, more...), true
 }
 
+// command returns a command on the collection "c".
 func (g generator) command() bson.D {
 	filter, upsert := g.target()
 	switch kind := g.IntN(20); {
@@ -193,7 +208,8 @@ func (g generator) command() bson.D {
 }
 
 func asJSON(doc any) string {
-	text, err := bson.MarshalExtJSON(doc, true, false)
+	const canonical, escapeHTML = true, false // the canonical form shows the type of each number
+	text, err := bson.MarshalExtJSON(doc, canonical, escapeHTML)
 	if err != nil {
 		return err.Error()
 	}
@@ -207,7 +223,7 @@ func result(ctx context.Context, db *mongo.Database, command bson.D) (lines []st
 	if command[0].Key == "find" {
 		var cursor *mongo.Cursor
 		if cursor, err = db.RunCommandCursor(ctx, command); err == nil {
-			cursor.SetBatchSize(3)
+			cursor.SetBatchSize(3) // small, so that many finds need getMore
 			for cursor.Next(ctx) {
 				lines = append(lines, asJSON(cursor.Current))
 			}
@@ -230,6 +246,7 @@ func result(ctx context.Context, db *mongo.Database, command bson.D) (lines []st
 	return lines
 }
 
+// Several streams of commands run at once, each in its own database and with its own generator.
 func TestGeneratedCommandsGetTheResultsOfMongoDB(t *testing.T) {
 	const streamCount = 8
 	mongod := testcluster.StartOriginal(t, "mongod", "--dbpath", "--bind_ip", "127.0.0.1", "--nounixsocket")
@@ -248,14 +265,18 @@ func TestGeneratedCommandsGetTheResultsOfMongoDB(t *testing.T) {
 	streams.Wait()
 }
 
+// compareStream sends generated commands to the front (ours) and to mongod (theirs). It compares
+// the results, and after each write also the documents of the collection.
 func compareStream(t *testing.T, ours, theirs *mongo.Database, g generator, commands int) {
 	ctx := t.Context()
 	findAll := document("find", "c", "sort", document("_id", 1))
-	// A clustered collection is stored in the order of _id, as ours. So both servers update the
-	// same "first" document.
+	// mongod stores a clustered collection in the order of _id, as the front stores every
+	// collection. So an update of the first matching document picks the same document on both
+	// servers.
 	clustered := document("key", document("_id", 1), "unique", true)
 	require.Empty(t, result(ctx, theirs, document("create", "c", "clusteredIndex", clustered)))
-	var docs []string
+
+	var docs []string // the collection before the next command
 	for i := range commands {
 		command := g.command()
 		story := fmt.Sprintf("command %d: %s\non:\n%s\nreplay: go test ./mongo -run '%s$' -commands %d -seed %d",
@@ -268,7 +289,8 @@ func compareStream(t *testing.T, ours, theirs *mongo.Database, g generator, comm
 		}
 		failed := slices.ContainsFunc(want, func(s string) bool { return strings.HasPrefix(s, "error") })
 		if failed && strings.Contains(story, `"multi":true`) {
-			// MongoDB keeps what it had updated before the error, and we don't
+			// When an update of many documents fails, MongoDB keeps the changes before the error,
+			// and the front keeps none. Empty both collections, so that they are equal again.
 			for _, db := range []*mongo.Database{ours, theirs} {
 				_, err := db.Collection("c").DeleteMany(ctx, bson.D{})
 				require.NoError(t, err)

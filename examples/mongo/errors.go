@@ -11,6 +11,7 @@ import (
 	"tinykv/kv/client"
 )
 
+// code is the number by which MongoDB identifies an error.
 type code int32
 
 const (
@@ -48,6 +49,7 @@ const (
 	labelUnknown   = "UnknownTransactionCommitResult" // only the commit
 )
 
+// commandError is an error in the form in which a driver receives it. label may be empty.
 type commandError struct {
 	code    code
 	message string
@@ -64,13 +66,15 @@ func (e *commandError) withLabel(label string) *commandError {
 	return &commandError{e.code, e.message, label}
 }
 
-// translate returns MongoDB's error for one of ours.
+// translate returns MongoDB's error for an error of the front or of the TinyKV client.
 func translate(err error) *commandError {
 	var known *commandError
 	switch {
 	case errors.As(err, &known):
 		return known
-	case errors.Is(err, client.ErrUndetermined): // with this code drivers stop asking: the answer would stay the same
+	case errors.Is(err, client.ErrUndetermined):
+		// A driver repeats a commit that has labelUnknown, unless the code is maxTimeExpired.
+		// Repeating would be useless here, because the front would give the same answer again.
 		return maxTimeExpired.errorf("read before you repeat this: %v", err).withLabel(labelUnknown)
 	case client.IsConflict(err):
 		return writeConflict.errorf("%v", err).withLabel(labelTransient)
@@ -89,7 +93,8 @@ func errorReply(err error) bson.D {
 	return reply
 }
 
-// document returns a document from names and values in turn.
+// document builds a document from alternating names and values: document("a", 1, "b", 2) is {a: 1,
+// b: 2}.
 func document(pairs ...any) bson.D {
 	doc := bson.D{}
 	for i := 0; i < len(pairs); i += 2 {

@@ -16,6 +16,7 @@ import (
 // missing is the value of a field that a document doesn't have.
 type missing struct{}
 
+// field returns the value of a top-level field, or missing{} if doc has no such field.
 func field(doc bson.D, name string) any {
 	i := slices.IndexFunc(doc, func(e bson.E) bool { return e.Key == name })
 	if i >= 0 {
@@ -24,18 +25,20 @@ func field(doc bson.D, name string) any {
 	return missing{}
 }
 
-// arrayIndex returns the number that a part of a path is, if it is one.
+// arrayIndex parses a part of a path as an array index, such as the "0" of "a.0". It reports false
+// unless the part is a non-negative number in its shortest form.
 func arrayIndex(part string) (int, bool) {
 	i, err := strconv.Atoi(part)
 	return i, err == nil && i >= 0 && strconv.Itoa(i) == part
 }
 
-// indexed is an array that a path has reached by its index in another array. Conditions don't look
-// at its elements.
+// indexed wraps an array that a path has reached by its index in another array, as "a.0" reaches
+// [1, 2] in {a: [[1, 2]]}. A condition tests such an array only as a whole. For any other array it
+// also tests each element.
 type indexed struct{ bson.A }
 
 // valuesAt returns the values at a path. There may be several or none, because a path goes through
-// all documents of an array.
+// all documents of an array: in {a: [{b: 1}, {b: 2}]} the path "a.b" has the values 1 and 2.
 func valuesAt(value any, path []string) (values []any) {
 	if len(path) == 0 {
 		return []any{value}
@@ -44,6 +47,8 @@ func valuesAt(value any, path []string) (values []any) {
 	case bson.D:
 		return valuesAt(field(v, path[0]), path[1:])
 	case bson.A:
+		// In an array, path[0] has two meanings, and both count. It names a field of each element
+		// that is a document. If it is a number, it also names the element at that index.
 		index, isIndex := arrayIndex(path[0])
 		for i, element := range v {
 			doc, isDoc := element.(bson.D)
@@ -54,10 +59,12 @@ func valuesAt(value any, path []string) (values []any) {
 				continue
 			}
 			array, isArray := element.(bson.A)
+			pathEndsHere := len(path) == 1
+			hasParts := isDoc || isArray
 			switch {
-			case isArray && len(path) == 1:
+			case isArray && pathEndsHere:
 				values = append(values, indexed{array})
-			case isDoc || isArray || len(path) == 1:
+			case hasParts || pathEndsHere:
 				values = append(values, valuesAt(element, path[1:])...)
 			}
 		}
@@ -69,10 +76,12 @@ func valuesAt(value any, path []string) (values []any) {
 // filter is a compiled filter.
 type filter struct {
 	matches    func(bson.D) bool
-	start, end string // the sort keys of all matching ids are in this range
-	equalities bson.D // paths with the values that they must have; an upsert starts with them
+	start, end string // every matching document has start <= sortKey(_id) < end
+	equalities bson.D // paths with the values that they must have; an upsert puts them into its document
 }
 
+// compileFilter compiles a filter such as {a: 1, $or: [...]}. A document matches if it passes the
+// test of every entry.
 func compileFilter(spec bson.D) (filter, error) {
 	f := filter{end: afterAll}
 	var tests []func(bson.D) bool
@@ -115,6 +124,8 @@ func anyOf[T any](tests []func(T) bool) func(T) bool {
 
 func not[T any](test func(T) bool) func(T) bool { return func(v T) bool { return !test(v) } }
 
+// addLogical compiles an entry $and, $or or $nor, and returns its test. A clause that every
+// matching document must satisfy also narrows f's range of ids, and adds to f.equalities.
 func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
 	clauses, _ := operand.(bson.A)
 	if op != "$and" && op != "$or" && op != "$nor" {
@@ -150,6 +161,8 @@ func (f *filter) addLogical(op string, operand any) (func(bson.D) bool, error) {
 	return not(anyOf(tests)), nil
 }
 
+// addField compiles an entry such as {"a.b": {$gt: 1}}, and returns its test. It may also narrow
+// f's range of ids, and add to f.equalities.
 func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 	operators := operatorsOf(operand)
 	test, err := compileOperators(operators)
@@ -160,7 +173,8 @@ func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 	// Some operators also narrow the range of ids, or give an upsert a value.
 	for _, op := range operators {
 		list, _ := op.Value.(bson.A)
-		if len(list) == 1 && (op.Key == "$in" || op.Key == "$all") {
+		takesList := op.Key == "$in" || op.Key == "$all"
+		if takesList && len(list) == 1 {
 			op = operatorsOf(list[0])[0] // a list of one value stands for that value
 		}
 		if op.Key == "$eq" {
@@ -170,7 +184,7 @@ func (f *filter) addField(path string, operand any) (func(bson.D) bool, error) {
 			f.start = max(f.start, sortKey(op.Value))
 		}
 		if path == "_id" && slices.Contains([]string{"$eq", "$lt", "$lte"}, op.Key) {
-			f.end = min(f.end, sortKey(op.Value)+"\x00")
+			f.end = min(f.end, sortKey(op.Value)+"\x00") // end is exclusive, so take the next possible key
 		}
 	}
 	parts := strings.Split(path, ".")
@@ -183,7 +197,8 @@ func isOperators(value any) bool {
 	return len(doc) > 0 && strings.HasPrefix(doc[0].Key, "$")
 }
 
-// operatorsOf returns the operators that an operand has or stands for.
+// operatorsOf returns the operand of a field as a document of operators. A plain value v becomes
+// {$eq: v}, and a regular expression r becomes {$regex: r}.
 func operatorsOf(operand any) bson.D {
 	if _, isRegex := operand.(bson.Regex); isRegex {
 		return document("$regex", operand)
@@ -209,6 +224,8 @@ func compileOperators(operators bson.D) (condition, error) {
 	return allOf(tests), nil
 }
 
+// compileOperator compiles one operator. siblings are all operators on the same field: $regex takes
+// its flags from the sibling $options.
 func compileOperator(op string, operand any, siblings bson.D) (condition, error) {
 	_, isRegex := operand.(bson.Regex)
 	isRange := op == "$gt" || op == "$gte" || op == "$lt" || op == "$lte"
@@ -231,7 +248,7 @@ func compileOperator(op string, operand any, siblings bson.D) (condition, error)
 	case op == "$regex":
 		return compileRegex(operand, field(siblings, "$options"))
 	case op == "$options" && field(siblings, "$regex") != missing{}:
-		return func([]any) bool { return true }, nil
+		return func([]any) bool { return true }, nil // the case above has used the options
 	}
 	return nil, badValue.errorf("unknown or unsupported operator, or an invalid operand: %s", op)
 }
@@ -251,6 +268,7 @@ func hasSize(n int64) condition {
 	return func(values []any) bool { return slices.ContainsFunc(values, fits) }
 }
 
+// compileList compiles $in, $nin or $all.
 func compileList(op string, operand any) (condition, error) {
 	list, isArray := operand.(bson.A)
 	if !isArray || slices.ContainsFunc(list, isOperators) {
@@ -270,11 +288,13 @@ func compileList(op string, operand any) (condition, error) {
 	case op == "$all" && len(tests) > 0:
 		return allOf(tests), nil
 	}
-	return anyOf(tests), nil
+	return anyOf(tests), nil // $in, or an empty $all, which matches nothing
 }
 
-// compileRegex accepts Go's regular expressions, which have neither look-around nor
-// back-references.
+// compileRegex compiles $regex. operand is a string or a bson.Regex, and options is the value of
+// $options. The pattern must be one of Go's regular expressions, which have neither look-around nor
+// back-references. The condition holds for a string that matches, and for a stored regular
+// expression that is equal to this one.
 func compileRegex(operand, options any) (condition, error) {
 	pattern, valid := operand.(string)
 	flags, hasFlags := options.(string)
@@ -294,15 +314,19 @@ func compileRegex(operand, options any) (condition, error) {
 	}), nil
 }
 
-// comparison compares only values of the operand's type. NaN is equal to itself, and neither less
-// nor greater than a number.
+// comparison returns the condition for $eq, $gt, $gte, $lt or $lte. It holds only for values of the
+// operand's type. NaN is equal to itself, and neither less nor greater than a number.
 func comparison(op string, operand any) condition {
 	want, nan := sortKey(operand), sortKey(math.NaN())
 	return anyValue(func(v any) bool {
 		switch got := sortKey(v); {
 		case got == want:
 			return op != "$gt" && op != "$lt"
-		case op == "$eq" || got[0] != want[0] || got == nan || want == nan: // the first byte is the type
+		case op == "$eq":
+			return false
+		case got[0] != want[0]: // the first byte of a sort key is the type
+			return false
+		case got == nan || want == nan:
 			return false
 		case op == "$gt" || op == "$gte":
 			return got > want
@@ -312,7 +336,8 @@ func comparison(op string, operand any) condition {
 	})
 }
 
-// anyValue returns the condition that a test holds for one of the values, or for an element of one.
+// anyValue returns the condition that test holds for one of the values, or for an element of a
+// value that is an array.
 func anyValue(test func(any) bool) condition {
 	return func(values []any) bool {
 		return slices.ContainsFunc(values, func(v any) bool {
@@ -322,6 +347,7 @@ func anyValue(test func(any) bool) condition {
 	}
 }
 
+// unwrap returns the array inside an indexed, and any other value as it is.
 func unwrap(value any) any {
 	if v, isIndexed := value.(indexed); isIndexed {
 		return v.A
@@ -329,8 +355,10 @@ func unwrap(value any) any {
 	return value
 }
 
+// isTrue reports whether MongoDB takes a value for true: all values but false, null and zero.
 func isTrue(value any) bool { return value != false && value != nil && sortKey(value) != sortKey(0.0) }
 
+// wholeNumber returns a value as an int64, and whether it is a number without a fraction that fits.
 func wholeNumber(value any) (int64, bool) {
 	switch v := value.(type) {
 	case int32:

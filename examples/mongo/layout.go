@@ -1,6 +1,8 @@
 // How documents are stored. A collection is a range of keys, and exists while it has documents.
 //
 //	mongo/ database 0 collection 0 sortKey(_id)   →   the document in BSON
+//
+// Each 0 is a zero byte, and the spaces are not part of the key.
 
 package main
 
@@ -20,7 +22,8 @@ const (
 	keyPrefix = "mongo/"
 	// afterAll is greater than the first byte of every sort key and, in UTF-8, of every name.
 	afterAll = "\xff"
-	// maxIDBytes leaves room for the names in the cluster's keys of 8 KiB.
+	// maxIDBytes bounds the sort key of an _id. A key of the cluster has at most 8 KiB, and must
+	// also hold the names of the database and the collection.
 	maxIDBytes = 7 << 10
 )
 
@@ -63,9 +66,12 @@ func sortKey(value any) string {
 	case bson.D:
 		var parts []string
 		for _, e := range v {
-			k := sortKey(e.Value)
-			parts = append(parts, k[:1], terminated(e.Key), k[1:])
+			// MongoDB compares two fields by their types, then their names, then their values.
+			valueKey := sortKey(e.Value)
+			rank, content := valueKey[:1], valueKey[1:]
+			parts = append(parts, rank, terminated(e.Key), content)
 		}
+		// The final zero is below every rank, so a document sorts before one with further fields.
 		return key(rankDocument, append(parts, "\x00")...)
 	case bson.A:
 		var parts []string
@@ -78,7 +84,7 @@ func sortKey(value any) string {
 	case bson.ObjectID:
 		return key(rankObjectID, string(v[:]))
 	case bool:
-		return key(rankBool, fmt.Sprint(v))
+		return key(rankBool, fmt.Sprint(v)) // "false" sorts before "true"
 	case bson.DateTime:
 		return key(rankDate, orderedInt(int64(v)))
 	case bson.Timestamp:
@@ -89,8 +95,12 @@ func sortKey(value any) string {
 	panic(fmt.Sprintf("checkDocument has let a %T pass", value))
 }
 
+// orderedInt returns 8 bytes that are ordered as the numbers are. It flips the sign bit, so that
+// negative numbers come first.
 func orderedInt(n int64) string { return string(binary.BigEndian.AppendUint64(nil, uint64(n)^1<<63)) }
 
+// orderedFloat returns 8 bytes that are ordered as the numbers are, with NaN first. It relies on
+// IEEE 754: the bits of a non-negative float, read as an integer, grow with the float.
 func orderedFloat(f float64) string {
 	bits := int64(math.Float64bits(math.Abs(f)))
 	switch {
@@ -102,7 +112,8 @@ func orderedFloat(f float64) string {
 	return orderedInt(bits)
 }
 
-// terminated marks the end of a string so that it sorts before all longer ones.
+// terminated appends two zero bytes to s, so that s sorts before every longer string that begins
+// with it, whatever follows in the key. A zero byte within s becomes 0x00 0x01.
 func terminated(s string) string { return strings.ReplaceAll(s, "\x00", "\x00\x01") + "\x00\x00" }
 
 // collection is the prefix of its documents' keys.
@@ -112,7 +123,8 @@ func (c collection) key(id any) []byte { return []byte(string(c) + sortKey(id)) 
 
 // namespace returns "database.collection".
 func (c collection) namespace() string {
-	return strings.Replace(string(c[len(keyPrefix):len(c)-1]), "\x00", ".", 1)
+	names := string(c[len(keyPrefix) : len(c)-1]) // without the final zero byte
+	return strings.Replace(names, "\x00", ".", 1)
 }
 
 // idOf returns the _id of a stored document, which is its first field.
@@ -149,7 +161,8 @@ func (r *request) matching(c collection, f filter) iter.Seq2[stored, error] {
 		if f.start >= f.end {
 			return
 		}
-		// A bound is cut to the longest id. That may only widen the range.
+		// A bound may be too long for a key of the cluster. Then scan a wider range: cut the start,
+		// and drop the end. The loop skips the additional documents.
 		start := f.start[:min(len(f.start), maxIDBytes)]
 		end := f.end
 		if len(end) > maxIDBytes {
@@ -161,8 +174,11 @@ func (r *request) matching(c collection, f filter) iter.Seq2[stored, error] {
 			if err == nil {
 				doc, _, err = cutDocument(pair.Value)
 			}
-			if err == nil && (sortKey(idOf(doc)) < f.start || !f.matches(doc)) {
-				continue
+			if err == nil {
+				beforeStart := sortKey(idOf(doc)) < f.start
+				if beforeStart || !f.matches(doc) {
+					continue
+				}
 			}
 			if !yield(stored{doc, len(pair.Value)}, err) {
 				return
@@ -171,8 +187,8 @@ func (r *request) matching(c collection, f filter) iter.Seq2[stored, error] {
 	}
 }
 
-// names returns the names that follow a prefix: the databases, or the collections of one. It reads
-// one key of each.
+// names returns the names that follow a prefix in the keys: all databases, or the collections of
+// one database. It reads only the first key of each name.
 func (r *request) names(prefix string) (names []string, _ error) {
 	keys := client.ScanOptions{Start: []byte(prefix), End: []byte(prefix + afterAll), KeyOnly: true}
 	for {

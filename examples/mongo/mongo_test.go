@@ -1,4 +1,5 @@
-// The official driver on the front: transactions, cursors, and bad input.
+// Tests of the front's transactions, its cursors, and its answers to bad input. Some tests use
+// MongoDB's official driver, and others pass commands directly to server.handle.
 
 package main
 
@@ -40,6 +41,7 @@ func connect(t *testing.T, addr string) *mongo.Client {
 	return c
 }
 
+// newCollection starts a standalone store and a front, and returns the empty collection test.c.
 func newCollection(t *testing.T) *mongo.Collection {
 	return connect(t, startFront(t, testcluster.Start(t, 1))).Database("test").Collection("c")
 }
@@ -50,6 +52,9 @@ func countAll(t *testing.T, c *mongo.Collection) int {
 	return int(n)
 }
 
+// Several tellers move money between accounts. Each transfer is a transaction that also inserts one
+// entry into a journal. Halfway through, the leader's store is killed. Every audit must see the
+// same total, and the journal must have one entry for each committed transfer.
 func TestBankKeepsItsTotalWhenAStoreIsKilled(t *testing.T) {
 	const (
 		accountCount = 10
@@ -64,6 +69,8 @@ func TestBankKeepsItsTotalWhenAStoreIsKilled(t *testing.T) {
 		_, err := accounts.InsertOne(t.Context(), document("_id", id, "balance", opening))
 		require.NoError(t, err)
 	}
+
+	// checkTotal is the audit. Its small batches make it read the accounts with several commands.
 	checkTotal := func(ctx context.Context) (any, error) {
 		var all []struct{ Balance int }
 		cursor, err := accounts.Find(ctx, bson.D{}, options.Find().SetBatchSize(3))
@@ -115,7 +122,7 @@ func TestBankKeepsItsTotalWhenAStoreIsKilled(t *testing.T) {
 				} else if assert.NoError(t, err) {
 					committed.Add(1)
 				}
-				if n%5 == 0 {
+				if n%5 == 0 { // an audit after every fifth transfer
 					_, err := session.WithTransaction(t.Context(), checkTotal)
 					assert.NoError(t, err)
 				}
@@ -123,6 +130,7 @@ func TestBankKeepsItsTotalWhenAStoreIsKilled(t *testing.T) {
 		})
 	}
 	all.Wait()
+
 	_, err := checkTotal(t.Context())
 	require.NoError(t, err)
 	t.Logf("%d transfers in %d attempts, %d with an unknown outcome", committed.Load(), attempts.Load(), unknown.Load())
@@ -142,12 +150,14 @@ func inTransaction(session string, pairs ...any) bson.D {
 	return append(document(pairs...), general...)
 }
 
+// startWithInsert returns a command that starts the session's transaction and inserts {_id: id}.
 func startWithInsert(session string, id any) bson.D {
 	return inTransaction(session, "insert", "c", "documents", bson.A{document("_id", id)}, "startTransaction", true)
 }
 
 func commit(session string) bson.D { return inTransaction(session, "commitTransaction", 1) }
 
+// assertError checks that a reply is an error with the code want and with exactly these labels.
 func assertError(t *testing.T, reply bson.D, want code, labels ...any) {
 	t.Helper()
 	assert.Equal(t, want, field(reply, "code"), "%v", reply)
@@ -155,6 +165,8 @@ func assertError(t *testing.T, reply bson.D, want code, labels ...any) {
 	assert.Equal(t, labels, []any(got))
 }
 
+// Each subtest ends a MongoDB transaction in another way, and checks the answer to its commit. Each
+// uses its own sessions and its own document.
 func TestTransactionsMapOntoOurs(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	s := newServer(cluster.Client)
@@ -177,6 +189,8 @@ func TestTransactionsMapOntoOurs(t *testing.T) {
 		assert.Equal(t, success, s.handle(ctx, commit("first")))
 		assertError(t, s.handle(ctx, commit("second")), writeConflict, labelTransient)
 	})
+	// The name of a case is also the id of its session and of its document. So the "failed
+	// statement" inserts the same _id a second time.
 	for name, end := range map[string]func(id string){
 		"an abort":          func(id string) { s.handle(ctx, inTransaction(id, "abortTransaction", 1)) },
 		"a refused command": func(id string) { s.handle(ctx, inTransaction(id, "nosuch", 1)) },
@@ -192,11 +206,15 @@ func TestTransactionsMapOntoOurs(t *testing.T) {
 			assert.False(t, exists(name))
 		})
 	}
+	// A new front doesn't know the committed transaction. Its error must not have labelTransient,
+	// or the driver would run the transaction again.
 	t.Run("a restarted front doesn't invite a second run", func(t *testing.T) {
 		s.handle(ctx, startWithInsert("restart", "f"))
 		assert.Equal(t, success, s.handle(ctx, commit("restart")))
 		assertError(t, newServer(cluster.Client).handle(ctx, commit("restart")), noSuchTransaction)
 	})
+	// The commit takes effect, but its reply is lost. The loss cancels the commit's context, so the
+	// front can't find out what happened.
 	t.Run("an unknown outcome is reported and not repeated", func(t *testing.T) {
 		hurried, giveUp := context.WithCancel(ctx)
 		defer giveUp()
@@ -223,6 +241,8 @@ func TestSnapshotIsReadOnlyInATransaction(t *testing.T) {
 	assert.NoError(t, err)
 }
 
+// A transaction opens a cursor, and then stays open or ends in one of three ways. In each case a
+// getMore outside of the transaction must not find the cursor.
 func TestCursorServesOnlyItsTransaction(t *testing.T) {
 	s := newServer(testcluster.Start(t, 1).Client)
 	ctx := t.Context()
@@ -233,6 +253,8 @@ func TestCursorServesOnlyItsTransaction(t *testing.T) {
 		"expired":   func(string) { s.expire(time.Now().Add(2 * transactionLifetime)) },
 	} {
 		s.handle(ctx, startWithInsert(name, name))
+		// With a first batch of size 0 the cursor stays open. The sort makes it read all documents
+		// now.
 		reply := s.handle(ctx, inTransaction(name, "find", "c", "batchSize", int32(0), "sort", document("a", int32(1))))
 		id := field(field(reply, "cursor").(bson.D), "id")
 		require.NotZero(t, id, name)
@@ -261,6 +283,7 @@ func TestRefusedGetMoreLeavesTheCursorToItsOwner(t *testing.T) {
 	assert.Len(t, field(cursor, "nextBatch"), 1)
 }
 
+// Each document takes half of maxBatchBytes, so a batch is full after two of the four documents.
 func TestCursorReturnsMoreThanFitsIntoAMessage(t *testing.T) {
 	const count = 4
 	c := newCollection(t)
@@ -294,6 +317,8 @@ func TestCollectionExistsWhileItHasDocuments(t *testing.T) {
 	assert.Empty(t, names())
 }
 
+// Each command of the list is invalid, exceeds a limit, or needs a feature that the front lacks.
+// The front must answer each with an error, and leave the collection as it was.
 func TestWhatIsNotImplementedIsRefused(t *testing.T) {
 	c := newCollection(t)
 	_, err := c.InsertOne(t.Context(), document("_id", 1, "a", 1))
@@ -305,6 +330,7 @@ func TestWhatIsNotImplementedIsRefused(t *testing.T) {
 	updateAll := func(update any) bson.D {
 		return document("update", "c", "updates", bson.A{document("q", bson.D{}, "u", update)})
 	}
+	// nested has one level more than a stored document may have.
 	nested := bson.D{}
 	for range maxDepth {
 		nested = document("a", nested)
@@ -337,7 +363,7 @@ func TestWhatIsNotImplementedIsRefused(t *testing.T) {
 		updateAll(document("$set", document("_id", 2))),
 		updateAll(bson.A{document("$set", document("a", 2))}),
 		document("insert", "c", "documents", bson.A{document("a", strings.Repeat("x", maxDocumentBytes))}),
-		document("insert", "c", "documents", bson.A{document("_id", strings.Repeat("x", 9000))}),
+		document("insert", "c", "documents", bson.A{document("_id", strings.Repeat("x", 9000))}), // above maxIDBytes
 		document("insert", "c", "documents", bson.A{nested}),
 	} {
 		var refusal mongo.ServerError
@@ -346,28 +372,38 @@ func TestWhatIsNotImplementedIsRefused(t *testing.T) {
 	assert.Equal(t, before, result(t.Context(), c.Database(), document("find", "c")))
 }
 
+// A message with a valid header and a bad body gets an error. The next message on the same
+// connection must still be answered. No command here reads data, so the server needs no client.
 func TestConnectionSurvivesAMalformedMessage(t *testing.T) {
 	conn, err := net.Dial("tcp", testcluster.Serve(t, newServer(nil)))
 	require.NoError(t, err)
 	defer conn.Close()
 	require.NoError(t, conn.SetDeadline(time.Now().Add(testcluster.Patience)))
+
+	// send sends an OP_MSG with this body, and returns the reply. A request has the same form as a
+	// reply, so encodeReply can build the header. Only its first field, the length, has to be
+	// corrected.
 	send := func(body []byte) bson.D {
 		header := encodeReply(opMsg, 0, bson.D{})[:headerBytes]
 		little.PutUint32(header, uint32(headerBytes+len(body)))
 		_, err := conn.Write(append(header, body...))
 		require.NoError(t, err)
+
 		_, err = io.ReadFull(conn, header)
 		require.NoError(t, err)
-		body = make([]byte, little.Uint32(header)-headerBytes)
-		_, err = io.ReadFull(conn, body)
+		replyBody := make([]byte, little.Uint32(header)-headerBytes)
+		_, err = io.ReadFull(conn, replyBody)
 		require.NoError(t, err)
-		reply, err := parseMessage(opMsg, body)
+		reply, err := parseMessage(opMsg, replyBody)
 		require.NoError(t, err)
 		return reply
 	}
 	ping := encodeReply(opMsg, 0, document("ping", 1))[headerBytes:]
 	for _, body := range [][]byte{
-		ping[:4], ping[:len(ping)-1], slices.Concat(ping, []byte{7}), make([]byte, maxMessageBytes+9),
+		ping[:4],                        // only the flags
+		ping[:len(ping)-1],              // a truncated document
+		slices.Concat(ping, []byte{7}),  // a second section of an unknown kind
+		make([]byte, maxMessageBytes+9), // too large, so the front must skip its last bytes
 	} {
 		assert.Equal(t, 0.0, field(send(body), "ok"), "%.40x", body)
 		assert.Equal(t, 1.0, field(send(ping), "ok"), "the next message")

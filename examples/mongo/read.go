@@ -21,17 +21,20 @@ const (
 	maxSortBytes   = 100 << 20
 )
 
-// cursor is what is left of a query. Without a sort it holds one batch, and the next one is read by
-// the transaction of getMore. So, as in MongoDB, only a cursor in a transaction sees one snapshot.
+// cursor is the state of a query that has more documents to return.
+//
+// A cursor with a sort reads all its documents at once. A cursor without a sort reads one batch at
+// a time, in the transaction of the find or getMore that asks for it. So, as in MongoDB, its
+// batches come from one snapshot only if these commands belong to the same transaction.
 type cursor struct {
-	owner       *client.Txn // only this transaction may go on; nil: only commands outside of transactions
+	owner       *client.Txn // the session's transaction that may call getMore; nil: it was opened outside of one
 	collection  collection
 	filter      filter // its start moves on with each batch
 	order       bson.D
 	project     func(bson.D) bson.D
-	skip, limit int64
-	ready       []stored
-	used        time.Time
+	skip, limit int64     // how many more documents to skip, and then to read; limit 0: all are read
+	ready       []stored  // read, but not yet returned
+	used        time.Time // when it last returned a batch
 }
 
 func find(r *request) (bson.D, error) {
@@ -52,9 +55,13 @@ func find(r *request) (bson.D, error) {
 	if single {
 		c.limit = min(c.limit, size)
 	}
-	return r.nextBatch(c, 1+rand.Int64N(1<<53), "firstBatch", size)
+	// The id 0 means "no cursor". An id up to 2^53 is exact even in a client that keeps it in a
+	// float.
+	id := 1 + rand.Int64N(1<<53)
+	return r.nextBatch(c, id, "firstBatch", size)
 }
 
+// limit returns the command's field "limit". A missing field or 0 means no limit: math.MaxInt64.
 func (r *request) limit() int64 {
 	if n := r.count("limit", 0); n > 0 {
 		return n
@@ -63,13 +70,13 @@ func (r *request) limit() int64 {
 }
 
 func getMore(r *request) (bson.D, error) {
-	id := r.count(r.name, 0)
-	in := r.collection("collection")
+	id := r.count(r.name, 0) // the command is {getMore: id, collection: name}
+	named := r.collection("collection")
 	size := r.count("batchSize", 0)
 	if err := r.check(); err != nil {
 		return nil, err
 	}
-	mayContinue := func(c *cursor) bool { return c.collection == in && c.owner == r.owner }
+	mayContinue := func(c *cursor) bool { return c.collection == named && c.owner == r.owner }
 	c := r.server.takeCursor(id, mayContinue)
 	if c == nil {
 		return nil, cursorNotFound.errorf(
@@ -106,14 +113,20 @@ func (s *server) takeCursor(id int64, allowed func(*cursor) bool) *cursor {
 	return c
 }
 
-// nextBatch returns the reply with up to size documents, and keeps the cursor if it has more.
+// nextBatch returns the reply with up to size documents. name is the reply's field for them,
+// "firstBatch" or "nextBatch". If the cursor has more documents, the server keeps it under id.
+// Otherwise the reply has the cursor id 0.
 func (r *request) nextBatch(c *cursor, id int64, name string, size int64) (bson.D, error) {
 	if err := r.fill(c, size); err != nil {
 		return nil, err
 	}
 	batch := bson.A{}
 	bytes := 0
-	for len(c.ready) > 0 && int64(len(batch)) < size && bytes < maxBatchBytes {
+	for len(c.ready) > 0 {
+		batchIsFull := int64(len(batch)) >= size || bytes >= maxBatchBytes
+		if batchIsFull {
+			break
+		}
 		batch = append(batch, c.project(c.ready[0].doc))
 		bytes += c.ready[0].bytes
 		c.ready = c.ready[1:]
@@ -121,6 +134,7 @@ func (r *request) nextBatch(c *cursor, id int64, name string, size int64) (bson.
 	if len(c.ready) == 0 && c.limit == 0 {
 		return cursorReply(0, c.collection.namespace(), name, batch), nil
 	}
+
 	r.server.mu.Lock()
 	defer r.server.mu.Unlock()
 	if len(r.server.cursors) >= maxCursors {
@@ -135,8 +149,9 @@ func cursorReply(id int64, namespace, name string, batch bson.A) bson.D {
 	return document("cursor", document(name, batch, "id", id, "ns", namespace))
 }
 
-// fill reads documents until size of them are ready, or all if they must be sorted. When the query
-// has no more documents to read, fill sets c.limit to 0.
+// fill reads documents into c.ready until it has size of them, or until maxBatchBytes are read. If
+// the documents must be sorted, it reads all. When the query has no more documents to read, fill
+// sets c.limit to 0.
 func (r *request) fill(c *cursor, size int64) error {
 	if c.limit == 0 {
 		return nil
@@ -182,17 +197,19 @@ func (r *request) order() (order bson.D) {
 		order = append(order, bson.E{Key: e.Key, Value: int(n)})
 	}
 	if len(order) > 0 && order[0] == (bson.E{Key: "_id", Value: 1}) {
-		return nil
+		return nil // _id is unique, so later paths don't matter
 	}
 	return order
 }
 
+// isSpecial reports whether a part of a path is not a plain field name: it is empty, begins with $,
+// or is an array index.
 func isSpecial(part string) bool {
 	_, isIndex := arrayIndex(part)
 	return part == "" || part[0] == '$' || isIndex
 }
 
-// sorted yields documents in an order.
+// sorted reads all documents of source, and yields them sorted by the paths of order.
 func sorted(source iter.Seq2[stored, error], order bson.D) iter.Seq2[stored, error] {
 	return func(yield func(stored, error) bool) {
 		all, err := readKeyed(source, order)
@@ -247,8 +264,9 @@ func compareKeys(a, b []string, order bson.D) int {
 	return 0
 }
 
-// orderKeys returns a document's sort key for each path. An array counts as its first element in
-// that order.
+// orderKeys returns a document's sort key for each path of order. If a path has several values
+// because it meets an array, the smallest counts in an ascending sort, and the greatest in a
+// descending sort.
 func orderKeys(doc bson.D, order bson.D) (result []string, _ error) {
 	arrays := 0
 	for _, e := range order {
@@ -278,10 +296,13 @@ func leafKeys(value any, path []string) (keys []string, inArray bool) {
 	case !isArray:
 		return leafKeys(field(doc, path[0]), path[1:])
 	case len(array) == 0 && len(path) == 0:
-		return []string{""}, true // before null
+		return []string{""}, true // MongoDB sorts an empty array before null
 	case len(array) == 0:
 		return []string{sortKey(nil)}, true
 	}
+
+	// If the path ends at this array, each element gives a key. Otherwise the path continues in
+	// each element, and an element that is no document counts as an empty document.
 	for _, element := range array {
 		inner := []string{sortKey(element)}
 		if len(path) > 0 {
@@ -293,8 +314,8 @@ func leafKeys(value any, path []string) (keys []string, inArray bool) {
 	return keys, true
 }
 
-// projection returns the function that keeps or removes the top-level fields which a field of the
-// command lists.
+// projection compiles the projection in the command's field name, and returns the function that
+// applies it to a document. {a: 1} keeps only the fields a and _id. {a: 0} keeps all fields but a.
 func (r *request) projection(name string) func(bson.D) bson.D {
 	keep := map[string]bool{"_id": true}
 	var includes, excludes bool
@@ -332,7 +353,8 @@ func count(r *request) (bson.D, error) {
 	return document("n", n), err
 }
 
-// countMatches takes the fields skip and limit, and counts.
+// countMatches counts the documents that match the filter spec, and applies the command's fields
+// "skip" and "limit" to the count.
 func (r *request) countMatches(c collection, spec bson.D) (n int, _ error) {
 	f := r.filter(spec)
 	skip := r.count("skip", 0)
@@ -346,15 +368,22 @@ func (r *request) countMatches(c collection, spec bson.D) (n int, _ error) {
 		}
 		n++
 	}
-	return int(min(max(int64(n)-skip, 0), limit)), nil
+	afterSkip := max(int64(n)-skip, 0)
+	return int(min(afterSkip, limit)), nil
 }
 
-// aggregate knows only the pipeline of the drivers' countDocuments.
+// aggregate supports only the pipeline that drivers send for countDocuments. Its first three stages
+// are optional:
+//
+//	[{$match: filter}, {$skip: n}, {$limit: n}, {$group: {_id: 1, n: {$sum: 1}}}]
 func aggregate(r *request) (bson.D, error) {
 	c := r.collection(r.name)
 	stages := required[bson.A](r.arguments, "pipeline")
 	r.ignore("cursor")
-	for _, name := range []string{"match", "skip", "limit", "group"} { // they become fields of the command
+
+	// Turn the stages into unread fields of the command, so that countMatches finds "skip" and
+	// "limit" where the command count has them.
+	for _, name := range []string{"match", "skip", "limit", "group"} {
 		if len(stages) == 0 {
 			break
 		}

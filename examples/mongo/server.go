@@ -22,24 +22,25 @@ type server struct {
 
 	mu       sync.Mutex          // guards all below, and the time of each session's last use
 	sessions map[string]*session // by the sort key of the id
-	cursors  map[int64]*cursor   // without those in use
+	cursors  map[int64]*cursor   // by id; a getMore takes its cursor out while it runs
 }
 
 func newServer(c *client.Client) *server {
 	return &server{client: c, sessions: map[string]*session{}, cursors: map[int64]*cursor{}}
 }
 
-// request is one attempt of a command.
+// request is one attempt of a command. After a conflict the command runs again with a new request.
 type request struct {
 	*arguments
 	server *server
 	ctx    context.Context
 	txn    *client.Txn // nil for a local command
 	owner  *client.Txn // txn, if it is the transaction of a session
-	name   string
+	name   string      // the command's name, which is the key of its first field
 	db     string
 }
 
+// handler runs a command, and returns the fields of its reply without "ok".
 type handler func(*request) (bson.D, error)
 
 // localCommands don't touch the data.
@@ -78,9 +79,10 @@ var generalFields = []string{
 	"bypassDocumentValidation",
 }
 
-// checkGeneralFields refuses the guarantees that the front doesn't give. It gives the others
-// without being asked: a read sees all earlier commits, a transaction sees one snapshot, and a
-// commit is on the disks of a majority.
+// checkGeneralFields returns an error if a general field is invalid, or asks for a guarantee that
+// the front doesn't give. The accepted guarantees need no further code, because they always hold: a
+// read sees all earlier commits, a transaction sees one snapshot, and a commit is on the disks of a
+// majority.
 func checkGeneralFields(command bson.D) error {
 	args := newArguments(command)
 	inTransaction := args.take("txnNumber") != missing{}
@@ -91,10 +93,11 @@ func checkGeneralFields(command bson.D) error {
 	if optional(args, "apiVersion", "1") != "1" {
 		args.fail(notImplemented.errorf("the only apiVersion is \"1\""))
 	}
-	args.count("maxTimeMS", 0)
+	args.count("maxTimeMS", 0) // only validates the field; handle applies it
 
 	read := newArguments(optional(args, "readConcern", bson.D{}))
-	if inTransaction && !starts && len(read.left) > 0 {
+	continuesTransaction := inTransaction && !starts
+	if continuesTransaction && len(read.left) > 0 {
 		read.fail(invalidOptions.errorf("only the first command of a transaction may have a readConcern"))
 	}
 	switch level := optional(read, "level", "local"); {
@@ -107,7 +110,9 @@ func checkGeneralFields(command bson.D) error {
 	write := newArguments(optional(args, "writeConcern", bson.D{}))
 	write.ignore("j", "fsync", "wtimeout") // a write never waits for more than its commit
 	if w := write.take("w"); w != (missing{}) && w != "majority" {
-		if copies, whole := wholeNumber(w); !whole || copies < 0 || copies > 1 {
+		copies, whole := wholeNumber(w)
+		zeroOrOne := copies == 0 || copies == 1
+		if !whole || !zeroOrOne {
 			write.fail(notImplemented.errorf("the w of a writeConcern must be 0, 1 or \"majority\""))
 		}
 	}
@@ -123,6 +128,9 @@ func (s *server) handle(ctx context.Context, command bson.D) bson.D {
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
+
+	// run executes the command in txn. It may be called again after a conflict, and reply keeps the
+	// result of the last call.
 	var reply bson.D
 	run := func(txn *client.Txn) (_ bson.D, err error) {
 		reply, err = s.run(ctx, txn, command)
@@ -132,14 +140,14 @@ func (s *server) handle(ctx context.Context, command bson.D) bson.D {
 	switch {
 	case len(command) == 0:
 		err = errMalformed
-	case field(command, "txnNumber") != missing{}:
+	case field(command, "txnNumber") != missing{}: // part of a session's transaction
 		err = s.inSession(ctx, command, run)
-	case dataCommands[command[0].Key] != nil:
+	case dataCommands[command[0].Key] != nil: // a transaction of its own
 		err = s.client.Run(ctx, func(txn *client.Txn) error {
 			_, err := run(txn)
 			return err
 		})
-	default:
+	default: // a local or unknown command needs no transaction
 		_, err = run(nil)
 	}
 	if err != nil {
@@ -148,6 +156,8 @@ func (s *server) handle(ctx context.Context, command bson.D) bson.D {
 	return append(reply, document("ok", 1.0)...)
 }
 
+// run checks the general fields of a command and calls its handler. txn may be nil if the command
+// is not one of dataCommands.
 func (s *server) run(ctx context.Context, txn *client.Txn, command bson.D) (bson.D, error) {
 	r := &request{arguments: newArguments(command), server: s, ctx: ctx, txn: txn, name: command[0].Key}
 	r.db = optional(r.arguments, "$db", "")
@@ -171,19 +181,21 @@ func (s *server) run(ctx context.Context, txn *client.Txn, command bson.D) (bson
 	return run(r)
 }
 
+// isName reports whether name is valid for a database or a collection. A zero byte would end the
+// name in a key.
 func isName(name string) bool {
 	return name != "" && len(name) < 256 && utf8.ValidString(name) && !strings.ContainsAny(name, "\x00$")
 }
 
-// hello describes a single server. As a member of a replica set the front would have to support
-// retryable writes.
+// hello tells a driver what kind of server this is. The front claims to be a single server, because
+// a member of a replica set would have to support retryable writes.
 func hello(*request) (bson.D, error) {
 	return document(
 		"helloOk", true,
 		"isWritablePrimary", true,
 		"ismaster", true,
 		"minWireVersion", 0,
-		"maxWireVersion", 21,
+		"maxWireVersion", 21, // the protocol version of MongoDB 7.0
 		"maxBsonObjectSize", maxDocumentBytes,
 		"maxMessageSizeBytes", maxMessageBytes,
 		"maxWriteBatchSize", 100_000,
@@ -196,8 +208,9 @@ func buildInfo(*request) (bson.D, error) {
 	return document("version", "7.0.0", "versionArray", bson.A{7, 0, 0, 0}, "modules", bson.A{}), nil
 }
 
-// arguments are the fields of a command or a statement that haven't been read yet. The first
-// invalid one sets err.
+// arguments holds the fields of a command or a statement that haven't been read yet. Reading a
+// field removes it, and the first invalid field sets err. So a handler reads all fields that it
+// knows, and then calls check once.
 type arguments struct {
 	left bson.D
 	err  error
@@ -205,14 +218,17 @@ type arguments struct {
 
 func newArguments(doc bson.D) *arguments { return &arguments{left: slices.Clone(doc)} }
 
+// fail records err, unless there was an earlier error. A nil err has no effect.
 func (a *arguments) fail(err error) { a.err = cmp.Or(a.err, err) }
 
+// take removes a field and returns its value, or missing{} if there is no such field.
 func (a *arguments) take(name string) any {
 	value := field(a.left, name)
 	a.left = withField(a.left, name, missing{})
 	return value
 }
 
+// ignore removes fields without reading them, so that check doesn't refuse them.
 func (a *arguments) ignore(names ...string) {
 	a.left = slices.DeleteFunc(a.left, func(e bson.E) bool { return slices.Contains(names, e.Key) })
 }
@@ -225,6 +241,7 @@ func (a *arguments) check() error {
 	return a.err
 }
 
+// optional takes a field of type T, or returns fallback if the field is missing.
 func optional[T any](a *arguments, name string, fallback T) T {
 	if field(a.left, name) == (missing{}) {
 		return fallback
@@ -232,6 +249,8 @@ func optional[T any](a *arguments, name string, fallback T) T {
 	return required[T](a, name)
 }
 
+// required takes a field of type T. If the field is missing or has another type, it records an
+// error.
 func required[T any](a *arguments, name string) T {
 	value, valid := a.take(name).(T)
 	if !valid {

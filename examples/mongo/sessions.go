@@ -27,12 +27,12 @@ const (
 	maxCursors          = 1000
 )
 
-// session has the last transaction that a driver has started under its id.
+// session is the state of the last transaction that a driver has started under one session id.
 type session struct {
-	used time.Time
+	used time.Time // the time of its last command; guarded by server.mu
 
-	mu        sync.Mutex // held during a command
-	number    int64
+	mu        sync.Mutex  // held during a command
+	number    int64       // the transaction's txnNumber; -1 before the first transaction
 	txn       *client.Txn // nil: it has ended
 	began     time.Time
 	committed bool  // Commit was called
@@ -41,13 +41,16 @@ type session struct {
 
 var (
 	errAborted = noSuchTransaction.errorf("the transaction was aborted").withLabel(labelTransient)
-	// errForgotten has no label: before it restarted, this front may have committed the
-	// transaction.
+	// errForgotten answers the commit of an unknown transaction. This front may have committed that
+	// transaction and then restarted. So the error has no labelTransient, which would make the
+	// driver run the transaction again.
 	errForgotten = noSuchTransaction.errorf(
 		"this front doesn't know the transaction; if this commit is a retry, its outcome is unknown")
 )
 
-// inSession runs a command that has a txnNumber.
+// inSession runs a command that has a txnNumber in the transaction of its session, and starts that
+// transaction if the command says so. It handles a commit or an abort itself, and calls run for any
+// other command.
 func (s *server) inSession(ctx context.Context, command bson.D, run func(*client.Txn) (bson.D, error)) error {
 	args := newArguments(command)
 	id := required[bson.D](args, "lsid")
@@ -64,18 +67,22 @@ func (s *server) inSession(ctx context.Context, command bson.D, run func(*client
 	if args.err != nil {
 		return args.err
 	}
+
 	ses, err := s.session(sortKey(id))
 	if err != nil {
 		return err
 	}
 	ses.mu.Lock()
 	defer ses.mu.Unlock()
-	open := ses.txn
+	openBefore := ses.txn
 	defer func() {
-		if open != nil && open != ses.txn { // this command has ended the open transaction
-			s.closeCursors(open)
+		if openBefore != nil && openBefore != ses.txn { // this command has ended that transaction
+			s.closeCursors(openBefore)
 		}
 	}()
+
+	// A driver numbers the transactions of a session in increasing order. A higher number without
+	// startTransaction belongs to a transaction whose start this front doesn't know.
 	switch {
 	case number < ses.number, number == ses.number && start:
 		return transactionTooOld.errorf("the session has started transaction %d already", ses.number)
@@ -150,8 +157,8 @@ func (s *server) session(id string) (*session, error) {
 	return ses, nil
 }
 
-// endSessions forgets sessions. Their open transactions need no rollback: before its commit a Txn
-// has only memory.
+// endSessions forgets sessions. Their open transactions need no rollback, because a Txn keeps its
+// writes in the front's memory until it commits.
 func endSessions(r *request) (bson.D, error) {
 	r.server.mu.Lock()
 	defer r.server.mu.Unlock()
@@ -167,13 +174,14 @@ func (s *server) Sweep(context.Context) (more bool, _ error) {
 	return false, nil
 }
 
+// expire forgets the cursors and sessions, and aborts the transactions, whose lifetime is over.
 func (s *server) expire(now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	maps.DeleteFunc(s.cursors, func(_ int64, c *cursor) bool { return now.Sub(c.used) > cursorLifetime })
 	maps.DeleteFunc(s.sessions, func(_ string, ses *session) bool { return now.Sub(ses.used) > sessionLifetime })
 	for _, ses := range s.sessions {
-		if ses.mu.TryLock() {
+		if ses.mu.TryLock() { // a session that is running a command is left to the next sweep
 			if now.Sub(ses.began) > transactionLifetime {
 				ses.abort()
 			}

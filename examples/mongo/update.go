@@ -18,8 +18,8 @@ var updateOperators = []string{"$set", "$setOnInsert", "$unset", "$inc", "$push"
 
 // update is a compiled update.
 type update struct {
-	replacement bson.D // nil: it has operators
-	changes     []change
+	replacement bson.D   // nil if the update consists of operators
+	changes     []change // what the operators do, sorted by path
 }
 
 // change is what an operator does to one path.
@@ -29,6 +29,7 @@ type change struct {
 	operand any
 }
 
+// compileUpdate compiles a replacement such as {a: 1}, or operators such as {$set: {a: 1}}.
 func compileUpdate(spec bson.D) (update, error) {
 	if !isOperators(spec) {
 		if slices.ContainsFunc(spec, func(e bson.E) bool { return strings.HasPrefix(e.Key, "$") }) {
@@ -51,13 +52,16 @@ func compileUpdate(spec bson.D) (update, error) {
 			u.changes = append(u.changes, c)
 		}
 	}
-	// MongoDB adds fields in the order of their names. In this order a path is also followed by the
-	// paths that it contains.
+
+	// Sort the changes by path, because MongoDB adds new fields in the order of their names. The
+	// sort also puts a path such as "a" directly before the paths inside it, such as "a.b". So
+	// comparing neighbours finds every pair of changes that overlap.
 	slices.SortFunc(u.changes, func(a, b change) int { return slices.Compare(a.path, b.path) })
 	for i := 1; i < len(u.changes); i++ {
-		a, b := u.changes[i-1].path, u.changes[i].path
-		if len(a) <= len(b) && slices.Equal(a, b[:len(a)]) {
-			return update{}, conflictingUpdate.errorf("the update changes %s twice", strings.Join(b, "."))
+		previous, path := u.changes[i-1].path, u.changes[i].path
+		overlap := len(previous) <= len(path) && slices.Equal(previous, path[:len(previous)])
+		if overlap {
+			return update{}, conflictingUpdate.errorf("the update changes %s twice", strings.Join(path, "."))
 		}
 	}
 	return u, nil
@@ -68,10 +72,10 @@ func compileChange(op, path string, operand any) (change, error) {
 	switch {
 	case slices.Contains(c.path, ""):
 		return c, emptyFieldName.errorf("the path %q has an empty part", path)
-	case strings.Contains("."+path, ".$") || len(c.path) > maxDepth:
+	case strings.Contains("."+path, ".$") || len(c.path) > maxDepth: // a positional part begins with $
 		return c, notImplemented.errorf(
 			"positional operators and paths of more than %d parts are not supported: %.100s", maxDepth, path)
-	case op == "$inc" && sortKey(operand)[0] != rankNumber:
+	case op == "$inc" && sortKey(operand)[0] != rankNumber: // the first byte of a sort key is the type
 		return c, typeMismatch.errorf("$inc needs a number for %s", path)
 	}
 	if op != "$push" && op != "$addToSet" {
@@ -92,8 +96,9 @@ func compileChange(op, path string, operand any) (change, error) {
 	return c, nil
 }
 
-// apply returns the updated document. old is not changed. If the update inserts a document, old has
-// the fields that the filter requires.
+// apply returns the updated document, and leaves old unchanged. inserts is true for an upsert that
+// found no document. Then old has only the fields that the filter requires, and $setOnInsert
+// applies.
 func (u update) apply(old bson.D, inserts bool) (bson.D, error) {
 	id := field(old, "_id")
 	var value any = old
@@ -112,8 +117,11 @@ func (u update) apply(old bson.D, inserts bool) (bson.D, error) {
 	doc := value.(bson.D)
 	newID := field(doc, "_id")
 	hadID := id != missing{}
-	if hadID && (newID == missing{} || sortKey(newID) != sortKey(id)) {
-		return nil, immutableField.errorf("the update would change _id")
+	if hadID {
+		idIsGone := newID == missing{}
+		if idIsGone || sortKey(newID) != sortKey(id) {
+			return nil, immutableField.errorf("the update would change _id")
+		}
 	}
 	return withID(doc, missing{}), nil
 }
@@ -130,43 +138,48 @@ func withID(doc bson.D, id any) bson.D {
 	return append(document("_id", id), others...)
 }
 
-// upsert returns the document to insert if none matches a filter.
+// upsert returns the document to insert if no document matches f. It begins with an empty document,
+// sets the fields that f requires to have one value, and applies the update. A replacement takes
+// only the _id from f.
 func (u update) upsert(f filter) (bson.D, error) {
 	equalities := f.equalities
 	if u.replacement != nil {
 		equalities = slices.DeleteFunc(slices.Clone(equalities), func(e bson.E) bool { return e.Key != "_id" })
 	}
-	seed, err := compileUpdate(document("$set", append(bson.D{}, equalities...)))
+	setEqualities, err := compileUpdate(document("$set", append(bson.D{}, equalities...)))
 	if err != nil {
 		return nil, notSingleValueField.errorf("the filter doesn't describe one document to insert: %v", err)
 	}
 	var doc any = bson.D{}
-	for _, c := range seed.changes {
+	for _, c := range setEqualities.changes {
 		if doc, err = c.apply(doc, c.path); err != nil {
 			return nil, err
 		}
 	}
-	return u.apply(doc.(bson.D), true)
+	const inserts = true
+	return u.apply(doc.(bson.D), inserts)
 }
 
-// apply returns a copy of value with the change at a path. The result is missing if the value is to
-// be removed.
+// apply returns a copy of value with the change made at path, which is the part of c.path that
+// leads from value to the target. It returns missing{} if value itself is to be removed.
 func (c change) apply(value any, path []string) (any, error) {
 	if len(path) == 0 {
 		return c.newValue(value)
 	}
 	if value == (missing{}) && c.op != "$unset" {
-		value = bson.D{}
+		value = bson.D{} // create the documents on the way to the target
 	}
 	if doc, isDoc := value.(bson.D); isDoc {
 		inner, err := c.apply(field(doc, path[0]), path[1:])
 		return withField(doc, path[0], inner), err
 	}
+
+	// The value is no document, so the path can only continue with an index into an array.
 	array, isArray := value.(bson.A)
 	index, isIndex := arrayIndex(path[0])
 	switch {
 	case c.op == "$unset" && (!isIndex || index >= len(array)):
-		return value, nil
+		return value, nil // there is nothing to remove
 	case !isArray || !isIndex:
 		return nil, pathNotViable.errorf("can't create field %s of %s", path[0], strings.Join(c.path, "."))
 	case index > max(len(array), maxPadding):
@@ -180,13 +193,14 @@ func (c change) apply(value any, path []string) (any, error) {
 	if inner == (missing{}) {
 		inner = nil // a removed element becomes null, so the others keep their indexes
 	}
-	padding := make(bson.A, max(index+1-len(array), 0))
+	padding := make(bson.A, max(index+1-len(array), 0)) // nulls that extend the array up to index
 	array = slices.Concat(array, padding)
 	array[index] = inner
 	return array, err
 }
 
-// withField returns a copy of a document in which a field is changed, added or removed.
+// withField returns a copy of doc in which the field name has a value. A new field comes last. The
+// value missing{} removes the field.
 func withField(doc bson.D, name string, value any) bson.D {
 	doc = append(bson.D{}, doc...)
 	i := slices.IndexFunc(doc, func(e bson.E) bool { return e.Key == name })
@@ -201,6 +215,7 @@ func withField(doc bson.D, name string, value any) bson.D {
 	return doc
 }
 
+// newValue returns the value that the operator makes of old. Either may be missing{}.
 func (c change) newValue(old any) (any, error) {
 	switch c.op {
 	case "$unset":
@@ -228,7 +243,8 @@ func (c change) newValue(old any) (any, error) {
 	return c.operand, nil
 }
 
-// add returns the sum of $inc. It has the wider of the two types, and 64 bits if 32 are too few.
+// add returns old plus the operand of $inc. The sum has the wider of the two types, in the order
+// int32, int64, float64. A sum of two int32 that doesn't fit becomes an int64.
 func (c change) add(old any) (any, error) {
 	if old == (missing{}) {
 		return c.operand, nil
@@ -236,22 +252,26 @@ func (c change) add(old any) (any, error) {
 	if sortKey(old)[0] != rankNumber {
 		return nil, typeMismatch.errorf("$inc needs a number at %s", strings.Join(c.path, "."))
 	}
-	a, _ := wholeNumber(old)
-	b, _ := wholeNumber(c.operand)
-	x, oldIsFloat := old.(float64)
-	y, operandIsFloat := c.operand.(float64)
+	oldInt, _ := wholeNumber(old)
+	operandInt, _ := wholeNumber(c.operand)
+	oldFloat, oldIsFloat := old.(float64)
+	operandFloat, operandIsFloat := c.operand.(float64)
 	_, oldIsInt32 := old.(int32)
 	_, operandIsInt32 := c.operand.(int32)
-	switch sum := a + b; {
+	bothInt32 := oldIsInt32 && operandIsInt32
+	sum := oldInt + operandInt
+	fitsInt32 := math.MinInt32 <= sum && sum <= math.MaxInt32
+	switch {
 	case oldIsFloat && operandIsFloat:
-		return x + y, nil
+		return oldFloat + operandFloat, nil
 	case oldIsFloat:
-		return x + float64(b), nil
+		return oldFloat + float64(operandInt), nil
 	case operandIsFloat:
-		return float64(a) + y, nil
-	case cmp.Compare(sum, a) != cmp.Compare(b, 0): // the sum has wrapped around
+		return float64(oldInt) + operandFloat, nil
+	case cmp.Compare(sum, oldInt) != cmp.Compare(operandInt, 0):
+		// The sum has moved against the sign of the operand, so it has wrapped around.
 		return nil, badValue.errorf("$inc overflows at %s", strings.Join(c.path, "."))
-	case oldIsInt32 && operandIsInt32 && math.MinInt32 <= sum && sum <= math.MaxInt32:
+	case bothInt32 && fitsInt32:
 		return int32(sum), nil
 	default:
 		return sum, nil

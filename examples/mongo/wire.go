@@ -2,8 +2,14 @@
 //
 //	message    length, request id, id that it answers, opcode, then one of:
 //	OP_MSG     flags, sections, optional checksum
-//	section    0, the command;  or  1, length, name, documents: an array of the command
-//	OP_QUERY   flags, collection, skip, limit, the command. Drivers send only their first hello so, and get an OP_REPLY.
+//	OP_QUERY   flags, collection, skip, limit, the command
+//
+// A section of an OP_MSG begins with one byte for its kind:
+//
+//	kind 0     the command
+//	kind 1     length, name, documents. The documents become the command's array of that name.
+//
+// Drivers use OP_QUERY only for their first hello. The answer to it is an OP_REPLY.
 
 package main
 
@@ -45,12 +51,17 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 		if _, err := io.ReadFull(conn, header); err != nil {
 			return
 		}
-		length := int64(int32(little.Uint32(header))) - headerBytes
+		// The header has four numbers of 4 bytes each. Only a reply uses the third.
+		messageLength := int32(little.Uint32(header))
+		length := int64(messageLength) - headerBytes // the length of the body
 		id := little.Uint32(header[4:])
 		opcode := little.Uint32(header[12:])
-		if length < 4 || (opcode != opMsg && opcode != opQuery) {
+		hasFlags := length >= 4
+		knownOpcode := opcode == opMsg || opcode == opQuery
+		if !hasFlags || !knownOpcode {
 			return
 		}
+
 		// A message that is too large is read only far enough for parseMessage to refuse it. The
 		// rest is skipped.
 		body, err := io.ReadAll(io.LimitReader(conn, min(length, maxMessageBytes+1)))
@@ -60,6 +71,7 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 		if _, err := io.CopyN(io.Discard, conn, length-int64(len(body))); err != nil {
 			return
 		}
+
 		var reply bson.D
 		if command, err := parseMessage(opcode, body); err != nil {
 			reply = errorReply(err)
@@ -75,25 +87,30 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 	}
 }
 
+// encodeReply returns the whole message that answers a request with this opcode and id.
 func encodeReply(opcode, requestID uint32, reply bson.D) []byte {
 	doc, err := bson.Marshal(reply)
 	if err != nil {
 		return encodeReply(opcode, requestID, errorReply(invalidBSON.errorf("encode the reply: %v", err)))
 	}
-	start := make([]byte, 5) // flags, and the kind of the section
+	// start is the part of the body before the document.
+	start := make([]byte, 5) // OP_MSG: no flags (4 bytes), and a section of kind 0
 	if opcode == opQuery {
-		// flags, cursor, offset, and the number of documents
+		// OP_REPLY: 16 zero bytes for flags, cursor and offset, then the number of documents.
 		opcode = opReply
 		start = little.AppendUint32(make([]byte, 16), 1)
 	}
 	var header []byte
-	for _, n := range []uint32{uint32(headerBytes + len(start) + len(doc)), 0, requestID, opcode} {
+	length := uint32(headerBytes + len(start) + len(doc))
+	const ownID = 0 // no message answers a reply
+	for _, n := range []uint32{length, ownID, requestID, opcode} {
 		header = little.AppendUint32(header, n)
 	}
 	return slices.Concat(header, start, doc)
 }
 
-// parseMessage returns the command of a message. body has at least the flags.
+// parseMessage returns the command of a message. body is the message after its header, and must
+// have at least the 4 bytes of flags.
 func parseMessage(opcode uint32, body []byte) (command bson.D, err error) {
 	flags, rest := little.Uint32(body), body[4:]
 	switch {
@@ -103,11 +120,15 @@ func parseMessage(opcode uint32, body []byte) (command bson.D, err error) {
 		_, rest, _ = bytes.Cut(rest, []byte{0}) // the collection; 8 bytes for skip and limit follow
 		command, _, err = cutDocument(rest[min(8, len(rest)):])
 		return command, err
-	case flags&0xffff&^(flagChecksum|flagMoreToCome) != 0: // an unknown flag among the 16 mandatory ones
+	case flags&0xffff&^(flagChecksum|flagMoreToCome) != 0:
+		// A receiver must refuse a message with an unknown flag in the low 16 bits.
 		return nil, errMalformed
-	case flags&flagChecksum != 0: // TCP has one, too
+	case flags&flagChecksum != 0:
+		// Drop the 4 bytes of the checksum without verifying it: TCP has its own checksum.
 		rest = rest[:max(len(rest)-4, 0)]
 	}
+
+	// Read the sections: exactly one command, and any number of arrays.
 	var arrays bson.D
 	for len(rest) > 0 && err == nil {
 		switch kind := rest[0]; {
@@ -127,7 +148,7 @@ func parseMessage(opcode uint32, body []byte) (command bson.D, err error) {
 	return append(command, arrays...), err
 }
 
-// cutSized splits b after the part that begins with its length.
+// cutSized splits b after its first part, a document or a section that begins with its own length.
 func cutSized(b []byte) (part, rest []byte, err error) {
 	const minBytes = 5 // the length and a final zero
 	if len(b) < minBytes {
@@ -140,12 +161,14 @@ func cutSized(b []byte) (part, rest []byte, err error) {
 	return b[:size], b[size:], nil
 }
 
+// cutArray decodes the section of kind 1 at the start of b. It returns the section as a field of
+// the command, and the bytes after it.
 func cutArray(b []byte) (array bson.E, rest []byte, err error) {
 	section, rest, err := cutSized(b)
 	if err != nil {
 		return bson.E{}, nil, err
 	}
-	name, section, _ := bytes.Cut(section[4:], []byte{0})
+	name, section, _ := bytes.Cut(section[4:], []byte{0}) // after the length, a zero byte ends the name
 	docs := bson.A{}
 	for len(section) > 0 && err == nil {
 		var doc bson.D
@@ -155,6 +178,7 @@ func cutArray(b []byte) (array bson.E, rest []byte, err error) {
 	return bson.E{Key: string(name), Value: docs}, rest, err
 }
 
+// cutDocument checks and decodes the document at the start of b, and returns the bytes after it.
 func cutDocument(b []byte) (doc bson.D, rest []byte, err error) {
 	raw, rest, err := cutSized(b)
 	if err != nil {

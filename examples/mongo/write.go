@@ -13,8 +13,9 @@ import (
 	"tinykv/kv/client"
 )
 
-// statements returns the documents in a field of the command. It must be the last field that the
-// command reads.
+// statements returns the documents in a field of the command, and the command's field "ordered". It
+// ends with r.check, which refuses all unread fields. So the caller must read its other fields
+// first.
 func (r *request) statements(name string) (docs []bson.D, ordered bool, _ error) {
 	for _, item := range required[bson.A](r.arguments, name) {
 		doc, isDoc := item.(bson.D)
@@ -27,7 +28,8 @@ func (r *request) statements(name string) (docs []bson.D, ordered bool, _ error)
 }
 
 // runStatements calls run for n statements, and returns the field writeErrors if some have failed.
-// An error of the cluster fails the whole command.
+// If ordered is true, it stops at the first failure. An error that is no commandError comes from
+// the cluster, and fails the whole command.
 func runStatements(n int, ordered bool, run func(i int) error) (bson.D, error) {
 	var failures bson.A
 	for i := range n {
@@ -91,6 +93,8 @@ func (r *request) takenIDs(c collection, docs ...bson.D) (map[string]bool, error
 	return taken, err
 }
 
+// insert writes one document, unless its key is in taken, the result of takenIDs. It adds the key
+// to taken, so that a later document of the same command can't have the same _id.
 func (r *request) insert(c collection, doc bson.D, taken map[string]bool) error {
 	pair, err := c.encode(doc)
 	switch {
@@ -104,10 +108,11 @@ func (r *request) insert(c collection, doc bson.D, taken map[string]bool) error 
 	return r.txn.Set(pair.Key, pair.Value)
 }
 
-// selectDocuments returns the first documents that match.
+// selectDocuments returns the first limit documents that match f. With a nil order they are in the
+// order of their _id.
 func (r *request) selectDocuments(c collection, f filter, order bson.D, limit int64) ([]stored, error) {
 	selected := &cursor{collection: c, filter: f, order: order, limit: limit}
-	for selected.limit > 0 {
+	for selected.limit > 0 { // one fill may stop at maxBatchBytes; the last one sets the limit to 0
 		if err := r.fill(selected, limit); err != nil {
 			return nil, err
 		}
@@ -115,6 +120,7 @@ func (r *request) selectDocuments(c collection, f filter, order bson.D, limit in
 	return selected.ready, nil
 }
 
+// oneOrAll returns the limit for a statement that affects either all matching documents or one.
 func oneOrAll(all bool) int64 {
 	if all {
 		return math.MaxInt64
@@ -125,11 +131,12 @@ func oneOrAll(all bool) int64 {
 // updated is the result of an update.
 type updated struct {
 	matched, modified int
-	last              bson.D // the last document afterwards
+	last              bson.D // the last matched or the inserted document, as it is after the update
 	inserted          bool
 }
 
-// update updates documents, or inserts one if there are none and upsert is true.
+// update applies u to docs, the documents that match f. If there are none and upsert is true, it
+// inserts a document instead.
 func (r *request) update(c collection, docs []stored, f filter, u update, upsert bool) (result updated, err error) {
 	if len(docs) == 0 && upsert {
 		doc, err := u.upsert(f)
@@ -142,9 +149,12 @@ func (r *request) update(c collection, docs []stored, f filter, u update, upsert
 		}
 		return updated{matched: 1, last: doc, inserted: true}, r.insert(c, doc, taken)
 	}
+
+	// Compute all new documents before the first write, so that an invalid update changes nothing.
 	var changed []client.Pair
 	for _, old := range docs {
-		if result.last, err = u.apply(old.doc, false); err != nil {
+		const inserts = false
+		if result.last, err = u.apply(old.doc, inserts); err != nil {
 			return updated{}, err
 		}
 		after, err := c.encode(result.last)
@@ -171,6 +181,7 @@ func (a *arguments) update(name string) update {
 	return u
 }
 
+// updateCommand runs the command "update". Each statement has a filter q and an update u.
 func updateCommand(r *request) (bson.D, error) {
 	c := r.collection(r.name)
 	statements, ordered, err := r.statements("updates")
@@ -214,6 +225,8 @@ func updateCommand(r *request) (bson.D, error) {
 	return append(reply, failures...), err
 }
 
+// deleteCommand runs the command "delete". Each statement has a filter q and a limit: 1 deletes the
+// first matching document, and 0 deletes all.
 func deleteCommand(r *request) (bson.D, error) {
 	c := r.collection(r.name)
 	statements, ordered, err := r.statements("deletes")
@@ -224,7 +237,7 @@ func deleteCommand(r *request) (bson.D, error) {
 	failures, err := runStatements(len(statements), ordered, func(i int) error {
 		args := newArguments(statements[i])
 		f := args.filter(required[bson.D](args, "q"))
-		limit := args.count("limit", 2) // so a missing limit is refused, too
+		limit := args.count("limit", 2) // the fallback is invalid, so a missing limit is refused
 		if limit > 1 {
 			args.fail(failedToParse.errorf("the limit of a delete must be 0 or 1"))
 		}
@@ -250,6 +263,8 @@ func (r *request) delete(c collection, docs []stored) error {
 	return nil
 }
 
+// findAndModify updates or removes the first matching document. The reply's field "value" has that
+// document as it was before, or as it is afterwards if the command's field "new" is true.
 func findAndModify(r *request) (bson.D, error) {
 	c := r.collection(r.name)
 	f := r.filter(optional(r.arguments, "query", bson.D{}))
@@ -267,6 +282,7 @@ func findAndModify(r *request) (bson.D, error) {
 	if err := r.check(); err != nil {
 		return nil, err
 	}
+
 	docs, err := r.selectDocuments(c, f, order, 1)
 	if err != nil {
 		return nil, err
@@ -295,7 +311,8 @@ func create(r *request) (bson.D, error) {
 	return nil, r.check()
 }
 
-// drop is drop and dropDatabase. It deletes the documents in one transaction.
+// drop runs the commands "drop", for one collection, and "dropDatabase". It deletes the documents
+// in one transaction.
 func drop(r *request) (bson.D, error) {
 	prefix := keyPrefix + r.db + "\x00"
 	if r.name == "drop" {

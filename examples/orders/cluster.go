@@ -21,8 +21,9 @@ func (c Cluster) run(ctx context.Context, f func(records) error) error {
 	return c.DB.Run(ctx, func(txn *client.Txn) error { return f(records{ctx, txn, c.Prefix}) })
 }
 
-// Create implements Service. A cart has one record that names its order, so a second attempt finds
-// the order of the first.
+// Create implements Service. The transaction that creates the order also writes a record that maps
+// the cart to the order's number. So after a commit with an unknown outcome Create can safely try
+// again: if the first attempt took effect, the second finds its order.
 func (c Cluster) Create(ctx context.Context, cart Cart) (number string, err error) {
 	key := fmt.Sprintf("cart/%q/%s", cart.Merchant, cart.ID)
 	for range createAttempts {
@@ -30,7 +31,7 @@ func (c Cluster) Create(ctx context.Context, cart Cart) (number string, err erro
 			if err := r.get(key, &number); !errors.Is(err, ErrNotFound) {
 				return err // nil if the cart has an order already, whose number is now set
 			}
-			if number, err = r.create("", cart); err != nil {
+			if number, err = r.create("", cart); err != nil { // the number needs no prefix here
 				return err
 			}
 			return r.put(key, number)

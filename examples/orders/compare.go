@@ -34,9 +34,11 @@ var schedule = slices.Concat(
 
 func repeat(p phase, seconds int) []phase { return slices.Repeat([]phase{p}, seconds) }
 
-// faults begins a phase on the machines of a design, and returns what ends it.
+// faults makes the fault of a phase on the machines of a design. The caller calls end when the
+// phase is over.
 type faults func(ctx context.Context, p phase) (end func() error, err error)
 
+// noEnd is the end function of a phase that leaves nothing to undo.
 func noEnd() error { return nil }
 
 // design is one side of the comparison.
@@ -49,13 +51,13 @@ type design struct {
 type comparison struct {
 	rate    int           // buyers per second
 	timeout time.Duration // bounds one call
-	// lockstep ignores the clock: a second ends when its calls have. Then the counts don't depend
-	// on the machine's speed.
+	// With lockstep the run ignores the clock: a second of the schedule ends when all its calls
+	// have returned. Then the counts don't depend on the machine's speed.
 	lockstep bool
 	progress io.Writer
 }
 
-// run runs the schedule on both designs at once.
+// run runs the schedule on both designs at once. outcomes[0] is for units, outcomes[1] for cluster.
 func (c comparison) run(ctx context.Context, units, cluster design) (outcomes [2]outcome, _ error) {
 	var errs [2]error
 	var both sync.WaitGroup
@@ -65,6 +67,8 @@ func (c comparison) run(ctx context.Context, units, cluster design) (outcomes [2
 	return outcomes, errors.Join(errs[:]...)
 }
 
+// runDesign opens the accounts, runs the load on one design through the whole schedule, and returns
+// the counts. It prints each new phase to progress.
 func (c comparison) runDesign(ctx context.Context, d design, progress io.Writer) (outcome, error) {
 	for account := range accountCount {
 		if err := persist(ctx, func() error { return d.service.Open(ctx, account, openingBalance) }); err != nil {
@@ -78,11 +82,13 @@ func (c comparison) runDesign(ctx context.Context, d design, progress io.Writer)
 		numbers: map[int]string{},
 		seconds: make([]counts, len(schedule)),
 	}
+
 	var calls sync.WaitGroup
 	defer calls.Wait()
-	end := noEnd
+	end := noEnd // ends the current phase
 	for second, p := range schedule {
-		if second == 0 || p != schedule[second-1] {
+		phaseBegins := second == 0 || p != schedule[second-1]
+		if phaseBegins {
 			fmt.Fprintf(progress, "%2d s of %d: %s\n", second, len(schedule), p)
 			if err := end(); err != nil {
 				return outcome{}, err
@@ -105,7 +111,8 @@ func (c comparison) runDesign(ctx context.Context, d design, progress io.Writer)
 	return finalOutcome(ctx, l)
 }
 
-// finalOutcome completes the transfers that are still on their way, and counts.
+// finalOutcome completes the transfers that are still on their way between units, and then computes
+// the outcome.
 func finalOutcome(ctx context.Context, l *load) (o outcome, err error) {
 	err = persist(ctx, func() (err error) {
 		if units, isUnits := l.service.(*Units); isUnits {
@@ -119,9 +126,12 @@ func finalOutcome(ctx context.Context, l *load) (o outcome, err error) {
 	return o, err
 }
 
-// runSecond starts the calls of one second. They don't wait for each other, as buyers don't.
+// runSecond starts the calls of one second, spread evenly over it, and adds them to calls. No call
+// waits for another, because real buyers arrive independently.
 func (c comparison) runSecond(ctx context.Context, l *load, second int, calls *sync.WaitGroup) {
 	if units, isUnits := l.service.(*Units); isUnits {
+		// Units have two background jobs each second. To cut the prober off, cancel its context:
+		// then all its probes fail.
 		probes, cut := context.WithCancel(ctx)
 		if schedule[second] == proberCut {
 			cut()
@@ -130,12 +140,15 @@ func (c comparison) runSecond(ctx context.Context, l *load, second int, calls *s
 			defer cut()
 			units.Probe(probes)
 		})
-		calls.Go(func() { _ = units.Relay(ctx) }) // the next second tries again
+		calls.Go(func() { _ = units.Relay(ctx) }) // after an error, the next second tries again
 	}
+
 	began := time.Now()
 	for i := range c.rate {
-		calls.Go(func() { l.step(ctx, second*c.rate+i, schedule[second] == lostReplies) })
-		if i == 0 {
+		buyer := second*c.rate + i
+		lossy := schedule[second] == lostReplies
+		calls.Go(func() { l.step(ctx, buyer, lossy) })
+		if i == 0 { // one audit in each second
 			calls.Go(func() { l.audit(ctx, second) })
 		}
 		if !c.lockstep && ctx.Err() == nil {

@@ -26,15 +26,19 @@ type load struct {
 	rate    int           // buyers per second
 
 	mu      sync.Mutex     // guards all below
-	numbers map[int]string // by buyer
-	seconds []counts
+	numbers map[int]string // the number of each buyer's order; buyers are numbered as they arrive
+	seconds []counts       // the failures in each second of the schedule
 }
 
 // counts are the calls that began in one second and failed.
 type counts struct{ creations, queries, payments, transfers, wrongSums int }
 
-// call calls the service, and reports whether that has succeeded. If lose is true, the first reply
-// of a database is lost.
+// keepReply is the argument lose for a call that loses no reply.
+const keepReply = false
+
+// call runs f, a call of the service, and reports whether it has succeeded. Otherwise it increments
+// *failures. If lose is true, the first transaction that f commits reports ErrUndetermined, as if
+// its reply were lost.
 func (l *load) call(ctx context.Context, failures *int, lose bool, f func(context.Context) error) bool {
 	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
@@ -57,21 +61,25 @@ func (l *load) number(buyer int) (string, bool) {
 	return number, found
 }
 
+// cartOf returns a buyer's cart, which is the same at every checkout. The buyers are spread over
+// seven merchants.
 func cartOf(buyer int) Cart {
 	return Cart{ID: fmt.Sprint(buyer), Merchant: fmt.Sprint("shop", buyer%7), Cents: int64(100 + buyer)}
 }
 
-// step is what happens when a buyer arrives: it creates an order, the buyer of two seconds ago
-// pays, and a merchant queries an older order. With every fifth buyer there is a transfer. With
-// lossy, every fourth creation and payment loses a reply.
+// step makes the calls that go with the arrival of a buyer, all at once. The buyer creates an
+// order, the buyer of two seconds ago pays, and a merchant queries a still older order. With every
+// fifth buyer there is also a transfer. If lossy is true, the creation and the payment of every
+// fourth step lose a reply.
 func (l *load) step(ctx context.Context, buyer int, lossy bool) {
 	failed := &l.seconds[buyer/l.rate]
 	random := rand.New(rand.NewPCG(1, uint64(buyer)))
 	lose := lossy && buyer%4 == 0
-	payer := buyer - 2*l.rate
-	older := random.IntN(max(payer, 1))
+	payer := buyer - 2*l.rate           // negative in the first two seconds
+	older := random.IntN(max(payer, 1)) // a buyer before payer
 	from := random.IntN(accountCount)
 	to := random.IntN(accountCount)
+
 	var calls sync.WaitGroup
 	defer calls.Wait()
 	calls.Go(func() {
@@ -86,7 +94,7 @@ func (l *load) step(ctx context.Context, buyer int, lossy bool) {
 	}
 	if number, found := l.number(older); found && payer > 0 {
 		calls.Go(func() {
-			l.call(ctx, &failed.queries, false, func(ctx context.Context) error {
+			l.call(ctx, &failed.queries, keepReply, func(ctx context.Context) error {
 				_, err := l.service.Query(ctx, number)
 				return err
 			})
@@ -94,7 +102,7 @@ func (l *load) step(ctx context.Context, buyer int, lossy bool) {
 	}
 	if buyer%5 == 0 {
 		t := Transfer{ID: fmt.Sprint(buyer), From: from, To: to, Cents: 1 + random.Int64N(50)}
-		l.call(ctx, &failed.transfers, false, func(ctx context.Context) error { return l.service.Transfer(ctx, t) })
+		l.call(ctx, &failed.transfers, keepReply, func(ctx context.Context) error { return l.service.Transfer(ctx, t) })
 	}
 }
 
@@ -113,14 +121,14 @@ func (l *load) pay(ctx context.Context, failed *counts, buyer int, number string
 		return
 	}
 	var ok bool
-	if number, ok = l.create(ctx, failed, buyer, false); ok {
-		l.call(ctx, &failed.payments, false, pay)
+	if number, ok = l.create(ctx, failed, buyer, keepReply); ok {
+		l.call(ctx, &failed.payments, keepReply, pay) // pay now uses the new number
 	}
 }
 
 // audit adds up the balances while transfers run. An audit that can't be completed is not counted.
 func (l *load) audit(ctx context.Context, second int) {
-	l.call(ctx, &l.seconds[second].wrongSums, false, func(ctx context.Context) error {
+	l.call(ctx, &l.seconds[second].wrongSums, keepReply, func(ctx context.Context) error {
 		if cents, err := l.service.Sum(ctx); err == nil && cents != accountCount*openingBalance {
 			return errors.New("the sum is wrong")
 		}
@@ -128,14 +136,16 @@ func (l *load) audit(ctx context.Context, second int) {
 	})
 }
 
-// outcome is what a design has done.
+// outcome is the result of one design after the whole schedule.
 type outcome struct {
-	seconds                    []counts
-	failed                     counts // in all seconds
-	duplicates, doublePayments int    // orders beyond the first of a cart; paid ones
-	cents                      int64  // the sum of all balances at the end
+	seconds        []counts
+	failed         counts // in all seconds
+	duplicates     int    // orders beyond the first order of a cart
+	doublePayments int    // paid orders beyond the first paid order of a cart
+	cents          int64  // the sum of all balances at the end
 }
 
+// outcome adds up the failures, and reads the final state of the service.
 func (l *load) outcome(ctx context.Context) (outcome, error) {
 	o := outcome{seconds: l.seconds}
 	for _, c := range l.seconds {
@@ -145,6 +155,7 @@ func (l *load) outcome(ctx context.Context) (outcome, error) {
 		o.failed.transfers += c.transfers
 		o.failed.wrongSums += c.wrongSums
 	}
+
 	orders, err := l.service.Orders(ctx)
 	if err != nil {
 		return o, err
@@ -170,18 +181,22 @@ func (l *load) outcome(ctx context.Context) (outcome, error) {
 	return o, err
 }
 
-// lostReplyKey marks the context of a call that loses a reply. Its value says whether that has
-// happened.
+// lostReplyKey marks the context of a call that must lose one reply. Its value is an *atomic.Bool,
+// which becomes true when the reply has been lost.
 type lostReplyKey struct{}
 
-// lossyDatabase loses the replies that contexts ask for.
+// lossyDatabase simulates lost replies. The first transaction that succeeds under a context with
+// lostReplyKey returns ErrUndetermined, although it has committed.
 type lossyDatabase struct{ Database }
 
 func (db lossyDatabase) Run(ctx context.Context, f func(*client.Txn) error) error {
 	err := db.Database.Run(ctx, f)
 	lost, _ := ctx.Value(lostReplyKey{}).(*atomic.Bool)
-	if err == nil && lost != nil && !lost.Swap(true) {
-		return client.ErrUndetermined
+	if err != nil || lost == nil {
+		return err
 	}
-	return err
+	if lostBefore := lost.Swap(true); lostBefore {
+		return nil
+	}
+	return client.ErrUndetermined
 }

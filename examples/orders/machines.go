@@ -1,5 +1,5 @@
 // The processes of the comparison, and the faults on them. Only this file uses more than the public
-// client: it borrows the cluster of "kv play".
+// client: it starts and stops stores with package play, as the command "kv play" does.
 
 package main
 
@@ -21,16 +21,17 @@ const machineCount = 3
 
 // machines starts databases.
 type machines struct {
-	program, dir string // kv, and where its data goes
+	program, dir string // the path of the server kv, and the directory for its data
 	started      []database
 }
 
 // database is a standalone store or a cluster.
 type database struct {
-	*play.Cluster // nil: it was given, and its processes are not ours
+	*play.Cluster // nil for the user's own cluster (-scheduler), whose processes we don't control
 	client        *client.Client
 }
 
+// start starts a cluster with this number of stores, or a standalone store if the number is 1.
 func (m *machines) start(ctx context.Context, stores int) (db database, err error) {
 	dir, err := os.MkdirTemp(m.dir, "")
 	if err != nil {
@@ -60,7 +61,7 @@ func (m *machines) close() {
 	}
 }
 
-// disturb makes a store hang or kills it, if the phase says so.
+// disturb makes a store hang or kills it, if the phase says so. end brings the store back.
 func (db database) disturb(ctx context.Context, p phase, store uint64) (end func() error, _ error) {
 	switch p {
 	case hang:
@@ -73,21 +74,24 @@ func (db database) disturb(ctx context.Context, p phase, store uint64) (end func
 	return noEnd, nil
 }
 
-// unitsDesign returns the design on five databases: three units, one to grow by, and the cold
-// storage. disturb is for unit 1.
+// unitsDesign returns the design "units" on five databases. The first three of dbs are the initial
+// units, the fourth is added in the phase growth, and the fifth is the cold storage for unit 1. The
+// argument disturb makes unit 1 hang or crash.
 func unitsDesign(dbs []Database, timeout time.Duration, disturb faults) design {
 	routes := &Routes{}
 	for _, db := range dbs[:machineCount] {
 		routes.Add(Route{DB: lossyDatabase{db}, Weight: 1})
 	}
+	// A creation may try several units, and all attempts must fit into the caller's timeout.
 	units := NewUnits(routes, timeout/createAttempts)
+	const spare, cold = machineCount, machineCount + 1 // indexes into dbs
 	return design{units, func(ctx context.Context, p phase) (func() error, error) {
 		switch p {
 		case growth:
-			routes.Add(Route{DB: dbs[machineCount], Weight: 1})
+			routes.Add(Route{DB: dbs[spare], Weight: 1})
 		case coldMove:
 			moved := make(chan error, 1)
-			go func() { moved <- units.MoveToCold(ctx, 1, dbs[machineCount+1]) }()
+			go func() { moved <- units.MoveToCold(ctx, 1, dbs[cold]) }()
 			return func() error { return <-moved }, nil
 		}
 		return disturb(ctx, p)
@@ -98,7 +102,7 @@ func unitsDesign(dbs []Database, timeout time.Duration, disturb faults) design {
 func (m *machines) startUnits(ctx context.Context, timeout time.Duration) (design, error) {
 	var dbs []Database
 	var first database
-	for i := range machineCount + 2 {
+	for i := range machineCount + 2 { // also the unit that is added later, and the cold storage
 		db, err := m.start(ctx, 1)
 		if err != nil {
 			return design{}, err
@@ -113,9 +117,12 @@ func (m *machines) startUnits(ctx context.Context, timeout time.Duration) (desig
 	}), nil
 }
 
-// clusterDesign returns the design on a cluster. Faults hit the worst machine: the leader.
+// clusterDesign returns the design "cluster". A hang or a crash hits the store whose loss hurts
+// most: the leader of the first region.
 func clusterDesign(db database) design {
-	service := Cluster{lossyDatabase{db.client}, fmt.Sprintf("orders/run/%d/", time.Now().UnixMilli())}
+	// The user's own cluster may have the records of earlier runs, so each run has its own prefix.
+	prefix := fmt.Sprintf("orders/run/%d/", time.Now().UnixMilli())
+	service := Cluster{DB: lossyDatabase{db.client}, Prefix: prefix}
 	return design{service, func(ctx context.Context, p phase) (func() error, error) {
 		switch {
 		case db.Cluster == nil: // the user makes the faults
@@ -123,7 +130,7 @@ func clusterDesign(db database) design {
 			_, err := db.AddStore(ctx)
 			return noEnd, err
 		case p == hang || p == crash:
-			region, found, err := db.client.Scheduler().Region(ctx, nil)
+			region, found, err := db.client.Scheduler().Region(ctx, nil) // the empty key is in the first region
 			if !found {
 				return nil, errors.Join(errors.New("the scheduler doesn't name a leader"), err)
 			}

@@ -12,8 +12,8 @@
 //
 //  1. In both designs an order's number is unique, and if a payment races with a closing, only one
 //     wins.
-//  2. In both designs no money is lost or made. With units the sum is right only when the outboxes
-//     are empty.
+//  2. In both designs no money is lost or made. With units, as the isolated databases are called,
+//     the sum of the balances is right only while no transfer is on its way between two units.
 //  3. In the cluster a cart has at most one order. With units it may have several.
 //
 // # What it leaves out
@@ -54,9 +54,12 @@ func main() {
 	flag.DurationVar(&cfg.timeout, "timeout", 900*time.Millisecond,
 		"how long a caller waits; a unit gets a third of it")
 	flag.Parse()
-	if flag.NArg() > 0 || cfg.rate < 1 || cfg.rate > 10_000 || cfg.timeout <= 0 {
+	validRate := 1 <= cfg.rate && cfg.rate <= 10_000
+	validFlags := validRate && cfg.timeout > 0
+	if flag.NArg() > 0 || !validFlags {
 		log.Fatal("there are no arguments, -rate is from 1 to 10000, and -timeout is positive: see -help")
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer stop()
 	outcomes, err := run(ctx, cfg, os.Stdout)
@@ -69,7 +72,9 @@ func main() {
 	printReport(os.Stdout, cfg.rate, outcomes)
 }
 
-// run starts the machines, runs the comparison, and removes them with their data.
+// run starts the machines, runs the comparison, and removes the machines with their data. It
+// returns the outcome of the units, then the outcome of the cluster. none is the empty result that
+// goes with an error.
 func run(ctx context.Context, cfg config, progress io.Writer) (none [2]outcome, _ error) {
 	dir, err := os.MkdirTemp("", "tinykv-orders-")
 	if err != nil {
@@ -79,16 +84,23 @@ func run(ctx context.Context, cfg config, progress io.Writer) (none [2]outcome, 
 	m := &machines{program: cfg.program, dir: dir}
 	defer m.close()
 	fmt.Fprintln(progress, "starting the databases")
+
+	// The design "cluster" runs on a new cluster, or on the one that -scheduler names.
 	var db database
 	if cfg.scheduler == "" {
 		db, err = m.start(ctx, machineCount)
-	} else if db.client, err = front.Connect(ctx, cfg.scheduler); err == nil {
+		if err != nil {
+			return none, err
+		}
+	} else {
+		db.client, err = front.Connect(ctx, cfg.scheduler)
+		if err != nil {
+			return none, err
+		}
 		defer db.client.Close()
 		fmt.Fprintln(progress, "no machine of the given cluster is stopped: pause and kill its leader yourself")
 	}
-	if err != nil {
-		return none, err
-	}
+
 	units, err := m.startUnits(ctx, cfg.timeout)
 	if err != nil {
 		return none, err

@@ -10,6 +10,8 @@ import (
 	"strings"
 )
 
+// sources has the code of both designs, so that the report can compare their sizes.
+//
 //go:embed service.go cluster.go units.go units_routes.go units_outbox.go units_cold.go
 var sources embed.FS
 
@@ -45,11 +47,14 @@ The lesson (doc/orders.md):
   duplicates and wrong sums.
 `
 
+// printReport prints a table of totals, a chart of the failures in each second, and the lesson.
+// rate is the number of buyers per second.
 func printReport(w io.Writer, rate int, outcomes [2]outcome) {
 	units, cluster := outcomes[0], outcomes[1]
 	row := func(name string, a, b any) { fmt.Fprintf(w, "%-36s %8v %8v\n", name, a, b) }
 	fmt.Fprint(w, "\n", legend)
-	row(fmt.Sprintf("\n%-36s", fmt.Sprint(rate*len(schedule), " buyers")), "units", "cluster")
+	buyers := fmt.Sprint(rate*len(schedule), " buyers")
+	row(fmt.Sprintf("\n%-36s", buyers), "units", "cluster") // padded here, so the newline doesn't count as a column
 	row("failed creations", units.failed.creations, cluster.failed.creations)
 	row("failed queries", units.failed.queries, cluster.failed.queries)
 	row("failed payments", units.failed.payments, cluster.failed.payments)
@@ -63,21 +68,23 @@ func printReport(w io.Writer, rate int, outcomes [2]outcome) {
 
 	const width = 10 // the width of a bar at which all calls of a second fail
 	bar := func(failed int) string {
-		n := min((failed*width+rate-1)/rate, width)
+		n := min((failed*width+rate-1)/rate, width) // rounded up, so that a single failure shows
 		return strings.Repeat("█", n) + strings.Repeat("·", width-n)
 	}
 	fmt.Fprintln(w, chartLegend)
 	fmt.Fprintf(w, "\n     failed creations        failed queries\n  s  units      cluster      units      cluster\n")
 	for second, p := range schedule {
-		a, b := units.seconds[second], cluster.seconds[second]
+		inUnits, inCluster := units.seconds[second], cluster.seconds[second]
 		if p == calm {
 			p = ""
 		}
 		line := fmt.Sprintf("%3d  %s %s   %s %s  %s",
-			second, bar(a.creations), bar(b.creations), bar(a.queries), bar(b.queries), p)
+			second, bar(inUnits.creations), bar(inCluster.creations), bar(inUnits.queries), bar(inCluster.queries), p)
 		fmt.Fprintln(w, strings.TrimRight(line, " "))
 	}
 	fmt.Fprint(w, lesson)
+
+	// Warn if creations failed in the calm seconds at the start.
 	for second := 0; schedule[second] == calm; second++ {
 		if units.seconds[second].creations+cluster.seconds[second].creations > 0 {
 			fmt.Fprintln(w,

@@ -12,8 +12,8 @@ import (
 	"tinykv/kv/client"
 )
 
-// Service is an order system. After an error other than the three below, the call may or may not
-// have taken effect.
+// Service is an order system. After an error other than ErrNotFound, ErrState and ErrAmount, the
+// call may or may not have taken effect.
 type Service interface {
 	// Create returns the number of an order for a cart.
 	Create(ctx context.Context, cart Cart) (number string, err error)
@@ -42,8 +42,8 @@ var (
 // createAttempts is how often both designs try to create an order.
 const createAttempts = 3
 
-// Cart is what a buyer wants to pay. Its ID is chosen by the merchant, and should lead to one
-// order.
+// Cart is a purchase that a buyer wants to pay for. The merchant chooses its ID. A cart should get
+// only one order: a second order is a duplicate.
 type Cart struct {
 	ID, Merchant string
 	Cents        int64
@@ -67,6 +67,7 @@ const (
 	Refunded State = "refunded"
 )
 
+// stateBefore maps a state to the only state from which an order can reach it.
 var stateBefore = map[State]State{Paid: Created, Closed: Created, Refunded: Paid}
 
 // Transfer is a payment between two accounts.
@@ -94,7 +95,7 @@ type records struct {
 	prefix string
 }
 
-// get reads a record into value. Error: also ErrNotFound.
+// get reads a record into value. It returns ErrNotFound if there is no such record.
 func (r records) get(key string, value any) error {
 	data, found, err := r.txn.Get(r.ctx, []byte(r.prefix+key))
 	switch {
@@ -134,8 +135,9 @@ func list[T any](r records, kind string) (values []T, _ error) {
 	return values, nil
 }
 
-// create writes a new order. Its number is a prefix and the start timestamp: a time and a sequence
-// number, which this database never repeats, even after a restart.
+// create writes a new order, and returns its number: numberPrefix followed by the transaction's
+// start timestamp. The number is unique, because a database never repeats a timestamp, even after a
+// restart.
 func (r records) create(numberPrefix string, cart Cart) (number string, _ error) {
 	if cart.Cents <= 0 {
 		return "", ErrAmount
@@ -185,8 +187,8 @@ func (r records) debit(t Transfer) error {
 
 func (r records) credit(t Transfer) error { return r.book("credit/"+t.ID, t.To, t.Cents) }
 
-// book changes a balance, unless that was done before. entry is the key of the record that marks
-// the change as done.
+// book adds cents, which may be negative, to an account's balance. It also writes a record with the
+// key entry, which marks the change as done. If that record exists already, book does nothing.
 func (r records) book(entry string, account int, cents int64) error {
 	var balance int64
 	if err := r.get(entry, new(int64)); !errors.Is(err, ErrNotFound) {

@@ -20,6 +20,8 @@ import (
 
 var realTime = flag.Bool("real-time", false, "also run the comparison as make orders does")
 
+// inBothDesigns runs a test on three units, and again on the design "cluster" with a standalone
+// store.
 func inBothDesigns(t *testing.T, test func(t *testing.T, s Service)) {
 	t.Run("units", func(t *testing.T) { test(t, newFixture(t, 3).Units) })
 	t.Run("cluster", func(t *testing.T) { test(t, Cluster{DB: testcluster.Start(t, 1).Client}) })
@@ -29,7 +31,7 @@ func TestOrderGoesThroughItsStates(t *testing.T) {
 	inBothDesigns(t, func(t *testing.T, s Service) {
 		number := create(t, s, 1)[0]
 		assert.ErrorIs(t, s.Change(t.Context(), number, Refunded), ErrState, "before the payment")
-		for _, state := range []State{Paid, Paid, Refunded} {
+		for _, state := range []State{Paid, Paid, Refunded} { // the second payment is a retry
 			require.NoError(t, s.Change(t.Context(), number, state))
 			assert.Equal(t, state, stateOf(t, s, number))
 		}
@@ -37,6 +39,8 @@ func TestOrderGoesThroughItsStates(t *testing.T) {
 	})
 }
 
+// Ten orders are each paid and closed at the same time. One call must fail with ErrState, and the
+// order must have the state of the call that succeeded.
 func TestOfARacingPaymentAndClosingOneWins(t *testing.T) {
 	inBothDesigns(t, func(t *testing.T, s Service) {
 		for _, number := range create(t, s, 10) {
@@ -61,15 +65,17 @@ func TestInvalidRequestsChangeNothing(t *testing.T) {
 		require.NoError(t, s.Open(ctx, 0, 100))
 		require.NoError(t, s.Open(ctx, 1, 100))
 		require.NoError(t, s.Open(ctx, 1, 500)) // has no effect: the account exists
+		// With units a number is VERSION-UNIT-TIMESTAMP. The last three numbers name a missing
+		// order of unit 1, and the missing units 99 and -1.
 		for _, number := range []string{"", "x", "1-1-5", "1-99-5", "1--1-5"} {
 			assert.ErrorIs(t, s.Change(ctx, number, Paid), ErrNotFound, number)
 		}
 		_, err := s.Create(ctx, Cart{Cents: -1})
 		assert.ErrorIs(t, err, ErrAmount)
-		assert.ErrorIs(t, s.Transfer(ctx, Transfer{"a", 0, 1, 101}), ErrAmount)
-		assert.ErrorIs(t, s.Transfer(ctx, Transfer{"b", 0, 1, -1}), ErrAmount)
-		assert.ErrorIs(t, s.Transfer(ctx, Transfer{"c", 0, 2, 1}), ErrNotFound)
-		assert.ErrorIs(t, s.Transfer(ctx, Transfer{"d", -5, 1, 1}), ErrNotFound)
+		assert.ErrorIs(t, s.Transfer(ctx, Transfer{ID: "a", From: 0, To: 1, Cents: 101}), ErrAmount)
+		assert.ErrorIs(t, s.Transfer(ctx, Transfer{ID: "b", From: 0, To: 1, Cents: -1}), ErrAmount)
+		assert.ErrorIs(t, s.Transfer(ctx, Transfer{ID: "c", From: 0, To: 2, Cents: 1}), ErrNotFound)
+		assert.ErrorIs(t, s.Transfer(ctx, Transfer{ID: "d", From: -5, To: 1, Cents: 1}), ErrNotFound)
 		assert.EqualValues(t, 200, sum(t, s))
 	})
 }
@@ -82,15 +88,21 @@ func TestRepeatedTransferMovesMoneyOnce(t *testing.T) {
 		repeated := Transfer{ID: "a", From: 0, To: 1, Cents: 60}
 		require.NoError(t, s.Transfer(ctx, repeated))
 		require.NoError(t, s.Transfer(ctx, repeated))
+		// Account 0 still has 40 of its 100 cents, so it was debited only once.
 		assert.NoError(t, s.Transfer(ctx, Transfer{ID: "rest", From: 0, To: 1, Cents: 40}))
 		assert.EqualValues(t, 100, sum(t, s))
 	})
 }
 
-// The callers are patient, and a unit that is down fails at once. So no count depends on time.
+// The test runs the whole schedule of faults on both designs, and checks the counts. No count
+// depends on time: the callers have a very long timeout, and a call to a unit that is down fails at
+// once.
 func TestCountsOfTheComparison(t *testing.T) {
-	const rate, lossySeconds = 8, 3
-	f := newFixture(t, machineCount+2)
+	const (
+		rate         = 8
+		lossySeconds = 3 // the length of the phase lostReplies in the schedule
+	)
+	f := newFixture(t, machineCount+2) // also the unit that is added later, and the cold storage
 	cluster := testcluster.Start(t, machineCount)
 	var dbs []Database
 	for _, link := range f.links {
@@ -108,14 +120,20 @@ func TestCountsOfTheComparison(t *testing.T) {
 	t.Log(&report)
 	assertInvariants(t, outcomes)
 
+	// While replies are lost, every fourth payment and every fourth creation loses one. A buyer
+	// whose payment reports an error checks out again. With units that makes a second order, which
+	// is also paid.
+	inUnits, inCluster := outcomes[0], outcomes[1]
 	lostPayments := lossySeconds * rate / 4
-	assert.Equal(t, counts{payments: lostPayments}, outcomes[1].failed,
+	assert.Equal(t, counts{payments: lostPayments}, inCluster.failed,
 		"a patient caller of the cluster sees only the lost replies")
-	assert.Zero(t, outcomes[0].failed.creations, "units keep creating orders")
-	assert.Equal(t, lostPayments, outcomes[0].doublePayments)
-	assert.GreaterOrEqual(t, outcomes[0].duplicates, 2*lostPayments, "one for each lost reply")
+	assert.Zero(t, inUnits.failed.creations, "units keep creating orders")
+	assert.Equal(t, lostPayments, inUnits.doublePayments)
+	assert.GreaterOrEqual(t, inUnits.duplicates, 2*lostPayments, "one for each lost reply")
+
+	// A query fails while the unit of its order is down.
 	failedQueries := map[phase]int{}
-	for second, failed := range outcomes[0].seconds {
+	for second, failed := range inUnits.seconds {
 		failedQueries[schedule[second]] += failed.queries
 	}
 	assert.Positive(t, failedQueries[hang])
@@ -133,6 +151,8 @@ func TestComparisonInRealTime(t *testing.T) {
 	assertInvariants(t, outcomes)
 }
 
+// assertInvariants checks that neither design has lost or made money, and that the cluster, whose
+// outcome is outcomes[1], has shown no anomaly.
 func assertInvariants(t *testing.T, outcomes [2]outcome) {
 	for _, o := range outcomes {
 		assert.EqualValues(t, accountCount*openingBalance, o.cents)

@@ -1,6 +1,6 @@
-// The design "units": isolated databases. An order's number names its unit, which is chosen when
-// the order is created. So a creation can use any unit that works, and everything else must wait
-// for one.
+// The design "units". A unit is a database that knows nothing of the others. The unit of an order
+// is chosen when the order is created, and becomes part of the order's number. So a creation can
+// use any unit that works, but every later call for the order needs that one unit.
 
 package main
 
@@ -12,18 +12,20 @@ import (
 	"time"
 )
 
-// Units implements Service. It has no data, so many may run side by side.
+// Units implements Service. It stores no records itself, so many instances may run side by side.
 type Units struct {
-	routes       *Routes
-	timeout      time.Duration // bounds a call to one unit
-	accountUnits int           // accounts live in the units from 1 to this one: they can't follow growth without moving
+	routes  *Routes
+	timeout time.Duration // bounds a call to one unit
+	// Accounts live in the units 1 to accountUnits. Units that are added later get no accounts,
+	// because existing accounts would have to move.
+	accountUnits int
 
 	mu        sync.Mutex   // guards all below
 	condemned map[int]bool // units that have failed their last probe
-	credits   map[int]int  // see choose
+	credits   map[int]int  // by unit: the state of the weighted round robin in choose
 }
 
-// NewUnits returns the service. routes must have a unit.
+// NewUnits returns the service. routes must have at least one unit.
 func NewUnits(routes *Routes, timeout time.Duration) *Units {
 	return &Units{
 		routes:       routes,
@@ -37,10 +39,10 @@ func NewUnits(routes *Routes, timeout time.Duration) *Units {
 // numberFormat begins an order's number: the version of the format, and the unit.
 const numberFormat = "1-%d-"
 
-// Create implements Service. After a failure it tries another unit. The failed unit may have the
-// order, too.
+// Create implements Service. After a failure it tries another unit. The failed attempt may have
+// taken effect, and then the cart has two orders.
 func (u *Units) Create(ctx context.Context, cart Cart) (number string, err error) {
-	err = fmt.Errorf("no unit takes new orders of merchant %q", cart.Merchant)
+	err = fmt.Errorf("no unit takes new orders of merchant %q", cart.Merchant) // returned if no attempt is made
 	tried := map[int]bool{}
 	for range createAttempts {
 		unit, found := u.choose(cart.Merchant, tried)
@@ -81,7 +83,8 @@ func (u *Units) Change(ctx context.Context, number string, to State) error {
 	return u.write(ctx, unitOf(number), func(r records) error { return r.change(number, to) })
 }
 
-// inEachUnit reads each unit, at different instants.
+// inEachUnit calls f in one read transaction for each unit, also after a unit has failed. The
+// transactions run one after the other, so they don't see a common snapshot.
 func (u *Units) inEachUnit(ctx context.Context, f func(records) error) error {
 	var errs []error
 	for i := range u.routes.Table().Units {
@@ -100,7 +103,8 @@ func (u *Units) Orders(ctx context.Context) (all []Order, err error) {
 	return all, err
 }
 
-// Sum implements Service. It misses money that is on its way between two units, or counts it twice.
+// Sum implements Service. It can be wrong while transfers run: it may miss money that is on its way
+// between two units, or count that money twice.
 func (u *Units) Sum(ctx context.Context) (total int64, err error) {
 	err = u.inEachUnit(ctx, func(r records) error {
 		cents, err := r.sum()

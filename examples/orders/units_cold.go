@@ -1,8 +1,9 @@
 // Transactions in a unit, and the move of a unit to cold storage.
 //
 // During and after a move, a service with an old route table still writes to the old database, and
-// those writes would be lost. So the old database gets a fence: every transaction reads a fence
-// key, and conflicts with the transaction that sets it.
+// those writes would be lost. So the move first sets a fence key in the old database. Every
+// transaction reads that key, and fails if it is set. A transaction that writes also locks the key,
+// so it conflicts with a move that sets the key meanwhile.
 
 package main
 
@@ -17,8 +18,9 @@ import (
 )
 
 const (
-	// fenceKeys is how many copies of the fence a unit has. Transactions that lock the same copy
-	// conflict with each other.
+	// fenceKeys is how many copies of the fence key a unit has. With a single key, all writing
+	// transactions would conflict with each other. So each transaction uses only the copy that its
+	// start timestamp selects, and a move sets all copies.
 	fenceKeys = 251
 	// copyBatch is how many records a move writes in one transaction.
 	copyBatch = 1000
@@ -31,7 +33,8 @@ func fenceKey(unit int, n uint64) []byte {
 	return fmt.Appendf(nil, "orders/fence/%d/%d", unit, n%fenceKeys)
 }
 
-// read runs a transaction that doesn't write in a unit.
+// read runs f in a transaction of a unit. It returns errMoved if the unit's fence is set. If f
+// writes, use write instead.
 func (u *Units) read(ctx context.Context, unit int, f func(records) error) error {
 	units := u.routes.Table().Units
 	if unit < 1 || unit > len(units) {
@@ -51,7 +54,8 @@ func (u *Units) read(ctx context.Context, unit int, f func(records) error) error
 	})
 }
 
-// write runs a transaction that writes in a unit. It can't commit after the fence is set.
+// write is like read, but also locks the fence key. So the transaction can't commit after the fence
+// is set.
 func (u *Units) write(ctx context.Context, unit int, f func(records) error) error {
 	return u.read(ctx, unit, func(r records) error {
 		if err := f(r); err != nil {
@@ -68,6 +72,8 @@ func (u *Units) MoveToCold(ctx context.Context, unit int, cold Database) error {
 	if hot == cold {
 		return nil
 	}
+
+	// Send no new orders to the unit, and set the fence. After that its records can't change.
 	u.routes.Edit(unit, func(r *Route) { r.Full = true })
 	var fence []client.Pair
 	for n := range uint64(fenceKeys) {
@@ -77,6 +83,7 @@ func (u *Units) MoveToCold(ctx context.Context, unit int, cold Database) error {
 		return err
 	}
 
+	// Copy the records, and then switch the route.
 	var pairs []client.Pair
 	err := hot.Run(ctx, func(txn *client.Txn) (err error) {
 		pairs, err = txn.Scan(ctx, below(unitPrefix(unit)), math.MaxInt)

@@ -1,8 +1,11 @@
-// Transfers between units. No transaction spans two units, so a transfer is three:
+// Transfers between units. No transaction spans two units, so a transfer takes three transactions:
 //
 //	the sender's unit     debit the account, and put the transfer into the outbox
 //	the receiver's unit   credit the account, unless that was done before
 //	the sender's unit     remove the transfer from the outbox
+//
+// The outbox is a unit's records below "outbox/". It lists the transfers that were debited, but may
+// not have been credited yet.
 
 package main
 
@@ -11,6 +14,7 @@ import (
 	"errors"
 )
 
+// home returns the unit that holds an account. Units are numbered from 1.
 func (u *Units) home(account int) int { return 1 + account%u.accountUnits }
 
 // Open implements Service.
@@ -20,8 +24,8 @@ func (u *Units) Open(ctx context.Context, account int, cents int64) error {
 
 // Transfer implements Service. When it returns, the money may still be on its way.
 func (u *Units) Transfer(ctx context.Context, t Transfer) error {
-	// Without this check a transfer to a missing account would have to be compensated. Accounts are
-	// never closed.
+	// Check that the receiver exists. Otherwise the credit could fail after the debit, and the
+	// debit would have to be undone. Accounts are never closed, so the result stays true.
 	err := u.read(ctx, u.home(t.To), func(r records) error { return r.get(accountKey(t.To), new(int64)) })
 	if err != nil {
 		return err
@@ -35,10 +39,11 @@ func (u *Units) Transfer(ctx context.Context, t Transfer) error {
 	if err != nil {
 		return err
 	}
-	_ = u.deliver(ctx, t) // if it fails, Relay does it
+	_ = u.deliver(ctx, t) // after an error the transfer stays in the outbox for Relay
 	return nil
 }
 
+// deliver runs the second and third transaction of a transfer. It is idempotent.
 func (u *Units) deliver(ctx context.Context, t Transfer) error {
 	if err := u.write(ctx, u.home(t.To), func(r records) error { return r.credit(t) }); err != nil {
 		return err
@@ -48,8 +53,8 @@ func (u *Units) deliver(ctx context.Context, t Transfer) error {
 	})
 }
 
-// Relay delivers what crashes and failures have left in the outboxes. It must be called again and
-// again.
+// Relay delivers the transfers that crashes and failures have left in the outboxes. It must be
+// called periodically.
 func (u *Units) Relay(ctx context.Context) error {
 	var pending []Transfer
 	readErr := u.inEachUnit(ctx, func(r records) error {

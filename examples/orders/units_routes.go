@@ -21,7 +21,7 @@ type Route struct {
 // Table is the route table.
 type Table struct {
 	Units      []Route           // unit n is at index n-1. None is ever removed: its orders keep their numbers.
-	Partitions map[string]string // by merchant; others are in the partition ""
+	Partitions map[string]string // each merchant's partition (a group of units); "" if it isn't listed
 }
 
 // Routes holds a Table that may change while it is used.
@@ -37,6 +37,8 @@ func (r *Routes) Table() Table {
 	return r.table
 }
 
+// change applies f to a copy of the table, and makes the copy current. Callers of Table may still
+// be reading the old one.
 func (r *Routes) change(f func(*Table)) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -67,30 +69,34 @@ func (r *Routes) Assign(merchant, partition string) {
 
 func (r Route) takesOrders() bool { return r.Weight > 0 && !r.Blocked && !r.Full }
 
-// choose returns the unit for a new order, by smooth weighted round robin: each candidate gains its
-// weight in credits, and the richest pays for all. So even a short burst of one merchant is spread
-// by weight.
+// choose returns the unit for a new order of a merchant. It skips the units in tried, and prefers
+// units that have passed their last probe.
+//
+// It picks by smooth weighted round robin. Each candidate gains its weight in credits. The
+// candidate with the most credits is chosen, and loses the sum of all candidates' weights. So even
+// a short burst of one merchant is spread by weight.
 func (u *Units) choose(merchant string, tried map[int]bool) (unit int, found bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	table := u.routes.Table()
 	var healthy, condemned []int
 	for i, route := range table.Units {
-		switch {
-		case !route.takesOrders() || route.Partition != table.Partitions[merchant] || tried[i+1]:
-		case u.condemned[i+1]:
-			condemned = append(condemned, i+1)
+		switch id := i + 1; {
+		case !route.takesOrders() || route.Partition != table.Partitions[merchant] || tried[id]: // no candidate
+		case u.condemned[id]:
+			condemned = append(condemned, id)
 		default:
-			healthy = append(healthy, i+1)
+			healthy = append(healthy, id)
 		}
 	}
 	candidates := healthy
-	if len(healthy) == 0 { // perhaps it is the prober that has failed
+	if len(healthy) == 0 { // if all probes have failed, the fault may lie with the prober
 		candidates = condemned
 	}
 	if len(candidates) == 0 {
 		return 0, false
 	}
+
 	total := 0
 	for _, id := range candidates {
 		u.credits[id] += table.Units[id-1].Weight

@@ -16,13 +16,14 @@ import (
 	"tinykv/kv/client"
 )
 
-// link is the connection to a unit.
+// link is the connection to a unit's database. It counts the transactions, and lets a test inject
+// faults.
 type link struct {
 	db           Database
 	down         atomic.Bool
 	calls        atomic.Int64
 	before       func() error // if not nil, it runs first, and may fail the call
-	beforeCommit func()
+	beforeCommit func()       // if not nil, it runs once, between the body of a transaction and its commit
 }
 
 var errDown = errors.New("the unit is down")
@@ -47,8 +48,11 @@ func (l *link) Run(ctx context.Context, f func(*client.Txn) error) error {
 	})
 }
 
-// fixture is a service whose first three links are units. Units have their own prefixes, so their
-// links share one store. Only the fifth link, which is for cold storage, has its own.
+// fixture is a service with three units of weight 10. Unit n uses links[n-1]. A test may ask for
+// two more links: links[3] for a unit that it adds, and links[4] for cold storage.
+//
+// Each unit has its own key prefix, so all units share one store. Cold storage has a second store,
+// because a moved unit keeps its prefix.
 type fixture struct {
 	*Units
 	store testcluster.Cluster
@@ -70,7 +74,8 @@ func newFixture(t *testing.T, links int) fixture {
 	return f
 }
 
-// calls returns how often each link was used since the last time.
+// calls returns how often each link was used since the previous call of calls. Tests also call it
+// only to reset the counts.
 func (f fixture) calls() (counts []int64) {
 	for _, l := range f.links {
 		counts = append(counts, l.calls.Swap(0))
@@ -78,9 +83,11 @@ func (f fixture) calls() (counts []int64) {
 	return counts
 }
 
+// createFor creates n orders for a merchant, and returns their numbers. In a new fixture the orders
+// go to the units 1, 2, 3, 1, and so on.
 func createFor(t *testing.T, s Service, merchant string, n int) (numbers []string) {
 	for i := range n {
-		number, err := s.Create(t.Context(), Cart{fmt.Sprint(i), merchant, 100})
+		number, err := s.Create(t.Context(), Cart{ID: fmt.Sprint(i), Merchant: merchant, Cents: 100})
 		require.NoError(t, err)
 		numbers = append(numbers, number)
 	}
@@ -89,6 +96,7 @@ func createFor(t *testing.T, s Service, merchant string, n int) (numbers []strin
 
 func create(t *testing.T, s Service, n int) []string { return createFor(t, s, "shop", n) }
 
+// byUnit counts the orders of each unit.
 func byUnit(numbers []string) map[int]int {
 	counts := map[int]int{}
 	for _, number := range numbers {
@@ -120,6 +128,7 @@ func TestNumberNamesTheOnlyUnitThatIsAsked(t *testing.T) {
 	numbers := create(t, f, 6)
 	assert.Equal(t, map[int]int{1: 2, 2: 2, 3: 2}, byUnit(numbers), "one merchant is spread evenly")
 	f.calls()
+	// The second order is in unit 2. Its payment and its query must use only that unit's link.
 	require.NoError(t, f.Change(t.Context(), numbers[1], Paid))
 	assert.Equal(t, Paid, stateOf(t, f, numbers[1]))
 	assert.Equal(t, []int64{0, 2, 0}, f.calls())
@@ -142,6 +151,7 @@ func TestFailedCreationIsTriedOnAnotherUnit(t *testing.T) {
 	assert.NoError(t, f.Change(t.Context(), old[1], Paid), "an order of another unit")
 }
 
+// Four units are down. A creation tries createAttempts of them, which is three, and gives up.
 func TestCreationHasABoundedNumberOfAttempts(t *testing.T) {
 	f := newFixture(t, 4)
 	f.routes.Add(Route{DB: f.links[3], Weight: 10})
@@ -153,10 +163,14 @@ func TestCreationHasABoundedNumberOfAttempts(t *testing.T) {
 	assert.ElementsMatch(t, []int64{1, 1, 1, 0}, f.calls())
 }
 
+// The first attempt of a creation commits, but its reply is lost. Units try another unit, and end
+// with two orders. The cluster's second attempt finds the first order.
 func TestLostReplyLeavesADuplicateOnlyWithUnits(t *testing.T) {
 	f := newFixture(t, 3)
-	for s, want := range map[Service]int{f.Units: 2, Cluster{lossyDatabase{f.store.Client}, "cluster/"}: 1} {
-		_, err := s.Create(context.WithValue(t.Context(), lostReplyKey{}, new(atomic.Bool)), Cart{Cents: 1})
+	cluster := Cluster{DB: lossyDatabase{f.store.Client}, Prefix: "cluster/"}
+	for s, want := range map[Service]int{f.Units: 2, cluster: 1} {
+		losesReply := context.WithValue(t.Context(), lostReplyKey{}, new(atomic.Bool))
+		_, err := s.Create(losesReply, Cart{Cents: 1})
 		require.NoError(t, err)
 		assert.Equal(t, want, orderCount(t, s), "%T", s)
 	}
@@ -201,6 +215,8 @@ func TestImportantMerchantHasItsOwnPartition(t *testing.T) {
 	assert.Equal(t, map[int]int{1: 2, 2: 2}, byUnit(create(t, f, 4)))
 }
 
+// Unit 3 runs a new release, so it gets a small weight. With the weights 10, 10 and 1 it takes
+// one of 21 orders. When it breaks, only that order's payment fails.
 func TestBrokenReleaseHarmsOnlyItsShare(t *testing.T) {
 	f := newFixture(t, 3)
 	f.routes.Edit(3, func(r *Route) { r.Weight = 1 })
@@ -227,6 +243,9 @@ func TestGrowthMovesNoOrder(t *testing.T) {
 	assert.Equal(t, []int64{3, 3, 3, 2}, f.calls(), "the creations and the queries, and nothing else")
 }
 
+// Unit 1 moves to cold storage. The first attempt fails because the cold storage is down, and the
+// second succeeds. Then an old order can be refunded without the old database, and the unit gets no
+// new orders.
 func TestOrdersKeepTheirNumbersInColdStorage(t *testing.T) {
 	f := newFixture(t, 5)
 	number := create(t, f, 3)[0]
@@ -240,6 +259,9 @@ func TestOrdersKeepTheirNumbersInColdStorage(t *testing.T) {
 	assert.NotContains(t, byUnit(create(t, f, 4)), 1)
 }
 
+// A service with an old route table pays an order of unit 1. The whole move happens just before
+// that payment commits. The payment must fail, because it would go to the old database after the
+// copy.
 func TestMoveToColdStorageLosesNoPayment(t *testing.T) {
 	f := newFixture(t, 5)
 	number := create(t, f, 1)[0]
@@ -249,8 +271,11 @@ func TestMoveToColdStorageLosesNoPayment(t *testing.T) {
 	assert.Equal(t, Created, stateOf(t, f, number))
 }
 
+// The service crashes during a transfer of 30 cents between two units, after 1, 2 or 3 of its
+// transactions. These are the check of the receiver, the debit and the credit. Only after the debit
+// are the 30 cents missing from the sum. In every case Relay must leave the sum at 200.
 func TestCrashWithinATransferLosesAndDoublesNothing(t *testing.T) {
-	for steps, sumAfterCrash := range map[int]int64{1: 200, 2: 170, 3: 200} { // the check, the debit, the credit
+	for steps, sumAfterCrash := range map[int]int64{1: 200, 2: 170, 3: 200} {
 		f := newFixture(t, 3)
 		require.NoError(t, f.Open(t.Context(), 0, 100))
 		require.NoError(t, f.Open(t.Context(), 1, 100))
@@ -263,7 +288,7 @@ func TestCrashWithinATransferLosesAndDoublesNothing(t *testing.T) {
 			return nil
 		}
 		f.links[0].before, f.links[1].before = crash, crash
-		_ = f.Transfer(t.Context(), Transfer{"t", 0, 1, 30})
+		_ = f.Transfer(t.Context(), Transfer{ID: "t", From: 0, To: 1, Cents: 30})
 		f.links[0].before, f.links[1].before = nil, nil
 		assert.Equal(t, sumAfterCrash, sum(t, f), "after %d steps", steps)
 		require.NoError(t, f.Relay(t.Context()))

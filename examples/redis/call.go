@@ -11,17 +11,20 @@ const (
 	errNoSuchKey  = "ERR no such key"
 )
 
-// call is one command in a transaction. Its first refusal becomes its reply, and from then on its
-// writes do nothing. So a command is written as if all went well. It only has to check its
-// arguments in Redis's order, and before its first write.
+// call is one command in a transaction.
+//
+// A command refuses to run by calling refuse with an error text. The first refusal becomes the
+// reply, and all later writes of the call do nothing. So a handler doesn't have to return after
+// each check. It only has to make its checks in the same order as Redis, and before its first
+// write.
 type call struct {
 	t *transaction
 	*options
 	name string
 	args []string // without the name
 
-	objects map[string]*object // by meta key
-	refusal string
+	objects map[string]*object // the keys that the command has looked up, by meta key (see layout.go)
+	refusal string             // the text of the first refusal, or ""
 }
 
 func (t *transaction) newCall(opts *options) *call {
@@ -31,9 +34,10 @@ func (t *transaction) newCall(opts *options) *call {
 // run executes a command and returns its reply.
 func (c *call) run(req request) reply {
 	c.name, c.args = req.name, req.args
-	if keys := req.keyArgs(); len(keys) > 1 { // one round trip for all of them
+	if keys := req.keyArgs(); len(keys) > 1 {
+		// Read the meta pairs of all keys in advance, in one round trip.
 		for i, key := range keys {
-			keys[i] = keysOf(c.db).key(key)
+			keys[i] = keysOf(c.db).key(key) // its meta key
 		}
 		c.t.readMetas(keys...)
 	}
@@ -54,7 +58,8 @@ func (c *call) save() {
 	}
 }
 
-// refuse makes text the reply, unless there was an earlier refusal. It returns no reply.
+// refuse makes the error text the reply, unless there was an earlier refusal. Its empty result only
+// lets a handler write "return c.refuse(text)".
 func (c *call) refuse(text string) reply {
 	if c.refusal == "" {
 		c.refusal = text
@@ -69,7 +74,8 @@ func (c *call) refuseIf(condition bool, text string) {
 	}
 }
 
-// lookup returns a key of any kind. It returns the same object for the same key.
+// lookup returns the object of a Redis key of any kind, also of a missing key. Within one call it
+// returns the same object for the same key.
 func (c *call) lookup(key string) *object { return c.object(keysOf(c.db).key(key)) }
 
 func (c *call) object(metaKey string) *object {
@@ -79,15 +85,17 @@ func (c *call) object(metaKey string) *object {
 	return c.objects[metaKey]
 }
 
-// lookupString returns a key that must be a string or missing.
+// lookupString is lookup for a key that must be a string or missing. It refuses a collection.
 func (c *call) lookupString(key string) *object {
 	o := c.lookup(key)
-	c.refuseIf(o.count > 0, errWrongType)
+	isCollection := o.count > 0
+	c.refuseIf(isCollection, errWrongType)
 	return o
 }
 
-// collection returns a key that must have a kind. A missing key is an empty collection, which its
-// first element creates.
+// collection is lookup for a key that must be a collection of kind k, and refuses any other kind.
+// For a missing key it returns an empty collection with a new id. That collection is stored only if
+// the command adds an element.
 func (c *call) collection(key string, k kind) *object {
 	o := c.lookup(key)
 	switch {
@@ -126,7 +134,8 @@ func (c *call) remove(o *object, key string) {
 	}
 }
 
-// getFields returns the values of those fields or members that exist.
+// getFields reads the named fields of a hash, or members of a set or sorted set. It returns the
+// values by name, and leaves out the names that don't exist.
 func (c *call) getFields(o *object, names ...string) map[string]string {
 	found := map[string]string{}
 	if o.count == 0 {
@@ -153,8 +162,8 @@ func (c *call) allFields(o *object) map[string]string {
 	return found
 }
 
-// setField writes a field or member. known is the result of getFields for it, and is kept up to
-// date.
+// setField writes a field or member, and counts it if it is new. known must be the result of a
+// getFields that asked for name. setField adds the new value to known.
 func (c *call) setField(o *object, known map[string]string, name, value string) {
 	if _, found := known[name]; !found {
 		o.count++
@@ -169,12 +178,12 @@ func (c *call) removeField(o *object, name string) {
 	c.remove(o, o.fields().key(name))
 }
 
-// length returns the command that counts the elements of a collection.
+// length returns the handler that counts the elements of a collection: HLEN, SCARD, LLEN or ZCARD.
 func length(k kind) handler {
 	return func(c *call) reply { return integer(c.collection(c.args[0], k).count) }
 }
 
-// hasField returns HEXISTS or SISMEMBER.
+// hasField returns the handler of HEXISTS or SISMEMBER.
 func hasField(k kind) handler {
 	return func(c *call) reply {
 		found := c.getFields(c.collection(c.args[0], k), c.args[1])
@@ -182,7 +191,7 @@ func hasField(k kind) handler {
 	}
 }
 
-// removeFields returns HDEL or SREM.
+// removeFields returns the handler of HDEL or SREM.
 func removeFields(k kind) handler {
 	return func(c *call) reply {
 		o := c.collection(c.args[0], k)

@@ -36,8 +36,9 @@ type Server interface {
 	Sweep(ctx context.Context) (more bool, err error)
 }
 
-// Main runs a front until it is interrupted. port is its default port. try is a command for users,
-// with %s for the port.
+// Main runs a front until it is interrupted. name begins each log line, and port is the default
+// port. try is a client command that Main suggests to the user, with %s for the port, such as
+// "redis-cli -p %s".
 func Main(name, port, try string, newServer func(*client.Client) Server) {
 	log.SetFlags(0)
 	log.SetPrefix(name + ": ")
@@ -47,6 +48,7 @@ func Main(name, port, try string, newServer func(*client.Client) Server) {
 	if flag.NArg() > 0 {
 		log.Fatalf("unexpected argument %q: -help lists the flags", flag.Arg(0))
 	}
+
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	c, err := Connect(ctx, *scheduler)
@@ -58,10 +60,11 @@ func Main(name, port, try string, newServer func(*client.Client) Server) {
 	if err != nil {
 		log.Fatalf("%v: choose another address with -addr, or with ADDR= for make", err)
 	}
-	_, port, _ = net.SplitHostPort(listener.Addr().String())
+
+	_, actualPort, _ := net.SplitHostPort(listener.Addr().String())
 	fmt.Printf("ready addr=%s scheduler=%s\n", listener.Addr(), *scheduler)
 	fmt.Printf("There is no authentication: every program that reaches this address can read and change the data.\n")
-	fmt.Printf("Try:  "+try+"\nctrl-C stops this front. The data stays in the cluster.\n", port)
+	fmt.Printf("Try:  "+try+"\nctrl-C stops this front. The data stays in the cluster.\n", actualPort)
 	Serve(ctx, listener, newServer(c))
 }
 
@@ -73,7 +76,7 @@ func Connect(ctx context.Context, scheduler string) (*client.Client, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	txn, err := c.Begin(ctx)
+	txn, err := c.Begin(ctx) // asks the scheduler for a timestamp
 	if err != nil {
 		_ = c.Close()
 		return nil, fmt.Errorf(
@@ -84,8 +87,8 @@ func Connect(ctx context.Context, scheduler string) (*client.Client, error) {
 	return c, nil
 }
 
-// Serve accepts connections and sweeps until ctx ends. Then it closes the listener and all
-// connections.
+// Serve accepts connections, and calls s.Sweep in the background, until ctx ends. Then it closes
+// the listener and all connections.
 func Serve(ctx context.Context, listener net.Listener, s Server) {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -126,6 +129,7 @@ func serveConn(ctx context.Context, s Server, conn net.Conn) {
 	s.ServeConn(ctx, timedConn{conn})
 }
 
+// pause waits for a second, or until ctx ends.
 func pause(ctx context.Context) {
 	select {
 	case <-ctx.Done():

@@ -1,5 +1,6 @@
 // Package testcluster starts what the tests of the examples need: clusters of real processes,
-// fronts, and the servers that the fronts are compared with.
+// fronts (our Redis and MongoDB servers, see package front), and the original servers that the
+// fronts are compared with.
 package testcluster
 
 import (
@@ -26,6 +27,8 @@ import (
 // Patience bounds every wait of a test. Only a failing test waits that long.
 const Patience = 2 * time.Minute
 
+// build compiles the server once for all tests of a package, and returns its path. A test runs in
+// examples/NAME, so "../.." is the root of the tree.
 var build = sync.OnceValues(func() (string, error) {
 	program, err := filepath.Abs("../../bin/kv")
 	if err != nil {
@@ -68,15 +71,16 @@ func Start(t testing.TB, stores int) Cluster {
 
 // KillLeader kills the store that leads the first region.
 func (c Cluster) KillLeader(ctx context.Context) error {
-	info, _, err := c.Client.Scheduler().Region(ctx, nil)
+	info, _, err := c.Client.Scheduler().Region(ctx, nil) // the empty key is in the first region
 	if err != nil {
 		return err
 	}
 	return c.Kill(info.Leader.StoreID)
 }
 
-// LosingClient returns a client whose commits take effect, but whose replies are lost. It calls
-// lost after each of them.
+// LosingClient returns a client that loses the reply to every prewrite, and calls lost after each
+// loss. A small transaction commits with its prewrite alone. So the commit takes effect, but the
+// client can't know that.
 func (c Cluster) LosingClient(t testing.TB, lost func()) *client.Client {
 	lose := func(ctx context.Context, method string, req, reply any, conn *grpc.ClientConn, invoke grpc.UnaryInvoker,
 		opts ...grpc.CallOption,
