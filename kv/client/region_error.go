@@ -1,4 +1,6 @@
-// Region errors: how each one changes the cache and the next attempt. Pure functions.
+// A store answers with a region error if it can't serve a request for a region, for example because
+// it isn't the leader. This file decides how each error changes the cache of regions and the next
+// attempt. Its functions have no side effects.
 
 package client
 
@@ -17,13 +19,15 @@ type errorAction struct {
 	tooLarge  bool // permanent, but a smaller request can succeed
 	diskFull  bool // a retry succeeds only at another leader, or after data is deleted
 
-	cause           error // as an error of package region, if it concerns the cache (routing.Cache.Correct)
-	invalidateStore bool  // the address belongs to another store
+	// cause is the region error, converted to an error of package region for routing.Cache.Correct.
+	// It is nil if the error doesn't concern the cache.
+	cause           error
+	invalidateStore bool // the cached address of the store now belongs to another store
 
 	// How long to wait before the next attempt.
-	noBackoff   bool // the first attempt after this error needs no delay
-	reason      retryReason
-	backoffHint time.Duration
+	noBackoff   bool          // the first attempt after this error needs no delay
+	reason      retryReason   // selects the range of delays
+	backoffHint time.Duration // the delay that the store suggests
 }
 
 // errRegionMoved stands for all errors after which only the scheduler knows where the region is.
@@ -39,7 +43,7 @@ func classify(e *errorpb.Error) errorAction {
 		leader := regionpb.ToPeer(e.GetNotLeader().GetLeader())
 		return errorAction{
 			cause:     &region.NotLeaderError{Leader: leader},
-			noBackoff: leader != region.Peer{},
+			noBackoff: leader != region.Peer{}, // the store has named the leader
 			reason:    noLeader,
 		}
 	case e.GetEpochNotMatch() != nil:
@@ -49,7 +53,7 @@ func classify(e *errorpb.Error) errorAction {
 		}
 		return errorAction{
 			cause:     &region.EpochNotMatchError{Current: current},
-			noBackoff: len(current) > 0,
+			noBackoff: len(current) > 0, // the store has sent the current regions
 			reason:    staleRegion,
 		}
 	case e.GetRegionNotFound() != nil, e.GetKeyNotInRegion() != nil, e.GetMismatchPeerId() != nil:
@@ -60,11 +64,14 @@ func classify(e *errorpb.Error) errorAction {
 		millis := min(e.GetServerIsBusy().GetBackoffMs(), uint64(maxBackoffHint.Milliseconds()))
 		return errorAction{reason: busy, backoffHint: time.Duration(millis) * time.Millisecond}
 	case e.GetRaftEntryTooLarge() != nil:
+		// A store also uses this error to refuse a request for other reasons. It sets EntrySize
+		// only if a smaller request can succeed.
 		return errorAction{permanent: true, tooLarge: e.GetRaftEntryTooLarge().GetEntrySize() > 0}
 	case e.GetDiskFull() != nil:
 		return errorAction{reason: busy, diskFull: true}
 	case e.GetStaleCommand() != nil, e.GetReadIndexNotReady() != nil, e.GetRegionNotInitialized() != nil,
 		e.GetProposalInMergingMode() != nil, e.GetMaxTimestampNotSynced() != nil, e.GetDataIsNotReady() != nil:
+		// These errors pass by themselves, so the client waits as it does during an election.
 		return errorAction{reason: noLeader}
 	}
 	// An unknown kind: get the region from the scheduler.

@@ -1,4 +1,5 @@
-// The parts without I/O: backoff and classification of errors. Retries run in virtual time.
+// Tests of backoff, of the classification of region errors, and of retries. They need no I/O: a
+// scripted transport replaces the stores, and retries run in virtual time.
 
 package client
 
@@ -19,8 +20,9 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// reg parses a region from "id start-end version", where "." means no bound. Its peers on stores 1
-// to 3 are id*10+1 to id*10+3.
+// reg parses a region from "id start-end version", where "." means no bound. For example, "1 .-. 1"
+// is region 1 with all keys, at version 1. The region has peers on stores 1 to 3, with the IDs
+// id*10+1 to id*10+3.
 func reg(text string) region.Region {
 	var bounds string
 	r := region.Region{Epoch: region.Epoch{ConfVer: 1}}
@@ -34,23 +36,26 @@ func reg(text string) region.Region {
 }
 
 func TestBackoffDoublesWithinBoundsAndIsSeeded(t *testing.T) {
+	const seed, noHint = 7, 0
 	for why := range numReasons {
-		p := backoffRanges[why]
-		a, b := newBackoff(7), newBackoff(7)
-		full := p.min
+		bounds := backoffRanges[why]
+		delays, sameSeed := newBackoff(seed), newBackoff(seed)
+		full := bounds.min // each delay is between full/2 and full
 		for i := range 40 {
-			got := a.next(why, 0)
+			got := delays.next(why, noHint)
 			assert.GreaterOrEqual(t, got, full/2, "reason %d, backoff %d", why, i)
 			assert.LessOrEqual(t, got, full, "reason %d, backoff %d", why, i)
-			assert.Equal(t, b.next(why, 0), got)
-			full = min(2*full, p.max)
+			assert.Equal(t, sameSeed.next(why, noHint), got)
+			full = min(2*full, bounds.max)
 		}
 	}
+
+	// The hint of a store may exceed the bounds.
 	assert.Equal(t, time.Minute, newBackoff(1).next(staleRegion, time.Minute))
 }
 
 func TestEveryRegionErrorIsClassified(t *testing.T) {
-	hint := &errorpb.EpochNotMatch{}
+	withoutRegions := &errorpb.EpochNotMatch{}
 	for _, c := range []struct {
 		err  *errorpb.Error
 		want errorAction
@@ -60,7 +65,7 @@ func TestEveryRegionErrorIsClassified(t *testing.T) {
 			want: errorAction{cause: &region.NotLeaderError{}, reason: noLeader},
 		},
 		{
-			err:  &errorpb.Error{EpochNotMatch: hint},
+			err:  &errorpb.Error{EpochNotMatch: withoutRegions},
 			want: errorAction{cause: &region.EpochNotMatchError{}, reason: staleRegion},
 		},
 		{
@@ -84,7 +89,7 @@ func TestEveryRegionErrorIsClassified(t *testing.T) {
 			want: errorAction{reason: noLeader},
 		},
 		{
-			err:  &errorpb.Error{Message: "new"},
+			err:  &errorpb.Error{Message: "new"}, // a kind that the client doesn't know
 			want: errorAction{cause: errRegionMoved, reason: staleRegion},
 		},
 	} {
@@ -94,8 +99,8 @@ func TestEveryRegionErrorIsClassified(t *testing.T) {
 
 // scriptedTransport is a transport that returns the next region error for each attempt.
 type scriptedTransport struct {
-	answers []*errorpb.Error
-	sent    []time.Duration // since began
+	answers []*errorpb.Error // nil is a success; the last answer is repeated forever
+	sent    []time.Duration  // when each attempt was sent, counted from began
 	began   time.Time
 }
 
@@ -139,6 +144,7 @@ func TestServerIsBusyBackoffIsKept(t *testing.T) {
 func TestFirstLeaderHintIsFollowedWithoutBackoff(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		r := reg("1 .-. 1")
+		// moved returns the error that names the peer on a store as the leader.
 		moved := func(store int) *errorpb.Error {
 			p := r.Peers[store-1]
 			return &errorpb.Error{NotLeader: &errorpb.NotLeader{Leader: regionpb.FromPeer(p)}}
@@ -147,12 +153,15 @@ func TestFirstLeaderHintIsFollowedWithoutBackoff(t *testing.T) {
 		defer c.Close()
 		require.NoError(t, c.Raw().Put(t.Context(), []byte("a"), nil))
 		require.Len(t, s.sent, 4)
+		// Only the first retry has no delay.
 		assert.Zero(t, s.sent[1])
 		assert.NotZero(t, s.sent[2])
 		assert.Greater(t, s.sent[3], s.sent[2])
 	})
 }
 
+// A job sends two keys, one after the other. The first key fails four times, so its delays grow
+// (attempts 0 to 4). The second key fails once (attempts 5 and 6), and gets the shortest delay.
 func TestBackoffStartsAgainAfterProgress(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		electing := &errorpb.Error{StaleCommand: &errorpb.StaleCommand{}}
@@ -180,9 +189,10 @@ func TestCallWithoutDeadlineUsesDefaultTimeout(t *testing.T) {
 		err := c.Raw().Put(t.Context(), []byte("a"), nil)
 		assert.ErrorIs(t, err, context.DeadlineExceeded)
 		assert.Equal(t, DefaultTimeout, time.Since(s.began))
-		n := len(s.sent)
-		assert.GreaterOrEqual(t, n, 20)
-		assert.LessOrEqual(t, n, 200)
+		// The client has kept trying, but with delays.
+		attempts := len(s.sent)
+		assert.GreaterOrEqual(t, attempts, 20)
+		assert.LessOrEqual(t, attempts, 200)
 	})
 }
 

@@ -18,7 +18,7 @@ import (
 	scheduler "tinykv/scheduler/client"
 )
 
-// effect is whether a request may be sent twice.
+// effect says what a request does to the data, and so whether the client may send it twice.
 type effect uint8
 
 const (
@@ -32,7 +32,7 @@ const (
 )
 
 // builder builds the request for a region. Each attempt calls it, since the region may have
-// changed.
+// changed. kv is the header of the request, which names the region and the peer.
 type builder func(at regionLocation, kv *kvrpcpb.Context) request
 
 // outcome is the result of one attempt: a response or an error.
@@ -50,13 +50,15 @@ type outcome struct {
 }
 
 // sendOnce sends a request to the cached leader once, and updates the cache from the response.
-// begun is when the call began.
+// begun is the time of the call's first attempt.
 func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocation, build builder) outcome {
 	if c.followerReads {
 		if res, served := c.readFromFollower(ctx, at, build); served {
 			return outcome{res: res}
 		}
 	}
+
+	// Find the address of the leader's store.
 	addr, err := c.storeAddress(ctx, at.Peer.StoreID)
 	if errors.Is(err, scheduler.ErrUnknownStore) {
 		c.updateCache(at, errorAction{cause: errRegionMoved})
@@ -66,17 +68,22 @@ func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocatio
 		c.markUnreachable(at) // the address of the next peer may be known
 		return outcome{err: err, retry: true, reason: unreachable}
 	}
+
+	// Build the request and send it.
 	rc := c.requestContext(at)
 	req := build(at, rc)
 	req.waited = time.Since(begun)
-	// This limit stops the store from working for a client that has given up: the requests of a
-	// stream have no deadline of their own.
+	// This limit stops the store from working for a client that has given up. The deadline of ctx
+	// can't do that if the request shares a gRPC stream with other requests.
 	rc.MaxExecutionDurationMs = uint64(max(1, req.timeout(ctx).Milliseconds()))
 	res, err := c.sendToLeader(ctx, at, addr, req)
 	if err != nil {
 		return c.sendFailed(ctx, at, addr, req, err)
 	}
-	if isUndetermined(res) { // its region error doesn't mean that the command had no effect
+
+	// Interpret the response. An undetermined response is checked first: it has a region error too,
+	// but its command may have taken effect.
+	if isUndetermined(res) {
 		return outcome{
 			err:          fmt.Errorf("store %d at %s lost the command", at.Peer.StoreID, addr),
 			retry:        true,
@@ -88,7 +95,7 @@ func (c *Client) sendOnce(ctx context.Context, begun time.Time, at regionLocatio
 		return c.regionFailed(at, addr, e)
 	}
 	c.mu.Lock()
-	c.cache.Correct(at, nil)
+	c.cache.Correct(at, nil) // without an error, this records that the peer responds
 	c.mu.Unlock()
 	return outcome{res: res}
 }
@@ -114,6 +121,7 @@ func (c *Client) regionFailed(at regionLocation, addr string, e *errorpb.Error) 
 	}
 }
 
+// requestContext returns the header of a request to at.Peer.
 func (c *Client) requestContext(at regionLocation) *kvrpcpb.Context {
 	return &kvrpcpb.Context{
 		RegionId: at.Region.ID, RegionEpoch: regionpb.FromEpoch(at.Region.Epoch), Peer: regionpb.FromPeer(at.Peer),
@@ -123,10 +131,12 @@ func (c *Client) requestContext(at regionLocation) *kvrpcpb.Context {
 
 // sendFailed returns the outcome of an attempt without a response.
 func (c *Client) sendFailed(ctx context.Context, at regionLocation, addr string, req request, err error) outcome {
-	var un unsent
-	sent := !errors.As(err, &un)
+	var notSent unsent
+	sent := !errors.As(err, &notSent)
 	if deadline, ok := ctx.Deadline(); ok && !time.Now().Before(deadline) {
-		<-ctx.Done() // the store may cancel the call just before the timer of ctx fires
+		// The store may cancel the call at the deadline, just before the timer of ctx fires. Wait
+		// for that timer, so that c.ended reports the timeout.
+		<-ctx.Done()
 	}
 	if err := c.ended(ctx); err != nil {
 		// The store may hang, so send the next call to another store. Otherwise a caller whose
@@ -137,15 +147,16 @@ func (c *Client) sendFailed(ctx context.Context, at regionLocation, addr string,
 		}
 		return outcome{err: err, undetermined: sent}
 	}
-	s := status.Convert(err)
-	text := fmt.Errorf("%s to store %d at %s: %s", req.name, at.Peer.StoreID, addr, s.Message())
-	switch s.Code() {
+
+	grpcStatus := status.Convert(err)
+	failure := fmt.Errorf("%s to store %d at %s: %s", req.name, at.Peer.StoreID, addr, grpcStatus.Message())
+	switch grpcStatus.Code() {
 	case codes.Unimplemented, codes.InvalidArgument, codes.ResourceExhausted, codes.PermissionDenied,
 		codes.Unauthenticated:
-		return outcome{err: fmt.Errorf("%w: %w", ErrRefused, text)}
+		return outcome{err: fmt.Errorf("%w: %w", ErrRefused, failure)}
 	}
-	c.markUnreachable(at) // the next attempt goes to another store, so the first one needs no delay
-	return outcome{err: text, retry: true, undetermined: sent, reason: unreachable, noBackoff: true}
+	c.markUnreachable(at) // the next attempt goes to another store, so the first retry needs no delay
+	return outcome{err: failure, retry: true, undetermined: sent, reason: unreachable, noBackoff: true}
 }
 
 // wait waits before the next attempt. With noBackoff, the first retry for each reason has no delay.
@@ -157,22 +168,24 @@ func (c *Client) wait(ctx context.Context, b *backoff, o outcome) error {
 	return c.sleep(ctx, b.next(o.reason, o.backoffHint))
 }
 
-// locateFunc finds the region of a request. Each attempt calls it.
+// locateFunc finds the region of a request. Each attempt calls it. It returns false if the
+// scheduler knows no such region at present.
 type locateFunc func(ctx context.Context) (regionLocation, bool, error)
 
-// call retries until the region has answered or ctx has ended.
+// call sends a request to one region, and retries until the region has answered or ctx has ended.
+// It also returns the location of the last attempt. The argument what names the call in errors.
 func (c *Client) call(
 	ctx context.Context, what string, effect effect, find locateFunc, build builder,
 ) (response, regionLocation, error) {
 	b := c.newBackoff()
 	begun := time.Now()
-	var last error
+	var last error // the failure that a timeout error will name
 	for {
 		at, o := c.locateAndSend(ctx, begun, find, build)
 		if o.err == nil {
 			return o.res, at, nil
 		}
-		// An earlier error explains more than a timeout.
+		// A timeout doesn't replace an earlier error, because the earlier error explains more.
 		onlyTimeout := o.err == ctx.Err()
 		hidesEarlier := last != nil && errors.Is(o.err, ctx.Err())
 		if !onlyTimeout && !hidesEarlier {
@@ -194,6 +207,7 @@ func (c *Client) call(
 
 var errNoRegion = errors.New("the scheduler knows no region for the key at present (is a store running?)")
 
+// locateAndSend makes one attempt of call.
 func (c *Client) locateAndSend(
 	ctx context.Context, begun time.Time, find locateFunc, build builder,
 ) (regionLocation, outcome) {

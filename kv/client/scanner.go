@@ -1,12 +1,13 @@
-// The pages of a scan, in order.
+// A scan reads its range in pages. A page is the result of one request to one region. The scanner
+// returns the pages in order, and requests some of them ahead of time:
 //
 //	region 1         region 2         region 3         region 4
 //	page page page   page page        page             page
 //	└ being read ┘   └──── the first page of each is read ahead ────
 //
 // A scan starts without reading ahead. The more regions it has read, the more it reads ahead: a
-// short scan sends no needless request, and a long one doesn't wait for each region. Its pages grow
-// for the same reason.
+// short scan sends no needless request, and a long scan doesn't wait for each region. For the same
+// reason, the pages start small and grow.
 
 package client
 
@@ -30,8 +31,8 @@ type pageReader interface {
 	// firstRegion returns the range of the region in which a scan begins, or false if that is
 	// unknown.
 	firstRegion(ctx context.Context, opts ScanOptions) (region.Range, bool)
-	// page returns up to limit pairs of one region, or fewer if they are large, and where the scan
-	// continues, if it does.
+	// page returns up to limit pairs of one region, or fewer if they are large. If more is true,
+	// the scan continues at the key next.
 	page(ctx context.Context, opts ScanOptions, limit int) (pairs []Pair, next []byte, more bool, err error)
 }
 
@@ -40,8 +41,8 @@ type scanner struct {
 	c      *Client
 	reader pageReader
 	parts  []scanPart  // the parts of consecutive regions, in the order of the scan
-	rest   ScanOptions // what follows the parts
-	done   bool        // nothing follows the parts
+	rest   ScanOptions // the range after the last part
+	done   bool        // the last part reaches the end of the scan, so rest is unused
 	window int         // how many parts are read at once
 	limit  int         // the most pairs in a page
 }
@@ -49,7 +50,7 @@ type scanner struct {
 // scanPart is what is left of the scan in one region.
 type scanPart struct {
 	opts ScanOptions
-	page <-chan page // nil: not requested yet
+	page <-chan page // delivers the part's next page; nil if that page is not requested yet
 }
 
 // page is the result of pageReader.page.
@@ -70,6 +71,7 @@ func (s *scanner) more() bool { return len(s.parts) > 0 || !s.done }
 // next returns the next page, which may be empty. limit is how many pairs the caller still wants;
 // the page may hold more.
 func (s *scanner) next(ctx context.Context, limit int) ([]Pair, error) {
+	// Fill the window with parts, and request a page for each part that has no request under way.
 	for !s.done && len(s.parts) < s.window {
 		s.addPart(ctx)
 	}
@@ -78,6 +80,8 @@ func (s *scanner) next(ctx context.Context, limit int) ([]Pair, error) {
 			p.page = s.read(ctx, p.opts, min(limit, s.limit))
 		}
 	}
+
+	// Wait for the page of the first part.
 	first := &s.parts[0]
 	got := <-first.page
 	switch {
@@ -86,7 +90,7 @@ func (s *scanner) next(ctx context.Context, limit int) ([]Pair, error) {
 	case got.more:
 		first.opts.Start = got.next
 		first.page = nil
-	default:
+	default: // the first part is complete
 		s.parts = s.parts[1:]
 		s.window = min(2*s.window, maxGroupsAtOnce)
 	}
@@ -94,6 +98,7 @@ func (s *scanner) next(ctx context.Context, limit int) ([]Pair, error) {
 	return got.pairs, nil
 }
 
+// growPages doubles the limit of a page if the last page was full and had few bytes.
 func (s *scanner) growPages(last []Pair) {
 	size := 0
 	for _, p := range last {
@@ -105,7 +110,8 @@ func (s *scanner) growPages(last []Pair) {
 }
 
 // addPart divides the rest of the scan at the end of its first region. If the region is unknown,
-// all of the rest becomes a part: reading it waits for the region, or returns the error.
+// all of the rest becomes one part. The read of that part then waits until the region is known, or
+// returns the error.
 func (s *scanner) addPart(ctx context.Context) {
 	part := s.rest
 	s.done = true
@@ -118,8 +124,8 @@ func (s *scanner) addPart(ctx context.Context) {
 	s.parts = append(s.parts, scanPart{opts: part})
 }
 
-// read requests a page. The region may have changed since addPart; the reader then reads the first
-// region that is left.
+// read requests a page in the background. If the part's region has split since addPart, the page
+// comes from the first of the new regions, and later pages cover the rest of the part.
 func (s *scanner) read(ctx context.Context, opts ScanOptions, limit int) <-chan page {
 	result := make(chan page, 1)
 	go func() {

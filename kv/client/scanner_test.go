@@ -1,3 +1,5 @@
+// A test of how the scanner chooses the sizes of its pages.
+
 package client
 
 import (
@@ -11,7 +13,8 @@ import (
 	"tinykv/kv/region"
 )
 
-// endlessRegion fills each page with copies of one pair.
+// endlessRegion is a pageReader whose only region never ends. It fills each page with copies of one
+// pair.
 type endlessRegion Pair
 
 func (endlessRegion) firstRegion(context.Context, ScanOptions) (region.Range, bool) {
@@ -25,7 +28,8 @@ func (r endlessRegion) page(_ context.Context, _ ScanOptions, limit int) ([]Pair
 func TestPagesOfAScanGrowWhileTheyAreSmall(t *testing.T) {
 	c, _ := newScriptedClient(t)
 	defer c.Close()
-	// For each size of a value: the numbers of pairs in the first pages.
+	// The map goes from the size of a value to the numbers of pairs in the first pages. The number
+	// doubles until it reaches maxPagePairs, or until a page is larger than smallPageBytes (1 MiB).
 	for valueBytes, want := range map[int][]int{
 		1:    {1024, 2048, 4096, 8192, 16384, 32768, 65536, 65536},
 		500:  {1024, 2048, 4096, 4096},

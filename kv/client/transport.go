@@ -1,4 +1,5 @@
-// The connections to the stores. Each carries unary calls or a stream of frames.
+// The connections to the stores. A request travels either as a unary gRPC call of its own, or in a
+// frame: a message on a gRPC stream that holds several requests (see frames.go).
 
 package client
 
@@ -24,7 +25,7 @@ const maxMessageBytes = 256 << 20
 // windowBytes is how much a store may send before the client has read it.
 const windowBytes = 4 << 20
 
-// connections implements transport.
+// connections implements transport with gRPC. It connects to a store at the first request for it.
 type connections struct {
 	opts Options
 	dial []grpc.DialOption
@@ -37,13 +38,14 @@ type connections struct {
 // store is the connections to one address, which are used in turn.
 type store struct {
 	conns []*connection
-	next  atomic.Uint64
+	next  atomic.Uint64 // counts the requests, to choose a connection
 }
 
+// connection is one gRPC connection to a store.
 type connection struct {
 	grpc   *grpc.ClientConn
 	kv     tikvpb.TikvClient
-	frames *frames // nil: unary calls
+	frames *frames // nil if all requests are unary calls
 }
 
 func newConnections(opts Options) *connections {
@@ -70,7 +72,8 @@ func (cs *connections) send(ctx context.Context, addr string, req request) (resp
 	if err != nil {
 		return nil, err
 	}
-	// consecutive requests use the same connection, so that they can share a packet
+	// maxFrameRequests consecutive requests use the same connection, so that they can share a
+	// packet. Then the next connection has its turn.
 	turn := s.next.Add(1) / maxFrameRequests
 	conn := s.conns[turn%uint64(len(s.conns))]
 	if conn.frames != nil && req.frame != nil {
@@ -89,6 +92,7 @@ type unsent struct{ error }
 
 func (u unsent) Unwrap() error { return u.error }
 
+// storeAt returns the connections to an address, and creates them at the first call.
 func (cs *connections) storeAt(addr string) (*store, error) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()

@@ -1,4 +1,5 @@
-// Transactions: the API over package percolator, with its goroutines and deadlines.
+// The API of transactions. Package percolator implements the protocol. This file adds deadlines,
+// retries, and the goroutines that send heartbeats and release locks.
 
 package client
 
@@ -18,7 +19,7 @@ type CommitMode = percolator.Mode
 // The modes. By default a transaction uses OnePhase, and falls back to a slower mode if it has to.
 const (
 	OnePhase    = percolator.OnePhase    // one round trip, if the transaction fits into one request
-	AsyncCommit = percolator.AsyncCommit // one round trip, if it has few keys
+	AsyncCommit = percolator.AsyncCommit // one round trip, if the transaction has few keys
 	TwoPhase    = percolator.TwoPhase    // two round trips
 )
 
@@ -28,7 +29,8 @@ const maxAge = time.Hour
 // rollbackWait bounds how long Rollback waits for the stores.
 const rollbackWait = 250 * time.Millisecond
 
-// optimisticAttempts is how often Run tries a transaction before it locks the keys first.
+// optimisticAttempts is how many attempts of Run may end in a conflict. Each later attempt begins
+// by locking the keys that the previous attempt has written.
 const optimisticAttempts = 3
 
 // Txn is a transaction: it reads one snapshot of all keys, and its writes become visible together
@@ -41,12 +43,15 @@ type Txn struct {
 	c         *Client
 	stores    mortalStores
 	core      *percolator.Transaction
-	readTS    uint64 // the timestamp of the snapshot: the start, except after lockFirst
-	stopBeats func() // nil: it has no locks yet
+	readTS    uint64 // the timestamp of the snapshot: the start timestamp, unless lockFirst has raised it
+	stopBeats func() // stops the heartbeats; nil until keepLocks starts them
 	released  bool   // finish has released the locks, or does so in the background
 
-	pessimistic  bool // see RunOptions
-	readUnlocked bool // it has read keys without locks, so a late lock in Commit could hide a conflict
+	pessimistic bool // see RunOptions
+	// readUnlocked is set once the transaction has read keys without locking them. Commit must then
+	// not lock the written keys first. Such a lock succeeds even if another transaction has written
+	// the key since the read, so that update would be lost.
+	readUnlocked bool
 }
 
 // Begin starts a transaction. It must be ended with Commit or Rollback.
@@ -69,8 +74,8 @@ type RunOptions struct {
 	// UPDATE does, and Commit locks the keys that were only written. Scan, Iterate and GetCommitted
 	// lock nothing; after them, keys that were only written can still conflict.
 	Pessimistic bool
-	// Attempts is how often f runs at most; 0: until the context ends. After the last attempt the
-	// error is its conflict.
+	// Attempts is how often RunWith calls its function at most. With 0, it tries until the context
+	// ends. If the last attempt has a conflict, RunWith returns that conflict.
 	Attempts int
 }
 
@@ -79,8 +84,8 @@ type RunOptions struct {
 // outside of the transaction. If f returns an error, the transaction is rolled back; f must return
 // the errors of the transaction, so that Run can begin again.
 //
-// A transaction that keeps losing conflicts doesn't starve. After three of them, Run locks the keys
-// that f has written before it calls f again. The snapshot is taken after these locks.
+// A transaction that keeps losing conflicts doesn't starve. After three conflicts, Run locks the
+// keys that f has written before it calls f again. The snapshot is taken after these locks.
 func (c *Client) Run(ctx context.Context, f func(*Txn) error) error {
 	return c.RunWith(ctx, RunOptions{}, f)
 }
@@ -92,7 +97,7 @@ func (c *Client) RunWith(ctx context.Context, opts RunOptions, f func(*Txn) erro
 	}
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
-	var contended [][]byte
+	var contended [][]byte // the keys that the next attempt locks before it calls f
 	for attempt := 0; ; attempt++ {
 		t, err := c.Begin(ctx)
 		if err != nil {
@@ -100,17 +105,21 @@ func (c *Client) RunWith(ctx context.Context, opts RunOptions, f func(*Txn) erro
 		}
 		t.pessimistic = opts.Pessimistic
 		err = t.run(ctx, contended, f)
-		// The old values of locked keys count towards the size, so a transaction that is too large
-		// may fit without these locks.
+
+		// Decide whether to try again. The old values of locked keys count towards the size, so a
+		// transaction that is too large may fit if it doesn't lock the contended keys.
 		tooLarge := len(contended) > 0 && errors.Is(err, percolator.ErrTooLarge)
 		mayRetry := IsConflict(err) || tooLarge
 		if !mayRetry || attempt+1 == opts.Attempts {
 			return err
 		}
-		// The next attempt may lock its keys first, in their sort order. Then it can't be the
-		// victim of a deadlock, which is how a pessimistic transaction fails.
+
+		// Decide whether the next attempt locks its keys first. A pessimistic transaction does so
+		// after its first failure, which is usually a deadlock. An attempt that locks all its keys
+		// in their sort order can't be the victim of a deadlock.
 		contended = nil
-		if !tooLarge && (opts.Pessimistic || attempt+1 >= optimisticAttempts) {
+		wantsLocks := opts.Pessimistic || attempt+1 >= optimisticAttempts
+		if wantsLocks && !tooLarge {
 			contended = t.core.Keys()
 		}
 		if waitErr := (txnStores{c}).Wait(ctx, attempt); waitErr != nil {
@@ -142,13 +151,13 @@ func (t *Txn) lockFirst(ctx context.Context, keys [][]byte) (err error) {
 	return err
 }
 
-// reader returns what the transaction sees now.
+// reader returns a view for one read: the transaction's own writes over the snapshot at readTS.
 func (t *Txn) reader() *percolator.Transaction { return t.core.AsOf(t.readTS) }
 
 // IsConflict reports whether a transaction has failed because of others, and may succeed when it
 // begins again.
 func IsConflict(err error) bool {
-	if errors.Is(err, ErrUndetermined) { // it might commit twice
+	if errors.Is(err, ErrUndetermined) { // a second attempt might commit the same writes twice
 		return false
 	}
 	return errors.As(err, new(*txn.WriteConflictError)) || errors.As(err, new(*txn.TxnLockNotFoundError)) ||
@@ -183,6 +192,7 @@ func (t *Txn) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 	return values, nil
 }
 
+// batchGet returns the values by key. A pessimistic transaction locks the keys first.
 func (t *Txn) batchGet(ctx context.Context, keys [][]byte) (map[string][]byte, error) {
 	if t.pessimistic {
 		if err := t.LockKeys(ctx, keys...); err != nil {
@@ -194,8 +204,8 @@ func (t *Txn) batchGet(ctx context.Context, keys [][]byte) (map[string][]byte, e
 
 // GetCommitted returns the value of key in the snapshot, without the transaction's own writes, and
 // the timestamp at which that value was committed. The timestamp is 0 if the key has no value.
-// Every Set changes it, even one of the same value, so it can serve as the version in a
-// compare-and-swap that spans two transactions.
+// Every committed Set changes the timestamp, even a Set of the same value. So the timestamp can
+// serve as the version in a compare-and-swap that spans two transactions.
 func (t *Txn) GetCommitted(ctx context.Context, key []byte) (value []byte, commitTS uint64, err error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -203,8 +213,8 @@ func (t *Txn) GetCommitted(ctx context.Context, key []byte) (value []byte, commi
 	return t.reader().GetCommitted(ctx, key)
 }
 
-// Set gives key a value when the transaction commits. Error: the transaction writes too much, or
-// has ended.
+// Set gives key a value when the transaction commits. It fails if the transaction writes too much,
+// or has ended.
 func (t *Txn) Set(key, value []byte) error { return t.core.Set(key, value) }
 
 // Delete removes key when the transaction commits.
@@ -212,20 +222,22 @@ func (t *Txn) Delete(key []byte) error { return t.core.Delete(key) }
 
 // LockAtCommit makes keys that the transaction has only read conflict as if it had written them:
 // Commit fails if another transaction has written or locked one of them since this one began. That
-// prevents write skew. The call sends nothing and never waits. It has no effect on a key of
-// LockKeys, which must be read after that call. Errors come from Set.
+// prevents write skew. The call sends nothing and never waits. It has the same errors as Set.
+//
+// LockAtCommit has no effect on a key that is also passed to LockKeys. Read such a key only after
+// LockKeys.
 func (t *Txn) LockAtCommit(keys ...[]byte) error { return t.core.LockAtCommit(keys...) }
 
 // LockKeys locks keys until the transaction ends. It waits for other transactions that have locked
-// any of them. Then the transaction sees the newest values of these keys, and can't conflict there.
-// After an error, roll the transaction back.
+// any of them. Then the transaction sees the newest values of these keys, and they can't cause a
+// conflict. After an error, roll the transaction back.
 //
 // One call locks its keys in their sort order. A transaction that locks only in that order never
 // gets ErrDeadlock: in a deadlock, another transaction gives way.
 func (t *Txn) LockKeys(ctx context.Context, keys ...[]byte) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
-	t.keepLocks() // the first keys may be locked long before the last
+	t.keepLocks() // start the heartbeats now: the first keys may be locked long before the last
 	return t.core.LockKeys(ctx, keys...)
 }
 
@@ -249,7 +261,7 @@ func (t *Txn) Commit(ctx context.Context) error {
 
 // lockWrites locks the keys that the transaction has written.
 func (t *Txn) lockWrites(ctx context.Context) error {
-	changes, err := t.core.Changes(nil, nil)
+	changes, err := t.core.Changes(nil, nil) // no bounds: all keys
 	if err != nil {
 		return err
 	}
@@ -276,8 +288,9 @@ func (t *Txn) Rollback() {
 	}
 }
 
-// finish releases the locks that are left, in the background if there aren't too many such
-// transactions. The channel is closed when that work has ended, and is nil if none was started.
+// finish stops the heartbeats, and releases the locks that Commit or Rollback has left. It releases
+// them in a goroutine, unless the client already has too many such goroutines. The returned channel
+// is closed when the goroutine ends. It is nil if finish has started no goroutine.
 func (t *Txn) finish() (released <-chan struct{}) {
 	if t.stopBeats != nil {
 		t.stopBeats()
@@ -289,7 +302,7 @@ func (t *Txn) finish() (released <-chan struct{}) {
 	release := func() {
 		ctx, cancel := withDeadline(t.c.ctx)
 		defer cancel()
-		_ = t.core.Finish(ctx) // otherwise the next client that meets the locks does it
+		_ = t.core.Finish(ctx) // if this fails, the next client that meets the locks releases them
 	}
 	if !t.c.unfinished.TryAcquire(1) {
 		release()
@@ -304,7 +317,8 @@ func (t *Txn) finish() (released <-chan struct{}) {
 	return done
 }
 
-// keepLocks sends heartbeats until the transaction ends. A short transaction needs none.
+// keepLocks starts the heartbeats, which keep the transaction's locks from expiring. The first one
+// is sent after HeartbeatInterval, so a short transaction sends none. Later calls do nothing.
 func (t *Txn) keepLocks() {
 	if t.stopBeats != nil {
 		return

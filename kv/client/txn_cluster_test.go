@@ -1,5 +1,6 @@
-// A cluster in memory for transactions, in virtual time: real servers over one engine, and a
-// network with a latency, on which clients die.
+// The cluster on which the tests of transactions run, in memory and in virtual time. Its three
+// stores are real servers that share one engine, without Raft. Each client reaches them through a
+// link, which adds a latency and can simulate the death of the client.
 
 package client_test
 
@@ -31,25 +32,31 @@ import (
 	"tinykv/proto/pdpb"
 )
 
-// latency of a request to a store. The scheduler answers at once. So the time of a call is the
-// number of its round trips.
+// latency is the time of one round trip to a store. The scheduler answers at once. So a call that
+// takes n*latency has made n round trips.
 const latency = 10 * time.Millisecond
+
+// logicalBits is how many low bits of a timestamp are a counter. The other bits are Unix time in
+// milliseconds.
+const logicalBits = 18
 
 // txnCluster is a testCluster whose stores have transactions.
 type txnCluster struct {
 	*testCluster
 	t       testingT
 	engine  engine.Engine
-	lastTS  uint64
-	allTS   int // timestamps that clients got
-	entries int // batches that the stores wrote
-	terms   map[uint64]uint64
+	lastTS  uint64 // the newest timestamp that was allocated
+	allTS   int    // counts the timestamps that clients got
+	entries int    // counts the batches that the stores wrote
+	// terms counts the changes of leader, by region ID. The Raft term of a region is its count + 1.
+	terms map[uint64]uint64
 
 	beforeGet  func(engine.CF) // if not nil, it runs before each Get of a snapshot
 	afterWrite func() error    // if not nil, it gives the result of a write that has taken effect
 }
 
-// inVirtualTime runs a test with a cluster whose regions end at the keys bounds.
+// inVirtualTime runs a test with a new cluster. bounds are the keys at which one region ends and
+// the next one begins. With nil, the cluster has one region.
 func inVirtualTime(t *testing.T, bounds []string, test func(t *testing.T, cluster *txnCluster)) {
 	t.Helper()
 	virtualtime.Test(t, func(t *testing.T) { test(t, newTxnCluster(t, bounds)) })
@@ -65,6 +72,8 @@ func newTxnCluster(t testingT, bounds []string) *txnCluster {
 	cluster := &txnCluster{testCluster: newTestCluster(t, encoded...), t: t, engine: e, terms: map[uint64]uint64{}}
 	cluster.timestamps = cluster.allocate
 	timestamp := func(context.Context) (uint64, error) { return cluster.timestamp(1), nil }
+
+	// Replace the fake stores of testCluster by real servers.
 	for id := uint64(1); id <= 3; id++ {
 		s := server.New(storeStorage{cluster, id}, server.Options{Timestamp: timestamp})
 		cluster.stop[storeAddr(id)]()
@@ -77,7 +86,7 @@ func newTxnCluster(t testingT, bounds []string) *txnCluster {
 func (cluster *txnCluster) timestamp(count uint64) uint64 {
 	cluster.mu.Lock()
 	defer cluster.mu.Unlock()
-	cluster.lastTS = max(uint64(time.Now().UnixMilli())<<18, cluster.lastTS) + count
+	cluster.lastTS = max(uint64(time.Now().UnixMilli())<<logicalBits, cluster.lastTS) + count
 	return cluster.lastTS
 }
 
@@ -85,7 +94,7 @@ func (cluster *txnCluster) timestamp(count uint64) uint64 {
 func (cluster *txnCluster) allocate(count uint32) *pdpb.Timestamp {
 	ts := cluster.timestamp(uint64(count))
 	cluster.set(func() { cluster.allTS += int(count) })
-	return &pdpb.Timestamp{Physical: int64(ts >> 18), Logical: int64(ts & (1<<18 - 1))}
+	return &pdpb.Timestamp{Physical: int64(ts >> logicalBits), Logical: int64(ts & (1<<logicalBits - 1))}
 }
 
 // transfer makes another store the leader of the region of a key.
@@ -106,6 +115,7 @@ type storeStorage struct {
 	id uint64
 }
 
+// termSnapshot is a snapshot that knows the Raft term in which it was taken.
 type termSnapshot struct {
 	engine.Snapshot
 	term      uint64
@@ -130,7 +140,7 @@ func (s storeStorage) Snapshot(_ context.Context, rc *kvrpcpb.Context) (engine.S
 		return nil, err
 	}
 	snap, err := s.engine.Snapshot()
-	return termSnapshot{snap, s.terms[r.ID] + 1, s.beforeGet}, err
+	return termSnapshot{Snapshot: snap, term: s.terms[r.ID] + 1, beforeGet: s.beforeGet}, err
 }
 
 // Write implements server.Storage.
@@ -141,7 +151,7 @@ func (s storeStorage) Write(_ context.Context, rc *kvrpcpb.Context, batch *engin
 	if err != nil {
 		return err
 	}
-	if rc.GetTerm() != s.terms[r.ID]+1 {
+	if rc.GetTerm() != s.terms[r.ID]+1 { // the leader has changed since the request's snapshot
 		return &region.StaleCommandError{}
 	}
 	if batch.Size() > command.MaxSize { // it must fit into a log entry
@@ -162,7 +172,7 @@ func (s storeStorage) Write(_ context.Context, rc *kvrpcpb.Context, batch *engin
 	return nil
 }
 
-// region returns the region of a request, if this store leads it. Needs mu.
+// region returns the region of a request, if this store leads it. The caller must hold mu.
 func (s storeStorage) region(rc *kvrpcpb.Context) (region.Region, error) {
 	i := slices.IndexFunc(s.regions, func(r region.Region) bool { return r.ID == rc.GetRegionId() })
 	if i < 0 {
@@ -181,19 +191,20 @@ func (s storeStorage) region(rc *kvrpcpb.Context) (region.Region, error) {
 
 // link is the network between one client and the stores.
 type link struct {
-	sent atomic.Int64 // requests
-	// last is the number of the last request before the client dies, or 0. With lost, that request
-	// doesn't arrive either.
+	sent atomic.Int64 // counts the requests to stores; the first request has the number 1
+	// last is the number of the last request before the client dies, or 0 if the client lives. The
+	// store executes that request, but the response is lost. If lost is set, the request itself is
+	// lost.
 	last int64
 	lost bool
-	// arrives reports whether a request reaches its store before the client dies. nil: all requests
-	// do.
+	// arrives, if not nil, is called before a request is sent. If it returns false, the request is
+	// lost. Tests also use it to count, delay or change requests.
 	arrives func(req any) bool
 
-	// answer may change a response, or lose it by returning an error. nil: it does neither.
+	// answer, if not nil, may change a response, or lose it by returning an error.
 	answer func(reply any) error
 
-	at    int64 // the number of the request before which event happens
+	at    int64 // event is called before the request with this number
 	event func()
 }
 
@@ -217,7 +228,11 @@ func (l *link) intercept(
 	}
 	dead := l.last > 0 && n > l.last
 	lost := l.lost && n == l.last
-	if dead || lost || (l.arrives != nil && !l.arrives(req)) {
+	arrives := !dead && !lost
+	if arrives && l.arrives != nil {
+		arrives = l.arrives(req)
+	}
+	if !arrives {
 		time.Sleep(latency)
 		return errDead
 	}
@@ -241,13 +256,13 @@ func (cluster *txnCluster) connect(l *link) *client.Client {
 	})
 }
 
-// put commits pairs of a key and a value.
+// put writes pairs in one transaction. The arguments alternate: key, value, key, value.
 func put(t *testing.T, c *client.Client, pairs ...string) {
 	t.Helper()
 	require.NoError(t, c.Run(t.Context(), func(txn *client.Txn) error { return set(txn, pairs...) }))
 }
 
-// set sets pairs of a key and a value.
+// set calls txn.Set for each pair. The arguments alternate: key, value, key, value.
 func set(txn *client.Txn, pairs ...string) error {
 	for i := 0; i < len(pairs); i += 2 {
 		if err := txn.Set([]byte(pairs[i]), []byte(pairs[i+1])); err != nil {
@@ -275,14 +290,16 @@ func get(t *testing.T, txn *client.Txn, key string) string {
 	return string(value)
 }
 
+// txnKey returns a key in the encoding that the stores and the region boundaries use.
 func txnKey(key string) []byte { return mvcc.NewKey([]byte(key)) }
 
-// locks returns the locks that are left.
+// locks returns all locks that are in the engine.
 func (cluster *txnCluster) locks() []*txn.KeyIsLockedError {
 	snap, err := cluster.engine.Snapshot()
 	require.NoError(cluster.t, err)
 	defer snap.Close()
-	locks, err := txn.ScanLocks(snap, nil, nil, txn.MaxTimestamp, 0)
+	const noLimit = 0
+	locks, err := txn.ScanLocks(snap, nil, nil, txn.MaxTimestamp, noLimit)
 	assert.NoError(cluster.t, err)
 	return locks
 }

@@ -20,6 +20,8 @@ const (
 	CommitPrimary
 )
 
+// errDied stops the commit of CommitAndDie. It wraps ErrUndetermined, because after that error a
+// transaction leaves its locks as they are, just as a dead client would.
 var errDied = fmt.Errorf("%w: the client has died", ErrUndetermined)
 
 // CommitAndDie commits in two phases, but sends nothing after the given one, as if the process had
@@ -34,14 +36,15 @@ func (t *Txn) CommitAndDie(ctx context.Context, after CommitPhase) error {
 	return nil
 }
 
-// mortalStores is the percolator.Cluster of one transaction.
+// mortalStores is the percolator.Cluster of one transaction. It behaves like txnStores, unless
+// CommitAndDie has set diesAfter.
 type mortalStores struct {
 	txnStores
-	diesAfter CommitPhase // 0: never
+	diesAfter CommitPhase // 0 if the client doesn't die
 }
 
-// CommitPrimary implements percolator.Cluster. After ErrUndetermined, a transaction leaves its
-// locks as they are.
+// CommitPrimary implements percolator.Cluster. This call follows the prewrite, so the client can
+// die here after either phase.
 func (s *mortalStores) CommitPrimary(
 	ctx context.Context, keys [][]byte, startTS, commitTS uint64,
 ) (rest [][]byte, err error) {
@@ -49,7 +52,8 @@ func (s *mortalStores) CommitPrimary(
 	case Prewrite:
 		return nil, errDied
 	case CommitPrimary:
-		if _, err := s.txnStores.CommitPrimary(ctx, keys[:1], startTS, commitTS); err != nil {
+		onlyPrimary := keys[:1]
+		if _, err := s.txnStores.CommitPrimary(ctx, onlyPrimary, startTS, commitTS); err != nil {
 			return nil, err
 		}
 		return nil, errDied

@@ -1,5 +1,5 @@
-// Clients that die at each request of a transaction, while others use its keys. Regions that split
-// and leaders that change in between.
+// Tests of transactions under faults. A client dies in the middle of a commit while other clients
+// use its keys, or regions split and leaders change during a commit.
 
 package client_test
 
@@ -20,7 +20,7 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// crashKeys are in three regions.
+// crashKeys are in three regions of the cluster of eachRequest, which is split at g and p.
 var crashKeys = []string{"a", "b", "h", "x"}
 
 // setAll gives all crashKeys the same value.
@@ -42,8 +42,9 @@ func readAll(t *testing.T, txn *client.Txn) string {
 	return value
 }
 
-// eachRequest runs a test for request 1, 2, ... of a commit, until the commit no longer reaches
-// that request.
+// eachRequest runs test in each commit mode with request = 1, 2, ..., each time on a new cluster.
+// test injects a fault at that request of a commit, and reports whether the commit has sent so many
+// requests. When test reports false, eachRequest goes on to the next mode.
 func eachRequest(
 	t *testing.T, test func(t *testing.T, cluster *txnCluster, mode client.CommitMode, request int64) (reached bool),
 ) {
@@ -53,11 +54,13 @@ func eachRequest(
 			inVirtualTime(t, []string{"g", "p"}, func(t *testing.T, cluster *txnCluster) {
 				reached = test(t, cluster, mode, request)
 			})
-			require.Less(t, request, int64(100), name)
+			require.Less(t, request, int64(100), name) // no commit needs that many requests
 		}
 	}
 }
 
+// A client changes all keys from "old" to "new", and dies at one of its requests. Other clients
+// must always see the same value on all keys, and must be able to write the keys afterwards.
 func TestOthersFinishTheTransactionOfADeadClient(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		t.Run(fmt.Sprintf("request lost=%v", lost), func(t *testing.T) {
@@ -67,6 +70,7 @@ func TestOthersFinishTheTransactionOfADeadClient(t *testing.T) {
 				setAll(t, first, "old")
 				require.NoError(t, first.Commit(t.Context()))
 
+				// The client dies during its commit, while other clients read.
 				l := &link{last: request, lost: lost}
 				txn := begin(t, cluster.connect(l))
 				txn.Mode = mode
@@ -82,6 +86,7 @@ func TestOthersFinishTheTransactionOfADeadClient(t *testing.T) {
 				err := txn.Commit(ctx)
 				readers.Wait()
 
+				// The keys agree with the result of Commit. ErrUndetermined allows either value.
 				value := readAll(t, begin(t, others))
 				what := fmt.Sprintf("%s, request %d, error %v", nameOf(mode), request, err)
 				switch {
@@ -90,11 +95,13 @@ func TestOthersFinishTheTransactionOfADeadClient(t *testing.T) {
 				case !errors.Is(err, client.ErrUndetermined):
 					assert.Equal(t, "old", value, what)
 				}
+
+				// The locks of the dead client don't block a later transaction.
 				last := begin(t, others)
 				setAll(t, last, "last")
 				require.NoError(t, last.Commit(t.Context()), what)
 				assert.Equal(t, "last", readAll(t, begin(t, others)), what)
-				time.Sleep(time.Second)
+				time.Sleep(time.Second) // the commit releases its locks in the background
 				assert.Empty(t, cluster.locks(), what)
 				return l.sent.Load() >= request
 			})
@@ -104,8 +111,8 @@ func TestOthersFinishTheTransactionOfADeadClient(t *testing.T) {
 
 // A client dies between two steps of a commit. The primary is a; x is in another region.
 func TestOutcomeDependsOnTheLastStepOfADeadClient(t *testing.T) {
-	prewrites := func(req any) bool { return isA[*kvrpcpb.PrewriteRequest](req) }
-	primary := func(req any) bool {
+	isPrewrite := func(req any) bool { return isA[*kvrpcpb.PrewriteRequest](req) }
+	isForPrimary := func(req any) bool {
 		switch req := req.(type) {
 		case *kvrpcpb.PrewriteRequest:
 			return string(req.Mutations[0].Key) == "a"
@@ -117,22 +124,22 @@ func TestOutcomeDependsOnTheLastStepOfADeadClient(t *testing.T) {
 	kinds := []string{"optimistic", "async", "pessimistic"}
 	for _, dies := range []struct {
 		after   string
-		arrives func(req any) bool
-		want    []string // what others read then, by kind of transaction
+		arrives func(req any) bool // selects the requests that the client sends before it dies
+		want    []string           // what other clients read afterwards, for each element of kinds
 	}{
 		{
 			after:   "the prewrite of the primary",
-			arrives: func(req any) bool { return prewrites(req) && primary(req) },
+			arrives: func(req any) bool { return isPrewrite(req) && isForPrimary(req) },
 			want:    []string{"old", "old", "old"},
 		},
 		{
 			after:   "the prewrite of the secondary",
-			arrives: prewrites,
+			arrives: isPrewrite,
 			want:    []string{"old", "new", "old"},
 		},
 		{
 			after:   "the commit of the primary",
-			arrives: func(req any) bool { return prewrites(req) || primary(req) },
+			arrives: func(req any) bool { return isPrewrite(req) || isForPrimary(req) },
 			want:    []string{"new", "new", "new"},
 		},
 	} {
@@ -167,6 +174,7 @@ func TestOutcomeDependsOnTheLastStepOfADeadClient(t *testing.T) {
 	}
 }
 
+// isA reports whether value has the type T.
 func isA[T any](value any) bool {
 	_, ok := value.(T)
 	return ok
@@ -180,6 +188,7 @@ func TestCommitSurvivesASplitAndANewLeaderAtEachRequest(t *testing.T) {
 		before := l.sent.Load()
 		l.at = before + request
 		l.event = func() {
+			// The new regions get the IDs 10 and 11. Then stores 2 and 3 become leaders.
 			cluster.split(string(txnKey("aa")), 10)
 			cluster.split(string(txnKey("j")), 11)
 			cluster.transfer("b", 2)
@@ -191,9 +200,9 @@ func TestCommitSurvivesASplitAndANewLeaderAtEachRequest(t *testing.T) {
 		require.NoError(t, txn.Commit(t.Context()))
 		time.Sleep(time.Second) // the commit releases its locks in the background
 		assert.Empty(t, cluster.locks())
-		last := l.sent.Load()
+		lastOfCommit := l.sent.Load()
 		assert.Equal(t, "new", readAll(t, begin(t, c)))
-		return last >= l.at
+		return lastOfCommit >= l.at
 	})
 }
 
@@ -203,13 +212,16 @@ func TestLongTransactionKeepsItsLocksAndADeadOneLosesThem(t *testing.T) {
 		var dead atomic.Bool
 		txn := begin(t, cluster.connect(&link{arrives: func(any) bool { return !dead.Load() }}))
 		require.NoError(t, txn.LockKeys(t.Context(), []byte("a"), []byte("z")))
+
+		// While the client lives, its heartbeats keep the locks, so another transaction times out.
 		time.Sleep(10 * time.Minute)
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
-		waits := begin(t, others)
-		require.Error(t, waits.LockKeys(ctx, []byte("z")))
-		waits.Rollback()
+		waiter := begin(t, others)
+		require.Error(t, waiter.LockKeys(ctx, []byte("z")))
+		waiter.Rollback()
 
+		// The client dies. Its locks expire 10 seconds after the last heartbeat.
 		dead.Store(true)
 		start := time.Now()
 		next := begin(t, others)
@@ -221,6 +233,8 @@ func TestLongTransactionKeepsItsLocksAndADeadOneLosesThem(t *testing.T) {
 	})
 }
 
+// The client's heartbeats are lost. In the first run, another client waits until the lock expires,
+// and writes 10. So the first run can't commit, and a later run increments 10 to 11.
 func TestRunBeginsAgainAfterItsLockHasExpired(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{arrives: func(req any) bool { return !isA[*kvrpcpb.TxnHeartBeatRequest](req) }})
@@ -240,7 +254,7 @@ func TestRunBeginsAgainAfterItsLockHasExpired(t *testing.T) {
 func TestCommitIsUndeterminedIfItsLeaderStepsDown(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		cluster.afterWrite = func() error {
-			clear(cluster.leaders)
+			clear(cluster.leaders) // no store leads any more, so no retry can learn the outcome
 			return &region.UndeterminedError{}
 		}
 		txn := begin(t, cluster.connect(&link{}))
@@ -249,6 +263,8 @@ func TestCommitIsUndeterminedIfItsLeaderStepsDown(t *testing.T) {
 	})
 }
 
+// The commit of the primary succeeds, but its response is lost. The client sends the commit again,
+// and gets an error. The client must not roll back the other keys because of that error.
 func TestTransactionStaysAtomicIfARepeatedCommitFails(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		commits := 0
@@ -268,13 +284,14 @@ func TestTransactionStaysAtomicIfARepeatedCommitFails(t *testing.T) {
 		txn.Mode = client.TwoPhase
 		setAll(t, txn, "new")
 		assert.ErrorIs(t, txn.Commit(t.Context()), client.ErrUndetermined)
-		require.NoError(t, writer.Close()) // it waits for the background work of the transaction
+		require.NoError(t, writer.Close()) // Close waits for the background work of the transaction
 		assert.Equal(t, "new", readAll(t, begin(t, cluster.connect(&link{}))))
 	})
 }
 
-// The store of x allows an async commit, 5 seconds from now. The store of the primary demands two
-// phases.
+// Two clients read at timestamps in the future: x 5 seconds ahead, and the primary a 50 seconds
+// ahead. A fast commit of these keys would land above those reads, where the next transaction would
+// miss it. So the commit must fall back to two phases, and the next reader must see both writes.
 func TestFallbackToTwoPhasesCommitsAboveAReadOfTheFuture(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
@@ -283,7 +300,7 @@ func TestFallbackToTwoPhasesCommitsAboveAReadOfTheFuture(t *testing.T) {
 			cluster.transfer(key, stores[key])
 			future := cluster.connect(&link{arrives: func(req any) bool {
 				// Move the timestamp of the read into the future.
-				req.(*kvrpcpb.BatchGetRequest).Version = uint64(time.Now().Add(ahead).UnixMilli()) << 18
+				req.(*kvrpcpb.BatchGetRequest).Version = uint64(time.Now().Add(ahead).UnixMilli()) << logicalBits
 				return true
 			}})
 			get(t, begin(t, future), key)

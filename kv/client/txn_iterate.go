@@ -22,13 +22,13 @@ func (t *Txn) Iterate(ctx context.Context, opts ScanOptions) iter.Seq2[Pair, err
 		return func(yield func(Pair, error) bool) { yield(Pair{}, err) }
 	}
 	snapshot := snapshotReader{t.c, t.reader().Snapshot}
-	stored := t.c.all(ctx, snapshot, opts, math.MaxInt)
+	stored := t.c.all(ctx, snapshot, opts, math.MaxInt) // no limit
 	return merge(opts, changes, stored)
 }
 
-// IterateAt yields the pairs of a range as of a timestamp of the scheduler, and ends after an
-// error. The stores refuse it once the safe point has passed the timestamp: see HoldSafePoint of
-// the scheduler's client.
+// IterateAt yields the pairs of a range as they were at ts, and ends after an error. ts must be a
+// timestamp from the scheduler. The stores refuse the read once the safe point of garbage
+// collection has passed ts. HoldSafePoint of the scheduler's client prevents that.
 func (c *Client) IterateAt(ctx context.Context, ts uint64, opts ScanOptions) iter.Seq2[Pair, error] {
 	snapshot := percolator.Snapshot{Cluster: txnStores{c}, TS: ts}
 	return c.all(ctx, snapshotReader{c, snapshot}, opts, math.MaxInt)
@@ -43,9 +43,11 @@ func (t *Txn) Scan(ctx context.Context, opts ScanOptions, limit int) ([]Pair, er
 	if err != nil {
 		return nil, err
 	}
+
+	// Each delete of the transaction may hide a stored pair, so ask for one more pair per delete.
 	storedLimit := limit
 	for _, c := range changes {
-		if !c.Found && storedLimit < math.MaxInt { // a delete may hide a stored pair
+		if !c.Found && storedLimit < math.MaxInt {
 			storedLimit++
 		}
 	}
@@ -54,18 +56,20 @@ func (t *Txn) Scan(ctx context.Context, opts ScanOptions, limit int) ([]Pair, er
 	return firstPairs(merge(opts, changes, stored), limit)
 }
 
-// beginScan returns the transaction's changes in a range, in the order of the scan.
+// beginScan returns the transaction's changes in a range, in the order of the scan. It also records
+// that the transaction reads keys without locks.
 func (t *Txn) beginScan(opts ScanOptions) ([]percolator.Change, error) {
 	t.readUnlocked = true
 	if !opts.Reverse {
 		return t.core.Changes(opts.Start, opts.End)
 	}
-	changes, err := t.core.Changes(opts.End, opts.Start)
+	changes, err := t.core.Changes(opts.End, opts.Start) // in a reverse scan, End is the lower bound
 	slices.Reverse(changes)
 	return changes, err
 }
 
-// merge yields the stored pairs with the changes. Both are in the order of the scan.
+// merge yields the stored pairs with the transaction's changes applied: a change adds, replaces or
+// removes a pair. Both changes and stored must be in the order of the scan.
 func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair, error]) iter.Seq2[Pair, error] {
 	before := func(a, b []byte) bool {
 		if opts.Reverse {
@@ -74,7 +78,7 @@ func merge(opts ScanOptions, changes []percolator.Change, stored iter.Seq2[Pair,
 		return bytes.Compare(a, b) < 0
 	}
 	return func(yield func(Pair, error) bool) {
-		left := changes
+		left := changes // the changes that are not merged yet
 		// yieldChange takes the next change, and yields it unless it leaves the key without a
 		// value. It reports whether the iteration goes on.
 		yieldChange := func() bool {

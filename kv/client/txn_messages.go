@@ -1,4 +1,6 @@
-// Messages of the transactional calls: requests and errors of package txn on the wire.
+// Conversions between the types of package txn and the protobuf messages of the transactional
+// calls. A function named toX converts a message to the Go type X. A function named fromX builds a
+// message from X.
 
 package client
 
@@ -45,6 +47,8 @@ func toTxnError(startTS uint64, errs ...*kvrpcpb.KeyError) error {
 		d := e.GetDeadlock()
 		return fmt.Errorf("%w: transaction %d has locked key %s and waits for this one",
 			ErrDeadlock, d.GetLockTs(), quoteKey(d.GetLockKey()))
+	// The protocol reports the remaining errors only as text. The next three all mean that the
+	// transaction has lost a lock.
 	case e.GetRetryable() != "",
 		strings.HasPrefix(e.GetAbort(), "PessimisticLockNotFound"),
 		strings.HasPrefix(e.GetAbort(), "PessimisticLockRolledBack"):
@@ -69,17 +73,21 @@ func toLock(l *kvrpcpb.LockInfo) mvcc.Lock {
 	}
 }
 
+// toTxnPairs converts the pairs that a read has returned. A pair has a value or an error, such as a
+// lock that blocks the read.
 func toTxnPairs(messages []*kvrpcpb.KvPair) []txn.Pair {
 	pairs := make([]txn.Pair, len(messages))
 	for i, m := range messages {
 		pairs[i] = txn.Pair{Key: m.GetKey(), Value: nonNil(m.GetValue()), CommitTS: m.GetCommitTs()}
 		if m.GetError() != nil {
-			pairs[i] = txn.Pair{Key: m.GetKey(), Err: toTxnError(0, m.GetError())}
+			const unknownStartTS = 0
+			pairs[i] = txn.Pair{Key: m.GetKey(), Err: toTxnError(unknownStartTS, m.GetError())}
 		}
 	}
 	return pairs
 }
 
+// operations maps the operations of package txn to the operations of the protocol.
 var operations = map[txn.Op]kvrpcpb.Op{
 	txn.OpPut:            kvrpcpb.Op_Put,
 	txn.OpDelete:         kvrpcpb.Op_Del,
@@ -106,11 +114,11 @@ func fromPrewrite(kv *kvrpcpb.Context, req txn.PrewriteRequest) *kvrpcpb.Prewrit
 	for i, mutation := range req.Mutations {
 		op := operations[mutation.Op]
 		m.Mutations = append(m.Mutations, &kvrpcpb.Mutation{Op: op, Key: mutation.Key, Value: mutation.Value})
-		if req.ForUpdateTS > 0 {
+		if req.ForUpdateTS > 0 { // the transaction has taken pessimistic locks
 			action := kvrpcpb.PrewriteRequest_PessimisticAction(mutation.Check)
 			m.PessimisticActions = append(m.PessimisticActions, action)
 		}
-		if mutation.ForUpdateTS > 0 {
+		if mutation.ForUpdateTS > 0 { // the key must still have the lock with this timestamp
 			constraint := &kvrpcpb.PrewriteRequest_ForUpdateTSConstraint{
 				Index:               uint32(i),
 				ExpectedForUpdateTs: mutation.ForUpdateTS,
@@ -121,8 +129,9 @@ func fromPrewrite(kv *kvrpcpb.Context, req txn.PrewriteRequest) *kvrpcpb.Prewrit
 	return m
 }
 
-// fromLockRequest returns the message for a part of a request for pessimistic locks, which has
-// Force. The store may keep it in its queue for as long as it likes.
+// fromLockRequest returns the message that takes pessimistic locks on part, some of the keys of
+// req. It assumes that req.Force is set. The message has the greatest possible WaitTimeout, so only
+// the store's own limit ends the wait for a lock.
 func fromLockRequest(kv *kvrpcpb.Context, req txn.LockRequest, part []txn.LockKey) *kvrpcpb.PessimisticLockRequest {
 	m := &kvrpcpb.PessimisticLockRequest{
 		Context:          kv,

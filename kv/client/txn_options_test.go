@@ -1,5 +1,5 @@
-// What applications add to plain transactions: locks at the commit, commit timestamps, limits, and
-// the options of RunWith.
+// Tests of the optional features of transactions: LockAtCommit, GetCommitted, the limit of Scan,
+// and the options of RunWith.
 
 package client_test
 
@@ -16,6 +16,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
+// Two transactions run at the same time. The first one depends on a and writes z. The second one
+// depends on z and writes a. They write different keys, so only LockAtCommit makes them conflict.
 func TestLockAtCommitPreventsWriteSkew(t *testing.T) {
 	for name, mode := range modes {
 		for _, withLockKeys := range []bool{false, true} {
@@ -25,10 +27,12 @@ func TestLockAtCommitPreventsWriteSkew(t *testing.T) {
 					put(t, c, "a", "old")
 					first, second := begin(t, c), begin(t, c)
 					first.Mode, second.Mode = mode, mode
+
 					require.NoError(t, first.LockAtCommit([]byte("a")))
 					assert.Equal(t, "old", get(t, first, "a"), "in the transaction")
 					require.NoError(t, set(first, "z", "first"))
 					require.NoError(t, first.Commit(t.Context()))
+
 					require.NoError(t, second.LockAtCommit([]byte("z")))
 					if withLockKeys {
 						require.NoError(t, second.LockKeys(t.Context(), []byte("a")))
@@ -65,7 +69,8 @@ func TestCommitTimestampIsThatOfTheLastWrite(t *testing.T) {
 		}
 		assert.Zero(t, commitTS("a"), "before the first write")
 
-		// The writer dies after committing its primary, so the reader meets a lock on z.
+		// The writer dies after three requests: two prewrites and the commit of its primary a. So
+		// the reader meets a lock on z.
 		writer := begin(t, cluster.connect(&link{last: 3}))
 		writer.Mode = client.TwoPhase
 		require.NoError(t, set(writer, "a", "1", "z", "1"))
@@ -83,11 +88,13 @@ func TestCommitTimestampIsThatOfTheLastWrite(t *testing.T) {
 	})
 }
 
+// Random transactions set and delete keys in three regions. Before each commit, Scan with a random
+// start, direction and limit must agree with Iterate.
 func TestScanReturnsTheFirstPairsOfIterate(t *testing.T) {
 	inVirtualTime(t, []string{"e", "k"}, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
 		random := rand.New(rand.NewPCG(1, 2))
-		key := func() []byte { return []byte{byte('a' + random.IntN(16))} }
+		key := func() []byte { return []byte{byte('a' + random.IntN(16))} } // a letter from a to p
 		for range 100 {
 			txn := begin(t, c)
 			for range 4 {
@@ -133,7 +140,7 @@ func TestRunWithStopsAfterItsAttempts(t *testing.T) {
 		attempts := 0
 		err := c.RunWith(t.Context(), client.RunOptions{Attempts: 3}, func(txn *client.Txn) error {
 			attempts++
-			put(t, c, "a", "other")
+			put(t, c, "a", "other") // makes every attempt conflict
 			return set(txn, "a", "mine")
 		})
 		assert.True(t, client.IsConflict(err), "wanted a conflict, got %v", err)
@@ -141,6 +148,8 @@ func TestRunWithStopsAfterItsAttempts(t *testing.T) {
 	})
 }
 
+// Eight transactions write the same two keys at once. They wait for each other instead of
+// conflicting, even on the key that they write without reading it.
 func TestPessimisticRunNeedsOneAttempt(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
@@ -160,6 +169,8 @@ func TestPessimisticRunNeedsOneAttempt(t *testing.T) {
 	})
 }
 
+// Scan locks nothing, so another transaction can write a after the scan. The commit must fail,
+// because its new value is computed from the outdated one.
 func TestPessimisticRunLosesNoUpdateOfAScannedKey(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})

@@ -1,5 +1,5 @@
-// The stores and the scheduler as a transaction uses them: each command goes to the regions of its
-// keys.
+// txnStores connects package percolator to the real stores and the scheduler. It sends each command
+// to the regions of the command's keys. The interface percolator.Cluster documents the commands.
 
 package client
 
@@ -35,14 +35,17 @@ func (s txnStores) Now() time.Time { return time.Now() }
 // Wait implements percolator.Cluster.
 func (s txnStores) Wait(ctx context.Context, attempt int) error {
 	b := s.c.newBackoff()
-	b.attempts[locked] = attempt
+	b.attempts[locked] = attempt // the delay doubles with each earlier attempt
 	return s.c.sleep(ctx, b.next(locked, 0))
 }
 
 // txnKey returns a key in the encoding of region boundaries.
 func txnKey(key []byte) []byte { return memcomparable.Encode(key) }
 
-// onKeys sends a repeatable command to the regions of the keys.
+// onKeys sends a repeatable command to the regions of the keys. It removes duplicate keys, and
+// calls build to make the request for each group of keys in one region. It calls done with each
+// response that has no key error. startTS is the transaction that the command is about, and the
+// argument what names the command in errors.
 func (s txnStores) onKeys(
 	ctx context.Context,
 	what string,
@@ -93,7 +96,8 @@ func (s txnStores) BatchGet(ctx context.Context, keys [][]byte, read txn.Read) (
 	return pairs, err
 }
 
-// Scan implements percolator.Cluster.
+// Scan implements percolator.Cluster. If the response would be too large, Scan asks for half as
+// many pairs.
 func (s txnStores) Scan(ctx context.Context, options txn.ScanOptions, read txn.Read) (percolator.Page, error) {
 	for {
 		page, err := s.scanRegion(ctx, options, read)
@@ -104,25 +108,28 @@ func (s txnStores) Scan(ctx context.Context, options txn.ScanOptions, read txn.R
 	}
 }
 
-// scanRegion is Scan without the adjustment for large pairs.
+// scanRegion reads one page of up to options.Limit pairs from the region in which the scan begins.
 func (s txnStores) scanRegion(ctx context.Context, options txn.ScanOptions, read txn.Read) (percolator.Page, error) {
 	opts := ScanOptions{Start: options.Start, End: options.End, Reverse: options.Reverse}
 	what := "scan from " + quoteKey(options.Start)
-	res, at, err := s.c.call(ctx, what, reads, s.findScan(opts), func(at regionLocation, kv *kvrpcpb.Context) request {
-		keys, _ := userRange(at.Region.Range)
+	build := func(at regionLocation, kv *kvrpcpb.Context) request {
+		keys, _ := userRange(at.Region.Range) // findScan has checked that this succeeds
 		return kvScan(&kvrpcpb.ScanRequest{
 			Context: kv, StartKey: opts.Start, EndKey: opts.clip(keys), Limit: options.Limit, Version: read.TS,
 			KeyOnly: options.KeyOnly, Reverse: options.Reverse,
 		})
-	})
+	}
+	res, at, err := s.c.call(ctx, what, reads, s.findScan(opts), build)
 	if err == nil {
 		err = toTxnError(read.TS, keyErrors(res)...)
 	}
 	if err != nil {
 		return percolator.Page{}, err
 	}
+
+	// Find out where the scan continues.
 	page := percolator.Page{Pairs: toTxnPairs(res.(*kvrpcpb.ScanResponse).GetPairs())}
-	if n := len(page.Pairs); n >= int(options.Limit) { // the region can have more
+	if n := len(page.Pairs); n >= int(options.Limit) { // the page is full, so the region may have more pairs
 		page.Next = opts.after(page.Pairs[n-1].Key)
 		page.More = true
 		return page, nil
@@ -132,7 +139,8 @@ func (s txnStores) scanRegion(ctx context.Context, options txn.ScanOptions, read
 	return page, err
 }
 
-// findScan locates the region in which a scan begins.
+// findScan returns a function that locates the region in which a scan begins. The function fails if
+// userRange can't decode the boundaries of that region.
 func (s txnStores) findScan(opts ScanOptions) locateFunc {
 	start := opts.Start
 	if len(start) > 0 {
@@ -151,13 +159,15 @@ func (s txnStores) findScan(opts ScanOptions) locateFunc {
 	}
 }
 
-// userRange returns the range of a region as users' keys.
+// userRange decodes the boundaries of a region to user keys, which reverses txnKey.
 func userRange(r region.Range) (region.Range, error) {
 	start, startErr := userBound(r.Start)
 	end, endErr := userBound(r.End)
 	return region.Range{Start: start, End: end}, cmp.Or(startErr, endErr)
 }
 
+// userBound decodes one boundary of a region. It fails if the region was split at a key of the raw
+// API, because such a key is not encoded.
 func userBound(bound []byte) ([]byte, error) {
 	if len(bound) == 0 {
 		return nil, nil
@@ -185,6 +195,7 @@ func (s txnStores) Prewrite(ctx context.Context, req txn.PrewriteRequest) (resul
 		},
 		done: func(part []txn.Mutation, res response) error {
 			got := res.(*kvrpcpb.PrewriteResponse)
+			// A lock of another transaction is a part of the result. Other errors end the prewrite.
 			p := percolator.Part{Mutations: part}
 			p.MinCommitTS = got.GetMinCommitTs()
 			p.OnePCCommitTS = got.GetOnePcCommitTs()
@@ -215,6 +226,7 @@ func (s txnStores) CommitPrimary(
 	ctx context.Context, keys [][]byte, startTS, commitTS uint64,
 ) (rest [][]byte, err error) {
 	build := func(at regionLocation, kv *kvrpcpb.Context) request {
+		// Each attempt sets the result rest again, because the region may have changed.
 		var here [][]byte
 		here, rest = firstGroup(keys, at.Region.Range)
 		return kvCommit(&kvrpcpb.CommitRequest{Context: kv, StartVersion: startTS, Keys: here, CommitVersion: commitTS})
@@ -351,9 +363,10 @@ func (s txnStores) LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.Loc
 		size:    func(k txn.LockKey) int { return len(k.Key) },
 		build: func(part []txn.LockKey) builder {
 			return func(_ regionLocation, kv *kvrpcpb.Context) request {
-				// The time to live counts from the transaction's start. A store adds only the time
-				// for which the request waits there, and knows nothing of earlier stores and parts.
-				req := req
+				// The TTL of a lock counts from the transaction's start, so it must grow while the
+				// transaction waits. A store adds the time that this request waits in its queue.
+				// The client adds the time that earlier attempts and earlier parts have taken.
+				req := req // a copy for this attempt
 				req.TTL += uint64(time.Since(begun).Milliseconds())
 				return kvPessimisticLock(fromLockRequest(kv, req, part))
 			}
@@ -395,7 +408,7 @@ func (s txnStores) UnlockKeys(ctx context.Context, keys [][]byte, startTS, forUp
 	return s.onKeys(ctx, what, startTS, keys, build, nothing)
 }
 
-// describeKeys returns a text for error messages.
+// describeKeys names keys in an error message: a single key is quoted, and several are counted.
 func describeKeys(keys [][]byte) string {
 	if len(keys) == 1 {
 		return quoteKey(keys[0])

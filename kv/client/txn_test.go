@@ -1,4 +1,5 @@
-// Transactions: what a user sees, and what a commit costs.
+// Tests of what a transaction reads and writes, and of what a commit costs. The cluster and the
+// helpers begin, get, set and put are in txn_cluster_test.go.
 
 package client_test
 
@@ -19,6 +20,7 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
+// modes has all commit modes, by the names of their subtests.
 var modes = map[string]client.CommitMode{
 	"one phase":    client.OnePhase,
 	"async commit": client.AsyncCommit,
@@ -101,7 +103,7 @@ func TestRunReturnsTheErrorOfItsFunctionAndWritesNothing(t *testing.T) {
 		})
 		require.ErrorIs(t, err, broke)
 		assert.Equal(t, "none", get(t, begin(t, c), "a"))
-		require.NoError(t, c.Close())
+		require.NoError(t, c.Close()) // Close waits until the locks are released
 		assert.Empty(t, cluster.locks())
 	})
 }
@@ -117,7 +119,7 @@ func TestCostsOfATransaction(t *testing.T) {
 		name string
 		keys []string
 		mode client.CommitMode
-		want costs
+		want costs // round trips, requests, timestamps, log entries
 	}{
 		{"one key", oneKey, client.TwoPhase, costs{2, 2, 2, 2}},
 		{"one region", oneRegion, client.TwoPhase, costs{2, 2, 2, 2}},
@@ -133,10 +135,14 @@ func TestCostsOfATransaction(t *testing.T) {
 			inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 				l := &link{}
 				kv := cluster.connect(l)
-				put(t, kv, "a", "old", "x", "old") // the client and the stores know the regions
-				time.Sleep(time.Second)            // and the locks are released
+
+				// Warm up, so that the client and the stores know the regions. Wait until the locks
+				// are released, and reset the counters.
+				put(t, kv, "a", "old", "x", "old")
+				time.Sleep(time.Second)
 				cluster.set(func() { cluster.allTS, cluster.entries = 0, 0 })
 				before := l.sent.Load()
+
 				start := time.Now()
 				require.NoError(t, kv.Run(t.Context(), func(txn *client.Txn) error {
 					txn.Mode = c.mode
@@ -146,7 +152,7 @@ func TestCostsOfATransaction(t *testing.T) {
 					return nil
 				}))
 				got := costs{roundTrips: int(time.Since(start) / latency)}
-				time.Sleep(time.Second)
+				time.Sleep(time.Second) // wait for the background requests
 				got.requests = int(l.sent.Load() - before)
 				cluster.set(func() {
 					got.timestamps = cluster.allTS
@@ -176,6 +182,7 @@ func TestIterateMergesTheTransactionsOwnWrites(t *testing.T) {
 		require.NoError(t, txn.Delete([]byte("d")))
 		require.NoError(t, txn.Delete([]byte("none")))
 		require.NoError(t, txn.LockKeys(t.Context(), []byte("e"), []byte("g")))
+
 		list := func(opts client.ScanOptions) (text string) {
 			for pair, err := range txn.Iterate(t.Context(), opts) {
 				require.NoError(t, err)
@@ -187,6 +194,8 @@ func TestIterateMergesTheTransactionsOwnWrites(t *testing.T) {
 		assert.Equal(t, "z=new f=6 e=5 b=changed a=1 0=new ", list(client.ScanOptions{Reverse: true}))
 		assert.Equal(t, "b= e= ", list(client.ScanOptions{Start: []byte("b"), End: []byte("f"), KeyOnly: true}))
 		assert.Equal(t, "e=5 b=changed ", list(client.ScanOptions{Start: []byte("f"), End: []byte("b"), Reverse: true}))
+
+		// The caller may stop after the first pair.
 		for pair, err := range txn.Iterate(t.Context(), client.ScanOptions{}) {
 			require.NoError(t, err)
 			assert.Equal(t, "0", string(pair.Key))
@@ -196,6 +205,8 @@ func TestIterateMergesTheTransactionsOwnWrites(t *testing.T) {
 	})
 }
 
+// The prewrite of the primary a is delayed. A reader meets the lock on x, and finds no trace of the
+// transaction on a. The lock on x has not expired, so the reader must not roll the writer back.
 func TestReaderWaitsForAPrimaryThatIsNotLockedYet(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		slow := &link{arrives: func(req any) bool {
@@ -208,12 +219,15 @@ func TestReaderWaitsForAPrimaryThatIsNotLockedYet(t *testing.T) {
 		require.NoError(t, set(txn, "a", "1", "x", "1"))
 		committed := make(chan error)
 		go func() { committed <- txn.Commit(t.Context()) }()
-		time.Sleep(2 * latency)
+		time.Sleep(2 * latency) // now x is locked, but a is not
 		_ = get(t, begin(t, cluster.connect(&link{})), "x")
 		assert.NoError(t, <-committed, "the reader has rolled the transaction back")
 	})
 }
 
+// Two transactions lock a. The transaction late begins first, but asks for the lock second. It
+// waits until early has committed, then sees the value that early wrote, and commits without a
+// conflict.
 func TestLockedKeyCannotConflict(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
@@ -221,15 +235,15 @@ func TestLockedKeyCannotConflict(t *testing.T) {
 		late, early := begin(t, c), begin(t, c)
 		require.NoError(t, early.LockKeys(t.Context(), []byte("a"), []byte("z")))
 		require.NoError(t, set(early, "a", "2"))
-		var waited atomic.Bool
+		var waitEnded atomic.Bool
 		locked := make(chan error)
 		go func() {
 			err := late.LockKeys(t.Context(), []byte("a"))
-			waited.Store(true)
+			waitEnded.Store(true)
 			locked <- err
 		}()
 		time.Sleep(15 * time.Second) // heartbeats keep the locks
-		assert.False(t, waited.Load())
+		assert.False(t, waitEnded.Load())
 		require.NoError(t, early.Commit(t.Context()))
 		require.NoError(t, <-locked)
 		assert.Equal(t, "2", get(t, late, "a"), "the newest value, although it is newer than the transaction")
@@ -239,6 +253,8 @@ func TestLockedKeyCannotConflict(t *testing.T) {
 	})
 }
 
+// The holder has locked a, and the writer has locked b. The writer tries to commit a write of a,
+// while the holder waits for b. The writer must fail, and the holder must get b and commit.
 func TestCommitDoesNotTakeTheLockOfALiveTransaction(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
@@ -260,6 +276,8 @@ func TestDeadlockEndsOneTransaction(t *testing.T) {
 		one, two := begin(t, c), begin(t, c)
 		require.NoError(t, one.LockKeys(t.Context(), []byte("a")))
 		require.NoError(t, two.LockKeys(t.Context(), []byte("b")))
+
+		// Each transaction asks for the key that the other one has locked.
 		done := make(chan error)
 		for txn, key := range map[*client.Txn]string{one: "b", two: "a"} {
 			go func() {

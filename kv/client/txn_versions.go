@@ -1,4 +1,4 @@
-// What the stores know about one key.
+// Records, a call for debugging that returns the lock and the MVCC versions of one key.
 
 package client
 
@@ -12,8 +12,11 @@ import (
 
 // KeyRecords are all records of a key.
 type KeyRecords struct {
-	Lock     *mvcc.Lock     // or nil. A long value is left out.
-	Versions []mvcc.Version // the newest first, with long values in ShortValue as well
+	// Lock is nil if the key is not locked. The lock has its value only if the value is short
+	// enough to be stored in ShortValue.
+	Lock *mvcc.Lock
+	// Versions has the newest version first. Here ShortValue holds the value, however long it is.
+	Versions []mvcc.Version
 }
 
 // Records returns the lock and all versions of a key, for debugging.
@@ -45,6 +48,8 @@ func (c *Client) Records(ctx context.Context, key []byte) (KeyRecords, error) {
 			Secondaries: l.GetSecondaries(),
 		}
 	}
+
+	// A store keeps long values apart from their versions. Join the two by the start timestamp.
 	long := map[uint64][]byte{}
 	for _, v := range got.GetInfo().GetValues() {
 		long[v.GetStartTs()] = v.GetValue()

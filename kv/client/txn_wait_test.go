@@ -1,4 +1,5 @@
-// Requests that wait for locks in the store, counted in virtual time.
+// Tests of requests that wait in a store for the lock of another transaction. The tests count the
+// requests, and measure the waits exactly in virtual time.
 
 package client_test
 
@@ -17,8 +18,12 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// Each transaction keeps the lock for a round trip, so the last one waits for longer than a store
-// waits for one holder.
+// Many transactions ask for the same lock. Each one increments a counter, which shows that they get
+// the lock in the order in which they began.
+//
+// Each transaction keeps the lock for a round trip, so the last one waits for about two seconds. A
+// store ends a wait for the same holder after one second. Here the holder keeps changing, so no
+// transaction must have to send its request again.
 func TestLockIsGrantedByAgeWithOneRequest(t *testing.T) {
 	const waiters = 200
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
@@ -34,25 +39,29 @@ func TestLockIsGrantedByAgeWithOneRequest(t *testing.T) {
 		require.NoError(t, first.LockKeys(t.Context(), key))
 		require.NoError(t, set(first, "counter", "0"))
 		var done sync.WaitGroup
-		for age := range waiters {
+		for rank := range waiters { // rank 0 is the oldest waiter
 			txn := begin(t, c)
 			done.Go(func() {
 				defer txn.Rollback()
-				time.Sleep(time.Duration(age*7%waiters) * time.Millisecond) // they arrive in another order
+				// Shuffle the order of arrival. 7 and waiters have no common factor, so the delays
+				// are all different.
+				time.Sleep(time.Duration(rank*7%waiters) * time.Millisecond)
 				if assert.NoError(t, txn.LockKeys(t.Context(), key)) {
-					assert.Equal(t, strconv.Itoa(age), get(t, txn, "counter"), "the transactions before this one")
-					assert.NoError(t, set(txn, "counter", strconv.Itoa(age+1)))
+					assert.Equal(t, strconv.Itoa(rank), get(t, txn, "counter"), "the transactions before this one")
+					assert.NoError(t, set(txn, "counter", strconv.Itoa(rank+1)))
 					assert.NoError(t, txn.Commit(t.Context()))
 				}
 			})
 		}
-		time.Sleep(2 * waiters * time.Millisecond)
+		time.Sleep(2 * waiters * time.Millisecond) // until all waiters are in the queue
 		require.NoError(t, first.Commit(t.Context()))
 		done.Wait()
 		assert.EqualValues(t, 1+waiters, requests.Load())
 	})
 }
 
+// Twelve transactions hold the same lock in turn, each for half a second. The last ones wait for
+// longer than the 3 seconds that a lock lives. Yet each new lock must have most of that time left.
 func TestLockThatWasLongAwaitedHasItsFullTimeToLive(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
@@ -64,7 +73,7 @@ func TestLockThatWasLongAwaitedHasItsFullTimeToLive(t *testing.T) {
 				time.Sleep(time.Duration(i) * time.Millisecond)
 				assert.NoError(t, txn.LockKeys(t.Context(), []byte("a")))
 				lock := cluster.locks()[0].Lock
-				expiresAt := time.UnixMilli(int64(lock.StartTS>>18 + lock.TTL))
+				expiresAt := time.UnixMilli(int64(lock.StartTS>>logicalBits + lock.TTL))
 				assert.Greater(t, time.Until(expiresAt), 2*time.Second)
 				time.Sleep(500 * time.Millisecond)
 			})
@@ -79,9 +88,10 @@ func TestLockThatWasLongAwaitedHasItsFullTimeToLive(t *testing.T) {
 func meetLock(
 	t *testing.T, cluster *txnCluster, mode client.CommitMode, held time.Duration, f func(*client.Txn),
 ) int64 {
-	commits := make(chan struct{})
+	// The writer prewrites a. Its first commit request is then delayed, so the lock stays.
+	prewritten := make(chan struct{})
 	hold := sync.OnceFunc(func() {
-		close(commits)
+		close(prewritten)
 		time.Sleep(held)
 	})
 	writer := begin(t, cluster.connect(&link{arrives: func(req any) bool {
@@ -94,7 +104,8 @@ func meetLock(
 	require.NoError(t, set(writer, "a", "new"))
 	committed := make(chan error, 1)
 	go func() { committed <- writer.Commit(t.Context()) }()
-	<-commits
+	<-prewritten
+
 	l := &link{}
 	f(begin(t, cluster.connect(l)))
 	require.NoError(t, <-committed)
@@ -129,6 +140,8 @@ func TestRequestThatMeetsAShortLockNeedsOneRoundTrip(t *testing.T) {
 	}
 }
 
+// A store lets a read wait for a lock for 300 ms. This lock stays 5 ms longer, so the store returns
+// the lock to the client.
 func TestReadThatMeetsALongLockAsksThePrimary(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		sent := meetLock(t, cluster, client.AsyncCommit, 305*time.Millisecond, func(txn *client.Txn) {
@@ -138,6 +151,8 @@ func TestReadThatMeetsALongLockAsksThePrimary(t *testing.T) {
 	})
 }
 
+// The store lets the read wait for 300 ms. Then the reader's status check forces the writer to
+// commit above the reader's timestamp, so the reader may ignore the lock.
 func TestReadPassesALongCommitInTwoPhases(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		meetLock(t, cluster, client.TwoPhase, time.Second, func(txn *client.Txn) {
@@ -148,6 +163,8 @@ func TestReadPassesALongCommitInTwoPhases(t *testing.T) {
 	})
 }
 
+// A store doesn't let a read wait for a commit of 256 or more keys in one region, because such a
+// commit takes long. So the reader checks the status at once, and then ignores the lock.
 func TestReadPassesALargeCommitAtOnce(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
@@ -163,8 +180,9 @@ func TestReadPassesALargeCommitAtOnce(t *testing.T) {
 	})
 }
 
-// Another client writes a and b after each of the first attempts has read them, and once more while
-// the last attempt waits for its lock.
+// A rival transaction writes a and b during each of the first three attempts, so they conflict. The
+// fourth attempt locks a first. While it waits for that lock, the transaction late writes a and b.
+// The fourth attempt must see both writes of late, although it has locked only a.
 func TestRunLocksFirstAfterThreeConflictsAndStillReadsOneSnapshot(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})

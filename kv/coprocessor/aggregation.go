@@ -1,8 +1,10 @@
 // Aggregation: a hash table from the values of GROUP BY to the partial results of the functions.
 //
 // Groups are told apart by their bytes. If a collation says that 'a' and 'A' are equal, we return
-// two groups and TiDB merges them. They leave in the order of their first rows. So sorted input
-// gives sorted output, and this executor serves as StreamAgg, too.
+// two groups and TiDB merges them.
+//
+// The groups are returned in the order of their first rows, so sorted input gives sorted output.
+// Therefore this executor also serves for StreamAgg, TiDB's aggregation of sorted rows.
 
 package coprocessor
 
@@ -12,20 +14,23 @@ import (
 	"tinykv/proto/tipb"
 )
 
-// partialBytes is about the size of an expr.Partial with a decimal, and of an entry in the hash
-// table.
+// partialBytes estimates the memory of one expr.Partial that holds a decimal. The same estimate is
+// used for one entry of the hash table.
 const partialBytes = 128
 
+// aggregation is the executor for GROUP BY. It returns a row for each group: first the partial
+// results of the functions, then the values of groupBy.
 type aggregation struct {
 	input     executor
 	groupBy   []expr.Expr
 	functions []expr.Aggregate
-	ready     []*group // not returned yet
+	ready     []*group // the groups that fill has built and next has not returned yet
 }
 
+// group summarizes the input rows that have the same values of groupBy.
 type group struct {
-	values   table.Row // the values of groupBy
-	partials []expr.Partial
+	values   table.Row      // the values of groupBy
+	partials []expr.Partial // one for each function
 }
 
 func newAggregation(input *stage, env *expr.Env, plan *tipb.Aggregation) (*stage, error) {
@@ -64,7 +69,8 @@ func (a *aggregation) next() (table.Row, bool, error) {
 	return append(row, g.values...), true, nil
 }
 
-// fill reads rows until the input ends or the groups take executorBytes.
+// fill reads rows and adds them to groups in a.ready, until the input ends or the groups take
+// executorBytes. A later call may build the same group again, and TiDB merges the two.
 func (a *aggregation) fill() error {
 	groups := map[string]*group{}
 	args := make(table.Row, len(a.functions))
@@ -87,15 +93,18 @@ func (a *aggregation) fill() error {
 			if args[i], err = a.functions[i].Argument(row); err != nil {
 				return err
 			}
-			if !a.functions[i].Merges() { // each value gets a group of its own, and TiDB picks the smallest or largest
+			if !a.functions[i].Merges() {
+				// This is MIN or MAX of a type whose order we don't know. Each value gets its own
+				// group, and TiDB picks the smallest or largest.
 				key = args[i].Append(key)
 			}
 		}
 
+		// Find or create the group, and add the row to it.
 		g := groups[string(key)]
 		if g == nil {
 			kept, keptSize := values.Clone()
-			g = &group{kept, make([]expr.Partial, len(a.functions))}
+			g = &group{values: kept, partials: make([]expr.Partial, len(a.functions))}
 			groups[string(key)] = g
 			a.ready = append(a.ready, g)
 			size += len(key) + keptSize + partialBytes*(1+len(a.functions))

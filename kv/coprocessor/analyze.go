@@ -1,5 +1,9 @@
 // Analyze: the statistics from which TiDB's optimizer estimates how many rows a condition selects.
-// TiDB merges the regions' results.
+// TiDB merges the regions' results. The samplers, counters, sketches and histograms are in
+// sketch.go.
+//
+// A handle is the part of a row's key that identifies the row. It is either an integer or a "common
+// handle": the encoded columns of the primary key.
 // Statistics decide which plan runs, but never what the plan returns. So they may be inexact: we
 // ignore collations, and count two strings as different whenever their bytes differ.
 
@@ -17,6 +21,7 @@ import (
 	"tinykv/proto/tipb"
 )
 
+// runAnalyze computes the statistics that the plan of req asks for.
 func runAnalyze(c *cursor, req Request) (proto.Message, error) {
 	var plan tipb.AnalyzeReq
 	if err := decodePlan(req.Plan, &plan); err != nil {
@@ -36,7 +41,7 @@ func runAnalyze(c *cursor, req Request) (proto.Message, error) {
 		return analyzeKeys(c, plan.IdxReq, table.RowPrefixSize)
 	case tipb.AnalyzeType_TypeColumn:
 		return sampleColumns(c, plan.ColReq, random)
-	case tipb.AnalyzeType_TypeMixed:
+	case tipb.AnalyzeType_TypeMixed: // the columns, and in a second pass the common handle
 		columns, err := sampleColumns(c, plan.ColReq, random)
 		if err != nil {
 			return nil, err
@@ -54,7 +59,8 @@ func runAnalyze(c *cursor, req Request) (proto.Message, error) {
 	return nil, fmt.Errorf("%w ANALYZE of type %v", expr.ErrUnsupported, plan.Tp)
 }
 
-// eachRow calls f with the encoded columns of each row. They are valid during the call.
+// eachRow calls f with the key and the encoded columns of each row. The columns are valid only
+// during that call of f.
 func eachRow(c *cursor, plan *tipb.AnalyzeColumnsReq, f func(key []byte, columns [][]byte)) error {
 	columns, err := columnsOf(plan.GetColumnsInfo())
 	if err != nil {
@@ -85,6 +91,8 @@ func sampleRows(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*ti
 			}
 		}
 	}
+
+	// counters has a counter for each column, followed by a counter for each group of columns.
 	counters := make([]counter, width+len(plan.GetColumnGroups()))
 	sampler := sampler{size: plan.GetSampleSize(), rate: plan.GetSampleRate(), random: random}
 	collector := &tipb.RowSampleCollector{}
@@ -106,6 +114,7 @@ func sampleRows(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*ti
 			c.stop()
 		}
 	})
+
 	collector.Samples = sampler.samples
 	for _, counter := range counters {
 		collector.NullCounts = append(collector.NullCounts, counter.nulls)
@@ -115,8 +124,9 @@ func sampleRows(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*ti
 	return &tipb.AnalyzeColumnsResp{RowCollector: collector}, err
 }
 
-// sampleColumns is for statistics of version 1. It makes a histogram of an integer handle. For each
-// other column it collects samples and sketches.
+// sampleColumns serves version 1 of TiDB's statistics, which samples each column by itself. If the
+// table has an integer handle, sampleColumns makes a histogram of it. For each other column it
+// collects samples and sketches.
 func sampleColumns(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (*tipb.AnalyzeColumnsResp, error) {
 	infos := plan.GetColumnsInfo()
 	first := 0 // the first column that is not the integer handle
@@ -133,6 +143,7 @@ func sampleColumns(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (
 		samplers[i] = sampler{size: plan.GetSampleSize(), random: random}
 	}
 	handles := newHistogram(plan.GetBucketSize())
+
 	err = eachRow(c, plan, func(key []byte, columns [][]byte) {
 		if first > 0 { // column 0 is the integer handle
 			handles.add(handleInKey(key, infos[0]))
@@ -150,24 +161,28 @@ func sampleColumns(c *cursor, plan *tipb.AnalyzeColumnsReq, random *rand.Rand) (
 			c.stop()
 		}
 	})
+
 	resp := &tipb.AnalyzeColumnsResp{PkHist: handles.Histogram}
 	for i := first; i < len(infos); i++ {
 		collector := counters[i].collector()
 		collector.CmSketch = sketches[i].CMSketch
 		for _, sample := range samplers[i].samples {
-			collector.Samples = append(collector.Samples, sample.Row[0])
+			collector.Samples = append(collector.Samples, sample.Row[0]) // each sample has one column
 		}
 		resp.Collectors = append(resp.Collectors, collector)
 	}
 	return resp, err
 }
 
-// handleInKey returns the integer handle of a row as a datum that sorts like it.
+// handleInKey returns the integer handle in a row's key as an encoded datum: a flag byte and eight
+// bytes. The bytes of such datums sort in the order of their integers.
 func handleInKey(key []byte, column *tipb.ColumnInfo) []byte {
 	datum := append([]byte{byte(table.FlagInt)}, key[table.RowPrefixSize:]...)
 	if column.GetFlag()&table.UnsignedFlag != 0 {
 		datum[0] = byte(table.FlagUint)
-		datum[1] ^= 0x80 // the key has the handle as a signed integer, with the top bit flipped
+		// The key encodes every handle like a signed integer, which flips the top bit. An unsigned
+		// datum has no flipped bit, so flip it back.
+		datum[1] ^= 0x80
 	}
 	return datum
 }
@@ -183,12 +198,14 @@ func analyzeKeys(c *cursor, plan *tipb.AnalyzeIndexReq, prefixSize int) (*tipb.A
 	h := newHistogram(plan.GetBucketSize())
 	err = c.each(func(key, _ []byte) (err error) {
 		key = key[min(prefixSize, len(key)):]
-		rest := key
+		rest := key // the bytes after the columns that are decoded so far
 		for range plan.GetNumColumns() {
 			if _, rest, err = table.Decode(rest); err != nil {
 				return err
 			}
-			sketches[0].add(key[:len(key)-len(rest)]) // a query may name only the first columns
+			// A query may name only the first columns, so count each prefix of the columns.
+			firstColumns := key[:len(key)-len(rest)]
+			sketches[0].add(firstColumns)
 		}
 		datums := key[:len(key)-len(rest)]
 		h.add(datums)

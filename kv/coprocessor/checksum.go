@@ -1,5 +1,5 @@
-// Checksum: a fingerprint of a table that doesn't depend on where its regions end, because XOR can
-// be taken in any order.
+// The checksum of a table is the XOR of the CRC-64 of each key-value pair. XOR can be taken in any
+// order, so the checksum doesn't depend on how the table is divided into regions.
 
 package coprocessor
 
@@ -14,6 +14,9 @@ import (
 
 var ecma = crc64.MakeTable(crc64.ECMA)
 
+// runChecksum returns the checksum of the cursor's pairs. The plan may have a rewrite rule, which
+// says that the keys once had another prefix, for example before a backup was restored. Without a
+// rule, both prefixes are empty.
 func runChecksum(c *cursor, req Request) (*tipb.ChecksumResponse, error) {
 	var plan tipb.ChecksumRequest
 	if err := decodePlan(req.Plan, &plan); err != nil {

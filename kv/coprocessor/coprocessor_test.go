@@ -1,4 +1,5 @@
-// Plans on a table in memory. The model of a generated plan is a few loops over a slice.
+// Tests that run plans on a table in memory. The file begins with helpers that store the table and
+// build plans as TiDB would send them.
 
 package coprocessor
 
@@ -27,7 +28,20 @@ import (
 	"tinykv/proto/tipb"
 )
 
+// readTS is the timestamp of all reads. The records are written by a transaction that starts at 10
+// and commits at 11.
 const readTS = 20
+
+// The positions of the table's columns.
+const idColumn, nColumn, sColumn = 0, 1, 2
+
+// The directions of scanStep.
+const forward, backward = false, true
+
+const (
+	tableID     = 7
+	typeVarchar = 15 // MySQL's code of the type
+)
 
 // record is a row of the table: (id BIGINT PRIMARY KEY, n BIGINT, s VARCHAR).
 type record struct {
@@ -36,15 +50,20 @@ type record struct {
 }
 
 var columns = []*tipb.ColumnInfo{
-	{ColumnId: 1, Tp: table.TypeLongLong, PkHandle: true}, {ColumnId: 2, Tp: table.TypeLongLong}, {ColumnId: 3, Tp: 15},
+	{ColumnId: 1, Tp: table.TypeLongLong, PkHandle: true},
+	{ColumnId: 2, Tp: table.TypeLongLong},
+	{ColumnId: 3, Tp: typeVarchar},
 }
 
 // sortable encodes an integer as keys have it: big-endian, with the sign bit flipped.
 func sortable(i int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(i)^(1<<63)) }
+
+// keyOf returns the key of the row with an id.
 func keyOf(id int64) []byte {
-	return slices.Concat([]byte("t"), sortable(7), []byte("_r"), sortable(id))
+	return slices.Concat([]byte("t"), sortable(tableID), []byte("_r"), sortable(id))
 }
 
+// value returns the stored row: the column ID 2, n, the column ID 3, and s. The id is in the key.
 func (r record) value() (b []byte) {
 	for _, d := range []table.Datum{table.NewInt(2), table.NewInt(r.n), table.NewInt(3), table.NewString(r.s)} {
 		b = d.Append(b)
@@ -52,7 +71,8 @@ func (r record) value() (b []byte) {
 	return b
 }
 
-// snapshotOf commits the records before readTS. more may add to the batch.
+// snapshotOf returns a snapshot in which the records are committed before readTS. Each function in
+// more fills a further batch, for example with a lock.
 func snapshotOf(t testing.TB, records []record, more ...func(*engine.Batch)) engine.Snapshot {
 	t.Helper()
 	e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
@@ -75,18 +95,23 @@ func snapshotOf(t testing.TB, records []record, more ...func(*engine.Batch)) eng
 	return snap
 }
 
-// sequence returns n records whose n is id % 10, with distinct strings of some size.
-func sequence(n, size int) (records []record) {
-	for id := range int64(n) {
-		records = append(records, record{id, id % 10, append(sortable(id), make([]byte, size)...)})
+// sequence returns count records with the ids 0, 1, 2 and so on. The column n is id % 10. The
+// column s is different in each record: the encoded id, followed by padding zero bytes.
+func sequence(count, padding int) (records []record) {
+	for id := range int64(count) {
+		s := append(sortable(id), make([]byte, padding)...)
+		records = append(records, record{id: id, n: id % 10, s: s})
 	}
 	return records
 }
 
+// column returns the expression that reads the column at position i.
 func column(i int64) *tipb.Expr {
 	return &tipb.Expr{Tp: tipb.ExprType_ColumnRef, Val: sortable(i), FieldType: &tipb.FieldType{Tp: columns[i].Tp}}
 }
 
+// function returns the call of a function on the expression a and the constant b. sig is the
+// function's signature: its number in TiDB's protocol.
 func function(sig int32, a *tipb.Expr, b int64) *tipb.Expr {
 	return &tipb.Expr{
 		Tp:       tipb.ExprType_ScalarFunc,
@@ -95,7 +120,7 @@ func function(sig int32, a *tipb.Expr, b int64) *tipb.Expr {
 	}
 }
 
-const greater, plus = 120, 203 // signatures for integers
+const greater, plus = 120, 203 // the signatures of > and + for integers
 
 func scanStep(descending bool) *tipb.Executor {
 	return &tipb.Executor{TblScan: &tipb.TableScan{Columns: columns, Desc: descending}}
@@ -108,10 +133,12 @@ func where(condition *tipb.Expr) *tipb.Executor {
 	}
 }
 
+// first returns the step LIMIT n.
 func first(n int) *tipb.Executor {
 	return &tipb.Executor{Tp: tipb.ExecType_TypeLimit, Limit: &tipb.Limit{Limit: uint64(n)}}
 }
 
+// largest returns the step ORDER BY by DESC LIMIT n.
 func largest(n int, by *tipb.Expr) *tipb.Executor {
 	return &tipb.Executor{
 		Tp:   tipb.ExecType_TypeTopN,
@@ -119,19 +146,22 @@ func largest(n int, by *tipb.Expr) *tipb.Executor {
 	}
 }
 
+// grouped returns the step SELECT f(of), by... GROUP BY by.
 func grouped(f tipb.ExprType, of *tipb.Expr, by ...*tipb.Expr) *tipb.Executor {
 	return &tipb.Executor{Tp: tipb.ExecType_TypeAggregation, Aggregation: &tipb.Aggregation{
 		GroupBy: by, AggFunc: []*tipb.Expr{{Tp: f, Children: []*tipb.Expr{of}}},
 	}}
 }
 
+// request returns a request that runs a plan on all keys at readTS.
 func request(t testing.TB, kind int64, plan proto.Message) Request {
 	data, err := proto.Marshal(plan)
 	require.NoError(t, err)
 	return Request{Kind: kind, Plan: data, Read: txn.Read{TS: readTS}, Ranges: []region.Range{{}}}
 }
 
-// selecting returns a request for the first columns of a plan.
+// selecting returns a request that runs the steps, and outputs the first width columns of the last
+// step.
 func selecting(t testing.TB, width int, steps ...*tipb.Executor) Request {
 	offsets := []uint32{0, 1, 2}
 	return request(t, Select, &tipb.DAGRequest{
@@ -141,6 +171,7 @@ func selecting(t testing.TB, width int, steps ...*tipb.Executor) Request {
 	})
 }
 
+// run runs a request that must succeed, and decodes the response into resp.
 func run(t *testing.T, snap engine.Snapshot, req Request, resp proto.Message) Result {
 	t.Helper()
 	result, err := Run(snap, req)
@@ -149,8 +180,8 @@ func run(t *testing.T, snap engine.Snapshot, req Request, resp proto.Message) Re
 	return result
 }
 
-// pages asks for the rest until there is none, as TiDB does. It returns the numbers in all rows,
-// and the size of each response.
+// pages runs req, and asks for further pages until the result is complete, as TiDB does. It returns
+// the rows of all pages, each as width integers, and the size of each response in bytes.
 func pages(t *testing.T, snap engine.Snapshot, req Request, width int) (rows [][]int64, sizes []int) {
 	t.Helper()
 	for {
@@ -189,24 +220,29 @@ func pages(t *testing.T, snap engine.Snapshot, req Request, width int) (rows [][
 	}
 }
 
+// The test runs random plans on random ranges with random page sizes. It combines the pages as TiDB
+// would, and compares the result with rows that it computes directly from the records.
 func TestPagesOfGeneratedPlansAddUpToTheResult(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	var records []record
-	for id := range int64(60) {
+	for id := range int64(60) { // the even ids below 120, so that a range may also end between two rows
 		records = append(records, record{id: 2 * id, n: random.Int64N(8)})
 	}
 	snap := snapshotOf(t, records)
 	for i := range 1000 {
 		descending := random.IntN(2) == 0
-		least := random.Int64N(8) - 1
-		n := random.IntN(20)
+		threshold := random.Int64N(8) - 1 // the plan has WHERE n > threshold
+		n := random.IntN(20)              // the LIMIT, if the plan has one
+
+		// Choose ascending ranges, and collect the rows in them that pass the condition.
 		var ranges []region.Range
 		var want [][]int64
 		for start := random.Int64N(20); start < 120; start += random.Int64N(10) {
 			end := start + 1 + random.Int64N(50)
 			ranges = append(ranges, region.Range{Start: keyOf(start), End: keyOf(end)})
 			for _, r := range records {
-				if start <= r.id && r.id < end && r.n > least {
+				inRange := start <= r.id && r.id < end
+				if inRange && r.n > threshold {
 					want = append(want, []int64{r.id, r.n})
 				}
 			}
@@ -215,27 +251,31 @@ func TestPagesOfGeneratedPlansAddUpToTheResult(t *testing.T) {
 		if descending {
 			slices.Reverse(want)
 		}
-		steps := []*tipb.Executor{scanStep(descending), where(function(greater, column(1), least))}
+
+		// Build one of four plans. In the rows of each plan, element 0 is id and element 1 is n.
+		steps := []*tipb.Executor{scanStep(descending), where(function(greater, column(nColumn), threshold))}
 		finish := func(rows [][]int64) [][]int64 { return rows } // what TiDB does with the rows of all pages
 		switch i % 4 {
-		case 1:
+		case 1: // LIMIT
 			steps = append(steps, first(n))
 			finish = func(rows [][]int64) [][]int64 { return rows[:min(n, len(rows))] }
-		case 2:
-			steps = append(steps, largest(n, column(1)))
+		case 2: // ORDER BY n DESC with LIMIT
+			steps = append(steps, largest(n, column(nColumn)))
 			finish = func(rows [][]int64) [][]int64 {
 				slices.SortStableFunc(rows, func(a, b []int64) int { return cmp.Compare(b[1], a[1]) })
 				return rows[:min(n, len(rows))]
 			}
-		case 3:
-			steps = append(steps, grouped(tipb.ExprType_Max, column(0), column(1)))
+		case 3: // SELECT MAX(id), n GROUP BY n
+			steps = append(steps, grouped(tipb.ExprType_Max, column(idColumn), column(nColumn)))
 			finish = func(rows [][]int64) [][]int64 {
+				// Sort by n, with the greatest id first, and keep the first row of each n.
 				slices.SortFunc(rows, func(a, b []int64) int {
 					return cmp.Or(cmp.Compare(a[1], b[1]), cmp.Compare(b[0], a[0]))
 				})
 				return slices.CompactFunc(rows, func(a, b []int64) bool { return a[1] == b[1] })
 			}
 		}
+
 		req := selecting(t, 2, steps...)
 		req.Ranges = ranges
 		req.PageRows = uint64(random.IntN(12))
@@ -251,7 +291,7 @@ func TestPagesOfGeneratedPlansAddUpToTheResult(t *testing.T) {
 }
 
 func TestCountReturnsOneRowHoweverSmallThePage(t *testing.T) {
-	req := selecting(t, 1, scanStep(false), grouped(tipb.ExprType_Count, column(0)))
+	req := selecting(t, 1, scanStep(forward), grouped(tipb.ExprType_Count, column(idColumn)))
 	req.PageRows = 1
 	rows, _ := pages(t, snapshotOf(t, sequence(3000, 0)), req, 1)
 	assert.Equal(t, [][]int64{{3000}}, rows)
@@ -259,20 +299,21 @@ func TestCountReturnsOneRowHoweverSmallThePage(t *testing.T) {
 
 func TestSummariesCountTheRowsOfEachExecutor(t *testing.T) {
 	var resp tipb.SelectResponse
-	req := selecting(t, 1, scanStep(false), where(function(greater, column(1), 7)), first(3))
+	req := selecting(t, 1, scanStep(forward), where(function(greater, column(nColumn), 7)), first(3))
 	run(t, snapshotOf(t, sequence(100, 0)), req, &resp)
 	var rows []uint64
 	for _, s := range resp.ExecutionSummaries {
 		rows = append(rows, s.GetNumProducedRows())
 	}
+	// The first three rows with n > 7 have the ids 8, 9 and 18. So the scan reads 19 rows.
 	assert.Equal(t, []uint64{19, 3, 3}, rows)
 }
 
-// watched is a snapshot that notes the most live memory, at every 16th value that is read.
+// watched is a snapshot that measures the live memory at every 16th call of Get.
 type watched struct {
 	engine.Snapshot
-	values int
-	most   uint64
+	values int    // counts the calls of Get
+	most   uint64 // the greatest measurement, in bytes
 }
 
 func liveBytes() uint64 {
@@ -290,42 +331,50 @@ func (w *watched) Get(cf engine.CF, key []byte) ([]byte, error) {
 	return w.Snapshot.Get(cf, key)
 }
 
+// The table is eight times as large as executorBytes. Executors that collect rows must pass them on
+// early, and a plain scan must return the table in pages.
 func TestMemoryDoesNotGrowWithTheTable(t *testing.T) {
 	const rows, rowBytes = 512, 64 << 10 // 32 MiB
 	snap := snapshotOf(t, sequence(rows, rowBytes))
 	for name, step := range map[string]*tipb.Executor{
-		"a group for each row":    grouped(tipb.ExprType_Count, column(0), column(2)),
-		"a large value per group": grouped(tipb.ExprType_Max, column(2), column(0)),
-		"top N with a large N":    largest(1<<30, column(2)),
+		"a group for each row":    grouped(tipb.ExprType_Count, column(idColumn), column(sColumn)),
+		"a large value per group": grouped(tipb.ExprType_Max, column(sColumn), column(idColumn)),
+		"top N with a large N":    largest(1<<30, column(sColumn)),
 	} {
 		w := &watched{Snapshot: snap}
 		before := liveBytes()
-		req := selecting(t, 0, scanStep(false), step) // without columns, so that the response is small
+		req := selecting(t, 0, scanStep(forward), step) // without columns, so that the response is small
 		var resp tipb.SelectResponse
 		run(t, w, req, &resp)
 		assert.EqualValues(t, rows, resp.ExecutionSummaries[1].GetNumProducedRows(), name)
 		assert.NotZero(t, w.most, name)
 		assert.Less(t, w.most, before+3*executorBytes, name)
 	}
-	req := selecting(t, 3, scanStep(true))
-	req.PageRows = 1 << 20
+
+	req := selecting(t, 3, scanStep(backward))
+	req.PageRows = 1 << 20 // more than the table has, so only pageBytes ends a page
 	got, sizes := pages(t, snap, req, 3)
 	assert.Len(t, got, rows)
 	assert.Less(t, slices.Max(sizes), pageBytes+2*rowBytes, "the largest page")
 }
 
-// costlyCount counts the rows that pass a condition, which takes the given work for each of them.
+// costlyCount returns a table with the given number of rows, and a request that counts them. The
+// request has conditions that are always true, and that cost the given work (see expr.Env.Work) for
+// each row.
 func costlyCount(t *testing.T, rows, work int) (engine.Snapshot, Request) {
-	const isNull, rowBytes = 3116, 1 << 20
-	const workOfCondition = rowBytes / 16 // it reads the string of the row
-	stringIsNull := &tipb.Expr{Tp: tipb.ExprType_ScalarFunc, Sig: isNull, Children: []*tipb.Expr{column(2)}}
-	alwaysTrue := function(greater, stringIsNull, -1)
+	const isNull = 3116 // the signature of IS NULL for strings
+	const rowBytes = 1 << 20
+	const workOfCondition = rowBytes / 16 // a condition reads the row's string, at 16 bytes per step
+	stringIsNull := &tipb.Expr{Tp: tipb.ExprType_ScalarFunc, Sig: isNull, Children: []*tipb.Expr{column(sColumn)}}
+	alwaysTrue := function(greater, stringIsNull, -1) // IS NULL gives 0 or 1
 	conditions := slices.Repeat([]*tipb.Expr{alwaysTrue}, work/workOfCondition)
 	selection := &tipb.Executor{Tp: tipb.ExecType_TypeSelection, Selection: &tipb.Selection{Conditions: conditions}}
-	req := selecting(t, 1, scanStep(false), selection, grouped(tipb.ExprType_Count, column(0)))
+	req := selecting(t, 1, scanStep(forward), selection, grouped(tipb.ExprType_Count, column(idColumn)))
 	return snapshotOf(t, sequence(rows, rowBytes)), req
 }
 
+// Each row costs half of pageWork. The scan checks the work before the conditions run on its row,
+// so it notices the limit at the third row, which is the last row of the page.
 func TestPageEndsByTheWorkDone(t *testing.T) {
 	snap, req := costlyCount(t, 9, pageWork/2)
 	req.PageRows = 1000
@@ -338,14 +387,16 @@ func TestTooMuchWorkWithoutPagesIsRefused(t *testing.T) {
 	assert.ErrorIs(t, err, ErrTooLarge)
 }
 
+// The transaction with the start timestamp 15 deletes row 5, and still has its lock there. A scan
+// that ends after rows 0 to 4 succeeds, but a full scan fails.
 func TestOnlyALockThatTheScanReachesBlocksIt(t *testing.T) {
 	snap := snapshotOf(t, sequence(10, 0), func(b *engine.Batch) {
 		mvcc.PutLock(b, mvcc.NewKey(keyOf(5)), mvcc.Lock{Kind: mvcc.KindDelete, Primary: keyOf(5), StartTS: 15})
 	})
-	rows, _ := pages(t, snap, selecting(t, 1, scanStep(false), first(5)), 1)
+	rows, _ := pages(t, snap, selecting(t, 1, scanStep(forward), first(5)), 1)
 	assert.Len(t, rows, 5)
 
-	req := selecting(t, 1, scanStep(false))
+	req := selecting(t, 1, scanStep(forward))
 	_, err := Run(snap, req)
 	var locked *txn.KeyIsLockedError
 	require.ErrorAs(t, err, &locked)
@@ -374,41 +425,52 @@ func TestLockBlocksAScanInAnyRowOfAnyRange(t *testing.T) {
 	}
 }
 
+// The store can't compare strings in an unknown collation. So MAX returns each of the two distinct
+// strings, and top N returns all three rows.
 func TestMaxInAnUnknownCollationLeavesTheChoiceToTiDB(t *testing.T) {
-	snap := snapshotOf(t, []record{{1, 0, []byte("a")}, {2, 0, []byte("B")}, {3, 0, []byte("a")}})
-	caseless := column(2)
-	caseless.FieldType.Collate = -2048
-	rows, _ := pages(t, snap, selecting(t, 1, scanStep(false), grouped(tipb.ExprType_Max, caseless)), 1)
+	snap := snapshotOf(t, []record{{id: 1, s: []byte("a")}, {id: 2, s: []byte("B")}, {id: 3, s: []byte("a")}})
+	caseless := column(sColumn)
+	caseless.FieldType.Collate = -2048 // the ID of a collation that we don't implement
+	rows, _ := pages(t, snap, selecting(t, 1, scanStep(forward), grouped(tipb.ExprType_Max, caseless)), 1)
 	assert.Len(t, rows, 2, "MAX")
-	rows, _ = pages(t, snap, selecting(t, 1, scanStep(false), largest(1, caseless)), 1)
+	rows, _ = pages(t, snap, selecting(t, 1, scanStep(forward), largest(1, caseless)), 1)
 	assert.Len(t, rows, 3, "top N")
 }
 
 func TestOverflowIsAnErrorOfSQLWithoutRows(t *testing.T) {
 	var resp tipb.SelectResponse
-	req := selecting(t, 1, scanStep(false), where(function(plus, column(0), 1<<63-5)))
+	const codeOutOfRange = 1690 // MySQL's error code
+	// The sum overflows an int64 from id 5 on, after five rows have passed the condition.
+	req := selecting(t, 1, scanStep(forward), where(function(plus, column(idColumn), 1<<63-5)))
 	run(t, snapshotOf(t, sequence(10, 0)), req, &resp)
-	assert.EqualValues(t, 1690, resp.Error.GetCode())
+	assert.EqualValues(t, codeOutOfRange, resp.Error.GetCode())
 	assert.Empty(t, resp.Chunks)
 }
 
 func TestRangesInAnyOrderAreReadWithoutPages(t *testing.T) {
-	req := selecting(t, 1, scanStep(false))
+	req := selecting(t, 1, scanStep(forward))
 	req.PageRows = 1
-	req.Ranges = []region.Range{{Start: keyOf(5), End: keyOf(7)}, {Start: keyOf(9), End: keyOf(3)}, {End: keyOf(1)}}
+	req.Ranges = []region.Range{
+		{Start: keyOf(5), End: keyOf(7)},
+		{Start: keyOf(9), End: keyOf(3)}, // empty
+		{End: keyOf(1)},
+	}
 	rows, sizes := pages(t, snapshotOf(t, sequence(10, 0)), req, 1)
 	assert.Equal(t, [][]int64{{5}, {6}, {0}}, rows)
 	assert.Len(t, sizes, 1)
 }
 
 func TestBadRequestsAreRefused(t *testing.T) {
+	const md5, bitXor = 4504, 3010 // TiDB's numbers of two functions that we don't implement
+	count := grouped(tipb.ExprType_Count, column(idColumn))
+	// The key of each request is a part of the error that it must cause.
 	for want, req := range map[string]Request{
 		"requests of type 7":   {Kind: 7},
 		"0 executors":          selecting(t, 1),
-		"the function md5":     selecting(t, 1, scanStep(false), where(function(4504, column(0), 0))),
-		"function bit_xor":     selecting(t, 1, scanStep(false), grouped(3010, column(0))),
-		"after a partial":      selecting(t, 1, scanStep(false), grouped(tipb.ExprType_Count, column(0)), first(1)),
-		"output column 1 of 1": selecting(t, 2, scanStep(false), grouped(tipb.ExprType_Count, column(0))),
+		"the function md5":     selecting(t, 1, scanStep(forward), where(function(md5, column(idColumn), 0))),
+		"function bit_xor":     selecting(t, 1, scanStep(forward), grouped(bitXor, column(idColumn))),
+		"after a partial":      selecting(t, 1, scanStep(forward), count, first(1)),
+		"output column 1 of 1": selecting(t, 2, scanStep(forward), count),
 		"key of an index":      selecting(t, 0, &tipb.Executor{Tp: tipb.ExecType_TypeIndexScan}),
 		"Mars/Olympus":         request(t, Select, &tipb.DAGRequest{TimeZoneName: "Mars/Olympus"}),
 	} {
@@ -418,15 +480,16 @@ func TestBadRequestsAreRefused(t *testing.T) {
 }
 
 func TestChecksumHashesKeysWithTheirOldPrefix(t *testing.T) {
+	const prefixSize = 9 // "t" and the table ID
 	records := sequence(3, 0)
 	want := &tipb.ChecksumResponse{TotalKvs: 3}
 	for _, r := range records {
-		pair := slices.Concat([]byte("old"), keyOf(r.id)[9:], r.value())
+		pair := slices.Concat([]byte("old"), keyOf(r.id)[prefixSize:], r.value())
 		want.Checksum ^= crc64.Checksum(pair, crc64.MakeTable(crc64.ECMA))
 		want.TotalBytes += uint64(len(pair))
 	}
 	var got tipb.ChecksumResponse
-	rule := &tipb.ChecksumRewriteRule{OldPrefix: []byte("old"), NewPrefix: keyOf(0)[:9]}
+	rule := &tipb.ChecksumRewriteRule{OldPrefix: []byte("old"), NewPrefix: keyOf(0)[:prefixSize]}
 	run(t, snapshotOf(t, records), request(t, Checksum, &tipb.ChecksumRequest{Rule: rule}), &got)
 	assert.True(t, proto.Equal(want, &got), "want %v, got %v", want, &got)
 }
@@ -444,6 +507,8 @@ func TestEmptyRegionHasAResponseWithData(t *testing.T) {
 	}
 }
 
+// analyzing returns an Analyze request that keeps size samples. If size is 0, it samples each row
+// with the probability rate. The request also asks for statistics of the group of columns (n, id).
 func analyzing(t testing.TB, tp tipb.AnalyzeType, size int64, rate float64) Request {
 	return request(t, Analyze, &tipb.AnalyzeReq{
 		Tp: tp, IdxReq: &tipb.AnalyzeIndexReq{NumColumns: 1, CmsketchDepth: 2, CmsketchWidth: 8},
@@ -457,6 +522,7 @@ func analyzing(t testing.TB, tp tipb.AnalyzeType, size int64, rate float64) Requ
 func TestAnalyzeSamplesEvenlyAndEstimatesDistinctValues(t *testing.T) {
 	const rows = 4000
 	snap := snapshotOf(t, sequence(rows, 0))
+	// Both requests ask for a tenth of the rows: the first by size, the second by rate.
 	for _, req := range []Request{
 		analyzing(t, tipb.AnalyzeType_TypeFullSampling, 400, 0),
 		analyzing(t, tipb.AnalyzeType_TypeFullSampling, 0, 0.1),
@@ -468,11 +534,14 @@ func TestAnalyzeSamplesEvenlyAndEstimatesDistinctValues(t *testing.T) {
 		assert.InEpsilon(t, 400, len(got.Samples), 0.15, "samples")
 		var sum int64
 		for _, sample := range got.Samples {
-			id, _, err := table.Decode(sample.Row[0])
+			id, _, err := table.Decode(sample.Row[idColumn])
 			require.NoError(t, err)
 			sum += id.Int()
 		}
 		assert.InEpsilon(t, rows/2, sum/int64(len(got.Samples)), 0.1, "the mean id of the samples")
+
+		// Check the numbers of distinct values of id, n, s, and the group (n, id). A sketch keeps
+		// one in Mask+1 hashes, and at most the SketchSize of the request.
 		for i, want := range []int{rows, 10, rows, rows} {
 			sketch := got.FmSketch[i]
 			assert.LessOrEqual(t, len(sketch.Hashset), 256)
@@ -481,13 +550,15 @@ func TestAnalyzeSamplesEvenlyAndEstimatesDistinctValues(t *testing.T) {
 	}
 }
 
+// The values are sorted random bytes. So the position of a value in the slice is the number of
+// values before it, which the test compares with the counts of the buckets.
 func TestHistogramCountsTheValuesUpToEachBound(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	for range 200 {
 		values := make([]byte, 1+random.IntN(500))
 		size := 2 + random.IntN(20)
 		for i := range values {
-			values[i] = byte(random.IntN(1 + random.IntN(256)))
+			values[i] = byte(random.IntN(1 + random.IntN(256))) // small values are more frequent
 		}
 		slices.Sort(values)
 		h := newHistogram(int64(size))
@@ -495,7 +566,8 @@ func TestHistogramCountsTheValuesUpToEachBound(t *testing.T) {
 			h.add(values[i : i+1])
 		}
 		require.LessOrEqual(t, len(h.Buckets), size)
-		require.EqualValues(t, len(slices.Compact(slices.Clone(values))), h.Ndv)
+		distinct := slices.Compact(slices.Clone(values))
+		require.EqualValues(t, len(distinct), h.Ndv)
 		require.EqualValues(t, len(values), h.countBefore(len(h.Buckets)))
 		for i, b := range h.Buckets {
 			require.EqualValues(t, bytes.Index(values, b.LowerBound), h.countBefore(i))
@@ -505,21 +577,22 @@ func TestHistogramCountsTheValuesUpToEachBound(t *testing.T) {
 	}
 }
 
-// Any plan on any row gives a result or an error of ours.
+// FuzzRun runs arbitrary plans on a table with one arbitrary pair. Run must not panic, and may fail
+// only with ErrInvalid, ErrUnsupported or ErrMalformed.
 func FuzzRun(f *testing.F) {
 	project := &tipb.Executor{
 		Tp:         tipb.ExecType_TypeProjection,
-		Projection: &tipb.Projection{Exprs: []*tipb.Expr{function(plus, column(1), 1)}},
+		Projection: &tipb.Projection{Exprs: []*tipb.Expr{function(plus, column(nColumn), 1)}},
 	}
 	for _, req := range []Request{
-		selecting(f, 2, scanStep(false), where(function(greater, column(1), 0)), largest(1, column(2))),
-		selecting(f, 2, scanStep(true), grouped(tipb.ExprType_Avg, column(2), column(1))),
-		selecting(f, 1, scanStep(true), project, first(2)),
+		selecting(f, 2, scanStep(forward), where(function(greater, column(nColumn), 0)), largest(1, column(sColumn))),
+		selecting(f, 2, scanStep(backward), grouped(tipb.ExprType_Avg, column(sColumn), column(nColumn))),
+		selecting(f, 1, scanStep(backward), project, first(2)),
 		analyzing(f, tipb.AnalyzeType_TypeFullSampling, 1, 0),
 		analyzing(f, tipb.AnalyzeType_TypeMixed, 1, 0),
 		request(f, Checksum, &tipb.ChecksumRequest{Rule: &tipb.ChecksumRewriteRule{NewPrefix: []byte("t")}}),
 	} {
-		f.Add(byte(req.Kind-Select), req.Plan, keyOf(9), record{9, 9, []byte("1e3")}.value())
+		f.Add(byte(req.Kind-Select), req.Plan, keyOf(9), record{id: 9, n: 9, s: []byte("1e3")}.value())
 	}
 	f.Fuzz(func(t *testing.T, kind byte, plan, key, value []byte) {
 		snap := snapshotOf(t, sequence(3, 0), func(b *engine.Batch) {
@@ -528,7 +601,7 @@ func FuzzRun(f *testing.F) {
 			mvcc.PutWrite(b, stored, 13, mvcc.Write{Kind: mvcc.KindPut, StartTS: 12})
 		})
 		_, err := Run(snap, Request{
-			Kind:   Select + int64(kind%3),
+			Kind:   Select + int64(kind%3), // Select, Analyze or Checksum
 			Plan:   plan,
 			Ranges: []region.Range{{}},
 			Read:   txn.Read{TS: readTS},

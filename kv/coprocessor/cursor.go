@@ -1,4 +1,5 @@
-// The cursor: the pairs of several ranges, one at a time. It sees what KvScan sees.
+// The cursor is the source of data for every request. It sees the same versions and locks as the
+// transactional call KvScan.
 
 package coprocessor
 
@@ -8,17 +9,18 @@ import (
 	"tinykv/kv/txn"
 )
 
+// cursor returns the key-value pairs of several ranges, one at a time.
 type cursor struct {
 	snap       engine.Snapshot
 	read       txn.Read
 	descending bool // set it before the first call of next
 
-	ranges []region.Range // not begun yet
+	ranges []region.Range // the ranges that are not begun yet
 	pairs  *txn.Iterator  // the iterator of the current range; nil between two ranges
 	last   txn.Pair       // the pair that was returned last
 
-	stopping bool   // see stop
-	rest     []byte // see Result
+	stopping bool   // stop was called
+	rest     []byte // the boundary of the unread keys after a stop (Result.Rest); nil if no key is left
 }
 
 // newCursor returns a cursor, which the caller must close.
@@ -46,7 +48,8 @@ func (c *cursor) next() (*txn.Pair, error) {
 			}
 			continue
 		}
-		if !c.stopping || pair.Key == nil { // a pair without a key has an error
+		// A pair without a key holds an error, which is returned even after stop.
+		if !c.stopping || pair.Key == nil {
 			c.last = pair
 			return &c.last, pair.Err
 		}
@@ -76,7 +79,8 @@ func (c *cursor) beginRange() (err error) {
 	return err
 }
 
-// close ends the current range, if there is one, and returns the error that cut it short.
+// close ends the current range, if there is one, and returns the error that has ended the range's
+// iterator early, if any.
 func (c *cursor) close() error {
 	pairs := c.pairs
 	c.pairs = nil

@@ -1,8 +1,8 @@
 // Package coprocessor runs parts of TiDB's queries next to the data, so that results, not tables,
 // cross the network. Run is a pure function from a snapshot and a plan to a response.
 //
-// A plan is a chain of iterators. Each asks the one below it for a row when it needs one (Graefe,
-// "Volcano", 1994):
+// A plan is a chain of iterators, called executors. When an executor needs a row, it asks the
+// executor below it (Graefe, "Volcano", 1994):
 //
 //	SELECT kind, SUM(price) FROM t WHERE price > 10 GROUP BY kind
 //
@@ -21,16 +21,16 @@
 //
 // # Invariants
 //
-//  1. A response is right, or it is an error. An error names what we don't implement; BlacklistSQL
-//     keeps TiDB from sending it.
+//  1. A response is right, or it is an error. If a plan uses a feature that we don't implement, the
+//     error names the feature. BlacklistSQL keeps TiDB from sending unimplemented functions.
 //  2. A result is partial. TiDB merges the groups, sorts the top rows and applies the limit again,
 //     because a table has many regions. So an executor may always do less: return a group in
 //     several parts, or more rows than the limit. It does so when its memory is full, and when it
 //     doesn't know the order of a type.
-//  3. Neither memory nor time grows with the table. Each executor has a bound in bytes, and a
-//     response in bytes and in work.
-//  4. A response that ends early accounts for exactly the keys on one side of Result.Rest.
-//  5. No plan, key or row makes it panic.
+//  3. Neither memory nor time grows with the table. Each executor has a limit on its bytes. Each
+//     response has a limit on its bytes and on the work of computing it.
+//  4. A response that ends early covers exactly the keys on one side of Result.Rest.
+//  5. No plan, key or row makes Run panic.
 //
 // # What it leaves out
 //

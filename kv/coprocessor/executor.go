@@ -13,7 +13,7 @@ import (
 // An executor is an iterator over rows.
 type executor interface {
 	// next returns the next row, which is valid until the next call. ok is false after an error,
-	// and from the end on.
+	// and in every call after the last row.
 	next() (row table.Row, ok bool, err error)
 }
 
@@ -22,10 +22,11 @@ type scan struct {
 	cursor    *cursor
 	decode    func(key, value []byte) (table.Row, error)
 	env       *expr.Env
-	workLimit int // for env.Work
+	workLimit int // the scan stops the cursor when env.Work reaches this limit
 }
 
-// newScan completes s for a step of a plan.
+// newScan returns the stage for the first step of a plan. The caller has set all fields of s except
+// decode. newScan sets decode and the direction of the cursor.
 func newScan(s *scan, step *tipb.Executor) (*stage, error) {
 	switch step.GetTp() {
 	case tipb.ExecType_TypeTableScan:
@@ -52,13 +53,14 @@ func (s *scan) next() (table.Row, bool, error) {
 		return nil, false, err
 	}
 	row, err := s.decode(pair.Key, pair.Value)
-	s.env.Work += 1 + len(row)
+	s.env.Work += 1 + len(row) // one step for the pair, and one for each column
 	if s.env.Work >= s.workLimit {
 		s.cursor.stop()
 	}
 	return row, err == nil, err
 }
 
+// columnsOf converts the descriptions of columns in a plan to the type of package table.
 func columnsOf(infos []*tipb.ColumnInfo) (columns []table.Column, err error) {
 	for _, info := range infos {
 		c := table.Column{ID: info.GetColumnId(), Handle: info.GetPkHandle(), Type: table.Type{
@@ -107,7 +109,7 @@ func (s *selection) next() (table.Row, bool, error) {
 type projection struct {
 	input executor
 	exprs []expr.Expr
-	row   table.Row // reused
+	row   table.Row // the buffer for the result, which each call of next overwrites
 }
 
 func newProjection(input *stage, env *expr.Env, plan *tipb.Projection) (*stage, error) {
@@ -127,11 +129,11 @@ func (p *projection) next() (table.Row, bool, error) {
 // limit returns the first rows, and reads no others.
 type limit struct {
 	input executor
-	left  uint64
+	left  uint64 // how many more rows to return
 }
 
 func newLimit(input *stage, plan *tipb.Limit) *stage {
-	if len(plan.GetPartitionBy()) > 0 {
+	if len(plan.GetPartitionBy()) > 0 { // a limit for each partition of the rows is left to TiDB
 		return passAll(input)
 	}
 	return &stage{executor: &limit{input, plan.GetLimit()}, width: input.width}
@@ -146,5 +148,5 @@ func (l *limit) next() (table.Row, bool, error) {
 }
 
 // passAll returns a stage that passes all rows on. It can replace a limit or a topN, because TiDB
-// repeats those steps anyway (invariant 2).
+// repeats those steps anyway (invariant 2 in doc.go).
 func passAll(input *stage) *stage { return &stage{executor: input, width: input.width} }

@@ -1,4 +1,5 @@
-// Request and Result: what all three kinds of computation have in common.
+// Run, the entry point of the package, with the types and limits that all three kinds of request
+// share.
 
 package coprocessor
 
@@ -18,7 +19,7 @@ import (
 	"tinykv/kv/txn"
 )
 
-// The kinds of request.
+// The kinds of request, with the numbers that TiDB gives them.
 const (
 	Select   = 103 // a tipb.DAGRequest, answered by a tipb.SelectResponse
 	Analyze  = 104 // a tipb.AnalyzeReq, answered as its type says
@@ -26,15 +27,18 @@ const (
 )
 
 const (
-	// pageBytes and pageWork end a response if the client accepts pages. Work is counted as in
-	// expr.Env, and this much takes about a second.
+	// A client may accept its result in several responses, called pages. A page ends when it
+	// reaches pageBytes or pageWork. Work is counted as in expr.Env.Work, and pageWork takes about
+	// a second.
 	pageBytes, pageWork = 4 << 20, 1 << 25
 	// MaxResponseBytes is the size at which a request without pages fails. It is above the usual
 	// size of a region.
 	MaxResponseBytes = 256 << 20
-	// maxWork is the same for work. TiDB would give up after a minute, and then ask again.
+	// maxWork is the work at which a request without pages fails. Much more work would be wasted:
+	// TiDB gives up after a minute, and then sends the request again.
 	maxWork = 16 * pageWork
-	// executorBytes is the size of groups or sorted rows at which an executor passes them on.
+	// executorBytes limits the memory of an executor that collects groups or sorted rows. At this
+	// size, the executor passes on what it has collected, and starts again.
 	executorBytes = 4 << 20
 )
 
@@ -57,8 +61,8 @@ type Request struct {
 type Result struct {
 	Data []byte
 
-	// Rest is nil if Data is complete. Otherwise the page was full, and the keys from Rest on were
-	// not read. With Descending, those are the keys before Rest.
+	// Rest is nil if Data is complete. Otherwise the page was full, and some keys were not read:
+	// the keys from Rest on, or, if Descending is set, the keys before Rest.
 	Rest       []byte
 	Descending bool
 }
@@ -86,20 +90,22 @@ func Run(snap engine.Snapshot, req Request) (Result, error) {
 	default:
 		err = fmt.Errorf("%w requests of type %d", expr.ErrUnsupported, req.Kind)
 	}
-	if err == nil && c.rest != nil && req.PageRows == 0 {
+	stoppedWithoutPages := c.rest != nil && req.PageRows == 0
+	if err == nil && stoppedWithoutPages {
 		err = ErrTooLarge
 	}
 	if err != nil {
 		return Result{}, err
 	}
+
 	data, err := proto.Marshal(resp)
 	if err != nil {
 		return Result{}, err
 	}
 	if len(data) == 0 {
 		// TiDB takes a response without data for the end of all responses, and would miss the other
-		// regions. So the checksum of an empty region, whose fields are all 0, gets a field that
-		// TiDB skips.
+		// regions. A message whose fields are all 0, such as the checksum of an empty region, has
+		// no data. So add a field with an unknown number, which TiDB skips.
 		data = protowire.AppendTag(data, protowire.MaxValidNumber, protowire.VarintType)
 		data = protowire.AppendVarint(data, 0)
 	}
@@ -123,14 +129,15 @@ func decodePlan(data []byte, plan proto.Message) error {
 	return nil
 }
 
-// BlacklistSQL returns the statements, one on each line, that make TiDB evaluate all that we don't.
-// They replace what an earlier call has inserted.
+// BlacklistSQL returns SQL statements, one on each line. They tell TiDB which functions this
+// package doesn't implement, so that TiDB evaluates these functions itself. The statements first
+// delete the entries that an earlier run of them has inserted.
 func BlacklistSQL() string {
 	const reason = "TinyKV does not evaluate it"
 	var rows []string
 	for _, name := range expr.Blacklist() {
-		// Only for the store type tikv: a function that no kind of store evaluates can't select the
-		// range of an index either.
+		// Blacklist the function only for the store type tikv. If it were blacklisted for all store
+		// types, TiDB would no longer use it to choose the range of an index scan either.
 		rows = append(rows, fmt.Sprintf("('%s', 'tikv', '%s')", name, reason))
 	}
 	return "DELETE FROM mysql.expr_pushdown_blacklist WHERE reason = '" + reason + "';\n" +

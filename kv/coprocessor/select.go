@@ -23,8 +23,8 @@ import (
 // five.
 const maxExecutors = 16
 
-// maxOverrun bounds the bytes that follow when a response is full: the rest of a row, and what the
-// executors hold.
+// maxOverrun is by how many bytes a response may exceed its limit. A full response still has to
+// take the rest of the current row, and the rows that the executors hold.
 const maxOverrun = 48 << 20
 
 // responseLimits say when a response is full.
@@ -33,6 +33,8 @@ type responseLimits struct {
 	bytes, work int
 }
 
+// runSelect runs the plan of req on the cursor's pairs. An error of SQL, such as an overflow, is
+// returned in the response.
 func runSelect(c *cursor, req Request) (*tipb.SelectResponse, error) {
 	var plan tipb.DAGRequest
 	if err := decodePlan(req.Plan, &plan); err != nil {
@@ -47,15 +49,18 @@ func runSelect(c *cursor, req Request) (*tipb.SelectResponse, error) {
 	if req.PageRows == 0 {
 		limits = responseLimits{rows: math.MaxUint64, bytes: MaxResponseBytes, work: maxWork}
 	}
+
 	chain, err := build(c, env, plan.Executors, limits.work)
 	if err != nil {
 		return nil, err
 	}
-	data, err := pull(chain[len(chain)-1], plan.OutputOffsets, c, limits)
+	top := chain[len(chain)-1]
+	data, err := pull(top, plan.OutputOffsets, c, limits)
 	if failure, ok := errors.AsType[*expr.Error](err); ok {
 		c.rest = nil // the error of SQL is the complete response
 		return &tipb.SelectResponse{Error: errorToWire(failure)}, nil
 	}
+
 	resp := &tipb.SelectResponse{}
 	if len(data) > 0 {
 		resp.Chunks = []*tipb.Chunk{{RowsData: data}}
@@ -69,9 +74,11 @@ func runSelect(c *cursor, req Request) (*tipb.SelectResponse, error) {
 	return resp, err
 }
 
-// pull returns some columns of all rows of top, encoded. When the response is full, pull stops
-// the cursor but goes on pulling. The executors may hold rows of keys that the cursor has passed,
-// and those belong to this response.
+// pull reads all rows of top, and returns the given columns of each row, encoded.
+//
+// When the response is full, pull stops the cursor but goes on reading from top. The executors may
+// still hold rows for keys that the cursor has passed. The next page won't read these keys again,
+// so their rows belong to this response.
 func pull(top *stage, columns []uint32, c *cursor, limits responseLimits) (data []byte, err error) {
 	if len(columns) > 0 && uint64(slices.Max(columns)) >= uint64(top.width) {
 		return nil, fmt.Errorf("%w: output column %d of %d", expr.ErrInvalid, slices.Max(columns), top.width)
@@ -93,11 +100,11 @@ func pull(top *stage, columns []uint32, c *cursor, limits responseLimits) (data 
 	}
 }
 
-// A stage is an executor in its chain.
+// A stage is one executor of a chain, together with the width and the number of its rows.
 type stage struct {
 	executor
 	width int    // the number of columns in its rows
-	rows  uint64 // so far
+	rows  uint64 // the number of rows that it has returned so far
 }
 
 func (s *stage) next() (table.Row, bool, error) {
@@ -121,7 +128,8 @@ func build(c *cursor, env *expr.Env, steps []*tipb.Executor, work int) ([]*stage
 
 	chain := []*stage{top}
 	for i, step := range steps[1:] {
-		afterPartial := slices.ContainsFunc(steps[:i+1], isPartial)
+		earlier := steps[:i+1] // step is steps[i+1]
+		afterPartial := slices.ContainsFunc(earlier, isPartial)
 		if afterPartial && step.GetTp() != tipb.ExecType_TypeProjection {
 			return nil, fmt.Errorf("%w %v after a partial result", expr.ErrUnsupported, step.GetTp())
 		}
@@ -147,12 +155,14 @@ func build(c *cursor, env *expr.Env, steps []*tipb.Executor, work int) ([]*stage
 	return chain, nil
 }
 
-// isPartial reports whether a step may leave work to TiDB (invariant 2). A later step must not
-// filter or count its rows.
+// isPartial reports whether a step may leave work to TiDB (invariant 2 in doc.go). The rows of such
+// a step are not final, so a later step must not filter or count them.
 func isPartial(step *tipb.Executor) bool {
 	return step.GetAggregation() != nil || step.GetTopN() != nil || len(step.GetLimit().GetPartitionBy()) > 0
 }
 
+// summaries returns the statistics of each stage for EXPLAIN ANALYZE. The stages are not timed one
+// by one, so each summary has the time of the whole request.
 func summaries(chain []*stage, elapsed func() time.Duration) (all []*tipb.ExecutorExecutionSummary) {
 	var nanos uint64
 	if elapsed != nil {
@@ -170,8 +180,8 @@ func summaries(chain []*stage, elapsed func() time.Duration) (all []*tipb.Execut
 
 func errorToWire(e *expr.Error) *tipb.Error { return &tipb.Error{Code: e.Code, Msg: []byte(e.Message)} }
 
-// zones has the named time zones that were used, because loading one takes longer than a small
-// request.
+// zones caches a *time.Location for each name, because loading a time zone takes longer than a
+// small request.
 var zones sync.Map
 
 // zoneOf returns the time zone of a plan's session.

@@ -16,9 +16,9 @@ import (
 // region, sends the parts concurrently, and sends a part again after a region error or a lost
 // response, which is harmless: every command is idempotent.
 //
-// Errors come from the command in package txn. All others mean that there was no answer in time,
-// that the request is invalid, or that a store has failed. An error comes from the last attempt: an
-// earlier one may have succeeded.
+// A method returns the errors of the corresponding command in package txn. Any other error means
+// that there was no answer in time, that the request is invalid, or that a store has failed. An
+// error describes only the last attempt: an earlier attempt may have succeeded.
 type Cluster interface {
 	// Timestamp allocates a timestamp.
 	Timestamp(ctx context.Context) (uint64, error)
@@ -41,22 +41,26 @@ type Cluster interface {
 	// commits the primary and other keys of the primary's region. It returns the keys that are
 	// left.
 	CommitPrimary(ctx context.Context, keys [][]byte, startTS, commitTS uint64) (rest [][]byte, err error)
+	// Commit commits keys that the transaction has prewritten.
 	Commit(ctx context.Context, keys [][]byte, startTS, commitTS uint64) error
+	// Rollback rolls the transaction back on the keys.
 	Rollback(ctx context.Context, keys [][]byte, startTS uint64) error
+	// Heartbeat raises the TTL of the primary's lock to ttl milliseconds.
 	Heartbeat(ctx context.Context, primary []byte, startTS, ttl uint64) error
 
 	// CheckStatus returns the status of another transaction.
 	CheckStatus(ctx context.Context, req txn.StatusRequest) (txn.Status, error)
-	// CheckSecondaryLocks returns all locks that the stores have found, and the commit timestamp if
-	// any store has found it.
+	// CheckSecondaryLocks returns the locks that the transaction startTS has on the keys. It also
+	// returns the commit timestamp if any of the keys is committed.
 	CheckSecondaryLocks(ctx context.Context, keys [][]byte, startTS uint64) (txn.SecondaryStatus, error)
-	// Resolve ends a transaction on each of the keys that it has locked. A commitTS of 0 rolls it
-	// back.
+	// Resolve commits the locks that the transaction startTS has on the keys. If commitTS is 0,
+	// Resolve rolls these locks back instead.
 	Resolve(ctx context.Context, keys [][]byte, startTS, commitTS uint64) error
 
 	// LockKeys locks keys in the order of the request, and returns their values in that order. It
 	// sends its parts one after the other. After an error the first keys may be locked.
 	LockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error)
+	// UnlockKeys removes the pessimistic locks that the transaction startTS has on the keys.
 	UnlockKeys(ctx context.Context, keys [][]byte, startTS, forUpdateTS uint64) error
 }
 
@@ -92,8 +96,8 @@ type Prewritten struct {
 	UnansweredKeys [][]byte
 }
 
-// Part is the part of a prewrite that one store has executed atomically. If Locked is not empty, it
-// has locked none of its keys.
+// Part is the part of a prewrite that one store has executed atomically. Locked has the locks of
+// other transactions that have blocked the part. A blocked part has locked none of its keys.
 type Part struct {
 	Mutations []txn.Mutation
 	txn.Prewritten

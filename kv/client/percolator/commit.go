@@ -1,4 +1,5 @@
-// Commit: the two phases, and the fast commits.
+// The commit of a transaction. Percolator commits in two phases. The two fast commits, async commit
+// and the commit in one phase, need only the prewrite:
 //
 //	two phases      Prewrite ──► Timestamp ──► CommitPrimary │ Commit the other keys
 //	async commit    Timestamp ──► Prewrite                   │ Commit all keys
@@ -36,7 +37,7 @@ const (
 	maxAsyncBytes = 4096 // counts all keys together
 )
 
-// commit is the end of a transaction.
+// commit is the state of a transaction that is being committed or rolled back.
 type commit struct {
 	*Transaction
 	Cluster   Cluster // the transaction's cluster, wrapped in a watchedCluster
@@ -45,7 +46,7 @@ type commit struct {
 
 	// The fast commits that are still possible.
 	async, onePhase bool
-	unanswered      bool // a copy of a prewrite may still arrive
+	unanswered      bool // a prewrite request got no response, so a copy of it may still reach a store
 
 	minCommitTS uint64 // the transaction must not commit below it
 	commitTS    uint64
@@ -53,6 +54,7 @@ type commit struct {
 	rest        [][]byte // keys that may be locked, and that Finish has to commit or roll back
 }
 
+// outcome is how a transaction has ended, as far as its client knows.
 type outcome uint8
 
 const (
@@ -64,15 +66,21 @@ const (
 // Commit commits the transaction and returns its commit timestamp, or 0 if it has changed nothing.
 // Then call Finish.
 //
-// Errors: WriteConflictError, if another transaction has written or locked one of the keys since
-// this one began: begin again. TxnLockNotFoundError, if another client has rolled it back because
-// it took too long. KeyIsLockedError, if another transaction had locked a key until the end of ctx.
-// ErrUndetermined. ErrEnded.
+// The errors are:
+//   - WriteConflictError if another transaction has written or locked one of the keys since this
+//     transaction began. The caller should begin a new transaction.
+//   - TxnLockNotFoundError if another client has rolled back this transaction because it took too
+//     long.
+//   - KeyIsLockedError if another transaction still has a lock on a key when ctx ends.
+//   - ErrUndetermined if the transaction may or may not have committed.
+//   - ErrEnded if the transaction has ended before.
 func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, err error) {
 	if t.failed != nil {
 		return 0, t.failed
 	}
 	t.failed = ErrEnded
+
+	// The keys of LockAtCommit are prewritten too, but their values don't change.
 	for key := range t.checked {
 		if _, known := t.changes[key]; !known {
 			t.changes[key] = Change{Key: []byte(key), op: txn.OpLock}
@@ -81,6 +89,7 @@ func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, e
 	if len(t.changes) == 0 {
 		return 0, nil
 	}
+
 	t.end = t.newCommit(mode)
 	watched := &watchedCluster{Cluster: t.Cluster, reached: map[string]bool{}}
 	t.end.Cluster = watched
@@ -97,6 +106,7 @@ func (t *Transaction) Commit(ctx context.Context, mode Mode) (commitTS uint64, e
 	return t.end.commitTS, nil
 }
 
+// newCommit turns the transaction's changes into mutations, and decides which fast commits to try.
 func (t *Transaction) newCommit(mode Mode) *commit {
 	c := &commit{Transaction: t, minCommitTS: t.TS + 1, onePhase: mode == OnePhase}
 	keys := slices.Sorted(maps.Keys(t.changes))
@@ -110,10 +120,11 @@ func (t *Transaction) newCommit(mode Mode) *commit {
 		}
 		switch {
 		case change.locked:
-			// If the lock was lost, a late copy of its request may have taken it again, after a
-			// version that we have not read.
+			// The key must still have the very lock that LockKeys took at lockedAt. Suppose that
+			// this lock was lost, and another transaction wrote the key. A late copy of the lock
+			// request could then lock the key again, and hide that write.
 			m.Check, m.ForUpdateTS = txn.CheckLock, change.lockedAt
-		case t.forUpdateTS > 0:
+		case t.forUpdateTS > 0: // LockKeys has locked other keys, but not this one
 			m.Check = txn.CheckConflict
 		}
 		c.mutations = append(c.mutations, m)
@@ -122,8 +133,10 @@ func (t *Transaction) newCommit(mode Mode) *commit {
 	// Move the primary to the front.
 	at := slices.IndexFunc(c.mutations, func(m txn.Mutation) bool { return bytes.Equal(m.Key, c.primary) })
 	c.mutations[0], c.mutations[at] = c.mutations[at], c.mutations[0]
-	c.async = mode != TwoPhase && len(keys) <= maxAsyncKeys && size <= maxAsyncBytes
-	if t.forUpdateTS > 0 {
+
+	fitsAsync := len(keys) <= maxAsyncKeys && size <= maxAsyncBytes
+	c.async = mode != TwoPhase && fitsAsync
+	if t.forUpdateTS > 0 { // LockKeys has left locks, which Finish must release even if no prewrite succeeds
 		c.rest = c.keys()
 	}
 	return c
@@ -228,14 +241,17 @@ func (c *commit) run(ctx context.Context) error {
 }
 
 // isRefusal reports whether a store has refused a prewrite for a reason that will not go away, so
-// that a copy fails, too. A lost pessimistic lock is no such reason: the other transaction may
-// release the key unchanged.
+// that a late copy of the request fails, too. A lost pessimistic lock is no such reason: the
+// transaction that has the key now may release it unchanged, and then the copy can succeed.
 func isRefusal(err error) bool { return errors.As(err, new(*txn.WriteConflictError)) }
 
-// prewrite locks all keys with their new values. Even after an error, rest has the keys that it has
-// locked, and unanswered says whether any request was Unanswered. After a success, commitTS is set
-// if a store has committed the transaction in one phase, and async is still true if the transaction
-// is committed at minCommitTS. Otherwise it needs the second phase.
+// prewrite locks all keys with their new values. Even after an error, c.rest has the keys that
+// prewrite has locked, and c.unanswered says whether any request was Unanswered.
+//
+// After a success there are three cases:
+//   - c.commitTS is set: a store has committed the transaction in one phase.
+//   - c.async is still true: the transaction is committed at c.minCommitTS.
+//   - Otherwise the transaction needs the second phase.
 func (c *commit) prewrite(ctx context.Context) error {
 	if c.async || c.onePhase {
 		// The stores choose the commit timestamp. It must be above the commit timestamps of all
@@ -276,13 +292,15 @@ func (c *commit) prewrite(ctx context.Context) error {
 	return nil
 }
 
-// checkWait returns a WriteConflictError if the commit must not wait for the locks that an attempt
-// has met (txn.PrewriteMayWait). Attempts count from 0. Other errors come from the cluster.
+// checkWait decides whether the commit may wait for the locks that an attempt of the prewrite has
+// met. If a wait could cause a deadlock or is useless (see txn.PrewriteMayWait), checkWait returns
+// a WriteConflictError. Attempts count from 0. Other errors come from the cluster.
 func (c *commit) checkWait(ctx context.Context, attempt int, locks []*txn.KeyIsLockedError) error {
 	at := slices.IndexFunc(locks, func(l *txn.KeyIsLockedError) bool {
-		// The holder of the lock may be dead. After a conflict the client begins a new transaction,
-		// which may wait for a prewritten lock and so resolves it. No prewrite ever waits for a
-		// pessimistic lock, so the first attempt must let resolve check such a lock.
+		// The holder of the lock may be dead, and then some client has to resolve the lock. After a
+		// conflict this client begins a new transaction. That transaction may wait for a prewritten
+		// lock, and so resolves it. But PrewriteMayWait never allows a wait for a pessimistic lock.
+		// So the first attempt makes an exception, which lets resolve check such a lock once.
 		if attempt == 0 && l.Lock.Kind == mvcc.KindPessimistic {
 			return false
 		}
@@ -292,7 +310,8 @@ func (c *commit) checkWait(ctx context.Context, attempt int, locks []*txn.KeyIsL
 		return nil
 	}
 	locked := locks[at]
-	if c.unanswered && (c.async || c.onePhase) {
+	fast := c.async || c.onePhase
+	if c.unanswered && fast {
 		// A copy of the prewrite could still commit the transaction. This check either finds that
 		// the copy has locked the key, or leaves a rollback record that stops the copy.
 		status, err := c.Cluster.CheckSecondaryLocks(ctx, [][]byte{locked.Key}, c.TS)
@@ -326,7 +345,7 @@ func (c *commit) request(mutations []txn.Mutation) txn.PrewriteRequest {
 	req.AsyncCommit = c.async
 	req.OnePC = c.onePhase && len(mutations) == len(c.mutations)
 	if c.async {
-		req.Secondaries = c.keys()[1:]
+		req.Secondaries = c.keys()[1:] // all keys but the primary
 	}
 	return req
 }
@@ -359,10 +378,12 @@ func (c *commit) commitPrimary(ctx context.Context) error {
 	}
 }
 
-// commitTimestamp allocates a timestamp of at least minCommitTS, above all versions of locked keys.
-// The first one is high enough, unless a client has read at a timestamp of the future. Then it
-// waits: a lock that was prewritten for an async commit can't be committed any lower. Errors come
-// from the cluster.
+// commitTimestamp allocates a timestamp that is at least c.minCommitTS, and above all versions of
+// the keys that LockKeys has locked. Errors come from the cluster.
+//
+// The first timestamp is high enough, unless a client has read at a timestamp in the future, and so
+// has raised c.minCommitTS. Then commitTimestamp waits until the scheduler has caught up, because a
+// lock that was prewritten for an async commit can't be committed below its MinCommitTS.
 func (c *commit) commitTimestamp(ctx context.Context) (uint64, error) {
 	for attempt := 0; ; attempt++ {
 		ts, err := c.Cluster.Timestamp(ctx)
@@ -405,8 +426,8 @@ func (t *Transaction) Finish(ctx context.Context) error {
 	return c.rollBack(ctx)
 }
 
-// rollBack rolls back the keys that may be locked. The primary goes first, because it decides: if
-// it can't be rolled back, neither may any other key.
+// rollBack rolls back the keys that may be locked. The primary goes first, because it decides the
+// outcome. If the rollback of the primary fails, no other key may be rolled back.
 func (c *commit) rollBack(ctx context.Context) error {
 	others := slices.DeleteFunc(slices.Clone(c.rest), func(key []byte) bool { return bytes.Equal(key, c.primary) })
 	hasPrimary := len(others) < len(c.rest)

@@ -10,6 +10,9 @@ import (
 
 // GetCommitted returns the value of key in the snapshot and its commit timestamp, which is 0 if
 // there is no value. Errors come from BatchGet.
+//
+// Snapshot.BatchGet resolves locks, but returns only values. So GetCommitted runs it on a
+// commitTSReader, which records the commit timestamp from the response.
 func (t *Transaction) GetCommitted(ctx context.Context, key []byte) (value []byte, commitTS uint64, err error) {
 	if t.failed != nil {
 		return nil, 0, t.failed
@@ -20,7 +23,8 @@ func (t *Transaction) GetCommitted(ctx context.Context, key []byte) (value []byt
 	return values[string(key)], reader.commitTS, err
 }
 
-// commitTSReader is a Cluster for reading one key. It asks for the commit timestamp, and keeps it.
+// commitTSReader wraps a Cluster for the read of one key. Its BatchGet also asks the store for the
+// commit timestamp of the value, and saves the answer in commitTS.
 type commitTSReader struct {
 	Cluster
 	commitTS uint64

@@ -10,6 +10,10 @@
 //	              └───────────────────► CommitPrimary: committed               │   it, passes it, or waits
 //	Finish      ──────────────────────► Commit the other keys ◄────────────────┘
 //
+// A request may meet a lock of another transaction. The function resolve then gets the status of
+// that transaction from its primary key. Depending on the status, the client commits or rolls back
+// the lock, reads past the lock, or waits.
+//
 // The package has no goroutines, no clock and no connections: a [Cluster] has them. Package client
 // implements Cluster on the real stores. Package txncluster implements it on simulated stores, with
 // lost messages and clients that die at any call.
@@ -19,7 +23,7 @@
 //  1. All reads are at the start timestamp. Exceptions: the transaction sees its own writes, and
 //     for a key that it has locked it sees the value at the time of locking.
 //  2. The primary is committed after all keys are prewritten, and before any other key is
-//     committed. It is also rolled back first.
+//     committed. In a rollback, the primary also goes first.
 //  3. Commit returns nil only if the transaction is committed. It returns [ErrUndetermined] only if
 //     the outcome is unknown. After any other error the transaction is not committed and never will
 //     be.

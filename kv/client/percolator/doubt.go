@@ -1,4 +1,6 @@
-// Whether a fast commit that has failed may still have committed.
+// A fast commit (async, or in one phase) is committed as soon as all its keys are prewritten. So if
+// a prewrite gets no response, commit.run returns ErrUndetermined. This file recognizes a case in
+// which the outcome is known after all: some key was certainly never prewritten.
 
 package percolator
 
@@ -13,7 +15,7 @@ import (
 type watchedCluster struct {
 	Cluster
 	reached map[string]bool // the keys that a prewrite has locked, or may have locked
-	named   bool            // the cluster has named the keys of an unanswered request
+	named   bool            // the cluster has reported UnansweredKeys, so reached is complete
 }
 
 // Prewrite implements Cluster.

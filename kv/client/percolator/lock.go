@@ -22,7 +22,8 @@ const (
 	// HeartbeatInterval is how often a client has to call Heartbeat while its transaction has
 	// locks.
 	HeartbeatInterval = time.Second
-	// heartbeatTTL is how long the locks live after a heartbeat: longer than an election.
+	// heartbeatTTL is how long the locks live after a heartbeat. It is longer than a Raft election,
+	// during which no heartbeat can reach the primary.
 	heartbeatTTL = 10 * time.Second
 )
 
@@ -32,8 +33,9 @@ const (
 //
 // The keys are locked in their sort order, so two calls never wait for each other.
 //
-// The request sets Force. Without Force, the commit of the previous holder would be a conflict, and
-// the request would lose its turn.
+// The request sets txn.LockRequest.Force, which locks a key even if the key has a version newer
+// than the request. Without Force, the commit of the previous holder would be a write conflict, and
+// the request would lose its place in the store's queue of waiters.
 //
 // After an error the transaction can only be rolled back. Errors: KeyIsLockedError, if ctx ends
 // during the wait; errors of the cluster, such as a deadlock; ErrTooLarge, because the values of
@@ -42,6 +44,8 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 	if t.failed != nil {
 		return t.failed
 	}
+
+	// Build a request for the keys that are not locked yet.
 	req := txn.LockRequest{StartTS: t.TS, MinCommitTS: t.TS + 1, ReturnValues: true, Force: true}
 	for _, key := range slices.SortedFunc(slices.Values(keys), bytes.Compare) {
 		c, known := t.changes[string(key)]
@@ -59,17 +63,21 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 		return nil
 	}
 	req.Primary = t.choosePrimary(req.Keys[0].Key)
-	req.First = t.forUpdateTS == 0 && len(req.Keys) == 1
+	req.First = t.forUpdateTS == 0 && len(req.Keys) == 1 // the first lock can't be a part of a deadlock
+
 	values, err := t.lockKeys(ctx, req)
 	if err != nil {
 		t.failed = fmt.Errorf("transaction %d can't lock its keys: %w", t.TS, err)
 		return t.failed
 	}
+
+	// Record the locks, and the values that the transaction sees from now on.
 	for i, k := range req.Keys {
 		c := t.changes[string(k.Key)]
+		// If the key had a newer version, Force has locked it at that version's commit timestamp.
 		c.lockedAt = max(t.forUpdateTS, values[i].ConflictTS)
 		t.newestLock = max(t.newestLock, c.lockedAt)
-		if c.op == txn.OpLock {
+		if c.op == txn.OpLock { // the transaction has not written the key itself
 			c.Value, c.Found = values[i].Value, values[i].Found
 			t.bytes += len(c.Key) + len(c.Value)
 		}
@@ -79,8 +87,8 @@ func (t *Transaction) LockKeys(ctx context.Context, keys ...[]byte) error {
 	return t.failed
 }
 
-// lockKeys repeats a request until it succeeds, with a new timestamp each time. In between it ends
-// the transactions of dead clients.
+// lockKeys sends req until no lock of another transaction blocks it, each time with a new
+// ForUpdateTS. Between two attempts it resolves the blocking lock, whose client may be dead.
 func (t *Transaction) lockKeys(ctx context.Context, req txn.LockRequest) ([]txn.LockedKey, error) {
 	for {
 		ts, err := t.Cluster.Timestamp(ctx)
@@ -95,6 +103,8 @@ func (t *Transaction) lockKeys(ctx context.Context, req txn.LockRequest) ([]txn.
 		if !errors.As(err, &locked) {
 			return values, err
 		}
+		// The request has already waited in the store, so resolve gets attempt 0, which has the
+		// shortest delay. The empty Read says that the request is a write.
 		if err := resolve(ctx, t.Cluster, 0, &txn.Read{}, []*txn.KeyIsLockedError{locked}); err != nil {
 			return nil, err
 		}
@@ -110,13 +120,14 @@ func (t *Transaction) Keys() (keys [][]byte) {
 }
 
 // AsOf returns a view for one read: the transaction's changes over the snapshot at ts, which may be
-// later than its start. A transaction that begins with LockKeys needs that. Only a snapshot from
-// after its locks agrees with the values of the locked keys.
+// later than the start timestamp. A transaction that begins with LockKeys needs a later snapshot.
+// It sees the newest values of the locked keys, and only a snapshot that is taken after the locks
+// is consistent with these values.
 func (t *Transaction) AsOf(ts uint64) *Transaction {
 	return &Transaction{Snapshot: Snapshot{t.Cluster, ts}, changes: t.changes, failed: t.failed}
 }
 
-// choosePrimary returns the primary. If there is none yet, it is this key.
+// choosePrimary returns the transaction's primary. If there is none yet, key becomes the primary.
 func (t *Transaction) choosePrimary(key []byte) []byte {
 	t.primary.CompareAndSwap(nil, &key)
 	return *t.primary.Load()

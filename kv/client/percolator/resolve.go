@@ -3,7 +3,7 @@
 //
 //	status of the primary            what the client does
 //	committed or rolled back         does the same to the locked keys
-//	expired: rolled back just now    the same
+//	expired: rolled back just now    rolls back the locked keys
 //	alive, will commit later         a reader ignores the lock
 //	alive                            waits, and looks again
 
@@ -69,17 +69,20 @@ func resolve(ctx context.Context, cluster Cluster, attempt int, read *txn.Read, 
 	return nil
 }
 
-// LockScanner returns the next locks from start on of transactions that began at or below maxTS,
-// and where the scan continues if there is more. An empty start is the first key.
+// LockScanner returns one page of locks, beginning at the key start. An empty start is the first
+// key. It returns only locks with a start timestamp at or below maxTS. If more is true, the scan
+// continues at the key next.
 type LockScanner func(
 	ctx context.Context, start []byte, maxTS uint64,
 ) (locks []*txn.KeyIsLockedError, next []byte, more bool, err error)
 
-// SafePoint prepares a garbage collection, and returns up to where it may go: upTo, or less if an
-// older transaction is alive. The scheduler must have reached upTo.
+// SafePoint prepares a garbage collection, and returns the timestamp up to which the collection may
+// go. That is upTo, or less if an older transaction is alive. The scheduler's timestamps must have
+// reached upTo. Errors come from scan and from the cluster.
 //
-// It ends the transactions of dead clients. Their outcome is recorded in a version of the primary
-// key, and the collection may delete that version. Errors come from scan and from the cluster.
+// SafePoint resolves the locks of dead clients. This must happen before the collection, because a
+// version of the primary key records a transaction's outcome, and the collection may delete that
+// version.
 func SafePoint(ctx context.Context, cluster Cluster, scan LockScanner, upTo uint64) (uint64, error) {
 	var start []byte
 	for {
@@ -99,9 +102,9 @@ func SafePoint(ctx context.Context, cluster Cluster, scan LockScanner, upTo uint
 	}
 }
 
-// EndDead ends the transactions of locks if they are decided, or if their clients seem to be dead.
-// It returns the start of the oldest transaction that is alive, or txn.MaxTimestamp. Errors come
-// from the cluster.
+// EndDead commits or rolls back each of the locks whose transaction is decided, or whose client
+// seems to be dead. It returns the start timestamp of the oldest transaction that is alive, or
+// txn.MaxTimestamp if none is alive. Errors come from the cluster.
 func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError) (oldest uint64, err error) {
 	oldest = txn.MaxTimestamp
 	if len(locks) == 0 {
@@ -112,7 +115,8 @@ func EndDead(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError
 		return 0, err
 	}
 	for _, locks := range byTransaction(locks) {
-		_, alive, err := endDead(ctx, cluster, locks, 0, now)
+		const noReader = 0
+		_, alive, err := endDead(ctx, cluster, locks, noReader, now)
 		if err != nil {
 			return 0, err
 		}
@@ -170,8 +174,9 @@ func byTransaction(locks []*txn.KeyIsLockedError) (groups [][]*txn.KeyIsLockedEr
 	return groups
 }
 
-// endOther ends another transaction on the keys of its locks, which are of one kind. Pessimistic
-// locks hold no values: they are only removed. A commitTS of 0 says that it is rolled back.
+// endOther commits the locks of another transaction at commitTS, or rolls them back if commitTS is
+// 0. All locks must have the same transaction and the same kind. Pessimistic locks hold no values,
+// so endOther only removes them.
 func endOther(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedError, commitTS uint64) error {
 	var keys [][]byte
 	var forUpdateTS uint64
@@ -187,8 +192,8 @@ func endOther(ctx context.Context, cluster Cluster, locks []*txn.KeyIsLockedErro
 }
 
 // statusOf returns the status of the transaction that has left a lock. If the lock of the primary
-// has expired, the transaction is decided afterwards. callerTS is the timestamp of a read that has
-// met the lock, or 0.
+// has expired, statusOf also decides the transaction, which is then committed or rolled back.
+// callerTS is the timestamp of a read that has met the lock, or 0.
 func statusOf(ctx context.Context, cluster Cluster, lock mvcc.Lock, callerTS, now uint64) (txn.Status, error) {
 	status, err := cluster.CheckStatus(ctx, txn.StatusRequest{
 		Primary:                  lock.Primary,
@@ -206,7 +211,8 @@ func statusOf(ctx context.Context, cluster Cluster, lock mvcc.Lock, callerTS, no
 		return status, err
 	}
 
-	// The primary alone can't decide an async commit, even after its lock has expired.
+	// An async commit is committed once all its keys are prewritten. So the primary alone can't
+	// decide it, even after the primary's lock has expired.
 	expiredAsync := status.Lock != nil && status.Lock.AsyncCommit && expired(*status.Lock, now)
 	if !expiredAsync {
 		return status, nil
@@ -214,10 +220,12 @@ func statusOf(ctx context.Context, cluster Cluster, lock mvcc.Lock, callerTS, no
 	return endAsyncCommit(ctx, cluster, *status.Lock, now)
 }
 
-// endAsyncCommit decides an async commit whose client seems to be dead, and ends it on the primary,
-// where other clients find the outcome. The transaction is committed if all keys are locked, at the
-// greatest MinCommitTS of the locks. If a lock is missing, the store has made sure that a late
-// prewrite can't create it.
+// endAsyncCommit decides an async commit whose client seems to be dead. It then commits or rolls
+// back the primary, where other clients find the outcome.
+//
+// If all keys are locked, the transaction is committed at the greatest MinCommitTS of the locks. If
+// a key is neither locked nor committed, the transaction is rolled back. That is safe, because
+// CheckSecondaryLocks makes sure that a late prewrite can't lock that key any more.
 func endAsyncCommit(ctx context.Context, cluster Cluster, primary mvcc.Lock, now uint64) (txn.Status, error) {
 	secondaries, err := cluster.CheckSecondaryLocks(ctx, primary.Secondaries, primary.StartTS)
 	if err != nil {
@@ -226,7 +234,8 @@ func endAsyncCommit(ctx context.Context, cluster Cluster, primary mvcc.Lock, now
 	commitTS := primary.MinCommitTS
 	for _, l := range secondaries.Locks {
 		if !l.Lock.AsyncCommit && secondaries.CommitTS == 0 {
-			// a store has refused the async commit: the primary decides
+			// A store has refused the async commit, so the transaction has fallen back to two
+			// phases. ForceSyncCommit lets the primary alone decide the outcome.
 			return cluster.CheckStatus(ctx, txn.StatusRequest{
 				Primary: primary.Primary, StartTS: primary.StartTS, CurrentTS: now, ForceSyncCommit: true,
 			})
@@ -234,16 +243,18 @@ func endAsyncCommit(ctx context.Context, cluster Cluster, primary mvcc.Lock, now
 		commitTS = max(commitTS, l.Lock.MinCommitTS)
 	}
 	switch {
-	case secondaries.CommitTS > 0:
+	case secondaries.CommitTS > 0: // a secondary is already committed
 		commitTS = secondaries.CommitTS
 	case len(secondaries.Locks) < len(primary.Secondaries):
 		commitTS = 0 // a lock is missing, so the transaction is rolled back
 	}
-	return txn.Status{CommitTS: commitTS}, cluster.Resolve(ctx, [][]byte{primary.Primary}, primary.StartTS, commitTS)
+	err = cluster.Resolve(ctx, [][]byte{primary.Primary}, primary.StartTS, commitTS)
+	return txn.Status{CommitTS: commitTS}, err
 }
 
 // expired reports whether a lock has outlived its time to live.
 func expired(lock mvcc.Lock, now uint64) bool {
-	began, millis := lock.StartTS>>18, now>>18 // the physical parts
-	return millis > began && millis-began > lock.TTL
+	const logicalBits = 18 // a timestamp has its milliseconds above these bits
+	startMillis, nowMillis := lock.StartTS>>logicalBits, now>>logicalBits
+	return nowMillis > startMillis && nowMillis-startMillis > lock.TTL
 }

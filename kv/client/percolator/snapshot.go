@@ -1,5 +1,5 @@
-// Snapshot: reads at one timestamp, and how they pass the locks of transactions that are about to
-// commit.
+// Reads at one timestamp. If a read meets the lock of another transaction, it resolves the lock
+// (see resolve.go) and reads the key again.
 
 package percolator
 
@@ -10,8 +10,8 @@ import (
 	"tinykv/kv/txn"
 )
 
-// Snapshot is all keys as they were at a timestamp. It is a value: its methods may run
-// concurrently.
+// Snapshot reads all keys as they were at the timestamp TS. It has no state that changes, so its
+// methods may run concurrently.
 type Snapshot struct {
 	Cluster Cluster
 	TS      uint64

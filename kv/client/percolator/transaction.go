@@ -27,21 +27,22 @@ type Transaction struct {
 	bytes   int               // the size of their keys and values
 	checked map[string]bool   // the keys of LockAtCommit
 
-	// chosen with the first lock; nil: there is none yet. Heartbeat reads it concurrently.
+	// primary is the primary key. It is nil until LockKeys or Commit chooses it. It is atomic
+	// because Heartbeat reads it concurrently.
 	primary     atomic.Pointer[[]byte]
-	forUpdateTS uint64 // the timestamp of the last LockKeys; 0: there was none
+	forUpdateTS uint64 // the timestamp of the last LockKeys, or 0 if there was none
 	newestLock  uint64 // the greatest lockedAt of its changes
 
 	failed error   // why the transaction can't continue
-	end    *commit // nil: it has not ended, or had no locks
+	end    *commit // set by Commit or Rollback; stays nil if they have no keys to commit or unlock
 }
 
 // Change is a key that a transaction has written or locked, and what the transaction sees there.
 type Change struct {
 	Key, Value []byte
-	Found      bool   // it has a value
-	op         txn.Op // OpPut, OpDelete, or OpLock for a key that it has only locked
-	locked     bool   // by LockKeys
+	Found      bool   // the key has a value
+	op         txn.Op // OpPut, OpDelete, or OpLock for a key that the transaction has only locked
+	locked     bool   // LockKeys has locked the key, or has tried to
 	lockedAt   uint64 // the ForUpdateTS of that lock
 }
 
@@ -96,7 +97,8 @@ func (t *Transaction) BatchGet(ctx context.Context, keys [][]byte) (map[string][
 func (t *Transaction) Changes(lower, upper []byte) ([]Change, error) {
 	var changes []Change
 	for key, c := range t.changes {
-		if key >= string(lower) && (len(upper) == 0 || key < string(upper)) {
+		belowUpper := len(upper) == 0 || key < string(upper)
+		if key >= string(lower) && belowUpper {
 			changes = append(changes, c)
 		}
 	}
@@ -106,16 +108,17 @@ func (t *Transaction) Changes(lower, upper []byte) ([]Change, error) {
 
 // Set gives a key a new value when the transaction commits. Errors: ErrTooLarge, ErrEnded.
 func (t *Transaction) Set(key, value []byte) error {
-	return t.change(Change{Key: bytes.Clone(key), Value: append([]byte{}, value...), Found: true, op: txn.OpPut})
+	copied := append([]byte{}, value...) // never nil, unlike the result of bytes.Clone
+	return t.change(Change{Key: bytes.Clone(key), Value: copied, Found: true, op: txn.OpPut})
 }
 
-// Delete removes a key when the transaction commits. Errors come from Set.
+// Delete removes a key when the transaction commits. It has the same errors as Set.
 func (t *Transaction) Delete(key []byte) error {
 	return t.change(Change{Key: bytes.Clone(key), op: txn.OpDelete})
 }
 
 // LockAtCommit makes Commit lock keys as if the transaction had written them, and leave their
-// values as they are. Errors come from Set.
+// values as they are. It has the same errors as Set.
 func (t *Transaction) LockAtCommit(keys ...[]byte) error {
 	if t.failed != nil {
 		return t.failed
@@ -140,6 +143,7 @@ func checkSize(size int) error {
 	return nil
 }
 
+// change records a write. It replaces an earlier change of the key, but keeps the key's lock.
 func (t *Transaction) change(c Change) error {
 	if t.failed != nil {
 		return t.failed

@@ -1,4 +1,5 @@
-// A commit that meets the lock of another transaction.
+// Tests of rare cases on a stub of the cluster: a commit meets the lock of another transaction, a
+// prewrite gets no response, and locked values exceed the size limit.
 
 package percolator
 
@@ -17,8 +18,8 @@ import (
 // stubCluster answers the few calls that these tests cause.
 type stubCluster struct {
 	Cluster
-	secondaries txn.SecondaryStatus
-	unanswered  [][]byte
+	secondaries txn.SecondaryStatus // the result of CheckSecondaryLocks
+	unanswered  [][]byte            // the keys whose prewrites get no response
 }
 
 func (stubCluster) Timestamp(context.Context) (uint64, error) { return 1, nil }
@@ -29,10 +30,14 @@ func (c stubCluster) CheckSecondaryLocks(context.Context, [][]byte, uint64) (txn
 	return c.secondaries, nil
 }
 
+// LockKeys returns one value of half the size limit. Two such values and their keys exceed it.
 func (stubCluster) LockKeys(context.Context, txn.LockRequest) ([]txn.LockedKey, error) {
 	return []txn.LockedKey{{Found: true, Value: make([]byte, MaxBytes/2)}}, nil
 }
 
+// A transaction that began at timestamp 5 meets a lock during its prewrite. It may wait for an
+// older transaction that can still commit at or below 5. It may wait for a pessimistic lock only in
+// attempt 0, so that resolve checks once whether the lock's client is alive.
 func TestCommitWaitsOnlyForOlderCommits(t *testing.T) {
 	pessimistic := mvcc.Lock{StartTS: 4, Kind: mvcc.KindPessimistic}
 	for name, test := range map[string]struct {
@@ -52,6 +57,9 @@ func TestCommitWaitsOnlyForOlderCommits(t *testing.T) {
 	}
 }
 
+// An async commit that began at timestamp 5 has sent a prewrite that got no response. Its next
+// attempt meets a lock for which it must not wait. It may report a conflict only if the unanswered
+// copy of the prewrite has not written the key.
 func TestUnansweredFastCommitGivesUpOnlyIfItsCopyCannotSucceed(t *testing.T) {
 	younger := []*txn.KeyIsLockedError{{Lock: mvcc.Lock{StartTS: 6}}}
 	checkWait := func(status txn.SecondaryStatus) error {
@@ -64,13 +72,14 @@ func TestUnansweredFastCommitGivesUpOnlyIfItsCopyCannotSucceed(t *testing.T) {
 	assert.NoError(t, checkWait(txn.SecondaryStatus{CommitTS: 7}), "the copy has committed it")
 }
 
-// Prewrite loses its requests for some keys. The other requests certainly fail.
+// Prewrite gets no response for the keys in c.unanswered. It certainly locks no other key.
 func (c stubCluster) Prewrite(context.Context, txn.PrewriteRequest) (Prewritten, error) {
 	return Prewritten{Unanswered: true, UnansweredKeys: c.unanswered}, context.DeadlineExceeded
 }
 
 func TestFailedCommitIsUndeterminedOnlyIfItMayHaveCommitted(t *testing.T) {
 	a, b := []byte("a"), []byte("b")
+	// commit tries an async commit of a and b, in which the given keys get no response.
 	commit := func(unanswered ...[]byte) (*Transaction, error) {
 		core, err := Begin(t.Context(), stubCluster{unanswered: unanswered})
 		require.NoError(t, err)

@@ -1,4 +1,4 @@
-// The cache of regions. It is plain data.
+// The client's cache of regions. It has no mutex and performs no I/O.
 
 package routing
 
@@ -16,8 +16,8 @@ type Location struct {
 	Region region.Region
 	Peer   region.Peer
 	// Outdated is set if the region may have changed. Then the client asks the scheduler. While the
-	// scheduler doesn't respond, the client still uses the region, since the stores correct the
-	// client.
+	// scheduler doesn't respond, the client still uses the region. That is safe, because a store
+	// refuses a request for a region that has changed.
 	Outdated bool
 }
 
@@ -56,16 +56,21 @@ func HoldsBefore(r region.Range, end []byte) bool {
 	if len(end) == 0 {
 		return len(r.End) == 0
 	}
-	return bytes.Compare(r.Start, end) < 0 && (len(r.End) == 0 || bytes.Compare(end, r.End) <= 0)
+	if bytes.Compare(r.Start, end) >= 0 {
+		return false
+	}
+	return len(r.End) == 0 || bytes.Compare(end, r.End) <= 0
 }
 
 // Insert adds a region and removes the regions that overlap with it. If one of them is newer,
 // Insert changes nothing and returns false: after a split, the scheduler can return outdated
-// regions for a moment.
+// regions for a moment. A cached region that is marked Outdated never counts as newer.
 func (c *Cache) Insert(r region.Region, leader region.Peer) bool {
 	if len(r.Peers) == 0 || r.Range.IsEmpty() {
 		return false
 	}
+
+	// Find the entries that overlap with r: c.entries[from:to].
 	from := c.firstEndingAfter(r.Range.Start)
 	to := from
 	for ; to < len(c.entries) && c.entries[to].Region.Range.Overlaps(r.Range); to++ {
@@ -75,7 +80,7 @@ func (c *Cache) Insert(r region.Region, leader region.Peer) bool {
 		}
 	}
 	if !slices.Contains(r.Peers, leader) {
-		leader = r.Peers[0] // a follower returns the leader in its error
+		leader = r.Peers[0] // any peer will do: a follower names the leader in its error
 	}
 	c.entries = slices.Replace(c.entries, from, to, &entry{Location: Location{Region: r, Peer: leader}})
 	return true
@@ -97,7 +102,7 @@ func (c *Cache) SetOutdated(r region.Region, outdated bool) {
 	}
 }
 
-// SetLeader sets the leader of r. If r has no such peer, it is outdated.
+// SetLeader sets the leader of r. If r has no such peer, SetLeader marks r as outdated instead.
 func (c *Cache) SetLeader(r region.Region, peer region.Peer) {
 	i, ok := c.index(r)
 	if !ok {
@@ -111,8 +116,8 @@ func (c *Cache) SetLeader(r region.Region, peer region.Peer) {
 	c.entries[i].failures = 0
 }
 
-// MarkUnreachable records that a peer didn't respond, and selects the next one, which may return
-// the leader. Once every peer has failed, the region is outdated.
+// MarkUnreachable records that at.Peer didn't respond, and selects the region's next peer, which
+// may know the leader. Once every peer has failed, the region is marked as outdated.
 func (c *Cache) MarkUnreachable(at Location) {
 	i, ok := c.index(at.Region)
 	if !ok || c.entries[i].Peer != at.Peer {
@@ -128,8 +133,8 @@ func (c *Cache) MarkUnreachable(at Location) {
 	e.Peer = at.Region.Peers[next%len(at.Region.Peers)]
 }
 
-// Correct updates the cache from the response of at.Peer, which is an error of package region, or
-// nil. Errors that say nothing about the region only show that the peer responds.
+// Correct updates the cache after at.Peer has responded. err is an error of package region, or nil
+// after a success. Any response resets the count of failures, because the peer is reachable.
 func (c *Cache) Correct(at Location, err error) {
 	if i, ok := c.index(at.Region); ok && c.entries[i].Peer == at.Peer {
 		c.entries[i].failures = 0
@@ -143,7 +148,7 @@ func (c *Cache) Correct(at Location, err error) {
 	} else if e, ok := errors.AsType[*region.EpochNotMatchError](err); ok {
 		c.SetOutdated(at.Region, true)
 		for _, r := range e.Current {
-			leader, _ := r.PeerOn(at.Peer.StoreID) // it probably leads, since it led the region before
+			leader, _ := r.PeerOn(at.Peer.StoreID) // the same store probably leads the new region
 			c.Insert(r, leader)
 		}
 	} else if regionHasMoved(err) {
@@ -173,6 +178,8 @@ func (c *Cache) index(r region.Region) (int, bool) {
 	return 0, false
 }
 
+// firstEndingAfter returns the position of the first entry that ends after key, or len(c.entries).
+// No other entry can contain key.
 func (c *Cache) firstEndingAfter(key []byte) int {
 	return sort.Search(len(c.entries), func(i int) bool {
 		end := c.entries[i].Region.Range.End
@@ -180,10 +187,14 @@ func (c *Cache) firstEndingAfter(key []byte) int {
 	})
 }
 
-// firstReaching returns the position of the first entry that ends at end or after it.
+// firstReaching returns the position of the first entry that ends at end or after it, or
+// len(c.entries). An empty end is beyond the last key.
 func (c *Cache) firstReaching(end []byte) int {
 	return sort.Search(len(c.entries), func(i int) bool {
-		e := c.entries[i].Region.Range.End
-		return len(e) == 0 || len(end) > 0 && bytes.Compare(e, end) >= 0
+		entryEnd := c.entries[i].Region.Range.End
+		if len(entryEnd) == 0 {
+			return true
+		}
+		return len(end) > 0 && bytes.Compare(entryEnd, end) >= 0
 	})
 }

@@ -1,3 +1,6 @@
+// Tests of the cache. They write regions in the notation of reg, and the expected contents of the
+// cache in the notation of Cache.String.
+
 package routing
 
 import (
@@ -10,8 +13,9 @@ import (
 	"tinykv/kv/region"
 )
 
-// reg parses a region from "id start-end version", where "." means no bound. Its peers on stores 1
-// to 3 are id*10+1 to id*10+3.
+// reg parses a region from "id start-end version", where "." means no bound. For example, "2 g-. 5"
+// is region 2 with the keys from g on, at version 5. The region has peers on stores 1 to 3, with
+// the IDs id*10+1 to id*10+3. So Peers[0] is on store 1.
 func reg(text string) region.Region {
 	var bounds string
 	r := region.Region{Epoch: region.Epoch{ConfVer: 1}}
@@ -25,7 +29,8 @@ func reg(text string) region.Region {
 }
 
 // String writes each region as "id:start-end@store". The store has the peer that gets the requests.
-// A question mark follows a region that is outdated.
+// A question mark follows a region that is outdated. For example, "2:g-@1?" is the outdated region
+// 2, which has the keys from g on, and whose requests go to store 1.
 func (c *Cache) String() string {
 	var words []string
 	for _, e := range c.entries {
@@ -50,7 +55,7 @@ func TestCacheKeepsTheNewestEpoch(t *testing.T) {
 		{[]string{"1 .-g 2", "2 g-. 2", "3 .-. 3"}, "3:-@1"},
 		{[]string{"1 .-g 2", "2 f-. 2"}, "2:f-@1"}, // for equal versions, the later region wins
 		{[]string{"1 .-g 2", "1 .-g 2"}, "1:-g@1"},
-		{[]string{"1 g-a 2"}, ""},
+		{[]string{"1 g-a 2"}, ""}, // an empty range is refused
 	} {
 		var got Cache
 		for _, text := range c.learn {
@@ -68,7 +73,7 @@ func TestCacheFindsRegionByKeyAndByEndKey(t *testing.T) {
 	}
 	for _, q := range []struct {
 		key          string
-		find, before uint64
+		find, before uint64 // the region IDs from Find and FindBefore; 0 in the gap from p to t
 	}{
 		{key: "", find: 1, before: 3},
 		{key: "a", find: 1, before: 1},
@@ -91,7 +96,7 @@ func TestCacheFindsRegionByKeyAndByEndKey(t *testing.T) {
 func TestRegionIsOutdatedWhenEachPeerHasFailed(t *testing.T) {
 	var c Cache
 	r := reg("1 .-. 1")
-	c.Insert(r, r.Peers[1])
+	c.Insert(r, r.Peers[1]) // the leader is on store 2
 	var tried []uint64
 	for range 10 {
 		at, _ := c.Find([]byte("k"))
@@ -103,12 +108,15 @@ func TestRegionIsOutdatedWhenEachPeerHasFailed(t *testing.T) {
 	}
 	assert.Equal(t, []uint64{2, 3, 1}, tried)
 
+	// The cache ignores reports about another peer or another epoch than it has.
 	c.Insert(r, r.Peers[0])
 	stale := Location{Region: r, Peer: r.Peers[2]}
 	c.MarkUnreachable(stale) // the cache already has another peer
 	c.SetLeader(r, r.Peers[2])
 	c.SetLeader(reg("1 .-. 9"), r.Peers[1]) // the cache has another epoch
 	assert.Equal(t, "1:-@3", c.String())
+
+	// A leader that is no peer of the cached region shows that the region is outdated.
 	c.SetLeader(r, region.Peer{ID: 99, StoreID: 9})
 	assert.Equal(t, "1:-@3?", c.String())
 }
@@ -121,6 +129,7 @@ func TestAnyRegionReplacesAnOutdatedOne(t *testing.T) {
 	assert.Equal(t, "2:-g@1", c.String())
 }
 
+// The cache begins as "1:-@2", and gets one response from store 2.
 func TestErrorsCorrectTheCache(t *testing.T) {
 	r := reg("1 .-. 1")
 	for _, test := range []struct {
