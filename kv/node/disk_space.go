@@ -1,8 +1,9 @@
 // Disk space. A store keeps a reserve free for its raft log and for deletions. Puts, snapshots and
-// imports must not take it: equal disks fill together, and all stores would end at once.
+// imports must not use the reserve. A store whose disk is full ends, and the disks of a cluster
+// usually fill at the same rate, so all stores would end at once.
 //
-// Other programs can still fill the disk, and that ends the store. So it keeps a spare file, which
-// it deletes to start again. CockroachDB calls such a file a ballast.
+// Other programs can still fill the disk, and then the store ends. So the store keeps a spare file,
+// and deletes it to have room for the next start. CockroachDB calls such a file a ballast.
 
 package node
 
@@ -29,7 +30,8 @@ const (
 	// disk. Then the store also measures after each measureBytes that it accepts.
 	nearlyFullBytes = 1 << 30
 	measureBytes    = 256 << 10
-	// newsBytes is a change of the free space that the scheduler should hear of within a second.
+	// If the free space changes by newsBytes, the store sends a heartbeat within a second
+	// (hasNews).
 	newsBytes = 4 << 20
 )
 
@@ -37,7 +39,7 @@ const (
 type diskSpace struct {
 	last       atomic.Pointer[client.StoreStats] // has only Capacity, Available and UsedSize
 	used       atomic.Uint64                     // by the data, in bytes
-	accepted   atomic.Int64                      // bytes since the last measurement
+	accepted   atomic.Int64                      // bytes admitted since the last measurement
 	fullStores atomic.Pointer[[]uint64]          // other stores that are out of space; may be nil
 }
 
@@ -55,6 +57,8 @@ func (n *Node) measureSpace() *client.StoreStats {
 	return disk
 }
 
+// isNearlyFull reports whether less than nearlyFullBytes are free beside the reserve. It returns
+// false if the capacity is unknown.
 func isNearlyFull(disk *client.StoreStats) bool {
 	return disk.Capacity > 0 && disk.Available < disk.Reserve()+nearlyFullBytes
 }
@@ -63,8 +67,11 @@ func isNearlyFull(disk *client.StoreStats) bool {
 // caller may write about this many bytes.
 func (n *Node) checkSpace(bytes int) error {
 	disk := n.space.last.Load()
-	if isNearlyFull(disk) && n.space.accepted.Add(int64(bytes)) >= measureBytes {
-		disk = n.measureSpace()
+	if isNearlyFull(disk) {
+		accepted := n.space.accepted.Add(int64(bytes))
+		if accepted >= measureBytes {
+			disk = n.measureSpace()
+		}
 	}
 	if disk.IsOutOfSpace() {
 		return &region.DiskFullError{StoreIDs: []uint64{n.StoreID()}}
@@ -84,13 +91,17 @@ func (n *Node) checkPut(regionID uint64, bytes int) error {
 	v := n.storage.View(regionID)
 	switch {
 	case v == nil || !v.Leads():
-		return nil // the storage names the leader, which may have room
+		// Only the leader decides. The storage refuses the put with a region error, and the client
+		// then asks the leader, which may have room.
+		return nil
 	case ownErr != nil:
 		return ownErr
 	}
 	return checkMajorityHasRoom(v, *fullStores)
 }
 
+// checkMajorityHasRoom returns a region.DiskFullError if a voter of the region is on one of
+// fullStores, and the voters that are up and have room are no majority.
 func checkMajorityHasRoom(v *replica.View, fullStores []uint64) error {
 	var full []uint64
 	voters, withRoom := 0, 0
@@ -111,8 +122,9 @@ func checkMajorityHasRoom(v *replica.View, fullStores []uint64) error {
 	return nil
 }
 
-// noteFullStores records which other stores the response to a heartbeat calls full. It returns the
-// rest of the response, which is about this store.
+// noteFullStores splits the scheduler's response to a heartbeat. The response names another store
+// only if that store is out of space. noteFullStores records these stores in fullStores, and
+// returns the remaining problems, which concern this store.
 func (n *Node) noteFullStores(response client.Health) (own client.Health) {
 	var full []uint64
 	for _, p := range response {
@@ -130,8 +142,9 @@ func (n *Node) noteFullStores(response client.Health) (own client.Health) {
 	return own
 }
 
-// releaseSpare deletes the spare file, because the store may need its space to start. keepSpare
-// makes a new one, so a file that a crash has left without its space doesn't stay.
+// releaseSpare deletes the spare file at every start, because the store may need the space to
+// start. keepSpare creates the file again later. This also replaces a spare file that is empty
+// because a crash came before its space was allocated.
 func (n *Node) releaseSpare() {
 	var disk client.StoreStats
 	disk.Capacity, disk.Available = n.cfg.system.diskSpace(n.cfg.DataDir)
@@ -156,7 +169,7 @@ func (n *Node) keepSpare() {
 
 	f, err := files.Create(n.dir.Spare(), vfs.WriteCategoryUnspecified)
 	if err != nil {
-		return // the probe of the disk reports it
+		return // probeDisk reports a disk that can't be written
 	}
 	allocateErr := f.Preallocate(0, int64(size))
 	closeErr := f.Close()

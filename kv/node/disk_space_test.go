@@ -1,3 +1,5 @@
+// What stores do when their disks are full. The tests run in virtual time: see inScene.
+
 package node
 
 import (
@@ -14,10 +16,11 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
-// fill leaves the machines less than their reserve, and waits until all stores know it.
+// fill leaves the machines less free space than their reserve, and waits until heartbeats have told
+// all stores.
 func (s *scene) fill(machines ...*machine) {
 	for _, m := range machines {
-		m.setFree(25)
+		m.setFree(outOfSpaceMiB)
 	}
 	time.Sleep(heartbeatInterval + 5*time.Second)
 }
@@ -28,6 +31,8 @@ func TestFullStoresRefusePutsAndServeReadsAndDeletes(t *testing.T) {
 		s.fill(s.machines...)
 		ctx, cancel := context.WithTimeout(s.ctx, 10*time.Minute)
 		defer cancel()
+
+		// Every kind of put is refused.
 		const full = "the disk is full"
 		assert.ErrorContains(s.t, s.put("k"), full)
 		assert.ErrorContains(s.t, s.kv.Raw().BatchPut(s.ctx, []client.Pair{{Key: []byte("k")}}), full)
@@ -36,6 +41,7 @@ func TestFullStoresRefusePutsAndServeReadsAndDeletes(t *testing.T) {
 		err = s.kv.Run(s.ctx, func(x *client.Txn) error { return x.Set([]byte("t"), []byte("new")) })
 		assert.ErrorContains(s.t, err, full)
 
+		// Reads and every kind of delete still work.
 		assert.Equal(s.t, "old", s.committed())
 		assert.NoError(s.t, s.kv.Run(ctx, func(x *client.Txn) error { return x.Delete([]byte("t")) }))
 		assert.NoError(s.t, s.kv.Raw().Delete(ctx, []byte("k")))
@@ -47,24 +53,29 @@ func TestPutsNeedAMajorityWithRoom(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.fill(s.leader)
 		assert.NoError(s.t, s.put("k"), "another store leads")
+
+		// Now only s.other has room, and one store of three is no majority.
 		s.fill(s.follower)
 		require.NoError(s.t, s.checkLeadsNothing(s.follower))
 		assert.ErrorContains(s.t, s.put("k"), "the disk is full", "the only store with room leads")
-		s.leader.setFree(500)
+
+		s.leader.setFree(enoughMiB)
 		s.await(noticeLimit, func() error { return s.put("k") })
 	})
 }
 
+// A follower with a full disk misses more puts than the leader's log keeps, so it needs a snapshot.
+// The follower stays behind until its disk has room again.
 func TestFullStoreRefusesSnapshots(t *testing.T) {
 	inScene(t, 3, Config{LogEntries: 16}, balance.Options{}, func(s *scene) {
-		s.follower.setFree(25)
+		s.follower.setFree(outOfSpaceMiB)
 		s.follower.takeDown(5*time.Second, (*process).kill)
 		for range 200 {
 			require.NoError(s.t, s.put("k"))
 		}
 		time.Sleep(noticeLimit)
 		s.awaitProblem(cluster.PendingPeer, s.follower)
-		s.follower.setFree(500)
+		s.follower.setFree(enoughMiB)
 		s.awaitHealth()
 	})
 }

@@ -1,5 +1,5 @@
-// Package node is a store's server as a library: a test, or another program, starts one as "kv
-// serve" does.
+// Package node is a store's server as a library. A test, or another program, can start a store in
+// the same way as "kv serve" does.
 //
 //	                      clients        other stores       people, monitors
 //	                         │                │                    │
@@ -14,10 +14,10 @@
 //
 // # Joining a cluster
 //
-// Every store joins in the same way. It asks the scheduler for an id, and keeps that in its data
-// directory. The first store creates the cluster, with one region that covers all keys and has one
-// replica, on this store. The scheduler decides which stores get replicas of a region, and the
-// store that leads the region adds them. registration.go and replicas.go have the details.
+// Every store joins in the same way. It asks the scheduler for an id, and saves the id in its data
+// directory. The first store creates the cluster, with one region that covers all keys. At first
+// only that store has a replica. The scheduler decides which stores get replicas of a region, and
+// the region's leader adds the replicas. registration.go and replicas.go have the details.
 //
 // # Regions that grow
 //
@@ -28,16 +28,17 @@
 // # Old versions
 //
 // The scheduler has a safe point: no transaction reads at an earlier timestamp. Every ten minutes
-// the store that leads the first region advances it. The safe point stays ten minutes in the past,
+// the store that leads the first region advances the safe point. It stays ten minutes in the past,
 // and never passes a transaction whose client keeps its locks alive. The stores refuse reads below
-// it, and ten seconds later delete the versions that only such reads need. gc.go has the steps.
+// the safe point. Within ten seconds they begin to delete the versions that only such reads need.
+// gc.go has the steps.
 //
 // The space of deleted data returns within a minute: reclaim.go compacts where much is deleted.
 //
 // # Health
 //
 // A store checks itself every second (health.go). Its heartbeats carry the problems to the
-// scheduler's view of health.
+// scheduler. The scheduler's list of all problems of the cluster is called the view of health.
 //
 // # Invariants
 //

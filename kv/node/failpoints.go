@@ -21,7 +21,8 @@ const (
 // FailPoints are the names of the fail points of a store that has Config.Faults.
 var FailPoints = slices.Concat(raftstore.FailPoints, []string{beforeRead, beforeResponse})
 
-// Snapshot implements server.Storage.
+// Snapshot implements server.Storage. It adds the fail point beforeRead to RaftStore.Snapshot. In a
+// simulation it also reports the read to the storageWatcher.
 func (s *replicatedStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error) {
 	if err := s.failPoints.Hit(beforeRead); err != nil {
 		return nil, err
@@ -38,15 +39,19 @@ func (s *replicatedStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (en
 	return snap, err
 }
 
-// Write implements server.Storage.
+// Write implements server.Storage. It adds the fail point beforeResponse to RaftStore.Write. In a
+// simulation it also reports the write to the storageWatcher.
 func (s *replicatedStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) (err error) {
 	if watcher := s.registration.system.watcher; watcher != nil {
 		ended := watcher.writes(ctx, rc, batch)
 		defer func() { ended(err) }()
 	}
 	err = s.RaftStore.Write(ctx, rc, batch)
-	if err == nil && s.failPoints.Hit(beforeResponse) != nil {
+	if err != nil {
+		return err
+	}
+	if injected := s.failPoints.Hit(beforeResponse); injected != nil {
 		return &region.UndeterminedError{} // any other error would claim that nothing was written
 	}
-	return err
+	return nil
 }

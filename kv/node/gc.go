@@ -2,9 +2,9 @@
 // point. All stores ask the scheduler for the safe point. They refuse to read below it, and delete
 // the versions that only such reads need.
 //
-// Once TiDB has started on a cluster, it alone advances the safe point: only it knows its life time
-// and its open transactions. That holds while TiDB is down, too, or its restart would lose the
-// history that it was told to keep.
+// Once TiDB has started on a cluster, only TiDB advances the safe point. The stores know neither
+// TiDB's open transactions nor how long TiDB is configured to keep old versions. The stores don't
+// take over while TiDB is down either, because they could delete versions that TiDB must keep.
 
 package node
 
@@ -54,6 +54,8 @@ func leadsFirstRegion(s storage) bool {
 	})
 }
 
+// advanceSafePointOnce asks for a safe point that is Config.GCLifeTime in the past, unless TiDB
+// uses the cluster. It uses an ordinary client, whose CollectGarbage first resolves old locks.
 func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, gcLimit)
 	defer cancel()
@@ -64,6 +66,7 @@ func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 	if hasTiDB {
 		return nil // TiDB advances the safe point
 	}
+
 	kv, err := kvclient.New(kvclient.Options{Scheduler: n.schedulers, Connections: 1, DialOptions: n.cfg.dialOptions()})
 	if err != nil {
 		return err
@@ -73,14 +76,17 @@ func (n *Node) advanceSafePointOnce(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+
 	const logicalBits = 18 // a timestamp has its milliseconds above these bits
-	lifeMillis := min(now>>logicalBits, uint64(n.cfg.GCLifeTime.Milliseconds()))
+	nowMillis := now >> logicalBits
+	lifeMillis := min(nowMillis, uint64(n.cfg.GCLifeTime.Milliseconds())) // min prevents an underflow below
 	safePoint := now - (lifeMillis << logicalBits)
 	_, err = kv.CollectGarbage(ctx, safePoint)
 	return err
 }
 
-// updateSafePoint passes the scheduler's safe point to the service and to latest, until ctx ends.
+// updateSafePoint polls the scheduler's safe point until ctx ends. It passes each result to the
+// service, which refuses reads below the safe point, and stores the result in latest.
 func (n *Node) updateSafePoint(ctx context.Context, service *server.Server, latest *atomic.Uint64) {
 	warnings := &repeatedWarning{log: n.cfg.Logger}
 	for every(ctx, safePointInterval) {
@@ -94,12 +100,16 @@ func (n *Node) updateSafePoint(ctx context.Context, service *server.Server, late
 }
 
 // collectGarbage deletes old versions in the regions that this store leads, until ctx ends. The
-// other replicas need not know the safe point: the deletions carry it.
+// function regions lists those regions. Followers need not get the safe point from the scheduler:
+// the leader replicates the safe point together with the deletions.
 func (n *Node) collectGarbage(ctx context.Context, service *server.Server, regions func() []*kvrpcpb.Context) {
+	// A separate goroutine polls the safe point, so that the polling goes on during a long
+	// collection.
 	var latest atomic.Uint64
 	var updates sync.WaitGroup
 	defer updates.Wait()
-	updates.Go(func() { n.updateSafePoint(ctx, service, &latest) }) // it goes on during a long collection
+	updates.Go(func() { n.updateSafePoint(ctx, service, &latest) })
+
 	warnings := &repeatedWarning{log: n.cfg.Logger}
 	var collected uint64 // the safe point of the last collection
 	for every(ctx, safePointDelay) {
@@ -116,7 +126,8 @@ func (n *Node) collectGarbage(ctx context.Context, service *server.Server, regio
 	}
 }
 
-// every waits for one interval, and returns false if ctx has ended.
+// every waits for one interval and returns true. It returns false as soon as ctx ends. It is made
+// for loops: for every(ctx, time.Second) { ... }.
 func every(ctx context.Context, interval time.Duration) bool {
 	select {
 	case <-ctx.Done():

@@ -1,3 +1,5 @@
+// How a store advances the safe point of garbage collection.
+
 package node
 
 import (
@@ -25,11 +27,13 @@ func TestSafePointIsTenMinutesOld(t *testing.T) {
 
 func TestSafePointIsLeftToTiDB(t *testing.T) {
 	n := start(t, config(t))
+	// Pretend that TiDB has started: it writes this key to the etcd of the scheduler.
 	etcd, err := clientv3.NewFromURL(n.SchedulerAddr())
 	require.NoError(t, err)
 	defer etcd.Close()
 	_, err = etcd.Put(step(t), "/tidb/ddl/global_schema_version", "1")
 	require.NoError(t, err)
+
 	require.NoError(t, n.advanceSafePointOnce(step(t)))
 	safePoint, err := n.registration.scheduler.SafePoint(step(t))
 	require.NoError(t, err)

@@ -1,5 +1,5 @@
-// How long clients need to leave a leader that hangs. To its clients and peers, a paused process is
-// one whose packets don't arrive.
+// How long clients need to leave a leader that hangs. The test pauses the leader by isolating its
+// machine: clients and peers can't tell a paused process from a process whose packets don't arrive.
 
 package node
 
@@ -18,6 +18,9 @@ import (
 	"tinykv/scheduler/balance"
 )
 
+// There is one client for each combination of call, deadline and batching. Each client calls the
+// leader just after the leader has been paused. Every client must succeed soon after the followers
+// have elected a new leader.
 func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 	key := []byte("k")
 	calls := map[string]func(context.Context, *client.Client) error{
@@ -27,13 +30,15 @@ func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 		},
 		"put": func(ctx context.Context, kv *client.Client) error { return kv.Raw().Put(ctx, key, nil) },
 		"lock": func(ctx context.Context, kv *client.Client) error {
-			own := fmt.Appendf(nil, "%p %d", kv, time.Now().UnixNano())
-			return kv.Run(ctx, func(x *client.Txn) error { return x.LockKeys(ctx, own) })
+			uniqueKey := fmt.Appendf(nil, "%p %d", kv, time.Now().UnixNano()) // so no call waits for a lock
+			return kv.Run(ctx, func(x *client.Txn) error { return x.LockKeys(ctx, uniqueKey) })
 		},
 	}
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		c.start(3, Config{}, balance.Options{})
-		pause := time.Now().Add(5 * time.Second)
+		pause := time.Now().Add(5 * time.Second) // when the leader will be paused
+
+		// Start the clients. Their first call puts the present leader into their caches.
 		succeeded := make(chan time.Time)
 		clients := 0
 		for name, call := range calls {
@@ -52,6 +57,8 @@ func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 				}
 			}
 		}
+
+		// Pause the leader, and wait for the election.
 		time.Sleep(time.Until(pause))
 		leader, followers := c.roles()
 		c.network.isolate(leader.ip, time.Hour)
@@ -63,6 +70,7 @@ func TestClientsLeaveAPausedLeaderSoonAfterTheElection(t *testing.T) {
 		}
 		elected := time.Now()
 		c.t.Logf("the election ends %v after the pause", elected.Sub(pause))
+
 		for range clients {
 			success := <-succeeded
 			assert.Less(c.t, success.Sub(elected), 1500*time.Millisecond,

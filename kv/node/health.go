@@ -1,6 +1,9 @@
-// Health: the problems that a store finds in itself. Its heartbeats carry them to the scheduler,
-// which has the view of the whole cluster, and responds with the problems of this store. /healthz
-// shows both.
+// Health: the problems that a store finds in itself. The store's heartbeats carry these problems to
+// the scheduler. The scheduler sees the whole cluster, and responds with further problems of this
+// store. /healthz shows both lists.
+//
+// A probe does work that may block, such as a write to the disk, and records the result. A check
+// only looks at recorded results and counters, so the checks go on while the disk hangs.
 
 package node
 
@@ -30,8 +33,8 @@ const (
 	checkInterval = time.Second
 	// probeInterval is the time between two probes of the disk.
 	probeInterval = 5 * time.Second
-	// stuckAfter is how long an operation of the disk may take. A flush on a busy disk takes a few
-	// seconds.
+	// A disk counts as stuck if an operation has run for stuckAfter. A flush on a busy disk takes a
+	// few seconds.
 	stuckAfter = 10 * time.Second
 	// A sync is slow if it takes at least slowSync. A disk counts as slow after slowProbes probes
 	// in a row have found a slow sync. It counts as fast again after the same number of fast
@@ -63,7 +66,7 @@ type diskProbe struct {
 	err   error
 
 	slowSync  time.Duration // the last slow sync; 0 while the disk counts as fast
-	disagreed int           // how many probes in a row have contradicted slowSync
+	disagreed int           // probes in a row that found a fast disk slow, or a slow disk fast
 }
 
 // noteSync records how long a sync took. The disk changes between slow and fast only after
@@ -90,6 +93,7 @@ func (n *Node) addCheck(c check) {
 	n.self.update(func(h *selfHealth) { h.checks = append(h.checks, c) })
 }
 
+// update calls change while it holds h.mu.
 func (h *selfHealth) update(change func(h *selfHealth)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -119,12 +123,15 @@ func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 	}))
 	n.addCheck(n.self.certificate.Load)
 
-	n.measureData() // for the first heartbeat
+	// Measure once now, for the first heartbeat. Then start the three loops.
+	n.measureData()
 	n.measureSpace()
 	n.keepSpare()
 	n.goUntilClosed(func(ctx context.Context) {
+		// measureSpace may wait for the disk. It has its own loop, because checks and heartbeats
+		// must go on while the disk hangs.
 		for every(ctx, checkInterval) {
-			n.measureSpace() // not in a check or a heartbeat: they must go on while the disk hangs
+			n.measureSpace()
 		}
 	})
 	n.goUntilClosed(func(ctx context.Context) {
@@ -140,6 +147,7 @@ func (n *Node) watchHealth(s storage, requests *server.Metrics) {
 	})
 }
 
+// runChecks runs all checks once, records the problems, and logs which have begun or ended.
 func (n *Node) runChecks() {
 	var checks []check
 	var found, earlier client.Health
@@ -161,7 +169,7 @@ func (n *Node) runChecks() {
 // whileCounting returns a check that finds p for eventMemory after a counter has grown.
 func whileCounting(count func() uint64, p client.Problem) check {
 	var last uint64
-	var grown time.Time
+	var grown time.Time // when the counter last grew
 	return func() *client.Problem {
 		if now := count(); now != last {
 			last = now
@@ -180,7 +188,7 @@ func (n *Node) probeDisk(s storage) {
 	begun := time.Now()
 	n.self.update(func(h *selfHealth) { h.disk.begun = begun })
 	err := n.writeProbe()
-	took := max(time.Since(begun), s.TakeSyncTime())
+	took := max(time.Since(begun), s.TakeSyncTime()) // a slow sync of the raft log counts, too
 	n.measureData()
 	n.keepSpare()
 	n.self.update(func(h *selfHealth) {
@@ -219,6 +227,7 @@ func (n *Node) probeCertificate() {
 	n.self.certificate.Store(problem)
 }
 
+// checkDisk returns the worst problem of the disk: it is stuck, it returns errors, or it is slow.
 func (n *Node) checkDisk(s storage) *client.Problem {
 	_, disk := n.self.read()
 	waited := s.DiskWait()
@@ -251,6 +260,7 @@ func (n *Node) checkDisk(s storage) *client.Problem {
 	return nil
 }
 
+// checkDamage returns a problem if a read has found a damaged file of the engine.
 func (n *Node) checkDamage() *client.Problem {
 	e, ok := n.registration.data.(*pebble.Engine)
 	if !ok || e.Damage() == nil {
@@ -268,17 +278,20 @@ func (n *Node) checkDamage() *client.Problem {
 	return p
 }
 
-// hasOtherReplicas implements server.Options.HasOtherReplicas.
+// hasOtherReplicas implements server.Options.HasOtherReplicas. It reports whether the region has
+// more than one voter.
 func (n *Node) hasOtherReplicas(regionID uint64) bool {
 	v := n.storage.View(regionID)
 	return v != nil && len(v.Region.Peers)-len(v.Learners) > 1
 }
 
-// maxRetiredReported keeps a heartbeat small. Other retired replicas follow when these are
-// replaced.
+// maxRetiredReported bounds the retired replicas in one heartbeat, to keep the heartbeat small.
+// Later heartbeats name the rest, once the scheduler has replaced the first replicas.
 const maxRetiredReported = 64
 
-// retiredReplicas returns the first replicas that have contradicted their leader.
+// retiredReplicas returns up to maxRetiredReported replicas that have stopped working because their
+// state contradicts their leader. A spare copy from the removal of failed stores is retired, too,
+// but is no problem and is left out.
 func retiredReplicas(views []replica.View) (retired []*replica.View) {
 	for i := range views {
 		why := views[i].Retired

@@ -1,5 +1,7 @@
-// What a cluster does about faults by itself. Whole nodes run in virtual time. remedies_test.go has
-// what people do.
+// What a cluster does about faults by itself. Whole nodes run in virtual time
+// (virtual_cluster_test.go). remedies_test.go tests what an administrator does about faults.
+//
+// The first half of this file has the scene and the faults that other test files use, too.
 
 package node
 
@@ -34,8 +36,19 @@ import (
 	scheduler "tinykv/scheduler/server"
 )
 
-// faultTime is how long a fault lasts that ends by itself.
+// faultTime is the duration of a temporary fault. It is long enough for the cluster to notice the
+// fault.
 const faultTime = noticeLimit + 5*time.Second
+
+// Amounts of free space for setFree. A store with little data has a reserve of 64 MiB.
+const (
+	outOfSpaceMiB = 25  // less than the reserve: the store refuses puts
+	lowSpaceMiB   = 100 // less than twice the reserve: the store gets no more replicas
+	enoughMiB     = 500
+)
+
+// noStore is the source or target of Balancer.MoveReplica that only adds or only removes a replica.
+const noStore = 0
 
 func skipIfShort(t *testing.T) {
 	if testing.Short() {
@@ -43,7 +56,8 @@ func skipIfShort(t *testing.T) {
 	}
 }
 
-// scene is an idle cluster with one region and one key.
+// scene is an idle cluster with one region and the key "k". The fields leader, follower and other
+// name the roles of the machines when the test begins. They don't change after an election.
 type scene struct {
 	*virtualCluster
 	kv               *client.Client
@@ -51,6 +65,8 @@ type scene struct {
 	other            *machine // the second follower
 }
 
+// inScene runs a test on a new scene with the given number of stores, in virtual time. It returns
+// the log of all processes.
 func inScene(t *testing.T, stores int, cfg Config, balancing balance.Options, test func(s *scene)) (log string) {
 	return inVirtualTime(t, 1, func(c *virtualCluster) {
 		c.start(stores, cfg, balancing)
@@ -60,7 +76,8 @@ func inScene(t *testing.T, stores int, cfg Config, balancing balance.Options, te
 		time.Sleep(5 * time.Second) // the region hibernates
 		c.awaitHealth()
 		leader, others := c.roles()
-		others = slices.DeleteFunc(others, func(m *machine) bool { return len(m.store().Views()) == 0 })
+		hasNoReplica := func(m *machine) bool { return len(m.store().Views()) == 0 }
+		others = slices.DeleteFunc(others, hasNoReplica)
 		s.leader = leader
 		s.follower = others[0]
 		s.other = others[1]
@@ -90,12 +107,14 @@ func (c *virtualCluster) awaitProblem(kind cluster.Kind, m *machine) (found clus
 	return found
 }
 
+// setFree makes the machine report a disk of 100 GiB with this much free space.
 func (m *machine) setFree(mib uint64) {
 	m.space.Store(&vfs.DiskUsage{TotalBytes: 100 << 30, AvailBytes: mib << 20})
 }
 
-// freeze makes the disk hang for d, as fsfreeze does. The raft log is synced under a mutex, so fail
-// points stand in for the disk there.
+// freeze makes the disk hang for d, as fsfreeze does. It blocks the file of the disk probe, and the
+// raft log. For the log it uses a fail point: the log holds a mutex during a sync, and a sleep
+// under a contended mutex would stop virtual time.
 func (m *machine) freeze(d time.Duration) {
 	end := time.Now().Add(d)
 	m.setOnDisk(func(_ *process, op errorfs.Op) error {
@@ -111,13 +130,14 @@ func (m *machine) freeze(d time.Duration) {
 	m.pause(point, d)
 }
 
+// pause blocks the store at a fail point for d. Then it clears all fail points of the store.
 func (m *machine) pause(point string, d time.Duration) {
 	points := m.store().failPoints
 	require.NoError(m.c.t, points.Enable(point, "pause"))
 	time.AfterFunc(d, points.Clear)
 }
 
-// failWrites makes the writes to some files fail for faultTime.
+// failWrites makes writes fail with err for faultTime, in the files whose names match pattern.
 func (m *machine) failWrites(pattern string, err error) {
 	end := time.Now().Add(faultTime)
 	m.setOnDisk(func(_ *process, op errorfs.Op) error {
@@ -145,13 +165,15 @@ func (m *machine) restartWith(change func(disk *vfs.MemFS)) {
 	change(m.disk)
 }
 
+// copyDisk returns a copy of the machine's disk, including what is not synced.
 func (m *machine) copyDisk() *vfs.MemFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: m.random})
 }
 
-// flipBit flips a bit of text, in the blob files or the raft log in a directory.
+// flipBit damages a file: it searches the engine's blob files and the raft log's segments in dir
+// for text, and flips one bit in the first occurrence.
 func flipBit(t *testing.T, disk vfs.FS, dir, text string) {
 	names, err := disk.List(dir)
 	require.NoError(t, err)
@@ -175,13 +197,15 @@ func flipBit(t *testing.T, disk vfs.FS, dir, text string) {
 
 func (s *scene) addStore() *machine { return s.addMachine(len(s.machines)+1, s.leader.cfg) }
 
+// restartScheduler restarts the scheduler with now as its clock. With nil it gets the cluster's
+// usual clock.
 func (s *scene) restartScheduler(now func() time.Time) {
 	s.stopScheduler()
 	s.schedulerOptions.Now = now
 	s.startScheduler()
 }
 
-// jump moves the scheduler's clock, and returns a function that sets it right.
+// jump moves the scheduler's clock, and returns a function that moves the clock back.
 func (s *scene) jump(by time.Duration) func() {
 	var offset atomic.Int64
 	s.restartScheduler(func() time.Time { return time.Now().Add(time.Duration(offset.Load())) })
@@ -190,14 +214,15 @@ func (s *scene) jump(by time.Duration) func() {
 	return func() { offset.Store(0) }
 }
 
-// awaitStart waits until the scheduler has heard from a store that starts.
+// awaitStart gives a new store time to start and to send its first heartbeat. It returns m.
 func (s *scene) awaitStart(m *machine) *machine {
 	time.Sleep(2 * time.Second)
 	require.NotNil(s.t, m.store())
 	return m
 }
 
-// moveTo starts to move the replica of the first region.
+// moveTo tells the scheduler to move the first region's replica from one machine to another. It
+// doesn't wait for the move.
 func (s *scene) moveTo(from, to *machine) {
 	id := s.regions()[0].Region.ID
 	_, err := s.currentScheduler().Schedule(func(state scheduler.State) ([]balance.Operator, error) {
@@ -206,8 +231,8 @@ func (s *scene) moveTo(from, to *machine) {
 	require.NoError(s.t, err)
 }
 
-// awaitStores waits until the voters of the first region are on these machines, and it has no
-// learner.
+// awaitStores waits until the first region has its voters on exactly these machines, and has no
+// learner. With a limit of 0 it checks only once.
 func (s *scene) awaitStores(limit time.Duration, machines ...*machine) {
 	s.t.Helper()
 	s.await(limit, func() error {
@@ -216,7 +241,8 @@ func (s *scene) awaitStores(limit time.Duration, machines ...*machine) {
 			_, has := r.Region.PeerOn(m.id())
 			return !has
 		}
-		if len(r.Learners) > 0 || len(r.Region.Peers) != len(machines) || slices.ContainsFunc(machines, lacks) {
+		onTheseMachines := len(r.Region.Peers) == len(machines) && !slices.ContainsFunc(machines, lacks)
+		if len(r.Learners) > 0 || !onTheseMachines {
 			return fmt.Errorf("the region is %+v", r)
 		}
 		return nil
@@ -235,6 +261,9 @@ func TestHealthzOfAStoreHasWhatTheSchedulerSees(t *testing.T) {
 	})
 }
 
+// A follower has acknowledged a write, and then the last record of its raft log is damaged. The
+// follower must refuse to start. If it dropped the record like a torn write, it would forget a
+// committed entry.
 func TestStoreWithDamageInItsLastRecordDoesNotStart(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.other.cutOff(time.Hour, s.leader) // so the follower's vote decides whether the write survives
@@ -248,8 +277,10 @@ func TestStoreWithDamageInItsLastRecordDoesNotStart(t *testing.T) {
 	})
 }
 
+// A follower restarts from an old copy of its disk. The cluster must repair the region, so that the
+// region then survives the failure of the other follower.
 func TestFollowerThatHasLostAcknowledgedEntriesIsReplaced(t *testing.T) {
-	for _, writes := range []int{1, 100} { // with many, it needs a snapshot
+	for _, writes := range []int{1, 100} { // 100 writes exceed LogEntries, so the follower needs a snapshot
 		inScene(t, 3, Config{LogEntries: 16}, balance.Options{}, func(s *scene) {
 			old := s.follower.copyDisk()
 			for i := range writes {
@@ -264,6 +295,8 @@ func TestFollowerThatHasLostAcknowledgedEntriesIsReplaced(t *testing.T) {
 	}
 }
 
+// A follower's store is drained, and the only store that can take its replica fails. When a fifth
+// store joins, the scheduler must give up the first move and choose that store.
 func TestMoveToAFailedStoreEndsAndAnotherIsChosen(t *testing.T) {
 	skipIfShort(t)
 	for name, fail := range map[string]func(s *scene, m *machine){
@@ -272,7 +305,7 @@ func TestMoveToAFailedStoreEndsAndAnotherIsChosen(t *testing.T) {
 		"stuck":   func(_ *scene, m *machine) { m.freeze(2 * time.Minute) },
 		"full": func(s *scene, m *machine) { // during the move, because the scheduler doesn't choose a full store
 			s.leader.pause("before-stream", 5*time.Second)
-			time.AfterFunc(time.Second, func() { m.setFree(25) })
+			time.AfterFunc(time.Second, func() { m.setFree(outOfSpaceMiB) })
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -284,14 +317,15 @@ func TestMoveToAFailedStoreEndsAndAnotherIsChosen(t *testing.T) {
 				require.Len(s.t, s.regions()[0].Learners, 1)
 				spare := s.awaitStart(s.addStore())
 				s.awaitStores(45*time.Second, s.leader, s.other, spare)
-				time.Sleep(80 * time.Second) // a pause must end before the test does
+				time.Sleep(80 * time.Second) // the two minutes of freeze must end before the test does
 			})
 		})
 	}
 }
 
-// The old copy of the store's directory has no peer of the region, and the leader's messages can't
-// create one.
+// A store gets a replica, and then restarts from a copy of its disk that is older than the replica.
+// So the store has no peer of the region, and the leader's messages can't create one. The store is
+// alive, but the scheduler must still replace the replica.
 func TestReplicaThatStaysDownOnALiveStoreIsReplaced(t *testing.T) {
 	skipIfShort(t)
 	inScene(t, 3, Config{}, balance.Options{DownAfter: time.Minute}, func(s *scene) {
@@ -306,7 +340,9 @@ func TestReplicaThatStaysDownOnALiveStoreIsReplaced(t *testing.T) {
 	})
 }
 
-// Without its third replica the region would not survive the failure of its leader.
+// The leader can't reach one follower for longer than DownAfter. The scheduler must keep that
+// follower's replica: with only two replicas the region would not survive the failure of its
+// leader.
 func TestReplicaThatOnlyItsLeaderCannotReachStays(t *testing.T) {
 	skipIfShort(t)
 	inScene(t, 3, Config{}, balance.Options{DownAfter: time.Minute}, func(s *scene) {
@@ -321,11 +357,14 @@ func TestReplicaThatOnlyItsLeaderCannotReachStays(t *testing.T) {
 func TestReplicasLeaveAStoreThatIsOutOfSpace(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		spare := s.addStore()
-		spare.setFree(200) // on a large disk
-		s.leader.setFree(100)
+		spare.setFree(200) // a tiny share of its disk, but more than twice the reserve
+
+		// A store that is only low on space keeps its replica.
+		s.leader.setFree(lowSpaceMiB)
 		s.awaitProblem(cluster.LowSpace, s.leader)
 		s.awaitStores(0, s.leader, s.follower, s.other)
-		s.leader.setFree(25)
+
+		s.leader.setFree(outOfSpaceMiB)
 		s.awaitStores(noticeLimit, spare, s.follower, s.other)
 	})
 }
@@ -337,6 +376,7 @@ func TestStoreWithAStuckDiskLeadsNoRegionUntilItRecovers(t *testing.T) {
 			t.Run(fmt.Sprint(with, " idle ", idle), func(t *testing.T) {
 				inScene(t, 3, Config{With: with}, balance.Options{}, func(s *scene) {
 					s.splitAt("a", "b", "c", "d", "e")
+					// leaders counts the regions that the store with the stuck disk leads.
 					leaders := func() (n int) {
 						for _, r := range s.regions() {
 							if r.Leader.StoreID == s.leader.id() {
@@ -345,7 +385,10 @@ func TestStoreWithAStuckDiskLeadsNoRegionUntilItRecovers(t *testing.T) {
 						}
 						return n
 					}
-					s.leader.freeze(2 * time.Minute) // longer than the balancer leaves new leaders alone
+
+					// The balancer doesn't move a new leader for a while. The freeze lasts longer,
+					// so the balancer has a chance to move leaders back to the stuck store.
+					s.leader.freeze(2 * time.Minute)
 					if !idle {
 						_ = s.put("k") // it may be undetermined
 						require.NoError(s.t, s.put("k"), "the others elect a leader before the scheduler knows")
@@ -382,6 +425,7 @@ func TestSlowDiskGetsNoLeadersBack(t *testing.T) {
 	}
 }
 
+// The probes never find slowProbes slow syncs in a row, so the disk never counts as slow.
 func TestOneSlowSyncIsNoProblem(t *testing.T) {
 	var p diskProbe
 	for range 10 {
@@ -422,18 +466,22 @@ func TestDrainEndsAlthoughItsSnapshotMeetsADamagedFile(t *testing.T) {
 	})
 }
 
+// The leader has a damaged file, and all disks are full. A full disk is the lesser trouble, so a
+// store without damage must take over and serve the read.
 func TestBadDiskRanksBelowAllOtherStores(t *testing.T) {
 	skipIfShort(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		s.damage(s.leader)
 		for _, m := range s.machines {
-			m.setFree(25)
+			m.setFree(outOfSpaceMiB)
 		}
 		_, _, err := s.kv.Raw().Get(s.ctx, []byte("k"))
 		assert.NoError(s.t, err, "a full disk can still be read")
 	})
 }
 
+// splitAt splits the regions at the encodings of the keys, and waits until the cluster has
+// converged.
 func (s *scene) splitAt(keys ...string) {
 	var encoded [][]byte
 	for _, key := range keys {
@@ -453,8 +501,9 @@ func TestHibernatingLeaderThatIsCutOffStepsDown(t *testing.T) {
 	})
 }
 
-// The scheduler repeats an order less and less often. If each one only woke the leader, the step
-// would never be done.
+// A single order must both wake the leader and change the voters. The scheduler repeats an order
+// less and less often. If an order only woke the leader, the leader would hibernate again before
+// the next order, and the change would never happen.
 func TestOneOrderChangesTheVotersOfAHibernatingRegion(t *testing.T) {
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
 		r := s.regions()[0].Region
@@ -464,6 +513,8 @@ func TestOneOrderChangesTheVotersOfAHibernatingRegion(t *testing.T) {
 	})
 }
 
+// The regions are small enough in bytes to merge, but a merged region would exceed RegionMaxKeys.
+// Each split or merge raises a version, so equal versions show that neither has happened.
 func TestRegionsDoNotMergeIfTheyWouldSplitAgain(t *testing.T) {
 	skipIfShort(t)
 	merging := balance.Options{MaxMergeMiB: 20, SplitMergeInterval: 5 * time.Second}
@@ -486,10 +537,14 @@ func TestRegionsDoNotMergeIfTheyWouldSplitAgain(t *testing.T) {
 	})
 }
 
+// The test writes pairs into two regions, and deletes all or half of them, with DeleteRange or with
+// transactions and garbage collection. Within a minute the reported sizes of the regions and the
+// files of the engines must shrink to the remaining data.
 func TestSpaceAndSizesFollowDeletions(t *testing.T) {
 	skipIfShort(t)
 	const pairs, valueBytes = 800, 16 << 10
 	key := func(i int) []byte { return fmt.Appendf(nil, "key%04d", i) }
+	// inTxn calls change for key(from) to key(to-1), in one transaction.
 	inTxn := func(s *scene, from, to int, change func(x *client.Txn, key []byte) error) {
 		require.NoError(s.t, s.kv.Run(s.ctx, func(x *client.Txn) (err error) {
 			for i := from; i < to; i++ {
@@ -511,6 +566,7 @@ func TestSpaceAndSizesFollowDeletions(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			merging := balance.Options{MaxMergeMiB: 1, SplitMergeInterval: 20 * time.Second}
 			inScene(t, 3, Config{}, merging, func(s *scene) {
+				// Write the pairs. The values are random, so the engine can't compress them.
 				random := rand.NewChaCha8([32]byte{})
 				value := func() []byte {
 					v := make([]byte, valueBytes)
@@ -531,6 +587,7 @@ func TestSpaceAndSizesFollowDeletions(t *testing.T) {
 				time.Sleep(noticeLimit)
 				require.Len(s.t, s.regions(), 2)
 
+				// Delete all but the first c.left pairs.
 				if c.txn {
 					inTxn(s, c.left, pairs, (*client.Txn).Delete)
 					time.Sleep(time.Second)
@@ -541,7 +598,10 @@ func TestSpaceAndSizesFollowDeletions(t *testing.T) {
 				} else {
 					require.NoError(s.t, s.kv.Raw().DeleteRange(s.ctx, region.Range{Start: key(c.left)}))
 				}
-				s.await(time.Minute, func() error { return s.checkSizes(uint64(c.left*valueBytes) + 1<<20) })
+
+				const overheadBytes = 1 << 20
+				sizeLimit := uint64(c.left*valueBytes) + overheadBytes
+				s.await(time.Minute, func() error { return s.checkSizes(sizeLimit) })
 				if c.left == 0 {
 					time.Sleep(time.Minute)
 					assert.Len(s.t, s.regions(), 1, "empty regions merge")

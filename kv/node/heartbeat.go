@@ -21,14 +21,19 @@ import (
 // changed.
 const heartbeatInterval = 10 * time.Second
 
-// heartbeats remembers what the scheduler knows of the regions.
+// heartbeats sends the heartbeats of the regions that this store leads. It remembers what it has
+// sent, so that it can skip regions that haven't changed.
 type heartbeats struct {
 	*registration
 	storage storage
 	stream  *client.Heartbeats
-	regions map[uint64]regionHeartbeat
-	stores  map[uint64]bool // the stores that were seen in this store's regions since the time loaded
-	loaded  time.Time       // when the map stores was last cleared
+	regions map[uint64]regionHeartbeat // by region id
+
+	// stores has the ids of the stores that share a region with this store. When an id is added,
+	// send loads the addresses of all stores. send clears the map every heartbeatInterval, so that
+	// the addresses are loaded again.
+	stores map[uint64]bool
+	loaded time.Time // when stores was last cleared
 }
 
 // orderLimit bounds the execution of an order.
@@ -38,8 +43,8 @@ const orderLimit = 10 * time.Second
 type regionHeartbeat struct {
 	term    uint64
 	epoch   region.Epoch
-	pending int // peers without the data
-	down    int
+	pending int // the number of peers without the data
+	down    int // the number of peers that don't respond
 	sent    time.Time
 }
 
@@ -58,9 +63,12 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 	defer search.wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+
+	// The first round runs at once, and later rounds run every second.
 	for ok := true; ok; ok = every(ctx, heartbeatInterval/10) {
 		stats := n.storeStats(s)
 		stats.HighestMillis = search.take()
+		// After a failure the scheduler may know nothing of this store, so a heartbeat is due, too.
 		due := time.Since(sent) >= heartbeatInterval || failures != m.failures.Load()
 		if !due && !hasNews(&stats, &last) {
 			continue
@@ -83,10 +91,12 @@ func (n *Node) sendStoreHeartbeats(ctx context.Context, s storage) error {
 		n.self.update(func(h *selfHealth) { h.scheduler = health })
 
 		if health.Has(cluster.Recovering) {
+			// The scheduler has lost its records, and needs the highest timestamp of this store. A
+			// later heartbeat carries the result of the search.
 			search.start(ctx, m, s)
 		} else if err == nil && stats.HighestMillis == 0 {
-			// Keep m.last recent for highestMillis: clients may get timestamps that no store ever
-			// sees.
+			// Get a timestamp only to keep m.last recent. Clients may get timestamps that no store
+			// ever sees, so highestMillis estimates them from m.last.
 			_, _ = m.timestamp(ctx)
 		}
 	}
@@ -161,8 +171,10 @@ func (m *registration) sendStore(ctx context.Context, stats client.StoreStats) (
 	if _, err := m.register(ctx); err != nil {
 		return nil, err
 	}
-	m.failures.Add(1)
-	stats.HighestMillis = 0 // another scheduler has asked for it, and may have granted timestamps since
+	m.failures.Add(1) // makes sendRegionHeartbeats report all regions again
+	// An earlier scheduler has asked for HighestMillis, and may have granted higher timestamps
+	// since. The new scheduler must not rely on that value.
+	stats.HighestMillis = 0
 	return m.scheduler.StoreHeartbeat(ctx, stats)
 }
 
@@ -171,7 +183,9 @@ func (m *registration) sendStore(ctx context.Context, stats client.StoreStats) (
 func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage) {
 	var orders sync.WaitGroup
 	defer orders.Wait()
-	var logged atomic.Int64 // when an order last failed, in seconds since 1970
+
+	// Each order runs in its own goroutine.
+	var logged atomic.Int64 // when a failed order was last logged, in seconds since 1970
 	execute := func(o client.Order) {
 		ctx, cancel := context.WithTimeout(ctx, orderLimit)
 		defer cancel()
@@ -191,9 +205,9 @@ func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage) {
 	defer ticker.Stop()
 	failures := m.failures.Load()
 	for {
-		if now := m.failures.Load(); now != failures {
+		if current := m.failures.Load(); current != failures {
 			// The scheduler may have lost everything, so report all regions again.
-			failures = now
+			failures = current
 			h.regions = nil
 			h.loaded = time.Time{}
 		}
@@ -211,6 +225,8 @@ func (m *registration) sendRegionHeartbeats(ctx context.Context, s storage) {
 	}
 }
 
+// send reports the regions that this store leads and that are due. It also keeps the addresses of
+// the other stores up to date.
 func (h *heartbeats) send(ctx context.Context, views []replica.View) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
@@ -218,13 +234,15 @@ func (h *heartbeats) send(ctx context.Context, views []replica.View) error {
 		h.loaded = time.Now()
 		h.stores = map[uint64]bool{}
 	}
-	if h.noteStores(views) {
+	hasNewStore := h.noteStores(views)
+	if hasNewStore {
 		// Load the addresses now. Followers don't talk to each other until their leader fails, and
 		// then the scheduler may be down, too.
 		if err := h.loadAddresses(ctx); err != nil {
 			return err
 		}
 	}
+
 	known := make(map[uint64]regionHeartbeat, len(h.regions))
 	for i := range views {
 		if !views[i].Leads() {
@@ -260,7 +278,7 @@ func (h *heartbeats) sendRegion(ctx context.Context, v *replica.View) (regionHea
 		epoch:   v.Region.Epoch,
 		pending: len(v.Pending),
 		down:    len(v.Down),
-		sent:    last.sent,
+		sent:    last.sent, // so that next == last if nothing else has changed
 	}
 	upToDate := next == last && time.Since(last.sent) < heartbeatInterval
 	if !v.ShouldReport() || upToDate {

@@ -1,4 +1,6 @@
-// The highest timestamp and id of a store, for a scheduler that has lost its records.
+// The highest timestamp and the highest id that a store knows of. A scheduler that has lost its
+// records collects them from the stores, and continues above them. Otherwise it could grant an id
+// or a timestamp twice.
 
 package node
 
@@ -41,15 +43,19 @@ func (m *registration) highestMillis(ctx context.Context, s storage) (int64, err
 		return 0, err
 	}
 	defer snap.Close()
+	// A timestamp above limit is a mistake of some client, and is ignored.
 	limit := client.Timestamp{Physical: time.Now().Add(client.MaxAdvance).UnixMilli()}
 	ts, err := mvcc.HighestTimestamp(ctx, snap, limit.Uint64())
 	if err != nil {
 		return 0, err
 	}
-	return client.TimestampFromUint64(max(ts, m.expectedTimestamp())).Physical, nil
+	highest := max(ts, m.expectedTimestamp())
+	return client.TimestampFromUint64(highest).Physical, nil
 }
 
-// expectedTimestamp returns about the timestamp that the last scheduler would grant now.
+// expectedTimestamp estimates the timestamp that the last scheduler would grant now: the last
+// timestamp that this store has got, plus the time since. If the store has got none, it uses its
+// own clock.
 func (m *registration) expectedTimestamp() uint64 {
 	millis := time.Now().UnixMilli()
 	if last := m.last.Load(); last != nil {
@@ -102,7 +108,8 @@ func (h *highestSearch) start(ctx context.Context, m *registration, s storage) {
 	}()
 }
 
-// take returns the result of a search that has ended, once. Otherwise it returns 0.
+// take returns the result of a search that has ended, and forgets that search. It returns 0 if no
+// search has started, or the search still runs or has failed. It never waits.
 func (h *highestSearch) take() int64 {
 	select {
 	case millis := <-h.result:

@@ -15,10 +15,12 @@ import (
 	"tinykv/scheduler/cluster"
 )
 
+// commit sets the key "t" in a transaction.
 func (s *scene) commit(value string) {
 	require.NoError(s.t, s.kv.Run(s.ctx, func(x *client.Txn) error { return x.Set([]byte("t"), []byte(value)) }))
 }
 
+// committed reads the key "t" in a new transaction.
 func (s *scene) committed() string {
 	x, err := s.kv.Begin(s.ctx)
 	require.NoError(s.t, err)
@@ -27,11 +29,14 @@ func (s *scene) committed() string {
 	return string(value)
 }
 
+// recoverScheduler replaces the scheduler by one without records, as --recover-cluster does.
 func (s *scene) recoverScheduler() {
 	s.loseSchedulerRecords()
 	s.startScheduler()
 }
 
+// The scheduler loses its records twice. If its timestamps then began below the last commit, a new
+// transaction would read "old".
 func TestSecondRecoveryOfTheSchedulerHidesNoCommit(t *testing.T) {
 	skipIfShort(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -44,6 +49,9 @@ func TestSecondRecoveryOfTheSchedulerHidesNoCommit(t *testing.T) {
 	})
 }
 
+// A scheduler whose clock is 48 hours ahead grants timestamps and ids. Then the clock is corrected,
+// the scheduler loses its records, and all stores lose power. Only two stores return. Their disks
+// alone must tell the new scheduler where to continue.
 func TestRecoveredSchedulerContinuesAboveTheDisksOfAMajority(t *testing.T) {
 	skipIfShort(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -66,6 +74,9 @@ func TestRecoveredSchedulerContinuesAboveTheDisksOfAMajority(t *testing.T) {
 	})
 }
 
+// Only one of three stores runs when the scheduler loses its records, so the scheduler can't know
+// the highest timestamp. It must wait, even across a restart, until a second store returns after a
+// minute.
 func TestRecoveredSchedulerGrantsNoTimestampWithoutAMajority(t *testing.T) {
 	skipIfShort(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -83,6 +94,8 @@ func TestRecoveredSchedulerGrantsNoTimestampWithoutAMajority(t *testing.T) {
 	})
 }
 
+// The scheduler's clock is 48 hours ahead for a while, and is then corrected. Timestamps can't go
+// back. They must still advance at almost the speed of time, or locks would never expire.
 func TestTimePassesAfterTheClockOfTheSchedulerHasJumpedAheadAndBack(t *testing.T) {
 	skipIfShort(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -96,6 +109,7 @@ func TestTimePassesAfterTheClockOfTheSchedulerHasJumpedAheadAndBack(t *testing.T
 		time.Sleep(100 * time.Second)
 		after, err := s.kv.Scheduler().Timestamp(s.ctx)
 		require.NoError(s.t, err)
+		// Timestamps that are ahead advance 1% slower than the clock: 99,000 ms in 100 seconds.
 		assert.InDelta(s.t, 99_000, after.Physical-before.Physical, 100)
 		assert.Contains(s.t, s.health().String(), "timestamps are 48h0m0s ahead")
 		assert.True(s.t, s.health().Has(cluster.Disconnected), "the scheduler still notices a dead store")

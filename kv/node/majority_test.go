@@ -1,4 +1,5 @@
-// A majority is enough, and nothing deletes the last copy: cases on whole nodes.
+// Two promises, tested on whole nodes in virtual time: a region works as long as a majority of its
+// voters runs, and the removal of failed stores never deletes the last copy of a key.
 
 package node
 
@@ -22,14 +23,20 @@ import (
 	scheduler "tinykv/scheduler/server"
 )
 
+// A region shrinks from five voters to three. Then one of the three fails for good, and the other
+// two restart. The two must remember that the region has only three voters, or they would not be a
+// majority.
 func TestThreeVotersThatWereFiveSurviveARestartWithoutOneStore(t *testing.T) {
 	skipIfShort(t)
 	inScene(t, 5, Config{}, balance.Options{Replicas: 5}, func(s *scene) {
 		time.Sleep(time.Minute)
-		for _, m := range []*machine{s.follower, s.other} { // the leader stays, or its successor would flush its data
+
+		// Remove two followers. The leader stays, because a new leader would flush its data, and
+		// the test needs membership changes that are not flushed.
+		for _, m := range []*machine{s.follower, s.other} {
 			id := s.regions()[0].Region.ID
 			_, err := s.currentScheduler().Schedule(func(st scheduler.State) ([]balance.Operator, error) {
-				return st.Balancer.MoveReplica(st.Cluster, id, m.id(), 0, st.Now)
+				return st.Balancer.MoveReplica(st.Cluster, id, m.id(), noStore, st.Now)
 			})
 			require.NoError(s.t, err)
 			require.NoError(s.t, s.currentScheduler().Configure(scheduler.Settings{"max-replicas": "3"}))
@@ -49,7 +56,9 @@ func TestThreeVotersThatWereFiveSurviveARestartWithoutOneStore(t *testing.T) {
 	})
 }
 
-// The copy of the disk lacks the write that has replaced the uncommitted tail of an old leader.
+// A leader is cut off and appends entries that never commit. A new leader commits another write,
+// which later replaces these entries. Then the old leader restarts from a copy of its disk that
+// still has the uncommitted entries. Its replica must retire and be replaced.
 func TestForgetfulFollowerIsNamedAndReplaced(t *testing.T) {
 	skipIfShort(t)
 	log := inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -73,8 +82,12 @@ func TestForgetfulFollowerIsNamedAndReplaced(t *testing.T) {
 	assert.Contains(t, log, "retired-peer")
 }
 
-// Two survivors have all data. The store that the plan has chosen fails: before any store has the
-// plan, before the second store has it, or after the command has ended.
+// Three of five stores fail, and both survivors have all data. The plan of the recovery chooses one
+// survivor to rebuild the region. Then the chosen store fails, too, and a second recovery must
+// still find the data on the other survivor.
+//
+// The first recovery is interrupted after 0 or 1 stores have got the plan and resumed. With 2 it
+// runs to its end.
 func TestRecoveryDoesNotDeleteTheLastCopy(t *testing.T) {
 	skipIfShort(t)
 	for resumed := range 3 {
@@ -84,12 +97,14 @@ func TestRecoveryDoesNotDeleteTheLastCopy(t *testing.T) {
 				failed = append(failed, m.id())
 				m.takeDown(forGood, (*process).kill)
 			}
+
+			// The first recovery.
 			kv, network := s.connectAdministrator()
 			ctx, interrupt := context.WithCancel(s.ctx)
 			defer interrupt()
 			var out bytes.Buffer
 			r := admin.Recovery{Scheduler: kv.Scheduler(), Out: &out, Confirm: func() error { return nil }}
-			stores := map[string]bool{}
+			stores := map[string]bool{} // the stores that the recovery has tried to resume
 			r.Transport = roundTripper(func(req *http.Request) (*http.Response, error) {
 				if req.URL.Path == "/recovery/resume" {
 					stores[req.URL.Host] = true
@@ -102,12 +117,15 @@ func TestRecoveryDoesNotDeleteTheLastCopy(t *testing.T) {
 			})
 			_ = r.RemoveFailedStores(ctx, failed)
 			time.Sleep(time.Minute)
+
+			// The printed plan names the chosen store.
 			isChosen := func(m *machine) bool {
 				return strings.Contains(out.String(), fmt.Sprintf("on store %d:", m.id()))
 			}
 			chosen := s.machines[slices.IndexFunc(s.machines, isChosen)]
 			chosen.takeDown(forGood, (*process).kill)
 
+			// The second recovery.
 			r.Transport = network
 			require.NoError(s.t, r.RemoveFailedStores(s.ctx, append(failed, chosen.id())))
 			_, found, err := kv.Raw().Get(s.ctx, []byte("k"))
@@ -117,6 +135,9 @@ func TestRecoveryDoesNotDeleteTheLastCopy(t *testing.T) {
 	}
 }
 
+// The administrator confirms a plan for one failed store. While the question is open, a second
+// store is removed, so the final plan loses more. The recovery must ask again, and the
+// administrator declines.
 func TestRecoveryAsksAgainIfItsFinalPlanLosesMore(t *testing.T) {
 	skipIfShort(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {
@@ -140,6 +161,8 @@ func TestRecoveryAsksAgainIfItsFinalPlanLosesMore(t *testing.T) {
 	})
 }
 
+// A recovery is interrupted after it has stopped the survivor, and then the scheduler loses its
+// records. A second run of the recovery must still finish.
 func TestStoppedStoresResumeAfterTheSchedulerHasLostItsRecords(t *testing.T) {
 	skipIfShort(t)
 	inScene(t, 3, Config{}, balance.Options{}, func(s *scene) {

@@ -57,11 +57,11 @@ type Node struct {
 	storage      storage
 	self         selfHealth
 	space        diskSpace
-	err          chan error
+	err          chan error // see Err
 
 	closing sync.Once
-	closed  error
-	stops   []func(ctx context.Context) error // in the order of the starts
+	closed  error                             // the result of Close
+	stops   []func(ctx context.Context) error // see onClose
 }
 
 // Start starts a node and returns when it serves. A store of a cluster waits for the scheduler
@@ -82,16 +82,17 @@ func Start(ctx context.Context, cfg Config) (_ *Node, err error) {
 	}
 	defer func() {
 		if err != nil {
-			limit, cancel := context.WithTimeout(context.Background(), abortLimit)
+			abort, cancel := context.WithTimeout(context.Background(), abortLimit)
 			defer cancel()
-			_ = n.Close(limit) // err is the cause
+			_ = n.Close(abort) // the caller needs err, not the errors of stopping
 			err = adviseFullDisk(err)
 		}
 	}()
 	return n, n.start(ctx)
 }
 
-// start opens the ports first: a node that can't listen must not touch the disk.
+// start starts all parts of the node. It opens the ports first, because a node that can't listen
+// must not touch the disk.
 func (n *Node) start(ctx context.Context) error {
 	ports, err := n.listen()
 	if err != nil {
@@ -101,6 +102,7 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 	n.releaseSpare()
+
 	var s storage
 	if n.cfg.standalone() {
 		s, err = n.openStandalone(ctx, ports.scheduler)
@@ -111,6 +113,7 @@ func (n *Node) start(ctx context.Context) error {
 		return err
 	}
 	n.storage = s
+
 	n.serve(s, ports)
 	n.goUntilClosed(func(ctx context.Context) {
 		if err := n.sendStoreHeartbeats(ctx, s); err != nil {
@@ -168,10 +171,11 @@ func (n *Node) ClusterID() uint64 { return n.dir.Identity().ClusterID }
 func (n *Node) StoreID() uint64 { return n.dir.Identity().StoreID }
 
 // Err returns a channel with the first error after which the node can't serve: a disk or a listener
-// has failed. The program should end then. All acknowledged writes are durable. The exception is
-// ErrRestart.
+// has failed. All acknowledged writes are durable, and the program should end. After ErrRestart,
+// the program should instead close the node and start it again.
 func (n *Node) Err() <-chan error { return n.err }
 
+// fail sends err to the channel of Err, unless an error is waiting there already.
 func (n *Node) fail(err error) {
 	select {
 	case n.err <- err:
@@ -196,6 +200,7 @@ func (n *Node) Close(ctx context.Context) error {
 			return
 		case <-ctx.Done():
 		}
+		// The end of ctx cuts off the requests in flight. Only a hanging disk can delay the rest.
 		select {
 		case n.closed = <-done:
 		case <-time.After(hangLimit):
@@ -205,6 +210,7 @@ func (n *Node) Close(ctx context.Context) error {
 	return n.closed
 }
 
+// onClose adds a function for Close to call. Close calls these functions in reverse order.
 func (n *Node) onClose(stop func(ctx context.Context) error) { n.stops = append(n.stops, stop) }
 
 // goUntilClosed runs f in a goroutine. Close ends its context and waits for it.
@@ -222,6 +228,7 @@ func (n *Node) goUntilClosed(f func(ctx context.Context)) {
 	})
 }
 
+// ports has the listeners of a node. Only a standalone store has a listener for a scheduler.
 type ports struct{ store, scheduler, status net.Listener }
 
 // listen opens all ports.
@@ -246,7 +253,8 @@ func (n *Node) listen() (p ports, err error) {
 // ErrListen means that the node can't listen on a port.
 var ErrListen = errors.New("cannot listen")
 
-// listenOn returns a listener and the address that clients dial.
+// listenOn listens on addr, and returns the listener and the address that clients dial. flag is the
+// name of the command-line flag that sets addr, for error messages.
 func (n *Node) listenOn(flag, addr string) (net.Listener, string, error) {
 	lis, err := n.cfg.system.listen("tcp", addr)
 	if err != nil {
@@ -261,6 +269,8 @@ func (n *Node) listenOn(flag, addr string) (net.Listener, string, error) {
 	if err != nil {
 		return nil, "", err
 	}
+	// The store's own port is opened first and sets n.addr. Each later port must be reachable from
+	// the same machines.
 	if n.addr != "" && listener.IsLoopback(advertised) != listener.IsLoopback(n.addr) {
 		return nil, "", fmt.Errorf("other machines can reach only one of --addr %s and --%s %s: use the same host",
 			n.cfg.Addr, flag, addr)
@@ -269,8 +279,8 @@ func (n *Node) listenOn(flag, addr string) (net.Listener, string, error) {
 	return lis, advertised, n.cfg.TLS.CheckHost(host)
 }
 
-// checkReachable returns an error if a store has a loopback address, although its cluster has other
-// machines. They would dial themselves.
+// checkReachable returns an error if the store has a loopback address and a scheduler does not. The
+// cluster then has other machines, and they would reach themselves at the store's address.
 func checkReachable(store string, schedulers []string) error {
 	remote := slices.IndexFunc(schedulers, func(addr string) bool { return !listener.IsLoopback(addr) })
 	if remote >= 0 && listener.IsLoopback(store) {
@@ -287,7 +297,7 @@ func (n *Node) openDirectory() error {
 	files := n.cfg.system.fs
 	path := n.cfg.DataDir
 	entries, listErr := atomicfile.List(files, path)
-	tuning, _ := n.cfg.tuning() // check has accepted it
+	tuning, _ := n.cfg.tuning() // Start has called Config.check, which returns this error
 	dir, err := datadir.Open(files, path, datadir.Wanted{
 		Replicated:  !n.cfg.standalone(),
 		Engine:      n.cfg.Engine,
@@ -301,6 +311,7 @@ func (n *Node) openDirectory() error {
 		return nil // the directory is not new, so it is never removed
 	}
 	n.onClose(func(context.Context) error {
+		// Once the scheduler may know the store's id, the directory must stay.
 		if n.registration != nil && n.registration.registered {
 			return nil
 		}
@@ -338,6 +349,7 @@ func (n *Node) warnWithoutDetector(
 	warnings := &repeatedWarning{log: n.cfg.Logger}
 	return func(ctx context.Context, w lockwait.Wait) error {
 		err := detect(ctx, w)
+		// A DeadlockError is a regular answer of the detector. warn ignores a nil error.
 		if !errors.As(err, new(*lockwait.DeadlockError)) {
 			mu.Lock()
 			defer mu.Unlock()
@@ -347,7 +359,8 @@ func (n *Node) warnWithoutDetector(
 	}
 }
 
-// followFirstRegion keeps the detector active while the store leads the first region.
+// followFirstRegion keeps the detector active while the store leads the first region, until ctx
+// ends. All stores send their lock waits to that one store.
 func followFirstRegion(ctx context.Context, s storage, detector *deadlock.Detector) {
 	for ctx.Err() == nil {
 		changed := s.Changed()
@@ -359,7 +372,8 @@ func followFirstRegion(ctx context.Context, s storage, detector *deadlock.Detect
 	}
 }
 
-// serve answers clients, other stores, and the status page.
+// serve starts the servers for clients, other stores and the status page, and the background work:
+// health checks, garbage collection and the sweep.
 func (n *Node) serve(s storage, p ports) {
 	metrics := server.NewMetrics()
 	n.registry.MustRegister(metrics)
@@ -434,8 +448,10 @@ func (n *Node) serveGRPC(lis net.Listener, g *grpc.Server, s storage, service *s
 			n.fail(fmt.Errorf("serve the store on %s: %w", lis.Addr(), err))
 		}
 	}()
-	// Other stores must be reachable while requests end, and their streams end only with the
-	// transport.
+
+	// GracefulStop waits for all calls, including the streams from other stores. These streams end
+	// only when s.stop closes the transport, so GracefulStop runs in a goroutine beside s.stop. The
+	// transport must not close earlier: requests in flight need the other stores.
 	n.onClose(func(ctx context.Context) error {
 		n.health.Shutdown()
 		service.Stop()

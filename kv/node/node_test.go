@@ -1,3 +1,5 @@
+// Starting and stopping nodes on real ports and files, and the helpers of all such tests.
+
 package node
 
 import (
@@ -36,6 +38,8 @@ const (
 	stepLimit = 3 * time.Minute // a step takes a few milliseconds on an idle machine
 )
 
+// step returns a context for one step of a test. It also works in a cleanup function, when
+// t.Context has ended.
 func step(t *testing.T) context.Context {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(t.Context()), stepLimit)
@@ -55,6 +59,7 @@ func config(t *testing.T) Config {
 	}
 }
 
+// start starts a node, and closes it when the test ends.
 func start(t *testing.T, cfg Config) *Node {
 	t.Helper()
 	n, err := Start(step(t), cfg)
@@ -63,7 +68,8 @@ func start(t *testing.T, cfg Config) *Node {
 	return n
 }
 
-// startElsewhere starts a node that doesn't get the port of a closed one by chance.
+// startElsewhere starts a node at another address than the closed node had. It holds the old port
+// meanwhile, so that the new node can't get that port by chance.
 func startElsewhere(t *testing.T, cfg Config, closed *Node) *Node {
 	t.Helper()
 	if held, err := net.Listen("tcp", closed.Addr()); err == nil { // otherwise another socket holds it
@@ -88,6 +94,7 @@ func startSchedulerWith(t *testing.T, opts balance.Options) (*scheduler.Server, 
 		Balance: opts,
 	})
 	require.NoError(t, err)
+	// gRPC and the HTTP API share one port.
 	port := cmux.New(lis)
 	forGRPC := port.Match(cmux.HTTP2())
 	forHTTP := port.Match(cmux.Any())
@@ -98,6 +105,7 @@ func startSchedulerWith(t *testing.T, opts balance.Options) (*scheduler.Server, 
 	return s, lis.Addr().String()
 }
 
+// connect returns a raw client of the cluster whose scheduler has this address.
 func connect(t *testing.T, scheduler string) client.Raw {
 	t.Helper()
 	c, err := client.New(client.Options{Scheduler: []string{scheduler}, Batch: true, Connections: 1})
@@ -132,6 +140,7 @@ func get(t *testing.T, n *Node, path string) string {
 	return string(body)
 }
 
+// A store that was created for the raw API refuses to start for transactions.
 func TestStoreKeepsItsAPI(t *testing.T) {
 	cfg := config(t)
 	cfg.API = schedulerclient.RawAPI
@@ -166,7 +175,7 @@ func TestStatusPageOfAStandaloneStore(t *testing.T) {
 	regions := statusOf(t, n).Regions
 	require.Len(t, regions, 1)
 	assert.NotZero(t, regions[0].Size)
-	regions[0].Size = 0
+	regions[0].Size = 0 // the exact size doesn't matter below
 	assert.Equal(t, statusapi.RegionStatus{
 		ID:          1,
 		Peer:        1,
@@ -214,7 +223,9 @@ func awaitReplicas(t *testing.T, nodes ...*Node) {
 			}
 			r := regions[0]
 			slices.Sort(r.Stores)
-			return slices.Equal(stores, r.Stores) && r.LeaderStore != 0 && !r.Installing
+			onAllStores := slices.Equal(stores, r.Stores)
+			knowsLeader := r.LeaderStore != 0
+			return onAllStores && knowsLeader && !r.Installing
 		}, stepLimit, 20*time.Millisecond)
 	}
 }
@@ -226,6 +237,7 @@ func statusOf(t *testing.T, n *Node) (s statusapi.Status) {
 }
 
 func TestStoresOfOtherClustersAreRefused(t *testing.T) {
+	// A store of one cluster restarts with the scheduler of another cluster.
 	cfg := config(t)
 	cfg.Schedulers = []string{startScheduler(t)}
 	n := start(t, cfg)
@@ -234,6 +246,7 @@ func TestStoresOfOtherClustersAreRefused(t *testing.T) {
 	_, err := Start(step(t), cfg)
 	assert.ErrorContains(t, err, fmt.Sprint("--recover-cluster ", n.ClusterID()))
 
+	// A new store tries to join the scheduler of a standalone store.
 	alone := start(t, config(t))
 	cfg = config(t)
 	cfg.Schedulers = []string{alone.SchedulerAddr()}
@@ -263,8 +276,8 @@ func TestStoreThatHasLostItsDataIsRefused(t *testing.T) {
 	_, err := Start(step(t), cfg)
 	assert.ErrorContains(t, err, "has lost its data")
 
-	// The address belongs to the lost store, so a new store can't have it. Nothing is left of the
-	// attempt.
+	// The address belongs to the lost store, so a new store can't have it. The failed start leaves
+	// the new directory empty.
 	cfg.DataDir = t.TempDir()
 	cfg.Addr = addr
 	_, err = Start(step(t), cfg)
@@ -275,6 +288,7 @@ func TestStoreThatHasLostItsDataIsRefused(t *testing.T) {
 }
 
 func TestFailedStartLeavesNothing(t *testing.T) {
+	// A port is in use.
 	running := start(t, config(t))
 	cfg := config(t)
 	cfg.SchedulerAddr = running.SchedulerAddr()
@@ -283,7 +297,8 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 	assert.ErrorContains(t, err, "--scheduler-addr")
 	assert.NoDirExists(t, cfg.DataDir)
 
-	cfg.Schedulers = []string{"127.0.0.1:1"} // no scheduler answers there
+	// No scheduler answers.
+	cfg.Schedulers = []string{"127.0.0.1:1"}
 	short, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	_, err = Start(short, cfg)
@@ -291,7 +306,8 @@ func TestFailedStartLeavesNothing(t *testing.T) {
 	assert.NoDirExists(t, cfg.DataDir)
 }
 
-// Without the limit of the listener, Close would wait for the silent client until its context ends.
+// A client connects to each port and sends nothing. gRPC waits for handshakes when it stops, so the
+// listener (listener.Limit) must close such connections. Otherwise they would delay Close.
 func TestCloseDoesNotWaitForSilentConnections(t *testing.T) {
 	n, err := Start(step(t), config(t))
 	require.NoError(t, err)
@@ -322,8 +338,8 @@ func (rawCodec) Marshal(v any) ([]byte, error)   { return v.([]byte), nil }
 func (rawCodec) Unmarshal(_ []byte, _ any) error { return nil }
 func (rawCodec) Name() string                    { return "proto" }
 
-// Each pair of the request takes two bytes on the wire, and a hundred times as much memory when
-// decoded.
+// The request is a RawBatchPut of four million empty pairs. Each pair takes two bytes on the wire,
+// and a hundred times as much memory when decoded.
 func TestRequestsOfTooManyPartsAreRefused(t *testing.T) {
 	n := start(t, config(t))
 	conn, err := grpc.NewClient(n.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()))

@@ -25,7 +25,8 @@ type tuning struct {
 	asyncLogWrites  bool
 }
 
-// switches turn optimizations off.
+// switches has the optimizations that are on by default, by their names in Config.Without. Each
+// function turns its optimization off.
 var switches = map[string]func(*tuning){
 	"batching":          func(t *tuning) { t.oneEventPerTurn = true },
 	"coalesced-appends": func(t *tuning) { t.raft.EagerAppend = true },
@@ -39,14 +40,16 @@ var switches = map[string]func(*tuning){
 	"segmented-log":        func(t *tuning) { t.logInEngine = true },
 	"key-value-separation": func(t *tuning) { t.valuesInTables = true },
 	"hibernation":          func(t *tuning) { t.hibernateTicks = 0 },
-	"coalesced-heartbeats": func(t *tuning) { t.frameBytes = 1 }, // a frame always has at least one message
-	// An option of the server, which a standalone store has, too.
+	"coalesced-heartbeats": func(t *tuning) { t.frameBytes = 1 }, // so each message gets its own frame
+	// This optimization belongs to kv/server, so it is no part of tuning. serverOptions looks for
+	// the name in Config.Without.
 	briefLockWaits: func(*tuning) {},
 }
 
 const briefLockWaits = "brief-lock-waits"
 
-// extras turn optimizations on that are off by default.
+// extras has the optimizations that are off by default, by their names in Config.With. Each
+// function turns its optimization on.
 var extras = map[string]func(*tuning){
 	"async-apply":      func(t *tuning) { t.asyncApply = true },
 	"async-log-writes": func(t *tuning) { t.asyncLogWrites = true },

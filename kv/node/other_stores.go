@@ -15,16 +15,16 @@ import (
 	"tinykv/scheduler/client"
 )
 
-// otherStores has a connection to each store that was needed. Its methods may be called from any
-// goroutine.
+// otherStores caches one connection to each store that this store has called. Its methods may be
+// called from any goroutine.
 type otherStores struct {
 	scheduler *client.Client
 	dial      []grpc.DialOption
 	conns     sync.Map // store id -> *grpc.ClientConn
 }
 
-// connect returns a client of a store. After a failure it asks the scheduler again, because the
-// store may have another address.
+// connect returns a client of a store. If the cached connection has failed, connect asks the
+// scheduler for the address again, because the store may have moved.
 func (o *otherStores) connect(ctx context.Context, storeID uint64) (tikvpb.TikvClient, error) {
 	if known, ok := o.conns.Load(storeID); ok {
 		conn := known.(*grpc.ClientConn)
@@ -42,6 +42,7 @@ func (o *otherStores) connect(ctx context.Context, storeID uint64) (tikvpb.TikvC
 	if err != nil {
 		return nil, err
 	}
+	// If another goroutine has connected meanwhile, use its connection.
 	first, raced := o.conns.LoadOrStore(storeID, conn)
 	if raced {
 		conn.Close()

@@ -19,8 +19,9 @@ import (
 
 // roles returns the machine that leads the only region, and the others.
 func (c *virtualCluster) roles() (leader *machine, followers []*machine) {
+	leads := func(v replica.View) bool { return v.Leads() }
 	for _, m := range c.machines {
-		if s := m.store(); s != nil && slices.ContainsFunc(s.Views(), func(v replica.View) bool { return v.Leads() }) {
+		if s := m.store(); s != nil && slices.ContainsFunc(s.Views(), leads) {
 			leader = m
 		} else {
 			followers = append(followers, m)
@@ -30,7 +31,8 @@ func (c *virtualCluster) roles() (leader *machine, followers []*machine) {
 	return leader, followers
 }
 
-// Until the leader fails, followers have no reason to talk to each other.
+// The scheduler and the leader fail together. Until then the followers had no reason to talk to
+// each other, so they must have loaded each other's addresses in advance.
 func TestFollowersElectALeaderWithoutTheScheduler(t *testing.T) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		c.start(3, Config{}, balance.Options{})
@@ -48,8 +50,8 @@ func TestFollowersElectALeaderWithoutTheScheduler(t *testing.T) {
 	})
 }
 
-// outlivedReader returns a transaction that sees a version of k, after all stores have deleted that
-// version.
+// outlivedReader returns a transaction that is too old to read: its snapshot has the value "old" of
+// the key "k", and garbage collection has deleted that version on all stores.
 func (c *virtualCluster) outlivedReader() *client.Txn {
 	kv, _ := c.connect("10.0.2.1", client.Options{})
 	set := func(value string) {
@@ -59,6 +61,8 @@ func (c *virtualCluster) outlivedReader() *client.Txn {
 	reader, err := kv.Begin(c.ctx)
 	require.NoError(c.t, err)
 	set("new")
+
+	// Collect all garbage, and check that the data of each store has the new safe point.
 	now, err := kv.Begin(c.ctx)
 	require.NoError(c.t, err)
 	safePoint, err := kv.CollectGarbage(c.ctx, now.StartTS())
@@ -75,6 +79,8 @@ func (c *virtualCluster) outlivedReader() *client.Txn {
 	return reader
 }
 
+// The followers can't reach the scheduler, so they learn the safe point only from the replicated
+// data. When one of them becomes the leader, it must still refuse the old reader.
 func TestOldReaderIsRefusedByAStoreThatMissedTheSafePoint(t *testing.T) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		c.start(3, Config{}, balance.Options{})
@@ -90,7 +96,8 @@ func TestOldReaderIsRefusedByAStoreThatMissedTheSafePoint(t *testing.T) {
 	})
 }
 
-// The new scheduler's safe point is 0, and the restart takes the old one out of the store's memory.
+// The new scheduler's safe point is 0, and the restart clears the old safe point from the store's
+// memory. Only the store's data still has the safe point.
 func TestOldReaderIsRefusedAfterTheSchedulerIsRecovered(t *testing.T) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		c.start(1, Config{}, balance.Options{Replicas: 1})

@@ -1,7 +1,7 @@
-// Deleted data. To an LSM tree a deletion is one more write: the old pairs stay on the disk, and in
-// the engine's estimates, until a compaction meets both. An idle store never compacts. So the store
-// watches the deletions that it applies, and compacts where they are many, as TiKV's check for
-// tombstones does.
+// Reclaiming the space of deleted data. In an LSM tree a deletion only writes a tombstone. The old
+// pair stays on the disk, and in the engine's estimates, until a compaction merges the pair with
+// its tombstone. An idle store never compacts. So the store watches the deletions that it applies,
+// and compacts the ranges that have many. TiKV's check for tombstones does the same.
 
 package node
 
@@ -22,8 +22,8 @@ const (
 	// reclaimInterval is the time between two rounds of compactions. Each may flush the memory
 	// table.
 	reclaimInterval = 15 * time.Second
-	// A region is compacted when 1/deletedShare of its keys are deleted. So a deletion pays for
-	// rewriting only a few other pairs.
+	// A region is compacted when 1/deletedShare of its keys are deleted. So the compaction rewrites
+	// only a few live pairs for each deleted pair.
 	deletedShare = 4
 	// minReclaimBytes is the size of the smallest range that is worth a compaction.
 	minReclaimBytes = 1 << 20
@@ -41,9 +41,9 @@ type watchedEngine struct {
 
 // deletions is what was deleted during one round.
 type deletions struct {
-	ranges []deletedRange
-	count  uint64   // the number of single keys deleted
-	keys   [][]byte // a sample of the deleted keys: one out of every 1<<shift
+	ranges []deletedRange // the ranges to compact
+	count  uint64         // the number of single keys deleted
+	keys   [][]byte       // a sample of the deleted keys: one out of every 1<<shift
 	shift  int
 }
 
@@ -51,7 +51,7 @@ type deletions struct {
 type deletedRange struct {
 	cf    engine.CF
 	keys  region.Range
-	bytes uint64 // in the engine, with the deleted pairs
+	bytes uint64 // the size of the range in the engine, including the deleted pairs
 }
 
 // Write implements engine.Engine.
@@ -59,11 +59,13 @@ func (e *watchedEngine) Write(b *engine.Batch, d engine.Durability) error {
 	for op := range b.Ops() {
 		switch {
 		case op.Kind == engine.OpDeleteRange:
-			// Measure the range now, before a snapshot fills it again.
+			// Measure the range now, before a snapshot fills it again. In a range deletion, Key is
+			// the start and Value is the end.
 			r := e.measure(op.CF, region.Range{Start: bytes.Clone(op.Key), End: bytes.Clone(op.Value)})
 			e.note(func(all *deletions) { all.ranges = append(all.ranges, r) })
 		case op.Kind == engine.OpDelete && op.CF != engine.Lock && op.CF != engine.Meta:
-			// Locks don't count, because most of them never reach the disk.
+			// Deleted locks don't count, because most locks never reach the disk. The store's own
+			// records in Meta don't count either.
 			e.note(func(all *deletions) { all.addKey(op.Key) })
 		}
 	}
@@ -87,10 +89,10 @@ func (e *watchedEngine) takeDeletions() deletions {
 
 func (e *watchedEngine) measure(cf engine.CF, keys region.Range) deletedRange {
 	size, _ := e.ApproximateSize(cf, keys.Start, keys.End) // after an error nothing is compacted
-	return deletedRange{cf, keys, size}
+	return deletedRange{cf: cf, keys: keys, bytes: size}
 }
 
-// addKey counts a deleted key, and adds one of 1<<shift keys to the sample.
+// addKey counts a deleted key. One key out of every 1<<shift also goes into the sample.
 func (d *deletions) addKey(key []byte) {
 	d.count++
 	if d.count%(1<<d.shift) != 0 {
@@ -116,7 +118,7 @@ func (d *deletions) countIn(keys region.Range) uint64 {
 	if len(keys.End) > 0 {
 		to, _ = slices.BinarySearchFunc(d.keys, keys.End, bytes.Compare)
 	}
-	return uint64(to-from) << d.shift
+	return uint64(to-from) << d.shift // each key in the sample stands for 1<<shift deleted keys
 }
 
 // tombstones counts the deleted keys of a region since its last compaction.
@@ -136,12 +138,14 @@ func (n *Node) reclaimSpace(
 	for every(ctx, reclaimInterval) {
 		d := e.takeDeletions()
 		counts = e.addSparseRegions(&d, views(), counts)
+
 		for _, r := range d.ranges {
 			if p, ok := e.Engine.(*pebble.Engine); ok && r.bytes >= minReclaimBytes { // badger can't compact a range
 				err := p.Compact(ctx, r.cf, r.keys.Start, r.keys.End)
 				warnings.warn(ctx, "cannot compact deleted data", err)
 			}
 		}
+
 		for _, v := range views() {
 			touched, compacted := false, false
 			for _, r := range d.ranges {
@@ -157,8 +161,9 @@ func (n *Node) reclaimSpace(
 	}
 }
 
-// measureAgain replaces the size of a region after deletions. A scan is exact, and costs less than
-// the compaction before it.
+// measureAgain discards the recorded size of a region after deletions. If the region was compacted,
+// the leader scans it for the new size: a scan is exact, and costs less than the compaction did.
+// Otherwise the next use of the size estimates it.
 func (s *replicatedStore) measureAgain(ctx context.Context, v *replica.View, compacted bool, limits splitLimits) {
 	s.sizes.forget(v.Region.ID)
 	if compacted && v.Leads() {
@@ -168,8 +173,9 @@ func (s *replicatedStore) measureAgain(ctx context.Context, v *replica.View, com
 	}
 }
 
-// addSparseRegions adds the regions that have lost many single keys to d.ranges. It returns the
-// counts of the other regions.
+// addSparseRegions adds the regions that have lost many single keys to d.ranges. The argument
+// before has the counts from earlier rounds, by region id. The result has the new counts of the
+// regions that were not added.
 func (e *watchedEngine) addSparseRegions(
 	d *deletions, views []replica.View, before map[uint64]tombstones,
 ) map[uint64]tombstones {
@@ -182,6 +188,7 @@ func (e *watchedEngine) addSparseRegions(
 		if t.count == 0 || len(r.Peers) == 0 { // a peer without data has no range
 			continue
 		}
+		// An estimate is costly, so t.limit keeps its result until the count reaches the limit.
 		if t.count >= t.limit {
 			size, _ := estimateSize(e, r.Range) // the compaction reports the same error
 			t.limit = size.keys / deletedShare

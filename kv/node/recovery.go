@@ -1,12 +1,14 @@
-// A store's part in the recovery from the loss of a majority (package recovery). Package admin
-// sends these requests.
+// A store's part in the recovery from the loss of a majority (package recovery). The command
+// "kv remove-failed-stores" (package admin) sends these requests. A stopped store runs no replicas,
+// and answers only these requests.
 //
 //	GET  /recovery          lists its replicas. While the store runs, that is only a preview
 //	POST /recovery/stop     saves the file RECOVERY, and restarts as a stopped store
 //	POST /recovery/resume   adds the plan to that file, and restarts
 //
-// A start that finds a plan in the file carries it out, and then removes the file. So a stopped
-// store stays stopped after a crash, and a store that has begun a plan finishes it.
+// Each start of the store looks at the file. Without a plan in the file, the store stays stopped.
+// With a plan, the store carries the plan out, and then removes the file. So a stopped store stays
+// stopped after a crash, and a store that has begun a plan finishes it.
 
 package node
 
@@ -44,7 +46,7 @@ func (n *Node) registerRecovery(page *http.ServeMux, s storage) {
 	page.HandleFunc("GET /recovery", func(w http.ResponseWriter, _ *http.Request) {
 		state := statusapi.RecoveryState{ClusterID: n.ClusterID(), StoreID: n.StoreID()}
 		for _, v := range s.Views() {
-			if len(v.Region.Peers) > 0 {
+			if len(v.Region.Peers) > 0 { // a peer without data knows no peers
 				state.Replicas = append(state.Replicas, previewReplica(v))
 			}
 		}
@@ -83,12 +85,14 @@ func previewReplica(v replica.View) recovery.Replica {
 	return r
 }
 
-// recoveryRequest returns a handler for requests that name this store.
+// recoveryRequest returns a handler that decodes a request and passes it to handle. The handler
+// refuses a request that names another store, or has no Stop number.
 func (n *Node) recoveryRequest(handle func(statusapi.RecoveryState) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		var req statusapi.RecoveryState
 		err := json.NewDecoder(r.Body).Decode(&req)
-		if err == nil && (req.ClusterID != n.ClusterID() || req.StoreID != n.StoreID() || req.Stop == 0) {
+		namesThisStore := req.ClusterID == n.ClusterID() && req.StoreID == n.StoreID()
+		if err == nil && (!namesThisStore || req.Stop == 0) {
 			err = fmt.Errorf("this is store %d of cluster %d: use kv remove-failed-stores", n.StoreID(), n.ClusterID())
 		}
 		if err == nil {
@@ -100,6 +104,8 @@ func (n *Node) recoveryRequest(handle func(statusapi.RecoveryState) error) http.
 	}
 }
 
+// saveRecovery writes the file RECOVERY. It leaves out the replicas, because each start reads them
+// from the disks.
 func (n *Node) saveRecovery(state statusapi.RecoveryState) error {
 	state.Replicas = nil
 	data, err := json.Marshal(state)
@@ -132,7 +138,7 @@ func (n *Node) awaitRecovery(ctx context.Context, disks raftstore.Options, p por
 		return n.rebuild(disks, s.state.Plan)
 	}
 
-	p.store.Close() // clients try other stores at once
+	p.store.Close() // so that clients are refused at once, and try other stores
 	if s.state.Replicas, err = raftstore.Inspect(disks); err != nil {
 		return fmt.Errorf("cannot read the replicas: %w; name this store in kv remove-failed-stores, too", err)
 	}
@@ -163,8 +169,9 @@ func (n *Node) serveStopped(ctx context.Context, s *stoppedStore, p ports) error
 	}
 }
 
-// reportStopped sends one heartbeat to a scheduler that has had none from this store. If that
-// scheduler has lost its records, the command needs it to know the stopped stores and their ids.
+// reportStopped sends a heartbeat, unless the scheduler has already had one from this store. This
+// matters if the scheduler has lost its records: kv remove-failed-stores works only if the
+// scheduler knows the stopped stores and the highest ids that they use.
 func (n *Node) reportStopped(ctx context.Context, replicas []recovery.Replica) {
 	m := n.registration
 	limited, cancel := context.WithTimeout(ctx, callLimit)
@@ -214,12 +221,13 @@ func (s *stoppedStore) show(w http.ResponseWriter, _ *http.Request) {
 	writeJSON(w, state)
 }
 
-// stopAgain gives the store to a later run of the command. The earlier run can no longer resume it.
+// stopAgain hands the stopped store over to a later run of kv remove-failed-stores, which has a
+// higher Stop number. The earlier run can then no longer resume the store.
 func (s *stoppedStore) stopAgain(req statusapi.RecoveryState) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.state.Plan != nil || req.Stop <= s.state.Stop {
-		return nil // the caller looks at the state afterwards
+		return nil // the sender learns the outcome from GET /recovery
 	}
 	next := s.state
 	next.Stop = req.Stop
@@ -234,7 +242,7 @@ func (s *stoppedStore) resume(req statusapi.RecoveryState) error {
 		return errors.New("the request has no plan")
 	}
 	if s.state.Plan != nil || req.Stop != s.state.Stop {
-		return nil // the caller looks at the state afterwards
+		return nil // the sender learns the outcome from GET /recovery
 	}
 	next := s.state
 	next.Plan = req.Plan

@@ -49,7 +49,13 @@ var lossRegions = flag.Int("regions", 10, "number of regions in TestLossOfAMajor
 // forGood is longer than any run.
 const forGood = 24 * time.Hour
 
+// administratorIP is the machine on which the recovery command runs.
+const administratorIP = "10.0.3.1"
+
+// TestLossOfAMajority runs loss.run once for each seed. With enough runs, it also requires that the
+// runs have reached all interesting cases.
 func TestLossOfAMajority(t *testing.T) {
+	// Each case is a text that appears in the log of a run that reaches the case.
 	cases := []string{
 		"ALL ITS DATA IS LOST",
 		"which is behind",
@@ -87,8 +93,9 @@ func TestLossOfAMajority(t *testing.T) {
 	}
 }
 
-// An administrator may well start the new stores before typing yes. A plan without them would give
-// their keys a second region.
+// While the recovery waits for its confirmation, the administrator starts two new stores, and the
+// replicas move there. The final plan must include the new stores. Otherwise it would take the keys
+// for lost, and create a second, empty region for them.
 func TestRecoveryIncludesStoresThatJoinWhileItAsks(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes a second: make stress NAME=recovery")
@@ -115,7 +122,8 @@ func TestRecoveryIncludesStoresThatJoinWhileItAsks(t *testing.T) {
 	})
 }
 
-// loss is one run. Each key has one writer, which puts the values 1, 2, 3 ...
+// loss is one run of TestLossOfAMajority. Each key has one writer, which puts the values 1, 2, 3
+// ... So a greater value is a later write.
 type loss struct {
 	*simulation
 	random *rand.Rand
@@ -124,10 +132,10 @@ type loss struct {
 	// survived has the value of each key on each survivor; nil until the first store is stopped.
 	survived map[*machine]map[string]int
 
-	mu    sync.Mutex     // guards all below
-	sent  map[rawPut]int // number of requests
-	acked map[rawPut]bool
-	last  map[string]int // by key: the last value that was sent
+	mu    sync.Mutex      // guards all below
+	sent  map[rawPut]int  // how many requests have carried each put, counting retries
+	acked map[rawPut]bool // the client has seen the put succeed
+	last  map[string]int  // by key: the last value that was sent
 }
 
 type rawPut struct {
@@ -148,12 +156,14 @@ func newLoss(c *virtualCluster) *loss {
 		acked:      map[rawPut]bool{},
 		last:       map[string]int{},
 	}
-	for i := range 2 * *lossRegions {
+	for i := range 2 * *lossRegions { // two keys for each region
 		l.keys = append(l.keys, fmt.Sprintf("k%03d", i))
 	}
 	return l
 }
 
+// run starts five stores, lets three fail, recovers, and checks the data. Then it checks that new
+// stores get replicas, and that the failed stores can't return.
 func (l *loss) run() {
 	cfg := Config{LogEntries: oneOf[uint64](l.random, 8, 0), With: someOf(l.random, extras, 0.3)}
 	l.start(5, cfg, balance.Options{})
@@ -171,6 +181,7 @@ func (l *loss) run() {
 	l.recover(failed)
 	l.checkData()
 
+	// Add machines until there are three. The numbers 1 to 5 are taken.
 	for number := 6; len(l.machines) < 3; number++ {
 		l.addMachine(number, cfg)
 	}
@@ -181,8 +192,8 @@ func (l *loss) run() {
 	}
 }
 
-// startOnce starts a store from a copy of a machine's disk, with the old addresses but without the
-// faults of its network.
+// startOnce starts a store from a copy of a machine's disk. The store has the machine's Config, but
+// uses the sockets of another IP address, so the machine's network faults don't affect it.
 func startOnce(m *machine) (*Node, error) {
 	ctx, cancel := context.WithTimeout(m.c.ctx, time.Minute)
 	defer cancel()
@@ -197,12 +208,14 @@ func startOnce(m *machine) (*Node, error) {
 	return Start(ctx, cfg)
 }
 
+// syncedDisk returns a copy of the machine's disk that has only what is synced.
 func (m *machine) syncedDisk() *vfs.MemFS {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.disk.CrashClone(vfs.CrashCloneCfg{})
 }
 
+// countPuts is a gRPC interceptor that counts the requests of each put in l.sent.
 func (l *loss) countPuts(
 	ctx context.Context,
 	method string,
@@ -248,34 +261,41 @@ func (l *loss) loseThreeStores() []*machine {
 	}
 	changing := l.startChanges(ctx, &actors)
 
-	// The first three machines fail.
+	// Choose the three machines that will fail.
 	machines := slices.Clone(l.machines)
 	l.random.Shuffle(len(machines), func(i, j int) { machines[i], machines[j] = machines[j], machines[i] })
+	failing, survivors := machines[:3], machines[3:]
 	time.Sleep(time.Second + randomTime(l.random, 2*time.Second))
-	if lag := oneOf(l.random, 0, 0, time.Second, 4*time.Second); lag > 0 { // a survivor falls behind
-		for _, m := range machines[:3] {
-			l.network.cut(m.ip, machines[3].ip, forGood)
+
+	// In half of the runs, one survivor falls behind first.
+	if lag := oneOf(l.random, 0, 0, time.Second, 4*time.Second); lag > 0 {
+		for _, m := range failing {
+			l.network.cut(m.ip, survivors[0].ip, forGood)
 		}
 		time.Sleep(lag)
 	}
+
+	// The failures begin a few message delays after the start of many splits and merges.
 	l.changeAllRegions(ctx, &actors)
-	time.Sleep(time.Duration(l.random.Int64N(int64(5 * l.network.maxDelay))))
-	for i, m := range machines[:3] {
-		if i == 0 && l.random.IntN(3) == 0 {
+	maxWait := 5 * l.network.maxDelay
+	time.Sleep(time.Duration(l.random.Int64N(int64(maxWait))))
+	for i, m := range failing {
+		if i == 0 && l.random.IntN(3) == 0 { // this store keeps running, but is cut off
 			l.network.isolate(m.ip, 45*time.Second)
 			l.network.cut(m.ip, schedulerIP, forGood)
-			l.network.cut(m.ip, "10.0.3.1", forGood)
+			l.network.cut(m.ip, administratorIP, forGood)
 		} else {
 			m.takeDown(forGood, (*process).losePower)
 		}
 		time.Sleep(oneOf(l.random, 0, 0, randomTime(l.random, time.Second)))
 	}
+
 	time.Sleep(time.Second)
 	cancel()
 	<-changing
 	actors.Wait()
-	l.machines = machines[3:]
-	return machines[:3]
+	l.machines = survivors
+	return failing
 }
 
 // keepWriting puts the values 1, 2, 3 ... into a key, until ctx ends.
@@ -289,9 +309,10 @@ func (l *loss) keepWriting(ctx context.Context, key string, random *rand.Rand) {
 	}
 }
 
-// startChanges splits, merges and moves regions in the background, until ctx ends. Then it closes
-// the channel.
+// startChanges splits, merges and moves regions in the background, until ctx ends. The returned
+// channel is closed when it starts no more changes.
 func (l *loss) startChanges(ctx context.Context, actors *sync.WaitGroup) <-chan struct{} {
+	// These are the changes of the simulation, but splits use the keys of this test.
 	actions := maps.Clone(changeKinds)
 	actions["split"] = func(n *nemesis, _ *machine, _ time.Duration) {
 		key := []byte(oneOf(n.random, l.keys...))
@@ -306,19 +327,21 @@ func (l *loss) startChanges(ctx context.Context, actors *sync.WaitGroup) <-chan 
 		for every(ctx, randomTime(changes.random, maxPause)) {
 			kind := oneOf(changes.random, changes.kinds...)
 			m := oneOf(changes.random, l.machines...)
-			actions[kind](changes, m, 0)
+			actions[kind](changes, m, 0) // a change has no duration
 		}
 	}()
 	return done
 }
 
-// changeAllRegions asks the leaders for splits and merges all at once, so that the failures meet
-// them at every step.
+// changeAllRegions asks all leaders at once to merge their region into its right neighbour, or else
+// to split it. So the failures that follow interrupt splits and merges at many different steps.
 func (l *loss) changeAllRegions(ctx context.Context, actors *sync.WaitGroup) {
 	for _, m := range l.machines {
 		s := m.store()
 		views := s.Views()
 		for _, v := range views {
+			// next is the right neighbour on this store, and at is the first key after the region's
+			// start.
 			next := slices.IndexFunc(views, func(o replica.View) bool {
 				return bytes.Equal(o.Region.Range.Start, v.Region.Range.End)
 			})
@@ -336,8 +359,9 @@ func (l *loss) changeAllRegions(ctx context.Context, actors *sync.WaitGroup) {
 	}
 }
 
-// recover runs the recovery until it succeeds. Some of its requests end it, or are followed by a
-// power failure or by the loss of a fourth store.
+// recover runs the recovery until it succeeds. It injects faults at the POST requests, which stop
+// and resume stores: it interrupts the command, makes the addressed store lose power, or lets a
+// fourth store fail for good.
 func (l *loss) recover(failed []*machine) {
 	var ids []uint64
 	for _, m := range failed {
@@ -346,7 +370,8 @@ func (l *loss) recover(failed []*machine) {
 	kv, network := l.connectAdministrator()
 	faults := newNemesis(l.simulation, nil)
 	faultsLeft := oneOf(l.random, 0, 2, 4)
-	untilFourthFails := 1 + l.random.IntN(20) // requests that change a store; most runs have fewer
+	// This counts POST requests. Most runs send fewer, and so lose no fourth store.
+	untilFourthFails := 1 + l.random.IntN(20)
 	limit, cancel := context.WithTimeout(l.ctx, settleLimit)
 	defer cancel()
 	var err error
@@ -358,11 +383,13 @@ func (l *loss) recover(failed []*machine) {
 			if req.URL.Host == schedulerAddr {
 				return network.RoundTrip(req)
 			}
-			if req.Method == http.MethodPost && l.survived == nil {
+			isPost := req.Method == http.MethodPost
+			if isPost && l.survived == nil { // the first store is about to stop
 				l.survived = l.survivingWrites()
 			}
-			at := slices.IndexFunc(l.machines, func(m *machine) bool { return m.cfg.StatusAddr == req.URL.Host })
-			if req.Method == http.MethodPost {
+			target := slices.IndexFunc(l.machines, func(m *machine) bool { return m.cfg.StatusAddr == req.URL.Host })
+
+			if isPost {
 				untilFourthFails--
 			}
 			if untilFourthFails == 0 {
@@ -375,12 +402,14 @@ func (l *loss) recover(failed []*machine) {
 				interrupt()
 				return nil, context.Canceled
 			}
-			if req.Method == http.MethodPost && faultsLeft > 0 && l.random.IntN(3) == 0 {
+
+			mayFault := isPost && faultsLeft > 0
+			if mayFault && l.random.IntN(3) == 0 {
 				faultsLeft--
 				if l.random.IntN(2) == 0 {
-					defer interrupt()
+					defer interrupt() // after the store has got the request
 				} else {
-					faults.losePowerDuringIO(l.machines[at], 2*time.Second)
+					faults.losePowerDuringIO(l.machines[target], 2*time.Second)
 				}
 			}
 			return network.RoundTrip(req)
@@ -399,7 +428,7 @@ func (l *loss) recover(failed []*machine) {
 // connectAdministrator returns a client, and a transport to the HTTP servers of the stores and the
 // scheduler.
 func (c *virtualCluster) connectAdministrator() (*client.Client, http.RoundTripper) {
-	kv, sockets := c.connect("10.0.3.1", client.Options{})
+	kv, sockets := c.connect(administratorIP, client.Options{})
 	network := &http.Transport{
 		DisableKeepAlives: true,
 		DialContext: func(_ context.Context, _, addr string) (net.Conn, error) {
@@ -410,6 +439,7 @@ func (c *virtualCluster) connectAdministrator() (*client.Client, http.RoundTripp
 		if req.URL.Host != schedulerAddr {
 			return network.RoundTrip(req)
 		}
+		// The virtual scheduler has no HTTP server, so call its handler directly.
 		w := httptest.NewRecorder()
 		httpapi.New(c.currentScheduler(), nil).ServeHTTP(w, req)
 		return w.Result(), nil
@@ -420,8 +450,11 @@ type roundTripper func(*http.Request) (*http.Response, error)
 
 func (f roundTripper) RoundTrip(req *http.Request) (*http.Response, error) { return f(req) }
 
-// survivingWrites returns the greatest value of each key that each survivor has: in its data, or in
-// its log and acknowledged. A region that has left a store does not count there.
+// survivingWrites returns the greatest value of each key on each survivor. A value counts if it is
+// in the survivor's data, or if it is in the survivor's log and was acknowledged. A region that has
+// left a store does not count on that store.
+//
+// survivingWrites also logs the cases that TestLossOfAMajority counts.
 func (l *loss) survivingWrites() map[*machine]map[string]int {
 	survived := map[*machine]map[string]int{}
 	var regions []region.Region
@@ -467,7 +500,8 @@ func (l *loss) survivingWrites() map[*machine]map[string]int {
 func (l *loss) valuesInData(m *machine) map[string]int {
 	data, err := m.store().registration.data.Snapshot()
 	require.NoError(l.t, err)
-	pairs, err := raw.Scan(data, engine.Raw, raw.ScanOptions{Limit: raw.MaxScanLimit}, 0)
+	const now = 0 // no pair of this test expires
+	pairs, err := raw.Scan(data, engine.Raw, raw.ScanOptions{Limit: raw.MaxScanLimit}, now)
 	require.NoError(l.t, err)
 	removed := l.removedRanges(data)
 	require.NoError(l.t, data.Close())
@@ -510,8 +544,10 @@ func (l *loss) noteEntry(e *raft.Entry, applied uint64, greatest map[string]int)
 	switch c := c.(type) {
 	case command.Write:
 		for op := range c.Batch.Ops() {
+			// A stored raw value ends with a byte of flags, which is zero here.
 			p := parsePut(op.Key, bytes.TrimRight(op.Value, "\x00"))
-			if e.Index > applied && l.acked[p] && l.sent[p] == 1 {
+			isAcknowledged := l.acked[p] && l.sent[p] == 1
+			if e.Index > applied && isAcknowledged {
 				greatest[p.key] = max(greatest[p.key], p.value)
 			}
 		}

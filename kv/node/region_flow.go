@@ -1,4 +1,5 @@
-// Flows of regions: what heartbeats report, and which regions split by load.
+// Flows of regions. The flow of a region is how much clients read and write in it per second. The
+// leader measures it in windows of time, and heartbeats report it. A busy region splits by load:
 //
 //	a window in which a region is busy ──► a window in which its keys are sampled
 //	                                   ──► still busy: it splits in the middle of the sample
@@ -26,16 +27,19 @@ const (
 
 // window is the traffic of a region in a period of time. Treat it as immutable.
 type window struct {
-	term, version uint64            // at its end
-	total         raftstore.Traffic // at its end
+	term, version uint64            // the leader's term and the region's version at the end of the window
+	total         raftstore.Traffic // the region's counters at the end of the window
 	flow          client.Flow       // not measured if the leader or the range has changed
-	qps           uint64
+	qps           uint64            // requests per second
 }
 
-// next returns the window that follows w.
+// next returns the window that follows w and has lasted for length. v and total describe the region
+// at the end of the new window.
 func (w window) next(v *replica.View, total raftstore.Traffic, length time.Duration) window {
 	next := window{term: v.Term, version: v.Region.Epoch.Version, total: total}
-	if !w.describes(v) || total.Requests < w.total.Requests { // the peer may have been destroyed since the view
+	// The counters are reset if the peer has been destroyed since v was taken.
+	countersReset := total.Requests < w.total.Requests
+	if !w.describes(v) || countersReset {
 		return next
 	}
 	rate := func(after, before uint64) uint64 { return uint64(float64(after-before) / length.Seconds()) }
@@ -54,6 +58,8 @@ func (w window) next(v *replica.View, total raftstore.Traffic, length time.Durat
 	return next
 }
 
+// describes reports whether the region still has the term and the range that it had at the end of
+// w.
 func (w window) describes(v *replica.View) bool {
 	return w.term == v.Term && w.version == v.Region.Epoch.Version
 }
@@ -70,7 +76,8 @@ func (all windows) busy(minQPS uint64) map[uint64]bool {
 	}
 	busy := map[uint64]bool{}
 	for id, w := range all {
-		// Compare with the average of the other regions, without a division by their number.
+		// The condition is qps >= busyFactor * (total-qps)/others, with both sides multiplied by
+		// others, which may be 0.
 		others := uint64(len(all) - 1)
 		standsOut := w.qps*others >= busyFactor*(total-w.qps)
 		if minQPS > 0 && w.qps >= minQPS && standsOut {
@@ -97,9 +104,11 @@ func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, 
 	for every(ctx, length) {
 		views := s.Views()
 		now := time.Now()
-		busy := s.endWindows(views, now.Sub(begun)).busy(minQPS)
+		ended := s.endWindows(views, now.Sub(begun))
+		busy := ended.busy(minQPS)
 		begun = now
 
+		// Collect the samples of the regions that were busy in the previous window.
 		samples := map[uint64][]raftstore.Access{}
 		for id, stop := range sampling {
 			samples[id] = stop()
@@ -111,6 +120,8 @@ func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, 
 			if !busy[id] {
 				continue
 			}
+			// A region that has just become busy has no sample yet, so it doesn't split in this
+			// round.
 			err := s.splitByLoad(ctx, &views[i], samples[id])
 			warnings.warn(ctx, "cannot split a busy region, will try again", err, "region", id)
 			sampling[id] = s.SampleKeys(id)
@@ -118,6 +129,8 @@ func (s *replicatedStore) watchFlows(ctx context.Context, length time.Duration, 
 	}
 }
 
+// endWindows ends the current window of each region that this store leads, publishes the windows
+// for regionFlow, and returns them.
 func (s *replicatedStore) endWindows(views []replica.View, length time.Duration) windows {
 	last := *s.windows.Load()
 	next := make(windows, len(last))

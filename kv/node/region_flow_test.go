@@ -1,3 +1,5 @@
+// Measuring the flow of regions, and splitting busy regions.
+
 package node
 
 import (
@@ -17,8 +19,11 @@ import (
 )
 
 func TestFlowIsMeasuredWithinOneTerm(t *testing.T) {
+	// The first window has no earlier counters to compare with.
 	first := window{}.next(&replica.View{Term: 1}, raftstore.Traffic{ReadBytes: 100}, time.Second)
 	assert.Zero(t, first.flow)
+
+	// The flow is the growth of the counters, divided by two seconds.
 	total := raftstore.Traffic{ReadBytes: 180, ReadKeys: 6, WrittenBytes: 40, WrittenKeys: 2}
 	second := first.next(&replica.View{Term: 1}, total, 2*time.Second)
 	want := client.Flow{
@@ -27,6 +32,8 @@ func TestFlowIsMeasuredWithinOneTerm(t *testing.T) {
 		Measured: true,
 	}
 	assert.Equal(t, want, second.flow)
+
+	// A window in which the term changes has no flow.
 	assert.Zero(t, first.next(&replica.View{Term: 3}, total, time.Second).flow)
 }
 
@@ -55,6 +62,8 @@ func TestLoadIsDividedInTheMiddle(t *testing.T) {
 	}
 }
 
+// Most accesses go to the versions 0 to 2 of key a, so the most even split would lie between two
+// versions of a. The split must be at key b instead.
 func TestSplitByLoadKeepsVersionsTogether(t *testing.T) {
 	var accesses []pair
 	for i, key := range []byte("aaabaaab") {

@@ -18,13 +18,14 @@ import (
 	"tinykv/kv/region"
 )
 
-// regionSizes tracks the approximate sizes of the regions that this store leads.
+// regionSizes tracks the approximate sizes of the regions that this store leads. A size is the last
+// measurement plus all that was written since. There are two kinds of measurements:
 //
-//	estimate, when the store becomes the leader ──► plus what is written
-//	scan, when that is near the limit           ──► plus what is written
+//   - an estimate of the engine, when the store becomes the leader;
+//   - an exact scan, when the size comes near the limit (splits.go).
 //
-// Writes count as new pairs, even if they replace or delete a pair. The next scan corrects that, or
-// a new estimate after many deletions (reclaim.go).
+// Writes count as new pairs, even if they replace or delete a pair. The next scan corrects that
+// error. After many deletions, reclaim.go causes a new measurement, too.
 type regionSizes struct {
 	traffic func(regionID uint64) raftstore.Traffic
 	data    engine.Engine
@@ -45,7 +46,8 @@ type measuredSize struct {
 	parts     []regionPart // found by that scan; nil: the region need not split
 }
 
-// measured returns the last measurement of a region, and how much it has grown since.
+// measured returns the last measurement of a region, and how much the region has grown since. If
+// the region has no measurement at its present version, measured estimates the size first.
 func (s *regionSizes) measured(r region.Region) (m measuredSize, grown regionSize, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -66,9 +68,10 @@ func (s *regionSizes) of(r region.Region) (regionSize, error) {
 	return m.size.plus(grown), err
 }
 
+// writtenTo returns the write counters of a region.
 func (s *regionSizes) writtenTo(regionID uint64) regionSize {
 	t := s.traffic(regionID)
-	return regionSize{t.WrittenBytes, t.WrittenKeys}
+	return regionSize{bytes: t.WrittenBytes, keys: t.WrittenKeys}
 }
 
 // set records a measurement. m.written must have been read before the measurement began.
@@ -84,7 +87,7 @@ func (s *regionSizes) set(r region.Region, m measuredSize) {
 // of a region that was just written.
 func (s *regionSizes) reviseEstimates(views []replica.View) error {
 	var regions []region.Region
-	var written []regionSize
+	var written []regionSize // written[i] has the counters of regions[i] before the sync
 	s.mu.Lock()
 	for i := range views {
 		r := views[i].Region
@@ -97,6 +100,8 @@ func (s *regionSizes) reviseEstimates(views []replica.View) error {
 	if len(regions) == 0 {
 		return nil
 	}
+
+	// An empty synced write makes the engine flush its memory tables.
 	if err := s.data.Write(&engine.Batch{}, engine.Synced); err != nil {
 		return err
 	}
@@ -117,8 +122,9 @@ func (s *regionSizes) forget(regionID uint64) {
 	delete(s.regions, regionID)
 }
 
-// forgetOthers forgets the regions that another store leads: this store doesn't count their writes.
-// The parts of a split have no leader at first, and are kept.
+// forgetOthers forgets the regions that have left this store, and the regions that another store
+// leads, because this store doesn't count their writes. It keeps a region without a leader: the
+// parts of a split have no leader at first.
 func (s *regionSizes) forgetOthers(views []replica.View) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -152,6 +158,8 @@ func estimateSize(db engine.Engine, keys region.Range) (size regionSize, err err
 		}
 		size.bytes += n
 	}
+
+	// The engine estimates only bytes. Derive the number of keys from the sizes of the first pairs.
 	snap, err := db.Snapshot()
 	if err != nil {
 		return size, err
@@ -177,8 +185,9 @@ type pairIterator struct {
 	cf engine.CF
 }
 
-// allPairs yields the pairs of a range, in the order of keys. If it can't read all pairs, it ends
-// early and stores the reason in *err. The caller checks *err after the loop.
+// allPairs yields the pairs of a range from all column families of clients, merged in the order of
+// keys. If it can't read all pairs, it ends early and stores the reason in *err. The caller checks
+// *err after the loop.
 func allPairs(ctx context.Context, snap engine.Snapshot, keys region.Range, err *error) iter.Seq[pair] {
 	return func(yield func(pair) bool) {
 		var open []pairIterator // the iterators that have not reached their end
@@ -195,7 +204,10 @@ func allPairs(ctx context.Context, snap engine.Snapshot, keys region.Range, err 
 			}
 			if it.First() {
 				open = append(open, pairIterator{it, cf})
-			} else if *err = it.Close(); *err != nil {
+				continue
+			}
+			*err = it.Close() // the iterator is empty, or has failed
+			if *err != nil {
 				return
 			}
 		}
@@ -203,7 +215,8 @@ func allPairs(ctx context.Context, snap engine.Snapshot, keys region.Range, err 
 		for len(open) > 0 && ctx.Err() == nil {
 			least := indexOfLeastKey(open)
 			it := open[least]
-			if !yield(pair{cf: it.cf, key: it.Key(), size: len(it.Key()) + len(it.Value())}) {
+			p := pair{cf: it.cf, key: it.Key(), size: len(it.Key()) + len(it.Value())}
+			if !yield(p) {
 				return
 			}
 			if !it.Next() {

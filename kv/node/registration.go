@@ -30,10 +30,10 @@ import (
 )
 
 const (
-	callLimit         = 2 * time.Second  // for one exchange with the scheduler
-	registrationLimit = 10 * time.Second // for all calls of a registration
-	schedulerPause    = 100 * time.Millisecond
-	waitingInterval   = 10 * time.Second // between two log lines about the same trouble
+	callLimit         = 2 * time.Second        // for one exchange with the scheduler
+	registrationLimit = 10 * time.Second       // for all calls of a registration
+	schedulerPause    = 100 * time.Millisecond // between two attempts of a wait
+	waitingInterval   = 10 * time.Second       // between two log lines about the same trouble
 )
 
 // The versions that the two kinds of stores report to the scheduler. The kind is a suffix, because
@@ -60,16 +60,17 @@ type registration struct {
 	api        client.API // the API of the cluster
 	registered bool       // the scheduler may know the store
 
-	// failures counts the heartbeats that have failed. After one, the scheduler may have lost
-	// everything, so all is reported again.
+	// failures counts the heartbeats that have failed. After a failure the scheduler may have lost
+	// its records, so the store reports itself and all its regions again.
 	failures atomic.Uint64
-	last     atomic.Pointer[lastTimestamp] // nil until the first one
+	last     atomic.Pointer[lastTimestamp] // nil until the store has got a timestamp
 
-	mu        sync.Mutex // guards all below
-	addresses map[uint64]string
-	removed   map[uint64]bool // tombstones
+	mu        sync.Mutex        // guards all below
+	addresses map[uint64]string // by store id
+	removed   map[uint64]bool   // the ids of the stores that were removed from the cluster (tombstones)
 }
 
+// newRegistration makes a client of the scheduler. kind is standaloneKind or replicatedKind.
 func (n *Node) newRegistration(kind string, data engine.Engine) (*registration, error) {
 	pd, err := client.New(client.Options{
 		Addrs:       n.schedulers,
@@ -97,15 +98,16 @@ func (n *Node) newRegistration(kind string, data engine.Engine) (*registration, 
 	return m, nil
 }
 
-// join makes the store a member. It reports whether this store created the cluster and the first
-// region has not changed since. If so, the store must have that region, and creates it if a crash
-// prevented that earlier.
+// join makes the store a member of the cluster. The result created is true if this store has
+// created the cluster, now or in an earlier run, and the first region has not changed since. The
+// caller must then create the first region on the disk if it is missing: a crash may have prevented
+// that in the earlier run.
 func (m *registration) join(ctx context.Context) (created bool, err error) {
 	members, err := m.awaitScheduler(ctx)
 	if err != nil {
 		return false, err
 	}
-	// The leader's address may differ from the address that this store has dialed.
+	// The address of the scheduler's leader may differ from the address that this store has dialed.
 	_, leader, _ := strings.Cut(members.Leader.URLs[0], "://")
 	if err := checkReachable(m.self.Address, []string{leader}); err != nil {
 		return false, err
@@ -115,6 +117,8 @@ func (m *registration) join(ctx context.Context) (created bool, err error) {
 	if m.api, err = m.scheduler.API(ctx); err != nil {
 		return false, err
 	}
+
+	// A new store gets its id, and saves it.
 	if !m.dir.Identity().Joined() {
 		if err := m.checkCluster(ctx); err != nil {
 			return false, err
@@ -127,13 +131,15 @@ func (m *registration) join(ctx context.Context) (created bool, err error) {
 			return false, err
 		}
 	}
+
 	if err := m.checkUnique(ctx); err != nil {
 		return false, err
 	}
 	if created, err = m.register(ctx); err != nil {
 		return false, err
 	}
-	return created, m.loadAddresses(ctx) // before the first message of a store that was removed
+	// Learn now which stores were removed, so that the transport refuses even their first message.
+	return created, m.loadAddresses(ctx)
 }
 
 // checkUnique returns an error if another process runs as this store. To the scheduler, such a
@@ -147,7 +153,8 @@ func (m *registration) checkUnique(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
 	other, err := statusapi.Get(ctx, m.tls, old.Store.StatusAddress)
-	if err == nil && other.StoreID == self.ID && other.ClusterID == m.dir.Identity().ClusterID {
+	sameIDs := other.StoreID == self.ID && other.ClusterID == m.dir.Identity().ClusterID
+	if err == nil && sameIDs {
 		return fmt.Errorf("store %d already runs at %s, and this directory is a copy: use an empty --data-dir",
 			self.ID, other.Store)
 	}
@@ -201,7 +208,7 @@ func (m *registration) checkCluster(ctx context.Context) error {
 	return err
 }
 
-// store is what the scheduler knows of this store.
+// store returns the description of this store that it registers with the scheduler.
 func (m *registration) store() client.Store {
 	s := m.self
 	s.ID = m.dir.Identity().StoreID
@@ -235,13 +242,14 @@ func (m *registration) register(ctx context.Context) (created bool, err error) {
 	return found && info.Region.Epoch == firstEpoch, err
 }
 
-// timestamp allocates a timestamp, or fails soon: a transaction can go on without it.
+// timestamp gets a timestamp from the scheduler, and records it in m.last. It gives up after
+// callLimit, because the request that needs the timestamp can go on without it.
 func (m *registration) timestamp(ctx context.Context) (uint64, error) {
 	ctx, cancel := context.WithTimeout(ctx, callLimit)
 	defer cancel()
 	ts, err := m.scheduler.Timestamp(ctx)
 	if err == nil {
-		m.last.Store(&lastTimestamp{ts.Physical, time.Now()})
+		m.last.Store(&lastTimestamp{millis: ts.Physical, at: time.Now()})
 	}
 	return ts.Uint64(), err
 }
@@ -249,7 +257,7 @@ func (m *registration) timestamp(ctx context.Context) (uint64, error) {
 // deadlockDetector returns the address of the store that leads the first region. All stores use its
 // deadlock detector.
 func (m *registration) deadlockDetector(ctx context.Context) (string, error) {
-	first, _, err := m.scheduler.Region(ctx, nil)
+	first, _, err := m.scheduler.Region(ctx, nil) // the region of the empty key
 	if err != nil {
 		return "", err
 	}

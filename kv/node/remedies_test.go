@@ -42,38 +42,39 @@ type fault struct {
 	kind cluster.Kind
 	// cause brings the problem about, and returns a function that follows the printed remedy.
 	cause func(p *patient) (follow func())
-	says  string
+	says  string // a part of the printed remedy
 
 	subject subject
-	isBrief bool // it may end before the scheduler's log has it
+	isBrief bool // the problem may end before the scheduler logs it
 }
 
-// subject is what a problem names.
+// subject says whether a problem names a store, and whether the test runs for both roles.
 type subject int
 
 const (
-	faultyStore  subject = iota // the store that has the fault, as leader and as follower
-	itsRegions                  // no store, but the fault is on the leader or on a follower
-	wholeCluster                // no store, and the roles of the stores don't matter
+	faultyStore  subject = iota // names the faulty store; tested on a leader and on a follower
+	itsRegions                  // names no store; tested on a leader and on a follower
+	wholeCluster                // names no store; tested once, because roles don't matter
 )
 
 // patient is a scene in which one machine gets a fault.
 type patient struct {
 	*scene
 	faulty *machine
-	others []*machine
-	begun  time.Time
-	remedy string // as health has printed it
+	others []*machine // the two other machines
+	begun  time.Time  // when the fault began
+	remedy string     // as health has printed it
 }
 
-// endsInTime is the repair of a fault that lasts for faultTime: then the store is started, the disk
-// is repaired, or the network works.
+// endsInTime follows the remedy of a fault that lasts for faultTime. It only waits: the end of the
+// fault stands for the administrator who starts the store, or repairs the disk or the network.
 func (p *patient) endsInTime() { time.Sleep(time.Until(p.begun.Add(faultTime))) }
 
 // wait follows a remedy in which the cluster helps itself.
 func (p *patient) wait() {}
 
-// fromRemedy returns the group of a pattern in the printed remedy.
+// fromRemedy matches pattern against the printed remedy, and returns the text of its first group.
+// For example, `kv shell (drain \d+)` returns "drain 2".
 func (p *patient) fromRemedy(pattern string) string {
 	found := regexp.MustCompile(pattern).FindStringSubmatch(p.remedy)
 	require.NotNil(p.t, found, "the remedy %q doesn't match %s", p.remedy, pattern)
@@ -94,13 +95,14 @@ func (s *scene) discard(m *machine) {
 func (p *patient) replace() {
 	require.NoError(p.t, p.shell(p.fromRemedy(`kv shell (drain \d+)`)))
 	p.discard(p.faulty)
-	var number int
+	var number int // the last part of the machine's IP address
 	_, err := fmt.Sscanf(p.faulty.ip, "10.0.1.%d", &number)
 	require.NoError(p.t, err)
 	p.addMachine(number, p.faulty.cfg)
 }
 
-// replaceAsItsStartSays follows the error with which the store refuses to start.
+// replaceAsItsStartSays follows the advice in the error with which the store refuses to start. That
+// advice has the placeholder ID, which an administrator fills in.
 func (p *patient) replaceAsItsStartSays() {
 	_, err := p.faulty.replicas()
 	require.ErrorContains(p.t, err, ReplaceAdvice)
@@ -108,10 +110,12 @@ func (p *patient) replaceAsItsStartSays() {
 	p.replace()
 }
 
+// addSpare starts a fourth store.
 func (p *patient) addSpare() *machine { return p.addMachine(4, p.faulty.cfg) }
 
-// slowDown makes each sync of the machine's disk take d. The raft log is synced under a mutex, so a
-// fail point stands in for the disk there. It returns the repair.
+// slowDown makes each sync of the disk probe and each write of the raft log take d. It returns a
+// function that repairs the disk. For the log it uses a fail point: the log holds a mutex during a
+// sync, and a sleep under a contended mutex would stop virtual time.
 func (m *machine) slowDown(d time.Duration) (repair func()) {
 	m.setOnDisk(func(_ *process, op errorfs.Op) error {
 		if filepath.Base(op.Path) == "PROBE" && op.Kind == errorfs.OpFileSyncData {
@@ -128,12 +132,15 @@ func (m *machine) slowDown(d time.Duration) (repair func()) {
 
 // damage writes a value to the key k, and flips one of its bits in a file of the machine's engine.
 func (s *scene) damage(m *machine) (value []byte) {
-	value = append(make([]byte, 300), "Q7#x"...)
-	_, _ = rand.NewChaCha8([32]byte{}).Read(value[:300]) // it gets a blob file, without compression
+	// The value is long enough for a blob file, and random so that the engine can't compress it.
+	// flipBit can then find the marker at its end.
+	const randomBytes, marker = 300, "Q7#x"
+	value = append(make([]byte, randomBytes), marker...)
+	_, _ = rand.NewChaCha8([32]byte{}).Read(value[:randomBytes])
 	require.NoError(s.t, s.kv.Raw().Put(s.ctx, []byte("k"), value))
 	s.awaitConvergence()
-	require.NoError(s.t, m.store().registration.data.Write(&engine.Batch{}, engine.Synced))
-	flipBit(s.t, m.disk, "/data/engine", "Q7#x")
+	require.NoError(s.t, m.store().registration.data.Write(&engine.Batch{}, engine.Synced)) // a flush
+	flipBit(s.t, m.disk, "/data/engine", marker)
 	return value
 }
 
@@ -143,6 +150,7 @@ func (p *patient) killAll() {
 	}
 }
 
+// setReplicas changes max-replicas in the scheduler, and the number that checkConverged expects.
 func (p *patient) setReplicas(n int) {
 	require.NoError(p.t, p.currentScheduler().Configure(scheduler.Settings{"max-replicas": fmt.Sprint(n)}))
 	p.schedulerOptions.Balance.Replicas = n
@@ -192,7 +200,7 @@ var diskFaults = []fault{
 		says: "repair the disk",
 		cause: func(p *patient) func() {
 			repair := p.faulty.slowDown(400 * time.Millisecond)
-			p.faulty.setOnDisk(nil)
+			p.faulty.setOnDisk(nil) // the probe is fast again, so only writes can show the problem
 			writing, stop := context.WithCancel(p.ctx)
 			p.running.Go(func() {
 				for every(writing, time.Second) {
@@ -220,7 +228,7 @@ var diskFaults = []fault{
 		says: "start a new store",
 		cause: func(p *patient) func() {
 			p.damage(p.faulty)
-			_, err := p.faulty.replicas() // only a read finds it
+			_, err := p.faulty.replicas() // this reads all data: only a read finds the damage
 			require.ErrorIs(p.t, err, engine.ErrCorrupt)
 			return p.replace
 		},
@@ -230,8 +238,8 @@ var diskFaults = []fault{
 		kind: cluster.LowSpace,
 		says: "make room",
 		cause: func(p *patient) func() {
-			p.faulty.setFree(100)
-			return func() { p.faulty.setFree(500) }
+			p.faulty.setFree(lowSpaceMiB)
+			return func() { p.faulty.setFree(enoughMiB) }
 		},
 	},
 	{
@@ -239,8 +247,8 @@ var diskFaults = []fault{
 		kind: cluster.OutOfSpace,
 		says: "make room",
 		cause: func(p *patient) func() {
-			p.faulty.setFree(25)
-			return func() { p.faulty.setFree(500) }
+			p.faulty.setFree(outOfSpaceMiB)
+			return func() { p.faulty.setFree(enoughMiB) }
 		},
 	},
 	{
@@ -249,6 +257,8 @@ var diskFaults = []fault{
 		says:    "the scheduler replaces",
 		isBrief: true,
 		cause: func(p *patient) func() {
+			// The store misses a write, gets it later, and then restarts from a copy of its disk
+			// without that write.
 			p.faulty.cutOff(10*time.Second, p.others...)
 			time.Sleep(5 * time.Second)
 			require.NoError(p.t, p.put("acknowledged"))
@@ -266,6 +276,7 @@ var storeFaults = []fault{
 		kind: cluster.Overloaded,
 		says: "clients retry",
 		cause: func(p *patient) func() {
+			// Each read takes a second, and 12 * 850 reads at once exceed the limit of a store.
 			points := p.faulty.store().failPoints
 			require.NoError(p.t, points.Enable(beforeRead, "sleep(1000)"))
 			var calls sync.WaitGroup
@@ -348,7 +359,7 @@ var storeFaults = []fault{
 		says: "if its data is lost",
 		cause: func(p *patient) func() {
 			p.discard(p.faulty)
-			time.Sleep(30 * time.Minute)
+			time.Sleep(30 * time.Minute) // the default of max-store-down-time
 			return p.replace
 		},
 	},
@@ -468,6 +479,7 @@ var regionFaults = []fault{
 		kind: cluster.PendingPeer,
 		says: "sends it a snapshot",
 		cause: func(p *patient) func() {
+			// The store misses more puts than the log keeps, and its snapshot is delayed.
 			p.faulty.takeDown(10*time.Second, (*process).terminate)
 			time.Sleep(5 * time.Second)
 			for range 200 {
@@ -520,7 +532,7 @@ var regionFaults = []fault{
 			id := p.regions()[0].Region.ID
 			spare := p.awaitStart(p.addSpare())
 			_, err := p.currentScheduler().Schedule(func(state scheduler.State) ([]balance.Operator, error) {
-				return state.Balancer.MoveReplica(state.Cluster, id, 0, spare.id(), state.Now)
+				return state.Balancer.MoveReplica(state.Cluster, id, noStore, spare.id(), state.Now)
 			})
 			require.NoError(p.t, err)
 			return p.wait
@@ -603,6 +615,8 @@ var clusterFaults = []fault{
 			_, err := job.Backup(p.ctx)
 			require.NoError(p.t, err)
 			require.NoError(p.t, p.kv.Raw().DeleteRange(p.ctx, region.Range{}))
+
+			// The first restore has its own client, and is interrupted at its first write.
 			ctx, interrupt := context.WithCancel(p.ctx)
 			first := job
 			interrupting := []grpc.DialOption{interruptAt("RawBatchPut", interrupt)}
@@ -642,7 +656,8 @@ func TestRemediesWork(t *testing.T) {
 		}
 		for _, role := range roles {
 			t.Run(f.name+"/"+role, func(t *testing.T) {
-				if role == "follower" || f.kind == cluster.Overloaded || f.kind == cluster.Down {
+				isSlow := f.kind == cluster.Overloaded || f.kind == cluster.Down
+				if role == "follower" || isSlow {
 					skipIfShort(t)
 				}
 				log := inScene(t, 3, Config{LogEntries: 32}, balance.Options{}, func(s *scene) {
@@ -669,13 +684,15 @@ func TestRemediesWork(t *testing.T) {
 // cure causes a fault, follows its remedy, and requires a healthy cluster that has kept its data.
 func (p *patient) cure(f fault) {
 	follow := f.cause(p)
-	named := p.faulty
+	named := p.faulty // the store that the problem must name; nil: any or none
 	if f.subject != faultyStore {
 		named = nil
 	}
 	p.remedy = p.awaitProblem(f.kind, named).Remedy
 	require.Contains(p.t, p.remedy, f.says)
-	time.Sleep(2 * time.Second) // for the log, and for the transfer of a leader
+	time.Sleep(2 * time.Second) // the scheduler logs the problem, and may move a leader
+
+	// A store with a bad disk must lead no region.
 	info, err := p.kv.Scheduler().Store(p.ctx, p.faulty.id())
 	if err == nil && info.Stats.DiskTrouble() != cluster.DiskWorks {
 		p.await(5*time.Second, func() error { return p.checkLeadsNothing(p.faulty) })
@@ -689,12 +706,14 @@ func (p *patient) cure(f fault) {
 		}
 		return nil
 	})
+
 	_, found, err := p.kv.Raw().Get(p.ctx, []byte("k"))
 	require.NoError(p.t, err)
 	assert.True(p.t, found)
 	assert.NoError(p.t, p.put("k"))
 }
 
+// checkLeadsNothing returns an error if, as far as the scheduler knows, the machine leads a region.
 func (s *scene) checkLeadsNothing(m *machine) error {
 	for _, r := range s.regions() {
 		if r.Leader.StoreID == m.id() {
@@ -704,8 +723,10 @@ func (s *scene) checkLeadsNothing(m *machine) error {
 	return nil
 }
 
-// Some problems need the limits of a process, files or etcd. The tests of package kv cause them on
-// real processes, and call awaitRemedy with their kind.
+// Each kind of problem needs a test of its remedy, in this file or in package kv. Some problems
+// need a real process with its limits, real files, or etcd. The tests of package kv cause these
+// problems, and call awaitRemedy with the kind as a string. This test searches their source for
+// such calls.
 func TestEachKindOfProblemHasATestOfItsRemedy(t *testing.T) {
 	files, err := filepath.Glob("../*_test.go")
 	require.NoError(t, err)

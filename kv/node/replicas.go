@@ -1,5 +1,6 @@
-// Replicas: the scheduler decides which stores have them, and the leader of a region changes them.
-// Other stores notice that their replica was removed.
+// Changes of replicas. The scheduler decides which stores have replicas of a region, and sends
+// orders. The leader of the region executes the orders. A store may miss the removal of its own
+// replica, so it asks the scheduler about peers that have no leader.
 //
 // A new replica is a learner, without a vote, until it has the data. So it doesn't count towards
 // the quorum meanwhile.
@@ -31,8 +32,8 @@ const (
 // execute implements storage. Nothing else in this package changes members or leaders, or merges
 // regions. The scheduler repeats an order until it sees the result.
 func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
-	// A leader that the order wakes must first hear from its followers. It may hibernate again
-	// before the scheduler repeats the order.
+	// An order may wake a hibernating leader, which returns ErrNoQuorum until it has heard from its
+	// followers. Retry here: the leader may hibernate again before the scheduler repeats the order.
 	for attempts := 1; ; attempts++ {
 		err := s.executeOnce(ctx, o)
 		if !errors.Is(err, replica.ErrNoQuorum) || attempts == wakeAttempts {
@@ -44,6 +45,8 @@ func (s *replicatedStore) execute(ctx context.Context, o client.Order) error {
 	}
 }
 
+// executeOnce executes an order. It ignores an outdated order: this store doesn't lead the region
+// any more, or the region's epoch has changed.
 func (s *replicatedStore) executeOnce(ctx context.Context, o client.Order) error {
 	v := findView(s.Views(), o.RegionID)
 	if v == nil || !v.Leads() || v.Region.Epoch != o.Epoch {
@@ -69,7 +72,8 @@ func (s *replicatedStore) executeOnce(ctx context.Context, o client.Order) error
 	}
 }
 
-// removeForgottenPeers runs the check for stale peers until ctx ends.
+// removeForgottenPeers asks the scheduler about peers without a leader, until ctx ends. The store
+// destroys such a peer if it was removed from its region, or if its region was merged away.
 func (s *replicatedStore) removeForgottenPeers(ctx context.Context) {
 	ticker := time.NewTicker(silentInterval)
 	defer ticker.Stop()
@@ -79,7 +83,8 @@ func (s *replicatedStore) removeForgottenPeers(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			_ = check.Round(s.Views(), regionLookup{ctx, s.registration.scheduler}, s) // the next round asks again
+			lookup := regionLookup{ctx: ctx, scheduler: s.registration.scheduler}
+			_ = check.Round(s.Views(), lookup, s) // after an error, a later round asks again
 		}
 	}
 }
@@ -96,7 +101,8 @@ func (l regionLookup) Region(id uint64) (region.Region, bool, error) {
 }
 
 func (l regionLookup) Regions(keys region.Range) (regions []region.Region, err error) {
-	infos, err := l.scheduler.ScanRegions(l.ctx, keys, 0)
+	const defaultLimit = 0 // the scheduler chooses
+	infos, err := l.scheduler.ScanRegions(l.ctx, keys, defaultLimit)
 	for _, info := range infos {
 		regions = append(regions, info.Region)
 	}

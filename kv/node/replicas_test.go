@@ -21,21 +21,27 @@ import (
 	"tinykv/raft"
 )
 
+// firstRegionID is the id of the only region of a new cluster.
+const firstRegionID = 1
+
 func TestConsistencyCheckFindsCorruptReplica(t *testing.T) {
 	nodes := startCluster(t, 3)
 	regions := admin.Regions{Scheduler: schedulerClient(t, nodes[0].SchedulerAddr())}
 	put(t, connect(t, nodes[0].SchedulerAddr()), "k", "v")
-	good, err := regions.Check(step(t), 1)
+	good, err := regions.Check(step(t), firstRegionID)
 	require.NoError(t, err)
 
+	// Delete the only pair on store 3, bypassing Raft. The checksum of an empty replica is 0.
 	var damage engine.Batch
 	damage.Delete(engine.Raw, []byte("k"))
 	require.NoError(t, nodes[2].registration.data.Write(&damage, engine.Buffered))
-	_, err = regions.Check(step(t), 1)
+	_, err = regions.Check(step(t), firstRegionID)
 	require.ErrorIs(t, err, admin.ErrInconsistent)
 	assert.ErrorContains(t, err, "store 2 has "+good.Sum+", store 3 has 0000000000000000")
 }
 
+// A region has a single replica, and that replica moves to another store. The move must replace the
+// voter in one joint change.
 func TestOnlyReplicaMoves(t *testing.T) {
 	first := startCluster(t, 1)[0]
 	kv := connect(t, first.SchedulerAddr())
@@ -44,7 +50,7 @@ func TestOnlyReplicaMoves(t *testing.T) {
 	cfg.DataDir = t.TempDir()
 	second := start(t, cfg)
 	regions := admin.Regions{Scheduler: schedulerClient(t, first.SchedulerAddr())}
-	require.NoError(t, regions.Move(step(t), 1, first.StoreID(), second.StoreID()))
+	require.NoError(t, regions.Move(step(t), firstRegionID, first.StoreID(), second.StoreID()))
 	assert.Equal(t, []uint64{second.StoreID()}, statusOf(t, second).Regions[0].Stores)
 	value, _, err := kv.Get(step(t), []byte("k"))
 	require.NoError(t, err)
@@ -59,9 +65,9 @@ func hasJointChange(t *testing.T, n *Node) bool {
 	log, err := segment.Open(n.dir.Raft(), segment.Options{})
 	require.NoError(t, err)
 	defer log.Close()
-	state, _, err := log.State(1)
+	state, _, err := log.State(firstRegionID)
 	require.NoError(t, err)
-	entries, err := log.Entries(1, state.Truncated.Index+1, state.Last.Index+1, math.MaxUint64)
+	entries, err := log.Entries(firstRegionID, state.Truncated.Index+1, state.Last.Index+1, math.MaxUint64)
 	require.NoError(t, err)
 	return slices.ContainsFunc(entries, func(e raft.Entry) bool {
 		change, _ := raft.DecodeConfChange(e.Data)
@@ -69,6 +75,7 @@ func hasJointChange(t *testing.T, n *Node) bool {
 	})
 }
 
+// TestReplicaRead sends requests with the flag replica_read straight to a follower.
 func TestReplicaRead(t *testing.T) {
 	nodes := startCluster(t, 3)
 	pd := schedulerClient(t, nodes[0].SchedulerAddr())
@@ -76,10 +83,11 @@ func TestReplicaRead(t *testing.T) {
 	stores := &otherStores{scheduler: pd}
 	defer stores.close(t.Context())
 	key := []byte("k")
-	// check repeats a test if the leader changes meanwhile.
+	// check runs test with clients of the present leader and of a follower. It repeats the test
+	// until it passes, because the leader may change meanwhile.
 	check := func(name string, test func(c *assert.CollectT, leader, follower tikvpb.TikvClient, rc *kvrpcpb.Context)) {
 		assert.EventuallyWithT(t, func(c *assert.CollectT) {
-			info, _, err := pd.RegionByID(step(t), 1)
+			info, _, err := pd.RegionByID(step(t), firstRegionID)
 			require.NoError(c, err)
 			leader, err := stores.connect(step(t), info.Leader.StoreID)
 			require.NoError(c, err)
@@ -87,7 +95,7 @@ func TestReplicaRead(t *testing.T) {
 			follower, err := stores.connect(step(t), nextStore)
 			require.NoError(c, err)
 			test(c, leader, follower, &kvrpcpb.Context{
-				RegionId:    1,
+				RegionId:    firstRegionID,
 				RegionEpoch: regionpb.FromEpoch(info.Region.Epoch),
 				ReplicaRead: true,
 			})
@@ -105,6 +113,9 @@ func TestReplicaRead(t *testing.T) {
 			require.NoError(c, err)
 			assert.NotNil(c, got.GetRegionError().GetNotLeader())
 		})
+
+	// A fast commit (async commit or one-phase commit) lets the leader choose the commit timestamp.
+	// That timestamp must be above all earlier reads, including reads that a follower has served.
 	check("a fast commit is above a follower's read",
 		func(c *assert.CollectT, leader, follower tikvpb.TikvClient, rc *kvrpcpb.Context) {
 			now := func() uint64 {
@@ -112,19 +123,23 @@ func TestReplicaRead(t *testing.T) {
 				require.NoError(c, err)
 				return ts
 			}
+			// commit writes a new key in one phase, and returns the commit timestamp.
 			commit := func(startTS uint64) uint64 {
-				own := fmt.Append(nil, startTS)
+				newKey := fmt.Append(nil, startTS)
 				written, err := leader.KvPrewrite(step(t), &kvrpcpb.PrewriteRequest{
 					Context:      rc,
-					PrimaryLock:  own,
+					PrimaryLock:  newKey,
 					StartVersion: startTS,
-					Mutations:    []*kvrpcpb.Mutation{{Key: own, Value: own}},
+					Mutations:    []*kvrpcpb.Mutation{{Key: newKey, Value: newKey}},
 					TryOnePc:     true,
 				})
 				require.NoError(c, err)
 				return written.GetOnePcCommitTs()
 			}
-			require.NotZero(c, commit(now())) // a leader's first fast commit is above all reads anyway
+
+			// A leader gets a fresh timestamp for its first fast commit, so that commit is above
+			// all reads anyway. Only a later commit tests what the leader learns from the follower.
+			require.NotZero(c, commit(now()))
 			startTS := now()
 			readTS := now() // the leader can learn this timestamp only from the follower
 			got, err := follower.KvGet(step(t), &kvrpcpb.GetRequest{Context: rc, Key: key, Version: readTS})

@@ -37,22 +37,27 @@ const ReplaceAdvice = "the other replicas have its data: drain this store (kv sh
 // election timeouts.
 const hibernateTicks = 30
 
-// replicatedStore is a raftstore.RaftStore and its transport as a storage.
+// replicatedStore implements storage for a store of a cluster, with a raftstore.RaftStore and its
+// transport.
 type replicatedStore struct {
 	*raftstore.RaftStore
 	transport    *transport.Transport
 	registration *registration
 	sizes        *regionSizes
-	windows      atomic.Pointer[windows]
-	failPoints   *failpoint.Set // nil without Config.Faults
+	windows      atomic.Pointer[windows] // the flows of the regions: see region_flow.go
+	failPoints   *failpoint.Set          // nil without Config.Faults
 }
 
+// openReplicated opens the disks, joins the cluster, and starts the replicas. If the store is
+// stopped for a recovery, openReplicated waits in awaitRecovery, and returns its error.
 func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	if err := n.checkDataPresent(); err != nil {
 		return nil, err
 	}
-	tuning, _ := n.cfg.tuning() // check has accepted it
-	// The raft log is the redo log of the data, so the engine needs no write-ahead log.
+	tuning, _ := n.cfg.tuning() // Start has called Config.check, which returns this error
+
+	// Open the disks. After a crash the store applies the raft log again, so the engine needs no
+	// write-ahead log of its own.
 	data, err := n.openEngine(n.dir.Engine(), open.Options{
 		Unlogged:       true,
 		WriteBuffer:    !tuning.noWriteBuffer,
@@ -71,10 +76,11 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// Join the cluster. The store that has created the cluster also creates the first region.
 	if n.registration, err = n.newRegistration(replicatedKind, data); err != nil {
 		return nil, err
 	}
-
 	created, err := n.registration.join(ctx)
 	if err == nil && created {
 		err = store.Bootstrap(log, data, n.registration.firstRegion(), n.StoreID())
@@ -82,6 +88,8 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	if err != nil {
 		return nil, err
 	}
+
+	// An unfinished recovery must end before the replicas run.
 	opened := raftstore.Options{
 		ClusterID: n.ClusterID(),
 		StoreID:   n.StoreID(),
@@ -94,12 +102,13 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 	}
 	n.measureSpace() // before the first snapshot can arrive
 
+	// Start the replicas and the transport.
 	s := &replicatedStore{registration: n.registration}
 	if n.cfg.Faults {
 		s.failPoints = failpoint.NewSet(FailPoints, n.cfg.Logger, n.cfg.system.crash)
 	}
 	if !tuning.asyncLogWrites {
-		syncLog = nil
+		syncLog = nil // the store's loop then syncs the log itself
 	}
 	metrics := raftstore.NewMetrics()
 	watched := &watchedEngine{Engine: data}
@@ -130,13 +139,14 @@ func (n *Node) openReplicated(ctx context.Context, p ports) (storage, error) {
 				FrameBytes: tuning.frameBytes,
 				Removed:    n.registration.isRemoved,
 				Network:    transport.GRPC(n.cfg.transportOptions()...),
-			}, diskSpaceGuard{r, n.checkSpace})
+			}, diskSpaceGuard{Handler: r, checkSpace: n.checkSpace})
 			return s.transport
 		},
 	})
 	if err != nil {
 		return nil, adviseReplace(err)
 	}
+
 	s.windows.Store(&windows{})
 	s.sizes = &regionSizes{traffic: s.Traffic, data: data, regions: map[uint64]measuredSize{}}
 	n.registry.MustRegister(metrics, transportMetrics{s.transport}, disks)
@@ -173,6 +183,8 @@ func (n *Node) openLog(disks *diskMetrics) (raftlog.Log, func() error, error) {
 		disks.segments = log
 		return log, log.Sync, nil
 	}
+
+	// With --without segmented-log, a second engine holds the log.
 	e, err := n.openEngine(dir, options)
 	if err != nil {
 		return nil, nil, err
@@ -182,7 +194,8 @@ func (n *Node) openLog(disks *diskMetrics) (raftlog.Log, func() error, error) {
 		return nil, nil, adviseReplace(fmt.Errorf("%s: %w", dir, err))
 	}
 	disks.engines["raft"] = e
-	return log, func() error { return e.Write(new(engine.Batch), engine.Synced) }, nil
+	syncLog := func() error { return e.Write(new(engine.Batch), engine.Synced) }
+	return log, syncLog, nil
 }
 
 // checkDataPresent returns an error if the store was a member before, and has lost a directory
@@ -199,8 +212,8 @@ func (n *Node) checkDataPresent() error {
 	return nil
 }
 
-// adviseReplace says what to do about a damaged log or damaged data. An engine that can't be opened
-// gives this advice itself.
+// adviseReplace appends ReplaceAdvice to an error about a damaged log or damaged data. Errors from
+// opening an engine don't need this function: they get the advice from open.Options.Advice.
 func adviseReplace(err error) error {
 	for _, damage := range []error{raftlog.ErrCorrupt, store.ErrCorrupt, replica.ErrCorrupt, engine.ErrCorrupt} {
 		if errors.Is(err, damage) {
@@ -217,7 +230,8 @@ func (s *replicatedStore) register(g *grpc.Server, page *http.ServeMux) {
 	s.registerDiagnostics(page)
 }
 
-// stop implements storage. Leadership is handed over first, so the transport closes last.
+// stop implements storage. RaftStore.Close sends messages to hand over leadership, so the transport
+// closes last.
 func (s *replicatedStore) stop() error {
 	s.failPoints.Clear() // a paused loop could not stop
 	s.RaftStore.Close()

@@ -1,8 +1,12 @@
-// Invariants of the server that need no luck. A client sees a broken one only if another request
-// hits the same key in a short window. These checks fail as soon as a server takes the unsafe step.
+// Two invariants of kv/server, which the simulations check at every read and write of a storage. A
+// client would notice a violation only if another request hit the same key in a short window. These
+// checks fail as soon as a server takes the unsafe step.
 //
-//	read-term    a command's write is bound to the term of the snapshot that it has read
-//	fast-commit  no fast commit lands at or below a read that has missed it
+//	read-term    a command's write carries the term of the snapshot that the command has read
+//	fast-commit  a fast commit's timestamp is above the timestamps of all reads that have missed it
+//
+// A command is a request that reads and then writes, such as a prewrite. A fast commit is an async
+// commit or a one-phase commit: the store chooses the commit timestamp.
 
 package node
 
@@ -32,7 +36,8 @@ const (
 	commandKey  = "command"
 )
 
-// describeRequests is the clients' interceptor for serverInvariants.
+// describeRequests is the clients' interceptor for serverInvariants. It adds the timestamp and the
+// keys of a read, or the kind of a command, to the metadata of the request.
 func describeRequests(
 	ctx context.Context,
 	method string,
@@ -70,13 +75,13 @@ type serverInvariants struct {
 	mu       sync.Mutex
 	highest  map[uint64]uint64               // by region: the highest timestamp of a read that has its snapshot
 	commands map[context.Context]commandRead // the last snapshot of each command
-	writing  []*fastCommit
+	writing  []*fastCommit                   // the writes that have begun and not ended
 }
 
-// commandRead is what a command has known when it read.
+// commandRead is the state of a region at the time when a command took its snapshot.
 type commandRead struct {
-	term        uint64
-	highestRead uint64 // the highest read of its region before the command
+	term        uint64 // the term of the snapshot
+	highestRead uint64 // the highest timestamp of a read in the region before the snapshot
 }
 
 // fastCommit is a key whose fast commit is being written.
@@ -90,9 +95,13 @@ func newServerInvariants(t *testing.T) *serverInvariants {
 	return &serverInvariants{t: t, highest: map[uint64]uint64{}, commands: map[context.Context]commandRead{}}
 }
 
+// reads implements storageWatcher. For a command it records the snapshot. For a read it records the
+// timestamp, and checks that the read has not overtaken a fast commit that it must see: the server
+// must make the read wait until the write of that commit has ended.
 func (v *serverInvariants) reads(ctx context.Context, rc *kvrpcpb.Context) func(engine.Snapshot) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	// Copy the state before the snapshot is taken.
 	highestRead := v.highest[rc.GetRegionId()]
 	writing := slices.Clone(v.writing)
 	return func(snap engine.Snapshot) {
@@ -116,6 +125,8 @@ func (v *serverInvariants) reads(ctx context.Context, rc *kvrpcpb.Context) func(
 	}
 }
 
+// writes implements storageWatcher. Before the write it checks read-term. After a successful write
+// it checks that each fast commit is above the reads that came before the command's snapshot.
 func (v *serverInvariants) writes(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) func(error) {
 	command := metadata.ValueFromIncomingContext(ctx, commandKey)
 	v.mu.Lock()
@@ -134,7 +145,8 @@ func (v *serverInvariants) writes(ctx context.Context, rc *kvrpcpb.Context, batc
 		defer v.mu.Unlock()
 		v.writing = slices.DeleteFunc(v.writing, func(c *fastCommit) bool { return slices.Contains(commits, c) })
 		for _, c := range commits {
-			assert.False(v.t, err == nil && c.commitTS <= read.highestRead,
+			tooLow := c.commitTS <= read.highestRead
+			assert.False(v.t, err == nil && tooLow,
 				"fast-commit: region %d commits at %d after a read at %d", c.regionID, c.commitTS, read.highestRead)
 		}
 	}
@@ -143,13 +155,16 @@ func (v *serverInvariants) writes(ctx context.Context, rc *kvrpcpb.Context, batc
 // fastCommits returns the keys that the batch of a prewrite commits in one phase, or locks for an
 // async commit.
 func (v *serverInvariants) fastCommits(rc *kvrpcpb.Context, batch *engine.Batch) (commits []*fastCommit) {
-	written, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 1)), mem.Options{}))
+	// mvcc reads locks only from a snapshot, so write the batch to an empty engine.
+	disk := mem.NewDisk(rand.New(rand.NewPCG(1, 1)), mem.Options{})
+	written, err := mem.Open(disk)
 	assert.NoError(v.t, err)
 	defer written.Close()
 	assert.NoError(v.t, written.Write(batch, engine.Buffered))
 	snap, err := written.Snapshot()
 	assert.NoError(v.t, err)
 	defer snap.Close()
+
 	for op := range batch.Ops() {
 		c := &fastCommit{key: string(op.Key), term: rc.GetTerm(), regionID: rc.GetRegionId()}
 		switch {

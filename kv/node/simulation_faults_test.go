@@ -32,13 +32,13 @@ import (
 	scheduler "tinykv/scheduler/server"
 )
 
-// nemesis does one thing after the other to a cluster. Faults overlap: it doesn't wait for their
-// end.
+// nemesis causes random faults or changes of regions in a cluster, one after the other. The name is
+// from Jepsen. Faults overlap, because the nemesis doesn't wait for their end.
 type nemesis struct {
 	*simulation
-	kinds    []string
+	kinds    []string // the names of the actions that it chooses from
 	random   *rand.Rand
-	favorite *machine       // it gets most faults, in some runs
+	favorite *machine       // the machine that gets most faults; nil in half of the runs
 	kv       *client.Client // for changes of regions
 	sockets  *sockets       // the sockets of kv
 	end      time.Time      // the end of all faults so far
@@ -47,6 +47,8 @@ type nemesis struct {
 // action is a fault on a machine that lasts for d, or a change.
 type action func(n *nemesis, m *machine, d time.Duration)
 
+// faultKinds has all faults, by name. An action of a fail point has the form [P%][N*]TASK:
+// "50%2*pause" pauses at half of the hits, and at most twice (package failpoint).
 var faultKinds = map[string]action{
 	"kill":    func(_ *nemesis, m *machine, d time.Duration) { m.takeDown(d, (*process).kill) },
 	"restart": func(_ *nemesis, m *machine, d time.Duration) { m.takeDown(d, (*process).terminate) },
@@ -65,7 +67,7 @@ var faultKinds = map[string]action{
 	"fail point crashes":       func(n *nemesis, m *machine, d time.Duration) { n.failPoint(m, d, "crash") },
 	"fail point fails":         func(n *nemesis, m *machine, d time.Duration) { n.failPoint(m, d, "30%fail") },
 	"fail point pauses":        func(n *nemesis, m *machine, d time.Duration) { n.failPoint(m, d, "50%2*pause") },
-	// It widens the windows in which goroutines can overtake each other.
+	// Sleeps at the fail points widen the windows in which goroutines can overtake each other.
 	"slow store": func(n *nemesis, m *machine, d time.Duration) {
 		for _, name := range FailPoints {
 			percent := oneOf(n.random, 0, 10, 50)
@@ -119,6 +121,7 @@ var faultKinds = map[string]action{
 	},
 }
 
+// changeKinds has all changes of regions, and garbage collection. A change ignores the duration.
 var changeKinds = map[string]action{
 	"split": func(n *nemesis, _ *machine, _ time.Duration) {
 		keys := [][]byte{workload.SplitKey(n.random)}
@@ -132,14 +135,16 @@ var changeKinds = map[string]action{
 			if n.random.IntN(2) == 0 {
 				r, next = next, r
 			}
+			// The merge has succeeded if next has the keys of r a second later.
 			n.inBackground("regions merged", func(ctx context.Context) bool {
 				time.Sleep(time.Second)
-				now, _, _ := n.kv.Scheduler().Region(ctx, r.Region.Range.Start)
-				return r != next && now.Region.ID == next.Region.ID
+				holder, _, _ := n.kv.Scheduler().Region(ctx, r.Region.Range.Start)
+				return r != next && holder.Region.ID == next.Region.ID
 			})
 			return s.Balancer.MergeInto(s.Cluster, r.Region.ID, next.Region.ID, s.Now)
 		})
 	},
+	// A replica moves to the machine if the machine has none, and otherwise away from it.
 	"move": func(n *nemesis, m *machine, _ time.Duration) {
 		victim := m.id()
 		other := oneOf(n.random, n.machines...).id()
@@ -149,7 +154,7 @@ var changeKinds = map[string]action{
 				return s.Balancer.MoveReplica(s.Cluster, r.Region.ID, from, victim, s.Now)
 			}
 			if _, has := r.Region.PeerOn(other); has {
-				other = 0 // the scheduler adds a replica again, perhaps on the same store
+				other = noStore // only remove; the scheduler adds a replica again, perhaps on the same store
 			}
 			return s.Balancer.MoveReplica(s.Cluster, r.Region.ID, victim, other, s.Now)
 		})
@@ -184,8 +189,10 @@ func newNemesis(s *simulation, kinds []string) *nemesis {
 func (n *nemesis) run(ctx context.Context, actions map[string]action, maxPause time.Duration) {
 	n.log.Info("nemesis", "kinds", n.kinds, "max_pause", maxPause)
 	for len(n.kinds) > 0 && every(ctx, time.Duration(n.random.Int64N(int64(maxPause)))) {
-		if n.random.IntN(2) == 0 { // hit the calls of the next burst
-			time.Sleep(untilBurst() + randomTime(n.random, 20*(minDelay+n.network.maxDelay)))
+		if n.random.IntN(2) == 0 {
+			// Clients call in bursts. Act during the first 20 message delays of the next burst.
+			messageDelay := minDelay + n.network.maxDelay
+			time.Sleep(untilBurst() + randomTime(n.random, 20*messageDelay))
 		}
 		kind := oneOf(n.random, n.kinds...)
 		m := oneOf(n.random, n.machines...)
@@ -199,19 +206,21 @@ func (n *nemesis) run(ctx context.Context, actions map[string]action, maxPause t
 	}
 }
 
+// id returns the id of the machine's store, or 0 if the store has never started.
 func (m *machine) id() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.storeID
 }
 
-// anyIP returns a store or a client.
+// anyIP returns the address of a random store or client.
 func (n *nemesis) anyIP() string {
 	return oneOf(n.random, oneOf(n.random, n.machines...).ip, oneOf(n.random, n.clients...).ip)
 }
 
-// onNthWrite calls f before one of the next operations that change a machine's disk, if that comes
-// within d. The operation may be part of a start.
+// onNthWrite calls f before the Nth of the next writes to a machine's disk, for a random N up to
+// 50. Only writes for which counts returns true are counted, and only for d. The write fails if f
+// returns an error. The count goes on across restarts, so f may hit a store that is starting.
 func (n *nemesis) onNthWrite(m *machine, d time.Duration, counts func(errorfs.Op) bool, f func(*process) error) {
 	var left atomic.Int64
 	left.Store(1 + n.random.Int64N(oneOf[int64](n.random, 5, 50)))
@@ -229,6 +238,8 @@ func (n *nemesis) onNthWrite(m *machine, d time.Duration, counts func(errorfs.Op
 	})
 }
 
+// losePowerDuringIO makes the machine lose power at one of its next writes. Half of the time it
+// also restarts the store at once, so that the power failure can hit the writes of a start.
 func (n *nemesis) losePowerDuringIO(m *machine, d time.Duration) {
 	anyWrite := func(errorfs.Op) bool { return true }
 	n.onNthWrite(m, d, anyWrite, func(p *process) error {
@@ -240,8 +251,9 @@ func (n *nemesis) losePowerDuringIO(m *machine, d time.Duration) {
 	}
 }
 
-// failDisk makes an operation on a table, a segment of the raft log or a snapshot fail. After
-// errors in its other files pebble relies on the end of the process, and would panic here.
+// failDisk makes one write to a table, a segment of the raft log or a snapshot fail. It spares
+// pebble's other files: after an error in those files pebble expects the process to end, and would
+// panic in the simulation.
 func (n *nemesis) failDisk(m *machine, d time.Duration) {
 	mayFail := func(op errorfs.Op) bool { return isTableOrSnapshot(op.Path) || filepath.Ext(op.Path) == ".raftlog" }
 	n.onNthWrite(m, d, mayFail, func(*process) error { return errDisk })
@@ -252,12 +264,14 @@ func isTableOrSnapshot(path string) bool {
 }
 
 // slowDisk delays the syncs of tables and snapshots, so that other things happen during a flush.
-// The raft log is synced under a mutex, so a fail point delays it.
+// For the raft log it uses a fail point: the log holds a mutex during a sync, and a sleep under a
+// contended mutex would stop virtual time.
 func (n *nemesis) slowDisk(m *machine, d time.Duration) {
 	end := time.Now().Add(d)
 	delay := randomTime(n.random, 3*time.Second)
 	m.setOnDisk(func(_ *process, op errorfs.Op) error {
-		if (op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData) && isTableOrSnapshot(op.Path) {
+		isSync := op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData
+		if isSync && isTableOrSnapshot(op.Path) {
 			time.Sleep(min(delay, time.Until(end)))
 		}
 		return nil
@@ -266,13 +280,14 @@ func (n *nemesis) slowDisk(m *machine, d time.Duration) {
 	n.enable(m, d, point, fmt.Sprintf("sleep(%d)", delay.Milliseconds()/10))
 }
 
-// failPoint gives a random fail point an action.
+// failPoint gives three random fail points an action, for d.
 func (n *nemesis) failPoint(m *machine, d time.Duration, action string) {
 	for range 3 { // most points are rarely reached
 		n.enable(m, d, oneOf(n.random, FailPoints...), action)
 	}
 }
 
+// enable gives one fail point an action for d, if the machine's store runs.
 func (n *nemesis) enable(m *machine, d time.Duration, name, action string) {
 	if s := m.store(); s != nil {
 		assert.NoError(n.t, s.failPoints.Enable(name, action))
@@ -280,8 +295,9 @@ func (n *nemesis) enable(m *machine, d time.Duration, name, action string) {
 	}
 }
 
-// schedule asks the balancer for an operator on a random region. It refuses many, because they are
-// not safe at present.
+// schedule calls decide to make an operator for a random region r. next is the region after r, or
+// the first region if r is the last. Errors are ignored: the balancer refuses many operators
+// because they are not safe at present.
 func (n *nemesis) schedule(decide func(s scheduler.State, r, next *cluster.RegionInfo) ([]balance.Operator, error)) {
 	regions := n.regions()
 	if len(regions) == 0 {
@@ -293,7 +309,8 @@ func (n *nemesis) schedule(decide func(s scheduler.State, r, next *cluster.Regio
 	})
 }
 
-// inBackground starts a change that waits for the cluster, and logs its success.
+// inBackground runs change in a goroutine, for at most five seconds. If change returns true, it
+// logs the text success, which TestWholeNodes counts.
 func (n *nemesis) inBackground(success string, change func(context.Context) bool) {
 	n.running.Go(func() {
 		ctx, cancel := context.WithTimeout(n.ctx, 5*time.Second)
@@ -305,7 +322,7 @@ func (n *nemesis) inBackground(success string, change func(context.Context) bool
 }
 
 // collectGarbage advances the safe point. Then it asks the leaders to collect at once, as TiKV's
-// clients may: by themselves they do it only every ten seconds.
+// clients may. Without such a request, a leader collects only every ten seconds.
 func (n *nemesis) collectGarbage(ctx context.Context, upTo uint64) error {
 	safePoint, err := n.kv.CollectGarbage(ctx, upTo)
 	if err != nil {
@@ -323,16 +340,17 @@ func (n *nemesis) collectGarbage(ctx context.Context, upTo uint64) error {
 		}
 		defer conn.Close()
 		for _, rc := range s.Contexts() {
-			// It may no longer lead.
+			// An error is fine: the store may no longer lead the region.
 			_, _ = tikvpb.NewTikvClient(conn).KvGC(ctx, &kvrpcpb.GCRequest{Context: rc, SafePoint: safePoint})
 		}
 	}
 	return nil
 }
 
-// loseCalls makes some unary calls to stores fail as if their connection had broken. The store has
-// executed such a request already, or it does so up to five seconds later, when the client has long
-// sent other requests. Faults come in clusters, so the next read of that store often fails, too.
+// loseCalls returns an interceptor that makes a percentage of the unary calls to stores fail as if
+// their connection had broken. The store still executes such a request: at once, or up to five
+// seconds later, when the client has long sent other requests. Real faults often come together, so
+// sometimes the next read of that store fails, too.
 func (s *simulation) loseCalls(percent int) grpc.UnaryClientInterceptor {
 	random := s.newRandom()
 	return func(
@@ -352,6 +370,8 @@ func (s *simulation) loseCalls(percent int) grpc.UnaryClientInterceptor {
 		if !lost || !strings.HasPrefix(method, "/tikvpb.") {
 			return send(ctx, method, req, res, conn, opts...)
 		}
+
+		// Deliver a copy of the request. The client never sees the response.
 		req = proto.Clone(req.(proto.Message))
 		res = proto.Clone(res.(proto.Message))
 		if late {
@@ -359,14 +379,20 @@ func (s *simulation) loseCalls(percent int) grpc.UnaryClientInterceptor {
 		} else {
 			_ = send(ctx, method, req, res, conn)
 		}
+
 		for _, m := range s.machines {
-			if store := m.store(); readFails && store != nil && strings.HasSuffix(conn.Target(), m.cfg.Addr) {
+			store := m.store()
+			isTarget := store != nil && strings.HasSuffix(conn.Target(), m.cfg.Addr)
+			if readFails && isTarget {
 				assert.NoError(s.t, store.failPoints.Enable(beforeRead, "1*fail"))
 			}
 		}
+
+		// gRPC sets the peer's address once it has sent a request. The client relies on that to
+		// tell whether the request may have been executed.
 		for _, o := range opts {
 			if to, ok := o.(grpc.PeerCallOption); ok {
-				*to.PeerAddr = peer.Peer{Addr: &net.TCPAddr{}} // the request was sent
+				*to.PeerAddr = peer.Peer{Addr: &net.TCPAddr{}}
 			}
 		}
 		return status.Error(codes.Unavailable, "the connection broke")
