@@ -43,7 +43,8 @@ var (
 // coverageRuns is the number of runs that reach everything in mustHappen.
 const coverageRuns = 100
 
-// mustHappen has lines of the log and outcomes of clients without which the runs show too little.
+// mustHappen lists the events that coverageRuns runs must reach, or the simulation tests too
+// little. Each is a text in the log, or a kind of outcome that the history counts.
 var mustHappen = []string{
 	"snapshot installed", "store failed", "fail point fired", "regions split", "regions merged", "safe point advanced",
 	"raw calls done", "raw calls unknown", "transactions done", "transactions unknown", "old reads done",
@@ -84,11 +85,13 @@ type simulation struct {
 	*virtualCluster
 	history *workload.History
 	clients []*simulatedClient
-	// maxFault is the longest duration of a fault. In long runs it is above gRPC's keepalive, and
-	// the time until a store is down.
+	// maxFault is the longest duration of a fault. In long runs a fault can outlast gRPC's
+	// keepalive timeout, and the time after which the scheduler counts a store as down.
 	maxFault time.Duration
 }
 
+// run has two phases. First clients work while two nemeses cause faults and change regions. Then
+// the faults end, and the cluster must recover.
 func (s *simulation) run() {
 	random := s.newRandom()
 	s.watcher = newServerInvariants(s.t)
@@ -108,6 +111,8 @@ func (s *simulation) run() {
 	actors.Go(func() { faults.run(ctx, faultKinds, faultPause) })
 	actors.Go(func() { changes.run(ctx, changeKinds, changePause) })
 	actors.Wait()
+
+	// Wait until the last fault has ended.
 	time.Sleep(time.Until(faults.end))
 	for _, m := range s.machines {
 		if store := m.store(); store != nil {
@@ -140,6 +145,8 @@ func (s *simulation) checkMajorityIsEnough(random *rand.Rand) {
 			m.takeDown(time.Second, (*process).losePower)
 		}
 	}
+
+	// The reads must succeed before the store returns.
 	ctx, cancel := context.WithTimeout(s.ctx, downtime-10*time.Second)
 	defer cancel()
 	kv, _ := s.connect("10.0.3.3", client.Options{})
@@ -150,8 +157,9 @@ func (s *simulation) checkMajorityIsEnough(random *rand.Rand) {
 	time.Sleep(time.Until(back))
 }
 
-// isNeeded reports whether some region has no majority without a machine, as far as the newest of
-// its other replicas knows. A key without any other replica needs the machine, too.
+// isNeeded reports whether some region has no majority without the machine down. It takes the
+// members of each region from the running replica that has applied the most. It also returns true
+// if the scheduler knows a region whose only replica is on that machine.
 func (s *simulation) isNeeded(down *machine) bool {
 	newest := map[uint64]replica.View{}
 	for _, m := range s.machines {
@@ -165,6 +173,9 @@ func (s *simulation) isNeeded(down *machine) bool {
 			}
 		}
 	}
+
+	// hasMajority reports whether a set of voters keeps a majority without the machine. Three or
+	// more voters always survive the loss of one.
 	hasMajority := func(v replica.View, voters []uint64) bool {
 		peer, _ := v.Region.PeerOn(down.id())
 		return !slices.Contains(voters, peer.ID) || len(voters) > 2
@@ -191,9 +202,12 @@ func (s *simulation) isNeeded(down *machine) bool {
 	})
 }
 
-// forgetWrites makes the disk of a store forget what it has synced for some seconds. That is
-// outside the fault model, so all other stores have every write by then. Often the store was cut
-// off before, so that the forgotten entries had replaced others.
+// forgetWrites restarts a store from a copy of its disk that is some seconds old, so the store
+// forgets writes that it has synced. Raft doesn't tolerate that in general, so the test first waits
+// until all other stores have every write.
+//
+// In most runs the store is a leader, and is cut off while the copy is made. The copy then has
+// uncommitted entries that the next leader replaces.
 func (s *simulation) forgetWrites(random *rand.Rand) {
 	s.log.Info("a disk forgets")
 	// A replica that the disk forgets altogether is replaced like a dead one, after this time.
@@ -207,11 +221,13 @@ func (s *simulation) forgetWrites(random *rand.Rand) {
 			cancel()
 		}
 	}
+
 	m := oneOf(random, s.machines...)
 	leader := s.regions()[0].Leader.StoreID
 	if random.IntN(3) > 0 {
 		m = s.machines[slices.IndexFunc(s.machines, func(m *machine) bool { return m.id() == leader })]
 	}
+
 	work()
 	m.cutOff(oneOf(random, 0, 8*time.Second, 8*time.Second), s.machines...)
 	work()
@@ -238,7 +254,8 @@ func (s *simulation) logWaits() {
 	}
 }
 
-// startRandomCluster starts a cluster whose limits are so small that a short run reaches them.
+// startRandomCluster starts a cluster with random options. Its limits are often so small that a
+// short run reaches them. A limit of 0 means the default.
 func (s *simulation) startRandomCluster(random *rand.Rand) {
 	stores := oneOf(random, 3, 4, 4, 5)
 	balancing := balance.Options{DownAfter: oneOf(random, 0, 15*time.Second)}
@@ -283,13 +300,15 @@ func (s *simulation) checkTimestampsAdvance(ctx context.Context, kv *client.Clie
 	time.Sleep(time.Second)
 	after, err := kv.Scheduler().Timestamp(ctx)
 	require.NoError(s.t, err)
+	// Timestamps that are ahead of the clock advance a little slower than time.
 	require.GreaterOrEqual(s.t, after.Physical-before.Physical, int64(950), "milliseconds of timestamps in a second")
 }
 
-// awaitRecovery waits until the cluster has converged. Until then, the view of health must not be
-// clean for long. The balancer's own moves are no problem.
+// awaitRecovery waits until the cluster has converged. Meanwhile it checks that the view of health
+// is honest: a cluster that has not converged must show a problem within noticeLimit. The
+// balancer's own moves are no problem, so that period begins again with each new operator.
 func (s *simulation) awaitRecovery() {
-	quiet := time.Now()
+	quiet := time.Now() // since then, neither a problem nor the balancer has explained the delay
 	s.await(settleLimit, func() error {
 		err := s.checkConverged()
 		_ = s.currentScheduler().Inspect(func(state scheduler.State) error {
@@ -306,7 +325,8 @@ func (s *simulation) awaitRecovery() {
 	})
 }
 
-// simulatedClient is a machine on which one client after the other runs.
+// simulatedClient is a machine that runs a client. When the nemesis kills the client, a new client
+// starts. sockets and kill belong to the present client.
 type simulatedClient struct {
 	ip      string
 	sockets atomic.Pointer[sockets]
@@ -317,6 +337,7 @@ type simulatedClient struct {
 func (s *simulation) startClients(ctx context.Context, random *rand.Rand, actors *sync.WaitGroup) {
 	call := func(ctx context.Context, c *workload.Client) error { return c.Call(ctx) }
 	transact := func(ctx context.Context, c *workload.Client) error {
+		// Of 60 transactions, two wait before they commit, and one dies during its commit.
 		switch c.Random.IntN(60) {
 		case 0, 1:
 			return c.Transact(ctx, randomTime(c.Random, s.maxFault))
@@ -326,6 +347,7 @@ func (s *simulation) startClients(ctx context.Context, random *rand.Rand, actors
 		return c.Transact(ctx, 0)
 	}
 	readOld := func(ctx context.Context, c *workload.Client) error { return c.ReadOld(ctx, time.Second) }
+
 	lossPercent := oneOf(random, 0, 0, 2, 15)
 	works := []func(context.Context, *workload.Client) error{call, call, transact, transact, transact, readOld, readOld}
 	for id, work := range works {
@@ -374,13 +396,16 @@ func (s *simulation) runClient(
 // burstInterval is the time between two bursts of the clients' calls.
 const burstInterval = 700 * time.Millisecond
 
+// untilBurst returns the time until the next burst. All clients share the same moments.
 func untilBurst() time.Duration {
 	return time.Until(time.Now().Truncate(burstInterval).Add(burstInterval))
 }
 
+// oneOf returns a random choice. Callers repeat a choice to make it more likely.
 func oneOf[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
 
-// someOf returns each name with a probability.
+// someOf returns a random subset of the keys of named. Each key is in it with the given
+// probability.
 func someOf[T any](random *rand.Rand, named map[string]T, probability float64) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(named)), func(string) bool {
 		return random.Float64() >= probability

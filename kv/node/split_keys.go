@@ -1,7 +1,8 @@
 // Split keys: where a region splits. Pure functions.
 //
-// In a cluster for transactions, regions begin at encoded keys only. The pairs of both kinds lie in
-// one order:
+// In a cluster for transactions, a region can begin only at an encoded key (package memcomparable).
+// Such a cluster may hold raw pairs, too, whose keys are not encoded. Raw pairs and the versions of
+// transactions share one order of keys. Below, c@20 is the version of key c at timestamp 20:
 //
 //	raw pairs     a   b                     usertable:1  usertable:2   v
 //	versions              c@20  c@10  d@30
@@ -52,13 +53,14 @@ func withStartKeys(api client.API, pairs iter.Seq[pair]) iter.Seq2[[]byte, int] 
 		var start, previous []byte
 		for p := range pairs {
 			if key, ok := mvcc.KeyOf(p.cf, p.key); ok {
-				start = append(start[:0], key...)
+				start = append(start[:0], key...) // a lock, a version or a value of a transaction
 			} else if api == client.RawAPI {
 				start = append(start[:0], p.key...)
 			} else {
 				// A raw pair among encoded keys. A region can begin here only if an encoded key
 				// lies above the previous pair, and not above this one.
-				next := memcomparable.Ceil(append(previous, 0))
+				afterPrevious := append(previous, 0) // the least key above previous
+				next := memcomparable.Ceil(afterPrevious)
 				if bytes.Compare(next, p.key) <= 0 {
 					start = next
 				}
@@ -95,9 +97,11 @@ func (s regionSize) exceeds(limit regionSize) bool {
 // splitLimits say which regions split, and into what.
 type splitLimits struct {
 	max  regionSize // a region with more bytes or more keys splits
-	part regionSize // into parts of this size
+	part regionSize // the size of the parts that a split makes
 }
 
+// newSplitLimits derives the number of keys of a part: it has the same ratio to maxKeys as
+// partBytes has to maxBytes.
 func newSplitLimits(maxBytes, maxKeys, partBytes uint64) splitLimits {
 	partKeys := max(1, uint64(float64(maxKeys)*float64(partBytes)/float64(maxBytes)))
 	return splitLimits{max: regionSize{maxBytes, maxKeys}, part: regionSize{partBytes, partKeys}}
@@ -112,10 +116,9 @@ type regionPart struct {
 	size  regionSize
 }
 
-// divide divides a region, given the start key and the size of each of its pairs, in order (see
-// withStartKeys). A region within limits stays in one part. Pairs with the same key, of several
-// column families or several versions, stay together. So there is always a pair on both sides of a
-// boundary.
+// divide divides a region into parts. pairs yields the start key and the size of each pair, in
+// order (see withStartKeys). A region within limits stays in one part. Pairs with the same start
+// key, such as the versions of a key, stay together. So every part has at least one pair.
 func divide(pairs iter.Seq2[[]byte, int], limits splitLimits) []regionPart {
 	var total regionSize
 	var previous []byte
@@ -123,11 +126,12 @@ func divide(pairs iter.Seq2[[]byte, int], limits splitLimits) []regionPart {
 	for key, size := range pairs {
 		last := &parts[len(parts)-1]
 		full := last.size.bytes >= limits.part.bytes || last.size.keys >= limits.part.keys
-		if full && len(parts) < maxParts && !bytes.Equal(key, previous) {
+		beginsPart := full && len(parts) < maxParts && !bytes.Equal(key, previous)
+		if beginsPart {
 			parts = append(parts, regionPart{start: bytes.Clone(key)})
 			last = &parts[len(parts)-1]
 		}
-		pair := regionSize{uint64(size), 1}
+		pair := regionSize{bytes: uint64(size), keys: 1}
 		last.size = last.size.plus(pair)
 		total = total.plus(pair)
 		previous = append(previous[:0], key...)
@@ -147,16 +151,20 @@ func joinSmallRest(parts []regionPart, limits splitLimits) []regionPart {
 	}
 	last := parts[n-1].size
 	both := last.plus(parts[n-2].size)
-	if last.plus(last).exceeds(limits.part) || both.exceeds(limits.max) {
+	moreThanHalf := last.plus(last).exceeds(limits.part)
+	if moreThanHalf || both.exceeds(limits.max) {
 		return parts
 	}
 	parts[n-2].size = both
 	return parts[:n-1]
 }
 
-// divideLoad returns the key that divides a sample of accesses, oldest first, most evenly. Each
-// side must get more than a fifth of the earlier accesses and of the later ones. Otherwise it
-// returns nil: a split helps neither with a single hot key, nor with keys that keep ascending.
+// divideLoad returns the split key that divides a sample of accesses most evenly. The sample is in
+// the order of time.
+//
+// divideLoad looks at the earlier half and the later half of the sample separately. In both halves,
+// each side of the split key must get more than a fifth of the accesses. If no key does that, the
+// result is nil. A split helps neither with a single hot key, nor with keys that keep ascending.
 func divideLoad(api client.API, accesses []pair) (best []byte) {
 	earlier := accesses[:len(accesses)/2]
 	later := accesses[len(accesses)/2:]

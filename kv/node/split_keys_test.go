@@ -1,3 +1,5 @@
+// The choice of split keys.
+
 package node
 
 import (
@@ -34,7 +36,7 @@ func TestRegionIsDividedIntoPartsWithinLimits(t *testing.T) {
 	for pairs, want := range map[string]string{
 		"":                           "0/0",
 		"a9 b6":                      "15/2", // at the limit
-		"a9 b7":                      "16/2", // one more, but only the first key is beyond a full part
+		"a9 b7":                      "16/2", // above the limit, but no pair follows the first full part
 		"a5 b5 c6":                   "10/2 c:6/1",
 		"a5 b5 c5 d5 e5 f5":          "10/2 c:10/2 e:10/2",
 		"a5 b5 c5 d5 e4":             "10/2 c:14/3", // the rest is small
@@ -58,10 +60,13 @@ func TestRegionIsDividedIntoPartsWithinLimits(t *testing.T) {
 	}
 }
 
+// The test checks the start key that withStartKeys gives each pair. Clients of a cluster for
+// transactions decode the boundaries of regions, so these must be encoded keys.
 func TestRegionsBeginWhereTheirClientsCanDecodeIt(t *testing.T) {
 	e, err := mem.Open(mem.NewDisk(rand.New(rand.NewPCG(1, 0)), mem.Options{}))
 	require.NoError(t, err)
 	defer e.Close()
+	// startKeys returns the start key of each pair in the engine, except for the first pair.
 	startKeys := func(api client.API) []string {
 		snap, err := e.Snapshot()
 		require.NoError(t, err)
@@ -73,15 +78,22 @@ func TestRegionsBeginWhereTheirClientsCanDecodeIt(t *testing.T) {
 		require.NoError(t, err)
 		return keys[1:] // no region can begin at the first pair
 	}
+
+	// Only raw pairs. With the raw API, a region can begin at each pair.
 	var raw, versions engine.Batch
 	for _, key := range []string{"a", "d", "usertable:1", "usertable:2", "v"} {
 		raw.Put(engine.Raw, []byte(key), nil)
 	}
 	require.NoError(t, e.Write(&raw, engine.Buffered))
 	assert.Equal(t, []string{"d", "usertable:1", "usertable:2", "v"}, startKeys(client.RawAPI))
+
+	// With transactions, a pair's start key is the first encoded key above the previous pair. For
+	// the pair d that is encoded("a"). There is none between the two usertable keys, so they share
+	// their start key.
 	encoded := func(key string) string { return string(mvcc.NewKey([]byte(key))) }
 	assert.Equal(t, []string{encoded("a"), encoded("d"), encoded("d"), encoded("usertabl")}, startKeys(client.TxnAPI))
 
+	// The lock and the two versions of b share one start key.
 	b := mvcc.NewKey([]byte("b"))
 	c := mvcc.NewKey([]byte("c"))
 	mvcc.PutLock(&versions, b, mvcc.Lock{Kind: mvcc.KindPut})

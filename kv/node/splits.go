@@ -15,27 +15,28 @@ import (
 const (
 	splitInterval = time.Second     // between two checks of the sizes of all regions
 	splitLimit    = 5 * time.Minute // for scanning and splitting one region
-	// reviseChecks is the number of checks between two revisions of the estimates, each of which
-	// may flush a memory table.
+	// Every reviseChecks checks, the store calls reviseEstimates. It doesn't do so at every check,
+	// because each call may flush a memory table.
 	reviseChecks = 5
-	// A region is scanned again only when it has grown by 1/rescanShare of its limit.
-	// Overwrites count as growth, so each write can cost rescanShare reads. A scan also splits a
-	// region that is within 1/rescanShare of its limit, because the region could exceed the limit
-	// before the next scan.
+	// A region is scanned again only when it has grown by 1/rescanShare of its limit. Overwrites
+	// count as growth, so in the worst case the scans read rescanShare bytes for each written byte.
+	// A scan also splits a region that is within 1/rescanShare of its limit, because the region
+	// could exceed the limit before the next scan.
 	rescanShare = 16
 	// The engine's estimate of a region may be too low by 1/estimateShare of the limit.
 	estimateShare = 4
 )
 
-// SplitRegion implements server.Splitter.
+// SplitRegion implements server.Splitter. It gets ids for the new regions from the scheduler,
+// proposes the split, reports it, and returns all parts.
 func (s *replicatedStore) SplitRegion(
 	ctx context.Context, rc *kvrpcpb.Context, keys [][]byte,
 ) ([]region.Region, error) {
 	if err := checkSplitKeys(s.registration.api, keys); err != nil {
 		return nil, err
 	}
-	// The ids belong to the region's present peers. If those change before the split, it is
-	// refused.
+	// The scheduler allocates one peer id for each present peer of the region. If the peers change
+	// before the split is applied, the epoch differs and the split is refused.
 	old, err := s.Region(ctx, rc)
 	if err != nil {
 		return nil, err
@@ -53,7 +54,7 @@ func (s *replicatedStore) SplitRegion(
 	}
 	parts := replica.SplitRegion(old, created)
 	s.registration.log.Info("region split", "region", old.ID, "new_regions", len(created))
-	// The caller may ask the scheduler for the new regions next.
+	// Report the split at once, because the caller may ask the scheduler for the new regions next.
 	if err := s.registration.scheduler.ReportBatchSplit(ctx, parts); err != nil {
 		s.registration.log.Warn("cannot report a split to the scheduler, heartbeats will", "region", old.ID, "err", err)
 	}
@@ -88,6 +89,7 @@ func (s *replicatedStore) splitLargeRegions(ctx context.Context, limits splitLim
 	}
 }
 
+// splitIfLarge scans a region if it may exceed the limits, and splits it if it does.
 func (s *replicatedStore) splitIfLarge(ctx context.Context, v *replica.View, limits splitLimits) error {
 	m, grown, err := s.sizes.measured(v.Region)
 	if err != nil {
@@ -107,6 +109,8 @@ func (s *replicatedStore) splitIfLarge(ctx context.Context, v *replica.View, lim
 			return nil // the scan shows that the region is small enough
 		}
 	}
+
+	// The first part keeps the region's start key.
 	var keys [][]byte
 	for _, p := range m.parts[1:] {
 		keys = append(keys, p.start)
@@ -115,10 +119,13 @@ func (s *replicatedStore) splitIfLarge(ctx context.Context, v *replica.View, lim
 	if err != nil {
 		return err
 	}
+
+	// Record the sizes of the parts. The writes since the scan may all have gone to one part, so
+	// each part counts all of them as missed.
 	written := s.sizes.writtenTo(v.Region.ID)
-	grown = written.minus(m.written) // since the scan, and perhaps all in one part
+	sinceScan := written.minus(m.written)
 	for i, r := range regions {
-		part := measuredSize{size: m.parts[i].size, missed: grown}
+		part := measuredSize{size: m.parts[i].size, missed: sinceScan}
 		if r.ID == v.Region.ID {
 			part.written = written // new regions count their writes from 0
 		}
@@ -130,7 +137,7 @@ func (s *replicatedStore) splitIfLarge(ctx context.Context, v *replica.View, lim
 // needsScan reports whether a region that has grown since this measurement may exceed its limit,
 // and is due for a scan.
 func (m *measuredSize) needsScan(grown, limit regionSize) bool {
-	most := m.size.plus(m.missed).plus(grown)
+	most := m.size.plus(m.missed).plus(grown) // the largest size that the region can have
 	if m.estimated {
 		most = most.plus(limit.share(estimateShare))
 	}
@@ -138,9 +145,10 @@ func (m *measuredSize) needsScan(grown, limit regionSize) bool {
 	return due && most.exceeds(limit)
 }
 
-// scanForSplit reads a region, and records and returns the result.
+// scanForSplit reads a whole region to find its exact size and, if it is too large, its parts. It
+// records and returns that measurement.
 func (s *replicatedStore) scanForSplit(ctx context.Context, v *replica.View, limits splitLimits) (measuredSize, error) {
-	limits.max = limits.max.minus(limits.max.share(rescanShare))
+	limits.max = limits.max.minus(limits.max.share(rescanShare)) // split a little early: see rescanShare
 	m := measuredSize{written: s.sizes.writtenTo(v.Region.ID), scanned: true}
 	snap, err := s.Snapshot(ctx, s.Context(v))
 	if err != nil {

@@ -48,7 +48,7 @@ func TestLargeRegionSplits(t *testing.T) {
 	require.Eventually(t, func() bool {
 		infos, err := pd.ScanRegions(step(t), region.Range{}, 100)
 		require.NoError(t, err)
-		return len(infos) >= 7
+		return len(infos) >= 7 // 512 KiB make 8 parts, or 7 if the last regions are larger
 	}, stepLimit, 50*time.Millisecond)
 	// The store reports a split to the scheduler before it records the sizes of the parts.
 	assert.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -61,6 +61,8 @@ func TestLargeRegionSplits(t *testing.T) {
 	assert.Equal(t, pairs, found)
 }
 
+// The limit is 48 bytes. So an estimate may be 48/estimateShare = 12 bytes too low, and a scanned
+// region must grow by more than 48/rescanShare = 3 bytes before the next scan.
 func TestRegionIsScannedIfItMayExceedItsLimit(t *testing.T) {
 	size := func(bytes uint64) regionSize { return regionSize{bytes: bytes} }
 	for _, tt := range []struct {
@@ -91,7 +93,8 @@ func TestRegionIsScannedIfItMayExceedItsLimit(t *testing.T) {
 	}
 }
 
-// Otherwise a region that gets a new leader right after large writes stays above its limit.
+// The engine's first estimate misses pairs that are only in a memory table. Without the revision, a
+// region that gets a new leader right after large writes would stay above its limit.
 func TestRevisedEstimateIncludesMemoryTables(t *testing.T) {
 	const pairs, valueBytes = 1024, 1 << 10
 	data, err := pebble.Open(t.TempDir(), pebble.Options{Unlogged: true})
@@ -105,7 +108,7 @@ func TestRevisedEstimateIncludesMemoryTables(t *testing.T) {
 		require.NoError(t, data.Write(&b, d))
 	}
 	write("a", engine.Synced)
-	write("b", engine.Buffered)
+	write("b", engine.Buffered) // these pairs stay in the memory table
 	sizes := &regionSizes{
 		data:    data,
 		regions: map[uint64]measuredSize{},
@@ -122,6 +125,8 @@ func TestRevisedEstimateIncludesMemoryTables(t *testing.T) {
 	assert.InEpsilon(t, pairs*valueBytes, revised.bytes, 0.1)
 }
 
+// A single store splits its region into three. Then two more stores join, and each must get a
+// replica of all three regions.
 func TestEveryRegionGetsItsReplicas(t *testing.T) {
 	cfg := config(t)
 	cfg.Schedulers = []string{startScheduler(t)}
@@ -156,6 +161,7 @@ func TestImpossibleSplitsAreRefused(t *testing.T) {
 	conn, err := grpc.NewClient(n.Addr(), grpc.WithTransportCredentials(insecure.NewCredentials()))
 	require.NoError(t, err)
 	defer conn.Close()
+	// split asks the store to split the first region.
 	split := func(keys ...string) *kvrpcpb.SplitRegionResponse {
 		info, _, err := pd.Region(step(t), nil)
 		require.NoError(t, err)
@@ -171,7 +177,7 @@ func TestImpossibleSplitsAreRefused(t *testing.T) {
 		require.NoError(t, err)
 		return res
 	}
-	assert.Len(t, split("m").GetRegions(), 2)
+	assert.Len(t, split("m").GetRegions(), 2) // now the first region ends at "m"
 	for name, keys := range map[string][]string{
 		"no key":                  nil,
 		"the start of the region": {""},

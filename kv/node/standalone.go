@@ -32,8 +32,10 @@ type standaloneStore struct {
 	view replica.View
 }
 
+// openStandalone opens the engine, starts the scheduler on lis, and creates a cluster that has only
+// this store.
 func (n *Node) openStandalone(ctx context.Context, lis net.Listener) (storage, error) {
-	// Both directories are checked before either is written.
+	// Check the scheduler's directory before the engine or the scheduler writes anything.
 	if err := n.checkSchedulerData(); err != nil {
 		return nil, err
 	}
@@ -56,6 +58,7 @@ func (n *Node) openStandalone(ctx context.Context, lis net.Listener) (storage, e
 			"another store has joined the scheduler of this standalone store: start a scheduler for the cluster " +
 				"(kv scheduler), and this store with another --data-dir")
 	}
+
 	first := n.registration.firstRegion()
 	metrics := newWriteMetrics()
 	n.registry.MustRegister(metrics.collectors()...)
@@ -71,10 +74,12 @@ func (n *Node) openStandalone(ctx context.Context, lis net.Listener) (storage, e
 		Region:    first,
 		Wrote:     metrics.wrote,
 	})
+	// There is no Raft here. A fixed view shows the only peer as the leader.
 	view := replica.View{Region: first, Peer: first.Peers[0], Leader: first.Peers[0], Term: 1, State: raft.StateLeader}
 	store := &standaloneStore{Storage: s, data: db, view: view}
 	n.goUntilClosed(func(ctx context.Context) {
-		n.reclaimSpace(ctx, watched, store.Views, func(*replica.View, bool) {})
+		ignoreResize := func(*replica.View, bool) {} // a standalone store records no sizes
+		n.reclaimSpace(ctx, watched, store.Views, ignoreResize)
 	})
 	return store, nil
 }
@@ -105,15 +110,18 @@ func (n *Node) startScheduler(ctx context.Context, lis net.Listener) error {
 	return nil
 }
 
-// checkSchedulerData returns an error if the store has joined a cluster that the scheduler doesn't
-// know.
+// checkSchedulerData returns an error if the store has run before, but the directory of its
+// scheduler is empty.
 func (n *Node) checkSchedulerData() error {
 	hasData, err := scheduler.CheckDir(n.dir.Scheduler())
-	if err == nil && !hasData && n.dir.Identity().Joined() {
+	if err != nil {
+		return err
+	}
+	if !hasData && n.dir.Identity().Joined() {
 		return fmt.Errorf("%s is empty, but the store has data: start a store with an empty --data-dir, "+
 			"and load a backup with kv restore", n.dir.Scheduler())
 	}
-	return err
+	return nil
 }
 
 // execute implements storage. It does nothing: with one store, the scheduler has no peer or leader
@@ -132,7 +140,7 @@ func (*standaloneStore) DiskWait() time.Duration { return 0 }
 // TakeSyncTime implements storage.
 func (*standaloneStore) TakeSyncTime() time.Duration { return 0 }
 
-// Changed implements storage.
+// Changed implements storage. Nothing ever changes, and a nil channel is never ready.
 func (*standaloneStore) Changed() <-chan struct{} { return nil }
 
 func (s *standaloneStore) regionSize(r region.Region) (regionSize, error) {

@@ -104,10 +104,13 @@ type tikvConfig struct {
 		RegionSplitKeys uint64 `json:"region-split-keys"`
 	} `json:"coprocessor"`
 	Import struct {
-		Threads int `json:"num-threads"` // BR restores eight files at a time for each, and hangs if there is none
+		// BR, TiKV's backup tool, restores eight files at a time for each thread. It hangs if the
+		// number is 0.
+		Threads int `json:"num-threads"`
 	} `json:"import"`
 }
 
+// storageConfig returns the answer to /config.
 func (n *Node) storageConfig() (c tikvConfig) {
 	c.Storage.APIVersion = 1
 	c.Storage.EnableTTL = true

@@ -25,18 +25,20 @@ type system struct {
 	fs      vfs.FS
 	listen  func(network, addr string) (net.Listener, error)
 	dial    []grpc.DialOption
-	clock   func() time.Duration // see raftstore.Options; nil: the machine's
-	fatal   func(error)          // see pebble.Options; nil: it ends the process
+	clock   func() time.Duration // see raftstore.Options.Clock; nil: the machine's clock
+	fatal   func(error)          // see pebble.Options.Fatal; nil: a fatal error ends the process
 	crash   func()               // ends the process as kill -9 does
 	watcher storageWatcher       // nil: none
 }
 
-// storageWatcher sees what the server asks of a replicated store, so that a simulation can check
-// it.
+// storageWatcher sees the reads and writes that kv/server asks of a replicated store, so that a
+// simulation can check them.
 type storageWatcher interface {
-	// reads is called before a snapshot is taken, and its result is called with that snapshot.
+	// The store calls reads before it takes a snapshot. If that succeeds, the store calls taken
+	// with the snapshot.
 	reads(ctx context.Context, rc *kvrpcpb.Context) (taken func(engine.Snapshot))
-	// writes is called before a batch is written, and its result is called afterwards.
+	// The store calls writes before it writes a batch. Afterwards it calls ended with the error of
+	// the write.
 	writes(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) (ended func(error))
 }
 
@@ -67,7 +69,8 @@ func (c *Config) dialOptions() []grpc.DialOption {
 }
 
 // transportOptions returns the options of the connections that carry raft messages and snapshots.
-// Every store decompresses what it receives, so the stores of a cluster need not agree.
+// Every store can decompress what it receives, so the stores of a cluster may differ in
+// Config.Compression.
 func (c *Config) transportOptions() []grpc.DialOption {
 	if c.Compression != gzip.Name {
 		return c.dialOptions()

@@ -8,7 +8,7 @@ import (
 	"tinykv/kv/raftstore/transport"
 )
 
-// transportMetrics shows the counters of a transport.
+// transportMetrics is a prometheus.Collector for the counters of a transport.
 type transportMetrics struct{ *transport.Transport }
 
 var (
@@ -40,6 +40,7 @@ func (transportMetrics) Describe(c chan<- *prometheus.Desc) {
 // Collect implements prometheus.Collector.
 func (m transportMetrics) Collect(c chan<- prometheus.Metric) {
 	s := m.Stats()
+	// counts sends one counter for each value of the label "what".
 	counts := func(d *prometheus.Desc, values map[string]uint64) {
 		for what, n := range values {
 			c <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), what)

@@ -9,12 +9,14 @@
 //		...
 //	})
 //
-// Go can't kill goroutines. So a crash takes the sockets from a process, and gives the next process
-// a copy of its disk. The old node is then closed, and nothing that it does can be observed.
+// Go can't kill goroutines. So a crash closes the sockets of a process, and gives the next process
+// a copy of the disk. The old node is then closed. Nothing that it still does can be observed.
 //
 // Virtual time advances only while all goroutines wait, and a wait for a mutex doesn't count. So a
-// run hangs if a goroutine sleeps or waits for the network while it holds a mutex that another one
-// wants.
+// run hangs if a goroutine sleeps or waits for the network while it holds a mutex that another
+// goroutine wants.
+//
+// The "view of health" is the scheduler's list of the cluster's problems.
 
 package node
 
@@ -120,7 +122,7 @@ func traceDir(t *testing.T) string {
 	return filepath.Join(os.TempDir(), "tinykv-traces", strings.ReplaceAll(t.Name(), "/", "-"))
 }
 
-// newRandom returns a source for one goroutine.
+// newRandom returns a new random source, derived from the seed. Each goroutine needs its own.
 func (c *virtualCluster) newRandom() *rand.Rand {
 	return rand.New(rand.NewPCG(c.seed, c.streams.Add(1)))
 }
@@ -136,7 +138,8 @@ func (c *virtualCluster) start(stores int, cfg Config, balancing balance.Options
 	c.awaitConvergence()
 }
 
-// addMachine starts a store on a new machine with this number.
+// addMachine starts a store on a new machine, whose address is 10.0.1.NUMBER. It doesn't wait for
+// the start.
 func (c *virtualCluster) addMachine(number int, cfg Config) *machine {
 	m := &machine{c: c, ip: fmt.Sprint("10.0.1.", number), random: c.newRandom(), disk: vfs.NewCrashableMem()}
 	cfg.DataDir = "/data"
@@ -167,7 +170,7 @@ func (c *virtualCluster) startScheduler() {
 	defer c.mu.Unlock()
 	c.scheduler = s
 	c.schedulerSockets = sockets
-	c.schedulerOptions.Recover = nil
+	c.schedulerOptions.Recover = nil // only one start after loseSchedulerRecords recovers
 }
 
 func (c *virtualCluster) stopScheduler() {
@@ -211,7 +214,7 @@ type machine struct {
 	c     *virtualCluster
 	ip    string
 	cfg   Config
-	space atomic.Pointer[vfs.DiskUsage] // what its disk reports; nil: nothing
+	space atomic.Pointer[vfs.DiskUsage] // the space that its disk reports; nil: unknown
 
 	mu       sync.Mutex // guards all below
 	random   *rand.Rand
@@ -225,12 +228,12 @@ type machine struct {
 	onDisk func(p *process, op errorfs.Op) error
 }
 
-// process is one life of a store.
+// process is one run of a store, from its start to its crash or stop.
 type process struct {
 	*machine
 	sockets *sockets
-	alive   context.Context
-	end     context.CancelFunc
+	alive   context.Context      // ends with the process
+	end     context.CancelFunc   // ends alive
 	node    atomic.Pointer[Node] // nil: it is starting
 	stop    chan struct{}        // asks for a clean stop
 }
@@ -245,15 +248,17 @@ func (m *machine) supervise() {
 		p.alive, p.end = context.WithCancel(context.Background())
 		m.mu.Lock()
 		m.process = p
-		m.downtime = time.Second
+		m.downtime = time.Second // unless takeDown sets another time
 		disk := m.disk
 		m.mu.Unlock()
+
 		m.c.running.Go(func() { p.run(disk) })
 		select {
 		case <-p.alive.Done():
 		case <-m.c.ctx.Done():
 			p.kill()
 		}
+
 		m.mu.Lock()
 		downtime := m.downtime
 		m.mu.Unlock()
@@ -266,9 +271,11 @@ func (p *process) run(disk *vfs.MemFS) {
 	defer p.kill()
 	cfg := p.cfg
 	started := time.Now()
-	cfg.Logger = slog.New(whileAlive{p.c.log.With("process", p.ip).Handler(), p.alive})
+	handler := p.c.log.With("process", p.ip).Handler()
+	cfg.Logger = slog.New(whileAlive{Handler: handler, alive: p.alive})
+	hookedDisk := errorfs.Wrap(disk, errorfs.InjectorFunc(p.beforeDiskOperation))
 	cfg.system = system{
-		fs:      sizedDisk{errorfs.Wrap(disk, errorfs.InjectorFunc(p.beforeDiskOperation)), p.machine},
+		fs:      sizedDisk{FS: hookedDisk, machine: p.machine},
 		listen:  p.sockets.listen,
 		dial:    p.sockets.dialOptions(),
 		clock:   func() time.Duration { return time.Since(started) },
@@ -279,6 +286,7 @@ func (p *process) run(disk *vfs.MemFS) {
 			p.losePower()
 		},
 	}
+
 	n, err := Start(p.alive, cfg)
 	if p.alive.Err() == nil {
 		p.recordStart(n, err)
@@ -287,6 +295,7 @@ func (p *process) run(disk *vfs.MemFS) {
 		return
 	}
 	p.node.Store(n)
+
 	select {
 	case <-p.alive.Done():
 	case <-p.stop:
@@ -303,7 +312,7 @@ func (p *process) run(disk *vfs.MemFS) {
 	}
 }
 
-// sizedDisk is a file system with the space of its machine.
+// sizedDisk is a file system that reports machine.space as its disk usage.
 type sizedDisk struct {
 	vfs.FS
 	machine *machine
@@ -316,8 +325,9 @@ func (d sizedDisk) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	return vfs.DiskUsage{}, nil
 }
 
-// recordStart checks that a machine always has the same store. Start may fail, for example without
-// a scheduler, but not for ever.
+// recordStart records the result of Start, and checks that a machine keeps its store id. A failed
+// start is allowed here, for example without a scheduler. checkConverged finds a store that never
+// starts.
 func (p *process) recordStart(n *Node, err error) {
 	p.c.log.Info("store started", "process", p.ip, "err", err)
 	p.mu.Lock()
@@ -329,7 +339,8 @@ func (p *process) recordStart(n *Node, err error) {
 	}
 }
 
-// exit checks the error with which a store ends.
+// exit fails the test if a store ends with an error that the test has not injected. It ignores
+// errors after a crash.
 func (p *process) exit(err error) {
 	if p.alive.Err() != nil {
 		return
@@ -351,6 +362,8 @@ func (p *process) losePower() {
 	p.crash(percent)
 }
 
+// crash ends the process, and replaces the machine's disk by a copy that has keptPercent of the
+// unsynced data. It does nothing if the process has ended already.
 func (p *process) crash(keptPercent int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -360,7 +373,8 @@ func (p *process) crash(keptPercent int) {
 	p.c.log.Info("store ended", "process", p.ip, "percent_of_unsynced_kept", keptPercent)
 	p.process = nil
 	p.end()
-	p.sockets.closeAll() // first, so that it can't acknowledge a write that the copy misses
+	// Close the sockets first, so that the process can't acknowledge a write that the copy misses.
+	p.sockets.closeAll()
 	p.disk = p.disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: keptPercent, RNG: p.random})
 }
 
@@ -381,8 +395,8 @@ func (m *machine) setOnDisk(hook func(p *process, op errorfs.Op) error) {
 	m.onDisk = hook
 }
 
-// takeDown calls end with the process, if there is one, and keeps the machine down for d
-// afterwards.
+// takeDown ends the machine's process, if there is one, and keeps the machine down for d. end says
+// how the process ends, for example (*process).kill.
 func (m *machine) takeDown(d time.Duration, end func(*process)) {
 	m.mu.Lock()
 	p := m.process
@@ -411,7 +425,7 @@ func (m *machine) node() *Node {
 	return m.process.node.Load()
 }
 
-// store returns the store of that node, or nil.
+// store returns the store that runs on the machine, or nil.
 func (m *machine) store() *replicatedStore {
 	if n := m.node(); n != nil {
 		return n.storage.(*replicatedStore)
@@ -471,8 +485,8 @@ func (c *virtualCluster) awaitHealth() {
 	})
 }
 
-// curable returns the view of health without the warning that timestamps are ahead: they never go
-// back.
+// curable returns the view of health without the warning that timestamps are ahead of the clock.
+// Timestamps never go back, so that warning can outlast a test.
 func (c *virtualCluster) curable() cluster.Health {
 	return slices.DeleteFunc(c.health(), func(p cluster.Problem) bool { return p.Kind == cluster.TimestampsAhead })
 }
@@ -492,9 +506,10 @@ func (c *virtualCluster) awaitConvergence() {
 	c.await(settleLimit, c.checkConverged)
 }
 
-// checkConverged returns an error unless all of this holds. All stores run. The scheduler's regions
-// cover all keys, and each has a leader and the right number of voters. The replicas of a region
-// are equal. No store has another replica, or data outside its replicas.
+// checkConverged returns an error unless all of the following holds. All stores run. The
+// scheduler's regions cover all keys, and each region has a leader and the right number of voters.
+// The replicas of a region are equal. No store has a replica that the scheduler doesn't know, or
+// data outside its replicas.
 func (c *virtualCluster) checkConverged() error {
 	synctest.Wait()
 	regions := c.regions()
@@ -514,7 +529,7 @@ func (c *virtualCluster) checkConverged() error {
 	}
 
 	wantReplicas := cmp.Or(c.schedulerOptions.Balance.Replicas, 3)
-	var next []byte
+	var next []byte // the key at which the next region must begin
 	for _, r := range regions {
 		if !bytes.Equal(r.Region.Range.Start, next) {
 			return fmt.Errorf("the scheduler knows no region at %q", next)
@@ -530,13 +545,16 @@ func (c *virtualCluster) checkConverged() error {
 	return nil
 }
 
+// checkReplicas returns an error unless the region has want replicas that are equal, and that agree
+// with the scheduler's record r.
 func checkReplicas(r *cluster.RegionInfo, replicas []replicaState, want int) error {
 	if len(r.Region.Peers) != want || len(replicas) != want {
 		return fmt.Errorf("region %d should have %d replicas", r.Region.ID, want)
 	}
 	for _, s := range replicas {
+		changesMembers := len(s.Learners) > 0 || s.Joint != nil
 		switch {
-		case s.Region.Epoch != r.Region.Epoch || len(s.Learners) > 0 || s.Joint != nil || s.Installing:
+		case s.Region.Epoch != r.Region.Epoch || changesMembers || s.Installing:
 			return fmt.Errorf("region %d is still changing", r.Region.ID)
 		case r.Leader == region.Peer{}, s.Peer == r.Leader && !s.Leads():
 			return fmt.Errorf("the scheduler doesn't know the leader of region %d", r.Region.ID)
@@ -573,6 +591,8 @@ func (m *machine) replicas() (states []replicaState, err error) {
 		}
 		states = append(states, replicaState{v, sum})
 	}
+
+	// Each key must belong to a replica.
 	for _, cf := range engine.ClientCFs {
 		it, err := data.Iterator(cf, engine.IterOptions{})
 		if err != nil {

@@ -20,7 +20,8 @@ import (
 	"google.golang.org/grpc"
 )
 
-// minDelay keeps a retry without a pause from stopping virtual time.
+// minDelay is the least delay of a packet. With no delay at all, a client that retries without a
+// pause would never wait, and virtual time would stand still.
 const minDelay = 50 * time.Microsecond
 
 // network connects machines, which are named by their IP addresses.
@@ -48,7 +49,7 @@ func newNetwork(random *rand.Rand) *network {
 	}
 }
 
-// cut holds back what is sent on a link from now on, for d.
+// cut blocks one direction of a link for d. What is sent meanwhile arrives when the cut ends.
 func (n *network) cut(from, to string, d time.Duration) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -74,13 +75,15 @@ func (n *network) bytesBetween(prefix string) (total int) {
 	return total
 }
 
-// arrival returns when bytes that are sent now arrive. It needs mu.
+// arrival returns when bytes that are sent now arrive: after all cuts of the link have ended, plus
+// a random delay. The caller must hold n.mu.
 func (n *network) arrival(from, to string) time.Time {
 	at := time.Now()
 	for _, l := range []link{{from, to}, {from, anyMachine}, {anyMachine, to}} {
 		at = later(at, n.cutUntil[l])
 	}
-	return at.Add(minDelay + time.Duration(n.random.Int64N(int64(n.maxDelay)+1)))
+	jitter := time.Duration(n.random.Int64N(int64(n.maxDelay) + 1))
+	return at.Add(minDelay + jitter)
 }
 
 func later(a, b time.Time) time.Time {
@@ -134,6 +137,8 @@ func (s *sockets) dialOptions() []grpc.DialOption {
 	return []grpc.DialOption{grpc.WithContextDialer(s.dial)}
 }
 
+// dial connects to a listener. Like TCP's handshake, it first waits until both directions of the
+// link work.
 func (s *sockets) dial(ctx context.Context, addr string) (net.Conn, error) {
 	to, _, _ := net.SplitHostPort(addr)
 	s.mu.Lock()
@@ -148,6 +153,8 @@ func (s *sockets) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if l == nil || s.closed {
 		return nil, syscall.ECONNREFUSED
 	}
+
+	// near is the end of the dialer, and far is the end that the listener accepts.
 	near := &virtualConn{owner: s, wake: make(chan struct{}, 1)}
 	far := &virtualConn{owner: l.owner, wake: make(chan struct{}, 1)}
 	near.peer, far.peer = far, near
@@ -191,6 +198,8 @@ func (l *virtualListener) Close() error {
 	return nil
 }
 
+// close closes the listener, and the connections that it has not accepted yet. The caller must hold
+// the network's mutex.
 func (l *virtualListener) close() {
 	if l.owner.listeners[l.addr] != l {
 		return
@@ -211,12 +220,12 @@ type virtualConn struct {
 	owner    *sockets
 	peer     *virtualConn
 	inbox    []packet
-	broken   error     // why this end can't be used any more
-	deadline time.Time // for reads
-	wake     chan struct{}
+	broken   error         // why this end can't be used any more
+	deadline time.Time     // for reads
+	wake     chan struct{} // wakes a waiting Read
 }
 
-// packet is the bytes of a write, or without bytes the end of the connection.
+// packet has the bytes of one write. A packet with nil data marks the end of the connection.
 type packet struct {
 	data    []byte
 	arrives time.Time
@@ -229,6 +238,7 @@ func (c *virtualConn) signal() {
 	}
 }
 
+// send puts a packet into the inbox of the other end. The caller must hold the network's mutex.
 func (c *virtualConn) send(data []byte) {
 	if c.broken != nil || c.peer.broken != nil {
 		return
@@ -269,8 +279,9 @@ func (c *virtualConn) Read(p []byte) (int, error) {
 	}
 }
 
-// tryRead reads what has arrived. If that is nothing, it returns the time of the next attempt,
-// which is zero if there is no such time.
+// tryRead reads what has arrived, without waiting. If nothing has arrived, next is the time at
+// which Read should try again: the arrival of the first packet, or the deadline. If next is zero,
+// Read waits only for c.wake.
 func (c *virtualConn) tryRead(p []byte) (n int, next time.Time, err error) {
 	c.owner.mu.Lock()
 	defer c.owner.mu.Unlock()
@@ -305,7 +316,7 @@ func (c *virtualConn) Close() error {
 }
 
 func (c *virtualConn) close() {
-	c.send(nil)
+	c.send(nil) // the other end reads io.EOF
 	c.broken = net.ErrClosed
 	c.signal()
 	delete(c.owner.conns, c)

@@ -1,5 +1,5 @@
-// A stall is a fault: while nothing fails, no transaction waits for a timeout. These tests run
-// whole nodes and the real client in virtual time.
+// How transactions wait for locks. While nothing fails, no wait may end by a timeout, and no lock
+// may expire. These tests run whole nodes and the real client in virtual time.
 //
 //	make stress NAME=waits RUNS=300
 
@@ -30,6 +30,8 @@ import (
 // lockTTL is how long the client's locks live without a heartbeat.
 const lockTTL = 3 * time.Second
 
+// TestNothingStallsWithoutFaults calls runWithoutFaults once for each seed. With enough runs, it
+// also requires that waits have ended in each interesting way.
 func TestNothingStallsWithoutFaults(t *testing.T) {
 	waits := map[string]int{}
 	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
@@ -57,8 +59,9 @@ func TestNothingStallsWithoutFaults(t *testing.T) {
 	}
 }
 
-// runWithoutFaults lets clients contend for a few keys, in both modes and in any order, while the
-// regions split and get other leaders. No message is lost, and no process dies.
+// runWithoutFaults lets optimistic and pessimistic transactions contend for a few keys, in any
+// order. Meanwhile the regions split and get other leaders. No message is lost, and no process
+// dies.
 func (s *simulation) runWithoutFaults() {
 	random := s.newRandom()
 	s.watcher = newServerInvariants(s.t)
@@ -66,6 +69,9 @@ func (s *simulation) runWithoutFaults() {
 	s.start(3, Config{With: someOf(random, extras, 0.2)}, balance.Options{})
 	changes := newNemesis(s, []string{"split", "transfer"})
 	changes.kv, changes.sockets = s.connect("10.0.3.1", client.Options{})
+
+	// Begin with up to five regions, led by random stores. Changes have no duration, and a split
+	// needs no machine.
 	for range random.IntN(5) {
 		changeKinds["split"](changes, nil, 0)
 		time.Sleep(time.Second)
@@ -96,7 +102,8 @@ func (s *simulation) runWithoutFaults() {
 	s.assertNoTimeouts()
 }
 
-// forbidExpiry is an interceptor for clients that are all alive.
+// forbidExpiry is a gRPC interceptor that fails the test if a lock is rolled back because it has
+// expired. Use it only if no client dies.
 func (c *virtualCluster) forbidExpiry(
 	ctx context.Context, method string, req, res any, conn *grpc.ClientConn, send grpc.UnaryInvoker,
 	opts ...grpc.CallOption,
@@ -109,7 +116,8 @@ func (c *virtualCluster) forbidExpiry(
 	return err
 }
 
-// lockWaits returns how the waits for locks have ended in all stores, such as "lock released".
+// lockWaits counts the waits for locks in all stores. A key of the result is the kind of request
+// and the outcome of its wait, such as "lock released".
 func (c *virtualCluster) lockWaits() map[string]int {
 	waits := map[string]int{}
 	for _, m := range c.machines {
@@ -120,6 +128,7 @@ func (c *virtualCluster) lockWaits() map[string]int {
 				continue
 			}
 			for _, metric := range family.GetMetric() {
+				// The labels are sorted by their names.
 				outcome := metric.GetLabel()[0]
 				request := metric.GetLabel()[1]
 				waits[request.GetValue()+" "+outcome.GetValue()] += int(metric.GetCounter().GetValue())
@@ -137,7 +146,8 @@ func (c *virtualCluster) assertNoTimeouts() {
 	}
 }
 
-// startRegions starts three stores with regions that begin at the bounds. Machine i leads region i.
+// startRegions starts three stores, splits the region at the bounds, and returns a client. Machine
+// i leads region i, in the order of the keys. The key "0" is in the first region.
 func (c *virtualCluster) startRegions(bounds ...string) *client.Client {
 	c.network.maxDelay = 2 * time.Millisecond
 	c.start(3, Config{}, balance.Options{})
@@ -167,7 +177,7 @@ func (m *machine) lead(key string) {
 					return nil
 				}
 				peer, _ := v.Region.PeerOn(m.id())
-				_ = other.store().TransferLeader(m.c.ctx, v.Region.ID, peer.ID) // the next look shows it
+				_ = other.store().TransferLeader(m.c.ctx, v.Region.ID, peer.ID) // await checks again
 			}
 		}
 		return errors.New("another machine leads")
@@ -236,6 +246,8 @@ func (b bank) run(c *virtualCluster) (rate float64, slowest time.Duration) {
 	return bankClients * transfers / took.Seconds(), slices.Max(longest)
 }
 
+// Whatever the mix of clients, a bank must reach half of the rate of purely optimistic clients, and
+// no transfer may take as long as a lock lives.
 func TestBankInEachMixOfModesAndOrders(t *testing.T) {
 	banks := []bank{{pessimistic: 0}, {pessimistic: bankClients}, {pessimistic: bankClients / 2}}
 	if !testing.Short() {
@@ -260,6 +272,8 @@ func TestBankInEachMixOfModesAndOrders(t *testing.T) {
 	}
 }
 
+// Two transactions lock the same two keys, in different regions. Each uses a single call, and they
+// name the keys in opposite orders.
 func TestSameKeysInOneCallDontDeadlock(t *testing.T) {
 	a, z := []byte("a"), []byte("z")
 	inVirtualTime(t, 1, func(c *virtualCluster) {
@@ -279,7 +293,12 @@ func TestSameKeysInOneCallDontDeadlock(t *testing.T) {
 	})
 }
 
-// W holds z and waits for a, which passes from H to V. Then V wants z, which is on another store.
+// Three transactions take part: the first holder H, V and W.
+//
+// H holds a, and W holds z, which is on another store. V and W wait for a. H ends, and V gets a, so
+// W now waits for V. Then the test may move the leader of a's region, or the deadlock detector,
+// which is on the leader of the first region. Finally V asks for z, which closes the cycle. W must
+// fail soon, although the lock that it waits for has changed its holder.
 func TestDeadlockIsFoundSoonAfterAChange(t *testing.T) {
 	a, z := []byte("a"), []byte("z")
 	changes := map[string]func(*virtualCluster){
@@ -317,7 +336,8 @@ func TestDeadlockIsFoundSoonAfterAChange(t *testing.T) {
 	}
 }
 
-// P locks a, then z. In between, a younger optimistic transaction begins to commit both.
+// The pessimistic transaction P locks a, then z. In between, the younger optimistic transaction O
+// begins to commit both keys. O must fail with a conflict, and must not delay P for long.
 func TestCommitGivesWayToAPessimisticTransaction(t *testing.T) {
 	a, z := []byte("a"), []byte("z")
 	inVirtualTime(t, 1, func(c *virtualCluster) {
@@ -329,15 +349,16 @@ func TestCommitGivesWayToAPessimisticTransaction(t *testing.T) {
 		require.NoError(c.t, o.Set(z, nil))
 		committed := make(chan error, 1)
 		go func() { committed <- o.Commit(c.ctx) }()
-		time.Sleep(8 * time.Millisecond)
+		time.Sleep(8 * time.Millisecond) // a few message delays, so that the commit is under way
 		took := timeOf(func() { assert.NoError(c.t, p.LockKeys(c.ctx, z)) })
 		assert.Less(c.t, took, 100*time.Millisecond)
 		assert.True(c.t, client.IsConflict(<-committed), "the commit has a conflict")
 	})
 }
 
-// The oldest transaction wants a and b, which are in one region. Younger ones want one of them
-// each.
+// The oldest transaction locks a and b, which are in one region. Six clients keep running younger
+// transactions, which lock only a or only b. The oldest transaction must not starve: at most six
+// transactions, as many as there are clients, may commit while it waits.
 func TestOldestTransactionGetsTwoHotKeys(t *testing.T) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		kv := c.startRegions()
@@ -368,6 +389,9 @@ func TestOldestTransactionGetsTwoHotKeys(t *testing.T) {
 	})
 }
 
+// One call of waiter locks a, and then waits for z for three times the life of a lock. Meanwhile
+// rival wants a, and checks whether waiter is alive. The lock on a must not expire: see
+// forbidExpiry.
 func TestFirstKeysStayLockedWhileACallWaitsForTheLast(t *testing.T) {
 	a, z := []byte("a"), []byte("z")
 	inVirtualTime(t, 1, func(c *virtualCluster) {
@@ -389,6 +413,9 @@ func TestFirstKeysStayLockedWhileACallWaitsForTheLast(t *testing.T) {
 	})
 }
 
+// Fourteen transactions queue for one key, and each holds it for half a second. So the last ones
+// wait for longer than a lock lives. During their wait the region gets another leader. A lock that
+// is granted after such a wait must not count as expired: see forbidExpiry.
 func TestLockHasItsFullLifeAfterAWaitOnTwoStores(t *testing.T) {
 	key := []byte("a")
 	inVirtualTime(t, 1, func(c *virtualCluster) {
@@ -414,6 +441,9 @@ func TestLockHasItsFullLifeAfterAWaitOnTwoStores(t *testing.T) {
 	})
 }
 
+// A new leader needs a timestamp from the scheduler before it allows a fast commit. This leader
+// can't reach the scheduler, so commits must use two phases. Only the first commit may wait for the
+// scheduler.
 func TestStoreWithoutSchedulerCommitsInTwoPhases(t *testing.T) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		kv := c.startRegions("m")

@@ -8,14 +8,15 @@ import (
 	"time"
 )
 
-// repeatedWarning logs the failures of a loop, at most one every waitingInterval. One goroutine
-// uses it.
+// repeatedWarning logs the failures of a loop, at most one every waitingInterval. It is not safe
+// for concurrent use.
 type repeatedWarning struct {
 	log    *slog.Logger
 	logged time.Time
 }
 
-// warn does nothing without an error, or when ctx has ended.
+// warn logs text with args and err. It does nothing if err is nil, if ctx has ended, or if the last
+// warning is too recent.
 func (w *repeatedWarning) warn(ctx context.Context, text string, err error, args ...any) {
 	if err == nil || ctx.Err() != nil || time.Since(w.logged) < waitingInterval {
 		return

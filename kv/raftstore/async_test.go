@@ -19,13 +19,14 @@ import (
 func runAsyncCluster(t *testing.T, test func(c *cluster)) {
 	runCluster(t, nil, func(c *cluster) {
 		c.options = func(o *Options) {
-			log := c.nodes[o.StoreID].engines[0]
+			log := c.nodes[o.StoreID].engines[logEngine]
 			o.AsyncApply = true
 			o.SyncLog = func() error {
 				time.Sleep(time.Millisecond)
 				return log.Write(new(engine.Batch), engine.Synced)
 			}
 		}
+		// The options need c, so they are set only now. Restart the stores with them.
 		for _, n := range c.nodes {
 			n.stop()
 			n.start()
@@ -37,8 +38,10 @@ func runAsyncCluster(t *testing.T, test func(c *cluster)) {
 func TestAsyncWritesSurvivePowerFailure(t *testing.T) {
 	runAsyncCluster(t, func(c *cluster) {
 		leader := c.leader(1, 2, 3)
-		putAll(leader, 8, 20)
+		const clients, puts = 8, 20
+		putAll(leader, clients, puts)
 		acknowledged := leader.dump()
+
 		var crashes sync.WaitGroup
 		for _, n := range c.nodes {
 			crashes.Go(n.crash)
@@ -47,7 +50,7 @@ func TestAsyncWritesSurvivePowerFailure(t *testing.T) {
 		for _, n := range c.nodes {
 			n.start()
 		}
-		c.leader(1, 2, 3).assertValue("k7/9", "19")
+		c.leader(1, 2, 3).assertValue("k7/9", "19") // the last put of the last client
 		c.assertEqualReplicas()
 		assert.Equal(c, acknowledged, leader.dump())
 	})

@@ -1,5 +1,5 @@
-// Background work: syncs, asynchronous apply, and snapshots. It takes long, and must not delay the
-// loop. Each job reports its end to the loop as an event.
+// Background work: syncs, asynchronous apply, and snapshots. Such work takes long, and must not
+// delay the store's loop (loop.go). Each job reports its end to the loop as an event.
 
 package raftstore
 
@@ -39,7 +39,8 @@ func (b *background) stop() {
 	b.jobs.Wait()
 }
 
-// reportEnd reports the end of a job: its event, or an error that stops the store.
+// reportEnd tells the loop that a job has ended. If err is nil, it queues the event e. Otherwise it
+// queues err, which stops the store.
 func (s *RaftStore) reportEnd(e store.Event, err error) {
 	if err != nil {
 		_ = s.queue.add(queued{failure: err})
@@ -88,11 +89,12 @@ func (s *RaftStore) apply(e store.Apply) error {
 	return nil
 }
 
+// sendSnapshot streams a snapshot to another store, and reports the outcome to the loop.
 func (s *RaftStore) sendSnapshot(e store.Stream) {
 	defer e.Source.Close()
 	log := s.log.With("region", e.Header.RegionID, "to_store", e.Header.To.StoreID, "index", e.Header.Position.Index)
 	send := func() error {
-		source := snapshot.NewSource(e.Source, e.Header, 0)
+		source := snapshot.NewSource(e.Source, e.Header, snapshot.DefaultChunkBytes)
 		return s.transport.SendSnapshot(s.background.ctx, e.Header.To.StoreID, source)
 	}
 	err := s.between(beforeStream, send, afterStream)
@@ -122,8 +124,8 @@ func (s *RaftStore) installSnapshot(e store.Install) {
 	s.report(store.InstallEnded{RegionID: e.RegionID, File: e.File, Err: err})
 }
 
-// installFlushBytes is how much of a snapshot may wait in the engine's memory tables, which also
-// take the writes of clients.
+// installFlushBytes is how many bytes of a snapshot are written between two flushes. The writes of
+// clients use the same memory tables of the engine, so a snapshot must not fill these tables.
 const installFlushBytes = 8 << 20
 
 // writeSnapshot writes the content of a received snapshot to the data, and makes it durable.
@@ -133,7 +135,7 @@ func (s *RaftStore) writeSnapshot(e store.Install) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
-	installer := snapshot.NewInstaller(file, e.Header, e.Records, 0)
+	installer := snapshot.NewInstaller(file, e.Header, e.Records, snapshot.DefaultBatchBytes)
 	unflushed := 0
 	for s.background.ctx.Err() == nil {
 		batch, err := installer.Next()
@@ -168,7 +170,9 @@ func (s *RaftStore) saveSnapshot(next func() (snapshot.Chunk, error)) (header sn
 	defer func() { err = errors.Join(err, receiver.Close()) }()
 	complete, err := acceptAll(receiver, next)
 	if err != nil {
-		if complete { // the sender treats the stream as failed, and sends a new snapshot
+		// receiver.Close removes only an incomplete file. A complete file is useless, too, because
+		// the sender treats the stream as failed, and sends a new snapshot.
+		if complete {
 			err = errors.Join(err, s.opts.Snapshots.Remove(receiver.Name()))
 		}
 		return snapshot.Header{}, "", err
@@ -206,8 +210,8 @@ func (s *RaftStore) removeSnapshot(file string) {
 	}
 }
 
-// removeUnused removes the files of all received snapshots except the files in use. A crash leaves
-// such files.
+// removeUnused removes the files of received snapshots, except for the files in used. A crash can
+// leave unused files behind.
 func removeUnused(snapshots snapshot.Storage, used []string) error {
 	files, err := snapshots.List()
 	if err != nil {

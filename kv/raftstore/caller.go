@@ -1,4 +1,5 @@
-// Callers, which wait for an answer of the loop, and the snapshots that they get.
+// A caller is a goroutine that has queued a request, and waits for the answer of the store's loop.
+// This file also has the snapshots that callers get for their reads.
 
 package raftstore
 
@@ -9,12 +10,12 @@ import (
 	"tinykv/kv/region"
 )
 
-// caller waits for the answer to one request. Either the loop answers it or the caller leaves: the
-// first to change state decides.
+// caller waits for the answer to one request. The loop may answer at the same moment at which the
+// caller gives up and leaves. Both try to change state from waiting, and the first one wins.
 type caller struct {
-	reads bool // the answer has a snapshot
-	state atomic.Uint32
-	done  chan answer // has room for the answer
+	reads bool          // the request is a read, so a successful answer has a snapshot
+	state atomic.Uint32 // waiting, answered or left
+	done  chan answer   // is buffered, so the loop never waits
 }
 
 const (
@@ -31,7 +32,8 @@ type answer struct {
 
 func newCaller(reads bool) *caller { return &caller{reads: reads, done: make(chan answer, 1)} }
 
-// answer sends the answer, unless the caller has left.
+// answer calls a and sends its result, unless the caller has left. a is a function so that no
+// snapshot is shared with a caller that has left and would never close it.
 func (c *caller) answer(a func() answer) {
 	if c.state.CompareAndSwap(waiting, answered) {
 		c.done <- a()
@@ -54,11 +56,13 @@ type reader struct {
 	closed atomic.Bool
 }
 
+// share returns the snapshot for one more reader, which must close it.
 func (s *sharedSnapshot) share() engine.Snapshot {
 	s.readers.Add(1)
 	return &reader{sharedSnapshot: s}
 }
 
+// release removes one reader, and closes the engine snapshot after the last reader.
 func (s *sharedSnapshot) release() error {
 	if s.readers.Add(-1) == 0 {
 		return s.Snapshot.Close()
@@ -99,8 +103,8 @@ func (s *regionSnapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 	return value, err
 }
 
-// Iterator implements engine.Snapshot. It returns only keys of the region, and the store's own
-// records: see engine.SafePoint.
+// Iterator implements engine.Snapshot. It returns only keys of the region. The column family Meta
+// is not restricted: it holds the store's own records, and engine.SafePoint reads it.
 func (s *regionSnapshot) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterator, error) {
 	if cf == engine.Meta {
 		return s.Snapshot.Iterator(cf, opts)

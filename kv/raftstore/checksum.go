@@ -1,5 +1,6 @@
-// The driver's part of a consistency check: it computes checksums, and keeps the last one of each
-// region.
+// The part of a consistency check that needs goroutines: RaftStore computes checksums in the
+// background, and keeps the last checksum of each region. replica/checksum.go describes the whole
+// check.
 
 package raftstore
 
@@ -14,7 +15,7 @@ import (
 
 // Checksum is the result of a consistency check on one replica.
 type Checksum struct {
-	Index uint64 // an index in the region's log
+	Index uint64 // the log index at which the checksum was computed
 	Sum   uint64
 	Err   error // the data could not be read
 }
@@ -32,7 +33,7 @@ func (s *RaftStore) CheckConsistency(ctx context.Context, regionID uint64) error
 	return s.propose(ctx, store.CheckConsistency{
 		ID:             s.nextID.Add(1),
 		RequestContext: store.RequestContext{RegionID: regionID},
-	}, 0)
+	}, noData)
 }
 
 // Checksum returns the result of a region's last consistency check; nil if there was none since the

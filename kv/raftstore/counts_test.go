@@ -28,6 +28,7 @@ type traffic struct {
 	messages, entries, heartbeats int
 }
 
+// countingTransport counts the messages that it sends in traffic.
 type countingTransport struct {
 	Transport
 	traffic *traffic
@@ -57,19 +58,22 @@ type slowLog struct {
 func (l slowLog) Write(b *raftlog.Batch, d engine.Durability) error {
 	err := l.Log.Write(b, d)
 	if d == engine.Synced {
-		time.Sleep(800*time.Microsecond + time.Duration(l.random.Int64N(int64(400*time.Microsecond))))
+		jitter := time.Duration(l.random.Int64N(int64(400 * time.Microsecond)))
+		time.Sleep(800*time.Microsecond + jitter)
 	}
 	return err
 }
 
-// putAll lets each client put the given number of pairs, one after the other.
+// putAll runs clients at the same time, and each client does puts one after the other. Put number
+// i of client c writes the value i to the key "k<c>/<i%10>".
 func putAll(leader *node, clients, puts int) {
 	var running sync.WaitGroup
 	for client := range clients {
 		random := rand.New(rand.NewPCG(uint64(client), 9))
 		running.Go(func() {
 			for i := range puts {
-				time.Sleep(50*time.Microsecond + time.Duration(random.Int64N(int64(100*time.Microsecond))))
+				jitter := time.Duration(random.Int64N(int64(100 * time.Microsecond)))
+				time.Sleep(50*time.Microsecond + jitter)
 				assert.NoError(leader.c, leader.write(fmt.Sprintf("k%d/%d", client, i%10), fmt.Sprint(i)))
 			}
 		})
@@ -77,7 +81,7 @@ func putAll(leader *node, clients, puts int) {
 	running.Wait()
 }
 
-// costs are the counters of all stores.
+// costs are the sums of the counters of all stores. last is the highest last index of their logs.
 type costs struct{ logSyncs, dataSyncs, messages, entries, last int }
 
 func (c *cluster) costs(t *traffic) (sum costs) {
@@ -90,6 +94,8 @@ func (c *cluster) costs(t *traffic) (sum costs) {
 	return sum
 }
 
+// A single put costs three syncs, one on each store, and four messages: an append and a response
+// for each follower. The more clients write at once, the more puts share a sync and a message.
 func TestCostsOfAPut(t *testing.T) {
 	for _, x := range []struct {
 		clients, puts   int
@@ -146,7 +152,8 @@ func TestHeartbeatsOfARegion(t *testing.T) {
 		synctest.Wait()
 		sent.mu.Lock()
 		defer sent.mu.Unlock()
-		assert.Equal(c, 50*2*2, sent.heartbeats-before,
+		const rounds, followers, messagesEach = 50, 2, 2
+		assert.Equal(c, rounds*followers*messagesEach, sent.heartbeats-before,
 			"every second tick, each follower gets a heartbeat and answers it")
 	})
 }
@@ -158,7 +165,8 @@ func TestPutsShareNoSyncWithOneEventPerTurn(t *testing.T) {
 	}
 	runCluster(t, options, func(c *cluster) {
 		leader := c.leader(1, 2, 3)
-		putAll(leader, 16, 4)
-		assert.GreaterOrEqual(c, leader.log.Stats().Syncs, 16*4)
+		const clients, puts = 16, 4
+		putAll(leader, clients, puts)
+		assert.GreaterOrEqual(c, leader.log.Stats().Syncs, clients*puts)
 	})
 }

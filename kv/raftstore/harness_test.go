@@ -37,7 +37,13 @@ const (
 	stepLimit = 10 * time.Second // longer than any election
 )
 
-// firstRegion has a peer on each of the stores 1 to n.
+// The indexes in node.engines.
+const (
+	logEngine  = 0
+	dataEngine = 1
+)
+
+// firstRegion has a peer on each of the stores 1 to n. The peer on store i has the id regionID+i.
 func firstRegion(n uint64) region.Region {
 	r := region.Region{ID: regionID, Epoch: region.Epoch{ConfVer: 1, Version: 1}}
 	for id := uint64(1); id <= n; id++ {
@@ -46,6 +52,8 @@ func firstRegion(n uint64) region.Region {
 	return r
 }
 
+// cluster has the stores 1, 2 and 3, with one region. It embeds the test, so it can be passed to
+// assert and require.
 type cluster struct {
 	*testing.T
 	network transport.Memory
@@ -60,7 +68,7 @@ type node struct {
 	id        uint64
 	log, data *mem.Disk
 	snapshots *snapshot.Memory
-	starts    uint64
+	starts    uint64 // counts the starts, so that each start has another seed
 
 	store     *RaftStore // nil: it does not run
 	transport *transport.Transport
@@ -75,8 +83,12 @@ func runCluster(t *testing.T, options func(*Options), test func(c *cluster)) {
 		for id := uint64(1); id <= 3; id++ {
 			random := func(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(id, stream)) }
 			c.nodes[id] = &node{
-				c: c, id: id, log: mem.NewDisk(random(1), mem.Options{}), data: mem.NewDisk(random(2), mem.Options{}),
-				snapshots: snapshot.NewMemory(random(3)), failed: make(chan error, 1),
+				c:         c,
+				id:        id,
+				log:       mem.NewDisk(random(1), mem.Options{}),
+				data:      mem.NewDisk(random(2), mem.Options{}),
+				snapshots: snapshot.NewMemory(random(3)),
+				failed:    make(chan error, 1),
 			}
 			c.nodes[id].start()
 		}
@@ -87,6 +99,7 @@ func runCluster(t *testing.T, options func(*Options), test func(c *cluster)) {
 	})
 }
 
+// start opens the store on the node's disks. It is also the restart after stop or crash.
 func (n *node) start() {
 	n.c.Helper()
 	n.starts++
@@ -95,17 +108,24 @@ func (n *node) start() {
 		require.NoError(n.c, err)
 		n.engines[i] = e
 	}
-	log, err := raftlog.Open(n.engines[0], raftlog.Options{})
+	log, err := raftlog.Open(n.engines[logEngine], raftlog.Options{})
 	require.NoError(n.c, err)
-	require.NoError(n.c, store.Bootstrap(log, n.engines[1], firstRegion(3), n.id))
+	require.NoError(n.c, store.Bootstrap(log, n.engines[dataEngine], firstRegion(3), n.id))
+
 	o := Options{
-		ClusterID: clusterID, StoreID: n.id, Log: log, Data: n.engines[1], Snapshots: n.snapshots, TickInterval: tick,
-		Raft: raft.Config{ReadMode: raft.ReadLease}, Seed: n.id*1000 + n.starts,
-		Clock: func() time.Duration { return time.Since(n.c.begun) },
+		ClusterID:    clusterID,
+		StoreID:      n.id,
+		Log:          log,
+		Data:         n.engines[dataEngine],
+		Snapshots:    n.snapshots,
+		TickInterval: tick,
+		Raft:         raft.Config{ReadMode: raft.ReadLease},
+		Seed:         n.id*1000 + n.starts,
+		Clock:        func() time.Duration { return time.Since(n.c.begun) },
 		Failed: func(err error) {
 			select {
 			case n.failed <- err:
-			default: // a crash looks like a failure
+			default: // an earlier crash, which also calls Failed, may have filled the channel
 			}
 		},
 		Connect: func(s *RaftStore) Transport {
@@ -150,7 +170,7 @@ func (n *node) crash() {
 // cut cuts the links between a store and all others.
 func (c *cluster) cut(id uint64) { c.setLinks(id, (*transport.Transport).Cut) }
 
-// heal restores them.
+// heal restores the links between a store and all others.
 func (c *cluster) heal(id uint64) { c.setLinks(id, (*transport.Transport).Heal) }
 
 func (c *cluster) setLinks(id uint64, set func(*transport.Transport, uint64)) {
@@ -190,6 +210,7 @@ func put(key, value string) *engine.Batch {
 
 func (n *node) write(key, value string) error { return n.writeInTerm(0, key, value) }
 
+// writeInTerm writes a pair, but only if the store leads in this term. Term 0 allows any term.
 func (n *node) writeInTerm(term uint64, key, value string) error {
 	ctx, cancel := context.WithTimeout(n.c.Context(), stepLimit)
 	defer cancel()
@@ -222,7 +243,8 @@ func (n *node) assertValue(key, want string) {
 	}
 }
 
-// leader waits until the stores agree on a leader among them.
+// leader waits until the stores with these ids agree on a leader among them, and returns the
+// leader.
 func (c *cluster) leader(ids ...uint64) *node {
 	c.Helper()
 	deadline := time.Now().Add(stepLimit)
@@ -238,6 +260,7 @@ func (c *cluster) leader(ids ...uint64) *node {
 	return nil
 }
 
+// agree reports whether all the stores follow the store leader, in its present term.
 func (c *cluster) agree(leader uint64, ids []uint64) bool {
 	term := c.nodes[leader].view().Term
 	for _, id := range ids {
@@ -261,7 +284,7 @@ func (n *node) view() replica.View {
 // dump returns all pairs of a store.
 func (n *node) dump() string {
 	n.c.Helper()
-	snap, err := n.engines[1].Snapshot()
+	snap, err := n.engines[dataEngine].Snapshot()
 	require.NoError(n.c, err)
 	defer snap.Close()
 	var b bytes.Buffer

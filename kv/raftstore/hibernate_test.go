@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Reads by lease don't go through the loop. The region must not hibernate meanwhile, because it
-// would lose its lease.
+// Reads by lease don't go through the loop, so the loop could take a region that only serves such
+// reads for idle. The region must not hibernate, because it would lose its lease.
 func TestRegionInUseKeepsItsLease(t *testing.T) {
 	runCluster(t, func(o *Options) { o.HibernateTicks = 30 }, func(c *cluster) {
 		leader := c.leader(1, 2, 3)
@@ -24,7 +24,8 @@ func TestRegionInUseKeepsItsLease(t *testing.T) {
 			leader.assertValue("k", "v")
 			time.Sleep(5 * tick)
 		}
-		time.Sleep(50 * tick)
+
+		time.Sleep(50 * tick) // longer than HibernateTicks
 		_, ok := leader.store.byLease(leader.rc())
 		assert.False(c, ok, "an idle region hibernates without a lease")
 		leader.assertValue("k", "v")

@@ -15,8 +15,9 @@ import (
 	"tinykv/raft"
 )
 
-// slowReader delays one call of Snapshot until a range has been deleted. It then delays the loop,
-// so that the reader continues first.
+// slowReader is an engine that forces a race. Once it is armed, the next call of Snapshot waits
+// until a range has been deleted. The write that deletes the range then sleeps, so that the reader
+// continues before the loop does.
 type slowReader struct {
 	engine.Engine
 	armed   atomic.Bool
@@ -42,6 +43,9 @@ func (e *slowReader) Write(b *engine.Batch, d engine.Durability) error {
 	return err
 }
 
+// A reader checks the lease, and pauses before it takes its engine snapshot. Meanwhile the peer is
+// removed from its region, and its data is deleted. The read must return the old value or an error,
+// and never the emptied data.
 func TestLeaseReadDoesNotSeeTheDestructionOfItsPeer(t *testing.T) {
 	engines := map[uint64]*slowReader{}
 	useSlowReader := func(o *Options) {
@@ -63,6 +67,8 @@ func TestLeaseReadDoesNotSeeTheDestructionOfItsPeer(t *testing.T) {
 		}()
 		synctest.Wait() // the reader has checked the lease
 
+		// Another leader removes the peer. ReportRegion tells the old store, as the scheduler
+		// would.
 		c.cut(old.id)
 		next := c.leader(c.others(old.id)...)
 		time.Sleep(5 * tick)

@@ -33,10 +33,10 @@ type loop struct {
 	*RaftStore
 	core    core
 	callers map[uint64]*caller // by request, until the core answers it
-	events  []queued
-	pending []queued // the suffix of events that the core has not seen yet
-	ended   bool
-	copied  time.Duration // when the counters were copied
+	events  []queued           // the events that were last taken from the queue
+	pending []queued           // the suffix of events that the core has not seen yet
+	ended   bool               // the core has returned the effect Stopped
+	copied  time.Duration      // when copyStats last copied the counters
 }
 
 func newLoop(s *RaftStore, c core) *loop {
@@ -59,6 +59,8 @@ func (l *loop) run() {
 		if hadEffects || len(l.events) > 0 {
 			continue // the effects may cause a next turn
 		}
+
+		// Nothing is left to do. Sleep until an event arrives, or a tick is due.
 		timer.Reset(max(0, l.core.NextTick()-l.now()))
 		select {
 		case <-l.queue.wake:
@@ -81,6 +83,8 @@ func (l *loop) copyStats() {
 	}
 }
 
+// handleEvents passes the pending events to the core: all of them, or only the first with
+// Options.OneEventPerTurn. It remembers the caller of each request.
 func (l *loop) handleEvents() {
 	events := l.pending
 	if len(events) == 0 {
@@ -127,7 +131,8 @@ func (l *loop) turn() bool {
 	return true
 }
 
-// carryOut returns the error of a failed write or read of the engines.
+// carryOut carries out one effect, or starts it in the background. It returns the error of a failed
+// write or read of the engines.
 func (l *loop) carryOut(e store.Effect) error {
 	switch e := e.(type) {
 	case store.Publish:
@@ -211,7 +216,9 @@ func (l *loop) answer(answers []replica.Answer) error {
 		})
 	}
 	if shared != nil {
-		_ = shared.release() // the callers have their answers, and Fail would answer them again
+		// Ignore an error. Returning it would lead to core.Fail, which would answer these callers a
+		// second time.
+		_ = shared.release()
 	}
 	return nil
 }
@@ -226,7 +233,7 @@ func (l *loop) snapshotFor(answers []replica.Answer) (*sharedSnapshot, error) {
 		return nil, err
 	}
 	shared := &sharedSnapshot{Snapshot: snap}
-	shared.readers.Add(1)
+	shared.readers.Add(1) // the loop itself counts as a reader until it has answered all callers
 	return shared, nil
 }
 
@@ -242,7 +249,8 @@ func (l *loop) refuseRest() {
 	}
 }
 
-// stoppedError is the answer of a store that has stopped: the client asks another store.
+// stoppedError is the answer of a store that has stopped. It is a NotLeaderError, so that the
+// client asks another store.
 func stoppedError(e store.Event) error {
 	_, regionID, _ := store.RequestOf(e)
 	return &region.NotLeaderError{RegionID: regionID}

@@ -24,7 +24,9 @@ import (
 	"tinykv/kv/sys/virtualtime"
 )
 
-// script is a core with given turns, and records all calls. The last turn must have Stopped.
+// script is a fake core. Each call of Turn returns the next element of turns, and the last element
+// must have store.Stopped. calls records what the loop does with the core, the log, the transport
+// and the data.
 type script struct {
 	turns    [][]store.Effect
 	calls    []string
@@ -99,7 +101,8 @@ func (d scriptData) Snapshot() (engine.Snapshot, error) {
 	return d.Engine.Snapshot()
 }
 
-// runScript runs the loop until it stops. requests, if not nil, runs at the same time.
+// runScript runs the loop until it stops, and returns the store and the error that Options.Failed
+// has got. The function requests, if not nil, runs while the loop does.
 func runScript(t *testing.T, s *script, requests func(t *testing.T, r *RaftStore)) (r *RaftStore, failure error) {
 	t.Helper()
 	virtualtime.Test(t, func(t *testing.T) {
@@ -130,6 +133,7 @@ func messagesTo(stores ...uint64) (messages []replica.Message) {
 	return messages
 }
 
+// fullTurn returns the effects of a typical turn, with messages before and after the log write.
 func fullTurn() []store.Effect {
 	return []store.Effect{
 		store.Send{Messages: messagesTo(2, 3)},
@@ -143,6 +147,7 @@ func fullTurn() []store.Effect {
 func TestEffectsAreCarriedOutInOrder(t *testing.T) {
 	s := &script{turns: [][]store.Effect{fullTurn(), {store.Stopped{}}}}
 	r, failure := runScript(t, s, nil)
+	// The number after a write is its durability: 0 is engine.Buffered, and 1 is engine.Synced.
 	assert.Equal(t, []string{
 		"turn", "send to [2 3]", "write log, 1", "send to [3 3 2]", "write data, 0", "done", "turn",
 	}, s.calls)
@@ -157,6 +162,9 @@ func TestFailedWriteSkipsTheRestOfTheTurn(t *testing.T) {
 	assert.ErrorIs(t, failure, s.logError)
 }
 
+// Three reads wait, and one of them is cancelled. The core then answers all three in one effect.
+// The loop must take a single engine snapshot. runScript checks that this snapshot is closed in the
+// end, although one caller has left.
 func TestConfirmedReadsShareASnapshot(t *testing.T) {
 	var reads []uint64
 	s := &script{}

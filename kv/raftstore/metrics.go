@@ -22,14 +22,14 @@ const maxRegionGauges = 100
 
 // Metrics counts what a store does. It is a prometheus.Collector.
 type Metrics struct {
-	store atomic.Pointer[RaftStore]
-	core  atomic.Pointer[store.Stats]
+	store atomic.Pointer[RaftStore]   // nil until Open
+	core  atomic.Pointer[store.Stats] // the loop's last copy of the state machine's counters
 
 	turns, logSyncs, dataWrites, dataBytes, dataSyncs prometheus.Counter
 	sent, received                                    prometheus.Counter
 	taken, logDuration, dataDuration                  prometheus.Histogram
 	reads, answers, snapshots                         *prometheus.CounterVec
-	byLease, byIndex, answeredOK                      prometheus.Counter // frequent labels of reads and answers
+	byLease, byIndex, answeredOK                      prometheus.Counter // the most used elements of reads and answers
 }
 
 // NewMetrics returns metrics that start from zero.
@@ -141,6 +141,8 @@ func collectStats(c chan<- prometheus.Metric, stats *store.Stats) {
 	}
 }
 
+// collectViews sends the numbers of peers and leaders, and the gauges of the first maxRegionGauges
+// regions.
 func collectViews(c chan<- prometheus.Metric, views []replica.View) {
 	leaders := 0.0
 	for i, v := range views {

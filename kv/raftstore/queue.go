@@ -1,8 +1,8 @@
-// The queue of events for the loop.
+// The queue of events for the loop. There are three kinds of events:
 //
 //	requests   from clients          above the limit: region.BusyError
 //	messages   from other stores     above the limit: their stream waits
-//	results    of our own work       always accepted; their number is bounded by the work
+//	results    of background jobs    always accepted; the number of jobs is bounded
 //
 // Each kind has its own limit. So messages can't displace requests, and requests can't displace the
 // leader's heartbeats.
@@ -22,8 +22,8 @@ type queued struct {
 	event   store.Event
 	caller  *caller
 	failure error // instead of an event: a background job could not write
-	bytes   int
-	kind    kind
+	bytes   int   // the size of the event's data
+	kind    kind  // result, unless it is set
 }
 
 type kind uint8
@@ -40,7 +40,7 @@ const eventBytes = 256
 
 // queue is bounded and has one reader.
 type queue struct {
-	limit [numKinds]int // bytes; 0: none
+	limit [numKinds]int // in bytes; 0: no limit
 	wake  chan struct{} // has an element if the queue may have events
 
 	mu     sync.Mutex // guards all below
@@ -57,10 +57,11 @@ func newQueue(requestBytes, messageBytes int) *queue {
 	return q
 }
 
-// add queues events of one kind, all or none, so that the next turn has them together. An empty
-// queue accepts events of any size.
-// Errors: region.BusyError above the limit; stoppedError for a request to a closed queue, which
-// ignores all other events.
+// add queues events of one kind. It queues all or none, so that the next turn has them together. If
+// the queue has no event of that kind, it accepts events of any size.
+//
+// Above the limit, add returns a region.BusyError. A closed queue refuses a request with
+// stoppedError, and silently drops other events.
 func (q *queue) add(events ...queued) error {
 	kind := events[0].kind
 	bytes := 0
@@ -76,7 +77,8 @@ func (q *queue) add(events ...queued) error {
 		return nil
 	}
 	limit, used := q.limit[kind], q.bytes[kind]
-	if limit > 0 && used > 0 && used+bytes > limit {
+	exceedsLimit := limit > 0 && used+bytes > limit
+	if exceedsLimit && used > 0 {
 		return &region.BusyError{Reason: "its queue is full"}
 	}
 	q.bytes[kind] += bytes
@@ -90,9 +92,14 @@ func (q *queue) add(events ...queued) error {
 
 // addWaiting is add, but waits while the queue is full. It fails only with the error of ctx.
 func (q *queue) addWaiting(ctx context.Context, events ...queued) error {
-	for q.add(events...) != nil {
+	for {
+		if err := q.add(events...); err == nil {
+			return nil
+		}
 		space := q.awaitSpace()
-		if q.add(events...) == nil { // take came before awaitSpace
+		// Try again before waiting. A take between add and awaitSpace has made room, but has not
+		// closed this channel.
+		if err := q.add(events...); err == nil {
 			return nil
 		}
 		select {
@@ -101,7 +108,6 @@ func (q *queue) addWaiting(ctx context.Context, events ...queued) error {
 			return ctx.Err()
 		}
 	}
-	return nil
 }
 
 // awaitSpace returns a channel that the next take closes.
@@ -138,6 +144,7 @@ func (q *queue) close() []queued {
 	return rest
 }
 
+// signalSpace wakes the goroutines that wait in addWaiting. The caller must hold q.mu.
 func (q *queue) signalSpace() {
 	if q.space != nil {
 		close(q.space)

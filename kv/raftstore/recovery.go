@@ -2,8 +2,10 @@
 // changes its disks while it doesn't run.
 //
 // A follower often has acknowledged writes at the end of its log, without knowing that they are
-// committed. So Rebuild applies more than Raft would. It only raises commit indexes, and the
-// store's own code applies the entries (replay.go).
+// committed. So Rebuild applies more than Raft would. To do so it raises the commit indexes in the
+// logs, and lets the store's ordinary code apply the entries (replay.go).
+//
+// In this file, a "source" is a replica whose data goes into a new region.
 
 package raftstore
 
@@ -29,12 +31,16 @@ const tailBytes = 4 << 20
 // does only what the store would do after a restart. Of the options, only the ids, Log, Data and
 // Snapshots count.
 func Inspect(disks Options) (replicas []recovery.Replica, err error) {
-	peers, err := applyLogs(disks, nil)
+	var noSources map[uint64]bool
+	peers, err := applyLogs(disks, noSources)
 	if err != nil {
 		return nil, err
 	}
 	for _, p := range peers {
-		changing := p.Merging != nil || p.SpareUntil != 0 || p.rangeChange > 0 || p.confChange
+		isFrozen := p.Merging != nil
+		isSpare := p.SpareUntil != 0
+		hasUnappliedChange := p.rangeChange > 0 || p.confChange
+		changing := isFrozen || isSpare || hasUnappliedChange
 		replicas = append(replicas, recovery.Replica{
 			Peer:     p.Peer,
 			Region:   p.Region,
@@ -52,8 +58,10 @@ func Rebuild(disks Options, plan recovery.Plan) error {
 	if err := completeSources(disks, own); err != nil {
 		return err
 	}
+
+	// Create the logs of the new regions.
 	var logs raftlog.Batch
-	stay := map[uint64]bool{}
+	stay := map[uint64]bool{} // the ids of the regions whose peers are not removed
 	for _, r := range own {
 		logs.Create(r.ID, r.start, raft.HardState{Term: r.start.Term, Commit: r.start.Index})
 		stay[r.ID] = true
@@ -64,6 +72,8 @@ func Rebuild(disks Options, plan recovery.Plan) error {
 	if err := disks.Log.Write(&logs, engine.Synced); err != nil {
 		return err
 	}
+
+	// Turn all other peers into tombstones.
 	peers, err := readPeers(disks)
 	if err != nil {
 		return err
@@ -75,6 +85,8 @@ func Rebuild(disks Options, plan recovery.Plan) error {
 			}
 		}
 	}
+
+	// Record the new regions. Their keys are in the engine already.
 	for _, r := range own {
 		if err := disks.Data.Write(recordsBatch(r), engine.Buffered); err != nil {
 			return err
@@ -109,9 +121,11 @@ func ownRegions(plan recovery.Plan, storeID uint64) (own []ownRegion) {
 	return own
 }
 
-// completeSources applies the whole logs of the replicas from which new regions get their data. If
-// a new region has a log already, an interrupted Rebuild has done that, and has left the store in a
-// state that can't be replayed.
+// completeSources applies the whole logs of the replicas from which new regions get their data.
+//
+// It does nothing if a new region has a log already. An earlier Rebuild has then completed the
+// sources, and was interrupted later. That Rebuild may have written only some of its records, so
+// replay must not run on these disks.
 func completeSources(disks Options, own []ownRegion) error {
 	sources := map[uint64]bool{}
 	for _, r := range own {
@@ -142,6 +156,9 @@ func tombstoneBatch(rec replica.Record, own []ownRegion) *engine.Batch {
 			b.DeleteRange(cf, keys.Start, keys.End)
 		}
 	}
+
+	// Walk through the new regions in key order, and delete the gaps between them. rest is the
+	// part of the peer's range that comes after the regions seen so far.
 	rest := rec.Region.Range
 	for _, r := range own {
 		if !r.Range.Overlaps(rest) {
@@ -178,11 +195,12 @@ func recordsBatch(r ownRegion) *engine.Batch {
 	return b
 }
 
-// applyLogs applies the committed entries of all peers, and also the other entries of the sources,
-// and returns the peers. That takes several rounds, because the target of a merge waits for its
-// source.
+// applyLogs applies the committed entries of all peers, and returns the peers. For the regions in
+// sources it also applies the uncommitted entries. It repeats replay until no peer makes progress.
+// One round is not enough: the target of a merge waits for the region that is merged into it, and
+// commitIndex may advance in steps.
 func applyLogs(disks Options, sources map[uint64]bool) ([]storedPeer, error) {
-	var before map[uint64]uint64
+	var before map[uint64]uint64 // by region: the progress after the previous round
 	for {
 		if err := replay(disks); err != nil {
 			return nil, err
@@ -191,6 +209,8 @@ func applyLogs(disks Options, sources map[uint64]bool) ([]storedPeer, error) {
 		if err != nil {
 			return nil, err
 		}
+
+		// Raise the commit indexes of the sources for the next round.
 		var commits raftlog.Batch
 		reached := map[uint64]uint64{}
 		for _, p := range peers {
@@ -224,7 +244,9 @@ type storedPeer struct {
 }
 
 // progress returns a number that changes as long as replay gets the peer further. That is usually
-// the applied index. But an only voter elects itself in each round, which adds an entry.
+// the applied index. But the only voter of a region elects itself in each round and applies a new
+// entry, so its applied index would grow for ever. For such a peer the result is the version of its
+// region.
 func (p *storedPeer) progress() uint64 {
 	if len(p.ConfState.Voters) == 1 {
 		return p.Region.Epoch.Version
@@ -232,12 +254,12 @@ func (p *storedPeer) progress() uint64 {
 	return p.applied
 }
 
-// commitIndex returns up to which index the peer applies its log next, if its data goes into a new
-// region.
+// commitIndex returns the index up to which a source should apply its log in the next round.
 //
-// It stops before a split or a merge that would take effect, since the plan has decided about the
-// ranges. That loses no data: later writes at the old version have no effect, and a write at the
-// new version would have come with a commit index that covers the change.
+// The index stops before a split or a merge that would take effect, because the plan has already
+// decided the ranges. That loses no data. A later write with the old version would have no effect.
+// And a leader proposes a write with the new version only after the change is committed, so this
+// peer would have got a commit index that covers the change.
 func (p *storedPeer) commitIndex() uint64 {
 	switch {
 	case p.rangeChange == 0:
@@ -276,6 +298,8 @@ func readPeers(disks Options) (peers []storedPeer, err error) {
 	return peers, nil
 }
 
+// readLog reads the peer's applied index and the state of its log, and passes each entry that is
+// not applied to note.
 func (p *storedPeer) readLog(log raftlog.Log, data engine.Snapshot) error {
 	applied, _, err := replica.ReadApplied(data, p.Region.ID)
 	if err != nil {
@@ -300,7 +324,7 @@ func (p *storedPeer) readLog(log raftlog.Log, data engine.Snapshot) error {
 	return nil
 }
 
-// note records an entry that is not applied.
+// note records whether an entry that is not applied changes the members or the range.
 func (p *storedPeer) note(e *raft.Entry) error {
 	if e.Type == raft.EntryConfChange {
 		p.confChange = true

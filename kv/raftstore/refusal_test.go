@@ -14,21 +14,27 @@ import (
 	"tinykv/raft"
 )
 
+// The leader gets five changes that it must refuse, each for another reason. Each reason must be
+// counted once in the metrics, and nothing may be applied.
 func TestRefusedChangesAreCountedByReason(t *testing.T) {
 	runCluster(t, nil, func(c *cluster) {
 		n := c.leader(1, 2, 3)
 		ctx := c.Context()
 		others := c.others(n.id)
 		c.cut(others[0])
-		time.Sleep(5 * time.Second)
+		time.Sleep(5 * time.Second) // the leader notices that this follower is silent
+
 		before := n.view()
 		stale := n.rc()
 		stale.RegionEpoch.ConfVer++
 		alive, _ := before.Region.PeerOn(others[1])
-		withoutKey := []command.NewRegion{{ID: 9, PeerIDs: []uint64{91, 92, 93}}}
+		const unknownRegion = 9
+		withoutKey := []command.NewRegion{{ID: unknownRegion, PeerIDs: []uint64{91, 92, 93}}}
+		// The leader can't remove itself (bad_change). Without the follower that is alive, the
+		// leader would have no majority (no_quorum).
 		refusals := map[string]error{
 			"bad_split":       n.store.SplitRegion(ctx, n.rc(), withoutKey),
-			"bad_merge":       n.store.MergeRegion(ctx, before.Region.ID, 9),
+			"bad_merge":       n.store.MergeRegion(ctx, before.Region.ID, unknownRegion),
 			"bad_change":      n.store.ChangePeer(ctx, n.rc(), raft.ConfChangeRemoveNode, before.Peer),
 			"no_quorum":       n.store.ChangePeer(ctx, n.rc(), raft.ConfChangeRemoveNode, alive),
 			"epoch_not_match": n.store.ChangePeer(ctx, stale, raft.ConfChangeRemoveNode, alive),

@@ -16,6 +16,7 @@ import (
 	"tinykv/raft"
 )
 
+// rightID is the id of the region that split creates. Its peer on store i has the id rightID+i.
 const rightID = 20
 
 // split splits the first region at "g", and waits until this store leads both parts.
@@ -43,14 +44,16 @@ func (d hookedData) Snapshot() (engine.Snapshot, error) {
 	return d.Engine.Snapshot()
 }
 
-// A reader pauses after it has checked the lease. Meanwhile the region splits, and the new region
-// leaves the store.
+// A reader of the key "m" pauses after it has checked the lease. Meanwhile the region splits, and
+// the new region, which has "m", leaves the store. The read must fail, and not report a missing
+// key.
 func TestLeaseReadNoticesASplit(t *testing.T) {
 	var before atomic.Pointer[func()]
 	runCluster(t, func(o *Options) { o.Data = hookedData{o.Data, &before} }, func(c *cluster) {
 		n := c.leader(1, 2, 3)
 		require.NoError(c, n.write("m", "1"))
 		require.Eventually(c, func() bool { return n.view().LeaseUntil > n.store.now()+tick }, stepLimit, tick)
+		// This function runs inside the read, just before the read takes its engine snapshot.
 		splitAndMoveAway := func() {
 			n.split()
 			next := c.nodes[c.others(n.id)[0]]
@@ -63,7 +66,8 @@ func TestLeaseReadNoticesASplit(t *testing.T) {
 				rc := next.store.Contexts()[0]
 				return next.store.ChangePeer(c.Context(), rc, raft.ConfChangeRemoveNode, peer) == nil
 			}, stepLimit, tick)
-			// The peer may miss its removal, and this cluster has no scheduler.
+			// The peer may miss its removal. This cluster has no scheduler to tell the store, so
+			// the test does that.
 			n.store.ReportRegion(next.store.views.of(rightID).Region)
 			require.Eventually(c, func() bool { return n.dump() == "" }, stepLimit, tick)
 		}
@@ -73,10 +77,13 @@ func TestLeaseReadNoticesASplit(t *testing.T) {
 	})
 }
 
+// A store leads two regions. In the first region it is the only voter, beside a learner. Close must
+// skip that region, and still transfer the leadership of the second region.
 func TestCloseTransfersLeadershipsToVoters(t *testing.T) {
 	runCluster(t, nil, func(c *cluster) {
 		n := c.leader(1, 2, 3)
 		n.split()
+		// change changes the members of the first region.
 		change := func(kind raft.ConfChangeType, peer region.Peer) {
 			require.Eventually(c, func() bool {
 				return n.store.ChangePeer(c.Context(), n.store.Contexts()[0], kind, peer) == nil

@@ -41,6 +41,8 @@ func replay(disks Options) (err error) {
 	l := newLoop(newRaftStore(o), c)
 	l.transport = noNetwork{}
 	defer l.background.stop()
+
+	// Take turns until the store is idle. If the store fails, o.Failed sets err.
 	for !l.ended {
 		l.pending = l.queue.take(nil)
 		hadEvents := len(l.pending) > 0

@@ -1,4 +1,5 @@
-// Requests: the storage of kv/server, and changes of leaders and members.
+// The requests of a RaftStore: Snapshot and Write, which implement the Storage of kv/server, and
+// the changes of leaders, members and ranges.
 
 package raftstore
 
@@ -15,6 +16,9 @@ import (
 	"tinykv/proto/kvrpcpb"
 	"tinykv/raft"
 )
+
+// noData is the size, for propose, of a request that carries no keys or values of clients.
+const noData = 0
 
 // Snapshot returns a snapshot of the region that contains every write acknowledged before the call.
 // A leader with a lease takes it at once; otherwise the loop confirms first that this peer still
@@ -33,11 +37,16 @@ func (s *RaftStore) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.S
 		s.reportUse(rc.GetRegionId())
 		return s.metered(snap), nil
 	}
+
+	// Without a lease, the loop must confirm the read.
 	s.metrics.byIndex.Inc()
 	a, err := s.confirmRead(ctx, rc)
 	if err != nil {
 		return nil, err
 	}
+
+	// The answer has no range, so take the range from the newest view. The region may have left the
+	// store or changed since the loop has answered.
 	view := s.views.of(rc.GetRegionId())
 	wrongTerm := rc.GetTerm() != 0 && rc.GetTerm() != a.term
 	if view == nil || wrongTerm {
@@ -62,7 +71,8 @@ func (s *RaftStore) Region(ctx context.Context, rc *kvrpcpb.Context) (region.Reg
 	return snap.(*regionSnapshot).region, nil
 }
 
-// confirmRead returns an answer of the loop with a snapshot of the whole engine.
+// confirmRead queues a read and waits for the loop's answer. On success the answer has a
+// snapshot of the whole engine, which the caller must close.
 func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answer, error) {
 	c := newCaller(true)
 	id := s.nextID.Add(1)
@@ -78,7 +88,7 @@ func (s *RaftStore) confirmRead(ctx context.Context, rc *kvrpcpb.Context) (answe
 			s.report(store.Cancel{ID: id, RegionID: read.RegionID})
 			return answer{}, ctx.Err()
 		}
-		a = <-c.done
+		a = <-c.done // too late to leave: the answer is on its way
 	}
 	return a, a.err
 }
@@ -117,8 +127,8 @@ func (s *RaftStore) byLease(rc *kvrpcpb.Context) (engine.Snapshot, bool) {
 // store.ClusterError, another error of package region, or an error of engine.Batch.Check or ctx.
 //
 // When ctx ends, Write still waits until the outcome is known, or until this peer has lost its
-// leadership. So while the caller holds a latch for the write, the write can't take effect behind
-// its back.
+// leadership. The reason is that the caller releases its latches when Write returns. After an
+// earlier return, another request could read the same keys in the same term, and miss the write.
 func (s *RaftStore) Write(ctx context.Context, rc *kvrpcpb.Context, batch *engine.Batch) error {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -143,7 +153,7 @@ func (s *RaftStore) TransferLeader(ctx context.Context, regionID, to uint64) err
 		ID:             id,
 		RequestContext: store.RequestContext{RegionID: regionID},
 		To:             to,
-	}, 0)
+	}, noData)
 }
 
 // ChangePeer adds or removes a peer of a region that this store leads. It returns nil when the
@@ -155,7 +165,7 @@ func (s *RaftStore) ChangePeer(
 	ctx context.Context, rc *kvrpcpb.Context, kind raft.ConfChangeType, peer region.Peer,
 ) error {
 	id := s.nextID.Add(1)
-	return s.propose(ctx, store.ChangePeer{ID: id, RequestContext: contextOf(rc), Type: kind, Peer: peer}, 0)
+	return s.propose(ctx, store.ChangePeer{ID: id, RequestContext: contextOf(rc), Type: kind, Peer: peer}, noData)
 }
 
 // ReplaceVoter promotes a learner and demotes a voter in one joint change. It returns nil when the
@@ -166,7 +176,7 @@ func (s *RaftStore) ReplaceVoter(ctx context.Context, rc *kvrpcpb.Context, voter
 		RequestContext: contextOf(rc),
 		Voter:          voter,
 		Learner:        learner,
-	}, 0)
+	}, noData)
 }
 
 // SplitRegion splits a region that this store leads. It returns nil when the split is applied here.
@@ -177,7 +187,7 @@ func (s *RaftStore) SplitRegion(ctx context.Context, rc *kvrpcpb.Context, region
 		return err
 	}
 	id := s.nextID.Add(1)
-	return s.propose(ctx, store.SplitRegion{ID: id, RequestContext: contextOf(rc), Regions: regions}, 0)
+	return s.propose(ctx, store.SplitRegion{ID: id, RequestContext: contextOf(rc), Regions: regions}, noData)
 }
 
 // MergeRegion merges a region that this store leads into a neighbour, the target, whose peers must
@@ -190,11 +200,12 @@ func (s *RaftStore) MergeRegion(ctx context.Context, regionID, target uint64) er
 		ID:             id,
 		RequestContext: store.RequestContext{RegionID: regionID},
 		Target:         target,
-	}, 0)
+	}, noData)
 }
 
 // ReportRegion passes on the newest state of a region that the scheduler knows. If this store's
-// peer was removed from the region, the store destroys it. The views of such peers are Leaderless.
+// peer was removed from the region, the store destroys the peer. A peer that has missed its removal
+// shows Leaderless in its view, so the caller should ask the scheduler about such peers.
 func (s *RaftStore) ReportRegion(r region.Region) { s.report(store.CurrentRegion{Region: r}) }
 
 // ReportUnknownRegion reports that the scheduler doesn't know a region. holders are the regions
@@ -203,8 +214,8 @@ func (s *RaftStore) ReportUnknownRegion(regionID uint64, holders []region.Region
 	s.report(store.UnknownRegion{RegionID: regionID, Holders: holders})
 }
 
-// propose queues a request and waits for its answer. When ctx ends it cancels the request, and
-// waits for the outcome.
+// propose queues a request and waits for its answer. bytes is the size of the request's data, for
+// the limit of the queue. When ctx ends, propose cancels the request, and waits for the outcome.
 func (s *RaftStore) propose(ctx context.Context, e store.Event, bytes int) error {
 	c := newCaller(false)
 	if err := s.queue.add(queued{event: e, caller: c, kind: request, bytes: bytes}); err != nil {

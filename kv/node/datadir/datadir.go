@@ -31,7 +31,7 @@ type Dir struct {
 	identity Identity
 }
 
-// Wanted is what the caller expects a directory to be.
+// Wanted is what the caller expects a directory to be. Identity explains the fields.
 type Wanted struct {
 	Replicated  bool
 	Engine      string
@@ -84,6 +84,8 @@ func (d *Dir) create(want Wanted) (*Dir, error) {
 		return nil, fmt.Errorf("cannot read the data directory: %w; choose another one", err)
 	}
 	for _, name := range entries {
+		// A crash during an earlier create may have left the temporary file. Nothing else is
+		// allowed.
 		if name != identityName+atomicfile.TempSuffix {
 			return nil, fmt.Errorf(
 				"%s is not a data directory: it has no %s, but holds %s; choose another one, or an empty one",
@@ -106,8 +108,8 @@ func (d *Dir) create(want Wanted) (*Dir, error) {
 // Identity returns what IDENTITY says.
 func (d *Dir) Identity() Identity { return d.identity }
 
-// Engine returns the directory of the data. It may not exist yet, and neither may the directories
-// below.
+// Engine returns the directory of the data. Open doesn't create this directory, nor any other path
+// that the following methods return.
 func (d *Dir) Engine() string { return d.file(engineName) }
 
 // Scheduler returns the directory of the scheduler that runs in the process of a standalone store.
@@ -129,7 +131,7 @@ func (d *Dir) Spare() string { return d.file("SPARE") }
 // failed stores.
 func (d *Dir) Recovery() string { return d.file(recoveryName) }
 
-// Join saves the ids of the store. Call it before the store uses them: see invariant 3.
+// Join saves the ids of the store. Call it before the store uses them: see invariant 3 in doc.go.
 func (d *Dir) Join(ids IDs) error {
 	id := d.identity
 	id.IDs = ids
@@ -138,7 +140,7 @@ func (d *Dir) Join(ids IDs) error {
 
 func (d *Dir) save(id Identity) error {
 	err := atomicfile.Write(d.fs, d.file(identityName), id.encode())
-	if errors.Is(err, syscall.ENOSPC) { // the node has one remedy for all files of a full disk
+	if errors.Is(err, syscall.ENOSPC) { // node.Start adds the advice about a full disk
 		return fmt.Errorf("cannot write the data directory: %w", err)
 	}
 	if err != nil {

@@ -1,3 +1,5 @@
+// Opening new, existing, foreign and damaged data directories.
+
 package datadir
 
 import (
@@ -62,6 +64,8 @@ func TestIdentitySurvivesReopening(t *testing.T) {
 	assert.True(t, want.Joined())
 }
 
+// A crash while IDENTITY is written leaves a torn temporary file. Open must ignore that file, in a
+// new directory and in an existing one.
 func TestCrashWhileIdentityIsWritten(t *testing.T) {
 	path := t.TempDir()
 	torn := filepath.Join(path, identityName+atomicfile.TempSuffix)
@@ -73,12 +77,14 @@ func TestCrashWhileIdentityIsWritten(t *testing.T) {
 }
 
 func TestRefusedDirectoryIsUnchanged(t *testing.T) {
+	// The contents of IDENTITY for a standalone store, and for a store of a cluster.
 	alone := string(Identity{Engine: "pebble", IDs: someIDs}.encode())
 	member := string(Identity{Replicated: true, Engine: "pebble", IDs: IDs{ClusterID: 1, StoreID: 2}}.encode())
 	for _, c := range []struct {
-		name, file, content string
-		wanted              Wanted
-		says                string
+		name          string
+		file, content string // the only file in the directory
+		wanted        Wanted
+		says          string // a part of the error
 	}{
 		{"other files", "letter.txt", "dear", standalone, "holds letter.txt"},
 		{"no identity", "engine/000001.log", "", standalone, "holds engine"},

@@ -39,7 +39,7 @@ type IDs struct {
 type Identity struct {
 	Replicated  bool   // one of several stores; false: a standalone store with its own scheduler
 	Engine      string // name of the engine that wrote it
-	LogInEngine bool   // the raft log is in such an engine, too, and not in segments
+	LogInEngine bool   // the raft log is in a second engine of that kind, and not in segments
 	IDs                // zero until the store joins a cluster
 }
 
@@ -62,7 +62,8 @@ var errDamaged = errors.New("is damaged: choose another directory; a new store g
 
 // decodeIdentity reads the content of IDENTITY. Its errors complete the sentence "the file ...".
 func decodeIdentity(data []byte) (Identity, error) {
-	var version struct{ Format int } // comes first: a file of another format may have its checksum elsewhere
+	// Check the format before the checksum: another format may compute its checksum differently.
+	var version struct{ Format int }
 	if _, err := toml.Decode(string(data), &version); err != nil || version.Format < 1 {
 		return Identity{}, errDamaged
 	}
@@ -71,6 +72,7 @@ func decodeIdentity(data []byte) (Identity, error) {
 			"has format %d, this version of TinyKV reads format %d: run the version that wrote it, or "+
 				"choose another directory", version.Format, format)
 	}
+
 	var file struct {
 		Engine, Checksum string
 		Replicated       bool
@@ -79,7 +81,7 @@ func decodeIdentity(data []byte) (Identity, error) {
 		ClusterID   quoted `toml:"cluster_id"`
 		StoreID     quoted `toml:"store_id"`
 	}
-	covered, _, _ := bytes.Cut(data, []byte("checksum = "))
+	covered, _, _ := bytes.Cut(data, []byte("checksum = ")) // the bytes that the checksum covers
 	if _, err := toml.Decode(string(data), &file); err != nil || file.Checksum != checksum(covered) {
 		return Identity{}, errDamaged
 	}

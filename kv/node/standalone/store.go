@@ -21,7 +21,7 @@ type Options struct {
 	Peer      region.Peer // the only peer of the region
 	Region    region.Region
 
-	Wrote func(bytes int, took time.Duration) // is called after each write to the engine; nil: none
+	Wrote func(bytes int, took time.Duration) // is called after each successful write; may be nil
 }
 
 // Storage serves one region from one engine. Its methods may be called from any goroutine.
@@ -131,8 +131,8 @@ func (s *Storage) checkKeys(batch *engine.Batch) error {
 	for op := range batch.Ops() {
 		inside := held.Range.Contains(op.Key)
 		if op.Kind == engine.OpDeleteRange {
-			whole := region.Range{Start: op.Key, End: op.Value}
-			inside = whole.IsEmpty() || held.Range.Intersect(whole).Equal(whole)
+			deleted := region.Range{Start: op.Key, End: op.Value}
+			inside = deleted.IsEmpty() || held.Range.Intersect(deleted).Equal(deleted)
 		}
 		if !inside {
 			return &region.KeyNotInRegionError{Key: op.Key, RegionID: held.ID, Range: held.Range}
@@ -152,7 +152,8 @@ func (s *Storage) Contexts() []*kvrpcpb.Context {
 	}}
 }
 
-// Region returns the region that a request is for. Errors come from Snapshot.
+// Region returns the region that a request is for. It checks the request as Snapshot does, and
+// returns the same errors for a wrong context.
 func (s *Storage) Region(_ context.Context, rc *kvrpcpb.Context) (region.Region, error) {
 	return s.opts.Region, s.check(rc)
 }

@@ -1,3 +1,6 @@
+// Which requests a standalone store refuses. The store under test belongs to cluster 7, and has the
+// peer me of the region held.
+
 package standalone
 
 import (
@@ -62,7 +65,7 @@ func TestRequestsWithAWrongContextAreRefused(t *testing.T) {
 		{"correct", func(*kvrpcpb.Context) {}, nil},
 		{"no cluster, as old clients send", func(rc *kvrpcpb.Context) { rc.ClusterId = 0 }, nil},
 		{"no peer, as simple clients send", func(rc *kvrpcpb.Context) { rc.Peer = nil }, nil},
-		{"other cluster", func(rc *kvrpcpb.Context) { rc.ClusterId = 8 }, &ClusterError{8, 7}},
+		{"other cluster", func(rc *kvrpcpb.Context) { rc.ClusterId = 8 }, &ClusterError{Requested: 8, Actual: 7}},
 		{"other store", func(rc *kvrpcpb.Context) { rc.Peer.StoreId = 9 },
 			&region.StoreNotMatchError{Requested: 9, Actual: 1}},
 		{"other region", func(rc *kvrpcpb.Context) { rc.RegionId = 5 }, &region.NotFoundError{RegionID: 5}},
@@ -110,7 +113,7 @@ func TestWritesOutsideTheRegionAreRefused(t *testing.T) {
 		{start: "", end: "c", ranged: true},
 	} {
 		b := &engine.Batch{}
-		b.Put(engine.Default, []byte("c"), nil)
+		b.Put(engine.Default, []byte("c"), nil) // a valid operation comes first
 		if c.ranged {
 			b.DeleteRange(engine.Default, []byte(c.start), []byte(c.end))
 		} else {

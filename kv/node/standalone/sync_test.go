@@ -24,10 +24,11 @@ import (
 func withSlowSync(t *testing.T, f func(t *testing.T, s *Storage, resume func())) int64 {
 	var syncs atomic.Int64
 	virtualtime.Test(t, func(t *testing.T) {
-		var open atomic.Bool
+		var holdSyncs atomic.Bool // false while the engine opens and closes
 		resumed := make(chan struct{})
 		disk := errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
-			if open.Load() && (op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData) {
+			isSync := op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData
+			if holdSyncs.Load() && isSync {
 				syncs.Add(1)
 				<-resumed
 			}
@@ -36,9 +37,12 @@ func withSlowSync(t *testing.T, f func(t *testing.T, s *Storage, resume func()))
 		e, err := pebble.Open("data", pebble.Options{FS: disk})
 		require.NoError(t, err)
 		synctest.Wait()
-		open.Store(true)
-		f(t, New(e, Options{ClusterID: 7, Peer: me, Region: held}), func() { close(resumed) })
-		open.Store(false)
+
+		holdSyncs.Store(true)
+		s := New(e, Options{ClusterID: 7, Peer: me, Region: held})
+		resume := func() { close(resumed) }
+		f(t, s, resume)
+		holdSyncs.Store(false)
 		require.NoError(t, e.Close())
 	})
 	return syncs.Load()

@@ -1,6 +1,6 @@
 // Package statusapi holds the JSON that a store exchanges on its status address. Package node
-// serves that address, and the tools for people call it. Both import this package, so a store
-// doesn't depend on a tool.
+// serves that address, and the command-line tools call it. Both import this package, so a
+// store doesn't depend on a tool.
 //
 //	GET /status                          Status
 //	GET /recovery, POST /recovery/...    RecoveryState

@@ -4,11 +4,13 @@ package statusapi
 
 import "tinykv/kv/raftstore/recovery"
 
-// RecoveryState is the answer of a store to GET /recovery, and the body of the requests below that
-// path.
+// RecoveryState is the answer of a store to GET /recovery. It is also the body of POST
+// /recovery/stop and POST /recovery/resume.
 type RecoveryState struct {
 	ClusterID, StoreID uint64
-	Stop               uint64 // identifies this stop of the store; later stops have higher ones; 0 while it runs
-	Replicas           []recovery.Replica
-	Plan               *recovery.Plan // in the request to resume
+	// Stop identifies the run of the recovery that has stopped the store. A later run has a higher
+	// number. Stop is 0 while the store runs.
+	Stop     uint64
+	Replicas []recovery.Replica // only in the answer to GET
+	Plan     *recovery.Plan     // only in the request to resume
 }

@@ -21,9 +21,9 @@ type Status struct {
 	DataDir   string         `json:"data_dir"`
 	ClusterID uint64         `json:"cluster_id"`
 	StoreID   uint64         `json:"store_id"`
-	Store     string         `json:"store"`
-	Scheduler string         `json:"scheduler"`
-	Status    string         `json:"status"`
+	Store     string         `json:"store"`     // the address that clients dial
+	Scheduler string         `json:"scheduler"` // an address of the scheduler
+	Status    string         `json:"status"`    // the address of the status page
 	Regions   []RegionStatus `json:"regions"`
 }
 
@@ -38,8 +38,8 @@ type RegionStatus struct {
 	Role        string   `json:"role"` // leader, follower, pre-candidate or candidate
 	Committed   uint64   `json:"committed"`
 	Applied     uint64   `json:"applied"`
-	Truncated   uint64   `json:"truncated"` // the log begins after this index
-	Last        uint64   `json:"last"`
+	Truncated   uint64   `json:"truncated"`            // the log begins after this index
+	Last        uint64   `json:"last"`                 // the index of the last entry in the log
 	Installing  bool     `json:"installing,omitempty"` // the replica is installing a snapshot
 
 	Checksum Checksum `json:"checksum,omitzero"`
@@ -51,7 +51,7 @@ type RegionStatus struct {
 
 // Checksum is the result of the last consistency check on one replica.
 type Checksum struct {
-	Index uint64 `json:"index"`
+	Index uint64 `json:"index"`           // the log index at which the checksum was computed
 	Sum   string `json:"sum,omitempty"`   // hexadecimal
 	Error string `json:"error,omitempty"` // why the data could not be read
 }
