@@ -9,14 +9,15 @@ import (
 	"tinykv/kv/engine"
 )
 
-// wait is work that needs the disk. At most one of each kind runs at a time.
+// wait is a kind of work that needs the disk. At most one piece of work of each kind runs at a
+// time, so RaftStore.waits has one start time for each kind.
 type wait int
 
 const (
-	turnEffects wait = iota
-	applyTask
-	logSync
-	dataSync
+	turnEffects wait = iota // the loop carries out the effects of a turn
+	applyTask               // asynchronous apply
+	logSync                 // a sync of the raft log in the background
+	dataSync                // a sync of the data
 	numWaits
 )
 

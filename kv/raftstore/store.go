@@ -44,7 +44,7 @@ type Options struct {
 	Connect func(s *RaftStore) Transport
 
 	TickInterval time.Duration // 0: 100 ms
-	Raft         raft.Config   // HeartbeatTicks 0: 2
+	Raft         raft.Config   // if HeartbeatTicks is 0, it is defaultHeartbeatTicks
 	Limits       replica.Limits
 	// HibernateTicks is the number of ticks without a request after which a region hibernates; 0:
 	// never. See store.Config.
@@ -118,7 +118,7 @@ func (o Options) withDefaults() Options {
 type RaftStore struct {
 	opts      Options
 	transport Transport
-	opened    time.Duration // on the clock
+	opened    time.Duration // the value of opts.Clock at Open
 	metrics   *Metrics
 	log       *slog.Logger
 
@@ -150,7 +150,8 @@ func Open(o Options) (*RaftStore, error) {
 		CheckFollowerStores: true,
 		AsyncApply:          o.AsyncApply,
 		AsyncLogWrites:      o.SyncLog != nil,
-		// The heartbeats of stores renew no lease, and they are most of what an idle store does.
+		// Heartbeats between stores are half as frequent as Raft's. They renew no lease, so they
+		// can be rare, and they are most of the work of an idle store.
 		StoreHeartbeatTicks: 2 * o.Raft.HeartbeatTicks,
 	})
 	if err != nil {
@@ -193,7 +194,7 @@ func (s *RaftStore) Receive(ctx context.Context, _ uint64, messages []replica.Me
 			events[i].bytes += len(entry.Data)
 		}
 	}
-	_ = s.queue.addWaiting(ctx, events...) // raft repeats what is lost
+	_ = s.queue.addWaiting(ctx, events...) // an error drops the messages, and Raft sends them again
 }
 
 // ReceiveSnapshot implements transport.Handler.
@@ -240,22 +241,22 @@ func (s *RaftStore) Close() {
 	})
 }
 
-// transferLeaders transfers all leaderships, and waits until the other stores have them. It skips a
-// region that refuses.
+// transferLeaders transfers all leaderships, and waits until the other stores have them or ctx
+// ends. It doesn't wait for a region that has no other voter, or that refuses the transfer.
 func (s *RaftStore) transferLeaders(ctx context.Context) {
 	for {
 		changed := s.Changed()
-		leads := false
+		transferring := false
 		for _, v := range s.Views() {
 			to, ok := successor(v)
 			if !ok {
 				continue
 			}
 			if err := s.TransferLeader(ctx, v.Region.ID, to.ID); err == nil {
-				leads = true
+				transferring = true
 			}
 		}
-		if !leads {
+		if !transferring {
 			return
 		}
 		select {

@@ -1,3 +1,6 @@
+// Reads, writes, crashes and snapshots on three stores with one region (harness_test.go), and the
+// limits of the queue.
+
 package raftstore
 
 import (
@@ -76,6 +79,8 @@ func TestAcknowledgedWritesSurviveAPowerFailureOfAllStores(t *testing.T) {
 	})
 }
 
+// The old leader is cut off, and the others elect a new leader, which changes the key. The old
+// leader must then refuse reads and writes. A write that it has proposed while cut off must fail.
 func TestIsolatedLeaderServesNothingStale(t *testing.T) {
 	runCluster(t, nil, func(c *cluster) {
 		old := c.leader(1, 2, 3)
@@ -140,8 +145,9 @@ func TestRequestsWithAWrongContextAreRefused(t *testing.T) {
 			{func(rc *kvrpcpb.Context) { rc.Peer.Id = 99 }, &region.PeerNotMatchError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.Version++ }, &region.EpochNotMatchError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch = nil }, &region.MissingEpochError{}},
-			// The loop doesn't compare the epoch 0/0. Such a request would not notice a merge, and
-			// commit fast below the source's reads.
+			// The epoch 0/0 must be refused, because the loop would skip the comparison of epochs.
+			// The request would then not notice a merge, and a fast commit could get a timestamp
+			// below the reads that the merge's source has served.
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.ConfVer, rc.RegionEpoch.Version = 0, 0 },
 				&region.MissingEpochError{}},
 			{func(rc *kvrpcpb.Context) { rc.RegionEpoch.Version = 0 }, &region.EpochNotMatchError{}},
@@ -179,7 +185,7 @@ func TestStoreWithAFailedDiskAcknowledgesNothing(t *testing.T) {
 func TestCloseAnswersAllRequestsAndTransfersLeadership(t *testing.T) {
 	runCluster(t, nil, func(c *cluster) {
 		leader := c.leader(1, 2, 3)
-		closing := *leader // stop forgets the store
+		closing := *leader // a copy, because stop sets leader.store to nil
 		var requests sync.WaitGroup
 		for i := range 100 {
 			write := func() error { return closing.write(fmt.Sprint("k", i), "v") }
@@ -216,12 +222,13 @@ func TestTransferLeader(t *testing.T) {
 }
 
 func TestFullQueueRefusesRequests(t *testing.T) {
+	// Each event also counts eventBytes, so two requests of 500 bytes exceed the limit.
 	q := newQueue(1000, 1000)
 	require.NoError(t, q.add(queued{kind: request, bytes: 500}))
 	err := q.add(queued{kind: request, bytes: 500})
 	assert.True(t, isBusy(err), "%v", err)
 	assert.NoError(t, q.add(queued{kind: message, bytes: 500}), "messages have their own limit")
-	assert.NoError(t, q.add(queued{}))
+	assert.NoError(t, q.add(queued{})) // a result, which has no limit
 	assert.Len(t, q.take(nil), 3)
 	assert.NoError(t, q.add(queued{kind: request, bytes: 1 << 20}), "an empty queue accepts any request")
 }
@@ -231,15 +238,21 @@ func TestMessagesWaitForSpaceInTheQueue(t *testing.T) {
 		q := newQueue(0, 1000)
 		large := queued{kind: message, bytes: 900}
 		require.NoError(t, q.addWaiting(t.Context(), large))
+
+		// A second message waits until take makes room.
 		done := make(chan error, 1)
 		go func() { done <- q.addWaiting(t.Context(), large) }()
 		synctest.Wait()
 		assert.Empty(t, done)
 		q.take(nil)
 		assert.NoError(t, <-done)
+
+		// The wait ends with its context.
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		assert.ErrorIs(t, q.addWaiting(ctx, large), context.DeadlineExceeded)
+
+		// A closed queue drops the message at once.
 		q.close()
 		assert.NoError(t, q.addWaiting(t.Context(), large))
 	})
@@ -266,13 +279,15 @@ func TestFollowerFarBehindGetsASnapshot(t *testing.T) {
 	})
 }
 
+// One follower gets the safe point from the log, and the other follower from a snapshot. All stores
+// must still have the safe point after a power failure.
 func TestSafePointReachesAllReplicasByLogAndBySnapshot(t *testing.T) {
 	smallLog := func(o *Options) { o.Limits.CompactEntries, o.Limits.MaxLagEntries = 20, 40 }
 	runCluster(t, smallLog, func(c *cluster) {
 		leader := c.leader(1, 2, 3)
 		behind := c.nodes[c.others(leader.id)[0]]
 		behind.crash()
-		for i := range uint64(100) { // only the first one raises it
+		for i := range uint64(100) { // the values fall, so only the first write raises the safe point
 			batch := put("k", "v")
 			batch.RaiseSafePoint(1000 - i)
 			require.NoError(c, leader.store.Write(c.Context(), leader.rc(), batch))
@@ -281,6 +296,7 @@ func TestSafePointReachesAllReplicasByLogAndBySnapshot(t *testing.T) {
 		behind.start()
 		c.assertEqualReplicas()
 		require.NotZero(c, behind.view().Installs)
+
 		for _, n := range c.nodes {
 			n.crash()
 			n.start()
@@ -305,7 +321,7 @@ func TestRegionSnapshotHidesOtherRegions(t *testing.T) {
 		for _, key := range []string{"a", "m", "z"} {
 			require.NoError(c, leader.write(key, key))
 		}
-		inner, err := leader.engines[1].Snapshot()
+		inner, err := leader.engines[dataEngine].Snapshot()
 		require.NoError(c, err)
 		defer inner.Close()
 		snap := &regionSnapshot{
@@ -337,9 +353,12 @@ func TestSplitRegionServesBothParts(t *testing.T) {
 		require.NoError(t, n.store.SplitRegion(c.Context(), old, []command.NewRegion{created}))
 		require.Eventually(t, func() bool { return len(n.store.Contexts()) == 2 }, stepLimit, tick) // it leads both
 
+		// A request with the old epoch is refused, and learns of both regions.
 		var changed *region.EpochNotMatchError
 		require.ErrorAs(t, n.store.Write(c.Context(), old, put("a", "3")), &changed)
 		assert.Len(t, changed.Current, 2)
+
+		// Each region serves only its own key.
 		for i, rc := range n.store.Contexts() {
 			snap, err := n.store.Snapshot(c.Context(), rc)
 			require.NoError(t, err)
@@ -354,6 +373,8 @@ func TestSplitRegionServesBothParts(t *testing.T) {
 			}
 			require.NoError(t, snap.Close())
 		}
+
+		// The same split can't be repeated.
 		assert.ErrorIs(t, n.store.SplitRegion(c.Context(), n.store.Contexts()[0], []command.NewRegion{created}),
 			store.ErrBadSplit)
 	})

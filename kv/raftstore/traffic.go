@@ -41,7 +41,7 @@ func (s *RaftStore) Traffic(regionID uint64) Traffic {
 type Access struct {
 	CF     engine.CF
 	Key    []byte
-	number uint64 // in the order of time
+	number uint64 // counts the accesses, so a later access has a higher number
 }
 
 // SampleKeys starts to sample the accesses to a region. The returned function stops sampling and
@@ -68,6 +68,8 @@ type reservoir struct {
 	kept []Access
 }
 
+// offer adds the nth access to the sample with the probability sampleSize/n. If the sample is full,
+// the access replaces a random element.
 func (r *reservoir) offer(cf engine.CF, key []byte) {
 	n := r.offered.Add(1)
 	i := rand.Uint64N(n)
@@ -99,6 +101,8 @@ func (v *views) meter(regionID uint64) *meter {
 	return &meter{}
 }
 
+// wrote counts a write request. Its bytes are only the keys and values, without the batch's
+// overhead for each operation.
 func (m *meter) wrote(b *engine.Batch) {
 	m.requests.Add(1)
 	m.writtenBytes.Add(uint64(b.Size() - b.Len()*engine.OpOverhead))
@@ -135,7 +139,7 @@ type meteredIterator struct {
 	engine.Iterator
 	meter       *meter
 	cf          engine.CF
-	started     bool
+	started     bool   // the first pair has been read
 	bytes, keys uint64 // the reads that the meter has not counted yet
 }
 

@@ -1,4 +1,5 @@
-// Views: what readers outside the loop know of each region.
+// Views: what readers outside the loop know of each region. A view (replica.View) is an immutable
+// copy of a peer's state. Only the loop publishes views, and any goroutine may read them.
 
 package raftstore
 
@@ -15,8 +16,8 @@ import (
 
 // views has the newest view of each region.
 type views struct {
-	regions sync.Map // region id -> *cell
-	changed atomic.Pointer[chan struct{}]
+	regions sync.Map                      // region id -> *cell
+	changed atomic.Pointer[chan struct{}] // see RaftStore.Changed
 
 	version atomic.Uint64 // grows after each publish
 	sorted  atomic.Pointer[sortedViews]
@@ -33,7 +34,7 @@ type cell struct {
 	view    atomic.Pointer[replica.View]
 	changed atomic.Pointer[chan struct{}] // see RegionChanged
 	meter   meter
-	used    atomic.Int64 // the time of the last event store.Used
+	used    atomic.Int64 // when reportUse last reported the region, by RaftStore.now
 }
 
 // RegionChanged returns a channel that is closed when the region next gets another leader or
@@ -54,17 +55,22 @@ func notify(changed *atomic.Pointer[chan struct{}]) {
 	close(*old)
 }
 
-// reportUse keeps a region from hibernating while it serves lease reads.
+// reportUse tells the loop that a region has served a lease read. The loop doesn't see such reads,
+// and would otherwise let the region hibernate.
 func (s *RaftStore) reportUse(regionID uint64) {
 	c := s.views.cell(regionID)
 	if c == nil || s.opts.HibernateTicks == 0 {
 		return
 	}
-	// Four reports in each period of hibernation are enough. Of concurrent readers, one reports.
+	// A region hibernates after HibernateTicks without use, so four reports in that time suffice.
 	interval := int64(s.opts.TickInterval) * int64(s.opts.HibernateTicks) / 4
 	now := int64(s.now())
 	last := c.used.Load()
-	if now-last >= interval && c.used.CompareAndSwap(last, now) {
+	if now-last < interval {
+		return
+	}
+	isFirst := c.used.CompareAndSwap(last, now) // only one of several concurrent readers reports
+	if isFirst {
 		s.report(store.Used{RegionID: regionID})
 	}
 }
@@ -98,10 +104,9 @@ func (v *views) cell(regionID uint64) *cell {
 func (v *views) publish(published []replica.View) {
 	changed := false
 	for i := range published {
-		view := published[i] // the loop reuses the list
-		if v.replace(&view) {
-			changed = true
-		}
+		view := published[i] // a copy, because the loop reuses the list
+		announce := v.replace(&view)
+		changed = changed || announce
 	}
 	v.version.Add(1) // first, so that the callers woken below get the new views from views.all
 	if changed {
@@ -142,7 +147,9 @@ func (v *views) all() []replica.View {
 	if last := v.sorted.Load(); last != nil && last.version == version {
 		return last.views
 	}
-	var newest []*replica.View // a view is large, so it is copied only once
+
+	// A view is large, so sort pointers, and copy each view only once.
+	var newest []*replica.View
 	v.regions.Range(func(_, c any) bool {
 		if view := c.(*cell).view.Load(); view != nil {
 			newest = append(newest, view)

@@ -3,8 +3,8 @@
 // Write amplification: the bytes that a store writes to its disks for each byte that its clients
 // write.
 //
-//	raft log   segments: each entry once, and the zeros with which new files grow
-//	data       tables, when the memory table is full, and again with each compaction
+//	raft log   writes each entry once, and the zeros with which new files grow
+//	data       writes each pair when the memory table is flushed, and again with each compaction
 //
 // The race detector makes this test very slow.
 
@@ -109,6 +109,7 @@ func singleStore(t *testing.T, logFS, dataFS vfs.FS) *RaftStore {
 		assert.NoError(t, log.Close())
 		assert.NoError(t, data.Close())
 	})
+	// Wait until the store leads, and has applied the first entry of its term.
 	require.Eventually(t, func() bool {
 		views := s.Views()
 		return len(views) == 1 && views[0].Leads() && views[0].Applied.Term == views[0].Term

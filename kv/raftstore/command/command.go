@@ -45,24 +45,26 @@ type NewRegion struct {
 }
 
 // PrepareMerge freezes the region, the source of a merge, until the merge is committed or rolled
-// back. If the region's epoch differs from Epoch when the command is applied, nothing changes. When
-// it was proposed, all peers had the whole log before this entry.
+// back. If the region's epoch differs from Epoch when the command is applied, nothing changes. The
+// leader proposes it only when all peers have every earlier entry of the log.
 type PrepareMerge struct {
 	Epoch       region.Epoch // the epoch of the source
 	Target      uint64       // the neighbour that takes over the source
-	TargetEpoch region.Epoch // the epoch that the target must have for that
+	TargetEpoch region.Epoch // the merge takes place only if the target has this epoch
 }
 
 // CommitMerge merges a source into the region whose log has this command, the target. If the
 // target's epoch differs from Epoch when the command is applied, nothing changes.
 type CommitMerge struct {
-	Epoch       region.Epoch // the epoch of the target
-	Source      uint64
-	Index, Term uint64 // the PrepareMerge in the source's log, which must be applied up to the entry before it
+	Epoch  region.Epoch // the epoch of the target
+	Source uint64       // the id of the source
+	// Index and Term name the PrepareMerge in the source's log. The source must have applied all
+	// entries before that entry.
+	Index, Term uint64
 }
 
-// RollbackMerge ends the merge that the PrepareMerge at Index of Term has begun: the source serves
-// again.
+// RollbackMerge cancels a merge, so the source serves again. Index and Term name the PrepareMerge
+// that has begun the merge.
 type RollbackMerge struct {
 	Index, Term uint64
 }
@@ -88,10 +90,10 @@ const MaxSize = engine.MaxValueSize - 1<<10
 
 // Errors of this package. Their text says what is wrong with the bytes.
 var (
-	// ErrCorrupt : these are not the bytes of a command. Don't apply any part of the entry.
+	// ErrCorrupt means that the bytes are not a command. Don't apply any part of the entry.
 	ErrCorrupt = errors.New("command: corrupt")
-	// ErrNewer : a newer version of this program wrote the command. Upgrade this store.
+	// ErrNewer means that a newer version of this program wrote the command. Upgrade this store.
 	ErrNewer = errors.New("command: written by a newer version")
-	// ErrTooLarge : the command exceeds MaxSize. Split the batch.
+	// ErrTooLarge means that the command exceeds MaxSize. Split the batch.
 	ErrTooLarge = errors.New("command: too large")
 )

@@ -1,3 +1,5 @@
+// Encoding and decoding of commands: round trips, damage, limits and allocations.
+
 package command
 
 import (
@@ -21,6 +23,7 @@ func batch(ops ...engine.Op) *engine.Batch {
 	return b
 }
 
+// samples has every kind of command. Some numbers are large, so that they need long uvarints.
 var samples = map[string]Command{
 	"empty write": Write{Batch: &engine.Batch{}},
 	"write of every kind": Write{
@@ -80,6 +83,7 @@ func TestDecodeGivesBackWhatWasEncoded(t *testing.T) {
 	}
 }
 
+// Every truncation of an encoded command, and every flip of a single bit, must give an error.
 func TestDamageIsSeen(t *testing.T) {
 	for name, c := range samples {
 		data := encode(t, c)
@@ -99,7 +103,7 @@ func TestDamageIsSeen(t *testing.T) {
 
 func TestNewerVersionIsNamed(t *testing.T) {
 	data := encode(t, CompactLog{Index: 1})
-	data[0] = version + 1
+	data[0] = version + 1 // the first byte is the format version
 	_, err := Decode(data)
 	assert.ErrorIs(t, err, ErrNewer)
 }
@@ -121,6 +125,7 @@ func TestLargestCommandFitsAndLargerIsRefused(t *testing.T) {
 	put := func(size int) Write {
 		return Write{Batch: batch(engine.Op{Kind: engine.OpPut, Key: []byte("k"), Value: make([]byte, size)})}
 	}
+	// Measure the overhead with a value near the limit, because a length is a uvarint.
 	const sample = MaxSize - 100
 	overhead := len(encode(t, put(sample))) - sample
 	most := MaxSize - overhead
@@ -139,11 +144,13 @@ func TestDecodedBatchSharesTheEntrysMemory(t *testing.T) {
 	for op := range c.(Write).Batch.Ops() {
 		assert.False(t, len(op.Key) > 0 && !within(op.Key, data), "%v was copied", op)
 		assert.False(t, len(op.Value) > 0 && !within(op.Value, data), "%v was copied", op)
+		// Without spare capacity, an append to a key or value can't overwrite the entry.
 		assert.LessOrEqual(t, cap(op.Key), len(op.Key))
 		assert.LessOrEqual(t, cap(op.Value), len(op.Value))
 	}
 }
 
+// within reports whether the non-empty slice part begins in the memory of whole.
 func within(part, whole []byte) bool {
 	for i := range whole {
 		if &whole[i] == &part[0] {
@@ -161,6 +168,8 @@ func TestMemoryIsAskedForOnce(t *testing.T) {
 	assert.LessOrEqual(t, testing.AllocsPerRun(100, func() { _, _ = Decode(data) }), float64(3))
 }
 
+// FuzzDecode checks that any bytes give a documented error, or a command whose encoding is exactly
+// these bytes.
 func FuzzDecode(f *testing.F) {
 	for _, c := range samples {
 		f.Add(encode(f, c))

@@ -12,6 +12,6 @@
 //	C2  every later version reads what this version writes
 //	C3  a decoded batch shares the entry's memory, which nothing changes (package raft, "Ownership")
 //
-// Membership changes are not commands: raft interprets them, so they are entries of their own type.
-// An entry without data is the no-op by which a leader opens its term.
+// Membership changes are not commands. Package raft interprets them, so they have their own type of
+// entry. An entry without data is not a command either: it is the no-op of a new leader.
 package command

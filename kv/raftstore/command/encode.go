@@ -3,15 +3,20 @@
 //	┌───────────┬────────┬───────────────────────────────┬────────────┐
 //	│ version u8│ kind u8│ body                          │ crc32c  u32│
 //	└───────────┴────────┴───────────────────────────────┴────────────┘
-//	 Write        1       conf version, version: uvarint; then the operations, up to the checksum:
-//	                      kind u8, family u8, key length uvarint, value length uvarint, key, value
-//	 CompactLog   2       index, term: uvarint
-//	 Split        3       conf version, version: uvarint; then for each new region, up to the checksum:
-//	                      id, start key length: uvarint; start key; number of peers, their ids: uvarint
-//	 PrepareMerge 4       conf version, version; target; its conf version, version: uvarint
-//	 CommitMerge  5       conf version, version; source; index, term: uvarint
-//	 RollbackMerge 6      index, term: uvarint
-//	 ComputeChecksum 7    conf version, version: uvarint
+//
+// The body depends on the kind. Its numbers are uvarints, unless they are marked u8. An epoch is
+// two numbers: ConfVer and Version.
+//
+//	command          kind  body
+//	Write            1     epoch; then operations, up to the checksum. Each operation is:
+//	                       kind u8, column family u8, key length, value length, key, value
+//	CompactLog       2     index, term
+//	Split            3     epoch; then new regions, up to the checksum. Each new region is:
+//	                       id, start key length, start key, number of peers, the peers' ids
+//	PrepareMerge     4     epoch, id of the target, epoch of the target
+//	CommitMerge      5     epoch, id of the source, index, term
+//	RollbackMerge    6     index, term
+//	ComputeChecksum  7     epoch
 //
 // A command carries the format version that introduced its kind: 1 for a Write or CompactLog, 2 for
 // a Split, 3 for the merges, 4 for ComputeChecksum. So an older program reports a command that it
@@ -32,7 +37,7 @@ import (
 )
 
 const (
-	version           = 4 // the newest
+	version           = 4 // the newest format version
 	kindWrite         = 1
 	kindCompactLog    = 2
 	kindSplit         = 3
@@ -41,8 +46,9 @@ const (
 	kindRollbackMerge = 6
 	kindChecksum      = 7
 
-	headBytes = 2
-	sumBytes  = 4
+	headBytes   = 2 // version and kind
+	sumBytes    = 4 // the checksum
+	opHeadBytes = 2 // the kind and the column family of an operation
 )
 
 // versionOf is the version of each kind of command.
@@ -104,7 +110,7 @@ func sizeOf(c Command) int {
 		size += numberBytes(c.Epoch.ConfVer) + numberBytes(c.Epoch.Version)
 		for op := range c.Batch.Ops() {
 			k, v := len(op.Key), len(op.Value)
-			size += 2 + numberBytes(uint64(k)) + numberBytes(uint64(v)) + k + v
+			size += opHeadBytes + numberBytes(uint64(k)) + numberBytes(uint64(v)) + k + v
 		}
 	case CompactLog:
 		size += numberBytes(c.Index) + numberBytes(c.Term)
@@ -114,7 +120,7 @@ func sizeOf(c Command) int {
 			size += len(appendRegion(nil, &c.Regions[i]))
 		}
 	case PrepareMerge, CommitMerge, RollbackMerge, ComputeChecksum:
-		size += 5 * binary.MaxVarintLen64 // at most
+		size += 5 * binary.MaxVarintLen64 // none of these has more than five numbers
 	}
 	return size
 }
@@ -125,7 +131,8 @@ func appendHead(buf []byte, kind byte, a, b uint64) []byte {
 }
 
 func appendRegion(buf []byte, r *NewRegion) []byte {
-	buf = append(appendNumbers(buf, r.ID, uint64(len(r.Start))), r.Start...)
+	buf = appendNumbers(buf, r.ID, uint64(len(r.Start)))
+	buf = append(buf, r.Start...)
 	buf = binary.AppendUvarint(buf, uint64(len(r.PeerIDs)))
 	for _, id := range r.PeerIDs {
 		buf = binary.AppendUvarint(buf, id)
@@ -226,7 +233,8 @@ func open(data []byte) (kind byte, d decoder, err error) {
 		return 0, d, fmt.Errorf("%w: wrong checksum", ErrCorrupt)
 	}
 	kind = body[1]
-	if kind == 0 || int(kind) >= len(versionOf) || body[0] != versionOf[kind] {
+	knownKind := kind != 0 && int(kind) < len(versionOf)
+	if !knownKind || body[0] != versionOf[kind] {
 		return 0, d, fmt.Errorf("%w: version %d, kind %d", ErrCorrupt, body[0], kind)
 	}
 	return kind, decoder{rest: body[headBytes:]}, nil
@@ -275,7 +283,7 @@ func (d *decoder) bytes(n uint64) []byte {
 }
 
 func (d *decoder) operation() engine.Op {
-	head := d.bytes(2)
+	head := d.bytes(opHeadBytes)
 	keyLen, valueLen := d.number(), d.number()
 	key, value := d.bytes(keyLen), d.bytes(valueLen)
 	if d.err != nil {
@@ -306,10 +314,10 @@ func (d *decoder) region() NewRegion {
 
 // count returns the number of operations that are left, so that one allocation is enough for them.
 func (d *decoder) count() int {
-	probe := *d
+	probe := *d // a copy, so that d keeps its position
 	n := 0
 	for len(probe.rest) > 0 && probe.err == nil {
-		probe.bytes(2)
+		probe.bytes(opHeadBytes)
 		keyLen, valueLen := probe.number(), probe.number()
 		probe.bytes(keyLen)
 		probe.bytes(valueLen)

@@ -32,9 +32,9 @@ const (
 	remove
 )
 
-// Append adds consecutive entries. The first one must follow Truncated or an entry of the log. The
-// entries replace the log from its index on: later entries are deleted even if there are fewer new
-// ones.
+// Append adds consecutive entries. The first new entry must directly follow State.Truncated or an
+// entry of the log. All old entries from the index of the first new entry on are deleted, even if
+// there are fewer new entries than old entries.
 func (b *Batch) Append(region uint64, entries []raft.Entry) {
 	if len(entries) > 0 {
 		b.updates = append(b.updates, update{region: region, kind: appendEntries, entries: entries})
@@ -57,8 +57,8 @@ func (b *Batch) Compact(region uint64, upTo Position) {
 	b.updates = append(b.updates, update{region: region, kind: compact, at: upTo})
 }
 
-// Install replaces the whole log by a snapshot: no entry remains, and Truncated and Last are the
-// snapshot's position. The log keeps the description (in) until Installed is called.
+// Install replaces the whole log by a snapshot at the position at. No entry remains, and
+// State.Truncated and State.Last become at. State.Install is in, until Installed is called.
 func (b *Batch) Install(region uint64, at Position, in Install) {
 	b.updates = append(b.updates, update{region: region, kind: beginInstall, at: at, install: in})
 }
@@ -101,7 +101,8 @@ type Writer interface {
 	Remove(region uint64)
 }
 
-// Replay passes the changes to w in order. It serves implementations of Log in other packages.
+// Replay passes the changes to w in order. Implementations of Log in other packages use it to read
+// a batch.
 func (b *Batch) Replay(w Writer) {
 	for i := range b.updates {
 		switch u := &b.updates[i]; u.kind {

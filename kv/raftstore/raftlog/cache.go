@@ -15,14 +15,15 @@ type regionLog struct {
 	state State
 	bytes uint64 // estimated size of the entries
 
-	// cache holds the last entries, up to state.Last. Slices of it were returned to callers, so its
-	// elements are never overwritten; it only grows by append (G4).
+	// cache holds the last entries, up to state.Last. Callers of Entries hold slices of it, so its
+	// elements are never overwritten (invariant G4 in doc.go).
 	cache      []raft.Entry
 	cacheBytes uint64
 
-	staged  State // the state after the batch that is being written
-	touched bool  // that batch changes the region
-	stored  bool  // its state is on disk or in that batch
+	// These fields serve the batch that is being written: see write.go.
+	staged  State // the state after the batch
+	touched bool  // the batch changes the region
+	stored  bool  // a record of the region's state is on disk, or in the batch
 }
 
 // cacheFrom returns the index of the first cached entry, or the index after the last entry if the
@@ -82,8 +83,8 @@ func (l *engineLog) cacheDrop(r *regionLog) {
 	r.cache, r.cacheBytes = nil, 0
 }
 
-// cacheTruncate drops the first n entries. The rest moves to a new array; the old one would keep
-// all of them in memory.
+// cacheTruncate drops the first n entries. It copies the remaining entries to a new array, because
+// the old array would keep the dropped entries in memory.
 func (l *engineLog) cacheTruncate(r *regionLog, n int) {
 	for i := range r.cache[:n] {
 		l.cacheCount(r, &r.cache[i], -1)
@@ -96,12 +97,13 @@ func (l *engineLog) cacheTruncate(r *regionLog, n int) {
 // the others.
 func (l *engineLog) cacheShrink() {
 	for l.cacheBytes > l.cacheLimit {
-		most := l.ordered[0]
+		largest := l.ordered[0]
 		for _, r := range l.ordered {
-			if r.cacheBytes > most.cacheBytes {
-				most = r
+			if r.cacheBytes > largest.cacheBytes {
+				largest = r
 			}
 		}
-		l.cacheTruncate(most, (len(most.cache)+1)/2)
+		olderHalf := (len(largest.cache) + 1) / 2 // rounded up, so that a single entry is dropped, too
+		l.cacheTruncate(largest, olderHalf)
 	}
 }

@@ -1,4 +1,6 @@
-// Compaction: the first entries of a region's log are deleted.
+// Compaction: the first entries of a region's log are deleted. Like every change, it is first
+// staged in the engine's batch, and then applied in memory: see write.go. doc.go lists the
+// invariants, such as G3.
 
 package raftlog
 

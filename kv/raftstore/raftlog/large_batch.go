@@ -6,23 +6,28 @@
 //	written    Buffered                     Buffered                as requested
 //
 // Every prefix of the updates is a valid state, because a hard state follows the entries that it
-// commits (package raft, "What must be durable before what is sent", rule 1). Nothing is promised
-// to other stores before the last part is durable.
+// commits (package raft, "What must be durable before what is sent", rule 1). The store
+// acknowledges nothing to other stores before the last part is durable.
 
 package raftlog
 
 import "tinykv/kv/engine"
 
 const (
-	// maxPartBytes leaves room for the states of regions; a batch may count several versions of a
-	// state.
+	// maxPartBytes is the limit of a part. It stays 1 KiB below the engine's limit, as a margin for
+	// the records of the regions' states.
 	maxPartBytes = engine.MaxBatchSize - 1<<10
 
 	// maxRunBytes is the approximate size of the pieces into which a large append is divided.
 	maxRunBytes = 1 << 20
 
-	entryDiskBytes  = engine.OpOverhead + entryKeySize + 16         // the size of an entry without its data
-	updateDiskBytes = 4*(engine.OpOverhead+2*entryKeySize) + 2*1<<6 // the size of an update without its entries
+	// entryDiskBytes bounds the size of an entry without its data. Type, term and checksum take at
+	// most 16 bytes.
+	entryDiskBytes = engine.OpOverhead + entryKeySize + 16
+
+	// updateDiskBytes bounds the size of an update without its entries. It allows for four
+	// operations with up to two keys each, and for two values of 64 bytes.
+	updateDiskBytes = 4*(engine.OpOverhead+2*entryKeySize) + 2*64
 )
 
 // splitUpdates divides updates so that each part fits into one engine batch. Usually there is one
@@ -35,6 +40,7 @@ func splitUpdates(updates []update) [][]update {
 	if total <= maxPartBytes {
 		return [][]update{updates}
 	}
+
 	var all [][]update
 	var part []update
 	room := maxPartBytes

@@ -1,3 +1,5 @@
+// Entries and batches near and above the limits of the engine.
+
 package raftlog_test
 
 import (
@@ -14,7 +16,7 @@ import (
 	"tinykv/raft"
 )
 
-// large returns n entries of size bytes.
+// large returns n entries from the index first on, each with size bytes of data.
 func large(first uint64, n, size int) []raft.Entry {
 	list := make([]raft.Entry, n)
 	for i := range list {
@@ -24,7 +26,9 @@ func large(first uint64, n, size int) []raft.Entry {
 	return list
 }
 
-// largeBatch exceeds engine.MaxBatchSize with one long append and with several regions.
+// largeBatch fills b with 42 MiB, which exceeds engine.MaxBatchSize. The regions 1 to 4 get two
+// entries of 3 MiB each. Region 5 gets nine entries of 2 MiB, so its append alone exceeds the
+// limit.
 func largeBatch(b *raftlog.Batch) {
 	for region := uint64(1); region <= 4; region++ {
 		b.Append(region, large(1, 2, 3<<20))
@@ -54,10 +58,11 @@ func TestLargeBatchIsDivided(t *testing.T) {
 	after := disk.Stats()
 	writes := after.Writes - before.Writes
 	syncs := after.Syncs - before.Syncs
-	assert.Equal(t, 3, writes)
+	assert.Equal(t, 3, writes) // 42 MiB in parts of at most 16 MiB
 	assert.Equal(t, 1, syncs)
 	disk.Crash()
-	assertPrefix(t, openOn(t, disk, raftlog.Options{}), true)
+	const complete = true
+	assertPrefix(t, openOn(t, disk, raftlog.Options{}), complete)
 }
 
 // TestCrashBetweenParts uses a disk that is full after the first part of a batch.
@@ -71,11 +76,13 @@ func TestCrashBetweenParts(t *testing.T) {
 	disk.SetOptions(mem.Options{})
 	for range 3 {
 		disk.Crash()
-		assertPrefix(t, openOn(t, disk, raftlog.Options{}), false)
+		const complete = false
+		assertPrefix(t, openOn(t, disk, raftlog.Options{}), complete)
 	}
 }
 
 // assertPrefix checks that each log is a prefix of largeBatch and contains its committed entries.
+// If complete is true, each log must have all its entries.
 func assertPrefix(t *testing.T, l raftlog.Log, complete bool) {
 	t.Helper()
 	var total uint64

@@ -19,7 +19,10 @@ type State struct {
 	Truncated Position // the entry before the first one that is kept
 	Last      Position // the last entry; Truncated if the log is empty
 	Install   *Install // a snapshot that was accepted and is not installed yet, or nil
-	Owner     uint64   // the peer without data whose term and vote Hard has; 0 after Create and Install
+
+	// Owner is set while the store's peer of the region has no data. It is the id of that peer, and
+	// says whose term and vote are in Hard. Create and Install reset it to 0.
+	Owner uint64
 }
 
 // Install describes a snapshot that replaced the log. It must be installed before the region
@@ -44,8 +47,8 @@ type Log interface {
 	// Last.Index+1; ErrCorrupt.
 	Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error)
 
-	// Term returns the term of the entry at index, which may be Truncated.Index. Errors come from
-	// Entries.
+	// Term returns the term of the entry at index, which may be Truncated.Index. It has the same
+	// errors as Entries.
 	Term(region, index uint64) (uint64, error)
 
 	// Bytes returns the approximate size of a region's entries, or 0 for an unknown region.
@@ -56,7 +59,8 @@ type Log interface {
 	// the batch.
 	//
 	// A batch that is larger than engine.MaxBatchSize is written in several parts, and a crash may
-	// keep only the first ones. So a region's entries must precede its hard state.
+	// keep only the first parts. So in a batch, a region's entries must precede its hard state.
+	// Otherwise a crash could leave a commit index without its entries.
 	//
 	// An entry may have up to MaxEntryBytes of data; a larger one may fail with engine.ErrTooLarge.
 	// After any error the log accepts no more writes.

@@ -30,7 +30,8 @@ func openOn(t testing.TB, disk *mem.Disk, opts raftlog.Options) raftlog.Log {
 	return l
 }
 
-// entries returns consecutive entries with the given terms.
+// entries returns consecutive entries from the index first on, one for each term. For example,
+// entries(5, 1, 1, 2) returns the entries 5 and 6 of term 1, and entry 7 of term 2.
 func entries(first uint64, terms ...uint64) []raft.Entry {
 	list := make([]raft.Entry, len(terms))
 	for i, term := range terms {
@@ -54,7 +55,7 @@ func readAll(t testing.TB, l raftlog.Log, region uint64) []raft.Entry {
 	require.NoError(t, err)
 	var singly []raft.Entry
 	for i := s.Truncated.Index + 1; i <= s.Last.Index; i++ {
-		es, err := l.Entries(region, i, i+1, 0)
+		es, err := l.Entries(region, i, i+1, 0) // even a limit of 0 bytes returns one entry
 		require.NoError(t, err, "entry %d", i)
 		require.Len(t, es, 1, "entry %d", i)
 		term, err := l.Term(region, i)
@@ -73,10 +74,10 @@ func readAll(t testing.TB, l raftlog.Log, region uint64) []raft.Entry {
 func TestErrorNamesDamagedEntry(t *testing.T) {
 	e, err := mem.Open(newDisk(1))
 	require.NoError(t, err)
-	l, err := raftlog.Open(e, raftlog.Options{CacheBytes: 1})
+	l, err := raftlog.Open(e, raftlog.Options{CacheBytes: 1}) // so that every read goes to the engine
 	require.NoError(t, err)
 	write(t, l, engine.Synced, func(b *raftlog.Batch) { b.Append(5, entries(1, 1, 1, 1, 1)) })
-	key := []byte{'e', 0, 0, 0, 0, 0, 0, 0, 5, 0, 0, 0, 0, 0, 0, 0, 2}
+	key := []byte{'e', 0, 0, 0, 0, 0, 0, 0, 5, 0, 0, 0, 0, 0, 0, 0, 2} // region 5, entry 2: see record.go
 	var b engine.Batch
 	for what, damage := range map[string]func(){
 		"a damaged entry": func() { b.Put(engine.Default, key, []byte("damaged")) },
@@ -101,7 +102,7 @@ func TestBytesOfLog(t *testing.T) {
 	for i := range list {
 		list[i].Data = make([]byte, 100)
 	}
-	const each = 100 + 16
+	const each = 100 + 16 // the data and the overhead of an entry
 	want := func(when string, bytes uint64) {
 		t.Helper()
 		assert.Equal(t, bytes, l.Bytes(1), when)
@@ -112,7 +113,7 @@ func TestBytesOfLog(t *testing.T) {
 	write(t, l, engine.Synced, func(b *raftlog.Batch) { b.Compact(1, raftlog.Position{Index: 4, Term: 1}) })
 	want("compacted", 6*each)
 	write(t, l, engine.Synced, func(b *raftlog.Batch) { b.Append(1, list[7:9]) })
-	want("replaced", 8*each) // an estimate
+	want("replaced", 8*each) // the log has the five entries 5 to 9, but replaced entries still count
 	disk.Crash()
 	l = openOn(t, disk, raftlog.Options{})
 	want("after a restart", 5*each)
@@ -126,7 +127,8 @@ func TestBytesOfLog(t *testing.T) {
 	want("replaced by a snapshot", 0)
 }
 
-// A truncated log must not be opened: other stores rely on the lost entries.
+// A commit index after the last entry shows that the log has lost entries. Such a log must not be
+// opened, because other stores rely on those entries.
 func TestCommitAfterLastEntryIsCorrupt(t *testing.T) {
 	disk := newDisk(1)
 	l := openOn(t, disk, raftlog.Options{})

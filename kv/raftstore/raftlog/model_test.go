@@ -32,18 +32,18 @@ type logModel map[uint64]regionModel
 
 func (w logModel) clone() logModel {
 	c := logModel{}
-	for id, k := range w {
-		c[id] = regionModel{k.state, slices.Clone(k.entries)}
+	for id, region := range w {
+		c[id] = regionModel{state: region.state, entries: slices.Clone(region.entries)}
 	}
 	return c
 }
 
 // step adds a random change of a region to the batch, and applies it to the model.
 func (w logModel) step(rng *rand.Rand, b *raftlog.Batch) {
-	id := 1 + rng.Uint64N(3)
-	k := w[id]
-	s := &k.state
-	n := rng.IntN(20)
+	id := 1 + rng.Uint64N(3) // one of three regions
+	region := w[id]
+	s := &region.state
+	n := rng.IntN(20) // chooses the kind of change; half of the changes are appends
 	switch {
 	case n < 10: // an append, which may replace a few uncommitted entries
 		uncommitted := s.Last.Index - max(s.Truncated.Index, s.Hard.Commit)
@@ -52,17 +52,18 @@ func (w logModel) step(rng *rand.Rand, b *raftlog.Batch) {
 		terms := slices.Repeat([]uint64{term}, 1+rng.IntN(5))
 		es := entries(first, terms...)
 		b.Append(id, es)
-		k.entries = append(slices.Clone(k.entries[:first-s.Truncated.Index-1]), es...)
+		kept := region.entries[:first-s.Truncated.Index-1] // the entries before first
+		region.entries = append(slices.Clone(kept), es...)
 	case n == 10:
 		s.Owner = rng.Uint64N(300)
 		b.SetOwner(id, s.Owner)
 	case n < 14:
 		s.Hard = raft.HardState{Term: rng.Uint64N(9), Vote: rng.Uint64N(3), Commit: rng.Uint64N(s.Last.Index + 1)}
 		b.SetHard(id, s.Hard)
-	case n < 17 && len(k.entries) > 0:
-		upTo := k.entries[rng.IntN(len(k.entries))]
+	case n < 17 && len(region.entries) > 0:
+		upTo := region.entries[rng.IntN(len(region.entries))]
 		b.Compact(id, raftlog.Position{Index: upTo.Index, Term: upTo.Term})
-		k.entries = slices.Clone(k.entries[upTo.Index-s.Truncated.Index:])
+		region.entries = slices.Clone(region.entries[upTo.Index-s.Truncated.Index:])
 		s.Truncated = raftlog.Position{Index: upTo.Index, Term: upTo.Term}
 	case n == 17:
 		at := raftlog.Position{
@@ -71,7 +72,7 @@ func (w logModel) step(rng *rand.Rand, b *raftlog.Batch) {
 		}
 		in := raftlog.Install{File: fmt.Sprint("file", at.Index), Header: []byte{byte(at.Index)}}
 		b.Install(id, at, in)
-		k = regionModel{state: raftlog.State{Hard: s.Hard, Truncated: at, Install: &in}}
+		region = regionModel{state: raftlog.State{Hard: s.Hard, Truncated: at, Install: &in}}
 	case n == 18:
 		b.Installed(id)
 		s.Install = nil
@@ -82,13 +83,14 @@ func (w logModel) step(rng *rand.Rand, b *raftlog.Batch) {
 	default:
 		at := raftlog.Position{Index: rng.Uint64N(9), Term: 1}
 		b.Create(id, at, raft.HardState{Term: 1, Commit: at.Index})
-		k = regionModel{state: raftlog.State{Hard: raft.HardState{Term: 1, Commit: at.Index}, Truncated: at}}
+		region = regionModel{state: raftlog.State{Hard: raft.HardState{Term: 1, Commit: at.Index}, Truncated: at}}
 	}
-	k.state.Last = k.state.Truncated
-	if n := len(k.entries); n > 0 {
-		k.state.Last = raftlog.Position{Index: k.entries[n-1].Index, Term: k.entries[n-1].Term}
+
+	region.state.Last = region.state.Truncated
+	if n := len(region.entries); n > 0 {
+		region.state.Last = raftlog.Position{Index: region.entries[n-1].Index, Term: region.entries[n-1].Term}
 	}
-	w[id] = k
+	w[id] = region
 }
 
 // diff returns how a log differs from the model, or "".
@@ -138,6 +140,8 @@ func TestRandomChangesAndCrashes(t *testing.T) {
 			require.NoError(t, l.Write(&b, d), "seed %d, step %d", seed, step)
 			possible = append(possible, now.clone())
 			require.Empty(t, now.diff(t, l), "seed %d, step %d", seed, step)
+
+			// Crash after one step in ten.
 			if rng.IntN(10) > 0 {
 				continue
 			}
@@ -166,21 +170,27 @@ func recovered(t *testing.T, l raftlog.Log, possible []logModel, when string) lo
 
 // TestSegmentsWithRandomChangesAndCrashes crashes between any two operations of the file system,
 // also during a purge and during recovery. Segments are so small that most writes fill one.
+//
+// A crash here only copies the disk. The running Write ends on the old disk, and the next step
+// opens the copy.
 func TestSegmentsWithRandomChangesAndCrashes(t *testing.T) {
 	for seed := range uint64(20) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		var disk *vfs.MemFS
-		afterCrash := vfs.NewCrashableMem() // the disk that a crash has left; nil while the log runs
+		// afterCrash is the disk that a crash has left; nil if there was no crash since Open. It
+		// begins as an empty disk, so that the first step opens the log.
+		afterCrash := vfs.NewCrashableMem()
 		mayCrash := errorfs.InjectorFunc(func(op errorfs.Op) error {
 			writes := op.Kind.ReadOrWrite() == errorfs.OpIsWrite && op.Kind != errorfs.OpFileClose
 			if afterCrash == nil && writes && rng.IntN(60) == 0 {
-				afterCrash = disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100 * rng.IntN(2), RNG: rng})
+				keptPercent := 100 * rng.IntN(2) // none or all of the unsynced data
+				afterCrash = disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: keptPercent, RNG: rng})
 			}
 			return nil
 		})
 		var l *segment.Log
 		var now logModel
-		possible := []logModel{{}}
+		possible := []logModel{{}} // the states that a crash may leave
 		for step := range 200 {
 			when := fmt.Sprintf("seed %d, step %d", seed, step)
 			for afterCrash != nil { // Open may crash, too
@@ -201,7 +211,7 @@ func TestSegmentsWithRandomChangesAndCrashes(t *testing.T) {
 				d = engine.Synced
 			}
 			require.NoError(t, l.Write(&b, d), when)
-			if d == engine.Synced && afterCrash == nil {
+			if d == engine.Synced && afterCrash == nil { // the sync has ended without a crash
 				possible = nil
 			}
 			possible = append(possible, now.clone())

@@ -55,6 +55,7 @@ func Open(e engine.Engine, opts Options) (Log, error) {
 	return l, nil
 }
 
+// load reads all regions that have a state record.
 func (l *engineLog) load(snap engine.Snapshot) error {
 	it, err := snap.Iterator(engine.Default,
 		engine.IterOptions{Lower: []byte{statePrefix}, Upper: []byte{statePrefix + 1}})
@@ -137,7 +138,7 @@ func (r *regionLog) loadEntries(snap engine.Snapshot) error {
 	return it.Err()
 }
 
-// checkOrphans reports entries of regions that have no state.
+// checkOrphans returns ErrCorrupt if the engine has entries of a region that has no state.
 func (l *engineLog) checkOrphans(snap engine.Snapshot) error {
 	it, err := snap.Iterator(engine.Default,
 		engine.IterOptions{Lower: []byte{entryPrefix}, Upper: []byte{entryPrefix + 1}})
@@ -153,7 +154,7 @@ func (l *engineLog) checkOrphans(snap engine.Snapshot) error {
 		if _, known := l.regions[region]; !known {
 			return fmt.Errorf("%w: region %d has entries, but its state is missing", ErrCorrupt, region)
 		}
-		ok = it.SeekGE(regionKey(entryPrefix, region+1))
+		ok = it.SeekGE(regionKey(entryPrefix, region+1)) // skip the region's other entries
 	}
 	return it.Err()
 }

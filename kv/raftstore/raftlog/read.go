@@ -1,4 +1,5 @@
-// Reading entries: new ones from the cache, old ones from the engine.
+// Reading entries: new entries come from the cache (cache.go), and old entries from the engine.
+// doc.go lists the invariants, such as G4.
 
 package raftlog
 
@@ -113,8 +114,9 @@ func limitSize(entries []raft.Entry, maxBytes uint64) []raft.Entry {
 	return entries[:n:n]
 }
 
-// readEntries returns entries from lo on as the engine holds them, within hi and maxBytes, and
-// their total size.
+// readEntries reads consecutive entries from the engine, with lo <= index < hi, and returns them
+// with their total size. It returns entry lo, and further entries as long as the total size is at
+// most maxBytes.
 func (l *engineLog) readEntries(region, lo, hi, maxBytes uint64) (entries []raft.Entry, size uint64, err error) {
 	snap, err := l.engine.Snapshot()
 	if err != nil {
@@ -153,8 +155,8 @@ func (l *engineLog) readEntries(region, lo, hi, maxBytes uint64) (entries []raft
 }
 
 // Term implements Log. The terms of Truncated (whose entry is deleted) and Last come from the
-// region's state. Only an entry that is not cached is read from the engine (readEntry).
-// Errors come from regionWith and readEntry.
+// region's state. Only an entry that is not cached is read from the engine (readEntry). Term
+// returns the errors of regionWith and readEntry.
 func (l *engineLog) Term(region, index uint64) (uint64, error) {
 	if r, ok := l.regions[region]; ok {
 		switch index {

@@ -1,10 +1,14 @@
 // The format of logs in the engine. All records are in the default column family. Integers in keys
 // are big endian, so keys are sorted by region and index.
 //
-//	's' region u64               state: version u8; term, vote, commit, truncated index, truncated term, owner unless 0:
-//	                             uvarint; crc32c u32
-//	'i' region u64               install: version u8; length of file name uvarint, file name, header; crc32c u32
-//	'e' region u64 index u64     entry: type u8; term uvarint; data; crc32c u32
+//	record    key                        value
+//	state     's' region u64             version u8, term, vote, commit, truncated index,
+//	                                     truncated term, owner (left out if 0), crc32c u32
+//	install   'i' region u64             version u8, length of the file name, file name, header,
+//	                                     crc32c u32
+//	entry     'e' region u64 index u64   type u8, term, data, crc32c u32
+//
+// Numbers without a size are uvarints.
 //
 // The checksum is little endian and covers the key and the value, so it detects a record under a
 // wrong key.
@@ -26,20 +30,22 @@ const (
 	entryPrefix   = 'e'
 
 	recordVersion = 1
-	regionKeySize = 9
-	entryKeySize  = 17
-	sumBytes      = 4
+	regionKeySize = 9  // prefix and region
+	entryKeySize  = 17 // prefix, region and index
+	sumBytes      = 4  // the checksum
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 func regionKey(prefix byte, region uint64) []byte {
-	return binary.BigEndian.AppendUint64(append(make([]byte, 0, regionKeySize), prefix), region)
+	key := append(make([]byte, 0, regionKeySize), prefix)
+	return binary.BigEndian.AppendUint64(key, region)
 }
 
 func entryKey(region, index uint64) []byte {
 	key := append(make([]byte, 0, entryKeySize), entryPrefix)
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(key, region), index)
+	key = binary.BigEndian.AppendUint64(key, region)
+	return binary.BigEndian.AppendUint64(key, index)
 }
 
 // appendChecksum appends the checksum of a record to its value.
@@ -102,7 +108,8 @@ func encodeInstall(key []byte, in *Install) []byte {
 func decodeInstall(key, value []byte) (*Install, error) {
 	damaged := fmt.Errorf("%w: the pending snapshot of region %d", ErrCorrupt, regionOf(key))
 	body, ok := verifyChecksum(key, value)
-	if !ok || len(body) == 0 || body[0] != recordVersion {
+	hasVersion := len(body) > 0 && body[0] == recordVersion
+	if !ok || !hasVersion {
 		return nil, damaged
 	}
 	nameBytes, size := binary.Uvarint(body[1:])
@@ -141,6 +148,7 @@ func decodeEntry(key, value []byte) (raft.Entry, error) {
 	return e, nil
 }
 
+// regionOf returns the region id in a key of any kind.
 func regionOf(key []byte) uint64 { return binary.BigEndian.Uint64(key[1:]) }
 
 func corruptEntry(region, index uint64, what string) error {

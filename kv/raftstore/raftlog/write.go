@@ -1,4 +1,9 @@
 // Writing: the changes of many regions become one batch of the engine.
+//
+// A write has two phases. The stage methods add operations to the engine's batch, and track the
+// future state of each region in regionLog.staged. When the engine has accepted the batch, the
+// apply methods make the same changes in memory, where readers see them. doc.go lists the
+// invariants, such as G2.
 
 package raftlog
 
@@ -67,7 +72,8 @@ func (l *engineLog) stage(updates []update) (touched []*regionLog) {
 // isRemoved reports whether the batch that is being staged removes the region.
 func (l *engineLog) isRemoved(r *regionLog) bool { return r.staged.Last == removedLast }
 
-// removedLast marks a removed region while its batch is staged.
+// removedLast is an impossible position. While a batch is staged, a region whose staged.Last is
+// removedLast has been removed by that batch.
 var removedLast = Position{Index: ^uint64(0)}
 
 // stageUpdate stages one change. If the batch has removed the region before, the change starts from
@@ -163,6 +169,8 @@ func (l *engineLog) deleteEntries(region, first, last uint64) {
 	l.batch.DeleteRange(engine.Default, entryKey(region, first), entryKey(region, last+1))
 }
 
+// stageState adds the region's state record to the batch, unless the engine has an equal record.
+// The record doesn't have Last, so an append alone doesn't change it.
 func (l *engineLog) stageState(r *regionLog) {
 	before, after := &r.state, &r.staged
 	unchanged := after.Hard == before.Hard && after.Truncated == before.Truncated && after.Owner == before.Owner
@@ -193,9 +201,10 @@ func (l *engineLog) apply(u *update) {
 	case setOwner:
 		s.Owner = u.owner
 	case compact:
-		whole := s.Last.Index - s.Truncated.Index
+		entriesBefore := s.Last.Index - s.Truncated.Index
 		l.applyCompact(r, u.at)
-		r.bytes = proportion(r.bytes, s.Last.Index-s.Truncated.Index, whole)
+		entriesAfter := s.Last.Index - s.Truncated.Index
+		r.bytes = proportion(r.bytes, entriesAfter, entriesBefore)
 	case beginInstall:
 		l.cacheDrop(r)
 		s.Truncated = u.at

@@ -18,9 +18,9 @@
 //
 // # Invariants
 //
-//  1. A replica's version is committed, and the versions of the regions that contain a key grow. So
-//     the replica with the greatest version has the newest copy of a key. Among replicas of one
-//     version, Raft's election rule decides (Raft §5.4.1).
+//  1. A replica's version comes from committed entries only, and each split or merge gives a key a
+//     region with a greater version. So the replica with the greatest version has the newest copy
+//     of a key. Among replicas of one version, Raft's election rule decides (Raft §5.4.1).
 //  2. A region stays only if it needs nothing from the failed stores: see intact.
 //  3. A new region has a new id, one replica, and a greater version than all earlier regions. So
 //     nothing that is left of an old region, in a message, in the scheduler or in a client, is

@@ -19,7 +19,7 @@ const versionMargin = 1 << 16
 // Replica is a surviving replica that has data. The replicas of one store don't overlap.
 type Replica struct {
 	Peer   region.Peer
-	Region region.Region // as applied
+	Region region.Region // the region after the last applied entry
 	Conf   raft.ConfState
 	Last   raftlog.Position // the last entry of its log
 	// Changing says that the replica is frozen for a merge, or has a split, a merge or a membership
@@ -41,7 +41,8 @@ type Plan struct {
 // serves nothing, and only a later recovery uses it.
 type Spare struct {
 	NewRegion
-	// Version and Last are taken from the old replica, so that the copy keeps its rank.
+	// Version and Last are taken from the old replica. So a later recovery can still tell how new
+	// this copy is, compared with other copies.
 	Version uint64
 	Last    raftlog.Position
 }
@@ -51,8 +52,8 @@ type NewRegion struct {
 	ID      uint64 // identifies both the region and its peer; the caller of NewPlan sets it
 	Range   region.Range
 	StoreID uint64
-	// The region whose replica on that store has the data; 0 if no replica has survived, and the
-	// region is empty.
+	// From is the id of the old region whose replica on StoreID has the data. It is 0 if no replica
+	// has survived, and then the new region is empty.
 	From   uint64
 	Behind bool // the scheduler knows that the region has changed since that replica last heard of it
 }
@@ -61,6 +62,7 @@ type NewRegion struct {
 // one. known are the regions as the scheduler knows them; they may be outdated or missing. The
 // order of the replicas doesn't matter.
 func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
+	// Group the replicas by region, and find a version above all known versions.
 	var plan Plan
 	byRegion := map[uint64][]*Replica{}
 	for i := range replicas {
@@ -72,22 +74,29 @@ func NewPlan(stores []uint64, replicas []Replica, known []region.Region) Plan {
 		plan.Version = max(plan.Version, r.Epoch.Version)
 	}
 	plan.Version += versionMargin
+
 	for i, p := range bestCopies(replicas) {
 		best := p.best
-		switch {
-		case best == nil:
+		if best == nil {
+			// No copy has survived. The stores take turns at getting such empty regions.
 			plan.Rebuild = append(plan.Rebuild, NewRegion{Range: p.keys, StoreID: stores[i%len(stores)]})
-		case p.keys.Equal(best.Region.Range) && intact(byRegion[best.Region.ID]) && !superseded(&best.Region, known):
-			plan.Keep = append(plan.Keep, best.Region.ID)
-		default:
-			plan.Rebuild = append(plan.Rebuild, NewRegion{
-				Range:   p.keys,
-				StoreID: best.Peer.StoreID,
-				From:    best.Region.ID,
-				Behind:  isBehind(p, known),
-			})
-			plan.Spares = append(plan.Spares, spares(p, replicas)...)
+			continue
 		}
+
+		isWholeRegion := p.keys.Equal(best.Region.Range)
+		canGoOn := isWholeRegion && intact(byRegion[best.Region.ID])
+		if canGoOn && !superseded(&best.Region, known) {
+			plan.Keep = append(plan.Keep, best.Region.ID)
+			continue
+		}
+
+		plan.Rebuild = append(plan.Rebuild, NewRegion{
+			Range:   p.keys,
+			StoreID: best.Peer.StoreID,
+			From:    best.Region.ID,
+			Behind:  isBehind(p, known),
+		})
+		plan.Spares = append(plan.Spares, spares(p, replicas)...)
 	}
 	return plan
 }
@@ -103,9 +112,9 @@ func isBehind(p piece, known []region.Region) bool {
 	})
 }
 
-// superseded reports whether the scheduler knows a newer region for some keys of r. A store that
-// has failed since may have created it for an earlier plan. The scheduler would never accept r
-// again.
+// superseded reports whether the scheduler knows a newer region for some keys of r. For example, a
+// store may have created that region for an earlier plan, and failed since. The scheduler would
+// never accept r again, so r can't stay.
 func superseded(r *region.Region, known []region.Region) bool {
 	return slices.ContainsFunc(known, func(o region.Region) bool {
 		return o.Epoch.Version > r.Epoch.Version && o.Range.Overlaps(r.Range)
@@ -128,12 +137,15 @@ func spares(p piece, replicas []Replica) (found []Spare) {
 	return found
 }
 
-// LosesMoreThan reports whether the plan loses more of some key than another plan does.
+// LosesMoreThan reports whether there is a key for which p has a worse loss than other has. From
+// best to worst, a key is in a region that stays, in a rebuilt region, in a rebuilt region that is
+// Behind, or in an empty region.
 func (p Plan) LosesMoreThan(other Plan) bool {
 	return slices.ContainsFunc(p.Rebuild, func(r NewRegion) bool { return !other.losesAsMuchAs(r) })
 }
 
-// losesAsMuchAs reports whether the plan loses at least as much as r does, of every key of r.
+// losesAsMuchAs reports whether every key of r is in a new region of p whose loss is at least
+// r.loss(). It walks through p.Rebuild, which is in the order of the keys.
 func (p Plan) losesAsMuchAs(r NewRegion) bool {
 	next := r.Range.Start // the first key that is not covered yet
 	for _, o := range p.Rebuild {
@@ -152,14 +164,15 @@ func (p Plan) losesAsMuchAs(r NewRegion) bool {
 func (r NewRegion) loss() int {
 	switch {
 	case r.From == 0:
-		return 3
+		return 3 // all data is lost
 	case r.Behind:
-		return 2
+		return 2 // the copy is known to be outdated
 	}
-	return 1
+	return 1 // the last writes may be lost
 }
 
-// piece is a range of keys with their most advanced replica, or nil.
+// piece is a range of keys that all have the same most advanced replica. best is nil if no replica
+// has the keys.
 type piece struct {
 	keys region.Range
 	best *Replica
@@ -167,12 +180,15 @@ type piece struct {
 
 // bestCopies divides all keys into as few pieces as possible, in the order of the keys.
 func bestCopies(replicas []Replica) (pieces []piece) {
+	// Cut the keys into intervals at every boundary of a replica. starts has their first keys.
 	starts := [][]byte{nil}
 	for i := range replicas {
 		starts = append(starts, replicas[i].Region.Range.Start, replicas[i].Region.Range.End)
 	}
 	slices.SortFunc(starts, bytes.Compare)
 	starts = slices.CompactFunc(starts, bytes.Equal)
+
+	// Find the most advanced replica of each interval.
 	best := make([]*Replica, len(starts))
 	for i := range replicas {
 		r := &replicas[i]
@@ -183,6 +199,8 @@ func bestCopies(replicas []Replica) (pieces []piece) {
 			}
 		}
 	}
+
+	// Join neighbours with the same replica. Each piece ends where the next piece begins.
 	for at, start := range starts {
 		if at > 0 && best[at] == best[at-1] {
 			continue
@@ -190,7 +208,7 @@ func bestCopies(replicas []Replica) (pieces []piece) {
 		if at > 0 {
 			pieces[len(pieces)-1].keys.End = start
 		}
-		pieces = append(pieces, piece{region.Range{Start: start}, best[at]})
+		pieces = append(pieces, piece{keys: region.Range{Start: start}, best: best[at]})
 	}
 	return pieces
 }
@@ -201,20 +219,23 @@ func compare(a, b *Replica) int {
 		cmp.Compare(a.Region.Epoch.Version, b.Region.Epoch.Version),
 		cmp.Compare(a.Last.Term, b.Last.Term),
 		cmp.Compare(a.Last.Index, b.Last.Index),
-		cmp.Compare(b.Peer.StoreID, a.Peer.StoreID),
+		cmp.Compare(b.Peer.StoreID, a.Peer.StoreID), // in a tie the lower store id wins
 	)
 }
 
-// intact reports whether a region can go on with these replicas: they have one range, none is
-// changing, and a majority has the newest configuration. Then the failed stores can't have
-// committed a later change, because a survivor would have it in its log.
+// intact reports whether a region can go on with these surviving replicas. All must have the same
+// version, and none may be changing or in a joint configuration. A majority of the voters must have
+// survived with the newest configuration. Then the failed stores can't have committed a later
+// change, because a survivor would have that change in its log.
 func intact(replicas []*Replica) bool {
 	newest := slices.MaxFunc(replicas, func(a, b *Replica) int {
 		return cmp.Compare(a.Region.Epoch.ConfVer, b.Region.Epoch.ConfVer)
 	})
 	votes := 0
 	for _, r := range replicas {
-		if r.Changing || r.Region.Epoch.Version != newest.Region.Epoch.Version || len(r.Conf.VotersOutgoing) > 0 {
+		otherRange := r.Region.Epoch.Version != newest.Region.Epoch.Version
+		isJoint := len(r.Conf.VotersOutgoing) > 0
+		if r.Changing || otherRange || isJoint {
 			return false
 		}
 		if r.Region.Epoch == newest.Region.Epoch && slices.Contains(r.Conf.Voters, r.Peer.ID) {

@@ -1,3 +1,5 @@
+// Plans for chosen and for random sets of surviving replicas.
+
 package recovery_test
 
 import (
@@ -15,13 +17,15 @@ import (
 	"tinykv/raft"
 )
 
+// keys returns the range [start, end). An empty string is no bound, and becomes nil.
 func keys(start, end string) region.Range {
 	bound := func(s string) []byte { return append([]byte(nil), s...) }
 	return region.Range{Start: bound(start), End: bound(end)}
 }
 
-// on returns a replica of a region with voters on the stores 1, 2 and 3. Peers have the ids of
-// their stores.
+// on returns a replica on a store, of the region with this id, version and range. For example,
+// on(2, 7, 3, keys("", "")) is store 2's replica of region 7, at version 3, with all keys. The
+// region's voters are on the stores 1, 2 and 3. Peers have the ids of their stores.
 func on(store, id, version uint64, r region.Range) recovery.Replica {
 	return recovery.Replica{
 		Peer:   region.Peer{ID: store, StoreID: store},
@@ -31,6 +35,8 @@ func on(store, id, version uint64, r region.Range) recovery.Replica {
 	}
 }
 
+// Stores 1 and 2 survive, and are a majority of region 7. Each case changes the replica on store 2.
+// After any real change, the region must be rebuilt from store 1.
 func TestRegionStaysOnlyIfItNeedsNothingFromTheFailedStores(t *testing.T) {
 	for name, change := range map[string]func(r *recovery.Replica){
 		"nothing is missing":         func(*recovery.Replica) {},
@@ -62,6 +68,8 @@ func TestLaterTermBeatsLongerLog(t *testing.T) {
 	assert.Equal(t, []recovery.NewRegion{{StoreID: 4, From: 7}}, plan.Rebuild)
 }
 
+// Store 1 has region 7 from before a split, with the keys up to t. Store 2 has the newer region 9,
+// from g to m. The scheduler knows that region 7 now ends at g. No store has the keys from t on.
 func TestReplicaThatMissedASplitKeepsTheKeysThatNoNewerOneHas(t *testing.T) {
 	known := []region.Region{on(1, 7, 4, keys("", "g")).Region}
 	plan := recovery.NewPlan([]uint64{1, 2},
@@ -74,8 +82,9 @@ func TestReplicaThatMissedASplitKeepsTheKeysThatNoNewerOneHas(t *testing.T) {
 	}, plan.Rebuild)
 }
 
-// generatedSurvivors splits and merges regions of the keys 1 to 9 at random. Three stores get
-// replicas of random moments.
+// generatedSurvivors splits and merges regions at random, at the one-byte keys 1 to 9. After each
+// step, random stores get replicas of the present regions. So the three stores end up with replicas
+// from different moments.
 func generatedSurvivors(random *rand.Rand) (replicas []recovery.Replica) {
 	regions := []region.Region{{ID: 1, Epoch: region.Epoch{Version: 1}}}
 	for id := uint64(2); id < 20; id++ {
@@ -83,12 +92,12 @@ func generatedSurvivors(random *rand.Rand) (replicas []recovery.Replica) {
 		key := []byte{byte(1 + random.IntN(9))}
 		r := &regions[at]
 		switch {
-		case r.Range.Contains(key) && !bytes.Equal(key, r.Range.Start):
+		case r.Range.Contains(key) && !bytes.Equal(key, r.Range.Start): // split at key
 			r.Epoch.Version++
 			right := region.Region{ID: id, Range: region.Range{Start: key, End: r.Range.End}, Epoch: r.Epoch}
 			r.Range.End = key
 			regions = slices.Insert(regions, at+1, right)
-		case at+1 < len(regions) && random.IntN(3) == 0:
+		case at+1 < len(regions) && random.IntN(3) == 0: // merge with the right neighbour
 			r.Range.End = regions[at+1].Range.End
 			r.Epoch.Version = max(r.Epoch.Version, regions[at+1].Epoch.Version) + 1
 			regions = slices.Delete(regions, at+1, at+2)
@@ -147,6 +156,7 @@ func checkKey(t *testing.T, plan recovery.Plan, replicas []recovery.Replica, see
 	})
 	require.Equal(t, len(copies) > 0, chosen >= 0, "seed %d, key %d has a copy", seed, k)
 
+	// No other copy is newer than the chosen copy.
 	for _, other := range copies {
 		best := copies[chosen]
 		version := other.Region.Epoch.Version

@@ -10,7 +10,9 @@ import (
 	"tinykv/raft"
 )
 
-// Store 3 has rebuilt the region for an earlier plan, has reported it, and has failed.
+// Stores 4 and 5 are a majority of the old region. But store 3 has rebuilt that region for an
+// earlier plan, has reported the new region to the scheduler, and has failed. The scheduler would
+// refuse the old region, so the plan must not keep it.
 func TestPlanKeepsNoRegionThatTheSchedulerHasReplaced(t *testing.T) {
 	peers := []region.Peer{{ID: 13, StoreID: 3}, {ID: 14, StoreID: 4}, {ID: 15, StoreID: 5}}
 	old := region.Region{ID: 1, Epoch: region.Epoch{ConfVer: 3, Version: 7}, Peers: peers}

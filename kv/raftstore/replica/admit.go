@@ -78,7 +78,7 @@ func (r *Replica) notLeader() error {
 //   - KeyNotInRegionError: an operation touches a key outside the region (see opInRange). The error
 //     has the operation's Key.
 //
-// The last two don't apply to an operation that raises the safe point (Op.RaisesSafePoint).
+// The last two errors don't apply to an operation that raises the safe point (Op.RaisesSafePoint).
 //
 // The result depends on the batch and the region only. A write is checked when it is proposed and
 // again when it is applied.

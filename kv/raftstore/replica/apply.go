@@ -1,5 +1,6 @@
-// Applying committed entries: batches for the data store, each with the applied position, and
-// answers for the proposers.
+// Applying committed entries. The results are batches for the data store, and answers for the
+// clients that proposed the entries. Each batch also stores the applied position. doc.go has the
+// rules R1 and R4.
 
 package replica
 
@@ -18,7 +19,7 @@ import (
 type writeApplier struct {
 	*appliedState
 	data  *dataBatches
-	batch *engine.Batch // the current batch, without the applied position yet; nil before the first operation
+	batch *engine.Batch // the current batch, which finishBatch has not ended yet; nil at first
 }
 
 // applier applies entries of all kinds, for one call of apply. Entries that are not writes also
@@ -151,9 +152,10 @@ func (a *writeApplier) applyWrite(c *command.Write) error {
 	return nil
 }
 
-// batchFor returns the batch that has room for operations of this size (dataBatches.batchFor). It
-// stores the result in a.batch. If that replaces another batch, the old batch ends with the
-// position of the last entry that it holds (finishBatch).
+// batchFor returns a batch that has room for operations of this size (dataBatches.batchFor), and
+// stores that batch in a.batch. If a.batch was another batch before, batchFor first ends the old
+// batch with finishBatch. So the old batch gets the position of the last entry that it holds. With
+// a size of 0, batchFor only makes sure that there is a batch.
 func (a *writeApplier) batchFor(size int) *engine.Batch {
 	b := a.data.batchFor(size)
 	if a.batch != nil && a.batch != b {

@@ -29,8 +29,8 @@ import (
 
 // applyQueue has the committed entries that raft has returned and that are not applied yet.
 type applyQueue struct {
-	task    *ApplyTask   // has the oldest entries; nil if there is no task
-	entries []raft.Entry // come after the entries of task and of merge.postponed
+	task    *ApplyTask   // the task with the oldest entries; nil if there is no task
+	entries []raft.Entry // these follow the entries of task and of Replica.merge.postponed
 	bytes   uint64       // the size of the Data of entries
 }
 
@@ -58,7 +58,7 @@ func (q *applyQueue) pop(n int) []raft.Entry {
 // isWrite reports whether an entry holds a command.Write.
 func isWrite(e *raft.Entry) bool { return e.Type == raft.EntryNormal && command.IsWrite(e.Data) }
 
-// ApplyTask is consecutive writes of one region. Between StartApply and End it belongs to the
+// ApplyTask has consecutive writes of one region. Between StartApply and End it belongs to the
 // background thread.
 type ApplyTask struct {
 	state   appliedState // a copy, from before the first entry; only the background thread uses it
@@ -142,9 +142,9 @@ func (r *Replica) finishApply(w *Work) {
 	r.queue.task = nil
 }
 
-// applyQueued applies the queued entries that are for the loop. It also bounds the queue: while the
-// queue is full, committed entries wait in the log, and a leader soon refuses proposals
-// (raft.Config.MaxUncommittedBytes).
+// applyQueued applies queued entries as long as nextIsForLoop is true. It also bounds the queue:
+// while the queue is full, it tells raft to return no more committed entries. These entries wait in
+// the log, and a leader soon refuses proposals (raft.Config.MaxUncommittedBytes).
 func (r *Replica) applyQueued(w *Work) error {
 	if !r.cfg.AsyncApply {
 		return nil
@@ -162,7 +162,7 @@ func (r *Replica) applyQueued(w *Work) error {
 	return nil
 }
 
-// ApplyJob is the tasks of several regions, which share their batches.
+// ApplyJob has the tasks of several regions. The tasks share their batches for the data store.
 type ApplyJob struct {
 	Tasks []*ApplyTask
 	data  dataBatches // keeps its memory for the next job

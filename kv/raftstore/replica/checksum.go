@@ -31,8 +31,8 @@ type Checksum struct {
 }
 
 // CheckConsistency proposes that all replicas compute a checksum. If it returns nil, the request
-// with this id is answered when the entry is applied here. An error is the answer: errors from
-// CheckLeader and propose.
+// with this id is answered when the entry is applied here. If CheckLeader or propose fails,
+// CheckConsistency returns that error, and the request gets no later answer.
 func (r *Replica) CheckConsistency(id uint64, rc *RequestContext) error {
 	if err := r.CheckLeader(rc); err != nil {
 		return err
@@ -44,15 +44,18 @@ func (r *Replica) CheckConsistency(id uint64, rc *RequestContext) error {
 	return r.propose(id, r.node.Propose(data))
 }
 
-// applyComputeChecksum requests the checksum at index, unless the region's epoch has changed since
-// the proposal (EpochNotMatchError) or this peer was removed.
+// applyComputeChecksum adds a request for the checksum at index to Work.Checksums. If the region's
+// epoch has changed since the proposal, it returns an EpochNotMatchError instead. A peer that was
+// removed from the region computes no checksum.
 func (a *applier) applyComputeChecksum(c *command.ComputeChecksum, index uint64) error {
 	if c.Epoch != a.region.Epoch {
 		return &region.EpochNotMatchError{Current: []region.Region{a.region}}
 	}
 	if a.isMember() {
-		a.w.Checksums = append(a.w.Checksums,
-			Checksum{RegionID: a.id, Index: index, Range: a.region.Range, After: a.batchFor(0)})
+		// End the current batch here, so that the checksum covers no later entry.
+		current := a.batchFor(0)
+		request := Checksum{RegionID: a.id, Index: index, Range: a.region.Range, After: current}
+		a.w.Checksums = append(a.w.Checksums, request)
 		a.w.Data.endBatch()
 	}
 	return nil

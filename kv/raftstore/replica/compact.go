@@ -1,10 +1,10 @@
-// Log compaction: the leader decides how much of the log may go, each replica truncates its own log
-// when its data is durable.
+// Log compaction. The leader decides how much of the log may be deleted. Each replica truncates its
+// own log when its data is durable.
 //
-//	leader    the log is too long ──► proposes CompactLog{Index, Term}
-//	each      applies it: target = Index                     (the log stays as it is)
-//	replica   asks for a sync of the data store: durable = applied   (SyncData, DataSynced)
-//	          truncates the log up to min(target, durable)
+//	leader         the log is too long ──► proposes CompactLog{Index, Term}
+//	each replica   1. applies the command: target = Index              (the log stays as it is)
+//	               2. asks for a sync of the data: durable = applied   (NeedsDataSync, DataSynced)
+//	               3. truncates the log up to min(target, durable)
 //
 // The log is the redo log of the data store, which does not sync its writes. An entry must stay
 // until its effect is durable in the data store (R6): otherwise a crash could lose the effect and
@@ -60,7 +60,8 @@ func (c *compaction) enterTerm(term uint64) {
 }
 
 // RequestCompaction makes the leader compact the entries that it has applied, even if its log is
-// within the limits. As always, it waits for followers that lack them.
+// within the limits. As in every compaction, the leader keeps entries that a follower still needs:
+// see compactionIndex.
 func (r *Replica) RequestCompaction() { r.compact.requested = r.applied.Index }
 
 // CompactableBytes returns the estimated size of the log after target. It is 0 if RequestCompaction

@@ -16,7 +16,8 @@ type Config struct {
 	ClusterID uint64
 	StoreID   uint64
 
-	// Log and Data are only read. All writes go through Work.
+	// A replica only reads Log and Data. It adds its writes to Work, and the store carries them
+	// out.
 	Log  raftlog.Log
 	Data engine.Engine
 
@@ -43,8 +44,9 @@ type Config struct {
 	// the source's peer.
 	Peer func(regionID uint64) *Replica
 
-	// Superseded reports whether a split must not create a peer on this store, because the store
-	// has already removed that peer, or has got its data from a snapshot.
+	// Superseded reports whether a split must not create a peer of a new region on this store. That
+	// is so if the store has already removed that peer, or if the peer has already got its data
+	// from a snapshot.
 	Superseded func(regionID, peerID uint64) bool
 
 	// Outgoing bounds the snapshots that the store sends at the same time.
@@ -58,9 +60,9 @@ type Limits struct {
 	// replays no more than that.
 	CompactEntries, CompactBytes uint64
 
-	// StoreCompactBytes is the total size of the logs that a store leads at which it compacts them,
-	// also if each is within the limits above. A store also has the logs that other stores lead.
-	// Default: 48 MiB.
+	// StoreCompactBytes limits the total size of the logs of the regions that a store leads. Above
+	// it the store compacts these logs, even if each log is within the limits above. The logs of
+	// the regions that other stores lead take additional space. Default: 48 MiB.
 	StoreCompactBytes uint64
 
 	// MaxLagEntries and MaxLagBytes bound how far a follower may lag before compaction ignores it.
@@ -68,8 +70,8 @@ type Limits struct {
 	// Defaults: four times CompactEntries and CompactBytes.
 	MaxLagEntries, MaxLagBytes uint64
 
-	// MaxSnapshots bounds the snapshots that a store sends at the same time. Each keeps old data in
-	// the engine. Default: 4.
+	// MaxSnapshots bounds the snapshots that a store sends at the same time. Each holds an engine
+	// snapshot open, so the engine can't free old data. Default: 4.
 	MaxSnapshots int
 
 	// MaxReads bounds the pending reads of a peer. Further ones get region.BusyError.
@@ -84,7 +86,8 @@ type Limits struct {
 	// apply. The entries of one Ready may exceed it. Default: 4 MiB.
 	MaxApplyQueueBytes uint64
 
-	// MaxPeers bounds the peers of a store: messages create no more. Default: 65536.
+	// MaxPeers bounds the peers of a store. At this number, a message for an unknown region creates
+	// no new peer. Default: 65536.
 	MaxPeers int
 
 	// MaxUninitialized bounds the peers that wait for their first snapshot. A single message for an
@@ -108,6 +111,7 @@ func (l Limits) WithDefaults() Limits {
 	return l
 }
 
+// set gives a field its default value, if the field is zero.
 func set[T int | uint64](field *T, value T) {
 	if *field == 0 {
 		*field = value

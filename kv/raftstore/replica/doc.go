@@ -18,10 +18,11 @@
 //
 // # The peer and its applied state
 //
-// Replica is the Raft peer. What the log has made of the region is a value of its own,
-// appliedState: the region, its members, a merge that has frozen it, and the applied position. A
-// write depends on nothing else, so asynchronous apply gives a copy of that value to another
-// goroutine. The other entries also concern the peer, and only the loop applies them (applier).
+// Replica is the Raft peer. The state that results from applying the log is a separate struct,
+// appliedState. It has the region, its members, a merge that has frozen the region, and the applied
+// position. Applying a write needs only this struct, so asynchronous apply gives a copy of it to
+// another goroutine. Other kinds of entries also change the Replica, so only the loop applies them
+// (applier).
 //
 // # Rules
 //
@@ -75,7 +76,8 @@
 // R12 - Checksums. A log entry makes every replica compute the checksum of its data at that index.
 // See checksum.go.
 //
-// R13 - Lost writes. A peer whose log contradicts a heartbeat retires. See retire.go.
+// R13 - Lost writes. If a heartbeat of the leader shows that a peer has lost entries that it has
+// acknowledged, the peer retires: it stops working, and waits to be replaced. See retire.go.
 //
 // # Order of effects
 //

@@ -8,9 +8,10 @@
 //	follower            └─► applies 8 ──► a client reads the new value
 //	                                            └─► and then the old one, from the leader's lease
 //
-// So from the first follower read of its term on, a leader lets readers use its lease only while it
-// has applied everything that it has committed. The next leader doesn't know of the request, so
-// pending follower reads end with the term.
+// To prevent that, a leader changes its rule once a follower has asked for a read index. For the
+// rest of the term, readers may use the lease only while the leader has applied everything that it
+// has committed. The next leader doesn't know that a follower has asked, so a follower fails its
+// pending reads when the term ends.
 
 package replica
 
@@ -99,8 +100,9 @@ func (r *Replica) followersMayShow(index uint64) bool {
 }
 
 // suspendLease revokes the lease (RevokeLease) if followers may show entries that readers of the
-// published view (r.published) don't see yet. The messages of this turn leave before its data is
-// written. The view at the end of the turn restores the lease.
+// published view (r.published) don't see yet. That is necessary because the messages of this turn,
+// which carry the commit index, leave before the turn's data is written. The view at the end of the
+// turn restores the lease.
 func (r *Replica) suspendLease(w *Work) {
 	if r.followersMayShow(r.published.Applied.Index) {
 		r.RevokeLease(w)

@@ -1,7 +1,8 @@
 // Followers that are down or pending. The scheduler must not count on them when it removes a
-// replica or chooses a leader.
+// replica or chooses a leader. A follower is down if it has not responded for a while. A follower
+// is pending while it needs a snapshot.
 //
-// A learner is pending until it has caught up, which the leader sees in raft's progress.
+// A learner is also pending until it has caught up, which the leader sees in raft's progress.
 // Replication is measured in rounds of one election timeout. The learner has caught up when it has
 // all entries that were committed at the start of the current round (dissertation §4.2.1).
 
@@ -17,16 +18,18 @@ import (
 // down.
 const downElections = 5
 
-// followers is what a leader knows about the other peers, by their ids. Views share down and
-// pending, so these are replaced, never changed.
+// followers is what a leader knows about the other peers. The slices hold peer ids. Published views
+// share the slices down and pending, so code must replace these slices and never change their
+// elements.
 type followers struct {
-	ticks         int      // since this peer became the leader
+	ticks         int      // ticks since this peer became the leader; 0 on other peers
 	responded     []uint64 // the peers that have responded since down was last computed
 	down, pending []uint64
 	roundCommit   uint64   // the commit index at the start of the current round
 	caughtUp      []uint64 // the learners that have caught up
 }
 
+// tickFollowers updates r.followers at each tick. On a peer that doesn't lead, it clears them.
 func (r *Replica) tickFollowers() {
 	f := &r.followers
 	if !r.node.IsLeader() {
@@ -34,6 +37,8 @@ func (r *Replica) tickFollowers() {
 		return
 	}
 	f.ticks++
+
+	// Every downElections election timeouts, the peers that have not responded become down.
 	due := f.ticks%(downElections*r.cfg.Raft.ElectionTicks) == 0
 	if due {
 		f.down = nil
@@ -44,6 +49,9 @@ func (r *Replica) tickFollowers() {
 		}
 		f.responded = f.responded[:0]
 	}
+
+	// Look at raft's progress at the start of each round, and at every tick while a peer is
+	// pending.
 	newRound := f.ticks == 1 || f.ticks%r.cfg.Raft.ElectionTicks == 0
 	if newRound || len(r.pendingPeers()) > 0 {
 		status := r.node.Status()
@@ -63,7 +71,8 @@ func (r *Replica) AllRespond() bool {
 func (f *followers) update(progress []raft.ProgressStatus, truncated uint64) {
 	var pending, caughtUp []uint64
 	for _, p := range progress {
-		needsSnapshot := p.Snapshot != 0 || p.Match != 0 && p.Match < truncated // a Match of 0 is unknown
+		behindLog := p.Match != 0 && p.Match < truncated // a Match of 0 means that the leader doesn't know yet
+		needsSnapshot := p.Snapshot != 0 || behindLog
 		switch {
 		case needsSnapshot:
 			pending = append(pending, p.ID)
@@ -78,13 +87,14 @@ func (f *followers) update(progress []raft.ProgressStatus, truncated uint64) {
 	f.pending, f.caughtUp = pending, caughtUp
 }
 
-// pendingPeers returns followers.pending, and the learners that no tick has examined yet. Without
-// these, the scheduler would promote a new learner at once.
+// pendingPeers returns followers.pending, and also the learners that no tick has examined yet.
+// Otherwise a new learner would look ready, and the scheduler would promote it at once.
 func (r *Replica) pendingPeers() []uint64 {
 	pending := r.followers.pending
 	for _, id := range r.conf.Learners {
-		if r.node.IsLeader() && !slices.Contains(r.followers.caughtUp, id) && !slices.Contains(pending, id) {
-			pending = append(slices.Clip(pending), id)
+		examined := slices.Contains(r.followers.caughtUp, id) || slices.Contains(pending, id)
+		if r.node.IsLeader() && !examined {
+			pending = append(slices.Clip(pending), id) // Clip makes append copy the shared slice
 		}
 	}
 	return pending
@@ -118,7 +128,8 @@ func (r *Replica) leaderStatus() raft.Status {
 	return status
 }
 
-// heard records a message from a peer.
+// heard records a message from a peer, which is then no longer down. It does nothing before a
+// leader's first tick.
 func (f *followers) heard(id uint64) {
 	if f.ticks == 0 || slices.Contains(f.responded, id) {
 		return

@@ -23,13 +23,16 @@
 //	S1  a block is synced before the next one is written, so a crash can tear only the last block
 //	S2  a segment is sealed before the next one exists
 //	S3  segments disappear oldest first, and only when the copies of their live records are durable
-//	S4  an empty block follows the last block as soon as that is synced. So damage in it isn't mistaken for a torn
-//	    write, which would drop entries or a vote that the store has acknowledged (Alagappan and others, Protocol-Aware
-//	    Recovery, §3.3.3)
+//	S4  as soon as the last block is synced, an empty block is written after it
+//
+// S4 lets Open tell damage from a torn write. An invalid block that a valid block follows was once
+// synced, so it is damaged. Without S4, Open would drop a damaged last block, and with it entries
+// or a vote that the store has acknowledged (Alagappan and others, Protocol-Aware Recovery,
+// §3.3.3).
 //
 // The files take about twice the live bytes at most, plus 14 segments. After a large compaction
-// each Write frees one segment, until that holds again. A segment exceeds its size by at most one
-// batch. The index takes 24 bytes for each entry.
+// each Write frees one segment, until the files are within that bound again. A segment exceeds its
+// size by at most one batch. The index takes 24 bytes for each entry.
 //
 // What it leaves out: compression, parallel recovery, and a limit for all logs together. If the
 // power fails before the empty block of S4 reaches the disk, damage in the last block can't be told

@@ -1,4 +1,5 @@
-// The files: blocks go to the active segment, and a full segment makes way for the next one.
+// The files: blocks go to the active segment, and a full segment makes way for the next one. doc.go
+// explains the terms, and the invariants S1 to S4.
 
 package segment
 
@@ -27,7 +28,8 @@ const (
 // zeros fills a file when it grows.
 var zeros [growBytes]byte
 
-// location says where a record is.
+// location says where a record is, and has the record's checksum, so that a read can verify a
+// single record.
 type location struct{ segment, offset, size, checksum uint32 }
 
 // files are the segments of a log. Their numbers are consecutive: first the spare ones, then the
@@ -40,16 +42,16 @@ type files struct {
 	sealed []int // the sizes of the sealed segments, oldest first
 
 	syncMu   sync.Mutex // is held while a block is written; guards the next six fields
-	active   uint32
-	file     vfs.File // the file of the active segment
+	active   uint32     // the number of the active segment
+	file     vfs.File   // the file of the active segment
 	fileSize int
-	unused   []byte            // memory for a later block
+	unused   []byte            // the buffer of the last written block, for reuse
 	empty    [headerBytes]byte // memory for confirm
 	failure  error             // the error of a failed write or sync; it is final
 
 	blockMu sync.Mutex // guards all below; lock syncMu first
-	block   []byte     // the next block, or empty
-	offset  int        // the offset of that block
+	block   []byte     // the next block, with room for its header; empty without records
+	offset  int        // the offset of that block in the active segment
 }
 
 func (f *files) path(segment uint32) string {
@@ -58,8 +60,9 @@ func (f *files) path(segment uint32) string {
 
 func (f *files) oldestSealed() uint32 { return f.active - uint32(len(f.sealed)) }
 
-// atomically puts all records that fill adds into one block. It returns the sizes of that block and
-// of the active segment.
+// atomically calls fill while it holds blockMu, so all records that fill adds go into the same
+// block. It returns the size of that block, and the size of the active segment including that
+// block.
 func (f *files) atomically(fill func()) (blockBytes, segmentBytes int) {
 	f.blockMu.Lock()
 	defer f.blockMu.Unlock()
@@ -87,19 +90,22 @@ func (f *files) add(r *record) location {
 func (f *files) sync() error {
 	f.syncMu.Lock()
 	defer f.syncMu.Unlock()
+
+	// Take the block, and start the next one. Records can then be added during the slow write.
 	f.blockMu.Lock()
 	block, offset := f.block, f.offset
 	f.block = f.unused
 	f.offset = offset + len(block)
 	f.unused = nil
 	f.blockMu.Unlock()
+
 	if f.failure == nil && len(block) > 0 {
 		f.failure = f.writeBlock(block, offset)
 		if f.failure == nil {
 			f.failure = f.confirm(offset + len(block))
 		}
 	}
-	if cap(block) <= 2*bufferBytes {
+	if cap(block) <= 2*bufferBytes { // don't keep the memory of an unusually large block
 		f.unused = block[:0]
 	}
 	return f.failure
@@ -111,6 +117,8 @@ func (f *files) writeBlock(block []byte, offset int) error {
 	if _, err := f.file.WriteAt(block, int64(offset)); err != nil {
 		return err
 	}
+	// Grow the file if the empty block of confirm would not fit. A small file doubles, and a large
+	// file grows by growBytes.
 	if end := offset + len(block); end+headerBytes > f.fileSize {
 		f.fileSize = end + min(end, growBytes)
 		if _, err := f.file.WriteAt(zeros[:f.fileSize-end], int64(end)); err != nil {
@@ -135,11 +143,13 @@ func (f *files) rotate() error {
 	}
 	f.syncMu.Lock()
 	defer f.syncMu.Unlock()
+	// A synced empty block marks the end of the sealed segment.
 	if err := f.writeBlock(make([]byte, headerBytes), f.offset); err != nil {
 		return err
 	}
 	if f.spare > 0 {
-		if err := f.fs.Rename(f.takeSpare(), f.path(f.active+1)); err != nil {
+		spare := f.takeSpare()
+		if err := f.fs.Rename(spare, f.path(f.active+1)); err != nil {
 			return err
 		}
 	}
@@ -189,7 +199,9 @@ func (f *files) list() (segments []uint32, err error) {
 	}
 	for _, name := range names {
 		var n uint32
-		if _, err := fmt.Sscanf(name, nameFormat, &n); err == nil && name == fmt.Sprintf(nameFormat, n) {
+		_, err := fmt.Sscanf(name, nameFormat, &n)
+		// Sscanf ignores extra characters at the end, so compare the whole name.
+		if err == nil && name == fmt.Sprintf(nameFormat, n) {
 			segments = append(segments, n)
 		}
 	}

@@ -29,12 +29,19 @@ const (
 	lengthBytes = 4  // the length of a record
 )
 
+// The positions of the fields in the header of a block. The segment number comes first.
+const (
+	offsetAt   = 4
+	lengthAt   = 8
+	checksumAt = 12
+)
+
 // The kinds of records.
 const (
 	entryRecord = iota + 1
 	stateRecord
 	removalRecord
-	ownedRecord // a stateRecord with an Owner; only on disk
+	ownedRecord // a stateRecord with an Owner; decodeRecord returns it as a stateRecord
 )
 
 var (
@@ -45,26 +52,29 @@ var (
 func checksum(p []byte) uint32 { return crc32.Checksum(p, castagnoli) }
 
 func blockChecksum(block []byte) uint32 {
-	return crc32.Update(checksum(block[:12]), castagnoli, block[headerBytes:])
+	return crc32.Update(checksum(block[:checksumAt]), castagnoli, block[headerBytes:])
 }
 
 // finishBlock fills in the header of a block.
 func finishBlock(block []byte, segment uint32, offset int) {
 	order.PutUint32(block, segment)
-	order.PutUint32(block[4:], uint32(offset))
-	order.PutUint32(block[8:], uint32(len(block)-headerBytes))
-	order.PutUint32(block[12:], blockChecksum(block))
+	order.PutUint32(block[offsetAt:], uint32(offset))
+	order.PutUint32(block[lengthAt:], uint32(len(block)-headerBytes))
+	order.PutUint32(block[checksumAt:], blockChecksum(block))
 }
 
 // blockAt returns the records of the block at an offset of a segment, and false if no valid block
 // begins there.
 func blockAt(content []byte, segment uint32, offset int) ([]byte, bool) {
 	p := content[offset:]
-	if len(p) < headerBytes || order.Uint32(p) != segment || order.Uint32(p[4:]) != uint32(offset) {
+	if len(p) < headerBytes {
 		return nil, false
 	}
-	size := headerBytes + uint64(order.Uint32(p[8:]))
-	if size > uint64(len(p)) || order.Uint32(p[12:]) != blockChecksum(p[:size]) {
+	if order.Uint32(p) != segment || order.Uint32(p[offsetAt:]) != uint32(offset) {
+		return nil, false
+	}
+	size := headerBytes + uint64(order.Uint32(p[lengthAt:]))
+	if size > uint64(len(p)) || order.Uint32(p[checksumAt:]) != blockChecksum(p[:size]) {
 		return nil, false
 	}
 	return p[headerBytes:size], true
@@ -95,7 +105,7 @@ type record struct {
 // appendTo appends the encoded record to p.
 func (r *record) appendTo(p []byte) []byte {
 	start := len(p)
-	p = order.AppendUint32(p, 0) // the length, which is known at the end
+	p = order.AppendUint32(p, 0) // room for the length, which is filled in at the end
 	if r.state.Owner != 0 {
 		p = appendNumbers(p, ownedRecord, r.region, r.state.Owner)
 	} else {
@@ -156,6 +166,7 @@ func appendNumbers(p []byte, numbers ...uint64) []byte {
 	return p
 }
 
+// readNumbers decodes one uvarint from p into each of numbers, and returns the remaining bytes.
 func readNumbers(p []byte, numbers ...*uint64) (rest []byte) {
 	for _, n := range numbers {
 		value, size := binary.Uvarint(p)

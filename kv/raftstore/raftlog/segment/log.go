@@ -30,13 +30,13 @@ var _ raftlog.Log = (*Log)(nil)
 type regionLog struct {
 	id      uint64
 	state   raftlog.State
-	stateAt location
-	slots   []slot // one for each entry after state.Truncated
-	bytes   int    // the size of their records
-	changed bool   // it is in Log.changed
+	stateAt location // the newest state record
+	slots   []slot   // one for each entry after state.Truncated
+	bytes   int      // the size of their records
+	changed bool     // the region is in Log.changed
 
 	// cache holds the entries of the last slots. Callers have slices of it, so its elements are
-	// never overwritten (G4).
+	// never overwritten (invariant G4 of package raftlog).
 	cache []raft.Entry
 }
 
@@ -93,7 +93,7 @@ func (l *Log) Term(region, index uint64) (uint64, error) {
 	return slots[0].term, nil
 }
 
-// Entries implements raftlog.Log. maxBytes counts the records of the entries.
+// Entries implements raftlog.Log. For maxBytes, the size of an entry is the size of its record.
 func (l *Log) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 	r := l.regions[region]
 	slots, err := r.slotsOf(lo, hi)
@@ -101,12 +101,17 @@ func (l *Log) Entries(region, lo, hi, maxBytes uint64) ([]raft.Entry, error) {
 		return nil, err
 	}
 	slots = fitting(slots, maxBytes)
-	// The log has this many entries from lo on that are older than the cache.
-	uncached := int(r.state.Last.Index+1-lo) - len(r.cache)
+
+	// The cache has the last entries of the log. uncached is the number of entries from lo to the
+	// beginning of the cache, and is negative if lo is further inside the cache.
+	fromLoToEnd := int(r.state.Last.Index + 1 - lo)
+	uncached := fromLoToEnd - len(r.cache)
 	if uncached <= 0 {
 		first := -uncached // the place of lo in the cache
 		return slices.Clip(r.cache[first : first+len(slots)]), nil
 	}
+
+	// Read the older entries from the files, segment by segment, and take the rest from the cache.
 	entries := make([]raft.Entry, 0, len(slots))
 	onDisk := slots[:min(uncached, len(slots))]
 	for len(entries) < len(onDisk) {
@@ -149,6 +154,8 @@ func (l *Log) readSegment(entries []raft.Entry, slots []slot) ([]raft.Entry, err
 	return entries, nil
 }
 
+// readRecord reads one record from the content of a segment, and verifies its checksum. A short
+// read gives a wrong checksum, so io.EOF needs no handling of its own.
 func (l *Log) readRecord(segment io.ReaderAt, at location) (record, error) {
 	p := make([]byte, at.size)
 	if _, err := segment.ReadAt(p, int64(at.offset)); err != nil && !errors.Is(err, io.EOF) {

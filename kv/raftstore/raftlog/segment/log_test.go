@@ -19,6 +19,8 @@ import (
 	"tinykv/raft"
 )
 
+// segmentBytes is so small that about seven writes of one entry fill a segment. The tests use the
+// regions 7 and 8.
 const segmentBytes = 1000
 
 func tryOpen(fs vfs.FS) (*Log, error) {
@@ -42,6 +44,7 @@ func counted() (vfs.FS, map[errorfs.OpKind]int) {
 	return errorfs.Wrap(vfs.NewMem(), count), counts
 }
 
+// entry returns an entry with 100 bytes of data.
 func entry(index, term uint64) raft.Entry {
 	return raft.Entry{Index: index, Term: term, Data: bytes.Repeat([]byte{byte(index)}, 100)}
 }
@@ -83,6 +86,8 @@ func flip(t *testing.T, l *Log, segment uint32, offset int) {
 	require.NoError(t, err)
 }
 
+// The test damages each byte of the last block in turn, as a torn write would. Open must drop the
+// block, which has entry 2, and keep entry 1.
 func TestTornLastBlockIsDropped(t *testing.T) {
 	for torn := 0; ; torn++ {
 		l := open(t, vfs.NewMem())
@@ -93,17 +98,22 @@ func TestTornLastBlockIsDropped(t *testing.T) {
 			return // each byte of the block has had its turn
 		}
 		flip(t, l, 1, offset)
-		flip(t, l, 1, l.files.offset) // the sync has not ended, so no empty block follows
-		open(t, l.files.fs)           // seals the segment
+		// Destroy the empty block, too. After a real torn write it would not have been written.
+		flip(t, l, 1, l.files.offset)
+
+		// The first Open seals the segment. The second Open must accept the sealed segment.
+		open(t, l.files.fs)
 		s, _, _ := open(t, l.files.fs).State(7)
 		require.EqualValues(t, 1, s.Last.Index, "byte %d of the block is wrong", torn)
 	}
 }
 
+// The test damages each byte of a sealed segment and of the active segment in turn.
 func TestDamageInASyncedBlockIsReported(t *testing.T) {
 	l := open(t, vfs.NewMem())
 	fill(t, l, 7, 10, 100)
 	require.Len(t, l.files.sealed, 1)
+	// In the sealed segment the final empty block counts, too.
 	ends := []int{l.files.sealed[0] + headerBytes, l.files.offset}
 	for i, end := range ends {
 		for offset := range end {
@@ -134,7 +144,7 @@ func TestMissingSegmentIsReported(t *testing.T) {
 func TestDamagedEntryIsNotReturned(t *testing.T) {
 	l := open(t, vfs.NewMem())
 	fill(t, l, 7, 50, 100)
-	flip(t, l, 1, int(l.regions[7].slots[1].offset)+50)
+	flip(t, l, 1, int(l.regions[7].slots[1].offset)+50) // in the data of entry 2
 	_, err := l.Entries(7, 1, 4, math.MaxUint64)
 	assert.ErrorIs(t, err, raftlog.ErrCorrupt)
 	assert.ErrorContains(t, err, "entry 2 of region 7")
@@ -142,12 +152,12 @@ func TestDamagedEntryIsNotReturned(t *testing.T) {
 
 func TestEntriesOutsideTheLog(t *testing.T) {
 	l := open(t, vfs.NewMem())
-	fill(t, l, 7, 5, 2)
+	fill(t, l, 7, 5, 2) // region 7 keeps the entries 4 and 5
 	_, err := l.Entries(7, 3, 9, 0)
 	assert.ErrorIs(t, err, raft.ErrCompacted)
 	_, err = l.Entries(7, 4, 7, 0)
 	assert.ErrorIs(t, err, raft.ErrUnavailable)
-	_, err = l.Term(8, 0)
+	_, err = l.Term(8, 0) // an unknown region
 	assert.ErrorIs(t, err, raft.ErrUnavailable)
 }
 
@@ -160,6 +170,9 @@ func TestReturnedEntriesDoNotChange(t *testing.T) {
 	assert.Equal(t, want, held)
 }
 
+// Region 7 has two entries in the first segment, and stays idle while region 8 writes and compacts.
+// Purging must copy these entries, so that the files stay within the 14 segments that doc.go
+// allows.
 func TestIdleRegionDoesNotKeepOldSegments(t *testing.T) {
 	l := open(t, vfs.NewMem())
 	fill(t, l, 7, 2, 100)
@@ -174,14 +187,15 @@ func TestCompactionFreesTheDisk(t *testing.T) {
 	fill(t, l, 7, 100, 5)
 	segments, err := l.files.list()
 	require.NoError(t, err)
-	assert.LessOrEqual(t, len(segments), 14)
+	assert.LessOrEqual(t, len(segments), 14) // the bound in doc.go
 }
 
 func TestLiveSegmentsAreNotCopied(t *testing.T) {
 	l := open(t, vfs.NewMem())
 	fill(t, l, 7, 500, 500)
 	assert.EqualValues(t, 1, l.regions[7].slots[0].segment)
-	assert.LessOrEqual(t, len(l.regions[7].cache), 4*8, "only four segments are cached")
+	const maxEntriesPerSegment = 8
+	assert.LessOrEqual(t, len(l.regions[7].cache), 4*maxEntriesPerSegment, "only four segments are cached")
 }
 
 func TestTurnCostsOneSyncAndNoRead(t *testing.T) {

@@ -36,12 +36,14 @@ func Open(dir string, opts Options) (*Log, error) {
 	return l, nil
 }
 
-// foundEntry is an entry record, which may be garbage.
+// foundEntry is an entry record that Open has found. It may be garbage: only the region's newest
+// state, which comes later in the files, tells.
 type foundEntry struct {
 	index uint64
 	slot
 }
 
+// recover builds the index from the segments on disk, and opens a segment for new writes.
 func (l *Log) recover() error {
 	f := &l.files
 	if err := f.fs.MkdirAll(f.dir, 0o755); err != nil {
@@ -54,6 +56,9 @@ func (l *Log) recover() error {
 	if len(segments) == 0 {
 		return errors.Join(f.syncDir(f.fs.PathDir(f.dir)), f.openActive())
 	}
+
+	// Read the segments. Each becomes the active one in turn, and its predecessor counts as sealed.
+	// Former spare files count as sealed, too, until they are purged again.
 	found := map[uint64][]foundEntry{} // by region, oldest first
 	for i, segment := range segments {
 		if i > 0 {
@@ -68,16 +73,19 @@ func (l *Log) recover() error {
 			return err
 		}
 	}
+
 	regions, _ := l.Regions()
 	for _, id := range regions {
 		if err := l.fillSlots(l.regions[id], found[id]); err != nil {
 			return err
 		}
 	}
+
+	// Seal the last segment, so that no new block mixes with the remains of a torn block.
 	if err := f.openActive(); err != nil {
 		return err
 	}
-	return f.rotate() // no new block mixes with the remains of a torn one
+	return f.rotate()
 }
 
 // loadSegment reads the blocks of a segment, and returns where its records end. It adds the entry
@@ -90,7 +98,8 @@ func (l *Log) loadSegment(segment uint32, isLast bool, found map[uint64][]foundE
 	for {
 		records, ok := blockAt(content, segment, offset)
 		if !ok {
-			// A crash can tear only the last block of the last segment (S1, S2).
+			// A crash can tear only the last block of the last segment (invariants S1 and S2 in
+			// doc.go). Any other invalid block is damage.
 			torn := isLast && !hasBlockFrom(content, segment, offset)
 			if !torn {
 				return 0, l.damaged(segment, offset)
@@ -111,7 +120,8 @@ func (l *Log) loadSegment(segment uint32, isLast bool, found map[uint64][]foundE
 			}
 			switch r.kind {
 			case entryRecord:
-				found[r.region] = append(found[r.region], foundEntry{r.entry.Index, slot{at, r.entry.Term}})
+				e := foundEntry{index: r.entry.Index, slot: slot{location: at, term: r.entry.Term}}
+				found[r.region] = append(found[r.region], e)
 			case stateRecord:
 				l.regions[r.region] = &regionLog{id: r.region, state: r.state, stateAt: at}
 			case removalRecord:
@@ -128,7 +138,7 @@ func (l *Log) fillSlots(r *regionLog, found []foundEntry) error {
 	first := r.state.Truncated.Index + 1
 	last := r.state.Last.Index
 	r.slots = make([]slot, last+1-first)
-	for _, e := range found {
+	for _, e := range found { // oldest first, so a newer record overwrites the slot
 		if first <= e.index && e.index <= last {
 			r.slots[e.index-first] = e.slot
 		}

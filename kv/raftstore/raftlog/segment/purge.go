@@ -13,12 +13,13 @@ import (
 // maxSpare/2 files.
 const maxSpare = 8
 
-// shouldPurge reports whether more than half of the sealed segments is garbage. With that rule the
-// log copies, over time, fewer bytes than it frees.
+// shouldPurge reports whether more than half of the bytes in the sealed segments are garbage. With
+// that rule the log copies, over time, fewer bytes than it frees. The newest cachedSegments sealed
+// segments are never purged.
 func (l *Log) shouldPurge() bool {
 	total := 0
 	for _, size := range l.files.sealed {
-		total += max(size, l.segmentBytes) // a restart seals a segment early
+		total += max(size, l.segmentBytes) // a segment that a restart has sealed early counts as full
 	}
 	return len(l.files.sealed) > cachedSegments && total > 2*l.liveBytes
 }
@@ -30,28 +31,30 @@ func (l *Log) purge() error {
 	if err := l.copyLive(f.oldestSealed()); err != nil {
 		return err
 	}
-	// A removal record is not copied: when its segment disappears, all older records of its region
-	// are gone too (S3).
+	// copyLive has not copied removal records. They are no longer needed: segments disappear oldest
+	// first (S3), so no older record of a removed region remains.
 	f.sealed = f.sealed[1:]
 	f.spare++
 	if f.spare <= maxSpare {
 		return nil
 	}
-	if err := f.fs.Remove(f.takeSpare()); err != nil {
+	oldestSpare := f.takeSpare()
+	if err := f.fs.Remove(oldestSpare); err != nil {
 		return err
 	}
 	return f.syncDir(f.dir)
 }
 
-// copyLive writes the live records of a segment again. Its sync also covers the writes that made
-// the segment's other records garbage.
+// copyLive appends the live records of a segment to the active segment, and syncs. It syncs even if
+// it has nothing to copy: the writes that made the other records garbage must be durable before the
+// segment disappears.
 func (l *Log) copyLive(segment uint32) error {
 	var live []*slot
 	regions, _ := l.Regions()
 	for _, id := range regions {
 		r := l.regions[id]
 		if r.stateAt.segment == segment {
-			l.change(id)
+			l.change(id) // makes l.write append the region's state again
 		}
 		for i := range r.slots {
 			if r.slots[i].segment == segment {

@@ -18,7 +18,8 @@ const cachedSegments = 3
 // Write implements raftlog.Log. A batch of any size is atomic.
 func (l *Log) Write(b *raftlog.Batch, d engine.Durability) error {
 	if l.failure == nil {
-		l.failure = l.write(func() { b.Replay(writer{l}) }, d)
+		addRecords := func() { b.Replay(writer{l}) }
+		l.failure = l.write(addRecords, d)
 	}
 	if l.failure == nil && l.shouldPurge() {
 		l.failure = l.purge()
@@ -38,7 +39,7 @@ func (l *Log) write(fill func(), d engine.Durability) error {
 	switch {
 	case segmentBytes >= l.segmentBytes:
 		defer l.shrinkCaches()
-		return l.files.rotate()
+		return l.files.rotate() // rotate syncs, too
 	case d == engine.Synced || blockBytes >= bufferBytes:
 		return l.files.sync()
 	}
@@ -60,6 +61,7 @@ func (l *Log) change(region uint64) *regionLog {
 	return r
 }
 
+// addStates adds a state record for each region in l.changed, and empties that list.
 func (l *Log) addStates() {
 	for _, r := range l.changed {
 		if r.changed { // otherwise it was removed
@@ -75,7 +77,7 @@ func (l *Log) addStates() {
 // shrinkCaches drops the entries of old segments from the caches.
 func (l *Log) shrinkCaches() {
 	for _, r := range l.regions {
-		n := len(r.cache)
+		n := len(r.cache) // the number of entries to keep; they belong to the last n slots
 		for n > 0 {
 			oldestCached := r.slots[len(r.slots)-n]
 			if oldestCached.segment+cachedSegments >= l.files.active {
@@ -103,18 +105,22 @@ func (l *Log) count(r *regionLog, slots []slot, sign int) {
 	}
 }
 
-// writer implements raftlog.Writer.
+// writer implements raftlog.Writer. Its methods update the index at once, and add entry and removal
+// records to the next block. addStates adds the state records afterwards.
 type writer struct{ *Log }
 
 func (w writer) Append(region uint64, entries []raft.Entry) {
 	r := w.change(region)
+
+	// Drop the old entries that the new entries replace.
 	kept := r.countUpTo(entries[0].Index - 1)
 	if replaced := r.slots[kept:]; len(replaced) > 0 {
 		w.count(r, replaced, -1)
 		r.slots = r.slots[:kept]
 		stillCached := max(0, len(r.cache)-len(replaced))
-		r.cache = slices.Clip(r.cache[:stillCached]) // the next append must not overwrite entries (G4)
+		r.cache = slices.Clip(r.cache[:stillCached]) // callers may hold the replaced entries, so append must copy
 	}
+
 	r.slots = withRoom(r.slots, len(entries))
 	r.cache = withRoom(r.cache, len(entries))
 	for _, e := range entries {
