@@ -26,18 +26,19 @@ const (
 	maxCounters = 4 << 20
 )
 
-// sampler takes each row with the probability rate. With a size, it keeps that many of all rows
-// instead, each with the same probability (Vitter, "Random sampling with a reservoir", 1985,
-// algorithm R).
+// sampler chooses random rows. If size is positive, it keeps size rows, and every row has the same
+// chance to be among them (Vitter, "Random sampling with a reservoir", 1985, algorithm R).
+// Otherwise it keeps each row with the probability rate.
 type sampler struct {
 	size    int64
 	rate    float64
 	random  *rand.Rand
-	seen    int64
+	seen    int64 // counts the calls of offer
 	samples []*tipb.RowSample
 	bytes   int // the size of the samples
 }
 
+// offer shows the sampler one more row. If the sampler keeps the row, it makes a copy.
 func (s *sampler) offer(row [][]byte) {
 	s.seen++
 	i := int64(len(s.samples)) // the position of the new sample
@@ -55,6 +56,8 @@ func (s *sampler) offer(row [][]byte) {
 			return
 		}
 	}
+
+	// TiDB merges the samples of all regions by keeping the samples with the largest weights.
 	sample := &tipb.RowSample{Weight: s.random.Int64()}
 	for _, value := range row {
 		sample.Row = append(sample.Row, bytes.Clone(value))
@@ -63,23 +66,25 @@ func (s *sampler) offer(row [][]byte) {
 	s.samples[i] = sample
 }
 
-// counter counts encoded values. For the distinct ones it keeps the hashes that end in some zero
-// bits, and asks for one more bit whenever they become too many (Flajolet, "On adaptive sampling",
-// 1990).
+// counter counts encoded values, and estimates how many of them are distinct.
+//
+// For the estimate it keeps the hash of a value only if hash&mask is 0. Whenever there are too many
+// hashes, mask gets one more bit, which drops about half of them. So there are about
+// len(hashes)*(mask+1) distinct values (Flajolet, "On adaptive sampling", 1990).
 type counter struct {
-	nulls, values, bytes int64
+	nulls, values, bytes int64 // values and bytes don't include the NULLs
 	mask                 uint64
 	hashes               map[uint64]bool
 }
 
-// add counts a value, and reports whether it is not NULL.
+// add counts a value, and reports whether it is not NULL. size limits the number of hashes.
 func (c *counter) add(value []byte, size int64) bool {
 	if len(value) == 1 && value[0] == byte(table.FlagNull) {
 		c.nulls++
 		return false
 	}
 	c.values++
-	c.bytes += int64(max(0, len(value)-1)) // without the flag
+	c.bytes += int64(max(0, len(value)-1)) // without the first byte, the datum's flag
 	if c.hashes == nil {
 		c.hashes = map[uint64]bool{}
 	}
@@ -101,19 +106,22 @@ func (c *counter) collector() *tipb.SampleCollector {
 	return &tipb.SampleCollector{NullCount: c.nulls, Count: c.values, TotalSize: c.bytes, FmSketch: c.distinct()}
 }
 
-// countMin counts each value once in each row, at a place that a hash chooses (Cormode and
-// Muthukrishnan, "An improved data stream summary", 2005). TiDB looks values up in it, so the hash
-// has to be TiDB's.
+// countMin is a count-min sketch, which estimates how often each value occurs (Cormode and
+// Muthukrishnan, "An improved data stream summary", 2005). It has several rows of counters. Each
+// value increments one counter in each row, which a hash chooses. TiDB looks values up in the
+// sketch, so the hash has to be TiDB's.
 type countMin struct{ *tipb.CMSketch }
 
-// newCountMins returns n sketches. Without a size they are nil, and count nothing.
+// newCountMins returns n sketches, each with depth rows of width counters. If depth or width is not
+// positive, the sketches have a nil CMSketch, and count nothing.
 func newCountMins(n int, depth, width int32) ([]countMin, error) {
 	sketches := make([]countMin, n)
 	if depth <= 0 || width <= 0 {
 		return sketches, nil
 	}
-	counters := int64(depth) * int64(max(width, 64)) // in each sketch; a short row has overhead
-	if counters > maxCounters/int64(max(n, 1)) {
+	const minRowCost = 64 // a shorter row counts as this many counters, because each row has overhead
+	countersPerSketch := int64(depth) * int64(max(width, minRowCost))
+	if countersPerSketch > maxCounters/int64(max(n, 1)) {
 		return nil, fmt.Errorf("%w %d sketches of %d by %d counters: analyze fewer columns",
 			expr.ErrUnsupported, n, depth, width)
 	}
@@ -134,9 +142,12 @@ func (s countMin) add(value []byte) {
 	}
 }
 
-// histogram has buckets with about equally many of the values, which must arrive sorted. We don't
-// know how many there will be. So when the buckets run out, neighbours are merged, and buckets may
-// be twice as deep from then on.
+// histogram divides values into buckets that each hold about the same number of values. The values
+// must arrive sorted, and their number is not known in advance. So when the buckets run out, each
+// two neighbours are merged, and a bucket may hold twice as many values from then on.
+//
+// In a tipb.Bucket, Count is the number of values in this bucket and all buckets before it. Repeats
+// is how often UpperBound occurs. Ndv is the number of distinct values.
 type histogram struct {
 	*tipb.Histogram
 	size  int   // the most buckets
@@ -147,6 +158,7 @@ func newHistogram(size int64) *histogram {
 	return &histogram{Histogram: &tipb.Histogram{}, size: int(max(2, min(size, maxBuckets))), depth: 1}
 }
 
+// add counts a value, which must not be below the previous one. The histogram may keep the slice.
 func (h *histogram) add(value []byte) {
 	n := len(h.Buckets)
 	if n > 0 && bytes.Equal(h.Buckets[n-1].UpperBound, value) { // equal values stay together
@@ -172,6 +184,7 @@ func (h *histogram) add(value []byte) {
 	h.Ndv++
 }
 
+// countBefore returns the number of values in the buckets before bucket i.
 func (h *histogram) countBefore(i int) int64 {
 	if i == 0 {
 		return 0
@@ -184,6 +197,8 @@ func (h *histogram) lastIsFull() bool {
 	return h.countBefore(n)-h.countBefore(n-1) >= h.depth
 }
 
+// mergeNeighbours halves the number of buckets. The second bucket of each pair absorbs the first;
+// its Count already includes the values of the first.
 func (h *histogram) mergeNeighbours() {
 	var merged []*tipb.Bucket
 	for pair := range slices.Chunk(h.Buckets, 2) {

@@ -1,6 +1,6 @@
 // TopN: ORDER BY with LIMIT n, without sorting everything. It gathers up to 2n rows, sorts them and
-// keeps the better half. A later row must sort before the last row that was kept. This takes as
-// many comparisons as a heap, and equal rows keep their order.
+// keeps the first n. From then on, it gathers only rows that sort before the last row that it has
+// kept. This takes about as many comparisons as a heap, and equal rows keep their order.
 
 package coprocessor
 
@@ -12,6 +12,7 @@ import (
 	"tinykv/proto/tipb"
 )
 
+// topN is the executor that returns the first n rows in the order of orderBy.
 type topN struct {
 	input      executor
 	n          uint64
@@ -20,11 +21,14 @@ type topN struct {
 	best       []candidate // after fill: sorted, and not returned yet
 }
 
+// candidate is a row that may be among the first n.
 type candidate struct {
 	row  table.Row // the values of orderBy, then the columns
-	size int
+	size int       // the memory of row, in bytes
 }
 
+// newTopN returns the stage for a plan. If we don't know the order of an expression, or the plan
+// has a limit for each partition, the stage passes all rows on, and TiDB does the work.
 func newTopN(input *stage, env *expr.Env, plan *tipb.TopN) (*stage, error) {
 	t := &topN{input: input, n: plan.GetLimit()}
 	for _, item := range plan.GetOrderBy() {
@@ -53,19 +57,21 @@ func (t *topN) next() (table.Row, bool, error) {
 	if len(t.best) == 0 { // the input has ended
 		return nil, false, nil
 	}
-	row := t.best[0].row[len(t.orderBy):]
+	row := t.best[0].row[len(t.orderBy):] // without the values of orderBy
 	t.best = t.best[1:]
 	return row, true, nil
 }
 
-// fill reads rows until the input ends or the candidates take executorBytes.
+// fill reads rows into t.best until the input ends or the candidates take executorBytes. In the
+// second case a later call continues with the input, so topN may return more than n rows in total.
+// TiDB sorts and limits them again.
 func (t *topN) fill() error {
 	if t.n == 0 {
 		return nil
 	}
 	defer t.trim()
 	var values table.Row
-	var bar table.Row // the last row that trim has kept; a new row must sort before it
+	var cutoff table.Row // the last row that trim has kept; a new row must sort before it
 	for size := 0; size < executorBytes; {
 		row, ok, err := t.input.next()
 		if !ok {
@@ -74,7 +80,7 @@ func (t *topN) fill() error {
 		if values, err = expr.EvalAll(values[:0], t.orderBy, row); err != nil {
 			return err
 		}
-		if bar != nil && t.compare(values, bar) >= 0 {
+		if cutoff != nil && t.compare(values, cutoff) >= 0 {
 			continue
 		}
 		values = append(values, row...)
@@ -83,7 +89,7 @@ func (t *topN) fill() error {
 		size += keptSize
 		if uint64(len(t.best))/2 >= t.n { // there are 2n candidates; 2*t.n could overflow
 			size = t.trim()
-			bar = t.best[t.n-1].row
+			cutoff = t.best[t.n-1].row
 		}
 	}
 	return nil
@@ -100,6 +106,7 @@ func (t *topN) trim() (size int) {
 	return size
 }
 
+// compare orders two rows that begin with the values of orderBy.
 func (t *topN) compare(a, b table.Row) int {
 	for i := range t.orderBy {
 		order := t.orderBy[i].Compare(a[i], b[i])

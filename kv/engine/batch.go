@@ -33,20 +33,20 @@ type Batch struct {
 	size int
 }
 
-// Put sets key to value in cf. It copies both, as the following methods do.
+// Put sets key to value in cf. Put, Delete and DeleteRange copy their arguments.
 func (b *Batch) Put(cf CF, key, value []byte) {
-	b.add(Op{OpPut, cf, clone(key), clone(value)})
+	b.add(Op{Kind: OpPut, CF: cf, Key: clone(key), Value: clone(value)})
 }
 
 // Delete removes key from cf.
 func (b *Batch) Delete(cf CF, key []byte) {
-	b.add(Op{OpDelete, cf, clone(key), nil})
+	b.add(Op{Kind: OpDelete, CF: cf, Key: clone(key)})
 }
 
 // DeleteRange removes every key of cf in [start, end). With an empty end, it removes up to and
-// including the last key. An inverted range is empty.
+// including the last key. If start is above end, it removes nothing.
 func (b *Batch) DeleteRange(cf CF, start, end []byte) {
-	b.add(Op{OpDeleteRange, cf, clone(start), clone(end)})
+	b.add(Op{Kind: OpDeleteRange, CF: cf, Key: clone(start), Value: clone(end)})
 }
 
 // Append adds the operations of other after the operations of b. The batches share the memory of
@@ -128,4 +128,5 @@ func (op Op) check() error {
 	return nil
 }
 
+// clone copies p. Unlike bytes.Clone, it never returns nil.
 func clone(p []byte) []byte { return append([]byte{}, p...) }

@@ -1,3 +1,5 @@
+// Tests of Batch and of ParseCF. They need no engine.
+
 package engine
 
 import (
@@ -24,7 +26,7 @@ func TestBatchCountsWhatItCosts(t *testing.T) {
 	var b Batch
 	b.Put(Write, []byte("abc"), []byte("12"))
 	b.Delete(Write, []byte("abc"))
-	want := 3 + 2 + 3 + 2*OpOverhead
+	want := len("abc") + len("12") + len("abc") + 2*OpOverhead
 	assert.Equal(t, want, b.Size())
 	assert.Equal(t, 2, b.Len())
 	b.Reset()
@@ -34,7 +36,7 @@ func TestBatchCountsWhatItCosts(t *testing.T) {
 }
 
 func TestBatchCheck(t *testing.T) {
-	long := make([]byte, MaxKeySize+1)
+	long := make([]byte, MaxKeySize+1) // so long[1:] is the longest valid key
 	for _, c := range []struct {
 		name string
 		fill func(*Batch)
@@ -50,7 +52,7 @@ func TestBatchCheck(t *testing.T) {
 		{"largest value", func(b *Batch) { b.Put(Default, []byte("k"), make([]byte, MaxValueSize)) }, nil},
 		{"value too large", func(b *Batch) { b.Put(Default, []byte("k"), make([]byte, MaxValueSize+1)) }, ErrTooLarge},
 		{"batch too large", func(b *Batch) {
-			for range 3 {
+			for range 3 { // each value is valid, but keys and overhead take the sum over the limit
 				b.Put(Default, []byte("k"), make([]byte, MaxBatchSize/3))
 			}
 		}, ErrTooLarge},
@@ -71,6 +73,7 @@ func TestParseCF(t *testing.T) {
 		require.NoError(t, err, "ParseCF(%q)", name)
 		assert.Equal(t, want, got, "ParseCF(%q)", name)
 	}
+	// A misspelled name is refused, and clients can't name the store's own column family.
 	for _, name := range []string{"defualt", Meta.String()} {
 		_, err := ParseCF(name)
 		assert.ErrorIs(t, err, ErrUnknownCF, "ParseCF(%q)", name)

@@ -36,6 +36,6 @@
 //	}
 //	err = it.Err()
 //
-// What it leaves out: transactions that read, versions (both are built on top of it), merges,
-// expiration, and backups.
+// The contract leaves out merge operators, expiration and backups. It also has no transactions that
+// read and write, and no versions of a key: package txn builds both on top of an engine.
 package engine

@@ -18,8 +18,8 @@ const (
 	Lock               // locks of transactions in flight
 	Write              // commit records of transactions
 	Raw                // raw pairs in the column family that their clients call default
-	RawLock            // … lock
-	RawWrite           // … write
+	RawLock            // raw pairs in the column family that their clients call lock
+	RawWrite           // raw pairs in the column family that their clients call write
 	Meta               // the store's own records
 	numCFs
 )
@@ -30,8 +30,8 @@ func (cf CF) Valid() bool { return cf < numCFs }
 // CFs lists all column families.
 var CFs = []CF{Default, Lock, Write, Raw, RawLock, RawWrite, Meta}
 
-// ClientCFs lists the column families that belong to a region: their keys are replicated, split and
-// moved with it.
+// ClientCFs lists all column families but Meta. Their keys belong to regions: they are replicated,
+// split and moved with their region.
 var ClientCFs = CFs[:Meta]
 
 var names = [...]string{"default", "lock", "write", "raw default", "raw lock", "raw write", "meta"}
@@ -94,7 +94,8 @@ const (
 type Durability uint8
 
 const (
-	// Buffered: the batch is visible. A crash may lose it, and then also loses all later batches.
+	// Buffered: when Write returns nil, the batch is visible. A crash may lose the batch, and then
+	// also loses all later batches.
 	Buffered Durability = iota
 	// Synced: when Write returns nil, the batch and all earlier ones are durable.
 	Synced
@@ -116,7 +117,7 @@ type Engine interface {
 
 	// ApproximateSize estimates the size in bytes of the pairs of cf in [start, end), precisely
 	// enough to decide whether to split. An empty end means that the range includes the last key;
-	// an inverted range has size 0. Errors: ErrClosed, ErrUnknownCF.
+	// a range with start > end has size 0. Errors: ErrClosed, ErrUnknownCF.
 	ApproximateSize(cf CF, start, end []byte) (uint64, error)
 
 	// Close waits until all snapshots are closed, makes all writes durable, and closes the files.
@@ -138,13 +139,13 @@ type Snapshot interface {
 	// Err is ErrClosed. Errors: ErrClosed, ErrUnknownCF.
 	Iterator(cf CF, opts IterOptions) (Iterator, error)
 
-	// Close releases the view. Every later call, also a second Close, returns ErrClosed. Get and
-	// Iterator may run at the same time, but no iterator may move.
+	// Close releases the view. Every later call, also a second Close, returns ErrClosed. Other
+	// goroutines may call Get and Iterator during Close, but they must not move an iterator.
 	Close() error
 }
 
-// IterOptions are the bounds of an iterator. An empty bound means "no bound". An inverted range has
-// no pairs. The engine copies the bounds.
+// IterOptions are the bounds of an iterator. An empty bound means "no bound". An inverted range,
+// with Lower above Upper, has no pairs. The engine copies the bounds.
 type IterOptions struct {
 	Lower []byte // inclusive
 	Upper []byte // exclusive
@@ -153,6 +154,9 @@ type IterOptions struct {
 // Iterator moves over pairs, ordered by bytes.Compare of their keys. Each move reports whether the
 // iterator is on a pair. If not, Err is nil at the end of the range, or else the error that stopped
 // the iterator.
+//
+// An iterator that is on no pair is unpositioned (it has not moved yet), past the low end (before
+// the first pair of its range), or past the high end (after the last pair).
 type Iterator interface {
 	// First moves to the first pair of the range, or past the high end if there is none.
 	First() bool

@@ -2,10 +2,14 @@
 //
 //	meta    "safe point" │ ^safe point (8 bytes, big-endian)    no value
 //
-// A collection writes this record in the batch that deletes versions, so every copy with the
-// deletions also has the record: each replica, each snapshot of the engine, and the engine after a
-// crash. The number is in the key, because then a put can only raise the safe point, in whatever
-// order regions apply their logs. The price is one small key for each safe point.
+// A collection writes this record in the batch that deletes versions. So every copy of the data
+// that has the deletions also has the record: each replica, each snapshot of the engine, and the
+// engine after a crash.
+//
+// The number is in the key, not in the value. The regions of a store apply their logs in any order,
+// so a lower number in a value could overwrite a higher one. With a key for each number, a put can
+// only raise the safe point. The price is one small key for each safe point. The bits of the number
+// are inverted, so that the highest safe point has the first key.
 
 package engine
 
@@ -25,14 +29,19 @@ func safePointKey(at uint64) []byte {
 // safePointKeys are the bounds of all safe points above 0, the highest first.
 var safePointKeys = IterOptions{Lower: safePointKey(math.MaxUint64), Upper: safePointKey(0)}
 
-// RaiseSafePoint adds an operation after which SafePoint returns at least at.
-func (b *Batch) RaiseSafePoint(at uint64) { b.add(Op{OpPut, Meta, safePointKey(at), []byte{}}) }
+// RaiseSafePoint adds an operation that records the timestamp at. Once the batch is written,
+// SafePoint returns that timestamp or a higher one.
+func (b *Batch) RaiseSafePoint(at uint64) {
+	b.add(Op{Kind: OpPut, CF: Meta, Key: safePointKey(at), Value: []byte{}})
+}
 
-// RaisesSafePoint reports whether Batch.RaiseSafePoint has added the operation. It belongs to no
-// range of keys, and is the only operation on Meta that a region's log may contain.
+// RaisesSafePoint reports whether op comes from Batch.RaiseSafePoint. Such an operation belongs to
+// no range of keys, and is the only operation on Meta that a region's log may contain.
 func (op Op) RaisesSafePoint() bool {
-	return op.CF == Meta && op.Kind == OpPut && len(op.Key) == len(safePointKeys.Lower) &&
-		bytes.HasPrefix(op.Key, []byte(safePointPrefix))
+	if op.CF != Meta || op.Kind != OpPut {
+		return false
+	}
+	return len(op.Key) == len(safePointKeys.Lower) && bytes.HasPrefix(op.Key, []byte(safePointPrefix))
 }
 
 // SafePoint returns the highest safe point that was written to an engine, or 0. Errors: any error
@@ -49,5 +58,6 @@ func SafePoint(snap Snapshot) (uint64, error) {
 	if len(it.Key()) != len(safePointKeys.Lower) {
 		return 0, fmt.Errorf("%w: key %q among the safe points", ErrCorrupt, it.Key())
 	}
-	return ^binary.BigEndian.Uint64(it.Key()[len(safePointPrefix):]), nil
+	inverted := binary.BigEndian.Uint64(it.Key()[len(safePointPrefix):])
+	return ^inverted, nil
 }

@@ -19,22 +19,24 @@ type Aggregate struct {
 	arg  Expr
 }
 
-// Partial is what an aggregate function knows of one group. The zero value is for no rows.
+// Partial is the result of an aggregate function over the rows of one group so far. The zero value
+// is the result for no rows.
 type Partial struct {
-	count int64
-	value datum
+	count int64 // how many arguments were added, without the NULLs that Add skips
+	value datum // the sum, the minimum, the maximum, or the first argument
 }
 
 // CompileAggregate is Compile for an aggregate function.
 func (env *Env) CompileAggregate(node *tipb.Expr, width int) (Aggregate, error) {
 	a := Aggregate{kind: node.GetTp()}
 	f, known := aggregates[a.kind]
+	countsSeveral := a.kind == tipb.ExprType_Count && len(node.GetChildren()) > 1 // COUNT(a, b)
 	switch {
 	case !known:
 		return a, notEvaluated(fmt.Sprintf("the aggregate function number %d", a.kind))
 	case !f.evaluated:
 		return a, notEvaluated("the aggregate function " + f.name)
-	case a.kind == tipb.ExprType_Count && !node.GetHasDistinct() && len(node.GetChildren()) > 1:
+	case countsSeveral && !node.GetHasDistinct():
 		args, err := env.CompileAll(node.GetChildren(), width)
 		a.arg = Expr{env: env, Eval: nullIfAnyIs(args)}
 		return a, err
@@ -59,8 +61,9 @@ func (env *Env) CompileAggregate(node *tipb.Expr, width int) (Aggregate, error) 
 	return a, nil
 }
 
-// nullIfAnyIs is the argument of COUNT(a, b), which counts the rows in which neither is NULL. TiDB
-// makes it from COUNT(DISTINCT a, b) if a is a unique key.
+// nullIfAnyIs returns an evaluator whose result is NULL if any of args is NULL, and otherwise 1. It
+// is the single argument for COUNT(a, b), which counts the rows in which neither a nor b is NULL.
+// TiDB turns COUNT(DISTINCT a, b) into such a call if a is a unique key.
 func nullIfAnyIs(args []Expr) evaluator {
 	return func(row table.Row) (datum, error) {
 		for i := range args {
@@ -84,6 +87,7 @@ func (a *Aggregate) Merges() bool {
 
 // Add adds an argument to p, and returns by how many bytes p has grown. Error: *Error.
 func (a *Aggregate) Add(p *Partial, d table.Datum) (grown int, err error) {
+	// Aggregate functions skip NULL. The exception is First, the value in the group's first row.
 	if d.Kind == table.Null && a.kind != tipb.ExprType_First {
 		return 0, nil
 	}

@@ -12,7 +12,7 @@ import (
 	"tinykv/kv/coprocessor/table"
 )
 
-// text returns a number for the message of an error.
+// text formats a numeric datum for an error message.
 func text(d datum) string {
 	switch d.Kind {
 	case table.Int:
@@ -29,7 +29,8 @@ func overflow(sqlType string, a datum, operator string, b datum) error {
 	return outOfRange(sqlType, fmt.Sprintf("(%s %s %s)", text(a), operator, text(b)))
 }
 
-// integerOperator computes the exact result, and then checks that the type of the call can hold it.
+// integerOperator returns the builder for +, -, *, DIV or % on integers. Its evaluator computes the
+// exact result with big integers, and then checks that the type of the call can hold the result.
 func integerOperator(operator string) func(*call) evaluator {
 	return binary(func(c *call, a, b datum) (datum, error) {
 		if operator == "*" && c.typ.Unsigned { // TiDB takes the bits of a negative factor as unsigned
@@ -38,11 +39,15 @@ func integerOperator(operator string) func(*call) evaluator {
 		var x, y apd.BigInt
 		setInteger(&x, a)
 		setInteger(&y, b)
+
+		// Compute the result in x.
+		aIsZero := a.Kind == table.Int && a.Bits == 0
+		bIsMinInt := b.Kind == table.Int && b.Int() == math.MinInt64
 		switch {
 		case operator == "+":
 			x.Add(&x, &y)
-		case operator == "-" && a.Kind == table.Int && a.Bits == 0 && b.Kind == table.Int && b.Int() == math.MinInt64:
-			return b, nil // TiDB misses this one overflow
+		case operator == "-" && aIsZero && bIsMinInt:
+			return b, nil // 0 - MinInt64 overflows, but TiDB doesn't notice, and we must agree with TiDB
 		case operator == "-":
 			x.Sub(&x, &y)
 		case operator == "*":
@@ -54,6 +59,8 @@ func integerOperator(operator string) func(*call) evaluator {
 		default:
 			x.Rem(&x, &y)
 		}
+
+		// Check that the result fits.
 		switch {
 		case c.typ.Unsigned && (x.IsUint64() || x.Sign() == 0):
 			return table.NewUint(x.Uint64()), nil
@@ -66,6 +73,7 @@ func integerOperator(operator string) func(*call) evaluator {
 	})
 }
 
+// realOperator returns the builder for +, -, *, / or % on floats.
 func realOperator(operator string) func(*call) evaluator {
 	return binary(func(c *call, a, b datum) (datum, error) {
 		x, y := a.Float(), b.Float()
@@ -90,13 +98,14 @@ func realOperator(operator string) func(*call) evaluator {
 	})
 }
 
-// exact has room for every result, so its arithmetic never rounds. Only rescale rounds, by
-// cutting digits off.
+// exact is the context for all arithmetic on decimals. Its precision is four times the digits of
+// TiDB's largest decimal, so no operator has to round. Only rescale rounds, by cutting digits off.
 var exact = apd.Context{
 	Precision: 4 * table.MaxWords * table.WordDigits, Rounding: apd.RoundDown,
 	MaxExponent: apd.MaxExponent, MinExponent: apd.MinExponent, Traps: apd.DefaultTraps,
 }
 
+// decimalOperator returns the builder for +, - or % on decimals.
 func decimalOperator(operator string) func(*call) evaluator {
 	return binary(func(c *call, a, b datum) (_ datum, err error) {
 		result := new(apd.Decimal)
@@ -117,7 +126,8 @@ func decimalOperator(operator string) func(*call) evaluator {
 	})
 }
 
-// fitDecimal returns the result of an operator, if TiDB's decimals can hold it.
+// fitDecimal returns result as a datum, or an error if TiDB's decimals can't hold it. TiDB stores a
+// decimal in at most table.MaxWords words of nine digits. The other arguments are for the error.
 func fitDecimal(result *apd.Decimal, a datum, operator string, b datum) (datum, error) {
 	whole := table.Words(table.WholeDigits(result))
 	switch {
@@ -129,12 +139,15 @@ func fitDecimal(result *apd.Decimal, a datum, operator string, b datum) (datum, 
 	return table.NewDecimal(result), nil
 }
 
-// multiplyDecimals is exact while the product has room in TiDB's nine words. Beyond that, TiDB
-// drops the last words of the factors, half from each. It keeps at most four words after the point.
+// multiplyDecimals returns a * b, with the same loss of precision as in TiDB. If the product needs
+// more than nine words, TiDB first drops words from the ends of the factors, half from each factor.
+// The product keeps at most four words after the point.
 func multiplyDecimals(_ *call, a, b datum) (datum, error) {
 	const maxScale = 4 * table.WordDigits
 	x, y := a.Decimal, b.Decimal
-	whole := table.Words(int(a.Bits + b.Bits)) // Bits is the room for digits before the point
+	// whole counts the product's words before the point. In a decimal datum, Bits is the number of
+	// digits that TiDB reserves there. xWords and yWords count the factors' words after the point.
+	whole := table.Words(int(a.Bits + b.Bits))
 	xWords := table.Words(scale(x))
 	yWords := table.Words(scale(y))
 	if whole > table.MaxWords {
@@ -142,6 +155,7 @@ func multiplyDecimals(_ *call, a, b datum) (datum, error) {
 	}
 	productScale := min(scale(x)+scale(y), maxScale, (table.MaxWords-whole)*table.WordDigits)
 	if excess := whole + xWords + yWords - table.MaxWords; excess > 0 {
+		// If excess is odd, the factor with more words loses one more. Make y that factor.
 		if xWords > yWords {
 			x, y = y, x
 			xWords, yWords = yWords, xWords
@@ -149,6 +163,7 @@ func multiplyDecimals(_ *call, a, b datum) (datum, error) {
 		x = rescale(x, (xWords-excess/2)*table.WordDigits)
 		y = rescale(y, (yWords-(excess+1)/2)*table.WordDigits)
 	}
+
 	product := new(apd.Decimal)
 	if _, err := exact.Mul(product, x, y); err != nil {
 		return null, err
@@ -159,6 +174,7 @@ func multiplyDecimals(_ *call, a, b datum) (datum, error) {
 	return fitDecimal(product, a, "*", b)
 }
 
+// scale returns the number of digits after the point.
 func scale(d *apd.Decimal) int { return int(-d.Exponent) }
 
 // rescale returns a copy of d with this many digits after the point. It cuts off further ones.
@@ -175,7 +191,8 @@ func negate(_ *call, a datum) (datum, error) {
 		return table.NewFloat(-a.Float()), nil
 	case a.Kind == table.Decimal:
 		return datum{Kind: table.Decimal, Decimal: new(apd.Decimal).Neg(a.Decimal), Bits: a.Bits}, nil
-	case a.Kind == table.Int && a.Int() == math.MinInt64, a.Kind == table.Uint && a.Bits > -math.MinInt64:
+	case a.Kind == table.Int && a.Int() == math.MinInt64, // -a is above the largest int64
+		a.Kind == table.Uint && a.Bits > -math.MinInt64: // -a is below the smallest int64
 		return null, outOfRange("BIGINT", "-"+text(a))
 	}
 	return table.NewInt(-a.Int()), nil

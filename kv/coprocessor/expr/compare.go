@@ -11,7 +11,9 @@ import (
 	"tinykv/kv/coprocessor/table"
 )
 
-// compare orders two values of one type. NULL is the smallest. Strings must be sort keys.
+// compare orders two values of one type, like cmp.Compare. One integer may be signed and the other
+// unsigned. NULL is the smallest value. Strings are compared by their bytes, so the caller must
+// have replaced them by their sort keys (table.Collation.SortKey).
 func compare(a, b datum) int {
 	switch {
 	case a.Kind == table.Int && b.Kind == table.Uint:
@@ -20,7 +22,7 @@ func compare(a, b datum) int {
 		return 1
 	case a.Kind == table.Uint && (b.Kind == table.Uint || b.Kind == table.Int):
 		return cmp.Compare(a.Bits, b.Bits)
-	case a.Kind != b.Kind:
+	case a.Kind != b.Kind: // table.Null is the smallest kind
 		return cmp.Compare(a.Kind, b.Kind)
 	case a.Kind == table.Int:
 		return cmp.Compare(a.Int(), b.Int())
@@ -36,7 +38,8 @@ func compare(a, b datum) int {
 func (e *Expr) Ordered() bool {
 	switch e.typ.Code {
 	case table.TypeEnum, table.TypeSet, table.TypeJSON, table.TypeVector:
-		// an ENUM sorts by number, but its MIN is by name
+		// ENUM and SET have two orders: ORDER BY uses their numbers, but MIN and MAX use their
+		// names. We don't implement the order of JSON and of vectors.
 		return false
 	}
 	return e.typ.Kind() != table.String || e.typ.Collation.Known()
@@ -44,15 +47,18 @@ func (e *Expr) Ordered() bool {
 
 // Compare orders two values of e, which must be Ordered. NULL is the smallest.
 func (e *Expr) Compare(a, b table.Datum) int {
-	if collation := e.typ.Collation; a.Kind == table.String && b.Kind == table.String && collation.Known() {
+	collation := e.typ.Collation
+	bothStrings := a.Kind == table.String && b.Kind == table.String
+	if bothStrings && collation.Known() {
 		e.env.Work += (len(a.Bytes) + len(b.Bytes)) / bytesPerStep
 		return bytes.Compare(collation.SortKey(a.Bytes), collation.SortKey(b.Bytes))
 	}
 	return compare(e.local(a), e.local(b))
 }
 
-// comparison makes an operator that is true if the first argument is less than, equal to or greater
-// than the second, as chosen.
+// comparison returns the builder for an operator such as <=. The arguments are the operator's
+// results if its first operand is less than, equal to, and greater than its second operand. For
+// example, <= is comparison(true, true, false).
 func comparison(less, equal, greater bool) func(*call) evaluator {
 	return binary(func(_ *call, a, b datum) (datum, error) {
 		order := compare(a, b)
@@ -78,7 +84,7 @@ func nullSafeEqual(c *call) evaluator {
 // so it sorts them once, and searches among them.
 func in(c *call) evaluator {
 	var constants []datum
-	var others []Expr
+	var others []Expr // the elements of the list that are evaluated for each row
 	for _, arg := range c.args[1:] {
 		if arg.constant {
 			if d, err := arg.Eval(nil); err == nil {
@@ -119,8 +125,8 @@ func in(c *call) evaluator {
 	}
 }
 
-// connective makes AND or OR. One argument with the decisive value decides the result, even if the
-// other is NULL.
+// connective returns the builder for AND if decisive is false, and for OR if decisive is true. If
+// one argument has the truth value decisive, that is the result, even if the other is NULL.
 func connective(decisive bool) func(*call) evaluator {
 	return func(c *call) evaluator {
 		return func(row table.Row) (datum, error) {
@@ -143,8 +149,8 @@ func connective(decisive bool) func(*call) evaluator {
 
 func xor(_ *call, a, b datum) (datum, error) { return boolean((a.Bits != 0) != (b.Bits != 0)), nil }
 
-// is makes IS TRUE, IS FALSE and NOT. They differ in the truth value that they want, and in their
-// result for NULL.
+// is returns the builder for IS TRUE, IS FALSE or NOT. The function's result is ifNull for NULL.
+// Otherwise the result says whether the argument has the truth value want.
 func is(want bool, ifNull datum) func(*call) evaluator {
 	return func(c *call) evaluator {
 		return func(row table.Row) (datum, error) {
@@ -168,7 +174,7 @@ func isNull(c *call) evaluator {
 // like is a LIKE pattern ESCAPE e. Trailing spaces count in every collation.
 func like(c *call) evaluator {
 	escape := c.args[2].as(integers)
-	c.args = []Expr{c.args[0].as(texts), c.args[1].as(texts)}
+	c.args = []Expr{c.args[0].as(texts), c.args[1].as(texts)} // for c.both
 	return func(row table.Row) (datum, error) {
 		s, pattern, err := c.both(row)
 		if err != nil || s.Kind == table.Null || pattern.Kind == table.Null {
@@ -178,11 +184,13 @@ func like(c *call) evaluator {
 		if err != nil || e.Kind == table.Null {
 			return null, err
 		}
-		return boolean(c.match(s.Bytes, pattern.Bytes, rune(byte(e.Bits)))), nil
+		escapeChar := rune(byte(e.Bits)) // TiDB sends the character as an integer
+		return boolean(c.match(s.Bytes, pattern.Bytes, escapeChar)), nil
 	}
 }
 
-// match reports whether s matches a pattern, in which _ is any character and % any characters.
+// match reports whether s matches a pattern, in which _ is any one character and % is any number
+// (also zero) of characters. The character escape makes the next character of the pattern literal.
 //
 // After a mismatch only the last % has to take one more character, so the time is at most the
 // product of the lengths.
@@ -196,6 +204,7 @@ func (c *call) match(s, pattern []byte, escape rune) bool {
 	for i < len(s) || j < len(pattern) {
 		c.env.Work++
 		if j < len(pattern) {
+			// Read the next character of the pattern, and try to match it.
 			want, n := next(pattern[j:])
 			j += n
 			literal := want == escape

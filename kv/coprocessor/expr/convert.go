@@ -1,6 +1,8 @@
-// Conversions. TiDB puts most of them into the plan as casts. It leaves some to the store: ENUM and
-// BIT are numbers or strings as the function needs them, a TIMESTAMP is compared in the session's
-// zone, and anything can be a condition or be summed.
+// Conversions between types. TiDB puts most of them into the plan as casts, but it leaves these to
+// the store:
+//   - An ENUM or a BIT is a number or a string, whichever the function needs.
+//   - A TIMESTAMP is compared in the session's time zone.
+//   - A value of any type can be a condition, or the argument of SUM.
 
 package expr
 
@@ -17,7 +19,7 @@ import (
 	"tinykv/kv/coprocessor/table"
 )
 
-// A class is what a signature wants its arguments to be.
+// A class is the group of types to which a function's arguments are converted before the call.
 type class uint8
 
 const (
@@ -29,7 +31,7 @@ const (
 	times // DATE, DATETIME and TIMESTAMP, in the session's zone
 )
 
-// as returns e with values of class c, or NULL.
+// as returns an expression that converts each value of e to class c. NULL stays NULL.
 func (e Expr) as(c class) Expr {
 	if c == anything {
 		return e
@@ -37,7 +39,7 @@ func (e Expr) as(c class) Expr {
 	return e.then(func(d datum) (datum, error) { return e.convert(d, c) })
 }
 
-// sortKeys returns e, whose values are strings, with their sort keys instead.
+// sortKeys returns an expression that replaces each string of e by its sort key in a collation.
 func (e Expr) sortKeys(collation table.Collation) Expr {
 	return e.then(func(d datum) (datum, error) { return table.NewString(collation.SortKey(d.Bytes)), nil })
 }
@@ -64,13 +66,13 @@ func (e Expr) then(f func(datum) (datum, error)) Expr {
 	return result
 }
 
-// convert converts a value of e that is not NULL.
+// convert converts d to class c. d is a value of e, and is not NULL.
 func (e *Expr) convert(d datum, c class) (datum, error) {
 	isInteger := d.Kind == table.Int || d.Kind == table.Uint
 	switch {
 	case c == decimals && d.Kind == table.Decimal, c == texts && d.Kind == table.String:
 		return d, nil
-	case d.Kind == table.String && e.isBinaryLiteral():
+	case d.Kind == table.String && e.isBinaryLiteral(): // use the literal as an unsigned integer
 		number, err := e.env.literalNumber(d.Bytes)
 		if err != nil {
 			return null, err
@@ -90,7 +92,8 @@ func (e *Expr) convert(d datum, c class) (datum, error) {
 		return table.NewFloat(f), err
 	case c == decimals && isInteger:
 		value := new(apd.Decimal)
-		value.Negative = setInteger(&value.Coeff, d).Sign() < 0
+		setInteger(&value.Coeff, d)
+		value.Negative = value.Coeff.Sign() < 0 // apd keeps the sign apart from the coefficient
 		value.Coeff.Abs(&value.Coeff)
 		return table.NewDecimal(value), nil
 	case c == texts && isInteger && e.typ.Code == table.TypeEnum:
@@ -100,6 +103,7 @@ func (e *Expr) convert(d datum, c class) (datum, error) {
 		}
 		return table.NewString(nil), nil // the value 0 stands for an invalid one
 	case c == texts && isInteger && e.typ.Code == table.TypeBit:
+		// The string of a BIT(n) is its n bits as big-endian bytes. Flen is n.
 		bits := max(0, min(e.field.GetFlen(), 64))
 		size := (bits + 7) / 8
 		var b []byte
@@ -113,15 +117,18 @@ func (e *Expr) convert(d datum, c class) (datum, error) {
 }
 
 // isBinaryLiteral reports whether e is like 0x41 or b'101': a string that is also a number. TiDB
-// sends it as a string, and only its type differs: other strings don't say how many decimals they
-// have.
+// sends such a literal as a string constant in the binary collation. Only the field Decimal of its
+// type tells it apart: that field is 0 for the literal, and -1 for other strings.
 func (e *Expr) isBinaryLiteral() bool {
-	return e.constant && e.typ.Code == table.TypeVarString && e.field.GetDecimal() == 0 &&
-		(e.typ.Collation == table.Bytewise || e.typ.Collation == -table.Bytewise)
+	isStringConstant := e.constant && e.typ.Code == table.TypeVarString
+	// TiDB may send the number of a collation with either sign.
+	isBinary := e.typ.Collation == table.Bytewise || e.typ.Collation == -table.Bytewise
+	return isStringConstant && isBinary && e.field.GetDecimal() == 0
 }
 
-// literalNumber returns the number of a binary literal, or the largest one if it has too many
-// bytes.
+// literalNumber returns the bytes of a binary literal as a big-endian unsigned integer. If the
+// number needs more than 8 bytes, literalNumber returns the largest uint64 and reports a
+// truncation.
 func (env *Env) literalNumber(b []byte) (datum, error) {
 	b = bytes.TrimLeft(b, "\x00")
 	if len(b) > 8 {
@@ -131,7 +138,8 @@ func (env *Env) literalNumber(b []byte) (datum, error) {
 	return table.NewUint(bigEndian(b)), nil
 }
 
-// local returns a value of e, in the session's zone if it is a TIMESTAMP.
+// local converts d, a value of e, from UTC to the session's zone if e is a TIMESTAMP. It returns
+// other values unchanged.
 func (e *Expr) local(d datum) datum {
 	if e.typ.Code == table.TypeTimestamp && d.Kind == table.Uint && e.env.Zone != time.UTC {
 		return d.Time().In(e.env.Zone).Datum()
@@ -139,6 +147,7 @@ func (e *Expr) local(d datum) datum {
 	return d
 }
 
+// setInteger sets z to the signed or unsigned integer d, and returns z.
 func setInteger(z *apd.BigInt, d datum) *apd.BigInt {
 	if d.Kind == table.Uint {
 		return z.SetUint64(d.Bits)
@@ -159,7 +168,8 @@ func (e *Expr) toFloat(d datum) (float64, error) {
 		return e.env.parseFloat(d.Bytes)
 	case d.Kind == table.JSON:
 		if scalar, _ := d.JSONScalar(); scalar.Kind != table.Null {
-			return (&Expr{env: e.env}).toFloat(scalar)
+			untyped := &Expr{env: e.env} // the scalar doesn't have the type of e
+			return untyped.toFloat(scalar)
 		}
 		return 0, e.env.truncated(&Error{
 			codeTruncatedValue,
@@ -186,10 +196,12 @@ func (e *Expr) toFloat(d datum) (float64, error) {
 	return float64(d.Int()), nil
 }
 
+// numericPrefix matches the number at the start of a string, such as "-1.5e3" in "-1.5e3 apples",
+// or ".5" in ".5x".
 var numericPrefix = regexp.MustCompile(`^[+-]?(\d+\.?\d*|\.\d+)([eE][+-]?\d+)?`)
 
-// parseFloat returns the number with which a string begins, or 0. If the string has more, that is a
-// truncation.
+// parseFloat returns the number with which a string begins, or 0. It reports a truncation unless
+// the whole string is a number that fits into a float.
 func (env *Env) parseFloat(s []byte) (float64, error) {
 	s = bytes.TrimSpace(s)
 	prefix := numericPrefix.Find(s)
@@ -200,15 +212,15 @@ func (env *Env) parseFloat(s []byte) (float64, error) {
 	if err == nil && len(prefix) == len(s) {
 		return f, nil
 	}
-	f = max(-math.MaxFloat64, min(f, math.MaxFloat64))
+	f = max(-math.MaxFloat64, min(f, math.MaxFloat64)) // after an overflow, f is infinite
 	return f, env.truncated(&Error{codeTruncatedValue, fmt.Sprintf("Truncated incorrect DOUBLE value: '%.128s'", s)})
 }
 
 // AllHold reports whether all conditions are true for a row: neither NULL nor zero. Errors come
 // from Eval.
 //
-// After a false condition the rest are skipped, with their errors and warnings. As in TiDB, they
-// are not skipped after a NULL integer.
+// After a false condition, AllHold skips the remaining conditions, so they give no errors or
+// warnings. After a condition of an integer type that is NULL, AllHold goes on, as TiDB does.
 func AllHold(conditions []Expr, row table.Row) (bool, error) {
 	all := true
 	for i := range conditions {
@@ -229,6 +241,7 @@ func AllHold(conditions []Expr, row table.Row) (bool, error) {
 	return all, nil
 }
 
+// truth reports whether d is true as a condition. NULL and zero are false.
 func (env *Env) truth(d datum) (bool, error) {
 	switch d.Kind {
 	case table.Float:
@@ -246,13 +259,14 @@ func (env *Env) truth(d datum) (bool, error) {
 		}
 		return true, nil
 	case table.Vector: // only the empty vector is false
-		return len(d.Bytes) > 4, nil
+		const headerBytes = 4 // the number of elements
+		return len(d.Bytes) > headerBytes, nil
 	}
 	return d.Bits != 0, nil
 }
 
-// castToReal is CAST(a AS DOUBLE) of an integer or a decimal. The class of its argument has done
-// the work.
+// castToReal is CAST(a AS DOUBLE) of an integer or a decimal. Its signatures have the class reals,
+// so the argument is already converted.
 func castToReal(_ *call, a datum) (datum, error) { return a, nil }
 
 // castStringToReal is CAST(a AS DOUBLE) and CAST(a AS FLOAT). Unlike other conversions, it accepts
@@ -262,7 +276,8 @@ func castStringToReal(c *call, a datum) (datum, error) {
 		return table.NewFloat(0), nil
 	}
 	f, err := c.env.parseFloat(a.Bytes)
-	if err == nil && c.typ.Code == table.TypeFloat && math.Abs(f) > math.MaxFloat32 {
+	overflowsFloat32 := c.typ.Code == table.TypeFloat && math.Abs(f) > math.MaxFloat32
+	if err == nil && overflowsFloat32 {
 		err = &Error{codeOutOfRange, fmt.Sprintf("constant %v overflows float", f)}
 	}
 	return table.NewFloat(f), err
@@ -274,7 +289,7 @@ func castIntToDecimal(c *call, a datum) (_ datum, err error) {
 	const maxPrecision = 65
 	precision := c.field.GetFlen()
 	scale := c.field.GetDecimal()
-	if precision < 0 || scale < 0 {
+	if precision < 0 || scale < 0 { // the cast doesn't specify them
 		return a, nil
 	}
 	if scale > precision || precision > maxPrecision {
@@ -282,6 +297,7 @@ func castIntToDecimal(c *call, a datum) (_ datum, err error) {
 	}
 	value := rescale(a.Decimal, int(scale))
 	if table.WholeDigits(value) > int(precision-scale) {
+		// Replace all digits by nines: the coefficient becomes 10^precision - 1.
 		tooLarge := rescale(apd.New(1, 0), int(precision)) // its coefficient is 10^precision
 		value.Coeff.Sub(&tooLarge.Coeff, apd.NewBigInt(1))
 		err = c.env.truncated(outOfRange("DECIMAL", fmt.Sprintf("(%d, %d)", precision, scale)))

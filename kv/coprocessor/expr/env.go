@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// The flags of a statement that we look at.
+// The bits of Env.Flags that we look at. TiDB sets them for each statement. A truncation is a
+// conversion that loses a part of the value, such as '1x' to the number 1.
 const (
 	ignoreTruncation    = 1 << 0
 	truncationIsWarning = 1 << 1
@@ -36,7 +37,8 @@ var (
 	ErrInvalid = errors.New("invalid plan")
 )
 
-// notEvaluated refuses something that the blacklist would have kept in TiDB.
+// notEvaluated returns the error for a function that we don't implement. TiDB would not have sent
+// the function if the operator had installed our Blacklist, so the error says how to do that.
 func notEvaluated(what string) error {
 	return fmt.Errorf(`%w %s: run the SQL that "kv blacklist" prints, so that TiDB evaluates it`, ErrUnsupported, what)
 }
@@ -60,13 +62,14 @@ type Env struct {
 	Zone     *time.Location // the session's time zone
 	Warnings []*Error       // so far
 
-	// Work counts the steps so far. A step is reading a column or an argument, a further
-	// bytesPerStep of a string, or a character that LIKE looks at.
+	// Work counts the steps so far, so that the caller can limit the time of a request. Each of
+	// these is one step: reading a column, converting an argument, bytesPerStep bytes of a string,
+	// and a character that LIKE looks at.
 	Work int
 }
 
-// report makes e a warning if the statement has the flag, and otherwise returns it. A strict UPDATE
-// fails where a SELECT warns.
+// report returns e as an error, unless env.Flags has the bit isWarning. Then report records e as a
+// warning and returns nil. For example, an UPDATE in strict mode fails where a SELECT only warns.
 func (env *Env) report(e *Error, isWarning uint64) error {
 	if env.Flags&isWarning == 0 {
 		return e
@@ -77,7 +80,8 @@ func (env *Env) report(e *Error, isWarning uint64) error {
 	return nil
 }
 
-// truncated reports a value that lost something in a conversion.
+// truncated handles a truncation as env.Flags demand: it ignores e, records e as a warning, or
+// returns e.
 func (env *Env) truncated(e *Error) error {
 	if env.Flags&ignoreTruncation != 0 {
 		return nil

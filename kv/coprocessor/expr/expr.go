@@ -1,4 +1,5 @@
-// Expr: from a tree to closures.
+// The compiler, which turns TiDB's tree of an expression into closures. A node of the tree is a
+// column, a constant, or the call of a function.
 
 package expr
 
@@ -9,11 +10,13 @@ import (
 	"tinykv/proto/tipb"
 )
 
+// Short names. An evaluator computes the value of an expression for a row.
 type (
 	datum     = table.Datum
 	evaluator = func(table.Row) (datum, error)
 )
 
+// null is SQL's NULL.
 var null datum
 
 // Expr is a compiled expression.
@@ -22,7 +25,7 @@ type Expr struct {
 	Eval func(table.Row) (table.Datum, error)
 
 	typ      table.Type
-	field    *tipb.FieldType
+	field    *tipb.FieldType // TiDB's full description of the type, with details that typ lacks
 	env      *Env
 	constant bool // Eval ignores the row
 }
@@ -75,6 +78,7 @@ func (env *Env) typed(node *tipb.Expr) Expr {
 	}}
 }
 
+// column returns the evaluator that reads one column of a row. encoded is the column's position.
 func (env *Env) column(encoded []byte, width int) (evaluator, error) {
 	position, _, err := table.DecodeBody(table.FlagInt, encoded)
 	if err != nil || position.Bits >= uint64(width) {
@@ -87,6 +91,8 @@ func (env *Env) column(encoded []byte, width int) (evaluator, error) {
 	}, nil
 }
 
+// constantFlags says how each kind of constant is encoded. A node has the body of a datum without
+// its flag.
 var constantFlags = map[tipb.ExprType]table.Flag{
 	tipb.ExprType_Null:              table.FlagNull,
 	tipb.ExprType_Int64:             table.FlagInt,
@@ -100,6 +106,7 @@ var constantFlags = map[tipb.ExprType]table.Flag{
 	tipb.ExprType_TiDBVectorFloat32: table.FlagVector,
 }
 
+// constant decodes the constant in node, and returns an evaluator for it.
 func constant(node *tipb.Expr) (_ evaluator, err error) {
 	var d datum
 	flag, known := constantFlags[node.GetTp()]
@@ -116,12 +123,14 @@ func constant(node *tipb.Expr) (_ evaluator, err error) {
 	return func(table.Row) (datum, error) { return d, nil }, err
 }
 
-// A call is a function with its arguments, before it has an evaluator.
+// A call is the call of a function while it is being compiled: its arguments are compiled, but its
+// own Eval is not set. A builder, a func(*call) evaluator, makes the evaluator from it.
 type call struct {
 	Expr // the type of the result
 	args []Expr
 }
 
+// function compiles the call in node. e has the type of the result.
 func (e Expr) function(node *tipb.Expr, width int) (evaluator, error) {
 	s, known := signatureByNumber[node.GetSig()]
 	if !known || s.build == nil {
@@ -131,23 +140,30 @@ func (e Expr) function(node *tipb.Expr, width int) (evaluator, error) {
 	if err != nil {
 		return nil, err
 	}
-	arityFits := len(args) == s.arity || s.arity == variadic && len(args) > 0
+	arityFits := len(args) == s.arity
+	if s.arity == variadic {
+		arityFits = len(args) > 0
+	}
 	if !arityFits {
 		return nil, fmt.Errorf("%w: %s with %d arguments", ErrInvalid, s.name, len(args))
 	}
 	if s.collates && !e.typ.Collation.Known() {
 		return nil, fmt.Errorf("%w the collation with the id %d", ErrUnsupported, -e.typ.Collation)
 	}
+
+	// Convert the arguments. A comparison of strings gets their sort keys. LIKE collates too, but
+	// it needs the characters, so its signature doesn't have the class texts.
 	for i := range args {
 		args[i] = args[i].as(s.args)
-		if s.collates && s.args == texts { // comparisons; LIKE needs the characters
+		if s.collates && s.args == texts {
 			args[i] = args[i].sortKeys(e.typ.Collation)
 		}
 	}
 	return s.build(&call{e, args}), nil
 }
 
-// unary makes a function that is NULL if its argument is.
+// unary returns the builder for a function of one argument. The result is NULL if the argument is
+// NULL. Otherwise f computes it.
 func unary(f func(c *call, a datum) (datum, error)) func(*call) evaluator {
 	return func(c *call) evaluator {
 		return func(row table.Row) (datum, error) {
@@ -160,8 +176,9 @@ func unary(f func(c *call, a datum) (datum, error)) func(*call) evaluator {
 	}
 }
 
-// binary makes a function that is NULL if one of its two arguments is. It evaluates both, as TiDB
-// does: each may fail or warn.
+// binary returns the builder for a function of two arguments. The result is NULL if either argument
+// is NULL. Otherwise f computes it. As in TiDB, the second argument is evaluated even after a NULL,
+// because it may give an error or a warning.
 func binary(f func(c *call, a, b datum) (datum, error)) func(*call) evaluator {
 	return func(c *call) evaluator {
 		return func(row table.Row) (datum, error) {
@@ -174,6 +191,7 @@ func binary(f func(c *call, a, b datum) (datum, error)) func(*call) evaluator {
 	}
 }
 
+// both evaluates the first two arguments of c.
 func (c *call) both(row table.Row) (a, b datum, err error) {
 	a, err = c.args[0].Eval(row)
 	if err != nil {
@@ -183,6 +201,7 @@ func (c *call) both(row table.Row) (a, b datum, err error) {
 	return a, b, err
 }
 
+// boolean returns a truth value as SQL has it: the integer 1 or 0.
 func boolean(b bool) datum {
 	if b {
 		return table.NewInt(1)

@@ -1,4 +1,5 @@
-// Expressions at their edges. kv/tests/tidb compares many more with TiDB itself.
+// Tests of the edge cases of expressions. The tests in kv/tests/tidb compare many more expressions
+// with TiDB itself.
 
 package expr
 
@@ -22,6 +23,17 @@ import (
 	"tinykv/proto/tipb"
 )
 
+// typeVarchar is MySQL's code for VARCHAR.
+const typeVarchar = 15
+
+// The numbers of some collations, negated as TiDB sends them.
+const (
+	paddedCollation   = -46 // utf8mb4_bin, which ignores trailing spaces
+	caselessCollation = -45 // utf8mb4_general_ci
+	bytewiseCollation = -63 // binary
+	unknownCollation  = -2048
+)
+
 // A value is a datum with the type of its column.
 type value struct {
 	datum
@@ -37,33 +49,40 @@ var (
 func signed(i int64) value    { return value{table.NewInt(i), signedType} }
 func unsigned(u uint64) value { return value{table.NewUint(u), unsignedType} }
 func double(f float64) value  { return value{table.NewFloat(f), &tipb.FieldType{Tp: table.TypeDouble}} }
-func str(s string) value      { return value{table.NewString([]byte(s)), &tipb.FieldType{Tp: 15}} }
+func str(s string) value      { return value{table.NewString([]byte(s)), &tipb.FieldType{Tp: typeVarchar}} }
+
+// in2024 returns the first day of a month in 2024, at a full hour. code is the type.
 func in2024(code int32, month, hour int) value {
 	return value{table.Time{Year: 2024, Month: month, Day: 1, Hour: hour}.Datum(), &tipb.FieldType{Tp: code}}
 }
 
+// enum returns a value of ENUM('red', 'blue'), whose values count from 1.
 func enum(n uint64) value {
 	return value{table.NewUint(n), &tipb.FieldType{Tp: table.TypeEnum, Elems: [][]byte{[]byte("red"), []byte("blue")}}}
 }
 
+// decimal parses s. It encodes and decodes the number, so that the datum is like one from a row.
 func decimal(s string) value {
 	d, _, _ := apd.NewFromString(s)
 	decoded, _, _ := table.Decode(table.NewDecimal(d).Append(nil))
 	return value{decoded, &tipb.FieldType{Tp: table.TypeDecimal}}
 }
 
-// apply returns a function or an aggregate of columns, and the row that has the arguments.
+// apply gives the function or aggregate in node one argument for each of args: argument i reads
+// column i. It returns node, and the row that has args in these columns.
 func apply(node *tipb.Expr, args []value) (*tipb.Expr, table.Row) {
 	var row table.Row
 	for i, arg := range args {
 		row = append(row, arg.datum)
-		position := bin.BigEndian.AppendUint64(nil, uint64(i)|1<<63)
+		position := bin.BigEndian.AppendUint64(nil, uint64(i)|1<<63) // encoded with the sign bit flipped
 		node.Children = append(node.Children,
 			&tipb.Expr{Tp: tipb.ExprType_ColumnRef, Val: position, FieldType: arg.field})
 	}
 	return node, row
 }
 
+// evaluate calls the signature with the given number on args. result is the type of the result, and
+// may be nil.
 func evaluate(env *Env, number int32, result *tipb.FieldType, args ...value) (datum, error) {
 	node, row := apply(&tipb.Expr{Tp: tipb.ExprType_ScalarFunc, Sig: number, FieldType: result}, args)
 	e, err := env.Compile(node, len(row))
@@ -73,6 +92,7 @@ func evaluate(env *Env, number int32, result *tipb.FieldType, args ...value) (da
 	return e.Eval(row)
 }
 
+// numberOf returns the number of the signature with the given name.
 func numberOf(name string) int32 {
 	at := slices.IndexFunc(signatures, func(s signature) bool { return s.name == name })
 	return signatures[at].number
@@ -96,15 +116,17 @@ func outcome(env *Env, d datum, err error) string {
 	return result
 }
 
+// The results have MySQL's codes: 1292 is a truncated value, 1365 is a division by zero, and 1690
+// is a value out of range.
 func TestFunctionsAtTheirEdges(t *testing.T) {
 	berlin, err := time.LoadLocation("Europe/Berlin")
 	require.NoError(t, err)
-	padded := &tipb.FieldType{Collate: -46}
-	bytewise := &tipb.FieldType{Collate: -63}
-	nines := strings.Repeat("9", 45)
+	padded := &tipb.FieldType{Collate: paddedCollation}
+	bytewise := &tipb.FieldType{Collate: bytewiseCollation}
+	nines := strings.Repeat("9", 45) // five words; the square needs ten, one more than a decimal has
 	for _, test := range []struct {
-		name   string
-		result *tipb.FieldType
+		name   string          // the signature
+		result *tipb.FieldType // the type of the result, or nil if it doesn't matter
 		args   []value
 		want   string
 	}{
@@ -118,6 +140,7 @@ func TestFunctionsAtTheirEdges(t *testing.T) {
 		{"EQString", bytewise, []value{str("a "), str("a")}, "0"},
 		{"EQString", padded, []value{enum(2), str("blue")}, "1"},
 		{"EQString", padded, []value{enum(0), str("")}, "1"},
+		// A TIMESTAMP is in UTC. Berlin is one hour ahead in January, and two hours in July.
 		{"EQTime", nil, []value{in2024(table.TypeTimestamp, 1, 10), in2024(table.TypeDatetime, 1, 11)}, "1"},
 		{"EQTime", nil, []value{in2024(table.TypeTimestamp, 7, 10), in2024(table.TypeDatetime, 7, 12)}, "1"},
 		{"InInt", nil, []value{signed(1), none, signed(1)}, "1"},
@@ -195,6 +218,8 @@ func TestOnlyAFalseConditionSparesTheLaterOnes(t *testing.T) {
 	}
 }
 
+// The test builds a random pattern of LIKE and the equivalent regular expression, token by token.
+// Both must accept the same random strings.
 func TestLikeAgreesWithARegularExpression(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	like := &call{Expr: Expr{env: &Env{}}}
@@ -222,8 +247,10 @@ func TestLikeAgreesWithARegularExpression(t *testing.T) {
 }
 
 func TestWhatWeRefuseIsNamedAndInTheBlacklist(t *testing.T) {
-	caseless := &tipb.FieldType{Collate: -45}
+	caseless := &tipb.FieldType{Collate: caselessCollation}
 	blacklist := Blacklist()
+
+	// A signature is refused if and only if it is in the blacklist.
 	for _, s := range signatures {
 		args := slices.Repeat([]value{none}, max(s.arity, 1))
 		_, err := evaluate(&Env{}, s.number, caseless, args...)
@@ -233,17 +260,28 @@ func TestWhatWeRefuseIsNamedAndInTheBlacklist(t *testing.T) {
 			assert.ErrorContains(t, err, s.name)
 		}
 	}
-	for name, numbers := range leftToTiDB {
-		_, err := evaluate(&Env{}, numbers[0][0], nil, none)
+
+	// A function that is left to TiDB is refused by its name.
+	for name, ranges := range leftToTiDB {
+		firstNumber := ranges[0][0]
+		_, err := evaluate(&Env{}, firstNumber, nil, none)
 		assert.ErrorContains(t, err, " "+name)
 		assert.Contains(t, blacklist, name)
 	}
-	_, err := evaluate(&Env{}, numberOf("EQString"), &tipb.FieldType{Collate: -2048}, none, none)
+
+	_, err := evaluate(&Env{}, numberOf("EQString"), &tipb.FieldType{Collate: unknownCollation}, none, none)
 	assert.ErrorContains(t, err, "collation with the id 2048")
 }
 
 func TestStringsCompareInTheCollationOfTheFunction(t *testing.T) {
-	const bin, general, unicode, caseless0900, gbkBin, gbkChinese = -46, -45, -224, -255, -87, -28
+	const (
+		bin          = paddedCollation
+		general      = caselessCollation
+		unicode      = -224 // utf8mb4_unicode_ci
+		caseless0900 = -255 // utf8mb4_0900_ai_ci
+		gbkBin       = -87
+		gbkChinese   = -28
+	)
 	for _, c := range []struct {
 		function  string
 		collation int32
@@ -276,10 +314,12 @@ func TestStringsCompareInTheCollationOfTheFunction(t *testing.T) {
 	}
 }
 
+// The list of IN has KEY0, KEY2, KEY4 and so on, in a random order. The test looks up keys from all
+// over that range, in a collation that ignores case. 199*i is even, and so in the list, if i is.
 func TestWorkOfInDoesNotGrowWithItsConstants(t *testing.T) {
 	const constants = 10_000
 	node, _ := apply(&tipb.Expr{Tp: tipb.ExprType_ScalarFunc, Sig: numberOf("InString")}, []value{str("")})
-	node.FieldType = &tipb.FieldType{Collate: -45}
+	node.FieldType = &tipb.FieldType{Collate: caselessCollation}
 	for _, i := range rand.New(rand.NewPCG(1, 0)).Perm(constants) {
 		node.Children = append(node.Children, &tipb.Expr{Tp: tipb.ExprType_String, Val: fmt.Append(nil, "KEY", 2*i)})
 	}
@@ -323,12 +363,12 @@ func TestBinaryLiteralIsSummedAsANumber(t *testing.T) {
 		node := &tipb.Expr{Tp: tipb.ExprType_Sum, Children: []*tipb.Expr{
 			{Tp: tipb.ExprType_String, Val: []byte{0x41}, FieldType: field},
 		}}
-		assert.Equal(t, table.NewFloat(want), aggregateOf(t, node, nil, nil))
+		assert.Equal(t, table.NewFloat(want), aggregateOf(t, node, nil, nil)) // two rows without columns
 	}
 }
 
-// A plan may give any function arguments of any type, and a row may have other values than its
-// types say.
+// A plan may pass arguments of any type to any function, and the values in a row need not match
+// their declared types. So the test calls each function and aggregate with random extreme values.
 func TestNoArgumentsMakeAFunctionPanic(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
 	values := []value{
@@ -342,14 +382,15 @@ func TestNoArgumentsMakeAFunctionPanic(t *testing.T) {
 		str("%\xff\\"),
 		enum(9),
 		decimal("0"),
-		decimal(strings.Repeat("9", 81)),
+		decimal(strings.Repeat("9", 81)), // a decimal has at most 81 digits
 		decimal("0." + strings.Repeat("1", 81)),
 		decimal("-1." + strings.Repeat("1", 40)),
-		in2024(table.TypeTimestamp, 0, 31),
+		in2024(table.TypeTimestamp, 0, 31), // month 0, hour 31
 		{table.NewUint(3), &tipb.FieldType{Tp: table.TypeBit, Flen: math.MinInt32}},
-		{datum{Kind: table.JSON, Bytes: []byte{4, 0}}, &tipb.FieldType{Tp: table.TypeJSON}},
+		{datum{Kind: table.JSON, Bytes: []byte{4, 0}}, &tipb.FieldType{Tp: table.TypeJSON}}, // JSON's null
 		{datum{Kind: table.Vector, Bytes: make([]byte, 4)}, &tipb.FieldType{Tp: table.TypeVector}},
 	}
+	// pick returns a random value, sometimes with the type of another value.
 	pick := func() value {
 		v := values[random.IntN(len(values))]
 		if random.IntN(8) == 0 {
@@ -358,6 +399,8 @@ func TestNoArgumentsMakeAFunctionPanic(t *testing.T) {
 		return v
 	}
 	env := &Env{Flags: ignoreTruncation, Zone: time.FixedZone("", 3600)}
+
+	// Scalar functions. If a call succeeds, its result must be a valid datum.
 	for _, s := range signatures {
 		for range 200 {
 			args := []value{pick(), pick(), pick()}
@@ -370,11 +413,13 @@ func TestNoArgumentsMakeAFunctionPanic(t *testing.T) {
 			if d, err := evaluate(env, s.number, result, args...); err == nil {
 				_, _, err := table.Decode(d.Append(nil))
 				require.NoError(t, err, "the result of %s %v", s.name, args)
-			} else if s.build == nil {
+			} else if s.build == nil { // we don't implement it, so every call fails alike
 				break
 			}
 		}
 	}
+
+	// Aggregate functions, on groups of three rows.
 	for kind := tipb.ExprType_Count; kind <= tipb.ExprType_First; kind++ {
 		for range 500 {
 			node, _ := apply(&tipb.Expr{Tp: kind, FieldType: pick().field}, []value{pick()})

@@ -1,8 +1,9 @@
-// The table of what we evaluate, and the blacklist that follows from it.
+// The table of the functions that we evaluate, and the blacklist of all other functions.
 //
-// TiDB assumes that a store evaluates all that TiKV does. Its table mysql.expr_pushdown_blacklist
-// takes that back, for a whole function ("md5") or for one signature ("eq.eqjson"). To push more
-// down, give a signature here its builder.
+// TiDB "pushes down" a function by sending it to the store. It assumes that a store evaluates every
+// function that TiKV does, except for the names in its table mysql.expr_pushdown_blacklist. A name
+// there is a whole function ("md5") or one signature ("eq.eqjson"). To let TiDB push down one more
+// signature, set the field build of that signature here.
 
 package expr
 
@@ -17,18 +18,21 @@ import (
 
 // A signature is a function for arguments of certain types. Names and numbers are TiDB's.
 type signature struct {
-	function, name string
-	number         int32
-	arity          int
-	args           class
-	build          func(*call) evaluator // nil: TiDB has to evaluate it
-	collates       bool                  // it compares strings
+	function, name string                // such as "plus" and "PlusInt"
+	number         int32                 // identifies the signature in a plan
+	arity          int                   // the number of arguments, or variadic
+	args           class                 // the arguments are converted to this class
+	build          func(*call) evaluator // makes the evaluator; nil if TiDB has to evaluate the signature
+	collates       bool                  // the function compares strings, so it needs a known collation
 }
 
+// variadic is the arity of a function that takes one or more arguments.
 const variadic = -1
 
 // signatures has all signatures of the functions that we evaluate at least in part.
 var signatures = slices.Concat(
+	// The arguments are: function, prefix of the names, first number, number for vectors, arity,
+	// builder. comparison takes the results for less, equal and greater.
 	comparisons("lt", "LT", 100, 5146, 2, comparison(true, false, false)),
 	comparisons("le", "LE", 110, 5147, 2, comparison(true, true, false)),
 	comparisons("gt", "GT", 120, 5148, 2, comparison(false, false, true)),
@@ -37,8 +41,12 @@ var signatures = slices.Concat(
 	comparisons("ne", "NE", 150, 5153, 2, comparison(true, false, true)),
 	comparisons("nulleq", "NullEQ", 160, 5154, 2, nullSafeEqual),
 	comparisons("in", "In", 4001, 0, variadic, in),
-	[]signature{{"like", "LikeSig", 4310, 3, anything, like, true}},
+	[]signature{
+		{function: "like", name: "LikeSig", number: 4310, arity: 3, args: anything, build: like, collates: true},
+	},
 
+	// The arguments are: function, name, builder, and the numbers for the types of the argument.
+	// The function "is" takes the truth value to test for, and the result for NULL.
 	ofAnyType("isnull", "IsNull", isNull, 3111, 3112, 3113, 3114, 3115, 3116, 3117, 5155),
 	ofAnyType("not", "UnaryNot", is(false, null), 3104, 3105, 3106, 3107),
 	ofAnyType("istrue", "IsTrue", is(true, boolean(false)), 3122, 3123, 3124, 5156),
@@ -46,6 +54,7 @@ var signatures = slices.Concat(
 	ofAnyType("istrue_with_null", "IsTrueWithNull", is(true, null), 3142, 3143, 3144, 5158),
 	ofAnyType("isfalse", "IsFalseWithNull", is(false, null), 3145, 3146, 3147, 5159),
 
+	// The columns are: function, name, number, arity, args, build, collates.
 	[]signature{
 		{"and", "LogicalAnd", 3101, 2, integers, connective(false), false},
 		{"or", "LogicalOr", 3102, 2, integers, connective(true), false},
@@ -72,6 +81,8 @@ var signatures = slices.Concat(
 		{"unaryminus", "UnaryMinusInt", 3108, 1, integers, unary(negate), false},
 		{"unaryminus", "UnaryMinusReal", 3109, 1, reals, unary(negate), false},
 		{"unaryminus", "UnaryMinusDecimal", 3110, 1, decimals, unary(negate), false},
+
+		// These signatures have no builder, so they are blacklisted.
 		{function: "div", name: "DivideDecimal", number: 212},
 		{function: "intdiv", name: "IntDivideDecimal", number: 214},
 		{function: "minus", name: "PlusVectorFloat32", number: 5141}, // TiDB gives all three the same signature
@@ -90,7 +101,7 @@ var signatures = slices.Concat(
 // aggregates has the aggregate functions that TiDB may send to TiKV.
 var aggregates = map[tipb.ExprType]struct {
 	name      string
-	evaluated bool
+	evaluated bool // we implement it
 }{
 	tipb.ExprType_Count: {"count", true},
 	tipb.ExprType_Sum:   {"sum", true},
@@ -109,8 +120,8 @@ var aggregates = map[tipb.ExprType]struct {
 	3019:                {name: "json_objectagg"},
 }
 
-// leftToTiDB has the other functions that TiDB 8.5 may send to TiKV, with the ranges of their
-// signatures' numbers.
+// leftToTiDB has the other functions that TiDB 8.5 may send to TiKV. We implement none of their
+// signatures. Each pair is the first and the last number of a range of the function's signatures.
 var leftToTiDB = map[string][][2]int32{
 	"abs":                        {{2101, 2104}},
 	"acos":                       {{2142, 2142}},
@@ -232,9 +243,11 @@ var leftToTiDB = map[string][][2]int32{
 	"year":                       {{6029, 6029}},
 }
 
-// comparisons returns the signatures of one comparison for all types. Their numbers follow each
-// other, except for vectors.
+// comparisons returns the signatures of one comparison for all types. Their numbers count up from
+// first. The signature for vectors has the number vector instead, and doesn't exist if vector is 0.
+// We don't evaluate the signatures for JSON and for vectors.
 func comparisons(function, prefix string, first, vector int32, arity int, build func(*call) evaluator) []signature {
+	// The columns are: function, name, number, arity, args, build, collates.
 	all := []signature{
 		{function, prefix + "Int", first, arity, integers, build, false},
 		{function, prefix + "Real", first + 1, arity, reals, build, false},
@@ -254,17 +267,24 @@ func comparisons(function, prefix string, first, vector int32, arity int, build 
 // for all types.
 func ofAnyType(function, name string, build func(*call) evaluator, numbers ...int32) (all []signature) {
 	for _, number := range numbers {
-		all = append(all, signature{function, name, number, 1, anything, build, false})
+		all = append(all, signature{
+			function: function, name: name, number: number, arity: 1, args: anything, build: build,
+		})
 	}
 	return all
 }
 
-// casts returns a signature for each pair of types. We evaluate the given ones.
+// casts returns a signature for each pair of types. evaluated has the fields args and build of the
+// casts that we implement, by name. The other casts get no builder.
 func casts(evaluated map[string]signature) (all []signature) {
 	add := func(from, to string, number int) {
 		name := "Cast" + from + "As" + to
-		all = append(all, signature{"cast", name, int32(number), 1, evaluated[name].args, evaluated[name].build, false})
+		all = append(all, signature{
+			function: "cast", name: name, number: int32(number), arity: 1,
+			args: evaluated[name].args, build: evaluated[name].build,
+		})
 	}
+	// TiDB numbers the sources and the targets in different orders: Decimal and String are swapped.
 	targets := []string{"Int", "Real", "String", "Decimal", "Time", "Duration", "Json"}
 	for i, from := range []string{"Int", "Real", "Decimal", "String", "Time", "Duration", "Json"} {
 		for j, to := range targets {
@@ -292,9 +312,10 @@ func nameOf(number int32) string {
 	if s, known := signatureByNumber[number]; known {
 		return fmt.Sprintf("the function %s (%s)", s.function, s.name)
 	}
-	var names []string
+	hasNumber := func(r [2]int32) bool { return r[0] <= number && number <= r[1] }
+	var names []string // several functions may share a signature, such as ceil and ceiling
 	for _, name := range slices.Sorted(maps.Keys(leftToTiDB)) {
-		if slices.ContainsFunc(leftToTiDB[name], func(r [2]int32) bool { return r[0] <= number && number <= r[1] }) {
+		if slices.ContainsFunc(leftToTiDB[name], hasNumber) {
 			names = append(names, name)
 		}
 	}
@@ -304,7 +325,7 @@ func nameOf(number int32) string {
 	return "the function " + strings.Join(names, " or ")
 }
 
-// Blacklist returns the names of all that TiDB must not push down, sorted.
+// Blacklist returns the names of all functions and signatures that TiDB must not push down, sorted.
 func Blacklist() []string {
 	names := slices.Collect(maps.Keys(leftToTiDB))
 	for _, s := range signatures {

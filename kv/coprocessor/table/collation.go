@@ -28,8 +28,8 @@ import (
 	"unicode/utf8"
 )
 
-// Collation is the number of a collation, as TiDB sends it: negated, unless TiDB compares all
-// strings by their bytes.
+// Collation is the number of a collation, as TiDB sends it. TiDB normally negates MySQL's number. A
+// number that is not negative means that TiDB is configured to compare all strings by their bytes.
 type Collation int32
 
 // The collations. Each utf8 collation has the same order as its utf8mb4 counterpart.
@@ -65,14 +65,19 @@ func (c Collation) Pads() bool {
 	return c == utf8mb4Bin || c == utf8Bin || c == asciiBin || c == latin1Bin
 }
 
+// binary reports whether each character is its own weight in c.
 func (c Collation) binary() bool { return c >= 0 || c == Bytewise || c == utf8mb4Bin0900 || c.Pads() }
 
-// Known reports whether we know the order of c. The methods below need that.
+// Known reports whether we know the order of c. Call SortKey and SameCharacter only if we do.
 func (c Collation) Known() bool { return c.binary() || weightsOf[c] != nil }
 
-// SortKey returns bytes that compare as s does. They may share memory with s.
+// SortKey returns the sort key of s. bytes.Compare orders sort keys as c orders their strings. The
+// result may share memory with s.
 func (c Collation) SortKey(s []byte) []byte {
-	ignoresTrailingSpaces := c.Pads() || !c.binary() && c != utf8mb4Caseless0900
+	ignoresTrailingSpaces := c != utf8mb4Caseless0900
+	if c.binary() {
+		ignoresTrailingSpaces = c.Pads()
+	}
 	if ignoresTrailingSpaces {
 		s = bytes.TrimRight(s, " ")
 	}
@@ -83,7 +88,7 @@ func (c Collation) SortKey(s []byte) []byte {
 	key := make([]byte, 0, 2*len(s))
 	for len(s) > 0 {
 		r, size := utf8.DecodeRune(s)
-		if r == utf8.RuneError && size == 1 { // as in TiDB's indexes, the key ends here
+		if r == utf8.RuneError && size == 1 { // invalid UTF-8 ends the key, as in TiDB's indexes
 			break
 		}
 		key = w.append(key, r)
@@ -94,15 +99,23 @@ func (c Collation) SortKey(s []byte) []byte {
 
 // SameCharacter reports whether a character in a pattern of LIKE matches a character of a string.
 func (c Collation) SameCharacter(a, b rune) bool {
-	if a == b || c.binary() || c == gbkBin {
-		return a == b
+	if a == b {
+		return true
 	}
-	const longWeight = 8 // bytes
-	var roomA, roomB [2 * longWeight]byte
+	if c.binary() || c == gbkBin {
+		return false
+	}
+	const longWeight = 8                  // bytes
+	var roomA, roomB [2 * longWeight]byte // buffers for the two weights
 	w := weightsOf[c]()
 	weight := w.append(roomA[:0], a)
-	if (c == utf8Unicode || c == utf8mb4Unicode) && (max(a, b) > 0xffff || len(weight) > longWeight) {
-		return false // there, TiDB lets such a character match only itself
+
+	// In the two Unicode collations, TiDB lets a character match only itself if it is above U+FFFF
+	// or has a long weight.
+	isUnicode := c == utf8Unicode || c == utf8mb4Unicode
+	matchesOnlyItself := max(a, b) > 0xffff || len(weight) > longWeight
+	if isUnicode && matchesOnlyItself {
+		return false
 	}
 	return bytes.Equal(weight, w.append(roomB[:0], b))
 }
@@ -116,16 +129,17 @@ type weights struct {
 // A run is the characters from first up to the next run. Their weights differ in the last byte.
 type run struct {
 	first  rune
-	step   byte
+	step   byte   // what each further character adds to the last byte of the weight
 	weight []byte // the weight of the character first
 }
 
+// append appends the weight of r to key.
 func (w *weights) append(key []byte, r rune) []byte {
 	if r < utf8.RuneSelf && w.ascii[r] != nil {
 		return append(key, w.ascii[r]...)
 	}
 	after := sort.Search(len(w.runs), func(i int) bool { return w.runs[i].first > r })
-	run := w.runs[after-1]
+	run := w.runs[after-1] // the last run that begins at or before r
 	key = append(key, run.weight...)
 	if run.step > 0 {
 		key[len(key)-1] += run.step * byte(r-run.first)
@@ -153,7 +167,8 @@ func lazyWeights(name string) func() *weights {
 	})
 }
 
-// must is for reading the files that are a part of this program.
+// must returns value, and panics if err is not nil. The files of weights are embedded in the
+// program, so an error in them is a bug.
 func must[T any](value T, err error) T {
 	if err != nil {
 		panic(fmt.Sprint("a file of weights is damaged: ", err))

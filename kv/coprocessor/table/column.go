@@ -27,7 +27,7 @@ const (
 	TypeVarString = 253
 )
 
-// UnsignedFlag is the flag of a type that says UNSIGNED.
+// UnsignedFlag is the bit in the flags of a type that marks the type as UNSIGNED.
 const UnsignedFlag = 32
 
 // The ids of columns that no table declares.
@@ -76,7 +76,7 @@ func (t Type) Kind() Kind {
 type Column struct {
 	ID int64
 	Type
-	Handle  bool  // it is the integer handle
+	Handle  bool  // the column is the integer primary key, which is stored in the row's key
 	Default Datum // for rows that are older than the column
 }
 
@@ -84,10 +84,12 @@ type Column struct {
 // column is unsigned.
 func (c *Column) fit(d Datum) Datum {
 	kind := c.Kind()
+	datumIsInteger := d.Kind == Int || d.Kind == Uint
+	columnIsInteger := kind == Int || kind == Uint
 	switch {
-	case (d.Kind == Int || d.Kind == Uint) && (kind == Int || kind == Uint):
+	case datumIsInteger && columnIsInteger:
 		d.Kind = kind
-	case d.Kind == Float && c.Code == TypeFloat:
+	case d.Kind == Float && c.Code == TypeFloat: // a FLOAT has 32 bits, but is stored with 64
 		return NewFloat(float64(float32(d.Float())))
 	}
 	return d

@@ -11,8 +11,9 @@
 //	10    JSON (json.go)
 //	20    a vector: its length in 4 bytes little-endian, and 4 bytes for each element
 //
-// Where there are two forms, keys use the first, because it sorts like the values. We read both and
-// write the second.
+// Where there are two forms, keys use the first, because its bytes sort like the values. That is
+// also why bits are flipped: negative numbers must sort first. We read both forms and write the
+// second.
 
 package table
 
@@ -31,7 +32,8 @@ import (
 // Flag is the first byte of an encoded datum.
 type Flag byte
 
-// The flags.
+// The flags, in the order of the table at the top of this file. FlagGroups is the memcomparable
+// string, which is encoded in groups of 8 bytes.
 const (
 	FlagNull Flag = iota
 	FlagGroups
@@ -57,13 +59,13 @@ func malformed(what string, b []byte) error { return fmt.Errorf("%w: %s %.40x", 
 // Kind says which fields of a Datum have its value. Several types of SQL share a kind.
 type Kind uint8
 
-// The kinds.
+// The kinds. Each comment names the fields of Datum that hold the value.
 const (
 	Null    Kind = iota
 	Int          // Bits; also a TIME, in nanoseconds
 	Uint         // Bits; also ENUM, SET, BIT, and dates (time.go)
 	Float        // Bits
-	Decimal      // Decimal; Bits is the room for digits before the point (decimal.go)
+	Decimal      // Decimal; Bits is how many digits TiDB reserves before the point (decimal.go)
 	String       // Bytes
 	JSON         // Bytes, encoded
 	Vector       // Bytes, encoded
@@ -98,10 +100,10 @@ func (d Datum) Int() int64 { return int64(d.Bits) }
 // Float returns the value of a Float.
 func (d Datum) Float() float64 { return math.Float64frombits(d.Bits) }
 
-// Clone returns a copy that doesn't keep the memory of a whole row alive, and about how many bytes
-// the copy takes.
+// Clone returns a copy of r, and about how many bytes the copy takes. The copy has its own Bytes,
+// so it doesn't keep the buffer alive from which r was decoded.
 func (r Row) Clone() (clone Row, size int) {
-	const datumBytes = 96 // with a decimal
+	const datumBytes = 96 // about the size of a Datum and the decimal that it may point to
 	clone = make(Row, len(r))
 	for i, d := range r {
 		d.Bytes = bytes.Clone(d.Bytes)
@@ -157,7 +159,9 @@ func DecodeBody(flag Flag, b []byte) (d Datum, rest []byte, err error) {
 			return NewString(s), rest, nil
 		}
 	case FlagBytes:
-		if length, n := binary.Varint(b); n > 0 && length >= 0 && length <= int64(len(b)-n) {
+		length, n := binary.Varint(b)
+		fits := length >= 0 && length <= int64(len(b)-n)
+		if n > 0 && fits {
 			size = n + int(length)
 			d = NewString(b[n:size])
 		}
@@ -180,7 +184,7 @@ func DecodeBody(flag Flag, b []byte) (d Datum, rest []byte, err error) {
 		if n := jsonSize(b); n > 0 && n <= int64(len(b)) {
 			d, size = Datum{Kind: JSON, Bytes: b[:n]}, int(n)
 		}
-	case FlagVector:
+	case FlagVector: // 4 bytes for the number of elements, and 4 bytes for each element
 		if len(b) >= 4 {
 			if n := 4 + 4*int64(binary.LittleEndian.Uint32(b)); n <= int64(len(b)) {
 				d, size = Datum{Kind: Vector, Bytes: b[:n]}, int(n)
@@ -193,13 +197,14 @@ func DecodeBody(flag Flag, b []byte) (d Datum, rest []byte, err error) {
 	return d, b[size:], nil
 }
 
+// decodeFixed decodes a body of 8 bytes. It flips back the bits that the encoding has flipped.
 func decodeFixed(flag Flag, bits uint64) Datum {
 	switch {
 	case flag == FlagUint:
 		return NewUint(bits)
-	case flag != FlagFloat:
+	case flag != FlagFloat: // a signed integer or a TIME
 		return Datum{Kind: Int, Bits: bits ^ signBit}
-	case bits&signBit == 0:
+	case bits&signBit == 0: // a negative float
 		return Datum{Kind: Float, Bits: ^bits}
 	}
 	return Datum{Kind: Float, Bits: bits ^ signBit}

@@ -3,9 +3,11 @@
 //	precision │ scale │ leftover digits │ words of nine digits … │ words of nine digits … │ leftover digits
 //	 1 byte    1 byte  └──────── before the point ──────────────┘└──────────── after the point ────────────┘
 //
-// Each group of digits is a big-endian number in as few bytes as it can need. A negative decimal
-// has all these bytes inverted. Then the top bit is flipped, so that decimals of one type sort like
-// their values.
+// The precision is the number of all digits, and the scale is the number of digits after the point.
+//
+// Each group of digits, a word or the leftover digits, is a big-endian number. It has just enough
+// bytes for that many digits (groupBytes). A negative decimal has all these bytes inverted. Finally
+// the top bit of the first group is flipped, so that decimals of one type sort like their values.
 
 package table
 
@@ -39,14 +41,15 @@ func WholeDigits(d *apd.Decimal) int {
 	return max(0, int(d.NumDigits())+int(d.Exponent))
 }
 
-// NewDecimal returns a computed decimal, whose exponent must not be positive. Like TiDB's, it has
-// room for whole words.
+// NewDecimal returns a datum for a computed decimal, whose exponent must not be positive. The
+// datum's Bits is the number of digits before the point, rounded up to full words, as in TiDB.
 func NewDecimal(d *apd.Decimal) Datum {
 	words := max(1, Words(WholeDigits(d)))
 	return Datum{Kind: Decimal, Decimal: d, Bits: uint64(words * WordDigits)}
 }
 
-// groups appends the number of digits in each group.
+// groups appends to sizes the number of digits in each group of a decimal that has whole digits
+// before the point and scale digits after it. For example, 10 and 4 give the sizes 1, 9 and 4.
 func groups(sizes []int, whole, scale int) []int {
 	if whole%WordDigits > 0 {
 		sizes = append(sizes, whole%WordDigits)
@@ -60,10 +63,10 @@ func groups(sizes []int, whole, scale int) []int {
 	return sizes
 }
 
-// decodeDecimal returns the decimal at the beginning of b and its size, or a negative size. The
-// datum keeps its encoding in Bytes.
+// decodeDecimal returns the decimal at the beginning of b and its size in bytes. The size is
+// negative if b is malformed. The datum keeps its encoding in Bytes.
 func decodeDecimal(b []byte) (d Datum, size int) {
-	if len(b) < 3 {
+	if len(b) < 3 { // the precision, the scale, and at least one byte of digits
 		return Datum{}, -1
 	}
 	precision, scale := int(b[0]), int(b[1])
@@ -71,14 +74,17 @@ func decodeDecimal(b []byte) (d Datum, size int) {
 		return Datum{}, -1
 	}
 	whole := precision - scale
-	value := &apd.Decimal{Negative: b[2] < 0x80, Exponent: int32(-scale)}
+	negative := b[2] < 0x80 // the flipped top bit is 0 in a negative decimal
+	value := &apd.Decimal{Negative: negative, Exponent: int32(-scale)}
+
+	// Each byte of digits is XORed with invert and flip, to undo the encoding.
 	var invert byte
 	if value.Negative {
 		invert = 0xFF
 	}
 	flip := byte(0x80) // only for the first byte
-	size = 2
-	var n apd.BigInt
+	size = 2           // the bytes read so far
+	var scratch apd.BigInt
 	for _, digits := range groups(make([]int, 0, MaxWords+2), whole, scale) {
 		if len(b) < size+groupBytes[digits] {
 			return Datum{}, -1
@@ -92,22 +98,25 @@ func decodeDecimal(b []byte) (d Datum, size int) {
 		if group >= powersOf10[digits] {
 			return Datum{}, -1
 		}
-		if group == 0 && whole > 0 && value.IsZero() {
+		leadingZeros := group == 0 && value.IsZero()
+		if leadingZeros && whole > 0 {
 			whole -= digits // TiDB drops leading groups of zeros
 		}
-		value.Coeff.Mul(&value.Coeff, n.SetUint64(powersOf10[digits]))
-		value.Coeff.Add(&value.Coeff, n.SetUint64(group))
+		// Append the group's digits: Coeff = Coeff*10^digits + group.
+		value.Coeff.Mul(&value.Coeff, scratch.SetUint64(powersOf10[digits]))
+		value.Coeff.Add(&value.Coeff, scratch.SetUint64(group))
 	}
 	return Datum{Kind: Decimal, Decimal: value, Bits: uint64(whole), Bytes: b[:size]}, size
 }
 
+// appendDecimal appends the encoding of the decimal d to b.
 func appendDecimal(b []byte, d Datum) []byte {
-	if d.Bytes != nil {
+	if d.Bytes != nil { // d was decoded, and still has its encoding
 		return append(b, d.Bytes...)
 	}
 	scale := int(-d.Decimal.Exponent)
 	text := d.Decimal.Coeff.String()
-	text = strings.Repeat("0", max(0, scale-len(text))) + text
+	text = strings.Repeat("0", max(0, scale-len(text))) + text // 0.005 has the digits 005
 	b = append(b, byte(len(text)), byte(scale))
 	first := len(b)
 	for _, digits := range groups(nil, len(text)-scale, scale) {

@@ -4,10 +4,12 @@
 //	index entry   t │ table │ _i │ index │ columns │ handle    →  "0"
 //	unique entry  t │ table │ _i │ index │ columns             →  handle
 //
-// The handle identifies a row. It is an integer, or the columns of another clustered primary key (a
-// "common handle"). Keys are encoded so that they sort like the values in them. So a range of
-// values is a range of keys, and a region is a part of a table or of an index. Each partition has a
-// table id of its own.
+// The handle identifies a row. It is either an integer or a "common handle". A common handle is the
+// encoded columns of a primary key that is not a single integer.
+//
+// Keys are encoded so that they sort like the values in them. So a range of values is a range of
+// keys, and a region is a part of a table or of an index. Each partition of a table has its own
+// table id.
 //
 // Begin with datum.go, then row.go and index.go. Each file draws its format, and collation.go has
 // the order of strings. The formats follow TiDB 8.5.

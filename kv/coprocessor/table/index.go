@@ -10,9 +10,9 @@
 // A tail of 8 bytes or more begins with the integer handle. 125 marks the indexes of tables with a
 // common handle, and 126 global indexes, which cover all partitions.
 //
-// A key has the sort key of a string: 'a' and 'A ' may be the same there. The restored data is a
-// row of format 2 with the real strings. So we read indexes in any collation without knowing its
-// weights.
+// For a string column, the key holds only the sort key, in which 'a' and 'A ' may be the same. The
+// "restored data" holds the original strings, as a row of format 2 (see row.go). So we can read an
+// index in any collation without knowing the collation's weights.
 
 package table
 
@@ -22,7 +22,8 @@ import (
 )
 
 const (
-	// IndexPrefixSize is the size of an entry's key without its datums.
+	// IndexPrefixSize is the size of an entry's key without its datums: "t", the table id, "_i",
+	// and the index id.
 	IndexPrefixSize = RowPrefixSize + 8
 
 	maxShortValue    = 9
@@ -36,19 +37,22 @@ const (
 type IndexDecoder struct {
 	Columns []Column // the indexed columns; then the handle's columns and PartitionColumn, if they are wanted
 
-	row, datums Row // reused
+	row, datums Row // buffers that each call of Decode reuses
 }
 
 // Decode returns a datum for each column, valid until the next call. Error: ErrMalformed.
 func (x *IndexDecoder) Decode(key, value []byte) (Row, error) {
-	if len(key) < IndexPrefixSize || key[0] != 't' || string(key[9:RowPrefixSize]) != "_i" {
+	const afterTableID = 1 + 8 // "t" and the table id
+	if len(key) < IndexPrefixSize || key[0] != 't' || string(key[afterTableID:RowPrefixSize]) != "_i" {
 		return nil, malformed("key of an index entry", key)
 	}
 	v, err := parseIndexValue(value)
 	if err != nil {
 		return nil, err
 	}
-	// The handle follows the indexed columns, whether it is in the key or in the value.
+
+	// Collect the indexed columns and then the handle in x.datums. The handle is either in the key
+	// after the columns, or in the value.
 	if x.datums, err = decodeAll(x.datums[:0], key[IndexPrefixSize:]); err != nil {
 		return nil, err
 	}
@@ -62,6 +66,7 @@ func (x *IndexDecoder) Decode(key, value []byte) (Row, error) {
 		v.partition = key[1:] // the index is not global, so the table id in the key is the partition
 	}
 
+	// Each column takes the next datum, except for PartitionColumn.
 	x.row = x.row[:0]
 	datums := x.datums
 	for i := range x.Columns {
@@ -88,34 +93,38 @@ func (x *IndexDecoder) Decode(key, value []byte) (Row, error) {
 type indexValue struct {
 	intHandle, commonHandle, partition []byte
 	restored                           storedRow
-	// For the binary collations, the restored data has only the number of trailing spaces.
+	// countsSpaces is set if the value has markVersion. In a collation that Pads, the restored data
+	// then has only the number of trailing spaces. The rest of the string is in the key.
 	countsSpaces bool
 }
 
+// parseIndexValue divides a value into the parts that the top of this file shows.
 func parseIndexValue(value []byte) (v indexValue, err error) {
 	if len(value) <= maxShortValue {
 		return indexValue{intHandle: value}, nil
 	}
-	tail := len(value) - int(value[0])
+	tail := len(value) - int(value[0]) // where the tail begins
 	if tail < 1 {
 		return v, malformed("value of an index entry", value)
 	}
 	b := value[1:tail]
 	v.intHandle = value[tail:]
-	if len(b) >= 2 && b[0] == markVersion {
+
+	// Take the optional parts off the front of b, in their order.
+	if len(b) >= 2 && b[0] == markVersion { // the mark and a version byte
 		v.countsSpaces = true
 		b = b[2:]
 	}
-	if len(b) >= 3 && b[0] == markCommonHandle {
+	if len(b) >= 3 && b[0] == markCommonHandle { // the mark, 2 bytes of size, and the handle
 		if end := 3 + int(binary.BigEndian.Uint16(b[1:])); end <= len(b) {
 			v.commonHandle, b = b[3:end], b[end:]
 		}
 	}
-	if len(b) >= 9 && b[0] == markPartition {
+	if len(b) >= 9 && b[0] == markPartition { // the mark and 8 bytes of id
 		v.partition, b = b[1:9], b[9:]
 	}
 	switch {
-	case len(b) == 0:
+	case len(b) == 0: // no restored data
 	case b[0] == format2:
 		v.restored, err = parseRow(b)
 	default:
@@ -124,7 +133,8 @@ func parseIndexValue(value []byte) (v indexValue, err error) {
 	return v, err
 }
 
-// restore returns the real value of a column that has the datum inKey in the key.
+// restore returns the original value of the column c. inKey is the column's datum in the key, which
+// is only a sort key if the column is a string.
 func (v *indexValue) restore(c *Column, inKey Datum) (Datum, error) {
 	if inKey.Kind != String {
 		return inKey, nil
@@ -137,7 +147,7 @@ func (v *indexValue) restore(c *Column, inKey Datum) (Datum, error) {
 	switch {
 	case err != nil || !found:
 		return inKey, err
-	case d.Kind != Uint:
+	case d.Kind != Uint: // the original string
 		return d, nil
 	case d.Bits > maxPadding:
 		return Datum{}, malformed("number of trailing spaces", v.restored.data)

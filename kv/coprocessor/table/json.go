@@ -1,5 +1,5 @@
-// JSON, as far as we need it: a type byte and a body, whose size we must know to find the next
-// datum. Numbers are little-endian.
+// TiDB's binary encoding of JSON: a type byte, followed by a body. We decode only scalars. For
+// other values we need only the size, to find the next datum. Numbers are little-endian.
 
 package table
 
@@ -19,22 +19,25 @@ const (
 	jsonDuration = 0x11 // 12 bytes
 )
 
-// jsonSize returns the size that the value at the beginning of b claims, or 0.
+// jsonSize returns the size of the value at the beginning of b, including its type byte. It returns
+// 0 if the header is malformed. The size comes from the header, so it may exceed len(b).
 func jsonSize(b []byte) int64 {
 	if len(b) < 2 {
 		return 0
 	}
 	switch b[0] {
 	case jsonObject, jsonArray:
-		if len(b) > 8 {
-			return 1 + max(8, int64(binary.LittleEndian.Uint32(b[5:])))
+		const headerBytes = 8 // the count and the size
+		if len(b) > headerBytes {
+			bodySize := binary.LittleEndian.Uint32(b[1+4:]) // after the type byte and the count
+			return 1 + max(headerBytes, int64(bodySize))
 		}
 	case jsonLiteral:
-		return 2
+		return 1 + 1
 	case jsonInt, jsonUint, jsonFloat, jsonDate, jsonDate + 1, jsonDate + 2:
-		return 9
+		return 1 + 8
 	case jsonDuration:
-		return 13
+		return 1 + 12
 	case jsonString, jsonOpaque:
 		start := 1
 		if b[0] == jsonOpaque {
@@ -47,8 +50,8 @@ func jsonSize(b []byte) int64 {
 	return 0
 }
 
-// JSONScalar returns the number or the string in a decoded JSON datum, and otherwise NULL. With
-// literal, the value was true or false, and the result is 1 or 0.
+// JSONScalar returns the number or the string in a decoded JSON datum, and otherwise NULL. For
+// JSON's true and false, it returns the integers 1 and 0, and sets literal.
 func (d Datum) JSONScalar() (scalar Datum, literal bool) {
 	body := d.Bytes[1:]
 	switch d.Bytes[0] {

@@ -1,11 +1,12 @@
-// Rows. The value of a row has one of two formats. Format 1 is datums: a column's id, its value,
-// and so on. Format 2 finds a column without decoding the others:
+// Rows. The value of a row has one of two formats. Format 1 is a list of datums, in which column
+// ids and their values alternate. Format 2 lets a reader find a column without decoding the others:
 //
 //	128 │ flags │ values │ NULLs │ ids of the values │ ids of the NULLs │ where each value ends │ the values
 //	              2 bytes 2 bytes  1 byte each                            2 bytes each
 //
+// The fields "values" and "NULLs" count the columns that are not NULL, and the columns that are.
 // With the flag "large", ids and offsets have 4 bytes. Numbers are little-endian. An integer has 1,
-// 2, 4 or 8 bytes, a string is bare, and any other value is the body of its datum.
+// 2, 4 or 8 bytes. A string is just its bytes. Any other value is the body of its datum.
 
 package table
 
@@ -15,24 +16,25 @@ import (
 )
 
 const (
-	// RowPrefixSize is the size of a row's key without the handle.
+	// RowPrefixSize is the size of a row's key without the handle: "t", the table id, and "_r".
 	RowPrefixSize = 1 + 8 + 2
 
-	format2   = 128
+	format2   = 128 // the first byte of a value in format 2
 	flagLarge = 1
 )
 
 // RowDecoder decodes the rows of a table.
 type RowDecoder struct {
 	Columns    []Column
-	PrimaryKey []int64 // the columns of a common handle
+	PrimaryKey []int64 // the ids of the columns of a common handle, in their order in the key
 
-	row, handle, datums Row // reused
+	row, handle, datums Row // buffers that each call of Decode reuses
 }
 
 // Decode returns a datum for each column, valid until the next call. Error: ErrMalformed.
 func (r *RowDecoder) Decode(key, value []byte) (Row, error) {
-	if len(key) <= RowPrefixSize || key[0] != 't' || string(key[9:RowPrefixSize]) != "_r" {
+	const afterTableID = 1 + 8 // "t" and the table id
+	if len(key) <= RowPrefixSize || key[0] != 't' || string(key[afterTableID:RowPrefixSize]) != "_r" {
 		return nil, malformed("key of a row", key)
 	}
 	var stored storedRow
@@ -46,6 +48,7 @@ func (r *RowDecoder) Decode(key, value []byte) (Row, error) {
 	if err != nil {
 		return nil, err
 	}
+
 	r.row, r.handle = r.row[:0], r.handle[:0]
 	for i := range r.Columns {
 		c := &r.Columns[i]
@@ -69,9 +72,9 @@ func (r *RowDecoder) Decode(key, value []byte) (Row, error) {
 func (r *RowDecoder) absent(c *Column, key []byte) (d Datum, err error) {
 	position := slices.Index(r.PrimaryKey, c.ID)
 	switch {
-	case c.ID == PartitionColumn:
+	case c.ID == PartitionColumn: // the table id in the key identifies the partition
 		d, _, err = DecodeBody(FlagInt, key[1:])
-	case position >= 0:
+	case position >= 0: // a column of the common handle, which is decoded once for each row
 		if len(r.handle) == 0 {
 			r.handle, err = decodeAll(r.handle, key[RowPrefixSize:])
 		}
@@ -107,18 +110,19 @@ func parseRow(b []byte) (storedRow, error) {
 		r.idSize, r.offsetSize = 4, 4
 	}
 	nulls := int(binary.LittleEndian.Uint16(b[4:]))
-	offsets := headerSize + (r.values+nulls)*r.idSize
-	data := offsets + r.values*r.offsetSize
-	if len(b) < data {
+	offsetsStart := headerSize + (r.values+nulls)*r.idSize
+	dataStart := offsetsStart + r.values*r.offsetSize
+	if len(b) < dataStart {
 		return storedRow{}, malformed("row", b)
 	}
-	r.ids = b[headerSize:offsets]
-	r.offsets = b[offsets:data]
-	r.data = b[data:]
+	r.ids = b[headerSize:offsetsStart]
+	r.offsets = b[offsetsStart:dataStart]
+	r.data = b[dataStart:]
 	return r, nil
 }
 
-// find returns the value of a column, if the row has the column.
+// find returns the value of a column, if the row has the column. Format 2 doesn't store types, so
+// the caller says which kind of value to decode.
 func (r *storedRow) find(id int64, kind Kind) (d Datum, found bool, err error) {
 	// Format 1: ids and values alternate.
 	for i := 0; i+1 < len(r.datums); i += 2 {
@@ -135,6 +139,7 @@ func (r *storedRow) find(id int64, kind Kind) (d Datum, found bool, err error) {
 		if i >= r.values { // the column is NULL
 			return Datum{}, true, nil
 		}
+		// Each offset is the end of one value, and so the start of the next value.
 		start := uint64(0)
 		end := element(r.offsets, i, r.offsetSize)
 		if i > 0 {
@@ -165,7 +170,9 @@ func decodeValue(b []byte, kind Kind) (Datum, error) {
 	case String:
 		return NewString(b), nil
 	case Int, Uint:
-		if n := len(b); n != 1 && n != 2 && n != 4 && n != 8 {
+		switch len(b) {
+		case 1, 2, 4, 8: // the valid sizes
+		default:
 			return Datum{}, malformed("integer", b)
 		}
 		bits := element(b, 0, len(b))

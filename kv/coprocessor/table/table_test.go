@@ -1,5 +1,6 @@
-// The formats, on bytes that are written out by hand, and on arbitrary ones. kv/tests/tidb has the
-// real TiDB write them.
+// Tests of the formats, on bytes that are written by hand in hexadecimal, and on arbitrary bytes.
+// The tops of datum.go, row.go and index.go explain the bytes. The tests in kv/tests/tidb read data
+// that a real TiDB has written.
 
 package table
 
@@ -31,13 +32,17 @@ const (
 	keyAB    = "01 6162000000000000 f9"                    // the string "ab" in a key
 )
 
+// typeVarchar is MySQL's code for VARCHAR.
+const typeVarchar = 15
+
 var (
 	bigint   = Type{Code: TypeLongLong}
 	unsigned = Type{Code: TypeLongLong, Unsigned: true}
-	varchar  = Type{Code: 15, Collation: -46}
-	caseless = Type{Code: 15, Collation: -45}
+	varchar  = Type{Code: typeVarchar, Collation: utf8mb4Bin}
+	caseless = Type{Code: typeVarchar, Collation: utf8mb4General}
 )
 
+// datums maps encodings to the datums that they stand for.
 var datums = map[string]Datum{
 	"00":                   {},
 	keyAB:                  str("ab"),
@@ -56,10 +61,11 @@ var datums = map[string]Datum{
 func TestDatumsDecodeAndEncode(t *testing.T) {
 	for encoded, want := range datums {
 		for _, b := range [][]byte{unhex(t, encoded), want.Append(nil)} {
-			got, rest, err := Decode(append(b, 42))
+			const nextByte = 42 // follows the datum, so Decode must leave it
+			got, rest, err := Decode(append(b, nextByte))
 			require.NoError(t, err, "%x", b)
 			assert.Equal(t, want, got, "%x", b)
-			assert.Equal(t, []byte{42}, rest, "%x", b)
+			assert.Equal(t, []byte{nextByte}, rest, "%x", b)
 			_, _, err = Decode(b[:len(b)-1])
 			assert.ErrorIs(t, err, ErrMalformed, "%x without its last byte", b)
 		}
@@ -81,9 +87,9 @@ func TestDecimalsHaveTheFormatOfMySQL(t *testing.T) {
 
 func TestDecimalsOfAllSizesSurviveEncoding(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 0))
-	for digits := 1; digits <= 72; digits++ {
+	for digits := 1; digits <= 72; digits++ { // up to eight words, and up to four words after the point
 		for scale := range 37 {
-			const someDigits = "0019"
+			const someDigits = "0019" // zeros are frequent, so that leading and trailing zeros occur
 			var text []byte
 			if random.IntN(2) == 1 {
 				text = append(text, '-')
@@ -104,10 +110,12 @@ func TestDecimalsOfAllSizesSurviveEncoding(t *testing.T) {
 }
 
 func TestTimestampsMoveToAZone(t *testing.T) {
-	utc := Time{2023, 12, 31, 23, 30, 59, 999999}
+	ninetyMinutesAhead := time.FixedZone("", 90*60)
+	utc := Time{Year: 2023, Month: 12, Day: 31, Hour: 23, Minute: 30, Second: 59, Microsecond: 999999}
+	local := Time{Year: 2024, Month: 1, Day: 1, Hour: 1, Minute: 0, Second: 59, Microsecond: 999999}
 	assert.Equal(t, utc, utc.Datum().Time())
-	assert.Equal(t, Time{2024, 1, 1, 1, 0, 59, 999999}, utc.In(time.FixedZone("", 90*60)))
-	assert.Equal(t, Time{}, Time{}.In(time.FixedZone("", 90*60)), "the zero time")
+	assert.Equal(t, local, utc.In(ninetyMinutesAhead))
+	assert.Equal(t, Time{}, Time{}.In(ninetyMinutesAhead), "the zero time")
 }
 
 var rowColumns = []Column{
@@ -119,7 +127,7 @@ var rowColumns = []Column{
 	{ID: PartitionColumn, Type: bigint},
 }
 
-// rowValues has -2, "ab" and NULL in the columns 2, 3 and 4.
+// rowValues has the same row in several formats: -2, "ab" and NULL in the columns 2, 3 and 4.
 var rowValues = map[string]string{
 	"format 1": "0804 0803  0806 02046162  0808 00",
 	"format 2": "80 00 0200 0100  02 03 04  0100 0300  fe 6162",
@@ -127,6 +135,8 @@ var rowValues = map[string]string{
 	"checksum": "80 02 0200 0100  02 03 04  0100 0300  fe 6162  01 12345678",
 }
 
+// Column 1 is the handle in the key: -1, which is the largest number for an unsigned column. Column
+// 4 is stored as NULL, so only column 5 gets its default. The partition is the table id 7.
 func TestRowsTakeColumnsFromValueKeyAndDefault(t *testing.T) {
 	for name, value := range rowValues {
 		decoder := RowDecoder{Columns: rowColumns}
@@ -136,6 +146,8 @@ func TestRowsTakeColumnsFromValueKeyAndDefault(t *testing.T) {
 	}
 }
 
+// The common handle in the key is ("ab", 5). The row's value has "ab " for column 2, with the
+// trailing space that the key lacks.
 func TestRowsPreferTheirValueToACommonHandle(t *testing.T) {
 	decoder := RowDecoder{Columns: []Column{{ID: 1, Type: bigint}, {ID: 2, Type: varchar}}, PrimaryKey: []int64{2, 1}}
 	row, err := decoder.Decode(unhex(t, rowOf7+keyAB+"03 8000000000000005"), unhex(t, "80 00 0100 0000 02 0300 616220"))
@@ -143,11 +155,12 @@ func TestRowsPreferTheirValueToACommonHandle(t *testing.T) {
 	assert.Equal(t, Row{NewInt(5), str("ab ")}, row)
 }
 
+// indexEntries has entries of an index on one string column. All of them point to the handle 5.
 var indexEntries = map[string]struct {
-	column     Type
-	key, value string
-	want       string
-	partition  int64
+	column     Type   // the type of the indexed column
+	key, value string // key follows indexOf7
+	want       string // the expected value of the indexed column
+	partition  int64  // the expected partition
 }{
 	"not unique":            {varchar, keyAB + "03 8000000000000005", "30", "ab", 7},
 	"unique":                {varchar, keyAB, "0000000000000005", "ab", 7},
@@ -160,6 +173,7 @@ var indexEntries = map[string]struct {
 		"00 7d01 80 00 0100 0000 02 0200 4142", "AB", 7},
 }
 
+// indexColumns returns the indexed column with the given type, the handle, and the partition.
 func indexColumns(first Type) []Column {
 	return []Column{{ID: 2, Type: first}, {ID: 1, Type: bigint}, {ID: PartitionColumn, Type: bigint}}
 }
@@ -173,20 +187,21 @@ func TestIndexEntriesGiveColumnsHandleAndPartition(t *testing.T) {
 	}
 }
 
-// Whatever decodes has a datum for each column, and these can be encoded and decoded again.
+// FuzzDecoders decodes arbitrary keys and values, with an arbitrary type code for the first column.
+// A decoder must return ErrMalformed, or a datum for each column that survives encoding again.
 func FuzzDecoders(f *testing.F) {
 	for _, value := range rowValues {
 		f.Add(unhex(f, rowOf7+"8000000000000001"), unhex(f, value), byte(TypeDecimal))
 	}
 	for _, e := range indexEntries {
-		f.Add(unhex(f, indexOf7+e.key), unhex(f, e.value), byte(15))
+		f.Add(unhex(f, indexOf7+e.key), unhex(f, e.value), byte(typeVarchar))
 	}
 	for encoded := range datums {
 		f.Add(unhex(f, rowOf7+encoded), unhex(f, "0804"+encoded), byte(TypeJSON))
 	}
 	f.Add(unhex(f, rowOf7+"00"), unhex(f, "80 00 0100 0000 02 0900 0e04810dfb38d204d2"), byte(TypeDecimal))
 	f.Fuzz(func(t *testing.T, key, value []byte, code byte) {
-		columns := indexColumns(Type{Code: int32(code), Collation: -46})
+		columns := indexColumns(Type{Code: int32(code), Collation: utf8mb4Bin})
 		for _, decode := range []func(key, value []byte) (Row, error){
 			(&RowDecoder{Columns: columns, PrimaryKey: []int64{1}}).Decode, (&RowDecoder{Columns: columns}).Decode,
 			(&IndexDecoder{Columns: columns}).Decode,
@@ -199,7 +214,7 @@ func FuzzDecoders(f *testing.F) {
 			require.Len(t, row, len(columns))
 			for _, d := range row {
 				if d.Kind == JSON {
-					d.JSONScalar()
+					d.JSONScalar() // must not panic
 				}
 				again, rest, err := Decode(d.Append(nil))
 				require.NoError(t, err)

@@ -15,8 +15,9 @@ type Time struct{ Year, Month, Day, Hour, Minute, Second, Microsecond int }
 
 // Time returns the fields of a DATE, DATETIME or TIMESTAMP.
 func (d Datum) Time() Time {
+	// field returns the given number of bits, after dropping the lowest shift bits.
 	field := func(shift, bits int) int { return int(d.Bits >> shift & (1<<bits - 1)) }
-	months := field(46, 18)
+	months := field(46, 18) // a year has 13 months here: 0 to 12
 	return Time{
 		Year:        months / 13,
 		Month:       months % 13,
@@ -47,6 +48,7 @@ func (t Time) In(zone *time.Location) Time {
 	}
 	local := time.Date(t.Year, time.Month(t.Month), t.Day, t.Hour, t.Minute, t.Second, 0, time.UTC).In(zone)
 	return Time{
-		local.Year(), int(local.Month()), local.Day(), local.Hour(), local.Minute(), local.Second(), t.Microsecond,
+		Year: local.Year(), Month: int(local.Month()), Day: local.Day(),
+		Hour: local.Hour(), Minute: local.Minute(), Second: local.Second(), Microsecond: t.Microsecond,
 	}
 }

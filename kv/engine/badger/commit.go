@@ -17,14 +17,15 @@ import (
 	"tinykv/kv/engine"
 )
 
-// sequenceKey is after all column families, so badger stores it after everything else of its
-// transaction.
+// sequenceKey holds the number of the last transaction. It sorts after all column families, so
+// badger stores it last in a transaction. If it can be read, the rest of the transaction can too.
 var sequenceKey = []byte{0xff}
 
 var errLostCommit = errors.New("badger could not write or sync its log")
 
 // commit writes batches as one transaction and returns when it is durable. One goroutine at a time
-// may call it. After an error nothing was written.
+// may call it. After an error nothing was written. If the disk fails, commit calls e.fatal, which
+// doesn't return.
 func (e *Engine) commit(batches []*engine.Batch) error {
 	txn := e.beginWrite()
 	if err := e.stage(txn, batches); err != nil {
@@ -53,9 +54,11 @@ func (e *Engine) stage(txn *transaction, batches []*engine.Batch) error {
 
 // readSequence returns the number of the last transaction in the store, 0 in an empty one.
 func readSequence(db *badger.DB) (uint64, error) {
-	txn := db.NewTransaction(false)
+	txn := db.NewTransaction(false) // read-only
 	defer txn.Discard()
-	item, err := txn.Get(sequenceKey) // reads the newest state, so a point get is safe (see transaction.get)
+	// Badger's Get can miss a key that was written again after the transaction began (see
+	// transaction.get). No write runs at the same time as this function, so Get is safe here.
+	item, err := txn.Get(sequenceKey)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return 0, nil
 	}

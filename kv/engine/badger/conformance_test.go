@@ -1,6 +1,7 @@
 //go:build cgo
 
-// The badger engine against the contract of kv/engine.
+// These tests run the suite of package enginetest, which checks the contract of kv/engine, on
+// badger.
 
 package badger_test
 
@@ -18,7 +19,7 @@ func onDisk(opts badger.Options) enginetest.Suite {
 	return enginetest.Suite{Open: open}
 }
 
-// inMemory is like onDisk, but its syncs take no time.
+// inMemory is like onDisk, but asks for a directory in memory, where syncs take no time.
 func inMemory(opts badger.Options) enginetest.Suite {
 	suite := onDisk(opts)
 	suite.InMemory = true

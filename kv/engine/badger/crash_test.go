@@ -1,5 +1,8 @@
 //go:build cgo
 
+// Tests of recovery after a crash. Each test copies the files of an open engine, damages the copy
+// as a crash could, and then opens and writes the copy.
+
 package badger_test
 
 import (
@@ -16,7 +19,9 @@ import (
 	"tinykv/kv/engine/badger"
 )
 
-// crashed writes synced pairs and copies the directory, as a killed process would leave it.
+// crashed opens the engine in dir, and writes each key in a synced batch. The value of a key is the
+// key, repeated 1000 times. crashed returns a copy of dir from before Close, as a killed process
+// would leave the directory.
 func crashed(t *testing.T, dir string, keys ...string) (image string) {
 	t.Helper()
 	e, err := badger.Open(dir, badger.Options{NoCompaction: true})
@@ -32,6 +37,8 @@ func crashed(t *testing.T, dir string, keys ...string) (image string) {
 	return image
 }
 
+// wantKeys checks that the engine in dir has exactly the keys want, with the values that crashed
+// gives them.
 func wantKeys(t *testing.T, dir string, want ...string) {
 	t.Helper()
 	e, err := badger.Open(dir, badger.Options{NoCompaction: true})
@@ -51,6 +58,7 @@ func wantKeys(t *testing.T, dir string, want ...string) {
 	assert.NoError(t, e.Close())
 }
 
+// newestLog returns the path of the newest file of badger's value log, its write-ahead log.
 func newestLog(t *testing.T, dir string) string {
 	t.Helper()
 	logs, err := filepath.Glob(filepath.Join(dir, "*.vlog"))
@@ -59,6 +67,8 @@ func newestLog(t *testing.T, dir string) string {
 	return slices.Max(logs)
 }
 
+// A new store creates its log file, and allocates 16 MiB for it. Each case puts the file back into
+// a state in which a crash could interrupt that. The store must open and work anyway.
 func TestCrashWhileTheStoreIsMade(t *testing.T) {
 	for name, undo := range map[string]func(log string) error{
 		"no log":         os.Remove,
@@ -73,13 +83,14 @@ func TestCrashWhileTheStoreIsMade(t *testing.T) {
 	}
 }
 
-// TestTornWriteIsDropped tears the last transaction. The next process overwrites it.
+// TestTornWriteIsDropped zeroes the last bytes of the transaction that writes b. The next process
+// must drop b, and write c over it.
 func TestTornWriteIsDropped(t *testing.T) {
 	image := crashed(t, t.TempDir(), "a", "b")
 	log := newestLog(t, image)
 	content, err := os.ReadFile(log)
 	require.NoError(t, err)
-	end := len(strings.TrimRight(string(content), "\x00"))
+	end := len(strings.TrimRight(string(content), "\x00")) // the unused part of the file has zeros
 	clear(content[end-10:])
 	require.NoError(t, os.WriteFile(log, content, 0o644))
 	wantKeys(t, crashed(t, image, "c"), "a", "c")

@@ -6,7 +6,7 @@
 //	          share a sync     │ stage: operations as pending writes                       values: checksum, value
 //	                           │ commit: read back
 //
-// Defects of badger, and how this package handles them:
+// Each item below names a defect of badger, and after the colon how this package handles it:
 //
 //   - Commit returns nil although the log could not be written or synced: each transaction writes a
 //     number, and reads it back (commit.go).
@@ -14,13 +14,13 @@
 //     process (open.go).
 //   - A point get in an old snapshot can miss a key: reads use an iterator (transaction.go).
 //   - Tables have no checksums: each value has one (checksum.go).
-//   - Badger modifies the entries that it gets: it gets copies (transaction.go).
+//   - Badger modifies the keys and values that we pass to it: we pass copies (transaction.go).
 //   - An iterator with bounds panics in a transaction that has written: cursors have no bounds
 //     (transaction.go).
 //   - A crash can tear a transaction that is not synced: every write is synced.
-//   - Its defaults take 607 MiB of memory and 256 MiB of disk: ours take 20 and 16.
+//   - Its default options take 607 MiB of memory and 256 MiB of disk: ours take 20 MiB and 16 MiB.
 //
-// It needs cgo. In a program that was built without a C compiler, Open returns ErrNoCgo.
+// Badger needs cgo. In a program that was built without a C compiler, Open returns ErrNoCgo.
 //
 // What it leaves out: cheap range deletes (deleting more keys than a batch may hold returns
 // engine.ErrTooLarge) and cheap estimates of sizes. Badger mistakes damage in its log or its

@@ -21,8 +21,8 @@ type Engine struct {
 	dir   string
 	db    *badger.DB
 	fatal func(error) // Options.Fatal
-	gate  gate.Gate
-	group group
+	gate  gate.Gate   // counts running calls and open snapshots, so that Close can wait for them
+	group group       // combines concurrent writes into one commit
 
 	sequence uint64 // the number of the last transaction; only the goroutine that commits uses it
 }

@@ -1,6 +1,7 @@
 //go:build cgo
 
-// Defects of badger that this package must handle.
+// Tests that provoke the defects of badger that doc.go lists, and check how this package handles
+// them.
 
 package badger
 
@@ -64,8 +65,8 @@ func TestFailedWriteIsNotAcknowledged(t *testing.T) {
 	assert.ErrorIs(t, fatalError(t, e, 10), errLostCommit)
 }
 
-// TestFailedFlushEndsTheProcess creates directories with the names of the next tables. Badger would
-// stop flushing, and later writes would hang.
+// TestFailedFlushEndsTheProcess creates directories with the names of the next table files, so that
+// a flush can't create its file. Badger would stop flushing, and later writes would hang.
 func TestFailedFlushEndsTheProcess(t *testing.T) {
 	skipIfNeverClosed(t)
 	end := make(chan error, 1)
@@ -78,7 +79,7 @@ func TestFailedFlushEndsTheProcess(t *testing.T) {
 	for id := range 10 {
 		require.NoError(t, os.Mkdir(filepath.Join(dir, fmt.Sprintf("%08x.sst", id)), 0o755))
 	}
-	go func() {
+	go func() { // write until a memory table is full and has to be flushed
 		value := strings.Repeat("x", 1<<20)
 		for i := 0; ; i++ {
 			if err := e.Write(oneForTest(fmt.Sprint(i), value), engine.Synced); err != nil {
@@ -103,6 +104,9 @@ func TestOldSnapshotFindsItsKeys(t *testing.T) {
 	s, err := e.Snapshot()
 	require.NoError(t, err)
 	defer s.Close()
+
+	// Overwrite the keys with more data than a memory table holds, so that the old and the new
+	// versions are in different tables.
 	rng := rand.New(rand.NewPCG(1, 2))
 	value := make([]byte, 2<<10)
 	for range rounds {
@@ -113,6 +117,8 @@ func TestOldSnapshotFindsItsKeys(t *testing.T) {
 		}
 		require.NoError(t, e.Write(&b, engine.Synced))
 	}
+
+	// The snapshot must still find each old value. The misses of badger's own Get are only logged.
 	missed := 0
 	for i := range keys {
 		_, err := s.(*snapshot).txn.raw.Get(EncodeKey(engine.Default, key(i)))
@@ -149,8 +155,10 @@ func TestFlippedValueIsFound(t *testing.T) {
 // TestHugeRangeDeleteIsRefused covers more keys than one transaction may hold.
 func TestHugeRangeDeleteIsRefused(t *testing.T) {
 	e := openForTest(t)
-	key := func(i int) []byte { return fmt.Appendf(nil, "%0*d", engine.MaxKeySize, i) }
+	key := func(i int) []byte { return fmt.Appendf(nil, "%0*d", engine.MaxKeySize, i) } // padded to MaxKeySize
 	const keys = engine.MaxBatchSize/engine.MaxKeySize + 1
+
+	// Write the keys in several batches.
 	for i := 0; i < keys; {
 		var b engine.Batch
 		for ; i < keys && b.Size() < engine.MaxBatchSize/2; i++ {
@@ -158,6 +166,8 @@ func TestHugeRangeDeleteIsRefused(t *testing.T) {
 		}
 		require.NoError(t, e.Write(&b, engine.Synced))
 	}
+
+	// One range delete of all keys is refused, but each half of the range can be deleted.
 	var b engine.Batch
 	b.DeleteRange(engine.Default, nil, nil)
 	require.ErrorIs(t, e.Write(&b, engine.Synced), engine.ErrTooLarge)
@@ -196,6 +206,7 @@ func openForTest(t *testing.T) *Engine {
 	return e
 }
 
+// oneForTest returns a batch that puts one pair.
 func oneForTest(key, value string) *engine.Batch {
 	var b engine.Batch
 	b.Put(engine.Default, []byte(key), []byte(value))

@@ -19,8 +19,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// groupBytes bounds the batches of one commit: one sync serves hundreds of writers, and none waits
-// long for the others.
+// groupBytes bounds the total size of the batches in one commit. It is large enough for one sync to
+// serve hundreds of writers, and small enough that no writer waits long for the others.
 const groupBytes = 2 << 20
 
 // group queues batches. The zero value is ready.
@@ -34,7 +34,7 @@ type group struct {
 type waiter struct {
 	batch  *engine.Batch
 	lead   chan struct{} // receives when this writer must commit the next group
-	answer chan error
+	answer chan error    // receives the result of the commit that has included batch
 }
 
 // do commits b, alone or with others, and returns the error of that commit.
@@ -53,6 +53,8 @@ func (g *group) do(b *engine.Batch, commit func([]*engine.Batch) error) error {
 		return err
 	case <-me.lead:
 	}
+
+	// This writer leads. It is first in the queue, so the next group includes its own batch.
 	members, batches := g.take()
 	err := commit(batches)
 	for _, w := range members {
@@ -62,15 +64,16 @@ func (g *group) do(b *engine.Batch, commit func([]*engine.Batch) error) error {
 	return err
 }
 
-// take removes the next group from the queue. A batch with a range delete is a group of its own,
-// because it may be too large, and the error is for its writer alone.
+// take removes the next group from the queue. A batch with a range delete is a group of its own.
+// Its range may turn out to have too many keys, and that error must not fail other writers.
 func (g *group) take() (members []*waiter, batches []*engine.Batch) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	size := 0
 	for _, w := range g.waiting {
 		alone := hasRangeDelete(w.batch)
-		if len(members) > 0 && (alone || size+w.batch.Size() > groupBytes) {
+		canJoin := !alone && size+w.batch.Size() <= groupBytes
+		if len(members) > 0 && !canJoin {
 			break
 		}
 		members = append(members, w)

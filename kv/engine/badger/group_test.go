@@ -1,5 +1,8 @@
 //go:build cgo
 
+// Tests of group commit. A fake commit takes one second of virtual time, during which the other
+// writers queue up.
+
 package badger
 
 import (
@@ -15,8 +18,8 @@ import (
 	"tinykv/kv/sys/virtualtime"
 )
 
-// TestGroupShares starts nine writers during a commit. They share the next commit, except the one
-// with a range delete.
+// TestGroupShares starts writers 1 to 9 during the commit of writer 0. Writer 5 has a range delete,
+// so it commits alone. The groups are therefore 0, 1 to 4, 5, and 6 to 9.
 func TestGroupShares(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var g group
@@ -36,7 +39,7 @@ func TestGroupShares(t *testing.T) {
 			all.Go(func() {
 				assert.NoError(t, g.do(&b, commit))
 			})
-			synctest.Wait() // fixes their order
+			synctest.Wait() // the writer is in the queue before the next one starts
 		}
 		all.Wait()
 		assert.Equal(t, []int{1, 4, 1, 4}, sizes)
@@ -44,7 +47,8 @@ func TestGroupShares(t *testing.T) {
 }
 
 // TestGroupErrorReachesEveryMember checks that an error reaches all writers of its group and no
-// others.
+// others. Commit 1 has the first writer. Commit 2 has the other four writers, and fails. Commit 3
+// has a later writer.
 func TestGroupErrorReachesEveryMember(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var g group
@@ -58,22 +62,22 @@ func TestGroupErrorReachesEveryMember(t *testing.T) {
 			}
 			return nil
 		}
-		failed := make(chan error, 10)
+		results := make(chan error, 10)
 		var all sync.WaitGroup
 		for range 5 {
-			all.Go(func() { failed <- g.do(oneForTest("k", "v"), commit) })
+			all.Go(func() { results <- g.do(oneForTest("k", "v"), commit) })
 			synctest.Wait()
 		}
 		all.Wait()
 		assert.NoError(t, g.do(oneForTest("k", "v"), commit))
-		close(failed)
-		n := 0
-		for err := range failed {
+		close(results)
+		failures := 0
+		for err := range results {
 			if errors.Is(err, broken) {
-				n++
+				failures++
 			}
 		}
-		assert.Equal(t, 4, n)
+		assert.Equal(t, 4, failures)
 		assert.Equal(t, 3, round)
 	})
 }

@@ -1,6 +1,7 @@
 //go:build cgo
 
-// Iterators. A cursor moves in one direction only, so an iterator has two, and turns by a seek.
+// Iterators. A cursor (see transaction.go) moves in one direction only. So an iterator has a cursor
+// for each direction, and changes its direction by a seek of the other cursor.
 //
 //	offLow ◄── Prev ── pair ── Next ──► offHigh         unpositioned: Next is First, Prev is Last
 //	   └── Next: First    ▲    Prev: Last ──┘

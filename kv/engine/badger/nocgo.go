@@ -13,7 +13,7 @@ import (
 // Built reports whether this program has the engine, which needs cgo.
 const Built = false
 
-// Engine can't be made without cgo.
+// Engine exists so that callers compile without cgo. Open never returns one.
 type Engine struct{ engine.Engine }
 
 // Open returns ErrNoCgo.

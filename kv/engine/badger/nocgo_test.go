@@ -7,6 +7,8 @@ import (
 	"testing"
 )
 
+// TestEverythingIsLeftOut is the only test without cgo. It checks the error of Open, and then skips
+// itself, so that the output says why no other test has run.
 func TestEverythingIsLeftOut(t *testing.T) {
 	if e, err := Open(t.TempDir(), Options{}); !errors.Is(err, ErrNoCgo) || e != nil {
 		t.Errorf("open without cgo: got %v and %v, want ErrNoCgo", e, err)

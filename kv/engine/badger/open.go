@@ -25,9 +25,10 @@ const (
 	cacheBytes    = 16 << 20 // for the blocks of tables
 	valueLogBytes = 16 << 20 // preallocated: most of what a fresh store takes on disk
 
-	// When this buffer is full, badger writes it out and ignores any error. So the buffer must hold
-	// a whole transaction, including the sequence key and up to 30 bytes of overhead per entry,
-	// which engine.OpOverhead covers.
+	// logBufferBytes is the size of the write buffer of badger's log. When the buffer is full,
+	// badger writes it out and ignores any error. So the buffer must hold a whole transaction.
+	// Each entry has up to 30 bytes of overhead, which MaxBatchSize includes (engine.OpOverhead).
+	// The additional MiB has room for the sequence key.
 	logBufferBytes = engine.MaxBatchSize + 1<<20
 )
 
@@ -56,8 +57,8 @@ func badgerOptions(dir string, opts Options) badger.Options {
 }
 
 // Open opens the store in dir. It creates the directory if it is missing; its parent must exist.
-// Errors, each of one line that names dir: engine.ErrInUse, engine.ErrCorrupt, or an error of the
-// file system.
+// Errors: engine.ErrInUse, engine.ErrCorrupt, or an error of the file system. The text of each
+// error is one line that names dir.
 func Open(dir string, opts Options) (*Engine, error) {
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
@@ -92,8 +93,9 @@ func openBadger(dir string, opts Options) (db *badger.DB, err error) {
 	return db, err
 }
 
-// messages receives what badger logs. Errors of its background work appear nowhere else: badger
-// stops flushing after the first error, and later writes would wait forever.
+// messages is the io.Writer of badger's log. It calls fatal for each error that badger logs,
+// because the errors of badger's background work appear nowhere else. Badger stops flushing after
+// the first such error, and later writes would wait forever.
 type messages struct{ fatal func(error) }
 
 func (m messages) Write(text []byte) (int, error) {

@@ -1,4 +1,4 @@
-// What a caller may choose, with or without cgo.
+// The options of Open. This file has no build constraint, so callers compile without cgo too.
 
 package badger
 
@@ -9,19 +9,19 @@ import (
 
 // Options of a store. The zero value is right for a server.
 type Options struct {
-	Logger *slog.Logger // nil: errors to the standard error
+	Logger *slog.Logger // if nil, errors are written to standard error
 
 	// Advice is appended to each error about damaged files, and tells the operator what to do.
-	// Empty: restore a backup.
+	// If it is empty, the errors advise the operator to restore a backup.
 	Advice string
 
-	// Fatal is called when the disk reports an error. It must not return. Nil: log the error and
-	// end the process. Tests use their own.
+	// Fatal is called when the disk reports an error. It must not return. If it is nil, the engine
+	// logs the error and ends the process. Tests set their own function.
 	Fatal func(error)
 
 	// NoCompaction keeps badger from compacting tables. It is for tests with small stores: badger's
-	// compactor begins with a sleep of up to a second, and Close waits for it. Reads get slower
-	// with each table.
+	// compactor begins with a sleep of up to a second, and Close waits for it. Without
+	// compaction, reads get slower with each new table.
 	NoCompaction bool
 }
 

@@ -12,12 +12,13 @@ import (
 	"tinykv/kv/engine"
 )
 
-// sizeWalkBytes is where ApproximateSize stops: far above the size of a region.
+// sizeWalkBytes is the size at which ApproximateSize stops counting. It is far above the size of a
+// region.
 const sizeWalkBytes = 1 << 30
 
 // ApproximateSize implements engine.Engine. Badger has no estimate that is safe during compactions,
-// so this adds up keys and stored values, some millions of pairs a second. The result is at most
-// sizeWalkBytes.
+// so ApproximateSize visits each pair and adds up the sizes. It visits some millions of pairs a
+// second. The result is at most sizeWalkBytes.
 func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error) {
 	if err := e.gate.Enter(); err != nil {
 		return 0, err
@@ -27,7 +28,7 @@ func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error
 		return 0, err
 	}
 	lower, upper := EncodeRange(cf, start, end)
-	txn := e.db.NewTransaction(false)
+	txn := e.db.NewTransaction(false) // read-only
 	defer txn.Discard()
 	it := txn.NewIterator(badger.IteratorOptions{StartKey: lower, EndKey: upper})
 	defer it.Close()

@@ -113,6 +113,7 @@ func (s *snapshot) Close() error {
 	return nil
 }
 
+// forget removes an iterator that is being closed from s.iters.
 func (s *snapshot) forget(it *iterator) {
 	s.itersMu.Lock()
 	defer s.itersMu.Unlock()

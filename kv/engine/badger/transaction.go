@@ -1,7 +1,8 @@
 //go:build cgo
 
-// Transactions and cursors: badger without its defects, which doc.go lists. The exercises of stage
-// 1a call only these functions. All keys in this file are encoded keys.
+// The types transaction and cursor wrap badger's transaction and iterator, and hide the defects
+// that doc.go lists. The exercises of stage 1a use badger only through these two types. All keys in
+// this file are encoded keys (see EncodeKey).
 
 package badger
 
@@ -39,8 +40,9 @@ func (t *transaction) delete(key []byte) error { return t.raw.Delete(bytes.Clone
 //
 // Errors: engine.ErrNotFound, engine.ErrCorrupt.
 func (t *transaction) get(key []byte) ([]byte, error) {
-	// Badger's Txn.Get takes the version in the newest table that has the key. If that version is
-	// too new for the transaction, Txn.Get finds nothing.
+	// Use a cursor, because badger's Txn.Get can miss a key. Txn.Get takes the version in the
+	// newest table that has the key. If that version is too new for the transaction, Txn.Get finds
+	// nothing.
 	c := t.forwardCursor()
 	defer c.close()
 	c.seek(key)

@@ -1,4 +1,5 @@
-// Cases about batches: order, reuse and ranges.
+// Cases about batches: the order of their operations, their reuse, and range deletes. In WantPairs
+// and DeleteRange, the two strings are the bounds of a range, and "" is no bound.
 
 package enginetest
 
@@ -37,6 +38,8 @@ func (suite Suite) TestBatchAppliesInOrder(t *testing.T) {
 	s.WantPairs(engine.Write, "", "", Pair{"a", "w"})
 }
 
+// TestBatchCanBeWrittenAgain writes one Batch several times: unchanged, extended, reset and filled
+// again, and empty. The engine must neither change the batch nor keep its memory.
 func (suite Suite) TestBatchCanBeWrittenAgain(t *testing.T) {
 	h := suite.Begin(t, BytesOwned)
 	b := batchOf(Put(engine.Default, "a", "1"), Put(engine.Default, "b", "2"), Delete(engine.Default, "c"))
@@ -56,7 +59,7 @@ func (suite Suite) TestBatchCanBeWrittenAgain(t *testing.T) {
 	h.Step(`b.Put(default, "d", "4")`)
 	b.Put(engine.Default, []byte("d"), []byte("4"))
 	again()
-	kept := h.Snapshot()
+	kept := h.Snapshot() // stays open while the batch is reused
 	kept.WantPairs(engine.Default, "", "", Pair{"a", "1"}, Pair{"b", "2"}, Pair{"d", "4"})
 
 	h.Step(`b.Reset(); b.Delete(default, "a"); b.Put(lock, "a", "5")`)
@@ -81,8 +84,8 @@ func (suite Suite) TestBatchCanBeWrittenAgain(t *testing.T) {
 func (suite Suite) TestDeleteRangeIsHalfOpen(t *testing.T) {
 	h := suite.Begin(t, BatchInOrder)
 	five := []Pair{{"a", "1"}, {"b", "2"}, {"c", "3"}, {"d", "4"}, {"e", "5"}}
-	var fill []engine.Op
-	var lock, write []Pair
+	var fill []engine.Op   // puts the five keys into three column families
+	var lock, write []Pair // the pairs of Lock and Write, which no range delete of Default may touch
 	for _, p := range five {
 		fill = append(fill, Put(engine.Default, p.Key, p.Value))
 		fill = append(fill, Put(engine.Lock, p.Key, "lock"), Put(engine.Write, p.Key, "write"))
@@ -148,7 +151,7 @@ func (suite Suite) TestDeleteRangeSeesItsOwnBatch(t *testing.T) {
 		DeleteRange(engine.Write, "190", ""),
 	)
 	s = h.Snapshot()
-	var want []Pair
+	var want []Pair // 000 to 009, 075, and 150 to 189
 	for i := range 190 {
 		switch {
 		case i == 75:
@@ -172,11 +175,12 @@ func (suite Suite) TestLargeDeleteRange(t *testing.T) {
 	s := h.Snapshot()
 	s.WantPairs(engine.Default, "", "", Pair{"0000", "x"}, Pair{"2999", "x"})
 	s.Close()
-	h.Close() // stage 1a goes on with another engine
+	h.Close() // stage 1a opens another engine in the same test, and only one may be open
 }
 
-// TestDeleteRangeInANewStore is for badger. Its iterator reaches its end only in a new store,
-// because each write leaves a key after all column families.
+// TestDeleteRangeInANewStore covers a special case of the badger engine. Each of its writes leaves
+// a key that sorts after all column families, and a range delete normally stops at that key at the
+// latest. Only in a new store does the range delete run past the last key of the store.
 func (suite Suite) TestDeleteRangeInANewStore(t *testing.T) {
 	h := suite.Begin(t, BatchInOrder)
 	h.Write(Put(engine.Default, "a", "1"), DeleteRange(engine.Default, "", ""))

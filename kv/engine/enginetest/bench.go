@@ -21,9 +21,9 @@ const (
 	benchKeys       = 100_000
 )
 
-// Benchmark measures writes by CLIENTSxBATCH (concurrent writers, pairs in a batch), gets and
-// scans. It also reports pairs/s and cpu-µs/op, the processor time of the process for a pair.
-// Keys are 16 bytes, values 256.
+// Benchmark measures writes, gets and scans. A name such as sync/16x1 means synced writes by 16
+// concurrent writers, with 1 pair in each batch. Benchmark also reports pairs/s and cpu-µs/op, the
+// processor time of the process for a pair. Keys have 16 bytes, and values have 256.
 //
 //	go test ./kv/engine/pebble -run '^$' -bench . -benchtime 2s
 func (suite Suite) Benchmark(b *testing.B) {
@@ -45,10 +45,11 @@ func (suite Suite) Benchmark(b *testing.B) {
 	b.Run("scan", func(b *testing.B) { suite.benchScan(b) })
 }
 
+// benchWrite lets several goroutines write b.N pairs in total, in batches of the given size.
 func (suite Suite) benchWrite(b *testing.B, d engine.Durability, clients, batch int) {
 	e := suite.benchOpen(b, 0)
 	value := make([]byte, benchValueBytes)
-	var next atomic.Int64
+	var next atomic.Int64 // the number of the first pair that no writer has taken yet
 	meter := startMeter(b)
 	var running sync.WaitGroup
 	for range clients {
@@ -80,8 +81,10 @@ func (suite Suite) benchGet(b *testing.B) {
 	require.NoError(b, err)
 	defer s.Close()
 	meter := startMeter(b)
+	const stride = 7919 // a prime, so the gets visit all keys, in another order than the writes
 	for i := range b.N {
-		if _, err := s.Get(engine.Default, benchKey(uint64(i*7919)%benchKeys)); err != nil {
+		key := benchKey(uint64(i*stride) % benchKeys)
+		if _, err := s.Get(engine.Default, key); err != nil {
 			b.Fatal(err)
 		}
 	}
@@ -99,13 +102,17 @@ func (suite Suite) benchScan(b *testing.B) {
 	defer it.Close()
 	meter := startMeter(b)
 	for range b.N {
-		if !it.Next() && !it.First() { // after the last pair, the scan begins again
+		if it.Next() {
+			continue
+		}
+		if !it.First() { // after the last pair, the scan begins again
 			b.Fatal("no pairs")
 		}
 	}
 	meter.stop()
 }
 
+// benchOpen opens an engine, and fills it with the given number of keys, a multiple of 1000.
 func (suite Suite) benchOpen(b *testing.B, keys uint64) engine.Engine {
 	e := suite.Begin(b, ReadsNewest).Engine
 	value := make([]byte, benchValueBytes)
@@ -122,7 +129,8 @@ func (suite Suite) benchOpen(b *testing.B, keys uint64) engine.Engine {
 	return e
 }
 
-// benchKey spreads consecutive numbers over the key space.
+// benchKey spreads consecutive numbers over the key space. The factor is 2^64 divided by the golden
+// ratio, as in Fibonacci hashing.
 func benchKey(i uint64) []byte { return fmt.Appendf(nil, "%016x", i*0x9E3779B97F4A7C15) }
 
 // meter measures processor time while the timer of b runs.
@@ -135,13 +143,14 @@ type meter struct {
 func startMeter(b *testing.B) meter {
 	runtime.GC()
 	b.ResetTimer()
-	return meter{b, cpuTime(), time.Now()}
+	return meter{b: b, cpu: cpuTime(), start: time.Now()}
 }
 
 func (m meter) stop() {
 	m.b.StopTimer()
 	n := float64(m.b.N)
-	m.b.ReportMetric(float64((cpuTime()-m.cpu).Nanoseconds())/1e3/n, "cpu-µs/op")
+	cpuMicros := float64((cpuTime() - m.cpu).Nanoseconds()) / 1e3
+	m.b.ReportMetric(cpuMicros/n, "cpu-µs/op")
 	m.b.ReportMetric(n/time.Since(m.start).Seconds(), "pairs/s")
 }
 

@@ -1,4 +1,5 @@
-// Cases about closing and reopening.
+// Cases about closing and reopening. In WantPairs and Iterator, the two strings after the column
+// family are the bounds of a range, and "" is no bound.
 
 package enginetest
 
@@ -22,6 +23,8 @@ func (suite Suite) TestSnapshotClosesOnce(t *testing.T) {
 	h.Close()
 }
 
+// TestUseAfterCloseIsErrClosed closes an iterator, a snapshot and the engine, and uses each of them
+// afterwards. The write that the closed engine refuses must not show after a restart.
 func (suite Suite) TestUseAfterCloseIsErrClosed(t *testing.T) {
 	h := suite.Begin(t, ErrorsNamed)
 	h.Write(Put(engine.Default, "a", "1"))
@@ -72,13 +75,15 @@ func (h *Harness) wantClosed(e engine.Engine) {
 	h.WantError(e.Write(batchOf(), engine.Synced), engine.ErrClosed)
 }
 
+// TestCloseWaitsForOpenSnapshots closes the engine while two snapshots are open. The engine refuses
+// new calls at once, but Close returns only after both snapshots are closed.
 func (suite Suite) TestCloseWaitsForOpenSnapshots(t *testing.T) {
 	h := suite.Begin(t, SnapshotHoldsEngine)
 	h.Write(Put(engine.Default, "a", "1"))
 	s1 := h.Snapshot()
 	s2 := h.Snapshot()
-	h.Snapshot().Close()
-	early := s2.Iterator(engine.Default, "", "")
+	h.Snapshot().Close()                         // Close must not wait for this snapshot
+	early := s2.Iterator(engine.Default, "", "") // opened before Close begins
 
 	e := h.Engine
 	h.Step("Close() in another goroutine")

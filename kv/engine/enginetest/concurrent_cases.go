@@ -57,6 +57,7 @@ func twoDigits(i int) string { return fmt.Sprintf("%02d", i) }
 func (suite Suite) TestReadersSeeWholeBatches(t *testing.T) {
 	h := suite.Begin(t, BatchAtomic)
 	const keys, rounds, readers = 24, 60, 2
+	// setAll writes number to all keys, which are spread over the first three column families.
 	setAll := func(number int) {
 		t.Helper()
 		var ops []engine.Op
@@ -83,7 +84,7 @@ func (suite Suite) TestReadersSeeWholeBatches(t *testing.T) {
 	}
 	stopped.Store(true)
 
-	h.steps = nil
+	h.steps = nil // a failure shows this summary instead of every write
 	h.Step("one goroutine: Write batches that each set %d keys to one number, 0, 1, 2, …", keys)
 	h.Step("others: take a snapshot, read all keys, close it, repeatedly")
 	h.awaitAll(results, "the same number in all keys of one snapshot")
@@ -159,6 +160,9 @@ func writeAndReadBack(e engine.Engine, writer, round int) error {
 	return nil
 }
 
+// TestSnapshotIsSharedByGoroutines lets several goroutines use one snapshot. First they read it
+// while the engine is written. Then they open and close many iterators, which finds a data race on
+// the snapshot's record of its iterators.
 func (suite Suite) TestSnapshotIsSharedByGoroutines(t *testing.T) {
 	useMoreThreads(t)
 	h := suite.Begin(t, SnapshotConcurrent)
@@ -240,7 +244,7 @@ func (suite Suite) TestCloseSnapshotDuringReads(t *testing.T) {
 		if err != nil {
 			h.Fail("a snapshot", explain.Error(err))
 		}
-		var reading sync.WaitGroup
+		var reading sync.WaitGroup // done when each reader has made its first read
 		reading.Add(readers)
 		results := startAll(readers, func(int) error { return readUntilClosed(s, reading.Done) })
 		reading.Wait()

@@ -6,6 +6,9 @@
 //	kv/engine/badger  ─┼─► Suite ─► Harness ◄─┼─ generated calls, compared with a Model
 //	labs/tests/1a     ─┘                      └─ the same generator under go test -fuzz
 //
+// A Suite says how to open an engine. A Harness makes calls to that engine, and records them. A
+// Model is a map that holds the pairs that the engine should have.
+//
 // A failure names the broken rule (rules.go), and shows the last calls, the expected result and the
 // actual result.
 //

@@ -1,4 +1,6 @@
-// Generated batches, snapshots, reads and moves of iterators, compared with a Model.
+// Generated tests. A history is a random sequence of calls: batches, snapshots, reads and iterator
+// moves. Each result is compared with a Model. All random choices come from an explain.Case,
+// which can replay a failing history and shrink it.
 
 package enginetest
 
@@ -19,7 +21,8 @@ import (
 
 // TestGeneratedHistories draws the calls of each history from a seed.
 func (suite Suite) TestGeneratedHistories(t *testing.T) {
-	explain.Generate(t, suite.Stage, 60, suite.histories(t))
+	const count = 60
+	explain.Generate(t, suite.Stage, count, suite.histories(t))
 }
 
 // Fuzz lets the fuzzer choose the calls of each history.
@@ -28,7 +31,7 @@ func (suite Suite) Fuzz(f *testing.F) {
 }
 
 // historiesPerEngine is how many histories share an engine. Opening an engine takes as long as many
-// histories, but old versions slow it down.
+// histories, so they share one. But the overwritten data of earlier histories slows an engine down.
 const historiesPerEngine = 40
 
 // histories returns a test that generates and checks one history in each call.
@@ -60,7 +63,8 @@ func (h *Harness) replaceEngine(running testing.TB, name string) {
 	h.Reopen()
 }
 
-// Some keys are prefixes of others. Some have the extreme bytes, or bytes that badger uses itself.
+// generatedKeys are the keys that histories use. Some are prefixes of others. Some have the extreme
+// bytes, or bytes that the badger engine uses itself.
 var generatedKeys = []string{
 	"a", "b", "a\x00", "ab", "\x00", "\xff", "\xff\xff", "a\xff", "!badger!", "l", strings.Repeat("k", 300),
 }
@@ -72,7 +76,8 @@ var generatedCFs = [][]engine.CF{
 	{engine.Meta, engine.Lock, engine.Write},
 }
 
-// mostKeys is the number of additional keys in a large case.
+// mostKeys is the number of additional keys in a large case (see explain.Case.Large). It is just
+// above 1024, to find an engine that stops after that many keys.
 const mostKeys = 1100
 
 // moreKeys returns n keys between a and ab.
@@ -87,12 +92,12 @@ func moreKeys(n int) (keys []string) {
 // or opens one.
 type generator struct {
 	*Harness
-	c       *explain.Case
-	cfs     []engine.CF
-	model   Model
-	writes  int // counts the batches
-	views   []view
-	cursors []*cursor
+	c       *explain.Case // the source of random choices
+	cfs     []engine.CF   // the column families of this history
+	model   Model         // the pairs that the engine should have now
+	writes  int           // counts the batches
+	views   []view        // the open snapshots, the oldest first
+	cursors []*cursor     // the open iterators, the oldest first
 }
 
 // view is an open snapshot, and its content.
@@ -116,6 +121,7 @@ func (g *generator) run() {
 	g.cfs = explain.Pick(g.c, generatedCFs...)
 	g.deleteAll()
 	for range g.c.Steps(80) {
+		// A call that is listed several times is chosen more often.
 		call := explain.Pick(g.c,
 			g.write, g.write,
 			g.get, g.get,
@@ -138,7 +144,8 @@ func (g *generator) abandonViews() {
 
 // deleteAll deletes what earlier histories have written.
 func (g *generator) deleteAll() {
-	keys := slices.Concat(generatedKeys, moreKeys(explain.Grows(g.c, mostKeys)))
+	additional := explain.Grows(g.c, mostKeys) // 0 in a small case
+	keys := slices.Concat(generatedKeys, moreKeys(additional))
 	var ops []engine.Op
 	for _, cf := range g.cfs {
 		for _, key := range keys {
@@ -153,15 +160,16 @@ func (g *generator) cf() engine.CF { return explain.Pick(g.c, g.cfs...) }
 
 func (g *generator) key() string { return explain.Pick(g.c, generatedKeys...) }
 
-// bound returns a key, or none.
+// bound returns "" for no bound, a key, or the smallest key above a key.
 func (g *generator) bound() string { return explain.Pick(g.c, "", g.key(), g.key()+"\x00") }
 
+// value returns a random digit, repeated 0, 1, 3 or 5000 times.
 func (g *generator) value() string {
 	digit := strconv.Itoa(g.c.IntN(10))
 	return strings.Repeat(digit, explain.Pick(g.c, 1, 0, 3, 5000))
 }
 
-// syncEvery makes few batches synced. A sync is slow, but it makes some engines flush their memory.
+// One in syncEvery batches is synced. A sync is slow, but it makes some engines flush their memory.
 const syncEvery = 12
 
 // write writes a batch.
@@ -175,8 +183,9 @@ func (g *generator) write() {
 		key := g.key()
 		value := g.value()
 		if len(ops) > 0 && g.c.OneIn(2) {
-			cf = ops[0].CF
+			cf = ops[0].CF // so that the operations of a batch often affect each other
 		}
+		// Out of 12 operations, 9 are puts, 2 are deletes, and 1 is a range delete.
 		switch n := g.c.IntN(12); {
 		case n < 9:
 			ops = append(ops, Put(cf, key, value))
@@ -227,7 +236,8 @@ func (g *generator) view() view {
 	return v
 }
 
-// ruleOf returns the rule that a wrong read of a snapshot breaks.
+// ruleOf returns the rule to blame for a wrong read of cf in the snapshot v. If cf has changed
+// since v was taken, that rule is SnapshotImmutable. If not, it is the argument otherwise.
 func (g *generator) ruleOf(v view, cf engine.CF, otherwise explain.Rule) explain.Rule {
 	if !maps.Equal(v.model[cf], g.model[cf]) {
 		return SnapshotImmutable
@@ -245,8 +255,10 @@ func (g *generator) get() {
 	g.lend(key, func(buffer []byte) {
 		got, err := v.Raw.Get(cf, buffer)
 		want, exists := v.model[cf][key]
+		gotValue := err == nil && got != nil // even an empty value must not be nil
+		correct := gotValue && string(got) == want
 		switch {
-		case exists && (err != nil || got == nil || string(got) != want):
+		case exists && !correct:
 			g.Fail("the value "+quote(want), explain.Value(got, err))
 		case !exists && !errors.Is(err, engine.ErrNotFound):
 			g.Fail("an error that is engine.ErrNotFound", explain.Value(got, err))
@@ -341,7 +353,8 @@ func (g *generator) moveOnce(w *cursor) (moved bool) {
 // seekTarget returns a key for a seek. Sometimes it is the key on which the iterator is already.
 func (g *generator) seekTarget(w *cursor) string {
 	key := g.bound()
-	if w.at >= 0 && w.at < len(w.pairs) && g.c.OneIn(3) {
+	onPair := w.at >= 0 && w.at < len(w.pairs)
+	if onPair && g.c.OneIn(3) {
 		return w.pairs[w.at].Key
 	}
 	return key
