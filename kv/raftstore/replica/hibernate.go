@@ -1,14 +1,17 @@
-// Hibernation: the peers of an idle region get no ticks, so they send no heartbeats and take no
-// time. Package store decides when.
+// Hibernation: the peers of an idle region get no ticks, so they send no heartbeats and use no CPU
+// time. Package store decides when a peer hibernates.
 //
 //	leader     no request for HibernateTicks, and every member has the whole log
 //	             ──► Hibernate: a last append, with the incarnation of the leader's store
 //	follower   has the same log, and has applied all of it (CanFollow)
 //	each       a request, or another message ──► Wake
 //
-// A lost append does no harm. A follower that goes on ticking misses the leader's heartbeats and
-// asks for votes. That wakes the others, and the leader's next heartbeat answers it. A learner
-// can't ask for votes, so it wakes them explicitly (wakeMembers).
+// The incarnation is a random number that a store chooses each time it starts.
+//
+// It does no harm if the last append is lost. The follower then goes on ticking, misses the
+// leader's heartbeats, and asks for votes. The vote request wakes the other members, and the leader
+// sends heartbeats again. A learner can't ask for votes, so it wakes the other members with another
+// message (wakeMembers).
 
 package replica
 
@@ -21,11 +24,13 @@ import (
 
 // idleness is how long a leader had nothing to do.
 type idleness struct {
-	ticks       int
+	ticks       int    // ticks since the log last grew, or since the region was last used (Touch)
 	last        uint64 // the end of its log at the last tick
 	incarnation uint64 // the incarnation of its store, while it hibernates
 }
 
+// tickIdleness counts one idle tick. The count starts again if the last index of the log has
+// changed.
 func (r *Replica) tickIdleness() {
 	r.idle.ticks++
 	if last := r.node.LastIndex(); last != r.idle.last {
@@ -35,8 +40,8 @@ func (r *Replica) tickIdleness() {
 }
 
 // wakeMembers makes a learner that misses its leader's heartbeats wake the region, once per
-// election timeout. The message rejects an append that would follow the learner's log, as if an
-// entry had been lost.
+// election timeout. The learner sends every other member a MsgAppResp with Reject, as if it had
+// missed the entry after the end of its log. Such a rejection wakes a peer (see Wakes).
 func (r *Replica) wakeMembers(w *Work) {
 	if r.cfg.HibernateTicks == 0 || !r.silence.timeout || !slices.Contains(r.conf.Learners, r.peer.ID) {
 		return
@@ -61,7 +66,8 @@ func (r *Replica) wakeMembers(w *Work) {
 	w.Deferred = r.buildMessages(w.Deferred, messages, w)
 }
 
-// Touch reports that a client uses the region. Its leader doesn't hibernate soon.
+// Touch reports that a client uses the region. The count of idle ticks starts again, which
+// postpones the hibernation of a leader.
 func (r *Replica) Touch() { r.idle.ticks = 0 }
 
 // CanHibernate reports whether this peer is a leader that needs no more ticks. The result is true
@@ -93,10 +99,10 @@ func (r *Replica) CanHibernate() bool {
 			return false
 		}
 	}
-	if len(r.followers.down)+len(r.followers.pending) > 0 { // only ticks correct them
+	if len(r.followers.down)+len(r.followers.pending) > 0 { // only ticks take members off these lists
 		return false
 	}
-	needsCompaction := r.logTooLong() && r.compactionIndex() > 0 // only a tick starts it
+	needsCompaction := r.logTooLong() && r.compactionIndex() > 0 // only a tick starts a compaction
 	return status.Transferee == raft.None && !needsCompaction
 }
 
@@ -115,7 +121,8 @@ func (r *Replica) Hibernate(incarnation uint64) {
 	r.node.BroadcastCommit()
 }
 
-// addIncarnation marks the last appends of a leader that hibernates.
+// addIncarnation sets Message.Incarnation in the appends of a leader that hibernates. That field
+// tells the followers to hibernate, too.
 func (r *Replica) addIncarnation(messages []Message) {
 	if r.idle.incarnation == 0 {
 		return

@@ -30,19 +30,19 @@ import (
 
 // installation is the state of received snapshots.
 type installation struct {
-	received     []Install     // since the last turn; raft takes at most one of them
+	received     []Install     // the snapshots that arrived since the last turn; raft takes at most one of them
 	current      *Install      // accepted, not installed yet
 	replaced     region.Region // the region before current was accepted; see clearReplaced
 	startPending bool          // the next Work must start the installation of current
 	installed    string        // the file that was installed; its install record must still be cleared
-	started      uint64        // see View.Installs
+	started      uint64        // the counter that readers see as View.Installs
 }
 
 // installing reports whether a snapshot is being installed.
 func (r *Replica) installing() bool { return r.install.current != nil }
 
-// appliedOrInstalling returns the applied index that raft is told: during an installation, the
-// snapshot's index.
+// appliedOrInstalling returns the applied index that raft is told. During an installation that is
+// the snapshot's index, and otherwise r.applied.Index.
 func (r *Replica) appliedOrInstalling() uint64 {
 	if r.installing() {
 		return r.install.current.Header.Position.Index
@@ -64,9 +64,9 @@ func (r *Replica) appliedOrInstalling() uint64 {
 //   - if its header contradicts itself (checkHeader; BadSnapshot);
 //   - if raft refuses it (convertStepError).
 //
-// Raft gets a MsgSnap with the header's From, To, Term and metadata, and the file name as Data. The
-// peer cache knows the sender by then (peerCache.insert). Until the next Ready says which snapshot
-// raft took, if any, install.received holds this snapshot.
+// Raft gets a MsgSnap with the header's From, To, Term and metadata, and the file name as Data.
+// Before that, the sender is added to the peer cache (peerCache.insert). The snapshot stays in
+// r.install.received until the next Ready says which snapshot raft took, if any.
 func (r *Replica) ReceiveSnapshot(header *snapshot.Header, file string) error {
 	switch {
 	case header.To.ID != r.peer.ID || r.removed != nil:
@@ -91,6 +91,7 @@ func (r *Replica) ReceiveSnapshot(header *snapshot.Header, file string) error {
 	return nil
 }
 
+// metadata returns the part of a header that raft needs.
 func metadata(header *snapshot.Header) raft.SnapshotMetadata {
 	return raft.SnapshotMetadata{Index: header.Position.Index, Term: header.Position.Term, ConfState: header.ConfState}
 }
@@ -179,17 +180,17 @@ func (r *Replica) acceptSnapshot(taken *raft.Snapshot, w *Work) error {
 	return nil
 }
 
-// adopt makes a snapshot current and takes over its region and configuration. Log compaction starts
-// anew at the snapshot's position. The snapshot may cover a split or a merge, so adopt keeps the
-// old region for clearReplaced, and resets the merge state.
+// adopt stores the snapshot in r.install.current, and gives the replica the snapshot's region and
+// configuration. Log compaction starts anew at the snapshot's position. The snapshot may cover a
+// split or a merge, so adopt keeps the old region for clearReplaced, and resets the merge state.
 func (r *Replica) adopt(in *Install) {
 	header := &in.Header
 	r.install.current = in
 	r.install.replaced = r.region
 	r.region, r.conf = header.Region, header.ConfState
 	r.merging = nil
-	r.merge = mergeProgress{requests: r.merge.requests}
-	r.queue = applyQueue{} // the snapshot covers these entries
+	r.merge = mergeProgress{requests: r.merge.requests} // applyPostponed answers these requests
+	r.queue = applyQueue{}                              // the snapshot covers these entries
 	r.compact = compactedTo(header.Position)
 }
 
@@ -286,10 +287,12 @@ func (r *Replica) resumeInstall(recorded *raftlog.Install) error {
 }
 
 // clearReplaced deletes the keys that this peer held before it accepted a snapshot, and that the
-// region no longer has. The region was split, and the snapshot covers the split's log entry.
+// region no longer has. Such keys exist if the region was split, and the snapshot covers the
+// split's log entry.
 //
-// The same batch records the new region. So a restart, which accepts the snapshot again, doesn't
-// delete these keys once more: another region of this store may hold them by then.
+// The same batch records the new region. A restart during the installation accepts the snapshot
+// again, but then finds the new range in the record, and deletes nothing. That matters because
+// another region of this store may hold the deleted keys by then.
 func (r *Replica) clearReplaced(w *Work) {
 	old := r.install.replaced
 	r.install.replaced = region.Region{}
@@ -297,6 +300,9 @@ func (r *Replica) clearReplaced(w *Work) {
 		return
 	}
 	batch := w.Data.batchFor(0)
+
+	// Delete the old keys before and after the new range. An empty Start or End means that the new
+	// range is unbounded on that side, so no key lies beyond it.
 	before := old.Range.Intersect(region.Range{End: r.region.Range.Start})
 	if len(r.region.Range.Start) > 0 && !before.IsEmpty() {
 		r.deleteRange(w, batch, before)

@@ -13,9 +13,10 @@
 // quorum. If stores 3 and 4 are in one zone, and that zone fails, such a region stops. The joint
 // configuration still has both of its majorities.
 //
-// The leader leaves the joint configuration as soon as it has applied it, so no region depends on
-// the scheduler for that. Raft's entry adds and removes no peer, and ConfVer stays. A split copies
-// the roles, and each new region leaves the joint configuration by itself.
+// As soon as the leader has applied the joint configuration, raft proposes its own entry to leave
+// that configuration. So no region depends on the scheduler to leave it. Raft's entry adds and
+// removes no peer, and ConfVer stays the same. A split copies the roles, and each new region leaves
+// the joint configuration by itself.
 
 package replica
 
@@ -61,9 +62,10 @@ func (v *View) Role(peerID uint64) Role {
 }
 
 // ReplaceVoter proposes a joint change that promotes a learner and demotes a voter. If it returns
-// nil, the request with this id is answered when this peer has entered the joint configuration. An
-// error is the answer, and nothing was proposed: errors from CheckLeader, raft.ErrBadConfChange if
-// the peers have other roles, and errors from proposeChange.
+// nil, the request with this id is answered when this peer has entered the joint configuration. If
+// it returns an error, nothing was proposed and the client gets that error. The errors are: errors
+// from CheckLeader; raft.ErrBadConfChange if the argument voter is not a voter, or the argument
+// learner is not a learner; errors from proposeChange.
 //
 // The voter may be this leader. It stays a member, and transfers leadership when it has lost its
 // vote.
@@ -82,8 +84,9 @@ func (r *Replica) ReplaceVoter(id uint64, rc *RequestContext, voter, learner reg
 	return r.proposeChange(id, learner, promote, demote)
 }
 
-// proposeChange proposes changes; the first change concerns peer. Errors: raft.ErrBadConfChange if
-// peer has the id of a removed peer; ErrNoQuorum; errors from propose.
+// proposeChange proposes changes as one configuration change, for the request with this id. The
+// argument peer is the peer that changes[0] is about. Errors: raft.ErrBadConfChange if peer has the
+// id of a removed peer; ErrNoQuorum; errors from propose.
 func (r *Replica) proposeChange(id uint64, peer region.Peer, changes ...raft.ConfChangeSingle) error {
 	if r.wasRemoved(peer.ID) {
 		return fmt.Errorf("%w: peer %d was removed; ask the scheduler for a new id", raft.ErrBadConfChange, peer.ID)
@@ -95,6 +98,8 @@ func (r *Replica) proposeChange(id uint64, peer region.Peer, changes ...raft.Con
 	return r.propose(id, r.node.ProposeConfChange(raft.ConfChange{Changes: changes, Context: change.encode()}))
 }
 
+// recordUsedIDs adds the ids of the present members to r.usedIDs, so that wasRemoved recognizes a
+// member after its removal.
 func (r *Replica) recordUsedIDs() {
 	for _, p := range r.region.Peers {
 		if !slices.Contains(r.usedIDs, p.ID) {
@@ -104,7 +109,8 @@ func (r *Replica) recordUsedIDs() {
 }
 
 // wasRemoved reports whether this peer has seen the removal of a member with this id. It misses
-// removals from before this peer started. The tombstone on the member's store covers those.
+// removals from before this peer started. In that case the tombstone on the removed member's store
+// keeps the member from being created again.
 func (r *Replica) wasRemoved(peerID uint64) bool {
 	isMember := slices.ContainsFunc(r.region.Peers, func(p region.Peer) bool { return p.ID == peerID })
 	return !isMember && slices.Contains(r.usedIDs, peerID)
@@ -113,6 +119,7 @@ func (r *Replica) wasRemoved(peerID uint64) bool {
 // checkLiveQuorum returns ErrNoQuorum if the changes alter the voters, and no majority of the new
 // voters responds. Such a region could not even commit the change that repairs it.
 func (r *Replica) checkLiveQuorum(changes []raft.ConfChangeSingle) error {
+	// Compute the voters after the changes.
 	voters := slices.Clone(r.conf.Voters)
 	for _, c := range changes {
 		voters = slices.DeleteFunc(voters, func(id uint64) bool { return id == c.NodeID })
@@ -120,6 +127,8 @@ func (r *Replica) checkLiveQuorum(changes []raft.ConfChangeSingle) error {
 			voters = append(voters, c.NodeID)
 		}
 	}
+
+	// The change is fine if it keeps the voters, or if less than half of the new voters are silent.
 	silent := slices.DeleteFunc(slices.Clone(voters), r.responds)
 	if slices.Equal(voters, r.conf.Voters) || 2*len(silent) < len(voters) {
 		return nil
@@ -141,6 +150,8 @@ func (r *Replica) recordContact(from region.Peer) {
 			return
 		}
 	}
+
+	// The sender has no record yet. Only a member gets one, and old records are dropped then.
 	if slices.Contains(r.region.Peers, from) {
 		r.contacts = slices.DeleteFunc(r.contacts, r.isOld)
 		r.contacts = append(r.contacts, contact{peerID: from.ID, at: r.tickedAt})
@@ -154,6 +165,7 @@ func (r *Replica) responds(peerID uint64) bool {
 	return peerID == r.peer.ID || slices.ContainsFunc(r.contacts, isRecent)
 }
 
+// isOld reports whether the contact was more than one election timeout ago.
 func (r *Replica) isOld(c contact) bool {
 	return r.tickedAt-c.at > time.Duration(r.cfg.Raft.ElectionTicks)*r.cfg.TickInterval
 }

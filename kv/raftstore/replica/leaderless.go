@@ -1,13 +1,14 @@
 // Peers without a leader. A peer that was removed from its region does not always learn it: it was
-// offline, or the snapshot that it installs is older than its removal. Its only sign is that it has
-// no leader.
+// offline, or the snapshot that it installs is older than its removal. The only sign of the removal
+// is then that the peer has no leader.
 //
 //	no leader for leaderlessElections election timeouts ──► View.Leaderless
 //	    ──► the driver asks the scheduler for the region, and reports it (event CurrentRegion of package store)
 //	    ──► RemovedFrom: the store destroys the peer
 //
-// If its region was merged into another one meanwhile, the scheduler knows only the target, or the
-// regions split from it (ReplacedBy).
+// The peer's region may also have been merged into another region meanwhile. Then the scheduler
+// knows only the target of the merge, or the regions that were split from the target. ReplacedBy
+// detects that case.
 
 package replica
 
@@ -23,14 +24,15 @@ import (
 // that it is still a member. A region that has a quorum elects a leader much earlier.
 const leaderlessElections = 10
 
-// silence is what a peer knows about its leader.
+// silence has the evidence from which a peer concludes that it may no longer be a member.
 type silence struct {
-	ticks   int    // since this peer led or heard from a leader
+	ticks   int    // ticks since this peer last led, or heard from a leader
 	frozen  int    // ticks since this peer has applied PrepareMerge; 0 if it is not frozen
-	timeout bool   // another election timeout has passed without a leader
+	timeout bool   // set after each election timeout without a leader; wakeMembers clears it
 	confVer uint64 // the highest ConfVer that this peer received while it had no data; it was a member at that ConfVer
 }
 
+// tickSilence advances the counters of r.silence by one tick.
 func (r *Replica) tickSilence() {
 	r.silence.ticks++
 	if r.node.IsLeader() {
@@ -49,10 +51,12 @@ func (r *Replica) tickSilence() {
 func (r *Replica) heard(m *Message) {
 	r.followers.heard(m.From.ID)
 	r.recordContact(m.From)
+	// A follower serves a read (follower_read.go), so the region is in use.
 	if m.Raft.Type == raft.MsgReadIndex && r.node.IsLeader() {
 		r.followerReads.asLeader = r.node.Term()
 		r.Touch()
 	}
+	// Only a leader sends these two types.
 	if m.Raft.Type == raft.MsgApp || m.Raft.Type == raft.MsgHeartbeat {
 		r.silence.ticks, r.silence.timeout = 0, false
 	}
@@ -84,9 +88,14 @@ func (r *Replica) RemovedFrom(current region.Region) bool {
 }
 
 // ReplacedBy reports whether this peer's region was merged into another one while this store was
-// away: the peer has long had no leader, and holders, sorted by key, are other regions with newer
-// versions that cover its whole range. A peer that has long been frozen counts, too: if the target
-// has left several stores before they applied the merge, their peers still elect leaders.
+// away. holders are the regions that have the peer's keys now, sorted by key. The result is true if
+// both conditions hold:
+//   - The peer has had no leader for a long time, or has been frozen by a merge for a long time.
+//   - holders are other regions with newer versions, and together they cover the peer's whole
+//     range.
+//
+// A frozen peer counts even if it has a leader. The target may have left several stores before
+// these stores applied the merge. The source's peers on these stores still elect leaders.
 //
 // The region may still exist with other keys. Then this peer lags far behind, and destroying it
 // costs one replica, like a lost disk.
@@ -96,6 +105,9 @@ func (r *Replica) ReplacedBy(holders []region.Region) bool {
 	if !abandoned || !r.Initialized() {
 		return false
 	}
+
+	// Walk through the holders until they cover the range without a gap. A spare copy is replaced
+	// only by regions that are at least as new as its recovery (Record.SpareUntil).
 	next := r.region.Range.Start // the first key that no holder covers yet
 	end := r.region.Range.End
 	for _, h := range holders {

@@ -48,6 +48,7 @@ func decodeConfChange(data []byte) (raft.ConfChange, memberChange, error) {
 	if err != nil {
 		return cc, change, err
 	}
+	// A simple change has one element, and a joint change (joint.go) has two.
 	if len(cc.Changes) > 2 || cc.Changes[0].NodeID != change.peer.ID {
 		return cc, change, fmt.Errorf("%w: %d changes for peer %v", ErrCorrupt, len(cc.Changes), change.peer)
 	}
@@ -55,12 +56,12 @@ func decodeConfChange(data []byte) (raft.ConfChange, memberChange, error) {
 }
 
 // ChangePeer proposes a membership change. If it returns nil, the request with this id is answered
-// when the change is applied here. An error is the answer, and nothing was proposed: errors from
-// check and checkLeader, raft.ErrBadConfChange if the change is impossible (checkChange), and
-// errors from proposeChange.
+// when the change is applied here. If it returns an error, nothing was proposed and the client gets
+// that error. The errors are: errors from check and checkLeader, raft.ErrBadConfChange if the
+// change is impossible (checkChange), and errors from proposeChange.
 //
-// A leader can't remove or demote itself: it must transfer leadership first. Otherwise the
-// remaining members might not know that it may leave.
+// A leader can't remove or demote itself: it must transfer leadership first. Otherwise the leader
+// could leave before the remaining members know that the change is committed.
 func (r *Replica) ChangePeer(id uint64, rc *RequestContext, kind raft.ConfChangeType, peer region.Peer) error {
 	if err := r.CheckLeader(rc); err != nil {
 		return err
@@ -74,7 +75,7 @@ func (r *Replica) ChangePeer(id uint64, rc *RequestContext, kind raft.ConfChange
 // checkChange returns raft.ErrBadConfChange if
 //
 //   - the peer's store is 0 (raft refuses the id 0);
-//   - it is this peer, which leads: it must transfer leadership first;
+//   - the peer is this peer, the leader, which must transfer leadership first;
 //   - the peer to remove is not a member;
 //   - a store would get a second peer of the region, or the peer's id belongs to a peer on another
 //     store.
@@ -82,18 +83,18 @@ func (r *Replica) ChangePeer(id uint64, rc *RequestContext, kind raft.ConfChange
 // Any other change is possible: to add a peer or a learner, to promote or demote one, or to remove
 // it.
 func (r *Replica) checkChange(kind raft.ConfChangeType, peer region.Peer) error {
-	there, taken := r.region.PeerOn(peer.StoreID)
-	known := slices.ContainsFunc(r.region.Peers, func(p region.Peer) bool { return p.ID == peer.ID })
+	onStore, storeTaken := r.region.PeerOn(peer.StoreID) // the member that is on peer's store now
+	idTaken := slices.ContainsFunc(r.region.Peers, func(p region.Peer) bool { return p.ID == peer.ID })
 	switch {
 	case peer.StoreID == 0:
 		return fmt.Errorf("%w: its store is 0", raft.ErrBadConfChange)
 	case peer == r.peer:
 		return fmt.Errorf("%w: it is the leader; transfer leadership first", raft.ErrBadConfChange)
-	case kind == raft.ConfChangeRemoveNode && there != peer:
+	case kind == raft.ConfChangeRemoveNode && onStore != peer:
 		return fmt.Errorf("%w: it is not a member", raft.ErrBadConfChange)
-	case taken && there != peer:
-		return fmt.Errorf("%w: its store already has peer %d", raft.ErrBadConfChange, there.ID)
-	case known && there != peer:
+	case storeTaken && onStore != peer:
+		return fmt.Errorf("%w: its store already has peer %d", raft.ErrBadConfChange, onStore.ID)
+	case idTaken && onStore != peer:
 		return fmt.Errorf("%w: its id belongs to a peer on another store", raft.ErrBadConfChange)
 	}
 	return nil
@@ -150,7 +151,7 @@ func (a *applier) applyConfChange(e *raft.Entry) (result, err error) {
 	}
 	conf, err := a.replica.node.ApplyConfChange(cc)
 	if err != nil {
-		return err, nil // ErrBadConfChange, on every replica
+		return err, nil // the result is ErrBadConfChange, and every replica gets the same result
 	}
 	a.region, a.conf = next, conf
 	a.replica.detectRemoval()
@@ -158,9 +159,9 @@ func (a *applier) applyConfChange(e *raft.Entry) (result, err error) {
 	return nil, nil
 }
 
-// changedPeers returns the region's peers after a change: they lack the peer if it is removed, and
-// otherwise contain it exactly once. The given slice stays as it is, because copies of the region
-// share it.
+// changedPeers returns the region's peers after a change. The result lacks peer if the change
+// removes it, and otherwise contains peer exactly once. The given slice stays as it is, because
+// copies of the region share it.
 func changedPeers(peers []region.Peer, kind raft.ConfChangeType, peer region.Peer) []region.Peer {
 	rest := slices.DeleteFunc(slices.Clone(peers), func(p region.Peer) bool { return p.ID == peer.ID })
 	if kind == raft.ConfChangeRemoveNode {
@@ -171,13 +172,15 @@ func changedPeers(peers []region.Peer, kind raft.ConfChangeType, peer region.Pee
 
 // syncCommittedChange makes the commit of a membership change durable before anything relies on it.
 // Otherwise a restart could bring back the old members after the removed one has been destroyed,
-// and the others would wait for its vote for ever. commit is the commit index in the current Ready,
-// or 0. The messages of that Ready, from Work.Immediate[immediate] on, wait for the sync.
+// and the other members would wait for its vote for ever.
+//
+// commit is the commit index in the current Ready, or 0. w.Immediate[immediate:] are the immediate
+// messages of that Ready. If a sync is needed, they move to w.Deferred, and so wait for the sync.
 func (r *Replica) syncCommittedChange(commit uint64, w *Work, immediate int) {
 	if commit <= r.commit {
 		return
 	}
-	if r.commit < r.node.LastConfIndex() {
+	if r.commit < r.node.LastConfIndex() { // the newly committed entries may include a membership change
 		w.Durability = engine.Synced
 		w.CommitsChange = true
 		w.Deferred = append(w.Deferred, w.Immediate[immediate:]...)
@@ -190,10 +193,10 @@ func (r *Replica) syncCommittedChange(commit uint64, w *Work, immediate int) {
 // in the raft group for a while: if it was the leader, the others may need its vote to elect a new
 // one (Raft dissertation §4.2.2).
 type removal struct {
-	ticks int // since its removal, or since it last led
+	ticks int // ticks since the removal, or since the peer last led
 }
 
-// detectRemoval records that the region no longer has this peer.
+// detectRemoval marks this peer as removed if the region no longer has it.
 func (r *Replica) detectRemoval() {
 	if r.removed == nil && r.Initialized() && !r.isMember() {
 		r.removed = &removal{}
@@ -226,7 +229,7 @@ func (r *Replica) ReadyToDestroy() bool {
 }
 
 // MarkRemoved tells the peer that it was removed, so that it can be destroyed at once. Another
-// store has proved the removal.
+// store or the scheduler has proved the removal.
 func (r *Replica) MarkRemoved() {
 	r.removed = &removal{ticks: removalElections*r.cfg.Raft.ElectionTicks + 1}
 }
@@ -263,9 +266,10 @@ func (r *Replica) Destroy(w *Work) {
 	w.Views = append(w.Views, View{Region: r.region, Peer: r.peer, Removed: true})
 }
 
-// deleteRange adds to a batch of w the deletion of keys that this store gives up. The store's own
-// records stay. Readers notice before the keys are gone (withdrawView), and the store learns that
-// the keys are free (Work.Released).
+// deleteRange adds the deletion of keys that this store gives up to b, a batch of w.Data. The
+// store's own records in engine.Meta stay. The peer's view is withdrawn first (withdrawView), so
+// readers notice the change before the keys are gone. Work.Released tells the store that the keys
+// are free.
 func (r *Replica) deleteRange(w *Work, b *engine.Batch, keys region.Range) {
 	r.withdrawView(w)
 	w.Released = append(w.Released, keys)

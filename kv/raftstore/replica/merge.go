@@ -7,35 +7,38 @@
 //	                                 │
 //	                                 └─► the target has changed ──► RollbackMerge ──► the source serves again
 //
-// The target's log decides. CommitMerge names the target's epoch at which the merge was prepared,
-// so it is applied at this epoch or never. On each store, the target waits until the source's peer
-// has applied its log before PrepareMerge, and then takes over its data in one batch. No data is
-// copied or sent.
+// The target's log decides whether the merge takes place. CommitMerge names the epoch that the
+// target had when the merge was prepared. The command has an effect only if the target still has
+// that epoch. On each store, the target waits until the source's peer has applied its log before
+// PrepareMerge, and then takes over its data in one batch. No data is copied or sent.
 //
 // # What can go wrong
+//
+// Each item names a danger first, and then says how the protocol deals with it.
 //
 //   - The source serves a key that the target has changed. So the source gives up its lease before
 //     it sends PrepareMerge, and fails pending reads when it applies it. The target can't have the
 //     keys before that.
 //   - A store lacks entries of the source when the target needs its data, and the other stores have
 //     deleted the source's log by then. So PrepareMerge is proposed only if all peers have the
-//     leader's whole log. They may never get PrepareMerge itself.
+//     leader's whole log. The peers then need no further entry, not even PrepareMerge itself.
 //   - The store of the target's leader never learns of the merge, because the source's leader has
 //     compacted PrepareMerge, and a snapshot can't carry the merge state. So a frozen region
 //     proposes no compaction.
 //   - The source is rolled back although the target has merged it, or will. A store that got a
-//     snapshot of the target sees a newer epoch, but not what changed it. So each region names the
-//     regions most recently merged into it (region.Region.Merged). If the source is not among them,
-//     and the epoch is newer, then CommitMerge can never be applied.
-//   - The store has destroyed the source before the target's peer could apply the merge. That peer
-//     asks for a snapshot.
-//   - Two neighbours merge into each other. PrepareMerge changes the epoch, so neither can be
+//     snapshot of the target sees a newer epoch, but can't tell whether this merge has changed the
+//     epoch. So each region names the regions most recently merged into it (region.Region.Merged).
+//     If the source is not among them, and the epoch is newer, then CommitMerge can never be
+//     applied.
+//   - The store has destroyed the source before the target's peer could apply the merge. The
+//     target's peer then asks for a snapshot.
+//   - Two neighbours merge into each other. PrepareMerge changes the epoch, so neither merge can be
 //     committed, and both are rolled back.
 //   - A snapshot of the target replaces CommitMerge. The snapshot includes the source's data, and
 //     the store destroys its peer of the source.
 //
-// TiKV's protocol has the same steps. It also merges while a peer lacks entries: CommitMerge
-// carries them.
+// TiKV's protocol has the same steps. TiKV also merges while a peer lacks entries, because its
+// CommitMerge carries these entries.
 
 package replica
 
@@ -61,8 +64,8 @@ const maxMerged = 1024
 
 // Merging is the state of a source between PrepareMerge and the end of the merge.
 type Merging struct {
-	Target      uint64
-	TargetEpoch region.Epoch     // at which the target may take over this region
+	Target      uint64           // the id of the target region
+	TargetEpoch region.Epoch     // the only epoch at which the target may take over this region
 	Prepared    raftlog.Position // the position of PrepareMerge
 }
 
@@ -78,8 +81,8 @@ type mergeProgress struct {
 	requests      proposalQueue    // the requests for PrepareMerge, which are answered when the merge ends
 	proposed      raftlog.Position // the last CommitMerge or RollbackMerge that this peer proposed
 	postponed     []raft.Entry     // a CommitMerge whose source is not ready, and the committed entries after it
-	awaited       uint64           // that source; 0 if no entry is postponed
-	needsSnapshot bool             // that source is gone
+	awaited       uint64           // the region id of that CommitMerge's source; 0 if no entry is postponed
+	needsSnapshot bool             // this store no longer has that source, so this peer needs a snapshot
 	ended         bool             // the target has taken over this region
 }
 
@@ -264,8 +267,10 @@ func (r *Replica) readyToMerge(index uint64) bool {
 	return r.applied.Index >= index-1
 }
 
-// freeze gives the region the epoch after PrepareMerge at index, if this peer has not applied it.
-// Error: ErrCorrupt if the merge was rolled back.
+// freeze makes sure that the region, the source of a merge, has the epoch that follows its
+// PrepareMerge. index is the index of that entry. If this peer has not applied the entry yet,
+// freeze raises the epoch. It returns ErrCorrupt if the peer has applied the entry, and the merge
+// was rolled back since.
 func (s *appliedState) freeze(index uint64) error {
 	switch {
 	case s.merging != nil && s.merging.Prepared.Index == index:
@@ -297,8 +302,10 @@ func mergedRegion(target, source region.Region) region.Region {
 	return target
 }
 
-// endMerged ends this peer, whose region is part of another one now. Entries after PrepareMerge
-// never have an effect, so clients can retry pending writes in the target.
+// endMerged ends this peer, the source of a merge, whose keys belong to the region into now.
+// prepared is the position of the PrepareMerge. The request for the merge succeeds, and all other
+// pending requests fail. Entries after PrepareMerge never have an effect, so clients can retry
+// pending writes in the target.
 func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *Work) {
 	r.merge.ended = true
 	r.merge.requests.add(r.proposals.take(prepared))
@@ -307,6 +314,8 @@ func (r *Replica) endMerged(prepared raftlog.Position, into *region.Region, w *W
 	r.reads.failAll(&region.EpochNotMatchError{Current: []region.Region{*into}}, w)
 	r.discardSnapshots(w)
 	r.withdrawView(w) // the target may delete the keys in this turn
+
+	// The peer's last view replaces any other view of the peer from this turn.
 	w.Views = slices.DeleteFunc(w.Views, func(v View) bool { return v.Region.ID == r.id })
 	w.Views = append(w.Views, View{Region: r.region, Peer: r.peer, Removed: true})
 }
@@ -337,9 +346,10 @@ func (a *applier) applyRollbackMerge(c *command.RollbackMerge) {
 	PutRecord(a.batchFor(0), &Record{Peer: a.peer, Region: a.region, ConfState: a.conf})
 }
 
-// CommitMerge proposes to take over a source that is prepared for this region and its epoch, if
-// this peer leads and has not proposed it in this term. If the proposal fails, a later tick tries
-// again.
+// CommitMerge proposes that this region, the target, takes over source. The source must be frozen
+// for a merge into this region at its present epoch. CommitMerge does nothing if this region is
+// frozen itself or installs a snapshot, or if proposeOnce refuses. If the proposal fails, a later
+// tick tries again.
 func (r *Replica) CommitMerge(source *Replica) {
 	m := source.merging
 	if r.merging != nil || r.installing() {
@@ -353,8 +363,9 @@ func (r *Replica) CommitMerge(source *Replica) {
 	})
 }
 
-// RollbackMerge proposes to end a merge that can no longer be committed, if this peer, the source,
-// leads and has not proposed it in this term.
+// RollbackMerge proposes to end a merge that can no longer be committed. This peer is the source.
+// RollbackMerge does nothing if this peer doesn't lead, or if its last proposal is pending
+// (proposeOnce).
 func (r *Replica) RollbackMerge() {
 	at := r.merging.Prepared
 	r.proposeOnce(command.RollbackMerge{Index: at.Index, Term: at.Term})
@@ -365,7 +376,9 @@ func (r *Replica) RollbackMerge() {
 func (r *Replica) PassLeadership() {
 	status := r.node.Status()
 	others := slices.DeleteFunc(status.ConfState.Voters, func(id uint64) bool { return id == r.peer.ID })
-	hasTicked := r.followers.ticks > 0 // if no peer can use the leadership, it must not circle without a pause
+	// A new leader waits for its first tick. Otherwise, if every peer wants to give up the
+	// leadership, the peers would pass it around without a pause.
+	hasTicked := r.followers.ticks > 0
 	if r.node.IsLeader() && hasTicked && status.Transferee == raft.None && len(others) > 0 {
 		_ = r.node.TransferLeader(others[r.cfg.Rand.IntN(len(others))])
 	}
@@ -399,6 +412,8 @@ func (r *Replica) postponeMerges(entries []raft.Entry) []raft.Entry {
 	return entries[:n]
 }
 
+// countBeforeMerge returns the number of entries before the first CommitMerge, or len(entries) if
+// there is no CommitMerge.
 func countBeforeMerge(entries []raft.Entry) int {
 	isMerge := func(e raft.Entry) bool { return e.Type == raft.EntryNormal && command.IsCommitMerge(e.Data) }
 	if i := slices.IndexFunc(entries, isMerge); i >= 0 {
@@ -422,6 +437,7 @@ func (r *Replica) applyPostponed(w *Work) error {
 		if r.waitsForSource(&entries[0]) {
 			return nil
 		}
+		// entries[0] is a CommitMerge. Apply it, and the entries before the next CommitMerge.
 		n := 1 + countBeforeMerge(entries[1:])
 		if err := r.apply(entries[:n], w); err != nil {
 			return err
@@ -434,7 +450,8 @@ func (r *Replica) applyPostponed(w *Work) error {
 }
 
 // waitsForSource reports whether a CommitMerge can't be applied yet, because the source's peer here
-// has not applied its log before PrepareMerge. A CommitMerge without an effect doesn't wait.
+// has not applied its log before PrepareMerge. A CommitMerge without an effect doesn't wait. If the
+// result is true, r.merge.awaited names the source.
 func (r *Replica) waitsForSource(e *raft.Entry) bool {
 	decoded, err := command.Decode(e.Data)
 	if err != nil {
@@ -458,7 +475,8 @@ func (r *Replica) waitsForSource(e *raft.Entry) bool {
 func (r *Replica) AwaitedSource() uint64 { return r.merge.awaited }
 
 // RequestSnapshot says whether this peer needs a snapshot, because this store no longer has the
-// source of a merge that the peer must apply. Only a follower can get one.
+// source of a merge that the peer must apply. Only a follower can get a snapshot, so a leader
+// passes its leadership on.
 func (r *Replica) RequestSnapshot(wanted bool) {
 	r.merge.needsSnapshot = wanted
 	r.node.RequestSnapshot(wanted)

@@ -18,18 +18,20 @@ type Message struct {
 	RegionID uint64
 	From, To region.Peer
 	Epoch    region.Epoch // the region's epoch that the sender has applied
-	// Range is the region's range that the sender has applied, in messages that can create their
-	// receiver: vote requests, and heartbeats of a leader that has not heard from the receiver in
-	// its term. Otherwise it is nil.
+	// Range is the region's range that the sender has applied. It is set only in messages that can
+	// create the receiving peer: vote requests, and heartbeats of a leader that has not heard from
+	// the receiver in its term. Otherwise it is nil.
 	Range *region.Range
-	// Incarnation is the number that the sender's store has chosen at its start, in a leader's last
-	// append before its region hibernates, and in heartbeats of stores. Otherwise it is 0.
+	// Incarnation is the number that the sender's store has chosen at its start. It is set in a
+	// leader's last append before the region hibernates, and in heartbeats of stores. Otherwise it
+	// is 0.
 	Incarnation uint64
 	Raft        raft.Message // its From and To are the ids of the peers above
 }
 
-// IsStoreHeartbeat reports whether the message is a store's heartbeat, which stands for all
-// hibernating regions that the store leads, or the answer to one.
+// IsStoreHeartbeat reports whether the message is a store's heartbeat, or the answer to such a
+// heartbeat. A store's heartbeat replaces the heartbeats of all hibernating regions that the store
+// leads.
 func (m *Message) IsStoreHeartbeat() bool { return m.RegionID == 0 && m.Incarnation != 0 }
 
 // addRange adds Range to the messages of this peer that can create their receiver.
@@ -52,7 +54,7 @@ const maxCachedPeers = 8
 
 // peerCache finds the store of a peer by the peer's id, which is all that raft knows.
 type peerCache struct {
-	region *region.Region // its peers come first
+	region *region.Region // the replica's region; get looks at its peers first
 	others []region.Peer  // senders that are not members, or not yet; oldest first
 }
 
@@ -62,7 +64,7 @@ func (b *peerCache) insert(p region.Peer) {
 		return
 	}
 	if len(b.others) == maxCachedPeers {
-		b.others = append(b.others[:0], b.others[1:]...)
+		b.others = append(b.others[:0], b.others[1:]...) // drops the oldest sender
 	}
 	b.others = append(b.others, p)
 }

@@ -20,7 +20,7 @@ type proposal struct {
 
 // proposalQueue holds the pending proposals in the order in which they were made: terms never
 // decrease, and indexes increase within a term. Two proposals of different terms may have the same
-// index. Which of them survives is known when an entry at that index is applied.
+// index. Which of the two is committed becomes known when an entry at that index is applied.
 type proposalQueue struct {
 	queue     []proposal
 	cancelled int // an upper bound of the cancelled proposals in the queue
@@ -45,6 +45,7 @@ func (q *proposalQueue) push(p proposal) { q.queue = append(q.queue, p) }
 // Example: the proposals (index 7, term 2), (9, 2) and (10, 4) wait, and entry (7, 3) is applied.
 // The first two proposals are lost, and the third keeps waiting.
 func (q *proposalQueue) entryApplied(index, term uint64, err error, w *Work) {
+	// n counts the answered proposals, which are at the front of the queue.
 	n := 0
 	for n < len(q.queue) && q.queue[n].term < term {
 		w.answer(q.queue[n].id, &region.StaleCommandError{}, 0)
@@ -97,7 +98,8 @@ func (q *proposalQueue) take(at raftlog.Position) (taken []proposal) {
 	return taken
 }
 
-// add adds proposals that were taken from another queue. They may be cancelled.
+// add adds proposals that were taken from another queue. Any of them may be cancelled already, so
+// the upper bound q.cancelled grows by their number.
 func (q *proposalQueue) add(taken []proposal) {
 	q.queue = append(q.queue, taken...)
 	q.cancelled += len(taken)

@@ -1,3 +1,6 @@
+// Tests of proposalQueue: the answer that a waiting proposal gets when an entry is applied, when a
+// snapshot arrives, or when its caller cancels.
+
 package replica
 
 import (
@@ -12,6 +15,7 @@ import (
 	"tinykv/kv/region"
 )
 
+// position names an entry of the log: {7, 2} is the entry with index 7 and term 2.
 type position struct{ index, term uint64 }
 
 // queueOf returns proposals with these positions and the ids 0, 1, ...
@@ -23,9 +27,11 @@ func queueOf(positions ...position) *proposalQueue {
 	return q
 }
 
+// errResult stands for the result of an applied entry.
 var errResult = errors.New("the result of the entry")
 
-// outcomes returns the outcome of n proposals: "result", "stale", "undetermined" or "pending".
+// outcomes returns the outcomes of the proposals with the ids 0 to n-1, separated by spaces. Each
+// outcome is "result", "stale", "undetermined" or "pending".
 func outcomes(w *Work, n int) string {
 	all := slices.Repeat([]string{"pending"}, n)
 	for _, a := range w.Answers {
@@ -85,9 +91,11 @@ func TestSnapshotDecidesProposals(t *testing.T) {
 func TestCancelledProposalsExpire(t *testing.T) {
 	q := queueOf(position{7, 2}, position{8, 2}, position{9, 4})
 	w := new(Work)
+	// The proposals have the ids 0, 1 and 2. Proposal 0 is from term 2, and proposal 2 from term 4.
 	assert.True(t, q.cancel(0))
 	assert.True(t, q.cancel(2))
-	assert.False(t, q.cancel(9))
+	assert.False(t, q.cancel(9)) // no proposal has this id
+
 	q.expireCancelled(4, w)
 	assert.Equal(t, "undetermined pending pending", outcomes(w, 3), "the peer leads in term 4")
 	q.expireCancelled(0, w)

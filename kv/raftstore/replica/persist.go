@@ -43,11 +43,12 @@ func (r *Replica) persist(rd *raft.Ready, w *Work) error {
 	return nil
 }
 
-// ensureLogExists creates the region in the log. That must come before any other write for the
-// region.
+// ensureLogExists adds the creation of the region's log to w.Log, unless that log exists. The
+// creation must come before any other write for the region.
 //
-// A peer without data has no record, so it names itself in the log. Otherwise an older peer could
-// take over the log after a restart, and this peer's vote would be removed with that peer.
+// A peer without data has no record in the data store, so it writes its id into the log, as the
+// log's owner. Otherwise a message for an older peer of the region could create that older peer
+// after a restart. The older peer would use the log, and its removal would delete this peer's vote.
 // CockroachDB writes RaftReplicaID for the same reason.
 func (r *Replica) ensureLogExists(w *Work) {
 	if !r.logged {
@@ -60,9 +61,10 @@ func (r *Replica) ensureLogExists(w *Work) {
 	}
 }
 
-// claimLog makes a peer without data the owner of a log that an older peer has left. It must do so
-// before its first promise: it has inherited that peer's term and vote, so raft may have nothing to
-// write.
+// claimLog makes a peer without data the owner of a log that an older peer has left. The peer must
+// own the log durably before it sends its first promise (a vote or an acknowledgement). persist
+// doesn't always ensure that: the peer has inherited the older peer's term and vote, so raft's
+// Ready may have nothing to write.
 func (r *Replica) claimLog(w *Work) {
 	if r.logged && !r.Initialized() && r.owner != r.peer.ID {
 		r.ensureLogExists(w)

@@ -46,7 +46,8 @@ func (r *Replica) Propose(id uint64, rc *RequestContext, term uint64, batch *eng
 //   - the request names another peer or epoch (check);
 //   - this peer is not the leader (checkLeader);
 //   - the request requires a term (term != 0) and this peer leads in another one:
-//     StaleCommandError. What the caller has read may be overwritten;
+//     StaleCommandError. Another leader may have overwritten what the caller has read in the
+//     required term;
 //   - the batch doesn't fit the region (checkBatch);
 //   - Limits.MaxWrites proposals are pending: BusyError.
 func (r *Replica) checkWrite(rc *RequestContext, term uint64, batch *engine.Batch) error {

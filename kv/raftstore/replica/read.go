@@ -1,6 +1,6 @@
-// Linearizable reads without a log entry (ReadIndex; Raft dissertation §6.4). A read needs an index
-// that was committed when it arrived, a quorum that confirms the leader after that, and a replica
-// that has applied the index.
+// Linearizable reads without a log entry (ReadIndex; Raft dissertation §6.4). A read takes three
+// steps. The leader notes its commit index after the read has arrived. A quorum confirms that the
+// leader still leads. The replica applies its log up to the noted index, and then answers.
 
 package replica
 
@@ -13,16 +13,16 @@ import (
 
 // readBatch is the reads of one turn. They share one ReadIndex request.
 type readBatch struct {
-	number uint64 // the request id for raft
-	ids    []uint64
-	index  uint64 // must be applied before the answer; set when raft has confirmed the batch
+	number uint64   // the request id for raft
+	ids    []uint64 // the ids of the clients' requests
+	index  uint64   // must be applied before the answer; set when raft has confirmed the batch
 }
 
 // pendingReads holds reads on their way through three queues:
 //
 //	queued ──(Ready: ReadIndex)──► requested ──(ReadState)──► confirmed ──(index applied)──► answered
 type pendingReads struct {
-	queued    []uint64
+	queued    []uint64 // the ids of the clients' requests
 	requested []readBatch
 	confirmed []readBatch
 	number    uint64 // the number of the last batch; only grows
@@ -33,9 +33,9 @@ type pendingReads struct {
 func (q *pendingReads) waits() bool { return len(q.queued)+len(q.requested)+len(q.confirmed) > 0 }
 
 // Read requests to read the newest state of the region. If it returns nil, the request with this id
-// is queued, counted in reads.count, and answered by the Work of a later turn. An error is the
-// answer: errors from [Replica.check] and [Replica.checkLeader], in this order, and
-// region.BusyError if Limits.MaxReads reads are pending.
+// is queued and counted in reads.count, and the Work of a later turn answers it. If it returns an
+// error, the client gets that error. The errors are, in this order: errors from [Replica.check],
+// errors from [Replica.checkLeader], and region.BusyError if Limits.MaxReads reads are pending.
 func (r *Replica) Read(id uint64, rc *RequestContext) error {
 	if err := r.check(rc); err != nil {
 		return err

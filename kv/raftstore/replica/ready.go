@@ -18,6 +18,7 @@ func (r *Replica) HasReady() bool { return r.node.HasReady() }
 //  3. completeMessages: the messages of phase 2 get the region as it is applied now.
 //  4. endTurn: clients and readers learn the new state.
 func (r *Replica) Ready(w *Work) error {
+	// w may have messages of other peers already. The messages of this peer begin at these indexes.
 	immediate, deferred := len(w.Immediate), len(w.Deferred)
 	r.beginTurn(w)
 	if err := r.advance(w); err != nil {
@@ -28,10 +29,12 @@ func (r *Replica) Ready(w *Work) error {
 	return nil
 }
 
-// beginTurn settles what has ended since the last turn: a task of asynchronous apply, the
-// leadership, an installation. Results come before the change of role, so that a cancelled write
-// gets its result if there is one. The read index is requested last, only for reads that are still
-// pending, and the Ready of this turn has the request.
+// beginTurn handles what has ended since the last turn: a task of asynchronous apply, this peer's
+// leadership, or an installation. The order matters in two places:
+//   - finishApply comes before handleRoleChange, so that a cancelled write gets its result if the
+//     task has applied that write.
+//   - requestReadIndex comes last, so that it covers only the reads that are still pending. The
+//     Ready of this turn then has the request.
 func (r *Replica) beginTurn(w *Work) {
 	r.recordUsedIDs()
 	r.finishApply(w)
@@ -41,9 +44,10 @@ func (r *Replica) beginTurn(w *Work) {
 	r.requestReadIndex()
 }
 
-// advance changes the log and the data. Entries are applied in log order: a postponed CommitMerge
-// before the entries that were queued after it. The cleanup comes last, because it depends on the
-// accepted snapshot and on the applied CompactLog.
+// advance adds this turn's changes of the log and of the data to w. Entries must be applied in log
+// order, so a postponed CommitMerge (applyPostponed) comes before the entries that were queued
+// after it (applyQueued). The cleanup comes last: clearReplaced depends on the accepted snapshot,
+// and truncateLog depends on the applied CompactLog.
 func (r *Replica) advance(w *Work) error {
 	if err := r.processReady(w); err != nil {
 		return err
@@ -58,9 +62,9 @@ func (r *Replica) advance(w *Work) error {
 	return r.truncateLog(w)
 }
 
-// completeMessages corrects the messages of this peer for what raft doesn't know. This peer's
-// messages are w.Immediate[immediate:] and w.Deferred[deferred:]. completeMessages first adds and
-// drops messages, and then fills in the fields of each one.
+// completeMessages adjusts the messages of this peer with the state that raft doesn't know. This
+// peer's messages are w.Immediate[immediate:] and w.Deferred[deferred:]. completeMessages first
+// adds and drops messages, and then fills in the fields of each one.
 func (r *Replica) completeMessages(w *Work, immediate, deferred int) {
 	r.wakeMembers(w)
 	if len(w.Deferred) > deferred {
@@ -75,8 +79,8 @@ func (r *Replica) completeMessages(w *Work, immediate, deferred int) {
 	}
 }
 
-// endTurn shows the new state. It first stops the reads that this state makes unsafe, and then
-// answers the others.
+// endTurn makes the new state visible to clients and readers. It first stops the reads that the new
+// state makes unsafe. Then it answers the other reads, and publishes the view.
 func (r *Replica) endTurn(w *Work) {
 	r.failFollowerReads(w)
 	r.suspendLease(w)
@@ -84,8 +88,8 @@ func (r *Replica) endTurn(w *Work) {
 	r.publish(w)
 }
 
-// processReady processes the raft Ready, if there is one. Received snapshots that raft has not
-// taken by now are not wanted.
+// processReady processes the raft Ready, if there is one. It also discards the received snapshots
+// that raft has not taken, even if there is no Ready.
 func (r *Replica) processReady(w *Work) error {
 	if !r.node.HasReady() {
 		return r.acceptSnapshot(nil, w)
@@ -110,10 +114,11 @@ func (r *Replica) processReady(w *Work) error {
 	return r.apply(rd.CommittedEntries, w)
 }
 
-// Done reports that the Work of the last Ready was carried out. Raft then knows which Ready is
-// persisted (Persisted) and up to which index entries are applied (Applied), as inProgress says; 0
-// means that there is nothing to report. Each is reported once. Readers now have the view of this
-// turn, so r.published equals r.next afterwards.
+// Done reports that the Work of the last Ready was carried out. Done tells raft two things: the
+// Ready with the number r.inProgress.number is persisted (Persisted), and the entries up to
+// r.inProgress.applied are applied (Applied). A field that is 0 means that there is nothing to
+// report. Each value is reported only once. Readers now have the view of this turn, so r.published
+// equals r.next afterwards.
 func (r *Replica) Done() {
 	if r.inProgress.number > 0 {
 		r.node.Persisted(r.inProgress.number)
@@ -125,12 +130,13 @@ func (r *Replica) Done() {
 	r.published = r.next
 }
 
-// handleRoleChange compares leadTerm, the term in which this peer led in the last turn, with the
-// present one (0 if it does not lead). If it doesn't lead, or leads in another term than before,
-// pending reads fail with NotLeaderError. Reads that arrived in the same turn as the election are
-// kept, and so are follower reads of this term.
+// handleRoleChange updates r.leadTerm, the term in which this peer led in the last turn. The new
+// value is the present term, or 0 if the peer does not lead. If the peer doesn't lead, or leads in
+// another term than before, pending reads fail with NotLeaderError. Reads that arrived in the same
+// turn as the election are kept, and so are follower reads of this term.
 //
-// Proposals keep waiting, because the next leader may commit them (R3). Only cancelled ones expire.
+// Proposals keep waiting, because the next leader may commit them (rule R3 in doc.go). Only
+// cancelled proposals expire.
 func (r *Replica) handleRoleChange(w *Work) {
 	before := r.leadTerm
 	r.leadTerm = 0
@@ -143,5 +149,5 @@ func (r *Replica) handleRoleChange(w *Work) {
 		r.reads.failAll(r.notLeader(), w)
 	}
 	r.proposals.expireCancelled(r.leadTerm, w)
-	r.merge.requests.expireCancelled(0, w) // a merge may take long
+	r.merge.requests.expireCancelled(0, w) // 0: answer even on a leader, because a merge may take long
 }

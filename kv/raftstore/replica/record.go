@@ -4,8 +4,8 @@
 //	'r' region id (8 bytes)   this store's peer, the region, the configuration, and whether the peer was removed
 //
 // A value consists of: version (1 byte); numbers as uvarints, keys as length and bytes; CRC-32C (4
-// bytes, little endian). The checksum is there because not every engine has its own. Region ids in
-// keys are big endian, which keeps them in order.
+// bytes, little endian). The checksum is there because not every engine has checksums of its own.
+// Region ids in keys are big endian, which keeps them in order.
 
 package replica
 
@@ -38,7 +38,7 @@ const (
 	recordVersion  = 2
 	appliedPrefix  = 'a'
 	regionPrefix   = 'r'
-	recordKeyBytes = 9
+	recordKeyBytes = 9 // the prefix and the region id
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -47,7 +47,9 @@ func appliedKey(id uint64) []byte { return recordKey(appliedPrefix, id) }
 func regionKey(id uint64) []byte  { return recordKey(regionPrefix, id) }
 
 func recordKey(prefix byte, id uint64) []byte {
-	return binary.BigEndian.AppendUint64(append(make([]byte, 0, recordKeyBytes), prefix), id)
+	key := make([]byte, 0, recordKeyBytes)
+	key = append(key, prefix)
+	return binary.BigEndian.AppendUint64(key, id)
 }
 
 // PutApplied adds the applied position of a region to a batch.
@@ -126,6 +128,8 @@ func RecordedRegions(s engine.Snapshot) ([]uint64, error) {
 	return ids, it.Err()
 }
 
+// encode returns the value of a record: the state, the peer, the region with its configuration, and
+// the further numbers that the state needs.
 func (rec *Record) encode() []byte {
 	state := stateMember
 	switch {
@@ -149,12 +153,12 @@ func (rec *Record) encode() []byte {
 	return seal(b)
 }
 
-// The first number of a record.
+// The states of a peer. The state is the first number of an encoded record.
 const (
 	stateMember uint64 = iota
 	stateTombstone
-	stateMerging // the merge follows the region
-	stateSpare   // SpareUntil follows the region
+	stateMerging // the fields of Merging are encoded after the region
+	stateSpare   // SpareUntil is encoded after the region
 )
 
 func decodeRecord(value []byte) (rec Record, err error) {
@@ -186,7 +190,7 @@ func seal(b []byte) []byte {
 
 // unseal checks the checksum and the version of a value, and returns a decoder of the rest.
 func unseal(b []byte) (*regionbin.Decoder, error) {
-	if len(b) < 1+crc32.Size {
+	if len(b) < 1+crc32.Size { // the version and the checksum
 		return nil, fmt.Errorf("%w: %d bytes", ErrCorrupt, len(b))
 	}
 	body := b[:len(b)-crc32.Size]

@@ -10,6 +10,8 @@ import (
 	"tinykv/raft"
 )
 
+// TestDamagedRecordIsCorrupt encodes a record and decodes it again. Then it damages the encoding at
+// each byte in two ways: it flips one bit of the byte, and it cuts the encoding before the byte.
 func TestDamagedRecordIsCorrupt(t *testing.T) {
 	rec := Record{
 		Peer: region.Peer{ID: 11, StoreID: 1},

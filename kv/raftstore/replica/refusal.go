@@ -10,7 +10,7 @@ import (
 // Reason is why a message or a snapshot was refused. Each reason has a counter.
 type Reason uint8
 
-// The reasons.
+// The reasons. In their comments, "it" is the refused message or snapshot.
 const (
 	// OtherCluster : the snapshot comes from another cluster.
 	OtherCluster Reason = iota
@@ -68,7 +68,8 @@ func (r Reason) String() string {
 	return reasonNames[r]
 }
 
-// RefusedError is the error of a refused message or snapshot. It had no effect.
+// RefusedError is the error of a refused message or snapshot. The message or snapshot had no
+// effect.
 type RefusedError struct {
 	Reason Reason
 	Err    error // details; may be nil

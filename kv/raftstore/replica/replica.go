@@ -1,4 +1,5 @@
-// Replica: creating and opening a peer, its ticks and identity. ready.go has its turn.
+// The type Replica: how a peer is created and opened, and how it ticks. ready.go has what a peer
+// does in one turn of the store's loop.
 
 package replica
 
@@ -32,41 +33,42 @@ type Replica struct {
 	node  *raft.RawNode
 	peers peerCache
 
-	logged   bool   // the log has this region
-	owner    uint64 // the owner of the log, while this peer has no data
-	leadTerm uint64 // the term in which this peer led in the last turn; 0 if it did not lead
-	tickedAt time.Duration
-	replayTo uint64 // the commit index when the peer was opened
-	commit   uint64 // the commit index that was last written to the log
+	logged   bool          // the store's raft log knows this region
+	owner    uint64        // the id of the peer that the log names as its owner; only used while this peer has no data
+	leadTerm uint64        // the term in which this peer led in the last turn; 0 if it did not lead
+	tickedAt time.Duration // the time at which the last tick was due
+	replayTo uint64        // the commit index when the peer was opened
+	commit   uint64        // the commit index that was last written to the log
 
-	proposals  proposalQueue
-	queue      applyQueue // empty without Config.AsyncApply
+	proposals  proposalQueue // proposals whose callers wait for the outcome
+	queue      applyQueue    // committed entries that wait to be applied; empty without Config.AsyncApply
 	reads      pendingReads
 	compact    compaction
-	install    installation
-	removed    *removal // nil unless the peer knows that it was removed
-	retired    error    // why the peer has retired, or nil: see retire.go
-	spareUntil uint64   // see Record
-	silence    silence
-	followers  followers
-	idle       idleness
+	install    installation     // received snapshots
+	removed    *removal         // nil unless the peer knows that it was removed
+	retired    error            // why the peer has retired, or nil: see retire.go
+	spareUntil uint64           // not 0 for a spare copy: see Record.SpareUntil
+	silence    silence          // how long this peer has been without a leader: see leaderless.go
+	followers  followers        // on a leader, which members are down or lag behind: see followers.go
+	idle       idleness         // how long the region has been idle: see hibernate.go
 	split      raftlog.Position // the last split, or PrepareMerge, that this peer proposed
 	merge      mergeProgress
-	contacts   []contact
-	usedIDs    []uint64 // the present members, and the former ones that this peer has seen since its start
+	contacts   []contact // when each member last sent a message: see joint.go
+	usedIDs    []uint64  // the ids of all members, present or former, that this peer has seen since its start
 
 	followerReads followerReads
 
 	inProgress struct { // what Done reports to raft
-		number  uint64
-		applied uint64
+		number  uint64 // the number of the Ready that this turn persists; 0 if there is none
+		applied uint64 // the index of the last entry that this turn applies; 0 if there is none
 	}
 	published View // the view that readers have
 	next      View // the view after this turn
 }
 
-// New creates a peer without data, which waits for its first snapshot. If the log has a hard state
-// of the region, from an earlier peer of this store, it is kept: keeping an old vote is safe.
+// New creates a peer without data, which waits for its first snapshot. The log may still have a
+// hard state of the region, from an earlier peer on this store. The new peer takes over that hard
+// state, because keeping an old vote is safe.
 func New(cfg *Config, regionID uint64, peer region.Peer) (*Replica, error) {
 	r := &Replica{appliedState: emptyState(regionID, peer), cfg: cfg}
 	state, logged, err := cfg.Log.State(regionID)
@@ -139,7 +141,7 @@ func (r *Replica) start(state raftlog.State) error {
 // data store must still apply, and every applied entry was in the log.
 func (r *Replica) checkOpened(state *raftlog.State) error {
 	applied := r.appliedOrInstalling()
-	var older string
+	var older string // the directory that is behind the other one
 	switch {
 	case applied < state.Truncated.Index:
 		older = "data"

@@ -1,13 +1,14 @@
 // Replicas that contradict their leader.
 //
-// Raft assumes that a disk keeps what it has synced. If a disk lies, or a person puts an old copy
-// of a directory in place, the log lacks entries that the leader has counted on. Nothing that such
-// a replica says can be trusted, so it is not repaired in place. It retires: it sends nothing,
-// votes for no candidate, and serves no request. Its view says so, and the scheduler replaces it.
-// It keeps its data until then.
+// Raft assumes that a disk keeps what it has synced. If a disk loses synced writes, or a person
+// puts an old copy of a directory in place, the log lacks entries that the leader has counted on.
+// Nothing that such a replica says can be trusted, so it is not repaired in place. It retires: it
+// sends nothing, votes for no candidate, and serves no request. Its view says so, and the scheduler
+// replaces it. It keeps its data until then.
 //
-// A replica can notice the loss only when a heartbeat arrives. Until then it votes, and that vote
-// may cost a committed write, as in etcd and TiKV. A restart begins that time anew.
+// A replica can notice the loss only when a heartbeat arrives. Until then it votes, and such a vote
+// may lose a committed write, as in etcd and TiKV. The retirement is not stored on disk, so after a
+// restart the replica votes again until the next heartbeat.
 //
 // The spare copies that a recovery leaves are retired from their start: see package recovery.
 
@@ -29,20 +30,23 @@ var ErrSpare = errors.New("it is a spare copy, from the removal of failed stores
 // scheduler adds one replica at a time, so at least two of them have the data.
 const safeReplicas = 3
 
-// IsSpareOf reports whether this peer is a spare copy of some keys of a region.
+// IsSpareOf reports whether this peer is a spare copy of some keys of the region o. That requires o
+// to be at least as new as the regions that the recovery has created.
 func (r *Replica) IsSpareOf(o *region.Region) bool {
 	return r.spareUntil != 0 && o.Epoch.Version >= r.spareUntil && r.region.Range.Overlaps(o.Range)
 }
 
 // NeededAsSpare reports whether this peer is a spare copy of keys that have too few replicas.
+// holders are the regions that have these keys now.
 func (r *Replica) NeededAsSpare(holders []region.Region) bool {
 	few := func(h region.Region) bool { return len(h.Peers) < safeReplicas }
 	return r.spareUntil != 0 && slices.ContainsFunc(holders, few)
 }
 
-// nameCommittedEntry makes each heartbeat name the entry that it commits, by Index and LogTerm, as
-// an append does. A receiver that has lost a write may hold another entry at that index, and must
-// not commit it. If the term can't be read, the heartbeat commits nothing.
+// nameCommittedEntry adds the index and the term of the committed entry to each heartbeat, in the
+// fields Index and LogTerm. The receiver compares them with its log (checkHeartbeat). A receiver
+// that has lost a write may hold another entry at that index, and must not commit it. If the term
+// can't be read, the heartbeat commits nothing.
 func (r *Replica) nameCommittedEntry(messages []Message) {
 	for i := range messages {
 		m := &messages[i].Raft
@@ -62,7 +66,7 @@ func (r *Replica) nameCommittedEntry(messages []Message) {
 // leader names only entries that this peer has acknowledged.
 func (r *Replica) checkHeartbeat(m *raft.Message) error {
 	if m.Type != raft.MsgHeartbeat || m.Term < r.node.Term() || m.LogTerm == 0 {
-		return nil
+		return nil // m is no heartbeat, comes from an old leader, or names no entry
 	}
 	term, err := r.node.TermOf(m.Index)
 	switch {
@@ -74,8 +78,9 @@ func (r *Replica) checkHeartbeat(m *raft.Message) error {
 	return nil
 }
 
-// retire handles a heartbeat that contradicts this log. Raft gets the heartbeat without its commit
-// index, so that it refuses a false sender, and so that a leader or candidate steps down.
+// retire handles a heartbeat that contradicts this log. Raft still gets the heartbeat, but without
+// its commit index, for two reasons. If raft refuses the heartbeat, the peer doesn't retire. And if
+// this peer is a leader or a candidate, the heartbeat makes it step down.
 func (r *Replica) retire(heartbeat raft.Message, contradiction error) error {
 	heartbeat.Commit = 0
 	if err := r.convertStepError(r.node.Step(heartbeat)); err != nil {
@@ -89,8 +94,9 @@ func (r *Replica) retire(heartbeat raft.Message, contradiction error) error {
 func (r *Replica) Retired() bool { return r.retired != nil }
 
 // hasLogBefore reports whether this peer, the source of a merge, may be trusted with the entries
-// before its PrepareMerge at index. It has acknowledged them all. If they are missing, it retires:
-// its leader is gone, so no heartbeat will tell.
+// before its PrepareMerge at index. The peer has acknowledged all these entries, because a merge is
+// proposed only then. If the log lacks any of them, hasLogBefore retires the peer. No heartbeat
+// would reveal the loss, because the source's leader is gone.
 func (r *Replica) hasLogBefore(index uint64) bool {
 	last := r.node.LastIndex()
 	if r.Initialized() && last+1 < index && r.retired == nil {

@@ -22,21 +22,21 @@ import (
 // OutgoingSnapshots are the engine snapshots that a store keeps open to send them. Their number is
 // bounded, because each keeps old data in the engine.
 type OutgoingSnapshots struct {
-	limit int
-	last  uint64
-	live  []outgoingSnapshot
+	limit int                // the maximum length of live
+	last  uint64             // the id that add returned last
+	live  []outgoingSnapshot // the snapshots that are open
 }
 
-// outgoingSnapshot is an engine snapshot until its stream has ended.
+// outgoingSnapshot is an engine snapshot that stays open until its stream has ended.
 type outgoingSnapshot struct {
 	id       uint64
 	regionID uint64
-	to       uint64 // the receiver; 0 until raft sends it
+	to       uint64 // the receiver's peer id; 0 until raft sends the snapshot
 	source   engine.Snapshot
-	record   Record
+	record   Record // the sending peer's record, as read from source
 }
 
-// NewOutgoingSnapshots allows a number of snapshots at the same time.
+// NewOutgoingSnapshots returns an empty set that allows limit open snapshots at the same time.
 func NewOutgoingSnapshots(limit int) *OutgoingSnapshots { return &OutgoingSnapshots{limit: limit} }
 
 // add registers an open engine snapshot and returns its id.
@@ -56,8 +56,8 @@ func (t *OutgoingSnapshots) find(number uint64) *outgoingSnapshot {
 	return nil
 }
 
-// End removes a snapshot whose stream has ended. It returns its region and receiver; false if the
-// id is unknown.
+// End removes the snapshot with the id number, whose stream has ended. It returns the ids of the
+// snapshot's region and of the receiving peer. ok is false if no snapshot has that id.
 func (t *OutgoingSnapshots) End(number uint64) (regionID, to uint64, ok bool) {
 	for i := range t.live {
 		if held := t.live[i]; held.id == number {
@@ -68,7 +68,8 @@ func (t *OutgoingSnapshots) End(number uint64) (regionID, to uint64, ok bool) {
 	return 0, 0, false
 }
 
-// Release closes the snapshots that no stream has taken over. The store is stopping.
+// Release closes the snapshots that no stream has taken over. The store calls Release when it
+// stops.
 func (t *OutgoingSnapshots) Release() {
 	for i := range t.live {
 		if t.live[i].to == raft.None {
@@ -97,8 +98,8 @@ func (t *OutgoingSnapshots) Release() {
 // Other errors come from readState and from the data store. After an error no engine snapshot stays
 // open.
 func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
-	tickets := r.cfg.Outgoing
-	if len(tickets.live) >= tickets.limit || r.installing() || !r.Initialized() || r.removed != nil {
+	outgoing := r.cfg.Outgoing
+	if len(outgoing.live) >= outgoing.limit || r.installing() || !r.Initialized() || r.removed != nil {
 		return raft.Snapshot{}, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	source, err := r.cfg.Data.Snapshot()
@@ -110,7 +111,7 @@ func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
 		source.Close()
 		return raft.Snapshot{}, err
 	}
-	id := tickets.add(r.id, source, rec)
+	id := outgoing.add(r.id, source, rec)
 	return raft.Snapshot{
 		Data:     binary.BigEndian.AppendUint64(nil, id),
 		Metadata: raft.SnapshotMetadata{Index: applied.Index, Term: applied.Term, ConfState: rec.ConfState},
@@ -121,15 +122,15 @@ func (r *Replica) makeSnapshot() (raft.Snapshot, error) {
 // the region is being merged into another one, it returns raft.ErrSnapshotTemporarilyUnavailable: a
 // snapshot can't carry the merge state.
 func readState(s engine.Snapshot, id uint64) (raftlog.Position, Record, error) {
-	applied, ok, err := ReadApplied(s, id)
+	applied, hasApplied, err := ReadApplied(s, id)
 	if err != nil {
 		return applied, Record{}, err
 	}
-	rec, found, err := ReadRecord(s, id)
+	rec, hasRecord, err := ReadRecord(s, id)
 	switch {
 	case err != nil:
 		return applied, rec, err
-	case !ok || !found:
+	case !hasApplied || !hasRecord:
 		return applied, rec, fmt.Errorf("%w: region %d has no record in the data store", ErrCorrupt, id)
 	case rec.Merging != nil:
 		return applied, rec, raft.ErrSnapshotTemporarilyUnavailable
@@ -137,24 +138,27 @@ func readState(s engine.Snapshot, id uint64) (raftlog.Position, Record, error) {
 	return applied, rec, nil
 }
 
-// stream adds the outgoing snapshot that raft's MsgSnap names to Work.Streams; its id is in
-// Snapshot.Data (8 bytes, big endian). The header has everything that a message would have:
-// cluster, sender, receiver, term, position and configuration, and the region as recorded in the
-// engine snapshot. From then on the driver closes the engine snapshot, and the outgoing snapshot
-// knows its receiver (to), which SnapshotSent will be told.
+// stream handles m, a MsgSnap from raft. m.Snapshot.Data is the id of an outgoing snapshot (8
+// bytes, big endian). stream adds that snapshot to Work.Streams. The stream's header has everything
+// that a message would have: cluster, sender, receiver, term, position and configuration, and the
+// region as recorded in the engine snapshot.
+//
+// From then on, the driver is responsible for closing the engine snapshot. The field to of the
+// outgoing snapshot has the id of the receiving peer. The store passes that id to SnapshotSent
+// later.
 //
 // The parameter to is the zero Peer if the receiver's store is unknown. Then nothing is streamed:
-// the engine snapshot is closed, its entry removed (OutgoingSnapshots.End), and the failure
-// reported to raft (ReportSnapshot). A message with an unknown id is dropped.
+// stream closes the engine snapshot, removes the outgoing snapshot (OutgoingSnapshots.End), and
+// reports the failure to raft (ReportSnapshot). A message with an unknown id is dropped.
 func (r *Replica) stream(m *raft.Message, to region.Peer, w *Work) {
-	t := r.cfg.Outgoing.find(binary.BigEndian.Uint64(m.Snapshot.Data))
-	if t == nil {
+	held := r.cfg.Outgoing.find(binary.BigEndian.Uint64(m.Snapshot.Data))
+	if held == nil {
 		return
 	}
-	t.to = m.To
+	held.to = m.To
 	if to.ID == raft.None {
-		t.source.Close()
-		r.cfg.Outgoing.End(t.id)
+		held.source.Close()
+		r.cfg.Outgoing.End(held.id)
 		r.node.ReportSnapshot(m.To, raft.SnapshotFailure)
 		return
 	}
@@ -164,18 +168,19 @@ func (r *Replica) stream(m *raft.Message, to region.Peer, w *Work) {
 		RegionID:  r.id,
 		From:      r.peer,
 		To:        to,
-		Region:    t.record.Region,
+		Region:    held.record.Region,
 		Position:  raftlog.Position{Index: meta.Index, Term: meta.Term},
 		ConfState: meta.ConfState,
 		Term:      m.Term,
 	}
-	w.Streams = append(w.Streams, Stream{ID: t.id, Source: t.source, Header: header})
+	w.Streams = append(w.Streams, Stream{ID: held.id, Source: held.source, Header: header})
 }
 
-// SnapshotSent reports the end of a stream to a peer; ok if the whole snapshot has arrived. Raft
-// sends nothing else to that peer until it is told (ReportSnapshot): raft.SnapshotFinish if ok,
-// otherwise raft.SnapshotFailure, after which it sends another snapshot. The receiver itself
-// reports when the snapshot is installed.
+// SnapshotSent reports the end of a stream to the peer with the id to. ok is true if the whole
+// snapshot has arrived. Raft sends nothing else to that peer until it learns the result
+// (ReportSnapshot). The result is raft.SnapshotFinish if ok is true, and otherwise
+// raft.SnapshotFailure. After a failure raft sends another snapshot. The receiver itself reports
+// when the snapshot is installed.
 func (r *Replica) SnapshotSent(to uint64, ok bool) {
 	status := raft.SnapshotFinish
 	if !ok {

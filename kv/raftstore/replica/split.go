@@ -38,7 +38,7 @@ var InitialPosition = raftlog.Position{Index: 5, Term: 5}
 type NewRegion struct {
 	From     uint64 // the region that was split
 	Record   Record // the record of the new region's peer on this store
-	Campaign bool   // this store led the region that was split, so it is to lead the new one, too
+	Campaign bool   // this store led the region that was split, so the new peer campaigns at once
 }
 
 // Split proposes a command.Split with the given regions and with the region's present epoch.
@@ -86,7 +86,11 @@ func checkSplit(reg *region.Region, regions []command.NewRegion) error {
 	if len(regions) == 0 || len(regions) > maxNewRegions {
 		return fmt.Errorf("%w: %d new regions, 1 to %d are possible", ErrBadSplit, len(regions), maxNewRegions)
 	}
+
+	// Each split key must be greater than the key before it.
 	previous := reg.Range.Start
+
+	// The ids that are in use. 0 is never a valid id.
 	regionIDs := map[uint64]bool{0: true, reg.ID: true}
 	peerIDs := map[uint64]bool{0: true}
 	for _, p := range reg.Peers {
@@ -150,7 +154,7 @@ func SplitRegion(old region.Region, regions []command.NewRegion) []region.Region
 		for n, p := range old.Peers {
 			created.Peers = append(created.Peers, region.Peer{ID: regions[i].PeerIDs[n], StoreID: p.StoreID})
 		}
-		all[i].Range.End = created.Range.Start
+		all[i].Range.End = created.Range.Start // all[i] is the region before created
 		all = append(all, created)
 	}
 	return all
@@ -205,6 +209,7 @@ func (a *applier) applySplit(c *command.Split) error {
 	var records engine.Batch
 	PutRecord(&records, &Record{Peer: a.peer, Region: all[0], ConfState: a.conf})
 	own := slices.Index(a.region.Peers, a.peer)
+	// The new peers of this store have the same index, own. It is -1 if a.peer was removed.
 	for _, created := range all[1:] {
 		if own < 0 || a.replica.cfg.Superseded(created.ID, created.Peers[own].ID) {
 			a.replica.deleteRange(a.w, &records, created.Range)
@@ -246,8 +251,8 @@ func renameMembers(conf raft.ConfState, from, to []region.Peer) raft.ConfState {
 // HardState returns the term and vote of this peer, which may not be durable yet.
 func (r *Replica) HardState() raft.HardState { return r.node.HardState() }
 
-// Replaying reports whether this peer has to apply entries that were committed when it was opened.
-// It needs no other peer for that.
+// Replaying reports whether this peer still has to apply entries that were already committed when
+// the peer was opened. It can apply them without the help of another peer.
 func (r *Replica) Replaying() bool { return r.applied.Index < r.replayTo }
 
 // Campaign starts an election at once, if this peer may vote.

@@ -1,4 +1,4 @@
-// The applied state: what the entries of the log have made of a region.
+// The applied state: the state of a region that results from applying the entries of its log.
 
 package replica
 
@@ -11,9 +11,9 @@ import (
 	"tinykv/raft"
 )
 
-// appliedState is the state machine of a peer, without the data: what the data store has in the
-// peer's Record, and the applied position. It knows nothing of Raft's roles, of messages, or of
-// waiting requests.
+// appliedState is the state machine of a peer, without the clients' data. It has the content of the
+// peer's Record in the data store, and the applied position. It knows nothing of Raft's roles, of
+// messages, or of waiting requests.
 //
 // It is a value. Its slices and its Merging are never modified, so another goroutine may use a copy
 // (ApplyTask).
@@ -64,8 +64,9 @@ func (s *appliedState) Initialized() bool { return len(s.region.Peers) > 0 }
 func (s *appliedState) Merging() *Merging { return s.merging }
 
 // isMember reports whether the region has this peer at the applied position. The effect of an entry
-// may depend on this, but never on Replica.removed: a peer may learn of its removal from outside
-// the log, and after a crash at another point of the log.
+// may depend on isMember, but never on Replica.removed. A peer can learn of its removal from
+// outside the log, so Replica.removed can have another value when the peer applies the same entry
+// again after a crash.
 func (s *appliedState) isMember() bool { return slices.Contains(s.region.Peers, s.peer) }
 
 // joint returns a copy of the configuration if it is joint, and otherwise nil.

@@ -13,7 +13,7 @@ import (
 )
 
 // Step processes a message from another peer of the region, addressed to this store. A RefusedError
-// means that the message had no effect. After any other error, which is the log's, the store must
+// means that the message had no effect. Any other error comes from the log, and the store must
 // stop.
 func (r *Replica) Step(m *Message) error {
 	if err := r.checkMessage(m); err != nil {
@@ -38,10 +38,10 @@ func (r *Replica) Step(m *Message) error {
 //   - a message from a member that doesn't come from that member's store (comesFromItsStore;
 //     BadMessage);
 //   - a type that peers don't send to each other (isPeerMessage; BadMessage);
-//   - a sender that is not a member and whose epoch is older than ours: it was removed
-//     (StaleEpoch);
-//   - an append that starts at the beginning of the log, to a peer without data: it can't apply the
-//     entries (Uninitialized);
+//   - a sender that was removed, which means that it is not a member and its ConfVer is lower than
+//     ours (StaleEpoch);
+//   - an append that starts at the beginning of the log, sent to a peer without data, which can't
+//     apply the entries (Uninitialized);
 //   - an entry that no replica could apply (checkEntries).
 func (r *Replica) checkMessage(m *Message) error {
 	switch {
@@ -66,8 +66,8 @@ func (r *Replica) checkMessage(m *Message) error {
 }
 
 // comesFromItsStore reports whether a message from a member comes from the member's store. A peer
-// never moves, so any other store must not vote or acknowledge in its name. Senders that are not
-// members pass.
+// never moves to another store, so no other store may vote or acknowledge in the member's name. For
+// a sender that is not a member, the result is true.
 func (r *Replica) comesFromItsStore(from region.Peer) bool {
 	for _, p := range r.region.Peers {
 		if p.ID == from.ID {
@@ -106,7 +106,7 @@ func checkEntry(e *raft.Entry) error {
 		_, _, err := decodeConfChange(e.Data)
 		return err
 	case len(e.Data) == 0:
-		return nil // opens a term
+		return nil // the empty entry that a new leader appends
 	}
 	return command.Check(e.Data)
 }
@@ -123,7 +123,7 @@ func entryReason(err error) Reason {
 func (r *Replica) convertStepError(err error) error {
 	switch {
 	case err == nil, errors.Is(err, raft.ErrNoLeader), errors.Is(err, raft.ErrBadTransfer):
-		return nil // a request to the leader may arrive late
+		return nil // not a fault: a request to the leader may arrive after the leader has changed
 	case errors.Is(err, raft.ErrUnknownPeer):
 		return refuse(UnknownSender, err)
 	case errors.Is(err, raft.ErrBadMessage), errors.Is(err, raft.ErrNotForUs), errors.Is(err, raft.ErrBadConfChange):

@@ -12,7 +12,7 @@ import (
 //
 // A region that the log does not know has an empty log that starts at index 1.
 type storage struct {
-	region  uint64
+	region  uint64 // the id of the region
 	log     raftlog.Log
 	conf    raft.ConfState
 	replica *Replica // makes the snapshots

@@ -1,4 +1,5 @@
-// Views: what others may know about a peer, and until when they may read without asking it.
+// Views. A View (work.go) is the state that a peer publishes for code outside the store's loop. It
+// includes a lease: the time until which readers may use the data store without asking the peer.
 
 package replica
 
@@ -41,12 +42,13 @@ func (r *Replica) RevokeLease(w *Work) {
 	}
 }
 
-// withdrawView stops all reads that rely on the published view, before this turn writes data. To
-// revoke the lease is not enough: a reader may have checked it long ago, and take its engine
-// snapshot only now. Such a reader notices that View.Installs has changed.
+// withdrawView stops all reads that rely on the published view, before this turn writes data.
+// Revoking the lease is not enough, because a reader may have checked the lease long ago, and may
+// take its engine snapshot only now. So withdrawView also raises View.Installs, which the reader
+// compares after it has taken the snapshot (View.Unchanged).
 func (r *Replica) withdrawView(w *Work) {
 	if r.published.Peer.ID == raft.None || r.published.Installs != r.next.Installs {
-		return // there is no view, or this turn has withdrawn it
+		return // no view is published yet, or this turn has withdrawn the view already
 	}
 	r.install.started = max(r.install.started, r.published.Installs+1)
 	r.published.Installs = r.install.started
@@ -57,6 +59,8 @@ func (r *Replica) withdrawView(w *Work) {
 // view returns the state of the peer after this turn.
 func (r *Replica) view() View {
 	lease := r.leaseUntil()
+	// The contracts of splitPending and followersMayShow say why readers get no lease in these
+	// cases. A frozen region serves nothing at all.
 	if r.splitPending() || r.merging != nil || r.followersMayShow(r.applied.Index) {
 		lease = 0
 	}
@@ -122,10 +126,13 @@ func (v *View) Serves(rc RequestContext, clusterID, term uint64, now time.Durati
 		v.Leads() && !v.Installing && now < v.LeaseUntil
 }
 
-// Unchanged reports whether an engine snapshot that was taken between this view and the newest one
-// has the data of this view's range. newest is nil if the region has left the store. Otherwise it
-// must have the same Installs and the same epoch: keys may have been replaced or deleted meanwhile,
-// or a split may have given them to another region. The lease may have ended.
+// Unchanged reports whether a reader may use an engine snapshot that it took after it got the view
+// v, and before it got the view newest. newest is nil if the region has left the store, and the
+// result is then false.
+//
+// Otherwise the result is true if both views have the same Installs and the same epoch. If Installs
+// differs, keys may have been replaced or deleted meanwhile. If the epoch differs, a split may have
+// given keys to another region. It doesn't matter whether the lease has ended meanwhile.
 func (v *View) Unchanged(newest *View) bool {
 	return newest != nil && newest.Installs == v.Installs && newest.Region.Epoch == v.Region.Epoch
 }
@@ -133,9 +140,9 @@ func (v *View) Unchanged(newest *View) bool {
 // sameView reports whether two views are equal, except for Last and Committed. Regions with equal
 // epochs are equal.
 func sameView(a, b *View) bool {
-	return a.Region.Epoch == b.Region.Epoch && a.Peer == b.Peer && a.Leader == b.Leader && a.Term == b.Term &&
-		a.State == b.State &&
-		a.LeaseUntil == b.LeaseUntil && a.Applied == b.Applied && a.Truncated == b.Truncated &&
+	return a.Region.Epoch == b.Region.Epoch && a.Peer == b.Peer &&
+		a.Leader == b.Leader && a.Term == b.Term && a.State == b.State && a.LeaseUntil == b.LeaseUntil &&
+		a.Applied == b.Applied && a.Truncated == b.Truncated &&
 		a.Installs == b.Installs && a.Installing == b.Installing && a.Removed == b.Removed &&
 		a.Leaderless == b.Leaderless && a.Retired == b.Retired &&
 		slices.Equal(a.Down, b.Down) && slices.Equal(a.Pending, b.Pending)

@@ -16,18 +16,20 @@ import (
 // order. A crash may happen between any two of them, and within each list.
 //
 // Log, Data, Immediate, Deferred and Views are reused by the next turn and must not be kept. The
-// other slices belong to the receiver.
+// code that carries out the work may keep the other slices.
 type Work struct {
 	// Revoked are views of peers that gave up a lease, or are about to lose keys (withdrawView).
 	// They are published before anything is sent, because a message may let another peer lead
 	// before the lease would have ended (leadership transfer).
 	Revoked []View
 
-	// Immediate are messages that promise nothing about this store's disk.
+	// Immediate are messages that promise nothing about this store's disk, so they may leave before
+	// Log is written.
 	Immediate []Message
 
-	// Log is one atomic write to the raft log for all replicas. It is synced if Durability says so,
-	// that is, if any part of it is a promise. If it is empty, nothing is written.
+	// Log is one atomic write to the raft log for all replicas. It is synced if Durability says so.
+	// That is the case if a promise (see Deferred) depends on any part of the write. An empty Log
+	// is not written.
 	Log        raftlog.Batch
 	Durability engine.Durability
 	// CommitsChange says that Log may have the commit of a membership change. All later effects
@@ -83,9 +85,9 @@ type Answer struct {
 //
 // A reader may serve a read without asking the peer if it follows these steps:
 //
-//  1. the view Serves the request;
+//  1. check that the view serves the request (View.Serves);
 //  2. take an engine snapshot;
-//  3. the newest view is Unchanged.
+//  3. get the newest view, and check that the data is still valid (View.Unchanged).
 //
 // The lease may end after step 1: the engine snapshot still holds every write that was acknowledged
 // before the read began.
@@ -129,8 +131,9 @@ type View struct {
 func (v *View) Leads() bool { return v.Leader != region.Peer{} && v.Leader == v.Peer }
 
 // ShouldReport reports whether the peer is to tell the scheduler about its region. Only a leader
-// does that. It pauses while the configuration is joint, and after it has lost its own vote: it
-// could execute no order then, and both states end by themselves.
+// does that. A leader doesn't report while the configuration is joint, or after it has become a
+// learner. In these states it could execute no order of the scheduler, and both states end without
+// the scheduler's help.
 func (v *View) ShouldReport() bool {
 	return v.Leads() && v.Joint == nil && v.Role(v.Peer.ID) != Learner
 }
@@ -144,7 +147,7 @@ type Stream struct {
 }
 
 // Install requests to install a received snapshot: a snapshot.Installer turns the file and Records
-// into batches for the data store. The last one must be durable before Installed is called.
+// into batches for the data store. The last batch must be durable before Installed is called.
 type Install struct {
 	RegionID uint64
 	File     string
@@ -155,8 +158,8 @@ type Install struct {
 // dataBatches is a list of batches, none larger than engines accept.
 type dataBatches struct {
 	batches []*engine.Batch
-	used    int // this many batches belong to the turn; the others wait for reuse
-	ended   int // this many batches get no more operations
+	used    int // batches[:used] belong to this turn; the others wait for reuse
+	ended   int // batches[:ended] get no more operations
 }
 
 // recordReserveBytes is kept free in each batch for records: a position, and a region with two keys
@@ -192,6 +195,7 @@ func (d *dataBatches) reset() {
 	d.used, d.ended = 0, 0
 }
 
+// answer adds the answer to a proposal. The answer carries term only if err is nil.
 func (w *Work) answer(id uint64, err error, term uint64) {
 	if err != nil {
 		term = 0
@@ -199,6 +203,7 @@ func (w *Work) answer(id uint64, err error, term uint64) {
 	w.Answers = append(w.Answers, Answer{ID: id, Err: err, Term: term})
 }
 
+// answerRead adds the answer to a read.
 func (w *Work) answerRead(id uint64, err error, term uint64) {
 	w.Answers = append(w.Answers, Answer{ID: id, Read: true, Err: err, Term: term})
 }

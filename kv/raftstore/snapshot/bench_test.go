@@ -1,4 +1,5 @@
-// Reading, receiving and installing a region on pebble.
+// Benchmarks of the three steps of a snapshot, on pebble: reading a region, receiving it, and
+// installing it.
 
 package snapshot
 
@@ -22,10 +23,17 @@ func benchStore(b *testing.B) engine.Engine {
 	e, err := pebble.Open(filepath.Join(b.TempDir(), "pebble"), pebble.Options{Unlogged: true})
 	require.NoError(b, err)
 	b.Cleanup(func() { e.Close() })
+
+	const (
+		keyBytes   = 20
+		valueBytes = 1 << 10
+		families   = 3 // default, lock and write
+	)
 	rng := random(1)
 	var batch engine.Batch
-	for written := 0; written < benchBytes; written += 1 << 10 {
-		batch.Put(snapshotCFs[rng.IntN(3)], randomBytes(rng, 20), randomBytes(rng, 1<<10))
+	for written := 0; written < benchBytes; written += valueBytes {
+		cf := snapshotCFs[rng.IntN(families)]
+		batch.Put(cf, randomBytes(rng, keyBytes), randomBytes(rng, valueBytes))
 		if batch.Size() > DefaultBatchBytes {
 			require.NoError(b, e.Write(&batch, engine.Buffered))
 			batch.Reset()
@@ -41,9 +49,11 @@ func BenchmarkSource(b *testing.B) {
 	for b.Loop() {
 		source := NewSource(snap, testHeader(keyRange("", "")), 0)
 		for {
-			if _, err := source.Next(); err == io.EOF {
+			_, err := source.Next()
+			if err == io.EOF {
 				break
-			} else if err != nil {
+			}
+			if err != nil {
 				b.Fatal(err)
 			}
 		}
@@ -51,7 +61,9 @@ func BenchmarkSource(b *testing.B) {
 }
 
 func BenchmarkReceiver(b *testing.B) {
-	chunks := readChunks(b, NewSource(snapshotOf(b, benchStore(b)), testHeader(keyRange("", "")), 0))
+	snap := snapshotOf(b, benchStore(b))
+	h := testHeader(keyRange("", ""))
+	chunks := readChunks(b, NewSource(snap, h, 0))
 	d, err := OpenDirectory(vfs.Default, filepath.Join(b.TempDir(), "snapshots"))
 	require.NoError(b, err)
 	b.SetBytes(benchBytes)
@@ -68,7 +80,8 @@ func BenchmarkInstaller(b *testing.B) {
 	h := testHeader(keyRange("", ""))
 	d, err := OpenDirectory(vfs.Default, filepath.Join(b.TempDir(), "snapshots"))
 	require.NoError(b, err)
-	name, _, err := receive(d, expected(), readChunks(b, NewSource(snapshotOf(b, e), h, 0))...)
+	chunks := readChunks(b, NewSource(snapshotOf(b, e), h, 0))
+	name, _, err := receive(d, expected(), chunks...)
 	require.NoError(b, err)
 	b.SetBytes(benchBytes)
 	for b.Loop() {

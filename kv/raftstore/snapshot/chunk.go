@@ -15,8 +15,9 @@
 //
 // The end contains totals of all chunks before it: the number of pairs, the number of bytes, and a
 // CRC-64 (ECMA). It is not a CRC-32C, because the CRC-32C of data that ends with its own CRC-32C
-// depends only on the length. The safe point is the sender's (engine.SafePoint): the pairs lack the
-// versions that were collected up to there.
+// depends only on the length. The end also has the sender's safe point of garbage collection
+// (engine.SafePoint). The pairs lack the old versions that the sender has collected up to that safe
+// point.
 //
 // Chunks contain their length, so a snapshot file is a concatenation of chunks.
 
@@ -41,8 +42,8 @@ const (
 	// DefaultChunkBytes is the usual size of chunks: small compared with a store's memory, large
 	// compared with the cost of a message.
 	DefaultChunkBytes = 256 << 10
-	// MaxChunkBytes limits the size of a chunk. It has room for the largest pair; transports must
-	// support it.
+	// MaxChunkBytes limits the size of a chunk. It has room for the largest pair, plus 64 bytes for
+	// the chunk's own fields. A transport must be able to carry a chunk of this size.
 	MaxChunkBytes = engine.MaxKeySize + engine.MaxValueSize + 64
 )
 
@@ -53,12 +54,13 @@ const (
 	kindPairs  kind = 2
 	kindEnd    kind = 3
 
-	prefixBytes = 1 + 1 + 4 + 4
-	numberAt    = 2
-	lengthAt    = 6
-	endBytes    = 8 + 8 + 8
+	prefixBytes = 1 + 1 + 4 + 4 // the fields before the body: version, kind, number, length
+	numberAt    = 2             // the offset of the field number in a chunk
+	lengthAt    = 6             // the offset of the field length in a chunk
+	endBytes    = 8 + 8 + 8     // the body of an end chunk without a safe point: pairs, bytes, crc64
 )
 
+// kind says what the body of a chunk contains.
 type kind uint8
 
 // snapshotCFs are the column families of a region's data, in the order of the stream. engine.Meta,
@@ -72,7 +74,7 @@ type totals struct {
 	chunks uint32
 	pairs  uint64
 	bytes  uint64
-	sum    uint64
+	sum    uint64 // the CRC-64 of the chunks
 }
 
 // add counts a chunk.
@@ -98,7 +100,7 @@ func (t *totals) appendEnd(b []byte, safePoint uint64) []byte {
 func beginChunk(b []byte, k kind, number uint32) []byte {
 	b = append(b[:0], streamVersion, byte(k))
 	b = binary.LittleEndian.AppendUint32(b, number)
-	return binary.LittleEndian.AppendUint32(b, 0)
+	return binary.LittleEndian.AppendUint32(b, 0) // room for the length
 }
 
 // finishChunk sets the length of a chunk and appends its checksum.
@@ -156,6 +158,7 @@ func readChunk(r io.Reader) (Chunk, error) {
 	return c, nil
 }
 
+// asCorrupt turns io.ErrUnexpectedEOF into ErrCorrupt, and returns other errors unchanged.
 func asCorrupt(err error) error {
 	if errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("%w: truncated within a chunk", ErrCorrupt)
@@ -169,6 +172,8 @@ type pairs struct {
 	d  regionbin.Decoder
 }
 
+// openPairs returns the pairs in the body of a chunk of kindPairs. The first byte of the body is
+// the column family. Error: ErrCorrupt if no byte follows it.
 func openPairs(body []byte) (pairs, error) {
 	if len(body) < 2 {
 		return pairs{}, fmt.Errorf("%w: a chunk without pairs", ErrCorrupt)
@@ -203,6 +208,7 @@ func pairBytes(key, value []byte) int {
 	return numberBytes(uint64(len(key))) + numberBytes(uint64(len(value))) + len(key) + len(value)
 }
 
+// appendPair appends the encoding of a pair to b.
 func appendPair(b, key, value []byte) []byte {
 	b = regionbin.AppendNumbers(b, uint64(len(key)), uint64(len(value)))
 	return append(append(b, key...), value...)

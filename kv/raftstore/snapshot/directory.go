@@ -40,8 +40,8 @@ type Directory struct {
 	path  string
 	files vfs.FS
 
-	mu      sync.Mutex // guards writers
-	writers map[string]bool
+	mu      sync.Mutex      // guards writers
+	writers map[string]bool // the names of the files that are being written
 }
 
 // OpenDirectory opens the storage in a directory that no other process uses. It creates the
@@ -142,7 +142,7 @@ func (d *Directory) List() ([]string, error) {
 
 func (d *Directory) file(name string) string { return filepath.Join(d.path, name) }
 
-// release makes the name of an uncommitted file available again.
+// release records that the file with this name is no longer being written.
 func (d *Directory) release(name string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -186,7 +186,8 @@ func (f *fileWriter) Commit() error {
 	return nil
 }
 
-// failed removes a file that can't be completed.
+// failed removes the file at path, which can't be completed because of err. It returns the error
+// for Commit.
 func (f *fileWriter) failed(err error, path string) error {
 	return fmt.Errorf("write a snapshot file: %w", errors.Join(err, f.dir.files.Remove(path)))
 }

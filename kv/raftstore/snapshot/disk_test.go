@@ -1,4 +1,4 @@
-// Directory on a disk that fails or crashes at each operation.
+// Tests of Directory on a simulated disk. The disk fails or crashes at each operation in turn.
 
 package snapshot
 
@@ -22,16 +22,15 @@ var errDisk = errors.New("disk failure")
 // and can make one fail.
 type faultyFiles struct {
 	*vfs.MemFS
-	counts map[string]int
-	ops    int
-	failAt int  // the operation that fails; 0: none
-	stays  bool // all later operations fail, too
-	short  bool // a failing write writes its first half
+	counts map[string]int // the number of operations of each kind
+	ops    int            // the number of all operations
+	failAt int            // the number of the operation that fails, counted from 1; 0: none
+	stays  bool           // all later operations fail, too
+	short  bool           // a failing write writes its first half
 }
 
 func newFaultyFiles() *faultyFiles {
-	f := &faultyFiles{MemFS: vfs.NewCrashableMem(), counts: map[string]int{}}
-	return f
+	return &faultyFiles{MemFS: vfs.NewCrashableMem(), counts: map[string]int{}}
 }
 
 // step counts an operation and returns its error.
@@ -52,6 +51,7 @@ func (f *faultyFiles) MkdirAll(path string, mode fs.FileMode) error {
 	return f.MemFS.MkdirAll(path, mode)
 }
 
+// OpenDir counts as a sync, because Directory opens a directory only to sync it.
 func (f *faultyFiles) OpenDir(path string) (vfs.File, error) {
 	if err := f.step("sync directory"); err != nil {
 		return nil, err
@@ -81,6 +81,7 @@ func (f *faultyFiles) Remove(path string) error {
 	return f.MemFS.Remove(path)
 }
 
+// faultyFile is a file of faultyFiles. Its writes and syncs count as operations, too.
 type faultyFile struct {
 	vfs.File
 	fs *faultyFiles
@@ -106,6 +107,7 @@ func (f *faultyFile) Sync() error {
 
 const testDirectory = "/snapshots"
 
+// receiveInto opens testDirectory on f, and passes the chunks to a new Receiver.
 func receiveInto(f *faultyFiles, chunks []Chunk) (name string, complete bool, err error) {
 	d, err := OpenDirectory(f, testDirectory)
 	if err != nil {
@@ -140,8 +142,11 @@ func TestReceivingSyncsOnce(t *testing.T) {
 	_, complete, err := receiveInto(f, chunks)
 	require.NoError(t, err)
 	require.True(t, complete)
-	assert.Equal(t, map[string]int{"mkdir": 1, "create": 1, "write": len(chunks), "sync": 1, "rename": 1,
-		"sync directory": 2}, f.counts) // the directory, and its parent after the directory was created
+	want := map[string]int{
+		"mkdir": 1, "create": 1, "write": len(chunks), "sync": 1, "rename": 1,
+		"sync directory": 2, // the parent after mkdir, and the directory itself after the rename
+	}
+	assert.Equal(t, want, f.counts)
 }
 
 func TestLargeFileIsSyncedWhileItIsWritten(t *testing.T) {
@@ -150,6 +155,7 @@ func TestLargeFileIsSyncedWhileItIsWritten(t *testing.T) {
 	require.NoError(t, err)
 	w, err := d.Create("x")
 	require.NoError(t, err)
+	// flushBytes is 8 MiB, so 17 MiB cause two syncs. Commit does the third one.
 	for range 17 {
 		_, err := w.Write(make([]byte, 1<<20))
 		require.NoError(t, err)
@@ -158,6 +164,8 @@ func TestLargeFileIsSyncedWhileItIsWritten(t *testing.T) {
 	assert.Equal(t, 3, f.counts["sync"])
 }
 
+// TestFailedOperationLeavesNoFile makes each operation fail in turn. The failure must leave no
+// file, and a second attempt on the same disk must succeed.
 func TestFailedOperationLeavesNoFile(t *testing.T) {
 	h, chunks := smallStream(t)
 	for failAt := 1; ; failAt++ {
@@ -165,7 +173,7 @@ func TestFailedOperationLeavesNoFile(t *testing.T) {
 		f.failAt, f.short = failAt, true
 		_, _, err := receiveInto(f, chunks)
 		if f.ops < failAt {
-			break
+			break // failAt is past the last operation
 		}
 		require.ErrorIs(t, err, errDisk, "operation %d", failAt)
 		require.Empty(t, listFiles(t, f), "operation %d", failAt)
@@ -192,6 +200,8 @@ func TestCrashLeavesCompleteFileOrNone(t *testing.T) {
 			f.short = true
 			_, complete, _ := receiveInto(f, chunks)
 			ended = f.ops < failAt
+
+			// Crash, and open the directory again on what the disk has kept.
 			rng := rand.New(rand.NewPCG(seed, uint64(failAt)))
 			after := newFaultyFiles()
 			after.MemFS = f.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rng})
@@ -210,5 +220,7 @@ func TestCrashLeavesCompleteFileOrNone(t *testing.T) {
 			outcomes[fmt.Sprintf("complete %v, %d files", complete, len(names))]++
 		}
 	}
+	// The three outcomes: Commit succeeded and the file exists; Commit didn't succeed and there is
+	// no file; Commit didn't succeed, but the file exists because the crash came after the rename.
 	assert.Len(t, outcomes, 3, "the test must reach a file without a Commit that returned: %v", outcomes)
 }

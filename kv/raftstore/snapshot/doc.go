@@ -1,6 +1,6 @@
 // Package snapshot transfers the whole state of a region to another store, for a new replica or one
 // that is too far behind for the log. It divides a snapshot of the engine into chunks, stores
-// received chunks in a file, and installs it.
+// received chunks in a file, and installs that file.
 //
 //	engine.Snapshot ─► Source ─► chunks ═══ network ═══► Receiver ─► Storage ─► Installer ─► batches ─► engine
 //	   of the leader     checksums, numbers, totals        verifies      a file    verifies    the last one contains
@@ -12,7 +12,7 @@
 // Invariants:
 //
 //	S1  a snapshot contains all pairs of the region's range in the transactional and raw column families, in one state,
-//	    and nothing else: no key of another region, no record of the store (engine.Meta) but its safe point
+//	    and nothing else: no key of another region, no record of the store (engine.Meta) except the safe point
 //	S2  damaged, truncated, repeated, missing and misordered chunks are detected, by the Receiver and by the Installer
 //	S3  a file gets its name when it is complete and durable; the next start removes what a crash leaves before that
 //	S4  the last batch of an installation writes the applied position. After an earlier crash the installation starts
@@ -21,7 +21,7 @@
 //
 // Sending:
 //
-//	source := snapshot.NewSource(snap, header, 0)
+//	source := snapshot.NewSource(snap, header, 0) // 0: the default size of chunks
 //	for {
 //		chunk, err := source.Next()
 //		if err == io.EOF {
@@ -41,7 +41,7 @@
 //
 // Installing:
 //
-//	in := snapshot.NewInstaller(file, header, records)
+//	in := snapshot.NewInstaller(file, header, records, 0) // 0: the default size of batches
 //	for {
 //		batch, err := in.Next()
 //		if err == io.EOF {

@@ -1,3 +1,5 @@
+// Tests of the encoding of a Header.
+
 package snapshot
 
 import (
@@ -14,6 +16,8 @@ import (
 	"tinykv/raft"
 )
 
+// randomHeader returns a header whose fields are random and need not fit together. Its numbers have
+// all sizes from 1 to 64 bits. Its empty keys and lists are nil, as DecodeHeader returns them.
 func randomHeader(rng *rand.Rand) Header {
 	number := func() uint64 { return rng.Uint64() >> rng.IntN(64) }
 	peer := func() region.Peer { return region.Peer{ID: number(), StoreID: number()} }
@@ -54,6 +58,8 @@ func TestHeaderEncoding(t *testing.T) {
 	}
 }
 
+// TestDamagedHeaderIsRefused flips each bit of an encoded header in turn, and then truncates the
+// header to each shorter length.
 func TestDamagedHeaderIsRefused(t *testing.T) {
 	encoded, err := EncodeHeader(randomHeader(random(4)))
 	require.NoError(t, err)
@@ -75,7 +81,7 @@ func TestLargeHeaderIsRefused(t *testing.T) {
 	assert.ErrorIs(t, err, ErrTooLarge)
 	_, err = DecodeHeader(make([]byte, maxHeaderBytes+1))
 	assert.ErrorIs(t, err, ErrTooLarge)
-	_, err = NewSource(nil, h, 0).Next()
+	_, err = NewSource(nil, h, 0).Next() // the first chunk needs no engine snapshot
 	assert.ErrorIs(t, err, ErrTooLarge)
 }
 

@@ -20,6 +20,7 @@ import (
 	"tinykv/raft"
 )
 
+// The destination of the snapshots in tests.
 const (
 	clusterID = 7
 	storeID   = 2
@@ -43,6 +44,7 @@ func keyRange(start, end string) region.Range {
 	return region.Range{Start: []byte(start), End: []byte(end)}
 }
 
+// expected returns the settings of a Receiver that accepts the snapshots of testHeader.
 func expected() Expected { return Expected{ClusterID: clusterID, StoreID: storeID} }
 
 func random(seed uint64) *rand.Rand { return rand.New(rand.NewPCG(seed, 0)) }
@@ -64,6 +66,7 @@ func newEngine(t testing.TB, b *engine.Batch) *mem.Engine {
 	return e
 }
 
+// snapshotOf returns a snapshot of e that is closed when the test ends.
 func snapshotOf(t testing.TB, e engine.Engine) engine.Snapshot {
 	t.Helper()
 	s, err := e.Snapshot()
@@ -131,11 +134,14 @@ func smallStream(t testing.TB) (Header, []Chunk) {
 		}
 	}
 	h := testHeader(keyRange("k1", "k8"))
-	chunks := readChunks(t, NewSource(snapshotOf(t, newEngine(t, &b)), h, 60))
+	const chunkBytes = 60 // room for a few pairs only
+	snap := snapshotOf(t, newEngine(t, &b))
+	chunks := readChunks(t, NewSource(snap, h, chunkBytes))
 	require.GreaterOrEqual(t, len(chunks), 8)
 	return h, chunks
 }
 
+// assertEmpty asserts that m has no file, neither committed nor being written.
 func assertEmpty(t testing.TB, m *Memory) {
 	t.Helper()
 	names, err := m.List()

@@ -24,14 +24,14 @@ const DefaultBatchBytes = 1 << 20
 // goroutine.
 type Installer struct {
 	file     *bufio.Reader
-	header   Header
-	records  *engine.Batch
-	limit    int // the most bytes in a batch
+	header   Header        // the header of the snapshot that was accepted
+	records  *engine.Batch // the operations that end the last batch
+	limit    int           // the most bytes in a batch
 	verifier verifier
 
 	rest  pairs // the pairs of the current chunk that are in no batch yet
 	done  bool
-	batch engine.Batch // the last one that Next returned
+	batch engine.Batch // the batch that Next returned most recently
 }
 
 // NewInstaller returns an Installer for the snapshot that was accepted with header h, and reads its
@@ -144,6 +144,7 @@ func (in *Installer) read() (kind, []byte, error) {
 	if err != nil {
 		return 0, nil, fmt.Errorf("read a snapshot file: %w", err)
 	}
+	// The verifier has a safe point only after the end chunk.
 	if safePoint := in.verifier.safePoint; safePoint > 0 {
 		records := &engine.Batch{} // the caller's batch stays as it is
 		records.RaiseSafePoint(safePoint)
@@ -176,7 +177,7 @@ func (in *Installer) fillBatch() bool {
 		}
 		size := len(key) + len(value) + engine.OpOverhead
 		if in.batch.Len() > 0 && in.batch.Size()+size > in.limit {
-			in.rest = before
+			in.rest = before // puts the pair back, for the next batch
 			return false
 		}
 		in.batch.Take(engine.Op{Kind: engine.OpPut, CF: in.rest.cf, Key: key, Value: value})

@@ -21,11 +21,11 @@ var ErrCrashed = errors.New("snapshot: the simulated storage has crashed")
 type Memory struct {
 	mu          sync.Mutex // guards the fields below and all writers
 	rng         *rand.Rand
-	incarnation int // grows with each crash
-	complete    map[string][]byte
-	removed     map[string][]byte // a crash may restore them until the next sync of the directory
-	writers     map[string]*memoryWriter
-	failure     error // returned once, by the next operation that writes
+	incarnation int                      // grows with each crash; writers and readers of an earlier incarnation fail
+	complete    map[string][]byte        // the committed files, by name
+	removed     map[string][]byte        // the files removed since the last Commit; a crash may restore them
+	writers     map[string]*memoryWriter // the files that are being written
+	failure     error                    // returned once, by the next operation that writes
 }
 
 // NewMemory returns an empty storage. It owns rng, which decides what a crash restores.
@@ -80,9 +80,9 @@ func (m *Memory) Create(name string) (Writer, error) {
 	if _, complete := m.complete[name]; complete || m.writers[name] != nil {
 		return nil, fmt.Errorf("snapshot file %s: %w", name, fs.ErrExist)
 	}
-	d := &memoryWriter{storage: m, incarnation: m.incarnation, name: name}
-	m.writers[name] = d
-	return d, nil
+	w := &memoryWriter{storage: m, incarnation: m.incarnation, name: name}
+	m.writers[name] = w
+	return w, nil
 }
 
 // Open implements Storage.
@@ -120,7 +120,7 @@ func (m *Memory) List() ([]string, error) {
 	return slices.Sorted(maps.Keys(m.complete)), nil
 }
 
-// fail returns the error that Fail has set. The caller holds mu.
+// fail returns the error that Fail has set, and clears it. The caller holds mu.
 func (m *Memory) fail() error {
 	err := m.failure
 	m.failure = nil
@@ -132,8 +132,8 @@ func (m *Memory) used() (n int64) {
 	for _, data := range m.complete {
 		n += int64(len(data))
 	}
-	for _, d := range m.writers {
-		n += int64(len(d.data))
+	for _, w := range m.writers {
+		n += int64(len(w.data))
 	}
 	return n
 }
@@ -147,46 +147,46 @@ type memoryWriter struct {
 }
 
 // Write implements Writer.
-func (d *memoryWriter) Write(p []byte) (int, error) {
-	m := d.storage
+func (w *memoryWriter) Write(p []byte) (int, error) {
+	m := w.storage
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if d.incarnation != m.incarnation {
+	if w.incarnation != m.incarnation {
 		return 0, ErrCrashed
 	}
 	if err := m.fail(); err != nil {
 		return 0, err
 	}
-	d.data = append(d.data, p...)
+	w.data = append(w.data, p...)
 	return len(p), nil
 }
 
 // Commit implements Writer.
-func (d *memoryWriter) Commit() error {
-	m := d.storage
+func (w *memoryWriter) Commit() error {
+	m := w.storage
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if d.incarnation != m.incarnation {
+	if w.incarnation != m.incarnation {
 		return ErrCrashed
 	}
-	delete(m.writers, d.name)
+	delete(m.writers, w.name)
 	if err := m.fail(); err != nil {
 		return err
 	}
-	m.complete[d.name] = d.data
-	clear(m.removed) // Commit syncs the directory, which makes removals durable, too
+	m.complete[w.name] = w.data
+	clear(m.removed) // on a real disk, Commit syncs the directory, which makes removals durable, too
 	return nil
 }
 
 // Discard implements Writer.
-func (d *memoryWriter) Discard() error {
-	m := d.storage
+func (w *memoryWriter) Discard() error {
+	m := w.storage
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if d.incarnation != m.incarnation {
+	if w.incarnation != m.incarnation {
 		return ErrCrashed
 	}
-	delete(m.writers, d.name)
+	delete(m.writers, w.name)
 	return nil
 }
 

@@ -51,8 +51,8 @@ func (r *Receiver) Header() Header { return r.verifier.header }
 // Accept has returned true.
 func (r *Receiver) Name() string { return r.name }
 
-// Accept verifies and stores the next chunk. The first one is a header that fits Expected; the
-// others must follow each other (verifier.verify), and the stream must not exceed
+// Accept verifies and stores the next chunk. The first chunk must be a header that fits Expected.
+// The other chunks must arrive in their order (verifier.verify), and the stream must not exceed
 // Expected.MaxBytes. After the last chunk the file is complete and durable, it belongs to the
 // caller, and Accept returns true.
 //
@@ -70,13 +70,13 @@ func (r *Receiver) Accept(chunk Chunk) (complete bool, err error) {
 	return complete, nil
 }
 
-// accept verifies one chunk (verifier.verify) and appends it to the file, which the header creates
-// (Receiver.begin). If the chunk and the chunks before it (verifier.totals) exceed
-// Expected.MaxBytes, the error is ErrTooLarge, even if the chunk is also invalid.
+// accept verifies one chunk (verifier.verify) and appends it to the file. The file is created when
+// the header arrives (Receiver.begin). If the chunk and the chunks before it (verifier.totals)
+// exceed Expected.MaxBytes, the error is ErrTooLarge, even if the chunk is also invalid.
 //
 // The end of the stream commits the file. accept returns true if that succeeds. Even if the commit
 // fails, the Receiver no longer owns the file (r.writer is nil). After any other error, Accept
-// discards it.
+// discards the file.
 func (r *Receiver) accept(chunk Chunk) (complete bool, err error) {
 	if size := r.verifier.totals.bytes + uint64(len(chunk)); size > r.expected.MaxBytes {
 		return false, fmt.Errorf("receive a snapshot: %w: more than %d bytes", ErrTooLarge, r.expected.MaxBytes)
@@ -100,7 +100,7 @@ func (r *Receiver) accept(chunk Chunk) (complete bool, err error) {
 }
 
 // begin checks the header and creates the file. A repeated snapshot gets a name of its own, because
-// the first one may be about to be installed.
+// the first copy may be about to be installed.
 func (r *Receiver) begin() error {
 	h := &r.verifier.header
 	if err := r.expected.check(h); err != nil {
@@ -108,10 +108,11 @@ func (r *Receiver) begin() error {
 	}
 	base := fmt.Sprintf("region-%d-peer-%d-term-%d-index-%d", h.RegionID, h.To.ID, h.Term, h.Position.Index)
 	r.name = base
-	for copy := 2; ; copy++ {
+	// If the name is in use, try base-2, base-3, and so on.
+	for suffix := 2; ; suffix++ {
 		writer, err := r.storage.Create(r.name)
-		if errors.Is(err, fs.ErrExist) && copy <= maxDuplicates {
-			r.name = fmt.Sprintf("%s-%d", base, copy)
+		if errors.Is(err, fs.ErrExist) && suffix <= maxDuplicates {
+			r.name = fmt.Sprintf("%s-%d", base, suffix)
 			continue
 		}
 		r.writer = writer
@@ -143,6 +144,7 @@ func (r *Receiver) Close() error {
 	return r.discard()
 }
 
+// discard removes the file that is being written, if there is one.
 func (r *Receiver) discard() error {
 	writer := r.writer
 	r.writer = nil

@@ -17,9 +17,9 @@ type Source struct {
 	chunkBytes int
 
 	totals totals // sums up the chunks so far
-	family int    // index into snapshotCFs: the one that is being read
+	family int    // the index in snapshotCFs of the column family that is being read
 	next   []byte // the key at which reading continues
-	ended  bool
+	ended  bool   // Next has reached the end chunk
 	chunk  []byte // the chunk under construction
 }
 
@@ -123,7 +123,8 @@ func (s *Source) fillChunk() (count int, err error) {
 	return count, it.Err()
 }
 
-// finishChunk completes the chunk under construction and adds it to the totals.
+// finishChunk completes the chunk under construction and adds it to the totals. The chunk has count
+// pairs. The result is a copy, because s.chunk is reused.
 func (s *Source) finishChunk(count int) Chunk {
 	s.chunk = finishChunk(s.chunk)
 	s.totals.add(s.chunk, count)

@@ -45,7 +45,8 @@ type Writer interface {
 // ErrInvalidName reports a name that can't be used for a snapshot file.
 var ErrInvalidName = errors.New("snapshot: invalid file name: use up to 128 of the characters a-z, 0-9 and -")
 
-// maxNameBytes leaves room for a suffix below the limit of file systems.
+// maxNameBytes limits the length of a name. Even with tempSuffix, a name stays below the limit of
+// file systems.
 const maxNameBytes = 128
 
 // checkName restricts names to letters, digits and dashes, so they can't leave the directory or

@@ -1,3 +1,5 @@
+// Tests of the two implementations of Storage: Directory and Memory.
+
 package snapshot
 
 import (
@@ -24,6 +26,7 @@ func eachStorage(t *testing.T, test func(*testing.T, Storage)) {
 	t.Run("Memory", func(t *testing.T) { test(t, NewMemory(random(1))) })
 }
 
+// create starts a file and writes content to it. The caller commits or discards the file.
 func create(t *testing.T, s Storage, name, content string) Writer {
 	t.Helper()
 	w, err := s.Create(name)
@@ -43,11 +46,12 @@ func read(t *testing.T, s Storage, name string) string {
 	return string(data)
 }
 
+// assertList asserts that the committed files of s are exactly want.
 func assertList(t *testing.T, s Storage, want ...string) {
 	t.Helper()
 	names, err := s.List()
 	require.NoError(t, err)
-	assert.Equal(t, want, append([]string(nil), names...))
+	assert.Equal(t, want, append([]string(nil), names...)) // the append turns an empty list into nil
 }
 
 func TestCommitMakesFileVisible(t *testing.T) {
@@ -86,7 +90,8 @@ func TestNamesAreUnique(t *testing.T) {
 
 func TestInvalidNamesAreRefused(t *testing.T) {
 	names := []string{
-		"", ".", "..", "../x", "a/b", "/x", `a\b`, "x.tmp", "X", "ä", "a b", "a\x00", strings.Repeat("x", 129),
+		"", ".", "..", "../x", "a/b", "/x", `a\b`, "x.tmp", "X", "ä", "a b", "a\x00",
+		strings.Repeat("x", maxNameBytes+1),
 	}
 	eachStorage(t, func(t *testing.T, s Storage) {
 		for _, name := range names {
@@ -99,9 +104,11 @@ func TestInvalidNamesAreRefused(t *testing.T) {
 	})
 }
 
+// TestReceiverLimitsDuplicates sends the same header to maxDuplicates receivers. Each one starts a
+// file with a name of its own. One more receiver finds no free name.
 func TestReceiverLimitsDuplicates(t *testing.T) {
 	h := testHeader(keyRange("", ""))
-	const most = math.MaxUint64 // the longest name
+	const most = math.MaxUint64 // gives the longest possible file name, which must still be valid
 	h.RegionID = most
 	h.Region.ID = most
 	h.To.ID = most
@@ -131,9 +138,11 @@ func TestOpenDirectoryRemovesTemporaryFiles(t *testing.T) {
 	assertList(t, d, "committed")
 	entries, err := os.ReadDir(path)
 	require.NoError(t, err)
-	assert.Len(t, entries, 2)
+	assert.Len(t, entries, 2) // "committed" and "README"
 }
 
+// TestCrashMayRestoreRemovedFile crashes after a Remove, with 20 seeds. The file must come back
+// with some seeds, but not with all.
 func TestCrashMayRestoreRemovedFile(t *testing.T) {
 	restored := 0
 	for seed := range uint64(20) {

@@ -1,5 +1,5 @@
-// Streams of faulty senders, large pairs, and memory. What every Source, Receiver and Installer
-// must do is tested in labs/tests/2cc.
+// Tests of streams from faulty senders, of large pairs, and of the use of memory. What every
+// Source, Receiver and Installer must do is tested in labs/tests/2cc.
 
 package snapshot
 
@@ -22,7 +22,7 @@ func newChunk(k kind, number uint32, body []byte) Chunk {
 	return finishChunk(append(beginChunk(nil, k, number), body...))
 }
 
-// pairsBody returns the body of a chunk with the given keys and values.
+// pairsBody returns the body of a chunk with the given pairs: key, value, key, value, and so on.
 func pairsBody(cf engine.CF, pairs ...string) []byte {
 	b := []byte{byte(cf)}
 	for i := 0; i < len(pairs); i += 2 {
@@ -31,13 +31,16 @@ func pairsBody(cf engine.CF, pairs ...string) []byte {
 	return b
 }
 
-// TestInvalidStreamsAreRefused covers chunks whose checksums are right.
+// TestInvalidStreamsAreRefused covers streams that are invalid although all their checksums are
+// right. The region has the keys from "b" up to, but not including, "m".
 func TestInvalidStreamsAreRefused(t *testing.T) {
 	encoded, err := EncodeHeader(testHeader(keyRange("b", "m")))
 	require.NoError(t, err)
 	header := newChunk(kindHeader, 0, encoded)
-	// second returns a stream whose second chunk is given, and pairs a stream whose second chunk
-	// has these keys and values. next adds a third chunk to such a stream.
+	// Three helpers build streams that begin with the valid header:
+	//   - second adds a chunk of any kind and with any body.
+	//   - pairs adds a chunk with these keys and values.
+	//   - next adds a third chunk, of pairs, to the result of second or pairs.
 	second := func(k kind, body []byte) []Chunk { return []Chunk{header, newChunk(k, 1, body)} }
 	pairs := func(cf engine.CF, pairs ...string) []Chunk { return second(kindPairs, pairsBody(cf, pairs...)) }
 	next := func(stream []Chunk, body []byte) []Chunk { return append(stream, newChunk(kindPairs, 2, body)) }
@@ -65,6 +68,7 @@ func TestInvalidStreamsAreRefused(t *testing.T) {
 		{"no pairs", ErrCorrupt, second(kindPairs, []byte{0})},
 		{"empty body", ErrCorrupt, second(kindPairs, nil)},
 		{"half a pair", ErrCorrupt, second(kindPairs, pairsBody(engine.Lock, "c", "value")[:5])},
+		// The key's length is 1, but is encoded in two bytes: 0x81 0x00.
 		{"non-canonical integer", ErrCorrupt, second(kindPairs, []byte{0, 0x81, 0x00, 0, 'c'})},
 		{"large key", ErrTooLarge, pairs(engine.Lock, "c"+string(make([]byte, engine.MaxKeySize)), "")},
 		{"large value", ErrTooLarge, pairs(engine.Lock, "c", string(make([]byte, engine.MaxValueSize+1)))},
@@ -88,8 +92,9 @@ func TestLargestPairIsTransferred(t *testing.T) {
 	var b engine.Batch
 	b.Put(engine.Write, key, value)
 	h := testHeader(keyRange("", ""))
-	chunks := readChunks(t, NewSource(snapshotOf(t, newEngine(t, &b)), h, 0))
-	require.Len(t, chunks, 3)
+	snap := snapshotOf(t, newEngine(t, &b))
+	chunks := readChunks(t, NewSource(snap, h, 0))
+	require.Len(t, chunks, 3) // the header, the pair, the end
 	assert.LessOrEqual(t, len(chunks[1]), MaxChunkBytes)
 	to := newEngine(t, &engine.Batch{})
 	file := slices.Concat(chunks...)
@@ -101,6 +106,10 @@ func TestLargestPairIsTransferred(t *testing.T) {
 
 // FuzzStream receives streams with arbitrary chunks after a valid header. Every stream that a
 // Receiver accepts can be installed, and changes only the region.
+//
+// The fuzzer's input is a script that describes one chunk after another: one byte for the kind, one
+// byte for the length of the body, and the body. When the script is used up, the test sends a
+// correct end chunk.
 func FuzzStream(f *testing.F) {
 	h, chunks := smallStream(f)
 	var seed []byte
@@ -132,6 +141,8 @@ func FuzzStream(f *testing.F) {
 			assertEmpty(t, storage)
 			return
 		}
+
+		// The Receiver has accepted the stream, so the file must be installable.
 		file, err := storage.Open(r.Name())
 		require.NoError(t, err)
 		in := NewInstaller(file, h, records(), 0)
@@ -150,20 +161,20 @@ func FuzzStream(f *testing.F) {
 }
 
 // generated is an engine snapshot whose pairs are generated while they are read. All of them are in
-// the column family write.
+// the column family write. The key of pair i is i, as 8 bytes in big endian.
 type generated struct {
-	pairs uint64
-	value []byte
+	pairs uint64 // the number of pairs
+	value []byte // the value of every pair
 }
 
 func (g *generated) Get(engine.CF, []byte) ([]byte, error) { return nil, engine.ErrNotFound }
 func (g *generated) Close() error                          { return nil }
 
 func (g *generated) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iterator, error) {
-	it := &generatedIterator{state: g, at: g.pairs}
+	it := &generatedIterator{state: g, at: g.pairs} // at the end: other column families are empty
 	if cf == engine.Write {
 		it.at = 0
-		if len(opts.Lower) == len(it.key) {
+		if len(opts.Lower) == len(it.key) { // the source continues at one of the generated keys
 			it.at = binary.BigEndian.Uint64(opts.Lower)
 		}
 	}
@@ -174,7 +185,7 @@ func (g *generated) Iterator(cf engine.CF, opts engine.IterOptions) (engine.Iter
 type generatedIterator struct {
 	engine.Iterator
 	state *generated
-	at    uint64
+	at    uint64 // the number of the current pair
 	key   [8]byte
 }
 
@@ -196,12 +207,16 @@ func (discarding) Write(p []byte) (int, error)   { return len(p), nil }
 func (discarding) Commit() error                 { return nil }
 func (discarding) Discard() error                { return nil }
 
-// TestMemoryIsBounded transfers 64 MiB (S5). The installer reads what the source produces.
+// TestMemoryIsBounded checks invariant S5 of doc.go. It transfers 64 MiB, and the live heap must
+// grow by only a few chunks and batches. No file holds the stream: the receiver discards it, and
+// the installer reads the source's chunks through a pipe.
 func TestMemoryIsBounded(t *testing.T) {
 	const limit = 4*DefaultChunkBytes + 3*DefaultBatchBytes
 	for _, valueBytes := range []int{100, 100 << 10} {
 		h := testHeader(keyRange("", ""))
-		source := NewSource(&generated{pairs: uint64(64 << 20 / valueBytes), value: make([]byte, valueBytes)}, h, 0)
+		const regionBytes = 64 << 20
+		snap := &generated{pairs: uint64(regionBytes / valueBytes), value: make([]byte, valueBytes)}
+		source := NewSource(snap, h, 0)
 		receiver := NewReceiver(discarding{}, expected())
 		reader, writer := io.Pipe()
 		go func() { writer.CloseWithError(transfer(source, receiver, writer)) }()
@@ -216,11 +231,11 @@ func TestMemoryIsBounded(t *testing.T) {
 			}
 			require.NoError(t, err)
 			batches++
-			if batches%8 == 0 {
+			if batches%8 == 0 { // each measurement costs a garbage collection
 				most = max(most, liveBytes()-before)
 			}
 		}
-		assert.GreaterOrEqual(t, batches, 60)
+		assert.GreaterOrEqual(t, batches, 60) // about one for each MiB
 		assert.LessOrEqual(t, most, int64(limit), "values of %d bytes", valueBytes)
 	}
 }
@@ -241,6 +256,7 @@ func transfer(source *Source, receiver *Receiver, w io.Writer) error {
 	}
 }
 
+// liveBytes returns the size of the heap after a garbage collection.
 func liveBytes() int64 {
 	runtime.GC()
 	var m runtime.MemStats

@@ -19,10 +19,10 @@ import (
 type verifier struct {
 	totals    totals
 	header    Header
-	complete  bool
+	complete  bool   // the end chunk has been verified
 	safePoint uint64 // the safe point in the stream's end
 
-	family int    // index into snapshotCFs of the last chunk of pairs
+	family int    // the index in snapshotCFs of the column family of the last chunk of pairs
 	last   []byte // the last key of that column family; empty if there was none
 }
 
@@ -71,12 +71,13 @@ func (v *verifier) inOrder(k kind, number uint32) error {
 		return fmt.Errorf("%w: chunk %d after the end", ErrOutOfOrder, number)
 	case number != v.totals.chunks:
 		return fmt.Errorf("%w: chunk %d is not the next", ErrOutOfOrder, number)
-	case (k == kindHeader) != (number == 0):
+	case (k == kindHeader) != (number == 0): // the first chunk must be a header, and no other chunk may be one
 		return fmt.Errorf("%w: kind %d", ErrOutOfOrder, k)
 	}
 	return nil
 }
 
+// begin checks the body of the header chunk, and stores the header in v.header.
 func (v *verifier) begin(body []byte) (err error) {
 	if v.header, err = DecodeHeader(body); err != nil {
 		return err
@@ -105,11 +106,12 @@ func (v *verifier) pairs(body []byte) (count int, err error) {
 		last = key
 		count++
 	}
-	v.last = append(v.last[:0], last...) // last lies in the chunk
+	v.last = append(v.last[:0], last...) // copies the key, because last shares the chunk's memory
 	return count, nil
 }
 
-// nextCF moves on to the column family of a chunk. There is no way back to an earlier one.
+// nextCF moves on to the column family of a chunk. It is an error to go back to an earlier column
+// family.
 func (v *verifier) nextCF(cf engine.CF) error {
 	i := slices.Index(snapshotCFs, cf)
 	switch {
@@ -137,8 +139,10 @@ func (v *verifier) pair(last, key, value []byte) error {
 	return nil
 }
 
+// end checks the body of the end chunk. The body must equal the body that a sender would have built
+// from the chunks so far.
 func (v *verifier) end(body []byte) error {
-	if len(body) == endBytes+8 {
+	if len(body) == endBytes+8 { // 8 more bytes are the optional safe point
 		v.safePoint = binary.LittleEndian.Uint64(body[endBytes:])
 	}
 	if !bytes.Equal(body, v.totals.appendEnd(nil, v.safePoint)) {

@@ -4,8 +4,9 @@
 //	waiting ──► turn: Apply, with a task of each peer ──► running ──► Applied: the next turn of each peer
 //	                                                                           answers its clients
 //
-// One job runs at a time. Entries that are committed meanwhile share the next job, so batches grow
-// with the load.
+// A task has committed entries of one peer. A job is a set of tasks that the driver applies in the
+// background. One job runs at a time. Entries that are committed meanwhile share the next job, so
+// batches grow with the load.
 //
 // Nothing may delete or replace data that the job may still write. So a peer is not destroyed
 // during its task (Replica.Applying), and received snapshots wait for the end of the job
@@ -21,10 +22,10 @@ import (
 
 // asyncApply is the state of the jobs.
 type asyncApply struct {
-	job       replica.ApplyJob   // belongs to the driver while it runs
-	running   []*peer            // have a task in the running job; empty if none runs
-	waiting   []*peer            // had entries for a task after their last turn; they are applyWanted
-	snapshots []SnapshotReceived // came during the running job, oldest first
+	job       replica.ApplyJob   // the driver owns the job while the job runs
+	running   []*peer            // running[i] is the peer of job.Tasks[i]; empty if no job runs
+	waiting   []*peer            // the peers that have entries for the next job; their applyWanted is true
+	snapshots []SnapshotReceived // the snapshots that arrived during the running job, oldest first
 }
 
 // requestApply makes a peer wait for the next job if it has entries for a task.
