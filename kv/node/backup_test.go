@@ -1,4 +1,5 @@
-// Backup and restore (package backup) on whole nodes in virtual time.
+// Tests of backup and restore (package backup) on whole nodes in virtual time. Each test restores
+// into the cluster that it has backed up, after deleting all pairs there.
 
 package node
 
@@ -33,15 +34,17 @@ var rawCFs = []string{"default", "lock", "write"}
 // backupCluster is a cluster of one store with generated pairs of all kinds in several regions.
 type backupCluster struct {
 	*virtualCluster
-	kv     *client.Client
+	kv     *client.Client // the test's own client
 	random *rand.Rand
-	job    backup.Job
+	job    backup.Job // has another client, whose calls pass through the method count
 
-	callsLeft atomic.Int64 // calls of job to stores, until interrupt is called
-	writes    atomic.Int64 // requests of job that write
-	interrupt atomic.Pointer[context.CancelFunc]
+	callsLeft atomic.Int64                       // how many more calls job may make to stores before it is interrupted
+	writes    atomic.Int64                       // counts the requests of job that write
+	interrupt atomic.Pointer[context.CancelFunc] // cancels the running job
 }
 
+// withBackupCluster runs a test on a new backupCluster. The backup's files are only 2 KiB large, so
+// that there are many of them.
 func withBackupCluster(t *testing.T, seed uint64, test func(c *backupCluster)) {
 	dir := filepath.Join(t.TempDir(), "backup")
 	inVirtualTime(t, seed, func(v *virtualCluster) {
@@ -68,17 +71,21 @@ func (c *backupCluster) count(
 	send grpc.UnaryInvoker,
 	opts ...grpc.CallOption,
 ) error {
-	if strings.HasSuffix(method, "Put") || strings.HasSuffix(method, "Prewrite") ||
-		strings.HasSuffix(method, "SplitRegions") {
+	writesPairs := strings.HasSuffix(method, "Put") || strings.HasSuffix(method, "Prewrite")
+	if writesPairs || strings.HasSuffix(method, "SplitRegions") {
 		c.writes.Add(1)
 	}
-	if strings.HasPrefix(method, "/tikvpb.") && c.callsLeft.Add(-1) == 0 {
-		interrupt := *c.interrupt.Load()
-		defer interrupt()
+	if toStore := strings.HasPrefix(method, "/tikvpb."); toStore {
+		left := c.callsLeft.Add(-1) // negative if no interruption is planned
+		if left == 0 {
+			interrupt := *c.interrupt.Load()
+			defer interrupt() // after this call has returned
+		}
 	}
 	return send(ctx, method, req, res, conn, opts...)
 }
 
+// randomKey returns a key of 1 to 10 bytes.
 func (c *backupCluster) randomKey() (key []byte) {
 	for range 1 + c.random.IntN(10) {
 		key = append(key, oneOf[byte](c.random, 0, 'a', 0xff))
@@ -105,6 +112,7 @@ func (c *backupCluster) write() {
 	c.setAll(pairs())
 }
 
+// setAll writes the pairs in one transaction.
 func (c *backupCluster) setAll(pairs []client.Pair) {
 	require.NoError(c.t, c.kv.Run(c.ctx, func(t *client.Txn) error {
 		for _, p := range pairs {
@@ -114,8 +122,9 @@ func (c *backupCluster) setAll(pairs []client.Pair) {
 	}))
 }
 
-// content returns all pairs by kind. A time to live shrinks between two calls. So the field TTL
-// holds the time of the expiry instead, rounded to ten minutes.
+// content returns all pairs by kind: "txn", or the name of a raw column family. A time to live
+// shrinks between two calls. So the field TTL holds the time of the expiry instead, rounded to ten
+// minutes.
 func (c *backupCluster) content() map[string][]client.Pair {
 	all := map[string][]client.Pair{}
 	require.NoError(c.t, c.kv.Run(c.ctx, func(t *client.Txn) (err error) {
@@ -129,7 +138,8 @@ func (c *backupCluster) content() map[string][]client.Pair {
 			ttl, _, err := c.kv.Raw().CF(cf).TTL(c.ctx, pairs[i].Key)
 			require.NoError(c.t, err)
 			if ttl > 0 {
-				pairs[i].TTL = time.Duration(time.Now().Add(ttl).Round(10 * time.Minute).UnixNano())
+				expiry := time.Now().Add(ttl).Round(10 * time.Minute)
+				pairs[i].TTL = time.Duration(expiry.UnixNano())
 			}
 		}
 		all[cf] = pairs
@@ -151,7 +161,8 @@ func (c *backupCluster) deleteAll() {
 	}
 }
 
-// interrupted runs a job, and ends it after some calls to stores.
+// interrupted calls run, which is c.job.Backup or c.job.Restore, and cancels it after the given
+// number of calls to stores. It returns nil if the job has finished before that.
 func (c *backupCluster) interrupted(calls int, run func(context.Context) (*backup.Manifest, error)) error {
 	ctx, cancel := context.WithCancel(c.ctx)
 	defer cancel()
@@ -168,6 +179,8 @@ func (c *backupCluster) mustBackUp() *backup.Manifest {
 	return m
 }
 
+// assertRestoreIsRefused checks that a restore fails with an error that contains says, and writes
+// nothing.
 func (c *backupCluster) assertRestoreIsRefused(says string) {
 	c.t.Helper()
 	before := c.writes.Load()
@@ -176,7 +189,10 @@ func (c *backupCluster) assertRestoreIsRefused(says string) {
 	assert.Equal(c.t, before, c.writes.Load(), "writes")
 }
 
+// A backup is interrupted and continued, and so is its restore. The result must be the content from
+// the time when the backup began.
 func TestInterruptedBackupAndRestoreContinue(t *testing.T) {
+	const farFuture = 1 << 62 // asks the garbage collection to go as far as it may
 	for seed := *firstSeed; seed < *firstSeed+*runs; seed++ {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			withBackupCluster(t, seed, func(c *backupCluster) {
@@ -184,26 +200,30 @@ func TestInterruptedBackupAndRestoreContinue(t *testing.T) {
 				require.ErrorIs(c.t, c.interrupted(2+c.random.IntN(12), c.job.Backup), context.Canceled)
 				c.assertRestoreIsRefused("incomplete")
 
+				// Overwrite keys, and collect garbage. The unfinished backup must hold back the
+				// safe point, or it would lose the old versions.
 				c.setAll([]client.Pair{
 					{Key: want["txn"][0].Key},
 					{Key: want["txn"][len(want["txn"])-1].Key},
 					{Key: c.randomKey()},
 				})
-				_, err := c.kv.CollectGarbage(c.ctx, 1<<62)
+				_, err := c.kv.CollectGarbage(c.ctx, farFuture)
 				require.NoError(c.t, err)
 				time.Sleep(20 * time.Second) // the store collects
 				m := c.mustBackUp()
-				safePoint, err := c.kv.CollectGarbage(c.ctx, 1<<62)
+				safePoint, err := c.kv.CollectGarbage(c.ctx, farFuture)
 				require.NoError(c.t, err)
 				assert.Greater(c.t, safePoint, m.TS, "the backup has ended its hold")
 
+				// Run the restore again and again, with more calls each time, until it finishes.
 				c.deleteAll()
 				calls := 1
 				for c.interrupted(calls, c.job.Restore) != nil {
 					require.Less(c.t, calls, 1000)
+					// A restore keeps a mark under this key until it has finished.
 					_, marked, _ := c.kv.Raw().CF("lock").Get(c.ctx, []byte("\xff\xffunfinished restore"))
 					if !marked && len(c.content()["txn"]) > 0 {
-						break // only the last answer was lost
+						break // the restore has finished, and was interrupted only after removing its mark
 					}
 					calls += 1 + c.random.IntN(40)
 				}
@@ -218,9 +238,12 @@ func TestContinuedRestoreWritesOnlyWhatIsMissing(t *testing.T) {
 		c.job.Concurrency = 1
 		m := c.mustBackUp()
 		c.deleteAll()
-		for calls := 1; len(c.content()["write"]) == 0; calls += 20 { // this kind of pairs is restored last
+
+		// Interrupt the restore until it has reached the column family write, which comes last.
+		for calls := 1; len(c.content()["write"]) == 0; calls += 20 {
 			_ = c.interrupted(calls, c.job.Restore)
 		}
+		// If each run began again at the first file, there would be far more writes than files.
 		assert.Less(c.t, c.writes.Load(), int64(2*len(m.Files)+20))
 	})
 }
@@ -246,6 +269,8 @@ func TestBadBackupOrClusterIsRefusedBeforeAnyWrite(t *testing.T) {
 		c.assertRestoreIsRefused("not empty")
 		c.deleteAll()
 
+		// Damage the manifest and two data files in turn: flip a bit, cut off the end, empty the
+		// file, replace it by another file of the backup, and remove it.
 		other, err := os.ReadFile(filepath.Join(c.job.Dir, m.Files[0].Name))
 		require.NoError(c.t, err)
 		for _, name := range []string{"backup.json", m.Files[1].Name, m.Files[len(m.Files)-1].Name} {
@@ -263,6 +288,7 @@ func TestBadBackupOrClusterIsRefusedBeforeAnyWrite(t *testing.T) {
 			require.NoError(c.t, os.WriteFile(path, good, 0o600))
 		}
 
+		// A single pair of any kind makes the cluster not empty.
 		for _, cf := range rawCFs {
 			require.NoError(c.t, c.kv.Raw().CF(cf).Put(c.ctx, []byte("x"), nil))
 			c.assertRestoreIsRefused("not empty")
@@ -273,6 +299,8 @@ func TestBadBackupOrClusterIsRefusedBeforeAnyWrite(t *testing.T) {
 	})
 }
 
+// The backup has 4 MiB of random bytes, and 4 MiB of zeros that compress to almost nothing. So it
+// doesn't fit into 2 MiB, but it fits into 6 MiB.
 func TestBackupThatDoesNotFitIsRefusedBeforeAnyWrite(t *testing.T) {
 	withBackupCluster(t, 1, func(c *backupCluster) {
 		noise := make([]byte, 4<<20)
@@ -281,12 +309,16 @@ func TestBackupThatDoesNotFitIsRefusedBeforeAnyWrite(t *testing.T) {
 		require.NoError(c.t, c.kv.Raw().Put(c.ctx, []byte("zeros"), make([]byte, 4<<20)))
 		c.mustBackUp()
 		c.deleteAll()
+
+		// leaveRoom sets the free space of the disk so that mib MiB are left for a restore. The
+		// store subtracts its reserve and what its engine needs, so leaveRoom first measures that.
 		leaveRoom := func(mib uint64) {
-			c.machines[0].setFree(500)
+			const plentyMiB = 500
+			c.machines[0].setFree(plentyMiB)
 			time.Sleep(noticeLimit) // the engine compacts
 			const reserveMiB = 64
 			availableMiB := c.machines[0].node().space.last.Load().Available >> 20
-			neededMiB := 500 - availableMiB // by the engine, for the data that it has accepted
+			neededMiB := plentyMiB - availableMiB // by the engine, for the data that it has accepted
 			c.machines[0].setFree(neededMiB + reserveMiB + mib)
 			time.Sleep(5 * time.Second)
 		}
@@ -294,12 +326,15 @@ func TestBackupThatDoesNotFitIsRefusedBeforeAnyWrite(t *testing.T) {
 		c.assertRestoreIsRefused("make room, or add stores; nothing was written")
 		assert.False(c.t, c.health().Has(cluster.UnfinishedRestore))
 
+		// Now the restore begins, and runs until the test interrupts it.
 		leaveRoom(6)
 		err := c.interrupted(20, c.job.Restore)
 		assert.ErrorIs(c.t, err, context.Canceled, "zeros take no room")
 	})
 }
 
+// A restore is interrupted. Before it continues, another client writes a key that is not in the
+// backup. The restore must fail until that key is deleted.
 func TestRestoreThatMeetsAForeignKeySaysToDeleteIt(t *testing.T) {
 	withBackupCluster(t, 1, func(c *backupCluster) {
 		m := c.mustBackUp()

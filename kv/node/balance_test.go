@@ -1,4 +1,5 @@
-// Stores execute what the balancer decides about merges, leaders and hot regions.
+// Tests that stores execute what the scheduler's balancer decides about merges, leaders and hot
+// regions. They run in real time.
 
 package node
 
@@ -20,17 +21,20 @@ import (
 
 var hotFlag = flag.Bool("hot", false, "run the tests of hot regions, which wait for several heartbeats")
 
-// balanceLimit includes the minute for which the balancer leaves a region alone after an election.
+// balanceLimit bounds the wait for the balancer. It includes the minute for which the balancer
+// leaves a region alone after an election.
 const balanceLimit = 5 * time.Minute
 
+// balancedCluster is a scheduler with its balancer, and the stores that a test adds.
 type balancedCluster struct {
 	t      *testing.T
 	cfg    Config
 	server *scheduler.Server
-	pd     *client.Client
+	pd     *client.Client // a client of the scheduler
 }
 
-// startBalanced starts a store with one region for each of the keys 0, 1, 2 and so on.
+// startBalanced starts a scheduler and one store with the given number of regions. The regions are
+// split at the keys "1", "2" and so on.
 func startBalanced(t *testing.T, opts balance.Options, regions int) *balancedCluster {
 	t.Helper()
 	server, addr := startSchedulerWith(t, opts)
@@ -43,17 +47,19 @@ func startBalanced(t *testing.T, opts balance.Options, regions int) *balancedClu
 		keys = append(keys, fmt.Append(nil, i))
 	}
 	require.Eventually(t, func() bool {
-		_, done, _ := c.pd.SplitRegions(step(t), keys)
-		return done == 100 // percent
+		_, percentDone, _ := c.pd.SplitRegions(step(t), keys)
+		return percentDone == 100
 	}, stepLimit, 10*time.Millisecond)
 	return c
 }
 
+// addStore starts one more store, and returns its ID.
 func (c *balancedCluster) addStore() uint64 {
 	c.cfg.DataDir = c.t.TempDir()
 	return start(c.t, c.cfg).StoreID()
 }
 
+// await waits until isDone accepts the scheduler's list of regions.
 func (c *balancedCluster) await(what string, isDone func([]client.RegionInfo) bool) {
 	c.t.Helper()
 	require.Eventually(c.t, func() bool {
@@ -62,6 +68,7 @@ func (c *balancedCluster) await(what string, isDone func([]client.RegionInfo) bo
 	}, balanceLimit, 50*time.Millisecond, what)
 }
 
+// keyOfRegion returns a key in region i of startBalanced, counted from 0.
 func keyOfRegion(i int) []byte { return fmt.Appendf(nil, "%d-key", i) }
 
 func TestSmallRegionsOfTwoStoresMerge(t *testing.T) {
@@ -73,7 +80,7 @@ func TestSmallRegionsOfTwoStoresMerge(t *testing.T) {
 			stepLimit, time.Millisecond)
 	}
 	c.await("one region", func(regions []client.RegionInfo) bool {
-		return regions[0].Region.Range.Equal(region.Range{})
+		return regions[0].Region.Range.Equal(region.Range{}) // the range of all keys
 	})
 	for i := range 4 {
 		value, _, err := kv.Get(step(t), keyOfRegion(i))
@@ -96,8 +103,9 @@ func TestLeadersFollowThePolicyOfAStore(t *testing.T) {
 	})
 }
 
-// Two regions are too few for a move that evens out bytes or leaders. So only their load can make
-// the balancer separate them.
+// Two regions start on the same store, and both get heavy load. With only two regions, the balancer
+// has no reason to even out bytes or numbers of leaders. So if the leaders end up on different
+// stores, the load has caused that.
 func TestHotRegionsMoveApart(t *testing.T) {
 	if !*hotFlag {
 		t.Skip("takes a minute: make stress NAME=placement")

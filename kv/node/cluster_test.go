@@ -1,4 +1,4 @@
-// Clusters of nodes in one process.
+// Tests of clusters whose nodes run in one process, in real time, with real sockets and files.
 
 package node
 
@@ -26,6 +26,7 @@ func startCluster(t *testing.T, stores int) []*Node {
 	return startStores(t, startScheduler(t), stores)
 }
 
+// startStores is startCluster for a scheduler that already runs at the given address.
 func startStores(t *testing.T, scheduler string, stores int) (nodes []*Node) {
 	t.Helper()
 	cfg := config(t)
@@ -42,9 +43,12 @@ func startStores(t *testing.T, scheduler string, stores int) (nodes []*Node) {
 func transferLeader(t *testing.T, to *Node) {
 	t.Helper()
 	regions := admin.Regions{Scheduler: schedulerClient(t, to.SchedulerAddr())}
-	require.NoError(t, regions.TransferLeader(step(t), 1, to.StoreID()))
+	const firstRegion = 1
+	require.NoError(t, regions.TransferLeader(step(t), firstRegion, to.StoreID()))
 }
 
+// Store 3 loses its data. A new store joins, and the operator drains store 3. The new store must
+// then have all data and a vote.
 func TestLostStoreIsReplaced(t *testing.T) {
 	nodes := startCluster(t, 3)
 	kv := connect(t, nodes[0].SchedulerAddr())
@@ -72,6 +76,8 @@ func TestLostStoreIsReplaced(t *testing.T) {
 	}
 }
 
+// While store 3 is offline, its replica moves to a new store. When store 3 comes back with its old
+// data, it must delete its replica.
 func TestPeerThatWasRemovedWhileOfflineIsDestroyed(t *testing.T) {
 	nodes := startCluster(t, 3)
 	transferLeader(t, nodes[0])
@@ -97,16 +103,17 @@ func TestDamagedLogSaysHowToReplaceTheStore(t *testing.T) {
 	segment := filepath.Join(n.dir.Raft(), "0000000001.raftlog")
 	content, err := os.ReadFile(segment)
 	require.NoError(t, err)
-	content[200]++
+	content[200]++ // in an early record, so that the damage can't pass for a torn last write
 	require.NoError(t, os.WriteFile(segment, content, 0o644))
 	_, err = Start(step(t), n.cfg)
 	assert.ErrorContains(t, err, segment+" is damaged")
 	assert.ErrorContains(t, err, ReplaceAdvice)
 }
 
-// counter reads a metric.
+// counter returns the value of a metric of n. name includes the labels.
 func counter(t *testing.T, n *Node, name string) float64 {
 	t.Helper()
+	// The metric has a line such as: tinykv_store_refused_total{reason="bad_message"} 3
 	line := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(name) + ` (\S+)$`)
 	found := line.FindStringSubmatch(get(t, n, "/metrics"))
 	require.NotNil(t, found, name)
@@ -115,6 +122,9 @@ func counter(t *testing.T, n *Node, name string) float64 {
 	return value
 }
 
+// The test connects to a follower as if it were store 9, and sends forged Raft messages. Each case
+// changes the template below. The follower must count the message in the case's metric of refusals,
+// and must not adopt a forged term.
 func TestMessagesThatNoPeerSentAreRefused(t *testing.T) {
 	nodes := startCluster(t, 3)
 	n := nodes[1]
@@ -141,7 +151,9 @@ func TestMessagesThatNoPeerSentAreRefused(t *testing.T) {
 				m.Term += 1000
 			}},
 	} {
-		hello := &storepb.Hello{ClusterId: n.ClusterID(), FromStore: 9, ToStore: n.StoreID(), Version: 2}
+		// The template is a heartbeat in the name of peer 1, the leader of region 1.
+		const protocolVersion = 2
+		hello := &storepb.Hello{ClusterId: n.ClusterID(), FromStore: 9, ToStore: n.StoreID(), Version: protocolVersion}
 		message := &storepb.Message{
 			RegionId: 1,
 			FromPeer: 1,
@@ -152,6 +164,7 @@ func TestMessagesThatNoPeerSentAreRefused(t *testing.T) {
 			Term:     before.Term,
 		}
 		c.change(hello, message)
+
 		count := counter(t, n, c.counter)
 		stream, err := storepb.NewStoreClient(conn).Raft(step(t))
 		require.NoError(t, err)
@@ -159,6 +172,7 @@ func TestMessagesThatNoPeerSentAreRefused(t *testing.T) {
 		_, _ = stream.CloseAndRecv()
 		isCounted := func() bool { return counter(t, n, c.counter) > count }
 		assert.Eventually(t, isCounted, stepLimit, 20*time.Millisecond, c.name)
-		assert.Less(t, statusOf(t, n).Regions[0].Term, before.Term+1000, c.name) // an election may have come in between
+		// A real election may have raised the term a little, but not by 1000.
+		assert.Less(t, statusOf(t, n).Regions[0].Term, before.Term+1000, c.name)
 	}
 }

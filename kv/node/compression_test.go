@@ -1,3 +1,5 @@
+// A test that Config.Compression reduces the traffic between stores.
+
 package node
 
 import (
@@ -12,20 +14,25 @@ import (
 	"tinykv/scheduler/balance"
 )
 
-// traffic is the bytes that stores have sent to each other.
+// traffic is the bytes that stores have sent to each other in each phase of measureTraffic.
 type traffic struct{ idle, puts, snapshot int }
 
-// measureTraffic writes values that are JSON, while one store is down, so that it needs a snapshot.
+// measureTraffic runs a cluster of three stores through three phases. First the cluster is idle.
+// Then a client puts JSON values, which compress well, while one store is down. Finally that store
+// returns. It needs a snapshot, because the others keep only 16 log entries.
 func measureTraffic(t *testing.T, compression string) (sent traffic) {
 	inVirtualTime(t, 1, func(c *virtualCluster) {
 		c.start(3, Config{Compression: compression, LogEntries: 16}, balance.Options{})
 		kv, _ := c.connect("10.0.2.1", client.Options{})
+		// during returns the bytes that the stores send to each other while f runs.
 		during := func(f func()) int {
-			before := c.network.bytesBetween("10.0.1.")
+			const stores = "10.0.1." // the prefix of their addresses
+			before := c.network.bytesBetween(stores)
 			f()
-			return c.network.bytesBetween("10.0.1.") - before
+			return c.network.bytesBetween(stores) - before
 		}
 		sent.idle = during(func() { time.Sleep(10 * time.Second) })
+
 		c.machines[2].takeDown(time.Minute, (*process).terminate)
 		time.Sleep(10 * time.Second)
 		random := c.newRandom()
@@ -39,7 +46,8 @@ func measureTraffic(t *testing.T, compression string) (sent traffic) {
 				require.NoError(t, kv.Raw().Put(c.ctx, fmt.Append(nil, "order", i), value))
 			}
 		})
-		time.Sleep(45 * time.Second)
+
+		time.Sleep(45 * time.Second) // until shortly before the store's minute of downtime ends
 		sent.snapshot = during(c.awaitConvergence)
 	})
 	return sent

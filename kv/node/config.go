@@ -1,4 +1,5 @@
-// Config, and what Start refuses before it opens a port or looks at the disk.
+// The configuration of a node, its defaults, and the checks that Start makes before it opens a port
+// or looks at the disk.
 
 package node
 
@@ -26,7 +27,8 @@ type Config struct {
 	Engine  string // one of open.Names; "" means open.Default
 
 	// Addr, StatusAddr and SchedulerAddr are the addresses to listen on, host:port. Port 0 means
-	// any free port. The defaults of the last two are the ports 20180 and 2379 on the host of Addr.
+	// any free port. By default, StatusAddr is port 20180 and SchedulerAddr is port 2379, both on
+	// the host of Addr.
 	Addr       string
 	StatusAddr string
 
@@ -36,7 +38,7 @@ type Config struct {
 	// AllowedHosts are further names by which HTTP clients reach the node.
 	AllowedHosts []string
 
-	TLS *security.TLS // secures all connections; nil: plain ones
+	TLS *security.TLS // secures all connections; if nil, they are not encrypted
 
 	// Schedulers are the addresses of the cluster's scheduler. Without any, the node is a
 	// standalone store: a cluster of its own, without replicas, whose scheduler listens on
@@ -47,7 +49,7 @@ type Config struct {
 	// the scheduler decides.
 	API client.API
 
-	SweepInterval time.Duration // between two removals of expired pairs from the disk; 0: none
+	SweepInterval time.Duration // how often expired pairs are removed from the disk; 0: never
 	GCLifeTime    time.Duration // how long old versions are kept, unless the cluster has TiDB; 0: DefaultGCLifeTime
 	Version       string        // the version of the program, for the status page
 	Logger        *slog.Logger  // nil: no log
@@ -55,7 +57,8 @@ type Config struct {
 	// The rest is for a store of a cluster.
 
 	Labels map[string]string // where the store is, such as zone: eu1
-	// Raft's tick: a heartbeat per tick, an election after 10 to 19 ticks without one; 0: 100 ms
+	// TickInterval is Raft's tick; 0 means 100 ms. A leader sends a heartbeat in each tick. A
+	// follower starts an election after 10 to 19 ticks without a heartbeat.
 	TickInterval time.Duration
 	ReadMode     raft.ReadMode // how the leader makes sure that it still leads before it answers a read
 	LogEntries   uint64        // entries that a region's log may have before it is compacted; 0: 65536
@@ -65,14 +68,15 @@ type Config struct {
 	Faults       bool          // let the status page cut the connections to other stores, and set fail points
 
 	// A region with more than RegionMaxSize bytes or RegionMaxKeys keys splits into parts of about
-	// RegionSplitSize bytes, or a proportional number of keys. For 0 the defaults are 144 MiB,
-	// 1,440,000, and two thirds of RegionMaxSize, as in TiKV.
+	// RegionSplitSize bytes, or a proportional number of keys. A field that is 0 gets TiKV's
+	// default: 144 MiB for RegionMaxSize, 1,440,000 for RegionMaxKeys, and two thirds of
+	// RegionMaxSize for RegionSplitSize.
 	RegionMaxSize, RegionMaxKeys, RegionSplitSize uint64
 	// A region with RegionSplitQPS requests per second, and many more than other regions, splits in
 	// two. 0: no region splits by load.
 	RegionSplitQPS uint64
 
-	system system // tests replace it
+	system system // the node's access to the operating system; tests replace it
 }
 
 const (
@@ -117,9 +121,9 @@ func (c *Config) splitLimits() splitLimits {
 // standalone reports whether the node is a cluster of its own.
 func (c *Config) standalone() bool { return len(c.Schedulers) == 0 }
 
-// hosts returns the names that the HTTP server at addr answers to.
+// hosts returns the host names for which the HTTP server at addr accepts requests.
 func (c *Config) hosts(addr string) []string {
-	host, _, _ := net.SplitHostPort(addr) // check has accepted it
+	host, _, _ := net.SplitHostPort(addr) // no error, because the method check has accepted addr
 	return append([]string{host, cmp.Or(c.AdvertiseHost, host)}, c.AllowedHosts...)
 }
 
@@ -128,7 +132,7 @@ func (c *Config) check() error {
 	if c.DataDir == "" {
 		return errors.New("no data directory: set --data-dir")
 	}
-	if _, err := c.tuning(); err != nil {
+	if _, err := c.tuning(); err != nil { // it checks the names in With and Without
 		return err
 	}
 	if err := open.Check(c.Engine); err != nil {
@@ -154,6 +158,7 @@ func (c *Config) check() error {
 	return c.checkAddresses()
 }
 
+// checkAddresses checks the form of the addresses that the node dials and listens on.
 func (c *Config) checkAddresses() error {
 	for _, addr := range c.Schedulers {
 		if err := listener.CheckDialable(addr); err != nil {

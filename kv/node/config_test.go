@@ -1,3 +1,5 @@
+// Tests of Config, and of the errors that Start returns.
+
 package node
 
 import (
@@ -14,6 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// Each case changes a valid configuration that listens on 127.0.0.1. Start must fail with an error
+// that contains the case's text says, before it creates the data directory.
 func TestConfigThatCannotWorkIsRefused(t *testing.T) {
 	for _, c := range []struct {
 		name, says string
@@ -26,7 +30,7 @@ func TestConfigThatCannotWorkIsRefused(t *testing.T) {
 			c.Schedulers = []string{"a:1"}
 		}},
 		{"negative interval", "--sweep-interval", func(c *Config) { c.SweepInterval = -time.Minute }},
-		{"short tick", "use 1ms to 10s", func(c *Config) { c.TickInterval = 1 }},
+		{"short tick", "use 1ms to 10s", func(c *Config) { c.TickInterval = time.Nanosecond }},
 		{"parts larger than regions", "--region-split-size", func(c *Config) {
 			c.RegionMaxSize = 10
 			c.RegionSplitSize = 11
@@ -82,6 +86,8 @@ func TestOtherAddressesFollowTheHostOfTheFirst(t *testing.T) {
 	assert.Equal(t, "0.0.0.0:2379", cfg.SchedulerAddr)
 }
 
+// The data directory is a newly formatted volume, which has only lost+found. Start is canceled
+// before it can reach a scheduler. It must remove the files that it has created, and nothing else.
 func TestFailedStartLeavesANewVolumeAsItWas(t *testing.T) {
 	cfg := config(t)
 	cfg.Schedulers = []string{"127.0.0.1:1"}

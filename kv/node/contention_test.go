@@ -1,4 +1,5 @@
-// What transactions on hot keys cost, counted in virtual time.
+// A test of what transactions on hot keys cost, in virtual time. With brief lock waits, a request
+// that meets a lock waits in the store for a moment, instead of returning the lock to its client.
 // doc/optimizations/brief-lock-waits.md has the figures.
 
 package node
@@ -28,7 +29,7 @@ func TestBriefWaitsSaveRequests(t *testing.T) {
 	if testing.Short() {
 		t.Skip("long: ten seconds of processor time")
 	}
-	off := updateHotKeys(t, briefLockWaits)
+	off := updateHotKeys(t, briefLockWaits) // without the optimization
 	on := updateHotKeys(t)
 	for _, what := range slices.Sorted(maps.Keys(off)) {
 		t.Logf("%-16s for each commit: %5.2f without, %5.2f with", what, off[what], on[what])
@@ -37,9 +38,12 @@ func TestBriefWaitsSaveRequests(t *testing.T) {
 	assert.Less(t, on["requests"], off["requests"], "requests")
 }
 
-// updateHotKeys lets 64 clients update four zipfian keys in two regions, as BenchmarkTransactions
-// does. It returns the requests by method, the aborts, the log entries and the milliseconds, each
-// divided by the number of commits.
+// updateHotKeys lets 64 clients run transactions that each update four keys in two regions, as
+// BenchmarkTransactions does. The keys have a Zipf distribution, so a few of them are hot. The
+// argument without names the optimizations to turn off.
+//
+// updateHotKeys returns the requests by method, the aborts, the log entries and the milliseconds,
+// each divided by the number of commits.
 func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
 	var mu sync.Mutex
 	counts := map[string]float64{}
@@ -62,7 +66,9 @@ func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
 		}
 		return invoke(ctx, method, req, reply, conn, opts...)
 	}
+
 	inVirtualTime(t, 1, func(c *virtualCluster) {
+		// Start three stores with two regions: keys that begin with a, and keys that begin with b.
 		c.network.maxDelay = 4 * time.Millisecond
 		c.start(3, Config{Without: without}, balance.Options{})
 		kv, _ := c.connect("10.0.2.1", client.Options{
@@ -71,12 +77,15 @@ func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
 		created, _, err := kv.Scheduler().SplitRegions(c.ctx, [][]byte{mvcc.NewKey([]byte("b"))})
 		require.NoError(c.t, err)
 		require.Len(c.t, created, 1)
+		// entries returns how many entries were appended to the logs of both regions so far.
 		entries := func() (n int64) {
 			for _, v := range c.machines[0].store().Views() {
 				n += int64(v.Last)
 			}
 			return n
 		}
+
+		// Let the cluster settle, and warm up with one transaction on both regions.
 		time.Sleep(5 * time.Second)
 		require.NoError(c.t, kv.Run(c.ctx, func(x *client.Txn) error {
 			require.NoError(c.t, x.Set([]byte("a"), nil))
@@ -87,7 +96,8 @@ func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
 		begun := time.Now()
 		var clients sync.WaitGroup
 		for range 64 {
-			zipf := rand.NewZipf(c.newRandom(), 1.01, 1, 5000)
+			const exponent, offset, maxKey = 1.01, 1, 5000
+			zipf := rand.NewZipf(c.newRandom(), exponent, offset, maxKey)
 			clients.Go(func() {
 				for range 20 {
 					err := kv.RunWith(c.ctx, client.RunOptions{Attempts: 1}, func(x *client.Txn) error {
@@ -103,9 +113,10 @@ func updateHotKeys(t *testing.T, without ...string) map[string]float64 {
 		}
 		clients.Wait()
 		count("ms", time.Since(begun).Milliseconds())
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // the last commits release their locks in the background
 		count("log entries", entries()-before)
 	})
+
 	commits := counts["commits"]
 	delete(counts, "commits")
 	for what := range counts {

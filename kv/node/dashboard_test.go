@@ -1,3 +1,6 @@
+// A test that each query of the Grafana dashboard doc/grafana.json uses metrics and labels that a
+// running cluster really exports.
+
 package node
 
 import (
@@ -17,11 +20,14 @@ import (
 )
 
 var (
-	// selector matches a metric in a query, and its label matchers. The name of a function is
-	// followed by a parenthesis.
-	selector     = regexp.MustCompile(`\b([a-z]+_\w+)(\{.*?\}|[^\w(]|$)`)
+	// selector matches a metric in a query, such as a_total{type="get"}. Group 1 is the name, and
+	// group 2 has the label matchers, if any. A name before a parenthesis is a function, and
+	// doesn't match.
+	selector = regexp.MustCompile(`\b([a-z]+_\w+)(\{.*?\}|[^\w(]|$)`)
+	// labelMatcher matches type="get" or type=~"get|put". The groups are the label and the value.
 	labelMatcher = regexp.MustCompile(`(\w+)=~?"(.*?)"`)
-	legendLabel  = regexp.MustCompile(`\{\{(\w+)\}\}`)
+	// legendLabel matches {{type}} in the legend of a panel. The group is the label.
+	legendLabel = regexp.MustCompile(`\{\{(\w+)\}\}`)
 )
 
 // clusterMetrics returns the lines of /metrics of a scheduler and of three stores that have served
@@ -39,7 +45,7 @@ func clusterMetrics(t *testing.T) []string {
 	t.Cleanup(func() { _ = s.Close(step(t)) })
 	nodes := startStores(t, addr, 3)
 	put(t, connect(t, addr), "k", "v")
-	text := get(t, &Node{statusAddr: addr}, "/metrics")
+	text := get(t, &Node{statusAddr: addr}, "/metrics") // the scheduler's page; get needs only an address
 	for _, n := range nodes {
 		text += get(t, n, "/metrics")
 	}
@@ -59,12 +65,14 @@ func TestDashboardShowsMetricsThatExist(t *testing.T) {
 	require.NotEmpty(t, dashboard.Panels)
 	all := clusterMetrics(t)
 	for _, panel := range dashboard.Panels {
+		// A row is a heading, and has no queries. Every other panel must have some.
 		assert.Equal(t, panel.Type == "row", len(panel.Targets) == 0, panel.Title)
 		for _, query := range panel.Targets {
 			metrics := selector.FindAllStringSubmatch(query.Expr, -1)
 			assert.NotEmpty(t, metrics, panel.Title)
 			for _, metric := range metrics {
-				series := seriesOf(all, metric[1], metric[2], query.LegendFormat)
+				name, matchers := metric[1], metric[2]
+				series := seriesOf(all, name, matchers, query.LegendFormat)
 				assert.NotEmpty(t, series, "%s: no process has %s with the labels of %q",
 					panel.Title, metric[0], query.LegendFormat)
 			}
@@ -75,6 +83,7 @@ func TestDashboardShowsMetricsThatExist(t *testing.T) {
 // seriesOf returns the lines of a metric that fit the label matchers, and have the labels that the
 // legend shows.
 func seriesOf(lines []string, metric, matchers, legend string) []string {
+	// A line looks like `a_total{type="get"} 3`, or like `a_total 3` without labels.
 	series := matching(lines, "^"+metric+"[{ ]")
 	for _, matcher := range labelMatcher.FindAllStringSubmatch(matchers, -1) {
 		label, value := matcher[1], matcher[2]
@@ -88,6 +97,7 @@ func seriesOf(lines []string, metric, matchers, legend string) []string {
 	return series
 }
 
+// matching returns the lines that match a regular expression.
 func matching(lines []string, pattern string) []string {
 	wanted := regexp.MustCompile(pattern)
 	return slices.DeleteFunc(slices.Clone(lines), func(line string) bool { return !wanted.MatchString(line) })

@@ -1,4 +1,5 @@
-// Diagnostics of a store of a cluster, on its status address. Package admin sends these requests.
+// The HTTP requests for diagnostics that a store in a cluster serves on its status address. Package
+// admin sends them.
 //
 //	POST /check?region=7         start a consistency check of region 7, which this store leads;
 //	                             /status has the checksums
@@ -6,8 +7,8 @@
 //	POST /faults/heal?store=2    with Config.Faults: restore it
 //	GET /fail, PUT /fail/NAME    with Config.Faults: list the fail points, give one an action (package failpoint)
 //
-// No request here changes a region, its members or its leader: only the scheduler's orders do
-// (replicas.go).
+// No request here changes a region, its members or its leader. A store makes such changes when the
+// scheduler orders them (replicas.go).
 
 package node
 
@@ -24,7 +25,7 @@ import (
 
 func (s *replicatedStore) registerDiagnostics(page *http.ServeMux) {
 	page.HandleFunc("POST /check", withID("region", s.CheckConsistency))
-	if s.failPoints != nil {
+	if s.failPoints != nil { // only with Config.Faults
 		s.failPoints.Register(page)
 		cut := func(_ context.Context, id uint64) error {
 			s.transport.Cut(id)
@@ -39,7 +40,8 @@ func (s *replicatedStore) registerDiagnostics(page *http.ServeMux) {
 	}
 }
 
-// withID handles a request that has an id in the parameter name.
+// withID returns a handler that parses the URL parameter with the given name as an id, and passes
+// the id to handle. For example, withID("region", f) serves ?region=7.
 func withID(name string, handle func(ctx context.Context, id uint64) error) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		id, err := strconv.ParseUint(r.FormValue(name), 10, 64)
@@ -63,7 +65,8 @@ func httpStatus(err error) int {
 		busy      *region.BusyError
 		changed   *region.EpochNotMatchError
 	)
-	if errors.As(err, &notLeader) || errors.As(err, &notFound) || errors.As(err, &busy) || errors.As(err, &changed) {
+	switch {
+	case errors.As(err, &notLeader), errors.As(err, &notFound), errors.As(err, &busy), errors.As(err, &changed):
 		return http.StatusServiceUnavailable
 	}
 	return http.StatusConflict

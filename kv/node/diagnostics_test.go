@@ -1,4 +1,5 @@
-// The status address, and the rule that only the scheduler changes regions.
+// Tests of the rule that only the scheduler changes regions. In particular, the status address has
+// no request that changes one.
 
 package node
 
@@ -38,10 +39,11 @@ func TestStatusAddressTakesOnlyDiagnostics(t *testing.T) {
 	}
 }
 
-// A list of paths can't know a new one. So this test reads the package, and finds every function
-// that can start a change.
+// The test above tries a fixed list of paths, so it would miss a new request that changes a region.
+// This test parses the source of the package instead. It finds every function that uses a method
+// that changes a region, and compares these functions with the permitted ones.
 func TestOnlyOrdersOfTheSchedulerChangeRegions(t *testing.T) {
-	want := map[string][]string{ // the functions that may use a method
+	want := map[string][]string{ // for each method: the functions that may use it, sorted
 		"ChangePeer":     {"executeOnce"},
 		"ReplaceVoter":   {"executeOnce"},
 		"TransferLeader": {"executeOnce"},
@@ -60,11 +62,12 @@ func TestOnlyOrdersOfTheSchedulerChangeRegions(t *testing.T) {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
 		require.NoError(t, err)
 		for _, decl := range file.Decls {
-			user := name
+			user := name // outside of a function, the file counts as the user
 			if f, ok := decl.(*ast.FuncDecl); ok {
 				user = f.Name.Name
 			}
 			for node := range ast.Preorder(decl) {
+				// A use is an expression such as x.ChangePeer.
 				if use, ok := node.(*ast.SelectorExpr); ok && want[use.Sel.Name] != nil {
 					got[use.Sel.Name] = append(got[use.Sel.Name], user)
 				}

@@ -26,6 +26,7 @@ var (
 	stallDesc = engineDesc("stall_micro_seconds", "How long writes have waited for flushes and compactions.")
 )
 
+// engineDesc describes a metric of an engine. The metric's first label is db, the engine's name.
 func engineDesc(name, help string, labels ...string) *prometheus.Desc {
 	return prometheus.NewDesc("tikv_engine_"+name, help, append([]string{"db"}, labels...), nil)
 }
@@ -35,7 +36,7 @@ type diskMetrics struct {
 	system   system
 	dir      string
 	engines  map[string]engine.Engine // by the label db: kv for the data, raft for the log
-	segments *segment.Log             // nil unless the log is in segments
+	segments *segment.Log             // the raft log, if it is kept in segment files instead of an engine; or nil
 }
 
 // Describe implements prometheus.Collector.
@@ -49,10 +50,12 @@ func (m diskMetrics) Collect(c chan<- prometheus.Metric) {
 	counter := func(d *prometheus.Desc, value uint64, labels ...string) {
 		c <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(value), labels...)
 	}
+
 	capacity, available := m.system.diskSpace(m.dir)
 	gauge(storeSizeDesc, capacity, "capacity")
 	gauge(storeSizeDesc, available, "available")
-	used := uint64(0)
+
+	used := uint64(0) // the bytes of the raft log and of all engines
 	if m.segments != nil {
 		used = m.segments.DiskBytes()
 		gauge(engineSizeDesc, used, "raft")
@@ -64,7 +67,7 @@ func (m diskMetrics) Collect(c chan<- prometheus.Metric) {
 		}
 		s, err := p.Stats()
 		if err != nil {
-			return // the store stops
+			return // the engine is closed, because the store is stopping
 		}
 		used += s.DiskBytes
 		gauge(engineSizeDesc, s.DiskBytes, db)

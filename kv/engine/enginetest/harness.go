@@ -1,4 +1,5 @@
-// Harness: calls of an engine, and their record, which a failure shows.
+// The Harness makes calls to an engine and records each call as a line of text, a step. When a
+// check fails, the report shows the last steps.
 
 package enginetest
 
@@ -18,14 +19,14 @@ import (
 // test.
 type Harness struct {
 	Engine engine.Engine // nil while the engine is closed
-	Rule   explain.Rule  // the rule that the next failure breaks
+	Rule   explain.Rule  // the rule that the report of a failure names
 	Dir    string        // the directory of the engine
 
 	t         testing.TB
 	suite     Suite
-	steps     []string
-	snapshots int // counts the snapshots, to name them
-	iterators int // counts the iterators, to name them
+	steps     []string // the recorded calls
+	snapshots int      // counts the snapshots, to name them
+	iterators int      // counts the iterators, to name them
 }
 
 // start opens the engine, and closes it at the end of the test.
@@ -94,8 +95,9 @@ func (h *Harness) awaitClose(result <-chan error) {
 	}
 }
 
-// closeAtEnd closes what the test left open. It reports a failure without ending the test, so it
-// hides no panic.
+// closeAtEnd calls closeIt for an engine or a snapshot that the test has left open. It runs in a
+// cleanup function, perhaps during a panic. So it reports a failure with Error, because Fatal would
+// hide that panic.
 func (h *Harness) closeAtEnd(step string, closeIt func() error) {
 	h.t.Helper()
 	h.Step("%s", step)
@@ -126,7 +128,8 @@ func (h *Harness) Step(format string, args ...any) {
 	}
 }
 
-// Fail ends the test: the last call broke h.Rule.
+// Fail ends the test, and reports that the last call broke h.Rule. want and got describe the
+// expected and the actual result.
 func (h *Harness) Fail(want, got string, notes ...string) {
 	h.t.Helper()
 	h.Rule.Broken(h.t, h.lastSteps(), want, got, notes...)

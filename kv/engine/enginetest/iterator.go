@@ -100,7 +100,9 @@ func (w *Iterator) WantPair(moved bool, key, value string) {
 // WantNoPair checks that the last move, which returned moved, ended on no pair, without an error.
 func (w *Iterator) WantNoPair(moved bool) {
 	w.h.t.Helper()
-	if moved || w.Raw.Valid() || w.Raw.Key() != nil || w.Raw.Value() != nil || w.Raw.Err() != nil {
+	onPair := moved || w.Raw.Valid()
+	showsPair := onPair || w.Raw.Key() != nil || w.Raw.Value() != nil
+	if showsPair || w.Raw.Err() != nil {
 		w.h.Fail("false, on no pair: Valid() false, Key() and Value() nil, Err() nil", w.Describe(moved))
 	}
 }
@@ -118,6 +120,7 @@ func (w *Iterator) wantAt(moved bool, pairs []Pair, at int) {
 // wantSnapshotClosed checks an iterator whose snapshot is closed.
 func (w *Iterator) wantSnapshotClosed() {
 	w.h.t.Helper()
+	// Try each kind of move, until one of them wrongly succeeds.
 	moved := w.Raw.Valid() || w.Next() || w.Prev() || w.First() || w.Last()
 	if moved || w.Raw.Valid() || !errors.Is(w.Raw.Err(), engine.ErrClosed) {
 		w.h.Fail("false, and Err() is engine.ErrClosed: the snapshot is closed", w.Describe(moved))
@@ -135,12 +138,14 @@ func (w *Iterator) Describe(moved bool) string {
 	return fmt.Sprintf("%v, with Valid() %v, on the pair %s = %s, %s", moved, w.Raw.Valid(), key, value, err)
 }
 
-// collect copies the pairs that start and move reach. It stops early if there are far more pairs
-// than expected.
+// collect calls start, then calls move until that returns false, and returns copies of the pairs on
+// the way. It stops early if there are far more pairs than expected, because a faulty iterator may
+// never end.
 func (w *Iterator) collect(start, move func() bool, expected int) []Pair {
 	w.h.t.Helper()
+	const maxSurplus = 20
 	var got []Pair
-	for ok := start(); ok && len(got) < expected+20; ok = move() {
+	for ok := start(); ok && len(got) < expected+maxSurplus; ok = move() {
 		got = append(got, Pair{string(w.Raw.Key()), string(w.Raw.Value())})
 	}
 	w.h.wantNoError(w.Raw.Err())

@@ -1,4 +1,8 @@
 // Cases about iterators: ranges, order, seeks, and changes of direction.
+//
+// s.Iterator(cf, lower, upper) opens an iterator over [lower, upper), where "" is no bound. A line
+// such as w.WantPair(w.Next(), "d", "4") makes a move, and checks that it ends on the key d with
+// the value 4.
 
 package enginetest
 
@@ -13,8 +17,8 @@ import (
 // fourValues has the pairs that fourPairs writes.
 var fourValues = map[string]string{"b": "2", "d": "4", "f": "6", "h": "8"}
 
-// fourPairs returns a snapshot with the keys b, d, f and h in the column family lock. The
-// neighbouring column families have other pairs.
+// fourPairs returns a snapshot with the pairs b=2, d=4, f=6 and h=8 in the column family lock. The
+// neighbouring column families have other pairs: default has c and z, and write has a and g.
 func (suite Suite) fourPairs(t *testing.T, rule explain.Rule) *Snapshot {
 	t.Helper()
 	h := suite.Begin(t, rule)
@@ -36,7 +40,8 @@ func (suite Suite) fourPairs(t *testing.T, rule explain.Rule) *Snapshot {
 func (suite Suite) TestNewIteratorIsOnNoPair(t *testing.T) {
 	s := suite.fourPairs(t, IteratorPosition)
 	w := s.Iterator(engine.Lock, "", "")
-	w.WantNoPair(false)
+	const moved = false // no move was made, so only the state of the iterator is checked
+	w.WantNoPair(moved)
 	w.Close()
 }
 
@@ -45,7 +50,7 @@ func (suite Suite) TestSeekForward(t *testing.T) {
 	w := s.Iterator(engine.Lock, "c", "h")
 	w.WantPair(w.First(), "d", "4")
 	w.WantPair(w.SeekGE("e"), "f", "6")
-	w.WantNoPair(w.SeekGE("g"))
+	w.WantNoPair(w.SeekGE("g")) // h is outside the range
 	w.Close()
 }
 
@@ -89,6 +94,8 @@ func (suite Suite) TestIteratorYieldsItsRange(t *testing.T) {
 	}
 }
 
+// TestReverseIteration walks backwards over a range in which each key has an older version, and
+// every third key is deleted.
 func (suite Suite) TestReverseIteration(t *testing.T) {
 	h := suite.Begin(t, IteratorComplete)
 	var want []Pair
@@ -104,6 +111,8 @@ func (suite Suite) TestReverseIteration(t *testing.T) {
 	}
 	s := h.Snapshot()
 	w := s.Iterator(engine.Lock, "010", "140")
+
+	// want[at] is the pair that the iterator must reach next. It begins as the last pair below 140.
 	at := len(want) - 1
 	for want[at].Key >= "140" {
 		at--
@@ -112,13 +121,17 @@ func (suite Suite) TestReverseIteration(t *testing.T) {
 		w.WantPair(ok, want[at].Key, want[at].Value)
 		at--
 	}
-	if want[at+1].Key < "010" || want[at].Key >= "010" {
+	wentTooFar := want[at+1].Key < "010"
+	endedEarly := want[at].Key >= "010"
+	if wentTooFar || endedEarly {
 		h.Fail("the iterator ends at the first key >= \"010\"", fmt.Sprintf("it ended after %q", want[at+1].Key))
 	}
 	w.WantNoPair(w.Raw.Valid())
 	w.Close()
 }
 
+// TestSeekPosition seeks many keys in many ranges, in both directions, and compares each result
+// with a model.
 func (suite Suite) TestSeekPosition(t *testing.T) {
 	s := suite.fourPairs(t, IteratorPosition)
 	model := Model{engine.Lock: fourValues}
@@ -191,6 +204,8 @@ func (suite Suite) TestIteratorChangesDirection(t *testing.T) {
 	w.Close()
 }
 
+// TestIteratorAtRangeEnds moves an iterator past each end of its range, and back. first and last
+// are the first and the last key in the range.
 func (suite Suite) TestIteratorAtRangeEnds(t *testing.T) {
 	s := suite.fourPairs(t, IteratorPosition)
 	for _, r := range []struct{ lower, upper, first, last string }{
@@ -230,6 +245,7 @@ func (suite Suite) TestIteratorAtRangeEnds(t *testing.T) {
 	w.Close()
 }
 
+// TestIteratorsAreIndependent moves and closes three iterators of one snapshot in turn.
 func (suite Suite) TestIteratorsAreIndependent(t *testing.T) {
 	s := suite.fourPairs(t, IteratorComplete)
 	lock := s.Iterator(engine.Lock, "", "")

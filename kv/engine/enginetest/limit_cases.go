@@ -19,6 +19,8 @@ func (suite Suite) TestInvalidBatchErrors(t *testing.T) {
 	h := suite.Begin(t, ErrorsNamed)
 	good := Put(engine.Default, "good", "1")
 	longKey := strings.Repeat("k", engine.MaxKeySize+1)
+
+	// One bad operation makes the engine refuse the whole batch.
 	for _, c := range []struct {
 		bad  engine.Op
 		want error
@@ -37,6 +39,7 @@ func (suite Suite) TestInvalidBatchErrors(t *testing.T) {
 		s.Close()
 	}
 
+	// Each of these values is valid, but five quarters of MaxBatchSize are too much.
 	var large []engine.Op
 	for _, key := range []string{"a", "b", "c", "d", "e"} {
 		large = append(large, Put(engine.Default, key, strings.Repeat("v", engine.MaxBatchSize/4)))
@@ -45,6 +48,7 @@ func (suite Suite) TestInvalidBatchErrors(t *testing.T) {
 	s := h.Snapshot()
 	s.WantPairs(engine.Default, "", "")
 
+	// Reads refuse an unknown column family too.
 	_, err := s.Get(unknownCF, "k")
 	h.WantError(err, engine.ErrUnknownCF)
 	h.Step("%s.Iterator(%v)", s.name, unknownCF)
@@ -91,6 +95,8 @@ func (suite Suite) TestRejectedBatchChangesNothing(t *testing.T) {
 
 func (suite Suite) TestBatchMayReachTheLimits(t *testing.T) {
 	h := suite.Begin(t, ErrorsNamed)
+
+	// Write a batch of exactly MaxBatchSize: two of the largest values, and a third that fills it.
 	largest := strings.Repeat("a", engine.MaxValueSize)
 	full := []engine.Op{Put(engine.Default, "a", largest), Put(engine.Default, "b", largest)}
 	room := engine.MaxBatchSize - batchOf(full...).Size() - engine.OpOverhead - len("c")
@@ -98,6 +104,7 @@ func (suite Suite) TestBatchMayReachTheLimits(t *testing.T) {
 	full = append(full, Put(engine.Default, "c", rest))
 	h.WriteSynced(full...)
 
+	// One more operation is too much, and so is one more byte in a value.
 	overfull := append(full, Delete(engine.Default, "a"))
 	h.WantError(h.TryWrite(engine.Synced, overfull...), engine.ErrTooLarge)
 	h.WantError(h.TryWrite(engine.Synced, Put(engine.Default, "d", largest+"a")), engine.ErrTooLarge)
@@ -108,11 +115,12 @@ func (suite Suite) TestBatchMayReachTheLimits(t *testing.T) {
 	s.WantMissing(engine.Default, "d")
 }
 
-// TestBatchMayHaveManyOperations fails if an engine has a low limit of its own for their number.
+// TestBatchMayHaveManyOperations fails if an engine has its own low limit on the number of
+// operations in a batch.
 func (suite Suite) TestBatchMayHaveManyOperations(t *testing.T) {
 	h := suite.Begin(t, ErrorsNamed)
 	const keyBytes = 8
-	const count = engine.MaxBatchSize / 8 / (engine.OpOverhead + keyBytes)
+	const count = engine.MaxBatchSize / 8 / (engine.OpOverhead + keyBytes) // an eighth of a full batch
 	key := func(i int) string { return fmt.Sprintf("%0*d", keyBytes, i) }
 	var ops []engine.Op
 	for i := range count {
@@ -128,6 +136,8 @@ func (suite Suite) TestBatchMayHaveManyOperations(t *testing.T) {
 // sizeEstimated is not a rule of stage 1a, in which ApproximateSize is given.
 var sizeEstimated = explain.Rule{ID: "Engine.ApproximateSize", Says: "it estimates the bytes of a range"}
 
+// TestApproximateSize writes 1 MiB under keys that begin with a, and 1 MiB under keys that begin
+// with m. The bounds for the estimates are wide, because engines estimate in different ways.
 func (suite Suite) TestApproximateSize(t *testing.T) {
 	h := suite.Begin(t, sizeEstimated)
 	const kib, mib = 1 << 10, 1 << 20
@@ -150,7 +160,7 @@ func (suite Suite) TestApproximateSize(t *testing.T) {
 	wantSize(engine.Default, "m", "", mib/4, 4*mib)
 	wantSize(engine.Default, "x", "z", 0, mib/2)
 	wantSize(engine.Lock, "", "", 0, mib/2)
-	wantSize(engine.Default, "m", "a", 0, 0)
+	wantSize(engine.Default, "m", "a", 0, 0) // an inverted range
 	h.Restart()
 	wantSize(engine.Default, "", "", mib, 6*mib)
 	wantSize(engine.Default, "a", "b", mib/4, 4*mib)

@@ -41,7 +41,8 @@ func (m Model) Apply(ops ...engine.Op) {
 func (m Model) Pairs(cf engine.CF, lower, upper string) []Pair {
 	var pairs []Pair
 	for key, value := range m[cf] {
-		if key >= lower && (upper == "" || key < upper) {
+		belowUpper := upper == "" || key < upper
+		if key >= lower && belowUpper {
 			pairs = append(pairs, Pair{key, value})
 		}
 	}

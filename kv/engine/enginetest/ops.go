@@ -1,4 +1,4 @@
-// The operations of batches, and their notation.
+// Helpers that build the operations of a batch from strings, and format them for reports.
 
 package enginetest
 
@@ -54,7 +54,7 @@ func batchOf(ops ...engine.Op) *engine.Batch {
 // formatOps formats the first operations of a batch.
 func formatOps(ops []engine.Op) string {
 	const shown = 4
-	if len(ops) > shown+1 {
+	if len(ops) > shown+1 { // a single further operation is shown instead of "1 more"
 		return fmt.Sprintf("%s, … %d more", formatOps(ops[:shown]), len(ops)-shown)
 	}
 	var texts []string

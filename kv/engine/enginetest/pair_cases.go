@@ -1,4 +1,5 @@
-// Cases about pairs and column families.
+// Cases about pairs and column families. In WantPairs and Iterator, the two strings after the
+// column family are the bounds of a range, and "" is no bound.
 
 package enginetest
 
@@ -76,7 +77,8 @@ func (suite Suite) TestColumnFamiliesAreIndependent(t *testing.T) {
 	s.WantValue(engine.Write, "k", "in write")
 	s.Close()
 
-	// Keys that look like a column family's prefix.
+	// An engine may put a prefix for the column family before each key. Keys that look like such a
+	// prefix must not show up in another column family.
 	h.Write(Put(engine.Lock, "k", "in lock"))
 	lookalikes := []string{
 		"default_k", "lock_k", "lockk", "write_k", "default:k", "write:k", "write/k", "\x00k", "\x01k", "\x02k",
@@ -104,7 +106,9 @@ func (suite Suite) TestColumnFamiliesAreIndependent(t *testing.T) {
 }
 
 func (suite Suite) TestIteratorStaysInItsColumnFamily(t *testing.T) {
-	// Each column family is empty between full ones, then has keys at both ends of the key space.
+	// For each column family cf, the test fills all other column families. First cf is empty, and
+	// its iterators must find nothing. Then cf gets keys at both ends of the key space, and its
+	// iterators must stop at these keys.
 	for _, cf := range engine.CFs {
 		h := suite.Begin(t, FamiliesIndependent)
 		for _, other := range engine.CFs {
@@ -140,6 +144,7 @@ func (suite Suite) TestIteratorStaysInItsColumnFamily(t *testing.T) {
 
 func (suite Suite) TestKeysAreArbitraryBytes(t *testing.T) {
 	h := suite.Begin(t, IteratorComplete)
+	// The keys have extreme bytes, badger's reserved prefix "!badger!", and the greatest length.
 	keys := []string{
 		"\x00", "\x00\x00", "\x00\xff", "!", "!!", "!badger!", "!badger!txn",
 		"a", "a\x00", "a\x00\x00", "a\x01", "a\xff", "aa", "b", "\x7f", "\x80", "\xc3\xa9", "\xfe",
@@ -166,8 +171,12 @@ func (suite Suite) TestKeysAreArbitraryBytes(t *testing.T) {
 	s.WantMissing(engine.Default, "b\xff\xff\xff\xff\xff\xff\xff\xff")
 }
 
+// TestEngineCopiesBytes overwrites each slice that it has passed to the engine or got from it. The
+// engine's data must not change.
 func (suite Suite) TestEngineCopiesBytes(t *testing.T) {
 	h := suite.Begin(t, BytesOwned)
+
+	// The caller may change keys, values and the batch as soon as Write returns.
 	key, value := []byte("key"), []byte("value")
 	var b engine.Batch
 	b.Put(engine.Default, key, value)
@@ -182,6 +191,7 @@ func (suite Suite) TestEngineCopiesBytes(t *testing.T) {
 	s := h.Snapshot()
 	s.WantPairs(engine.Default, "", "", Pair{"key", "value"})
 
+	// The caller may change a result of Get, including its spare capacity.
 	got, err := s.Get(engine.Default, "key")
 	if err != nil {
 		h.Fail("the value", err.Error())
@@ -190,6 +200,7 @@ func (suite Suite) TestEngineCopiesBytes(t *testing.T) {
 	clear(got[:cap(got)])
 	s.WantValue(engine.Default, "key", "value")
 
+	// Two results of Get don't share a buffer.
 	one, _ := s.Get(engine.Default, "key")
 	other, _ := s.Get(engine.Write, "key")
 	h.Step("append to what the first Get returned")
@@ -209,7 +220,7 @@ func (suite Suite) TestEngineCopiesBytes(t *testing.T) {
 	if err != nil {
 		h.Fail("an iterator", explain.Error(err))
 	}
-	lower[0], upper[0] = 'a', '~'
+	lower[0], upper[0] = 'a', '~' // these bounds would include a and z
 	w := &Iterator{Raw: it, h: h, name: "it"}
 	w.WantPair(w.First(), "key", "value")
 	w.WantNoPair(w.Next())
@@ -217,6 +228,7 @@ func (suite Suite) TestEngineCopiesBytes(t *testing.T) {
 	w.WantNoPair(w.Prev())
 	w.Close()
 
+	// A result of Get stays valid after its snapshot is closed.
 	h.Step("close %s and keep what Get returned", s.name)
 	kept, err := s.Get(engine.Default, "key")
 	s.Close()

@@ -1,4 +1,5 @@
-// The rules of an engine. The handout of stage 1a explains them under the same numbers.
+// The rules that an engine must follow. Each failure of a case names one of them. The handout
+// labs/handouts/1a.md explains them under the same IDs.
 
 package enginetest
 

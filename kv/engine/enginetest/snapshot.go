@@ -87,7 +87,8 @@ func (s *Snapshot) wantClosed() {
 	h.WantError(s.Raw.Close(), engine.ErrClosed)
 }
 
-// WantPairs checks the pairs of cf in [lower, upper), forward and backward.
+// WantPairs checks that cf has exactly the pairs want in [lower, upper). An empty bound is no
+// bound. WantPairs iterates over the range forward and backward.
 func (s *Snapshot) WantPairs(cf engine.CF, lower, upper string, want ...Pair) {
 	s.h.t.Helper()
 	w := s.Iterator(cf, lower, upper)
@@ -107,7 +108,7 @@ func (h *Harness) wantEqual(want, got []Pair) {
 	if slices.Equal(want, got) {
 		return
 	}
-	at := 0
+	at := 0 // the index of the first difference
 	for at < len(want) && at < len(got) && want[at] == got[at] {
 		at++
 	}
@@ -120,8 +121,9 @@ func formatPairs(pairs []Pair, at int) string {
 	if len(pairs) == 0 {
 		return "0 pairs: none"
 	}
-	from := max(0, at-2)
-	to := min(len(pairs), at+6)
+	const shownBefore, shownFrom = 2, 6 // how many pairs before at, and how many from at on
+	from := max(0, at-shownBefore)
+	to := min(len(pairs), at+shownFrom)
 	var texts []string
 	if from > 0 {
 		texts = append(texts, "…")

@@ -1,4 +1,5 @@
-// Cases about snapshots, which never change.
+// Cases about snapshots, which never change. In WantPairs, Iterator and DeleteRange, the two
+// strings after the column family are the bounds of a range, and "" is no bound.
 
 package enginetest
 
@@ -12,6 +13,8 @@ import (
 	"tinykv/labs/tests/explain"
 )
 
+// TestSnapshotNeverChanges takes a snapshot after each of three batches. Each snapshot must keep
+// showing the state after its batch.
 func (suite Suite) TestSnapshotNeverChanges(t *testing.T) {
 	h := suite.Begin(t, SnapshotImmutable)
 	h.Write(Put(engine.Default, "a", "1"), Put(engine.Default, "b", "1"), Put(engine.Lock, "a", "lock"))
@@ -42,6 +45,8 @@ func (suite Suite) TestSnapshotNeverChanges(t *testing.T) {
 		s3.WantPairs(engine.Default, "", "")
 		s3.WantValue(engine.Lock, "a", "again")
 	}
+
+	// An iterator doesn't see a write between two of its moves.
 	early.WantPair(early.First(), "a", "1")
 	h.Write(Put(engine.Default, "aa", "3"), Delete(engine.Default, "b"))
 	early.WantPair(early.Next(), "b", "1")
@@ -66,8 +71,8 @@ func (suite Suite) TestSnapshotOfAnEmptyEngineStaysEmpty(t *testing.T) {
 	s.WantPairs(engine.Default, "", "")
 }
 
-// TestOldSnapshotAfterManyWrites writes so much after a snapshot that the engine compacts its
-// tables: 18 MiB that don't compress.
+// TestOldSnapshotAfterManyWrites writes 18 MiB of random values after taking a snapshot, so that
+// the engine compacts its tables. The snapshot must still show the first values.
 func (suite Suite) TestOldSnapshotAfterManyWrites(t *testing.T) {
 	h := suite.Begin(t, SnapshotImmutable)
 	const keys, rounds, valueBytes = 200, 60, 800
@@ -83,7 +88,7 @@ func (suite Suite) TestOldSnapshotAfterManyWrites(t *testing.T) {
 		t.Helper()
 		var ops []engine.Op
 		for i, p := range want {
-			if round%10 == 9 && i%7 == 0 {
+			if round%10 == 9 && i%7 == 0 { // every tenth round deletes every seventh key
 				ops = append(ops, Delete(engine.Default, p.Key))
 			} else {
 				ops = append(ops, Put(engine.Default, p.Key, noise(rng, valueBytes)))
@@ -114,7 +119,8 @@ func (suite Suite) TestReadsDoNotLeakMemory(t *testing.T) {
 	h.Write(ops...)
 	s := h.Snapshot()
 	w := s.Iterator(engine.Default, "", "")
-	read := func() { // it records nothing, because the record would take memory
+	// read uses Raw, because the harness would record each call, and that record would take memory.
+	read := func() {
 		for ok := w.Raw.First(); ok; {
 			ok = w.Raw.Next()
 		}

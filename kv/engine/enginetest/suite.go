@@ -17,8 +17,8 @@ import (
 // Suite tests one kind of engine. Each method whose name begins with Test is a case. The cases must
 // not run in parallel, because some of them measure the memory of the process.
 type Suite struct {
-	// Stage is the id of the stage that grades the cases, or empty. It decides which command
-	// replays a failure.
+	// Stage is the id of the course's stage that grades the cases, such as "1a", or empty. The
+	// report of a failure uses it to print the command that replays the failure.
 	Stage string
 
 	// Open opens the engine whose data is in dir. The first call for a directory creates the
@@ -36,7 +36,7 @@ type Suite struct {
 // patience returns WaitLimit, or its default.
 func (suite Suite) patience() time.Duration { return cmp.Or(suite.WaitLimit, 2*time.Minute) }
 
-// Run runs every case as a subtest.
+// Run runs every case as a subtest. It finds the cases by reflection.
 func (suite Suite) Run(t *testing.T) {
 	for method, value := range reflect.ValueOf(suite).Methods() {
 		if name, isCase := strings.CutPrefix(method.Name, "Test"); isCase {
@@ -52,8 +52,8 @@ func (suite Suite) RunHeavy(t *testing.T) {
 	t.Run("ReopenKeepsMuchData", suite.TestReopenKeepsMuchData)
 }
 
-// Begin opens an engine in a new directory, and closes it at the end of the test. A failure breaks
-// the given rule until the test changes Harness.Rule.
+// Begin opens an engine in a new directory, and closes it at the end of the test. The report of a
+// failure names the given rule, until the test changes Harness.Rule.
 func (suite Suite) Begin(t testing.TB, rule explain.Rule) *Harness {
 	t.Helper()
 	h := &Harness{Rule: rule, Dir: suite.newDir(t), t: t, suite: suite}

@@ -8,13 +8,13 @@ import (
 	"testing"
 )
 
-// MemoryDir returns a directory that is removed after the test. It is in memory if there is space:
-// most of the time of a test on disk goes into syncs.
+// MemoryDir returns a directory that is removed after the test. The directory is in a file system
+// in memory, if that has 1 GiB free. On a disk, a test spends most of its time on syncs.
 func MemoryDir(t testing.TB) string {
 	t.Helper()
-	const shm, room = "/dev/shm", 1 << 30
+	const shm, minFreeBytes = "/dev/shm", 1 << 30
 	var st syscall.Statfs_t
-	if err := syscall.Statfs(shm, &st); err != nil || st.Bavail*uint64(st.Bsize) < room {
+	if err := syscall.Statfs(shm, &st); err != nil || st.Bavail*uint64(st.Bsize) < minFreeBytes {
 		return t.TempDir()
 	}
 	dir, err := os.MkdirTemp(shm, "tinykv-test-")

@@ -1,4 +1,5 @@
-// The engine on the simulated disk against the contract of kv/engine.
+// These tests run the suite of package enginetest, which checks the contract of kv/engine, on the
+// engine with the simulated disk.
 
 package mem_test
 
@@ -16,6 +17,7 @@ var suite = enginetest.Suite{Open: openDisk}
 // disks has the simulated disk that stands for each directory of the suite.
 var disks = map[string]*mem.Disk{}
 
+// openDisk opens an engine on the disk for dir. It creates that disk at the first call.
 func openDisk(t testing.TB, dir string) (engine.Engine, error) {
 	if disks[dir] == nil {
 		disks[dir] = mem.NewDisk(rand.New(rand.NewPCG(1, 1)), mem.Options{})

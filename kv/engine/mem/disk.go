@@ -29,7 +29,7 @@ type Stats struct {
 	Writes, Syncs int
 	BytesWritten  int64
 	BytesUsed     int64
-	Busy          time.Duration // virtual time of all operations; a driver advances its clock by the difference
+	Busy          time.Duration // the virtual time of all operations; a simulation advances its clock as this grows
 }
 
 // Disk is a disk that survives crashes of the process. At most one engine is open on it. Its
@@ -40,13 +40,13 @@ type Disk struct {
 	mu      sync.RWMutex
 	rng     *rand.Rand
 	opts    Options
-	records [][]byte // each as encodeRecord made it, unless torn or flipped
+	records [][]byte // each is a result of encodeRecord, unless Crash has torn it or FlipBit has changed it
 	durable int      // records[:durable] were synced
 	stats   Stats
 	syncErr error   // the error of the next sync
 	owner   *Engine // the open engine, or nil
 
-	checkpoints int // how often the records were replaced
+	checkpoints int // counts the calls of replace
 }
 
 // NewDisk returns an empty disk. All randomness comes from rng, which belongs to the disk.
@@ -68,8 +68,8 @@ func (d *Disk) SetOptions(opts Options) {
 	d.opts = opts
 }
 
-// append writes a record, which is not durable yet. If the disk gets full, the record is torn.
-// Needs mu.
+// append writes a record, which is not durable yet. If the record doesn't fit, append writes only
+// its beginning and returns ErrDiskFull. The caller must hold mu.
 func (d *Disk) append(rec []byte) error {
 	d.stats.Writes++
 	free := d.opts.Capacity - d.stats.BytesUsed
@@ -81,6 +81,7 @@ func (d *Disk) append(rec []byte) error {
 	return nil
 }
 
+// put stores a record, and counts its bytes and its cost. The caller must hold mu.
 func (d *Disk) put(rec []byte) {
 	if len(rec) > 0 {
 		d.records = append(d.records, rec)
@@ -91,10 +92,10 @@ func (d *Disk) put(rec []byte) {
 	d.stats.Busy += d.opts.WriteCost + time.Duration(n)*d.opts.ByteCost
 }
 
-// sync makes every record durable. Needs mu.
+// sync makes every record durable. The caller must hold mu.
 func (d *Disk) sync() error { return d.syncUpTo(len(d.records)) }
 
-// syncUpTo makes the first n records durable. Needs mu.
+// syncUpTo makes the first n records durable. The caller must hold mu.
 func (d *Disk) syncUpTo(n int) error {
 	d.stats.Syncs++
 	d.stats.Busy += d.opts.SyncCost
@@ -106,8 +107,8 @@ func (d *Disk) syncUpTo(n int) error {
 	return nil
 }
 
-// replace replaces all records by one, which is durable, as the rename of a synced file does. Needs
-// mu.
+// replace atomically replaces all records by rec, which is durable at once. A real engine would
+// write and sync a new file, and rename it. The caller must hold mu.
 func (d *Disk) replace(rec []byte) {
 	d.stats.Writes++
 	d.checkpoints++
@@ -119,7 +120,7 @@ func (d *Disk) replace(rec []byte) {
 	d.durable = len(d.records)
 }
 
-// truncate removes the records from i on. Needs mu.
+// truncate removes the records from i on. The caller must hold mu.
 func (d *Disk) truncate(i int) {
 	for _, rec := range d.records[i:] {
 		d.stats.BytesUsed -= int64(len(rec))
@@ -128,7 +129,7 @@ func (d *Disk) truncate(i int) {
 	d.durable = min(d.durable, i)
 }
 
-// own makes e the engine of the disk. Error: engine.ErrInUse. Needs mu.
+// own makes e the engine of the disk. Error: engine.ErrInUse. The caller must hold mu.
 func (d *Disk) own(e *Engine) error {
 	if d.owner != nil {
 		return fmt.Errorf("open the simulated disk: %w: close its engine or crash the disk", engine.ErrInUse)

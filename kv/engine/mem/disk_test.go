@@ -1,4 +1,5 @@
-// The simulated disk: crashes, errors and bit rot, reproducible by their seed.
+// Tests of the simulated disk: crashes, errors and flipped bits. The seed of a disk decides all its
+// random outcomes.
 
 package mem_test
 
@@ -37,7 +38,7 @@ func put(e engine.Engine, d engine.Durability, value string) error {
 	return e.Write(&b, d)
 }
 
-// values reads a to d; missing ones are "-".
+// values returns the values of the keys a to d, separated by spaces. A missing value is "-".
 func values(t *testing.T, e engine.Engine) string {
 	t.Helper()
 	s, err := e.Snapshot()
@@ -64,10 +65,12 @@ func must(t *testing.T, err error) {
 // every outcome occurs.
 func TestCrash(t *testing.T) {
 	const synced, buffered = 3, 4
-	seen := map[string]int{}
+	seen := map[string]int{} // how often each batch was the last one to survive
 	for seed := range uint64(300) {
 		disk := newDisk(seed, mem.Options{})
 		e := open(t, disk)
+
+		// Batch i writes the value i. Batch 2 is synced, which also makes batches 0 and 1 durable.
 		for i := range synced + buffered {
 			d := engine.Buffered
 			if i == synced-1 {
@@ -77,6 +80,8 @@ func TestCrash(t *testing.T) {
 		}
 		disk.Crash()
 		e = open(t, disk)
+
+		// All four keys must have the same value: the number of the last batch that has survived.
 		got := values(t, e)
 		parts := strings.Fields(got)
 		for _, part := range parts {
@@ -84,6 +89,8 @@ func TestCrash(t *testing.T) {
 		}
 		require.GreaterOrEqual(t, parts[0], fmt.Sprint(synced-1), "seed %d, %s", seed, got)
 		seen[parts[0]]++
+
+		// The recovered engine must work, even if the crash has left a torn record.
 		must(t, put(e, engine.Synced, "new"))
 		disk.Crash()
 		require.Equal(t, "new new new new", values(t, open(t, disk)),
@@ -93,6 +100,7 @@ func TestCrash(t *testing.T) {
 }
 
 func TestSameSeedSameOutcome(t *testing.T) {
+	// outcome crashes a disk ten times, and returns the data and the statistics after each crash.
 	outcome := func(seed uint64) string {
 		disk := newDisk(seed, mem.Options{WriteCost: time.Millisecond})
 		var outcomes []string
@@ -145,6 +153,8 @@ func TestOneEngineAtATime(t *testing.T) {
 func TestFullDisk(t *testing.T) {
 	disk := newDisk(1, mem.Options{Capacity: 1000})
 	e := open(t, disk)
+
+	// Write until the disk is full. last is the last value that was acknowledged.
 	last := ""
 	var err error
 	for i := 0; err == nil; i++ {
@@ -153,11 +163,15 @@ func TestFullDisk(t *testing.T) {
 			last = value
 		}
 	}
+
+	// The failed write gets the disk's error. Later writes get ErrFailed, but reads still work.
 	assert.ErrorIs(t, err, mem.ErrDiskFull)
 	assert.NotErrorIs(t, err, engine.ErrFailed)
 	assert.ErrorIs(t, put(e, engine.Synced, "x"), engine.ErrFailed)
 	want := strings.TrimSpace(strings.Repeat(last+" ", 4))
 	assert.Equal(t, want, values(t, e))
+
+	// After a restart on a disk with room, the data is still there, and writes work again.
 	disk.Crash()
 	disk.SetOptions(mem.Options{})
 	e = open(t, disk)
@@ -232,6 +246,7 @@ func TestCostIsVirtualTime(t *testing.T) {
 	must(t, put(e, engine.Synced, "1"))
 	must(t, put(e, engine.Buffered, "2"))
 	stats := disk.Stats()
+	// The cost of two writes, one sync, and all bytes.
 	want := 2*time.Millisecond + 10*time.Millisecond + time.Duration(stats.BytesWritten)*time.Microsecond
 	assert.Equal(t, 2, stats.Writes)
 	assert.Equal(t, 1, stats.Syncs)
@@ -249,9 +264,13 @@ func TestLogIsRewritten(t *testing.T) {
 	for i := range 300 {
 		must(t, put(e, engine.Buffered, fmt.Sprintf("%05d%s", i, value)))
 	}
+
+	// The batches have about 12 MiB in total, but only the last 40 KiB are live.
 	stats := disk.Stats()
 	assert.LessOrEqual(t, stats.BytesUsed, int64(3<<20))
 	assert.GreaterOrEqual(t, stats.BytesWritten, int64(10<<20))
+
+	// The rewrites have not changed the snapshot from before the first write.
 	_, err = old.Get(engine.Default, []byte("a"))
 	assert.ErrorIs(t, err, engine.ErrNotFound)
 	must(t, old.Close())

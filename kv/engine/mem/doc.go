@@ -1,7 +1,10 @@
 // Package mem is an engine in memory, on a simulated disk, for tests and simulations. It is fast,
 // has no goroutines, and repeats every outcome with the same seed. A Disk survives the crash of the
-// process that uses it. It loses what was not synced, tears the last write, is slow or full, fails
-// to sync, and flips bits.
+// process that uses it. A Disk can lose writes that were not synced, tear the last write, be slow
+// or full, fail to sync, and flip bits.
+//
+// Write appends each batch to the Disk as one record, and then applies the batch to a tree in
+// memory, which serves all reads. Open builds the tree again from the records.
 //
 //	        Write                                              Open
 //	          │ 1 encode with checksum                           │ check and replay
@@ -17,8 +20,8 @@
 //  1. A batch is one record. Recovery keeps a prefix of the records, each whole.
 //  2. A batch is visible after its record is on the disk, and if it is Synced, after the record is
 //     durable.
-//  3. A snapshot at sequence number n sees each key's newest version numbered <= n. A version is
-//     removed when no open snapshot sees it.
+//  3. Each batch gets the next sequence number. A snapshot at sequence number n sees each key's
+//     newest version numbered <= n. A version is removed when no open snapshot sees it.
 //  4. A damaged record among the synced ones is ErrCorrupt. A damaged record after the synced ones
 //     is a torn write, and is dropped.
 //  5. The only randomness is the source that NewDisk gets, and there is no clock.
@@ -31,6 +34,6 @@
 //	disk.Crash()             // e returns ErrClosed from here on
 //	e, err = mem.Open(disk)  // finds everything synced, and a prefix of the rest
 //
-// What it leaves out: wall-clock time (a driver advances virtual time by Stats.Busy), partial
-// reads, several files, and the sizes that a real engine has.
+// What it leaves out: wall-clock time (a simulation advances its virtual time by Stats.Busy),
+// partial reads, several files, and the sizes that a real engine has.
 package mem

@@ -14,11 +14,11 @@ import (
 // Engine implements engine.Engine on a Disk.
 type Engine struct {
 	disk *Disk
-	gate gate.Gate
+	gate gate.Gate // counts running calls and open snapshots, so that Close can wait for them
 
 	// What follows is guarded by disk.mu.
-	dead      bool // crashed or closed
-	failed    error
+	dead      bool  // crashed or closed
+	failed    error // the disk error after which the engine accepts no write
 	versions  *versions
 	seq       uint64   // the number of the last batch applied
 	snapshots []uint64 // sequence numbers of the open snapshots, ascending
@@ -33,6 +33,7 @@ func Open(disk *Disk) (*Engine, error) {
 	disk.mu.Lock()
 	defer disk.mu.Unlock()
 	e := &Engine{disk: disk, versions: newVersions()}
+	// torn is the first damaged record, or -1. A crash can only tear a record that is not durable.
 	torn := slices.IndexFunc(disk.records, func(rec []byte) bool { return !intact(rec) })
 	if torn >= 0 && torn < disk.durable {
 		return nil, fmt.Errorf("open the simulated disk: %w: record %d of %d fails its checksum",
@@ -82,7 +83,8 @@ func (e *Engine) StartSync() (finish func() error) {
 	d := e.disk
 	d.mu.RLock()
 	defer d.mu.RUnlock()
-	covered, checkpoints := len(d.records), d.checkpoints
+	covered := len(d.records)
+	checkpointsAtStart := d.checkpoints
 	return func() error {
 		d.mu.Lock()
 		defer d.mu.Unlock()
@@ -92,7 +94,7 @@ func (e *Engine) StartSync() (finish func() error) {
 		case e.failed != nil:
 			return fmt.Errorf("%w: %w", engine.ErrFailed, e.failed)
 		}
-		if d.checkpoints != checkpoints {
+		if d.checkpoints != checkpointsAtStart {
 			covered = 0 // a checkpoint has made the covered records durable
 		}
 		e.failed = d.syncUpTo(covered)
@@ -121,7 +123,7 @@ func (e *Engine) write(b *engine.Batch, d engine.Durability) error {
 	return nil
 }
 
-// apply makes the operations of a record visible. Needs disk.mu.
+// apply makes the operations of a record visible. The caller must hold disk.mu.
 func (e *Engine) apply(rec []byte) {
 	e.seq++
 	for op := range recordOps(rec) {
@@ -141,8 +143,8 @@ func (e *Engine) oldest() uint64 {
 // checkpointBytes is the size from which the log may be rewritten. Small tests stay below it.
 const checkpointBytes = 1 << 20
 
-// checkpoint rewrites the log as one record of the live pairs when most of it is garbage, which
-// bounds the disk of a long run.
+// checkpoint rewrites the log as one record of the live pairs, if at least three quarters of it
+// are garbage. That keeps the disk from growing forever in a long run.
 func (e *Engine) checkpoint() {
 	if e.disk.stats.BytesUsed < max(checkpointBytes, 4*e.versions.live) {
 		return
@@ -174,8 +176,8 @@ func (e *Engine) checkpoint() {
 func (e *Engine) pairs() iter.Seq[*version] {
 	return func(yield func(*version) bool) {
 		for _, cf := range engine.CFs {
-			at := func(key []byte) *version { return e.versions.atOrAfter(cf, key, e.seq) }
-			for v := at(nil); v != nil; v = at(successor(v.key)) {
+			seek := func(key []byte) *version { return e.versions.atOrAfter(cf, key, e.seq) }
+			for v := seek(nil); v != nil; v = seek(successor(v.key)) {
 				if !yield(v) {
 					return
 				}
@@ -184,8 +186,8 @@ func (e *Engine) pairs() iter.Seq[*version] {
 	}
 }
 
-// ApproximateSize implements engine.Engine. It is exact: keys, values, and their headers in a
-// record.
+// ApproximateSize implements engine.Engine. The result is exact: it is the size that the live pairs
+// would have in a record, with their headers.
 func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error) {
 	if err := e.gate.Enter(); err != nil {
 		return 0, err
@@ -200,8 +202,8 @@ func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error
 		return 0, engine.ErrClosed
 	}
 	var size uint64
-	at := func(key []byte) *version { return e.versions.atOrAfter(cf, key, e.seq) }
-	for v := at(start); v != nil; v = at(successor(v.key)) {
+	seek := func(key []byte) *version { return e.versions.atOrAfter(cf, key, e.seq) }
+	for v := seek(start); v != nil; v = seek(successor(v.key)) {
 		if len(end) > 0 && string(v.key) >= string(end) {
 			break
 		}
@@ -223,7 +225,7 @@ func (e *Engine) Close() error {
 	}
 	e.disk.mu.Lock()
 	defer e.disk.mu.Unlock()
-	if e.dead {
+	if e.dead { // the disk has crashed while Shut waited
 		return engine.ErrClosed
 	}
 	e.disk.disown()

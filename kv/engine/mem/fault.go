@@ -10,7 +10,8 @@ func (d *Disk) Crash() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.disown()
-	lost := d.durable + d.rng.IntN(len(d.records)-d.durable+1) // the first record that is lost
+	unsynced := len(d.records) - d.durable
+	lost := d.durable + d.rng.IntN(unsynced+1) // the first record that is lost; len(d.records) if none is
 	var torn []byte
 	if lost < len(d.records) && d.rng.IntN(2) == 0 {
 		torn = d.tear(d.records[lost])
@@ -22,8 +23,9 @@ func (d *Disk) Crash() {
 	}
 }
 
-// FailSync makes the next sync fail with err. Its records don't become durable. On a real disk, a
-// later sync that succeeds would not make them durable either, so the engine must not try.
+// FailSync makes the next sync fail with err. The records that the sync covers don't become
+// durable. On a real disk, a later sync that succeeds would not make them durable either, so the
+// engine must not sync again.
 func (d *Disk) FailSync(err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -39,7 +41,7 @@ func (d *Disk) FlipBit() bool {
 	if d.stats.BytesUsed == 0 {
 		return false
 	}
-	at := d.rng.Int64N(d.stats.BytesUsed)
+	at := d.rng.Int64N(d.stats.BytesUsed) // an offset into all records, one after the other
 	bit := byte(1) << d.rng.IntN(8)
 	for _, rec := range d.records {
 		if at < int64(len(rec)) {
@@ -51,7 +53,7 @@ func (d *Disk) FlipBit() bool {
 	return false
 }
 
-// tear returns a record as an interrupted write leaves it.
+// tear returns a record as an interrupted write leaves it: cut off, or with a hole of zeros.
 func (d *Disk) tear(rec []byte) []byte {
 	if d.rng.IntN(2) == 0 {
 		return rec[:d.rng.IntN(len(rec))]
@@ -63,6 +65,8 @@ func (d *Disk) tear(rec []byte) []byte {
 	return torn
 }
 
+// disown marks the open engine, if any, as dead, so that another engine can open the disk. The
+// caller must hold mu.
 func (d *Disk) disown() {
 	if d.owner != nil {
 		d.owner.dead = true

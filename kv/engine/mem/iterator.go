@@ -20,6 +20,7 @@ const (
 	stopped // by an error, or closed
 )
 
+// iterator implements engine.Iterator.
 type iterator struct {
 	s            *snapshot
 	cf           engine.CF
@@ -36,7 +37,8 @@ func (it *iterator) Last() bool {
 	if len(it.upper) > 0 {
 		return it.SeekLT(it.upper)
 	}
-	return it.seekLT(nil, true)
+	const fromEnd = true
+	return it.seekLT(nil, fromEnd)
 }
 
 func (it *iterator) SeekGE(key []byte) bool {
@@ -50,13 +52,14 @@ func (it *iterator) SeekLT(key []byte) bool {
 	if len(it.upper) > 0 && bytes.Compare(key, it.upper) > 0 {
 		key = it.upper
 	}
-	return it.seekLT(key, false)
+	const fromEnd = false
+	return it.seekLT(key, fromEnd)
 }
 
-// seekLT moves to the last pair before key. If end is set, it ignores key and moves to the last
+// seekLT moves to the last pair before key. If fromEnd is set, it ignores key and moves to the last
 // pair of the column family.
-func (it *iterator) seekLT(key []byte, end bool) bool {
-	return it.land(offLow, func(t *versions) *version { return t.before(it.cf, key, end, it.s.seq) })
+func (it *iterator) seekLT(key []byte, fromEnd bool) bool {
+	return it.land(offLow, func(t *versions) *version { return t.before(it.cf, key, fromEnd, it.s.seq) })
 }
 
 func (it *iterator) Next() bool {
@@ -74,12 +77,14 @@ func (it *iterator) Prev() bool {
 	case unpositioned, offHigh:
 		return it.Last()
 	case onPair:
-		return it.seekLT(it.key, false)
+		const fromEnd = false
+		return it.seekLT(it.key, fromEnd)
 	}
 	return false
 }
 
-// land moves to the pair that search finds, or to off if there is none within the bounds.
+// land calls search with the disk's mutex held, and moves to the pair that search finds. If there
+// is no such pair within the bounds, the position becomes off, which is offLow or offHigh.
 func (it *iterator) land(off position, search func(*versions) *version) bool {
 	if it.at == stopped {
 		return false

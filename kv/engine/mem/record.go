@@ -5,7 +5,8 @@
 //	└────────────┴────────────┴──────────────────────────────────────────────────────┘
 //	                            kind u8, cf u8, key length u32, value length u32, key, value
 //
-// Numbers are little-endian. The checksum covers the length and the payload.
+// Numbers are little-endian. The length includes the header. The checksum covers the length and the
+// payload.
 
 package mem
 
@@ -18,8 +19,8 @@ import (
 )
 
 const (
-	recordHeader = 8
-	opHeader     = 10
+	recordHeader = 8  // the length at offset 0, and the checksum at offset 4
+	opHeader     = 10 // the kind at offset 0, cf at 1, the key's length at 2, and the value's length at 6
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -52,7 +53,7 @@ func intact(rec []byte) bool {
 // recordOps yields the operations of an intact record. Their slices point into it.
 func recordOps(rec []byte) iter.Seq[engine.Op] {
 	return func(yield func(engine.Op) bool) {
-		for p := rec[recordHeader:]; len(p) > 0; {
+		for p := rec[recordHeader:]; len(p) > 0; { // p begins at the next operation
 			op := engine.Op{Kind: engine.OpKind(p[0]), CF: engine.CF(p[1])}
 			keyEnd := opHeader + int(binary.LittleEndian.Uint32(p[2:]))
 			valueEnd := keyEnd + int(binary.LittleEndian.Uint32(p[6:]))
@@ -66,6 +67,7 @@ func recordOps(rec []byte) iter.Seq[engine.Op] {
 	}
 }
 
+// recordSum returns the checksum of a record. It covers all bytes but the checksum's own four.
 func recordSum(rec []byte) uint32 {
 	return crc32.Update(crc32.Checksum(rec[:4], castagnoli), castagnoli, rec[recordHeader:])
 }

@@ -11,11 +11,12 @@ import (
 	"tinykv/kv/engine"
 )
 
+// snapshot implements engine.Snapshot.
 type snapshot struct {
 	e   *Engine
-	seq uint64
+	seq uint64 // the number of the last batch that the snapshot sees
 
-	closed atomic.Bool // changes only under disk.mu
+	closed atomic.Bool // changes only under disk.mu; atomic because iterators also read it without that mutex
 }
 
 // Snapshot implements engine.Engine.
@@ -29,7 +30,7 @@ func (e *Engine) Snapshot() (engine.Snapshot, error) {
 		e.gate.Leave()
 		return nil, engine.ErrClosed
 	}
-	e.snapshots = append(e.snapshots, e.seq) // sequence numbers only grow: it stays sorted
+	e.snapshots = append(e.snapshots, e.seq) // the list stays sorted, because e.seq only grows
 	return &snapshot{e: e, seq: e.seq}, nil
 }
 
@@ -78,7 +79,8 @@ func (s *snapshot) Close() error {
 	return nil
 }
 
-// usable needs disk.mu.
+// usable returns engine.ErrClosed if the snapshot is closed or its engine is dead. The caller must
+// hold disk.mu.
 func (s *snapshot) usable() error {
 	if s.closed.Load() || s.e.dead {
 		return engine.ErrClosed
@@ -86,7 +88,8 @@ func (s *snapshot) usable() error {
 	return nil
 }
 
-// read returns a copy of the value. Needs disk.mu, because the value is in a record on the disk.
+// read returns a copy of the value, or engine.ErrCorrupt. The caller must hold disk.mu, because the
+// value is in a record on the disk.
 func (v *version) read() ([]byte, error) {
 	if !v.intact() {
 		return nil, fmt.Errorf("read key %q of %v: %w: its value fails the checksum", v.key, v.cf, engine.ErrCorrupt)

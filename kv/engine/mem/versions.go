@@ -12,8 +12,8 @@ import (
 	"tinykv/kv/engine"
 )
 
-// version is the value of a key after a batch. The tree orders by column family, by key, and the
-// newest first.
+// version is the value or the deletion of a key by the batch numbered seq. The tree orders versions
+// by column family, then by key, and then with the newest first.
 type version struct {
 	cf      engine.CF
 	key     []byte
@@ -39,11 +39,11 @@ func (v *version) intact() bool { return crc32.Checksum(v.value, castagnoli) == 
 
 func (v *version) size() int64 { return int64(len(v.key) + len(v.value) + opHeader) }
 
-// versions is the tree, and what can be removed from it.
+// versions holds the versions of all keys in a balanced search tree.
 type versions struct {
 	tree    *llrb.LLRB
-	garbage []superseded // in the order of since
-	live    int64        // bytes of the newest versions
+	garbage []superseded // versions that collect will remove, in the order of since
+	live    int64        // the total size of the newest versions, without deletions
 }
 
 // superseded is a version that snapshots numbered >= since do not need.
@@ -63,8 +63,9 @@ func (t *versions) apply(op engine.Op, seq uint64) {
 	case engine.OpDelete:
 		t.remove(op.CF, op.Key, seq)
 	case engine.OpDeleteRange:
-		for v := t.atOrAfter(op.CF, op.Key, seq); v != nil; v = t.atOrAfter(op.CF, successor(v.key), seq) {
-			if len(op.Value) > 0 && bytes.Compare(v.key, op.Value) >= 0 {
+		start, end := op.Key, op.Value
+		for v := t.atOrAfter(op.CF, start, seq); v != nil; v = t.atOrAfter(op.CF, successor(v.key), seq) {
+			if len(end) > 0 && bytes.Compare(v.key, end) >= 0 {
 				return
 			}
 			t.remove(op.CF, v.key, seq)
@@ -79,15 +80,16 @@ func (t *versions) remove(cf engine.CF, key []byte, seq uint64) {
 	}
 }
 
+// put inserts v as the newest version of its key, and records which versions become garbage.
 func (t *versions) put(v *version) {
 	if old := t.newest(v.cf, v.key, v.seq); old != nil && !old.deleted {
 		t.live -= old.size()
-		if old.seq < v.seq { // otherwise v replaces it in the tree
-			t.garbage = append(t.garbage, superseded{old, v.seq})
+		if old.seq < v.seq { // otherwise both come from the same batch, and v replaces old in the tree
+			t.garbage = append(t.garbage, superseded{v: old, since: v.seq})
 		}
 	}
-	if v.deleted { // it is garbage together with the version that it hides
-		t.garbage = append(t.garbage, superseded{v, v.seq})
+	if v.deleted { // a deletion can be removed together with the version that it hides
+		t.garbage = append(t.garbage, superseded{v: v, since: v.seq})
 	} else {
 		t.live += v.size()
 	}
@@ -102,7 +104,7 @@ func (t *versions) collect(oldest uint64) {
 		if inTree {
 			t.tree.Delete(v)
 		}
-		t.garbage[0].v = nil
+		t.garbage[0].v = nil // so that the slice's array doesn't keep v alive
 		t.garbage = t.garbage[1:]
 	}
 }
@@ -114,14 +116,15 @@ func (t *versions) newest(cf engine.CF, key []byte, seq uint64) (found *version)
 		if v := i.(*version); v.cf == cf && bytes.Equal(v.key, key) {
 			found = v
 		}
-		return false
+		return false // only the first item can be the result
 	})
 	return found
 }
 
 // atOrAfter returns the first pair at or after key that a snapshot numbered seq sees, or nil.
 func (t *versions) atOrAfter(cf engine.CF, key []byte, seq uint64) (found *version) {
-	var decided *version // the last visible deletion; older versions of its key don't count
+	var deletion *version // the last visible deletion; older versions of its key don't count
+	// The callback returns true to go on with the next version, and false to stop.
 	t.tree.AscendGreaterOrEqual(&version{cf: cf, key: key, seq: math.MaxUint64}, func(i llrb.Item) bool {
 		v := i.(*version)
 		switch {
@@ -129,10 +132,10 @@ func (t *versions) atOrAfter(cf engine.CF, key []byte, seq uint64) (found *versi
 			return false
 		case v.seq > seq:
 			return true // too new for the snapshot
-		case decided != nil && bytes.Equal(v.key, decided.key):
+		case deletion != nil && bytes.Equal(v.key, deletion.key):
 			return true // hidden by a deletion
 		case v.deleted:
-			decided = v
+			deletion = v
 			return true
 		}
 		found = v
@@ -146,9 +149,13 @@ func (t *versions) atOrAfter(cf engine.CF, key []byte, seq uint64) (found *versi
 func (t *versions) before(cf engine.CF, key []byte, end bool, seq uint64) *version {
 	pivot := &version{cf: cf, key: key, seq: math.MaxUint64} // sorts before every version of key
 	if end {
-		pivot = &version{cf: cf + 1, seq: math.MaxUint64}
+		pivot = &version{cf: cf + 1, seq: math.MaxUint64} // sorts after every version of cf
 	}
-	var found *version // the newest visible version of the current key so far; in this direction, older ones come first
+
+	// Walk backwards from pivot. In this direction, the oldest version of a key comes first. So
+	// found, the last visible version so far, is only final when the walk reaches another key. If
+	// found is a deletion then, the walk goes on.
+	var found *version
 	t.tree.DescendLessOrEqual(pivot, func(i llrb.Item) bool {
 		v := i.(*version)
 		pastResult := found != nil && !found.deleted && !bytes.Equal(v.key, found.key)

@@ -15,7 +15,8 @@ import (
 	"tinykv/kv/engine/pebble"
 )
 
-// Default is the engine of a server without the option, and of every store of a cluster.
+// Default is the engine that a server uses unless --engine names another. The stores of a cluster
+// always use it.
 const Default = "pebble"
 
 // Names lists the engines.
@@ -33,12 +34,12 @@ func Check(name string) error {
 	return nil
 }
 
-// Options of an engine. Badger ignores Unlogged, WriteBuffer, ShortLived and SeparateValues.
+// Options of an engine. Badger ignores FS, Unlogged, WriteBuffer, ShortLived and SeparateValues.
 type Options = pebble.Options
 
 // Open opens the engine called name in dir. It creates the directory if it is missing; its parent
-// must exist. Errors, each of one line: errors from Check, engine.ErrInUse, engine.ErrCorrupt, or
-// an error of the file system.
+// must exist. Errors: errors from Check, engine.ErrInUse, engine.ErrCorrupt, or an error of the
+// file system. The text of each error is one line.
 func Open(name, dir string, opts Options) (engine.Engine, error) {
 	if err := Check(name); err != nil {
 		return nil, err
@@ -49,7 +50,9 @@ func Open(name, dir string, opts Options) (engine.Engine, error) {
 	return asEngine(pebble.Open(dir, opts))
 }
 
-// asEngine keeps a nil pointer from becoming an interface that is not nil.
+// asEngine converts the results of an engine's Open to the interface. After an error it returns a
+// nil interface. A plain conversion would return an interface that holds a nil pointer, which is
+// not equal to nil.
 func asEngine[E engine.Engine](e E, err error) (engine.Engine, error) {
 	if err != nil {
 		return nil, err

@@ -1,4 +1,5 @@
-// Opening an engine by name: directories in use, bad directories, the size of a new store.
+// Tests of opening an engine by name: directories in use, bad directories, and the size of a new
+// store. Some tests need a second process. They start the test binary again, as a child.
 
 package open_test
 
@@ -35,7 +36,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// child prints the memory of the process with an open store, in KiB.
+// child opens a store and writes one pair. It prints "open" and the memory of the process in KiB,
+// or "error" and the error. After a success it waits for its standard input, with the store open.
 func child(name, dir string) {
 	e, err := open.Open(name, dir, open.Options{})
 	if err != nil {
@@ -52,6 +54,7 @@ func child(name, dir string) {
 	_, _ = bufio.NewReader(os.Stdin).ReadString('\n')
 }
 
+// residentKiB returns the resident memory of this process, or 0 on a system without /proc.
 func residentKiB() (kib int) {
 	status, _ := os.ReadFile("/proc/self/status")
 	for line := range strings.Lines(string(status)) {
@@ -62,7 +65,8 @@ func residentKiB() (kib int) {
 	return kib
 }
 
-// startChild returns the child's output. The child ends with the test.
+// startChild starts a child that opens the engine called name in dir, and returns the line that the
+// child prints. The child ends with the test.
 func startChild(t *testing.T, name, dir string) string {
 	t.Helper()
 	c := exec.Command(os.Args[0])
@@ -123,11 +127,11 @@ func TestBadDirectory(t *testing.T) {
 	forEach(t, func(t *testing.T, name string) {
 		file := filepath.Join(t.TempDir(), "file")
 		require.NoError(t, os.WriteFile(file, []byte("mine"), 0o644))
-		closed := filepath.Join(t.TempDir(), "closed")
-		require.NoError(t, os.Mkdir(closed, 0o555))
+		readOnly := filepath.Join(t.TempDir(), "closed")
+		require.NoError(t, os.Mkdir(readOnly, 0o555))
 		dirs := []string{file, filepath.Join(file, "below"), "/proc/nothing"}
 		if os.Geteuid() != 0 { // root may write everywhere
-			dirs = append(dirs, closed)
+			dirs = append(dirs, readOnly)
 		}
 		for _, dir := range dirs {
 			e, err := open.Open(name, dir, open.Options{})
@@ -157,7 +161,8 @@ func TestNewStoreIsSmall(t *testing.T) {
 	})
 }
 
-// diskBytes adds up blocks, because they include preallocated space and leave out holes.
+// diskBytes returns the disk space that dir takes. It adds up blocks instead of file sizes, because
+// blocks include preallocated space and leave out holes.
 func diskBytes(t *testing.T, dir string) (sum int64) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
@@ -168,7 +173,7 @@ func diskBytes(t *testing.T, dir string) (sum int64) {
 		if err := syscall.Lstat(path, &st); err != nil {
 			return err
 		}
-		sum += st.Blocks * 512
+		sum += st.Blocks * 512 // stat always counts in units of 512 bytes
 		return nil
 	})
 	require.NoError(t, err)

@@ -21,7 +21,7 @@ const bufferBytes = 1 << 20
 // writeBuffer has the Buffered writes that pebble has not seen yet. Every read and every sync
 // drains it first, so callers can't tell that it exists.
 type writeBuffer struct {
-	mu    sync.Mutex // guards batch; is held until a drained batch is visible
+	mu    sync.Mutex // guards batch; drainBuffer holds it until pebble has made the batch visible
 	batch engine.Batch
 }
 

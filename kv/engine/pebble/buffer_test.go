@@ -1,3 +1,5 @@
+// Tests of the write buffer.
+
 package pebble
 
 import (
@@ -23,6 +25,9 @@ func withBuffer(t *testing.T) (e *Engine, put func(key string, value []byte)) {
 	}
 }
 
+// The test writes one key 100 times. Pebble gets nothing until a read drains the buffer, and then
+// fewer bytes than 100 writes would take. WAL.BytesIn counts the bytes of the batches that pebble
+// has got, even though this engine has no log.
 func TestOnlyTheLastWriteOfAKeyLeavesTheBuffer(t *testing.T) {
 	e, put := withBuffer(t)
 	for i := range byte(100) {

@@ -10,16 +10,23 @@ import (
 	"tinykv/kv/engine"
 )
 
+// Pebble subtracts the size of its memory tables from the capacity of the block cache (see
+// Options.cacheSize). The test lets the memory tables grow to their full size, and checks that the
+// cache still keeps the blocks that were read.
 func TestBlocksStayInTheCacheBesideMemoryTablesOfFullSize(t *testing.T) {
 	e, err := Open("store", Options{FS: vfs.NewMem(), Unlogged: true})
 	require.NoError(t, err)
 	defer e.Close()
-	for i := range 1200 { // 75 MiB: each memory table is twice as large as the one before, up to its full size
+
+	// Pebble starts with a small memory table, and doubles the size of each next one. After these
+	// 75 MiB, the memory tables have their full size. The keys are two bytes, big-endian.
+	for i := range 1200 {
 		var b engine.Batch
 		b.Put(engine.Default, []byte{byte(i >> 8), byte(i)}, make([]byte, 64<<10))
 		require.NoError(t, e.Write(&b, engine.Buffered))
 	}
 	require.NoError(t, e.db.Flush())
+
 	snap, err := e.Snapshot()
 	require.NoError(t, err)
 	defer snap.Close()

@@ -1,4 +1,5 @@
-// The pebble engine against the contract of kv/engine.
+// These tests run the suite of package enginetest, which checks the contract of kv/engine, on
+// pebble.
 
 package pebble_test
 
@@ -16,7 +17,7 @@ func onDisk(opts pebble.Options) enginetest.Suite {
 	return enginetest.Suite{Open: open}
 }
 
-// inMemory is like onDisk, but its syncs take no time.
+// inMemory is like onDisk, but asks for a directory in memory, where syncs take no time.
 func inMemory(opts pebble.Options) enginetest.Suite {
 	suite := onDisk(opts)
 	suite.InMemory = true
@@ -25,8 +26,9 @@ func inMemory(opts pebble.Options) enginetest.Suite {
 
 func TestConformance(t *testing.T) { inMemory(pebble.Options{}).Run(t) }
 
-// With the options of a replica the contract is the same: a synced write flushes the memory table,
-// and a read drains the write buffer.
+// A store of a cluster keeps its data without a write-ahead log, and with a write buffer. The
+// contract must still hold, because a synced write flushes the memory table, and a read drains the
+// write buffer.
 func TestConformanceUnlogged(t *testing.T) {
 	inMemory(pebble.Options{Unlogged: true, WriteBuffer: true, SeparateValues: true}).Run(t)
 }

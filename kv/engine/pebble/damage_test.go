@@ -1,3 +1,6 @@
+// Tests that damage a file of a closed store, and open the store again. The helpers write, key and
+// wantWritten are in fault_test.go.
+
 package pebble_test
 
 import (
@@ -13,7 +16,9 @@ import (
 	"tinykv/kv/engine/pebble"
 )
 
-// damagedStore creates a store with its data in a table, and changes the file that matches pattern.
+// damagedStore creates a store with the pairs 0 to 59. The first 40 are in tables, and the last 20
+// are in the log. It then calls change on the content of the newest file that matches pattern, and
+// returns the directory and that file.
 func damagedStore(t *testing.T, pattern string, change func(content []byte) []byte) (dir, file string) {
 	t.Helper()
 	dir = t.TempDir()
@@ -44,6 +49,8 @@ func TestDamagedTableIsAnErrorWhenRead(t *testing.T) { readDamaged(t, "*.sst") }
 
 func TestDamagedBlobFileIsAnErrorWhenRead(t *testing.T) { readDamaged(t, "*.blob") }
 
+// readDamaged flips a bit in a file and reads all pairs. Each read must return the right value or
+// ErrCorrupt, and at least one read must fail.
 func readDamaged(t *testing.T, pattern string) {
 	dir, _ := damagedStore(t, pattern, flipMiddle)
 	e, err := pebble.Open(dir, pebble.Options{})
@@ -58,7 +65,7 @@ func readDamaged(t *testing.T, pattern string) {
 			damaged++
 			continue
 		}
-		mark, err := s.Get(engine.Write, key(i))
+		mark, err := s.Get(engine.Write, key(i)) // a copy of the value's first four bytes
 		require.NoError(t, err)
 		assert.Equal(t, string(mark), string(value[:4]))
 	}
@@ -76,6 +83,7 @@ func TestDamagedManifestIsRefused(t *testing.T) {
 	assert.NotContains(t, err.Error(), "\n")
 }
 
+// The test appends an incomplete record to the manifest, as a crash during a write would.
 func TestTornManifestIsAccepted(t *testing.T) {
 	dir, _ := damagedStore(t, "MANIFEST-*", func(content []byte) []byte { return append(content, content[:50]...) })
 	e, err := pebble.Open(dir, pebble.Options{})
@@ -87,7 +95,7 @@ func TestTornManifestIsAccepted(t *testing.T) {
 // Pebble distinguishes a damaged log from a torn one, except in the last 32 KiB.
 func TestDamagedLogIsRefused(t *testing.T) {
 	dir, _ := damagedStore(t, "*.log", func(content []byte) []byte {
-		content[5000] ^= 1
+		content[5000] ^= 1 // near the start of a log of about 100 KiB
 		return content
 	})
 	_, err := pebble.Open(dir, pebble.Options{})

@@ -1,4 +1,4 @@
-// The engine: open, write, estimate, close.
+// The engine: how it opens, writes and closes.
 
 package pebble
 
@@ -22,11 +22,11 @@ import (
 
 // Engine implements engine.Engine on a pebble store.
 type Engine struct {
-	disk *disk
+	disk *disk // the file system that pebble uses (fs.go)
 	dir  string
-	lock *pebble.Lock
+	lock *pebble.Lock // keeps other processes out of dir
 	db   *pebble.DB
-	gate gate.Gate
+	gate gate.Gate // counts running calls and open snapshots, so that Close can wait for them
 
 	unlogged bool // Options.Unlogged
 	buffers  bool // Options.WriteBuffer
@@ -37,8 +37,8 @@ type Engine struct {
 var _ engine.Engine = (*Engine)(nil)
 
 // Open opens the store in dir. It creates the directory if it is missing; its parent must exist.
-// Errors, each of one line that names dir: engine.ErrInUse, engine.ErrCorrupt, or an error of the
-// file system.
+// Errors: engine.ErrInUse, engine.ErrCorrupt, or an error of the file system. The text of each
+// error is one line that names dir.
 func Open(dir string, opts Options) (*Engine, error) {
 	opts = opts.withDefaults(dir)
 	if err := opts.FS.MkdirAll(dir, 0o755); err != nil {
@@ -51,6 +51,8 @@ func Open(dir string, opts Options) (*Engine, error) {
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", dir, err)
 	}
+
+	// withDefaults has wrapped opts.FS in a *disk.
 	e := &Engine{disk: opts.FS.(*disk), dir: dir, lock: lock, unlogged: opts.Unlogged, buffers: opts.WriteBuffer}
 	err = checkManifest(opts.FS, dir)
 	if err == nil {
@@ -60,6 +62,7 @@ func Open(dir string, opts Options) (*Engine, error) {
 		return e, nil
 	}
 
+	// The store could not be opened. A missing file counts as damage.
 	if pebble.IsCorruptionError(err) || errors.Is(err, fs.ErrNotExist) {
 		err = faults.Damaged(dir, err, opts.Advice)
 	} else {
@@ -68,8 +71,9 @@ func Open(dir string, opts Options) (*Engine, error) {
 	return nil, errors.Join(err, lock.Close())
 }
 
-// isLocked reports whether the error of pebble.LockDirectory says that another process has the
-// lock, or this process. Pebble has no error value for the second case.
+// isLocked reports whether the error of pebble.LockDirectory says that the directory is locked
+// already. If another process has the lock, the error is EAGAIN. If this process has it, only the
+// text of the error says so.
 func isLocked(err error) bool {
 	if err == nil {
 		return false
@@ -97,15 +101,15 @@ func (e *Engine) apply(b *engine.Batch, d engine.Durability) error {
 	if d == engine.Buffered && e.buffers {
 		return e.addToBuffer(b)
 	}
-	if err := e.drainBuffer(); err != nil {
+	if err := e.drainBuffer(); err != nil { // earlier writes must reach pebble first
 		return err
 	}
-	if d == engine.Synced && e.unlogged {
+	if d == engine.Synced && e.unlogged { // pebble has no log to sync, so e.sync flushes instead
 		commitErr := e.commit(b, pebble.NoSync)
 		syncErr := e.sync()
 		return errors.Join(commitErr, syncErr)
 	}
-	if d == engine.Synced && b.Len() == 0 {
+	if d == engine.Synced && b.Len() == 0 { // commit would skip the batch, and with it the sync
 		return e.sync()
 	}
 	return e.commit(b, &pebble.WriteOptions{Sync: d == engine.Synced})
@@ -114,11 +118,12 @@ func (e *Engine) apply(b *engine.Batch, d engine.Durability) error {
 // sync makes all earlier writes durable.
 func (e *Engine) sync() error {
 	if e.unlogged {
-		return e.db.Flush() // without a log, the tables must be on the disk
+		return e.db.Flush() // without a log, writes are only durable once they are in tables on disk
 	}
-	return e.db.LogData(nil, pebble.Sync) // an empty record, for its sync
+	return e.db.LogData(nil, pebble.Sync) // writes an empty record, only to sync the log
 }
 
+// commit passes b to pebble as one atomic batch. It does nothing if b is empty.
 func (e *Engine) commit(b *engine.Batch, wo *pebble.WriteOptions) error {
 	if b.Len() == 0 {
 		return nil
@@ -135,9 +140,12 @@ func (e *Engine) commit(b *engine.Batch, wo *pebble.WriteOptions) error {
 	return pb.Close()
 }
 
-// sortedOps yields the operations of a batch in the order of their keys, because the memory table
-// starts the search for each key at the previous key. Of several operations on a key it yields only
-// the last. A batch that deletes a range stays as it is.
+// sortedOps yields the operations of a batch in the order of their keys. Sorted keys are cheaper to
+// insert, because the memory table starts the search for each key at the previous key. If several
+// operations have the same key, sortedOps yields only the last one.
+//
+// If the batch deletes a range, the order of its operations matters across keys. Then sortedOps
+// yields all operations in their original order.
 func sortedOps(b *engine.Batch) iter.Seq[engine.Op] {
 	ops := slices.AppendSeq(make([]engine.Op, 0, b.Len()), b.Ops())
 	if slices.ContainsFunc(ops, func(op engine.Op) bool { return op.Kind == engine.OpDeleteRange }) {
@@ -149,11 +157,11 @@ func sortedOps(b *engine.Batch) iter.Seq[engine.Op] {
 		}
 		return bytes.Compare(ops[i].Key, ops[j].Key)
 	}
-	order := make([]int, len(ops)) // indexes are faster to move
+	order := make([]int, len(ops)) // indexes into ops, which are faster to sort than the operations
 	for i := range order {
 		order[i] = i
 	}
-	// The last operation on a key comes first.
+	// Among operations on the same key, j-i sorts the last one first. CompactFunc then keeps it.
 	slices.SortFunc(order, func(i, j int) int { return cmp.Or(compareKeys(i, j), j-i) })
 	order = slices.CompactFunc(order, func(i, j int) bool { return compareKeys(i, j) == 0 })
 	return func(yield func(engine.Op) bool) {
@@ -165,7 +173,8 @@ func sortedOps(b *engine.Batch) iter.Seq[engine.Op] {
 	}
 }
 
-// stage adds op to a pebble batch. Keys and values are copied directly into the batch's buffer.
+// stage adds op to a pebble batch. SetDeferred and DeleteDeferred reserve room in the batch's
+// buffer, so the prefix of the column family, the key and the value are copied only once.
 func stage(pb *pebble.Batch, op engine.Op) error {
 	switch op.Kind {
 	case engine.OpPut:
@@ -192,7 +201,12 @@ func (e *Engine) Close() error {
 	if err := e.gate.Shut(); err != nil {
 		return err
 	}
-	if err := errors.Join(e.drainBuffer(), e.sync(), e.db.Close(), e.lock.Close()); err != nil {
+	// Each step runs even if an earlier one has failed.
+	drainErr := e.drainBuffer()
+	syncErr := e.sync()
+	closeErr := e.db.Close()
+	unlockErr := e.lock.Close()
+	if err := errors.Join(drainErr, syncErr, closeErr, unlockErr); err != nil {
 		return fmt.Errorf("close %s: %w", e.dir, err)
 	}
 	return nil

@@ -1,4 +1,7 @@
-// Disk errors: the process stops, and no acknowledged write is lost.
+// Tests of disk errors and power failures: the process stops, and no acknowledged write is lost.
+//
+// The tests use pebble's file system in memory. Its CrashClone returns an image: a copy as a power
+// failure would leave it, with all synced data and UnsyncedDataPercent of the other data.
 
 package pebble_test
 
@@ -91,6 +94,8 @@ func TestDiskErrorEndsTheProcess(t *testing.T) {
 			p := newProcess()
 			e, err := pebble.Open("store", pebble.Options{FS: f.wrap(disk), Fatal: p.fatal})
 			require.NoError(t, err)
+
+			// Write a little without faults. Then write with faults until the process ends.
 			acknowledged := 0
 			for ; acknowledged < 20; acknowledged++ {
 				require.NoError(t, write(e, acknowledged, 1<<10))
@@ -105,6 +110,7 @@ func TestDiskErrorEndsTheProcess(t *testing.T) {
 			}
 			require.ErrorIs(t, failure, syscall.ENOSPC)
 
+			// All acknowledged writes survive, whether none or half of the unsynced data does.
 			rng := rand.New(rand.NewPCG(1, 1))
 			for _, image := range []*vfs.MemFS{
 				disk.CrashClone(vfs.CrashCloneCfg{}),
@@ -119,8 +125,9 @@ func TestDiskErrorEndsTheProcess(t *testing.T) {
 	}
 }
 
-// Each start writes a new manifest. The power fails before each sync of a start, and any of the
-// unsynced names may survive.
+// Each Open writes a new manifest. The test takes crash images before each sync of an Open. In an
+// image, any of the new files whose directory is not synced yet may be missing. Each image must
+// open, and must have the pair that was written before.
 func TestPowerFailureDuringAStartLosesNothing(t *testing.T) {
 	disk := vfs.NewCrashableMem()
 	rng := rand.New(rand.NewPCG(1, 1))
@@ -137,7 +144,7 @@ func TestPowerFailureDuringAStartLosesNothing(t *testing.T) {
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		for range 16 {
+		for range 16 { // each image keeps a different random part of the unsynced data
 			images = append(images, disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 50, RNG: rng}))
 		}
 		return nil
@@ -160,7 +167,7 @@ func TestWritesWaitForFileDescriptors(t *testing.T) {
 	f := &faults{err: syscall.EMFILE, match: func(op errorfs.Op) bool {
 		switch op.Kind {
 		case errorfs.OpCreate, errorfs.OpOpen, errorfs.OpOpenDir, errorfs.OpReuseForWrite:
-			return opens.Add(1)%4 != 0
+			return opens.Add(1)%4 != 0 // three of four attempts fail
 		}
 		return false
 	}}
@@ -172,7 +179,7 @@ func TestWritesWaitForFileDescriptors(t *testing.T) {
 	for i := range writes {
 		require.NoError(t, p.run(t, func() error { return write(e, i, 100<<10) }))
 	}
-	assert.Greater(t, opens.Load(), int64(50))
+	assert.Greater(t, opens.Load(), int64(50)) // so the writes have really opened files
 	wantWritten(t, e, writes)
 	require.NoError(t, e.Close())
 }
@@ -196,13 +203,17 @@ func TestCrashLosesNothingSynced(t *testing.T) {
 		done <- nil
 	}()
 	rng := rand.New(rand.NewPCG(2, 2))
-	for seed := range 12 {
-		crashAt := int64(seed * writes / 12)
+
+	// Take images at even distances during the writes. They keep 0, 9, ... 99 percent of the
+	// unsynced data.
+	const images = 12
+	for i := range images {
+		crashAt := int64(i * writes / images)
 		for written.Load() < crashAt {
 			time.Sleep(time.Millisecond) // the writer runs in real time
 		}
 		acknowledged := int(written.Load())
-		image := disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: seed * 9, RNG: rng})
+		image := disk.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: i * 9, RNG: rng})
 		after, err := pebble.Open("store", pebble.Options{FS: image})
 		if err != nil {
 			t.Fatalf("open after a crash and %d acknowledged writes: %v", acknowledged, err)
@@ -245,7 +256,9 @@ func isSync(k errorfs.OpKind) bool {
 
 func key(i int) []byte { return fmt.Appendf(nil, "key%04d", i) }
 
-// write writes pair i and its mark in one synced batch. The value does not compress.
+// write writes pair i and its mark in one synced batch. The value has size bytes that don't
+// compress, and begins with i as four digits. The mark is these four digits, under the same key in
+// the column family Write. It lets a test see whether a batch has survived only in part.
 func write(e engine.Engine, i, size int) error {
 	rng := rand.New(rand.NewPCG(uint64(i), 0))
 	value := make([]byte, size)
@@ -263,13 +276,17 @@ func wantWritten(t *testing.T, e engine.Engine, n int) {
 	s, err := e.Snapshot()
 	must(t, err)
 	defer s.Close()
-	for i := range n + 3 {
+	for i := range n + 3 { // also check a few later batches, which may exist without an acknowledgment
 		got, err := s.Get(engine.Default, key(i))
 		mark, markErr := s.Get(engine.Write, key(i))
 		if errors.Is(err, engine.ErrNotFound) != errors.Is(markErr, engine.ErrNotFound) {
 			t.Fatalf("batch %d is incomplete: %v, %v", i, err, markErr)
 		}
-		if i < n && (err != nil || markErr != nil || string(got[:4]) != string(mark)) {
+		if i >= n {
+			continue
+		}
+		bothRead := err == nil && markErr == nil
+		if !bothRead || string(got[:4]) != string(mark) {
 			t.Fatalf("of %d acknowledged writes, number %d is missing: %v, %v", n, i, err, markErr)
 		}
 	}

@@ -1,6 +1,6 @@
-// The file system as pebble sees it: an error of the disk ends the process here, at its source.
-// Pebble can't report such an error to a writer: it repeats a failed flush without a pause, and
-// panics with a lock held when it can't write its log.
+// A wrapper of the file system that pebble uses. It ends the process as soon as the disk reports an
+// error, because pebble can't report such an error to a writer. Pebble repeats a failed flush
+// without a pause, and panics with a lock held when it can't write its log.
 //
 // One error does not come from the disk. Files and connections share the process's limit of file
 // descriptors. When it is reached, opening a file waits until there is a descriptor again, and the
@@ -30,10 +30,10 @@ const (
 type disk struct {
 	vfs.FS
 	log   *slog.Logger
-	fatal func(error)
-	syncs atomic.Uint64
+	fatal func(error)   // Options.Fatal
+	syncs atomic.Uint64 // counts the syncs of all files
 
-	damage atomic.Pointer[error] // the last that was found
+	damage atomic.Pointer[error] // the last damage that a read or a compaction has found, or nil
 }
 
 // FileSystem returns the file system that an engine in dir would use. It serves other files of a
@@ -43,9 +43,9 @@ func FileSystem(dir string, opts Options) vfs.FS { return opts.withDefaults(dir)
 func (d *disk) Unwrap() vfs.FS { return d.FS }
 
 func (d *disk) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	// Pebble makes a new manifest current by creating a marker, and syncs the directory only after
-	// both. A power failure may keep the marker and lose the manifest, and then the store never
-	// starts again.
+	// Pebble creates a new manifest, then a marker file that makes the manifest current, and only
+	// then syncs the directory. A power failure could keep the marker and lose the manifest, and
+	// the store would never start again. So sync the directory before the marker is created.
 	if strings.HasPrefix(d.PathBase(name), "marker.manifest.") {
 		if err := d.syncDir(d.PathDir(name)); err != nil {
 			return nil, err
@@ -75,7 +75,8 @@ func (d *disk) OpenDir(name string) (vfs.File, error) {
 	return d.open(name, func() (vfs.File, error) { return d.FS.OpenDir(name) })
 }
 
-// ReuseForWrite renames and opens in two steps, because only the second one can be repeated.
+// ReuseForWrite renames a file and opens it. It doesn't call d.FS.ReuseForWrite, because the open
+// may have to be repeated until there is a file descriptor, and the rename can't be repeated.
 func (d *disk) ReuseForWrite(oldName, newName string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if err := d.Rename(oldName, newName); err != nil {
 		return nil, d.check(newName, err)
@@ -84,12 +85,14 @@ func (d *disk) ReuseForWrite(oldName, newName string, c vfs.DiskWriteCategory) (
 	return f, d.check(newName, err)
 }
 
+// open calls the argument open, and repeats it while there is no free file descriptor. It wraps the
+// opened file, so that the file's errors end the process.
 func (d *disk) open(name string, open func() (vfs.File, error)) (vfs.File, error) {
 	var warned time.Time
 	for {
 		f, err := open()
 		if err == nil {
-			return &file{f, name, d}, nil
+			return &file{File: f, name: name, disk: d}, nil
 		}
 		if !errors.Is(err, syscall.EMFILE) && !errors.Is(err, syscall.ENFILE) {
 			return nil, err

@@ -1,4 +1,5 @@
-// Iterators.
+// Iterators. Pebble's iterator does the work. This wrapper adds and removes the prefix of the
+// column family, and defines Next and Prev for an iterator that has not moved yet.
 
 package pebble
 
@@ -10,6 +11,7 @@ import (
 	"tinykv/kv/engine"
 )
 
+// iterator implements engine.Iterator.
 type iterator struct {
 	s       *snapshot
 	cf      engine.CF
@@ -45,6 +47,8 @@ func (it *iterator) Prev() bool {
 	return it.move((*pebble.Iterator).Prev)
 }
 
+// move applies step to pebble's iterator, and records whether it ends on a pair or with an error.
+// After Close or an error, move does nothing.
 func (it *iterator) move(step func(*pebble.Iterator) bool) bool {
 	if it.iter == nil || it.err != nil {
 		return false
@@ -65,14 +69,14 @@ func (it *iterator) Key() []byte {
 	if !it.onPair {
 		return nil
 	}
-	return it.iter.Key()[1:]
+	return it.iter.Key()[1:] // without the prefix of the column family
 }
 
 func (it *iterator) Value() []byte {
 	if !it.onPair {
 		return nil
 	}
-	value, err := it.iter.ValueAndErr()
+	value, err := it.iter.ValueAndErr() // may read a blob file, which may be damaged
 	if err != nil {
 		it.err = fmt.Errorf("iterate over %v: %w", it.cf, it.s.e.readError(err))
 		it.onPair = false
@@ -97,15 +101,17 @@ func (it *iterator) closeWithSnapshot() {
 	it.err = engine.ErrClosed
 }
 
+// release closes pebble's iterator.
 func (it *iterator) release() {
 	it.onPair = false
 	it.moved = true
 	if it.iter != nil {
-		_ = it.iter.Close() // Err has returned its error
+		_ = it.iter.Close() // move and Value have already recorded any error
 		it.iter = nil
 	}
 }
 
+// encode returns key with the prefix of the column family. The result is valid until the next call.
 func (it *iterator) encode(key []byte) []byte {
 	it.scratch = append(append(it.scratch[:0], cfPrefix[it.cf]), key...)
 	return it.scratch

@@ -31,7 +31,8 @@ func encodeKey(cf engine.CF, key []byte) []byte {
 func encodeRange(cf engine.CF, start, end []byte) (lower, upper []byte, ok bool) {
 	lower = encodeKey(cf, start)
 	if len(end) == 0 {
-		return lower, []byte{cfPrefix[cf] + 1}, true
+		afterCF := []byte{cfPrefix[cf] + 1} // the smallest key above all keys of cf
+		return lower, afterCF, true
 	}
 	return lower, encodeKey(cf, end), string(start) < string(end)
 }

@@ -1,9 +1,11 @@
 // The check of the manifest, pebble's list of live tables.
 //
-// The manifest is a log of edits. Pebble ends its replay at the first bad record, which is right
-// for the last one: a crash may have torn it. But it also ends there if a bit has flipped in the
-// middle, and then deletes the tables that the later records added. Each record is synced before
-// the next one is written, so a valid record after a bad one means corruption.
+// The manifest is a log of edits. Pebble ends its replay at the first bad record. That is right if
+// the bad record is the last one, because a crash may have torn it. But pebble also stops if a bit
+// has flipped in the middle, and then deletes the tables that the later records added. Each record
+// is synced before the next one is written, so a valid record after a bad one means corruption.
+//
+// A record is stored as one chunk, or as several chunks if it doesn't fit into its block:
 //
 //	file    blocks of 32 KiB; no chunk crosses the end of a block
 //	chunk   ┌──────────┬──────────┬─────────┬─────────┐
@@ -56,7 +58,9 @@ func checkManifest(fs vfs.FS, dir string) error {
 	if err = errors.Join(err, f.Close()); err != nil {
 		return err
 	}
-	bad := 0 // where the good chunks end
+
+	// Skip the good chunks. Afterwards bad is the offset of the first bad chunk, or the file's end.
+	bad := 0
 	for {
 		_, end := parseChunk(content, bad)
 		if end == 0 {
@@ -64,9 +68,13 @@ func checkManifest(fs vfs.FS, dir string) error {
 		}
 		bad = end
 	}
+
+	// Look for the start of a valid record after that. The size in a bad chunk can't be trusted, so
+	// try every offset.
 	for at := bad + 1; at < len(content); at++ {
 		kind, end := parseChunk(content, at)
-		if end > 0 && (kind == wholeRecord || kind == firstPart) {
+		startsRecord := kind == wholeRecord || kind == firstPart
+		if end > 0 && startsRecord {
 			return fmt.Errorf("%w: %s has a bad record at byte %d", pebble.ErrCorruption, desc.ManifestFilename, bad)
 		}
 	}
@@ -86,7 +94,9 @@ func parseChunk(content []byte, at int) (kind byte, end int) {
 	kind = content[at+kindAt]
 	end = at + chunkHeaderBytes + int(binary.LittleEndian.Uint16(content[at+sizeAt:]))
 	inOneBlock := (end-1)/blockBytes == at/blockBytes
-	if kind < wholeRecord || kind > lastPart || end > len(content) || !inOneBlock {
+	knownKind := kind >= wholeRecord && kind <= lastPart
+	fits := inOneBlock && end <= len(content)
+	if !knownKind || !fits {
 		return 0, 0
 	}
 	if binary.LittleEndian.Uint32(content[at:]) != maskedChecksum(content[at+kindAt:end]) {
@@ -95,7 +105,8 @@ func parseChunk(content []byte, at int) (kind byte, end int) {
 	return kind, end
 }
 
-// maskedChecksum is the CRC-32C in the form that LevelDB stores.
+// maskedChecksum is the CRC-32C in the form that pebble has inherited from LevelDB: rotated right
+// by 15 bits, plus a constant.
 func maskedChecksum(p []byte) uint32 {
 	c := crc32.Checksum(p, crc32.MakeTable(crc32.Castagnoli))
 	return (c>>15 | c<<17) + 0xa282ead8

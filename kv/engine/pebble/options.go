@@ -1,4 +1,5 @@
-// How pebble is set up: small, checksummed, bloom filters, quiet.
+// The options of an engine, and how they translate to pebble's own options. L0 is pebble's top
+// level, which receives the flushed memory tables. Only there may tables overlap.
 
 package pebble
 
@@ -17,7 +18,7 @@ import (
 
 // Options of a store. The zero value is right for a server.
 type Options struct {
-	Logger *slog.Logger // messages of pebble and of this package; nil: errors to the standard error
+	Logger *slog.Logger // gets the messages of pebble and of this package; if nil, errors go to standard error
 	FS     vfs.FS       // nil: the real file system. Tests use one that crashes or fails.
 
 	// Unlogged leaves out the write-ahead log, for data that can be written again from elsewhere,
@@ -25,8 +26,8 @@ type Options struct {
 	// memory table is full, and a Synced write flushes all memory tables, which is slow.
 	Unlogged bool
 
-	// WriteBuffer gathers Buffered writes until the next read or sync, or until they are many. Then
-	// they cost less processor time (buffer.go).
+	// WriteBuffer gathers Buffered writes until the next read or sync, or until the buffer is
+	// full. Gathered writes cost less processor time (buffer.go).
 	WriteBuffer bool
 
 	// ShortLived is for data that is soon deleted again, oldest first, such as a raft log. It gets
@@ -39,14 +40,15 @@ type Options struct {
 	SeparateValues bool
 
 	// Advice is appended to each error about damaged files, and tells the operator what to do.
-	// Empty: restore a backup.
+	// If it is empty, the errors advise the operator to restore a backup.
 	Advice string
 
 	// Fatal is called when the disk reports an error, or when pebble can't go on. It must not
-	// return. Nil: log the error and end the process. Tests use their own.
+	// return. If it is nil, the engine logs the error and ends the process. Tests set their own.
 	Fatal func(error)
 }
 
+// withDefaults fills in the fields that are nil, and wraps FS in a *disk.
 func (o Options) withDefaults(dir string) Options {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}))
@@ -64,7 +66,7 @@ func (o Options) withDefaults(dir string) Options {
 const (
 	cacheBytes       = 16 << 20
 	tableBlockBytes  = 16 << 10 // larger blocks make scans and compactions faster, and gets that miss the cache slower
-	minSeparateBytes = 256      // a smaller value is not worth a second read
+	minSeparateBytes = 256      // a smaller value is not worth the additional read of a blob file
 	bloomBitsPerKey  = 10       // 1 % false positives
 )
 
@@ -73,8 +75,8 @@ const (
 type shape struct {
 	memTableBytes uint64 // also the size of a log file
 	memTables     int    // writers wait while this many are full
-	overlapping   int    // L0 tables that may hold the same key
-	l0Tables      int    // L0 tables in all; 0: pebble's default of 500
+	overlapping   int    // L0 is compacted when this many of its tables may hold the same key
+	l0Tables      int    // L0 is also compacted when it has this many tables; 0 means pebble's default, 500
 }
 
 // shape returns the shape for these options. kv/raftstore/write_amplification_test.go has the
@@ -96,9 +98,9 @@ func (o *Options) shape() shape {
 	return shape{memTableBytes: 8 << 20, memTables: 4, overlapping: 2}
 }
 
-// cacheSize returns the size of the block cache in bytes. Pebble charges its memory tables to the
-// cache: the current one, and one that it keeps for reuse. The size must include both, or no block
-// stays in the cache.
+// cacheSize returns the size of the block cache in bytes. Pebble subtracts the size of two memory
+// tables from the cache: the current one, and one that it keeps for reuse. So the size must include
+// both, or no block stays in the cache.
 func (o *Options) cacheSize() int64 {
 	if o.ShortLived {
 		return cacheBytes // a raft log has its own cache
@@ -106,6 +108,8 @@ func (o *Options) cacheSize() int64 {
 	return cacheBytes + 2*int64(o.shape().memTableBytes)
 }
 
+// pebbleOptions translates opts, which must come from withDefaults. Pebble reports the beginning
+// and the end of each write stall to stalls.
 func pebbleOptions(opts Options, lock *pebble.Lock, stalls *stalls) *pebble.Options {
 	log, shape := opts.Logger, opts.shape()
 	o := &pebble.Options{
@@ -117,9 +121,9 @@ func pebbleOptions(opts Options, lock *pebble.Lock, stalls *stalls) *pebble.Opti
 		MemTableStopWritesThreshold: shape.memTables,
 		L0CompactionThreshold:       shape.overlapping,
 		L0CompactionFileThreshold:   shape.l0Tables,
-		L0StopWritesThreshold:       24,
+		L0StopWritesThreshold:       24, // writers wait while this many L0 tables overlap
 		MaxManifestFileSize:         1 << 20,
-		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 },
+		CompactionConcurrencyRange:  func() (int, int) { return 1, 2 }, // one compaction, or two under load
 		FormatMajorVersion:          pebble.FormatNewest,
 		Logger:                      logger{log, opts.Fatal},
 		EventListener: &pebble.EventListener{
@@ -137,9 +141,11 @@ func pebbleOptions(opts Options, lock *pebble.Lock, stalls *stalls) *pebble.Opti
 	o.Experimental.ValueSeparationPolicy = func() pebble.ValueSeparationPolicy {
 		return pebble.ValueSeparationPolicy{
 			Enabled: opts.SeparateValues, MinimumSize: minSeparateBytes,
-			// blob files that a scan reads side by side; above that, a compaction merges them
+			// A scan reads at most this many blob files side by side. Above that, a compaction
+			// merges them.
 			MaxBlobReferenceDepth: 10,
-			// short, so that the space of deleted values returns soon
+			// Blob files are rewritten when a fifth of their bytes is garbage. The minimum age is
+			// short, so that the space of deleted values returns soon.
 			TargetGarbageRatio: 0.2, RewriteMinimumAge: 10 * time.Second,
 		}
 	}

@@ -34,6 +34,7 @@ func (e *Engine) ApproximateSize(cf engine.CF, start, end []byte) (uint64, error
 	return size, nil
 }
 
+// approximateSize estimates the size of a range of encoded keys.
 func (e *Engine) approximateSize(lower, upper []byte) (uint64, error) {
 	if err := e.drainBuffer(); err != nil {
 		return 0, err
@@ -42,20 +43,23 @@ func (e *Engine) approximateSize(lower, upper []byte) (uint64, error) {
 	if err != nil {
 		return 0, err
 	}
-	total, err := e.db.EstimateDiskUsage([]byte{0}, []byte{0xff})
+	total, err := e.db.EstimateDiskUsage([]byte{0}, []byte{0xff}) // all column families
 	if err != nil {
 		return 0, err
 	}
 	if total == 0 {
 		return e.walk(lower, upper)
 	}
-	inTables, err := e.pairBytes(lower, upper)
+
+	// onDisk is the compressed size, which is too small if the pairs compress well. uncompressed is
+	// too small while pebble has no statistics of the tables. So use the larger of the two.
+	uncompressed, err := e.pairBytes(lower, upper)
 	if err != nil {
 		return 0, err
 	}
 	inMemory := e.db.Metrics().WAL.Size // the size of the memory tables
 	shareOfMemory := uint64(float64(inMemory) * float64(onDisk) / float64(total))
-	return max(inTables, onDisk) + shareOfMemory, nil
+	return max(uncompressed, onDisk) + shareOfMemory, nil
 }
 
 // Compact rewrites the tables of a range without their deleted pairs, and returns when that is
@@ -72,7 +76,8 @@ func (e *Engine) Compact(ctx context.Context, cf engine.CF, start, end []byte) e
 	if !ok {
 		return nil // the range is empty
 	}
-	return e.db.Compact(ctx, lower, upper, false)
+	const parallelize = false
+	return e.db.Compact(ctx, lower, upper, parallelize)
 }
 
 // pairBytes returns the size of a range's keys and values on disk before compression. Pebble loads
@@ -84,7 +89,7 @@ func (e *Engine) pairBytes(lower, upper []byte) (size uint64, err error) {
 	}
 	for _, tables := range levels {
 		for _, t := range tables {
-			share := float64(t.ApproximateSpanBytes) / float64(t.Size)
+			share := float64(t.ApproximateSpanBytes) / float64(t.Size) // the part of the table in the range
 			size += uint64(share * float64(t.TableStats.RawKeySize+t.TableStats.RawValueSize))
 		}
 	}

@@ -1,3 +1,5 @@
+// Tests of disk usage and of ApproximateSize.
+
 package pebble_test
 
 import (
@@ -20,7 +22,7 @@ func TestDeletedEntriesOfALogFreeTheDisk(t *testing.T) {
 	const (
 		writes     = 300
 		entryBytes = 100 << 10
-		kept       = 10
+		kept       = 10       // after this many writes, the entries before the current one are deleted
 		boundBytes = 10 << 20 // all entries together take 30 MiB
 	)
 	disk := vfs.NewMem()
@@ -51,13 +53,14 @@ func TestDeletedEntriesOfALogFreeTheDisk(t *testing.T) {
 	require.NoError(t, e.Close())
 }
 
-// Otherwise regions with such pairs grow far beyond the size at which they split.
+// ApproximateSize must count pairs with their size before compression. Otherwise a region whose
+// pairs compress well would grow far beyond the size at which it should split.
 func TestSizeOfCompressiblePairs(t *testing.T) {
 	for _, separate := range []bool{false, true} {
 		e, err := pebble.Open("store", pebble.Options{FS: vfs.NewMem(), Unlogged: true, SeparateValues: separate})
 		require.NoError(t, err)
 		var b engine.Batch
-		for i := range 20_000 {
+		for i := range 20_000 { // all keys have five digits, so they sort like their numbers
 			b.Put(engine.Default, key(10_000+i), make([]byte, 512))
 		}
 		require.NoError(t, e.Write(&b, engine.Synced)) // flushes a table

@@ -1,4 +1,4 @@
-// Snapshots.
+// Snapshots. Each one wraps a snapshot of pebble, and keeps track of its open iterators.
 
 package pebble
 
@@ -12,6 +12,7 @@ import (
 	"tinykv/kv/engine"
 )
 
+// snapshot implements engine.Snapshot.
 type snapshot struct {
 	e *Engine
 
@@ -20,7 +21,7 @@ type snapshot struct {
 	mu        sync.RWMutex
 	snap      *pebble.Snapshot // nil once closed
 	iterators map[*iterator]struct{}
-	itersMu   sync.Mutex // guards iterators where mu is only held for reading
+	itersMu   sync.Mutex // guards iterators among the goroutines that don't hold mu for writing
 }
 
 // Snapshot implements engine.Engine.
@@ -50,8 +51,8 @@ func (s *snapshot) Get(cf engine.CF, key []byte) ([]byte, error) {
 		return nil, engine.ErrNotFound
 	}
 	if err == nil {
-		value = append([]byte{}, value...)
-		err = closer.Close() // only Close reports a damaged blob file
+		value = append([]byte{}, value...) // pebble's slice is only valid until closer.Close
+		err = closer.Close()               // only Close reports a damaged blob file
 	}
 	if err != nil {
 		return nil, fmt.Errorf("get key %q of %v: %w", key, cf, s.e.readError(err))
@@ -90,7 +91,7 @@ func (s *snapshot) Close() error {
 	if s.snap == nil {
 		return engine.ErrClosed
 	}
-	for it := range s.iterators { // pebble would keep their files
+	for it := range s.iterators { // an open iterator would keep pebble from deleting old files
 		it.closeWithSnapshot()
 	}
 	err := s.snap.Close()
@@ -99,14 +100,15 @@ func (s *snapshot) Close() error {
 	return err
 }
 
+// forget removes an iterator that is being closed from s.iterators.
 func (s *snapshot) forget(it *iterator) {
 	s.itersMu.Lock()
 	defer s.itersMu.Unlock()
 	delete(s.iterators, it)
 }
 
-// readError returns the error of a failed read. It is always engine.ErrCorrupt, because a disk
-// error would have ended the process.
+// readError records err for Damage, and returns the error for a failed read. That is always
+// engine.ErrCorrupt, because a disk error would have ended the process.
 func (e *Engine) readError(err error) error {
 	e.disk.damage.Store(&err)
 	return fmt.Errorf("%w: %v", engine.ErrCorrupt, err)

@@ -7,13 +7,14 @@ import (
 	"time"
 )
 
-// baseLevelBytes is pebble's limit for the level into which it compacts L0.
+// baseLevelBytes is pebble's limit on the size of the base level. That is the level into which
+// pebble compacts L0, the level of the flushed memory tables.
 const baseLevelBytes = 64 << 20
 
 // Stats describe the files of an engine, and count its work since Open.
 type Stats struct {
 	DiskBytes uint64  // the size of all files
-	Tables    []int64 // by level
+	Tables    []int64 // the number of tables in each level
 	Syncs     uint64  // the syncs of all files
 
 	// NeededBytes estimates the free disk space that the next flushes and one compaction need.
@@ -21,7 +22,7 @@ type Stats struct {
 
 	Flushes, Compactions                        int64
 	CompactionReadBytes, CompactionWrittenBytes uint64
-	PendingCompactionBytes                      uint64 // an estimate
+	PendingCompactionBytes                      uint64 // an estimate of what compactions have yet to write
 
 	Stalled time.Duration // how long writes have waited for flushes and compactions
 }
@@ -34,11 +35,20 @@ func (e *Engine) Stats() (Stats, error) {
 	defer e.gate.Leave()
 	m := e.db.Metrics()
 	s := Stats{
-		DiskBytes: m.DiskSpaceUsage(), Syncs: e.disk.syncs.Load(), Flushes: m.Flush.Count, Compactions: m.Compact.Count,
-		PendingCompactionBytes: m.Compact.EstimatedDebt, Stalled: e.stalls.total(),
+		DiskBytes:              m.DiskSpaceUsage(),
+		Syncs:                  e.disk.syncs.Load(),
+		Flushes:                m.Flush.Count,
+		Compactions:            m.Compact.Count,
+		PendingCompactionBytes: m.Compact.EstimatedDebt,
+		Stalled:                e.stalls.total(),
 	}
-	overlapping := min(m.Total().TablesSize-m.Levels[0].TablesSize, baseLevelBytes)
-	s.NeededBytes = m.MemTable.Size + uint64(m.Levels[0].TablesSize+max(overlapping, 0))
+
+	// The next flushes write the memory tables. A compaction of L0 writes a new copy of L0, and of
+	// the tables that overlap with L0, which are at most the base level.
+	l0Bytes := m.Levels[0].TablesSize
+	overlapping := min(m.Total().TablesSize-l0Bytes, baseLevelBytes)
+	s.NeededBytes = m.MemTable.Size + uint64(l0Bytes+max(overlapping, 0))
+
 	for _, level := range m.Levels {
 		s.Tables = append(s.Tables, level.TablesCount)
 		s.CompactionReadBytes += level.TableBytesRead
@@ -55,11 +65,12 @@ func (e *Engine) Damage() error {
 	return nil
 }
 
-// stalls adds up the duration of write stalls. Pebble has one at a time.
+// stalls adds up the duration of write stalls, in which pebble makes writes wait for flushes or
+// compactions. Two stalls never overlap.
 type stalls struct {
-	mu    sync.Mutex // guards all below
-	ended time.Duration
-	since time.Time // zero: writes don't wait
+	mu    sync.Mutex    // guards all below
+	ended time.Duration // the total duration of the stalls that have ended
+	since time.Time     // when the present stall began; zero if there is none
 }
 
 func (s *stalls) begin() {
@@ -75,7 +86,8 @@ func (s *stalls) end() {
 	s.since = time.Time{}
 }
 
-// total includes the present stall, so that a long one is visible before it ends.
+// total returns the duration of all stalls. It includes the present stall, so that a long one is
+// visible before it ends.
 func (s *stalls) total() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()

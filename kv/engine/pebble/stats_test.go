@@ -1,3 +1,5 @@
+// Tests of the statistics of an engine.
+
 package pebble
 
 import (
@@ -19,19 +21,22 @@ func TestStatsCountFlushesAndCompactions(t *testing.T) {
 		require.NoError(t, e.db.Set([]byte("k"), []byte("v"), pebble.NoSync))
 		require.NoError(t, e.db.Flush())
 	}
-	require.NoError(t, e.db.Compact(t.Context(), []byte("a"), []byte("z"), false))
+	const parallelize = false
+	require.NoError(t, e.db.Compact(t.Context(), []byte("a"), []byte("z"), parallelize))
 	s, err := e.Stats()
 	require.NoError(t, err)
 	assert.EqualValues(t, 2, s.Flushes)
 	assert.NotZero(t, s.Compactions)
 	assert.NotZero(t, s.CompactionWrittenBytes)
-	assert.Equal(t, []int64{0, 0, 0, 0, 0, 0, 1}, s.Tables)
+	assert.Equal(t, []int64{0, 0, 0, 0, 0, 0, 1}, s.Tables) // one table, in the last of seven levels
 }
 
 func TestStallCountsBeforeItEnds(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var s stalls
-		events := pebbleOptions(Options{}.withDefaults(""), nil, &s).EventListener
+		// The test needs only the listener, so it has no directory and no lock.
+		opts := Options{}.withDefaults("")
+		events := pebbleOptions(opts, nil, &s).EventListener
 		events.WriteStallBegin(pebble.WriteStallBeginInfo{})
 		time.Sleep(time.Second)
 		assert.Equal(t, time.Second, s.total())

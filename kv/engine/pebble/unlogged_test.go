@@ -1,4 +1,5 @@
-// Without a write-ahead log: the cost of writes, crashes and disk errors.
+// Tests of an engine without a write-ahead log (Options.Unlogged): the cost of writes, crashes and
+// disk errors. The tests use the helpers of fault_test.go.
 
 package pebble_test
 
@@ -49,7 +50,9 @@ func (l *diskCounter) reset() {
 	l.syncs, l.writes = nil, nil
 }
 
-// want checks the number of synced tables, and that no log was written.
+// want checks the disk operations since the last reset. Exactly the given number of tables must be
+// synced, and no log may be written. If tables is 0, no file may be written or synced at all. The
+// argument after describes the step of the test, for the error message.
 func (l *diskCounter) want(t *testing.T, after string, tables int) {
 	t.Helper()
 	l.mu.Lock()
@@ -62,10 +65,10 @@ func (l *diskCounter) want(t *testing.T, after string, tables int) {
 		}
 		return n
 	}
-	ofTables, ofManifest := count(".sst"), count("MANIFEST")
-	manifestIsRight := (ofManifest > 0) == (tables > 0) // only new tables change the manifest
-	ofOthers := len(l.syncs) - ofTables - ofManifest
-	if ofTables != tables || !manifestIsRight || ofOthers != 0 {
+	tableSyncs, manifestSyncs := count(".sst"), count("MANIFEST")
+	manifestIsRight := (manifestSyncs > 0) == (tables > 0) // only new tables change the manifest
+	otherSyncs := len(l.syncs) - tableSyncs - manifestSyncs
+	if tableSyncs != tables || !manifestIsRight || otherSyncs != 0 {
 		t.Errorf("%s: syncs of %v; want syncs of %d tables and of their manifest", after, l.syncs, tables)
 	}
 	unexpectedWrites := len(l.writes) > 0 && tables == 0
@@ -97,8 +100,9 @@ func TestUnloggedBufferedWriteCostsNoDisk(t *testing.T) {
 	must(t, e.Close())
 }
 
-// TestUnloggedCrashKeepsAPrefix writes far more than the memory tables hold, with some syncs,
-// before a power failure.
+// TestUnloggedCrashKeepsAPrefix writes 20 MiB, with a few syncs, before a power failure. The writes
+// that survive must be a prefix of all writes, and must include the synced ones. The four seeds
+// cover writing with and without the buffer, and opening the image with and without a log.
 func TestUnloggedCrashKeepsAPrefix(t *testing.T) {
 	for seed := range uint64(4) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -106,7 +110,7 @@ func TestUnloggedCrashKeepsAPrefix(t *testing.T) {
 			disk := vfs.NewCrashableMem()
 			e, err := pebble.Open("store", pebble.Options{FS: disk, Unlogged: true, WriteBuffer: seed >= 2})
 			must(t, err)
-			synced := 0
+			synced := 0 // the number of writes up to and including the last synced one
 			const writes = 200
 			for i := range writes {
 				d := engine.Buffered
@@ -143,6 +147,7 @@ func TestUnloggedSyncIsDurable(t *testing.T) {
 			must(t, sync(e))
 			after, err := pebble.Open("store", pebble.Options{FS: disk.CrashClone(vfs.CrashCloneCfg{}), Unlogged: true})
 			must(t, err)
+			// The writes are 0 to 9, and number 10 in the case "a write".
 			if kept := wantPrefix(t, after, 11); kept < 10 {
 				t.Errorf("%d of 10 writes survived", kept)
 			}
@@ -168,8 +173,10 @@ func TestUnloggedDiskErrorEndsTheProcess(t *testing.T) {
 			require.NoError(t, writeSized(e, 0, 10, engine.Synced))
 			f.on.Store(true)
 			require.NoError(t, writeSized(e, 1, 10, engine.Buffered)) // only memory
-			assert.ErrorIs(t, p.run(t, func() error { return writeSized(e, 2, 10, engine.Synced) }), syscall.ENOSPC)
+			diskErr := p.run(t, func() error { return writeSized(e, 2, 10, engine.Synced) })
+			assert.ErrorIs(t, diskErr, syscall.ENOSPC)
 
+			// At least write 0, which was synced before the disk became full, survives.
 			after, err := pebble.Open("store", pebble.Options{FS: disk.CrashClone(vfs.CrashCloneCfg{}), Unlogged: true})
 			require.NoError(t, err)
 			assert.Positive(t, wantPrefix(t, after, 3))
@@ -178,7 +185,7 @@ func TestUnloggedDiskErrorEndsTheProcess(t *testing.T) {
 	}
 }
 
-// writeSized is write with a choice of the durability.
+// writeSized writes pair i and its mark like the function write, but with the durability d.
 func writeSized(e engine.Engine, i, size int, d engine.Durability) error {
 	value := make([]byte, max(size, 4))
 	noise := rand.New(rand.NewPCG(uint64(i), 0))

@@ -12,8 +12,8 @@ import (
 
 // Stop ends the process because the disk under dir reported an error. After a failed write or sync
 // the operating system may drop the data and report success the next time, so no later result of
-// this disk can be trusted. Engines report missing files in the same way; advice is the remedy for
-// that case, as in Damaged.
+// this disk can be trusted. Engines also call Stop if a file is missing. So the message includes
+// advice, which says what to do about damaged files, as in Damaged.
 func Stop(log *slog.Logger, dir string, err error, advice string) {
 	message := "the disk failed, the process stops: repair the disk or make room on it, then start again; " +
 		"if files are damaged, " + remedy(advice)
@@ -21,8 +21,9 @@ func Stop(log *slog.Logger, dir string, err error, advice string) {
 	os.Exit(1)
 }
 
-// Damaged returns the error of an Open that found damaged files: engine.ErrCorrupt in one line,
-// with the remedy. If advice is empty, the remedy is a backup.
+// Damaged returns the error for an Open that has found damaged files. The error wraps
+// engine.ErrCorrupt. Its text is one line that ends with advice, which tells the operator what to
+// do. If advice is empty, the text advises the operator to restore a backup.
 func Damaged(dir string, err error, advice string) error {
 	return fmt.Errorf("open %s: %w: %s; %s", dir, engine.ErrCorrupt, oneLine(err), remedy(advice))
 }

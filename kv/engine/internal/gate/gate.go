@@ -1,5 +1,5 @@
-// Package gate lets Close of an engine wait for its readers and writers: each enters the gate and
-// leaves it, and Close shuts it.
+// Package gate lets Close of an engine wait for its readers and writers. Each reader and writer
+// calls Enter before it uses the engine, and Leave afterwards. Close calls Shut.
 package gate
 
 import (
@@ -12,11 +12,11 @@ import (
 type Gate struct {
 	mu     sync.Mutex
 	inside int
-	empty  chan struct{} // set by Shut; closed when inside is 0
+	empty  chan struct{} // nil while the gate is open; Shut makes it, and it is closed once inside is 0
 }
 
-// Enter must be followed by Leave. After Shut it returns engine.ErrClosed, and the caller is not
-// inside.
+// Enter counts the caller as inside, until the caller calls Leave. After Shut, Enter returns
+// engine.ErrClosed, and the caller must not call Leave.
 func (g *Gate) Enter() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -15,13 +15,13 @@ import (
 func TestShutWaitsForAllInside(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		var g Gate
-		require.NoError(t, errors.Join(g.Enter(), g.Enter()))
+		require.NoError(t, errors.Join(g.Enter(), g.Enter())) // two callers are inside
 		shut := false
 		go func() {
 			assert.NoError(t, g.Shut())
 			shut = true
 		}()
-		synctest.Wait()
+		synctest.Wait() // until the goroutine blocks in Shut
 		assert.ErrorIs(t, g.Enter(), engine.ErrClosed)
 		assert.ErrorIs(t, g.Shut(), engine.ErrClosed, "second Shut while the first waits")
 		g.Leave()
