@@ -17,8 +17,9 @@ import (
 	"tinykv/kv/tools/backup"
 )
 
-// jobMemoryBytes is the memory limit of Go's collector for each range in progress. With large
-// values, the page of a scan takes 32 MiB, and as much again while it is decoded.
+// jobMemoryBytes is the memory that a backup or a restore may need for each region that it works on
+// at once. It determines the memory limit of Go's garbage collector. With large values, one page of
+// a scan takes 32 MiB, and as much again while it is decoded.
 const jobMemoryBytes = 96 << 20
 
 func newBackupCommand() *cobra.Command {
@@ -91,6 +92,8 @@ func withJob(
 	})
 }
 
+// printManifest prints the report of a finished command, with the checksum of each kind of pairs.
+// done is the first word of the report.
 func printManifest(out io.Writer, done string, m *backup.Manifest, begun time.Time) {
 	fmt.Fprintf(out, "%s cluster %d at timestamp %d in %v\n",
 		done, m.ClusterID, m.TS, time.Since(begun).Round(time.Millisecond))

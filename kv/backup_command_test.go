@@ -1,3 +1,6 @@
+// Tests of the commands "backup", "restore" and "verify-backup" with bad directories and damaged
+// backups. A standalone store serves as the cluster.
+
 package main
 
 import (
@@ -18,7 +21,10 @@ func TestBackupCommandsSayWhatIsWrongWithADirectory(t *testing.T) {
 	for _, command := range []string{"backup", "restore", "verify-backup"} {
 		assertRefused(t, "not a directory of this machine", command, "s3://bucket/monday")
 	}
-	unwritable := t.TempDir() // permissions don't stop root, but a directory in the place of the lock does
+
+	// Permissions wouldn't stop a test that runs as root. So make the directory unwritable in
+	// another way: put a directory where the backup creates its lock file.
+	unwritable := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(unwritable, "LOCK"), 0o700))
 	assertRefused(t, "cannot write to", "backup", unwritable, "--scheduler", addr)
 }
@@ -36,16 +42,21 @@ func TestBackupIsVerifiedWithoutACluster(t *testing.T) {
 
 	files, err := filepath.Glob(filepath.Join(dir, "*.pairs"))
 	require.NoError(t, err)
-	require.NoError(t, os.Truncate(files[0], 3))
+	require.NoError(t, os.Truncate(files[0], 3)) // cut a data file down to its first bytes
 	damaged := newCommand(t, "verify-backup", dir)
 	assert.Error(t, damaged.Run())
 	assert.Contains(t, damaged.err.String(), filepath.Base(files[0]))
 }
 
+// A restore advances the cluster's timestamps beyond the timestamp of the backup. Here the backup's
+// timestamp is centuries ahead, so the restore must fail. It must not leave its mark of a restore
+// in progress in the cluster.
 func TestBackupFromTheFarFutureLeavesTheClusterEmpty(t *testing.T) {
 	t.Parallel()
 	_, addr := serveStandalone(t, program, t.TempDir(), "pebble")
 	dir := t.TempDir()
+	// Write a backup without data files. Its backup.json has the manifest and the manifest's
+	// SHA-256.
 	manifest := fmt.Sprintf(`{"format": 1, "timestamp": "%d", "complete": true}`, uint64(1)<<62)
 	sealed := fmt.Appendf(nil, `{"sha256": "%x", "backup": %s}`, sha256.Sum256([]byte(manifest)), manifest)
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "backup.json"), sealed, 0o600))

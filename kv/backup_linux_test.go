@@ -44,11 +44,16 @@ func bulkPairs() int { return *backupMiB << 10 }
 // bulkKey is the key of a pair of 1 KiB. Accounts lie between these keys.
 func bulkKey(i int) []byte { return fmt.Appendf(nil, "%09d", i) }
 
+// backupAccount returns the key of account i. The accounts are spread evenly among the bulk keys,
+// and so among the regions.
 func backupAccount(i int) []byte {
 	position := i * bulkPairs() / backupAccounts
 	return append(bulkKey(position), "/account"...)
 }
 
+// A backup runs while clients move money, regions split, and the leader's store is killed. It is
+// then restored into a new cluster of four stores. That cluster must have exactly the pairs that
+// the source had at the backup's timestamp.
 func TestBackupOfABusyClusterIsRestoredIntoAnother(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seven stores: run make stress NAME=backup")
@@ -58,11 +63,13 @@ func TestBackupOfABusyClusterIsRestoredIntoAnother(t *testing.T) {
 	regionKiB := *backupMiB * 1024 / 8 // for about eight regions
 	source := newCluster(t, slowTicks, fmt.Sprintf("--region-max-size=%dKiB", regionKiB))
 	kv := connectClient(t, source)
-	// Its clock is ahead of the next cluster's.
+	// Put the source's timestamps an hour ahead. The restore must then advance the target's
+	// timestamps, or the restored pairs would lie in the target's future.
 	inAnHour := scheduler.Timestamp{Physical: time.Now().Add(time.Hour).UnixMilli()}.Uint64()
 	require.NoError(t, admin.Regions{Scheduler: kv.Scheduler()}.AdvanceTimestamps(step(t), inAnHour))
 	loading := loadBulk(t, kv)
 
+	// Back up under load, and compare the printed checksum with a scan at the same timestamp.
 	busy, stop := context.WithCancel(ctx)
 	var actors sync.WaitGroup
 	for seed := range uint64(2) {
@@ -87,10 +94,12 @@ func TestBackupOfABusyClusterIsRestoredIntoAnother(t *testing.T) {
 	assert.Contains(t, out, fmt.Sprintf("txn: %d pairs, %d bytes, crc64xor %016x", want.Pairs, want.Bytes, want.XOR))
 	source.Close()
 
+	// Restore, and compare the target's pairs with the same checksum.
 	target := newCluster(t, slowTicks)
 	_, err = target.AddStore(step(t))
 	require.NoError(t, err)
-	restoring, _ := measure(t, target, 0, []string{"restore", dir}, func(*launcher.Process) {})
+	const noStore = 0 // no store is left out of the measurement
+	restoring, _ := measure(t, target, noStore, []string{"restore", dir}, func(*launcher.Process) {})
 	kv = connectClient(t, target)
 	now, err := kv.Scheduler().Timestamp(step(t))
 	require.NoError(t, err)
@@ -171,12 +180,12 @@ func writeBulkBatch(ctx context.Context, kv *client.Client, random *rand.Rand, n
 // must be right anyway.
 func transferAndSplit(ctx context.Context, kv *client.Client, random *rand.Rand) {
 	for n := 0; ctx.Err() == nil; n++ {
-		if n%50 == 5 {
+		if n%50 == 5 { // a split soon after the start, and then one every 50 transfers
 			_, _, _ = kv.Scheduler().SplitRegions(ctx, [][]byte{backupAccount(random.IntN(backupAccounts))})
 		}
 		_ = kv.Run(ctx, func(txn *client.Txn) error {
-			txn.Mode = client.CommitMode(random.IntN(3))
-			for _, amount := range []int{-7, 7} {
+			txn.Mode = client.CommitMode(random.IntN(3)) // any of the three modes
+			for _, amount := range []int{-7, 7} {        // from one random account to another
 				key := backupAccount(random.IntN(backupAccounts))
 				value, _, err := txn.Get(ctx, key)
 				if err != nil {
@@ -192,12 +201,13 @@ func transferAndSplit(ctx context.Context, kv *client.Client, random *rand.Rand)
 	}
 }
 
-// measure runs a command on a cluster, checks the memory of the command and all stores but one, and
-// returns its time and output.
+// measure runs kv with args against a cluster, and calls meanwhile while the command runs. It
+// checks the peak memory of the command, and the growth of each store's memory. It leaves out the
+// store except, which meanwhile may kill. It returns the command's duration and output.
 func measure(
 	t *testing.T, c *play.Cluster, except uint64, args []string, meanwhile func(*launcher.Process),
 ) (time.Duration, string) {
-	before := map[int]float64{}
+	before := map[int]float64{} // the resident memory in MiB, by process id
 	for _, id := range c.Stores() {
 		if id != except {
 			store := pid(t, c, id)
@@ -212,17 +222,20 @@ func measure(
 	took := time.Since(begun)
 	require.NoError(t, err)
 	require.Zero(t, status, p.Log())
-	own := float64(p.State().SysUsage().(*syscall.Rusage).Maxrss) / 1024
+
+	own := float64(p.State().SysUsage().(*syscall.Rusage).Maxrss) / 1024 // Maxrss is the peak in KiB
 	t.Logf("%s: the command took %.0f MiB at most", args[0], own)
 	assert.Less(t, own, float64(maxBackupMemory))
 	for pid, rss := range before {
-		peak := memory(t, pid, "VmHWM")
+		peak := memory(t, pid, "VmHWM") // the peak of the resident memory
 		t.Logf("%s: a store had %.0f MiB before, and %.0f MiB at most", args[0], rss, peak)
 		assert.Less(t, peak-rss, float64(maxBackupMemory))
 	}
 	return took, p.Log()
 }
 
+// checksumAndTotal returns the checksum of all pairs at the timestamp ts, and the sum of all
+// balances.
 func checksumAndTotal(t *testing.T, kv *client.Client, ts uint64) (sum backupfile.Checksum, total int) {
 	for p, err := range kv.IterateAt(t.Context(), ts, client.ScanOptions{}) {
 		require.NoError(t, err)

@@ -34,6 +34,7 @@ func (b *byteSize) Set(text string) error {
 		if !ok {
 			continue
 		}
+		// A number of 32 bits times the largest unit can't overflow.
 		n, err := strconv.ParseUint(strings.TrimSpace(number), 10, 32)
 		if err != nil || n == 0 {
 			break

@@ -30,10 +30,11 @@ type failPoints struct {
 	dir     string // has the logs of the stores
 	client  *workload.Client
 	random  *rand.Rand
-	next    []func(*testing.T) (fault string)
+	next    []func(*testing.T) (fault string) // the planned faults that have not been injected yet
 }
 
-// inject injects the next fault. Each comes once before any comes again.
+// inject injects the next fault, and returns its kind. Every planned fault comes once before any is
+// repeated.
 func (f *failPoints) inject(t *testing.T) (fault string) {
 	if len(f.next) == 0 {
 		f.plan()
@@ -43,6 +44,8 @@ func (f *failPoints) inject(t *testing.T) (fault string) {
 	return next(t)
 }
 
+// plan fills f.next, in a random order, with each task at each fail point, and with three clients
+// that die after each of two phases of a commit.
 func (f *failPoints) plan() {
 	for _, name := range node.FailPoints {
 		for _, task := range []string{"crash", "pause", "fail"} {
@@ -64,8 +67,9 @@ func (f *failPoints) plan() {
 	f.random.Shuffle(len(f.next), func(i, j int) { f.next[i], f.next[j] = f.next[j], f.next[i] })
 }
 
-// fire sets a point on one store after the other until it fires: only some stores get a snapshot
-// soon. Then it ends the fault.
+// fire makes the fail point name run its task, and ends the fault after a while. Not every store
+// reaches every point soon: for example, only some stores get a snapshot. So fire sets the point on
+// one more store in each round, until it fires somewhere.
 func (f *failPoints) fire(t *testing.T, name, task string) {
 	stores := f.cluster.Stores()
 	before := f.fired(t, name)
@@ -75,8 +79,8 @@ func (f *failPoints) fire(t *testing.T, name, task string) {
 	for f.fired(t, name) == before {
 		require.NoError(t, limit.Err(), "the fail point %s has not fired", name)
 		if set < len(stores) {
-			err := f.Set(limit, stores[set], name, "1*"+task)
-			if task == "pause" { // after another task, the store may end before it answers
+			err := f.Set(limit, stores[set], name, "1*"+task) // "1*" runs the task only once
+			if task == "pause" {                              // "crash" and "fail" may end the store before it answers
 				require.NoError(t, err)
 			}
 			set++
@@ -89,6 +93,8 @@ func (f *failPoints) fire(t *testing.T, name, task string) {
 		anyHasEnded := func() bool { return slices.ContainsFunc(f.cluster.List(limit), hasEnded) }
 		assert.Eventually(t, anyHasEnded, stepLimit, chaosPause, "no store has crashed at %s", name)
 	}
+
+	// Let the fault last. The loop above has already slept for chaosFault.
 	time.Sleep(faultDuration(f.random) - chaosFault)
 	for _, id := range stores[:set] {
 		if task == "pause" {
@@ -99,8 +105,8 @@ func (f *failPoints) fire(t *testing.T, name, task string) {
 	}
 }
 
-// fired returns how often the stores have logged that a point fired. A store that has crashed can't
-// be asked.
+// fired returns how often the stores have logged that a point fired. It reads their log files,
+// because a store that has crashed can't be asked.
 func (f *failPoints) fired(t *testing.T, name string) (n int) {
 	for i := range f.cluster.Stores() {
 		log, err := os.ReadFile(filepath.Join(f.dir, fmt.Sprintf("store%d.log", i+1)))

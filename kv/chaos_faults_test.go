@@ -26,7 +26,8 @@ const (
 	changeTimeout = 3 * time.Second       // bounds one change, which may need a store that has failed
 )
 
-// injectFault does something to one or two stores for a while.
+// injectFault kills, pauses or cuts off one or two random stores, and undoes that after a while. It
+// returns the kind of the fault.
 func injectFault(t *testing.T, c *play.Cluster, random *rand.Rand) (fault string) {
 	t.Helper()
 	stores := c.Stores()
@@ -59,6 +60,7 @@ func injectFault(t *testing.T, c *play.Cluster, random *rand.Rand) (fault string
 	return "cut off"
 }
 
+// faultDuration returns a random duration from chaosFault to three times chaosFault.
 func faultDuration(random *rand.Rand) time.Duration {
 	return chaosFault + time.Duration(random.Int64N(int64(2*chaosFault)))
 }
@@ -81,7 +83,7 @@ func newRegionChanges(t *testing.T, c *play.Cluster) *regionChanges {
 		Regions:   admin.Regions{Scheduler: kv.Scheduler()},
 		scheduler: kv.Scheduler(),
 		stores:    c.Stores(),
-		random:    rand.New(rand.NewPCG(*seed, 8)),
+		random:    rand.New(rand.NewPCG(*seed, 8)), // any number that no other generator of the test has
 		done:      map[string]int{},
 	}
 }
@@ -101,7 +103,7 @@ func (c *regionChanges) runUntil(ctx context.Context) {
 
 var errNothingToDo = errors.New("nothing to do")
 
-// change makes a random change.
+// change makes a random change: a split, a merge, a transfer of a leader, or a move of a replica.
 func (c *regionChanges) change(ctx context.Context) (kind string, err error) {
 	regions, err := c.scheduler.ScanRegions(ctx, region.Range{}, 100)
 	if err != nil {
@@ -111,12 +113,14 @@ func (c *regionChanges) change(ctx context.Context) (kind string, err error) {
 		return "", errNothingToDo
 	}
 	i := c.random.IntN(len(regions))
-	one := regions[i].Region
+	chosen := regions[i].Region
 	switch c.random.IntN(4) {
 	case 0:
+		// Split between the keys of the workload's clients, or between the bank's accounts.
 		key := workload.SplitKey(c.random)
 		if c.random.IntN(2) == 0 {
-			key = memcomparable.Encode(account(c.random.IntN(accounts)))
+			accountKey := account(c.random.IntN(accounts))
+			key = memcomparable.Encode(accountKey)
 		}
 		created, _, err := c.scheduler.SplitRegions(ctx, [][]byte{key})
 		if len(created) == 0 {
@@ -127,36 +131,38 @@ func (c *regionChanges) change(ctx context.Context) (kind string, err error) {
 		if len(regions) == 1 {
 			return "", errNothingToDo
 		}
+		// Merge with the left or the right neighbour, at random if the region has both.
 		neighbour := i + 1
 		isLast := neighbour == len(regions)
 		if isLast || (i > 0 && c.random.IntN(2) == 0) {
 			neighbour = i - 1
 		}
-		return "merged", c.Merge(ctx, one.ID, regions[neighbour].Region.ID)
+		return "merged", c.Merge(ctx, chosen.ID, regions[neighbour].Region.ID)
 	case 2:
-		to := c.peer(one)
+		to := c.peer(chosen)
 		if to == regions[i].Leader {
 			return "", errNothingToDo
 		}
-		return "led by another store", c.TransferLeader(ctx, one.ID, to.StoreID)
+		return "led by another store", c.TransferLeader(ctx, chosen.ID, to.StoreID)
 	}
-	return "moved", c.move(ctx, one)
+	return "moved", c.move(ctx, chosen)
 }
 
 // move moves a replica to a store that has none. If all stores have a replica, an earlier move has
 // failed halfway, so move only removes a replica.
-func (c *regionChanges) move(ctx context.Context, one region.Region) error {
-	from := c.peer(one).StoreID
+func (c *regionChanges) move(ctx context.Context, r region.Region) error {
+	from := c.peer(r).StoreID
 	to := slices.IndexFunc(c.stores, func(id uint64) bool {
-		_, has := one.PeerOn(id)
+		_, has := r.PeerOn(id)
 		return !has
 	})
 	if to < 0 {
-		return c.RemovePeer(ctx, one.ID, from)
+		return c.RemovePeer(ctx, r.ID, from)
 	}
-	return c.Move(ctx, one.ID, from, c.stores[to])
+	return c.Move(ctx, r.ID, from, c.stores[to])
 }
 
-func (c *regionChanges) peer(one region.Region) region.Peer {
-	return one.Peers[c.random.IntN(len(one.Peers))]
+// peer returns a random peer of a region.
+func (c *regionChanges) peer(r region.Region) region.Peer {
+	return r.Peers[c.random.IntN(len(r.Peers))]
 }

@@ -37,7 +37,7 @@ const (
 	rawClients   = 16
 	txnClients   = 2
 	chaosTimeout = client.DefaultTimeout  // bounds one call
-	chaosPause   = 5 * time.Millisecond   // a client's pause between two requests; porcupine can't check many more
+	chaosPause   = 5 * time.Millisecond   // between a client's calls, so that the history is short enough to check
 	chaosFault   = 300 * time.Millisecond // least duration of a fault, and of the time without faults
 )
 
@@ -46,8 +46,9 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 		t.Skip("long: make stress NAME=chaos")
 	}
 	dir := t.ArtifactDir()
-	c := newClusterIn(t, dir, "--log-entries", "500")
-	_, err := c.AddStore(step(t), "--with", "async-apply,async-log-writes") // replicas can move to it
+	c := newClusterIn(t, dir, "--log-entries", "500") // with short logs, a store that falls behind needs a snapshot
+	// A fourth store gives replicas a place to move to. It runs with other optimizations.
+	_, err := c.AddStore(step(t), "--with", "async-apply,async-log-writes")
 	require.NoError(t, err)
 	bank := []*bankClient{newBankClient(t, c, 0), newBankClient(t, c, 1), newBankClient(t, c, 2)}
 	openAccounts(t, bank[0].Client)
@@ -57,10 +58,11 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 			History: &history,
 			ID:      id,
 			KV:      newBankClient(t, c, id).Client,
-			Random:  rand.New(rand.NewPCG(*seed, 100+uint64(id))),
+			Random:  rand.New(rand.NewPCG(*seed, 100+uint64(id))), // each client has its own sequence
 		}
 	}
 
+	// Start the clients, and the changes of regions.
 	ctx, end := context.WithCancel(t.Context())
 	var clients sync.WaitGroup
 	stop := func() {
@@ -72,7 +74,7 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 		kv := newClient(id)
 		call := kv.Call
 		if id >= rawClients {
-			call = func(ctx context.Context) error { return kv.Transact(ctx, 0) }
+			call = func(ctx context.Context) error { return kv.Transact(ctx, 0) } // no delay before the commit
 		}
 		clients.Go(func() { repeat(ctx, t, call) })
 	}
@@ -82,14 +84,16 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 	changes := newRegionChanges(t, c)
 	clients.Go(func() { changes.runUntil(ctx) })
 
-	last := newClient(rawClients + txnClients)
+	// Inject one fault in each round. An extra client dies during commits, and reads all keys at
+	// the end.
+	extra := newClient(rawClients + txnClients)
 	random := rand.New(rand.NewPCG(*seed, 7))
 	faults := map[string]int{}
 	points := &failPoints{
-		FailPoints: admin.FailPoints{Scheduler: last.KV.Scheduler()},
+		FailPoints: admin.FailPoints{Scheduler: extra.KV.Scheduler()},
 		cluster:    c,
 		dir:        dir,
-		client:     last,
+		client:     extra,
 		random:     random,
 	}
 	woken := map[string]int{}
@@ -108,10 +112,10 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 	time.Sleep(chaosFault)
 	stop()
 
-	require.NoError(t, last.ReadAll(step(t))) // whatever was acknowledged is still there
+	require.NoError(t, extra.ReadAll(step(t))) // with these reads in the history, its check finds lost writes
 	t.Logf("faults %v; changes of regions %v; clients %v", faults, changes.done, history.Counts())
 	t.Logf("how often a store had woken requests that waited for locks: %v", woken)
-	if *rounds >= 50 {
+	if *rounds >= 50 { // a shorter run may miss one of the three kinds
 		assert.GreaterOrEqual(t, len(woken), 3,
 			"reads, prewrites and requests for locks must have waited in the stores")
 	}
@@ -124,8 +128,9 @@ func TestChaosLeavesALinearizableHistory(t *testing.T) {
 	}
 }
 
-// countWoken counts the stores in which each kind of request has waited for a lock. A store forgets
-// that when it is killed.
+// countWoken reads from each store's metrics which kinds of requests have waited there for a lock,
+// and adds 1 to woken for each such kind. The test calls it in every round, because a store loses
+// its metrics when it is killed.
 func countWoken(t *testing.T, c *play.Cluster, woken map[string]int) {
 	web := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: time.Second}
 	for _, s := range c.List(t.Context()) {
@@ -139,8 +144,8 @@ func countWoken(t *testing.T, c *play.Cluster, woken map[string]int) {
 	}
 }
 
-// repeat makes one call after the other until ctx ends. None may fail, but the outcome of some is
-// unknown.
+// repeat makes one call after the other until ctx ends. The only error allowed is ErrUndetermined.
+// The end of ctx doesn't cancel the call in progress.
 func repeat(ctx context.Context, t *testing.T, call func(context.Context) error) {
 	for ctx.Err() == nil {
 		limit, cancel := context.WithTimeout(t.Context(), chaosTimeout)

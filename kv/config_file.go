@@ -1,4 +1,5 @@
-// The configuration file of serve or scheduler: flags by their names, in TOML.
+// The configuration file of the commands "serve" and "scheduler". It is written in TOML, and each
+// setting has the name of a flag.
 //
 //	data-dir = "/var/lib/tinykv"
 //	scheduler = "10.0.0.9:2379"
@@ -40,14 +41,16 @@ func applyConfig(cmd *cobra.Command, path string) error {
 	}
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		flag := cmd.Flags().Lookup(name)
-		if flag == nil || name == configFlag || name == "help" {
+		onlyForCommandLine := name == configFlag || name == "help"
+		if flag == nil || onlyForCommandLine {
 			return fmt.Errorf("%s: there is no setting %q: settings have the names of the flags, see %s --help",
 				path, name, cmd.CommandPath())
 		}
 		if flag.Changed {
 			continue
 		}
-		text, err := settingText(settings[name], flag.Value.Type() == "stringSlice")
+		listAllowed := flag.Value.Type() == "stringSlice"
+		text, err := settingText(settings[name], listAllowed)
 		if err == nil {
 			err = cmd.Flags().Set(name, text)
 		}
@@ -71,7 +74,7 @@ func settingText(value any, listAllowed bool) (string, error) {
 		}
 		var parts []string
 		for _, element := range v {
-			text, err := settingText(element, false)
+			text, err := settingText(element, false) // no list inside a list
 			if err != nil {
 				return "", err
 			}

@@ -1,5 +1,5 @@
-// Tests with real processes. The program is this test binary: it runs as kv if an environment
-// variable is set, which saves a build.
+// Helpers for the tests that start real processes. They need no build of kv, because the test
+// binary itself runs as kv if the environment variable asProgram is set.
 
 package main
 
@@ -27,6 +27,7 @@ const (
 	stepLimit = 5 * time.Minute
 )
 
+// program starts this test binary as kv.
 var program = launcher.Program{Env: []string{asProgram + "=1"}}
 
 func TestMain(m *testing.M) {
@@ -55,7 +56,8 @@ func run(t *testing.T, p launcher.Program, args ...string) *launcher.Process {
 	return process
 }
 
-// loggingOutput returns the program with its standard output in its log.
+// loggingOutput returns a variant of program whose standard output also goes to the process's log.
+// Normally the log has only the standard error.
 func loggingOutput(t *testing.T) launcher.Program {
 	self, err := os.Executable()
 	require.NoError(t, err)
@@ -86,7 +88,8 @@ func awaitExit(t *testing.T, p *launcher.Process) (status int) {
 	return status
 }
 
-// assertRefused asserts that kv exits with status 1 and one line.
+// assertRefused runs kv with args. It asserts that kv exits with status 1, and that its error
+// output is one line that contains says.
 func assertRefused(t *testing.T, says string, args ...string) {
 	t.Helper()
 	p := run(t, program, args...)
@@ -105,6 +108,7 @@ func newCluster(t *testing.T, flags ...string) *play.Cluster {
 	return newClusterIn(t, t.TempDir(), flags...)
 }
 
+// newClusterIn is newCluster with the data and the logs in dir. Each store gets the flags.
 func newClusterIn(t *testing.T, dir string, flags ...string) *play.Cluster {
 	t.Helper()
 	c, err := play.Start(step(t), play.Config{
@@ -112,7 +116,7 @@ func newClusterIn(t *testing.T, dir string, flags ...string) *play.Cluster {
 		Stores:       3,
 		Program:      program,
 		TickInterval: 20 * time.Millisecond,
-		// The regions must not depend on the speed of the machine.
+		// Turn off splits by load, so that the regions don't depend on the speed of the machine.
 		Flags: append([]string{"--region-split-qps", "0"}, flags...),
 	})
 	require.NoError(t, err)
@@ -120,6 +124,7 @@ func newClusterIn(t *testing.T, dir string, flags ...string) *play.Cluster {
 	return c
 }
 
+// leader returns the id of the store that leads the first region.
 func leader(t *testing.T, c *play.Cluster) uint64 {
 	t.Helper()
 	id, err := c.Leader(step(t))
@@ -127,6 +132,7 @@ func leader(t *testing.T, c *play.Cluster) uint64 {
 	return id
 }
 
+// connect returns a new raw client of the cluster whose scheduler has this address.
 func connect(t *testing.T, scheduler string) client.Raw {
 	t.Helper()
 	c, err := client.New(client.Options{Scheduler: []string{scheduler}, Connections: 1})

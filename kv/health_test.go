@@ -1,5 +1,5 @@
-// Real processes heal, or say why not. kv/node/health_test.go has many more faults, in virtual
-// time.
+// After a fault, a cluster of real processes must recover by itself, or report the problem and its
+// remedy. kv/node/health_test.go has many more faults, in virtual time.
 
 package main
 
@@ -33,7 +33,8 @@ import (
 	scheduler "tinykv/scheduler/client"
 )
 
-// patient is a cluster of three stores, in a test that waits for the scheduler's timeouts.
+// patient is the cluster of three stores whose health a test examines, with a client. The tests are
+// slow, because they wait for the scheduler's timeouts.
 type patient struct {
 	*play.Cluster
 	t   *testing.T
@@ -41,6 +42,7 @@ type patient struct {
 	kv  *client.Client
 }
 
+// newPatient starts the cluster, with store 1 as the leader. It marks the test as parallel.
 func newPatient(t *testing.T, flags ...string) *patient {
 	if testing.Short() {
 		t.Skip("waits for up to a minute: make stress NAME=health, make race")
@@ -61,7 +63,8 @@ func (p *patient) await(check func(c *assert.CollectT)) {
 	require.EventuallyWithT(p.t, check, stepLimit, 250*time.Millisecond)
 }
 
-// awaitPage waits until a page has a text.
+// awaitPage waits until the response to a GET contains want. It searches the HTTP status, a
+// newline, and the body. url has no scheme.
 func (p *patient) awaitPage(url, want string) {
 	p.t.Helper()
 	p.await(func(c *assert.CollectT) {
@@ -73,7 +76,8 @@ func (p *patient) awaitPage(url, want string) {
 	})
 }
 
-// problemsAt returns the view of health of the scheduler at addr.
+// problemsAt returns the problems that the scheduler at addr reports. tls is nil for a cluster
+// without TLS.
 func problemsAt(t require.TestingT, tls *security.TLS, addr string) (health scheduler.Health) {
 	res, err := (&http.Client{Transport: tls.Transport()}).Get(tls.Scheme() + "://" + addr + "/pd/api/v1/problems")
 	require.NoError(t, err)
@@ -82,8 +86,8 @@ func problemsAt(t require.TestingT, tls *security.TLS, addr string) (health sche
 	return health
 }
 
-// awaitRemedy waits for a problem whose remedy says something. The caller must then do that, and
-// call awaitHealthy.
+// awaitRemedy waits until the scheduler at addr reports a problem of a kind, with a text that
+// contains says. If the test then applies the remedy, awaitHealthy shows that it works.
 func awaitRemedy(t *testing.T, tls *security.TLS, addr, kind, says string) {
 	t.Helper()
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
@@ -121,6 +125,9 @@ func (p *patient) files(dir string) (paths []string, size int64) {
 	return paths, size
 }
 
+// Only stores 1 and 2 have the last write. All stores are killed, and one bit of that write is
+// flipped in their Raft logs. Store 2 must refuse to start and say what to do. The scheduler must
+// report that the region has lost its majority.
 func TestStoreWithAFlippedBitInItsLastRecordStopsWithTheRemedy(t *testing.T) {
 	p := newPatient(t)
 	require.NoError(t, p.Kill(3)) // so the write needs store 2
@@ -145,13 +152,16 @@ func TestStoreWithAFlippedBitInItsLastRecordStopsWithTheRemedy(t *testing.T) {
 	assert.Regexp(t, `health +critical`, status.out.String())
 }
 
+// Store 1 is drained, and the only store that could take its replica has just died. The scheduler
+// begins to move the replica there. When a spare store joins, the scheduler must give that move up
+// and use the spare store.
 func TestDrainEndsAlthoughItsTargetIsDead(t *testing.T) {
 	p := newPatient(t)
 	dead, err := p.AddStore(step(t))
 	require.NoError(t, err)
 	p.await(func(c *assert.CollectT) {
 		info, _ := p.kv.Scheduler().Store(t.Context(), dead)
-		assert.NotZero(c, info.LastMillis)
+		assert.NotZero(c, info.LastMillis) // the scheduler has had its first heartbeat
 	})
 	require.NoError(t, p.Kill(dead))
 	require.NoError(t, p.kv.Scheduler().DrainStore(step(t), 1))
@@ -168,6 +178,7 @@ func TestDrainEndsAlthoughItsTargetIsDead(t *testing.T) {
 		assert.False(c, hasReplica(c, dead), p.regions(c))
 	})
 
+	// The dead store is reported as disconnected, until it is removed.
 	p.awaitPage(p.SchedulerAddr()+"/metrics", `tinykv_problems{kind="disconnected",severity="warning"} 1`)
 	p.awaitPage(p.SchedulerAddr()+"/pd/api/v1/problems", `"kind": "disconnected"`)
 	shell := newCommand(t, "shell", "--scheduler", p.SchedulerAddr(), "stores")
@@ -177,8 +188,12 @@ func TestDrainEndsAlthoughItsTargetIsDead(t *testing.T) {
 	awaitHealthy(t, nil, p.SchedulerAddr())
 }
 
+// Three stores share a disk of only 300 MB. They must still replicate, so that a write survives the
+// loss of a store.
 func TestClusterReplicatesOnASmallDisk(t *testing.T) {
 	const mount = `mount -t tmpfs -o size=300m tmpfs "$TMPDIR"`
+	// onSmallDisk runs a script in new user and mount namespaces, where it can mount without root.
+	// In the script, $0 is this test binary.
 	onSmallDisk := func(script string) *exec.Cmd {
 		cmd := exec.CommandContext(step(t), "unshare", "-rm", "sh", "-c", script, os.Args[0])
 		cmd.Env = append(os.Environ(), asProgram+"=1", "TMPDIR="+t.TempDir())
@@ -195,6 +210,8 @@ func TestClusterReplicatesOnASmallDisk(t *testing.T) {
 	assert.Equal(t, "OK\nOK\n1\n", string(out))
 }
 
+// The test writes about 31 MiB of random values, which can't be compressed, and deletes them with
+// DeleteRange. The engines' files must shrink, and each region must report the size 0.
 func TestDeletedRangeFreesTheDisk(t *testing.T) {
 	p := newPatient(t, "--region-max-size", "8MiB")
 	random := rand.NewChaCha8([32]byte{})
@@ -221,6 +238,8 @@ func TestDeletedRangeFreesTheDisk(t *testing.T) {
 	t.Log("the space has returned after", time.Since(start).Round(time.Second))
 }
 
+// Store 3 runs with only 128 file descriptors, once as the leader and once as a follower. The test
+// opens 128 idle connections to it. The scheduler must report that problem until they are closed.
 func TestStoreThatRefusesConnectionsSaysSo(t *testing.T) {
 	for role, leader := range map[string]uint64{"leader": 3, "follower": 1} {
 		t.Run(role, func(t *testing.T) {
@@ -244,6 +263,9 @@ func TestStoreThatRefusesConnectionsSaysSo(t *testing.T) {
 	}
 }
 
+// The leader's store is paused. The shell's commands that show the cluster must still end within
+// their time limit of 10 seconds, with "?" for what only that store knows. The final sleep is
+// longer than the limit, and checks that the command "sleep" is exempt from it.
 func TestPausedStoreDelaysNoCommandOfTheShell(t *testing.T) {
 	if testing.Short() {
 		t.Skip("sleeps for 11 seconds: make stress NAME=health, make race")
@@ -255,6 +277,9 @@ func TestPausedStoreDelaysNoCommandOfTheShell(t *testing.T) {
 	assert.Regexp(t, `\(end\) +\? `, c.out.String(), "the size is unknown")
 }
 
+// A fail point blocks the sync of store 1's Raft log. The store and the scheduler must both report
+// that, and another store must take over as the leader. When the sync continues, all must be well
+// again.
 func TestStoreWhoseSyncHangsSaysSoAndLosesItsLeaders(t *testing.T) {
 	p := newPatient(t, "--with", "async-log-writes")
 	status, err := p.Status(step(t), 1)
@@ -277,6 +302,9 @@ func TestStoreWhoseSyncHangsSaysSoAndLosesItsLeaders(t *testing.T) {
 	p.awaitPage(status.Status+"/healthz", "200 OK\nok\n")
 }
 
+// Store 1 leads a region that is idle for 4 seconds, so the region hibernates and sends no
+// heartbeats. Then store 1 is cut off from the other stores. The client still takes it for the
+// leader, but the next put must succeed, and must not get an unknown outcome there.
 func TestHibernatingLeaderThatIsCutOffTakesNoWrite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for 14 seconds: make stress NAME=health, make race")

@@ -1,8 +1,9 @@
 // kill -9 at any moment: every acknowledged write is there, and no write is partly applied.
 //
-// Each writer has keys of its own and numbers its writes. Write n is one batch, which puts n into
-// three "latest" keys and into slot n%16 of 16. After a restart the writer compares what it reads
-// with what write n must have left:
+// Each writer has keys of its own: three "latest" keys and 16 slots. It numbers its writes. Write n
+// is one batch, which puts n into all latest keys and into slot n%16. After a restart the writer
+// reads the number n from a latest key. Each check on the left then shows the property on the
+// right:
 //
 //	the latest keys are equal                  batches are atomic
 //	n >= the last acknowledged write           no acknowledged write is lost
@@ -43,6 +44,7 @@ const (
 	numSlots   = 16
 )
 
+// A standalone store is killed again and again, with each engine. Most kills come during writes.
 func TestKilledStoreKeepsAcknowledgedWrites(t *testing.T) {
 	for _, engine := range open.Names {
 		t.Run(engine, func(t *testing.T) {
@@ -54,7 +56,7 @@ func TestKilledStoreKeepsAcknowledgedWrites(t *testing.T) {
 			writers := newWriters()
 			random := rand.New(rand.NewPCG(*seed, uint64(len(engine))))
 			for range *kills {
-				if random.IntN(8) == 0 { // before the store serves, which takes about 100 ms
+				if random.IntN(8) == 0 { // kill the store during its start, which takes about 100 ms
 					p := run(t, program, serveArgs(dir, engine)...)
 					time.Sleep(time.Duration(random.Int64N(int64(100 * time.Millisecond))))
 					p.Kill()
@@ -71,6 +73,7 @@ func TestKilledStoreKeepsAcknowledgedWrites(t *testing.T) {
 	}
 }
 
+// Each round kills, during writes, either the leader, or one random store, or all stores.
 func TestKilledClusterKeepsAcknowledgedWrites(t *testing.T) {
 	t.Parallel() // it mostly waits for the disk
 	c := newCluster(t)
@@ -106,8 +109,8 @@ func newWriters() (all writers) {
 	return all
 }
 
-// writeUntil lets all writers write until the given number of writes are acknowledged, and kills
-// the store during the next ones.
+// writeUntil runs all writers until the given number of writes are acknowledged. Then it calls kill
+// while they are still writing, and stops them.
 func (all writers) writeUntil(t *testing.T, scheduler string, writes int, kill func()) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(step(t))
@@ -213,15 +216,16 @@ func (w *writer) verify(t *testing.T, kv client.Raw) {
 	ownKeys := client.ScanOptions{Start: []byte(w.name + "/"), End: []byte(w.name + "0")}
 	pairs, err := kv.Scan(step(t), ownKeys, 1000)
 	require.NoError(t, err)
-	n := 0
+	n := 0 // the number of the last write that took effect
 	if len(pairs) > 0 {
+		// The latest keys sort before the slots.
 		_, err := fmt.Sscanf(string(pairs[0].Value), "%d:", &n)
 		require.NoError(t, err)
 	}
 	require.GreaterOrEqual(t, n, w.acknowledged, "%s: an acknowledged write is lost", w.name)
 	require.LessOrEqual(t, n, w.sent, "%s: a write is there that was never sent", w.name)
 	require.Equal(t, w.expected(n), pairs, "%s after write %d", w.name, n)
-	w.acknowledged, w.sent = n, n
+	w.acknowledged, w.sent = n, n // the writer continues after write n
 }
 
 // expected returns all pairs of this writer after write n, in the order of their keys.

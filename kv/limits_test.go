@@ -38,6 +38,8 @@ func limited(limit string) launcher.Program {
 	}
 }
 
+// A store has only 64 file descriptors, and 100 idle connections arrive. The store must refuse
+// some of them, so that its engine can still create files.
 func TestIdleConnectionsLeaveFileDescriptorsForWrites(t *testing.T) {
 	t.Parallel() // it mostly waits
 	p, scheduler := serveStandalone(t, limited("-n 64"), filepath.Join(t.TempDir(), "data"), "pebble")
@@ -48,7 +50,7 @@ func TestIdleConnectionsLeaveFileDescriptorsForWrites(t *testing.T) {
 			defer c.Close()
 		}
 	}
-	for i := range 300 { // enough for new tables
+	for i := range 300 { // about 18 MiB, so that the engine has to create new table files
 		require.NoError(t, kv.Put(step(t), fmt.Appendf(nil, "k%d", i), make([]byte, 60<<10)), p.Log())
 	}
 	assert.Contains(t, p.Log(), "connection refused")
@@ -56,14 +58,17 @@ func TestIdleConnectionsLeaveFileDescriptorsForWrites(t *testing.T) {
 	assert.Zero(t, awaitExit(t, p), p.Log())
 }
 
+// The leader runs with a limit on the size of a file. The test writes until that store stops. The
+// other two stores must have all acknowledged writes, and take new ones.
 func TestStoreWithAFullDiskStopsAndTheOthersServe(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := newCluster(t, slowTicks)
-	const full = 2
-	require.NoError(t, c.RestartWith(step(t), full, limited("-f 4096"))) // 2 or 4 MiB
+	const full = 2                                                       // the id of the store whose disk becomes full
+	require.NoError(t, c.RestartWith(step(t), full, limited("-f 4096"))) // 2 or 4 MiB, by the shell's block size
 	require.NoError(t, c.TransferLeader(step(t), full))                  // the harder case: the leader's disk is full
 	kv := connect(t, c.SchedulerAddr())
-	acknowledged := map[string]byte{}
+
+	acknowledged := map[string]byte{} // the first byte of each key's value, if that value is certain
 	for i := byte(0); isAlive(t, c, full); i++ {
 		require.Less(t, i, byte(200), "40 MiB fit into a file of 4 MiB")
 		key := fmt.Sprint("k", i%5)
@@ -90,6 +95,8 @@ func TestStoreWithAFullDiskStopsAndTheOthersServe(t *testing.T) {
 	assert.NoError(t, c.AwaitReplicas(step(t)))
 }
 
+// isAlive reports whether a store's process runs. If it has ended, isAlive asserts that a
+// failure of the disk was the reason.
 func isAlive(t *testing.T, c *play.Cluster, id uint64) bool {
 	t.Helper()
 	for _, s := range c.List(step(t)) {

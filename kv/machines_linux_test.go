@@ -1,5 +1,5 @@
-// Several machines on this one: network namespaces on a bridge, and small disks. These tests need
-// root.
+// These tests simulate several machines on one Linux host: each machine is a network namespace on
+// a common bridge, or has its own small disk. They need root.
 
 package main
 
@@ -39,7 +39,7 @@ type lan struct {
 	name     string
 	hosts    string // the content of /etc/hosts
 	machines map[int]*machine
-	created  int
+	created  int // counts all machines, also the lost ones, so that each gets new names
 }
 
 // machine has an empty directory with the program, and one session of Bash.
@@ -66,11 +66,12 @@ func (l *lan) sh(format string, args ...any) {
 	require.NoError(l.t, err, string(out))
 }
 
-// boot connects a new machine. It has the hardware address of its predecessor, which neighbours
-// remember.
+// boot starts a new machine with the address 10.0.0.n. Its hardware address depends only on n. So
+// if it replaces a lost machine, the entries in its neighbours' ARP caches stay valid.
 func (l *lan) boot(n int) *machine {
 	l.created++
 	m := &machine{t: l.t, namespace: fmt.Sprint(l.name, "-", l.created), dir: l.t.TempDir()}
+	// Connect the machine's namespace to the bridge with a pair of virtual interfaces.
 	port := fmt.Sprint("port", l.created)
 	l.sh("ip netns add %s", m.namespace)
 	l.sh("ip -n %s link set lo up", m.namespace)
@@ -79,12 +80,15 @@ func (l *lan) boot(n int) *machine {
 	l.sh("ip -n %s address add 10.0.0.%d/24 dev eth0", m.namespace, n)
 	l.sh("ip -n %s link set eth0 address 02:00:00:00:00:0%d up", m.namespace, n)
 	l.t.Cleanup(func() { l.sh("ip netns delete %s", m.namespace) })
+
+	// Fill its directory. The test binary serves as the program kv.
 	self, err := os.Executable()
 	require.NoError(l.t, err)
 	require.NoError(l.t, os.Symlink(self, filepath.Join(m.dir, "kv")))
 	require.NoError(l.t, os.WriteFile(filepath.Join(m.dir, "hosts"), []byte(l.hosts), 0o600))
 
-	// All processes of the machine end with its first one.
+	// Bash is the first process of a new PID namespace. So when it is killed, all processes of the
+	// machine end.
 	bash := exec.CommandContext(l.t.Context(), "ip", "netns", "exec", m.namespace, "unshare", "--pid", "--mount",
 		"--kill-child", "bash")
 	bash.Dir = m.dir
@@ -97,11 +101,14 @@ func (l *lan) boot(n int) *machine {
 	m.output = bufio.NewScanner(out)
 	m.powerOff = func() { _ = bash.Process.Kill() }
 	l.t.Cleanup(func() { m.close(bash) })
+	// Errors go to the output, a command that fails sets $failed for run, and the machine gets its
+	// own /etc/hosts.
 	m.run("exec 2>&1; trap 'failed=1' ERR; mount --bind hosts /etc/hosts")
 	l.machines[n] = m
 	return m
 }
 
+// close waits for the machine's Bash to end. If the test has failed, it prints the end of each log.
 func (m *machine) close(bash *exec.Cmd) {
 	_ = bash.Wait() // the end of the test has killed it
 	logs, _ := filepath.Glob(filepath.Join(m.dir, "*.log"))
@@ -113,8 +120,8 @@ func (m *machine) close(bash *exec.Cmd) {
 	}
 }
 
-// lose drops all packets of a machine, so that its neighbours get no refusal either. Its processes
-// keep running.
+// lose simulates the loss of machine n by dropping all its packets. Its neighbours get no answer at
+// all, not even a refused connection. Its processes keep running.
 func (l *lan) lose(n int) {
 	l.sh(`ip netns exec %s nft 'table inet lost {
 		chain in { type filter hook input priority 0; policy drop; }
@@ -128,6 +135,7 @@ func (m *machine) run(commands string) string {
 	m.t.Helper()
 	timeout := time.AfterFunc(stepLimit, m.powerOff)
 	defer timeout.Stop()
+	// The final echo marks the end of the output, and says whether a command has failed.
 	fmt.Fprintf(m.input, "failed=0\n%s\necho \"failed=$failed\"\n", commands)
 	var out strings.Builder
 	for m.output.Scan() && m.output.Text() != "failed=0" {
@@ -153,15 +161,17 @@ func (m *machine) await(command, pattern string) string {
 	}
 }
 
-// reader follows the page "Three machines", block by block.
+// reader acts as a person who follows doc/three-machines.md. It types the page's "sh" blocks in
+// their order.
 type reader struct {
 	*lan
-	definitions string
-	blocks      []string
-	variables   string // assignments of the variables that the page tells its reader to set
+	definitions string   // the first block, whose variables and functions every new machine needs
+	blocks      []string // the blocks that have not run yet
+	variables   string   // assignments of the variables that the page tells its reader to set
 }
 
-// next runs the next blocks on the machines that their first lines name, and returns the output.
+// next runs the given number of blocks, and returns their output. The first line of a block names
+// its machines, as in "# on 10.0.0.2 and 10.0.0.3". If such a machine doesn't exist, next boots it.
 func (r *reader) next(blocks int) (out string) {
 	r.t.Helper()
 	for _, block := range r.blocks[:blocks] {
@@ -192,27 +202,32 @@ func TestMachinesFollowTheGuide(t *testing.T) {
 	r.next(3) // the start, a put, and restarts
 	first := r.machines[1]
 
+	// The section "One machine is lost". The status tells the reader which store to drain.
 	r.lose(3)
 	r.variables = "lost=" + first.await("shell status", `kv shell drain (\d+)`)
 	first.run("shell put second write")
-	r.next(2)
+	r.next(2) // drain the lost store, and start a new machine
 
+	// The section "Two machines are lost".
 	r.lose(2)
 	r.lose(3)
 	r.variables = "cluster=" + first.await("shell status", `--recover-cluster (\d+)`)
-	r.next(1)
+	r.next(1) // restart the surviving scheduler alone
 	r.variables = "lost=" + first.await("shell status", `kv remove-failed-stores (\S+)`)
-	assert.Contains(t, r.next(1), "\nhello\n")
-	r.next(2)
+	assert.Contains(t, r.next(1), "\nhello\n") // remove the failed stores, and read the first put
+	r.next(2)                                  // start two new machines, and wait until the cluster is healthy
 	require.Empty(t, r.blocks, "blocks that the test doesn't run")
 
 	r.lose(1) // the new machines have everything
 	r.machines[2].await("shell get second", `^(write)\n`)
 }
 
+// The test runs each command of the Docker compose file on its own machine, without Docker. The
+// cluster must serve, also after the loss of one scheduler and one store.
 func TestMachinesRunTheComposeFile(t *testing.T) {
 	file, err := os.ReadFile("../doc/docker/compose.yaml")
 	require.NoError(t, err)
+	// A service is a line such as "  scheduler1:", with its "command:" two lines below.
 	services := regexp.MustCompile(`(?m)^  (\w+):\n.*\n    command: (.*)$`).FindAllStringSubmatch(string(file), -1)
 	require.Len(t, services, 7, "three schedulers, three stores and the shell")
 	l := newLAN(t)
@@ -229,11 +244,14 @@ func TestMachinesRunTheComposeFile(t *testing.T) {
 	client.await(shell+" status", `health +(ok)`)
 	client.run(shell + " put a 1")
 	assert.NotContains(t, client.run(shell+" regions"), "?", "the status addresses answer")
-	l.lose(1)
-	l.lose(4)
+	l.lose(1) // the first scheduler
+	l.lose(4) // the first store
 	client.await(shell+" get a", `^(1)\n`)
 }
 
+// Each store has a disk of 256 MiB, and the test writes until the cluster refuses. Reads must still
+// work, also after a restart on disks without any free space. After a DeleteRange, writes must work
+// again.
 func TestMachinesWithFullDisksServeAndStartAgain(t *testing.T) {
 	dir := t.TempDir()
 	var disks []string
@@ -277,7 +295,8 @@ func TestMachinesWithFullDisksServeAndStartAgain(t *testing.T) {
 func fillAndRestart(t *testing.T, c *play.Cluster, disks []string) {
 	for i, id := range c.Stores() {
 		require.NoError(t, c.Kill(id))
-		require.Error(t, exec.Command("cp", "/dev/zero", filepath.Join(disks[i], "other")).Run())
+		fill := exec.Command("cp", "/dev/zero", filepath.Join(disks[i], "other"))
+		require.Error(t, fill.Run()) // it ends only when the disk is full
 	}
 	for _, id := range c.Stores() {
 		require.NoError(t, c.Restart(step(t), id))

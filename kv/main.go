@@ -69,7 +69,7 @@ func version() string {
 	for _, s := range info.Settings {
 		switch {
 		case s.Key == "vcs.revision":
-			revision = s.Value[:min(12, len(s.Value))]
+			revision = s.Value[:min(12, len(s.Value))] // the start of the commit's hash
 		case s.Key == "vcs.modified" && s.Value == "true":
 			modified = "+changes"
 		}

@@ -28,8 +28,8 @@ var largeReads = flag.Int("reads", 100, "number of concurrent gets in TestLargeR
 
 const (
 	largeValue = 6 << 20
-	// maxReadMiB leaves room for the engine's caches, and for garbage: Go's collector lets the heap
-	// double.
+	// maxReadMiB bounds the store's peak memory. It leaves room for the engine's caches, and for
+	// garbage: Go's collector lets the heap double.
 	maxReadMiB = 900
 	// largeReadLimit catches a request that never ends. A slow machine needs a long time to read
 	// all large values.
@@ -55,6 +55,9 @@ func putPatiently(t *testing.T, kv client.Raw, key, value []byte) {
 	require.NoError(t, err)
 }
 
+// One client asks for 100 values of 6 MiB and never reads the replies. A second client gets as many
+// at once. Together that is 1200 MiB. The store's memory must stay below maxReadMiB, and the small
+// requests of a third client must still be served.
 func TestLargeReadsTakeBoundedMemory(t *testing.T) {
 	p, scheduler := serveStandalone(t, program, t.TempDir(), "pebble")
 	newClient := func() *client.Client {
@@ -70,7 +73,8 @@ func TestLargeReadsTakeBoundedMemory(t *testing.T) {
 		putPatiently(t, kv, fmt.Append(nil, "large", i), make([]byte, largeValue))
 	}
 
-	// A client that doesn't read its stream.
+	// The client that never reads is a plain gRPC stream to the store. It sends all its gets in one
+	// frame.
 	info, _, err := c.Scheduler().Region(t.Context(), []byte("large0"))
 	require.NoError(t, err)
 	store, err := c.Scheduler().Store(t.Context(), info.Leader.StoreID)
@@ -95,6 +99,7 @@ func TestLargeReadsTakeBoundedMemory(t *testing.T) {
 	}
 	require.NoError(t, stream.Send(frame))
 
+	// The second client reads its replies.
 	var wait sync.WaitGroup
 	for i := range *largeReads {
 		wait.Go(func() {
@@ -110,13 +115,15 @@ func TestLargeReadsTakeBoundedMemory(t *testing.T) {
 		wait.Wait()
 		close(done)
 	}()
-	for i := 0; ; i++ { // small requests of another client don't wait
+
+	// The third client makes small requests until the large gets are done.
+	for i := 0; ; i++ {
 		require.NoError(t, other.Put(patiently(t), []byte("small"), fmt.Append(nil, i)))
 		_, _, err := other.Get(patiently(t), []byte("small"))
 		require.NoError(t, err)
 		select {
 		case <-done:
-			peak := memory(t, p.PID(), "VmHWM")
+			peak := memory(t, p.PID(), "VmHWM") // the peak of the resident memory
 			t.Logf("%d small writes meanwhile; the store took %.0f MiB", i, peak)
 			assert.Less(t, peak, float64(maxReadMiB), "in MiB")
 			return

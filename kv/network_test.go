@@ -1,5 +1,5 @@
-// What a process meets in the network of an office: a proxy, browsers, and certificates that are
-// renewed.
+// Tests of processes in the network of an office: with an HTTP proxy, with browsers that may send
+// them requests, and with certificates that are renewed.
 
 package main
 
@@ -19,12 +19,14 @@ import (
 	"tinykv/kv/sys/security"
 )
 
+// The environment names a proxy that doesn't exist. So any connection that used the proxy would
+// fail.
 func TestProxyIsNotUsedInsideTheCluster(t *testing.T) {
 	t.Parallel()
 	proxied := program
 	proxied.Env = append(slices.Clone(program.Env), "HTTP_PROXY=http://127.0.0.1:1",
 		"HTTPS_PROXY=http://127.0.0.1:1", "NO_PROXY=", "no_proxy=")
-	// Go uses a proxy for this name: only the spelling "localhost" is exempt.
+	// Go never uses a proxy for 127.0.0.1 or "localhost", but it does for the spelling "LocalHost".
 	args := append(serveArgs(t.TempDir(), open.Default), "--advertise-host", "LocalHost")
 	ready, err := run(t, proxied, args...).AwaitReady(step(t))
 	require.NoError(t, err)
@@ -34,6 +36,9 @@ func TestProxyIsNotUsedInsideTheCluster(t *testing.T) {
 	}
 }
 
+// The test sends requests as a browser would for a foreign website. The website may call our
+// address directly. Or it may make its own name resolve to our address (DNS rebinding), so that the
+// Host header equals its origin. Both must be refused.
 func TestWebsitesCannotReachAStoreOrAScheduler(t *testing.T) {
 	t.Parallel()
 	args := append(serveArgs(t.TempDir(), open.Default), "--allowed-hosts", "kv.example")
@@ -56,6 +61,8 @@ func TestWebsitesCannotReachAStoreOrAScheduler(t *testing.T) {
 	}
 }
 
+// The certificate files of a running store are deleted, and later created anew. In between, the
+// store must keep its old certificate and report the problem. Afterwards it must use the new files.
 func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it waits for two heartbeats")
@@ -90,7 +97,10 @@ func TestCertificatesAreRenewedWithoutARestart(t *testing.T) {
 	require.NoError(t, os.RemoveAll(dir))
 	awaitHealth("keeps its old certificate")
 	awaitRemedy(t, tls, ready["scheduler"], "certificate", "renew the files")
-	_, err = security.Generate(dir, "127.0.0.1") // with another CA, so the old certificate is of no use
+
+	// The new files have another certificate authority. So the shell can connect only if the store
+	// has loaded them.
+	_, err = security.Generate(dir, "127.0.0.1")
 	require.NoError(t, err)
 	args = slices.Concat([]string{"shell", "--scheduler", ready["scheduler"]}, flags, []string{"put", "a", "1"})
 	shell := run(t, program, args...)

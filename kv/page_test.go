@@ -1,4 +1,13 @@
-// The page of a running cluster, as people use it: in a browser, with clicks and keys.
+// Tests of the web page of "kv play" (kv/tools/play/page), in a browser, with clicks and keys.
+//
+// The page shows a grid with a cell for each region and store. The conditions below are JavaScript,
+// and use the page's own variables: state is the cluster as the page knows it, selected has the
+// region and the store of the selected cell, and $(id) finds an element. These keys act on the
+// selected cell:
+//
+//	k kill      p pause or resume   c cut off   d drain     l lead all regions
+//	r restart   a add a store       h heal      u undrain
+//	s split     g merge             t transfer the leader here   m move a replica here
 
 //go:build unix
 
@@ -17,12 +26,20 @@ import (
 	"tinykv/doc/browser"
 )
 
+// The sizes of the browser's window, in CSS pixels.
+const (
+	phoneWidth   = 390
+	desktopWidth = 1280
+	windowHeight = 800
+)
+
+// pageURL finds the address of the page in the greeting of kv play.
 var pageURL = regexp.MustCompile(`See it in a browser:\s+(http://\S+)`)
 
 var picture = flag.String("picture", "", "save the README's screenshot as `PREFIX`-light.png and PREFIX-dark.png")
 
-// playInBrowser starts kv play and a browser. open opens the page, and returns when it shows that
-// many regions, each with a leader and three replicas.
+// playInBrowser starts kv play and a browser. open opens the page in a window of some width. It
+// returns when the page shows the given number of regions, each with a leader and three replicas.
 func playInBrowser(t *testing.T) (b *browser.Browser, open func(width, regions int)) {
 	b = browser.Start(t)
 	c := newCommand(t, "play")
@@ -30,7 +47,7 @@ func playInBrowser(t *testing.T) (b *browser.Browser, open func(width, regions i
 	url := pageURL.FindStringSubmatch(c.out.String())
 	require.NotNil(t, url, c.out.String())
 	return b, func(width, regions int) {
-		b.Open(url[1], width, 800)
+		b.Open(url[1], width, windowHeight)
 		b.Await(fmt.Sprintf(
 			`state.regions.length === %d && state.regions.every((r) => r.leader && r.peers.length === 3)`, regions))
 	}
@@ -39,9 +56,11 @@ func playInBrowser(t *testing.T) (b *browser.Browser, open func(width, regions i
 func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 	t.Parallel() // it mostly waits
 	b, open := playInBrowser(t)
-	open(1280, 1)
+	open(desktopWidth, 1)
 	b.Await(`$("summary").textContent === "3 stores, 1 region, all healthy"`)
 	b.Screenshot("start")
+
+	// Split twice, and give the second region another leader.
 	for regions := 2; regions <= 3; regions++ {
 		b.Press("s")
 		b.Await(fmt.Sprintf(`state.regions.length === %d && state.regions.every((r) => r.leader)`, regions))
@@ -49,12 +68,15 @@ func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 	b.Click(`.region:nth-child(2) .cell[aria-label$="follower"]`)
 	b.Press("t") // transfer
 	b.Await(`document.querySelector(".member.selected .role").textContent === "leader"`)
+
+	// Turn on the page's background writes, and select a follower of that region.
 	b.Click("#writing")
 	b.Click(`.region.selected .cell[aria-label$="follower"]`)
 	const region = `state.regions.find((r) => r.id === selected.region)`
 	const follower = region + `.peers.find((p) => p.store === selected.store).raft`
 	b.Await(follower + `.applied > 20`)
 
+	// Kill the follower's store. The page must show how far it falls behind.
 	b.Press("k")
 	b.Await(`parseInt(document.querySelector(".member.selected .note").textContent) >= 12`) // "12 behind"
 	b.Await(`/^store \d+ killed; every region still has a leader$/.test($("summary").textContent)`)
@@ -62,18 +84,20 @@ func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 	if *picture != "" {
 		b.Save(*picture)
 	}
-	for _, width := range []int{390, 1280} {
-		b.Resize(width, 800)
+	for _, width := range []int{phoneWidth, desktopWidth} {
+		b.Resize(width, windowHeight)
 		b.Screenshot(fmt.Sprint("behind-", width))
 	}
 	var committed int
 	b.Eval(`Math.max(...state.regions.find((r) => r.id === selected.region).peers.map((p) => p.raft.committed))`,
 		&committed)
 
+	// After a restart it catches up.
 	b.Press("r")
 	b.Await(fmt.Sprintf(`%s.applied >= %d`, follower, committed))
 	b.Await(`$("summary").textContent === "3 stores, 3 regions, all healthy"`)
 
+	// When it is cut off, it tries in vain to start an election.
 	b.Press("c")
 	b.Await(`document.querySelector(".member.selected .role").textContent === "pre-candidate"`)
 	b.Screenshot("cut-off")
@@ -82,14 +106,18 @@ func TestPageShowsAFollowerFallBehindAndCatchUp(t *testing.T) {
 func TestPageRunsCommandsOnTheCluster(t *testing.T) {
 	t.Parallel() // it mostly waits
 	b, open := playInBrowser(t)
-	for i, width := range []int{390, 1280} {
-		open(width, i+1)
+
+	// At each width the page must fit into the window, and its buttons must work. Each round adds a
+	// region.
+	for i, width := range []int{phoneWidth, desktopWidth} {
+		regions := i + 1
+		open(width, regions)
 		var pageWidth int
 		b.Eval(`document.documentElement.scrollWidth`, &pageWidth)
 		assert.Equal(t, width, pageWidth)
 
 		b.Click(`[data-key="s"]`) // split
-		b.Await(fmt.Sprintf(`state.regions.length === %d`, i+2))
+		b.Await(fmt.Sprintf(`state.regions.length === %d`, regions+1))
 
 		b.Click(`.cell[aria-label$="follower"]`)
 		b.Click(`[data-key="t"]`) // transfer
@@ -97,7 +125,8 @@ func TestPageRunsCommandsOnTheCluster(t *testing.T) {
 		b.Screenshot(fmt.Sprint("width-", width))
 	}
 
-	open(1280, 3)
+	// With keys alone: select the second store, kill it, and restart it.
+	open(desktopWidth, 3)
 	b.Await(`document.activeElement.className === "cell"`)
 	b.Press(kb.ArrowRight)
 	b.Press("k")
@@ -106,6 +135,7 @@ func TestPageRunsCommandsOnTheCluster(t *testing.T) {
 	b.Press("r")
 	b.Await(`state.stores[1].state === "alive"`)
 
+	// Drain that store, and then cancel the drain.
 	b.Press("d")
 	b.Await(`state.stores[1].drain`)
 	b.Press("a") // the replicas move to the new store
@@ -119,7 +149,8 @@ func TestPageRunsCommandsOnTheCluster(t *testing.T) {
 func TestButtonsMoveReplicasAndMergeRegions(t *testing.T) {
 	t.Parallel() // it mostly waits
 	b, open := playInBrowser(t)
-	open(1280, 1)
+	open(desktopWidth, 1)
+	// press waits until the button of a key is enabled, presses the key, and waits for the result.
 	press := func(key, result string) {
 		t.Helper()
 		b.Await(fmt.Sprintf(`document.querySelector('[data-key="%s"]')?.ariaDisabled === "false"`, key))
@@ -128,7 +159,7 @@ func TestButtonsMoveReplicasAndMergeRegions(t *testing.T) {
 	}
 	press("a", `state.stores.length === 4 && state.stores[3].state === "alive"`)
 	b.Await(`document.activeElement.className === "cell"`)
-	for range 3 {
+	for range 3 { // select the new, fourth store
 		b.Press(kb.ArrowRight)
 	}
 	press("m",
@@ -142,11 +173,15 @@ func TestButtonsMoveReplicasAndMergeRegions(t *testing.T) {
 	press("h", `!state.stores[3].cut`)
 }
 
+// The page has two accounts, which begin with 100 each. Its buttons transfer 10 from the first to
+// the second, and can make the client die during the commit. A reader must then complete the
+// transfer if the primary key is committed, and otherwise roll it back.
 func TestPageShowsAReaderFinishTheTransferOfADeadClient(t *testing.T) {
 	t.Parallel() // it mostly waits
 	b, open := playInBrowser(t)
-	open(1280, 1)
+	open(desktopWidth, 1)
 	b.Click("#transactions summary")
+	// click clicks a button, and waits until the newest records of the two accounts read as given.
 	click := func(button, records string) {
 		t.Helper()
 		b.Await(fmt.Sprintf(`document.querySelector(%q).ariaDisabled !== "true" && accounts[1].shown`, button))
@@ -155,13 +190,14 @@ func TestPageShowsAReaderFinishTheTransferOfADeadClient(t *testing.T) {
 			records))
 	}
 	click(`[data-end="commit"]`, "put 90, put 110")
-	click(`[data-end$="primary"]`, "put 80, lock: put 120")
-	for _, width := range []int{390, 1280} {
-		b.Resize(width, 800)
+	click(`[data-end$="primary"]`, "put 80, lock: put 120") // the client dies after the primary's commit
+	for _, width := range []int{phoneWidth, desktopWidth} {
+		b.Resize(width, windowHeight)
 		b.Screenshot(fmt.Sprint("locked-", width))
 	}
 	click("#reader", "put 80, put 120")
-	click(`[data-end$="prewrite"]`, "lock: put 70, lock: put 130")
-	b.Await(`setInterval(() => $("reader").click(), 500)`) // readers pass the locks until those expire
+	click(`[data-end$="prewrite"]`, "lock: put 70, lock: put 130") // the client dies after the prewrite
+	// A reader leaves these locks alone until they expire, so read again every 500 ms.
+	b.Await(`setInterval(() => $("reader").click(), 500)`)
 	click("#reader", "rollback, rollback")
 }

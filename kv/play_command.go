@@ -89,7 +89,7 @@ The shell takes commands from a pipe, too; then the exit status is 1 if one of t
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if f.engine != open.Default && !cmd.Flags().Changed("stores") {
-				f.stores = 1
+				f.stores = 1 // only a standalone store can use another engine
 			}
 			t := terminal{in: os.Stdin, out: cmd.OutOrStdout(), err: cmd.ErrOrStderr()}
 			return runPlay(cmd.Context(), f, t)
@@ -122,13 +122,14 @@ func runPlay(ctx context.Context, f playFlags, t terminal) error {
 				fmt.Fprintf(t.out, clusterGreeting, f.stores, p.cluster.SchedulerAddr(), os.Args[0], url)
 			}
 		}
-		s := newShell(p.client, nil, t, f.asJSON, defaultCommandTimeout, processes{p.cluster})
-		return t.run(ctx, s, nil)
+		s := newShell(p.client, nil /* no TLS */, t, f.asJSON, defaultCommandTimeout, processes{p.cluster})
+		return t.run(ctx, s, nil) // without arguments, the shell reads its commands from the input
 	})
 }
 
-// withPlayground runs a cluster while use runs, and removes its data. The stores get serveFlags
-// after all others.
+// withPlayground starts a cluster on a temporary directory, and calls use. Then it stops the
+// cluster and removes the directory. Each store gets serveFlags after its other flags, so
+// serveFlags override them.
 func withPlayground(
 	ctx context.Context, f playFlags, t terminal, serveFlags []string, use func(context.Context, playground) error,
 ) (err error) {
@@ -203,7 +204,8 @@ func launchCluster(ctx context.Context, cfg play.Config, t terminal) (*play.Clus
 
 	awaiting, cancelWait := context.WithTimeout(ctx, playReplicasLimit)
 	defer cancelWait()
-	// Only warn: people who run their own code still want to see what the stores do.
+	// If the replicas don't appear, only warn. A learner whose Raft is unfinished still wants to
+	// see what the stores do.
 	if err := cluster.AwaitReplicas(awaiting); err != nil && ctx.Err() == nil {
 		fmt.Fprintf(t.err, "warning: %v after %v; status shows the stores\n", err, playReplicasLimit)
 	}
@@ -216,15 +218,18 @@ func servePage(ctx context.Context, cluster *play.Cluster, c *client.Client) (ur
 	if err != nil {
 		return "", fmt.Errorf("cannot serve the page of the cluster: %w", err)
 	}
+	// The page's buttons send lines of shell commands. run runs them, and returns their output.
 	run := func(ctx context.Context, lines string) (string, error) {
 		var output bytes.Buffer
-		s := newShell(c, nil, terminal{out: &output, err: &output}, false, defaultCommandTimeout, processes{cluster})
+		t := terminal{out: &output, err: &output}
+		const asJSON = false
+		s := newShell(c, nil /* no TLS */, t, asJSON, defaultCommandTimeout, processes{cluster})
 		err := s.RunSession(ctx, lines)
 		return output.String(), err
 	}
 	health := admin.Regions{Scheduler: c.Scheduler()}.Health
 	handler := page.New(page.Config{Cluster: cluster, Scheduler: c.Scheduler(), Health: health, Run: run})
-	server := listener.NewHTTPServer(handler, nil)
+	server := listener.NewHTTPServer(handler, nil) // without a log
 	context.AfterFunc(ctx, func() { server.Close() })
 	go func() { _ = server.Serve(lis) }() // until Close
 	return "http://" + lis.Addr().String(), nil

@@ -25,14 +25,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// command is a kv with a temporary directory and a home directory of its own.
+// command is a process of kv. Its TMPDIR and HOME are a directory of its own, tmp.
 type command struct {
 	*exec.Cmd
 	t        *testing.T
 	tmp      string
 	out, err lockedBuffer
 	input    io.Writer // set by start and startOnTerminal
-	read     int       // how much of out was matched by do
+	read     int       // how many bytes of out await has consumed
 }
 
 func newCommand(t *testing.T, args ...string) *command {
@@ -85,7 +85,9 @@ func (c *command) startOnTerminal() {
 	c.await("tinykv> ")
 }
 
-// terminalOutput reads from a terminal, and answers requests for the cursor position.
+// terminalOutput reads what a process prints on its terminal. If the process asks for the cursor
+// position with an escape sequence, terminalOutput answers "row 1, column 1", as a real terminal
+// would answer.
 type terminalOutput struct{ tty *os.File }
 
 func (o terminalOutput) Read(p []byte) (int, error) {
@@ -109,7 +111,8 @@ func (c *command) press(keys string) {
 	require.NoError(c.t, err)
 }
 
-// await waits for new output that matches a pattern, and returns the submatches.
+// await waits for output that matches a pattern, and returns the pattern's groups. It searches only
+// the output after its previous match.
 func (c *command) await(pattern string) []string {
 	c.t.Helper()
 	match := regexp.MustCompile(pattern)
@@ -118,7 +121,7 @@ func (c *command) await(pattern string) []string {
 		text := c.out.String()[c.read:]
 		if found := match.FindStringSubmatchIndex(text); found != nil {
 			submatches := match.FindStringSubmatch(text)[1:]
-			c.read += found[1]
+			c.read += found[1] // the end of the match
 			return submatches
 		}
 		require.True(c.t, time.Now().Before(deadline), "no %s in %q after %v\n%s",
@@ -208,7 +211,8 @@ func TestPlayEndedByASignalLeavesNothing(t *testing.T) {
 // leaderInSummary finds the leader in the summary that ends the output of "status".
 var leaderInSummary = regexp.MustCompile(`^region 1: leader is store (\d)`)
 
-// leader waits until a store other than old leads, and returns that store.
+// leader waits until a store other than old leads, and returns that store's id. With "" for old,
+// any leader will do.
 func (c *command) leader(old string) string {
 	c.t.Helper()
 	for {
@@ -223,6 +227,8 @@ func (c *command) leader(old string) string {
 	}
 }
 
+// The leader is killed, the next leader is paused, and the one after that is cut off. Reads and
+// writes must succeed during each fault.
 func TestPlayServesWhileStoresFail(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := newCommand(t, "play")
@@ -259,7 +265,8 @@ func TestPlayServesWhileStoresFail(t *testing.T) {
 	c.assertNoDirectory()
 }
 
-// The session comes from doc/fail-points.md.
+// The leader crashes after it has applied a put, but before it responds. The client must report an
+// unknown outcome, and the value must be there. The session comes from doc/fail-points.md.
 func TestWriteSurvivesACrashBeforeItsResponse(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := newCommand(t, "play", "--stores", "3")
@@ -278,12 +285,15 @@ func TestWriteSurvivesACrashBeforeItsResponse(t *testing.T) {
 	_ = c.Wait() // the status is 1, because some lines have failed
 }
 
-// The lines are those that people type, and that the buttons of the page send.
+// The test types the shell's commands that change regions, which the buttons of the web page also
+// send. The first argument of transfer, add-peer, remove-peer and move is a region, and the others
+// are stores.
 func TestPlayChangesRegionsThroughTheScheduler(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := newCommand(t, "play")
 	c.Stderr = &c.out
 	c.start()
+	// do runs a command, and returns the first line of its output.
 	do := func(format string, args ...any) string {
 		t.Helper()
 		return c.do(fmt.Sprintf(format, args...), `^(.*)\n`)[0]
@@ -316,6 +326,7 @@ func TestPlayChangesRegionsThroughTheScheduler(t *testing.T) {
 	require.Equal(t, "3", leader)
 	change("move 1 3 "+added, "1 2 "+added)
 
+	// Impossible changes are refused with a reason.
 	assert.Contains(t, do("move 1 3 2"), "no replica on store 3")
 	assert.Contains(t, do("move 1 1 2"), "has none yet")
 	assert.Contains(t, do("add-peer 1 999"), "a store that is up")
@@ -323,6 +334,7 @@ func TestPlayChangesRegionsThroughTheScheduler(t *testing.T) {
 	assert.Contains(t, do("transfer 999 1"), "no region 999")
 	assert.Contains(t, do("merge 1 1"), "not neighbours")
 
+	// The two halves of a split are on different stores when they merge.
 	created := c.do("split m", `^new regions: (\d+)\n`)[0]
 	require.Equal(t, "OK", do("move %s 1 3", created))
 	change("merge 1 "+created, "2 3 "+added)
@@ -334,14 +346,16 @@ func TestPlayChangesRegionsThroughTheScheduler(t *testing.T) {
 	_ = c.Wait() // the status is 1, because some lines have failed
 }
 
+// kv play gets SIGKILL, so it can't stop its stores. They must end all the same.
 func TestStoresEndWithAKilledPlay(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := newCommand(t, "play")
 	c.start()
 	table := c.do("status", `(?s)STORE(.*)\(region`)[0]
+	// In the table of the stores, the process id stands before the address.
 	pids := regexp.MustCompile(`\s(\d+)\s+127\.0\.0\.1`).FindAllStringSubmatch(table, -1)
 	require.Len(t, pids, 3, table)
-	c.do("pause 2", "OK\n") // a paused process can't notice the end of its input
+	c.do("pause 2", "OK\n") // the hard case: a paused store can't notice that the pipe from its parent has closed
 	require.NoError(t, c.Process.Kill())
 	_ = c.Wait()
 	for _, m := range pids {
@@ -352,11 +366,13 @@ func TestStoresEndWithAKilledPlay(t *testing.T) {
 	}
 }
 
-// hasEnded reports whether a process has ended, even if its parent has not asked for the exit
-// status.
+// hasEnded reports whether a process is gone, or is a zombie: it has ended, but its parent has not
+// asked for the exit status yet.
 func hasEnded(pid int) bool {
 	stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	return errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) || bytes.Contains(stat, []byte(") Z "))
+	isGone := errors.Is(syscall.Kill(pid, 0), syscall.ESRCH) // signal 0 only checks that the process exists
+	isZombie := bytes.Contains(stat, []byte(") Z "))
+	return isGone || isZombie
 }
 
 func TestPlayOnATerminalHasCompletionAndHistory(t *testing.T) {

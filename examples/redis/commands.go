@@ -8,6 +8,7 @@ import (
 	"strings"
 )
 
+// handler runs a command, and returns its reply.
 type handler func(*call) reply
 
 // access says what a command does to the data.
@@ -19,31 +20,34 @@ const (
 	writes
 )
 
-// keyPositions says which arguments are keys. Their latches are taken, and their meta pairs are
-// read together.
+// keyPositions says which arguments of a command are keys: of the first count arguments, every
+// step-th one. A command that writes takes the latches of these keys. Their meta pairs (see
+// layout.go) are read in one round trip.
 type keyPositions struct{ count, step int }
 
 var (
 	noKeys   = keyPositions{0, 1}
 	oneKey   = keyPositions{1, 1}
 	twoKeys  = keyPositions{2, 1}
-	allKeys  = keyPositions{maxCommandBytes, 1}
-	keyPairs = keyPositions{maxCommandBytes, 2}
+	allKeys  = keyPositions{maxCommandBytes, 1} // no command can have more arguments than this count
+	keyPairs = keyPositions{maxCommandBytes, 2} // key, value, key, value, and so on
 )
 
+// command is a row of the table of commands.
 type command struct {
-	arity  int // number of words with the name, as in Redis's documentation; -n: at least n
+	arity  int // the number of words, including the name; -n means at least n, as in Redis's documentation
 	access access
 	keys   keyPositions
 	run    handler // nil: session.handle runs it
 }
 
+// commands has all commands by their names in lower case. A row is {arity, access, keys, run}.
 var commands = map[string]command{
 	"multi":   {1, noData, noKeys, nil},
 	"exec":    {1, noData, noKeys, nil},
 	"discard": {1, noData, noKeys, nil},
 	"watch":   {-2, noData, noKeys, nil},
-	"unwatch": {1, noData, noKeys, func(*call) reply { return ok }}, // in a block it has no effect
+	"unwatch": {1, noData, noKeys, func(*call) reply { return ok }}, // runs only in a MULTI block, and does nothing
 
 	"ping":     {-1, noData, noKeys, ping},
 	"echo":     {2, noData, noKeys, func(c *call) reply { return bulk(c.args[0]) }},
@@ -192,7 +196,7 @@ func parseRequest(words []string) (request, error) {
 	return req, nil
 }
 
-// accepts reports whether the command may have this number of words, with its name.
+// accepts reports whether the command may have this number of words, including its name.
 func (c command) accepts(words int) bool {
 	if c.arity < 0 {
 		return words >= -c.arity
@@ -217,6 +221,7 @@ func errArity(name string) string {
 	return fmt.Sprintf("ERR wrong number of arguments for '%s' command", name)
 }
 
+// keyArgs returns the arguments that are keys.
 func (r request) keyArgs() (keys []string) {
 	for i := 0; i < min(len(r.args), r.keys.count); i += r.keys.step {
 		keys = append(keys, r.args[i])

@@ -26,8 +26,9 @@ var (
 	seed         = flag.Uint64("seed", 1, "of the generated commands")
 )
 
-// templates of commands. A word in capitals is drawn from choices, and may be several words or
-// none.
+// templates has one string for each line below. Semicolons separate the templates of commands
+// within a line. A word in capitals is replaced by one of its choices, which may be several words
+// or none. A repeated template or choice is drawn more often.
 var templates = strings.Split(
 	`del KEY MAYBEKEY; unlink KEY; exists KEY MAYBEKEY; type KEY; rename KEY KEY; renamenx KEY KEY
 expire KEY SECONDS WHEN WHEN; pexpire KEY MILLIS WHEN; expireat KEY ATSECONDS WHEN WHEN; pexpireat KEY ATMILLIS WHEN
@@ -58,8 +59,10 @@ zadd lex 7 NAME 7 NAME 7 NAME; zlexcount LEXSET LEX LEX; zrange LEXSET LEX LEX b
 zrangebylex LEXSET LEX LEX RANGEOPTION; zrevrangebylex LEXSET LEX LEX RANGEOPTION; zremrangebylex LEXSET LEX LEX
 hello PROTOCOL; hello PROTOCOL setname name; client getname; config get databases`, "\n")
 
-// choices for the words of templates, separated by "|". EMPTY is the empty string. No key expires
-// during a run.
+// choices maps a word in capitals to its replacements, separated by "|". A replacement may have
+// further words in capitals. generator.expand handles three words itself: EMPTY is the empty
+// string, LATER is a long time to live, and PATTERN is a random pattern. Every expiry is in the
+// past or far in the future, so no key expires while the test uses it.
 var choices = map[string]string{
 	"STR":         "s1|s2|s3|s1|s2|s3|KEY",
 	"HASH":        "h1|h2|h1|h2|h1|KEY",
@@ -96,8 +99,9 @@ var choices = map[string]string{
 }
 
 func init() {
-	// Redis rounds such sums to the long double of its processor, and the front to the long double
-	// of x86.
+	// INEXACT stands for operands of INCRBYFLOAT whose sums get rounded. Redis rounds to the long
+	// double of its processor, and the front always rounds to the long double of x86. The results
+	// are equal only on amd64, so other processors get an operand that needs no rounding.
 	choices["INEXACT"] = "0.25"
 	if runtime.GOARCH == "amd64" {
 		choices["INEXACT"] = "0.1|1e-18|-1e-30|123456789.123456789|1e25"
@@ -109,13 +113,16 @@ type generator struct{ *rand.Rand }
 
 func (g generator) pick(items []string) string { return items[g.IntN(len(items))] }
 
+// expand returns the words of a template, with each word in capitals replaced by a random choice.
 func (g generator) expand(template string) (words []string) {
 	for word := range strings.SplitSeq(template, " ") {
 		switch options, known := choices[word]; {
 		case word == "":
 		case word == "EMPTY":
 			words = append(words, "")
-		case word == "LATER": // far apart, so that the time between two commands doesn't decide GT and LT
+		case word == "LATER":
+			// Two such times differ by at least 1e7, if at all. So the time that passes between two
+			// commands doesn't decide which expiry is later for the options GT and LT.
 			words = append(words, strconv.Itoa(1e8+1e7*g.IntN(1e6)))
 		case word == "PATTERN":
 			pattern := ""
@@ -124,7 +131,8 @@ func (g generator) expand(template string) (words []string) {
 			}
 			words = append(words, pattern)
 		case known:
-			words = append(words, g.expand(g.pick(strings.Split(options, "|")))...)
+			choice := g.pick(strings.Split(options, "|"))
+			words = append(words, g.expand(choice)...)
 		default:
 			words = append(words, word)
 		}
@@ -132,20 +140,23 @@ func (g generator) expand(template string) (words []string) {
 	return words
 }
 
-// command returns a command. One in eight has an argument too few, too many, or a wrong one.
+// command returns a random command. One in eight is damaged: it lacks its last argument, has a
+// wrong argument, or has one argument too many.
 func (g generator) command(templates []string) []string {
 	words := g.expand(g.pick(templates))
 	junk := g.pick([]string{"junk", "", "nx", " 1"})
 	last := len(words) - 1
 	switch {
-	case slices.Contains([]string{"hello", "client", "config"}, words[0]): // the front has only a part of these
-		return words
-	case strings.HasSuffix(words[0], "scan") || g.IntN(8) > 0: // without its COUNT a scan returns any part
+	case slices.Contains([]string{"hello", "client", "config"}, words[0]):
+		return words // the front implements only a part of these commands, so its errors differ
+	case strings.HasSuffix(words[0], "scan"):
+		return words // with a damaged COUNT, each server might return a different part
+	case g.IntN(8) > 0:
 		return words
 	case g.IntN(3) == 0 && last > 0:
 		return words[:last]
 	case g.IntN(2) == 0 && last > 1:
-		words[2+g.IntN(last-1)] = junk
+		words[2+g.IntN(last-1)] = junk // any word after the name and the key
 		return words
 	default:
 		return append(words, junk)
@@ -154,13 +165,14 @@ func (g generator) command(templates []string) []string {
 
 func allTemplates() []string { return strings.Split(strings.Join(templates, "; "), "; ") }
 
-// comparison is a connection to each of the two servers.
+// comparison has a connection to the front (ours), and one to redis-server (theirs).
 type comparison struct {
 	ours, theirs *connection
 	queued       []string // names of the commands in the open MULTI block; nil: there is none
 }
 
-// run sends a command to both servers and returns their replies, without what may differ.
+// run sends a command to both servers, and returns the front's reply as got and Redis's reply as
+// want. It removes the differences that are allowed: see normalize.
 func (c *comparison) run(words []string) (got, want any) {
 	name := words[0]
 	got = c.ours.do(words...)
@@ -171,6 +183,9 @@ func (c *comparison) run(words []string) (got, want any) {
 		words = []string{"eval", "return #redis.call('keys', '*')", "0"}
 	}
 	want = c.theirs.do(words...)
+
+	// EXEC returns the replies of all commands in its block. Remember the names of these commands,
+	// so that each reply can be normalized.
 	switch {
 	case name == "multi" && want == "+OK":
 		c.queued = []string{}
@@ -189,9 +204,11 @@ func (c *comparison) run(words []string) (got, want any) {
 	return normalize(name, got, want)
 }
 
-// popTheSame removes the members that the front has popped from Redis's set. It returns got if
-// Redis could have replied that.
+// popTheSame handles SPOP, for which the two servers would choose different members. Instead of
+// sending SPOP to Redis, it removes from Redis's set the members in got, the front's reply. It
+// returns the reply to expect: got itself if Redis could have given that reply.
 func (c *comparison) popTheSame(words []string, got any) any {
+	// With a count the reply is an array, or a set in RESP3. Without a count it is one string.
 	popped, counted := got.([]any)
 	if set, isSet := got.(container); isSet {
 		popped, counted = set.items, true
@@ -199,23 +216,28 @@ func (c *comparison) popTheSame(words []string, got any) any {
 	if text, _ := got.(string); strings.HasPrefix(text, "$") {
 		popped = []any{got}
 	}
-	if len(popped) == 0 {
+	if len(popped) == 0 { // an error or an empty result involves no random choice
 		return c.theirs.do(words...)
 	}
+
 	count := 1
 	if counted {
 		count, _ = strconv.Atoi(words[2])
 	}
-	size, _ := strconv.Atoi(c.theirs.do("scard", words[1]).(string)[1:])
+	key := words[1]
+	sizeReply := c.theirs.do("scard", key).(string)
+	size, _ := strconv.Atoi(sizeReply[1:]) // the first byte of a reply is its type
 	for _, member := range popped {
-		if c.theirs.do("srem", words[1], member.(string)[1:]) != ":1" || len(popped) != min(count, size) {
+		wasMember := c.theirs.do("srem", key, member.(string)[1:]) == ":1"
+		if !wasMember || len(popped) != min(count, size) {
 			return fmt.Sprintf("%d different members of the set", min(count, size))
 		}
 	}
 	return got
 }
 
-// normalize sorts replies whose order is arbitrary, and allows for the time between the two
+// normalize removes the allowed differences between two replies to the command name: an arbitrary
+// order, the id of the connection, and the time that passed between the requests to the two
 // servers.
 func normalize(name string, got, want any) (any, any) {
 	switch name {
@@ -239,22 +261,26 @@ func differOnlyByDelay(name string, got, want any) bool {
 	var ours, theirs int64
 	fmt.Sscanf(fmt.Sprint(got, " ", want), ":%d :%d", &ours, &theirs)
 	slack := int64(testcluster.Patience.Seconds())
-	fixedTime := int64(9e9) // from ATSECONDS
-	if name[0] == 'p' {     // in milliseconds
+	fixedTime := int64(9e9) // the first of the choices for ATSECONDS
+	if name[0] == 'p' {     // PTTL and PEXPIRETIME answer in milliseconds
 		slack *= 1000
 		fixedTime *= 1000
 	}
 	if strings.HasSuffix(name, "time") && theirs/slack == fixedTime/slack {
 		return false // an expiry that was given as an absolute time must be exact
 	}
-	return ours > 0 && theirs > 0 && max(ours-theirs, theirs-ours) < slack
+	bothAreTimes := ours > 0 && theirs > 0 // and not -1 (no expiry) or -2 (no key)
+	distance := max(ours-theirs, theirs-ours)
+	return bothAreTimes && distance < slack
 }
 
+// connectionID finds the id in a printed reply to HELLO, such as "$id", ":17".
 var connectionID = regexp.MustCompile(`"\$id", ":\d+"`)
 
 func withoutID(hello any) string { return connectionID.ReplaceAllString(fmt.Sprintf("%#v", hello), "") }
 
-// sorted sorts the groups of an array or a container, or of the page of a scan.
+// sorted sorts the items of an array, of a container, or of the page in a scan's reply. It keeps
+// groups of groupSize items together, such as a field and its value.
 func sorted(answer any, groupSize int) any {
 	if c, isContainer := answer.(container); isContainer {
 		return []any{c.kind, sorted(c.items, groupSize)}
@@ -276,6 +302,8 @@ func sorted(answer any, groupSize int) any {
 	return groups
 }
 
+// One stream of commands runs in each of Redis's numbered databases, all at once. Afterwards
+// FLUSHALL and the sweeper must free all stored data.
 func TestGeneratedCommandsGetTheRepliesOfRedis(t *testing.T) {
 	original := testcluster.StartOriginal(t, "redis-server", "--dir", "--bind", "127.0.0.1", "--save", "")
 	if info := dial(t, original).do("info", "server").(string); !strings.Contains(info, "redis_version:7.0.") {
@@ -293,6 +321,7 @@ func TestGeneratedCommandsGetTheRepliesOfRedis(t *testing.T) {
 	}
 	streams.Wait()
 
+	// WATCH stores a placeholder for a missing key. FLUSHALL leaves placeholders to their expiry.
 	require.Equal(t, "+OK", dial(t, addr).do("flushall"))
 	sweepAll(t, cluster.Client)
 	assert.Empty(t, storedPairs(t, cluster.Client, elementPrefix), "elements after FLUSHALL and a sweep")
@@ -305,7 +334,7 @@ func compareStream(t *testing.T, c comparison, db int) {
 	g := generator{rand.New(rand.NewPCG(*seed, uint64(db)))}
 	all := allTemplates()
 	c.run([]string{"select", strconv.Itoa(db)})
-	var recent []string
+	var recent []string // the last commands, for the message of a failure
 	for sent := 0; sent < *commandCount/databases; {
 		words := g.command(all)
 		if words[0] == "spop" && c.queued != nil {

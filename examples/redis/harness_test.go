@@ -20,7 +20,7 @@ import (
 	"tinykv/kv/sys/launcher"
 )
 
-// beFront in the environment makes the test binary run main.
+// beFront is an environment variable. If it is set, the test binary runs main instead of the tests.
 const beFront = "TINYKV_TEST_REDIS_FRONT"
 
 func TestMain(m *testing.M) {
@@ -31,7 +31,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// startFrontProcess starts a front that can be killed.
+// startFrontProcess starts a front in its own process, so that a test can kill it. It also returns
+// the front's address.
 func startFrontProcess(t *testing.T, cluster testcluster.Cluster) (*launcher.Process, string) {
 	process, err := launcher.Start(launcher.Program{Env: []string{beFront + "=1"}}, filepath.Join(t.TempDir(), "log"),
 		"-scheduler", cluster.SchedulerAddr(), "-addr", "127.0.0.1:0")
@@ -42,10 +43,12 @@ func startFrontProcess(t *testing.T, cluster testcluster.Cluster) (*launcher.Pro
 	return process, ready["addr"]
 }
 
+// startFront runs a front inside the test's process, and returns its address.
 func startFront(t *testing.T, cluster testcluster.Cluster) string {
 	return testcluster.Serve(t, newServer(cluster.Client))
 }
 
+// connection is a minimal Redis client. Any error of the network fails the test.
 type connection struct {
 	t    *testing.T
 	conn net.Conn
@@ -61,12 +64,16 @@ func dial(t *testing.T, addr string) *connection {
 
 // A container is a set or a map of RESP3. The items of a map are its keys and values in turn.
 type container struct {
-	kind  byte
+	kind  byte // '~' for a set, '%' for a map
 	items []any
 }
 
-// do sends a command. A reply is a []any, a container, or a string that begins with its type:
-// "+OK", "-ERR", ":1", "$text"; or "nil" or "nil array".
+// do sends a command, and returns its reply in one of these forms:
+//
+//	[]any                an array of replies
+//	container            a set or a map
+//	"nil", "nil array"   the two nulls of RESP2
+//	another string       the type byte and the content: "+OK", "-ERR ...", ":1", "$text"
 func (c *connection) do(words ...string) any {
 	c.send(string(bulks(words)))
 	return c.receive()
@@ -86,24 +93,25 @@ func (c *connection) send(data string) {
 	require.NoError(c.t, err)
 }
 
+// receive reads one reply, and returns it in the form that do describes.
 func (c *connection) receive() any {
 	line, err := c.in.ReadString('\n')
 	require.NoError(c.t, err)
 	line = strings.TrimSuffix(line, "\r\n")
-	n, _ := strconv.Atoi(line[1:])
+	n, _ := strconv.Atoi(line[1:]) // the length, for the types that have one
 	switch {
 	case line == "$-1":
 		return "nil"
 	case line == "*-1":
 		return "nil array"
-	case line[0] == '$', line[0] == '=':
-		data := make([]byte, n+2)
+	case line[0] == '$', line[0] == '=': // a bulk string or a verbatim string
+		data := make([]byte, n+len("\r\n"))
 		_, err := io.ReadFull(c.in, data)
 		require.NoError(c.t, err)
 		return line[:1] + string(data[:n])
-	case line[0] == '*', line[0] == '~', line[0] == '%':
+	case line[0] == '*', line[0] == '~', line[0] == '%': // an array, a set or a map
 		if line[0] == '%' {
-			n *= 2
+			n *= 2 // the length of a map counts pairs
 		}
 		items := make([]any, n)
 		for i := range items {
@@ -125,6 +133,7 @@ func storedPairs(t *testing.T, c *client.Client, prefix string) (pairs []client.
 	return pairs
 }
 
+// sweepAll runs the sweeper until it has freed all deleted and expired keys.
 func sweepAll(t *testing.T, c *client.Client) {
 	for more := true; more; {
 		var err error

@@ -51,6 +51,7 @@ func hgetAll(c *call) reply {
 
 // hset is HSET and HMSET.
 func hset(c *call) reply {
+	// The arguments are the key, and then pairs of a field and its value.
 	if len(c.args)%2 == 0 {
 		return c.refuse(errArity(c.name))
 	}
@@ -61,7 +62,8 @@ func hset(c *call) reply {
 	o, known := c.hashFields(names...)
 	before := o.count
 	for i, name := range names {
-		c.setField(o, known, name, c.args[2+2*i])
+		value := c.args[2+2*i] // name is c.args[1+2*i]
+		c.setField(o, known, name, value)
 	}
 	if c.name == "hmset" {
 		return ok
@@ -78,7 +80,8 @@ func hsetNX(c *call) reply {
 	return integer(1)
 }
 
-// updateNumber replaces the number in a field, which is 0 if the field is missing.
+// updateNumber replaces the value of the field that the second argument names by the result of
+// update, and returns that result. A missing field counts as "0".
 func (c *call) updateNumber(update func(old string) string) string {
 	o, known := c.hashFields(c.args[1])
 	value, found := known[c.args[1]]

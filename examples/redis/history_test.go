@@ -1,4 +1,5 @@
-// Clients of two fronts, while a store and a front are killed.
+// Concurrent clients on several fronts: their history must be linearizable even if a store and a
+// front are killed, and WATCH must lose no update.
 
 package main
 
@@ -25,10 +26,15 @@ import (
 
 var operationCount = flag.Int64("operations", 600, "length of the history that is checked for linearizability")
 
-// operation reads one key of a pair and changes the same or the other one.
+// operation acts on a pair of keys, and returns the old value of the key on one side. By its kind:
+//
+//	get      changes nothing
+//	incr     adds 1 to that key
+//	getset   sets that key to value
+//	multi    sets the pair's other key to value, in the same MULTI block as the read
 type operation struct {
 	kind       string
-	pair, side int
+	pair, side int // the key is "pair/side", and side is 0 or 1
 	value      int64
 }
 
@@ -46,14 +52,14 @@ func (op operation) apply(pair [2]int64) (int64, [2]int64) {
 	return seen, pair
 }
 
-// send returns the value that the operation has found in its key.
+// send runs the operation on a front, and returns the value that its key had before.
 func (op operation) send(ctx context.Context, c *redis.Client) (seen int64, err error) {
 	key := fmt.Sprint(op.pair, "/", op.side)
 	other := fmt.Sprint(op.pair, "/", 1-op.side)
 	switch op.kind {
 	case "incr":
 		seen, err = c.Incr(ctx, key).Result()
-		return seen - 1, err
+		return seen - 1, err // INCR returns the new value
 	case "getset":
 		return c.Do(ctx, "GETSET", key, op.value).Int64()
 	case "multi":
@@ -75,6 +81,9 @@ func connect(t *testing.T, addr string) *redis.Client {
 	return c
 }
 
+// Half of the clients use each of two fronts. After a third of the operations the leader's store is
+// killed, and after two thirds one front. Its clients move to the other front. No operation spans
+// two pairs of keys, so porcupine checks the history of each pair by itself.
 func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 	const clients, pairs = 8, 3
 	cluster := testcluster.Start(t, 3)
@@ -83,11 +92,13 @@ func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 	require.Equal(t, "+OK", dial(t, victimAddr).doAll("mset 0/0 0 0/1 0 1/0 0 1/1 0 2/0 0 2/1 0"))
 
 	var (
-		mu              sync.Mutex // guards histories
-		histories       [pairs][]porcupine.Operation
-		clock, started  atomic.Int64
-		unknown, atLast atomic.Int64
-		all             sync.WaitGroup
+		mu         sync.Mutex // guards histories
+		histories  [pairs][]porcupine.Operation
+		clock      atomic.Int64 // a logical clock for the calls and returns
+		started    atomic.Int64 // counts all operations
+		unknown    atomic.Int64 // counts the operations with an unknown outcome
+		afterKills atomic.Int64 // counts the operations that succeeded after both kills
+		all        sync.WaitGroup
 	)
 	addrs := []string{victimAddr, survivorAddr}
 	kinds := []string{"get", "incr", "getset", "multi"}
@@ -106,7 +117,7 @@ func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 					kind:  kinds[random.IntN(len(kinds))],
 					pair:  random.IntN(pairs),
 					side:  random.IntN(2),
-					value: n * 1e6,
+					value: n * 1e6, // far apart, so that increments never reach another operation's value
 				}
 				record := porcupine.Operation{ClientId: id, Input: op, Call: clock.Add(1)}
 				seen, err := op.send(t.Context(), c)
@@ -114,12 +125,14 @@ func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 				switch {
 				case err != nil && strings.HasPrefix(err.Error(), "ERR nothing was written"):
 					continue
-				case err != nil: // it may take effect at any later time
+				case err != nil:
+					// The outcome is unknown, and the operation may take effect at any later time.
+					// So it has no output, and never returns.
 					record.Output, record.Return = nil, math.MaxInt64
 					unknown.Add(1)
 					c = connect(t, survivorAddr)
 				case n > *operationCount*2/3:
-					atLast.Add(1)
+					afterKills.Add(1)
 				}
 				mu.Lock()
 				histories[op.pair] = append(histories[op.pair], record)
@@ -131,7 +144,7 @@ func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 
 	t.Logf("%d operations, %d with an unknown outcome", *operationCount, unknown.Load())
 	assert.Positive(t, unknown.Load(), "operations that the killed front didn't answer")
-	assert.Greater(t, atLast.Load(), *operationCount/4, "operations that succeeded after both kills")
+	assert.Greater(t, afterKills.Load(), *operationCount/4, "operations that succeeded after both kills")
 	model := porcupine.Model{
 		Init: func() any { return [2]int64{} },
 		Step: func(state, input, output any) (bool, any) {
@@ -145,6 +158,8 @@ func TestHistoriesAreLinearizableWhenAStoreAndAFrontAreKilled(t *testing.T) {
 	}
 }
 
+// Each client has its own front, and increments one counter with WATCH, GET and a MULTI block. It
+// repeats an increment whose EXEC fails. In the end the counter must have all increments.
 func TestWatchLosesNoUpdateBetweenFronts(t *testing.T) {
 	const clients, each = 4, 10
 	cluster := testcluster.Start(t, 1)

@@ -5,6 +5,7 @@ package main
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 )
 
@@ -40,7 +41,7 @@ func rename(c *call) reply {
 	}
 	if from != to {
 		c.replace(to, from.meta)
-		from.meta = meta{}
+		from.meta = meta{} // not with replace, which would leave the elements to the sweeper
 		from.changed = true
 	}
 	if c.name == "renamenx" {
@@ -51,8 +52,8 @@ func rename(c *call) reply {
 
 // timeFormat is one of the four ways in which commands give an expiry.
 type timeFormat struct {
-	unitMillis int64
-	relative   bool
+	unitMillis int64 // the length of its unit, in milliseconds
+	relative   bool  // it counts from now, and not from 1970
 }
 
 var (
@@ -70,7 +71,8 @@ func (f timeFormat) origin(now int64) int64 {
 	return 0
 }
 
-// time returns an argument as Unix time in milliseconds. The argument must be at least lowest.
+// time parses an argument in the format f, and returns it as Unix time in milliseconds. It refuses
+// the command if the number in the argument is below lowest, or if the result would overflow.
 func (c *call) time(text string, f timeFormat, lowest int64) int64 {
 	n := c.int(text)
 	origin := f.origin(c.t.now)
@@ -89,13 +91,14 @@ func (c *call) setExpiry(o *object, at int64) {
 	}
 }
 
+// expire returns the handler of EXPIRE, PEXPIRE, EXPIREAT or PEXPIREAT.
 func expire(f timeFormat) handler {
 	return func(c *call) reply {
 		has := map[string]bool{}
 		for _, arg := range c.args[2:] {
 			option := strings.ToLower(arg)
-			c.refuseIf(option != "nx" && option != "xx" && option != "gt" && option != "lt",
-				"ERR Unsupported option "+arg)
+			known := slices.Contains([]string{"nx", "xx", "gt", "lt"}, option)
+			c.refuseIf(!known, "ERR Unsupported option "+arg)
 			has[option] = true
 		}
 		c.refuseIf(has["nx"] && len(has) > 1, "ERR NX and XX, GT or LT options at the same time are not compatible")
@@ -111,6 +114,8 @@ func expire(f timeFormat) handler {
 }
 
 // allowsExpiry reports whether the options of EXPIRE allow a change of the expiry from old to at.
+// NX requires that the key has no expiry, and XX that it has one. GT requires that at is later than
+// old, and LT that it is earlier.
 func allowsExpiry(has map[string]bool, old, at int64) bool {
 	if old == 0 { // the key never expires, which is later than any time
 		return !has["xx"] && !has["gt"]
@@ -126,6 +131,7 @@ func allowsExpiry(has map[string]bool, old, at int64) bool {
 	return true
 }
 
+// ttl returns the handler of TTL, PTTL, EXPIRETIME or PEXPIRETIME.
 func ttl(f timeFormat) handler {
 	return func(c *call) reply {
 		switch o := c.lookup(c.args[0]); {

@@ -1,5 +1,6 @@
-// Lists. Their elements have consecutive positions, from the head on. So both ends and any index
-// take constant time, and only LINSERT and LREM rewrite the list.
+// Lists. The element with index i is stored at the position meta.head + i, and a push on the left
+// lowers meta.head. So both ends and any index take constant time, and only LINSERT and LREM
+// rewrite the list.
 
 package main
 
@@ -16,6 +17,7 @@ const (
 	right side = true
 )
 
+// side parses the argument LEFT or RIGHT.
 func (c *call) side(text string) side {
 	c.refuseIf(!strings.EqualFold(text, "left") && !strings.EqualFold(text, "right"), errSyntax)
 	return side(strings.EqualFold(text, "right"))
@@ -29,6 +31,7 @@ func (c *call) elements(o *object, first, count int64) (values []string) {
 	return values
 }
 
+// push adds values to one end of a list, one after the other.
 func (c *call) push(o *object, s side, values ...string) {
 	for _, value := range values {
 		index := o.count
@@ -73,7 +76,8 @@ func (c *call) rewrite(o *object, values []string) {
 	c.push(o, right, values...)
 }
 
-// push returns LPUSH and LPUSHX, or their twins.
+// push returns the handler of LPUSH and LPUSHX, or of RPUSH and RPUSHX. The commands that end in X
+// push only to a list that exists.
 func push(s side) handler {
 	return func(c *call) reply {
 		o := c.collection(c.args[0], kindList)
@@ -84,6 +88,8 @@ func push(s side) handler {
 	}
 }
 
+// pop returns the handler of LPOP or RPOP. With a count the reply is an array, and otherwise one
+// value.
 func pop(s side) handler {
 	return func(c *call) reply {
 		c.refuseIf(len(c.args) > 2, errArity(c.name))
@@ -117,7 +123,8 @@ func lmove(c *call, from, to side) reply {
 	return c.firstOf(values)
 }
 
-// index returns an argument as an index from the head, and whether the list has it.
+// index parses an argument as an index from the head, and reports whether the list has that index.
+// A negative argument counts from the tail.
 func (c *call) index(o *object, text string) (int64, bool) {
 	i := c.int(text)
 	if i < 0 {
@@ -156,7 +163,7 @@ func lrange(c *call) reply { return bulks(c.elements(c.listRange())) }
 
 func ltrim(c *call) reply {
 	o, first, count := c.listRange()
-	o.changed = o.exists() // for WATCH, even if nothing is removed
+	o.changed = o.exists() // as in Redis, WATCH sees a change even if nothing is removed
 	c.cut(o, left, first)
 	c.cut(o, right, o.count-count)
 	return ok
@@ -172,7 +179,7 @@ func linsert(c *call) reply {
 	values := c.elements(o, 0, o.count)
 	i := slices.Index(values, c.args[2])
 	if i < 0 {
-		return integer(-1)
+		return integer(-1) // Redis's reply if the list lacks the element to insert at
 	}
 	if after {
 		i++
@@ -181,8 +188,8 @@ func linsert(c *call) reply {
 	return integer(o.count)
 }
 
-// lrem removes up to n equal elements: from the head if n is positive, from the tail if it is
-// negative, and all if it is 0.
+// lrem is LREM key n value. It removes up to |n| elements that equal value: from the head if n is
+// positive, and from the tail if n is negative. If n is 0, it removes all of them.
 func lrem(c *call) reply {
 	n := c.int(c.args[1])
 	o := c.collection(c.args[0], kindList)

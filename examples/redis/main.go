@@ -1,6 +1,6 @@
-// Redis is a front that speaks the protocol of Redis 7.0 and keeps its data in a TinyKV cluster.
-// Each command, and each MULTI block, is one transaction. The guide has a page about it:
-// doc/redis.md.
+// Redis is a front, a server without data of its own. It speaks the protocol of Redis 7.0 and keeps
+// the data in a TinyKV cluster. Each command, and each MULTI block, is one transaction. The guide
+// has a page about it: doc/redis.md.
 //
 //	protocol.go      bytes ──► commands, replies ──► bytes
 //	session.go       one connection: MULTI, WATCH
@@ -15,9 +15,9 @@
 // # Invariants
 //
 //  1. A front has no data. Any number of fronts may serve one cluster.
-//  2. Every change of a key writes its meta pair, and a transaction that writes locks all meta
-//     pairs that it has read. So transactions are serializable, although the cluster gives only
-//     snapshot isolation.
+//  2. Each Redis key has one meta pair in the cluster, and every change of the key writes that
+//     pair. A transaction that writes also locks all meta pairs that it has read. So transactions
+//     are serializable, although the cluster gives only snapshot isolation.
 //  3. The time comes from the transaction's start timestamp, so all fronts agree on what has
 //     expired.
 //  4. A command that is answered with an error has changed nothing, unless the error is

@@ -26,7 +26,8 @@ func (c *call) int(text string) int64 {
 	return n
 }
 
-// optionalCount returns the argument after the key of a command that pops, and whether it is given.
+// optionalCount returns the count that may follow the key of a command such as LPOP, and whether
+// the command has one. Without it n is 1.
 func (c *call) optionalCount() (n int64, given bool) {
 	if len(c.args) == 1 {
 		return 1, false
@@ -36,7 +37,7 @@ func (c *call) optionalCount() (n int64, given bool) {
 	return max(n, 0), true
 }
 
-// add returns a + b, which must not overflow.
+// add returns a + b. It refuses the command if the sum overflows.
 func (c *call) add(a, b int64) int64 {
 	overflows := (b > 0 && a > math.MaxInt64-b) || (b < 0 && a < math.MinInt64-b)
 	c.refuseIf(overflows, "ERR increment or decrement would overflow")
@@ -59,23 +60,26 @@ func indexRange(start, stop, length int64) (first, count int64) {
 	return start, stop - start + 1
 }
 
-// floatSyntax is what C's strtod accepts, except for NaN. The groups are the digits of a decimal or
-// of a hexadecimal number.
+// floatSyntax matches what C's strtod accepts, in lower case and except for NaN: "-inf", "1.5e3",
+// ".5" or "0x1.8p3". Group 1 has the digits of a decimal number before its exponent, and group 2
+// has the digits of a hexadecimal number.
 var floatSyntax = regexp.MustCompile(
 	`^[+-]?(?:inf|infinity|(\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?|0x([\da-f]+\.?[\da-f]*|\.[\da-f]+)(?:p[+-]?\d+)?)$`)
 
-// goFloat translates a float from C's syntax to Go's. ordinary reports whether it is written as
-// neither zero nor infinity.
+// goFloat translates a float from C's syntax to Go's. ordinary reports whether the text means
+// neither zero nor infinity. If an ordinary number is parsed as zero or infinity, it was out of
+// range.
 func goFloat(text string) (translated string, ordinary, valid bool) {
 	text = strings.ToLower(text)
 	groups := floatSyntax.FindStringSubmatch(text)
 	if groups == nil {
 		return "", false, false
 	}
-	if groups[2] != "" && !strings.Contains(text, "p") {
-		text += "p0"
+	decimalDigits, hexDigits := groups[1], groups[2]
+	if hexDigits != "" && !strings.Contains(text, "p") {
+		text += "p0" // Go requires an exponent in a hexadecimal float
 	}
-	digits := groups[1] + groups[2]
+	digits := decimalDigits + hexDigits
 	ordinary = strings.Trim(digits, "0.") != ""
 	return strings.TrimSuffix(text, "inity"), ordinary, true // "infinity" becomes "inf"
 }
@@ -89,9 +93,12 @@ func (c *call) score(text string) float64 {
 	return f
 }
 
+// formatScore prints a score as Redis does: with up to 17 significant digits, or as "inf" or
+// "-inf".
 func formatScore(f float64) string {
 	if math.IsInf(f, 0) {
-		return strings.TrimPrefix(strings.ToLower(strconv.FormatFloat(f, 'g', -1, 64)), "+")
+		text := strconv.FormatFloat(f, 'g', -1, 64) // "+Inf" or "-Inf"
+		return strings.TrimPrefix(strings.ToLower(text), "+")
 	}
 	return strconv.FormatFloat(f, 'g', 17, 64)
 }
@@ -105,9 +112,10 @@ func formatScannedScore(f float64) string {
 	return formatScore(f)
 }
 
-// INCRBYFLOAT computes with the long double of x86 processors, and that shows in its results.
+// On x86 processors, Redis computes INCRBYFLOAT with C's long double, which is more precise than a
+// float64. The front gets the same results from a big.Float with the same precision and range.
 const (
-	longDoubleBits   = 64
+	longDoubleBits   = 64 // the size of the mantissa
 	longDoubleMaxExp = 16384
 	longDoubleMinExp = -16444
 	longDoubleBytes  = 5 << 10 // bounds the text of such a number
@@ -118,25 +126,39 @@ func (c *call) longDouble(text, errText string) *big.Float {
 	if len(text) < longDoubleBytes {
 		text, ordinary, valid := goFloat(text)
 		f, _, err := big.ParseFloat(text, 0, longDoubleBits, big.ToNearestEven)
-		if valid && err == nil && (!ordinary || (isLongDouble(f) && f.Sign() != 0)) {
-			return f
+		if valid && err == nil {
+			if !ordinary {
+				return f // zero or infinity, as written
+			}
+			if isLongDouble(f) && f.Sign() != 0 { // neither too large nor too small
+				return f
+			}
 		}
 	}
 	c.refuse(errText)
 	return new(big.Float)
 }
 
+// isLongDouble reports whether f is finite, and has an exponent that a long double can hold.
 func isLongDouble(f *big.Float) bool {
 	return !f.IsInf() && f.MantExp(nil) >= longDoubleMinExp && f.MantExp(nil) <= longDoubleMaxExp
 }
 
-// addFloats returns the text of a + b.
+// addFloats returns the text of a + b, with at most 17 decimals and without trailing zeros. It
+// overwrites a.
 func (c *call) addFloats(a, b *big.Float) string {
-	if a.IsInf() || b.IsInf() || !isLongDouble(a.Add(a, b)) {
-		c.refuse("ERR increment would produce NaN or Infinity")
+	const errNotFinite = "ERR increment would produce NaN or Infinity"
+	if a.IsInf() || b.IsInf() {
+		c.refuse(errNotFinite)
 		return ""
 	}
-	text := strings.TrimSuffix(strings.TrimRight(a.Text('f', 17), "0"), ".")
+	sum := a.Add(a, b)
+	if !isLongDouble(sum) {
+		c.refuse(errNotFinite)
+		return ""
+	}
+	text := strings.TrimRight(sum.Text('f', 17), "0")
+	text = strings.TrimSuffix(text, ".")
 	if text == "-0" {
 		return "0"
 	}

@@ -1,5 +1,11 @@
 // RESP, Redis's protocol. Package redcon encodes replies and splits inline commands. Arrays are
 // read here, because redcon's reader has no limits, and panics on a length that overflows.
+//
+// A client sends a command as an array of bulk strings, each with its length before it. An inline
+// command is a plain line, as a person types it. These two are the same command:
+//
+//	*2\r\n$3\r\nGET\r\n$1\r\na\r\n
+//	GET a\r\n
 
 package main
 
@@ -18,7 +24,7 @@ const (
 	maxLineBytes    = 64 << 10  // bounds an inline command, as in Redis
 	maxValueBytes   = 6_000_000 // bounds an argument or a string, so that it fits into a value with its header
 	maxCommandBytes = 64 << 20  // bounds a command, and the commands of a MULTI block together
-	argumentBytes   = 64        // what an argument counts beyond its length
+	argumentBytes   = 64        // the overhead that each argument adds to the size of a command
 	maxBulkBytes    = 512 << 20 // beyond this a length is malformed, as in Redis
 )
 
@@ -32,8 +38,8 @@ type protocolError string
 
 func (e protocolError) Error() string { return "ERR Protocol error: " + string(e) }
 
-// readCommand returns the words of the next command, which may be none. The buffer of r must have
-// maxLineBytes.
+// readCommand returns the words of the next command, which may be none. The size of r's buffer must
+// be maxLineBytes.
 // Errors: errTooLarge, protocolError, errors from r.
 func readCommand(r *bufio.Reader) ([]string, error) {
 	line, err := readLine(r)
@@ -47,6 +53,9 @@ func readCommand(r *bufio.Reader) ([]string, error) {
 	if !valid || count >= 1<<31 {
 		return nil, protocolError("invalid multibulk length")
 	}
+
+	// Once the command is too large, skip its remaining words, so that the next command can still
+	// be read.
 	var words []string
 	size := int64(0)
 	tooLarge := false
@@ -58,12 +67,12 @@ func readCommand(r *bufio.Reader) ([]string, error) {
 		size += length + argumentBytes
 		tooLarge = tooLarge || length > maxValueBytes || size > maxCommandBytes
 		if tooLarge {
-			if _, err := r.Discard(int(length) + 2); err != nil {
+			if _, err := r.Discard(int(length) + len("\r\n")); err != nil {
 				return nil, err
 			}
 			continue
 		}
-		word := make([]byte, length+2)
+		word := make([]byte, int(length)+len("\r\n"))
 		if _, err := io.ReadFull(r, word); err != nil {
 			return nil, err
 		}
@@ -78,13 +87,15 @@ func readCommand(r *bufio.Reader) ([]string, error) {
 	return words, nil
 }
 
+// readBulkLength reads the line before a bulk string, such as "$3", and returns the length in it.
 func readBulkLength(r *bufio.Reader) (int64, error) {
 	line, err := readLine(r)
 	if err != nil {
 		return 0, err
 	}
 	if !strings.HasPrefix(line, "$") {
-		return 0, protocolError(fmt.Sprintf("expected '$', got '%s'", (line + " ")[:1]))
+		first := (line + " ")[:1] // a space if the line is empty
+		return 0, protocolError(fmt.Sprintf("expected '$', got '%s'", first))
 	}
 	length, valid := parseInt(line[1:])
 	if !valid || length < 0 || length > maxBulkBytes {
@@ -173,15 +184,17 @@ func (p protocol) double(f float64) reply {
 	return p.choose(bulk(text), reply(","+text+"\r\n"))
 }
 
-// verbatim returns text that a client shows as it is.
+// verbatim returns text that a client shows as it is. In RESP3 that is a bulk string with the type
+// byte "=" instead of "$", and with the format "txt:" before the text.
 func (p protocol) verbatim(text string) reply {
 	return p.choose(bulk(text), "="+bulk("txt:" + text)[1:])
 }
 
-// asSet turns an array into a set.
+// asSet turns an encoded array into a set. Only the first byte, the type, differs.
 func (p protocol) asSet(members reply) reply { return p.choose("*", "~") + members[1:] }
 
-// asMap turns an array of keys and values in turn into a map, whose length counts the pairs.
+// asMap turns an encoded array of alternating keys and values into a map. In RESP3 a map begins
+// with "%" and the number of pairs. In RESP2 it stays an array.
 func (p protocol) asMap(items reply) reply {
 	if !p.resp3 {
 		return items

@@ -19,12 +19,15 @@ import (
 	"tinykv/examples/internal/testcluster"
 )
 
+// Two fronts run MULTI blocks at the same time. Each block reads the key that the other one writes.
+// Under snapshot isolation alone both could see an empty database, which is write skew. In a serial
+// order exactly one block sees the other's write.
 func TestMirroredBlocksNeverBothSeeTheOldState(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	first := dial(t, startFront(t, cluster))
 	second := dial(t, startFront(t, cluster))
 	for _, block := range []string{"exists OTHER; set OWN 1", "hlen OTHER; hset OWN f 1", "dbsize; set OWN 1"} {
-		for range 30 {
+		for range 30 { // the two transactions don't overlap every time
 			first.doAll("flushall; multi; " + strings.NewReplacer("OWN", "x", "OTHER", "y").Replace(block))
 			second.doAll("multi; " + strings.NewReplacer("OWN", "y", "OTHER", "x").Replace(block))
 			first.send("exec\r\n")
@@ -36,6 +39,8 @@ func TestMirroredBlocksNeverBothSeeTheOldState(t *testing.T) {
 	}
 }
 
+// Many clients of one front increment the same key at once. The front's latch makes them take
+// turns, so no transaction conflicts and runs again. The test counts the runs of the handler.
 func TestCommandsOnAHotKeyNeedOneAttemptEach(t *testing.T) {
 	const clients = 32
 	s := newServer(testcluster.Start(t, 1).Client)
@@ -58,6 +63,8 @@ func TestCommandsOnAHotKeyNeedOneAttemptEach(t *testing.T) {
 	assert.EqualValues(t, clients, attempts.Load())
 }
 
+// In each case another client changes the watched key, and leaves it with the same content as
+// before. EXEC must fail all the same, which it reports with a nil array.
 func TestWatchNoticesChangesThatLeaveNoTrace(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	watcher := dial(t, startFront(t, cluster))
@@ -75,7 +82,9 @@ func TestWatchNoticesChangesThatLeaveNoTrace(t *testing.T) {
 
 func TestWatchNoticesExpiry(t *testing.T) {
 	c := dial(t, testcluster.Serve(t, unswept{newServer(testcluster.Start(t, 1).Client)}))
-	for c.doAll("unwatch; set k 1 px 300; watch k; exists k") != ":1" { // it must exist when it is watched
+	// The key must exist when it is watched. On a slow machine it may expire first: then try again.
+	for existed := false; !existed; {
+		existed = c.doAll("unwatch; set k 1 px 300; watch k; exists k") == ":1"
 	}
 	require.Eventually(t, func() bool { return c.do("exists", "k") == ":0" }, testcluster.Patience, 20*time.Millisecond)
 	assert.Equal(t, "nil array", c.doAll("multi; ping; exec"))
@@ -86,6 +95,7 @@ type unswept struct{ *server }
 
 func (unswept) Sweep(context.Context) (bool, error) { return false, nil }
 
+// numbered appends the arguments "0" to n-1 to a command.
 func numbered(command []string, n int) []string {
 	for i := range n {
 		command = append(command, fmt.Sprint(i))
@@ -94,7 +104,7 @@ func numbered(command []string, n int) []string {
 }
 
 func TestDeleteLeavesTheElementsToTheSweeper(t *testing.T) {
-	const size = 2*sweptElements + 1
+	const size = 2*sweptElements + 1 // the sweeper needs three steps
 	cluster := testcluster.Start(t, 1)
 	c := dial(t, testcluster.Serve(t, unswept{newServer(cluster.Client)}))
 	c.do(numbered([]string{"sadd", "large"}, size)...)
@@ -104,6 +114,8 @@ func TestDeleteLeavesTheElementsToTheSweeper(t *testing.T) {
 	assert.Len(t, storedPairs(t, cluster.Client, "redis/"), 2, "after the sweep: the new set and its member")
 }
 
+// A string and a renamed sorted set expire after a millisecond. A third key loses its expiry. In
+// the end only the third key's meta pair may be left.
 func TestSweeperFreesExpiredKeys(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	c := dial(t, startFront(t, cluster))
@@ -113,6 +125,7 @@ func TestSweeperFreesExpiredKeys(t *testing.T) {
 	assert.Equal(t, []any{"$kept"}, c.do("keys", "*"))
 }
 
+// The pages of one SSCAN come from two fronts in turn, and must add up to the whole set.
 func TestAnyFrontContinuesAScan(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	fronts := []*connection{dial(t, startFront(t, cluster)), dial(t, startFront(t, cluster))}
@@ -120,10 +133,12 @@ func TestAnyFrontContinuesAScan(t *testing.T) {
 	want := fronts[0].do("smembers", "s")
 	var got []any
 	for i, cursor := 0, "0"; i == 0 || cursor != "0"; i++ {
-		page := fronts[i%2].do("sscan", "s", cursor, "count", "7").([]any)
-		cursor = page[0].(string)[1:]
-		got = append(got, page[1].([]any)...)
-		require.LessOrEqual(t, len(page[1].([]any)), 7)
+		const pageSize = 7
+		page := fronts[i%2].do("sscan", "s", cursor, "count", fmt.Sprint(pageSize)).([]any)
+		cursor = page[0].(string)[1:] // without the type byte
+		members := page[1].([]any)
+		got = append(got, members...)
+		require.LessOrEqual(t, len(members), pageSize)
 	}
 	assert.ElementsMatch(t, want, got)
 }
@@ -131,7 +146,7 @@ func TestAnyFrontContinuesAScan(t *testing.T) {
 func TestOversizedCommandIsRefusedAndWritesNothing(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	c := dial(t, startFront(t, cluster))
-	long := strings.Repeat("x", maxKeyBytes)
+	long := strings.Repeat("x", maxKeyBytes) // too long, because the stored key also has a prefix
 	huge := strings.Repeat("x", maxValueBytes+1)
 	for _, words := range [][]string{
 		{"mset", "a", "1", "b", huge}, {"mset", "a", "1", long, "2"}, {"hset", "h", "a", "1", long, "2"},
@@ -165,6 +180,8 @@ func TestMalformedMessageClosesOnlyItsConnection(t *testing.T) {
 	}
 }
 
+// A web page can make a browser post a request to the front, with a command in its body. The front
+// must close the connection before it reaches the body.
 func TestWebPageCannotSendCommands(t *testing.T) {
 	addr := startFront(t, testcluster.Start(t, 1))
 	page := dial(t, addr)
@@ -173,6 +190,8 @@ func TestWebPageCannotSendCommands(t *testing.T) {
 	assert.Equal(t, "nil", dial(t, addr).do("get", "a"))
 }
 
+// The commit of INCR takes effect, but its reply is lost. The loss cancels the command's context,
+// so the front can't find out what happened. It must say so, and must not increment again.
 func TestUnknownOutcomeIsReportedAndNotRepeated(t *testing.T) {
 	cluster := testcluster.Start(t, 1)
 	ctx, giveUp := context.WithCancel(t.Context())

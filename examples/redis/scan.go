@@ -12,7 +12,9 @@ import (
 	"tinykv/kv/client"
 )
 
-// existing returns the objects of those meta pairs that are keys.
+// existing takes the meta pairs that a scan has found, and returns the objects of the keys that
+// exist: neither expired keys nor placeholders. It records the pairs and keyspaceKey as read, so
+// the transaction locks them if it writes.
 func (c *call) existing(pairs []client.Pair) (objects []*object) {
 	c.t.read = append(c.t.read, []byte(keyspaceKey))
 	for _, pair := range pairs {
@@ -63,9 +65,11 @@ func flush(c *call) reply {
 type scanOptions struct {
 	count   int64
 	pattern string
-	kind    *string // nil: any
+	kind    *string // the argument of the option TYPE; nil: any type
 }
 
+// cursor parses the cursor of a scan, which is the hash at which the scan continues. Like Redis, it
+// accepts a sign and the empty string.
 func (c *call) cursor(text string) int64 {
 	n, err := strconv.ParseUint(strings.TrimLeft(text, "+-"), 10, 64)
 	c.refuseIf(err != nil && text != "", "ERR invalid cursor")
@@ -92,11 +96,11 @@ func (c *call) scanOptions(args []string) scanOptions {
 	return opts
 }
 
-// page returns the pairs of a table from a cursor on, and the next cursor: the hash of the first
-// name that is left, or 0.
+// page returns up to count pairs of a table, from the hash cursor on. next is the cursor for the
+// following page: the hash of the first name that was not returned, or 0 if there is none.
 func (c *call) page(names table, cursor, count int64) (pairs []client.Pair, next reply) {
 	count = min(max(count, 1), math.MaxInt32)
-	pairs = c.t.scan(names.from(cursor), ascending, count+1)
+	pairs = c.t.scan(names.from(cursor), ascending, count+1) // the extra pair begins the next page
 	if int64(len(pairs)) <= count {
 		return pairs, bulk("0")
 	}
@@ -111,14 +115,15 @@ func scanKeys(c *call) reply {
 	var names []string
 	for _, o := range c.existing(pairs) {
 		name := keysOf(c.db).name([]byte(o.metaKey))
-		if matches(opts.pattern, name) && (opts.kind == nil || strings.EqualFold(*opts.kind, o.kind.String())) {
+		hasKind := opts.kind == nil || strings.EqualFold(*opts.kind, o.kind.String())
+		if matches(opts.pattern, name) && hasKind {
 			names = append(names, name)
 		}
 	}
 	return array(next, bulks(names))
 }
 
-// scanFields returns HSCAN, SSCAN or ZSCAN.
+// scanFields returns the handler of HSCAN, SSCAN or ZSCAN.
 func scanFields(k kind) handler {
 	return func(c *call) reply {
 		cursor := c.cursor(c.args[1])
@@ -135,7 +140,8 @@ func scanFields(k kind) handler {
 			case k == kindHash:
 				items = append(items, name, string(pair.Value))
 			case k == kindSortedSet:
-				items = append(items, name, formatScannedScore(decodeScore(string(pair.Value))))
+				score := decodeScore(string(pair.Value))
+				items = append(items, name, formatScannedScore(score))
 			default:
 				items = append(items, name)
 			}
@@ -149,10 +155,14 @@ func sortedNames(fields map[string]string) []string { return slices.Sorted(maps.
 // matches reports whether a name matches a pattern with *, ?, [a-z], [^a-z] and \. After a mismatch
 // it returns to the last star only, so no pattern takes more than len(pattern) * len(name) steps.
 func matches(pattern, name string) bool {
-	if name == "" { // Redis's matcher needs at least one byte, and a lone star bypasses it
+	if name == "" {
+		// In Redis, "**" doesn't match the empty name. "*" does, because Redis treats that pattern
+		// as "no filter".
 		return pattern == "" || pattern == "*"
 	}
-	var afterStar, retry string // the rests of pattern and name for the next try
+	// afterStar is the pattern after the last star. retry is the part of the name that this star
+	// has not consumed. After a mismatch the star consumes one more byte.
+	var afterStar, retry string
 	starred := false
 	for name != "" {
 		if rest, found := strings.CutPrefix(pattern, "*"); found {
@@ -182,6 +192,9 @@ func matchByte(pattern string, b byte) (rest string, matched bool) {
 	case pattern[0] != '[':
 		return pattern[1:], pattern[0] == b || pattern[0] == '?'
 	}
+
+	// The item is a class. Each of its parts is an escaped byte, a range such as a-z, or a plain
+	// byte.
 	class, negated := strings.CutPrefix(pattern[1:], "^")
 	for class != "" && class[0] != ']' {
 		low := class[0]

@@ -35,7 +35,8 @@ func selectDB(c *call) reply {
 	return ok
 }
 
-// hello may choose the version of the protocol, and name the connection.
+// hello is HELLO [version [SETNAME name]]. It may choose the version of the protocol and name the
+// connection. After a refusal neither has changed.
 func hello(c *call) reply {
 	chosen := *c.options
 	if len(c.args) > 0 {
@@ -87,7 +88,7 @@ func info(c *call) reply {
 		"# Persistence\r\nloading:0\r\n\r\n# Replication\r\nrole:master\r\n")
 }
 
-// memory is MEMORY USAGE. It returns the bytes of a key's pairs.
+// memory is MEMORY USAGE. It returns the total size of a key's pairs, in bytes.
 func memory(c *call) reply {
 	if !strings.EqualFold(c.args[0], "usage") || len(c.args) != 2 {
 		return c.refuseSubcommand()
@@ -105,9 +106,9 @@ func memory(c *call) reply {
 	return integer(size)
 }
 
-// alreadySo returns a command whose subcommands have nothing to do here: there are no functions to
-// flush, the data is always read from the cluster, and no reply depends on encodings or on the
-// sweeper.
+// alreadySo returns a handler that answers OK to these subcommands, and does nothing. They need no
+// work in this front: there are no functions to flush, the data is always read from the cluster,
+// and no reply depends on encodings or on the sweeper.
 func alreadySo(subcommands ...string) handler {
 	return func(c *call) reply {
 		if !slices.Contains(subcommands, strings.ToLower(c.args[0])) {
@@ -140,6 +141,8 @@ var encodingConfig = map[string]string{
 	"set-max-intset-entries":    "512",
 }
 
+// config is CONFIG GET pattern... and CONFIG SET name value. A setting of fixedConfig can be set
+// only to the value that it has.
 func config(c *call) reply {
 	switch sub := strings.ToLower(c.args[0]); {
 	case sub == "get" && len(c.args) > 1:

@@ -19,6 +19,7 @@ type session struct {
 	server *server
 	options
 
+	// A MULTI block queues commands until EXEC runs them as one transaction.
 	inMulti    bool
 	queue      []request
 	queueBytes int
@@ -43,7 +44,7 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 	for {
 		words, err := readCommand(in)
 		var answer reply
-		last := false
+		last := false // close the connection after this answer
 		switch {
 		case errors.Is(err, errTooLarge):
 			answer = session.refuse(err.Error())
@@ -52,7 +53,7 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 			last = true
 		case err != nil:
 			return
-		case len(words) == 0:
+		case len(words) == 0: // an empty command gets no answer
 		case isHTTP(words[0]):
 			return
 		case strings.EqualFold(words[0], "quit"):
@@ -70,8 +71,9 @@ func (s *server) ServeConn(ctx context.Context, conn net.Conn) {
 	}
 }
 
-// isHTTP reports whether a line is part of an HTTP request. A web page can send one to this port,
-// with commands in its body.
+// isHTTP reports whether the first word of a line shows that the line is part of an HTTP request. A
+// web page can make a browser send such a request to this port, with commands in its body. So the
+// front closes the connection, as Redis does.
 func isHTTP(word string) bool {
 	return strings.EqualFold(word, "post") || strings.EqualFold(word, "host:")
 }
@@ -125,7 +127,8 @@ func (s *session) handle(ctx context.Context, words []string) reply {
 	return replies[0]
 }
 
-// refuse returns the error for a command that can't be run or queued.
+// refuse returns the error for a command that can't be run or queued. Inside a MULTI block it also
+// makes the later EXEC fail.
 func (s *session) refuse(text string) reply {
 	s.refused = s.inMulti
 	return errorReply(text)
@@ -158,6 +161,7 @@ func (s *session) exec(ctx context.Context) reply {
 	return array(replies...)
 }
 
+// reset ends the MULTI block, if there is one, and forgets the watched keys.
 func (s *session) reset() { *s = session{server: s.server, options: s.options} }
 
 // watch is the state of a key at the time of WATCH.
@@ -172,9 +176,12 @@ const placeholderLifetime = 24 * time.Hour
 
 var errWatchedKeyChanged = errors.New("a watched key has changed")
 
-// watch remembers the commit timestamps of keys. A missing key has none, so EXEC couldn't tell that
-// it was created and deleted in between. Therefore WATCH gives a missing key a placeholder, which
-// such writes remove.
+// watch is WATCH. It remembers the commit timestamp of each key's meta pair, and EXEC fails if that
+// timestamp has changed.
+//
+// A missing key has no meta pair. If it were created and deleted again, EXEC would see no
+// difference. So watch writes a placeholder as the meta pair of a missing key. Creating the key
+// overwrites the placeholder, and EXEC notices that.
 func (s *session) watch(ctx context.Context, keys []string) reply {
 	found := map[string]watch{}
 	for again := true; again; {

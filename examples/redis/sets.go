@@ -8,7 +8,7 @@ func sadd(c *call) reply {
 	return integer(c.addMembers(c.collection(c.args[0], kindSet), c.args[1:]...))
 }
 
-// addMembers returns how many members were new.
+// addMembers adds members to a set, and returns how many of them were new.
 func (c *call) addMembers(o *object, members ...string) int64 {
 	before := o.count
 	known := c.getFields(o, members...)
@@ -30,7 +30,8 @@ func smisMember(c *call) reply {
 	return array(answers...)
 }
 
-// spop takes the members that follow a random hash.
+// spop removes random members. Members are stored in the order of their hashes, so it takes the
+// members that follow a random hash. The hash of a new id serves as the random number.
 func spop(c *call) reply {
 	c.refuseIf(len(c.args) > 2, errSyntax)
 	count, counted := c.optionalCount()
@@ -39,7 +40,8 @@ func spop(c *call) reply {
 	tail := o.fields().from(hashOf(c.t.newID()))
 	pairs := c.t.scan(tail, ascending, count)
 	head := span{string(o.fields()), tail.start} // if the tail has too few, continue at the start
-	pairs = append(pairs, c.t.scan(head, ascending, count-int64(len(pairs)))...)
+	lacking := count - int64(len(pairs))
+	pairs = append(pairs, c.t.scan(head, ascending, lacking)...)
 	var members []string
 	for _, pair := range pairs {
 		members = append(members, o.fields().name(pair.Key))
@@ -69,7 +71,8 @@ func smove(c *call) reply {
 	return boolean(found)
 }
 
-// setOperation combines the members so far with the members of the next set.
+// setOperation combines the members so far with the members of the next set. It changes the map
+// members in place.
 type setOperation func(members, next map[string]string)
 
 func union(members, next map[string]string) { maps.Copy(members, next) }
@@ -96,14 +99,18 @@ func (c *call) combineSets(keys []string, op setOperation) []string {
 	return sortedNames(members)
 }
 
+// combine returns the handler of SUNION, SINTER or SDIFF. SMEMBERS is the union of one set.
 func combine(op setOperation) handler {
 	return func(c *call) reply { return c.asSet(bulks(c.combineSets(c.args, op))) }
 }
 
+// combineAndStore returns the handler of SUNIONSTORE, SINTERSTORE or SDIFFSTORE. The first argument
+// is the destination, whose old value of any kind is deleted.
 func combineAndStore(op setOperation) handler {
 	return func(c *call) reply {
 		members := c.combineSets(c.args[1:], op)
 		c.replace(c.lookup(c.args[0]), meta{})
-		return integer(c.addMembers(c.collection(c.args[0], kindSet), members...))
+		destination := c.collection(c.args[0], kindSet)
+		return integer(c.addMembers(destination, members...))
 	}
 }

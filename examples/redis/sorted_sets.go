@@ -1,6 +1,6 @@
 // Sorted sets. Each member has two pairs: a field with its score, and an entry of an index that is
-// ordered by score and member. The index has no ranks, so finding a rank takes as long as the
-// members before it.
+// ordered by score and member. The index doesn't store ranks, so finding a member's rank means
+// reading all members before it.
 
 package main
 
@@ -12,7 +12,8 @@ import (
 	"strings"
 )
 
-// encodeScore returns 8 bytes that are ordered as the scores are.
+// encodeScore returns 8 bytes that are ordered as the scores are. It relies on IEEE 754: the
+// bits of a non-negative float, read as an integer, grow with the float.
 func encodeScore(f float64) string {
 	bits := int64(math.Float64bits(math.Abs(f)))
 	if f < 0 {
@@ -34,11 +35,11 @@ type member struct{ score, name string }
 
 func (o *object) indexKey(m member) string { return o.scorePrefix() + m.score + m.name }
 
-// members returns the first members of a span of the index.
+// members returns up to limit members from a span of the index, in the direction d.
 func (c *call) members(o *object, s span, d direction, limit int64) (members []member) {
 	for _, pair := range c.t.scan(s, d, min(limit, o.count)) {
 		entry := string(pair.Key[len(o.scorePrefix()):])
-		members = append(members, member{entry[:8], entry[8:]})
+		members = append(members, member{score: entry[:8], name: entry[8:]})
 	}
 	return members
 }
@@ -67,7 +68,13 @@ func (c *call) membersReply(members []member, withScores, paired bool) reply {
 	return array(items...)
 }
 
-// zaddArguments returns the options of ZADD or ZINCRBY, and their scores and members.
+// zaddArguments returns the options of ZADD or ZINCRBY, and their scores and members. The options
+// are:
+//
+//	nx, xx   only add new members; only update existing members
+//	gt, lt   update a score only if the new one is greater; only if it is less
+//	ch       count the changed members in the reply, and not only the new ones
+//	incr     add to the score, and reply with the new score
 func (c *call) zaddArguments() (has map[string]bool, scores []float64, names []string) {
 	has = map[string]bool{"incr": c.name == "zincrby"}
 	args := c.args[1:]
@@ -77,7 +84,9 @@ func (c *call) zaddArguments() (has map[string]bool, scores []float64, names []s
 	}
 	c.refuseIf(len(args) == 0 || len(args)%2 != 0, errSyntax)
 	c.refuseIf(has["nx"] && has["xx"], "ERR XX and NX options at the same time are not compatible")
-	c.refuseIf((has["nx"] && (has["gt"] || has["lt"])) || (has["gt"] && has["lt"]),
+	compares := has["gt"] || has["lt"]
+	comparesBothWays := has["gt"] && has["lt"]
+	c.refuseIf((has["nx"] && compares) || comparesBothWays,
 		"ERR GT, LT, and/or NX options at the same time are not compatible")
 	c.refuseIf(has["incr"] && len(args) > 2, "ERR INCR option supports a single increment-element pair")
 	for i := 1; i < len(args); i += 2 {
@@ -92,12 +101,15 @@ func zadd(c *call) reply {
 	has, scores, names := c.zaddArguments()
 	o := c.collection(c.args[0], kindSortedSet)
 	known := c.getFields(o, names...)
-	counted := 0
-	lastScore := c.null()
+	counted := 0          // the reply without INCR
+	lastScore := c.null() // the reply with INCR
 	for i, name := range names {
 		score := scores[i]
 		encoded, found := known[name]
-		if (found && has["nx"]) || (!found && has["xx"]) {
+		if found && has["nx"] {
+			continue
+		}
+		if !found && has["xx"] {
 			continue
 		}
 		if found {
@@ -106,14 +118,18 @@ func zadd(c *call) reply {
 				score += old
 			}
 			c.refuseIf(math.IsNaN(score), "ERR resulting score is not a number (NaN)")
-			if (has["gt"] && score <= old) || (has["lt"] && score >= old) {
+			failsGT := has["gt"] && score <= old
+			failsLT := has["lt"] && score >= old
+			if failsGT || failsLT {
 				continue
 			}
 		}
 		lastScore = c.double(score)
 		if encodeScore(score) == encoded {
-			continue
+			continue // the score stays the same
 		}
+
+		// Write the field, and move the member's entry in the index.
 		if found {
 			c.remove(o, o.indexKey(member{encoded, name}))
 		}
@@ -179,7 +195,9 @@ func zpop(d direction) handler {
 		o := c.collection(c.args[0], kindSortedSet)
 		members := c.members(o, withPrefix(o.scorePrefix()), d, count)
 		c.removeMembers(o, members)
-		return c.membersReply(members, true, c.resp3 && counted)
+		const withScores = true
+		paired := c.resp3 && counted
+		return c.membersReply(members, withScores, paired)
 	}
 }
 
@@ -196,7 +214,7 @@ const (
 type selection struct {
 	by            rangeKind
 	direction     direction
-	offset, limit int64 // a negative limit is none
+	offset, limit int64 // skip offset members, and take at most limit; a negative limit takes all
 }
 
 // bound is a place in the index: before the entries that begin with prefix, or after them.
@@ -205,6 +223,8 @@ type bound struct {
 	after  bool
 }
 
+// key returns the bound as a key of the cluster. base is the part of the index's keys that comes
+// before b.prefix.
 func (b bound) key(base string) string {
 	if b.after {
 		return withPrefix(base + b.prefix).end
@@ -212,10 +232,18 @@ func (b bound) key(base string) string {
 	return base + b.prefix
 }
 
-// scoreBound parses "1.5" or the exclusive "(1.5". Redis is less strict here than for scores.
+// The values for the argument upper of scoreBound and lexBound.
+const (
+	lowerBound = false
+	upperBound = true
+)
+
+// scoreBound parses "1.5" or the exclusive "(1.5". Redis is less strict here than for scores: an
+// empty number means 0, and white space may come before the number.
 func (c *call) scoreBound(text string, upper bool) bound {
 	text, exclusive := strings.CutPrefix(text, "(")
-	text, _, valid := goFloat(strings.TrimLeft(cmp.Or(text, "0"), " \t\r\n\v\f"))
+	text = strings.TrimLeft(cmp.Or(text, "0"), " \t\r\n\v\f")
+	text, _, valid := goFloat(text)
 	c.refuseIf(!valid, "ERR min or max is not a float")
 	score, _ := strconv.ParseFloat(text, 64)
 	// An exclusive lower bound and an inclusive upper bound lie after the entries with this score.
@@ -237,24 +265,27 @@ func (c *call) lexBound(text string, upper bool) bound {
 }
 
 // selectMembers returns the sorted set that the first argument names, and its members between the
-// next two.
+// bounds in the second and third argument. s says how to read these bounds.
 func (c *call) selectMembers(s selection) (*object, []member) {
+	// Parse the bounds: ranks into start and stop, scores or names into low and high.
 	from, to := c.args[1], c.args[2]
 	if s.direction == descending && s.by != byRank {
-		from, to = to, from
+		from, to = to, from // such a command has the upper bound first
 	}
 	var start, stop int64
-	low, high := bound{}, bound{after: true}
+	low, high := bound{}, bound{after: true} // the whole index
 	switch s.by {
 	case byRank:
 		start, stop = c.int(from), c.int(to)
 	case byScore:
-		low = c.scoreBound(from, false)
-		high = c.scoreBound(to, true)
+		low = c.scoreBound(from, lowerBound)
+		high = c.scoreBound(to, upperBound)
 	case byLex:
-		low = c.lexBound(from, false)
-		high = c.lexBound(to, true)
+		low = c.lexBound(from, lowerBound)
+		high = c.lexBound(to, upperBound)
 	}
+
+	// A range of ranks becomes an offset and a limit. Cut both to the size of the set.
 	o := c.collection(c.args[0], kindSortedSet)
 	base := o.scorePrefix()
 	if s.by == byRank {
@@ -266,6 +297,9 @@ func (c *call) selectMembers(s selection) (*object, []member) {
 	if s.offset < 0 || s.offset >= o.count {
 		return o, nil
 	}
+
+	// The index is ordered by name only if all members have the same score. Then that score is
+	// part of the common prefix.
 	if s.by == byLex {
 		first := c.members(o, withPrefix(base), ascending, 1)
 		last := c.members(o, withPrefix(base), descending, 1)
@@ -273,26 +307,37 @@ func (c *call) selectMembers(s selection) (*object, []member) {
 			return o, nil
 		}
 		if first[0].score != last[0].score {
-			return o, walkByLex(c.members(o, withPrefix(base), s.direction, o.count), low, high, s)
+			all := c.members(o, withPrefix(base), s.direction, o.count)
+			return o, walkByLex(all, low, high, s)
 		}
 		base += first[0].score
 	}
+
 	members := c.members(o, span{low.key(base), high.key(base)}, s.direction, s.offset+s.limit)
 	return o, members[min(int(s.offset), len(members)):]
 }
 
-// walkByLex selects from all members, which are in the direction of s, if their scores differ. Then
-// the names are not sorted, and Redis promises nothing. We do what it does with a small set: begin
-// at the first member within the near bound, and end at the first one beyond the far bound.
+// walkByLex selects a range of names from a sorted set whose scores differ. members are all its
+// members, in the direction of s.
+//
+// The names of such a set are not sorted, and Redis promises no particular result. walkByLex does
+// what Redis does with a small set. The near bound is the bound at which the walk starts, and the
+// far bound is the other one. The walk begins at the first member within the near bound, and ends
+// before the first member beyond the far bound.
 func walkByLex(members []member, low, high bound, s selection) []member {
-	const base = "." // a bound needs one
+	const base = "." // any prefix will do, but bound.key needs one that is not empty
 	near := func(m member) bool { return base+m.name >= low.key(base) }
 	far := func(m member) bool { return base+m.name < high.key(base) }
 	if s.direction == descending {
 		near, far = far, near
 	}
 	start := slices.IndexFunc(members, near)
-	if start < 0 || !far(members[start]) || !far(members[0]) || !near(members[len(members)-1]) {
+	if start < 0 || !far(members[start]) {
+		return nil
+	}
+	// Redis also takes the range for empty if it seems to lie before the first member or after the
+	// last one.
+	if !far(members[0]) || !near(members[len(members)-1]) {
 		return nil
 	}
 	members = members[min(start+int(s.offset), len(members)):]
@@ -303,14 +348,15 @@ func walkByLex(members []member, low, high bound, s selection) []member {
 	return members[:end]
 }
 
-// zrange returns ZRANGE or one of its older forms. Only ZRANGE takes its kind and direction from
+// zrange returns the handler of ZRANGE, or of one of its older forms such as ZREVRANGEBYSCORE. An
+// older form has a fixed kind of range and a fixed direction. Only ZRANGE may change them by
 // options.
 func zrange(by rangeKind, d direction) handler {
 	return func(c *call) reply {
 		s := selection{by: by, direction: d, limit: -1}
 		withScores := false
 		modern := c.name == "zrange"
-		for i := 3; i < len(c.args); i++ {
+		for i := 3; i < len(c.args); i++ { // the options follow the key and the two bounds
 			switch option := strings.ToLower(c.args[i]); {
 			case option == "withscores":
 				withScores = true

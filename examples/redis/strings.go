@@ -28,14 +28,18 @@ func strlen(c *call) reply { return integer(len(c.lookupString(c.args[0]).value)
 func getRange(c *call) reply {
 	start, stop := c.int(c.args[1]), c.int(c.args[2])
 	value := c.lookupString(c.args[0]).value
-	if start >= 0 || (stop < 0 && start <= stop) { // unlike in a list, a stop before the first byte means that byte
+	// Unlike in a list, a negative stop that lies before the first byte means the first byte. The
+	// exception is a range of two negative indexes in the wrong order, which stays empty.
+	negativeInOrder := stop < 0 && start <= stop
+	if start >= 0 || negativeInOrder {
 		stop = max(stop, -int64(len(value)))
 	}
 	first, count := indexRange(start, stop, int64(len(value)))
 	return bulk(value[first : first+count])
 }
 
-// setString replaces a key of any kind.
+// setString replaces a key of any kind by a string. expiry is Unix time in milliseconds, or 0 for
+// never.
 func (c *call) setString(o *object, value string, expiry int64) {
 	c.replace(o, meta{kind: kindString, value: value, expiry: expiry})
 }
@@ -51,17 +55,18 @@ func (c *call) updateString(o *object, value string) {
 
 // setOptions are the options of SET and GETEX.
 type setOptions struct {
-	condition string // nx or xx
-	get       bool
+	condition string // "nx": set only a missing key; "xx": set only an existing key
+	get       bool   // reply with the old value
 	expiry    string // one of expiryOptions, keepttl or persist
 	time      string // the argument of one of expiryOptions
 }
 
 var expiryOptions = map[string]timeFormat{"ex": inSeconds, "px": inMillis, "exat": atSeconds, "pxat": atMillis}
 
-// setOptions parses options. Beside expiryOptions only the allowed ones are valid. An option may be
-// repeated.
+// setOptions parses the options in args. Valid are the options in allowed, and always the ones in
+// expiryOptions. An option may be repeated.
 func (c *call) setOptions(args []string, allowed ...string) (opts setOptions) {
+	// choose stores an option in its field, and refuses a second, different option for that field.
 	choose := func(choice *string, option string) {
 		c.refuseIf(*choice != "" && *choice != option, errSyntax)
 		*choice = option
@@ -80,7 +85,7 @@ func (c *call) setOptions(args []string, allowed ...string) (opts setOptions) {
 			opts.get = true
 		case option == "nx" || option == "xx":
 			choose(&opts.condition, option)
-		default:
+		default: // keepttl or persist
 			choose(&opts.expiry, option)
 		}
 	}
@@ -90,7 +95,7 @@ func (c *call) setOptions(args []string, allowed ...string) (opts setOptions) {
 // expiryOf returns the time that the options give, or 0.
 func (c *call) expiryOf(opts setOptions) int64 {
 	if f, timed := expiryOptions[opts.expiry]; timed {
-		return c.time(opts.time, f, 1)
+		return c.time(opts.time, f, 1) // the argument must be positive
 	}
 	return 0
 }
@@ -99,7 +104,9 @@ func set(c *call) reply {
 	opts := c.setOptions(c.args[2:], "nx", "xx", "get", "keepttl")
 	expiry := c.expiryOf(opts)
 	o := c.lookup(c.args[0])
-	skipped := (opts.condition == "nx" && o.exists()) || (opts.condition == "xx" && !o.exists())
+	failsNX := opts.condition == "nx" && o.exists()
+	failsXX := opts.condition == "xx" && !o.exists()
+	skipped := failsNX || failsXX
 	answer := ok
 	if opts.get {
 		answer = get(c)
@@ -116,9 +123,13 @@ func set(c *call) reply {
 	return answer
 }
 
+// setEx returns the handler of SETEX or PSETEX. Their arguments are the key, a positive time to
+// live, and the value.
 func setEx(f timeFormat) handler {
 	return func(c *call) reply {
-		c.setString(c.lookup(c.args[0]), c.args[2], c.time(c.args[1], f, 1))
+		o := c.lookup(c.args[0])
+		expiry := c.time(c.args[1], f, 1)
+		c.setString(o, c.args[2], expiry)
 		return ok
 	}
 }
@@ -208,7 +219,8 @@ func numberText(o *object) string {
 
 func incrBy(c *call, delta int64) reply {
 	o := c.lookupString(c.args[0])
-	sum := c.add(c.int(numberText(o)), delta)
+	old := c.int(numberText(o))
+	sum := c.add(old, delta)
 	c.updateString(o, strconv.FormatInt(sum, 10))
 	return integer(sum)
 }
@@ -221,7 +233,9 @@ func decrBy(c *call) reply {
 
 func incrByFloat(c *call) reply {
 	o := c.lookupString(c.args[0])
-	sum := c.addFloats(c.longDouble(numberText(o), errNotFloat), c.longDouble(c.args[1], errNotFloat))
+	old := c.longDouble(numberText(o), errNotFloat)
+	delta := c.longDouble(c.args[1], errNotFloat)
+	sum := c.addFloats(old, delta)
 	c.updateString(o, sum)
 	return bulk(sum)
 }

@@ -1,5 +1,6 @@
-// The sweeper frees the space of deleted and expired keys. No reply depends on it. Every front has
-// one: its steps are ordinary transactions, so two sweepers at worst conflict.
+// The sweeper frees the space of deleted and expired keys. No reply depends on it, because commands
+// already treat such keys as missing. Every front runs a sweeper. Its steps are ordinary
+// transactions, so at worst two sweepers conflict and one tries again.
 
 package main
 
@@ -23,11 +24,15 @@ func (s *server) Sweep(ctx context.Context) (more bool, err error) {
 // deleteExpired deletes some expired keys, and reports whether there may be more.
 func (t *transaction) deleteExpired() (more bool) {
 	var metaKeys []string
-	for _, pair := range t.scan(span{expiryPrefix, expiryKey(t.now, "")}, ascending, sweptKeys) {
-		metaKeys = append(metaKeys, string(pair.Key[len(expiryKey(0, "")):]))
+	// A key in the index of expiries is a prefix, a time, and then the meta key.
+	metaKeyOffset := len(expiryKey(0, ""))
+	beforeNow := span{expiryPrefix, expiryKey(t.now, "")}
+	for _, pair := range t.scan(beforeNow, ascending, sweptKeys) {
+		metaKeys = append(metaKeys, string(pair.Key[metaKeyOffset:]))
 	}
 	t.readMetas(metaKeys...)
 	for _, key := range metaKeys {
+		// load returns an expired key as missing, so store deletes it.
 		t.store(t.load(key))
 	}
 	return len(metaKeys) == sweptKeys
@@ -36,7 +41,7 @@ func (t *transaction) deleteExpired() (more bool) {
 // deleteGarbage deletes some elements of deleted collections, and reports whether there may be
 // more.
 func (t *transaction) deleteGarbage() (more bool) {
-	left := int64(sweptElements)
+	left := int64(sweptElements) // how many more elements this step may delete
 	garbage := t.scan(withPrefix(garbagePrefix), ascending, sweptKeys)
 	for _, g := range garbage {
 		id := string(g.Key[len(garbagePrefix):])
@@ -44,7 +49,7 @@ func (t *transaction) deleteGarbage() (more bool) {
 			t.delete(string(element.Key))
 			left--
 		}
-		if left == 0 {
+		if left == 0 { // the collection may have more elements, so keep its mark as garbage
 			return true
 		}
 		t.delete(string(g.Key))

@@ -29,7 +29,7 @@ var errKeyTooLarge = errors.New("a key, field or member is too long: the limit i
 // server is one front.
 type server struct {
 	client  *client.Client
-	latches [latchCount]chan struct{} // by the hash of a key; full while it is held
+	latches [latchCount]chan struct{} // by the hash of a key; a latch is held while its channel is full
 	config  sync.Map                  // what CONFIG SET has changed
 }
 
@@ -47,13 +47,16 @@ func (s *session) execute(
 	ctx context.Context, requests []request, watched map[string]watch,
 ) (replies []reply, err error) {
 	var latched []string
-	local := len(watched) == 0
+	local := len(watched) == 0 // whether the commands can run without the cluster
 	for _, req := range requests {
 		local = local && req.access == noData
 		if req.access == writes {
 			latched = append(latched, req.keyArgs()...)
 		}
 	}
+
+	// Each attempt works on a copy of the connection's options. So a SELECT or HELLO takes effect
+	// only if the transaction succeeds.
 	var changed options
 	attempt := func(t *transaction) {
 		replies = nil
@@ -85,7 +88,7 @@ func (s *server) transact(ctx context.Context, keys []string, f func(*transactio
 	for i, key := range keys {
 		latches[i] = crc32.ChecksumIEEE([]byte(key)) % latchCount
 	}
-	slices.Sort(latches) // one order for all, so there is no deadlock
+	slices.Sort(latches) // all commands take latches in the same order, so they can't deadlock
 	for _, i := range slices.Compact(latches) {
 		select {
 		case s.latches[i] <- struct{}{}:
@@ -109,8 +112,9 @@ func (s *server) transact(ctx context.Context, keys []string, f func(*transactio
 		if !t.wrote {
 			return nil // a transaction that only reads needs no locks
 		}
-		// Snapshot isolation detects conflicts only between writes. Without these locks, "EXISTS x;
-		// SET y 1" and its mirror image could both see 0.
+		// Snapshot isolation detects conflicts only between writes, so also lock the keys that were
+		// read. Without these locks, the blocks "EXISTS x; SET y 1" and "EXISTS y; SET x 1" could
+		// both see 0.
 		return txn.LockAtCommit(t.read...)
 	})
 }
@@ -124,8 +128,8 @@ func failure(err error) reply {
 	return errorReply("ERR nothing was written: " + err.Error())
 }
 
-// transaction is one attempt. After its first error all reads find nothing and all writes do
-// nothing, so commands need not check each of them.
+// transaction is one attempt to run commands in a client.Txn. After its first error all reads find
+// nothing and all writes do nothing, so commands need not check each of them.
 type transaction struct {
 	server *server
 	ctx    context.Context
@@ -135,13 +139,15 @@ type transaction struct {
 	metas map[string][]byte // the meta pairs that it has read or written; nil: there is none
 	read  [][]byte          // keys to lock if it writes
 	wrote bool
-	ids   uint32 // how many it has allocated
+	ids   uint32 // how many ids newID has returned
 	err   error
 }
 
+// abort records err, unless there was an earlier error. A nil err has no effect.
 func (t *transaction) abort(err error) { t.err = cmp.Or(t.err, err) }
 
-// usable reports whether the transaction can go on with these keys.
+// usable reports whether the transaction has had no error. First it aborts the transaction if
+// one of the keys is too long.
 func (t *transaction) usable(keys ...string) bool {
 	if slices.ContainsFunc(keys, func(key string) bool { return len(key) > maxKeyBytes }) {
 		t.abort(errKeyTooLarge)
@@ -177,7 +183,7 @@ func (t *transaction) readMetas(keys ...string) {
 	}
 }
 
-// commitTS returns when a meta pair was written, or 0 if there is none.
+// commitTS returns the commit timestamp of a meta pair, or 0 if there is no such pair.
 func (t *transaction) commitTS(key string) uint64 {
 	if !t.usable(key) {
 		return 0
@@ -193,6 +199,8 @@ type span struct{ start, end string }
 
 // withPrefix returns the span of all keys that begin with prefix.
 func withPrefix(prefix string) span {
+	// The first key after the span is the prefix with its last byte incremented. A final 0xff can't
+	// be incremented, so it is dropped.
 	end := []byte(prefix)
 	for end[len(end)-1] == 0xff {
 		end = end[:len(end)-1]
@@ -209,7 +217,7 @@ const (
 	descending direction = true
 )
 
-// scan returns the first pairs of a span.
+// scan returns up to limit pairs of a span, in the direction d.
 func (t *transaction) scan(s span, d direction, limit int64) []client.Pair {
 	if s.start >= s.end || !t.usable(s.start, s.end) {
 		return nil
