@@ -20,6 +20,7 @@ type processFlags struct {
 	certificates                             security.Files
 }
 
+// add defines the flags on cmd. defaultAddr is the default of --addr.
 func (f *processFlags) add(cmd *cobra.Command, defaultAddr string) {
 	flags := cmd.Flags()
 	flags.StringVar(&f.configFile, configFlag, "", "file with flags, in TOML")
@@ -33,7 +34,8 @@ func (f *processFlags) add(cmd *cobra.Command, defaultAddr string) {
 	f.certificates.AddFlags(flags)
 }
 
-// load reads the configuration file and the certificates, and returns the log.
+// load applies the configuration file to the flags. It returns the logger, and the TLS settings
+// with the loaded certificates.
 func (f *processFlags) load(cmd *cobra.Command) (*slog.Logger, *security.TLS, error) {
 	if f.configFile != "" {
 		if err := applyConfig(cmd, f.configFile); err != nil {

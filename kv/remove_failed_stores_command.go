@@ -38,7 +38,7 @@ interrupted, run it again. See doc/recovery.md.`,
 		if err != nil {
 			return err
 		}
-		in := bufio.NewReader(cmd.InOrStdin()) // shared, because the command may ask twice
+		in := bufio.NewReader(cmd.InOrStdin()) // one reader for all questions, so that no buffered answer is lost
 		r := admin.Recovery{Scheduler: c.Scheduler(), TLS: tls, Out: cmd.OutOrStdout()}
 		r.Confirm = func() error {
 			if yes {
@@ -67,6 +67,7 @@ func parseStoreIDs(args []string) ([]uint64, error) {
 // confirm returns an error unless the user types "yes".
 func confirm(ctx context.Context, in *bufio.Reader, out io.Writer) error {
 	fmt.Fprint(out, "Type yes to go on: ")
+	// A read can't be cancelled. It runs in a goroutine, so that a signal can end the wait.
 	answer := make(chan string, 1)
 	go func() {
 		line, _ := in.ReadString('\n')

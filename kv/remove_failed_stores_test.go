@@ -1,4 +1,4 @@
-// The loss of a majority of real processes, and the command that a person types then.
+// The command "remove-failed-stores", in a cluster of real processes that has lost its majority.
 
 package main
 
@@ -12,6 +12,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
+// The leader and followers[0] are killed, and followers[1] survives. After the command the survivor
+// must serve the last write, and must copy it to new stores.
 func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 	if testing.Short() {
 		t.Skip("the scheduler waits for 20 s of silence: run make stress NAME=recovery")
@@ -21,11 +23,13 @@ func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 	first := leader(t, c)
 	require.NoError(t, kv.Put(step(t), []byte("a"), []byte("1")))
 	followers := slices.DeleteFunc(c.Stores(), func(id uint64) bool { return id == first })
+	// remove returns the arguments of the command.
 	remove := func(ids string, more ...string) []string {
 		return append([]string{"remove-failed-stores", ids, "--scheduler", c.SchedulerAddr()}, more...)
 	}
 	both := fmt.Sprint(first, ",", followers[0])
 
+	// The command refuses a list with a live store, without a dead store, or with an unknown store.
 	require.NoError(t, c.Kill(followers[0]))
 	assertRefused(t, fmt.Sprintf("store %d has not failed", first), remove(both, "--yes")...)
 	// The survivor has this write, and may not know that it is committed.
@@ -34,6 +38,7 @@ func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 	assertRefused(t, fmt.Sprintf("store %d does not answer", followers[0]), remove(fmt.Sprint(first), "--yes")...)
 	assertRefused(t, "there is no store 99", remove(both+",99", "--yes")...)
 
+	// Without --yes the command shows its plan, and changes nothing if the answer is no.
 	question := newRootCommand()
 	var shown strings.Builder
 	question.SetArgs(remove(both))
@@ -43,6 +48,7 @@ func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 	assert.Contains(t, shown.String(),
 		fmt.Sprintf("on store %d: writes that had not reached it are lost", followers[1]))
 
+	// With --yes the survivor serves, and a removed store can't return.
 	p := run(t, loggingOutput(t), remove(both, "--yes")...)
 	require.Zero(t, awaitExit(t, p), p.Log())
 	t.Log(p.Log())
@@ -51,6 +57,7 @@ func TestSurvivorOfThreeServesAfterTheOthersAreRemoved(t *testing.T) {
 	assert.Equal(t, "2", string(value))
 	assert.ErrorContains(t, c.Restart(step(t), first), "removed")
 
+	// Two new stores get replicas, and then serve without the survivor.
 	for range 2 {
 		_, err := c.AddStore(step(t))
 		require.NoError(t, err)

@@ -31,6 +31,9 @@ var timed = flag.Bool("timed", false, "check latencies while stores join and die
 // machine.
 const placementLimit = 5 * time.Minute
 
+// While clients write and read, a fourth store joins, store 2 is killed for good, and store 1 is
+// drained onto a fifth store. After each step the replicas must be spread evenly over the stores
+// that remain.
 func TestReplicasFollowTheStores(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes a minute: make stress NAME=placement, make race")
@@ -68,6 +71,8 @@ func TestReplicasFollowTheStores(t *testing.T) {
 	assert.NoError(t, l.scheduler.RemoveStore(step(t), 1), "it has no replicas")
 }
 
+// Six stores are in three zones, and each region has five replicas. No zone gets more than two of
+// them. So every region keeps its majority when both stores of one zone are killed.
 func TestWritesSucceedWhenAZoneFails(t *testing.T) {
 	cfg := play.Config{Dir: t.TempDir(), Program: program}
 	cfg.Balance.Replicas = 5
@@ -81,7 +86,8 @@ func TestWritesSucceedWhenAZoneFails(t *testing.T) {
 		require.NoError(t, err)
 		zones[id] = zone
 	}
-	l := startLoad(t, c, 5)
+	const regions = 5
+	l := startLoad(t, c, regions)
 	l.await(t, "five replicas, at most two in a zone", func(r region.Region) bool {
 		inZone := map[string]int{}
 		for _, p := range r.Peers {
@@ -110,18 +116,18 @@ func TestWritesSucceedWhenAZoneFails(t *testing.T) {
 
 func loadKey(i int) []byte { return fmt.Appendf(nil, "key%04d", i) }
 
-// load is clients that write and read in all regions. Every call must succeed, except that the
-// outcome of a write can be unknown.
+// load is a group of clients that write and read in all regions. Every call must succeed, except
+// that the outcome of a write can be unknown.
 type load struct {
 	scheduler *scheduler.Client
 	regions   int
 
 	clients sync.WaitGroup
-	end     func()
+	end     func() // stops the clients, and waits for them
 
-	mu      sync.Mutex // guards all below
-	took    []time.Duration
-	unknown int
+	mu      sync.Mutex      // guards all below
+	took    []time.Duration // the duration of each call since the last report
+	unknown int             // writes with an unknown outcome since the last report
 }
 
 // startLoad splits the key space, and starts clients.
@@ -136,7 +142,7 @@ func startLoad(t *testing.T, c *play.Cluster, regions int) *load {
 	}
 	_, done, err := kv.Scheduler().SplitRegions(step(t), keys)
 	require.NoError(t, err)
-	require.Equal(t, 100, done)
+	require.Equal(t, 100, done) // percent of the splits
 
 	ctx, cancel := context.WithCancel(t.Context())
 	l := &load{scheduler: kv.Scheduler(), regions: regions}
@@ -177,8 +183,8 @@ func (l *load) call(t *testing.T, kv client.Raw, key, value []byte) {
 	}
 }
 
-// await waits until each region is as it should be and has no learner, and returns the number of
-// replicas by store.
+// await waits until isDone holds for every region and no region has a learner. It returns the
+// number of replicas by store. what describes the goal in a failure.
 func (l *load) await(t *testing.T, what string, isDone func(r region.Region) bool) (replicas map[uint64]int) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), placementLimit)

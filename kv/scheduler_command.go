@@ -56,7 +56,9 @@ A file can set all flags by their names, in TOML: --config FILE. The command lin
 		Args: cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			launcher.ExitWithParent()
-			os.Setenv("NO_PROXY", "*") // the embedded etcd has no other way to reach its members without HTTP_PROXY
+			// The embedded etcd would reach its other members through the proxy in HTTP_PROXY. Only
+			// this variable can prevent that.
+			os.Setenv("NO_PROXY", "*")
 			if err := f.complete(cmd); err != nil {
 				return err
 			}
@@ -107,17 +109,18 @@ func (f *schedulerFlags) listen() (err error) {
 	if f.PeerAddr != "" {
 		// Try the port now, although etcd listens on it only later. A scheduler that can't listen
 		// must not join a group, because the group may then need it for a majority.
-		peers, err := net.Listen("tcp", f.PeerAddr)
+		trial, err := net.Listen("tcp", f.PeerAddr)
 		if err != nil {
 			return fmt.Errorf("cannot listen (%w): set --peer-addr to a free port of this machine", err)
 		}
-		peers.Close()
-		f.AdvertisePeerAddr, err = listener.Advertised("peer-addr", f.PeerAddr, f.process.advertiseHost, peers.Addr())
+		trial.Close()
+		f.AdvertisePeerAddr, err = listener.Advertised("peer-addr", f.PeerAddr, f.process.advertiseHost, trial.Addr())
 		if err != nil {
 			return err
 		}
-		f.PeerAddr = peers.Addr().String() // etcd resolves no names
+		f.PeerAddr = trial.Addr().String() // etcd needs an IP address to listen on, not a name
 	}
+
 	limit := listener.NewLimit(listener.MaxConnections(), f.Logger)
 	if f.Listener, err = limit.Listen(f.process.addr); err != nil {
 		return fmt.Errorf("cannot listen (%w): set --addr to a free port of this machine, or to port 0 for any", err)
@@ -138,7 +141,7 @@ func (f *schedulerFlags) run(ctx context.Context, out io.Writer) error {
 		return err
 	}
 	defer f.Listener.Close()
-	prometheus.MustRegister(f.TLS.Metrics()...) // /metrics has the default registry
+	prometheus.MustRegister(f.TLS.Metrics()...) // /metrics serves Prometheus's default registry
 	n, err := node.Start(ctx, f.Config)
 	if err != nil && ctx.Err() != nil {
 		return nil // stopped before it served

@@ -36,8 +36,8 @@ import (
 var leaderKills = flag.Int("leader-kills", 0,
 	"kill the leader of the schedulers this many times, and check how soon the next one serves")
 
-// launchScheduler starts a scheduler, with a proxy that doesn't exist. The end of the test kills
-// it.
+// launchScheduler starts a scheduler, which the end of the test kills. Its environment names a
+// proxy that doesn't exist, so any connection that used the proxy would fail.
 func launchScheduler(t testing.TB, args ...string) *launcher.Process {
 	t.Helper()
 	env := []string{
@@ -70,6 +70,8 @@ func TestSilentConnectionDoesNotDelaySIGTERM(t *testing.T) {
 	assert.NoError(t, p.Stop(ctx), p.Log())
 }
 
+// One scheduler is started three times on the same directory, and ended by another signal each
+// time. Only SIGKILL may give an exit status other than 0.
 func TestTimestampsIncreaseAcrossRestarts(t *testing.T) {
 	dir := t.TempDir()
 	var last uint64
@@ -103,17 +105,18 @@ func freeAddr(t *testing.T) string {
 	return addr.String()
 }
 
-// byName is a name of this machine. Go would use a proxy for it: only the spelling "localhost" is
-// exempt.
+// byName is a name of this machine for which Go would use a proxy. Go never uses one for 127.0.0.1
+// or for the spelling "localhost".
 const byName = "LocalHost"
 
 // group is three schedulers of one cluster.
 type group struct {
-	addrs, peers [3]string // for clients, and for each other
+	addrs, peers [3]string // the addresses for clients, and for the other schedulers
 	dirs         [3]string
 	processes    [3]*launcher.Process
 }
 
+// launchGroup starts three schedulers, and waits until all of them serve.
 func launchGroup(t *testing.T) *group {
 	t.Helper()
 	g := &group{}
@@ -129,7 +132,7 @@ func launchGroup(t *testing.T) *group {
 	return g
 }
 
-// place gives a scheduler new addresses, and an empty directory.
+// place gives scheduler i new addresses and an empty directory, for its next launch.
 func (g *group) place(t *testing.T, i int) {
 	named := func() string { return strings.Replace(freeAddr(t), "127.0.0.1", byName, 1) }
 	g.addrs[i] = named()
@@ -143,7 +146,7 @@ func (g *group) launch(t *testing.T, i int) *launcher.Process {
 	return g.processes[i]
 }
 
-// killLeader ends the leader with kill -9, and returns its number.
+// killLeader ends the leader with kill -9, and returns its index in the group.
 func (g *group) killLeader(t *testing.T, pd *client.Client) int {
 	t.Helper()
 	members, err := pd.Members(t.Context())
@@ -153,6 +156,8 @@ func (g *group) killLeader(t *testing.T, pd *client.Client) int {
 	return leader
 }
 
+// Four callers allocate timestamps and ids, while the leader of three schedulers is killed and
+// restarted again and again. Timestamps must increase, and no id may be given out twice.
 func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 	t.Parallel() // it mostly waits
 	g := launchGroup(t)
@@ -163,6 +168,8 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 	var mu sync.Mutex // guards all below
 	var last uint64   // the greatest timestamp
 	ids := map[uint64]bool{}
+	// allocate gets a timestamp and an id. The timestamp must be above every timestamp that any
+	// caller had received before this call.
 	allocate := func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 		defer cancel()
@@ -187,6 +194,7 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 		ids[id] = true
 		return nil
 	}
+
 	done := make(chan struct{})
 	var callers errgroup.Group
 	for range 4 {
@@ -204,6 +212,8 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 			}
 		})
 	}
+
+	// An outage lasts from the kill until the next leader has answered.
 	var outages []time.Duration
 	for range max(2, *leaderKills) {
 		killed := g.killLeader(t, pd)
@@ -214,6 +224,7 @@ func TestNextLeaderContinuesWhenTheLeaderIsKilled(t *testing.T) {
 	}
 	close(done)
 	require.NoError(t, callers.Wait())
+
 	slices.Sort(outages)
 	median, longest := outages[len(outages)/2], slices.Max(outages)
 	t.Logf("%d kills, %d ids and timestamps: the next leader served after %v in the median, and %v at most",
@@ -232,6 +243,9 @@ func connectToEtcd(t *testing.T, url string) *clientv3.Client {
 	return etcd
 }
 
+// Both followers are replaced, one after the other, by schedulers at new addresses. Then the leader
+// is killed, so none of the client's original addresses works any more. The client must have
+// learned the new ones.
 func TestClientFollowsSchedulersAtNewAddresses(t *testing.T) {
 	if testing.Short() {
 		t.Skip("etcd waits five seconds between two changes of its members")
@@ -252,7 +266,8 @@ func TestClientFollowsSchedulersAtNewAddresses(t *testing.T) {
 		awaitRemedy(t, nil, g.addrs[first], "scheduler-down", "start it with an empty --data-dir")
 		g.place(t, i)
 		awaitAddress(t, g.launch(t, i))
-		require.EventuallyWithT(t, func(c *assert.CollectT) { // the cluster has no stores, which is another problem
+		// awaitHealthy would never return, because a cluster without stores has another problem.
+		require.EventuallyWithT(t, func(c *assert.CollectT) {
 			assert.False(c, problemsAt(c, nil, g.addrs[first]).Has(cluster.SchedulerDown))
 		}, stepLimit, 250*time.Millisecond)
 	}
@@ -261,6 +276,9 @@ func TestClientFollowsSchedulersAtNewAddresses(t *testing.T) {
 	assert.NoError(t, err)
 }
 
+// The embedded etcd raises the alarm NOSPACE when its database is full, and then refuses writes,
+// also after a restart. The restarted scheduler must name the remedy in its log and in /healthz,
+// and must serve once the alarm is cleared.
 func TestAlarmOfEtcdCanBeClearedAfterARestart(t *testing.T) {
 	t.Parallel() // it mostly waits
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
@@ -289,7 +307,7 @@ func TestAlarmOfEtcdCanBeClearedAfterARestart(t *testing.T) {
 	require.NoError(t, err)
 	assert.Contains(t, string(body), remedy)
 
-	_, err = connectToEtcd(t, addr).AlarmDisarm(ctx, &clientv3.AlarmMember{})
+	_, err = connectToEtcd(t, addr).AlarmDisarm(ctx, &clientv3.AlarmMember{}) // an empty argument clears all alarms
 	require.NoError(t, err)
 	pd, err := client.New(client.Options{Addrs: []string{awaitAddress(t, p)}})
 	require.NoError(t, err)
@@ -317,6 +335,8 @@ func BenchmarkTimestampsOfAProcess(b *testing.B) {
 	b.ReportMetric(float64(b.N)/b.Elapsed().Seconds(), "timestamps/s")
 }
 
+// The only scheduler loses its directory. With an empty directory it starts another cluster, and
+// refuses the old cluster's clients. With --recover-cluster it continues the old cluster.
 func TestLostDirectoryIsRecovered(t *testing.T) {
 	start := func(args ...string) (*launcher.Process, string) {
 		p := launchScheduler(t, append(args, "--addr", anyPort)...)
@@ -329,11 +349,12 @@ func TestLostDirectoryIsRecovered(t *testing.T) {
 		return pd
 	}
 	p, addr := start("--data-dir", t.TempDir())
-	pd := connect(addr, 0)
+	pd := connect(addr, 0) // 0 accepts any cluster
 	id, err := pd.AllocID(t.Context())
 	require.NoError(t, err)
 	p.Kill()
 
+	// The refusal makes the scheduler log the advice.
 	advice := fmt.Sprint("--recover-cluster ", pd.ClusterID())
 	dir := t.TempDir()
 	p, addr = start("--data-dir", dir)
@@ -342,6 +363,8 @@ func TestLostDirectoryIsRecovered(t *testing.T) {
 	p.Kill()
 	assert.Contains(t, p.Log(), advice)
 
+	// Follow the advice, and let a store with the old id report. The scheduler gives out no
+	// timestamp before the regions have reported too. Its new ids must be above the store's id.
 	_, addr = start(append([]string{"--data-dir", dir}, strings.Fields(advice)...)...)
 	pd = connect(addr, pd.ClusterID())
 	require.NoError(t, pd.PutStore(t.Context(), client.Store{ID: id, Address: "kv:1"}))
@@ -356,16 +379,19 @@ func TestLostDirectoryIsRecovered(t *testing.T) {
 	assert.Greater(t, next, id)
 }
 
+// The test overwrites the start of etcd's database, or one byte of its write-ahead log. The
+// scheduler must then exit with one line that names its directory and the remedy.
 func TestDamagedDataSayWhatToDo(t *testing.T) {
 	for file, damage := range map[string]struct{ at, bytes int }{
 		"member/snap/db":   {at: 0, bytes: 16 << 10},
 		"member/wal/*.wal": {at: 40, bytes: 1},
 	} {
-		args := []string{"--data-dir", t.TempDir(), "--addr", anyPort}
+		dir := t.TempDir()
+		args := []string{"--data-dir", dir, "--addr", anyPort}
 		p := launchScheduler(t, args...)
 		awaitAddress(t, p)
 		p.Kill()
-		found, err := filepath.Glob(filepath.Join(args[1], file))
+		found, err := filepath.Glob(filepath.Join(dir, file))
 		require.NoError(t, err)
 		require.Len(t, found, 1)
 		f, err := os.OpenFile(found[0], os.O_WRONLY, 0)
@@ -376,11 +402,13 @@ func TestDamagedDataSayWhatToDo(t *testing.T) {
 		p = launchScheduler(t, args...)
 		assert.Equal(t, 1, awaitExit(t, p), file)
 		assert.Contains(t, p.Log(), "--recover-cluster", file)
-		assert.Contains(t, p.Log(), args[1], file)
+		assert.Contains(t, p.Log(), dir, file)
 		assert.Equal(t, 1, strings.Count(p.Log(), "\n"), p.Log())
 	}
 }
 
+// With each set of wrong arguments the scheduler must exit with one line that contains want. It
+// must neither create its directory nor write into a directory that has other files.
 func TestSchedulerRefusesWhatCannotWork(t *testing.T) {
 	lis, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -389,6 +417,7 @@ func TestSchedulerRefusesWhatCannotWork(t *testing.T) {
 	untouched := filepath.Join(t.TempDir(), "new")
 	require.NoError(t, os.WriteFile(filepath.Join(foreign, "thesis.tex"), nil, 0o644))
 	peer := freeAddr(t)
+	// A case that uses inGroup appends the value of --peers.
 	inGroup := []string{"--data-dir", untouched, "--addr", anyPort, "--peer-addr", peer, "--peers"}
 	for name, c := range map[string]struct {
 		args []string
@@ -442,6 +471,8 @@ func TestSchedulerHasTheFlagsOfAStore(t *testing.T) {
 	assert.Contains(t, c.out.String(), version())
 }
 
+// A new file system has a directory lost+found. A scheduler, a store and a backup must all accept
+// such a directory as empty.
 func TestNewVolumesAreEmpty(t *testing.T) {
 	volume := func() string {
 		dir := t.TempDir()
@@ -456,6 +487,8 @@ func TestNewVolumesAreEmpty(t *testing.T) {
 	assert.Zero(t, awaitExit(t, backup), backup.Log())
 }
 
+// The scheduler advertises a host name, so its cluster spans machines. Other machines couldn't
+// reach a store that listens on 127.0.0.1, so that store must not start.
 func TestStoreOnLoopbackIsRefusedByAClusterOfSeveralMachines(t *testing.T) {
 	p := launchScheduler(t, "--data-dir", t.TempDir(), "--addr", "0.0.0.0:0", "--advertise-host", "kv1")
 	port := strings.TrimPrefix(awaitAddress(t, p), "kv1:")

@@ -18,6 +18,8 @@ import (
 	"tinykv/scheduler/server"
 )
 
+// A client that knows the region and the stores needs no scheduler for raw calls, even if the
+// leader changes meanwhile.
 func TestStoresServeWithoutTheScheduler(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c := newCluster(t, slowTicks)
@@ -39,7 +41,8 @@ func TestStoresServeWithoutTheScheduler(t *testing.T) {
 	putAndGet("without it")
 	dead := leader(t, c)
 	require.NoError(t, c.Kill(dead))
-	_, _, err := kv.Get(step(t), []byte("k")) // a write would be undetermined if the client had not noticed yet
+	// Let a read find the new leader. A write might go to the dead store, and be undetermined.
+	_, _, err := kv.Get(step(t), []byte("k"))
 	require.NoError(t, err)
 	putAndGet("with another leader")
 	require.NoError(t, c.StartScheduler())
@@ -47,6 +50,8 @@ func TestStoresServeWithoutTheScheduler(t *testing.T) {
 	putOnEachLeader("with it again")
 }
 
+// The scheduler of a running cluster loses its directory, and is recovered. Old and new clients
+// must find all pairs, and timestamps and ids must continue above the old ones.
 func TestLostSchedulerIsRecovered(t *testing.T) {
 	t.Parallel() // it mostly waits
 	dir := t.TempDir()
@@ -94,6 +99,8 @@ func TestLostSchedulerIsRecovered(t *testing.T) {
 	assert.Greater(t, joined, id)
 }
 
+// A store without replicas is removed from the cluster. Its process must exit, and must refuse to
+// start again on the same directory.
 func TestRemovedStoreEnds(t *testing.T) {
 	t.Parallel() // it mostly waits
 	c, err := play.New(play.Config{Dir: t.TempDir(), Program: program})
@@ -106,12 +113,13 @@ func TestRemovedStoreEnds(t *testing.T) {
 		"serve", "--data-dir", t.TempDir(), "--scheduler", c.SchedulerAddr(),
 		"--addr", anyPort, "--status-addr", anyPort,
 	}
-	// With two stores the region keeps one replica, because two replicas would survive no failure.
+	// The second store stays without replicas: the scheduler doesn't go from one replica to two,
+	// because two would survive no failure either.
 	idle := run(t, program, args...)
 	fields, err := idle.AwaitReady(step(t))
 	require.NoError(t, err)
-	out := run(t, program, "shell", "--scheduler", c.SchedulerAddr(), "remove-store", fields["id"])
-	require.Zero(t, awaitExit(t, out), out.Log())
+	removal := run(t, program, "shell", "--scheduler", c.SchedulerAddr(), "remove-store", fields["id"])
+	require.Zero(t, awaitExit(t, removal), removal.Log())
 	assert.Equal(t, 1, awaitExit(t, idle))
 	assert.Contains(t, idle.LastLine(), "was removed from the cluster")
 	assertRefused(t, "was removed from the cluster", args...)

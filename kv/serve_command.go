@@ -55,6 +55,7 @@ func newServeCommand() *cobra.Command {
 		if err := flags.complete(cmd); err != nil {
 			return err
 		}
+		// The command remove-failed-stores makes a running store start again, with ErrRestart.
 		for {
 			err := serve(cmd.Context(), flags.Config, cmd.OutOrStdout())
 			if !errors.Is(err, node.ErrRestart) {
@@ -65,7 +66,8 @@ func newServeCommand() *cobra.Command {
 	return cmd
 }
 
-// serveCommand returns the command with its flags.
+// serveCommand returns the command without its RunE, and the struct that receives its flags. Tests
+// use it to parse flags without running a store.
 func serveCommand() (*cobra.Command, *serveFlags) {
 	f := &serveFlags{Config: node.Config{Version: version(), RegionMaxSize: node.DefaultRegionMaxSize}}
 	cmd := &cobra.Command{
@@ -148,6 +150,8 @@ func (f *serveFlags) complete(cmd *cobra.Command) (err error) {
 		return fmt.Errorf("--reads %q: use lease or index", f.reads)
 	}
 	f.ReadMode = mode
+
+	// Refuse the flags that would have no effect on this kind of store.
 	if len(f.Schedulers) > 0 {
 		for _, name := range []string{schedulerAddrFlag, apiFlag} {
 			if cmd.Flags().Changed(name) {
@@ -185,7 +189,7 @@ func serve(ctx context.Context, cfg node.Config, out io.Writer) error {
 	case <-ctx.Done():
 		cfg.Logger.Info("stopping; a second signal stops at once")
 	}
-	stop()
+	stop() // a second signal now ends the process at once
 	limit, cancel := context.WithTimeout(context.Background(), stopLimit)
 	defer cancel()
 	if closeErr := n.Close(limit); closeErr != nil {

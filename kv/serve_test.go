@@ -1,3 +1,5 @@
+// Tests of the command "serve": its arguments, its start, and its configuration file.
+
 package main
 
 import (
@@ -53,13 +55,15 @@ func TestSIGTERMWhileAStoreWaitsForTheScheduler(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	p := run(t, program, "serve", "--data-dir", dir, "--scheduler", lis.Addr().String(), "--addr", anyPort,
 		"--status-addr", anyPort)
+	// Once the store has logged something, it has installed its signal handler.
 	require.Eventually(t, func() bool { return len(p.Log()) > 0 }, stepLimit, 10*time.Millisecond)
 	p.Signal(syscall.SIGTERM)
 	assert.Zero(t, awaitExit(t, p), p.Log())
 	assert.NoDirExists(t, dir)
 }
 
-// configure returns the flags that a file and arguments set.
+// configure parses the arguments of "serve", applies a configuration file with this content, and
+// returns the resulting flags.
 func configure(t *testing.T, content string, args ...string) (*serveFlags, error) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "store.toml")
@@ -105,6 +109,7 @@ func TestBadConfigurationFilesAreRefused(t *testing.T) {
 	} {
 		_, err := configure(t, content)
 		require.Error(t, err, content)
+		// The error is one line, and names the file.
 		assert.Regexp(t, `^[^\n]*store\.toml[^\n]*$`, err.Error())
 		assert.ErrorContains(t, err, says)
 	}

@@ -1,4 +1,5 @@
-// The command "shell": keys and values, typed, from a pipe, or one command at once.
+// The command "shell". It takes its commands from a prompt or from a pipe, or runs the one command
+// in its arguments.
 
 package main
 
@@ -65,7 +66,8 @@ status 1.`,
 				}
 			}
 			t := terminal{in: os.Stdin, out: cmd.OutOrStdout(), err: cmd.ErrOrStderr()}
-			return t.run(ctx, newShell(c, tls, t, asJSON, timeout, nil), args)
+			s := newShell(c, tls, t, asJSON, timeout, nil) // this shell controls no processes
+			return t.run(ctx, s, args)
 		},
 	}
 	cmd.Flags().StringSliceVar(&schedulers, schedulerFlag, []string{"127.0.0.1:2379"}, "addresses of the scheduler")
@@ -76,7 +78,8 @@ status 1.`,
 	return cmd
 }
 
-// checkScheduler returns an error if no scheduler answers, before the user types a command.
+// checkScheduler returns an error if no scheduler answers within limit. Commands call it first, so
+// that the user learns of a wrong address at once.
 func checkScheduler(ctx context.Context, c *client.Client, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -88,9 +91,12 @@ func checkScheduler(ctx context.Context, c *client.Client, limit time.Duration) 
 type terminal struct {
 	in       *os.File
 	out, err io.Writer
-	language shell.Language // may be nil
+	language shell.Language // a language such as SQL that gets each line before the shell does; may be nil
 }
 
+// newShell returns a shell on the cluster of c. tls is nil for a cluster without TLS. timeout
+// bounds each command. processes is for commands such as kill, and is nil unless this program has
+// started the stores.
 func newShell(
 	c *client.Client, tls *security.TLS, t terminal, asJSON bool, timeout time.Duration, processes shell.Processes,
 ) *shell.Shell {
@@ -109,7 +115,8 @@ func newShell(
 	})
 }
 
-// run runs one command, or all commands from a prompt or a pipe.
+// run runs the one command in args. If args is empty, it runs all commands from the prompt or from
+// a pipe.
 func (t terminal) run(ctx context.Context, s *shell.Shell, args []string) error {
 	switch {
 	case len(args) > 0:
@@ -133,6 +140,7 @@ func (t terminal) interactive() bool {
 	return isatty.IsTerminal(t.in.Fd()) || isatty.IsCygwinTerminal(t.in.Fd())
 }
 
+// historyFile returns the path of the shell's history, or "" if the user has no home directory.
 func historyFile() string {
 	home, err := os.UserHomeDir()
 	if err != nil {

@@ -25,10 +25,13 @@ import (
 
 var snapshotMiB = flag.Int("mib", 0, "size of the snapshot of TestSnapshotMemory, in MiB; 0 skips it")
 
-// maxSnapshotMemory is for chunks, a batch, the caches and memory tables of the engines, and
-// garbage. It doesn't depend on the size of the snapshot.
+// maxSnapshotMemory is how much a store may grow while it sends or receives a snapshot. It leaves
+// room for chunks, a batch, the caches and memory tables of the engines, and garbage. It doesn't
+// depend on the size of the snapshot.
 const maxSnapshotMemory = 128 // MiB
 
+// The test fills the first region, and adds a replica on a new store, which needs a snapshot. It
+// measures how much the sender and the receiver grow meanwhile.
 func TestSnapshotMemory(t *testing.T) {
 	if *snapshotMiB == 0 {
 		t.Skip("takes a minute: run make stress NAME=snapshot")
@@ -37,13 +40,13 @@ func TestSnapshotMemory(t *testing.T) {
 	kv := connect(t, c.SchedulerAddr())
 	random := rand.New(rand.NewPCG(*seed, 5))
 	for i := range *snapshotMiB {
-		pairs := make([]client.Pair, 256)
+		pairs := make([]client.Pair, 256) // 256 values of 4 KiB are 1 MiB
 		for j := range pairs {
 			pairs[j] = client.Pair{Key: fmt.Appendf(nil, "%06d/%03d", i, j), Value: randomBytes(random, 4<<10)}
 		}
 		require.NoError(t, kv.BatchPut(step(t), pairs))
 	}
-	for _, id := range c.Stores() { // the writes have left garbage
+	for _, id := range c.Stores() { // a restart frees the garbage that the writes have left in memory
 		require.NoError(t, c.Restart(step(t), id))
 	}
 	require.NoError(t, c.AwaitReplicas(step(t)))
@@ -54,14 +57,15 @@ func TestSnapshotMemory(t *testing.T) {
 	pd, err := scheduler.New(scheduler.Options{Addrs: []string{c.SchedulerAddr()}})
 	require.NoError(t, err)
 	defer pd.Close()
-	before := map[uint64]float64{}
+	before := map[uint64]float64{} // the resident memory in MiB, by store
 	for _, id := range []uint64{sender, receiver} {
 		store := pid(t, c, id)
 		resetPeakMemory(t, store)
 		before[id] = memory(t, store, "VmRSS")
 	}
 	begun := time.Now()
-	require.NoError(t, admin.Regions{Scheduler: pd}.AddPeer(step(t), 1, receiver))
+	const firstRegion = 1
+	require.NoError(t, admin.Regions{Scheduler: pd}.AddPeer(step(t), firstRegion, receiver))
 	t.Logf("a snapshot of %d MiB took %v", *snapshotMiB, time.Since(begun).Round(time.Millisecond))
 	for id, rss := range before {
 		peak := memory(t, pid(t, c, id), "VmHWM")
@@ -70,6 +74,7 @@ func TestSnapshotMemory(t *testing.T) {
 	}
 }
 
+// pid returns the process id of a store.
 func pid(t *testing.T, c *play.Cluster, id uint64) int {
 	t.Helper()
 	for _, s := range c.List(step(t)) {
@@ -88,7 +93,8 @@ func resetPeakMemory(t *testing.T, pid int) {
 	require.NoError(t, os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0))
 }
 
-// memory returns a line of /proc/PID/status, in MiB.
+// memory returns a figure of /proc/PID/status, in MiB. The name VmRSS gives the resident memory
+// now, and VmHWM gives its peak.
 func memory(t *testing.T, pid int, name string) float64 {
 	t.Helper()
 	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))

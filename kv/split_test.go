@@ -17,6 +17,8 @@ import (
 	"tinykv/kv/tools/admin"
 )
 
+// 900 pairs lie in three regions, each led by another store. After one of these stores is killed,
+// every call that spans the regions must still give the right result.
 func TestCallsOnManyRegionsSucceedWhileALeaderIsKilled(t *testing.T) {
 	c := newCluster(t, slowTicks)
 	connected, err := client.New(client.Options{Scheduler: []string{c.SchedulerAddr()}})
@@ -34,7 +36,7 @@ func TestCallsOnManyRegionsSucceedWhileALeaderIsKilled(t *testing.T) {
 
 	created, done, err := scheduler.SplitRegions(step(t), [][]byte{keys[300], keys[600]})
 	require.NoError(t, err)
-	assert.Equal(t, 100, done)
+	assert.Equal(t, 100, done) // percent of the splits
 	assert.Len(t, created, 2)
 	infos, err := scheduler.ScanRegions(step(t), region.Range{}, 10)
 	require.NoError(t, err)
@@ -65,9 +67,11 @@ func TestCallsOnManyRegionsSucceedWhileALeaderIsKilled(t *testing.T) {
 	require.NoError(t, kv.DeleteRange(step(t), region.Range{Start: keys[250], End: keys[650]}))
 	scanned, err = kv.Scan(step(t), client.ScanOptions{Reverse: true}, 1000)
 	require.NoError(t, err)
-	assert.Len(t, scanned, 500)
+	assert.Len(t, scanned, 500) // the range had 400 of the 900 keys
 }
 
+// Eight clients put and get their own keys, and every call must succeed. Meanwhile four regions are
+// split off, get another leader, move a replica to a fourth store, and are merged again.
 func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes several seconds of both cores: make race")
@@ -102,9 +106,12 @@ func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
 			}
 		})
 	}
+
+	// Split at key7, key5, key3 and key1. In this order the first region splits each time. Its
+	// replicas stay on the stores 1 to 3, so each new region begins there too.
 	regions := admin.Regions{Scheduler: connected.Scheduler()}
-	for i := range 4 { // the first region always has its replicas on the first three stores
-		key := fmt.Appendf(nil, "key%d", 7-2*i) // descending, so that the first region splits each time
+	for i := range 4 {
+		key := fmt.Appendf(nil, "key%d", 7-2*i)
 		created, _, err := connected.Scheduler().SplitRegions(step(t), [][]byte{key})
 		require.NoError(t, err)
 		require.Len(t, created, 1)

@@ -21,7 +21,8 @@ import (
 	"tinykv/kv/tools/tidb"
 )
 
-// sqlStoreFlags undo the short logs and ticks of play, which would slow TiDB down.
+// sqlStoreFlags restore the defaults of "serve" for the length of logs and for the tick. The short
+// logs and ticks of "play" would slow TiDB down.
 var sqlStoreFlags = []string{"--log-entries=0", "--tick=100ms"}
 
 func newSQLCommand() *cobra.Command {
@@ -54,7 +55,8 @@ The prompt takes statements from a pipe, too; then the exit status is 1 if one o
 			run := func(ctx context.Context, p playground) error {
 				return runSQL(ctx, p, t, program, servers, coprocessor.BlacklistSQL())
 			}
-			return withPlayground(cmd.Context(), f, t, append(sqlStoreFlags, serveFlags...), run)
+			storeFlags := append(sqlStoreFlags, serveFlags...)
+			return withPlayground(cmd.Context(), f, t, storeFlags, run)
 		},
 	}
 	cmd.Flags().StringVar(&program, "tidb-server", "", "path of TiDB's server")
@@ -67,8 +69,8 @@ The prompt takes statements from a pipe, too; then the exit status is 1 if one o
 	return cmd
 }
 
-// runSQL runs TiDB, which begins with the statements of setup, and the prompt. Only results go to
-// the standard output.
+// runSQL bootstraps TiDB with the SQL statements in setup, starts the given number of TiDB servers,
+// and runs the prompt. Only the results of statements go to the standard output.
 func runSQL(ctx context.Context, p playground, t terminal, program string, servers int, setup string) error {
 	url, err := servePage(ctx, p.cluster, p.client)
 	if err != nil {
@@ -79,11 +81,12 @@ func runSQL(ctx context.Context, p playground, t terminal, program string, serve
 	fmt.Fprintf(t.err, "See it in a browser:  %s\nLogs:  %s\nTiDB creates its own tables, which takes some seconds.\n",
 		url, p.dir)
 
-	// The end of a TiDB server ends ctx. Until the prompt runs, ctrl-C stops the start.
+	// If a TiDB server ends, fail cancels ctx. During the start, ctrl-C cancels the context
+	// starting. Afterwards the prompt handles ctrl-C itself.
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
-	starting, started := signal.NotifyContext(ctx, os.Interrupt)
-	defer started()
+	starting, releaseCtrlC := signal.NotifyContext(ctx, os.Interrupt)
+	defer releaseCtrlC()
 	cfg := tidb.Config{Program: program, Dir: filepath.Join(p.dir, "bootstrap"), Scheduler: p.cluster.SchedulerAddr()}
 	if err := tidb.Bootstrap(starting, cfg, setup); err != nil {
 		return err
@@ -104,7 +107,7 @@ func runSQL(ctx context.Context, p playground, t terminal, program string, serve
 		fmt.Fprintf(t.err, "Another client:  mysql -h %s -P %s -u root test\n", host, port)
 		databases = append(databases, s.DB)
 	}
-	started()
+	releaseCtrlC()
 
 	return runPrompt(ctx, p, t, databases)
 }
@@ -118,14 +121,21 @@ func runPrompt(ctx context.Context, p playground, t terminal, databases []*sql.D
 	}
 	prompt := tidb.NewPrompt(t.out, databases...)
 	t.language = prompt
-	s := newShell(p.client, nil, t, false, defaultCommandTimeout, processes{p.cluster})
-	err := t.run(ctx, s, nil)
+	const asJSON = false
+	s := newShell(p.client, nil /* no TLS */, t, asJSON, defaultCommandTimeout, processes{p.cluster})
+	err := t.run(ctx, s, nil) // without arguments, the shell reads its commands from the input
+
+	// At the end of a pipe, a statement may lack its semicolon, or still run in the background.
+	// ErrFailed means that the whole input was read, and some of its lines have failed.
 	inputEnded := err == nil || errors.Is(err, shell.ErrFailed)
 	if !t.interactive() && inputEnded {
-		finishing, finished := signal.NotifyContext(ctx, os.Interrupt)
-		defer finished()
+		finishing, releaseCtrlC := signal.NotifyContext(ctx, os.Interrupt)
+		defer releaseCtrlC()
 		err = errors.Join(prompt.Finish(finishing), err)
 	}
+
+	// If a TiDB server or the scheduler has ended, report that instead of the errors that it
+	// caused.
 	if cause := context.Cause(ctx); cause != nil && !errors.Is(cause, context.Canceled) {
 		return cause
 	}

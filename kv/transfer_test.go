@@ -40,10 +40,11 @@ func openAccounts(t *testing.T, kv *client.Client) {
 		}
 		return nil
 	}))
+	// Transactions store their keys in encoded form, so the boundaries of regions are encoded too.
 	_, done, err := kv.Scheduler().SplitRegions(step(t),
 		[][]byte{memcomparable.Encode(account(3)), memcomparable.Encode(account(6))})
 	require.NoError(t, err)
-	require.Equal(t, 100, done)
+	require.Equal(t, 100, done) // percent of the splits
 }
 
 // bankClient makes one transfer after the other.
@@ -55,6 +56,8 @@ type bankClient struct {
 	committed, unknown int
 }
 
+// newBankClient returns a client with its own connections, counter and random sequence. Clients
+// with an odd id batch their requests.
 func newBankClient(t *testing.T, c *play.Cluster, id int) *bankClient {
 	t.Helper()
 	kv, err := client.New(client.Options{Scheduler: []string{c.SchedulerAddr()}, Batch: id%2 == 1, Connections: 1})
@@ -73,8 +76,8 @@ func (c *bankClient) transfer(ctx context.Context) error {
 	slices.Sort(chosen) // all lock in the same order, so there is no deadlock
 	from := account(chosen[0])
 	to := account(chosen[1])
-	amount := 10 - c.random.IntN(21)
-	mode := client.CommitMode(c.random.IntN(3))
+	amount := 10 - c.random.IntN(21)            // from -10 to 10, so money moves in both directions
+	mode := client.CommitMode(c.random.IntN(3)) // any of the three modes
 	pessimistic := c.random.IntN(2) == 0
 	err := c.Run(ctx, func(txn *client.Txn) error {
 		txn.Mode = mode
@@ -154,7 +157,8 @@ func (c *bankClient) assertTransfers(t *testing.T) {
 	assert.LessOrEqual(t, n, c.committed+c.unknown, "a transfer has happened twice, or after an error")
 }
 
-// runUntil makes transfers until ctx ends. None may fail, but the outcome of some is unknown.
+// runUntil makes transfers until ctx ends, and checks the total after each. The only error allowed
+// for a transfer is ErrUndetermined. The end of ctx doesn't cancel the call in progress.
 func (c *bankClient) runUntil(ctx context.Context, t *testing.T) {
 	for ctx.Err() == nil {
 		limit, cancel := context.WithTimeout(t.Context(), chaosTimeout)
@@ -169,6 +173,8 @@ func (c *bankClient) runUntil(ctx context.Context, t *testing.T) {
 	}
 }
 
+// Four clients make transfers and check the total. Before each of its transfers, client 0 also
+// moves the leader of a region.
 func TestTransfersKeepTheTotalWhileLeadersChange(t *testing.T) {
 	c := newCluster(t)
 	const clients, transfers = 4, 15

@@ -5,7 +5,9 @@
 //	record:  key length + 1 │ value length + 1, or 0 for a delete │ commit timestamp │ expiry │
 //	         key │ value │ CRC-32C (4 bytes)
 //
-// Numbers without a size are unsigned varints, and the others are big-endian.
+// Numbers without a size are unsigned varints, and the others are big-endian. A record's first
+// number is never 0, so a 0 in its place marks the end of the records. The CRC-32C covers all
+// earlier bytes of its record.
 
 package backup
 
@@ -82,7 +84,7 @@ type tally struct {
 	sum     Checksum
 	size    uint64
 	digest  hash.Hash
-	lastKey []byte
+	lastKey []byte // the key of the previous pair
 }
 
 // Write implements io.Writer.
@@ -91,7 +93,8 @@ func (t *tally) Write(b []byte) (int, error) {
 	return t.digest.Write(b)
 }
 
-// add counts a pair. It returns false if the key is not above the previous one.
+// add counts a pair. It returns false, and counts nothing, if the key is not above the previous
+// one.
 func (t *tally) add(p Pair) bool {
 	if t.sum.Pairs > 0 && bytes.Compare(p.Key, t.lastKey) <= 0 {
 		return false
@@ -122,7 +125,7 @@ func appendRecord(b []byte, p Pair) []byte {
 type Writer struct {
 	out    *bufio.Writer // keeps its first error, and returns it from each later call
 	tally  tally
-	record []byte
+	record []byte // a buffer that each Add reuses
 }
 
 // NewWriter begins a data file. The caller syncs and closes out after Finish.
@@ -133,8 +136,8 @@ func NewWriter(out io.Writer) *Writer {
 	return w
 }
 
-// Add appends a pair, and keeps none of its memory. It is an error if the key is not above the
-// previous one.
+// Add appends a pair. The caller may reuse the pair's slices afterwards. It is an error if the key
+// is not above the previous one.
 func (w *Writer) Add(p Pair) error {
 	if p.Deleted {
 		p.Value = nil
@@ -165,8 +168,8 @@ func (w *Writer) Finish() (Summary, error) {
 type Reader struct {
 	in     *bufio.Reader
 	tally  tally
-	record []byte
-	err    error // returned by each call of Next from now on
+	record []byte // a buffer that each Next reuses
+	err    error  // returned by each call of Next from now on
 }
 
 // NewReader returns a Reader of the data file in.
@@ -176,8 +179,8 @@ func NewReader(in io.Reader) *Reader {
 	got := make([]byte, len(magic))
 	r.err = r.read(got)
 	if r.err == nil && string(got) != magic {
-		// A client of the import service can name any file of the store's machine, so the error
-		// doesn't quote it.
+		// The error must not quote the bytes that were read. A client of the import service can
+		// name any file of the store's machine, and would learn its content.
 		r.err = fmt.Errorf("%w: the file doesn't begin with %q", ErrDamaged, magic)
 	}
 	return r
@@ -228,6 +231,8 @@ func (r *Reader) next() (Pair, error) {
 		ExpiresAt: expiresAt,
 		Deleted:   valueField == 0,
 	}
+
+	// The record's numbers were not kept as bytes, so encode the record again to check its CRC.
 	r.record = appendRecord(r.record[:0], p)
 	if crc32.Checksum(r.record, castagnoli) != binary.BigEndian.Uint32(b[size:]) {
 		return Pair{}, r.damaged("a record has the wrong CRC")
@@ -240,7 +245,9 @@ func (r *Reader) next() (Pair, error) {
 
 // number reads an unsigned varint.
 func (r *Reader) number() (uint64, error) {
-	b, err := r.in.Peek(binary.MaxVarintLen64) // the end of a complete file is longer than this
+	// In a complete file, Peek always finds enough bytes: the 24 bytes of the checksum follow the
+	// last number.
+	b, err := r.in.Peek(binary.MaxVarintLen64)
 	if err != nil {
 		return 0, r.cut(err)
 	}
@@ -262,7 +269,7 @@ func (r *Reader) end() error {
 		return r.damaged("the checksum of all pairs is wrong")
 	}
 	if _, err := r.in.ReadByte(); err != nil {
-		return err
+		return err // io.EOF if the file ends here, as it should
 	}
 	return r.damaged("the file goes on after its end")
 }

@@ -1,5 +1,5 @@
-// Backoff between the attempts of a call. It is a pure function of a seed: sleeping is done
-// elsewhere.
+// Backoff between the attempts of a call. This file only computes the delays, from a seed.
+// Client.wait does the sleeping.
 
 package client
 
@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// retryReason is why a request must be sent again. Each reason has its own range of delays: an
-// election takes milliseconds, a busy store needs a longer rest.
+// retryReason is why a request must be sent again. Each reason has its own range of delays in
+// backoffRanges. For example, a busy store needs a longer rest than an outdated region.
 type retryReason uint8
 
 const (
@@ -32,8 +32,8 @@ var backoffRanges = [numReasons]backoffRange{
 	// An election takes a second or two, and the next attempt should come soon after its end.
 	noLeader: {10 * time.Millisecond, 200 * time.Millisecond},
 	busy:     {100 * time.Millisecond, 3 * time.Second},
-	// Until the other stores detect that a leader has failed they still name it, so this is part of
-	// an election.
+	// A store that doesn't respond is usually a failed leader, which the other stores keep naming
+	// until they elect a new one. So the longest delay is the same as for an election.
 	unreachable: {20 * time.Millisecond, 200 * time.Millisecond},
 	// A commit takes a few milliseconds; a dead client's locks live for seconds.
 	locked: {2 * time.Millisecond, 500 * time.Millisecond},
@@ -43,7 +43,7 @@ var backoffRanges = [numReasons]backoffRange{
 // half of their range, so that clients that failed together don't return together.
 type backoff struct {
 	source   rand.PCG
-	attempts [numReasons]int
+	attempts [numReasons]int // the retries so far, by reason
 }
 
 func newBackoff(seed uint64) *backoff { return &backoff{source: *rand.NewPCG(seed, 0)} }

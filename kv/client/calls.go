@@ -14,7 +14,7 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// request is a call that can be sent in both ways.
+// request is a call that can be sent as a unary call and, unless frame is nil, in a frame.
 type request struct {
 	name string
 	// slow says that the time of the call depends on the amount of data or on a queue. Only the
@@ -23,12 +23,14 @@ type request struct {
 	waited time.Duration // how long its call has taken before this attempt
 	unary  func(ctx context.Context, kv tikvpb.TikvClient, opts ...grpc.CallOption) (response, error)
 	frame  *frameRequest                         // nil: unary only
-	unwrap func(*frameResponse) (response, bool) // false: the response has another type
+	unwrap func(*frameResponse) (response, bool) // takes the response out of a frame; false: wrong type
 }
 
-// timeout returns the time for one attempt. It grows with the time that the call has taken. With a
-// fixed time, every attempt at a slow store would end before its turn, and its retry would join the
-// end of the queue. The store would then serve only requests that their clients have given up.
+// timeout returns the time for one attempt. It grows with the time that the call has taken.
+//
+// A fixed time would fail at a store with a long queue. Every attempt would time out before the
+// store reached it, and its retry would join the end of the queue. The store would then serve only
+// requests that their clients have given up.
 func (r *request) timeout(ctx context.Context) time.Duration {
 	left := DefaultTimeout
 	if deadline, ok := ctx.Deadline(); ok {
@@ -66,6 +68,9 @@ func unaryRPC[Req any, Res responsePointer](name string, req *Req, unary unaryMe
 
 // rpc builds the request for a call. frame is req as a part of a frame, and unwrap takes the
 // response out of a frame.
+//
+// Callers pass method expressions, such as tikvpb.TikvClient.RawGet for unary. A method expression
+// takes the receiver as its first argument.
 func rpc[Req any, Res responsePointer](
 	name string, req *Req, unary unaryMethod[Req, Res], frame *frameRequest, unwrap func(*frameResponse) Res,
 ) request {

@@ -1,4 +1,5 @@
-// The transactional calls of the protocol.
+// The transactional calls of the protocol. Each function wraps a message in a request, which the
+// transport can send as a unary call or in a frame: see rpc in calls.go.
 
 package client
 
@@ -67,7 +68,7 @@ func kvPessimisticLock(r *kvrpcpb.PessimisticLockRequest) request {
 	cmd := &tikvpb.BatchCommandsRequest_Request_PessimisticLock{PessimisticLock: r}
 	req := rpc("KvPessimisticLock", r, tikvpb.TikvClient.KvPessimisticLock, &frameRequest{Cmd: cmd},
 		(*frameResponse).GetPessimisticLock)
-	req.slow = true
+	req.slow = true // the store may keep the request waiting for another transaction's lock
 	return req
 }
 
@@ -82,7 +83,8 @@ func mvccGetByKey(r *kvrpcpb.MvccGetByKeyRequest) request {
 	return unaryRPC("MvccGetByKey", r, tikvpb.TikvClient.MvccGetByKey)
 }
 
-// keyErrors returns the key errors of a transactional response.
+// keyErrors returns the key errors of a transactional response. Some types of response have a
+// list of them, and others have at most one.
 func keyErrors(res response) []*kvrpcpb.KeyError {
 	switch res := res.(type) {
 	case interface{ GetErrors() []*kvrpcpb.KeyError }:
@@ -95,7 +97,8 @@ func keyErrors(res response) []*kvrpcpb.KeyError {
 	return nil
 }
 
-// isUndetermined reports whether a store doesn't know what became of a transactional write.
+// isUndetermined reports whether a response says that the store doesn't know if a transactional
+// write has taken effect.
 func isUndetermined(res response) bool {
 	for _, e := range keyErrors(res) {
 		if regionpb.IsUndetermined(e.GetAbort()) {

@@ -49,9 +49,9 @@ type Options struct {
 	Batch       bool
 	Connections int // to each store; 0 means DefaultConnections
 
-	// FollowerReads sends gets and scans to followers. They see the same data as on the leader. It
-	// takes the work of reading off the leader, and costs a round trip between the stores, or two
-	// in a transaction.
+	// FollowerReads sends gets and scans to followers, which return the same data as the leader
+	// would. That takes the work of reading off the leader. It costs a round trip between the
+	// stores, or two in a transaction.
 	FollowerReads bool
 
 	Seed        uint64            // seeds the backoff; 0: random
@@ -89,8 +89,8 @@ type Client struct {
 
 	followerReads bool // see Options
 
-	unfinished *semaphore.Weighted // held by transactions that release their locks
-	probes     singleflight.Group  // by peer: see sendToLeader
+	unfinished *semaphore.Weighted // a transaction holds one unit while it releases its locks in the background
+	probes     singleflight.Group  // lets all attempts at one peer share a probe: see hanging_leader.go
 
 	seedMu sync.Mutex // guards seeds
 	seeds  *rand.Rand
@@ -140,9 +140,9 @@ func New(opts Options) (*Client, error) {
 // closes it.
 func (c *Client) Scheduler() *scheduler.Client { return c.scheduler }
 
-// Close cancels all calls and closes all connections. First it lets transactions that have ended
-// release their locks, for at most closeTimeout: other clients would have to wait for them. A
-// second Close does nothing.
+// Close cancels all calls and closes all connections. Before that it waits, for at most
+// closeTimeout, until transactions that have ended have released their locks. Locks that are left
+// behind would delay other clients. A second Close does nothing.
 func (c *Client) Close() error {
 	timeout := time.AfterFunc(closeTimeout, c.close)
 	defer timeout.Stop()
@@ -162,8 +162,9 @@ func withDeadline(ctx context.Context) (context.Context, context.CancelFunc) {
 	return context.WithTimeout(ctx, DefaultTimeout)
 }
 
-// ended returns why a call must end: ErrClosed, the error of ctx, or nil. Close interrupts every
-// wait: for a store, for the scheduler, and in sleep.
+// ended returns ErrClosed if the client is closed, and otherwise ctx.Err(). If the result is not
+// nil, the call must end. Close interrupts every wait: for a store, for the scheduler, and in
+// sleep.
 func (c *Client) ended(ctx context.Context) error {
 	if c.ctx.Err() != nil {
 		return ErrClosed
@@ -195,12 +196,13 @@ func (c *Client) locateWith(
 	ask func(ctx context.Context) (scheduler.RegionInfo, bool, error),
 ) (regionLocation, bool, error) {
 	c.mu.Lock()
-	cached, ok := find()
+	cached, isCached := find()
 	c.mu.Unlock()
-	if ok && !cached.Outdated {
+	if isCached && !cached.Outdated {
 		return cached, true, nil
 	}
-	if ok { // the outdated region will do if the scheduler is slow
+
+	if isCached { // wait only briefly for the scheduler, because the outdated region is a fallback
 		limited, cancel := context.WithTimeout(ctx, refreshTimeout)
 		defer cancel()
 		ctx = limited
@@ -213,14 +215,16 @@ func (c *Client) locateWith(
 		c.cache.Insert(info.Region, info.Leader)
 		at, ok := find()
 		return at, ok, nil
-	case ok: // the scheduler has nothing better than the outdated region
-		c.cache.SetOutdated(cached.Region, false) // until a store reports it as outdated again
+	case isCached:
+		// The scheduler has nothing better. Use the cached region without asking again, until a
+		// store reports it as outdated once more.
+		c.cache.SetOutdated(cached.Region, false)
 		return cached, true, nil
 	}
 	return regionLocation{}, false, err
 }
 
-// maxKey is greater than all keys that a store accepts.
+// maxKey is greater than all keys that a store accepts, which have at most 8 KiB.
 var maxKey = bytes.Repeat([]byte{0xff}, 8<<10+1)
 
 // locateBefore returns the region of the keys right before end. An empty end is beyond the last
@@ -233,10 +237,14 @@ func (c *Client) locateBefore(ctx context.Context, end []byte) (regionLocation, 
 			key = maxKey
 		}
 		info, known, err := c.scheduler.Region(ctx, key)
-		if err == nil && known && !routing.HoldsBefore(info.Region.Range, end) { // end is the start of that region
+		if err != nil || !known {
+			return info, known, err
+		}
+		if !routing.HoldsBefore(info.Region.Range, end) {
+			// That region starts at end, so the keys before end are in the previous region.
 			return c.scheduler.PrevRegion(ctx, key)
 		}
-		return info, known, err
+		return info, true, nil
 	}
 	return c.locateWith(ctx, find, ask)
 }
@@ -281,7 +289,8 @@ func (c *Client) updateCache(at regionLocation, action errorAction) {
 	}
 }
 
-// markUnreachable notes that a store didn't respond.
+// markUnreachable notes in the cache of regions that the store of at.Peer didn't respond. It also
+// makes the next request to that store ask the scheduler for its address.
 func (c *Client) markUnreachable(at regionLocation) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -43,10 +43,10 @@ type testCluster struct {
 	mu               sync.Mutex
 	regions          []region.Region
 	leaders          map[uint64]uint64 // region -> store that leads
-	schedulerRegions []region.Region   // returned by the scheduler; nil: regions
+	schedulerRegions []region.Region   // the scheduler's outdated view of regions; nil: it is up to date
 	pairs            map[string]string
 	listeners        map[string]*bufconn.Listener
-	stop             map[string]func() // servers by address
+	stop             map[string]func() // by address: stops the server
 	lookups          int               // region requests to the scheduler
 
 	// fail, if set, is called before a store executes a request. If it returns an error, that is
@@ -56,14 +56,17 @@ type testCluster struct {
 	maxPairs int
 	// undetermined makes each put and batch put return an undetermined result.
 	undetermined bool
+	// malformedAddr, if set, is the id of a store whose address gRPC can't parse.
+	malformedAddr uint64
 	// calls counts requests by name.
 	calls map[string]int
 	// timestamps allocates timestamps and returns the last one.
 	timestamps func(count uint32) *pdpb.Timestamp
 }
 
-// newTestCluster returns a cluster with stores 1 to 3 and regions that end at bounds. Each region
-// has a peer on each store, and store 1 leads.
+// newTestCluster returns a cluster with stores 1 to 3, and with regions 1, 2, ... that are divided
+// at the keys in bounds. Each region has a peer on each store, and store 1 leads. The scheduler has
+// the address "pd:1".
 func newTestCluster(t testingT, bounds ...string) *testCluster {
 	t.Helper()
 	cluster := &testCluster{
@@ -90,6 +93,7 @@ func newTestCluster(t testingT, bounds ...string) *testCluster {
 
 func storeAddr(id uint64) string { return fmt.Sprintf("kv%d:1", id) }
 
+// addRegion adds a region that store 1 leads. Its peer on store s has the id id*10+s.
 func (cluster *testCluster) addRegion(id uint64, keys region.Range) {
 	r := region.Region{ID: id, Range: keys, Epoch: region.Epoch{ConfVer: 1, Version: 1}}
 	for store := uint64(1); store <= 3; store++ {
@@ -99,6 +103,7 @@ func (cluster *testCluster) addRegion(id uint64, keys region.Range) {
 	cluster.leaders[id] = 1
 }
 
+// serve runs a gRPC server at addr until the test ends. Its connections are in memory.
 func (cluster *testCluster) serve(t testingT, addr string, register func(*grpc.Server), opts ...grpc.ServerOption) {
 	g := grpc.NewServer(opts...)
 	register(g)
@@ -111,6 +116,8 @@ func (cluster *testCluster) serve(t testingT, addr string, register func(*grpc.S
 	t.Cleanup(g.Stop)
 }
 
+// client returns a client of the cluster. If a test deletes an address from cluster.listeners, new
+// connections to that address are refused.
 func (cluster *testCluster) client(t testingT, opts client.Options) *client.Client {
 	t.Helper()
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
@@ -131,7 +138,7 @@ func (cluster *testCluster) client(t testingT, opts client.Options) *client.Clie
 	return c
 }
 
-// split splits a region at key.
+// split splits the region that contains key. The right half starts at key, and gets the id newID.
 func (cluster *testCluster) split(key string, newID uint64) {
 	cluster.mu.Lock()
 	defer cluster.mu.Unlock()
@@ -155,19 +162,22 @@ func (cluster *testCluster) split(key string, newID uint64) {
 	}
 }
 
-// syncScheduler sends the current regions to the scheduler, which then misses later changes.
+// syncScheduler freezes the scheduler's view of the regions, so that it misses later splits. It
+// still sees the current leaders.
 func (cluster *testCluster) syncScheduler() {
 	cluster.mu.Lock()
 	defer cluster.mu.Unlock()
 	cluster.schedulerRegions = slices.Clone(cluster.regions)
 }
 
+// set runs f with the cluster's mutex held.
 func (cluster *testCluster) set(f func()) {
 	cluster.mu.Lock()
 	defer cluster.mu.Unlock()
 	f()
 }
 
+// count returns how many requests with this name the stores have received.
 func (cluster *testCluster) count(call string) int {
 	cluster.mu.Lock()
 	defer cluster.mu.Unlock()
@@ -178,7 +188,7 @@ func (cluster *testCluster) count(call string) int {
 type fakePD struct {
 	pdpb.UnimplementedPDServer
 	cluster *testCluster
-	held    uint64 // the safe point of the collector
+	held    uint64 // the highest safe point that garbage collection has requested
 }
 
 func header() *pdpb.ResponseHeader { return &pdpb.ResponseHeader{ClusterId: clusterID} }
@@ -189,9 +199,15 @@ func (f *fakePD) GetMembers(context.Context, *pdpb.GetMembersRequest) (*pdpb.Get
 }
 
 func (f *fakePD) GetAllStores(context.Context, *pdpb.GetAllStoresRequest) (*pdpb.GetAllStoresResponse, error) {
+	f.cluster.mu.Lock()
+	defer f.cluster.mu.Unlock()
 	res := &pdpb.GetAllStoresResponse{Header: header()}
 	for id := uint64(1); id <= 3; id++ {
-		res.Stores = append(res.Stores, &metapb.Store{Id: id, Address: storeAddr(id)})
+		addr := storeAddr(id)
+		if id == f.cluster.malformedAddr {
+			addr = "%%"
+		}
+		res.Stores = append(res.Stores, &metapb.Store{Id: id, Address: addr})
 	}
 	return res, nil
 }
@@ -219,7 +235,7 @@ func (f *fakePD) GetRegion(_ context.Context, q *pdpb.GetRegionRequest) (*pdpb.G
 }
 
 func (f *fakePD) GetPrevRegion(_ context.Context, q *pdpb.GetRegionRequest) (*pdpb.GetRegionResponse, error) {
-	// the tests pass only start keys of regions
+	// The client asks only with the start key of a region, so the previous region ends at that key.
 	return f.find(func(r region.Region) bool { return bytes.Equal(r.Range.End, q.RegionKey) })
 }
 
@@ -243,8 +259,9 @@ type fakeStore struct {
 	id      uint64
 }
 
-// check returns the error that the test has set, or a region error if the request has a wrong
-// region, epoch, leader or key. The caller holds mu.
+// check counts a request. It returns the error that the test has set, or a region error if the
+// request has a wrong region, leader or epoch. A wrong cluster id, or a key outside of the region,
+// is a bug of the client and gets a gRPC error. The caller holds mu.
 func (f *fakeStore) check(call string, kv *kvrpcpb.Context, keys ...[]byte) (*errorpb.Error, error) {
 	f.cluster.calls[call]++
 	if f.cluster.fail != nil {
@@ -279,7 +296,8 @@ func (f *fakeStore) check(call string, kv *kvrpcpb.Context, keys ...[]byte) (*er
 	return nil, nil
 }
 
-// lock locks the cluster, and returns the function that unlocks it.
+// lock locks the cluster, and returns the function that unlocks it. So "defer f.lock()()" holds the
+// lock until the caller returns.
 func (f *fakeStore) lock() (unlock func()) {
 	f.cluster.mu.Lock()
 	return f.cluster.mu.Unlock
@@ -302,7 +320,7 @@ func (f *fakeStore) RawPut(_ context.Context, r *kvrpcpb.RawPutRequest) (*kvrpcp
 	if f.cluster.undetermined {
 		return &kvrpcpb.RawPutResponse{Error: regionpb.FromUndetermined(&region.UndeterminedError{})}, nil
 	}
-	if len(r.Value) > 100 {
+	if len(r.Value) > 100 { // a small limit, so that tests can provoke a refusal
 		return &kvrpcpb.RawPutResponse{Error: "the value is too large"}, nil
 	}
 	f.cluster.pairs[string(r.Key)] = string(r.Value)
@@ -468,7 +486,7 @@ func (f *fakeStore) RawGetKeyTTL(
 		return &kvrpcpb.RawGetKeyTTLResponse{RegionError: e}, err
 	}
 	_, ok := f.cluster.pairs[string(r.Key)]
-	return &kvrpcpb.RawGetKeyTTLResponse{NotFound: !ok, Ttl: 7}, nil
+	return &kvrpcpb.RawGetKeyTTLResponse{NotFound: !ok, Ttl: 7}, nil // the fake stores no times to live
 }
 
 func (f *fakeStore) RawCompareAndSwap(_ context.Context, r *kvrpcpb.RawCASRequest) (*kvrpcpb.RawCASResponse, error) {
@@ -489,7 +507,8 @@ func (f *fakeStore) RawCompareAndSwap(_ context.Context, r *kvrpcpb.RawCASReques
 	return res, nil
 }
 
-// BatchCommands returns the responses of a frame in reverse order.
+// BatchCommands returns the responses of a frame in reverse order, so that the client has to match
+// them by their ids.
 func (f *fakeStore) BatchCommands(stream tikvpb.Tikv_BatchCommandsServer) error {
 	for {
 		frame, err := stream.Recv()
@@ -515,6 +534,7 @@ func (f *fakeStore) BatchCommands(stream tikvpb.Tikv_BatchCommandsServer) error 
 // answer is a response in a frame.
 type answer = tikvpb.BatchCommandsResponse_Response
 
+// dispatch executes one request of a frame.
 func (f *fakeStore) dispatch(
 	ctx context.Context, req *tikvpb.BatchCommandsRequest_Request,
 ) (*answer, error) {

@@ -16,22 +16,22 @@
 // A request carries the epoch of the cached region. If that is out of date, the store refuses the
 // request and returns the change: epoch_not_match has the current regions, not_leader has the
 // leader. So a request usually takes one round trip, and the client needs the scheduler only on a
-// cache miss. While the scheduler doesn't respond, outdated regions and addresses are used. The
-// client leaves a leader that hangs within a second after the election of the next one
+// cache miss. While the scheduler doesn't respond, outdated regions and addresses are used. If a
+// leader hangs, the client switches to the next leader within a second after its election
 // (hanging_leader.go).
 //
 // # Invariants
 //
 //  1. A call ends with its context, or after DefaultTimeout if that has no deadline. Until then
 //     transient errors are retried.
-//  2. A call on one key is atomic. A batch, a scan or a range is split by region, and is not: its
-//     parts run in parallel, a few at a time, other writes can come in between, and after an error
-//     a part may have been written.
+//  2. A call on one key is atomic. A call on a batch or a range, such as a scan, is not atomic. It
+//     is split by region, and a few parts at a time run in parallel. Other writes can come in
+//     between, and after an error some parts may have been written.
 //  3. A write is retried only if the previous attempt has certainly had no effect. Otherwise the
 //     error is ErrUndetermined, since a second copy could overwrite what other clients wrote in
 //     between. After any other error the write has not happened.
-//  4. The cache, the classification of errors and the backoff are plain data, and randomness has a
-//     seed.
+//  4. The cache, the classification of errors and the backoff do no I/O, and all randomness comes
+//     from a seed.
 //  5. After Close every call fails, and no goroutine and no connection is left.
 //  6. A transaction is committed on all of its keys or on none, whichever process crashes. Its
 //     commands may be sent twice.

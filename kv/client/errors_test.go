@@ -45,7 +45,7 @@ var regionErrors = map[string]*errorpb.Error{
 // failFunc is the type of testCluster.fail.
 type failFunc = func(store uint64, call string, kv *kvrpcpb.Context) (*errorpb.Error, error)
 
-// failTimes makes the first n requests fail.
+// failTimes makes the first n requests fail, with a region error or with a gRPC error.
 func failTimes(n int, regionErr *errorpb.Error, err error) failFunc {
 	return func(uint64, string, *kvrpcpb.Context) (*errorpb.Error, error) {
 		if n == 0 {
@@ -88,6 +88,8 @@ func TestTransientRegionErrorsAreRetried(t *testing.T) {
 	}
 }
 
+// The leadership moves from store 1 to store 3. The old leader's error names the new one, so the
+// client needs no lookup.
 func TestNotLeaderHintAvoidsTheScheduler(t *testing.T) {
 	cluster := newTestCluster(t)
 	c := cluster.client(t, client.Options{})
@@ -104,9 +106,11 @@ func TestNotLeaderHintAvoidsTheScheduler(t *testing.T) {
 	put()
 	put()
 	assert.Zero(t, cluster.lookups)
-	assert.Equal(t, 3, cluster.count("RawPut"))
+	assert.Equal(t, 3, cluster.count("RawPut")) // one refusal, and the two puts
 }
 
+// The cached region splits twice. The store's error has the new regions, so the client needs no
+// lookup.
 func TestEpochNotMatchUpdatesTheCache(t *testing.T) {
 	cluster := newTestCluster(t)
 	c := cluster.client(t, client.Options{})
@@ -139,8 +143,12 @@ func TestScanAcrossASplitReturnsEachPairOnce(t *testing.T) {
 		for _, err := range c.Raw().All(t.Context(), client.ScanOptions{Reverse: reverse}) {
 			require.NoError(t, err)
 			n++
-			if n%1000 == 500 { // split at some key, before or after the scan's position
-				cluster.split(fmt.Sprintf("%05d", n*7%3000), uint64(n))
+			if n%1000 == 500 {
+				// Split at the keys 500, 1500 and 2500 in turn. A forward scan is near that key. A
+				// reverse scan has it first ahead, then near, and then behind.
+				splitKey := fmt.Sprintf("%05d", n*7%3000)
+				newRegionID := uint64(n)
+				cluster.split(splitKey, newRegionID)
 			}
 		}
 		assert.Equal(t, 3000, n, "reverse=%v", reverse)
@@ -148,7 +156,7 @@ func TestScanAcrossASplitReturnsEachPairOnce(t *testing.T) {
 }
 
 func TestLongScanKeepsToTheLimitOfTheStore(t *testing.T) {
-	const count = 30_000
+	const count = 30_000 // more than raw.MaxScanLimit, the most that one request may ask for
 	cluster := newTestCluster(t)
 	cluster.set(func() {
 		for i := range count {
@@ -202,8 +210,19 @@ func TestUnsentWriteIsRetriedOnAnotherStore(t *testing.T) {
 	}
 }
 
-// Each region that a dead store has led costs its clients one failed attempt. That must not cost a
-// delay as well.
+func TestWriteToAMalformedAddressIsRetriedOnAnotherStore(t *testing.T) {
+	cluster := newTestCluster(t)
+	cluster.syncScheduler()
+	cluster.set(func() {
+		cluster.leaders[1] = 2
+		cluster.malformedAddr = 1
+	})
+	c := cluster.client(t, client.Options{})
+	assert.NoError(t, c.Raw().Put(t.Context(), []byte("a"), []byte("2")))
+}
+
+// When a store dies, a client makes one failed attempt for each region that the store has led. The
+// retry on another store must follow at once, or the delays of all these regions would add up.
 func TestFirstAttemptOnAnotherStoreHasNoDelay(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		cluster := newTestCluster(t)
@@ -223,7 +242,7 @@ func TestWriteIsRetriedUntilALeaderIsElected(t *testing.T) {
 	cluster := newTestCluster(t)
 	c := cluster.client(t, client.Options{})
 	attempts := 0
-	dead := &metapb.Peer{Id: 11, StoreId: 1}
+	dead := &metapb.Peer{Id: 11, StoreId: 1} // region 1's peer on store 1
 	cluster.syncScheduler()
 	cluster.set(func() {
 		delete(cluster.listeners, storeAddr(1))
@@ -243,6 +262,8 @@ func TestWriteIsRetriedUntilALeaderIsElected(t *testing.T) {
 	assert.LessOrEqual(t, attempts, 12, "attempts, of which 8 found no leader")
 }
 
+// The scheduler and the leader's store both stop, and for a while the other stores know no leader.
+// The client must keep using its cached region, and find the new leader among its peers.
 func TestClientFollowsAnElectionWithoutTheScheduler(t *testing.T) {
 	cluster := newTestCluster(t)
 	kv := cluster.client(t, client.Options{}).Raw()
@@ -254,7 +275,9 @@ func TestClientFollowsAnElectionWithoutTheScheduler(t *testing.T) {
 		cluster.leaders[1] = 3
 		cluster.fail = func(uint64, string, *kvrpcpb.Context) (*errorpb.Error, error) {
 			attempts++
-			if attempts <= 4 { // the region counts as outdated when all three peers have failed
+			// Fail often enough that the client has tried all three peers. It then takes the region
+			// for outdated, and asks the scheduler in vain.
+			if attempts <= 4 {
 				return &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 1}}, nil
 			}
 			return nil, nil
@@ -305,23 +328,25 @@ func TestLostResponseIsUndeterminedForWritesAndRetriedForReads(t *testing.T) {
 	cluster.set(func() { cluster.fail = failTimes(3, nil, status.Error(codes.Unavailable, "connection reset")) })
 	_, _, err := kv.Get(t.Context(), []byte("a"))
 	require.NoError(t, err)
-	assert.Equal(t, 4, cluster.count("RawGet"))
+	assert.Equal(t, 4, cluster.count("RawGet")) // three lost responses, and the success
 }
 
 func TestPermanentErrorsAreNotRetried(t *testing.T) {
-	tooLarge := failTimes(1<<30, &errorpb.Error{RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{}}, nil)
-	unwritten := failTimes(1<<30, nil, status.Error(codes.Unimplemented, "not implemented"))
-	invalid := failTimes(1<<30, nil, status.Error(codes.InvalidArgument, "no"))
+	const always = 1 << 30
+	tooLarge := failTimes(always, &errorpb.Error{RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{}}, nil)
+	unimplemented := failTimes(always, nil, status.Error(codes.Unimplemented, "not implemented"))
+	invalid := failTimes(always, nil, status.Error(codes.InvalidArgument, "no"))
 	for _, c := range []struct {
 		name  string
 		batch bool
 		fail  failFunc
 	}{
-		{"raft_entry_too_large", false, tooLarge},
-		{"raft_entry_too_large", true, tooLarge},
-		{"Unimplemented", false, unwritten},
-		{"Unimplemented", true, unwritten},
-		{"InvalidArgument", false, invalid}, // in a frame, a status ends the stream and not one request
+		{name: "raft_entry_too_large", batch: false, fail: tooLarge},
+		{name: "raft_entry_too_large", batch: true, fail: tooLarge},
+		{name: "Unimplemented", batch: false, fail: unimplemented},
+		{name: "Unimplemented", batch: true, fail: unimplemented},
+		// No case with frames: there this status would end the whole stream, and not one request.
+		{name: "InvalidArgument", batch: false, fail: invalid},
 	} {
 		cluster := newTestCluster(t)
 		cluster.fail = c.fail
@@ -377,7 +402,7 @@ func TestAttemptEndsBeforeTheDeadline(t *testing.T) {
 	withHangingStore(t, func(t *testing.T, c *client.Client) {
 		begun := time.Now()
 		assert.ErrorIs(t, c.Raw().Put(t.Context(), []byte("a"), nil), client.ErrUndetermined)
-		assert.Equal(t, 5*time.Second, time.Since(begun))
+		assert.Equal(t, 5*time.Second, time.Since(begun)) // attemptTimeout, and not DefaultTimeout
 	})
 }
 

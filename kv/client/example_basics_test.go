@@ -23,6 +23,7 @@ func ExampleNew() {
 
 // Raw pairs have no versions and no transactions: each call on one key is atomic.
 func ExampleRaw() {
+	// The example uses a cluster in memory. A real program calls client.New, and then Raw.
 	t := &exampleT{}
 	defer t.stop()
 	ctx := context.Background()
@@ -46,7 +47,7 @@ func ExampleRaw() {
 // A book changes its owner. Both keys change or neither does, even if they are on different stores.
 // After a conflict, Run calls the function again.
 func ExampleClient_Run() {
-	c, stop := connect("alice", "Moby-Dick")
+	c, stop := connect("alice", "Moby-Dick") // a cluster in memory that has this pair
 	defer stop()
 	ctx := context.Background()
 

@@ -39,7 +39,9 @@ func ExampleTxn_LockAtCommit() {
 	// bob conflicts: true
 }
 
-// Two editors open a page, and save it much later. No transaction stays open in between.
+// Two editors open a page, and save it much later. No transaction stays open in between. Instead, a
+// save compares the page's commit timestamp with the timestamp that the editors saw when they
+// opened it.
 func ExampleTxn_GetCommitted() {
 	c, stop := connect("page", "draft")
 	defer stop()
@@ -79,7 +81,10 @@ func ExampleTxn_Scan() {
 	txn, err := c.Begin(ctx)
 	check(err)
 	defer txn.Rollback()
-	pairs, err := txn.Scan(ctx, client.ScanOptions{Start: []byte("log0"), End: []byte("log/"), Reverse: true}, 2)
+	// A reverse scan starts at its upper bound. "0" is the byte after "/", so "log0" is above all
+	// keys of the log.
+	newestFirst := client.ScanOptions{Start: []byte("log0"), End: []byte("log/"), Reverse: true}
+	pairs, err := txn.Scan(ctx, newestFirst, 2)
 	check(err)
 	for _, p := range pairs {
 		fmt.Printf("%s %s\n", p.Key, p.Value)
@@ -121,7 +126,8 @@ func ExampleClient_RunWith() {
 	// Output: 5
 }
 
-// connect returns a client of a new cluster that has pairs of a key and a value.
+// connect returns a client of a new cluster in memory that has some pairs. The arguments alternate:
+// key, value, key, value.
 func connect(pairs ...string) (c *client.Client, stop func()) {
 	t := &exampleT{}
 	c = newTxnCluster(t, nil).client(t, client.Options{})

@@ -1,5 +1,5 @@
-// Calls on many keys or on a range: the keys are grouped by region and size, a range is divided by
-// region, the groups are sent concurrently, and failed ones are grouped again.
+// Calls on many keys or on a range. The client groups the keys by region and size, or divides the
+// range by region. It sends the groups concurrently, and groups the items of failed requests again.
 
 package client
 
@@ -22,29 +22,32 @@ const (
 	maxGroupBytes = 1 << 20
 	// maxGroupsAtOnce bounds the concurrent requests of one call.
 	maxGroupsAtOnce = 8
-	// diskFullPatience is the time in which a store with room may become the leader.
+	// diskFullPatience is how long a job with blocksOthers retries on a full disk. In that time a
+	// store that has room may become the leader.
 	diskFullPatience = 2 * time.Second
 )
 
-// job is a call on many items.
+// job is a call on many items. An item is a key, a pair or a range.
 type job[T any] struct {
-	what   string
-	effect effect
+	what   string // names the call in errors
+	effect effect // says whether a request may be sent twice
 	// ordered sends no item before all earlier items are done. The items must be sorted by key.
 	ordered bool
-	// blocksOthers says that the caller may hold locks, so the job soon gives up on a full disk.
+	// blocksOthers says that the caller may hold locks for which other transactions wait. So on a
+	// full disk the job gives up after diskFullPatience.
 	blocksOthers bool
-	key          func(T) []byte
-	size         func(T) int
-	// clip returns the part of an item in the region that contains its key, and the rest, if there
-	// is one. nil: an item is a single key.
+	key          func(T) []byte // returns the key that selects an item's region
+	size         func(T) int    // returns the bytes that an item adds to a request
+	// clip divides an item that is a range. r is the range of the region that contains the item's
+	// key. part lies in r. If more is true, rest lies after r. clip is nil if each item is a single
+	// key.
 	clip  func(item T, r region.Range) (part, rest T, more bool)
-	build func(items []T) builder
-	// done processes a response; calls are not concurrent. Its error ends the job, except
+	build func(items []T) builder // makes the request for one group
+	// done processes a response. Calls are not concurrent. An error from done ends the job, except
 	// ErrTooLarge: then the items are sent again in smaller groups.
 	done func(items []T, res response) error
-	// unanswered, if not nil, gets the items of a request that may be repeated and got no response:
-	// it may still take effect. Calls are not concurrent.
+	// unanswered, if not nil, gets the items of each request whose outcome is unknown. Such a
+	// request may still take effect, even after a retry. Calls are not concurrent.
 	unanswered func(items []T)
 }
 
@@ -55,10 +58,13 @@ type group[T any] struct {
 	bytes int
 }
 
-// accepts reports whether the group has room for one more item, which is located at at.
+// accepts reports whether one more item of size bytes may join the group. The item must have been
+// located in the same epoch of the region, and the group must stay within maxKeys items and
+// maxGroupBytes.
 func (g *group[T]) accepts(at regionLocation, size, maxKeys int) bool {
 	sameEpoch := g.at.Region.Epoch == at.Region.Epoch
-	return sameEpoch && len(g.items) != maxKeys && g.bytes+size <= maxGroupBytes
+	hasRoom := len(g.items) != maxKeys && g.bytes+size <= maxGroupBytes
+	return sameEpoch && hasRoom
 }
 
 // run executes a job in rounds: it groups the items, sends the groups concurrently, and repeats
@@ -67,7 +73,7 @@ func (g *group[T]) accepts(at regionLocation, size, maxKeys int) bool {
 func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 	b := c.newBackoff()
 	begun := time.Now()
-	var last error
+	var last error // why the previous round had to be repeated
 	maxKeys := maxGroupKeys
 	for len(items) > 0 {
 		groups, unlocated, later, err := split(ctx, c, j, items, maxKeys)
@@ -88,17 +94,19 @@ func run[T any](ctx context.Context, c *Client, j job[T], items []T) error {
 		if len(items) == 0 {
 			return nil
 		}
+
+		// Prepare the next round.
 		if round.tooLarge > 0 {
 			maxKeys = round.tooLarge / 2
 		}
 		if round.progress {
-			// The elections that earlier items have met say nothing about the remaining items. A
-			// transaction that waits too long here delays all transactions that wait for its first
-			// locks.
+			// Start again with the shortest delays: the failures of the finished items say nothing
+			// about the remaining items. And if a transaction waited long here, it would delay all
+			// transactions that wait for its first locks.
 			b.reset()
 		}
 		if round.slowest.err == nil {
-			continue // no group has failed, except for its size
+			continue // no failure needs a backoff; at most a response was too large
 		}
 		last = round.slowest.err
 		if err := c.wait(ctx, b, round.slowest); err != nil {
@@ -122,7 +130,7 @@ func (c *Client) timeoutOr(ctx context.Context, what string, last, err error) er
 func split[T any](
 	ctx context.Context, c *Client, j job[T], items []T, maxKeys int,
 ) (groups []*group[T], unlocated, later []T, err error) {
-	open := map[uint64]*group[T]{} // by region: the group that is not full
+	open := map[uint64]*group[T]{} // by region id: the newest group, to which items are added
 	for len(items) > 0 {
 		later = items // what is left if an ordered job stops at this item
 		item := items[0]
@@ -169,7 +177,7 @@ type round[T any] struct {
 	mu           sync.Mutex // guards all below
 	progress     bool       // a group has succeeded
 	failed       []T        // items to send again
-	slowest      outcome    // the outcome of the failed group with the longest backoff
+	slowest      outcome    // the failure that determines the backoff: see noteRetry
 	permanent    error      // the first error that a retry can't fix
 	undetermined error      // the error of a request that may have taken effect
 	// tooLarge is the number of items of the largest group whose response would have been too
@@ -177,7 +185,8 @@ type round[T any] struct {
 	tooLarge int
 }
 
-// noteRetry records o in r.slowest if its reason needs the longest backoff so far.
+// noteRetry chooses the failure that determines the round's backoff. It records o in r.slowest,
+// unless an earlier failure has a greater retryReason.
 func (r *round[T]) noteRetry(o outcome) {
 	if r.slowest.err == nil || o.reason >= r.slowest.reason {
 		r.slowest = o
@@ -213,10 +222,14 @@ func (r *round[T]) record(j *job[T], begun time.Time, items []T, o outcome) {
 			r.undetermined = o.err
 		}
 	}
-	if j.unanswered != nil && (o.undetermined || errors.Is(o.err, ErrUndetermined)) {
-		j.unanswered(items)
+	if j.unanswered != nil {
+		mayTakeEffect := o.undetermined || errors.Is(o.err, ErrUndetermined)
+		if mayTakeEffect {
+			j.unanswered(items)
+		}
 	}
-	if o.diskFull && j.blocksOthers && time.Since(begun) >= diskFullPatience {
+	blocksOthersOnFullDisk := o.diskFull && j.blocksOthers
+	if blocksOthersOnFullDisk && time.Since(begun) >= diskFullPatience {
 		o.retry = false
 	}
 

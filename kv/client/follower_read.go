@@ -23,7 +23,9 @@ const (
 // followerCalls are the calls that go to followers.
 var followerCalls = []string{"RawGet", "RawBatchGet", "RawScan", "RawGetKeyTTL", "KvBatchGet", "KvScan"}
 
-// readFromFollower returns the response of a follower; false if the request must go to the leader.
+// readFromFollower sends a read to a follower, and returns its response. It returns false if the
+// request must go to the leader instead: the request is no read, no follower is available, or the
+// follower has failed or refused.
 func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build builder) (response, bool) {
 	follower, found := c.chooseFollower(at)
 	if !found {
@@ -42,6 +44,7 @@ func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build 
 	if !slices.Contains(followerCalls, req.name) {
 		return nil, false
 	}
+
 	attempt, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var res response
@@ -58,7 +61,8 @@ func (c *Client) readFromFollower(ctx context.Context, at regionLocation, build 
 	return res, err == nil && res.GetRegionError() == nil
 }
 
-// chooseFollower returns a random follower whose store hasn't failed lately.
+// chooseFollower returns a random follower whose store hasn't failed within followerPause. It takes
+// at.Peer for the leader.
 func (c *Client) chooseFollower(at regionLocation) (region.Peer, bool) {
 	c.mu.Lock()
 	followers := slices.DeleteFunc(slices.Clone(at.Region.Peers), func(p region.Peer) bool {

@@ -19,9 +19,9 @@ import (
 // Store 1 leads. The client puts a key and reads it ten times.
 func TestFollowerReads(t *testing.T) {
 	for name, tt := range map[string]struct {
-		regionErr         *errorpb.Error
-		err               error
-		leader, followers int // requests
+		regionErr         *errorpb.Error // the followers answer with this region error
+		err               error          // or with this gRPC error
+		leader, followers int            // how many requests the leader and the followers must get, with the put
 	}{
 		"followers serve the reads": {leader: 1, followers: 10},
 		"the leader serves what they refuse": {

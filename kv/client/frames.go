@@ -77,8 +77,8 @@ func (f *frames) send(ctx context.Context, req request) (response, error) {
 		select {
 		case queue <- p:
 			queue = nil // a nil channel blocks, so the request is queued only once
-		case a := <-p.result:
-			return a.res, a.err
+		case answer := <-p.result:
+			return answer.res, answer.err
 		case <-ctx.Done():
 			return nil, f.cancelRequest(p, status.FromContextError(ctx.Err()).Err())
 		case <-f.ctx.Done():
@@ -87,7 +87,9 @@ func (f *frames) send(ctx context.Context, req request) (response, error) {
 	}
 }
 
-// cancelRequest gives a request up, and returns the error for its caller.
+// cancelRequest gives a request up, and returns the error for its caller. If the writer has not
+// taken the request yet, it never will, and the error is wrapped in unsent: then even a write may
+// be retried.
 func (f *frames) cancelRequest(p *pending, err error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -101,7 +103,7 @@ func (f *frames) cancelRequest(p *pending, err error) error {
 
 // write is the writer: it owns the sending side of the stream.
 func (f *frames) write() {
-	last := 0 // the number of requests in the last frame
+	previousCount := 0 // the number of requests in the previous frame
 	for {
 		var frame tikvpb.BatchCommandsRequest
 		size := 0
@@ -111,15 +113,16 @@ func (f *frames) write() {
 		case <-f.ctx.Done():
 			return
 		}
-		if last > 1 {
-			// The first caller has woken the writer; callers that are ready to run can join its
-			// frame. With 100 clients on two cores, that gives 20 % more gets.
+		if previousCount > 1 {
+			// Several callers are active, and the first of them has just woken the writer. Yield,
+			// so that the others can queue their requests for the same frame. With 100 clients on
+			// two cores, that gives 20 % more gets.
 			runtime.Gosched()
 		}
 		f.addQueued(&frame, size)
-		last = len(frame.Requests)
-		if last == 0 {
-			continue
+		previousCount = len(frame.Requests)
+		if len(frame.Requests) == 0 {
+			continue // all callers have given up
 		}
 		s, err := f.currentStream()
 		if err != nil {
@@ -200,6 +203,7 @@ func (f *frames) read(s *frameStream) {
 	}
 }
 
+// deliver passes a response to the caller that waits for the request with this id.
 func (f *frames) deliver(id uint64, res *frameResponse) {
 	f.mu.Lock()
 	p, ok := f.inFlight[id]
@@ -225,7 +229,9 @@ func (f *frames) streamFailed(s *frameStream, err error) {
 	if f.stream == s {
 		f.stream = nil
 	}
-	if status.Code(err) != codes.Unimplemented { // the reason is about the stream, not about the requests
+	// The error is about the stream, so its code says nothing about a single request. Report that
+	// the store is unavailable. Only Unimplemented keeps its code, because no retry can help then.
+	if status.Code(err) != codes.Unimplemented {
 		err = status.Errorf(codes.Unavailable, "the stream to the store ended: %v", status.Convert(err).Message())
 	}
 	for id, p := range f.inFlight {

@@ -1,3 +1,5 @@
+// The size of the frames that the writer builds.
+
 package client
 
 import (
@@ -13,7 +15,7 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// sentFrames is a stream that passes on what it should send.
+// sentFrames is a fake stream. It puts each frame that is sent into a channel.
 type sentFrames struct {
 	grpc.BidiStreamingClient[tikvpb.BatchCommandsRequest, tikvpb.BatchCommandsResponse]
 	frames chan *tikvpb.BatchCommandsRequest
@@ -24,13 +26,15 @@ func (s sentFrames) Send(frame *tikvpb.BatchCommandsRequest) error {
 	return nil
 }
 
+// Twelve puts of 6 MiB are queued before the writer starts. In one frame they would exceed a
+// store's limit for a message, so the writer must divide them.
 func TestFramesOfLargeRequestsFitIntoAMessage(t *testing.T) {
 	const requests, storeLimit = 12, 64 << 20
 	sent := sentFrames{frames: make(chan *tikvpb.BatchCommandsRequest, requests)}
 	f := &frames{
 		queue:    make(chan *pending, requests),
 		inFlight: map[uint64]*pending{},
-		stream:   &frameStream{sent, func() {}},
+		stream:   &frameStream{Tikv_BatchCommandsClient: sent, cancel: func() {}},
 	}
 	f.ctx, f.cancel = context.WithCancel(t.Context())
 	defer f.close()

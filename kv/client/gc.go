@@ -19,10 +19,12 @@ const (
 	maxScannedLocks = 1024
 )
 
-// CollectGarbage lets the stores delete versions that were replaced at upTo or before, and returns
-// the new safe point. The safe point is below upTo if that is in the future, if an older
-// transaction is still alive, or if a service such as a backup holds it back. First it ends the
-// transactions of dead clients.
+// CollectGarbage lets the stores delete versions that were replaced at the timestamp upTo or
+// before. First it resolves the locks of dead clients.
+//
+// It returns the new safe point, the timestamp up to which the stores may now delete. The safe
+// point is below upTo if upTo is in the future, if an older transaction is still alive, or if a
+// service such as a backup holds the safe point back.
 func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uint64, err error) {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -31,7 +33,12 @@ func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uin
 	if err != nil {
 		return 0, err
 	}
-	upTo = min(upTo, now) // a transaction may still commit at any later timestamp, with locks that the scan doesn't see
+	// Never go beyond the present. A transaction may still commit at any later timestamp, with
+	// locks that it writes only after the scan below.
+	upTo = min(upTo, now)
+
+	// Register this collection with the scheduler, without a time limit. held is the earliest
+	// timestamp at which any service still reads.
 	held, err := c.scheduler.HoldSafePoint(ctx, gcWorker, upTo, math.MaxInt64)
 	if err != nil {
 		return 0, err
@@ -46,8 +53,8 @@ func (c *Client) CollectGarbage(ctx context.Context, upTo uint64) (safePoint uin
 	return safePoint, c.scheduler.AdvanceSafePoint(ctx, safePoint)
 }
 
-// scanLocks returns the next locks of transactions that began at upTo or before, and where the scan
-// continues if there is more.
+// scanLocks returns up to limit locks from the region of scan.Start, whose transactions began at
+// upTo or before. If more is true, the scan continues at the key next.
 func (s txnStores) scanLocks(
 	ctx context.Context, scan ScanOptions, upTo uint64, limit int,
 ) (locks []*txn.KeyIsLockedError, next []byte, more bool, err error) {

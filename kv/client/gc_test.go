@@ -1,3 +1,5 @@
+// Tests of CollectGarbage, and the calls of the fake scheduler that it needs.
+
 package client_test
 
 import (
@@ -28,6 +30,9 @@ func (f *fakePD) UpdateGCSafePoint(
 	return &pdpb.UpdateGCSafePointResponse{Header: header(), NewSafePoint: q.SafePoint}, nil
 }
 
+// Two old transactions have locks. The dead one has committed its primary key a, but not x. The
+// live one holds a lock on b. The collection must commit x, leave b alone, and stay below the live
+// transaction until that ends.
 func TestSafePointStaysBelowLiveTransactionsAndEndsDeadOnes(t *testing.T) {
 	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
 		others := cluster.connect(&link{})
@@ -35,7 +40,7 @@ func TestSafePointStaysBelowLiveTransactionsAndEndsDeadOnes(t *testing.T) {
 		dead := begin(t, cluster.connect(l))
 		dead.Mode = client.TwoPhase
 		require.NoError(t, set(dead, "a", "new", "x", "new"))
-		l.arrives = func(req any) bool { // all but the commit of x
+		l.arrives = func(req any) bool { // every request arrives, except the commit of x
 			commit, ok := req.(*kvrpcpb.CommitRequest)
 			return !ok || string(commit.Keys[0]) == "a"
 		}
@@ -52,13 +57,16 @@ func TestSafePointStaysBelowLiveTransactionsAndEndsDeadOnes(t *testing.T) {
 		assert.Equal(t, "b", string(cluster.locks()[0].Key))
 		assert.Equal(t, "new", get(t, begin(t, others), "x"))
 
+		// Collect up to an earlier timestamp. The scheduler answers with the higher timestamp of
+		// the first request. The client must not use that one, because its scan has looked only for
+		// older locks.
 		safePoint, err = others.CollectGarbage(t.Context(), dead.StartTS())
 		require.NoError(t, err)
 		assert.Less(t, safePoint, live.StartTS(),
 			"the scheduler remembers the first request, but this scan doesn't see the live lock")
 
 		live.Rollback()
-		time.Sleep(time.Second)
+		time.Sleep(time.Second) // the lock is released in the background
 		safePoint, err = others.CollectGarbage(t.Context(), now)
 		require.NoError(t, err)
 		assert.Equal(t, now, safePoint)
@@ -68,7 +76,7 @@ func TestSafePointStaysBelowLiveTransactionsAndEndsDeadOnes(t *testing.T) {
 func TestSafePointIsNeverInTheFuture(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		c := cluster.connect(&link{})
-		future := cluster.timestamp(1) + 1<<40
+		future := cluster.timestamp(1) + 1<<40 // about 70 minutes ahead
 		safePoint, err := c.CollectGarbage(t.Context(), future)
 		require.NoError(t, err)
 		assert.Less(t, safePoint, cluster.timestamp(1))

@@ -35,6 +35,7 @@ func (c *Client) cancelIfReplaced(ctx context.Context, cancel context.CancelFunc
 	if len(at.Region.Peers) <= 1 {
 		return
 	}
+	// The loop needs no pause of its own: replaced takes probeInterval whenever it returns false.
 	check := func() (any, error) { return c.replaced(at), nil }
 	for c.ended(ctx) == nil {
 		// All attempts at one peer share their probes.
@@ -49,15 +50,20 @@ func (c *Client) cancelIfReplaced(ctx context.Context, cancel context.CancelFunc
 // leader in the cache. If not, it takes at least probeInterval, which paces the caller's loop.
 func (c *Client) replaced(at regionLocation) bool {
 	next := time.Now().Add(probeInterval)
-	if _, err := c.probe(at); err != nil {
+	if _, err := c.probe(at); err != nil { // at.Peer doesn't respond, so ask the other peers
 		for _, peer := range at.Region.Peers {
 			if peer == at.Peer {
 				continue
 			}
-			// Only a leader responds without a region error. A newer epoch counts too, because the
-			// attempt would fail anyway.
-			e, err := c.probe(regionLocation{Region: at.Region, Peer: peer})
-			if err == nil && (e == nil || e.GetEpochNotMatch() != nil) {
+			regionErr, err := c.probe(regionLocation{Region: at.Region, Peer: peer})
+			if err != nil {
+				continue
+			}
+			// Only a leader responds without a region error. A changed epoch is a reason to give up
+			// too, because the attempt has the old epoch and would fail anyway.
+			leads := regionErr == nil
+			epochChanged := regionErr.GetEpochNotMatch() != nil
+			if leads || epochChanged {
 				c.updateCache(at, errorAction{cause: &region.NotLeaderError{RegionID: at.Region.ID, Leader: peer}})
 				return true
 			}
@@ -67,8 +73,8 @@ func (c *Client) replaced(at regionLocation) bool {
 	return false
 }
 
-// probe sends a peer a read that costs nothing, and returns the region error of the response, or
-// nil. Errors come from the transport.
+// probe sends a peer a scan with the limit 0, which costs almost nothing. It returns the region
+// error of the response, or nil. Errors come from the transport.
 func (c *Client) probe(at regionLocation) (*errorpb.Error, error) {
 	ctx, cancel := context.WithTimeout(c.ctx, probeInterval)
 	defer cancel()

@@ -14,8 +14,11 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
+// Every request to store 1 hangs, and the caller waits only a second, less than the timeout of an
+// attempt. After store 3 has become the leader, the very next call must find it within that second.
 func TestImpatientCallerLeavesAHangingLeader(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
+		// hang is an interceptor that blocks each request to store 1 until its context ends.
 		hang := func(
 			ctx context.Context,
 			method string,

@@ -22,6 +22,8 @@ import (
 	"tinykv/kv/txn/mvcc"
 )
 
+// A region boundary is an encoded key of a transaction, so it can be longer than any raw key. A raw
+// scan or checksum must still be able to continue at that boundary.
 func TestRawRangesCrossTheLongestBoundary(t *testing.T) {
 	inVirtualTime(t, []string{strings.Repeat("m", txn.MaxKeySize)}, func(t *testing.T, cluster *txnCluster) {
 		kv := cluster.connect(&link{}).Raw()
@@ -43,7 +45,8 @@ func TestCommitOfManyLongKeys(t *testing.T) {
 		}
 		c := cluster.connect(&link{})
 		put(t, c, pairs...)
-		assert.Equal(t, "v", get(t, begin(t, c), pairs[len(pairs)-2]))
+		lastKey := pairs[len(pairs)-2] // keys and values alternate
+		assert.Equal(t, "v", get(t, begin(t, c), lastKey))
 	})
 }
 
@@ -52,7 +55,7 @@ func TestLockKeysWithLargeValues(t *testing.T) {
 		c := cluster.connect(&link{})
 		value := strings.Repeat("v", txn.MaxValueSize)
 		var keys [][]byte
-		for i := range 12 { // more than fits into one message
+		for i := range 12 { // together the values don't fit into one message
 			keys = append(keys, fmt.Append(nil, i))
 			put(t, c, string(keys[i]), value)
 		}
@@ -63,8 +66,9 @@ func TestLockKeysWithLargeValues(t *testing.T) {
 	})
 }
 
-// This is TestLargeReadsTakeBoundedMemory of package kv in virtual time: the line of reads is much
-// longer than the first attempt.
+// Many large gets queue at a slow store, so most of them wait much longer than the timeout of a
+// first attempt. All must be answered in the end. TestLargeReadsTakeBoundedMemory of package kv has
+// such a load with real processes.
 func TestAllLargeReadsOfASlowStoreAreAnswered(t *testing.T) {
 	const gets, valueBytes = 200, 65 << 10
 	for _, batch := range []bool{false, true} {
@@ -87,12 +91,14 @@ func TestAllLargeReadsOfASlowStoreAreAnswered(t *testing.T) {
 				})
 			}
 			wait.Wait()
-			time.Sleep(time.Minute) // the store ends the attempts that were given up
+			time.Sleep(time.Minute) // lets the store finish the attempts that the client gave up
 			assert.EqualValues(t, gets, answered.Load(), "frames=%v", batch)
 		})
 	}
 }
 
+// Six locks of 6 MiB each don't fit into one response. The lock with the last key belongs to the
+// oldest transaction. So the safe point is right only if the scan reaches all locks.
 func TestGarbageCollectionScansLargeLocksInParts(t *testing.T) {
 	inVirtualTime(t, nil, func(t *testing.T, cluster *txnCluster) {
 		start := cluster.timestamp(1)
@@ -102,15 +108,17 @@ func TestGarbageCollectionScansLargeLocksInParts(t *testing.T) {
 			lock := mvcc.Lock{
 				Kind:        mvcc.KindDelete,
 				Primary:     key,
-				StartTS:     start + 6 - uint64(i),
-				TTL:         1 << 30,
+				StartTS:     start + 6 - uint64(i), // from start+6 down to start+1
+				TTL:         1 << 30,               // it doesn't expire during the test
 				AsyncCommit: true,
-				Secondaries: [][]byte{make([]byte, txn.MaxValueSize)},
+				Secondaries: [][]byte{make([]byte, txn.MaxValueSize)}, // makes the lock large
 			}
 			mvcc.PutLock(&batch, mvcc.NewKey(key), lock)
 			require.NoError(t, cluster.engine.Write(&batch, engine.Buffered))
 		}
-		safePoint, err := cluster.connect(&link{}).CollectGarbage(t.Context(), cluster.timestamp(10))
+		c := cluster.connect(&link{})
+		afterAllLocks := cluster.timestamp(10)
+		safePoint, err := c.CollectGarbage(t.Context(), afterAllLocks)
 		require.NoError(t, err)
 		assert.Equal(t, start, safePoint, "the last lock is the oldest")
 	})

@@ -20,11 +20,12 @@ import (
 
 const roundTrip = 100 * time.Millisecond
 
-// slowTransport answers each request after a roundTrip. Regions are empty.
+// slowTransport answers each request after a roundTrip, as if its region were empty. Only a
+// checksum counts one pair for each region.
 type slowTransport struct {
 	mu       sync.Mutex
 	requests int // so far
-	running  int
+	running  int // requests that have no answer yet
 	most     int // the highest value of running
 }
 
@@ -55,6 +56,9 @@ func (s *slowTransport) send(_ context.Context, _ string, req request) (response
 
 func (s *slowTransport) close() error { return nil }
 
+// Each call sends one request to each of 24 regions. With maxGroupsAtOnce = 8 requests at a time,
+// that takes three round trips. A scan may take five, because it begins with one region and reads
+// further ahead only gradually.
 func TestCallsOnManyRegionsRunInParallel(t *testing.T) {
 	const regions = 24
 	var keys [][]byte
@@ -94,6 +98,8 @@ func TestCallsOnManyRegionsRunInParallel(t *testing.T) {
 				defer c.Close()
 				s := &slowTransport{}
 				c.stores = s
+				// Cache one region for each letter, so that the client needs no scheduler. For
+				// example, "1 a-b 2" is region 1 with the keys from a to b, at version 2.
 				for i := range regions {
 					r := reg(fmt.Sprintf("%d %c-%c 2", i+1, 'a'+i, 'a'+i+1))
 					if i == 0 {

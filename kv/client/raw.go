@@ -123,7 +123,7 @@ type Swap struct {
 
 // Swapped is the outcome of a Swap.
 type Swapped struct {
-	Succeed  bool
+	Succeed  bool   // the condition was true, and the value was written
 	Existed  bool   // the key had a value before
 	Previous []byte // that value
 }
@@ -157,7 +157,7 @@ func (r Raw) CompareAndSwap(ctx context.Context, s Swap) (Swapped, error) {
 	return swapped, nil
 }
 
-// responseError returns the error for the text in the response to a call, or nil.
+// responseError is textError with what, the name of the call, before the message.
 func responseError(what, text string) error {
 	if err := textError(text); err != nil {
 		return fmt.Errorf("%s: %w", what, err)
@@ -165,7 +165,8 @@ func responseError(what, text string) error {
 	return nil
 }
 
-// textError returns the error for the text in a response, or nil.
+// textError converts the error text of a raw response to an ErrUndetermined or an ErrRefused. It
+// returns nil for an empty text.
 func textError(text string) error {
 	switch {
 	case text == "":

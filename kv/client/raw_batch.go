@@ -46,8 +46,9 @@ func (r Raw) BatchGet(ctx context.Context, keys [][]byte) ([][]byte, error) {
 	return values, nil
 }
 
-// BatchPut writes pairs. Of several pairs with the same key the last one counts. It sends requests
-// of at most 512 pairs or 1 MiB to each region. Each request is atomic, the whole is not.
+// BatchPut writes pairs. If several pairs have the same key, the last one counts. It sends
+// requests of at most 512 pairs or 1 MiB to each region. Each request is atomic, but the whole call
+// is not.
 func (r Raw) BatchPut(ctx context.Context, pairs []Pair) error {
 	ctx, cancel := withDeadline(ctx)
 	defer cancel()
@@ -70,11 +71,13 @@ func (r Raw) BatchPut(ctx context.Context, pairs []Pair) error {
 	return run(ctx, r.c, put, distinct(pairs, keyOf))
 }
 
+// batchPut returns the message that writes pairs. The message has a time to live for each pair, or
+// none at all if no pair expires.
 func batchPut(kv *kvrpcpb.Context, cf string, pairs []Pair) *kvrpcpb.RawBatchPutRequest {
 	req := &kvrpcpb.RawBatchPutRequest{Context: kv, Cf: cf}
 	hasTTL := false
 	for _, p := range pairs {
-		seconds, _ := ttlSeconds(p.TTL)
+		seconds, _ := ttlSeconds(p.TTL) // BatchPut has checked it
 		hasTTL = hasTTL || seconds > 0
 		req.Pairs = append(req.Pairs, &kvrpcpb.KvPair{Key: p.Key, Value: p.Value})
 		req.Ttls = append(req.Ttls, seconds)
@@ -112,7 +115,8 @@ func self(key []byte) []byte { return key }
 func length(key []byte) int  { return len(key) }
 func keyOf(p Pair) []byte    { return p.Key }
 
-// distinct returns the last item of each key.
+// distinct returns the items without duplicates. Of several items with the same key it keeps the
+// last.
 func distinct[T any](items []T, key func(T) []byte) []T {
 	last := make(map[string]int, len(items))
 	for i, item := range items {

@@ -102,7 +102,9 @@ func (r Raw) find(opts ScanOptions) locateFunc {
 	return r.c.atKey(opts.Start)
 }
 
-// page implements pageReader.
+// page implements pageReader. It reads up to limit pairs from the region in which the scan begins.
+// If more is true, the scan continues at the key next. While the response would be too large, page
+// tries again with half the limit.
 func (r Raw) page(
 	ctx context.Context, opts ScanOptions, limit int,
 ) (pairs []Pair, next []byte, more bool, err error) {
@@ -116,7 +118,8 @@ func (r Raw) page(
 	}
 }
 
-// pageOf is page without the adjustment for large pairs.
+// pageOf reads a page with exactly this limit. It returns ErrTooLarge if the pairs don't fit into a
+// response.
 func (r Raw) pageOf(
 	ctx context.Context, opts ScanOptions, limit int,
 ) (pairs []Pair, next []byte, more bool, err error) {
@@ -157,7 +160,8 @@ func (r Raw) pageOf(
 	return pairs, next, more, nil
 }
 
-// clip returns the end of the scan within a region.
+// clip returns the End for the part of the scan in the region with the range r. That is o.End or
+// the region's boundary, whichever the scan reaches first.
 func (o ScanOptions) clip(r region.Range) []byte {
 	if o.Reverse {
 		if bytes.Compare(o.End, r.Start) > 0 {
@@ -165,7 +169,10 @@ func (o ScanOptions) clip(r region.Range) []byte {
 		}
 		return r.Start
 	}
-	if len(o.End) == 0 || len(r.End) > 0 && bytes.Compare(r.End, o.End) < 0 {
+	if len(o.End) == 0 { // an empty end is beyond the last key
+		return r.End
+	}
+	if len(r.End) > 0 && bytes.Compare(r.End, o.End) < 0 {
 		return r.End
 	}
 	return o.End
@@ -174,17 +181,21 @@ func (o ScanOptions) clip(r region.Range) []byte {
 // after returns where the scan continues after key.
 func (o ScanOptions) after(key []byte) []byte {
 	if o.Reverse {
-		return key
+		return key // a reverse scan excludes its Start
 	}
-	return append(bytes.Clone(key), 0)
+	return append(bytes.Clone(key), 0) // the smallest key above key
 }
 
-// nextRegion returns where the scan continues after a region, if it does.
+// nextRegion returns the key at which the scan continues after the region with the range r. more is
+// false if the scan ends in that region.
 func (o ScanOptions) nextRegion(r region.Range) (next []byte, more bool) {
 	if o.Reverse {
 		return r.Start, len(r.Start) > 0 && bytes.Compare(r.Start, o.End) > 0
 	}
-	return r.End, len(r.End) > 0 && (len(o.End) == 0 || bytes.Compare(r.End, o.End) < 0)
+	if len(r.End) == 0 { // the last region
+		return r.End, false
+	}
+	return r.End, len(o.End) == 0 || bytes.Compare(r.End, o.End) < 0
 }
 
 // DeleteRange removes all keys of a range. Each region deletes its part atomically, but at a
@@ -255,8 +266,9 @@ func (r Raw) eachRegion(
 	return run(ctx, r.c, j, []region.Range{keys})
 }
 
-// clip returns the part of a range in the region that contains its start, and the rest, if there is
-// one.
+// clip serves as job.clip. r is the range of the region that contains keys.Start. part is the
+// part of keys in that region. If more is true, keys goes on beyond the region, and rest is the
+// remainder.
 func clip(keys, r region.Range) (part, rest region.Range, more bool) {
 	upwards := ScanOptions{End: keys.End}
 	next, more := upwards.nextRegion(r)

@@ -19,7 +19,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// eachWay runs a test with unary calls and with frames, over one region and over three.
+// eachWay runs a test with unary calls and with frames, over one region and over three. The three
+// regions are divided at the keys "b" and "d".
 func eachWay(t *testing.T, test func(t *testing.T, cluster *testCluster, c *client.Client)) {
 	for _, batch := range []bool{false, true} {
 		for _, bounds := range [][]string{nil, {"b", "d"}} {
@@ -58,7 +59,8 @@ func TestBatchesAreSplitByRegion(t *testing.T) {
 		kv := c.Raw()
 		ctx := t.Context()
 		var pairs []client.Pair
-		for i := range 1500 { // more than one request per region
+		// The keys are a0000, b0001, ... e1499. Most regions need more than one request for them.
+		for i := range 1500 {
 			pairs = append(pairs, client.Pair{Key: fmt.Appendf(nil, "%c%04d", 'a'+i%5, i), Value: fmt.Append(nil, i)})
 		}
 		pairs = append(pairs, client.Pair{Key: []byte("a0000"), Value: []byte("last")})
@@ -74,7 +76,7 @@ func TestBatchesAreSplitByRegion(t *testing.T) {
 		assert.Equal(t, []byte{}, got[3], "an empty value")
 		assert.Equal(t, "last", string(got[4]))
 		require.NoError(t, kv.BatchDelete(ctx, [][]byte{[]byte("a0000"), []byte("e1499"), []byte("nothing")}))
-		assert.Len(t, cluster.pairs, 1499)
+		assert.Len(t, cluster.pairs, 1499) // the 1500 keys and "e", without the two deleted keys
 		assert.NoError(t, kv.BatchPut(ctx, nil))
 	})
 }
@@ -140,6 +142,8 @@ func TestScanCrossesRegionsInBothDirections(t *testing.T) {
 	})
 }
 
+// One region has more pairs than the first page of a scan, which holds 1024. The scan must return
+// all of them in order, and must keep to a limit that lies beyond the first page.
 func TestScanSpansPages(t *testing.T) {
 	eachWay(t, func(t *testing.T, cluster *testCluster, c *client.Client) {
 		cluster.set(func() {
@@ -234,7 +238,7 @@ func TestCompareAndSwapAndTTL(t *testing.T) {
 		ttl, found, err := kv.TTL(ctx, []byte("c"))
 		require.NoError(t, err)
 		assert.True(t, found)
-		assert.Equal(t, 7*time.Second, ttl)
+		assert.Equal(t, 7*time.Second, ttl) // the fake store's answer for every key
 		_, found, err = kv.TTL(ctx, []byte("none"))
 		if assert.NoError(t, err) {
 			assert.False(t, found)
@@ -245,7 +249,7 @@ func TestCompareAndSwapAndTTL(t *testing.T) {
 
 func TestErrorTextIsNotRetried(t *testing.T) {
 	eachWay(t, func(t *testing.T, cluster *testCluster, c *client.Client) {
-		err := c.Raw().Put(t.Context(), []byte("a"), make([]byte, 200))
+		err := c.Raw().Put(t.Context(), []byte("a"), make([]byte, 200)) // the fake store accepts 100 bytes
 		assert.ErrorIs(t, err, client.ErrRefused)
 		assert.ErrorContains(t, err, "too large")
 		assert.NotErrorIs(t, err, client.ErrUndetermined)
@@ -271,7 +275,8 @@ func TestConcurrentCallersShareFrames(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	assert.Less(t, cluster.count("frame"), callers*each*2)
+	const requests = callers * each * 2 // a put and a get each time
+	assert.Less(t, cluster.count("frame"), requests)
 }
 
 func TestCallsFailAfterClose(t *testing.T) {
