@@ -10,14 +10,17 @@ import (
 
 // retryReason is why a request must be sent again. Each reason has its own range of delays in
 // backoffRanges. For example, a busy store needs a longer rest than an outdated region.
+//
+// If the requests of one round fail for several reasons, the last reason in this list determines
+// the delay. So an overloaded store always gets its rest.
 type retryReason uint8
 
 const (
 	staleRegion retryReason = iota // the cached region was out of date, and was updated or dropped
 	noLeader                       // an election, or a command that lost its leader
-	busy                           // the store is overloaded
 	unreachable                    // no response
 	locked                         // another transaction has locked a key
+	busy                           // the store is overloaded
 	numReasons
 )
 

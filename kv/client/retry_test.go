@@ -5,6 +5,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -139,6 +140,21 @@ func TestServerIsBusyBackoffIsKept(t *testing.T) {
 		require.Equal(t, 1500*time.Millisecond, s.sent[1])
 		assert.Equal(t, 3*time.Second, s.sent[2])
 	})
+}
+
+// The requests of one round fail for several reasons, and are all sent again together.
+func TestBusyStoreDeterminesTheBackoffOfItsRound(t *testing.T) {
+	busyStore := outcome{err: errors.New("busy"), reason: busy}
+	for reason := range numReasons {
+		other := outcome{err: errors.New("other"), reason: reason}
+		var busyFirst, busyLast round[string]
+		busyFirst.noteRetry(busyStore)
+		busyFirst.noteRetry(other)
+		assert.Equal(t, busy, busyFirst.slowest.reason, "busy, then reason %d", reason)
+		busyLast.noteRetry(other)
+		busyLast.noteRetry(busyStore)
+		assert.Equal(t, busy, busyLast.slowest.reason, "reason %d, then busy", reason)
+	}
 }
 
 func TestFirstLeaderHintIsFollowedWithoutBackoff(t *testing.T) {
