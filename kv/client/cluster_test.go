@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -44,6 +45,7 @@ type testCluster struct {
 	regions          []region.Region
 	leaders          map[uint64]uint64 // region -> store that leads
 	schedulerRegions []region.Region   // the scheduler's outdated view of regions; nil: it is up to date
+	schedulerLeaders map[uint64]uint64 // the leaders that belong to schedulerRegions
 	pairs            map[string]string
 	listeners        map[string]*bufconn.Listener
 	stop             map[string]func() // by address: stops the server
@@ -162,12 +164,13 @@ func (cluster *testCluster) split(key string, newID uint64) {
 	}
 }
 
-// syncScheduler freezes the scheduler's view of the regions, so that it misses later splits. It
-// still sees the current leaders.
+// syncScheduler gives the scheduler the current regions and leaders. The scheduler misses all later
+// changes.
 func (cluster *testCluster) syncScheduler() {
 	cluster.mu.Lock()
 	defer cluster.mu.Unlock()
 	cluster.schedulerRegions = slices.Clone(cluster.regions)
+	cluster.schedulerLeaders = maps.Clone(cluster.leaders)
 }
 
 // set runs f with the cluster's mutex held.
@@ -216,13 +219,13 @@ func (f *fakePD) find(match func(region.Region) bool) (*pdpb.GetRegionResponse, 
 	f.cluster.mu.Lock()
 	defer f.cluster.mu.Unlock()
 	f.cluster.lookups++
-	regions := f.cluster.schedulerRegions
+	regions, leaders := f.cluster.schedulerRegions, f.cluster.schedulerLeaders
 	if regions == nil {
-		regions = f.cluster.regions
+		regions, leaders = f.cluster.regions, f.cluster.leaders
 	}
 	for _, r := range regions {
 		if match(r) {
-			leader, _ := r.PeerOn(f.cluster.leaders[r.ID])
+			leader, _ := r.PeerOn(leaders[r.ID])
 			return &pdpb.GetRegionResponse{Header: header(), Region: regionpb.FromRegion(r),
 				Leader: regionpb.FromPeer(leader)}, nil
 		}

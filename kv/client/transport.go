@@ -106,7 +106,7 @@ func (cs *connections) storeAt(addr string) (*store, error) {
 	for range cs.opts.Connections {
 		conn, err := dial.GRPC(addr, cs.dial...)
 		if err != nil {
-			return nil, err
+			return nil, unsent{err}
 		}
 		c := &connection{grpc: conn, kv: tikvpb.NewTikvClient(conn)}
 		if cs.opts.Batch {
