@@ -228,8 +228,13 @@ func TestLongTransactionKeepsItsLocksAndADeadOneLosesThem(t *testing.T) {
 		require.NoError(t, next.LockKeys(t.Context(), []byte("z")))
 		assert.Less(t, time.Since(start), 15*time.Second)
 		next.Rollback()
+
+		// The client was only cut off. It comes back, but can't commit without its locks.
+		dead.Store(false)
 		require.NoError(t, set(txn, "a", "late", "z", "late"))
-		require.Error(t, txn.Commit(ctx))
+		err := txn.Commit(t.Context())
+		assert.True(t, client.IsConflict(err), "want a conflict, got %v", err)
+		assert.Equal(t, "none", get(t, begin(t, others), "z"))
 	})
 }
 
@@ -289,25 +294,29 @@ func TestTransactionStaysAtomicIfARepeatedCommitFails(t *testing.T) {
 	})
 }
 
-// Two clients read at timestamps in the future: x 5 seconds ahead, and the primary a 50 seconds
-// ahead. A fast commit of these keys would land above those reads, where the next transaction would
-// miss it. So the commit must fall back to two phases, and the next reader must see both writes.
+// A client reads keys at a timestamp in the future. A fast commit of such a key would land above
+// that read, where the next transaction would miss it. So the key's store refuses the fast commit.
+// Whether one store refuses or both, the commit must fall back to two phases, and the next reader
+// must see both writes. The key a is the primary.
 func TestFallbackToTwoPhasesCommitsAboveAReadOfTheFuture(t *testing.T) {
-	inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
-		c := cluster.connect(&link{})
-		stores := map[string]uint64{"a": 1, "x": 2}
-		for key, ahead := range map[string]time.Duration{"a": 50 * time.Second, "x": 5 * time.Second} {
-			cluster.transfer(key, stores[key])
+	for _, readAhead := range [][]string{{"a"}, {"x"}, {"a", "x"}} {
+		inVirtualTime(t, []string{"m"}, func(t *testing.T, cluster *txnCluster) {
+			c := cluster.connect(&link{})
+			cluster.transfer("a", 1)
+			cluster.transfer("x", 2)
 			future := cluster.connect(&link{arrives: func(req any) bool {
-				// Move the timestamp of the read into the future.
-				req.(*kvrpcpb.BatchGetRequest).Version = uint64(time.Now().Add(ahead).UnixMilli()) << logicalBits
+				inFiveSeconds := uint64(time.Now().Add(5*time.Second).UnixMilli()) << logicalBits
+				req.(*kvrpcpb.BatchGetRequest).Version = inFiveSeconds
 				return true
 			}})
-			get(t, begin(t, future), key)
-		}
-		put(t, c, "a", "new", "x", "new")
-		reader := begin(t, c)
-		assert.Equal(t, "new", get(t, reader, "a"))
-		assert.Equal(t, "new", get(t, reader, "x"))
-	})
+			for _, key := range readAhead {
+				get(t, begin(t, future), key)
+			}
+
+			put(t, c, "a", "new", "x", "new")
+			reader := begin(t, c)
+			assert.Equal(t, "new", get(t, reader, "a"), "after reads of %v in the future", readAhead)
+			assert.Equal(t, "new", get(t, reader, "x"), "after reads of %v in the future", readAhead)
+		})
+	}
 }
