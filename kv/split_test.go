@@ -4,6 +4,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -87,8 +88,8 @@ func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
 	var ended atomic.Bool
 	defer ended.Store(true)
 	var clients sync.WaitGroup
-	var longest atomic.Int64
-	for id := range 8 {
+	var longest [8]time.Duration // by client
+	for id := range longest {
 		kv := connect(t, c.SchedulerAddr())
 		clients.Go(func() {
 			for n := 0; !ended.Load(); n++ {
@@ -102,7 +103,7 @@ func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
 				if !assert.NoError(t, err) || !assert.Equal(t, string(value), string(got)) {
 					return
 				}
-				longest.Store(max(longest.Load(), int64(time.Since(begun))))
+				longest[id] = max(longest[id], time.Since(begun))
 			}
 		})
 	}
@@ -127,5 +128,5 @@ func TestClientsNoticeNoChangeOfRegions(t *testing.T) {
 	}
 	ended.Store(true)
 	clients.Wait()
-	t.Logf("the slowest put and get took %v", time.Duration(longest.Load()))
+	t.Logf("the slowest put and get took %v", slices.Max(longest[:]))
 }

@@ -164,7 +164,8 @@ func IsConflict(err error) bool {
 		errors.Is(err, ErrDeadlock)
 }
 
-// StartTS returns the timestamp of the snapshot. It identifies the transaction.
+// StartTS returns the timestamp of the snapshot. No other transaction has the same one. The locks
+// of the transaction carry an earlier timestamp if Run has locked keys before it took the snapshot.
 func (t *Txn) StartTS() uint64 { return t.readTS }
 
 // Get returns the value of key, and whether it has one. An empty value is a value.

@@ -63,7 +63,8 @@ type Log interface {
 	// Otherwise a crash could leave a commit index without its entries.
 	//
 	// An entry may have up to MaxEntryBytes of data; a larger one may fail with engine.ErrTooLarge.
-	// After any error the log accepts no more writes.
+	// After any error, a part of the batch may be missing. The caller must then write nothing more,
+	// and close the log.
 	Write(b *Batch, d engine.Durability) error
 
 	// Close closes the log and its engine.
