@@ -4,6 +4,9 @@
 //	turn: WriteLog, not synced ──► next ──► SyncLog ──► covered ──► LogSynced: raft learns it, and the
 //	                                                                           next turn sends the promises
 //
+// A promise is a vote or an acknowledgement, which must not be sent before the log is durable. next
+// and covered are fields of logSync.
+//
 // One sync runs at a time, and covers only what was written before it started. Raft applies no
 // entry before it is durable here, so the data store is never ahead of the durable log. The log may
 // still sync in the loop for its own reasons, such as a full segment.
@@ -21,9 +24,9 @@ import (
 
 // logSync is the state of the log's syncs in the background.
 type logSync struct {
-	covered  *afterSync        // waits for the running sync; nil if none runs
-	next     *afterSync        // waits for the next one; nil if none is needed
-	started  time.Duration     // nextTick when the running sync started
+	covered  *afterSync        // what waits for the running sync; nil if none runs
+	next     *afterSync        // what waits for the next sync; nil if none is needed
+	started  time.Duration     // the value of Store.nextTick when the running sync started
 	released []replica.Message // promises that are durable, for the next turn
 }
 
@@ -47,7 +50,9 @@ func (s *Store) delayPromises(w *replica.Work) {
 		return
 	}
 	if s.syncHangs() {
-		w.Immediate = nil // even without another write, the others must elect new leaders
+		// Send no heartbeats or appends, so that the other stores elect new leaders. Without this
+		// step, the store would keep its leaderships until a write makes the loop hang.
+		w.Immediate = nil
 	}
 	q := &s.logSync
 	if w.Durability == engine.Synced {
@@ -72,7 +77,8 @@ func (s *Store) delayPromises(w *replica.Work) {
 	}
 }
 
-// mustSyncInLoop reports whether a turn must wait for its sync. That is rare:
+// mustSyncInLoop reports whether a turn must wait for its sync. That is rare, and has one of two
+// reasons:
 //
 //   - Effects other than promises depend on the sync: the records of new regions, the installation
 //     of a snapshot, a view with a new term, or the commit of a membership change.

@@ -14,8 +14,8 @@ import (
 	"tinykv/raft"
 )
 
-// holdLogSyncs returns the leader of two stores, and the store with the given id, whose syncs in
-// the background wait for the test.
+// holdLogSyncs returns a cluster of two stores with asynchronous log writes. Store 1 is the leader.
+// slow is the store with the given id. Its log syncs end only when the test finishes their jobs.
 func holdLogSyncs(t *testing.T, id uint64) (c *storetest.Cluster, leader, slow *storetest.Store) {
 	c = storetest.New(t, storetest.Options{Stores: 2, Config: func(cfg *store.Config) { cfg.AsyncLogWrites = true }})
 	leader, slow = c.Elect(1), c.Store(id)
@@ -23,6 +23,8 @@ func holdLogSyncs(t *testing.T, id uint64) (c *storetest.Cluster, leader, slow *
 	return c, leader, slow
 }
 
+// The first put starts a sync, and two more puts are written while that sync runs. They need a
+// second sync. The slow store is first the leader, and then the follower.
 func TestLogSyncCoversOnlyEarlierWrites(t *testing.T) {
 	for id := uint64(1); id <= 2; id++ {
 		c, leader, slow := holdLogSyncs(t, id)
@@ -41,6 +43,8 @@ func TestLogSyncCoversOnlyEarlierWrites(t *testing.T) {
 	}
 }
 
+// The follower gets an append a second time, while the sync of the first copy still runs. It has
+// nothing new to write, but must not acknowledge the entry yet.
 func TestRepeatedAppendIsAcknowledgedAfterLogSync(t *testing.T) {
 	c, leader, _ := holdLogSyncs(t, 2)
 	put := leader.Put("a", "1")
@@ -59,12 +63,14 @@ func TestNewTermIsSyncedInLoop(t *testing.T) {
 	assert.EqualValues(t, 20, follower.LogState().Hard.Term)
 }
 
+// A sync in the background hangs for an election timeout. The store then syncs the next write in
+// its loop.
 func TestLoopWaitsForDiskThatHangs(t *testing.T) {
 	c, leader, _ := holdLogSyncs(t, 1)
 	before := leader.LogSyncs()
 	leader.Put("a", "1")
 	c.Run()
-	c.Tick(10)
+	c.Tick(10) // one election timeout
 	leader.Put("a", "2")
 	c.Run()
 	assert.Equal(t, before+1, leader.LogSyncs())

@@ -32,6 +32,7 @@ func Bootstrap(log raftlog.Log, data engine.Engine, r region.Region, storeID uin
 	return nil
 }
 
+// bootstrapLog durably creates the empty log of a region, unless the log exists.
 func bootstrapLog(log raftlog.Log, id uint64) error {
 	_, exists, err := log.State(id)
 	if err != nil {
@@ -46,6 +47,8 @@ func bootstrapLog(log raftlog.Log, id uint64) error {
 	return log.Write(&b, engine.Synced)
 }
 
+// bootstrapData durably writes the record and the applied position of peer, unless the region has a
+// record.
 func bootstrapData(data engine.Engine, r region.Region, peer region.Peer) error {
 	s, err := data.Snapshot()
 	if err != nil {

@@ -1,4 +1,4 @@
-// The consistency check.
+// Tests of the consistency check, in which all replicas of a region compute a checksum of its data.
 
 package store_test
 
@@ -20,7 +20,7 @@ func checkConsistency(leader *storetest.Store) {
 	})
 }
 
-// checksums returns the checksum of region 1 on each store that has computed one.
+// checksums returns the checksum of region 1 by store id, for each store that has computed one.
 func checksums(c *storetest.Cluster) map[uint64]uint64 {
 	sums := map[uint64]uint64{}
 	for _, s := range c.Stores {
@@ -46,11 +46,14 @@ func TestChecksumsAreComputedAtOneIndex(t *testing.T) {
 	assert.Equal(t, map[uint64]uint64{1: sums[1], 2: sums[1], 3: sums[1]}, sums)
 }
 
+// The test changes the data of store 3 behind raft's back. It replaces the pair aa=v of region 1 by
+// the pair of the test case, and always adds a pair to region 2. Only a change in region 1 may
+// change the checksum.
 func TestChecksumCoversExactlyTheRegion(t *testing.T) {
 	for name, tt := range map[string]struct {
 		cf         engine.CF
 		key, value string
-		equal      bool
+		equal      bool // store 3 still has the same checksum as store 1
 	}{
 		"another value":           {engine.Default, "aa", "w", false},
 		"another column family":   {engine.Raw, "aa", "v", false},

@@ -8,9 +8,10 @@ package store
 // StoreCompactBytes/logChecks bytes that are written. So an idle store never adds them up.
 const logChecks = 8
 
-// limitLogs is called after each write with its size. If the logs that this store leads exceed
-// Limits.StoreCompactBytes together, it requests their compaction. It does that for all logs at
-// once, so that they share the sync of the data, which flushes a memory table.
+// limitLogs is called after each write with its size. If the logs of the regions that this store
+// leads exceed Limits.StoreCompactBytes together, it requests their compaction. It does that for
+// all logs at once, so that they share one sync of the data. Such a sync is expensive, because it
+// flushes a memory table of the engine.
 //
 // It skips logs of less than half the average size: they free little, and their regions may
 // hibernate.

@@ -1,4 +1,4 @@
-// The limit for all logs of a store together.
+// Tests of Limits.StoreCompactBytes, the limit for all logs of a store together.
 
 package store_test
 
@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	limitedRegions = 8
-	storeLogKiB    = 64
+	limitedRegions = 8                   // the regions of limitedCluster
+	storeLogKiB    = 64                  // its limit for all logs of a store
+	toleratedKiB   = storeLogKiB * 5 / 4 // the logs may exceed the limit a little before they are compacted
 )
 
 // limitedCluster returns a cluster of hibernating regions whose logs are limited only together.
@@ -29,12 +30,13 @@ func limitedCluster(t *testing.T) (*storetest.Cluster, *storetest.Store) {
 
 // writeKiB writes n values of 1 KiB to a region.
 func writeKiB(leader *storetest.Store, regionID uint64, n int) {
+	key := fmt.Sprintf("%c0", 'a'+regionID-1) // "a0" is in region 1, "b0" in region 2, and so on
 	for range n {
-		leader.MustPut(fmt.Sprintf("%c0", 'a'+regionID-1), strings.Repeat("v", 1<<10))
+		leader.MustPut(key, strings.Repeat("v", 1<<10))
 	}
 }
 
-// logKiB returns the size of the data in the logs of some regions.
+// logKiB returns the size of the data in the logs of the regions whose ids are in [from, to].
 func logKiB(s *storetest.Store, from, to uint64) int {
 	bytes := 0
 	for id := from; id <= to; id++ {
@@ -54,15 +56,20 @@ func TestLogsOfAllRegionsShareOneLimitAndOneSync(t *testing.T) {
 		}
 		c.Tick(3)
 		for _, s := range c.Stores {
-			require.LessOrEqual(t, logKiB(s, 1, limitedRegions), storeLogKiB*5/4, "KiB in the logs of store %d", s.ID)
+			require.LessOrEqual(t, logKiB(s, 1, limitedRegions), toleratedKiB, "KiB in the logs of store %d", s.ID)
 		}
 	}
+
+	// Each time the logs reach the limit, one sync of the data serves all regions. The test allows
+	// a quarter more.
 	const timesFull = rounds * limitedRegions / storeLogKiB
 	for _, s := range c.Stores {
 		assert.LessOrEqual(t, int(s.Core.Stats().DataSyncs), timesFull*5/4, "data syncs of store %d", s.ID)
 	}
 }
 
+// Regions 1 and 2 hibernate with a large and a small log. Then writes to region 3 exceed the
+// store's limit. Region 1 must wake up for a compaction, and region 2 must not.
 func TestStoreLimitWakesOnlyRegionsWithLargeLogs(t *testing.T) {
 	c, leader := limitedCluster(t)
 	writeKiB(leader, 1, 40)
@@ -79,7 +86,8 @@ func TestStoreLimitWakesOnlyRegionsWithLargeLogs(t *testing.T) {
 	assert.Zero(t, leader.Core.Stats().AwakePeers, "both hibernate again")
 }
 
-// Otherwise a store that is down for a minute would need a snapshot of every region.
+// The store's limit must not delete entries that a follower still needs. Otherwise a store that is
+// down for a minute would need a snapshot of every region.
 func TestStoreLimitKeepsEntriesThatFollowerLacks(t *testing.T) {
 	c, leader := limitedCluster(t)
 	late := c.Store(3)
@@ -92,6 +100,6 @@ func TestStoreLimitKeepsEntriesThatFollowerLacks(t *testing.T) {
 	c.Tick(20)
 	assert.Zero(t, leader.Core.Stats().SnapshotsSent)
 	assert.Equal(t, leader.Pairs(), late.Pairs())
-	assert.LessOrEqual(t, logKiB(leader, 1, limitedRegions), storeLogKiB*5/4,
+	assert.LessOrEqual(t, logKiB(leader, 1, limitedRegions), toleratedKiB,
 		"KiB in the logs after store 3 has caught up")
 }

@@ -32,12 +32,12 @@ func putTogether(leader *storetest.Store, n int) {
 	leader.Cluster.MustSucceed(requests...)
 }
 
-// The leader's Handle, Turn and Done, without engines and network. raft/counts_test.go measures
-// raft's share.
+// The test counts the allocations in the leader's Handle, Turn and Done, without engines and
+// network. raft/counts_test.go measures raft's share.
 func TestAllocationsOfPut(t *testing.T) {
 	for _, tt := range []struct {
-		together int
-		most     float64
+		together int     // the puts that share a turn
+		most     float64 // the allowed allocations for each put
 	}{{1, 26}, {16, 6.5}, {100, 5}} {
 		t.Run(fmt.Sprintf("%d in a turn", tt.together), func(t *testing.T) {
 			leader := storetest.New(t, storetest.Options{}).Elect(1)
@@ -55,7 +55,8 @@ func TestAllocationsOfPut(t *testing.T) {
 	}
 }
 
-// The leader's own work for a put when a hundred share a turn, without engines and followers.
+// The benchmark measures the leader's own work for a put when a hundred puts share a turn, without
+// engines and followers.
 func BenchmarkPutTogether(b *testing.B) {
 	leader := storetest.New(b, storetest.Options{}).Elect(1)
 	leader.Call = func(f func()) {
@@ -85,12 +86,13 @@ func TestSyncsAndMessagesOfPut(t *testing.T) {
 		return logSyncs, messages, dataSyncs
 	}
 	syncs, messages, _ := total()
-	for range 10 {
+	const puts, stores, messagesPerPut = 10, 3, 4
+	for range puts {
 		leader.MustPut("k", "v")
 	}
 	syncsAfter, messagesAfter, dataSyncs := total()
-	assert.Equal(t, 10*3, syncsAfter-syncs, "each store syncs its log once for each put")
-	assert.Equal(t, 10*4, messagesAfter-messages, "each follower gets an append and acknowledges it")
+	assert.Equal(t, puts*stores, syncsAfter-syncs, "each store syncs its log once for each put")
+	assert.Equal(t, puts*messagesPerPut, messagesAfter-messages, "each follower gets an append and acknowledges it")
 	assert.Zero(t, dataSyncs)
 }
 
@@ -99,7 +101,7 @@ func TestSyncsAndMessagesOfPut(t *testing.T) {
 func putEverywhere(leader *storetest.Store) {
 	var requests []*storetest.Request
 	for _, r := range leader.Cluster.Regions() {
-		first := cmp.Or(string(r.Range.Start), "a")
+		first := cmp.Or(string(r.Range.Start), "a") // region 1 starts at the empty key, which can't be written
 		requests = append(requests, leader.Put(first, strings.Repeat("v", 40)))
 	}
 	leader.Cluster.MustSucceed(requests...)
@@ -107,6 +109,7 @@ func putEverywhere(leader *storetest.Store) {
 
 func TestCostsOfPutsInManyRegions(t *testing.T) {
 	const regions, rounds = 100, 20
+	const stores, messagesPerPut = 3, 4
 	c := storetest.New(t, storetest.Options{Regions: regions})
 	leader := c.Elect(1)
 	total := func() (syncs, messages int) {
@@ -125,8 +128,8 @@ func TestCostsOfPutsInManyRegions(t *testing.T) {
 		putEverywhere(leader)
 	}
 	syncsAfter, messagesAfter := total()
-	assert.Equal(t, rounds*3, syncsAfter-syncs, "each store syncs its log once for a put in each region")
-	assert.Equal(t, rounds*regions*4, messagesAfter-messages,
+	assert.Equal(t, rounds*stores, syncsAfter-syncs, "each store syncs its log once for a put in each region")
+	assert.Equal(t, rounds*regions*messagesPerPut, messagesAfter-messages,
 		"each follower gets an append for each region and acknowledges it")
 	assert.LessOrEqual(t, float64(count)/(regions*rounds), 9.5, "allocations of the leader for a put")
 }

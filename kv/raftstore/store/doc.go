@@ -17,7 +17,7 @@
 //	   Done(now)
 //
 // Two drivers run it: kv/raftstore with goroutines, files and sockets, and kv/sim/simstore with
-// simulated ones. A driver is this loop and decides nothing:
+// simulated ones. A driver only runs this loop, and leaves all other decisions to the store:
 //
 //	s, err := store.Open(cfg)               // delete all snapshot files except s.SnapshotFiles()
 //	for {
@@ -44,8 +44,9 @@
 //
 // # The life of a peer
 //
-// Each region has one state on a store. state.go has the states, what each leaves on disk, and the
-// rules by which a restart arrives at the same state again.
+// On each store, a region is in exactly one state, such as absent, normal or destroyed. state.go
+// describes the states and what each state leaves on disk. It also has the rules that bring a
+// restarted store back to the same state.
 //
 // # Time
 //
@@ -56,7 +57,7 @@
 //
 // # Splits
 //
-// The life of a split (SplitRegion), with the place of each step:
+// The steps of a split (event SplitRegion), and where each step runs:
 //
 //	leader         Replica.Split: revokes the lease, proposes command.Split
 //	each store     applier.applySplit: the region shrinks; one batch has the records of all regions
@@ -66,11 +67,11 @@
 //	client         EpochNotMatchError names all new regions (nameNeighbours)
 //
 // A store that lags behind refuses messages of the new regions until it has applied the split
-// (SplitPending). So their leaders send it no snapshots.
+// (SplitPending). So the leaders of the new regions send that store no snapshots.
 //
 // # Merges
 //
-// The life of a merge (MergeRegion):
+// The steps of a merge (event MergeRegion), and where each step runs:
 //
 //	source's leader   Replica.Merge: revokes the lease, proposes command.PrepareMerge
 //	each store        applyPrepareMerge: the source no longer serves anything
@@ -84,18 +85,18 @@
 //
 // # Idle regions
 //
-// A region without requests hibernates: its peers get no ticks, so it costs neither time nor
+// A region without requests hibernates: its peers get no ticks, so it costs neither CPU time nor
 // messages. The next request or message wakes a peer. Two stores exchange one heartbeat for all
-// regions that hibernate (hibernate.go). What holds:
+// regions that hibernate (hibernate.go). These rules hold:
 //
 //   - A region hibernates only if all its members respond and have the whole log. A member that
-//     can't be reached keeps it awake.
+//     can't be reached keeps the region awake.
 //   - Raft is safe without ticks: ticks only decide when a peer campaigns or steps down. The lease
 //     is the exception. It ends by the clock, also for a leader that hibernates, and the first read
 //     afterwards asks a quorum.
 //   - A follower treats heartbeats from its leader's store as the leader's own. If they stop, it
 //     campaigns as early as if it had ticked all the time. If the leader's store has restarted, the
-//     follower doesn't wait.
+//     follower wakes up at once.
 //   - A peer that wakes up alone deposes no leader: it asks for pre-votes first, and the others
 //     know that the leader's store is up.
 //   - Log compaction and syncs of the data need no ticks once they have begun. A region with a
@@ -111,6 +112,6 @@
 //
 // # What it leaves to the driver
 //
-// The driver decides how many events it handles before each turn: more events share one sync, but
-// wait for each other.
+// The driver decides how many events it handles before each turn: with more events, more writes
+// share one sync, but each event waits longer for its turn.
 package store

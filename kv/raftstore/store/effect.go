@@ -34,13 +34,13 @@ func is[E Effect](e Effect) bool {
 	return ok
 }
 
-// Publish makes views visible to local readers and reporters. Each replaces the last one of its
-// region. After a view with Removed the region can be forgotten. The store reuses the slice after
-// Done.
+// Publish makes views visible to local readers and reporters. Each view replaces the previous
+// view of its region. After a view with Removed the region can be forgotten. The store reuses the
+// slice after Done.
 type Publish struct{ Views []replica.View }
 
-// Send hands messages to the network without waiting. The network may lose messages; if it notices,
-// it reports Unreachable. The store reuses the slice after Done.
+// Send hands messages to the network without waiting. The network may lose messages. If the driver
+// notices a loss, it reports the event Unreachable. The store reuses the slice after Done.
 type Send struct{ Messages []replica.Message }
 
 // WriteLog writes a batch to the raft log atomically. With Synced it must be durable before the
@@ -62,7 +62,7 @@ type Checksum replica.Checksum
 type Answer struct{ Answers []replica.Answer }
 
 // SyncData syncs everything that earlier effects wrote to the data store, and ends with the event
-// DataSynced. At most one runs at a time.
+// DataSynced, which must carry the same Token. At most one runs at a time.
 type SyncData struct{ Token uint64 }
 
 // Apply applies committed writes in the background: the driver calls ApplyJob.Batches and writes

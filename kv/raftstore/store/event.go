@@ -31,7 +31,7 @@ type RequestContext = replica.RequestContext
 type Write struct {
 	ID uint64
 	RequestContext
-	Term  uint64 // 0, or the only term in which it may be proposed; in others it gets region.StaleCommandError
+	Term  uint64 // if not 0, the write fails with region.StaleCommandError unless the leader has this term
 	Batch *engine.Batch
 }
 
@@ -47,9 +47,10 @@ type Read struct {
 }
 
 // Cancel reports that the client has given up on a request. A pending read is answered with
-// ErrCancelled. A pending write is answered with its result as long as this peer leads in the term
-// of the proposal, and with region.UndeterminedError after that. A merge that has begun gets
-// region.UndeterminedError at once. If the request has been answered already, Cancel has no effect.
+// ErrCancelled. A pending write is answered with its result as long as this peer leads in the
+// term of the proposal, and with region.UndeterminedError after that. A request for a merge that
+// has begun gets region.UndeterminedError at once. If the request has been answered already, Cancel
+// has no effect.
 type Cancel struct {
 	ID       uint64
 	RegionID uint64
@@ -114,8 +115,8 @@ type ChangePeer struct {
 }
 
 // ReplaceVoter asks the leader to promote Learner and demote Voter in one joint change. The answer
-// is nil when the joint configuration is applied here; the region leaves it by itself. Errors come
-// from ChangePeer.
+// is nil when the joint configuration is applied here; the region leaves it by itself. The errors
+// are the same as for ChangePeer.
 type ReplaceVoter struct {
 	ID uint64
 	RequestContext
@@ -157,7 +158,7 @@ type Used struct{ RegionID uint64 }
 // CurrentRegion is the newest state of a region that the scheduler knows. If it proves that this
 // store's peer was removed, the store destroys the peer. The driver reports it for regions whose
 // View is Leaderless, and for each other region now and then: a peer that hibernates doesn't notice
-// the silence.
+// that it has no leader.
 type CurrentRegion struct{ Region region.Region }
 
 // UnknownRegion reports that the scheduler doesn't know a region (see StaleCheck). Holders are the

@@ -1,4 +1,4 @@
-// Follower reads.
+// Tests of follower reads: reads that a follower or a learner serves.
 
 package store_test
 
@@ -36,6 +36,8 @@ func TestFollowerReadWakesRegion(t *testing.T) {
 	c.MustSucceed(c.Store(2).ReplicaRead())
 }
 
+// A read on store 3 stays pending, because the network drops the leader's answers with the read
+// index. Then something happens that makes the read unsafe, and the read must fail.
 func TestPendingFollowerReadFails(t *testing.T) {
 	for name, tt := range map[string]struct {
 		happen func(c *storetest.Cluster, leader *storetest.Store)
@@ -79,11 +81,15 @@ func TestPendingFollowerReadFails(t *testing.T) {
 	}
 }
 
-// The source answers the read, and in the same turn the target takes over the key and writes it.
+// Region 2, which has the key "k", is merged into region 1. On store 3 the source confirms a
+// read of "k" in the same turn in which the target takes over the key and writes it. The read must
+// fail.
 func TestFollowerReadFailsInTurnOfMerge(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2})
 	leader := c.Elect(1)
 	c.Tick(1)
+
+	// Of the messages to store 3, hold the target's messages and the read index, and drop the rest.
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		switch {
 		case m.To.StoreID != 3:
@@ -98,6 +104,8 @@ func TestFollowerReadFailsInTurnOfMerge(t *testing.T) {
 	c.MustSucceed(leader.Merge(2, 1))
 	leader.MustPut("k", "v")
 	c.Tick(1)
+
+	// The first held message has the read index. Deliver it after all the others.
 	readIndex := c.Held[0]
 	c.Held = c.Held[1:]
 	c.DeliverHeld()
@@ -108,6 +116,9 @@ func TestFollowerReadFailsInTurnOfMerge(t *testing.T) {
 	assert.IsType(t, &region.NotFoundError{}, read.Err())
 }
 
+// A follower serves reads, so the leader must have no lease while a follower can be ahead of it.
+// The configuration makes the followers get ahead: the leader sends its commit index at once
+// (EagerCommit), but applies only one entry in each turn (MaxApplyBytes).
 func TestLeaseIsNeverBehindFollowerThatServesReads(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) {
 		cfg.Raft = raft.Config{ReadMode: raft.ReadLease, EagerCommit: true, MaxApplyBytes: 1}
@@ -124,7 +135,8 @@ func TestLeaseIsNeverBehindFollowerThatServesReads(t *testing.T) {
 	}
 	c.After = func(*storetest.Store, store.Effect) {
 		for _, m := range c.SentBy(leader) {
-			require.False(t, m.Raft.Commit > leader.Applied().Index && leader.View().LeaseUntil > 0)
+			followerMayBeAhead := m.Raft.Commit > leader.Applied().Index
+			require.False(t, followerMayBeAhead && leader.View().LeaseUntil > 0)
 		}
 	}
 	putTogether(leader, 3)

@@ -1,7 +1,8 @@
-// The stores of followers (Config.CheckFollowerStores). A leader that hibernates doesn't check its
-// quorum, so its store does: the other stores answer its heartbeats. If one is silent for an
-// election timeout, the leaders with a follower there wake up. Then they do what they would have
-// done all along: report the follower as down, and step down without a majority.
+// How a store checks the stores of its followers (Config.CheckFollowerStores). A leader that
+// hibernates doesn't check its quorum, so its store does that instead. The other stores answer the
+// store's heartbeats. If a store doesn't answer for an election timeout, the leaders with a
+// follower on that store wake up. They then act like any leader that ticks: they report the
+// follower as down, and step down if they have no majority.
 
 package store
 
@@ -22,7 +23,8 @@ func (s *Store) receiveStoreMessage(msg *replica.Message) {
 }
 
 // checkFollowerStores answers heartbeats, and wakes the leaders whose followers are on a silent
-// store. Late ticks count as one, because answers may be waiting in the queue.
+// store. If several ticks have passed since the last call, they count as one tick: this store was
+// slow itself, and the answers may be waiting in its queue.
 func (s *Store) checkFollowerStores(w *replica.Work) {
 	if !s.cfg.CheckFollowerStores {
 		return
@@ -30,23 +32,23 @@ func (s *Store) checkFollowerStores(w *replica.Work) {
 	ticked := s.followersAt != s.nextTick
 	s.followersAt = s.nextTick
 	for i := range s.remotes {
-		n := &s.remotes[i]
-		if n.asks {
-			n.asks = false
+		remote := &s.remotes[i]
+		if remote.asks {
+			remote.asks = false
 			w.Immediate = append(w.Immediate, replica.Message{
 				From:        region.Peer{StoreID: s.cfg.StoreID},
-				To:          region.Peer{StoreID: n.storeID},
+				To:          region.Peer{StoreID: remote.storeID},
 				Incarnation: s.incarnation | 1, // it must not be 0, even if this store never hibernates
 				Raft:        raft.Message{Type: raft.MsgHeartbeatResp},
 			})
 		}
-		if n.followers == 0 {
-			n.unanswered = 0
+		if remote.followers == 0 {
+			remote.unanswered = 0
 		} else if ticked {
-			n.unanswered++
+			remote.unanswered++
 		}
-		if n.unanswered > s.cfg.Raft.ElectionTicks {
-			s.wakeLeaders(n.storeID)
+		if remote.unanswered > s.cfg.Raft.ElectionTicks {
+			s.wakeLeaders(remote.storeID)
 		}
 	}
 }

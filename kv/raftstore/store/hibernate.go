@@ -1,15 +1,17 @@
 // Hibernation of idle regions: only awake peers get ticks. A store sends one heartbeat for all its
-// leaders that hibernate.
+// leaders that hibernate. The heartbeat carries the store's incarnation, a random number that
+// changes with each restart.
 //
 //	store of the leaders  ── heartbeats (StoreHeartbeatTicks) ──►  store of followers
 //	                                                               silent for ElectionTicks, or restarted: its followers
 //	                                                               wake up, and elect leaders as if they had ticked all
 //	                                                               the time
 //
-// A follower assumes that its leader still leads while the leader's store sends heartbeats. That is
-// wrong if the leader has changed, and all messages about it were lost. A member of the region that
-// is awake finds out, because it ticks, and wakes the others. No member wakes a peer that was
-// removed meanwhile, so the driver asks the scheduler now and then (StaleCheck).
+// A follower assumes that its leader still leads while the leader's store sends heartbeats. That
+// assumption is wrong if the leader has changed, and all messages about the change were lost. A
+// member of the region that is awake still ticks. So it notices the change, and wakes the others.
+// No member wakes a peer that was removed meanwhile, so the driver asks the scheduler now and then
+// (StaleCheck).
 
 package store
 
@@ -28,7 +30,7 @@ type remoteStore struct {
 	followers   int    // followers there whose leaders hibernate here; that store gets heartbeats unless this is 0
 	leaders     int    // leaders there whose followers hibernate here
 	incarnation uint64 // the incarnation of that store, from the last append of these leaders
-	silent      int    // ticks since its last sign of life
+	silent      int    // ticks since its last heartbeat, or the last append of one of these leaders
 
 	// Only for followers.go.
 	asks       bool // it has sent a heartbeat, and gets an answer in the next turn
@@ -37,8 +39,8 @@ type remoteStore struct {
 
 // remote returns the remote store with this id, which it adds if necessary.
 func (s *Store) remote(storeID uint64) *remoteStore {
-	i, found := slices.BinarySearchFunc(s.remotes, storeID, func(n remoteStore, id uint64) int {
-		return cmp.Compare(n.storeID, id)
+	i, found := slices.BinarySearchFunc(s.remotes, storeID, func(remote remoteStore, id uint64) int {
+		return cmp.Compare(remote.storeID, id)
 	})
 	if !found {
 		s.remotes = slices.Insert(s.remotes, i, remoteStore{storeID: storeID})
@@ -83,12 +85,12 @@ func (s *Store) countFollowers(p *peer, n int) {
 }
 
 // hibernateFollower makes a follower hibernate after msg, the last append of its leader. That
-// message is also a sign of life of the leader's store, and may show that it has restarted.
+// message also shows that the leader's store is alive, and whether that store has restarted.
 func (s *Store) hibernateFollower(p *peer, msg *replica.Message) {
 	s.heardFrom(msg)
-	n := s.remote(msg.From.StoreID)
-	n.leaders++
-	n.incarnation = msg.Incarnation
+	remote := s.remote(msg.From.StoreID)
+	remote.leaders++
+	remote.incarnation = msg.Incarnation
 	p.leaderStore = msg.From.StoreID
 	s.setAwake(p, false)
 }
@@ -100,19 +102,20 @@ func (s *Store) wake(p *peer) {
 	if p.awake {
 		return
 	}
-	silent := 0
+	silent := 0 // ticks since the last message from the leader's store; 0 if p is the leader
 	if p.leaderStore == s.cfg.StoreID {
 		s.countFollowers(p, -1)
 	} else {
-		n := s.remote(p.leaderStore)
-		n.leaders--
-		silent = n.silent
+		remote := s.remote(p.leaderStore)
+		remote.leaders--
+		silent = remote.silent
 	}
-	p.Wake(s.nextTick-s.cfg.TickInterval, silent)
+	lastTickAt := s.nextTick - s.cfg.TickInterval
+	p.Wake(lastTickAt, silent)
 	s.setAwake(p, true)
 }
 
-// wakeFollowers wakes all peers whose leaders were on a store.
+// wakeFollowers wakes all hibernating peers whose leaders were on the given store.
 func (s *Store) wakeFollowers(storeID uint64) {
 	for _, p := range s.peers {
 		if !p.awake && p.leaderStore == storeID {
@@ -135,11 +138,11 @@ func (s *Store) wakeFollowers(storeID uint64) {
 // Other code stores the known incarnation when an append arrives, so heardFrom doesn't have to
 // update that value.
 func (s *Store) heardFrom(msg *replica.Message) {
-	n := s.remote(msg.From.StoreID)
-	if n.leaders > 0 && n.incarnation != msg.Incarnation {
-		s.wakeFollowers(n.storeID)
+	remote := s.remote(msg.From.StoreID)
+	if remote.leaders > 0 && remote.incarnation != msg.Incarnation {
+		s.wakeFollowers(remote.storeID)
 	}
-	n.silent = 0
+	remote.silent = 0
 }
 
 // tickRemotes sends heartbeats to other stores, and detects stores that have become silent.
@@ -177,17 +180,17 @@ func (s *Store) tickRemotes(w *replica.Work) {
 		s.heartbeatElapsed = 0
 	}
 	for i := range s.remotes {
-		n := &s.remotes[i]
-		if due && n.followers > 0 {
+		remote := &s.remotes[i]
+		if due && remote.followers > 0 {
 			w.Immediate = append(w.Immediate, replica.Message{
-				From: region.Peer{StoreID: s.cfg.StoreID}, To: region.Peer{StoreID: n.storeID},
+				From: region.Peer{StoreID: s.cfg.StoreID}, To: region.Peer{StoreID: remote.storeID},
 				Incarnation: s.incarnation, Raft: raft.Message{Type: raft.MsgHeartbeat},
 			})
 		}
-		if n.leaders > 0 {
-			n.silent++
-			if n.silent >= s.cfg.Raft.ElectionTicks {
-				s.wakeFollowers(n.storeID)
+		if remote.leaders > 0 {
+			remote.silent++
+			if remote.silent >= s.cfg.Raft.ElectionTicks {
+				s.wakeFollowers(remote.storeID)
 			}
 		}
 	}

@@ -18,8 +18,10 @@ import (
 	"tinykv/raft"
 )
 
+// hibernateTicks is the number of idle ticks after which a region hibernates in these tests.
 const hibernateTicks = 15
 
+// hibernates turns hibernation on.
 func hibernates(cfg *store.Config) { cfg.HibernateTicks = hibernateTicks }
 
 // idleCluster returns a cluster whose regions hibernate, led by store 1.
@@ -66,6 +68,8 @@ func TestIdleRegionsCostOneHeartbeatPerStore(t *testing.T) {
 	}
 }
 
+// The leader's store sends a heartbeat every 4 ticks, which makes 25 heartbeats in 100 ticks. The
+// isolation loses one of them. The gap of 8 ticks is shorter than the election timeout of 10.
 func TestRarerStoreHeartbeatsTolerateOneLoss(t *testing.T) {
 	c, leader := idleCluster(t, storetest.Options{
 		Stores: 2,
@@ -150,7 +154,8 @@ func TestRegionsElectLeadersWhenStoreOfLeadersIsGone(t *testing.T) {
 	}
 }
 
-// lossyLinks loses what one store sends to another; 0 is any store.
+// lossyLinks returns a network that loses all messages that one store (from) sends to another store
+// (to). The id 0 stands for any store.
 func lossyLinks(from, to uint64) func(m *replica.Message) storetest.Delivery {
 	return func(m *replica.Message) storetest.Delivery {
 		if (from == 0 || m.From.StoreID == from) && (to == 0 || m.To.StoreID == to) {
@@ -195,21 +200,26 @@ func TestRestartWakesRegions(t *testing.T) {
 func TestHeartbeatOfRestartedStoreWakesItsFollowers(t *testing.T) {
 	c, _ := idleCluster(t, storetest.Options{Regions: 3})
 	follower := c.Store(2)
-	c.Deliver(replica.Message{From: region.Peer{StoreID: 1}, To: region.Peer{StoreID: 2}, Incarnation: 99,
-		Raft: raft.Message{Type: raft.MsgHeartbeat}})
+	c.Deliver(replica.Message{
+		From:        region.Peer{StoreID: 1},
+		To:          region.Peer{StoreID: 2},
+		Incarnation: 99, // differs from the real incarnation of store 1, as after a restart
+		Raft:        raft.Message{Type: raft.MsgHeartbeat},
+	})
 	c.Run()
 	assert.Equal(t, 3, follower.Core.Stats().AwakePeers)
 }
 
-// The last append may be lost, or a follower may still be busy. It asks for votes, and its leader
-// answers with a heartbeat.
+// A follower stays awake if the leader's last append before hibernation is lost, or if the follower
+// is still busy. It then asks for votes, and its leader answers with a heartbeat.
 func TestFollowerThatMissesLastAppendDeposesNoLeader(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: hibernates})
 	leader := c.Elect(1)
 	term := leader.View().Term
 	lost := 0
 	c.Network = func(m *replica.Message) storetest.Delivery {
-		if m.Incarnation != 0 && m.RegionID != 0 && m.To.StoreID == 3 && lost < 2 {
+		isLastAppend := m.Incarnation != 0 && m.RegionID != 0
+		if isLastAppend && m.To.StoreID == 3 && lost < 2 {
 			lost++
 			return storetest.Drop
 		}
@@ -226,7 +236,7 @@ func TestFollowerThatMissesLastAppendDeposesNoLeader(t *testing.T) {
 func TestNewLeaderHeartbeatsBeforeItHibernates(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: hibernates})
 	c.Network = storetest.DropAll
-	c.Tick(2 * hibernateTicks)
+	c.Tick(2 * hibernateTicks) // the peers are idle for long enough to hibernate, but elect no leader
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.From.StoreID == 3 && m.Raft.Type == raft.MsgAppResp {
 			return storetest.Hold
@@ -240,12 +250,12 @@ func TestNewLeaderHeartbeatsBeforeItHibernates(t *testing.T) {
 	assert.Equal(t, 1, leader.Core.Stats().AwakePeers)
 }
 
-// A learner that has restarted can't ask for votes. Its last entries may not be committed, as far
-// as it knows.
+// A learner that has restarted may not know that its last entries are committed, so it needs its
+// leader. It can't wake the region by asking for votes, and must wake it in another way.
 func TestRestartedLearnerWakesItsRegion(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: hibernates})
 	leader, learner := c.Elect(1), c.Store(3)
-	c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 3)))
+	c.MustSucceed(leader.ChangePeer(raft.ConfChangeAddLearner, storetest.Peer(1, 3))) // demotes the voter
 	leader.MustPut("k", "v")
 	c.Tick(2 * hibernateTicks)
 	require.Zero(t, leader.Core.Stats().AwakePeers)
@@ -266,8 +276,8 @@ func TestRegionWithUnreachableMemberStaysAwake(t *testing.T) {
 	assert.Zero(t, leader.Core.Stats().AwakePeers)
 }
 
-// The removed peer hibernates and hears nothing: the driver asks the scheduler for such regions now
-// and then.
+// The removed peer hibernates, and gets no message about its removal. It is destroyed when the
+// driver reports the scheduler's state of the region, as the driver does now and then.
 func TestHibernatingPeerIsRemoved(t *testing.T) {
 	c, leader := idleCluster(t, storetest.Options{})
 	gone := c.Store(3)
@@ -307,7 +317,8 @@ func TestHibernatingRegionTruncatesLog(t *testing.T) {
 	assert.Greater(t, leader.LogState().Truncated.Index, before)
 }
 
-// Follower 3 has delayed the compaction for as long as the region was idle.
+// The isolated follower on store 3 delays the compaction until the region has been idle for long
+// enough to hibernate. When the follower is back, the leader must compact its log first.
 func TestLongLogIsCompactedBeforeRegionHibernates(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) {
 		hibernates(cfg)

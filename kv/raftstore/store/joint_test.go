@@ -37,6 +37,7 @@ func TestLearnerIsPendingUntilItHasInstalledTheSnapshotAndCaughtUp(t *testing.T)
 	require.True(t, c.Store(4).View().Installing)
 	assert.Equal(t, learner, leader.View().Pending, "during the installation")
 
+	// The installation ends, but the learner gets no further entries.
 	storetest.Jobs[store.Install](c.Store(4))[0].Finish()
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.To.StoreID == 4 && len(m.Raft.Entries) > 0 {
@@ -65,6 +66,7 @@ func roles(v replica.View) (all [4]replica.Role) {
 	return all
 }
 
+// The roles on stores 1 to 4 while the vote moves from store 3 to store 4, and afterwards.
 var (
 	duringMove = [4]replica.Role{replica.Voter, replica.Voter, replica.DemotingVoter, replica.IncomingVoter}
 	afterMove  = [4]replica.Role{replica.Voter, replica.Voter, replica.Learner, replica.Voter}
@@ -80,6 +82,7 @@ func enterJoint(c *storetest.Cluster, isolated ...*storetest.Store) {
 		}
 	}
 	c.MustSucceed(c.Store(1).ReplaceVoter(3, 4))
+	// The hook has removed itself if it has seen a joint configuration.
 	require.Nil(c.T, c.After, "the configuration was joint")
 }
 
@@ -90,6 +93,8 @@ func TestMoveSurvivesLossOfOldAndNewVoter(t *testing.T) {
 	assert.Equal(t, afterMove, roles(leader.View()))
 }
 
+// The old voters are on stores 1, 2 and 3, and the new voters on stores 1, 2 and 4. Without store
+// 2, the loss of store 3 breaks the old majority, and the loss of store 4 breaks the new one.
 func TestJointConfigurationNeedsBothMajorities(t *testing.T) {
 	for _, lost := range []uint64{3, 4} {
 		c, leader := withLearner(t)
@@ -101,13 +106,14 @@ func TestJointConfigurationNeedsBothMajorities(t *testing.T) {
 	}
 }
 
+// A region splits while its configuration is joint. Both regions must leave that configuration.
 func TestRegionsOfSplitLeaveJointConfiguration(t *testing.T) {
 	c, leader := withLearner(t)
 	c.After = func(s *storetest.Store, _ store.Effect) {
 		if s.View().Joint != nil {
 			c.After = nil
 			s.Split(1, "g")
-			s.HandleInbox() // before raft appends the entry that leaves
+			s.HandleInbox() // before raft appends the entry that leaves the joint configuration
 		}
 	}
 	c.MustSucceed(leader.ReplaceVoter(3, 4))
@@ -121,9 +127,12 @@ func TestDemotedLeaderTransfersLeadership(t *testing.T) {
 	c, leader := withLearner(t)
 	c.MustSucceed(leader.ReplaceVoter(1, 4))
 	c.Tick(2)
+	// There is a leader (not 0), and it is not on store 1.
 	assert.NotContains(t, []uint64{0, 1}, c.Store(4).View().Leader.StoreID)
 }
 
+// The leader crashes before each effect of a joint change in turn. Afterwards no store is in a
+// joint configuration, and all stores agree on the roles.
 func TestCrashDuringJointChange(t *testing.T) {
 	create := func() (*storetest.Cluster, *storetest.Store) { return withLearner(t) }
 	run := func(c *storetest.Cluster, s *storetest.Store) {
@@ -143,6 +152,8 @@ func TestCrashDuringJointChange(t *testing.T) {
 
 func TestJointChangeNeedsLearnerAndVoter(t *testing.T) {
 	c, leader := withLearner(t)
+	// Each pair is the store of the supposed voter and the store of the supposed learner. Stores 2
+	// and 3 have voters, store 4 has the learner, and store 5 has no peer.
 	for _, stores := range [][2]uint64{{3, 2}, {3, 5}, {4, 4}, {5, 4}} {
 		r := leader.ReplaceVoter(stores[0], stores[1])
 		c.Run()
@@ -153,7 +164,7 @@ func TestJointChangeNeedsLearnerAndVoter(t *testing.T) {
 func TestChangeThatLeavesNoLiveQuorumIsRefused(t *testing.T) {
 	c, leader := withLearner(t)
 	c.Isolate(c.Store(3), c.Store(4))
-	c.Tick(11)
+	c.Tick(11) // more than an election timeout, so the leader counts stores 3 and 4 as silent
 	last := leader.LogState().Last
 	requests := []*storetest.Request{
 		leader.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 2)),
@@ -167,9 +178,13 @@ func TestChangeThatLeavesNoLiveQuorumIsRefused(t *testing.T) {
 		assert.ErrorIs(t, r.Err(), store.ErrNoQuorum, r.Name)
 	}
 	assert.Equal(t, last, leader.LogState().Last)
+
+	// The removal of a silent voter leaves a majority, and succeeds.
 	change(leader, raft.ConfChangeRemoveNode, storetest.Peer(1, 3))
 }
 
+// The id of a removed peer can't be added again, on any store. That holds also for a later leader,
+// which has seen the removal only as a follower.
 func TestIDOfRemovedPeerIsRefused(t *testing.T) {
 	c, first := withLearner(t)
 	removed := storetest.Peer(1, 4)
@@ -192,8 +207,8 @@ func TestIDOfRemovedPeerIsRefused(t *testing.T) {
 	assert.Equal(t, last, leader.LogState().Last)
 }
 
-// The learner acknowledges nothing during the installation. If the leader forgot it, a busy region
-// would send snapshots for ever.
+// The learner acknowledges nothing during the installation. The leader must still keep the entries
+// that follow the snapshot. Otherwise a busy region would send snapshots for ever.
 func TestLogIsKeptForALearnerThatInstallsASnapshot(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Spares: 1, Config: tinyLogs})
 	leader, learner := c.Elect(1), c.Store(4)

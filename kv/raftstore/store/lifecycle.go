@@ -1,9 +1,9 @@
 // The life of a peer on this store: a message from another store creates it, and it is destroyed
 // after its removal from the region. state.go has the states.
 //
-// The log goes last. Until the tombstone is durable in the data store, a crash may restore the
-// peer, and it needs its log then. Splits create peers, too (split.go), and merges end them
-// (merge.go).
+// The store deletes the log of a destroyed peer last. Until the tombstone is durable in the data
+// store, a crash may restore the peer, and it needs its log then. Splits create peers, too
+// (split.go), and merges end them (merge.go).
 
 package store
 
@@ -76,6 +76,8 @@ func (s *Store) checkAddress(msg *replica.Message) error {
 // peer its data.
 const maxEpochJump = 1 << 32
 
+// epochTooFarAhead reports whether a number of remote exceeds the same number of local by more than
+// maxEpochJump. A peer without data has the zero epoch, and accepts any epoch.
 func epochTooFarAhead(remote, local region.Epoch) bool {
 	return local != (region.Epoch{}) &&
 		(remote.ConfVer > local.ConfVer+maxEpochJump || remote.Version > local.Version+maxEpochJump)
@@ -83,7 +85,7 @@ func epochTooFarAhead(remote, local region.Epoch) bool {
 
 // isStalePeer reports whether a message proves that a peer of this store was replaced. Peer ids are
 // never reused, and a region has at most one peer on a store. So a message for a higher id proves
-// it, unless the message is older than the peer's own state.
+// the replacement, unless the message is older than the peer's own state.
 func (s *Store) isStalePeer(p *peer, msg *replica.Message) bool {
 	if msg.To.ID <= p.Peer().ID || !isInitialMessage(msg) {
 		return false
@@ -113,8 +115,9 @@ func (s *Store) createPeer(msg *replica.Message) (*peer, error) {
 	return s.add(r), nil
 }
 
-// checkRoom refuses a message whose peer doesn't fit on this store now: a limit is reached
-// (TooMany), or a split will create the peer or must free its keys (SplitPending).
+// checkRoom refuses a message whose peer doesn't fit on this store now. The reason is TooMany if a
+// limit is reached. The reason is SplitPending if a split will create the peer, or must first take
+// the peer's keys from another region.
 func (s *Store) checkRoom(msg *replica.Message) error {
 	switch {
 	case len(s.peers) >= s.shared.Limits.MaxPeers:
@@ -143,15 +146,15 @@ func isInitialMessage(msg *replica.Message) bool {
 	return false
 }
 
-// endPeer ends a peer if its time has come, and reports whether it did.
+// endPeer destroys or drops a peer in the two cases below, and reports whether it did.
 //
-// A removed peer is destroyed, unless replay may need its log (P2), or a task of asynchronous apply
-// writes its data.
+// A removed peer is destroyed, unless replay may need its log (rule P2 in state.go), or a task of
+// asynchronous apply writes its data.
 //
 // A peer without data is dropped if it has long had no leader and the scheduler doesn't know its
-// region: the region may be gone, and then nothing would ever prove a removal. It leaves no
-// tombstone, because the region may also be too new for the scheduler. As after a restart, its vote
-// stays in the log, and the next message creates it again.
+// region: the region may be gone, and then nothing would ever prove a removal. The dropped peer
+// leaves no tombstone, because the region may also be too new for the scheduler. As after a
+// restart, its vote stays in the log, and the next message creates it again.
 func (s *Store) endPeer(p *peer, w *replica.Work) bool {
 	switch {
 	case p.ReadyToDestroy() && s.count(waiting) == 0 && !p.Applying():
@@ -213,12 +216,15 @@ func (s *Store) currentRegion(current *region.Region) {
 	}
 }
 
-// unknownRegion handles the scheduler's word that other regions hold the keys of a peer's region.
-// If that region was merged away (ReplacedBy), the peer is destroyed in the next turn, unless a
-// holder has a peer here. The holder's peer gets the keys by the merge, or by a snapshot
-// (offerSnapshot).
+// unknownRegion handles the scheduler's report that it doesn't know a peer's region, and that other
+// regions (the holders) have the region's keys. If the region was merged into another one
+// (ReplacedBy), the peer is destroyed in the next turn. There are two exceptions:
+//   - A holder has a peer on this store. That peer gets the keys by applying the merge, or by a
+//     snapshot (offerSnapshot).
+//   - The peer is a spare copy that is still needed (NeededAsSpare).
 //
-// The target of the merge may be another peer here, and lag. It asks for a snapshot (resumeMerge).
+// The target of the merge need not be a holder. If this store has a peer of the target that has not
+// applied the merge yet, that peer finds its source gone, and asks for a snapshot (resumeMerge).
 func (s *Store) unknownRegion(e *UnknownRegion) {
 	p := s.peer(e.RegionID)
 	if p == nil {
@@ -232,7 +238,8 @@ func (s *Store) unknownRegion(e *UnknownRegion) {
 	}
 }
 
-// removeReplaced destroys the replaced peers whose keys a newer region needs on this store.
+// removeReplaced destroys the peers that are marked as replaced (unknownRegion) and that hold
+// keys of the region newer. Spare copies of these keys stay until a snapshot of newer is accepted.
 func (s *Store) removeReplaced(newer *region.Region) {
 	for _, p := range s.peers {
 		if !p.replaced || p.IsSpareOf(newer) {

@@ -25,12 +25,21 @@ const (
 	removeNode = raft.ConfChangeRemoveNode
 )
 
+// Times for tests. An election timeout is 10 ticks.
+const (
+	// destroyTicks is enough for a removed peer to be destroyed, which takes 4 election timeouts.
+	destroyTicks = 60
+	// leaderlessTicks is enough for a peer to become Leaderless, which takes 10 election timeouts.
+	leaderlessTicks = 120
+)
+
 // change changes the membership of region 1.
 func change(leader *storetest.Store, kind raft.ConfChangeType, peer region.Peer) {
 	leader.Cluster.T.Helper()
 	leader.Cluster.MustSucceed(leader.ChangePeer(kind, peer))
 }
 
+// logs returns the ids of the regions that have a log on the store.
 func logs(s *storetest.Store) []uint64 {
 	ids, err := s.Log.Regions()
 	s.Cluster.Must("listing the regions of the log", err)
@@ -104,7 +113,7 @@ func TestRemovedLeaderLeavesLeaderBehind(t *testing.T) {
 	c.MustSucceed(old.TransferLeader(next))
 	c.Tick(2)
 	change(next, removeNode, storetest.Peer(1, 1))
-	c.Tick(60)
+	c.Tick(destroyTicks)
 	next.MustPut("k", "v")
 	assert.True(t, old.View().Removed)
 }
@@ -112,9 +121,9 @@ func TestRemovedLeaderLeavesLeaderBehind(t *testing.T) {
 // Destroying a peer deletes only the data and the log of its own region.
 func TestDestroyedPeerLeavesOtherRegionsAlone(t *testing.T) {
 	for _, tt := range []struct {
-		remove []uint64
-		data   string
-		logs   []uint64
+		remove []uint64 // the regions that remove their peer on store 3
+		data   string   // the pairs that store 3 has afterwards
+		logs   []uint64 // the regions whose logs store 3 has afterwards
 	}{
 		{[]uint64{2}, "default: a=1", []uint64{1}},
 		{[]uint64{1}, "default: b=1", []uint64{2}},
@@ -127,7 +136,7 @@ func TestDestroyedPeerLeavesOtherRegionsAlone(t *testing.T) {
 		for _, id := range tt.remove {
 			c.MustSucceed(leader.ChangePeer(removeNode, storetest.Peer(id, 3), id))
 		}
-		c.Tick(60)
+		c.Tick(destroyTicks)
 		for _, id := range tt.remove {
 			assert.True(t, s.View(id).Removed, "region %d", id)
 		}
@@ -140,11 +149,11 @@ func TestRemovedPeerIsNotCreatedAgain(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
 	change(leader, removeNode, storetest.Peer(1, 3))
-	c.Tick(60)
+	c.Tick(destroyTicks)
 	require.True(t, s.View().Removed)
-	for range 2 {
-		assert.Equal(t, replica.StalePeer,
-			refused(t, s, storetest.Message(1, 3, raft.Message{Type: raft.MsgHeartbeat, Term: 6})))
+	for range 2 { // before and after a restart
+		heartbeat := storetest.Message(1, 3, raft.Message{Type: raft.MsgHeartbeat, Term: 6})
+		assert.Equal(t, replica.StalePeer, refused(t, s, heartbeat))
 		assert.Zero(t, s.Core.Stats().Peers)
 		s.Restart(storetest.LoseUnsynced)
 	}
@@ -186,6 +195,8 @@ func TestNewPeerReplacesStalePeer(t *testing.T) {
 	assert.Equal(t, leader.Pairs(), s.Pairs())
 }
 
+// Each message is addressed to peer 1000 on store 3, which would be a successor of the present
+// peer. None of these messages proves that the present peer was removed, so its data must stay.
 func TestOnlyCredibleMessagesReplacePeer(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
@@ -212,6 +223,8 @@ func TestOnlyCredibleMessagesReplacePeer(t *testing.T) {
 	assert.Equal(t, "v", s.Get("k"))
 }
 
+// A response creates no peer of an unknown region. A heartbeat does, up to the limit of three peers
+// without data: regions 50, 51 and 52 get a peer.
 func TestUnknownRegions(t *testing.T) {
 	c := storetest.New(t, storetest.Options{
 		Spares: 1,
@@ -225,7 +238,7 @@ func TestUnknownRegions(t *testing.T) {
 	}
 	assert.Equal(t, replica.UnknownRegion, refused(t, s, message(50, raft.MsgAppResp)))
 	for id := uint64(50); id < 60; id++ {
-		want := replica.NumReasons
+		want := replica.NumReasons // not refused
 		if id >= 53 {
 			want = replica.TooMany
 		}
@@ -253,7 +266,7 @@ func TestVoteOfUninitializedPeerSurvivesCrash(t *testing.T) {
 // The store crashes before each of its writes in turn. Afterwards the peer still knows of its
 // removal, so it ends without data and log.
 func TestCrashWhileDestroyingPeer(t *testing.T) {
-	for write := range 6 {
+	for writesLeft := range 6 { // the writes that succeed before the crash
 		c := storetest.New(t, storetest.Options{})
 		leader, s := c.Elect(1), c.Store(3)
 		putMany(leader, 5)
@@ -265,17 +278,17 @@ func TestCrashWhileDestroyingPeer(t *testing.T) {
 			if o != s || !writes {
 				return
 			}
-			if write == 0 {
+			if writesLeft == 0 {
 				s.Crash(storetest.LoseUnsynced)
 			}
-			write--
+			writesLeft--
 		}
-		c.Tick(60)
+		c.Tick(destroyTicks)
 		c.Before = nil
 		if !s.Running() {
 			s.Start()
 		}
-		c.Tick(60)
+		c.Tick(destroyTicks)
 		assert.Zero(t, s.Core.Stats().Peers)
 		assert.Empty(t, s.Pairs())
 		assert.Empty(t, logs(s))
@@ -291,7 +304,10 @@ func TestLogOfDestroyedPeerWaitsForDataSync(t *testing.T) {
 	putMany(leader, 40)
 	c.Tick(3)
 	change(leader, removeNode, storetest.Peer(1, 3))
-	c.Tick(60)
+	c.Tick(destroyTicks)
+
+	// The first sync is for a log compaction, and started before the removal. The log must stay
+	// until the second sync has ended.
 	for range 2 {
 		require.Len(t, s.Jobs, 1)
 		require.Len(t, logs(s), 1)
@@ -304,8 +320,9 @@ func TestLogOfDestroyedPeerWaitsForDataSync(t *testing.T) {
 // A crash may restore the install record of a snapshot after its peer was destroyed. The snapshot
 // is installed only if it is for a newer peer.
 func TestSnapshotOfDestroyedPeerIsNotInstalled(t *testing.T) {
-	// The receiver's id is higher than the destroyed peer's by later. So later is also the number
-	// of peers, jobs and logs that the store must have after the restart.
+	// If later is 0, the snapshot is for the destroyed peer, and nothing may remain after the
+	// restart. If later is 1, the snapshot is for the next peer id, and the store must have one
+	// peer, one job and one log.
 	for _, later := range []int{0, 1} {
 		c := storetest.New(t, storetest.Options{Spares: 1})
 		s := c.Store(4)
@@ -322,6 +339,9 @@ func TestSnapshotOfDestroyedPeerIsNotInstalled(t *testing.T) {
 			Position:  raftlog.Position{Index: 9, Term: 6},
 			Term:      6,
 		}
+
+		// Write the state after the crash: an install record in the log, and a tombstone in the
+		// data.
 		encoded, err := snapshot.EncodeHeader(header)
 		require.NoError(t, err)
 		var log raftlog.Batch
@@ -341,7 +361,8 @@ func TestSnapshotOfDestroyedPeerIsNotInstalled(t *testing.T) {
 	}
 }
 
-// A removed peer that missed its removal notices that it has no leader. The scheduler knows why.
+// A removed peer that missed its removal notices that it has no leader. It is destroyed when the
+// scheduler's state of the region proves the removal. The cases are the ways to miss a removal.
 func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 	for name, miss := range map[string]func(leader, s *storetest.Store){
 		"it was isolated": func(leader, s *storetest.Store) {
@@ -380,11 +401,11 @@ func TestSilentPeerLearnsOfItsRemoval(t *testing.T) {
 			c := storetest.New(t, storetest.Options{Spares: 1})
 			leader, s := c.Elect(1), c.Store(4)
 			putMany(leader, 5)
-			before := leader.View().Region
+			before := leader.View().Region // from before the peer was added, so it proves nothing
 			miss(leader, s)
 			c.Tick(2)
 			c.Heal()
-			c.Tick(120)
+			c.Tick(leaderlessTicks)
 			require.True(t, s.View().Leaderless)
 			s.Deliver(store.CurrentRegion{Region: before})
 			c.Run()
@@ -411,7 +432,7 @@ func TestRemovedLeaderLearnsOfItsRemoval(t *testing.T) {
 	change(next, removeNode, storetest.Peer(1, 1))
 	c.Heal()
 	old.Cancel(put)
-	c.Tick(120)
+	c.Tick(leaderlessTicks)
 	c.MustWait(put, "the old leader hears from no member")
 	old.Deliver(store.CurrentRegion{Region: next.View().Region})
 	c.Tick(1)
@@ -419,13 +440,15 @@ func TestRemovedLeaderLearnsOfItsRemoval(t *testing.T) {
 	assert.Empty(t, old.Pairs())
 }
 
+// Store 3 has long had no leader, and the region's members have changed meanwhile. But its peer is
+// still a member, so the scheduler's state of the region must not destroy it.
 func TestSilentMemberStays(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader, s := c.Elect(1), c.Store(3)
 	putMany(leader, 5)
 	c.Isolate(s)
 	change(leader, removeNode, storetest.Peer(1, 2))
-	c.Tick(120)
+	c.Tick(leaderlessTicks)
 	require.True(t, s.View().Leaderless)
 	s.Deliver(store.CurrentRegion{Region: leader.View().Region})
 	c.Heal()

@@ -1,4 +1,4 @@
-// A majority is enough, also during and after changes of the members.
+// Tests that a majority of the voters can elect a leader, also during and after membership changes.
 
 package store_test
 
@@ -14,6 +14,9 @@ import (
 	"tinykv/raft"
 )
 
+// A region shrinks from four voters to three, and much later all stores lose power. Two of the
+// three voters come back. They can elect a leader only if they still know that the change is
+// committed, because they would be no majority of the old four voters.
 func TestCommitOfAMembershipChangeSurvivesAPowerFailure(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 4})
 	s1 := c.Elect(1)
@@ -41,7 +44,10 @@ func TestRegionElectsALeaderIfANewVoterDoesNotKnowOfItsPromotion(t *testing.T) {
 			learner := storetest.Peer(1, 4)
 			c.MustSucceed(s1.ChangePeer(raft.ConfChangeAddLearner, learner))
 			c.Tick(30)
-			at := s1.Applied().Index + 1
+			at := s1.Applied().Index + 1 // the index of the change
+
+			// Store 2 gets nothing. Store 3 gets the change and its commit, but no later entry.
+			// Store 4 gets the later entries, but never learns that the change is committed.
 			c.Network = func(m *replica.Message) storetest.Delivery {
 				entries := m.Raft.Entries
 				hasLaterEntries := len(entries) > 0 && entries[len(entries)-1].Index > at
@@ -57,7 +63,7 @@ func TestRegionElectsALeaderIfANewVoterDoesNotKnowOfItsPromotion(t *testing.T) {
 			} else {
 				s1.ChangePeer(raft.ConfChangeAddNode, learner)
 			}
-			s1.Turn()
+			s1.Turn() // sends the change alone, before the put is proposed
 			s1.FinishTurn()
 			s1.Put("a", "1")
 			c.Run()
@@ -73,10 +79,14 @@ func TestRegionElectsALeaderIfANewVoterDoesNotKnowOfItsPromotion(t *testing.T) {
 }
 
 // The removed peer destroys itself soon after it has heard of the commit, and can never vote again.
+// So the leader must not send that commit index before it is durable. Otherwise the leader could
+// restart with the old members, and wait for the removed peer's vote for ever.
 func TestRemovedPeerHearsOfTheCommitOnlyWhenThatIsDurable(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 2})
 	s1 := c.Elect(1)
-	at := s1.Applied().Index + 1
+	at := s1.Applied().Index + 1 // the index of the removal
+
+	// The leader crashes when its log has the removal, just before the next write to the log.
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if _, writes := e.(store.WriteLog); writes && s == s1 && s.LogState(1).Last.Index == at {
 			s.Crash(storetest.LoseUnsynced)

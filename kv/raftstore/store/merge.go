@@ -66,9 +66,10 @@ func (s *Store) advanceMerges() {
 	}
 }
 
-// advanceMergeIfSafe calls advanceMerge, unless a rollback could be wrong. That is the case if the
-// target may have forgotten the merge, and a peer of the source is silent: if the merge was
-// committed, some store has ended its peer.
+// advanceMergeIfSafe calls advanceMerge, unless a rollback could be wrong. A rollback could be
+// wrong if the target may have dropped the source from its list Merged (MayBeForgottenBy). Then the
+// source needs other evidence. If the merge was committed, some store has ended its peer of the
+// source, and that peer no longer responds. So the source goes on only if all its peers respond.
 func (s *Store) advanceMergeIfSafe(p *peer) error {
 	target, err := s.lastRegion(p.Merging().Target)
 	if err != nil {
@@ -132,15 +133,16 @@ func (s *Store) advanceMerge(p *peer) error {
 	return nil
 }
 
-// resumeMerge queues the source for which the target p waits, and then p. If the source has nothing
-// to do yet, a later tick tries again.
+// resumeMerge continues a merge whose target p waits for the source's peer to apply its log. It
+// queues the source for a turn, and then p. If the source has nothing to do yet, a later tick tries
+// again.
 //
-// If this store no longer has a source that can get ready, p can never apply the merge, and asks
-// for a snapshot.
+// If this store no longer has the source's peer, or that peer can't apply its log, p can never
+// apply the merge, and asks for a snapshot.
 func (s *Store) resumeMerge(p *peer) {
 	id := p.AwaitedSource()
 	if id == 0 {
-		p.RequestSnapshot(false)
+		p.RequestSnapshot(false) // p waits for no source, so it needs no snapshot
 		return
 	}
 	source := s.slot(id)
@@ -154,8 +156,8 @@ func (s *Store) resumeMerge(p *peer) {
 	}
 }
 
-// lastRegion returns a region as this store knew it last: by its peer, or by the tombstone of its
-// peer. It is the zero Region if the store never had one.
+// lastRegion returns a region as this store knew it last: from its running peer, or from the
+// tombstone of its peer. It is the zero Region if the store never had a peer of the region.
 func (s *Store) lastRegion(id uint64) (region.Region, error) {
 	if p := s.peer(id); p != nil {
 		return p.Region(), nil
@@ -174,7 +176,7 @@ func (s *Store) lastRegion(id uint64) (region.Region, error) {
 func (s *Store) removeMerged(p *peer, w *replica.Work) {
 	version := p.Region().Epoch.Version
 	if version == p.mergedSeen {
-		return
+		return // a merge raises the Version, so there was no merge since the last check
 	}
 	p.mergedSeen = version
 	replaced := p.Region().Merged
@@ -192,7 +194,7 @@ func (s *Store) removeMerged(p *peer, w *replica.Work) {
 			s.setState(sl, destroyed)
 		case sl.peer.Overlaps(p.Region().Range): // p has accepted a snapshot, and its installation needs the keys now
 			s.destroyPeer(sl.peer, w)
-		case !sl.peer.Removed(): // it may be busy, so it ends like any removed peer
+		case !sl.peer.Removed(): // its keys are not needed now, so it ends like any removed peer
 			s.removeStale(sl.peer)
 		}
 	}
@@ -211,7 +213,8 @@ func (s *Store) replacedBySnapshot(r region.Region) []uint64 {
 }
 
 // checkMerged returns a RefusedError if a snapshot can't replace the regions that were merged into
-// its region, because one of them has a snapshot of its own.
+// its region, because the peer of such a region has received a snapshot itself, or is installing
+// one.
 func (s *Store) checkMerged(header *snapshot.Header) error {
 	for _, id := range header.Region.Merged {
 		if source := s.peer(id); source != nil && source.HasSnapshot() {

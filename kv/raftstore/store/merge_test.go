@@ -26,7 +26,8 @@ func newMergeCluster(t *testing.T, options storetest.Options) (*storetest.Cluste
 	return c, leader
 }
 
-// dropTarget loses the messages of region 2, so that it can't commit anything.
+// dropTarget is a network that loses the messages of region 2, the target of most merges here. So
+// that region can't commit anything.
 func dropTarget(m *replica.Message) storetest.Delivery {
 	if m.RegionID == 2 {
 		return storetest.Drop
@@ -34,8 +35,10 @@ func dropTarget(m *replica.Message) storetest.Delivery {
 	return storetest.Deliver
 }
 
-// Only the source's peer on the store of the target's leader can get the merge committed, and no
-// snapshot can tell it so.
+// Region 1 is merged into region 2, which store 3 leads. Only the source's peer on store 3 can make
+// that leader propose CommitMerge, and this peer misses PrepareMerge at first. A snapshot can't
+// carry the merge state. So the source's leader must keep PrepareMerge in its log, although the log
+// is too long.
 func TestFrozenRegionKeepsItsLog(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{Config: func(cfg *store.Config) {
 		cfg.Limits.CompactEntries = 2
@@ -60,6 +63,8 @@ func TestFrozenRegionKeepsItsLog(t *testing.T) {
 	assert.True(t, merge.OK(), "%v", merge)
 }
 
+// Regions 1 and 3 both try to merge into region 2. The first merge changes the target's epoch, so
+// the second merge is rolled back.
 func TestMergeOnSingleStoreIsRolledBack(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{Stores: 1, Regions: 3})
 	first, second := leader.Merge(1, 2), leader.Merge(3, 2)
@@ -76,7 +81,7 @@ func TestMergeIntoUnknownRegionIsRefused(t *testing.T) {
 	assert.ErrorIs(t, merge.Err(), store.ErrBadMerge)
 }
 
-// The target would be gone before it could take over another region.
+// Region 2 is being merged into region 3, so it would be gone before it could take over region 1.
 func TestMergeIntoRegionThatIsBeingMergedIsRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	leader := c.Elect(1)
@@ -98,7 +103,8 @@ func TestMergeIntoRegionThatIsBeingMergedIsRefused(t *testing.T) {
 	assert.Equal(t, map[uint64]string{1: `["", "b")`, 3: `["b", end)`}, ranges(leader))
 }
 
-// The target may take a long time to commit the merge.
+// The target may take a long time to commit the merge, so a cancelled request doesn't wait for the
+// outcome.
 func TestCancelledMergeIsAnsweredAtOnce(t *testing.T) {
 	c, leader := newMergeCluster(t, storetest.Options{})
 	c.Network = dropTarget
@@ -142,8 +148,8 @@ func TestSourceStaysUntilTargetHasAppliedMerge(t *testing.T) {
 	late := c.Store(3)
 	c.Isolate(late)
 	c.MustSucceed(leader.Merge(2, 1))
-	c.MustSucceed(leader.Split(1, "b"))
-	c.Tick(120)
+	c.MustSucceed(leader.Split(1, "b")) // creates region 4, with the keys of region 2
+	c.Tick(leaderlessTicks)
 	require.True(t, late.View(2).Leaderless)
 	late.Deliver(store.UnknownRegion{RegionID: 2, Holders: []region.Region{leader.View(4).Region}})
 	c.Heal()
@@ -158,17 +164,18 @@ func TestSourceStaysAfterItsKeysHaveLeftTheStore(t *testing.T) {
 	late := c.Store(3)
 	c.Isolate(late)
 	c.MustSucceed(leader.Merge(2, 1))
-	c.MustSucceed(leader.Split(1, "b"))
-	c.Tick(120)
+	c.MustSucceed(leader.Split(1, "b")) // creates region 4, with the keys of region 2
+	c.Tick(leaderlessTicks)
 	holder := leader.View(4).Region
-	holder.Peers = holder.Peers[:2]
+	holder.Peers = holder.Peers[:2] // as if region 4 had left store 3
 	late.Deliver(store.UnknownRegion{RegionID: 2, Holders: []region.Region{holder}})
 	c.Heal()
 	c.Tick(20)
 	assert.Equal(t, `["", "b")`, ranges(late)[1])
 }
 
-// A crash between any two effects while a snapshot of the target replaces the source.
+// Store 3 has missed a merge, and gets a snapshot of the target, which replaces the source. The
+// store crashes before each of its effects in turn.
 func TestCrashWhileSnapshotReplacesMerge(t *testing.T) {
 	create := func() (*storetest.Cluster, *storetest.Store) {
 		c, leader := newMergeCluster(t, storetest.Options{Config: shortLogs})

@@ -18,15 +18,21 @@ import (
 	"tinykv/raft"
 )
 
+// Each message goes from store 2 to the leader on store 1. Term 90 is higher than the leader's
+// term, so raft would depose the leader if it accepted such a message.
 func TestWrongMessagesAreRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	leader := c.Elect(1)
 	term := leader.View().Term
+	// appendOf returns an append with e as the first entry of the log, which starts after index 5
+	// and term 5.
 	appendOf := func(e raft.Entry) raft.Message {
 		e.Index, e.Term = 6, 90
 		return raft.Message{Type: raft.MsgApp, Term: 90, Index: 5, LogTerm: 5, Entries: []raft.Entry{e}}
 	}
+	// addUnnamed lacks the Context that names the peer and its store.
 	addUnnamed := raft.ConfChange{Changes: []raft.ConfChangeSingle{{Type: raft.ConfChangeAddNode, NodeID: 5}}}
+	// unknown makes a message come from a peer that is not a member.
 	unknown := func(m *replica.Message) {
 		m.From = region.Peer{ID: 99, StoreID: 9}
 		m.Raft.From = 99
@@ -34,7 +40,7 @@ func TestWrongMessagesAreRefused(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		message raft.Message
-		change  func(m *replica.Message)
+		change  func(m *replica.Message) // makes the message wrong; nil if it is wrong already
 		want    replica.Reason
 	}{
 		{"to another store", raft.Message{Type: raft.MsgHeartbeat}, func(m *replica.Message) { m.To.StoreID = 2 },
@@ -85,8 +91,11 @@ func TestWrongMessagesAreRefused(t *testing.T) {
 // A peer without data could apply a log that starts at index 1, but doesn't know its region.
 func TestUninitializedPeerAcceptsNoEntries(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 1, Spares: 1})
-	assert.Equal(t, replica.NumReasons,
-		refused(t, c.Store(2), storetest.Message(1, 2, raft.Message{Type: raft.MsgHeartbeat, Term: 3})))
+
+	// The heartbeat is not refused, and creates a peer without data.
+	heartbeat := storetest.Message(1, 2, raft.Message{Type: raft.MsgHeartbeat, Term: 3})
+	assert.Equal(t, replica.NumReasons, refused(t, c.Store(2), heartbeat))
+
 	m := storetest.Message(1, 2, raft.Message{
 		Type:    raft.MsgApp,
 		Term:    3,
@@ -97,7 +106,8 @@ func TestUninitializedPeerAcceptsNoEntries(t *testing.T) {
 	assert.Zero(t, c.Store(2).LogState().Last.Index)
 }
 
-// random changes correct messages at random.
+// random makes random messages and snapshots for the store s. Their fields are mostly plausible for
+// the state of s, so that many of them pass the first checks.
 type random struct {
 	*rand.Rand
 	s *storetest.Store
@@ -109,9 +119,9 @@ func (r random) number(correct uint64) uint64 {
 	case 0:
 		return r.Uint64()
 	case 1:
-		return ^uint64(0) - r.Uint64N(3)
+		return ^uint64(0) - r.Uint64N(3) // one of the three largest numbers
 	case 2, 3:
-		return correct + r.Uint64N(5) - 2
+		return correct + r.Uint64N(5) - 2 // off by at most 2
 	}
 	return correct
 }
@@ -121,6 +131,8 @@ func (r random) epoch() region.Epoch {
 	return region.Epoch{ConfVer: r.number(e.ConfVer), Version: r.number(e.Version)}
 }
 
+// entry returns an entry with a CompactLog, a write, a membership change, or no data. The entry's
+// type need not fit its data.
 func (r random) entry(index, term uint64) raft.Entry {
 	e := raft.Entry{Index: r.number(index), Term: r.number(term), Type: raft.EntryType(r.IntN(2))}
 	switch r.IntN(4) {
@@ -139,7 +151,7 @@ func (r random) message() replica.Message {
 	state := r.s.LogState()
 	from := 1 + r.Uint64N(3)
 	m := storetest.Message(from, r.s.ID, raft.Message{
-		Type:    raft.MessageType(r.IntN(16)),
+		Type:    raft.MessageType(r.IntN(16)), // all types, and two invalid ones
 		Reject:  r.IntN(2) == 0,
 		Force:   r.IntN(3) == 0,
 		Term:    r.number(state.Hard.Term),
@@ -189,7 +201,7 @@ func TestRandomMessagesDoNotStopStore(t *testing.T) {
 		if seed%2 == 0 {
 			c.Isolate(s)
 		}
-		r := random{rand.New(rand.NewPCG(seed, 1)), s}
+		r := random{Rand: rand.New(rand.NewPCG(seed, 1)), s: s}
 		c.Logf("seed %d: random messages to store %d", seed, s.ID)
 		for range 60 {
 			if r.IntN(5) == 0 {

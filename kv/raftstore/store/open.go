@@ -1,4 +1,5 @@
-// Open: what log and data store know about each region, and whether the two fit together.
+// Opening a store. Open reads what the log and the data store know about each region, and checks
+// that the two fit together.
 
 package store
 
@@ -32,7 +33,7 @@ func Open(cfg Config) (*Store, error) {
 		slots: slots{byRegion: map[uint64]*slot{}},
 	}
 	if cfg.HibernateTicks > 0 {
-		s.incarnation = cfg.Rand.Uint64() | 1
+		s.incarnation = cfg.Rand.Uint64() | 1 // an incarnation must not be 0
 	}
 	limits := cfg.Limits.WithDefaults()
 	s.shared = replica.Config{
@@ -108,7 +109,7 @@ func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
 	}
 	sl := &slot{regionID: id}
 	if state.Owner > 0 {
-		sl.removed = state.Owner - 1 // all peers before the owner of the log
+		sl.removed = state.Owner - 1 // the log names its peer, and all peers with lower ids were removed
 	}
 	if rec.Tombstone {
 		sl.removed = max(sl.removed, rec.Peer.ID)
@@ -128,8 +129,8 @@ func (s *Store) openRegion(data engine.Snapshot, id uint64) error {
 	case toInstall:
 		return s.opened(replica.OpenInstalling(&s.shared, id, state))
 	case state.Last == (raftlog.Position{}):
-		// The region stays absent.
-	case recorded:
+		// The log has at most a term and a vote. The region stays absent.
+	case recorded: // the record is a tombstone
 		s.setState(sl, destroyed)
 	default:
 		s.setState(sl, waiting)
@@ -154,6 +155,7 @@ func installs(state *raftlog.State, rec *replica.Record) (bool, error) {
 	return header.To.ID > rec.Peer.ID, nil
 }
 
+// openPeer opens and runs the peer that has this record.
 func (s *Store) openPeer(data engine.Snapshot, rec replica.Record) error {
 	applied, ok, err := replica.ReadApplied(data, rec.Region.ID)
 	if err != nil {

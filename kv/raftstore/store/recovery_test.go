@@ -1,5 +1,7 @@
 // The life of a peer across crashes: replay must arrive at the state from before the crash.
-// doc/bugs-we-had.md tells the stories.
+// doc/bugs-we-had.md describes the bugs behind these tests.
+//
+// The id of a peer is usually 10*region + store: peer 24 is the peer of region 2 on store 4.
 
 package store_test
 
@@ -21,11 +23,17 @@ import (
 	"tinykv/raft"
 )
 
+// tinyLogs makes the leader compact its log after 8 entries. A follower that lacks more than 16
+// entries doesn't delay the compaction, and gets a snapshot.
 func tinyLogs(cfg *store.Config) {
 	cfg.Limits.CompactEntries = 8
 	cfg.Limits.MaxLagEntries = 16
 }
 
+// A slow snapshot of region 1 is on its way to store 4 while region 1 splits. The new region 2 gets
+// peer 24 on store 4, and later removes it again. Then the old snapshot arrives, and store 4
+// applies the split and crashes. The split must not bring peer 24 back. Otherwise peer 24 and the
+// outdated peer 22 would form a second majority of region 2.
 func TestSplitDoesNotReviveDestroyedPeerAfterCrash(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Spares: 2})
 	s1 := c.Elect(1)
@@ -35,6 +43,7 @@ func TestSplitDoesNotReviveDestroyedPeerAfterCrash(t *testing.T) {
 		c.MustSucceed(r)
 		c.Tick(10)
 	}
+	// move replaces the voter of region 2 on one store by the learner on another store.
 	move := func(from, to uint64) {
 		do(s1.ReplaceVoter(from, to, 2))
 		do(s1.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(2, from), 2))
@@ -56,7 +65,9 @@ func TestSplitDoesNotReviveDestroyedPeerAfterCrash(t *testing.T) {
 	c.After = func(s *storetest.Store, e store.Effect) { // crash when the split is written
 		if w, ok := e.(store.WriteData); ok && s == s4 {
 			for op := range w.Batch.Ops() {
-				if op.CF == engine.Meta && op.Key[0] == 'r' && op.Key[8] == 2 { // the record of region 2
+				// The key of a region's record is 'r' and the id as 8 bytes in big endian.
+				isRecordOfRegion2 := op.CF == engine.Meta && op.Key[0] == 'r' && op.Key[8] == 2
+				if isRecordOfRegion2 {
 					s.Crash(storetest.KeepAll)
 				}
 			}
@@ -92,6 +103,10 @@ func fill(c *storetest.Cluster, leader *storetest.Store, key string) {
 	}
 }
 
+// Region 2 leaves store 3, takes over the key "a7" by a merge, and comes back to store 3 by a
+// snapshot. Store 3 has just given up that key, because a snapshot has made its region 3 smaller. A
+// crash then loses the store's unsynced data. The replay must not delete "a7" after the snapshot of
+// region 2 has installed it.
 func TestReplayDoesNotDeleteTheSnapshotOfAReturningRegion(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2, Config: tinyLogs}) // 1: [, b), 2: [b, )
 	s1, s3 := c.Elect(1), c.Store(3)
@@ -132,6 +147,9 @@ func TestReplayDoesNotDeleteTheSnapshotOfAReturningRegion(t *testing.T) {
 	assert.Equal(t, []string{"precious"}, read.Values)
 }
 
+// Store 3 misses a split, accepts a snapshot of the smaller region 1, and crashes at once. After
+// the restart it still has the keys of region 2 until its first turn deletes them. So it must
+// refuse a snapshot of region 2 that arrives before that turn.
 func TestKeysThatAnAcceptedSnapshotFreesAreNotFreeRightAfterARestart(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: tinyLogs})
 	s1, s3 := c.Elect(1), c.Store(3)
@@ -163,6 +181,9 @@ func TestKeysThatAnAcceptedSnapshotFreesAreNotFreeRightAfterARestart(t *testing.
 	assert.EqualValues(t, 1, s3.Core.Stats().Refused[replica.Overlap])
 }
 
+// A crash makes store 3 lose a merge into region 1 and a split of region 1. While the store applies
+// both again, it learns that its peer of region 1 was removed. It must finish the replay before it
+// destroys the peer, or the region from the split would have a log but no data.
 func TestStoreStartsAfterItsPeerIsRemovedDuringTheReplayOfAMerge(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	s1, s3 := c.Elect(1), c.Store(3)
@@ -186,6 +207,9 @@ func TestStoreStartsAfterItsPeerIsRemovedDuringTheReplayOfAMerge(t *testing.T) {
 	assert.NoError(t, s3.TryStart())
 }
 
+// On store 3, region 1 is frozen for a merge into region 2, whose peer there never gets a snapshot.
+// Region 2 then leaves store 3, and is merged into region 3. The frozen peer must be destroyed, so
+// that a new peer of region 3 can get the keys.
 func TestFrozenSourceIsDestroyedAlthoughItsTargetNeverGotData(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	s1, s3 := c.Elect(1), c.Store(3)
@@ -213,8 +237,9 @@ func TestFrozenSourceIsDestroyedAlthoughItsTargetNeverGotData(t *testing.T) {
 	assert.NotZero(t, s3.Applied(3).Index, "the new replica gets its data")
 }
 
-// askForVote delivers a vote request of term 9 for a peer of region 2 ["g", end) on a store, and
-// reports whether the peer grants it.
+// askForVote delivers a vote request of term 9 for region 2 ["g", end) to the store s, and reports
+// whether the vote is granted. candidate is the id of the sender's store, peerID is the id of the
+// receiving peer, and confVer is the ConfVer in the request.
 func askForVote(s *storetest.Store, candidate, peerID, confVer uint64) bool {
 	c := s.Cluster
 	m := storetest.Message(candidate, s.ID, raft.Message{Type: raft.MsgVote, Term: 9, Index: 9, LogTerm: 8})
@@ -233,8 +258,8 @@ func askForVote(s *storetest.Store, candidate, peerID, confVer uint64) bool {
 	return len(answers) > 0 && !answers[0].Raft.Reject
 }
 
-// Peer 99 has no data, so only the log knows of it. Its predecessor must not take over that log,
-// which would be removed with it.
+// Peer 99 has no data, so only the log knows of it. Its predecessor, peer 24, must not take over
+// that log. Otherwise the removal of peer 24 would delete the vote of peer 99.
 func TestPeerWithoutDataKeepsItsVoteWhenAnOlderPeerIsAddressed(t *testing.T) {
 	s := storetest.New(t, storetest.Options{Spares: 1}).Store(4)
 	require.True(t, askForVote(s, 1, 99, 3))
@@ -243,7 +268,8 @@ func TestPeerWithoutDataKeepsItsVoteWhenAnOlderPeerIsAddressed(t *testing.T) {
 	assert.False(t, askForVote(s, 2, 99, 3), "peer 99 has voted for peer 21")
 }
 
-// Peer 99 repeats the vote that it has inherited from peer 24, so its hard state doesn't change.
+// Peer 99 repeats the vote that it has inherited from peer 24, so its hard state doesn't change. It
+// must still record in the log that it is the owner now.
 func TestPeerWithoutDataOwnsTheLogThatItHasInherited(t *testing.T) {
 	s := storetest.New(t, storetest.Options{Spares: 1}).Store(4)
 	require.True(t, askForVote(s, 1, 24, 1))
@@ -254,6 +280,9 @@ func TestPeerWithoutDataOwnsTheLogThatItHasInherited(t *testing.T) {
 	assert.False(t, askForVote(s, 2, 99, 3), "peer 99 has voted for peer 21")
 }
 
+// Store 4 has peer 99 of region 2, which has voted but has no data. Then the store applies the
+// split that created region 2 with the older peer 24. The split must not create peer 24, and must
+// delete the keys of region 2.
 func TestSplitDoesNotReplaceALaterPeerWithoutData(t *testing.T) {
 	for _, restart := range []bool{false, true} {
 		c := storetest.New(t, storetest.Options{Spares: 1})
@@ -273,8 +302,10 @@ func TestSplitDoesNotReplaceALaterPeerWithoutData(t *testing.T) {
 	}
 }
 
-// The new region has merged and split since, so its snapshot has none of the keys that the old
-// split gives it.
+// In one turn, store 4 applies the split that creates region 3, and accepts a later snapshot of
+// region 3. The peer from the snapshot must stay. The test pretends that region 3 has merged and
+// split since its creation. So the snapshot has none of the keys that the old split gives to region
+// 3, and doesn't overlap region 1.
 func TestSplitDoesNotReplaceAPeerThatAcceptsASnapshotInTheSameTurn(t *testing.T) {
 	t.Run("the snapshot arrives first", func(t *testing.T) { splitAndSnapshotInOneTurn(t, true) })
 	t.Run("the split is committed first", func(t *testing.T) { splitAndSnapshotInOneTurn(t, false) })
@@ -288,14 +319,16 @@ func splitAndSnapshotInOneTurn(t *testing.T, snapshotFirst bool) {
 	c.Tick(10)
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		switch {
-		case m.To.StoreID != s.ID, m.RegionID == 1 && len(m.Raft.Entries) > 0:
+		case m.To.StoreID != s.ID:
+			return storetest.Deliver
+		case m.RegionID == 1 && len(m.Raft.Entries) > 0:
 			return storetest.Deliver
 		case m.RegionID == 1:
 			return storetest.Hold // the store has the split, and doesn't know that it is committed
 		}
 		return storetest.Drop
 	}
-	c.MustSucceed(leader.Split(1, "g"))
+	c.MustSucceed(leader.Split(1, "g")) // creates region 3: ["g", "t")
 	c.Tick(2)
 	h := snapshot.Header{
 		ClusterID: storetest.ClusterID,
@@ -323,8 +356,8 @@ func splitAndSnapshotInOneTurn(t *testing.T, snapshotFirst bool) {
 	assert.Equal(t, "1", s.Get("v"))
 }
 
-// Store 3 has applied only the PrepareMerge of each region. Both were rolled back, and later merged
-// into region 3.
+// Regions 1 and 2 have tried to merge into each other. Store 3 has applied only the PrepareMerge of
+// each region. Both merges were rolled back, and both regions were later merged into region 3.
 func TestSourcesThatNameEachOtherAreDestroyed(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	s1, s3 := c.Elect(1), c.Store(3)
@@ -332,6 +365,8 @@ func TestSourcesThatNameEachOtherAreDestroyed(t *testing.T) {
 	c.MustSucceed(s1.ChangePeer(removeNode, storetest.Peer(3, 3), 3))
 	c.Tick(50)
 	c.Isolate(s3)
+
+	// Write records in which region 1 is frozen with the target 2, and region 2 with the target 1.
 	var b engine.Batch
 	for id := uint64(1); id <= 2; id++ {
 		r := s3.View(id).Region
@@ -339,7 +374,7 @@ func TestSourcesThatNameEachOtherAreDestroyed(t *testing.T) {
 		replica.PutRecord(&b, &replica.Record{
 			Peer:      storetest.Peer(id, 3),
 			Region:    r,
-			ConfState: raft.ConfState{Voters: []uint64{10*id + 1}},
+			ConfState: raft.ConfState{Voters: []uint64{storetest.Peer(id, 1).ID}},
 			Merging:   &replica.Merging{Target: 3 - id, TargetEpoch: region.Epoch{ConfVer: 1, Version: 1}},
 		})
 	}
@@ -378,8 +413,9 @@ func TestFrozenSourceEndsAlthoughItHasALeader(t *testing.T) {
 	assert.Zero(t, s.Core.Stats().Peers)
 }
 
-// The peer of region 1 has missed a split and its own merge. The peer of region 2 can get no
-// snapshot while the other has its keys.
+// On store 4, the peer of region 1 has missed a split and the merge that ended its region. The
+// peer of region 2 has no data, and can get no snapshot while the peer of region 1 has its keys. So
+// a refused snapshot of region 2 must end the peer of region 1.
 func TestPeerWithoutDataDoesNotKeepAMergedRegionAlive(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Spares: 1})
 	leader, s := c.Elect(1), c.Store(4)
@@ -411,8 +447,9 @@ func TestPeerWithoutDataDoesNotKeepAMergedRegionAlive(t *testing.T) {
 	assert.True(t, s.View(1).Removed)
 }
 
-// A reader may have checked the lease long before. It must find another view once the keys are
-// gone, however they go.
+// A reader may have checked the lease long before it takes its engine snapshot. So the store must
+// publish a view with another Installs before it deletes keys. The test deletes keys in two ways:
+// by a snapshot with a smaller range, and by the removal of the peer.
 func TestViewIsWithdrawnBeforeItsKeysAreDeleted(t *testing.T) {
 	for _, bySnapshot := range []bool{false, true} {
 		c := storetest.New(t, storetest.Options{
@@ -450,7 +487,7 @@ func TestViewIsWithdrawnBeforeItsKeysAreDeleted(t *testing.T) {
 			}
 			old.HoldJobs = simstore.Is[store.Install]
 			old.Deliver(store.SnapshotReceived{Header: header, File: "left"})
-		} else {
+		} else { // the scheduler reports a newer region without this peer
 			old.Deliver(store.CurrentRegion{Region: region.Region{ID: 1, Epoch: region.Epoch{ConfVer: 2, Version: 1}}})
 		}
 		c.Run()

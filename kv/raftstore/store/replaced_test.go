@@ -27,6 +27,8 @@ func withoutSource(t *testing.T) (c *storetest.Cluster, s1, s3 *storetest.Store)
 	c.MustSucceed(s1.Split(1, "a5"))
 	c.Tick(5)
 	c.Heal()
+
+	// Store 3 gets only the entries of region 2, so it applies PrepareMerge but not the split.
 	c.Network = func(m *replica.Message) storetest.Delivery {
 		if m.RegionID != 2 && m.To.StoreID == 3 && m.Raft.Type == raft.MsgApp {
 			return storetest.Drop
@@ -34,7 +36,7 @@ func withoutSource(t *testing.T) (c *storetest.Cluster, s1, s3 *storetest.Store)
 		return storetest.Deliver
 	}
 	c.MustSucceed(s1.Merge(2, 3))
-	c.Tick(120)
+	c.Tick(leaderlessTicks)
 	s3.Deliver(store.UnknownRegion{RegionID: 2, Holders: []region.Region{c.Region(3)}})
 	c.Run()
 	require.Equal(t, "(no value)", s3.Get("b"))
@@ -49,6 +51,8 @@ func TestTargetThatLacksItsSourceGetsASnapshot(t *testing.T) {
 	assert.Equal(t, s1.Pairs(), s3.Pairs())
 }
 
+// Store 2 is down, so each write needs the acknowledgement of store 3. The target's peer there must
+// get its snapshot although the writes never pause.
 func TestTargetThatLacksItsSourceGetsASnapshotWhileItIsNeededForEachWrite(t *testing.T) {
 	c, s1, s3 := withoutSource(t)
 	c.Store(2).Crash(storetest.KeepAll)
@@ -64,8 +68,8 @@ func TestTargetThatLacksItsSourceGetsASnapshotWhileItIsNeededForEachWrite(t *tes
 // rememberedMerges is how many of its last sources a region lists.
 const rememberedMerges = 1024
 
-// forgetMerges makes a store's region look as if it had absorbed many other regions. Afterwards the
-// region doesn't list the source of the test's own merge.
+// forgetMerges makes a store's region look as if it had taken over further regions; merges is their
+// number. Afterwards the region doesn't list the source of the test's own merge.
 func forgetMerges(t *testing.T, s *storetest.Store, regionID, merges uint64) {
 	s.Crash(storetest.KeepAll)
 	s.Start()
@@ -76,7 +80,7 @@ func forgetMerges(t *testing.T, s *storetest.Store, regionID, merges uint64) {
 	require.NoError(t, data.Close())
 	rec.Region.Merged = nil
 	for id := range min(merges, rememberedMerges) {
-		rec.Region.Merged = append(rec.Region.Merged, 1000+id)
+		rec.Region.Merged = append(rec.Region.Merged, 1000+id) // ids that no real region has
 	}
 	rec.Region.Epoch.Version += merges
 	var b engine.Batch
@@ -86,6 +90,8 @@ func forgetMerges(t *testing.T, s *storetest.Store, regionID, merges uint64) {
 	s.Start()
 }
 
+// Store 3 misses the merge of region 1 into region 2. The snapshot of region 2 no longer names
+// region 1, so store 3 refuses it because of the overlap. The scheduler's report ends that.
 func TestSnapshotReplacesASourceThatItsRegionHasForgotten(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2, Config: tinyLogs})
 	s1, s3 := c.Elect(1), c.Store(3)
@@ -137,6 +143,8 @@ func TestMergeThatTheTargetMayHaveForgottenIsRolledBackOnlyIfAllPeersRespond(t *
 	}
 }
 
+// On store 3, region 3 waits for a snapshot, and can't apply its log. Meanwhile region 3 is merged
+// into region 1. Region 1 can't take over such a source, so it needs a snapshot, too.
 func TestTargetGetsASnapshotIfItsSourceWaitsForOne(t *testing.T) {
 	c, s1, s3 := withoutSource(t)
 	c.Network = func(m *replica.Message) storetest.Delivery {
@@ -183,11 +191,13 @@ func plantSpare(t *testing.T, s *storetest.Store) {
 	s.Restart(storetest.KeepAll)
 }
 
+// Store 2 has a spare copy of all keys, and region 1 has only one replica. The spare copy must
+// survive the scheduler's report, and must give way to the first snapshot of region 1.
 func TestSpareStaysUntilItsStoreAcceptsASnapshot(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 1, Spares: 1})
 	s1, s2 := c.Elect(1), c.Store(2)
 	s1.MustPut("a", "new")
-	forgetMerges(t, s1, 1, 10)
+	forgetMerges(t, s1, 1, 10) // only to raise the Version above the spare's SpareUntil
 	plantSpare(t, s2)
 	c.Tick(150)
 	s2.Deliver(store.UnknownRegion{RegionID: spareRegion, Holders: []region.Region{c.Region(1)}})

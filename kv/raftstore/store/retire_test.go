@@ -1,5 +1,5 @@
-// Followers whose disk has lost its last synced write: the disk lies, or a power failure has
-// damaged the last block.
+// Tests of followers whose disk has lost its last synced write. That happens if the disk reports a
+// sync that it has not done, or if a power failure damages the last block.
 
 package store_test
 
@@ -18,8 +18,9 @@ import (
 	"tinykv/raft"
 )
 
-// rememberLog returns a function that crashes the store, with the region's log as it is now. The
-// term and the vote stay.
+// rememberLog remembers the region's log as it is now. The returned function simulates lost writes:
+// it restores the remembered entries and commit index, and crashes the store. The term and the vote
+// keep their newest values.
 func rememberLog(t *testing.T, s *storetest.Store, regionID uint64) (crash func()) {
 	old := s.LogState(regionID)
 	entries := s.Entries(regionID)
@@ -34,8 +35,9 @@ func rememberLog(t *testing.T, s *storetest.Store, regionID uint64) (crash func(
 	}
 }
 
-// The lost write had replaced the tail of a deposed leader. So the log is not shorter, and the
-// heartbeat commits the old tail.
+// Store 1 is a deposed leader with uncommitted entries at the end of its log. A write replaces
+// these entries, and the disk then loses that write. So the log is not too short, and the commit
+// index of a heartbeat would commit the old entries. The peer must retire instead.
 func TestForgetfulFollowerDoesNotApplyEntriesThatWereNeverCommitted(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	s1, s2 := c.Elect(1), c.Store(2)
@@ -60,6 +62,7 @@ func TestForgetfulFollowerDoesNotApplyEntriesThatWereNeverCommitted(t *testing.T
 	assert.Error(t, read.Err(), "a follower read")
 	assert.Equal(t, []uint64{11}, s2.View().Down)
 
+	// Replace the retired peer by a new peer on the same store.
 	c.MustSucceed(s2.ChangePeer(raft.ConfChangeRemoveNode, storetest.Peer(1, 1)))
 	c.MustSucceed(s2.ChangePeer(raft.ConfChangeAddNode, region.Peer{ID: 21, StoreID: 1}))
 	c.Tick(100)
@@ -68,7 +71,7 @@ func TestForgetfulFollowerDoesNotApplyEntriesThatWereNeverCommitted(t *testing.T
 
 // lostWrite returns a cluster in which only store 2, the leader, and store 3 had the acknowledged
 // write x, and store 3 has lost it. A heartbeat has told store 3 of the loss, and the leader has
-// crashed. Store 1 has a stale tail of this many entries.
+// crashed. The log of store 1 ends with uncommitted entries of an old term; stale is their number.
 func lostWrite(t *testing.T, stale int) (c *storetest.Cluster) {
 	c = storetest.New(t, storetest.Options{})
 	s1 := c.Elect(1)
@@ -93,6 +96,8 @@ func lostWrite(t *testing.T, stale int) (c *storetest.Cluster) {
 	return c
 }
 
+// assertWriteSurvives gives stores 1 and 3 time to elect a leader that lacks x, which they must not
+// do. Then it starts store 2 again, and asserts that x can be read.
 func assertWriteSurvives(t *testing.T, c *storetest.Cluster) {
 	c.Tick(100)
 	c.Store(2).Start()
@@ -110,8 +115,8 @@ func TestFollowerThatKnowsOfItsLossVotesForNoStaleLog(t *testing.T) {
 	assertWriteSurvives(t, lostWrite(t, 2))
 }
 
-// A write can be lost if an election comes before the first heartbeat. The old leader has applied
-// it.
+// Store 3 loses an acknowledged write, and votes before a heartbeat tells it of the loss. So the
+// new leader lacks the write. The old leader has applied the write, and contradicts the new leader.
 func TestReplicaThatHasAppliedALostWriteRetiresAndKeepsItsData(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	s1 := c.Elect(1)
@@ -130,6 +135,8 @@ func TestReplicaThatHasAppliedALostWriteRetiresAndKeepsItsData(t *testing.T) {
 	assert.Equal(t, "1", s1.Get("x"))
 }
 
+// Region 1 is merged into region 2. On store 3 the source's log has lost an entry from before the
+// merge. The target must not take over the source's incomplete data there.
 func TestTargetGetsASnapshotIfItsSourceHasLostAWrite(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2})
 	s1, s3 := c.Elect(1), c.Store(3)

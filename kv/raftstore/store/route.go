@@ -92,10 +92,15 @@ func (s *Store) find(rc *RequestContext) (*peer, error) {
 	return p, p.CheckMerging()
 }
 
+// answer answers a request other than a read in the next turn.
 func (s *Store) answer(id uint64, err error) {
 	s.answers = append(s.answers, replica.Answer{ID: id, Err: err})
 }
 
+// write proposes a write, or answers it at once if it is refused or empty.
+//
+// Here and below, the argument Epoch.Version+1 of nameNeighbours is the first Version that the
+// client doesn't know.
 func (s *Store) write(e *Write) {
 	p, err := s.find(&e.RequestContext)
 	if err != nil {
@@ -193,8 +198,9 @@ func (s *Store) receive(msg *replica.Message) {
 	}
 }
 
-// countRefusal counts a RefusedError by its reason. Any other error means that the store can't
-// read its own disk, and stops the store. The result is true for every error, and false for nil.
+// countRefusal counts a RefusedError by its reason. Any other error means that the store can't read
+// its own disk, so countRefusal stops the store. The result is true for every error, and false for
+// nil.
 func (s *Store) countRefusal(err error) (refused bool) {
 	if err == nil {
 		return false
@@ -217,6 +223,8 @@ func (s *Store) receiveSnapshot(e *SnapshotReceived) {
 	}
 }
 
+// offerSnapshot checks that a snapshot fits on this store, and passes it to its peer. The result is
+// nil, a replica.RefusedError, or an error from the log.
 func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 	if header.ClusterID != s.cfg.ClusterID {
 		return refusal(replica.OtherCluster, fmt.Errorf("cluster %d", header.ClusterID))
@@ -224,6 +232,7 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 	if err := s.checkMerged(header); err != nil {
 		return err
 	}
+	// No other region may hold the snapshot's keys, except the regions that the snapshot replaces.
 	replaced := s.replacedBySnapshot(header.Region)
 	if other, found := s.overlappingRegion(header.RegionID, header.Region.Range, replaced...); found {
 		s.removeReplaced(&header.Region) // the next snapshot may find the keys free
@@ -232,6 +241,7 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 	if err := s.checkDurable(header); err != nil {
 		return err
 	}
+	// Find or create the peer, as for a message with the snapshot's sender and receiver.
 	p, err := s.targetPeer(&replica.Message{
 		RegionID: header.RegionID,
 		From:     header.From,
@@ -249,8 +259,8 @@ func (s *Store) offerSnapshot(header *snapshot.Header, file string) error {
 }
 
 // checkDurable returns a RefusedError with the reason SplitPending if replay could need the log
-// that a snapshot replaces (P2), or touch the keys that it brings (P3). A later snapshot will be
-// accepted.
+// that a snapshot replaces, or could touch the snapshot's keys (rules P2 and P3 in state.go). A
+// later snapshot will be accepted.
 func (s *Store) checkDurable(header *snapshot.Header) error {
 	if s.count(waiting) > 0 {
 		return refusal(replica.SplitPending, errors.New("splits must be applied again first"))

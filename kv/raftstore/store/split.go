@@ -12,8 +12,8 @@
 // A crash may lose the record of a new region, but not its log, which may have votes and entries by
 // then. The log of the old region still has the split, because it is compacted only below what is
 // durable. So the new region is in the state waiting until the old one has applied the split again,
-// and continues with its log. Meanwhile nothing may replace that part of the old region's log: this
-// store accepts no snapshot and destroys no peer.
+// and then continues with its own log. Meanwhile nothing may replace that part of the old region's
+// log. So this store accepts no snapshot and destroys no peer.
 
 package store
 
@@ -169,8 +169,8 @@ func (s *Store) runPeer(c *replica.NewRegion) error {
 	return nil
 }
 
-// checkWaiting returns ErrCorrupt if regions wait for their splits although no peer has to apply
-// entries again: the data was lost.
+// checkWaiting returns ErrCorrupt if a region waits for its split, but no peer has entries left to
+// apply again. The split can then never come, so the region's data was lost.
 func (s *Store) checkWaiting() error {
 	if s.count(waiting) > 0 && !slices.ContainsFunc(s.peers, (*peer).Replaying) {
 		return fmt.Errorf(
@@ -218,12 +218,17 @@ func (s *Store) stepEarlyVotes(p *peer) {
 }
 
 // checkSplitPending returns a RefusedError with the reason SplitPending if this store can't create
-// the peer that a message is for: the peer exists but does not run yet, or another region holds
-// keys of its region, or would hold them again after a crash. Otherwise there would be a peer
-// without data, whose leader sends it snapshots that this store has to refuse.
+// the peer that a message is for. There are three cases:
+//   - The peer exists, but does not run yet.
+//   - Another region holds keys of the message's range.
+//   - Another region would hold such keys again after a crash.
 //
-// A peer that may be stale is no obstacle. Only the leader of the new region can prove it stale to
-// the scheduler, and that leader may need the vote of this store.
+// Without this check the store would create a peer without data. The leader would send snapshots to
+// that peer, and this store would have to refuse them.
+//
+// The second case doesn't apply if the peer that holds the keys may be stale (maybeStale). The
+// scheduler can prove that peer stale only after the new region's leader has reported. And the new
+// region may need the vote of this store to elect that leader.
 func (s *Store) checkSplitPending(msg *replica.Message) error {
 	if s.slot(msg.RegionID).pending() {
 		return refusal(replica.SplitPending, fmt.Errorf("region %d does not run yet", msg.RegionID))
@@ -241,8 +246,8 @@ func (s *Store) checkSplitPending(msg *replica.Message) error {
 // maybeStale reports whether the region of the peer may be gone.
 func (p *peer) maybeStale() bool { return p.replaced || p.Leaderless() || p.Retired() }
 
-// overlappingRegion returns another region whose running peer holds keys of a range, except for
-// merged ones.
+// overlappingRegion returns the id of a region whose running peer holds some of the given keys. It
+// ignores the region regionID, and the regions whose ids are in merged.
 func (s *Store) overlappingRegion(regionID uint64, keys region.Range, merged ...uint64) (other uint64, found bool) {
 	for _, p := range s.peers {
 		if p.RegionID() != regionID && !slices.Contains(merged, p.RegionID()) && p.Overlaps(keys) {
@@ -259,10 +264,10 @@ const maxCurrent = 16
 // adds the regions that were split off. So the client needs no scheduler to route its request
 // again.
 //
-// A split gives all its regions the same Version, and a Version never decreases. So it adds the
-// regions of this store that follow the named region without a gap, as long as their Version is at
-// least version. version is the first Version that the client didn't know; 0 means the Version of
-// the named region. Other errors are returned unchanged.
+// A split gives all its regions the same Version, and a Version never decreases. So nameNeighbours
+// adds the regions of this store that follow the named region without a gap, as long as their
+// Version is at least the argument version. That argument is the first Version that the client
+// didn't know; 0 means the Version of the named region. Other errors are returned unchanged.
 func (s *Store) nameNeighbours(err error, version uint64) error {
 	if err == nil {
 		return nil
@@ -276,13 +281,14 @@ func (s *Store) nameNeighbours(err error, version uint64) error {
 		version = first.Epoch.Version
 	}
 	if first.Epoch.Version < version {
-		return err // only its peers have changed
+		return err // the client knows this Version, so no split is new to it
 	}
 	current := []region.Region{first}
 	following := s.regionsFrom(first.Range.End, version)
 	for _, next := range following {
 		end := current[len(current)-1].Range.End
-		if len(end) == 0 || !bytes.Equal(next.Range.Start, end) || len(current) == maxCurrent {
+		adjacent := len(end) > 0 && bytes.Equal(next.Range.Start, end)
+		if !adjacent || len(current) == maxCurrent {
 			break
 		}
 		current = append(current, next)
@@ -295,7 +301,8 @@ func (s *Store) nameNeighbours(err error, version uint64) error {
 func (s *Store) regionsFrom(key []byte, version uint64) []region.Region {
 	var found []region.Region
 	add := func(r region.Region) {
-		if len(r.Peers) > 0 && r.Epoch.Version >= version && bytes.Compare(r.Range.Start, key) >= 0 {
+		initialized := len(r.Peers) > 0
+		if initialized && r.Epoch.Version >= version && bytes.Compare(r.Range.Start, key) >= 0 {
 			found = append(found, r)
 		}
 	}

@@ -65,6 +65,8 @@ func TestSplitCreatesRegionsOnAllStores(t *testing.T) {
 func TestBadSplitsAreRefused(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 3})
 	leader := c.Elect(1)
+	// The test splits region 2, which has the range ["b", "c") and the peers 21, 22 and 23. one
+	// describes one new region: its id, its first key, and the ids of its peers.
 	one := func(id uint64, start string, peers ...uint64) command.NewRegion {
 		return command.NewRegion{ID: id, Start: []byte(start), PeerIDs: peers}
 	}
@@ -120,7 +122,8 @@ func TestSecondOfTwoSplitsFails(t *testing.T) {
 	assert.Equal(t, map[uint64]string{1: `["", "g")`, 2: `["g", end)`}, ranges(c.Store(3)))
 }
 
-// The ids of the new peers belong to the peers that the region had when the split was proposed.
+// A split has one new peer id for each peer that the region had at the time of the proposal. So the
+// split must fail if a membership change is applied before it.
 func TestSplitAfterMembershipChangeFails(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Spares: 1})
 	leader := c.Elect(1)
@@ -151,7 +154,9 @@ func TestSplitCostsOneEntryAndCopiesNoData(t *testing.T) {
 	}
 }
 
-// The records of all regions are one batch, with two keys each.
+// A split writes the records of all its regions in one batch, and each record contains the two
+// keys of a range. The test creates the most regions that a split allows, 256, with the longest
+// keys.
 func TestLargestSplitFitsIntoOneBatch(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Stores: 1})
 	leader := c.Elect(1)
@@ -160,10 +165,10 @@ func TestLargestSplitFitsIntoOneBatch(t *testing.T) {
 		keys = append(keys, fmt.Sprintf("%03d", i)+strings.Repeat("k", engine.MaxKeySize-3))
 	}
 	c.MustSucceed(leader.Split(1, keys...))
-	assert.Len(t, leader.Views, 257)
+	assert.Len(t, leader.Views, 1+256) // the old region and the new ones
 }
 
-// No time passes here.
+// No time passes after the split, so no election timeout can have started the elections.
 func TestNewRegionsElectLeadersWithoutTimeout(t *testing.T) {
 	for _, mode := range []raft.ReadMode{raft.ReadQuorum, raft.ReadLease} {
 		c := storetest.New(t, storetest.Options{Config: func(cfg *store.Config) { cfg.Raft.ReadMode = mode }})
@@ -217,8 +222,9 @@ func TestNewRegionKeepsItsLogWhenDataIsLost(t *testing.T) {
 	assert.Equal(t, "2", leader.Get("h"))
 }
 
-// A snapshot would replace the log entry with the split, while a crash can still lose the new
-// region's record.
+// Store 3 has applied a split, but its data is not synced, so a crash can still lose the new
+// region's record. A snapshot of region 1 would replace the log entry with the split, so the store
+// must refuse the snapshot.
 func TestSnapshotWaitsUntilSplitIsDurable(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Config: shortLogs})
 	leader, late := c.Elect(1), c.Store(3)
@@ -248,7 +254,8 @@ func TestSnapshotWaitsUntilSplitIsDurable(t *testing.T) {
 	requireWhole(t, c)
 }
 
-// The snapshot asks for a sync of the split, but a store that stops starts no more work.
+// The split is not durable, so the refusal of the snapshot requests a sync of the data, but a store
+// that stops starts no more work.
 func TestStoppingStoreStartsNoSync(t *testing.T) {
 	c := storetest.New(t, storetest.Options{})
 	s := c.Elect(1)
@@ -287,6 +294,7 @@ func TestStaleEpochIsAnsweredWithAllNewRegions(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Regions: 2})
 	leader := c.Elect(1)
 	stale := leader.View().Region.Epoch
+	// Three splits divide the old range of region 1, ["", "b"), into five regions.
 	c.MustSucceed(leader.Split(1, "ag", "ap"))
 	c.MustSucceed(leader.Split(1, "ac"))
 	c.MustSucceed(leader.Split(3, "ah"))
@@ -327,7 +335,7 @@ func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 			sent = true
 			assert.Zero(t, leader.View().LeaseUntil)
 		}
-		if v := leader.View(); v.Region.Epoch.Version == 1 && sent {
+		if v := leader.View(); v.Region.Epoch.Version == 1 && sent { // the split is sent, but not applied
 			assert.Zero(t, v.LeaseUntil)
 		}
 	}
@@ -341,7 +349,7 @@ func TestLeaseEndsBeforeSplitIsSent(t *testing.T) {
 
 // A crash between any two effects leaves all of a split or nothing, and the log brings it back.
 func TestCrashDuringSplit(t *testing.T) {
-	for _, id := range []uint64{1, 2} {
+	for _, id := range []uint64{1, 2} { // the leader's store and a follower's store
 		create := func() (*storetest.Cluster, *storetest.Store) {
 			c := storetest.New(t, storetest.Options{})
 			putAlphabet(c.Elect(1))
@@ -359,8 +367,8 @@ func TestCrashDuringSplit(t *testing.T) {
 	}
 }
 
-// requireWhole requires that the regions cover all keys on each store, and that each can be written
-// and reaches all stores.
+// requireWhole requires that stores 1 to 3 have the same regions, that each region accepts a write,
+// and that all stores then have the same pairs.
 func requireWhole(t *testing.T, c *storetest.Cluster) {
 	t.Helper()
 	require.Equal(t, ranges(c.Store(1)), ranges(c.Store(2)))
@@ -487,6 +495,7 @@ func TestSnapshotAfterSplitDeletesKeysOutside(t *testing.T) {
 	c.Before = func(s *storetest.Store, e store.Effect) {
 		if w, ok := e.(store.WriteData); ok && s == late {
 			for op := range w.Batch.Ops() {
+				// View.Installs must have grown before keys are deleted.
 				assert.False(t, op.Kind == engine.OpDeleteRange && s.View().Installs == 0,
 					"readers don't notice that keys are deleted")
 			}
@@ -497,10 +506,11 @@ func TestSnapshotAfterSplitDeletesKeysOutside(t *testing.T) {
 }
 
 // A message of region 2 creates a peer without data on store 4. Later, store 4 gets region 1 and
-// applies the split.
+// applies the split that creates region 2. The peer must keep its term and its vote.
 func TestSplitKeepsVoteOfUninitializedPeer(t *testing.T) {
 	c := storetest.New(t, storetest.Options{Spares: 1})
 	leader, s := c.Elect(1), c.Store(4)
+	// vote returns a vote request of term 9 for region 2, from the peer on the store candidate.
 	vote := func(candidate uint64) replica.Message {
 		m := storetest.Message(candidate, s.ID, raft.Message{Type: raft.MsgVote, Term: 9, Index: 9, LogTerm: 8})
 		m.RegionID = 2

@@ -28,15 +28,17 @@ type Reporter interface {
 // StaleCheck decides about which regions a store asks the scheduler. The zero value is ready to
 // use.
 type StaleCheck struct {
-	last uint64 // the region whose turn it was in the last round
+	last uint64 // the id of the region that the rotation chose in the last round
 }
 
-// Round asks about every peer that is Leaderless, and about one more, in rotation: a removed peer
-// may hibernate, or lead without checking its quorum. views are the store's newest views, ascending
-// by region. The driver calls Round every few seconds, outside the loop. The first error of the
-// scheduler ends the round.
+// Round asks the scheduler about every peer that is Leaderless, and about one more peer, which it
+// chooses in rotation. The rotation finds removed peers that never become Leaderless: such a peer
+// may hibernate, or may lead without checking its quorum. views are the store's newest views,
+// ascending by region. The driver calls Round every few seconds, outside the loop. The first
+// error of the scheduler ends the round.
 func (c *StaleCheck) Round(views []replica.View, scheduler Scheduler, to Reporter) error {
-	// After the last region, the rotation begins again with the first.
+	// next is the index of the view that the rotation chooses. After the last region, IndexFunc
+	// returns -1, and the rotation begins again with the first region.
 	afterLast := func(v replica.View) bool { return v.Region.ID > c.last }
 	next := max(0, slices.IndexFunc(views, afterLast))
 	for i := range views {

@@ -1,5 +1,5 @@
-// The state of a region's peer on this store, as TiKV's PeerState has it: one value for each
-// region, and one table of its changes.
+// The state of a region's peer on this store, similar to TiKV's PeerState. Each region has one
+// state, and the table transitions lists the allowed changes.
 //
 //	            ┌── message ──► uninitialized ── snapshot ──┐
 //	            │                     │ split               ▼
@@ -8,16 +8,19 @@
 //	   │        └── Open ──────────► waiting                                                ▼
 //	   └──────────────────────── Done ─────────────────── logRemoved ◄──── gcLogs ───── tombstone
 //
-// A peer lives in two places. The log is synced whenever it has a promise. The data store has the
-// record, and a crash may undo any suffix of its writes. So after a crash the record may be several
-// states behind the log, and three rules make replay arrive at the same state again:
+// A peer's durable state is in two places: the raft log and the data store. The log is synced
+// before the peer sends a promise (a vote or an acknowledgement). The data store has the peer's
+// record, and a crash may undo any suffix of the data store's writes. So after a crash the record
+// may be several states behind the log. The store then applies the lost entries again, which is
+// called replay. Three rules make replay arrive at the same state as before the crash:
 //
 //	P1  A log entry has the same effect whenever it is applied. What the store has learned from outside the log, such as
 //	    a removal, only decides when a peer is destroyed. A split decides once whether it creates a peer (superseded).
-//	P2  The log gives up nothing that replay may need: not the log of a destroyed peer before its tombstone is durable,
-//	    and no log at all while a region is waiting.
-//	P3  Keys get a new owner from outside the log, by a snapshot, only when every earlier change of their owner is
-//	    durable (checkDurable). So replay never touches the keys of an accepted snapshot.
+//	P2  The store deletes no log that replay may need. It keeps the log of a destroyed peer until the tombstone is
+//	    durable. While any region is in the state waiting, it destroys no peer and accepts no snapshot.
+//	P3  The owner of a key is the region that holds the key on this store. A snapshot changes owners from outside the
+//	    log, so it is accepted only when every earlier change of its keys' owner is durable (checkDurable). So replay
+//	    never touches the keys of an accepted snapshot.
 
 package store
 
@@ -31,12 +34,12 @@ import (
 // peerState says what this store has of a region.
 type peerState uint8
 
-// The states, with what each has on disk. "As before" is no record, or the tombstone of an earlier
-// peer.
+// The states, with what each has on disk. "As before" means that the data store has no record of
+// the region, or only the tombstone of an earlier peer.
 //
 //	state          runs  record in the data store             log
 //	absent         no    as before                            none, or only a term and a vote
-//	uninitialized  yes   as before                            the same; it names its owner once it is written
+//	uninitialized  yes   as before                            as for absent; a written log names this peer as its owner
 //	creating       no    written by this turn                 created by this turn, and synced before the record
 //	waiting        no    none: a crash has undone the split   as the peer has left it
 //	normal         yes   live; during the first installation  entries, or a snapshot to install
@@ -77,23 +80,24 @@ func (st peerState) String() string {
 // transient reports whether the store moves a region out of this state by itself.
 func (st peerState) transient() bool { return st != absent && st != normal }
 
-// slot is the place of a region on this store. Successive peers of the region occupy it, in the
-// order of their ids.
+// slot is what this store remembers about one region. Successive peers of the region use the same
+// slot, in the order of their ids.
 type slot struct {
 	regionID uint64
 	state    peerState
-	peer     *peer  // while it runs; otherwise nil
+	peer     *peer  // the running peer; nil if none runs
 	removed  uint64 // peers with ids up to this one were removed from the region, and never run again
-	token    uint64 // names the last sync of the data that started before the peer was destroyed
+	token    uint64 // the token of the last data sync that started before the peer was destroyed
 }
 
 // slots has the slot of every region that this store has ever known.
 type slots struct {
 	byRegion map[uint64]*slot
-	byState  [numStates][]*slot // an index of the transient states, oldest first
+	byState  [numStates][]*slot // the slots in each transient state, oldest first
 }
 
-// slot returns the slot of a region. An unknown region is absent; setState keeps its slot.
+// slot returns the slot of a region. For an unknown region it returns a new slot in the state
+// absent. The store remembers that slot only if the caller passes it to setState.
 func (s *Store) slot(regionID uint64) *slot {
 	if sl := s.slots.byRegion[regionID]; sl != nil {
 		return sl
@@ -117,8 +121,8 @@ func (s *Store) inState(st peerState) []*slot { return slices.Clone(s.slots.bySt
 func (s *Store) count(st peerState) int { return len(s.slots.byState[st]) }
 
 // setState changes the state of a slot, and panics if transitions forbids that. If peers don't run
-// in the new state, the slot's peer leaves the loop. The state destroyed requests the sync of the
-// data that ends it.
+// in the new state, the slot's peer leaves the loop. A change to the state destroyed requests a
+// sync of the data, because that state ends only after such a sync (changesSynced).
 func (s *Store) setState(sl *slot, to peerState) {
 	if !slices.Contains(transitions[sl.state], to) {
 		panic(fmt.Sprintf("store: region %d can't go from state %v to %v", sl.regionID, sl.state, to))
@@ -150,17 +154,19 @@ func (s *Store) superseded(regionID, peerID uint64) bool {
 	case sl.state == waiting:
 		return false
 	case sl.peer != nil && sl.peer.Peer().ID == peerID:
-		return sl.peer.Removed() || sl.peer.Initialized() // also by a snapshot of this turn, before its state is normal
+		// Ask the peer, not the slot: a snapshot of this turn initializes the peer before the
+		// slot's state becomes normal.
+		return sl.peer.Removed() || sl.peer.Initialized()
 	default:
 		return peerID <= sl.removed
 	}
 }
 
-// rangeChange says that keys have got another owner on this store, or none, and that a crash may
-// still undo it.
+// rangeChange records that keys have moved to another region on this store, or have been given up.
+// A crash may still undo that change.
 type rangeChange struct {
 	keys  region.Range
-	token uint64 // names the last sync of the data that started before the change; the next one makes it durable
+	token uint64 // the token of the last data sync that started before the change; the next sync covers the change
 }
 
 // rangeChanged records a change of the current turn.
@@ -168,8 +174,9 @@ func (s *Store) rangeChanged(keys region.Range) {
 	s.unsynced = append(s.unsynced, rangeChange{keys, s.syncing.token})
 }
 
-// changesSynced handles the end of the sync of the data with this token: all changes before its
-// start are durable.
+// changesSynced handles the end of the sync of the data with this token: all changes from before
+// the start of that sync are durable now. The peers that were destroyed before then get the state
+// tombstone.
 func (s *Store) changesSynced(token uint64) {
 	if token != s.syncing.token {
 		return
@@ -182,8 +189,8 @@ func (s *Store) changesSynced(token uint64) {
 	}
 }
 
-// isDurable reports whether a crash can't undo any change of the owners of a range. If it can, a
-// sync of the data starts.
+// isDurable reports whether all changes of the owners of these keys are durable. If they are not,
+// isDurable also requests a sync of the data.
 func (s *Store) isDurable(keys region.Range) bool {
 	for _, c := range slices.Backward(s.unsynced) {
 		if c.keys.Overlaps(keys) {

@@ -46,8 +46,8 @@ type Config struct {
 	HibernateTicks int
 
 	// StoreHeartbeatTicks is the time between two heartbeats that stand in for all hibernating
-	// regions. It should be less than half of ElectionTicks, so that one may be lost. Default: as
-	// for the heartbeats of a region.
+	// regions. It should be less than half of ElectionTicks, so that the loss of one heartbeat does
+	// no harm. Default: Raft.HeartbeatTicks, but at least 1.
 	StoreHeartbeatTicks int
 	// CheckFollowerStores makes stores answer these heartbeats, so that a leader that hibernates
 	// notices a lost follower (followers.go). All stores of a cluster need the same value.
@@ -60,7 +60,8 @@ type Config struct {
 
 // Errors of a store.
 var (
-	// ErrCorrupt : no correct store wrote what is on disk. The text says what is wrong, and where.
+	// ErrCorrupt : the state on disk is damaged or inconsistent. The text says what is wrong, and
+	// where.
 	ErrCorrupt = errors.New("store: corrupt")
 	// ErrCancelled : the request was cancelled and had no effect.
 	ErrCancelled = replica.ErrCancelled
@@ -84,28 +85,28 @@ func (e *ClusterError) Error() string {
 }
 
 // Store is all peers of one process. Its methods must be called from one goroutine, in the loop
-// that the package page shows.
+// that doc.go shows.
 type Store struct {
 	cfg    Config
-	shared replica.Config
+	shared replica.Config // the configuration that all replicas of this store use
 
 	slots      slots             // the state of each region
 	peers      []*peer           // the running peers, ascending by region
-	unsynced   []rangeChange     // oldest first
+	unsynced   []rangeChange     // changes of ranges that a crash may still undo, oldest first
 	earlyVotes []replica.Message // vote requests for regions whose split is pending, oldest first
 
 	nextTick time.Duration // when the next tick is due
 	written  uint64        // bytes proposed since limitLogs last added up the logs
 
-	awake            []*peer       // get ticks; the others hibernate
-	remotes          []remoteStore // ascending by store
-	remotesAt        time.Duration // nextTick when tickRemotes last counted
-	followersAt      time.Duration // nextTick when checkFollowerStores last counted
+	awake            []*peer       // the peers that get ticks; the others hibernate
+	remotes          []remoteStore // the stores that share hibernating regions with this one, ascending by id
+	remotesAt        time.Duration // the value of nextTick when tickRemotes last counted a tick
+	followersAt      time.Duration // the value of nextTick when checkFollowerStores last counted a tick
 	heartbeatElapsed int           // ticks since the last heartbeats to remote stores
 	incarnation      uint64        // a random number, not 0, that tells other stores that this one has restarted
 
 	queue   []*peer          // peers whose Ready the next turn takes, oldest first
-	answers []replica.Answer // to refused requests, for the next turn
+	answers []replica.Answer // answers that need no Ready, such as refusals; the next turn sends them
 
 	turn     turn
 	syncing  dataSync
@@ -125,12 +126,12 @@ type peer struct {
 	applyWanted bool   // in asyncApply.waiting
 	unknown     bool   // the scheduler doesn't know its region
 	replaced    bool   // the scheduler knows newer regions for all of its keys
-	mergedSeen  uint64 // the Version of its region at which removeMerged has last looked
+	mergedSeen  uint64 // the Version that its region had at the last check by removeMerged
 
 	awake       bool   // in Store.awake
 	position    int    // its index in Store.awake
-	leaderStore uint64 // while it hibernates
-	stats       *Stats
+	leaderStore uint64 // the id of its leader's store; valid only while it hibernates
+	stats       *Stats // the store's counters
 }
 
 // Tick implements Replica.Tick, and counts the tick.
@@ -161,8 +162,9 @@ func (s *Store) enqueueAll() {
 	}
 }
 
-// add runs a replica. Its region becomes normal or uninitialized. A store has one peer of a region
-// at a time, so all peers with lower ids were removed.
+// add makes a replica a running peer of this store. The region's state becomes normal or
+// uninitialized. A store has one peer of a region at a time, so add also records that all peers of
+// the region with lower ids were removed.
 func (s *Store) add(r *replica.Replica) *peer {
 	sl := s.slot(r.RegionID())
 	state := uninitialized
@@ -185,12 +187,12 @@ func (s *Store) add(r *replica.Replica) *peer {
 // remove takes a peer out of the loop, also if its Ready is in the current turn. Only setState
 // calls it.
 func (s *Store) remove(p *peer) {
-	s.wake(p)
+	s.wake(p) // takes a hibernating peer out of the counters in s.remotes
 	s.setAwake(p, false)
-	is := func(other *peer) bool { return other == p }
-	s.peers = slices.DeleteFunc(s.peers, is)
-	s.queue = slices.DeleteFunc(s.queue, is)
-	s.turn.processed = slices.DeleteFunc(s.turn.processed, is)
+	isRemoved := func(other *peer) bool { return other == p }
+	s.peers = slices.DeleteFunc(s.peers, isRemoved)
+	s.queue = slices.DeleteFunc(s.queue, isRemoved)
+	s.turn.processed = slices.DeleteFunc(s.turn.processed, isRemoved)
 }
 
 // Handle processes an event. Its consequences are effects of the next Turn. Handle may be called

@@ -1,5 +1,5 @@
-// The loop: order of effects, requests that this store can't serve, failures, and the end of a
-// store.
+// Tests of the store's loop: the order of effects, requests that this store can't serve, failures,
+// and the end of a store.
 
 package store_test
 
@@ -36,6 +36,7 @@ func TestEffectsOfPut(t *testing.T) {
 	var effects []string
 	c.Before = func(_ *storetest.Store, e store.Effect) { effects = append(effects, simstore.Name(e)) }
 	leader.MustPut("k", "v")
+	// The first WriteLog has the entry, and the second one has the new commit index.
 	assert.Equal(t, []string{"WriteLog", "WriteLog", "WriteData", "Answer", "Publish"}, effects)
 }
 
@@ -77,6 +78,8 @@ func TestFailedLogWriteStopsStore(t *testing.T) {
 	c.Tick(3)
 	assert.ErrorAs(t, late.Err(), new(*region.BusyError))
 	assert.Equal(t, []string{"Answer"}, effects, "a stopped store only answers")
+
+	// The other two stores elect a new leader.
 	c.Isolate(leader)
 	c.WaitForLeader()
 }
@@ -87,7 +90,7 @@ func TestFailedDataWritePublishesNothing(t *testing.T) {
 	c.Tick(2)
 	applied := leader.View().Applied
 	leader.MayFail = true
-	leader.DataDisk.SetOptions(mem.Options{Capacity: 1})
+	leader.DataDisk.SetOptions(mem.Options{Capacity: 1}) // the disk is full
 	write := leader.Put("k", "v")
 	c.Run()
 	assert.ErrorAs(t, write.Err(), new(*region.UndeterminedError))
@@ -103,6 +106,7 @@ func TestFailedTurnClosesSnapshots(t *testing.T) {
 	leader := lagging(c)
 	c.Heal()
 	leader.MayFail = true
+	// The leader's disks become full in the turn that would start the stream to store 3.
 	c.Before = func(s *storetest.Store, _ store.Effect) {
 		if s == leader && containsStream(s.Effects) {
 			leader.LogDisk.SetOptions(mem.Options{Capacity: 1})
@@ -175,6 +179,7 @@ func TestUnreachableStoreIsProbedByAllRegions(t *testing.T) {
 	assert.LessOrEqual(t, appends[2], 1)
 }
 
+// A store must not start if one of its two disks was replaced by an empty disk.
 func TestOpenRefusesLostDisk(t *testing.T) {
 	for name, lose := range map[string]func(s *storetest.Store){
 		"log":  func(s *storetest.Store) { s.LogDisk = storetest.NewDisk(8) },
@@ -191,6 +196,7 @@ func TestOpenRefusesLostDisk(t *testing.T) {
 }
 
 func TestEqualSeedsGiveEqualEffects(t *testing.T) {
+	// play runs a new cluster, which always has the same seeds, and returns all its effects.
 	play := func() (effects []string) {
 		c := storetest.New(t, storetest.Options{Config: shortLogs})
 		c.Before = func(s *storetest.Store, e store.Effect) {
@@ -206,6 +212,7 @@ func TestEqualSeedsGiveEqualEffects(t *testing.T) {
 	assert.Equal(t, first, play())
 }
 
+// describe shows an effect. For a write it shows the batch instead of the batch's address.
 func describe(e store.Effect) string {
 	switch e := e.(type) {
 	case store.WriteData:
@@ -216,7 +223,8 @@ func describe(e store.Effect) string {
 	return fmt.Sprintf("%T %+v", e, e)
 }
 
-// shortLogs makes the leader compact its log after ten entries.
+// shortLogs makes the leader compact its log after ten entries. A follower that lacks more than
+// twenty entries doesn't delay the compaction, and gets a snapshot.
 func shortLogs(cfg *store.Config) {
 	cfg.Limits.CompactEntries = 10
 	cfg.Limits.MaxLagEntries = 20

@@ -9,11 +9,11 @@ package store
 //	   ▲                                                                                │
 //	   └──── peers that need another sync, or came while one was running ◄──────────────┘
 type dataSync struct {
-	token   uint64 // names the last sync that has started
-	wanted  uint64 // a sync with this token must start, for a change of a peer's state
+	token   uint64 // identifies the last sync that has started; each sync has the next higher token
+	wanted  uint64 // syncs must start until token reaches this value: see wantSyncAfter
 	running bool
-	covered []coveredPeer // what the running sync makes durable
-	waiting []*peer       // for the next sync
+	covered []coveredPeer // the peers whose applied entries the running sync makes durable
+	waiting []*peer       // the peers that wait for the next sync
 }
 
 // coveredPeer is a peer and its applied index when the sync started.

@@ -1,4 +1,4 @@
-// Ticks.
+// Ticks: how the store turns the driver's clock into ticks for its peers.
 
 package store
 

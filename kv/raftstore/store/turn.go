@@ -34,6 +34,9 @@ func (s *Store) Turn(now time.Duration) []Effect {
 		panic(errTurnTwice)
 	}
 	s.tick(now)
+
+	// A Ready may have no effects. The driver then has nothing to do, so Turn itself finishes that
+	// round, which may queue peers again. It repeats until there are effects or no peer has work.
 	for round := range maxRoundsWithoutEffects {
 		effects := s.gather()
 		if s.ended() {
@@ -48,15 +51,17 @@ func (s *Store) Turn(now time.Duration) []Effect {
 			return nil
 		}
 		if round == 0 {
-			s.advanceMerges() // the ticks of a region with one peer have no effects, so Done isn't called
+			// Usually Done advances the merges. But the ticks of a region with one peer have no
+			// effects, so the driver doesn't call Done for them.
+			s.advanceMerges()
 		}
 		s.finishTurn() // the Ready of the peers had no effects
 	}
 	panic("store: the turn never ends: a peer has no effects, and stays in turn.processed or in the queue")
 }
 
-// maxRoundsWithoutEffects is far more than a turn needs: a Ready without effects leads to few
-// others.
+// maxRoundsWithoutEffects bounds the loop in Turn. The bound is far more than a correct store
+// needs, because a Ready without effects leads to only a few further Readys.
 const maxRoundsWithoutEffects = 10_000
 
 // Done reports that all effects of the last Turn are carried out, and that the effects in the
@@ -92,13 +97,15 @@ func (s *Store) finishTurn() {
 
 // gather collects the work of one turn, and returns its effects. It has five phases:
 //
-//  1. takePending: what has come up since the last turn, and needs no peer.
-//  2. endPeers, before any Ready: a split must know which peers are gone, and a peer that ends must
-//     promise nothing more.
+//  1. takePending: the work that has come up since the last turn and needs no Ready.
+//  2. endPeers: removed peers end. This comes before any Ready, because a split must know which
+//     peers are gone, and a peer that ends must promise nothing more.
 //  3. takeReadies: each queued peer persists and applies.
-//  4. updateRegions, after all Readys: a new region takes over the vote that its peer without data
-//     may just have cast.
-//  5. checkAnswers: only now is it known which regions exist after this turn.
+//  4. updateRegions: the store records new and changed regions. This comes after all Readys,
+//     because a region that a split creates may already have a peer without data. The new region
+//     must take over the vote that this peer may have cast in this turn.
+//  5. checkAnswers: the answers are corrected. This comes last, because only then does the store
+//     know which regions exist after this turn.
 //
 // Whether promises wait for a sync in the background depends on all of the work, so the effects
 // come last.
@@ -108,7 +115,7 @@ func (s *Store) gather() []Effect {
 	}
 	w := &s.turn.work
 	s.takePending(w)
-	refused := len(w.Answers)
+	refused := len(w.Answers) // the answers before this index don't come from a Ready, and need no check
 	queue := s.queue
 	s.queue = nil
 	remaining := s.endPeers(queue, w)
@@ -140,7 +147,8 @@ func (s *Store) takePending(w *replica.Work) {
 	s.releasePromises(w)
 }
 
-// endPeers ends the queued peers whose time has come (endPeer), and returns the others.
+// endPeers ends the queued peers that must be destroyed or dropped (endPeer), and returns the
+// others.
 func (s *Store) endPeers(queue []*peer, w *replica.Work) []*peer {
 	return slices.DeleteFunc(queue, func(p *peer) bool {
 		if s.peer(p.RegionID()) != p {
@@ -154,6 +162,7 @@ func (s *Store) endPeers(queue []*peer, w *replica.Work) []*peer {
 // checked against the ranges before this turn, and the peers that it replaces must not change
 // their ranges any more.
 func (s *Store) takeReadies(queue []*peer, w *replica.Work) error {
+	// Move the peers with a snapshot to the front of the queue.
 	first := 0
 	for i, p := range queue {
 		if p.HasSnapshot() {
@@ -172,9 +181,11 @@ func (s *Store) takeReadies(queue []*peer, w *replica.Work) error {
 	return nil
 }
 
-// takeReady takes the Ready of a peer. The decision to hibernate comes before it, because the Ready
-// has the last append. The source of a merge ends right after it, because the source must have no
-// Ready once its data belongs to the target.
+// takeReady takes the Ready of a peer. The order of the steps matters:
+//   - The decision to hibernate comes before the Ready, because the Ready has the leader's last
+//     append.
+//   - If the peer is the target of a merge, the source ends right after the Ready (removeMerged).
+//     The source must have no further Ready once its data belongs to the target.
 func (s *Store) takeReady(p *peer, w *replica.Work) error {
 	p.queued = false
 	if p.awake && p.CanHibernate() {
@@ -195,8 +206,8 @@ func (s *Store) takeReady(p *peer, w *replica.Work) error {
 }
 
 // updateRegions records how the Readys have changed the regions of this store, and creates and
-// removes logs. Keys that the store has given up are synced at once, because another region usually
-// waits for them.
+// removes logs. If the store has given up keys, it requests a sync of the data at once, because
+// another region usually waits for these keys (checkDurable).
 func (s *Store) updateRegions(w *replica.Work) error {
 	for _, in := range w.Installs {
 		if sl := s.slot(in.RegionID); sl.state == uninitialized {
@@ -215,9 +226,10 @@ func (s *Store) updateRegions(w *replica.Work) error {
 func (s *Store) checkAnswers(answers []replica.Answer) {
 	for i := range answers {
 		a := &answers[i]
-		a.Err = s.nameNeighbours(a.Err, 0)
+		a.Err = s.nameNeighbours(a.Err, 0) // 0: the client's Version is not known here
 		if a.Read && a.Err == nil && s.peer(a.RegionID) == nil {
-			// a merge changes or deletes the keys before the answer
+			// The region was merged in this turn. The turn's writes come before the answer, and may
+			// change or delete the keys.
 			a.Err = &region.NotFoundError{RegionID: a.RegionID}
 			a.Term = 0
 		}
@@ -314,7 +326,8 @@ func (s *Store) background(list []Effect, w *replica.Work) []Effect {
 
 // abortTurn drops the effects of a turn that will not be carried out completely, and keeps its
 // answers for the next turn. Answers that report success become unknownOutcome: the driver may not
-// have written the data. Snapshots of streams that were not started are closed.
+// have written the data. The engine snapshots of the turn's streams are closed, because these
+// streams never start.
 func (s *Store) abortTurn() {
 	for i := range s.turn.work.Streams {
 		_ = s.turn.work.Streams[i].Source.Close()
@@ -339,6 +352,7 @@ func (s *Store) unknownOutcome(read bool) error {
 	return &region.UndeterminedError{Reason: s.reason()}
 }
 
+// reason says why the store has ended, for the errors of requests.
 func (s *Store) reason() string {
 	if s.err != nil {
 		return "the store has failed: " + s.err.Error()
