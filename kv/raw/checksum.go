@@ -18,8 +18,9 @@ type Checksum struct {
 
 var ecma = crc64.MakeTable(crc64.ECMA)
 
-// ChecksumOf adds up all live pairs of the ranges. Expiry times don't count. The ranges must not
-// overlap: a pair that counts twice cancels itself in XOR.
+// ChecksumOf returns the checksum of all pairs in the ranges that have not expired. Expiry times
+// are not part of the checksum. The ranges must not overlap: a pair that counts twice cancels
+// itself in XOR.
 // Errors: ErrInvertedRange, ErrKeyTooLarge for any of the ranges; errors from the snapshot.
 func ChecksumOf(snap engine.Snapshot, cf engine.CF, ranges []region.Range, now uint64) (Checksum, error) {
 	var sum Checksum
@@ -28,8 +29,9 @@ func ChecksumOf(snap engine.Snapshot, cf engine.CF, ranges []region.Range, now u
 			return Checksum{}, err
 		}
 	}
+	const reverse = false
 	for _, r := range ranges {
-		err := walk(snap, cf, r.Start, r.End, false, now, func(key, value []byte) (bool, error) {
+		err := walk(snap, cf, r.Start, r.End, reverse, now, func(key, value []byte) (bool, error) {
 			sum.add(key, value)
 			return true, nil
 		})

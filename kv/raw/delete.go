@@ -11,7 +11,7 @@ func Delete(cf engine.CF, key []byte) (*engine.Batch, error) {
 }
 
 // BatchDelete returns one batch that removes all keys.
-// Errors, which leave no batch: ErrEmptyKey, ErrKeyTooLarge for any of the keys.
+// If any key is invalid, there is no batch, and the error is ErrEmptyKey or ErrKeyTooLarge.
 func BatchDelete(cf engine.CF, keys [][]byte) (*engine.Batch, error) {
 	batch := &engine.Batch{}
 	for _, key := range keys {

@@ -34,7 +34,10 @@
 //
 // # What it leaves out
 //
-// The functions don't exclude each other: see CompareAndSwap and DeleteExpired. Raw pairs and
-// transactions don't see each other, but their keys are ordered differently: a cluster whose
-// regions begin at raw keys can't serve transactional clients.
+// This package takes no latches. The caller of CompareAndSwap or DeleteExpired must keep other
+// writers away from the keys.
+//
+// Raw commands and transactions don't see each other's data. But transactions encode their keys,
+// and their clients decode the boundaries of regions. So a cluster whose regions begin at raw keys
+// can't serve transactional clients.
 package raw

@@ -1,5 +1,7 @@
-// Removal of expired pairs. Reads never return them, so a sweep can remove them slowly: each step
-// finds some without latches, then latches their keys, reads them again and deletes them.
+// Removal of expired pairs. Reads never return such pairs, so the server's sweep can remove them
+// slowly. Each step of the sweep first finds some expired keys without latches (FindExpired). Then
+// it latches these keys, reads them again, and deletes the pairs that are still expired
+// (DeleteExpired).
 
 package raw
 

@@ -16,8 +16,8 @@ const (
 	// MaxKeySize is the length of the longest key, in bytes. It is TiKV's default.
 	MaxKeySize = 8 << 10
 	// MaxBoundSize is the length of the longest bound of a range, in bytes. Clients use region
-	// boundaries as bounds, and those can be longer than any raw key: in a cluster for transactions
-	// they are encoded.
+	// boundaries as bounds. In a cluster for transactions the boundaries are encoded keys, which
+	// can be longer than any raw key.
 	MaxBoundSize = engine.MaxKeySize
 	// MaxValueSize is the length of the longest value, in bytes. It is below TiKV's default limit
 	// of 8 MiB for a raft entry, and low enough for several values in a batch and in a gRPC
@@ -27,8 +27,8 @@ const (
 	MaxScanLimit = 10240
 	// MaxResultSize bounds the keys and values that one request returns, in bytes.
 	MaxResultSize = 32 << 20
-	// MaxTTL is the longest time to live, in seconds: 136 years. A larger number is a negative one
-	// that has wrapped around, or is in the wrong unit.
+	// MaxTTL is the longest time to live, in seconds: 136 years. A larger number is a client's
+	// mistake: a negative number that has wrapped around, or a time in the wrong unit.
 	MaxTTL = math.MaxUint32
 )
 

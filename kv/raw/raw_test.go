@@ -1,3 +1,5 @@
+// Tests of the raw commands on an engine in memory, without a server.
+
 package raw_test
 
 import (
@@ -19,6 +21,7 @@ import (
 	"tinykv/kv/region"
 )
 
+// now is the time, in seconds, at which the tests write their pairs.
 const now = 1_000_000
 
 // store is an engine with the raw commands on it.
@@ -37,6 +40,7 @@ func newStore(t *testing.T) *store {
 	return &store{t, e}
 }
 
+// write takes both results of a raw command. It writes the batch, and fails the test on any error.
 func (s *store) write(batch *engine.Batch, err error) {
 	s.t.Helper()
 	if err == nil {
@@ -58,6 +62,7 @@ func (s *store) snapshot() engine.Snapshot {
 	return snap
 }
 
+// text formats pairs like "a=1 b=2".
 func text(pairs []raw.Pair) string {
 	var b strings.Builder
 	for _, p := range pairs {
@@ -74,6 +79,8 @@ func TestEmptyValueIsAValue(t *testing.T) {
 	require.True(t, found)
 	assert.NotNil(t, value)
 	assert.Empty(t, value)
+
+	// In another column family the key has no pair.
 	_, found, err = raw.Get(s.snapshot(), engine.Lock, []byte("k"), now)
 	assert.False(t, found)
 	assert.NoError(t, err)
@@ -83,8 +90,9 @@ func TestKeyAndValueSizeLimits(t *testing.T) {
 	s := newStore(t)
 	long := bytes.Repeat([]byte("k"), raw.MaxKeySize)
 	huge := make([]byte, raw.MaxValueSize)
-	// The largest of everything is legal, on every engine.
+	// A pair with the largest key, value and time to live is valid.
 	s.write(raw.Put(engine.Default, long, huge, math.MaxUint32, now))
+
 	snap := s.snapshot()
 	const cf = engine.Default
 	_, _, err := raw.Get(snap, cf, nil, now)
@@ -92,9 +100,9 @@ func TestKeyAndValueSizeLimits(t *testing.T) {
 	_, _, err = raw.Get(snap, cf, append(long, 'k'), now)
 	assert.ErrorIs(t, err, raw.ErrKeyTooLarge, "get with a long key")
 
-	_, err = raw.Put(cf, nil, nil, 0, now)
+	_, err = raw.Put(cf, nil, nil, raw.NoTTL, now)
 	assert.ErrorIs(t, err, raw.ErrEmptyKey, "put without key")
-	_, err = raw.Put(cf, long, append(huge, 0), 0, now)
+	_, err = raw.Put(cf, long, append(huge, 0), raw.NoTTL, now)
 	assert.ErrorIs(t, err, raw.ErrValueTooLarge, "put of a large value")
 	_, err = raw.Put(cf, long, nil, math.MaxUint64, now)
 	assert.ErrorIs(t, err, raw.ErrBadTTL, "negative time to live")
@@ -126,7 +134,7 @@ func TestScan(t *testing.T) {
 	for _, key := range []string{"a", "b", "c", "d"} {
 		s.put(key, key+key, raw.NoTTL)
 	}
-	s.put("bx", "gone", 5) // expired when it is scanned, and does not count
+	s.put("bx", "gone", 5) // has expired at now+10, the time of the scans below
 	snap := s.snapshot()
 	for _, c := range []struct {
 		start, end       string
@@ -157,6 +165,7 @@ func TestScan(t *testing.T) {
 	}
 }
 
+// Five values of MaxValueSize (6 MiB) fit into MaxResultSize (32 MiB). Six or more don't.
 func TestOversizedResultIsAnError(t *testing.T) {
 	s := newStore(t)
 	var keys [][]byte
@@ -188,7 +197,8 @@ func TestTTL(t *testing.T) {
 	s.put("immortal", "v", raw.NoTTL)
 	s.put("renewed", "v", 10)
 	s.put("renewed", "w", raw.NoTTL)
-	s.write(raw.BatchPut(engine.Default, []raw.Pair{{[]byte("x"), nil}, {[]byte("y"), nil}}, []uint64{3}, now))
+	pairs := []raw.Pair{{Key: []byte("x")}, {Key: []byte("y")}}
+	s.write(raw.BatchPut(engine.Default, pairs, []uint64{3}, now)) // one time to live for both pairs
 	snap := s.snapshot()
 	for _, c := range []struct {
 		key   string
@@ -221,12 +231,15 @@ func TestSweepDeletesExpiredPairsOnly(t *testing.T) {
 	for i := range 20 {
 		s.put(fmt.Sprintf("k%02d", i), "v", uint64(i%4)*10) // ttl 0, 10, 20, 30
 	}
-	const later = now + 20
+	const later = now + 20 // the 10 pairs with the ttls 10 and 20 have expired
+
+	// Find the expired keys. Steps of 6 pairs need 3 continuations for 20 pairs.
+	const pairsPerStep = 6
 	var expired [][]byte
 	steps := 0
 	var start []byte
 	for {
-		keys, next, err := raw.FindExpired(s.snapshot(), engine.Default, start, 6, later)
+		keys, next, err := raw.FindExpired(s.snapshot(), engine.Default, start, pairsPerStep, later)
 		require.NoError(t, err)
 		expired = append(expired, keys...)
 		if next == nil {
@@ -237,10 +250,13 @@ func TestSweepDeletesExpiredPairsOnly(t *testing.T) {
 	}
 	assert.Len(t, expired, 10)
 	assert.Equal(t, 3, steps)
+
 	s.put("k01", "fresh", raw.NoTTL) // rewritten between FindExpired and DeleteExpired
 	batch, err := raw.DeleteExpired(s.snapshot(), engine.Default, expired, later)
 	s.write(batch, err)
-	// at now, no pair has expired yet
+
+	// At the time now no pair has expired, so this scan returns all pairs that were not deleted:
+	// the 10 live pairs and k01.
 	pairs, err := raw.Scan(s.snapshot(), engine.Default, raw.ScanOptions{Limit: 100}, now)
 	require.NoError(t, err)
 	assert.Len(t, pairs, 11)
@@ -250,7 +266,7 @@ func TestSweepDeletesExpiredPairsOnly(t *testing.T) {
 func TestCompareAndSwap(t *testing.T) {
 	for _, c := range []struct {
 		name    string
-		present *string
+		present *string // the key's value before the swap; nil if the key has no pair
 		swap    raw.Swap
 		succeed bool
 	}{
@@ -320,7 +336,14 @@ func TestChecksum(t *testing.T) {
 }
 
 func TestUndecodableValueIsCorrupt(t *testing.T) {
-	for _, stored := range [][]byte{{}, {2}, {0xff}, {1}, {0, 0, 0, 1}} {
+	// The last byte has the flags (value.go).
+	for _, stored := range [][]byte{
+		{},           // no flags
+		{2},          // an unknown flag
+		{0xff},       // several unknown flags
+		{1},          // the flag for an expiry, but no expiry
+		{0, 0, 0, 1}, // an expiry of 3 bytes instead of 8
+	} {
 		s := newStore(t)
 		b := &engine.Batch{}
 		b.Put(engine.Default, []byte("k"), stored)
@@ -333,13 +356,14 @@ func TestUndecodableValueIsCorrupt(t *testing.T) {
 	}
 }
 
-// All operations are compared with a sorted map.
+// Random puts, deletes and range deletes go to the store and to a map, the model. Random scans must
+// return what the model has.
 func TestRandomOperationsMatchModel(t *testing.T) {
 	for seed := range uint64(5) {
 		random := rand.New(rand.NewPCG(seed, 1))
 		s := newStore(t)
 		model := map[string]string{}
-		key := func() []byte {
+		key := func() []byte { // one or two letters from a to e
 			letters := []byte{'a' + byte(random.IntN(5)), 'a' + byte(random.IntN(5))}
 			return letters[:1+random.IntN(2)]
 		}
@@ -370,6 +394,7 @@ func TestRandomOperationsMatchModel(t *testing.T) {
 	}
 }
 
+// checkScan compares one random scan with the model. seed and step are only for the messages.
 func checkScan(t *testing.T, s *store, model map[string]string, seed uint64, step int, random *rand.Rand) {
 	t.Helper()
 	lower := []byte{'a' + byte(random.IntN(3))}

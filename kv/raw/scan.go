@@ -14,8 +14,8 @@ import (
 //	forward:  Start <= key < End   upwards     an empty Start is the first key, an empty End is beyond the last
 //	reverse:  End <= key < Start   downwards   an empty Start is beyond the last key, an empty End is the first
 //
-// To continue a scan, start a forward one at the last key with a zero byte appended, and a reverse
-// one at the last key itself.
+// To continue a forward scan, set Start to the last returned key with a zero byte appended. To
+// continue a reverse scan, set Start to the last returned key itself.
 type ScanOptions struct {
 	Start, End []byte
 	Limit      uint32 // the most pairs to return; 0 returns none
@@ -123,8 +123,8 @@ func walk(snap engine.Snapshot, cf engine.CF, lower, upper []byte, reverse bool,
 }
 
 // BatchScan returns the pairs of several scans of one snapshot, one scan after the other.
-// MaxResultSize limits all of them together.
-// Errors, which leave no result: errors from Scan.
+// MaxResultSize limits the pairs of all scans together.
+// The errors are the same as for Scan. After an error there is no result.
 func BatchScan(snap engine.Snapshot, cf engine.CF, scans []ScanOptions, now uint64) ([]Pair, error) {
 	var found result
 	for _, options := range scans {

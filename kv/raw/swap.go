@@ -17,7 +17,7 @@ type Swap struct {
 	ExpectAbsent bool
 	Expected     []byte
 
-	// What Put would write.
+	// The new value and its time to live, as for Put.
 	Value []byte
 	TTL   uint64 // seconds, or NoTTL
 }

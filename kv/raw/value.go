@@ -47,7 +47,7 @@ func encodeValue(value []byte, expiresAt uint64) []byte {
 	stored := make([]byte, 0, len(value)+expirySize+flagsSize)
 	stored = append(stored, value...)
 	if expiresAt == noExpiry {
-		return append(stored, 0)
+		return append(stored, 0) // no flags
 	}
 	return append(binary.BigEndian.AppendUint64(stored, expiresAt), flagExpires)
 }

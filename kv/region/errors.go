@@ -1,6 +1,6 @@
-// Errors of requests to a region. All but the last mean that the request has no effect. They tell a
-// client that its cached region is out of date, or that the store can't serve it now: update the
-// cache or wait, then retry.
+// Errors of requests to a region. Except for UndeterminedError, each error means that the request
+// has no effect. Most of them tell a client that its cached region is out of date, or that the
+// store can't serve the request now. The client then updates its cache or waits, and retries.
 
 package region
 
@@ -38,9 +38,8 @@ func (e *NotLeaderError) Error() string {
 
 // EpochNotMatchError means that the region was split, merged, or changed its peers since the
 // request's epoch. Current has the regions that now cover the old range, as far as this store knows
-// them:
-// cache them and route the request again. If Current is empty, forget the region and ask the
-// scheduler.
+// them. Cache these regions and route the request again. If Current is empty, forget the region and
+// ask the scheduler.
 type EpochNotMatchError struct {
 	Current []Region
 }
@@ -119,8 +118,8 @@ func (e *DiskFullError) Error() string {
 	return fmt.Sprintf("the disk is full on stores %v: make room there, delete data, or add stores", e.StoreIDs)
 }
 
-// StaleCommandError means that leadership changed before the command was committed, and it never
-// will be. Retry.
+// StaleCommandError means that leadership changed before the command was committed. The command
+// will never be committed. Retry.
 type StaleCommandError struct{}
 
 func (e *StaleCommandError) Error() string { return "the command is stale: leadership has changed" }

@@ -14,7 +14,8 @@ type Epoch struct {
 }
 
 // OlderThan reports whether one of e's numbers is smaller than o's. Information about a region with
-// an older epoch is stale. For two epochs of one region, it never holds in both directions (R1).
+// an older epoch is stale. Two epochs of one region are never both older than each other (invariant
+// R1 in doc.go).
 func (e Epoch) OlderThan(o Epoch) bool { return e.ConfVer < o.ConfVer || e.Version < o.Version }
 
 // String returns "2/5" for ConfVer 2 and Version 5.
@@ -52,7 +53,9 @@ func (r Range) Intersect(o Range) Range {
 	if bytes.Compare(o.Start, both.Start) > 0 {
 		both.Start = o.Start
 	}
-	if len(both.End) == 0 || len(o.End) > 0 && bytes.Compare(o.End, both.End) < 0 {
+	if len(both.End) == 0 { // r has no upper bound
+		both.End = o.End
+	} else if len(o.End) > 0 && bytes.Compare(o.End, both.End) < 0 {
 		both.End = o.End
 	}
 	return both
@@ -77,8 +80,8 @@ type Region struct {
 	Epoch Epoch
 	Peers []Peer
 
-	// Merged are the ids of the regions most recently merged into this one, oldest first. Stores
-	// need it; others may ignore it.
+	// Merged are the ids of the regions most recently merged into this one, oldest first. A store
+	// uses the ids to remove its peers of these regions. Clients may ignore the field.
 	Merged []uint64
 }
 

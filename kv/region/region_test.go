@@ -1,3 +1,5 @@
+// Tests of the methods of Range, Epoch and Region.
+
 package region_test
 
 import (

@@ -1,4 +1,5 @@
-// The backup service, for BR. It writes the data files of package backup; import.go reads them.
+// The backup service for BR, TiDB's tool for backup and restore. The service writes data files in
+// the format of package backup. import.go reads these files during a restore.
 
 package server
 
@@ -23,8 +24,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// brErrorLimit is how many errors of one store BR tolerates in a round (RunLoop in its package
-// backup).
+// brErrorLimit is how many errors BR tolerates from one store in one round of its requests (RunLoop
+// in BR's own package backup).
 const brErrorLimit = 10
 
 var errRateLimit = errors.New("rate limits are not supported: leave out --ratelimit")
@@ -81,9 +82,9 @@ func (b backupService) Backup(req *brpb.BackupRequest, stream grpc.ServerStreami
 	return nil
 }
 
-// fail ends a backup with an error that a repetition won't cure. BR starts round after round,
-// unless a store reports errors more than brErrorLimit times in one of them. It doesn't show their
-// text, so the store logs it.
+// fail ends a backup with a permanent error. BR retries a backup without end, unless a store
+// reports more than brErrorLimit errors in one round. So fail sends the error that many times. BR
+// doesn't show the text of the error, so fail also logs it.
 func (b backupService) fail(stream grpc.ServerStreamingServer[brpb.BackupResponse], e *brpb.Error) error {
 	b.server.log.Warn("a backup of BR has failed", "err", e.GetMsg())
 	for range brErrorLimit + 1 {
@@ -104,6 +105,7 @@ func backupDir(backend *brpb.StorageBackend) (string, error) {
 	return dir, nil
 }
 
+// checkBackup returns an error if the request asks for a feature that this store doesn't have.
 func checkBackup(req *brpb.BackupRequest) error {
 	switch {
 	case req.GetIsRawKv():
@@ -124,15 +126,17 @@ func (b backupService) save(
 ) *brpb.BackupResponse {
 	res := &brpb.BackupResponse{}
 	read := readOptions(rc, ts)
-	err := b.server.query(ctx, rc, txn.Reading(ts), fastcommit.Span{}, func(snap engine.Snapshot) (err error) {
+	wholeRegion := fastcommit.Span{}
+	err := b.server.query(ctx, rc, txn.Reading(ts), wholeRegion, func(snap engine.Snapshot) (err error) {
 		if res.StartKey, err = userBound(keys.Start); err != nil {
 			return err
 		}
 		if res.EndKey, err = userBound(keys.End); err != nil {
 			return err
 		}
-		// Only the same pairs get the same name, so a repeated request may replace the file. BR
-		// looks for "write" in the name.
+		// The name depends on the region, the range and the timestamp. Two files with the same name
+		// therefore have the same pairs, and a repeated request may replace the file. BR looks for
+		// "write" in the name.
 		rangeHash := sha256.Sum256(fmt.Appendf(nil, "%x-%x", keys.Start, keys.End))
 		name := fmt.Sprintf("%d_%.12x_%d_write.data", rc.GetRegionId(), rangeHash, ts)
 		sum, err := writeDataFile(dir, name, func(w *backup.Writer) error {
@@ -179,7 +183,8 @@ func userBound(bound mvcc.Key) ([]byte, error) {
 	return bound.User()
 }
 
-// export writes the pairs that a read finds in a range. They count as committed at its timestamp.
+// export writes the pairs that a read finds in a range to w. Each pair gets read.TS as its commit
+// timestamp.
 // Errors: txn.KeyIsLockedError, or an error from the snapshot or w.
 func export(snap engine.Snapshot, start, end []byte, read txn.Read, w *backup.Writer) (err error) {
 	it, err := txn.NewIterator(snap, txn.ScanOptions{Start: start, End: end}, read)
@@ -198,8 +203,8 @@ func export(snap engine.Snapshot, start, end []byte, read txn.Read, w *backup.Wr
 	return nil
 }
 
-// writeDataFile makes a file durable under its name once it is complete. It keeps no file without
-// pairs.
+// writeDataFile lets fill write a temporary file in dir. Then it syncs the file, gives it its name,
+// and syncs the directory. If fill writes no pairs, writeDataFile leaves no file.
 func writeDataFile(dir, name string, fill func(*backup.Writer) error) (sum backup.Summary, err error) {
 	file, err := os.CreateTemp(dir, name+".*.tmp")
 	if err != nil {

@@ -1,12 +1,16 @@
-// BatchCommands: many requests and responses on one stream.
+// BatchCommands: many requests and responses on one stream. A frame is one message of the stream,
+// and carries several requests or several responses.
 //
 //	receiver ──frames──► loop ──► a worker for each request ──responses──► sender
 //	                       │            (at most streamRequests)            │
 //	                       └── takes no frame while that many run           └── all that are ready go into one frame
 //
-// The client needs no limit of its own. While streamRequests are in progress the loop waits, then
-// the receiver, then gRPC's flow control, and then the client. If the client reads no responses,
-// the sender waits, then the requests, and then the loop.
+// The receiver is the method frames, the loop is receive, and the sender is send.
+//
+// The client needs no limit of its own, because a full stream slows it down. While streamRequests
+// requests are in progress, the loop takes no frame. The receiver then stops receiving, and gRPC's
+// flow control blocks the client. The same happens if the client reads no responses: the sender
+// blocks, so the workers can't hand over their responses, and their requests stay in progress.
 
 package server
 
@@ -42,9 +46,10 @@ type (
 )
 
 // BatchCommands sends one response for each request of each frame, with the request's id, as soon
-// as it is ready and in any order. It returns nil after the client has closed its side and has all
-// responses; Unavailable when the store stops, after it has sent the responses to all received
-// requests; InvalidArgument for a frame without an id for each request.
+// as it is ready and in any order. It returns:
+//   - nil after the client has closed its side, and all responses are sent.
+//   - Unavailable when the store stops. It first sends the responses to all received requests.
+//   - InvalidArgument for a frame without an id for each request.
 func (s *Server) BatchCommands(stream batchStream) error {
 	b := &batchSession{
 		server:    s,
@@ -66,14 +71,14 @@ func (s *Server) BatchCommands(stream batchStream) error {
 	return err
 }
 
-// batchSession is one stream.
+// batchSession is the server's state for one BatchCommands stream.
 type batchSession struct {
 	server    *Server
 	stream    batchStream
-	running   sync.WaitGroup
+	running   sync.WaitGroup      // counts the workers
 	inFlight  chan struct{}       // one element for each request in progress
-	requests  chan pendingRequest // to an idle worker
-	workers   int                 // started so far
+	requests  chan pendingRequest // unbuffered: passes a request to an idle worker
+	workers   int                 // how many workers were started so far
 	responses chan pendingResponse
 }
 
@@ -88,7 +93,7 @@ type pendingRequest struct {
 type pendingResponse struct {
 	id       uint64 // the id of the request
 	response *batchResponse
-	held     *reservation // nil for a small response
+	held     *reservation // the memory of a large response (memory_limit.go); nil for a small one
 }
 
 // receive starts requests until the stream ends, and returns why it ended.
@@ -111,8 +116,10 @@ func (b *batchSession) receive() error {
 	}
 }
 
-// frames receives in a goroutine, because only the end of the stream interrupts Recv. The stream
-// ends when BatchCommands returns.
+// frames returns a channel with the received frames, and a channel for the error that ends them.
+//
+// It calls Recv in a separate goroutine, so that receive can return when the store stops. Only the
+// end of the stream interrupts Recv, and the stream ends when BatchCommands returns.
 func (b *batchSession) frames() (<-chan *batchFrame, <-chan error) {
 	frames := make(chan *batchFrame)
 	failed := make(chan error, 1)
@@ -142,6 +149,9 @@ func (b *batchSession) start(frame *batchFrame) error {
 			len(frame.GetRequests()), len(frame.GetRequestIds()))
 	}
 	ctx := b.stream.Context()
+
+	// start is itself a user of the current limit, so that the timer runs until all requests that
+	// share it have started.
 	var limit *sharedLimit
 	defer func() { limit.release() }()
 	for i, req := range frame.GetRequests() {
@@ -161,8 +171,9 @@ func (b *batchSession) start(frame *batchFrame) error {
 	return nil
 }
 
-// assign gives a request to an idle worker, or to a new one. The first callWorkers workers stay
-// until the stream ends, because the stack of a new goroutine must grow first.
+// assign gives a request to an idle worker, or starts a new worker. The first callWorkers workers
+// stay until the stream ends, and later workers end after one request. Reusing a goroutine saves
+// time, because its stack has grown already.
 func (b *batchSession) assign(p pendingRequest) {
 	select {
 	case b.requests <- p:
@@ -206,6 +217,7 @@ func newSharedLimit(ctx context.Context, millis uint64) *sharedLimit {
 	return l.share()
 }
 
+// share adds a user, which must call release, and returns l.
 func (l *sharedLimit) share() *sharedLimit {
 	l.users.Add(1)
 	return l
@@ -218,14 +230,14 @@ func (l *sharedLimit) release() {
 	}
 }
 
-// send sends responses until there are no more. When the stream is broken it discards them, so that
-// no request waits for it.
+// send sends responses until b.responses is closed. When the stream is broken, send discards the
+// responses, so that no worker blocks on b.responses.
 func (b *batchSession) send() {
 	broken := false
 	for first := range b.responses {
 		if len(b.inFlight) > 1 {
-			// Requests that end at the same time should share a frame. With 100 clients on two
-			// cores, that gives 25 % more gets.
+			// Let other workers finish first, so that their responses share this frame. With 100
+			// clients on two cores, that gives 25 % more gets.
 			runtime.Gosched()
 		}
 		frame, held := b.gather(first)
@@ -242,8 +254,9 @@ func (b *batchSession) send() {
 	}
 }
 
-// gather builds a frame from first and all other responses that are ready. It never waits: while a
-// frame is being sent, the responses for the next one gather by themselves.
+// gather builds a frame from first and the other responses that are ready, and returns it with the
+// reservations of these responses. gather never waits: responses pile up in b.responses while the
+// previous frame is being sent.
 func (b *batchSession) gather(first pendingResponse) (frame *tikvpb.BatchCommandsResponse, held []*reservation) {
 	frame = &tikvpb.BatchCommandsResponse{}
 	size := 0

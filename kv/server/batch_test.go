@@ -1,3 +1,6 @@
+// Tests of BatchCommands streams. The helpers send and receive are in harness_test.go: the third
+// argument of send is the id of the frame's first request, and receive returns responses by id.
+
 package server
 
 import (
@@ -31,6 +34,8 @@ func TestBatchCommandsAnswersEachRequestByID(t *testing.T) {
 		send(t, stream, i, putRequest(fmt.Sprint("key", i), fmt.Sprint("value", i)))
 	}
 	receive(t, stream, n)
+
+	// One frame reads all keys. Its responses must share frames, too.
 	var gets []*batchRequest
 	for i := range n {
 		gets = append(gets, getRequest(fmt.Sprint("key", i)))
@@ -65,7 +70,7 @@ func (g blockingStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *engi
 
 func newBlockingStorage(t *testing.T) blockingStorage {
 	storage, _ := newEngineStorage(t)
-	return blockingStorage{storage, make(chan struct{}, 100), make(chan struct{})}
+	return blockingStorage{engineStorage: storage, waiting: make(chan struct{}, 100), open: make(chan struct{})}
 }
 
 func TestBatchCommandsRunsRequestsConcurrently(t *testing.T) {
@@ -82,6 +87,9 @@ func TestBatchCommandsRunsRequestsConcurrently(t *testing.T) {
 	assert.NotNil(t, answers[1].GetRawPut())
 }
 
+// The test holds the latch of one key. Request 1 waits for the latch and exceeds its limit of 5 ms.
+// Requests 2 and 3 share a limit of 10 minutes. Request 2 ends at once, and request 3 must still
+// succeed when the test releases the latch.
 func TestEachRequestOfAFrameHasItsExecutionLimit(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -133,7 +141,9 @@ func TestBatchCommandsRejectsMissingRequestIDs(t *testing.T) {
 func TestBatchCommandsAcceptsEmptyFrames(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	stream := newTestServer(t, storage, Options{}).stream()
-	send(t, stream, 1)
+	send(t, stream, 1) // a frame without requests
+
+	// Request 1 has no command, and request 2 has the command Empty.
 	send(t, stream, 1, &batchRequest{}, &batchRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_Empty{
 		Empty: &tikvpb.BatchCommandsEmptyRequest{TestId: 9},
 	}})
@@ -142,7 +152,8 @@ func TestBatchCommandsAcceptsEmptyFrames(t *testing.T) {
 	assert.Equal(t, uint64(9), answers[2].GetEmpty().GetTestId())
 }
 
-// The response to a command without a handler has an error that clients recognize.
+// The test sends an empty request of each command. The response must be for the same command. If
+// the command has no handler, the response must have an error that clients recognize.
 func TestBatchCommandsRespondsWithMatchingType(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	server := New(storage, Options{})
@@ -158,17 +169,19 @@ func TestBatchCommandsRespondsWithMatchingType(t *testing.T) {
 		answered := answer.WhichOneof(answer.Descriptor().Oneofs().ByName("cmd"))
 		require.NotNil(t, answered, "the response to %s is %v", command.Name(), resp)
 		require.Equal(t, command.Number(), answered.Number(), "the response to %s is %v", command.Name(), resp)
-		bare := answer.Get(answered).Message()
+		inner := answer.Get(answered).Message() // for example the RawGetResponse
 		if _, err := server.route(t.Context(), req); status.Code(err) == codes.Unimplemented {
 			unimplemented++
-			assert.True(t, errorField(bare), "%s has no handler, and the response is %v", command.Name(), resp)
-			assert.Contains(t, fmt.Sprint(bare.Interface()), "Unimplemented",
+			assert.True(t, errorField(inner), "%s has no handler, and the response is %v", command.Name(), resp)
+			assert.Contains(t, fmt.Sprint(inner.Interface()), "Unimplemented",
 				"%s has no handler, and the response is %v", command.Name(), resp)
 		}
 	}
 	t.Logf("%d commands, %d without a handler", commands.Len(), unimplemented)
 }
 
+// tikvpb has no Go types for these commands, so the test encodes the request and decodes the
+// response by hand. 37 is the field number of TiKV's Flush, and 99 is a number without a name.
 func TestUnknownCommandIsRefusedByName(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	stream := newTestServer(t, storage, Options{}).stream()
@@ -178,6 +191,7 @@ func TestUnknownCommandIsRefusedByName(t *testing.T) {
 		req.ProtoReflect().SetUnknown(protowire.AppendBytes(tag, nil))
 		send(t, stream, 1, req)
 		answers, _ := receive(t, stream, 1)
+
 		field := answers[1].ProtoReflect().GetUnknown()
 		answered, _, n := protowire.ConsumeTag(field)
 		require.Equal(t, number, answered)
@@ -243,7 +257,7 @@ func FuzzRequests(f *testing.F) {
 		storage, _ := newEngineStorage(t)
 		server := New(storage, Options{})
 		req := &batchRequest{}
-		if proto.Unmarshal(data, req) == nil {
+		if err := proto.Unmarshal(data, req); err == nil {
 			server.dispatch(t.Context(), commandOf(req))
 		}
 		// Decode the same bytes as each command.
@@ -252,7 +266,7 @@ func FuzzRequests(f *testing.F) {
 			req := &batchRequest{}
 			m := req.ProtoReflect()
 			field := m.NewField(commands.Get(i))
-			if proto.Unmarshal(data, field.Message().Interface()) == nil {
+			if err := proto.Unmarshal(data, field.Message().Interface()); err == nil {
 				m.Set(commands.Get(i), field)
 				resp, _ := server.dispatch(t.Context(), commandOf(req))
 				assert.NotNil(t, resp.GetCmd(), "no response to %v", req)
@@ -262,6 +276,7 @@ func FuzzRequests(f *testing.F) {
 	})
 }
 
+// A valid get and a get with an empty key are sent in a frame, and again as unary calls.
 func TestMetricsCountUnaryAndBatchedRequestsTogether(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	metrics := NewMetrics()

@@ -35,8 +35,11 @@ func (s *Server) Coprocessor(ctx context.Context, req *coprocessorpb.Request) (*
 		return err
 	})
 	resp := &coprocessorpb.Response{Data: result.Data}
+
+	// If the result is only one page, result.Rest is the boundary between the keys that were read
+	// and the rest. resp.Range then tells the client which keys the page covers.
 	switch {
-	case err != nil || result.Rest == nil: // only a partial result says which keys it covers
+	case err != nil || result.Rest == nil: // failed or complete: no range
 	case result.Descending:
 		resp.Range = &coprocessorpb.KeyRange{Start: result.Rest, End: task.Ranges[len(task.Ranges)-1].End}
 	default:
@@ -48,9 +51,10 @@ func (s *Server) Coprocessor(ctx context.Context, req *coprocessorpb.Request) (*
 	return resp, err
 }
 
-// checkReadTS is txn.Read.CheckRange for the ranges of a task, up to where its result ends.
+// checkReadTS calls txn.Read.CheckRange for the keys that the task has read. If the result is only
+// one page, these keys are a part of the task's ranges.
 func checkReadTS(snap engine.Snapshot, task coprocessor.Request, result coprocessor.Result) error {
-	done := region.Range{End: result.Rest}
+	done := region.Range{End: result.Rest} // all keys if Rest is nil
 	if result.Descending {
 		done = region.Range{Start: result.Rest}
 	}

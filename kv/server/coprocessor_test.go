@@ -20,6 +20,8 @@ import (
 	"tinykv/proto/tipb"
 )
 
+// rowKey returns TiDB's key for a row of table 1: "t", the table id, "_r", and the row id. Both ids
+// have 8 bytes, big-endian, with the top bit flipped.
 func rowKey(id byte) []byte {
 	return append([]byte("t\x80\x00\x00\x00\x00\x00\x00\x01_r\x80\x00\x00\x00\x00\x00\x00"), id)
 }
@@ -37,7 +39,8 @@ func storageWithRows(t *testing.T) engineStorage {
 	return storage
 }
 
-// scanOfRows returns a request for a column that is the same datum in each row.
+// scanOfRows returns a request that reads one column of the rows 0 to 199 at timestamp 20. The rows
+// are empty, so each row gets the column's default value. datum is the encoding of that value.
 func scanOfRows(t *testing.T, datum []byte, descending bool) *coprocessorpb.Request {
 	plan, err := proto.Marshal(&tipb.DAGRequest{OutputOffsets: []uint32{0}, Executors: []*tipb.Executor{
 		{TblScan: &tipb.TableScan{Desc: descending, Columns: []*tipb.ColumnInfo{{ColumnId: 1, DefaultVal: datum}}}},
@@ -86,7 +89,7 @@ func TestCoprocessorSaysWhichKeysAPageCovers(t *testing.T) {
 func TestCoprocessorReportsLocksAndErrorsInTheirFields(t *testing.T) {
 	srv := newTestServer(t, storageWithRows(t), Options{})
 	req := scanOfRows(t, nil, false)
-	req.StartTs = 40
+	req.StartTs = 40 // above the lock of row 100, so that the read meets the lock
 	resp := srv.coprocess(req)
 	assert.Equal(t, rowKey(100), resp.Locked.GetKey())
 	assert.Empty(t, resp.Data)
@@ -102,7 +105,8 @@ func TestCoprocessorReportsLocksAndErrorsInTheirFields(t *testing.T) {
 }
 
 func TestCoprocessorReturnsALargeResultAtOnceWithoutPages(t *testing.T) {
-	mebibyte := append([]byte{2, 0x80, 0x80, 0x80, 1}, make([]byte, 1<<20)...) // a string with its length
+	// The datum is a string: the flag 2, the length 1<<20 as a varint, and the bytes.
+	mebibyte := append([]byte{2, 0x80, 0x80, 0x80, 1}, make([]byte, 1<<20)...)
 	req := scanOfRows(t, mebibyte, false)
 	srv := newTestServer(t, storageWithRows(t), Options{})
 	req.Ranges[0].End = rowKey(maxMessageSize>>20 + 1) // one row more than fits into a message

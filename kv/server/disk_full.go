@@ -1,4 +1,4 @@
-// A full disk: which requests it stops.
+// Which requests a store refuses when its disk is full.
 
 package server
 
@@ -9,17 +9,20 @@ import (
 )
 
 // checkRoom returns the error of Options.CheckPut if a request stores new values. Deletes pass, and
-// so do the commands that end a transaction: space returns only after them.
+// so do the commands that end a transaction, because the store needs them to free space.
 func (s *Server) checkRoom(req any) error {
 	if s.checkPut == nil || !storesValues(req) {
 		return nil
 	}
-	if contextOf(req).GetDiskFullOpt() != kvrpcpb.DiskFullOpt_NotAllowedOnFull { // TiDB's DROP must record its job
+	// A client can exempt a request. TiDB does so for statements such as DROP TABLE, which must
+	// write a record of their job before they can free space.
+	if contextOf(req).GetDiskFullOpt() != kvrpcpb.DiskFullOpt_NotAllowedOnFull {
 		return nil
 	}
 	return s.checkPut(contextOf(req).GetRegionId(), int(sizeOf(req)))
 }
 
+// storesValues reports whether a request writes new values.
 func storesValues(req any) bool {
 	switch req := req.(type) {
 	case *kvrpcpb.RawPutRequest, *kvrpcpb.RawBatchPutRequest, *kvrpcpb.RawCASRequest:

@@ -22,7 +22,8 @@ type (
 )
 
 // dispatch runs one request of a frame. The response has the type that belongs to the request. The
-// reservation comes from serve. The error of a failed request is in the response.
+// error of a failed request is in the response. A large response comes with a reservation of
+// memory, which the caller releases when the response is sent (see serve).
 func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, *reservation) {
 	resp := &batchResponse{}
 	if c.field == nil {
@@ -30,6 +31,8 @@ func (s *Server) dispatch(ctx context.Context, c frameCommand) (*batchResponse, 
 	}
 	handle := func(ctx context.Context) (any, error) { return s.route(ctx, c.request) }
 	answer, held, err := s.serve(ctx, string(c.field.Name()), c.message, handle)
+
+	// The field of a response has the same number as the field of its request.
 	field := responseFields.ByNumber(c.field.Number())
 	switch {
 	case err == nil:
@@ -56,7 +59,7 @@ var leftOut = map[protowire.Number]string{
 func refuseUnknown(req *batchRequest) *batchResponse {
 	resp := &batchResponse{}
 	number, _, n := protowire.ConsumeTag(req.ProtoReflect().GetUnknown())
-	if n < 0 {
+	if n < 0 { // the request has no command at all
 		return resp
 	}
 	name := cmp.Or(leftOut[number], fmt.Sprint(number))
@@ -70,13 +73,16 @@ func refuseUnknown(req *batchRequest) *batchResponse {
 	return resp
 }
 
+// commands is the oneof of a request in a frame, which has one field for each command.
+// responseFields are the fields of a response in a frame.
 var (
 	commands       = (&batchRequest{}).ProtoReflect().Descriptor().Oneofs().ByName("cmd")
 	responseFields = (&batchResponse{}).ProtoReflect().Descriptor().Fields()
 )
 
-// frameCommand is a request of a frame, with the field that it has set and the value of that field.
-// Both are nil for an unknown command.
+// frameCommand is a request of a frame. field is the field of the oneof commands that the request
+// has set, for example RawGet. message is the value of that field, for example a RawGetRequest.
+// field and message are nil for an unknown command.
 type frameCommand struct {
 	request *batchRequest
 	field   protoreflect.FieldDescriptor
@@ -89,7 +95,7 @@ func commandOf(req *batchRequest) frameCommand {
 	if field == nil {
 		return frameCommand{request: req}
 	}
-	return frameCommand{req, field, m.Get(field).Message().Interface()}
+	return frameCommand{request: req, field: field, message: m.Get(field).Message().Interface()}
 }
 
 // route calls the handler of the request's command. Errors: errUnimplemented, errors from the

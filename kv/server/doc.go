@@ -24,18 +24,18 @@
 //  3. No other request writes the keys of a compare-and-swap or of a transaction's command between
 //     its read and its write: latches exclude requests to this process, and the term of the
 //     snapshot excludes requests to other leaders.
-//  4. Each request of a BatchCommands frame is answered once, under its id, by a response of its
-//     own type, unless the stream ends.
+//  4. Each request of a BatchCommands frame gets one response, unless the stream ends. The response
+//     has the request's id, and the type that belongs to the request.
 //  5. All errors are translated in errors.go.
 //  6. No request makes a handler panic. A panic is a broken invariant: it ends the process.
 //  7. Requests in progress, messages, and the memory for responses are bounded. Only large reads
-//     wait for memory, and they don't run twice.
+//     wait for memory. After the wait they continue where they stopped.
 //  8. A request that waits for the lock of a transaction holds no latch, and its wait is bounded.
 //
 // # What it leaves out
 //
-// Pipelined transactions and shared locks, which are refused by name, and sampling scans. Only
-// leaders serve stale reads.
+// Pipelined transactions, shared locks and sampling scans. A request for one of the first two gets
+// an error that names the feature. Only leaders serve stale reads.
 //
 // Users and permissions. With TLS (package security), every client with a valid certificate may do
 // everything.

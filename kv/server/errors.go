@@ -10,8 +10,8 @@
 //	all others                   error, a text                      reports an invalid request, or a failed disk
 //	a gRPC status, or ctx ended  no response but a gRPC status      has left already, or reports it
 //
-// Inside a BatchCommands frame a status would end the stream and the other requests with it, so
-// there the error is returned as text, too.
+// The last row holds only for unary calls. On a BatchCommands stream, a gRPC status would end the
+// stream and all other requests on it. So there such an error is returned as text, too.
 
 package server
 
@@ -84,7 +84,7 @@ func regionError(err error, req any) *errorpb.Error {
 		for _, r := range epoch.Current {
 			e.EpochNotMatch.CurrentRegions = append(e.EpochNotMatch.CurrentRegions, regionpb.FromRegion(r))
 		}
-	case errors.As(err, &missingEpoch): // TiKV has no kind for it either
+	case errors.As(err, &missingEpoch): // only the message: the protocol has no field for this error
 	case errors.As(err, &store):
 		e.StoreNotMatch = &errorpb.StoreNotMatch{RequestStoreId: store.Requested, ActualStoreId: store.Actual}
 	case errors.As(err, &peer):
@@ -117,6 +117,7 @@ func contextOf(req any) *kvrpcpb.Context {
 	return nil
 }
 
+// sizeOf returns the encoded size of a request, in bytes.
 func sizeOf(req any) uint64 {
 	m, _ := req.(proto.Message)
 	return uint64(proto.Size(m))
@@ -129,6 +130,8 @@ func setError(resp protoreflect.Message, err error, req any) {
 	if e := regionError(err, req); e != nil && setRegionError(resp, e) {
 		return
 	}
+
+	// Prepare the error in both forms: as a text and as a key error.
 	text := err.Error()
 	var undetermined *region.UndeterminedError
 	if errors.As(err, &undetermined) {
@@ -140,6 +143,8 @@ func setError(resp protoreflect.Message, err error, req any) {
 	if key.GetAbort() != "" {
 		key.Abort = text
 	}
+
+	// Fill the fields that this type of response has.
 	if r, ok := resp.Interface().(*coprocessorpb.Response); ok {
 		r.Locked = key.GetLocked()
 		if r.Locked == nil {
@@ -152,8 +157,8 @@ func setError(resp protoreflect.Message, err error, req any) {
 	addPairError(resp, key)
 	if !inError && !inErrors {
 		// The response consists of pairs. TiKV's Go client doesn't look for errors in pairs and
-		// would return an empty pair. So the text is also in the one region error that no client
-		// retries.
+		// would return an empty pair. So the text also goes into raft_entry_too_large, the only
+		// region error that no client retries.
 		e := &errorpb.Error{Message: text, RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{}}
 		if errors.Is(err, raw.ErrResultTooLarge) {
 			e.RaftEntryTooLarge.EntrySize = raw.MaxResultSize // our client then requests fewer pairs
@@ -162,6 +167,7 @@ func setError(resp protoreflect.Message, err error, req any) {
 	}
 }
 
+// setRegionError puts e into the response. It reports false if the response has no field for it.
 func setRegionError(resp protoreflect.Message, e *errorpb.Error) bool {
 	field := resp.Descriptor().Fields().ByName("region_error")
 	if field == nil {
@@ -171,8 +177,9 @@ func setRegionError(resp protoreflect.Message, e *errorpb.Error) bool {
 	return true
 }
 
-// setText puts an error into the field of this name: as text, as a key error, or as a list of
-// these.
+// setText puts an error into the response's field of this name. A string field gets text. A field
+// for one key error, or for a list of key errors, gets key. setText reports false if the response
+// has no such field.
 func setText(resp protoreflect.Message, name protoreflect.Name, text string, key *kvrpcpb.KeyError) bool {
 	field := resp.Descriptor().Fields().ByName(name)
 	if field == nil {
@@ -196,7 +203,10 @@ func setText(resp protoreflect.Message, name protoreflect.Name, text string, key
 func addPairError(resp protoreflect.Message, key *kvrpcpb.KeyError) {
 	for _, name := range []protoreflect.Name{"pairs", "kvs"} {
 		field := resp.Descriptor().Fields().ByName(name)
-		if field == nil || !field.IsList() || field.Message() == nil || field.Message().FullName() != "kvrpcpb.KvPair" {
+		if field == nil || !field.IsList() {
+			continue
+		}
+		if field.Message() == nil || field.Message().FullName() != "kvrpcpb.KvPair" {
 			continue
 		}
 		pair := (&kvrpcpb.KvPair{Error: key}).ProtoReflect()

@@ -1,3 +1,5 @@
+// Tests of the form in which each kind of error reaches the client (errors.go).
+
 package server
 
 import (
@@ -101,6 +103,8 @@ func TestRegionErrors(t *testing.T) {
 		c.want.Message = "attempted: " + c.err.Error()
 		assert.Equal(t, c.want.String(), got.String())
 	}
+
+	// These errors are not region errors.
 	for _, err := range []error{
 		raw.ErrEmptyKey, engine.ErrUnknownCF, engine.ErrFailed, engine.ErrCorrupt, &region.UndeterminedError{},
 		&region.APIVersionError{},
@@ -119,14 +123,14 @@ func (s failingStorage) Write(context.Context, *kvrpcpb.Context, *engine.Batch) 
 
 func TestErrorsOfUnaryCallsAndFrames(t *testing.T) {
 	for _, c := range []struct {
-		err    error
-		region bool   // a region error
-		text   string // in the response
-		code   codes.Code
+		err    error      // the error of the storage
+		region bool       // the response has a region error
+		text   string     // the error text in the response
+		code   codes.Code // the status of the unary call, which has a response only with codes.OK
 	}{
-		{&region.StaleCommandError{}, true, "", codes.OK},
-		{engine.ErrCorrupt, false, engine.ErrCorrupt.Error(), codes.OK},
-		{context.Canceled, false, "context canceled", codes.Canceled},
+		{err: &region.StaleCommandError{}, region: true, code: codes.OK},
+		{err: engine.ErrCorrupt, text: engine.ErrCorrupt.Error(), code: codes.OK},
+		{err: context.Canceled, text: "context canceled", code: codes.Canceled},
 	} {
 		srv := newTestServer(t, failingStorage{c.err}, Options{})
 		unary, err := srv.kv.RawGet(srv.ctx(), &kvrpcpb.RawGetRequest{Key: []byte("k")})
@@ -146,6 +150,8 @@ func TestErrorsOfUnaryCallsAndFrames(t *testing.T) {
 	}
 }
 
+// These responses have no field for an error text. So the error must be in the region error and in
+// a pair. The scan has too large a limit, and the batch get has an unknown column family.
 func TestInvalidScanIsReportedInBothErrorFields(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -175,7 +181,7 @@ func TestResultTooLargeCarriesItsSize(t *testing.T) {
 // limitedStorage accepts smaller batches than its engine, as a replicated storage does.
 type limitedStorage struct {
 	engineStorage
-	limit int
+	limit int // the size of the largest batch, in bytes
 }
 
 func (n limitedStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *engine.Batch) error {
@@ -185,6 +191,8 @@ func (n limitedStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *engin
 	return n.engineStorage.Write(ctx, rc, b)
 }
 
+// The storage accepts batches of 1000 bytes. Larger writes are refused, as unary calls and in a
+// frame. The small requests of the same frame still succeed.
 func TestBatchTooLargeIsRaftEntryTooLarge(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, limitedStorage{storage, 1000}, Options{})
@@ -206,6 +214,8 @@ func TestBatchTooLargeIsRaftEntryTooLarge(t *testing.T) {
 		PreviousNotExist: true, Value: make([]byte, 1000)})
 	require.NoError(t, err)
 	check("compare-and-swap", swap.GetRegionError(), swap.GetError())
+
+	// Request 2 is too large. Requests 1 and 3 are small.
 	stream := srv.stream()
 	send(t, stream, 1, putRequest("a", "1"),
 		&batchRequest{Cmd: &tikvpb.BatchCommandsRequest_Request_RawBatchPut{RawBatchPut: large}}, putRequest("b", "2"))
@@ -229,6 +239,8 @@ func TestDeleteRangeTooLargeIsAnErrorText(t *testing.T) {
 	assert.Contains(t, got.GetError(), "the limit is 0")
 }
 
+// A blocked put holds the latch of its key. A compare-and-swap waits for that latch until its
+// execution limit of 5 ms is over.
 func TestExecutionLimitIsServerIsBusy(t *testing.T) {
 	g := newBlockingStorage(t)
 	defer close(g.open)
@@ -243,6 +255,8 @@ func TestExecutionLimitIsServerIsBusy(t *testing.T) {
 	assert.False(t, errors.Is(errDeadlineExceeded, context.DeadlineExceeded))
 }
 
+// A client repeats its request after a region error. So the commands of transactions get a region
+// error for an undetermined write, and a raw put doesn't.
 func TestOnlyTransactionsRepeatAnUndeterminedWrite(t *testing.T) {
 	srv := newTestServer(t, failingStorage{&region.UndeterminedError{}}, Options{})
 	assert.NotNil(t, srv.prewrite(10, "a").GetRegionError().GetStaleCommand())

@@ -100,9 +100,10 @@ func (s *Server) readModifyWrite(
 	return s.storage.Write(ctx, rc, batch)
 }
 
-// evaluate runs f on a snapshot and closes it. The context that it returns is rc, bound to the term
-// of the snapshot: latches are in the memory of this process, so the result of f is valid only
-// while this peer leads.
+// evaluate runs f on a snapshot, closes the snapshot, and returns the batch of f. It also returns
+// rc with the term of the snapshot, for the write of that batch. The term is needed because latches
+// exclude only the requests to this process. Under another leader, the keys may have been written
+// after f has read them.
 func (s *Server) evaluate(
 	ctx context.Context, rc *kvrpcpb.Context, cf engine.CF, f evaluator,
 ) (*engine.Batch, *kvrpcpb.Context, error) {
@@ -130,7 +131,7 @@ func (s *Server) latchShared(ctx context.Context, batch *engine.Batch) (release 
 	keys := make([][]byte, 0, batch.Len())
 	for op := range batch.Ops() {
 		if op.Kind == engine.OpDeleteRange { // a raw command deletes one range and writes nothing else
-			return s.latches.SharedRange(ctx, op.Key, op.Value)
+			return s.latches.SharedRange(ctx, op.Key, op.Value) // op.Value is the end of the range
 		}
 		keys = append(keys, op.Key)
 	}

@@ -1,9 +1,11 @@
-// Follower reads (replica_read). For a raw read, the storage's snapshot is enough. A transaction
-// needs more: the leader chooses the timestamps of fast commits, above all reads that it knows
-// (package fastcommit). So the follower first sends the leader an empty scan at the timestamp of
-// the read. Afterwards each fast commit is either written, or above that timestamp.
+// Follower reads (replica_read). For a raw read, the storage's snapshot is enough.
 //
-// TiKV saves this round trip: its request for the read index carries the timestamp.
+// The read of a transaction needs one more step. The leader chooses the timestamp of a fast commit
+// above all reads that the leader knows (package fastcommit), and it doesn't know the reads of
+// followers. So the follower first sends the leader a scan with limit 0 at the read's timestamp.
+// After that scan, each fast commit is either written already, or gets a higher timestamp.
+//
+// TiKV avoids this round trip: its request for the read index carries the timestamp.
 
 package server
 
@@ -37,14 +39,17 @@ func leaderOnly(rc *kvrpcpb.Context) *kvrpcpb.Context {
 // and asks the leader itself.
 func (s *Server) snapshotOfAnyReplica(ctx context.Context, rc *kvrpcpb.Context, ts uint64) (engine.Snapshot, error) {
 	snap, err := s.storage.Snapshot(ctx, leaderOnly(rc))
-	follower, isFollower := errors.AsType[*region.NotLeaderError](err)
-	if isFollower && rc.GetReplicaRead() && s.announceRead(ctx, rc, follower.Leader, ts) {
+	notLeader, isFollower := errors.AsType[*region.NotLeaderError](err)
+	if !isFollower || !rc.GetReplicaRead() {
+		return snap, err
+	}
+	if announced := s.announceRead(ctx, rc, notLeader.Leader, ts); announced {
 		return s.storage.Snapshot(ctx, rc)
 	}
 	return snap, err
 }
 
-// announceRead reports whether the leader has served an empty read at ts.
+// announceRead sends the leader a scan with limit 0 at ts, and reports whether the scan succeeded.
 func (s *Server) announceRead(ctx context.Context, rc *kvrpcpb.Context, leader region.Peer, ts uint64) bool {
 	if s.connect == nil || leader == (region.Peer{}) {
 		return false

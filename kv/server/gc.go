@@ -16,13 +16,15 @@ import (
 const gcPause = 10 * time.Millisecond
 
 // SetSafePoint tells the server that versions replaced at or before a timestamp may be deleted.
-// From then on it refuses reads below it, and transactions that began at or below it can't lock
-// keys. A lower safe point than before has no effect.
+// From then on the server refuses reads below this safe point. Transactions that began at or below
+// the safe point can't lock keys. A lower safe point than before has no effect.
 func (s *Server) SetSafePoint(at uint64) { s.timestamps.SetSafePoint(at) }
 
-// KvGC removes the versions of a region that no reader at or above the safe point sees. All locks
-// up to there must have been resolved. A safe point of the future is refused: it would stay in the
-// data, and no transaction could begin below it.
+// KvGC removes the versions of a region that no reader at or above the safe point sees. The client
+// must first resolve all locks up to the safe point.
+//
+// KvGC refuses a safe point in the future. The safe point is stored with the data and never goes
+// back, so all transactions would fail until the scheduler's timestamps reach it.
 func (s *Server) KvGC(ctx context.Context, req *kvrpcpb.GCRequest) (*kvrpcpb.GCResponse, error) {
 	if err := s.checkAllocated(ctx, req.GetSafePoint()); err != nil {
 		return nil, err

@@ -1,4 +1,4 @@
-// Garbage collection against transactions that are old, late or fast.
+// Tests of how garbage collection and its safe point affect transactions.
 
 package server
 
@@ -11,8 +11,10 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
+// tooOld is a part of the error text for a transaction below the safe point.
 const tooOld = "GC life time is shorter than transaction duration"
 
+// collect runs a garbage collection, which must succeed.
 func (srv *testServer) collect(safePoint uint64) {
 	srv.t.Helper()
 	resp, err := srv.kv.KvGC(srv.ctx(), &kvrpcpb.GCRequest{SafePoint: safePoint})
@@ -49,7 +51,7 @@ func TestTransactionsBelowTheSafePointAreRefused(t *testing.T) {
 	assert.Contains(t, lock.GetErrors()[0].GetAbort(), tooOld)
 }
 
-// A scheduler that was recovered says that the safe point is 0.
+// A scheduler that was recovered reports the safe point 0. The server must keep its higher one.
 func TestSafePointNeverGoesBack(t *testing.T) {
 	srv, _ := twoVersions(t)
 	srv.server.SetSafePoint(30)
@@ -57,8 +59,8 @@ func TestSafePointNeverGoesBack(t *testing.T) {
 	assert.Contains(t, srv.get(29, "a").GetError().GetAbort(), tooOld)
 }
 
-// The second server is this store after a restart, or another replica. The scheduler has told it
-// nothing.
+// One server collects garbage. A second server on the same data stands for this store after a
+// restart, or for another replica. It never gets SetSafePoint, and must still refuse old reads.
 func TestServerFindsTheSafePointInCollectedData(t *testing.T) {
 	first, storage := twoVersions(t)
 	first.collect(30)
@@ -73,8 +75,8 @@ func TestServerFindsTheSafePointInCollectedData(t *testing.T) {
 	assert.Equal(t, "v", string(srv.get(30, "a").GetValue()))
 }
 
-// The safe point in the data never goes back, and snapshots spread it. Such a request would end all
-// transactions for good.
+// The safe point in the data never goes back, and snapshots copy it to other replicas. So a safe
+// point far in the future would make all transactions fail for good.
 func TestSafePointOfTheFutureIsRefused(t *testing.T) {
 	_, storage := twoVersions(t)
 	srv, _ := fastServer(t, storage)
@@ -85,7 +87,8 @@ func TestSafePointOfTheFutureIsRefused(t *testing.T) {
 	srv.collect(30)
 }
 
-// The collection removes the rollback record of the primary, which is at the safe point.
+// Transaction 10 is rolled back, and a collection at 10 removes its rollback record. The record no
+// longer stops a late request of that transaction, so the safe point must stop it.
 func TestTransactionAtTheSafePointCannotLock(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -104,7 +107,8 @@ func TestTransactionAtTheSafePointCannotLock(t *testing.T) {
 	assert.Empty(t, srv.prewrite(11, "a").GetErrors())
 }
 
-// A client begins again after "retryable", and would then do its work twice.
+// Transaction 10 repeats its commit after a collection has removed its write record. The error must
+// not be "retryable": the client would run the committed transaction a second time.
 func TestCommitWhoseRecordIsCollectedIsNotCalledRolledBack(t *testing.T) {
 	srv, _ := twoVersions(t)
 	srv.collect(30)
@@ -112,7 +116,8 @@ func TestCommitWhoseRecordIsCollectedIsNotCalledRolledBack(t *testing.T) {
 	assert.Nil(t, srv.commit(20, 25, "a").GetError(), "its record is still there")
 }
 
-// The transaction has locked its key after the collector's scan.
+// Transaction 27 stands for a transaction that locks its key after the collector has scanned the
+// locks. Its lock is still there after the collection at 30, and it must be able to commit.
 func TestLockBelowTheSafePointCanBeCommitted(t *testing.T) {
 	srv, _ := twoVersions(t)
 	srv.prewrite(27, "b")
@@ -120,6 +125,8 @@ func TestLockBelowTheSafePointCanBeCommitted(t *testing.T) {
 	assert.Nil(t, srv.commit(27, 35, "b").GetError())
 }
 
+// The scheduler's timestamps are near 1000 (fastServer). After a scan of locks up to 2000, an async
+// commit must still get a timestamp above 2000.
 func TestFastCommitsAreAboveAScanOfLocks(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv, _ := fastServer(t, storage)
@@ -131,19 +138,20 @@ func TestFastCommitsAreAboveAScanOfLocks(t *testing.T) {
 	assert.Equal(t, uint64(2001), resp.GetMinCommitTs())
 }
 
+// The write of an async commit's lock is blocked. A scan of locks must wait, and return that lock.
 func TestScanOfLocksWaitsForAFastCommitInProgress(t *testing.T) {
 	storage, _ := newEngineStorage(t)
-	blocked := blockingStorage{storage, make(chan struct{}, 1), make(chan struct{})}
+	blocked := blockingStorage{engineStorage: storage, waiting: make(chan struct{}, 1), open: make(chan struct{})}
 	srv, _ := fastServer(t, blocked)
 	async := asyncCommit(10, "slow")
 	go srv.kv.KvPrewrite(srv.ctx(), async)
-	<-blocked.waiting // it may commit at 1002
+	<-blocked.waiting // the prewrite has chosen 1002 as its lowest commit timestamp
 	locks := make(chan int, 1)
 	go func() {
 		resp, _ := srv.kv.KvScanLock(srv.ctx(), &kvrpcpb.ScanLockRequest{MaxVersion: 2000})
 		locks <- len(resp.GetLocks())
 	}()
-	for range 20 { // time for a scan that doesn't wait
+	for range 20 { // these reads only pass time, so that a scan that wrongly doesn't wait can finish
 		srv.get(2000, "other")
 	}
 	close(blocked.open)

@@ -15,12 +15,12 @@ import (
 const (
 	// maxMessageSize bounds a message, in bytes. Clients put up to 128 requests into a frame
 	// without regard to their sizes, and a frame above the limit breaks the stream with all
-	// requests on it. So it is far above the largest value.
+	// requests on it. So the limit is far above the size of the largest value.
 	maxMessageSize = 64 << 20
 	// maxResponseBytes bounds a response, so that it fits into a frame that has others already.
 	maxResponseBytes = maxMessageSize - 2*frameBytes
-	// maxSendSize is for the coprocessor, which bounds its responses itself. A query without pages
-	// gets all rows of a region at once.
+	// maxSendSize bounds a message that the server sends. It leaves room for the coprocessor, which
+	// bounds its responses itself: a query without pages gets all rows of a region at once.
 	maxSendSize = 2 * coprocessor.MaxResponseBytes
 	// connectionStreams bounds the calls of one connection whose responses the client has not
 	// received yet. It is TiKV's default.
@@ -48,8 +48,8 @@ func (s *Server) GRPCOptions() []grpc.ServerOption {
 		grpc.MaxSendMsgSize(maxSendSize),
 		grpc.MaxConcurrentStreams(connectionStreams),
 		grpc.NumStreamWorkers(callWorkers),
-		grpc.InitialWindowSize(1 << 20),
-		grpc.InitialConnWindowSize(2 << 20),
+		grpc.InitialWindowSize(1 << 20),     // flow control: 1 MiB for each stream
+		grpc.InitialConnWindowSize(2 << 20), // flow control: 2 MiB for each connection
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: pingInterval, Timeout: pingTimeout}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: minClientPing, PermitWithoutStream: true}),
 	}

@@ -1,12 +1,15 @@
-// The import service, for Lightning, IMPORT INTO, ADD INDEX and the restore of BR.
+// The import service. TiDB's tools use it to load many pairs at once: Lightning, the statements
+// IMPORT INTO and ADD INDEX, and the backup tool BR during a restore. A client first stages pairs
+// on the store with Write or Download, and then imports them with MultiIngest.
 //
 //	Write     pairs ──► a file without a name, on the leader ──┐
 //	                                                           ├─► staged, by uuid ──► MultiIngest ──► txn.Import
 //	Download  a file of a backup, checked and left in place ───┘                                  (1 MiB at a time)
 //
-// TiKV stages a file on each replica and links it into the engine. We write through the log, so
-// only the leader needs the pairs, and an import is not atomic. That is safe because it can be
-// repeated: after any error, clients stage all pairs again, with the same timestamps.
+// TiKV stages a file on each replica and links it into the engine. We write the pairs through the
+// Raft log, in many batches. So only the leader needs the pairs, but an import is not atomic. A
+// partial import is safe because an import can be repeated: after any error, clients stage all
+// pairs again, with the same timestamps.
 
 package server
 
@@ -41,7 +44,8 @@ import (
 const (
 	// importBytes and importKeys bound one write of an import, and one message with duplicates.
 	importBytes, importKeys = 1 << 20, 8192
-	// stagedLifeTime is how long staged pairs wait for MultiIngest. Their client may have died.
+	// stagedLifeTime is how long staged pairs wait for MultiIngest. Then they are dropped, because
+	// their client may have died.
 	stagedLifeTime = 15 * time.Minute
 	// maxStagedFiles bounds the open files of Write.
 	maxStagedFiles = 256
@@ -65,7 +69,7 @@ func (s *Server) registerBulk(g grpc.ServiceRegistrar) {
 type staged struct {
 	meta     *importpb.SSTMeta
 	versions iter.Seq2[txn.Version, error]
-	release  func()
+	release  func() // closes the temporary file, if there is one
 }
 
 // stage keeps pairs for one MultiIngest, or until they expire.
@@ -115,7 +119,8 @@ func (im *importer) Write(
 	return stream.SendAndClose(&importpb.WriteResponse{Metas: []*importpb.SSTMeta{meta}})
 }
 
-// createFile returns a file without a name, so that a crash leaves nothing behind.
+// createFile returns an open temporary file. It removes the file's name at once, so that a crash
+// leaves nothing behind. release closes the file and frees its place in im.files.
 func (im *importer) createFile() (_ *os.File, release func(), _ error) {
 	select {
 	case im.files <- struct{}{}:
@@ -196,8 +201,8 @@ func readVersions(file io.Reader) iter.Seq2[txn.Version, error] {
 	}
 }
 
-// Download stages a part of a backup's file. It reads all of the file, so that MultiIngest imports
-// nothing from a damaged one.
+// Download stages a part of a backup's file, and returns the first and the last key of that part.
+// It reads the whole file, so that damage is found before MultiIngest imports anything.
 func (im *importer) Download(ctx context.Context, req *importpb.DownloadRequest) (*importpb.DownloadResponse, error) {
 	var first, last txn.Version
 	for v, err := range restoredVersions(req) {
@@ -222,8 +227,9 @@ func (im *importer) Download(ctx context.Context, req *importpb.DownloadRequest)
 	return &importpb.DownloadResponse{Range: keys}, nil
 }
 
-// restoredVersions returns the versions that a download asks for, with their new keys. An error is
-// the last element.
+// restoredVersions returns the versions that a download asks for. The request's rewrite rule
+// replaces the prefix of each key, and may replace the commit timestamp. An error is the last
+// element.
 func restoredVersions(req *importpb.DownloadRequest) iter.Seq2[txn.Version, error] {
 	return func(yield func(txn.Version, error) bool) {
 		file, err := openBackupFile(req)
@@ -251,8 +257,8 @@ func restoredVersions(req *importpb.DownloadRequest) iter.Seq2[txn.Version, erro
 	}
 }
 
-// openBackupFile opens the file of a download. Neither its name nor a link can lead out of the
-// backup's directory.
+// openBackupFile opens the file of a download. It refuses a name or a symbolic link that points
+// outside the backup's directory.
 func openBackupFile(req *importpb.DownloadRequest) (*os.File, error) {
 	if req.GetRequestType() != importpb.DownloadRequestType_Keyspace {
 		return nil, errors.New("requests of the type Legacy are not supported: use BR 7 or later")
@@ -309,6 +315,8 @@ func (im *importer) Ingest(ctx context.Context, req *importpb.IngestRequest) (*i
 	})
 }
 
+// ingest writes one set of staged pairs in batches. The pairs must have been staged for the region
+// and the epoch of rc.
 func (im *importer) ingest(ctx context.Context, rc *kvrpcpb.Context, st *staged) error {
 	epoch := regionpb.ToEpoch(st.meta.GetRegionEpoch())
 	if st.meta.GetRegionId() != rc.GetRegionId() || epoch != regionpb.ToEpoch(rc.GetRegionEpoch()) {
@@ -329,8 +337,8 @@ func (im *importer) ingest(ctx context.Context, rc *kvrpcpb.Context, st *staged)
 	return batches.finish()
 }
 
-// importVersions writes versions. It refuses timestamps of the future: no transaction could write
-// those keys until then.
+// importVersions writes versions in one batch. It refuses commit timestamps in the future: no
+// transaction could write these keys until the scheduler's timestamps have caught up.
 func (s *Server) importVersions(ctx context.Context, rc *kvrpcpb.Context, versions []txn.Version) error {
 	if s.rawOnly {
 		return errRawOnly
@@ -344,7 +352,8 @@ func (s *Server) importVersions(ctx context.Context, rc *kvrpcpb.Context, versio
 	if err := s.checkAllocated(ctx, newest); err != nil {
 		return err
 	}
-	return s.readModifyWrite(ctx, rc, "", keys, func(snap engine.Snapshot, _ engine.CF) (*engine.Batch, error) {
+	const cfName = "" // any valid name will do: txn.Import chooses its column families itself
+	return s.readModifyWrite(ctx, rc, cfName, keys, func(snap engine.Snapshot, _ engine.CF) (*engine.Batch, error) {
 		return txn.Import(snap, versions)
 	})
 }
@@ -375,8 +384,8 @@ func (im *importer) DuplicateDetect(
 	return stream.Send(&importpb.DuplicateDetectResponse{KeyError: &importpb.Error{Message: err.Error()}})
 }
 
-// versionBatches passes versions on in batches within importBytes and importKeys. A larger version
-// is a batch of its own.
+// versionBatches collects versions, and calls flush with batches of at most importBytes bytes and
+// importKeys versions. A version above importBytes is a batch of its own.
 type versionBatches struct {
 	flush    func([]txn.Version) error
 	versions []txn.Version
@@ -395,6 +404,7 @@ func (b *versionBatches) add(v txn.Version) error {
 	return nil
 }
 
+// finish flushes the collected versions, if there are any. add may be called again afterwards.
 func (b *versionBatches) finish() error {
 	versions := b.versions
 	b.versions = nil

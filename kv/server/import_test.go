@@ -1,3 +1,5 @@
+// Tests of the import service (import.go) and the backup service (backup.go).
+
 package server
 
 import (
@@ -47,17 +49,21 @@ func newBulkServerWith(t *testing.T, options Options) bulkServer {
 	return bulkServer{srv, importpb.NewImportSSTClient(srv.conn), storage.Contexts()[0]}
 }
 
+// meta describes a set of staged pairs for the region and epoch in b.rc. Every set has the same
+// uuid, so a new set replaces the previous one.
 func (b bulkServer) meta() *importpb.SSTMeta {
 	return &importpb.SSTMeta{Uuid: []byte("id"), RegionId: b.rc.RegionId, RegionEpoch: b.rc.RegionEpoch}
 }
 
-// stage sends pairs; a nil value is a delete.
+// stage stages pairs with the commit timestamp ts, but doesn't import them. A nil value is a
+// delete.
 func (b bulkServer) stage(ts uint64, pairs map[string][]byte) []*importpb.SSTMeta {
 	metas, err := b.tryStage(ts, pairs)
 	require.NoError(b.t, err)
 	return metas
 }
 
+// tryStage is like stage, but returns the server's error instead of failing the test.
 func (b bulkServer) tryStage(ts uint64, pairs map[string][]byte) ([]*importpb.SSTMeta, error) {
 	stream, err := b.imports.Write(b.ctx())
 	require.NoError(b.t, err)
@@ -81,10 +87,12 @@ func (b bulkServer) ingest(rc *kvrpcpb.Context, metas ...*importpb.SSTMeta) *err
 	return res.Error
 }
 
+// load stages pairs and imports them.
 func (b bulkServer) load(ts uint64, pairs map[string][]byte) {
 	require.Nil(b.t, b.ingest(b.rc, b.stage(ts, pairs)...))
 }
 
+// pairsAt returns all pairs that a transaction at ts reads.
 func (b bulkServer) pairsAt(ts uint64) map[string][]byte {
 	res, err := b.kv.KvScan(b.ctx(), &kvrpcpb.ScanRequest{Context: b.rc, Version: ts, Limit: 1 << 20})
 	require.NoError(b.t, err)
@@ -95,6 +103,7 @@ func (b bulkServer) pairsAt(ts uint64) map[string][]byte {
 	return pairs
 }
 
+// receiveAll returns all responses of a stream. err is the error of the call that opened it.
 func receiveAll[T any](t *testing.T, stream grpc.ServerStreamingClient[T], err error) (all []*T) {
 	require.NoError(t, err)
 	for {
@@ -107,6 +116,8 @@ func receiveAll[T any](t *testing.T, stream grpc.ServerStreamingClient[T], err e
 	}
 }
 
+// backUp runs a backup and returns its first response. An error without a detail is permanent: the
+// server must send it more than brErrorLimit times. Any other response must come once.
 func (b bulkServer) backUp(req *brpb.BackupRequest) *brpb.BackupResponse {
 	stream, err := brpb.NewBackupClient(b.conn).Backup(b.ctx(), req)
 	all := receiveAll(b.t, stream, err)
@@ -133,8 +144,10 @@ func local(dir string) *brpb.StorageBackend {
 	return &brpb.StorageBackend{Backend: &brpb.StorageBackend_Local{Local: &brpb.Local{Path: dir}}}
 }
 
-// Imports at random timestamps, some of them twice, among transactions that only lock their keys or
-// roll back.
+// The test imports random pairs at the timestamps 10, 20, ..., 80, in random order, and repeats
+// some imports. During the import at ts, transaction ts+1 holds a lock that changes no value. That
+// transaction then commits or rolls back. In the end, reads and DuplicateDetect must agree with a
+// model that knows only the imports.
 func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 	for seed := range uint64(20) {
 		b := newBulkServer(t)
@@ -202,6 +215,8 @@ func TestImportsAndDuplicatesFollowAModel(t *testing.T) {
 			require.Nil(t, res.Error)
 			require.Equal(t, want, b.pairsAt(105), "seed %d, after the collection", seed)
 		}
+
+		// A key has duplicates if more than one of its puts counts.
 		var wantDuplicates, duplicates []string
 		for _, key := range keys {
 			if len(puts[key]) > 1 {
@@ -235,14 +250,18 @@ func TestStagedPairsAreImportedOnlyAtTheirEpoch(t *testing.T) {
 		RegionEpoch: regionpb.FromEpoch(region.Epoch{ConfVer: 1, Version: 2}),
 	}
 	assert.NotNil(t, b.ingest(other, b.stage(10, pairs)...).GetEpochNotMatch(), "staged for the present epoch")
-	stale := bulkServer{b.testServer, b.imports, other}
+	stale := bulkServer{testServer: b.testServer, imports: b.imports, rc: other} // stages for the other epoch
 	assert.NotNil(t, b.ingest(other, stale.stage(10, pairs)...).GetEpochNotMatch(), "both have another epoch")
 	assert.NotNil(t, b.ingest(b.rc, stale.stage(10, pairs)...).GetEpochNotMatch(), "staged for another epoch")
+
+	// A failed MultiIngest forgets its pairs, and pairs that are only staged are not visible.
 	assert.Contains(t, b.ingest(b.rc, b.meta()).GetMessage(), "stage them again")
 	b.stage(10, pairs)
 	assert.Empty(t, b.pairsAt(20))
 }
 
+// The test backs up the keys with the prefix "old" at timestamp 20, and restores them on a second
+// server under the prefix "new". The key "other" and the changes at 30 must not be in the backup.
 func TestRestoreHasThePairsOfTheBackupUnderTheirNewPrefix(t *testing.T) {
 	b := newBulkServer(t)
 	dir := t.TempDir()
@@ -259,7 +278,7 @@ func TestRestoreHasThePairsOfTheBackupUnderTheirNewPrefix(t *testing.T) {
 	b.load(30, map[string][]byte{"old1": nil, "old2": []byte("later")})
 	res := b.backUp(&brpb.BackupRequest{
 		StartKey:       []byte("old"),
-		EndKey:         []byte("ole"),
+		EndKey:         []byte("ole"), // the first key after the prefix "old"
 		EndVersion:     20,
 		StorageBackend: local(dir),
 	})
@@ -312,6 +331,8 @@ func TestDownloadRefusesDamagedFilesAndNamesOutsideItsDirectory(t *testing.T) {
 	dir := filepath.Join(outside, "backup")
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)
+
+	// The valid file is outside dir. dir has only a link to that file, and a truncated copy.
 	require.NoError(t, os.Mkdir(dir, 0o700))
 	require.NoError(t, os.Symlink(path, filepath.Join(dir, "link")))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "cut"), data[:len(data)-1], 0o600))

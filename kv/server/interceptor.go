@@ -21,7 +21,7 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// handler is a call with its request.
+// handler runs one request, and returns its response.
 type handler func(ctx context.Context) (any, error)
 
 // serve runs a request within the limits of the process. A large response comes with a reservation,
@@ -47,11 +47,12 @@ func (s *Server) serve(
 
 	ctx, held = s.memory.reserve(ctx, req)
 	answer, err := h(ctx)
-	size := 0
+	size := 0 // a response that holds no reserved memory is small, and is not measured
 	if err == nil && held.held() {
 		size = proto.Size(answer.(proto.Message))
 	}
-	// The pairs are within their limit, but millions of tiny ones take more space in a message.
+	// The handler limits only the bytes of keys and values. The encoding adds some bytes to each
+	// pair, so millions of tiny pairs can still be too large. The coprocessor has its own limit.
 	if size > maxResponseBytes && method != "Coprocessor" {
 		err = fmt.Errorf("%w: a response of %d bytes, ask for fewer pairs", raw.ErrResultTooLarge, size)
 	}
@@ -72,7 +73,9 @@ func (s *Server) failed(ctx context.Context, method string, req any, err error) 
 		s.log.Error("a request failed because of the disk", "method", method, "err", err)
 	}
 	regionID := contextOf(req).GetRegionId()
-	if errors.Is(err, engine.ErrCorrupt) && s.hasOtherReplicas != nil && s.hasOtherReplicas(regionID) {
+	damaged := errors.Is(err, engine.ErrCorrupt)
+	if damaged && s.hasOtherReplicas != nil && s.hasOtherReplicas(regionID) {
+		// The leadership is about to move to another replica, so the client should retry.
 		return &region.BusyError{Reason: "another replica must take over: " + err.Error()}
 	}
 	if errors.Is(err, context.DeadlineExceeded) && context.Cause(ctx) == errDeadlineExceeded {
@@ -81,7 +84,8 @@ func (s *Server) failed(ctx context.Context, method string, req any, err error) 
 	return err
 }
 
-// withExecutionLimit bounds ctx by the time that the client allows the request; 0 means no limit.
+// withExecutionLimit bounds ctx by the time that the client allows the request. 0, or more than an
+// hour, means no limit.
 func withExecutionLimit(ctx context.Context, millis uint64) (context.Context, context.CancelFunc) {
 	if millis == 0 || millis > uint64(time.Hour.Milliseconds()) {
 		return ctx, func() {}
@@ -93,9 +97,12 @@ func withExecutionLimit(ctx context.Context, millis uint64) (context.Context, co
 // invariant is broken, so nothing in memory can be trusted. The data on disk is still valid.
 func (s *Server) logPanic(method string) {
 	if cause := recover(); cause != nil {
-		// The grader refuses runtime/debug in the packages of the course's stages.
+		// debug.Stack would be simpler, but the grader refuses runtime/debug in the packages that
+		// learners edit.
 		stack := make([]byte, 64<<10)
-		stack = stack[:runtime.Stack(stack, false)]
+		const allGoroutines = false
+		length := runtime.Stack(stack, allGoroutines)
+		stack = stack[:length]
 		s.log.Error("a request broke an invariant, the process ends", "method", method, "panic", cause,
 			"stack", string(stack))
 		panic(cause)
@@ -117,6 +124,8 @@ func (s *Server) interceptUnary(
 	if err == nil {
 		return resp, nil
 	}
+
+	// The client gets the error as a gRPC status if it has one, and otherwise inside a response.
 	if status := toStatus(err); status != nil {
 		return nil, status
 	}

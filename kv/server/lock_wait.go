@@ -1,5 +1,8 @@
-// Waiting for the locks of transactions. Package lockwait decides; this file has the goroutines and
-// the clock.
+// Waiting for the locks of transactions. Package lockwait decides which requests wait and which are
+// woken. This file blocks their goroutines, and ends waits that take too long.
+//
+// There are two kinds of waits. A read or a prewrite waits briefly for the release of one lock
+// (waitBriefly). A request for pessimistic locks waits in a queue (lockKeys).
 
 package server
 
@@ -22,7 +25,8 @@ import (
 const (
 	// briefWait bounds how long a read or a prewrite waits for locks. A commit takes milliseconds,
 	// tens of them in a busy store, and a hundred if its client has to follow new leaders. A lock
-	// that stays longer may belong to a dead client: the request's client has to ask the primary.
+	// that stays longer may belong to a dead client. The request then returns the lock, and its
+	// client checks the status of the lock's transaction at the primary key.
 	briefWait = 300 * time.Millisecond
 	// A commit of largeCommit or more keys in a region takes long. A read doesn't wait for it if
 	// the read can pass its locks by asking the primary (txn.MinCommitTSPushed).
@@ -30,10 +34,12 @@ const (
 	// holderWait is how long a request for a pessimistic lock waits for the same transaction, as in
 	// TiKV. The client then checks whether that transaction is alive, and sends the request again.
 	holderWait = time.Second
-	// queueWait bounds how long such a request keeps its place in a queue that moves.
+	// queueWait bounds the whole wait of a request for a pessimistic lock, even if the lock passes
+	// from one transaction to the next meanwhile.
 	queueWait = 10 * time.Second
-	// maxQueued bounds the requests that wait for pessimistic locks. If they filled a stream, the
-	// commit for which they wait would be stuck behind them.
+	// maxQueued bounds the requests that wait for pessimistic locks. A BatchCommands stream runs at
+	// most streamRequests requests at once. If all of them were waiting, the stream could not start
+	// the commit that ends their wait.
 	maxQueued = streamRequests * 3 / 4
 )
 
@@ -74,7 +80,7 @@ func (w *lockWaits) timeout(millis int64) time.Duration {
 	return time.Duration(millis) * time.Millisecond
 }
 
-// waiter is a request of the table, with the channel that wakes its goroutine.
+// waiter is a request in the lockwait.Table, with the channel that wakes its goroutine.
 type waiter struct {
 	lockwait.Request
 	woken chan struct{}
@@ -94,10 +100,12 @@ func signal(c chan<- struct{}) {
 	}
 }
 
+// leave takes a request out of the table.
 func (w *lockWaits) leave(r *waiter) { w.with(func(t *lockwait.Table) { t.Leave(&r.Request) }) }
 
-// regionChanged returns a channel that is closed when the region gets another leader or epoch. The
-// lock may then be released on another store, which can't wake the request.
+// regionChanged returns a channel that is closed when the region gets another leader or epoch. A
+// waiting request must run again then: its lock may be released on another store, which can't wake
+// the request. The channel is nil, and blocks forever, if the storage's regions never change.
 func (s *Server) regionChanged(rc *kvrpcpb.Context) <-chan struct{} {
 	if storage, ok := s.storage.(changingStorage); ok {
 		return storage.RegionChanged(rc.GetRegionId())
@@ -107,7 +115,7 @@ func (s *Server) regionChanged(rc *kvrpcpb.Context) <-chan struct{} {
 
 // waitBriefly waits until the lock that a read or a prewrite has met is released, and reports
 // whether the request should run again (doc/optimizations/brief-lock-waits.md). The kind is "read"
-// or "prewrite". All waits of a request count from the argument since.
+// or "prewrite". A request may wait several times, but only until briefWait after the time since.
 func (s *Server) waitBriefly(
 	ctx context.Context, rc *kvrpcpb.Context, kind string, since time.Time, locked *txn.KeyIsLockedError,
 ) (again bool) {
@@ -116,7 +124,8 @@ func (s *Server) waitBriefly(
 	if kind == "read" && passable && lock.TxnSize >= largeCommit {
 		return false
 	}
-	if s.lockWaits.brief == 0 || reservationOf(ctx).held() { // a large read would keep its memory
+	// A large read doesn't wait, because it would keep its reserved memory meanwhile.
+	if s.lockWaits.brief == 0 || reservationOf(ctx).held() {
 		return false
 	}
 	ctx, cancel := context.WithDeadline(ctx, since.Add(s.lockWaits.brief))
@@ -165,7 +174,7 @@ func (s *Server) stillLocked(
 
 // lockKeys locks the keys of a request, and waits for other transactions for at most the timeout.
 // Errors: txn.KeyIsLockedError, if the time is over; lockwait.DeadlockError; errQueueFull; any
-// error from execute. After an error, a request with Force may have locked its first keys.
+// error from execute. After an error, a request with req.Force may have locked its first keys.
 func (s *Server) lockKeys(
 	ctx context.Context, rc *kvrpcpb.Context, req txn.LockRequest, timeout time.Duration,
 ) ([]txn.LockedKey, error) {
@@ -197,7 +206,8 @@ func (s *Server) lockKeys(
 		}
 		// The time to live counts from the start of the transaction. Without the time of the wait,
 		// a lock might expire before it is granted. The maximum guards against an overflow.
-		req.TTL = max(ttl, ttl+uint64(time.Since(begun).Milliseconds()))
+		waitedMillis := uint64(time.Since(begun).Milliseconds())
+		req.TTL = max(ttl, ttl+waitedMillis)
 	}
 }
 
@@ -215,13 +225,18 @@ func (s *Server) lockOrEnqueue(
 		if !mayWait {
 			return batch, cmp.Or(err, checkLockedValues(locked))
 		}
-		var free int
+
+		// The table gets err, because a txn.KeyIsLockedError says which key is locked.
+		var free int // how many keys come before the first key that the request must wait for
 		s.lockWaits.with(func(t *lockwait.Table) { free = t.Free(&w.Request, req.Keys, err) })
-		if req.Force && 0 < free && free < len(req.Keys) {
+		partlyFree := 0 < free && free < len(req.Keys)
+		if req.Force && partlyFree {
 			// Lock the free keys now. It is possible that all keys are never free at the same time.
 			req.Keys = req.Keys[:free]
 			locked, batch, err = txn.LockKeys(snap, req)
 		}
+
+		// If the request must wait for one of its keys, it writes nothing.
 		var wait *lockwait.Wait
 		var deadlock error
 		s.lockWaits.with(func(t *lockwait.Table) { wait, deadlock = t.Enqueue(&w.Request, req.Keys, err) })
@@ -246,7 +261,8 @@ func (s *Server) awaitTurn(
 	if s.lockWaits.queued.Add(1) > maxQueued {
 		return false, errQueueFull
 	}
-	// No transaction waits for one that asks for its first lock, so that request is in no cycle.
+	// A transaction that asks for its first lock holds no lock. No other transaction waits for it,
+	// so it can't be in a deadlock, and the detector needn't know its wait.
 	var deadlock <-chan error
 	if s.deadlock != nil && !firstLock {
 		reporting, stop := context.WithCancel(ctx)
@@ -286,13 +302,16 @@ func (s *Server) currentWait(w *waiter) (wait lockwait.Wait) {
 	return wait
 }
 
-// reportWait tells the cluster's deadlock detector for which transaction a request waits, and again
-// after each hand-over of the lock, until ctx ends. The channel gets a lockwait.DeadlockError if
-// the wait closes a cycle.
+// reportWait tells the cluster's deadlock detector for which transaction a request waits. Each time
+// the lock passes to another transaction, reportWait withdraws the old report and sends a new one.
+// It does so in the background, until ctx ends. The returned channel gets a lockwait.DeadlockError
+// if the wait closes a cycle.
 func (s *Server) reportWait(ctx context.Context, w *waiter) <-chan error {
 	deadlock := make(chan error, 1)
 	handedOver := make(chan struct{}, 1)
 	s.lockWaits.with(func(*lockwait.Table) { w.HandedOver = func() { signal(handedOver) } })
+
+	// report blocks until the detector finds a cycle, or until its ctx ends.
 	report := func(ctx context.Context, wait lockwait.Wait) {
 		err := s.deadlock(ctx, wait)
 		if errors.As(err, new(*lockwait.DeadlockError)) && ctx.Err() == nil {
@@ -305,6 +324,7 @@ func (s *Server) reportWait(ctx context.Context, w *waiter) <-chan error {
 	go func() {
 		for ctx.Err() == nil {
 			untilHandOver, withdraw := context.WithCancel(ctx)
+			// If the lock is passing to this request's own transaction, there is nothing to report.
 			if wait := s.currentWait(w); wait.LockedBy != wait.StartTS {
 				go report(untilHandOver, wait)
 			}

@@ -2,9 +2,10 @@
 //
 //	read ──► more than smallBytes? ──► wait for a slot ──► read on ──► gRPC has sent the response ──► free the slot
 //
-// Each response is bounded, and so is the number of requests, but their product is more than a
-// machine has. So only a few large responses exist at a time, each in a slot. A read waits for its
-// slot in place and keeps its snapshot: no handler runs twice.
+// The size of a response is bounded, and so is the number of requests. But the product of the two
+// bounds is more memory than a machine has. So a large response needs a slot, which is a permit of
+// a semaphore, and there are only a few slots. A read that becomes large keeps its snapshot, waits
+// for a slot, and then continues where it stopped. No handler runs twice.
 //
 // A write never waits here, because it holds latches. Two writes can return values:
 // compare-and-swap and the pessimistic lock. If too many such values are still on their way to
@@ -38,8 +39,9 @@ const (
 	// connectionSlots is the share of one connection, so that a client that doesn't receive its
 	// responses leaves slots to others.
 	connectionSlots = 2
-	// maxProbes bounds the calls to the engine by reads without a slot. Each call may load a large
-	// value, because the size of a value is known only after it is loaded.
+	// maxProbes bounds the probes that run at once. A probe is a call to the engine by a read
+	// without a slot. Each probe may load a large value, because the size of a value is known only
+	// after it is loaded.
 	maxProbes = 16
 	// maxWaiting bounds the reads that wait for a slot, so that they leave room for other requests.
 	maxWaiting = defaultMaxRequests / 2
@@ -50,7 +52,7 @@ const (
 // errNoMemory refuses a request that has had no effect.
 var errNoMemory = &region.BusyError{Reason: "too many large responses in progress"}
 
-// responseMemory is what all requests of the process share.
+// responseMemory has the semaphores and counters that all requests of the process share.
 type responseMemory struct {
 	slots, probes *semaphore.Weighted
 	waiting       atomic.Int64 // see maxWaiting
@@ -61,13 +63,13 @@ func newResponseMemory() *responseMemory {
 	return &responseMemory{slots: semaphore.NewWeighted(responseSlots), probes: semaphore.NewWeighted(maxProbes)}
 }
 
-// A reservation is the memory of one response. Requests whose responses are always small have none:
-// it is nil.
+// A reservation tracks the memory of one response. A request whose response is always small has a
+// nil reservation.
 type reservation struct {
 	memory       *responseMemory
 	conn         *connection
-	write        bool // the request must not wait
-	keys, values bool // what the response contains of the pairs that the request reads
+	write        bool // the request is a write, so it must not wait
+	keys, values bool // whether the keys and the values that the request reads go into its response
 
 	bytes    int   // the size of the response so far
 	slot     bool  // a read has its slot
@@ -75,13 +77,14 @@ type reservation struct {
 	released sync.Once
 }
 
+// reservationKey is the key of a request's reservation in its context.
 type reservationKey struct{}
 
 // reserve returns the reservation for a request, and a context that has it.
 func (m *responseMemory) reserve(ctx context.Context, req any) (context.Context, *reservation) {
 	conn, ok := ctx.Value(connectionKey{}).(*connection)
 	if !ok {
-		return ctx, nil // its response is not sent
+		return ctx, nil // the request didn't come over gRPC, so its response is not sent
 	}
 	var r *reservation
 	switch req := req.(type) {
@@ -104,17 +107,20 @@ func (m *responseMemory) reserve(ctx context.Context, req any) (context.Context,
 	return context.WithValue(ctx, reservationKey{}, r), r
 }
 
-// needsSlot reports whether the request has to ask before it reads more.
+// needsSlot reports whether the request is a read that has no slot yet. Such a read must call count
+// for each pair that it loads.
 func (r *reservation) needsSlot() bool { return r != nil && !r.write && !r.slot }
 
-// count counts a pair of a read without a slot. It reports false if the read is large now and no
-// slot is free. Then the caller must drop the value and call wait.
+// count adds a pair to the size of a read without a slot. If the read is large now, count tries to
+// take a slot of the connection and a slot of the process. It reports false if that fails. Then the
+// caller must drop the value and call wait.
 func (r *reservation) count(cf engine.CF, key, value []byte) bool {
 	if r.keys {
 		r.bytes += len(key)
 	}
+	// A lock always counts, because even a response without values may report it. A large value
+	// always counts, because it takes memory even if it is not returned.
 	if r.values || cf == engine.Lock || len(value) > smallBytes {
-		// a large value takes memory even if it is not returned
 		r.bytes += len(value)
 	}
 	if r.bytes <= smallBytes {
@@ -149,7 +155,8 @@ func (r *reservation) wait(ctx context.Context) error {
 
 // countReturned counts a value that a write has read in order to return it. Error: errNoMemory.
 func (r *reservation) countReturned(cf engine.CF, value []byte) error {
-	if r == nil || !r.write || cf == engine.Lock {
+	isWrite := r != nil && r.write
+	if !isWrite || cf == engine.Lock {
 		return nil
 	}
 	r.bytes += len(value)
@@ -182,7 +189,7 @@ func (r *reservation) release() {
 }
 
 // untilSent wraps a message for gRPC, so that the reservations of its responses are released when
-// gRPC has sent it. They must be held.
+// gRPC has sent it. Each of the reservations must hold memory (reservation.held).
 func untilSent(message proto.Message, held ...*reservation) any {
 	if len(held) == 0 {
 		return message
@@ -192,7 +199,9 @@ func untilSent(message proto.Message, held ...*reservation) any {
 			r.release()
 		}
 	}
-	stop := context.AfterFunc(held[0].conn.ctx, release) // gRPC drops the messages of a broken connection silently
+	// If the connection breaks, gRPC drops the message and never calls Release. So the end of the
+	// connection releases the reservations, too. They all belong to the same connection.
+	stop := context.AfterFunc(held[0].conn.ctx, release)
 	sent := func() {
 		stop()
 		release()
@@ -207,6 +216,7 @@ type connection struct {
 	cancel context.CancelFunc
 }
 
+// connectionKey is the key of a request's connection in its context.
 type connectionKey struct{}
 
 // connectionStats is a stats.Handler that tells each request its connection.

@@ -15,8 +15,9 @@ import (
 // checkSteps is how many steps an iterator makes between two checks of its request's context.
 const checkSteps = 256
 
-// limited returns snap for the use of one request. Reads fail with the cause of ctx once that has
-// ended. They may wait for memory, or fail with errNoMemory; then the request has to end.
+// limited wraps snap for one request. After ctx has ended, the wrapper's reads fail with
+// context.Cause(ctx). A read may also wait for memory, or fail with errNoMemory. After such an
+// error the request has to end.
 func limited(ctx context.Context, snap engine.Snapshot) engine.Snapshot {
 	return &limitedSnapshot{Snapshot: snap, ctx: ctx, reservation: reservationOf(ctx)}
 }
@@ -39,6 +40,7 @@ func termOf(snap engine.Snapshot) uint64 {
 	return 0
 }
 
+// limitedSnapshot is the wrapper that limited returns.
 type limitedSnapshot struct {
 	engine.Snapshot
 	ctx         context.Context
@@ -70,21 +72,26 @@ func (s *limitedSnapshot) Get(cf engine.CF, key []byte) (value []byte, err error
 		return nil, context.Cause(s.ctx)
 	}
 	if s.reservation.needsSlot() {
-		again, stopped := s.probe(func() bool {
+		again, probeErr := s.probe(func() bool {
 			value, err = s.Snapshot.Get(cf, key)
-			if err != nil || s.reservation.count(cf, key, value) {
+			if err != nil {
 				return true
 			}
-			value = nil
-			return false
+			fits := s.reservation.count(cf, key, value)
+			if !fits {
+				value = nil // the read must not keep the value while it waits
+			}
+			return fits
 		})
-		if stopped != nil {
-			return nil, stopped
+		if probeErr != nil {
+			return nil, probeErr
 		}
 		if !again {
 			return value, err
 		}
 	}
+
+	// The request has its slot, or needs none.
 	if value, err = s.Snapshot.Get(cf, key); err != nil {
 		return nil, err
 	}
@@ -106,6 +113,7 @@ func (s *limitedSnapshot) Iterator(cf engine.CF, options engine.IterOptions) (en
 	return &limitedIterator{Iterator: it, snapshot: s, cf: cf, options: options}, nil
 }
 
+// limitedIterator is an iterator of a limitedSnapshot. All its movements go through move.
 type limitedIterator struct {
 	engine.Iterator
 	snapshot *limitedSnapshot
@@ -146,8 +154,9 @@ func (it *limitedIterator) Err() error { return cmp.Or(it.stopped, it.Iterator.E
 // Close implements engine.Iterator.
 func (it *limitedIterator) Close() error { return cmp.Or(it.stopped, it.Iterator.Close()) }
 
-// move makes one step. An engine's iterator holds its current value, so it is closed while the read
-// waits for a slot.
+// move moves the engine's iterator with step, and reports whether it is at a pair. An engine's
+// iterator keeps its current value in memory. So if the read must wait for a slot, move closes the
+// iterator, and opens a new one after the wait.
 func (it *limitedIterator) move(step func(engine.Iterator) bool) (valid bool) {
 	s := it.snapshot
 	it.steps++
@@ -163,7 +172,10 @@ func (it *limitedIterator) move(step func(engine.Iterator) bool) (valid bool) {
 	var key []byte
 	again, err := s.probe(func() bool {
 		valid = step(it.Iterator)
-		if !valid || s.reservation.count(it.cf, it.Key(), it.Value()) {
+		if !valid {
+			return true
+		}
+		if fits := s.reservation.count(it.cf, it.Key(), it.Value()); fits {
 			return true
 		}
 		key = bytes.Clone(it.Key())

@@ -1,3 +1,6 @@
+// Tests of the limit on the memory of responses. A response above smallBytes needs one of a few
+// slots (memory_limit.go). Most tests take all slots, and then check which requests wait.
+
 package server
 
 import (
@@ -44,7 +47,8 @@ func (s *countingStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *eng
 }
 
 // withLargeValue runs f in virtual time, with a server that has a large value under the key
-// "large", raw and committed at 2. Afterwards all memory must be free.
+// "large". The value is stored twice: as a raw pair, and by a transaction that has committed at 2.
+// After f, all memory must be free.
 func withLargeValue(t *testing.T, f func(t *testing.T, srv *testServer, storage *countingStorage)) {
 	virtualtime.Test(t, func(t *testing.T) {
 		storage := &countingStorage{}
@@ -81,7 +85,8 @@ func (srv *testServer) takeSlots() (release func()) {
 	return func() { srv.server.memory.slots.Release(responseSlots) }
 }
 
-// rows returns n mutations from a number on, and their keys.
+// rows returns n mutations that put value, and their keys. The keys are the numbers first, first+1,
+// and so on, with five digits.
 func rows(first, n int, value []byte) (mutations []*kvrpcpb.Mutation, keys [][]byte) {
 	for i := range n {
 		keys = append(keys, fmt.Appendf(nil, "%05d", first+i))
@@ -90,10 +95,12 @@ func rows(first, n int, value []byte) (mutations []*kvrpcpb.Mutation, keys [][]b
 	return mutations, keys
 }
 
+// No slot is free. A one-phase commit that reads more than smallBytes must still succeed, with one
+// snapshot and one write.
 func TestOnePhaseCommitRunsOnceWithoutMemory(t *testing.T) {
 	withLargeValue(t, func(t *testing.T, srv *testServer, storage *countingStorage) {
 		defer srv.takeSlots()()
-		for round := range uint64(2) { // the second one reads the versions of the first
+		for round := range uint64(2) { // the second commit reads the versions of the first
 			mutations, keys := rows(0, 1000, make([]byte, 200))
 			resp := must(srv.kv.KvPrewrite(srv.ctx(), &kvrpcpb.PrewriteRequest{
 				Context:      &kvrpcpb.Context{MaxExecutionDurationMs: 1000},
@@ -110,8 +117,8 @@ func TestOnePhaseCommitRunsOnceWithoutMemory(t *testing.T) {
 func TestCommitsOfALargeTransactionDontWaitForMemory(t *testing.T) {
 	withLargeValue(t, func(t *testing.T, srv *testServer, storage *countingStorage) {
 		defer srv.takeSlots()()
-		const parts, each = 2 * responseSlots, 100
-		primary := make([]byte, 1<<10) // so each commit reads more than smallBytes of locks
+		const parts, each = 2 * responseSlots, 100 // each is the number of keys in a part
+		primary := make([]byte, 1<<10)             // every lock has a copy, so a commit reads more than smallBytes
 		var wait sync.WaitGroup
 		for part := range parts {
 			wait.Go(func() {
@@ -129,6 +136,7 @@ func TestCommitsOfALargeTransactionDontWaitForMemory(t *testing.T) {
 	})
 }
 
+// No slot is free. Reads with small responses must not wait, even if they read many values.
 func TestSmallReadsDontWaitForMemory(t *testing.T) {
 	withLargeValue(t, func(t *testing.T, srv *testServer, _ *countingStorage) {
 		defer srv.takeSlots()()
@@ -152,8 +160,11 @@ func call[Req any, Resp proto.Message](
 	return func() proto.Message { return must(method(srv.ctx(), req)) }
 }
 
+// Each kind of read runs first with free slots, and then while all slots are taken for one second.
+// The second run must wait that second, take only one snapshot, and return the same response.
 func TestLargeReadsWaitForASlotAndRunOnce(t *testing.T) {
 	withLargeValue(t, func(t *testing.T, srv *testServer, storage *countingStorage) {
+		// 20 locks with a long primary key make the responses that report locks large.
 		mutations, _ := rows(0, 20, nil)
 		must(srv.kv.KvPrewrite(srv.ctx(), &kvrpcpb.PrewriteRequest{
 			StartVersion: 3, PrimaryLock: make([]byte, txn.MaxKeySize), Mutations: mutations,
@@ -187,7 +198,8 @@ func TestLargeReadsWaitForASlotAndRunOnce(t *testing.T) {
 	})
 }
 
-// The model is the engine's own iterator.
+// A limited iterator and the engine's own iterator make the same random moves, and must find the
+// same pairs. No slot is free at first, so for most seeds the limited iterator waits once.
 func TestIteratorContinuesAfterAWait(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		waits := 0
@@ -201,10 +213,14 @@ func TestIteratorContinuesAfterAWait(t *testing.T) {
 			}
 			require.NoError(t, storage.Engine.Write(&batch, engine.Buffered))
 			snap := must(storage.Engine.Snapshot())
+
+			// One slot becomes free after a second.
 			memory := newResponseMemory()
 			require.True(t, memory.slots.TryAcquire(responseSlots))
 			time.AfterFunc(time.Second, func() { memory.slots.Release(1) })
-			ctx, held := memory.reserve(connectionStats{}.TagConn(t.Context(), nil), &kvrpcpb.RawScanRequest{})
+			connCtx := connectionStats{}.TagConn(t.Context(), nil)
+			ctx, held := memory.reserve(connCtx, &kvrpcpb.RawScanRequest{})
+
 			bounds := engine.IterOptions{Lower: []byte("b"), Upper: []byte("k")}
 			want := must(snap.Iterator(engine.Raw, bounds))
 			got := must(limited(ctx, snap).Iterator(engine.Raw, bounds))
@@ -244,7 +260,7 @@ func TestWaitForASlotEndsWithItsRequest(t *testing.T) {
 	withLargeValue(t, func(t *testing.T, srv *testServer, _ *countingStorage) {
 		defer srv.takeSlots()()
 		rc := &kvrpcpb.Context{MaxExecutionDurationMs: 1000}
-		for range 2 * connectionSlots {
+		for range 2 * connectionSlots { // more requests than the connection has slots
 			get := must(srv.kv.RawGet(srv.ctx(), &kvrpcpb.RawGetRequest{Context: rc, Key: []byte("large")}))
 			assert.Equal(t, errDeadlineExceeded.Reason, get.GetRegionError().GetServerIsBusy().GetReason())
 			scan := must(srv.kv.RawScan(srv.ctx(), &kvrpcpb.RawScanRequest{Context: rc, Limit: 1}))
@@ -284,6 +300,8 @@ func TestWriteThatReturnsLargeValuesIsRefusedBeforeItWrites(t *testing.T) {
 	})
 }
 
+// A client asks for large values and receives none. Its responses must take exactly the
+// connection's share of the slots. withLargeValue checks that the end of the stream frees them.
 func TestUnreadResponsesHoldMemoryUntilTheStreamEnds(t *testing.T) {
 	for name, closes := range map[string]bool{"the client cancels it": false, "the connection breaks": true} {
 		t.Run(name, func(t *testing.T) {
@@ -313,6 +331,8 @@ func TestUnreadResponsesHoldMemoryUntilTheStreamEnds(t *testing.T) {
 	}
 }
 
+// The primary keys in the locks add up to more than txn.MaxResultSize. Requests that would return
+// all these locks must fail.
 func TestLocksCountTowardsTheSizeOfAResponse(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})

@@ -15,11 +15,11 @@ import (
 	"tinykv/proto/tikvpb"
 )
 
-// messageTypes are TiKV's labels for methods, such as kv_batch_get for KvBatchGet. In a frame that
-// method is called BatchGet.
+// messageTypes maps the name of a method to TiKV's label for it, such as KvBatchGet to
+// kv_batch_get. In a frame the names lack the prefix Kv, so BatchGet has the same label.
 var messageTypes = func() map[string]string {
 	types := map[string]string{}
-	wordEnd := regexp.MustCompile(`([a-z])([A-Z])`)
+	wordEnd := regexp.MustCompile(`([a-z])([A-Z])`) // matches "vB" and "hG" in "KvBatchGet"
 	for _, m := range tikvpb.Tikv_ServiceDesc.Methods {
 		label := strings.ToLower(wordEnd.ReplaceAllString(m.MethodName, "${1}_$2"))
 		types[m.MethodName] = label
@@ -114,7 +114,7 @@ func (m *Metrics) observe(method string, took time.Duration, err error, req any)
 		}
 	case toStatus(err) != nil:
 		outcome = "status"
-	case keyError(err).GetAbort() == "":
+	case keyError(err).GetAbort() == "": // a lock or a conflict; keyError makes an abort of other errors
 		outcome = "key_error"
 	}
 	m.requests.WithLabelValues(method, outcome).Inc()

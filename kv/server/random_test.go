@@ -20,7 +20,7 @@ func TestRandomRequestsAreAnswered(t *testing.T) {
 	for seed := range uint64(10) {
 		storage, _ := newEngineStorage(t)
 		server := New(storage, Options{Timestamp: func(context.Context) (uint64, error) { return 15, nil }})
-		server.lockWaits.holder = time.Microsecond
+		server.lockWaits.holder = time.Microsecond // waits for pessimistic locks end at once
 		random := rand.New(rand.NewPCG(seed, 0))
 		commands := (&batchRequest{}).ProtoReflect().Descriptor().Oneofs().ByName("cmd").Fields()
 		for range 1000 {
@@ -36,7 +36,7 @@ func TestRandomRequestsAreAnswered(t *testing.T) {
 	}
 }
 
-// fill sets random fields of a message to few different values, some of them invalid.
+// fill sets most fields of a message to random values. Some of the values are invalid.
 func fill(random *rand.Rand, m protoreflect.Message) {
 	fields := m.Descriptor().Fields()
 	for i := range fields.Len() {
@@ -64,9 +64,12 @@ func fill(random *rand.Rand, m protoreflect.Message) {
 // oneOf returns one of the choices at random.
 func oneOf[T any](random *rand.Rand, choices ...T) T { return choices[random.IntN(len(choices))] }
 
+// randomValue returns a value for a field that is not a message. There are only a few different
+// values, so that requests often have the same keys and timestamps.
 func randomValue(random *rand.Rand, field protoreflect.FieldDescriptor) protoreflect.Value {
 	number := oneOf[uint64](random, 0, 10, 11, 20, 21, 30, math.MaxUint64)
 	if random.IntN(20) == 0 {
+		// Rare values. As a timestamp, 5<<18 is 5 milliseconds.
 		number = oneOf[uint64](random, 1, 5<<18, math.MaxInt64, math.MaxInt64+1)
 	}
 	text := oneOf(random, "a", "a", "b", "c", "", strings.Repeat("long", 100))
@@ -74,14 +77,15 @@ func randomValue(random *rand.Rand, field protoreflect.FieldDescriptor) protoref
 	case protoreflect.BoolKind:
 		return protoreflect.ValueOfBool(random.IntN(2) == 0)
 	case protoreflect.EnumKind:
-		return protoreflect.ValueOfEnum(protoreflect.EnumNumber(random.IntN(1 + random.IntN(8))))
+		limit := 1 + random.IntN(8) // a random limit makes low numbers more likely
+		return protoreflect.ValueOfEnum(protoreflect.EnumNumber(random.IntN(limit)))
 	case protoreflect.Uint32Kind:
 		return protoreflect.ValueOfUint32(uint32(number))
 	case protoreflect.Int32Kind:
 		return protoreflect.ValueOfInt32(int32(number))
 	case protoreflect.Int64Kind:
 		return protoreflect.ValueOfInt64(int64(number))
-	case protoreflect.StringKind:
+	case protoreflect.StringKind: // names of column families
 		return protoreflect.ValueOfString(oneOf(random, "", "default", "lock", "nosuch"))
 	case protoreflect.BytesKind:
 		return protoreflect.ValueOfBytes([]byte(text))

@@ -42,8 +42,10 @@ func (s *Server) RawBatchGet(
 	return resp, err
 }
 
-// RawScan returns the pairs of a range, at most limit of them: upwards from start_key, inclusive,
-// to end_key, exclusive; with reverse, downwards from start_key, exclusive, to end_key, inclusive.
+// RawScan returns the pairs of a range, at most limit of them.
+//   - Without reverse, the keys are start_key <= key < end_key, in ascending order.
+//   - With reverse, the keys are end_key <= key < start_key, in descending order.
+//
 // An empty key is no bound. A limit of 0 returns nothing. A limit above raw.MaxScanLimit is an
 // error; a client's negative limit wraps around to such a value.
 func (s *Server) RawScan(ctx context.Context, req *kvrpcpb.RawScanRequest) (*kvrpcpb.RawScanResponse, error) {
@@ -59,8 +61,8 @@ func (s *Server) RawScan(ctx context.Context, req *kvrpcpb.RawScanRequest) (*kvr
 	return resp, err
 }
 
-// RawBatchScan returns the pairs of several ranges, one range after the other, at most each_limit
-// of each, all from one snapshot. Bounds are as for RawScan.
+// RawBatchScan returns the pairs of several ranges from one snapshot, one range after the other. It
+// returns at most each_limit pairs of each range. Bounds are as for RawScan.
 func (s *Server) RawBatchScan(
 	ctx context.Context, req *kvrpcpb.RawBatchScanRequest,
 ) (*kvrpcpb.RawBatchScanResponse, error) {

@@ -17,8 +17,8 @@ const (
 	maxWarnings = 256
 )
 
-// rateLimitedLog logs the first of several equal warnings at level Warn and the others at Debug: a
-// refused store retries every second.
+// rateLimitedLog logs a warning at level Warn, and its repetitions within warningInterval at level
+// Debug. Otherwise a refused store, which retries every second, would fill the log.
 type rateLimitedLog struct {
 	log *slog.Logger
 
@@ -30,7 +30,7 @@ func newRateLimitedLog(log *slog.Logger) *rateLimitedLog {
 	return &rateLimitedLog{log: log, lastWarned: map[string]time.Time{}}
 }
 
-// warn logs a warning about a store. err may be nil.
+// warn logs a warning about the store with the id from. err may be nil.
 func (w *rateLimitedLog) warn(text string, from uint64, err error) {
 	level := slog.LevelDebug
 	if w.allow(fmt.Sprint(from, text, err)) {
@@ -43,6 +43,7 @@ func (w *rateLimitedLog) warn(text string, from uint64, err error) {
 	w.log.Log(context.Background(), level, text, args...)
 }
 
+// allow reports whether a warning may be logged at level Warn now. If so, allow records the time.
 func (w *rateLimitedLog) allow(what string) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

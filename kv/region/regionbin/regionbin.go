@@ -60,6 +60,7 @@ func AppendNumbers(b []byte, numbers ...uint64) []byte {
 	return b
 }
 
+// appendBytes appends the length of p to b, and then p.
 func appendBytes(b, p []byte) []byte { return append(AppendNumbers(b, uint64(len(p))), p...) }
 
 // Decoder decodes what the functions of this package append. After its first failure it returns
@@ -107,7 +108,8 @@ func (d *Decoder) Peer() region.Peer { return region.Peer{ID: d.Number(), StoreI
 // Number decodes a uvarint.
 func (d *Decoder) Number() uint64 {
 	n, size := binary.Uvarint(d.rest)
-	if size <= 0 || size > 1 && d.rest[size-1] == 0 { // a last byte of 0 means that there is a shorter form
+	hasShorterForm := size > 1 && d.rest[size-1] == 0 // a last byte of 0 adds nothing to the number
+	if size <= 0 || hasShorterForm {
 		d.fail()
 		return 0
 	}
@@ -135,8 +137,8 @@ func (d *Decoder) Failed() bool { return d.failed }
 // Complete reports whether the whole input was decoded without a failure.
 func (d *Decoder) Complete() bool { return !d.failed && len(d.rest) == 0 }
 
-// count decodes the length of a list. Each element takes at least one byte, which bounds the memory
-// for them.
+// count decodes the length of a list. Each element takes at least one byte, so count refuses a
+// length above the remaining input. A damaged length therefore can't cause a huge allocation.
 func (d *Decoder) count() int {
 	n := d.Number()
 	if n > uint64(len(d.rest)) {
@@ -146,6 +148,7 @@ func (d *Decoder) count() int {
 	return int(n)
 }
 
+// copyBytes decodes what appendBytes has appended, and returns a copy of the bytes.
 func (d *Decoder) copyBytes() []byte { return append([]byte(nil), d.Bytes(d.Number())...) }
 
 func (d *Decoder) fail() {

@@ -1,3 +1,5 @@
+// Tests that the decoder reads what the encoder writes, and refuses other input.
+
 package regionbin
 
 import (
@@ -29,11 +31,13 @@ var (
 func TestDecodeReturnsWhatWasEncoded(t *testing.T) {
 	for _, r := range []region.Region{{}, someRegion} {
 		for _, c := range []raft.ConfState{{}, someConf} {
-			d := NewDecoder(AppendNumbers(Append(nil, r, c), 7))
+			const following = 7 // any number: Region must leave the bytes after the region unread
+			encoded := Append(nil, r, c)
+			d := NewDecoder(AppendNumbers(encoded, following))
 			gotRegion, gotConf := d.Region()
 			assert.Equal(t, r, gotRegion)
 			assert.Equal(t, c, gotConf)
-			assert.Equal(t, uint64(7), d.Number())
+			assert.Equal(t, uint64(following), d.Number())
 			assert.True(t, d.Complete())
 		}
 	}
@@ -49,7 +53,7 @@ func TestIncompleteInputFails(t *testing.T) {
 }
 
 func TestOtherFormsOfAnIntegerFail(t *testing.T) {
-	d := NewDecoder([]byte{0x85, 0})
+	d := NewDecoder([]byte{0x85, 0}) // the number 5 in two bytes; its shortest form has one
 	d.Number()
 	assert.False(t, d.Complete())
 }

@@ -62,9 +62,11 @@ func ToPeer(m *metapb.Peer) region.Peer {
 	return region.Peer{ID: m.GetId(), StoreID: m.GetStoreId()}
 }
 
-// CheckContext returns the errors of a request's context that don't depend on the state of the
-// region: region.APIVersionError, region.NotFoundError without a region, region.MissingEpochError.
-// All storages call it, so that they refuse the same requests.
+// CheckContext makes the checks of a request's context that don't depend on the state of the
+// region. All storages call it, so that they refuse the same requests. The errors are:
+//   - region.APIVersionError if the request uses version 2 of the API.
+//   - region.NotFoundError if the request names no region.
+//   - region.MissingEpochError if the request has no epoch.
 func CheckContext(rc *kvrpcpb.Context) error {
 	switch {
 	case rc.GetApiVersion() == kvrpcpb.APIVersion_V2:

@@ -1,3 +1,5 @@
+// Tests of the conversions between values and messages, and of CheckContext.
+
 package regionpb_test
 
 import (
