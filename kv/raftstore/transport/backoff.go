@@ -12,7 +12,7 @@ import (
 // don't reconnect at the same time.
 type backoff struct {
 	min, max time.Duration
-	current  time.Duration // without jitter; 0: no failure yet
+	current  time.Duration // the latest delay before the random draw; 0: no failure yet
 	rand     *rand.Rand
 }
 

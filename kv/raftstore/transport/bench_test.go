@@ -19,7 +19,7 @@ import (
 // counter is a Handler that counts messages.
 type counter struct {
 	messages atomic.Int64
-	moved    chan struct{}
+	moved    chan struct{} // signals that messages has grown
 }
 
 func (c *counter) Receive(_ context.Context, _ uint64, messages []replica.Message) {
@@ -37,8 +37,9 @@ func (c *counter) ReceiveSnapshot(_ context.Context, _ uint64, next func() (snap
 
 func (c *counter) Unreachable(context.Context, uint64) {}
 
-// BenchmarkMessages sends appends with an entry of 256 bytes through a real stream. Each call of
-// Send gets turn messages, and at most window messages are in flight.
+// BenchmarkMessages sends appends with an entry of 256 bytes through a real stream. load.turn is
+// the number of messages in each call of Send, as in one turn of a store. The sender waits while
+// load.window messages are in flight.
 func BenchmarkMessages(b *testing.B) {
 	for _, load := range []struct{ turn, window int }{{1, 1}, {1, 4096}, {16, 4096}, {256, 4096}} {
 		b.Run(fmt.Sprintf("turn=%d/window=%d", load.turn, load.window), func(b *testing.B) {
@@ -61,6 +62,8 @@ func BenchmarkMessages(b *testing.B) {
 			runtime.ReadMemStats(&before)
 			frames := one.Stats().Sent.Frames
 			b.ResetTimer()
+
+			// sent starts with the messages of the first Send above.
 			target := int64(b.N)
 			for sent := int64(load.turn); sent < target+int64(load.turn); sent += int64(load.turn) {
 				for sent-c.messages.Load() >= int64(load.window) {
@@ -85,7 +88,8 @@ func BenchmarkMessages(b *testing.B) {
 // BenchmarkConversion measures the conversion to and from protobuf messages, without encoding and
 // network.
 func BenchmarkConversion(b *testing.B) {
-	messages := make([]replica.Message, 64)
+	const perFrame = 64
+	messages := make([]replica.Message, perFrame)
 	for i := range messages {
 		messages[i] = messageOf(raft.MsgApp, raft.Entry{Term: 1, Index: 1, Data: make([]byte, 256)})
 	}
@@ -95,5 +99,5 @@ func BenchmarkConversion(b *testing.B) {
 			b.Fatal(err)
 		}
 	}
-	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/64, "ns/message")
+	b.ReportMetric(float64(b.Elapsed().Nanoseconds())/float64(b.N)/perFrame, "ns/message")
 }

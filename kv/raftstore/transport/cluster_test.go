@@ -87,9 +87,10 @@ func (cluster *testCluster) options(id uint64) Options {
 
 func (cluster *testCluster) start(id uint64) *store { return cluster.startWith(cluster.options(id)) }
 
+// startWith starts a store with these options, and with an inbox as its handler.
 func (cluster *testCluster) startWith(o Options) *store {
 	in := &inbox{open: make(chan struct{})}
-	close(in.open)
+	close(in.open) // Receive doesn't block at first
 	in.changed = sync.NewCond(&in.mu)
 	s := cluster.startHandler(o, in)
 	s.inbox = in
@@ -128,11 +129,11 @@ func (cluster *testCluster) startHandler(o Options, h Handler) *store {
 // inbox is a Handler that records what it receives.
 type inbox struct {
 	mu          sync.Mutex
-	changed     *sync.Cond
+	changed     *sync.Cond // signals each call of Receive and of Unreachable
 	messages    []replica.Message
-	calls       int
-	unreachable map[uint64]int
-	open        chan struct{} // Receive waits until it is closed
+	calls       int            // counts the calls of Receive
+	unreachable map[uint64]int // counts the calls of Unreachable for each store
+	open        chan struct{}  // Receive waits until it is closed
 	snapshots   func(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error
 }
 
@@ -166,6 +167,7 @@ func (in *inbox) Unreachable(_ context.Context, store uint64) {
 	in.changed.Broadcast()
 }
 
+// losses returns how often the transport has reported a store as unreachable.
 func (in *inbox) losses(store uint64) int {
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -200,13 +202,14 @@ func (in *inbox) waitFor(t testing.TB, what string, condition func() bool) {
 	}
 }
 
-// waitForMessages waits for n messages and returns all that have arrived.
+// waitForMessages waits for n messages and returns all that have arrived. With n = 0 it doesn't
+// wait.
 func (in *inbox) waitForMessages(t testing.TB, n int) []replica.Message {
 	t.Helper()
 	in.waitFor(t, fmt.Sprintf("%d messages", n), func() bool { return len(in.messages) >= n })
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.messages[:len(in.messages):len(in.messages)]
+	return slices.Clip(in.messages)
 }
 
 // await polls until a condition holds.
@@ -239,17 +242,19 @@ func (s *store) sendOne(to, number uint64) {
 	s.Send([]replica.Message{heartbeat(s.options.StoreID, to, number)})
 }
 
-// connectTo sends heartbeats until the stream is open, and then discards them.
+// connectTo opens the stream from s to other, and leaves the inbox of other empty. It repeats a
+// greeting until one arrives. Then it sends a last heartbeat. Messages arrive in order, so no
+// greeting is on its way when that heartbeat has arrived.
 func (s *store) connectTo(t testing.TB, other *store) {
 	t.Helper()
-	const greeting, last = 1 << 40, 1 << 41
+	const greeting, last = 1 << 40, 1 << 41 // numbers that no test uses
 	arrived := func(number uint64) bool {
 		other.inbox.mu.Lock()
 		defer other.inbox.mu.Unlock()
 		return slices.Contains(numbers(other.messages), number)
 	}
 	await(t, "connection", func() bool {
-		if s.waiting(other.options.StoreID) == 0 { // or a slow connect would fill the queue
+		if s.waiting(other.options.StoreID) == 0 { // one at a time, so that a slow connect doesn't fill the queue
 			s.sendOne(other.options.StoreID, greeting)
 		}
 		return arrived(greeting)

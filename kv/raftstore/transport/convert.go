@@ -19,8 +19,8 @@ import (
 	"tinykv/raft"
 )
 
-// toWireType is the number of each type on the wire; 0: not sent as a message. The numbers never
-// change.
+// toWireType maps each raft.MessageType to its number on the wire. The value is 0 for a type that
+// is not sent as a message. The numbers on the wire never change.
 var toWireType = [...]storepb.MessageType{
 	raft.MsgProp:           storepb.MessageType_PROPOSE,
 	raft.MsgApp:            storepb.MessageType_APPEND,
@@ -59,7 +59,7 @@ func FrameBytes(messages []replica.Message) int { return proto.Size(toFrame(mess
 type frameArena struct {
 	messages []storepb.Message
 	entries  []storepb.Entry
-	pointers []*storepb.Entry
+	pointers []*storepb.Entry // pointers[i] points to entries[i]; a protobuf message needs a slice of pointers
 }
 
 // build is like toFrame, but uses the memory of the arena, which must be empty. The frame is valid
@@ -69,6 +69,8 @@ func (w *frameArena) build(messages []replica.Message) *storepb.Frame {
 	for i := range messages {
 		entries += len(messages[i].Raft.Entries)
 	}
+
+	// Reserve all memory first, so that no append moves an element that the frame points to.
 	w.messages = slices.Grow(w.messages, len(messages))[:len(messages)]
 	w.entries = slices.Grow(w.entries, entries)
 	w.pointers = slices.Grow(w.pointers, entries)
@@ -88,6 +90,7 @@ func (w *frameArena) reset() {
 	w.pointers = w.pointers[:0]
 }
 
+// addMessage converts m into the arena's message number i, and returns that message.
 func (w *frameArena) addMessage(i int, m *replica.Message) *storepb.Message {
 	to := &w.messages[i]
 	r := &m.Raft
@@ -112,6 +115,7 @@ func (w *frameArena) addMessage(i int, m *replica.Message) *storepb.Message {
 	return to
 }
 
+// addEntries converts entries into the arena, and returns the pointers to the converted entries.
 func (w *frameArena) addEntries(entries []raft.Entry) []*storepb.Entry {
 	if len(entries) == 0 {
 		return nil
@@ -129,8 +133,8 @@ func (w *frameArena) addEntries(entries []raft.Entry) []*storepb.Entry {
 }
 
 // toMessages returns the messages of a frame from one store to another. It shares the data of the
-// entries. Raft checks the content of its messages later. If any other field is invalid, the error
-// names it, and the frame must not be used.
+// entries. Raft checks the content of its messages later. If a message fails checkMessage, the
+// error names the invalid field, and the frame must not be used.
 func toMessages(frame *storepb.Frame, from, to uint64) ([]replica.Message, error) {
 	if n := len(frame.GetMessages()); n > maxFrameMessages {
 		return nil, fmt.Errorf("messages: %d in a frame, at most %d", n, maxFrameMessages)
@@ -142,6 +146,9 @@ func toMessages(frame *storepb.Frame, from, to uint64) ([]replica.Message, error
 		}
 		entries += len(m.Entries)
 	}
+
+	// All entries share one allocation. Each message gets its part without spare capacity, so that
+	// an append can't overwrite the entries of the next message.
 	messages := make([]replica.Message, len(frame.GetMessages()))
 	arena := make([]raft.Entry, entries)
 	for i, m := range frame.GetMessages() {
@@ -152,6 +159,8 @@ func toMessages(frame *storepb.Frame, from, to uint64) ([]replica.Message, error
 	return messages, nil
 }
 
+// toMessage converts a message that has passed checkMessage. entries is the memory for its entries,
+// and from and to are the ids of the two stores.
 func toMessage(m *storepb.Message, entries []raft.Entry, from, to uint64) replica.Message {
 	for i, e := range m.Entries {
 		entries[i] = raft.Entry{Term: e.Term, Index: e.Index, Type: raft.EntryType(e.Type), Data: e.Data}
@@ -187,7 +196,8 @@ func toMessage(m *storepb.Message, entries []raft.Entry, from, to uint64) replic
 	}
 }
 
-// toChunk returns the chunk of a snapshot. Its content has its own checksums.
+// toChunk returns the chunk of a snapshot. It checks only the size, because the content has its own
+// checksums.
 func toChunk(wire *storepb.SnapshotChunk) (snapshot.Chunk, error) {
 	switch n := len(wire.GetData()); {
 	case n == 0:

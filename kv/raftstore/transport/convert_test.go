@@ -18,7 +18,8 @@ import (
 	"tinykv/raft"
 )
 
-// messageOf returns a message from store 1 to store 2 that sets every field.
+// messageOf returns a message from store 1 to store 2 in which all numbers and flags are set. It
+// has no Range, Incarnation or Snapshot.
 func messageOf(t raft.MessageType, entries ...raft.Entry) replica.Message {
 	return replica.Message{
 		RegionID: 5,
@@ -70,7 +71,7 @@ func TestConversionRoundTripsEveryMessageType(t *testing.T) {
 	assert.Equal(t, messages, overTheWire(t, messages))
 }
 
-// A new field of raft.Message must be converted, too.
+// The test fails when a struct that is sent gets a new field, as a reminder to convert that field.
 func TestConversionCoversEveryField(t *testing.T) {
 	for _, test := range []struct {
 		value any
@@ -108,17 +109,19 @@ func TestConversionAllocatesPerFrame(t *testing.T) {
 		messages[i] = messageOf(raft.MsgApp, raft.Entry{Term: 1, Index: 1}, raft.Entry{Term: 1, Index: 2})
 	}
 	frame := toFrame(messages)
-	// The frame and the pointers to its messages. A stream reuses the rest.
+	// Sending allocates twice: the frame, and the pointers to its messages. A stream reuses the
+	// rest.
 	var arena frameArena
 	allocations := testing.AllocsPerRun(100, func() {
 		arena.build(messages)
 		arena.reset()
 	})
 	assert.Equal(t, float64(2), allocations)
-	// The messages and their entries.
+	// Receiving allocates twice: the messages, and their entries.
 	assert.Equal(t, float64(2), testing.AllocsPerRun(100, func() { _, _ = toMessages(frame, 1, 2) }))
 }
 
+// The test pins the encoded size of two typical messages. sizeOf must not estimate less.
 func TestBytesOnTheWire(t *testing.T) {
 	beat := heartbeat(1, 2, 1)
 	beat.RegionID = 1000
@@ -263,7 +266,7 @@ func FuzzFramesFromAnywhere(f *testing.F) {
 	require.NoError(f, err)
 	f.Add(good)
 	f.Add(good[:len(good)-3])
-	f.Add([]byte("\x12\x00\x12\x02\x5a\x00"))
+	f.Add([]byte("\x12\x00\x12\x02\x5a\x00")) // an empty message, and a message with one empty field
 	f.Fuzz(func(t *testing.T, input []byte) {
 		frame := new(storepb.Frame)
 		if proto.Unmarshal(input, frame) != nil {
@@ -283,6 +286,7 @@ func FuzzFramesFromAnywhere(f *testing.F) {
 // fuzzInput builds messages from bytes.
 type fuzzInput struct{ rest []byte }
 
+// number reads a uvarint. It returns 0 if the input is used up or invalid.
 func (d *fuzzInput) number() uint64 {
 	n, size := binary.Uvarint(d.rest)
 	if size <= 0 {
@@ -293,6 +297,7 @@ func (d *fuzzInput) number() uint64 {
 	return n
 }
 
+// bytes reads a length below 64, and then that many bytes, or as many as are left.
 func (d *fuzzInput) bytes() []byte {
 	n := min(int(d.number()%64), len(d.rest))
 	b := d.rest[:n:n]
@@ -304,6 +309,7 @@ func (d *fuzzInput) bytes() []byte {
 }
 
 func (d *fuzzInput) message() replica.Message {
+	// The types are numbered from 1 to MsgReadIndexResp. MsgSnap can't be sent as a message.
 	kind := raft.MessageType(d.number()%uint64(raft.MsgReadIndexResp)) + 1
 	if kind == raft.MsgSnap {
 		kind = raft.MsgApp

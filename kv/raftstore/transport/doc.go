@@ -8,10 +8,12 @@
 // Raft tolerates a network that loses messages. So a message that can't be sent is dropped, counted
 // and reported as Unreachable; raft repeats what it still needs. A transport must never block its
 // owner, must use little memory whatever other stores do, and must cost little per message.
-// Messages are batched without a delay: while one frame is being sent, they queue for the next one.
+// A frame is a batch of messages that is sent as one unit. No message waits for a timer: the
+// messages that are queued while one frame is being sent form the next frame.
 //
 // The protocol is proto/storepb. There are two networks: gRPC, and Memory for several stores in one
-// process. Both share the queues, backoffs, hellos, limits and Cut.
+// process. Both use the same queues, backoffs and limits, the same first message of a stream (the
+// hello), and the same simulation of broken links (Cut).
 //
 // Begin reading with transport.go, then peer.go (sending), session.go (receiving) and snapshot.go.
 // The networks are grpc.go, service.go and memory.go.
@@ -39,7 +41,8 @@
 //
 // # What it leaves out
 //
-// Authentication and encryption, which kv/sys/security adds. Without it, a process that reaches a
-// store's port and knows the cluster's id is trusted to be the store that it names in its hello.
-// Compression. Several streams between two stores. Resuming a snapshot.
+// The package has no authentication and no encryption; kv/sys/security adds both. Without them, a
+// process that reaches a store's port and knows the cluster's id is trusted to be the store that it
+// names in its hello. The package also has no compression, never uses several streams for the
+// messages from one store to another, and can't resume a broken snapshot.
 package transport

@@ -21,8 +21,8 @@ import (
 
 const (
 	// pingInterval is how long a connection may be silent before a ping; gRPC allows no less than
-	// 10 s. pingTimeout is how long the response may take. A stopped process is detected after
-	// both.
+	// 10 s. pingTimeout is how long the response may take. A stopped process is detected after the
+	// sum of both times.
 	pingInterval = 10 * time.Second
 	pingTimeout  = 3 * time.Second
 )
@@ -31,7 +31,7 @@ type grpcNetwork struct{ options []grpc.DialOption }
 
 // GRPC is the network between processes. Each stream and each snapshot has its own connection. To
 // receive, Register the transport with a grpc.Server that uses kv/server/codec, accepts messages of
-// 33 MiB, and allows a ping every 10 s.
+// 33 MiB (a little more than maxMessageBytes), and allows a ping every 10 s.
 func GRPC(options ...grpc.DialOption) Network { return &grpcNetwork{options} }
 
 func (n *grpcNetwork) join(*Transport)  {}
@@ -59,7 +59,7 @@ type grpcStream struct {
 	stream grpc.ClientStreamingClient[storepb.Frame, storepb.RaftDone]
 	arena  frameArena
 	done   chan struct{} // closed when the stream has ended
-	cause  error         // why it ended; valid after done
+	cause  error         // why it ended; valid after done is closed
 }
 
 func (n *grpcNetwork) open(ctx context.Context, h hello, addr string) (outboundStream, error) {
@@ -83,7 +83,8 @@ func (n *grpcNetwork) open(ctx context.Context, h hello, addr string) (outboundS
 	return s, nil
 }
 
-// watch waits for the end of the stream: the receiver sends nothing until then.
+// watch waits for the end of the stream, and records the reason. The receiver sends nothing before
+// the end, so RecvMsg blocks until then.
 func (s *grpcStream) watch() {
 	defer close(s.done)
 	err := s.stream.RecvMsg(new(storepb.RaftDone))
@@ -95,10 +96,10 @@ func (s *grpcStream) watch() {
 
 func (s *grpcStream) send(messages []replica.Message) error {
 	err := s.stream.Send(s.arena.build(messages))
-	// Send has encoded the frame, and these connections have no stats handler that would read it
-	// later.
+	// The arena may be reused now. Send has encoded the frame, and these connections have no stats
+	// handler that would read it later.
 	s.arena.reset()
-	if err == io.EOF { // RecvMsg has the reason
+	if err == io.EOF { // the stream has ended, and watch gets the reason from RecvMsg
 		<-s.done
 		return s.cause
 	}
@@ -125,7 +126,7 @@ func refusal(store uint64, err error) error {
 // grpcSnapshot is a snapshot that is being sent.
 type grpcSnapshot struct {
 	to     uint64
-	hello  *storepb.Hello // nil after the first chunk
+	hello  *storepb.Hello // goes with the first chunk; nil afterwards
 	conn   *grpc.ClientConn
 	stream grpc.ClientStreamingClient[storepb.SnapshotChunk, storepb.SnapshotDone]
 }

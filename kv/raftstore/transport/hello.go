@@ -13,7 +13,7 @@ import (
 // protocolVersion is the version of storepb that this release uses.
 const protocolVersion = 2
 
-// hello is storepb.Hello.
+// hello has the fields of storepb.Hello. from and to are ids of stores.
 type hello struct {
 	cluster  uint64
 	from, to uint64
@@ -35,8 +35,9 @@ var (
 	errOtherVersion = errors.New("another version")
 )
 
-// check returns an error if a store must refuse the hello. The other store logs the text, so it
-// must say how to correct the configuration.
+// check returns an error if the receiver, the given store of the given cluster, must refuse the
+// hello. The sender logs the error, so the text addresses the sender as "you", and says how to
+// correct the configuration.
 func (h hello) check(cluster, store uint64) error {
 	switch {
 	case h.version != protocolVersion:

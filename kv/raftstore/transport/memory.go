@@ -50,7 +50,7 @@ func (m *Memory) find(store uint64) (*Transport, error) {
 	return nil, fmt.Errorf("connect to store %d: it does not run", store)
 }
 
-// memoryStream is both ends of a stream.
+// memoryStream is a stream within the process. The sender calls the receiver's session directly.
 type memoryStream struct{ session *session }
 
 func (m *Memory) open(ctx context.Context, h hello, _ string) (outboundStream, error) {
@@ -101,7 +101,7 @@ type memorySnapshot struct {
 	cancel context.CancelCauseFunc
 	chunks chan snapshot.Chunk
 	done   chan struct{} // closed when the receiver has returned
-	answer error         // its result; valid after done
+	answer error         // the receiver's result; valid after done is closed
 }
 
 func (m *Memory) openSnapshot(ctx context.Context, h hello, _ string) (outboundSnapshot, error) {
@@ -121,6 +121,7 @@ func (m *Memory) openSnapshot(ctx context.Context, h hello, _ string) (outboundS
 	return s, nil
 }
 
+// next gives the receiver the next chunk, and io.EOF after the sender has called finish.
 func (s *memorySnapshot) next() (snapshot.Chunk, error) {
 	select {
 	case chunk, ok := <-s.chunks:

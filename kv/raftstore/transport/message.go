@@ -37,8 +37,8 @@ func sizeOf(m *replica.Message) int {
 	return size
 }
 
-// checkSendable returns an error if the store from can't send a message. The error names the
-// invalid field, and means a bug in this process.
+// checkSendable returns an error if m can't be sent. from is the id of this store. The error names
+// the invalid field, and means a bug in this process.
 func checkSendable(m *replica.Message, from uint64) error {
 	switch {
 	case m.From.StoreID != from:

@@ -34,7 +34,8 @@ func TestMessagesArriveInOrder(t *testing.T) {
 	})
 }
 
-// A store sends the messages of all its regions together, in the order of the regions.
+// A store sends the messages of all its regions together, in the order of the regions. So messages
+// for different stores alternate, and each store must still get only one frame.
 func TestMessagesOfATurnShareAFrame(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		one := cluster.start(1)
@@ -56,15 +57,16 @@ func TestMessagesOfATurnShareAFrame(t *testing.T) {
 	})
 }
 
+// While the receiver blocks, 1000 messages queue up at the sender. They must leave in very few
+// frames.
 func TestQueuedMessagesShareFrames(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		one, two := cluster.start(1), cluster.start(2)
 		one.connectTo(t, two)
 		unblock := two.block()
 		defer unblock()
-		// Large enough to fill the network's buffers, so that the sender blocks, too.
+		// The filler is large enough to fill the network's buffers, so that the sender blocks, too.
 		filler := appendOf(1, 4<<20)
-		filler.From.ID, filler.Raft.From = 11, 11
 		one.Send([]replica.Message{filler})
 		two.waitForMessages(t, 1)
 		one.Send([]replica.Message{filler})
@@ -78,7 +80,7 @@ func TestQueuedMessagesShareFrames(t *testing.T) {
 		}
 		assert.GreaterOrEqual(t, one.Stats().WaitingMessages, uint64(1000))
 		unblock()
-		two.waitForMessages(t, 1002) // or one more
+		two.waitForMessages(t, 1002) // with two fillers; gRPC has a third one
 		await(t, "end of sending", func() bool { return one.Stats().WaitingMessages == 0 })
 		after := one.Stats()
 		assert.LessOrEqual(t, after.Sent.Frames-before.Sent.Frames, uint64(3))
@@ -162,6 +164,8 @@ func TestStoresOfAnotherClusterAreRefused(t *testing.T) {
 	})
 }
 
+// Store 2 blocks, and its queue overflows. Store 3 must still get all its messages, and the memory
+// for store 2 must stay within the limits.
 func TestSlowReceiverDoesNotBlockOthers(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		o := cluster.options(1)
@@ -173,7 +177,6 @@ func TestSlowReceiverDoesNotBlockOthers(t *testing.T) {
 		unblock := two.block()
 		defer unblock()
 		filler := appendOf(1, 1<<20)
-		filler.From.ID, filler.Raft.From = 11, 11
 		await(t, "full queue", func() bool {
 			one.Send([]replica.Message{filler})
 			return one.Stats().Dropped.Full > 0
@@ -205,9 +208,8 @@ func TestInvalidMessagesAreCounted(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		one, two := cluster.start(1), cluster.start(2)
 		one.connectTo(t, two)
-		wrong := heartbeat(3, 2, 1)
+		wrong := heartbeat(3, 2, 1) // claims to come from store 3
 		huge := appendOf(1, maxMessageBytes)
-		huge.From.ID, huge.Raft.From = 11, 11
 		one.Send([]replica.Message{wrong, huge, heartbeat(1, 2, 5)})
 		assert.Equal(t, uint64(5), numbers(two.waitForMessages(t, 1))[0])
 		d := one.Stats().Dropped
@@ -229,7 +231,7 @@ func TestClosedTransportDropsMessages(t *testing.T) {
 	})
 }
 
-// While the sender is blocked, both stores can be closed.
+// While the sender is blocked, either store can be closed. The test fails by hanging.
 func TestCloseDuringABlockedSend(t *testing.T) {
 	for _, closer := range []string{"receiver", "sender"} {
 		t.Run(closer, func(t *testing.T) {
@@ -239,7 +241,6 @@ func TestCloseDuringABlockedSend(t *testing.T) {
 				unblock := two.block()
 				defer unblock()
 				filler := appendOf(1, 4<<20)
-				filler.From.ID, filler.Raft.From = 11, 11
 				one.Send([]replica.Message{filler, filler, filler})
 				two.waitForMessages(t, 1)
 				if closer == "receiver" {

@@ -10,8 +10,8 @@ import (
 
 // Network is GRPC() or a Memory.
 type Network interface {
-	// open opens a stream of raft messages, which ends with ctx. If the store refuses the hello, a
-	// later call may return the error.
+	// open opens a stream of raft messages, which ends with ctx. If the store refuses the hello,
+	// open may still succeed, and the stream reports the error later.
 	open(ctx context.Context, h hello, addr string) (outboundStream, error)
 	// openSnapshot starts to send a snapshot, which is cancelled when ctx ends.
 	openSnapshot(ctx context.Context, h hello, addr string) (outboundSnapshot, error)

@@ -1,4 +1,5 @@
-// peer: the goroutine and the stream to one other store.
+// peer: the goroutine and the stream that send to one other store. In this package a peer is
+// another store, and not a member of a raft group.
 
 package transport
 
@@ -17,13 +18,13 @@ import (
 type peer struct {
 	t     *Transport
 	store uint64
-	ready chan struct{} // the queue may have messages; capacity 1
+	ready chan struct{} // signals that the queue may have messages; capacity 1
 	wake  chan struct{} // ends the backoff; capacity 1
 
 	// Only the peer's goroutine uses these.
 	stream outboundStream // nil: not connected
-	opened time.Time
-	warned bool // it has logged that the store is unreachable
+	opened time.Time      // when stream was opened
+	warned bool           // fail has logged a warning since the last successful connect
 
 	// Guarded by the transport's lock.
 	queue      queue
@@ -87,15 +88,16 @@ func (p *peer) streamEnded() <-chan struct{} {
 	return p.stream.ended()
 }
 
-// queueEmpty reports whether the queue is empty: its messages may have been dropped since the
-// signal.
+// queueEmpty reports whether no message waits in the queue. That can happen after a signal on
+// p.ready, because the messages may have been dropped or sent since.
 func (p *peer) queueEmpty() bool {
 	p.t.mu.Lock()
 	defer p.t.mu.Unlock()
 	return len(p.queue.waiting) == 0
 }
 
-// removeIdle removes the peer from the transport, unless it has messages.
+// removeIdle removes the peer from the transport, unless it has messages. It reports whether it has
+// removed the peer.
 func (p *peer) removeIdle() bool {
 	p.t.mu.Lock()
 	defer p.t.mu.Unlock()
@@ -127,10 +129,11 @@ func (p *peer) deliver() error {
 		p.sent(rest[:n])
 		rest = rest[n:]
 	}
-	p.dropRest(batch, nil)
+	p.dropRest(batch, nil) // drops nothing, and only recycles the batch
 	return nil
 }
 
+// sent counts the messages of a frame as sent, and frees their room in the queue.
 func (p *peer) sent(frame []replica.Message) {
 	p.t.mu.Lock()
 	defer p.t.mu.Unlock()
@@ -141,7 +144,7 @@ func (p *peer) sent(frame []replica.Message) {
 	p.t.stats.Sent.Bytes += uint64(before - p.queue.bytes)
 }
 
-// dropRest drops the rest of a batch and recycles the memory of the batch.
+// dropRest drops rest, the messages of batch that were not sent, and recycles the memory of batch.
 func (p *peer) dropRest(batch, rest []replica.Message) {
 	p.t.mu.Lock()
 	defer p.t.mu.Unlock()
@@ -160,6 +163,8 @@ func (p *peer) connect() error {
 		cancel()
 		return ErrCut
 	}
+
+	// The stream keeps using ctx, so ctx can't have a deadline. A timer bounds the attempt instead.
 	timer := time.AfterFunc(p.t.options.ConnectTimeout, cancel)
 	stream, err := p.open(ctx)
 	inTime := timer.Stop()
@@ -217,8 +222,9 @@ func (p *peer) closeStream() {
 	}
 }
 
-// fail drops the queued messages, notifies the handler, and waits for the backoff. The messages
-// would be outdated when the store is back, and raft repeats what it still needs.
+// fail drops the queued messages, notifies the handler, and waits for the backoff. Dropping is
+// right because the messages would be outdated when the store is back, and raft repeats what it
+// still needs.
 func (p *peer) fail(cause error) {
 	wasOpen := p.stream != nil
 	p.closeStream()
@@ -241,6 +247,9 @@ func (p *peer) fail(cause error) {
 	}
 }
 
+// noteFailure counts a failure, drops the queued messages, and schedules the call of Unreachable.
+// wasOpen says that an open stream has failed, and not an attempt to connect. The result is the
+// pause before the next attempt.
 func (p *peer) noteFailure(wasOpen bool, cause error) (pause time.Duration) {
 	p.t.mu.Lock()
 	defer p.t.mu.Unlock()

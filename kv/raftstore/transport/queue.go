@@ -11,7 +11,7 @@ type queue struct {
 
 	waiting         []replica.Message
 	recycled        []replica.Message // spare memory for the waiting slice while a batch is being sent
-	messages, bytes int               // waiting and being sent
+	messages, bytes int               // count the messages that wait or are being sent
 }
 
 // add appends a message and returns true, or returns false if the queue is full. An empty queue

@@ -13,6 +13,8 @@ import (
 	"tinykv/raft"
 )
 
+// appendOf returns an append from store 1 to store 2. It has one entry of size bytes after index,
+// or no entry if size is 0.
 func appendOf(index uint64, size int) replica.Message {
 	m := messageOf(raft.MsgApp)
 	m.Raft.Index = index
@@ -76,10 +78,11 @@ func TestQueueReusesItsMemory(t *testing.T) {
 		q.release(batch)
 		q.recycle(batch)
 	}
-	round()
+	round() // two rounds allocate the two slices between which the queue alternates
 	round()
 	assert.Zero(t, testing.AllocsPerRun(100, round))
-	assert.Nil(t, q.recycled[:1][0].Raft.Entries, "the queue still references the entries of sent messages")
+	firstRecycled := q.recycled[:1][0] // looks into the spare capacity of the empty slice
+	assert.Nil(t, firstRecycled.Raft.Entries, "the queue still references the entries of sent messages")
 }
 
 func TestFrameLength(t *testing.T) {
@@ -90,7 +93,7 @@ func TestFrameLength(t *testing.T) {
 		lengths = append(lengths, n)
 		rest = rest[n:]
 	}
-	assert.Equal(t, []int{2, 1, 1}, lengths)
+	assert.Equal(t, []int{2, 1, 1}, lengths) // the oversized third message gets a frame of its own
 }
 
 func TestBackoffDoublesWithSeededJitter(t *testing.T) {
@@ -111,7 +114,7 @@ func TestBackoffDoublesWithSeededJitter(t *testing.T) {
 
 func TestHelloErrorsSayWhatToDo(t *testing.T) {
 	good := hello{cluster: 7, from: 1, to: 2, version: protocolVersion}
-	assert.NoError(t, good.check(7, 2))
+	assert.NoError(t, good.check(7, 2)) // the receiver is store 2 of cluster 7
 	for _, test := range []struct {
 		name   string
 		damage func(*hello)

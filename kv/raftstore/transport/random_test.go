@@ -1,3 +1,5 @@
+// The scenario of TestEveryMessageIsCountedOnce, which is in virtual_time_test.go.
+
 package transport
 
 import (
@@ -19,7 +21,12 @@ func runRandomTraffic(t *testing.T, seed uint64) {
 	o.QueueMessages = 50
 	one, two := cluster.startWith(o), cluster.start(2)
 	unblock := func() {}
+
+	// The messages are numbered from 1. given is the number of the last message given to Send, and
+	// last is the number of the last message that has arrived.
 	var given, last uint64
+
+	// check requires that the messages have arrived in order and only once, and empties the inbox.
 	check := func() {
 		two.inbox.mu.Lock()
 		defer two.inbox.mu.Unlock()
@@ -39,12 +46,12 @@ func runRandomTraffic(t *testing.T, seed uint64) {
 			two.Cut(1)
 		case 3:
 			two.Heal(1)
-		case 4:
+		case 4: // the receiver becomes slow
 			unblock()
 			unblock = two.block()
 		case 5:
 			unblock()
-		case 6:
+		case 6: // the receiver restarts
 			check()
 			unblock()
 			two.close()
@@ -59,6 +66,8 @@ func runRandomTraffic(t *testing.T, seed uint64) {
 			time.Sleep(time.Duration(rng.IntN(20)) * time.Millisecond)
 		}
 	}
+
+	// End all faults. The next message must arrive.
 	unblock()
 	one.Heal(2)
 	two.Heal(1)
@@ -70,6 +79,8 @@ func runRandomTraffic(t *testing.T, seed uint64) {
 	synctest.Wait()
 	check()
 	assert.Equal(t, given, last, "the last message after all faults have ended")
+
+	// Each message is counted exactly once (invariant T5 in doc.go).
 	s := one.Stats()
 	d := s.Dropped
 	assert.Equal(t, given, s.Sent.Messages+d.Full+d.Unreachable+d.Cut+s.WaitingMessages, "%+v", s)

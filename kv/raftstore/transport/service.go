@@ -1,8 +1,9 @@
 // The gRPC network, from the side of the receiver.
 //
-// A call can wait for the network, for the handler, or for the end of an earlier session. Only the
-// return of the call interrupts a wait for the network. So the work is done in a second goroutine,
-// and the call waits for it or for its context.
+// A gRPC call can block on the network, on the handler, or on the end of an earlier session. A
+// blocked Recv can be interrupted only by returning from the gRPC method. So serve does the work of
+// a call in a second goroutine. The method returns when that work ends, or when the call's context
+// is cancelled.
 
 package transport
 
@@ -21,6 +22,7 @@ import (
 	"tinykv/proto/storepb"
 )
 
+// service implements the gRPC service storepb.Store for a Transport.
 type service struct {
 	storepb.UnimplementedStoreServer
 	t *Transport
@@ -111,7 +113,10 @@ func (t *Transport) receiveFrames(
 		return 0, err
 	}
 	defer s.end()
-	frame.Hello = nil // the first frame may have messages, too
+
+	// The first frame may have messages, too. Without its hello, it is handled like any other
+	// frame.
+	frame.Hello = nil
 	for {
 		if err := t.receiveFrame(s, frame); err != nil {
 			return messages, err
@@ -136,6 +141,7 @@ func (t *Transport) startHelloTimeout(cancel context.CancelCauseFunc, timeout ti
 	return timer.Stop
 }
 
+// receiveFrame checks a frame and passes its messages to the session. An error ends the stream.
 func (t *Transport) receiveFrame(s *session, frame *storepb.Frame) error {
 	if frame.Hello != nil {
 		return t.malformed("hello: in a frame that is not the first")
@@ -167,6 +173,8 @@ func (t *Transport) receiveChunks(
 	if err := t.checkHello(h); err != nil {
 		return err
 	}
+
+	// The first chunk is read already. The handler gets it at its first call, without the hello.
 	first.Hello = nil
 	return t.receiveSnapshot(ctx, cancel, h.from, func() (snapshot.Chunk, error) {
 		if first != nil {
@@ -182,6 +190,7 @@ func (t *Transport) receiveChunks(
 	})
 }
 
+// readChunk checks a received chunk and returns its data.
 func (t *Transport) readChunk(wire *storepb.SnapshotChunk) (snapshot.Chunk, error) {
 	if wire.Hello != nil {
 		return nil, t.malformed("hello: in a chunk that is not the first")
@@ -199,8 +208,9 @@ func (t *Transport) malformed(what string) error {
 	return fmt.Errorf("%w: %s", errMalformed, what)
 }
 
-// receiveError returns the error of a Recv. gRPC itself rejects bytes that don't decode, and
-// messages that are too large.
+// receiveError converts the error of a Recv. gRPC itself rejects bytes that don't decode (Internal)
+// and messages that are too large (ResourceExhausted). Both count as malformed. Other errors are
+// returned unchanged.
 func (t *Transport) receiveError(err error) error {
 	if s := status.Convert(err); s.Code() == codes.Internal || s.Code() == codes.ResourceExhausted {
 		return t.malformed(s.Message())
@@ -208,8 +218,9 @@ func (t *Transport) receiveError(err error) error {
 	return err
 }
 
-// toAnswer returns the response to a snapshot, or nil if err concerns the call and not the
-// snapshot.
+// toAnswer returns the response to a snapshot that has ended with err. It returns nil if err has a
+// gRPC status code (statusCode). Such an error concerns the call and not the snapshot, and the call
+// ends with that status.
 func toAnswer(err error) *storepb.SnapshotDone {
 	switch {
 	case err == nil:
@@ -230,6 +241,7 @@ func toStatus(err error) error {
 	return status.Error(statusCode(err), err.Error())
 }
 
+// statusCode returns the gRPC code for an error, or codes.Unknown if the error has none.
 func statusCode(err error) codes.Code {
 	switch {
 	case errors.Is(err, errMalformed):

@@ -39,16 +39,20 @@ func dialStore(t *testing.T, addr string) (*grpc.ClientConn, storepb.StoreClient
 	return conn, storepb.NewStoreClient(conn)
 }
 
+// goodHello returns a valid hello from store 3, the test's own client, to store 2.
 func goodHello() *storepb.Hello {
 	return &storepb.Hello{ClusterId: 7, FromStore: 3, ToStore: 2, Version: protocolVersion}
 }
 
+// frameOf returns a frame with these messages, and with the hello h unless h is nil.
 func frameOf(h *storepb.Hello, messages ...replica.Message) *storepb.Frame {
 	f := toFrame(messages)
 	f.Hello = h
 	return f
 }
 
+// A client sends invalid frames to store 2. The store must end that stream with a helpful status
+// and count the refusal. Its stream from the well-behaved store 1 must keep working.
 func TestMisbehavingStreamsAreClosed(t *testing.T) {
 	helloWith := func(change func(*storepb.Hello)) *storepb.Hello {
 		h := goodHello()
@@ -64,8 +68,8 @@ func TestMisbehavingStreamsAreClosed(t *testing.T) {
 		name   string
 		frames []*storepb.Frame
 		code   codes.Code
-		want   string
-		count  func(Refused) uint64
+		want   string               // part of the status message
+		count  func(Refused) uint64 // selects the counter that must be 1
 	}{
 		{"no_hello", []*storepb.Frame{frameOf(nil, heartbeat(3, 2, 9))}, codes.InvalidArgument,
 			"hello: missing in the first frame", func(r Refused) uint64 { return r.Malformed }},
@@ -92,7 +96,7 @@ func TestMisbehavingStreamsAreClosed(t *testing.T) {
 			for _, f := range test.frames {
 				err := stream.Send(f)
 				if err != nil {
-					require.Equal(t, io.EOF, err)
+					require.Equal(t, io.EOF, err) // the store has ended the stream already
 				}
 			}
 			_, err = stream.CloseAndRecv()
@@ -139,7 +143,7 @@ func TestRaftDoneCountsReceivedMessages(t *testing.T) {
 	}
 	done, err := stream.CloseAndRecv()
 	require.NoError(t, err)
-	assert.Equal(t, uint64(6), done.Messages)
+	assert.Equal(t, uint64(3*2), done.Messages) // three frames of two messages
 }
 
 func TestMisbehavingSnapshotStreamsAreClosed(t *testing.T) {
@@ -238,13 +242,16 @@ func (rawCodec) Name() string { return "proto" }
 // A small frame can contain very many empty messages, whose decoding would take a hundred times the
 // memory. The store rejects it before decoding, even without a hello.
 func TestOversizedFrameIsRejectedBeforeDecoding(t *testing.T) {
+	// messages encodes n empty messages, of two bytes each: the tag and the length 0.
 	messages := func(n int) []byte { return bytes.Repeat([]byte{messagesTag, 0}, n) }
 	for name, c := range map[string]struct {
 		frame []byte
 		want  string
 	}{
-		"messages":              {messages(4 << 20), "too many parts"},
-		"bytes":                 {protowire.AppendBytes([]byte{5<<3 | 2}, make([]byte, 65<<20)), "larger than max"},
+		"messages": {messages(4 << 20), "too many parts"},
+		// One field of 65 MiB, with the number 5. The test's server accepts 64 MiB.
+		"bytes": {protowire.AppendBytes([]byte{5<<3 | 2}, make([]byte, 65<<20)), "larger than max"},
+		// The last message claims to have 9 bytes, but has none.
 		"ends within a message": {append(messages(1<<16), messagesTag, 9), "unexpected EOF"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -322,7 +329,8 @@ func TestInboundStreamsAreLimited(t *testing.T) {
 		streams[i], err = client.Raft(ctx)
 		require.NoError(t, err)
 	}
-	await(t, "refusals", func() bool { return two.Stats().Refused.TooMany == 51 }) // store 1 already has a stream
+	// One more than the 50 surplus streams is refused, because store 1 already has a stream.
+	await(t, "refusals", func() bool { return two.Stats().Refused.TooMany == 51 })
 	one.sendOne(2, 5)
 	got := numbers(two.waitForMessages(t, 1))
 	require.Len(t, got, 1)

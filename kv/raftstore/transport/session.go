@@ -14,7 +14,8 @@ import (
 // stream is broken.
 var errSuperseded = errors.New("a newer stream of the same store takes the place of this one")
 
-// session passes the messages of one stream to the handler. Each store has at most one.
+// session passes the messages of one stream to the handler. There is at most one current session
+// for each sending store.
 type session struct {
 	t      *Transport
 	from   uint64

@@ -7,15 +7,15 @@ import (
 	"sync"
 )
 
-// slots are acquired by store. No store gets more than half of them, so that a slow store leaves
-// some to others.
+// slots is a semaphore whose slots are each acquired for one store. No store gets more than half of
+// the slots, rounded up, so that a slow store leaves slots for other stores.
 type slots struct {
 	limit, storeLimit int
 
 	mu      sync.Mutex // guards the following
 	taken   int
 	stores  map[uint64]int // slots of each store that has any
-	changed chan struct{}  // closed by release
+	changed chan struct{}  // release closes this channel and makes a new one
 }
 
 func newSlots(limit int) *slots {
@@ -37,7 +37,7 @@ func (s *slots) tryAcquire(store uint64) bool {
 // acquire waits for a slot. Error: context.Cause(ctx).
 func (s *slots) acquire(ctx context.Context, store uint64) error {
 	for {
-		freed := s.released()
+		freed := s.released() // before tryAcquire, so that a release in between is not missed
 		if ctx.Err() != nil {
 			return context.Cause(ctx)
 		}

@@ -34,10 +34,10 @@ type Source interface {
 
 // transfer is a snapshot in progress, in either direction.
 type transfer struct {
-	store  uint64
+	store  uint64 // the other store
 	ctx    context.Context
 	cancel context.CancelCauseFunc
-	stall  *time.Timer
+	stall  *time.Timer // cancels the transfer if no chunk moves for SnapshotStallTimeout
 	chunks uint64
 	bytes  uint64
 }
@@ -79,7 +79,8 @@ func (t *Transport) endTransfer(x *transfer) {
 	t.running.Done()
 }
 
-// cause returns why the transfer was cancelled, if it was, and err otherwise.
+// cause replaces an error by the reason for which the transfer was cancelled. If the transfer was
+// not cancelled, or if err is nil or io.EOF, cause returns err.
 func (x *transfer) cause(err error) error {
 	if err != nil && err != io.EOF && x.ctx.Err() != nil {
 		return context.Cause(x.ctx)
@@ -107,8 +108,8 @@ func (x *transfer) count(to *Transfers, err error) {
 // the snapshot is durable there. It waits for a free slot (Options.SnapshotSends), for a backoff if
 // the store refused the last snapshot, and for the shared rate limit. After an error the store
 // keeps nothing. The caller closes source.
-// Errors: ErrCut, ErrClosed, ErrSnapshotStalled, RefusedError, errors from ctx, of source and of
-// the network.
+// Errors: ErrCut, ErrClosed, ErrSnapshotStalled, RefusedError, and errors from ctx, from source and
+// from the network.
 func (t *Transport) SendSnapshot(ctx context.Context, to uint64, source Source) error {
 	if err := t.sendSnapshot(ctx, to, source); err != nil {
 		return fmt.Errorf("send a snapshot to store %d: %w", to, err)
@@ -132,7 +133,8 @@ func (t *Transport) sendSnapshot(ctx context.Context, to uint64, source Source) 
 	}
 	defer t.endTransfer(x)
 	t.count(func(s *Stats) { s.SnapshotsSent.Ongoing++ })
-	err = x.cause(t.stream(x, source))
+	err = t.stream(x, source)
+	err = x.cause(err)
 	t.count(func(s *Stats) { x.count(&s.SnapshotsSent, err) })
 	t.updateSnapshotBackoff(to, err)
 	return err
@@ -149,8 +151,8 @@ type snapshotBackoff struct {
 func (t *Transport) awaitSnapshotBackoff(ctx context.Context, store uint64) error {
 	t.mu.Lock()
 	pause := time.Duration(0)
-	if r := t.snapshotBackoffs[store]; r != nil {
-		pause = time.Until(r.until)
+	if delay := t.snapshotBackoffs[store]; delay != nil {
+		pause = time.Until(delay.until)
 	}
 	t.mu.Unlock()
 	timer := time.NewTimer(max(0, pause))
@@ -175,19 +177,19 @@ func (t *Transport) updateSnapshotBackoff(store uint64, err error) {
 		return // the store has refused nothing
 	}
 
-	r := t.snapshotBackoffs[store]
-	if r == nil {
+	delay := t.snapshotBackoffs[store]
+	if delay == nil {
 		if len(t.snapshotBackoffs) >= maxPeers {
 			return
 		}
 		first := t.options.SnapshotMinBackoff
 		most := t.options.SnapshotMaxBackoff
-		r = &snapshotBackoff{
+		delay = &snapshotBackoff{
 			backoff: backoff{min: first, max: most, rand: rand.New(rand.NewPCG(t.options.Seed, store))},
 		}
-		t.snapshotBackoffs[store] = r
+		t.snapshotBackoffs[store] = delay
 	}
-	r.until = time.Now().Add(r.backoff.next())
+	delay.until = time.Now().Add(delay.backoff.next())
 }
 
 // stream opens the connection and sends the chunks.
@@ -222,6 +224,7 @@ func (t *Transport) stream(x *transfer, source Source) error {
 // sendChunk waits for the rate limit and sends a chunk.
 func (t *Transport) sendChunk(x *transfer, out outboundSnapshot, chunk snapshot.Chunk) error {
 	size := len(chunk)
+	// The limiter grants at most one burst at a time, so a larger chunk waits in several steps.
 	for rest := size; rest > 0; rest -= snapshotBurstBytes {
 		if err := t.limiter.WaitN(x.ctx, min(rest, snapshotBurstBytes)); err != nil {
 			return err
@@ -258,7 +261,8 @@ func (t *Transport) receiveSnapshot(
 		}
 		return chunk, x.cause(err)
 	}
-	err = x.cause(t.handler.ReceiveSnapshot(ctx, from, countedNext))
+	err = t.handler.ReceiveSnapshot(ctx, from, countedNext)
+	err = x.cause(err)
 	t.count(func(s *Stats) { x.count(&s.SnapshotsReceived, err) })
 	return err
 }

@@ -40,6 +40,7 @@ func (l *chunkList) Next() (snapshot.Chunk, error) {
 	return c, nil
 }
 
+// chunksOf returns a Source with one chunk for each string. The chunks are not a valid snapshot.
 func chunksOf(data ...string) *chunkList {
 	l := &chunkList{end: io.EOF}
 	for _, d := range data {
@@ -118,7 +119,7 @@ func regionOf(t *testing.T, size int) *snapshot.Source {
 		Region:    region.Region{ID: 1, Epoch: region.Epoch{ConfVer: 2, Version: 1}, Peers: []region.Peer{from, to}},
 		Position:  raftlog.Position{Index: 100, Term: 3},
 		ConfState: raft.ConfState{Voters: []uint64{11, 12}},
-	}, 64<<10)
+	}, 64<<10) // the size of a chunk
 }
 
 func TestSnapshotArrivesUnchanged(t *testing.T) {
@@ -161,6 +162,7 @@ func (s *tee) Next() (snapshot.Chunk, error) {
 }
 
 func TestFailedSnapshotLeavesNothing(t *testing.T) {
+	// damaged returns a Source with only the first ten chunks of good, followed by the error end.
 	damaged := func(t *testing.T, good Source, end error) Source {
 		l := &chunkList{end: end}
 		for range 10 {
@@ -180,7 +182,7 @@ func TestFailedSnapshotLeavesNothing(t *testing.T) {
 		{"by_an_early_end", func(t *testing.T) Source { return damaged(t, regionOf(t, 1<<20), io.EOF) }, "refused"},
 		{"by_a_damaged_chunk", func(t *testing.T) Source {
 			l := damaged(t, regionOf(t, 1<<20), io.EOF).(*chunkList)
-			l.chunks[5][100] ^= 1
+			l.chunks[5][100] ^= 1 // flips one bit in the middle of the stream
 			return l
 		}, "refused: receive a snapshot"},
 		{"by_a_chunk_too_many", func(t *testing.T) Source { return chunksOf("garbage") },
@@ -199,6 +201,8 @@ func TestFailedSnapshotLeavesNothing(t *testing.T) {
 	}
 }
 
+// requireNothingLeft waits for the end of a snapshot from store one to store two. Both stores must
+// count it as failed, and storage must have no file.
 func requireNothingLeft(t *testing.T, one, two *store, storage *snapshot.Memory) {
 	t.Helper()
 	await(t, "end of both transfers", func() bool {
@@ -236,6 +240,7 @@ func TestCancelledSnapshotLeavesNothing(t *testing.T) {
 				begun := make(chan bool)
 				keep := receiveInto(storage, 2)
 				two.onSnapshot(func(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error {
+					// Store the snapshot as usual, but pause before the third chunk.
 					n := 0
 					return keep(ctx, from, func() (snapshot.Chunk, error) {
 						n++
@@ -260,6 +265,8 @@ func TestCancelledSnapshotLeavesNothing(t *testing.T) {
 	}
 }
 
+// Store 2 has four slots for inbound snapshots, so at most two for each sender. Store 1 may send
+// more than that, and its third snapshot is refused as busy. Store 3 still gets a slot.
 func TestConcurrentSnapshotsAreLimited(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		eager, o := cluster.options(1), cluster.options(2)
@@ -326,6 +333,8 @@ func TestSnapshotSendWaitsForASlot(t *testing.T) {
 	})
 }
 
+// Store 1 has two slots for outbound snapshots, so at most one for each receiver. Two snapshots for
+// the slow store 2 must leave the other slot free for store 3.
 func TestSlowSnapshotReceiverDoesNotBlockOthers(t *testing.T) {
 	eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 		o := cluster.options(1)
@@ -345,7 +354,7 @@ func TestSlowSnapshotReceiverDoesNotBlockOthers(t *testing.T) {
 			go func() { slow <- one.SendSnapshot(t.Context(), 2, chunksOf("a")) }()
 		}
 		<-begun
-		for range 2 { // the second one needs the slot of the first
+		for range 2 { // the second snapshot reuses the slot that the first one has freed
 			assert.NoError(t, one.SendSnapshot(withTimeout(t, testTimeout), 3, chunksOf("b")))
 		}
 		close(hold)
@@ -361,8 +370,8 @@ func TestStalledSnapshotIsCancelled(t *testing.T) {
 		t.Run(slow, func(t *testing.T) {
 			eachNetwork(t, func(t *testing.T, cluster *testCluster) {
 				var err error
-				// The short timeout also limits the wait for the hello. If that ends first, no
-				// snapshot has begun.
+				// The short timeout also limits the wait for the hello. If the hello is late, no
+				// snapshot has begun, and the test tries again.
 				await(t, "hello in time", func() (inTime bool) {
 					inTime, err = sendStalledSnapshot(t, cluster, slow)
 					return inTime
@@ -407,6 +416,7 @@ func sendStalledSnapshot(t *testing.T, cluster *testCluster, slow string) (hello
 	return !helloWasLate(), err
 }
 
+// sourceFunc is a Source whose Next calls a function.
 type sourceFunc func() (snapshot.Chunk, error)
 
 func (f sourceFunc) Next() (snapshot.Chunk, error) { return f() }

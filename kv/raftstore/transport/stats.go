@@ -1,4 +1,4 @@
-// Counters.
+// Stats: the counters of a transport.
 
 package transport
 
@@ -6,17 +6,17 @@ package transport
 type Stats struct {
 	Sent, Received Traffic // raft messages
 	Dropped        Dropped // messages that Send did not deliver
-	Cut            uint64  // messages that were dropped because their sender is cut off
+	Cut            uint64  // received messages that were dropped because their sender is cut off
 
 	Connected      uint64 // streams opened to other stores
-	Lost           uint64 // such streams that ended, and failed attempts
+	Lost           uint64 // streams to other stores that broke, and failed attempts to open one
 	RefusedByPeers uint64 // the part of Lost that the other store refused; the log has the reason
 	Refused        Refused
 
 	SnapshotsSent     Transfers
 	SnapshotsReceived Transfers
 
-	// At present.
+	// These fields are not counters, but the present values.
 	WaitingMessages, WaitingBytes uint64
 	OpenStreams                   uint64 // from other stores
 }
@@ -29,9 +29,9 @@ type Dropped struct {
 	Full        uint64 // the queue to that store was full
 	Unreachable uint64 // the store could not be reached, or the stream broke
 	Cut         uint64 // the store is cut off
-	TooLarge    uint64 // a message above the limit
+	TooLarge    uint64 // the message is larger than maxMessageBytes
 	Invalid     uint64 // an invalid message: a bug of this process, which the log describes
-	TooMany     uint64 // above the limit of stores
+	TooMany     uint64 // the transport already sends to maxPeers other stores
 	Closed      uint64 // the transport was closed
 }
 
@@ -42,7 +42,7 @@ type Refused struct {
 	Version      uint64 // had another version of the protocol
 	Malformed    uint64 // an invalid frame or chunk
 	HelloTimeout uint64 // no hello within the timeout
-	TooMany      uint64 // above the limit of streams
+	TooMany      uint64 // this store already had maxInbound streams
 	Superseded   uint64 // replaced by a newer stream of the same store
 }
 
@@ -53,5 +53,5 @@ type Transfers struct {
 	Busy    uint64 // refused because of too many at once; not in Failed
 	Chunks  uint64 // the chunks of all snapshots
 	Bytes   uint64 // the size of the chunks
-	Ongoing uint64 // at present
+	Ongoing uint64 // in progress at present
 }

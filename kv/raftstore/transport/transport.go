@@ -22,7 +22,7 @@ import (
 var (
 	// ErrClosed means that the transport was closed.
 	ErrClosed = errors.New("the transport is closed")
-	// ErrCut means that the other store is cut off.
+	// ErrCut means that the other store is cut off by Transport.Cut.
 	ErrCut = errors.New("the store is cut off")
 )
 
@@ -40,8 +40,8 @@ type Handler interface {
 	// stored and return an error, whose text goes to the sender.
 	ReceiveSnapshot(ctx context.Context, from uint64, next func() (snapshot.Chunk, error)) error
 
-	// Unreachable reports that messages to a store were lost. It is called at most once per
-	// backoff.
+	// Unreachable reports that messages to a store were lost. For each store, it is called at most
+	// once per backoff interval.
 	Unreachable(ctx context.Context, store uint64)
 }
 
@@ -62,22 +62,22 @@ type Options struct {
 	Log                *slog.Logger
 	Seed               uint64 // seeds the jitter of backoffs
 
-	QueueMessages int // queued for one store; default 8192
-	QueueBytes    int // queued for one store; default 16 MiB
+	QueueMessages int // the most messages queued for one store; default 8192
+	QueueBytes    int // the most bytes queued for one store; default 16 MiB
 	FrameBytes    int // largest frame; default 1 MiB
 
-	MinBackoff     time.Duration // after the first failure; default 20 ms
-	MaxBackoff     time.Duration // after many failures; default 1 s
-	ConnectTimeout time.Duration // bounds one attempt; default 3 s
-	HelloTimeout   time.Duration // for the first message of a stream from another store; default 10 s
-	IdleTimeout    time.Duration // after which a stream without messages is closed; default 1 min
+	MinBackoff     time.Duration // the pause after the first failure to reach a store; default 20 ms
+	MaxBackoff     time.Duration // the pause after many failures; default 1 s
+	ConnectTimeout time.Duration // bounds one attempt to connect; default 3 s
+	HelloTimeout   time.Duration // bounds the wait for the first message of a stream from another store; default 10 s
+	IdleTimeout    time.Duration // a stream without messages is closed after this time; default 1 min
 
 	SnapshotBytesPerSecond int           // the rate of all snapshots together; default 100 MiB
-	SnapshotSends          int           // at once, at most half of them to one store; default 4
-	SnapshotReceives       int           // at once, at most half of them from one store; default 4
-	SnapshotStallTimeout   time.Duration // between two chunks; default 30 s
-	SnapshotMinBackoff     time.Duration // after a store refused a snapshot; default 200 ms
-	SnapshotMaxBackoff     time.Duration // after it refused many; default 10 s
+	SnapshotSends          int           // concurrent sends, at most half of them to one store; default 4
+	SnapshotReceives       int           // concurrent receives, at most half of them from one store; default 4
+	SnapshotStallTimeout   time.Duration // the longest time between two chunks; default 30 s
+	SnapshotMinBackoff     time.Duration // the pause after a store has refused a snapshot; default 200 ms
+	SnapshotMaxBackoff     time.Duration // the pause after it has refused many snapshots; default 10 s
 }
 
 const (
@@ -97,10 +97,10 @@ type Transport struct {
 	network   Network
 	log       *slog.Logger
 	warnings  *rateLimitedLog
-	limiter   *rate.Limiter
+	limiter   *rate.Limiter // limits the bytes per second of all outbound snapshots
 	sending   *slots        // for outbound snapshots
 	receiving *slots        // for inbound snapshots
-	reporter  chan struct{} // signals that unreachable has stores; capacity 1
+	reporter  chan struct{} // wakes reportLoop when the field unreachable has stores; capacity 1
 
 	ctx     context.Context // ends with Close
 	stop    context.CancelCauseFunc
@@ -108,13 +108,13 @@ type Transport struct {
 
 	mu               sync.Mutex // guards all below, and the queues and sessions of all stores
 	closed           bool
-	peers            map[uint64]*peer
+	peers            map[uint64]*peer            // the sender to each store; a peer here is a store, not a raft peer
 	sessions         map[uint64]*session         // the stream from each store
 	transfers        map[*transfer]bool          // snapshots in either direction
 	snapshotBackoffs map[uint64]*snapshotBackoff // for stores that refused their last snapshot
-	cut              map[uint64]bool
-	inbound          int      // streams from other stores, even before their hello
-	unreachable      []uint64 // stores for the next calls of Unreachable
+	cut              map[uint64]bool             // the stores that Cut has cut off
+	inbound          int                         // streams from other stores, even before their hello
+	unreachable      []uint64                    // stores for the next calls of Unreachable
 	stats            Stats
 }
 
@@ -172,7 +172,7 @@ func (t *Transport) Register(g grpc.ServiceRegistrar) { registerService(g, t) }
 
 // Send queues messages, each for the store of its receiver, and returns at once. Messages to one
 // store arrive in order or not at all, and share frames. Lost messages are counted by reason and
-// reported by Handler.Unreachable, except those to a store that is cut off. Send copies the
+// reported by Handler.Unreachable, except for messages to a store that is cut off. Send copies the
 // messages, but shares what they point to, which must never change.
 func (t *Transport) Send(messages []replica.Message) {
 	t.mu.Lock()
@@ -208,7 +208,7 @@ func (t *Transport) enqueue(m *replica.Message) {
 		t.stats.Dropped.TooMany++
 		return
 	}
-	if !p.queue.add(m) {
+	if added := p.queue.add(m); !added {
 		t.stats.Dropped.Full++
 		t.reportDropped(p)
 		return
@@ -330,8 +330,8 @@ func (t *Transport) endInbound() {
 	t.running.Done()
 }
 
-// joinContext returns a context that ends with ctx, with the transport, or by cancel, which the
-// caller must call.
+// joinContext returns a context that ends when ctx ends, when the transport closes, or when the
+// returned function is called. The caller must call that function at the end.
 func (t *Transport) joinContext(ctx context.Context) (context.Context, context.CancelCauseFunc) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	stop := context.AfterFunc(t.ctx, func() { cancel(ErrClosed) })

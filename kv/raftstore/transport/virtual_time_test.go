@@ -42,6 +42,8 @@ func (n *unreachableResolver) attempts() []time.Time {
 	return slices.Clone(n.times)
 }
 
+// Store 2 is unreachable, and gets a message every millisecond. The attempts to connect must follow
+// the backoff, and each failed attempt must be reported once.
 func TestReconnectsAndReportsBackOff(t *testing.T) {
 	virtualtime.Test(t, func(t *testing.T) {
 		resolver := &unreachableResolver{}
@@ -88,6 +90,8 @@ func TestFullQueueIsReportedOncePerBackoff(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		synctest.Wait()
+
+		// One report every 50 ms makes about 20 in a second.
 		n := one.losses(2)
 		assert.GreaterOrEqual(t, n, 18)
 		assert.LessOrEqual(t, n, 20)
@@ -137,12 +141,12 @@ func TestSnapshotRateLimit(t *testing.T) {
 		var all sync.WaitGroup
 		for range 4 {
 			all.Go(func() {
-				chunk := string(make([]byte, 2<<20+1<<19)) // more than the burst
+				chunk := string(make([]byte, 2<<20+1<<19)) // 2.5 MiB, more than the burst
 				assert.NoError(t, one.SendSnapshot(t.Context(), 2, chunksOf(chunk, chunk)))
 			})
 		}
 		all.Wait()
-		// 20 MiB, of which the burst covers one.
+		// Eight chunks are 20 MiB. The burst covers 1 MiB, and 19 MiB take 1.9 s at 10 MiB/s.
 		got, want := time.Since(begin), 1900*time.Millisecond
 		assert.GreaterOrEqual(t, got, want)
 		assert.LessOrEqual(t, got, want+10*time.Millisecond)
@@ -156,10 +160,11 @@ func TestPeersAreLimited(t *testing.T) {
 		cluster := newTestCluster(t, new(Memory))
 		one := cluster.start(1)
 		for to := range uint64(maxPeers + 10) {
-			one.sendOne(to+2, 1)
+			one.sendOne(to+2, 1) // the other stores begin with store 2
 		}
 		assert.Equal(t, uint64(10), one.Stats().Dropped.TooMany)
-		// Idle peers are removed.
+		// Idle peers are removed after IdleTimeout, so another store finds room and nothing is
+		// dropped.
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
 		one.sendOne(100_000, 1)
@@ -192,9 +197,11 @@ func TestRefusedSnapshotsBackOff(t *testing.T) {
 		for begin := time.Now(); time.Since(begin) < time.Minute; {
 			require.Error(t, one.SendSnapshot(t.Context(), 2, chunksOf("a")), "the snapshot was accepted")
 		}
-		// 0.1 to 0.2 s, ..., 5 to 10 s
+		// The backoffs are 0.1 to 0.2 s at first, and double until they are 5 to 10 s.
 		assert.GreaterOrEqual(t, attempts, 11)
 		assert.LessOrEqual(t, attempts, 20)
+
+		// A successful snapshot ends the backoff, so the next snapshot doesn't wait.
 		two.onSnapshot(readAll(new(bytes.Buffer)))
 		assert.NoError(t, one.SendSnapshot(t.Context(), 2, chunksOf("a")))
 		begin := time.Now()
@@ -214,11 +221,15 @@ func TestWarningsAreRateLimited(t *testing.T) {
 			warnings.warn("refused", 3, errors.New("another cluster"))
 			time.Sleep(time.Second)
 		}
-		assert.Equal(t, 3, lines())
+		assert.Equal(t, 3, lines()) // the same warning is logged once a minute
+
+		// A warning with another store, error or text is logged at once.
 		warnings.warn("refused", 4, errors.New("another cluster"))
 		warnings.warn("refused", 3, errors.New("another version"))
 		warnings.warn("superseded", 3, nil)
 		assert.Equal(t, 6, lines())
+
+		// Many different warnings don't make the memory grow without bound.
 		for i := range uint64(10 * maxWarnings) {
 			warnings.warn("refused", i, nil)
 		}

@@ -22,11 +22,12 @@ const (
 	// TickInterval is the time between two ticks.
 	TickInterval = 100 * time.Millisecond
 	// FirstIndex is the index of the first entry of every log. store.Bootstrap starts logs after
-	// entry 5/5.
+	// the entry with index 5 and term 5.
 	FirstIndex = 6
 	// FirstTerm is the term of the entry before the first one.
 	FirstTerm = 5
 
+	// maxRounds bounds Run, so that stores that never become idle fail the test.
 	maxRounds = 10_000
 )
 
@@ -35,14 +36,17 @@ type Options struct {
 	Stores  int // stores that have a peer of each region: 1 to 5; default 3
 	Spares  int // further stores, which start with empty disks
 	Regions int // default 1. Region 2 starts at key "b", region 3 at "c", and so on; region 27 at "z00027"
-	// The cache of the raft logs; default 1 MiB. 1 makes nearly every read go to the disk.
+	// CacheBytes is the size of the raft log's cache; default 1 MiB. With the value 1, nearly every
+	// read goes to the disk.
 	CacheBytes uint64
 	Config     func(cfg *store.Config) // changes the configuration of every store; may be nil
-	Rule       Rule                    // what the test checks; may be nil
+	Rule       Rule                    // the rule that a graded test checks, which failures cite; may be nil
 	Quiet      bool                    // no steps are recorded, which makes the cluster faster
 }
 
-// Rule formats the failures of a graded test.
+// Rule formats the failures of a graded test: a test of a lab, which checks one rule of a handout.
+// In both methods, did is the history of steps, want is the expected result, and got is the actual
+// result.
 type Rule interface {
 	// Broken ends the test: the rule does not hold.
 	Broken(t testing.TB, did, want, got string, notes ...string)
@@ -66,18 +70,19 @@ type Cluster struct {
 	// store; both may be nil.
 	Before, After func(s *Store, e store.Effect)
 
-	// Diagnose is called when a check fails under a Rule; it may be nil. It may end the test with a
-	// more basic rule that is broken too, so that all tests cite the same rule for one mistake.
+	// Diagnose is called when a check fails under a Rule; it may be nil. It may check a more basic
+	// rule, and end the test if that rule is broken too. So all tests cite the same rule for the
+	// same mistake.
 	Diagnose func()
 
 	ChunkBytes int // the size of a snapshot's chunks; 0 is the default of package snapshot
 
 	options  Options
-	regions  []region.Region // as bootstrapped
-	steps    []string
-	isolated []uint64
-	requests map[uint64]*Request
-	files    int // counts the files that ReceiveSnapshot has written
+	regions  []region.Region     // as bootstrapped
+	steps    []string            // what has happened so far, one line of text for each step
+	isolated []uint64            // the ids of the isolated stores
+	requests map[uint64]*Request // all requests, by id
+	files    int                 // counts the files that ReceiveSnapshot has written
 }
 
 // New starts a cluster. The logs of all regions are bootstrapped on the first Options.Stores
@@ -104,7 +109,7 @@ func New(t testing.TB, options Options) *Cluster {
 	return c
 }
 
-// newest holds the newest cluster of each running test.
+// newest maps each running test (testing.TB) to the last Cluster that the test has created.
 var newest sync.Map
 
 // printHistory arranges that a failed test prints the last steps of the newest cluster that it
@@ -114,7 +119,7 @@ func (c *Cluster) printHistory() {
 		return
 	}
 	if _, again := newest.Swap(c.T, c); again {
-		return
+		return // an earlier cluster of this test has registered the cleanup
 	}
 	c.T.Cleanup(func() {
 		last, _ := newest.LoadAndDelete(c.T)
@@ -139,6 +144,8 @@ func (c *Cluster) firstRegion(id uint64) region.Region {
 	return r
 }
 
+// startKey returns the first key of a bootstrapped region: "b" for region 2, and so on up to "z"
+// for region 26, then "z00027", "z00028", and so on.
 func startKey(regionID uint64) []byte {
 	if regionID > 26 {
 		return fmt.Appendf(nil, "z%05d", regionID)
@@ -163,6 +170,7 @@ func (c *Cluster) Others(s *Store) []*Store {
 // Regions returns all regions, ascending by id, each as the running store with the newest epoch
 // knows it. Regions that were merged into another one are not among them.
 func (c *Cluster) Regions() []region.Region {
+	// Start with the bootstrapped regions, and add or update them from the stores' views.
 	newest := slices.Clone(c.regions)
 	for _, s := range c.Stores {
 		for _, v := range s.Views {
@@ -180,6 +188,8 @@ func (c *Cluster) Regions() []region.Region {
 			}
 		}
 	}
+
+	// Leave out the regions that another region has taken over.
 	var merged []uint64
 	for _, r := range newest {
 		merged = append(merged, r.Merged...)
@@ -243,10 +253,10 @@ func (c *Cluster) Fail(want, format string, args ...any) {
 		c.T.Fatalf("expected: %s\ngot:      %s", want, got)
 	}
 	if diagnose := c.Diagnose; diagnose != nil {
-		c.Diagnose = nil
+		c.Diagnose = nil // a failure within diagnose must not call it again
 		c.Logf("the test fails: expected %s; got %s", want, got)
 		diagnose()
-		c.ForgetSteps(max(0, c.Steps()-1))
+		c.ForgetSteps(max(0, c.Steps()-1)) // diagnose has not ended the test, so the last step is not needed
 	}
 	c.Rule.Broken(c.T, history(c.steps, want+" "+got), want, got)
 }
@@ -277,8 +287,8 @@ func (c *Cluster) Must(what string, err error) {
 	}
 }
 
-// interrupt ends a test that can't continue. The code may keep the test's rule, so that is not
-// cited.
+// interrupt ends a test that can't continue. The failure doesn't cite the test's rule as broken,
+// because the code under test may well obey that rule.
 func (c *Cluster) interrupt(what, want, got string) {
 	c.T.Helper()
 	if c.Rule == nil {

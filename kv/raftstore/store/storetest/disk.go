@@ -46,7 +46,8 @@ func (d *Disk) Crash(keep Keep) {
 	d.Disk.Crash()
 }
 
-// keepAtCrash decides what the next crash leaves.
+// keepAtCrash decides what the next crash leaves. mem.Disk draws at random how much of the unsynced
+// data survives, so keepAtCrash fixes the disk's random source.
 func (d *Disk) keepAtCrash(keep Keep) {
 	switch keep {
 	case LoseUnsynced:
@@ -68,13 +69,14 @@ type random struct {
 	mode mode
 }
 
+// mode says which numbers a random returns.
 type mode uint8
 
 const (
 	seeded  mode = iota // the generator decides
 	lowest              // rand.IntN(n) returns 0
-	low                 // n/4
-	highest             // n-1
+	low                 // rand.IntN(n) returns n/4
+	highest             // rand.IntN(n) returns n-1
 )
 
 func newRandom(seed, stream uint64) *random { return &random{PCG: rand.NewPCG(seed, stream)} }

@@ -11,8 +11,9 @@
 //	c.Run()                     // all stores work until they are idle
 //	c.MustWait(put, "no follower can acknowledge it")
 //
-// Each store is a simstore.Store, which carries out one effect at a time. Hooks see every
-// effect before and after it is carried out, and may crash the store there:
+// Each store is a simstore.Store, which carries out one effect at a time. The hooks Cluster.Before
+// and Cluster.After see every effect before and after it is carried out, and may crash the store
+// there:
 //
 //	Put, Read, ChangePeer, Deliver ──► inbox ── Turn ──► effects ── Next ──► disks, network, replies
 //	                                                        │

@@ -45,7 +45,7 @@ func (env environment) Answer(a *replica.Answer, _ engine.Snapshot) {
 	if r.answer != nil {
 		c.Fail("one answer to "+r.Name, "two answers: %s, then %s", formatResult(r.answer.Err), formatResult(a.Err))
 	}
-	if r.Store != s || r.start != s.starts {
+	if r.Store != s || r.start != s.starts { // the request went to another store, or came before a restart
 		c.Fail("a store answers the requests that it got since its start", "store %d answers %s", s.ID, r.Name)
 	}
 	r.answer = new(*a)
@@ -82,7 +82,7 @@ func (env environment) WroteLog(w store.WriteLog, err error) {
 }
 
 func (env environment) WroteData(b *engine.Batch, job *simstore.Job) {
-	var does string
+	var does string // what the store does, as the verb of the recorded step
 	switch {
 	case job == nil:
 		does = "writes data, unsynced:"

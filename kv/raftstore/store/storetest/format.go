@@ -1,4 +1,4 @@
-// How steps and failures show things.
+// Formatting of messages, entries, batches and stores, for the recorded steps and for failures.
 
 package storetest
 
@@ -20,8 +20,11 @@ import (
 
 const maxShown = 40 // the bytes of a key or value that are shown
 
-// FormatMessage shows a message with the stores that it travels between.
+// FormatMessage shows a message with the stores that it travels between. An example is "region 2,
+// store 1 -> 3: Heartbeat t6". For region 1 the region is left out.
 func FormatMessage(m *replica.Message) string {
+	// The text from rafttest begins with the ids of the peers, which Cut removes. Package rafttest
+	// can't decode commands, so an append is formatted here.
 	plain := m.Raft
 	plain.Entries = nil
 	_, text, _ := strings.Cut(rafttest.FormatMessage(&plain), " ")
@@ -107,11 +110,14 @@ func FormatBatch(b *engine.Batch) string {
 
 // shorten leaves out the middle of a long list.
 func shorten(parts []string) []string {
+	const head, tail = 3, 2 // the parts that stay at each end
 	n := len(parts)
-	if n <= 6 {
+	omitted := n - head - tail
+	if omitted <= 1 {
 		return parts
 	}
-	return slices.Concat(parts[:3], []string{fmt.Sprintf("… %d more …", n-5)}, parts[n-2:])
+	gap := fmt.Sprintf("… %d more …", omitted)
+	return slices.Concat(parts[:head], []string{gap}, parts[n-tail:])
 }
 
 // FormatHard shows a hard state.
@@ -122,6 +128,7 @@ func FormatHard(h raft.HardState) string {
 // FormatPosition shows a position as index/term.
 func FormatPosition(p raftlog.Position) string { return fmt.Sprintf("%d/%d", p.Index, p.Term) }
 
+// plural returns a number with its noun: "1 store", "3 stores".
 func plural(n int, noun string) string {
 	if n == 1 {
 		return "1 " + noun
@@ -205,6 +212,7 @@ func formatView(v *replica.View) string {
 	return text
 }
 
+// describeDisks shows the log state and the applied position of each region that has a log.
 func (s *Store) describeDisks() string {
 	var parts []string
 	states := s.logStates()

@@ -1,4 +1,5 @@
-// The steps that a failure shows.
+// The history of a failed test. A cluster records thousands of steps, and this file selects the few
+// that help to understand a failure.
 
 package storetest
 
@@ -12,14 +13,16 @@ import (
 // How many steps of each kind a long history shows.
 const (
 	historySteps   = 30 // in all
-	historyCauses  = 6
-	historyChanges = 14
+	historyCauses  = 6  // steps that match cause
+	historyChanges = 14 // steps that match change
 )
 
 var (
-	// cause matches the steps with which a test begins something; the other ones follow from them.
+	// cause matches the steps with which a test begins something, such as "store 2 crashes ..." or
+	// "the network isolates store 3". The other steps are their consequences.
 	cause = regexp.MustCompile(`^store \d+ (receives|crashes)|^the network`)
-	// change matches the steps that change what a check can read.
+	// change matches the steps that change what a check can read, such as "store 2 publishes ...".
+	// Its group is the store: "store 2".
 	change     = regexp.MustCompile(`^(store \d+) (?:writes|publishes|installs|answers|stops)`)
 	storeName  = regexp.MustCompile(`store \d+`)
 	regionName = regexp.MustCompile(`region \d+`)
@@ -28,13 +31,16 @@ var (
 // History returns the steps that matter most, one per line.
 func (c *Cluster) History() string { return history(c.steps, "") }
 
-// history returns the steps that matter to a check with this text: the last causes, the last
-// changes of the stores and regions that it names, and the last steps of any kind. Heartbeats are
-// omitted unless the check is about them.
+// history selects from all steps the ones that explain a failed check. check is the text of that
+// failure. The result has the last causes, the last changes of the stores and regions that check
+// names, and the last steps of any kind. A line begins with "…" if steps before it are left out.
+// Heartbeats are omitted unless the check is about them.
 func history(all []string, check string) string {
 	withHeartbeats := strings.Contains(strings.ToLower(check), "heartbeat")
 	steps, times := foldRepeats(all, withHeartbeats)
-	shown := map[int]bool{}
+
+	// showLast marks the last n matching steps that are not marked yet.
+	shown := map[int]bool{} // by index in steps
 	showLast := func(n int, matches func(step string) bool) {
 		for i := len(steps) - 1; i >= 0 && n > 0; i-- {
 			if !shown[i] && matches(steps[i]) {
@@ -45,8 +51,12 @@ func history(all []string, check string) string {
 	}
 	showLast(historyCauses, cause.MatchString)
 	showLast(historyChanges, func(step string) bool {
-		m := change.FindStringSubmatch(step)
-		return m != nil && concerns(storeName, m[1], check) && concerns(regionName, step, check)
+		match := change.FindStringSubmatch(step)
+		if match == nil {
+			return false
+		}
+		changedStore := match[1]
+		return concerns(storeName, changedStore, check) && concerns(regionName, step, check)
 	})
 	showLast(historySteps-len(shown), func(string) bool { return true })
 
@@ -85,7 +95,9 @@ func foldRepeats(all []string, withHeartbeats bool) (steps []string, times []int
 // isHeartbeat reports whether a step is a heartbeat, or the response to one.
 func isHeartbeat(step string) bool { return strings.Contains(step, ": Heartbeat") }
 
-// concerns reports whether a step and a check have a name in common, or one of them has none.
+// concerns reports whether a step is relevant to a check. name matches the names of stores, or the
+// names of regions. The step is relevant if both texts contain the same name, or if one of the
+// texts contains no such name.
 func concerns(name *regexp.Regexp, step, check string) bool {
 	inStep := name.FindAllString(step, -1)
 	inCheck := name.FindAllString(check, -1)

@@ -60,7 +60,7 @@ func (c *Cluster) entries(log raftlog.Log, regionID uint64) []raft.Entry {
 	return list
 }
 
-// readOnly is an engine that ignores writes.
+// readOnly is an engine that ignores writes, so that opening a log a second time changes nothing.
 type readOnly struct{ engine.Engine }
 
 func (readOnly) Write(*engine.Batch, engine.Durability) error { return nil }
@@ -75,6 +75,8 @@ func (s *Store) Applied(regionID ...uint64) raftlog.Position {
 	return p
 }
 
+// snapshot returns a snapshot of the data for the test's own reads. Data.OpenSnapshots doesn't
+// count it.
 func (s *Store) snapshot() engine.Snapshot {
 	s.Cluster.T.Helper()
 	snap, err := s.Data.Uncounted()

@@ -24,9 +24,9 @@ type Job struct {
 	Store  *Store
 	Effect store.Effect // store.SyncData, store.SyncLog, store.Apply, store.Stream or store.Install
 	Held   bool         // Run does not advance it
-	Steps  int          // done so far
+	Steps  int          // the number of steps done so far
 
-	step func() (ended bool)
+	step func() (ended bool) // does the next step
 }
 
 // Jobs returns the running jobs of a store that effects of kind E started.
@@ -39,8 +39,9 @@ func (s *Store) addJob(e store.Effect, step func() (ended bool)) {
 	s.Jobs = append(s.Jobs, &Job{Store: s, Effect: e, Held: held, step: step})
 }
 
+// startJob adds a job for any background work except a stream, and records its start and its end.
 func (s *Store) startJob(j *simstore.Job) {
-	if discard, ok := j.Effect.(store.Discard); ok { // no event reports its end, so no test waits for it
+	if discard, ok := j.Effect.(store.Discard); ok { // runs at once: no event reports its end, so no test waits for it
 		s.Cluster.Logf("store %d deletes snapshot file %s", s.ID, discard.File)
 		j.Step()
 		return
@@ -86,7 +87,9 @@ func (s *Store) startStream(stream *simstore.Stream) {
 	to := c.Store(header.To.StoreID)
 	c.Logf("store %d starts to send a snapshot at %s to store %d", s.ID, FormatPosition(header.Position), to.ID)
 	stream.Open(to.Store, c.ChunkBytes)
-	start := to.starts
+	start := to.starts // a restart of the receiver changes to.starts, and breaks the connection
+
+	// carryChunk moves one chunk. After the last chunk it returns the event for the receiver.
 	carryChunk := func() (*store.SnapshotReceived, error) {
 		chunk, err := stream.NextChunk()
 		if err != nil {
@@ -102,7 +105,7 @@ func (s *Store) startStream(stream *simstore.Stream) {
 		switch {
 		case err != nil:
 			c.Logf("store %d fails to send the snapshot to store %d: %v", s.ID, to.ID, err)
-			stream.End(false)
+			stream.End(false) // reports the failure to the sender
 		case received != nil:
 			c.Logf("store %d has received a snapshot as file %s", to.ID, received.File)
 			to.Deliver(*received)
@@ -146,6 +149,8 @@ func (s *Store) ReceiveSnapshot(h snapshot.Header, pairs *engine.Batch) string {
 func (s *Store) writeSnapshotFile(name string, h snapshot.Header, pairs *engine.Batch) {
 	c := s.Cluster
 	c.T.Helper()
+
+	// A snapshot.Source reads from an engine, so put the pairs into a temporary engine.
 	e, err := NewDisk(0).Open()
 	c.Must("opening an engine", err)
 	c.Must("writing the pairs", e.Write(pairs, engine.Synced))

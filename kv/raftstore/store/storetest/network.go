@@ -101,8 +101,8 @@ func (c *Cluster) DeliverHeld() {
 	}
 }
 
-// Isolate drops every message to and from the given stores, and of no others. Messages between two
-// isolated stores are dropped, too.
+// Isolate drops every message to and from the given stores. It replaces any earlier isolation, so a
+// call without stores ends the isolation. Messages between two isolated stores are dropped, too.
 func (c *Cluster) Isolate(stores ...*Store) {
 	c.isolated = nil
 	for _, s := range stores {

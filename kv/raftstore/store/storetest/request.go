@@ -21,9 +21,9 @@ type Request struct {
 	Name   string   // for messages: "put a=1 (request 3)"
 	Values []string // the values that a successful Read found
 
-	keys   []string
-	answer *replica.Answer
-	start  uint64
+	keys   []string        // the keys of a Read
+	answer *replica.Answer // nil until the store answers
+	start  uint64          // the value of Store.starts when the request was made
 }
 
 // Answered reports whether the request has its answer.
@@ -65,13 +65,14 @@ func ErrorAs[E error](r *Request) (E, bool) {
 	return e, errors.As(r.Err(), &e)
 }
 
-// Context returns the request context of a client that asks this store and says nothing else about
-// the region.
+// Context returns a request context that names the cluster, this store and the region, but no peer
+// and no epoch.
 func (s *Store) Context(regionID ...uint64) store.RequestContext {
 	return store.RequestContext{ClusterID: ClusterID, StoreID: s.ID, RegionID: regionOr1(regionID)}
 }
 
-// Request puts a request of any kind into the inbox. event returns it, given its id.
+// Request puts a request of any kind into the inbox. The function event gets the id of the request,
+// and returns the event to deliver.
 func (s *Store) Request(name string, event func(id uint64) store.Event) *Request {
 	id := uint64(len(s.Cluster.requests)) + 1
 	r := &Request{Store: s, ID: id, Name: fmt.Sprintf("%s (request %d)", name, id), start: s.starts}
@@ -86,7 +87,8 @@ func (s *Store) Put(key, value string) *Request {
 	return s.Write(PutBatch(key, value), func(w *store.Write) { w.RegionID = s.Cluster.RegionOf(key) })
 }
 
-// Write requests to write a batch to region 1. The changes may alter the request.
+// Write requests to write a batch to region 1. Each function in changes may alter the request
+// before it is delivered.
 func (s *Store) Write(b *engine.Batch, changes ...func(w *store.Write)) *Request {
 	w := store.Write{RequestContext: s.Context(), Batch: b}
 	for _, change := range changes {
@@ -102,7 +104,8 @@ func (s *Store) Write(b *engine.Batch, changes ...func(w *store.Write)) *Request
 	})
 }
 
-// Read requests to read keys of one region. Without keys it reads nothing from region 1.
+// Read requests to read keys of one region. Without keys, the request goes to region 1 and returns
+// no values.
 func (s *Store) Read(keys ...string) *Request { return s.read(store.Read{}, keys) }
 
 // ReplicaRead is a Read that a follower may serve.
@@ -148,8 +151,8 @@ func (s *Store) ChangePeer(kind raft.ConfChangeType, peer region.Peer, regionID 
 	})
 }
 
-// ReplaceVoter requests a joint change of a region: the learner on one store replaces the voter on
-// another.
+// ReplaceVoter requests a joint change of a region: the voter on the store with the id from is
+// replaced by the learner on the store with the id to.
 func (s *Store) ReplaceVoter(from, to uint64, regionID ...uint64) *Request {
 	id := regionOr1(regionID)
 	return s.Request(fmt.Sprintf("move the vote of region %d from store %d to %d", id, from, to),
@@ -184,7 +187,7 @@ func (s *Store) Merge(regionID, target uint64) *Request {
 func (c *Cluster) NewRegions(regionID uint64, keys ...string) []command.NewRegion {
 	c.T.Helper()
 	all := c.Regions()
-	next := all[len(all)-1].ID
+	next := all[len(all)-1].ID // the new regions get the ids after the highest one
 	var regions []command.NewRegion
 	for _, key := range keys {
 		next++
@@ -239,6 +242,7 @@ func WriteEntry(index, term uint64, epoch region.Epoch, b *engine.Batch) raft.En
 	return raft.Entry{Index: index, Term: term, Data: data}
 }
 
+// regionOr1 returns the optional region id of a call, or 1 if the caller gave none.
 func regionOr1(ids []uint64) uint64 {
 	if len(ids) == 0 {
 		return 1

@@ -37,17 +37,18 @@ type Store struct {
 	Stopped   bool
 	Err       error // why it stopped; nil if it was asked to
 
-	clock        time.Duration
-	starts       uint64
-	crash        *Crash  // see CrashAt
-	random       *random // decides the election timeouts
+	clock        time.Duration // the time since the start
+	starts       uint64        // counts the starts; unlike the other fields, a start doesn't reset it
+	crash        *Crash        // see CrashAt
+	random       *random       // decides the election timeouts
 	config       store.Config
-	loggedStates map[uint64]raftlog.State // the logs, as the recorded steps have shown them
+	loggedStates map[uint64]raftlog.State // the log states after the last write; a step shows only changes
 }
 
 func newStore(c *Cluster, id uint64) *Store {
+	// Each disk and each random source gets a seed or a stream of its own.
 	s := &Store{Cluster: c, LogDisk: NewDisk(2 * id), DataDisk: NewDisk(2*id + 1), random: newRandom(id, 1)}
-	s.random.mode = highest
+	s.random.mode = highest // the longest election timeout, unless Elect chooses this store
 	machine := simstore.Machine{
 		ClusterID:  ClusterID,
 		ID:         id,
@@ -60,6 +61,7 @@ func newStore(c *Cluster, id uint64) *Store {
 	return s
 }
 
+// configure completes the store's configuration at each start, and keeps a copy of it.
 func (s *Store) configure(cfg *store.Config) {
 	cfg.TickInterval = TickInterval
 	cfg.Rand = rand.New(s.random)
@@ -149,9 +151,10 @@ type Crash struct {
 // CrashAt crashes the store before one of its next effects.
 func (s *Store) CrashAt(at Crash) { s.crash = &at }
 
-// EachCrash repeats a test with a crash of one store before each of its effects in turn, for each
-// Keep. create returns a new cluster and that store, run gives the store work, and check is called
-// after its restart.
+// EachCrash runs a test many times, each time with another crash of one store. The store crashes
+// before its first effect, then before its second effect, and so on, once for each Keep. create
+// returns a new cluster and the store that is to crash. run gives the store work. check is called
+// after the store has restarted.
 func EachCrash(create func() (*Cluster, *Store), run, check func(c *Cluster, s *Store)) {
 	for _, keep := range Keeps {
 		for n := 0; ; n++ {
@@ -170,7 +173,8 @@ func EachCrash(create func() (*Cluster, *Store), run, check func(c *Cluster, s *
 	}
 }
 
-// crashes carries out what CrashAt asked for, if it is time.
+// crashes is called before each effect e. It counts down to the crash that CrashAt has requested,
+// and crashes the store when that point is reached. It reports whether it has crashed the store.
 func (s *Store) crashes(e store.Effect) bool {
 	if s.crash == nil {
 		return false
@@ -199,7 +203,10 @@ func (s *Store) Next() bool {
 	if before := s.Cluster.Before; before != nil {
 		before(s, e)
 	}
-	if !s.InTurn() || s.crashes(e) { // a hook may have crashed the store
+	if !s.InTurn() {
+		return false // the hook has crashed the store
+	}
+	if crashed := s.crashes(e); crashed {
 		return false
 	}
 	s.Step()
@@ -224,8 +231,10 @@ func (s *Store) FinishTurn() {
 func (s *Store) work() bool {
 	s.Cluster.T.Helper()
 	busy := len(s.Inbox) > 0 || s.InTurn()
-	if !s.InTurn() && s.Turn() {
-		busy = true
+	if !s.InTurn() {
+		if hasEffects := s.Turn(); hasEffects {
+			busy = true
+		}
 	}
 	s.FinishTurn()
 	for _, j := range slices.Clone(s.Jobs) {
@@ -237,4 +246,5 @@ func (s *Store) work() bool {
 	return busy && s.Running()
 }
 
-func (s *Store) electionTicks() int { return cmp.Or(s.config.Raft.ElectionTicks, 10) } // the default of package store
+// electionTicks returns the election timeout in ticks. 10 is the default of package store.
+func (s *Store) electionTicks() int { return cmp.Or(s.config.Raft.ElectionTicks, 10) }

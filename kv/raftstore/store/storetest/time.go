@@ -45,7 +45,8 @@ func (c *Cluster) Tick(ticks int, stores ...*Store) {
 	}
 }
 
-// logTick records ticks that follow each other as one step.
+// logTick records a tick. Consecutive ticks on the same stores become one step, such as "3 ticks on
+// store 1 and 2".
 func (c *Cluster) logTick(stores []*Store) {
 	where := ""
 	for i, s := range stores {
@@ -55,6 +56,8 @@ func (c *Cluster) logTick(stores []*Store) {
 			where += fmt.Sprint(" and ", s.ID)
 		}
 	}
+
+	// If the last step counts ticks on the same stores, increase its count.
 	if n := len(c.steps); n > 0 {
 		var count int
 		_, err := fmt.Sscanf(c.steps[n-1], "%d tick", &count)
@@ -79,7 +82,7 @@ func (s *Store) Pause(d time.Duration) {
 }
 
 // Elect lets time pass until a store leads all its regions and has applied an entry of its term in
-// each. It does not depose a leader that the others can reach: isolate that one first.
+// each. It does not depose a leader that the others can reach: isolate such a leader first.
 func (c *Cluster) Elect(id uint64) *Store {
 	c.T.Helper()
 	return c.elect(id, (*Store).leadsAll)
@@ -92,8 +95,10 @@ func (c *Cluster) Campaign(id uint64) *Store {
 	return c.elect(id, func(s *Store) bool { return s.Leads() })
 }
 
-// elect first ticks only this store, so that it campaigns first. If the others still follow a
-// leader then, all of them tick, and the store draws the shortest election timeout.
+// elect lets time pass until elected is true for the store with this id. At first only that store
+// gets ticks, for two election timeouts, so that it campaigns first. That fails if the other stores
+// still follow an old leader. Then all stores get ticks, and the chosen store wins because it draws
+// the shortest election timeout. The recorded steps of the election are replaced by a summary.
 func (c *Cluster) elect(id uint64, elected func(s *Store) bool) *Store {
 	c.T.Helper()
 	s := c.Store(id)
@@ -117,9 +122,9 @@ func (s *Store) logElection() {
 		s.ID, s.View().Term, FormatPosition(s.Applied()))
 }
 
-// ElectBehind elects a store while the old leader is isolated and its clock stands still, so that
-// it still believes that it leads. The new leader has applied an entry of its term in all its
-// regions.
+// ElectBehind elects the store next without the knowledge of the leader old. The old leader is
+// isolated and gets no ticks, so it still believes that it leads. The new leader has applied an
+// entry of its term in all its regions.
 func (c *Cluster) ElectBehind(old, next *Store) *Store {
 	c.T.Helper()
 	c.electBehind(old, next, (*Store).leadsAll)
@@ -155,7 +160,7 @@ func (c *Cluster) electBehind(old, next *Store, elected func(s *Store) bool) {
 func (c *Cluster) WaitForLeader() *Store {
 	c.T.Helper()
 	for range 20 * c.Stores[0].electionTicks() {
-		var newest *Store
+		var newest *Store // the leader with the highest term
 		for _, s := range c.Stores {
 			if !s.leadsAll() || slices.Contains(c.isolated, s.ID) {
 				continue
