@@ -185,8 +185,7 @@ func TestFailedSnapshotLeavesNothing(t *testing.T) {
 			l.chunks[5][100] ^= 1 // flips one bit in the middle of the stream
 			return l
 		}, "refused: receive a snapshot"},
-		{"by_a_chunk_too_many", func(t *testing.T) Source { return chunksOf("garbage") },
-			"refused: receive a snapshot"},
+		{"by_garbage", func(t *testing.T) Source { return chunksOf("garbage") }, "refused: receive a snapshot"},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			eachNetwork(t, func(t *testing.T, cluster *testCluster) {
@@ -324,10 +323,12 @@ func TestSnapshotSendWaitsForASlot(t *testing.T) {
 		first := make(chan error, 1)
 		go func() { first <- one.SendSnapshot(t.Context(), 2, chunksOf("a")) }()
 		<-begun
-		ctx, cancel := context.WithCancel(t.Context())
-		cancel()
-		assert.ErrorIs(t, one.SendSnapshot(ctx, 2, chunksOf("b")), context.Canceled,
-			"the second snapshot, whose caller cancels it")
+
+		// The first snapshot holds the only slot, so the second one waits until its deadline.
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		assert.ErrorIs(t, one.SendSnapshot(ctx, 2, chunksOf("b")), context.DeadlineExceeded)
+		assert.Zero(t, one.Stats().SnapshotsSent.Failed, "transfers that began and failed")
 		close(hold)
 		assert.NoError(t, <-first)
 	})
