@@ -8,14 +8,14 @@ import (
 	"slices"
 )
 
-// kind is the reason why a transaction comes before another one: see the package's page.
+// kind is the reason why a transaction A comes before a transaction B.
 type kind uint8
 
 const (
-	ww kind = iota
-	wr
-	rw
-	rt
+	ww kind = iota // B wrote the version after A's version
+	wr             // B read what A wrote
+	rw             // A read the version before B's version
+	rt             // A was committed before B began (real time)
 )
 
 func (k kind) String() string { return [...]string{"ww", "wr", "rw", "rt"}[k] }
@@ -28,16 +28,22 @@ type link struct {
 	value    int    // the value written, or for wr the value read
 }
 
-// noWriter is the writer of the state without any values.
+// noWriter stands for the writer of a key's initial state, in which the key has no value.
 const noWriter = -1
 
-// graph holds the dependencies, indexed by the transaction that comes first. The nodes after the
-// transactions are moments: each commit leads to the next moment, and each moment to the next one
-// and to the transactions that began after it. So the real-time order needs few links.
+// graph holds the dependencies. links[n] are the links that start at node n.
+//
+// The first nodes are the transactions, in the order of the history. The remaining nodes are
+// moments, one for each commit. They express the real-time order with few links, instead of one
+// link for each pair of transactions. A transaction has a link to the moment of its commit. A
+// moment has links to the next moment, and to the transactions that began between these two
+// moments.
 type graph struct {
 	links [][]link
 }
 
+// add adds l as a link between two nodes. It ignores a link from noWriter, or from a node to
+// itself.
 func (g *graph) add(from, to int, l link) {
 	if from != noWriter && from != to {
 		l.from = from
@@ -46,8 +52,10 @@ func (g *graph) add(from, to int, l link) {
 	}
 }
 
-// connectTime adds the moments.
+// connectTime adds the moments and their rt links to the graph.
 func (c *checker) connectTime() {
+	// begins lists the committed transactions by the time of their start. commits lists them by the
+	// time of their end, but omits a transaction if that time is unknown.
 	var commits, begins []int
 	for i := range c.txns {
 		if c.committed[i] {
@@ -59,38 +67,46 @@ func (c *checker) connectTime() {
 	}
 	slices.SortStableFunc(commits, func(a, b int) int { return cmp.Compare(c.txns[a].End, c.txns[b].End) })
 	slices.SortStableFunc(begins, func(a, b int) int { return cmp.Compare(c.txns[a].Begin, c.txns[b].Begin) })
+
+	// Link each transaction to the moment of its commit, and each moment to the next moment.
+	firstMoment := len(c.txns)
 	c.graph.links = append(c.graph.links, make([][]link, len(commits))...)
 	for i, txn := range commits {
-		moment := len(c.txns) + i
+		moment := firstMoment + i
 		c.graph.add(txn, moment, link{kind: rt})
 		if i+1 < len(commits) {
 			c.graph.add(moment, moment+1, link{kind: rt})
 		}
 	}
+
+	// Link the last moment before the start of each transaction to that transaction.
 	passed := 0 // the number of commits before the transaction began
 	for _, txn := range begins {
 		for passed < len(commits) && c.txns[commits[passed]].End < c.txns[txn].Begin {
 			passed++
 		}
 		if passed > 0 {
-			c.graph.add(len(c.txns)+passed-1, txn, link{kind: rt})
+			c.graph.add(firstMoment+passed-1, txn, link{kind: rt})
 		}
 	}
 }
 
 // filter says which cycles count.
 type filter struct {
-	kinds     []kind
-	writeSkew bool // two rw may follow each other
+	kinds     []kind // a cycle may use only links of these kinds
+	writeSkew bool   // a cycle may have two rw links in a row
 }
 
-// place is a step of a walk through the graph: a node, and whether an rw leads to it.
+// place is a position in a walk through the graph. afterRW says that the walk has reached the node
+// by an rw link, and so must not leave it by another rw link. If the filter allows a write skew, a
+// walk never sets afterRW.
 type place struct {
 	node    int
 	afterRW bool
 }
 
-// next calls yield for each link that may continue a walk.
+// next calls yield for each link that the filter allows after p, with the place that the link leads
+// to.
 func (g *graph) next(p place, f filter, yield func(link, place)) {
 	for _, l := range g.links[p.node] {
 		secondRW := p.afterRW && l.kind == rw
@@ -114,17 +130,20 @@ func (g *graph) shortestCycle(f filter) []link {
 	return shortest
 }
 
-// withPredecessors returns the places that remain when the places without a predecessor are removed
-// again and again (Kahn's algorithm): none if there is no cycle.
+// withPredecessors returns the places that may lie on a cycle. It repeatedly removes the places
+// that have no predecessor (Kahn's algorithm), and returns the rest. Without a cycle, no place
+// remains.
 func (g *graph) withPredecessors(f filter) []place {
 	predecessors := map[place]int{}
-	var all, free []place
+	var all []place
 	for node := range g.links {
 		all = append(all, place{node: node}, place{node: node, afterRW: true})
 	}
 	for _, p := range all {
 		g.next(p, f, func(_ link, to place) { predecessors[to]++ })
 	}
+
+	var free []place // the places without a predecessor that are still to be removed
 	for _, p := range all {
 		if predecessors[p] == 0 {
 			free = append(free, p)
@@ -143,26 +162,28 @@ func (g *graph) withPredecessors(f filter) []place {
 	return slices.DeleteFunc(all, func(p place) bool { return predecessors[p] == 0 })
 }
 
-// cycleThrough returns the shortest cycle through a place with fewer than limit links, or nil. A
-// limit of 0 means no limit.
+// cycleThrough returns the shortest cycle through start, which it finds by a breadth-first search.
+// It returns nil if no such cycle has fewer than limit links. A limit of 0 means no limit.
 func (g *graph) cycleThrough(start place, f filter, limit int) []link {
+	// An arrival records how the search has first reached a place.
 	type arrival struct {
 		by   link
 		from place
 	}
 	arrivals := map[place]arrival{}
-	level := []place{start}
+	level := []place{start} // the places that are length-1 links away from start
 	for length := 1; len(level) > 0 && (limit == 0 || length < limit); length++ {
 		var following []place
 		for _, p := range level {
 			g.next(p, f, func(l link, to place) {
 				if _, seen := arrivals[to]; !seen {
-					arrivals[to] = arrival{l, p}
+					arrivals[to] = arrival{by: l, from: p}
 					following = append(following, to)
 				}
 			})
 		}
 		if _, closed := arrivals[start]; closed {
+			// The search has returned to start. Follow the arrivals backwards to collect the links.
 			cycle := []link{arrivals[start].by}
 			for p := arrivals[start].from; p != start; p = arrivals[p].from {
 				cycle = append(cycle, arrivals[p].by)

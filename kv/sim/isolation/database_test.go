@@ -1,4 +1,5 @@
-// A small database in memory, and for each anomaly a bug that causes it.
+// These tests run random transactions on a small database in memory. For each anomaly, the database
+// gets a bug that causes the anomaly, and Check must find it.
 
 package isolation
 
@@ -15,11 +16,12 @@ import (
 
 // database keeps snapshot isolation, unless one of its first four fields is set.
 type database struct {
-	visible func(reader *Transaction, r record) bool // replaces inSnapshot
-	// orders the versions of a key; replaces the time of the commit
+	// visible reports whether a reader sees another transaction's write. The default is inSnapshot.
+	visible func(reader *Transaction, r record) bool
+	// timestamp orders the versions of a key. The default is the time of the commit.
 	timestamp       func(r record) int64
-	ignoreConflicts bool
-	flipBits        int // a mask of the bits that are flipped in each stored value
+	ignoreConflicts bool // a transaction commits even after a write conflict
+	flipBits        int  // a mask of the bits that are flipped in each stored value
 
 	records []record
 }
@@ -44,6 +46,7 @@ const lag = 40
 // site returns which of two servers runs a transaction.
 func site(t *Transaction) int64 { return t.Begin % 2 }
 
+// bugs lists the name of each anomaly, a bug that causes it, and a database with that bug.
 var bugs = []struct {
 	anomaly, bug string
 	database
@@ -57,6 +60,7 @@ var bugs = []struct {
 		database{timestamp: func(r record) int64 { return r.txn.End + lag*site(r.txn) }}},
 	{"unknown value", "values have no checksum", database{flipBits: 1 << 20}},
 	{"aborted read", "a rollback leaves the values", database{visible: func(reader *Transaction, r record) bool {
+		// The outcome of a transaction is Unknown only while it runs.
 		return r.txn.Outcome != Unknown && r.txn.End < reader.Begin
 	}}},
 	{"intermediate read", "a commit stores only the first write of a key",
@@ -76,11 +80,13 @@ var bugs = []struct {
 		}}},
 	{"fractured read", "reads ignore the locks of secondary keys",
 		database{visible: func(reader *Transaction, r record) bool {
-			return r.committedBefore(reader.Begin-lag) || (inSnapshot(reader, r) && r.Key == r.txn.Ops[0].Key)
+			isPrimary := r.Key == r.txn.Ops[0].Key
+			return r.committedBefore(reader.Begin-lag) || (inSnapshot(reader, r) && isPrimary)
 		}}},
 	{"long fork", "two servers replicate to each other asynchronously",
 		database{visible: func(reader *Transaction, r record) bool {
-			return r.committedBefore(reader.Begin-lag) || (inSnapshot(reader, r) && site(reader) == site(r.txn))
+			sameSite := site(reader) == site(r.txn)
+			return r.committedBefore(reader.Begin-lag) || (inSnapshot(reader, r) && sameSite)
 		}}},
 	{"stale read", "a lagging follower serves the reads", database{visible: func(reader *Transaction, r record) bool {
 		return r.committedBefore(reader.Begin - lag)
@@ -94,11 +100,12 @@ var bugs = []struct {
 // A bug can cause several anomalies. The histories are short, so that one anomaly doesn't always
 // hide another.
 func TestEachAnomalyIsFoundInADatabaseWithABug(t *testing.T) {
+	const steps = 80
 	for _, b := range bugs {
 		t.Run(b.anomaly, func(t *testing.T) {
 			found := map[string]int{}
 			for seed := uint64(0); seed < 20_000 && found[b.anomaly] == 0; seed++ {
-				for _, a := range Check(b.run(seed, 80)) {
+				for _, a := range Check(b.run(seed, steps)) {
 					found[a.Name]++
 				}
 			}
@@ -108,9 +115,10 @@ func TestEachAnomalyIsFoundInADatabaseWithABug(t *testing.T) {
 }
 
 func TestSnapshotIsolationHasNoForbiddenAnomaly(t *testing.T) {
+	const steps = 400
 	skews := 0
 	for seed := range uint64(300) {
-		for _, a := range Check(database{}.run(seed, 400)) {
+		for _, a := range Check(database{}.run(seed, steps)) {
 			require.True(t, a.Allowed, "seed %d: %v", seed, a)
 			skews++
 		}
@@ -119,13 +127,18 @@ func TestSnapshotIsolationHasNoForbiddenAnomaly(t *testing.T) {
 }
 
 // run runs concurrent transactions on two registers and two lists, on a copy of the database, and
-// returns their history.
+// returns their history. Each step begins a transaction, adds an operation to one, or commits one.
+// After the given number of steps, no new transaction begins.
 func (d database) run(seed uint64, steps int64) (history []Transaction) {
+	const (
+		maxRunning        = 4
+		opsPerTransaction = 4
+	)
 	random := rand.New(rand.NewPCG(seed, 0))
 	keys := []string{"r1", "r2", "l1", "l2"}
 	var running []*Transaction
 	for now := int64(1); now <= steps || len(running) > 0; now++ {
-		if now <= steps && len(running) < 4 {
+		if now <= steps && len(running) < maxRunning {
 			running = append(running, &Transaction{Name: "T" + strconv.Itoa(int(now)), Begin: now})
 			continue
 		}
@@ -133,7 +146,7 @@ func (d database) run(seed uint64, steps int64) (history []Transaction) {
 		txn := running[i]
 		key := keys[random.IntN(len(keys))]
 		switch {
-		case len(txn.Ops) == 4:
+		case len(txn.Ops) == opsPerTransaction:
 			d.commit(txn, now)
 			history = append(history, *txn)
 			running = slices.Delete(running, i, i+1)
@@ -146,6 +159,8 @@ func (d database) run(seed uint64, steps int64) (history []Transaction) {
 	return history
 }
 
+// read adds a read of key to txn. The read sees the visible writes of other transactions in the
+// order of their timestamps, and then the transaction's own writes.
 func (d *database) read(txn *Transaction, key string) {
 	visible, timestamp := d.visible, d.timestamp
 	if visible == nil {
@@ -154,10 +169,11 @@ func (d *database) read(txn *Transaction, key string) {
 	if timestamp == nil {
 		timestamp = func(r record) int64 { return r.txn.End }
 	}
+
 	var others, own []record
 	for _, r := range d.records {
 		switch {
-		case r.Key != key:
+		case r.Key != key: // skip the record
 		case r.txn == txn:
 			own = append(own, r)
 		case visible(txn, r):
@@ -165,6 +181,7 @@ func (d *database) read(txn *Transaction, key string) {
 		}
 	}
 	slices.SortStableFunc(others, func(a, b record) int { return cmp.Compare(timestamp(a), timestamp(b)) })
+
 	var values []int
 	for _, r := range append(others, own...) {
 		if r.Kind == Write {
@@ -175,6 +192,8 @@ func (d *database) read(txn *Transaction, key string) {
 	txn.Ops = append(txn.Ops, Op{Kind: Read, Key: key, Values: values})
 }
 
+// write adds a write of key to txn, or an append if the key is a list (l1 or l2). The value is the
+// current time, which is unique.
 func (d *database) write(txn *Transaction, key string, now int64) {
 	op := Op{Kind: Write, Key: key, Values: []int{int(now)}}
 	if key[0] == 'l' {
@@ -184,10 +203,12 @@ func (d *database) write(txn *Transaction, key string, now int64) {
 	txn.Ops = append(txn.Ops, op)
 }
 
-// commit aborts the transaction if another one has committed one of its keys since it began.
+// commit ends txn. It aborts txn if another transaction has committed a key that txn writes, after
+// txn began.
 func (d *database) commit(txn *Transaction, now int64) {
 	conflict := slices.ContainsFunc(d.records, func(r record) bool {
-		return r.txn.Outcome == Committed && r.txn.End > txn.Begin && hasWritten(txn, r.Key)
+		committedMeanwhile := r.txn.Outcome == Committed && r.txn.End > txn.Begin
+		return committedMeanwhile && hasWritten(txn, r.Key)
 	})
 	txn.End = now
 	txn.Outcome = Committed

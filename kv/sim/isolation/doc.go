@@ -4,21 +4,22 @@
 //	transactions of clients ──► versions of each key ──► dependencies ──► cycles ──► anomalies
 //
 // Clients read and write registers, whose values are replaced, and lists, to which they append.
-// Values are unique for each key, so a read tells which transactions it follows, and which it
-// precedes. If transaction A must come before B, and B before A, there is a cycle. Adya's thesis
-// (Weak Consistency, 1999) defines isolation levels by the cycles that they exclude; Elle
-// (Kingsbury and Alvaro, 2020) finds them in histories like these.
+// No two writes of a key have the same value. So the result of a read tells which writers come
+// before the reader, and which come after it. If transaction A must come before B, and B before A,
+// there is a cycle. Adya's thesis (Weak Consistency, 1999) defines isolation levels by the cycles
+// that they exclude; Elle (Kingsbury and Alvaro, 2020) finds such cycles in histories like these.
 //
-// There are four reasons for an order:
+// There are four kinds of dependencies, that is, four reasons why A must come before B:
 //
 //	ww  B wrote the version after A's
 //	wr  B read what A wrote
 //	rw  A read the version before B's
 //	rt  A was committed before B began (real time)
 //
-// Snapshot isolation excludes a cycle unless it has two rw in a row (Cerone and Gotsman, Analysing
-// Snapshot Isolation, 2016). With two, it is a write skew, which is allowed. The real time counts
-// because a transaction gets its start timestamp after it has begun.
+// Snapshot isolation excludes a cycle unless the cycle has two rw dependencies in a row (Cerone and
+// Gotsman, Analysing Snapshot Isolation, 2016). Such a cycle is a write skew, which is allowed.
+// Real time counts because a transaction gets its start timestamp after it has begun, so its
+// snapshot must include every transaction that was committed before then.
 //
 // # Invariants
 //

@@ -11,10 +11,10 @@ import (
 
 // Transaction is a transaction, as its client saw it.
 type Transaction struct {
-	Name       string // in reports
+	Name       string // identifies the transaction in reports
 	Begin, End int64  // when the client began it and when it knew the outcome, on one clock for all clients
 	Outcome    Outcome
-	Ops        []Op // in the order of the client
+	Ops        []Op // in the order in which the client issued them
 }
 
 // Outcome is what the client knows about the end of its transaction.
@@ -33,8 +33,9 @@ const (
 type Op struct {
 	Kind Kind
 	Key  string
-	// Values is what was read, the one value that was written, or the one that was appended. No two
-	// writes of a key have the same value. A read of a key without a value has no Values.
+	// Values holds the result of a Read, which is empty if the key has no value. For a Write or an
+	// Append it holds the one new value. No two writes of a key have the same value, and no value
+	// is 0.
 	Values []int
 }
 
@@ -55,7 +56,8 @@ func (o Op) String() string {
 		values = append(values, strconv.Itoa(value))
 	}
 	letters := [...]string{Read: "r", Write: "w", Append: "a"}
-	return fmt.Sprintf("%s(%s)=%s", letters[o.Kind], o.Key, cmp.Or(strings.Join(values, ","), "none"))
+	valuesText := cmp.Or(strings.Join(values, ","), "none")
+	return fmt.Sprintf("%s(%s)=%s", letters[o.Kind], o.Key, valuesText)
 }
 
 // String returns the name and the operations.

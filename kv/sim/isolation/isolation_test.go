@@ -1,3 +1,5 @@
+// These tests give Check small histories that are written by hand.
+
 package isolation
 
 import (
@@ -11,12 +13,19 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// script returns the history of a text with one transaction in each line: its name; optionally
-// "@begin-end"; its operations, as they are printed; and "aborted" or "unknown" if it isn't
-// committed. Without times all are concurrent.
+// script parses a history with one transaction in each line, such as:
+//
+//	T1 @1-2 r(x)=none w(x)=1 a(y)=2 aborted
+//
+// A line has the transaction's name, optionally its times as "@begin-end", and its reads (r),
+// writes (w) and appends (a). It ends with "aborted" or "unknown" if the transaction isn't
+// committed. A transaction without times runs from 0 to 100, so all such transactions are
+// concurrent.
 func script(t *testing.T, text string) []Transaction {
 	t.Helper()
+	// In "r(x)=1,2" the three groups are "r", "x" and "1,2".
 	operation := regexp.MustCompile(`^([rwa])\((\w+)\)=([\d,]+|none)$`)
+	kinds := map[string]Kind{"r": Read, "w": Write, "a": Append}
 	var history []Transaction
 	for line := range strings.Lines(strings.TrimSpace(text)) {
 		words := strings.Fields(line)
@@ -37,7 +46,7 @@ func script(t *testing.T, text string) []Transaction {
 			}
 			parts := operation.FindStringSubmatch(word)
 			require.NotNil(t, parts, word)
-			op := Op{Kind: Kind(strings.Index("rwa", parts[1])), Key: parts[2]}
+			op := Op{Kind: kinds[parts[1]], Key: parts[2]}
 			for value := range strings.SplitSeq(parts[3], ",") {
 				if value != "none" {
 					op.Values = append(op.Values, number(t, value))
@@ -190,11 +199,13 @@ func TestAnomalyIsExplained(t *testing.T) {
 `, anomalies[0].String())
 }
 
-// The guide shows histories, and after an empty line what the check prints about them.
+// Each code block of doc/isolation.md has a history, an empty line, and the anomaly that Check
+// finds in the history. The anomaly must be printed exactly as the guide shows it.
 func TestExamplesOfTheGuide(t *testing.T) {
 	const name = "../../../doc/isolation.md"
 	page, err := os.ReadFile(name)
 	require.NoError(t, err)
+	// Splitting at the fences puts the code blocks at the odd indexes.
 	blocks := strings.Split(string(page), "```\n")
 	require.Greater(t, len(blocks), 10)
 	for i := 1; i < len(blocks); i += 2 {

@@ -20,19 +20,21 @@ type checker struct {
 	anomalies []Anomaly
 }
 
-// keyVersions is what all transactions say about a key. A version is the value that its write has
-// added; 0 is the state without any.
+// keyVersions is what all transactions say about a key. A version of the key is named by the value
+// that was written or appended last. Version 0 is the initial state, without a value.
 type keyVersions struct {
-	list   bool
+	list   bool          // the key is a list, and not a register
 	writes map[int]write // by value
 	reads  []read        // the reads of committed transactions, without their own writes
 }
 
+// write says which transaction has written a value.
 type write struct {
 	txn  int
 	last bool // the transaction doesn't write the key again
 }
 
+// read is what a transaction has seen of other transactions' writes to one key.
 type read struct {
 	txn    int
 	values []int
@@ -49,10 +51,10 @@ func (r *read) version() int {
 
 func (c *checker) sortedKeys() []string { return slices.Sorted(maps.Keys(c.keys)) }
 
-// indexWrites finds the writer of each value.
+// indexWrites fills c.keys, and records the writer of each value.
 func (c *checker) indexWrites() {
 	for i, t := range c.txns {
-		last := map[string]int{}
+		last := map[string]int{} // by key, the value that this transaction has written last
 		for _, o := range t.Ops {
 			k := c.keys[o.Key]
 			if k == nil {
@@ -69,7 +71,7 @@ func (c *checker) indexWrites() {
 			k.list = o.Kind == Append
 			k.writes[value] = write{txn: i, last: true}
 			if before, again := last[o.Key]; again {
-				k.writes[before] = write{txn: i}
+				k.writes[before] = write{txn: i, last: false}
 			}
 			last[o.Key] = value
 		}
@@ -79,25 +81,27 @@ func (c *checker) indexWrites() {
 // collectReads collects the reads of committed transactions. A transaction with an unknown outcome
 // is committed if a committed transaction has read one of its writes.
 func (c *checker) collectReads() {
-	var next []int
+	var queue []int // the committed transactions whose reads are not collected yet
 	for i, t := range c.txns {
 		if t.Outcome == Committed {
-			next = append(next, i)
+			queue = append(queue, i)
 			c.committed[i] = true
 		}
 	}
-	for len(next) > 0 {
-		i := next[0]
-		next = next[1:]
+	for len(queue) > 0 {
+		i := queue[0]
+		queue = queue[1:]
 		reads := c.readsOf(i)
 		for _, key := range slices.Sorted(maps.Keys(reads)) {
-			next = append(next, c.addRead(key, reads[key])...)
+			newlyCommitted := c.addRead(key, reads[key])
+			queue = append(queue, newlyCommitted...)
 		}
 	}
 }
 
-// addRead adds a read of a committed transaction. It returns the writers that the read proves to be
-// committed, unless that was known.
+// addRead adds a read of a committed transaction, and reports values that the read must not have
+// seen. The read proves that the writers of its values are committed. addRead returns the writers
+// that were not known to be committed before.
 func (c *checker) addRead(key string, r read) (committed []int) {
 	k := c.keys[key]
 	k.reads = append(k.reads, r)
@@ -114,14 +118,20 @@ func (c *checker) addRead(key string, r read) (committed []int) {
 			committed = append(committed, w.txn)
 		}
 	}
-	if w := k.writes[r.version()]; r.version() != 0 && !w.last && w.txn != r.txn {
+
+	// Of another transaction's writes to the key, only the last may be the version that is read.
+	w := k.writes[r.version()]
+	writtenByOther := r.version() != 0 && w.txn != r.txn
+	if writtenByOther && !w.last {
 		text := fmt.Sprintf("%s=%d was overwritten by the transaction that wrote it", key, r.version())
 		c.report("intermediate read", text, w.txn, r.txn)
 	}
 	return committed
 }
 
-// readsOf returns a transaction's reads of other transactions' writes, by key.
+// readsOf returns a transaction's reads of other transactions' writes, by key. It keeps the first
+// such read of each key. It reports a read that lacks the transaction's own writes, or that differs
+// from the first read.
 func (c *checker) readsOf(txn int) map[string]read {
 	reads := map[string]read{}
 	own := map[string][]int{} // the values that the transaction has written so far
@@ -133,7 +143,8 @@ func (c *checker) readsOf(txn int) map[string]read {
 			own[o.Key] = o.Values
 		case Read:
 			others, seesOwn := cutSuffix(o.Values, own[o.Key])
-			seesOthers := c.keys[o.Key].list || len(own[o.Key]) == 0 // a write to a register hides them
+			// Once a transaction has written a register, it no longer sees the values of others.
+			seesOthers := c.keys[o.Key].list || len(own[o.Key]) == 0
 			before, again := reads[o.Key]
 			differs := again && seesOthers && !slices.Equal(before.values, others)
 			if !seesOwn || differs {
@@ -152,6 +163,7 @@ func (c *checker) readsOf(txn int) map[string]read {
 	return reads
 }
 
+// cutSuffix is like strings.CutSuffix, for a list of values.
 func cutSuffix(values, suffix []int) (before []int, found bool) {
 	n := len(values) - len(suffix)
 	if n < 0 || !slices.Equal(values[n:], suffix) {
@@ -167,19 +179,23 @@ func (c *checker) connect(key string, k *keyVersions) {
 		readers[r.version()] = append(readers[r.version()], r)
 	}
 	c.findLostUpdates(key, readers)
-	writes := []int{0} // the versions that other transactions may see
+
+	// Other transactions may see version 0, and the last write of each committed transaction.
+	versions := []int{0}
 	for _, value := range slices.Sorted(maps.Keys(k.writes)) {
 		if w := k.writes[value]; w.last && c.committed[w.txn] {
-			writes = append(writes, value)
+			versions = append(versions, value)
 		}
 	}
+	writes := versions[1:] // without version 0
 	var next func(version int) []int
 	if k.list {
-		next = c.nextInList(key, k, writes[1:])
+		next = c.nextInList(key, k, writes)
 	} else {
-		next = c.nextInRegister(k, writes[1:], readers)
+		next = c.nextInRegister(k, writes, readers)
 	}
-	for _, version := range writes {
+
+	for _, version := range versions {
 		writer := noWriter
 		if version != 0 {
 			writer = k.writes[version].txn
@@ -219,7 +235,8 @@ func (c *checker) findLostUpdates(key string, readers map[int][]read) {
 }
 
 // nextInList returns a function that maps a version of a list to its possible successors. The
-// longest read gives the order. Versions that it doesn't contain came later or were lost.
+// longest read gives the order of the versions. A write that the longest read lacks came later or
+// was lost, so it counts as a successor of the last version in that read.
 func (c *checker) nextInList(key string, k *keyVersions, writes []int) func(version int) []int {
 	var longest read
 	for _, r := range k.reads {
@@ -227,7 +244,8 @@ func (c *checker) nextInList(key string, k *keyVersions, writes []int) func(vers
 			longest = r
 		}
 	}
-	order := append([]int{0}, longest.values...)
+
+	// Every read must be a prefix of the longest read.
 	for _, r := range k.reads {
 		if !slices.Equal(r.values, longest.values[:len(r.values)]) {
 			c.report("forked list", fmt.Sprintf("the two reads of %s disagree about its beginning", key),
@@ -235,6 +253,8 @@ func (c *checker) nextInList(key string, k *keyVersions, writes []int) func(vers
 			break
 		}
 	}
+
+	order := append([]int{0}, longest.values...)
 	unread := slices.DeleteFunc(slices.Clone(writes), func(value int) bool { return slices.Contains(order, value) })
 	next := map[int][]int{order[len(order)-1]: unread}
 	for i := 1; i < len(order); i++ {
@@ -243,9 +263,10 @@ func (c *checker) nextInList(key string, k *keyVersions, writes []int) func(vers
 	return func(version int) []int { return next[version] }
 }
 
-// nextInRegister returns a function that maps a version of a register to its possible successors:
-// the write of a transaction that has read the version, or else the writes of the first
-// transactions that began after the version was committed.
+// nextInRegister returns a function that maps a version of a register to its possible successors.
+// If a transaction has read the version and then written the register, that write is the successor.
+// Otherwise the successors are the writes of the first transactions that began after the version
+// was committed. nextInRegister sorts writes in place, by the start of their transactions.
 func (c *checker) nextInRegister(k *keyVersions, writes []int, readers map[int][]read) func(version int) []int {
 	written := map[int]int{} // values by transaction
 	for _, value := range writes {
@@ -259,26 +280,28 @@ func (c *checker) nextInRegister(k *keyVersions, writes []int, readers map[int][
 				return []int{written[r.txn]}
 			}
 		}
-		committed := int64(math.MinInt64)
+
+		committedAt := int64(math.MinInt64)
 		if version != 0 {
-			committed = c.end(k.writes[version].txn)
+			committedAt = c.end(k.writes[version].txn)
 		}
 		var next []int
-		first := int64(math.MaxInt64) // the earliest end of a transaction in next
+		earliestEnd := int64(math.MaxInt64) // when the first of the transactions in next ended
 		for _, value := range writes {
-			if begin(value) > first {
-				break
+			if begin(value) > earliestEnd {
+				break // this write and all later writes come after a write that is in next
 			}
-			if begin(value) > committed {
+			if begin(value) > committedAt {
 				next = append(next, value)
-				first = min(first, c.end(k.writes[value].txn))
+				earliestEnd = min(earliestEnd, c.end(k.writes[value].txn))
 			}
 		}
 		return next
 	}
 }
 
-// end returns the time by which a committed transaction had certainly ended.
+// end returns the time by which a committed transaction had certainly ended. It returns
+// math.MaxInt64 if the client never learned of the commit.
 func (c *checker) end(txn int) int64 {
 	if c.txns[txn].Outcome != Committed {
 		return math.MaxInt64

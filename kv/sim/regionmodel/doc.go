@@ -6,13 +6,14 @@
 //	                                                  │
 //	a store's record and pairs ──► CheckRecord, CheckPairs ──► nil, or a Violation
 //
-// The first store that applies an entry defines the entry. The model checks that the entry is
-// possible, and that all other stores apply the same one. It also knows what stores have told
-// others: the leader and the votes of each term, the Promise of a message, and the Outcome of a
-// write.
+// The model learns each entry from the first store that applies it. The model checks that the entry
+// is possible, and that all other stores apply the same entry. It also records what stores have
+// told each other and their clients: the leader and the votes of each term, the Promise of a
+// message, and the Outcome of a write.
 //
-// Two generators use it: kv/sim for long runs in virtual time, and labs/tests/storemodel for short
-// scripts. A Violation names its invariant. The page of kv/sim lists the names for both.
+// Two generators of random tests use the model: kv/sim for long runs in virtual time, and
+// labs/tests/storemodel for short scripts. A Violation names its invariant. The package comment of
+// kv/sim lists the names for both generators.
 //
 // # Invariants
 //

@@ -1,5 +1,6 @@
-// What an entry does to its region. Each function gets the new state as a copy of the last one, and
-// replaces a slice instead of changing it. An error means that no correct store commits the entry.
+// What an entry does to its region. The functions change the new state s, which begins as a shallow
+// copy of the region's last state. The two states share their slices, so a function must replace a
+// slice instead of changing it. An error means that no correct store commits the entry.
 
 package regionmodel
 
@@ -23,7 +24,7 @@ func (m *Model) execute(h *History, s *State) (err error) {
 	if s.Entry.Type == raft.EntryConfChange {
 		return m.changeMembers(h, s)
 	}
-	if len(s.Entry.Data) == 0 {
+	if len(s.Entry.Data) == 0 { // a no-op
 		return nil
 	}
 	if s.Command, err = command.Decode(s.Entry.Data); err != nil {
@@ -64,9 +65,11 @@ func KeysOf(op *engine.Op) region.Range {
 	if op.Kind == engine.OpDeleteRange {
 		return region.Range{Start: op.Key, End: op.Value}
 	}
+	// The key followed by a zero byte is the next possible key, so this range has only op.Key.
 	return region.Range{Start: op.Key, End: slices.Concat(op.Key, []byte{0})}
 }
 
+// write applies a batch to the pairs of s. All keys of the batch must be in the region.
 func (m *Model) write(s *State, b *engine.Batch) error {
 	s.Pairs = slices.Clone(s.Pairs)
 	for op := range b.Ops() {
@@ -84,15 +87,19 @@ func (m *Model) write(s *State, b *engine.Batch) error {
 	return nil
 }
 
+// changeMembers applies s.Entry, which is a configuration change, to the peers and the
+// configuration of s.
 func (m *Model) changeMembers(h *History, s *State) error {
 	cc, err := raft.DecodeConfChange(s.Entry.Data)
 	if err != nil {
 		return err
 	}
-	if len(cc.Changes) == 0 {
+	if len(cc.Changes) == 0 { // an empty change ends a joint configuration
 		leaveJoint(h, s)
 		return nil
 	}
+
+	// The context has the epoch at which the change was proposed, and the peer that it concerns.
 	if len(cc.Context) == 0 {
 		return errors.New("the change doesn't say which peer it concerns")
 	}
@@ -105,6 +112,7 @@ func (m *Model) changeMembers(h *History, s *State) error {
 	if err := m.checkPeer(s, peer); err != nil {
 		return err
 	}
+
 	m.peerIDs[peer.ID] = true
 	s.Peers = slices.DeleteFunc(slices.Clone(s.Peers), func(p region.Peer) bool { return p == peer })
 	if cc.Changes[0].Type != raft.ConfChangeRemoveNode {
@@ -119,20 +127,21 @@ func (m *Model) changeMembers(h *History, s *State) error {
 
 // checkPeer checks that the peer of a change is a member, or could become one.
 func (m *Model) checkPeer(s *State, peer region.Peer) error {
-	there, taken := s.PeerOn(peer.StoreID)
+	existing, storeHasPeer := s.PeerOn(peer.StoreID)
 	switch {
-	case there == peer:
+	case existing == peer:
 		return nil
-	case taken:
-		return fmt.Errorf("it changes peer %v, but that store has peer %d", peer, there.ID)
+	case storeHasPeer:
+		return fmt.Errorf("it changes peer %v, but that store has peer %d", peer, existing.ID)
 	case m.peerIDs[peer.ID]:
 		return fmt.Errorf("it changes peer %v, whose id was used before", peer)
 	}
 	return nil
 }
 
-// changedConf returns the configuration after a change. Two changes replace a voter: the first one
-// promotes a learner, and the second one demotes the voter when the joint configuration ends.
+// changedConf returns the configuration after a list of one or two changes. A list of two changes
+// replaces a voter through a joint configuration: the first change promotes a learner, and the
+// second change demotes the old voter when the joint configuration ends.
 func changedConf(old raft.ConfState, changes []raft.ConfChangeSingle) raft.ConfState {
 	conf := raft.ConfState{
 		Voters:   without(old.Voters, changes[0].NodeID),
@@ -154,6 +163,7 @@ func changedConf(old raft.ConfState, changes []raft.ConfChangeSingle) raft.ConfS
 	return conf
 }
 
+// leaveJoint ends the joint configuration of s, if s has one. The demoted voters become learners.
 func leaveJoint(h *History, s *State) {
 	if s.IsJoint() {
 		s.Conf = raft.ConfState{Voters: s.Conf.Voters, Learners: with(s.Conf.Learners, s.Conf.LearnersNext...)}
@@ -161,6 +171,7 @@ func leaveJoint(h *History, s *State) {
 	}
 }
 
+// with returns a new sorted list of ids and more.
 func with(ids []uint64, more ...uint64) []uint64 {
 	return slices.Sorted(slices.Values(slices.Concat(ids, more)))
 }
@@ -169,14 +180,16 @@ func without(ids []uint64, id uint64) []uint64 {
 	return slices.DeleteFunc(slices.Clone(ids), func(other uint64) bool { return other == id })
 }
 
-// split creates the new regions. The region keeps the keys before the first of them.
+// split creates the new regions. The old region keeps the keys before the start of the first new
+// region.
 func (m *Model) split(h *History, s *State, regions []command.NewRegion) error {
 	parent := h.Last()
 	s.Epoch.Version += uint64(len(regions))
 	s.Range.End = regions[0].Start
 	s.Pairs = parent.Pairs.In(s.Range)
 	s.Effective = true
-	place := slices.Index(m.Live, h) + 1
+
+	place := slices.Index(m.Live, h) + 1 // in Live, the new regions follow the old region
 	for i, r := range regions {
 		keys := region.Range{Start: r.Start, End: parent.Range.End}
 		if i+1 < len(regions) {
@@ -192,6 +205,7 @@ func (m *Model) split(h *History, s *State, regions []command.NewRegion) error {
 	return nil
 }
 
+// checkNewRegion checks that a split of parent may create the region r with the given keys.
 func (m *Model) checkNewRegion(parent *State, r *command.NewRegion, keys region.Range) error {
 	switch {
 	case m.byID[r.ID] != nil:
@@ -247,8 +261,9 @@ func prepareMerge(s *State, c *command.PrepareMerge) {
 	s.Effective = true
 }
 
-// commitMerge lets the region take over its neighbour, which must be prepared for exactly this
-// merge. No test has so many merges that a store would shorten the list Merged.
+// commitMerge merges the source region, a neighbour, into s. The source must be prepared for
+// exactly this merge. A store keeps only the most recent ids in Region.Merged. The model keeps
+// every id, because no test has enough merges to reach the store's limit.
 func (m *Model) commitMerge(s *State, c *command.CommitMerge) error {
 	source := m.byID[c.Source]
 	if source == nil || source.IsMerged() {
@@ -263,6 +278,7 @@ func (m *Model) commitMerge(s *State, c *command.CommitMerge) error {
 	if !from.hasMerging(&prepared) || !CanMerge(&from.Region, &s.Region) {
 		return fmt.Errorf("it takes over %v, which is not prepared for that", from)
 	}
+
 	if precedes(&from.Region, &s.Region) {
 		s.Range.Start = from.Range.Start
 		s.Pairs = slices.Concat(from.Pairs, s.Pairs)
@@ -279,6 +295,7 @@ func (m *Model) commitMerge(s *State, c *command.CommitMerge) error {
 	return nil
 }
 
+// rollbackMerge undoes prepareMerge. That is impossible once the target has committed the merge.
 func rollbackMerge(h *History, s *State) error {
 	if h.IsMerged() {
 		return fmt.Errorf("it rolls the merge back, but region %d has committed the merge", h.MergedBy.ID)
@@ -299,6 +316,7 @@ func CanMerge(a, b *region.Region) bool {
 	return len(a.Peers) == len(b.Peers) && (precedes(a, b) || precedes(b, a))
 }
 
+// precedes reports whether a is the left neighbour of b. An empty End is the end of the key space.
 func precedes(a, b *region.Region) bool {
 	return len(a.Range.End) > 0 && bytes.Equal(a.Range.End, b.Range.Start)
 }

@@ -18,6 +18,7 @@ type Violation struct {
 	Want, Got string // what must hold, and what holds instead
 }
 
+// violation returns a Violation whose Got is made from format and args.
 func violation(invariant, want, format string, args ...any) *Violation {
 	return &Violation{Invariant: invariant, Want: want, Got: fmt.Sprintf(format, args...)}
 }
@@ -45,7 +46,8 @@ func New(regions []region.Region) *Model {
 	return m
 }
 
-// create adds a region that begins with a state. The caller adds it to Live.
+// create adds a region to the model, with first as its initial state. The caller adds the region to
+// Live.
 func (m *Model) create(first *State) *History {
 	first.Entry = raft.Entry{Index: replica.InitialPosition.Index, Term: replica.InitialPosition.Term}
 	h := &History{
@@ -82,6 +84,8 @@ func (m *Model) Apply(h *History, e *raft.Entry) *Violation {
 		return violation("apply-order", fmt.Sprintf("entry %d is applied next", last.Entry.Index+1),
 			"entry %d", e.Index)
 	}
+
+	// The new state begins as a copy of the last state, without the fields about the last entry.
 	next := *last
 	next.Entry = *e
 	next.Entry.Data = bytes.Clone(e.Data) // a store with a bug may overwrite its own copy
@@ -95,6 +99,7 @@ func (m *Model) Apply(h *History, e *raft.Entry) *Violation {
 	return nil
 }
 
+// checkSameEntry checks that e equals the entry that another store has applied at the same index.
 func checkSameEntry(known, e *raft.Entry) *Violation {
 	if known.Term == e.Term && known.Type == e.Type && bytes.Equal(known.Data, e.Data) {
 		return nil
@@ -108,8 +113,8 @@ func checkSameEntry(known, e *raft.Entry) *Violation {
 type History struct {
 	ID       uint64
 	States   []*State      // one for each index from replica.InitialPosition on
-	Parent   region.Region // the region before the split that has created this one; zero if none has
-	MergedBy *State        // the state of the target after it has taken this region over; or nil
+	Parent   region.Region // the region that was split to create this region, before the split; or zero
+	MergedBy *State        // the state of the region that this region was merged into, after the merge; or nil
 
 	leaders map[uint64]region.Peer // by term
 	votes   map[ballot]uint64      // the candidate of each vote

@@ -26,7 +26,8 @@ func twoRegions() *Model {
 	})
 }
 
-// apply applies a command as the next entry of a region. The first such entry is 6/6.
+// apply applies a command as the next entry of a region, in term 6. A region's log starts at
+// replica.InitialPosition, which is index 5, so the first such entry has index 6.
 func apply(t *testing.T, m *Model, regionID uint64, c command.Command) *Violation {
 	t.Helper()
 	data, err := command.Encode(c)
@@ -41,24 +42,30 @@ func put(key string) command.Write {
 	return command.Write{Epoch: firstEpoch, Batch: b}
 }
 
+// splitAt returns a split that creates one region at key, with one peer.
 func splitAt(key string, regionID, peerID uint64) command.Split {
 	created := command.NewRegion{ID: regionID, Start: []byte(key), PeerIDs: []uint64{peerID}}
 	return command.Split{Epoch: firstEpoch, Regions: []command.NewRegion{created}}
 }
 
+// The commands of a merge of region 1 into region 2. commit and rollback refer to prepare by its
+// index and term, so prepare must be the first entry of region 1.
 var (
 	prepare  = command.PrepareMerge{Epoch: firstEpoch, Target: 2, TargetEpoch: firstEpoch}
 	commit   = command.CommitMerge{Epoch: firstEpoch, Source: 1, Index: 6, Term: 6}
 	rollback = command.RollbackMerge{Index: 6, Term: 6}
 )
 
+// Each case is a list of commands, each with the id of the region that applies it. Only the last
+// command is impossible. Region 1 has peer 11 and region 2 has peer 21. The ids 3 and 31 are
+// unused.
 func TestImpossibleEntriesAreViolations(t *testing.T) {
 	type step struct {
 		regionID uint64
 		command  command.Command
 	}
 	commitAgain := commit
-	commitAgain.Epoch.Version = 3
+	commitAgain.Epoch.Version = 3 // the version of region 2 after the first commit
 	for name, steps := range map[string][]step{
 		"a write outside the region":      {{1, put("x")}},
 		"a split outside the region":      {{1, splitAt("x", 3, 31)}},
@@ -92,7 +99,9 @@ func TestEarlierStatesKeepTheirPairs(t *testing.T) {
 	for _, s := range m.Region(1).States {
 		counts = append(counts, len(s.Pairs))
 	}
+	// Region 1 starts empty, gets "d", gets "a", and loses "d" to the new region.
 	assert.Equal(t, []int{0, 1, 2, 1}, counts)
+	// The new region has the pairs that region 1 had after entry 6, which put "d".
 	assert.Equal(t, m.Region(1).At(6).Pairs, m.Owner([]byte("d")).Last().Pairs)
 }
 
@@ -102,6 +111,7 @@ func TestCheckPairsNamesTheKeyThatDiffers(t *testing.T) {
 	require.Nil(t, apply(t, m, 1, put("b")))
 	s := m.Region(1).Last()
 	pair := func(key, value string) *Pair { return newPair(engine.Default, []byte(key), []byte(value)) }
+	// The model has "a" and "b". Each store differs from the model in the key that names the case.
 	for key, store := range map[string]Pairs{
 		`"a"`:  {pair("b", "value")},
 		`"aa"`: {pair("a", "value"), pair("aa", "value"), pair("b", "value")},

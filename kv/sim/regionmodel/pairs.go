@@ -22,7 +22,7 @@ type Pair struct {
 }
 
 func newPair(cf engine.CF, key, value []byte) *Pair {
-	both := slices.Concat(key, value)
+	both := slices.Concat(key, value) // copies the key and the value with one allocation
 	return &Pair{
 		CF:    cf,
 		Key:   both[:len(key):len(key)],
@@ -31,7 +31,8 @@ func newPair(cf engine.CF, key, value []byte) *Pair {
 	}
 }
 
-// compare compares the pair's place with a key in a column family.
+// compare orders the pair relative to a key in a column family: first by key, then by column
+// family.
 func (p *Pair) compare(cf engine.CF, key []byte) int {
 	return cmp.Or(bytes.Compare(p.Key, key), cmp.Compare(p.CF, cf))
 }
@@ -61,6 +62,7 @@ func appendPairs(pairs Pairs, data engine.Snapshot, cf engine.CF) (Pairs, error)
 	return pairs, it.Close()
 }
 
+// find returns the index that a key of a column family has or would have, and whether it is there.
 func (d Pairs) find(cf engine.CF, key []byte) (int, bool) {
 	return slices.BinarySearchFunc(d, key, func(p *Pair, key []byte) int { return p.compare(cf, key) })
 }
@@ -82,10 +84,11 @@ func (d Pairs) describeValue(cf engine.CF, key []byte) string {
 
 // In returns the pairs in a range. The result shares the memory of d.
 func (d Pairs) In(keys region.Range) Pairs {
-	from, _ := d.find(0, keys.Start)
+	const firstCF = 0 // among the pairs of one key, no column family sorts before this one
+	from, _ := d.find(firstCF, keys.Start)
 	to := len(d)
 	if len(keys.End) > 0 {
-		to, _ = d.find(0, keys.End)
+		to, _ = d.find(firstCF, keys.End)
 	}
 	return d[from:max(from, to)]
 }
@@ -100,7 +103,8 @@ func (d Pairs) Without(ranges ...region.Range) Pairs {
 	return d
 }
 
-// Checksum returns the sum of the pairs' hashes. So the checksums of ranges add up.
+// Checksum returns the sum of the pairs' hashes. So the checksum of a range is the sum of the
+// checksums of its parts.
 func (d Pairs) Checksum() (sum uint64) {
 	for _, p := range d {
 		sum += uint64(p.hash)

@@ -28,7 +28,8 @@ func (h *History) Leader(term uint64) (region.Peer, bool) {
 // ballot is the vote of a peer in a term.
 type ballot struct{ voter, term uint64 }
 
-// Promise is what a peer has told others in a term. They rely on it, so it must be durable.
+// Promise is what a peer has told other peers in a term. They rely on the promise, so the peer's
+// log must record it durably.
 type Promise struct {
 	Term  uint64
 	Vote  uint64 // the candidate that the peer has voted for, or raft.None
@@ -59,8 +60,9 @@ func (p Promise) KeptBy(hard raft.HardState, last uint64) bool {
 	return (p.Vote == raft.None || hard.Vote == p.Vote) && last >= p.Acked
 }
 
-// RecordMessage records that a peer sends a message, while its log durably has this hard state and
-// last index. The log must keep the message's promise, and a peer has one vote in each term.
+// RecordMessage records that a peer sends a message. hard and last are the hard state and the last
+// index that are durable in the sender's log at that time. RecordMessage checks that this log keeps
+// the message's promise, and that the peer votes for only one candidate in each term.
 func (h *History) RecordMessage(m *raft.Message, hard raft.HardState, last uint64) *Violation {
 	promise := PromiseOf(m)
 	if promise.Vote != raft.None {

@@ -24,8 +24,8 @@ type State struct {
 	Command   command.Command // the content of Entry; nil for a no-op and for a change of the members
 	Effective bool            // Entry is a request that has taken effect; a stale one has not
 
-	// The model numbers the writes of all regions from 1. Of the writes to its keys, the state
-	// includes exactly those with a number up to LastWrite.
+	// The model numbers the writes of all regions from 1. The state includes a write to one of its
+	// keys exactly if the write's number is at most LastWrite.
 	LastWrite int
 	// BeforeChange is the state before the last change of the members; nil if there was none.
 	BeforeChange *State
@@ -57,7 +57,11 @@ func (s *State) Quorum(condition func(region.Peer) bool) bool {
 // IsRegion reports whether r describes the state. The order of the peers doesn't matter.
 func (s *State) IsRegion(r *region.Region) bool {
 	samePeers := slices.Equal(s.Peers, r.Peers) || slices.Equal(sorted(s.Peers), sorted(r.Peers))
-	return samePeers && s.ID == r.ID && s.Epoch == r.Epoch && s.Range.Equal(r.Range) && slices.Equal(s.Merged, r.Merged)
+	return samePeers &&
+		s.ID == r.ID &&
+		s.Epoch == r.Epoch &&
+		s.Range.Equal(r.Range) &&
+		slices.Equal(s.Merged, r.Merged)
 }
 
 // HasConf reports whether conf is the configuration of the state.
@@ -78,12 +82,14 @@ func (s *State) hasMerging(m *replica.Merging) bool {
 
 // CheckRecord compares the record of a replica with the state at its applied index.
 //
-// The contracts don't prescribe an order of a region's peers, but all replicas must have the same.
+// A store may list a region's peers in any order, but all replicas must use the same order.
 func (h *History) CheckRecord(applied uint64, record *replica.Record) *Violation {
 	s := h.At(applied)
 	if s.IsRegion(&record.Region) && s.HasConf(&record.ConfState) && s.hasMerging(record.Merging) {
 		return h.checkPeerOrder(s, record.Region.Peers)
 	}
+
+	// The record differs from the state. The kind of the difference selects the invariant.
 	want := fmt.Sprintf("after entry %d/%d: %v", s.Entry.Index, s.Entry.Term, s)
 	got := &State{Region: record.Region, Conf: record.ConfState, Merging: record.Merging}
 	switch {
@@ -96,8 +102,9 @@ func (h *History) CheckRecord(applied uint64, record *replica.Record) *Violation
 }
 
 // checkPeerOrder compares the order of a replica's peers with the order that other replicas had in
-// the same state. A split assigns the new ids in this order, so replicas that disagree would create
-// different regions. For the same reason, the last state adopts the order.
+// the same state. A split assigns the new peer ids in this order, so replicas that disagree would
+// create different regions. The model must assign the ids as the replicas do, so if s is the
+// region's last state, s adopts the replica's order.
 func (h *History) checkPeerOrder(s *State, peers []region.Peer) *Violation {
 	if s.recordedPeers == nil {
 		s.recordedPeers = slices.Clone(peers)

@@ -9,6 +9,11 @@
 // The simulators are raft/rafttest, kv/sim and kv/sim/txntest. The generated cases of the graded
 // tests use [Seeds] and [Shrinker], too.
 //
+// A decision is a choice that a simulator makes during a run, such as a crash or a client's call. A
+// trace lists the decisions of a run, so that the run can be replayed. Shrinking removes the
+// decisions that a failure doesn't need. A story is the short list of events that explains a
+// failure, and a page is an HTML drawing of the run.
+//
 // # Flags
 //
 // A test binary that imports this package has these flags:
@@ -20,7 +25,8 @@
 //
 // # Invariants
 //
-//  1. The same seed gives the same run. RunSeeds repeats a failed run, and compares the hashes.
+//  1. The same seed gives the same run. To check this, RunSeeds repeats a failed run, and compares
+//     the hashes of the two runs' events.
 //  2. All simulators write one format of traces (trace.go). Only the words of a decision differ.
 //  3. A shrunk run breaks the same invariant as the original run.
 //  4. The report about a failure fits one screen. The trace has the rest.

@@ -1,6 +1,7 @@
-// The notation of event logs, as far as stories and pages need to understand it. A line has a time,
-// a lane (n1 for a node, s1 for a store) unless the event concerns a client or the whole cluster,
-// and a text:
+// Parsing event logs, for the story of a failure (story.go) and for the HTML page (timeline.go).
+//
+// A line has a time, a lane and a text. The lane says where the event happens: n1 is node 1, and s1
+// is store 1. An event of a client or of the whole cluster has no lane:
 //
 //	12.031  s1 sends region 2: 1->2 PreVote t6          a message leaves
 //	12.140  s2 receives region 2: 1->2 PreVote t6       the same message arrives
@@ -30,16 +31,20 @@ type row struct {
 const clientLane = "cl"
 
 var (
+	// eventLine splits "12.031  s1 sends ..." into the time, the optional lane and the text.
 	eventLine = regexp.MustCompile(`(?s)^\s*(\S+)\s+(?:([ns]\d+) )?\s*(.*)$`)
 	regionID  = regexp.MustCompile(`\bregion (\d+)`)
-	// redundant matches events that other events show more clearly.
+	// redundant matches events that other events show more clearly, such as "applied [2 7]" or
+	// "publishes region 2: ...".
 	redundant = regexp.MustCompile(`^(?:(?:answer|applied|log|start|crash) \[|publishes |lead \d|start \d+$)`)
-	fault     = regexp.MustCompile(
+	// fault matches the text of a fault, such as "! store 1 is killed" or "cut 1->2".
+	fault = regexp.MustCompile(
 		`^(?:! |crash|stop|drop|duplicate|cut|delay|pause|stall|jump|drift|disk|flip|forge|network)`)
 )
 
-// eventKinds are tried in this order. A message is identified by its channel and by the pattern's
-// group.
+// eventKinds gives the kind of an event. The first pattern that matches the event's text wins. The
+// send and the receive of one message have the same channel, and their patterns capture the same
+// text: the whole message between peers, or the number of a client's request.
 var eventKinds = []struct {
 	kind, channel string
 	pattern       *regexp.Regexp
@@ -81,7 +86,7 @@ func parseEvent(line string) (row, bool) {
 // sent, it links a receive to the newest send.
 func parseEvents(log []string) []row {
 	var rows []row
-	links := map[string]int{} // by message, the number of the line that has sent it
+	links := map[string]int{} // by message, the number of the line that sent it, counted from 1
 	for i, line := range log {
 		r, ok := parseEvent(line)
 		if !ok || redundant.MatchString(r.Text) {

@@ -40,8 +40,8 @@ func Catch(run func()) (err error) {
 	return nil
 }
 
-// panickingCalls returns a line for each of our innermost calls on the stack. Its caller is the
-// deferred function that has recovered.
+// panickingCalls returns the file and line of the innermost calls of TinyKV's code on the stack,
+// one call in each line. It must be called directly by the deferred function that has recovered.
 func panickingCalls() string {
 	const (
 		maxCalls = 4

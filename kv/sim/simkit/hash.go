@@ -2,7 +2,8 @@
 
 package simkit
 
-// EmptyHash is the hash of nothing.
+// EmptyHash is the hash of no input, with which every hash starts. It is the offset basis of 64-bit
+// FNV.
 const EmptyHash uint64 = 14695981039346656037
 
 const fnvPrime = 1099511628211
@@ -11,7 +12,7 @@ const fnvPrime = 1099511628211
 func Mix(h uint64, numbers ...uint64) uint64 {
 	for _, n := range numbers {
 		h = (h ^ n) * fnvPrime
-		h ^= h >> 29
+		h ^= h >> 29 // a multiplication carries bits only upwards; this mixes high bits into low bits
 	}
 	return h
 }

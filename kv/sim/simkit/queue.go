@@ -5,13 +5,13 @@ package simkit
 
 // Queue is a binary heap of events of type E. The zero value is empty.
 type Queue[E any] struct {
-	heap []queued[E]
-	seq  uint64
+	heap []queued[E] // the children of heap[i] are heap[2*i+1] and heap[2*i+2]
+	seq  uint64      // counts the calls of Push
 }
 
 type queued[E any] struct {
 	at  int64
-	seq uint64
+	seq uint64 // orders events with the same time
 	e   E
 }
 
@@ -30,6 +30,8 @@ func (q *Queue[E]) less(i, j int) bool {
 func (q *Queue[E]) Push(at int64, e E) {
 	q.seq++
 	q.heap = append(q.heap, queued[E]{at: at, seq: q.seq, e: e})
+
+	// Move the new event up until its parent is earlier.
 	for i := len(q.heap) - 1; i > 0; {
 		parent := (i - 1) / 2
 		if !q.less(i, parent) {
@@ -47,6 +49,8 @@ func (q *Queue[E]) Pop() (at int64, e E) {
 	q.heap[0] = q.heap[last]
 	q.heap[last] = queued[E]{}
 	q.heap = q.heap[:last]
+
+	// The last event has replaced the root. Move it down until no child is earlier.
 	for i := 0; ; {
 		child := 2*i + 1
 		if child >= last {

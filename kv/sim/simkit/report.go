@@ -12,13 +12,13 @@ import (
 	"testing"
 )
 
-// The lengths of the parts of a report, in lines. With the files and commands below them, and with
-// what the course's grader adds, the output has at most 60.
+// The lengths of the parts of a report, in lines. The report ends with the names of files and with
+// commands, and the course's grader adds some lines. The whole output has at most 60 lines.
 const (
 	bodyLines    = 36 // for the failure, the story, the last events and the state together
 	failureLines = 10
 	storyLines   = 14 // for a story that doesn't fit whole
-	eventLines   = 6  // at least
+	eventLines   = 6  // the room that the story leaves for the last events
 	stateLines   = 6
 )
 
@@ -26,8 +26,8 @@ const (
 type reporter struct {
 	t            testing.TB
 	scenarioName string
-	rules        map[string]string // see Scenario
-	unit         string            // see Simulator
+	rules        map[string]string // see Scenario.Rules
+	unit         string            // see Simulator.Unit
 }
 
 func (r *reporter) title() string {
@@ -40,7 +40,9 @@ func (r *reporter) title() string {
 // notSafety lists the invariants that a run can break although all its results are right.
 var notSafety = []string{"panic", "flood", "rest", "liveness", "converge", "locks", "errors"}
 
-// headline returns the first line of a failure. It names a rule only if that rule is broken.
+// headline returns the first line of a failure: the scenario's rule for the invariant, if there is
+// one. The default rule, under the key "", is about safety, so it is not used for the invariants in
+// notSafety.
 func (r *reporter) headline(invariant string) string {
 	rule := r.rules[invariant]
 	if !slices.Contains(notSafety, invariant) {
@@ -60,10 +62,13 @@ func (r *reporter) failureText(out Outcome, when string) string {
 		section("got:", got...) +
 		section("when:", when+"; times are in "+r.unit)
 
-	room := bodyLines - len(got)
+	room := bodyLines - len(got) // the lines that are left for the other sections
 	if len(out.Story) > 0 {
 		return head + section("story:", lastLines(out.Story, room)...)
 	}
+
+	// The simulator has no story of its own. Select the lines that concern the region and the store
+	// that the failure names.
 	about := subjectOf(failure)
 	states := firstLines(about.states(out.State), stateLines)
 	room -= len(states)
@@ -77,7 +82,7 @@ func (r *reporter) failureText(out Outcome, when string) string {
 func section(label string, lines ...string) (text string) {
 	for _, line := range lines {
 		text += fmt.Sprintf("    %-9s %s\n", label, line)
-		label = ""
+		label = "" // only the first line shows the label
 	}
 	return text
 }
@@ -108,6 +113,7 @@ func ReplayCommand(name string, seed uint64) string {
 		test, _, _ := strings.Cut(name, "/")
 		return GradedCommand(stage, test, seed)
 	}
+	// The name "TestSeeds/three" gives the pattern "^TestSeeds$/^three$".
 	pattern := "^" + strings.ReplaceAll(name, "/", "$/^") + "$"
 	return fmt.Sprintf("go test %s -count=1 -run '%s' -seed=%d", pkg, pattern, seed)
 }
@@ -118,8 +124,8 @@ func GradedCommand(stage, test string, seed uint64) string {
 	return fmt.Sprintf("make project%s RUN=%s SEED=%d", stage, test, seed)
 }
 
-// saveRun saves the files of a run, whose names depend only on the test and the seed. It returns
-// the lines of the report that name them.
+// saveRun saves the trace of a run, and its picture if it has one. The file names depend only on
+// the test, the scenario and the seed. saveRun returns the lines of the report that name the files.
 func (r *reporter) saveRun(out Outcome, canShrink bool) string {
 	name := packagePath() + "-" + r.t.Name() + "-" + r.scenarioName
 	name = strings.NewReplacer("/", "-", " ", "_", ".", "").Replace(name)
@@ -135,21 +141,24 @@ func (r *reporter) saveRun(out Outcome, canShrink bool) string {
 	return lines
 }
 
-// saveShrunk saves a shrunk run as a trace and as a page, whose names are derived from the file of
-// the original trace. It returns the lines of the report that name them.
+// saveShrunk saves a shrunk run as a trace and as an HTML page. The file names are derived from
+// original, the file of the trace before shrinking. saveShrunk returns the lines of the report that
+// name the files.
 func (r *reporter) saveShrunk(shrunk Shrunk, original string) string {
 	summary := fmt.Sprintf("from %d to %d faults and client calls, in a run of %d decisions",
 		shrunk.CausesBefore, len(shrunk.Causes), len(shrunk.Steps))
+	headline := r.headline(Invariant(shrunk.Err))
 	page := Timeline{
 		Title:    r.title(),
 		Summary:  "Shrunk " + summary + ".",
 		Unit:     r.unit,
 		Causes:   shrunk.Causes,
 		EventLog: shrunk.EventLog,
-		Failure:  strings.TrimSpace(fmt.Sprintf("%s\n%v", r.headline(Invariant(shrunk.Err)), shrunk.Err)),
+		Failure:  strings.TrimSpace(fmt.Sprintf("%s\n%v", headline, shrunk.Err)),
 	}
 	name := strings.TrimSuffix(filepath.Base(original), ".trace")
-	path := filepath.Join(traceDir(), strings.TrimSuffix(name, "-shrunk")+"-shrunk")
+	name = strings.TrimSuffix(name, "-shrunk") // the original may have been shrunk before
+	path := filepath.Join(traceDir(), name+"-shrunk")
 	return section("shrunk:", summary) +
 		r.saveTrace(path+".trace", shrunk.Outcome) +
 		saveFile("page:", path+".html", page.HTML())
@@ -176,8 +185,8 @@ func saveFile(label, file string, content []byte) string {
 
 func traceDir() string { return filepath.Join(os.TempDir(), "tinykv-traces") }
 
-// packagePath returns the path of the package under test, as go test needs it. A test runs in the
-// directory of its package.
+// packagePath returns the path of the package under test, such as "./kv/sim". A test runs in the
+// directory of its package, so the path leads from the nearest go.mod to the working directory.
 func packagePath() string {
 	dir, err := os.Getwd()
 	if err != nil {

@@ -9,19 +9,20 @@ type Shrinker[D any] struct {
 	// Fails replays decisions, and reports whether they give the failure. If so, it returns the
 	// list to continue with. That list may omit decisions that had no effect.
 	Fails func([]D) ([]D, bool)
-	// Groups select decisions that may be removed. They are tried in this order.
+	// Groups are predicates. Each selects a group of decisions that may be removed. The groups are
+	// tried in this order. A decision that is in no group is never removed.
 	Groups []func(D) bool
 	// Stop reports whether the time is up.
 	Stop func() bool
 }
 
-// phases limits the first pass: Shrink divides every group into at most this many parts before it
-// divides any group further.
+// phases is the number of parts into which the coarse pass of Shrink divides a group at most.
+// Shrink makes the coarse pass over all groups before it tries smaller parts of any group.
 const phases = 16
 
-// Shrink returns a part of a failing list that fails too. It first removes whole phases of the run,
-// then smaller and smaller parts of each group. Unless it is stopped, no single decision of a group
-// can be removed from the result.
+// Shrink takes a list that fails, and returns a part of the list that fails too. It first removes
+// large parts of each group, then smaller and smaller parts. Unless Stop ends the work early, no
+// single decision of a group can be removed from the result.
 func (s Shrinker[D]) Shrink(list []D) []D {
 	for {
 		before := len(list)
@@ -44,8 +45,8 @@ func (s Shrinker[D]) Pass(list []D) []D {
 	return list
 }
 
-// remove tries to remove all decisions of a group, then halves, quarters and so on, down to a
-// division into maxParts. It tries the later parts first.
+// remove tries to remove all decisions of a group, then each half, each quarter and so on. It stops
+// before the parts get smaller than 1/maxParts of the group. It tries the later parts first.
 func (s Shrinker[D]) remove(list []D, group func(D) bool, maxParts int) []D {
 	total := Count(list, group)
 	for size := total; size > 0 && size*maxParts >= total; size /= 2 {
@@ -62,8 +63,8 @@ func (s Shrinker[D]) remove(list []D, group func(D) bool, maxParts int) []D {
 	return list
 }
 
-// without returns a copy of list without the members of the group that have the indexes from start
-// up to end within the group.
+// without returns a copy of list without some members of the group. It numbers the group's members
+// from 0, and omits the members from start, inclusive, to end, exclusive.
 func without[D any](list []D, group func(D) bool, start, end int) []D {
 	kept := make([]D, 0, len(list))
 	index := -1

@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// shrinkNumbers shrinks the numbers below 100. A list fails if it has 17 and 80.
+// shrinkNumbers shrinks the list 0, 1, ... 99. A list fails if it has 17 and 80. Only numbers in
+// the group may be removed, and the shrinker stops after the given number of replays.
 func shrinkNumbers(group func(int) bool, replays int) []int {
 	var list []int
 	for i := range 100 {
@@ -23,17 +24,22 @@ func shrinkNumbers(group func(int) bool, replays int) []int {
 	}.Shrink(list)
 }
 
+// enoughReplays lets the shrinker of these tests finish.
+const enoughReplays = 100
+
 func anyNumber(int) bool { return true }
 
 func TestShrinkKeepsOnlyWhatTheFailureNeeds(t *testing.T) {
-	assert.Equal(t, []int{17, 80}, shrinkNumbers(anyNumber, 100))
+	assert.Equal(t, []int{17, 80}, shrinkNumbers(anyNumber, enoughReplays))
 }
 
 func TestShrinkKeepsDecisionsOutsideTheGroups(t *testing.T) {
-	assert.Equal(t, []int{0, 1, 17, 80}, shrinkNumbers(func(n int) bool { return n > 1 }, 100))
+	assert.Equal(t, []int{0, 1, 17, 80}, shrinkNumbers(func(n int) bool { return n > 1 }, enoughReplays))
 }
 
 func TestStoppedShrinkReturnsAFailingList(t *testing.T) {
+	// The six replays try to remove everything, each half, and the last three quarters. Only the
+	// two middle quarters can go, so 50 numbers remain.
 	list := shrinkNumbers(anyNumber, 6)
 	assert.Subset(t, list, []int{17, 80})
 	assert.Len(t, list, 50)

@@ -16,7 +16,8 @@ import (
 type Simulator[O any] struct {
 	// Unit is the unit of the times in the event log, such as "ticks".
 	Unit string
-	// Run runs a seed. The outcome needs its EventLog, Steps, Causes and Story only if withLog.
+	// Run runs a seed. It must fill the outcome's EventLog, Steps, Causes and Story only if withLog
+	// is true.
 	Run func(seed uint64, options O, withLog bool) Outcome
 	// Replay replays a trace, with the event log. It returns an error if a decision is invalid.
 	Replay func(trace Trace, options O) (Outcome, error)
@@ -30,20 +31,21 @@ type Scenario[O any] struct {
 	Options O
 	Seeds   int // how many seeds the test runs by default; 0 means 40
 
-	// MustCover lists coverage points that some seed must reach. More seeds run if need be, and
-	// then the test fails.
+	// MustCover lists coverage points, which are names of situations that some seed must reach. If
+	// the usual seeds miss a point, more seeds run (see coverageTries). If these miss the point
+	// too, the test fails.
 	MustCover []string
-	// Rules has the first line of a failure for each invariant, such as a rule of a handout. The
-	// key "" stands for all other invariants of safety.
+	// Rules maps the name of an invariant to the first line of the report about its failure, such
+	// as a rule from a handout. The key "" stands for all other safety invariants.
 	Rules map[string]string
 }
 
 // Outcome is the result of a run.
 type Outcome struct {
 	Seed     uint64
-	Err      error  // nil, or a Failure
-	Hash     uint64 // covers all events
-	Events   int
+	Err      error          // nil, or a Failure
+	Hash     uint64         // a hash of all events, to compare two runs
+	Events   int            // the number of events
 	Coverage map[string]int // how often the run has reached each coverage point
 	State    string         // the state of all nodes, if Err is not nil
 
@@ -68,9 +70,9 @@ type Shrunk struct {
 
 const (
 	defaultSeeds = 40
-	// To reach all of MustCover, a test runs at most coverageTries * Scenario.Seeds seeds. Correct
-	// code with another timing has other runs, and must not fail because a rare event happens a few
-	// seeds later.
+	// To reach all of MustCover, a test runs at most coverageTries * Scenario.Seeds seeds. Another
+	// correct implementation has another timing, so the same seed gives it a different run. It must
+	// not fail only because a rare event happens a few seeds later.
 	coverageTries = 5
 	// shrinkTime limits the shrinking of a trace. The result is the shortest failing run that was
 	// found in that time.
@@ -117,8 +119,9 @@ func (s *seededTest[O]) runSeeds() {
 	needsMore := func() bool {
 		return sum.seeds < coverageTries*uint64(usual) && slices.ContainsFunc(required, sum.lacks)
 	}
+
 	for sum.seeds < count || needsMore() {
-		out := s.run(first+sum.seeds, false)
+		out := s.run(first+sum.seeds, false /* withLog */)
 		if out.Err != nil {
 			s.fail(out)
 		}
@@ -127,8 +130,11 @@ func (s *seededTest[O]) runSeeds() {
 			sum.printProgress(count)
 		}
 	}
+
+	// With -v, a single seed runs again to print its event log.
 	if sum.seeds == 1 && testing.Verbose() {
-		fmt.Println(strings.Join(s.run(first, true).EventLog, "\n"))
+		out := s.run(first, true /* withLog */)
+		fmt.Println(strings.Join(out.EventLog, "\n"))
 		return
 	}
 	for _, point := range required {
@@ -142,14 +148,15 @@ func (s *seededTest[O]) runSeeds() {
 // fail repeats a failed run with its event log, and fails the test with the report about it.
 func (s *seededTest[O]) fail(first Outcome) {
 	s.t.Helper()
-	out := s.run(first.Seed, true)
+	out := s.run(first.Seed, true /* withLog */)
 	if out.Hash != first.Hash {
 		s.t.Fatalf("seed %d gave two different runs: %v, then %v. "+
 			"The code must not depend on map order, clocks or global randomness", first.Seed, first.Err, out.Err)
 	}
 	when := fmt.Sprintf("seed %d, after %d events", out.Seed, out.Events)
-	s.t.Fatal(s.failureText(out, when) + s.saveRun(out, s.simulator.Shrink != nil) +
-		"    replay:   " + ReplayCommand(s.t.Name(), out.Seed))
+	report := s.failureText(out, when)
+	files := s.saveRun(out, s.simulator.Shrink != nil)
+	s.t.Fatal(report + files + "    replay:   " + ReplayCommand(s.t.Name(), out.Seed))
 }
 
 // replayFile implements the flag -replay.
@@ -167,6 +174,7 @@ func (s *seededTest[O]) replayFile(file string) {
 		s.t.Logf("skipped: the trace belongs to %s", owner) // the course's grader fails a test that calls Skip
 		return
 	}
+
 	out, err := s.simulator.Replay(trace, s.scenario.Options)
 	if err != nil {
 		s.t.Fatalf("%s: %v", file, err)
@@ -179,18 +187,24 @@ func (s *seededTest[O]) replayFile(file string) {
 		s.t.Logf("no invariant violated: %s", when)
 		return
 	}
+
+	// The replay has failed. Report the shrunk run, if the simulator can shrink.
 	if s.simulator.Shrink == nil {
-		s.t.Fatal(strings.TrimSpace(s.failureText(out, when) + s.saveRun(out, false)))
+		report := s.failureText(out, when)
+		files := s.saveRun(out, false /* canShrink */)
+		s.t.Fatal(strings.TrimSpace(report + files))
 	}
 	deadline := time.Now().Add(shrinkTime)
 	shrunk := s.simulator.Shrink(trace, s.scenario.Options, func() bool { return time.Now().After(deadline) })
-	s.t.Fatal(strings.TrimSpace(s.failureText(shrunk.Outcome, when) + s.saveShrunk(shrunk, file)))
+	report := s.failureText(shrunk.Outcome, when)
+	files := s.saveShrunk(shrunk, file)
+	s.t.Fatal(strings.TrimSpace(report + files))
 }
 
-// otherOwner returns the test or scenario that has written a trace, or "" if the trace is for this
-// one. A trace that names no test is for all.
+// otherOwner returns the test or scenario that has written a trace, or "" if the trace belongs to
+// the current test and scenario. A trace that names no test belongs to every test.
 func (s *seededTest[O]) otherOwner(trace Trace) string {
-	_, test, _ := strings.Cut(trace.Test, " ")
+	_, test, _ := strings.Cut(trace.Test, " ") // the package comes before the space
 	switch {
 	case trace.Test == "":
 		return ""
@@ -231,8 +245,8 @@ func (sum *totals) printProgress(planned uint64) {
 	}
 }
 
-// log doesn't call t.Helper, so that the summary shows this file's name, while a failure shows the
-// test's file.
+// log logs the summary of all runs. It doesn't call t.Helper, so that the summary shows this file's
+// name, while a failure shows the test's file.
 func (sum *totals) log(t testing.TB) {
 	rate := float64(sum.events) / time.Since(sum.begun).Seconds()
 	t.Logf("%s: %d seeds, %d events, %.0f events/s, coverage %v", sum.title, sum.seeds, sum.events, rate, sum.coverage)

@@ -1,3 +1,5 @@
+// These tests run RunSeeds on tiny fake simulators, and look at what it reports.
+
 package simkit
 
 import (
@@ -12,7 +14,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// complaints is a test that keeps its errors. A fatal error panics with a Failure.
+// complaints is a testing.TB that records errors instead of failing the real test. Fatal and Fatalf
+// panic with a Failure, which Catch turns into an error.
 type complaints struct {
 	testing.TB
 	errors []string
@@ -49,7 +52,12 @@ func TestSeedsObeyTheFlags(t *testing.T) {
 }
 
 func TestMoreSeedsRunUntilACoveragePointIsReached(t *testing.T) {
-	for _, c := range []struct{ reachedBy, runs, errors int }{{3, 10, 0}, {23, 23, 0}, {51, 50, 1}} {
+	// The scenario has 10 seeds, so at most 10 * coverageTries = 50 seeds run.
+	for _, c := range []struct{ reachedBy, runs, errors int }{
+		{reachedBy: 3, runs: 10},
+		{reachedBy: 23, runs: 23},
+		{reachedBy: 51, runs: 50, errors: 1},
+	} {
 		test := &complaints{TB: t}
 		runs := 0
 		run := func(uint64, any, bool) (out Outcome) {
@@ -65,8 +73,8 @@ func TestMoreSeedsRunUntilACoveragePointIsReached(t *testing.T) {
 	}
 }
 
-// picking is the smallest simulator. Seed n picks the numbers below n, and fails if one of them is
-// the option.
+// picking is a minimal simulator. Its option is one bad number. Seed n picks the numbers below n,
+// one in each decision, and fails if it picks the bad number.
 var picking = Simulator[uint64]{
 	Run: func(seed, bad uint64, _ bool) Outcome {
 		var numbers []uint64
@@ -90,6 +98,7 @@ var picking = Simulator[uint64]{
 	},
 }
 
+// pick returns the outcome of a run that picks the given numbers.
 func pick(seed uint64, numbers []uint64, bad uint64) Outcome {
 	out := Outcome{Seed: seed}
 	for _, n := range numbers {
@@ -110,12 +119,14 @@ func runPicking(t *testing.T, scenario Scenario[uint64]) error {
 	return Catch(func() { picking.RunSeeds(&complaints{TB: t}, scenario) })
 }
 
-// traceOf returns the file that a report names as its trace.
+// traceOf returns the file that a report names in its line "trace: FILE".
 func traceOf(t *testing.T, report error) string {
 	require.Error(t, report)
 	return firstGroup(regexp.MustCompile(`trace: +(\S+)`), report.Error())
 }
 
+// The bad number is 6, so seed 7 is the first seed that fails. It picks the seven numbers 0 to 6,
+// and shrinking leaves only "pick 6".
 func TestTraceOfAFailureReplaysAndShrinks(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
 	scenario := Scenario[uint64]{Name: "six", Options: 6}
@@ -132,7 +143,8 @@ func TestTraceOfAFailureReplaysAndShrinks(t *testing.T) {
 
 func TestOtherScenarioSkipsATrace(t *testing.T) {
 	t.Setenv("TMPDIR", t.TempDir())
-	setFlag(t, replayFlag, traceOf(t, runPicking(t, Scenario[uint64]{Name: "one", Options: 6})))
+	report := runPicking(t, Scenario[uint64]{Name: "one", Options: 6})
+	setFlag(t, replayFlag, traceOf(t, report))
 	assert.NoError(t, runPicking(t, Scenario[uint64]{Name: "another", Options: 6}))
 }
 

@@ -1,4 +1,6 @@
-// The story of a failed run: the few lines of its event log that a reader needs first.
+// The story of a failed run: the few lines of its event log that a reader needs first. A story
+// consists of causes, which are the faults and the calls of clients, and of milestones, which are
+// notable events such as an election or a restart.
 
 package simkit
 
@@ -13,11 +15,13 @@ import (
 
 var (
 	storeID = regexp.MustCompile(`\bstore (\d+)`)
-	// milestone matches the events that belong to the story of a run.
-	milestone      = regexp.MustCompile(`^(?:crashes|starts again|creates region|installs |client \d+ ends)`)
+	// milestone matches the text of every milestone except an election.
+	milestone = regexp.MustCompile(`^(?:crashes|starts again|creates region|installs |client \d+ ends)`)
+	// leaderTerm finds the term 6 in "region 2 is leader t6".
 	leaderTerm     = regexp.MustCompile(`\bis [Ll]eader t(\d+)`)
 	heartbeatRound = regexp.MustCompile(` round \d+`)
-	laneNames      = strings.NewReplacer("s", "store ", "n", "node ")
+	// laneNames turns the lane "s1" into "store 1", and "n1" into "node 1".
+	laneNames = strings.NewReplacer("s", "store ", "n", "node ")
 )
 
 // subject has the ids of the region and the store that a failure names. Each may be empty.
@@ -33,12 +37,13 @@ type sentence struct {
 	text string
 }
 
-// story merges the causes of a run with its milestones. A story of at most room lines stays whole.
+// story returns the causes and the milestones of a run in the order of time. If they need more than
+// room lines, it keeps only the most important, and returns at most storyLines lines.
 func (s subject) story(causes, eventLog []string, room int) (lines []string) {
 	sentences := allSentences(causes, eventLog)
 	if len(sentences) > room {
 		total := len(sentences)
-		sentences = s.mostImportant(sentences, storyLines-1)
+		sentences = s.mostImportant(sentences, storyLines-1) // one line is for the note
 		lines = append(lines, fmt.Sprintf("(%d more steps are in the trace)", total-len(sentences)))
 	}
 	for _, line := range sentences {
@@ -52,7 +57,9 @@ func allSentences(causes, eventLog []string) (sentences []sentence) {
 	add := func(at, text string) {
 		next := sentence{text: text}
 		next.at, _ = strconv.ParseFloat(at, 64)
-		isElection := strings.Contains(text, " leads ") // each later state of the leader repeats it
+		// Every logged state of a leader gives the same sentence, so an election is a repetition at
+		// any time. Any other sentence is a repetition only at the same time.
+		isElection := strings.Contains(text, " leads ")
 		repeats := func(old sentence) bool { return old.text == text && (isElection || old.at == next.at) }
 		if !slices.ContainsFunc(sentences, repeats) {
 			sentences = append(sentences, next)
@@ -91,18 +98,20 @@ func milestoneText(r row) string {
 // mostImportant returns at most n sentences, in their order. Of equally important sentences it
 // keeps the latest.
 func (s subject) mostImportant(sentences []sentence, n int) []sentence {
-	ranked := slices.Clone(sentences)
+	ranked := slices.Clone(sentences) // will have the least important sentences first
 	slices.SortStableFunc(ranked, func(a, b sentence) int { return s.importance(a.text) - s.importance(b.text) })
 	omitted := ranked[:max(0, len(ranked)-n)]
 	return slices.DeleteFunc(sentences, func(line sentence) bool { return slices.Contains(omitted, line) })
 }
 
-// importance is lowest for a sentence about another region, and low for one about a client. A split
-// of another region may have created the subject's region.
+// importance ranks a sentence: 0 if it is about another region than the subject's, 1 if it is about
+// a client, and otherwise 2. A split never has rank 0, because the split of another region may have
+// created the subject's region.
 func (s subject) importance(text string) int {
 	namesSubject := s.region == "" || strings.Contains(text+" ", "region "+s.region+" ")
+	aboutOtherRegion := regionID.MatchString(text) && !namesSubject
 	switch {
-	case regionID.MatchString(text) && !namesSubject && !strings.Contains(text, " split region"):
+	case aboutOtherRegion && !strings.Contains(text, " split region"):
 		return 0
 	case strings.Contains(text, "client "):
 		return 1
@@ -112,10 +121,14 @@ func (s subject) importance(text string) int {
 
 // concerns reports whether an event may have to do with the subject.
 func (s subject) concerns(r row) bool {
-	if s.region != "" && r.Region != "" && r.Region != s.region {
+	bothNameRegions := s.region != "" && r.Region != ""
+	if bothNameRegions && r.Region != s.region {
 		return false
 	}
-	return s.store == "" || r.Lane == "" || r.Lane == "s"+s.store
+	if s.store == "" || r.Lane == "" {
+		return true
+	}
+	return r.Lane == "s"+s.store
 }
 
 // lastEvents returns the last n events that concern the subject. It omits repetitions, and
@@ -126,8 +139,14 @@ func (s subject) lastEvents(eventLog []string, n int) (events []string) {
 	for i, line := range eventLog {
 		r, isEvent := parseEvent(line)
 		mayOmit := isEvent && i < len(eventLog)-1
-		if mayOmit && (!s.concerns(r) || redundant.MatchString(r.Text) || told.repeats(r.Text)) {
-			continue
+		if mayOmit {
+			if !s.concerns(r) || redundant.MatchString(r.Text) {
+				continue
+			}
+			isRepetition := told.repeats(r.Text) // also records the event
+			if isRepetition {
+				continue
+			}
 		}
 		if !shown[line] {
 			shown[line] = true
@@ -137,7 +156,9 @@ func (s subject) lastEvents(eventLog []string, n int) (events []string) {
 	return events[max(len(events)-n, 0):]
 }
 
-// heartbeats has the content of the last heartbeat that was sent or received on each link.
+// heartbeats has the content of the last heartbeat that was sent or received on each link. The
+// event "gets 1->2 Heartbeat t1 round 3 commit 4" has the link "gets 1->2". Its content is the term
+// and the commit index, without the round, because a new round alone is no news.
 type heartbeats map[string]string
 
 // repeats records an event, and reports whether it is a heartbeat without news, or the response to
@@ -155,13 +176,15 @@ func (last heartbeats) repeats(event string) bool {
 	return false
 }
 
-// states returns the lines of Outcome.State. If the subject has a region, each store has one line,
-// with only that region.
+// states returns the lines of Outcome.State, in which the line of a store may be followed by an
+// indented line for each of its regions. If the subject has a region, states appends that region's
+// line to the line of its store, and drops the lines of other regions.
 func (s subject) states(state string) (lines []string) {
 	for line := range strings.Lines(state) {
 		line = strings.TrimRight(line, "\n")
+		isRegionOfStore := lines != nil && strings.HasPrefix(line, "  region ")
 		switch {
-		case s.region == "" || lines == nil || !strings.HasPrefix(line, "  region "):
+		case s.region == "" || !isRegionOfStore:
 			lines = append(lines, line)
 		case strings.HasPrefix(line, "  region "+s.region+":"):
 			lines[len(lines)-1] += "; " + strings.TrimSpace(line)

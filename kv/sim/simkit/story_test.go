@@ -1,3 +1,5 @@
+// Tests of which lines the report about a failure keeps.
+
 package simkit
 
 import (
@@ -8,9 +10,11 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
+// Every part of the outcome is far too long for one screen. The report must be short, and must
+// still have the early fault and the split that concern the failure's store and region.
 func TestReportOfALongRunFitsOneScreen(t *testing.T) {
 	out := Outcome{
-		Err:      Failure{"durable", "store 2, region 7: lost" + strings.Repeat("\nmore", 100)},
+		Err:      Failure{Invariant: "durable", Text: "store 2, region 7: lost" + strings.Repeat("\nmore", 100)},
 		State:    strings.Repeat("a store\n", 100),
 		Causes:   []string{"1.0 store 2 is killed"},
 		EventLog: []string{"2.0 s2 creates region 7 by a split"},
@@ -27,12 +31,14 @@ func TestReportOfALongRunFitsOneScreen(t *testing.T) {
 	assert.NotContains(t, report, "Heartbeat")
 }
 
+// The story has 20 lines. That is more than storyLines, but it fits the screen, so nothing is cut.
 func TestShrunkStoryIsWhole(t *testing.T) {
-	out := Outcome{Err: Failure{"durable", "lost"}, State: strings.Repeat("a node\n", 9)}
+	out := Outcome{Err: Failure{Invariant: "durable", Text: "lost"}, State: strings.Repeat("a node\n", 9)}
 	for i := range 20 {
 		out.Causes = append(out.Causes, fmt.Sprint(i, " node 1 is killed"))
 	}
-	assert.Equal(t, 20, strings.Count(new(reporter).failureText(out, "now"), "is killed"))
+	report := new(reporter).failureText(out, "now")
+	assert.Equal(t, 20, strings.Count(report, "is killed"))
 }
 
 func TestLastEventsHaveTheHeartbeatsThatTellSomethingNew(t *testing.T) {
@@ -43,6 +49,7 @@ func TestLastEventsHaveTheHeartbeatsThatTellSomethingNew(t *testing.T) {
 		"3.0 n2 sends 2->1 HeartbeatResp t1 round 3",
 		"3.0 n2 apply [4/1]",
 	}
+	// log[1] differs from log[0] only in its round, and log[3] is a response.
 	assert.Equal(t, []string{log[0], log[2], log[4]}, subject{}.lastEvents(log, 10))
 }
 

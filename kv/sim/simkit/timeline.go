@@ -35,16 +35,18 @@ type pageData struct {
 	Omitted int // the number of rows that the page lacks
 }
 
-// HTML returns the page. For a long run the page shows only the last events, and the faults and the
-// states of the nodes before them.
+// HTML returns the page. For a long run the page shows the last maxRows events. Of the earlier
+// events it keeps only the faults and the last state of each node.
 func (t *Timeline) HTML() []byte {
 	all := parseEvents(t.EventLog)
 	early := max(0, len(all)-maxRows)
 	rows := append(faultsAndLastStates(all[:early]), all[early:]...)
 
-	// Marshal can't fail. It escapes "<", so no text ends the script.
+	// Marshal can't fail for these types. It escapes "<", so a "</script>" in a text can't end the
+	// script into which the data is inserted.
 	data, _ := json.Marshal(pageData{Timeline: t, Rows: rows, Omitted: len(all) - len(rows)})
-	return []byte(strings.NewReplacer("SHARED_STYLE", style.CSS, "RUN_AS_JSON", string(data)).Replace(timelinePage))
+	placeholders := strings.NewReplacer("SHARED_STYLE", style.CSS, "RUN_AS_JSON", string(data))
+	return []byte(placeholders.Replace(timelinePage))
 }
 
 // faultsAndLastStates returns all faults, and the last state of each lane and region.

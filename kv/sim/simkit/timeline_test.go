@@ -1,3 +1,6 @@
+// A page shows only the last maxRows events in full. The tests of long timelines begin with two
+// events, and add maxRows later events to see which of the two the page keeps.
+
 package simkit
 
 import (
@@ -28,5 +31,5 @@ func TestLongTimelineKeepsEarlyFaults(t *testing.T) {
 func TestTextCannotEndTheScript(t *testing.T) {
 	timeline := Timeline{Failure: "</script>"}
 	page := string(timeline.HTML())
-	assert.Equal(t, 1, strings.Count(page, "</script>"))
+	assert.Equal(t, 1, strings.Count(page, "</script>")) // only the page's own end tag
 }

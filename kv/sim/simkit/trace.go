@@ -1,5 +1,5 @@
-// A trace is a run as text. It has a header, and one decision in each line. All other lines begin
-// with #, and are for the reader:
+// A trace is a run as text. The lines that begin with # are the header, and notes for the reader.
+// Every other line is one decision:
 //
 //	# trace of tinykv, version 2
 //	# test: ./kv/sim TestSeeds/three
@@ -12,7 +12,7 @@
 //
 // A decision is a time in ticks, and some words that its simulator defines. Lines may be removed,
 // moved and added: a replay skips the decisions that don't apply. A decision without a time has the
-// time of the one before it. The seed determines all that the decisions leave open.
+// time of the previous decision. The seed determines everything that the decisions leave open.
 
 package simkit
 
@@ -32,7 +32,8 @@ type Trace struct {
 	Seed     uint64
 	Steps    []Step
 
-	// Only Format uses these fields. A replay finds them out again.
+	// Format writes these fields for the reader. ParseTrace leaves them empty, because a replay
+	// produces the events and the failure again.
 	EventLog []string // the events, unless the steps have them
 	Failure  string
 }
@@ -49,7 +50,8 @@ type Step struct {
 // Trace returns the trace of a run. It names no test.
 func (out *Outcome) Trace() Trace {
 	trace := Trace{Seed: out.Seed, Steps: out.Steps}
-	if !slices.ContainsFunc(out.Steps, func(s Step) bool { return len(s.EventLog) > 0 }) {
+	stepsHaveEvents := slices.ContainsFunc(out.Steps, func(s Step) bool { return len(s.EventLog) > 0 })
+	if !stepsHaveEvents {
 		trace.EventLog = out.EventLog
 	}
 	if out.Err != nil {
@@ -115,6 +117,8 @@ func ParseTrace(text string) (Trace, error) {
 	return t, nil
 }
 
+// addStep appends the decision in a line of the trace. If the text doesn't begin with a time, the
+// step gets the time of the previous step.
 func (t *Trace) addStep(text string, line int) {
 	step := Step{Decision: text, line: line}
 	firstWord := strings.Fields(text)[0]
@@ -133,7 +137,8 @@ func ParseDecisions[D any](t Trace, parse func(at Time, words *Words) D) ([]D, e
 	var decisions []D
 	for _, step := range t.Steps {
 		words := &Words{rest: strings.Fields(step.Decision)}
-		decisions = append(decisions, parse(step.At, words))
+		decision := parse(step.At, words)
+		decisions = append(decisions, decision)
 		if words.More() {
 			words.Reject("the end of the line", words.Next())
 		}
@@ -160,9 +165,11 @@ func (t Time) String() string {
 	return fmt.Sprintf("%d.%s%s", int64(t/Tick), decimals[:3], strings.TrimRight(decimals[3:], "0"))
 }
 
+// parseTicks parses a time in ticks, such as "15.1". It pads or cuts the decimals to tickDecimals
+// digits, so that the digits without the point are the Time.
 func parseTicks(word string) (t Time, ok bool) {
 	whole, decimals, _ := strings.Cut(word, ".")
 	decimals += strings.Repeat("0", tickDecimals)
-	n, err := strconv.ParseUint(whole+decimals[:tickDecimals], 10, 63)
+	n, err := strconv.ParseUint(whole+decimals[:tickDecimals], 10, 63) // 63 bits fit an int64
 	return Time(n), err == nil
 }

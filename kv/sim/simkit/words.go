@@ -19,10 +19,11 @@ type Words struct {
 // More reports whether a word is left.
 func (w *Words) More() bool { return len(w.rest) > 0 }
 
-// Reject records that the decision has the word got where it needs something else.
+// Reject records an error: the decision has the word got where the parser expects want. An empty
+// got means that the decision has ended.
 func (w *Words) Reject(want, got string) {
 	switch {
-	case w.err != nil:
+	case w.err != nil: // keep the first error
 	case got == "":
 		w.err = fmt.Errorf("expected %s at the end", want)
 	default:

@@ -1,6 +1,9 @@
 // Package simstore is the simulated store: a store.Store with disks in memory, and the code that
 // carries out its effects. It is the counterpart of the real loop in kv/raftstore.
 //
+// The store.Store is called the core. In each turn, the core handles events and returns effects,
+// such as a write to a disk or a message to send.
+//
 // The simulated store knows what each effect does, but takes no step by itself. Its driver decides
 // when each step happens, and which faults come between two steps. Package storetest is the driver
 // for written cases, and kv/sim is the driver for random runs.
@@ -17,7 +20,8 @@
 //	Job.Step, until it is done   writes one batch, or syncs      WroteLog, WroteData
 //	Job.Report                   tells the core the result       Receive
 //
-//	Crash, at any point          loses what the disks lose
+//	Crash, at any point          loses its memory, and maybe
+//	                             unsynced writes
 //
 // # Invariants
 //

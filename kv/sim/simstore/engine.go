@@ -7,8 +7,9 @@ import (
 	"tinykv/kv/engine/mem"
 )
 
-// Engine counts open snapshots and iterators, fails on request, and overwrites the slices of an
-// iterator when it moves, as engines on disk may.
+// Engine wraps an engine to find mistakes of its users. It counts open snapshots and iterators, and
+// fails when a test asks it to. When an iterator moves, it overwrites the key and the value that it
+// returned before, as engines on disk may.
 type Engine struct {
 	engine.Engine
 	Snapshots     int // taken so far
@@ -19,7 +20,7 @@ type Engine struct {
 	FailIterator error // Iterator returns it, unless nil
 	FailRead     error // Get returns it, and iterators stop with it, unless nil
 
-	startSync func() (finish func() error) // see mem.Engine
+	startSync func() (finish func() error) // see mem.Engine.StartSync
 }
 
 // OpenEngine opens an engine on a disk.
@@ -46,9 +47,11 @@ func (e *Engine) Snapshot() (engine.Snapshot, error) {
 	}
 	e.Snapshots++
 	e.OpenSnapshots++
-	return &engineSnapshot{s, e}, nil
+	return &engineSnapshot{Snapshot: s, e: e}, nil
 }
 
+// engineSnapshot is a snapshot that updates the counters of e, and returns the errors that e asks
+// for.
 type engineSnapshot struct {
 	engine.Snapshot
 	e *Engine
@@ -81,15 +84,18 @@ func (s *engineSnapshot) Close() error {
 	return err
 }
 
+// iterator returns its own copies of the key and the value, so that it can overwrite them.
 type iterator struct {
 	engine.Iterator
 	e          *Engine
 	key, value []byte
-	err        error
+	err        error // Engine.FailRead, once the iterator has stopped with it
 	closed     bool
 }
 
-// moved overwrites the last pair and copies the present one.
+// moved is called after each move of the wrapped iterator, with ok as the result of the move. It
+// overwrites the previous key and value, copies the new key and value, and returns the result for
+// the caller.
 func (it *iterator) moved(ok bool) bool {
 	for _, p := range [][]byte{it.key, it.value} {
 		for i := range p {
@@ -126,7 +132,7 @@ func (it *iterator) Err() error {
 }
 
 func (it *iterator) Close() error {
-	it.moved(false)
+	it.moved(false) // overwrites the last key and value
 	if !it.closed {
 		it.closed = true
 		it.e.OpenIterators--

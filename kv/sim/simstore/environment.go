@@ -23,8 +23,9 @@ type Environment interface {
 	Publish(views []replica.View)
 	// Send hands a message to the network.
 	Send(m *replica.Message)
-	// Answer gets the answer to a request. A successful read must read from data, and do so now.
-	// For other answers data may be nil.
+	// Answer gets the answer to a request. If the request is a read that has succeeded, the
+	// environment must read its result from data before Answer returns. For other answers data may
+	// be nil.
 	Answer(a *replica.Answer, data engine.Snapshot)
 	// Checksum gets the result of a consistency check.
 	Checksum(e store.Checksum, sum uint64)

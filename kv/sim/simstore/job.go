@@ -20,7 +20,7 @@ import (
 //	Apply                        one step for each batch
 //	Install                      one step for each batch, and one for the final sync
 type Job struct {
-	Effect store.Effect // has started the job
+	Effect store.Effect // the effect that has started the job
 	Err    error        // the error of the last step
 
 	step   func() (done bool, err error)
@@ -34,10 +34,12 @@ func (j *Job) Step() (done bool) {
 	return done || j.Err != nil
 }
 
-// Report tells the store the result. Until then the disk has writes that the core still waits for.
+// Report tells the store the result. Between the last Step and Report, the job's writes are on the
+// disk, but the core doesn't know that yet.
 func (j *Job) Report() { j.report() }
 
-// newJob returns a job that ends with an event, or with the failure of a disk.
+// newJob returns a job whose Report delivers the event success, or reports a disk failure if the
+// job has failed. The caller sets the job's step function.
 func (s *Store) newJob(e store.Effect, success store.Event) *Job {
 	j := &Job{Effect: e}
 	j.report = func() {
@@ -50,6 +52,8 @@ func (s *Store) newJob(e store.Effect, success store.Event) *Job {
 	return j
 }
 
+// syncDataJob starts the sync at once, so the sync covers only the writes so far. The job's single
+// step finishes the sync.
 func (s *Store) syncDataJob(e store.SyncData) *Job {
 	j := s.newJob(e, store.DataSynced(e))
 	finish := s.Data.startSync()
@@ -57,6 +61,7 @@ func (s *Store) syncDataJob(e store.SyncData) *Job {
 	return j
 }
 
+// syncLogJob returns a job that syncs the log by writing an empty batch with engine.Synced.
 func (s *Store) syncLogJob(e store.SyncLog) *Job {
 	j := s.newJob(e, store.LogSynced{})
 	sync := store.WriteLog{Batch: new(raftlog.Batch), Durability: engine.Synced}
@@ -64,8 +69,9 @@ func (s *Store) syncLogJob(e store.SyncLog) *Job {
 	return j
 }
 
-// applyJob computes its batches in its first step, and not before: like the thread of a real
-// store, it would notice if later turns changed the entries.
+// applyJob returns a job that writes one batch in each step. The job computes its batches only in
+// its first step, as late as the thread of a real store may. So if a bug changes the entries in a
+// later turn, the job writes the changed entries, and a test can notice that.
 func (s *Store) applyJob(e store.Apply) *Job {
 	j := s.newJob(e, store.Applied{})
 	var batches []*engine.Batch
@@ -90,6 +96,9 @@ func (s *Store) applyJob(e store.Apply) *Job {
 // test need several batches.
 const installBytes = 200
 
+// installJob returns a job that installs a received snapshot. Its first step opens the file. Each
+// step writes one batch, and the last step syncs the data. An error reaches the core in
+// InstallEnded, and not as a disk failure.
 func (s *Store) installJob(e store.Install) *Job {
 	j := &Job{Effect: e}
 	var file io.ReadCloser

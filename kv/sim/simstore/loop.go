@@ -1,4 +1,5 @@
-// The loop of package store, cut into steps.
+// The loop that runs a store.Store (the core), cut into steps that the driver calls one by one. A
+// turn consists of Turn, one Step for each effect, and EndTurn.
 
 package simstore
 
@@ -30,6 +31,7 @@ func (s *Store) handle(n int) {
 	s.Inbox = slices.Delete(s.Inbox, 0, n)
 }
 
+// call runs f, through s.Call if a test has set that field.
 func (s *Store) call(f func()) {
 	if s.Call == nil {
 		f()
@@ -68,8 +70,9 @@ func (s *Store) EndTurn() {
 	s.inTurn = false
 }
 
-// TearWrite leaves the next effect on the disk without a sync, if that effect is a write. A driver
-// calls it right before Crash, to crash in the middle of the write.
+// TearWrite carries out the next effect without a sync, if that effect is a write. A driver calls
+// it right before Crash, to crash in the middle of the write: the disk may then keep or lose the
+// write.
 func (s *Store) TearWrite() {
 	if len(s.Effects) == 0 {
 		return
@@ -94,7 +97,7 @@ func (s *Store) carryOut(e store.Effect) error {
 	case store.WriteLog:
 		return s.writeLog(e)
 	case store.WriteData:
-		return s.writeData(e.Batch, nil)
+		return s.writeData(e.Batch, nil /* job */)
 	case store.Checksum:
 		return s.checksum(e)
 	case store.Answer:

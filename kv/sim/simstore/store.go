@@ -22,7 +22,8 @@ type Core interface {
 	Fail(err error)
 }
 
-// LogDisk is the disk of another implementation of the raft log. It never fails.
+// LogDisk lets a test run the store with another implementation of the raft log (see
+// Machine.OtherLog). Such a disk never fails.
 type LogDisk interface {
 	Open() (raftlog.Log, error)
 	Crash() // ends the open log, and loses what was not synced
@@ -31,7 +32,7 @@ type LogDisk interface {
 // Machine is everything that survives a crash of the store.
 type Machine struct {
 	ClusterID, ID uint64
-	Regions       []region.Region // the first start bootstraps those with a peer on this store
+	Regions       []region.Region // the first start bootstraps each region that has a peer on this store
 
 	LogDisk, DataDisk *mem.Disk
 	OtherLog          LogDisk          // holds the raft log instead of LogDisk; may be nil
@@ -52,7 +53,7 @@ type Store struct {
 	// be nil.
 	Call func(f func())
 
-	// The fields below start anew with each start of the process.
+	// The exported fields below are reset at each start of the process.
 
 	Core      *store.Store // nil while the store is down
 	Log       raftlog.Log
@@ -112,7 +113,8 @@ func (s *Store) openDisks() (err error) {
 	if s.Data, err = OpenEngine(s.DataDisk); err != nil {
 		return err
 	}
-	// The next crash may still lose what has survived the last one, but the core relies on it.
+	// Unsynced writes may have survived the last crash, and the next crash could still lose them.
+	// The core relies on all data that it finds at its start, so make the data durable.
 	return s.syncData()
 }
 
@@ -126,6 +128,7 @@ func (s *Store) openLog() (log raftlog.Log, err error) {
 	return raftlog.Open(s.LogEngine, raftlog.Options{CacheBytes: s.CacheBytes})
 }
 
+// syncData makes all writes to the data durable, by writing an empty batch with engine.Synced.
 func (s *Store) syncData() error { return s.Data.Write(new(engine.Batch), engine.Synced) }
 
 // bootstrap writes the first state of the store's regions, unless an earlier start has done so.
@@ -145,7 +148,8 @@ func (s *Store) bootstrap() error {
 	return nil
 }
 
-// removeSnapshotsExcept removes the files that a crash has left behind.
+// removeSnapshotsExcept removes the snapshot files that a crash has left behind and that the core
+// doesn't need.
 func (s *Store) removeSnapshotsExcept(needed []string) error {
 	names, err := s.Snapshots.List()
 	if err != nil {
@@ -175,7 +179,8 @@ func (s *Store) Crash() {
 	s.Snapshots.Crash()
 }
 
-// Crashes returns how often the process has ended. Work that began at another count is lost.
+// Crashes returns how often the process has ended. A driver can note this count when some work
+// begins. If the count has changed later, a crash has ended that work.
 func (s *Store) Crashes() uint64 { return s.crashes }
 
 func (s *Store) forgetMemory() {

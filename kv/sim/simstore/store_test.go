@@ -1,3 +1,5 @@
+// These tests hand effects directly to a store without regions, and check how it carries them out.
+
 package simstore
 
 import (
@@ -15,7 +17,8 @@ import (
 	"tinykv/kv/raftstore/store"
 )
 
-// recorder is the part of an Environment that these tests reach.
+// recorder is an Environment that records jobs and disk failures. It has only the methods that
+// these tests reach; any other method panics.
 type recorder struct {
 	Environment
 	jobs    []*Job
@@ -27,7 +30,8 @@ func (r *recorder) StartJob(j *Job)               { r.jobs = append(r.jobs, j) }
 func (r *recorder) WroteData(*engine.Batch, *Job) {}
 func (r *recorder) DiskFailed(err error)          { r.failure = err }
 
-// loseAll is a random source with which a crash loses all unsynced writes.
+// loseAll is a random source with which rand.IntN returns 0 for small arguments. mem.Disk.Crash
+// draws the number of unsynced writes that it keeps, so with this source a crash loses them all.
 type loseAll struct{}
 
 func (loseAll) Uint64() uint64 { return 1 << 32 }
@@ -69,6 +73,7 @@ func TestUnknownEffectPanics(t *testing.T) {
 	assert.PanicsWithValue(t, "simstore: unknown effect simstore.newEffect", func() { carryOutAll(s, newEffect{}) })
 }
 
+// The sync starts between two writes and ends after both. Only the first write survives a crash.
 func TestSyncCoversOnlyTheWritesBeforeItsStart(t *testing.T) {
 	s, env := startEmpty(t)
 	carryOutAll(s, put("before"), store.SyncData{}, put("after"))
@@ -102,6 +107,7 @@ func TestCoreLearnsOfAFailedJobBeforeItsNextTurn(t *testing.T) {
 	env.jobs[0].Report()
 	assert.False(t, s.Failed())
 
-	require.True(t, s.Turn(0))
-	assert.ErrorIs(t, s.Effects[len(s.Effects)-1].(store.Stopped).Err, broken)
+	require.True(t, s.Turn(0 /* maxEvents */))
+	stopped := s.Effects[len(s.Effects)-1].(store.Stopped)
+	assert.ErrorIs(t, stopped.Err, broken)
 }

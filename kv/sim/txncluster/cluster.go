@@ -1,4 +1,5 @@
-// Sending commands in rounds.
+// Sending commands in rounds. A round divides the keys of a call into parts, one for each region,
+// and sends a command for each part. Keys that get no result are sent again in the next round.
 
 package txncluster
 
@@ -51,11 +52,13 @@ type outcome struct {
 }
 
 // send sends a command to each region of the keys, until each part has succeeded or one has failed.
+// build returns the command for one part. Its argument repeated is true in every round but the
+// first.
 func (c *Cluster) send(keys [][]byte, build func(part [][]byte, repeated bool) *Command) (out outcome) {
 	keys = distinct(keys)
 	for attempt := 0; len(keys) > 0 && out.err == nil; attempt++ {
 		replies := c.Round(attempt, keys, func(part [][]byte) *Command { return build(part, attempt > 0) })
-		keys = nil
+		keys = nil // collects the keys for the next round
 		for _, reply := range replies {
 			if reply.Unanswered {
 				out.unanswered = append(out.unanswered, reply.Keys...)
@@ -84,8 +87,8 @@ func sendToAll[T any](c *Cluster, keys [][]byte, build func(part [][]byte) *Comm
 	return results, out.err
 }
 
-// sendToFirst sends a command only to the region of the first key, until it has succeeded or
-// failed. The command is for all keys that are in this region.
+// sendToFirst sends a command only to the region of keys[0], until the command has succeeded or
+// failed. The command is for all of the keys that are in this region. Reply.Keys lists them.
 func (c *Cluster) sendToFirst(keys [][]byte, build func(part [][]byte) *Command) Reply {
 	isFirst := func(part [][]byte) bool { return bytes.Equal(part[0], keys[0]) }
 	buildFirst := func(part [][]byte) *Command {

@@ -1,3 +1,7 @@
+// These tests check which commands a call sends. Commands are written in the notation of package
+// scripttest: "commit 10 15 a1" commits the key a1 of the transaction that began at 10, at
+// timestamp 15.
+
 package txncluster
 
 import (
@@ -13,13 +17,14 @@ import (
 	"tinykv/kv/txn/scripttest"
 )
 
-// letters is a network in which keys with the same first letter share a region.
+// letters is a network in which keys with the same first letter share a region. It executes each
+// command at once, on a single store.
 type letters struct {
 	Network // nil: the tests need no timestamps
 	t       *testing.T
 	store   *scripttest.Store
-	sent    []string
-	lose    int // the number of the command whose response is lost, from 1
+	sent    []string // the texts of all commands so far
+	lose    int      // the number of the command whose response is lost, counted from 1; 0 loses none
 }
 
 func newLetters(t *testing.T) (*letters, *Cluster) {
@@ -79,7 +84,7 @@ func TestOnlyAPrewriteOfOneRegionCommitsInOnePhase(t *testing.T) {
 
 func TestUnansweredPartIsRepeatedAndNamed(t *testing.T) {
 	n, c := newLetters(t)
-	n.lose = 2
+	n.lose = 2 // the prewrite of b1
 	result, err := c.Prewrite(t.Context(), onePhase(keysOf("a1 b1")))
 	require.NoError(t, err)
 	assert.Equal(t, []string{n.sent[0], n.sent[1], n.sent[1]}, n.sent)
@@ -96,6 +101,8 @@ func TestPrimaryIsCommittedWithItsRegionOnly(t *testing.T) {
 	assert.Equal(t, keysOf("a1"), rest)
 }
 
+// The scan reads four keys in two regions, in both directions, with page sizes from 1 to more than
+// all keys.
 func TestPagesOfAScanHaveEachKeyOnce(t *testing.T) {
 	n, c := newLetters(t)
 	n.store.Do("prewrite 10 a1=v a2=v b1=v b2=v")
@@ -121,6 +128,7 @@ func TestPagesOfAScanHaveEachKeyOnce(t *testing.T) {
 	}
 }
 
+// Another transaction has locked a1, so the request for b1, in the second region, is never sent.
 func TestLockingStopsAtTheFirstRegionThatFails(t *testing.T) {
 	n, c := newLetters(t)
 	n.store.Do("prewrite 5 a1=v")

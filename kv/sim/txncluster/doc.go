@@ -14,8 +14,9 @@
 //  1. The package has no goroutines, no clock and no randomness.
 //  2. A command may be executed late, or many times. It keeps its own copy of what the client may
 //     still change.
-//  3. The product decides: percolator.PrewritePart says what a part of a prewrite may do, and
-//     txn.Timestamps chooses the timestamp of a fast commit.
+//  3. The package leaves the protocol's decisions to the database's own code:
+//     percolator.PrewritePart says what a part of a prewrite may do, and txn.Timestamps chooses
+//     the timestamp of a fast commit (an async commit or a commit in one phase).
 //
 // # What it leaves out
 //

@@ -35,14 +35,14 @@ type Reply struct {
 	Err    error // from Command.Execute, or the reason why the client gives up
 
 	Again      bool // there is no result, and the keys belong into the next round
-	Unanswered bool // a copy of the command got no response, and may still take effect
+	Unanswered bool // the command was sent at least once without a response, so it may still take effect
 }
 
 // Command is a function of package txn with its arguments, for keys of one region.
 type Command struct {
-	Text    string // in the notation of package scripttest, such as "commit 10 15 a b"
-	Request any    // the txn.Read or the request of package txn, if the function takes one
-	Access  txn.Access
+	Text    string           // in the notation of package scripttest, such as "commit 10 15 a b"
+	Request any              // the txn.Read or the request of package txn, if the function takes one
+	Access  txn.Access       // what the store's txn.Timestamps must know about the command
 	Reads   *fastcommit.Span // what the command looks at, if it writes nothing; otherwise nil
 
 	run func(engine.Snapshot, Store) (any, *engine.Batch, error)
@@ -56,9 +56,9 @@ func (c *Command) Name() string {
 
 // Store is what a command needs of the store that executes it, besides a snapshot.
 type Store struct {
-	Timestamps *txn.Timestamps // has observed the command's Access before the snapshot was taken
-	Leadership txn.Leadership  // the leadership in which the snapshot was taken
-	Allocate   func() (uint64, error)
+	Timestamps *txn.Timestamps        // has observed the command's Access before the snapshot was taken
+	Leadership txn.Leadership         // the leadership in which the snapshot was taken
+	Allocate   func() (uint64, error) // gets a new timestamp from the scheduler
 }
 
 // Execute runs the command. The caller writes the batch, unless it is nil or there is an error.

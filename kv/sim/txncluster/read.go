@@ -18,6 +18,7 @@ import (
 func (c *Cluster) readCommand(
 	text string, read txn.Read, span fastcommit.Span, run func(engine.Snapshot, txn.Read) ([]txn.Pair, error),
 ) *Command {
+	// The command may be executed late, when the client has changed these lists.
 	read.Resolved = slices.Clone(read.Resolved)
 	read.Committed = slices.Clone(read.Committed)
 	for _, startTS := range read.Resolved {
@@ -62,6 +63,8 @@ func (c *Cluster) Scan(_ context.Context, options txn.ScanOptions, read txn.Read
 		}
 		return successor(key)
 	}
+
+	// Scan the first region. If other regions follow, end the scan after this region's last key.
 	reply := c.sendToFirst(keys, func(part [][]byte) *Command {
 		clipped := options
 		if len(part) < len(keys) {
@@ -75,6 +78,8 @@ func (c *Cluster) Scan(_ context.Context, options txn.ScanOptions, read txn.Read
 	if reply.Err != nil {
 		return percolator.Page{}, reply.Err
 	}
+
+	// The scan continues after the last pair if the page is full, and otherwise in the next region.
 	page := percolator.Page{Pairs: reply.Result.([]txn.Pair)}
 	if len(page.Pairs) >= int(options.Limit) {
 		page.Next = after(page.Pairs[len(page.Pairs)-1].Key)
@@ -98,7 +103,7 @@ func (c *Cluster) ScanLocks(
 			Access: txn.ScanningLocks(maxTS),
 			Reads:  &fastcommit.Span{Bounds: bounds},
 			run: func(snap engine.Snapshot, _ Store) (any, *engine.Batch, error) {
-				found, err := txn.ScanLocks(snap, bounds.Start, bounds.End, maxTS, 0)
+				found, err := txn.ScanLocks(snap, bounds.Start, bounds.End, maxTS, 0 /* no limit */)
 				return filter(found, inPart), nil, err
 			},
 		}
@@ -108,5 +113,7 @@ func (c *Cluster) ScanLocks(
 
 // boundsOf returns the smallest range that contains the keys.
 func boundsOf(keys [][]byte) region.Range {
-	return region.Range{Start: slices.MinFunc(keys, bytes.Compare), End: successor(slices.MaxFunc(keys, bytes.Compare))}
+	first := slices.MinFunc(keys, bytes.Compare)
+	last := slices.MaxFunc(keys, bytes.Compare)
+	return region.Range{Start: first, End: successor(last)}
 }

@@ -59,7 +59,8 @@ func (c *Cluster) statusText(req *txn.StatusRequest) string {
 func (c *Cluster) prewriteText(req *txn.PrewriteRequest) string {
 	text := c.text("prewrite", nil, req.StartTS)
 	for _, m := range req.Mutations {
-		text += " " + mutationText(m, req.ForUpdateTS > 0)
+		pessimistic := req.ForUpdateTS > 0
+		text += " " + mutationText(m, pessimistic)
 	}
 	return text + " --primary=" + word(req.Primary) + option("async", req.AsyncCommit) + option("one-pc", req.OnePC)
 }
@@ -67,8 +68,9 @@ func (c *Cluster) prewriteText(req *txn.PrewriteRequest) string {
 // maxValueText is the length of the longest value that a text shows.
 const maxValueText = 32
 
-// mutationText returns a mutation. In a pessimistic transaction, a question mark follows a key that
-// the transaction has locked, and a note follows a key for which it wants no check.
+// mutationText returns a mutation as text, such as "a=v" for a put or "-a" for a delete. In a
+// pessimistic transaction, "?" follows a key that the transaction has locked, and "(unchecked)"
+// follows a key for which it wants no check.
 func mutationText(m txn.Mutation, pessimistic bool) string {
 	key := word(m.Key)
 	if pessimistic && m.Check == txn.CheckLock {

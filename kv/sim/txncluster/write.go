@@ -1,4 +1,6 @@
-// The calls that may write.
+// The calls of percolator.Cluster that may write. Each call passes its keys to one of the send
+// functions in cluster.go, with a function that builds the Command for the keys of one region (a
+// part). The Command runs later, at the store.
 
 package txncluster
 
@@ -82,7 +84,8 @@ func (c *Cluster) CommitPrimary(_ context.Context, keys [][]byte, startTS, commi
 	if errors.As(reply.Err, new(*txn.CommitTSExpiredError)) {
 		c.Cover("commit timestamp expired")
 	}
-	return without(keys, reply.Keys), reply.Err
+	inOtherRegions := without(keys, reply.Keys)
+	return inOtherRegions, reply.Err
 }
 
 // Commit implements percolator.Cluster.
@@ -171,7 +174,8 @@ func (c *Cluster) ResolveEverywhere(startTS, commitTS uint64) error {
 	})
 }
 
-// LockKeys implements percolator.Cluster. The keys of the request must be sorted.
+// LockKeys implements percolator.Cluster. The keys of the request must be sorted. LockKeys locks
+// them one region after another, and stops at the first error.
 func (c *Cluster) LockKeys(_ context.Context, req txn.LockRequest) (locked []txn.LockedKey, err error) {
 	var keys [][]byte
 	for _, k := range req.Keys {
@@ -217,14 +221,14 @@ func (c *Cluster) UnlockKeys(_ context.Context, keys [][]byte, startTS, forUpdat
 func (c *Cluster) CollectGarbage(safePoint uint64) error {
 	return c.write(c.allKeys, func(part [][]byte) *Command {
 		inPart := func(key []byte) bool { return contains(part, key) }
-		return writeCommand(c.text("gc", part, safePoint), txn.Access{},
-			func(snap engine.Snapshot) (*engine.Batch, error) {
-				found, _, err := txn.FindGarbage(snap, boundsOf(part).Start, safePoint)
-				if err != nil {
-					return nil, err
-				}
-				batch, _, err := c.Functions.CollectGarbage(snap, filter(found, inPart), safePoint)
-				return batch, err
-			})
+		text := c.text("gc", part, safePoint)
+		return writeCommand(text, txn.Access{}, func(snap engine.Snapshot) (*engine.Batch, error) {
+			found, _, err := txn.FindGarbage(snap, boundsOf(part).Start, safePoint)
+			if err != nil {
+				return nil, err
+			}
+			batch, _, err := c.Functions.CollectGarbage(snap, filter(found, inPart), safePoint)
+			return batch, err
+		})
 	})
 }

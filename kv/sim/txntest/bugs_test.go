@@ -1,4 +1,5 @@
-// Wrong programs: at least one for each invariant. The simulation must find each of them.
+// These tests check the simulation itself. They replace functions of package txn by versions with
+// a bug, and the simulation must find each bug.
 
 package txntest
 
@@ -17,7 +18,8 @@ import (
 	"tinykv/kv/txn"
 )
 
-// withoutHistory hides all write records.
+// withoutHistory is a snapshot that hides all write records, so a command sees no earlier commit or
+// rollback.
 type withoutHistory struct{ engine.Snapshot }
 
 func (s withoutHistory) Get(cf engine.CF, key []byte) ([]byte, error) {
@@ -29,7 +31,7 @@ func (s withoutHistory) Get(cf engine.CF, key []byte) ([]byte, error) {
 
 func (s withoutHistory) Iterator(cf engine.CF, options engine.IterOptions) (engine.Iterator, error) {
 	if cf == engine.Write {
-		cf = engine.Meta // it is empty
+		cf = engine.Meta // an empty column family
 	}
 	return s.Snapshot.Iterator(cf, options)
 }
@@ -48,6 +50,8 @@ func without(batch *engine.Batch, match func(engine.Op) bool) *engine.Batch {
 	return rest
 }
 
+// bugs lists the bugs. apply injects a bug, and invariants lists the invariants that the bug may
+// break first.
 var bugs = []struct {
 	name       string
 	apply      func(*txncluster.Functions)
@@ -197,17 +201,22 @@ var bugs = []struct {
 	}, []string{"errors"}},
 }
 
+// For each bug, one of the first 300 seeds must fail. The first failure must name one of the bug's
+// invariants, and its story must mention the transactions that the failure names.
 func TestBugsAreFound(t *testing.T) {
 	for _, bug := range bugs {
 		t.Run(bug.name, func(t *testing.T) {
 			for seed := range uint64(300) {
-				if err := Run(seed, Options{injectBug: bug.apply}).Err; err != nil {
-					var failure simkit.Failure
-					require.ErrorAs(t, err, &failure)
-					assert.Contains(t, bug.invariants, failure.Invariant, "seed %d: %v", seed, err)
-					assertStoryHasTheTransactions(t, Run(seed, Options{injectBug: bug.apply, LogEvents: true}))
-					return
+				err := Run(seed, Options{injectBug: bug.apply}).Err
+				if err == nil {
+					continue
 				}
+				var failure simkit.Failure
+				require.ErrorAs(t, err, &failure)
+				assert.Contains(t, bug.invariants, failure.Invariant, "seed %d: %v", seed, err)
+				withStory := Run(seed, Options{injectBug: bug.apply, LogEvents: true})
+				assertStoryHasTheTransactions(t, withStory)
+				return
 			}
 			assert.Fail(t, "no seed has found the bug")
 		})
@@ -215,7 +224,10 @@ func TestBugsAreFound(t *testing.T) {
 }
 
 func assertStoryHasTheTransactions(t *testing.T, out simkit.Outcome) {
-	for _, m := range regexp.MustCompile(`transaction ([\d+]+)`).FindAllStringSubmatch(out.Err.Error(), -1) {
-		assert.Contains(t, strings.Join(out.Story, "\n"), " "+m[1], out.Err)
+	// A failure names a transaction by its start timestamp, as in "transaction 12000+3".
+	transactionName := regexp.MustCompile(`transaction ([\d+]+)`)
+	for _, match := range transactionName.FindAllStringSubmatch(out.Err.Error(), -1) {
+		startTS := match[1]
+		assert.Contains(t, strings.Join(out.Story, "\n"), " "+startTS, out.Err)
 	}
 }

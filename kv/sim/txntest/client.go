@@ -1,5 +1,5 @@
-// The clients: coroutines that run the transactions of package percolator, and stop while they
-// wait.
+// The clients. Each client is a coroutine that runs transactions of package percolator. A client
+// that waits is suspended, and an event of the simulation resumes it.
 
 package txntest
 
@@ -22,12 +22,14 @@ type client struct {
 	transaction *transaction            // what the history knows of the client's last transaction
 	core        *percolator.Transaction // that transaction itself; nil if it has no timestamp
 
-	yield   func(struct{}) bool
-	next    func() (struct{}, bool)
-	stop    func()
-	stopped bool
+	// The coroutine, from iter.Pull.
+	yield   func(struct{}) bool     // suspends the coroutine; returns false after a call of stop
+	next    func() (struct{}, bool) // resumes the coroutine
+	stop    func()                  // makes the coroutine run to its end
+	stopped bool                    // the client is ending: it no longer waits, and its requests fail
 }
 
+// startClient adds a client that calls work again and again, with a pause after each call.
 func (s *simulation) startClient(work func(*client)) *client {
 	c := &client{simulation: s, id: s.startedClients, work: work}
 	c.cluster = newCluster(c)
@@ -47,9 +49,13 @@ func (s *simulation) startClient(work func(*client)) *client {
 // resume runs the coroutine until it waits.
 func (c *client) resume() { c.next() }
 
-// wait stops the coroutine until an event calls resume, or until the client is stopped.
+// wait suspends the coroutine until an event calls resume, or until the client is stopped.
 func (c *client) wait() {
-	if !c.stopped && !c.yield(struct{}{}) {
+	if c.stopped {
+		return
+	}
+	resumed := c.yield(struct{}{})
+	if !resumed {
 		c.stopped = true
 	}
 }
@@ -76,14 +82,17 @@ func (c *client) runTransaction() {
 		return
 	}
 	var err error
-	if c.operate(t) {
-		mode := percolator.Mode(c.random.IntN(3))
+	readyToCommit := c.operate(t)
+	if readyToCommit {
+		mode := percolator.Mode(c.random.IntN(3)) // OnePhase, AsyncCommit or TwoPhase
 		t.skipsTimestamp = mode != percolator.TwoPhase && c.chance(c.causal)
 		t.commitTS, err = c.core.Commit(ctx, mode)
 	} else {
 		c.core.Rollback()
 		err = percolator.ErrEnded
 	}
+
+	// Record what the client is told about the outcome.
 	switch {
 	case err == nil:
 		t.acknowledged = committed
@@ -95,12 +104,15 @@ func (c *client) runTransaction() {
 		t.acknowledged = rolledBack
 	}
 	c.event("client %d ends %d: %s", c.id, t.startTS, responseText(nil, err))
+
+	// An abandoned transaction leaves its remaining locks for other clients to resolve.
 	if !c.chance(c.abandoned) {
 		_ = c.core.Finish(ctx)
 	}
 }
 
-// checkVisible checks that the next transaction sees a commit that has just been acknowledged.
+// checkVisible checks that the next transaction sees a commit that has just been acknowledged. If
+// the run has reads at future timestamps, the commit may stay hidden for maxHiddenMillis.
 func (c *client) checkVisible(t *transaction) {
 	nextTS := c.lastTS + 1
 	limit := nextTS
@@ -136,11 +148,18 @@ func (c *client) operate(t *transaction) bool {
 	kind.pessimistic = c.chance(c.pessimistic)
 	kind.insert = c.chance(c.insert)
 	kind.unchecked = kind.pessimistic && c.chance(c.unchecked)
+
+	// The transaction works on the first n of the shuffled keys. An optimistic transaction may also
+	// check that the next key has no value.
+	const maxKeys = 4
 	keys := c.random.Perm(c.Keys)
-	n := 1 + c.random.IntN(min(c.Keys, 4))
-	if n < c.Keys && !kind.pessimistic && c.chance(c.checkOnly) {
+	n := 1 + c.random.IntN(min(c.Keys, maxKeys))
+	mayCheckKey := n < c.Keys && !kind.pessimistic
+	if mayCheckKey && c.chance(c.checkOnly) {
 		t.checks = key(keys[n])
 	}
+
+	// A pessimistic transaction locks its first key, and about half of the other keys.
 	for i, k := range keys[:n] {
 		ops := []txn.Op{txn.OpPut, txn.OpDelete, txn.OpLock}
 		w := write{key: key(k), op: ops[c.random.IntN(len(ops))], readTS: t.startTS}
@@ -154,6 +173,7 @@ func (c *client) operate(t *transaction) bool {
 			return false
 		}
 	}
+
 	if c.chance(20) {
 		return c.scan()
 	}
@@ -176,14 +196,16 @@ func (c *client) writeLocked(w write) bool {
 
 // writeUnlocked may read a key, and usually writes it. It reports whether that has succeeded.
 func (c *client) writeUnlocked(w write, kind features) bool {
-	if c.chance(40) && !c.read(w.key, w.readTS) {
-		return false
+	if c.chance(40) {
+		if ok := c.read(w.key, w.readTS); !ok {
+			return false
+		}
 	}
 	switch {
 	case w.op == txn.OpLock && c.chance(70):
 		return true // the transaction leaves the key alone
 	case kind.unchecked:
-		w.readTS = txn.MaxTimestamp
+		w.readTS = txn.MaxTimestamp // the prewrite won't check the key for conflicts
 	case kind.insert && w.op == txn.OpPut:
 		w.op = txn.OpInsert
 	}
@@ -199,6 +221,9 @@ func (c *client) addWrite(w write) {
 	}
 }
 
+// change passes a write to the percolator transaction. An insert is passed as a put, and
+// adjustPrewrite turns it back into an insert. An OpLock needs no call if the key is locked
+// already.
 func (c *client) change(w write) error {
 	switch {
 	case w.op == txn.OpDelete:
@@ -268,8 +293,9 @@ func (c *client) collectGarbage() {
 	_ = c.cluster.CollectGarbage(safePoint) // the next collection does the rest
 }
 
-// chooseSafePoint returns how far the collector wants to go. Mostly that is next to the start or
-// the commit of a recent transaction.
+// chooseSafePoint returns the timestamp up to which the collector tries to advance the safe point.
+// With waitsForOldest, that is the oldest start timestamp of the clients' transactions. Otherwise
+// it is mostly at or next to the start or the commit of a recent transaction.
 func (c *client) chooseSafePoint(now uint64) uint64 {
 	if c.waitsForOldest {
 		oldest := now
@@ -280,14 +306,17 @@ func (c *client) chooseSafePoint(now uint64) uint64 {
 		}
 		return oldest
 	}
+
 	all := c.history.transactions
 	if len(all) == 0 || !c.chance(80) {
 		return now
 	}
-	age := c.random.IntN(min(len(all), 3*c.Clients))
+	recent := min(len(all), 3*c.Clients) // about three transactions of each client
+	age := c.random.IntN(recent)
 	t := all[len(all)-1-age]
-	corners := []uint64{t.startTS, t.startTS, t.startTS - 1, t.startTS + 1, t.commitTS, t.commitTS - 1}
-	return min(now, corners[c.random.IntN(len(corners))])
+	// startTS is listed twice, so it is chosen twice as often.
+	candidates := []uint64{t.startTS, t.startTS, t.startTS - 1, t.startTS + 1, t.commitTS, t.commitTS - 1}
+	return min(now, candidates[c.random.IntN(len(candidates))])
 }
 
 // endLocks ends the locks of other clients. When there are none, it reads all keys, and stops.
@@ -295,7 +324,8 @@ func (c *client) endLocks() {
 	ctx := context.Background()
 	locks, _, _, err := c.cluster.ScanLocks(ctx, nil, txn.Latest)
 	if err == nil && len(locks) == 0 {
-		hasReadAll := c.begin() != nil && c.scan()
+		t := c.begin()
+		hasReadAll := t != nil && c.scan()
 		c.stopped = hasReadAll // otherwise the client calls endLocks again
 		return
 	}

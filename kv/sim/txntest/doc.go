@@ -9,21 +9,23 @@
 // Package txncluster turns the calls of a client into requests, and network.go carries them.
 //
 // Each client is a coroutine. Regions split and merge, leaders change, and stores restart and
-// forget their timestamps. A collector ends old locks and collects garbage, mostly at a safe point
-// next to the start or the commit of some transaction. Some stores are not told of it.
+// forget their timestamps. One more client, the collector, ends old locks and collects garbage. It
+// mostly chooses a safe point next to the start or the commit of some transaction, and it tells
+// only some of the stores about the safe point.
 //
 // Clients also send what only TiKV's client sends: inserts, keys that are only checked, unlocked
 // keys in pessimistic transactions, locks without Force, and fast commits without a new timestamp.
 // Requests that meet locks wait in the stores (package lockwait).
 //
-// Each seed turns on some of these faults and features, at rates of its own (swarm.go). A bug that
-// needs three of them often hides behind a fourth (Groce et al., "Swarm Testing", 2012).
+// Each seed turns on only some of these faults and features, at rates of its own (swarm.go). A bug
+// may need a certain combination of them, and another fault or feature often prevents the bug from
+// showing (Groce et al., "Swarm Testing", 2012).
 //
 // # Invariants that are checked
 //
 // After each command:
 //
-//	overwritten    a commit record never changes its transaction
+//	overwritten    a commit record is never replaced by a record of another transaction
 //	too old        a read below the safe point of a collection fails
 //	safe point     once there is a safe point, nothing commits at or below it
 //	errors         a command returns documented errors only

@@ -31,22 +31,23 @@ type history struct {
 type transaction struct {
 	startTS      uint64
 	writes       []write
-	acknowledged outcome
-	commitTS     uint64
-	checks       []byte // a key that must have no value, or nil
+	acknowledged outcome // what the client was told
+	commitTS     uint64  // the timestamp that Commit has returned to the client
+	checks       []byte  // a key that must have no value, or nil
 
 	lockedAt       uint64 // the timestamp of its last pessimistic lock
-	lockRequests   int
-	skipsTimestamp bool // the next timestamp is not from the scheduler: see swarm.causal
+	lockRequests   int    // counts its requests for pessimistic locks
+	skipsTimestamp bool   // the next timestamp is not from the scheduler: see swarm.causal
 }
 
-// write is a key that a transaction writes. readTS is when it saw the key last: no other
-// transaction may commit the key between readTS and this transaction's commit.
+// write is a key that a transaction writes. readTS is the timestamp at which the transaction last
+// saw the key. No other transaction may commit the key between readTS and this transaction's
+// commit.
 type write struct {
 	key    []byte
 	op     txn.Op
 	readTS uint64 // txn.MaxTimestamp: the transaction wants no check
-	locked bool   // before the commit
+	locked bool   // the transaction has taken a pessimistic lock on the key
 }
 
 type outcome uint8
@@ -65,10 +66,12 @@ type observation struct {
 	found bool
 }
 
-// value returns what the transaction writes. About half of the transactions write a long value.
+// value returns what the transaction writes: its start timestamp as text. About half of the
+// transactions repeat the text, which makes the value too long to be stored inside the lock.
 func (t *transaction) value() []byte {
 	value := fmt.Append(nil, t.startTS)
-	if (t.startTS/millisecond+t.startTS)%2 == 0 {
+	millis, counter := t.startTS/millisecond, t.startTS%millisecond
+	if (millis+counter)%2 == 0 {
 		value = bytes.Repeat(value, 30)
 	}
 	return value
@@ -96,7 +99,8 @@ func (h *history) fail(invariant, format string, values ...any) {
 // checkError fails the run if the error of a command isn't a documented one.
 func (h *history) checkError(command string, err error) {
 	lateLock := errors.Is(err, txn.ErrBadMutation) // a pessimistic lock arrives after the prewrite
-	if err == nil || errors.Is(err, errFailed) || lateLock {
+	injected := errors.Is(err, errFailed)
+	if err == nil || injected || lateLock {
 		return
 	}
 	for _, documented := range []any{
@@ -138,7 +142,8 @@ func (s *simulation) recordCommits(batch *engine.Batch) error {
 		if err != nil {
 			return err
 		}
-		commitTS := ^binary.BigEndian.Uint64(op.Key[len(key):]) // a stored key ends with its inverse
+		// The stored key is the encoded key, followed by the commit timestamp with inverted bits.
+		commitTS := ^binary.BigEndian.Uint64(op.Key[len(key):])
 		v, _, err := reader.At(key, commitTS)
 		if err != nil {
 			return err
@@ -151,15 +156,21 @@ func (s *simulation) recordCommits(batch *engine.Batch) error {
 // recordCommit checks and records one write record. stored is its key in the engine.
 func (s *simulation) recordCommit(key, stored string, v mvcc.Version) {
 	h := &s.history
+
+	// A record must not replace another transaction's commit record. The exception is a rollback at
+	// or below the safe point of a collection, which may have removed the commit record.
 	before, known := h.records[stored]
+	replacesOther := known && before != v.StartTS
 	replacesGarbage := v.Kind == mvcc.KindRollback && v.CommitTS <= s.collected
-	if known && before != v.StartTS && !replacesGarbage {
+	if replacesOther && !replacesGarbage {
 		h.fail("overwritten", "transaction %d was committed on %s at %d, and transaction %d replaces the record",
 			before, key, v.CommitTS, v.StartTS)
 	}
 	if known || v.Kind == mvcc.KindRollback {
 		return
 	}
+
+	// The record is a new commit.
 	if v.CommitTS <= s.safePoint {
 		h.fail("safe point", "transaction %d commits %s at %d, but the safe point is %d",
 			v.StartTS, key, v.CommitTS, s.safePoint)
@@ -181,11 +192,13 @@ type version struct {
 	by *transaction
 }
 
-// check checks the whole history. All locks are resolved.
+// check checks the whole history. The caller must have resolved all locks.
 func (h *history) check() {
-	versions := map[string][]version{}
+	versions := map[string][]version{} // by key
 	for _, t := range h.transactions {
 		h.checkOutcome(t)
+		// A transaction that has committed has passed its check, which counts as a read that found
+		// no value.
 		if t.checks != nil && len(h.committed[t.startTS]) > 0 {
 			h.reads = append(h.reads, observation{key: string(t.checks), ts: t.startTS})
 		}
@@ -194,14 +207,16 @@ func (h *history) check() {
 			if commitTS == 0 {
 				continue
 			}
-			versions[string(w.key)] = append(versions[string(w.key)], version{commitTS, w, t})
+			v := version{commitTS: commitTS, write: w, by: t}
+			versions[string(w.key)] = append(versions[string(w.key)], v)
 			if w.op == txn.OpInsert { // an insert implies a read that found no value
 				h.reads = append(h.reads, observation{key: string(w.key), ts: w.readTS})
 			}
 		}
 	}
+
 	for _, key := range slices.Sorted(maps.Keys(versions)) {
-		h.checkLostUpdates(versions[key])
+		h.checkLostUpdates(versions[key]) // also sorts the versions, as checkRead needs them
 	}
 	for _, o := range h.reads {
 		h.checkRead(o, versions[o.key])
@@ -211,13 +226,13 @@ func (h *history) check() {
 // checkOutcome checks that a transaction is committed on all keys or none, and that its client was
 // told the truth.
 func (h *history) checkOutcome(t *transaction) {
-	keys := h.committed[t.startTS]
+	committedAt := h.committed[t.startTS] // by key
 	for _, w := range t.writes {
-		commitTS := keys[string(w.key)]
+		commitTS := committedAt[string(w.key)]
 		firstKey := string(t.writes[0].key)
-		if commitTS != keys[firstKey] {
+		if commitTS != committedAt[firstKey] {
 			h.fail("atomic", "transaction %d is committed at %d on %s and at %d on %s (0: not at all)",
-				t.startTS, commitTS, w.key, keys[firstKey], firstKey)
+				t.startTS, commitTS, w.key, committedAt[firstKey], firstKey)
 		}
 		if t.acknowledged == committed && commitTS != t.commitTS {
 			h.fail("acknowledged",
@@ -233,7 +248,8 @@ func (h *history) checkOutcome(t *transaction) {
 	}
 }
 
-// checkLostUpdates checks the versions of one key.
+// checkLostUpdates sorts the versions of one key by their commit timestamps, and checks that the
+// writer of each version has seen the previous version.
 func (h *history) checkLostUpdates(versions []version) {
 	slices.SortFunc(versions, func(a, b version) int { return cmp.Compare(a.commitTS, b.commitTS) })
 	for i := 1; i < len(versions); i++ {
@@ -250,7 +266,7 @@ func (h *history) checkLostUpdates(versions []version) {
 // sorted.
 func (h *history) checkRead(o observation, versions []version) {
 	want := observation{key: o.key, ts: o.ts}
-	wanted := "no value"
+	wanted := "no value" // describes want in the message of a failure
 	for _, v := range versions {
 		if v.commitTS > o.ts || v.op == txn.OpLock {
 			continue

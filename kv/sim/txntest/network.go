@@ -24,12 +24,14 @@ var (
 
 // Timestamp implements txncluster.Network.
 func (c *client) Timestamp(context.Context) (uint64, error) {
+	// Like TiKV's client, a fast commit may do without a new timestamp from the scheduler (see
+	// swarm.causal).
 	if t := c.transaction; t != nil && t.skipsTimestamp {
 		t.skipsTimestamp = false
 		return t.startTS + 1, nil
 	}
 	ts, err := c.timestamp()
-	if c.chance(30) {
+	if c.chance(30) { // the timestamp reaches the client late
 		c.pause(c.delay())
 	}
 	if c.stopped {
@@ -58,6 +60,7 @@ func (c *client) Round(attempt int, keys [][]byte, build func([][]byte) *txnclus
 	if c.stopped || attempt == maxAttempts {
 		return []txncluster.Reply{{Keys: keys, Err: errLost}}
 	}
+
 	r := &round{client: c}
 	for _, to := range c.regions {
 		part := slices.DeleteFunc(slices.Clone(keys), func(key []byte) bool { return c.regionOf(key) != to })
@@ -65,9 +68,12 @@ func (c *client) Round(attempt int, keys [][]byte, build func([][]byte) *txnclus
 			continue
 		}
 		if cmd := build(part); cmd != nil {
-			c.post(c.request(to, cmd, r.expect(part)))
+			respond := r.expect(part)
+			c.post(c.request(to, cmd, respond))
 		}
 	}
+
+	// The client sleeps until r.end is called, by the last response or by the timeout.
 	timeouts := []int64{3 * fastMillis, slowMillis}
 	c.after(timeouts[c.random.IntN(len(timeouts))], r.end)
 	c.wait()
@@ -81,7 +87,8 @@ type round struct {
 	ended   bool
 }
 
-// expect adds a request to the round, and returns the function that takes its responses.
+// expect adds a request to the round, and returns the function that takes its responses. The
+// request counts as unanswered until its first response arrives. Later responses are ignored.
 func (r *round) expect(keys [][]byte) (respond func(result any, err error)) {
 	i := len(r.replies)
 	r.replies = append(r.replies, txncluster.Reply{Keys: keys, Again: true, Unanswered: true})
@@ -91,7 +98,8 @@ func (r *round) expect(keys [][]byte) (respond func(result any, err error)) {
 			return
 		}
 		r.replies[i] = txncluster.Reply{Keys: keys, Result: result, Err: err, Again: err == errStale}
-		if !slices.ContainsFunc(r.replies, func(reply txncluster.Reply) bool { return reply.Unanswered }) {
+		isUnanswered := func(reply txncluster.Reply) bool { return reply.Unanswered }
+		if !slices.ContainsFunc(r.replies, isUnanswered) {
 			r.end()
 		}
 	}
@@ -110,7 +118,10 @@ type oneWay struct{ *client }
 
 // Round implements txncluster.Network for a single key. It ignores the response.
 func (n oneWay) Round(_ int, keys [][]byte, build func([][]byte) *txncluster.Command) []txncluster.Reply {
-	n.post(n.request(n.regionOf(keys[0]), build(keys), func(any, error) {}))
+	to := n.regionOf(keys[0])
+	cmd := build(keys)
+	ignoreResponse := func(any, error) {}
+	n.post(n.request(to, cmd, ignoreResponse))
 	return []txncluster.Reply{{Keys: keys}}
 }
 
@@ -128,8 +139,9 @@ func (c *client) request(to *region, cmd *txncluster.Command, respond func(any, 
 	return &request{Command: cmd, text: text, to: to, version: to.Version, respond: respond}
 }
 
-// post puts a request into the network, which may lose it or repeat it. It never repeats a
-// prewrite, because the client relies on knowing of all copies.
+// post puts a request into the network, which may lose it or repeat it. The network never repeats a
+// prewrite: the client must know whether a copy of its prewrite may still take effect, and it can't
+// know of a copy that the network makes.
 func (s *simulation) post(m *request) {
 	s.after(s.delay(), func() {
 		if s.chance(s.lostRequest) {

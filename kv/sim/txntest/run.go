@@ -17,7 +17,7 @@ import (
 type Options struct {
 	Clients   int  // default 4
 	Keys      int  // default 4; fewer keys have more conflicts
-	Steps     int  // deliveries, timeouts, pauses and faults; default 1000
+	Steps     int  // the number of events to run: deliveries, timeouts, pauses and faults; default 1000
 	LogEvents bool // fill Outcome.EventLog
 
 	injectBug func(*txncluster.Functions) // lets a test replace functions by wrong ones; may be nil
@@ -26,16 +26,18 @@ type Options struct {
 const (
 	millisecond = 1 << 18 // the difference of two timestamps that are a millisecond apart
 
-	// Times in milliseconds. Locks live for 3,000.
+	// Times in milliseconds. For comparison, a lock lives for 3,000 ms.
 	fastMillis  = 300  // the longest usual delay
 	slowMillis  = 8000 // the longest delay of a slow request or client
 	faultMillis = 3000 // the longest time between two faults
 
-	// maxHiddenMillis is how long reads of the future may hide a fast commit: 10 ms for each
-	// attempt of its prewrite.
+	// maxHiddenMillis is how far the timestamp of a fast commit may be ahead of the scheduler. A
+	// read at a future timestamp (see readAhead) raises the commit timestamp, and new transactions
+	// don't see the commit until the scheduler has caught up. The limit allows 10 ms for each
+	// attempt of the prewrite.
 	maxHiddenMillis = 50
 
-	// finishSteps is how long the last client may take to end all locks.
+	// finishSteps is how many events the last client may take to end all locks.
 	finishSteps = 5000
 )
 
@@ -71,6 +73,7 @@ func Run(seed uint64, options Options) simkit.Outcome {
 	options.Clients = cmp.Or(options.Clients, 4)
 	options.Keys = cmp.Or(options.Keys, 4)
 	options.Steps = cmp.Or(options.Steps, 1000)
+
 	random := rand.New(rand.NewPCG(seed, 0))
 	e, err := mem.Open(mem.NewDisk(random, mem.Options{}))
 	if err != nil {
@@ -91,6 +94,7 @@ func Run(seed uint64, options Options) simkit.Outcome {
 		options.injectBug(&functions)
 	}
 	s.functions = s.watched(functions)
+
 	s.createRegions()
 	for range options.Clients {
 		s.startClient((*client).runTransaction)
@@ -137,16 +141,18 @@ func (s *simulation) timestamp() (uint64, error) {
 	if s.chance(s.failed / 3) {
 		return 0, errFailed
 	}
-	clock := s.millis - s.millis%s.clockStepMillis
+	clock := s.millis - s.millis%s.clockStepMillis // the time, rounded down to a step of the clock
 	s.lastTS = max(s.lastTS+1, uint64(clock)*millisecond)
 	return s.lastTS, nil
 }
 
-// injectFaults injects the faults of the swarm until it has none.
+// injectFaults injects a random fault of the swarm after a random time, and then schedules itself
+// again. It ends when the swarm has no faults.
 func (s *simulation) injectFaults() {
 	s.after(s.random.Int64N(faultMillis), func() {
 		if len(s.faults) > 0 {
-			s.faults[s.random.IntN(len(s.faults))](s)
+			inject := s.faults[s.random.IntN(len(s.faults))]
+			inject(s)
 			s.injectFaults()
 		}
 	})
@@ -166,12 +172,15 @@ func (s *simulation) crashClient() {
 // finish ends the faults and the clients, lets the last requests arrive, ends all locks, and checks
 // the history.
 func (s *simulation) finish() {
-	s.swarm = swarm{clockStepMillis: 1, readsAhead: s.readsAhead}
+	s.swarm = swarm{clockStepMillis: 1, readsAhead: s.readsAhead} // a swarm without faults
 	for _, c := range s.clients {
 		c.stop()
 	}
 	for s.step() {
+		// Run the remaining events.
 	}
+
+	// The last client stops by itself when no lock is left and it has read all keys.
 	last := s.startClient((*client).endLocks)
 	for range finishSteps {
 		s.step()
@@ -180,6 +189,7 @@ func (s *simulation) finish() {
 		s.history.fail("locks", "a client can't end the locks that others have left, and read all keys")
 	}
 	last.stop()
+
 	if s.history.err == nil {
 		s.history.check()
 	}
