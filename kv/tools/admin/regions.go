@@ -1,5 +1,6 @@
-// Changes of regions: the scheduler gets a request for an operator, and the caller waits for the
-// result.
+// Changes of regions, and questions about the state of the cluster. For a change, Regions asks the
+// scheduler to start an operator, which is the scheduler's plan for changing one region. Then it
+// polls the scheduler until the region has changed.
 
 package admin
 
@@ -104,7 +105,8 @@ func (r Regions) Merge(ctx context.Context, regionID, targetID uint64) error {
 // is zero if the region no longer exists.
 type goal func(before, now *scheduler.RegionInfo) bool
 
-// removedFrom compares peers, because the store may have a new replica already.
+// removedFrom returns the goal that the region has lost the peer that it had on a store. The goal
+// looks for that very peer and not for its store, because the store may have a new replica already.
 func removedFrom(storeID uint64) goal {
 	return func(before, now *scheduler.RegionInfo) bool {
 		peer, had := before.Region.PeerOn(storeID)
@@ -114,7 +116,7 @@ func removedFrom(storeID uint64) goal {
 
 // run requests an operator, and waits until its goal is reached. Operators are not durable, and end
 // early if their region splits. So run repeats the request when the region has no operator.
-func (r Regions) run(ctx context.Context, regionID uint64, o operator, reached goal) error {
+func (r Regions) run(ctx context.Context, regionID uint64, request operator, reached goal) error {
 	before, err := r.find(ctx, regionID)
 	if err != nil {
 		return err
@@ -122,7 +124,7 @@ func (r Regions) run(ctx context.Context, regionID uint64, o operator, reached g
 	if reached(&before, &before) {
 		return nil // the region is as the caller wants it already
 	}
-	body, err := json.Marshal(o)
+	body, err := json.Marshal(request)
 	if err != nil {
 		return err
 	}
@@ -130,9 +132,11 @@ func (r Regions) run(ctx context.Context, regionID uint64, o operator, reached g
 		now, _, err := r.Scheduler.RegionByID(ctx, regionID)
 		return err == nil && reached(&before, &now)
 	}
-	started := false
+
+	started := false // the scheduler has accepted the request at least once
 	return retry(ctx, func() (err error) {
 		if started {
+			// Ask whether the region still has an operator. errNotFound says that it has none.
 			err = r.callScheduler(ctx, http.MethodGet, fmt.Sprint("/operators/", regionID), nil)
 		}
 		hasNoOperator := !started || errors.Is(err, errNotFound)
@@ -142,6 +146,8 @@ func (r Regions) run(ctx context.Context, regionID uint64, o operator, reached g
 				started = true
 			}
 		}
+
+		// err is the result of the last callScheduler. ErrRetry asks for a new attempt.
 		switch {
 		case isReached():
 			return nil
@@ -161,7 +167,7 @@ func (r Regions) callScheduler(ctx context.Context, method, path string, body []
 	return r.askScheduler(ctx, method, path, body, ignoreBody)
 }
 
-// Health returns the scheduler's view of health.
+// Health returns the problems that the scheduler sees in the cluster.
 func (r Regions) Health(ctx context.Context) (health scheduler.Health, err error) {
 	err = r.askScheduler(ctx, http.MethodGet, "/problems", nil, func(body io.Reader) error {
 		return json.NewDecoder(body).Decode(&health)
@@ -192,6 +198,8 @@ func (r Regions) SafePoints(ctx context.Context) (cluster.SafePoints, error) {
 	return points, nil
 }
 
+// askScheduler is callScheduler for a request whose response matters. It passes the body of a
+// successful response to read.
 func (r Regions) askScheduler(ctx context.Context, method, path string, body []byte, read func(io.Reader) error) error {
 	api, err := schedulerAPI(ctx, r.Scheduler)
 	if err != nil {
@@ -210,6 +218,7 @@ func schedulerAPI(ctx context.Context, c Scheduler) (string, error) {
 	return leader + "/pd/api/v1", nil
 }
 
+// find returns what the scheduler knows about a region. It is an error if the region is unknown.
 func (r Regions) find(ctx context.Context, regionID uint64) (scheduler.RegionInfo, error) {
 	info, known, err := r.Scheduler.RegionByID(ctx, regionID)
 	if err == nil && !known {
@@ -218,8 +227,8 @@ func (r Regions) find(ctx context.Context, regionID uint64) (scheduler.RegionInf
 	return info, err
 }
 
-// retry repeats try while it returns ErrRetry. When ctx ends, the error has the reason of the last
-// attempt that failed while ctx was still valid.
+// retry repeats try while try returns ErrRetry. When ctx ends, retry reports why the last attempt
+// before the end failed, because a later attempt would only say that ctx has ended.
 func retry(ctx context.Context, try func() error) (last error) {
 	for {
 		err := try()
@@ -242,8 +251,8 @@ func retry(ctx context.Context, try func() error) (last error) {
 	}
 }
 
-// statusLimit is how long Status waits for the stores. One that hangs must not use up the caller's
-// time.
+// statusLimit is how long Status waits for the stores. A store that hangs must not use up the
+// caller's time.
 const statusLimit = time.Second
 
 // Status returns the status that each region's leader reports, by region id. Stores that don't
@@ -265,9 +274,11 @@ func (r Regions) Status(ctx context.Context) (map[uint64]statusapi.RegionStatus,
 	regions := map[uint64]statusapi.RegionStatus{}
 	for range stores {
 		status := <-answers
-		for _, led := range status.Regions {
-			if led.LeaderStore == status.StoreID && led.Term >= regions[led.ID].Term {
-				regions[led.ID] = led
+		for _, replica := range status.Regions {
+			// If several stores claim to lead a region, the claim in the highest term counts.
+			claimsToLead := replica.LeaderStore == status.StoreID
+			if claimsToLead && replica.Term >= regions[replica.ID].Term {
+				regions[replica.ID] = replica
 			}
 		}
 	}

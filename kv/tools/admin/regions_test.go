@@ -19,21 +19,22 @@ import (
 	scheduler "tinykv/scheduler/client"
 )
 
-// fakeScheduler knows region 7 and the stores of statuses. Its HTTP API responds with the codes of
-// a script. After the last one, store 2 leads the region, unless that code is a refusal.
+// fakeScheduler knows region 7, and one store for each address in statuses. Its HTTP API answers
+// each request with the next status code of a script. If the last code is 200, store 2 becomes the
+// leader of the region with that response.
 type fakeScheduler struct {
 	Scheduler // for the methods that no test calls
 
 	url      string
-	leader   atomic.Uint64
-	methods  chan string // the methods of the requests
-	statuses []string    // addresses
+	leader   atomic.Uint64 // the store that leads region 7
+	methods  chan string   // the methods of the requests
+	statuses []string      // the status addresses of the stores
 }
 
 func newFakeScheduler(t *testing.T, script ...int) *fakeScheduler {
 	s := &fakeScheduler{methods: make(chan string, len(script))}
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		code := script[len(s.methods)]
+		code := script[len(s.methods)] // methods has one element for each earlier request
 		s.methods <- r.Method
 		if len(s.methods) == len(script) && code == http.StatusOK {
 			s.leader.Store(2)
@@ -64,17 +65,21 @@ func (s *fakeScheduler) Stores(context.Context) (stores []scheduler.StoreInfo, e
 	return stores, nil
 }
 
+// step returns a context for one step of a test, with a generous timeout.
 func step(t *testing.T) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	t.Cleanup(cancel)
 	return ctx
 }
 
+// Each case asks for store 2 as the leader of region 7. A POST requests the operator, and a GET
+// asks whether it still runs. The status 503 means "try again", 404 means that the region has no
+// operator, and 400 refuses the request.
 func TestRequestForAnOperator(t *testing.T) {
 	for name, c := range map[string]struct {
-		script     []int
-		methods    []string
-		errPattern string // a regular expression; empty if the request succeeds
+		script     []int    // the status codes of the responses
+		methods    []string // the expected requests
+		errPattern string   // a regular expression; empty if the request succeeds
 	}{
 		"is not repeated while the operator runs": {
 			script:  []int{200, 200, 200},
@@ -116,17 +121,22 @@ func TestRequestForAnOperator(t *testing.T) {
 	}
 }
 
+// An earlier check has left checksums at log index 9. In each case, a replica still reports that
+// index, or the two replicas report different indexes.
 func TestChecksumsOfAnotherCheckAreNotCompared(t *testing.T) {
+	const earlierCheck = 9
 	for _, indexes := range [][2]uint64{{9, 9}, {9, 10}, {10, 11}} {
 		replicas := []statusapi.RegionStatus{
 			{Checksum: statusapi.Checksum{Index: indexes[0]}},
 			{Checksum: statusapi.Checksum{Index: indexes[1]}},
 		}
-		_, err := compare([]uint64{1, 2}, replicas, 9)
+		_, err := compare([]uint64{1, 2}, replicas, earlierCheck)
 		assert.ErrorIs(t, err, ErrRetry, "at %v", indexes)
 	}
 }
 
+// Stores 1 and 2 both report region 7, whose leader is on store 1. Each store reports its own id as
+// the region's size, so the size shows whose report Status has chosen.
 func TestStatusComesFromTheLeaders(t *testing.T) {
 	s := &fakeScheduler{statuses: []string{"127.0.0.1:1"}} // a store that doesn't respond is left out
 	for _, id := range []uint64{1, 2} {

@@ -1,5 +1,6 @@
-// Backup. It divides the keys where the regions began at its start, and saves each range and kind
-// as a sequence of files:
+// Backup. It divides the keys into ranges: one for each region that exists when the backup begins.
+// It saves the pairs of each range and kind as a sequence of files. The name of a file has the
+// kind, the number of the range, and the position in the sequence:
 //
 //	txn-000007-000.pairs  txn-000007-001.pairs  raw-default-000007-000.pairs ...
 //
@@ -33,8 +34,9 @@ import (
 const (
 	defaultFileBytes = 32 << 20
 	lockName         = "LOCK"
-	// holdTime is how long the safe point stays behind a backup that was interrupted. A running one
-	// renews the hold.
+	// holdTime is how long one hold keeps garbage collection from deleting the versions that a
+	// backup reads. A running backup renews its hold once in each renewInterval. An interrupted
+	// backup can therefore be continued for about holdTime.
 	holdTime      = time.Hour
 	renewInterval = time.Minute
 )
@@ -49,6 +51,7 @@ func (j Job) Backup(ctx context.Context) (*Manifest, error) {
 	if err != nil {
 		return nil, err
 	}
+	// A restore keeps markKey in the cluster until it has finished.
 	_, marked, err := j.raw(RawLock).Get(ctx, markKey)
 	if err != nil {
 		return nil, err
@@ -104,11 +107,13 @@ func (j Job) lockDirectory() (io.Closer, error) {
 
 // saveRanges saves all ranges, and returns their files, ordered by kind and then by key.
 func (j Job) saveRanges(ctx context.Context, m *Manifest, kinds []Kind) ([]File, error) {
-	// If the hold ends, the stores refuse the scans.
+	// Keep renewing the hold. Without it, the safe point could pass m.TS, and the stores would
+	// refuse the scans.
 	stop := every(ctx, renewInterval, func() { _ = j.hold(ctx, m, holdTime) })
 	defer stop()
 
 	ranges := len(m.Starts)
+	// files[k*ranges+i] has the files of kinds[k] in range i.
 	files := make([][]File, len(kinds)*ranges)
 	save := func(ctx context.Context, i int, saved *atomic.Uint64) error {
 		for k, kind := range kinds {
@@ -124,10 +129,12 @@ func (j Job) saveRanges(ctx context.Context, m *Manifest, kinds []Kind) ([]File,
 	return slices.Concat(files...), err
 }
 
-// adviseBackup adds what to do to an error in the middle of a backup.
+// adviseBackup adds advice for the user to an error that has interrupted a backup. It also renews
+// the hold, so that the user has holdTime to continue. If garbage collection has passed the backup
+// already, it returns that error instead.
 func (j Job) adviseBackup(ctx context.Context, m *Manifest, err error) error {
-	if expired := j.hold(ctx, m, holdTime); errors.Is(expired, errCollected) {
-		return expired
+	if holdErr := j.hold(ctx, m, holdTime); errors.Is(holdErr, errCollected) {
+		return holdErr
 	}
 	advice := adviseRetry(err)
 	if errors.As(err, new(*fs.PathError)) {
@@ -167,13 +174,16 @@ func (j Job) begin(ctx context.Context) (*Manifest, error) {
 		fmt.Fprintf(j.Out, "continuing the backup at timestamp %d\n", m.TS)
 		return m, j.hold(ctx, m, holdTime)
 	}
+
 	regions, err := j.Client.Scheduler().AllRegions(ctx)
 	if err != nil {
 		return nil, err
 	}
 	m = &Manifest{Format: manifestFormat, ClusterID: j.Client.Scheduler().ClusterID(), Starts: [][]byte{nil}}
+	// The first range begins at the empty key, and each further one at a greater key.
 	for _, r := range regions {
-		if start := r.Region.Range.Start; bytes.Compare(start, m.Starts[len(m.Starts)-1]) > 0 {
+		previous := m.Starts[len(m.Starts)-1]
+		if start := r.Region.Range.Start; bytes.Compare(start, previous) > 0 {
 			m.Starts = append(m.Starts, start)
 		}
 	}
@@ -186,9 +196,11 @@ func (j Job) begin(ctx context.Context) (*Manifest, error) {
 	return m, m.save(j.Dir)
 }
 
-// hold keeps the versions that a backup reads for some time; 0 ends the hold.
+// hold asks the scheduler to keep the safe point of garbage collection below m.TS for the duration
+// d. A duration of 0 ends the hold. hold returns errCollected if it comes too late.
 func (j Job) hold(ctx context.Context, m *Manifest, d time.Duration) error {
-	least, err := j.Client.Scheduler().HoldSafePoint(ctx, fmt.Sprint("backup-", m.TS), m.TS-1, int64(d.Seconds()))
+	service := fmt.Sprint("backup-", m.TS)
+	earliestHold, err := j.Client.Scheduler().HoldSafePoint(ctx, service, m.TS-1, int64(d.Seconds()))
 	if err != nil {
 		return err
 	}
@@ -196,14 +208,14 @@ func (j Job) hold(ctx context.Context, m *Manifest, d time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if max(least, safePoint) >= m.TS {
+	if max(earliestHold, safePoint) >= m.TS {
 		return fmt.Errorf("the versions at timestamp %d %w: remove %s, and begin again", m.TS, errCollected, j.Dir)
 	}
 	return nil
 }
 
 // saveRange saves the pairs of one kind in the range that begins at m.Starts[i], and returns their
-// files.
+// files. It adds the bytes of each file to saved.
 func (j Job) saveRange(
 	ctx context.Context, m *Manifest, kind Kind, i int, saved *atomic.Uint64,
 ) (files []File, err error) {
@@ -212,10 +224,10 @@ func (j Job) saveRange(
 		return nil, err
 	}
 	name := func(n int) string { return fmt.Sprintf("%s-%06d-%03d.pairs", kind, i, n) }
-	more := true
+	more := true // rest may have pairs
 	for more {
 		if len(rest.End) > 0 && bytes.Compare(rest.Start, rest.End) >= 0 {
-			break
+			break // rest is empty
 		}
 		// Keep the file of an interrupted backup if it is intact. Otherwise write the file.
 		next := File{Name: name(len(files)), Kind: kind}
@@ -263,8 +275,8 @@ func scanOfRange(m *Manifest, kind Kind, i int) (scan client.ScanOptions, err er
 }
 
 // saveFile writes the first pairs of a scan to a file, and reports whether the scan may have more.
-// Without pairs it leaves no file. f has only a name and a kind, and the result is the complete
-// description.
+// If the scan has no pairs, saveFile leaves no file. The argument f has only a name and a kind.
+// saveFile returns f with all fields filled in.
 func (j Job) saveFile(ctx context.Context, f File, ts uint64, opts client.ScanOptions) (_ File, more bool, err error) {
 	path := filepath.Join(j.Dir, f.Name)
 	out, err := os.Create(path + atomicfile.TempSuffix)

@@ -66,6 +66,7 @@ func (j Job) kinds(ctx context.Context) ([]Kind, error) {
 	return []Kind{Txn, RawDefault, RawLock, RawWrite}, nil
 }
 
+// raw returns the raw API on the column family of a kind other than Txn.
 func (j Job) raw(kind Kind) client.Raw {
 	return j.Client.Raw().CF(strings.TrimPrefix(string(kind), "raw-"))
 }
@@ -83,8 +84,8 @@ func (j Job) timestamp(ctx context.Context) (uint64, error) {
 	return ts.Uint64(), err
 }
 
-// markKey is the key of a restore's mark, in the raw column family "lock". Its value names the
-// backup.
+// markKey is the key of the mark: a pair in the raw column family "lock" that exists while a
+// restore is unfinished. Its value names the backup that is being restored.
 var markKey = []byte("\xff\xffunfinished restore")
 
 // retry repeats a step while the cluster is unavailable.
@@ -114,7 +115,9 @@ func adviseRetry(err error) string {
 	return "repair what kv shell status names, then run the command again to continue"
 }
 
-// parallel calls do for 0 to n-1, and shows the progress. do adds the bytes that it has handled.
+// parallel calls do for each i from 0 to n-1, several calls at once, and stops at the first error.
+// It prints lines of progress that begin with what. For those lines, do must add the number of
+// bytes that it has handled to its argument bytes.
 func (j Job) parallel(
 	ctx context.Context, what string, n int, do func(ctx context.Context, i int, bytes *atomic.Uint64) error,
 ) error {
@@ -126,11 +129,12 @@ func (j Job) parallel(
 		fmt.Fprintf(j.Out, "%s: %d of %d, %.1f MiB, %.1f MiB/s\n", what, done.Load(), n, mib, mib/seconds)
 	}
 	stop := every(ctx, progressInterval, show)
-	g, running := errgroup.WithContext(ctx)
+
+	g, groupCtx := errgroup.WithContext(ctx)
 	g.SetLimit(cmp.Or(j.Concurrency, DefaultConcurrency))
-	for i := 0; i < n && running.Err() == nil; i++ {
+	for i := 0; i < n && groupCtx.Err() == nil; i++ {
 		g.Go(func() error {
-			err := do(running, i, &bytes)
+			err := do(groupCtx, i, &bytes)
 			if err == nil {
 				done.Add(1)
 			}

@@ -1,4 +1,5 @@
-// The manifest, backup.json: the SHA-256 of the description, and the description.
+// The manifest describes a backup and its data files. The file backup.json holds the manifest
+// together with the SHA-256 of the manifest's text: {"sha256": "...", "backup": {...}}.
 
 package backup
 
@@ -28,12 +29,12 @@ const (
 type Manifest struct {
 	Format    int    `json:"format"`
 	ClusterID uint64 `json:"cluster_id,string"`
-	TS        uint64 `json:"timestamp,string"` // at which the pairs of transactions are read
+	TS        uint64 `json:"timestamp,string"` // the transactional pairs are read at this timestamp
 	Complete  bool   `json:"complete"`
 
 	// Starts has the first keys of the regions when the backup began. A complete backup has none.
 	Starts [][]byte `json:"starts,omitempty"`
-	Files  []File   `json:"files,omitempty"` // once it is complete
+	Files  []File   `json:"files,omitempty"` // empty until the backup is complete
 }
 
 // File describes a data file, which has at least one pair.
@@ -122,7 +123,7 @@ func (f File) read(dir string, visit func(backupfile.Pair) error) (File, error) 
 	}
 }
 
-// note records the next key of the file.
+// note updates First and Last for the next key of the file.
 func (f *File) note(key []byte) {
 	if f.First == nil {
 		f.First = append([]byte{}, key...)

@@ -1,10 +1,11 @@
-// Restore.
+// Restore loads a backup into a cluster, in these steps:
 //
 //	check the cluster, all files and the room ──► timestamps ──► mark ──► split, scatter
 //	                                          ──► each file: write, read back ──► remove the mark
 //
-// After an interruption it reads each file's range back first, and writes only the files that
-// differ.
+// The step "timestamps" advances the cluster's timestamps beyond the backup's. The mark is a pair
+// at markKey, which says that the restore is unfinished. After an interruption, Restore first
+// compares each file with the cluster, and writes only the files that differ.
 
 package backup
 
@@ -74,7 +75,7 @@ func (j Job) prepare(ctx context.Context, m *Manifest, mark []byte) (resumed boo
 	if err != nil {
 		return false, err
 	}
-	if !resumed { // otherwise an unknown part of the backup already takes its room
+	if !resumed { // after an interruption, it is unknown how much is left to write
 		if err := j.checkRoom(ctx, stored); err != nil {
 			return false, err
 		}
@@ -106,10 +107,12 @@ func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resume
 	if err != nil {
 		return false, err
 	}
-	if slices.ContainsFunc(m.Files, func(f File) bool { return !slices.Contains(kinds, f.Kind) }) {
+	hasUnsupportedKind := func(f File) bool { return !slices.Contains(kinds, f.Kind) }
+	if slices.ContainsFunc(m.Files, hasUnsupportedKind) {
 		return false, errors.New("the backup has pairs of transactions, and the cluster has only the raw API: " +
 			"create one with --api txn")
 	}
+
 	found, marked, err := j.raw(RawLock).Get(ctx, markKey)
 	if err != nil {
 		return false, err
@@ -121,6 +124,8 @@ func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resume
 		return false, fmt.Errorf("the cluster is not empty: it has a part of another backup, of %s. Finish that, "+
 			"or use a new cluster", found)
 	}
+
+	// A cluster without a mark must be empty.
 	now, err := j.timestamp(ctx)
 	if err != nil {
 		return false, err
@@ -142,10 +147,14 @@ func (j Job) checkCluster(ctx context.Context, m *Manifest, mark []byte) (resume
 func (j Job) load(ctx context.Context, m *Manifest, mark []byte, resumed bool) error {
 	if resumed {
 		fmt.Fprintln(j.Out, "continuing an interrupted restore")
-	} else if err := j.retry(ctx, func() error { return j.raw(RawLock).Put(ctx, markKey, mark) }); err != nil {
-		return err
+	} else {
+		putMark := func() error { return j.raw(RawLock).Put(ctx, markKey, mark) }
+		if err := j.retry(ctx, putMark); err != nil {
+			return err
+		}
 	}
-	if err := j.announce(ctx, math.MaxInt64); err != nil {
+	const forever = math.MaxInt64 // seconds
+	if err := j.announce(ctx, forever); err != nil {
 		return err
 	}
 	if err := j.split(ctx, m); err != nil {
@@ -186,7 +195,9 @@ func (j Job) restoreFile(ctx context.Context, f File, resumed bool, written *ato
 	return j.retry(ctx, compare)
 }
 
-// announce makes the view of health show an unfinished restore for some seconds; 0 ends that.
+// announce makes the scheduler list an unfinished restore among the cluster's problems, for the
+// given number of seconds. 0 ends the announcement. The scheduler lists that problem for as long as
+// cluster.RestoreService holds the safe point.
 func (j Job) announce(ctx context.Context, seconds int64) error {
 	now, err := j.timestamp(ctx)
 	if err == nil {
@@ -199,10 +210,11 @@ func (j Job) announce(ctx context.Context, seconds int64) error {
 func (j Job) split(ctx context.Context, m *Manifest) error {
 	var keys [][]byte
 	for _, f := range m.Files {
+		key := f.First
 		if f.Kind == Txn {
-			f.First = mvcc.NewKey(f.First)
+			key = mvcc.NewKey(key) // regions begin at encoded keys
 		}
-		keys = append(keys, f.First)
+		keys = append(keys, key)
 	}
 	slices.SortFunc(keys, bytes.Compare)
 	if len(keys) > 0 {
@@ -247,6 +259,8 @@ func (j Job) writeFile(ctx context.Context, f File, written *atomic.Uint64) erro
 	return flush()
 }
 
+// write writes one batch to the cluster: transactional pairs in one transaction, and raw pairs with
+// the time to live that they have left. It skips raw pairs that have expired.
 func (j Job) write(ctx context.Context, kind Kind, batch []backupfile.Pair) error {
 	if kind == Txn {
 		return j.Client.Run(ctx, func(t *client.Txn) error {
@@ -265,10 +279,11 @@ func (j Job) write(ctx context.Context, kind Kind, batch []backupfile.Pair) erro
 		case p.ExpiresAt == 0:
 			pairs = append(pairs, client.Pair{Key: p.Key, Value: p.Value})
 		case p.ExpiresAt > now:
+			secondsLeft := min(p.ExpiresAt-now, math.MaxUint32)
 			pairs = append(pairs, client.Pair{
 				Key:   p.Key,
 				Value: p.Value,
-				TTL:   time.Duration(min(p.ExpiresAt-now, math.MaxUint32)) * time.Second,
+				TTL:   time.Duration(secondsLeft) * time.Second,
 			})
 		}
 	}
@@ -276,13 +291,14 @@ func (j Job) write(ctx context.Context, kind Kind, batch []backupfile.Pair) erro
 }
 
 // compare reads the range of a file from the cluster, and returns errDiffers unless both have the
-// same pairs. Expired ones may be missing.
+// same pairs. The cluster may lack pairs that have expired.
 func (j Job) compare(ctx context.Context, f File) error {
 	now, err := j.timestamp(ctx)
 	if err != nil {
 		return err
 	}
-	pull, stop := iter.Pull2(j.scan(ctx, f.Kind, now, client.ScanOptions{Start: f.First, End: f.after()}))
+	inCluster := j.scan(ctx, f.Kind, now, client.ScanOptions{Start: f.First, End: f.after()})
+	pull, stop := iter.Pull2(inCluster)
 	defer stop()
 	var got client.Pair // the next pair of the cluster
 	more := false       // got is valid
@@ -299,19 +315,21 @@ func (j Job) compare(ctx context.Context, f File) error {
 	differs := func(key []byte) error {
 		return fmt.Errorf("%w at the key %.60q (%s): does another client write to it?", errDiffers, key, f.Kind)
 	}
+
+	// Walk through the file and the cluster side by side. Both are in key order.
 	err = j.readExactly(f, func(want backupfile.Pair) error {
 		switch {
 		case more && bytes.Equal(got.Key, want.Key) && bytes.Equal(got.Value, want.Value):
 			return advance()
 		case more && bytes.Compare(got.Key, want.Key) <= 0:
-			return differs(got.Key)
+			return differs(got.Key) // the cluster has an extra key, or another value
 		case want.ExpiresAt == 0 || want.ExpiresAt > uint64(time.Now().Add(expirySlack).Unix()):
-			return differs(want.Key)
+			return differs(want.Key) // the cluster lacks a pair that has not expired
 		}
 		return nil // the pair is missing because it has expired
 	})
 	if err == nil && more {
-		return differs(got.Key)
+		return differs(got.Key) // the cluster has a pair left over
 	}
 	return err
 }

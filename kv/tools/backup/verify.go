@@ -27,6 +27,7 @@ func (j Job) Verify(ctx context.Context) (*Manifest, error) {
 	return m, err
 }
 
+// loadComplete returns the manifest. It is an error if the directory has no complete backup.
 func (j Job) loadComplete() (*Manifest, error) {
 	if err := atomicfile.CheckLocal(j.Dir); err != nil {
 		return nil, err
@@ -52,7 +53,8 @@ func (c *byteCounter) Write(p []byte) (int, error) {
 }
 
 // checkFiles reads all files, and compares them with the manifest. It returns how many bytes the
-// pairs take in a store, whose engine compresses them with snappy.
+// pairs take in a store, whose engine compresses them with snappy. That number is an estimate:
+// checkFiles compresses the pairs itself, and counts the output.
 func (j Job) checkFiles(ctx context.Context, m *Manifest) (stored uint64, err error) {
 	var compressed byteCounter
 	err = j.parallel(ctx, "checked files", len(m.Files), func(ctx context.Context, i int, bytes *atomic.Uint64) error {
@@ -71,6 +73,7 @@ func (j Job) checkFiles(ctx context.Context, m *Manifest) (stored uint64, err er
 // checkRoom returns an error unless the stores have room for all replicas of this many bytes.
 func (j Job) checkRoom(ctx context.Context, bytes uint64) error {
 	pd := j.Client.Scheduler()
+	// The voters of the first region show how many replicas the cluster keeps.
 	first, _, err := pd.Region(ctx, nil)
 	if err != nil {
 		return err
@@ -82,11 +85,11 @@ func (j Job) checkRoom(ctx context.Context, bytes uint64) error {
 	replicas := uint64(len(first.Region.Peers) - len(first.Learners))
 	room := uint64(0)
 	for _, listed := range stores {
-		info, err := pd.Store(ctx, listed.Store.ID) // the list has no statistics
+		info, err := pd.Store(ctx, listed.Store.ID) // Stores returns no statistics
 		if err != nil {
 			return err
 		}
-		free := bytes // if the store doesn't know its disk
+		free := bytes // assume enough room if the store reports no capacity
 		if disk := &info.Stats; disk.Capacity > 0 {
 			free = disk.Available - min(disk.Available, disk.Reserve())
 		}

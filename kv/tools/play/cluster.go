@@ -18,13 +18,13 @@ const defaultTick = 50 * time.Millisecond
 
 // Config says what Start starts.
 type Config struct {
-	Dir          string           // an empty directory for data and logs; needed
-	Stores       int              // at the start; more can be added
+	Dir          string           // an empty directory for data and logs; required
+	Stores       int              // how many stores to start; more can be added later
 	Standalone   bool             // one store without replicas, whose process has the scheduler; Stores is 1
-	Program      launcher.Program // kv
-	TickInterval time.Duration
-	Balance      balance.Options // the options of the scheduler
-	Flags        []string        // the flags of "kv serve", for all stores
+	Program      launcher.Program // the program kv, which each store runs
+	TickInterval time.Duration    // the stores' Raft tick; 0: defaultTick
+	Balance      balance.Options  // the options of the scheduler
+	Flags        []string         // the flags of "kv serve", for all stores
 
 	PreferredAddr string // the address of the scheduler; if it is empty or in use, any free one
 }
@@ -34,7 +34,7 @@ type Config struct {
 type Cluster struct {
 	*launcher.Cluster
 	cfg    Config
-	failed chan error
+	failed chan error // see Err
 
 	mu     sync.Mutex        // guards server
 	server *runningScheduler // nil: the scheduler does not run

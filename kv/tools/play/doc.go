@@ -1,6 +1,6 @@
 // Package play runs the cluster of "kv play", which many tests use too. It is a launcher.Cluster
-// whose scheduler runs in this process, so that the page can show what the scheduler decides. Its
-// stores have short ticks, and accept faults.
+// whose scheduler runs in this process, so that the web page of package page can show what the
+// scheduler decides. Its stores have short Raft ticks, and accept requests to inject faults.
 //
 //	"kv play", tests ──► Cluster ──┬── scheduler, in this process
 //	                               └── launcher.Cluster ──► kv serve --faults, for each store

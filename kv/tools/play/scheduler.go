@@ -24,18 +24,20 @@ const (
 	schedulerStopLimit  = 5 * time.Second
 )
 
+// runningScheduler is one run of the scheduler, from its start to its stop.
 type runningScheduler struct {
 	*node.Node
 	log     *os.File
-	stopped chan struct{}
+	stopped chan struct{} // closed by stop, which ends reportFailure
 }
 
 // StartScheduler starts the scheduler with its existing data.
 func (c *Cluster) StartScheduler() error { return c.startScheduler(nil) }
 
-// RecoverScheduler starts a scheduler that continues a cluster whose scheduler has lost its data.
+// RecoverScheduler starts a new scheduler for a cluster whose old scheduler has lost its data.
 func (c *Cluster) RecoverScheduler(lost server.Recovery) error { return c.startScheduler(&lost) }
 
+// startScheduler starts the scheduler. lost is nil, except in a recovery.
 func (c *Cluster) startScheduler(lost *server.Recovery) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -46,7 +48,8 @@ func (c *Cluster) startScheduler(lost *server.Recovery) error {
 		return err
 	}
 	log := slog.New(slog.NewTextHandler(file, nil))
-	lis, err := listen(ctx, listener.NewLimit(listener.MaxConnections(), log), c.SchedulerAddr())
+	limit := listener.NewLimit(listener.MaxConnections(), log)
+	lis, err := listen(ctx, limit, c.SchedulerAddr())
 	if err != nil {
 		return errors.Join(err, file.Close())
 	}
@@ -79,8 +82,9 @@ func (c *Cluster) reportFailure(s *runningScheduler) {
 	}
 }
 
-// listen waits until the port is free, or until ctx ends. A child process has copies of all sockets
-// between its fork and its exec, so a listener that was just closed may still hold the port.
+// listen listens on addr. If the port is in use, it tries again until ctx ends. A listener that was
+// just closed may still hold the port, because a child process has copies of all sockets between
+// its fork and its exec.
 func listen(ctx context.Context, limit *listener.Limit, addr string) (net.Listener, error) {
 	for {
 		lis, err := limit.Listen(addr)

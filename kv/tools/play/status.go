@@ -27,7 +27,7 @@ type Store struct {
 	Address string
 	PID     int    // 0: it does not run
 	State   string // alive, paused, killed, or what else happened to it
-	Cut     bool   // from all other stores
+	Cut     bool   // it is cut off from all other stores
 	Status  statusapi.Status
 }
 
@@ -63,8 +63,10 @@ func (c *Cluster) TransferLeader(ctx context.Context, to uint64) error {
 		if err := transfers.Wait(); err != nil {
 			return err
 		}
-		// The scheduler's view is old if the store has just restarted or resumed.
-		leaders := slices.Collect(maps.Values(c.Leaders(ctx)))
+		// The transfers trust the scheduler, whose view is out of date if the store has just
+		// restarted or resumed. So ask the stores themselves which of them leads.
+		leaderByRegion := c.Leaders(ctx)
+		leaders := slices.Collect(maps.Values(leaderByRegion))
 		leadsAll := slices.Equal(slices.Compact(leaders), []uint64{to})
 		if !leadsAll {
 			return errors.New("it may be paused, cut off, or behind the others")

@@ -70,6 +70,7 @@ func clusterCommands() []command {
 	}
 }
 
+// tableResult is a table, followed by the cluster's problems and a footer. Both may be empty.
 type tableResult struct {
 	Columns  []string         `json:"columns"`
 	Rows     [][]string       `json:"rows"`
@@ -85,10 +86,12 @@ func (t tableResult) text() string {
 	return joinLines(text, t.footer)
 }
 
-// errCritical is the error of status, after it has printed its result.
+// errCritical is the error of the command status if the cluster has a critical problem. Unlike
+// other errors it comes with a result, which Shell.Run prints.
 var errCritical = errors.New("the cluster has a critical problem")
 
-// timestampLimit is how long status waits for a timestamp. A scheduler that recovers grants none.
+// timestampLimit is how long the command status waits for a timestamp. A scheduler grants no
+// timestamps during its recovery.
 const timestampLimit = time.Second
 
 func runStatus(ctx context.Context, s *Shell, _ input) (result, error) {
@@ -135,6 +138,7 @@ func runStatus(ctx context.Context, s *Shell, _ input) (result, error) {
 	return t, nil
 }
 
+// timestampText returns a new timestamp, or "?" if the scheduler grants none in time.
 func (s *Shell) timestampText(ctx context.Context) string {
 	ctx, cancel := context.WithTimeout(ctx, timestampLimit)
 	defer cancel()
@@ -153,17 +157,18 @@ func safePointText(points cluster.SafePoints) string {
 	}
 	for _, name := range slices.Sorted(maps.Keys(points.Services)) {
 		if name == cluster.GCWorker {
-			continue
+			continue // the collector itself always holds the safe point back
 		}
 		hold := points.Services[name]
 		text += fmt.Sprintf("; %s holds it at %d", name, hold.At)
-		if hold.Expires != math.MaxInt64 {
+		if hold.Expires != math.MaxInt64 { // MaxInt64: the hold never expires
 			text += " until " + time.Unix(hold.Expires, 0).Format(time.DateTime)
 		}
 	}
 	return text
 }
 
+// countText formats the length n of a list that was cut off at limit elements.
 func countText(n, limit int) string {
 	if n == limit {
 		return fmt.Sprintf("at least %d", n)
@@ -199,9 +204,10 @@ func runStores(ctx context.Context, s *Shell, _ input) (result, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Keep only the problems that concern a store.
 	t.Problems = slices.DeleteFunc(health, func(p scheduler.Problem) bool { return p.Store == 0 })
 	for _, listed := range stores {
-		info, err := s.opts.Cluster.Store(ctx, listed.Store.ID) // the list has no statistics
+		info, err := s.opts.Cluster.Store(ctx, listed.Store.ID) // Stores returns no statistics
 		if err != nil {
 			return nil, err
 		}
@@ -255,15 +261,16 @@ func parseStoreID(arg []byte) (id uint64, err error) {
 	return id, err
 }
 
-// stateName returns the kinds of a store's problems, or "up". A store that is being drained is
-// "offline", too.
+// stateName returns the column STATE for a store: "offline" if the store is being drained, followed
+// by the kinds of its problems. If there is nothing to list, it returns "up".
 func stateName(s scheduler.Store, health scheduler.Health) string {
 	var kinds []string
 	if s.State == scheduler.Offline {
 		kinds = []string{"offline"}
 	}
 	for _, p := range health {
-		// A store's own problem explains the problems of its replicas, so they are then left out.
+		// A problem with regions concerns the store's replicas. Leave it out if kinds has an entry
+		// already, because the store's own problem explains the problems of its replicas.
 		explained := len(p.Regions) > 0 && len(kinds) > 0
 		if p.Store == s.ID && !explained {
 			kinds = append(kinds, p.Kind.String())
@@ -277,9 +284,11 @@ func sinceHeartbeat(millis int64) string {
 	if millis == 0 {
 		return "never"
 	}
-	return max(0, time.Since(time.UnixMilli(millis))).Round(time.Second).String() + " ago"
+	elapsed := time.Since(time.UnixMilli(millis))
+	return max(0, elapsed).Round(time.Second).String() + " ago"
 }
 
+// showBytes formats a size with a binary unit, such as "1.5 KiB".
 func showBytes(n uint64) string {
 	const units = "KMGTPE"
 	if n < 1024 {

@@ -31,14 +31,14 @@ type command struct {
 type flag struct {
 	name  string
 	value string // name of its value; "": it has none
-	short string
-	shown bool // command.args already shows the flag
+	short string // one line of help
+	shown bool   // command.args already shows the flag
 }
 
 // input is the parsed words after the name of a command.
 type input struct {
 	args  [][]byte
-	flags map[string]string
+	flags map[string]string // the value of each flag that was given, by name; "" if it takes none
 }
 
 // arg returns an argument, or nil if there are fewer.
@@ -57,7 +57,8 @@ func (in input) has(flag string) bool {
 // table is the list of commands, in the order of help.
 type table []command
 
-// newTable returns the commands of a shell. Those that inject faults need processes.
+// newTable returns the commands of a shell. If processes is nil, the table lacks the commands that
+// control the stores' processes, such as kill.
 func newTable(processes Processes) table {
 	cluster := append(slices.Concat(clusterCommands(), regionCommands()), failPointCommand())
 	if processes == nil {
@@ -82,7 +83,8 @@ func (c command) usage() string {
 	return strings.Join(words, " ")
 }
 
-// shortUsage returns the syntax with at most one flag, for the list of all commands.
+// shortUsage returns the syntax for the list of all commands. A single flag appears without its
+// value, and several flags appear as "[--...]".
 func (c command) shortUsage() string {
 	words := []string{c.name}
 	if c.args != "" {
@@ -90,8 +92,8 @@ func (c command) shortUsage() string {
 	}
 	for i, f := range c.flags {
 		switch {
-		case f.shown:
-		case i+1 < len(c.flags):
+		case f.shown: // c.args has the flag already
+		case i+1 < len(c.flags): // more flags follow
 			return strings.Join(append(words, "[--...]"), " ")
 		default:
 			words = append(words, "[--"+f.name+"]")
@@ -131,6 +133,8 @@ func (c command) parse(words []Word) (input, error) {
 			in.args = append(in.args, []byte(w.Text))
 			continue
 		}
+
+		// A flag's value follows "=", or is the next word.
 		name, value, hasValue := strings.Cut(name, "=")
 		at := slices.IndexFunc(c.flags, func(f flag) bool { return f.name == name })
 		switch {
@@ -168,8 +172,9 @@ func (c command) count() string {
 	return fmt.Sprintf("%d to %d arguments", c.min, c.max)
 }
 
-// nearest returns the command name with the smallest edit distance to name, and whether it is close
-// enough to suggest: the distance is 1, or at most a third of the command name's length.
+// nearest returns the command name or alias with the smallest edit distance to name. It also
+// reports whether that word is close enough to suggest. The distance must be less than the word's
+// length. It must also be 1, or at most a third of that length.
 func (all table) nearest(name string) (string, bool) {
 	names := []string{}
 	for _, c := range all {
@@ -179,8 +184,9 @@ func (all table) nearest(name string) (string, bool) {
 	best := slices.MinFunc(names, func(a, b string) int {
 		return cmp.Or(cmp.Compare(distance(name, a), distance(name, b)), cmp.Compare(a, b))
 	})
-	d := distance(name, best)
-	return best, d <= max(1, len(best)/3) && d < len(best)
+	edits := distance(name, best)
+	maxEdits := max(1, len(best)/3)
+	return best, edits <= maxEdits && edits < len(best)
 }
 
 // distance returns how many letters to insert, delete, replace or swap with their neighbour to turn
@@ -201,7 +207,9 @@ func distance(a, b string) int {
 			if a[i-1] != b[j-1] {
 				replace++
 			}
-			row[j] = min(above[j]+1, row[j-1]+1, replace)
+			remove, insert := above[j]+1, row[j-1]+1
+			row[j] = min(remove, insert, replace)
+			// Do a[:i] and b[:j] end in the same two letters, in opposite order?
 			swapped := i > 1 && j > 1 && a[i-1] == b[j-2] && a[i-2] == b[j-1]
 			if swapped {
 				row[j] = min(row[j], twoAbove[j-2]+1)

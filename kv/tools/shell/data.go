@@ -1,4 +1,5 @@
-// Commands on keys and values.
+// Commands on keys and values. They work on Shell.kv, which is the open transaction if there is
+// one, and otherwise the raw API.
 
 package shell
 
@@ -33,6 +34,7 @@ var (
 )
 
 func dataCommands() []command {
+	const ascending, descending = false, true // the argument reverse of runScan
 	return []command{
 		{
 			name:    "put",
@@ -63,7 +65,7 @@ func dataCommands() []command {
 			short:   "list pairs in ascending order: START <= key < END",
 			long:    "Without START it begins at the first key, without END it ends at the last.",
 			example: []string{"scan", "scan a c", "scan --prefix user: --keys --limit 10"},
-			run:     runScan(false),
+			run:     runScan(ascending),
 		},
 		{
 			name:    "rscan",
@@ -73,7 +75,7 @@ func dataCommands() []command {
 			short:   "list pairs in descending order: START > key >= END",
 			long:    "START is exclusive; \"\" is beyond the last key.",
 			example: []string{"rscan", "rscan c a", `rscan "" a --limit 1`},
-			run:     runScan(true),
+			run:     runScan(descending),
 		},
 		{
 			name:    "delete",
@@ -200,7 +202,8 @@ func runBatchGet(ctx context.Context, s *Shell, in input) (result, error) {
 	}
 	res := values{}
 	for i, key := range in.args {
-		res.Values = append(res.Values, newPair(client.Pair{Key: key, Value: found[i]}, found[i] == nil))
+		keyOnly := found[i] == nil // the key has no value
+		res.Values = append(res.Values, newPair(client.Pair{Key: key, Value: found[i]}, keyOnly))
 	}
 	return res, nil
 }
@@ -225,6 +228,7 @@ func runBatchDelete(ctx context.Context, s *Shell, in input) (result, error) {
 	return okResult{true}, s.kv().BatchDelete(ctx, in.args)
 }
 
+// runScan returns the run function of the command scan, or of rscan if reverse is true.
 func runScan(reverse bool) func(context.Context, *Shell, input) (result, error) {
 	return func(ctx context.Context, s *Shell, in input) (result, error) {
 		opts := client.ScanOptions{Start: in.arg(0), End: in.arg(1), KeyOnly: in.has("keys"), Reverse: reverse}
@@ -253,15 +257,16 @@ func runScan(reverse bool) func(context.Context, *Shell, input) (result, error) 
 	}
 }
 
-// nextPage returns the command that shows the next pairs.
+// nextPage returns the command that continues a scan after the key last.
 func nextPage(opts client.ScanOptions, last []byte) string {
 	name := "scan"
+	start := last
 	if opts.Reverse {
-		name = "rscan"
+		name = "rscan" // its START is exclusive, so it doesn't show last again
 	} else {
-		last = append(bytes.Clone(last), 0)
+		start = append(bytes.Clone(last), 0) // the least key above last
 	}
-	line := name + " " + Quote(last)
+	line := name + " " + Quote(start)
 	if len(opts.End) > 0 {
 		line += " " + Quote(opts.End)
 	}
@@ -270,7 +275,8 @@ func nextPage(opts client.ScanOptions, last []byte) string {
 
 // prefixRange returns the bounds of a scan of all keys with a prefix.
 func prefixRange(prefix []byte, reverse bool) (start, end []byte) {
-	// The first key after all that have the prefix: increment its last byte that is not 0xff.
+	// upper is the first key after all keys that have the prefix. To get it, drop the trailing 0xff
+	// bytes and increment the last byte. If no byte is left, there is no upper bound.
 	upper := bytes.Clone(prefix)
 	for len(upper) > 0 && upper[len(upper)-1] == 0xff {
 		upper = upper[:len(upper)-1]
@@ -289,6 +295,7 @@ func runCAS(ctx context.Context, s *Shell, in input) (result, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The arguments are KEY EXPECTED VALUE, or KEY VALUE with --absent.
 	swap := client.Swap{Key: in.args[0], Value: in.args[len(in.args)-1], ExpectAbsent: in.has("absent"), TTL: ttl}
 	switch {
 	case swap.ExpectAbsent && len(in.args) == 3:
@@ -394,10 +401,12 @@ func parseTTL(text string) (time.Duration, error) {
 	if err != nil {
 		return time.ParseDuration(text)
 	}
-	// A number far above maxTTL would not fit into a Duration.
+	// A number far above maxTTL would overflow a Duration. maxTTL+1 fits, and the caller still
+	// rejects it as too long.
 	return time.Duration(min(seconds, maxTTL+1)) * time.Second, nil
 }
 
+// limit returns the value of --limit, or defaultLimit.
 func (in input) limit() (int, error) {
 	text, ok := in.flags["limit"]
 	if !ok {

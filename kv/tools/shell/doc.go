@@ -16,14 +16,14 @@
 //
 // # Invariants
 //
-//  1. ParseWords(Quote(b)) is b, for all bytes.
+//  1. For any bytes b, ParseWords(Quote(b)) returns one word whose text is b.
 //  2. An unknown command, or one with wrong arguments, changes nothing. Its error shows the syntax.
-//  3. A pipe continues after a command that fails. The failure is reported with its line number,
-//     and the exit status is 1.
+//  3. If the commands come from a pipe, the shell continues after a command that fails. It reports
+//     the failure with its line number, and the exit status is 1.
 //  4. Ctrl-C stops the running command. At an empty prompt it ends the shell.
 //
 // Between begin and commit, the commands on keys belong to a transaction: see transaction.go.
 //
-// There are no variables, loops or pipes: use the system's shell, since every command also works on
-// the program's command line.
+// The language has no variables, loops or pipelines. Use the system's shell for them: every command
+// also works on the program's command line.
 package shell

@@ -32,15 +32,20 @@ func failPointCommand() command {
 
 func runFailPoint(ctx context.Context, s *Shell, in input) (result, error) {
 	ids, err := parseIDs(in.args[:1])
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
-	case len(in.args) == 2:
-		return nil, errors.New("name an action, too: crash, pause, fail, sleep(MS) or off")
-	case len(in.args) == 3:
-		return okResult{true}, s.opts.FailPoints.Set(ctx, ids[0], string(in.args[1]), string(in.args[2]))
 	}
-	states, err := s.opts.FailPoints.List(ctx, ids[0])
+	store := ids[0]
+	switch len(in.args) {
+	case 2:
+		return nil, errors.New("name an action, too: crash, pause, fail, sleep(MS) or off")
+	case 3:
+		name, action := string(in.args[1]), string(in.args[2])
+		return okResult{true}, s.opts.FailPoints.Set(ctx, store, name, action)
+	}
+
+	// With only a store, list its fail points.
+	states, err := s.opts.FailPoints.List(ctx, store)
 	if err != nil {
 		return nil, err
 	}

@@ -41,6 +41,8 @@ func runHelp(_ context.Context, s *Shell, in input) (result, error) {
 // helpColumn is the width of the first column of help, so that help fits a terminal of 80 columns.
 const helpColumn = 26
 
+// help returns the list of all commands. A usage that is wider than helpColumn gets a line of its
+// own.
 func (all table) help() string {
 	var rows [][]string
 	for _, c := range all {
@@ -58,6 +60,7 @@ func (all table) help() string {
 		"For more: help COMMAND. Keys and values may be \"quoted\"; \\xNN is the byte NN.")
 }
 
+// helpOne returns the full description of one command.
 func helpOne(c command) string {
 	lines := []string{c.usage(), "  " + c.short}
 	if c.long != "" {

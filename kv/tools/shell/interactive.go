@@ -34,9 +34,10 @@ func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 		HistorySearchFold: true,
 		Listener: func(line []rune, _ int, _ rune) ([]rune, int, bool) {
 			typed = len(line)
-			return nil, 0, false
+			return nil, 0, false // leave the line as it is
 		},
 	}
+	// Switch the terminal's mode here instead of in readline: terminal_unix.go says why.
 	if mode, err := newTerminalMode(); err == nil {
 		config.FuncMakeRaw = mode.edit
 		config.FuncExitRaw = mode.execute
@@ -51,7 +52,10 @@ func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 	defer closeOnce()
 	stop := context.AfterFunc(ctx, closeOnce) // interrupts ReadLine
 	defer stop()
-	interrupts := make(chan os.Signal, 1) // between two commands ctrl-C has no effect
+
+	// Catch the signal of ctrl-C for the whole session, so that it can't kill the process between
+	// two commands. Nothing reads this channel.
+	interrupts := make(chan os.Signal, 1)
 	signal.Notify(interrupts, os.Interrupt)
 	defer signal.Stop(interrupts)
 	defer s.rollback()
@@ -63,7 +67,7 @@ func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 		case ctx.Err() != nil:
 			return nil
 		case errors.Is(err, readline.ErrInterrupt):
-			// Ctrl-C discards what was typed. If nothing was, it ends the session.
+			// Ctrl-C discards what was typed. If nothing was typed, it ends the session.
 			hadEarlierLines := s.opts.Language != nil && s.opts.Language.Discard()
 			if hadEarlierLines || typed > 0 {
 				continue
@@ -74,7 +78,7 @@ func (s *Shell) RunInteractive(ctx context.Context, terminal Terminal) error {
 		case err != nil:
 			return fmt.Errorf("read from the terminal: %w", err)
 		}
-		if s.runTyped(ctx, line) {
+		if quit := s.runTyped(ctx, line); quit {
 			return nil
 		}
 	}
@@ -127,7 +131,8 @@ func writable(path string) string {
 // completer completes the names of commands, their flags and their choices.
 type completer struct{ shell *Shell }
 
-// Do implements readline.AutoCompleter.
+// Do implements readline.AutoCompleter. It returns the missing rest of each completion, and the
+// length of the part that is typed already.
 func (c completer) Do(line []rune, pos int) (suffixes [][]rune, shared int) {
 	candidates, typed := c.shell.table.complete(string(line[:pos]))
 	for _, word := range candidates {

@@ -22,7 +22,7 @@ var ErrFailed = errors.New("a command failed")
 func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 	defer s.rollback()
 	lines := readLines(ctx, r)
-	failed, n := 0, 0
+	failed, lineNumber := 0, 0
 	for {
 		var l line
 		select {
@@ -31,27 +31,28 @@ func (s *Shell) RunPipe(ctx context.Context, r io.Reader) error {
 			return ctx.Err()
 		}
 		if errors.Is(l.err, io.EOF) {
-			return summary(failed, n)
+			return summary(failed, lineNumber)
 		}
-		n++
+		lineNumber++
 		if l.err != nil {
-			return fmt.Errorf("line %d: %w", n, l.err)
+			return fmt.Errorf("line %d: %w", lineNumber, l.err)
 		}
 		err := s.RunLine(ctx, l.text)
 		if errors.Is(err, errQuit) {
-			return summary(failed, n)
+			return summary(failed, lineNumber)
 		}
 		if ctx.Err() != nil {
 			return ctx.Err() // the command failed because ctx ended
 		}
 		if err != nil {
 			failed++
-			fmt.Fprintf(s.opts.Err, "line %d: %v\n", n, err)
+			fmt.Fprintf(s.opts.Err, "line %d: %v\n", lineNumber, err)
 		}
 	}
 }
 
-// summary returns the result of a pipe.
+// summary returns the result of a pipe of n lines: ErrFailed with the number of failed lines, or
+// nil if no line has failed.
 func summary(failed, n int) error {
 	if failed > 0 {
 		return fmt.Errorf("%w: %d of %s", ErrFailed, failed, plural(n, "line"))
@@ -65,8 +66,9 @@ type line struct {
 	err  error
 }
 
-// readLines reads in a goroutine, because a read from a pipe can't be interrupted. The goroutine
-// ends with r, or with the first line after the end of ctx.
+// readLines sends the lines of r to the channel that it returns. It reads in a goroutine, because a
+// read from a pipe can't be interrupted. The goroutine ends at the end of r, or when a read returns
+// after ctx has ended.
 func readLines(ctx context.Context, r io.Reader) <-chan line {
 	lines := make(chan line)
 	send := func(l line) bool {

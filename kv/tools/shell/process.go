@@ -44,7 +44,7 @@ type Process struct {
 	Address string
 	PID     int    // 0: the process doesn't run
 	State   string // alive, paused, killed, or an error
-	Cut     bool   // from the other stores
+	Cut     bool   // the store is cut off from the other stores
 	Regions []ProcessRegion
 }
 
@@ -55,18 +55,21 @@ type ProcessRegion struct {
 	LogEntries    uint64
 }
 
-// afterKill gives the client time to notice the end of its connection to a killed store. Otherwise
-// the next write of a script may go into that connection, and be undetermined.
+// afterKill is how long the command kill waits, so that the client notices that its connection to
+// the killed store has ended. Otherwise the client might send the next write of a script into that
+// connection, and could not tell whether the write has happened.
 const afterKill = 200 * time.Millisecond
 
+// processCommands returns the commands that show and control the processes p.
 func processCommands(p Processes) []command {
 	var ids []string
 	for _, id := range p.Stores() {
 		ids = append(ids, strconv.FormatUint(id, 10))
 	}
-	// on turns an action on a store into the run function of a command. withoutContext does the
-	// same for an action that takes no context.
-	on := func(act func(ctx context.Context, store uint64) error) func(context.Context, *Shell, input) (result, error) {
+	type runFunc = func(context.Context, *Shell, input) (result, error)
+	// onStore turns an action on a store into the run function of a command. withoutContext does
+	// the same for an action that takes no context.
+	onStore := func(act func(ctx context.Context, store uint64) error) runFunc {
 		return func(ctx context.Context, _ *Shell, in input) (result, error) {
 			store, err := parseStore(in.args[0], p)
 			if err != nil {
@@ -75,21 +78,22 @@ func processCommands(p Processes) []command {
 			return okResult{true}, act(ctx, store)
 		}
 	}
-	withoutContext := func(act func(store uint64) error) func(context.Context, *Shell, input) (result, error) {
-		return on(func(_ context.Context, store uint64) error { return act(store) })
+	withoutContext := func(act func(store uint64) error) runFunc {
+		return onStore(func(_ context.Context, store uint64) error { return act(store) })
 	}
 	kill := func(store uint64) error {
 		defer time.Sleep(afterKill)
 		return p.Kill(store)
 	}
-	// one gives a command a store as its only argument.
-	one := func(c command) command {
+	// withStoreArg gives a command a store as its only argument.
+	withStoreArg := func(c command) command {
 		c.args = "STORE"
 		c.min = 1
 		c.max = 1
 		c.choices = ids
 		return c
 	}
+
 	commands := []command{
 		{
 			name:  "status",
@@ -100,21 +104,21 @@ func processCommands(p Processes) []command {
 				return t, nil
 			},
 		},
-		one(command{
+		withStoreArg(command{
 			name:    "kill",
 			short:   "kill a store, as kill -9 does",
 			example: []string{"kill 2"},
 			long:    "Acknowledged writes are on the disks of a majority of the stores, so nothing is lost.",
 			run:     withoutContext(kill),
 		}),
-		one(command{name: "restart", short: "start a store again", run: on(p.Restart)}),
-		one(command{
+		withStoreArg(command{name: "restart", short: "start a store again", run: onStore(p.Restart)}),
+		withStoreArg(command{
 			name:  "pause",
 			short: "pause a store, as SIGSTOP does",
 			long:  "A leader that is resumed still believes that it leads, until it hears from the others.",
 			run:   withoutContext(p.Pause),
 		}),
-		one(command{name: "resume", short: "resume a paused store", run: withoutContext(p.Resume)}),
+		withStoreArg(command{name: "resume", short: "resume a paused store", run: withoutContext(p.Resume)}),
 		{
 			name:      "fill",
 			args:      "N",
@@ -148,11 +152,11 @@ func processCommands(p Processes) []command {
 				return textResult{fmt.Sprint("store ", id)}, err
 			},
 		},
-		one(command{
+		withStoreArg(command{
 			name:  "cut",
 			short: "partition a store from the others",
 			long:  "Messages between it and the other stores are lost. Clients still reach it.",
-			run:   on(p.Cut),
+			run:   onStore(p.Cut),
 		}),
 		command{
 			name:    "heal",
@@ -162,16 +166,16 @@ func processCommands(p Processes) []command {
 			short:   "end the partition of a store, or of all",
 			run:     runHeal(p),
 		},
-		one(command{name: "leader", short: "transfer leadership to a store", run: on(p.TransferLeader)}),
+		withStoreArg(command{name: "leader", short: "transfer leadership to a store", run: onStore(p.TransferLeader)}),
 	)
 }
 
-// healthLimit bounds a request for the view of health. The scheduler is down if a standalone store
-// was killed.
+// healthLimit bounds a request for the cluster's problems. The scheduler may be down: it runs in
+// the process of a standalone store, so it dies when that store is killed.
 const healthLimit = time.Second
 
-// HealthOf returns the view of health from ask. If ask fails or takes too long, the result is a
-// problem that says so.
+// HealthOf calls ask for the problems that the scheduler sees. If ask fails or takes too long,
+// HealthOf returns a single problem, which says that the scheduler doesn't respond.
 func HealthOf(ctx context.Context, ask func(context.Context) (scheduler.Health, error)) scheduler.Health {
 	ctx, cancel := context.WithTimeout(ctx, healthLimit)
 	defer cancel()
@@ -191,7 +195,9 @@ func runFill(ctx context.Context, s *Shell, in input) (result, error) {
 	}
 	for i := range n {
 		ctx, cancel := s.withTimeout(ctx)
-		err := s.kv().PutTTL(ctx, []byte("fill"), strconv.AppendUint(nil, i+1, 10), 0)
+		const noTTL = 0
+		value := strconv.AppendUint(nil, i+1, 10)
+		err := s.kv().PutTTL(ctx, []byte("fill"), value, noTTL)
 		cancel()
 		if err != nil {
 			return nil, fmt.Errorf("after %d writes: %w", i, err)
@@ -216,8 +222,8 @@ func runSleep(ctx context.Context, _ *Shell, in input) (result, error) {
 func parseStore(word []byte, p Processes) (uint64, error) {
 	id, err := strconv.ParseUint(string(word), 10, 64)
 	if err != nil || !slices.Contains(p.Stores(), id) {
-		return 0, fmt.Errorf("unknown store %s: the stores are %s",
-			truncate(word), strings.Trim(fmt.Sprint(p.Stores()), "[]"))
+		known := strings.Trim(fmt.Sprint(p.Stores()), "[]") // such as "1 2 3"
+		return 0, fmt.Errorf("unknown store %s: the stores are %s", truncate(word), known)
 	}
 	return id, nil
 }
@@ -243,6 +249,8 @@ func runHeal(p Processes) func(context.Context, *Shell, input) (result, error) {
 	}
 }
 
+// processTable returns the table of the command status, with one row for each store. The columns
+// TERM, APPLIED and LOG list a number for each region of the store.
 func processTable(all []Process) tableResult {
 	t := tableResult{Columns: []string{"STORE", "STATE", "LEADER OF", "TERM", "APPLIED", "LOG", "PID", "ADDRESS"}}
 	leaders := map[uint64]ProcessRegion{} // region -> the report with the highest term
@@ -264,6 +272,7 @@ func processTable(all []Process) tableResult {
 			if r.Leader == p.Store {
 				leads = append(leads, fmt.Sprintf("region %d", r.ID))
 			}
+			// Prefer a report from a higher term. Within a term, replace a report without a leader.
 			old, known := leaders[r.ID]
 			knowsMore := r.Term > old.Term || (r.Term == old.Term && old.Leader == 0)
 			if !known || knowsMore {
@@ -290,8 +299,9 @@ func firstFew(words []string) string {
 	return strings.Join(words, ", ")
 }
 
-// leaderNote names the leaders according to the highest terms: a leader that was cut off still
-// reports itself.
+// leaderNote returns the footer that names the leader of each region. leaders has the report with
+// the highest term for each region. The footer is needed because a leader that was cut off still
+// reports itself as the leader in its own row.
 func leaderNote(leaders map[uint64]ProcessRegion) string {
 	var ids []uint64
 	for id := range leaders {

@@ -20,7 +20,7 @@ import (
 type fakeProcesses struct {
 	commands []string
 	cut      map[uint64]bool
-	failed   error
+	failed   error // the result of each recorded command
 }
 
 func (n *fakeProcesses) record(what string, store uint64) error {
@@ -49,6 +49,8 @@ func (n *fakeProcesses) Heal(_ context.Context, store uint64) (err error) {
 	return n.record("heal", store)
 }
 
+// List shows region 4 after a change of leader: store 1 still claims to lead in term 6, store 2
+// leads in term 7, and store 3 is dead.
 func (n *fakeProcesses) List(context.Context) []Process {
 	return []Process{
 		{
@@ -123,7 +125,7 @@ func TestStatusShowsTheLeaderOfTheHighestTerm(t *testing.T) {
 func TestStatusShowsTheLengthOfTheLog(t *testing.T) {
 	said := runProcessCommands(t, &fakeProcesses{}, "status")
 	assert.Regexp(t, `TERM +APPLIED +LOG`, said)
-	assert.Regexp(t, `6 +20 +12`, said)
+	assert.Regexp(t, `6 +20 +12`, said) // store 1 in fakeProcesses.List
 }
 
 func TestFillWritesOneKeyManyTimes(t *testing.T) {
@@ -140,12 +142,12 @@ func TestFillWritesOneKeyManyTimes(t *testing.T) {
 func TestProcessCommandsNeedProcesses(t *testing.T) {
 	_, err := newTable(nil).find("kill")
 	assert.Error(t, err, "a shell without processes must not have kill")
-	with := newTable(&fakeProcesses{})
-	for _, c := range with {
+	withProcesses := newTable(&fakeProcesses{})
+	for _, c := range withProcesses {
 		got := runProcessCommands(t, &fakeProcesses{}, "help "+c.name)
 		assert.True(t, strings.HasPrefix(got, c.usage()+"\n"), "help %s", c.name)
 	}
-	candidates, _ := with.complete("pause ")
+	candidates, _ := withProcesses.complete("pause ")
 	assert.Equal(t, []string{"1", "2", "3"}, candidates)
 }
 

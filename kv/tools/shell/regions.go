@@ -1,4 +1,4 @@
-// Commands on regions: where they are, and where they should be.
+// Commands that list, split, merge, move and check regions.
 //
 // In a cluster for transactions the regions begin at encoded keys. People type and see them
 // decoded.
@@ -100,7 +100,7 @@ func runMerge(ctx context.Context, s *Shell, in input) (result, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(ids) == 1 {
+	if len(ids) == 1 { // without TARGET, the target is the next region in key order
 		all, err := s.opts.Cluster.ScanRegions(ctx, region.Range{}, maxRegionsShown)
 		if err != nil {
 			return nil, err
@@ -174,12 +174,12 @@ func runSplit(ctx context.Context, s *Shell, in input) (result, error) {
 	for _, key := range in.args {
 		keys = append(keys, boundary(api, key))
 	}
-	created, done, err := s.opts.Cluster.SplitRegions(ctx, keys)
+	created, percentDone, err := s.opts.Cluster.SplitRegions(ctx, keys)
 	switch {
 	case err != nil:
 		return nil, err
-	case done < 100:
-		return nil, fmt.Errorf("only %d %% of the keys begin a region now: try again", done)
+	case percentDone < 100:
+		return nil, fmt.Errorf("only %d %% of the keys begin a region now: try again", percentDone)
 	case len(created) == 0:
 		return textResult{"(each key begins a region already)"}, nil
 	}
@@ -222,6 +222,9 @@ func runRegion(ctx context.Context, s *Shell, in input) (result, error) {
 	return s.regionTable(ctx, api, []scheduler.RegionInfo{info})
 }
 
+// regionTable returns a table with one row for each region of infos. The column LEADER says "none"
+// if the scheduler reports that the region has no leader or no majority, and "?" if the scheduler
+// only doesn't know the leader.
 func (s *Shell) regionTable(
 	ctx context.Context, api scheduler.API, infos []scheduler.RegionInfo,
 ) (t tableResult, err error) {
@@ -241,6 +244,7 @@ func (s *Shell) regionTable(
 			}
 		}
 	}
+
 	t.Columns = []string{"REGION", "START", "END", "SIZE", "EPOCH", "STORES", "LEADER"}
 	for _, info := range infos {
 		r := info.Region
@@ -272,7 +276,7 @@ func (s *Shell) regionTable(
 	return t, nil
 }
 
-// sizeText returns "?" if the region's leader did not report a status.
+// sizeText returns the size of a region, or "?" if the region's leader did not report a status.
 func sizeText(status map[uint64]statusapi.RegionStatus, id uint64) string {
 	r, known := status[id]
 	if !known {

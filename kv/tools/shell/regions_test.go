@@ -1,3 +1,7 @@
+// Commands on regions and on the cluster's health. memoryCluster is in shell_test.go, and this file
+// adds its methods for the interfaces Regions and FailPoints. The cluster has two regions: region 2
+// has the keys below "m\x00", and region 4 has the rest.
+
 package shell
 
 import (
@@ -35,11 +39,13 @@ func (m *memoryCluster) SafePoints(context.Context) (cluster.SafePoints, error) 
 		Bound: 5,
 		Services: map[string]cluster.ServiceSafePoint{
 			cluster.GCWorker: {At: 9, Expires: math.MaxInt64},
-			"backup-8":       {At: 7, Expires: 1e9},
+			"backup-8":       {At: 7, Expires: 1e9}, // in September 2001
 		},
 	}, nil
 }
 
+// The line must look like "safe point  5  (...); backup-8 holds it at 7 until 2001-...". It has
+// only one ";", because the hold of the GC worker is left out.
 func TestStatusShowsWhatHoldsTheSafePoint(t *testing.T) {
 	assert.Regexp(t, `safe point +5 [^;]*; backup-8 holds it at 7 until 2001-[^;]*\n`,
 		runLines(t, newMemoryCluster(), "status"))
@@ -62,6 +68,8 @@ func TestCommandsShowTheViewOfHealth(t *testing.T) {
 	}
 	assert.Regexp(t, `health +critical\ncritical: store 1: no heartbeat; start it\ncritical: region 2: no majority`,
 		runLines(t, m, "status"))
+	// The command stores shows only the store's problem. The command regions shows "none" as the
+	// leader of region 2.
 	assert.Regexp(t, `kv:1 +disconnected .*\ncritical: store 1: no heartbeat; start it\n$`, runLines(t, m, "stores"))
 	assert.Regexp(t, `(?m)^2 .* none$`, runLines(t, m, "regions"))
 }

@@ -10,7 +10,8 @@ import (
 	"tinykv/kv/client"
 )
 
-// result is printed as text without a line break at the end, or marshalled for --json.
+// result is what a command returns. The shell prints its text, or its JSON encoding with --json.
+// The text has no line break at the end.
 type result interface {
 	text() string
 }
@@ -29,7 +30,7 @@ type textResult struct {
 
 func (m textResult) text() string { return m.Text }
 
-// value is a value, or none.
+// value is the result of reading a key: its quoted value, or the fact that it has none.
 type value struct {
 	Found bool    `json:"found"`
 	Value *string `json:"value,omitempty"`
@@ -149,6 +150,7 @@ func joinLines(parts ...string) string {
 	return strings.Join(kept, "\n")
 }
 
+// plural returns a number with its noun, such as "1 pair" or "2 pairs".
 func plural(n int, what string) string {
 	if n == 1 {
 		return "1 " + what

@@ -64,7 +64,8 @@ type Regions interface {
 
 // Language is another language, such as SQL, that gets each line before the shell does.
 type Language interface {
-	// RunLine runs a line, or returns the command that the shell must run.
+	// RunLine either runs the line itself and returns "", or returns a command for the shell to
+	// run.
 	RunLine(ctx context.Context, line string) (command string, err error)
 	// Prompt returns the text before the cursor.
 	Prompt() string
@@ -165,7 +166,8 @@ func (s *Shell) RunArgs(ctx context.Context, args []string) error {
 		if err != nil {
 			return fmt.Errorf("argument %s: %w", truncate([]byte(arg)), err)
 		}
-		words = append(words, Word{Text: text, Quoted: text != arg})
+		hadEscape := text != arg // as in ParseWords, a word with an escape is never a flag
+		words = append(words, Word{Text: text, Quoted: hadEscape})
 	}
 	return s.RunOnce(ctx, words)
 }
@@ -195,6 +197,7 @@ func (s *Shell) RunSession(ctx context.Context, lines string) error {
 	return nil
 }
 
+// write prints a result as text or as JSON.
 func (s *Shell) write(res result) error {
 	if res == nil {
 		return nil

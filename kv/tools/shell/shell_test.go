@@ -21,16 +21,18 @@ import (
 	scheduler "tinykv/scheduler/client"
 )
 
-// memoryCluster is a KV, a Cluster and Regions.
+// memoryCluster is a fake for all that the shell talks to: KV, Transactions, Cluster, Regions and
+// FailPoints. It keeps pairs in a map, and describes a fixed cluster of one store and two regions.
+// regions_test.go has more of its methods.
 type memoryCluster struct {
 	health scheduler.Health
 	pairs  map[string]string
 	ttls   map[string]time.Duration
-	failed error // if set, every call fails with it
-	cfs    []string
+	failed error    // if set, every call fails with it
+	cfs    []string // the column family of each call of Options.KV
 	api    scheduler.API
 
-	commands  []string // on regions
+	commands  []string // the commands on regions that it has received
 	splitKeys [][]byte // the keys of the last split
 }
 
@@ -40,6 +42,10 @@ func newMemoryCluster() *memoryCluster {
 
 func (m *memoryCluster) API(context.Context) (scheduler.API, error) { return m.api, nil }
 
+// The values of the argument asJSON of memoryCluster.shell.
+const textOutput, jsonOutput = false, true
+
+// shell returns a shell on m that writes results to out and errors to errs.
 func (m *memoryCluster) shell(out, errs *bytes.Buffer, asJSON bool) *Shell {
 	kv := func(cf string) KV {
 		m.cfs = append(m.cfs, cf)
@@ -177,6 +183,7 @@ func (m *memoryCluster) Stores(context.Context) ([]scheduler.StoreInfo, error) {
 	return []scheduler.StoreInfo{{Store: scheduler.Store{ID: 1, Address: "kv:1"}}}, m.failed
 }
 
+// DrainStore fails for store 9, which stands for an unknown store.
 func (m *memoryCluster) DrainStore(_ context.Context, id uint64) error {
 	if id == 9 {
 		return errors.New("store not found")
@@ -184,6 +191,7 @@ func (m *memoryCluster) DrainStore(_ context.Context, id uint64) error {
 	return m.failed
 }
 
+// RemoveStore fails for store 1, which has the replicas.
 func (m *memoryCluster) RemoveStore(_ context.Context, id uint64) error {
 	if id == 1 {
 		return errors.New("region 2 has a replica on it")
@@ -191,6 +199,7 @@ func (m *memoryCluster) RemoveStore(_ context.Context, id uint64) error {
 	return m.failed
 }
 
+// regions returns regions 2 and 4, which meet at the key "m\x00". Only region 2 has a known leader.
 func (m *memoryCluster) regions() []scheduler.RegionInfo {
 	left := region.Region{
 		ID:    2,
@@ -225,7 +234,7 @@ func (m *memoryCluster) Timestamp(context.Context) (scheduler.Timestamp, error) 
 func runLines(t *testing.T, m *memoryCluster, lines ...string) string {
 	t.Helper()
 	var out, errs bytes.Buffer
-	s := m.shell(&out, &errs, false)
+	s := m.shell(&out, &errs, textOutput)
 	for _, line := range lines {
 		if err := s.RunLine(t.Context(), line); err != nil {
 			fmt.Fprintln(&out, "error:", err)
@@ -240,7 +249,7 @@ func checkSession(t *testing.T, dialogue string) {
 	t.Helper()
 	m := newMemoryCluster()
 	var out, errs bytes.Buffer
-	s := m.shell(&out, &errs, false)
+	s := m.shell(&out, &errs, textOutput)
 	var got []string
 	for line := range strings.Lines(strings.TrimSpace(dialogue)) {
 		typed, ok := strings.CutPrefix(strings.TrimSpace(line), "> ")
@@ -253,6 +262,8 @@ func checkSession(t *testing.T, dialogue string) {
 		}
 		got = append(got, "> "+typed, strings.TrimRight(out.String(), "\n"))
 	}
+
+	// Compare the two dialogues line by line, without their indentation.
 	var want []string
 	for line := range strings.Lines(strings.TrimSpace(dialogue)) {
 		want = append(want, strings.TrimSpace(line))
@@ -349,6 +360,7 @@ func TestClusterCommands(t *testing.T) {
 		> remove-store 3
 		OK
 	`)
+	// The number is the encoding of the timestamp that memoryCluster.Timestamp returns.
 	got := runLines(t, newMemoryCluster(), "tso", "tso 445644800000000005")
 	assert.Equal(t, 2, strings.Count(got, "445644800000000005"))
 	assert.Contains(t, got, "logical 5")
@@ -396,7 +408,7 @@ func TestInvalidCommandsShowUsageAndChangeNothing(t *testing.T) {
 func TestCommandsReturnClientErrors(t *testing.T) {
 	m := newMemoryCluster()
 	m.failed = errors.New("store 1 is unreachable")
-	args := map[string]string{
+	args := map[string]string{ // valid arguments for each command that needs some
 		"put":          "a 1",
 		"get":          "a",
 		"delete":       "a",
@@ -447,7 +459,7 @@ func TestHelpCoversEveryCommandAndExamplesRun(t *testing.T) {
 func TestJSONOutput(t *testing.T) {
 	m := newMemoryCluster()
 	var out, errs bytes.Buffer
-	s := m.shell(&out, &errs, true)
+	s := m.shell(&out, &errs, jsonOutput)
 	typed := []string{`put \xff "a b"`, `get \xff`, "get no", "scan", "regions", "ttl no", `cas \xff 1 2`, "help"}
 	for _, line := range typed {
 		require.NoError(t, s.RunLine(t.Context(), line))
@@ -457,8 +469,8 @@ func TestJSONOutput(t *testing.T) {
 		`{"ok":true}`, `{"found":true,"value":"\"a b\""}`, `{"found":false}`,
 		`{"pairs":[{"key":"\\xff","value":"\"a b\""}],"more":false}`,
 	}
-	require.Len(t, lines, 8, out.String())
-	assert.Equal(t, want, lines[:4], out.String())
+	require.Len(t, lines, len(typed), out.String())
+	assert.Equal(t, want, lines[:len(want)], out.String())
 	for _, line := range lines {
 		assert.True(t, json.Valid([]byte(line)), "no JSON: %s", line)
 	}
@@ -467,15 +479,17 @@ func TestJSONOutput(t *testing.T) {
 func TestPipeContinuesAfterAFailedLine(t *testing.T) {
 	m := newMemoryCluster()
 	var out, errs bytes.Buffer
-	err := m.shell(&out, &errs, false).RunPipe(t.Context(),
+	err := m.shell(&out, &errs, textOutput).RunPipe(t.Context(),
 		strings.NewReader("put a 1\n\n# comment\ngte a\r\nget a\r\nput b"))
 	assert.ErrorIs(t, err, ErrFailed)
 	assert.Equal(t, "OK\n1\n", out.String())
-	e := errs.String()
-	assert.Contains(t, e, "line 4: unknown command gte: did you mean get?")
-	assert.Contains(t, e, "line 6: put takes")
+	reported := errs.String()
+	assert.Contains(t, reported, "line 4: unknown command gte: did you mean get?")
+	assert.Contains(t, reported, "line 6: put takes")
+
+	// The lines after quit don't run.
 	out.Reset()
-	err = m.shell(&out, &errs, false).RunPipe(t.Context(),
+	err = m.shell(&out, &errs, textOutput).RunPipe(t.Context(),
 		strings.NewReader("get a\nquit\nput a 2\n"))
 	require.NoError(t, err)
 	assert.Equal(t, "1", m.pairs["a"])
@@ -484,7 +498,7 @@ func TestPipeContinuesAfterAFailedLine(t *testing.T) {
 func TestRunArgs(t *testing.T) {
 	m := newMemoryCluster()
 	var out, errs bytes.Buffer
-	s := m.shell(&out, &errs, false)
+	s := m.shell(&out, &errs, textOutput)
 	for _, args := range [][]string{{"put", "a b", `it's "x"`}, {"put", `\x00`, "", "--ttl", "5"}, {"quit"}, {}} {
 		assert.NoError(t, s.RunArgs(t.Context(), args), "%q", args)
 	}
@@ -549,6 +563,8 @@ func TestErrorsTruncateLongArguments(t *testing.T) {
 	}
 }
 
+// The maximum is 2^32-1 seconds. The rejected values are one second more, the largest uint64, and
+// the first whole number of hours above the maximum.
 func TestTTLAboveMaximumIsRejected(t *testing.T) {
 	m := newMemoryCluster()
 	assert.Equal(t, "OK\n", runLines(t, m, "put a 1 --ttl 4294967295"))
@@ -558,6 +574,8 @@ func TestTTLAboveMaximumIsRejected(t *testing.T) {
 	}
 }
 
+// The session ends while its first command runs. The shell must not report that command as failed,
+// neither in a pipe nor at a prompt.
 func TestCancelledSessionIsNotACommandFailure(t *testing.T) {
 	ctx, end := context.WithCancel(t.Context())
 	var out, errs bytes.Buffer

@@ -1,5 +1,7 @@
 //go:build linux || darwin
 
+// The interactive shell on a pseudo-terminal. The test binary starts itself as the shell.
+
 package shell
 
 import (
@@ -57,11 +59,15 @@ func (s *screen) String() string {
 
 // read collects output, and responds to requests for the cursor position, as a terminal does.
 func (s *screen) read(tty io.ReadWriter) {
+	const (
+		askForCursor  = "\x1b[6n"
+		cursorTopLeft = "\x1b[1;1R" // row 1, column 1
+	)
 	buffer := make([]byte, 4096)
 	for {
 		n, err := tty.Read(buffer)
-		if bytes.Contains(buffer[:n], []byte("\x1b[6n")) {
-			_, _ = tty.Write([]byte("\x1b[1;1R"))
+		if bytes.Contains(buffer[:n], []byte(askForCursor)) {
+			_, _ = tty.Write([]byte(cursorTopLeft))
 		}
 		s.mu.Lock()
 		s.text.Write(buffer[:n])
@@ -72,6 +78,8 @@ func (s *screen) read(tty io.ReadWriter) {
 	}
 }
 
+// While the slow command "get first" runs, the test types a second command and ctrl-D. The shell
+// must run the second command, and then end.
 func TestInputDuringACommandIsKept(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), os.Args[0])
 	cmd.Env = append(os.Environ(), beShell+"=1", "TERM=xterm")

@@ -1,8 +1,9 @@
 //go:build linux || darwin || dragonfly || freebsd || netbsd || openbsd
 
-// The mode of the terminal. Readline switches the terminal to line mode between two lines. There
-// the kernel interprets what a person types ahead: it takes ctrl-D away, for instance. So during a
-// session the terminal stays in character mode, and the bytes wait for readline.
+// The mode of the terminal. By default, readline switches the terminal back to line mode while a
+// command runs. In line mode the kernel interprets what a person types ahead: it consumes ctrl-D,
+// for instance. So this file keeps the terminal in character mode for the whole session. Bytes that
+// are typed ahead then wait unchanged until readline reads them.
 
 package shell
 
@@ -27,20 +28,24 @@ func newTerminalMode() (*terminalMode, error) {
 	return &terminalMode{fd: fd, original: original}, nil
 }
 
-// edit is the mode in which readline reads a line: ctrl-C is a character.
+// edit sets the mode in which readline reads a line: ctrl-C is a character.
 func (m *terminalMode) edit() error { return m.set(false) }
 
-// execute is the mode in which a command runs: ctrl-C is a signal.
+// execute sets the mode in which a command runs: ctrl-C is a signal.
 func (m *terminalMode) execute() error { return m.set(true) }
 
+// set puts the terminal in character mode. signals says whether keys such as ctrl-C send signals.
 func (m *terminalMode) set(signals bool) error {
 	mode := *m.original
+	// Pass input on unchanged: no translation of line ends, and no flow control.
 	mode.Iflag &^= unix.IGNBRK | unix.BRKINT | unix.PARMRK | unix.ISTRIP | unix.INLCR | unix.IGNCR |
 		unix.ICRNL | unix.IXON
+	// The kernel neither echoes input nor edits lines.
 	mode.Lflag &^= unix.ECHO | unix.ECHONL | unix.ICANON | unix.IEXTEN
 	if !signals {
 		mode.Lflag &^= unix.ISIG
 	}
+	// A read returns as soon as there is one byte, and has no timeout.
 	mode.Cc[unix.VMIN], mode.Cc[unix.VTIME] = 1, 0
 	return unix.IoctlSetTermios(m.fd, setTermios, &mode)
 }

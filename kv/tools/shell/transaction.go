@@ -91,11 +91,13 @@ func runCommit(ctx context.Context, s *Shell, in input) (result, error) {
 	return okResult{true}, explain(err)
 }
 
+// commitAndDie runs "commit --die-after PHASE". It abandons the commit after that phase, as a
+// killed client would. The shell itself goes on.
 func (s *Shell) commitAndDie(ctx context.Context, phase string) (result, error) {
 	after := client.Prewrite
 	text := "died after the prewrite: the keys stay locked until another client rolls them back"
 	switch phase {
-	case "prewrite":
+	case "prewrite": // as set above
 	case "primary":
 		after = client.CommitPrimary
 		text = "died after the commit of the primary: other keys stay locked until another client commits them"
@@ -140,7 +142,8 @@ func explain(err error) error {
 	var locked *txn.KeyIsLockedError
 	var gone *txn.TxnLockNotFoundError
 	switch {
-	case errors.Is(err, client.ErrUndetermined): // its cause doesn't say whether the transaction has committed
+	case errors.Is(err, client.ErrUndetermined):
+		// The transaction may have committed, so don't explain the wrapped cause as a failure.
 		return err
 	case errors.As(err, &gone), errors.As(err, &conflict) && conflict.Reason == txn.SelfRolledBack:
 		return errors.New("the transaction took too long, and another client has rolled it back: begin again")
@@ -238,7 +241,8 @@ type shownVersion struct {
 	Started   string `json:"started"`
 }
 
-// text draws the records as a timeline that ends at the oldest version.
+// text draws the records as a timeline: the lock, and then the versions from the newest to the
+// oldest.
 func (r mvccResult) text() string {
 	var rows [][]string
 	if l := r.Lock; l != nil {
@@ -249,12 +253,12 @@ func (r mvccResult) text() string {
 		})
 	}
 	for i, v := range r.Versions {
-		line := "├ "
+		branch := "├ "
 		if i == len(r.Versions)-1 {
-			line = "└ "
+			branch = "└ "
 		}
 		rows = append(rows, []string{
-			line + v.Committed,
+			branch + v.Committed,
 			strings.TrimSpace(v.Kind + " " + v.Value),
 			"by transaction " + v.Started,
 		})
@@ -265,7 +269,8 @@ func (r mvccResult) text() string {
 	return alignColumns(rows)
 }
 
-// formatTS returns a timestamp as a time of day, with the counter if it is not 0.
+// formatTS returns a timestamp as a time of day, followed by its logical counter unless that is 0:
+// "15:04:05.123+2".
 func formatTS(ts uint64) string {
 	parts := scheduler.TimestampFromUint64(ts)
 	text := time.UnixMilli(parts.Physical).Format("15:04:05.000")

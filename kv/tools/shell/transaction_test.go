@@ -1,4 +1,4 @@
-// Two shells on one store. They type the sessions of the guide.
+// Transactions in one or two shells, on a real standalone store.
 
 package shell
 
@@ -20,16 +20,18 @@ import (
 )
 
 var (
-	clocks = regexp.MustCompile(`\d\d:\d\d:\d\d\.\d{3}(\+\d+)?`)
+	clocks = regexp.MustCompile(`\d\d:\d\d:\d\d\.\d{3}(\+\d+)?`) // such as 15:04:05.123+2
 	blanks = regexp.MustCompile(` +`)
 )
 
-// withoutTimes returns a session without its timestamps, and the blanks that align them.
+// withoutTimes replaces each timestamp of a session with "TIME". It also shortens each run of
+// blanks to one, because the alignment of columns depends on the width of the timestamps.
 func withoutTimes(session string) string {
 	return blanks.ReplaceAllString(clocks.ReplaceAllString(session, "TIME"), " ")
 }
 
-// newTransactionShells returns shells on one store in this process, by prompt.
+// newTransactionShells starts one store in this process, and returns a shell for each prompt. Each
+// shell has its own client, and all shells write to out.
 func newTransactionShells(t *testing.T, out *bytes.Buffer, prompts ...string) map[string]*Shell {
 	t.Helper()
 	const anyPort = "127.0.0.1:0"
@@ -65,6 +67,8 @@ func typeIn(t *testing.T, s *Shell, out *bytes.Buffer, prompt, line string) {
 	}
 }
 
+// The guide shows sessions of two shells, with the prompts "one> " and "two> ". The test types the
+// commands of those sessions, and expects the output that the guide shows.
 func TestSessionsOfTheGuide(t *testing.T) {
 	page, err := os.ReadFile("../../../doc/life-of-a-transaction.md")
 	require.NoError(t, err)

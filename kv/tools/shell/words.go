@@ -17,7 +17,7 @@ import (
 // Word is a word of a line. A quoted word is never a flag.
 type Word struct {
 	Text   string // any bytes
-	Quoted bool
+	Quoted bool   // the word had quotes or an escape
 }
 
 // ParseWords splits a line into words. Errors name the column of a quote that isn't closed or of an
@@ -45,7 +45,7 @@ func ParseWords(line string) ([]Word, error) {
 // parseWord parses the word that begins at start, and returns where it ends.
 func parseWord(line string, start int) (word Word, next int, err error) {
 	var text strings.Builder
-	quote, opened := byte(0), 0 // the open quote, and its position
+	quote, opened := byte(0), 0 // the open quote (0: none), and its position
 	i := start
 	for i < len(line) {
 		b := line[i]
@@ -59,7 +59,7 @@ func parseWord(line string, start int) (word Word, next int, err error) {
 			word.Quoted = true
 			i += size
 			continue
-		case quote != 0 && b == quote:
+		case quote != 0 && b == quote: // the closing quote
 			quote = 0
 		case quote != 0:
 			text.WriteByte(b)
@@ -98,12 +98,12 @@ var simpleEscapes = map[byte]byte{
 
 // parseEscape parses the escape at the beginning of text, and returns its length.
 func parseEscape(text string) (value byte, size int, err error) {
-	if len(text) >= 4 && text[1] == 'x' {
+	if len(text) >= 4 && text[1] == 'x' { // \xNN
 		if b, err := hex.DecodeString(text[2:4]); err == nil {
 			return b[0], 4, nil
 		}
 	}
-	if len(text) >= 2 {
+	if len(text) >= 2 { // a backslash and one character
 		if b, ok := simpleEscapes[text[1]]; ok {
 			return b, 2, nil
 		}
@@ -125,7 +125,7 @@ func unescape(text string) (string, error) {
 			return "", err
 		}
 		plain.WriteByte(b)
-		i += size - 1
+		i += size - 1 // the loop adds the remaining 1
 	}
 	return plain.String(), nil
 }

@@ -1,4 +1,4 @@
-// The HTTP handler: files, events, commands, and who may ask for them.
+// The HTTP handler. It serves the page's files, streams the cluster's state, and runs commands.
 
 package page
 
@@ -74,10 +74,10 @@ func New(cfg Config) http.Handler {
 	})
 }
 
-// message is the data of an event.
+// message is the data of one server-sent event.
 type message struct {
 	State  State    `json:"state"`
-	Events []string `json:"events"` // since the previous message
+	Events []string `json:"events"` // what has happened since the previous message, in words
 }
 
 // events sends the state, and then each new one, until the browser leaves.
@@ -121,7 +121,7 @@ type watcher struct {
 
 	last     State     // the state that the browser has
 	lastJSON []byte    // nil before the first message
-	shown    time.Time // operators that started until then are not shown again
+	shown    time.Time // only operators that start after this time are new to the browser
 }
 
 // poll returns the next message for the browser. It returns false if nothing has changed.
@@ -145,6 +145,7 @@ func (w *watcher) poll(ctx context.Context) (m message, changed bool) {
 	return m, true
 }
 
+// askScheduler updates api, regions and stores. A field whose request fails keeps its value.
 func (w *watcher) askScheduler(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, schedulerLimit)
 	defer cancel()
@@ -159,8 +160,9 @@ func (w *watcher) askScheduler(ctx context.Context) {
 	}
 }
 
-// run runs a command of the shell. Browsers let other sites send JSON only if a CORS preflight
-// response allows it, and this handler never sends one.
+// run runs a command of the shell. It accepts only JSON, which keeps other websites from running
+// commands: a browser lets another site send JSON only if a CORS preflight response allows it, and
+// this handler never sends such a response.
 func (cfg Config) run(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Content-Type") != "application/json" {
 		http.Error(w, "send JSON", http.StatusUnsupportedMediaType)

@@ -1,3 +1,5 @@
+// The HTTP handler, with a fake cluster. The helpers store and regionOn are in state_test.go.
+
 package page
 
 import (
@@ -75,7 +77,7 @@ func send(t *testing.T, method, url, body string, header map[string]string) (int
 	for name, value := range header {
 		r.Header.Set(name, value)
 	}
-	r.Host = r.Header.Get("Host")
+	r.Host = r.Header.Get("Host") // net/http sends this field, and ignores a header of that name
 	response, err := http.DefaultClient.Do(r)
 	require.NoError(t, err)
 	defer response.Body.Close()
@@ -104,13 +106,14 @@ func TestRequestsThatOtherWebsitesCauseAreRefused(t *testing.T) {
 		"request without a type": {},
 	} {
 		status, answer := send(t, "POST", server.URL+"/run", `{"command": "kill 2"}`, header)
-		assert.GreaterOrEqual(t, status, 400, name)
+		assert.GreaterOrEqual(t, status, http.StatusBadRequest, name)
 		assert.NotContains(t, answer, "kill 2", name)
 	}
 	status, _ := send(t, "GET", server.URL+"/events", "", map[string]string{"Host": "example.com:80"})
 	assert.Equal(t, http.StatusForbidden, status)
 }
 
+// Region 7 has replicas on stores 1 and 2. Store 1 leads it at first, and then store 2.
 func TestEventsSendTheStateAndThenItsChanges(t *testing.T) {
 	c := &testCluster{
 		stores:  []play.Store{store(1, 7), store(2)},

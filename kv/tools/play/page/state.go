@@ -1,4 +1,5 @@
-// State: what the page draws.
+// State is what the page draws. This file builds a State from the reports of the scheduler and the
+// stores, and describes the differences between two states in words.
 
 package page
 
@@ -23,10 +24,11 @@ import (
 type State struct {
 	Stores   []Store   `json:"stores"`   // by id
 	Regions  []Region  `json:"regions"`  // in key order
-	Problems []Problem `json:"problems"` // the scheduler's view of health
+	Problems []Problem `json:"problems"` // the problems that the scheduler sees
 }
 
-// Problem is a line of the view of health.
+// Problem is a problem that the scheduler sees. Subject has the result of the method
+// scheduler.Problem.Subject, so that the browser gets it as part of the JSON.
 type Problem struct {
 	scheduler.Problem
 	Subject string `json:"subject"`
@@ -44,12 +46,13 @@ func problemsOf(health scheduler.Health) []Problem {
 type Store struct {
 	ID    uint64 `json:"id"`
 	State string `json:"state"` // the state of play.Store
-	Cut   bool   `json:"cut"`
+	Cut   bool   `json:"cut"`   // it is cut off from the other stores
 	Drain bool   `json:"drain"` // its replicas have to leave
 }
 
-// Region is a region. Its keys are in the form that the shell reads, except for bounds within
-// TiDB's tables; "" is the start or the end of the key space.
+// Region is a region as the page shows it. Its keys are quoted as the shell reads them, except that
+// bounds within TiDB's tables are decoded (see boundText). An empty Start or End is the start or
+// the end of the key space.
 type Region struct {
 	ID    uint64 `json:"id"`
 	Start string `json:"start"`
@@ -62,7 +65,7 @@ type Region struct {
 	Peers   []Peer `json:"peers"`  // by store
 	Size    uint64 `json:"size"`   // bytes, an estimate of the leader
 
-	keys region.Range
+	keys region.Range // Start and End as bytes
 }
 
 // Peer is a replica of a region.
@@ -81,9 +84,10 @@ type Raft struct {
 	Applied    uint64 `json:"applied"`
 	Committed  uint64 `json:"committed"`
 	Appended   uint64 `json:"appended"`
-	Installing bool   `json:"installing"` // a snapshot
+	Installing bool   `json:"installing"` // the replica is installing a snapshot
 }
 
+// raftOf returns the Raft state in a store's report, or zero if the report has none.
 func raftOf(r statusapi.RegionStatus) Raft {
 	if r.Committed == 0 {
 		return Raft{}
@@ -153,7 +157,8 @@ func newRegion(
 	return r
 }
 
-// markDrained marks the stores that are being drained, which only the scheduler knows.
+// markDrained sets Drain for the stores that are being drained. Only the scheduler knows about a
+// drain: it gives the store the state Offline.
 func (s State) markDrained(stores []scheduler.StoreInfo) {
 	for i := range s.Stores {
 		s.Stores[i].Drain = slices.ContainsFunc(stores, func(info scheduler.StoreInfo) bool {
@@ -180,6 +185,7 @@ func (s State) remember(before State) {
 	}
 }
 
+// keyText quotes a key as the shell does. The empty key stays empty.
 func keyText(key []byte) string {
 	if len(key) == 0 {
 		return ""
@@ -187,13 +193,15 @@ func keyText(key []byte) string {
 	return shell.Quote(key)
 }
 
-// boundText is keyText, but it decodes the table of a key that looks like TiDB's, and its row or
-// index: t110 r200.
+// boundText returns the text for a bound of a region. If the key looks like a key of TiDB, the text
+// names its table and its row or index: "t110 r200" is row 200 of table 110. Any other key is
+// quoted by keyText.
 func boundText(key []byte) string {
 	const (
 		tableBytes = 1 + 8 // t, and the id of the table
 		partBytes  = 2 + 8 // _r and the id of a row, or _i and the id of an index
 	)
+	// The encoding of a small positive id begins with \x80\x00: see decodeID.
 	if len(key) < tableBytes || !bytes.HasPrefix(key, []byte("t\x80\x00")) {
 		return keyText(key)
 	}
@@ -202,7 +210,8 @@ func boundText(key []byte) string {
 	isRow := len(rest) == partBytes && bytes.HasPrefix(rest, []byte("_r"))
 	isIndex := len(rest) >= partBytes && bytes.HasPrefix(rest, []byte("_i"))
 	if isRow || isIndex {
-		text = fmt.Sprintf("%s %c%d", text, rest[1], decodeID(rest[2:]))
+		letter, id := rest[1], decodeID(rest[2:]) // the letter is r or i
+		text = fmt.Sprintf("%s %c%d", text, letter, id)
 		rest = rest[partBytes:]
 	}
 	return strings.TrimSpace(text + " " + keyText(rest))
@@ -214,12 +223,13 @@ func decodeID(b []byte) int64 { return int64(binary.BigEndian.Uint64(b) ^ 1<<63)
 // middle returns a short key inside a range, or nil if there is none. The key ends in a letter or a
 // digit.
 func middle(keys region.Range) []byte {
-	// key follows the start byte by byte, until there is room for a last byte between the bounds.
+	// Copy keys.Start to key byte by byte, with zeros after its end. Stop as soon as a readable
+	// byte can be appended that puts key above keys.Start and below keys.End.
 	var key []byte
-	bounded := len(keys.End) > 0 // key is a prefix of the end
+	bounded := len(keys.End) > 0 // key is a prefix of keys.End, which then limits the next byte
 	for i := 0; ; i++ {
 		if bounded && i == len(keys.End) {
-			return nil
+			return nil // key has reached keys.End
 		}
 		var startByte byte
 		low, high := 0, 256 // a last byte must be in [low, high)
@@ -251,7 +261,7 @@ func readableByte(low, high int) (b byte, found bool) {
 }
 
 // reasons describes why the scheduler started each operator that is newer than after. It also
-// returns the time for the next call.
+// returns the start time of the last such operator, which the next call takes as after.
 func reasons(operators []server.StartedOperator, after time.Time) ([]string, time.Time) {
 	var lines eventLines
 	last := after
@@ -281,6 +291,8 @@ func changes(before, after State) []string {
 			lines.add("store", s.ID, "cut off from the others")
 		}
 	}
+
+	// Regions that have changed. A new region was split from the region that had its first key.
 	for _, r := range after.Regions {
 		if old, existed := before.region(r.ID); existed {
 			lines.addRegion(old, r)
@@ -288,6 +300,8 @@ func changes(before, after State) []string {
 			lines.add("region", r.ID, fmt.Sprintf("split from region %d", parent.ID))
 		}
 	}
+
+	// A region that is gone was merged into the region that has its first key now.
 	for _, r := range before.Regions {
 		if _, exists := after.region(r.ID); exists {
 			continue
@@ -316,15 +330,16 @@ func (s State) regionOf(key []byte) (Region, bool) {
 	return s.Regions[i], true
 }
 
-// eventLines collects events. Regions with the same event share a line: a dead store may have led
-// hundreds.
+// eventLines collects events. Regions with the same event share a line, because a dead store may
+// have led hundreds of regions.
 type eventLines struct {
 	events []event
 }
 
+// event is one line: the same thing has happened to one or more stores, or to one or more regions.
 type event struct {
-	kind, what string
-	ids        []uint64
+	kind, what string   // kind is "store" or "region"; what says what has happened
+	ids        []uint64 // the stores or regions
 }
 
 func (l *eventLines) add(kind string, id uint64, what string) {
@@ -337,6 +352,8 @@ func (l *eventLines) add(kind string, id uint64, what string) {
 	l.events = append(l.events, event{kind: kind, what: what, ids: []uint64{id}})
 }
 
+// addRegion adds the changes of a region's leader and replicas. old is the region in the earlier
+// state, and r is the region now.
 func (l *eventLines) addRegion(old, r Region) {
 	switch {
 	case r.Leader == old.Leader:
@@ -349,10 +366,12 @@ func (l *eventLines) addRegion(old, r Region) {
 	}
 	for _, p := range r.Peers {
 		i := slices.IndexFunc(old.Peers, func(o Peer) bool { return o.Store == p.Store })
+		isNew := i < 0
+		wasPromoted := !isNew && old.Peers[i].Learner && !p.Learner
 		switch {
-		case i < 0 && p.Learner:
+		case isNew && p.Learner:
 			l.add("region", r.ID, fmt.Sprintf("store %d receives a replica", p.Store))
-		case i < 0, old.Peers[i].Learner && !p.Learner:
+		case isNew, wasPromoted:
 			l.add("region", r.ID, fmt.Sprintf("the replica on store %d votes", p.Store))
 		}
 	}

@@ -1,3 +1,6 @@
+// How reports become a State, and how changes become lines of text. In these tests, stores have the
+// ids 1 to 3, and regions have the ids 7 and 8.
+
 package page
 
 import (
@@ -14,7 +17,8 @@ import (
 	"tinykv/scheduler/server"
 )
 
-// store returns a store that runs and leads regions in term 5.
+// store returns a running store that leads the regions in leads. It reports each of them with term
+// 5 and a size of 100 bytes.
 func store(id uint64, leads ...uint64) play.Store {
 	s := play.Store{ID: id, State: "alive"}
 	for _, r := range leads {
@@ -43,7 +47,7 @@ func TestStateShowsLeadersAsStoresReportThem(t *testing.T) {
 
 func TestLeaderOfTheHighestTermCounts(t *testing.T) {
 	old, next := store(1, 7), store(2, 7)
-	next.Status.Regions[0].Term = 6
+	next.Status.Regions[0].Term = 6 // old leads in term 5
 	s := newState(scheduler.RawAPI, []play.Store{old, next}, []scheduler.RegionInfo{regionOn(7, "", "", 1, 2)})
 	assert.Equal(t, uint64(2), s.Regions[0].Leader)
 }
@@ -57,6 +61,7 @@ func TestLearnerHasNoVote(t *testing.T) {
 	assert.Equal(t, []Peer{{Store: 1}, {Store: 2, Learner: true}}, r.Peers)
 }
 
+// Both logs end at index 6. Then store 2 is killed, and the log on store 1 grows to index 9.
 func TestReplicaOfAKilledStoreKeepsItsLastRaftState(t *testing.T) {
 	replica := func(id, last uint64) play.Store {
 		s := store(id)
@@ -101,17 +106,20 @@ func TestSplitKeyLiesInTheMiddle(t *testing.T) {
 }
 
 func TestChangesSayWhatHappened(t *testing.T) {
-	three := []play.Store{store(1, 7), store(2), store(3)}
+	three := []play.Store{store(1, 7), store(2), store(3)} // store 1 leads region 7
+
+	// Region 7 on all three stores, on two of them, and after a split.
 	all := []scheduler.RegionInfo{regionOn(7, "", "", 1, 2, 3)}
+	two := []scheduler.RegionInfo{regionOn(7, "", "", 1, 2)}
 	split := []scheduler.RegionInfo{regionOn(7, "", "m", 1, 2, 3), regionOn(8, "m", "", 1, 2, 3)}
-	receives := store(1, 7)
-	receives.Status.Regions[0].Learners = []uint64{3}
+
+	withLearner := store(1, 7) // a leader that reports the replica on store 3 as a learner
+	withLearner.Status.Regions[0].Learners = []uint64{3}
 	cut := store(3)
 	cut.Cut = true
 	state := func(stores []play.Store, regions []scheduler.RegionInfo) State {
 		return newState(scheduler.RawAPI, stores, regions)
 	}
-	two := []scheduler.RegionInfo{regionOn(7, "", "", 1, 2)}
 
 	for name, x := range map[string]struct {
 		before, after State
@@ -130,9 +138,9 @@ func TestChangesSayWhatHappened(t *testing.T) {
 			[]string{"store 3: reaches the others again"}},
 		"split": {state(three, all), state(three, split), []string{"region 8: split from region 7"}},
 		"merge": {state(three, split), state(three, all), []string{"region 8: merged into region 7"}},
-		"add peer": {state(three, two), state([]play.Store{receives, store(2), store(3)}, all),
+		"add peer": {state(three, two), state([]play.Store{withLearner, store(2), store(3)}, all),
 			[]string{"region 7: store 3 receives a replica"}},
-		"vote": {state([]play.Store{receives, store(2), store(3)}, all), state(three, all),
+		"vote": {state([]play.Store{withLearner, store(2), store(3)}, all), state(three, all),
 			[]string{"region 7: the replica on store 3 votes"}},
 		"remove": {state(three, all), state(three, two), []string{"region 7: replica removed from store 3"}},
 	} {
@@ -158,6 +166,8 @@ func TestReasonOfAnOperatorIsShownOnce(t *testing.T) {
 }
 
 func TestBoundsWithinTiDBsTablesAreDecoded(t *testing.T) {
+	// TiDB encodes an id in 8 bytes, big endian, with the sign bit flipped. table is the prefix of
+	// table 110 (0x6e), and seven is the id 7.
 	const table, seven = "t\x80\x00\x00\x00\x00\x00\x00\x6e", "\x80\x00\x00\x00\x00\x00\x00\x07"
 	for key, want := range map[string]string{
 		"the table":                `"the table"`,
