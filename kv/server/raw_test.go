@@ -1,3 +1,6 @@
+// Tests of the raw calls: latches, the sweep of expired pairs, and failures. Package raw tests what
+// each command computes.
+
 package server
 
 import (
@@ -19,6 +22,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
+// Several clients increment one counter: each reads it and swaps in the next number, and tries
+// again if the swap fails. In the end the counter must equal the number of successful swaps.
 func TestConcurrentCompareAndSwapLosesNoUpdate(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -28,14 +33,14 @@ func TestConcurrentCompareAndSwapLosesNoUpdate(t *testing.T) {
 	for range workers {
 		wait.Go(func() {
 			for done := 0; done < each; {
-				now, err := srv.kv.RawGet(srv.ctx(), &kvrpcpb.RawGetRequest{Key: key})
+				current, err := srv.kv.RawGet(srv.ctx(), &kvrpcpb.RawGetRequest{Key: key})
 				if !assert.NoError(t, err) {
 					return
 				}
 				count := 0
-				fmt.Sscan(string(now.GetValue()), &count) // a missing value counts as 0
+				fmt.Sscan(string(current.GetValue()), &count) // a missing value counts as 0
 				swapped, err := srv.kv.RawCompareAndSwap(srv.ctx(), &kvrpcpb.RawCASRequest{
-					Key: key, PreviousNotExist: now.GetNotFound(), PreviousValue: now.GetValue(),
+					Key: key, PreviousNotExist: current.GetNotFound(), PreviousValue: current.GetValue(),
 					Value: fmt.Append(nil, count+1),
 				})
 				if !assert.NoError(t, err) {
@@ -68,6 +73,8 @@ func (b hookedStorage) Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engin
 	return snap, err
 }
 
+// Right after a swap has taken its snapshot, the test tries another write of the same key. That
+// write must wait for the swap's latch, and so reach its deadline.
 func TestCompareAndSwapExcludesOtherWrites(t *testing.T) {
 	key := []byte("k")
 	for name, write := range map[string]func(*Server, context.Context) error{
@@ -111,6 +118,8 @@ func TestCompareAndSwapExcludesOtherWrites(t *testing.T) {
 	}
 }
 
+// The pairs k0, k1 and k2 expire. A client writes k1 again while the sweep runs. The sweep must
+// remove only the other two.
 func TestSweepKeepsRewrittenPairs(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	clk := &clock{}
@@ -119,7 +128,7 @@ func TestSweepKeepsRewrittenPairs(t *testing.T) {
 	var server *Server
 	rewrite := func() {
 		snapshots++
-		if snapshots == 1 { // the sweep has found the pair and has not latched it yet
+		if snapshots == 1 { // the sweep's snapshot has the expired k1, and the sweep has no latch yet
 			_, err := server.RawPut(t.Context(), &kvrpcpb.RawPutRequest{Key: []byte("k1"), Value: []byte("fresh")})
 			assert.NoError(t, err)
 		}
@@ -162,6 +171,7 @@ func (s entryStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *engine.
 	return s.engineStorage.Write(ctx, rc, b)
 }
 
+// The keys have the largest size. Each batch of the sweep must still fit into a log entry.
 func TestSweepRemovesManyLongKeys(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	clk := &clock{}
@@ -178,6 +188,8 @@ func TestSweepRemovesManyLongKeys(t *testing.T) {
 	assert.Equal(t, pairs, removed)
 }
 
+// The context ends after the second pair. The iterator checks its context every checkSteps steps,
+// so it must stop long before the last pair.
 func TestScanStopsWhenItsContextEnds(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	server := New(storage, Options{})

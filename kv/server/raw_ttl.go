@@ -1,6 +1,7 @@
-// Raw scans with times to live, for backups. TiKV's protocol has only RawGetKeyTTL, which takes a
-// request for each key. So a unary RawScan may have the header "tinykv-scan-ttl". Then commit_ts of
-// each pair holds its remaining seconds, or 0.
+// Raw scans that also return times to live, for backups. TiKV's protocol has only RawGetKeyTTL,
+// which needs one request for each key. So this server extends the protocol: a unary RawScan may
+// have the gRPC header "tinykv-scan-ttl". The field commit_ts of each returned pair then holds the
+// seconds until the pair expires, or 0 if it never expires.
 
 package server
 
@@ -15,7 +16,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// withTTLs returns the handler of a unary request: next, unless the request is such a scan.
+// withTTLs returns the handler for a unary request. A RawScan with the header gets rawScanWithTTLs,
+// and any other request gets next.
 func (s *Server) withTTLs(ctx context.Context, req any, next grpc.UnaryHandler) grpc.UnaryHandler {
 	scan, ok := req.(*kvrpcpb.RawScanRequest)
 	if !ok || len(metadata.ValueFromIncomingContext(ctx, "tinykv-scan-ttl")) == 0 {

@@ -63,15 +63,17 @@ func (s *Server) RawDeleteRange(
 	err := s.write(ctx, req.GetContext(), req.GetCf(), func(cf engine.CF) (*engine.Batch, error) {
 		return raw.DeleteRange(cf, req.GetStartKey(), req.GetEndKey())
 	})
-	if errors.Is(err, engine.ErrTooLarge) { // the range has too many keys to delete at once
+	if errors.Is(err, engine.ErrTooLarge) {
+		// The range has too many keys to delete at once. %v doesn't wrap the error, so the client
+		// gets this text and not the region error raft_entry_too_large.
 		err = fmt.Errorf("delete a smaller range: %v", err)
 	}
 	return &kvrpcpb.RawDeleteRangeResponse{}, err
 }
 
-// RawCompareAndSwap sets a key to a value if its present value is previous_value, or, with
-// previous_not_exist, if it has none. The response says whether it did (succeed), and always has
-// the previous value of the key.
+// RawCompareAndSwap sets a key to a value if the key's present value is previous_value. With
+// previous_not_exist, it sets the key only if the key has no value. The response says whether the
+// key was set (succeed), and always has the previous value of the key.
 func (s *Server) RawCompareAndSwap(ctx context.Context, req *kvrpcpb.RawCASRequest) (*kvrpcpb.RawCASResponse, error) {
 	resp := &kvrpcpb.RawCASResponse{}
 	keys := [][]byte{req.GetKey()}

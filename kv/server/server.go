@@ -22,9 +22,9 @@ type Options struct {
 	Now         func() time.Time // the clock by which pairs expire; nil: time.Now
 	Logger      *slog.Logger     // nil: nothing is logged
 	Metrics     *Metrics         // nil: nothing is counted
-	MaxRequests int              // requests in progress; others get server_is_busy; 0: 4096
+	MaxRequests int              // the most requests in progress; more get server_is_busy; 0: 4096
 	RawOnly     bool             // the cluster has no transactions: they are refused
-	ImportDir   string           // for the temporary files of imports; "": the system's
+	ImportDir   string           // for the temporary files of imports; "": the system's directory
 	StoreID     uint64           // for health feedback
 
 	// NoBriefWaits makes a read or a prewrite that meets a lock return at once: see
@@ -43,11 +43,12 @@ type Options struct {
 	// meets a damaged file gets server_is_busy, because the leader is about to move. It may be nil.
 	HasOtherReplicas func(regionID uint64) bool
 
-	// Timestamp allocates a timestamp of the scheduler. Without it, all transactions commit in two
+	// Timestamp gets a new timestamp from the scheduler. Without it, all transactions commit in two
 	// phases.
 	Timestamp func(context.Context) (uint64, error)
-	// ExpectedTimestamp estimates the scheduler's next timestamp without asking. It may be nil. The
-	// server asks the scheduler about requests that are far ahead of it.
+	// ExpectedTimestamp estimates the scheduler's next timestamp without asking. It may be nil. If
+	// a request's timestamp is far above the estimate, the server calls Timestamp to check whether
+	// the request is in the future.
 	ExpectedTimestamp func() uint64
 
 	// Deadlock returns a lockwait.DeadlockError if the request's wait for a lock closes a cycle
@@ -146,5 +147,6 @@ func (s *Server) Register(g grpc.ServiceRegistrar) {
 // Clients never close these streams, so grpc.Server.GracefulStop would wait for them without end.
 func (s *Server) Stop() { s.stopOnce.Do(func() { close(s.stopping) }) }
 
-// now returns the time in seconds since 1970, by which pairs expire. A request calls it once.
+// now returns the present time in seconds since 1970. It decides which raw pairs have expired. A
+// request calls it once.
 func (s *Server) now() uint64 { return uint64(s.clock().Unix()) }

@@ -17,7 +17,8 @@ import (
 
 // SplitRegion makes each key the start of a region, and returns all regions that now cover the old
 // one, in order. The keys must be in the region and not at its start; they may repeat, in any
-// order. Without is_raw_kv they are keys of transactions, whose regions begin at the encoded keys.
+// order. Without is_raw_kv they are keys of transactions. Transactions store their keys encoded, so
+// SplitRegion then splits at the encoded keys.
 func (s *Server) SplitRegion(
 	ctx context.Context, req *kvrpcpb.SplitRegionRequest,
 ) (*kvrpcpb.SplitRegionResponse, error) {
@@ -47,7 +48,7 @@ func (s *Server) SplitRegion(
 	for _, r := range parts {
 		resp.Regions = append(resp.Regions, regionpb.FromRegion(r))
 	}
-	if len(parts) == 2 {
+	if len(parts) == 2 { // a split at one key also returns the two regions in fields of their own
 		resp.Left, resp.Right = resp.Regions[0], resp.Regions[1]
 	}
 	return resp, nil

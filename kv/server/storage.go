@@ -13,9 +13,9 @@ import (
 // Storage holds the data of the regions on this store: raftstore.RaftStore, or standalone.Storage.
 // Its methods may be called from any goroutine.
 //
-// Each call has the context of the client's request: the region that the client has cached, with
-// its epoch, peer and store. If that is out of date, the call returns an error of package region,
-// and the client uses it to correct its cache.
+// The argument rc is the context of the client's request. It names the region that the client has
+// cached, with its epoch, peer and store. If rc is out of date, the call returns an error of
+// package region, and the client uses that error to correct its cache.
 type Storage interface {
 	// Snapshot returns a view of the region that contains every write acknowledged before the call.
 	// The caller must Close it.
@@ -24,9 +24,10 @@ type Storage interface {
 	Snapshot(ctx context.Context, rc *kvrpcpb.Context) (engine.Snapshot, error)
 
 	// Write returns nil when the whole batch is durable and visible. The write is atomic. The
-	// caller must not change the batch, not even after an error. An empty batch is only checked. If
-	// rc has a term, the batch is written in that term of the region's leader or fails with
-	// region.StaleCommandError.
+	// caller must not change the batch, not even after an error. With an empty batch, Write only
+	// checks the request. If rc has a term, the batch is written in that term of the region's
+	// leader, or Write fails with region.StaleCommandError.
+	//
 	// Errors: region.UndeterminedError: the batch may take effect, now or later. After any other
 	// error (from package region, ctx or engine.Engine's Write) the batch has no effect and never
 	// will. A replicated storage accepts smaller batches than an engine, and returns
@@ -43,13 +44,13 @@ type termSnapshot interface {
 
 // changingStorage is a Storage whose regions get other leaders and epochs.
 type changingStorage interface {
-	// RegionChanged returns a channel that is closed at the next such change of a region.
+	// RegionChanged returns a channel that is closed when the region gets another leader or epoch.
 	RegionChanged(regionID uint64) <-chan struct{}
 }
 
 // Leader is a Storage that knows which regions it leads.
 type Leader interface {
-	// Contexts returns a request context for each of them.
+	// Contexts returns a request context for each region that the storage leads.
 	Contexts() []*kvrpcpb.Context
 	// Region returns the region that a request is for. Errors come from package region.
 	Region(ctx context.Context, rc *kvrpcpb.Context) (region.Region, error)
@@ -58,7 +59,7 @@ type Leader interface {
 // Splitter is a Storage whose regions can be split.
 type Splitter interface {
 	// SplitRegion splits the region of a request, so that each key starts a new region, and returns
-	// all regions that cover the old one, in order. Errors: any error from package region; others
-	// say why the region can't split like this.
+	// all regions that cover the old one, in order. Errors: any error from package region, or an
+	// error that says why the region can't be split at these keys.
 	SplitRegion(ctx context.Context, rc *kvrpcpb.Context, keys [][]byte) ([]region.Region, error)
 }

@@ -19,8 +19,8 @@ const (
 	sweepPause = 20 * time.Millisecond
 )
 
-// SweepEvery sweeps regions at an interval until ctx ends. Each sweep gets its regions from
-// contexts, since leaders change.
+// SweepEvery sweeps regions at an interval until ctx ends. contexts returns one request context for
+// each region to sweep. SweepEvery calls it before each sweep, because leaders change.
 func (s *Server) SweepEvery(ctx context.Context, interval time.Duration, contexts func() []*kvrpcpb.Context) {
 	ticker := time.NewTicker(interval)
 	defer ticker.Stop()

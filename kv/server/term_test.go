@@ -54,6 +54,8 @@ func (s *termStorage) Write(ctx context.Context, rc *kvrpcpb.Context, b *engine.
 	return s.engineStorage.Write(ctx, rc, b)
 }
 
+// A put reads nothing, so its write has no term. The write of a swap has the term of its snapshot,
+// and fails if the term has changed since.
 func TestCompareAndSwapIsRefusedAfterALeaderChange(t *testing.T) {
 	disk, _ := newEngineStorage(t)
 	storage := &termStorage{engineStorage: disk, now: 7}
@@ -66,8 +68,8 @@ func TestCompareAndSwapIsRefusedAfterALeaderChange(t *testing.T) {
 	require.NoError(t, err)
 	require.True(t, got.Succeed, "%v, %v", got, err)
 	require.Len(t, storage.written, 2)
-	assert.Zero(t, storage.written[0])
-	assert.Equal(t, uint64(7), storage.written[1])
+	assert.Zero(t, storage.written[0])             // the put
+	assert.Equal(t, uint64(7), storage.written[1]) // the swap
 
 	err = srv.server.readModifyWrite(srv.ctx(), rc, "", [][]byte{[]byte("k")},
 		func(engine.Snapshot, engine.CF) (*engine.Batch, error) {
@@ -81,6 +83,8 @@ func TestCompareAndSwapIsRefusedAfterALeaderChange(t *testing.T) {
 	assert.NotNil(t, regionError(err, nil).GetStaleCommand())
 }
 
+// The sweep binds its write to the term of its snapshot. It must not leave that term in the
+// caller's context, which the next sweep uses in another term.
 func TestSweepContinuesAfterALeaderChange(t *testing.T) {
 	disk, _ := newEngineStorage(t)
 	storage := &termStorage{engineStorage: disk, now: 1}
@@ -112,6 +116,8 @@ func TestUndeterminedWriteIsReportedAsUndetermined(t *testing.T) {
 	assert.Nil(t, resp.RegionError)
 	assert.True(t, regionpb.IsUndetermined(resp.Error), "clients would retry after a region error")
 	assert.Contains(t, resp.Error, "stepped down")
+
+	// The same in a frame.
 	storage.write = &region.UndeterminedError{}
 	stream := srv.stream()
 	send(t, stream, 1, putRequest("k", "v"))

@@ -22,10 +22,11 @@ type schedulerLink struct {
 	expected  func() uint64                         // see Options; may be nil
 
 	slow    atomic.Bool // the last request with schedulerPatience has failed
-	probing atomic.Bool // a request in the background finds out whether that still holds
+	probing atomic.Bool // a request in the background is checking whether the scheduler is still slow
 }
 
-// allocator returns the timestamps for one request.
+// allocator returns the functions with which one request gets timestamps. They are nil if there is
+// no scheduler.
 func (l *schedulerLink) allocator(ctx context.Context) txn.Allocator {
 	if l.timestamp == nil {
 		return txn.Allocator{}
@@ -36,8 +37,9 @@ func (l *schedulerLink) allocator(ctx context.Context) txn.Allocator {
 	}
 }
 
-// tryAllocate is for a request that holds latches and can do without the timestamp. After a
-// failure, no request waits until the scheduler has answered again.
+// tryAllocate gets a timestamp for a request that holds latches, and so must not wait long. The
+// request can do without the timestamp. After a failure, later calls fail at once, and ask the
+// scheduler only in the background. When the scheduler has answered, calls wait for it again.
 func (l *schedulerLink) tryAllocate() (uint64, error) {
 	if !l.slow.Load() {
 		return l.allocateInTime()
@@ -51,6 +53,8 @@ func (l *schedulerLink) tryAllocate() (uint64, error) {
 	return 0, errSchedulerIsSlow
 }
 
+// allocateInTime waits at most schedulerPatience for a timestamp, and records in l.slow whether it
+// has failed.
 func (l *schedulerLink) allocateInTime() (uint64, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), schedulerPatience)
 	defer cancel()
@@ -59,8 +63,9 @@ func (l *schedulerLink) allocateInTime() (uint64, error) {
 	return ts, err
 }
 
-// admit makes later fast commits land above a command, or refuses the command. Errors: errRawOnly,
-// and the errors of txn.Timestamps.Admit.
+// admit records the timestamps of a command, so that later fast commits get higher timestamps. It
+// refuses a command whose timestamps are far in the future. Errors: errRawOnly, and the errors of
+// txn.Timestamps.Admit.
 func (s *Server) admit(ctx context.Context, access txn.Access) error {
 	if s.rawOnly {
 		return errRawOnly

@@ -52,6 +52,8 @@ func (s *Server) MvccGetByStartTs(
 // firstKeyOf returns the first key on which a transaction has a lock or a write record, or nil.
 func firstKeyOf(snap engine.Snapshot, startTS uint64) (mvcc.Key, error) {
 	var first mvcc.Key
+
+	// Find the transaction's first lock. The bounds are nil, so the walk covers the whole region.
 	err := mvcc.WalkLocks(snap, nil, nil, func(key mvcc.Key, l *mvcc.Lock) (bool, error) {
 		if l.StartTS == startTS {
 			first = key
@@ -95,8 +97,10 @@ func recordsOf(snap engine.Snapshot, key mvcc.Key) (*kvrpcpb.MvccInfo, error) {
 			Secondaries:    lock.Secondaries,
 		}
 	}
+
 	size := 0
-	err = mvcc.WalkVersions(snap, key, key.At(0), func(_ mvcc.Key, v mvcc.Version) (bool, error) {
+	end := key.At(0) // older versions have greater stored keys, so this is after all versions of key
+	err = mvcc.WalkVersions(snap, key, end, func(_ mvcc.Key, v mvcc.Version) (bool, error) {
 		size += len(v.ShortValue)
 		if size > txn.MaxResultSize {
 			return false, fmt.Errorf("%w: the versions of the key have more than %d MiB",
@@ -109,6 +113,8 @@ func recordsOf(snap engine.Snapshot, key mvcc.Key) (*kvrpcpb.MvccInfo, error) {
 		if v.Kind != mvcc.KindPut || v.ShortValue != nil {
 			return true, nil
 		}
+
+		// The value is too long for the write record, and is stored separately.
 		value, err := reader.LongValue(key, v.StartTS)
 		size += len(value)
 		info.Values = append(info.Values, &kvrpcpb.MvccValue{StartTs: v.StartTS, Value: value})

@@ -17,8 +17,8 @@ import (
 	"tinykv/proto/kvrpcpb"
 )
 
-// keyError returns the key error for err. An error that the protocol has no field for aborts the
-// transaction, with its text.
+// keyError returns the key error for err. If the protocol has no field for err, its text goes into
+// the field abort, and the client aborts the transaction.
 func keyError(err error) *kvrpcpb.KeyError {
 	var (
 		locked      *txn.KeyIsLockedError
@@ -68,6 +68,8 @@ func keyError(err error) *kvrpcpb.KeyError {
 			ExistingStartTs: assertion.ExistingStartTS, ExistingCommitTs: assertion.ExistingCommitTS,
 		}}
 	case errors.As(err, &inADeadlock) && len(inADeadlock.Cycle) > 0:
+		// The last wait is this request's own. The wait before it is for a key that this request's
+		// transaction holds, and so closes the cycle.
 		chain := waitsToWire(inADeadlock.Cycle)
 		refused := chain[len(chain)-1]
 		closing := chain[max(0, len(chain)-2)]
@@ -95,7 +97,7 @@ func addTxnError(resp protoreflect.Message, err error, req any) {
 		}
 	}
 	switch resp := resp.Interface().(type) {
-	case *kvrpcpb.PessimisticLockResponse: // a forced lock always has a result
+	case *kvrpcpb.PessimisticLockResponse: // in the mode ForceLock, even a failed response has a result
 		req, _ := req.(*kvrpcpb.PessimisticLockRequest)
 		if req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock {
 			resp.Results = []*kvrpcpb.PessimisticLockKeyResult{
@@ -121,6 +123,7 @@ func waitsToWire(waits []lockwait.Wait) (entries []*deadlock.WaitForEntry) {
 	return entries
 }
 
+// recordTypes maps the kind of a lock or a write record to its name in the protocol.
 var recordTypes = map[mvcc.Kind]kvrpcpb.Op{
 	mvcc.KindPut: kvrpcpb.Op_Put, mvcc.KindDelete: kvrpcpb.Op_Del, mvcc.KindLock: kvrpcpb.Op_Lock,
 	mvcc.KindPessimistic: kvrpcpb.Op_PessimisticLock, mvcc.KindRollback: kvrpcpb.Op_Rollback,

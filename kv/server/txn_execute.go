@@ -1,4 +1,8 @@
-// The two recipes of transactional calls: execute writes, and query reads.
+// The steps that transactional calls share. Calls that write use execute, and calls that only read
+// use query.
+//
+// A fast commit is an async or one-phase commit. The store chooses its commit timestamp, which must
+// be above the timestamps of all reads that have missed the commit (package fastcommit).
 
 package server
 
@@ -20,13 +24,13 @@ type command func(engine.Snapshot) (*engine.Batch, error)
 // execute runs a command and writes its batch, as one step: no other command writes the keys in
 // between. Errors: txn.TooOldError, and any error of admit, of f, of ctx or of the storage.
 func (s *Server) execute(ctx context.Context, rc *kvrpcpb.Context, access txn.Access, keys [][]byte, f command) error {
-	// 1. Observe the command's timestamps, so that later fast commits land above them.
+	// 1. Record the command's timestamps, so that later fast commits get higher ones.
 	if err := s.admit(ctx, access); err != nil {
 		return err
 	}
 
 	// 2. Latch the keys, which keeps other commands away until the write has ended. A fast commit
-	// keeps readers away, too, before it chooses its timestamp.
+	// also announces its keys before it chooses its timestamp, so that reads of these keys wait.
 	release, err := s.latches.Exclusive(ctx, keys...)
 	if err != nil {
 		return err
@@ -62,13 +66,14 @@ func (s *Server) execute(ctx context.Context, rc *kvrpcpb.Context, access txn.Ac
 	return nil
 }
 
-// query runs f on a snapshot that has every commit in the span at or below the read's timestamp. If
-// f returns a txn.KeyIsLockedError and the lock is released soon, f runs again on a new snapshot.
+// query runs f on a snapshot. The argument read has the keys that f looks at. The snapshot has
+// every commit of these keys at or below the timestamp in access. If f returns a
+// txn.KeyIsLockedError and the lock is released soon, f runs again on a new snapshot.
 // Errors: txn.TooOldError, and any error of admit, of f, of ctx or of the storage.
 func (s *Server) query(
 	ctx context.Context, rc *kvrpcpb.Context, access txn.Access, read fastcommit.Span, f func(engine.Snapshot) error,
 ) error {
-	// 1. Observe the timestamp, so that later fast commits land above it.
+	// 1. Record the read's timestamp, so that later fast commits get higher ones.
 	if err := s.admit(ctx, access); err != nil {
 		return err
 	}
@@ -94,7 +99,10 @@ func (s *Server) query(
 
 		// 5. If a lock is in the way, wait for its release.
 		locked, isLocked := errors.AsType[*txn.KeyIsLockedError](err)
-		if !isLocked || !s.waitBriefly(ctx, rc, "read", begun, locked) {
+		if !isLocked {
+			return err
+		}
+		if again := s.waitBriefly(ctx, rc, "read", begun, locked); !again {
 			return err
 		}
 	}
@@ -106,15 +114,16 @@ func (s *Server) readSnapshot(ctx context.Context, rc *kvrpcpb.Context, f func(e
 	if s.rawOnly {
 		return errRawOnly
 	}
-	return s.read(ctx, rc, "", func(snap engine.Snapshot, _ engine.CF) error { return f(snap) })
+	const cfName = "" // any valid name will do: f chooses its column families itself
+	return s.read(ctx, rc, cfName, func(snap engine.Snapshot, _ engine.CF) error { return f(snap) })
 }
 
-// A finder returns the first keys from start on that a command is about, and where to continue, or
+// A finder returns the next few keys for a command, from start on. next is where to continue, or
 // nil at the end of the region.
 type finder func(snap engine.Snapshot, start []byte) (keys [][]byte, next []byte, err error)
 
-// A keysCommand returns what to write to some keys. With more, it must be called again for the
-// rest.
+// A keysCommand returns what to write to some keys. If more is true, the batch has only a part of
+// the work. The caller must write the batch and call the function again with the same keys.
 type keysCommand func(snap engine.Snapshot, keys [][]byte) (batch *engine.Batch, more bool, err error)
 
 // executeOnRegion runs a command on all keys of a region that find returns, a few at a time.

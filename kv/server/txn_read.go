@@ -75,8 +75,8 @@ func (s *Server) KvScan(ctx context.Context, req *kvrpcpb.ScanRequest) (*kvrpcpb
 	return &kvrpcpb.ScanResponse{Pairs: versionsToWire(pairs)}, unlessLocked(err)
 }
 
-// KvScanLock returns the locks of transactions that began at or below max_version. No other
-// transaction commits at or below it afterwards.
+// KvScanLock returns the locks of transactions that began at or below max_version. Afterwards no
+// transaction without such a lock commits at or below max_version.
 func (s *Server) KvScanLock(ctx context.Context, req *kvrpcpb.ScanLockRequest) (*kvrpcpb.ScanLockResponse, error) {
 	resp := &kvrpcpb.ScanLockResponse{}
 	maxTS := req.GetMaxVersion()
@@ -96,8 +96,8 @@ func (s *Server) GetStoreSafeTS(context.Context, *kvrpcpb.StoreSafeTSRequest) (*
 	return &kvrpcpb.StoreSafeTSResponse{}, nil
 }
 
-// GetHealthFeedback says that this store is not slow: it makes no such estimate. Sequence numbers
-// are times, so that they go on after a restart.
+// GetHealthFeedback always reports the slow score 1, which means "not slow": this store doesn't
+// measure its speed. The sequence number is the time, so that it keeps growing after a restart.
 func (s *Server) GetHealthFeedback(
 	context.Context, *kvrpcpb.GetHealthFeedbackRequest,
 ) (*kvrpcpb.GetHealthFeedbackResponse, error) {
@@ -124,7 +124,8 @@ func firstLock(pairs []txn.Pair) error {
 	return nil
 }
 
-// unlessLocked drops the error of firstLock, for a response that reports locks in its pairs.
+// unlessLocked returns err, or nil if err is the error of firstLock. It is for responses that
+// report each lock in the pair of its key.
 func unlessLocked(err error) error {
 	if errors.As(err, new(*txn.KeyIsLockedError)) {
 		return nil

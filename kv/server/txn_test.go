@@ -1,3 +1,6 @@
+// Tests of the transactional calls through gRPC: errors, lock waits, fast commits and ranges. A
+// transaction is named by its start timestamp, so "transaction 10" began at 10.
+
 package server
 
 import (
@@ -79,6 +82,7 @@ func TestClusterForRawPairsRefusesTransactions(t *testing.T) {
 	assert.Empty(t, put.GetError())
 }
 
+// Each kind of failure must reach the client in its own field of the key error.
 func TestKeyErrors(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -99,13 +103,16 @@ func TestKeyErrors(t *testing.T) {
 	require.Len(t, locked, 1)
 	assert.Equal(t, uint64(1000), locked[0].GetLocked().GetLockTtl())
 
-	assert.NotEmpty(t, srv.commit(5, 6, "a").GetError().GetRetryable())
-	assert.NotEmpty(t, srv.commit(10, 6, "a").GetError().GetAbort())
+	assert.NotEmpty(t, srv.commit(5, 6, "a").GetError().GetRetryable()) // transaction 5 has no lock
+	assert.NotEmpty(t, srv.commit(10, 6, "a").GetError().GetAbort())    // a commit before the start
+
+	// Transaction 10 commits after transaction 20 has begun, so transaction 20 has a conflict.
 	require.Nil(t, srv.commit(10, 25, "a", "b").GetError())
 	conflicts := srv.prewrite(20, "b").GetErrors()
 	require.Len(t, conflicts, 1)
 	assert.Equal(t, uint64(25), conflicts[0].GetConflict().GetConflictCommitTs())
 
+	// Transaction 7 has left no record.
 	status, err := srv.kv.KvCheckTxnStatus(srv.ctx(),
 		&kvrpcpb.CheckTxnStatusRequest{PrimaryKey: []byte("a"), LockTs: 7})
 	require.NoError(t, err)
@@ -134,6 +141,7 @@ func TestResolveLocksOfARegion(t *testing.T) {
 	srv := newTestServer(t, storage, Options{})
 	srv.prewrite(10, "a", "b")
 	srv.prewrite(20, "c")
+	// Commit transaction 10 at 15, and roll back transaction 20.
 	_, err := srv.kv.KvResolveLock(srv.ctx(), &kvrpcpb.ResolveLockRequest{
 		TxnInfos: []*kvrpcpb.TxnInfo{{Txn: 10, Status: 15}, {Txn: 20}},
 	})
@@ -199,6 +207,8 @@ func (srv *testServer) waiting(n int) {
 	}, testTimeout, time.Millisecond)
 }
 
+// Transaction 10 holds a lock. Transactions 30 and 20 wait for it. The older one, 20, must get the
+// lock first, although it has asked later.
 func TestRequestWaitsForALock(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -245,16 +255,21 @@ func TestWaitingRequestsCannotBlockTheirStream(t *testing.T) {
 	}
 	stream := srv.stream()
 	send(t, stream, 1, requests...)
+
+	// maxQueued requests wait for the lock, and the others are refused.
 	refused, _ := receive(t, stream, streamRequests-maxQueued)
 	for _, answer := range refused {
 		require.NotNil(t, answer.GetPessimisticLock().GetRegionError().GetServerIsBusy(), "%v", answer)
 	}
+
+	// The stream still has room for another request.
 	send(t, stream, 0, getRequest("b"))
 	answers, _ := receive(t, stream, 1)
 	assert.NotNil(t, answers[0].GetRawGet())
 }
 
-// The request that is woken finds a newer version and fails. The next one must not wait forever.
+// Five requests wait for a lock whose transaction then commits. The first request that is woken
+// finds the newer version and fails without taking the lock. The others must still be woken.
 func TestWokenRequestsPassTheLockOn(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -271,6 +286,7 @@ func TestWokenRequestsPassTheLockOn(t *testing.T) {
 	}
 }
 
+// Transaction 10 holds a and waits for b. Transaction 20 holds b and then asks for a.
 func TestDeadlockIsReported(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv := newTestServer(t, storage, Options{})
@@ -295,7 +311,9 @@ func TestDeadlockIsReported(t *testing.T) {
 	srv.waiting(0)
 }
 
-// fastServer is a server with a scheduler's timestamps, which begin at 1000.
+// fastServer returns a server that has a scheduler, and so can make fast commits. allocated is the
+// scheduler's last timestamp, at first 1000. The server's first fast commit asks the scheduler,
+// gets 1001, and commits at 1002 unless a read has a higher timestamp.
 func fastServer(t *testing.T, storage Storage) (srv *testServer, allocated *atomic.Uint64) {
 	allocated = &atomic.Uint64{}
 	allocated.Store(1000)
@@ -304,6 +322,7 @@ func fastServer(t *testing.T, storage Storage) (srv *testServer, allocated *atom
 	}), allocated
 }
 
+// onePhase returns a prewrite that puts "v" under key and commits in one phase.
 func onePhase(startTS uint64, key string) *kvrpcpb.PrewriteRequest {
 	return &kvrpcpb.PrewriteRequest{
 		Mutations:    []*kvrpcpb.Mutation{{Key: []byte(key), Value: []byte("v")}},
@@ -313,6 +332,7 @@ func onePhase(startTS uint64, key string) *kvrpcpb.PrewriteRequest {
 	}
 }
 
+// asyncCommit returns the prewrite of an async commit that puts "v" under key.
 func asyncCommit(startTS uint64, key string) *kvrpcpb.PrewriteRequest {
 	req := onePhase(startTS, key)
 	req.TryOnePc = false
@@ -320,6 +340,9 @@ func asyncCommit(startTS uint64, key string) *kvrpcpb.PrewriteRequest {
 	return req
 }
 
+// A new leader doesn't know the reads of earlier leaders, so it commits above a new timestamp of
+// the scheduler. Later it commits above the reads that it has served. A read at math.MaxUint64
+// means "the latest version", and doesn't count.
 func TestFastCommitsAreAboveAllReads(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv, allocated := fastServer(t, storage)
@@ -338,7 +361,9 @@ func TestFastCommitsAreAboveAllReads(t *testing.T) {
 	assert.Equal(t, uint64(1001), allocated.Load(), "one timestamp for each leadership")
 }
 
-// Others may have decided the transaction by its locks, so its client must not go on in two phases.
+// A client repeats a fast commit on a new leader that can't reach the scheduler. It must get the
+// first timestamp again, and not be told to use two phases: other clients may have seen the locks
+// and committed the transaction at that timestamp.
 func TestRepeatedFastCommitKeepsItsTimestampWithoutTheScheduler(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	async := asyncCommit(20, "b")
@@ -360,7 +385,8 @@ func TestRepeatedFastCommitKeepsItsTimestampWithoutTheScheduler(t *testing.T) {
 	assert.Zero(t, prewrite(next, onePhase(30, "c")).GetOnePcCommitTs(), "a new transaction needs two phases")
 }
 
-// The reader passes all locks of the transaction afterwards, on any store.
+// A reader at 2000 checks the status of transaction 10. Afterwards the reader may ignore the
+// transaction's locks on any store, so the transaction must commit above 2000.
 func TestFastCommitsAreAboveReadersThatCheckedTheirStatus(t *testing.T) {
 	storage, _ := newEngineStorage(t)
 	srv, _ := fastServer(t, storage)
@@ -390,6 +416,8 @@ func unlockedKey(t *testing.T) (srv *testServer, allocated *atomic.Uint64, req *
 	return srv, allocated, req
 }
 
+// Transaction 10 must commit above 1002, so that it doesn't overwrite the version of transaction
+// 20.
 func TestFastCommitKeepsTheCommitOfAnUnlockedKey(t *testing.T) {
 	srv, _, req := unlockedKey(t)
 	resp, err := srv.kv.KvPrewrite(srv.ctx(), req)
@@ -416,7 +444,8 @@ func TestRepeatedPrewriteOfAnUnlockedKeyFindsANewerCommit(t *testing.T) {
 	assert.Contains(t, resp.GetErrors()[0].GetAbort(), "PessimisticLockNotFound")
 }
 
-// If the transaction got its lock back, it could commit the key a second time.
+// Transaction 20 has committed the key (twoVersions). If it got a lock again, it could commit the
+// key a second time.
 func TestCommittedTransactionCannotLockAgain(t *testing.T) {
 	srv, _ := twoVersions(t)
 	resp, err := srv.kv.KvPessimisticLock(srv.ctx(), &kvrpcpb.PessimisticLockRequest{
@@ -431,9 +460,10 @@ func TestCommittedTransactionCannotLockAgain(t *testing.T) {
 }
 
 // A commit above the scheduler's timestamps would be acknowledged, and yet be invisible to the next
-// transaction.
+// transaction. Here a read is one second ahead of the scheduler. Transactions must use two phases
+// until the scheduler has caught up.
 func TestFastCommitsAreNotInTheFuture(t *testing.T) {
-	const second = 1000 << 18
+	const second = 1000 << 18 // a timestamp is milliseconds, followed by 18 bits of a counter
 	storage, _ := newEngineStorage(t)
 	srv, allocated := fastServer(t, storage)
 	commit := func(key string) uint64 {
@@ -451,7 +481,7 @@ func TestFastCommitsAreNotInTheFuture(t *testing.T) {
 }
 
 func TestReadFarInTheFutureIsRefusedAndEndsNoFastCommits(t *testing.T) {
-	const hour = 3_600_000 << 18
+	const hour = 3_600_000 << 18 // a timestamp is milliseconds, followed by 18 bits of a counter
 	storage, _ := newEngineStorage(t)
 	srv, _ := fastServer(t, storage)
 	read, err := srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Version: hour, Key: []byte("other")})
@@ -462,9 +492,11 @@ func TestReadFarInTheFutureIsRefusedAndEndsNoFastCommits(t *testing.T) {
 	assert.NotZero(t, resp.GetOnePcCommitTs())
 }
 
+// The write of a one-phase commit is blocked. A read of its key at a higher timestamp must wait for
+// the write. A read of another key must not wait.
 func TestReadWaitsForAFastCommitInProgress(t *testing.T) {
 	storage, _ := newEngineStorage(t)
-	blocked := blockingStorage{storage, make(chan struct{}, 1), make(chan struct{})}
+	blocked := blockingStorage{engineStorage: storage, waiting: make(chan struct{}, 1), open: make(chan struct{})}
 	srv, _ := fastServer(t, blocked)
 	committed := make(chan *kvrpcpb.PrewriteResponse, 1)
 	go func() {
@@ -617,6 +649,7 @@ func TestReadsThatCheckTheirTimestampFindNewerVersions(t *testing.T) {
 	srv.commit(10, 15, "a")
 	rc := &kvrpcpb.Context{IsolationLevel: kvrpcpb.IsolationLevel_RCCheckTS}
 	a := []byte("a")
+	// A read at 14 has a conflict with the commit at 15. A read at 15 has none, so its reason is 0.
 	for ts, want := range map[uint64]kvrpcpb.WriteConflict_Reason{14: kvrpcpb.WriteConflict_RcCheckTs, 15: 0} {
 		get, err := srv.kv.KvGet(srv.ctx(), &kvrpcpb.GetRequest{Context: rc, Key: a, Version: ts})
 		require.NoError(t, err)

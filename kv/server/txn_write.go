@@ -20,8 +20,8 @@ import (
 )
 
 // KvPrewrite locks keys with their new values. With use_async_commit or try_one_pc, the response
-// has the commit timestamp. If it is 0, the client must commit in two phases. It waits briefly for
-// the locks of older transactions.
+// has the commit timestamp. If that timestamp is 0, the client must commit in two phases.
+// KvPrewrite waits briefly for the locks of older transactions.
 func (s *Server) KvPrewrite(ctx context.Context, req *kvrpcpb.PrewriteRequest) (*kvrpcpb.PrewriteResponse, error) {
 	if err := checkOperations(req.GetMutations()); err != nil {
 		return nil, err
@@ -73,8 +73,8 @@ func prewriteFromWire(req *kvrpcpb.PrewriteRequest) (txn.PrewriteRequest, [][]by
 	return prewrite, keys
 }
 
-// prewrite executes txn.Prewrite, and again after each lock that is released soon. Errors come from
-// execute.
+// prewrite executes txn.Prewrite. If the prewrite meets a lock and the lock is released soon, it
+// executes txn.Prewrite again. Errors come from execute.
 func (s *Server) prewrite(
 	ctx context.Context, rc *kvrpcpb.Context, req txn.PrewriteRequest, keys [][]byte,
 ) (result txn.Prewritten, err error) {
@@ -90,13 +90,17 @@ func (s *Server) prewrite(
 			return txn.Prewritten{}, err
 		}
 		locked := lockwait.PrewriteAwaits(req.StartTS, result)
-		if locked == nil || !s.waitBriefly(ctx, rc, "prewrite", begun, locked) {
+		if locked == nil {
+			return result, nil
+		}
+		if again := s.waitBriefly(ctx, rc, "prewrite", begun, locked); !again {
 			return result, nil
 		}
 	}
 }
 
-// checkOperations refuses shared locks and whatever else TiKV has added after CheckNotExists.
+// checkOperations refuses the operations with a higher number than Op_CheckNotExists. They are
+// TiKV's newer ones, such as shared locks.
 func checkOperations(mutations []*kvrpcpb.Mutation) error {
 	for _, m := range mutations {
 		if m.GetOp() > kvrpcpb.Op_CheckNotExists {
@@ -136,8 +140,8 @@ func (s *Server) KvBatchRollback(
 	return &kvrpcpb.BatchRollbackResponse{}, err
 }
 
-// KvCleanup rolls a transaction back on one key if its lock has expired. If it is committed, the
-// response has the commit timestamp.
+// KvCleanup rolls a transaction back on one key if its lock has expired. If the transaction is
+// committed, the response has the commit timestamp.
 func (s *Server) KvCleanup(ctx context.Context, req *kvrpcpb.CleanupRequest) (*kvrpcpb.CleanupResponse, error) {
 	keys := [][]byte{req.GetKey()}
 	err := s.execute(ctx, req.GetContext(), txn.Ending(req.GetStartVersion()), keys,
@@ -176,7 +180,8 @@ func (s *Server) KvCheckTxnStatus(
 	return resp, err
 }
 
-// KvCheckSecondaryLocks returns what the secondaries of an async commit say about it.
+// KvCheckSecondaryLocks looks at secondary keys of an async commit. It returns the transaction's
+// locks on these keys, or its commit timestamp if it is committed.
 func (s *Server) KvCheckSecondaryLocks(
 	ctx context.Context, req *kvrpcpb.CheckSecondaryLocksRequest,
 ) (*kvrpcpb.CheckSecondaryLocksResponse, error) {
@@ -198,15 +203,20 @@ func (s *Server) KvCheckSecondaryLocks(
 func (s *Server) KvResolveLock(
 	ctx context.Context, req *kvrpcpb.ResolveLockRequest,
 ) (*kvrpcpb.ResolveLockResponse, error) {
-	start, keys := req.GetStartVersion(), req.GetKeys()
+	startTS, keys := req.GetStartVersion(), req.GetKeys()
+
+	// The request names one transaction and its keys.
 	if len(keys) > 0 && len(req.GetTxnInfos()) == 0 {
-		err := s.execute(ctx, req.GetContext(), txn.Ending(start), keys,
+		err := s.execute(ctx, req.GetContext(), txn.Ending(startTS), keys,
 			func(snap engine.Snapshot) (*engine.Batch, error) {
-				return txn.ResolveKeys(snap, keys, start, req.GetCommitVersion())
+				return txn.ResolveKeys(snap, keys, startTS, req.GetCommitVersion())
 			})
 		return &kvrpcpb.ResolveLockResponse{}, err
 	}
-	ended := map[uint64]uint64{start: req.GetCommitVersion()}
+
+	// The request has a list of transactions, or no keys. ended maps the start timestamp of each
+	// transaction to its commit timestamp, or to 0 if it is rolled back.
+	ended := map[uint64]uint64{startTS: req.GetCommitVersion()}
 	if len(req.GetTxnInfos()) > 0 {
 		ended = map[uint64]uint64{}
 		for _, info := range req.GetTxnInfos() {
@@ -220,10 +230,10 @@ func (s *Server) KvResolveLock(
 	find := func(snap engine.Snapshot, start []byte) ([][]byte, []byte, error) {
 		return txn.FindLocks(snap, start, ended)
 	}
-	if len(keys) > 0 {
+	if len(keys) > 0 { // use the request's keys instead of searching the region
 		find = func(engine.Snapshot, []byte) ([][]byte, []byte, error) { return keys, nil, nil }
 	}
-	err := s.executeOnRegion(ctx, req.GetContext(), txn.Ending(start), find, resolve)
+	err := s.executeOnRegion(ctx, req.GetContext(), txn.Ending(startTS), find, resolve)
 	return &kvrpcpb.ResolveLockResponse{}, err
 }
 
@@ -284,6 +294,8 @@ func checkLockedValues(locked []txn.LockedKey) error {
 	return nil
 }
 
+// lockResponse returns the response for the locked keys. In the mode ForceLock it has one result
+// for each key. Otherwise it has the lists Values and NotFounds, if the request asks for them.
 func lockResponse(req *kvrpcpb.PessimisticLockRequest, locked []txn.LockedKey) *kvrpcpb.PessimisticLockResponse {
 	resp := &kvrpcpb.PessimisticLockResponse{}
 	for _, l := range locked {
@@ -309,8 +321,8 @@ func lockResponse(req *kvrpcpb.PessimisticLockRequest, locked []txn.LockedKey) *
 	return resp
 }
 
-// KVPessimisticRollback releases pessimistic locks: those on the keys of the request, or all that
-// the transaction has in the region.
+// KVPessimisticRollback releases a transaction's pessimistic locks on the keys of the request. If
+// the request has no keys, it releases them in the whole region.
 func (s *Server) KVPessimisticRollback(
 	ctx context.Context, req *kvrpcpb.PessimisticRollbackRequest,
 ) (*kvrpcpb.PessimisticRollbackResponse, error) {
@@ -320,7 +332,7 @@ func (s *Server) KVPessimisticRollback(
 		return batch, false, err
 	}
 	find := func(snap engine.Snapshot, from []byte) ([][]byte, []byte, error) {
-		return txn.FindLocks(snap, from, map[uint64]uint64{start: 0})
+		return txn.FindLocks(snap, from, map[uint64]uint64{start: 0}) // 0: no commit timestamp
 	}
 	if keys := req.GetKeys(); len(keys) > 0 {
 		find = func(engine.Snapshot, []byte) ([][]byte, []byte, error) { return keys, nil, nil }
@@ -348,10 +360,12 @@ func (s *Server) KvDeleteRange(
 var errOpenRange = status.Error(codes.InvalidArgument, "UnsafeDestroyRange needs a start key and an end key")
 
 // UnsafeDestroyRange removes all versions and locks of a range in the regions that this store
-// leads. The client calls it on every store. No transaction may use the range ever again. TiKV
-// bypasses the log. We write through the log, so the other replicas remove the range, too. A region
-// that has no leader during the call keeps its data. An error of one region doesn't stop the
-// others. Both bounds are required.
+// leads. Both bounds are required. The client calls it on every store. No transaction may use the
+// range ever again.
+//
+// TiKV bypasses the Raft log. We write through the log, so the other replicas remove the range,
+// too. A region that has no leader during the call keeps its data. After an error in one region the
+// call continues with the other regions, and returns the first error.
 func (s *Server) UnsafeDestroyRange(
 	ctx context.Context, req *kvrpcpb.UnsafeDestroyRangeRequest,
 ) (*kvrpcpb.UnsafeDestroyRangeResponse, error) {
@@ -366,7 +380,7 @@ func (s *Server) UnsafeDestroyRange(
 		return nil, errOpenRange
 	}
 	whole := region.Range{Start: mvcc.NewBound(req.GetStartKey()), End: mvcc.NewBound(req.GetEndKey())}
-	var first error
+	var firstErr error
 	for _, rc := range leader.Contexts() {
 		r, err := leader.Region(ctx, rc)
 		if err == nil {
@@ -374,11 +388,11 @@ func (s *Server) UnsafeDestroyRange(
 				err = s.storage.Write(ctx, rc, deleteVersions(keys))
 			}
 		}
-		if first == nil {
-			first = err
+		if firstErr == nil {
+			firstErr = err
 		}
 	}
-	return &kvrpcpb.UnsafeDestroyRangeResponse{}, first
+	return &kvrpcpb.UnsafeDestroyRangeResponse{}, firstErr
 }
 
 // deleteVersions returns the batch that removes all transactional records in a range of encoded

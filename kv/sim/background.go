@@ -39,15 +39,15 @@ func (p *process) later(delay time.Duration, j job) {
 	p.at(p.c.now+delay, event{kind: evJob, job: j})
 }
 
-// writeJob times asynchronous apply and asynchronous log writes. Time passes before each write, and
-// again before the store learns of the last one. So a crash may find the disk with or without a
-// write that the store still waits for.
+// writeJob decides when the steps of an asynchronous apply or an asynchronous log write happen.
+// Time passes before each write, and again before the store learns of the last one. So a crash may
+// find the disk with or without a write that the store still waits for.
 type writeJob struct {
 	p    *process
 	work *simstore.Job
 	disk *disk
 	like store.Effect // for crash points and costs, each step counts as this effect
-	done bool
+	done bool         // all writes are made; the next step only reports them to the store
 }
 
 func (p *process) startWrites(work *simstore.Job, d *disk, like store.Effect) {
@@ -59,12 +59,13 @@ func (p *process) startWrites(work *simstore.Job, d *disk, like store.Effect) {
 // pause returns the time until the next step. Now and then it is long enough for an election.
 func (j *writeJob) pause() time.Duration {
 	c := j.p.c
-	if c.meter != nil {
+	if c.meter != nil { // a measurement has fixed costs
 		if j.done {
 			return 0
 		}
 		return c.meter.charge(j.like)
 	}
+	// The final 1 makes this number differ from the number that disk.latency draws.
 	chance := c.draw(drawSync, j.disk.place, j.disk.writes, 1)
 	pause := j.disk.latency(engine.Synced)
 	if c.faults && chance.oneIn(100) {
@@ -73,13 +74,18 @@ func (j *writeJob) pause() time.Duration {
 	return pause
 }
 
+// step makes the next write, or reports the result after the last one. The job may be postponed
+// instead, or the process may crash.
 func (j *writeJob) step() {
 	p := j.p
 	if p.Failing() {
 		return
 	}
-	if j.disk == &p.data && p.postpone(j, p.heldFor(holdApply, 0)) {
-		return
+	if j.disk == &p.data {
+		held := p.heldFor(holdApply, noRegion)
+		if p.postpone(j, held) {
+			return
+		}
 	}
 	if j.done {
 		p.openJobs--
@@ -104,7 +110,7 @@ func (j *writeJob) write() {
 	j.done = j.work.Step()
 }
 
-// installJob times the installation of a received snapshot.
+// installJob decides when each batch of a snapshot's installation is written.
 type installJob struct {
 	p       *process
 	work    *simstore.Job
@@ -112,6 +118,7 @@ type installJob struct {
 	batches uint64
 }
 
+// startInstall checks that the store may install a snapshot, and schedules the first batch.
 func (p *process) startInstall(work *simstore.Job, e *store.Install) {
 	p.c.cover("snapshot accepted")
 	p.c.logf(p, "installs %s at %v", e.File, e.Header.Position)
@@ -119,15 +126,19 @@ func (p *process) startInstall(work *simstore.Job, e *store.Install) {
 	if strings.HasPrefix(e.File, forgedName) {
 		r.fail("snapshot", "installs the forged snapshot %s", e.File)
 	}
-	if at := e.Header.Position.Index; r.exists && !r.installing && r.applied >= at {
+	hasCompleteData := r.exists && !r.installing
+	if at := e.Header.Position.Index; hasCompleteData && r.applied >= at {
 		r.fail("snapshot", "installs a snapshot at %d, but has applied %d", at, r.applied)
 	}
 	r.checkInstallsAlone(&e.Header.Region)
+
+	// From now on the snapshot's keys belong to this replica, and their data is incomplete.
 	r.installing = true
 	r.dataRange = e.Header.Region.Range
 	r.compactable = 0
 	r.checkViewWithdrawn()
 	p.checkData([]*replicaState{r})
+
 	j := &installJob{p: p, work: work, header: &e.Header}
 	p.later(j.pause(), j)
 }
@@ -145,7 +156,11 @@ func (j *installJob) pause() time.Duration {
 
 func (j *installJob) step() {
 	p := j.p
-	if p.postpone(j, p.heldFor(holdInstall, 0)) || p.reachesCrashPoint("InstallStep") {
+	held := p.heldFor(holdInstall, noRegion)
+	if p.postpone(j, held) {
+		return
+	}
+	if crashed := p.reachesCrashPoint("InstallStep"); crashed {
 		return
 	}
 	if done := j.work.Step(); !done {
@@ -175,7 +190,7 @@ func (j *installJob) checkInstalled() {
 	p.c.hashEvent(p, "installed", r.id, r.applied)
 }
 
-// discardJob times the removal of a snapshot file.
+// discardJob removes a snapshot file.
 type discardJob struct {
 	p    *process
 	work *simstore.Job
@@ -187,7 +202,8 @@ func (p *process) startDiscard(work *simstore.Job) {
 	p.openJobs++
 	j := &discardJob{p: p, work: work}
 	chance := p.c.draw(drawDiscard, p.id, uint64(p.incarnation), p.discards)
-	if p.preempted && !p.c.livenessPhase && chance.oneIn(2) {
+	mayBeLate := p.preempted && !p.c.livenessPhase
+	if mayBeLate && chance.oneIn(2) {
 		p.later(chance.skip(8).upTo(20*tick), j)
 		return
 	}
@@ -200,7 +216,7 @@ func (j *discardJob) step() {
 	j.work.Report()
 }
 
-// syncJob times a sync of the data.
+// syncJob is a sync of the data. Its only step is the end of the sync.
 type syncJob struct {
 	p       *process
 	work    *simstore.Job
@@ -209,7 +225,11 @@ type syncJob struct {
 
 func (j *syncJob) step() {
 	p := j.p
-	if p.postpone(j, p.heldFor(holdSync, 0)) || p.reachesCrashPoint("SyncEnd") {
+	held := p.heldFor(holdSync, noRegion)
+	if p.postpone(j, held) {
+		return
+	}
+	if crashed := p.reachesCrashPoint("SyncEnd"); crashed {
 		return
 	}
 	j.work.Step()
@@ -220,7 +240,7 @@ func (j *syncJob) step() {
 	}
 	p.c.cover("data synced")
 	p.synced(j.covered)
-	if !p.reachesCrashPoint("DataSynced") {
+	if crashed := p.reachesCrashPoint("DataSynced"); !crashed {
 		j.work.Report()
 	}
 }

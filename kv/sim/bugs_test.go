@@ -1,4 +1,10 @@
-// The injected bugs: at least one for each invariant.
+// The injected bugs: at least one for each invariant. TestInjectedBugsAreDetected checks that the
+// simulator finds each of them.
+//
+// A bug is a faultyStore (faulty_test.go), which wraps a correct store. Its hook event replaces an
+// event before the store gets it, and its hook turn changes the effects that the store returns.
+// f.every(n) is true in every n-th turn, and the choice of n is arbitrary. Most bugs that need a
+// region or a key use region 1 and "key01", which every run has at its start.
 
 package sim
 
@@ -35,6 +41,7 @@ type (
 
 var injectedBugs = slices.Concat(storeBugs, regionBugs)
 
+// storeBugs are the bugs that need no change of a region. region_bugs_test.go has the others.
 var storeBugs = []injectedBug{
 	{
 		name:       "promises are sent before the log is written",
@@ -108,7 +115,8 @@ var storeBugs = []injectedBug{
 		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {
 				return replaceAnswers(effects, func(as answerList) answerList {
-					if as[0].Err == nil && !as[0].Read && f.every(7) {
+					acknowledgesWrite := as[0].Err == nil && !as[0].Read
+					if acknowledgesWrite && f.every(7) {
 						as[0].Err = store.ErrCancelled
 					}
 					return as
@@ -184,7 +192,9 @@ var storeBugs = []injectedBug{
 		store: faultyStore{
 			event: func(f *faultyStore, e store.Event) eventList {
 				r, ok := e.(store.Read)
-				if ok && f.p.replica(r.RegionID).view.Leads() && f.p.waiting[r.ID].call.kind == callGet {
+				atLeader := ok && f.p.replica(r.RegionID).view.Leads()
+				if atLeader && f.p.waiting[r.ID].call.kind == callGet {
+					// Answer the read at once. The correct store never sees it.
 					f.extra = append(f.extra, store.Answer{Answers: answerList{{ID: r.ID, Read: true}}})
 					return nil
 				}
@@ -202,9 +212,11 @@ var storeBugs = []injectedBug{
 					write.Term = 0
 					e = write
 				}
-				if f.turns%100 != 50 { // leadership changes often
+				if f.turns%100 != 50 {
 					return eventList{e}
 				}
+				// The bug needs a change of the leader. So once in 100 turns, transfer the
+				// leadership to the next of the three stores.
 				return eventList{
 					e,
 					store.TransferLeader{ID: ownRequest, RequestContext: store.RequestContext{RegionID: 1},
@@ -312,7 +324,7 @@ var storeBugs = []injectedBug{
 		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {
 				if f.every(50) {
-					_, _ = f.p.Data.Snapshot()
+					_, _ = f.p.Data.Snapshot() // never closed
 				}
 				return effects
 			},
@@ -339,6 +351,7 @@ var storeBugs = []injectedBug{
 			turn: func(f *faultyStore, effects effectList) effectList {
 				return replace(effects, func(d store.WriteData) store.Effect {
 					if at := f.p.replica(1).applied; f.every(31) && at > 20 {
+						// Logs start in term 5, so the first election is for term 6.
 						replica.PutApplied(d.Batch, 1, raftlog.Position{Index: at - 5, Term: 6})
 					}
 					return d
@@ -359,6 +372,8 @@ var storeBugs = []injectedBug{
 				if len(m.Raft.Entries) == 0 || len(m.Raft.Entries[0].Data) == 0 {
 					return eventList{e}
 				}
+
+				// Replace the first entry's command by a write that no leader has proposed.
 				other := new(engine.Batch)
 				other.Put(engine.Raw, []byte("key01"), value(1))
 				entry := m.Raft.Entries[0]
@@ -431,9 +446,10 @@ var storeBugs = []injectedBug{
 		store: faultyStore{
 			event: func(f *faultyStore, e store.Event) eventList {
 				hard := f.p.replica(1).durable.hard
+				// Logs start in term 5, so the first election is for term 6.
 				if _, ok := e.(store.Stop); ok && hard.Term > 6 {
 					hard.Term = hard.Term - 1
-					hard.Vote = 0
+					hard.Vote = raft.None
 					var b raftlog.Batch
 					b.SetHard(1, hard)
 					_ = f.p.Log.Write(&b, engine.Synced)
@@ -465,7 +481,7 @@ var storeBugs = []injectedBug{
 			turn: func(f *faultyStore, effects effectList) effectList {
 				return replace(effects, func(d store.WriteData) store.Effect {
 					if f.every(31) {
-						d.Batch.DeleteRange(engine.Raw, nil, nil)
+						d.Batch.DeleteRange(engine.Raw, nil, nil) // no bounds: the keys of all regions
 					}
 					return d
 				})
@@ -595,6 +611,8 @@ var storeBugs = []injectedBug{
 		invariants: []string{"linearizable"},
 		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {
+				// Delete the key for the length of a turn that begins with answers. The hook done
+				// puts it back. Not during a swap, which could break swap-atomic instead.
 				swaps := slices.ContainsFunc(f.p.latched, func(a *attempt) bool { return a.call.kind == callSwap })
 				if _, answers := effects[0].(store.Answer); answers && !swaps {
 					f.deleted = f.p.remove(engine.Raw, "key01")
@@ -655,7 +673,8 @@ var storeBugs = []injectedBug{
 		invariants: []string{"isolation"},
 		store: faultyStore{
 			client: &faultyClient{
-				// It also passes the lock of a primary, and so can miss an update.
+				// A read at txn.Latest also ignores the lock of a primary key, and so can miss an
+				// update.
 				read:      func(r *txn.Read) { r.TS = txn.Latest },
 				anomalies: []string{"fractured read", "read skew", "unrepeatable read", "lost update"}},
 		},

@@ -16,7 +16,8 @@ import (
 	"tinykv/raft"
 )
 
-// fail ends the run.
+// fail ends the run with a broken invariant. It panics, so it never returns. Cluster.catch
+// recovers.
 func (c *Cluster) fail(invariant, format string, args ...any) {
 	panic(simkit.Failure{Invariant: invariant, Text: fmt.Sprintf(format, args...)})
 }
@@ -62,6 +63,7 @@ func (p *process) checkAfterFailure(e store.Effect) {
 	}
 }
 
+// checkAnswer checks the store's answer to a request.
 func (p *process) checkAnswer(a *attempt, ans *replica.Answer) {
 	c := p.c
 	if ans.Err != nil && !documented(ans.Err) {
@@ -83,7 +85,8 @@ func (p *process) checkAnswer(a *attempt, ans *replica.Answer) {
 	if c.opts.LogEvents {
 		c.logf(p, "answers %s: %v", c.describeCall(a), errText(ans.Err))
 	}
-	if !a.reads && (a.call.kind == callPut || a.call.kind == callSwap) {
+	putsValue := a.call.kind == callPut || a.call.kind == callSwap
+	if putsValue && !a.reads { // a swap's first answer is about its read
 		p.replica(a.region).checkWriteAnswer(a, ans.Err)
 	}
 }
@@ -99,7 +102,8 @@ func (r *replicaState) checkWriteAnswer(a *attempt, err error) {
 		return
 	}
 	applied := outcome.Applied
-	if applied == nil || applied.ID != r.id || !r.hasApplied(applied.Entry.Index) {
+	appliedInRegion := applied != nil && applied.ID == r.id
+	if !appliedInRegion || !r.hasApplied(applied.Entry.Index) {
 		r.fail("acknowledged-applied", "acknowledges %s, but has not applied it", c.describeCall(a))
 	}
 	c.acknowledge(r.id, applied.Entry.Index)
@@ -130,6 +134,8 @@ func (p *process) checkIdle() {
 		}
 	}
 	p.cancelled = slices.DeleteFunc(p.cancelled, func(id uint64) bool { return p.waiting[id] == nil })
+
+	// With fewer waiting requests in the whole store, no region can exceed a limit.
 	if len(p.waiting) > min(p.c.limits.MaxReads, p.c.limits.MaxWrites) {
 		for _, r := range p.replicas {
 			r.checkWaiting()
@@ -142,7 +148,9 @@ func (r *replicaState) checkWaiting() {
 	limits := &r.p.c.limits
 	reads, writes := 0, 0
 	for _, a := range r.p.waiting {
-		if a.call == nil || a.atServer || a.region != r.id {
+		fromOperator := a.call == nil
+		waitsAtPeer := !a.atServer && a.region == r.id
+		if fromOperator || !waitsAtPeer {
 			continue
 		}
 		if a.reads {
@@ -156,16 +164,16 @@ func (r *replicaState) checkWaiting() {
 	}
 }
 
-// checkStreams checks the limit of snapshots that are sent. Each keeps old data of the engine
-// alive.
+// checkStreams checks that a store doesn't send too many snapshots at once. Each snapshot that is
+// being sent keeps old data of the engine alive.
 func (p *process) checkStreams() {
 	if n, limit := p.snapshotsInUse(), p.c.limits.MaxSnapshots; n > limit {
 		p.c.fail("bounded", "store %d sends %d snapshots at once, the limit is %d", p.id, n, limit)
 	}
 }
 
-// documented reports whether the contract of the store contains an error, so that clients can
-// handle it.
+// documented reports whether err is one of the errors that the store's contract names. Clients can
+// handle only these.
 func documented(err error) bool {
 	sentinels := []error{
 		store.ErrCancelled, store.ErrNoQuorum, store.ErrBadSplit, store.ErrBadMerge,

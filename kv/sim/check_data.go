@@ -48,10 +48,12 @@ func (p *process) loadData() {
 	p.checkData(p.replicas)
 }
 
-// resumeInstall finds out whether the store will install a snapshot again. The store won't if the
-// snapshot was for a peer that is destroyed. The store also waits if it has no record of the
-// region, and another region has the snapshot's keys: that other region is the source of a merge,
-// and must be destroyed again first.
+// resumeInstall looks at a snapshot that the store has accepted but not installed, for example
+// before a crash. It sets r.installing if the store will install the snapshot now. There are two
+// exceptions:
+//   - The snapshot was for a peer that is destroyed. The store never installs it.
+//   - The store has no record of the region, and another region has the snapshot's keys. That other
+//     region is the source of a merge, and the store must first destroy it again.
 func (r *replicaState) resumeInstall() {
 	if !r.accepted() {
 		return
@@ -86,11 +88,14 @@ func (p *process) checkWrite(b *engine.Batch) {
 			continue
 		}
 		// Records of a region have keys that end with its id (kv/raftstore/replica/record.go).
-		r := p.replica(binary.BigEndian.Uint64(op.Key[len(op.Key)-8:]))
+		regionID := binary.BigEndian.Uint64(op.Key[len(op.Key)-8:])
+		r := p.replica(regionID)
 		if !slices.Contains(changed, r) {
 			changed = append(changed, r)
 		}
 	}
+
+	// checkRecordsWritten appends to p.released if the write has taken keys away from a region.
 	s := p.dataSnapshot()
 	defer s.Close()
 	releasedBefore := len(p.released)
@@ -108,14 +113,14 @@ func (r *replicaState) checkRecordsWritten(s engine.Snapshot) {
 	c := r.p.c
 	appliedBefore := r.applied
 	existed := r.exists
-	keys := r.dataRange
+	keysBefore := r.dataRange
 	r.read(s)
-	keepsAllKeys := r.exists && r.dataRange.Intersect(keys).Equal(keys)
+	keepsAllKeys := r.exists && r.dataRange.Intersect(keysBefore).Equal(keysBefore)
 	if existed && !keepsAllKeys {
-		r.p.released = append(r.p.released, released{by: r, keys: keys, write: c.counts.DataWrites})
+		r.p.released = append(r.p.released, released{by: r, keys: keysBefore, write: c.counts.DataWrites})
 	}
 	switch {
-	case !r.exists:
+	case !r.exists: // the peer is destroyed, or its region is merged into another one
 		if existed && r.history().Last().Merging == nil {
 			c.cover("peer destroyed")
 		}
@@ -130,7 +135,7 @@ func (r *replicaState) checkRecordsWritten(s engine.Snapshot) {
 	}
 }
 
-// checkAppliedAfter checks the entries that the store has applied after an index.
+// checkAppliedAfter passes the entries from index+1 to r.applied to the model, which checks them.
 func (r *replicaState) checkAppliedAfter(index uint64) {
 	if r.applied < index {
 		r.fail("apply-order", "applied %d after %d", r.applied, index)
@@ -151,9 +156,9 @@ func (r *replicaState) checkAppliedAfter(index uint64) {
 	r.p.c.hashEvent(r.p, "applied", r.id, r.applied)
 }
 
-// checkData compares the regions that have changed with the model. All pairs of the store must be
-// in the range of one region, and no other region may have changed: the checksums of the regions
-// must add up to the checksum of the store.
+// checkData compares the regions in changed with the model. It also checks that no other region has
+// changed, and that each pair of the store is in the range of some region. For that, the regions'
+// checksums must add up to the checksum of the store.
 func (p *process) checkData(changed []*replicaState) {
 	if p.corrupted {
 		return
@@ -215,7 +220,8 @@ func (p *process) findPairWithoutRegion() {
 	}
 }
 
-// written is what the data of a store has at one moment.
+// written describes the data of a store at one moment: how far each peer has applied. A sync that
+// starts at that moment makes this state durable.
 type written struct {
 	peers []appliedBy
 	write int // the number of the last write
@@ -227,6 +233,7 @@ type appliedBy struct {
 	peer, index uint64
 }
 
+// written returns the present state of the store's data.
 func (p *process) written() written {
 	w := written{write: p.c.counts.DataWrites}
 	for _, r := range p.replicas {

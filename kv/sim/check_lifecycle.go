@@ -1,5 +1,6 @@
-// Three invariants about the life of a peer. Each fails as soon as a store takes
-// a step that is unsafe, even if no crash or slow reader follows to make that step harmful.
+// Three invariants about the life of a peer: removed-peer, install-alone and view-withdrawn. Each
+// check fails as soon as a store takes a step that is unsafe, even if no crash or slow reader
+// follows to make that step harmful.
 
 package sim
 
@@ -29,6 +30,7 @@ func (r *replicaState) logRemoved() {
 	r.durable = durable{}
 }
 
+// lastRemoved returns the id of the last peer whose log was removed, or 0.
 func (r *replicaState) lastRemoved() uint64 {
 	if len(r.removed) == 0 {
 		return 0
@@ -36,40 +38,44 @@ func (r *replicaState) lastRemoved() uint64 {
 	return r.removed[len(r.removed)-1].id
 }
 
-// checkNotRemoved checks that a peer which does something still has its log, and with it all its
-// promises.
+// checkNotRemoved checks that an active peer still has its log. Without the log, the peer has
+// forgotten its votes and the entries that it has acknowledged. does describes the peer's action
+// for the failure message. A later peer on a store has a higher id.
 func (r *replicaState) checkNotRemoved(peerID uint64, does string) {
 	if peerID <= r.lastRemoved() {
 		r.fail("removed-peer", "peer %d %s, but the log of peer %d was removed", peerID, does, r.lastRemoved())
 	}
 }
 
-// released is a range that a region had on a store until a write to the data. A crash may undo the
-// write.
+// released records that a region has given up keys on a store, with a write that is not durable
+// yet. A crash may undo the write, and the region then has the keys again.
 type released struct {
 	by    *replicaState
-	keys  region.Range
-	write int // the number of the write
+	keys  region.Range // the region's whole range before the write
+	write int          // the number of the write
 }
 
-// checkInstallsAlone checks, when an installation starts, that no other peer of the store has keys
-// of its range, and that no crash can give them back to one. The sources of the region's merges are
-// exempt from the second part: a restart destroys them again.
+// checkInstallsAlone checks two things when the installation of a snapshot starts:
+//   - No other peer of the store has keys in the snapshot's range.
+//   - No other peer would have such keys again after a crash. Regions that were merged into the
+//     installed region are exempt, because the store destroys them again after a restart.
 func (r *replicaState) checkInstallsAlone(installed *region.Region) {
 	if o := r.p.overlapping(r, installed.Range); o != nil {
 		r.fail("install-alone", "installs the keys %v, but region %d has %v", installed.Range, o.id, o.dataRange)
 	}
 	for _, k := range r.p.released {
-		if k.by != r && k.keys.Overlaps(installed.Range) && !slices.Contains(installed.Merged, k.by.id) {
+		exempt := k.by == r || slices.Contains(installed.Merged, k.by.id)
+		if !exempt && k.keys.Overlaps(installed.Range) {
 			r.fail("install-alone", "installs the keys %v, but after a crash region %d may have %v again",
 				installed.Range, k.by.id, k.keys)
 		}
 	}
 }
 
-// checkViewWithdrawn checks, when a peer has given up keys or begins to replace them, that no
-// reader can rely on a lease for keys that are gone. A reader may have checked the lease at any
-// time before.
+// checkViewWithdrawn runs when a peer has given up keys or begins to replace them. A slow reader
+// may have seen the peer's lease long ago, and read only now. The reader then compares its old view
+// with the published one (View.Unchanged). If that comparison shows no change, the store must still
+// have all keys of the old view.
 func (r *replicaState) checkViewWithdrawn() {
 	if r.leased.LeaseUntil == 0 || !r.leased.Unchanged(r.published()) {
 		return

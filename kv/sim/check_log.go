@@ -10,7 +10,8 @@ import (
 	"tinykv/raft"
 )
 
-// findNewLogs adds the regions whose first write to the log has failed, but reached the disk.
+// findNewLogs runs after a start, and adds the regions that have a log but no replicaState yet. The
+// first write to such a log has failed, but reached the disk. So the log's state is unknown.
 func (p *process) findNewLogs() {
 	regions, err := p.Log.Regions()
 	if err != nil && !p.corrupted {
@@ -27,7 +28,8 @@ func (p *process) findNewLogs() {
 func (r *replicaState) checkStart() {
 	found := r.logState()
 	wasWritten := slices.Contains(r.written, found)
-	if r.written != nil && !wasWritten && !r.p.corrupted {
+	predictable := r.written != nil && !r.p.corrupted // no write has failed, and no bit has flipped
+	if predictable && !wasWritten {
 		r.fail("durable", "the log is %+v after a restart; the last written one was %+v",
 			found, r.written[len(r.written)-1])
 	}
@@ -37,11 +39,15 @@ func (r *replicaState) checkStart() {
 		r.logRemoved()
 	}
 	r.checkNothingForgotten(found)
+
+	// What the store has found is its durable state from now on.
 	r.written = []logState{found}
 	r.truncated = found.truncated.Index
 	r.durable = durable{hard: found.hard, last: found.last, applied: r.applied}
 }
 
+// checkNothingForgotten checks that a restart has lost nothing that was durable: the hard state,
+// the end of the log, and the applied index.
 func (r *replicaState) checkNothingForgotten(found logState) {
 	was := r.durable
 	voteLost := found.hard.Term == was.hard.Term && was.hard.Vote != raft.None && found.hard.Vote != was.hard.Vote
@@ -63,7 +69,7 @@ func (p *process) checkLogs(how engine.Durability) {
 		p.c.fail("disk", "store %d: regions of the log: %v", p.id, err)
 	}
 	for _, id := range regions {
-		p.replica(id)
+		p.replica(id) // adds the region if it is new
 	}
 	for _, r := range p.replicas {
 		r.checkLog(how)
@@ -73,6 +79,8 @@ func (p *process) checkLogs(how engine.Durability) {
 // checkLog checks the log after a write, and records what a crash can leave of it.
 func (r *replicaState) checkLog(how engine.Durability) {
 	found := r.logState()
+
+	// After a sync, a crash can leave only this state. Otherwise it may also leave an earlier one.
 	if how == engine.Synced {
 		r.written = append(r.written[:0], found)
 	} else if r.written != nil {
@@ -103,7 +111,9 @@ func (r *replicaState) checkEntriesKept(found logState) {
 	was := r.durable.last
 	isEmpty := found.last == found.truncated && found.last.Index > 0
 	compacted := found.truncated.Index > r.truncated
-	if isEmpty && !compacted && found.last.Index < was.Index && !r.p.corrupted {
+	emptied := isEmpty && !compacted
+	lostEntries := emptied && found.last.Index < was.Index
+	if lostEntries && !r.p.corrupted {
 		r.fail("durable",
 			"a write empties the log, which had durable entries up to %d/%d: the leader may have counted on them",
 			was.Index, was.Term)
@@ -114,8 +124,8 @@ func (r *replicaState) checkEntriesKept(found logState) {
 	}
 }
 
-// checkLogEngine checks that the log's engine contains the entries of the logs and two records for
-// each region.
+// checkLogEngine checks that the log's engine has no leftover records. It may contain at most the
+// entries of the logs, and two more records for each region.
 func (p *process) checkLogEngine() {
 	if p.OtherLog != nil {
 		return

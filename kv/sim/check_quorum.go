@@ -11,8 +11,9 @@ import (
 	"tinykv/raft"
 )
 
-// peerCondition is a condition on the peer that a store has or had. beforeRemoval is nil unless the
-// log of that peer was removed.
+// peerCondition is a condition on one peer of a region. q is the region's state on the peer's
+// store. If the peer's log was removed, beforeRemoval is what the peer had made durable until then.
+// Otherwise beforeRemoval is nil.
 type peerCondition func(q *replicaState, beforeRemoval *durable) bool
 
 // hasQuorum reports whether a majority satisfies a condition, in the given configuration or in the
@@ -37,7 +38,8 @@ func (r *replicaState) hasQuorum(state *regionmodel.State, condition peerConditi
 }
 
 // checkDurableQuorum checks, before an entry is applied for the first time, that a majority has it
-// durably. The leader may not have applied the last change of the members yet.
+// durably. A majority of the previous configuration is enough (hasQuorum), because the leader may
+// not have applied the last change of the members yet.
 func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionmodel.State) {
 	hasEntry := func(q *replicaState, beforeRemoval *durable) bool {
 		if beforeRemoval != nil {
@@ -46,7 +48,7 @@ func (r *replicaState) checkDurableQuorum(e *raft.Entry, state *regionmodel.Stat
 		if q.durable.last.Index < e.Index {
 			return false
 		}
-		if !q.p.Running() {
+		if !q.p.Running() { // the log of a store that is down can't be read
 			return q.durable.last.Term >= e.Term
 		}
 		term, err := q.p.Log.Term(q.id, e.Index)

@@ -1,4 +1,6 @@
-// Checks of the views that a store publishes, and of the reads that rely on them.
+// Checks of the views that a store publishes, and of the reads that rely on them. A view
+// (replica.View) is a copy of a peer's state for readers outside the store's loop: its region,
+// leader, term, applied position and lease.
 
 package sim
 
@@ -14,7 +16,7 @@ func (p *process) Publish(views []replica.View) {
 		v := &views[i]
 		sameRegion := func(later replica.View) bool { return later.Region.ID == v.Region.ID }
 		if slices.ContainsFunc(views[i+1:], sameRegion) {
-			continue // readers find the last one
+			continue // a later view of the same region replaces this one before any reader sees it
 		}
 		if p.c.model.Region(v.Region.ID) == nil {
 			p.c.fail("address", "store %d publishes a view of the unknown region %d", p.id, v.Region.ID)
@@ -30,7 +32,8 @@ func (r *replicaState) checkView(v *replica.View) {
 	last := &r.view
 	samePeer := last.Peer == v.Peer
 	appliedFalls := v.Installs == last.Installs && v.Applied.Index < last.Applied.Index
-	if samePeer && !v.Removed && (v.Term < last.Term || appliedFalls) {
+	goesBack := v.Term < last.Term || appliedFalls
+	if samePeer && !v.Removed && goesBack {
 		r.fail("monotone", "published term %d and applied %v, and now term %d and applied %v",
 			last.Term, last.Applied, v.Term, v.Applied)
 	}
@@ -44,7 +47,8 @@ func (r *replicaState) checkView(v *replica.View) {
 		r.fail("published-applied", "publishes that it has applied %d, but it has applied %d",
 			v.Applied.Index, r.applied)
 	}
-	if v.Peer.ID != 0 && v.Peer.ID <= r.tombstone && !v.Removed {
+	wasDestroyed := v.Peer.ID != 0 && v.Peer.ID <= r.tombstone
+	if wasDestroyed && !v.Removed {
 		r.fail("data-removed", "has peer %d, but has destroyed peer %d before", v.Peer.ID, r.tombstone)
 	}
 }
@@ -55,13 +59,15 @@ func (r *replicaState) publish(v *replica.View) {
 	last := &r.view
 	ledBefore := last.Peer == v.Peer && last.Leads() && last.Term == v.Term
 	elected := v.Leads() && !ledBefore
-	isNews := elected || v.Region.Epoch != last.Region.Epoch || len(v.Pending) != len(last.Pending) ||
+	worthReporting := elected || v.Region.Epoch != last.Region.Epoch || len(v.Pending) != len(last.Pending) ||
 		v.ShouldReport() != last.ShouldReport()
 	r.view = *v
 	if v.LeaseUntil > 0 {
 		r.leased = *v
 	}
-	if isNews && c.opts.SpareStores > 0 { // the next step of a move waits for this report
+	// Report to the scheduler at once, because the next step of a peer's move waits for the report.
+	// Peers move only if there are spare stores.
+	if worthReporting && c.opts.SpareStores > 0 {
 		r.report()
 	}
 	if c.opts.LogEvents {
@@ -86,9 +92,15 @@ func (r *replicaState) checkElection(v *replica.View) {
 	c.annotate("store %d leads region %d in term %d", r.p.id, r.id, v.Term)
 }
 
+// anyTerm makes View.Serves accept a view of any term.
+const anyTerm = 0
+
 // holdsLease reports whether readers may rely on the published view now.
 func (r *replicaState) holdsLease() bool {
-	return r.p.Running() && r.published() != nil && r.view.Serves(replica.RequestContext{}, clusterID, 0, r.p.Now())
+	if !r.p.Running() || r.published() == nil {
+		return false
+	}
+	return r.view.Serves(replica.RequestContext{}, clusterID, anyTerm, r.p.Now())
 }
 
 // checkOnlyLease checks that a region has at most one lease.
@@ -112,9 +124,9 @@ func (c *Cluster) checkLeases(regionID uint64) {
 	}
 }
 
-// checkLeaseFresh checks that a store with a lease has applied every acknowledged write, and that
-// the region still has all keys of the store's view: after a split or merge, another store may
-// change them.
+// checkLeaseFresh checks that a store with a lease has applied every acknowledged write. It also
+// checks that the region still has all keys of the store's view. After a split or merge, another
+// region's leader may write these keys, and this store would serve old values.
 func (r *replicaState) checkLeaseFresh() {
 	if !r.holdsLease() || r.p.paused() {
 		return

@@ -1,4 +1,6 @@
 // Clients: which calls they make, how they find the leader, and what they conclude from replies.
+//
+// Keys and values are numbers here. keys.go turns them into bytes, and a key's bytes are its name.
 
 package sim
 
@@ -35,9 +37,11 @@ type client struct {
 	rnd    *rand.Rand
 	cache  routing.Cache
 
-	followerReads bool
+	followerReads bool // the client's gets may go to any replica
 }
 
+// newClient returns a client with its own random source, which depends on the seed and on number.
+// The constant in that source is arbitrary.
 func newClient(c *Cluster, number int) client {
 	return client{
 		number:        number,
@@ -63,8 +67,9 @@ func (c *Cluster) locate(cl *client, name []byte) (routing.Location, bool) {
 	return cl.cache.Find(name)
 }
 
-// via returns a location with its peer on a store. Clients now and then try another store than the
-// leader's, to test its answer.
+// via returns the location at, changed so that a request goes to the given store. The store needn't
+// have the leader, or any peer of the region: clients now and then try a wrong store, to test its
+// answer.
 func via(at routing.Location, storeID uint64) routing.Location {
 	at.Peer, _ = at.Region.PeerOn(storeID)
 	at.Peer.StoreID = storeID
@@ -103,12 +108,13 @@ type attempt struct {
 
 	ackedBefore []position    // the last acknowledged write of each key's region when the request arrived
 	leaseView   replica.View  // the view with which a lease read is served
-	atServer    bool          // the store doesn't know the request now
+	atServer    bool          // the request waits in the server (serve.go), and not in the store
 	batch       *engine.Batch // what a command wants to write
 	result      any           // the result of the command
 	reply       reply
 }
 
+// reply is what a client gets for an attempt.
 type reply struct {
 	err    error
 	lost   bool // the connection broke
@@ -135,7 +141,7 @@ func (c *Cluster) thinkTime(cl *client) time.Duration {
 	return time.Duration(cl.rnd.Int64N(int64(2 * tick)))
 }
 
-// nextCall decides about the next call of a client.
+// nextCall chooses a random call for a client, and starts it.
 func (c *Cluster) nextCall(cl *client) {
 	if c.finishing {
 		return
@@ -145,9 +151,12 @@ func (c *Cluster) nextCall(cl *client) {
 		return
 	}
 	d := Decision{Verb: VerbCall, Client: cl.number, Value: c.lastCall + 1}
-	d.For = tick * time.Duration(5+cl.rnd.IntN(40))
+	d.For = tick * time.Duration(5+cl.rnd.IntN(40)) // the timeout
 	d.Keys = c.chooseKeys(cl)
 	known, cached := cl.cache.Find(c.keyspace.name(d.Keys[0]))
+
+	// Of 40 calls, 18 are puts, 2 are deletes, 3 are swaps and 16 are gets. One more deletes a
+	// range if the client knows a region with keys for that, and is a swap otherwise.
 	switch n := cl.rnd.IntN(40); {
 	case n < 18:
 		d.What = "put"
@@ -162,6 +171,9 @@ func (c *Cluster) nextCall(cl *client) {
 	default:
 		d.What = "get"
 	}
+
+	// Ask the cached leader. Ask a random store if no leader is cached, for one call in 8, and for
+	// a follower read.
 	d.Store = known.Peer.StoreID
 	followerRead := cl.followerReads && d.What == "get"
 	if d.Store == 0 || cl.rnd.IntN(8) == 0 || followerRead {
@@ -170,7 +182,8 @@ func (c *Cluster) nextCall(cl *client) {
 	c.do(d)
 }
 
-// chooseKeys returns one key, the pair, or two keys of one region.
+// chooseKeys returns the keys of a call. Two calls in 8 get pairKey (keys.go). One call in 8 gets
+// two keys, if they are in one region. All other calls get one key.
 func (c *Cluster) chooseKeys(cl *client) []int {
 	n := c.keyspace.size()
 	key := 1 + cl.rnd.IntN(n)
@@ -179,15 +192,16 @@ func (c *Cluster) chooseKeys(cl *client) []int {
 		return []int{pairKey}
 	case 2:
 		second := 1 + cl.rnd.IntN(n)
-		first, ok := cl.cache.Find(c.keyspace.name(key))
-		if ok && second != key && first.Region.Range.Contains(c.keyspace.name(second)) {
+		known, cached := cl.cache.Find(c.keyspace.name(key))
+		sameRegion := cached && known.Region.Range.Contains(c.keyspace.name(second))
+		if sameRegion && second != key {
 			return []int{key, second}
 		}
 	}
 	return []int{key}
 }
 
-// startCall performs a decision about a call.
+// startCall starts the call that a VerbCall decision describes, and schedules its deadline.
 func (c *Cluster) startCall(d *Decision) *call {
 	call := &call{
 		id:     d.Value,
@@ -203,6 +217,8 @@ func (c *Cluster) startCall(d *Decision) *call {
 	return call
 }
 
+// sendRequest makes a new attempt of a call at a store. If the client finds no region for the call,
+// it tries again later. If a split has separated the call's keys, the call fails.
 func (c *Cluster) sendRequest(call *call, storeID uint64) {
 	call.tries++
 	known, ok := c.route(call)
@@ -248,6 +264,7 @@ func (c *Cluster) sendReply(a *attempt, r reply) {
 	}
 }
 
+// receiveReply ends a call or repeats it, according to the reply. It ignores a late reply.
 func (c *Cluster) receiveReply(a *attempt) {
 	call := a.call
 	if call.done || call.attempt != a {
@@ -259,7 +276,8 @@ func (c *Cluster) receiveReply(a *attempt) {
 		return
 	}
 	r := &a.reply
-	if call.kind != callGet && (r.lost || isError[*region.UndeterminedError](r.err)) {
+	outcomeUnknown := r.lost || isError[*region.UndeterminedError](r.err)
+	if call.kind != callGet && outcomeUnknown {
 		c.completeCall(call, never) // the write may still take effect, so the client can't repeat it
 		return
 	}
@@ -337,8 +355,8 @@ func (c *Cluster) timeOut(call *call) {
 	c.completeCall(call, never)
 }
 
-// completeCall adds a call to the history and ends it. A read without a result is not part of the
-// history.
+// completeCall adds a call to the history and ends it. end is the time of the reply, or the
+// constant never if the outcome is unknown. A read without a result is not part of the history.
 func (c *Cluster) completeCall(call *call, end time.Duration) {
 	if end == never {
 		call.unknown = call.kind != callGet
@@ -390,6 +408,9 @@ func (c *Cluster) endCall(call *call) {
 		c.logf(nil, "client %d ends: %s", call.client.number, c.describeCall(call.attempt))
 	}
 	c.openCalls = removed(c.openCalls, call)
+
+	// In a measurement, a coroutine waits for the call (meter.call). In a replay, the trace has the
+	// next call.
 	if c.meter != nil {
 		c.transactors[call.client.number].resume()
 	} else if !c.replaying {

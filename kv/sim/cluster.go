@@ -40,11 +40,11 @@ type Cluster struct {
 	values   uint32
 	streams  uint64
 
-	faults        bool
+	faults        bool   // faults are being injected
 	livenessPhase bool   // the faults are over
 	idle          bool   // clients and the nemesis pause
 	finishing     bool   // clients start no more calls
-	atLiveness    Counts // when the liveness phase began
+	atLiveness    Counts // the counts when the liveness phase began
 	holds         []hold
 	nemesisState
 
@@ -54,12 +54,12 @@ type Cluster struct {
 	recorder
 	stepsAtOnce int // counts the steps since virtual time has advanced
 	counts      Counts
-	hash        uint64
+	hash        uint64 // sums up everything that has happened; a replay must get the same hash
 	events      int
-	coverage    map[string]int
+	coverage    map[string]int // how often the run has reached each coverage point
 	eventLog    []string
-	states      map[*replicaState]string // as last logged; nil unless the run is drawn
-	historyPage []byte
+	states      map[*replicaState]string // each replica's last logged state; nil: states are not logged
+	historyPage []byte                   // HTML that shows a history that is not linearizable
 }
 
 // Run simulates a cluster with a seed.
@@ -68,6 +68,7 @@ func Run(seed uint64, opts Options) Result {
 	return newCluster(seed, opts).run()
 }
 
+// run starts all stores, and goes through the three phases: faults, liveness and convergence.
 func (c *Cluster) run() Result {
 	return c.catch(func() {
 		for _, p := range c.processes {
@@ -82,7 +83,8 @@ func (c *Cluster) run() Result {
 // catch calls run, and returns a broken invariant or a panic as Result.Err.
 func (c *Cluster) catch(run func()) Result {
 	res := c.result(simkit.Catch(run))
-	// The event log ends with the failure, and lacks what the stopped clients do.
+	// Stop the coroutines of the clients only after taking the result. So the result's event log
+	// ends with the failure, and lacks what the clients do while they stop.
 	if err := simkit.Catch(c.stopTransactors); err != nil && res.Err == nil {
 		return c.result(err)
 	}
@@ -112,6 +114,8 @@ func newCluster(seed uint64, opts Options) *Cluster {
 	for id := range uint64(opts.Stores + opts.SpareStores) {
 		c.processes = append(c.processes, newProcess(c, id+1))
 	}
+
+	// The clients.
 	for i := range opts.Clients {
 		c.clients = append(c.clients, newClient(c, i))
 	}
@@ -120,8 +124,11 @@ func newCluster(seed uint64, opts Options) *Cluster {
 		c.at(tick, event{kind: evTransactor, transactor: t})
 	}
 	if opts.CollectGarbage {
-		c.at(tick, event{kind: evTransactor, transactor: c.newTransactor((*transactor).runCollector)})
+		collector := c.newTransactor((*transactor).runCollector)
+		c.at(tick, event{kind: evTransactor, transactor: collector})
 	}
+
+	// Each of these periodic events schedules its own repetition.
 	c.at(reportTicks*tick, event{kind: evReports})
 	c.at(staleTicks*tick, event{kind: evStaleChecks})
 	return c
@@ -196,7 +203,9 @@ func (c *Cluster) runFaultPhase() {
 	c.startClients()
 	if c.faults {
 		c.at(tick, event{kind: evNemesis})
-		// A patrol comes between the other periodic events, so that a replay has the same order.
+		// The offset keeps patrols apart from the other periodic events, which are at whole ticks.
+		// A replay has no patrols, only their decisions, and could order events of the same time
+		// differently.
 		c.at(tick+tick/3, event{kind: evPatrol})
 	}
 	c.at(tick*time.Duration(c.opts.Ticks), event{kind: evLiveness})
@@ -219,10 +228,10 @@ func (c *Cluster) step() {
 	switch {
 	case p == nil:
 		c.handleEvent(&e)
-	case e.incarnation == 0: // a message is for whichever incarnation it finds
+	case e.incarnation == 0: // a message from the network: any incarnation of the process gets it
 		p.handleEvent(&e)
 	case e.incarnation != p.incarnation: // the event was lost in a crash
-	case p.paused() && e.kind != evRestart:
+	case p.paused() && e.kind != evRestart: // the event waits until the pause ends
 		c.at(p.pausedUntil+c.resumeDelay(&e), e)
 	default:
 		p.handleEvent(&e)
@@ -233,6 +242,7 @@ func (c *Cluster) step() {
 // threads of readers may be scheduled late.
 func (c *Cluster) resumeDelay(e *event) time.Duration {
 	if e.kind == evLeaseRead {
+		// The 2 makes this number differ from the other draws for the same read (serve.go).
 		return c.draw(drawLeaseRead, e.attempt.id, 2).upTo(20 * tick)
 	}
 	return 0
@@ -270,6 +280,7 @@ func (c *Cluster) handleEvent(e *event) {
 	}
 }
 
+// handleEvent processes an event of this process.
 func (p *process) handleEvent(e *event) {
 	switch e.kind {
 	case evTurn:

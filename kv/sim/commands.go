@@ -1,4 +1,6 @@
-// Commands of transactions: the network of package txncluster, and how a server executes a command.
+// Commands of transactions, such as a prewrite or a commit. The first part of the file is the
+// client's side: a transactor implements txncluster.Network. It sends commands in rounds, one to
+// each region, and waits for all answers of a round. The second part is the server's side.
 
 package sim
 
@@ -61,7 +63,8 @@ func (t *transactor) Wait(_ context.Context, attempt int) error {
 	if t.isOver() {
 		return errNoAnswer
 	}
-	t.wait(min(tick<<min(attempt, 10), 10*tick))
+	backoff := tick << min(attempt, 10) // doubles with each attempt; the bound prevents an overflow
+	t.wait(min(backoff, 10*tick))
 	return nil
 }
 
@@ -74,8 +77,10 @@ func (t *transactor) Round(attempt int, keys [][]byte, build func([][]byte) *txn
 		return []txncluster.Reply{{Keys: keys, Err: errNoAnswer}}
 	}
 	commands, unlocated := t.sendRound(keys, build)
-	if len(commands) > 0 && !t.awaitRound(commands[0].round) {
-		return []txncluster.Reply{{Keys: keys, Err: errNoAnswer, Unanswered: true}}
+	if len(commands) > 0 {
+		if alive := t.awaitRound(commands[0].round); !alive { // all commands share one round
+			return []txncluster.Reply{{Keys: keys, Err: errNoAnswer, Unanswered: true}}
+		}
 	}
 	var replies []txncluster.Reply
 	if len(unlocated) > 0 {
@@ -139,6 +144,7 @@ func (t *transactor) sendCommand(cmd *txnCommand, known routing.Location) {
 	c := t.c
 	c.requests++
 	to := known.Peer.StoreID
+	// Choose a random store if no leader is known. Outside measurements, also do so once in 16.
 	if to == 0 || (c.meter == nil && t.rnd.IntN(16) == 0) {
 		to = 1 + t.rnd.Uint64N(uint64(len(c.processes)))
 	}
@@ -166,7 +172,7 @@ func (t *transactor) awaitRound(r *round) bool {
 		return false
 	}
 	t.waitsFor = r
-	t.wait(0)
+	t.wait(0) // until endCommand resumes the client
 	t.waitsFor = nil
 	return !t.stopped
 }
@@ -191,7 +197,7 @@ func (c *Cluster) endCommand(call *call, answer reply) {
 func (p *process) latchCommand(a *attempt) bool {
 	cmd := a.call.command
 	p.timestamps.Observe(cmd.Access)
-	if cmd.Reads != nil {
+	if cmd.Reads != nil { // the command only reads, and needs no latches
 		if p.fastCommits.MustWait(a.region, *cmd.Reads) {
 			p.c.cover("read meets a fast commit")
 			return false

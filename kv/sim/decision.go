@@ -1,6 +1,8 @@
-// Decisions: what the nemesis and the clients decide, or a trace that is replayed. Everything else,
-// such as latencies and what a crash loses, is derived from the seed and from where it occurs
-// (Cluster.draw), so it stays the same if decisions are removed.
+// Decisions: the faults of the nemesis, the requests of operators, and the calls of clients. A
+// trace is the list of a run's decisions, and a replay takes its decisions from a trace.
+//
+// All other randomness, such as latencies and what a crash loses, is derived from the seed and from
+// the place where it is needed (Cluster.draw). So it stays the same if decisions are removed.
 
 package sim
 
@@ -16,25 +18,27 @@ import (
 // Verb is the kind of a decision.
 type Verb uint8
 
-// The kinds of decisions. The comments name the fields of Decision that each kind uses.
+// The kinds of decisions. A capitalized word in these comments, such as Store, For, To or What, is
+// a field of Decision. Fields that a comment doesn't name are unused.
 const (
 	// VerbStart starts Store from its disks.
 	VerbStart Verb = iota + 1
-	// VerbCrash crashes Store at once if Count is 0. Otherwise Store crashes "before" or "within"
-	// (Where) the Count-th effect named What.
+	// VerbCrash crashes Store at once if Count is 0. Otherwise Store crashes at its Count-th next
+	// effect with the name What. Where is "before" or "within" that effect.
 	VerbCrash
 	// VerbStop asks Store to stop.
 	VerbStop
-	// VerbPause pauses the process of Store For a time. Its clock continues.
+	// VerbPause pauses the process of Store for the duration For. Its clock continues.
 	VerbPause
-	// VerbStall stalls the loop of Store For a time: now, or before its next effect named What.
+	// VerbStall stalls the loop of Store for the duration For. The stall begins now if What is
+	// empty, and otherwise before the next effect with the name What.
 	VerbStall
 	// VerbJump sets the clock of Store forward by For.
 	VerbJump
-	// VerbDrift makes the clock of Store as "slow" or "fast" (What) as possible.
+	// VerbDrift gives the clock of Store the greatest allowed drift. What is "slow" or "fast".
 	VerbDrift
-	// VerbCall lets Client ask Store to do What with Keys. The call has the id Value and the
-	// timeout For.
+	// VerbCall starts a call of Client at Store, on Keys. What is the kind of call, such as "put".
+	// The call has the id Value and the timeout For.
 	VerbCall
 	// VerbCut cuts the link from Store to the store To.
 	VerbCut
@@ -42,16 +46,18 @@ const (
 	VerbDelay
 	// VerbHeal restores all links.
 	VerbHeal
-	// VerbNetwork sets how many of 1000 messages are lost, duplicated and delayed: the three Keys.
+	// VerbNetwork sets the rates of network faults. Of 1000 messages, Keys[0] are lost, Keys[1] are
+	// duplicated, and Keys[2] are delayed.
 	VerbNetwork
-	// VerbDisk gives the "log" or "data" disk (What) of Store the state Where.
+	// VerbDisk changes the state of a disk of Store. What is the disk, "log" or "data". Where is
+	// the state: "healthy", "slow", "full" or "failing".
 	VerbDisk
-	// VerbFlip flips a bit on the disk What of Store.
+	// VerbFlip flips a bit on a disk of Store. What is "log" or "data".
 	VerbFlip
 	// VerbTransferLeader asks Store to transfer the leadership of Region to the store To.
 	VerbTransferLeader
-	// VerbChangePeer asks Store to change the peer of Region with the id Value on the store To.
-	// What is "add", "learner" or "remove".
+	// VerbChangePeer asks Store to change one peer of Region. The peer has the id Value and is on
+	// the store To. What is "add", "learner" or "remove".
 	VerbChangePeer
 	// VerbReplaceVoter asks Store to replace the voter of Region on the store Value by the learner
 	// on the store To.
@@ -62,10 +68,11 @@ const (
 	VerbSplit
 	// VerbMerge asks Store to merge Region into the region Value.
 	VerbMerge
-	// VerbForge delivers the last message or snapshot to Store again, with a wrong What.
+	// VerbForge delivers the last message or snapshot to Store again, with one part made wrong.
+	// What names that part, such as "term" (forge.go).
 	VerbForge
-	// VerbHold holds What on Store For a time: for example its "syncs", or the "messages" of
-	// Region.
+	// VerbHold delays one kind of work on Store for the duration For. What names the work, for
+	// example the store's "syncs", or the "messages" of Region (hold.go).
 	VerbHold
 	// VerbLiveness ends all faults. The stores in Keys stay down until the cluster has made
 	// progress.
@@ -77,7 +84,11 @@ var verbNames = [...]string{
 	"flip", "transfer", "change", "replace", "check", "split", "merge", "forge", "hold", "liveness",
 }
 
-// Decision is one decision at a virtual time.
+// noRegion stands for the region of a hold that concerns the whole store.
+const noRegion = 0
+
+// Decision is one decision at a virtual time. The comment of each Verb says what the other fields
+// mean.
 type Decision struct {
 	At     time.Duration
 	Verb   Verb
@@ -146,6 +157,7 @@ func (c *Cluster) applicable(d *Decision) bool {
 	return p.Running()
 }
 
+// decideForStore performs a decision about one store.
 func (c *Cluster) decideForStore(p *process, d *Decision) {
 	switch d.Verb {
 	case VerbStart:
@@ -201,7 +213,8 @@ func (c *Cluster) adminRequest(p *process, d *Decision) {
 	switch d.Verb {
 	case VerbTransferLeader:
 		c.cover("transfer requested")
-		p.Receive(store.TransferLeader{ID: id, RequestContext: rc, To: c.process(d.To).replica(d.Region).peer})
+		targetPeer := c.process(d.To).replica(d.Region).peer
+		p.Receive(store.TransferLeader{ID: id, RequestContext: rc, To: targetPeer})
 	case VerbChangePeer:
 		c.cover("membership change requested")
 		rc.Epoch = known.Epoch
@@ -238,7 +251,8 @@ var changeTypes = map[string]raft.ConfChangeType{
 // idsPerRegion is the number of ids for a new region and its peers.
 const idsPerRegion = 10
 
-// newRegions returns the regions that a split creates.
+// newRegions returns the regions that a split creates, one for each key of the decision. Each gets
+// a block of idsPerRegion ids: the first id is for the region, and the next ones are for its peers.
 func (c *Cluster) newRegions(d *Decision, peers int) (regions []command.NewRegion) {
 	for i, key := range d.Keys {
 		id := d.Value + uint64(i)*idsPerRegion

@@ -18,12 +18,13 @@ var errSync = errors.New("sim: sync failed")
 type disk struct {
 	c            *Cluster
 	mem          *mem.Disk
-	place        uint64 // tells the disks apart in draw
+	place        uint64 // unique to this disk, so that each disk gets other numbers from Cluster.draw
 	writes       uint64
 	slow         bool
-	slowBuffered bool // writes take time without a sync, too, in this incarnation
+	slowBuffered bool // writes without a sync take time, too; chosen at each start of the store
 }
 
+// newDisk returns an empty disk of a store. name is "log" or "data".
 func newDisk(c *Cluster, storeID uint64, name string) disk {
 	place := 2 * storeID
 	if name == "log" {
@@ -43,7 +44,7 @@ func (d *disk) setState(how string) {
 	switch how {
 	case "slow":
 		d.slow = true
-	case "full":
+	case "full": // room for only 100 more bytes
 		d.mem.SetOptions(mem.Options{Capacity: d.mem.Stats().BytesUsed + 100})
 	case "failing":
 		d.mem.FailSync(errSync)

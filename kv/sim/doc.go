@@ -25,6 +25,18 @@
 //	sim.RunSeeds(t, sim.Scenario{...})                          // a test: many runs; a failure prints how to repeat it
 //	m, err := sim.Measure(sim.Workload{...})                    // chosen delays and faults: latencies and counts
 //
+// # Words
+//
+//   - An effect is a piece of I/O that the store asks for: a write, a message, an answer.
+//   - A turn is one round of a store's loop: the store handles events and returns effects.
+//   - A view is the state of a peer that the store publishes to readers (replica.View).
+//   - An incarnation is the life of a store's process from one start to the next crash or stop.
+//   - The nemesis is the part of the simulator that chooses faults.
+//   - A bias is a kind of fault that the nemesis prefers (Options.Bias).
+//   - A trace is the list of a run's decisions. With the seed, it reproduces the run.
+//   - A coverage point is a named situation, such as "log compacted". Tests require that some seed
+//     reaches it.
+//
 // # Invariants
 //
 // Each invariant has one name. Package regionmodel and the graded tests use the names of this list.
@@ -92,15 +104,15 @@
 //
 // # Faults
 //
-// Most biases spread their faults over all stores. BiasOneStore aims them at one store: it holds
-// the messages of single regions, holds syncs, installations, streams and more, crashes the store,
-// and moves peers off it and back, while regions split and merge. Each seed chooses which of these
-// faults occur, and how small the limits are (swarm.go). make bugs shows that this finds the bugs
-// we had.
+// Most biases spread their faults over all stores. BiasOneStore aims them at one store, while
+// regions split and merge. It delays the store's syncs, installations and snapshot streams, and the
+// messages of single regions. It also crashes the store, and moves peers off it and back. Each seed
+// chooses which of these faults occur, and how small the limits are (swarm.go). The command
+// "make bugs" puts the project's past bugs back in, and shows that this bias finds them.
 //
-// # What is the product's code
+// # Which code is real
 //
-// Besides the store, the simulator calls these decisions of the product: the checks of a lease read
+// Besides the store, the simulator runs these parts of the product: the checks of a lease read
 // (replica.View), the check for stale peers (store.StaleCheck), the client's cache of regions
 // (package routing), the scheduler's view, and its balancer, which orders every step of a move.
 // This package's tests give half of the seeds the segmented log (Options.OtherLog).

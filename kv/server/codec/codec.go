@@ -6,10 +6,11 @@
 //
 // Decoding: a limit on the size of a message does not bound the memory of the decoded message. Two
 // bytes on the wire are an empty embedded message, which takes a hundred bytes or more in memory:
-// 16 MiB of them take 1.7 GiB.
+// 16 MiB of them take 1.7 GiB. So the codec first counts the parts of a large message: its embedded
+// messages, strings and byte strings.
 //
 // Encoding: gRPC keeps an encoded response until the client has received it, which can be long
-// after the call has ended.
+// after the call has ended. A Response tells the server when gRPC has freed that memory.
 //
 // # Invariants
 //
@@ -57,6 +58,7 @@ type Response struct {
 	Release func()
 }
 
+// codec wraps gRPC's codec for protobuf.
 type codec struct{ encoding.CodecV2 }
 
 // Marshal implements encoding.CodecV2.
@@ -67,14 +69,15 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	}
 	encoded, err := proto.Marshal(r.Message)
 	if err != nil || mem.IsBelowBufferPoolingThreshold(cap(encoded)) {
-		// gRPC doesn't report when it frees a small buffer
+		// gRPC doesn't report when it frees a small buffer, so release the response now.
 		r.Release()
 		return mem.BufferSlice{mem.SliceBuffer(encoded)}, err
 	}
 	return mem.BufferSlice{mem.NewBuffer(&encoded, releasePool(r.Release))}, nil
 }
 
-// releasePool is a pool of one buffer. gRPC returns the buffer when it needs it no longer.
+// releasePool is a function that acts as a mem.BufferPool. gRPC puts a buffer back into its pool
+// when it needs the buffer no longer. Put then calls the function.
 type releasePool func()
 
 // Get implements mem.BufferPool.
@@ -122,30 +125,34 @@ type partCounter struct{ parts int }
 func (c *partCounter) countMessage(b []byte, kind protoreflect.MessageDescriptor) error {
 	fields := kind.Fields()
 	for len(b) > 0 {
-		number, wireType, n := protowire.ConsumeTag(b)
-		if n < 0 {
-			return protowire.ParseError(n)
+		// A field is a tag and a value. protowire returns a negative size for invalid input.
+		number, wireType, tagSize := protowire.ConsumeTag(b)
+		if tagSize < 0 {
+			return protowire.ParseError(tagSize)
 		}
-		b = b[n:]
-		if n = protowire.ConsumeFieldValue(number, wireType, b); n < 0 {
-			return protowire.ParseError(n)
+		b = b[tagSize:]
+		valueSize := protowire.ConsumeFieldValue(number, wireType, b)
+		if valueSize < 0 {
+			return protowire.ParseError(valueSize)
 		}
 		if wireType == protowire.BytesType {
 			value, _ := protowire.ConsumeBytes(b)
-			if err := c.countField(value, messageOf(fields.ByNumber(number))); err != nil {
+			embedded := messageOf(fields.ByNumber(number))
+			if err := c.countField(value, embedded); err != nil {
 				return err
 			}
 		}
-		b = b[n:]
+		b = b[valueSize:]
 	}
 	return nil
 }
 
 // countField counts an embedded message of a kind, or a string or byte string if kind is nil.
 func (c *partCounter) countField(value []byte, kind protoreflect.MessageDescriptor) error {
-	c.parts++
-	if kind != nil {
-		c.parts += messageParts - 1
+	if kind == nil {
+		c.parts++
+	} else {
+		c.parts += messageParts
 	}
 	if c.parts > maxParts {
 		return ErrTooManyParts

@@ -1,3 +1,5 @@
+// Tests of the limit on the parts of a message, and of Response.Release.
+
 package codec
 
 import (
@@ -33,30 +35,43 @@ func field(number protowire.Number, value []byte) []byte {
 	return protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), value)
 }
 
+// Each message has millions of empty parts. The codec must reject it without allocating the parts.
 func TestMessageWithTooManyPartsIsRejectedBeforeDecoding(t *testing.T) {
-	const n = 8 << 20
+	const n = 8 << 20 // twice maxParts
+
+	// The numbers of the repeated fields in the .proto files.
+	const (
+		messagesField = 2  // storepb.Frame
+		entriesField  = 11 // storepb.Message
+		pairsField    = 2  // kvrpcpb.RawBatchPutRequest
+		keysField     = 2  // kvrpcpb.RawBatchGetRequest
+		requestsField = 1  // tikvpb.BatchCommandsRequest
+		unknownField  = 999
+	)
+	emptyFields := func(number protowire.Number, count int) []byte { return bytes.Repeat(field(number, nil), count) }
+	messageWith := func(entries int) []byte { return field(messagesField, emptyFields(entriesField, entries)) }
 	for name, c := range map[string]struct {
 		bytes []byte
 		into  proto.Message
 	}{
-		"messages of a frame": {bytes.Repeat(field(2, nil), n), new(storepb.Frame)},
-		"entries":             {field(2, bytes.Repeat(field(11, nil), n)), new(storepb.Frame)},
-		"entries of many messages": {bytes.Repeat(field(2, bytes.Repeat(field(11, nil), 100)), n/100),
-			new(storepb.Frame)},
-		"pairs":          {bytes.Repeat(field(2, nil), n), new(kvrpcpb.RawBatchPutRequest)},
-		"keys":           {bytes.Repeat(field(2, nil), n), new(kvrpcpb.RawBatchGetRequest)},
-		"requests":       {bytes.Repeat(field(1, nil), n), new(tikvpb.BatchCommandsRequest)},
-		"unknown fields": {bytes.Repeat(field(999, nil), n), new(kvrpcpb.RawGetRequest)},
+		"messages of a frame":      {emptyFields(messagesField, n), new(storepb.Frame)},
+		"entries":                  {messageWith(n), new(storepb.Frame)},
+		"entries of many messages": {bytes.Repeat(messageWith(100), n/100), new(storepb.Frame)},
+		"pairs":                    {emptyFields(pairsField, n), new(kvrpcpb.RawBatchPutRequest)},
+		"keys":                     {emptyFields(keysField, n), new(kvrpcpb.RawBatchGetRequest)},
+		"requests":                 {emptyFields(requestsField, n), new(tikvpb.BatchCommandsRequest)},
+		"unknown fields":           {emptyFields(unknownField, n), new(kvrpcpb.RawGetRequest)},
 	} {
 		allocated, err := read(c.bytes, c.into)
 		assert.ErrorIs(t, err, ErrTooManyParts, name)
-		// gRPC joins the buffers
+		// Unmarshal may copy the input once, to join gRPC's buffers. Allow that and 1 MiB more.
 		assert.LessOrEqual(t, allocated, uint64(len(c.bytes))+1<<20,
 			"%s, %d KiB were allocated for %d KiB", name, allocated>>10, len(c.bytes)>>10)
 	}
 }
 
 func TestTruncatedMessageIsRejected(t *testing.T) {
+	// Each field has 12 bytes: a tag, a length, and the value. The cuts end within the last field.
 	whole := bytes.Repeat(field(2, make([]byte, 10)), 10_000)
 	for _, cut := range []int{1, 5, 11} {
 		_, err := read(whole[:len(whole)-cut], new(kvrpcpb.RawBatchPutRequest))
@@ -64,7 +79,7 @@ func TestTruncatedMessageIsRejected(t *testing.T) {
 	}
 }
 
-// The messages with the most parts that other limits allow.
+// The codec must accept the messages with the most parts that the other limits of a store allow.
 func TestLargeValidMessagesAreDecoded(t *testing.T) {
 	frame := &storepb.Frame{}
 	for range 1 << 16 {
@@ -107,7 +122,7 @@ func TestResponseIsReleasedWhenItsBufferIsFreed(t *testing.T) {
 		message := &kvrpcpb.RawGetResponse{Value: make([]byte, size)}
 		encoded, err := c.Marshal(&Response{Message: message, Release: func() { released++ }})
 		require.NoError(t, err)
-		if size > minCheckedBytes {
+		if size > minCheckedBytes { // Marshal releases only the small response at once
 			assert.Zero(t, released)
 		}
 		decoded := &kvrpcpb.RawGetResponse{}

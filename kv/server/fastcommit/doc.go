@@ -1,6 +1,6 @@
 // Package fastcommit makes reads wait for async and one-phase commits that are in progress. Such a
 // commit gets its timestamp from the store, and that timestamp must be above all reads that have
-// missed the transaction.
+// missed the transaction. maxReadTS is the highest timestamp of the reads that the store has seen.
 //
 //	reader at 30                          prewrite
 //	1. maxReadTS = 30                     1. announce the keys

@@ -1,3 +1,5 @@
+// Tests of which reads wait for a fast commit.
+
 package fastcommit
 
 import (
@@ -11,12 +13,13 @@ import (
 func TestReadWaitsFromAnnouncementToWithdrawal(t *testing.T) {
 	table := NewTable()
 	read := Span{Keys: [][]byte{[]byte("a")}}
-	withdraw := table.Announce(1, [][]byte{[]byte("z"), []byte("a")})
-	assert.True(t, table.MustWait(1, read))
-	assert.False(t, table.MustWait(2, read), "a read in another region")
-	assert.False(t, table.MustWait(1, Span{Keys: [][]byte{[]byte("m")}}), "a read of another key")
+	const regionID, otherRegionID = 1, 2
+	withdraw := table.Announce(regionID, [][]byte{[]byte("z"), []byte("a")})
+	assert.True(t, table.MustWait(regionID, read))
+	assert.False(t, table.MustWait(otherRegionID, read), "a read in another region")
+	assert.False(t, table.MustWait(regionID, Span{Keys: [][]byte{[]byte("m")}}), "a read of another key")
 	withdraw()
-	assert.False(t, table.MustWait(1, read))
+	assert.False(t, table.MustWait(regionID, read))
 }
 
 func TestSpanOfRangesContainsThemAll(t *testing.T) {

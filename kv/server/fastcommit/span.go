@@ -14,7 +14,7 @@ import (
 // whole region.
 type Span struct {
 	Keys   [][]byte
-	Bounds region.Range // in users' keys
+	Bounds region.Range // the keys are as the client sends them, not encoded
 }
 
 // SpanOfScan returns the range of a scan in either direction.
@@ -35,7 +35,10 @@ func SpanOfRanges(ranges []region.Range) Span {
 		if bytes.Compare(r.Start, all.Start) < 0 {
 			all.Start = r.Start
 		}
-		if len(all.End) > 0 && (len(r.End) == 0 || bytes.Compare(r.End, all.End) > 0) {
+		if len(all.End) == 0 {
+			continue // the span has no upper bound already
+		}
+		if len(r.End) == 0 || bytes.Compare(r.End, all.End) > 0 {
 			all.End = r.End
 		}
 	}
@@ -45,6 +48,7 @@ func SpanOfRanges(ranges []region.Range) Span {
 // overlaps reports whether the span contains one of the keys, which must be sorted.
 func (s Span) overlaps(sorted [][]byte) bool {
 	if len(s.Keys) == 0 {
+		// If any key is in the range, then the first key at or after its start is.
 		first, _ := slices.BinarySearchFunc(sorted, s.Bounds.Start, bytes.Compare)
 		return first < len(sorted) && s.Bounds.Contains(sorted[first])
 	}

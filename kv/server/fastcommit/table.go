@@ -12,8 +12,9 @@ import (
 // Table has the fast commits that are in progress in a store. Its methods may be called from any
 // goroutine.
 //
-// A read looks only at its own region. If a key has come from another region, a commit in that
-// region was either applied before the split or merge, or will be refused for its epoch.
+// A read waits only for the commits of its own region. That is enough even if a split or merge has
+// just moved the key here from another region. A commit in that other region was either applied
+// before the split or merge, or will be refused because its epoch is out of date.
 type Table struct {
 	mu       sync.Mutex
 	byRegion map[uint64][]*commit
@@ -50,8 +51,8 @@ func (t *Table) withdraw(regionID uint64, c *commit) {
 	close(c.ended)
 }
 
-// Await waits for the fast commits that are in progress in a span. Later commits land above the
-// read, so neither waits for the other. It fails only if ctx ends.
+// Await waits for the fast commits that are in progress in a span. It doesn't wait for commits that
+// are announced later, because they get timestamps above the read. Await fails only if ctx ends.
 func (t *Table) Await(ctx context.Context, regionID uint64, read Span) error {
 	for _, c := range t.blocking(regionID, read) {
 		select {

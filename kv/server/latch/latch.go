@@ -4,8 +4,8 @@
 // A request holds its latches from before it reads until its write is done. Latches live in memory,
 // for milliseconds, and are not the locks of transactions, which are stored with the data.
 //
-//	shared      writes that read nothing: put, delete, delete-range. They don't exclude each other, so they can share a
-//	            sync.
+//	shared      writes that read nothing: put, delete, delete-range. They don't exclude each other, so one sync of the
+//	            disk can serve several of them.
 //	exclusive   writes that depend on a read: compare-and-swap
 //
 // A request waits for every earlier request whose keys overlap with its own, unless both are
@@ -50,14 +50,14 @@ type request struct {
 // New returns an empty table.
 func New() *Table { return &Table{keys: map[string][]*request{}} }
 
-// Shared latches keys against exclusive holders. The caller must not change the keys before it
-// calls release, once, when its write is done or given up. Error: the error of ctx, if it ends
-// first; then nothing is latched.
+// Shared latches keys against exclusive holders. The caller must call release once, when its write
+// is done or given up, and must not change the keys until then. If ctx ends during the wait, Shared
+// returns the error of ctx, and nothing is latched.
 func (t *Table) Shared(ctx context.Context, keys ...[]byte) (release func(), err error) {
 	return t.acquire(ctx, &request{keys: keys})
 }
 
-// SharedRange latches the keys from start to end, exclusive, against exclusive holders. An empty
+// SharedRange latches the keys k with start <= k < end against exclusive holders. An empty
 // end is beyond the last key. The rest is as for Shared.
 func (t *Table) SharedRange(ctx context.Context, start, end []byte) (release func(), err error) {
 	return t.acquire(ctx, &request{isRange: true, start: start, end: end})
@@ -68,8 +68,11 @@ func (t *Table) Exclusive(ctx context.Context, keys ...[]byte) (release func(), 
 	return t.acquire(ctx, &request{exclusive: true, keys: keys})
 }
 
+// acquire adds a request to the table, and waits until all earlier requests that conflict with it
+// have released their latches.
 func (t *Table) acquire(ctx context.Context, r *request) (release func(), err error) {
-	for _, released := range t.insert(r) {
+	earlier := t.insert(r)
+	for _, released := range earlier {
 		select {
 		case <-released:
 		case <-ctx.Done():
@@ -85,6 +88,9 @@ func (t *Table) acquire(ctx context.Context, r *request) (release func(), err er
 func (t *Table) insert(r *request) (earlier []chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+
+	// await adds the channel of an overlapping request to earlier. It doesn't block. other is r
+	// itself if r names a key twice.
 	await := func(other *request) {
 		bothShared := !r.exclusive && !other.exclusive
 		if other == r || bothShared {
@@ -95,6 +101,8 @@ func (t *Table) insert(r *request) (earlier []chan struct{}) {
 		}
 		earlier = append(earlier, other.released)
 	}
+
+	// Ranges are always shared, so a range never waits for another range.
 	if r.isRange {
 		for key, holders := range t.keys {
 			if r.contains([]byte(key)) {

@@ -1,3 +1,5 @@
+// Tests of which requests wait for each other, and in which order they get their latches.
+
 package latch
 
 import (
@@ -14,6 +16,8 @@ import (
 	"tinykv/kv/sys/virtualtime"
 )
 
+// acquireFunc is a request for latches that a test runs later. shared, exclusive and sharedRange
+// make one.
 type acquireFunc func(*Table, context.Context) (release func(), err error)
 
 func shared(keys ...string) acquireFunc {
@@ -68,7 +72,7 @@ func TestRequestWaitsForEarlierConflicts(t *testing.T) {
 	for _, c := range []struct {
 		name          string
 		first, second acquireFunc
-		waits         bool
+		waits         bool // second waits while first holds its latches
 	}{
 		{"shared, shared", shared("a", "b"), shared("b", "a", "a"), false},
 		{"shared, exclusive", shared("a", "b"), exclusive("b"), true},
@@ -140,7 +144,8 @@ func TestCancelledAcquireHoldsNoLatch(t *testing.T) {
 	})
 }
 
-// The race detector reports two holders of the same key.
+// Only the latches protect the counters. If two workers held the same key, the race detector would
+// report it, or an increment would be lost.
 func TestExclusiveLatchExcludesOthers(t *testing.T) {
 	const workers, rounds, keys = 8, 300, 6
 	table := New()
