@@ -1,4 +1,6 @@
-// When the store carries out each effect of a turn. A crash may come between any two.
+// The timing of a store's effects. A turn of the store's loop returns a list of effects, such as
+// writes and messages. This file decides how long each effect takes, and whether the process
+// crashes before it.
 
 package sim
 
@@ -10,15 +12,16 @@ import (
 	"tinykv/kv/sim/simstore"
 )
 
-// crashPoint is a crash at the count-th effect or background step with a name.
+// crashPoint is a planned crash. It happens at the count-th next effect or background step with the
+// given name.
 type crashPoint struct {
 	name   string // "WriteLog", "Chunk"; empty: any effect
 	within bool   // in the middle of a write, instead of before the effect
 	count  int    // 0: no crash
 }
 
-// reachesCrashPoint reports whether the process crashes at the effect or background step with this
-// name, which comes next.
+// reachesCrashPoint is called before an effect or a background step with this name. It counts the
+// step towards the planned crash. If the crash is due, it crashes the process and returns true.
 func (p *process) reachesCrashPoint(name string) bool {
 	matches := p.crashPoint.name == "" || p.crashPoint.name == name
 	if p.crashPoint.count == 0 || !matches {
@@ -49,16 +52,22 @@ func (p *process) resumeEffects() {
 func (p *process) stepEffects() {
 	for len(p.Effects) > 0 {
 		e := p.Effects[0]
-		if !p.waited && p.crashPoint.count > 0 && p.reachesCrashPoint(simstore.Name(e)) {
-			return
+		// An effect that has waited was counted towards the crash point before its wait.
+		if !p.waited && p.crashPoint.count > 0 {
+			if crashed := p.reachesCrashPoint(simstore.Name(e)); crashed {
+				return
+			}
 		}
-		if p.delayEffect(e) {
+		if delayed := p.delayEffect(e); delayed {
 			return
 		}
 		p.writing = false
 		p.stepEffect(e)
 	}
-	if p.InTurn() && !p.delayEffect(nil) {
+	if !p.InTurn() {
+		return // a failed disk or a stop has ended the turn
+	}
+	if delayed := p.delayEffect(nil); !delayed { // nil stands for the end of the turn
 		p.EndTurn()
 	}
 }
@@ -100,7 +109,8 @@ func (p *process) effectDuration(e store.Effect) time.Duration {
 		p.writing = true
 		return p.data.latency(engine.Buffered)
 	}
-	if p.stallBefore != "" && e != nil && p.stallBefore == simstore.Name(e) {
+	stallPlanned := p.stallBefore != ""
+	if stallPlanned && e != nil && p.stallBefore == simstore.Name(e) {
 		p.stallBefore = ""
 		return p.stallFor
 	}

@@ -13,7 +13,8 @@ import (
 // Send checks a message and hands it to the network.
 func (p *process) Send(m *replica.Message) {
 	p.checkSent(m)
-	p.c.network.transmit(p, new(*m))
+	copied := *m
+	p.c.network.transmit(p, &copied)
 }
 
 // DiskFailed records the failure.
@@ -80,11 +81,15 @@ func (p *process) Answer(ans *replica.Answer, data engine.Snapshot) {
 	}
 	delete(p.waiting, ans.ID)
 	p.checkAnswer(a, ans)
+
+	// The answer to a write, or an error, ends the request.
 	if !a.reads || ans.Err != nil {
 		p.unlatch(a)
 		p.c.sendReply(a, reply{err: ans.Err, values: []uint32{a.old}, result: a.result})
 		return
 	}
+
+	// The store has allowed a read. Read the keys from the snapshot data.
 	a.term = ans.Term
 	if a.term == 0 { // only the answer of a leader has a term
 		p.c.cover("follower read")
@@ -101,13 +106,14 @@ func (p *process) Stopped(err error) {
 			c.fail("one-answer", "store %d stops without an answer to %s", p.id, c.describeCall(a))
 		}
 	}
-	if err != nil && !p.Failed() && !p.installFailed && !p.corrupted {
+	hasReason := p.Failed() || p.installFailed || p.corrupted
+	if err != nil && !hasReason {
 		c.fail("stop", "store %d stops by itself: %v", p.id, err)
 	}
 	p.checkSnapshotsClosed()
 	if err == nil {
 		c.cover("stopped")
-		_ = p.Data.Write(new(engine.Batch), engine.Synced)
+		_ = p.Data.Write(new(engine.Batch), engine.Synced) // a clean stop syncs the data
 	}
 	c.hashEvent(p, "stopped")
 	p.end()

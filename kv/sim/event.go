@@ -32,14 +32,14 @@ const (
 	evNemesis                          // the nemesis acts
 	evLiveness                         // the faults end
 	evDecision                         // the next decision of a replayed trace
-	evReplayed                         // a trace was replayed to its end
+	evReplayed                         // does nothing; it only advances time, as to the end of a replay
 )
 
 // event happens to a process, a call or a client. An event of an earlier incarnation of a process
-// is ignored.
+// is ignored. Each kind of event sets only the fields that it needs.
 type event struct {
 	kind        eventKind
-	client      int // evNextCall
+	client      int // the client's number, for evNextCall
 	process     *process
 	incarnation int
 	attempt     *attempt

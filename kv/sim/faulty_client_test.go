@@ -13,9 +13,10 @@ import (
 // faultyClient changes what a transaction sends, or what it is told.
 type faultyClient struct {
 	percolator.Cluster
-	read    func(*txn.Read)
-	pairs   func([]txn.Pair)
-	request func(*txn.PrewriteRequest)
+	read    func(*txn.Read)            // changes the options of a BatchGet; may be nil
+	pairs   func([]txn.Pair)           // changes the result of a BatchGet; may be nil
+	request func(*txn.PrewriteRequest) // changes a prewrite; may be nil
+
 	commits bool // the client reports that it has committed the primary, but sends no commit
 	keeps   bool // the client doesn't resolve the locks of other clients
 

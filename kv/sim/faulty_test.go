@@ -21,19 +21,23 @@ import (
 
 // faultyStore wraps a correct store and changes its events, effects or clock.
 type faultyStore struct {
-	core    simstore.Core
-	p       *process
-	turns   int
-	event   func(f *faultyStore, e store.Event) []store.Event
-	turn    func(f *faultyStore, effects []store.Effect) []store.Effect
-	done    func(f *faultyStore)
-	clock   func(now time.Duration) time.Duration
-	extra   []store.Effect // before the effects of the next turn
-	failed  bool
-	deleted []byte // a value that done restores
-	merged  uint64 // the region of the last MergeRegion
+	core  simstore.Core // the correct store
+	p     *process
+	turns int // counts the calls of Turn
 
-	client *faultyClient // runs transactions; nil: the store has the bug
+	// The hooks make the bug. Each may be nil.
+	event func(f *faultyStore, e store.Event) []store.Event           // returns the events that core gets instead
+	turn  func(f *faultyStore, effects []store.Effect) []store.Effect // changes the effects of a turn
+	done  func(f *faultyStore)                                        // runs at the end of a turn
+	clock func(now time.Duration) time.Duration                       // returns the time that core sees
+
+	// State that the hooks use.
+	extra   []store.Effect // are inserted before the effects of the next turn
+	failed  bool           // a disk has failed
+	deleted []byte         // a value that done restores
+	merged  uint64         // the region of the last MergeRegion
+
+	client *faultyClient // if not nil, the bug is in the clients, and the stores are correct
 }
 
 func (f *faultyStore) now(now time.Duration) time.Duration {
@@ -78,7 +82,7 @@ func (f *faultyStore) Fail(err error) {
 	f.core.Fail(err)
 }
 
-// every returns true in one of n turns, but not at the start.
+// every returns true in every n-th turn, but not in the first 20 turns.
 func (f *faultyStore) every(n int) bool { return f.turns > 20 && f.turns%n == 0 }
 
 // put writes a pair to the data without the store's knowledge.
@@ -102,7 +106,8 @@ func (p *process) remove(cf engine.CF, key string) []byte {
 	return value
 }
 
-// moveBehind moves all effects of one type behind the effects of another type.
+// moveBehind moves all effects of the type What to right after the last effect of the type Behind.
+// If there is no effect of the type Behind, it moves them to the front.
 func moveBehind[What, Behind store.Effect](effects []store.Effect) []store.Effect {
 	var moved, rest []store.Effect
 	at := 0
@@ -119,6 +124,7 @@ func moveBehind[What, Behind store.Effect](effects []store.Effect) []store.Effec
 	return slices.Concat(rest[:at], moved, rest[at:])
 }
 
+// without returns the effects that are not of the type What.
 func without[What store.Effect](effects []store.Effect) []store.Effect {
 	return slices.DeleteFunc(slices.Clone(effects), simstore.Is[What])
 }
@@ -134,6 +140,7 @@ func replace[What store.Effect](effects []store.Effect, change func(What) store.
 	return effects
 }
 
+// replaceAnswers changes the list of answers in each Answer effect.
 func replaceAnswers(effects []store.Effect, change func([]replica.Answer) []replica.Answer) []store.Effect {
 	return replace(effects, func(a store.Answer) store.Effect {
 		return store.Answer{Answers: change(slices.Clone(a.Answers))}
@@ -143,14 +150,16 @@ func replaceAnswers(effects []store.Effect, change func([]replica.Answer) []repl
 // ownRequest is the first id of requests that a faulty store makes itself.
 const ownRequest = 1 << 40
 
+// hideOwnAnswers is a turn hook. It drops the answers to the faulty store's own requests, which the
+// simulator doesn't expect.
 func hideOwnAnswers(_ *faultyStore, effects []store.Effect) []store.Effect {
 	return replaceAnswers(effects, func(as []replica.Answer) []replica.Answer {
 		return slices.DeleteFunc(as, func(a replica.Answer) bool { return a.ID >= ownRequest })
 	})
 }
 
-// detect runs seeds until the bug breaks one of its invariants. The bug may break another invariant
-// first.
+// detect runs seeds until the bug breaks one of b.invariants, and returns that run. It skips seeds
+// in which the bug breaks another invariant first.
 func (b *injectedBug) detect(t *testing.T) Result {
 	t.Helper()
 	const seeds = 100
@@ -207,7 +216,9 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 				assert.NotEmpty(t, res.Picture)
 			}
 			if invariant == "isolation" {
-				anomaly, _, _ := strings.Cut(strings.TrimPrefix(res.Err.Error(), "isolation: "), ":")
+				// The error reads like "isolation: lost update: ...".
+				text := strings.TrimPrefix(res.Err.Error(), "isolation: ")
+				anomaly, _, _ := strings.Cut(text, ":")
 				assert.Contains(t, b.store.client.anomalies, anomaly)
 			}
 			b.replay(t, &res)
@@ -221,7 +232,7 @@ func TestInjectedBugsAreDetected(t *testing.T) {
 	}
 }
 
-// replay replays the trace of a failure.
+// replay replays the trace of a failure, and checks that the replay is exactly the same run.
 func (b *injectedBug) replay(t *testing.T, res *Result) {
 	t.Helper()
 	decisions, err := ParseDecisions(res.Trace())

@@ -12,8 +12,12 @@ import (
 	"tinykv/raft"
 )
 
-// forgeMessage delivers a changed copy of the last message, which no correct store would send. It
-// must have no effect.
+// forgeMessage delivers a copy of the last message that the store has received, with the part what
+// made wrong. The copy must have no effect. If what begins with "snapshot-", forgeMessage forges a
+// snapshot instead.
+//
+// The numbers in this file are arbitrary. They stand for ids that don't exist, and for terms and
+// indexes far ahead of the real ones.
 func (c *Cluster) forgeMessage(p *process, what string) {
 	if name, ok := strings.CutPrefix(what, "snapshot-"); ok {
 		p.forgeSnapshot(name)
@@ -54,7 +58,7 @@ const forgedName = "forged"
 // forgeSnapshot delivers a snapshot that seems to be newer than the store's data, but is invalid.
 // The store must discard it.
 func (p *process) forgeSnapshot(what string) {
-	if p.lastHeader.RegionID == 0 {
+	if p.lastHeader.RegionID == 0 { // the store has received no snapshot to copy
 		return
 	}
 	h := p.lastHeader
@@ -80,6 +84,8 @@ func (p *process) forgeSnapshot(what string) {
 	case "range":
 		h.Region.Range = region.Range{Start: []byte("b"), End: []byte("a")}
 	}
+
+	// Put a file for the snapshot on the store's disk, as a transfer would.
 	p.forged++
 	name := fmt.Sprintf("%s-%s-%d-%d", forgedName, what, p.incarnation, p.forged)
 	w, err := p.Snapshots.Create(name)

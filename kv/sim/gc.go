@@ -1,5 +1,5 @@
-// Garbage collection: a client that collects up to a very recent safe point, and the check that
-// replicas know of it.
+// Garbage collection. One client collects old versions up to a very recent safe point. A check then
+// makes sure that each store with collected data also has that safe point.
 
 package sim
 
@@ -21,7 +21,7 @@ const collectTicks = 60
 func (t *transactor) runCollector() {
 	ctx := context.Background()
 	for !t.stopped && !t.c.finishing {
-		t.dead = false
+		t.dead = false // if the client has died in the last collection, a new one takes its place
 		t.deadline = t.c.now + collectTicks*tick + txnTime
 		upTo, err := t.Timestamp(ctx)
 		t.wait(t.upTo(2 * tick))
@@ -34,6 +34,8 @@ func (t *transactor) runCollector() {
 	}
 }
 
+// collect tells about half of the stores the safe point, as the scheduler would, and then collects
+// the garbage.
 func (t *transactor) collect(safePoint uint64) {
 	for _, p := range t.c.processes {
 		if p.Running() && t.rnd.IntN(2) == 0 {
@@ -47,7 +49,7 @@ func (t *transactor) collect(safePoint uint64) {
 type collection struct {
 	key       []byte // encoded
 	safePoint uint64
-	write     int // see regionmodel.State.LastWrite
+	write     int // the model's number of the deleting write (regionmodel.State.LastWrite)
 }
 
 // recordCollection records the safe point for each key whose versions a write collects.
@@ -73,7 +75,7 @@ func (c *Cluster) recordCollection(b *engine.Batch, after *regionmodel.State) {
 	}
 }
 
-// safePointOf returns the highest safe point to which a key of a state was collected.
+// safePointOf returns the highest safe point of the collections that a region's state includes.
 func (m *model) safePointOf(s *regionmodel.State) (safePoint uint64) {
 	for _, collected := range m.collections {
 		if collected.write <= s.LastWrite && s.Range.Contains(collected.key) {
@@ -83,8 +85,8 @@ func (m *model) safePointOf(s *regionmodel.State) (safePoint uint64) {
 	return safePoint
 }
 
-// checkSafePoint checks that the store knows of every collection in the replica's data, however it
-// has got that data.
+// checkSafePoint checks that the store's safe point covers every collection in the replica's data.
+// That must also hold if the data came from a snapshot, a split or a merge.
 func (r *replicaState) checkSafePoint(s *regionmodel.State) {
 	want := r.p.c.model.safePointOf(s)
 	if want == 0 {

@@ -48,8 +48,8 @@ type history struct {
 func (h *history) add(op operation) { h.operations = append(h.operations, op) }
 
 // operationsOn returns the operations on a key. It omits a put or swap with an unknown outcome if
-// no operation has read its value: values are unique, so it doesn't matter when the put took
-// effect, and the swap may have had no effect.
+// no operation has read its value. Values are unique, so no client has seen that write, and the
+// checker may assume that it has had no effect.
 func (h *history) operationsOn(key int) []operation {
 	read := map[uint32]bool{}
 	for i := range h.operations {
@@ -84,7 +84,8 @@ func (h *history) keys() []int {
 // needs.
 const checkLimit = 20 * time.Second
 
-// check returns a key whose history is not linearizable.
+// check returns the first key whose history is not linearizable (porcupine.Illegal) or could not be
+// checked in time (porcupine.Unknown). If there is no such key, the result is porcupine.Ok.
 func (h *history) check() (key int, result porcupine.CheckResult) {
 	for _, key := range h.keys() {
 		result := porcupine.CheckOperationsTimeout(register, forChecker(h.operationsOn(key)), checkLimit)
@@ -95,6 +96,7 @@ func (h *history) check() (key int, result porcupine.CheckResult) {
 	return 0, porcupine.Ok
 }
 
+// forChecker converts operations to porcupine's type.
 func forChecker(ops []operation) []porcupine.Operation {
 	out := make([]porcupine.Operation, 0, len(ops))
 	for i := range ops {
@@ -110,7 +112,8 @@ func forChecker(ops []operation) []porcupine.Operation {
 	return out
 }
 
-// register is the specification of one key. The state is its value, or 0.
+// register is the specification of one key. The state is the key's value, or 0 if it has none. Step
+// reports whether an operation is possible in a state, and returns the next state.
 var register = porcupine.Model{
 	Init: func() any { return uint32(0) },
 	Step: func(state, input, _ any) (bool, any) {
@@ -122,7 +125,7 @@ var register = porcupine.Model{
 		case callSwap:
 			return state.(uint32) == op.swap.old, op.value
 		}
-		return true, uint32(0)
+		return true, uint32(0) // a delete
 	},
 	Hash:              func(state any) uint64 { return uint64(state.(uint32)) },
 	DescribeOperation: func(input, _ any) string { return input.(*operation).String() },

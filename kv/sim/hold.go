@@ -10,11 +10,11 @@ import (
 // What a hold delays on its store.
 const (
 	holdMessages = "messages" // holds one region's messages to the store
-	holdStream   = "streams"  // holds one region's streams to the store
-	holdInstall  = "installs"
-	holdSync     = "syncs"   // holds the syncs of the data
-	holdApply    = "applies" // in the background
-	holdLookup   = "lookups" // holds the questions of stale peers to the scheduler
+	holdStream   = "streams"  // holds one region's snapshot streams to the store
+	holdInstall  = "installs" // holds the installations of snapshots
+	holdSync     = "syncs"    // holds the syncs of the data
+	holdApply    = "applies"  // holds the asynchronous apply of entries
+	holdLookup   = "lookups"  // holds the store's check for stale peers, which asks the scheduler
 )
 
 // hold delays something on a store until a time, also across restarts.
@@ -30,7 +30,8 @@ func (c *Cluster) startHold(d *Decision) {
 	c.holds = append(c.holds, hold{store: d.Store, region: d.Region, what: d.What, until: c.now + d.For})
 }
 
-// heldFor returns how much longer something is held on a store; 0 if it isn't.
+// heldFor returns how much longer a kind of work is held on this store, or 0 if it isn't held.
+// regionID is noRegion, except for holdMessages and holdStream.
 func (p *process) heldFor(what string, regionID uint64) (d time.Duration) {
 	for _, h := range p.c.holds {
 		if h.store == p.id && h.region == regionID && h.what == what {
@@ -40,8 +41,9 @@ func (p *process) heldFor(what string, regionID uint64) (d time.Duration) {
 	return d
 }
 
-// postpone reports whether a job must wait. d is how much longer the job is held. A job that waits
-// runs again after at most 10 ticks, because the end of the faults may end the hold early.
+// postpone schedules a held job again and returns true. d is how much longer the job is held; if it
+// is 0, postpone returns false. The job runs again after at most 10 ticks, because the end of the
+// faults may end the hold early.
 func (p *process) postpone(j job, d time.Duration) bool {
 	if d > 0 {
 		p.later(min(d, 10*tick), j)

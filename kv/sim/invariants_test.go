@@ -1,4 +1,4 @@
-// The list of invariants in doc.go.
+// Tests that the code names its invariants exactly as the list in doc.go does.
 
 package sim
 
@@ -20,16 +20,23 @@ func invariants(t *testing.T) (names []string) {
 	require.NoError(t, err)
 	_, list, _ := strings.Cut(string(text), "// # Invariants\n")
 	list, _, _ = strings.Cut(list, "// # ")
-	for _, match := range regexp.MustCompile(`(?m)^//\t([a-z-]+) `).FindAllStringSubmatch(list, -1) {
+	// An entry of the list is "//", a tab, a name such as "one-answer", and a space.
+	entry := regexp.MustCompile(`(?m)^//\t([a-z-]+) `)
+	for _, match := range entry.FindAllStringSubmatch(list, -1) {
 		names = append(names, match[1])
 	}
 	require.GreaterOrEqual(t, len(names), 30)
 	return names
 }
 
-// A second name for an invariant would be missing in the list, and so would a misspelled one.
+// The test searches the source files for names of invariants, and looks each up in the list. That
+// finds misspelled names, and second names for the same invariant.
 func TestAllChecksUseTheListedNames(t *testing.T) {
 	listed := append(invariants(t), "panic") // package simkit reports a panic under this name
+
+	// Each file pattern has a regular expression that captures the names in these files. The first
+	// one captures fresh in r.fail("fresh", ...). The last one captures the key of a map entry
+	// whose value is a call of Headline.
 	for pattern, naming := range map[string]string{
 		"*.go":                                  `\.(?:fail|await)\("([^"]+)"`,
 		"regionmodel/*.go":                      `violation\("([^"]+)"`,

@@ -12,8 +12,11 @@ import (
 	"tinykv/kv/region"
 )
 
-// keyspace numbers the keys of all column families from 1. Number 0 is a pair of keys in two column
-// families that are only written and read together, so a batch that is applied partly is noticed.
+// keyspace maps the numbers of keys to their bytes. The numbers 1, 2, ... are the single keys
+// "key01", "key02", ..., which take turns in the three raw column families.
+//
+// Number 0 is "the pair": the key "pair" in two column families. Clients always write and read both
+// halves together, so different values show that a batch was applied partly.
 type keyspace struct{ singles []place }
 
 // place is a key in a column family.
@@ -33,7 +36,7 @@ var (
 func newKeyspace(n int) keyspace {
 	var k keyspace
 	for i := range n {
-		k.singles = append(k.singles, place{rawCFs[i%len(rawCFs)], fmt.Appendf(nil, "key%02d", i+1)})
+		k.singles = append(k.singles, place{cf: rawCFs[i%len(rawCFs)], key: fmt.Appendf(nil, "key%02d", i+1)})
 	}
 	return k
 }
@@ -55,6 +58,7 @@ func (k *keyspace) name(key int) []byte { return k.places(key)[0].key }
 // boundary returns the start of the i-th of n regions (i > 0), which is one of the keys. All
 // regions have keys if n is at most size.
 func (k *keyspace) boundary(i, n int) []byte {
+	// In the order of their names, key 1 has position 0, and the pair has the last position.
 	at := i * (k.size() + 1) / n
 	if at == k.size() {
 		return k.name(pairKey)
@@ -85,12 +89,12 @@ func (k *keyspace) rawIn(keys region.Range) []int {
 // valuePad makes values of different sizes.
 const valuePad = "........................................................................................"
 
-// numberBytes is the length of the number at the start of a value.
+// numberBytes is the length of the start of a value: the letter v and seven digits.
 const numberBytes = 8
 
 // value returns the n-th value: v0000017 and padding.
 func value(n uint32) []byte {
-	padding := valuePad[:n*7%uint32(len(valuePad))]
+	padding := valuePad[:n*7%uint32(len(valuePad))] // the factor only spreads the sizes
 	return fmt.Appendf(nil, "v%0*d%s", numberBytes-1, n, padding)
 }
 

@@ -30,14 +30,15 @@ type meter struct {
 	Workload
 	c       *Cluster
 	result  Measurement
-	started int // counts operations
-	running int // counts clients, and their background work
+	started int // how many operations have started
+	running int // how many coroutines are running: clients, and their background work
 }
 
 // Measure runs a workload. Equal workloads give equal results on every machine. The error is a
 // broken invariant.
 func Measure(w Workload) (Measurement, error) {
-	c := newCluster(1, Options{
+	const seed = 1
+	c := newCluster(seed, Options{
 		Regions:  w.Regions,
 		Clients:  w.Clients,
 		Keys:     measuredKeys,
@@ -63,16 +64,22 @@ func (m *meter) prepare() {
 	for _, p := range c.processes {
 		p.start()
 	}
+
+	// After the first elections, move the leaders of regions 1, 2, 3, 4, ... to the stores
+	// 1, 2, 3, 1, ... A transfer may fail, so try several times.
 	for at := 25 * tick; at < 60*tick; at += 10 * tick {
 		c.runUntil(at)
 		for i := range uint64(m.Regions) {
+			regionID := i + 1
 			to := i%3 + 1
-			if leader := c.leader(i + 1); leader != nil && leader.p.id != to {
-				c.do(Decision{Verb: VerbTransferLeader, Region: i + 1, Store: leader.p.id, To: to})
+			if leader := c.leader(regionID); leader != nil && leader.p.id != to {
+				c.do(Decision{Verb: VerbTransferLeader, Region: regionID, Store: leader.p.id, To: to})
 			}
 		}
 	}
 	c.runUntil(measureFrom)
+
+	// The preparation is not part of the measurement.
 	c.counts = Counts{}
 	m.result = Measurement{}
 	c.opts.LogEvents = m.LogEvents
@@ -92,6 +99,7 @@ func (c *Cluster) runUntil(end time.Duration) {
 	}
 }
 
+// run schedules the workload's faults, and runs its clients until they have finished.
 func (m *meter) run() {
 	c := m.c
 	c.list = m.Faults
@@ -107,9 +115,10 @@ func (m *meter) run() {
 			c.fail("liveness", "no operation has succeeded for %v", maxPause)
 		}
 	}
-	c.runUntil(c.now + m.RoundTrip + 2*m.Sync) // the slower follower finishes
+	c.runUntil(c.now + m.RoundTrip + 2*m.Sync) // time for the slower follower, whose work counts too
 }
 
+// sinceLastAnswer returns the time since the last operation has succeeded.
 func (m *meter) sinceLastAnswer() time.Duration { return m.c.now - measureFrom - m.result.Elapsed }
 
 // wantsMore reports whether a client is to start another operation.
@@ -152,7 +161,8 @@ func (m *meter) runClient(t *transactor, i int) {
 	}
 }
 
-// keyIn returns a key of the i-th region, counted from 0.
+// keyIn returns the first key of the i-th region, counted from 0. The formula is the same as in
+// keyspace.boundary.
 func (m *meter) keyIn(i int) int { return i*(measuredKeys+1)/m.Regions + 1 }
 
 // call puts or gets a key for the i-th client. After a timeout it tries the next store, until it
@@ -163,11 +173,11 @@ func (m *meter) call(t *transactor, i int) {
 	if m.Operation == OpPut {
 		d.What = "put"
 	}
-	if len(m.Faults) > 0 {
+	if len(m.Faults) > 0 { // a short timeout, so that the client soon leaves a failed store
 		d.For = 2*tick + 4*(m.RoundTrip+m.Sync)
 	}
 	known, _ := c.locate(&c.clients[i], c.keyspace.name(d.Keys[0]))
-	d.Store = max(1, known.Peer.StoreID)
+	d.Store = max(1, known.Peer.StoreID) // the leader's store, or store 1 if no leader is known
 	if m.FollowerReads && m.Operation == OpGet {
 		c.clients[i].followerReads = true
 		d.Store = (d.Store+uint64(i%2))%3 + 1 // one of the two stores after the leader's
@@ -198,7 +208,10 @@ func (m *meter) transact(t *transactor) {
 	}
 	check(err)
 	for i := range m.Regions {
-		check(core.Set(fmt.Appendf(nil, "%s %d", m.c.keyspace.name(m.keyIn(i)), core.TS), []byte("value")))
+		// The start timestamp makes the key new, so transactions never conflict.
+		inRegion := m.c.keyspace.name(m.keyIn(i))
+		key := fmt.Appendf(nil, "%s %d", inRegion, core.TS)
+		check(core.Set(key, []byte("value")))
 	}
 	_, err = core.Commit(ctx, m.Commit)
 	if !t.stopped { // the error of a stopped client means nothing
@@ -220,7 +233,9 @@ func (m *meter) charge(e store.Effect) (d time.Duration) {
 	switch e := e.(type) {
 	case store.WriteLog:
 		if e.Durability == engine.Synced {
-			d = m.Sync - m.Jitter + time.Duration(m.c.rnd.Int64N(int64(2*m.Jitter)+1))
+			// A random time from Sync-Jitter to Sync+Jitter.
+			extra := time.Duration(m.c.rnd.Int64N(int64(2*m.Jitter) + 1))
+			d = m.Sync - m.Jitter + extra
 		}
 	case store.WriteData:
 		d = m.Apply
@@ -242,7 +257,7 @@ func (m *meter) charge(e store.Effect) (d time.Duration) {
 	return d
 }
 
-// frames divides messages into frames.
+// frames divides messages into frames: one frame for each receiving store, or one for each message.
 func (m *meter) frames(messages []replica.Message) (frames [][]replica.Message) {
 	if m.OneMessagePerFrame {
 		return slices.Collect(slices.Chunk(messages, 1))

@@ -10,6 +10,7 @@ import (
 	"tinykv/kv/sim"
 )
 
+// onePut returns a workload of a single put on three stores.
 func onePut() sim.Workload {
 	return sim.Workload{
 		Costs:      sim.Costs{RoundTrip: 10 * time.Millisecond, Sync: time.Millisecond},
@@ -19,6 +20,8 @@ func onePut() sim.Workload {
 	}
 }
 
+// One round trip is between the client and the leader, and one between the leader and its
+// followers. The 4 messages are an append to each follower and its response. Each store syncs once.
 func TestMeasuredPutTakesTwoRoundTripsAndOneSync(t *testing.T) {
 	m, err := sim.Measure(onePut())
 	require.NoError(t, err)

@@ -64,7 +64,9 @@ func (r *replicaState) applyToModel(e *raft.Entry) {
 	h := r.history()
 	before := h.Last()
 	isNew := e.Index == before.Entry.Index+1
-	if isNew && !h.IsMerged() { // after a merge the entry has no effect, and some stores have deleted the log
+	// If the region is merged, the entry has no effect, and some stores have deleted their logs. So
+	// a majority needn't have the entry any more.
+	if isNew && !h.IsMerged() {
 		r.checkDurableQuorum(e, before)
 	}
 	r.require(c.model.Apply(h, e))
@@ -72,6 +74,8 @@ func (r *replicaState) applyToModel(e *raft.Entry) {
 	if compact, ok := after.Command.(command.CompactLog); ok {
 		r.compactable = max(r.compactable, compact.Index)
 	}
+
+	// The rest happens once for each entry that takes effect.
 	if !isNew || !after.Effective {
 		return
 	}
@@ -100,7 +104,7 @@ func (c *Cluster) noteChange(s *regionmodel.State) {
 	case command.RollbackMerge:
 		c.cover("merge rolled back")
 		c.annotate("region %d is not merged", s.ID)
-	case nil:
+	case nil: // the entry has no command, as for a change of the members
 		if s.IsJoint() {
 			c.cover("joint change")
 		}

@@ -1,4 +1,5 @@
-// Moves of peers: the real balancer decides about their steps.
+// Moves of peers between stores. The scheduler's real balancer plans them. In this file an operator
+// is the balancer's plan for one region, as in PD, and an order is the next step of that plan.
 
 package sim
 
@@ -17,7 +18,7 @@ func (c *Cluster) orderMove(regionID uint64) {
 		_, has := known.Region.PeerOn(p.id)
 		return has
 	})
-	if !ok || len(free) == 0 {
+	if !ok || len(free) == 0 { // free has the stores without a peer of the region
 		return
 	}
 	from := choose(c, known.Region.Peers...).StoreID
@@ -59,10 +60,10 @@ func (c *Cluster) sendOrder(regionID uint64) {
 	o, _ := s.balancer.Operator(regionID)
 	leader := c.process(known.Leader.StoreID).replica(regionID)
 	if leader.view.Region.Epoch != known.Region.Epoch {
-		return // an order is for one epoch
+		return // the order is for the epoch that the scheduler knows, and the leader has another one
 	}
 	peer, _ := known.Region.PeerOn(step.Store)
-	switch voter, joint := o.Replaced(&known); {
+	switch voter, joint := o.Replaced(&known); { // joint: a learner replaces voter in one change
 	case joint:
 		c.replaceVoter(leader, voter.StoreID, step.Store)
 	case step.Kind == balance.AddLearner:
@@ -81,8 +82,9 @@ func (c *Cluster) sendOrder(regionID uint64) {
 	}
 }
 
-// replaceVoter requests the joint change of a move. A joint configuration is short, so a crash is
-// often aimed at it.
+// replaceVoter asks the leader to replace the voter on the store from by the learner on the store
+// to. The joint configuration lasts only a short time, so random crashes would rarely hit it. Half
+// the time, replaceVoter therefore first plans a crash of the leader or of a random store.
 func (c *Cluster) replaceVoter(leader *replicaState, from, to uint64) {
 	switch c.rnd.IntN(4) {
 	case 0:

@@ -1,5 +1,8 @@
-// The nemesis decides about faults. operator.go has its changes of regions, and swarm.go a second
-// nemesis.
+// The nemesis is the part of the simulator that chooses faults at random. The changes of regions
+// that it requests are in operator.go. swarm.go has a second nemesis, for BiasOneStore.
+//
+// choose picks one of its arguments at random, so an argument that is listed twice is twice as
+// likely. Names such as "WriteLog" are the effects and background steps at which a store can crash.
 
 package sim
 
@@ -12,7 +15,7 @@ import (
 
 // nemesisState is what the nemesis remembers between its actions.
 type nemesisState struct {
-	delayed *process // receives messages late, and will be isolated next
+	delayed *process // the store of delayMessagesTo, which the next action isolates; may be nil
 	swarm   swarm
 }
 
@@ -24,15 +27,17 @@ func (c *Cluster) drawLimits() replica.Limits {
 		return l
 	}
 	l.CompactEntries = choose[uint64](c, 10, 50, 200)
-	if c.opts.Bias == BiasSnapshots || c.opts.Bias == BiasRegions || c.opts.Bias == BiasAll {
+	switch c.opts.Bias {
+	case BiasSnapshots, BiasRegions, BiasAll: // very short logs
 		l.CompactEntries = 3 + c.rnd.Uint64N(10)
 	}
 	l.MaxLagEntries = l.CompactEntries * (1 + c.rnd.Uint64N(3))
 	return l
 }
 
-// maxDrift returns how fast or slow a clock may run, in millionths. Leases of 8 out of 10 ticks,
-// with a granularity of one tick, tolerate 5 %.
+// maxDrift returns how fast or slow a clock may run, in millionths: 20_000 is 2 %. With leases the
+// limit is 5 %. A lease of 8 ticks tolerates that much if the election timeout is 10 ticks, counted
+// with a granularity of one tick.
 func (c *Cluster) maxDrift() int64 {
 	switch {
 	case c.meter != nil:
@@ -49,11 +54,11 @@ func (c *Cluster) maxDrift() int64 {
 func (c *Cluster) initialDrift(p *process) int64 {
 	most := c.maxDrift()
 	chance := c.draw(drawDrift, p.id, uint64(p.incarnation))
-	return int64(chance.below(int(2*most+1))) - most
+	return int64(chance.below(int(2*most+1))) - most // from -most to most
 }
 
-// cacheBytes returns the size of a store's entry cache. It is often so small that entries are read
-// from the disk.
+// cacheBytes returns the size of a store's entry cache, or 0 for the default size. The cache is
+// often so small that entries are read from the disk.
 func (c *Cluster) cacheBytes(p *process) uint64 {
 	if c.opts.NoFaults {
 		return 0
@@ -161,7 +166,7 @@ func (c *Cluster) anyFault(p *process, regionID uint64) {
 			c.powerFailure()
 			return
 		}
-		fallthrough
+		fallthrough // otherwise crash one store
 	case 3, 4:
 		c.crashAt(p, choose(c, "", "WriteLog", "WriteData", "Send", "Answer", "Publish"))
 	case 5:
@@ -197,6 +202,7 @@ func (c *Cluster) anyFault(p *process, regionID uint64) {
 	}
 }
 
+// forgeSnapshotFor sends a store a snapshot with one wrong part (forge.go).
 func (c *Cluster) forgeSnapshotFor(p *process) {
 	wrong := choose(c, "cluster", "store", "region", "epoch", "members", "peers", "range")
 	c.do(Decision{Verb: VerbForge, Store: p.id, What: "snapshot-" + wrong})
@@ -210,7 +216,8 @@ func (c *Cluster) powerFailure() {
 	}
 }
 
-// crashAt crashes a store at one of the next effects with a name.
+// crashAt plans a crash of a store at one of its next four effects with this name. The empty name
+// matches any effect.
 func (c *Cluster) crashAt(p *process, name string) {
 	c.do(Decision{
 		Verb:  VerbCrash,
@@ -233,6 +240,7 @@ func (c *Cluster) changeNetworkFaults() {
 func (c *Cluster) partition() {
 	c.cover("partition")
 	bits := randomBits(c.rnd.Uint64())
+	// Each store's side is one bit of that random number.
 	side := func(p *process) bool { return bits.skip(int(p.id)).oneIn(2) }
 	for _, from := range c.processes {
 		for _, to := range c.processes {
@@ -254,15 +262,18 @@ func (c *Cluster) leader(regionID uint64) *replicaState {
 	var leader *replicaState
 	for _, p := range c.processes {
 		r := p.replica(regionID)
-		if p.Running() && r.view.Leads() && (leader == nil || r.view.Term > leader.view.Term) {
+		if !p.Running() || !r.view.Leads() {
+			continue
+		}
+		if leader == nil || r.view.Term > leader.view.Term {
 			leader = r
 		}
 	}
 	return leader
 }
 
-// disruptLeader crashes, pauses, delays or isolates the leader, which often has entries that few
-// others have.
+// disruptLeader crashes, pauses, delays or isolates the leader of a region. A leader is a good
+// target, because it often has entries that few other peers have.
 func (c *Cluster) disruptLeader(regionID uint64) {
 	c.do(Decision{Verb: VerbHeal})
 	leader := c.leader(regionID)
@@ -281,6 +292,8 @@ func (c *Cluster) disruptLeader(regionID uint64) {
 		c.delayMessagesTo(p)
 		return
 	}
+
+	// In the other two cases, cut most links from and to the leader.
 	c.cover("leader isolated")
 	for _, q := range c.processes {
 		if !c.oneIn(5) {
@@ -306,6 +319,7 @@ func (c *Cluster) delayMessagesTo(leader *process) {
 	}
 }
 
+// isolateDelayed is the second half of delayMessagesTo: it cuts the links from the delayed store.
 func (c *Cluster) isolateDelayed() {
 	for _, q := range c.processes {
 		c.cut(c.delayed, q)
@@ -322,8 +336,10 @@ func (c *Cluster) snapshotFault(p *process, regionID uint64) (least time.Duratio
 		return 0
 	}
 	kind := c.rnd.IntN(6)
-	if leader := c.leader(regionID); kind < 2 && leader != nil && c.oneIn(2) {
-		p = leader.p // it has a lease, and proposals whose outcome it will not learn
+	pausesOrCuts := kind < 2
+	if leader := c.leader(regionID); pausesOrCuts && leader != nil && c.oneIn(2) {
+		// Let the leader lag. It has a lease, and proposals whose outcome it will not learn.
+		p = leader.p
 	}
 	switch kind {
 	case 0:
@@ -435,7 +451,8 @@ func (c *Cluster) diskFault(p *process) {
 			corrupted++
 		}
 	}
-	mayFlip := !p.corrupted && 2*(corrupted+1) < c.opts.Stores
+	staysMinority := 2*(corrupted+1) < c.opts.Stores // even with one more corrupted store
+	mayFlip := !p.corrupted && staysMinority
 	switch n := c.rnd.IntN(6); {
 	case n == 0 && mayFlip:
 		c.do(Decision{Verb: VerbFlip, Store: p.id, What: c.randomDisk()})

@@ -12,7 +12,7 @@ import (
 
 // network decides what happens to the n-th message of a link independently of all other links.
 type network struct {
-	flood rafttest.Flood
+	flood rafttest.Flood // detects a request that repeats without end
 
 	c      *Cluster
 	stores int
@@ -23,6 +23,7 @@ type network struct {
 	delayPerMille     int // messages that take up to 30 seconds, so they arrive out of order
 }
 
+// link is one direction of the connection between two stores.
 type link struct {
 	cut   bool
 	delay time.Duration // in addition to the latency
@@ -33,7 +34,11 @@ func newNetwork(c *Cluster, stores int) network {
 	return network{c: c, stores: stores, links: make([]link, stores*stores)}
 }
 
-func (w *network) link(from, to uint64) *link { return &w.links[int(from-1)*w.stores+int(to-1)] }
+// link returns the link from one store to another. Store ids start at 1.
+func (w *network) link(from, to uint64) *link {
+	row, column := int(from-1), int(to-1)
+	return &w.links[row*w.stores+column]
+}
 
 // change performs a decision about the network.
 func (w *network) change(d *Decision) {
@@ -70,13 +75,16 @@ func (w *network) transmit(p *process, m *replica.Message) {
 	if c.opts.LogEvents {
 		c.logf(p, "sends %s", c.describeMessage(m))
 	}
-	if w.flood.Count(int64(c.now/tick), m.RegionID, &m.Raft) {
+	if flooded := w.flood.Count(int64(c.now/tick), m.RegionID, &m.Raft); flooded {
 		panic(w.flood.Failure(c.describeMessage(m)))
 	}
 	target := c.process(m.To.StoreID)
 	if target == nil || target == p {
 		c.fail("address", "store %d sends to store %d: %s", p.id, m.To.StoreID, c.describeMessage(m))
 	}
+
+	// One random number decides whether the message is lost, how long it takes, and whether it is
+	// duplicated.
 	l := w.link(p.id, target.id)
 	l.sent++
 	chance := c.draw(drawMessage, p.id, target.id, l.sent)
@@ -92,7 +100,7 @@ func (w *network) transmit(p *process, m *replica.Message) {
 	chance /= 1000 // the last three digits have decided about the loss
 	if chance.below(1000) < w.duplicatePerMille {
 		c.cover("message duplicated")
-		secondLatency := w.latency(chance*7 + 3) // any other number would do
+		secondLatency := w.latency(chance*7 + 3) // 7 and 3 only make another random number
 		c.at(c.now+delay+secondLatency, event{kind: evDeliver, process: target, message: m})
 	}
 }
@@ -137,8 +145,8 @@ func (w *network) toClient(id uint64) (delay time.Duration, lost bool) {
 	return w.clientLink(drawReply, id)
 }
 
-// clientLink loses fewer messages than the links between stores do, because a lost reply leaves
-// less to check.
+// clientLink returns how long a message outside the links between stores takes, and whether it is
+// lost. Such messages are lost less often, because a lost reply leaves less to check.
 func (w *network) clientLink(purpose uint64, id uint64) (time.Duration, bool) {
 	chance := w.c.draw(purpose, id)
 	lost := chance.below(1000)*8 < w.lossPerMille // an eighth of the loss between stores

@@ -1,5 +1,5 @@
-// The requests that the nemesis makes as an operator: transfers, changes of the members, splits and
-// merges.
+// The requests that the nemesis makes in the role of a human operator: transfers of leadership,
+// changes of the members, splits and merges.
 
 package sim
 
@@ -16,8 +16,8 @@ func (c *Cluster) transferTo(regionID uint64, to *process) {
 	}
 }
 
-// changeMembers moves a peer, or makes one change of the peer on a store: add, remove, promote or
-// demote it. Without spare stores the members stay.
+// changeMembers either moves a peer of the region, or adds, removes, promotes or demotes the
+// region's peer on the store p. Without spare stores it does nothing.
 func (c *Cluster) changeMembers(p *process, regionID uint64) {
 	if c.opts.SpareStores == 0 {
 		return
@@ -31,13 +31,13 @@ func (c *Cluster) changeMembers(p *process, regionID uint64) {
 		return
 	}
 	if q := c.installing(regionID); q != nil && c.oneIn(2) {
-		p = q
+		p = q // change a peer in the middle of an installation
 	}
 	peer, member := leader.view.Region.PeerOn(p.id)
 	switch {
 	case member && p != leader.p:
 		c.changePeer(leader, choose(c, "remove", "remove", "learner", "add"), peer)
-	case member:
+	case member: // the peer is the leader
 		c.transferLeader(regionID)
 	default:
 		c.changePeer(leader, choose(c, "add", "learner"), c.newPeer(p.id))
@@ -54,6 +54,7 @@ func (c *Cluster) changeRegions(regionID uint64) {
 	if c.opts.MaxRegions == c.opts.Regions {
 		return
 	}
+	// With n regions, a merge has the probability n/MaxRegions.
 	if n := len(c.model.Live); n > 1 && c.rnd.IntN(c.opts.MaxRegions) < n {
 		c.mergeRegions()
 		return
@@ -72,7 +73,7 @@ func (c *Cluster) splitRegion(regionID uint64) {
 	if len(keys) < 2 {
 		return
 	}
-	first := 1 + c.rnd.IntN(len(keys)-1)
+	first := 1 + c.rnd.IntN(len(keys)-1) // not keys[0], so that the left part keeps a key
 	count := 1 + c.rnd.IntN(4)
 	keys = keys[first:min(first+count, len(keys))]
 	if c.oneIn(2) {
@@ -92,7 +93,7 @@ func (c *Cluster) mergeRegions() {
 	type merge struct{ source, target uint64 }
 	var possible []merge
 	for i, right := range c.model.Live[1:] {
-		left := c.model.Live[i]
+		left := c.model.Live[i] // right is Live[i+1]; Live is in the order of the keys
 		if regionmodel.CanMerge(&left.Last().Region, &right.Last().Region) {
 			possible = append(possible, merge{left.ID, right.ID}, merge{right.ID, left.ID})
 		}
@@ -124,6 +125,7 @@ func (c *Cluster) crashDuringChange() {
 	c.crashAt(c.randomStore(), choose(c, "WriteLog", "WriteData", "Send", "Answer", "Publish"))
 }
 
+// changePeer asks the leader to change one peer. what is "add" (as a voter), "learner" or "remove".
 func (c *Cluster) changePeer(leader *replicaState, what string, peer region.Peer) {
 	c.do(Decision{
 		Verb:   VerbChangePeer,

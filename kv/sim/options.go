@@ -12,11 +12,12 @@ import (
 	"tinykv/raft"
 )
 
-// Options configure a run. The zero value of each is a good default; everything else depends on the
-// seed.
+// Options configure a run. The zero value of each field is a good default. The seed decides
+// everything that the options leave open.
 type Options struct {
-	// Stores have a peer of each region at the start; default 3. SpareStores have none. If there
-	// are spare stores, peers are added, removed and moved.
+	// Stores is the number of stores that have a peer of each region at the start; default 3.
+	// SpareStores is the number of further stores, which start empty. If there are spare stores,
+	// peers are added, removed and moved.
 	Stores, SpareStores int
 	// Regions is the number of regions at the start; default 2. If MaxRegions is greater, regions
 	// are split until there are that many, and merged.
@@ -62,7 +63,10 @@ func (c *Cluster) switches() (asyncApply, asyncLogWrites bool) {
 	if m := c.meter; m != nil {
 		return m.AsyncApply, m.AsyncLogWrites
 	}
-	return c.opts.AsyncApply.isOn(c.seed&1 != 0), c.opts.AsyncLogWrites.isOn(c.seed&2 != 0)
+	// With BySeed, each switch follows one of the seed's two lowest bits.
+	asyncApply = c.opts.AsyncApply.isOn(c.seed&1 != 0)
+	asyncLogWrites = c.opts.AsyncLogWrites.isOn(c.seed&2 != 0)
+	return asyncApply, asyncLogWrites
 }
 
 func (s Switch) isOn(bySeed bool) bool {
@@ -125,7 +129,7 @@ type Counts struct {
 
 const (
 	tick      = time.Duration(simkit.Tick) // 100 ms: the TickInterval of the stores
-	clusterID = 7
+	clusterID = 7                          // any number but 0
 )
 
 func (o Options) withDefaults() Options {

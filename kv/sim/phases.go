@@ -17,9 +17,9 @@ import (
 
 // decideLiveness ends the faults and chooses a minority of the stores that stays down.
 //
-// Some runs of the swarm end with a removal, an idle time and a power failure. Clients pause during
-// the idle time, because their writes would sync what the removal has left unsynced. In such a run
-// decideLiveness is called a second time after the idle time.
+// With BiasOneStore, a third of the runs first remove a peer, stay idle for a while, and then have
+// a power failure. Clients pause during the idle time, because their writes would sync what the
+// removal has left unsynced. In such a run decideLiveness is called again after the idle time.
 func (c *Cluster) decideLiveness() {
 	if c.idle {
 		c.idle = false
@@ -28,12 +28,12 @@ func (c *Cluster) decideLiveness() {
 		c.removeAndIdle()
 		return
 	}
-	down := []int{}
-	left := (len(c.processes) - 1) / 2
+
+	down := []int{} // ids of stores
+	largestMinority := (len(c.processes) - 1) / 2
 	for _, i := range c.rnd.Perm(len(c.processes)) {
-		if left > 0 && !c.oneIn(3) {
+		if len(down) < largestMinority && !c.oneIn(3) {
 			down = append(down, i+1)
-			left--
 		}
 	}
 	c.do(Decision{Verb: VerbLiveness, Keys: down})
@@ -66,7 +66,10 @@ func (c *Cluster) restoreMajorities() {
 func (c *Cluster) hasMajority(state *regionmodel.State) bool {
 	runs := func(peer region.Peer) bool {
 		p := c.process(peer.StoreID)
-		return !p.keptDown && !p.corrupted && peer.ID > p.replica(state.ID).lastRemoved()
+		if p.keptDown || p.corrupted {
+			return false
+		}
+		return peer.ID > p.replica(state.ID).lastRemoved() // the peer still has its log
 	}
 	knowsChange := func(peer region.Peer) bool {
 		applied := c.process(peer.StoreID).replica(state.ID).everApplied
@@ -91,7 +94,7 @@ func (c *Cluster) beginLiveness(d *Decision) {
 		p.log.setState("healthy")
 		p.data.setState("healthy")
 	}
-	for _, id := range d.Keys {
+	for _, id := range d.Keys { // the ids of the stores that stay down
 		if p := c.process(uint64(id)); p.Running() {
 			p.crash()
 		}
@@ -121,7 +124,8 @@ func (c *Cluster) restore(p *process) {
 func (c *Cluster) unavailable() string {
 	writes := c.counts.Writes - c.atLiveness.Writes
 	reads := c.counts.Reads - c.atLiveness.Reads
-	if writes < 5 || reads < 5 {
+	const enough = 5 // successful calls of each kind that count as progress
+	if writes < enough || reads < enough {
 		return fmt.Sprintf("only %d writes and %d reads", writes, reads)
 	}
 	for _, h := range c.model.Live {
@@ -136,7 +140,8 @@ func (c *Cluster) unavailable() string {
 // majority follows.
 func (c *Cluster) serves(state *regionmodel.State) bool {
 	leader := c.leader(state.ID)
-	if leader == nil || leader.view.Applied.Term != leader.view.Term || state.Merging != nil {
+	appliedOwnEntry := leader != nil && leader.view.Applied.Term == leader.view.Term
+	if !appliedOwnEntry || state.Merging != nil {
 		return false
 	}
 	return state.Quorum(func(peer region.Peer) bool {
@@ -174,7 +179,7 @@ func (c *Cluster) converge() {
 	}
 	c.endTransactions()
 	c.await("converge", c.unconverged)
-	for key := range c.keyspace.size() + 1 {
+	for key := range c.keyspace.size() + 1 { // pairKey is 0, and the single keys are 1 to size
 		c.finalRead(key)
 	}
 	c.checkEnd()
@@ -221,6 +226,7 @@ func (c *Cluster) unconverged() string {
 	return ""
 }
 
+// unconverged returns what the store still has to do, or "".
 func (p *process) unconverged() string {
 	switch {
 	case p.lost:
@@ -240,6 +246,7 @@ func (p *process) unconverged() string {
 		if h == nil || !h.IsMerged() {
 			continue
 		}
+		// Nothing of a merged region may remain: no data, no view, and no log with entries.
 		if r.exists || r.published() != nil || r.logState().last != (raftlog.Position{}) {
 			return fmt.Sprintf("still has region %d, which was merged into region %d", r.id, h.MergedBy.ID)
 		}
@@ -247,6 +254,8 @@ func (p *process) unconverged() string {
 	return ""
 }
 
+// unconverged returns what the store still has to do for this region, or "". A member must catch up
+// with the leader. Any other store must remove what it has of the region.
 func (r *replicaState) unconverged(leader *replicaState) string {
 	if r.p.lost {
 		return ""
@@ -275,8 +284,8 @@ func (r *replicaState) unconverged(leader *replicaState) string {
 // compaction is an entry itself.
 const compactSlack = 5
 
-// maxLogLength returns the maximum length of a leader's log. A lost store delays compactions up to
-// a limit.
+// maxLogLength returns the maximum length of an idle leader's log. If a store is lost, the leader
+// may keep up to MaxLagEntries entries for that store.
 func (r *replicaState) maxLogLength() uint64 {
 	limits := &r.p.c.limits
 	if slices.ContainsFunc(r.p.c.processes, func(p *process) bool { return p.lost }) {
@@ -285,6 +294,8 @@ func (r *replicaState) maxLogLength() uint64 {
 	return limits.CompactEntries + compactSlack
 }
 
+// caughtUp reports whether the leader has applied its whole log, and this replica has applied the
+// same entries.
 func (r *replicaState) caughtUp(leader *replicaState) bool {
 	sameState := r.applied == leader.applied && r.view.Region.Epoch == leader.view.Region.Epoch
 	leaderIsDone := leader.view.Last == leader.applied

@@ -1,4 +1,5 @@
-// Processes: the disks, incarnations, clock and loop of a store.
+// Processes: the disks, incarnations, clock and loop of a store. An incarnation is the life of a
+// process from one start to the next crash or stop.
 
 package sim
 
@@ -24,8 +25,8 @@ import (
 	"tinykv/raft"
 )
 
-// process is a server of the cluster: a simulated store, and what decides when that store takes its
-// steps. Only its disks survive a crash.
+// process is a server of the cluster. It has a simulated store, and decides when that store takes
+// its steps. A crash loses all of the store's state except its disks.
 type process struct {
 	*simstore.Store
 	c           *Cluster
@@ -34,8 +35,8 @@ type process struct {
 	data        disk
 	corrupted   bool            // a bit on a disk has flipped
 	logFailed   bool            // a write to the log has failed since the last start, and may be on disk in part
-	lost        bool            // permanently, because a disk is corrupt
-	keptDown    bool            // during the liveness phase
+	lost        bool            // the store can never start again, because a disk is corrupt
+	keptDown    bool            // the store must stay down during the liveness phase
 	incarnation int             // counts starts and ends
 	replicas    []*replicaState // ascending by region
 
@@ -68,13 +69,13 @@ type volatile struct {
 	stallFor     time.Duration
 
 	waiting     map[uint64]*attempt // requests without an answer, by id
-	cancelled   []uint64
-	latched     []*attempt
+	cancelled   []uint64            // the ids of cancelled requests that may still wait
+	latched     []*attempt          // the requests that hold latches
 	timestamps  *txn.Timestamps
 	fastCommits *fastcommit.Table
 	lastMessage *replica.Message // for forged messages
 	lastHeader  snapshot.Header  // for forged snapshots
-	forged      int
+	forged      int              // counts the forged snapshots
 	staleCheck  store.StaleCheck
 	streams     []*stream // from and to this process
 	discards    uint64    // counts the discards that were started
@@ -83,17 +84,19 @@ type volatile struct {
 
 func newProcess(c *Cluster, id uint64) *process {
 	p := &process{c: c, id: id, log: newDisk(c, id, "log"), data: newDisk(c, id, "data")}
+	snapshotSeed := uint64(c.draw(drawChunk, id))
 	machine := simstore.Machine{
 		ClusterID:  clusterID,
 		ID:         id,
 		Regions:    c.initialRegions(),
 		LogDisk:    p.log.mem,
 		DataDisk:   p.data.mem,
-		Snapshots:  snapshot.NewMemory(rand.New(rand.NewPCG(uint64(c.draw(drawChunk, id)), id))),
+		Snapshots:  snapshot.NewMemory(rand.New(rand.NewPCG(snapshotSeed, id))),
 		CacheBytes: c.cacheBytes(p),
 		Configure:  p.configure,
 	}
-	// Eight consecutive seeds have all combinations of the two logs with the two switches.
+	// Half of the seeds use the other log. Bits 0 and 1 of the seed also decide AsyncApply and
+	// AsyncLogWrites (Cluster.switches). So eight consecutive seeds have all combinations.
 	bit0 := c.seed & 1
 	bit2 := (c.seed >> 2) & 1
 	if c.opts.OtherLog != nil && bit0 != bit2 {
@@ -103,7 +106,7 @@ func newProcess(c *Cluster, id uint64) *process {
 	p.Store = simstore.New(machine, p)
 	for _, r := range machine.Regions {
 		if _, member := r.PeerOn(id); member {
-			p.replica(r.ID).written = nil // the first start writes this log
+			p.replica(r.ID).written = nil // nil means unknown: the first start writes this log
 		}
 	}
 	return p
@@ -116,7 +119,8 @@ func (p *process) disk(name string) *disk {
 	return &p.data
 }
 
-// start begins an incarnation from the disks. It may fail only if a disk has flipped bits.
+// start begins an incarnation from the disks. The start may fail only because of a fault of a disk
+// (startFailed).
 func (p *process) start() {
 	c := p.c
 	p.incarnation++
@@ -165,14 +169,16 @@ func (c *Cluster) hibernateTicks() int {
 	if c.meter != nil {
 		return c.meter.HibernateTicks
 	}
-	return int(c.seed%3) * 10
+	return int(c.seed%3) * 10 // 0, 10 or 20
 }
 
 // coreSource returns the randomness of the store.
 func (p *process) coreSource() rand.Source {
 	seed := p.c.draw(drawCore, p.id, uint64(p.incarnation))
 	src := rand.NewPCG(uint64(seed), p.id)
-	if o := &p.c.opts; o.Bias == BiasClocks && o.Raft.ReadMode == raft.ReadLease && !o.NoFaults {
+	o := &p.c.opts
+	attacksLeases := o.Bias == BiasClocks && o.Raft.ReadMode == raft.ReadLease
+	if attacksLeases && !o.NoFaults {
 		return oftenLowest{src} // elections start as early as possible
 	}
 	return src
@@ -213,17 +219,19 @@ func (p *process) startFailed(err error) {
 // Now returns the time on the process's clock. It runs slightly fast or slow, and may have
 // jumped.
 func (p *process) Now() time.Duration {
-	d := p.c.now - p.clockSetAt
-	return p.clockBase + d + d*time.Duration(p.drift)/million
+	elapsed := p.c.now - p.clockSetAt
+	drifted := elapsed * time.Duration(p.drift) / million
+	return p.clockBase + elapsed + drifted
 }
 
 const million = 1_000_000
 
-// clusterTime returns the first virtual time at which the process's clock shows local.
+// clusterTime is the inverse of Now. It returns the first virtual time at which the process's clock
+// shows local.
 func (p *process) clusterTime(local time.Duration) time.Duration {
 	rate := time.Duration(million + p.drift)
 	elapsed := ((local-p.clockBase)*million + rate - 1) / rate // rounded up
-	return p.clockSetAt + elapsed + 1                          // Now rounds down
+	return p.clockSetAt + elapsed + 1                          // one more nanosecond makes up for the rounding in Now
 }
 
 // Receive adds an event to the inbox. If the loop is idle, it runs at once.
@@ -231,7 +239,10 @@ func (p *process) Receive(e store.Event) {
 	if !p.Running() {
 		return
 	}
-	duringTurn := p.eagerInbox && p.InTurn() && len(p.Inbox) == 0 && p.loopRuns() && !p.stopping()
+	// With eagerInbox the store handles the event in the middle of a turn, unless earlier events
+	// still wait in the inbox.
+	eager := p.eagerInbox && p.InTurn() && len(p.Inbox) == 0
+	duringTurn := eager && p.loopRuns() && !p.stopping()
 	p.Deliver(e)
 	if duringTurn {
 		p.HandleInbox()
@@ -246,7 +257,8 @@ func (p *process) loopRuns() bool { return p.Running() && !p.paused() && p.c.now
 // stopping reports whether the store stops with the current turn, so it receives no more events.
 func (p *process) stopping() bool { return slices.ContainsFunc(p.Effects, simstore.Is[store.Stopped]) }
 
-// tickIsDue runs the loop, unless a later event has replaced the one for this tick.
+// tickIsDue handles an evTurn by running the loop. It ignores an outdated evTurn: then p.nextTurn
+// is in the future, and another evTurn is scheduled for that time.
 func (p *process) tickIsDue() {
 	if p.nextTurn <= p.c.now {
 		p.nextTurn = 0
@@ -257,7 +269,7 @@ func (p *process) tickIsDue() {
 // turn runs the store's loop until it has nothing to do or waits for a disk.
 func (p *process) turn() {
 	for p.loopRuns() && !p.InTurn() {
-		if p.Turn(p.maxEvents) {
+		if hasEffects := p.Turn(p.maxEvents); hasEffects {
 			p.c.stepsAtOnce++
 			p.c.checkTimePasses()
 			p.stepEffects()
@@ -288,7 +300,8 @@ func (p *process) pause(d time.Duration) {
 	}
 }
 
-// stall stops only the loop, now or before an effect. Readers continue.
+// stall stops the loop for the time d, while lease reads continue. The stall begins before the next
+// effect with the name before, or now if before is empty.
 func (p *process) stall(before string, d time.Duration) {
 	if before != "" {
 		p.stallBefore = before

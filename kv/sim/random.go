@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// The purposes of draw.
+// The purposes of draw. Each purpose gives other numbers for the same place.
 const (
 	drawMessage uint64 = iota + 1
 	drawRequest
@@ -31,8 +31,9 @@ const (
 	drawScheduler
 )
 
-// draw returns a random number that depends only on the seed and the arguments. So removing a
-// decision from a trace doesn't change any other draw. The constants only mix the bits.
+// draw returns a random number that depends only on the seed and the arguments. place identifies
+// one use of a purpose, for example a message by its two stores and its number on their link. So
+// removing a decision from a trace doesn't change any other draw. The constants only mix the bits.
 func (c *Cluster) draw(purpose uint64, place ...uint64) randomBits {
 	h := c.seed*0x9e3779b97f4a7c15 + purpose
 	for _, v := range place {
@@ -65,7 +66,7 @@ func (b randomBits) upTo(most time.Duration) time.Duration {
 // pick returns one of the choices.
 func pick[T any](b randomBits, choices ...T) T { return choices[b.below(len(choices))] }
 
-// oftenLowest usually returns the smallest random number.
+// oftenLowest is a random source that makes three of four choices come out as 0, the lowest choice.
 type oftenLowest struct{ rand.Source }
 
 // Uint64 implements rand.Source.

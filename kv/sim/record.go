@@ -14,12 +14,12 @@ type recorder struct {
 	recording bool
 	replaying bool // decisions come from list
 	decisions []Decision
-	causes    []string // see Result
+	causes    []string // the faults and requests, as sentences for Result.Causes
 	logged    int      // lines of the event log that belong to earlier decisions
 
 	list      []Decision    // still to be replayed
 	replayEnd time.Duration // when the replay is considered complete
-	skipped   int
+	skipped   int           // counts the replayed decisions that didn't apply
 }
 
 // record records a decision before it is performed.
@@ -32,7 +32,8 @@ func (c *Cluster) record(d Decision) {
 	if c.opts.LogEvents && isCause(d) {
 		c.causes = append(c.causes, fmt.Sprintf("%.3f %s", ticks(d.At), c.sentence(&d)))
 	}
-	if c.opts.LogEvents && d.Verb != VerbCall && d.Verb != VerbStart {
+	hasOwnLine := d.Verb == VerbCall || d.Verb == VerbStart // sendRequest and start log these
+	if c.opts.LogEvents && !hasOwnLine {
 		c.logf(nil, "! %s", c.sentence(&d))
 		c.logged = len(c.eventLog)
 	}
@@ -59,6 +60,7 @@ func Replay(seed uint64, decisions []Decision, opts Options) Result {
 	return newCluster(seed, opts).replay(decisions)
 }
 
+// replay schedules the decisions at their times, and runs the cluster.
 func (c *Cluster) replay(decisions []Decision) Result {
 	c.replaying = true
 	c.list = decisions
@@ -113,6 +115,7 @@ func (c *Cluster) logf(p *process, format string, args ...any) {
 	c.eventLog = append(c.eventLog, fmt.Sprintf("%9.3f  %s", at, text))
 }
 
+// ticks converts a time to a number of ticks.
 func ticks(d time.Duration) float64 { return float64(d) / float64(tick) }
 
 // hashEvent adds an event to the hash of the run, and to the event log.

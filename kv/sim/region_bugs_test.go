@@ -1,4 +1,6 @@
-// The injected bugs that concern members, splits and merges.
+// The injected bugs that concern members, splits and merges. Each bug is a faultyStore with hooks
+// that change the events or effects of a correct store: see bugs_test.go. The options swarmed,
+// splits and merges are defined after the table.
 
 package sim
 
@@ -17,6 +19,8 @@ var regionBugs = []injectedBug{
 		name:       "a removed peer counts towards the quorum",
 		opts:       Options{Bias: BiasRegions, SpareStores: 2},
 		invariants: []string{"durable-quorum"},
+		// The leader also sends its appends to the removed peer. It then counts the removed peer's
+		// acknowledgements for the region's first member.
 		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {
 				return replace(effects, func(s store.Send) store.Effect {
@@ -50,7 +54,7 @@ var regionBugs = []injectedBug{
 		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {
 				return replace(effects, func(p store.Publish) store.Effect {
-					if v := p.Views[0]; v.Removed && v.Term == 0 { // its last view
+					if v := p.Views[0]; v.Removed && v.Term == 0 { // the destroyed peer's last view
 						v.Removed = false
 						f.extra = effectList{store.Publish{Views: []replica.View{v}}}
 					}
@@ -100,7 +104,7 @@ var regionBugs = []injectedBug{
 			turn: func(f *faultyStore, effects effectList) effectList {
 				return replace(effects, func(p store.Publish) store.Effect {
 					for i := range p.Views {
-						p.Views[i].Installs = 0
+						p.Views[i].Installs = 0 // readers notice a deletion by a change of this counter
 					}
 					return p
 				})
@@ -118,7 +122,9 @@ var regionBugs = []injectedBug{
 		invariants: []string{"converge"},
 		store: faultyStore{
 			turn: func(_ *faultyStore, effects effectList) effectList {
-				return without[store.SyncData](effects) // without compaction, only destroyed peers wait for it
+				// The limit above turns compaction off. So only the removal of a destroyed peer's
+				// log waits for a sync of the data.
+				return without[store.SyncData](effects)
 			},
 		},
 	},
@@ -147,7 +153,7 @@ var regionBugs = []injectedBug{
 				if !ok || change.RegionID != 1 || change.Peer.ID < firstNewID {
 					return eventList{e}
 				}
-				change.Peer.ID = initialPeer(2, 1)
+				change.Peer.ID = initialPeer(2, 1) // a new peer of region 1 gets an id from region 2
 				return eventList{change}
 			},
 		},
@@ -159,6 +165,7 @@ var regionBugs = []injectedBug{
 		store: faultyStore{
 			turn: func(_ *faultyStore, effects effectList) effectList {
 				return replace(effects, func(d store.WriteData) store.Effect {
+					// A batch that deletes a record destroys a peer. Drop its range deletes.
 					rest := new(engine.Batch)
 					destroys := false
 					for op := range d.Batch.Ops() {
@@ -229,7 +236,8 @@ var regionBugs = []injectedBug{
 		invariants: []string{"range"},
 		store: faultyStore{
 			turn: func(f *faultyStore, effects effectList) effectList {
-				if f.p.id == 4 && f.every(10) {
+				const spareStore = 4
+				if f.p.id == spareStore && f.every(10) {
 					f.p.put(engine.Raw, "key01", value(1))
 				}
 				return effects
@@ -311,8 +319,9 @@ var regionBugs = []injectedBug{
 				return replace(effects, func(p store.Publish) store.Effect {
 					p.Views = slices.DeleteFunc(slices.Clone(p.Views), func(v replica.View) bool {
 						last := &f.p.replica(v.Region.ID).view
-						return v.Leads() && v.LeaseUntil == 0 && last.LeaseUntil > 0 &&
-							last.Region.Epoch == v.Region.Epoch
+						// Drop the view with which a leader gives up its lease.
+						endsLease := v.LeaseUntil == 0 && last.LeaseUntil > 0
+						return v.Leads() && endsLease && last.Region.Epoch == v.Region.Epoch
 					})
 					return p
 				})
@@ -364,11 +373,14 @@ var regionBugs = []injectedBug{
 
 // lastRemoved returns the peer on another store that the last change of a region has removed.
 func (f *faultyStore) lastRemoved(regionID uint64) (region.Peer, bool) {
-	if g := f.p.c.model.Region(regionID); g != nil && g.Last().BeforeChange != nil {
-		for _, p := range g.Last().BeforeChange.Peers {
-			if !slices.Contains(g.Last().Peers, p) {
-				return p, p.StoreID != f.p.id
-			}
+	history := f.p.c.model.Region(regionID)
+	if history == nil || history.Last().BeforeChange == nil {
+		return region.Peer{}, false
+	}
+	state := history.Last()
+	for _, peer := range state.BeforeChange.Peers {
+		if !slices.Contains(state.Peers, peer) {
+			return peer, peer.StoreID != f.p.id
 		}
 	}
 	return region.Peer{}, false
@@ -399,7 +411,8 @@ func changeCreated(effects effectList, change func(b *engine.Batch, created repl
 			data = e.Batch
 		case store.Publish:
 			for _, v := range e.Views {
-				if v.Region.ID > firstNewID && v.Applied == replica.InitialPosition && data != nil {
+				justCreated := v.Region.ID > firstNewID && v.Applied == replica.InitialPosition
+				if justCreated && data != nil {
 					rec := replica.Record{Peer: v.Peer, Region: v.Region}
 					for _, p := range v.Region.Peers {
 						rec.ConfState.Voters = append(rec.ConfState.Voters, p.ID)
@@ -424,8 +437,10 @@ func changeMerges(
 		case store.Publish:
 			for _, v := range e.Views {
 				source := f.p.replica(v.Region.ID)
-				if m := source.history().Last().Merging; v.Removed && m != nil && data != nil {
-					change(data, source, f.p.replica(m.Target))
+				merging := source.history().Last().Merging
+				removedByMerge := v.Removed && merging != nil
+				if removedByMerge && data != nil {
+					change(data, source, f.p.replica(merging.Target))
 				}
 			}
 		}

@@ -27,7 +27,7 @@ func (c *Cluster) describeMessage(m *replica.Message) string {
 	return fmt.Sprintf("region %d: %s", m.RegionID, rafttest.FormatMessage(&r))
 }
 
-// readable returns an entry with a description of its command.
+// readable returns a copy of an entry. In the copy, Data is a text that describes the command.
 func (c *Cluster) readable(e *raft.Entry) raft.Entry {
 	readable := *e
 	if e.Type != raft.EntryNormal || len(e.Data) == 0 {
@@ -52,7 +52,7 @@ func (c *Cluster) readable(e *raft.Entry) raft.Entry {
 		readable.Data = fmt.Appendf(nil, "merge region %d, prepared at %d", d.Source, d.Index)
 	case command.RollbackMerge:
 		readable.Data = fmt.Appendf(nil, "roll back the merge prepared at %d", d.Index)
-	default:
+	default: // the data doesn't decode
 		readable.Data = fmt.Append(nil, err)
 	}
 	return readable
@@ -84,6 +84,7 @@ func (c *Cluster) describeCall(a *attempt) string {
 	return s
 }
 
+// describeView formats a view: "t7, applied 20, log 6 to 21, leader on store 2". t7 is the term.
 func describeView(v *replica.View) string {
 	s := fmt.Sprintf("t%d, applied %d, log %d to %d, leader on store %d",
 		v.Term, v.Applied.Index, v.Truncated.Index+1, v.Last, v.Leader.StoreID)

@@ -20,8 +20,8 @@ type replicaState struct {
 	p  *process
 	id uint64 // the id of the region
 
-	peer    uint64     // the peer that made the last promise, or was found at the start
-	durable durable    // survives every crash
+	peer    uint64     // the id of the peer that last sent a message or had a record on this store
+	durable durable    // the state that must survive every crash
 	written []logState // the log is in one of these states after a crash; nil: unknown, because a write has failed
 
 	removed     []removedPeer // the peers whose logs were removed, ascending
@@ -29,18 +29,18 @@ type replicaState struct {
 
 	// The fields below are reset when the process starts.
 
-	exists      bool   // the data store has an applied position
-	member      bool   // the peer was not removed, as far as it knows
-	tombstone   uint64 // the last destroyed peer
-	record      replica.Record
-	applied     uint64
-	checksum    uint64       // the checksum of the pairs in dataRange
-	installing  bool         // the data is incomplete
-	dataRange   region.Range // the range of the record, or of the snapshot that is being installed
-	truncated   uint64
-	compactable uint64 // the log may be compacted up to here, according to the applied entries
-	view        replica.View
-	leased      replica.View // the last view with a lease: a slow reader may still rely on it
+	exists      bool           // the data store has an applied position
+	member      bool           // the peer was not removed, as far as it knows
+	tombstone   uint64         // the id of the last destroyed peer, or 0
+	record      replica.Record // the region's record in the data store
+	applied     uint64         // the applied index in the data store
+	checksum    uint64         // the checksum of the pairs in dataRange
+	installing  bool           // the data is incomplete
+	dataRange   region.Range   // the range of the record, or of the snapshot that is being installed
+	truncated   uint64         // the index up to which the log is compacted
+	compactable uint64         // the log may be compacted up to here, according to the applied entries
+	view        replica.View   // the last published view
+	leased      replica.View   // the last view with a lease: a slow reader may still rely on it
 }
 
 // durable is what a store has made durable, so other stores may rely on it.
@@ -57,13 +57,14 @@ type logState struct {
 	truncated, last    raftlog.Position
 }
 
-// replica returns the state of a region on this store.
+// replica returns the state of a region on this store. It adds an empty state if there is none.
 func (p *process) replica(regionID uint64) *replicaState {
 	i, ok := slices.BinarySearchFunc(p.replicas, regionID, func(r *replicaState, id uint64) int {
 		return cmp.Compare(r.id, id)
 	})
 	if !ok {
-		r := &replicaState{p: p, id: regionID, written: []logState{{}}}
+		noLog := logState{}
+		r := &replicaState{p: p, id: regionID, written: []logState{noLog}}
 		if p.logFailed {
 			r.written = nil
 		}
@@ -72,8 +73,8 @@ func (p *process) replica(regionID uint64) *replicaState {
 	return p.replicas[i]
 }
 
-// restart resets all fields that don't describe the disks. It also resets the tombstone, which a
-// crash may have lost; read loads it again.
+// restart resets the fields that a start of the process loads again, and keeps the others. Even the
+// tombstone is reset, because a crash may have lost it. The method read loads it again.
 func (r *replicaState) restart() {
 	*r = replicaState{
 		p:           r.p,
@@ -143,7 +144,7 @@ func (r *replicaState) accepted() bool {
 	return log.installing && r.applied < log.truncated.Index
 }
 
-// overlapping returns another region with keys of a range on this store, or nil.
+// overlapping returns a region other than r whose range on this store overlaps keys, or nil.
 func (p *process) overlapping(r *replicaState, keys region.Range) *replicaState {
 	for _, o := range p.replicas {
 		if o != r && o.hasData() && o.dataRange.Overlaps(keys) {

@@ -2,8 +2,8 @@
 // leaders that may be late or lost. Clients ask it for the region of a key, and stores ask it
 // whether a peer is still a member.
 //
-// A run is too short for the scheduler's intervals, so a tick stands for one of its seconds. Only
-// timestamps use the true time.
+// A run is too short for the balancer's intervals, so the balancer's clock advances by one second
+// in each tick. Timestamps use the virtual time of the run unchanged.
 
 package sim
 
@@ -26,7 +26,7 @@ type scheduler struct {
 	*cluster.Cluster
 	c       *Cluster
 	lastID  uint64 // the last id of a region or a peer
-	reports uint64
+	reports uint64 // counts the reports of regions, for draw
 
 	balancer *balance.Balancer
 	patrols  bool // the balancer starts operators by itself
@@ -57,7 +57,8 @@ func newScheduler(c *Cluster) scheduler {
 	}
 	replicas := (o.Stores - 1) | 1 // the greatest odd number up to Stores
 	options := balance.Options{Replicas: replicas, DownAfter: time.Minute, SplitMergeInterval: time.Minute}
-	if o.MaxRegions > o.Regions && (o.Bias == BiasAll || o.Bias == BiasOneStore) {
+	balancerMerges := o.Bias == BiasAll || o.Bias == BiasOneStore
+	if o.MaxRegions > o.Regions && balancerMerges {
 		options.MaxMergeMiB = 2 * keyMiB
 	}
 	return scheduler{
@@ -70,8 +71,8 @@ func newScheduler(c *Cluster) scheduler {
 	}
 }
 
-// keyMiB is the size that leaders report for each key of a region. The balancer ignores small
-// differences.
+// keyMiB is the size that leaders report for each key of a region. It is far above the true size,
+// because the balancer ignores small differences.
 const keyMiB = 64
 
 // balancerMillis returns the time on the balancer's clock.
@@ -88,7 +89,10 @@ func (s *scheduler) millis() int64 { return began + s.c.now.Milliseconds() }
 // timestamp allocates a timestamp.
 func (s *scheduler) timestamp() (ts uint64) {
 	now := s.clock.Now(s.millis()+s.clockOffset.Milliseconds(), s.c.now.Milliseconds())
-	effects := s.oracle.Request(now, 0, 1)
+	const requestID, count = 0, 1
+	effects := s.oracle.Request(now, requestID, count)
+
+	// The oracle may first ask to save a new bound. That takes no time here.
 	for len(effects) > 0 {
 		var following []tso.Effect
 		for _, e := range effects {
@@ -114,7 +118,7 @@ func (s *scheduler) changeLeader(chance randomBits) {
 	s.oracle = tso.New(s.savedBound, tso.Options{})
 	s.clock = tso.Clock{}
 	s.clock.Advance(s.savedBound, s.c.now.Milliseconds())
-	s.clockOffset = chance.upTo(20*tick) - 10*tick
+	s.clockOffset = chance.upTo(20*tick) - 10*tick // up to 10 ticks early or late
 }
 
 // newIDs returns the first of n new ids.
@@ -123,7 +127,8 @@ func (s *scheduler) newIDs(n int) uint64 {
 	return s.lastID + 1 - uint64(n)
 }
 
-// report sends the reports of all stores and leaders.
+// report sends the reports of all stores and leaders, and schedules the next round. During the
+// faults, the scheduler's leader sometimes changes first.
 func (c *Cluster) report() {
 	s := &c.scheduler
 	round := uint64(c.now / (reportTicks * tick))
@@ -179,7 +184,8 @@ func (c *Cluster) receiveReport(info *cluster.RegionInfo) {
 func (c *Cluster) checkStalePeers() {
 	var views []replica.View
 	for _, p := range c.processes {
-		if !p.Running() || p.paused() || p.heldFor(holdLookup, 0) > 0 {
+		held := p.heldFor(holdLookup, noRegion) > 0
+		if !p.Running() || p.paused() || held {
 			continue
 		}
 		views = views[:0]

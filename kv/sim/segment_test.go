@@ -11,6 +11,7 @@ import (
 	"tinykv/kv/sim/simstore"
 )
 
+// segmentDisk implements simstore.LogDisk.
 type segmentDisk struct{ fs *vfs.MemFS }
 
 func newSegmentDisk() simstore.LogDisk { return &segmentDisk{vfs.NewCrashableMem()} }
@@ -20,4 +21,5 @@ func (d *segmentDisk) Open() (raftlog.Log, error) {
 	return segment.Open("/raft", segment.Options{FS: d.fs, SegmentBytes: 2000})
 }
 
+// Crash keeps exactly the data that was synced.
 func (d *segmentDisk) Crash() { d.fs = d.fs.CrashClone(vfs.CrashCloneCfg{}) }

@@ -14,7 +14,7 @@ var changeWords = map[string]string{"add": "add voter", "learner": "add learner"
 // sentence returns what a decision does. Decision.String is the notation of traces.
 func (c *Cluster) sentence(d *Decision) string {
 	store := fmt.Sprint("store ", d.Store)
-	ticks := fmt.Sprintf("%.3g ticks", ticks(d.For))
+	duration := fmt.Sprintf("%.3g ticks", ticks(d.For))
 	asks := "an operator asks " + store + " to "
 	switch d.Verb {
 	case VerbStart:
@@ -28,14 +28,14 @@ func (c *Cluster) sentence(d *Decision) string {
 	case VerbStop:
 		return asks + "stop"
 	case VerbPause:
-		return store + " is paused for " + ticks
+		return store + " is paused for " + duration
 	case VerbStall:
 		if d.What != "" {
-			return fmt.Sprintf("the loop of %s will stall for %s before its next %s", store, ticks, d.What)
+			return fmt.Sprintf("the loop of %s will stall for %s before its next %s", store, duration, d.What)
 		}
-		return fmt.Sprintf("the loop of %s stalls for %s", store, ticks)
+		return fmt.Sprintf("the loop of %s stalls for %s", store, duration)
 	case VerbJump:
-		return fmt.Sprintf("the clock of %s jumps ahead by %s", store, ticks)
+		return fmt.Sprintf("the clock of %s jumps ahead by %s", store, duration)
 	case VerbDrift:
 		return fmt.Sprintf("the clock of %s runs %s", store, d.What)
 	case VerbCall:
@@ -43,7 +43,7 @@ func (c *Cluster) sentence(d *Decision) string {
 	case VerbCut:
 		return fmt.Sprintf("the network loses all messages from %s to store %d", store, d.To)
 	case VerbDelay:
-		return fmt.Sprintf("the network delays messages from %s to store %d by %s", store, d.To, ticks)
+		return fmt.Sprintf("the network delays messages from %s to store %d by %s", store, d.To, duration)
 	case VerbHeal:
 		return "the network restores all links"
 	case VerbNetwork:
@@ -71,9 +71,9 @@ func (c *Cluster) sentence(d *Decision) string {
 		return fmt.Sprintf("%s gets its last message again, with a wrong %s", store, d.What)
 	case VerbHold:
 		if d.Region != 0 {
-			return fmt.Sprintf("the %s of region %d to %s wait for %s", d.What, d.Region, store, ticks)
+			return fmt.Sprintf("the %s of region %d to %s wait for %s", d.What, d.Region, store, duration)
 		}
-		return fmt.Sprintf("the %s of %s wait for %s", d.What, store, ticks)
+		return fmt.Sprintf("the %s of %s wait for %s", d.What, store, duration)
 	case VerbLiveness:
 		if len(d.Keys) > 0 {
 			return "the faults end, but these stores stay down: " + joinKeys(d.Keys)

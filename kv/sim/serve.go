@@ -1,5 +1,5 @@
-// The server between clients and a store's loop: latches, lease reads, and the two halves of a
-// swap.
+// The simulator's server, between the clients and a store's loop. It takes latches, serves lease
+// reads, and splits a swap or a transaction's command into a read and a later write.
 
 package sim
 
@@ -21,12 +21,14 @@ func (c *Cluster) receiveRequest(a *attempt) {
 		return
 	}
 	a.incarnation = p.incarnation
+
+	// Note which writes are acknowledged by now. A read must see them (checkFresh).
 	for _, name := range c.names(a.call) {
 		id := c.model.Owner(name).ID
 		a.ackedBefore = append(a.ackedBefore, position{region: id, index: c.model.ackedIndex(id)})
 	}
 	c.hashEvent(p, "request", a.id)
-	if !p.latch(a) {
+	if latched := p.latch(a); !latched {
 		c.sendReply(a, reply{err: &region.BusyError{Reason: "the key is latched"}})
 		return
 	}
@@ -70,9 +72,9 @@ func (p *process) latch(a *attempt) bool {
 		return p.latchCommand(a)
 	}
 	for _, other := range p.latched {
-		swap := a.call.kind == callSwap || other.call.kind == callSwap
+		oneIsSwap := a.call.kind == callSwap || other.call.kind == callSwap
 		isShared := func(key int) bool { return slices.Contains(other.call.keys, key) }
-		if swap && slices.ContainsFunc(a.call.keys, isShared) {
+		if oneIsSwap && slices.ContainsFunc(a.call.keys, isShared) {
 			p.c.cover("latched key")
 			return false
 		}
@@ -112,7 +114,8 @@ func (c *Cluster) batch(a *attempt) *engine.Batch {
 	if a.call.kind == callDeleteRange {
 		first := c.keyspace.name(a.call.keys[0])
 		last := c.keyspace.name(a.call.keys[len(a.call.keys)-1])
-		b.DeleteRange(engine.Raw, first, slices.Concat(last, []byte{0}))
+		afterLast := slices.Concat(last, []byte{0}) // the end of a range is exclusive
+		b.DeleteRange(engine.Raw, first, afterLast)
 		return b
 	}
 	for _, key := range a.call.keys {
@@ -142,6 +145,8 @@ func (p *process) read(a *attempt) {
 		return
 	}
 	a.leaseView = p.replica(a.region).view
+
+	// A reader may be slow between its check of the lease and its read.
 	chance := p.c.draw(drawLeaseRead, a.id)
 	most := pick(chance, leaseReadDelays[:]...)
 	if most == 0 || p.c.meter != nil {
@@ -156,17 +161,26 @@ func (p *process) readInLoop(a *attempt) {
 	p.Receive(store.Read{ID: a.id, RequestContext: a.context(), AnyReplica: a.anyReplica()})
 }
 
-// leaseReadDelays are the maximum times between the check of the lease and the read. Most are 0.
+// leaseReadDelays are the maximum times between the check of the lease and the read. A read picks
+// one element at random, and 13 of the 16 are 0.
 var leaseReadDelays = [16]time.Duration{tick, tick, 40 * tick}
 
 // mayServeLeaseRead reports whether the published view allows a read without the store's loop. Some
 // readers use the loop nevertheless.
 func (p *process) mayServeLeaseRead(a *attempt) bool {
 	v := p.replica(a.region).published()
-	if v == nil || p.paused() || !v.Serves(a.context(), clusterID, 0, p.Now()) {
+	if v == nil || p.paused() {
 		return false
 	}
-	return p.c.meter != nil || !p.c.draw(drawLeaseRead, a.id, 1).oneIn(4)
+	if !v.Serves(a.context(), clusterID, anyTerm, p.Now()) {
+		return false
+	}
+	if p.c.meter != nil {
+		return true
+	}
+	// The 1 makes this number differ from the number that process.read draws.
+	usesLoop := p.c.draw(drawLeaseRead, a.id, 1).oneIn(4)
+	return !usesLoop
 }
 
 // leaseRead takes the engine snapshot of a lease read, perhaps some time after the lease was
@@ -177,6 +191,8 @@ func (p *process) leaseRead(a *attempt) {
 	}
 	a.atServer = false
 	snap := p.dataSnapshot()
+
+	// If the region has changed since the check of the lease, the snapshot may lack keys.
 	if !a.leaseView.Unchanged(p.replica(a.region).published()) {
 		snap.Close()
 		p.readInLoop(a)
@@ -206,6 +222,8 @@ func (p *process) afterRead(a *attempt, r reply) {
 		p.c.cover("swap")
 		a.old = r.values[0]
 	}
+
+	// The write is a new request to the store. One write in 4 is delayed, except in measurements.
 	p.c.requests++
 	a.id = p.c.requests
 	p.waiting[a.id] = a
@@ -234,8 +252,8 @@ func (p *process) swapWrite(a *attempt) {
 	p.write(a)
 }
 
-// serve reads the keys of a call from an engine snapshot. If a flipped bit prevents that, the store
-// will fail.
+// serve reads the keys of a call from an engine snapshot. If a read fails because of a flipped bit,
+// the client gets no result, and the store learns that its disk has failed.
 func (p *process) serve(snap engine.Snapshot, a *attempt) reply {
 	if a.call.kind == callCommand {
 		return p.runCommand(snap, a)
@@ -275,6 +293,7 @@ func (p *process) get(snap engine.Snapshot, key int) (uint32, error) {
 	return n, err
 }
 
+// getAt returns the number of the value at one place, or 0 if there is no value.
 func (p *process) getAt(snap engine.Snapshot, at place) (uint32, error) {
 	b, err := snap.Get(at.cf, at.key)
 	switch {

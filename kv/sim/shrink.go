@@ -1,4 +1,5 @@
-// Shrinking a failed run, and the states that its page shows.
+// Shrinking a failed run: removing decisions while the same invariant still breaks. The shrunk run
+// is then drawn on a page. The second half of the file logs the replicas' states for that page.
 
 package sim
 
@@ -34,12 +35,12 @@ type shrinker struct {
 
 	// A race often disappears with an unrelated decision, because later messages get other delays.
 	// Another seed may bring it back.
-	otherSeeds int // how many other seeds to try for each list
-	lastSeed   uint64
+	otherSeeds int    // how many other seeds to try for each list
+	lastSeed   uint64 // the other seeds are 1, 2, 3, ...; this is the last one that was used
 }
 
-// Other seeds are tried while a trace has more than fewCauses, and at most maxOtherSeeds for each
-// list.
+// shrink tries other seeds only while a trace has more than fewCauses faults and requests. It tries
+// at most maxOtherSeeds seeds for each list of decisions.
 const (
 	fewCauses     = 10
 	maxOtherSeeds = 256
@@ -54,6 +55,8 @@ func shrink(seed uint64, decisions []Decision, cluster func(seed uint64) *Cluste
 		Groups: []func(Decision) bool{isRemovable, isFault, isClientCall},
 		Stop:   stop,
 	}
+
+	// Shrink with the original seed first, and then with more and more other seeds.
 	list := search.Shrink(decisions)
 	for s.otherSeeds = 4; s.otherSeeds <= maxOtherSeeds; s.otherSeeds *= 4 {
 		if simkit.Count(list, isCause) <= fewCauses {
@@ -62,6 +65,7 @@ func shrink(seed uint64, decisions []Decision, cluster func(seed uint64) *Cluste
 		list = search.Shrink(list)
 	}
 
+	// Replay the result once more, with the full event log.
 	c := cluster(s.seed)
 	c.opts.LogEvents = true
 	c.recording = true
@@ -101,16 +105,20 @@ func (s *shrinker) failsWith(seed uint64, list []Decision) ([]Decision, bool) {
 	case simkit.Invariant(res.Err) != s.invariant:
 		return nil, false
 	case slices.Contains([]string{"liveness", "converge", "locks"}, s.invariant):
-		return list, true
-	case len(res.Decisions) < len(list) && simkit.Invariant(s.replay(seed, res.Decisions).Err) == s.invariant:
-		return res.Decisions, true
+		return list, true // these invariants are checked after the end of the list
+	}
+	if len(res.Decisions) < len(list) { // res.Decisions has only the decisions that were performed
+		shorter := s.replay(seed, res.Decisions)
+		if simkit.Invariant(shorter.Err) == s.invariant {
+			return res.Decisions, true
+		}
 	}
 	// After the end of a trace, clients make new calls to check liveness. These must not take the
 	// place of calls that were removed.
 	return list, len(res.Decisions) <= len(list)
 }
 
-// logDetail adds a line to the event log of a run that is drawn.
+// logDetail adds a line to the event log, but only if the run is drawn on a page.
 func (c *Cluster) logDetail(p *process, format string, args ...any) {
 	if c.states != nil {
 		c.logf(p, format, args...)
@@ -150,9 +158,11 @@ func (r *replicaState) describeState() string {
 	return rafttest.FormatState(role, log.Hard.Term, commit, log.Truncated.Index+1, log.Last.Index, termAt)
 }
 
+// describeWithoutLog returns a state with an empty log, or "" if no state was logged before.
 func (r *replicaState) describeWithoutLog(role string) string {
 	if r.p.c.states[r] == "" {
 		return ""
 	}
-	return rafttest.FormatState(role, r.durable.hard.Term, 0, 1, 0, nil)
+	const committed, first, last = 0, 1, 0 // no entries, so FormatState needs no function for terms
+	return rafttest.FormatState(role, r.durable.hard.Term, committed, first, last, nil)
 }

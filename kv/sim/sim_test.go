@@ -1,3 +1,5 @@
+// The simulator's main test: correct stores keep all invariants, in many kinds of clusters.
+
 package sim_test
 
 import (
@@ -9,7 +11,8 @@ import (
 	"tinykv/raft"
 )
 
-// scenarios are the clusters of the tests, and what some seed of each must reach.
+// scenarios are the clusters of the tests. MustCover lists coverage points: situations that at
+// least one seed of the scenario must reach. They show that the intended faults really occur.
 var scenarios = []sim.Scenario{
 	{
 		Name:    "three",

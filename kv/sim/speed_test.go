@@ -14,8 +14,9 @@ import (
 	"tinykv/raft"
 )
 
-// BenchmarkSimulator measures the virtual time that one core simulates in a second of its own time,
-// including all checks. 50 seconds are the minimum for thousands of seeds in a few minutes.
+// BenchmarkSimulator measures how many seconds of virtual time one core simulates in one second of
+// processor time, including all checks. To run thousands of seeds in a few minutes, the result
+// (virtual-s/s) must be at least 50.
 //
 //	go test ./kv/sim -run '^$' -bench Simulator
 func BenchmarkSimulator(b *testing.B) {

@@ -22,9 +22,9 @@ type stream struct {
 	*simstore.Stream
 	c        *Cluster
 	from, to *process
-	number   uint64 // for draw
-	chunks   uint64
-	resent   bool
+	number   uint64 // identifies the stream in draw
+	chunks   uint64 // counts the chunks that were sent
+	resent   bool   // the snapshot is being sent for the second time
 }
 
 // StartStream schedules the first chunk of a snapshot.
@@ -49,25 +49,33 @@ func (s *stream) delay() time.Duration { return s.c.network.latency(s.chance()) 
 // step sends the next chunk.
 func (s *stream) step() {
 	held := s.to.heldFor(holdStream, s.Effect.Header.RegionID)
-	if s.Ended() || s.from.postpone(s, held) || s.from.reachesCrashPoint("Chunk") {
+	if s.Ended() {
 		return
 	}
+	if s.from.postpone(s, held) {
+		return
+	}
+	if crashed := s.from.reachesCrashPoint("Chunk"); crashed {
+		return
+	}
+
 	chunk, err := s.NextChunk()
 	if errors.Is(err, io.EOF) {
-		s.end(true)
+		s.end(streamSucceeded)
 		return
 	}
 	if err != nil {
 		s.from.FailLater(err)
-		s.end(false)
+		s.end(streamFailed)
 		return
 	}
 	s.chunks++
 	chance := s.chance()
-	lost := chance.below(1000)*4 < s.c.network.lossPerMille
-	if lost || s.c.network.link(s.from.id, s.to.id).cut || !s.to.Running() {
+	lost := chance.below(1000)*4 < s.c.network.lossPerMille // a quarter of the loss of messages
+	unreachable := s.c.network.link(s.from.id, s.to.id).cut || !s.to.Running()
+	if lost || unreachable {
 		s.c.cover("stream broken")
-		s.end(false)
+		s.end(streamFailed)
 		return
 	}
 	if !slices.Contains(s.to.streams, s) {
@@ -91,7 +99,10 @@ type chunkDelivery struct {
 // step delivers the chunk.
 func (d *chunkDelivery) step() {
 	s := d.stream
-	if s.Ended() || s.to.reachesCrashPoint("Chunk") {
+	if s.Ended() {
+		return
+	}
+	if crashed := s.to.reachesCrashPoint("Chunk"); crashed {
 		return
 	}
 	received, err := s.Accept(d.chunk)
@@ -100,7 +111,7 @@ func (d *chunkDelivery) step() {
 		s.c.fail("snapshot", "store %d refuses a valid chunk: %v", s.to.id, err)
 	case err != nil:
 		s.c.cover("damaged chunk refused")
-		s.end(false)
+		s.end(streamFailed)
 	case d.damaged:
 		s.c.fail("snapshot", "store %d accepts a damaged chunk", s.to.id)
 	case received != nil:
@@ -116,7 +127,8 @@ func (s *stream) complete(received *store.SnapshotReceived) {
 	s.to.lastHeader = received.Header
 	s.to.forgetStream(s)
 	chance := s.chance()
-	if s.c.faults && !s.resent && chance.skip(30).oneIn(8) {
+	mayResend := s.c.faults && !s.resent
+	if mayResend && chance.skip(30).oneIn(8) {
 		s.c.cover("snapshot sent twice")
 		s.resent = true
 		s.Open(s.to.Store, chunkBytes)
@@ -128,7 +140,13 @@ func (s *stream) complete(received *store.SnapshotReceived) {
 	s.to.Receive(*received)
 }
 
-// end ends the stream on both sides.
+// The arguments of end.
+const (
+	streamSucceeded = true
+	streamFailed    = false
+)
+
+// end ends the stream on both sides. The sender learns from ok whether the transfer has succeeded.
 func (s *stream) end(ok bool) {
 	s.to.forgetStream(s)
 	s.from.forgetStream(s)
@@ -141,7 +159,7 @@ func (p *process) forgetStream(s *stream) { p.streams = removed(p.streams, s) }
 func (p *process) breakStreams() {
 	for _, s := range slices.Clone(p.streams) {
 		p.c.cover("stream broken")
-		s.end(false)
+		s.end(streamFailed)
 	}
 }
 

@@ -1,10 +1,12 @@
 // Swarm testing, aimed at one store (BiasOneStore).
 //
-// Faults that are spread evenly heal each other: a store rarely lags long enough to meet several
-// changes of its regions at once. So this nemesis has one victim, and the other stores keep the
-// regions going. It also leaves out a third of its faults in each seed, and prefers others, because
-// a bug often needs much of one fault and none of another (Groce et al., "Swarm Testing", ISSTA
-// 2012).
+// If faults are spread evenly, a store rarely lags long enough to miss several changes of its
+// regions. So this nemesis aims its faults at one store, the victim, while the other stores keep
+// the regions available.
+//
+// Each seed also leaves out about a third of the kinds of faults, and makes another third more
+// likely. The reason is that a bug often needs much of one fault and none of another (Groce et al.,
+// "Swarm Testing", ISSTA 2012).
 
 package sim
 
@@ -18,7 +20,7 @@ import (
 
 // swarm is what a seed has chosen.
 type swarm struct {
-	victim   uint64
+	victim   uint64                     // the id of a store
 	faults   []func(*Cluster, *process) // a more likely fault is in the list more often
 	pause    time.Duration              // the longest time between two faults
 	slowAdds int                        // a new peer's first snapshot is late with the chance slowAdds/4
@@ -28,11 +30,11 @@ type swarm struct {
 // aimedFaults are the faults that a seed chooses from. The process is the victim.
 var aimedFaults = []func(*Cluster, *process){
 	func(c *Cluster, p *process) { c.holdFor(p, holdMessages, c.randomRegion()) },
-	func(c *Cluster, p *process) { c.holdFor(p, holdSync, 0) },
-	func(c *Cluster, p *process) { c.holdFor(p, holdInstall, 0) },
+	func(c *Cluster, p *process) { c.holdFor(p, holdSync, noRegion) },
+	func(c *Cluster, p *process) { c.holdFor(p, holdInstall, noRegion) },
 	func(c *Cluster, p *process) { c.holdFor(p, holdStream, c.randomRegion()) },
-	func(c *Cluster, p *process) { c.holdFor(p, holdApply, 0) },
-	func(c *Cluster, p *process) { c.holdFor(p, holdLookup, 0) },
+	func(c *Cluster, p *process) { c.holdFor(p, holdApply, noRegion) },
+	func(c *Cluster, p *process) { c.holdFor(p, holdLookup, noRegion) },
 	(*Cluster).crashVictim,
 	(*Cluster).isolateVictim,
 	func(c *Cluster, p *process) { c.transferTo(c.randomRegion(), p) },
@@ -44,6 +46,7 @@ var aimedFaults = []func(*Cluster, *process){
 func (c *Cluster) drawSwarm() {
 	o := &c.opts
 	s := swarm{
+		// The victim is the last store with initial peers, or the last spare store.
 		victim:   choose(c, uint64(o.Stores), uint64(o.Stores+o.SpareStores)),
 		pause:    choose(c, 3*tick, 6*tick, 12*tick),
 		longest:  choose(c, 50*tick, 200*tick, 200*tick),
@@ -51,7 +54,8 @@ func (c *Cluster) drawSwarm() {
 	}
 	for len(s.faults) == 0 {
 		for _, fault := range aimedFaults {
-			for range choose(c, 0, 1, 3) {
+			copies := choose(c, 0, 1, 3)
+			for range copies {
 				s.faults = append(s.faults, fault)
 			}
 		}
@@ -96,8 +100,8 @@ func (c *Cluster) aimedFault() {
 	}
 }
 
-// laggingRegion returns a random region, and prefers regions that the victim has not got yet. A
-// change is most interesting there.
+// laggingRegion returns a random region. It tries up to three times to find a region in which the
+// victim is a member but has no data yet, so that the victim misses the next change.
 func (c *Cluster) laggingRegion() (id uint64) {
 	for range 3 {
 		id = c.randomRegion()
@@ -120,8 +124,9 @@ func (c *Cluster) splitOnce() {
 	}
 }
 
-// mergeNeighbours merges two neighbours if there are many regions. If their stores differ, it
-// removes one difference instead.
+// mergeNeighbours merges two neighbours. The more regions there are, the more likely it does so. A
+// merge needs both regions on the same stores. If a store has only one of them, mergeNeighbours
+// adds or removes the source's peer on that store instead.
 func (c *Cluster) mergeNeighbours() {
 	n := len(c.model.Live)
 	if n < 2 || c.rnd.IntN(c.opts.MaxRegions) >= n {
@@ -147,6 +152,7 @@ func (c *Cluster) mergeNeighbours() {
 	c.do(Decision{Verb: VerbMerge, Region: source.id, Store: source.p.id, Value: target.ID})
 }
 
+// holdFor delays one kind of work on a store for a random time (hold.go).
 func (c *Cluster) holdFor(p *process, what string, regionID uint64) {
 	c.do(Decision{Verb: VerbHold, Store: p.id, What: what, Region: regionID, For: c.randomTime(c.swarm.longest)})
 }
@@ -166,14 +172,16 @@ func (c *Cluster) isolateVictim(p *process) {
 	}
 }
 
+// moveOffOrBack removes a random region's peer from the store p, or adds one there.
 func (c *Cluster) moveOffOrBack(p *process) {
 	if leader := c.leader(c.randomRegion()); leader != nil {
 		c.togglePeer(leader, p)
 	}
 }
 
-// togglePeer removes a region's peer on a store, or adds one. Unlike the scheduler, it doesn't wait
-// until that is wise.
+// togglePeer adds a peer of the leader's region on the store p if there is none, and otherwise
+// removes that peer. If the peer leads, togglePeer transfers the leadership instead, and it
+// sometimes promotes a learner. Unlike the scheduler, it doesn't wait for a safe moment.
 func (c *Cluster) togglePeer(leader *replicaState, p *process) {
 	v := &leader.view
 	switch peer, member := v.Region.PeerOn(p.id); {

@@ -1,4 +1,6 @@
-// The words of decisions in a trace. Package simkit has the rest of the format.
+// The text of decisions in a trace. Package simkit has the rest of the format. A line begins with
+// its time in ticks. "at 2" names the store that gets a request. The second line below means: call
+// 1 of client 0 puts the keys 0 and 4 at store 2, with a timeout of 23 ticks.
 //
 //	0.000 start 1
 //	3.117 call 1 of 0 put 0,4 at 2 for 23.000
@@ -119,7 +121,8 @@ func ParseDecisions(trace simkit.Trace) ([]Decision, error) {
 
 // parseDecision is the inverse of Decision.String.
 func parseDecision(at simkit.Time, words *simkit.Words) Decision {
-	d := Decision{At: time.Duration(at), Verb: VerbStart + Verb(words.Index(verbNames[VerbStart:]...))}
+	index := words.Index(verbNames[VerbStart:]...) // VerbStart is the first verb with a name
+	d := Decision{At: time.Duration(at), Verb: VerbStart + Verb(index)}
 	switch d.Verb {
 	case VerbHeal:
 	case VerbCut:
@@ -210,6 +213,7 @@ func (d *Decision) parseAfterStore(words *simkit.Words) {
 	}
 }
 
+// parseDuration parses words such as "for 23.000".
 func parseDuration(words *simkit.Words) time.Duration {
 	words.Expect("for")
 	return time.Duration(words.Time())

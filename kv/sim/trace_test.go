@@ -1,3 +1,5 @@
+// Tests that a seed or a trace reproduces a run, and tests of the text of traces.
+
 package sim_test
 
 import (
@@ -56,8 +58,9 @@ func TestPartialTraceKeepsInvariants(t *testing.T) {
 	for _, s := range scenarios {
 		opts := s.Options
 		opts.Record = true
-		run := sim.Run(7, opts)
-		for _, n := range []int{2, 5} {
+		const seed = 7
+		run := sim.Run(seed, opts)
+		for _, n := range []int{2, 5} { // leave out every n-th decision
 			var some []sim.Decision
 			for i, d := range run.Decisions {
 				isFirstStart := d.Verb == sim.VerbStart && d.At == 0
@@ -65,7 +68,7 @@ func TestPartialTraceKeepsInvariants(t *testing.T) {
 					some = append(some, d)
 				}
 			}
-			assert.NoError(t, sim.Replay(7, some, s.Options).Err, "%s without one decision in %d", s.Name, n)
+			assert.NoError(t, sim.Replay(seed, some, s.Options).Err, "%s without one decision in %d", s.Name, n)
 		}
 	}
 }
@@ -113,6 +116,6 @@ func TestInvalidDecisionsAreRefused(t *testing.T) {
 		"transfer 1 to 2",
 	} {
 		_, err := parseText(traceWith(line))
-		assert.ErrorContains(t, err, "line 4", line)
+		assert.ErrorContains(t, err, "line 4", line) // the trace's header comes before the decision
 	}
 }

@@ -46,23 +46,25 @@ func (k *keyspace) allTxnKeys() (keys [][]byte) {
 
 func isList(key string) bool { return strings.HasSuffix(key, "list") }
 
-// transactor is a client that runs one transaction after the other. It is a coroutine, which stops
-// while it waits.
+// transactor is a client that runs one transaction after the other. The client's code blocks while
+// it waits, but the simulator has only one thread. So the code runs as a coroutine (iter.Pull):
+// wait suspends it, and the event loop continues it with resume.
 type transactor struct {
 	client
 	c       *Cluster
-	direct  *txncluster.Cluster // its network is the transactor
+	direct  *txncluster.Cluster // sends commands, with this transactor as its network (commands.go)
 	cluster percolator.Cluster  // direct, or a test's wrapper around it
 
-	// next runs the coroutine until it waits. A wait of 0 is for a round of commands.
+	// next runs the coroutine until it waits, and returns for how long. 0 means until the answers
+	// to its requests have arrived. stop ends the coroutine. The coroutine calls yield to wait.
 	next    func() (wait time.Duration, running bool)
 	stop    func()
 	yield   func(wait time.Duration) bool
-	stopped bool // the run is over
+	stopped bool // the coroutine has ended, or must end because the run is over
 
-	waitsFor *round
+	waitsFor *round        // nil unless the client waits for a round
 	deadline time.Duration // the deadline of the transaction
-	dead     bool          // its client has died
+	dead     bool          // the client has died, and abandons its transaction
 }
 
 // round is a set of commands that were sent at the same time.
@@ -100,7 +102,10 @@ func (t *transactor) resume() {
 
 // wait stops the coroutine for a time, or, with 0, until a round of commands has ended.
 func (t *transactor) wait(d time.Duration) {
-	if t.stopped || !t.yield(d) {
+	if t.stopped {
+		return
+	}
+	if resumed := t.yield(d); !resumed {
 		t.stopped = true
 	}
 }
@@ -110,7 +115,8 @@ func (t *transactor) upTo(limit time.Duration) time.Duration {
 	return 1 + time.Duration(t.rnd.Int64N(int64(limit)))
 }
 
-// isOver reports whether a client no longer works on its transaction: its time is over, or it dies.
+// isOver reports whether a client must give up its transaction: the client is dead or stopped, or
+// its deadline has passed. During the faults, one call of isOver in 1000 makes the client die.
 func (t *transactor) isOver() bool {
 	if !t.dead && t.c.faults && t.rnd.IntN(1000) == 0 {
 		t.c.cover("client of a transaction dies")
@@ -122,7 +128,7 @@ func (t *transactor) isOver() bool {
 // runTransactions runs random transactions until the clients have to finish.
 func (t *transactor) runTransactions() {
 	for !t.stopped && !t.c.finishing {
-		t.wait(1 + t.c.thinkTime(&t.client))
+		t.wait(1 + t.c.thinkTime(&t.client)) // never 0, which would wait for a round
 		t.runTransaction(t.randomOps)
 	}
 }
@@ -144,7 +150,8 @@ func (t *transactor) runTransaction(
 	if err = ops(ctx, core, &record); err != nil {
 		core.Rollback()
 	} else {
-		_, err = core.Commit(ctx, percolator.Mode(t.rnd.IntN(3)))
+		mode := percolator.Mode(t.rnd.IntN(3)) // OnePhase, AsyncCommit or TwoPhase
+		_, err = core.Commit(ctx, mode)
 	}
 	record.End = int64(t.c.now)
 	switch {
@@ -167,7 +174,9 @@ func (t *transactor) runTransaction(
 
 // randomOps reads and writes some keys. Some transactions lock them first.
 func (t *transactor) randomOps(ctx context.Context, core *percolator.Transaction, record *isolation.Transaction) error {
-	chosen := t.rnd.Perm(txnKeys)[:1+t.rnd.IntN(txnKeys)]
+	shuffled := t.rnd.Perm(txnKeys)
+	count := 1 + t.rnd.IntN(txnKeys)
+	chosen := shuffled[:count]
 	switch t.rnd.IntN(6) {
 	case 0:
 		t.c.cover("transaction locks keys")
@@ -215,7 +224,8 @@ func (t *transactor) readOrWrite(
 		op.Kind = isolation.Append
 	}
 	record.Ops = append(record.Ops, op)
-	return core.Set(key, fmt.Append(nil, append(values, value)))
+	values = append(values, value) // for a register, values was empty
+	return core.Set(key, fmt.Append(nil, values))
 }
 
 // numbers returns the values of a key, which are stored as in "[3 5]".
@@ -230,7 +240,7 @@ func numbers(text []byte) (values []int) {
 // readAll reads all keys with a scan.
 func (t *transactor) readAll(ctx context.Context, core *percolator.Transaction, record *isolation.Transaction) error {
 	found := map[string][]byte{}
-	options := txn.ScanOptions{Limit: 2}
+	options := txn.ScanOptions{Limit: 2} // fewer than txnKeys, so that a scan can take several pages
 	for more := true; more; {
 		page, err := core.Scan(ctx, options)
 		if err != nil {
@@ -244,7 +254,7 @@ func (t *transactor) readAll(ctx context.Context, core *percolator.Transaction, 
 	}
 	for i := range txnKeys {
 		key := string(t.c.keyspace.txnKey(i))
-		record.Ops = append(record.Ops, isolation.Op{Key: key, Values: numbers(found[key])})
+		record.Ops = append(record.Ops, isolation.Op{Kind: isolation.Read, Key: key, Values: numbers(found[key])})
 	}
 	return nil
 }
@@ -263,7 +273,11 @@ func (c *Cluster) endTransactions() {
 	})
 	last := c.newTransactor(func(t *transactor) {
 		t.endLocks()
-		for !t.runTransaction(t.readAll) && !t.stopped {
+		for {
+			committed := t.runTransaction(t.readAll)
+			if committed || t.stopped {
+				return
+			}
 			t.wait(tick)
 		}
 	})
@@ -292,7 +306,7 @@ func (t *transactor) endLocks() {
 		}
 		if err == nil {
 			t.c.cover("locks left behind")
-			// The next attempt shows whether it has succeeded.
+			// The next scan shows whether EndDead has removed the locks.
 			_, _ = percolator.EndDead(context.Background(), t.cluster, locks)
 		}
 		t.wait(tick)

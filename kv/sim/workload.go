@@ -68,7 +68,7 @@ type Measurement struct {
 	Frames, Bytes int // between stores
 
 	Latencies    []time.Duration // the latencies of the operations that succeeded, ascending
-	Elapsed      time.Duration   // until the last answer
-	LongestPause time.Duration   // in which no operation succeeded
+	Elapsed      time.Duration   // from the start of the measurement to the last answer
+	LongestPause time.Duration   // the longest time in which no operation succeeded
 	EventLog     []string        // times are in milliseconds
 }

@@ -1,4 +1,11 @@
 // Anomalies: their names, and how they are explained.
+//
+// Many anomalies are cycles of dependencies between transactions. Transaction A comes before B if:
+//
+//	ww  B has overwritten what A wrote
+//	wr  B has read what A wrote
+//	rw  B has overwritten what A read
+//	rt  A was committed before B began, in real time
 
 package isolation
 
@@ -30,8 +37,9 @@ func (a Anomaly) String() string {
 	return text.String()
 }
 
-// Check returns the anomalies of a history: the anomalies that a single key or transaction
-// shows, or else the shortest cycle. It returns an allowed anomaly only if there is no other.
+// Check returns the anomalies of a history. It first looks for anomalies that a single key or
+// transaction shows. If there are none, it looks for a cycle of dependencies, and returns the
+// shortest one. It returns an allowed anomaly only if there is no other.
 //
 // It panics if two writes of a key have the same value.
 func Check(history []Transaction) []Anomaly {
@@ -49,6 +57,7 @@ func Check(history []Transaction) []Anomaly {
 	return c.anomalies
 }
 
+// report adds an anomaly. txns are the indexes of the involved transactions in c.txns.
 func (c *checker) report(name, explanation string, txns ...int) {
 	a := Anomaly{Name: name, Explanation: explanation}
 	for _, txn := range txns {
@@ -57,7 +66,9 @@ func (c *checker) report(name, explanation string, txns ...int) {
 	c.anomalies = append(c.anomalies, a)
 }
 
-// findCycle reports the shortest cycle of the worst kind.
+// findCycle reports the shortest cycle of the worst kind. The filters are ordered from the worst
+// kind to write skew, which snapshot isolation allows. Only the last filter lets two rw links
+// follow each other.
 func (c *checker) findCycle() {
 	for _, f := range []filter{
 		{kinds: []kind{ww}},
@@ -87,9 +98,13 @@ func (c *checker) findCycle() {
 	}
 }
 
-// withoutMoments returns the cycle with one link for each chain of moments.
+// withoutMoments returns the cycle with only transactions as its nodes. The graph also has a node
+// for the moment of each commit, and an rt dependency leads through a chain of such moments (see
+// graph). withoutMoments replaces each chain by one link.
 func (c *checker) withoutMoments(cycle []link) []link {
-	isTxn := func(l link) bool { return l.from < len(c.txns) }
+	isTxn := func(l link) bool { return l.from < len(c.txns) } // higher nodes are moments
+
+	// Go around the cycle, beginning at a transaction.
 	first := slices.IndexFunc(cycle, isTxn)
 	var short []link
 	for _, l := range slices.Concat(cycle[first:], cycle[:first]) {
